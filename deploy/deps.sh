@@ -29,6 +29,7 @@ if [ "${1:-}" = test ] || [ "${1:-}" = test-long ]; then
 	need nftables sh -c 'command -v nft'
 	need iproute2 sh -c 'command -v ip'
 	need python3 sh -c 'command -v python3'
+	need jq sh -c 'command -v jq'
 	need musl-tools sh -c 'command -v musl-gcc'
 	need busybox-static sh -c 'command -v busybox && ! ldd "$(command -v busybox)"'
 fi

@@ -51,7 +51,7 @@ func (n *Node) handlers() (masterAPI, agentAPI, socket http.Handler) {
 		Images:         n.machine.Images,
 		Attacher:       n.machine.Attacher,
 		ACLs:           n.acls,
-		GroupEntry:     n.services.Groups.EntryGuard(n.agent.State, n.network.Tenants).Authorize,
+		GroupEntry:     n.services.Groups.EntryGuard(n.agent.SandboxTasks, n.network.Tenants).Authorize,
 		Version:        ownVersion(n.cfg.Version),
 		Started:        float64(n.started.UnixNano()) / 1e9,
 		Verbosity:      n.verbosity,

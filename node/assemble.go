@@ -45,6 +45,7 @@ import (
 	"muster/offers/mesos"
 	"muster/offers/protocol"
 	"muster/offers/registry"
+	"muster/offers/tenant"
 	"muster/p2p"
 	"muster/p2p/identity"
 	"muster/telemetry"
@@ -96,6 +97,7 @@ func (n *Node) assembleMaster() (err error) {
 		OnAllocation:   func(waited, took time.Duration) { latency.Observe(waited); run.Observe(took) },
 		CompletedTasks: func() []*mesos.Task { return n.views.CompletedTasks() },
 		OnRegister:     func(peer string, r *protocol.Register) { n.services.RecordRegistration(peer, r) },
+		Ledger:         func() *tenant.Ledger { return n.services.Groups.Ledger() },
 		Record: recording.Config{
 			Dir: n.cfg.Record, Effects: n.cfg.RecordEffects, Limit: int64(n.cfg.RecordLimit) << 20, Version: n.cfg.Version,
 		},

@@ -3,12 +3,14 @@ package node
 import (
 	"context"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"muster/consensus"
 	"muster/node/leader"
 	"muster/offers/registry"
+	"muster/offers/tenant"
 )
 
 // lead runs the master for as long as this node leads the quorum.
@@ -16,8 +18,13 @@ func (n *Node) lead(ctx context.Context, term uint64, facts *registry.State) {
 	n.admin.Announce(ctx)
 	defer n.mesh.Resign()
 	ctx, cancel := context.WithCancel(ctx)
-	_, endTerm := n.terms.Begin(ctx, term, n.features...)
+	current, endTerm := n.terms.Begin(ctx, term, n.features...)
 	defer endTerm()
+	current.OnCommit(func(op *registry.Op) {
+		if slices.ContainsFunc(op.UpdatedEntries(), func(e *registry.Entry) bool { return e.GetStore() == tenant.Store }) {
+			n.master.NotifyCommitted(op)
+		}
+	})
 	// Register in ZooKeeper in the background, so that a slow ZooKeeper cannot delay the next leadership term.
 	n.announcing.Go(func() { n.announceLeader(ctx) })
 	// Drop the framework variables from the master's copy of the replicated state. The master does not use them, and

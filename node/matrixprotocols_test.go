@@ -59,6 +59,7 @@ var protocolMatrix = map[string]struct {
 	"lookup/1":         {allMembers, probeFrame("unknown", "")},
 	"removed/1":        {allMembers, probeFrame("", "")},
 	"observe/1":        {allMembers, probeFrame("", "")},
+	"shutdown/1":       {allMembers, probeBytes(nil)},
 	"reach/1":          {allMembers, probeBytes(nil)},
 	"pulse/1":          {allMembers, probeBytes(make([]byte, 32))},
 	"session/1":        {allMembers, probeOpen},

@@ -83,6 +83,7 @@ func (n *Node) registerProtocols() error {
 	n.mesh.Handle(network.LookupProtocol, peers.LimitLinks(n.peers.IsConfined, func(ctx context.Context, s host.Stream) {
 		n.logStreamClosed(network.LookupProtocol, s, n.network.ServeLookup(ctx, s))
 	}))
+	n.mesh.Handle(shutdownProtocol, peers.LimitLinks(n.peers.IsConfined, n.serveShutdown))
 	n.mesh.Handle(wire.Protocol, n.volumes.ServeStream)
 	n.mesh.Handle(link.ViewProtocol, peers.LimitLinks(n.peers.IsConfined, func(ctx context.Context, s host.Stream) {
 		peer := string(s.RemotePeer())

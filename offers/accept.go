@@ -14,6 +14,7 @@ import (
 	"muster/offers/protocol"
 	"muster/offers/resource"
 	"muster/offers/task"
+	"muster/offers/tenant"
 	"muster/offers/validate"
 )
 
@@ -51,6 +52,9 @@ func (m *Master) accept(f *cluster.Framework, call *scheduler.Call_Accept, reply
 		f.RequestedOffersAt = time.Time{}
 	}
 	x := &acceptance{m: m, reply: reply, framework: f, agent: offers[0].Agent, role: offers[0].Role, left: operation.NewOffered(offered)}
+	if f.Group != "" {
+		x.rules = new(m.rulesOf(f.Group))
+	}
 	for _, op := range call.GetOperations() {
 		x.apply(op)
 	}
@@ -130,12 +134,16 @@ type acceptance struct {
 	framework *cluster.Framework
 	agent     *cluster.Agent
 	role      string
+	rules     *tenant.Rules          // nil unless the framework belongs to a group
 	left      *operation.Offered     // the remaining offered resources, allocated to role
 	converted int                    // conversion cost so far; see maxConverted
 	on        validate.LaunchContext // reused by launchTarget
 }
 
 func (x *acceptance) apply(op *mesos.Offer_Operation) {
+	if x.rules != nil {
+		op = x.rules.WithDefaults(op, pool.Of(x.agent.Info.GetAttributes()))
+	}
 	switch op.GetType() {
 	case mesos.Offer_Operation_LAUNCH:
 		for _, t := range op.GetLaunch().GetTaskInfos() {
@@ -158,11 +166,16 @@ func (x *acceptance) apply(op *mesos.Offer_Operation) {
 	}
 }
 
-// authorize checks that a task selects its agent's pool, and that the ACLs allow it.
+// authorize checks that a task selects its agent's pool, and that the ACLs and its group's policy allow it.
 func (x *acceptance) authorize(t *mesos.TaskInfo, executor *mesos.ExecutorInfo) error {
 	if name := pool.Of(x.agent.Info.GetAttributes()); !pool.OfTask(x.framework.Info, t.GetLabels()).Includes(name) {
 		return mesos.Errorf("Agent %s is in the node pool '%s', which the task's label '%s' does not select",
 			x.agent.ID, name, pool.Label)
+	}
+	if x.rules != nil {
+		if err := x.rules.CheckLaunch(t, executor); err != nil {
+			return err
+		}
 	}
 	return x.m.Config.ACLs.AuthorizeTask(x.framework.Info, t, executor)
 }
@@ -194,6 +207,9 @@ func (x *acceptance) launch(info *mesos.TaskInfo) {
 	w := x.preparer().Task(info)
 	if err := x.launchTarget().ValidateTask(w); err != nil {
 		x.reject(info, mesos.TaskStatus_REASON_TASK_INVALID, err.Error())
+		return
+	}
+	if x.dropOverQuota(w.Executor, w) {
 		return
 	}
 	run := &protocol.RunTask{Framework: x.framework.Info, Tasks: []*mesos.TaskInfo{w.Info}}
@@ -229,6 +245,9 @@ func (x *acceptance) applyGroup(op *mesos.Offer_Operation) {
 	g := x.preparer().Group(op.GetLaunchGroup())
 	if err := x.launchTarget().ValidateGroup(g); err != nil {
 		fail(mesos.TaskStatus_REASON_TASK_GROUP_INVALID, err.Error())
+		return
+	}
+	if x.dropOverQuota(g.Resources, g.Tasks...) {
 		return
 	}
 	run := &protocol.RunTask{Framework: x.framework.Info, Executor: g.Executor}

@@ -21,6 +21,11 @@ func (x *acceptance) convert(op *mesos.Offer_Operation) {
 }
 
 func (x *acceptance) tryConvert(op *mesos.Offer_Operation) error {
+	if x.rules != nil {
+		if err := x.rules.CheckOperation(op); err != nil {
+			return err
+		}
+	}
 	own, err := operation.Upgrade(op, x.agent.Total, x.role)
 	switch {
 	case err != nil:

@@ -32,6 +32,11 @@ func (m *Master) updateCall(l cluster.Link, id uint64, f *cluster.Framework, cal
 		m.Reply(l, id, cluster.StatusForbidden, err.Error())
 		return
 	}
+	info, err := m.confineFramework(info)
+	if err != nil {
+		m.Reply(l, id, cluster.StatusForbidden, err.Error())
+		return
+	}
 	if err := validate.FrameworkUpdate(f.Info, info); err != nil {
 		m.Reply(l, id, cluster.StatusBadRequest, "FrameworkInfo update is not valid: "+err.Error())
 		return

@@ -4,6 +4,7 @@ import (
 	"muster/offers/cluster"
 	"muster/offers/protocol"
 	"muster/offers/registry"
+	"muster/offers/tenant"
 )
 
 // Input is an event for Master.Step. The caller must not modify its messages after passing it in.
@@ -25,6 +26,9 @@ type (
 	}
 	AgentDisconnected struct{ Link cluster.Link }
 
+	// NodeShutDown reports that a node's daemon has stopped, and that its machine is killing the tasks.
+	NodeShutDown struct{ Peer string }
+
 	// GatewayConnected reports a new link from a node's HTTP gateway.
 	GatewayConnected struct {
 		Link cluster.Link
@@ -40,6 +44,12 @@ type (
 	Committed struct {
 		Op  *registry.Op
 		Err error
+	}
+
+	// BuiltInUsage reports how much of a group's quota its services and jobs use. See Master.GroupUsage.
+	BuiltInUsage struct {
+		Group string
+		tenant.Usage
 	}
 
 	// Tick reports that the time returned by Deadline has been reached. Extra Ticks are harmless.
@@ -61,5 +71,9 @@ func (FromGateway) input() {}
 func (GatewayDisconnected) input() {}
 
 func (Committed) input() {}
+
+func (BuiltInUsage) input() {}
+
+func (NodeShutDown) input() {}
 
 func (Tick) input() {}

@@ -14,6 +14,7 @@ import (
 	"muster/offers/protocol"
 	"muster/offers/ratelimit"
 	"muster/offers/registry"
+	"muster/offers/tenant"
 	"muster/offers/timers"
 	"muster/offers/view"
 )
@@ -22,12 +23,14 @@ import (
 // for concurrent use.
 type Master struct {
 	*agents.Lifecycle
-	started  bool
-	roles    *roles
-	rates    *ratelimit.Limiter // rate limits for scheduler calls
-	explains explain.ScanLimiter
-	hoarding *timers.Timer // offer expiry timer; runs while offers are outstanding
-	grants   acl.Grants    // the roles of the cluster's users
+	started      bool
+	roles        *roles
+	rates        *ratelimit.Limiter // rate limits for scheduler calls
+	explains     explain.ScanLimiter
+	hoarding     *timers.Timer // offer expiry timer; runs while offers are outstanding
+	grants       acl.Grants    // the roles of the cluster's users
+	tenants      tenant.Directory
+	builtInUsage map[string]tenant.Usage // by the ID of a group with settings
 }
 
 // New returns a Master that starts from the given replicated state. It takes ownership of state, so the caller must not
@@ -42,12 +45,13 @@ func New(cfg Config, state *registry.State) *Master {
 		cfg.Info = &mesos.MasterInfo{Id: proto.String(cfg.MasterID), Ip: proto.Uint32(0), Port: proto.Uint32(5050)}
 	}
 	m := &Master{
-		Lifecycle: agents.New(cluster.New(cfg, state)),
-		rates:     ratelimit.New(cfg.FrameworkRate, cfg.PrincipalRates, cfg.OthersRate),
+		Lifecycle:    agents.New(cluster.New(cfg, state)),
+		rates:        ratelimit.New(cfg.FrameworkRate, cfg.PrincipalRates, cfg.OthersRate),
+		builtInUsage: map[string]tenant.Usage{},
 	}
 	m.Sessions.Status = m.reconciliationStatus
 	m.roles = &roles{Master: m}
-	m.updateUsers(state.Entries(acl.UsersStore))
+	m.applyAccess(state.Entries(acl.UsersStore), state.Entries(tenant.Store))
 	return m
 }
 
@@ -93,7 +97,7 @@ func (m *Master) Step(now time.Time, in Input) []cluster.Effect {
 		m.LinkClosed(in.Link)
 	case Committed:
 		// A Committed input can also report an operation that this Master did not propose. The Master reacts to such an
-		// operation only if it secures the cluster, or changes members, trusted labels or users.
+		// operation only if it secures the cluster, or changes members, trusted labels, users or groups.
 		if o := in.Op.GetRemoveMember(); o != nil && in.Err == nil {
 			m.MemberRemoved(o.GetPeerId())
 		} else if in.Op.Secures() && in.Err == nil {
@@ -103,11 +107,14 @@ func (m *Master) Step(now time.Time, in Input) []cluster.Effect {
 			m.MemberChanged(member)
 		} else if in.Err == nil && m.Registry.TrustLabels(in.Op.GetAddAssignedToken().GetToken().GetAssignment()) {
 			m.RefreshAgents()
-		} else if users := userEntries(in.Op); users != nil && in.Err == nil {
-			m.updateUsers(users)
-		} else {
+		} else if in.Err != nil || !m.updateAccess(in.Op) {
 			m.CompleteProposal(in.Op, in.Err)
 		}
+	case NodeShutDown:
+		m.NodeShutDown(in.Peer)
+	case BuiltInUsage:
+		m.builtInUsage[in.Group] = in.Usage
+		m.updateBudgets()
 	case Tick:
 		m.tick()
 	}
@@ -136,6 +143,7 @@ func (m *Master) Deadline() time.Time {
 // tick fires due timers, makes offers and inverse offers, and requests a flush of changes to the view.
 func (m *Master) tick() {
 	m.Timers.FireDue(m.Now)
+	m.updateBudgets()
 	m.makeOffers()
 	m.makeInverseOffers()
 	m.Dirty.Flush = true

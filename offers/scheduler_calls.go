@@ -34,6 +34,10 @@ func (m *Master) handleSchedulerCall(l cluster.Link, msg *protocol.Call) {
 			p, f.Info.GetPrincipal()))
 		return
 	}
+	if err := m.checkOwner(f); err != nil {
+		refuse(cluster.StatusForbidden, err.Error())
+		return
+	}
 	if m.QueuedCalls.Add(f, l, msg) {
 		return
 	}

@@ -1,6 +1,8 @@
 package offers
 
 import (
+	"errors"
+
 	"google.golang.org/protobuf/proto"
 
 	"muster/offers/acl"
@@ -81,6 +83,10 @@ func (m *Master) validateSubscription(msg *protocol.Subscribe, call *scheduler.C
 	if err := m.Config.ACLs.Authorize(info.GetPrincipal(), acl.RegisterFrameworks, capability.Roles(info)...); err != nil {
 		return nil, cluster.OfferPreferences{}, err
 	}
+	info, err := m.confineFramework(info)
+	if err != nil {
+		return nil, cluster.OfferPreferences{}, err
+	}
 	w, err := m.preferencesOf(info, call.GetSuppressedRoles(), call.GetOfferConstraints())
 	return info, w, err
 }
@@ -131,8 +137,11 @@ func (m *Master) proposeAdmission(f *cluster.Framework, session string, greet bo
 			return
 		}
 		if err != nil {
-			// Close the stream without an ERROR event, so that the framework can retry.
-			delete(m.Frameworks, f.ID)
+			// Close the stream. Without an ERROR event, the framework can retry.
+			if s := f.Session; errors.Is(err, registry.ErrTooNew) && s != nil && s.Link != nil {
+				m.SendToSession(s.Link.ID, s.ID, cluster.ErrorEvent("Groups cannot run frameworks: "+err.Error()))
+			}
+			m.UnlistFramework(f)
 			m.QueuedCalls.Reject(f)
 			if f.Session != nil {
 				m.Sessions.Close(f.Session)

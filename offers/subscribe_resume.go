@@ -3,6 +3,7 @@ package offers
 import (
 	"time"
 
+	"muster/offers/acl"
 	"muster/offers/cluster"
 	"muster/offers/protocol"
 	"muster/offers/registry"
@@ -35,6 +36,9 @@ func (m *Master) resume(l *cluster.Connection, msg *protocol.Subscribe) {
 	switch {
 	case m.WasRemoved(id):
 		m.RejectSubscription(l, msg.GetSessionId(), registry.ErrFrameworkRemoved.Error())
+		return
+	case f == nil && m.groupOfUser(msg.GetPrincipal())+acl.GroupOf(info) != "", f != nil && m.checkOwner(f) != nil:
+		m.CloseStream(l.ID, msg.GetSessionId()) // only a new subscription applies the group's policy
 		return
 	case f == nil:
 		m.readmit(l, msg, id)

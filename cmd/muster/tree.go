@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/proxy"
 )
 
 // helpGroups lists the top-level commands that `muster --help` shows. Prefer a new subcommand to a new entry.
@@ -78,10 +80,11 @@ var spellings = []struct{ older, recommended string }{
 func arrangeCommands(root *cobra.Command) {
 	root.AddCommand(
 		&cobra.Command{Use: "cluster", Short: "Inspect, back up and recover the cluster"},
-		&cobra.Command{Use: "framework", Short: "Inspect and remove Mesos frameworks"},
+		&cobra.Command{Use: "framework", Short: "Connect, inspect and remove Mesos frameworks"},
 		&cobra.Command{Use: "role", Short: "Share resources with quotas, weights and reservations"},
 		&cobra.Command{Use: "task", Short: "List and stop tasks, read their logs and run commands in them"},
 	)
+	findCommand(root, []string{"framework"}).AddCommand(proxy.Command())
 	for _, s := range spellings {
 		findCommand(root, strings.Fields(s.older)).Hidden = true
 	}

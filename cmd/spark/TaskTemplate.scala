@@ -44,12 +44,14 @@ private class TaskTemplate(sc: SparkContext, settings: Settings, appId: String) 
     val driver = RpcEndpointAddress(
       conf.get(DRIVER_HOST_ADDRESS), conf.get(DRIVER_PORT), CoarseGrainedSchedulerBackend.ENDPOINT_NAME)
     val arguments = Seq("org.apache.spark.executor.CoarseGrainedExecutorBackend", "--driver-url", driver.toString,
-      "--executor-id", executorId, "--hostname", hostname, "--cores", settings.cores.toString, "--app-id", appId)
+      "--executor-id", executorId, "--cores", settings.cores.toString, "--app-id", appId)
     Seq(
       """cd "$MESOS_SANDBOX"""", // an image has its own working directory
       s"SPARK_HOME=$$(cd ${quoteForShell(settings.home)} && pwd)",
       s"""export SPARK_HOME SPARK_LOCAL_DIRS="$${SPARK_LOCAL_DIRS:-$$PWD}"""",
-      """exec "$SPARK_HOME/bin/spark-class" """ + arguments.map(quoteForShell).mkString(" ")
+      s"node=${quoteForShell(hostname)}",
+      """exec "$SPARK_HOME/bin/spark-class" """ + arguments.map(quoteForShell).mkString(" ") +
+        """ --hostname "${MESOS_CONTAINER_IP:-$node}"""" // the variable is set on a container network
     ).mkString(" && ")
   }
 

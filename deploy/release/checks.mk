@@ -55,7 +55,7 @@ test-yarn: muster
 # Tests the cluster manager with a release of pyspark (500 MB): make test-spark PYSPARK=4.0.1.
 PYSPARK ?= 4.3.0
 test-spark test-sharing: export SPARK_HOME = $(CURDIR)/bin/spark-$(PYSPARK)/pyspark
-test-spark: muster bin/spark-$(PYSPARK)
+test-spark: build java bin/spark-$(PYSPARK)
 	$(MAKE) spark
 	$(CHECK_TEST) -timeout=30m -tags spark -run '^TestSpark4$(RUN)' ./deploy/e2e/platforms
 

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -237,7 +238,22 @@ func (s *Step) applyToSpec(spec *isolate.Spec, r *record, h containerDir) error 
 	}
 	spec.Network, spec.Hostname = n, r.Hostname
 	exportSubnet(spec, r)
+	exportAddress(spec)
 	return nil
+}
+
+// exportAddress gives a framework's task the address to advertise, because it cannot bind to the offer's host name.
+func exportAddress(spec *isolate.Spec) {
+	const variable = "MESOS_CONTAINER_IP="
+	if spec.BuiltIn || slices.ContainsFunc(spec.Env, func(v string) bool { return strings.HasPrefix(v, variable) }) {
+		return
+	}
+	for _, n := range spec.Network.Infos {
+		if addresses := n.GetIpAddresses(); len(addresses) > 0 {
+			spec.Env = append(slices.Clip(spec.Env), variable+addresses[0].GetIpAddress())
+			return
+		}
+	}
 }
 
 // detach detaches a container from the CNI networks in its record.

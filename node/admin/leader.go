@@ -110,8 +110,8 @@ func (l *Leader) Lead(t *leader.Term) {
 // Gauges implements leader.Feature.
 func (*Leader) Gauges(func(string, float64)) {}
 
-// maintenanceLoop runs during a term. It advances any CA rotation, and readmits members that are missing from the
-// replicated state after a disaster recovery.
+// maintenanceLoop runs during a term. It advances any CA rotation, readmits members that are missing from the
+// replicated state after a disaster recovery, and removes temporary members that have disappeared.
 func (l *Leader) maintenanceLoop(ctx context.Context) {
 	warn := func(message string, err error) {
 		if err != nil && ctx.Err() == nil && !errors.Is(err, leader.ErrNotLeading) {
@@ -120,6 +120,7 @@ func (l *Leader) maintenanceLoop(ctx context.Context) {
 	}
 	tick := time.NewTicker(authorityTick)
 	defer tick.Stop()
+	var missed absences
 	for elected := time.Now(); ; {
 		select {
 		case <-ctx.Done():
@@ -129,5 +130,6 @@ func (l *Leader) maintenanceLoop(ctx context.Context) {
 		warn("failed to advance the CA rotation", l.advanceRotation(ctx, time.Since(elected) < recentlySeen))
 		warn("failed to readmit a member that joined before the recovery", l.readmitLostMembers(ctx))
 		warn("failed to repeat a demotion from before the recovery", l.repeatLostDemotions(ctx))
+		warn("failed to remove a temporary member", l.removeVanishedMembers(ctx, &missed))
 	}
 }

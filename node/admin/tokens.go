@@ -28,6 +28,9 @@ func (l *Leader) tokenRoutes() []leader.Route {
 }
 
 func (l *Leader) serveNewToken(r *http.Request, o TokenRequest) (any, error) {
+	if o.RemoveAfter != 0 {
+		o.Role = cmp.Or(o.Role, registry.RoleWorker)
+	}
 	leader.ReportChanged(r.Context(), "role="+cmp.Or(o.Role, registry.RoleAny))
 	if err := checkTokenForwarder(r, o.Role); err != nil {
 		return nil, err
@@ -55,7 +58,7 @@ func checkTokenTTL(seconds float64) error {
 }
 
 func tokenView(t *registry.Token) TokenView {
-	v := TokenView{ID: t.GetId(), Role: t.GetRole(), Uses: t.Uses}
+	v := TokenView{ID: t.GetId(), Role: t.GetRole(), Uses: t.Uses, RemoveAfter: t.GetAssignment().GetRemoveAfter()}
 	v.Pool, v.Labels = t.GetAssignment().GetPool(), t.GetAssignment().GetLabels()
 	if t.Expires != nil {
 		v.Expires = time.Unix(0, t.GetExpires()).UTC()
@@ -100,6 +103,12 @@ func (l *Leader) addToken(ctx context.Context, o TokenRequest, token identity.To
 	if err := cmp.Or(checkTokenTTL(o.TTL), err, l.checkNewLabelKeys(o.Labels, "")); err != nil {
 		return TokenView{}, err
 	}
+	if o.RemoveAfter != 0 {
+		if err := l.allowTemporary(ctx, o); err != nil {
+			return TokenView{}, err
+		}
+		assignment.RemoveAfter = &o.RemoveAfter
+	}
 	hash, now := identity.HashSecret(token.Secret), time.Now()
 	t := &registry.Token{
 		Id: proto.String(registry.TokenID(hash)), SecretHash: hash, Role: proto.String(o.Role), Created: proto.Int64(now.UnixNano()),
@@ -111,7 +120,7 @@ func (l *Leader) addToken(ctx context.Context, o TokenRequest, token identity.To
 		t.Expires = proto.Int64(now.Add(time.Duration(o.TTL * float64(time.Second))).UnixNano())
 	}
 	op := &registry.Op{Op: &registry.Op_AddToken{AddToken: &registry.AddToken{Token: t}}}
-	if assignment.Pool != nil || len(assignment.Labels) > 0 {
+	if proto.Size(assignment) > 0 {
 		t.Assignment, op.Op = assignment, &registry.Op_AddAssignedToken{AddAssignedToken: op.GetAddToken()}
 	}
 	if err := l.terms.Current().Commit(ctx, op); err != nil {

@@ -48,15 +48,16 @@ func (a *Agent) register() {
 	a.link.Stale = false
 	full := a.diskUnusable() || len(a.cfg.MissingFeatures) > 0 // leaders of all releases then stop offering the agent
 	m := &protocol.Register{
-		Agent:          a.info(),
-		AttributeTexts: machine.AttributeTexts(a.cfg.Attributes),
-		Version:        proto.String(mesos.Version),
-		Capabilities:   Capabilities(),
-		Incarnation:    &a.incarnation,
-		HttpAddress:    proto.String(net.JoinHostPort(a.cfg.IP, strconv.Itoa(a.cfg.Port))),
-		Oversubscribed: a.inventory.Revocable.Proto(),
-		Withheld:       a.withheld(),
-		DiskFull:       &full,
+		ConfinesFrameworks: new(true),
+		Agent:              a.info(),
+		AttributeTexts:     machine.AttributeTexts(a.cfg.Attributes),
+		Version:            proto.String(mesos.Version),
+		Capabilities:       Capabilities(),
+		Incarnation:        &a.incarnation,
+		HttpAddress:        proto.String(net.JoinHostPort(a.cfg.IP, strconv.Itoa(a.cfg.Port))),
+		Oversubscribed:     a.inventory.Revocable.Proto(),
+		Withheld:           a.withheld(),
+		DiskFull:           &full,
 	}
 	m.AcceptsIdleGuarantees = new(!a.inventory.Contended)
 	m.Oversubscription, m.UnallocatedLimit = a.cfg.Oversubscription.Enum(), a.inventory.UnallocatedLimit.Proto()

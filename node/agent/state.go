@@ -10,7 +10,6 @@ import (
 	"muster/node/agent/apicontainer"
 	"muster/node/agent/sandbox"
 	"muster/node/agent/state"
-	"muster/offers/mesos"
 )
 
 // State returns a snapshot of the agent's state, without waiting for the event loop.
@@ -49,6 +48,9 @@ func (a *Agent) Sandbox(framework, executor, run string) (string, error) {
 	}
 	found := a.published.Sandbox(framework, executor, run)
 	if found == "" {
+		found = a.sandboxes.Find(framework, executor, run)
+	}
+	if found == "" {
 		return "", fmt.Errorf("sandbox of executor %s of framework %s: %w", executor, framework, ErrNoSandbox)
 	}
 	return found, nil
@@ -58,15 +60,4 @@ func (a *Agent) Sandbox(framework, executor, run string) (string, error) {
 func (a *Agent) findContainer(path string) (apicontainer.Parent, bool) {
 	c, known := a.work.ContainerAt(path)
 	return apicontainer.Parent{ID: isolate.ID(path), Directory: c.Directory, User: c.User, Volumes: c.Volumes, Running: c.Running, Exited: c.Exited}, known
-}
-
-// SandboxFramework returns a framework that has current or recent tasks on this agent, or nil.
-func (a *Agent) SandboxFramework(id string) *mesos.FrameworkInfo {
-	s := a.published.Read()
-	for _, t := range slices.Concat(s.Tasks, s.Completed) {
-		if t.Framework.GetId().GetValue() == id {
-			return t.Framework
-		}
-	}
-	return nil
 }

@@ -214,7 +214,7 @@ func (a *Agent) egressOf(t *workload.Task) func() *egress.Policy {
 // prepare returns the function that the start job runs before it starts a container. The function creates the sandbox
 // and applies volume quotas. own lists the volumes to chown to the container's user.
 func (a *Agent) prepare(user string, own []volume.Volume, tasks ...*workload.Task) func(*isolate.Spec) error {
-	useVolumes := a.useVolumes(tasks...)
+	useVolumes, record := a.useVolumes(tasks...), launchRecord(tasks)
 	return func(spec *isolate.Spec) error {
 		if len(spec.Volumes)+len(spec.Container.GetVolumes()) > 0 {
 			a.awaitVolumeChange()
@@ -224,6 +224,11 @@ func (a *Agent) prepare(user string, own []volume.Volume, tasks ...*workload.Tas
 		}
 		if err := a.sandboxes.Create(*spec, a.sandboxOwner(spec.Container, user)); err != nil {
 			return err
+		}
+		if record != nil && spec.Parent == "" {
+			if err := sandbox.RecordLaunch(spec.Sandbox, record); err != nil {
+				return fmt.Errorf("create sandbox: %w", err)
+			}
 		}
 		spec.ChownDirs = a.applyVolumeQuotas(own)
 		crash.At(crash.SandboxCreated)

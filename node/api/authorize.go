@@ -35,7 +35,7 @@ func (s Visibility) Allows(do acl.Action, object string) bool {
 
 func (s Visibility) Framework(f *mesos.FrameworkInfo) bool {
 	if g, _ := s.rules.Grant(s.who); g.Group != "" {
-		return f.GetPrincipal() == acl.BuiltInPrincipal
+		return f.GetPrincipal() == acl.BuiltInPrincipal || g.CoversFramework(f)
 	}
 	return s.Allows(acl.ViewFrameworks, f.GetUser())
 }

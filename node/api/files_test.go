@@ -24,7 +24,7 @@ import (
 // to it.
 type oneSandbox struct{ dir string }
 
-func (oneSandbox) SandboxFramework(string) *mesos.FrameworkInfo { return nil }
+func (oneSandbox) SandboxFramework(_, _ string) *mesos.FrameworkInfo { return nil }
 
 func (oneSandbox) SandboxUser(string, string) string { return "ann" }
 

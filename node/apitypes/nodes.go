@@ -78,8 +78,9 @@ type MemberInfo struct {
 	Address  string `json:"address,omitempty"`  // an IP address of the machine, if known
 	Confined bool   `json:"confined,omitempty"` // see NodeView
 
-	Pool   string            `json:"pool"`
-	Labels map[string]string `json:"labels,omitempty"` // trusted labels
+	Pool      string            `json:"pool"`
+	Labels    map[string]string `json:"labels,omitempty"` // trusted labels
+	Temporary bool              `json:"temporary,omitempty"`
 }
 
 // Identifiers returns the member's names and IDs.

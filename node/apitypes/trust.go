@@ -51,6 +51,9 @@ type TokenRequest struct {
 
 	Pool   string            `json:"pool,omitempty"`   // of the joining nodes [default]
 	Labels map[string]string `json:"labels,omitempty"` // trusted labels
+
+	// RemoveAfter makes the nodes temporary: each is removed after it has been unresponsive for this many seconds.
+	RemoveAfter float64 `json:"remove_after,omitempty"`
 }
 
 // TokenView describes a join token to an operator. The secret token itself is returned only when it is created.
@@ -65,5 +68,6 @@ type TokenView struct {
 	Pool   string            `json:"pool,omitempty"`   // empty for the default pool
 	Labels map[string]string `json:"labels,omitempty"` // trusted labels
 
-	Replaces string `json:"replaces,omitempty"` // name of the member that the joining node replaces
+	RemoveAfter float64 `json:"remove_after,omitempty"` // see TokenRequest
+	Replaces    string  `json:"replaces,omitempty"`     // name of the member that the joining node replaces
 }

@@ -42,7 +42,7 @@ type Config struct {
 	Principal string        // for HTTP basic authentication; none if empty
 	Secret    string        // the principal's password
 	Token     string        // an API token or an executor's token, used instead of a principal
-	Silence   time.Duration // idle timeout of event streams [75s, five Mesos heartbeats]
+	Silence   time.Duration // idle timeout of event streams [two heartbeats for a framework's, otherwise 75s]
 	// Patience is how long a call may be pending before the client probes the node's health. It is also the probe's
 	// timeout [never probe].
 	Patience  time.Duration
@@ -86,9 +86,6 @@ func New(cfg Config) (*Client, error) {
 	}
 	if cfg.Format != Protobuf && cfg.Format != JSON {
 		return nil, fmt.Errorf("unknown format %q", cfg.Format)
-	}
-	if cfg.Silence == 0 {
-		cfg.Silence = 75 * time.Second
 	}
 	if cfg.Transport == nil {
 		trust, err := tlsConfigForCA(cfg.CA, cfg.CAText)
@@ -264,12 +261,7 @@ func (c *Client) do(ctx context.Context, method, path string, body io.Reader, he
 	for name, values := range header {
 		req.Header[name] = values
 	}
-	if c.cfg.Principal != "" {
-		req.SetBasicAuth(c.cfg.Principal, c.cfg.Secret)
-	}
-	if c.cfg.Token != "" {
-		req.Header.Set("Authorization", "Bearer "+c.cfg.Token)
-	}
+	c.addCredentials(req)
 	resp, err := c.http.Do(req)
 	if err != nil {
 		if ctx.Err() != nil {
@@ -293,6 +285,24 @@ func (c *Client) do(ctx context.Context, method, path string, body io.Reader, he
 		}
 	}
 	return resp, nil
+}
+
+func (c *Client) addCredentials(req *http.Request) {
+	if c.cfg.Principal != "" {
+		req.SetBasicAuth(c.cfg.Principal, c.cfg.Secret)
+	}
+	if c.cfg.Token != "" {
+		req.Header.Set("Authorization", "Bearer "+c.cfg.Token)
+	}
+}
+
+// Forward sends another client's request to the node with c's credentials. It returns the response, whatever its status.
+func (c *Client) Forward(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.URL.Scheme, r.URL.Host, r.Host = c.base.Scheme, c.base.Host, ""
+	r.Header.Del("Authorization")
+	c.addCredentials(r)
+	return c.cfg.Transport.RoundTrip(r)
 }
 
 // warningText returns the text of a header such as `299 muster "text"` (RFC 7234, 5.5).

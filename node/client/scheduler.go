@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"sync/atomic"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -56,6 +57,9 @@ func (s *Session) Next() (*scheduler.Event, error) {
 	e, err := s.Stream.Next()
 	if err == nil && e.GetType() == scheduler.Event_SUBSCRIBED {
 		s.framework.Store(e.GetSubscribed().GetFrameworkId())
+		if seconds := e.GetSubscribed().GetHeartbeatIntervalSeconds(); seconds > 0 && s.client.cfg.Silence == 0 {
+			s.limit = time.Duration(2 * min(max(seconds, 1), 86400) * float64(time.Second))
+		}
 	}
 	return e, err
 }
@@ -74,6 +78,11 @@ func (s *Session) Call(ctx context.Context, call *scheduler.Call) error {
 	header := s.client.callHeader()
 	if s.id != "" {
 		header[http.CanonicalHeaderKey(StreamHeader)] = []string{s.id}
+	}
+	if s.run != nil && s.client.cfg.Silence == 0 { // Run cannot leave an unresponsive node while Handle waits for it
+		limited, cancel := context.WithTimeoutCause(ctx, schedulerSilence, fmt.Errorf("%w: %w", ErrDisconnected, ErrFrozen))
+		defer cancel()
+		ctx = limited
 	}
 	err := s.client.call(ctx, schedulerPath, call, nil, header)
 	if s.run != nil {

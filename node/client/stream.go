@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,11 @@ var ErrSilent = errors.New("stream timed out waiting for a heartbeat")
 
 // ErrClosed is returned after a stream has been closed locally.
 var ErrClosed = errors.New("stream is closed")
+
+const (
+	defaultSilence   = 75 * time.Second
+	schedulerSilence = 30 * time.Second // two heartbeats, until SUBSCRIBED announces their interval
+)
 
 // message constrains a type parameter to *E, where E is a generated protobuf message.
 type message[E any] interface {
@@ -40,8 +46,11 @@ type Stream[E any, P message[E]] struct {
 // open sends a call whose response is a stream. The stream is closed when ctx is canceled.
 func open[E any, P message[E]](ctx context.Context, c *Client, path string, call proto.Message) (*Stream[E, P], error) {
 	inner, cancel := context.WithCancelCause(ctx)
-	// The idle timeout also applies to the response headers.
-	silence := time.AfterFunc(c.cfg.Silence, func() { cancel(fmt.Errorf("%w for %s", ErrSilent, c.cfg.Silence)) })
+	limit := cmp.Or(c.cfg.Silence, defaultSilence)
+	if path == schedulerPath {
+		limit = cmp.Or(c.cfg.Silence, schedulerSilence)
+	}
+	silence := time.AfterFunc(limit, func() { cancel(ErrSilent) }) // it also applies to the response headers
 	resp, err := c.post(inner, path, call, c.callHeader())
 	if err != nil {
 		silence.Stop()
@@ -50,7 +59,7 @@ func open[E any, P message[E]](ctx context.Context, c *Client, path string, call
 	}
 	return &Stream[E, P]{
 		ended: func() error { return context.Cause(inner) }, cancel: cancel, header: resp.Header, body: resp.Body,
-		records: c.newReader(resp.Body), silence: silence, limit: c.cfg.Silence,
+		records: c.newReader(resp.Body), silence: silence, limit: limit,
 	}, nil
 }
 

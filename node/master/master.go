@@ -20,6 +20,7 @@ import (
 	"muster/offers/mesos/scheduler"
 	"muster/offers/protocol"
 	"muster/offers/registry"
+	"muster/offers/tenant"
 	"muster/offers/view"
 )
 
@@ -42,6 +43,8 @@ type Config struct {
 	OnAllocation func(late, took time.Duration)
 	// OnRegister is called with each agent's registration before the core handles it. It may be nil.
 	OnRegister func(peer string, m *protocol.Register)
+	// Ledger returns the current term's usage of the groups' quotas. It may be nil.
+	Ledger func() *tenant.Ledger
 	// Record configures the recording of each leadership term's inputs [disabled].
 	Record recording.Config
 	// WallClock is the system clock, which may be stepped at any time [time.Now].
@@ -95,7 +98,11 @@ func (m *Master) Lead(ctx context.Context, term uint64, facts *registry.State) {
 		recorder = recording.New(m.cfg.Record, cfg, facts.Clone(), m.log)
 	}
 	ReserveHeap(len(facts.Agents()))
-	r := newLeaderTerm(ctx, m, offers.New(cfg, facts), term)
+	core := offers.New(cfg, facts)
+	r := newLeaderTerm(ctx, m, core, term)
+	if m.cfg.Ledger != nil {
+		r.quotas.ledger, r.quotas.groupUsage = m.cfg.Ledger(), core.GroupUsage
+	}
 	r.recorder = recorder
 	if m.cfg.CompletedTasks != nil {
 		r.before = m.cfg.CompletedTasks()
@@ -119,6 +126,15 @@ func (m *Master) NotifyCommitted(op *registry.Op) {
 	if r := m.current.Load(); r != nil {
 		r.committed.put(offers.Committed{Op: op})
 	}
+}
+
+// NotifyShutdown passes offers.NodeShutDown to the core. It returns false if this node is not the leader.
+func (m *Master) NotifyShutdown(peer string) bool {
+	r := m.current.Load()
+	if r != nil {
+		r.committed.put(offers.NodeShutDown{Peer: peer})
+	}
+	return r != nil
 }
 
 // AgentAcceptor returns the port for agent links.
@@ -159,6 +175,7 @@ type leaderTerm struct {
 
 	before    []*mesos.Task                 // tasks completed under the previous leader; nil once run has published them
 	inherited inherited                     // owned by run
+	quotas    quotaExchange                 // owned by run
 	position  uint64                        // number of view events published; owned by run
 	committed *mailbox[offers.Input]        // results of Raft proposals; limited by the number of pending proposals
 	published *mailbox[*protocol.ViewEvent] // view events to apply; unbounded, but drained faster than it fills
@@ -171,7 +188,7 @@ type leaderTerm struct {
 
 func newLeaderTerm(ctx context.Context, m *Master, core core, term uint64) *leaderTerm {
 	ctx, end := context.WithCancelCause(ctx)
-	return &leaderTerm{
+	r := &leaderTerm{
 		ctx: ctx, cancel: end, m: m, term: term, core: core, clock: newClock(m.cfg.WallClock),
 		inbox:     newInbox(),
 		replica:   link.NewReplica(),
@@ -182,6 +199,8 @@ func newLeaderTerm(ctx context.Context, m *Master, core core, term uint64) *lead
 		agents:    map[offers.Link]link.Sender[*protocol.MasterToAgent]{},
 		gateways:  map[offers.Link]link.Sender[*protocol.MasterToGateway]{},
 	}
+	r.quotas = quotaExchange{step: r.step, sent: map[string]tenant.Usage{}}
+	return r
 }
 
 // run is the main loop of a leadership term. It is the only goroutine that calls the state machine.
@@ -193,7 +212,7 @@ func (r *leaderTerm) run() {
 	// Use a closed channel for ticks that are already due. It is ready immediately, whereas a timer fires late in a
 	// busy process.
 	close(due)
-	r.step(offers.Start{})
+	r.quotas.run(offers.Start{})
 	r.inherit(r.before)
 	r.before = nil
 	r.position++
@@ -217,8 +236,9 @@ func (r *leaderTerm) run() {
 			tell()
 		case <-running.C:
 			r.clock.now()
+			r.quotas.run()
 		case <-tick:
-			r.step(offers.Tick{})
+			r.quotas.run(offers.Tick{})
 		}
 	}
 }
@@ -241,7 +261,11 @@ func (r *leaderTerm) processBatch() {
 		if _, ok := in.(offers.AgentConnected); ok {
 			r.processCommits() // the core must know the node's pool before its agent registers
 		}
-		r.step(in)
+		if g, ok := in.(offers.FromGateway); ok && g.Message.GetCall().GetCall().GetAccept() != nil {
+			r.quotas.run(in)
+		} else {
+			r.step(in)
+		}
 	}
 	r.inbox.signal()
 }

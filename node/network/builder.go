@@ -11,13 +11,13 @@ import (
 	"time"
 
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/tenant"
 	"muster/node/netmap"
 	"muster/node/netmap/exposed"
 	"muster/node/network/backends"
 	"muster/node/network/ipam"
 	"muster/offers/acl"
 	"muster/offers/registry"
+	"muster/offers/tenant"
 	"muster/offers/view"
 )
 

@@ -6,11 +6,11 @@ import (
 	"slices"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/tenant"
 	"muster/node/netmap"
 	"muster/node/netmap/exposed"
 	"muster/offers/mesos"
 	"muster/offers/registry"
+	"muster/offers/tenant"
 )
 
 // A tenant that listens on a port which a node offers can block the task that gets this port, or receive its traffic.

@@ -8,11 +8,11 @@ import (
 	"slices"
 
 	"muster/isolate/egress"
-	"muster/node/frameworks/tenant"
 	"muster/node/netmap"
 	"muster/node/network/rules"
 	"muster/offers/acl"
 	"muster/offers/mesos"
+	"muster/offers/tenant"
 )
 
 // Egress returns the limits of the connections that this node makes for the service or job with the given path. It

@@ -9,6 +9,7 @@ import (
 	"muster/node/network/ipam"
 	"muster/node/network/rules"
 	"muster/offers/acl"
+	"muster/offers/tenant"
 )
 
 // Kernel is the part of *cluster.Network that a node uses.
@@ -42,9 +43,9 @@ func (f *Feature) RemoveRules() error {
 func (f *Feature) outermostContainers() map[string]string {
 	containers := map[string]string{}
 	for _, t := range f.cfg.Agent.State().Tasks {
-		task := t.Task.GetTaskId().GetValue()
+		task := tenant.BackendID(t.Framework, t.Task.GetTaskId().GetValue())
 		if outermost, _, _ := strings.Cut(t.ContainerID, "."); t.Running &&
-			t.Framework.GetPrincipal() == acl.BuiltInPrincipal {
+			(t.Framework.GetPrincipal() == acl.BuiltInPrincipal || acl.GroupOf(t.Framework) != "") {
 			containers[task], containers[placement.InstanceOfTask(task)] = outermost, outermost
 		}
 	}

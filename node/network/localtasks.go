@@ -12,11 +12,11 @@ import (
 	"muster/isolate/network/cluster"
 	"muster/node/agent/state"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/tenant"
 	"muster/node/netmap"
 	"muster/node/network/dns/nameserver"
 	"muster/node/network/rules"
 	"muster/offers/mesos"
+	"muster/offers/tenant"
 )
 
 // ProtectTask applies allowFrom, group isolation and Compose networks to a task before its command starts. It also
@@ -105,10 +105,13 @@ func (f *Feature) localTasks() (all []rules.LocalTask) {
 	return all
 }
 
-// localTask returns false for a task that has no container, or belongs to no service or job.
+// localTask returns false for a task that has no container, or belongs to no service, job or group.
 func (f *Feature) localTask(t *state.Task) (rules.LocalTask, bool) {
 	id := t.Task.GetTaskId().GetValue()
-	local := rules.LocalTask{Backend: id, Path: tenant.PathOfTask(t.Framework, id), Job: t.Framework.GetName() == "metronome"}
+	local := rules.LocalTask{
+		Backend: tenant.BackendID(t.Framework, id), Path: tenant.PathOfTask(t.Framework, id),
+		Job: t.Framework.GetName() != "marathon",
+	}
 	if local.Path == "" || t.ContainerID == "" || t.Task.GetState().Terminal() {
 		return local, false
 	}

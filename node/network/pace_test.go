@@ -7,11 +7,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/node/frameworks/tenant"
 	"muster/node/netmap"
 	"muster/node/network/replica"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
+	"muster/offers/tenant"
 )
 
 // countVersions counts the versions of a follower's map until the test finishes.

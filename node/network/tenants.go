@@ -1,8 +1,8 @@
 package network
 
 import (
-	"muster/node/frameworks/tenant"
 	"muster/node/netmap"
+	"muster/offers/tenant"
 )
 
 // Tenants returns the tenants with their allowances and pools, as this node last received them. It needs no leader.

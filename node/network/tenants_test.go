@@ -4,9 +4,9 @@ import (
 	"reflect"
 	"testing"
 
-	"muster/node/frameworks/tenant"
 	"muster/node/netmap"
 	"muster/node/network/backends"
+	"muster/offers/tenant"
 )
 
 func TestMapCarriesAllowancesAndPoolsOfGroups(t *testing.T) {

@@ -8,12 +8,12 @@ import (
 	"golang.org/x/time/rate"
 
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/tenant"
 	"muster/node/netmap/exposed"
 	"muster/node/network/backends"
 	"muster/offers/acl"
 	"muster/offers/protocol"
 	"muster/offers/registry"
+	"muster/offers/tenant"
 )
 
 // startBurst is the number of events of starting tasks that each cause a build, before further ones are batched.

@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/tenant"
 	"muster/node/netmap/exposed"
 	"muster/node/network/ipam"
 	"muster/offers/acl"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
+	"muster/offers/tenant"
 )
 
 func TestOnlyInputsOfTheMapCauseABuildAndJoinsWait(t *testing.T) {

@@ -20,7 +20,7 @@ func (p *Peers) Members() []MemberInfo {
 			out = append(out, MemberInfo{
 				Peer: m.GetPeerId(), Name: m.GetName(), Role: cmp.Or(m.GetRole(), registry.RoleAny), Joined: time.Unix(0, m.GetJoined()).UTC(), Token: m.GetTokenId(),
 				Pool: cmp.Or(m.GetAssignment().GetPool(), pool.Default), Labels: m.GetAssignment().GetLabels(),
-				Confined: s.Secured() && !registry.MayVote(m.GetRole()),
+				Confined: s.Secured() && !registry.MayVote(m.GetRole()), Temporary: m.IsTemporary(),
 			})
 		}
 	})
@@ -34,4 +34,10 @@ func (p *Peers) Members() []MemberInfo {
 	}
 	slices.SortFunc(out, func(a, b MemberInfo) int { return strings.Compare(a.Name, b.Name) })
 	return out
+}
+
+// IsTemporary reports whether a member is removed automatically after it disappears.
+func (p *Peers) IsTemporary(peer string) (temporary bool) {
+	p.quorum.Read(func(s *registry.State) { temporary = s.Member(peer).IsTemporary() })
+	return temporary
 }

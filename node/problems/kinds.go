@@ -16,6 +16,7 @@ const (
 	ServiceExceedsPolicy  Kind = "service_exceeds_policy"
 	JobExceedsPolicy      Kind = "job_exceeds_policy"
 	JobFailed             Kind = "job_failed"
+	JobFailing            Kind = "job_failing"
 	JobQuarantined        Kind = "job_quarantined"
 	SchedulerFailing      Kind = "scheduler_failing"
 	KubernetesDegraded    Kind = "kubernetes_degraded"
@@ -101,7 +102,8 @@ var kinds = map[Kind]struct {
 		"it keeps running; correct it or see `muster group set`, unless only admins should change it"},
 	JobExceedsPolicy: {Info, "job", "groups", "Job $ exceeds the policy of its group",
 		"it keeps running; correct it or see `muster group set`, unless only admins should change it"},
-	JobFailed: {Warning, "job", "jobs", "Job $ failed", "see `muster job show $` and `muster job logs $`"},
+	JobFailed:  {Warning, "job", "jobs", "Job $ failed", "see `muster job show $` and `muster job logs $`"},
+	JobFailing: {Warning, "job", "jobs", "Job $ has failing items", "see `muster job show $` and `muster job logs $`"},
 	JobQuarantined: {Critical, "job", "jobs", "Job $ is quarantined",
 		"submit a corrected definition, or delete it"},
 	SchedulerFailing: {Critical, "scheduler", "schedulers", "The scheduler of $ is failing",

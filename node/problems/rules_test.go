@@ -42,6 +42,7 @@ var ruleTests = [][2]string{
 		"service_down:a service_matches_no_node:c service_degraded:b service_degraded:d"},
 	{`'jobs': [{'id': 'a', 'state': 'failed', 'ended': UNIX}, {'id': 'b', 'state': 'failed', 'ended': 1, 'due': 2},
 		{'id': 'old', 'state': 'failed', 'ended': 1}]`, "job_failed:a job_failed:b"},
+	{`'jobs': [{'id': 'a', 'failing': 'items 1-3'}]`, "job_failing:a"},
 	{`'schedulers': [{'name': 'jobs', 'lastCrash': 'x', 'quarantined': [{'id': 'j', 'reason': 'x'}]},
 		{'name': 'services', 'subscribeError': 'x', 'quarantined': [{'id': 's', 'reason': 'x'}]}]`,
 		"job_quarantined:j scheduler_failing:services service_quarantined:s scheduler_failing:jobs"},

@@ -118,6 +118,7 @@ type Job struct {
 	State, Why  string   // of the last finished run; State is "failed" if that failed
 	Ended, Due  UnixTime // of the last finished run, and the next scheduled one
 	LastSuccess UnixTime
+	Failing     string // which items of an active run keep failing
 }
 
 // Scheduler is the health of a built-in scheduler.

@@ -38,6 +38,9 @@ func (f *findings) checkService(s Service, crashes crashHistory) {
 
 func (f *findings) checkJobs(s *Snapshot) {
 	for _, j := range s.Jobs {
+		if j.Failing != "" {
+			f.add(JobFailing, j.ID, j.Failing)
+		}
 		if j.State == "failed" && (j.Due > 0 || s.Time.Sub(j.Ended.time()) < manualJobExpiry) {
 			f.add(JobFailed, j.ID, cmp.Or(j.Why, "its last run failed")).Since = j.Ended.time()
 		}

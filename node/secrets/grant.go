@@ -13,6 +13,7 @@ import (
 	"muster/isolate/secret"
 	"muster/node/agentguard"
 	"muster/node/secrets/catalog"
+	"muster/offers/acl"
 	"muster/offers/claim"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
@@ -28,6 +29,7 @@ type Launch struct {
 	Secured bool
 
 	holder agentguard.Work
+	group  string // of the framework
 }
 
 // heldBy returns the Launch for one task or executor, which is given by the name of its claim.
@@ -39,9 +41,10 @@ func (l Launch) heldBy(run *protocol.RunTask, name string) Launch {
 }
 
 // Grant returns run with the grants for the secrets and configs that its tasks reference. It returns run itself if they
-// need none. Scopes are checked against the role to which a task's resources are allocated, which the master has
-// validated. Nothing that a framework can choose freely, such as labels or names, has an effect.
+// need none. Scopes are checked against the role to which a task's resources are allocated, and against the
+// framework's group. The master has validated both. Nothing that a framework can choose freely has an effect.
 func (s *Store) Grant(l Launch, run *protocol.RunTask) *protocol.RunTask {
+	l.group = acl.GroupOf(run.GetFramework())
 	byTask := map[string][]byte{}
 	var forExecutor []byte
 	for _, t := range run.GetTasks() {
@@ -117,7 +120,7 @@ func (s *Store) grantAll(l Launch, role string, references []*mesos.Secret_Refer
 func (s *Store) grant(g *secret.Grant, l Launch, role string, r catalog.Reference) error {
 	item, err := s.record(r.Kind, r.Name)
 	if err == nil && (!l.BuiltIn || r.Version == 0) {
-		err = item.CheckScope(catalog.Consumer{Role: role})
+		err = item.CheckScope(catalog.Consumer{Group: l.group, Role: role})
 	}
 	if err != nil {
 		return err

@@ -106,6 +106,9 @@ func reserver(r *mesos.Resource) string    { return r.LastReservation().GetPrinc
 func (r *Rules) AuthorizeCall(principal string, call *master.Call, f *mesos.FrameworkInfo) error {
 	switch call.GetType() {
 	case master.Call_TEARDOWN:
+		if g, _ := r.Grant(principal); g.Role == Deployer && GroupOf(f) != "" && g.CoversFramework(f) {
+			return nil
+		}
 		if f != nil {
 			return r.Authorize(principal, teardownFrameworks, f.GetPrincipal())
 		}

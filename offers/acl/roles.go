@@ -62,7 +62,7 @@ var deployerActions = map[Action]scope{
 	RunTasks: alsoInGroup, LaunchSessionAs: alsoInGroup, LaunchSessionUnder: alsoInGroup, AttachInput: alsoInGroup,
 	AttachOutput: alsoInGroup, WaitNested: alsoInGroup, KillNested: alsoInGroup, RemoveNested: alsoInGroup,
 	LaunchNestedAs: wholeCluster, LaunchNestedUnder: wholeCluster,
-	RegisterFrameworks: wholeCluster, reserveResources: wholeCluster, createVolumes: wholeCluster,
+	RegisterFrameworks: alsoInGroup, reserveResources: wholeCluster, createVolumes: wholeCluster,
 	resizeVolumes: wholeCluster, teardownFrameworks: ownObjects, unreserveResources: ownObjects,
 	destroyVolumes: ownObjects,
 }
@@ -89,14 +89,14 @@ func (g Grant) CoversGroup(id string) bool { return id == g.Group || g.Covers(id
 // CoversJob reports whether the grant's group contains a job. The job shop.backup belongs to the group /shop.
 func (g Grant) CoversJob(id string) bool { return g.Covers("/" + strings.ReplaceAll(id, ".", "/")) }
 
-// CoversTask reports whether a task or executor belongs to a service or job in the grant's group. The IDs of those
-// tasks begin with the ID of the service or job.
+// CoversTask reports whether a task or executor belongs to the grant's group. The task IDs of a service or job begin
+// with its ID.
 func (g Grant) CoversTask(f *mesos.FrameworkInfo, id string) bool {
 	switch {
 	case g.Group == "":
 		return true
 	case f.GetPrincipal() != BuiltInPrincipal:
-		return false
+		return g.CoversFramework(f)
 	case f.GetName() == "marathon":
 		return g.Covers("/" + strings.ReplaceAll(id, "_", "/"))
 	case f.GetName() == "metronome":

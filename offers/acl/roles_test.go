@@ -36,7 +36,7 @@ func TestRolesReplaceRules(t *testing.T) {
 			r.Allows("deployer", teardownFrameworks, BuiltInPrincipal) {
 			t.Error("want a deployer to tear down only its own frameworks")
 		}
-		if r.Allows("shop", RegisterFrameworks, "*") || r.Allows("deployer", ManageCluster, "") {
+		if r.Allows("shop", reserveResources, "*") || r.Allows("deployer", ManageCluster, "") {
 			t.Error("a deployer has too many rights")
 		}
 	}

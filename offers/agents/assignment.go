@@ -55,6 +55,9 @@ func assignedAttributes(member *registry.AdmitMember) map[string]string {
 	if !registry.MayVote(member.GetRole()) {
 		assigned[pool.RoleAttribute] = registry.RoleWorker
 	}
+	if member.IsTemporary() {
+		assigned[pool.TemporaryAttribute] = "true"
+	}
 	return assigned
 }
 

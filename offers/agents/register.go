@@ -278,6 +278,7 @@ func (m *Lifecycle) applyAgentInfo(a *cluster.Agent, l *cluster.Connection, reg 
 	a.Revocable = m.offeredEstimate(a)
 	a.Peer, a.Incarnation = l.Peer, reg.GetIncarnation()
 	a.Version, a.Address, a.Caps = reg.GetVersion(), reg.GetHttpAddress(), reg.GetCapabilities()
+	a.ConfinesFrameworks = reg.GetConfinesFrameworks()
 	a.Withheld, a.DiskFull = reg.GetWithheld(), reg.GetDiskFull()
 	a.TLSOnly, a.URL = reg.GetTlsOnly(), nil
 	if l.Peer != "" {

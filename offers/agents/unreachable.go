@@ -17,6 +17,17 @@ func (m *Lifecycle) markUnreachable(a *cluster.Agent, why string) {
 	m.commitRemoval(a.ID, markUnreachable(a.ID, since), func() { m.agentUnreachable(a, since, why) })
 }
 
+// NodeShutDown marks a node's agent unreachable without waiting for a timeout.
+func (m *Lifecycle) NodeShutDown(peer string) {
+	switch id := m.peers[peer]; {
+	case m.HasPendingChange(id):
+	case m.Agents[id] != nil:
+		m.markUnreachable(m.Agents[id], "it has shut down")
+	case m.Recovered[id] != nil:
+		m.markRecoveredUnreachable(id, m.Recovered[id])
+	}
+}
+
 // agentUnreachable removes an agent that was marked unreachable, rescinds its offers and sends status updates for its
 // tasks. The tasks are stored as unreachable in case the agent returns.
 // Mesos: src/master/master.cpp, Master::__removeSlave.

@@ -33,6 +33,7 @@ type FrameworkOptions struct {
 	MinAllocatable map[string][]resource.Quantities // overrides Config.MinAllocatable, by role
 	Constraints    constraints.ByRole               // offer constraints, by role
 	Pools          pool.Selector                    // the node pools that may be offered
+	Confined       bool                             // the framework belongs to a group; see SetBudget
 	Active         bool                             // the framework is connected
 }
 
@@ -44,6 +45,7 @@ type AgentOptions struct {
 	Attributes []*mesos.Attribute
 	Domain     *mesos.DomainInfo
 
+	NoConfinement       bool // an old agent that does not isolate the frameworks of groups
 	NoMultiRole         bool // an old agent without the MULTI_ROLE capability
 	NoHierarchicalRoles bool // an old agent without the HIERARCHICAL_ROLE capability
 }

@@ -172,6 +172,9 @@ func (e *explainer) whyTooLittle() cause {
 // whyReduced names the quota that makes the client's offer smaller than the agent's free resources, if there is one. A
 // framework often declines an offer for that reason.
 func (e *explainer) whyReduced() string {
+	if b := e.client.framework.budget; b != nil && !b.Ordinary.Contains(chargeable(&e.agent.available)) {
+		return fmt.Sprintf("the quota of its group leaves only %s", b.Ordinary)
+	}
 	if !e.cut {
 		return ""
 	}

@@ -21,6 +21,7 @@ type framework struct {
 	rationUsed bool // the framework is limited to one offer and has received it
 	caps       capability.Set
 	pools      pool.Selector
+	budget     *Budget   // nil unless the framework belongs to a group
 	clients    []*client // sorted by role
 	offers     int       // temporary counter for run.byFramework
 }
@@ -229,6 +230,9 @@ func (a *Allocator) subscribedClients(id string, roles []string) []*client {
 func (a *Allocator) configure(f *framework, o FrameworkOptions) {
 	a.revision++
 	f.caps, f.pools, f.active = o.Capabilities, o.Pools, o.Active
+	if o.Confined && f.budget == nil {
+		f.budget = &Budget{Paused: true}
+	}
 	for _, c := range f.clients {
 		c.subscribed, c.suppressed = false, false
 	}

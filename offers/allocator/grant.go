@@ -31,7 +31,7 @@ func (a *Allocator) Grant(now time.Time, o Offer) bool {
 func (a *Allocator) GrantReserved(now time.Time, o Offer) bool {
 	a.advanceClock(now)
 	f, ag := a.known(o.Framework), a.agents[o.Agent]
-	if f == nil || ag == nil || !f.pools.Includes(ag.pool) {
+	if f == nil || ag == nil || !f.pools.Includes(ag.pool) || f.budget != nil {
 		return false
 	}
 	c, set := f.find(o.Role), o.Resources.Unallocate()

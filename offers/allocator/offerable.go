@@ -116,7 +116,11 @@ func (r *run) computeView(v *view, class int) {
 	if r.cut {
 		set = set.Chop(r.quotaRemaining)
 	}
-	set = readableBy(set, class)
+	r.fillView(v, readableBy(set, class))
+}
+
+// fillView sets the resources of v, and returns v.
+func (r *run) fillView(v *view, set resource.Set) *view {
 	r.viewCount++
 	v.ready, v.set, v.number = true, set, r.viewCount
 	v.enough = enough(set, r.cfg.MinAllocatable)
@@ -126,6 +130,7 @@ func (r *run) computeView(v *view, class int) {
 			v.refusals = append(v.refusals, refusal)
 		}
 	}
+	return v
 }
 
 // readableBy returns the resources in set that a framework of the given capability class supports.

@@ -296,12 +296,19 @@ func (r *run) consider(c *client) bool {
 // evaluate returns the resources of the current agent for which the framework is eligible. The returned reason is
 // OfferDue if these resources can be offered.
 func (r *run) evaluate(c *client) (*view, Reason) {
-	if (r.agent.restricted || c.framework.pools != nil) && r.agent.incompatibility(c, &r.cfg) != "" {
+	budget := c.framework.budget
+	if (r.agent.restricted || c.framework.pools != nil || budget != nil) && r.agent.incompatibility(c, &r.cfg) != "" {
 		return nil, Incompatible
 	}
 	v := r.view(classOf(c.framework.caps))
 	if c.minimum == nil && !v.enough || c.minimum != nil && !enough(v.set, c.minimum) {
 		return v, BelowMinimum
+	}
+	if budget != nil {
+		v = r.fillView(&view{}, budget.trim(v.set))
+		if !enough(v.set, r.minimum(c)) {
+			return v, GroupQuotaLimited
+		}
 	}
 	for _, refusal := range v.refusals {
 		if refusal.has(c.slot) {
@@ -325,6 +332,9 @@ func (r *run) offer(c *client, set resource.Set) {
 	allocated := set.Allocate(c.role.name)
 	r.out, r.to = append(r.out, Offer{c.framework.id, c.role.name, ag.id, allocated}), append(r.to, c.framework)
 	r.grant(c, ag, allocated)
+	if c.framework.budget != nil {
+		c.framework.budget.subtract(set)
+	}
 	c.framework.rationUsed = c.framework.rationed
 	c.countAllocation()
 	if r.freshTree != nil {

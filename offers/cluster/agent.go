@@ -8,6 +8,7 @@ import (
 	"muster/offers/allocator"
 	"muster/offers/mesos"
 	"muster/offers/operation"
+	"muster/offers/pool"
 	"muster/offers/protocol"
 	"muster/offers/resource"
 	"muster/offers/task"
@@ -45,7 +46,8 @@ type Agent struct {
 	Allocated     resource.Set  // resources used by tasks and executors
 	Offered       resource.Set
 
-	Lending Lending
+	Lending            Lending
+	ConfinesFrameworks bool // see protocol.Register
 
 	Tasks               task.List
 	completedTaskHashes []uint64                             // hashes of the tasks that finished before registration
@@ -130,7 +132,10 @@ func (a *Agent) UsedBy(used []allocator.Usage) []allocator.Usage {
 
 // ValidationState returns the agent state that is needed to validate an operation.
 func (a *Agent) ValidationState() *validate.Agent {
-	return &validate.Agent{ID: a.ID, Capabilities: a.Caps, Total: a.Total, Allocated: a.Allocated}
+	return &validate.Agent{
+		ID: a.ID, Capabilities: a.Caps, Total: a.Total, Allocated: a.Allocated,
+		Temporary: pool.IsTemporary(a.Info.GetAttributes()),
+	}
 }
 
 // Available returns the agent's resources that are neither used nor offered.

@@ -17,6 +17,7 @@ func (f *Framework) Options() allocator.FrameworkOptions {
 		MinAllocatable: minAllocatable(f.Info),
 		Constraints:    f.Compiled,
 		Pools:          pool.OfFramework(f.Info),
+		Confined:       f.Group != "",
 	}
 }
 
@@ -46,6 +47,7 @@ func (a *Agent) Options() allocator.AgentOptions {
 	return allocator.AgentOptions{
 		Hostname: a.Info.GetHostname(), Total: a.Capacity(), Duplicated: a.Lending.Unallocated.Quantities(),
 		Attributes: a.Info.GetAttributes(), Domain: a.Info.GetDomain(),
+		NoConfinement:       !a.ConfinesFrameworks,
 		NoMultiRole:         !a.HasCapability(mesos.AgentInfo_Capability_MULTI_ROLE),
 		NoHierarchicalRoles: !a.HasCapability(mesos.AgentInfo_Capability_HIERARCHICAL_ROLE),
 	}

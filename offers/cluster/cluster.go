@@ -40,6 +40,7 @@ type Cluster struct {
 	Operations          *operations
 	UnreachableTasks    unreachableTasks
 	ExecutorAgents      Index[string, *Agent]      // agents that have executors, by framework ID
+	GroupFrameworks     Index[string, *Framework]  // the frameworks that belong to a group, by group
 	ResumableSessions   Index[string, *Framework]  // frameworks by their stored session ID at election time
 	AwaitingTaskStatus  Index[string, string]      // IDs of frameworks that have a PendingTask, by agent ID
 	OnWorkRemoved       func(*Agent)               // called after a task or operation is removed from an agent
@@ -63,6 +64,7 @@ func New(cfg Config, state *registry.State) *Cluster {
 		Removed:            map[string]bool{},
 		Offers:             map[string]*Offer{},
 		ExecutorAgents:     Index[string, *Agent]{},
+		GroupFrameworks:    Index[string, *Framework]{},
 		ResumableSessions:  Index[string, *Framework]{},
 		AwaitingTaskStatus: Index[string, string]{},
 		Allocator: allocator.New(allocator.Config{

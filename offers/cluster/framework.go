@@ -17,6 +17,7 @@ import (
 	"muster/offers/recent"
 	"muster/offers/resource"
 	"muster/offers/task"
+	"muster/offers/tenant"
 	"muster/offers/timers"
 )
 
@@ -25,6 +26,7 @@ import (
 type Framework struct {
 	ID                string
 	Info              *mesos.FrameworkInfo // includes the framework ID
+	Group             string               // see acl.GroupOf
 	Caps              capability.Set
 	Roles             []string
 	State             frameworkState // changed only by SetFrameworkState
@@ -61,6 +63,7 @@ type Framework struct {
 	Unanswered             map[string]map[string]*PendingTask // tasks that have no status yet, by agent ID and task ID
 	Used                   resource.Set                       // Totals of the resources used by tasks and executors
 	Offered                resource.Set                       // Totals of the resources in outstanding offers
+	Burst                  tenant.Amounts                     // by how much the limits of the tasks exceed Used
 	Stale                  staleness
 	Registered             time.Time
 	Reregistered           time.Time
@@ -82,6 +85,7 @@ const MinRetainedIDs = 2000
 func (c *Cluster) AddFramework(info *mesos.FrameworkInfo) *Framework {
 	f := &Framework{
 		ID:          info.GetId().GetValue(),
+		Group:       acl.GroupOf(info),
 		Unreachable: map[string]*task.Task{},
 		Offers:      map[string]*Offer{},
 		Operations:  map[string][]*operation.Operation{},
@@ -89,8 +93,17 @@ func (c *Cluster) AddFramework(info *mesos.FrameworkInfo) *Framework {
 	}
 	f.SetInfo(info)
 	c.Frameworks[f.ID] = f
+	if f.Group != "" {
+		c.GroupFrameworks.Add(f.Group, f)
+	}
 	c.Operations.attachToFramework(f)
 	return f
+}
+
+// UnlistFramework reverses AddFramework.
+func (c *Cluster) UnlistFramework(f *Framework) {
+	delete(c.Frameworks, f.ID)
+	c.GroupFrameworks.Remove(f.Group, f)
 }
 
 func (f *Framework) SetInfo(info *mesos.FrameworkInfo) {

@@ -65,7 +65,7 @@ func (c *Cluster) DeleteFramework(f *Framework) {
 		c.Sessions.Close(s)
 	}
 	c.Operations.releaseFramework(f)
-	delete(c.Frameworks, f.ID)
+	c.UnlistFramework(f)
 	c.ResumableSessions.Remove(f.ResumableSession, f)
 	c.Dirty.removeFramework(f)
 	c.InverseOffers.removeFramework(f)

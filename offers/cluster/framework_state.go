@@ -1,8 +1,7 @@
 package cluster
 
 import (
-	"google.golang.org/protobuf/proto"
-
+	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/registry"
 	"muster/offers/validate"
@@ -53,10 +52,13 @@ func (c *Cluster) AdoptFramework(info *mesos.FrameworkInfo) *Framework {
 	return f
 }
 
+// AdmitFramework returns the operation that stores a new framework.
 func AdmitFramework(info *mesos.FrameworkInfo, session string) *registry.Op {
-	return &registry.Op{Op: &registry.Op_AdmitFramework{AdmitFramework: &registry.AdmitFramework{
-		Framework: info, Principal: proto.String(info.GetPrincipal()), SessionId: proto.String(session),
-	}}}
+	admit := &registry.AdmitFramework{Framework: info, Principal: new(info.GetPrincipal()), SessionId: &session}
+	if acl.GroupOf(info) != "" {
+		return &registry.Op{Op: &registry.Op_AdmitGroupFramework{AdmitGroupFramework: admit}}
+	}
+	return &registry.Op{Op: &registry.Op_AdmitFramework{AdmitFramework: admit}}
 }
 
 // deactivate rescinds all of a framework's offers and inverse offers, and stops making offers to the framework.

@@ -3,6 +3,7 @@ package cluster
 import (
 	"muster/offers/mesos"
 	"muster/offers/task"
+	"muster/offers/tenant"
 	"muster/offers/view"
 )
 
@@ -17,9 +18,17 @@ func (c *Cluster) AddTask(a *Agent, t *task.Task) {
 		t.Freed = true
 	} else {
 		c.addUsage(a, f, *t.Resources)
+		f.countBurst(t, 1)
 	}
 	if !t.Duplicate {
 		c.Publish(view.TaskEvent(t.Msg, nil, false))
+	}
+}
+
+// countBurst adds a task to Framework.Burst, or subtracts it if sign is -1. f may be nil.
+func (f *Framework) countBurst(t *task.Task, sign int) {
+	if f != nil && f.Group != "" {
+		f.Burst = f.Burst.Add(tenant.Burst(*t.Resources, t.Msg.GetLimits()).Times(sign))
 	}
 }
 
@@ -46,6 +55,7 @@ func (c *Cluster) ReleaseTask(a *Agent, t *task.Task) {
 	}
 	t.Freed = true
 	c.subtractUsage(a, c.Frameworks[t.Framework], *t.Resources)
+	c.Frameworks[t.Framework].countBurst(t, -1)
 	c.RecoverResources(t.Framework, a.ID, *t.Resources, nil)
 	c.ReleaseExecutor(a, t.Framework, t.ExecutorID)
 }

@@ -13,9 +13,10 @@ import (
 
 // Only the leader sets these agent attributes.
 const (
-	Attribute         = "muster.pool"      // absent in the default pool
-	RoleAttribute     = "muster.node_role" // "worker" on a node that may not vote, and otherwise absent
-	ConfinedAttribute = "muster.confined"  // "true" on such a node in a secured cluster, and otherwise absent
+	Attribute          = "muster.pool"      // absent in the default pool
+	RoleAttribute      = "muster.node_role" // "worker" on a node that may not vote, and otherwise absent
+	ConfinedAttribute  = "muster.confined"  // "true" on such a node in a secured cluster, and otherwise absent
+	TemporaryAttribute = "muster.temporary" // "true" on a node that is removed after it disappears, and otherwise absent
 )
 
 // ZoneLabel is the trusted label that sets a node's fault domain. Its value has the form REGION/ZONE.
@@ -36,7 +37,7 @@ func ValidLabel(text string) bool {
 
 // IsReserved reports whether only the leader sets the attribute with the given name.
 func IsReserved(name string) bool {
-	return name == Attribute || name == RoleAttribute || name == ConfinedAttribute
+	return name == Attribute || name == RoleAttribute || name == ConfinedAttribute || name == TemporaryAttribute
 }
 
 // Of returns the pool of an agent or an offer with the given attributes.
@@ -47,6 +48,11 @@ func Of(attributes []*mesos.Attribute) string {
 		}
 	}
 	return Default
+}
+
+// IsTemporary reports whether an agent or an offer with the given attributes belongs to a temporary node.
+func IsTemporary(attributes []*mesos.Attribute) bool {
+	return slices.ContainsFunc(attributes, func(a *mesos.Attribute) bool { return a.GetName() == TemporaryAttribute })
 }
 
 // ValidateAssignment checks the pool and the trusted labels for a node. The pool may be empty.

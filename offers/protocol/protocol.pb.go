@@ -650,8 +650,10 @@ type Register struct {
 	Oversubscription *Oversubscribed_Mode `protobuf:"varint,18,opt,name=oversubscription,enum=muster.protocol.v1.Oversubscribed_Mode" json:"oversubscription,omitempty"`
 	// See Oversubscribed.
 	UnallocatedLimit []*mesos.Resource `protobuf:"bytes,19,rep,name=unallocated_limit,json=unallocatedLimit" json:"unallocated_limit,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The agent applies a group's isolation to the tasks of the group's frameworks.
+	ConfinesFrameworks *bool `protobuf:"varint,20,opt,name=confines_frameworks,json=confinesFrameworks" json:"confines_frameworks,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Register) Reset() {
@@ -815,6 +817,13 @@ func (x *Register) GetUnallocatedLimit() []*mesos.Resource {
 		return x.UnallocatedLimit
 	}
 	return nil
+}
+
+func (x *Register) GetConfinesFrameworks() bool {
+	if x != nil && x.ConfinesFrameworks != nil {
+		return *x.ConfinesFrameworks
+	}
+	return false
 }
 
 // VolumeHistory is the record that is stored with a persistent volume. See package isolate/history.
@@ -5089,7 +5098,7 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\vProofsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01B\t\n" +
-	"\amessage\"\x95\b\n" +
+	"\amessage\"\xc6\b\n" +
 	"\bRegister\x12)\n" +
 	"\x05agent\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12B\n" +
@@ -5114,7 +5123,8 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\avolumes\x18\x10 \x03(\v2!.muster.protocol.v1.VolumeHistoryR\avolumes\x12Y\n" +
 	"\x0fattribute_texts\x18\x11 \x03(\v20.muster.protocol.v1.Register.AttributeTextsEntryR\x0eattributeTexts\x12S\n" +
 	"\x10oversubscription\x18\x12 \x01(\x0e2'.muster.protocol.v1.Oversubscribed.ModeR\x10oversubscription\x12?\n" +
-	"\x11unallocated_limit\x18\x13 \x03(\v2\x12.mesos.v1.ResourceR\x10unallocatedLimit\x1aA\n" +
+	"\x11unallocated_limit\x18\x13 \x03(\v2\x12.mesos.v1.ResourceR\x10unallocatedLimit\x12/\n" +
+	"\x13confines_frameworks\x18\x14 \x01(\bR\x12confinesFrameworks\x1aA\n" +
 	"\x13AttributeTextsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"]\n" +

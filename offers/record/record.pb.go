@@ -35,6 +35,7 @@ const (
 	Committed_EXISTS  Committed_Cause = 2
 	Committed_UNKNOWN Committed_Cause = 3
 	Committed_REMOVED Committed_Cause = 4
+	Committed_TOO_NEW Committed_Cause = 5
 )
 
 // Enum value maps for Committed_Cause.
@@ -45,6 +46,7 @@ var (
 		2: "EXISTS",
 		3: "UNKNOWN",
 		4: "REMOVED",
+		5: "TOO_NEW",
 	}
 	Committed_Cause_value = map[string]int32{
 		"OTHER":   0,
@@ -52,6 +54,7 @@ var (
 		"EXISTS":  2,
 		"UNKNOWN": 3,
 		"REMOVED": 4,
+		"TOO_NEW": 5,
 	}
 )
 
@@ -306,6 +309,8 @@ type Step struct {
 	//	*Step_GatewayDisconnected
 	//	*Step_Committed
 	//	*Step_Tick
+	//	*Step_BuiltInUsage
+	//	*Step_NodeShutDown
 	Input isStep_Input `protobuf_oneof:"input"`
 	// The number of effects. effects_hash is the hash of their encoded bytes. Both are unset if the recorder had no
 	// time to compute them.
@@ -451,6 +456,24 @@ func (x *Step) GetTick() *Nothing {
 	return nil
 }
 
+func (x *Step) GetBuiltInUsage() *BuiltInUsage {
+	if x != nil {
+		if x, ok := x.Input.(*Step_BuiltInUsage); ok {
+			return x.BuiltInUsage
+		}
+	}
+	return nil
+}
+
+func (x *Step) GetNodeShutDown() string {
+	if x != nil {
+		if x, ok := x.Input.(*Step_NodeShutDown); ok {
+			return x.NodeShutDown
+		}
+	}
+	return ""
+}
+
 func (x *Step) GetEffectCount() uint32 {
 	if x != nil && x.EffectCount != nil {
 		return *x.EffectCount
@@ -519,6 +542,15 @@ type Step_Tick struct {
 	Tick *Nothing `protobuf:"bytes,11,opt,name=tick,oneof"`
 }
 
+type Step_BuiltInUsage struct {
+	BuiltInUsage *BuiltInUsage `protobuf:"bytes,16,opt,name=built_in_usage,json=builtInUsage,oneof"`
+}
+
+type Step_NodeShutDown struct {
+	// The peer ID of the node.
+	NodeShutDown string `protobuf:"bytes,17,opt,name=node_shut_down,json=nodeShutDown,oneof"`
+}
+
 func (*Step_Start) isStep_Input() {}
 
 func (*Step_AgentConnected) isStep_Input() {}
@@ -536,6 +568,10 @@ func (*Step_GatewayDisconnected) isStep_Input() {}
 func (*Step_Committed) isStep_Input() {}
 
 func (*Step_Tick) isStep_Input() {}
+
+func (*Step_BuiltInUsage) isStep_Input() {}
+
+func (*Step_NodeShutDown) isStep_Input() {}
 
 type Nothing struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1165,6 +1201,75 @@ func (x *End) GetReason() string {
 	return ""
 }
 
+// BuiltInUsage is the input of that name. The amounts are in thousandths: CPUs, memory, disk and GPUs.
+type BuiltInUsage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Group         *string                `protobuf:"bytes,1,opt,name=group" json:"group,omitempty"`
+	Ordinary      []int64                `protobuf:"varint,2,rep,name=ordinary" json:"ordinary,omitempty"`
+	Revocable     []int64                `protobuf:"varint,3,rep,name=revocable" json:"revocable,omitempty"`
+	Incomplete    *bool                  `protobuf:"varint,4,opt,name=incomplete" json:"incomplete,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BuiltInUsage) Reset() {
+	*x = BuiltInUsage{}
+	mi := &file_record_record_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BuiltInUsage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BuiltInUsage) ProtoMessage() {}
+
+func (x *BuiltInUsage) ProtoReflect() protoreflect.Message {
+	mi := &file_record_record_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BuiltInUsage.ProtoReflect.Descriptor instead.
+func (*BuiltInUsage) Descriptor() ([]byte, []int) {
+	return file_record_record_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *BuiltInUsage) GetGroup() string {
+	if x != nil && x.Group != nil {
+		return *x.Group
+	}
+	return ""
+}
+
+func (x *BuiltInUsage) GetOrdinary() []int64 {
+	if x != nil {
+		return x.Ordinary
+	}
+	return nil
+}
+
+func (x *BuiltInUsage) GetRevocable() []int64 {
+	if x != nil {
+		return x.Revocable
+	}
+	return nil
+}
+
+func (x *BuiltInUsage) GetIncomplete() bool {
+	if x != nil && x.Incomplete != nil {
+		return *x.Incomplete
+	}
+	return false
+}
+
 var File_record_record_proto protoreflect.FileDescriptor
 
 const file_record_record_proto_rawDesc = "" +
@@ -1182,7 +1287,7 @@ const file_record_record_proto_rawDesc = "" +
 	"\x04part\x18\x04 \x01(\rR\x04part\x12\x16\n" +
 	"\x06config\x18\x05 \x01(\fR\x06config\x12(\n" +
 	"\x04info\x18\x06 \x01(\v2\x14.mesos.v1.MasterInfoR\x04info\x128\n" +
-	"\bregistry\x18\a \x01(\v2\x1c.muster.registry.v1.SnapshotR\bregistry\"\xa8\x06\n" +
+	"\bregistry\x18\a \x01(\v2\x1c.muster.registry.v1.SnapshotR\bregistry\"\x98\a\n" +
 	"\x04Step\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x10\n" +
 	"\x03now\x18\x02 \x01(\x10R\x03now\x121\n" +
@@ -1196,7 +1301,9 @@ const file_record_record_proto_rawDesc = "" +
 	"\x14gateway_disconnected\x18\t \x01(\v2\x1e.muster.record.v1.DisconnectedH\x00R\x13gatewayDisconnected\x12;\n" +
 	"\tcommitted\x18\n" +
 	" \x01(\v2\x1b.muster.record.v1.CommittedH\x00R\tcommitted\x12/\n" +
-	"\x04tick\x18\v \x01(\v2\x19.muster.record.v1.NothingH\x00R\x04tick\x12!\n" +
+	"\x04tick\x18\v \x01(\v2\x19.muster.record.v1.NothingH\x00R\x04tick\x12F\n" +
+	"\x0ebuilt_in_usage\x18\x10 \x01(\v2\x1e.muster.record.v1.BuiltInUsageH\x00R\fbuiltInUsage\x12&\n" +
+	"\x0enode_shut_down\x18\x11 \x01(\tH\x00R\fnodeShutDown\x12!\n" +
 	"\feffect_count\x18\f \x01(\rR\veffectCount\x12!\n" +
 	"\feffects_hash\x18\r \x01(\x06R\veffectsHash\x122\n" +
 	"\aeffects\x18\x0e \x03(\v2\x18.muster.record.v1.EffectR\aeffects\x12\x16\n" +
@@ -1213,18 +1320,19 @@ const file_record_record_proto_rawDesc = "" +
 	"\amessage\x18\x02 \x01(\v2!.muster.protocol.v1.AgentToMasterR\amessage\"`\n" +
 	"\vFromGateway\x12\x12\n" +
 	"\x04link\x18\x01 \x01(\x04R\x04link\x12=\n" +
-	"\amessage\x18\x02 \x01(\v2#.muster.protocol.v1.GatewayToMasterR\amessage\"\xc9\x01\n" +
+	"\amessage\x18\x02 \x01(\v2#.muster.protocol.v1.GatewayToMasterR\amessage\"\xd6\x01\n" +
 	"\tCommitted\x12&\n" +
 	"\x02op\x18\x01 \x01(\v2\x16.muster.registry.v1.OpR\x02op\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x127\n" +
-	"\x05cause\x18\x03 \x01(\x0e2!.muster.record.v1.Committed.CauseR\x05cause\"E\n" +
+	"\x05cause\x18\x03 \x01(\x0e2!.muster.record.v1.Committed.CauseR\x05cause\"R\n" +
 	"\x05Cause\x12\t\n" +
 	"\x05OTHER\x10\x00\x12\v\n" +
 	"\aINVALID\x10\x01\x12\n" +
 	"\n" +
 	"\x06EXISTS\x10\x02\x12\v\n" +
 	"\aUNKNOWN\x10\x03\x12\v\n" +
-	"\aREMOVED\x10\x04\"\xb7\x02\n" +
+	"\aREMOVED\x10\x04\x12\v\n" +
+	"\aTOO_NEW\x10\x05\"\xb7\x02\n" +
 	"\x06Effect\x126\n" +
 	"\bto_agent\x18\x01 \x01(\v2\x19.muster.record.v1.ToAgentH\x00R\atoAgent\x12<\n" +
 	"\n" +
@@ -1246,7 +1354,14 @@ const file_record_record_proto_rawDesc = "" +
 	"\x04link\x18\x01 \x01(\x04R\x04link\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x1d\n" +
 	"\x03End\x12\x16\n" +
-	"\x06reason\x18\x01 \x01(\tR\x06reasonB\x16Z\x14muster/offers/record"
+	"\x06reason\x18\x01 \x01(\tR\x06reason\"~\n" +
+	"\fBuiltInUsage\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1a\n" +
+	"\bordinary\x18\x02 \x03(\x03R\bordinary\x12\x1c\n" +
+	"\trevocable\x18\x03 \x03(\x03R\trevocable\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\x04 \x01(\bR\n" +
+	"incompleteB\x16Z\x14muster/offers/record"
 
 var (
 	file_record_record_proto_rawDescOnce sync.Once
@@ -1261,7 +1376,7 @@ func file_record_record_proto_rawDescGZIP() []byte {
 }
 
 var file_record_record_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_record_record_proto_goTypes = []any{
 	(Committed_Cause)(0),             // 0: muster.record.v1.Committed.Cause
 	(*Entry)(nil),                    // 1: muster.record.v1.Entry
@@ -1278,21 +1393,22 @@ var file_record_record_proto_goTypes = []any{
 	(*ToGateway)(nil),                // 12: muster.record.v1.ToGateway
 	(*Disconnect)(nil),               // 13: muster.record.v1.Disconnect
 	(*End)(nil),                      // 14: muster.record.v1.End
-	(*mesos.MasterInfo)(nil),         // 15: mesos.v1.MasterInfo
-	(*registry.Snapshot)(nil),        // 16: muster.registry.v1.Snapshot
-	(*protocol.AgentToMaster)(nil),   // 17: muster.protocol.v1.AgentToMaster
-	(*protocol.GatewayToMaster)(nil), // 18: muster.protocol.v1.GatewayToMaster
-	(*registry.Op)(nil),              // 19: muster.registry.v1.Op
-	(*protocol.ViewEvent)(nil),       // 20: muster.protocol.v1.ViewEvent
-	(*protocol.MasterToAgent)(nil),   // 21: muster.protocol.v1.MasterToAgent
-	(*protocol.MasterToGateway)(nil), // 22: muster.protocol.v1.MasterToGateway
+	(*BuiltInUsage)(nil),             // 15: muster.record.v1.BuiltInUsage
+	(*mesos.MasterInfo)(nil),         // 16: mesos.v1.MasterInfo
+	(*registry.Snapshot)(nil),        // 17: muster.registry.v1.Snapshot
+	(*protocol.AgentToMaster)(nil),   // 18: muster.protocol.v1.AgentToMaster
+	(*protocol.GatewayToMaster)(nil), // 19: muster.protocol.v1.GatewayToMaster
+	(*registry.Op)(nil),              // 20: muster.registry.v1.Op
+	(*protocol.ViewEvent)(nil),       // 21: muster.protocol.v1.ViewEvent
+	(*protocol.MasterToAgent)(nil),   // 22: muster.protocol.v1.MasterToAgent
+	(*protocol.MasterToGateway)(nil), // 23: muster.protocol.v1.MasterToGateway
 }
 var file_record_record_proto_depIdxs = []int32{
 	2,  // 0: muster.record.v1.Entry.header:type_name -> muster.record.v1.Header
 	3,  // 1: muster.record.v1.Entry.step:type_name -> muster.record.v1.Step
 	14, // 2: muster.record.v1.Entry.end:type_name -> muster.record.v1.End
-	15, // 3: muster.record.v1.Header.info:type_name -> mesos.v1.MasterInfo
-	16, // 4: muster.record.v1.Header.registry:type_name -> muster.registry.v1.Snapshot
+	16, // 3: muster.record.v1.Header.info:type_name -> mesos.v1.MasterInfo
+	17, // 4: muster.record.v1.Header.registry:type_name -> muster.registry.v1.Snapshot
 	4,  // 5: muster.record.v1.Step.start:type_name -> muster.record.v1.Nothing
 	5,  // 6: muster.record.v1.Step.agent_connected:type_name -> muster.record.v1.Connected
 	7,  // 7: muster.record.v1.Step.from_agent:type_name -> muster.record.v1.FromAgent
@@ -1302,23 +1418,24 @@ var file_record_record_proto_depIdxs = []int32{
 	6,  // 11: muster.record.v1.Step.gateway_disconnected:type_name -> muster.record.v1.Disconnected
 	9,  // 12: muster.record.v1.Step.committed:type_name -> muster.record.v1.Committed
 	4,  // 13: muster.record.v1.Step.tick:type_name -> muster.record.v1.Nothing
-	10, // 14: muster.record.v1.Step.effects:type_name -> muster.record.v1.Effect
-	17, // 15: muster.record.v1.FromAgent.message:type_name -> muster.protocol.v1.AgentToMaster
-	18, // 16: muster.record.v1.FromGateway.message:type_name -> muster.protocol.v1.GatewayToMaster
-	19, // 17: muster.record.v1.Committed.op:type_name -> muster.registry.v1.Op
-	0,  // 18: muster.record.v1.Committed.cause:type_name -> muster.record.v1.Committed.Cause
-	11, // 19: muster.record.v1.Effect.to_agent:type_name -> muster.record.v1.ToAgent
-	12, // 20: muster.record.v1.Effect.to_gateway:type_name -> muster.record.v1.ToGateway
-	13, // 21: muster.record.v1.Effect.disconnect:type_name -> muster.record.v1.Disconnect
-	19, // 22: muster.record.v1.Effect.propose:type_name -> muster.registry.v1.Op
-	20, // 23: muster.record.v1.Effect.publish:type_name -> muster.protocol.v1.ViewEvent
-	21, // 24: muster.record.v1.ToAgent.message:type_name -> muster.protocol.v1.MasterToAgent
-	22, // 25: muster.record.v1.ToGateway.message:type_name -> muster.protocol.v1.MasterToGateway
-	26, // [26:26] is the sub-list for method output_type
-	26, // [26:26] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	15, // 14: muster.record.v1.Step.built_in_usage:type_name -> muster.record.v1.BuiltInUsage
+	10, // 15: muster.record.v1.Step.effects:type_name -> muster.record.v1.Effect
+	18, // 16: muster.record.v1.FromAgent.message:type_name -> muster.protocol.v1.AgentToMaster
+	19, // 17: muster.record.v1.FromGateway.message:type_name -> muster.protocol.v1.GatewayToMaster
+	20, // 18: muster.record.v1.Committed.op:type_name -> muster.registry.v1.Op
+	0,  // 19: muster.record.v1.Committed.cause:type_name -> muster.record.v1.Committed.Cause
+	11, // 20: muster.record.v1.Effect.to_agent:type_name -> muster.record.v1.ToAgent
+	12, // 21: muster.record.v1.Effect.to_gateway:type_name -> muster.record.v1.ToGateway
+	13, // 22: muster.record.v1.Effect.disconnect:type_name -> muster.record.v1.Disconnect
+	20, // 23: muster.record.v1.Effect.propose:type_name -> muster.registry.v1.Op
+	21, // 24: muster.record.v1.Effect.publish:type_name -> muster.protocol.v1.ViewEvent
+	22, // 25: muster.record.v1.ToAgent.message:type_name -> muster.protocol.v1.MasterToAgent
+	23, // 26: muster.record.v1.ToGateway.message:type_name -> muster.protocol.v1.MasterToGateway
+	27, // [27:27] is the sub-list for method output_type
+	27, // [27:27] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_record_record_proto_init() }
@@ -1341,6 +1458,8 @@ func file_record_record_proto_init() {
 		(*Step_GatewayDisconnected)(nil),
 		(*Step_Committed)(nil),
 		(*Step_Tick)(nil),
+		(*Step_BuiltInUsage)(nil),
+		(*Step_NodeShutDown)(nil),
 	}
 	file_record_record_proto_msgTypes[9].OneofWrappers = []any{
 		(*Effect_ToAgent)(nil),
@@ -1355,7 +1474,7 @@ func file_record_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_record_record_proto_rawDesc), len(file_record_record_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

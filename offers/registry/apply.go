@@ -57,6 +57,8 @@ func (s *State) apply(op *Op) error {
 		return s.updateAgent(o.UpdateAgent)
 	case *Op_AdmitFramework:
 		return s.admitFramework(o.AdmitFramework)
+	case *Op_AdmitGroupFramework:
+		return s.admitFramework(o.AdmitGroupFramework)
 	case *Op_UpdateFramework:
 		return s.updateFramework(o.UpdateFramework)
 	case *Op_FrameworkDisconnected:
@@ -93,6 +95,8 @@ func (s *State) apply(op *Op) error {
 		return s.updateEntries(o.UpdateApplicationEntries)
 	case *Op_UpdateFormat4Entries:
 		return s.updateEntries(o.UpdateFormat4Entries)
+	case *Op_UpdateFormat5Entries:
+		return s.updateEntries(o.UpdateFormat5Entries)
 	case *Op_StageEntries:
 		return s.stageEntries(o.StageEntries)
 	case *Op_StoreVariable:

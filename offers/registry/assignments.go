@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 
@@ -12,7 +13,12 @@ func (s *State) assignMember(o *AssignMember) error {
 	if m == nil {
 		return fmt.Errorf("assign member %q: %w", o.GetPeerId(), ErrUnknown)
 	}
-	s.PutMember(withAssignment(m, o.Assignment))
+	a := o.Assignment
+	if m.IsTemporary() { // only the join token decides that
+		a = proto.CloneOf(cmp.Or(a, &Assignment{}))
+		a.RemoveAfter = m.Assignment.RemoveAfter
+	}
+	s.PutMember(withAssignment(m, a))
 	return nil
 }
 
@@ -69,4 +75,17 @@ func (s *State) ReconcileAssignments(later *State) {
 			s.newest = max(s.newest, (&Op{Op: &Op_AssignMember{}}).Kind())
 		}
 	}
+}
+
+// IsTemporary reports whether a member is removed automatically after it disappears. x may be nil.
+func (x *AdmitMember) IsTemporary() bool { return x.GetAssignment().GetRemoveAfter() > 0 }
+
+// TemporaryMembers returns the temporary members, in no particular order.
+func (s *State) TemporaryMembers() (members []*AdmitMember) {
+	for _, m := range s.members.byKey {
+		if m.IsTemporary() {
+			members = append(members, m)
+		}
+	}
+	return members
 }

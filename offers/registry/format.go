@@ -22,6 +22,8 @@ func UpdateEntriesOp(format gate.Format, entries ...*Entry) *Op {
 		return &Op{Op: &Op_UpdateApplicationEntries{update}}
 	case gate.V4:
 		return &Op{Op: &Op_UpdateFormat4Entries{update}}
+	case gate.V5:
+		return &Op{Op: &Op_UpdateFormat5Entries{update}}
 	}
 	panic(fmt.Sprintf("format %d has no operation kind", format))
 }
@@ -29,7 +31,7 @@ func UpdateEntriesOp(format gate.Format, entries ...*Entry) *Op {
 // UpdatedEntries returns the entries of an UpdateEntriesOp of any format, and nil for other operations.
 func (x *Op) UpdatedEntries() []*Entry {
 	return cmp.Or(x.GetUpdateEntries(), x.GetUpdateNewerEntries(), x.GetUpdateNetworkEntries(),
-		x.GetUpdateApplicationEntries(), x.GetUpdateFormat4Entries()).GetEntries()
+		x.GetUpdateApplicationEntries(), x.GetUpdateFormat4Entries(), x.GetUpdateFormat5Entries()).GetEntries()
 }
 
 // FormatOfKind returns the format of a release whose newest operation kind is kind.

@@ -37,6 +37,12 @@ func RecordStep(now time.Time, in offers.Input) *record.Step {
 		s.Input = &record.Step_GatewayDisconnected{GatewayDisconnected: disconnected(in.Link)}
 	case offers.Committed:
 		s.Input = &record.Step_Committed{Committed: recordCommitted(in)}
+	case offers.BuiltInUsage:
+		s.Input = &record.Step_BuiltInUsage{BuiltInUsage: &record.BuiltInUsage{
+			Group: &in.Group, Ordinary: in.Ordinary[:], Revocable: in.Revocable[:], Incomplete: &in.Incomplete,
+		}}
+	case offers.NodeShutDown:
+		s.Input = &record.Step_NodeShutDown{NodeShutDown: in.Peer}
 	case offers.Tick:
 		s.Input = &record.Step_Tick{Tick: &record.Nothing{}}
 	}
@@ -64,6 +70,14 @@ func fromStep(s *record.Step) (time.Time, offers.Input, error) {
 		in = offers.GatewayDisconnected{Link: offers.Link(i.GatewayDisconnected.GetLink())}
 	case *record.Step_Committed:
 		in = fromCommitted(i.Committed)
+	case *record.Step_BuiltInUsage:
+		u := offers.BuiltInUsage{Group: i.BuiltInUsage.GetGroup()}
+		u.Incomplete = i.BuiltInUsage.GetIncomplete()
+		copy(u.Ordinary[:], i.BuiltInUsage.GetOrdinary())
+		copy(u.Revocable[:], i.BuiltInUsage.GetRevocable())
+		in = u
+	case *record.Step_NodeShutDown:
+		in = offers.NodeShutDown{Peer: i.NodeShutDown}
 	case *record.Step_Tick:
 		in = offers.Tick{}
 	default:
@@ -79,6 +93,7 @@ var causes = []struct {
 }{
 	{record.Committed_INVALID, registry.ErrInvalid}, {record.Committed_EXISTS, registry.ErrExists},
 	{record.Committed_UNKNOWN, registry.ErrUnknown}, {record.Committed_REMOVED, registry.ErrRemoved},
+	{record.Committed_TOO_NEW, registry.ErrTooNew},
 }
 
 func recordCommitted(in offers.Committed) *record.Committed {

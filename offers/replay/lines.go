@@ -35,6 +35,10 @@ func (d Formatter) Input(in offers.Input) string {
 			return fmt.Sprintf("not committed %s: %v", in.Op.Subject(), in.Err)
 		}
 		return "committed " + in.Op.Subject()
+	case offers.BuiltInUsage:
+		return fmt.Sprintf("services and jobs of %s use %v", in.Group, in.Total().ByName())
+	case offers.NodeShutDown:
+		return "node " + in.Peer + " shut down"
 	case offers.Tick:
 		return "tick"
 	}

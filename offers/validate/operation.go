@@ -22,6 +22,7 @@ type Agent struct {
 	Capabilities mesos.AgentCapabilities
 	Total        resource.Set
 	Allocated    resource.Set // resources in use by tasks and executors
+	Temporary    bool         // see pool.TemporaryAttribute
 }
 
 // MaxParts limits the number of distinct reservations and volumes on an agent, because the cost of each operation grows
@@ -49,6 +50,9 @@ func Operation(op *mesos.Offer_Operation, a *Agent, by Client) error {
 	case mesos.Offer_Operation_UNRESERVE:
 		return validateUnreserve(op.GetUnreserve())
 	case mesos.Offer_Operation_CREATE:
+		if a.Temporary {
+			return mesos.Error("A temporary node cannot have persistent volumes")
+		}
 		if err := checkParts(a, len(op.GetCreate().GetVolumes())); err != nil {
 			return err
 		}

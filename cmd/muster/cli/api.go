@@ -40,16 +40,22 @@ func AddCredentialFlags(c *cobra.Command) {
 // Connect returns a client for the node that the flags select. If they list several nodes, it uses the first one that
 // responds.
 func Connect(c *cobra.Command) (*client.Client, error) {
+	each, err := selectedNodes(c)
+	if err != nil {
+		return nil, err
+	}
+	if len(each) == 1 { // skip the health probe if there is only one node
+		return each[0], nil
+	}
+	return firstResponsive(c.Context(), each)
+}
+
+func selectedNodes(c *cobra.Command) (each []*client.Client, err error) {
 	text, saved, err := selectCluster(c)
 	if err != nil {
 		return nil, err
 	}
-	addresses := strings.Split(text, ",")
-	if len(addresses) == 1 { // skip the health probe if there is only one node
-		return connect(c, text, saved)
-	}
-	var each []*client.Client
-	for _, a := range addresses {
+	for a := range strings.SplitSeq(text, ",") {
 		a = strings.TrimSpace(a)
 		if strings.Contains(strings.ToLower(text), "https://") && !strings.Contains(a, "://") {
 			a = "https://" + withDefaultPort(a) // falling back to the next node must not drop TLS
@@ -60,7 +66,7 @@ func Connect(c *cobra.Command) (*client.Client, error) {
 		}
 		each = append(each, nodes)
 	}
-	return firstResponsive(c.Context(), each)
+	return each, nil
 }
 
 func withDefaultPort(address string) string {

@@ -23,7 +23,7 @@ import (
 func nodeCommand() *cobra.Command {
 	c := &cobra.Command{Use: "node", Short: "Inspect, drain and remove nodes"}
 	c.AddCommand(nodeListCommand(), nodeShowCommand(), profiles.Command(), nodeSetCommand(), nodeAcceptCommand())
-	c.AddCommand(nodeDemoteCommand(), nodeReplaceCommand(), nodeRemoveCommand())
+	c.AddCommand(nodeDemoteCommand(), nodeReplaceCommand(), nodeRemoveCommand(), nodePoolsCommand())
 	return c
 }
 

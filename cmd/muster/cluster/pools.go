@@ -93,6 +93,9 @@ func fetchMember(c *cobra.Command, nodes *client.Client, arg string) (apitypes.M
 }
 
 func printMember(out *output.Printer, m apitypes.MemberInfo) {
+	if m.Temporary {
+		m.Role += ", temporary"
+	}
 	out.Columns([][]string{
 		{"Name:", m.Name}, {"Hostname:", m.Hostname}, {"Role:", m.Role}, {"Pool:", cmp.Or(m.Pool, pool.Default)},
 		{"Labels:", cmp.Or(formatLabels(m.Labels), "none")}, {"Joined:", m.Joined.Local().Format(time.DateTime)},
@@ -108,10 +111,13 @@ func formatLabels(labels map[string]string) string {
 	return strings.Join(pairs, ",")
 }
 
-// checkTokenAssignment revokes a new token if an older leader has ignored its pool or labels.
+// checkTokenAssignment revokes a new token if an older leader has ignored a part of the request.
 func checkTokenAssignment(c *cobra.Command, nodes *client.Client, want apitypes.TokenRequest, t apitypes.TokenView) error {
-	if cmp.Or(t.Pool, pool.Default) == cmp.Or(want.Pool, pool.Default) && maps.Equal(t.Labels, want.Labels) {
+	cause := errNoPools
+	if t.RemoveAfter != want.RemoveAfter {
+		cause = errors.New("the leader runs a release of muster without temporary nodes: upgrade all nodes")
+	} else if cmp.Or(t.Pool, pool.Default) == cmp.Or(want.Pool, pool.Default) && maps.Equal(t.Labels, want.Labels) {
 		return nil
 	}
-	return errors.Join(errNoPools, nodes.SendJSON(c.Context(), http.MethodDelete, tokensPath+"/"+t.ID, nil, nil))
+	return errors.Join(cause, nodes.SendJSON(c.Context(), http.MethodDelete, tokensPath+"/"+t.ID, nil, nil))
 }

@@ -31,13 +31,23 @@ func tokenCommand() *cobra.Command {
 }
 
 func tokenCreateCommand() *cobra.Command {
-	ttl := time.Hour
+	ttl, removeAfter := time.Hour, 5*time.Minute
+	var temporary bool
 	var uses uint32
 	var role, nodePool string
 	var labels map[string]string
 	c := cli.Command("create", "Create a join token", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		var t apitypes.TokenView
 		order := apitypes.TokenRequest{Role: role, Uses: uses, TTL: ttl.Seconds(), Pool: nodePool, Labels: labels}
+		switch {
+		case temporary && removeAfter > 0:
+			order.RemoveAfter = removeAfter.Seconds()
+			if !c.Flags().Changed("role") {
+				order.Role = "worker"
+			}
+		case c.Flags().Changed("remove-after"):
+			return errors.New("--remove-after needs --temporary and a positive duration")
+		}
 		if err := nodes.SendJSON(c.Context(), http.MethodPost, tokensPath, order, &t); err != nil {
 			return err
 		}
@@ -49,6 +59,9 @@ func tokenCreateCommand() *cobra.Command {
 			out.Line("")
 			out.Line("The token is shown only once. To add a node, run:  muster join TOKEN")
 			out.Line("Token %s, for nodes that may %s; usable %s.", t.ID, roleWords[t.Role], tokenBounds(t))
+			if temporary {
+				out.Line("They get no volumes, and are removed %v after they disappear.", removeAfter)
+			}
 			if t.Pool != "" {
 				out.Line("They join the pool %s, and run only work that names it.", t.Pool)
 			}
@@ -65,6 +78,8 @@ Anyone who has the token can join, so keep --ttl and --uses small.`
 	c.Flags().StringVar(&role, "role", "any", "role of the joining nodes: any, voter (runs no tasks), worker (never votes) or gateway (neither)")
 	c.Flags().StringVar(&nodePool, "pool", "", "node pool of the joining nodes (default: the pool default)")
 	c.Flags().StringToStringVar(&labels, "label", nil, "trusted label of the joining nodes, as `KEY=VALUE` (repeatable)")
+	c.Flags().BoolVar(&temporary, "temporary", false, "the nodes are workers without volumes, and are removed after they disappear")
+	c.Flags().Var((*setting.DurationFlag)(&removeAfter), "remove-after", "how long a temporary node may be unresponsive")
 	_ = c.RegisterFlagCompletionFunc("role", cobra.FixedCompletions([]string{"any", "voter", "worker", "gateway"}, cobra.ShellCompDirectiveNoFileComp)) // cannot fail: the flag is defined above
 	return c
 }
@@ -102,6 +117,9 @@ func tokenListCommand() *cobra.Command {
 					made = output.Since(t.Created) + " ago"
 				}
 				usable := tokenBounds(t) + withPrefix(", to replace ", t.Replaces)
+				if t.RemoveAfter > 0 {
+					usable += ", for temporary nodes"
+				}
 				rows = append(rows, []string{
 					t.ID, t.Role, usable, made, cmp.Or(t.Pool, pool.Default), formatLabels(t.Labels),
 				})

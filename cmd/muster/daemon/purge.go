@@ -9,6 +9,8 @@ import (
 	"muster/cmd/muster/machine"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/settings"
+	"muster/node"
+	"muster/node/config"
 )
 
 // cleanupSettings lists the settings needed to find a node's containers and their cgroups and networks.
@@ -21,7 +23,10 @@ func purgeCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "purge", Short: "Kill the tasks that a stopped daemon left running", Args: cobra.NoArgs,
 		Long: `Kills the tasks that a stopped daemon left running. Tasks outlive their daemon so that it can be
-upgraded; use purge if you will not restart it. The command fails while the daemon is running.`,
+upgraded; use purge if you will not restart it. The command fails while the daemon is running.
+
+With --grace, as at a shutdown of the machine, it also notifies the leader, which then replaces the
+node's stateless instances immediately.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := delegateToUpgraded(c); err != nil {
 				return err
@@ -41,6 +46,9 @@ upgraded; use purge if you will not restart it. The command fails while the daem
 				return err
 			}
 			defer unlock()
+			if grace > 0 {
+				defer reportShutdown(c, cfg)()
+			}
 			n, err := machine.DestroyContainers(c.Context(), cfg, grace)
 			if err != nil && n == 0 { // DestroyContainers failed before it found any container
 				output.Notef(c, "muster: warning: %v; retrying with all settings except dir ignored", err)
@@ -60,4 +68,16 @@ upgraded; use purge if you will not restart it. The command fails while the daem
 	c.Flags().DurationVar(&grace, "grace", 0, "send SIGTERM first and wait this long before killing tasks")
 	output.AddFlag(c)
 	return c
+}
+
+// reportShutdown notifies the leader in the background, so that neither an unreachable leader nor a slow task delays the
+// other. It returns a function that waits for the result.
+func reportShutdown(c *cobra.Command, cfg config.Config) (wait func()) {
+	done := make(chan error, 1)
+	go func() { done <- node.ReportShutdown(c.Context(), cfg) }()
+	return func() {
+		if err := <-done; err != nil {
+			output.Notef(c, "muster: warning: the tasks are replaced only after the node has timed out: %v", err)
+		}
+	}
 }

@@ -9,8 +9,8 @@ import (
 	"muster/cmd/muster/compose"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/secret"
-	"muster/node/frameworks/tenant"
 	"muster/node/secrets/catalog"
+	"muster/offers/tenant"
 )
 
 type configStore struct {

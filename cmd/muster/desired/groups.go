@@ -3,7 +3,7 @@ package desired
 import (
 	"cmp"
 
-	"muster/node/frameworks/tenant"
+	"muster/offers/tenant"
 )
 
 type groupStore struct{ *recordStore[tenant.Settings] }

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"muster/node/frameworks/app"
-	"muster/node/frameworks/tenant"
+	"muster/offers/tenant"
 )
 
 // willUse reports whether the new definition of a service or job needs the object of another change.

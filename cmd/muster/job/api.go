@@ -2,6 +2,7 @@ package job
 
 import (
 	"cmp"
+	"fmt"
 	"net/url"
 	"slices"
 	"strings"
@@ -56,12 +57,15 @@ type (
 		Message string `json:"message,omitempty"`
 
 		Parameters map[string]string `json:"parameters,omitempty"`
+		Items      jobs.Items        `json:"items,omitzero"` // zero if the leader runs an earlier release
 	}
 	task struct {
 		ID      string `json:"id"`
 		Status  string `json:"status"`
 		Host    string `json:"host"`
 		Message string `json:"message"`
+		Item    int    `json:"item"`
+		Agent   string `json:"agentId,omitempty"`
 	}
 	finishedRun struct {
 		ID       string   `json:"id"`
@@ -71,6 +75,7 @@ type (
 		Message  string   `json:"message,omitempty"`
 
 		Parameters map[string]string `json:"parameters,omitempty"`
+		Items      jobs.Items        `json:"items,omitzero"` // zero if the leader runs an earlier release
 	}
 )
 
@@ -104,22 +109,34 @@ func (j job) nextRun() string {
 	return "-"
 }
 
-// tasksOf returns the task IDs of a run. An empty ID selects the newest run that has tasks.
-func (j job) tasksOf(id string) (tasks []string) {
+func hasEnded(status string) bool { return status == jobs.Success || status == jobs.Failed }
+
+// runPath returns the path of a job's run. An empty ID selects the newest run.
+func runPath(c *cobra.Command, nodes *client.Client, job, id string) (string, error) {
+	if id != "" {
+		return jobPath(job, "runs", id), nil
+	}
+	j, err := getJob(c, nodes, job)
+	if err != nil {
+		return "", err
+	}
 	runs := slices.Concat(j.History.Successful, j.History.Failed)
 	for _, r := range j.ActiveRuns {
 		runs = append(runs, finishedRun{ID: r.ID, Created: r.Created})
-		for _, t := range r.Tasks {
-			runs[len(runs)-1].Tasks = append(runs[len(runs)-1].Tasks, t.ID)
-		}
 	}
-	slices.SortFunc(runs, func(a, b finishedRun) int {
-		return cmp.Or(b.Created.Compare(a.Created.Time), strings.Compare(b.ID, a.ID))
+	if len(runs) == 0 {
+		return "", fmt.Errorf("job %s has no runs; `muster job start %[1]s` starts one", job)
+	}
+	newest := slices.MaxFunc(runs, func(a, b finishedRun) int {
+		return cmp.Or(a.Created.Compare(b.Created.Time), strings.Compare(a.ID, b.ID))
 	})
-	for _, r := range runs {
-		if r.ID == id || id == "" && len(r.Tasks) > 0 {
-			return r.Tasks
-		}
+	return jobPath(job, "runs", newest.ID), nil
+}
+
+// optionalArg returns the argument at an index, or "".
+func optionalArg(args []string, index int) string {
+	if index < len(args) {
+		return args[index]
 	}
-	return nil
+	return ""
 }

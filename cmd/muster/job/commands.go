@@ -3,16 +3,13 @@ package job
 import (
 	"fmt"
 	"net/http"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/service"
-	"muster/cmd/muster/tasks"
 	"muster/node/client"
-	"muster/node/frameworks/jobs"
 )
 
 // Commands returns the "job" command with its subcommands.
@@ -26,49 +23,14 @@ that has the fields of a Metronome job.`,
 		runCommand(),
 		service.Command("list", "List jobs", cobra.NoArgs, listJobs),
 		service.Command("show JOB", "Show a job and its runs", cli.ExactlyOneArg("JOB"), showJob),
-		service.Command("start JOB [NAME=VALUE…]", "Run a job now, with values for its parameters",
-			cli.AtLeastOneArg("JOB"), startRun),
+		startCommand(),
+		retryCommand(),
 		service.Command("stop JOB [RUN…]", "Stop all or some runs of a job", cobra.MinimumNArgs(1), stopRuns),
 		removeCommand(),
 		logsCommand(),
+		fetchCommand(),
 	)
 	return []*cobra.Command{c}
-}
-
-func startRun(c *cobra.Command, nodes *client.Client, args []string) error {
-	parameters, err := parseParameters(args[1:])
-	if err != nil {
-		return err
-	}
-	var r run
-	body := map[string]any{"parameters": parameters}
-	if err := nodes.SendJSON(c.Context(), http.MethodPost, jobPath(args[0], "runs"), body, &r); err != nil {
-		return err
-	}
-	if len(r.Parameters) < len(parameters) {
-		return fmt.Errorf("run %s started without its parameters, because the leader runs an earlier release", r.ID)
-	}
-	if r.Status == jobs.Failed {
-		return fmt.Errorf("run %s failed: %s", r.ID, r.Message)
-	}
-	return output.Show(c, r, func(out *output.Printer) {
-		out.Line("run %s started; `muster job logs %s` prints its output", r.ID, args[0])
-	})
-}
-
-func parseParameters(args []string) (map[string]string, error) {
-	parameters := map[string]string{}
-	for _, arg := range args {
-		name, value, ok := strings.Cut(arg, "=")
-		if !ok {
-			return nil, fmt.Errorf("parameter %q must have the form NAME=VALUE", arg)
-		}
-		if _, repeated := parameters[name]; repeated {
-			return nil, fmt.Errorf("parameter %q is given twice", name)
-		}
-		parameters[name] = value
-	}
-	return parameters, nil
 }
 
 func stopRuns(c *cobra.Command, nodes *client.Client, args []string) error {
@@ -121,38 +83,5 @@ func removeCommand() *cobra.Command {
 	}
 	c := service.Command("remove JOB…", "Delete jobs and their history", cli.AtLeastOneArg("JOB"), remove)
 	c.Flags().BoolVar(&stop, "stop", false, "also stop the active runs of the jobs")
-	return c
-}
-
-func logsCommand() *cobra.Command {
-	var follow, stderr bool
-	printLogs := func(c *cobra.Command, nodes *client.Client, args []string) error {
-		j, err := getJob(c, nodes, args[0])
-		if err != nil {
-			return err
-		}
-		file, run := "stdout", ""
-		if stderr {
-			file = "stderr"
-		}
-		if len(args) > 1 {
-			run = args[1]
-		}
-		ids := j.tasksOf(run)
-		if len(ids) == 0 {
-			return fmt.Errorf("the run does not exist or has no tasks; `muster job show %s` lists the runs", args[0])
-		}
-		for _, id := range ids {
-			if err := tasks.PrintLog(c, nodes, "", id, file, follow); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-	const short = "Print the output of a job run (default: the latest)"
-	c := service.Command("logs JOB [RUN]", short, cobra.RangeArgs(1, 2), printLogs)
-	c.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing until the run ends")
-	cli.AddSinceFlag(c)
-	c.Flags().BoolVar(&stderr, "stderr", false, "print standard error instead of standard output")
 	return c
 }

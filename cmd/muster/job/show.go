@@ -68,6 +68,9 @@ func showJob(c *cobra.Command, nodes *client.Client, args []string) error {
 // maxNotes is the maximum number of runs whose status message "job show" prints.
 const maxNotes = 10
 
+// maxListedTasks is the number of items above which "job show" prints counts instead of task IDs.
+const maxListedTasks = 4
+
 func (j job) facts() [][]string {
 	facts := [][]string{{"job", j.ID}}
 	add := func(name, value string) {
@@ -120,9 +123,18 @@ func (j job) runRows() (rows, notes [][]string) {
 			notes = append(notes, []string{run, message})
 		}
 	}
+	noteItems := func(run, state string, numbers []int) {
+		if len(numbers) > 0 {
+			note(run, state+" items: "+jobs.FormatItems(numbers))
+		}
+	}
 	for _, r := range j.ActiveRuns {
 		age := output.Since(r.Created.Time)
-		if r.Status == jobs.Initial {
+		if r.Items.Total > maxListedTasks {
+			rows, r.Tasks = append(rows, []string{r.ID, r.Status, age, "-", describeItems(r.Items)}), nil
+			noteItems(r.ID, "retrying", r.Items.Retrying)
+			noteItems(r.ID, "failed", r.Items.Failed)
+		} else if r.Status == jobs.Initial {
 			rows = append(rows, []string{r.ID, r.Status, age, "-", "-"})
 		}
 		for _, t := range r.Tasks {
@@ -138,6 +150,9 @@ func (j job) runRows() (rows, notes [][]string) {
 		for _, r := range runs {
 			took := r.Finished.Sub(r.Created.Time).Round(time.Second).String()
 			tasks := cmp.Or(strings.Join(r.Tasks, " "), "-")
+			if r.Items.Total > maxListedTasks {
+				tasks = describeItems(r.Items)
+			}
 			rows = append(rows, []string{r.ID, status, output.Since(r.Created.Time), took, tasks})
 			note(r.ID, r.Message)
 			note(r.ID, describeParameters(r.Parameters))

@@ -48,8 +48,17 @@ func History(c *cobra.Command, nodes *client.Client, framework string, wanted ma
 	return slices.Collect(maps.Values(byID)), nil
 }
 
-// terminatedOn returns the terminated tasks of agents. It skips unreachable agents, which could not serve a log either.
-func terminatedOn(c *cobra.Command, nodes *client.Client, agents []string) (all []*mesos.Task) {
+// terminatedOn returns the terminated tasks of agents.
+func terminatedOn(c *cobra.Command, nodes *client.Client, agents []string) []*mesos.Task {
+	return queryAgents(c, nodes, agents, func(_ string, agent *client.Client) ([]*mesos.Task, error) {
+		return terminatedTasks(c.Context(), agent)
+	})
+}
+
+// queryAgents collects tasks from agents. It skips unreachable agents, which could not serve a log either.
+func queryAgents(
+	c *cobra.Command, nodes *client.Client, agents []string, query func(string, *client.Client) ([]*mesos.Task, error),
+) (all []*mesos.Task) {
 	var mu sync.Mutex
 	var queries errgroup.Group
 	queries.SetLimit(32)
@@ -59,7 +68,7 @@ func terminatedOn(c *cobra.Command, nodes *client.Client, agents []string) (all 
 			if err != nil {
 				return err
 			}
-			list, err := terminatedTasks(c.Context(), agent)
+			list, err := query(id, agent)
 			mu.Lock()
 			defer mu.Unlock()
 			all = append(all, list...)

@@ -182,5 +182,23 @@ func findOnAgents(c *cobra.Command, nodes *client.Client, framework, id string) 
 	for _, a := range r.GetGetAgents().GetAgents() {
 		agents = append(agents, a.GetAgentInfo().GetId().GetValue())
 	}
-	return pickTask(&master.Response_GetTasks{CompletedTasks: terminatedOn(c, nodes, agents)}, framework, id)
+	t, err := pickTask(&master.Response_GetTasks{CompletedTasks: terminatedOn(c, nodes, agents)}, framework, id)
+	if !errors.Is(err, errNoTask) {
+		return t, err
+	}
+	// Agents list only their latest tasks, but find any sandbox by its full ID.
+	onDisk := queryAgents(c, nodes, agents, func(agentID string, agent *client.Client) ([]*mesos.Task, error) {
+		t := &mesos.Task{
+			TaskId: &mesos.TaskID{Value: &id}, AgentId: &mesos.AgentID{Value: &agentID},
+			FrameworkId: &mesos.FrameworkID{Value: new(cmp.Or(framework, "*"))}, State: mesos.TaskState_TASK_GONE.Enum(),
+		}
+		if _, _, err := agent.ReadFile(c.Context(), sandboxFile(t, "stdout"), 0, 0); err != nil {
+			return nil, err
+		}
+		return []*mesos.Task{t}, nil
+	})
+	if len(onDisk) != 1 {
+		return nil, err
+	}
+	return onDisk[0], nil
 }

@@ -23,6 +23,7 @@ import (
 	"muster/cmd/muster/service"
 	"muster/node/apitypes"
 	"muster/node/client"
+	"muster/node/users"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
 	"muster/offers/mesos/scheduler"
@@ -81,7 +82,7 @@ has one.`,
 	f.StringVar(&o.name, "name", "", "task name (default: the command name)")
 	f.IntVarP(&o.instances, "instances", "n", 1, "number of tasks")
 	f.StringArrayVarP(&o.env, "env", "e", nil, "set an environment variable as NAME=value; may be repeated")
-	f.StringVar(&o.user, "user", "", "user to run as (default: the current user, or the image's user if you are root)")
+	f.StringVar(&o.user, "user", "", "user to run as (default: the current user, or the image's user if you are root or in a group)")
 	f.StringVar(&o.role, "role", "*", "resource role to request offers for")
 	f.StringSliceVar(&o.pools, "pool", nil, "node pools to run in, or all (default: the pool default)")
 	f.StringVar(&o.node, "node", "", "run only on this node; changes the default of --pool to all")
@@ -169,6 +170,11 @@ func newRun(c *cobra.Command, nodes *client.Client, o runOptions) (*run, error) 
 			return nil, err
 		}
 		o.owner = u.Username
+		var who users.Identity
+		// A failure shows when the framework subscribes.
+		if o.image != "" && u.Uid != "0" && nodes.GetJSON(c.Context(), users.WhoamiPath, &who) == nil && who.Group != "" {
+			o.owner = "root" // selects the image's user, as for the group's services
+		}
 	}
 	need, err := o.taskResources()
 	if err != nil {
@@ -275,7 +281,7 @@ func (r *run) whyWaiting(ctx context.Context) string {
 		return fmt.Sprintf("still waiting for a revocable offer with %s: see `muster node oversubscription`", r.need)
 	}
 	return fmt.Sprintf("still waiting for an offer with %s (--pool %s): see `muster node agents` and "+
-		"`muster framework offers`", r.need, pool.Selector(r.o.pools))
+		"`muster framework explain %s`", r.need, pool.Selector(r.o.pools), r.o.frameworkName())
 }
 
 // onDisconnect prints one notice if the connection stays down for longer than a leader election takes.

@@ -15,7 +15,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/client"
-	"muster/node/frameworks/tenant"
+	"muster/offers/tenant"
 )
 
 func groupCommand() *cobra.Command {

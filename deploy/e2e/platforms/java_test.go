@@ -149,7 +149,7 @@ func TestSparkCountsWhileTheLeaderDies_Long(t *testing.T) {
 	t.Parallel()
 	c := e2e.StartClusterWith(t, testbed.Config{Nodes: 3, Resources: "cpus:1;mem:2048;disk:4096"}) // one executor fits on each node
 	leader := c.AwaitLeader()
-	spark := visible(t, e2e.MustExist(t, filepath.Join(java, "spark")))
+	spark := e2e.VisibleToTasks(t, e2e.MustExist(t, filepath.Join(java, "spark")))
 	ctx, cancel := context.WithTimeout(t.Context(), 8*e2e.Timeout)
 	defer cancel()
 	submit := "--master mesos://" + c.OtherNode(leader).API()

@@ -19,7 +19,7 @@ func TestSparkShufflesBetweenShops_Long(t *testing.T) {
 	if e2e.RerunIsolated(t) {
 		return
 	}
-	spark := visible(t, e2e.MustExist(t, filepath.Join(java, "spark")))
+	spark := e2e.VisibleToTasks(t, e2e.MustExist(t, filepath.Join(java, "spark")))
 	program, err := os.ReadFile("../java/shuffle.py")
 	e2e.NoError(t, err)
 	python, err := exec.Command("python3", "-c", "import sys; print(sys.executable, end='')").Output()
@@ -78,5 +78,5 @@ func visibleFile(t *testing.T, path string) string {
 	content, err := os.ReadFile(path)
 	e2e.NoError(t, err)
 	e2e.NoError(t, os.WriteFile(filepath.Join(dir, filepath.Base(path)), content, 0o755))
-	return filepath.Join(visible(t, dir), filepath.Base(path))
+	return filepath.Join(e2e.VisibleToTasks(t, dir), filepath.Base(path))
 }

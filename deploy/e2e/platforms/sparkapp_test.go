@@ -28,6 +28,7 @@ type sparkApp struct {
 	env     []string    // extra environment variables of the driver
 	command string      // shell command that each Spark task runs
 	host    *hosts.Host // where the driver runs [this machine]
+	spark3  string      // if set, the directory of a Spark 3 that runs instead, with libmesos.so
 
 	t        *testing.T
 	dir      string // for the files that control gated.py
@@ -43,7 +44,7 @@ func sparkHome(t *testing.T) string {
 	if home == "" {
 		t.Fatal("SPARK_HOME is not set; run this test with make")
 	}
-	return visible(t, e2e.MustExist(t, home))
+	return e2e.VisibleToTasks(t, e2e.MustExist(t, home))
 }
 
 // submitSpark starts the driver. By default, a single failure that counts against the application aborts its job.
@@ -53,6 +54,10 @@ func submitSpark(t *testing.T, a *sparkApp) *sparkApp {
 	home := sparkHome(t)
 	args := []string{"--master", "spark+muster://" + a.master, "--driver-java-options", smallJVM,
 		"--driver-class-path", e2e.MustExist(t, e2e.SourcePath("bin/muster-spark.jar"))}
+	if a.spark3 != "" {
+		home, args = a.spark3, []string{"--master", "mesos://" + a.master, "--driver-java-options", smallJVM}
+		a.env = append(a.env, "MESOS_NATIVE_JAVA_LIBRARY="+e2e.MustExist(t, e2e.SourcePath("bin/libmesos.so")))
+	}
 	for _, setting := range append([]string{
 		"spark.task.maxFailures=1", "spark.ui.enabled=false", "spark.driver.host=127.0.0.1",
 		"spark.executor.memory=512m", "spark.executor.defaultJavaOptions=" + smallJVM,

@@ -32,7 +32,7 @@ func startYARN(t *testing.T, all []*e2e.Machine, changes ...string) *yarnCluster
 	t.Helper()
 	y := &yarnCluster{t: t, client: all[0], machines: all, dir: t.TempDir()}
 	y.copyExample(strings.NewReplacer(append(changes,
-		"/opt/hadoop", visible(t, e2e.MustExist(t, e2e.SourcePath("bin/java/hadoop"))),
+		"/opt/hadoop", e2e.VisibleToTasks(t, e2e.MustExist(t, e2e.SourcePath("bin/java/hadoop"))),
 		"java -Xmx", "java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xmx",
 		"--add-opens", "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC --add-opens",
 		"cpus: 0.5", "cpus: 0.1", "instances: 3", "instances: 1", "size: 8192", "size: 256",
@@ -63,7 +63,7 @@ const gatedJob = `|
 // startGatedYARN is like startYARN, but its job is GatedCount.java. Submit the job with the directory gates.
 func startGatedYARN(t *testing.T, all []*e2e.Machine, changes ...string) (y *yarnCluster, gates string) {
 	t.Helper()
-	gates = visible(t, t.TempDir())
+	gates = e2e.VisibleToTasks(t, t.TempDir())
 	source, err := os.ReadFile("testdata/GatedCount.java")
 	e2e.NoError(t, err)
 	e2e.NoError(t, os.WriteFile(filepath.Join(gates, "GatedCount.java"), source, 0o644))

@@ -214,6 +214,9 @@ func (s *Sandboxes) removeEmpty(root *os.Root, runs string) error {
 		if errors.Is(err, syscall.ENOTEMPTY) || errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
+		if err == nil && dir == runs {
+			err = root.RemoveAll(path.Join(path.Dir(runs), launchFile))
+		}
 		if err != nil {
 			return err
 		}

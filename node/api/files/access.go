@@ -39,7 +39,7 @@ var logPath = regexp.MustCompile(`^(\.|tasks(/[^/]+)?|(tasks/[^/]+/)?std(out|err
 // authorizeUser applies the limits of a user's role and group to a path in a sandbox.
 func (f *Files) authorizeUser(t target) error {
 	g, _ := f.rules.Grant(f.principal)
-	if g.Group != "" && !g.CoversTask(f.sandboxes.SandboxFramework(t.framework), t.executor) {
+	if g.Group != "" && !g.CoversTask(f.sandboxes.SandboxFramework(t.framework, t.executor), t.executor) {
 		return api.Errorf(http.StatusForbidden, "The sandbox is not that of a task in group %s", g.Group)
 	}
 	if logPath.MatchString(t.inside) {

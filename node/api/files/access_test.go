@@ -11,9 +11,9 @@ import (
 
 type oneSandbox string
 
-func (s oneSandbox) Sandbox(_, _, _ string) (string, error)     { return string(s), nil }
-func (oneSandbox) SandboxUser(_, _ string) string               { return "nobody" }
-func (oneSandbox) SandboxFramework(string) *mesos.FrameworkInfo { return nil }
+func (s oneSandbox) Sandbox(_, _, _ string) (string, error)          { return string(s), nil }
+func (oneSandbox) SandboxUser(_, _ string) string                    { return "nobody" }
+func (oneSandbox) SandboxFramework(_, _ string) *mesos.FrameworkInfo { return nil }
 
 func TestViewerCannotReadOtherFilesThroughLinks(t *testing.T) {
 	dir := t.TempDir()

@@ -33,8 +33,8 @@ type Sandboxes interface {
 	Sandbox(framework, executor, run string) (dir string, err error)
 	// SandboxUser returns the user that the executor runs as, or "" if it is unknown.
 	SandboxUser(framework, executor string) string
-	// SandboxFramework returns a framework that has run tasks on this node, or nil.
-	SandboxFramework(id string) *mesos.FrameworkInfo
+	// SandboxFramework returns the framework of an executor, or nil if it is unknown.
+	SandboxFramework(framework, executor string) *mesos.FrameworkInfo
 }
 
 // Files provides read access to sandboxes and the daemon's log, and nothing else. No path, symlink or encoding can

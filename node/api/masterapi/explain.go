@@ -1,18 +1,24 @@
 package masterapi
 
 import (
+	"context"
 	"fmt"
 	"net/http"
+	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	"muster/node/api"
 	"muster/node/api/encode"
+	"muster/node/gateway"
 	"muster/node/leader"
+	"muster/offers/acl"
 	"muster/offers/capability"
 	"muster/offers/constraints"
 	"muster/offers/mesos/master"
 	"muster/offers/protocol"
+	"muster/offers/resource"
 )
 
 // explain serves GET /muster/v1/explain?framework=&role=&agent=, which returns a protocol.Explanation.
@@ -43,7 +49,13 @@ func (m *masterAPI) explain(w http.ResponseWriter, r *http.Request) error {
 	if what.Framework == nil && (what.Role != nil || what.Agent != nil) {
 		return api.Errorf(http.StatusBadRequest, "framework: required when role or agent is given")
 	}
-	reply, err := m.gateway.Explain(r.Context(), what)
+	explain := m.gateway.Explain
+	if g, _ := m.cfg.ACLs.Grant(leader.Principal(r)); g.Group != "" {
+		explain = func(ctx context.Context, what *protocol.Explain) (gateway.Reply, error) {
+			return m.explainToGroup(ctx, g, what)
+		}
+	}
+	reply, err := explain(r.Context(), what)
 	if err != nil {
 		return err
 	}
@@ -52,6 +64,46 @@ func (m *masterAPI) explain(w http.ResponseWriter, r *http.Request) error {
 		return nil
 	}
 	return api.WriteObject(w, r, func(out *encode.Writer) { out.Message(reply.Explanation) })
+}
+
+// explainToGroup explains only the frameworks of a grant's group, and omits who else holds resources.
+func (m *masterAPI) explainToGroup(ctx context.Context, g acl.Grant, what *protocol.Explain) (gateway.Reply, error) {
+	v, err := snapshot(ctx, m.views)
+	if err != nil {
+		return gateway.Reply{}, err
+	}
+	var matches []string
+	for _, f := range v.Frameworks() {
+		info, name := f.GetFrameworkInfo(), what.GetFramework()
+		if id := info.GetId().GetValue(); g.CoversFramework(info) && (strings.HasPrefix(id, name) || info.GetName() == name) {
+			matches = append(matches, id)
+		}
+	}
+	if what.Framework != nil {
+		if len(matches) != 1 {
+			return gateway.Reply{}, api.Errorf(http.StatusNotFound, "framework: '%.200s' matches %d frameworks of group %s",
+				what.GetFramework(), len(matches), g.Group)
+		}
+		what.Framework = &matches[0]
+	}
+	reply, err := m.gateway.Explain(ctx, what)
+	if err != nil || reply.Explanation == nil {
+		return reply, err
+	}
+	e := proto.CloneOf(reply.Explanation)
+	e.Frameworks = slices.DeleteFunc(e.Frameworks, func(f *protocol.Explanation_Framework) bool {
+		return !slices.Contains(matches, f.GetId())
+	})
+	for _, role := range e.Roles {
+		role.Holders = nil
+		for _, finding := range role.Findings {
+			for _, example := range finding.Examples {
+				example.Available = resource.Of(example.Available...).Unreserved().Proto()
+			}
+		}
+	}
+	reply.Explanation = e
+	return reply, nil
 }
 
 // constraintsDebug shows which agents each framework's offer constraints exclude. The constraints are evaluated on this

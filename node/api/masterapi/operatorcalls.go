@@ -68,7 +68,7 @@ func (m *masterAPI) call(w http.ResponseWriter, r *http.Request) error {
 		return api.WriteMessage(w, out, response)
 	}
 	// The leader authorizes the call. Some calls pass there if their list of objects is empty or unknown.
-	if g, isUser := m.cfg.ACLs.Grant(leader.Principal(r)); isUser && (g.Role == acl.Viewer || g.Group != "") {
+	if g, isUser := m.cfg.ACLs.Grant(leader.Principal(r)); isUser && !g.MayOperate(call.GetType()) {
 		return api.Errorf(http.StatusForbidden, "User '%s' is not authorized to call %s (role: %s)",
 			leader.Principal(r), call.GetType(), g)
 	}

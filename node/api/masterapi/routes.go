@@ -55,7 +55,7 @@ func (m *masterAPI) oldDriver(_ http.ResponseWriter, r *http.Request) error {
 func New(cfg api.Config, g *gateway.Gateway, v Views, files *files.Files, set *metrics.Set, extra []leader.Route) http.Handler {
 	m := &masterAPI{cfg: cfg, gateway: g, views: v, files: files, metrics: set, answers: encode.NewResponseBuilder()}
 	mux := api.NewRouter()
-	mux.Endpoint("POST /api/v1/scheduler", leader.ClusterDeployers, m.scheduler)
+	mux.Endpoint("POST /api/v1/scheduler", leader.Deployers, m.scheduler)
 	mux.Endpoint("POST /api/v1", leader.Everyone, m.call)
 	mux.Endpoint("GET /state", leader.Everyone, m.read("/state", m.state))
 	mux.Endpoint("GET /state-summary", leader.ClusterReaders, m.read("", m.summary))
@@ -64,7 +64,7 @@ func New(cfg api.Config, g *gateway.Gateway, v Views, files *files.Files, set *m
 	mux.Endpoint("GET /tasks", leader.Everyone, m.read("", m.tasks))
 	mux.Endpoint("GET /roles", leader.ClusterReaders, m.read("", m.roles))
 	mux.Endpoint("GET /redirect", leader.Everyone, m.redirect)
-	mux.Endpoint("POST /teardown", leader.ClusterDeployers, m.teardown)
+	mux.Endpoint("POST /teardown", leader.Deployers, m.teardown)
 	mux.Endpoint("GET /quota", leader.ClusterReaders, m.quota)
 	mux.Route("/quota/{role...}", leader.Admins, m.quota)
 	mux.Endpoint("GET /weights", leader.ClusterReaders, m.weights)
@@ -76,8 +76,8 @@ func New(cfg api.Config, g *gateway.Gateway, v Views, files *files.Files, set *m
 		mux.Endpoint("POST "+path, leader.ClusterDeployers, m.convert(call))
 	}
 	mux.Route("/mesos.scheduler.Call", leader.Admins, m.oldDriver)
-	mux.Route("GET /muster/v1/explain", leader.ClusterReaders, m.explain)
-	mux.Route("POST /muster/v1/kill", leader.ClusterDeployers, m.kill)
+	mux.Route("GET /muster/v1/explain", leader.Everyone, m.explain)
+	mux.Route("POST /muster/v1/kill", leader.Deployers, m.kill)
 	mux.Route("GET /hierarchical-allocator(1)/offer_constraints_debug", leader.ClusterReaders, m.constraintsDebug)
 	mux.Endpoint("GET /files/debug", leader.ClusterReaders, cfg.RequireEndpointACL("/files/debug", func(w http.ResponseWriter, r *http.Request) error {
 		return api.WriteValue(w, r, files.VirtualPaths())

@@ -3,6 +3,7 @@ package builtin
 import (
 	"context"
 	"slices"
+	"time"
 
 	"muster/node/frameworks/placement"
 	"muster/node/peers"
@@ -85,4 +86,14 @@ func (b *Schedulers) agentFormat(agent string) gate.Format {
 func (b *Schedulers) storedEntries(store string) (entries map[string][]byte) {
 	b.cfg.Terms.Read(func(s *registry.State) { entries = s.Entries(store) })
 	return entries
+}
+
+// ExpectReboot records that a node has shut down, and may be back before the deadline.
+func (b *Schedulers) ExpectReboot(peer string, deadline time.Time) { b.reboots.Store(peer, deadline) }
+
+// rebootDeadline implements placement.Policy.RebootDeadline.
+func (b *Schedulers) rebootDeadline(agent string) time.Time {
+	stored, _ := b.reboots.Load(string(b.peerOfAgent(agent)))
+	deadline, _ := stored.(time.Time)
+	return deadline
 }

@@ -47,5 +47,6 @@ func (b *Schedulers) Gauges(emit func(string, float64)) {
 	emit("services/moves_failing", float64(s.MovesFailing))
 	emit("services/volumes_retained", float64(s.Retained))
 	emit("services/backups_failing", float64(s.BackupsFailing))
+	b.poolGauges(emit)
 	b.Kubernetes.Gauges(emit)
 }

@@ -9,12 +9,12 @@ import (
 
 	"muster/node/frameworks/kubernetes/clusters"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/tenant"
 	"muster/node/leader"
 	"muster/node/netmap/exposed"
 	"muster/node/netmap/route"
 	"muster/offers/acl"
 	"muster/offers/registry"
+	"muster/offers/tenant"
 )
 
 const vacateRetryInterval = 5 * time.Second

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/tenant"
 	"muster/node/leader"
 	"muster/node/leader/leadertest"
 	"muster/node/netmap/exposed"
@@ -18,6 +17,7 @@ import (
 	"muster/offers/acl"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
+	"muster/offers/tenant"
 )
 
 type vacateFeature func(context.Context) error

@@ -5,11 +5,15 @@ import (
 	"context"
 	"crypto/rand"
 	"log/slog"
+	"net/http"
 	"slices"
+	"sync"
+	"time"
 
 	"muster/consensus"
 	"muster/node/api"
 	"muster/node/api/masterapi"
+	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/config"
 	"muster/node/frameworks/groups"
@@ -38,6 +42,7 @@ import (
 	"muster/offers/protocol"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
+	"muster/offers/tenant"
 	"muster/p2p"
 	"muster/telemetry/metrics"
 	"muster/telemetry/workload"
@@ -115,18 +120,21 @@ type Schedulers struct {
 	volumeChecks  leader.MemberLimit
 	exposed       *leader.Table[exposed.Service]
 	openingPorts  portReservation
+	reboots       sync.Map // the time.Time of ExpectReboot, by peer ID
 }
 
 // New returns the Schedulers. It starts nothing.
 func New(cfg Config) (b *Schedulers, err error) {
 	b = &Schedulers{cfg: cfg, local: newPipe()}
-	if b.client, err = client.New(client.Config{Address: "127.0.0.1", Transport: b.local.transport()}); err != nil {
+	// There is no other node to switch to, so tolerate a busy leader.
+	local := client.Config{Address: "127.0.0.1", Transport: b.local.transport(), Silence: 75 * time.Second}
+	if b.client, err = client.New(local); err != nil {
 		return nil, err
 	}
 	b.Groups = groups.New(groups.Config{
 		Terms: cfg.Terms, Client: cfg.Client, ACLs: cfg.ACLs, Secured: cfg.Secured, Log: cfg.Log,
 		HasLeader:  func() bool { return cfg.Peers.Leadership().Leader != "" },
-		Schedulers: []string{services.Store, jobs.Store},
+		Schedulers: []string{services.Store, jobs.Store, tenant.Master},
 	})
 	b.Services = newRunner(b, services.Store, newServiceScheduler, b.publishServiceEvents)
 	b.Jobs = newRunner(b, jobs.Store, b.newJobScheduler, b.jobEventReporter())
@@ -165,7 +173,7 @@ func (b *Schedulers) policy() placement.Policy {
 		return removed
 	}
 	p.Unresponsive, p.DelaysDrain = b.unresponsiveAgents, b.Kubernetes.DelaysDrain
-	p.MapIsPaused = b.cfg.MapIsPaused
+	p.MapIsPaused, p.RebootDeadline = b.cfg.MapIsPaused, b.rebootDeadline
 	p.OversubscriptionOff = func(agent string) bool {
 		mode, _ := b.registrations.modeOf(string(b.peerOfAgent(agent)))
 		return mode == protocol.Oversubscribed_OFF
@@ -225,6 +233,10 @@ func (b *Schedulers) Lead(term *leader.Term) {
 func (b *Schedulers) Routes() []leader.Route {
 	own := []leader.Route{
 		{Pattern: "GET " + HealthPath, Audience: leader.ClusterReaders, Handle: leader.JSON(b.serveHealth)},
+		{
+			Pattern: "GET " + apitypes.PoolsPath, Audience: leader.ClusterReaders,
+			Handle: leader.JSON(func(r *http.Request) (any, error) { return b.listPools(r.Context()) }),
+		},
 		{
 			Pattern: "GET " + services.RecoveryPath, Audience: leader.ClusterReaders, Errors: leader.JSONErrors,
 			Handle: leader.JSON(b.serveDifferences),

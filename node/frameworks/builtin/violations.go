@@ -13,7 +13,7 @@ import (
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/tenant"
+	"muster/offers/tenant"
 )
 
 // storedDefinition is a service or job.

@@ -6,7 +6,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/tenant"
+	"muster/offers/tenant"
 )
 
 func TestSharingAVolumeWithPrivilegedWorkIsAViolation(t *testing.T) {

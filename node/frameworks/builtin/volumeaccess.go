@@ -11,9 +11,9 @@ import (
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/tenant"
 	"muster/node/leader"
 	"muster/offers/registry"
+	"muster/offers/tenant"
 )
 
 // volumeAccessPath is where a node checks with the leader that a user in a group may change one of its volumes.

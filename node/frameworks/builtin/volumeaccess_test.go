@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/tenant"
 	"muster/node/leader"
 	"muster/offers/registry"
+	"muster/offers/tenant"
 )
 
 func TestVolumeChecksOfAConfinedNodeAreRateLimited(t *testing.T) {

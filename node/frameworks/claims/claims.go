@@ -9,9 +9,9 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/tenant"
 	"muster/node/netmap"
 	"muster/node/netmap/dnsname"
+	"muster/offers/tenant"
 )
 
 type kind string

@@ -11,12 +11,12 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/tenant"
 	"muster/node/netmap"
 	"muster/node/network/dns"
 	"muster/node/volumes/backups"
 	"muster/offers/mesos"
 	"muster/offers/resource"
+	"muster/offers/tenant"
 )
 
 // workload is a generated service, pod or job.

@@ -3,26 +3,22 @@ package groups
 import (
 	"context"
 	"net/http"
-	"slices"
 
 	"muster/node/agent/state"
-	"muster/node/frameworks/tenant"
 	"muster/node/leader"
+	"muster/offers/tenant"
 )
 
 // EntryGuard decides whether a user in a group may enter the containers and sandboxes on this node.
 type EntryGuard struct {
 	Directory func(context.Context) tenant.Directory
-	Agent     func() *state.Agent
+	Tasks     func(framework, executor string) []*state.Task
 }
 
 // Authorize returns a 403 error unless the group's policy allows all tasks of an executor. The containers of a pod
 // share a sandbox and a network, so entering one gives access to the others.
 func (g EntryGuard) Authorize(ctx context.Context, group, framework, executor string) error {
-	a := g.Agent()
-	tasks := slices.DeleteFunc(slices.Concat(a.Tasks, a.Completed), func(t *state.Task) bool {
-		return t.Framework.GetId().GetValue() != framework || t.ExecutorID != executor
-	})
+	tasks := g.Tasks(framework, executor)
 	if len(tasks) == 0 {
 		return leader.Errorf(http.StatusForbidden, "The node no longer knows the task, so you may read only its logs")
 	}

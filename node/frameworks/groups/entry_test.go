@@ -6,10 +6,10 @@ import (
 	"testing"
 
 	"muster/node/agent/state"
-	"muster/node/frameworks/tenant"
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/pool"
+	"muster/offers/tenant"
 )
 
 func jobTask(job, image string, pools ...string) *state.Task {
@@ -48,7 +48,7 @@ func TestEntryRequiresThatPolicyAllowsEveryTaskOfTheExecutor(t *testing.T) {
 			HasLeader: func() bool { return false }, Secured: func() bool { return c.directory.Secured },
 		}}
 		guard := offline.EntryGuard(
-			func() *state.Agent { return &state.Agent{Tasks: c.running, Completed: c.completed} },
+			func(_, _ string) []*state.Task { return append(c.running, c.completed...) },
 			func() tenant.Directory { return c.directory },
 		)
 		if err := guard.Authorize(t.Context(), "/shop", "", "e"); !strings.Contains(fmt.Sprint(err), c.want) {

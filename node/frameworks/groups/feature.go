@@ -5,11 +5,11 @@ import (
 	"slices"
 	"sync"
 
-	"muster/node/frameworks/tenant"
 	"muster/node/leader"
 	"muster/offers/acl"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
+	"muster/offers/tenant"
 )
 
 // Config connects the Feature to its node. All fields are required.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"muster/node/agent/state"
-	"muster/node/frameworks/tenant"
 	"muster/node/leader"
+	"muster/offers/tenant"
 )
 
 const (
@@ -45,7 +45,7 @@ func (f *Feature) FetchDirectory(ctx context.Context, stored tenant.Directory) t
 }
 
 // EntryGuard returns the guard for an agent. stored supplies the tenants while the leader is unavailable.
-func (f *Feature) EntryGuard(agent func() *state.Agent, stored func() tenant.Directory) EntryGuard {
+func (f *Feature) EntryGuard(tasks func(framework, executor string) []*state.Task, stored func() tenant.Directory) EntryGuard {
 	directory := func(ctx context.Context) tenant.Directory { return f.FetchDirectory(ctx, stored()) }
-	return EntryGuard{Directory: directory, Agent: agent}
+	return EntryGuard{Directory: directory, Tasks: tasks}
 }

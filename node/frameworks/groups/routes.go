@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"muster/node/frameworks/app"
-	"muster/node/frameworks/tenant"
 	"muster/node/leader"
+	"muster/offers/tenant"
 )
 
 const maxGroups = 1000

@@ -8,6 +8,9 @@ import (
 // historyLimit is the number of runs kept per job and result: this many successful runs and this many failed runs.
 const historyLimit = 50
 
+// maxHistoryItems limits the items of those runs together, so that fewer large runs are kept.
+const maxHistoryItems = 50_000
+
 // History summarizes the finished and skipped runs of a job.
 type History struct {
 	Successes   int       `json:"successes"`
@@ -43,12 +46,13 @@ func (s *Scheduler) addToHistory(r *run) {
 	}
 	s.storeCounts(j)
 	h.Runs = append(h.Runs, r.snapshot())
-	count := 0
+	count, items := 0, 0
 	for i := len(h.Runs) - 1; i >= 0; i-- {
 		if h.Runs[i].Result != r.Result {
 			continue
 		}
-		if count++; count > historyLimit {
+		count, items = count+1, items+h.Runs[i].Count
+		if count > historyLimit || items > maxHistoryItems {
 			s.evictFromHistory(j, i)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"muster/node/frameworks/app"
+	"muster/offers/registry/gate"
 )
 
 // Job is the definition of a job, in Metronome's format. It is never modified, only replaced.
@@ -50,8 +51,11 @@ type Spec struct {
 	KillGrace      *float64                `json:"taskKillGracePeriodSeconds,omitempty"`
 
 	// Metronome does not have these fields.
-	Count      int     `json:"count,omitempty"`                       // parallel tasks per run [1]
+	Count      int     `json:"count,omitempty"`                       // items per run [1]
 	MaxRunTime float64 `json:"maxRunTimeSeconds,omitempty" since:"3"` // counted from the first launch [unlimited]
+
+	Parallelism int  `json:"parallelism,omitempty" since:"5"` // items that run at once [all]
+	MaxFailed   *int `json:"maxFailed,omitempty" since:"5"`   // see toleratedFailures
 
 	Role          string               `json:"role,omitempty" since:"3!=*"`       // resource role [*]
 	Revocable     bool                 `json:"revocable,omitempty" since:"3"`     // run on oversubscribed resources
@@ -66,6 +70,25 @@ type Spec struct {
 func (r Spec) role() string { return cmp.Or(r.Role, "*") }
 
 func (r Spec) count() int { return min(max(r.Count, 1), maxCount) }
+
+// toleratedFailures returns how many items may fail before the others are stopped.
+func (r Spec) toleratedFailures() int {
+	switch {
+	case r.MaxFailed != nil:
+		return *r.MaxFailed
+	case r.Restart.Attempts > 0 && !r.StartTogether:
+		return r.count()
+	}
+	return 0
+}
+
+// RequiredFormat implements gate.Opaque.
+func (r Spec) RequiredFormat() gate.Requirement {
+	if r.Count > maxCountV4 {
+		return gate.Requirement{Format: gate.V5, Field: "count"}
+	}
+	return gate.Requirement{}
+}
 
 // IgnoresCmd reports whether the tasks run Args and ignore Cmd. Metronome requires cmd for a job without an image, but
 // runs args if the job has both.
@@ -101,6 +124,7 @@ type Constraint struct {
 // Restart defines what happens after a task has failed.
 type Restart struct {
 	Policy         string  `json:"policy"`
+	Attempts       int     `json:"attempts,omitempty" since:"5"`    // per item [unlimited]
 	ActiveDeadline float64 `json:"activeDeadlineSeconds,omitempty"` // time limit, counted from the run's creation [unlimited]
 }
 
@@ -195,7 +219,8 @@ const (
 	runIDLetters = 5
 	// maxIDLength keeps task IDs, which have the form JOB_RUN.UUID, within the 255 bytes that Mesos allows.
 	maxIDLength = 255 - len("_") - len(runIDLayout) - runIDLetters - len(".") - 32
-	maxCount    = 1000
+	maxCount    = 10_000
+	maxCountV4  = 1000
 )
 
 var idPattern = regexp.MustCompile(`^[a-z0-9]+(-+[a-z0-9]+)*(\.[a-z0-9]+(-+[a-z0-9]+)*)*$`)
@@ -236,7 +261,25 @@ func (r Spec) check() error {
 			return invalid(fmt.Sprintf("/run/volumes(%d)/persistent", i), "jobs cannot have persistent volumes")
 		}
 	}
-	return r.checkParameters()
+	return cmp.Or(r.checkItems(), r.checkParameters())
+}
+
+func (r Spec) checkItems() error {
+	switch {
+	case r.Parallelism < 0:
+		return invalid("/run/parallelism", "got %d, expected 1 or more", r.Parallelism)
+	case r.toleratedFailures() < 0:
+		return invalid("/run/maxFailed", "got %d, expected 0 or more", *r.MaxFailed)
+	case r.Restart.Attempts < 0:
+		return invalid("/run/restart/attempts", "got %d, expected 1 or more", r.Restart.Attempts)
+	case r.Restart.Attempts > 1 && r.Restart.Policy != OnFailure:
+		return invalid("/run/restart/attempts", "got %d, which needs the policy ON_FAILURE", r.Restart.Attempts)
+	case r.MaxFailed != nil && r.Restart == Restart{Policy: OnFailure}:
+		return invalid("/run/maxFailed", "has no effect, because items restart forever: set restart.attempts")
+	case r.StartTogether && (r.Parallelism > 0 || r.toleratedFailures() > 0):
+		return invalid("/run/startTogether", "cannot be used together with parallelism or maxFailed")
+	}
+	return nil
 }
 
 // checkNew applies the validation rules that earlier releases did not have. The rules apply only to new definitions, so

@@ -38,6 +38,30 @@ func (j *job) recordFailure(agent string) {
 	}
 }
 
+// excludeBrokenAgents extends an exclusion, which may be nil, for items that have failed before. An agent on which
+// everything fails is always free, and would use up their attempts while the other agents are busy with the run.
+func (r *run) excludeBrokenAgents(exclude func(agent string) string) func(agent string) string {
+	const failuresInRow = 8
+	failures, othersWork := map[string]int{}, false
+	for _, agent := range r.job.failedAgents {
+		failures[agent]++
+	}
+	for t := range r.tasks.active {
+		if othersWork = failures[t.Agent] < failuresInRow; othersWork {
+			break
+		}
+	}
+	return func(agent string) string {
+		switch {
+		case othersWork && failures[agent] >= failuresInRow:
+			return "the job's tasks keep failing there"
+		case exclude != nil:
+			return exclude(agent)
+		}
+		return ""
+	}
+}
+
 // placeRuns launches the tasks of waiting runs in the order of their queues, and declines the rest of the offers.
 // roundRole is the role whose round has collected the batch, or "" for offers outside a round.
 func (s *Scheduler) placeRuns(batch *placement.Batch, roundRole string) {
@@ -60,6 +84,10 @@ func (s *Scheduler) placeRuns(batch *placement.Batch, roundRole string) {
 			s.awaitLostTasks(r)
 		}
 		if !s.launchMissingTasks(r, batch, claimed) {
+			if r.template.spreads && r.hasActiveTasks() && q.runs.Len() > 1 { // the next run may still fit these offers
+				s.setWaiting(r, true)
+				heap.Push(&queues, q)
+			}
 			if roundRole == "" || q.overQuota { // free nodes would not help a run that lacks quota
 				continue
 			}
@@ -105,6 +133,12 @@ func (s *Scheduler) launchMissingTasks(r *run, batch *placement.Batch, claimed *
 	request := s.newRequest(r, claimed)
 	missing, _ := r.classifySlots(s.now)
 	for number := range r.tasks.numbers(missing) {
+		if r.missingTasks(s.now) == 0 {
+			break
+		}
+		if !together && r.tasks.slots[number].failures > 0 {
+			request.Exclude = r.excludeBrokenAgents(claimed.exclusion(r))
+		}
 		if !together && !s.chargeQuota(r, 1) {
 			return false
 		}
@@ -160,10 +194,8 @@ func (s *Scheduler) newRequest(r *run, claimed *claims) *placement.Request {
 	for _, agent := range r.job.failedAgents {
 		request.Failures.Add(s.now, agent)
 	}
-	for t := range r.tasks.all() {
-		if t.active() {
-			request.Add(t.Agent, t.Attributes)
-		}
+	for t := range r.tasks.active { // Add only counts, so the order has no effect
+		request.Add(t.Agent, t.Attributes)
 	}
 	return request
 }

@@ -124,7 +124,7 @@ func (r *run) queueKey(now time.Time) string {
 	if r.spec().StartTogether {
 		key += fmt.Sprint(" together ", r.missingTasks(now))
 	}
-	if r.template.spreads || r.hasActiveTasks() {
+	if r.hasActiveTasks() {
 		key += " run " + r.ID
 	} else if now.Before(r.avoidUntil) {
 		key += " job " + r.Job
@@ -143,7 +143,7 @@ func (s *Scheduler) dequeue(r *run) {
 }
 
 // waitReason explains why a run's missing tasks have not been launched, or returns "" if none are missing.
-func (r *run) waitReason(now time.Time) string {
+func (r *run) waitReason() string {
 	switch {
 	case r.queue != nil && r.queue.refusal != "" && r.rejection != "":
 		return r.queue.refusal + "; earlier, " + r.rejection
@@ -153,7 +153,7 @@ func (r *run) waitReason(now time.Time) string {
 		return "waiting to try again; " + r.rejection
 	case r.queue != nil || r.tasks.len() == 0:
 		return "waiting for an offer"
-	case now.Before(r.Until):
+	case r.tasks.count(slotDelayed&^r.fatal) > 0:
 		return "waiting to restart after a failure"
 	}
 	return ""

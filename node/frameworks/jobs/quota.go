@@ -5,7 +5,7 @@ import (
 	"path"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/tenant"
+	"muster/offers/tenant"
 )
 
 // Policy returns the cluster's restrictions on tasks.
@@ -26,7 +26,7 @@ func (r *run) quotaUsage() tenant.Amounts {
 	if r.template == nil {
 		return tenant.Amounts{}
 	}
-	return r.template.cost.Times(r.tasks.active)
+	return r.template.cost.Times(len(r.tasks.active))
 }
 
 // loadUsage enters all stored runs in the ledger.

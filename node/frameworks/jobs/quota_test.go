@@ -5,8 +5,8 @@ import (
 	"sync"
 	"testing"
 
-	"muster/node/frameworks/tenant"
 	"muster/offers/mesos"
+	"muster/offers/tenant"
 )
 
 func TestRunsShareQuotaWithServicesAndBlockNoOtherGroup(t *testing.T) {

@@ -121,7 +121,7 @@ func (s *Scheduler) adoptTask(t Task) {
 
 // addAdoptedTask gives a task a slot of its own, because nodes do not report task numbers.
 func (s *Scheduler) addAdoptedTask(r *run, t Task) {
-	t.Number = slices.IndexFunc(r.tasks.slots, func(sl slot) bool { return sl.state == slotEmpty })
+	t.Number = slices.Index(r.tasks.states, slotEmpty.index())
 	if t.Number < 0 {
 		t.Number = len(r.tasks.slots)
 	}

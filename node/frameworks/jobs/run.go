@@ -26,15 +26,15 @@ type Run struct {
 	Job       string    `json:"job"`
 	Created   time.Time `json:"created"`
 	Completed time.Time `json:"completed,omitzero"`
-	Tasks     []Task    `json:"tasks"` // in launch order; old attempts are trimmed
+	Tasks     []Task    `json:"tasks"`                     // in launch order; old attempts are trimmed
+	Count     int       `json:"count,omitempty" since:"0"` // of items; 0 if an earlier release has stored the run
+	Items     Items     `json:"-"`
 
 	Parameters map[string]string `json:"parameters,omitempty"` // includes the defaults; never modified
 
 	StartUntil   time.Time `json:"startUntil,omitzero"`   // the run fails if no task is launched by this time
 	RestartUntil time.Time `json:"restartUntil,omitzero"` // deadline for restarting failed tasks
 	RunUntil     time.Time `json:"runUntil,omitzero"`     // the run is stopped at this time
-	Until        time.Time `json:"until,omitzero"`        // the end of the backoff after a failure
-	Delay        float64   `json:"delay,omitempty"`       // the length of the last backoff, in seconds
 
 	// Definition is the job definition with which the run was created. It is set only if the job has been updated since
 	// then.
@@ -54,6 +54,9 @@ type Run struct {
 func (r *Run) Status() string {
 	if r.Result != "" {
 		return r.Result
+	}
+	if r.Tasks == nil && r.Items.Running > 0 { // see Progress
+		return Active
 	}
 	status := Initial
 	for i := range r.Tasks {
@@ -76,6 +79,7 @@ type run struct {
 	job      *job // nil after the job was deleted
 	template *template
 	timer    *timers.Timer
+	fatal    slotState // the last result of classifySlots
 
 	queue      *queue // the queue that the run waits in, or nil
 	position   *list.Element
@@ -95,6 +99,7 @@ type run struct {
 // snapshot returns a copy of the run with its tasks.
 func (r *run) snapshot() *Run {
 	c := r.Run
+	c.Items = r.items()
 	c.Tasks = make([]Task, 0, r.tasks.len())
 	for t := range r.tasks.all() {
 		c.Tasks = append(c.Tasks, t.Task)
@@ -102,15 +107,9 @@ func (r *run) snapshot() *Run {
 	return &c
 }
 
-func (r *run) hasActiveTasks() bool { return r.tasks.active > 0 }
+func (r *run) hasActiveTasks() bool { return len(r.tasks.active) > 0 }
 
 func (r *run) spec() *Spec { return &r.template.def.Run }
-
-// missingTasks returns the number of tasks that the run needs now.
-func (r *run) missingTasks(now time.Time) int {
-	missing, _ := r.classifySlots(now)
-	return r.tasks.count(missing)
-}
 
 // tasksAtOnce returns the number of tasks that must fit before a waiting run can launch any.
 func (r *run) tasksAtOnce(now time.Time) int {
@@ -135,8 +134,8 @@ func (s *Scheduler) createRun(j *job, due time.Time) *run {
 }
 
 func (s *Scheduler) addRun(j *job, id string) *run {
-	r := &run{Run: Run{ID: id, Job: j.ID, Created: s.now}, job: j, template: j.template}
-	r.Parameters, r.tasks = j.Run.defaults(), newTaskTable(j.Run.count(), nil)
+	r := &run{Run: Run{ID: id, Job: j.ID, Created: s.now, Count: j.Run.count()}, job: j, template: j.template}
+	r.Parameters, r.tasks = j.Run.defaults(), newTaskTable(j.Run, nil)
 	r.setRestartDeadline()
 	s.runs[id], j.active[id] = r, r
 	j.clock.Last, j.clock.Order = s.now, s.nextOrder()
@@ -151,19 +150,6 @@ func (r *run) setRestartDeadline() {
 	if limit := r.spec().Restart.ActiveDeadline; limit != 0 && r.RestartUntil.IsZero() {
 		r.RestartUntil = r.Created.Add(app.Duration(limit))
 	}
-}
-
-// classifySlots returns two sets of slot states, where a slot is one of the run's parallel tasks. A slot in the first
-// set needs a new task now. A slot in the second set makes the run fail.
-func (r *run) classifySlots(now time.Time) (missing, fatal slotState) {
-	failed := slotFailed
-	if !now.Before(r.awaitUntil) {
-		failed |= slotAnyLost
-	}
-	if r.spec().Restart.Policy == OnFailure && !reached(now, r.RestartUntil) {
-		return slotEmpty | failed, 0
-	}
-	return slotEmpty, failed
 }
 
 // reached reports whether a deadline is set and has passed.
@@ -187,20 +173,18 @@ func (s *Scheduler) advanceActiveRun(r *run) {
 		return
 	}
 	spec := r.spec()
-	// Cap the run's deadlines. They may have been set by a previous leader whose clock was ahead.
-	if limit := s.now.Add(app.Duration(r.Delay)); r.Until.After(limit) {
-		r.Until = limit
-	}
+	// Cap the run's deadline. It may have been set by a previous leader whose clock was ahead.
 	if limit := s.now.Add(app.Duration(spec.MaxRunTime)); r.RunUntil.After(limit) {
 		r.RunUntil = limit
 	}
-	missing, fatal := r.classifySlots(s.now)
-	switch needsTasks := r.tasks.count(missing) > 0; {
-	case r.tasks.count(slotSucceeded) == len(r.tasks.slots):
+	r.tasks.delays.FireDue(s.now)
+	_, r.fatal = r.classifySlots(s.now)
+	failed, unfinished := r.tasks.count(r.fatal), r.tasks.count(^slotSucceeded)
+	switch needsTasks := r.missingTasks(s.now) > 0; {
+	case unfinished == 0:
 		s.finishRun(r, Success, "")
-	case r.tasks.count(fatal) > 0 && !r.Recovered:
-		t := r.tasks.newest(slices.Collect(r.tasks.numbers(fatal))[0])
-		s.finishRun(r, Failed, fmt.Sprintf("task failed on %s: %s", t.Host, t.Message))
+	case (failed > spec.toleratedFailures() || failed == unfinished) && !r.Recovered:
+		s.finishRun(r, Failed, r.describeFailures(slices.Sorted(r.tasks.numbers(r.fatal))))
 	case reached(s.now, r.RunUntil):
 		s.abortRun(r, fmt.Sprintf("exceeded the maximum run time of %v", app.Duration(spec.MaxRunTime)))
 	case r.Recovered:
@@ -208,15 +192,15 @@ func (s *Scheduler) advanceActiveRun(r *run) {
 	case needsTasks && r.template.problem != "":
 		s.abortRun(r, "the job is quarantined: "+r.template.problem)
 	case r.tasks.len() == 0 && reached(s.now, r.StartUntil):
-		s.abortRun(r, "did not start within its starting deadline: "+r.waitReason(s.now))
+		s.abortRun(r, "did not start within its starting deadline: "+r.waitReason())
 	default:
-		s.setWaiting(r, needsTasks && !s.now.Before(r.Until) && r.tasks.count(slotKilling) == 0)
+		s.setWaiting(r, needsTasks && r.tasks.count(slotKilling) == 0)
 		s.armRunTimer(r)
 	}
 }
 
 func (s *Scheduler) armRunTimer(r *run) {
-	var next time.Time
+	next := r.tasks.delays.Next()
 	for _, t := range r.deadlines() {
 		if t.After(s.now) {
 			next = driver.Earliest(next, *t)
@@ -228,7 +212,7 @@ func (s *Scheduler) armRunTimer(r *run) {
 }
 
 func (r *run) deadlines() []*time.Time {
-	return []*time.Time{&r.StartUntil, &r.RestartUntil, &r.RunUntil, &r.Until, &r.avoidUntil, &r.awaitUntil}
+	return []*time.Time{&r.StartUntil, &r.RestartUntil, &r.RunUntil, &r.avoidUntil, &r.awaitUntil}
 }
 
 // abortRun fails a run permanently: later status updates of its tasks do not change the result.
@@ -253,7 +237,7 @@ func (r *run) lastTaskEnd() (last time.Time) {
 // finishRun records the result of a run, and starts the jobs that were waiting for it.
 func (s *Scheduler) finishRun(r *run, result, reason string) {
 	s.setWaiting(r, false)
-	r.Result, r.Message, r.Completed, r.Order, r.Until = result, reason, s.now, s.nextOrder(), time.Time{}
+	r.Result, r.Message, r.Completed, r.Order = result, reason, s.now, s.nextOrder()
 	r.tasksKilled = false
 	s.markChanged(r)
 	s.stats.ActiveRuns--
@@ -299,10 +283,10 @@ func (s *Scheduler) cleanUpRun(r *run) {
 	s.markUnsaved(r)
 }
 
-// reopenRun reactivates a run that failed only because its tasks were lost, provided that it can still succeed.
+// reopenRun reactivates a run that has ended only because its tasks were lost.
 func (s *Scheduler) reopenRun(r *run) {
-	const beyondRecovery = slotKilling | slotLostKilling | slotFailed
-	if r.Result != Failed || r.Stopped || r.historyIndex() < 0 || r.tasks.count(beyondRecovery) > 0 {
+	if r.Result != Failed || r.Stopped || r.historyIndex() < 0 || r.tasks.count(slotKilling|slotLostKilling) > 0 ||
+		r.tasks.count(slotAnyFailed) > r.spec().toleratedFailures() {
 		return
 	}
 	s.retractFailure(r)

@@ -24,8 +24,6 @@ type delta struct {
 	Tasks    []Task    `json:"tasks,omitempty"`   // new or changed
 	Removed  []string  `json:"removed,omitempty"` // task IDs
 	RunUntil time.Time `json:"runUntil,omitzero"`
-	Until    time.Time `json:"until,omitzero"`
-	Delay    float64   `json:"delay,omitempty"`
 }
 
 // deltaKey returns the key of a run's nth delta. The keys sort in the order in which the deltas apply.
@@ -89,7 +87,7 @@ func (s *Scheduler) storeRuns() {
 }
 
 func (s *Scheduler) storeDelta(r *run) {
-	d := delta{RunUntil: r.RunUntil, Until: r.Until, Delay: r.Delay}
+	d := delta{RunUntil: r.RunUntil}
 	for _, t := range r.changes {
 		if r.tasks.byID[t.ID] == nil {
 			d.Removed = append(d.Removed, t.ID)
@@ -173,7 +171,7 @@ func (r *Run) apply(deltas []delta) {
 		positions[t.ID] = i
 	}
 	for _, d := range deltas {
-		r.RunUntil, r.Until, r.Delay = d.RunUntil, d.Until, d.Delay
+		r.RunUntil = d.RunUntil
 		for _, t := range d.Tasks {
 			if i, known := positions[t.ID]; known {
 				r.Tasks[i] = t
@@ -225,6 +223,7 @@ func (s *Scheduler) loadPastRun(path string, value []byte, deltas storedDeltas) 
 	}
 	stored.Order = cmp.Or(stored.Order, stored.Completed.UnixNano()) // earlier releases did not store Order
 	s.order = max(s.order, stored.Order)
+	stored.Items = (&run{Run: *stored, tasks: newTaskTable(Spec{}, stored.Tasks)}).items()
 	j.history.Runs = append(j.history.Runs, stored)
 	if s.runs[id] == nil && slices.ContainsFunc(stored.Tasks, func(t Task) bool { return t.Lost }) {
 		s.restoreRun(stored)
@@ -243,7 +242,7 @@ func (s *Scheduler) restoreRun(stored *Run) {
 	default:
 		r.template = r.job.template
 	}
-	r.tasks, r.Tasks = newTaskTable(r.template.def.Run.count(), stored.Tasks), nil
+	r.tasks, r.Tasks = newTaskTable(r.template.def.Run, stored.Tasks), nil
 	r.setRestartDeadline()
 	if r.Result == "" {
 		s.stats.ActiveRuns++

@@ -183,6 +183,7 @@ func (s *Scheduler) advanceTo(now time.Time) {
 	switch {
 	case first:
 		for _, r := range s.runs {
+			r.restoreDelays(s.now)
 			if r.Recovered {
 				r.awaitUntil = s.now.Add(reportPeriod)
 			}
@@ -201,6 +202,7 @@ func (s *Scheduler) advanceTo(now time.Time) {
 func (s *Scheduler) resetTimers(step time.Duration) {
 	for _, r := range sortedRuns(s.runs) {
 		if step != 0 {
+			r.tasks.delays.Postpone(step)
 			for _, t := range r.deadlines() {
 				if !t.IsZero() {
 					*t = t.Add(step)

@@ -3,18 +3,18 @@ package jobs
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
-	"muster/node/frameworks/app"
 	"muster/node/frameworks/runner/driver"
 	"muster/offers/mesos"
 )
 
-// Task is one attempt to execute a run. A run with parallel tasks has separate attempts for each of them.
+// Task is one attempt to execute an item of a run.
 type Task struct {
 	ID        string    `json:"id"`
-	Number    int       `json:"number"` // index among the run's parallel tasks, starting at 0
+	Number    int       `json:"number"` // of the item, starting at 0
 	Agent     string    `json:"agent"`
 	Host      string    `json:"host"`
 	Status    string    `json:"status"`
@@ -25,29 +25,28 @@ type Task struct {
 	Completed time.Time `json:"completed,omitzero"`
 	Killed    time.Time `json:"killed,omitzero"` // when the scheduler first sent KILL
 
+	// Failures counts the item's failed attempts, including this one. Losing the node does not use up an attempt.
+	Failures int `json:"failures,omitempty" since:"0"`
+
 	// Attributes holds the agent attributes that constraints use to spread the run's tasks. The map is never modified.
 	Attributes map[string]string `json:"attributes,omitempty"`
 }
 
 const (
 	// maxReplacedTasks is how many earlier task attempts a run keeps, in addition to the latest attempt of each
-	// parallel task.
+	// item.
 	maxReplacedTasks = 20
 	// maxMessage limits a task's stored message, in bytes.
 	maxMessage = 1024
-	// backoffFactor multiplies the delay between restarts after each failure. The first delay is one second.
-	backoffFactor = 1.15
 )
 
 func (t *Task) active() bool { return t.Status == Starting || t.Status == Active }
 
 // trimTasks drops the oldest tasks that have been replaced, so that a run that restarts forever stays small.
 func (s *Scheduler) trimTasks(r *run) {
-	for t := range r.tasks.all() {
-		if r.tasks.len() <= len(r.tasks.slots)+maxReplacedTasks {
-			return
-		}
-		if !t.active() && r.tasks.replaced(t) {
+	old := r.tasks.superseded
+	for _, t := range slices.Clone(old[:max(0, len(old)-maxReplacedTasks)]) {
+		if !t.active() {
 			s.removeTask(r, t)
 		}
 	}
@@ -126,7 +125,7 @@ func (s *Scheduler) handleStatus(status *mesos.TaskStatus) {
 		if status.GetSource() == mesos.TaskStatus_SOURCE_AGENT {
 			r.rejection = fmt.Sprintf("%s rejected its task: %s", t.Host, statusMessage(status))
 			r.job.recordFailure(t.Agent)
-			r.backOff(s.now)
+			r.postpone(t.Number, s.now)
 		}
 		s.relaunchTask(r, t)
 	case state.Terminal() && status.GetReason() == mesos.TaskStatus_REASON_CONTAINER_PREEMPTED && r.Result == "":
@@ -140,6 +139,7 @@ func (s *Scheduler) handleStatus(status *mesos.TaskStatus) {
 	case state.Terminal() && !t.Killed.IsZero() && r.Result == "": // see breakDeadlock
 		s.relaunchInterruptedTask(r, t)
 	case state.Terminal():
+		t.Failures += oneIf(!endedWithNode(status))
 		s.endTask(r, t, Failed, failureMessage(status))
 	case r.Result != "" || !t.Killed.IsZero():
 		s.killTask(id, t.Agent)
@@ -152,7 +152,7 @@ func (s *Scheduler) handleStatus(status *mesos.TaskStatus) {
 // relaunchInterruptedTask replaces a task that muster has stopped to free its resources. If it was the run's last
 // active task, the time limit starts again with the next launch.
 func (s *Scheduler) relaunchInterruptedTask(r *run, t *task) {
-	r.backOff(s.now)
+	r.postpone(t.Number, s.now)
 	if !r.StartUntil.IsZero() { // the run has met its starting deadline
 		r.StartUntil = time.Time{}
 		s.markUnsaved(r)
@@ -239,25 +239,25 @@ func (s *Scheduler) awaitLostTasks(r *run) {
 	s.markDirty(r)
 }
 
-// endTask records the outcome of an active task. A failure delays the next launch.
+// endTask records the outcome of an active task. A failure delays the item's next launch.
 func (s *Scheduler) endTask(r *run, t *task, status, message string) {
 	t.Status, t.Message, t.Completed = status, message, s.now
 	if !t.Lost {
 		s.untrackTask(t.ID)
 	}
 	r.job.recordOutcome(&t.Task)
-	if status == Failed {
-		r.backOff(s.now)
-	}
 	s.markTaskChanged(r, t)
+	if status == Failed && !t.Lost {
+		r.backOff(t.Number, s.now)
+	}
 }
 
-// backOff delays a run's next launch. Parallel tasks that fail together lengthen the delay only once.
-func (r *run) backOff(now time.Time) {
-	if r.Result == "" && !now.Before(r.Until) {
-		r.Delay = min(max(1, r.Delay*backoffFactor), r.spec().MaxLaunchDelay)
-		r.Until = now.Add(app.Duration(r.Delay))
-	}
+// endedWithNode reports whether a task has ended because its node was drained, rebooted or removed.
+func endedWithNode(status *mesos.TaskStatus) bool {
+	return slices.Contains([]mesos.TaskStatus_Reason{
+		mesos.TaskStatus_REASON_AGENT_DRAINING, mesos.TaskStatus_REASON_AGENT_RESTARTED,
+		mesos.TaskStatus_REASON_AGENT_REMOVED, mesos.TaskStatus_REASON_AGENT_REMOVED_BY_OPERATOR,
+	}, status.GetReason()) || status.GetState() == mesos.TaskState_TASK_GONE_BY_OPERATOR
 }
 
 func failureMessage(status *mesos.TaskStatus) string {

@@ -1,73 +1,105 @@
 package jobs
 
 import (
+	"bytes"
 	"container/list"
 	"iter"
 	"math/bits"
 	"slices"
+	"time"
+
+	"muster/offers/timers"
 )
 
-// slotState is the state of a slot, which is one of a run's parallel tasks. It reflects the slot's latest attempt.
-// States can be combined into a set with |.
-type slotState uint8
+// slotState is the state of a slot, which holds one item of a run. It reflects the item's latest attempt. States can be
+// combined into a set with |. Slots that need a task get one in the order of these constants.
+type slotState uint16
 
 const (
-	slotEmpty   slotState = 1 << iota // no task has been launched
-	slotActive                        // starting or running
-	slotKilling                       // the task is active, and KILL has been sent
-	slotSucceeded
-	slotFailed
+	slotEmpty slotState = 1 << iota // no task has been launched
 	slotLost
 	slotLostKilling // the task is lost, and KILL was sent when its node returned
+	slotFailed
+	slotPostponed  // empty, and in its delay after a rejection or an eviction
+	slotBackingOff // failed, and in its delay
+	slotExhausted  // failed in its last attempt
+	slotActive     // starting or running
+	slotKilling    // the task is active, and KILL has been sent
+	slotSucceeded
+	slotStates = iota // number of slot states
 
-	slotAnyLost = slotLost | slotLostKilling
-	slotStates  = 7 // number of slot states
+	slotAnyLost   = slotLost | slotLostKilling
+	slotAnyFailed = slotFailed | slotBackingOff | slotExhausted
+	slotDelayed   = slotPostponed | slotBackingOff
 )
+
+func (s slotState) index() byte { return byte(bits.TrailingZeros16(uint16(s))) }
 
 // task is a Task plus the bookkeeping that a taskTable needs.
 type task struct {
 	Task
-	position           *list.Element
-	wasActive, wasLost bool // whether the table has counted the task as active or lost
-	unsaved            bool // in run.changes
+	position *list.Element
+	wasLost  bool // whether the table has counted the task as lost
+	unsaved  bool // in run.changes
 }
 
-func (t *task) slotState() slotState {
+// taskTable holds the tasks of a run. It keeps counts of their states, so that the cost of a status update or a launch
+// does not depend on the number of items. Call recount after changing a task.
+type taskTable struct {
+	maxAttempts int       // 0 means unlimited
+	launched    list.List // in launch order; elements are *task
+	byID        map[string]*task
+	superseded  []*task // the replaced tasks, in the order of their replacement
+	slots       []slot  // by item number
+	states      []byte  // the index of each slot's state
+	counts      [slotStates]int
+	active      map[*task]bool // including replaced ones
+	lost        int            // including replaced ones
+	delays      timers.Queue
+}
+
+// slot holds all attempts of one item.
+type slot struct {
+	attempts []*task       // oldest first
+	failures int           // see Task.Failures
+	setbacks int           // rejections and evictions; they lengthen the delay, but use up no attempt
+	delay    *timers.Timer // set while the item may not be launched
+}
+
+func (sl *slot) state(maxAttempts int) slotState {
+	if len(sl.attempts) == 0 && sl.delay != nil {
+		return slotPostponed
+	} else if len(sl.attempts) == 0 {
+		return slotEmpty
+	}
+	t := sl.attempts[len(sl.attempts)-1]
 	switch killed := !t.Killed.IsZero(); {
 	case t.Status == Success:
 		return slotSucceeded
+	case t.Lost && sl.delay != nil: // its replacement was rejected
+		return slotBackingOff
 	case t.Lost && killed:
 		return slotLostKilling
 	case t.Lost:
 		return slotLost
-	case t.Status == Failed:
-		return slotFailed
-	case killed:
+	case t.active() && killed:
 		return slotKilling
+	case t.active():
+		return slotActive
+	case maxAttempts > 0 && sl.failures >= maxAttempts:
+		return slotExhausted
+	case sl.delay != nil:
+		return slotBackingOff
 	}
-	return slotActive
+	return slotFailed
 }
 
-// taskTable holds the tasks of a run. It keeps counts of their states, so that the cost of a status update does not
-// depend on the number of tasks. Call recount after changing a task.
-type taskTable struct {
-	launched     list.List // in launch order; elements are *task
-	byID         map[string]*task
-	slots        []slot // by task number
-	counts       [slotStates]int
-	active, lost int // numbers of active and lost tasks, including replaced ones
-}
-
-// slot holds all attempts of one of a run's parallel tasks.
-type slot struct {
-	attempts []*task // oldest first
-	state    slotState
-}
-
-// newTaskTable returns an empty table for a run that consists of count parallel tasks.
-func newTaskTable(count int, tasks []Task) *taskTable {
-	table := &taskTable{byID: make(map[string]*task, len(tasks))}
-	table.grow(count)
+// newTaskTable returns the table of a run that has launched the given tasks.
+func newTaskTable(spec Spec, tasks []Task) *taskTable {
+	table := &taskTable{
+		maxAttempts: spec.Restart.Attempts, byID: make(map[string]*task, len(tasks)), active: map[*task]bool{},
+	}
+	table.grow(spec.count())
 	for _, t := range tasks {
 		table.add(t)
 	}
@@ -76,20 +108,20 @@ func newTaskTable(count int, tasks []Task) *taskTable {
 
 func (table *taskTable) grow(count int) {
 	for len(table.slots) < count {
-		table.slots = append(table.slots, slot{state: slotEmpty})
+		table.slots, table.states = append(table.slots, slot{}), append(table.states, slotEmpty.index())
 		table.counts[slotEmpty.index()]++
 	}
 }
 
-func (s slotState) index() int { return bits.TrailingZeros8(uint8(s)) }
-
 func (table *taskTable) add(launched Task) *task {
 	t := &task{Task: launched}
 	t.position, table.byID[t.ID] = table.launched.PushBack(t), t
-	// Grow the table on demand. The number of parallel tasks may be unknown, because the original job definition of a
-	// stored run is not always available.
-	table.grow(t.Number + 1)
-	table.slots[t.Number].attempts = append(table.slots[t.Number].attempts, t)
+	table.grow(t.Number + 1) // the original definition of a stored run is not always available
+	sl := &table.slots[t.Number]
+	if len(sl.attempts) > 0 {
+		table.superseded = append(table.superseded, table.newest(t.Number))
+	}
+	sl.attempts, t.Failures = append(sl.attempts, t), max(t.Failures, sl.failures)
 	table.recount(t)
 	return t
 }
@@ -97,24 +129,43 @@ func (table *taskTable) add(launched Task) *task {
 func (table *taskTable) remove(t *task) {
 	table.launched.Remove(t.position)
 	delete(table.byID, t.ID)
+	delete(table.active, t)
+	table.lost -= oneIf(t.wasLost)
 	sl := &table.slots[t.Number]
 	sl.attempts = slices.DeleteFunc(sl.attempts, func(other *task) bool { return other == t })
-	table.setCounted(t, false, false)
+	table.superseded = slices.DeleteFunc(table.superseded, func(other *task) bool {
+		return other == t || other.Number == t.Number && !table.replaced(other)
+	})
+	table.updateState(t.Number)
 }
 
-func (table *taskTable) recount(t *task) { table.setCounted(t, t.active(), t.Lost) }
-
-func (table *taskTable) setCounted(t *task, active, lost bool) {
-	table.active += oneIf(active) - oneIf(t.wasActive)
-	table.lost += oneIf(lost) - oneIf(t.wasLost)
-	t.wasActive, t.wasLost = active, lost
-
-	sl := &table.slots[t.Number]
-	table.counts[sl.state.index()]--
-	if sl.state = slotEmpty; len(sl.attempts) > 0 {
-		sl.state = table.newest(t.Number).slotState()
+func (table *taskTable) recount(t *task) {
+	if t.active() {
+		table.active[t] = true
+	} else {
+		delete(table.active, t)
 	}
-	table.counts[sl.state.index()]++
+	table.lost += oneIf(t.Lost) - oneIf(t.wasLost)
+	t.wasLost = t.Lost
+	sl := &table.slots[t.Number]
+	sl.failures = max(sl.failures, t.Failures)
+	table.updateState(t.Number)
+}
+
+func (table *taskTable) updateState(number int) {
+	table.counts[table.states[number]]--
+	table.states[number] = table.slots[number].state(table.maxAttempts).index()
+	table.counts[table.states[number]]++
+}
+
+// delay keeps an item from being launched before a time. The caller must fire the timers in delays.
+func (table *taskTable) delay(number int, until time.Time) {
+	table.delays.Stop(table.slots[number].delay)
+	table.slots[number].delay = table.delays.Schedule(until, func() {
+		table.slots[number].delay = nil
+		table.updateState(number)
+	})
+	table.updateState(number)
 }
 
 func oneIf(condition bool) int {
@@ -157,12 +208,16 @@ func (table *taskTable) count(states slotState) (n int) {
 	return n
 }
 
-// numbers yields the numbers of the slots that are in one of the states, in ascending order.
+// numbers yields the numbers of the slots that are in one of the states, by state and then in ascending order.
 func (table *taskTable) numbers(states slotState) iter.Seq[int] {
 	return func(yield func(int) bool) {
-		for number, left := 0, table.count(states); left > 0; number++ {
-			if table.slots[number].state&states != 0 {
-				if left--; !yield(number) {
+		for state := range byte(slotStates) {
+			for next := 0; states&(1<<state) != 0 && table.counts[state] > 0; next++ {
+				skipped := bytes.IndexByte(table.states[next:], state)
+				if skipped < 0 {
+					break
+				}
+				if next += skipped; !yield(next) {
 					return
 				}
 			}

@@ -9,7 +9,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/tenant"
+	"muster/offers/tenant"
 )
 
 // template is a job definition that has been converted to the form from which tasks are launched.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
 )
 
@@ -15,6 +16,7 @@ type View struct {
 	Next      []time.Time // next due time of each schedule; zero if it is never due
 	Runs      []Run       // active runs, oldest first
 	History   History
+	Failing   string // which items of an active run keep failing, or ""; set only by LastResults
 	Problem   string // why the job is quarantined, or ""
 }
 
@@ -31,7 +33,11 @@ func (s *Scheduler) Jobs() []View {
 func (s *Scheduler) LastResults() []View {
 	views := make([]View, 0, len(s.jobs))
 	for _, id := range slices.Sorted(maps.Keys(s.jobs)) {
-		views = append(views, s.jobs[id].viewWithHistory(1))
+		v := s.jobs[id].viewWithHistory(1)
+		for _, r := range s.jobs[id].active {
+			v.Failing = max(v.Failing, r.persistentFailures()) // the newest run's, because an ID begins with its time
+		}
+		views = append(views, v)
 	}
 	return views
 }
@@ -67,6 +73,31 @@ func (s *Scheduler) Run(job, id string) (Run, error) {
 	return Run{}, unknown("run", id)
 }
 
+// Progress is like Run, but omits the tasks. Its cost does not depend on their number.
+func (s *Scheduler) Progress(job, id string) (Run, error) {
+	if r := s.runs[id]; r != nil && r.Job == job && r.Result == "" {
+		v := r.Run
+		v.Items, v.Message = r.items(), r.waitReason()
+		return v, nil
+	}
+	v, err := s.Run(job, id)
+	v.Tasks = nil
+	return v, err
+}
+
+// Demand returns the tasks that wait for offers.
+func (s *Scheduler) Demand() (all []placement.Demand) {
+	for _, key := range slices.Sorted(maps.Keys(s.waiting.queues)) {
+		q := s.waiting.queues[key]
+		d := placement.Demand{Path: q.first().quotaAccount().Path, App: q.first().template.app}
+		for e := q.runs.Front(); e != nil; e = e.Next() {
+			d.Tasks += e.Value.(*run).missingTasks(s.now)
+		}
+		all = append(all, d)
+	}
+	return all
+}
+
 // viewWithHistory returns a View with the given number of finished runs, and no active ones.
 func (j *job) viewWithHistory(runs int) View {
 	v := View{Job: j.Job, Schedules: slices.Clone(j.schedules), History: j.history, Problem: j.template.problem}
@@ -92,7 +123,7 @@ func (s *Scheduler) view(j *job) View {
 func (s *Scheduler) viewRun(r *run) Run {
 	v := *r.snapshot()
 	if r.Result == "" {
-		v.Message = r.waitReason(s.now)
+		v.Message = r.waitReason()
 	}
 	return v
 }

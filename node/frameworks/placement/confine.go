@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"muster/node/frameworks/app"
-	"muster/node/frameworks/tenant"
 	"muster/offers/mesos"
 	"muster/offers/registry"
 	"muster/offers/resource"
+	"muster/offers/tenant"
 )
 
 // reviewedFields lists the fields that a user who is limited to a group may set, subject to CheckConfined. Any other
@@ -129,13 +129,12 @@ func reviewPatterns(r *tenant.Review, a *app.App) {
 }
 
 func reviewRoles(r *tenant.Review, a *app.App, previousRole string) {
-	topLevel, _, _ := strings.Cut(r.Group[1:], "/")
-	allowed := []string{"", "*", topLevel, previousRole}
+	allowed := []string{"", previousRole}
 	if a.IsResident() { // it gets this role instead of "*"
 		allowed = append(allowed, app.ResidentRole)
 	}
 	for _, role := range append([]string{a.Role}, a.AcceptedResourceRoles...) {
-		r.DenyIf(!slices.Contains(allowed, role), "role: %.80q (use * or %s)", role, topLevel)
+		r.CheckRole(role, allowed...)
 	}
 }
 

@@ -6,10 +6,10 @@ import (
 	"testing"
 
 	"muster/node/frameworks/app"
-	"muster/node/frameworks/tenant"
 	"muster/offers/mesos"
 	"muster/offers/registry"
 	"muster/offers/resource"
+	"muster/offers/tenant"
 )
 
 func parseInShop(t *testing.T, fields string) *app.App {

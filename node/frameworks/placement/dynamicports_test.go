@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"muster/node/frameworks/app"
-	"muster/node/frameworks/tenant"
 	"muster/node/netmap/exposed"
 	"muster/offers/mesos"
 	"muster/offers/resource"
+	"muster/offers/tenant"
 )
 
 func TestRandomPortsAvoidTheFixedRangesWhileOthersAreFree(t *testing.T) {

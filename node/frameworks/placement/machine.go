@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"muster/node/frameworks/app"
-	"muster/node/frameworks/tenant"
 	"muster/offers/acl"
 	"muster/offers/generation"
 	"muster/offers/mesos"
 	"muster/offers/resource"
+	"muster/offers/tenant"
 )
 
 // Machine is an agent with all its resources, whether they are in use or not.

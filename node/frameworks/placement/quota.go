@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"muster/node/frameworks/app"
-	"muster/node/frameworks/tenant"
+	"muster/offers/tenant"
 )
 
 // QuotaCost returns what one instance counts towards a group's quota: the larger of each request and its limit, and

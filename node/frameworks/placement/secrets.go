@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"muster/node/frameworks/app"
-	"muster/node/frameworks/tenant"
 	"muster/node/secrets/catalog"
 	"muster/offers/mesos"
+	"muster/offers/tenant"
 )
 
 var kinds = []catalog.Kind{catalog.Secret, catalog.Config}

@@ -7,11 +7,11 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"muster/node/frameworks/app"
-	"muster/node/frameworks/tenant"
 	"muster/node/netmap/exposed"
 	"muster/node/secrets/catalog"
 	"muster/offers/acl"
@@ -21,6 +21,7 @@ import (
 	"muster/offers/registry/gate"
 	"muster/offers/resource"
 	"muster/offers/task"
+	"muster/offers/tenant"
 	"muster/offers/validate"
 )
 
@@ -73,6 +74,9 @@ type Policy struct {
 
 	// Tenants returns the groups and their settings. It must do no I/O. It may be nil.
 	Tenants func() tenant.Directory
+	// RebootDeadline returns until when instances with data wait for an agent that has shut down cleanly. It returns an
+	// earlier time for other agents. It may be nil.
+	RebootDeadline func(agent string) time.Time
 	// Ledger holds the usage of the groups' quotas, which the schedulers share. It may be nil.
 	Ledger *tenant.Ledger
 	// IsConfined reports whether a member is trusted only with its own tasks. It must do no I/O. It may be nil.

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"muster/node/frameworks/app"
-	"muster/node/frameworks/tenant"
 	"muster/offers/nodestate"
+	"muster/offers/tenant"
 )
 
 // A volume is protected from a group's deployers while a definition that they could not deploy mounts it. They could

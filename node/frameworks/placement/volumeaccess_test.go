@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"muster/node/frameworks/app"
-	"muster/node/frameworks/tenant"
+	"muster/offers/tenant"
 )
 
 // No definition mounts this volume, but its files run with all privileges.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
 )
 
 // demand counts, for each role, the services and pending volume releases that need offers for that role.
@@ -51,4 +52,12 @@ func (s *Scheduler) updateDemand(sv *Service) {
 	if delete(s.revocableDemand, sv.id); len(roles) > 0 && (isRevocable(sv.Active) || isRevocable(sv.App)) {
 		s.revocableDemand[sv.id] = true
 	}
+}
+
+// Demand returns the instances that wait for offers.
+func (s *Scheduler) Demand() (all []placement.Demand) {
+	for _, id := range slices.Sorted(maps.Keys(s.starting)) {
+		all = append(all, placement.Demand{Path: id, App: s.starting[id].Active, Tasks: s.starting[id].starts()})
+	}
+	return all
 }

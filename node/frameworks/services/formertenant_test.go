@@ -3,7 +3,7 @@ package services
 import (
 	"testing"
 
-	"muster/node/frameworks/tenant"
+	"muster/offers/tenant"
 )
 
 func TestComposeServiceStaysMarkedAfterItsLastDeployerIsRemoved(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
-	"muster/node/frameworks/tenant"
 	"muster/offers/mesos"
+	"muster/offers/tenant"
 )
 
 // IndexVariable is the environment variable, and the task label, that holds an instance's index.
@@ -40,6 +40,9 @@ type Instance struct {
 	Started     time.Time `json:"started,omitzero"`
 	Unreachable time.Time `json:"unreachable,omitzero"` // when the agent was marked unreachable
 	Killed      time.Time `json:"killed,omitzero"`      // when the last KILL was sent; the task may still be running
+
+	// RebootWait is how much longer the instance waits for its unreachable agent, which has shut down cleanly.
+	RebootWait time.Duration `json:"rebootWait,omitempty" since:"0"`
 
 	Restarts int `json:"restarts,omitempty"` // restarts of an app's task by its agent while that had no leader
 
@@ -117,7 +120,7 @@ func (i *Instance) running() bool { return i.State == mesos.TaskState_TASK_RUNNI
 // Inactive reports whether the instance must be replaced because its agent has been unreachable for too long. An
 // instance with volumes is never inactive.
 func (i *Instance) Inactive(now time.Time, a *app.App) bool {
-	return i.expires(a) && !now.Before(i.Unreachable.Add(replaceAfter(a)))
+	return i.expires(a) && !now.Before(i.Unreachable.Add(i.RebootWait).Add(replaceAfter(a)))
 }
 
 func (i *Instance) expires(a *app.App) bool {
@@ -135,7 +138,7 @@ func (i *Instance) deadline(now time.Time, a *app.App) time.Time {
 		return i.Killed.Add(driver.RetryInterval)
 	case i.expires(a):
 		for _, after := range []time.Duration{replaceAfter(a), seconds(a.UnreachableStrategy.ExpungeAfter)} {
-			if t := i.Unreachable.Add(after); t.After(now) {
+			if t := i.Unreachable.Add(i.RebootWait).Add(after); t.After(now) {
 				return t
 			}
 		}

@@ -11,8 +11,8 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/tenant"
 	"muster/node/netmap/exposed"
+	"muster/offers/tenant"
 )
 
 // checkKubernetesConflicts rejects a change that would take a port or host from a Kubernetes cluster.

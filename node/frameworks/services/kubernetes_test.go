@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"muster/node/frameworks/tenant"
 	"muster/node/netmap/exposed"
 	"muster/node/netmap/route"
+	"muster/offers/tenant"
 )
 
 func TestServiceCannotTakePortOrHostOfKubernetes(t *testing.T) {

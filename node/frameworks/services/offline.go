@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
 	"muster/offers/mesos"
 	"muster/offers/offline"
 )
@@ -38,6 +39,15 @@ func replaceAfter(a *app.App) time.Duration {
 		wait = max(wait, seconds(a.Offline.StopAfter+a.LongestKillGracePeriod()+stopMargin.Seconds()))
 	}
 	return wait
+}
+
+// rebootWait returns Instance.RebootWait. A clean shutdown makes an agent unreachable immediately, but a quick reboot
+// must not separate an instance from the files that it has on the node.
+func rebootWait(now time.Time, p placement.Policy, i *Instance, a *app.App) time.Duration {
+	if p.RebootDeadline == nil || a == nil || i.Layer == "" && !hasWritableVolume(a) {
+		return 0
+	}
+	return max(0, p.RebootDeadline(i.Agent).Sub(now))
 }
 
 // recordRestarts records the restarts that an agent made while it had no leader. They do not delay launches or count

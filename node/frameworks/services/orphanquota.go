@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/tenant"
+	"muster/offers/tenant"
 )
 
 const (

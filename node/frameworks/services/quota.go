@@ -8,7 +8,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
-	"muster/node/frameworks/tenant"
+	"muster/offers/tenant"
 )
 
 // indexUsage is what the instances with one index count towards their group's quota. An instance that has stopped, is

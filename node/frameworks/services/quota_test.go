@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/tenant"
+	"muster/offers/tenant"
 )
 
 // quotaWorld is a world in which the group /shop has a quota that a test can edit.

@@ -119,7 +119,7 @@ func (s *Scheduler) applyStatus(now time.Time, sv *Service, i *Instance, status 
 	if status.GetState() != mesos.TaskState_TASK_UNREACHABLE {
 		i.Unreachable = time.Time{}
 	} else if i.Unreachable.IsZero() {
-		i.Unreachable = now
+		i.Unreachable, i.RebootWait = now, rebootWait(now, s.policy, i, sv.definitionOf(i))
 	}
 	if status.GetState() != mesos.TaskState_TASK_STARTING {
 		i.Progress = ""

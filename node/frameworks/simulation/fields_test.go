@@ -176,6 +176,7 @@ var runOptions = []option{
 		`"placement":{"constraints":[{"attribute":"hostname","operator":"LIKE","value":"nowhere"}]}`},
 	{`"maxLaunchDelay":10`, `"maxRunTimeSeconds":10`, `"taskKillGracePeriodSeconds":5`},
 	{`"count":2`, `"count":3`, `"count":3,"startTogether":true`},
+	{`"count":3,"parallelism":2`, `"count":3,"maxFailed":1`, `"count":3,"restart":{"policy":"ON_FAILURE","attempts":2}`},
 	{`"role":"team"`, `"role":"removed"`, `"role":"team","count":2,"startTogether":true`},
 	{`"priority":1`, `"priority":-1`, `"parameters":{"DAY":{"default":"today"}}`},
 }

@@ -16,7 +16,7 @@ func New(terms *leader.Terms, callers *auth.Authenticator) leader.Feature {
 	return leader.Routes(func() []leader.Route {
 		route := func(method string, handle leader.Handler) leader.Route {
 			return leader.Route{
-				Pattern: method + " " + path, Audience: leader.ClusterDeployers, Forwarders: leader.AnyMember,
+				Pattern: method + " " + path, Audience: leader.Deployers, Forwarders: leader.AnyMember,
 				MaxBody: MaxBody, Audit: leader.AuditNever, // variables are a framework's private state
 				Handle: func(w http.ResponseWriter, r *http.Request) error {
 					principal, err := owner(callers, r)

@@ -10,6 +10,7 @@ import (
 	"muster/node/users/audit"
 	"muster/node/users/auth"
 	"muster/offers/acl"
+	"muster/offers/mesos/master"
 	"muster/offers/protocol"
 	"muster/offers/registry"
 )
@@ -57,19 +58,31 @@ func (g *Guard) Open(
 	return term, l, nil
 }
 
-// authorize returns the principal of forwarded credentials, if it may make scheduler and operator calls at all.
-func (g *Guard) authorize(peer, authorization string) (string, error) {
+// authorize returns the principal of forwarded credentials, if it may send a message at all.
+func (g *Guard) authorize(peer, authorization string, m *protocol.GatewayToMaster) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), verifyTimeout)
 	defer cancel()
 	principal, err := g.Verify(ctx, peer, authorization)
 	if err != nil {
 		return "", err
 	}
-	if grant, isUser := g.Users.Grant(principal); isUser && (grant.Role == acl.Viewer || grant.Group != "") {
+	if grant, isUser := g.Users.Grant(principal); isUser && !maySend(grant, m) {
 		return "", leader.Errorf(http.StatusForbidden, "User '%s' is not authorized to make this call (role: %s)",
 			principal, grant)
 	}
 	return principal, nil
+}
+
+func maySend(g acl.Grant, m *protocol.GatewayToMaster) bool {
+	switch {
+	case m.GetOperate().GetKill() != nil:
+		return g.MayOperate(master.Call_TEARDOWN)
+	case m.GetOperate() != nil:
+		return g.MayOperate(m.GetOperate().GetCall().GetType())
+	case m.GetExplain() != nil && g.Group != "": // only a voter can be trusted to hide the other groups
+		return false
+	}
+	return g.Role != acl.Viewer
 }
 
 // watch calls revoked on another goroutine when a user's token or role stops being valid.

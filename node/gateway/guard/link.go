@@ -60,7 +60,7 @@ func (l *guardedLink) Receive(m *protocol.GatewayToMaster) error {
 func (l *guardedLink) receiveConfined(m *protocol.GatewayToMaster, authorization string) (err error) {
 	var principal string
 	if needsUser(m) || authorization != "" {
-		principal, err = l.guard.authorize(l.peer, authorization)
+		principal, err = l.guard.authorize(l.peer, authorization, m)
 	} else if m.GetOperate() != nil {
 		err = l.guard.nodeCalls.Allow(l.peer)
 	}

@@ -112,13 +112,16 @@ func TestPrincipalComesFromCredentials(t *testing.T) {
 	f.wantAtMaster(`operate{principal:"admin"}`)
 }
 
-func TestCallsNeedAClusterDeployer(t *testing.T) {
+func TestCallsNeedADeployer(t *testing.T) {
 	for kind, responses := range map[string]int{
 		"subscribe{}": 2, "subscribe{resume:true}": 1, "call{}": 1, "explain{}": 1, "operate{}": 1, "pending{}": 0,
 	} {
 		for _, credentials := range []string{"", `authorization:"x"`, `authorization:"viewer"`, `authorization:"tenant"`} {
 			if kind+credentials == "operate{}" {
 				continue // the master limits it to the member's own agent
+			}
+			if credentials == `authorization:"tenant"` && kind != "explain{}" && kind != "operate{}" {
+				continue // the master applies the group's policy
 			}
 			f := newFixture(t, true)
 			if f.connect("worker", kind+credentials); len(f.toMaster) > 0 || len(f.toGateway) != responses {

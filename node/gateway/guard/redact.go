@@ -8,6 +8,7 @@ import (
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
 	"muster/offers/protocol"
+	"muster/offers/tenant"
 	"muster/offers/view"
 )
 
@@ -57,7 +58,7 @@ func redactAgent(a *mesos.AgentInfo) *mesos.AgentInfo {
 
 func redactFramework(f *master.Response_GetFrameworks_Framework) *master.Response_GetFrameworks_Framework {
 	in := f.GetFrameworkInfo()
-	info := &mesos.FrameworkInfo{Id: in.GetId(), Name: new(in.GetName()), Hostname: new(in.GetHostname()), User: new("")}
+	info := &mesos.FrameworkInfo{Id: in.GetId(), Name: new(tenant.DNSName(in)), Hostname: new(in.GetHostname()), User: new("")}
 	if u, err := url.Parse(in.GetWebuiUrl()); err == nil && u.Port() != "" {
 		info.WebuiUrl = new(u.Scheme + "://" + net.JoinHostPort(u.Hostname(), u.Port()))
 	}

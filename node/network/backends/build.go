@@ -9,12 +9,12 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/tenant"
 	"muster/node/netmap"
 	"muster/node/netmap/exposed"
 	"muster/offers/acl"
 	"muster/offers/listening"
 	"muster/offers/mesos"
+	"muster/offers/tenant"
 	"muster/offers/view"
 )
 

@@ -4,9 +4,10 @@ import (
 	"fmt"
 	"slices"
 
-	"muster/node/frameworks/tenant"
 	"muster/node/netmap"
+	"muster/offers/acl"
 	"muster/offers/mesos"
+	"muster/offers/tenant"
 )
 
 const jobsFramework = "metronome"
@@ -25,8 +26,8 @@ func Groups(in Input) map[string]*netmap.Group {
 	return out
 }
 
-// JobTasks returns the job tasks of isolated groups and Compose networks. Those of agents that have not re-registered
-// come from previous.
+// JobTasks returns the tasks of jobs and frameworks in isolated groups and Compose networks. Those of agents that have
+// not re-registered come from previous.
 func JobTasks(in Input, previous map[string]*netmap.JobTask) map[string]*netmap.JobTask {
 	out, awaited := map[string]*netmap.JobTask{}, in.awaitedNodes()
 	for id, t := range previous {
@@ -36,7 +37,7 @@ func JobTasks(in Input, previous map[string]*netmap.JobTask) map[string]*netmap.
 	}
 	for _, f := range in.View.Frameworks() {
 		info := f.GetFrameworkInfo()
-		if info.GetName() != jobsFramework {
+		if info.GetName() != jobsFramework && acl.GroupOf(info) == "" {
 			continue
 		}
 		for _, t := range in.View.Tasks(info.GetId().GetValue()) {
@@ -64,7 +65,15 @@ func (in Input) jobTask(framework *mesos.FrameworkInfo, t *mesos.Task) *netmap.J
 	if !reachable {
 		return nil
 	}
-	for _, p := range t.GetDiscovery().GetPorts().GetPorts() {
+	e.backend.Task = tenant.BackendID(framework, e.backend.Task)
+	ports := t.GetDiscovery().GetPorts().GetPorts()
+	if acl.GroupOf(framework) != "" { // a framework can omit its ports, or list those of others
+		ports = nil
+		for _, m := range e.mappings {
+			ports = append(ports, &mesos.Port{Number: m.HostPort, Protocol: m.Protocol})
+		}
+	}
+	for _, p := range ports {
 		if port, ok := e.port(p); ok {
 			e.backend.Ports = append(e.backend.Ports, port)
 		}

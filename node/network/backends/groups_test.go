@@ -5,9 +5,9 @@ import (
 	"slices"
 	"testing"
 
-	"muster/node/frameworks/tenant"
 	"muster/node/netmap"
 	"muster/offers/acl"
+	"muster/offers/tenant"
 )
 
 func TestIsolationLimitsAllowFrom(t *testing.T) {

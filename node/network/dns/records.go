@@ -13,6 +13,7 @@ import (
 	"muster/node/netmap/dnsname"
 	"muster/node/network/dns/record"
 	"muster/offers/mesos"
+	"muster/offers/tenant"
 	"muster/offers/view"
 )
 
@@ -133,7 +134,7 @@ func (b *builder) addCluster(addTasks func(info *mesos.FrameworkInfo, domain str
 	}
 	for _, f := range b.cluster.View.Frameworks() {
 		info := f.GetFrameworkInfo()
-		id, domain := info.GetId().GetValue(), dnsname.SanitizeName(info.GetName())
+		id, domain := info.GetId().GetValue(), dnsname.SanitizeName(tenant.DNSName(info))
 		b.addScheduler(info, domain)
 		addTasks(info, domain, append(b.cluster.View.Tasks(id), awaited[id]...))
 	}

@@ -14,7 +14,7 @@ import (
 type LocalTask struct {
 	Backend    string // the value of its netmap.Backend.Task
 	Path       string // of the service or job
-	Job        bool
+	Job        bool   // or a task of a group's framework
 	Container  string // the outermost one
 	HostPorts  []cluster.Port
 	Restricted bool // it was launched with allowFrom

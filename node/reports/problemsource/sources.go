@@ -3,6 +3,7 @@ package problemsource
 import (
 	"context"
 	"net/http"
+	"slices"
 	"time"
 
 	"muster/node/agent"
@@ -81,6 +82,7 @@ func (d Daemon) observeNodes(ctx context.Context, s *problems.Snapshot) error {
 		return err
 	}
 	browse.Observe(v, d.Members(), s)
+	s.Nodes = slices.DeleteFunc(s.Nodes, func(n problems.Node) bool { return n.State != "up" && d.Peers.IsTemporary(n.Peer) })
 	s.Name, s.Outdated = d.Mesh.ClusterName(), d.Peers.QuorumStatus().Outdated
 	return nil
 }

@@ -96,6 +96,7 @@ func (s Scope) String() string {
 type Consumer struct {
 	Service string `json:"service,omitempty"` // ID of a service or pod
 	Job     string `json:"job,omitempty"`     // ID of a job
+	Group   string `json:"-"`                 // of another framework
 	Role    string `json:"-"`                 // resource role of its tasks
 }
 
@@ -105,13 +106,15 @@ func (c Consumer) String() string {
 		return "service " + c.Service
 	case c.Job != "":
 		return "job " + c.Job
+	case c.Group != "":
+		return "a framework of group " + c.Group
 	}
 	return fmt.Sprintf("a task in role %q", c.Role)
 }
 
 // inGroup reports whether the consumer is in a group. The job shop.report is in the group /shop.
 func (c Consumer) inGroup(group string) bool {
-	return group == "/" || group != "" && (within(c.Service, group, "/") ||
+	return group == "/" || group != "" && (within(c.Service, group, "/") || within(c.Group, group, "/") ||
 		within(c.Job, strings.ReplaceAll(group[1:], "/", "."), "."))
 }
 
@@ -123,7 +126,7 @@ func within(id, parent, separator string) bool {
 func (i Item) CheckScope(c Consumer) error {
 	hasRole := i.Scope.Role != "" && within(c.Role, i.Scope.Role, "/")
 	switch home := path.Dir(i.Name); {
-	case c.inGroup(i.Scope.Group), hasRole && (c.Service+c.Job == "" || c.inGroup(home)):
+	case c.inGroup(i.Scope.Group), hasRole && (c.Service+c.Job+c.Group == "" || c.inGroup(home)):
 		return nil
 	case hasRole:
 		return fmt.Errorf("%v may not use %v: it has the role, but is outside the group %s", c, i, home)

@@ -18,8 +18,9 @@ const (
 	V2               // the cluster network
 	V3               // service modes, secrets, group volumes, moves, backups and pushed images; release 0.3.0
 	V4               // volume generations
+	V5               // frameworks of groups, independent job items and temporary nodes
 
-	Current = V4 // the format of this release
+	Current = V5 // the format of this release
 )
 
 // Requirement is the format that a value needs. The zero value means that every release can handle the value.

@@ -19,9 +19,9 @@ import (
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner"
-	"muster/node/frameworks/tenant"
 	"muster/node/leader"
 	"muster/offers/acl"
+	"muster/offers/tenant"
 )
 
 // Runner runs the job scheduler on the leader.
@@ -95,10 +95,11 @@ var handlers = map[string]handler{
 	"GET /muster/v1/browse/job":            showSummary,
 	"GET /muster/v1/browse/job-definition": showDefinitionText,
 
-	"GET /v1/jobs/{id}/runs":                     listRuns,
-	"POST /v1/jobs/{id}/runs":                    startRun,
-	"GET /v1/jobs/{id}/runs/{run}":               showRun,
-	"POST /v1/jobs/{id}/runs/{run}/actions/stop": stopRun,
+	"GET /v1/jobs/{id}/runs":                      listRuns,
+	"POST /v1/jobs/{id}/runs":                     startRun,
+	"GET /v1/jobs/{id}/runs/{run}":                showRun,
+	"POST /v1/jobs/{id}/runs/{run}/actions/stop":  stopRun,
+	"POST /v1/jobs/{id}/runs/{run}/actions/retry": retryRun,
 
 	"GET /v1/jobs/{id}/schedules":               listSchedules,
 	"POST /v1/jobs/{id}/schedules":              createSchedule,
@@ -322,7 +323,7 @@ func (r *request) verb() string {
 		return "change the schedules of"
 	case strings.HasSuffix(r.Pattern, "/stop"):
 		return "stop a run of"
-	case strings.HasSuffix(r.Pattern, "/runs"):
+	case strings.HasSuffix(r.Pattern, "/runs"), strings.HasSuffix(r.Pattern, "/retry"):
 		return "start"
 	case r.Method == http.MethodDelete:
 		return "delete"

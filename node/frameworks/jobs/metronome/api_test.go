@@ -12,9 +12,9 @@ import (
 
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/tenant"
 	"muster/node/leader"
 	"muster/offers/acl"
+	"muster/offers/tenant"
 )
 
 // fixture serves the API from a scheduler without a cluster.

@@ -155,8 +155,21 @@ func startRun(r *request) (int, any, error) {
 	return http.StatusCreated, newRunView(run), err
 }
 
+func retryRun(r *request) (int, any, error) {
+	past, err := r.scheduler.Progress(r.jobID(), r.PathValue("run"))
+	if err := cmp.Or(err, r.confineParameters(past.Parameters), r.confineCopies()); err != nil {
+		return 0, nil, err
+	}
+	run, err := r.scheduler.Retry(r.now, r.jobID(), past.ID)
+	return http.StatusCreated, newRunView(run), err
+}
+
 func showRun(r *request) (int, any, error) {
-	run, err := r.scheduler.Run(r.jobID(), r.PathValue("run"))
+	read := r.scheduler.Run
+	if r.URL.Query().Get("tasks") == "false" {
+		read = r.scheduler.Progress
+	}
+	run, err := read(r.jobID(), r.PathValue("run"))
 	return http.StatusOK, newRunView(run), err
 }
 

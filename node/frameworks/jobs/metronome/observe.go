@@ -19,7 +19,7 @@ func Observe(ctx context.Context, run *Runner, into *problems.Snapshot) error {
 		s := summaryOf(v) // without the active runs, so that a failure stays listed until a run succeeds
 		into.Jobs[i] = problems.Job{
 			ID: s.ID, State: s.State, Why: s.Why, Ended: problems.UnixTime(s.Ended), Due: problems.UnixTime(s.Due),
-			LastSuccess: problems.UnixTime(unixSeconds(v.History.LastSuccess)),
+			LastSuccess: problems.UnixTime(unixSeconds(v.History.LastSuccess)), Failing: v.Failing,
 		}
 	}
 	return nil

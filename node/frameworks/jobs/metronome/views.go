@@ -58,6 +58,7 @@ type finishedView struct {
 	Message  string   `json:"message,omitempty"` // why it failed
 
 	Parameters map[string]string `json:"parameters,omitempty"`
+	Items      jobs.Items        `json:"items"`
 }
 
 type runView struct {
@@ -70,6 +71,7 @@ type runView struct {
 	Message   string     `json:"message,omitempty"` // why the run is waiting or has failed
 
 	Parameters map[string]string `json:"parameters,omitempty"`
+	Items      jobs.Items        `json:"items"`
 }
 
 type taskView struct {
@@ -79,6 +81,8 @@ type taskView struct {
 	Completed stamp  `json:"completedAt"`
 	Host      string `json:"host"`
 	Message   string `json:"message,omitempty"`
+	Item      int    `json:"item"`
+	Agent     string `json:"agentId"`
 }
 
 func newJobView(v jobs.View, embeds []string) jobView {
@@ -106,7 +110,7 @@ func newFinishedViews(all []*jobs.Run, result string) []finishedView {
 	out := []finishedView{}
 	for i := len(all) - 1; i >= 0; i-- {
 		if r := all[i]; r.Result == result {
-			v := finishedView{r.ID, stamp(r.Created), stamp(r.Completed), []string{}, r.Message, r.Parameters}
+			v := finishedView{r.ID, stamp(r.Created), stamp(r.Completed), []string{}, r.Message, r.Parameters, r.Items}
 			for _, t := range r.Tasks {
 				v.Tasks = append(v.Tasks, t.ID)
 			}
@@ -133,9 +137,13 @@ func newRunViews(all []jobs.Run) []runView {
 }
 
 func newRunView(r jobs.Run) runView {
-	v := runView{r.ID, r.Job, r.Status(), stamp(r.Created), stamp(r.Completed), []taskView{}, r.Message, r.Parameters}
+	v := runView{
+		r.ID, r.Job, r.Status(), stamp(r.Created), stamp(r.Completed), []taskView{}, r.Message, r.Parameters, r.Items,
+	}
 	for _, t := range r.Tasks {
-		v.Tasks = append(v.Tasks, taskView{t.ID, t.Status, stamp(t.Started), stamp(t.Completed), t.Host, t.Message})
+		v.Tasks = append(v.Tasks, taskView{
+			t.ID, t.Status, stamp(t.Started), stamp(t.Completed), t.Host, t.Message, t.Number, t.Agent,
+		})
 	}
 	return v
 }

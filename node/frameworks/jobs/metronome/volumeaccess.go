@@ -6,8 +6,8 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/tenant"
 	"muster/node/leader"
+	"muster/offers/tenant"
 )
 
 // loadServices reads the services for confineMounts. It must not run on the scheduler's goroutine.

@@ -7,8 +7,8 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/mover"
-	"muster/node/frameworks/tenant"
 	"muster/offers/acl"
+	"muster/offers/tenant"
 )
 
 func limitToShop(api *API) {

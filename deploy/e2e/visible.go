@@ -1,6 +1,4 @@
-//go:build release || spark || sharing || yarn
-
-package platforms
+package e2e
 
 import (
 	"bytes"
@@ -10,9 +8,9 @@ import (
 	"testing"
 )
 
-// visible returns a path at which tasks can see dir. Tasks have a private /tmp, so a directory under the host's /tmp is
-// copied elsewhere first.
-func visible(t *testing.T, dir string) string {
+// VisibleToTasks returns a path at which tasks can see dir. Tasks have a private /tmp, so a directory under the host's
+// /tmp is copied elsewhere first.
+func VisibleToTasks(t *testing.T, dir string) string {
 	t.Helper()
 	if !strings.HasPrefix(dir, os.TempDir()+"/") {
 		return dir

@@ -1,7 +1,6 @@
 package tenant
 
 import (
-	"errors"
 	"fmt"
 )
 
@@ -29,6 +28,8 @@ type Ledger struct {
 	accounts  map[Account]Amounts
 	groups    map[string]Amounts
 	revocable map[string]Amounts // part of groups
+
+	frameworks map[string]Usage // of other frameworks, by the ID of a group with settings; not part of groups
 }
 
 // NewLedger returns a Ledger that grants nothing under a quota until each of the schedulers has called Load.
@@ -78,7 +79,7 @@ func (l *Ledger) Used(group string) Amounts {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.groups[group]
+	return l.usage(group).Total()
 }
 
 // UsedWithoutRevocable is like Used, but omits the revocable accounts.
@@ -88,7 +89,7 @@ func (l *Ledger) UsedWithoutRevocable(group string) Amounts {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.groups[group].Sub(l.revocable[group])
+	return l.usage(group).Ordinary
 }
 
 // Charge adds to an account in the given group. If the group's quota does not allow that, it returns the reason.
@@ -98,19 +99,34 @@ func (l *Ledger) Charge(group Settings, a Account, more Amounts) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.loading) > 0 && len(group.Quota) > 0 && more != (Amounts{}) {
-		return errors.New("the new leader is still counting the usage of the group's quota")
+	wanted := Usage{Ordinary: more}
+	if a.Revocable {
+		wanted = Usage{Revocable: more}
 	}
-	used := l.groups[group.ID]
-	if !a.Revocable {
-		used = used.Sub(l.revocable[group.ID])
-	}
-	if err := group.CheckQuota(used, more); err != nil {
+	if err := group.CheckUsage(l.usage(group.ID), wanted); err != nil {
 		return err
 	}
 	l.add(a, more)
 	return nil
 }
+
+// Master is the name of the scheduler that calls Exchange instead of Load.
+const Master = "master"
+
+// Exchange lets the master launch the tasks of other frameworks. decide can look up the usage of a group's services and
+// jobs, which cannot change until it returns the usage of each group's frameworks.
+func (l *Ledger) Exchange(decide func(builtIn func(group string) Usage) map[string]Usage) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.loading, Master)
+	l.frameworks = decide(l.builtInUsage)
+}
+
+func (l *Ledger) builtInUsage(group string) Usage {
+	return Usage{l.groups[group].Sub(l.revocable[group]), l.revocable[group], len(l.loading) > 0}
+}
+
+func (l *Ledger) usage(group string) Usage { return l.builtInUsage(group).Add(l.frameworks[group]) }
 
 // CheckQuota returns an error if a resource would grow beyond the quota. It ignores resources that do not grow.
 func (s Settings) CheckQuota(used, more Amounts) error {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
 	"strings"
 
@@ -111,6 +112,19 @@ func Decode(entries map[string][]byte) Groups {
 	return all
 }
 
+// With returns a copy of all that is updated from entries of Store. A nil value deletes a group's settings.
+func (all Groups) With(entries map[string][]byte) Groups {
+	out := Groups{}
+	maps.Copy(out, all)
+	for id, s := range Decode(entries) {
+		out[id] = s
+		if entries[id] == nil {
+			delete(out, id)
+		}
+	}
+	return out
+}
+
 // Find returns the settings of the group that contains a path.
 func (all Groups) Find(member string) (Settings, bool) {
 	for group := range ancestors(member) {
@@ -140,9 +154,14 @@ func Contains(group, member string) bool { return strings.HasPrefix(member, grou
 // PathOfJob returns the path of a job.
 func PathOfJob(id string) string { return "/" + strings.ReplaceAll(id, ".", "/") }
 
-// PathOfTask returns the path of a task's service or job, or "" for a task of another framework.
+// PathOfFrameworks returns the path of a group's frameworks. No service or job has an underscore in its ID.
+func PathOfFrameworks(group string) string { return group + "/_frameworks" }
+
+// PathOfTask returns the path of a task's service, job or framework. It returns "" for a framework without a group.
 func PathOfTask(f *mesos.FrameworkInfo, task string) string {
-	switch {
+	switch group := acl.GroupOf(f); {
+	case group != "":
+		return PathOfFrameworks(group)
 	case f.GetPrincipal() != acl.BuiltInPrincipal:
 	case f.GetName() == "metronome":
 		job, _, _ := strings.Cut(task, "_")

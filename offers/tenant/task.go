@@ -7,9 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
-
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/pool"
@@ -21,9 +18,9 @@ const (
 	lowPortsSysctl = "net.ipv4.ip_unprivileged_port_start=0"
 )
 
-// CheckTask is the policy for a task of a service or job. It denies whatever gives the task access to its node or to
-// another group. The leader applies it before it accepts a definition, and the task's node before it lets a user into
-// the container or sandbox. The executor is nil for a command task.
+// CheckTask is the policy for a group's task. It denies whatever gives the task access to its node or to another group.
+// The leader applies it before it accepts a definition or a framework's launch, and the task's node before it lets a
+// user into the container or sandbox. The executor is nil for a command task.
 func (r *Review) CheckTask(t *mesos.TaskInfo, executor *mesos.ExecutorInfo) {
 	outer, prefix := t.GetContainer(), ""
 	if executor = cmp.Or(executor, t.GetExecutor()); executor != nil {
@@ -31,8 +28,7 @@ func (r *Review) CheckTask(t *mesos.TaskInfo, executor *mesos.ExecutorInfo) {
 		outer, prefix = executor.GetContainer(), "containers."
 		r.checkContainer(outer)
 	}
-	pools := pool.OfTask(nil, t.GetLabels())
-	r.DenyIf(!r.Pools.Covers(pools), "pools: %.200s (the group may use %s; see `muster group set --pools`)", pools, r.Pools)
+	r.checkPools(pool.OfTask(nil, t.GetLabels()))
 	r.checkNetworks(outer)
 	r.DenyIf(outer.GetLinuxInfo().GetIpcMode() == mesos.LinuxInfo_SHARE_PARENT, "linuxInfo.ipcInfo.mode: SHARE_PARENT")
 	r.checkContainer(t.GetContainer())
@@ -42,6 +38,10 @@ func (r *Review) CheckTask(t *mesos.TaskInfo, executor *mesos.ExecutorInfo) {
 		c := step.GetCommand()
 		r.checkCommand("initSteps.", c, cmp.Or(step.GetImage(), image), cmp.Or(c.GetUser(), user))
 	}
+}
+
+func (r *Review) checkPools(pools pool.Selector) {
+	r.DenyIf(!r.Pools.Covers(pools), "pools: %.200s (the group may use %s; see `muster group set --pools`)", pools, r.Pools)
 }
 
 // imageOf returns the name of a task's image, or "".
@@ -106,21 +106,22 @@ func (r Rules) AllowsImage(image string) bool {
 
 // checkSecret denies a secret or config outside the group. The secret may be nil.
 func (r *Review) checkSecret(s *mesos.Secret) {
-	if s == nil {
+	reference := s.GetReference()
+	if reference == nil {
 		return
 	}
-	reference := s.GetReference()
 	kind, name, inCluster := strings.Cut(reference.GetName(), ":/")
-	if name, _, _ = strings.Cut(name, "?"); !inCluster {
-		kind, name = "secret", strings.TrimSuffix(reference.GetName()+"/"+reference.GetKey(), "/")
+	name, _, _ = strings.Cut(name, "?")
+	if !inCluster || kind != "secret" && kind != "config" {
+		kind, name = "secret", reference.GetName()
 	}
-	r.CheckName(kind+"s", "/"+name)
+	r.CheckName(kind+"s", "/"+strings.TrimSuffix(name+"/"+reference.GetKey(), "/"))
 }
 
 func (r *Review) checkContainer(c *mesos.ContainerInfo) {
-	r.allowFields("container.", c, "type volumes docker mesos network_infos linux_info tty_info")
-	r.allowFields("container.docker.", c.GetDocker(), "image network port_mappings privileged parameters force_pull_image")
-	r.allowFields("linuxInfo.", c.GetLinuxInfo(), "ipc_mode shm_size share_cgroups seccomp")
+	r.allowFields("container.", c)
+	r.allowFields("container.docker.", c.GetDocker())
+	r.allowFields("linuxInfo.", c.GetLinuxInfo())
 	r.DenyIf(c.GetDocker().GetPrivileged(), "container.docker.privileged")
 	seccomp := c.GetLinuxInfo().GetSeccomp()
 	r.DenyIf(seccomp.GetUnconfined() || seccomp.GetProfileName() != "", "linuxInfo.seccomp")
@@ -132,8 +133,8 @@ func (r *Review) checkContainer(c *mesos.ContainerInfo) {
 
 func (r *Review) checkVolume(v *mesos.Volume) {
 	const field = "container.volumes."
-	r.allowFields(field, v, "mode container_path host_path source")
-	r.allowFields(field, v.GetSource(), "type secret sandbox_path docker_volume")
+	r.allowFields(field, v)
+	r.allowFields(field, v.GetSource())
 	r.checkSecret(v.GetSource().GetSecret())
 	hostPath := v.GetHostPath()
 	switch d := v.GetSource().GetDockerVolume(); {
@@ -147,13 +148,4 @@ func (r *Review) checkVolume(v *mesos.Volume) {
 		r.DenyIf(true, field+"external")
 	}
 	r.DenyIf(path.IsAbs(hostPath) || strings.Contains(hostPath, ".."), field+"hostPath: %.80q", hostPath)
-}
-
-// allowFields denies all other fields of a message, so that a new field cannot add rights by accident.
-func (r *Review) allowFields(prefix string, m proto.Message, names string) {
-	allowed := strings.Fields(names)
-	m.ProtoReflect().Range(func(f protoreflect.FieldDescriptor, _ protoreflect.Value) bool {
-		r.DenyIf(!slices.Contains(allowed, string(f.Name())), "%s%s", prefix, f.JSONName())
-		return true
-	})
 }

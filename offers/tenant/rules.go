@@ -43,7 +43,9 @@ func (d Directory) Owner(member string) string {
 // Rules returns the rules that bind a user who is limited to a group, for the service or job with the given path.
 func (d Directory) Rules(group, member string) Rules {
 	s, found := d.Settings.Find(member)
-	return Rules{Group: group, Restricted: found || d.Secured, Allow: s.Allow, Pools: s.Pools, Tenants: d.Tenants}
+	return Rules{
+		Group: group, Restricted: found || d.Secured, Allow: s.Allow, Pools: s.Pools, Quota: s.Quota, Tenants: d.Tenants,
+	}
 }
 
 // DefaultsToBridge reports whether a definition that names no network gets the bridge network. A service or job that
@@ -65,6 +67,7 @@ type Rules struct {
 	Restricted bool // only the allowances in Allow apply, instead of all
 	Allow      []Allowance
 	Pools      pool.Selector
+	Quota      Quota
 	Tenants    []string // each owns the image names that begin with its own
 }
 

@@ -1,0 +1,169 @@
+package job
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"net/http"
+	"net/url"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
+
+	"muster/cmd/muster/output"
+	"muster/cmd/muster/service"
+	"muster/node/client"
+	"muster/node/frameworks/jobs"
+)
+
+const concurrentDownloads = 8
+
+func fetchCommand() *cobra.Command {
+	var id string
+	var follow bool
+	fetch := func(c *cobra.Command, nodes *client.Client, args []string) error {
+		f := &fetcher{cmd: c, pattern: path.Clean(args[1]), dir: args[2], fetched: map[int]bool{}, errs: itemErrors{}}
+		if _, err := path.Match(f.pattern, ""); err != nil || !fs.ValidPath(f.pattern) || f.pattern == "." {
+			return fmt.Errorf("FILE: %q is not a relative path or pattern within the sandbox", args[1])
+		}
+		path, err := runPath(c, nodes, args[0], id)
+		if err != nil {
+			return err
+		}
+		r, err := pollRun(c, nodes, path, follow, f.fetchNew)
+		if err != nil {
+			return err
+		}
+		items := append([]int{}, slices.Sorted(maps.Keys(f.fetched))...)
+		return cmp.Or(output.Show(c, map[string]any{"run": r.ID, "fetched": items}, func(out *output.Printer) {
+			out.Line("fetched %s to %s (run %s: %s)", output.Count(len(items), "result"), f.dir, r.ID, describeItems(r.Items))
+		}), f.errs.summary("files", nodes))
+	}
+	c := service.Command("fetch JOB FILE DIR", "Download the result files of a run's items", cobra.ExactArgs(3), fetch)
+	c.Long = `Copies FILE from the sandbox ($MESOS_SANDBOX) of each successful item to DIR/ITEM/FILE. FILE can be a
+directory, and its last element can have wildcards. Existing files are replaced.`
+	c.Example = `  muster job fetch sweep result.csv results
+  muster job fetch sweep 'out/*.png' results --follow`
+	c.Flags().StringVar(&id, "run", "", "ID of the run (default: the latest)")
+	c.Flags().BoolVarP(&follow, "follow", "f", false, "download each item when it succeeds, until the run ends")
+	return c
+}
+
+type fetcher struct {
+	cmd          *cobra.Command
+	pattern, dir string
+
+	mu      sync.Mutex
+	fetched map[int]bool // by item
+	errs    itemErrors
+}
+
+// fetchNew downloads the files of the successful items that it lacks. It repeats failed downloads when the run has ended.
+func (f *fetcher) fetchNew(nodes *client.Client, r run) error {
+	wanted := map[int]task{}
+	for _, t := range r.Tasks {
+		if t.Status == jobs.Success && !f.fetched[t.Item] && (f.errs[t.Item] == nil || hasEnded(r.Status)) {
+			wanted[t.Item] = t
+		}
+	}
+	all, shownAt := newSandboxes(f.cmd, nodes), time.Now()
+	var downloads errgroup.Group
+	downloads.SetLimit(concurrentDownloads)
+	for item, t := range wanted {
+		downloads.Go(func() error {
+			err := f.fetchItem(all, t)
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			if err != nil {
+				f.errs[item] = err
+			} else {
+				f.fetched[item] = true
+				delete(f.errs, item)
+			}
+			if time.Since(shownAt) >= progressInterval {
+				output.Notef(f.cmd, "fetched %d of %d", len(f.fetched), r.Items.Succeeded)
+				shownAt = time.Now()
+			}
+			return context.Cause(f.cmd.Context())
+		})
+	}
+	return downloads.Wait()
+}
+
+func (f *fetcher) fetchItem(all *sandboxes, t task) error {
+	agent, sandbox, err := all.locate(t)
+	if err != nil {
+		return err
+	}
+	d := download{agent, sandbox, filepath.Join(f.dir, strconv.Itoa(t.Item))}
+	matches, err := d.copyMatches(f.cmd.Context(), path.Dir(f.pattern), path.Base(f.pattern))
+	if err == nil && matches == 0 || hasStatus(err, http.StatusNotFound) {
+		return fmt.Errorf("%s is not in its sandbox on %s: write results to $MESOS_SANDBOX", f.pattern, t.Host)
+	}
+	return err
+}
+
+// download copies files from one sandbox to a local directory.
+type download struct {
+	agent          *client.Client
+	sandbox, local string
+}
+
+// copyMatches copies the files and directories in dir whose names match a pattern, and returns their number.
+func (d download) copyMatches(ctx context.Context, dir, pattern string) (matches int, err error) {
+	var entries []struct{ Path, Mode string }
+	if err := d.agent.GetJSON(ctx, "/files/browse?path="+url.QueryEscape(path.Join(d.sandbox, dir)), &entries); err != nil {
+		return 0, err
+	}
+	for _, e := range entries {
+		name := path.Base(e.Path)
+		switch matched, _ := path.Match(pattern, name); { // the command has validated the pattern
+		case !matched:
+			continue
+		case !filepath.IsLocal(name) || name == ".":
+			err = fmt.Errorf("cannot store a file with the name %q", name)
+		case strings.HasPrefix(e.Mode, "d"):
+			_, err = d.copyMatches(ctx, path.Join(dir, name), "*")
+		default:
+			err = d.copyFile(ctx, path.Join(dir, name))
+		}
+		if matches++; err != nil {
+			break
+		}
+	}
+	return matches, err
+}
+
+// copyFile replaces a local file only when its download is complete.
+func (d download) copyFile(ctx context.Context, name string) error {
+	body, err := d.agent.Download(ctx, "/files/download?path="+url.QueryEscape(path.Join(d.sandbox, name)))
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	target := filepath.Join(d.local, filepath.FromSlash(name))
+	if err := os.MkdirAll(filepath.Dir(target), 0o777); err != nil {
+		return err
+	}
+	partial, err := os.Create(filepath.Join(filepath.Dir(target), ".muster-download"))
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(partial, body)
+	if err := errors.Join(err, partial.Close()); err != nil {
+		return errors.Join(err, os.Remove(partial.Name()))
+	}
+	return os.Rename(partial.Name(), target)
+}

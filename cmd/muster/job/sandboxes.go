@@ -1,0 +1,71 @@
+package job
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
+	"muster/cmd/muster/resolve"
+	"muster/node/client"
+	"muster/node/frameworks/jobs"
+	"muster/offers/acl"
+	"muster/offers/mesos/master"
+)
+
+// sandboxes finds the sandboxes of job tasks without the cluster's list of tasks, which has only the latest ones. It
+// is safe for concurrent use.
+type sandboxes struct {
+	cmd       *cobra.Command
+	nodes     *client.Client
+	framework func() (string, error)
+	agents    sync.Map // func() (*client.Client, error) by agent ID
+}
+
+func newSandboxes(c *cobra.Command, nodes *client.Client) *sandboxes {
+	return &sandboxes{cmd: c, nodes: nodes, framework: sync.OnceValues(func() (string, error) {
+		r, err := nodes.Get(c.Context(), master.Call_GET_FRAMEWORKS)
+		for _, f := range r.GetGetFrameworks().GetFrameworks() {
+			if info := f.GetFrameworkInfo(); info.GetPrincipal() == acl.BuiltInPrincipal && info.GetName() == "metronome" {
+				return info.GetId().GetValue(), nil
+			}
+		}
+		return "*", err // the framework was torn down
+	})}
+}
+
+// locate returns a client for a task's agent, and the path of its sandbox there.
+func (s *sandboxes) locate(t task) (agent *client.Client, dir string, err error) {
+	if t.Agent == "" {
+		return nil, "", errors.New("the leader runs an earlier release, which does not report items: upgrade it")
+	}
+	framework, err := s.framework()
+	if err != nil {
+		return nil, "", err
+	}
+	connect, _ := s.agents.LoadOrStore(t.Agent, sync.OnceValues(func() (*client.Client, error) {
+		return resolve.AgentClient(s.cmd, s.nodes, t.Agent)
+	}))
+	if agent, err = connect.(func() (*client.Client, error))(); err != nil {
+		return nil, "", fmt.Errorf("node %s is unavailable: %w", t.Host, cli.DescribeError(err, s.nodes))
+	}
+	return agent, fmt.Sprintf("/frameworks/%s/executors/%s/runs/latest", framework, t.ID), nil
+}
+
+// itemErrors holds why items could not be read, by their numbers. One item's error does not hide the other items.
+type itemErrors map[int]error
+
+// summary returns nil if there are no errors. what names the missing data.
+func (errs itemErrors) summary(what string, nodes *client.Client) error {
+	if len(errs) == 0 {
+		return nil
+	}
+	items := slices.Sorted(maps.Keys(errs))
+	return fmt.Errorf("failed to read the %s of %s (%s); item %d: %v", what, output.Count(len(items), "item"),
+		jobs.FormatItems(items), items[0], cli.DescribeError(errs[items[0]], nodes))
+}

@@ -1,0 +1,89 @@
+package job
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
+	"muster/cmd/muster/service"
+	"muster/node/client"
+	"muster/node/frameworks/jobs"
+)
+
+func startCommand() *cobra.Command {
+	start := func(c *cobra.Command, nodes *client.Client, args []string) error {
+		parameters, err := parseParameters(args[1:])
+		if err != nil {
+			return err
+		}
+		var r run
+		body := map[string]any{"parameters": parameters}
+		if err := nodes.SendJSON(c.Context(), http.MethodPost, jobPath(args[0], "runs"), body, &r); err != nil {
+			return err
+		}
+		if len(r.Parameters) < len(parameters) {
+			return fmt.Errorf("run %s started without its parameters, because the leader runs an earlier release", r.ID)
+		}
+		return reportStart(c, nodes, args[0], r)
+	}
+	const short = "Run a job now, with values for its parameters"
+	return withWaitFlag(service.Command("start JOB [NAME=VALUE…]", short, cli.AtLeastOneArg("JOB"), start))
+}
+
+func retryCommand() *cobra.Command {
+	retry := func(c *cobra.Command, nodes *client.Client, args []string) error {
+		path, err := runPath(c, nodes, args[0], optionalArg(args, 1))
+		if err != nil {
+			return err
+		}
+		var r run
+		if err := nodes.SendJSON(c.Context(), http.MethodPost, path+"/actions/retry", nil, &r); err != nil {
+			return err
+		}
+		return reportStart(c, nodes, args[0], r)
+	}
+	const short = "Repeat the items of a run that have not succeeded (default: the latest run)"
+	c := withWaitFlag(service.Command("retry JOB [RUN]", short, cobra.RangeArgs(1, 2), retry))
+	c.Long = `Starts a new run with the job's current definition and the failed run's parameters. It takes over the
+successful items with their logs and files, and runs only the others.`
+	return c
+}
+
+func withWaitFlag(c *cobra.Command) *cobra.Command {
+	c.Flags().BoolP("wait", "w", false, "show the progress until the run ends, and exit with status 1 if it fails")
+	return c
+}
+
+func reportStart(c *cobra.Command, nodes *client.Client, job string, r run) error {
+	switch wait, err := c.Flags().GetBool("wait"); {
+	case err != nil:
+		return err
+	case r.Status == jobs.Failed:
+		return fmt.Errorf("run %s failed: %s", r.ID, r.Message)
+	case wait:
+		output.Notef(c, "run %s started", r.ID)
+		return awaitRun(c, nodes, job, r.ID)
+	}
+	return output.Show(c, r, func(out *output.Printer) {
+		out.Line("run %s started; `muster job logs %s` prints its output", r.ID, job)
+	})
+}
+
+func parseParameters(args []string) (map[string]string, error) {
+	parameters := map[string]string{}
+	for _, arg := range args {
+		name, value, ok := strings.Cut(arg, "=")
+		if !ok {
+			return nil, fmt.Errorf("parameter %q must have the form NAME=VALUE", arg)
+		}
+		if _, repeated := parameters[name]; repeated {
+			return nil, fmt.Errorf("parameter %q is given twice", name)
+		}
+		parameters[name] = value
+	}
+	return parameters, nil
+}

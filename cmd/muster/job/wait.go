@@ -1,0 +1,99 @@
+package job
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
+	"muster/node/client"
+	"muster/node/frameworks/jobs"
+)
+
+const (
+	pollInterval     = 250 * time.Millisecond
+	progressInterval = 2 * time.Second
+	outageLimit      = 5 * time.Minute // how long a waiting command tolerates an unavailable cluster
+)
+
+// pollRun passes a run to handle, and with follow repeats that until the run has ended. It outlasts the failure of the
+// leader or of the connected node.
+func pollRun(
+	c *cobra.Command, nodes *client.Client, path string, follow bool, handle func(*client.Client, run) error,
+) (run, error) {
+	peers, answered, reported := cli.NewFailover(c, nodes), time.Now(), false
+	for {
+		var r run
+		node := peers.Current(c.Context())
+		switch err := node.GetJSON(c.Context(), path, &r); {
+		case err == nil:
+			if err := handle(node, r); err != nil || hasEnded(r.Status) || !follow {
+				return r, err
+			}
+			answered, reported = time.Now(), false
+		case !follow || !client.Temporary(err) || time.Since(answered) > outageLimit:
+			return r, err
+		default:
+			peers.Skip(node)
+			if !reported {
+				output.Notef(c, "muster: %v; retrying", cli.DescribeError(err, node))
+			}
+			reported = true
+		}
+		select {
+		case <-c.Context().Done():
+			return r, context.Cause(c.Context())
+		case <-time.After(pollInterval + time.Duration(len(r.Tasks))*time.Millisecond): // long lists burden the leader
+		}
+	}
+}
+
+// awaitRun shows the progress of a run, and returns an error unless it succeeds.
+func awaitRun(c *cobra.Command, nodes *client.Client, job, id string) error {
+	shown, shownAt := "", time.Now()
+	r, err := pollRun(c, nodes, jobPath(job, "runs", id)+"?tasks=false", true, func(_ *client.Client, r run) error {
+		progress := describeItems(r.Items)
+		if r.Items.Running == 0 && r.Message != "" {
+			progress += "; " + r.Message
+		}
+		if progress != shown && time.Since(shownAt) >= progressInterval && !hasEnded(r.Status) {
+			output.Notef(c, "%s", progress)
+			shown, shownAt = progress, time.Now()
+		}
+		return nil
+	})
+	if c.Context().Err() != nil {
+		return fmt.Errorf("interrupted: the run continues; `muster job stop %s %s` stops it", job, id)
+	}
+	if err == nil {
+		err = output.Show(c, r, func(out *output.Printer) { out.Line("run %s ended: %s", id, describeItems(r.Items)) })
+	}
+	if err != nil || r.Status == jobs.Success {
+		return err
+	}
+	item := ""
+	if len(r.Items.Failed) > 0 && r.Items.Total > 1 {
+		item = fmt.Sprint(" --item ", r.Items.Failed[0])
+	}
+	return fmt.Errorf("run %s failed: %s\nsee `muster job logs %s %[1]s --stderr%[4]s`, then `muster job retry %[3]s %[1]s`",
+		id, r.Message, job, item)
+}
+
+func describeItems(items jobs.Items) string {
+	if items.Total == 0 {
+		return "the leader's release does not report items"
+	}
+	text := fmt.Sprintf("%d of %d succeeded", items.Succeeded, items.Total)
+	add := func(count int, state string) {
+		if count > 0 {
+			text += fmt.Sprintf(", %d %s", count, state)
+		}
+	}
+	add(items.Running, "running")
+	add(len(items.Retrying), "retrying")
+	add(len(items.Failed), "failed")
+	return text
+}

@@ -1,0 +1,223 @@
+package offers_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/encoding/prototext"
+	"google.golang.org/protobuf/proto"
+
+	"muster/offers"
+	"muster/offers/acl"
+	"muster/offers/mesos"
+	"muster/offers/protocol"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
+	"muster/offers/resource"
+	"muster/offers/tenant"
+)
+
+// groupCluster is a master whose user ann is a deployer in the group /shop, which has a quota of three CPUs.
+type groupCluster struct {
+	*offers.Master
+	t       *testing.T
+	now     time.Time
+	state   *registry.State
+	events  string // all that frameworks have received
+	offered []*mesos.Offer
+	links   offers.Link
+}
+
+func newGroupCluster(t *testing.T) *groupCluster {
+	c := &groupCluster{t: t, now: time.Unix(1e9, 0), state: registry.NewState()}
+	c.elect()
+	c.store(acl.UsersStore, "ann", `{"role":"deployer","group":"/shop"}`)
+	c.store(tenant.Store, "/shop", `{"quota":{"cpus":3},"allow":["no-image"]}`)
+	return c
+}
+
+func (c *groupCluster) elect() {
+	c.Master, c.offered, c.links = offers.New(offers.Config{MasterID: "m", Elected: c.now}, c.state.Clone()), nil, 1
+	c.step(offers.Start{})
+	c.step(offers.GatewayConnected{Link: 1})
+	c.useForServices(0)
+}
+
+func (c *groupCluster) step(in offers.Input) {
+	for _, e := range append(c.Step(c.now, in), c.Step(c.now, offers.Tick{})...) {
+		switch e := e.(type) {
+		case offers.Propose:
+			c.step(offers.Committed{Op: e.Op, Err: c.state.Apply(e.Op)})
+		case offers.ToGateway:
+			c.events += e.Message.String()
+			c.offered = append(c.offered, e.Message.GetEvent().GetEvent().GetOffers().GetOffers()...)
+		}
+	}
+}
+
+func (c *groupCluster) store(store, key, value string) {
+	op := registry.UpdateEntriesOp(gate.V4, &registry.Entry{Store: &store, Key: &key, Value: []byte(value)})
+	c.step(offers.Committed{Op: op, Err: c.state.Apply(op)})
+}
+
+func (c *groupCluster) useForServices(cpus float64) {
+	c.step(offers.BuiltInUsage{Group: "/shop", Usage: tenant.Usage{Ordinary: tenant.NewAmounts(cpus, 0, 0, 0)}})
+}
+
+func (c *groupCluster) parse(m proto.Message, text string) {
+	c.t.Helper()
+	if err := (prototext.UnmarshalOptions{AllowPartial: true}).Unmarshal([]byte(text), m); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+const twoCPUs = `resources{name:"cpus" type:SCALAR scalar{value:2}}`
+
+func (c *groupCluster) addAgent(info string, confines bool) {
+	c.links++
+	m := &protocol.AgentToMaster{}
+	c.parse(m, fmt.Sprintf(`register{agent{hostname:"h%d" %s} confines_frameworks:%t
+		capabilities{type:TASK_RESOURCE_LIMITS}}`, c.links, info, confines))
+	c.step(offers.AgentConnected{Link: c.links, Peer: fmt.Sprint("peer", c.links)})
+	c.step(offers.FromAgent{Link: c.links, Message: m})
+}
+
+func (c *groupCluster) send(text string) {
+	m := &protocol.GatewayToMaster{}
+	c.parse(m, text)
+	c.events = ""
+	c.step(offers.FromGateway{Link: 1, Message: m})
+}
+
+func (c *groupCluster) subscribe(user, session, id, info string) {
+	if id != "" {
+		id, info = `framework_id{value:"`+id+`"}`, info+` id{value:"`+id+`"}`
+	}
+	c.send(fmt.Sprintf(`subscribe{session_id:%q principal:%q call{type:SUBSCRIBE %s
+		subscribe{framework_info{user:"root" name:"f" %s}}}}`, session, user, id, info))
+}
+
+func (c *groupCluster) call(text string) {
+	c.send(`call{session_id:"s" principal:"ann" call{framework_id{value:"m-0000"} ` + text + `}}`)
+}
+
+func (c *groupCluster) launch(id, more string) {
+	o := c.offered[0]
+	c.offered = c.offered[1:]
+	c.call(fmt.Sprintf(`type:ACCEPT accept{offer_ids{%v} operations{type:LAUNCH launch{task_infos{name:"t"
+		task_id{value:%q} agent_id{%v} command{value:"true"} %s}}}}`, o.Id, id, o.AgentId, more))
+}
+
+func (c *groupCluster) expectEvent(want string) {
+	c.t.Helper()
+	if !strings.Contains(c.events, want) {
+		c.t.Errorf("got %s, want %q", c.events, want)
+	}
+}
+
+func (c *groupCluster) expectOffered(cpus int64) {
+	c.t.Helper()
+	var sum int64
+	for _, o := range c.offered {
+		sum += resource.Of(o.Resources...).Scalar("cpus")
+	}
+	if sum != cpus*1000 {
+		c.t.Fatalf("got offers of %d millicpus, want %d CPUs", sum, cpus)
+	}
+}
+
+func TestGroupIsOfferedTheRestOfItsQuota(t *testing.T) {
+	c := newGroupCluster(t)
+	c.useForServices(2)
+	c.subscribe("ann", "s", "", "")
+	c.subscribe("ann", "s2", "", "")
+	c.addAgent(twoCPUs, false)
+	c.expectOffered(0)
+	for range 3 {
+		c.addAgent(twoCPUs, true)
+	}
+	c.expectOffered(1)
+	c.useForServices(0)
+	c.expectOffered(3)
+	c.store(tenant.Store, "/shop", `{"pools":["other"]}`)
+	c.expectOffered(3)
+	c.store(tenant.Store, "/shop", `{}`)
+	c.expectOffered(6)
+	if got := registry.FormatOfKind(c.state.NewestAppliedKind()); got != gate.V5 {
+		t.Errorf("a release with format %d could lead the frameworks", got)
+	}
+}
+
+func TestLaunchBeyondTheGroupsQuotaIsDropped(t *testing.T) {
+	for limit, services := range map[float64]float64{2: 2, 4: 0} {
+		c := newGroupCluster(t)
+		c.addAgent(twoCPUs, true)
+		c.subscribe("ann", "s", "", "")
+		c.useForServices(services)
+		c.launch("t", fmt.Sprintf(`%s limits{key:"cpus" value{value:%g}}`, twoCPUs, limit))
+		c.expectEvent("the quota of group /shop is too small")
+	}
+}
+
+func TestLimitsCountTowardsTheGroupsQuota(t *testing.T) {
+	c := newGroupCluster(t)
+	c.addAgent(twoCPUs, true)
+	c.subscribe("ann", "s", "", "")
+	c.launch("t", twoCPUs+`limits{key:"cpus" value{value:3}}`)
+	c.addAgent(twoCPUs, true)
+	c.expectOffered(0)
+	c.step(offers.NodeShutDown{Peer: "peer2"})
+	c.expectEvent("it has shut down")
+	c.expectOffered(2)
+}
+
+func TestNewLeaderCountsAllAgentsBeforeItOffersQuota(t *testing.T) {
+	c := newGroupCluster(t)
+	c.addAgent(twoCPUs, true)
+	c.addAgent(twoCPUs, true)
+	c.subscribe("ann", "s", "", "")
+	c.elect()
+	c.subscribe("ann", "s2", "m-0000", "")
+	c.addAgent(twoCPUs+`id{value:"m-S0"}`, true)
+	c.expectOffered(0)
+	c.step(offers.NodeShutDown{Peer: "peer3"})
+	c.expectOffered(2)
+}
+
+func TestGroupIsNotOfferedTheReservationsOfServices(t *testing.T) {
+	c := newGroupCluster(t)
+	c.addAgent(`resources{name:"cpus" type:SCALAR scalar{value:1} reservations{type:STATIC role:"shop"}}
+		resources{name:"cpus" type:SCALAR scalar{value:1} reservations{type:DYNAMIC role:"shop" labels{labels{key:"k"}}}}`, true)
+	c.subscribe("ann", "s", "", `role:"shop"`)
+	c.expectOffered(1)
+}
+
+func TestFrameworkCannotChooseOrLeaveItsGroup(t *testing.T) {
+	c := newGroupCluster(t)
+	c.subscribe("ann", "s", "", "")
+	c.subscribe("other", "s2", "", `labels{labels{key:"muster.group" value:"/shop"}}`)
+	c.expectEvent("not the group of principal")
+	c.subscribe("ann", "s3", "earlier", "")
+	c.expectEvent("has been removed")
+	c.send(`subscribe{session_id:"s4" resume:true principal:"ann"
+		call{subscribe{framework_info{user:"root" name:"f" principal:"ann" id{value:"unknown"}}}}}`)
+	c.call(`type:UPDATE_FRAMEWORK update_framework{framework_info{user:"root" name:"g" id{value:"m-0000"}}}`)
+	if f := c.Frameworks["m-0000"].Info; len(c.Frameworks) != 1 || f.GetName() != "g" || acl.GroupOf(f) != "/shop" {
+		t.Errorf("got %d frameworks, the first with %v", len(c.Frameworks), f)
+	}
+	c.store(acl.UsersStore, "ann", `{"role":"deployer","group":"/bank"}`)
+	c.call(`type:REVIVE`)
+	c.expectEvent("does not belong to your group")
+	c.subscribe("ann", "s5", "m-0000", "")
+	c.expectEvent("does not belong to your group")
+}
+
+func TestGroupHasALimitedNumberOfFrameworks(t *testing.T) {
+	c := newGroupCluster(t)
+	for i := range 201 {
+		c.subscribe("ann", fmt.Sprint("s", i), "", "")
+	}
+	c.expectEvent("already has 200 frameworks")
+}
