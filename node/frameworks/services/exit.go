@@ -21,6 +21,9 @@ type Exit struct {
 	Message string `json:"message,omitempty"`
 
 	KeepsFiles bool `json:"keepsFiles,omitempty"` // the task had a persistent writable layer
+
+	// Code is set only in API responses. See app.ExitCode.
+	Code int `json:"exitCode,omitempty" since:"0"`
 }
 
 // Exits lists the exited instances of a service.

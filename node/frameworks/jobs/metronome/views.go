@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/node/frameworks/app"
 	"muster/node/frameworks/jobs"
 )
 
@@ -55,7 +56,8 @@ type finishedView struct {
 	Created  stamp    `json:"createdAt"`
 	Finished stamp    `json:"finishedAt"`
 	Tasks    []string `json:"tasks"`
-	Message  string   `json:"message,omitempty"` // why it failed
+	Message  string   `json:"message,omitempty"`  // why it failed
+	ExitCode int      `json:"exitCode,omitempty"` // of the task that Message describes
 
 	Parameters map[string]string `json:"parameters,omitempty"`
 	Items      jobs.Items        `json:"items"`
@@ -110,7 +112,10 @@ func newFinishedViews(all []*jobs.Run, result string) []finishedView {
 	out := []finishedView{}
 	for i := len(all) - 1; i >= 0; i-- {
 		if r := all[i]; r.Result == result {
-			v := finishedView{r.ID, stamp(r.Created), stamp(r.Completed), []string{}, r.Message, r.Parameters, r.Items}
+			v := finishedView{
+				ID: r.ID, Created: stamp(r.Created), Finished: stamp(r.Completed), Tasks: []string{},
+				Message: r.Message, ExitCode: app.ExitCode(r.Message), Parameters: r.Parameters, Items: r.Items,
+			}
 			for _, t := range r.Tasks {
 				v.Tasks = append(v.Tasks, t.ID)
 			}

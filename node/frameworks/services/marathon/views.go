@@ -156,6 +156,12 @@ func viewOf(st services.Status, e embeds) App {
 		ModeStatus: st.ModeStatus, Images: st.Images, PulledTags: st.PulledTags,
 		Staged: counts.Staged, Running: counts.Running, Healthy: counts.Healthy, Unhealthy: counts.Unhealthy,
 	}
+	v.Exited = nil
+	for _, e := range st.Exited {
+		shown := *e
+		shown.Code = app.ExitCode(e.Message)
+		v.Exited = append(v.Exited, &shown)
+	}
 	if st.Deployment != "" {
 		v.Deployments = append(v.Deployments, DeploymentRef{st.Deployment})
 	}
