@@ -84,7 +84,7 @@ func (m *Master) dispatchCall(l cluster.Link, id uint64, f *cluster.Framework, c
 		c := call.GetDeclineInverseOffers()
 		m.InverseOffers.RecordResponse(f, c.GetInverseOfferIds(), c.GetFilters(), answers.InverseOfferStatus_DECLINE)
 	case scheduler.Call_REVIVE:
-		m.revive(f, call.GetRevive().GetRoles())
+		m.revive(f, call.GetRevive())
 	case scheduler.Call_SUPPRESS:
 		m.suppress(f, call.GetSuppress().GetRoles())
 	case scheduler.Call_KILL:

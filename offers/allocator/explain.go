@@ -118,6 +118,8 @@ func (e *explainer) findCause(ag *agent, idle func(string) string) (cause, momen
 		return cause{reason: OtherPool, text: "pool " + ag.pool}, 0
 	case !ag.active:
 		return cause{reason: Inactive, text: idle(ag.id)}, 0
+	case !e.client.selects(ag):
+		return cause{reason: NotRequested, text: "it waits only for other agents"}, 0
 	case ag.available.Empty():
 		return cause{reason: FullyAllocated}, 0
 	case e.client.framework.rationUsed:

@@ -39,6 +39,7 @@ type client struct {
 	minimum       []resource.Quantities // minimum offer size; nil selects Config.MinAllocatable
 	constraintSet *constraintSet        // offer constraints; nil if there are none
 	demand        *demand               // resource requests; nil if the client accepts any offer
+	selection     map[string]bool       // IDs of the only agents to offer, or nil for all; see ReviveAgents
 	holds         int                   // number of agents on which the client holds resources
 }
 
@@ -201,7 +202,7 @@ func (a *Allocator) Suppress(id string, roles []string) {
 func (a *Allocator) Revive(now time.Time, id string, roles []string) {
 	a.advanceClock(now)
 	for _, c := range a.subscribedClients(id, roles) {
-		c.suppressed = false
+		c.suppressed, c.selection = false, nil
 		a.clearFilters(c)
 		a.updateClient(c)
 		a.markFresh(c)
@@ -280,6 +281,9 @@ func (a *Allocator) setMinimum(c *client, minimum map[string][]resource.Quantiti
 // It deletes a client that is not subscribed and holds no resources.
 func (a *Allocator) updateClient(c *client) {
 	entitled := c.framework.active && c.subscribed && !c.suppressed
+	if !entitled {
+		c.selection = nil
+	}
 	switch {
 	case entitled && c.in == nil:
 		c.role.addCompetitor(c)
@@ -308,12 +312,17 @@ func (a *Allocator) removeIfUnused(f *framework) {
 }
 
 // markFresh marks a client as newly eligible for offers. The next allocation run checks the client against every agent
-// that has available resources.
+// that has available resources, or against its selection.
 func (a *Allocator) markFresh(c *client) {
 	if c.in == nil {
 		return
 	}
-	if a.all, a.includeQuiet = true, true; !c.fresh {
+	if c.selection != nil {
+		a.touchSelection(c)
+		return
+	}
+	a.all, a.includeQuiet = true, true
+	if !c.fresh {
 		c.fresh = true
 		a.fresh = append(a.fresh, c)
 	}

@@ -48,7 +48,8 @@ func (a *Allocator) unsettled() bool {
 // entitlement returns the resources on the agent that the client should be offered now.
 func (a *Allocator) entitlement(c *client, ag *agent) resource.Set {
 	f := c.framework
-	if !f.active || f.rationUsed || !c.subscribed || c.suppressed || ag.incompatibility(c, &a.cfg) != "" || c.constraintSet != nil && c.constraintSet.Excludes(ag.options.traits()) {
+	if !f.active || f.rationUsed || !c.subscribed || c.suppressed || !c.selects(ag) ||
+		ag.incompatibility(c, &a.cfg) != "" || c.constraintSet != nil && c.constraintSet.Excludes(ag.options.traits()) {
 		return resource.Set{}
 	}
 	set := readableBy(ag.available.AllocatableTo(c.role.name), classOf(f.caps)).Chop(a.allowance(c.role))

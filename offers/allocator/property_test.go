@@ -88,6 +88,7 @@ func (s *simulation) actions() map[string]func(*rapid.T) {
 		"remove framework":    s.removeFramework,
 		"toggle framework":    s.toggleFramework,
 		"suppress or revive":  s.suppressOrRevive,
+		"revive agents":       s.reviveAgents,
 		"request":             s.request,
 		"add or update agent": s.addOrUpdateAgent,
 		"remove agent":        s.removeAgent,
@@ -154,6 +155,13 @@ func (s *simulation) suppressOrRevive(t *rapid.T) {
 			a.Revive(s.now, id, roles)
 		}
 	})
+}
+
+func (s *simulation) reviveAgents(t *rapid.T) {
+	id, role := draw(t, frameworkIDs, "id"), draw(t, roleNames, "role")
+	agents := rapid.SliceOfN(rapid.SampledFrom(agentIDs), 0, 2)
+	added, dropped := agents.Draw(t, "added"), agents.Draw(t, "dropped")
+	s.both(func(a *Allocator) { a.ReviveAgents(s.now, id, role, added, dropped) })
 }
 
 func (s *simulation) request(t *rapid.T) {

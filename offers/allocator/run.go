@@ -296,6 +296,9 @@ func (r *run) consider(c *client) bool {
 // evaluate returns the resources of the current agent for which the framework is eligible. The returned reason is
 // OfferDue if these resources can be offered.
 func (r *run) evaluate(c *client) (*view, Reason) {
+	if !c.selects(r.agent) {
+		return nil, NotRequested
+	}
 	budget := c.framework.budget
 	if (r.agent.restricted || c.framework.pools != nil || budget != nil) && r.agent.incompatibility(c, &r.cfg) != "" {
 		return nil, Incompatible

@@ -51,13 +51,23 @@ func Call(call *scheduler.Call) error {
 	case scheduler.Call_SUPPRESS:
 		return tooMany("suppress.roles", len(call.GetSuppress().GetRoles()), maxRoles)
 	case scheduler.Call_REVIVE:
-		return tooMany("revive.roles", len(call.GetRevive().GetRoles()), maxRoles)
+		return validateRevive(call.GetRevive())
 	case scheduler.Call_RECONCILE_OPERATIONS:
 		return tooMany("reconcile_operations.operations", len(call.GetReconcileOperations().GetOperations()), maxDeclined)
 	case scheduler.Call_REQUEST:
 		return validateRequests(call.GetRequest())
 	}
 	return nil
+}
+
+func validateRevive(r *scheduler.Call_Revive) error {
+	added, dropped := len(r.GetAgentIds()), len(r.GetDroppedAgentIds())
+	return cmp.Or(
+		tooMany("revive.roles", len(r.GetRoles()), maxRoles),
+		tooMany("revive.agent_ids", added, maxDeclined),
+		tooMany("revive.dropped_agent_ids", dropped, maxDeclined),
+		require(added+dropped == 0 || len(r.GetRoles()) == 1, "'revive.roles' must have one element if agents are named"),
+	)
 }
 
 // payload returns the name of a call's payload field, and whether that field is set. The field is named after the

@@ -2248,10 +2248,15 @@ func (x *Call_DeclineInverseOffers) GetFilters() *mesos.Filters {
 
 // Revive resumes offers and clears decline filters for the given roles, or for all roles if none is given.
 type Call_Revive struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Roles         []string               `protobuf:"bytes,1,rep,name=roles" json:"roles,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Roles []string               `protobuf:"bytes,1,rep,name=roles" json:"roles,omitempty"`
+	// If either list is set, the call must name one role, and clears only the filters of agent_ids. If the role was
+	// suppressed, it is then offered only these agents. Further calls add and drop agents. SUPPRESS, a REVIVE without
+	// agents and a disconnection end the selection. Mesos has no such fields.
+	AgentIds        []*mesos.AgentID `protobuf:"bytes,1000,rep,name=agent_ids,json=agentIds" json:"agent_ids,omitempty"`
+	DroppedAgentIds []*mesos.AgentID `protobuf:"bytes,1001,rep,name=dropped_agent_ids,json=droppedAgentIds" json:"dropped_agent_ids,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Call_Revive) Reset() {
@@ -2287,6 +2292,20 @@ func (*Call_Revive) Descriptor() ([]byte, []int) {
 func (x *Call_Revive) GetRoles() []string {
 	if x != nil {
 		return x.Roles
+	}
+	return nil
+}
+
+func (x *Call_Revive) GetAgentIds() []*mesos.AgentID {
+	if x != nil {
+		return x.AgentIds
+	}
+	return nil
+}
+
+func (x *Call_Revive) GetDroppedAgentIds() []*mesos.AgentID {
+	if x != nil {
+		return x.DroppedAgentIds
 	}
 	return nil
 }
@@ -3060,7 +3079,7 @@ const file_mesos_scheduler_scheduler_proto_rawDesc = "" +
 	"\x15attribute_constraints\x18\x01 \x03(\v2'.mesos.v1.scheduler.AttributeConstraintR\x14attributeConstraints\x1ax\n" +
 	"\x14RoleConstraintsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12J\n" +
-	"\x05value\x18\x02 \x01(\v24.mesos.v1.scheduler.OfferConstraints.RoleConstraintsR\x05value:\x028\x01\"\x84\x1f\n" +
+	"\x05value\x18\x02 \x01(\v24.mesos.v1.scheduler.OfferConstraints.RoleConstraintsR\x05value:\x028\x01\"\xf6\x1f\n" +
 	"\x04Call\x128\n" +
 	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x121\n" +
 	"\x04type\x18\x02 \x01(\x0e2\x1d.mesos.v1.scheduler.Call.TypeR\x04type\x12@\n" +
@@ -3100,9 +3119,11 @@ const file_mesos_scheduler_scheduler_proto_rawDesc = "" +
 	"\afilters\x18\x02 \x01(\v2\x11.mesos.v1.FiltersR\afilters\x1a\x82\x01\n" +
 	"\x14DeclineInverseOffers\x12=\n" +
 	"\x11inverse_offer_ids\x18\x01 \x03(\v2\x11.mesos.v1.OfferIDR\x0finverseOfferIds\x12+\n" +
-	"\afilters\x18\x02 \x01(\v2\x11.mesos.v1.FiltersR\afilters\x1a\x1e\n" +
+	"\afilters\x18\x02 \x01(\v2\x11.mesos.v1.FiltersR\afilters\x1a\x8f\x01\n" +
 	"\x06Revive\x12\x14\n" +
-	"\x05roles\x18\x01 \x03(\tR\x05roles\x1a\x96\x01\n" +
+	"\x05roles\x18\x01 \x03(\tR\x05roles\x12/\n" +
+	"\tagent_ids\x18\xe8\a \x03(\v2\x11.mesos.v1.AgentIDR\bagentIds\x12>\n" +
+	"\x11dropped_agent_ids\x18\xe9\a \x03(\v2\x11.mesos.v1.AgentIDR\x0fdroppedAgentIds\x1a\x96\x01\n" +
 	"\x04Kill\x12)\n" +
 	"\atask_id\x18\x01 \x02(\v2\x10.mesos.v1.TaskIDR\x06taskId\x12,\n" +
 	"\bagent_id\x18\x02 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\x125\n" +
@@ -3329,33 +3350,35 @@ var file_mesos_scheduler_scheduler_proto_depIdxs = []int32{
 	61, // 67: mesos.v1.scheduler.Call.AcceptInverseOffers.filters:type_name -> mesos.v1.Filters
 	54, // 68: mesos.v1.scheduler.Call.DeclineInverseOffers.inverse_offer_ids:type_name -> mesos.v1.OfferID
 	61, // 69: mesos.v1.scheduler.Call.DeclineInverseOffers.filters:type_name -> mesos.v1.Filters
-	63, // 70: mesos.v1.scheduler.Call.Kill.task_id:type_name -> mesos.v1.TaskID
-	57, // 71: mesos.v1.scheduler.Call.Kill.agent_id:type_name -> mesos.v1.AgentID
-	64, // 72: mesos.v1.scheduler.Call.Kill.kill_policy:type_name -> mesos.v1.KillPolicy
-	58, // 73: mesos.v1.scheduler.Call.Shutdown.executor_id:type_name -> mesos.v1.ExecutorID
-	57, // 74: mesos.v1.scheduler.Call.Shutdown.agent_id:type_name -> mesos.v1.AgentID
-	57, // 75: mesos.v1.scheduler.Call.Acknowledge.agent_id:type_name -> mesos.v1.AgentID
-	63, // 76: mesos.v1.scheduler.Call.Acknowledge.task_id:type_name -> mesos.v1.TaskID
-	57, // 77: mesos.v1.scheduler.Call.AcknowledgeOperationStatus.agent_id:type_name -> mesos.v1.AgentID
-	65, // 78: mesos.v1.scheduler.Call.AcknowledgeOperationStatus.resource_provider_id:type_name -> mesos.v1.ResourceProviderID
-	66, // 79: mesos.v1.scheduler.Call.AcknowledgeOperationStatus.operation_id:type_name -> mesos.v1.OperationID
-	48, // 80: mesos.v1.scheduler.Call.Reconcile.tasks:type_name -> mesos.v1.scheduler.Call.Reconcile.Task
-	49, // 81: mesos.v1.scheduler.Call.ReconcileOperations.operations:type_name -> mesos.v1.scheduler.Call.ReconcileOperations.Operation
-	57, // 82: mesos.v1.scheduler.Call.Message.agent_id:type_name -> mesos.v1.AgentID
-	58, // 83: mesos.v1.scheduler.Call.Message.executor_id:type_name -> mesos.v1.ExecutorID
-	62, // 84: mesos.v1.scheduler.Call.Request.requests:type_name -> mesos.v1.Request
-	59, // 85: mesos.v1.scheduler.Call.UpdateFramework.framework_info:type_name -> mesos.v1.FrameworkInfo
-	7,  // 86: mesos.v1.scheduler.Call.UpdateFramework.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
-	63, // 87: mesos.v1.scheduler.Call.Reconcile.Task.task_id:type_name -> mesos.v1.TaskID
-	57, // 88: mesos.v1.scheduler.Call.Reconcile.Task.agent_id:type_name -> mesos.v1.AgentID
-	66, // 89: mesos.v1.scheduler.Call.ReconcileOperations.Operation.operation_id:type_name -> mesos.v1.OperationID
-	57, // 90: mesos.v1.scheduler.Call.ReconcileOperations.Operation.agent_id:type_name -> mesos.v1.AgentID
-	65, // 91: mesos.v1.scheduler.Call.ReconcileOperations.Operation.resource_provider_id:type_name -> mesos.v1.ResourceProviderID
-	92, // [92:92] is the sub-list for method output_type
-	92, // [92:92] is the sub-list for method input_type
-	92, // [92:92] is the sub-list for extension type_name
-	92, // [92:92] is the sub-list for extension extendee
-	0,  // [0:92] is the sub-list for field type_name
+	57, // 70: mesos.v1.scheduler.Call.Revive.agent_ids:type_name -> mesos.v1.AgentID
+	57, // 71: mesos.v1.scheduler.Call.Revive.dropped_agent_ids:type_name -> mesos.v1.AgentID
+	63, // 72: mesos.v1.scheduler.Call.Kill.task_id:type_name -> mesos.v1.TaskID
+	57, // 73: mesos.v1.scheduler.Call.Kill.agent_id:type_name -> mesos.v1.AgentID
+	64, // 74: mesos.v1.scheduler.Call.Kill.kill_policy:type_name -> mesos.v1.KillPolicy
+	58, // 75: mesos.v1.scheduler.Call.Shutdown.executor_id:type_name -> mesos.v1.ExecutorID
+	57, // 76: mesos.v1.scheduler.Call.Shutdown.agent_id:type_name -> mesos.v1.AgentID
+	57, // 77: mesos.v1.scheduler.Call.Acknowledge.agent_id:type_name -> mesos.v1.AgentID
+	63, // 78: mesos.v1.scheduler.Call.Acknowledge.task_id:type_name -> mesos.v1.TaskID
+	57, // 79: mesos.v1.scheduler.Call.AcknowledgeOperationStatus.agent_id:type_name -> mesos.v1.AgentID
+	65, // 80: mesos.v1.scheduler.Call.AcknowledgeOperationStatus.resource_provider_id:type_name -> mesos.v1.ResourceProviderID
+	66, // 81: mesos.v1.scheduler.Call.AcknowledgeOperationStatus.operation_id:type_name -> mesos.v1.OperationID
+	48, // 82: mesos.v1.scheduler.Call.Reconcile.tasks:type_name -> mesos.v1.scheduler.Call.Reconcile.Task
+	49, // 83: mesos.v1.scheduler.Call.ReconcileOperations.operations:type_name -> mesos.v1.scheduler.Call.ReconcileOperations.Operation
+	57, // 84: mesos.v1.scheduler.Call.Message.agent_id:type_name -> mesos.v1.AgentID
+	58, // 85: mesos.v1.scheduler.Call.Message.executor_id:type_name -> mesos.v1.ExecutorID
+	62, // 86: mesos.v1.scheduler.Call.Request.requests:type_name -> mesos.v1.Request
+	59, // 87: mesos.v1.scheduler.Call.UpdateFramework.framework_info:type_name -> mesos.v1.FrameworkInfo
+	7,  // 88: mesos.v1.scheduler.Call.UpdateFramework.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
+	63, // 89: mesos.v1.scheduler.Call.Reconcile.Task.task_id:type_name -> mesos.v1.TaskID
+	57, // 90: mesos.v1.scheduler.Call.Reconcile.Task.agent_id:type_name -> mesos.v1.AgentID
+	66, // 91: mesos.v1.scheduler.Call.ReconcileOperations.Operation.operation_id:type_name -> mesos.v1.OperationID
+	57, // 92: mesos.v1.scheduler.Call.ReconcileOperations.Operation.agent_id:type_name -> mesos.v1.AgentID
+	65, // 93: mesos.v1.scheduler.Call.ReconcileOperations.Operation.resource_provider_id:type_name -> mesos.v1.ResourceProviderID
+	94, // [94:94] is the sub-list for method output_type
+	94, // [94:94] is the sub-list for method input_type
+	94, // [94:94] is the sub-list for extension type_name
+	94, // [94:94] is the sub-list for extension extendee
+	0,  // [0:94] is the sub-list for field type_name
 }
 
 func init() { file_mesos_scheduler_scheduler_proto_init() }

@@ -32,6 +32,7 @@ type Driver struct {
 	source     *rand.ChaCha8
 	subscribed bool
 	roles      roleSet
+	agents     agentDemand
 	revocable  revocableDemand
 	tasks      taskSet
 	evacuation evacuations
@@ -50,6 +51,7 @@ type Problem struct {
 func New(name, store string, seed [32]byte) *Driver {
 	return &Driver{
 		name: name, store: store, source: rand.NewChaCha8(seed),
+		agents:     agentDemand{wanted: agentsByRole{}, changed: agentsByRole{}},
 		tasks:      taskSet{agents: map[string]string{}, unconfirmed: map[string]bool{}},
 		evacuation: evacuations{byAgent: map[string]evacuation{}, changed: map[string]bool{}},
 		writes:     map[string]*registry.Entry{},
@@ -121,8 +123,8 @@ func (d *Driver) Handle(now time.Time, e *scheduler.Event) {
 	}
 }
 
-// Tick reconciles tasks if a reconciliation is due. It also requests offers for the wanted roles, and suppresses offers
-// for all other roles.
+// Tick reconciles tasks if a reconciliation is due. It also requests offers of all agents for the wanted roles.
+// Other roles are offered only the agents that were passed to WantAgent.
 func (d *Driver) Tick(now time.Time, wantedRoles []string) {
 	if d.evacuation.expire(now); d.subscribed {
 		d.reconcileTasks(now)

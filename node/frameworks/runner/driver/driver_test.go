@@ -28,6 +28,12 @@ func tick(d *Driver, after time.Duration, roles ...string) string {
 	var types []string
 	for _, c := range calls {
 		types = append(types, c.GetType().String())
+		for _, id := range c.GetRevive().GetAgentIds() {
+			types = append(types, "+"+id.GetValue())
+		}
+		for _, id := range c.GetRevive().GetDroppedAgentIds() {
+			types = append(types, "-"+id.GetValue())
+		}
 	}
 	return strings.Join(types, " ")
 }

@@ -19,6 +19,7 @@ type roleSet struct {
 	member    map[string]bool // the framework's roles
 	active    map[string]bool // roles whose offers are not suppressed
 	starved   map[string]bool // active roles that got no offer since the last check
+	limited   map[string]bool // whether a role is limited to its wanted agents; no entry if it never had any
 	nextCheck time.Time       // zero while no role is active
 	newDemand bool            // offers that were declined earlier may be useful now
 	turn      int             // round-robin position among the wanted roles, if they exceed maxRoles
@@ -28,7 +29,7 @@ type roleSet struct {
 func (r *roleSet) reset() {
 	*r = roleSet{
 		member: map[string]bool{defaultRole: true}, active: map[string]bool{defaultRole: true},
-		starved: map[string]bool{}, newDemand: true,
+		starved: map[string]bool{}, limited: map[string]bool{}, newDemand: true,
 	}
 }
 
@@ -37,26 +38,46 @@ func (r *roleSet) recordOffer(role string) { delete(r.starved, role) }
 // Revive makes the next Tick clear the filters on declined offers. Call it when there are new tasks to launch.
 func (d *Driver) Revive() { d.roles.newDemand = true }
 
-// updateRoles enables offers for the wanted roles and suppresses offers for all other roles.
-func (d *Driver) updateRoles(now time.Time, roles []string) {
+// rolesInTurn returns at most maxRoles of the roles that need offers.
+func (d *Driver) rolesInTurn(unlimited []string) []string {
+	roles := slices.AppendSeq(slices.Clone(unlimited), maps.Keys(d.agents.wanted))
+	slices.Sort(roles)
+	roles = slices.Compact(roles)
+	if n := len(roles); n > maxRoles {
+		return slices.Concat(roles[d.roles.turn%n:], roles)[:maxRoles]
+	}
+	return roles
+}
+
+// updateRoles requests offers of all agents for the unlimited roles, and of the wanted agents for other roles. It
+// suppresses the rest.
+func (d *Driver) updateRoles(now time.Time, unlimited []string) {
 	r := &d.roles
 	check := !r.nextCheck.IsZero() && due(now, r.nextCheck, RetryInterval)
 	if check {
 		r.turn += maxRoles
 	}
-	roles = slices.Compact(slices.Sorted(slices.Values(roles)))
-	if n := len(roles); n > maxRoles {
-		roles = slices.Concat(roles[r.turn%n:], roles)[:maxRoles]
-	}
-	wanted := make(map[string]bool, len(roles))
+	wanted := map[string]bool{}
 	var revive, suppress []string
+	var agentCalls []*scheduler.Call
 	update := d.revocable.declare(check)
-	for _, role := range roles {
+	for _, role := range d.rolesInTurn(unlimited) {
 		wanted[role] = true
 		retry := check && r.starved[role] // the call that requested the role's offers may have been lost
 		update = update || !r.member[role] || retry && role != defaultRole
-		if r.member[role] && (retry || r.newDemand || !r.active[role]) {
+		limit := len(d.agents.wanted[role]) > 0 && !slices.Contains(unlimited, role)
+		// Once a role has named agents, an offer does not prove that all calls have arrived, so each check repeats them.
+		limited, everLimited := r.limited[role]
+		switch renew := retry || r.newDemand || !r.active[role] || limit != limited || check && everLimited; {
+		case !renew:
+			agentCalls = append(agentCalls, d.agents.reviveChanged(role)...)
+		case limit:
+			agentCalls = append(agentCalls, d.agents.reviveOnlyWanted(role)...)
+		case r.member[role]:
 			revive = append(revive, role)
+		}
+		if len(d.agents.changed[role]) > 0 || limit || everLimited {
+			r.limited[role] = limit
 		}
 		if check || !r.active[role] {
 			r.starved[role] = true
@@ -68,14 +89,16 @@ func (d *Driver) updateRoles(now time.Time, roles []string) {
 		}
 	}
 	r.active, r.newDemand = wanted, false
+	clear(d.agents.changed)
 	if update {
 		d.updateFramework() // updating the framework also suppresses the inactive roles
 	} else if len(suppress) > 0 {
-		d.Call(&scheduler.Call{Type: scheduler.Call_SUPPRESS.Enum(), Suppress: &scheduler.Call_Suppress{Roles: suppress}})
+		d.Call(suppressCall(suppress...))
 	}
 	if len(revive) > 0 {
 		d.Call(&scheduler.Call{Type: scheduler.Call_REVIVE.Enum(), Revive: &scheduler.Call_Revive{Roles: revive}})
 	}
+	d.Call(agentCalls...)
 	if len(wanted) == 0 {
 		r.nextCheck = time.Time{}
 	} else if check || r.nextCheck.IsZero() {
@@ -98,4 +121,8 @@ func (d *Driver) updateFramework() {
 		Type:            scheduler.Call_UPDATE_FRAMEWORK.Enum(),
 		UpdateFramework: &scheduler.Call_UpdateFramework{FrameworkInfo: info, SuppressedRoles: suppressed},
 	})
+}
+
+func suppressCall(roles ...string) *scheduler.Call {
+	return &scheduler.Call{Type: scheduler.Call_SUPPRESS.Enum(), Suppress: &scheduler.Call_Suppress{Roles: roles}}
 }
