@@ -1,0 +1,207 @@
+package leadersim
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"time"
+
+	"muster/offers"
+	"muster/offers/mesos"
+	"muster/offers/protocol"
+	"muster/offers/registry"
+	"muster/offers/resource"
+)
+
+// agentCounts holds sums over all agents.
+type agentCounts struct{ registered, launched, healthy, volumes int }
+
+// agent is the only node of a site.
+type agent struct {
+	*cluster
+	number     int
+	peer, host string
+	id         *mesos.AgentID
+	total      resource.Set
+	tasks      []*task
+
+	link     offers.Link   // 0 while disconnected
+	offline  bool          // the site has lost its uplink
+	latency  time.Duration // one way, without jitter
+	up, down pipe
+}
+
+type task struct {
+	info    *mesos.TaskInfo
+	last    *mesos.TaskStatus
+	pending []*mesos.TaskStatus // not acknowledged
+}
+
+// join adds a node to the cluster.
+func (c *cluster) join() {
+	total, err := resource.Parse("cpus:8;mem:16384;disk:100000;ports:[31000-32000]")
+	c.check(err)
+	host := fmt.Sprintf("shop%05d", len(c.agents))
+	a := &agent{
+		cluster: c, number: len(c.agents), host: host, peer: fmt.Sprintf("%.26x", sha256.Sum256([]byte(host))),
+		total: total, latency: c.between(10*time.Millisecond, 80*time.Millisecond),
+	}
+	c.agents, c.byPeer[a.peer] = append(c.agents, a), a
+	c.leader.commit(&registry.Op{Op: &registry.Op_AdmitMember{AdmitMember: &registry.AdmitMember{
+		PeerId: &a.peer, Name: &a.host, Role: new(registry.RoleWorker),
+	}}})
+	a.connect()
+}
+
+// transmit calls deliver after the link's latency, unless the link has closed by then.
+func (a *agent) transmit(p *pipe, deliver func()) {
+	link := a.link
+	a.after(p.delay(a.now, a.between(a.latency, a.latency*5/4), time.Nanosecond), func() {
+		if link != 0 && link == a.link {
+			deliver()
+		}
+	})
+}
+
+func (a *agent) send(m *protocol.AgentToMaster) {
+	a.transmit(&a.up, func() { a.leader.input(offers.FromAgent{Link: a.link, Message: m}) })
+}
+
+func (a *agent) connect() {
+	a.link, a.offline = gatewayLink+offers.Link(a.nextSerial()), false
+	a.leader.accept(a)
+	r := &protocol.Register{
+		Incarnation: new("1"), Agent: &mesos.AgentInfo{Id: a.id, Hostname: &a.host, Resources: a.total.Proto()},
+	}
+	for _, t := range []mesos.AgentInfo_Capability_Type{
+		mesos.AgentInfo_Capability_MULTI_ROLE, mesos.AgentInfo_Capability_HIERARCHICAL_ROLE,
+		mesos.AgentInfo_Capability_RESERVATION_REFINEMENT, mesos.AgentInfo_Capability_RESOURCE_PROVIDER,
+		mesos.AgentInfo_Capability_AGENT_OPERATION_FEEDBACK, mesos.AgentInfo_Capability_TASK_RESOURCE_LIMITS,
+	} {
+		r.Capabilities = append(r.Capabilities, &mesos.AgentInfo_Capability{Type: &t})
+	}
+	for _, t := range a.tasks {
+		r.Frameworks = []*mesos.FrameworkInfo{a.framework}
+		r.Tasks = append(r.Tasks, &mesos.Task{
+			Name: t.info.Name, TaskId: t.info.TaskId, FrameworkId: a.framework.Id, AgentId: a.id, State: t.last.State,
+			Resources: t.info.Resources, Labels: t.info.Labels, Discovery: t.info.Discovery, Container: t.info.Container,
+			HealthCheck: t.info.HealthCheck, Statuses: []*mesos.TaskStatus{t.last},
+		})
+	}
+	a.send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Register{Register: r}})
+}
+
+func (a *agent) disconnect() {
+	a.leader.input(offers.AgentDisconnected{Link: a.link})
+	a.link, a.offline = 0, true
+	a.counts.registered--
+}
+
+func (a *agent) receive(m *protocol.MasterToAgent) {
+	switch m := m.Message.(type) {
+	case *protocol.MasterToAgent_Registered:
+		a.id = m.Registered.AgentId
+		a.counts.registered++
+		for _, t := range a.tasks {
+			a.sendPending(t)
+		}
+	case *protocol.MasterToAgent_RunTask:
+		for _, info := range m.RunTask.Tasks {
+			a.launch(info)
+		}
+	case *protocol.MasterToAgent_KillTask:
+		if t := a.findTask(m.KillTask.TaskId); t != nil {
+			a.setState(t, mesos.TaskState_TASK_KILLING, nil)
+			a.after(a.between(0, 3*time.Second), func() { a.setState(t, mesos.TaskState_TASK_KILLED, nil) })
+		}
+	case *protocol.MasterToAgent_Acknowledge:
+		a.acknowledge(m.Acknowledge)
+	case *protocol.MasterToAgent_ApplyOperation:
+		a.applyOperation(m.ApplyOperation)
+	case *protocol.MasterToAgent_UpdateFramework, *protocol.MasterToAgent_AcknowledgeOperation,
+		*protocol.MasterToAgent_Heartbeat:
+	default:
+		a.check(fmt.Errorf("%s received an unexpected %T: %v", a.host, m, m))
+	}
+}
+
+func (a *agent) findTask(id *mesos.TaskID) *task {
+	for _, t := range a.tasks {
+		if t.info.TaskId.GetValue() == id.GetValue() {
+			return t
+		}
+	}
+	return nil
+}
+
+func (a *agent) launch(info *mesos.TaskInfo) {
+	t, start := &task{info: info}, a.between(time.Second, 5*time.Second)
+	a.tasks = append(a.tasks, t)
+	a.counts.launched++
+	a.setState(t, mesos.TaskState_TASK_STARTING, nil)
+	a.after(start, func() { a.setState(t, mesos.TaskState_TASK_RUNNING, nil) })
+	a.after(start+a.between(time.Second, 10*time.Second), func() {
+		if state := a.outcome(info); state.Terminal() {
+			a.setState(t, state, nil)
+		} else {
+			a.setState(t, state, new(true))
+		}
+	})
+}
+
+func (a *agent) setState(t *task, state mesos.TaskState, healthy *bool) {
+	if t.last != nil && t.last.GetState().Terminal() {
+		return
+	}
+	if t.last.GetHealthy() {
+		a.counts.healthy--
+	}
+	t.last = &mesos.TaskStatus{
+		TaskId: t.info.TaskId, AgentId: a.id, State: &state, Healthy: healthy, Uuid: a.newUUID(),
+		Source: mesos.TaskStatus_SOURCE_EXECUTOR.Enum(), Timestamp: new(float64(a.now.UnixMilli()) / 1e3),
+	}
+	if t.last.GetHealthy() {
+		a.counts.healthy++
+	}
+	t.pending = append(t.pending, t.last)
+	if len(t.pending) == 1 {
+		a.sendPending(t)
+	}
+}
+
+func (a *agent) sendPending(t *task) {
+	if len(t.pending) > 0 {
+		a.send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Update{Update: &protocol.Update{
+			FrameworkId: a.framework.Id, Status: t.pending[0], LatestState: t.last.State,
+		}}})
+	}
+}
+
+func (a *agent) acknowledge(m *protocol.Acknowledge) {
+	t := a.findTask(m.TaskId)
+	if t == nil || len(t.pending) == 0 || !bytes.Equal(t.pending[0].Uuid, m.Uuid) {
+		return
+	}
+	t.pending = t.pending[1:]
+	a.sendPending(t)
+	if len(t.pending) == 0 && t.last.GetState().Terminal() {
+		a.tasks = slices.DeleteFunc(a.tasks, func(other *task) bool { return other == t })
+	}
+}
+
+func (a *agent) applyOperation(o *protocol.ApplyOperation) {
+	a.counts.volumes += len(o.Info.GetCreate().GetVolumes())
+	conversions, err := resource.Convert(o.Info)
+	a.check(err)
+	for _, conversion := range conversions {
+		a.total, err = a.total.Apply(conversion.Unallocate())
+		a.check(err)
+	}
+	s := &mesos.OperationStatus{
+		OperationId: o.Info.Id, State: mesos.OperationState_OPERATION_FINISHED.Enum(), AgentId: a.id,
+		Uuid: &mesos.UUID{Value: a.newUUID()},
+	}
+	update := &protocol.UpdateOperation{FrameworkId: o.FrameworkId, OperationUuid: o.OperationUuid, Status: s, LatestStatus: s}
+	a.send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_UpdateOperation{UpdateOperation: update}})
+}

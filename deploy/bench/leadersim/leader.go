@@ -1,0 +1,137 @@
+package leadersim
+
+import (
+	"fmt"
+	"net/http"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/offers"
+	"muster/offers/protocol"
+	"muster/offers/registry"
+	"muster/offers/timers"
+	"muster/offers/view"
+)
+
+const (
+	gatewayLink       offers.Link = 1
+	commitLatency                 = 5 * time.Millisecond
+	reregisterTimeout             = 75 * time.Second
+)
+
+// leader is one term of the cluster's leader.
+type leader struct {
+	*cluster
+	term    uint64
+	elected time.Time
+	master  *offers.Master
+	tick    *timers.Timer
+	view    *view.View
+	links   map[offers.Link]*agent
+	runner  *runner
+}
+
+// elect replaces the leader. The agents reconnect within two seconds.
+func (c *cluster) elect(restore func(*leader) core) {
+	l := &leader{cluster: c, term: c.nextSerial(), elected: c.now, view: view.New(), links: map[offers.Link]*agent{}}
+	c.leader, c.counts.registered = l, 0
+	c.charge(&c.cost.Master, func() {
+		l.master = offers.New(offers.Config{
+			MasterID: fmt.Sprintf("7c9e6679-7425-40de-944b-%012d", l.term), Term: l.term, Elected: c.now,
+			ReregisterTimeout: reregisterTimeout, AgentTimeout: 1000 * time.Hour, // the agents send no heartbeats
+		}, c.state.Clone())
+	})
+	l.input(offers.Start{})
+	c.charge(&c.cost.Scheduler, func() { l.runner = &runner{leader: l, core: restore(l)} })
+	if c.err != nil {
+		return
+	}
+	l.runner.subscribe()
+	for _, a := range c.agents {
+		a.link = 0
+		c.after(c.between(0, 2*time.Second), a.connect)
+	}
+}
+
+// start elects the first leader, and waits for the given number of nodes to join.
+func (c *cluster) start(nodes int, restore func(*leader) core) {
+	c.elect(restore)
+	for range nodes {
+		c.join()
+	}
+	c.await("the agents to register", func() bool { return c.counts.registered == nodes })
+}
+
+// schedule calls f after a delay, unless the term has ended.
+func (l *leader) schedule(d time.Duration, f func()) *timers.Timer {
+	return l.after(max(d, time.Microsecond), func() {
+		if l.cluster.leader == l {
+			f()
+		}
+	})
+}
+
+func (l *leader) accept(a *agent) {
+	l.links[a.link] = a
+	l.input(offers.AgentConnected{Link: a.link, Peer: a.peer})
+}
+
+// input steps the master and performs its effects.
+func (l *leader) input(in offers.Input) {
+	var effects []offers.Effect
+	l.charge(&l.cost.Master, func() {
+		effects = l.master.Step(l.now, in)
+		for _, e := range effects {
+			if p, ok := e.(offers.Publish); ok {
+				l.view.Apply(p.Event)
+			}
+		}
+	})
+	for _, e := range effects {
+		l.perform(e)
+	}
+	l.timers.Stop(l.tick)
+	if due := l.master.Deadline(); !due.IsZero() {
+		l.tick = l.schedule(due.Sub(l.now), func() { l.input(offers.Tick{}) })
+	}
+}
+
+func (l *leader) perform(e offers.Effect) {
+	switch e := e.(type) {
+	case offers.ToAgent:
+		l.cost.SentBytes += proto.Size(e.Message)
+		a := l.links[e.Link]
+		a.transmit(&a.down, func() { a.receive(e.Message) })
+	case offers.ToGateway:
+		if event := e.Message.GetEvent().GetEvent(); event != nil {
+			l.runner.handle(event)
+		} else if reply := e.Message.GetReply(); reply.GetCode() >= http.StatusBadRequest {
+			l.check(fmt.Errorf("the master rejected a call: %v", reply))
+		}
+	case offers.Propose:
+		l.schedule(commitLatency, func() { l.commit(e.Op) })
+	case offers.Publish:
+		l.cost.SentBytes += proto.Size(e.Event)
+	case offers.Disconnect:
+		l.check(fmt.Errorf("the master closed a link: %s", e.Reason))
+	}
+}
+
+func (l *leader) commit(op *registry.Op) {
+	l.cost.StoredBytes += proto.Size(op)
+	l.charge(&l.cost.Master, func() { l.check(l.state.Apply(op)) })
+	if len(op.UpdatedEntries()) == 0 {
+		l.input(offers.Committed{Op: op})
+	}
+}
+
+func (l *leader) store(entries []*registry.Entry) {
+	if len(entries) > 0 {
+		l.commit(registry.UpdateEntriesOp(registry.FormatOfEntries(entries...), entries...))
+	}
+}
+
+func (l *leader) fromGateway(m *protocol.GatewayToMaster) {
+	l.input(offers.FromGateway{Link: gatewayLink, Message: m})
+}

@@ -1,0 +1,85 @@
+package leadersim
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"runtime"
+	"runtime/pprof"
+	"strings"
+	"testing"
+)
+
+var (
+	sites    = flag.Int("sites", 10, "number of sites")
+	globals  = flag.Int("services", 2, "number of global services")
+	phases   = flag.String("phases", "", "comma-separated phases to run after create [all]")
+	jobSize  = flag.Int("items", 100, "number of job items and runs")
+	profiles = flag.String("profiles", "", "write PREFIX-PHASE.cpu, and the allocations so far to .base and .mem")
+)
+
+func TestFleetCompletesEveryPhase(t *testing.T) {
+	w := Fleet{Sites: *sites, Services: *globals, Phases: Phases}
+	if *phases != "" {
+		w.Phases = nil
+		for p := range strings.SplitSeq(*phases, ",") {
+			w.Phases = append(w.Phases, Phase(p))
+		}
+	}
+	var stopProfiles func()
+	w.Before = func(p Phase) { stopProfiles = startProfiles(t, p) }
+	w.After = func(c Cost) {
+		stopProfiles()
+		t.Log(c)
+	}
+	costs, err := w.Run()
+	if err != nil {
+		t.Fatal(err)
+	}
+	checkCounted(t, costs[0])
+}
+
+func TestJobsComplete(t *testing.T) {
+	for _, run := range []func(int) (Cost, error){JobItems, ConstrainedRuns} {
+		c, err := run(*jobSize)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Log(c)
+		checkCounted(t, c)
+	}
+}
+
+func checkCounted(t *testing.T, c Cost) {
+	t.Helper()
+	if min(c.Allocated(), c.Stored(), c.Sent(), c.Offered()) <= 0 {
+		t.Errorf("a cost was not counted: %v", c)
+	}
+}
+
+func startProfiles(t *testing.T, p Phase) (stop func()) {
+	if *profiles == "" {
+		return func() {}
+	}
+	check := func(err error) {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	create := func(kind string) *os.File {
+		f, err := os.Create(fmt.Sprintf("%s-%s.%s", *profiles, p, kind))
+		check(err)
+		t.Cleanup(func() { check(f.Close()) })
+		return f
+	}
+	writeAllocations := func(kind string) {
+		runtime.GC()
+		check(pprof.Lookup("allocs").WriteTo(create(kind), 0))
+	}
+	writeAllocations("base")
+	check(pprof.StartCPUProfile(create("cpu")))
+	return func() {
+		pprof.StopCPUProfile()
+		writeAllocations("mem")
+	}
+}

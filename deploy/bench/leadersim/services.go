@@ -1,0 +1,110 @@
+package leadersim
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/services"
+	"muster/offers/imagepin"
+	"muster/offers/mesos/scheduler"
+	"muster/offers/registry"
+)
+
+// maxBackups is the number of backups that package mover runs concurrently.
+const maxBackups = 8
+
+// serviceCore is the service scheduler, with the calls that the packages builtin and mover make to it.
+type serviceCore struct {
+	*services.Scheduler
+	leader    *leader
+	image     string          // of the last deployment
+	backingUp map[string]bool // by instance ID
+	backups   int             // number of finished backups
+}
+
+func newServiceCore(l *leader) *serviceCore {
+	s, err := services.New(l.seed(), l.state.Entries(services.Store), l.policy(services.Store))
+	if l.check(err) {
+		s.EnablePulls()
+		s.EnablePins()
+	}
+	return &serviceCore{Scheduler: s, leader: l, backingUp: map[string]bool{}}
+}
+
+func (s *serviceCore) finishStep() ([]*registry.Entry, []*scheduler.Call) {
+	writes, calls, events := s.TakeOutput()
+	l, volumeWork := s.leader, false
+	for _, e := range events {
+		if pull := e.Pull; pull != nil {
+			l.runner.doAfter(l.between(time.Second, 5*time.Second), func() { s.FinishPull(l.now, pull, nil) })
+		}
+		if lookup := e.TagLookup; lookup != nil {
+			pin := imagepin.Pin{Name: s.image, Repository: repository, Digest: fmt.Sprintf("sha256:%064x", l.nextSerial())}
+			l.runner.doAfter(time.Second, func() { s.FinishTagLookup(lookup, pin) })
+		}
+		volumeWork = volumeWork || e.VolumeWork
+	}
+	if volumeWork {
+		l.runner.do(s.startVolumeWork)
+	}
+	l.expect("quarantined services", len(s.Problems()), 0)
+	l.expect("open differences", s.OpenDifferences(), 0)
+	s.Degraded()
+	return writes, calls
+}
+
+func (s *serviceCore) startVolumeWork() {
+	s.leader.expect("moves", len(s.Moves()), 0)
+	for _, search := range s.BackupSearches() {
+		s.FinishBackupSearch(s.leader.now, search, nil)
+	}
+	for _, b := range s.Backups() {
+		if b.Due && len(s.backingUp) < maxBackups && !s.backingUp[b.Instance] {
+			s.startBackup(b)
+		}
+	}
+}
+
+func (s *serviceCore) startBackup(b services.BackupStatus) {
+	l := s.leader
+	volumes, err := s.VolumesAt(b.Service, &b.Index)
+	l.check(err)
+	location := b.Backup.To + b.Service + "/" + s.BackupQuery(b.Service, b.Index).Node + "/20260101T120000Z.tar.zst"
+	s.backingUp[b.Instance] = true
+	l.runner.doAfter(l.between(time.Second, 5*time.Second), func() {
+		delete(s.backingUp, b.Instance)
+		s.backups++
+		s.FinishBackup(l.now, b.Service, b.Index, services.BackupResult{
+			Time: l.now, Bytes: 1 << 20, Source: volumes.Instance, Location: location, Lineage: strings.Repeat("a", 32),
+		})
+	})
+}
+
+func (s *serviceCore) deploy(image string, definitions map[string]*app.App) {
+	s.image = image
+	s.leader.runner.do(func() {
+		_, err := s.Apply(s.leader.now, definitions, false)
+		s.leader.check(err)
+	})
+}
+
+func (s *serviceCore) settled() bool { return len(s.Deployments()) == 0 && s.UnconfirmedCount() == 0 }
+
+// countReady returns the number of ready instances of the latest versions.
+func (s *serviceCore) countReady() (n int) {
+	for summary := range s.Summaries(s.leader.now) {
+		n += summary.Fresh
+	}
+	return n
+}
+
+func (s *serviceCore) countBackedUp() (n int) {
+	for _, b := range s.Backups() {
+		if !b.Due && b.Location != "" {
+			n++
+		}
+	}
+	return n
+}
