@@ -16,6 +16,7 @@ type sortedMap[V any] struct {
 	order []int32
 
 	indexes map[*indexedField[V]]index // see find
+	shared  []V                        // see sharedList; nil after a change
 }
 
 type item[V any] struct {
@@ -38,7 +39,7 @@ func (m *sortedMap[V]) put(key string, value V) {
 	for field, x := range m.indexes {
 		x.add(field.of(value), key)
 	}
-	m.byKey[key] = value
+	m.byKey[key], m.shared = value, nil
 	if i, found := m.search(key); found {
 		m.items[m.order[i]].value = value
 	} else {
@@ -55,6 +56,7 @@ func (m *sortedMap[V]) delete(key string) {
 	}
 	m.unindex(key)
 	delete(m.byKey, key)
+	m.shared = nil
 	gap, last := m.order[i], len(m.items)-1
 	moved, _ := m.search(m.items[last].key)
 	m.items[gap], m.order[moved] = m.items[last], gap
@@ -77,6 +79,14 @@ func (m *sortedMap[V]) list() []V {
 		values[n] = m.items[i].value
 	}
 	return values
+}
+
+// sharedList is like list, but returns the same slice until the map changes.
+func (m *sortedMap[V]) sharedList() []V {
+	if m.shared == nil {
+		m.shared = m.list()
+	}
+	return m.shared
 }
 
 func (m *sortedMap[V]) clone() sortedMap[V] {

@@ -128,6 +128,9 @@ func (s *State) Agent(id string) *Agent { return s.agents.get(id) }
 // Agents returns all agents regardless of status, sorted by ID.
 func (s *State) Agents() []*Agent { return s.agents.list() }
 
+// SharedAgents is like Agents, but returns the same slice until an agent changes. The caller must not modify it.
+func (s *State) SharedAgents() []*Agent { return s.agents.sharedList() }
+
 // Framework returns the framework with the given ID, or nil if it is unknown or was removed.
 func (s *State) Framework(id string) *Framework { return s.frameworks[id] }
 

@@ -47,6 +47,7 @@ type Directory struct {
 
 	mu       sync.Mutex
 	entries  map[identity.PeerID]*entry
+	down     map[identity.PeerID]bool              // the entries whose isAlive is false
 	held     map[[sha256.Size]byte]identity.PeerID // maps the hash of each stored record to its peer
 	names    nameIndex
 	epoch    uint64            // latest known epoch of the cluster
@@ -90,7 +91,7 @@ type entry struct {
 // New returns an empty directory for node self. A peer counts as alive for the duration alive after it connects.
 func New(self identity.PeerID, alive time.Duration) *Directory {
 	return &Directory{
-		self: self, alive: alive, changes: newChanges(), names: nameIndex{},
+		self: self, alive: alive, changes: newChanges(), names: nameIndex{}, down: map[identity.PeerID]bool{},
 		entries: map[identity.PeerID]*entry{}, held: map[[sha256.Size]byte]identity.PeerID{},
 	}
 }
@@ -171,6 +172,19 @@ func (d *Directory) IsDown(p identity.PeerID) bool {
 	defer d.mu.Unlock()
 	e := d.entries[p]
 	return e != nil && e.record != nil && !e.isAlive && p != d.self
+}
+
+// DownNodes returns the members for which IsDown is true, in any order. Its cost does not depend on the other members.
+// As with SharedNodes, the caller must not modify their labels or addresses.
+func (d *Directory) DownNodes() (nodes []Node) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for p := range d.down {
+		if e := d.entries[p]; e.record != nil && p != d.self {
+			nodes = append(nodes, d.sharedNode(p, e))
+		}
+	}
+	return nodes
 }
 
 // node converts an entry to a Node. The caller must hold d.mu.
@@ -279,7 +293,7 @@ func (d *Directory) entryOf(p identity.PeerID) *entry {
 	e := d.entries[p]
 	if e == nil {
 		e = new(entry)
-		d.entries[p] = e
+		d.entries[p], d.down[p] = e, true
 		delete(d.admitted, p)
 	}
 	return e
@@ -289,6 +303,7 @@ func (d *Directory) entryOf(p identity.PeerID) *entry {
 func (d *Directory) deleteEntry(p identity.PeerID) {
 	e := d.entries[p]
 	delete(d.entries, p)
+	delete(d.down, p)
 	if e != nil && e.record != nil {
 		delete(d.held, e.sum)
 		d.names.replace(p, e.record, nil)

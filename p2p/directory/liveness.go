@@ -27,7 +27,13 @@ const (
 // updateLiveness recomputes e.isAlive and notifies the watchers of a change. The caller must hold d.mu.
 func (d *Directory) updateLiveness(p identity.PeerID, e *entry, now time.Time) {
 	if alive := d.entryAlive(e, now); alive != e.isAlive {
-		if e.isAlive = alive; e.record != nil {
+		e.isAlive = alive
+		if alive {
+			delete(d.down, p)
+		} else {
+			d.down[p] = true
+		}
+		if e.record != nil {
 			e.aliveRevision = d.notifyChanged(p)
 		}
 	}

@@ -27,7 +27,6 @@ type agent struct {
 	tasks      []*task
 
 	link     offers.Link   // 0 while disconnected
-	offline  bool          // the site has lost its uplink
 	latency  time.Duration // one way, without jitter
 	up, down pipe
 }
@@ -47,7 +46,7 @@ func (c *cluster) join() {
 		cluster: c, number: len(c.agents), host: host, peer: fmt.Sprintf("%.26x", sha256.Sum256([]byte(host))),
 		total: total, latency: c.between(10*time.Millisecond, 80*time.Millisecond),
 	}
-	c.agents, c.byPeer[a.peer] = append(c.agents, a), a
+	c.agents = append(c.agents, a)
 	c.leader.commit(&registry.Op{Op: &registry.Op_AdmitMember{AdmitMember: &registry.AdmitMember{
 		PeerId: &a.peer, Name: &a.host, Role: new(registry.RoleWorker),
 	}}})
@@ -69,7 +68,8 @@ func (a *agent) send(m *protocol.AgentToMaster) {
 }
 
 func (a *agent) connect() {
-	a.link, a.offline = gatewayLink+offers.Link(a.nextSerial()), false
+	a.link = gatewayLink + offers.Link(a.nextSerial())
+	delete(a.offline, a.id.GetValue())
 	a.leader.accept(a)
 	r := &protocol.Register{
 		Incarnation: new("1"), Agent: &mesos.AgentInfo{Id: a.id, Hostname: &a.host, Resources: a.total.Proto()},
@@ -94,7 +94,7 @@ func (a *agent) connect() {
 
 func (a *agent) disconnect() {
 	a.leader.input(offers.AgentDisconnected{Link: a.link})
-	a.link, a.offline = 0, true
+	a.link, a.offline[a.id.GetValue()] = 0, true
 	a.counts.registered--
 }
 

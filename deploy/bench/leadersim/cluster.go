@@ -29,7 +29,7 @@ type cluster struct {
 	framework *mesos.FrameworkInfo // nil before the first subscription
 	leader    *leader
 	agents    []*agent
-	byPeer    map[string]*agent
+	offline   map[string]bool // by agent ID
 	counts    agentCounts
 	// outcome returns the state that a task reaches after it has run for a while. TASK_RUNNING means healthy.
 	outcome func(*mesos.TaskInfo) mesos.TaskState
@@ -40,7 +40,7 @@ type cluster struct {
 
 func newCluster(outcome func(*mesos.TaskInfo) mesos.TaskState) *cluster {
 	return &cluster{
-		now: epoch, random: rand.New(rand.NewPCG(1, 1)), state: registry.NewState(), byPeer: map[string]*agent{},
+		now: epoch, random: rand.New(rand.NewPCG(1, 1)), state: registry.NewState(), offline: map[string]bool{},
 		outcome: outcome, allocations: []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}},
 	}
 }

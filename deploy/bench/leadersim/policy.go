@@ -2,6 +2,7 @@ package leadersim
 
 import (
 	"encoding/binary"
+	"maps"
 	"slices"
 	"sync"
 
@@ -24,8 +25,9 @@ func (l *leader) seed() (seed [32]byte) {
 func (l *leader) policy(store string) placement.Policy {
 	s := l.state
 	p := placement.Policy{
-		Agents: s.Agents, Unresponsive: l.unresponsiveAgents, Unoffered: l.unofferedMachines,
-		CheckTask: precheck.Task, IsRemoved: s.MemberRemoved, Ledger: tenant.NewLedger(&sync.Mutex{}, store),
+		Agents: s.SharedAgents, Unoffered: l.unofferedMachines,
+		Unresponsive: func() map[string]bool { return maps.Clone(l.offline) },
+		CheckTask:    precheck.Task, IsRemoved: s.MemberRemoved, Ledger: tenant.NewLedger(&sync.Mutex{}, store),
 		Replacement: func(agent, host string) (string, bool) { return replacement.Find(s, agent, host) },
 		TrustedLabels: func(agent string) map[string]string {
 			return s.Member(s.Agent(agent).GetPeerId()).GetAssignment().GetLabels()
@@ -33,17 +35,6 @@ func (l *leader) policy(store string) placement.Policy {
 	}
 	p.Secrets = p.Secrets.With(p.Secrets.NextVersion(catalog.Secret, secretName))
 	return p
-}
-
-// unresponsiveAgents scans a map of all nodes, as the mesh's directory does.
-func (l *leader) unresponsiveAgents() map[string]bool {
-	down := map[string]bool{}
-	for _, a := range l.byPeer {
-		if a.offline {
-			down[a.id.GetValue()] = true
-		}
-	}
-	return down
 }
 
 func (l *leader) unofferedMachines() (all []placement.Machine) {

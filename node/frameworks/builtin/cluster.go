@@ -55,8 +55,8 @@ func (b *Schedulers) unofferedMachines() (out []placement.Machine) {
 // unresponsiveAgents returns the IDs of the agents on nodes that do not respond.
 func (b *Schedulers) unresponsiveAgents() map[string]bool {
 	out := map[string]bool{}
-	for _, d := range b.cfg.Mesh.Directory().Nodes() {
-		if agent := d.Labels[peers.AgentLabel]; !d.Alive && agent != "" {
+	for _, d := range b.cfg.Mesh.Directory().DownNodes() {
+		if agent := d.Labels[peers.AgentLabel]; agent != "" {
 			out[agent] = true
 		}
 	}
@@ -64,7 +64,7 @@ func (b *Schedulers) unresponsiveAgents() map[string]bool {
 }
 
 func (b *Schedulers) storedAgents() (agents []*registry.Agent) {
-	b.cfg.Terms.Read(func(s *registry.State) { agents = s.Agents() })
+	b.cfg.Terms.Read(func(s *registry.State) { agents = s.SharedAgents() })
 	return agents
 }
 

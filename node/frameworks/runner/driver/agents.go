@@ -8,27 +8,10 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// agentsByRole holds sets of agent IDs, none of which is empty.
-type agentsByRole map[string]map[string]bool
-
-func (s agentsByRole) add(role, agent string) {
-	if s[role] == nil {
-		s[role] = map[string]bool{}
-	}
-	s[role][agent] = true
-}
-
-func (s agentsByRole) remove(role, agent string) {
-	delete(s[role], agent)
-	if len(s[role]) == 0 {
-		delete(s, role)
-	}
-}
-
 // agentDemand tracks the specific agents whose offers the scheduler waits for.
 type agentDemand struct {
-	wanted  agentsByRole
-	changed agentsByRole // added, removed or revived since the last Tick
+	wanted  idSets // agent IDs by role
+	changed idSets // added, removed or revived since the last Tick
 }
 
 // WantAgent sets whether a role needs the offers of an agent, even if the role is not passed to Tick. When an agent

@@ -51,8 +51,8 @@ type Problem struct {
 func New(name, store string, seed [32]byte) *Driver {
 	return &Driver{
 		name: name, store: store, source: rand.NewChaCha8(seed),
-		agents:     agentDemand{wanted: agentsByRole{}, changed: agentsByRole{}},
-		tasks:      taskSet{agents: map[string]string{}, unconfirmed: map[string]bool{}},
+		agents:     agentDemand{wanted: idSets{}, changed: idSets{}},
+		tasks:      taskSet{agents: map[string]string{}, byAgent: idSets{}, unconfirmed: map[string]bool{}},
 		evacuation: evacuations{byAgent: map[string]evacuation{}, changed: map[string]bool{}},
 		writes:     map[string]*registry.Entry{},
 	}

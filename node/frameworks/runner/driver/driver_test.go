@@ -116,3 +116,17 @@ func TestMaintenanceWindowIncludesLeadTime(t *testing.T) {
 		t.Error("Contains() = true for an agent without a maintenance window, want false")
 	}
 }
+
+func TestAgentFailureReconcilesOnlyItsTrackedTasks(t *testing.T) {
+	d := subscribed()
+	for _, task := range []string{"stays", "moves", "ends"} {
+		d.Track(task, "failing")
+	}
+	d.Track("moves", "other")
+	d.Untrack("ends")
+	clear(d.tasks.unconfirmed)
+	d.Handle(start, &scheduler.Event{Type: scheduler.Event_FAILURE.Enum(), Failure: &scheduler.Event_Failure{
+		AgentId: &mesos.AgentID{Value: new("failing")},
+	}})
+	expect(t, "unconfirmed tasks", fmt.Sprint(d.tasks.unconfirmed), "map[stays:true]")
+}

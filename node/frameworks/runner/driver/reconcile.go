@@ -17,6 +17,7 @@ const (
 // taskSet holds the tasks whose state the scheduler needs to know.
 type taskSet struct {
 	agents      map[string]string // agent ID by task ID
+	byAgent     idSets            // the inverse of agents
 	unconfirmed map[string]bool   // tasks without a status update since Track
 	nextFull    time.Time         // time of the next full reconciliation; zero right after subscribing
 	nextPoll    time.Time         // time of the next poll; zero if none is scheduled
@@ -31,6 +32,10 @@ type taskSet struct {
 // status update arrives, and occasionally after that. Polling detects a launch that was lost and a task that terminated
 // without an update. To keep polling a task frequently, call Track after each update.
 func (d *Driver) Track(task, agent string) {
+	if earlier := d.tasks.agents[task]; earlier != agent {
+		d.tasks.byAgent.remove(earlier, task)
+	}
+	d.tasks.byAgent.add(agent, task)
 	d.tasks.agents[task], d.tasks.unconfirmed[task] = agent, true
 }
 
@@ -42,6 +47,7 @@ func (d *Driver) TrackAndReconcile(now time.Time, task, agent string) {
 
 // Untrack stops reconciling a task.
 func (d *Driver) Untrack(task string) {
+	d.tasks.byAgent.remove(d.tasks.agents[task], task)
 	delete(d.tasks.agents, task)
 	delete(d.tasks.unconfirmed, task)
 }
@@ -52,10 +58,8 @@ func (d *Driver) Unconfirmed(task string) bool { return d.tasks.unconfirmed[task
 // handleAgentFailure immediately reconciles the tasks on a failed agent. The leader sends no updates for some of these
 // tasks: tasks that have already terminated, and tasks whose agent never registered with this leader.
 func (t *taskSet) handleAgentFailure(now time.Time, agent string) {
-	for task, on := range t.agents {
-		if on == agent {
-			t.unconfirmed[task], t.nextPoll = true, now
-		}
+	for task := range t.byAgent[agent] {
+		t.unconfirmed[task], t.nextPoll = true, now
 	}
 }
 
