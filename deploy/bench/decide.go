@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/deploy/bench/leadersim"
 	"muster/deploy/bench/sim"
 )
 
@@ -21,7 +22,8 @@ type workloadResult struct {
 	Samples []float64 // samples of the benchmark's main result
 	Also    []figure
 	Notes   []string // measurements that are not times
-	Peak    float64  // peak memory in MB
+	Costs   []leadersim.Cost
+	Peak    float64 // peak memory in MB
 }
 
 type figure struct {
@@ -207,6 +209,9 @@ func runWorkload(name string) error {
 	}
 	if do == nil {
 		do = tenfoldWorkload(name)
+	}
+	if do == nil {
+		do = simulationWorkload(name)
 	}
 	if do == nil {
 		return fmt.Errorf("unknown workload %q", name)

@@ -66,6 +66,7 @@ func run(ctx context.Context) error {
 		return err
 	}
 	m := &machine{muster: program, chosen: chosen, verbose: *verbose, musterOnly: *musterOnly}
+	m.simulations = map[simulation]simulationResult{}
 	fmt.Fprintln(os.Stderr, m.describe())
 	if *against != "" {
 		return compareWithRelease(ctx, m, *against)
@@ -196,6 +197,7 @@ type machine struct {
 
 	musterOnly  bool            // do not measure other systems
 	networkIdle *networkIdleUse // measured once for the network/idle-* rows
+	simulations map[simulation]simulationResult
 }
 
 // describe returns the properties of this machine that affect the results.

@@ -9,7 +9,7 @@ import (
 func rows() []row {
 	var out []row
 	for _, group := range [][]row{
-		decideRows(), growRows(), runRows(), networkRows(), serviceRows(), surviveRows(), javaRows(), meshRows(),
+		decideRows(), growRows(), growFleetRows(), runRows(), networkRows(), serviceRows(), surviveRows(), javaRows(), meshRows(),
 		fleetRows(), rigRows(), kubernetesRows(), colocationRows(), measureRows(), pageRows(), churnRows(),
 		versusRows(),
 	} {

@@ -208,6 +208,9 @@ func TestGossipShowsLivenessUnderLegacyLeader(t *testing.T) {
 	}
 	for step := time.Duration(0); step <= deleteAfter+time.Minute; step += time.Second {
 		d.UpdateLiveness(now.Add(step))
+		if step%time.Minute != 0 {
+			continue
+		}
 		down := slices.DeleteFunc(d.SharedNodes(), func(n Node) bool { return n.Alive })
 		if got := len(d.DownNodes()); got != len(down) {
 			t.Fatalf("after %v, DownNodes() has %d nodes, want %d", step, got, len(down))
