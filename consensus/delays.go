@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"muster/isolate/backoff"
 	"muster/p2p/lag"
 )
 
@@ -194,9 +195,9 @@ func (q *Quorum) measureLoop(ctx context.Context, r *raft.Raft, c *raftTransport
 		}
 		pings.Wait()
 		if rounds < minSamples {
-			pause(ctx, initialSampleInterval)
+			backoff.Sleep(ctx, initialSampleInterval)
 		} else {
-			pause(ctx, sampleInterval)
+			backoff.Sleep(ctx, sampleInterval)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/consensus/elect"
+	"muster/isolate/backoff"
 	"muster/offers/registry"
 )
 
@@ -53,10 +54,7 @@ func (f *replica) Apply(l *raft.Log) any {
 	}
 	if f.applied += len(l.Data); f.applied > largeLog {
 		f.applied = 0
-		select {
-		case f.large <- struct{}{}:
-		default:
-		}
+		backoff.Wake(f.large)
 	}
 	errs := make([]error, len(ops))
 	for i, op := range ops {

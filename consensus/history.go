@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/consensus/elect"
+	"muster/isolate/backoff"
 	"muster/isolate/durable"
 )
 
@@ -67,10 +68,7 @@ func (h *history) add(e Event) {
 		h.events = append([]Event(nil), h.events[len(h.events)-keptEvents+1:]...)
 	}
 	h.events = append(h.events, e)
-	select {
-	case h.added <- struct{}{}:
-	default:
-	}
+	backoff.Wake(h.added)
 }
 
 func (h *history) list() []Event {

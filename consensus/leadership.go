@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"muster/isolate/backoff"
 )
 
 // leaderMonitor watches Raft's state and creates a leadership value for each term in which this node is the leader.
@@ -143,7 +145,7 @@ func (l *leaderMonitor) run(n *leadership) {
 	for n.ctx.Err() == nil {
 		if err := l.catchUp(n); err != nil {
 			log.Debug("barrier failed", "err", err)
-			pause(n.ctx, l.q.cfg.Heartbeat/10)
+			backoff.Sleep(n.ctx, l.q.cfg.Heartbeat/10)
 			continue
 		}
 		l.runOnLead(n)
@@ -152,7 +154,7 @@ func (l *leaderMonitor) run(n *leadership) {
 			if err := n.await(func(time.Duration) raft.Future { return l.raft.LeadershipTransfer() }, 0); err != nil {
 				log.Info("failed to transfer leadership", "err", err)
 			}
-			pause(n.ctx, time.Second)
+			backoff.Sleep(n.ctx, time.Second)
 		}
 	}
 }
@@ -219,13 +221,4 @@ func (q *Quorum) setOpen(p *proposals) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.open = p
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
 }

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"muster/isolate/backoff"
 )
 
 // highWaterInterval is how often the high-water mark (a committed index that the log must contain) is recorded. The
@@ -16,7 +18,7 @@ const highWaterInterval = time.Second
 func (q *Quorum) highWaterLoop(ctx context.Context, r *raft.Raft, s *store) {
 	var since time.Time
 	for q.awaitMembership(ctx, r) {
-		if pause(ctx, highWaterInterval); ctx.Err() != nil {
+		if !backoff.Sleep(ctx, highWaterInterval) {
 			return
 		}
 		if err := s.recordHighWater(r.AppliedIndex()); err != nil {

@@ -14,6 +14,8 @@ import (
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
 	"golang.org/x/sys/unix"
+
+	"muster/isolate/backoff"
 )
 
 // ErrStorage means that the data directory's file system rejects writes or is full. The stored data is intact.
@@ -89,10 +91,7 @@ func (l *logStore) watchForHang(do func() error) error {
 
 func (l *logStore) addLate(more int32) {
 	l.late.Add(more)
-	select {
-	case l.stuck <- struct{}{}:
-	default:
-	}
+	backoff.Wake(l.stuck)
 }
 
 // hangs reports whether any in-flight write has exceeded diskHangTimeout.
@@ -154,7 +153,7 @@ const (
 // waitUntilWritable blocks until dir is writable again. If ctx is done first, it returns the context's cause.
 func waitUntilWritable(ctx context.Context, dir string) error {
 	for probeFreeSpace(dir) != nil {
-		pause(ctx, spaceCheckInterval)
+		backoff.Sleep(ctx, spaceCheckInterval)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}

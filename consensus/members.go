@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/consensus/elect"
-	"muster/p2p/backoff"
+	"muster/isolate/backoff"
 )
 
 const (
@@ -42,7 +42,7 @@ func (l *leaderMonitor) manageMembers(n *leadership) {
 	// Wait until the replicated state is up to date. Otherwise the most recently admitted node would be missing from
 	// the state and would be demoted.
 	for n.await(l.raft.Barrier, 0) != nil {
-		if pause(n.ctx, l.q.cfg.Heartbeat/10); n.ctx.Err() != nil {
+		if !backoff.Sleep(n.ctx, l.q.cfg.Heartbeat/10) {
 			return
 		}
 	}
@@ -66,16 +66,16 @@ func (l *leaderMonitor) manageMembers(n *leadership) {
 		case c.Action == elect.None:
 			if time.Since(calm.since) > l.q.cfg.DeadAfter && l.contacts.longestSilence() < l.q.cfg.Heartbeat {
 				// While the membership is stable, wake up only once per two heartbeats.
-				pause(n.ctx, l.contacts.untilNextHeartbeat())
+				backoff.Sleep(n.ctx, l.contacts.untilNextHeartbeat())
 			}
 		case l.change(n, c, v):
 			last = directoryScan{}
 			retry.Reset()
 		default:
 			last = directoryScan{}
-			pause(n.ctx, retry.Next())
+			backoff.Sleep(n.ctx, retry.Next())
 		}
-		pause(n.ctx, l.contacts.untilNextHeartbeat()) // align with the heartbeats to avoid an extra wakeup
+		backoff.Sleep(n.ctx, l.contacts.untilNextHeartbeat()) // align with the heartbeats to avoid an extra wakeup
 	}
 }
 
@@ -289,7 +289,7 @@ func (q *Quorum) confirmLive(ctx context.Context, r *raft.Raft, contacts *raftTr
 		case time.Since(began) > cfg.Heartbeat || ctx.Err() != nil:
 			return false
 		}
-		pause(ctx, q.cfg.Heartbeat/20)
+		backoff.Sleep(ctx, q.cfg.Heartbeat/20)
 	}
 }
 

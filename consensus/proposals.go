@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"muster/isolate/backoff"
 	"muster/offers/registry"
 )
 
@@ -47,10 +48,7 @@ func (p *proposals) add(op *registry.Op, done func(error)) error {
 		return ErrBusy
 	}
 	p.queue = append(p.queue, proposal{op: op, done: done})
-	select {
-	case p.wake <- struct{}{}:
-	default:
-	}
+	backoff.Wake(p.wake)
 	return nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"muster/isolate/backoff"
 	"muster/offers/registry"
 )
 
@@ -169,10 +170,7 @@ func (q *Quorum) onStreamBroken(peer string) {
 			return
 		}
 	}
-	select {
-	case q.streamBroken <- struct{}{}:
-	default:
-	}
+	backoff.Wake(q.streamBroken)
 }
 
 func (q *Quorum) onCandidate(lastIndex uint64) {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"muster/isolate/backoff"
 )
 
 // never is a very long timeout. It disables those Raft timers that failureDetector replaces.
@@ -65,10 +67,7 @@ func (t *raftTimers) park() {
 func (t *raftTimers) arm(heartbeat, election time.Duration) {
 	t.update(func(c *raft.Config) { c.HeartbeatTimeout, c.ElectionTimeout = heartbeat, election })
 	for _, wake := range t.reloaded {
-		select {
-		case wake <- struct{}{}:
-		default: // a notification is already pending
-		}
+		backoff.Wake(wake)
 	}
 }
 

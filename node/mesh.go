@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"muster/consensus"
+	"muster/isolate/backoff"
 	"muster/node/admin/secure"
 	"muster/node/agent"
 	"muster/node/fleet/nodesettings"
@@ -107,10 +108,7 @@ type agentEndpoint struct {
 func (e agentEndpoint) Receive(m *protocol.MasterToAgent) error {
 	err := e.Agent.Receive(m)
 	if id := m.GetRegistered().GetAgentId().GetValue(); err == nil && id != "" && id != e.n.agentID.Swap(id) {
-		select {
-		case e.n.agentIDChanged <- struct{}{}:
-		default: // a notification is already pending
-		}
+		backoff.Wake(e.n.agentIDChanged)
 	}
 	return err
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/p2p/directory"
 )
 
@@ -24,7 +25,7 @@ func (m *Mesh) Publish(r directory.Record) error {
 		if err := m.announceRecord(); err != nil {
 			return fmt.Errorf("publish: %w", err)
 		}
-		poke(m.announceNow)
+		backoff.Wake(m.announceNow)
 	}
 	return nil
 }
@@ -52,7 +53,7 @@ func (m *Mesh) AnnounceLeadership(l directory.Leadership) error {
 	if err := m.announceLeadership(); err != nil {
 		return fmt.Errorf("announce: %w", err)
 	}
-	poke(m.announceNow)
+	backoff.Wake(m.announceNow)
 	return nil
 }
 

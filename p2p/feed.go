@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"muster/p2p/backoff"
+	"muster/isolate/backoff"
 	"muster/p2p/directory"
 	"muster/p2p/host"
 	"muster/p2p/identity"
@@ -67,7 +67,7 @@ func (m *Mesh) serveFeed(ctx context.Context, s host.Stream) {
 		if m.surge.active(time.Now()) {
 			pause = max(pause, surgeFeedPause)
 		}
-		if u.Complete && !sleep(ctx, pause) {
+		if u.Complete && !backoff.Sleep(ctx, pause) {
 			return
 		}
 		select {
@@ -100,7 +100,7 @@ func (m *Mesh) followLoop(ctx context.Context) error {
 			retry.Reset()
 		}
 		if !errors.Is(err, errFeedChanged) {
-			sleep(ctx, retry.Next())
+			backoff.Sleep(ctx, retry.Next())
 		}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/p2p/directory"
 	"muster/p2p/identity"
 )
@@ -21,12 +22,12 @@ func (m *Mesh) applyRotation(introduced, retired []byte) (news bool) {
 	news, err := m.id.ApplyRotation(introduced, retired)
 	switch {
 	case errors.Is(err, identity.ErrRetired):
-		poke(m.renewing)
+		backoff.Wake(m.renewing)
 	case errors.Is(err, identity.ErrConflictingCA) && m.invalidLog.Allow(m.id.Peer, time.Now()):
 		m.log.Error("conflicting CA rotations: one of the two new CAs was not created by the cluster's leader", "err", err)
 	case errors.Is(err, identity.ErrNotStored):
 		m.log.Error("failed to store the CA rotation, will retry", "err", err)
-		poke(m.unstoredRotation)
+		backoff.Wake(m.unstoredRotation)
 	}
 	if err != nil {
 		m.log.Debug("CA rotation rejected", "err", err)
@@ -46,7 +47,7 @@ func (m *Mesh) followRotation(l *directory.Leadership) {
 	}
 	m.issuing.Store(l.Issuing)
 	if m.certificateOutdated() {
-		poke(m.renewing)
+		backoff.Wake(m.renewing)
 	}
 }
 
@@ -58,7 +59,7 @@ func (m *Mesh) retryRotationLoop(ctx context.Context) error {
 			return nil
 		case <-m.unstoredRotation:
 		}
-		if !sleep(ctx, rotationRetry) {
+		if !backoff.Sleep(ctx, rotationRetry) {
 			return nil
 		}
 		if l, known := m.directory.Leadership(); known {
@@ -80,7 +81,7 @@ func (m *Mesh) republishRecord() {
 	if err := m.announceRecord(); err != nil {
 		m.log.Warn("failed to announce node record", "err", err)
 	}
-	poke(m.announceNow)
+	backoff.Wake(m.announceNow)
 	// Wake the peer sessions explicitly, so that they send the record with the new certificate. The directory wakes
 	// them only when a record's content changes.
 	m.sessions.wakeAll()

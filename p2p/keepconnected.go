@@ -12,7 +12,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"muster/p2p/backoff"
+	"muster/isolate/backoff"
 	"muster/p2p/directory"
 	"muster/p2p/host"
 	"muster/p2p/identity"
@@ -81,7 +81,7 @@ func (m *Mesh) connectLoop(ctx context.Context) error {
 		case a := <-finished:
 			a.busy, a.next = false, time.Now().Add(a.retry.Next())
 		}
-		sleep(ctx, minConnectPause)
+		backoff.Sleep(ctx, minConnectPause)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"muster/isolate/backoff"
 	"muster/p2p/directory"
 	"muster/p2p/host"
 	"muster/p2p/identity"
@@ -39,7 +40,7 @@ func recent(at *time.Time) bool { return at != nil && time.Since(*at) < legacyLi
 // be connected to this node.
 func (m *Mesh) noteLegacy(now time.Time) {
 	m.lastLegacy.Store(&now)
-	poke(m.legacyMet)
+	backoff.Wake(m.legacyMet)
 }
 
 // repeatLoop repeats this node's announcements for as long as the cluster has legacy nodes.
@@ -58,8 +59,8 @@ func (m *Mesh) repeatLoop(ctx context.Context) error {
 				m.republishRecord()
 				recordDue = time.Now().Add(m.directory.RecordInterval())
 			}
-			poke(m.announceNow)
-			if !sleep(ctx, directory.LeadershipInterval) {
+			backoff.Wake(m.announceNow)
+			if !backoff.Sleep(ctx, directory.LeadershipInterval) {
 				return nil
 			}
 		}
@@ -84,10 +85,7 @@ func (m *Mesh) pulseLoop(ctx context.Context, p peer.ID, conn string) {
 		if s, err := m.host.Open(ctx, p, pulseProtocol); err == nil {
 			m.sendPulses(ctx, s, p, conn)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(time.Second):
-		}
+		backoff.Sleep(ctx, time.Second)
 	}
 }
 
@@ -111,10 +109,8 @@ func (m *Mesh) sendPulses(ctx context.Context, s host.Stream, p peer.ID, conn st
 		m.directory.RecordRoundTrip(identity.PeerOf(p), time.Since(sent))
 		every := max(mine, intervalOf(theirs)) // use the longer interval, which the node with more peers has proposed
 		m.handlePulse(p, every, theirs)
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, every) {
 			return
-		case <-time.After(every):
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"muster/isolate/backoff"
 	"muster/p2p/host"
 	"muster/p2p/identity"
 )
@@ -84,7 +85,7 @@ func (m *Mesh) watchLiveness(ctx context.Context) error {
 			strangersChecked = now
 			m.host.Go(func(context.Context) { m.host.CloseUnauthenticated() })
 		}
-		if !sleep(ctx, time.Until(next)) {
+		if !backoff.Sleep(ctx, time.Until(next)) {
 			return nil
 		}
 	}

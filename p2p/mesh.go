@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/sync/errgroup"
 
+	"muster/isolate/backoff"
 	"muster/p2p/directory"
 	"muster/p2p/host"
 	"muster/p2p/identity"
@@ -205,10 +206,10 @@ func (m *Mesh) handleHostEvent(e host.Event) {
 // handleConnectionChange wakes the goroutines that depend on whether a peer is connected.
 func (m *Mesh) handleConnectionChange(p peer.ID) {
 	m.reach.Wake()
-	poke(m.redial)
+	backoff.Wake(m.redial)
 	if identity.PeerOf(p) == m.directory.Leader() {
-		poke(m.refollow)
-		poke(m.research)
+		backoff.Wake(m.refollow)
+		backoff.Wake(m.research)
 	}
 }
 

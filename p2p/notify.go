@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/p2p/host"
 	"muster/p2p/identity"
 )
@@ -35,10 +36,8 @@ func (m *Mesh) NotifyLeader(ctx context.Context, protocol string) error {
 	for i, voter := range voters {
 		attempts.Go(func() {
 			for errs[i] = notify(ctx, m.host, voter, protocol); errs[i] != nil; errs[i] = notify(ctx, m.host, voter, protocol) {
-				select {
-				case <-ctx.Done():
+				if !backoff.Sleep(ctx, notifyRetryInterval) {
 					return
-				case <-time.After(notifyRetryInterval):
 				}
 			}
 			cancel()

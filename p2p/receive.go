@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/p2p/directory"
 	"muster/p2p/host"
 	"muster/p2p/identity"
@@ -90,7 +91,7 @@ func (m *Mesh) handleAnnouncement(from identity.PeerID, raw []byte, via source, 
 // onAnnouncementChanged reacts to an announcement that changed the directory.
 func (m *Mesh) onAnnouncementChanged(a *directory.Announcement) {
 	if a.Leadership != nil {
-		poke(m.outdatedList)
+		backoff.Wake(m.outdatedList)
 	} else if p, err := a.Peer.Decode(); err == nil {
 		m.host.AddAddresses(p, a.Addresses)
 	}

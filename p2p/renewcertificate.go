@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/p2p/identity"
 )
 
@@ -93,7 +94,7 @@ func (m *Mesh) RenewCertificate(ctx context.Context) error {
 		m.log.Warn("failed to announce leadership", "err", err)
 	}
 	m.republishRecord()
-	poke(m.renewed)
+	backoff.Wake(m.renewed)
 	return nil
 }
 

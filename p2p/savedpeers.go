@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/p2p/directory"
 	"muster/p2p/identity"
 )
@@ -50,7 +51,7 @@ func (m *Mesh) saveLoop(ctx context.Context) error {
 			return nil
 		case <-changed:
 		}
-		sleep(ctx, m.scaled(savePeersInterval, time.Millisecond)+m.spread(savePeersEach))
+		backoff.Sleep(ctx, m.scaled(savePeersInterval, time.Millisecond)+m.spread(savePeersEach))
 	}
 }
 

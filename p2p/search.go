@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/p2p/backoff"
+	"muster/isolate/backoff"
 	"muster/p2p/directory"
 	"muster/p2p/host"
 	"muster/p2p/identity"

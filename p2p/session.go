@@ -10,7 +10,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"muster/p2p/backoff"
+	"muster/isolate/backoff"
 	"muster/p2p/directory"
 	"muster/p2p/host"
 	"muster/p2p/identity"
@@ -64,14 +64,14 @@ func (s *sessions) add(p peer.ID, wake chan struct{}) (remove func()) {
 func (s *sessions) wake(p peer.ID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	poke(s.of[p])
+	backoff.Wake(s.of[p])
 }
 
 func (s *sessions) wakeAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, wake := range s.of {
-		poke(wake)
+		backoff.Wake(wake)
 	}
 }
 
@@ -83,7 +83,7 @@ func (m *Mesh) openSessions(ctx context.Context, p peer.ID, conn string) {
 		if s, err := m.host.DialEarly(ctx, identity.PeerOf(p), sessionProtocol); err == nil {
 			m.runSession(ctx, s)
 		}
-		if !sleep(ctx, retry.Next()) {
+		if !backoff.Sleep(ctx, retry.Next()) {
 			return
 		}
 	}

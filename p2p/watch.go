@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/p2p/directory"
 	"muster/p2p/identity"
 )
@@ -71,8 +72,8 @@ func (w *watch) forgetProbe() {
 // that runs on every node.
 func (m *Mesh) AwaitDirectory(ctx context.Context) {
 	if m.watch.renew(time.Now()) {
-		poke(m.refollow)
-		poke(m.redial)
+		backoff.Wake(m.refollow)
+		backoff.Wake(m.redial)
 	}
 	ctx, cancel := context.WithTimeout(ctx, feedTimeout)
 	defer cancel()
@@ -121,7 +122,7 @@ func (m *Mesh) startProbe(ctx context.Context) <-chan struct{} {
 		ctx, cancel := context.WithTimeout(ctx, max(probeTimeout, startupTimeout-time.Since(m.created)))
 		defer cancel()
 		m.sessions.wakeAll()
-		poke(m.redial)
+		backoff.Wake(m.redial)
 		var dials sync.WaitGroup
 		for _, p := range m.probedPeers() {
 			dials.Go(func() { _ = m.visit(ctx, p) }) // the directory records whether the member responded

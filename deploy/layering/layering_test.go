@@ -61,21 +61,21 @@ var mayImport = map[string][]string{
 	"offers/timers":      {},
 	"offers/view":        {"offers/capability", "offers/mesos", "offers/resource", "offers/protocol"},
 
-	"p2p":         {"isolate/durable"},
-	"p2p/backoff": {},
-	"p2p/lag":     {},
+	"p2p":             {"isolate/durable"},
+	"isolate/backoff": {},
+	"p2p/lag":         {},
 	// The last two imports are needed only by tests.
 	"p2p/tunnel/engine":  {"p2p/tunnel", "isolate/durable", "isolate/isolatetest", "deploy/testbed/hosts"},
 	"p2p/tunnel":         {"isolate/durable", "isolate/isolatetest"},
 	"p2p/identity":       {"isolate/durable"},
 	"p2p/directory":      {"p2p/lag", "p2p/identity", "isolate/durable"},
-	"p2p/host":           {"p2p/backoff", "p2p/lag", "p2p/host/turns", "p2p/hostaddr", "p2p/directory", "p2p/identity"},
+	"p2p/host":           {"p2p/lag", "p2p/host/turns", "p2p/hostaddr", "p2p/directory", "p2p/identity"},
 	"p2p/host/turns":     {},
 	"p2p/hostaddr":       {"isolate/isolatetest"},
 	"p2p/topic":          {"p2p/host", "p2p/identity"},
-	"p2p/reach":          {"p2p/backoff", "p2p/host", "p2p/directory", "p2p/identity"},
-	"p2p/join":           {"p2p/backoff", "p2p/host", "p2p/directory", "p2p/identity"},
-	"consensus":          {"p2p/backoff", "p2p/lag", "offers/registry", "offers/mesos", "isolate/durable", "isolate/isolatetest"},
+	"p2p/reach":          {"p2p/host", "p2p/directory", "p2p/identity"},
+	"p2p/join":           {"p2p/host", "p2p/directory", "p2p/identity"},
+	"consensus":          {"p2p/lag", "offers/registry", "offers/mesos", "isolate/durable", "isolate/isolatetest"},
 	"consensus/elect":    {},
 	"isolate":            {"offers/imagepin", "offers/mesos", "offers/privilege", "offers/resource"},
 	"telemetry":          {"offers/resource", "isolate/durable", "isolate/isolatetest"},
@@ -124,8 +124,8 @@ var mayImport = map[string][]string{
 	"node/snapshot":         {"isolate/durable", "offers/mesos"},
 	"node/config":           {"node/config/setting", "node/snapshot", "node/tlscert", "node/agent", "p2p/hostaddr", "isolate", "telemetry", "offers"},
 	"node/apitypes":         {"node/apitypes/address", "consensus/elect", "isolate/image/blob", "isolate/image/format", "p2p/directory", "p2p/identity"},
-	"node/users":            {"isolate/durable", "offers/acl", "offers/registry", "p2p/backoff"},
-	"node/users/audit":      {"isolate/durable", "offers/mesos", "offers/registry", "p2p/backoff"},
+	"node/users":            {"isolate/durable", "offers/acl", "offers/registry"},
+	"node/users/audit":      {"isolate/durable", "offers/mesos", "offers/registry"},
 	"node/api/access":       {"node/api", "node/users/audit", "node/users/auth", "node/users", "offers/acl", "offers/registry"},
 	"node/admin/secure":     {"node/admin", "node/apitypes", "node/config", "offers/tenant", "node/peers", "node/problems", "node/users", "offers", "p2p"},
 	"node/admin/recovery":   {"node/users", "node/admin", "node/config", "node/frameworks", "node/images", "node/peers", "node/secrets", "node/snapshot", "node/volumes/csi", "consensus", "isolate/durable", "offers", "p2p"},
@@ -134,7 +134,7 @@ var mayImport = map[string][]string{
 	"node/leader":           {"offers/registry"},
 	"node/peers":            {"node/elements", "node/link", "offers/protocol", "offers/pool", "node/api/access", "node/users", "offers/acl", "offers/mesos", "node/apitypes", "node/api", "node/gateway", "node/config", "consensus", "p2p", "offers/registry"},
 	"node/admin":            {"node/problems", "node/replacement", "offers/pool", "node/agent", "node/apitypes", "node/config", "node/network/ingress/certs", "node/peers", "node/secrets", "node/snapshot", "node/tlscert", "consensus", "p2p", "offers/registry", "telemetry/metrics", "offers/mesos"},
-	"node/master":           {"offers", "node/link", "node/hugepages", "node/master/recording"},
+	"node/master":           {"offers", "node/link", "node/master/recording"},
 	"node/master/recording": {"offers"},
 
 	"node/secrets":                 {"node/agentguard", "offers/claim", "isolate/secret", "offers/acl", "offers/mesos", "offers/protocol", "offers/registry", "offers/resource", "node/link", "consensus", "isolate", "p2p"},
@@ -170,7 +170,7 @@ var mayImport = map[string][]string{
 	"node/network/dns/record":     {"node/netmap"},
 	"node/network/subset":         {"node/netmap", "node/network/replica", "node/network/rules", "isolate/network/cluster", "p2p/tunnel"},
 	"node/network/dns/nameserver": {"node/network/replica", "node/network/subset", "isolate/network/netns", "node/network/dns/record", "node/network/companion", "node/netmap", "isolate/durable", "isolate/isolatetest"},
-	"node/network/rules":          {"node/netmap", "isolate/network/cluster", "p2p/backoff"},
+	"node/network/rules":          {"node/netmap", "isolate/network/cluster"},
 	"node/network/publish":        {"node/network/companion", "node/netmap", "isolate/durable", "isolate/network/cluster"},
 	"node/network/companion":      {"isolate/durable"},
 
@@ -212,7 +212,7 @@ var mayImport = map[string][]string{
 
 	"node/fleet/daemonlog": {},
 	"node/fleet/diagnosis": {"node/apitypes", "node/client", "node/duplex", "node/fleet/daemonlog", "offers/acl"},
-	"node/fleet/failures":  {"node/agent/state", "node/api", "node/apitypes", "node/frameworks/placement", "offers", "p2p/backoff"},
+	"node/fleet/failures":  {"node/agent/state", "node/api", "node/apitypes", "node/frameworks/placement", "offers"},
 	"node/fleet/webhook":   {"node/problems", "offers/registry"},
 
 	"node/statuslimit": {"offers/mesos", "offers/resource"},
@@ -411,6 +411,9 @@ func TestImportsFollowLayeringRules(t *testing.T) {
 			ours, ok := strings.CutPrefix(i, "muster/")
 			if !ok || below(ours, rule) || below(s.dir, ours) {
 				continue
+			}
+			if ours == "isolate/backoff" {
+				continue // every layer waits
 			}
 			if below(s.dir, "node") && below(ours, "node/leader") {
 				continue // every feature builds on it

@@ -7,6 +7,7 @@ import (
 	"math"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/offers/mesos"
 )
 
@@ -79,7 +80,7 @@ type AcquireSlot func(context.Context) (leave func(), err error)
 // concurrency slot does not count towards the timeout. Mesos: src/checks/checker_process.cpp,
 // CheckerProcess::performCheck.
 func (p Schedule) Run(ctx context.Context, await AcquireSlot, probe Probe, report func(*mesos.CheckStatusInfo, error)) {
-	for wait := p.Delay; sleep(ctx, wait); wait = p.nextInterval() {
+	for wait := p.Delay; backoff.Sleep(ctx, wait); wait = p.nextInterval() {
 		status, err := p.probeOnce(ctx, await, probe)
 		if ctx.Err() != nil {
 			return
@@ -121,18 +122,6 @@ func (p Schedule) probeOnce(ctx context.Context, await AcquireSlot, probe Probe)
 		return nil, context.Cause(ctx) // the timeout is more informative than the error that it caused
 	}
 	return status, err
-}
-
-// sleep waits for d. It returns false if ctx is canceled first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-timer.C:
-		return ctx.Err() == nil
-	}
 }
 
 // seconds converts a number of seconds to a Duration, clamped to the non-negative range of a Duration.

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"muster/isolate/backoff"
 )
 
 const (
@@ -87,7 +89,7 @@ func (l *Loop) Verify(ctx context.Context) {
 	l.mu.Lock()
 	done := l.nextPass
 	l.notify(Poll)
-	signal(l.hurry)
+	backoff.Wake(l.hurry)
 	l.mu.Unlock()
 	select {
 	case <-done:
@@ -97,14 +99,7 @@ func (l *Loop) Verify(ctx context.Context) {
 
 func (l *Loop) notify(events Events) {
 	l.pending.Or(uint32(events))
-	signal(l.wake)
-}
-
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
+	backoff.Wake(l.wake)
 }
 
 // Run checks and repairs the machine until ctx is done.
@@ -141,7 +136,7 @@ func (l *Loop) Run(ctx context.Context) {
 			continue // a pause would wake an idle daemon a second time
 		}
 		pause := time.After(min(20*time.Since(start), maxPause))
-		sleep(ctx, minPause)
+		backoff.Sleep(ctx, minPause)
 		l.pause(ctx, pause)
 	}
 }
@@ -196,14 +191,7 @@ func (l *Loop) watch(ctx context.Context, events Events, source Source) {
 		if err := source(ctx, func() { l.notify(events) }); err != nil && !logged {
 			l.log.Warn("failed to watch the machine for changes; polling instead", "err", err)
 		}
-		sleep(ctx, rewatchInterval)
+		backoff.Sleep(ctx, rewatchInterval)
 		l.notify(events)
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
 	}
 }

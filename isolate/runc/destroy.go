@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"muster/isolate"
+	"muster/isolate/backoff"
 	"muster/isolate/beneath"
 	"muster/isolate/crash"
 	"muster/isolate/runc/state"
@@ -119,8 +120,8 @@ func (d *Driver) killCgroup(ctx context.Context, cgroup string, deadline time.Ti
 		if time.Now().After(deadline) {
 			return fmt.Errorf("processes did not exit after being killed: %v", left)
 		}
-		if err := sleep(ctx, wait); err != nil {
-			return err
+		if !backoff.Sleep(ctx, wait) {
+			return context.Cause(ctx)
 		}
 	}
 }
@@ -205,16 +206,5 @@ func waitForShim(ctx context.Context, shim *state.Shim, limit time.Duration) err
 func closeShim(s *state.Shim) {
 	if s != nil {
 		s.File.Close()
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"muster/isolate"
+	"muster/isolate/backoff"
 	"muster/isolate/gpu"
 	"muster/isolate/runc/state"
 	"muster/offers/mesos"
@@ -144,9 +145,7 @@ func (d *Driver) awaitGPUs(ctx context.Context, task *state.Task, spec isolate.S
 		if !errors.Is(err, errGPUsTaken) || time.Now().After(until) {
 			return written, err
 		}
-		select {
-		case <-time.After(d.cfg.GPUWait / 100):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, d.cfg.GPUWait/100) {
 			return nil, context.Cause(ctx)
 		}
 	}

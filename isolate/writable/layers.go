@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"muster/isolate"
+	"muster/isolate/backoff"
 	"muster/isolate/beneath"
 	"muster/isolate/durable"
 	"muster/isolate/quota"
@@ -113,10 +114,7 @@ func (l *Layers) Release(container isolate.ID) error {
 	if err != nil {
 		return err
 	}
-	select {
-	case l.released <- struct{}{}:
-	default:
-	}
+	backoff.Wake(l.released)
 	return durable.SyncDir(l.unused)
 }
 

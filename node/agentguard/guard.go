@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/node/leader"
 	"muster/node/link"
 	"muster/offers/protocol"
@@ -72,10 +73,7 @@ func (g *Guard) Lead(current *leader.Term) {
 		if removal := op.GetRemoveMember(); removal != nil && storing.Load() {
 			t.markRosterStale(removal.GetPeerId())
 		}
-		select {
-		case committed <- struct{}{}:
-		default:
-		}
+		backoff.Wake(committed)
 	})
 	g.term.Store(t)
 	t.Go(func(ctx context.Context) {

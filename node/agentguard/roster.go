@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/node/leader"
 	"muster/offers/claim"
 )
@@ -117,10 +118,7 @@ func (b *ledger) nextRoster() roster {
 // markRosterStale schedules a write of a node's roster. It does not block.
 func (t *term) markRosterStale(peer string) {
 	t.staleRosters.Store(peer, true)
-	select {
-	case t.rostersChanged <- struct{}{}:
-	default:
-	}
+	backoff.Wake(t.rostersChanged)
 }
 
 // storeRosters writes the stale rosters until ctx is done.
@@ -139,10 +137,7 @@ func (t *term) storeRosters(ctx context.Context) {
 		for peers := range slices.Chunk(stale, rosterBatch) {
 			t.storeRosterBatch(ctx, peers)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(rosterInterval):
-		}
+		backoff.Sleep(ctx, rosterInterval)
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"muster/isolate/backoff"
 )
 
 // newConnGrace is how long a new connection is safe from eviction. Without it, a burst of connections could evict a
@@ -82,10 +84,7 @@ func (l *limited) trackState(c net.Conn, state http.ConnState) {
 			c.linger.Store(false) // net/http has read the rest of the body
 		}
 		l.idle[c] = time.Now()
-		select {
-		case l.idled <- struct{}{}:
-		default:
-		}
+		backoff.Wake(l.idled)
 	default:
 		delete(l.idle, c)
 	}

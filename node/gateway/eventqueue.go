@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/isolate/backoff"
 	"muster/offers/mesos/scheduler"
 )
 
@@ -134,12 +135,7 @@ func (q *eventQueue) push(e *scheduler.Event) error {
 }
 
 // wake unblocks a pending call to Next.
-func (q *eventQueue) wake() {
-	select {
-	case q.more <- struct{}{}:
-	default:
-	}
-}
+func (q *eventQueue) wake() { backoff.Wake(q.more) }
 
 // pushRescinds queues a RESCIND event for each of the offers.
 func (q *eventQueue) pushRescinds(offers []string, rescind func(id string) *scheduler.Event) {

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/isolate/image"
 	"muster/isolate/image/blob"
 	"muster/isolate/image/format"
@@ -205,16 +206,9 @@ func (c *Catalog) update(ctx context.Context, change func([]Image) ([]Image, err
 			}
 			tx.Put(img.Name, encoded)
 		}
-		defer signal(c.changed) // also after an error, because the proposal may have been committed
+		defer backoff.Wake(c.changed) // also after an error, because the proposal may have been committed
 		return tx.Commit(ctx)
 	})
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }
 
 // Put creates or replaces a name. The node holder must have all blobs. pinned lists the digests that services use.

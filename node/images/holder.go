@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/isolate/image"
 	"muster/isolate/image/blob"
 )
@@ -47,7 +48,7 @@ func NewHolder(store Store, sync func(context.Context, Report) ([]Image, error),
 }
 
 // Wake makes Run ask the leader for this node's images.
-func (h *Holder) Wake() { signal(h.wake) }
+func (h *Holder) Wake() { backoff.Wake(h.wake) }
 
 // Run fetches and releases images until ctx is done. A node that holds nothing sleeps until Wake is called.
 func (h *Holder) Run(ctx context.Context) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync"
 
+	"muster/isolate/backoff"
 	"muster/offers/protocol"
 )
 
@@ -92,12 +93,7 @@ func (q *queue[T]) closeLocked(why error) {
 	}
 }
 
-func (q *queue[T]) signal() {
-	select {
-	case q.wake <- struct{}{}:
-	default:
-	}
-}
+func (q *queue[T]) signal() { backoff.Wake(q.wake) }
 
 // tryPop returns the next item, if there is one, without blocking. more reports whether another item follows. After the
 // last item it returns the error that the queue was closed with.

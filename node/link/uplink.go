@@ -12,8 +12,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/isolate/backoff"
 	"muster/offers/protocol"
-	"muster/p2p/backoff"
 )
 
 // ErrNoLeader means that there is currently no link to a leader.

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
 	"muster/offers/view"
@@ -189,10 +190,7 @@ func (v *Views) replica() (r *Replica, term uint64, done func()) {
 // addReader registers a reader until leave is called. The caller must hold the lock.
 func (v *Views) addReader() (leave func()) {
 	v.readers++
-	select {
-	case v.wanted <- struct{}{}:
-	default:
-	}
+	backoff.Wake(v.wanted)
 	return func() {
 		v.mu.Lock()
 		defer v.mu.Unlock()

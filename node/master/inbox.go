@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"muster/isolate/backoff"
 	"muster/offers"
 	"muster/offers/protocol"
 )
@@ -176,9 +177,4 @@ func releaseSlot(w waiting) offers.Input {
 }
 
 // signal wakes up the core's goroutine.
-func (b *inbox) signal() {
-	select {
-	case b.wake <- struct{}{}:
-	default:
-	}
-}
+func (b *inbox) signal() { backoff.Wake(b.wake) }

@@ -1,6 +1,10 @@
 package master
 
-import "sync"
+import (
+	"sync"
+
+	"muster/isolate/backoff"
+)
 
 // mailbox is an unbounded, non-blocking queue with many producers and one consumer. Use it only for items that are
 // bounded elsewhere or are consumed faster than they are produced.
@@ -18,10 +22,7 @@ func (b *mailbox[T]) put(v T) {
 	b.mu.Lock()
 	b.items = append(b.items, v)
 	b.mu.Unlock()
-	select {
-	case b.wake <- struct{}{}:
-	default:
-	}
+	backoff.Wake(b.wake)
 }
 
 func (b *mailbox[T]) take() []T {

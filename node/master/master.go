@@ -97,7 +97,6 @@ func (m *Master) Lead(ctx context.Context, term uint64, facts *registry.State) {
 	if m.cfg.Record.Dir != "" {
 		recorder = recording.New(m.cfg.Record, cfg, facts.Clone(), m.log)
 	}
-	ReserveHeap(len(facts.Agents()))
 	core := offers.New(cfg, facts)
 	r := newLeaderTerm(ctx, m, core, term)
 	if m.cfg.Ledger != nil {

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/node/netmap"
 	"muster/node/network/replica"
 	"muster/node/network/subset"
-	"muster/p2p/backoff"
 )
 
 const (

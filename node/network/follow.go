@@ -17,12 +17,12 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/time/rate"
 
+	"muster/isolate/backoff"
 	"muster/isolate/network/cluster"
 	"muster/node/link"
 	"muster/node/netmap"
 	"muster/node/network/ipam"
 	"muster/node/network/replica"
-	"muster/p2p/backoff"
 	"muster/p2p/host"
 	"muster/p2p/identity"
 )

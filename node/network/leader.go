@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/node/leader"
 	"muster/node/link"
 	"muster/node/netmap"
@@ -19,7 +20,6 @@ import (
 	"muster/node/network/subset"
 	"muster/offers/registry/gate"
 	"muster/offers/view"
-	"muster/p2p/backoff"
 )
 
 // The leader pauses after each build of the network map, so that changes are batched. The pause is the longest of a

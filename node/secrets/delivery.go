@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/isolate"
+	"muster/isolate/backoff"
 	"muster/isolate/secret"
 	"muster/node/leader"
 	"muster/node/link"
@@ -104,10 +105,8 @@ func (f *Feature) fetchGranted(ctx context.Context, g secret.Grant) ([]isolate.F
 		case time.Now().After(deadline):
 			return nil, err
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, delay) {
 			return nil, context.Cause(ctx)
-		case <-time.After(delay):
 		}
 	}
 }

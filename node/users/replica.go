@@ -12,10 +12,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/isolate/durable"
 	"muster/offers/acl"
 	"muster/offers/registry"
-	"muster/p2p/backoff"
 )
 
 // Replica is a node's copy of the users. It is stored in a file, so that it works after a restart without a leader.
@@ -111,10 +111,8 @@ func (r *Replica) Follow(ctx context.Context, wg *sync.WaitGroup, sum []byte, fe
 	wg.Go(func() {
 		retries := backoff.Backoff{Min: 200 * time.Millisecond, Max: 5 * time.Second}
 		for wait, warned := delay(), false; ; wait = retries.Next() {
-			select {
-			case <-ctx.Done():
+			if !backoff.Sleep(ctx, wait) {
 				return
-			case <-time.After(wait):
 			}
 			if err := r.Sync(ctx, fetch); err != nil && !warned && ctx.Err() == nil {
 				r.log.Warn("failed to update users; retrying", "err", err)

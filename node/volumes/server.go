@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"muster/isolate/backoff"
 	"muster/isolate/egress"
 	"muster/node/agent/volume"
 	"muster/node/volumes/tree"
@@ -137,22 +138,13 @@ func (c *call) sendProgress(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var sending sync.WaitGroup
 	sending.Go(func() {
-		for sleep(ctx, progressInterval) == nil {
+		for backoff.Sleep(ctx, progressInterval) {
 			if err := c.out.Send(wire.Event{Progress: (*c.progress.Load())()}); err != nil {
 				c.cancel(err)
 			}
 		}
 	})
 	return func() { cancel(); sending.Wait() }
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(d):
-		return nil
-	}
 }
 
 func (s *Server) serveLeader(ctx context.Context, c *call, peer string) (result wire.Result, err error) {
@@ -248,7 +240,7 @@ func (s *Server) awaitIdle(ctx context.Context, c *call) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, idleTimeout, errInUse)
 	defer cancel()
 	for {
-		if err := s.checkIdle(ctx, c); !errors.Is(err, errInUse) || sleep(ctx, 20*time.Millisecond) != nil {
+		if err := s.checkIdle(ctx, c); !errors.Is(err, errInUse) || !backoff.Sleep(ctx, 20*time.Millisecond) {
 			return err
 		}
 	}

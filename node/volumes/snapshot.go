@@ -17,6 +17,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/isolate/beneath"
 	"muster/isolate/durable"
 	"muster/node/agent/volume"
@@ -166,8 +167,8 @@ func (s *Server) takeSnapshot(ctx context.Context, c *call, p *snapshot) error {
 		if !errors.Is(err, errRestarting) {
 			return err
 		}
-		if err := sleep(ctx, time.Second); err != nil {
-			return err
+		if !backoff.Sleep(ctx, time.Second) {
+			return context.Cause(ctx)
 		}
 	}
 	return errRestarting

@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 
+	"muster/isolate/backoff"
 	"muster/p2p/identity"
 )
 
@@ -36,9 +37,7 @@ func (h memberHost) NewStream(ctx context.Context, p peer.ID, protos ...protocol
 			h.Network().Connectedness(p) != network.Connected {
 			return nil, err
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, pause) {
 			return nil, context.Cause(ctx)
 		}
 	}

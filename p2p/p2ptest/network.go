@@ -10,6 +10,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"muster/isolate/backoff"
 )
 
 // Network is an in-memory network that delivers data after Delay. It has no background activity, so meshes on it can
@@ -114,9 +116,7 @@ func (h *Host) DialContext(ctx context.Context, _, address string) (net.Conn, er
 		return nil, err
 	}
 	there := h.on.Host(to.Addr())
-	select {
-	case <-time.After(2 * h.on.Delay):
-	case <-ctx.Done():
+	if !backoff.Sleep(ctx, 2*h.on.Delay) {
 		return nil, context.Cause(ctx)
 	}
 	if h.vanished() || there.vanished() {
@@ -297,9 +297,4 @@ func (w *wire) shutdown(reads, writes error) {
 }
 
 // poke wakes the reader.
-func (w *wire) poke() {
-	select {
-	case w.wake <- struct{}{}:
-	default:
-	}
-}
+func (w *wire) poke() { backoff.Wake(w.wake) }

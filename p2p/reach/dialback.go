@@ -14,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"muster/isolate/backoff"
 	"muster/p2p/host"
 	"muster/p2p/identity"
 )
@@ -116,9 +117,7 @@ func (r *Tracker) tryToDial(ctx context.Context, p peer.ID, addrs []ma.Multiaddr
 			continue
 		}
 		wg.Go(func() {
-			select {
-			case <-time.After(at.Delay):
-			case <-ctx.Done():
+			if !backoff.Sleep(ctx, at.Delay) {
 				return
 			}
 			if c, err := t.Dial(ctx, at.Addr, p); err == nil {

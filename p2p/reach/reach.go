@@ -13,7 +13,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
-	"muster/p2p/backoff"
+	"muster/isolate/backoff"
 	"muster/p2p/directory"
 	"muster/p2p/host"
 	"muster/p2p/identity"
@@ -123,14 +123,7 @@ func New(cfg Config, self peer.ID, h *host.Host, d *directory.Directory) (*Track
 func (r *Tracker) Changed() <-chan struct{} { return r.changed }
 
 // Wake makes Run re-evaluate immediately. Call it when a connection opens or closes.
-func (r *Tracker) Wake() { poke(r.wake) }
-
-func poke(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
+func (r *Tracker) Wake() { backoff.Wake(r.wake) }
 
 // Run detects whether other nodes can dial this node and, if they cannot, maintains reservations at relays. Only its
 // goroutine modifies the reservations.
@@ -145,7 +138,7 @@ func (r *Tracker) Run(ctx context.Context) error {
 		changed := r.updateVerdict()
 		r.startDuePunches(punches, time.Now())
 		if r.reserve(ctx, time.Now()) || changed {
-			poke(r.changed)
+			backoff.Wake(r.changed)
 		}
 		if r.Reachability() == directory.ReachRelayed && (len(punches) > 0 || len(r.reserved()) < wantedRelays) {
 			tick = busyTick
@@ -157,10 +150,8 @@ func (r *Tracker) Run(ctx context.Context) error {
 		case <-core:
 		case <-time.After(tick):
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, time.Duration(r.directory.Len())*evaluateEach) {
 			return nil
-		case <-time.After(time.Duration(r.directory.Len()) * evaluateEach):
 		}
 	}
 }
@@ -242,7 +233,7 @@ func (r *Tracker) recordDialBack(q *dialBackState, verdict byte, now time.Time) 
 	case cannotDial:
 		q.refusals++
 	}
-	poke(r.wake)
+	backoff.Wake(r.wake)
 }
 
 // updateVerdict recomputes this node's reachability from the dial-back tests, and reports whether it changed. The node

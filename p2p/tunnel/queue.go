@@ -4,6 +4,8 @@ import (
 	"context"
 	"io"
 	"sync"
+
+	"muster/isolate/backoff"
 )
 
 // queueBuffers is a pool to which empty queues return their buffers, so that an idle queue uses no memory.
@@ -29,10 +31,7 @@ func (q *Queue) Push(f Frame) bool {
 	defer q.mu.Unlock()
 	if q.pending == nil {
 		q.pending = queueBuffers.Get().(*[]byte)
-		select {
-		case q.ready <- struct{}{}:
-		default:
-		}
+		backoff.Wake(q.ready)
 	}
 	if f.Kind == KindPacket && len(*q.pending) >= q.limit {
 		return false

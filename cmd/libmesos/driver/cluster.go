@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/node/client"
 	"muster/offers/mesos"
 )
@@ -103,10 +104,8 @@ func (s *clusterStore) call(ctx context.Context, do func(context.Context, *clien
 		s.log.Warn("failed to reach the state store; if ZooKeeper's hosts are not muster nodes, set "+nodesVariable,
 			"node", node.Address(), "err", err)
 		s.rotate(node)
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, wait) {
 			return again, ctx.Err()
-		case <-time.After(wait):
 		}
 	}
 }

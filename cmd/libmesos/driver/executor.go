@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"muster/isolate/backoff"
 	"muster/node/client"
 	"muster/offers/mesos"
 	"muster/offers/mesos/executor"
@@ -154,10 +155,8 @@ func (d *executorDriver) run(agent *client.Client) {
 			d.shutdown()
 			return
 		}
-		select {
-		case <-d.ctx.Done():
+		if !backoff.Sleep(d.ctx, wait) {
 			return
-		case <-time.After(wait):
 		}
 	}
 }
@@ -205,10 +204,8 @@ func (d *executorDriver) send(ctx context.Context, agent *client.Client) {
 		}
 		err := agent.Executor(ctx, call)
 		for wait := 100 * time.Millisecond; client.Temporary(err) && ctx.Err() == nil; wait = min(2*wait, 2*time.Second) {
-			select {
-			case <-ctx.Done():
+			if !backoff.Sleep(ctx, wait) {
 				return // a status update is resent with the next subscription
-			case <-time.After(wait):
 			}
 			err = agent.Executor(ctx, call)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/isolate/backoff"
 	"muster/node/client"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
@@ -45,10 +46,7 @@ func newMesos(fields Parameters) *v1Mesos {
 
 func (m *v1Mesos) Call(method string, p Parameters) Status {
 	if method == "reconnect" {
-		select {
-		case m.reconnect <- struct{}{}:
-		default: // a reconnect is already pending
-		}
+		backoff.Wake(m.reconnect)
 		return Running
 	}
 	call, err := message(p, 0, &scheduler.Call{})
@@ -83,10 +81,7 @@ func (m *v1Mesos) run(given []*client.Client) {
 		node := nodes[i%len(nodes)]
 		others, err := node.Others(m.ctx)
 		if errors.Is(err, client.ErrDisconnected) {
-			select {
-			case <-m.ctx.Done():
-			case <-time.After(200 * time.Millisecond):
-			}
+			backoff.Sleep(m.ctx, 200*time.Millisecond)
 			continue
 		}
 		nodes = append(slices.Clip(given), others...)

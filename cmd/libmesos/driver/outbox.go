@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"muster/isolate/backoff"
 	"muster/offers/mesos"
 	"muster/offers/mesos/executor"
 )
@@ -29,18 +30,11 @@ type queuedCall struct {
 	sent bool // the call was sent on the current stream, or included in its SUBSCRIBE call
 }
 
-func wake(who chan struct{}) {
-	select {
-	case who <- struct{}{}:
-	default: // a signal is already pending
-	}
-}
-
 func (o *outbox) add(call *executor.Call) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.calls = append(o.calls, &queuedCall{call: call})
-	wake(o.added)
+	backoff.Wake(o.added)
 }
 
 func (o *outbox) launched(task *mesos.TaskInfo) {
@@ -77,7 +71,7 @@ func (o *outbox) markSent(call *executor.Call, refused bool) {
 	case i < 0: // already acknowledged
 	case refused || call.GetType() == executor.Call_MESSAGE:
 		o.calls = slices.Delete(o.calls, i, i+1)
-		wake(o.removed)
+		backoff.Wake(o.removed)
 	default:
 		o.calls[i].sent = true
 	}
@@ -88,7 +82,7 @@ func (o *outbox) acknowledged(a *executor.Event_Acknowledged) {
 	defer o.mu.Unlock()
 	o.calls = slices.DeleteFunc(o.calls, func(l *queuedCall) bool { return bytes.Equal(l.call.GetUpdate().GetStatus().GetUuid(), a.GetUuid()) })
 	o.tasks = slices.DeleteFunc(o.tasks, func(t *mesos.TaskInfo) bool { return t.GetTaskId().GetValue() == a.GetTaskId().GetValue() })
-	wake(o.removed)
+	backoff.Wake(o.removed)
 }
 
 // waitEmpty blocks until the outbox is empty or ctx is done.

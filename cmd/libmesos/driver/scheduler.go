@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/isolate/backoff"
 	"muster/node/client"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
@@ -221,10 +222,7 @@ func (d *schedulerDriver) deliver(j *job) bool {
 			d.failed(j.call, err, session != nil && !client.Untaken(err))
 			break
 		}
-		select {
-		case <-d.ctx.Done():
-		case <-time.After(wait):
-		}
+		backoff.Sleep(d.ctx, wait)
 	}
 	if j.done != nil {
 		close(j.done)

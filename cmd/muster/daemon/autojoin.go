@@ -14,9 +14,9 @@ import (
 	"muster/cmd/muster/deffile"
 	"muster/cmd/muster/lock"
 	"muster/cmd/muster/settings"
+	"muster/isolate/backoff"
 	"muster/isolate/durable"
 	"muster/node/config"
-	"muster/p2p/backoff"
 	"muster/p2p/identity"
 )
 

@@ -6,7 +6,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"muster/node/master"
 	"muster/offers"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
@@ -28,7 +27,6 @@ const failoverBatch = 64
 // Run returns the time that the core needs to register all agents. Building their messages is not counted, as if they
 // came from the network.
 func (w Failover) Run() (time.Duration, error) {
-	master.ReserveHeap(w.Agents) // preallocate memory, as a real leader does
 	r, err := w.start(nil)
 	if err != nil {
 		return 0, err

@@ -17,7 +17,6 @@ import (
 	"muster/node/api/masterapi"
 	"muster/node/gateway"
 	"muster/node/link"
-	"muster/node/master"
 	"muster/offers"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
@@ -109,7 +108,6 @@ type StateRun struct {
 
 // Start registers all agents and builds the complete view.
 func (w State) Start() (*StateRun, error) {
-	master.ReserveHeap(w.Agents) // preallocate memory, as a real leader does
 	s := &StateRun{replica: link.NewReplica(), every: w.Interval}
 	r, err := w.start(func(e *protocol.ViewEvent) { s.replica.Apply(e) })
 	if err != nil {

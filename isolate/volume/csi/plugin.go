@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"muster/isolate"
+	"muster/isolate/backoff"
 	"muster/isolate/volume/csi/protocol"
 	"muster/isolate/volume/csi/rpc"
 	"muster/offers/mesos"
@@ -104,12 +105,7 @@ func (s *Step) removeUnusedMountDir(leaving isolate.ID, plugin string) error {
 	return removeMountDir(s.mountDir(plugin))
 }
 
-func (s *Step) notifyChanged() {
-	select {
-	case s.changed <- struct{}{}:
-	default:
-	}
-}
+func (s *Step) notifyChanged() { backoff.Wake(s.changed) }
 
 // instance is a plugin container.
 type instance struct {

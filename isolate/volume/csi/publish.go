@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"muster/isolate"
+	"muster/isolate/backoff"
 	"muster/isolate/volume/csi/protocol"
 	"muster/isolate/volume/csi/rpc"
 	"muster/offers/mesos"
@@ -71,9 +72,7 @@ func retry(ctx context.Context, try func() error) error {
 		if time.Since(since[wait]) >= wait {
 			return err
 		}
-		select {
-		case <-time.After(delay):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, delay) {
 			return context.Cause(ctx)
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"sync"
 	"time"
+
+	"muster/isolate/backoff"
 )
 
 // Config configures a Journal. Defaults are in brackets.
@@ -161,10 +163,7 @@ func (j *Journal) push(e entry) {
 		e.finish(ErrClosed)
 		return
 	}
-	select {
-	case j.wake <- struct{}{}:
-	default:
-	}
+	backoff.Wake(j.wake)
 }
 
 func (e entry) finish(err error) {

@@ -9,6 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	executorv1 "muster/offers/mesos/executor"
+
+	"muster/isolate/backoff"
 )
 
 const (
@@ -54,10 +56,7 @@ func (s *Stream) push(e *executorv1.Event) {
 	}
 	s.queue = append(s.queue, e)
 	s.bytes += proto.Size(e)
-	select {
-	case s.more <- struct{}{}:
-	default:
-	}
+	backoff.Wake(s.more)
 }
 
 // Close closes the stream. Events that are already queued can still be read.

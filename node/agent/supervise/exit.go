@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"muster/isolate"
+	"muster/isolate/backoff"
 	"muster/isolate/crash"
 )
 
@@ -42,10 +43,8 @@ func (s *Supervisor) AwaitExit(id isolate.ID, ended func(isolate.Exit, error)) {
 				return
 			}
 			s.log.Warn("failed to wait for container", "container_id", id, "err", err)
-			select {
-			case <-ctx.Done():
+			if !backoff.Sleep(ctx, delay) {
 				return
-			case <-time.After(delay):
 			}
 		}
 	})

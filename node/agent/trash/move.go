@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"muster/isolate/backoff"
 	"muster/isolate/beneath"
 	"muster/isolate/durable"
 )
@@ -72,10 +73,7 @@ func (t *Trash) put(bin, dir, replacement string, item Item) (Entry, error) {
 	}
 	if err == nil {
 		t.log.Info("volume moved to the trash", "volume_id", item.History.ID, "path", item.Path, "entry", e.Name())
-		select {
-		case t.added <- struct{}{}:
-		default:
-		}
+		backoff.Wake(t.added)
 	}
 	return e, err
 }

@@ -16,13 +16,13 @@ import (
 	"sync"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/node/api"
 	"muster/node/config"
 	"muster/node/leader"
 	"muster/node/tlscert"
 	"muster/offers/registry"
 	"muster/p2p"
-	"muster/p2p/backoff"
 	"muster/p2p/directory"
 )
 
@@ -139,10 +139,8 @@ func (f *Feature) Run(ctx context.Context) error {
 	retries := backoff.Backoff{Min: certifyRetry, Max: certifyCheckInterval / 4}
 	started, wait := time.Now(), f.certificateDelay()
 	for {
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, wait) {
 			return nil
-		case <-time.After(wait):
 		}
 		changed := f.mesh.Directory().Changed()
 		l, _ := f.mesh.Directory().Leadership()

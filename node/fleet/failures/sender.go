@@ -6,11 +6,11 @@ import (
 	"net/http"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/node/agent/state"
 	"muster/node/apitypes"
 	"muster/node/leader"
 	"muster/offers/mesos"
-	"muster/p2p/backoff"
 )
 
 const (
@@ -82,10 +82,8 @@ func (f *Feature) send(ctx context.Context, failed failure) error {
 				return errors.New("the leader runs an earlier release")
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, backoff.Jitter(retryInterval)) {
 			return nil
-		case <-time.After(backoff.Jitter(retryInterval)):
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/node/apitypes"
 	"muster/node/fleet/interlock"
 	"muster/node/fleet/profile"
@@ -78,9 +79,4 @@ func (f *Feature) Routes() []leader.Route {
 // Gauges implements leader.Feature. Failures are exported as problems.
 func (*Feature) Gauges(func(string, float64)) {}
 
-func (f *Feature) wakeRollout() {
-	select {
-	case f.wake <- struct{}{}:
-	default: // a notification is already pending
-	}
-}
+func (f *Feature) wakeRollout() { backoff.Wake(f.wake) }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/isolate/image/blob"
 	"muster/node/fleet/interlock"
 	"muster/node/fleet/release"
@@ -83,12 +84,7 @@ func (c *Coordinator) Lead(t *leader.Term) {
 	t.Go(c.run)
 }
 
-func (c *Coordinator) wakeUp() {
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
-}
+func (c *Coordinator) wakeUp() { backoff.Wake(c.wake) }
 
 // run polls only while nodes are being upgraded. Afterwards it waits for nodes to return or join.
 func (c *Coordinator) run(ctx context.Context) {
@@ -98,10 +94,8 @@ func (c *Coordinator) run(ctx context.Context) {
 		if err != nil && ctx.Err() == nil {
 			c.log.Warn("failed to advance the upgrade", "err", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, pollInterval) {
 			return
-		case <-time.After(pollInterval):
 		}
 		if err != nil || sent || state == waves.Running || state == waves.AwaitingQuorum {
 			continue

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"sync"
 
+	"muster/isolate/backoff"
 	"muster/node/leader"
 	"muster/node/problems"
 )
@@ -128,9 +129,6 @@ func (f *Feature) findHook(r *http.Request) (Hook, error) {
 
 func (f *Feature) updateHooks(r *http.Request, edit func(*leader.Tx[Hook]) error) (any, error) {
 	err := f.hooks.Update(r.Context(), edit)
-	select {
-	case f.changed <- struct{}{}:
-	default:
-	}
+	backoff.Wake(f.changed)
 	return struct{}{}, err
 }

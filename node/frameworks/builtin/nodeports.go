@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/node/frameworks/kubernetes/clusters"
 	"muster/node/frameworks/services"
 	"muster/node/leader"
@@ -61,10 +62,7 @@ func watchNodePorts(term *leader.Term, vacate func(context.Context) error, log *
 			return e.GetStore() == exposed.Store || e.GetStore() == tenant.Store || e.GetStore() == acl.UsersStore
 		}
 		if slices.ContainsFunc(op.UpdatedEntries(), relevant) {
-			select {
-			case changed <- struct{}{}:
-			default:
-			}
+			backoff.Wake(changed)
 		}
 	})
 	term.Go(func(ctx context.Context) {

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/isolate/backoff"
 	"muster/node/client"
 	"muster/node/leader"
 	"muster/offers/mesos"
@@ -56,10 +57,7 @@ func (f *framework[C, E]) begin(ctx context.Context, info *mesos.FrameworkInfo) 
 				f.id = ""
 				f.r.put(job[C]{func(core C, now time.Time) error { core.FrameworkRemoved(now); return nil }, func(error) {}})
 			}
-			select {
-			case <-ctx.Done():
-			case <-time.After(time.Second):
-			}
+			backoff.Sleep(ctx, time.Second)
 		}
 	})
 }

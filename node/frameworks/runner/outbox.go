@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/isolate/backoff"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 )
@@ -25,10 +26,7 @@ func (o *outbox) put(calls []*scheduler.Call) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.calls = append(o.calls, calls...)
-	select {
-	case o.wake <- struct{}{}:
-	default:
-	}
+	backoff.Wake(o.wake)
 }
 
 func (o *outbox) take() (calls []*scheduler.Call) {

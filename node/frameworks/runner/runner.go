@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/node/client"
 	"muster/node/frameworks/runner/driver"
 	"muster/node/leader"
@@ -108,10 +109,7 @@ func (r *Runner[C, E]) Run(ctx context.Context, term *leader.Term) {
 			r.recordCrash(err)
 		}
 		r.cfg.Log.Warn("restarting scheduler", "store", r.cfg.Store, "err", err)
-		select {
-		case <-ctx.Done():
-		case <-time.After(time.Second):
-		}
+		backoff.Sleep(ctx, time.Second)
 	}
 }
 
@@ -157,12 +155,7 @@ func (r *Runner[C, E]) put(j job[C]) {
 }
 
 // Wake makes the Core tick. It does not block.
-func (r *Runner[C, E]) Wake() {
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
-}
+func (r *Runner[C, E]) Wake() { backoff.Wake(r.wake) }
 
 func (r *Runner[C, E]) take() []job[C] {
 	r.mu.Lock()

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/node/netmap"
-	"muster/p2p/backoff"
 	"muster/p2p/host"
 	"muster/p2p/identity"
 	"muster/p2p/tunnel"

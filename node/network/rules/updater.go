@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/isolate/network/cluster"
 	"muster/node/netmap"
-	"muster/p2p/backoff"
 )
 
 // Maps provides the current network map, and a channel that is closed when it is replaced.

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/node/agent/state"
 	"muster/node/frameworks/savings"
 	"muster/telemetry"
@@ -84,10 +85,7 @@ func (r *Recorder) Observe(now time.Time, agent *state.Agent) (recorded bool) {
 	changed := !maps.EqualFunc(contention, r.contention, func(a, b workload.Contention) bool { return a.Behind == b.Behind })
 	r.contention, r.schedule.urgent = contention, r.schedule.urgent || changed
 	if agent.Link.Registered && len(r.workloads) > 0 && r.schedule.isDue(agent.Term, len(contention) > 0) {
-		select {
-		case r.due <- struct{}{}:
-		default:
-		}
+		backoff.Wake(r.due)
 	}
 	return recorded
 }

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/isolate/durable"
-	"muster/p2p/backoff"
 )
 
 const (
@@ -107,10 +107,8 @@ func (q *Queue) deliver(ctx context.Context) {
 			q.log.Debug("failed to deliver audit records", "err", err)
 			wait = retries.Next()
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, wait) {
 			return
-		case <-time.After(wait):
 		}
 		q.mu.Lock()
 		running = len(q.records) > 0

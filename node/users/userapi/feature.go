@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/node/leader"
 	"muster/node/link"
 	"muster/node/users"
@@ -94,10 +95,7 @@ func (f *Feature) observeCommit(op *registry.Op) {
 	f.adoptSecured()
 	f.cfg.Master.NotifyCommitted(op)
 	f.changes.Add(1)
-	select {
-	case f.changed <- struct{}{}:
-	default:
-	}
+	backoff.Wake(f.changed)
 }
 
 // Digest returns the digest of the users in a Raft term. It is cached, because it is part of every announcement.

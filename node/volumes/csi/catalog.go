@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/isolate/volume/csi/protocol"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
@@ -123,12 +124,7 @@ func (c *Catalog) save(ctx context.Context, v Volume) (err error) {
 	return nil
 }
 
-func (c *Catalog) wake() {
-	select {
-	case c.changed <- struct{}{}:
-	default:
-	}
-}
+func (c *Catalog) wake() { backoff.Wake(c.changed) }
 
 // resolve returns the volume with a name, or else with an ID. For an unknown volume, only Plugin and ID are set. It
 // requires c.mu.

@@ -14,6 +14,7 @@ import (
 	"github.com/tailscale/wireguard-go/conn"
 	"github.com/tailscale/wireguard-go/device"
 
+	"muster/isolate/backoff"
 	"muster/p2p/tunnel"
 )
 
@@ -148,10 +149,7 @@ func (b *bind) daemonReceiver() conn.ReceiveFunc {
 	t, release := b.tunnel, make(chan struct{}, 1)
 	shared := &sourceEndpoint{tunnel: t}
 	t.memory.onRelease(func() {
-		select {
-		case release <- struct{}{}:
-		default:
-		}
+		backoff.Wake(release)
 	})
 	return func(bufs [][]byte, sizes []int, endpoints []conn.Endpoint) (n int, err error) {
 		t.memory.inbound.wait()

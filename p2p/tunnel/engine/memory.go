@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"muster/isolate/backoff"
 )
 
 // wireguard-go uses a 64 KB buffer for each packet, and its queues hold up to 1,024 batches. This file limits the
@@ -50,10 +52,7 @@ func (w *window) done(n int) {
 		w.inFlight.CompareAndSwap(left, 0)
 	}
 	if left+int64(n) >= maxInFlight {
-		select {
-		case w.progress <- struct{}{}:
-		default:
-		}
+		backoff.Wake(w.progress)
 	}
 }
 
@@ -114,12 +113,7 @@ func (m *memoryControl) onRelease(interrupt func()) {
 	m.readers = append(m.readers, interrupt)
 }
 
-func (m *memoryControl) scheduleRelease() {
-	select {
-	case m.wanted <- struct{}{}:
-	default:
-	}
-}
+func (m *memoryControl) scheduleRelease() { backoff.Wake(m.wanted) }
 
 func (m *memoryControl) packets() uint64 { return m.inbound.total.Load() + m.outbound.total.Load() }
 
@@ -132,10 +126,8 @@ func (m *memoryControl) releaseLoop(ctx context.Context) {
 		case <-m.wanted:
 		}
 		before := m.packets()
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, releaseDelay) {
 			return
-		case <-time.After(releaseDelay):
 		}
 		if m.packets()-before >= releasePackets {
 			m.scheduleRelease()

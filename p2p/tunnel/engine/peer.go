@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/tailscale/wireguard-go/device"
+
+	"muster/isolate/backoff"
 )
 
 const (
@@ -41,12 +43,7 @@ type peer struct {
 	collectors       []*map[netip.AddrPort]time.Duration // round-trip times, collected for each running call of Probe
 }
 
-func (p *peer) poke() {
-	select {
-	case p.wake <- struct{}{}:
-	default:
-	}
-}
+func (p *peer) poke() { backoff.Wake(p.wake) }
 
 func (p *peer) noteTraffic() {
 	if !p.traffic.Load() {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/tailscale/wireguard-go/device"
 
+	"muster/isolate/backoff"
 	"muster/p2p/tunnel"
 )
 
@@ -166,10 +167,8 @@ func (t *Tunnel) awaitDevice(ctx context.Context) *os.File {
 		if t.failure.Swap(&err) == nil {
 			t.cfg.Log.Info("waiting for the tunnel device", "err", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, delay) {
 			return nil
-		case <-time.After(delay):
 		}
 	}
 }
@@ -323,9 +322,4 @@ func (t *Tunnel) resetSession(key Key, handshake bool) {
 	}
 }
 
-func (t *Tunnel) notePeersChanged() {
-	select {
-	case t.peersChanged <- struct{}{}:
-	default:
-	}
-}
+func (t *Tunnel) notePeersChanged() { backoff.Wake(t.peersChanged) }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/node/frameworks/kubernetes/spec"
 	"muster/node/frameworks/runner"
 )
@@ -73,10 +74,7 @@ func (c *cluster) definition() spec.Cluster { return *c.def.Load() }
 func (c *cluster) setDefinition(def spec.Cluster) {
 	c.def.Store(&def)
 	c.controller.Update(def)
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
+	backoff.Wake(c.wake)
 }
 
 // run returns when the cluster has been deleted or ctx is canceled.
@@ -89,7 +87,7 @@ func (c *cluster) run(ctx context.Context) {
 	background.Go(func() { c.runController(ctx) })
 	background.Go(func() { c.connectSchedulers(ctx) })
 	background.Go(func() {
-		for sleep(ctx, idleInterval) {
+		for backoff.Sleep(ctx, idleInterval) {
 			c.problems.Store(c.status(ctx).Problems)
 		}
 	})
@@ -99,7 +97,7 @@ func (c *cluster) run(ctx context.Context) {
 func (c *cluster) runController(ctx context.Context) {
 	for {
 		err := c.controller.Run(ctx)
-		if c.workloadRemoved.Store(err == nil); err == nil || !sleep(ctx, retryDelay) {
+		if c.workloadRemoved.Store(err == nil); err == nil || !backoff.Sleep(ctx, retryDelay) {
 			return
 		}
 		c.Log.Warn("restarting the controller of a Kubernetes cluster", "err", err)
@@ -138,15 +136,5 @@ func (c *cluster) reconcile(ctx context.Context) {
 		case <-c.wake:
 		case <-time.After(interval):
 		}
-	}
-}
-
-// sleep returns false if ctx is canceled first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"sync"
 
+	"muster/isolate/backoff"
 	"muster/node/frameworks/kubernetes/controlplane"
 	"muster/node/frameworks/kubernetes/extenderlink"
 )
@@ -51,7 +52,7 @@ func (c *cluster) serveExtender(ctx context.Context, scheduler netip.Addr) {
 			extenderlink.Serve(ctx, conn, c.controller)
 			c.extenders.Add(-1)
 		}
-		if !sleep(ctx, busyInterval) {
+		if !backoff.Sleep(ctx, busyInterval) {
 			return
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/node/client"
 	"muster/node/frameworks/kubernetes"
 	"muster/node/frameworks/kubernetes/exposure"
@@ -89,13 +90,6 @@ func New(cfg Config) *Controller {
 	return c
 }
 
-func signal(ch chan struct{}) {
-	select {
-	case ch <- struct{}{}:
-	default:
-	}
-}
-
 func (c *Controller) definition() spec.Cluster {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -107,14 +101,14 @@ func (c *Controller) Update(cluster spec.Cluster) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.cluster = cluster
-	signal(c.updated)
+	backoff.Wake(c.updated)
 	c.exposure.Invalidate()
 }
 
 func (c *Controller) restore(entries map[string][]byte) (*kubernetes.Scheduler, error) {
 	var seed [32]byte
 	_, _ = rand.Read(seed[:]) // never fails
-	signal(c.restored)
+	backoff.Wake(c.restored)
 	s, err := kubernetes.New(c.definition(), c.cfg.Store, seed, entries)
 	if err != nil {
 		return nil, err
@@ -137,7 +131,7 @@ func (c *Controller) publish(effects []kubernetes.Effect) {
 		case kubernetes.Occupancy:
 			c.occupancy.Store(&e)
 		case kubernetes.Deleted:
-			signal(c.deleted)
+			backoff.Wake(c.deleted)
 		default:
 			select {
 			case c.effects <- e:

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/node/frameworks/kubernetes"
 	"muster/node/frameworks/kubernetes/exposure"
 	"muster/node/frameworks/kubernetes/kubeapi"
@@ -37,7 +38,7 @@ func (c *Controller) maintainDefaults(ctx context.Context) {
 			c.rejections.record(err)
 			interval = reconnectInterval
 		}
-		pause(ctx, interval)
+		backoff.Sleep(ctx, interval)
 	}
 }
 

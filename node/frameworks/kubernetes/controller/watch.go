@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/node/frameworks/kubernetes"
 	"muster/node/frameworks/kubernetes/kubeapi"
 	"muster/node/frameworks/kubernetes/object"
@@ -39,13 +40,6 @@ func watch[T any](
 		c.mu.Lock()
 		c.apiError = err
 		c.mu.Unlock()
-		pause(ctx, reconnectInterval)
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
+		backoff.Sleep(ctx, reconnectInterval)
 	}
 }

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"muster/isolate/backoff"
 )
 
 const (
@@ -54,7 +56,7 @@ func awaitListener(ctx context.Context, network, address string) error {
 		if conn, err := new(net.Dialer).DialContext(ctx, network, address); err == nil {
 			return conn.Close()
 		}
-		if !sleep(ctx, 20*time.Millisecond) {
+		if !backoff.Sleep(ctx, 20*time.Millisecond) {
 			return context.Cause(ctx)
 		}
 	}
@@ -68,7 +70,7 @@ func importPauseImage(ctx context.Context) error {
 // restorePauseImageLoop imports the pause image again if the kubelet deletes it to free disk space. Old versions of
 // containerd do not pin it, and no registry has it.
 func restorePauseImageLoop(ctx context.Context, log *slog.Logger) {
-	for sleep(ctx, time.Minute) {
+	for backoff.Sleep(ctx, time.Minute) {
 		out, err := runCtr(ctx, "images", "list", "--quiet")
 		if err == nil && !bytes.Contains(out, []byte(pauseImage)) {
 			err = importPauseImage(ctx)

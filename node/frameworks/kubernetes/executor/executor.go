@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/node/frameworks/kubernetes/protocol"
 	executorv1 "muster/offers/mesos/executor"
 )
@@ -135,10 +136,7 @@ func (e *executor) handleMessage(data []byte) error {
 		return fmt.Errorf("decode message: %w", err)
 	}
 	if message.MeasureVolumes {
-		select {
-		case e.measureRequests <- struct{}{}:
-		default: // the scheduler repeats its request
-		}
+		backoff.Wake(e.measureRequests)
 	}
 	for _, id := range message.Finished {
 		e.tasks.finish(id)
@@ -164,15 +162,5 @@ func (e *executor) flushUpdates() {
 			e.log.Warn("timed out sending the final status updates")
 			return
 		}
-	}
-}
-
-// sleep waits for d. It returns false if ctx is canceled first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/isolate/image/registryconfig"
 	"muster/node/frameworks/kubernetes/protocol"
 )
@@ -61,12 +62,7 @@ func (r *registryFiles) receive(m protocol.Mirrors) {
 }
 
 // invalidate makes updateLoop request the agent's settings.
-func (r *registryFiles) invalidate() {
-	select {
-	case r.stale <- struct{}{}:
-	default:
-	}
-}
+func (r *registryFiles) invalidate() { backoff.Wake(r.stale) }
 
 // install writes the first files. The node starts even without the agent's settings.
 func (r *registryFiles) install(ctx context.Context, pushedURL string) error {

@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 	"golang.org/x/sync/errgroup"
 
+	"muster/isolate/backoff"
 	"muster/node/client"
 	"muster/node/frameworks/kubernetes/protocol"
 	"muster/offers/mesos"
@@ -60,7 +61,7 @@ func (s *session) run(ctx context.Context) {
 	var logged string
 	for {
 		err := s.subscribe(ctx)
-		if !sleep(ctx, resubscribeDelay) {
+		if !backoff.Sleep(ctx, resubscribeDelay) {
 			return
 		}
 		if err.Error() != logged {
@@ -156,10 +157,7 @@ func (s *session) sendUpdate(status *mesos.TaskStatus) {
 	s.mu.Lock()
 	s.updates, s.unsent = append(s.updates, update), append(s.unsent, update)
 	s.mu.Unlock()
-	select {
-	case s.queued <- struct{}{}:
-	default:
-	}
+	backoff.Wake(s.queued)
 }
 
 func (s *session) hasUnacknowledged() bool {

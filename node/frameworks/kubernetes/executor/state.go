@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"muster/isolate/backoff"
 	"muster/offers/nodestate"
 )
 
@@ -49,7 +50,7 @@ func lockState(ctx context.Context, dir string) (state, error) {
 		if err == nil {
 			return state{f}, nil
 		}
-		if !errors.Is(err, unix.EWOULDBLOCK) || !sleep(ctx, busyPoll) {
+		if !errors.Is(err, unix.EWOULDBLOCK) || !backoff.Sleep(ctx, busyPoll) {
 			return state{}, errors.Join(fmt.Errorf("wait for the previous node to release %s: %w", dir, err), f.Close())
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/isolate/logs"
 )
 
@@ -51,7 +52,7 @@ func (s supervisor) supervise(ctx context.Context, command []string) error {
 			delay = minRestartDelay
 		}
 		s.log.Warn("restarting component", "component", name, "delay", delay, "err", err)
-		if !sleep(ctx, delay) {
+		if !backoff.Sleep(ctx, delay) {
 			return nil
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"os"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/node/agent/limitation"
 	"muster/node/frameworks/kubernetes/protocol"
 )
@@ -30,6 +31,6 @@ func (e *executor) reportVolumeUsage(ctx context.Context) {
 		if err := e.session.sendMessage(ctx, protocol.Message{VolumeUsage: usage}); err != nil {
 			e.log.Warn("failed to report the usage of volumes", "err", err)
 		}
-		sleep(ctx, 10*time.Since(start)) // limits the load on the disk
+		backoff.Sleep(ctx, 10*time.Since(start)) // limits the load on the disk
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/node/frameworks/kubernetes/kubeapi"
 	"muster/node/frameworks/kubernetes/spec"
 	"muster/node/leader"
@@ -52,14 +53,7 @@ func New(cfg Config) *Controller {
 }
 
 // Invalidate schedules a pass after a change of the cluster's definition.
-func (c *Controller) Invalidate() { signal(c.changed) }
-
-func signal(ch chan struct{}) {
-	select {
-	case ch <- struct{}{}:
-	default:
-	}
-}
+func (c *Controller) Invalidate() { backoff.Wake(c.changed) }
 
 // Run works until ctx is canceled. Statuses are written concurrently, so that slow requests do not delay the endpoints.
 func (c *Controller) Run(ctx context.Context) {
@@ -80,7 +74,7 @@ func (c *Controller) Run(ctx context.Context) {
 		}
 		c.mu.Unlock()
 		if err == nil {
-			signal(planned)
+			backoff.Wake(planned)
 		}
 		await(ctx, nil, time.After(batchInterval))
 		await(ctx, c.changed, next)

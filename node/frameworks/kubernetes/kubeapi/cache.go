@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/node/frameworks/kubernetes/object"
 )
 
@@ -43,10 +44,7 @@ func StartCache[T any, P interface {
 	ctx, c.cancel = context.WithCancel(ctx)
 	update := func(changes object.Changes[T], err error) {
 		c.update(changes, err, func(o *T) string { return P(o).Ref().String() })
-		select {
-		case changed <- struct{}{}:
-		default:
-		}
+		backoff.Wake(changed)
 	}
 	c.running.Go(func() {
 		for delay := minRelistDelay; ctx.Err() == nil; delay = min(2*delay, maxRelistDelay) {
@@ -55,10 +53,7 @@ func StartCache[T any, P interface {
 				return nil
 			})
 			update(object.Changes[T]{}, err)
-			select {
-			case <-ctx.Done():
-			case <-time.After(delay):
-			}
+			backoff.Sleep(ctx, delay)
 		}
 	})
 	return c

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/isolate/backoff"
 	"muster/node/frameworks/kubernetes/networkpolicy"
 	"muster/node/frameworks/kubernetes/object"
 )
@@ -73,10 +74,8 @@ func (e *Enforcer) attach(ctx context.Context, address netip.Addr, s *sandbox) e
 		} else if reason == nil || ctx.Err() == nil {
 			reason = err
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, delay) {
 			return fmt.Errorf("apply the network policies of pod %s: %w", s.ref, reason)
-		case <-time.After(delay):
 		}
 	}
 }
