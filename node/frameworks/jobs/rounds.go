@@ -27,23 +27,25 @@ type rounds struct {
 	offers     []*mesos.Offer
 }
 
-// handleOffers uses, collects or declines each offer.
-func (s *Scheduler) handleOffers(offers []*mesos.Offer) {
+// handleOffers uses, collects or declines each received offer.
+func (s *Scheduler) handleOffers() {
 	var immediate []*mesos.Offer
-	for _, o := range offers {
+	for _, o := range s.offers {
 		if s.rounds.collecting && o.GetAllocationInfo().GetRole() == s.rounds.role {
 			s.rounds.offers = append(s.rounds.offers, o)
 		} else {
 			immediate = append(immediate, o)
 		}
 	}
+	s.offers = nil
 	if len(immediate) > 0 {
 		s.placeRuns(placement.NewBatch(s.now, immediate, s.driver.Rand()), "")
 	}
 }
 
-func (r *rounds) rescind(id *mesos.OfferID) {
-	r.offers = slices.DeleteFunc(r.offers, func(o *mesos.Offer) bool { return o.GetId().GetValue() == id.GetValue() })
+func (s *Scheduler) rescindOffer(id *mesos.OfferID) {
+	rescinded := func(o *mesos.Offer) bool { return o.GetId().GetValue() == id.GetValue() }
+	s.offers, s.rounds.offers = slices.DeleteFunc(s.offers, rescinded), slices.DeleteFunc(s.rounds.offers, rescinded)
 }
 
 // advanceRounds finishes the current round or starts the next one, if that is due.
@@ -71,6 +73,8 @@ func (s *Scheduler) advanceRounds() {
 
 // finishRound uses the collected offers. If they are exchanged, the round continues once more.
 func (s *Scheduler) finishRound() {
+	s.handleOffers()
+	s.advanceDirtyRuns()
 	r, wasExtended := &s.rounds, s.rounds.extended
 	s.placeRuns(placement.NewMergedBatch(s.now, r.offers, s.driver.Rand()), r.role)
 	s.advanceDirtyRuns()

@@ -30,6 +30,7 @@ type Scheduler struct {
 	runs         map[string]*run
 	tasks        map[string]*run // maps the ID of each active or lost task to its run
 	waiting      waitingRuns
+	offers       []*mesos.Offer // received since the last Tick
 	rounds       rounds
 	lastDeadlock time.Time // when breakDeadlock last stopped a run
 	recovery     recovery
@@ -115,11 +116,11 @@ func (s *Scheduler) Handle(now time.Time, e *scheduler.Event) {
 	s.driver.Handle(s.now, e)
 	switch e.GetType() {
 	case scheduler.Event_OFFERS:
-		s.handleOffers(e.GetOffers().GetOffers())
+		s.offers = append(s.offers, e.GetOffers().GetOffers()...)
 	case scheduler.Event_RESCIND:
-		s.rounds.rescind(e.GetRescind().GetOfferId())
+		s.rescindOffer(e.GetRescind().GetOfferId())
 	case scheduler.Event_SUBSCRIBED:
-		s.rounds = rounds{} // the offers of an earlier subscription are invalid
+		s.offers, s.rounds = nil, rounds{} // the offers of an earlier subscription are invalid
 	case scheduler.Event_UPDATE:
 		s.handleStatus(e.GetUpdate().GetStatus())
 	case scheduler.Event_FAILURE:
@@ -135,7 +136,7 @@ func (s *Scheduler) Handle(now time.Time, e *scheduler.Event) {
 func (s *Scheduler) FrameworkRemoved(now time.Time) {
 	s.advanceTo(now)
 	s.driver.FrameworkRemoved()
-	s.rounds = rounds{}
+	s.offers, s.rounds = nil, rounds{}
 	for _, r := range sortedRuns(s.runs) {
 		for t := range r.tasks.all() {
 			if t.active() {
@@ -150,9 +151,10 @@ func (s *Scheduler) FrameworkRemoved(now time.Time) {
 	s.settle()
 }
 
-// Tick does the work that is due.
+// Tick does the work that is due, and places runs on the offers that have arrived.
 func (s *Scheduler) Tick(now time.Time) {
 	s.advanceTo(now)
+	s.handleOffers()
 	s.settle()
 }
 

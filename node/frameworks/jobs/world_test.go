@@ -233,6 +233,7 @@ func (w *world) sendOffers(offers ...*mesos.Offer) {
 	w.s.Handle(w.now, &scheduler.Event{
 		Type: scheduler.Event_OFFERS.Enum(), Offers: &scheduler.Event_Offers{Offers: offers},
 	})
+	w.s.Tick(w.now)
 }
 
 func (w *world) send(status *mesos.TaskStatus) {
