@@ -15,10 +15,10 @@ func TestVoterOfLargeClusterWaitsLongerForWorkers(t *testing.T) {
 		d.voters, d.reportedSize = []identity.PeerID{"me", "voter"}, size
 		d.RecordHeartbeat("worker", time.Second, now)
 		d.RecordHeartbeat("voter", time.Second, now)
-		if got := d.closeTimeout("worker", 1, size, now); got != want {
+		if got := d.closeTimeout("worker", peerCounts{connected: size, overdue: 1}, now); got != want {
 			t.Errorf("%d members: timeout for a worker = %v, want %v", size, got, want)
 		}
-		if got := d.closeTimeout("voter", 1, size, now); got != forVoter[size] {
+		if got := d.closeTimeout("voter", peerCounts{connected: size, overdue: 1}, now); got != forVoter[size] {
 			t.Errorf("%d members: timeout for a voter = %v, want %v", size, got, forVoter[size])
 		}
 	}

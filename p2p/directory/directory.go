@@ -80,6 +80,7 @@ type entry struct {
 	reportFeed  uint64    // sequence number of the update stream from the leader that set the field report
 	seen        time.Time // when the peer was last known to be alive
 	isAlive     bool      // liveness as last reported to watchers
+	lateAt      time.Time // when an overdue heartbeat last arrived
 	timedOutAt  time.Time // when the peer's connections were last closed because it was unresponsive
 	silence     silenceTimeout
 	trips       *roundTrips // nil if the peer has never been connected

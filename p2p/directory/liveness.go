@@ -71,6 +71,9 @@ func (d *Directory) RecordHeartbeat(p identity.PeerID, holds time.Duration, now 
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	e := d.entryOf(p)
+	if e.contacted && now.After(e.until) {
+		e.lateAt = now
+	}
 	e.contacted = true
 	d.contact(p, e, holds, now)
 }
@@ -181,14 +184,14 @@ func (d *Directory) UpdateLiveness(now time.Time) (silent []identity.PeerID, nex
 	d.expireAdmitted(now)
 	next = now.Add(maxCheckInterval)
 	var overdue []identity.PeerID
-	connected := 0
+	var peers peerCounts
 	for p, e := range d.entries {
 		if p == d.self {
 			continue
 		}
 		if e.connected {
-			connected++
 			e.until = e.until.Add(lost)
+			peers.add(e, now)
 		}
 		// Discard an expired liveness report only if the connection to the leader has ended. If the connection has
 		// merely stalled, updates may resume.
@@ -211,7 +214,7 @@ func (d *Directory) UpdateLiveness(now time.Time) (silent []identity.PeerID, nex
 	d.updateLed(now)
 	for _, p := range overdue {
 		e := d.entries[p]
-		if closeAt := e.until.Add(d.closeTimeout(p, len(overdue), connected, now)); now.Before(closeAt) {
+		if closeAt := e.until.Add(d.closeTimeout(p, peers, now)); now.Before(closeAt) {
 			next = earlier(next, closeAt)
 		} else {
 			silent, e.timedOutAt = append(silent, p), now

@@ -15,6 +15,8 @@ const (
 	// minMassSilence is the threshold for suspecting overload instead of real failures. At least this many peers, and
 	// more than a quarter of all connected peers, must be unresponsive.
 	minMassSilence = 8
+	// overloadTimeout applies to workers when as many peers have responded late, which shows that they are only slow.
+	overloadTimeout = 2 * time.Minute
 	// leaderPatienceEach extends a worker's timeout for an unresponsive leader. The extension is this duration times
 	// the number of members.
 	leaderPatienceEach = 50 * time.Millisecond
@@ -26,17 +28,38 @@ const (
 	voterTimeoutEach, maxVoterExtension = 2 * time.Millisecond, 6 * time.Second
 )
 
+// peerCounts summarizes the connected peers.
+type peerCounts struct {
+	connected int
+	overdue   int // unresponsive now
+	late      int // sent an overdue heartbeat within the last maxSilenceTimeout
+}
+
+func (c *peerCounts) add(e *entry, now time.Time) {
+	c.connected++
+	if now.Sub(e.lateAt) < maxSilenceTimeout {
+		c.late++
+	}
+	if !e.until.After(now) {
+		c.overdue++
+	}
+}
+
+// isMass reports whether n peers are too many to have failed independently.
+func (c *peerCounts) isMass(n int) bool { return n >= minMassSilence && 4*n > c.connected }
+
 // closeTimeout returns how long a peer that already counts as dead may stay unresponsive before its connections are
-// closed. connected is the number of connected peers, and overdue is how many of them are unresponsive. The caller must
-// hold d.mu.
+// closed. The caller must hold d.mu.
 //
 // The timeout is longer when overload is more likely than a failure, because reconnecting would add a lot of CPU load.
-func (d *Directory) closeTimeout(p identity.PeerID, overdue, connected int, now time.Time) time.Duration {
+func (d *Directory) closeTimeout(p identity.PeerID, peers peerCounts, now time.Time) time.Duration {
 	timeout := d.entries[p].silence.now(d.alive, now)
 	switch {
 	case !d.entries[p].contacted: // the connection is still being set up
 		timeout = max(timeout, maxSilenceTimeout)
-	case overdue >= minMassSilence && 4*overdue > connected:
+	case peers.isMass(peers.late) && !slices.Contains(d.voters, p):
+		timeout = max(timeout, overloadTimeout)
+	case peers.isMass(peers.overdue):
 		timeout = max(timeout, maxSilenceTimeout)
 	case p == d.leader() && !slices.Contains(d.voters, d.self) && d.size() > SmallCluster:
 		// Wait longer for the leader, so that the workers do not all reconnect to a leader that is already overloaded.

@@ -40,3 +40,33 @@ func TestSilenceTimeoutGrowsAfterFalseAlarms(t *testing.T) {
 		d.MarkDisconnected("a", now)
 	}
 }
+
+func TestConnectionsStayOpenWhileManyPeersAreLate(t *testing.T) {
+	const alive = 2 * time.Second
+	for name, tc := range map[string]struct{ othersEvery, want time.Duration }{
+		"the others are punctual": {time.Second, 2 * alive},
+		"the others are gone":     {time.Hour, alive + maxSilenceTimeout},
+		"the others are slow":     {10 * time.Second, alive + overloadTimeout},
+	} {
+		d, began := New("me", alive), time.Unix(10000, 0)
+		var peers []identity.PeerID
+		for i := range 20 {
+			peers = append(peers, identity.PeerID(rune('a'+i)))
+			d.MarkConnected(peers[i], began)
+			d.RecordHeartbeat(peers[i], alive, began)
+		}
+		var took time.Duration
+		for silent := []identity.PeerID(nil); len(silent) == 0 && took < time.Hour; {
+			took += 100 * time.Millisecond
+			if took%tc.othersEvery == 0 {
+				for _, p := range peers[1:] {
+					d.RecordHeartbeat(p, alive, began.Add(took))
+				}
+			}
+			silent, _ = d.UpdateLiveness(began.Add(took))
+		}
+		if took != tc.want {
+			t.Errorf("%s: the first connection was closed after %v, want %v", name, took, tc.want)
+		}
+	}
+}
