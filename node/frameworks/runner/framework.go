@@ -26,7 +26,6 @@ type framework[C Core[E], E any] struct {
 	begun   bool
 	running sync.WaitGroup
 	outbox  *outbox
-	offers  offerMerger
 }
 
 func newFramework[C Core[E], E any](r *Runner[C, E], term *leader.Term, id string) *framework[C, E] {
@@ -72,11 +71,7 @@ func removed(err error) bool {
 
 // handle passes an event to the Core. A status update is acknowledged after the resulting writes are committed.
 func (f *framework[C, E]) handle(ctx context.Context, s *client.Session, e *scheduler.Event) error {
-	if f.offers.merge(e) {
-		return nil
-	}
 	do := func(core C, now time.Time) error {
-		f.offers.seal(e)
 		core.Handle(now, e)
 		return nil
 	}
@@ -97,6 +92,7 @@ func (f *framework[C, E]) handle(ctx context.Context, s *client.Session, e *sche
 		}
 	case scheduler.Event_UPDATE:
 		status := e.GetUpdate().GetStatus()
+		f.outbox.confirm(status)
 		f.r.put(job[C]{do, func(err error) {
 			if err == nil {
 				_ = s.Acknowledge(ctx, status) // fails only if the session is lost; the update is then sent again

@@ -1,0 +1,115 @@
+package runner
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// maxUnconfirmed limits the launched tasks that have had no status update. A workload that has none of them may use
+	// reservedLaunches more, so that a restart does not wait for a rollout.
+	maxUnconfirmed, reservedLaunches = 128, 64
+
+	// A stuck agent must not delay the others. It therefore counts with at most maxAgentCharge tasks, and each launch
+	// counts for at most confirmTimeout.
+	maxAgentCharge = 4
+	confirmTimeout = 5 * time.Second
+)
+
+// launchWindow admits ACCEPT calls as fast as the agents confirm them. Workloads, which it identifies by the names of
+// their tasks, take turns.
+type launchWindow struct {
+	waiting map[string][]*pendingCall // by workload
+	turns   []string                  // the keys of waiting, next first
+
+	charges            map[string]*charge // by pendingCall.confirmation
+	byAge              []*charge          // oldest first; includes released charges
+	total              int
+	byWorkload, byLane counts
+}
+
+// charge is the part of the window that an unconfirmed call occupies.
+type charge struct {
+	key, workload, lane string
+	tasks               int
+	expires             time.Time
+}
+
+// counts is a map of counters that stores no zeros.
+type counts map[string]int
+
+func (c counts) add(key string, n int) {
+	c[key] += n
+	if c[key] == 0 {
+		delete(c, key)
+	}
+}
+
+func newLaunchWindow() launchWindow {
+	return launchWindow{
+		waiting: map[string][]*pendingCall{}, charges: map[string]*charge{}, byWorkload: counts{}, byLane: counts{},
+	}
+}
+
+func (w *launchWindow) enqueue(workload string, p *pendingCall) {
+	if len(w.waiting[workload]) == 0 {
+		w.turns = append(w.turns, workload)
+	}
+	w.waiting[workload] = append(w.waiting[workload], p)
+}
+
+// advance passes waiting calls to admit until the window is full, and charges the calls that admit returns. It returns
+// when the next charge expires, or zero if no call is waiting.
+func (w *launchWindow) advance(now time.Time, admit func(*pendingCall) []*pendingCall) time.Time {
+	for len(w.byAge) > 0 && !now.Before(w.byAge[0].expires) {
+		w.confirm(w.byAge[0].key)
+		w.byAge = w.byAge[1:]
+	}
+	for w.total < maxUnconfirmed+reservedLaunches {
+		i := slices.IndexFunc(w.turns, func(name string) bool { return w.total < maxUnconfirmed || w.byWorkload[name] == 0 })
+		if i < 0 {
+			break
+		}
+		workload := w.turns[i]
+		calls := w.waiting[workload]
+		w.turns = slices.Delete(w.turns, i, i+1)
+		if len(calls) > 1 {
+			w.waiting[workload], w.turns = calls[1:], append(w.turns, workload)
+		} else {
+			delete(w.waiting, workload)
+		}
+		for _, p := range admit(calls[0]) {
+			w.addCharge(now, workload, p)
+		}
+	}
+	if len(w.turns) == 0 {
+		return time.Time{}
+	}
+	return w.byAge[0].expires
+}
+
+func (w *launchWindow) addCharge(now time.Time, workload string, p *pendingCall) {
+	if p.call.Accept == nil || w.charges[p.confirmation()] != nil {
+		return
+	}
+	c := &charge{
+		key: p.confirmation(), workload: workload, lane: p.lane, expires: now.Add(confirmTimeout),
+		tasks: min(max(1, len(p.tasks)), maxAgentCharge-w.byLane[p.lane]),
+	}
+	w.charges[c.key], w.byAge = c, append(w.byAge, c)
+	w.count(c, c.tasks)
+}
+
+// confirm releases the charge with the given key, if there is one.
+func (w *launchWindow) confirm(key string) {
+	if c := w.charges[key]; c != nil {
+		delete(w.charges, key)
+		w.count(c, -c.tasks)
+	}
+}
+
+func (w *launchWindow) count(c *charge, tasks int) {
+	w.total += tasks
+	w.byWorkload.add(c.workload, tasks)
+	w.byLane.add(c.lane, tasks)
+}
