@@ -56,6 +56,12 @@ func serve(conn net.Conn) error {
 		return err
 	}
 	name := strings.TrimSpace(line)
+	if name == "allocated" {
+		var stats runtime.MemStats
+		runtime.ReadMemStats(&stats)
+		_, err := fmt.Fprintln(conn, stats.TotalAlloc)
+		return err
+	}
 	if name == "cpu" {
 		if err := pprof.StartCPUProfile(conn); err != nil {
 			return err
@@ -105,4 +111,15 @@ func (p *Profile) Save(file string) error {
 		return fmt.Errorf("%s: the process sent no profile; see its standard error", file)
 	}
 	return os.WriteFile(file, data, 0o644)
+}
+
+// Allocated returns the bytes that a process has allocated on its heap since it started.
+func Allocated(dir string, pid int) (bytes uint64, err error) {
+	p, err := Start(dir, pid, "allocated")
+	if err != nil {
+		return 0, err
+	}
+	defer p.conn.Close()
+	_, err = fmt.Fscan(p.conn, &bytes)
+	return bytes, err
 }

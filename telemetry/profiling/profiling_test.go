@@ -13,6 +13,9 @@ func TestProfilesAreSavedAndUnknownOnesFail(t *testing.T) {
 	if err := Serve(); err != nil {
 		t.Fatal(err)
 	}
+	if n, err := Allocated(dir, os.Getpid()); n == 0 || err != nil {
+		t.Errorf("Allocated returned %d, %v", n, err)
+	}
 	for name, known := range map[string]bool{"cpu": true, "heap": true, "none": false} {
 		p, err := Start(dir, os.Getpid(), name)
 		if err != nil {

@@ -29,6 +29,8 @@ const maxNodes = 250 * 256
 // options are the command-line flags.
 type options struct {
 	nodes, perProcess int
+	services, volumes int
+	workerCores       float64
 	siteSize          int
 	memory            float64 // bytes; see memoryVariable
 	muster            string
@@ -72,6 +74,9 @@ func parseOptions(args []string) (o options, err error) {
 	flags.IntVar(&o.nodes, "nodes", 2000, "number of workers")
 	flags.IntVar(&o.perProcess, "per-process", 500, "maximum number of workers in one process")
 	flags.IntVar(&o.siteSize, "site-size", 10, "number of workers at one site")
+	flags.IntVar(&o.services, "services", 10, "number of services in the phases global and update")
+	flags.IntVar(&o.volumes, "volumes", 0, "how many of these services have a persistent volume")
+	flags.Float64Var(&o.workerCores, "worker-cores", 0, "CPU limit of all workers in the phases global and update")
 	flags.BoolVar(&o.burst, "burst", false, "overload test: start all workers immediately, and give the voters no priority")
 	flags.StringVar(&o.muster, "muster", "bin/muster", "path of the muster binary that the voters run")
 	flags.StringVar(&o.phases, "phases", defaultPhases, "phases to run after the workers have joined")
@@ -94,6 +99,12 @@ func parseOptions(args []string) (o options, err error) {
 		return o, fmt.Errorf("-per-process: %d is not positive", o.perProcess)
 	case o.siteSize < 1:
 		return o, fmt.Errorf("-site-size: %d is not positive", o.siteSize)
+	case o.services < 1:
+		return o, fmt.Errorf("-services: %d is not positive", o.services)
+	case o.volumes < 0 || o.volumes > o.services:
+		return o, fmt.Errorf("-volumes: %d is not between 0 and %d", o.volumes, o.services)
+	case o.workerCores < 0:
+		return o, fmt.Errorf("-worker-cores: %v is negative", o.workerCores)
 	case o.idle <= 0:
 		return o, fmt.Errorf("-idle: %v is not positive", o.idle)
 	}

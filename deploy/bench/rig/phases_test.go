@@ -24,7 +24,7 @@ func TestTwentyWorkersPassAllPhases_Long(t *testing.T) {
 	output := filepath.Join(t.TempDir(), "rig.json")
 	err := run(t.Context(), []string{
 		"-muster", "../../../bin/muster", "-nodes", "20", "-per-process", "12", "-idle", "200ms", "-timeout", "2m",
-		"-o", output,
+		"-o", output, "-phases", defaultPhases + ",global,update", "-services", "2", "-volumes", "1", "-worker-cores", "0.5",
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -44,7 +44,7 @@ func TestTwentyWorkersPassAllPhases_Long(t *testing.T) {
 	for _, name := range []string{
 		"join/time", "join/worker-cpu", "service/time", "reads/worker-state", "dns/time", "leader-killed/time",
 		"restart/time", "idle/leader-memory", "idle/voter-memory", "idle/worker-memory", "join/networked",
-		"settings/time", "churn/worker-traffic", "churn/worker-live-memory",
+		"settings/time", "churn/worker-traffic", "churn/worker-live-memory", "global/time", "update/time",
 	} {
 		if got[name] <= 0 {
 			t.Errorf("%s = %v, want a positive value", name, got[name])

@@ -71,3 +71,19 @@ func (r *rig) saveProfiles(ctx context.Context) error {
 	}
 	return errors.Join(errs...)
 }
+
+// readAllocated returns the bytes that each running voter has allocated, by process ID. It is empty without -profiles.
+func (r *rig) readAllocated() (map[int]uint64, error) {
+	if r.profiler.out == "" {
+		return nil, nil
+	}
+	allocated := map[int]uint64{}
+	for _, d := range r.voters.Running() {
+		n, err := profiling.Allocated(r.profiler.sockets, d.PID())
+		if err != nil {
+			return nil, fmt.Errorf("read the allocations of %s (was -muster built with -tags profiling?): %w", d.Name, err)
+		}
+		allocated[d.PID()] = n
+	}
+	return allocated, nil
+}

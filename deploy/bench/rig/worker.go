@@ -124,6 +124,9 @@ func (w *worker) runNode(ctx context.Context) error {
 
 // prepareContainer notifies the name server, as the real network step does. It fails a task that lacks its secret.
 func (w *worker) prepareContainer(spec isolate.Spec) (b isolatetest.Behavior) {
+	if spec.Parent != "" { // a health check
+		return isolatetest.Behavior{Exit: &isolate.Exit{}}
+	}
 	w.names.AddressFor(netip.Addr{})
 	if !slices.Contains(spec.Env, secretVariable+"="+secretValue) {
 		b.StartErr = fmt.Errorf("%w: the task did not get its secret", isolate.ErrStart)
