@@ -52,6 +52,9 @@ type Spec struct {
 	Pause           bool              // the container runs no command, and only hosts nested containers
 	// also shares Parent's files, processes and limits; used for shells and command checks
 	Debug bool
+	// Transient marks a debug container whose ID is used only once, and whose exit status need not survive a reboot.
+	// Running it does not write to the disk, so steps must create nothing for it.
+	Transient bool
 
 	Terminal bool // stdin, stdout and stderr are a terminal
 	Streams  bool // clients can attach to the container's input and output

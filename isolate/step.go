@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"muster/isolate/crash"
@@ -36,7 +37,8 @@ const startTimeout = 2 * time.Minute
 // when the container is destroyed.
 type StepDriver struct {
 	Driver
-	steps []Step
+	steps     []Step
+	transient sync.Map // set of the IDs that were started with Spec.Transient
 }
 
 // WithSteps returns a Driver that runs steps before it calls driver.Start.
@@ -47,7 +49,9 @@ func WithSteps(driver Driver, steps ...Step) *StepDriver {
 // Start runs all steps and starts the container. A container that was already started is not prepared again, unless
 // spec.Restart is set.
 func (s *StepDriver) Start(ctx context.Context, spec Spec) (Status, error) {
-	if spec.Restart {
+	if spec.Transient {
+		s.transient.Store(spec.ID, nil)
+	} else if spec.Restart {
 		if err := s.Driver.Destroy(ctx, spec.ID); err != nil && !errors.Is(err, ErrUnknownContainer) {
 			return Status{}, err
 		}
@@ -108,6 +112,9 @@ func (s *StepDriver) Destroy(ctx context.Context, id ID) error {
 		return unknown // the container may still be using what the steps created
 	}
 	crash.At(crash.Destroyed)
+	if _, ok := s.transient.LoadAndDelete(id); ok {
+		return unknown // there is nothing to clean up, and even removing a missing file blocks on a stalled disk
+	}
 	var errs []error
 	for _, step := range slices.Backward(s.steps) {
 		if err := step.Cleanup(ctx, id); err != nil {

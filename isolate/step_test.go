@@ -77,6 +77,18 @@ func TestFailedStepPreventsStart(t *testing.T) {
 	}
 }
 
+func TestTransientContainerIsPreparedButNotCleanedUp(t *testing.T) {
+	var did []string
+	d := isolate.WithSteps(isolatetest.NewDriver(nil), &step{name: "secret", did: &did})
+	_, err := d.Start(t.Context(), isolate.Spec{ID: "c", Transient: true})
+	if err := errors.Join(err, d.Destroy(t.Context(), "c")); err != nil {
+		t.Fatal(err)
+	}
+	if want := []string{"prepare secret c"}; !slices.Equal(did, want) {
+		t.Errorf("did %q, want %q", did, want)
+	}
+}
+
 func TestHungStartTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := isolate.WithSteps(isolatetest.NewDriver(func(isolate.Spec) isolatetest.Behavior {

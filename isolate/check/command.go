@@ -23,7 +23,7 @@ const cleanupTimeout = 30 * time.Second
 // CheckerProcess::nestedCommandCheck.
 func Command(driver isolate.Driver, spec isolate.Spec) Probe {
 	c := &command{driver: driver, spec: spec}
-	c.spec.Debug = true
+	c.spec.Debug, c.spec.Transient = true, true
 	return c.probe
 }
 

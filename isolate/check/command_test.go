@@ -162,7 +162,7 @@ func TestCommandProbeHasOwnEnvAndContainerUser(t *testing.T) {
 		if _, err := probe(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if !got.Debug || got.Parent != "task" || got.User != "" || !strings.HasPrefix(string(got.ID), "check-") ||
+		if !got.Debug || !got.Transient || got.Parent != "task" || got.User != "" || !strings.HasPrefix(string(got.ID), "check-") ||
 			!slices.Equal(got.Env, []string{"B=3", "S=hush"}) || got.Command != command {
 			t.Errorf("%s: %+v", name, got)
 		}

@@ -24,7 +24,15 @@ func (d *Driver) Destroy(ctx context.Context, id isolate.ID) error {
 		return err
 	}
 	defer d.locks.lock(id)()
-	return d.remove(ctx, id)
+	if err := d.remove(ctx, id); err != nil {
+		return err
+	}
+	if d.transient.contains(id) {
+		d.transient.delete(id)
+	} else {
+		d.reserveSpare()
+	}
+	return nil
 }
 
 func (d *Driver) remove(ctx context.Context, id isolate.ID) error {
@@ -39,13 +47,12 @@ func (d *Driver) remove(ctx context.Context, id isolate.ID) error {
 		return fmt.Errorf("destroy container %s: %w", id, err)
 	}
 	// Rename the directory first. After that the container no longer exists, even if the removal is interrupted.
-	aside := filepath.Join(d.cfg.Dir, trashPrefix+string(id))
+	aside := filepath.Join(filepath.Dir(string(d.dir(id))), trashPrefix+string(id))
 	if err := os.Rename(string(d.dir(id)), aside); err != nil && !isGone(err) {
 		return fmt.Errorf("destroy container %s: %w", id, err)
 	}
 	crash.At(crash.MovedToTrash)
 	d.discard(aside)
-	d.reserveSpare()
 	return nil
 }
 
@@ -133,7 +140,7 @@ func (d *Driver) killNested(ctx context.Context, id isolate.ID) error {
 	if err != nil {
 		return err
 	}
-	for _, below := range nested {
+	for _, below := range append(nested, d.transient.nestedIn(id)...) {
 		if err := d.killOne(ctx, isolate.ID(below)); err != nil {
 			return fmt.Errorf("nested container %s: %w", below, err)
 		}

@@ -41,6 +41,10 @@ type Config struct {
 	Users   bool        // run containers in user namespaces whose IDs are unprivileged on the host
 	Rights  Privileges  // default and maximum privileges of containers
 
+	// TransientDir replaces Dir for containers with Spec.Transient. Drivers may share it. It should be
+	// below /run, which is in memory and which containers do not see.
+	TransientDir string
+
 	SeparateRevocable bool // run containers with revocable CPUs in state.RevocableCgroup
 
 	GPUWait time.Duration // how long to wait for GPUs that another container may soon release [30s]
@@ -53,6 +57,7 @@ type Driver struct {
 	starts  *fair.Semaphore // limits concurrent starts
 
 	revocableStarts *fair.Semaphore
+	transient       *transientStore
 
 	host    *hostRoot
 	rights  *rights
@@ -98,6 +103,9 @@ func New(cfg Config, log *slog.Logger) (*Driver, error) {
 	if d.program, err = newProgram(cfg.Program); err != nil {
 		return nil, fmt.Errorf("shim: %w", err)
 	}
+	if d.transient, err = openTransientStore(cfg, log); err != nil {
+		return nil, err
+	}
 	if d.host, err = newHostRoot(append(cfg.Hidden, dir)); err != nil {
 		return nil, fmt.Errorf("hidden directories: %w", err)
 	}
@@ -106,7 +114,7 @@ func New(cfg Config, log *slog.Logger) (*Driver, error) {
 	}
 	rights.projectQuotas = quota.Supported(dir)
 	d.noSwap = !cfg.Swap && canLimitSwap()
-	if err := d.emptyTrash(); err != nil {
+	if err := errors.Join(d.emptyTrash(dir), ignoreGone(d.emptyTrash(d.transient.dir))); err != nil {
 		return nil, err
 	}
 	d.reserveSpare()
@@ -129,25 +137,28 @@ func (d *Driver) cpus() int {
 // Close releases the driver's resources. Containers keep running. The shared parent cgroup is removed if nothing uses
 // it any more.
 func (d *Driver) Close() error {
-	return errors.Join(d.program.close(), state.RemoveParentCgroup(state.RevocableCgroup(d.parent())),
-		state.RemoveParentCgroup(d.parent()))
+	return errors.Join(d.program.close(), d.transient.close(),
+		state.RemoveParentCgroup(state.RevocableCgroup(d.parent())), state.RemoveParentCgroup(d.parent()))
 }
 
 // trashPrefix is the name prefix of container directories that Destroy has renamed for removal.
 const trashPrefix = ".gone-"
 
 // emptyTrash removes the directories that Destroy has renamed but not removed.
-func (d *Driver) emptyTrash() error {
-	entries, err := os.ReadDir(d.cfg.Dir)
+func (d *Driver) emptyTrash(dir string) error {
+	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), trashPrefix) {
-			d.discard(filepath.Join(d.cfg.Dir, e.Name()))
+			d.discard(filepath.Join(dir, e.Name()))
 		}
 	}
 	return err
 }
 
 func (d *Driver) dir(id isolate.ID) state.Dir {
+	if d.transient.contains(id) {
+		return state.Dir(filepath.Join(d.transient.dir, string(id)))
+	}
 	return state.Dir(filepath.Join(d.cfg.Dir, string(id)))
 }
 
@@ -161,6 +172,9 @@ func (d *Driver) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, 
 		return isolate.Status{}, err
 	}
 	defer d.locks.lock(spec.ID)()
+	if spec.Transient {
+		d.transient.add(spec.ID, spec.Parent)
+	}
 	dir := d.dir(spec.ID)
 	if dir.Exists() {
 		started, err := d.awaitStart(ctx, spec.ID)
@@ -180,11 +194,14 @@ func (d *Driver) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, 
 		return isolate.Status{}, fmt.Errorf("container %s: %w", spec.ID, err)
 	}
 	hideVariables(task, spec.PrivateEnv)
+	if spec.Transient { // a container that is older than TransientDir may see it through a volume
+		task.Env, task.Private.Env = nil, append(task.Env, task.Private.Env...)
+	}
 	written, err := d.awaitGPUs(ctx, task, spec)
 	if err != nil {
 		return isolate.Status{}, fmt.Errorf("container %s: %w", spec.ID, err)
 	}
-	if spec.Debug {
+	if spec.Debug && !d.transient.contains(spec.ID) {
 		d.useSpare()
 	}
 	err = dir.WriteTask(task)
@@ -289,7 +306,7 @@ func (d *Driver) List() ([]isolate.ID, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list containers: %w", err)
 	}
-	var ids []isolate.ID
+	ids := d.transient.list()
 	for _, e := range entries {
 		id := isolate.ID(e.Name())
 		if e.IsDir() && !strings.HasPrefix(e.Name(), ".") && d.dir(id).Exists() {

@@ -43,11 +43,11 @@ func (d *Driver) parentOf(spec isolate.Spec) (*state.Parent, *state.Task, error)
 	return &state.Parent{ID: string(spec.Parent), StartRecord: *started}, task, nil
 }
 
-// nest makes task a child of the running container spec.Parent. It registers the child in the parent's directory before
+// nest makes task a child of the running container spec.Parent. It registers the child with the parent before
 // it checks that the parent is running. If the parent is destroyed concurrently, either Destroy sees the child, or nest
 // sees that the parent is gone.
 func (d *Driver) nest(task *state.Task, spec isolate.Spec) error {
-	if err := d.dir(spec.Parent).AddNested(string(spec.ID)); err != nil {
+	if err := d.addNested(spec); err != nil {
 		if isGone(err) {
 			return fmt.Errorf("container %s: %w: its parent %s is not running", spec.ID, isolate.ErrStart, spec.Parent)
 		}
@@ -64,6 +64,13 @@ func (d *Driver) nest(task *state.Task, spec isolate.Spec) error {
 		shareNetwork(task, above)
 	}
 	return nil
+}
+
+func (d *Driver) addNested(spec isolate.Spec) error {
+	if d.transient.contains(spec.ID) {
+		return nil // the store has recorded the parent
+	}
+	return d.dir(spec.Parent).AddNested(string(spec.ID))
 }
 
 // inHostNetwork reports whether a container uses the host's network, either directly or through its parent. The result
@@ -181,8 +188,8 @@ func (d *Driver) cgroup(id isolate.ID, task *state.Task) string {
 
 // unnest removes a destroyed container from its parent's list of children.
 func (d *Driver) unnest(id isolate.ID, task *state.Task) error {
-	if task == nil || task.Parent == nil {
-		return nil // not registered with any parent
+	if task == nil || task.Parent == nil || d.transient.contains(id) {
+		return nil // not registered in a parent's directory
 	}
 	return d.dir(isolate.ID(task.Parent.ID)).RemoveNested(string(id))
 }

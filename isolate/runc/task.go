@@ -222,7 +222,11 @@ func (d *Driver) setOutputFiles(task *state.Task, spec isolate.Spec) {
 // addVolumes adds spec's volumes to task. Volumes inside the sandbox are mounted before the sandbox is bind-mounted
 // into the container, so that they appear at both of the sandbox's paths. All other volumes are mounted last.
 func (d *Driver) addVolumes(task *state.Task, spec isolate.Spec) error {
-	hidden, err := resolveSymlinks(slices.Concat(spec.HiddenPaths, d.host.hidden))
+	hidden := slices.Concat(spec.HiddenPaths, d.host.hidden)
+	if d.cfg.TransientDir != "" {
+		hidden = append(hidden, d.cfg.TransientDir)
+	}
+	hidden, err := resolveSymlinks(hidden)
 	if err != nil {
 		return err
 	}

@@ -39,6 +39,7 @@ func openDriver(cfg config.Config, gpus *gpu.Driver, log *slog.Logger) (*runc.Dr
 	if err != nil {
 		return nil, err
 	}
+	c.TransientDir = "/run/muster-checks"
 	c.Rights.GPUAll, c.Rights.GPUEdits = gpus.SharedDevices, map[string]*gpu.Edits{}
 	for _, g := range gpus.GPUs {
 		c.Rights.GPUs = append(c.Rights.GPUs, append([]string{g.File}, g.ExtraFiles...))

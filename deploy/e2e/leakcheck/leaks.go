@@ -48,6 +48,7 @@ func leakedResources() map[string]bool {
 	}
 	names("interface", "/sys/class/net/muster*")
 	names("network namespace", "/run/netns/*")
+	names("check container", "/run/muster-checks/*/check-*")
 	names("directory", filepath.Join(os.TempDir(), "muster-dev-*"))
 	if rules, err := exec.Command("nft", "list", "ruleset").Output(); err == nil { // nft may not be installed
 		for line := range strings.Lines(string(rules)) {

@@ -34,12 +34,15 @@ func (h *Host) Command(dir, program string, args ...string) *exec.Cmd {
 }
 
 // Boot creates one mount namespace that all of the host's commands share until PowerOff. A restarted daemon then sees
-// the mounts of the previous daemon. dir becomes the host's /var/lib/muster. The host gets a new boot ID.
+// the mounts of the previous daemon. dir becomes the host's /var/lib/muster. The host gets a new boot ID, and an
+// empty /run/muster-checks.
 func (h *Host) Boot(dir string) error {
 	// The holder exits when this process does, because its standard input closes.
 	holder := h.Command(dir, "sh", "-c", `set -e
 cat /proc/sys/kernel/random/uuid >/var/lib/boot_id
 mount --bind /var/lib/boot_id /proc/sys/kernel/random/boot_id
+mkdir -p -m 700 /run/muster-checks
+mount -t tmpfs -o noexec,mode=700 none /run/muster-checks
 echo
 exec cat`)
 	var stderr strings.Builder

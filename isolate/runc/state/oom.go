@@ -2,8 +2,8 @@ package state
 
 import "path/filepath"
 
-// ReadOOMStats returns the number of ReadOOMStats kills in the container, and its peak memory usage in bytes. Both are
-// 0 if unknown.
+// ReadOOMStats returns the number of OOM kills in the container, and its peak memory usage in bytes. Both are 0 if
+// unknown.
 func ReadOOMStats(cgroups map[string]string) (kills, peak uint64) {
 	killed, most := MemoryFiles(cgroups)
 	return readField(killed, "oom_kill"), readField(most, "")

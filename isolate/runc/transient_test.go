@@ -1,0 +1,135 @@
+package runc_test
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"muster/isolate"
+	"muster/isolate/isolatetest"
+	"muster/isolate/runc"
+)
+
+// transientBench has a running container, and separate file systems for the disk and for /run.
+type transientBench struct {
+	*bench
+	diskDir, runDir string
+	parent          isolate.Spec
+}
+
+func newTransientBench(t *testing.T) *transientBench {
+	b := &transientBench{diskDir: t.TempDir(), runDir: t.TempDir()}
+	isolatetest.SmallDisk(t, b.diskDir, "size=8m,mode=755")
+	isolatetest.SmallDisk(t, b.runDir, "size=8m,nr_inodes=1000")
+	b.bench = newBench(t)
+	b.remount(b.runDir, unix.MS_NOEXEC, "")
+	b.cfg.Dir, b.cfg.TransientDir = filepath.Join(b.diskDir, "containers"), filepath.Join(b.runDir, "checks")
+	b.Driver = b.open()
+	b.parent = b.shell("exec sleep 1000")
+	b.parent.Env = append(b.parent.Env, "CODE=7")
+	b.start(b.parent)
+	return b
+}
+
+func (b *transientBench) must(err error) {
+	b.t.Helper()
+	if err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+func (b *transientBench) remount(dir string, flags uintptr, options string) {
+	b.t.Helper()
+	b.must(unix.Mount("", dir, "", unix.MS_REMOUNT|flags, options))
+}
+
+func (b *transientBench) startCheck(line string) isolate.Spec {
+	b.t.Helper()
+	spec := b.debug(b.parent, line)
+	spec.Transient, spec.Sandbox = true, ""
+	b.start(spec)
+	return spec
+}
+
+func (b *transientBench) runCheck() {
+	b.t.Helper()
+	spec := b.startCheck("exit $CODE")
+	if exit := b.wait(spec); exit.Code != 7 {
+		b.t.Errorf("exit %+v, want code 7", exit)
+	}
+	b.must(b.Destroy(b.t.Context(), spec.ID))
+}
+
+func TestTransientContainerRunsOnAReadOnlyDisk(t *testing.T) {
+	b := newTransientBench(t)
+	b.start(b.debug(b.parent, "exec sleep 1000")) // creates the parent's list of nested containers
+	b.must(unix.Mount(b.diskDir, b.diskDir, "", unix.MS_BIND, ""))
+	defer func() { b.must(unix.Unmount(b.diskDir, unix.MNT_DETACH)) }()
+	b.remount(b.diskDir, unix.MS_BIND|unix.MS_RDONLY, "")
+	b.runCheck()
+}
+
+func TestTransientContainerFallsBackToTheDisk(t *testing.T) {
+	b := newTransientBench(t)
+	b.runCheck()
+	for _, options := range []string{"size=4k", "size=8m,nr_inodes=5", "nr_inodes=1000,ro"} {
+		b.remount(b.runDir, 0, options)
+		b.runCheck()
+	}
+	b.cfg.TransientDir += "-missing"
+	b.Driver = b.open()
+	b.runCheck()
+	b.remount(b.runDir, 0, "rw")
+}
+
+func TestNextDriverDestroysTransientContainers(t *testing.T) {
+	b := newTransientBench(t)
+	check := b.startCheck("exec sleep 1000")
+	reopen := func(want ...isolate.ID) {
+		t.Helper()
+		d, err := runc.New(b.cfg, nil)
+		b.must(err)
+		ids, err := d.List()
+		b.must(errors.Join(err, d.Close()))
+		if !slices.Equal(ids, want) {
+			t.Errorf("containers %v, want %v", ids, want)
+		}
+	}
+	reopen(check.ID, b.parent.ID)
+	t.Run("another node with the same path", func(t *testing.T) {
+		isolatetest.SmallDisk(t, b.diskDir, "size=8m")
+		reopen()
+	})
+	b.Driver = b.open()
+	b.must(b.Destroy(t.Context(), b.parent.ID))
+	if exit := b.wait(check); exit.Signal != int(unix.SIGKILL) {
+		t.Errorf("exit %+v, want SIGKILL", exit)
+	}
+	b.must(b.Destroy(t.Context(), check.ID))
+	reopen()
+	if left, err := os.ReadDir(b.cfg.TransientDir); err != nil || len(left) > 0 {
+		t.Errorf("files were not cleaned up: %v, %v", left, err)
+	}
+}
+
+func TestVolumeDoesNotExposeTransientContainers(t *testing.T) {
+	b := newTransientBench(t)
+	b.startCheck("exec sleep 1000")
+	files, err := filepath.Glob(filepath.Join(b.cfg.TransientDir, "*", "*", "task.json"))
+	if err != nil || len(files) != 1 {
+		t.Fatalf("found %v, %v, want one container", files, err)
+	}
+	if body, err := os.ReadFile(files[0]); err != nil || strings.Contains(string(body), "CODE=") {
+		t.Errorf("the environment is stored: %s, %v", body, err)
+	}
+	spec := b.shell("find host")
+	spec.Volumes = []isolate.Volume{{Source: b.runDir, Within: b.runDir, Target: "host"}}
+	if _, out := b.run(spec); out != "host\nhost/checks\n" {
+		t.Errorf("the container sees %q", out)
+	}
+}
