@@ -168,7 +168,7 @@ var mayImport = map[string][]string{
 	"node/netmap":                 {},
 	"node/network/dns/clusterdns": {"node/network/dns", "node/frameworks/services", "node/link", "node/netmap", "node/peers", "offers/registry", "p2p", "telemetry/metrics"},
 	"node/network/dns/record":     {"node/netmap"},
-	"node/network/subset":         {"node/netmap", "node/network/replica", "node/network/rules", "isolate/network/cluster", "p2p/tunnel"},
+	"node/network/subset":         {"node/netmap", "node/network/replica", "node/network/sets", "node/network/rules", "isolate/network/cluster", "p2p/tunnel"},
 	"node/network/dns/nameserver": {"node/network/replica", "node/network/subset", "isolate/network/netns", "node/network/dns/record", "node/network/companion", "node/netmap", "isolate/durable", "isolate/isolatetest"},
 	"node/network/rules":          {"node/netmap", "isolate/network/cluster"},
 	"node/network/publish":        {"node/network/companion", "node/netmap", "isolate/durable", "isolate/network/cluster"},

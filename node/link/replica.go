@@ -75,6 +75,26 @@ func (w *Watch) NextOr(ctx context.Context, beat <-chan time.Time) (*protocol.Vi
 	}
 }
 
+// Ready returns a channel that receives a value when Drain may have something new to return.
+func (w *Watch) Ready() <-chan struct{} { return w.q.wake }
+
+// Drain returns the queued events without waiting. It never returns only a part of one call of Replica.Apply. Once the
+// watch has ended, it returns only the reason.
+func (w *Watch) Drain() (events []*protocol.ViewEvent, _ error) {
+	w.r.mu.Lock()
+	defer w.r.mu.Unlock()
+	for {
+		e, ok, _, err := w.q.tryPop()
+		if err != nil {
+			return nil, err
+		}
+		if !ok {
+			return events, nil
+		}
+		events = append(events, e)
+	}
+}
+
 // Close stops the watch.
 func (w *Watch) Close() {
 	w.r.mu.Lock()

@@ -1,225 +1,210 @@
 package network
 
 import (
-	"bytes"
-	"cmp"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
-	"muster/node/frameworks/services"
 	"muster/node/netmap"
-	"muster/node/netmap/exposed"
 	"muster/node/network/backends"
 	"muster/node/network/ipam"
-	"muster/offers/acl"
+	"muster/node/network/replica"
+	"muster/offers/protocol"
 	"muster/offers/registry"
 	"muster/offers/tenant"
 	"muster/offers/view"
 )
 
-// idleVIPLifetime is how long a VIP from a port label stays in the network map after its last task has stopped. During
-// this time, the name still resolves and connections are refused. This is better than a failed lookup, which clients
-// would cache.
-const idleVIPLifetime = time.Hour
+const maxProblems = 20
 
-// builder builds successive versions of the network map during one leadership term.
-type builder struct {
-	cluster     Cluster
-	addresses   *ipam.State
-	definitions map[string]cachedDefinition // decoded service definitions, by their key in the replicated state
-	groups      tenant.Groups
-	grants      acl.Grants
-	verified    map[netmap.NodeID]netip.Addr // see outsideAddress
-	kubernetes  kubernetesCache
+// Sources provides the inputs of the network map that do not arrive as events.
+type Sources struct {
+	Read           func(func(*registry.State))
+	MachineAddress func(netmap.NodeID) netip.Addr
+	RemoteIP       func(netmap.NodeID) netip.Addr // the source address of a direct connection, if there is one
+	Voters         func() []netmap.NodeID
 }
 
-// kubernetesCache holds the decoded entries of exposed.Store.
-type kubernetesCache struct {
-	entries  map[string][]byte
-	services []exposed.Service
-	err      error
+// Builder maintains the network map during one leadership term. Events mark the tasks, nodes and definitions that they
+// concern as stale, and Update recomputes only those. In a new Builder everything is stale, so its first Update is a
+// full build.
+//
+// A Builder starts no goroutine and reads no clock. It is not safe for concurrent use, but its snapshots are.
+type Builder struct {
+	sources   Sources
+	addresses *ipam.State
+	catalog   *catalog
+	tasks     *backends.Tracker
+	nodes     *nodeTable
+	services  serviceTable
+	groups    map[string]*netmap.Group
+	ranges    netmap.Ranges
+
+	previous *netmap.Map // the previous leader's map; nil after the first update
+	latest   *Snapshot   // nil before the first update
 }
 
-func (b *builder) readKubernetes() []exposed.Service {
-	var entries map[string][]byte
-	b.cluster.Terms.Read(func(s *registry.State) { entries = s.Entries(exposed.Store) })
-	if k := &b.kubernetes; !maps.EqualFunc(entries, k.entries, bytes.Equal) {
-		k.entries = entries
-		k.services, k.err = exposed.Decode(entries)
+// NewBuilder loads the stored address allocations. It takes new addresses from pool, or from the default pools if pool
+// is invalid. previous is this node's copy of the previous leader's map.
+func NewBuilder(sources Sources, pool netip.Prefix, previous *netmap.Map) (*Builder, error) {
+	var stored map[string][]byte
+	sources.Read(func(s *registry.State) { stored = s.Entries(ipam.Store) })
+	addresses, err := ipam.Load(stored, pool)
+	if err != nil {
+		return nil, err
 	}
-	return b.kubernetes.services
+	b := &Builder{sources: sources, addresses: addresses, catalog: newCatalog(), tasks: backends.NewTracker(), previous: previous}
+	b.nodes = newNodeTable(sources, addresses, b.tasks, previous)
+	b.Recheck()
+	return b, nil
 }
 
-type cachedDefinition struct {
-	services.NetworkDefinition
-	entry []byte
+// Recheck makes the next update compare the replicated state and the addresses of all nodes, and expire idle VIPs.
+// Tasks are recomputed only if that finds a change.
+func (b *Builder) Recheck() {
+	b.catalog.markAllStale()
+	b.nodes.allStale, b.services.stale = true, true
 }
 
-// siteLabel is the trusted label with which an admin confirms a confined node's setting site.
-const siteLabel = "site"
-
-// readPolicy reads the settings of the groups, the users, and which members are confined.
-func (b *builder) readPolicy() {
-	confined, trusted := map[netmap.NodeID]string{}, map[netmap.NodeID]string{}
-	sites := map[netmap.NodeID]string{}
-	var groups, users map[string][]byte
-	b.cluster.Terms.Read(func(s *registry.State) {
-		if groups, users = s.Entries(tenant.Store), s.Entries(acl.UsersStore); !s.Secured() {
-			return
-		}
-		for _, m := range s.Members() {
-			if id := netmap.NodeID(m.GetPeerId()); registry.MayVote(m.GetRole()) {
-				trusted[id] = m.GetName()
-			} else {
-				confined[id], sites[id] = m.GetName(), m.GetAssignment().GetLabels()[siteLabel]
-			}
-		}
-	})
-	b.addresses.Confine(confined, trusted)
-	b.addresses.ConfirmSites(sites)
-	maps.DeleteFunc(b.verified, func(id netmap.NodeID, _ netip.Addr) bool { return !b.addresses.IsConfined(id) })
-	b.groups, b.grants = tenant.Decode(groups), acl.Grants{}.With(users)
+// SetView replaces everything that the Builder has learned from view events.
+func (b *Builder) SetView(v *view.View) {
+	b.tasks.SetView(v)
+	b.nodes.setView(v)
 }
 
-// outsideAddress returns the machine address of a node outside the cluster network. For a confined node, that is the
-// last announced address from which it has also connected, if any.
-func (b *builder) outsideAddress(id netmap.NodeID) netip.Addr {
-	announced := b.cluster.MachineAddress(id)
-	if !b.addresses.IsConfined(id) {
-		return announced
+// ObserveEvent records a change of the leader's view.
+func (b *Builder) ObserveEvent(e *protocol.ViewEvent) {
+	if e.GetReset_() != nil {
+		b.SetView(view.New())
 	}
-	if announced.IsValid() && announced == b.cluster.RemoteIP(id) {
-		b.verified[id] = announced
-	}
-	return b.verified[id]
+	b.tasks.ObserveEvent(e)
+	b.nodes.observeEvent(e)
 }
 
-// nodes returns a network map that contains only the nodes. It also returns the node of each agent, keyed by agent ID.
-func (b *builder) nodes() (*netmap.Map, map[string]backends.Host) {
-	var agents []*registry.Agent
-	b.cluster.Terms.Read(func(s *registry.State) {
-		b.addresses.RemoveFormerMembers(func(id netmap.NodeID) bool { return s.Member(string(id)) != nil })
-		agents = s.Agents()
-	})
-	b.addresses.SetOffline(offlineNodes(agents))
-	m := &netmap.Map{Nodes: b.addresses.Nodes(), Ranges: b.addresses.Ranges()}
-	shared := m.Nodes[m.SharedNode()]
-	hosts := make(map[string]backends.Host, len(agents))
-	for _, a := range agents {
-		id, agent := netmap.NodeID(a.GetPeerId()), a.GetInfo().GetId().GetValue()
-		switch n := m.Nodes[id]; {
-		case a.GetStatus() == registry.Agent_GONE:
-		case n == nil && shared != nil && !b.addresses.IsConfined(id) && b.outsideAddress(id).IsLoopback():
-			hosts[agent] = backends.Host{Node: id, Address: shared.Address(), SharesNetwork: true}
-		case n == nil:
-			hosts[agent] = backends.Host{Node: id, Address: b.outsideAddress(id), Confined: b.addresses.IsConfined(id)}
-		default:
-			hosts[agent] = backends.Host{
-				Node: id, Address: n.Address(), Blocks: n.Blocks, Confined: n.Confined,
-				Unreachable: a.GetStatus() != registry.Agent_ADMITTED,
-			}
-			if n.Agent == "" || a.GetStatus() == registry.Agent_ADMITTED {
-				n.Agent = agent
-			}
-		}
+// ObserveCommit records an operation that has been applied to the replicated state.
+func (b *Builder) ObserveCommit(op *registry.Op) {
+	for _, in := range changedInputs(op) {
+		b.markStale(in)
 	}
-	return m, hosts
 }
 
-// offlineNodes returns the nodes whose agents are all unreachable or gone.
-func offlineNodes(agents []*registry.Agent) map[netmap.NodeID]bool {
-	offline := map[netmap.NodeID]bool{}
-	for _, a := range agents {
-		if a.GetStatus() != registry.Agent_ADMITTED {
-			offline[netmap.NodeID(a.GetPeerId())] = true
-		}
+func (b *Builder) markStale(in input) {
+	switch {
+	case in.member != "":
+		b.nodes.staleMembers.Add(in.member)
+	case in.agent != "":
+		b.nodes.staleAgents.Add(in.agent)
+	case in.store != "":
+		b.catalog.markStale(in.store, in.key)
+	default:
+		b.Recheck()
 	}
-	for _, a := range agents {
-		if a.GetStatus() == registry.Agent_ADMITTED {
-			delete(offline, netmap.NodeID(a.GetPeerId()))
-		}
-	}
-	return offline
 }
 
-// addServices adds the services to m, and returns an error for each label or service that it had to leave out.
-func (b *builder) addServices(m, previous *netmap.Map, v *view.View, hosts map[string]backends.Host) []error {
-	in := backends.Input{
-		View: v, Definitions: b.readDefinitions(), Groups: b.groups, Hosts: hosts, Previous: previous.Services,
-		Grants:     b.grants,
-		Kubernetes: b.readKubernetes(),
+// Register applies a member's report; see ipam.State.Register. A nil report takes the member out of the network.
+func (b *Builder) Register(id netmap.NodeID, r *ipam.Report, observed netip.Addr) error {
+	defer b.nodes.staleMembers.Add(id) // deletes the record again if the node is no longer a member
+	if r == nil {
+		b.addresses.Withdraw(id)
+		return nil
 	}
-	var problems []error
-	m.Services, problems = backends.Build(in)
-	if b.kubernetes.err != nil {
-		problems = append(problems, b.kubernetes.err)
-	}
-	m.Groups, m.JobTasks = backends.Groups(in), backends.JobTasks(in, previous.JobTasks)
-	problems = append(problems, backends.CheckIsolation(m, b.groups)...)
-	problems = append(problems, b.closeOfferedPorts(m)...)
-	problems = append(problems, closeHeldNodePorts(m, previous, v)...)
-	for name, s := range m.Services {
-		var err error
-		if s.VIP.IsValid() {
-			err = checkLiteralVIP(m, s.VIP)
-		} else {
-			s.VIP, err = b.addresses.VIP(name)
-		}
-		if err != nil {
-			delete(m.Services, name)
-			problems = append(problems, fmt.Errorf("virtual IP %s: %w", name, err))
-		}
-	}
-	now := time.Now()
-	inUse := func(name string) bool { return m.Services[name] != nil }
-	b.addresses.MarkIdle(inUse, now)
-	for idle := range b.addresses.IdleVIPs() {
-		if strings.HasSuffix(idle.Name, netmap.VIPDomain) && now.Sub(idle.Since) < idleVIPLifetime && !inUse(idle.Name) {
-			m.Services[idle.Name] = &netmap.Service{Name: idle.Name, VIP: idle.Address}
-		}
-	}
-	m.Ranges = b.addresses.Ranges()
-	return problems
+	b.nodes.staleMembers.Add(id)
+	b.nodes.readMembers() // whether the node is confined determines what it may report
+	return b.addresses.Register(id, *r, observed)
 }
 
-// checkLiteralVIP validates an IP address in a VIP label. It rejects addresses that would let a framework intercept the
-// traffic of other tasks or of nodes.
-func checkLiteralVIP(m *netmap.Map, ip netip.Addr) error {
-	if m.Ranges.Contains(ip) {
-		return fmt.Errorf("%s belongs to the cluster network's own ranges", ip)
-	}
-	for _, n := range m.Nodes {
-		// A confined node could otherwise remove any such VIP by claiming its address.
-		isEndpoint := slices.ContainsFunc(n.Endpoints, func(e netip.AddrPort) bool { return e.Addr() == ip })
-		if n.NAT == ip || n.Machine == ip && !n.Unverified || isEndpoint && !n.Confined {
-			return fmt.Errorf("%s is the address of a node", ip)
-		}
-	}
-	return nil
+// Stale reports whether Update has any work.
+func (b *Builder) Stale() bool {
+	return b.tasks.Stale() || b.nodes.isStale() || b.catalog.isStale() || b.services.stale
 }
 
-// readDefinitions returns the service definitions, sorted by ID. Definitions that have not changed are served from a
-// cache.
-func (b *builder) readDefinitions() (out []services.NetworkDefinition) {
-	var entries map[string][]byte
-	b.cluster.Terms.Read(func(s *registry.State) {
-		entries = s.EntriesWithPrefix(services.Store, services.DefinitionKeyPrefix)
-	})
-	current := make(map[string]cachedDefinition, len(b.definitions))
-	for key, value := range entries {
-		d, isService := b.definitions[key]
-		if !isService || !bytes.Equal(d.entry, value) {
-			d.NetworkDefinition, isService = services.NetworkDefinitionOf(key, value)
-		}
-		if d.entry = value; isService {
-			current[key], out = d, append(out, d.NetworkDefinition)
+// Update brings the map up to date. If nothing has changed, it returns the same snapshot as before.
+//
+// Changed allocations are passed to store, which must write them to ipam.Store in the order of their keys. A nil value
+// deletes its entry. After an error, only Map may be called, because the allocations may differ from the stored ones.
+func (b *Builder) Update(now time.Time, store func(map[string][]byte) error) (*Snapshot, error) {
+	if !b.Stale() {
+		return b.latest, nil
+	}
+	d := b.computeDelta(now)
+	allocations, err := b.addresses.Changes()
+	if err == nil && len(allocations) > 0 {
+		err = store(allocations)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("store addresses: %w", err)
+	}
+	next, err := b.latest.apply(d, len(b.nodes.entries), b.sources.Voters())
+	if err == nil {
+		b.latest, b.previous = next, nil
+	}
+	return next, err
+}
+
+func (b *Builder) computeDelta(now time.Time) (d replica.Delta) {
+	if b.catalog.refresh(b.sources.Read) || b.latest == nil {
+		c := b.catalog.decode()
+		b.tasks.SetCatalog(c)
+		b.nodes.setPorts(&netmap.Map{Services: b.tasks.Services()}, tenant.NewDirectory(c.Groups, c.Grants))
+		groups := backends.Groups(c)
+		d.Groups, b.groups = replica.CompareValues(b.groups, groups), groups
+	}
+	nodes := b.nodes.update()
+	d.Nodes = nodes.entries
+	if len(nodes.awaited) > 0 {
+		b.tasks.KeepBackends(b.Map(), nodes.awaited)
+	}
+	changes := b.tasks.Update()
+	if b.services.stale || changes.Services || nodes.affectsLiteralVIP || b.rangesChanged() {
+		d.Services = b.updateServices(now, &changes.Backends)
+	}
+	if b.rangesChanged() {
+		b.ranges = b.addresses.Ranges()
+		d.Ranges = new(b.ranges)
+	}
+	d.Backends, d.JobTasks = map[replica.BackendID]*netmap.Backend{}, map[string]*netmap.JobTask{}
+	for _, id := range changes.Backends.Items() {
+		d.Backends[id] = nil
+		if b.services.entries[id.Service] != nil {
+			d.Backends[id] = b.tasks.Backend(id)
 		}
 	}
-	b.definitions = current
-	slices.SortFunc(out, func(a, b services.NetworkDefinition) int { return cmp.Compare(a.ID, b.ID) })
-	return out
+	for _, id := range changes.JobTasks.Items() {
+		d.JobTasks[id] = b.tasks.JobTask(id)
+	}
+	return d
+}
+
+func (b *Builder) rangesChanged() bool {
+	r := b.addresses.Ranges()
+	return !slices.Equal(r.Tasks, b.ranges.Tasks) || !slices.Equal(r.VIPs, b.ranges.VIPs)
+}
+
+// Node returns a node's entry as of the last update, or nil.
+func (b *Builder) Node(id netmap.NodeID) *netmap.Node { return b.nodes.entries[id] }
+
+// Map returns a copy of the whole map as of the last successful update, or else the previous leader's map.
+func (b *Builder) Map() *netmap.Map {
+	if b.latest == nil {
+		return b.previous
+	}
+	m := b.latest.index.Map()
+	m.Groups = b.groups
+	return m
+}
+
+// Problems returns the first few messages, in sorted order, that explain what the map had to leave out.
+func (b *Builder) Problems() (first []string) {
+	add := func(text string) bool {
+		if i, _ := slices.BinarySearch(first, text); i < maxProblems {
+			first = slices.Insert(first[:min(len(first), maxProblems-1)], i, text)
+		}
+		return true
+	}
+	b.tasks.Problems()(add)
+	for _, text := range slices.Concat(b.catalog.problems, b.services.problems, b.nodes.ports.problems()) {
+		add(text)
+	}
+	return first
 }

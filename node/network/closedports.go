@@ -3,36 +3,48 @@ package network
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"muster/node/frameworks/placement"
 	"muster/node/netmap"
 	"muster/node/netmap/exposed"
+	"muster/node/network/backends"
 	"muster/offers/mesos"
-	"muster/offers/registry"
 	"muster/offers/tenant"
 )
 
 // A tenant that listens on a port which a node offers can block the task that gets this port, or receive its traffic.
 // The scheduler rejects the ports of trusted nodes. What a confined node offers may affect only that node.
 
-// closeOfferedPorts sets the ClosedPorts of the confined nodes, and returns an error for each such port.
-func (b *builder) closeOfferedPorts(m *netmap.Map) []error {
-	listeners := listeningServices(m)
-	if len(listeners) == 0 {
-		return nil
-	}
-	var agents []*registry.Agent
-	b.cluster.Terms.Read(func(s *registry.State) {
-		if s.Secured() {
-			agents = s.Agents()
+// portPolicy decides the ClosedPorts of nodes, and records why they are closed.
+type portPolicy struct {
+	listeners                    map[listener]bool // those of tenants and Kubernetes Services
+	nodePorts, previousNodePorts map[uint16]string // see nodePorts
+
+	conflicts map[portConflict]map[netmap.NodeID]string // the names of the nodes that have each conflict
+}
+
+// portConflict is a reason for closing a port.
+type portConflict struct {
+	listener
+	held bool // a task holds the port; otherwise the node offers it
+}
+
+func newPortPolicy(previous *netmap.Map) portPolicy {
+	return portPolicy{previousNodePorts: nodePorts(previous), conflicts: map[portConflict]map[netmap.NodeID]string{}}
+}
+
+// setServices reads the ports of the services in m, and reports whether they have changed.
+func (p *portPolicy) setServices(m *netmap.Map, tenants tenant.Directory) bool {
+	old := *p
+	p.listeners, p.nodePorts = map[listener]bool{}, nodePorts(m)
+	for _, l := range listeningServices(m) {
+		if m.Services[l.service] != nil || tenants.Owner(l.service) != "" {
+			p.listeners[l] = true
 		}
-	})
-	tenants := tenant.NewDirectory(b.groups, b.grants)
-	listeners = slices.DeleteFunc(listeners, func(l listener) bool {
-		return m.Services[l.service] == nil && tenants.Owner(l.service) == ""
-	})
-	return closePorts(m, listeners, agents)
+	}
+	return !maps.Equal(old.listeners, p.listeners) || !maps.Equal(old.nodePorts, p.nodePorts)
 }
 
 type listener struct {
@@ -55,35 +67,53 @@ func listeningServices(m *netmap.Map) (all []listener) {
 	return slices.DeleteFunc(all, func(l listener) bool { return placement.IsSystemPort(int(l.port)) })
 }
 
-func closePorts(m *netmap.Map, listeners []listener, agents []*registry.Agent) (problems []error) {
-	reported := map[listener]bool{}
-	for _, a := range agents {
-		n := m.Nodes[netmap.NodeID(a.GetPeerId())]
-		if n == nil || !n.Confined || n.Agent != a.GetInfo().GetId().GetValue() {
-			continue
+// closeOfferedPorts closes the ports of listeners that a confined node offers to tasks.
+func (p *portPolicy) closeOfferedPorts(id netmap.NodeID, n *netmap.Node, offered []*mesos.Resource) {
+	for l := range p.listeners {
+		if n.Confined && hasPort(offered, uint64(l.port)) {
+			p.closePort(id, n, portConflict{listener: l})
 		}
-		var closed []uint16
-		for _, l := range listeners {
-			if !hasPort(a.GetInfo().GetResources(), uint64(l.port)) {
-				continue
-			}
-			if closed = append(closed, l.port); !reported[l] {
-				reported[l] = true
-				problems = append(problems, fmt.Errorf("port %d of %s is closed on the nodes that offer it to tasks, "+
-					"such as %s: choose another port, or change their setting resources", l.port, l.service, n.Name))
-			}
-		}
-		slices.Sort(closed)
-		n.ClosedPorts = slices.Compact(closed)
 	}
-	return problems
 }
 
-func isPorts(r *mesos.Resource) bool { return r.GetName() == "ports" }
+func (p *portPolicy) closePort(id netmap.NodeID, n *netmap.Node, c portConflict) {
+	n.ClosedPorts = append(n.ClosedPorts, c.port)
+	if p.conflicts[c] == nil {
+		p.conflicts[c] = map[netmap.NodeID]string{}
+	}
+	p.conflicts[c][id] = n.Name
+}
+
+func (p *portPolicy) clearConflicts(id netmap.NodeID) {
+	for c, nodes := range p.conflicts {
+		delete(nodes, id)
+		if len(nodes) == 0 {
+			delete(p.conflicts, c)
+		}
+	}
+}
+
+// problems returns a message for each conflict.
+func (p *portPolicy) problems() (all []string) {
+	for c, nodes := range p.conflicts {
+		example := ""
+		for _, name := range nodes {
+			example = max(example, name)
+		}
+		if c.held {
+			all = append(all, fmt.Sprintf("node port %d of %s is closed on the nodes where a task has this host port, "+
+				"such as %s: choose another nodePort", c.port, c.service, example))
+		} else {
+			all = append(all, fmt.Sprintf("port %d of %s is closed on the nodes that offer it to tasks, "+
+				"such as %s: choose another port, or change their setting resources", c.port, c.service, example))
+		}
+	}
+	return all
+}
 
 func hasPort(resources []*mesos.Resource, port uint64) bool {
 	contains := func(r *mesos.Value_Range) bool { return r.GetBegin() <= port && port <= r.GetEnd() }
 	return slices.ContainsFunc(resources, func(r *mesos.Resource) bool {
-		return isPorts(r) && slices.ContainsFunc(r.GetRanges().GetRange(), contains)
+		return backends.IsPorts(r) && slices.ContainsFunc(r.GetRanges().GetRange(), contains)
 	})
 }

@@ -6,9 +6,8 @@ import (
 
 	"muster/node/netmap"
 	"muster/node/netmap/route"
-	"muster/offers/mesos"
-	"muster/offers/registry"
 	"muster/offers/resource"
+	"muster/offers/tenant"
 )
 
 func TestWorkerClosesOnlyItsOwnOfferedPorts(t *testing.T) {
@@ -23,9 +22,12 @@ func TestWorkerClosesOnlyItsOwnOfferedPorts(t *testing.T) {
 			Routes: []netmap.Route{{Listen: 8000}, {Host: "shop.example"}},
 		}},
 	}
-	problems := closePorts(m, listeningServices(m), []*registry.Agent{
-		{PeerId: new("wide"), Info: &mesos.AgentInfo{Resources: ports.Proto()}}, {PeerId: new("other")},
-	})
+	p := newPortPolicy(m)
+	p.setServices(m, tenant.Directory{Tenants: []string{"/shop"}})
+	p.closeOfferedPorts("wide", m.Nodes["wide"], ports.Proto())
+	p.closeOfferedPorts("other", m.Nodes["other"], nil)
+	problems := p.problems()
+	slices.Sort(m.Nodes["wide"].ClosedPorts)
 	wide, other := m.Nodes["wide"].ClosedPorts, m.Nodes["other"].ClosedPorts
 	if !slices.Equal(wide, []uint16{8000, 9000}) || other != nil || len(problems) != 2 {
 		t.Errorf("got the closed ports %v and %v, and the problems %v", wide, other, problems)

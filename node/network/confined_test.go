@@ -4,9 +4,7 @@ import (
 	"net/netip"
 	"testing"
 
-	"muster/node/leader/leadertest"
 	"muster/node/netmap"
-	"muster/node/network/ipam"
 	"muster/offers/registry"
 )
 
@@ -50,11 +48,15 @@ func TestConfinedNodeOutsideTheNetworkMustConnectFromItsAddress(t *testing.T) {
 }
 
 func TestVerifiedAddressOfRemovedNodeIsDeleted(t *testing.T) {
-	b := &builder{
-		cluster: Cluster{Terms: leadertest.Leading(t, leadertest.NewLog())}, addresses: &ipam.State{},
-		verified: map[netmap.NodeID]netip.Addr{"removed": netip.MustParseAddr("192.0.2.1")},
-	}
-	if b.readPolicy(); len(b.verified) > 0 {
-		t.Errorf("got verified addresses %v, want none", b.verified)
+	w := newWorld(t)
+	w.commit(registry.SecureOp())
+	w.admit("shop", registry.RoleWorker, nil)
+	w.update()
+	m := w.builder.nodes.members["shop"]
+	before := m.verified
+	w.commit(&registry.Op{Op: &registry.Op_RemoveMember{RemoveMember: &registry.RemoveMember{PeerId: new("shop")}}})
+	w.update()
+	if !before.IsValid() || m.verified.IsValid() {
+		t.Errorf("the verified address is %v before the removal and %v after it", before, m.verified)
 	}
 }

@@ -2,7 +2,6 @@ package network
 
 import (
 	"context"
-	"errors"
 	"math/rand/v2"
 	"time"
 
@@ -59,16 +58,16 @@ func connectDelay(size int, failover bool) time.Duration {
 	return delay
 }
 
-var errAwaitingAgents = errors.New("the new leader lacks the previous map, and is waiting for agents to re-register")
+const awaitingAgents = "the new leader lacks the previous map, and is waiting for agents to re-register"
 
 // awaitAgents waits while agents keep re-registering. A leader that lacks the previous map needs this, because
 // it cannot keep the backends of the agents that it has not heard from.
-func (t *term) awaitAgents(ctx context.Context) error {
-	t.paused.Store(true)
-	defer t.paused.Store(false)
+func (l *Leader) awaitAgents(ctx context.Context) error {
+	l.paused.Store(true)
+	defer l.paused.Store(false)
 	began := time.Now()
 	for awaited, progress := 0, began; ctx.Err() == nil; sleep(ctx, 100*time.Millisecond) {
-		v, err := t.cluster.Views.Snapshot(ctx)
+		v, err := l.cluster.Views.Snapshot(ctx)
 		if err != nil {
 			return err
 		}
@@ -78,9 +77,9 @@ func (t *term) awaitAgents(ctx context.Context) error {
 		if awaited == 0 || time.Since(progress) >= maxFailoverWait || time.Since(began) >= maxFailoverWait+maxStagger {
 			break
 		}
-		t.setProblems([]error{errAwaitingAgents})
+		l.setProblems([]string{awaitingAgents})
 	}
-	t.setProblems(nil)
+	l.setProblems(nil)
 	return ctx.Err()
 }
 

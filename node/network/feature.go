@@ -173,8 +173,8 @@ func (f *Feature) Lead(t *leader.Term) {
 	t.Go(func(ctx context.Context) { f.leader.Lead(ctx, f.Local.FromLeader()) })
 }
 
-// Invalidate makes the leader rebuild the map. Call it periodically, because some inputs send no notification.
-func (f *Feature) Invalidate() { f.leader.invalidateLater() }
+// Invalidate makes the leader recheck the inputs of the map. Call it periodically, because some send no notification.
+func (f *Feature) Invalidate() { f.leader.Invalidate() }
 
 // Routes declares the endpoints that diagnose the network.
 func (f *Feature) Routes() []leader.Route {

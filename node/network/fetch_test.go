@@ -31,7 +31,7 @@ func TestResponsesOfVotersDoNotAccumulate(t *testing.T) {
 		server := &lookupServer{follower: c.join("voter"), leader: c.leader}
 		a, _ := c.joinPartial("a", func(cfg *FollowerConfig) {
 			cfg.Lookup = func(_ context.Context, keys []netmap.Key) (replica.Entries, error) {
-				return server.snapshot().index().Lookup("a", keys), nil
+				return server.snapshot().index.Lookup("a", keys), nil
 			}
 		})
 		c.resign()

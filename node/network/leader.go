@@ -2,7 +2,7 @@ package network
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"log/slog"
 	"maps"
 	"net/netip"
@@ -16,27 +16,21 @@ import (
 	"muster/node/link"
 	"muster/node/netmap"
 	"muster/node/network/ipam"
-	"muster/node/network/replica"
-	"muster/node/network/subset"
+	"muster/node/network/sets"
+	"muster/offers/registry"
 	"muster/offers/registry/gate"
+	"muster/offers/tenant"
 	"muster/offers/view"
 )
 
-// The leader pauses after each build of the network map, so that changes are batched. The pause is the longest of a
-// fixed minimum, a multiple of the build time, and a time per affected follower.
+// The leader pauses after each change of the network map, so that further changes are batched.
 const (
-	minBuildPause    = 20 * time.Millisecond
-	buildPauseFactor = 4                      // the pause is at least this multiple of the build time
-	maxScaledPause   = 500 * time.Millisecond // limits that multiple, because a starved leader measures long builds
+	minUpdatePause   = 20 * time.Millisecond
 	pausePerFollower = 250 * time.Microsecond // limits the leader to 4,000 updates per second
 )
 
-// The minimum time between builds for changes that can wait.
-const batchIntervalPerNode, maxBatchInterval = time.Millisecond, 3 * time.Second
-
 const (
 	entriesPerProposal = 200
-	maxProblems        = 20
 	addressInterval    = 30 * time.Second // between checks of the followers' source addresses
 )
 
@@ -61,22 +55,22 @@ type Leader struct {
 	stored  *leader.Table[[]byte] // the allocated addresses
 	pool    netip.Prefix
 	log     *slog.Logger
-	dirty   chan struct{}      // signals that an input of the map has changed; capacity 1
-	batched chan struct{}      // the same for changes that can wait; see invalidateLater
+	dirty   chan struct{}      // signals that staleInputs or pending has grown; capacity 1
 	reports leader.MemberLimit // each changed report costs a Raft write
 
 	selections leader.MemberLimit // see limitSelections
 	slots      updateSlots
 	transfers  transferLimits
 
-	paused       atomic.Bool // see awaitAgents
-	hasNodePorts atomic.Bool // the map has node ports, and therefore depends on the host ports of all tasks
+	paused atomic.Bool // see awaitAgents
 
 	mu          sync.Mutex
 	term        context.Context // canceled whenever this node is not the leader
 	followers   map[netmap.NodeID]*follower
 	subscribers subscribers
-	latest      *snapshot // nil until one has been built in this term
+	latest      *Snapshot // nil until one has been built in this term
+	staleInputs sets.Set[input]
+	pending     sets.Set[*follower] // those whose latest requests have not been applied to the map yet
 	problems    []string
 }
 
@@ -86,20 +80,40 @@ func NewLeader(cluster Cluster, pool netip.Prefix, log *slog.Logger) *Leader {
 	cancel()
 	return &Leader{
 		cluster: cluster, pool: pool, log: log, dirty: make(chan struct{}, 1), term: notLeading, slots: newUpdateSlots(),
-		batched: make(chan struct{}, 1), transfers: newTransferLimits(),
+		transfers: newTransferLimits(),
 		followers: map[netmap.NodeID]*follower{}, stored: leader.NewTable[[]byte](cluster.Terms, ipam.Store, gate.V0),
-		reports:     leader.MemberLimit{Interval: time.Second / reportsPerSecond, Burst: reportBurst},
-		selections:  leader.MemberLimit{Interval: time.Second / selectionsPerSecond, Burst: selectionBurst},
-		subscribers: subscribers{map[*follower]bool{}, map[subset.Topic]map[*follower]bool{}},
+		reports:    leader.MemberLimit{Interval: time.Second / reportsPerSecond, Burst: reportBurst},
+		selections: leader.MemberLimit{Interval: time.Second / selectionsPerSecond, Burst: selectionBurst},
 	}
 }
 
-// Invalidate schedules a build of the map. Call it when the members or the definitions of the services have changed.
-func (l *Leader) Invalidate() { notify(l.dirty) }
+// Invalidate schedules a Builder.Recheck.
+func (l *Leader) Invalidate() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.staleInputs.Add(input{})
+	notify(l.dirty)
+}
 
-// invalidateLater schedules a build for a change that can wait, such as a joining node. Thousands of these come
-// together, and a build takes time in proportion to the cluster, so these builds are less frequent in a large one.
-func (l *Leader) invalidateLater() { notify(l.batched) }
+// ObserveCommit schedules an update if a committed operation may have changed an input of the map. When a new CA starts
+// issuing, it has the entries of the followers signed again.
+func (l *Leader) ObserveCommit(op *registry.Op) {
+	inputs := changedInputs(op)
+	if len(inputs) == 0 && op.GetIssueAnew() == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, in := range inputs {
+		l.staleInputs.Add(in)
+	}
+	notify(l.dirty)
+	if op.GetIssueAnew() != nil {
+		for _, f := range l.followers {
+			notify(f.wake)
+		}
+	}
+}
 
 // Problems returns messages that explain why virtual IPs are missing from the network map, or why the map cannot be
 // built.
@@ -114,139 +128,126 @@ func (l *Leader) Lead(ctx context.Context, previous *netmap.Map) {
 	l.mu.Lock()
 	l.term, l.latest, l.problems = ctx, nil, nil
 	l.mu.Unlock()
-	t := &term{Leader: l, current: previous}
+	c := l.cluster
+	sources := Sources{Read: c.Terms.Read, MachineAddress: c.MachineAddress, RemoteIP: c.RemoteIP, Voters: c.Voters}
 	retry := backoff.Backoff{Min: 100 * time.Millisecond, Max: 10 * time.Second}
 	for {
-		err := t.run(ctx)
+		b, err := NewBuilder(sources, l.pool, previous)
+		if err == nil {
+			err = l.maintainMap(ctx, b)
+		}
 		if ctx.Err() != nil {
 			return
 		}
-		l.setProblems([]error{fmt.Errorf("failed to update the network map: %w", err)})
+		if b != nil {
+			previous = b.Map()
+		}
+		l.setProblems([]string{"failed to update the network map: " + err.Error()})
 		sleep(ctx, retry.Next())
 	}
 }
 
-// term holds the state of the map builder for one leadership term.
-type term struct {
-	*Leader
-	current *netmap.Map
-	encoded *snapshot // the current map in encoded form; nil before the first build
-}
-
-// run loads the address allocations and rebuilds the network map after each change. After an error, the caller must
-// call run again, because the allocations in memory may differ from the stored allocations.
-func (t *term) run(ctx context.Context) error {
-	stored, err := t.stored.List()
-	if err != nil {
-		return err
-	}
-	addresses, err := ipam.Load(stored, t.pool)
-	if err != nil {
-		return err
-	}
-	if t.current.Scope != nil || len(t.current.Nodes) == 0 && addresses.InUse() {
-		if err := t.awaitAgents(ctx); err != nil {
+// maintainMap passes all changes to b and publishes the results, until that fails or ctx is done.
+func (l *Leader) maintainMap(ctx context.Context, b *Builder) error {
+	if b.previous.Scope != nil || len(b.previous.Nodes) == 0 && b.addresses.InUse() {
+		if err := l.awaitAgents(ctx); err != nil {
 			return err
 		}
 	}
-	b := &builder{cluster: t.cluster, addresses: addresses, verified: map[netmap.NodeID]netip.Addr{}}
-	ctx, cancel := context.WithCancel(ctx)
-	var watcher sync.WaitGroup
-	defer watcher.Wait()
-	defer cancel()
-	startWatchers := sync.OnceFunc(func() {
-		watcher.Go(func() { t.watchTasks(ctx) })
-		watcher.Go(func() {
-			for ; ctx.Err() == nil; sleep(ctx, addressInterval) {
-				t.refreshAddresses()
-				t.refreshVoters()
-			}
-		})
-	})
-	for first := true; ctx.Err() == nil; first = false {
-		began := time.Now()
-		requests, ingress := t.takeRequests(first)
-		b.readPolicy()
-		for _, r := range requests {
-			r.apply(addresses)
+	if err := l.awaitFirstUse(ctx, b); err != nil {
+		return err
+	}
+	l.resubmitRequests()
+	for {
+		err := l.followView(ctx, b)
+		if !errors.Is(err, link.ErrSlowPeer) && !errors.Is(err, link.ErrWatchEnded) {
+			return err
 		}
-		// Skip this work if the cluster does not use the cluster network, the ingress or group settings.
-		if ingress || len(b.groups)+len(t.current.Groups) > 0 || addresses.InUse() || len(t.current.Nodes) > 0 {
-			startWatchers()
-			waited, err := t.build(ctx, b)
-			if err != nil {
-				return err
-			}
-			affected := t.publish(t.encoded, requests)
-			scaled := min(buildPauseFactor*(time.Since(began)-waited), maxScaledPause)
-			sleep(ctx, max(minBuildPause, scaled, time.Duration(affected)*pausePerFollower))
-		} else {
-			t.publish(nil, requests)
+		sleep(ctx, minUpdatePause)
+	}
+}
+
+// awaitFirstUse returns once the cluster uses the cluster network, the ingress or group settings.
+func (l *Leader) awaitFirstUse(ctx context.Context, b *Builder) error {
+	used := b.addresses.InUse() || len(b.previous.Nodes)+len(b.previous.Groups) > 0
+	l.resubmitRequests()
+	for {
+		requests, _ := l.takeChanges() // the first update reads all inputs
+		l.cluster.Terms.Read(func(s *registry.State) { used = used || len(s.Entries(tenant.Store)) > 0 })
+		if used || slices.ContainsFunc(requests, func(r *pendingRequest) bool { return r.Report != nil || r.Ingress }) {
+			return nil
 		}
-		t.awaitChange(ctx, began.Add(min(time.Duration(len(t.current.Nodes))*batchIntervalPerNode, maxBatchInterval)))
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-l.dirty:
+		}
+	}
+}
+
+// followView updates the map for as long as one watch of the view lasts.
+func (l *Leader) followView(ctx context.Context, b *Builder) error {
+	w, done, err := l.cluster.Views.Watch(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	b.SetView(w.Snapshot)
+	w.Snapshot = nil // the watch can last for the whole term
+	refresh := time.NewTicker(addressInterval)
+	defer refresh.Stop()
+	for ctx.Err() == nil {
+		events, err := w.Drain()
+		if err != nil {
+			return err
+		}
+		for _, e := range events {
+			b.ObserveEvent(e)
+		}
+		if err := l.updateMap(ctx, b); err != nil {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+		case <-w.Ready():
+		case <-l.dirty:
+		case <-refresh.C:
+			l.refreshAddresses()
+			l.refreshVoters()
+		}
 	}
 	return ctx.Err()
 }
 
-// awaitChange returns when the map has to be built again. Changes that can wait do so until batchDue.
-func (l *Leader) awaitChange(ctx context.Context, batchDue time.Time) {
-	var due <-chan time.Time
-	for {
-		select {
-		case <-l.batched:
-			due = time.After(time.Until(batchDue))
-			continue
-		case <-ctx.Done():
-		case <-l.dirty:
-		case <-due:
+// updateMap applies the pending changes and publishes the result. It then pauses, unless the map is unchanged.
+func (l *Leader) updateMap(ctx context.Context, b *Builder) error {
+	requests, inputs := l.takeChanges()
+	for _, in := range inputs {
+		b.markStale(in)
+	}
+	for _, r := range requests {
+		if err := b.Register(r.from.id, r.Report, r.observed); err != nil {
+			r.problem = err.Error()
 		}
-		return
 	}
-}
-
-// build computes a new network map and stores any newly allocated addresses. It returns the time spent waiting instead
-// of computing.
-func (t *term) build(ctx context.Context, b *builder) (time.Duration, error) {
-	called := time.Now()
-	v, err := t.cluster.Views.Snapshot(ctx)
-	if err != nil {
-		return 0, err
+	if !b.Stale() {
+		return nil
 	}
-	began := time.Now()
-	next, hosts := b.nodes()
-	t.markUnknownTasks(next, v, hosts)
-	problems := b.addServices(next, t.current, v, hosts)
-	if has := len(nodePorts(next)) > 0; !t.hasNodePorts.Swap(has) && has {
-		t.Invalidate() // watchTasks has ignored host ports since the snapshot
-	}
-	base, entries := &netmap.Map{}, &replica.Table{}
-	if t.encoded != nil {
-		base, entries = t.current, t.encoded.table
-	}
-	changes, err := replica.Diff(base, next)
-	if err != nil {
-		return 0, err
-	}
-	canWait := entries.CanWait(replica.Update{Entries: changes}, "")
-	entries = entries.WithChanges(changes)
-	took := time.Since(began)
-	if err := t.store(ctx, b.addresses); err != nil {
-		return 0, fmt.Errorf("store addresses: %w", err)
-	}
-	if voters := t.cluster.Voters(); t.encoded == nil || len(changes) > 0 || !slices.Equal(voters, t.encoded.voters) {
-		t.current, t.encoded = next, newSnapshot(next, entries, voters)
-		t.encoded.canWait = canWait
-	}
-	t.setProblems(problems)
-	return time.Since(called) - took, nil
-}
-
-// store writes the changed allocations to the replicated state.
-func (l *Leader) store(ctx context.Context, addresses *ipam.State) error {
-	changes, err := addresses.Changes()
+	old := b.latest
+	next, err := b.Update(time.Now(), func(changes map[string][]byte) error { return l.store(ctx, changes) })
 	if err != nil {
 		return err
 	}
+	l.setProblems(b.Problems())
+	affected := l.publish(next, requests)
+	if next != old {
+		sleep(ctx, max(minUpdatePause, time.Duration(affected)*pausePerFollower))
+	}
+	return nil
+}
+
+// store writes changed allocations to the replicated state.
+func (l *Leader) store(ctx context.Context, changes map[string][]byte) error {
 	for keys := range slices.Chunk(slices.Sorted(maps.Keys(changes)), entriesPerProposal) {
 		err := l.stored.Update(ctx, func(tx *leader.Tx[[]byte]) error {
 			for _, key := range keys {
@@ -266,13 +267,7 @@ func (l *Leader) store(ctx context.Context, addresses *ipam.State) error {
 }
 
 // setProblems records the current problems, and logs those that are new.
-func (l *Leader) setProblems(problems []error) {
-	texts := make([]string, len(problems))
-	for i, err := range problems {
-		texts[i] = err.Error()
-	}
-	slices.Sort(texts)
-	texts = texts[:min(len(texts), maxProblems)]
+func (l *Leader) setProblems(texts []string) {
 	l.mu.Lock()
 	old := l.problems
 	l.problems = texts

@@ -18,7 +18,7 @@ type lookupServer struct {
 	leader   *Leader // for its list of voters and its limits
 
 	mu     sync.Mutex
-	cached *snapshot
+	cached *Snapshot
 }
 
 // serve answers one request on LookupProtocol.
@@ -42,7 +42,7 @@ func (s *lookupServer) serve(ctx context.Context, conn net.Conn, id netmap.NodeI
 	if err != nil {
 		return err
 	}
-	entries := whole.index().Lookup(id, r.Keys)
+	entries := whole.index.Lookup(id, r.Keys)
 	release()
 	if err := s.leader.limitSelections(context.WithoutCancel(ctx), id, len(entries)); err != nil {
 		return err
@@ -50,7 +50,7 @@ func (s *lookupServer) serve(ctx context.Context, conn net.Conn, id netmap.NodeI
 	return host.WriteFrame(conn, maxUpdate, update{Update: replica.Update{Entries: entries}})
 }
 
-func (s *lookupServer) snapshot() *snapshot {
+func (s *lookupServer) snapshot() *Snapshot {
 	m, table := s.follower.replica()
 	if m.Scope != nil || len(m.Nodes) == 0 {
 		return nil

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/node/netmap"
+	"muster/node/netmap/exposed"
 	"muster/node/netmap/route"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
@@ -46,25 +47,28 @@ func TestNodePortIsClosedOnlyWhereTaskHoldsIt(t *testing.T) {
 			AgentId: b, ExecutorInfo: &mesos.ExecutorInfo{Resources: hostPort(t, 31501)},
 		}}},
 	} {
-		if v.Apply(e); affectsMap(e, map[string]bool{}) == affectsHostPorts(e) {
-			t.Errorf("%v must affect either the backends or the host ports", e)
-		}
+		v.Apply(e)
 	}
-	previous := &netmap.Map{}
+	w := newWorld(t)
+	w.join("a", 1, "")
+	w.join("b", 2, "")
 	for i, c := range []struct {
-		view *view.View
-		next *netmap.Map
-		want string
+		view  *view.View
+		ports []uint16
+		want  string
 	}{
-		{v, mapWithNodePorts(31500, 31501), "[31500] [31501] 2"},
-		{view.New(), mapWithNodePorts(31500, 31501, 31502), "[31500 31502] [31501 31502] 0"}, // a new leader
-		{v, mapWithNodePorts(31502), "[] [] 0"},
+		{v, []uint16{31500, 31501}, "[31500] [31501] 2"},
+		{view.New(), []uint16{31500, 31501, 31502}, "[31500 31502] [31501 31502] 0"},
+		{v, []uint16{31502}, "[] [] 0"},
 	} {
-		problems := closeHeldNodePorts(c.next, previous, c.view)
-		if got := fmt.Sprint(c.next.Nodes["a"].ClosedPorts, c.next.Nodes["b"].ClosedPorts, len(problems)); got != c.want {
-			t.Errorf("step %d: got %s, want %s", i, got, c.want)
+		w.update()
+		w.view = c.view
+		w.builder = w.newBuilder(w.builder.Map())
+		w.put(exposed.Store, "web", exposed.Service{Name: "web", Published: mapWithNodePorts(c.ports...).Services["web"].Published})
+		w.update()
+		if got := fmt.Sprint(w.builder.Node("a").ClosedPorts, w.builder.Node("b").ClosedPorts, len(w.builder.Problems())); got != c.want {
+			t.Errorf("leader %d: got %s, want %s", i, got, c.want)
 		}
-		previous = c.next
 	}
 	if got := listeningServices(mapWithNodePorts(8080, 31500)); len(got) != 1 {
 		t.Errorf("a worker closes %v merely because it offers them, want only 8080", got)

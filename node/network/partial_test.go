@@ -49,10 +49,16 @@ func TestWorkerFollowsOnlyWhatItHasFetched(t *testing.T) {
 	runCluster(t, func(c *testCluster) {
 		c.join("b")
 		a, stop := c.joinPartial("a")
-		before, old := mapOf(a), c.leader.latest
+		before, twin := mapOf(a), &follower{wake: make(chan struct{}, 1)}
+		c.leader.mu.Lock()
+		c.leader.subscribers.set(twin, c.leader.followers["a"].topics)
+		c.leader.mu.Unlock()
 		c.join("c")
 		c.launch("b", "/web:80")
-		if mapOf(a) != before || len(before.Nodes) != 1 || c.leader.subscribers.affected(old, c.leader.latest)[c.leader.followers["a"]] {
+		c.leader.mu.Lock()
+		c.leader.subscribers.remove(twin)
+		c.leader.mu.Unlock()
+		if mapOf(a) != before || len(before.Nodes) != 1 || len(twin.wake) > 0 {
 			c.Fatalf("unrelated changes have affected the worker: %+v", mapOf(a))
 		}
 		if err := c.fetch(a, netmap.NameKey(vipName)); err != nil {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"muster/node/frameworks/services"
@@ -20,26 +19,6 @@ func (c *testCluster) killTask(agent, label string) {
 		TaskId: &mesos.TaskID{Value: new(agent + label)}, FrameworkId: &mesos.FrameworkID{Value: new("f")},
 		AgentId: agentInfo(agent).Id, State: mesos.TaskState_TASK_KILLED.Enum(), Discovery: &mesos.DiscoveryInfo{},
 	}, nil, false))
-}
-
-func TestOnlyALongSeriesOfStartsIsBatched(t *testing.T) {
-	runCluster(t, func(c *testCluster) {
-		l := NewLeader(c.leader.cluster, c.leader.pool, quiet)
-		c.running.Go(func() { l.watchTasks(c.Context()) })
-		<-l.dirty
-		for i := range startBurst {
-			c.addTask(fmt.Sprint(i), "/web:80")
-			<-l.dirty
-		}
-		c.addTask("last", "/web:80")
-		if synctest.Wait(); len(l.dirty) > 0 || len(l.batched) == 0 {
-			c.Error("a start after the burst was not batched")
-		}
-		c.killTask("last", "/web:80")
-		if synctest.Wait(); len(l.dirty) == 0 {
-			c.Error("a stopped task has to wait for the batch")
-		}
-	})
 }
 
 func TestDelayedFollowerIsWokenOnlyByUrgentChangesAndItsOwnTasks(t *testing.T) {
@@ -120,11 +99,12 @@ func TestDelayedFollowerSeesTheRemovalOfABackendThatHasChangedItsCell(t *testing
 }
 
 func TestBackendsOfAllowedClientsAndOfFailOpenServicesAreUrgent(t *testing.T) {
-	m := &netmap.Map{}
-	m.Services, _ = backends.Build(backends.Input{View: view.New(), Definitions: []services.NetworkDefinition{
+	tracker := backends.NewTracker()
+	tracker.SetCatalog(backends.Catalog{Definitions: []services.NetworkDefinition{
 		{ID: "/db", AllowFrom: []string{"/shop/", "/web"}}, {ID: "/shop/cart"}, {ID: "/web"}, {ID: "/webmail"},
 		{ID: "/cache", FailOpen: true},
 	}})
+	m := &netmap.Map{Services: tracker.Services()}
 	entries, err := replica.Diff(&netmap.Map{}, m)
 	if err != nil {
 		t.Fatal(err)
@@ -133,16 +113,6 @@ func TestBackendsOfAllowedClientsAndOfFailOpenServicesAreUrgent(t *testing.T) {
 		u := replica.Update{Entries: replica.Entries{replica.BackendKey(name, "task"): []byte("{}")}}
 		if got, want := entries.CanWait(u, "self"), s.ID == "/webmail"; got != want {
 			t.Errorf("a new backend of %s can wait: %v, want %v", s.ID, got, want)
-		}
-	}
-}
-
-func TestOnlyAFailedHealthCheckIsUrgent(t *testing.T) {
-	running := mesos.TaskState_TASK_RUNNING.Enum()
-	for healthy, want := range map[*bool]bool{nil: true, new(true): true, new(false): false} {
-		task := &mesos.Task{State: running, HealthCheck: &mesos.HealthCheck{}, Statuses: []*mesos.TaskStatus{{State: running, Healthy: healthy}}}
-		if got := backends.IsStartingOrReady(task); got != want {
-			t.Errorf("%v can wait: %v, want %v", task, got, want)
 		}
 	}
 }

@@ -30,6 +30,22 @@ type version struct {
 	whole *replica.Table
 	part  replica.Entries // not a Table, which would take several times the memory
 	keys  []netmap.Key    // the request that part answers
+
+	selection subset.Selection // owns the memory of part, except in a result of retain
+}
+
+// retain returns a copy of v that stays valid when its selection is released. It reuses the memory of old, which is
+// either nil or the version that u turns into v.
+func (v version) retain(old *version, u replica.Update) *version {
+	switch {
+	case v.whole != nil:
+		return &version{whole: v.whole}
+	case old == nil || old.whole != nil:
+		old, u.Entries = &version{part: make(replica.Entries, len(v.part))}, v.part
+	}
+	old.part.Apply(u.Entries)
+	old.keys = v.keys
+	return old
 }
 
 func (v version) table() *replica.Table {
@@ -37,6 +53,19 @@ func (v version) table() *replica.Table {
 		return v.whole
 	}
 	return new(replica.Table).WithChanges(v.part)
+}
+
+// digestible is a *replica.Table or replica.Entries.
+type digestible interface {
+	Digests() []byte
+	UpdateFromDigests([]byte) replica.Update
+}
+
+func (v version) entries() digestible {
+	if v.whole != nil {
+		return v.whole
+	}
+	return v.part
 }
 
 func (v version) entry(key string) []byte {
@@ -53,7 +82,7 @@ func (v version) updateSince(old *version, follower netmap.NodeID) (u replica.Up
 		return u, old.part.CanWait(u, follower)
 	}
 	if v.whole == nil { // much smaller than a deletion for each of the other entries
-		return v.table().UpdateFromDigests(nil), false
+		return v.part.UpdateFromDigests(nil), false
 	}
 	from := old.table()
 	u = v.table().UpdateSince(from)
@@ -75,13 +104,13 @@ func (l *Leader) versionFor(f *follower) *version {
 	if latest == nil || !answered {
 		return nil
 	}
-	v, topics := &version{whole: latest.table}, []subset.Topic(nil)
+	v := &version{whole: latest.table}
 	if !r.getsPart(latest.nodes) {
 		f.wholeUntil = time.Time{}
 	} else if !f.partTooLarge() {
-		s, ok := latest.index().Select(f.id, r.Part.Keys)
+		s, ok := latest.index.Select(f.id, r.Part.Keys)
 		if ok && !f.wholeMapDue(s.PreferWhole && !r.Part.Always, latest.nodes*latest.table.Len()) {
-			v, topics = &version{part: s.Entries, keys: r.Part.Keys}, s.Topics
+			v = &version{part: s.Entries, keys: r.Part.Keys, selection: s}
 		} else {
 			f.wholeUntil = time.Now().Add(keyLifetime)
 		}
@@ -89,7 +118,8 @@ func (l *Leader) versionFor(f *follower) *version {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f.entries, f.hasWhole = len(v.part), v.whole != nil
-	if l.subscribers.set(f, topics); l.latest != latest {
+	l.subscribers.set(f, v.selection.Topics)
+	if l.latest != latest {
 		notify(f.wake)
 	}
 	return v
@@ -185,6 +215,7 @@ func (s *sender) nextUpdate(ctx context.Context) (write func(io.Writer) error, e
 	if next == nil {
 		return nil, nil
 	}
+	defer next.selection.Release()
 	l.mu.Lock()
 	followers, u := len(l.followers), update{Problem: f.problem}
 	s.ingress, s.voter = f.request.Ingress, l.latest != nil && slices.Contains(l.latest.voters, f.id)
@@ -199,17 +230,18 @@ func (s *sender) nextUpdate(ctx context.Context) (write func(io.Writer) error, e
 	onlyMap := u.Problem == s.sentProblem && u.SignedEntry == nil
 	canWait, requested := false, false
 	if s.sent == nil {
-		u.Update = next.table().UpdateFromDigests(s.digests)
+		u.Update = next.entries().UpdateFromDigests(s.digests)
 	} else {
 		if u.Update, canWait = next.updateSince(s.sent, f.id); u.Empty() && onlyMap {
-			s.sent = next
+			s.sent = next.retain(s.sent, u.Update)
 			return nil, nil
 		}
 		canWait, requested = canWait && onlyMap, !slices.Equal(s.sent.keys, next.keys)
 	}
 	if !requested { // otherwise a connection is waiting for the response
 		if wait := s.pace.delay(time.Now(), followers, canWait); wait > 0 {
-			if s.due = time.After(wait); next.whole == nil {
+			s.due = time.After(wait)
+			if next.whole == nil || !canWait {
 				s.selectAfter = time.Now().Add(min(wait, updateInterval(followers)))
 			}
 			l.mu.Lock()
@@ -219,7 +251,7 @@ func (s *sender) nextUpdate(ctx context.Context) (write func(io.Writer) error, e
 		}
 	}
 	old := cmp.Or(s.sent, next) // a first update consists of the buckets that it resets
-	s.sent, s.sentProblem, s.sentEntry = next, u.Problem, signed
+	s.sent, s.sentProblem, s.sentEntry = next.retain(s.sent, u.Update), u.Problem, signed
 	return s.encode(ctx, u, old, next)
 }
 

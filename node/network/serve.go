@@ -13,7 +13,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"muster/node/netmap"
-	"muster/node/network/ipam"
 	"muster/node/network/subset"
 	"muster/p2p/host"
 )
@@ -31,7 +30,6 @@ type follower struct {
 
 	observed netip.Addr // the last known source address of the node's connections, if any
 	request  request
-	pending  bool // the node's latest request has not been applied to the map yet
 	answered bool // at least one request has been applied, so the map may be sent to the node
 	delayed  bool // its sender has a timer for an update that the pacer has delayed
 	problem  string
@@ -46,35 +44,33 @@ type follower struct {
 	wholeTimer <-chan time.Time // fires at wholeAfter
 }
 
-// pendingRequest is a follower's request that the current build of the map is applying.
+// pendingRequest is a follower's request that the current update of the map is applying.
 type pendingRequest struct {
+	request
 	from     *follower
-	report   *ipam.Report
 	observed netip.Addr
 	problem  string
 }
 
-func (r *pendingRequest) apply(addresses *ipam.State) {
-	if r.report == nil {
-		addresses.Withdraw(r.from.id)
-	} else if err := addresses.Register(r.from.id, *r.report, r.observed); err != nil {
-		r.problem = err.Error()
+// takeChanges returns the requests and the changes of inputs that have not been applied to the map yet.
+func (l *Leader) takeChanges() (requests []*pendingRequest, inputs []input) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, f := range l.pending.Take() {
+		if l.followers[f.id] == f {
+			requests = append(requests, &pendingRequest{request: f.request, from: f, observed: f.observed})
+		}
 	}
+	return requests, l.staleInputs.Take()
 }
 
-// takeRequests returns the followers' requests that have not been applied yet. If the flag is set, it returns the
-// applied requests too. It also returns whether any follower is an ingress node.
-func (l *Leader) takeRequests(all bool) (requests []*pendingRequest, ingress bool) {
+// resubmitRequests makes takeChanges return the requests of all followers.
+func (l *Leader) resubmitRequests() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, f := range l.followers {
-		if f.pending || all {
-			requests = append(requests, &pendingRequest{from: f, report: f.request.Report, observed: f.observed})
-			f.pending = false
-		}
-		ingress = ingress || f.request.Ingress
+		l.pending.Add(f)
 	}
-	return requests, ingress
 }
 
 // refreshAddresses applies a follower's report again if its source address has changed. The address at the time that
@@ -87,44 +83,39 @@ func (l *Leader) refreshAddresses() {
 		observed := l.cluster.RemoteIP(f.id)
 		l.mu.Lock()
 		if observed.IsValid() && observed != f.observed && f.request.Report != nil {
-			f.observed, f.pending = observed, true
-			l.Invalidate()
+			f.observed = observed
+			l.pending.Add(f)
 		}
 		l.mu.Unlock()
 	}
 }
 
-// refreshVoters rebuilds the map if the voters have changed, because partial maps depend on them.
+// refreshVoters schedules a recheck if the voters have changed, because partial maps depend on them.
 func (l *Leader) refreshVoters() {
 	voters := l.cluster.Voters()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.latest != nil && !slices.Equal(l.latest.voters, voters) {
-		l.Invalidate()
+		l.staleInputs.Add(input{})
 	}
 }
 
-// publish sends a new version of the map, which may be nil, to the followers that it affects, and returns their number.
-// It marks the given requests as applied.
-func (l *Leader) publish(next *snapshot, requests []*pendingRequest) (affected int) {
-	if next != nil && next.nodes > wholeMapNodes {
-		next.index() // build it without holding the lock
-	}
+// publish sends a version of the map to the followers that it affects, and returns their number. It marks the given
+// requests as applied.
+func (l *Leader) publish(next *Snapshot, requests []*pendingRequest) (affected int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, r := range requests {
 		r.from.answered, r.from.problem = true, r.problem
 		notify(r.from.requested)
 	}
-	if next != nil && next != l.latest {
-		for f := range l.subscribers.affected(l.latest, next) {
-			if f.delayed && next.canWaitFor(l.latest, f.id) {
-				l.subscribers.whole[f] = true // its entries may have moved to other topics
-				continue
-			}
-			notify(f.wake)
-			affected++
+	for _, f := range l.subscribers.affected(l.latest, next).Items() {
+		if f.delayed && next.canWaitFor(f.id) {
+			l.subscribers.whole.Add(f) // its entries may have moved to other topics
+			continue
 		}
+		notify(f.wake)
+		affected++
 	}
 	l.latest = next
 	return affected
@@ -154,7 +145,7 @@ func (l *Leader) Serve(ctx context.Context, conn net.Conn, id netmap.NodeID) err
 	}
 	f := &follower{
 		id: id, observed: l.cluster.RemoteIP(id), wake: make(chan struct{}, 1), requested: make(chan struct{}, 1),
-		hasWhole: first.HasWhole, disconnect: disconnect,
+		request: first, hasWhole: first.HasWhole, disconnect: disconnect,
 	}
 	defer l.addFollower(f)()
 	l.submit(f, first, true)
@@ -163,15 +154,15 @@ func (l *Leader) Serve(ctx context.Context, conn net.Conn, id netmap.NodeID) err
 	return g.Wait()
 }
 
-// receiveRequests applies a follower's further requests. A request that changes only the keys needs no build of the map.
+// receiveRequests applies a follower's further requests. A request that changes only the keys leaves the map as it is.
 func (l *Leader) receiveRequests(ctx context.Context, conn net.Conn, f *follower, last request) error {
 	for {
 		next, err := readRequest(conn)
 		if err != nil {
 			return err
 		}
-		rebuild := next.Part == nil || next.Ingress != last.Ingress || !reflect.DeepEqual(next.Report, last.Report)
-		if rebuild {
+		isReport := next.Part == nil || next.Ingress != last.Ingress || !reflect.DeepEqual(next.Report, last.Report)
+		if isReport {
 			err = l.reports.Wait(ctx, string(f.id), 1)
 		} else {
 			l.mu.Lock()
@@ -182,7 +173,7 @@ func (l *Leader) receiveRequests(ctx context.Context, conn net.Conn, f *follower
 		if err != nil {
 			return err
 		}
-		l.submit(f, next, rebuild)
+		l.submit(f, next, isReport)
 		last = next
 	}
 }
@@ -223,40 +214,22 @@ func (l *Leader) addFollower(f *follower) (remove func()) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.subscribers.remove(f)
+		l.pending.Remove(f)
 		if l.followers[f.id] == f {
 			delete(l.followers, f.id)
 		}
 	}
 }
 
-func (l *Leader) submit(f *follower, r request, rebuild bool) {
+func (l *Leader) submit(f *follower, r request, isReport bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	previous := f.request
-	if f.request = r; rebuild {
-		f.pending = true
+	f.request = r
+	if isReport {
+		l.pending.Add(f)
+		notify(l.dirty)
 	}
-	switch {
-	case !rebuild:
-		notify(f.requested)
-	case !f.answered:
-		l.invalidateLater()
-	case r.Ingress == previous.Ingress && reportCanWait(previous.Report, r.Report):
-		l.invalidateLater()
-		notify(f.requested) // the request may have new keys too
-	default:
-		l.Invalidate()
-	}
-}
-
-// reportCanWait reports whether only those fields have changed that every node fills in some time after it has joined.
-func reportCanWait(old, next *ipam.Report) bool {
-	if old == nil || next == nil {
-		return false
-	}
-	completed := *old
-	completed.Holds, completed.Endpoints = next.Holds, next.Endpoints
-	return reflect.DeepEqual(&completed, next)
+	notify(f.requested) // new keys need not wait for the update
 }
 
 // abort interrupts the reads and writes on conn. Closing a mesh stream would first wait for buffered data.

@@ -11,7 +11,7 @@ import (
 
 func TestMapCarriesAllowancesAndPoolsOfGroups(t *testing.T) {
 	want := tenant.Groups{"/shop": {ID: "/shop", Pools: []string{"shops"}, Allow: []tenant.Allowance{tenant.NoImage}}}
-	got := groupSettings(&netmap.Map{Groups: backends.Groups(backends.Input{Groups: want})})
+	got := groupSettings(&netmap.Map{Groups: backends.Groups(backends.Catalog{Groups: want})})
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

@@ -6,21 +6,7 @@ import (
 	"time"
 
 	"muster/node/netmap"
-	"muster/node/network/backends"
-	"muster/offers/view"
 )
-
-// markUnknownTasks marks the nodes whose backends are neither in the view nor in the previous map. That happens after a
-// snapshot has been restored on a new machine.
-func (t *term) markUnknownTasks(next *netmap.Map, v *view.View, hosts map[string]backends.Host) {
-	for _, a := range v.RecoveredAgents() {
-		agent := a.GetId().GetValue()
-		id := hosts[agent].Node
-		if n, old := next.Nodes[id], t.current.Nodes[id]; n != nil && n.Agent == agent {
-			n.TasksUnknown = old == nil || old.TasksUnknown || t.current.Scope != nil
-		}
-	}
-}
 
 // unknownNodes is the set of nodes whose tasks a follower knows better than the leader.
 type unknownNodes map[netmap.NodeID]bool

@@ -3,7 +3,6 @@ package backends
 import (
 	"cmp"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -15,37 +14,23 @@ import (
 	"muster/offers/listening"
 	"muster/offers/mesos"
 	"muster/offers/tenant"
-	"muster/offers/view"
 )
 
-// Input holds the cluster state from which Build derives the services of the network map.
-type Input struct {
-	View        *view.View
-	Definitions []services.NetworkDefinition
+// Catalog holds the replicated state from which the services of the network map are derived.
+type Catalog struct {
+	Definitions []services.NetworkDefinition // sorted by ID
 	Kubernetes  []exposed.Service
 	Groups      tenant.Groups
 	Grants      acl.Grants
-	Hosts       map[string]Host // by agent ID
-
-	// Previous holds the services of the previous network map. After a leader failover, the view lacks an agent's tasks
-	// until the agent re-registers. Until then, the backends on that agent are copied from Previous.
-	Previous map[string]*netmap.Service
 }
 
-type builder struct {
-	services    map[string]*netmap.Service
-	definitions map[string]services.NetworkDefinition // by service ID
-	problems    []error
-}
-
-// Build returns the services, keyed by name, and an error for each invalid VIP label. It sets the VIP only for labels
-// that specify an IP address. The caller allocates the other VIPs.
-func Build(in Input) (map[string]*netmap.Service, []error) {
-	b := builder{services: map[string]*netmap.Service{}, definitions: map[string]services.NetworkDefinition{}}
+// declaredServices returns the services that exist even without tasks, by name. They have no VIPs and no backends.
+func (in Catalog) declaredServices() map[string]*netmap.Service {
+	all := map[string]*netmap.Service{}
 	tenants := tenant.NewDirectory(in.Groups, in.Grants)
 	for _, d := range in.Definitions {
-		s := b.service(netmap.ServiceName(d.ID))
-		s.ID, s.AllowFrom, s.Routes, b.definitions[d.ID] = d.ID, d.AllowFrom, d.Routes, d
+		s := &netmap.Service{Name: netmap.ServiceName(d.ID), ID: d.ID, AllowFrom: d.AllowFrom, Routes: d.Routes}
+		all[s.Name] = s
 		s.Published, s.Aliases, s.FailOpen = d.Published, d.Aliases, d.FailOpen
 		s.Compose = netmap.ParseCompose(d.ID, func(key string) string { return d.ComposeLabels[key] })
 		if s.Compose != nil {
@@ -55,56 +40,52 @@ func Build(in Input) (map[string]*netmap.Service, []error) {
 			s.AllowFrom = group.LimitClients(d.ID, d.AllowFrom)
 		}
 	}
-	for _, f := range in.View.Frameworks() {
-		for tasks := range in.View.TaskRuns(f.GetFrameworkInfo().GetId().GetValue()) {
-			for _, t := range tasks {
-				if host, known := in.Hosts[t.GetAgentId().GetValue()]; known && t.Discovery != nil {
-					b.addTask(t, f.GetFrameworkInfo(), host)
-				}
-			}
-		}
-	}
-	b.markAllowedClients()
-	b.addAwaited(in)
-	b.addKubernetes(in)
-	for _, s := range b.services {
-		s.Backends = merge(s.Backends)
-	}
-	return b.services, b.problems
+	markAllowedClients(all)
+	addKubernetes(all, in.Kubernetes)
+	return all
 }
 
-func (b *builder) markAllowedClients() {
+func markAllowedClients(all map[string]*netmap.Service) {
 	allowed := map[string]bool{}
-	for _, s := range b.services {
+	for _, s := range all {
 		for _, path := range s.AllowFrom {
 			allowed[strings.TrimSuffix(path, "/")] = true
 		}
 	}
-	for _, s := range b.services {
+	for _, s := range all {
 		for i, c := range s.ID + "/" {
 			s.Allowed = s.Allowed || c == '/' && s.ID != "" && allowed[s.ID[:i]]
 		}
 	}
 }
 
-// service returns the service with the given name, and creates it if necessary.
-func (b *builder) service(name string) *netmap.Service {
-	if b.services[name] == nil {
-		literal, _ := netip.ParseAddr(name) // invalid for a DNS name
-		b.services[name] = &netmap.Service{Name: name, VIP: literal}
-	}
-	return b.services[name]
+// output is the contribution of one source to the map.
+type output struct {
+	backends []namedBackend
+	labeled  []string // the names of its VIP labels, which exist even if no port is reachable
+	job      *netmap.JobTask
+	problems []string
 }
 
-func (b *builder) addTask(t *mesos.Task, framework *mesos.FrameworkInfo, host Host) {
+type namedBackend struct {
+	service string
+	netmap.Backend
+}
+
+func (o *output) addProblem(format string, args ...any) {
+	o.problems = append(o.problems, fmt.Sprintf(format, args...))
+}
+
+// addTask adds the backends of a task. d is the definition of the service that its ID names, or nil.
+func (o *output) addTask(t *mesos.Task, framework *mesos.FrameworkInfo, host Host, d *services.NetworkDefinition) {
 	e, reachable := endpointOf(t, host)
 	if e.rejected.IsValid() && e.shared {
-		b.problems = append(b.problems, fmt.Errorf("task %q: its node may not report the address %s: "+
-			"use the network %s or port mappings", e.backend.Task, e.rejected, bridgeNetwork))
+		o.addProblem("task %q: its node may not report the address %s: "+
+			"use the network %s or port mappings", e.backend.Task, e.rejected, bridgeNetwork)
 	}
 	if !reachable && host.Confined && !host.Address.IsValid() && !t.GetState().Terminal() {
-		b.problems = append(b.problems, fmt.Errorf("task %q: its node does not connect from the address that it "+
-			"announces: turn on cluster_network there", t.GetTaskId().GetValue()))
+		o.addProblem("task %q: its node does not connect from the address that it "+
+			"announces: turn on cluster_network there", t.GetTaskId().GetValue())
 	}
 	if !reachable {
 		return
@@ -112,14 +93,14 @@ func (b *builder) addTask(t *mesos.Task, framework *mesos.FrameworkInfo, host Ho
 	// Check the principal, so that other frameworks cannot add backends to a service. Only the built-in scheduler can
 	// have this principal.
 	isService := framework.GetPrincipal() == acl.BuiltInPrincipal && framework.GetName() != jobsFramework
-	if d, defined := b.definitions[placement.ServiceOf(e.backend.Task)]; defined && isService {
+	if d != nil && isService {
 		e.backend.Locality = netmap.Locality(d.Locality)
-		b.addToService(t, d, e)
+		o.addToService(t, d, e)
 	}
-	b.addToLabeledVIPs(t, framework.GetName(), e)
+	o.addToLabeledVIPs(t, framework.GetName(), e)
 }
 
-func (b *builder) addToService(t *mesos.Task, d services.NetworkDefinition, e endpoint) {
+func (o *output) addToService(t *mesos.Task, d *services.NetworkDefinition, e endpoint) {
 	backend := e.backend
 	if t.ExecutorId != nil { // the containers of a pod form one backend
 		backend.Task = placement.InstanceOfTask(backend.Task)
@@ -138,14 +119,13 @@ func (b *builder) addToService(t *mesos.Task, d services.NetworkDefinition, e en
 	}
 	serving := max(len(t.GetDiscovery().GetPorts().GetPorts()), listening.StatusOf(lastStatus(t, isRunning)).Open)
 	if e.private && len(backend.Ports) < serving && backend.State != netmap.Draining {
-		b.problems = append(b.problems, fmt.Errorf("task %q has no cluster address, so other nodes reach only its "+
-			"host ports: fix its node's cluster network, then run `muster service restart %s`", backend.Task, d.ID))
+		o.addProblem("task %q has no cluster address, so other nodes reach only its "+
+			"host ports: fix its node's cluster network, then run `muster service restart %s`", backend.Task, d.ID)
 	}
-	s := b.services[netmap.ServiceName(d.ID)]
-	s.Backends = append(s.Backends, backend)
+	o.backends = append(o.backends, namedBackend{netmap.ServiceName(d.ID), backend})
 }
 
-func (b *builder) addToLabeledVIPs(t *mesos.Task, framework string, e endpoint) {
+func (o *output) addToLabeledVIPs(t *mesos.Task, framework string, e endpoint) {
 	for _, p := range t.GetDiscovery().GetPorts().GetPorts() {
 		for _, l := range p.GetLabels().GetLabels() {
 			if !netmap.IsVIPLabel(l.GetKey()) {
@@ -153,45 +133,15 @@ func (b *builder) addToLabeledVIPs(t *mesos.Task, framework string, e endpoint) 
 			}
 			name, virtual, err := netmap.ParseVIPLabel(l.GetValue(), framework)
 			if err != nil {
-				b.problems = append(b.problems, fmt.Errorf("label %q of task %q: %w", l.GetKey(), e.backend.Task, err))
+				o.addProblem("label %q of task %q: %v", l.GetKey(), e.backend.Task, err)
 				continue
 			}
-			s := b.service(name)
+			o.labeled = append(o.labeled, name)
 			if port, ok := e.port(p); ok {
 				backend := e.backend
 				port.Virtual = virtual
 				backend.Ports = []netmap.Port{port}
-				s.Backends = append(s.Backends, backend)
-			}
-		}
-	}
-}
-
-// awaitedNodes returns the nodes whose agents have not re-registered yet.
-func (in Input) awaitedNodes() map[netmap.NodeID]bool {
-	awaited := map[netmap.NodeID]bool{}
-	for _, a := range in.View.RecoveredAgents() {
-		if host, known := in.Hosts[a.GetId().GetValue()]; known {
-			awaited[host.Node] = true
-		}
-	}
-	return awaited
-}
-
-// addAwaited copies backends from the previous map for agents that have not re-registered yet.
-func (b *builder) addAwaited(in Input) {
-	awaited := in.awaitedNodes()
-	if len(awaited) == 0 {
-		return
-	}
-	for name, old := range in.Previous {
-		for _, backend := range old.Backends {
-			if awaited[backend.Node] && !old.Kubernetes && (old.ID == "" || b.services[name] != nil) {
-				if d, defined := b.definitions[old.ID]; defined {
-					backend.Locality = netmap.Locality(d.Locality)
-				}
-				s := b.service(name)
-				s.Backends = append(s.Backends, backend)
+				o.backends = append(o.backends, namedBackend{name, backend})
 			}
 		}
 	}
@@ -201,23 +151,18 @@ func (b *builder) addAwaited(in Input) {
 // its containers are ready.
 var statesByPrecedence = []netmap.State{netmap.Ready, netmap.Unready, netmap.Draining}
 
-// merge sorts backends by task, and combines those of the same task.
-func merge(backends []netmap.Backend) (out []netmap.Backend) {
-	slices.SortStableFunc(backends, func(a, b netmap.Backend) int { return cmp.Compare(a.Task, b.Task) })
-	for _, b := range backends {
-		if len(out) == 0 || out[len(out)-1].Task != b.Task {
-			out = append(out, b)
-			continue
-		}
-		first := &out[len(out)-1]
-		for _, p := range b.Ports {
-			if !slices.Contains(first.Ports, p) {
-				first.Ports = append(slices.Clip(first.Ports), p)
-			}
-		}
-		if slices.Index(statesByPrecedence, b.State) > slices.Index(statesByPrecedence, first.State) {
-			first.State = b.State
+// merge adds b to the backend of the same task or pod, which may be nil.
+func merge(first *netmap.Backend, b netmap.Backend) *netmap.Backend {
+	if first == nil {
+		return &b
+	}
+	for _, p := range b.Ports {
+		if !slices.Contains(first.Ports, p) {
+			first.Ports = append(slices.Clip(first.Ports), p)
 		}
 	}
-	return out
+	if slices.Index(statesByPrecedence, b.State) > slices.Index(statesByPrecedence, first.State) {
+		first.State = b.State
+	}
+	return first
 }

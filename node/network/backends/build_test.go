@@ -3,6 +3,7 @@ package backends
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 
@@ -10,6 +11,7 @@ import (
 
 	"muster/node/frameworks/services"
 	"muster/node/netmap"
+	"muster/node/network/replica"
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
@@ -18,8 +20,34 @@ import (
 
 const instance = "shop_db.instance-00000000-0000-0000-0000-000000000000"
 
+type cluster struct {
+	Catalog
+	View  *view.View
+	Hosts map[string]Host
+}
+
+// build returns the services of a cluster with their backends, and the problems.
+func build(in cluster) (map[string]*netmap.Service, []string) {
+	t := NewTracker()
+	t.SetCatalog(in.Catalog)
+	t.SetView(in.View)
+	for agent, host := range in.Hosts {
+		t.SetHost(agent, host)
+	}
+	t.Update()
+	all := t.Services()
+	for name, s := range all {
+		for _, task := range slices.Sorted(t.TasksOf(name)) {
+			if b := t.Backend(replica.BackendID{Service: name, Task: task}); b != nil {
+				s.Backends = append(s.Backends, *b)
+			}
+		}
+	}
+	return all, slices.Sorted(t.Problems())
+}
+
 // input returns a cluster with the service /shop/db and the given tasks, which are in protobuf's text format.
-func input(t *testing.T, principal string, tasks ...string) Input {
+func input(t *testing.T, principal string, tasks ...string) cluster {
 	t.Helper()
 	v, framework := view.New(), &mesos.FrameworkID{Value: new("f")}
 	v.Apply(view.FrameworkEvent(&master.Response_GetFrameworks_Framework{
@@ -33,9 +61,9 @@ func input(t *testing.T, principal string, tasks ...string) Input {
 		task.FrameworkId, task.TaskId = framework, &mesos.TaskID{Value: new(fmt.Sprint(instance, "._app.", i))}
 		v.Apply(view.TaskEvent(task, nil, false))
 	}
-	return Input{
-		View:        v,
-		Definitions: []services.NetworkDefinition{{ID: "/shop/db", Ports: []services.DeclaredPort{{Port: 5432}}}},
+	return cluster{
+		View:    v,
+		Catalog: Catalog{Definitions: []services.NetworkDefinition{{ID: "/shop/db", Ports: []services.DeclaredPort{{Port: 5432}}}}},
 		Hosts: map[string]Host{
 			"inside": {
 				Node: "a", Address: netip.MustParseAddr("10.213.0.1"),
@@ -108,7 +136,7 @@ func TestBackendsOfAService(t *testing.T) {
 			`agent_id{value:"inside"} state:TASK_STAGING discovery{} container{network_infos{name:"muster"}}`, "",
 		},
 	} {
-		built, problems := Build(input(t, acl.BuiltInPrincipal, c.task))
+		built, problems := build(input(t, acl.BuiltInPrincipal, c.task))
 		unreachable := name == "local bridge and unpublished port"
 		if got := describe(built["db.shop.muster"]); got != c.want || (len(problems) > 0) != unreachable {
 			t.Errorf("%s: backends = %q with problems %v, want %q", name, got, problems, c.want)
@@ -118,7 +146,7 @@ func TestBackendsOfAService(t *testing.T) {
 
 func TestPodIsReadyOnlyIfAllItsContainersAre(t *testing.T) {
 	member := running("inside", `ip_addresses{ip_address:"10.213.0.7"}`, containerPort) + `executor_id{value:"e"}`
-	built, _ := Build(input(t, acl.BuiltInPrincipal, member, strings.Replace(member, "80", "81", 1)+" health_check{}"))
+	built, _ := build(input(t, acl.BuiltInPrincipal, member, strings.Replace(member, "80", "81", 1)+" health_check{}"))
 	if got, want := describe(built["db.shop.muster"]), "unready 10.213.0.7 own tcp/80>80 tcp/81>81"; got != want {
 		t.Errorf("backends = %q, want %q", got, want)
 	}
@@ -127,7 +155,7 @@ func TestPodIsReadyOnlyIfAllItsContainersAre(t *testing.T) {
 func TestOtherFrameworksGetOnlyLabeledVIPs(t *testing.T) {
 	ports := `ports{number:31000 labels{labels{key:"VIP_0" value:"/web:80"} labels{key:"vip1" value:"11.0.0.1:81"}
 		labels{key:"VIP_2" value:"web"}}}`
-	built, problems := Build(input(t, "other", running("inside", onHost, ports)))
+	built, problems := build(input(t, "other", running("inside", onHost, ports)))
 	for name, want := range map[string]string{
 		"db.shop.muster":                       "",
 		"web.marathon.l4lb.thisdcos.directory": "ready 10.213.0.1 tcp/80>31000",
@@ -137,7 +165,7 @@ func TestOtherFrameworksGetOnlyLabeledVIPs(t *testing.T) {
 			t.Errorf("backends of %s = %q, want %q", name, got, want)
 		}
 	}
-	if len(problems) != 1 || !strings.Contains(problems[0].Error(), `"VIP_2"`) {
+	if len(problems) != 1 || !strings.Contains(problems[0], `"VIP_2"`) {
 		t.Errorf("problems = %v, want one that names the label VIP_2", problems)
 	}
 }
@@ -149,7 +177,7 @@ func TestInstanceWithoutClusterAddressIsReported(t *testing.T) {
 		running("inside", private+mapping, hostPort): false,
 		running("outside", private, containerPort):   false,
 	} {
-		_, problems := Build(input(t, acl.BuiltInPrincipal, task))
+		_, problems := build(input(t, acl.BuiltInPrincipal, task))
 		if strings.Contains(fmt.Sprint(problems), "muster service restart /shop/db") != want {
 			t.Errorf("%s: got the problems %v", task, problems)
 		}
@@ -164,7 +192,7 @@ func TestInstanceThatAwaitsItsPortsIsUnready(t *testing.T) {
 		`state:TASK_RUNNING`:  netmap.Ready,
 		`state:TASK_RUNNING labels{labels{key:"awaiting_ports" value:"1"}}`: netmap.Unready,
 	} {
-		all, _ := Build(input(t, acl.BuiltInPrincipal, task+"statuses{"+status+"}"))
+		all, _ := build(input(t, acl.BuiltInPrincipal, task+"statuses{"+status+"}"))
 		if got := all["db.shop.muster"].Backends[0].State; got != want {
 			t.Errorf("%s: got %s, want %s", status, got, want)
 		}
@@ -174,7 +202,7 @@ func TestInstanceThatAwaitsItsPortsIsUnready(t *testing.T) {
 func TestLocalityAlsoAppliesToLabeledVIPs(t *testing.T) {
 	in := input(t, acl.BuiltInPrincipal, running("inside", onHost, `ports{number:1 labels{labels{key:"VIP" value:"db:1"}}}`))
 	in.Definitions = services.NetworkDefinitions(map[string][]byte{"service/shop/db": []byte(`{"app":{"locality":"site"}}`)})
-	all, _ := Build(in)
+	all, _ := build(in)
 	for _, name := range []string{"db.shop.muster", "db.marathon." + netmap.VIPDomain} {
 		if got := all[name].Backends[0].Locality; got != netmap.SiteLocal {
 			t.Errorf("%s has the locality %q", name, got)

@@ -1,3 +1,3 @@
-// Package backends derives the services of the network map from the leader's view of the tasks. It does no I/O and
-// reads no clock.
+// Package backends derives the services of the network map from the leader's view of the tasks. A Tracker recomputes
+// only the backends whose inputs have changed. It does no I/O and reads no clock.
 package backends

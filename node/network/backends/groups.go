@@ -1,7 +1,6 @@
 package backends
 
 import (
-	"fmt"
 	"slices"
 
 	"muster/node/netmap"
@@ -13,7 +12,7 @@ import (
 const jobsFramework = "metronome"
 
 // Groups returns the map's entries for the groups that have settings.
-func Groups(in Input) map[string]*netmap.Group {
+func Groups(in Catalog) map[string]*netmap.Group {
 	out := map[string]*netmap.Group{}
 	for id, s := range in.Groups {
 		out[id] = &netmap.Group{
@@ -26,39 +25,16 @@ func Groups(in Input) map[string]*netmap.Group {
 	return out
 }
 
-// JobTasks returns the tasks of jobs and frameworks in isolated groups and Compose networks. Those of agents that have
-// not re-registered come from previous.
-func JobTasks(in Input, previous map[string]*netmap.JobTask) map[string]*netmap.JobTask {
-	out, awaited := map[string]*netmap.JobTask{}, in.awaitedNodes()
-	for id, t := range previous {
-		if awaited[t.Node] && (t.Group == "" || in.Groups[t.Group].Isolated) {
-			out[id] = t
-		}
-	}
-	for _, f := range in.View.Frameworks() {
-		info := f.GetFrameworkInfo()
-		if info.GetName() != jobsFramework && acl.GroupOf(info) == "" {
-			continue
-		}
-		for _, t := range in.View.Tasks(info.GetId().GetValue()) {
-			if entry := in.jobTask(info, t); entry != nil {
-				out[entry.Task] = entry
-			}
-		}
-	}
-	if len(out) == 0 {
+// jobTask returns the entry for a task of a job or framework in an isolated group or in Compose networks. It returns nil
+// for any other task, and for one without an address.
+func jobTask(t *mesos.Task, framework *mesos.FrameworkInfo, host Host, groups tenant.Groups) *netmap.JobTask {
+	if framework.GetName() != jobsFramework && acl.GroupOf(framework) == "" {
 		return nil
 	}
-	return out
-}
-
-// jobTask returns nil for a task that needs no rules or has no address.
-func (in Input) jobTask(framework *mesos.FrameworkInfo, t *mesos.Task) *netmap.JobTask {
 	path := tenant.PathOfTask(framework, t.GetTaskId().GetValue())
-	group, _ := in.Groups.Find(path)
-	host, known := in.Hosts[t.GetAgentId().GetValue()]
+	group, _ := groups.Find(path)
 	compose := netmap.ParseCompose(path, func(key string) string { return labelOf(t.GetLabels(), key) })
-	if !group.Isolated && !compose.HasNetworks() || !known {
+	if !group.Isolated && !compose.HasNetworks() {
 		return nil
 	}
 	e, reachable := endpointOf(t, host)
@@ -85,18 +61,21 @@ func (in Input) jobTask(framework *mesos.FrameworkInfo, t *mesos.Task) *netmap.J
 	return entry
 }
 
-// CheckIsolation returns an error for each service or job of an isolated group that has a task which no node filters.
-func CheckIsolation(m *netmap.Map, groups tenant.Groups) (problems []error) {
-	if len(groups) == 0 {
-		return nil
-	}
-	shared := m.SharedNode()
-	unfiltered := func(b netmap.Backend) bool { return !m.Ranges.Contains(b.Address) || shared != "" && b.Node != shared }
-	for _, s := range m.Workloads() {
-		if group, _ := groups.Find(s.ID); group.Isolated && slices.ContainsFunc(s.Backends, unfiltered) {
-			problems = append(problems, fmt.Errorf("%s is not isolated, because it runs outside the cluster network: "+
-				"use the network %s, on nodes that have cluster_network on", s.ID, bridgeNetwork))
+// checkIsolation adds a problem if o has a backend in an isolated group which no node filters.
+func (t *Tracker) checkIsolation(o *output) {
+	check := func(path string, b netmap.Backend) {
+		group, _ := t.groups.Find(path)
+		if group.Isolated && (!t.ranges.Contains(b.Address) || t.sharedNode != "" && b.Node != t.sharedNode) {
+			o.addProblem("%s is not isolated, because it runs outside the cluster network: "+
+				"use the network %s, on nodes that have cluster_network on", path, bridgeNetwork)
 		}
 	}
-	return problems
+	for _, b := range o.backends {
+		if s := t.declared[b.service]; s != nil {
+			check(s.ID, b.Backend)
+		}
+	}
+	if o.job != nil && o.job.Group != "" {
+		check(o.job.Path, o.job.Backend)
+	}
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"testing"
 
-	"muster/node/netmap"
 	"muster/offers/acl"
 	"muster/offers/tenant"
 )
@@ -29,8 +28,7 @@ func TestIsolationLimitsAllowFrom(t *testing.T) {
 	} {
 		in := input(t, acl.BuiltInPrincipal, running("outside", onHost, hostPort))
 		in.Groups, in.Definitions[0].AllowFrom = tenant.Groups{c.group.ID: c.group}, c.own
-		built, _ := Build(in)
-		problems := CheckIsolation(&netmap.Map{Services: built}, in.Groups)
+		built, problems := build(in)
 		if got := built["db.shop.muster"].AllowFrom; !slices.Equal(got, c.want) || len(problems) != c.problems {
 			t.Errorf("%+v: got allowFrom %v and the problems %v", c, got, problems)
 		}
@@ -47,7 +45,7 @@ func TestConfinedNodeReportsOnlyAddressesInItsBlocks(t *testing.T) {
 		host := in.Hosts["inside"]
 		host.Confined = true
 		in.Hosts["inside"] = host
-		built, _ := Build(in)
+		built, _ := build(in)
 		if got := built["db.shop.muster"].Backends[0].Address; got != netip.MustParseAddr(want) {
 			t.Errorf("%s: the backend is at %s, want %s", network, got, want)
 		}
@@ -58,7 +56,7 @@ func TestComposeServicesOfFormerTenantsAreMarked(t *testing.T) {
 	in := input(t, acl.BuiltInPrincipal)
 	in.Definitions[0].ComposeLabels = map[string]string{"muster.compose.project": "shop"}
 	in.Definitions[0].WasTenant = true
-	if built, _ := Build(in); !built["db.shop.muster"].Compose.Tenant {
+	if built, _ := build(in); !built["db.shop.muster"].Compose.Tenant {
 		t.Error("Tenant is not set")
 	}
 }
@@ -68,7 +66,7 @@ func TestComposeServicesOfTenantsAreMarked(t *testing.T) {
 		in := input(t, acl.BuiltInPrincipal)
 		in.Grants = acl.Grants{"ann": {Role: acl.Deployer, Group: group}}
 		in.Definitions[0].ComposeLabels = map[string]string{"muster.compose.project": "shop"}
-		if built, _ := Build(in); built["db.shop.muster"].Compose.Tenant != want {
+		if built, _ := build(in); built["db.shop.muster"].Compose.Tenant != want {
 			t.Errorf("with a deployer of %s, Tenant is not %v", group, want)
 		}
 	}

@@ -1,40 +1,59 @@
 package backends
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 
 	"muster/node/netmap"
 	"muster/node/netmap/exposed"
 	"muster/node/netmap/route"
+	"muster/node/network/replica"
 )
 
 // addKubernetes adds the Services of Kubernetes clusters. Each replaces a VIP label with its name, so that no framework
 // can add backends to it. A service keeps its ports and hosts; the cluster's controller reports such a conflict.
-func (b *builder) addKubernetes(in Input) {
-	if len(in.Kubernetes) == 0 {
+func addKubernetes(all map[string]*netmap.Service, kubernetes []exposed.Service) {
+	if len(kubernetes) == 0 {
 		return
 	}
-	claims, tasks := exposed.Claims{}, map[netip.Addr]bool{}
-	for _, s := range b.services {
+	claims := exposed.Claims{}
+	for _, s := range all {
 		claims.Add(s.ID, s.Published, s.Routes)
-		for _, backend := range s.Backends {
-			tasks[backend.Address] = true
-		}
 	}
-	for _, k := range in.Kubernetes {
-		s := &netmap.Service{
+	for _, k := range kubernetes {
+		all[k.Name] = &netmap.Service{
 			Name: k.Name, Kubernetes: true,
 			Published: slices.DeleteFunc(slices.Clone(k.Published), func(p route.Published) bool { return claims.PortOwner(p) != "" }),
 			Routes:    slices.DeleteFunc(slices.Clone(k.Routes), claims.HasRoute),
 		}
-		for _, e := range k.Endpoints {
-			if host := in.Hosts[e.Agent]; !host.Unreachable && host.mayHavePod(e.Address) && !tasks[e.Address] {
-				s.Backends = append(s.Backends, podBackend(e, host))
-			}
-		}
-		b.services[k.Name] = s
 	}
+}
+
+// setPods replaces the endpoints of all Kubernetes Services.
+func (t *Tracker) setPods(kubernetes []exposed.Service) {
+	next := map[string]*[]exposed.Endpoint{}
+	for _, k := range kubernetes {
+		next[k.Name] = &k.Endpoints
+	}
+	for name, endpoints := range replica.CompareValues(t.endpoints, next) {
+		service := owner{podSource, name}
+		t.removeSources(service)
+		if endpoints == nil {
+			continue
+		}
+		for i, e := range *endpoints {
+			t.addSource(&source{owner: service, id: fmt.Sprintf("%08d", i), agent: e.Agent, pod: &e})
+		}
+	}
+	t.endpoints = next
+}
+
+func (t *Tracker) derivePod(s *source) (o output) {
+	if host := t.hosts[s.agent]; !host.Unreachable && host.mayHavePod(s.pod.Address) && t.taskAddresses[s.pod.Address] == 0 {
+		o.backends = []namedBackend{{s.owner.name, podBackend(*s.pod, host)}}
+	}
+	return o
 }
 
 // mayHavePod keeps a kubelet from directing traffic to another machine, or to its own machine's programs.

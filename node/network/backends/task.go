@@ -114,16 +114,6 @@ func stateOf(t *mesos.Task) netmap.State {
 	return netmap.Unready
 }
 
-// IsStartingOrReady reports whether a task's state gives its clients no reason to stop using it. t may be nil.
-func IsStartingOrReady(t *mesos.Task) bool {
-	switch t.GetState() {
-	case mesos.TaskState_TASK_STAGING, mesos.TaskState_TASK_STARTING, mesos.TaskState_TASK_RUNNING:
-		status := lastStatus(t, isRunning)
-		return t != nil && (status == nil || status.Healthy == nil || *status.Healthy)
-	}
-	return false
-}
-
 func isRunning(s *mesos.TaskStatus) bool { return s.GetState() == mesos.TaskState_TASK_RUNNING }
 
 func hasNetworks(s *mesos.TaskStatus) bool { return len(s.GetContainerStatus().GetNetworkInfos()) > 0 }

@@ -12,20 +12,24 @@ import (
 // originSeparator joins a claimed site and the origin of a node that is not known to be there.
 const originSeparator = " via "
 
-// Confine sets the members whose reports are not trusted and the other members, each with the name under which it was
-// admitted.
-func (s *State) Confine(confined, trusted map[netmap.NodeID]string) {
-	s.confined, s.trusted = confined, trusted
+// Member holds the facts about a member that do not come from its report.
+type Member struct {
+	Name     string // the name under which it was admitted
+	Confined bool   // its reports are not trusted
+	Site     string // the site that an admin has assigned to it, if any
+	Offline  bool   // it may have lost its machine address to another node
 }
 
-// ConfirmSites sets the site that an admin has assigned to each confined member, if any.
-func (s *State) ConfirmSites(sites map[netmap.NodeID]string) { s.confirmedSites = sites }
-
-// IsConfined reports whether the last call of Confine confined a member.
-func (s *State) IsConfined(id netmap.NodeID) bool {
-	_, confined := s.confined[id]
-	return confined
+// SetMember adds or updates a member.
+func (s *State) SetMember(id netmap.NodeID, m Member) {
+	if s.members[id] != m {
+		s.members[id] = m
+		s.claims.stale.Add(id)
+	}
 }
+
+// IsConfined reports whether a member is confined.
+func (s *State) IsConfined(id netmap.NodeID) bool { return s.members[id].Confined }
 
 // sourceAddress returns node.Source. The stored address is kept, because a leader at another site cannot observe it.
 func sourceAddress(old *node, r Report, observed netip.Addr) netip.Addr {
@@ -40,8 +44,7 @@ func sourceAddress(old *node, r Report, observed netip.Addr) netip.Addr {
 
 // pinHostname keeps a confined node from changing its host name, which every task's DNS server resolves to the node.
 func (s *State) pinHostname(id netmap.NodeID, old, n *node) error {
-	name, confined := s.confined[id]
-	if !confined || old.Key == nil || n.Hostname == old.Hostname || n.Hostname == name {
+	if m := s.members[id]; !m.Confined || old.Key == nil || n.Hostname == old.Hostname || n.Hostname == m.Name {
 		return nil
 	}
 	claimed := n.Hostname
@@ -50,69 +53,54 @@ func (s *State) pinHostname(id netmap.NodeID, old, n *node) error {
 		"change it back, or remove the node and join again", old.Hostname, claimed)
 }
 
-// applyConfinement replaces the claims of confined nodes that could attract other nodes' traffic.
-func (s *State) applyConfinement(nodes map[netmap.NodeID]*netmap.Node) {
-	if len(s.confined) == 0 {
+// claimNames reserves a member's names, so that no other confined node can use them as its host name.
+func (s *State) claimNames(d *derivation) {
+	m := s.members[d.id]
+	if m.Confined {
+		d.claim(nameSubject(confinedName, m.Name), string(d.id))
 		return
 	}
-	fold := func(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }
-	owners := map[string]netmap.NodeID{}
-	for id, name := range s.confined {
-		owners[fold(name)] = max(id, owners[fold(name)])
+	names := []string{m.Name}
+	if n := s.nodes[d.id]; n != nil {
+		names = append(names, n.Name, n.Hostname)
 	}
-	for id, name := range s.trusted {
-		owners[fold(name)] = id
-	}
-	for id, n := range s.nodes {
-		if !s.IsConfined(id) {
-			owners[fold(n.Name)], owners[fold(n.Hostname)] = id, id
+	for _, name := range slices.Compact(names) {
+		if name != "" {
+			d.claim(nameSubject(trustedName, name), "")
 		}
 	}
-	for id, n := range nodes {
-		if n.Confined = s.IsConfined(id); !n.Confined {
-			continue
-		}
-		source := s.nodes[id].Source
-		n.Name, n.Unverified = s.confined[id], source != n.Machine
-		if owner, taken := owners[fold(n.Hostname)]; taken && owner != id {
-			n.Hostname = ""
-		}
-		n.Endpoints = slices.DeleteFunc(slices.Clone(n.Endpoints), func(e netip.AddrPort) bool {
-			return !e.Addr().IsGlobalUnicast() && e.Addr() != source
-		})
-	}
-	s.splitSites(nodes)
 }
 
-// splitSites lets a confined node share a site only with nodes of the same origin, because clients prefer the backends
-// at their own site. A node whose site an admin has confirmed stays there, whichever uplink it uses.
-func (s *State) splitSites(nodes map[netmap.NodeID]*netmap.Node) {
-	type place struct{ site, origin string }
-	trusted, last, mixed := map[place]bool{}, map[string]string{}, map[string]bool{}
-	for id, n := range nodes {
-		origins := s.origins(id)
-		if other, seen := last[n.Site]; seen && other != origins[0] {
-			mixed[n.Site] = true
-		}
-		last[n.Site] = origins[0]
-		if !n.Confined {
-			for _, origin := range append(origins, networkOf(n.Machine)) {
-				trusted[place{n.Site, origin}] = true
-			}
-		} else if site := s.confirmedSites[id]; site != "" && site == n.Site {
-			for _, origin := range origins {
-				trusted[place{n.Site, origin}] = true
-			}
-		}
+// applyConfinement replaces the parts of a confined node's report that could attract other nodes' traffic.
+func (s *State) applyConfinement(d *derivation, n *netmap.Node) {
+	source := s.nodes[d.id].Source
+	n.Confined, n.Name, n.Unverified = true, s.members[d.id].Name, source != n.Machine
+	if n.Hostname != "" && d.namesAnotherMember(n.Hostname) {
+		n.Hostname = ""
 	}
-	for id, n := range nodes {
-		if !n.Confined || !mixed[n.Site] && !strings.Contains(n.Site, originSeparator) {
-			continue
+	n.Endpoints = slices.DeleteFunc(slices.Clone(n.Endpoints), func(e netip.AddrPort) bool {
+		return !e.Addr().IsGlobalUnicast() && e.Addr() != source
+	})
+}
+
+// splitSite lets a confined node share a site only with nodes of the same origin, because clients prefer the backends
+// at their own site. A node whose site an admin has confirmed stays there, whichever uplink it uses.
+func (s *State) splitSite(d *derivation, n *netmap.Node) {
+	origins, all := s.origins(d.id), subject{kind: siteOrigins, name: n.Site}
+	trusted := func(origin string) subject { return subject{kind: trustedOrigin, name: n.Site, detail: origin} }
+	d.claim(all, origins[0])
+	if !n.Confined {
+		d.claim(trusted(networkOf(n.Machine)), "")
+	}
+	if !n.Confined || s.members[d.id].Site == n.Site {
+		for _, origin := range origins {
+			d.claim(trusted(origin), "")
 		}
-		origins := s.origins(id)
-		if !slices.ContainsFunc(origins, func(origin string) bool { return trusted[place{n.Site, origin}] }) {
-			n.Site += originSeparator + origins[0]
-		}
+		return
+	}
+	isTrusted := func(origin string) bool { return d.countValues(trusted(origin)) > 0 }
+	if (d.countValues(all) > 1 || strings.Contains(n.Site, originSeparator)) && !slices.ContainsFunc(origins, isTrusted) {
+		n.Site += originSeparator + origins[0]
 	}
 }
 

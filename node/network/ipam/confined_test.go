@@ -11,8 +11,9 @@ import (
 // registered.
 func securedState(t *testing.T) (*State, *netmap.Node) {
 	s := load(t, nil, "")
-	s.Confine(map[netmap.NodeID]string{"shop": "shop", "till": "till"},
-		map[netmap.NodeID]string{"office": "office", "cloud": "cloud"})
+	for name, confined := range map[string]bool{"shop": true, "till": true, "office": false, "cloud": false} {
+		s.SetMember(netmap.NodeID(name), Member{Name: name, Confined: confined})
+	}
 	r := report("office")
 	r.Hostname, r.Site = "db.corp", "hq"
 	return s, register(t, s, r, "192.168.1.10")
@@ -67,7 +68,8 @@ func TestConfinedNodesShareASiteOnlyBehindTheSameRouter(t *testing.T) {
 func TestConfirmedSiteSpansTwoUplinks(t *testing.T) {
 	for label, want := range map[string]bool{"north": true, "south": false, "": false} {
 		s, _ := securedState(t)
-		s.ConfirmSites(map[netmap.NodeID]string{"shop": "north", "till": label})
+		s.SetMember("shop", Member{Name: "shop", Confined: true, Site: "north"})
+		s.SetMember("till", Member{Name: "till", Confined: true, Site: label})
 		shop, till := report("shop"), report("till")
 		shop.Site, till.Site = "north", "north"
 		register(t, s, shop, "203.0.113.9")

@@ -3,8 +3,6 @@ package ipam
 import (
 	"net/netip"
 	"testing"
-
-	"muster/node/netmap"
 )
 
 func TestNodesWithTheSameAddressShareNoSite(t *testing.T) {
@@ -44,7 +42,7 @@ func TestOfflineNodeDoesNotMoveItsReplacementOutOfTheSite(t *testing.T) {
 		r.Site, r.Machine = "hq", netip.MustParseAddr("192.168.1.10")
 		register(t, s, r, "")
 	}
-	s.SetOffline(map[netmap.NodeID]bool{"old": true})
+	s.SetMember("old", Member{Offline: true})
 	if n := s.Nodes(); n["new"].Site != "hq" || n["old"].Site == "hq" {
 		t.Errorf("the new node is at %q and the old one at %q, want only the new one at hq", n["new"].Site, n["old"].Site)
 	}

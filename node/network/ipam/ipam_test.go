@@ -192,7 +192,7 @@ func TestRandomHistories(t *testing.T) {
 			"withdraw": func(t *rapid.T) { s.Withdraw(netmap.NodeID(name.Draw(t, "node"))) },
 			"remove": func(t *rapid.T) {
 				removed := netmap.NodeID(name.Draw(t, "node"))
-				s.RemoveFormerMembers(func(id netmap.NodeID) bool { return id != removed })
+				s.RemoveMember(removed)
 				delete(blocks, removed)
 			},
 			"vip": func(t *rapid.T) {

@@ -7,6 +7,8 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"iter"
+	"maps"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -60,6 +62,7 @@ func (s *State) putNode(id netmap.NodeID, n *node) {
 }
 
 func (s *State) deleteNode(id netmap.NodeID) {
+	s.claims.stale.Add(id)
 	n := s.nodes[id]
 	if n == nil {
 		return
@@ -140,58 +143,78 @@ func (s *State) freeBlock(preferred []netip.Prefix) (netip.Prefix, bool) {
 func (s *State) Withdraw(id netmap.NodeID) {
 	if n := s.nodes[id]; n != nil && !n.Off {
 		n.Off, s.changed[nodeKeys+string(id)] = true, true
+		s.claims.stale.Add(id)
 	}
 }
 
-// RemoveFormerMembers deletes the nodes that are no longer members, and frees their blocks.
-func (s *State) RemoveFormerMembers(isMember func(netmap.NodeID) bool) {
-	for id, n := range s.nodes {
-		if isMember(id) {
-			continue
-		}
+// RemoveMember deletes a node that is no longer a member, and frees its blocks.
+func (s *State) RemoveMember(id netmap.NodeID) {
+	if n := s.nodes[id]; n != nil {
 		for _, b := range n.Blocks {
 			delete(s.blocks, b)
 		}
-		s.deleteNode(id)
 		clear(s.fullRanges)
 		s.changed[nodeKeys+string(id)] = true
 	}
+	delete(s.members, id)
+	s.deleteNode(id)
 }
 
-// Nodes returns the nodes that take part in the network, without their agent IDs.
+// Registered iterates over the nodes that have a stored record.
+func (s *State) Registered() iter.Seq[netmap.NodeID] { return maps.Keys(s.nodes) }
+
+// Nodes returns the nodes that take part in the network, without their agent IDs. The caller must not modify the
+// result, which is valid until the next change.
 func (s *State) Nodes() map[netmap.NodeID]*netmap.Node {
-	ambiguous := s.ambiguousLANs()
-	out := make(map[netmap.NodeID]*netmap.Node, len(s.nodes))
-	for id, n := range s.nodes {
-		if !n.Off && len(n.Blocks) > 0 {
-			out[id] = &netmap.Node{
-				Name: n.Name, Hostname: n.Hostname, Key: n.Key, Blocks: n.Blocks, Machine: n.Machine, Ingress: n.Ingress,
-				Endpoints: n.endpoints(), NAT: n.NAT, Site: n.site(ambiguous[n.LAN]),
+	s.deriveStaleNodes()
+	return s.derived
+}
+
+// ChangedNodes returns the keys of Nodes that may have been added, changed or deleted since the last call.
+func (s *State) ChangedNodes() []netmap.NodeID {
+	s.deriveStaleNodes()
+	return s.changedNodes.Take()
+}
+
+func (s *State) deriveStaleNodes() {
+	for s.claims.stale.Len() > 0 {
+		for _, id := range s.claims.stale.Take() {
+			s.changedNodes.Add(id)
+			if n := s.claims.derive(id, s.deriveNode); n != nil {
+				s.derived[id] = n
+			} else {
+				delete(s.derived, id)
 			}
 		}
 	}
-	s.applyConfinement(out)
-	// Offline nodes move first, so that a machine that has replaced one of them stays at its site.
-	separateDuplicates(out, func(id netmap.NodeID) bool { return s.offline[id] })
-	separateDuplicates(out, func(id netmap.NodeID) bool { return !s.offline[id] })
-	return out
 }
 
-// ambiguousLANs returns the LAN identifiers that are reported from behind more than one NAT, and so belong to several
-// sites. The identifier includes the router's MAC address, which is the same at every site with VRRP and in some
-// clouds.
-func (s *State) ambiguousLANs() map[string]bool {
-	first, ambiguous := map[string]netip.Addr{}, map[string]bool{}
-	for _, n := range s.nodes {
-		if !n.NAT.IsValid() {
-			continue
-		}
-		if nat, seen := first[n.LAN]; seen && nat != n.NAT {
-			ambiguous[n.LAN] = true
-		}
-		first[n.LAN] = n.NAT
+// deriveNode returns a member's entry, or nil if it does not take part in the network.
+func (s *State) deriveNode(d *derivation) *netmap.Node {
+	s.claimNames(d)
+	n := s.nodes[d.id]
+	if n == nil {
+		return nil
 	}
-	return ambiguous
+	// A LAN that is reported from behind more than one NAT belongs to several sites. Its identifier includes the
+	// router's MAC address, which is the same at every site with VRRP and in some clouds.
+	routers := subject{kind: lanRouters, name: n.LAN}
+	if n.NAT.IsValid() {
+		d.claim(routers, n.NAT.String())
+	}
+	if n.Off || len(n.Blocks) == 0 {
+		return nil
+	}
+	out := &netmap.Node{
+		Name: n.Name, Hostname: n.Hostname, Key: n.Key, Blocks: n.Blocks, Machine: n.Machine, Ingress: n.Ingress,
+		Endpoints: n.endpoints(), NAT: n.NAT, Site: n.site(d.countValues(routers) > 1),
+	}
+	if s.IsConfined(d.id) {
+		s.applyConfinement(d, out)
+	}
+	s.splitSite(d, out)
+	separateDuplicate(d, out, s.members[d.id].Offline)
+	return out
 }
 
 func (n *node) site(byNAT bool) string {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"muster/node/netmap"
+	"muster/node/network/sets"
 )
 
 // Store is the name under which address allocations are kept in the replicated state.
@@ -34,9 +35,10 @@ type State struct {
 	usedVIP    map[[4]byte]bool
 	changed    map[string]bool // keys of the entries that Changes has not returned yet
 
-	confined, trusted map[netmap.NodeID]string // see Confine
-	confirmedSites    map[netmap.NodeID]string
-	offline           map[netmap.NodeID]bool // see SetOffline
+	members      map[netmap.NodeID]Member
+	claims       claimTable
+	derived      map[netmap.NodeID]*netmap.Node // see Nodes
+	changedNodes sets.Set[netmap.NodeID]        // see ChangedNodes
 }
 
 type ranges struct {
@@ -51,6 +53,7 @@ func Load(entries map[string][]byte, pool netip.Prefix) (*State, error) {
 		pool: pool, nodes: map[netmap.NodeID]*node{}, vips: map[string]vip{},
 		blocks: map[netip.Prefix]bool{}, usedVIP: map[[4]byte]bool{}, changed: map[string]bool{},
 		keyOwners: map[string]*node{}, routes: map[netip.Prefix]int{}, fullRanges: map[netip.Prefix]bool{},
+		members: map[netmap.NodeID]Member{}, claims: newClaimTable(), derived: map[netmap.NodeID]*netmap.Node{},
 	}
 	for key, value := range entries {
 		if err := s.load(key, value); err != nil {

@@ -14,11 +14,17 @@ import (
 // Apply returns the map that results from changing some entries of old. The result shares the unchanged nodes and
 // services with old. Unknown keys, which a later version may send, are ignored.
 func Apply(old *netmap.Map, changes Entries) (*netmap.Map, error) {
-	d := decoder{
-		next: *old, headers: map[string]*netmap.Service{}, backends: map[string]map[string]*netmap.Backend{},
+	d := decoder{next: *old, backends: map[string]map[string]*netmap.Backend{}}
+	d.next.Services = clone(old.Services)
+	if old.Nodes == nil || changes.hasPrefix(nodeKeys) {
+		d.next.Nodes = clone(old.Nodes)
 	}
-	d.next.Nodes, d.next.Services = clone(old.Nodes), clone(old.Services)
-	d.next.Groups, d.next.JobTasks = maps.Clone(old.Groups), maps.Clone(old.JobTasks)
+	if changes.hasPrefix(groupKeys) {
+		d.next.Groups = clone(old.Groups)
+	}
+	if changes.hasPrefix(jobTaskKeys) {
+		d.next.JobTasks = clone(old.JobTasks)
+	}
 	for key, value := range changes {
 		if isDeletion(value) {
 			value = json.RawMessage("null")
@@ -27,17 +33,30 @@ func Apply(old *netmap.Map, changes Entries) (*netmap.Map, error) {
 			return nil, fmt.Errorf("decode entry %q of the network map: %w", key, err)
 		}
 	}
-	for name, backends := range d.backends {
-		d.join(name, backends)
+	for name, changed := range d.backends {
+		if header := d.next.Services[name]; header != nil {
+			s := *header
+			s.Backends = applyBackends(cmp.Or(old.Services[name], header).Backends, changed)
+			d.next.Services[name] = &s
+		}
 	}
 	return &d.next, d.next.Check()
 }
 
-// decoder builds the next version of a network map from changed entries. While decoding, it keeps each changed service
-// separate from its backends, because they arrive as separate entries.
+func (e Entries) hasPrefix(prefix string) bool {
+	for key := range e {
+		if strings.HasPrefix(key, prefix) {
+			return true
+		}
+	}
+	return false
+}
+
+// decoder builds the next version of a network map from changed entries.
 type decoder struct {
-	next     netmap.Map
-	headers  map[string]*netmap.Service
+	next netmap.Map
+	// backends holds the changed backends of each changed service, with nil for a deletion. They are applied last,
+	// because a service and its backends arrive as separate entries.
 	backends map[string]map[string]*netmap.Backend
 }
 
@@ -46,52 +65,58 @@ func (d *decoder) decode(key string, value json.RawMessage) error {
 		return decodeInto(d.next.Nodes, netmap.NodeID(id), value)
 	}
 	if name, ok := strings.CutPrefix(key, serviceKeys); ok {
-		d.open(name)
-		return decodeInto(d.headers, name, value)
+		d.markChanged(name)
+		return decodeInto(d.next.Services, name, value)
 	}
 	if rest, ok := strings.CutPrefix(key, backendKeys); ok {
 		name, task, _ := strings.Cut(rest, "/")
-		d.open(name)
-		return decodeInto(d.backends[name], task, value)
+		d.markChanged(name)
+		var b *netmap.Backend
+		err := json.Unmarshal(value, &b)
+		d.backends[name][task] = b
+		return err
 	}
 	if id, ok := strings.CutPrefix(key, groupKeys); ok {
-		return decodeIntoOptional(&d.next.Groups, id, value)
+		return decodeInto(d.next.Groups, id, value)
 	}
 	if id, ok := strings.CutPrefix(key, jobTaskKeys); ok {
-		return decodeIntoOptional(&d.next.JobTasks, id, value)
+		return decodeInto(d.next.JobTasks, id, value)
 	}
 	if key == scopeKey {
 		d.next.Scope = nil
 		return json.Unmarshal(value, &d.next.Scope)
 	}
-	if key == rangesKey {
+	if key == RangesKey {
 		d.next.Ranges = netmap.Ranges{}
 		return json.Unmarshal(value, &d.next.Ranges)
 	}
 	return nil
 }
 
-// open separates a service from its backends, so that they can be changed individually. It is called before the first
-// change to the service.
-func (d *decoder) open(name string) {
+// markChanged records that a service or one of its backends changes.
+func (d *decoder) markChanged(name string) {
 	if d.backends[name] == nil {
-		header, backends := split(d.next.Services[name])
-		d.headers[name], d.backends[name] = header, clone(backends)
+		d.backends[name] = map[string]*netmap.Backend{}
 	}
 }
 
-// join recombines a changed service with its backends and stores it in the map.
-func (d *decoder) join(name string, backends map[string]*netmap.Backend) {
-	s := d.headers[name]
-	if s == nil {
-		delete(d.next.Services, name)
-		return
+func applyBackends(old []netmap.Backend, changed map[string]*netmap.Backend) []netmap.Backend {
+	next := make([]netmap.Backend, 0, len(old)+len(changed))
+	for _, b := range old {
+		if _, replaced := changed[b.Task]; !replaced {
+			next = append(next, b)
+		}
 	}
-	for _, b := range backends {
-		s.Backends = append(s.Backends, *b)
+	for _, b := range changed {
+		if b != nil {
+			next = append(next, *b)
+		}
 	}
-	slices.SortFunc(s.Backends, func(a, b netmap.Backend) int { return cmp.Compare(a.Task, b.Task) })
-	d.next.Services[name] = s
+	if len(next) == 0 {
+		return nil
+	}
+	slices.SortFunc(next, func(a, b netmap.Backend) int { return cmp.Compare(a.Task, b.Task) })
+	return next
 }
 
 // decodeInto sets m[key] to the decoded value, or deletes the key if the value is null.
@@ -102,14 +127,6 @@ func decodeInto[K comparable, V any](m map[K]*V, key K, value json.RawMessage) e
 		delete(m, key)
 	}
 	return err
-}
-
-// decodeIntoOptional is like decodeInto for a map that may be nil.
-func decodeIntoOptional[V any](m *map[string]*V, key string, value json.RawMessage) error {
-	if *m == nil {
-		*m = map[string]*V{}
-	}
-	return decodeInto(*m, key, value)
 }
 
 // clone is like maps.Clone, but never returns nil.

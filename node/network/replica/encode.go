@@ -3,8 +3,6 @@ package replica
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 
@@ -14,7 +12,7 @@ import (
 // Key prefixes of the map's entries. Each backend has its own entry, so that a change to one instance of a large
 // service does not resend all instances.
 const (
-	rangesKey   = "ranges"
+	RangesKey   = "ranges"
 	scopeKey    = "scope" // only in a partial map
 	nodeKeys    = "n/"    // followed by the node ID
 	serviceKeys = "s/"    // followed by the name; the value has no backends
@@ -35,14 +33,8 @@ func BackendKey(service, task string) string { return backendKeys + service + "/
 // JobTaskKey returns the key of a job task's entry.
 func JobTaskKey(task string) string { return jobTaskKeys + task }
 
-// CommonKeys returns the keys of the ranges and the groups.
-func CommonKeys(m *netmap.Map) []string {
-	keys := []string{rangesKey}
-	for id := range m.Groups {
-		keys = append(keys, groupKeys+id)
-	}
-	return keys
-}
+// GroupKey returns the key of a group's entry.
+func GroupKey(id string) string { return groupKeys + id }
 
 // SetScope marks the entries as a partial map.
 func (e Entries) SetScope(s *netmap.Scope) {
@@ -85,72 +77,4 @@ func (get getter) hasUrgentService(key string) bool {
 	name, _, _ := strings.Cut(strings.TrimPrefix(key, backendKeys), "/")
 	service := get(ServiceKey(name))
 	return slices.ContainsFunc(urgentFields, func(field []byte) bool { return bytes.Contains(service, field) })
-}
-
-// Diff returns the entries that differ between two versions of a map.
-func Diff(old, next *netmap.Map) (Entries, error) {
-	changed := map[string]any{}
-	if !reflect.DeepEqual(old.Ranges, next.Ranges) {
-		changed[rangesKey] = next.Ranges
-	}
-	if !reflect.DeepEqual(old.Scope, next.Scope) {
-		changed[scopeKey] = next.Scope
-	}
-	diffValues(changed, nodeKeys, old.Nodes, next.Nodes)
-	diffValues(changed, groupKeys, old.Groups, next.Groups)
-	diffValues(changed, jobTaskKeys, old.JobTasks, next.JobTasks)
-	for name, s := range old.Services {
-		if next.Services[name] == nil {
-			diffService(changed, name, s, nil)
-		}
-	}
-	for name, s := range next.Services {
-		if s != old.Services[name] {
-			diffService(changed, name, old.Services[name], s)
-		}
-	}
-	out := make(Entries, len(changed))
-	for key, value := range changed {
-		var err error
-		if out[key], err = json.Marshal(value); err != nil {
-			return nil, fmt.Errorf("encode entry %q of the network map: %w", key, err)
-		}
-	}
-	return out, nil
-}
-
-// diffService adds the differences between two versions of a service, either of which may be nil.
-func diffService(changed map[string]any, name string, old, next *netmap.Service) {
-	oldHeader, oldBackends := split(old)
-	header, backends := split(next)
-	if !reflect.DeepEqual(oldHeader, header) {
-		changed[serviceKeys+name] = header
-	}
-	diffValues(changed, backendKeys+name+"/", oldBackends, backends)
-}
-
-// split returns a service without its backends, and its backends by task ID.
-func split(s *netmap.Service) (*netmap.Service, map[string]*netmap.Backend) {
-	if s == nil {
-		return nil, nil
-	}
-	header, backends := *s, make(map[string]*netmap.Backend, len(s.Backends))
-	for i := range s.Backends {
-		backends[s.Backends[i].Task] = &s.Backends[i]
-	}
-	header.Backends = nil
-	return &header, backends
-}
-
-func diffValues[K ~string, V any](changed map[string]any, prefix string, old, next map[K]*V) {
-	for key := range old {
-		if next[key] == nil {
-			changed[prefix+string(key)] = nil
-		}
-	}
-	for key, value := range next {
-		if value != old[key] && !reflect.DeepEqual(value, old[key]) {
-			changed[prefix+string(key)] = value
-		}
-	}
 }

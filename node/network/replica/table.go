@@ -18,14 +18,9 @@ const numBuckets = 64
 // Entries holds encoded parts of a map by key. In a set of changes, a nil or null value deletes its entry.
 type Entries map[string]json.RawMessage
 
-// Table holds all entries of one version of the map. It is immutable, and versions share their unchanged buckets. The
+// Table holds all entries of one version of the map. It is immutable, and versions share their unchanged entries. The
 // zero value is an empty table.
-type Table struct{ buckets [numBuckets]*bucket }
-
-type bucket struct {
-	entries Entries
-	digest  uint64 // XOR of the entries' hashes
-}
+type Table struct{ buckets [numBuckets]*trie }
 
 // Update turns one Table into another.
 type Update struct {
@@ -43,50 +38,44 @@ func bucketOf(key string) int {
 }
 
 func hashOf(key string, value []byte) uint64 {
-	sum := sha256.Sum256(append([]byte(key+"\x00"), value...))
+	var buffer [512]byte // avoids an allocation for most entries
+	sum := sha256.Sum256(append(append(append(buffer[:0], key...), 0), value...))
 	return binary.BigEndian.Uint64(sum[:])
 }
 
 func isDeletion(value json.RawMessage) bool { return value == nil || string(value) == "null" }
 
-func (t *Table) bucket(i int) bucket {
-	if t.buckets[i] == nil {
-		return bucket{}
-	}
-	return *t.buckets[i]
-}
+func (t *Table) bucket(i int) trie { return t.buckets[i].orEmpty() }
 
 // Len returns the number of entries.
 func (t *Table) Len() (n int) {
 	for i := range numBuckets {
-		n += len(t.bucket(i).entries)
+		n += t.bucket(i).size
 	}
 	return n
 }
 
 // Get returns the value of an entry, or nil.
-func (t *Table) Get(key string) json.RawMessage { return t.bucket(bucketOf(key)).entries[key] }
+func (t *Table) Get(key string) json.RawMessage {
+	return t.buckets[bucketOf(key)].get(key, pathOf(key), 0)
+}
 
 // WithChanges returns a table with the changes applied.
 func (t *Table) WithChanges(changes Entries) *Table {
 	if len(changes) == 0 {
 		return t
 	}
-	next := &Table{t.buckets}
+	var byBucket [numBuckets][]*entry
 	for key, value := range changes {
-		i := bucketOf(key)
-		if next.buckets[i] == t.buckets[i] {
-			next.buckets[i] = &bucket{entries: Entries{}, digest: t.bucket(i).digest}
-			maps.Copy(next.buckets[i].entries, t.bucket(i).entries)
-		}
-		b := next.buckets[i]
-		if old, exists := b.entries[key]; exists {
-			b.digest ^= hashOf(key, old)
-			delete(b.entries, key)
-		}
+		e, i := &entry{key: key, path: pathOf(key)}, bucketOf(key)
 		if !isDeletion(value) {
-			b.entries[key], b.digest = value, b.digest^hashOf(key, value)
+			e.value, e.digest = value, hashOf(key, value)
 		}
+		byBucket[i] = append(byBucket[i], e)
+	}
+	next := &Table{}
+	for i, b := range t.buckets {
+		next.buckets[i] = b.withChanges(byBucket[i], 0)
 	}
 	return next
 }
@@ -99,19 +88,24 @@ func (t *Table) UpdateSince(old *Table) Update {
 // Difference yields the entries of an update that turns old into t and resets the given buckets.
 func (t *Table) Difference(old *Table, reset []int) iter.Seq2[string, json.RawMessage] {
 	return func(yield func(string, json.RawMessage) bool) {
-		for i := range numBuckets {
-			from, to := old.bucket(i), t.bucket(i)
+		for i, from := range old.buckets {
 			if slices.Contains(reset, i) {
-				from = bucket{}
+				from = nil
 			}
-			if from.digest == to.digest {
-				continue
+			if !t.buckets[i].difference(from, 0, yield) {
+				return
 			}
-			for key, value := range to.entries.difference(from.entries) {
-				if !yield(key, value) {
-					return
-				}
-			}
+		}
+	}
+}
+
+// Apply changes e in place.
+func (e Entries) Apply(changes Entries) {
+	for key, value := range changes {
+		if isDeletion(value) {
+			delete(e, key)
+		} else {
+			e[key] = value
 		}
 	}
 }
@@ -147,31 +141,52 @@ func (t *Table) Digests() (out []byte) {
 
 // UpdateFromDigests returns the update that turns the table with the given digests into t.
 func (t *Table) UpdateFromDigests(digests []byte) Update {
-	u := Update{Entries: Entries{}}
-	for i := range numBuckets {
-		if len(digests) != 8*numBuckets || binary.BigEndian.Uint64(digests[8*i:]) != t.bucket(i).digest {
-			u.Reset = append(u.Reset, i)
-			maps.Copy(u.Entries, t.bucket(i).entries)
+	reset := differingBuckets(t.Digests(), digests)
+	return Update{Reset: reset, Entries: maps.Collect(t.Difference(t, reset))}
+}
+
+// Digests is like Table.Digests.
+func (e Entries) Digests() []byte {
+	out := make([]byte, 8*numBuckets)
+	for key, value := range e {
+		digest := out[8*bucketOf(key):]
+		binary.BigEndian.PutUint64(digest, binary.BigEndian.Uint64(digest)^hashOf(key, value))
+	}
+	return out
+}
+
+// UpdateFromDigests is like Table.UpdateFromDigests.
+func (e Entries) UpdateFromDigests(digests []byte) Update {
+	u := Update{Reset: differingBuckets(e.Digests(), digests), Entries: Entries{}}
+	for key, value := range e {
+		if slices.Contains(u.Reset, bucketOf(key)) {
+			u.Entries[key] = value
 		}
 	}
 	return u
+}
+
+func differingBuckets(own, other []byte) (buckets []int) {
+	for i := range numBuckets {
+		if len(other) != len(own) || !bytes.Equal(own[8*i:][:8], other[8*i:][:8]) {
+			buckets = append(buckets, i)
+		}
+	}
+	return buckets
 }
 
 // Changes returns the entries of t that an update would add, modify or delete. Entries that keep their value are
 // omitted.
 func (t *Table) Changes(u Update) Entries {
 	changes := Entries{}
-	for _, i := range u.Reset {
-		if i < 0 || i >= numBuckets {
-			continue
-		}
-		for key := range t.bucket(i).entries {
-			changes[key] = nil
-		}
+	for key := range t.Difference(t, u.Reset) {
+		changes[key] = nil
 	}
 	for key, value := range u.Entries {
-		if changes[key] = value; bytes.Equal(t.Get(key), value) {
+		if old := t.Get(key); bytes.Equal(old, value) || old == nil && isDeletion(value) {
 			delete(changes, key)
+		} else {
+			changes[key] = value
 		}
 	}
 	return changes

@@ -1,17 +1,16 @@
 package subset
 
 import (
+	"cmp"
 	"hash/maphash"
-	"maps"
-	"net/netip"
-	"slices"
+	"runtime"
+	"strings"
+	"sync"
 
 	"muster/node/netmap"
 	"muster/node/network/replica"
-	"muster/p2p/tunnel"
+	"muster/node/network/sets"
 )
-
-const maxHostDomains = 64
 
 // Topic identifies a list in the Index. A selection can change only if one of the topics that it has read changes.
 type Topic struct {
@@ -24,7 +23,7 @@ type kind uint8
 
 // The comments give the meaning of Topic.of, and the content.
 const (
-	everywhere    kind = iota // the voters, and the services with literal VIPs or published ports
+	everywhere    kind = iota // the common entries, the voters, and services with literal VIPs or published ports
 	ingressNodes              // the nodes that run the ingress
 	byKey                     // a netmap.Key: the nodes and workloads that it names
 	byMachine                 // an address: the site's nodes that have it
@@ -38,173 +37,207 @@ const (
 	servicePools              // a large service: its pools at the site, or in the cluster
 	sparePools                // a pool: the pool of its tasks outside the site
 	poolTasks                 // a pool: the tasks of a cell
-	unknownTasks              // has a digest while the leader does not know the tasks of some node
 	inDomain                  // a domain: the services directly in it
-	belowDomain               // a domain: one service at any depth
+	belowDomain               // a domain: the services at any depth
 	usedTLDs                  // a domain: its entry in netmap.Scope.TLDs
 	belowPath                 // an entry of allowFrom: the workloads that it matches
 	admitting                 // an entry of allowFrom: the workloads that have it
 )
 
-// list is the content of a topic.
-type list struct {
-	digest    uint64 // covers everything that a selection can read from the list
-	nodes     []*node
-	workloads []*workload
-	tasks     []*task
-	pools     []pool
-	labels    []string
-	cells     uint32
+func keyTopic(k netmap.Key) Topic { return Topic{kind: byKey, of: string(k)} }
+
+func compareTopics(a, b Topic) int {
+	if a.kind != b.kind {
+		return cmp.Compare(a.kind, b.kind)
+	}
+	return cmp.Or(strings.Compare(a.of, b.of), strings.Compare(a.site, b.site), cmp.Compare(a.cell, b.cell))
 }
 
-type node struct {
-	*netmap.Node
-	id     netmap.NodeID
-	entry  string
+// list is the content of a topic.
+type list struct {
+	topic     Topic
+	digest    uint64 // the sum of the digests of everything that a selection can read from the list
+	nodes     sets.Set[*node]
+	workloads sets.Set[*workload]
+	tasks     sets.Set[*task]
+	pools     sets.Set[*pool]
+	labels    []string
+}
+
+// entry is an encoded entry of the map. The zero value stands for none.
+type entry struct {
+	key    string
+	value  []byte
 	digest uint64
 }
 
-// Index holds one version of the whole map, arranged by topic. It is immutable.
+// Index holds the whole map, arranged by topic. It is safe for concurrent use.
 type Index struct {
-	table       *replica.Table
-	lists       map[Topic]*list
-	nodes       map[netmap.NodeID]*node
-	common      []string // the entries that every node gets
-	hostDomains []string
-	hostLabels  int
+	mu     sync.RWMutex
+	lists  map[Topic]*list
+	ranges netmap.Ranges
+	common map[string]entry // the ranges and the groups, which every node gets
+
+	nodes     map[netmap.NodeID]*node
+	voters    []netmap.NodeID
+	counts    nodeCounts
+	summary   nodeSummary
+	siteCells map[string]uint32 // only for the sites that are split
+
+	workloads   map[workloadID]*workload
+	tlds        sets.Counts[string] // see countTLDs
+	tasks       map[string]*task    // by the key of the entry
+	tasksByNode sets.Multi[netmap.NodeID, *task]
+	pools       map[poolClass]*pool
+
+	idleSelectors chan *selector
+	pendingUpdate
+}
+
+// pendingUpdate is the state of one call of Apply.
+type pendingUpdate struct {
+	table          *replica.Table
+	edited         map[*list]uint64 // the digest that each list had before
+	staleWorkloads sets.Set[*workload]
+	staleTasks     sets.Set[*task]
+	stalePools     sets.Set[*pool]
 }
 
 var seed = maphash.MakeSeed()
 
 func hash[T comparable](v T) uint64 { return maphash.Comparable(seed, v) }
 
-func keyTopic(k netmap.Key) Topic { return Topic{kind: byKey, of: string(k)} }
-
 // NewIndex indexes a whole map. table holds its entries.
 func NewIndex(m *netmap.Map, table *replica.Table, voters []netmap.NodeID) *Index {
 	x := &Index{
-		table: table, lists: make(map[Topic]*list, 6*len(m.Nodes)), nodes: make(map[netmap.NodeID]*node, len(m.Nodes)),
-		common: replica.CommonKeys(m),
+		lists: map[Topic]*list{}, common: map[string]entry{}, nodes: map[netmap.NodeID]*node{},
+		counts:    nodeCounts{sites: sets.Counts[string]{}, hostDomains: sets.Counts[string]{}, hostLabels: sets.Counts[int]{}},
+		workloads: map[workloadID]*workload{}, tlds: sets.Counts[string]{}, tasks: map[string]*task{},
+		tasksByNode: sets.Multi[netmap.NodeID, *task]{}, pools: map[poolClass]*pool{},
+		idleSelectors: make(chan *selector, runtime.NumCPU()),
 	}
-	x.hostDomains, x.hostLabels = summarizeHostnames(m)
-	common := x.edit(Topic{kind: everywhere})
-	common.digest = hash(x.hostLabels)
-	for _, entry := range x.common {
-		common.digest += x.digest(entry)
-	}
-	for _, domain := range x.hostDomains {
-		common.digest += hash(domain)
-	}
-	x.splitSites(m, voters)
-	for id, n := range m.Nodes {
-		x.addNode(m.Ranges, id, n)
-	}
-	for _, id := range voters {
-		if n := x.nodes[id]; n != nil {
-			common.addNode(n)
-		}
-	}
-	x.addWorkloads(m)
+	x.Apply(replica.Compare(&netmap.Map{}, m), table, voters)
 	return x
 }
 
-// Differs reports whether a topic has different content in the two indexes.
-func (x *Index) Differs(old *Index, t Topic) bool { return x.get(t).digest != old.get(t).digest }
+// ChangedTopics is the set of topics whose content an update has changed.
+type ChangedTopics map[Topic]bool
 
-// NodeDiffers reports whether a node or its tasks differ between the two indexes.
-func (x *Index) NodeDiffers(old *Index, id netmap.NodeID) bool {
-	return x.Differs(old, keyTopic(netmap.NodeKey(id))) || x.Differs(old, Topic{kind: nodeTasks, of: string(id)})
+// HasNode reports whether a node or its tasks have changed.
+func (c ChangedTopics) HasNode(id netmap.NodeID) bool {
+	return c[keyTopic(netmap.NodeKey(id))] || c[Topic{kind: nodeTasks, of: string(id)}]
 }
 
-func (x *Index) digest(entry string) uint64 {
-	return hash([2]uint64{hash(entry), maphash.Bytes(seed, x.table.Get(entry))})
+// Apply updates the index to the next version of the map, whose entries are in table.
+func (x *Index) Apply(d replica.Delta, table *replica.Table, voters []netmap.NodeID) ChangedTopics {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.pendingUpdate = pendingUpdate{table: table, edited: map[*list]uint64{}}
+	defer func() { x.pendingUpdate = pendingUpdate{} }()
+	if d.Ranges != nil {
+		x.applyRanges(*d.Ranges)
+	}
+	for id := range d.Groups {
+		x.applyCommonEntry(replica.GroupKey(id))
+	}
+	x.applyNodes(d.Nodes, voters)
+	x.applyServices(d.Services)
+	x.applyTasks(d)
+	for _, w := range x.staleWorkloads.Items() {
+		x.updateWorkload(w)
+	}
+	for _, t := range x.staleTasks.Items() {
+		x.unlistTask(t)
+		x.listTask(t)
+	}
+	for _, p := range x.stalePools.Items() {
+		x.updatePool(p)
+	}
+	changed := ChangedTopics{}
+	for l, before := range x.edited {
+		if l.digest != before {
+			changed[l.topic] = true
+		}
+		if l.digest == 0 {
+			delete(x.lists, l.topic)
+		}
+	}
+	return changed
+}
+
+// Map returns a copy of the indexed map, without its groups.
+func (x *Index) Map() *netmap.Map {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	m := &netmap.Map{
+		Ranges: x.ranges, Nodes: map[netmap.NodeID]*netmap.Node{}, Services: map[string]*netmap.Service{},
+		JobTasks: map[string]*netmap.JobTask{},
+	}
+	for id, n := range x.nodes {
+		m.Nodes[id] = n.Node
+	}
+	byService := map[*workload][]netmap.Backend{}
+	for _, t := range x.tasks {
+		if w := t.workload; w.isJob {
+			m.JobTasks[t.Task] = &netmap.JobTask{Backend: *t.Backend, Path: w.name, Group: w.group, Compose: t.jobCompose}
+		} else {
+			byService[w] = append(byService[w], *t.Backend)
+		}
+	}
+	for _, w := range x.workloads {
+		if !w.isJob {
+			m.Services[w.name] = w.WithBackends(byService[w])
+		}
+	}
+	return m
+}
+
+func (x *Index) applyRanges(next netmap.Ranges) {
+	for _, t := range x.tasks {
+		if x.ranges.Contains(t.Address) != next.Contains(t.Address) {
+			x.staleTasks.Add(t)
+		}
+	}
+	for id, w := range x.workloads {
+		if x.ranges.IsVIP(w.VIP) != next.IsVIP(w.VIP) {
+			x.unlistWorkload(x.editWorkload(id))
+		}
+	}
+	x.ranges = next
+	x.applyCommonEntry(replica.RangesKey)
+}
+
+func (x *Index) applyCommonEntry(key string) {
+	e := x.readEntry(key)
+	x.edit(Topic{kind: everywhere}).digest += e.digest - x.common[key].digest
+	if e.value == nil {
+		delete(x.common, key)
+	} else {
+		x.common[key] = e
+	}
+}
+
+func (x *Index) readEntry(key string) entry {
+	value := x.table.Get(key)
+	if value == nil {
+		return entry{}
+	}
+	return entry{key, value, hash([2]uint64{hash(key), maphash.Bytes(seed, value)})}
 }
 
 var emptyList list
 
-func (x *Index) get(t Topic) *list {
-	if l := x.lists[t]; l != nil {
-		return l
-	}
-	return &emptyList
-}
+func (x *Index) get(t Topic) *list { return cmp.Or(x.lists[t], &emptyList) }
 
+// edit returns a list that the caller is about to change.
 func (x *Index) edit(t Topic) *list {
 	l := x.lists[t]
 	if l == nil {
-		l = &list{}
+		l = &list{topic: t}
 		x.lists[t] = l
 	}
+	if _, edited := x.edited[l]; !edited {
+		x.edited[l] = l.digest
+	}
 	return l
-}
-
-func (l *list) addNode(n *node) { l.nodes, l.digest = append(l.nodes, n), l.digest+n.digest }
-func (l *list) addTask(t *task) { l.tasks, l.digest = append(l.tasks, t), l.digest+t.digest }
-
-func (l *list) addWorkload(w *workload) {
-	l.workloads, l.digest = append(l.workloads, w), l.digest+w.digest
-}
-
-// cellsFor returns the number of cells for a number of nodes. It is a power of two, so that it rarely changes.
-func cellsFor(nodes int) uint32 {
-	cells := uint32(1)
-	for int(cells)*netmap.CellSize < nodes {
-		cells *= 2
-	}
-	return cells
-}
-
-// splitSites splits the large sites that have a voter. Any other site could fetch nothing while its uplink is down.
-func (x *Index) splitSites(m *netmap.Map, voters []netmap.NodeID) {
-	sizes := map[string]int{}
-	for _, n := range m.Nodes {
-		sizes[n.Site]++
-	}
-	for _, id := range voters {
-		if n := m.Nodes[id]; n != nil && sizes[n.Site] > netmap.CellSize {
-			cells := cellsFor(sizes[n.Site])
-			x.lists[Topic{kind: siteLayout, site: n.Site}] = &list{cells: cells, digest: uint64(cells)}
-		}
-	}
-}
-
-// siteCells returns zero for a site that is not split.
-func (x *Index) siteCells(site string) uint32 {
-	return x.get(Topic{kind: siteLayout, site: site}).cells
-}
-
-func (x *Index) addNode(ranges netmap.Ranges, id netmap.NodeID, mapped *netmap.Node) {
-	n := &node{Node: mapped, id: id, entry: replica.NodeKey(id)}
-	x.nodes[id], n.digest = n, x.digest(n.entry)
-	if n.TasksUnknown {
-		x.edit(Topic{kind: unknownTasks}).digest = 1
-	}
-	keyID := tunnel.KeyID(n.Key)
-	keys := []netmap.Key{netmap.NodeKey(id), netmap.HostKey(n.Hostname), netmap.SenderKey(keyID[:])}
-	for _, block := range n.Blocks {
-		keys = append(keys, ranges.AddressKey(block.Addr()))
-	}
-	for _, k := range keys {
-		x.edit(keyTopic(k)).addNode(n)
-	}
-	x.edit(Topic{kind: byMachine, of: n.Machine.String(), site: n.Site}).addNode(n)
-	x.edit(Topic{kind: siteNodes, site: n.Site, cell: id.Cell(x.siteCells(n.Site))}).addNode(n)
-	if n.Ingress {
-		x.edit(Topic{kind: ingressNodes}).addNode(n)
-	}
-}
-
-// summarizeHostnames returns the HostDomains and HostLabels of a netmap.Scope.
-func summarizeHostnames(m *netmap.Map) (_ []string, labels int) {
-	domains := map[string]bool{}
-	for _, n := range m.Nodes {
-		if _, notAddress := netip.ParseAddr(n.Hostname); notAddress != nil && n.Hostname != "" {
-			domains[netmap.HostDomain(n.Hostname)] = true
-			labels = max(labels, netmap.CountLabels(n.Hostname))
-		}
-	}
-	if len(domains) > maxHostDomains {
-		return []string{netmap.AnyDomain}, labels
-	}
-	return slices.Sorted(maps.Keys(domains)), labels
 }

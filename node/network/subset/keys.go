@@ -33,8 +33,8 @@ func (s *selector) addKeys(keys ...netmap.Key) {
 
 func (s *selector) addKey(k netmap.Key) {
 	found := s.read(keyTopic(k))
-	s.addTasks(found.tasks...)
-	for _, w := range found.workloads {
+	s.addTasks(found.tasks.Items()...)
+	for _, w := range found.workloads.Items() {
 		s.addService(w)
 	}
 	switch kind, value := k.Split(); kind {
@@ -47,30 +47,30 @@ func (s *selector) addKey(k netmap.Key) {
 	case netmap.KindProject:
 		s.addDomain(netmap.ServiceName(value))
 	case netmap.KindNetwork:
-		for _, w := range found.workloads {
+		for _, w := range found.workloads.Items() {
 			s.addDomain(netmap.ServiceName(w.Compose.Group)) // a service there can hide an alias
 		}
 	case netmap.KindAddress:
-		for _, n := range found.nodes {
+		for _, n := range found.nodes.Items() {
 			s.addNodes(n)
 			s.addHost(n.Hostname) // an ambiguous host name has no reverse record
 		}
 	default:
-		s.addNodes(found.nodes...)
+		s.addNodes(found.nodes.Items()...)
 	}
 }
 
 // addDerivedName adds the group, node or instance that has a name.
 func (s *selector) addDerivedName(name string) {
-	for _, w := range s.read(Topic{kind: belowDomain, of: name}).workloads {
-		s.addEntry(w.entry)
+	if below := s.read(Topic{kind: belowDomain, of: name}).workloads.Items(); len(below) > 0 {
+		s.addEntry(slices.MinFunc(below, func(a, b *workload) int { return cmp.Compare(a.name, b.name) }).entry)
 	}
 	first, parent, _ := strings.Cut(name, ".")
 	if parent == netmap.ServiceDomain {
 		s.addHost(first)
 	}
 	if index, err := strconv.Atoi(first); err == nil {
-		for _, t := range s.read(Topic{kind: allTasks, of: parent}).tasks {
+		for _, t := range s.read(Topic{kind: allTasks, of: parent}).tasks.Items() {
 			if t.Index != nil && *t.Index == index {
 				s.addTasks(t)
 			}
@@ -84,7 +84,7 @@ func (s *selector) addHost(name string) {
 		return
 	}
 	s.hosts[name] = true
-	nodes := slices.Clone(s.read(keyTopic(netmap.HostKey(name))).nodes)
+	nodes := slices.Clone(s.read(keyTopic(netmap.HostKey(name))).nodes.Items())
 	slices.SortFunc(nodes, func(a, b *node) int { return cmp.Compare(a.id, b.id) })
 	counts := map[bool]int{}
 	for _, n := range nodes {
@@ -101,10 +101,10 @@ func (s *selector) addListeners(address string) {
 	if err != nil {
 		return // nothing has this address
 	}
-	owners := s.read(keyTopic(netmap.Ranges{}.AddressKey(ip))).nodes
-	for _, n := range slices.Concat(owners, s.read(Topic{kind: byMachine, of: address, site: s.site}).nodes) {
+	owners := s.read(keyTopic(netmap.Ranges{}.AddressKey(ip))).nodes.Items()
+	for _, n := range slices.Concat(owners, s.read(Topic{kind: byMachine, of: address, site: s.site}).nodes.Items()) {
 		s.addNodes(n)
-		for _, t := range s.read(Topic{kind: nodeTasks, of: string(n.id)}).tasks {
+		for _, t := range s.read(Topic{kind: nodeTasks, of: string(n.id)}).tasks.Items() {
 			if ip == t.Address || ip == n.Address() || ip == n.Machine {
 				s.addTasks(t)
 			}

@@ -5,76 +5,181 @@ import (
 	"slices"
 
 	"muster/node/netmap"
+	"muster/node/network/sets"
 )
 
 // maxPortSets limits the sets of virtual ports that get their own pools. There are two during an update that changes a
 // port, but one for each task if the ports are random.
 const maxPortSets = 8
 
+func (w *workload) hasPoolsByPorts() bool { return w.large && len(w.portSets) <= maxPortSets }
+
+// poolClass holds the properties that the members of a pool share.
+type poolClass struct {
+	service string
+	site    string // empty for the whole cluster
+	state   netmap.State
+	ports   uint64
+	outside bool
+}
+
 // pool is a set of interchangeable backends of a large service. A client gets one cell of each pool that it may use.
 type pool struct {
-	name  string
-	cells uint32
+	class    poolClass // not set in a spare pool
+	name     string
+	listedIn Topic
+	members  sets.Set[*task]
+	nodes    sets.Counts[netmap.NodeID]
+	cells    uint32 // zero while the pool is not listed
+
+	editedCells sets.Set[uint32]
+	onlySites   map[uint32]string   // for each cell that is entirely at one site
+	siteCounts  sets.Counts[string] // the values of onlySites
+	spares      map[string]*pool    // for each of those sites, the members outside it
 }
 
-func (x *Index) addPools(w *workload, tasks []*task) {
-	type class struct {
-		site    string // empty for the whole cluster
-		state   netmap.State
-		ports   uint64
-		outside bool
+func newPool(name string, listedIn Topic) *pool {
+	return &pool{
+		name: name, listedIn: listedIn, nodes: sets.Counts[netmap.NodeID]{},
+		onlySites: map[uint32]string{}, siteCounts: sets.Counts[string]{}, spares: map[string]*pool{},
 	}
-	portSets, classes := map[uint64]bool{}, map[class][]*task{}
-	for _, t := range tasks {
-		portSets[t.portSet()] = true
+}
+
+func (p *pool) cellTopic(cell uint32) Topic { return Topic{kind: poolTasks, of: p.name, cell: cell} }
+
+func (p *pool) digest() uint64 { return hash(p.cellTopic(p.cells)) }
+
+// joinPools adds a task of a large service to the pools for the whole cluster and for its site.
+func (x *Index) joinPools(t *task) {
+	w := t.workload
+	// The .mesos name of a service with a locality comes from the map, and falls back to unready instances.
+	usable := t.State == netmap.Ready || t.State == netmap.Unready && (w.FailOpen || t.Locality != "")
+	if !usable || t.Locality == netmap.NodeLocal {
+		return
 	}
-	for _, t := range tasks {
-		// The .mesos name of a service with a locality comes from the map, and falls back to unready instances.
-		usable := t.State == netmap.Ready || t.State == netmap.Unready && (w.FailOpen || t.Locality != "")
-		if !usable || t.Locality == netmap.NodeLocal {
+	c := poolClass{service: w.name, state: t.State, outside: t.host == nil}
+	if w.hasPoolsByPorts() {
+		c.ports = t.portSet()
+	}
+	if t.Locality == "" {
+		x.joinPool(c, t)
+	}
+	if t.host != nil && x.siteCells[t.host.Site] > 0 {
+		c.site = t.host.Site
+		x.joinPool(c, t)
+	}
+}
+
+func (x *Index) joinPool(c poolClass, t *task) {
+	p := x.pools[c]
+	if p == nil {
+		p = newPool(fmt.Sprintf("%q %q %s %x %t", c.service, c.site, c.state, c.ports, c.outside),
+			Topic{kind: servicePools, of: c.service, site: c.site})
+		p.class, x.pools[c] = c, p
+	}
+	x.addToPool(p, t)
+	x.stalePools.Add(p)
+	t.pools = append(t.pools, p)
+}
+
+func (x *Index) addToPool(p *pool, t *task) {
+	if !p.members.Add(t) {
+		return
+	}
+	p.nodes.Add(t.Node, 1)
+	if p.cells > 0 {
+		x.editCell(p, t).addTask(t)
+	}
+	for site, spare := range p.spares {
+		if t.host.Site != site {
+			x.addToPool(spare, t)
+		}
+	}
+}
+
+func (x *Index) removeFromPool(p *pool, t *task) {
+	if !p.members.Remove(t) {
+		return
+	}
+	p.nodes.Add(t.Node, -1)
+	if p.cells > 0 {
+		x.editCell(p, t).removeTask(t)
+	}
+	for _, spare := range p.spares {
+		x.removeFromPool(spare, t)
+	}
+}
+
+func (x *Index) editCell(p *pool, t *task) *list {
+	cell := t.Node.Cell(p.cells)
+	p.editedCells.Add(cell)
+	return x.edit(p.cellTopic(cell))
+}
+
+// updatePool adapts a pool's cells and spare pools to its members.
+func (x *Index) updatePool(p *pool) {
+	x.resizePool(p, len(p.nodes))
+	if p.class.site == "" && !p.class.outside {
+		x.updateSparePools(p)
+	}
+	if p.cells == 0 {
+		delete(x.pools, p.class)
+	}
+}
+
+// resizePool splits a pool into the cells for a number of nodes. With none, it removes the pool from all lists.
+func (x *Index) resizePool(p *pool, nodes int) {
+	cells := min(cellsFor(nodes), uint32(nodes))
+	if cells == p.cells {
+		return
+	}
+	l := x.edit(p.listedIn)
+	if p.cells > 0 {
+		l.pools.Remove(p)
+		l.digest -= p.digest()
+		for _, t := range p.members.Items() {
+			x.editCell(p, t).removeTask(t)
+		}
+	}
+	p.cells = cells
+	if p.cells > 0 {
+		l.pools.Add(p)
+		l.digest += p.digest()
+		for _, t := range p.members.Items() {
+			x.editCell(p, t).addTask(t)
+		}
+	}
+}
+
+// updateSparePools provides backends at other sites for the cells of p that are entirely at one site.
+func (x *Index) updateSparePools(p *pool) {
+	for _, cell := range p.editedCells.Take() {
+		if site, ok := p.onlySites[cell]; ok {
+			delete(p.onlySites, cell)
+			p.siteCounts.Add(site, -1)
+		}
+		if site, ok := onlySite(x.get(p.cellTopic(cell)).tasks.Items()); ok {
+			p.onlySites[cell] = site
+			p.siteCounts.Add(site, 1)
+		}
+	}
+	for site := range p.siteCounts {
+		if p.spares[site] != nil {
 			continue
 		}
-		c := class{state: t.State, outside: t.host == nil}
-		if len(portSets) <= maxPortSets {
-			c.ports = t.portSet()
-		}
-		if t.Locality == "" {
-			classes[c] = append(classes[c], t)
-		}
-		if t.host != nil && x.siteCells(t.host.Site) > 0 {
-			c.site = t.host.Site
-			classes[c] = append(classes[c], t)
+		p.spares[site] = newPool(p.name+" outside "+site, Topic{kind: sparePools, of: p.name, site: site})
+		for _, t := range p.members.Items() {
+			if t.host.Site != site {
+				x.addToPool(p.spares[site], t)
+			}
 		}
 	}
-	for c, members := range classes {
-		p := x.addPool(Topic{kind: servicePools, of: w.name, site: c.site}, fmt.Sprint(w.name, c), members)
-		if c.site == "" && !c.outside {
-			x.addSparePools(p, members)
-		}
-	}
-}
-
-func (x *Index) addPool(listedIn Topic, name string, members []*task) pool {
-	p, l := pool{name: name, cells: cellsFor(countNodes(members))}, x.edit(listedIn)
-	l.pools, l.digest = append(l.pools, p), l.digest+hash(p)
-	for _, t := range members {
-		x.edit(Topic{kind: poolTasks, of: p.name, cell: t.Node.Cell(p.cells)}).addTask(t)
-	}
-	return p
-}
-
-// addSparePools provides backends at other sites for the cells of p that are entirely at one site.
-func (x *Index) addSparePools(p pool, members []*task) {
-	sites := map[string]bool{}
-	for cell := range p.cells {
-		if site, ok := onlySite(x.get(Topic{kind: poolTasks, of: p.name, cell: cell}).tasks); ok {
-			sites[site] = true
-		}
-	}
-	for site := range sites {
-		others := slices.DeleteFunc(slices.Clone(members), func(t *task) bool { return t.host.Site == site })
-		if len(others) > 0 {
-			x.addPool(Topic{kind: sparePools, of: p.name, site: site}, p.name+" outside "+site, others)
+	for site, spare := range p.spares {
+		if p.siteCounts[site] > 0 {
+			x.resizePool(spare, len(spare.nodes))
+		} else {
+			x.resizePool(spare, 0)
+			delete(p.spares, site)
 		}
 	}
 }
@@ -99,7 +204,7 @@ func (t *task) portSet() (digest uint64) {
 // addSample adds the local node's cell of each pool of a large service.
 func (s *selector) addSample(w *workload) {
 	for _, site := range slices.Compact([]string{s.site, ""}) {
-		for _, p := range s.read(Topic{kind: servicePools, of: w.name, site: site}).pools {
+		for _, p := range s.read(Topic{kind: servicePools, of: w.name, site: site}).pools.Items() {
 			tasks := s.localCell(p)
 			s.addTasks(tasks...)
 			if only, ok := onlySite(tasks); ok && site == "" {
@@ -110,7 +215,7 @@ func (s *selector) addSample(w *workload) {
 }
 
 func (s *selector) addSpares(w *workload, listedIn Topic) {
-	for _, p := range s.read(listedIn).pools {
+	for _, p := range s.read(listedIn).pools.Items() {
 		nodes := s.scope.Spares[w.name]
 		for _, t := range s.localCell(p) {
 			s.addTasks(t)
@@ -122,9 +227,9 @@ func (s *selector) addSpares(w *workload, listedIn Topic) {
 }
 
 // localCell returns the local node's cell of a pool, or the next cell that is not empty.
-func (s *selector) localCell(p pool) (tasks []*task) {
+func (s *selector) localCell(p *pool) (tasks []*task) {
 	for cell := s.self.Cell(p.cells); len(tasks) == 0; cell = (cell + 1) % p.cells {
-		tasks = s.read(Topic{kind: poolTasks, of: p.name, cell: cell}).tasks
+		tasks = s.read(p.cellTopic(cell)).tasks.Items()
 	}
 	return tasks
 }

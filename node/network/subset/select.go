@@ -1,7 +1,6 @@
 package subset
 
 import (
-	"maps"
 	"slices"
 
 	"muster/node/netmap"
@@ -18,16 +17,60 @@ const (
 // Selection is the part of the map that one node holds.
 type Selection struct {
 	Entries replica.Entries
-	Topics  []Topic // the topics on which Entries depends
+	Topics  []Topic // the topics on which Entries depends, in a stable order
 	// PreferWhole means that the entries that every node needs are too many to copy for each node of a large cluster.
 	PreferWhole bool
+
+	selector *selector
+}
+
+// takeSelector reuses the memory of a released selection if there is one. A change of one backend causes dozens of
+// selections, each with hundreds of entries, of which the leader keeps only the difference.
+func (x *Index) takeSelector() *selector {
+	select {
+	case s := <-x.idleSelectors:
+		return s
+	default:
+	}
+	return &selector{
+		entries: replica.Entries{}, nodes: map[netmap.NodeID]bool{}, handled: map[netmap.Key]bool{},
+		hosts: map[string]bool{}, largeClients: map[*workload]bool{}, usesHostPorts: map[*workload]bool{},
+		scope: netmap.Scope{
+			Services: map[string]netmap.Coverage{}, Spares: map[string][]netmap.NodeID{}, TLDs: map[string][]string{},
+		},
+	}
+}
+
+// Release lets a later selection reuse the memory of Entries and Topics. Calling it is optional.
+func (sel Selection) Release() {
+	s := sel.selector
+	if s == nil || len(s.entries) > maxEntries {
+		return
+	}
+	clear(s.entries)
+	clear(s.nodes)
+	clear(s.handled)
+	clear(s.hosts)
+	clear(s.largeClients)
+	clear(s.usesHostPorts)
+	clear(s.scope.Services)
+	clear(s.scope.Spares)
+	clear(s.scope.TLDs)
+	s.scope = netmap.Scope{Services: s.scope.Services, Spares: s.scope.Spares, TLDs: s.scope.TLDs}
+	s.site, s.topics = "", s.topics[:0]
+	select {
+	case s.index.idleSelectors <- s:
+	default:
+	}
 }
 
 // Select returns what a node needs for its tasks and its site, and what it has requested with keys. It returns false
 // if the node should get the whole map instead.
 func (x *Index) Select(self netmap.NodeID, keys []netmap.Key) (Selection, bool) {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
 	s := x.newSelector(self)
-	if len(x.get(Topic{kind: siteNodes, site: s.site, cell: self.Cell(x.siteCells(s.site))}).nodes) > maxSiteNodes {
+	if x.get(Topic{kind: siteNodes, site: s.site, cell: self.Cell(x.siteCells[s.site])}).nodes.Len() > maxSiteNodes {
 		return Selection{}, false
 	}
 	s.addCommon()
@@ -35,11 +78,14 @@ func (x *Index) Select(self netmap.NodeID, keys []netmap.Key) (Selection, bool) 
 	s.addSite()
 	s.addLocalTasks()
 	s.addRequested(keys)
-	return Selection{s.entries, slices.Collect(maps.Keys(s.topics)), preferWhole}, len(s.entries) <= maxEntries
+	slices.SortFunc(s.topics, compareTopics)
+	return Selection{s.entries, slices.Compact(s.topics), preferWhole, s}, len(s.entries) <= maxEntries
 }
 
 // Lookup returns only the entries for keys. They form a valid map, which the node can merge into its own.
 func (x *Index) Lookup(self netmap.NodeID, keys []netmap.Key) replica.Entries {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
 	local, s := x.newSelector(self), x.newSelector(self)
 	local.addLocalTasks()
 	s.largeClients = local.largeClients
@@ -52,24 +98,20 @@ type selector struct {
 	self  netmap.NodeID
 	site  string
 
-	entries      replica.Entries
-	scope        netmap.Scope
-	topics       map[Topic]bool
-	nodes        map[netmap.NodeID]bool
-	handled      map[netmap.Key]bool
-	hosts        map[string]bool
-	largeClients map[*workload]bool // see addClients
+	entries       replica.Entries
+	scope         netmap.Scope
+	topics        []Topic
+	nodes         map[netmap.NodeID]bool
+	handled       map[netmap.Key]bool
+	hosts         map[string]bool
+	largeClients  map[*workload]bool // see addClients
+	usesHostPorts map[*workload]bool // has a key for each local workload
 }
 
 func (x *Index) newSelector(self netmap.NodeID) *selector {
-	s := &selector{
-		index: x, self: self, entries: replica.Entries{}, topics: map[Topic]bool{}, nodes: map[netmap.NodeID]bool{},
-		handled: map[netmap.Key]bool{}, hosts: map[string]bool{}, largeClients: map[*workload]bool{},
-		scope: netmap.Scope{
-			Services: map[string]netmap.Coverage{}, Spares: map[string][]netmap.NodeID{}, TLDs: map[string][]string{},
-		},
-	}
-	for _, n := range s.read(keyTopic(netmap.NodeKey(self))).nodes {
+	s := x.takeSelector()
+	s.index, s.self = x, self
+	for _, n := range s.read(keyTopic(netmap.NodeKey(self))).nodes.Items() {
 		s.site = n.Site
 	}
 	return s
@@ -77,13 +119,13 @@ func (x *Index) newSelector(self netmap.NodeID) *selector {
 
 // read returns a topic's content, and records that the selection depends on it.
 func (s *selector) read(t Topic) *list {
-	s.topics[t] = true
+	s.topics = append(s.topics, t)
 	return s.index.get(t)
 }
 
-func (s *selector) addEntry(key string) {
-	if value := s.index.table.Get(key); value != nil {
-		s.entries[key] = value
+func (s *selector) addEntry(e entry) {
+	if e.value != nil {
+		s.entries[e.key] = e.value
 	}
 }
 
@@ -107,14 +149,14 @@ func (s *selector) addTasks(tasks ...*task) {
 
 // addService makes a service's virtual IP usable.
 func (s *selector) addService(w *workload) {
-	if w.entry == "" || s.scope.Services[w.name] != netmap.NameOnly {
+	if w.isJob || s.scope.Services[w.name] != netmap.NameOnly {
 		return
 	}
 	s.addEntry(w.entry)
 	if s.scope.Services[w.name] = w.coverage; w.large {
 		s.addSample(w)
 	} else {
-		s.addTasks(s.read(Topic{kind: allTasks, of: w.name}).tasks...)
+		s.addTasks(s.read(Topic{kind: allTasks, of: w.name}).tasks.Items()...)
 	}
 }
 
@@ -123,7 +165,7 @@ func (s *selector) addDomain(domain string) {
 	if !slices.Contains(s.scope.Domains, domain) {
 		s.scope.Domains = append(s.scope.Domains, domain)
 		s.addTLDs(domain)
-		for _, w := range s.read(Topic{kind: inDomain, of: domain}).workloads {
+		for _, w := range s.read(Topic{kind: inDomain, of: domain}).workloads.Items() {
 			s.addEntry(w.entry)
 		}
 	}
@@ -135,14 +177,14 @@ func (s *selector) addTLDs(domain string) {
 
 func (s *selector) addCommon() {
 	common := s.read(Topic{kind: everywhere})
-	s.scope.HostDomains, s.scope.HostLabels = s.index.hostDomains, s.index.hostLabels
-	s.scope.TasksUnknown = s.read(Topic{kind: unknownTasks}).digest != 0
+	all := s.index.summary
+	s.scope.HostDomains, s.scope.HostLabels, s.scope.TasksUnknown = all.hostDomains, all.hostLabels, all.tasksUnknown
 	s.addTLDs(netmap.ServiceDomain)
-	s.addNodes(common.nodes...)
-	for _, key := range s.index.common {
-		s.addEntry(key)
+	s.addNodes(common.nodes.Items()...)
+	for _, e := range s.index.common {
+		s.addEntry(e)
 	}
-	for _, w := range common.workloads {
+	for _, w := range common.workloads.Items() {
 		// A published port must work without a voter. A packet to a literal VIP would trigger no request, because it
 		// does not reach the tunnel.
 		s.addService(w)
@@ -150,36 +192,34 @@ func (s *selector) addCommon() {
 }
 
 func (s *selector) addSite() {
-	s.scope.Cells = s.read(Topic{kind: siteLayout, site: s.site}).cells
+	s.read(Topic{kind: siteLayout, site: s.site})
+	s.scope.Cells = s.index.siteCells[s.site]
 	cell := s.read(Topic{kind: siteNodes, site: s.site, cell: s.self.Cell(s.scope.Cells)})
-	s.addNodes(cell.nodes...)
-	s.addTasks(cell.tasks...)
-	for _, t := range cell.tasks {
+	s.addNodes(cell.nodes.Items()...)
+	s.addTasks(cell.tasks.Items()...)
+	for _, t := range cell.tasks.Items() {
 		s.addService(t.workload)
 	}
 }
 
 func (s *selector) addLocalTasks() {
-	usesHostPorts := map[*workload]bool{}
-	for _, t := range s.read(Topic{kind: nodeTasks, of: string(s.self)}).tasks {
+	for _, t := range s.read(Topic{kind: nodeTasks, of: string(s.self)}).tasks.Items() {
 		w := t.workload
-		usesHostPorts[w] = usesHostPorts[w] || t.usesHostPorts()
+		s.usesHostPorts[w] = s.usesHostPorts[w] || t.usesHostPorts()
 		s.addTasks(t)
 		if !w.large || t.Locality == netmap.NodeLocal || len(w.Published) > 0 {
 			s.addService(w)
 		}
-		if t.compose != nil {
-			s.addKeys(t.compose.Keys()...)
+		if c := t.compose(); c != nil {
+			s.addKeys(c.Keys()...)
 		}
 	}
-	for w, hostPorts := range usesHostPorts {
+	for w, hostPorts := range s.usesHostPorts {
 		s.addIngress(w)
 		s.addClients(w, hostPorts)
 		s.addServers(w)
-		for _, group := range pathPrefixes(w.ID) {
-			if group != "" && group != w.ID { // in the task's DNS search list
-				s.addDomain(netmap.ServiceName(group))
-			}
+		for _, domain := range w.domains {
+			s.addDomain(domain)
 		}
 	}
 }
@@ -190,7 +230,7 @@ func (s *selector) addIngress(server *workload) {
 	if len(server.Routes) == 0 {
 		return
 	}
-	if nodes := s.read(Topic{kind: ingressNodes}).nodes; len(nodes) <= netmap.CellSize || len(server.AllowFrom) > 0 {
+	if nodes := s.read(Topic{kind: ingressNodes}).nodes.Items(); len(nodes) <= netmap.CellSize || len(server.AllowFrom) > 0 {
 		s.addNodes(nodes...)
 	}
 }
@@ -199,15 +239,15 @@ func (s *selector) addIngress(server *workload) {
 // nodes that are in the selection, because the tunnel accepts no packets from any other.
 func (s *selector) addClients(server *workload, hostPorts bool) {
 	for _, path := range server.clientPaths() {
-		for _, w := range s.read(Topic{kind: belowPath, of: path}).workloads {
+		for _, w := range s.read(Topic{kind: belowPath, of: path}).workloads.Items() {
 			if !w.large {
-				s.addTasks(s.read(Topic{kind: allTasks, of: w.name}).tasks...)
+				s.addTasks(s.read(Topic{kind: allTasks, of: w.name}).tasks.Items()...)
 				continue
 			}
 			s.largeClients[w] = true
-			s.addTasks(s.read(Topic{kind: outsideTasks, of: w.name}).tasks...)
+			s.addTasks(s.read(Topic{kind: outsideTasks, of: w.name}).tasks.Items()...)
 			if hostPorts { // connections to the machine's address bypass the tunnel
-				s.addTasks(s.read(Topic{kind: siteTasks, of: w.name, site: s.site}).tasks...)
+				s.addTasks(s.read(Topic{kind: siteTasks, of: w.name, site: s.site}).tasks.Items()...)
 			}
 		}
 	}
@@ -218,7 +258,7 @@ func (s *selector) addLargeClients() {
 		return
 	}
 	for id := range s.nodes {
-		for _, t := range s.read(Topic{kind: nodeTasks, of: string(id)}).tasks {
+		for _, t := range s.read(Topic{kind: nodeTasks, of: string(id)}).tasks.Items() {
 			if s.largeClients[t.workload] {
 				s.addTasks(t)
 			}
@@ -229,9 +269,9 @@ func (s *selector) addLargeClients() {
 // addServers adds the tasks at the site that admit this machine's address because of a local client. The node must keep
 // its other tasks from connecting to them.
 func (s *selector) addServers(client *workload) {
-	for _, path := range pathPrefixes(client.ID) {
-		for _, w := range s.read(Topic{kind: admitting, of: path}).workloads {
-			s.addTasks(s.read(Topic{kind: hostPortTasks, of: w.name, site: s.site}).tasks...)
+	for _, path := range client.paths {
+		for _, w := range s.read(Topic{kind: admitting, of: path}).workloads.Items() {
+			s.addTasks(s.read(Topic{kind: hostPortTasks, of: w.name, site: s.site}).tasks.Items()...)
 		}
 	}
 }

@@ -164,7 +164,7 @@ func TestSelectionChangesOnlyWithItsTopics(t *testing.T) {
 		for i := 0; i < randomNodes; i += 4 {
 			key := pick(r, "", netmap.NameKey(s.Name), netmap.NameKey("3."+s.Name), netmap.HostKey(string(id)))
 			before := mustSelect(t, old, nodeID(i), key)
-			if slices.ContainsFunc(before.Topics, func(t Topic) bool { return next.Differs(old, t) }) {
+			if slices.ContainsFunc(before.Topics, func(t Topic) bool { return next.differs(old, t) }) {
 				continue
 			}
 			if u := mustSelect(t, next, nodeID(i), key).Entries.UpdateSince(before.Entries); !u.Empty() {
@@ -258,7 +258,7 @@ func TestNewNamesThatAScopeHasRuledOutChangeATopic(t *testing.T) {
 		old := indexOf(t, m)
 		topics := mustSelect(t, old, nodeID(99)).Topics
 		change(m)
-		if next := indexOf(t, m); !slices.ContainsFunc(topics, func(t Topic) bool { return next.Differs(old, t) }) {
+		if next := indexOf(t, m); !slices.ContainsFunc(topics, func(t Topic) bool { return next.differs(old, t) }) {
 			t.Errorf("the worker would miss the new %s", name)
 		}
 	}
@@ -266,7 +266,7 @@ func TestNewNamesThatAScopeHasRuledOutChangeATopic(t *testing.T) {
 
 func BenchmarkIndex5000Nodes(b *testing.B) {
 	m := fleet(5000, 2500)
-	table := indexOf(b, m).table
+	table := tableOf(b, m)
 	for b.Loop() {
 		NewIndex(m, table, voters)
 	}

@@ -1,123 +1,133 @@
 package subset
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
 	"muster/node/netmap"
 	"muster/node/netmap/route"
 	"muster/node/network/replica"
+	"muster/node/network/sets"
 )
 
-// workload is a service or a job. Selections must read its tasks from the topics, not from Backends.
+type workloadID struct {
+	name  string // the service's name, or the job's path
+	group string // the job's isolated group
+	isJob bool
+}
+
+// workload is a service or a job.
 type workload struct {
-	*netmap.Service
-	name     string          // the service's name, or the job's path
-	entry    string          // empty for a job
+	workloadID
+	*netmap.Service       // without backends; nil once the service is deleted
+	entry           entry // none for a job
+
+	// The number of its tasks with each property.
+	nodes        sets.Counts[netmap.NodeID]
+	portSets     sets.Counts[uint64]
+	withLocality int
+
+	// Set by updateWorkload.
 	large    bool            // it runs on more than netmap.CellSize nodes
 	coverage netmap.Coverage // of a map that can use its virtual IP
-	digest   uint64
+	digest   uint64          // zero while it is not listed
+	lists    []*list
+	paths    []string // see pathPrefixes
+	domains  []string // those of its groups, which are in the DNS search list of its tasks
 }
 
-type task struct {
-	*netmap.Backend
-	workload *workload
-	host     *node // nil outside the cluster network
-	compose  *netmap.Compose
-	entry    string
-	digest   uint64
-}
-
-// usesHostPorts reports whether the task accepts connections to its machine's address.
-func (t *task) usesHostPorts() bool {
-	return !t.Own || slices.ContainsFunc(t.Ports, func(p netmap.Port) bool { return p.Host != 0 })
-}
-
-func (x *Index) addWorkloads(m *netmap.Map) {
-	for _, name := range slices.Sorted(maps.Keys(m.Services)) {
-		s := m.Services[name]
-		w, tasks := &workload{Service: s, name: name, entry: replica.ServiceKey(name)}, make([]*task, len(s.Backends))
-		for i := range s.Backends {
-			tasks[i] = &task{Backend: &s.Backends[i], compose: s.Compose, entry: replica.BackendKey(name, s.Backends[i].Task)}
+// editWorkload returns a workload that the caller is about to change, and creates it if necessary.
+func (x *Index) editWorkload(id workloadID) *workload {
+	w := x.workloads[id]
+	if w == nil {
+		w = &workload{workloadID: id, nodes: sets.Counts[netmap.NodeID]{}, portSets: sets.Counts[uint64]{}}
+		if id.isJob {
+			w.Service = &netmap.Service{ID: id.name}
 		}
-		w.digest = x.digest(w.entry)
-		x.addWorkload(m.Ranges, w, tasks)
-		x.addNames(m.Ranges, w)
-		if w.large {
-			x.addPools(w, tasks)
+		if id.group != "" {
+			w.AllowFrom = []string{id.group}
 		}
+		x.workloads[id] = w
 	}
-	type job struct{ path, group string }
-	jobs := map[job][]*task{}
-	for id, t := range m.JobTasks {
-		j := job{t.Path, t.Group}
-		jobs[j] = append(jobs[j], &task{Backend: &t.Backend, compose: t.Compose, entry: replica.JobTaskKey(id)})
-	}
-	for j, tasks := range jobs {
-		w := &workload{Service: &netmap.Service{ID: j.path}, name: j.path, digest: hash(j)}
-		if j.group != "" {
-			w.AllowFrom = []string{j.group}
-		}
-		x.addWorkload(m.Ranges, w, tasks)
+	x.staleWorkloads.Add(w)
+	return w
+}
+
+func (x *Index) applyServices(changed map[string]*netmap.Service) {
+	for name, s := range changed {
+		w := x.editWorkload(workloadID{name: name})
+		x.countTLDs(w, -1)
+		w.Service, w.entry = s, x.readEntry(replica.ServiceKey(name))
+		x.countTLDs(w, 1)
 	}
 }
 
-func (x *Index) addWorkload(ranges netmap.Ranges, w *workload, tasks []*task) {
-	switch w.large = countNodes(tasks) > netmap.CellSize; {
+func (w *workload) countTask(t *task, change int) {
+	w.nodes.Add(t.Node, change)
+	w.portSets.Add(t.portSet(), change)
+	if t.Locality != "" {
+		w.withLocality += change
+	}
+}
+
+// updateWorkload lists a workload again if its entry or its layout has changed, and then marks its tasks as stale.
+func (x *Index) updateWorkload(w *workload) {
+	if w.Service == nil || w.isJob && len(w.nodes) == 0 {
+		x.unlistWorkload(w)
+		delete(x.workloads, w.workloadID)
+		return
+	}
+	w.large = len(w.nodes) > netmap.CellSize
+	switch {
 	case !w.large:
 		w.coverage = netmap.AllBackends
-	case tasks[0].Locality != "":
+	case w.withLocality > 0:
 		w.coverage = netmap.NearbyBackends
 	default:
 		w.coverage = netmap.SampleBackends
 	}
-	w.digest = hash([2]uint64{w.digest, hash(w.coverage)})
-	for _, prefix := range pathPrefixes(w.ID) {
-		x.edit(Topic{kind: belowPath, of: prefix}).addWorkload(w)
-	}
-	for _, prefix := range w.clientPaths() {
-		x.edit(Topic{kind: admitting, of: prefix}).addWorkload(w)
-	}
-	for _, t := range tasks {
-		t.workload, t.host = w, x.nodes[t.Node]
-		x.addTask(ranges, t)
+	digest := hash([4]uint64{hash(w.workloadID), w.entry.digest, hash(w.coverage), hash(w.hasPoolsByPorts())})
+	if digest != w.digest {
+		x.unlistWorkload(w)
+		w.digest = digest
+		x.listWorkload(w)
+		x.staleTasks.AddAll(x.get(Topic{kind: allTasks, of: w.name}).tasks)
 	}
 }
 
-func (x *Index) addTask(ranges netmap.Ranges, t *task) {
-	w := t.workload
-	parts := [3]uint64{x.digest(t.entry), w.digest}
-	if t.host != nil {
-		parts[2] = t.host.digest
+func (x *Index) listWorkload(w *workload) {
+	w.paths, w.domains = pathPrefixes(w.ID), nil
+	for _, path := range w.paths {
+		x.edit(Topic{kind: belowPath, of: path}).addWorkload(w)
+		if path != "" && path != w.ID {
+			w.domains = append(w.domains, netmap.ServiceName(path))
+		}
 	}
-	t.digest = hash(parts)
-	x.edit(Topic{kind: allTasks, of: w.name}).addTask(t)
-	if t.Own && t.compose.HasNetworks() {
-		x.edit(keyTopic(t.compose.ProjectKey())).addTask(t)
+	for _, path := range w.clientPaths() {
+		x.edit(Topic{kind: admitting, of: path}).addWorkload(w)
 	}
-	if w.large && (t.host == nil || !ranges.Contains(t.Address)) {
-		x.edit(Topic{kind: outsideTasks, of: w.name}).addTask(t)
-	}
-	if t.host == nil {
-		return
-	}
-	x.edit(Topic{kind: nodeTasks, of: string(t.Node)}).addTask(t)
-	site := t.host.Site
-	if x.siteCells(site) == 0 {
-		x.edit(Topic{kind: siteNodes, site: site}).addTask(t)
-		return
-	}
-	if w.large {
-		x.edit(Topic{kind: siteTasks, of: w.name, site: site}).addTask(t)
-	}
-	if len(w.AllowFrom) > 0 && t.usesHostPorts() {
-		x.edit(Topic{kind: hostPortTasks, of: w.name, site: site}).addTask(t)
+	if !w.isJob {
+		x.listNames(w)
 	}
 }
 
-func (x *Index) addNames(ranges netmap.Ranges, w *workload) {
-	keys := []netmap.Key{netmap.NameKey(w.name), ranges.AddressKey(w.VIP)}
+func (l *list) addWorkload(w *workload) {
+	if l.workloads.Add(w) {
+		l.digest += w.digest
+		w.lists = append(w.lists, l)
+	}
+}
+
+func (x *Index) unlistWorkload(w *workload) {
+	for _, l := range w.lists {
+		x.edit(l.topic).workloads.Remove(w)
+		l.digest -= w.digest
+	}
+	w.lists, w.digest = nil, 0
+}
+
+func (x *Index) listNames(w *workload) {
+	keys := []netmap.Key{netmap.NameKey(w.name), x.ranges.AddressKey(w.VIP)}
 	for _, alias := range w.AliasNames() {
 		keys = append(keys, netmap.NameKey(alias))
 	}
@@ -137,21 +147,27 @@ func (x *Index) addNames(ranges netmap.Ranges, w *workload) {
 	}
 	for _, name := range append(w.AliasNames(), w.name) {
 		x.edit(Topic{kind: inDomain, of: parentDomain(name)}).addWorkload(w)
-		x.addTLDs(name)
 	}
 	for domain := parentDomain(w.name); domain != ""; domain = parentDomain(domain) {
-		if l := x.edit(Topic{kind: belowDomain, of: domain}); len(l.workloads) == 0 {
-			l.addWorkload(w)
-		}
+		x.edit(Topic{kind: belowDomain, of: domain}).addWorkload(w)
 	}
 }
 
-// addTLDs records the domains above a name that are named like a top-level domain.
-func (x *Index) addTLDs(name string) {
-	for domain := parentDomain(name); domain != ""; domain = parentDomain(domain) {
-		if label, parent, _ := strings.Cut(domain, "."); netmap.IsCommonTLD(label) {
+// countTLDs counts the domains above a service's names that are named like a top-level domain.
+func (x *Index) countTLDs(w *workload, change int) {
+	if w.Service == nil {
+		return
+	}
+	for _, name := range append(w.AliasNames(), w.name) {
+		for domain := parentDomain(name); domain != ""; domain = parentDomain(domain) {
+			label, parent, _ := strings.Cut(domain, ".")
+			if !netmap.IsCommonTLD(label) || !x.tlds.Add(domain, change) {
+				continue
+			}
 			l := x.edit(Topic{kind: usedTLDs, of: parent})
-			if i, found := slices.BinarySearch(l.labels, label); !found {
+			if i, found := slices.BinarySearch(l.labels, label); found {
+				l.labels, l.digest = slices.Delete(l.labels, i, i+1), l.digest-hash(label)
+			} else {
 				l.labels, l.digest = slices.Insert(l.labels, i, label), l.digest+hash(label)
 			}
 		}
@@ -184,12 +200,4 @@ func pathPrefixes(id string) (prefixes []string) {
 func parentDomain(name string) string {
 	_, parent, _ := strings.Cut(name, ".")
 	return parent
-}
-
-func countNodes(tasks []*task) int {
-	nodes := map[netmap.NodeID]bool{}
-	for _, t := range tasks {
-		nodes[t.Node] = true
-	}
-	return len(nodes)
 }

@@ -118,12 +118,17 @@ func randomizeBackends(r *rand.Rand, m *netmap.Map, s *netmap.Service, hostPort 
 	}
 }
 
-func indexOf(t testing.TB, m *netmap.Map) *Index {
+func indexOf(t testing.TB, m *netmap.Map) *Index { return NewIndex(m, tableOf(t, m), voters) }
+
+// differs reports whether a topic has different content in two indexes.
+func (x *Index) differs(old *Index, t Topic) bool { return x.get(t).digest != old.get(t).digest }
+
+func tableOf(t testing.TB, m *netmap.Map) *replica.Table {
 	entries, err := replica.Diff(&netmap.Map{}, m)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return NewIndex(m, new(replica.Table).WithChanges(entries), voters)
+	return new(replica.Table).WithChanges(entries)
 }
 
 func decode(t *testing.T, self netmap.NodeID, entries replica.Entries) *netmap.Map {

@@ -1,0 +1,125 @@
+package subset
+
+import (
+	"cmp"
+	"slices"
+
+	"muster/node/netmap"
+	"muster/node/network/replica"
+)
+
+type task struct {
+	*netmap.Backend
+	workload   *workload
+	jobCompose *netmap.Compose
+	entry      entry
+
+	// Set by listTask.
+	host   *node // nil outside the cluster network
+	digest uint64
+	lists  []*list
+	pools  []*pool
+}
+
+func (t *task) compose() *netmap.Compose { return cmp.Or(t.jobCompose, t.workload.Compose) }
+
+// usesHostPorts reports whether the task accepts connections to its machine's address.
+func (t *task) usesHostPorts() bool {
+	return !t.Own || slices.ContainsFunc(t.Ports, func(p netmap.Port) bool { return p.Host != 0 })
+}
+
+func (x *Index) applyTasks(d replica.Delta) {
+	for id, b := range d.Backends {
+		key := replica.BackendKey(id.Service, id.Task)
+		x.deleteTask(key)
+		if b != nil {
+			x.putTask(&task{Backend: b, workload: x.editWorkload(workloadID{name: id.Service}), entry: x.readEntry(key)})
+		}
+	}
+	for id, t := range d.JobTasks {
+		key := replica.JobTaskKey(id)
+		x.deleteTask(key)
+		if t != nil {
+			w := x.editWorkload(workloadID{name: t.Path, group: t.Group, isJob: true})
+			x.putTask(&task{Backend: &t.Backend, workload: w, jobCompose: t.Compose, entry: x.readEntry(key)})
+		}
+	}
+}
+
+func (x *Index) putTask(t *task) {
+	x.tasks[t.entry.key] = t
+	x.tasksByNode.Add(t.Node, t)
+	x.staleTasks.Add(t)
+	t.workload.countTask(t, 1)
+}
+
+func (x *Index) deleteTask(key string) {
+	if t := x.tasks[key]; t != nil {
+		x.unlistTask(t)
+		delete(x.tasks, key)
+		x.tasksByNode.Remove(t.Node, t)
+		x.staleTasks.Remove(t)
+		x.editWorkload(t.workload.workloadID).countTask(t, -1)
+	}
+}
+
+func (x *Index) listTask(t *task) {
+	w := t.workload
+	t.host = x.nodes[t.Node]
+	parts := [3]uint64{t.entry.digest, w.digest}
+	if t.host != nil {
+		parts[2] = t.host.entry.digest
+	}
+	t.digest = hash(parts)
+	listIn := func(topic Topic) {
+		l := x.edit(topic)
+		l.addTask(t)
+		t.lists = append(t.lists, l)
+	}
+	listIn(Topic{kind: allTasks, of: w.name})
+	if t.Own && t.compose().HasNetworks() {
+		listIn(keyTopic(t.compose().ProjectKey()))
+	}
+	if w.large && (t.host == nil || !x.ranges.Contains(t.Address)) {
+		listIn(Topic{kind: outsideTasks, of: w.name})
+	}
+	if w.large && !w.isJob {
+		x.joinPools(t)
+	}
+	if t.host == nil {
+		return
+	}
+	listIn(Topic{kind: nodeTasks, of: string(t.Node)})
+	site := t.host.Site
+	if x.siteCells[site] == 0 {
+		listIn(Topic{kind: siteNodes, site: site})
+		return
+	}
+	if w.large {
+		listIn(Topic{kind: siteTasks, of: w.name, site: site})
+	}
+	if len(w.AllowFrom) > 0 && t.usesHostPorts() {
+		listIn(Topic{kind: hostPortTasks, of: w.name, site: site})
+	}
+}
+
+func (x *Index) unlistTask(t *task) {
+	for _, l := range t.lists {
+		x.edit(l.topic).removeTask(t)
+	}
+	for _, p := range t.pools {
+		x.removeFromPool(p, t)
+		x.stalePools.Add(p)
+	}
+	t.lists, t.pools = nil, nil
+}
+
+func (l *list) addTask(t *task) {
+	l.tasks.Add(t)
+	l.digest += t.digest
+}
+
+func (l *list) removeTask(t *task) {
+	l.tasks.Remove(t)
+	l.digest -= t.digest
+}
