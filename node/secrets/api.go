@@ -54,7 +54,11 @@ func (a itemAPI) handler(do func(r *http.Request, name string) (any, error)) lea
 			if r.Method != http.MethodGet {
 				return nil, fmt.Errorf("%w: %s needs a name", errMethod, r.Method)
 			}
-			return a.list(r, "")
+			list, err := a.list(r, "")
+			if r.URL.Query().Get("embed") == "digest" {
+				a.addDigests(r, list.Items)
+			}
+			return list, err
 		}
 		name, err := catalog.CleanName(name)
 		if err != nil {
@@ -120,6 +124,19 @@ func (a itemAPI) list(r *http.Request, only string) (catalog.List, error) {
 		}
 	}
 	return out, nil
+}
+
+// addDigests sets the digest of each item whose content the caller may read. Others could use it to guess the content.
+func (a itemAPI) addDigests(r *http.Request, items []catalog.Status) {
+	for i, item := range items {
+		if a.kind != catalog.Config || a.authorize(r, "read", item.Name) != nil {
+			continue
+		}
+		// An unreadable config must not hide the others. A request for that config returns the error.
+		if content, err := a.store.Content(a.kind, item.Name, item.Current); err == nil {
+			items[i].Digest = content.Digest()
+		}
+	}
 }
 
 func (a itemAPI) get(r *http.Request, name string) (any, error) {

@@ -23,3 +23,23 @@ func TestUserCannotShareASecretWithAnotherGroup(t *testing.T) {
 		}
 	}
 }
+
+func TestListHasDigestsOnlyOfReadableContent(t *testing.T) {
+	rules := (*acl.Rules)(nil).WithUsers(acl.Grants{
+		"ann": {Role: acl.Deployer, Group: "/shop"}, "bob": {Role: acl.Deployer, Group: "/bank"}, "eve": {Role: acl.Viewer},
+	})
+	store, content := newCluster(t, "a").start("a"), catalog.Value([]byte("x"))
+	for _, kind := range []catalog.Kind{catalog.Config, catalog.Secret} {
+		if _, err := store.Set(t.Context(), kind, "/shop/a", catalog.SetRequest{Files: content}, false); err != nil {
+			t.Fatal(err)
+		}
+		for _, user := range []string{"ann", "bob", "eve"} {
+			w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, kind.Path()+"?embed=digest", nil)
+			leader.NewMux(itemAPI{store, rules, kind}.routes()...).ServeHTTP(w, leader.WithPrincipal(r, user))
+			want := user == "ann" && kind == catalog.Config
+			if w.Code != http.StatusOK || strings.Contains(w.Body.String(), content.Digest()) != want {
+				t.Errorf("%s for %s: got %d %s, want a digest: %t", kind, user, w.Code, w.Body, want)
+			}
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"muster/cmd/muster/compose/translate"
+	"muster/node/frameworks/app"
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
@@ -93,7 +94,7 @@ func serviceContainers(a *marathon.App) (list []container) {
 		}
 	}
 	for _, e := range a.Exited {
-		add(container{ID: e.Task, Node: e.Host, State: stateExited, ExitCode: exitCode(e.Failed, e.Message)})
+		add(container{ID: e.Task, Node: e.Host, State: stateExited, ExitCode: exitCode(e.Failed, e.Code, e.Message)})
 	}
 	wanted, state := a.Instances, stateCreated
 	if s, ok := suspensionOf(a); ok {
@@ -139,7 +140,7 @@ func taskContainer(a *marathon.App, t marathon.Task) container {
 func (j *job) containers() (list []container) {
 	c := container{State: stateRunning}
 	if last := j.lastRun(); len(j.ActiveRuns) == 0 && last != nil {
-		c.State, c.ExitCode = stateExited, exitCode(!last.succeeded, last.Message)
+		c.State, c.ExitCode = stateExited, exitCode(!last.succeeded, last.ExitCode, last.Message)
 	} else if len(j.ActiveRuns) > 0 && j.ActiveRuns[0].Status != jobs.Active {
 		c.State = stateCreated
 	}
@@ -153,18 +154,13 @@ func (j *job) containers() (list []container) {
 	return list
 }
 
-// exitCode extracts the exit code from the status message that Mesos defines.
-func exitCode(failed bool, message string) (code int) {
-	_, number, _ := strings.Cut(message, "exited with status ")
-	switch _, err := fmt.Sscanf(number, "%d", &code); {
-	case err == nil || !failed:
-		return code
-	case strings.Contains(message, "SIGKILL"):
-		return 137
-	case strings.Contains(message, "SIGTERM"):
-		return 143
+// exitCode returns the code that the API has reported. An earlier release reports only the message. A failure without
+// an exit code counts as 1.
+func exitCode(failed bool, reported int, message string) int {
+	if !failed {
+		return 0
 	}
-	return 1
+	return cmp.Or(reported, app.ExitCode(message), 1)
 }
 
 // running returns the running containers of a service. Unless number is 0, it returns only that replica.

@@ -3,7 +3,6 @@ package compose
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"muster/cmd/muster/compose/translate"
@@ -33,9 +32,8 @@ func (u *update) awaitContainers(ctx context.Context, state *deployed) (*deploye
 			case a == nil || hasStarted(a):
 			case keepsFailing(u.current.service(unit.ID), a):
 				warnf(u.cmd, "%s is not running: %s", unit.Name, a.LastFailure.Message)
-			case time.Since(began) >= placementGrace &&
-				(strings.Contains(reason, service.NoSuitableNode) || strings.Contains(reason, " (")): // it names nodes
-				warnf(u.cmd, "%s has not started%s", unit.Name, reason)
+			case time.Since(began) >= placementGrace && reason.LacksNode():
+				warnf(u.cmd, "%s has not started%s", unit.Name, reason.Suffix())
 			default:
 				return false
 			}

@@ -33,6 +33,7 @@ type job struct {
 type finishedRun struct {
 	ID, CreatedAt, Message string
 	Tasks                  []string
+	ExitCode               int
 	succeeded              bool
 }
 

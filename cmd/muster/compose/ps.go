@@ -54,7 +54,7 @@ func showStatus(c *cobra.Command, nodes *client.Client, d *deployed) error {
 	for _, a := range d.services {
 		row := status{
 			Name: a.Labels[translate.ServiceLabel], ID: a.ID, Image: a.Image(),
-			Status: service.State(a) + waiting[a.ID], Nodes: []string{}, Ports: formatPorts(a),
+			Status: service.State(a) + waiting[a.ID].Suffix(), Nodes: []string{}, Ports: formatPorts(a),
 		}
 		for _, t := range *a.Tasks {
 			row.Nodes = append(row.Nodes, t.Host)

@@ -98,7 +98,7 @@ func (r *rollout) createServices(ctx context.Context) error {
 }
 
 // advance submits a unit whose dependencies are met, or checks on one that has been submitted.
-func (r *rollout) advance(ctx context.Context, s *step, state *deployed, waitReason string) error {
+func (r *rollout) advance(ctx context.Context, s *step, state *deployed, waitReason service.WaitReason) error {
 	if !s.submitted {
 		if blocker := r.unmetNeed(s); blocker != "" {
 			if s.changed || s.Kind != translate.Service {
@@ -176,7 +176,7 @@ func (u *update) reruns(unit *translate.Unit) bool {
 // sharesExit reports whether a container that had exited before has not been started since.
 func sharesExit(before, after *marathon.App) bool {
 	return slices.ContainsFunc(before.Exited, func(old *services.Exit) bool {
-		return slices.ContainsFunc(after.Exited, func(e *services.Exit) bool { return *e == *old })
+		return slices.ContainsFunc(after.Exited, func(e *services.Exit) bool { return e.Task == old.Task })
 	})
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/compose-spec/compose-go/v2/types"
@@ -101,7 +100,7 @@ func (s *step) observeJob(j *job) string {
 }
 
 // observeService updates the phase, and returns the status to print.
-func (s *step) observeService(now time.Time, a *marathon.App, waitReason string) string {
+func (s *step) observeService(now time.Time, a *marathon.App, waitReason service.WaitReason) string {
 	if e := a.Exited.Failure(); e != nil {
 		s.fail(fmt.Sprintf("%s (on %s)", e.Message, e.Host), e.Task)
 		return service.State(a)
@@ -124,7 +123,7 @@ func (s *step) observeService(now time.Time, a *marathon.App, waitReason string)
 	if s.awaitsPromotion {
 		return fmt.Sprintf("the canary is ready: run `muster service promote %s`, or `muster service rollback %[1]s`", a.ID)
 	}
-	if !strings.Contains(waitReason, service.NoSuitableNode) {
+	if waitReason.Code != marathon.WaitUnplaceable {
 		s.unplaceableSince = time.Time{}
 	} else {
 		s.unplaceableSince = cmp.Or(s.unplaceableSince, now)
@@ -132,8 +131,8 @@ func (s *step) observeService(now time.Time, a *marathon.App, waitReason string)
 	if s.phase < ready {
 		s.detectFailure(now, a, waitReason)
 	}
-	if s.phase < started && strings.Contains(waitReason, " (") { // it names nodes, so it is more than a short delay
-		status += waitReason
+	if s.phase < started && waitReason.LacksNode() {
+		status += waitReason.Suffix()
 	}
 	return status
 }
@@ -192,13 +191,13 @@ func (s *step) updatePhase(now time.Time, a *marathon.App) {
 	}
 }
 
-func (s *step) detectFailure(now time.Time, a *marathon.App, waitReason string) {
+func (s *step) detectFailure(now time.Time, a *marathon.App, waitReason service.WaitReason) {
 	since := func(t time.Time) time.Duration { return now.Sub(cmp.Or(t, now)) }
 	switch {
 	case a.Quarantine != "":
 		s.fail(a.Quarantine, "")
 	case since(s.unplaceableSince) >= placementGrace:
-		s.fail(strings.TrimPrefix(waitReason, "; "), "")
+		s.fail(waitReason.Message, "")
 	case s.failures >= maxFailures && s.runningSince.IsZero() &&
 		(len(s.Needs) == 0 || since(s.firstFailure) >= dependencyGrace):
 		f := a.LastFailure

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/cmd/muster/compose/translate"
+	"muster/cmd/muster/service"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services/marathon"
 )
@@ -19,7 +20,7 @@ func observe(unit translate.Unit, checked bool, state func(second int, a *marath
 			a.HealthChecks = []app.HealthCheck{{Protocol: "COMMAND"}}
 		}
 		state(second, a)
-		if s.observeService(time.Unix(int64(second), 0), a, ""); s.phase >= ready {
+		if s.observeService(time.Unix(int64(second), 0), a, service.WaitReason{}); s.phase >= ready {
 			return s.phase, second
 		}
 	}
@@ -69,10 +70,24 @@ func TestStartWaitsForAllContainersOfGlobalService(t *testing.T) {
 	}
 	begin := time.Now()
 	s := newStartStep(a, "")
-	if s.observeService(begin, a, ""); s.phase != pending {
+	if s.observeService(begin, a, service.WaitReason{}); s.phase != pending {
 		t.Errorf("got phase %d with one of two containers", s.phase)
 	}
-	if s.observeService(time.Now().Add(2*startGrace), a, ""); s.phase != ready {
+	if s.observeService(time.Now().Add(2*startGrace), a, service.WaitReason{}); s.phase != ready {
 		t.Errorf("got phase %d: an offline node blocks the command", s.phase)
+	}
+}
+
+func TestOnlyTheUnplaceableCodeFailsAWaitingService(t *testing.T) {
+	for code, want := range map[marathon.WaitReason]phase{
+		marathon.WaitUnplaceable: failed, marathon.WaitOffersDeclined: pending, marathon.WaitBackoff: pending,
+	} {
+		s, a := &step{Unit: &translate.Unit{}}, decodeApp(t, `{"instances":1,"tasks":[]}`)
+		reason, begin := service.WaitReason{Code: code, Message: "any text"}, time.Now()
+		s.observeService(begin, a, reason)
+		s.observeService(begin.Add(placementGrace), a, reason)
+		if s.phase != want {
+			t.Errorf("%s: got the phase %d, want %d", code, s.phase, want)
+		}
 	}
 }

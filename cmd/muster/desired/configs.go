@@ -15,19 +15,19 @@ import (
 
 type configStore struct {
 	*session
-	exists map[string]bool
+	listed map[string]catalog.Status
 }
 
 func (s *session) configKind() kind {
 	return kind{
 		noun: "config", dir: "configs", schema: stringsExcept("dir"), idField: "name", rooted: true,
-		store: &configStore{s, map[string]bool{}},
+		store: &configStore{s, map[string]catalog.Status{}},
 	}
 }
 
 func (s *configStore) list() (all []object, err error) {
 	var list catalog.List
-	err = s.get(catalog.Config.Path(), &list)
+	err = s.get(catalog.Config.Path()+"?embed=digest", &list)
 	apps, appsErr := s.listApps()
 	jobs, jobsErr := s.listJobs()
 	// Only the labels in a config's own project count, because a deployer of any group can set labels.
@@ -53,7 +53,7 @@ func (s *configStore) list() (all []object, err error) {
 				o.usedBy = append(o.usedBy, "service "+a.ID)
 			}
 		}
-		all, s.exists[o.id] = append(all, o), true
+		all, s.listed[o.id] = append(all, o), item
 	}
 	return all, cmp.Or(err, appsErr, jobsErr)
 }
@@ -71,6 +71,9 @@ func (s *configStore) export(name string) (string, error) {
 	return formatYAML(newConfigFile(name, status.Scope, status.Files, s.attachments))
 }
 
+// matches leaves the comparison to plan, which reads the files that a definition refers to.
+func (s *configStore) matches(definition, object) (bool, error) { return false, nil }
+
 func (s *configStore) plan(defs []definition) ([]change, error) { return planEach(defs, s.compare) }
 
 func (s *configStore) compare(def definition) (c change, err error) {
@@ -82,8 +85,11 @@ func (s *configStore) compare(def definition) (c change, err error) {
 	if err != nil {
 		return c, err
 	}
-	if s.exists[def.id] {
-		old, err := s.fetch(def.id)
+	if listed, exists := s.listed[def.id]; exists {
+		if listed.Digest == content.Digest() && *cmp.Or(file.Scope, &listed.Scope) == listed.Scope {
+			return c, nil
+		}
+		old, err := s.fetch(def.id) // may be unchanged too, because earlier releases list no digests
 		if err != nil || old.Files.Equal(content) && *cmp.Or(file.Scope, &old.Scope) == old.Scope {
 			return c, err
 		}

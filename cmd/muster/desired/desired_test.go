@@ -62,6 +62,8 @@ func run(t *testing.T, responses map[string]string, args ...string) (writes []st
 			io.WriteString(w, `{"changes":[{"id":"/new","after":{}}]}`)
 		case r.Method == http.MethodGet && responses[r.URL.Path] != "":
 			io.WriteString(w, responses[r.URL.Path])
+		case r.Method == http.MethodGet && strings.HasPrefix(r.URL.Path, "/v2/apps/"):
+			http.NotFound(w, r)
 		default:
 			http.Error(w, "rejected", http.StatusUnprocessableEntity)
 		}
@@ -158,7 +160,7 @@ func TestPruneDoesNotWaitForTheServiceThatItRemoves(t *testing.T) {
 		// With undoError, the command fails where it would otherwise wait.
 		cluster["/v2/deployments"] = fmt.Sprintf(
 			`[{"id":"d","affectedApps":["/web","/old"],"currentStep":1,"totalSteps":%d,"undoError":"x"}]`, c.steps)
-		cluster["/v2/apps/web"] = `{"app":{"id":"/web",` + c.web + `}}`
+		cluster["/v2/apps"] = strings.Replace(cluster["/v2/apps"], `"/web"`, `"/web",`+c.web, 1)
 		writes, err := run(t, cluster, "apply", "--prune", writeTree(t, tree{"services/web.yaml": "id: /web"}))
 		if len(writes) != c.removals {
 			t.Errorf("%+v: got the removals %q and the error %v", c, writes, err)

@@ -3,4 +3,6 @@
 // It uses only the ordinary API, so the caller's permissions and the audit log apply, and the cluster stores no record
 // of which directory owns an object. It never deletes volumes or secrets, and never changes what Compose or Kubernetes
 // manages.
+//
+// Files are compared with one list of each kind. Only those that may differ are sent to the leader for a dry run.
 package desired

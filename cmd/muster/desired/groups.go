@@ -9,10 +9,11 @@ import (
 type groupStore struct{ *recordStore[tenant.Settings] }
 
 func (s *session) groupKind() kind {
+	schema := stringsExcept("quota", "isolated")
 	return kind{
-		noun: "group", dir: "groups", schema: stringsExcept("quota", "isolated"), idField: "id", rooted: true,
+		noun: "group", dir: "groups", schema: schema, idField: "id", rooted: true,
 		store: groupStore{&recordStore[tenant.Settings]{
-			session: s, path: tenant.Path, idOf: func(g tenant.Settings) string { return g.ID },
+			session: s, path: tenant.Path, schema: schema, idOf: func(g tenant.Settings) string { return g.ID },
 			check: func(g tenant.Settings) (tenant.Settings, error) { return g, g.Validate() },
 		}},
 	}

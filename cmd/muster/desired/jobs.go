@@ -2,15 +2,21 @@ package desired
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"maps"
 	"net/http"
 	"net/url"
+	"path"
+	"reflect"
 	"slices"
 
 	"muster/cmd/muster/deffile"
+	"muster/node/frameworks/app"
 	"muster/node/frameworks/document"
 	"muster/node/frameworks/jobs"
+	"muster/node/frameworks/jobs/metronome"
+	"muster/offers/tenant"
 )
 
 const scheduledJobsPath = "/v0/scheduled-jobs"
@@ -19,11 +25,11 @@ var jobSchema = document.SchemaOf(jobs.FileSchema.ExpectsString, jobs.FileSchema
 
 type jobStore struct {
 	*session
-	exists map[string]bool
+	listed map[string]json.RawMessage
 }
 
 func (s *session) jobKind() kind {
-	return kind{noun: "job", dir: "jobs", schema: jobSchema, idField: "id", store: jobStore{s, map[string]bool{}}}
+	return kind{noun: "job", dir: "jobs", schema: jobSchema, idField: "id", store: jobStore{s, map[string]json.RawMessage{}}}
 }
 
 type listedJob struct {
@@ -31,17 +37,26 @@ type listedJob struct {
 	Labels       map[string]string
 	Dependencies []jobs.Dependency
 	ActiveRuns   []struct{}
+	raw          json.RawMessage
 }
 
-func (s *session) listJobs() (list []listedJob, err error) {
-	err = s.get("/v1/jobs?embed=activeRuns", &list)
-	return list, err
+func (j *listedJob) UnmarshalJSON(text []byte) error {
+	type fields listedJob
+	j.raw = slices.Clone(text)
+	return json.Unmarshal(text, (*fields)(j))
+}
+
+func (s *session) listJobs() (_ []listedJob, err error) {
+	if s.jobs == nil {
+		err = s.get("/v1/jobs?embed=activeRuns", &s.jobs)
+	}
+	return s.jobs, err
 }
 
 func (s jobStore) list() (all []object, err error) {
 	list, err := s.listJobs()
 	for _, j := range list {
-		o := object{id: j.ID, owner: ownerOf(j.ID, j.Labels)}
+		o := object{id: j.ID, owner: ownerOf(j.ID, j.Labels), listed: j.raw}
 		if len(j.ActiveRuns) > 0 {
 			o.keep = "it is running"
 		}
@@ -50,19 +65,29 @@ func (s jobStore) list() (all []object, err error) {
 				o.usedBy = append(o.usedBy, "job "+other.ID)
 			}
 		}
-		all, s.exists[j.ID] = append(all, o), true
+		all, s.listed[j.ID] = append(all, o), j.raw
 	}
 	return all, err
 }
 
 func (s jobStore) export(id string) (string, error) { return s.definitionText("job", id) }
 
+func (s jobStore) matches(def definition, o object) (bool, error) {
+	return metronome.MatchesListed(def.Fields, o.listed)
+}
+
 func (s jobStore) plan(defs []definition) ([]change, error) {
 	isNew := func(dependency any) bool {
 		fields, _ := dependency.(map[string]any)
-		return slices.ContainsFunc(defs, func(def definition) bool { return def.id == fields["id"] && !s.exists[def.id] })
+		return slices.ContainsFunc(defs, func(def definition) bool { return def.id == fields["id"] && s.listed[def.id] == nil })
 	}
+	defaultsToBridge := map[string]bool{} // by group; one dry run shows that for all of its jobs
 	return planEach(defs, func(def definition) (change, error) {
+		group := path.Dir(tenant.PathOfJob(def.id))
+		omitsOnlyBridge, err := s.omitsOnlyBridge(def)
+		if err != nil || omitsOnlyBridge && defaultsToBridge[group] {
+			return change{}, err
+		}
 		// The leader would reject dependencies on the jobs that this plan creates.
 		dependencies, _ := def.Fields["dependencies"].([]any)
 		checked, postponed := maps.Clone(def.Fields), slices.ContainsFunc(dependencies, isNew)
@@ -70,12 +95,26 @@ func (s jobStore) plan(defs []definition) ([]change, error) {
 			checked["dependencies"] = slices.DeleteFunc(slices.Clone(dependencies), isNew)
 		}
 		c, err := s.dryRun(def.id, checked)
+		if omitsOnlyBridge {
+			defaultsToBridge[group] = reflect.DeepEqual(c.Before, c.After)
+		}
 		if after, ok := c.After.(map[string]any); ok && postponed {
 			after["dependencies"] = dependencies
 		}
 		c.request = def.Fields
 		return c, cmp.Or(err, deffile.CheckSupported(s.cmd.Context(), s.nodes, def.Fields))
 	})
+}
+
+// omitsOnlyBridge reports whether a definition names no network, and would match its job if it named the bridge.
+func (s jobStore) omitsOnlyBridge(def definition) (bool, error) {
+	run, ok := def.Fields["run"].(map[string]any)
+	if !ok || run["networks"] != nil || s.listed[def.id] == nil {
+		return false, nil
+	}
+	fields, run := maps.Clone(def.Fields), maps.Clone(run)
+	fields["run"], run["networks"] = run, []app.Network{{Mode: app.BridgeNetwork}}
+	return metronome.MatchesListed(fields, s.listed[def.id])
 }
 
 // dryRun returns a job before and after an update, without default values.

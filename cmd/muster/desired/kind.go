@@ -30,6 +30,10 @@ type session struct {
 	assumed     []string          // references to the configs that will change before the services and jobs do
 	attachments map[string][]byte // files that exported configs refer to, by path; nil unless exporting
 	pruned      []string          // services that will be removed, and so need not become ready
+
+	// Several kinds need these lists, so they are read once. They are nil until then.
+	apps []listedApp
+	jobs []listedJob
 }
 
 // kind describes one type of object, and the subdirectory that defines such objects.
@@ -46,6 +50,9 @@ type store interface {
 	list() ([]object, error)
 	// export returns the definition of an object from list, as YAML.
 	export(id string) (string, error)
+	// matches reports, without a request, whether a definition is known to leave an object from list unchanged. It then
+	// needs no validation, which would fail if the cluster's policy has become stricter since the object was created.
+	matches(definition, object) (bool, error)
 	// plan validates definitions, and returns the changes that they would make. It is called after list.
 	plan([]definition) ([]change, error)
 	apply([]change) error
@@ -63,6 +70,8 @@ type object struct {
 	owner       string   // the system that manages it, or ""
 	keep        string   // why it must not be pruned, or ""
 	usedBy      []string // such as "service /web"
+
+	listed json.RawMessage // a service or job as the API has listed it
 }
 
 // definition is an object in a file.

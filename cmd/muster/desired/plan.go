@@ -89,7 +89,7 @@ func (p *plan) addChanges(k kind, defs []definition, objects []object) error {
 			return fmt.Errorf("%s: %s %s is managed by %s: remove it from the file", def.Position(), k.noun, def.id, owner)
 		}
 		p.matched[k.noun]++
-		if same, err := k.equalsExport(def); err != nil {
+		if same, err := k.matches(def, objects[at]); err != nil {
 			return fmt.Errorf("read %s %s: %w", k.noun, def.id, describe(err))
 		} else if !same {
 			edited = append(edited, def)
@@ -106,20 +106,6 @@ func (p *plan) addChanges(k kind, defs []definition, objects []object) error {
 		p.Changes = append(p.Changes, c)
 	}
 	return err
-}
-
-// equalsExport reports whether a definition is as export would write it. It then needs no validation, which would fail
-// if the cluster's policy has become stricter since the object was created.
-func (k kind) equalsExport(def definition) (bool, error) {
-	if _, refersToFiles := k.store.(*configStore); refersToFiles {
-		return false, nil
-	}
-	text, err := k.export(def.id)
-	if err != nil {
-		return false, err
-	}
-	fields, err := parseYAML(k.schema, text)
-	return reflect.DeepEqual(fields, def.Fields), err
 }
 
 func (p *plan) addRemovals(k kind, objects []object) {

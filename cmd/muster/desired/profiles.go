@@ -18,10 +18,11 @@ type profileStore struct{ *recordStore[profile.Profile] }
 func (s *session) profileKind() kind {
 	records := &recordStore[profile.Profile]{
 		session: s, path: profile.ProfilesPath, idOf: func(p profile.Profile) string { return p.Name },
+		schema: stringsExcept(),
 	}
 	records.check = func(p profile.Profile) (profile.Profile, error) { return p, s.checkProfile(records.current[p.Name], p) }
 	return kind{
-		noun: "settings profile", dir: "node-settings", schema: stringsExcept(), idField: "name", store: profileStore{records},
+		noun: "settings profile", dir: "node-settings", schema: records.schema, idField: "name", store: profileStore{records},
 	}
 }
 

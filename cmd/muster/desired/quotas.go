@@ -36,8 +36,9 @@ type quotaStore struct{ *recordStore[roleQuota] }
 
 func (s *session) quotaKind() kind {
 	records := &recordStore[roleQuota]{session: s, idOf: func(q roleQuota) string { return q.Role }, check: s.checkQuota}
+	records.schema = stringsExcept("guarantee", "limit")
 	return kind{
-		noun: "quota", dir: "quotas", schema: stringsExcept("guarantee", "limit"), idField: "role",
+		noun: "quota", dir: "quotas", schema: records.schema, idField: "role",
 		store: quotaStore{records},
 	}
 }

@@ -4,13 +4,17 @@ import (
 	"maps"
 	"net/http"
 	"path"
+	"reflect"
 	"slices"
+
+	"muster/cmd/muster/deffile"
 )
 
 // recordStore is a store whose API lists complete definitions at a path, and has PUT and DELETE below it.
 type recordStore[T any] struct {
 	*session
 	path    string
+	schema  deffile.Schema
 	idOf    func(T) string
 	check   func(T) (T, error) // validates a definition, and returns it as the API would list it
 	current map[string]*T
@@ -34,6 +38,15 @@ func (s *recordStore[T]) setCurrent(list []T) (all []object) {
 }
 
 func (s *recordStore[T]) export(id string) (string, error) { return formatYAML(s.current[id]) }
+
+func (s *recordStore[T]) matches(def definition, _ object) (bool, error) {
+	text, err := s.export(def.id)
+	if err != nil {
+		return false, err
+	}
+	fields, err := parseYAML(s.schema, text)
+	return reflect.DeepEqual(fields, def.Fields), err
+}
 
 func (s *recordStore[T]) plan(defs []definition) ([]change, error) {
 	return planEach(defs, func(def definition) (change, error) {

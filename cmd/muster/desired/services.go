@@ -1,6 +1,7 @@
 package desired
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -36,8 +37,25 @@ func ownerOf(id string, labels map[string]string) string {
 	return ""
 }
 
-func (s *session) listApps() ([]marathon.App, error) {
-	var response struct{ Apps []marathon.App }
+type listedApp struct {
+	*app.App
+	raw json.RawMessage
+}
+
+func (a *listedApp) UnmarshalJSON(text []byte) error {
+	a.raw = slices.Clone(text)
+	return json.Unmarshal(text, &a.App)
+}
+
+func (s *session) listApps() (_ []listedApp, err error) {
+	if s.apps == nil {
+		s.apps, err = s.fetchApps()
+	}
+	return s.apps, err
+}
+
+func (s *session) fetchApps() ([]listedApp, error) {
+	var response struct{ Apps []listedApp }
 	err := s.get("/v2/apps?pods=true", &response)
 	return response.Apps, err
 }
@@ -45,7 +63,7 @@ func (s *session) listApps() ([]marathon.App, error) {
 func (s serviceStore) list() (all []object, err error) {
 	apps, err := s.listApps()
 	for _, a := range apps {
-		o := object{id: a.ID, version: a.Version, owner: ownerOf(a.ID, a.Labels)}
+		o := object{id: a.ID, version: a.Version, owner: ownerOf(a.ID, a.Labels), listed: a.raw}
 		if a.IsResident() {
 			o.keep = "it has persistent volumes; `muster service rm --wipe " + a.ID + "` deletes it with its data"
 		}
@@ -60,6 +78,10 @@ func (s serviceStore) list() (all []object, err error) {
 }
 
 func (s serviceStore) export(id string) (string, error) { return s.definitionText("service", id) }
+
+func (s serviceStore) matches(def definition, o object) (bool, error) {
+	return marathon.MatchesListed(def.Fields, o.listed)
+}
 
 func (s serviceStore) plan(defs []definition) (changes []change, err error) {
 	var list []any
@@ -128,43 +150,49 @@ func (s serviceStore) deploy(method string, query url.Values, body any) error {
 	if err := s.send(method, "/v2/apps", query, body, &d); err != nil || s.detach {
 		return err
 	}
-	return service.Follow(s.cmd, s.nodes, d.DeploymentID, d.Version, query["id"], s.pruned)
+	return service.NewWatcher(s.cmd, s.nodes).Follow(d.DeploymentID, d.Version, query["id"], s.pruned)
 }
 
 // awaitDeployments waits for the deployments of the directory's services that a config or an earlier command has
 // started. It reports whether one remains, as it does while canaries await their promotion.
 func (s *session) awaitDeployments(p *plan) (unfinished bool, err error) {
-	list, err := s.listDeployments(p)
-	if err != nil || len(list) == 0 {
+	w := service.NewWatcher(s.cmd, s.nodes)
+	initial, err := s.listDeployments(w, p)
+	if err != nil {
 		return false, err
 	}
-	for _, d := range list {
-		if err := service.Follow(s.cmd, s.nodes, d.ID, d.Version, nil, s.pruned); err != nil {
+	running := initial
+	for _, d := range initial {
+		if !slices.ContainsFunc(running, func(other marathon.Deployment) bool { return other.ID == d.ID }) {
+			continue
+		}
+		if err := w.Follow(d.ID, d.Version, nil, s.pruned); err != nil {
+			return true, err
+		}
+		if running, err = s.listDeployments(w, p); err != nil {
 			return true, err
 		}
 	}
-	list, err = s.listDeployments(p)
-	return len(list) > 0, err
+	return len(running) > 0, nil
 }
 
-func (s *session) listDeployments(p *plan) (list []marathon.Deployment, err error) {
-	err = s.get("/v2/deployments", &list)
+func (s *session) listDeployments(w *service.Watcher, p *plan) ([]marathon.Deployment, error) {
+	list, err := w.Deployments()
 	defined := func(id string) bool { return p.defined["service "+id] }
 	return slices.DeleteFunc(list, func(d marathon.Deployment) bool {
-		return !slices.ContainsFunc(slices.Concat(d.AffectedApps, d.AffectedPods), defined) ||
-			service.WaitsOnlyFor(s.cmd, s.nodes, d, s.pruned)
+		return !slices.ContainsFunc(slices.Concat(d.AffectedApps, d.AffectedPods), defined) || w.WaitsOnlyFor(d, s.pruned)
 	}), err
 }
 
 // checkServicesExist detects a new service that was rolled back, because its deployment simply disappears.
 func (s *session) checkServicesExist(p *plan) error {
-	apps, err := s.listApps()
+	apps, err := s.fetchApps()
 	if err != nil {
 		return err
 	}
 	for name := range p.defined {
 		id, isService := strings.CutPrefix(name, "service ")
-		if isService && !slices.ContainsFunc(apps, func(a marathon.App) bool { return a.ID == id }) {
+		if isService && !slices.ContainsFunc(apps, func(a listedApp) bool { return a.ID == id }) {
 			return fmt.Errorf("%s was rolled back or deleted during its deployment", name)
 		}
 	}

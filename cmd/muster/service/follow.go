@@ -3,9 +3,8 @@ package service
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"net/http"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -22,84 +21,116 @@ import (
 )
 
 const (
-	pollInterval = 300 * time.Millisecond
-	reasonDelay  = 3 * time.Second // delay before printing why a service is waiting
+	pollInterval   = 300 * time.Millisecond
+	statusInterval = time.Second     // between reads of a deployment's services
+	reasonDelay    = 3 * time.Second // delay before printing why a service is waiting
 )
 
 // volatileText matches the parts of a message that differ between containers. Ignoring these parts lets the command
 // print a recurring message only once.
 var volatileText = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f-]{27}|; the next start is delayed.*`)
 
-// noNode starts the message that explains why a service is waiting if no node can ever meet its requirements.
-const noNode = "no node can ever run it: "
-
-// delayed is the message that explains why a service is waiting during its restart backoff.
-const delayed = "the next start is delayed after failures"
+// follower holds the state of waiting for one deployment.
+type follower struct {
+	*Watcher
+	change              deployed
+	last                marathon.Deployment // as it was last listed
+	began, lastProgress time.Time
+	printed             map[string]string // the last line, by service ID
+	canaries            canaryWatch
+}
 
 // follow prints the progress of a deployment until it is done.
 func follow(c *cobra.Command, nodes *client.Client, change deployed) error {
-	printed, began, canaries := map[string]string{}, time.Now(), canaryWatch{}
-	var steps []marathon.Step
-	for {
-		var list []marathon.Deployment
-		err := nodes.GetJSON(c.Context(), "/v2/deployments", &list)
-		if err != nil && !client.Temporary(err) {
+	return NewWatcher(c, nodes).Follow(change.DeploymentID, change.Version, change.deleted, change.ignored)
+}
+
+// Follow prints the progress of a deployment until it is done. If deleted is set, it waits only for the deletion of
+// those services. It does not wait for the ignored services to become ready.
+func (w *Watcher) Follow(id, version string, deleted, ignored []string) error {
+	f := &follower{
+		Watcher: w, change: deployed{id, version, deleted, ignored}, began: time.Now(),
+		printed: map[string]string{}, canaries: canaryWatch{},
+	}
+	for ctx := w.cmd.Context(); ; {
+		done, err := f.check()
+		if done || err != nil && ctx.Err() == nil && !client.Temporary(err) {
 			return err
 		}
-		at := slices.IndexFunc(list, func(d marathon.Deployment) bool { return d.ID == change.DeploymentID })
-		if at >= 0 {
-			steps = list[at].Steps
-		}
-		if at >= 0 && list[at].UndoError != "" {
-			return fmt.Errorf("the deployment timed out, but continues because it cannot be rolled back: %s",
-				list[at].UndoError)
-		}
-		if err == nil && change.deleted != nil {
-			progress(c, nodes, change.deleted, printed, false)
-			if at < 0 || !stillDeletes(list[at]) {
-				return outcome(c, nodes, change, change.deleted)
-			}
-		} else if err == nil {
-			apps := appsOf(list, at)
-			if at < 0 {
-				apps = nil
-				for name := range printed {
-					apps = append(apps, name)
-				}
-			}
-			progress(c, nodes, apps, printed, time.Since(began) > reasonDelay)
-			if at < 0 && len(printed) == 0 {
-				output.Notef(c, "up to date: no instance is waiting to be started or stopped")
-			}
-			if at < 0 || WaitsOnlyFor(c, nodes, list[at], change.ignored) {
-				return cmp.Or(outcome(c, nodes, change, apps), checkNotDeleted(c, nodes, steps))
-			}
-			if waiting, err := canaries.awaitingPromotion(c, nodes, list[at]); err != nil {
-				return err
-			} else if waiting != nil {
-				explainPromotion(c, list[at], waiting)
-				return nil
-			}
-		}
-		select {
-		case <-c.Context().Done():
-			return fmt.Errorf("%w: the deployment continues in the background", context.Cause(c.Context()))
-		case <-time.After(pollInterval):
+		if w.sleep(pollInterval+time.Duration(len(f.printed))*time.Millisecond) != nil { // long lists burden the leader
+			return fmt.Errorf("%w: the deployment continues in the background", context.Cause(ctx))
 		}
 	}
 }
 
-// WaitsOnlyFor reports whether a deployment includes one of the given services, and all its other services are ready.
-func WaitsOnlyFor(c *cobra.Command, nodes *client.Client, d marathon.Deployment, ids []string) bool {
-	all := slices.Concat(d.AffectedApps, d.AffectedPods)
-	others := slices.DeleteFunc(slices.Clone(all), func(id string) bool { return slices.Contains(ids, id) })
-	if len(others) == len(all) || d.CurrentStep < d.TotalSteps {
-		return false
+// check polls the deployment once. If done is true, the error is the deployment's result. Otherwise it is a request's.
+func (f *follower) check() (done bool, err error) {
+	list, err := f.Deployments()
+	if err != nil {
+		return false, err
 	}
-	return !slices.ContainsFunc(others, func(id string) bool {
-		a, err := getApp(c, nodes, id)
-		return err != nil || !fullyReady(a)
-	})
+	at := slices.IndexFunc(list, func(d marathon.Deployment) bool { return d.ID == f.change.DeploymentID })
+	if at >= 0 {
+		f.last = list[at]
+	}
+	switch {
+	case f.last.UndoError != "":
+		return true, fmt.Errorf("the deployment timed out, but continues because it cannot be rolled back: %s",
+			f.last.UndoError)
+	case at < 0, f.change.deleted != nil && !stillDeletes(f.last):
+		return f.finish()
+	case time.Since(f.lastProgress) < statusInterval:
+		return false, nil
+	}
+	apps, err := f.pollProgress()
+	if err != nil || f.change.deleted != nil {
+		return false, err
+	}
+	if waitsOnlyFor(f.last, apps, f.change.ignored) {
+		return true, f.outcome(apps)
+	}
+	waiting, err := f.canaries.awaitingPromotion(f.cmd, apps, f.last)
+	if waiting != nil {
+		explainPromotion(f.cmd, f.last, waiting)
+	}
+	return waiting != nil || err != nil, err
+}
+
+func (f *follower) serviceIDs() []string {
+	if f.change.deleted != nil {
+		return f.change.deleted
+	}
+	return servicesOf(f.last)
+}
+
+// finish prints the final state of the services. The wait is over, so the rate limit does not delay it.
+func (f *follower) finish() (done bool, err error) {
+	apps, err := getApps(f.cmd, f.nodes, f.serviceIDs())
+	if err != nil {
+		return false, err
+	}
+	if len(apps) == 0 {
+		output.Notef(f.cmd, "up to date: no instance is waiting to be started or stopped")
+	}
+	f.printProgress(apps, nil)
+	return true, f.outcome(apps)
+}
+
+// pollProgress reads and prints the state of the services.
+func (f *follower) pollProgress() (appsByID, error) {
+	apps, err := f.pollApps(f.serviceIDs())
+	if err != nil {
+		return nil, err
+	}
+	f.lastProgress = time.Now()
+	var reasons map[string]WaitReason
+	if len(f.printed) > 0 && f.change.deleted == nil { // at first, every new instance is waiting
+		reasons, err = f.pollWaitReasons()
+	}
+	if f.cmd.Context().Err() == nil {
+		f.printProgress(apps, reasons)
+	}
+	return apps, err
 }
 
 // fullyReady reports whether all of a service's instances are known to be ready and up to date.
@@ -109,70 +140,50 @@ func fullyReady(a *marathon.App) bool {
 }
 
 // outcome returns an error if a finished deployment did not succeed, for example because another one superseded it.
-func outcome(c *cobra.Command, nodes *client.Client, change deployed, apps []string) error {
-	for _, id := range apps {
-		switch a, err := getApp(c, nodes, id); {
-		case err != nil: // the service was deleted
-		case a.Version > change.Version:
+func (f *follower) outcome(apps appsByID) error {
+	for _, id := range slices.Sorted(maps.Keys(apps)) {
+		switch a := apps[id]; {
+		case a == nil:
+			if f.change.deleted == nil && leavesRunning(f.last, id) { // the rollback of a new service deletes it
+				return fmt.Errorf("%s: the deployment did not complete: the service was rolled back or deleted", id)
+			}
+		case a.Version > f.change.Version:
 			return fmt.Errorf("%s: the deployment did not complete: it was superseded or rolled back", id)
-		case a.Quarantine != "" && a.Version == change.Version && a.Running < a.Instances:
+		case a.Quarantine != "" && a.Version == f.change.Version && a.Running < a.Instances:
 			return fmt.Errorf("%s is quarantined: %s", id, a.Quarantine)
-		case a.Exited.Failure() != nil && a.VersionInfo.LastConfigChange == change.Version:
+		case a.Exited.Failure() != nil && a.VersionInfo.LastConfigChange == f.change.Version:
 			return fmt.Errorf("%s: %v", id, a.Exited)
 		}
 	}
 	return nil
 }
 
-// checkNotDeleted returns an error if a service that the steps should have left running does not exist. The rollback of
-// a new service deletes it.
-func checkNotDeleted(c *cobra.Command, nodes *client.Client, steps []marathon.Step) error {
-	for _, step := range steps {
-		for _, a := range step.Actions {
-			if strings.HasPrefix(a.Action, "Stop") {
-				continue
-			}
-			id := cmp.Or(a.App, a.Pod)
-			_, err := getApp(c, nodes, id)
-			if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusNotFound {
-				return fmt.Errorf("%s: the deployment did not complete: the service was rolled back or deleted", id)
-			}
-		}
-	}
-	return nil
+// leavesRunning reports whether a deployment starts, scales or restarts a service.
+func leavesRunning(d marathon.Deployment, id string) bool {
+	return slices.ContainsFunc(d.Steps, func(step marathon.Step) bool {
+		return slices.ContainsFunc(step.Actions, func(a marathon.Action) bool {
+			return cmp.Or(a.App, a.Pod) == id && !strings.HasPrefix(a.Action, "Stop")
+		})
+	})
 }
 
-func appsOf(list []marathon.Deployment, at int) []string {
-	if at < 0 {
-		return nil
-	}
-	return slices.Concat(list[at].AffectedApps, list[at].AffectedPods)
-}
-
-// progress prints the state of each service if it has changed since it was last printed.
-func progress(c *cobra.Command, nodes *client.Client, apps []string, printed map[string]string, reasons bool) {
-	slices.Sort(apps)
-	var why map[string]string
-	for _, id := range apps {
-		line := "gone"
-		if a, err := getApp(c, nodes, id); err == nil {
-			if line = state(a); a.GlobalStatus != nil && len(a.Deployments) == 0 {
-				line += "; " + a.GlobalStatus.Message
-			}
-			if first := printed[id] == ""; (first || reasons) && len(a.Deployments) > 0 {
-				if why == nil {
-					why = waitReasons(c, nodes)
-				}
-				if reasons || strings.Contains(why[id], noNode) {
-					line += why[id]
-				}
-			}
-		} else if client.Temporary(err) {
-			continue
+// printProgress prints the state of each service if it has changed since it was last printed.
+func (f *follower) printProgress(apps appsByID, reasons map[string]WaitReason) {
+	for _, id := range slices.Sorted(maps.Keys(apps)) {
+		var line string
+		switch a, reason := apps[id], reasons[id]; {
+		case a == nil:
+			line = "gone"
+		case len(a.Deployments) == 0 && a.GlobalStatus != nil:
+			line = state(a) + "; " + a.GlobalStatus.Message
+		case len(a.Deployments) > 0 && (reason.Code == marathon.WaitUnplaceable || time.Since(f.began) > reasonDelay):
+			line = state(a) + reason.Suffix()
+		default:
+			line = state(a)
 		}
-		if same := volatileText.ReplaceAllString(line, ""); printed[id] != same {
-			printed[id] = same
-			output.Notef(c, "%s: %s", id, line)
+		if same := NormalizeStatus(line); f.printed[id] != same {
+			f.printed[id] = same
+			output.Notef(f.cmd, "%s: %s", id, line)
 		}
 	}
 }
@@ -243,39 +254,4 @@ func failureIsResolved(a *marathon.App) bool {
 	return f.Version < a.VersionInfo.LastConfigChange || slices.ContainsFunc(*a.Tasks, func(t marathon.Task) bool {
 		return placement.InstanceOfTask(t.ID) == placement.InstanceOfTask(f.TaskID) && t.Ready(a.App)
 	})
-}
-
-// waitReasons returns, by service ID, why each queued service is waiting.
-func waitReasons(c *cobra.Command, nodes *client.Client) map[string]string {
-	var queue struct{ Queue []marathon.QueueItem }
-	if err := nodes.GetJSON(c.Context(), "/v2/queue?embed=lastUnusedOffers", &queue); err != nil {
-		return map[string]string{}
-	}
-	out := map[string]string{}
-	for _, q := range queue.Queue {
-		out[q.ID()] = "; " + whyWaiting(q)
-	}
-	return out
-}
-
-func whyWaiting(q marathon.QueueItem) string {
-	if q.Delay.TimeLeft > 0 {
-		return delayed
-	}
-	if len(q.Unused) == 0 {
-		return "no offers received yet: see `muster explain`"
-	}
-	never, parts := true, []string(nil)
-	for _, u := range q.Unused {
-		never = never && u.Never
-		parts = append(parts, u.Offer.Hostname+" ("+u.Message+")")
-	}
-	slices.Sort(parts) // the order of offers varies, and a changed message is printed again
-	if len(parts) > 5 {
-		parts = append(parts[:5], fmt.Sprintf("and %d more", len(parts)-5))
-	}
-	if never {
-		return noNode + strings.Join(parts, ", ")
-	}
-	return "no suitable offer on " + strings.Join(parts, ", ")
 }

@@ -45,17 +45,15 @@ type canaryWatch map[string][]string
 
 // awaitingPromotion returns the services that a user must promote, if nothing else in the deployment's current step is
 // still in progress. It returns an error if canaries keep failing.
-func (w canaryWatch) awaitingPromotion(
-	c *cobra.Command, nodes *client.Client, d marathon.Deployment,
-) ([]*marathon.App, error) {
+func (w canaryWatch) awaitingPromotion(c *cobra.Command, apps appsByID, d marathon.Deployment) ([]*marathon.App, error) {
 	if !slices.ContainsFunc(d.CurrentActions, func(a marathon.CurrentAction) bool { return a.Canary }) {
 		return nil, nil
 	}
 	var waiting []*marathon.App
 	busy := false
 	for _, action := range d.CurrentActions {
-		switch a, err := getApp(c, nodes, action.App+action.Pod); {
-		case err != nil: // the service was deleted, or the leader is changing; the caller polls again
+		switch a := apps[action.App+action.Pod]; {
+		case a == nil: // the service was deleted; the caller polls again
 			busy = true
 		case a.CanaryStatus == nil:
 			busy = busy || !rolledOut(a)

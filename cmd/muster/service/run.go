@@ -57,12 +57,20 @@ Unknown fields are rejected unless --allow-unknown-fields is given.`
 
 // warnAboutUnmatched names the global services that match no node, because their deployment succeeds immediately.
 func warnAboutUnmatched(c *cobra.Command, nodes *client.Client, definitions []any) {
+	var ids []string
 	for _, definition := range definitions {
 		fields, _ := definition.(map[string]any)
 		if id, ok := fields["id"].(string); ok && fields["mode"] == app.Global {
-			if a, err := getApp(c, nodes, id); err == nil && a.GlobalStatus != nil && a.Instances == 0 {
-				output.Notef(c, "warning: %s runs on no node: check its constraints and pools", a.ID)
-			}
+			ids = append(ids, app.Path(id, "/"))
+		}
+	}
+	apps, err := getApps(c, nodes, ids)
+	if err != nil {
+		output.Notef(c, "warning: failed to check that the global services match a node: %v", err)
+	}
+	for _, id := range ids {
+		if a := apps[id]; a != nil && a.GlobalStatus != nil && a.Instances == 0 {
+			output.Notef(c, "warning: %s runs on no node: check its constraints and pools", id)
 		}
 	}
 }

@@ -9,9 +9,8 @@ import (
 
 // The commands for jobs and for Compose projects share these with the commands for services.
 var (
-	Command     = command // the job API reports errors in the same format as the service API
-	State       = state
-	WaitReasons = waitReasons
+	Command = command // the job API reports errors in the same format as the service API
+	State   = state
 )
 
 // The commands diff and apply share these.
@@ -20,15 +19,6 @@ var (
 	PrintDiff       = printDiff
 	NoteEmptyStarts = noteEmptyStarts
 )
-
-// Follow prints the progress of a deployment until it is done. If deleted is set, it waits only for the deletion of
-// those services. It does not wait for the ignored services to become ready.
-func Follow(c *cobra.Command, nodes *client.Client, id, version string, deleted, ignored []string) error {
-	return follow(c, nodes, deployed{id, version, deleted, ignored})
-}
-
-// NoSuitableNode is part of a service's entry in WaitReasons if no node can ever run it.
-const NoSuitableNode = noNode
 
 // NormalizeStatus returns a status without the parts that differ between containers.
 func NormalizeStatus(status string) string { return volatileText.ReplaceAllString(status, "") }

@@ -35,7 +35,7 @@ func listCommand() *cobra.Command {
 		if err := problemclient.ReadRows(c.Context(), problemclient.GetThroughNode(nodes), "services", &assessed); err != nil {
 			output.Notef(c, "failed to read which services are down or degraded: %v", err)
 		}
-		why, ailing := waitReasons(c, nodes), map[string]problems.Service{}
+		why, ailing := WaitReasons(c, nodes), map[string]problems.Service{}
 		for _, s := range assessed {
 			if s.Condition == "down" || s.Condition == "degraded" {
 				ailing[s.ID] = s
@@ -54,15 +54,15 @@ func listCommand() *cobra.Command {
 					ready = canary.Ready + canary.StableReady
 				}
 				status := "running"
-				switch text, waits := why[a.ID]; {
+				switch reason, waits := why[a.ID]; {
 				case a.Quarantine != "":
 					status = "quarantined: " + a.Quarantine
 				case ailing[a.ID].ID != "":
 					s := ailing[a.ID]
 					ready, status = s.Ready, s.Condition+": "+s.Why
 				case waits:
-					status = "waiting: " + strings.TrimPrefix(text, "; ")
-					if f := a.LastFailure; f != nil && text == "; "+delayed {
+					status = "waiting: " + reason.Message
+					if f := a.LastFailure; f != nil && reason.Code == marathon.WaitBackoff {
 						status += "; last failure on " + f.Host + ": " + f.Message
 					}
 				case len(a.Deployments) > 0:
@@ -106,7 +106,7 @@ func showCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		why := waitReasons(c, nodes)[a.ID]
+		why := WaitReasons(c, nodes)[a.ID].Suffix()
 		name := networkName(c, nodes, a.ID)
 		shown := struct {
 			*marathon.App

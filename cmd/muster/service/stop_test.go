@@ -32,6 +32,8 @@ func TestStopDeletesAllServicesInOneDeployment(t *testing.T) {
 			case r.URL.Path == "/v2/deployments": // the deployment never finishes, because it took over a service of an overridden deployment
 				io.WriteString(w, `[{"id": "d", "currentStep": 2, "steps": [{"actions": [{"action": "StopApplication"}]},
 					{"actions": [{"action": "ScaleApplication", "app": "/c"}]}]}]`)
+			case r.URL.Path == "/v2/apps":
+				io.WriteString(w, `{"apps": []}`)
 			case deletes != nil || strings.HasSuffix(r.URL.Path, "missing"):
 				http.Error(w, `{"message": "does not exist"}`, http.StatusNotFound)
 			default:

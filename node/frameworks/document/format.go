@@ -3,7 +3,9 @@ package document
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"unicode"
@@ -51,6 +53,22 @@ func Format(format string, v any, parse func(text []byte) (any, error), keep ...
 	return out.String(), err
 }
 
+// Equivalent reports whether the fields of a file differ from the definition v only by default values. That is true of
+// every result of Format for v and parse, but it is much cheaper to check. If v is invalid, the fields must be equal.
+func Equivalent(fields map[string]any, v any, parse func(text []byte) (any, error)) (bool, error) {
+	file, fileErr := json.Marshal(fields)
+	stored, storedErr := json.Marshal(v)
+	if err := errors.Join(fileErr, storedErr); err != nil {
+		return false, err
+	}
+	if want := meaningOf(stored, parse); want != nil {
+		return bytes.Equal(meaningOf(file, parse), want), nil
+	}
+	var got, want any
+	err := errors.Join(json.Unmarshal(file, &got), json.Unmarshal(stored, &want))
+	return reflect.DeepEqual(got, want), err
+}
+
 // trimmer removes the fields of a definition that do not change its meaning.
 type trimmer struct {
 	root  *yaml.Node
@@ -63,7 +81,11 @@ type trimmer struct {
 func (t *trimmer) meaning() []byte {
 	text := appendJSON(nil, t.root)
 	t.work += len(text)
-	v, err := t.parse(text)
+	return meaningOf(text, t.parse)
+}
+
+func meaningOf(text []byte, parse func([]byte) (any, error)) []byte {
+	v, err := parse(text)
 	if err != nil {
 		return nil
 	}

@@ -32,6 +32,9 @@ type Status struct {
 	Item
 	UsedBy []Consumer `json:"usedBy"`
 	Files  Content    `json:"files,omitempty"` // only for GET on a config; the parameter version selects the version
+
+	// Digest is that of the current Content. A list with embed=digest has it for the configs that the caller may read.
+	Digest string `json:"digest,omitempty"`
 }
 
 // List is the response to GET on a collection.

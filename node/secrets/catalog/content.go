@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"path"
@@ -61,6 +62,15 @@ func (c Content) Equal(other Content) bool {
 	return slices.EqualFunc(c.Sorted(), other.Sorted(), func(a, b File) bool {
 		return a.Path == b.Path && a.Dir == b.Dir && a.Mode == b.Mode && bytes.Equal(a.Data, b.Data)
 	})
+}
+
+// Digest returns a hash that is the same for two contents if they are Equal.
+func (c Content) Digest() string {
+	h := sha256.New()
+	for _, f := range c.Sorted() {
+		fmt.Fprintf(h, "%x %t %o %x\n", f.Path, f.Dir, f.Mode, sha256.Sum256(f.Data))
+	}
+	return fmt.Sprintf("%x", h.Sum(nil))
 }
 
 // Validate returns an error unless the content can be stored as the given kind. Errors never include file data.

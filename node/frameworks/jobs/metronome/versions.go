@@ -29,6 +29,20 @@ func (f file) text(r *request) (string, error) {
 	return document.Format(cmp.Or(r.URL.Query().Get("format"), "yaml"), f, parseFile, "id")
 }
 
+// MatchesListed reports whether the fields of a file define a job exactly as GET /v1/jobs has listed it. If not, only a
+// plan shows whether they would change it, because the default network depends on the job's group.
+func MatchesListed(fields map[string]any, listed json.RawMessage) (bool, error) {
+	var f file
+	var raw map[string]any
+	if err := cmp.Or(json.Unmarshal(listed, &f), json.Unmarshal(listed, &raw)); err != nil {
+		return false, err
+	}
+	if len(jobs.FileSchema.UnknownFields(raw)) > 0 { // the fields of a later release cannot be compared
+		return false, nil
+	}
+	return document.Equivalent(fields, f, parseFile)
+}
+
 func parseFile(text []byte) (any, error) {
 	var fields map[string]json.RawMessage
 	var schedules struct{ Schedules []json.RawMessage }

@@ -104,9 +104,13 @@ func (a *API) listApps(w http.ResponseWriter, r *http.Request) error {
 		return refuse(http.StatusBadRequest, "label: %v", err)
 	}
 	visible, cmd := a.visibleAsApp(r), strings.ToLower(q.Get("cmd"))
+	exactIDs := slices.Sorted(slices.Values(q["exactId"])) // a muster extension
 	var list []services.Status
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
 		list = s.Services(now, func(id string) bool {
+			if _, named := slices.BinarySearch(exactIDs, id); !named && len(exactIDs) > 0 {
+				return false
+			}
 			d := s.App(id)
 			return visible(d) && strings.Contains(id, q.Get("id")) && strings.Contains(strings.ToLower(d.Cmd), cmd) &&
 				selects(d.Labels)

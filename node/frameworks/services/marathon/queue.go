@@ -24,6 +24,35 @@ type QueueItem struct {
 	} `json:"delay"`
 	Summary OffersSummary `json:"processedOffersSummary"`
 	Unused  []UnusedOffer `json:"lastUnusedOffers,omitempty"`
+
+	// WaitReason is set with embed=lastUnusedOffers. It is not in Marathon. Read it with Reason.
+	WaitReason WaitReason `json:"waitReason,omitempty"`
+}
+
+// WaitReason is a code for why a service is in the queue.
+type WaitReason string
+
+// The reasons for waiting.
+const (
+	WaitBackoff        WaitReason = "Backoff" // the next start is delayed after failures
+	WaitNoOffers       WaitReason = "NoOffers"
+	WaitOffersDeclined WaitReason = "OffersDeclined" // no node is suitable at present
+	WaitUnplaceable    WaitReason = "Unplaceable"    // even an idle cluster has no suitable node
+)
+
+// Reason returns WaitReason. If that is unset, as in a response of an earlier release, the other fields determine it.
+func (q QueueItem) Reason() WaitReason {
+	switch {
+	case q.WaitReason != "":
+		return q.WaitReason
+	case q.Delay.TimeLeft > 0:
+		return WaitBackoff
+	case len(q.Unused) == 0:
+		return WaitNoOffers
+	case slices.ContainsFunc(q.Unused, func(u UnusedOffer) bool { return !u.Never }):
+		return WaitOffersDeclined
+	}
+	return WaitUnplaceable
 }
 
 // ID returns the ID of the app or pod.
@@ -89,6 +118,8 @@ func (a *API) queue(w http.ResponseWriter, r *http.Request) error {
 		q := queueItemOf(st, now, unused)
 		if fromMarathonPython(r) {
 			q.Role = ""
+		} else if unused {
+			q.WaitReason = q.Reason()
 		}
 		out = append(out, q)
 	}

@@ -89,6 +89,20 @@ func formatDefinition(format string, definition any) (string, error) {
 	return document.Format(format, definition, parseDefinition, keep...)
 }
 
+// MatchesListed reports whether the fields of a file define a service exactly as GET /v2/apps has listed it. If not,
+// only a dry run shows whether they would change it, because some defaults depend on the cluster.
+func MatchesListed(fields map[string]any, listed json.RawMessage) (bool, error) {
+	var a app.App
+	var raw map[string]any
+	if err := cmp.Or(json.Unmarshal(listed, &a), json.Unmarshal(listed, &raw)); err != nil {
+		return false, err
+	}
+	if IsGroup(fields) || len(app.UnknownFields(raw)) > 0 { // the fields of a later release cannot be compared
+		return false, nil
+	}
+	return document.Equivalent(fields, unversioned(&a), parseDefinition)
+}
+
 func parseDefinition(text []byte) (any, error) {
 	raw, err := app.Decode(text)
 	if err != nil {
