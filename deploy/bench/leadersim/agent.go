@@ -69,8 +69,8 @@ func (a *agent) send(m *protocol.AgentToMaster) {
 
 func (a *agent) connect() {
 	a.link = gatewayLink + offers.Link(a.nextSerial())
-	delete(a.offline, a.id.GetValue())
 	a.leader.accept(a)
+	delete(a.offline, a.id.GetValue())
 	r := &protocol.Register{
 		Incarnation: new("1"), Agent: &mesos.AgentInfo{Id: a.id, Hostname: &a.host, Resources: a.total.Proto()},
 	}
@@ -94,6 +94,7 @@ func (a *agent) connect() {
 
 func (a *agent) disconnect() {
 	a.leader.input(offers.AgentDisconnected{Link: a.link})
+	a.leader.network.disconnect(a)
 	a.link, a.offline[a.id.GetValue()] = 0, true
 	a.counts.registered--
 }

@@ -30,6 +30,7 @@ type cluster struct {
 	leader    *leader
 	agents    []*agent
 	offline   map[string]bool // by agent ID
+	hasMap    bool            // the leader builds the network map
 	counts    agentCounts
 	// outcome returns the state that a task reaches after it has run for a while. TASK_RUNNING means healthy.
 	outcome func(*mesos.TaskInfo) mesos.TaskState

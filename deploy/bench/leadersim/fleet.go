@@ -56,6 +56,7 @@ type fleetRun struct {
 func (w Fleet) Run() (costs []Cost, err error) {
 	f := &fleetRun{Fleet: w}
 	f.cluster = newCluster(func(*mesos.TaskInfo) mesos.TaskState { return mesos.TaskState_TASK_RUNNING })
+	f.hasMap = true
 	steps := map[Phase]func() int{
 		Create: f.create, Backup: f.backUp, Update: f.update, Crash: f.crashSingly, MassCrash: f.crashEverywhere,
 		NodeLoss: f.loseSites, Join: f.addSites, Failover: f.failOver, Idle: f.idle,
@@ -142,6 +143,7 @@ func (f *fleetRun) awaitHealthy() {
 	f.advance(time.Second)
 	f.expect("launches", f.counts.launched, instances+f.replaced)
 	f.expect("volumes", f.counts.volumes, instances)
+	f.leader.network.expectReady(instances)
 }
 
 func (f *fleetRun) create() int {
@@ -177,7 +179,7 @@ func (f *fleetRun) crash(a *agent, service int) {
 func (f *fleetRun) crashSingly() int {
 	const crashes = 10
 	for n := range crashes {
-		f.crash(f.agents[n%len(f.agents)], n%f.Services)
+		f.crash(f.agents[(voterCount+n)%len(f.agents)], n%f.Services)
 		f.awaitHealthy()
 	}
 	return crashes
@@ -194,11 +196,12 @@ func (f *fleetRun) crashEverywhere() int {
 }
 
 func (f *fleetRun) loseSites() int {
-	lost := f.agents[:min(4, len(f.agents))]
+	lost := f.agents[max(0, len(f.agents)-4):] // the first ones are the voters
 	for _, a := range lost {
 		a.disconnect()
 		f.advance(reregisterTimeout + 15*time.Second)
 		f.expect("ready instances without one site", f.services.countReady(), (len(f.agents)-1)*f.Services)
+		f.leader.network.expectReady((len(f.agents) - 1) * f.Services)
 		a.connect()
 		f.awaitHealthy()
 	}

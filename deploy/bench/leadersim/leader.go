@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/node/network"
 	"muster/offers"
 	"muster/offers/protocol"
 	"muster/offers/registry"
@@ -30,11 +31,15 @@ type leader struct {
 	view    *view.View
 	links   map[offers.Link]*agent
 	runner  *runner
+	network *networkMap
 }
 
 // elect replaces the leader. The agents reconnect within two seconds.
 func (c *cluster) elect(restore func(*leader) core) {
 	l := &leader{cluster: c, term: c.nextSerial(), elected: c.now, view: view.New(), links: map[offers.Link]*agent{}}
+	if c.hasMap {
+		l.startMap(c.leader)
+	}
 	c.leader, c.counts.registered = l, 0
 	c.charge(&c.cost.Master, func() {
 		l.master = offers.New(offers.Config{
@@ -74,6 +79,7 @@ func (l *leader) schedule(d time.Duration, f func()) *timers.Timer {
 
 func (l *leader) accept(a *agent) {
 	l.links[a.link] = a
+	l.network.register(a)
 	l.input(offers.AgentConnected{Link: a.link, Peer: a.peer})
 }
 
@@ -113,6 +119,7 @@ func (l *leader) perform(e offers.Effect) {
 		l.schedule(commitLatency, func() { l.commit(e.Op) })
 	case offers.Publish:
 		l.cost.SentBytes += proto.Size(e.Event)
+		l.network.observe(func(b *network.Builder) { b.ObserveEvent(e.Event) })
 	case offers.Disconnect:
 		l.check(fmt.Errorf("the master closed a link: %s", e.Reason))
 	}
@@ -121,6 +128,7 @@ func (l *leader) perform(e offers.Effect) {
 func (l *leader) commit(op *registry.Op) {
 	l.cost.StoredBytes += proto.Size(op)
 	l.charge(&l.cost.Master, func() { l.check(l.state.Apply(op)) })
+	l.network.observe(func(b *network.Builder) { b.ObserveCommit(op) })
 	if len(op.UpdatedEntries()) == 0 {
 		l.input(offers.Committed{Op: op})
 	}
