@@ -40,6 +40,7 @@ const (
 type Fleet struct {
 	Sites, Services int
 	Phases          []Phase // Create always runs
+	NoMap           bool    // omit the network map, to profile the rest faster
 
 	Before func(Phase) // if set, called before each phase is measured
 	After  func(Cost)  // if set, called after each phase has succeeded
@@ -56,7 +57,7 @@ type fleetRun struct {
 func (w Fleet) Run() (costs []Cost, err error) {
 	f := &fleetRun{Fleet: w}
 	f.cluster = newCluster(func(*mesos.TaskInfo) mesos.TaskState { return mesos.TaskState_TASK_RUNNING })
-	f.hasMap = true
+	f.hasMap = !w.NoMap
 	steps := map[Phase]func() int{
 		Create: f.create, Backup: f.backUp, Update: f.update, Crash: f.crashSingly, MassCrash: f.crashEverywhere,
 		NodeLoss: f.loseSites, Join: f.addSites, Failover: f.failOver, Idle: f.idle,

@@ -14,12 +14,13 @@ var (
 	sites    = flag.Int("sites", 10, "number of sites")
 	globals  = flag.Int("services", 2, "number of global services")
 	phases   = flag.String("phases", "", "comma-separated phases to run after create [all]")
+	noMap    = flag.Bool("no-map", false, "omit the network map")
 	jobSize  = flag.Int("items", 100, "number of job items and runs")
 	profiles = flag.String("profiles", "", "write PREFIX-PHASE.cpu, and the allocations so far to .base and .mem")
 )
 
 func TestFleetCompletesEveryPhase(t *testing.T) {
-	w := Fleet{Sites: *sites, Services: *globals, Phases: Phases}
+	w := Fleet{Sites: *sites, Services: *globals, Phases: Phases, NoMap: *noMap}
 	if *phases != "" {
 		w.Phases = nil
 		for p := range strings.SplitSeq(*phases, ",") {

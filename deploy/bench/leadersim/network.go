@@ -99,7 +99,7 @@ func (m *networkMap) update() {
 
 // expectReady checks the number of ready backends.
 func (m *networkMap) expectReady(want int) {
-	if m.err != nil {
+	if m == nil || m.err != nil {
 		return
 	}
 	if problems := m.builder.Problems(); len(problems) > 0 {
