@@ -61,7 +61,7 @@ func TestApplyReplacesMapsOfEarlierRelease(t *testing.T) {
 	}
 }
 
-// A packet can bypass a chain that is deleted and added again, even in one transaction.
+// A packet can bypass a chain or map that is deleted and added again, even in one transaction.
 func TestRepairKeepsTheTablesAndUndoesForeignChanges(t *testing.T) {
 	n := newNode(t, 1)
 	n.spec.VIPs = []cluster.VIP{vip("10.214.0.1", "10.213.1.3:80")}
@@ -69,18 +69,19 @@ func TestRepairKeepsTheTablesAndUndoesForeignChanges(t *testing.T) {
 	client := n.container("client", 31000)
 	n.container("server")
 	handles := func() []string {
-		return regexp.MustCompile(`(table .*|chain guard) \{ # handle \d+`).FindAllString(n.nft("list ruleset", "-a"), -1)
+		return regexp.MustCompile(`(table|chain|map) .* \{ # handle \d+`).FindAllString(n.nft("list ruleset", "-a"), -1)
 	}
 	before := handles()
 	for table := range strings.Lines(strings.ReplaceAll(n.nft("list tables"), "table ", "")) {
 		n.nft(strings.ReplaceAll(`insert rule TABLE guard drop
 			add chain TABLE guard { policy drop; }
+			add map TABLE foreign { type mark : mark; }
 			add chain TABLE foreign { type filter hook prerouting priority 0; policy drop; }`,
 			"TABLE", strings.TrimSpace(table)))
 	}
 	n.reconcile()
 	client.expect("10.214.0.1:8000", "server to 10.213.1.2")
-	if after := handles(); len(before) != 6 || !slices.Equal(before, after) {
-		t.Errorf("got %q, want the three tables %q", after, before)
+	if after := handles(); len(before) == 0 || !slices.Equal(before, after) {
+		t.Errorf("got %q, want the same tables, chains and maps: %q", after, before)
 	}
 }

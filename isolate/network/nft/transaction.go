@@ -64,8 +64,11 @@ type Transaction struct {
 	sets     uint32 // number of sets added
 	messages int    // upper bound of the number of netlink messages
 	elements int
-	obsolete []*nftables.Chain // chains that Rewrite has kept, and that were not added again
 	err      error
+
+	// Rewrite has kept these, and they were not added again.
+	obsoleteChains []*nftables.Chain
+	obsoleteMaps   []*nftables.Set
 }
 
 // Begin starts a transaction that changes the existing table.
@@ -117,6 +120,7 @@ func (tx *Transaction) AddSet(s Set) {
 	if set.KeyType == nftables.TypeIFName || set.KeyType == nftables.TypeCGroupV2 {
 		set.KeyByteOrder = binaryutil.NativeEndian // only `nft list` needs this
 	}
+	tx.reuseMap(set)
 	tx.fail(tx.conn.AddSet(set, nil))
 }
 
@@ -133,8 +137,10 @@ func (tx *Transaction) AddChain(c Chain) {
 	if c.Hook != nil {
 		chain.Type, chain.Hooknum, chain.Priority = c.Type, c.Hook, &c.Priority
 		chain.Policy = new(nftables.ChainPolicyAccept) // another program may have changed that of a kept chain
-		tx.obsolete = slices.DeleteFunc(tx.obsolete, func(old *nftables.Chain) bool { return old.Name == c.Name })
 	}
+	tx.obsoleteChains = slices.DeleteFunc(tx.obsoleteChains, func(old *nftables.Chain) bool {
+		return old.Name == c.Name && (old.Hooknum == nil) == (c.Hook == nil)
+	})
 	tx.conn.AddChain(chain)
 	for _, r := range c.Rules {
 		tx.conn.AddRule(&nftables.Rule{Table: tx.table, Chain: chain, Exprs: r, UserData: []byte(ownRule)})
@@ -194,7 +200,10 @@ func (tx *Transaction) fail(err error) {
 // Commit applies the changes. A transaction without changes does nothing.
 func (tx *Transaction) Commit() error {
 	if tx.err == nil {
-		for _, c := range tx.obsolete {
+		for _, s := range tx.obsoleteMaps {
+			tx.conn.DelSet(s)
+		}
+		for _, c := range tx.obsoleteChains {
 			tx.conn.DelChain(c)
 		}
 		tx.err = tx.conn.Flush()
