@@ -6,17 +6,7 @@ import (
 	"time"
 
 	"muster/node/link"
-	"muster/p2p/directory"
-)
-
-const (
-	// staggerPerNode spreads out the connections to a leader in a large cluster. Each node waits a random time of up to
-	// staggerPerNode times the number of nodes.
-	staggerPerNode = 10 * time.Millisecond
-	// maxFailoverWait limits the additional wait after a change of leader, which lets the agents re-register first.
-	maxFailoverWait = 10 * time.Second
-	// maxStagger limits the random wait.
-	maxStagger = 30 * time.Second
+	"muster/node/netmap/mapdelay"
 )
 
 // awaitTurn waits for connectDelay, and returns false if the leader changes first. Quorum members and ingress nodes do
@@ -47,13 +37,10 @@ func (f *Follower) awaitTurn(ctx context.Context, leader link.Leadership, failov
 
 // connectDelay returns how long a node of a cluster of the given size waits before it connects to a new leader.
 func connectDelay(size int, failover bool) time.Duration {
-	if size <= directory.SmallCluster {
-		return 0
-	}
-	period := time.Duration(size) * staggerPerNode
-	delay := rand.N(min(period, maxStagger))
+	delays := mapdelay.For(size)
+	delay := rand.N(delays.Stagger + 1)
 	if failover {
-		delay += min(period, maxFailoverWait)
+		delay += delays.FailoverWait
 	}
 	return delay
 }
@@ -74,7 +61,7 @@ func (l *Leader) awaitAgents(ctx context.Context) error {
 		if n := len(v.RecoveredAgents()); n != awaited {
 			awaited, progress = n, time.Now()
 		}
-		if awaited == 0 || time.Since(progress) >= maxFailoverWait || time.Since(began) >= maxFailoverWait+maxStagger {
+		if awaited == 0 || time.Since(progress) >= mapdelay.MaxFailoverWait || time.Since(began) >= mapdelay.MaxFailoverLag {
 			break
 		}
 		l.setProblems([]string{awaitingAgents})

@@ -6,9 +6,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/node/frameworks/services"
+	"muster/node/frameworks/app"
 	"muster/node/netmap"
+	"muster/node/netmap/mapdelay"
 	"muster/offers/view"
+	"muster/p2p/directory"
 )
 
 func TestLeaderWithoutTheWholeMapWaitsForReturningAgents(t *testing.T) {
@@ -18,11 +20,11 @@ func TestLeaderWithoutTheWholeMapWaitsForReturningAgents(t *testing.T) {
 			c.join("b")
 			c.launch("b", "/web:80")
 			c.elect(previous, view.RecoveredAgentEvent(agentInfo("b")))
-			time.Sleep(maxFailoverWait / 2)
+			time.Sleep(mapdelay.MaxFailoverWait / 2)
 			if c.wantBackends(a, 1); !c.leader.paused.Load() || len(c.leader.Problems()) == 0 {
 				c.Error("the leader does not report its wait")
 			}
-			time.Sleep(maxFailoverWait)
+			time.Sleep(mapdelay.MaxFailoverWait)
 			c.join("c")
 			if c.wantBackends(a, 1); mapOf(a).Nodes["c"] == nil {
 				c.Error("the map is still paused")
@@ -67,10 +69,30 @@ func TestIngressAndPromotedNodesFollowANewLeaderImmediately(t *testing.T) {
 	})
 }
 
-func TestNodesFollowANewLeaderBeforeTheSchedulerStopsInstances(t *testing.T) {
-	for size := range 10000 {
-		if delay, lag := connectDelay(size, true), services.FailoverMapLag(size); delay > lag {
-			t.Fatalf("one of %d nodes waits for %v, but the scheduler only for %v", size, delay, lag)
+func TestDelaysKeepTheirOrderAtEveryClusterSize(t *testing.T) {
+	if mapdelay.SmallCluster != directory.SmallCluster {
+		t.Error("the map and the directory disagree about which clusters are small")
+	}
+	for size := range 1<<14 + 1 {
+		d := mapdelay.For(size)
+		reconnected := d.FailoverWait + d.Stagger
+		for _, c := range []struct {
+			rule            string
+			shorter, longer time.Duration
+		}{
+			{"clients learn of a stopping instance in time", 2 * d.UpdateInterval, app.DefaultShutdownDelay * time.Second},
+			{"urgent updates come first", d.UpdateInterval, time.Duration(minDeferrableFactor * float64(d.DeferrableInterval))},
+			{"nodes reconnect within their period", connectDelay(size, true), reconnected},
+			{"nodes follow a new leader before instances stop", reconnected, d.FailoverLag},
+			{"a paused map causes the longest shutdown delay", d.FailoverLag, mapdelay.MaxFailoverLag},
+		} {
+			if c.shorter > c.longer {
+				t.Fatalf("with %d nodes, %v exceeds %v, which breaks the rule that %s", size, c.shorter, c.longer, c.rule)
+			}
+		}
+		// In a smaller cluster, it costs little if the nodes of a site connect to each other.
+		if size > wholeMapNodes && reconnected > d.FailoverGrace {
+			t.Fatalf("one of %d nodes considers itself cut off while it waits for its turn", size)
 		}
 	}
 }

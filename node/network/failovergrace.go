@@ -3,10 +3,8 @@ package network
 import (
 	"time"
 
-	"muster/p2p/directory"
+	"muster/node/netmap/mapdelay"
 )
-
-const failoverGraceEach, maxFailoverGrace = 50 * time.Millisecond, 2 * time.Minute
 
 // failoverGrace is the time that the nodes of a large cluster may need to reach a new leader. A node that has just
 // learned of one is not cut off, so it need not connect to all nodes of its site.
@@ -21,8 +19,8 @@ func (g *failoverGrace) observe(term uint64, clusterSize int, following bool) {
 	switch {
 	case term == g.term && following:
 		g.until = time.Time{}
-	case g.term != 0 && term > g.term && !g.used() && clusterSize > directory.SmallCluster:
-		g.until = time.Now().Add(min(time.Duration(clusterSize-directory.SmallCluster)*failoverGraceEach, maxFailoverGrace))
+	case g.term != 0 && term > g.term && !g.used() && clusterSize > mapdelay.SmallCluster:
+		g.until = time.Now().Add(mapdelay.For(clusterSize).FailoverGrace)
 	}
 	g.term = term
 }

@@ -301,3 +301,16 @@ func TestMapFollowsNATAddressWhileStreamStaysOpen(t *testing.T) {
 		}
 	})
 }
+
+func TestMapRecoversFromAnEndedWatch(t *testing.T) {
+	runCluster(t, func(c *testCluster) {
+		a := c.join("a")
+		c.launch("a", "/web:80")
+		c.view.Apply(&protocol.ViewEvent{Event: &protocol.ViewEvent_Reset_{}})
+		c.settle()
+		c.wantBackends(a, 1) // the view is incomplete
+		c.view.Apply(&protocol.ViewEvent{Event: &protocol.ViewEvent_Synced{Synced: &protocol.Synced{}}})
+		c.settle()
+		c.wantBackends(a, 0)
+	})
+}

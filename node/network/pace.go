@@ -6,22 +6,19 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"muster/p2p/directory"
+	"muster/node/netmap/mapdelay"
 )
 
 // Every update costs every node some work. In a large cluster the leader therefore slows down a sustained series of
 // changes, such as many nodes joining or a service starting on all of them. Occasional changes are not delayed.
 const (
-	urgentBurst         = 8                    // number of urgent updates that a follower is sent without any delay
-	intervalPerFollower = 8 * time.Millisecond // after the burst, the time between updates grows with the cluster
-	maxUpdateInterval   = 2 * time.Second      // must stay well below the default shutdown delay of exposed services
+	urgentBurst = 8 // number of urgent updates that a follower is sent without any delay
 
 	// Updates that can wait have a smaller burst and a longer interval. The burst covers the start of one task.
 	deferrableBurst = 2
-	// The interval is multiplied by a factor that differs between followers. Otherwise the leader would send all of
-	// them a large update at the same moment, which can delay its Raft heartbeats.
-	minDeferrableFactor = 6
-	maxDeferrableFactor = 10
+	// The interval is multiplied by a factor of up to 1 that differs between followers. Otherwise the leader would
+	// send all of them a large update at the same moment, which can delay its Raft heartbeats.
+	minDeferrableFactor = 0.6
 )
 
 // pacer decides when one follower is sent its next update.
@@ -31,19 +28,20 @@ type pacer struct {
 }
 
 func newPacer() *pacer {
-	every := rate.Every(maxUpdateInterval)
-	factor := minDeferrableFactor + rand.Float64()*(maxDeferrableFactor-minDeferrableFactor)
+	every := rate.Every(mapdelay.MaxUpdateInterval)
+	factor := minDeferrableFactor + rand.Float64()*(1-minDeferrableFactor)
 	return &pacer{rate.NewLimiter(every, urgentBurst), rate.NewLimiter(every, deferrableBurst), factor}
 }
 
 // delay returns how long an update has to wait. If the result is zero, the update counts as sent.
 func (p *pacer) delay(now time.Time, followers int, canWait bool) time.Duration {
-	if followers <= directory.SmallCluster {
+	if followers <= mapdelay.SmallCluster {
 		return 0
 	}
-	limiter, interval := p.urgent, updateInterval(followers)
+	delays := mapdelay.For(followers)
+	limiter, interval := p.urgent, delays.UpdateInterval
 	if canWait {
-		limiter, interval = p.deferrable, time.Duration(p.deferrableFactor*float64(interval))
+		limiter, interval = p.deferrable, time.Duration(p.deferrableFactor*float64(delays.DeferrableInterval))
 	}
 	limiter.SetLimitAt(now, rate.Every(interval))
 	if limiter.AllowN(now, 1) {
@@ -52,15 +50,8 @@ func (p *pacer) delay(now time.Time, followers int, canWait bool) time.Duration 
 	return max(time.Millisecond, time.Duration((1-limiter.TokensAt(now))*float64(interval)))
 }
 
-func updateInterval(followers int) time.Duration {
-	return min(time.Duration(followers)*intervalPerFollower, maxUpdateInterval)
-}
-
 // catchUpDelay returns how long a follower delays the changes that a previous leader was still holding back. A new
 // leader cannot pace them, because it knows only the digests of the follower's map.
 func catchUpDelay(followers int) time.Duration {
-	if followers <= directory.SmallCluster {
-		return 0
-	}
-	return rand.N(maxDeferrableFactor * updateInterval(followers))
+	return rand.N(mapdelay.For(followers).DeferrableInterval + 1)
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/node/netmap"
+	"muster/node/netmap/mapdelay"
 	"muster/node/network/replica"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
@@ -120,14 +121,14 @@ func TestPacerLimitsASustainedSeriesOfUpdates(t *testing.T) {
 	p, start, sent := newPacer(), time.Unix(1e9, 0), 0
 	for now := start; now.Sub(start) < time.Minute; {
 		wait := p.delay(now, 1000, false)
-		if wait > maxUpdateInterval {
-			t.Fatalf("an update was delayed by %v, want at most %v", wait, maxUpdateInterval)
+		if wait > mapdelay.MaxUpdateInterval {
+			t.Fatalf("an update was delayed by %v, want at most %v", wait, mapdelay.MaxUpdateInterval)
 		}
 		if now = now.Add(wait); wait == 0 {
 			sent++
 		}
 	}
-	if most := urgentBurst + int(time.Minute/maxUpdateInterval); sent > most || sent < most-1 {
+	if most := urgentBurst + int(time.Minute/mapdelay.MaxUpdateInterval); sent > most || sent < most-1 {
 		t.Errorf("sent %d updates in a minute, want about %d", sent, most)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"muster/node/frameworks/services"
 	"muster/node/netmap"
+	"muster/node/netmap/mapdelay"
 	"muster/node/network/backends"
 	"muster/node/network/replica"
 	"muster/offers/mesos"
@@ -59,13 +60,14 @@ func TestPartialMapsCatchUpWithARollout(t *testing.T) {
 			c.addTask(fmt.Sprint(i), "/web:80")
 			time.Sleep(50 * time.Millisecond)
 		}
-		time.Sleep((maxDeferrableFactor + 1) * updateInterval(nodes))
+		delays := mapdelay.For(nodes)
+		time.Sleep(delays.DeferrableInterval + delays.UpdateInterval)
 		for _, f := range followers[:tasks] {
 			c.wantBackends(f, tasks)
 		}
 		c.settle()
 		c.addTask(fmt.Sprint(tasks), "/web:80")
-		time.Sleep(updateInterval(nodes))
+		time.Sleep(delays.UpdateInterval)
 		c.wantBackends(followers[0], tasks+1)
 	})
 }

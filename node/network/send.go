@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"muster/node/netmap"
+	"muster/node/netmap/mapdelay"
 	"muster/node/network/replica"
 	"muster/node/network/subset"
 	"muster/p2p/host"
@@ -242,7 +243,7 @@ func (s *sender) nextUpdate(ctx context.Context) (write func(io.Writer) error, e
 		if wait := s.pace.delay(time.Now(), followers, canWait); wait > 0 {
 			s.due = time.After(wait)
 			if next.whole == nil || !canWait {
-				s.selectAfter = time.Now().Add(min(wait, updateInterval(followers)))
+				s.selectAfter = time.Now().Add(min(wait, mapdelay.For(followers).UpdateInterval))
 			}
 			l.mu.Lock()
 			defer l.mu.Unlock()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/app"
+	"muster/node/netmap/mapdelay"
 	"muster/offers/listening"
 	"muster/offers/mesos"
 )
@@ -18,11 +19,6 @@ const (
 	// residentDrainTimeout is the limit for an instance with persistent volumes. Its replacement cannot start until it
 	// has stopped, and its replication streams never finish.
 	residentDrainTimeout = 10 * time.Second
-
-	// unbatchedNodes equals directory.SmallCluster, above which the leader batches changes of the network map.
-	unbatchedNodes = 32
-	// Such a cluster takes this long to follow the network map of a new leader; see connectDelay in node/network.
-	mapLagPerNode, maxMapLag = 20 * time.Millisecond, 40 * time.Second
 )
 
 // drainPolicy returns the kill policy for an instance, or nil if the task's own policy is sufficient.
@@ -64,27 +60,19 @@ func optionalDuration(d time.Duration) *mesos.DurationInfo {
 // networkMapIsBatched reports whether the cluster is so large that nodes may still use a stopping instance after its
 // agent's quiet period.
 func (s *Scheduler) networkMapIsBatched() bool {
-	return s.policy.Agents != nil && len(s.policy.Agents()) > unbatchedNodes
+	return s.policy.Agents != nil && len(s.policy.Agents()) > mapdelay.SmallCluster
 }
 
 // networkMapLag returns how much longer some nodes may use the previous leader's network map.
 func (s *Scheduler) networkMapLag() time.Duration {
 	if s.policy.MapIsPaused != nil && s.policy.MapIsPaused() {
-		return maxMapLag
+		return mapdelay.MaxFailoverLag
 	}
 	elapsed := s.lastSettled.Sub(s.tookOver).Abs()
-	if elapsed >= maxMapLag || s.policy.Agents == nil {
+	if elapsed >= mapdelay.MaxFailoverLag || s.policy.Agents == nil {
 		return 0
 	}
-	return max(0, FailoverMapLag(len(s.policy.Agents()))-elapsed)
-}
-
-// FailoverMapLag returns how long the scheduler expects a cluster to take until it follows a new leader's network map.
-func FailoverMapLag(nodes int) time.Duration {
-	if nodes <= unbatchedNodes {
-		return 0
-	}
-	return min(time.Duration(nodes)*mapLagPerNode, maxMapLag)
+	return max(0, mapdelay.For(len(s.policy.Agents())).FailoverLag-elapsed)
 }
 
 // canTakeOver reports whether a ready instance can get the new connections of a stopping one.

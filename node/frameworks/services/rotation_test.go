@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/app"
+	"muster/node/netmap/mapdelay"
 	"muster/offers/listening"
 	"muster/offers/registry"
 )
@@ -128,7 +129,7 @@ func TestStoppingInstanceWaitsUntilNodesFollowANewLeader(t *testing.T) {
 		}
 	}
 	w.members, w.s.policy.MapIsPaused = nil, func() bool { return true }
-	if p := w.s.drainPolicy(w.s.tasks[w.ids["web#2"]]); p.GetShutdownDelay().GetNanoseconds() != int64(maxMapLag) {
-		t.Errorf("while the map is paused: got the kill policy %v, want a delay of %v", p, maxMapLag)
+	if p := w.s.drainPolicy(w.s.tasks[w.ids["web#2"]]); p.GetShutdownDelay().GetNanoseconds() != int64(mapdelay.MaxFailoverLag) {
+		t.Errorf("while the map is paused: got the kill policy %v, want a delay of %v", p, mapdelay.MaxFailoverLag)
 	}
 }
