@@ -200,6 +200,7 @@ func (m *Master) resubscribe(l *cluster.Connection, msg *protocol.Subscribe, f *
 		m.Sessions.Add(l, msg, f)
 		return
 	}
+	m.Allocator.Suppress(f.ID, nil) // ends the previous instance's selection of agents; the update resumes offers
 	m.updateFramework(f, info, w)
 	m.setRequests(f, nil)
 	m.storeFrameworkInfo(f)
