@@ -247,7 +247,11 @@ func (x *acceptance) applyGroup(op *mesos.Offer_Operation) {
 		fail(mesos.TaskStatus_REASON_TASK_GROUP_INVALID, err.Error())
 		return
 	}
-	if x.dropOverQuota(g.Resources, g.Tasks...) {
+	executor := g.Resources
+	if x.agent.Executors[x.framework.ID][g.Executor.GetExecutorId().GetValue()] != nil {
+		executor = resource.Set{} // already counted
+	}
+	if x.dropOverQuota(executor, g.Tasks...) {
 		return
 	}
 	run := &protocol.RunTask{Framework: x.framework.Info, Executor: g.Executor}

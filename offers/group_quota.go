@@ -2,6 +2,7 @@ package offers
 
 import (
 	"slices"
+	"time"
 
 	"muster/offers/allocator"
 	"muster/offers/cluster"
@@ -35,13 +36,17 @@ func (m *Master) groupAccounts() map[string]groupAccount {
 		for f := range frameworks {
 			a.frameworks = append(a.frameworks, f.ID)
 			a.offered = a.offered.Add(tenant.UsageOf(f.Offered))
-			a.used = a.used.Add(tenant.UsageOf(f.Used)).
-				Add(tenant.Usage{Ordinary: f.Burst, Incomplete: f.FromEarlierLeader && len(m.Recovered) > 0})
+			a.used = a.used.Add(tenant.UsageOf(f.Used)).Add(f.Burst).
+				Add(tenant.Usage{Incomplete: f.FromEarlierLeader && len(m.Recovered) > 0})
 		}
 		all[settings.ID] = a
 	}
 	return all
 }
+
+// builtInWait is how long services and jobs wait for a new leader to count their group's frameworks. A dead machine must
+// not block them for long. Frameworks wait for all agents, because many take whatever they are offered.
+const builtInWait = 10 * time.Second
 
 // GroupUsage returns what the frameworks of each group with settings use. If such a group has a quota, its frameworks
 // get no offers until the caller has passed BuiltInUsage for it.
@@ -49,6 +54,7 @@ func (m *Master) GroupUsage() map[string]tenant.Usage {
 	usage := map[string]tenant.Usage{}
 	for id, a := range m.groupAccounts() {
 		if id != "" {
+			a.used.Incomplete = a.used.Incomplete && m.Now.Sub(m.Config.Elected).Abs() < builtInWait
 			usage[id] = a.used
 		}
 	}
@@ -82,7 +88,7 @@ func (x *acceptance) dropOverQuota(executor resource.Set, tasks ...*task.Prepare
 	}
 	more := tenant.UsageOf(executor)
 	for _, t := range tasks {
-		more = more.Add(tenant.UsageOf(t.Resources)).Add(tenant.Usage{Ordinary: tenant.Burst(t.Resources, t.Info.GetLimits())})
+		more = more.Add(tenant.UsageOf(t.Resources)).Add(tenant.Burst(t.Resources, t.Info.GetLimits(), 1))
 	}
 	settings, _ := x.m.tenants.Settings.Find(tenant.PathOfFrameworks(x.rules.Group))
 	err := settings.CheckUsage(x.m.totalUsage(x.m.groupAccounts()[settings.ID]), more)

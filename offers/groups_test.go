@@ -182,6 +182,14 @@ func TestNewLeaderCountsAllAgentsBeforeItOffersQuota(t *testing.T) {
 	c.subscribe("ann", "s2", "m-0000", "")
 	c.addAgent(twoCPUs+`id{value:"m-S0"}`, true)
 	c.expectOffered(0)
+	for _, want := range []bool{true, false} {
+		if got := c.GroupUsage()["/shop"].Incomplete; got != want {
+			t.Errorf("at %v, services wait: %v, want %v", c.now, got, want)
+		}
+		c.now = c.now.Add(10 * time.Second)
+		c.step(offers.Tick{})
+	}
+	c.expectOffered(0)
 	c.step(offers.NodeShutDown{Peer: "peer3"})
 	c.expectOffered(2)
 }

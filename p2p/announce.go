@@ -83,6 +83,9 @@ func (m *Mesh) nextSequence() uint64 {
 
 // announceRecord signs a new announcement of this node's record and adds it to the local directory.
 func (m *Mesh) announceRecord() error {
+	if m.unannounced {
+		return nil
+	}
 	// Without this lock, concurrent calls could give an older record the higher sequence number.
 	m.announcing.Lock()
 	defer m.announcing.Unlock()

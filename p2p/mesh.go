@@ -27,6 +27,8 @@ import (
 // Mesh connects this node to the other members of its cluster. It is safe for concurrent use. Methods that need the
 // network block until Run has started.
 type Mesh struct {
+	unannounced bool // set by NotifyLeader, whose empty record would cost the node its vote
+
 	cfg       Config
 	log       *slog.Logger
 	id        *identity.Identity

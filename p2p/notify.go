@@ -19,6 +19,7 @@ const notifyRetryInterval = 500 * time.Millisecond
 // replaces Run in a process other than the daemon: the node neither listens nor announces itself. It does nothing if
 // no other voter is known.
 func (m *Mesh) NotifyLeader(ctx context.Context, protocol string) error {
+	m.unannounced = true
 	voters := slices.DeleteFunc(slices.Clone(m.directory.LastVoters()), func(p identity.PeerID) bool { return p == m.id.Peer })
 	if len(voters) == 0 {
 		return nil

@@ -51,7 +51,7 @@ private class TaskTemplate(sc: SparkContext, settings: Settings, appId: String) 
       s"""export SPARK_HOME SPARK_LOCAL_DIRS="$${SPARK_LOCAL_DIRS:-$$PWD}"""",
       s"node=${quoteForShell(hostname)}",
       """exec "$SPARK_HOME/bin/spark-class" """ + arguments.map(quoteForShell).mkString(" ") +
-        """ --hostname "${MESOS_CONTAINER_IP:-$node}"""" // the variable is set on a container network
+        s""" --hostname "$${MESOS_CONTAINER_IP:-$$node}"""" // the variable is set on a container network
     ).mkString(" && ")
   }
 

@@ -11,6 +11,7 @@ import (
 	"muster/node/apitypes"
 	"muster/node/frameworks/placement"
 	"muster/node/leader"
+	"muster/offers/tenant"
 	"muster/telemetry"
 )
 
@@ -98,7 +99,8 @@ func (f *Feature) usageSeries(query url.Values) (none telemetry.Series, _ error)
 	selects := func(u telemetry.Reading) bool {
 		owner := placement.ServiceOf(u.Task)
 		return (u.Task == task || task == "" && !u.Nested) && (framework == "" || u.Framework == framework) &&
-			(service == "" || owner == service) && (job == "" || owner == "" && strings.HasPrefix(u.Task, job+"_"))
+			(service == "" || owner == service) &&
+			(job == "" || owner == "" && strings.HasPrefix(u.Task, job+"_") && tenant.IsReservedTaskID(u.Task))
 	}
 	return f.Oversubscriber.History().Series(selects, query.Get("recent") != "only"), nil
 }

@@ -63,7 +63,7 @@ type Framework struct {
 	Unanswered             map[string]map[string]*PendingTask // tasks that have no status yet, by agent ID and task ID
 	Used                   resource.Set                       // Totals of the resources used by tasks and executors
 	Offered                resource.Set                       // Totals of the resources in outstanding offers
-	Burst                  tenant.Amounts                     // by how much the limits of the tasks exceed Used
+	Burst                  tenant.Usage                       // by how much the limits of the tasks exceed Used
 	Stale                  staleness
 	Registered             time.Time
 	Reregistered           time.Time

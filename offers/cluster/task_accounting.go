@@ -28,7 +28,7 @@ func (c *Cluster) AddTask(a *Agent, t *task.Task) {
 // countBurst adds a task to Framework.Burst, or subtracts it if sign is -1. f may be nil.
 func (f *Framework) countBurst(t *task.Task, sign int) {
 	if f != nil && f.Group != "" {
-		f.Burst = f.Burst.Add(tenant.Burst(*t.Resources, t.Msg.GetLimits()).Times(sign))
+		f.Burst = f.Burst.Add(tenant.Burst(*t.Resources, t.Msg.GetLimits(), sign))
 	}
 }
 

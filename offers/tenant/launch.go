@@ -3,6 +3,7 @@ package tenant
 import (
 	"cmp"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -57,7 +58,7 @@ func (rules Rules) CheckLaunch(t *mesos.TaskInfo, pod *mesos.ExecutorInfo) error
 	r := Review{Rules: rules}
 	r.CheckTask(t, pod)
 	r.walkFields("", t.ProtoReflect(), r.checkPart)
-	r.DenyIf(strings.Contains(t.GetTaskId().GetValue(), ".instance-"), "taskId: the form of a service's task ID")
+	r.DenyIf(IsReservedTaskID(t.GetTaskId().GetValue()), "taskId: the form of a service's or job's task ID")
 	for _, c := range []*mesos.CommandInfo{t.GetHealthCheck().GetCommand(), t.GetCheck().GetCommand().GetCommand()} {
 		if c != nil {
 			r.checkCommand("check.", c, imageOf(t), cmp.Or(c.GetUser(), t.GetCommand().GetUser()))
@@ -107,3 +108,8 @@ func (r *Review) checkBounded(t *mesos.TaskInfo) {
 		r.DenyIf(inQuota && !(requested && finite), "resources: no limit for %s, although the group has a quota", name)
 	}
 }
+
+var reservedTaskID = regexp.MustCompile(`\.instance-|_[0-9]{14}[[:alnum:]]{5}\.`)
+
+// IsReservedTaskID reports whether an ID has the form of a service's or job's, which groups' frameworks may not use.
+func IsReservedTaskID(id string) bool { return reservedTaskID.MatchString(id) }

@@ -68,6 +68,7 @@ func TestLaunchInAnImage(t *testing.T) {
 		`labels{labels{key:"MUSTER_INSTANCE"}}`:                 "reserved",
 		`labels{labels{key:"muster.stateful" value:"true"}}`:    "reserved",
 		`labels{labels{key:"muster.pools" value:"all"}}`:        "pools",
+		`task_id{value:"bank.a_20260101000000abcde.1"}`:         "taskId",
 		`container{network_infos{}}`:                            "host network",
 		`container{mesos{image{type:APPC}}}`:                    "APPC",
 		`container{mesos{image{docker{name:"bank/db"}}}}`:       "another group",

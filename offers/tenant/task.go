@@ -51,7 +51,7 @@ func imageOf(t *mesos.TaskInfo) string {
 }
 
 func (r *Review) requireAllowance(a Allowance, what, remedy string) {
-	r.DenyIf(!r.allows(a), "%s (%s, or ask an admin for `muster group set --allow %s`)", what, remedy, a)
+	r.DenyIf(!r.allows(a), "%s (%s, or ask an admin for `muster group set GROUP --allow %s`)", what, remedy, a)
 }
 
 func (r *Review) checkNetworks(c *mesos.ContainerInfo) {

@@ -29,14 +29,18 @@ func amountsOf(s resource.Set) (a Amounts) {
 	return a
 }
 
-// Burst returns by how much a task's finite limits exceed its requests. That counts towards a quota too.
-func Burst(requests resource.Set, limits map[string]*mesos.Value_Scalar) (a Amounts) {
-	for n, name := range Resources {
+// Burst returns by how much the finite limits of n tasks exceed their requests. That counts towards a quota too.
+func Burst(requests resource.Set, limits map[string]*mesos.Value_Scalar, n int) Usage {
+	var a Amounts
+	for at, name := range Resources {
 		if limit := limits[name].GetValue(); limit > 0 && limit < maxAmount {
-			a[n] = max(0, milli(limit)-requests.Scalar(name))
+			a[at] = max(0, milli(limit)-requests.Scalar(name))
 		}
 	}
-	return a
+	if a != (Amounts{}) && !requests.Revocable().Empty() {
+		return Usage{Revocable: a.Times(n)}
+	}
+	return Usage{Ordinary: a.Times(n)}
 }
 
 // Add returns the sum of u and other.

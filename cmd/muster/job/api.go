@@ -111,8 +111,9 @@ func (j job) nextRun() string {
 
 func hasEnded(status string) bool { return status == jobs.Success || status == jobs.Failed }
 
-// runPath returns the path of a job's run. An empty ID selects the newest run.
-func runPath(c *cobra.Command, nodes *client.Client, job, id string) (string, error) {
+// runPath returns the path of a job's run. An empty ID selects the newest run, or with started, the newest one
+// that has tasks.
+func runPath(c *cobra.Command, nodes *client.Client, job, id string, started bool) (string, error) {
 	if id != "" {
 		return jobPath(job, "runs", id), nil
 	}
@@ -122,12 +123,15 @@ func runPath(c *cobra.Command, nodes *client.Client, job, id string) (string, er
 	}
 	runs := slices.Concat(j.History.Successful, j.History.Failed)
 	for _, r := range j.ActiveRuns {
-		runs = append(runs, finishedRun{ID: r.ID, Created: r.Created})
+		runs = append(runs, finishedRun{ID: r.ID, Created: r.Created, Tasks: make([]string, len(r.Tasks))})
 	}
 	if len(runs) == 0 {
 		return "", fmt.Errorf("job %s has no runs; `muster job start %[1]s` starts one", job)
 	}
 	newest := slices.MaxFunc(runs, func(a, b finishedRun) int {
+		if started && (len(a.Tasks) == 0) != (len(b.Tasks) == 0) {
+			return cmp.Compare(len(a.Tasks), len(b.Tasks))
+		}
 		return cmp.Or(a.Created.Compare(b.Created.Time), strings.Compare(a.ID, b.ID))
 	})
 	return jobPath(job, "runs", newest.ID), nil

@@ -38,7 +38,7 @@ func fetchCommand() *cobra.Command {
 		if _, err := path.Match(f.pattern, ""); err != nil || !fs.ValidPath(f.pattern) || f.pattern == "." {
 			return fmt.Errorf("FILE: %q is not a relative path or pattern within the sandbox", args[1])
 		}
-		path, err := runPath(c, nodes, args[0], id)
+		path, err := runPath(c, nodes, args[0], id, false)
 		if err != nil {
 			return err
 		}

@@ -20,7 +20,7 @@ func logsCommand() *cobra.Command {
 	var p logPrinter
 	var stderr bool
 	printLogs := func(c *cobra.Command, nodes *client.Client, args []string) error {
-		path, err := runPath(c, nodes, args[0], optionalArg(args, 1))
+		path, err := runPath(c, nodes, args[0], optionalArg(args, 1), !p.follow)
 		if err != nil {
 			return err
 		}
@@ -50,22 +50,24 @@ type logPrinter struct {
 	file    string
 	follow  bool
 	items   []int
-	printed map[string]bool // by task ID
+	printed map[string]bool // by task ID; false after a failure
 	errs    itemErrors
 }
 
 func (p *logPrinter) printNew(nodes *client.Client, r run) error {
 	all := newSandboxes(p.cmd, nodes)
 	for _, t := range r.Tasks {
-		if p.printed[t.ID] || len(p.items) > 0 && !slices.Contains(p.items, t.Item) {
+		retry := p.errs[t.Item] != nil && hasEnded(r.Status) && !p.printed[t.ID] // its node may be back
+		if _, tried := p.printed[t.ID]; tried && !retry || len(p.items) > 0 && !slices.Contains(p.items, t.Item) {
 			continue
 		}
 		if p.follow && t.Status == jobs.Starting && !hasEnded(r.Status) {
 			break // it may have no sandbox yet
 		}
-		p.printed[t.ID] = true
+		p.printed[t.ID] = false
 		live := p.follow && !hasEnded(t.Status)
 		if err := p.printTask(all, t, live, r.Items.Total <= 1 || len(p.items) > 0); err == nil {
+			p.printed[t.ID] = true
 			delete(p.errs, t.Item) // the node of an earlier attempt may be lost
 		} else if t.Status != jobs.Starting {
 			p.errs[t.Item] = err

@@ -36,7 +36,7 @@ func startCommand() *cobra.Command {
 
 func retryCommand() *cobra.Command {
 	retry := func(c *cobra.Command, nodes *client.Client, args []string) error {
-		path, err := runPath(c, nodes, args[0], optionalArg(args, 1))
+		path, err := runPath(c, nodes, args[0], optionalArg(args, 1), false)
 		if err != nil {
 			return err
 		}

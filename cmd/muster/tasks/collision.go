@@ -11,7 +11,10 @@ import (
 
 	"muster/node/client"
 	"muster/node/frameworks/placement"
+	"muster/offers/acl"
 	"muster/offers/mesos"
+	"muster/offers/mesos/master"
+	"muster/offers/tenant"
 )
 
 // rejectNameCollision returns an error if text names a service or job, but has selected another tenant's task.
@@ -20,7 +23,14 @@ func rejectNameCollision(ctx context.Context, nodes *client.Client, text string,
 	ctx, cancel := context.WithTimeout(ctx, serviceHintTimeout)
 	defer cancel()
 	id := t.GetTaskId().GetValue()
-	for _, path := range collidingPaths(text, t) {
+	paths := collidingPaths(text, t)
+	if chosen, err := namedByTenant(ctx, nodes, t); err != nil {
+		return err
+	} else if chosen {
+		name := strings.TrimPrefix(text, "/")
+		paths = []string{appsPath + name, appsPath + serviceOfName(name), jobsPath + name}
+	}
+	for _, path := range paths {
 		target := url.URL{Path: path}
 		if strings.HasPrefix(path, appsPath) {
 			target.RawQuery = "pods=true"
@@ -33,8 +43,7 @@ func rejectNameCollision(ctx context.Context, nodes *client.Client, text string,
 		if (isUnavailable(err) || ctx.Err() != nil) && !matchesTenantName(text, t) && placement.ServiceOf(id) != "" {
 			return nil // a service's task name must work at a site that is offline
 		}
-		if status, ok := errors.AsType[*client.StatusError](err); !ok ||
-			status.Code != http.StatusNotFound && status.Code != http.StatusForbidden {
+		if !isHidden(err) {
 			return fmt.Errorf("failed to check whether %q is a service or job; to select task %s, use its ID: %w", text, id, err)
 		}
 	}
@@ -55,16 +64,15 @@ func collidingPaths(text string, t *mesos.Task) []string {
 		}
 		return []string{appsPath + text, jobsPath + text}
 	}
-	id, segments := t.GetTaskId().GetValue(), strings.Split(text, ".")
-	if text != t.GetName() || len(segments) == 1 {
+	id := t.GetTaskId().GetValue()
+	if text != t.GetName() || !strings.Contains(text, ".") {
 		return nil
 	}
-	slices.Reverse(segments)
 	switch {
 	case strings.Count(placement.ServiceOf(id), "/") > 1:
 		return []string{appsPath + text, jobsPath + text}
 	case strings.HasPrefix(id, text+"_"): // a job's task
-		return []string{appsPath + text, appsPath + strings.Join(segments, "/")}
+		return []string{appsPath + text, appsPath + serviceOfName(text)}
 	}
 	return nil
 }
@@ -79,4 +87,36 @@ func matchesTenantName(text string, t *mesos.Task) bool {
 			(text == name || strings.HasSuffix(container, text))
 	}
 	return text == name && strings.Index(text, "/") > 0
+}
+
+// serviceOfName returns the path of the service whose tasks have a name.
+func serviceOfName(name string) string {
+	segments := strings.Split(name, ".")
+	slices.Reverse(segments)
+	return strings.Join(segments, "/")
+}
+
+// namedByTenant reports whether a task belongs to a group's framework, which chooses its ID and name.
+func namedByTenant(ctx context.Context, nodes *client.Client, t *mesos.Task) (bool, error) {
+	if tenant.IsReservedTaskID(t.GetTaskId().GetValue()) {
+		return false, nil
+	}
+	r, err := nodes.Get(ctx, master.Call_GET_FRAMEWORKS)
+	if err != nil && !isHidden(err) && !isUnavailable(err) && ctx.Err() == nil { // it must work at a site that is offline
+		return false, err
+	}
+	for _, f := range slices.Concat(r.GetGetFrameworks().GetFrameworks(), r.GetGetFrameworks().GetCompletedFrameworks()) {
+		if info := f.GetFrameworkInfo(); info.GetId().GetValue() == t.GetFrameworkId().GetValue() {
+			return acl.GroupOf(info) != "", nil
+		}
+	}
+	return false, nil
+}
+
+// isHidden reports whether an error means that an object does not exist for the caller.
+func isHidden(err error) bool {
+	status, ok := errors.AsType[*client.StatusError](err)
+	return ok && slices.Contains([]int{
+		http.StatusBadRequest, http.StatusForbidden, http.StatusNotFound, http.StatusUnprocessableEntity,
+	}, status.Code)
 }

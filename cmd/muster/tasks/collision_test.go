@@ -6,8 +6,11 @@ import (
 	"net/http/httptest"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"muster/node/client"
 	"muster/offers/mesos"
+	"muster/offers/mesos/master"
 )
 
 const jobRun = "_20260101000000abcde.3cd6a424bf914d818126dc828e60abb6"
@@ -70,6 +73,39 @@ func TestServiceNameDoesNotSelectAnotherGroupsTask(t *testing.T) {
 		task := &mesos.Task{TaskId: &mesos.TaskID{Value: &c.id}, Name: &c.name}
 		if err := rejectNameCollision(t.Context(), nodes, c.text, task); err == nil != c.accepted {
 			t.Errorf("%+v: got %v", c, err)
+		}
+	}
+}
+
+func TestServiceNameDoesNotSelectTheTaskOfAGroupsFramework(t *testing.T) {
+	id := &mesos.FrameworkID{Value: new("f")}
+	frameworks, err := proto.MarshalOptions{AllowPartial: true}.Marshal(&master.Response{
+		GetFrameworks: &master.Response_GetFrameworks{Frameworks: []*master.Response_GetFrameworks_Framework{{
+			Active: new(true), Connected: new(true), Recovered: new(false), FrameworkInfo: &mesos.FrameworkInfo{
+				Id: id, User: new("u"), Name: new("n"),
+				Labels: &mesos.Labels{Labels: []*mesos.Label{{Key: new("muster.group"), Value: new("/shop")}}},
+			},
+		}}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	routes := http.NewServeMux()
+	routes.HandleFunc("/v2/apps/bank/db", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "{}") })
+	routes.HandleFunc("/api/v1", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/x-protobuf")
+		fmt.Fprintf(w, "%s", frameworks)
+	})
+	server := httptest.NewServer(routes)
+	defer server.Close()
+	nodes, err := client.New(client.Config{Address: server.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for text, accepted := range map[string]bool{"db.bank": false, "/bank/db": false, "bank/db": false, "7": true} {
+		task := &mesos.Task{TaskId: &mesos.TaskID{Value: &text}, FrameworkId: id}
+		if err := rejectNameCollision(t.Context(), nodes, text, task); err == nil != accepted {
+			t.Errorf("%s: got %v", text, err)
 		}
 	}
 }

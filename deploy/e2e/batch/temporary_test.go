@@ -28,6 +28,7 @@ func TestTemporaryNodeHandsOverAndIsRemoved_Long(t *testing.T) {
 	spot.JoinWithToken(nodes[0], createTemporaryToken(nodes[0]))
 	spot.Start()
 	admin.expect("temporary", "node", "set", spot.Name, "--label", "kind=spot")
+	admin.expect(succeeds, "service", "run", writeFile(t, "g.yaml", `{id: everywhere, cmd: sleep 1000, cpus: 0.1, mode: global}`))
 	admin.expect(succeeds, "node", "deactivate", "a")
 	admin.expect(succeeds, "run", "--detach", "--name", "web", "--", "sleep", "1000")
 	admin.expect(succeeds, "service", "run", "--detach", writeFile(t, "db.yaml",

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 
 	"muster/node/apitypes"
@@ -44,7 +45,28 @@ func (b *Schedulers) listPools(ctx context.Context) ([]apitypes.Pool, error) {
 	if err != nil {
 		return nil, leader.WithDefaultStatus(err, http.StatusServiceUnavailable)
 	}
-	return summarizePools(b.nodesByPool(v, idleAgents(v, global)), b.policy().NewNodeDemand(demand)), nil
+	idle := b.idleTimes.update(time.Now(), idleAgents(v, global))
+	return summarizePools(b.nodesByPool(v, idle), b.policy().NewNodeDemand(demand)), nil
+}
+
+// idleTimes keeps the last result of idleAgents, because other tasks displace an agent's from the completed ones.
+type idleTimes struct {
+	mu      sync.Mutex
+	since   map[string]time.Time
+	updated time.Time
+}
+
+// update corrects the times in idle, and returns it. An agent that was not idle before was in use until then.
+func (t *idleTimes) update(now time.Time, idle map[string]time.Time) map[string]time.Time {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for agent, since := range idle {
+		if used := cmp.Or(t.since[agent], t.updated); used.After(since) {
+			idle[agent] = used
+		}
+	}
+	t.since, t.updated = idle, now
+	return idle
 }
 
 // idleAgents returns when each idle agent was last used. global has the IDs of the global services.

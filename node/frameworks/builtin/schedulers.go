@@ -120,6 +120,7 @@ type Schedulers struct {
 	volumeChecks  leader.MemberLimit
 	exposed       *leader.Table[exposed.Service]
 	openingPorts  portReservation
+	idleTimes     idleTimes
 	reboots       sync.Map // the time.Time of ExpectReboot, by peer ID
 }
 

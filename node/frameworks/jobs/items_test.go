@@ -161,3 +161,13 @@ func TestConstrainedRunsShareAQueue(t *testing.T) {
 		t.Errorf("%d queues launched %d tasks on one offer, want 1 and 5", queues, len(w.launched))
 	}
 }
+
+func TestRepeatedRetryStartsTheItemsOnce(t *testing.T) {
+	w := newWorld(t, definition("a", `"count":2`))
+	id := w.start("a").ID
+	w.end("a", failed)
+	first, err := w.s.Retry(w.now, "a", id)
+	if second, again := w.s.Retry(w.now, "a", id); err != nil || again != nil || first.ID != second.ID {
+		t.Errorf("got the runs %s (%v) and %s (%v)", first.ID, err, second.ID, again)
+	}
+}

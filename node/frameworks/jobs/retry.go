@@ -21,11 +21,17 @@ func (s *Scheduler) Retry(now time.Time, id, run string) (Run, error) {
 	if err := cmp.Or(j.checkRetry(past), j.Run.checkValues(past.Parameters)); err != nil {
 		return Run{}, err
 	}
+	for _, r := range j.active {
+		if r.RetryOf == run { // the request is repeated
+			return s.viewRun(r), nil
+		}
+	}
 	if old := j.finished[run]; old != nil { // a lost task that returns must not reopen it
 		old.Stopped = true
 		s.markChanged(old)
 	}
 	r := s.createRun(j, s.now)
+	r.RetryOf = run
 	maps.Copy(r.Parameters, past.Parameters)
 	for _, t := range past.Tasks {
 		if t.Status == Success && t.Number < r.Count && !j.Run.StartTogether {

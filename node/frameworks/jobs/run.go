@@ -26,8 +26,9 @@ type Run struct {
 	Job       string    `json:"job"`
 	Created   time.Time `json:"created"`
 	Completed time.Time `json:"completed,omitzero"`
-	Tasks     []Task    `json:"tasks"`                     // in launch order; old attempts are trimmed
-	Count     int       `json:"count,omitempty" since:"0"` // of items; 0 if an earlier release has stored the run
+	Tasks     []Task    `json:"tasks"`                       // in launch order; old attempts are trimmed
+	Count     int       `json:"count,omitempty" since:"0"`   // of items; 0 if an earlier release has stored the run
+	RetryOf   string    `json:"retryOf,omitempty" since:"0"` // the ID of the run whose items this one repeats
 	Items     Items     `json:"-"`
 
 	Parameters map[string]string `json:"parameters,omitempty"` // includes the defaults; never modified

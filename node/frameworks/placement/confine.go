@@ -63,10 +63,10 @@ func (p Policy) CheckConfined(group, path string, a *app.App, previousRole strin
 	settings, _ := p.Directory().Settings.Find(path)
 	for _, client := range a.AllowFrom {
 		r.DenyIf(settings.BlocksClient(client), "allowFrom: %.80q, which the group's isolation blocks (ask an admin for "+
-			"`muster group set --allow %s`)", client, tenant.OutsideClients)
+			"`muster group set GROUP --allow %s`)", client, tenant.OutsideClients)
 	}
 	r.DenyIf(settings.BlocksOutsideClients() && len(a.Expose)+len(a.Publish) > 0, "expose or publish: a port that other "+
-		"groups can reach, in an isolated group (ask an admin for `muster group set --allow %s`)", tenant.OutsideClients)
+		"groups can reach, in an isolated group (ask an admin for `muster group set GROUP --allow %s`)", tenant.OutsideClients)
 	reviewPatterns(r, a)
 	err := checkBounded(settings, a)
 	r.DenyIf(err != nil, "%v", err)

@@ -16,12 +16,15 @@ func (n *Node) MayVote() bool { return n.attributes[pool.RoleAttribute] == "" }
 // Confined reports whether the node is a worker of a secured cluster.
 func (n *Node) Confined() bool { return n.attributes[pool.ConfinedAttribute] != "" }
 
+// Temporary reports whether the node is removed after it disappears.
+func (n *Node) Temporary() bool { return n.attributes[pool.TemporaryAttribute] != "" }
+
 // PoolMismatch returns why a definition may not use the node's pool or a temporary node, or "" if it may.
 func (n *Node) PoolMismatch(a *app.App) string {
 	if selected := pool.Selector(a.Pools); !selected.Includes(n.Pool()) {
 		return "it is in the pool " + n.Pool() + ", but pools selects " + selected.String()
 	}
-	if n.attributes[pool.TemporaryAttribute] != "" && storesDataOnNode(a) {
+	if n.Temporary() && storesDataOnNode(a) {
 		return "it is a temporary node, which gets no volumes"
 	}
 	return ""

@@ -62,8 +62,8 @@ func (s *Scheduler) refreshAgents() {
 	}
 	t.source, t.list, t.byID = source, nil, make(map[string]member, len(source))
 	for _, a := range source {
-		if a.GetStatus() != registry.Agent_GONE {
-			m := member{placement.NodeOf(a.GetInfo()), stateOf(a)}
+		m := member{placement.NodeOf(a.GetInfo()), stateOf(a)}
+		if a.GetStatus() != registry.Agent_GONE && (m.state != agentUnreachable || !m.Temporary()) {
 			t.list, t.byID[m.Agent] = append(t.list, m), m
 		}
 	}

@@ -101,7 +101,7 @@ func (s *Scheduler) expire(now time.Time, sv *Service) {
 			i.Unreachable = now
 		}
 		s.reportInactive(now, sv, i)
-		switch expunge := i.Unreachable.Add(seconds(sv.Active.UnreachableStrategy.ExpungeAfter)); {
+		switch expunge := i.Unreachable.Add(i.RebootWait).Add(seconds(sv.Active.UnreachableStrategy.ExpungeAfter)); {
 		case i.Dormant:
 		case !i.Killed.IsZero() && !i.Unreachable.IsZero():
 			// The kill cannot be confirmed while the agent is unreachable. The leader delivers the kill if the agent

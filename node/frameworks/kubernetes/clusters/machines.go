@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"muster/node/frameworks/kubernetes/spec"
+	"muster/node/frameworks/placement"
 	"muster/offers/pool"
 	"muster/offers/privilege"
 )
@@ -25,7 +26,7 @@ func (cfg Config) eligibleMachines(ctx context.Context, def spec.Cluster) (map[s
 	}
 	for _, a := range agents {
 		host, attributes := a.Info.GetHostname(), a.Info.GetAttributes()
-		if inNetwork[host] && a.Machine.UnavailableReason() == "" &&
+		if inNetwork[host] && a.Machine.UnavailableReason() == "" && !placement.NodeOf(a.Info).Temporary() &&
 			pool.Selector(def.Pools).Includes(pool.Of(attributes)) && privilege.Advertised(attributes).Allow(def.Role) {
 			hosts[a.Info.GetId().GetValue()] = host
 		}
