@@ -44,6 +44,7 @@ type attempt struct {
 	time   time.Time
 	owner  string // service ID or job ID
 	agent  string
+	layer  string
 	env    map[string]string // environment of the first task
 	does   string            // the task's simulated behavior; see process
 	mounts []*mesos.Resource // persistent volumes

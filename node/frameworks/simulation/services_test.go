@@ -95,6 +95,7 @@ func (w *world) observeServices(b *batch) {
 		w.checkCanaryLaunch(a)
 		w.checkRolloutLaunch(a)
 	})
+	w.checkLayers(b)
 	for _, a := range victims {
 		w.checkFloor(a, wereReady)
 		a.killed = true

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"bytes"
 	"flag"
 	"fmt"
 	"io"
@@ -25,6 +26,7 @@ var (
 	keepGoing = flag.Int("keep-going", 0, "do not stop at a failure, and shrink this many failures of each kind")
 	skipOps   = flag.String("skip-ops", "", "comma-separated operations to leave out of the histories")
 	saveTo    = flag.String("save", "", "directory in which to save shrunk scenarios")
+	recordTo  = flag.String("record", "", "directory for the trace of each history, to compare two versions with diff -rw")
 	traced    = flag.Bool("trace-scenarios", false, "print every message and stored entry of the replayed scenarios")
 )
 
@@ -43,7 +45,7 @@ func playHistories(t *testing.T, count int, generate func(uint64) scenario) {
 	counts := map[string]int{}
 	for i := range uint64(count) {
 		sc := history(generate, *firstSeed+i)
-		found := play(sc, nil)
+		found := playAndRecord(t, sc)
 		if found == nil {
 			continue
 		}
@@ -58,6 +60,18 @@ func playHistories(t *testing.T, count int, generate func(uint64) scenario) {
 	for _, kind := range slices.Sorted(maps.Keys(counts)) {
 		t.Logf("%5d histories: %s", counts[kind], kind)
 	}
+}
+
+func playAndRecord(t *testing.T, sc scenario) *violation {
+	if *recordTo == "" {
+		return play(sc, nil)
+	}
+	var trace bytes.Buffer
+	found := play(sc, &trace)
+	if err := os.WriteFile(filepath.Join(*recordTo, fmt.Sprint(t.Name(), "-", sc.seed)), trace.Bytes(), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	return found
 }
 
 func history(generate func(uint64) scenario, seed uint64) scenario {
