@@ -20,9 +20,9 @@ import (
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/app"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/secrets/catalog"
+	"muster/offers/composelabel"
 )
 
 func downCommand(files *projectFiles) *cobra.Command {
@@ -151,7 +151,7 @@ func stopped(a *marathon.App) *app.App {
 	next := a.Stopped()
 	next.Publish, next.Expose, next.Backup, next.Labels = nil, nil, nil, maps.Clone(a.Labels)
 	next.Labels[stoppedLabel] = "true"
-	delete(next.Labels, services.StopTimeoutLabel)
+	delete(next.Labels, composelabel.StopTimeout)
 	return next
 }
 

@@ -25,6 +25,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	"muster/offers/composelabel"
 	"muster/offers/registry/gate"
 )
 
@@ -63,7 +64,7 @@ func (s suspension) resume(a *marathon.App) *app.App {
 	next.Replication, next.Autoscale, next.UpgradeStrategy.Rollout = s.Mode, s.Autoscale, s.Rollout
 	next.Labels = maps.Clone(a.Labels)
 	delete(next.Labels, suspendedLabel)
-	delete(next.Labels, services.StopTimeoutLabel)
+	delete(next.Labels, composelabel.StopTimeout)
 	return next
 }
 
@@ -201,8 +202,8 @@ func stop(
 		for _, a := range group.services {
 			runPreStop(c, nodes, a)
 			next := define(a)
-			if delete(next.Labels, services.StopTimeoutLabel); timeout != "" {
-				next.Labels[services.StopTimeoutLabel] = string(timeout)
+			if delete(next.Labels, composelabel.StopTimeout); timeout != "" {
+				next.Labels[composelabel.StopTimeout] = string(timeout)
 			}
 			if _, err := putServices(ctx, nodes, next); err != nil {
 				return err

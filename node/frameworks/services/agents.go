@@ -2,7 +2,6 @@ package services
 
 import (
 	"maps"
-	"slices"
 	"time"
 
 	"muster/node/frameworks/placement"
@@ -31,8 +30,7 @@ type member struct {
 
 // agentTable caches the agents in the replicated state.
 type agentTable struct {
-	source []*registry.Agent // immutable, so that equal pointers mean equal agents
-	list   []member          // sorted by agent ID
+	source []*registry.Agent // sorted by ID; immutable, so that equal pointers mean equal agents
 	byID   map[string]member
 
 	evictAbove int // size of Scheduler.agents that triggers evictGoneAgents
@@ -50,26 +48,54 @@ func stateOf(a *registry.Agent) agentState {
 	return agentActive
 }
 
-// refreshAgents reads the agents. If they have changed, it marks the global services for reconciliation.
+// refreshAgents reads the agents, and marks those that have changed for the reconciliation of the global services.
 func (s *Scheduler) refreshAgents() {
-	t := &s.agentTable
 	if s.policy.Agents == nil {
 		return
 	}
-	source := s.policy.Agents()
-	if slices.Equal(source, t.source) {
-		return
-	}
-	t.source, t.list, t.byID = source, nil, make(map[string]member, len(source))
-	for _, a := range source {
-		m := member{placement.NodeOf(a.GetInfo()), stateOf(a)}
-		if a.GetStatus() != registry.Agent_GONE && (m.state != agentUnreachable || !m.Temporary()) {
-			t.list, t.byID[m.Agent] = append(t.list, m), m
+	for _, agent := range s.agentTable.update(s.policy.Agents()) {
+		for id := range s.globals {
+			s.services[id].scope.add(agent)
+			s.changed[id] = true
 		}
 	}
-	for id := range s.globals {
-		s.changed[id] = true
+}
+
+// update applies a new list of agents, and returns the IDs of those that have changed.
+func (t *agentTable) update(source []*registry.Agent) (changed []string) {
+	old := t.source
+	t.source = source
+	if len(old) > 0 && len(old) == len(source) && &old[0] == &source[0] {
+		return nil
 	}
+	idOf := func(a *registry.Agent) string { return a.GetInfo().GetId().GetValue() }
+	for len(old)+len(source) > 0 {
+		switch {
+		case len(old) > 0 && len(source) > 0 && old[0] == source[0]:
+			old, source = old[1:], source[1:]
+		case len(source) == 0 || len(old) > 0 && idOf(old[0]) <= idOf(source[0]):
+			delete(t.byID, idOf(old[0]))
+			changed, old = append(changed, idOf(old[0])), old[1:]
+		default:
+			m := member{placement.NodeOf(source[0].GetInfo()), stateOf(source[0])}
+			if source[0].GetStatus() != registry.Agent_GONE && (m.state != agentUnreachable || !m.Temporary()) {
+				setKey(&t.byID, m.Agent, m)
+			}
+			changed, source = append(changed, m.Agent), source[1:]
+		}
+	}
+	return changed
+}
+
+// list returns the agents, sorted by ID.
+func (t *agentTable) list() []member {
+	all := make([]member, 0, len(t.byID))
+	for _, a := range t.source {
+		if m, exists := t.byID[a.GetInfo().GetId().GetValue()]; exists {
+			all = append(all, m)
+		}
+	}
+	return all
 }
 
 // evictGoneAgents deletes the cached descriptions of agents that have left the cluster. It reads all agents, so it does

@@ -151,11 +151,9 @@ func (s *Scheduler) AttachVolumes(now time.Time, id string, index int, machines 
 	if orphaned {
 		displacedTo = sv.highestIndex(max(index, sv.App.Instances-1)) + 1
 	}
-	for _, other := range sv.sortedInstances() {
-		if other.Index == index {
-			spare, other.Index = spare && other.Spare, displacedTo
-			s.retire(now, sv, other)
-		}
+	for _, other := range sv.instancesAt(index) {
+		spare, other.Index = spare && other.Spare, displacedTo
+		s.retire(now, sv, other)
 	}
 	if i.Index, i.Spare = index, spare; orphaned {
 		s.index(sv, i)

@@ -15,7 +15,7 @@ import (
 // global service. Other nodes must not affect it. Hosts that share a name each get a lost instance, once.
 func (s *Scheduler) resolveBackupHosts(now time.Time, sv *Service) {
 	r := s.backups[sv.id]
-	if r == nil {
+	if r == nil || len(sv.placed.onAgent[unknownAgent])+len(r.FoundHosts) == 0 {
 		return
 	}
 	found, hasVolume := map[string]*Instance{}, map[string]bool{}
@@ -26,7 +26,7 @@ func (s *Scheduler) resolveBackupHosts(now time.Time, sv *Service) {
 		hasVolume[i.Host] = hasVolume[i.Host] || i.resident()
 	}
 	changed := false
-	for _, m := range s.agentTable.list {
+	for _, m := range s.agentTable.list() {
 		name := backups.SafeHost(m.Host)
 		i, shared := found[name], len(r.FoundHosts[name]) > 0
 		if sv.global.waiting[m.Agent] == nil || i == nil && !shared || !r.addFoundHost(m.Host) {

@@ -83,7 +83,7 @@ func (s *Scheduler) BackupSearches() (out []BackupSearch) {
 			}
 			matches := placement.Matcher(a)
 			s.refreshAgents()
-			for _, m := range s.agentTable.list {
+			for _, m := range s.agentTable.list() {
 				if m.state == agentActive && m.PoolMismatch(a) == "" {
 					search.Excluded[m.Agent] = !matches(m.Node)
 					search.Nodes = append(search.Nodes, *m.Node)
@@ -153,16 +153,16 @@ func (s *Scheduler) FinishBackupSearch(
 	if r == nil {
 		return
 	}
-	volumeHosts, byIndex := map[string]string{}, map[int][]*Instance{}
+	volumeHosts := map[string]string{}
 	for _, i := range sv.sortedInstances() {
-		if byIndex[i.Index] = append(byIndex[i.Index], i); i.resident() {
+		if i.resident() {
 			volumeHosts[backups.SafeHost(i.Host)] = i.Host
 		}
 	}
 	for _, b := range latestPerInstance(sv.App.IsGlobal(), found, untrusted) {
 		switch {
 		case !sv.App.IsGlobal():
-			others := byIndex[b.Index]
+			others := sv.instancesAt(b.Index)
 			if b.Index >= max(maxFoundInstances, sv.App.Instances) || slices.ContainsFunc(others, (*Instance).resident) {
 				continue
 			}

@@ -28,35 +28,12 @@ func (sv *Service) inCanary() bool {
 		sv.Active.VersionInfo.LastConfigChange != sv.CanaryConfig
 }
 
-// target returns the definition that replaces the outdated instances.
-func (sv *Service) target() *app.App {
-	if sv.inCanary() {
-		return sv.App
-	}
-	return sv.Active
-}
-
 func (sv *Service) isCanary(i *Instance) bool { return i.Config == sv.CanaryConfig && sv.inCanary() }
 
 // canariesAreExtra reports whether canaries run in addition to the other instances, instead of replacing some.
 func (sv *Service) canariesAreExtra() bool {
 	_, ceiling := bounds(sv.Active)
 	return !sv.Active.IsGlobal() && ceiling > sv.Active.Instances
-}
-
-// definitionFor returns the definition that the slot with the given index must run.
-func (sv *Service) definitionFor(index int) *app.App {
-	if sv.canaryIndexes[index] && sv.inCanary() {
-		return sv.App
-	}
-	if sv.global != nil && sv.global.held[index] != nil {
-		return sv.global.held[index]
-	}
-	return sv.Active
-}
-
-func (sv *Service) upToDate(i *Instance) bool {
-	return i.Config == sv.definitionFor(i.Index).VersionInfo.LastConfigChange
 }
 
 // needsCanary reports whether the restart of a service with the definition next starts with canaries. A rollback

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"muster/node/frameworks/app"
-	"muster/node/frameworks/runner/driver"
 )
 
 // slot holds the instances of a service that have the same instance index. Usually there is only one. While an instance
@@ -20,7 +19,6 @@ type slot struct {
 	canary  bool      // the slot's next task is a canary
 	agent   string    // for a global service, the slot's agent
 
-	staleValues bool // the NodeValues of its instance have changed
 }
 
 // census groups a service's instances by the action that they need. Spare instances are not assigned to a slot.
@@ -38,18 +36,21 @@ type census struct {
 }
 
 // sortedInstances returns a service's instances by index and task ID, so that decisions do not depend on map order.
-func (sv *Service) sortedInstances() []*Instance {
-	out := make([]*Instance, 0, len(sv.Instances))
-	for _, i := range sv.Instances {
-		out = append(out, i)
-	}
-	slices.SortFunc(out, func(a, b *Instance) int {
+func (sv *Service) sortedInstances() []*Instance { return sortByIndex(inScope(scope{}, sv.placed)) }
+
+// instancesAt is like sortedInstances for one index.
+func (sv *Service) instancesAt(index int) []*Instance {
+	return sortByIndex(slices.Clone(sv.placed.atIndex[index]))
+}
+
+func sortByIndex(list []*Instance) []*Instance {
+	slices.SortFunc(list, func(a, b *Instance) int {
 		if a.Index != b.Index {
 			return cmp.Compare(a.Index, b.Index)
 		}
 		return cmp.Compare(a.Task, b.Task)
 	})
-	return out
+	return list
 }
 
 // takeCensus groups a service's instances by the action that they need. The service must have an active definition.
@@ -98,13 +99,13 @@ func (c *census) classify(now time.Time, sv *Service, sl *slot, i *Instance) {
 		return
 	}
 	sl.alive++
-	switch {
+	switch why := sv.reasonToReplace(i); {
 	case !i.Killed.IsZero():
-	case !sv.upToDate(i):
+	case why == outdated, why == newValues:
 		c.outdated = append(c.outdated, i)
-	case i.Failing && i.Unreachable.IsZero():
+	case why == unhealthy:
 		c.failing = append(c.failing, i)
-	case i.evacuation == driver.Drain, i.evacuation == driver.Maintenance && !i.resident(), i.MoveTo != "":
+	case why == leaving:
 		c.leaving = append(c.leaving, i)
 	case sl.current == nil:
 		sl.current = i
@@ -145,11 +146,12 @@ func (sv *Service) compareValue(a, b *Instance) int {
 	)
 }
 
-// firstToKill returns the n instances whose loss affects availability least. On a tie it prefers instances that already
+// firstToKill sorts instances by how much their loss affects availability. On a tie it prefers instances that already
 // have a replacement, so that every instance index stays in service for as long as possible.
-func (c *census) firstToKill(sv *Service, from []*Instance, n int) []*Instance {
-	if n <= 0 {
-		return nil
+func (c *census) firstToKill(sv *Service, from []*Instance) []*Instance {
+	if sv.Active.IsGlobal() {
+		slices.SortStableFunc(from, func(a, b *Instance) int { return compareBool(sv.ready(a), sv.ready(b)) })
+		return from
 	}
 	cover := func(i *Instance) int {
 		switch sl := c.byIndex[i.Index]; {
@@ -160,10 +162,17 @@ func (c *census) firstToKill(sv *Service, from []*Instance, n int) []*Instance {
 		}
 		return 0
 	}
-	from = slices.SortedFunc(slices.Values(from), func(a, b *Instance) int {
+	return slices.SortedFunc(slices.Values(from), func(a, b *Instance) int {
 		return cmp.Or(
 			cmp.Compare(sv.availability(a), sv.availability(b)), cmp.Compare(cover(b), cover(a)), sv.compareValue(a, b),
 		)
 	})
-	return from[:min(n, len(from))]
+}
+
+// replacementOf returns the current instance that runs next to one that is being replaced, or nil.
+func (c *census) replacementOf(i *Instance) *Instance {
+	if sl := c.byIndex[i.Index]; sl != nil {
+		return sl.current
+	}
+	return nil
 }

@@ -89,7 +89,7 @@ func (s *Scheduler) describeCompletion(sv *Service) []Difference {
 
 func (s *Scheduler) markCompleted(now time.Time, sv *Service, index int) {
 	config := sv.definitionFor(index).VersionInfo.LastConfigChange
-	instances := slices.DeleteFunc(sv.sortedInstances(), func(i *Instance) bool { return i.Index != index || i.Spare })
+	instances := slices.DeleteFunc(sv.instancesAt(index), func(i *Instance) bool { return i.Spare })
 	if len(instances) == 0 {
 		s.keepIndex(sv, &Instance{Index: index, Exit: &Exit{Config: config}})
 	}

@@ -1,12 +1,9 @@
 package services
 
 import (
-	"cmp"
-	"math"
 	"slices"
 	"time"
 
-	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
 )
@@ -21,11 +18,17 @@ func (s *Scheduler) converge(now time.Time, sv *Service) {
 	s.adoptSightings(now, sv)
 	s.checkDefinition(sv)
 	s.recordTenant(sv)
-	s.pruneLayers(sv)
 	sv.updateNeverHealthy()
+	if sv.scope.basis != s.currentBasis(sv) {
+		sv.scope = scope{}
+	}
+	s.pruneLayers(sv)
 	s.trackModes(sv)
 	s.syncRollout(sv)
 	sv.unresponsive = s.unresponsiveFor(sv)
+	for agent := range sv.unresponsive {
+		sv.scope.add(agent)
+	}
 	s.scheduleBackups(now, sv)
 	if s.releaseIfDeleted(sv); sv.App == nil && len(sv.Instances) == 0 {
 		s.updateWaiting(now, sv)
@@ -73,7 +76,7 @@ func (s *Scheduler) convergeReplicated(now time.Time, sv *Service) bool {
 		if s.killPredecessors(now, sv, c) {
 			c = sv.takeCensus(now)
 		}
-		if s.killReplaced(now, sv, c) {
+		if s.replace(now, sv, c) {
 			c = sv.takeCensus(now)
 		}
 		if sv.open, sv.missing = c.openSlots(sv); sv.inCanary() {
@@ -95,8 +98,7 @@ func (s *Scheduler) expire(now time.Time, sv *Service) {
 	if latest := now.Add(max(sv.Delay, minLaunchInterval)); sv.BackoffUntil.After(latest) {
 		sv.BackoffUntil = latest
 	}
-	instances := sv.sortedInstances()
-	for n, i := range instances {
+	for _, i := range sv.instancesInScope() {
 		if i.Unreachable.After(now) {
 			i.Unreachable = now
 		}
@@ -107,7 +109,7 @@ func (s *Scheduler) expire(now time.Time, sv *Service) {
 			// The kill cannot be confirmed while the agent is unreachable. The leader delivers the kill if the agent
 			// returns.
 			s.suspend(sv, i)
-		case i.Inactive(now, sv.Active) && !now.Before(expunge) && (i.Spare || sv.hasReadyTwin(instances, n)):
+		case i.Inactive(now, sv.Active) && !now.Before(expunge) && (i.Spare || sv.hasReadyTwin(i)):
 			// An instance that has no ready replacement is kept, so that it continues if its agent returns.
 			s.deleteInstance(sv, i)
 			s.keepIndex(sv, i)
@@ -119,133 +121,10 @@ func (s *Scheduler) expire(now time.Time, sv *Service) {
 	}
 }
 
-// hasReadyTwin reports whether a ready instance has the same index as the n-th one. The list is sorted by index.
-func (sv *Service) hasReadyTwin(sorted []*Instance, n int) bool {
-	index := sorted[n].Index
-	for n > 0 && sorted[n-1].Index == index {
-		n--
-	}
-	for ; n < len(sorted) && sorted[n].Index == index; n++ {
-		if !sorted[n].Spare && sv.ready(sorted[n]) {
-			return true
-		}
-	}
-	return false
+// hasReadyTwin reports whether a ready instance has the same index as i.
+func (sv *Service) hasReadyTwin(i *Instance) bool {
+	return slices.ContainsFunc(sv.placed.atIndex[i.Index], func(o *Instance) bool { return !o.Spare && sv.ready(o) })
 }
-
-// bounds returns how many instances must stay ready while some are replaced, and how many may exist.
-// Marathon: core/deployment/impl/TaskReplaceActor, computeRestartStrategy.
-func bounds(a *app.App) (floor, ceiling int) {
-	n := float64(a.Instances)
-	floor = int(math.Ceil(n*a.UpgradeStrategy.MinimumHealthCapacity - 1e-9))
-	ceiling = int(math.Floor(n*(1+a.UpgradeStrategy.MaximumOverCapacity) + 1e-9))
-	if a.IsResident() || a.ExclusiveCSI() { // only one task at a time can use a volume
-		return max(min(floor, a.Instances-1), 0), a.Instances
-	}
-	// Allow at least one instance more than the minimum, or no instance could ever be replaced.
-	return floor, max(ceiling, floor+1)
-}
-
-// killReplaced kills instances that are outdated, unhealthy or moving to another agent. It stops at the minimum number
-// of ready instances, and reports whether it killed any instance.
-func (s *Scheduler) killReplaced(now time.Time, sv *Service, c *census) (killed bool) {
-	floor := c.floor(sv)
-	keep := max(floor-sv.countReady(c.current, c.leaving), 0)
-	for _, i := range s.stoppable(now, sv, c, len(c.outdated)-keep) {
-		s.kill(now, i)
-		killed = true
-	}
-	spare := sv.countReady(c.current, c.leaving, c.outdated) - floor
-	for _, i := range c.firstToKill(sv, c.leaving, len(c.leaving)) {
-		if ready := sv.ready(i); c.mayLeave(now, sv, i) && (!ready || spare > 0) && !s.delaysDrain(now, sv, c, i) {
-			if ready {
-				spare--
-			}
-			s.kill(now, i)
-			killed = true
-		}
-	}
-	if killed && len(c.failing) > 0 {
-		c = sv.takeCensus(now)
-	}
-	victims := c.firstToKill(sv, c.failing, c.unhealthyToKill(now, sv))
-	for _, i := range victims {
-		if original := c.originalOf(i); original != nil && !slices.Contains(victims, original) {
-			if original.failedSubstitutes++; original.outlastedSubstitutes(now) {
-				i = original
-			}
-		}
-		s.killUnhealthy(now, sv, i)
-		killed = true
-	}
-	return killed
-}
-
-// delaysDrain reports whether an instance without a ready replacement must keep running on its draining agent, because
-// other tasks need it to leave. The drain's deadline still applies.
-func (s *Scheduler) delaysDrain(now time.Time, sv *Service, c *census, i *Instance) bool {
-	if replacement := c.byIndex[i.Index].current; replacement != nil && sv.ready(replacement) ||
-		i.evacuation != driver.Drain || s.policy.DelaysDrain == nil || !s.policy.DelaysDrain(sv.id, i.Agent) {
-		return false
-	}
-	sv.recheck = driver.Earliest(sv.recheck, now.Add(agentPollInterval))
-	return true
-}
-
-// mayLeave reports whether an instance that is moving to another agent can be killed. It does not consider the minimum
-// number of ready instances.
-//
-// A moving instance normally keeps running until its replacement is ready. It is killed earlier if it cannot run
-// together with the replacement, or if its agent is being drained and there is no capacity for the replacement.
-func (c *census) mayLeave(now time.Time, sv *Service, i *Instance) bool {
-	if replacement := c.byIndex[i.Index].current; replacement != nil {
-		return sv.ready(replacement) || !sv.ready(i)
-	}
-	// If the replacement is also on a draining node, kill one of the two instances. Otherwise a third instance could
-	// not be started.
-	if slices.ContainsFunc(c.byIndex[i.Index].all, func(other *Instance) bool { return other != i && sv.ready(other) }) {
-		return true
-	}
-	_, ceiling := bounds(sv.Active)
-	return ceiling <= sv.Active.Instances || i.evacuation == driver.Drain && sv.outOfCapacity(now)
-}
-
-// openSlots returns the existing instance slots in which a task may start now, most urgent first. It also returns how
-// many new slots may be created.
-func (c *census) openSlots(sv *Service) (open []*slot, missing int) {
-	_, ceiling := bounds(sv.Active)
-	room := ceiling
-	for _, i := range c.stopping {
-		if i.Spare && !i.resident() && i.Config != sv.Active.VersionInfo.LastConfigChange {
-			room-- // an outdated instance without a slot counts toward the instance limit too
-		}
-	}
-	substitutes := c.substitutesAllowed(sv)
-	for _, sl := range c.slots {
-		room -= sl.alive
-		if sl.current != nil || sv.exited(sl.dormant) || slices.ContainsFunc(sl.all, (*Instance).blocksSlot) {
-			continue
-		}
-		if slices.ContainsFunc(sl.all, sv.awaitsSubstitute) {
-			if sl.alive > 1 || substitutes <= 0 {
-				continue
-			}
-			substitutes--
-		}
-		open = append(open, sl)
-	}
-	slices.SortStableFunc(open, func(a, b *slot) int { return cmp.Compare(a.alive, b.alive) })
-	empty := 0
-	for empty < len(open) && open[empty].alive == 0 {
-		empty++
-	}
-	missing = max(min(sv.Active.Instances-len(c.slots), room-empty), 0)
-	return open[:max(min(len(open), room-missing), 0)], missing
-}
-
-// blocksSlot reports whether an instance's task must terminate before a new task with the same instance index may
-// start.
-func (i *Instance) blocksSlot() bool { return !i.Dormant && (i.resident() || i.Restart) }
 
 // starts returns how many tasks the service needs to start, including tasks that are delayed by its backoff.
 func (sv *Service) starts() int { return len(sv.open) + sv.missing }
@@ -281,7 +160,7 @@ func (s *Scheduler) armTimer(now time.Time, sv *Service) {
 			next = driver.Earliest(next, t)
 		}
 	}
-	for _, i := range sv.Instances {
+	for _, i := range inScope(sv.scope, sv.placed) {
 		next = driver.Earliest(next, i.deadline(now, sv.Active))
 	}
 	if !next.IsZero() {

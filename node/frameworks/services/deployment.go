@@ -276,6 +276,7 @@ func (s *Scheduler) removeEnded(sv *Service) bool {
 	delete(s.rebalancing, sv.id)
 	s.updateDemand(sv)
 	s.liftQuarantine(sv)
+	sv.scope = scope{}
 	s.pruneLayers(sv)
 	s.write(serviceKeys+sv.id, nil)
 	for _, a := range sv.versions {

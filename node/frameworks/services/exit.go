@@ -103,12 +103,9 @@ func (i *Instance) mayRestart(a *app.App, failed bool) bool {
 
 // hasSuccessor reports whether a replacement for an instance has already been launched.
 func (sv *Service) hasSuccessor(i *Instance) bool {
-	for _, other := range sv.Instances {
-		if other.Index == i.Index && other.Config == i.Config && !other.Dormant && other.Staged.After(i.Staged) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(sv.placed.atIndex[i.Index], func(other *Instance) bool {
+		return other.Config == i.Config && !other.Dormant && other.Staged.After(i.Staged)
+	})
 }
 
 // exited reports whether the restart policy keeps an instance stopped. The instance may be nil.
@@ -137,29 +134,4 @@ func (sv *Service) exits() (list Exits) {
 	}
 	slices.SortFunc(list, func(a, b *Exit) int { return cmp.Compare(a.Task, b.Task) })
 	return list
-}
-
-// floor returns how many instances must stay ready. It excludes exited instances, which will not become ready. Failed
-// ones count during an update, so that a broken version does not replace all instances.
-func (c *census) floor(sv *Service) int {
-	floor, _ := bounds(sv.Active)
-	for _, i := range c.exited {
-		if !i.Exit.Failed || len(c.outdated) == 0 {
-			floor--
-		}
-	}
-	return max(floor, 0)
-}
-
-// killPredecessors kills the instances whose replacements have exited, and reports whether there were any.
-func (s *Scheduler) killPredecessors(now time.Time, sv *Service, c *census) (killed bool) {
-	for _, exited := range c.exited {
-		for _, i := range c.byIndex[exited.Index].all {
-			if !i.Dormant && i.Killed.IsZero() && (!exited.Exit.Failed || sv.upToDate(i)) {
-				s.kill(now, i)
-				killed = true
-			}
-		}
-	}
-	return killed
 }

@@ -45,10 +45,8 @@ func (s *Scheduler) promoteVolumes(sv *Service, i *Instance, index int) {
 		return
 	}
 	highest := i.generation()
-	for _, other := range sv.Instances {
-		if other.Index == index {
-			highest = max(highest, other.Generation)
-		}
+	for _, other := range sv.placed.atIndex[index] {
+		highest = max(highest, other.Generation)
 	}
 	i.Generation = generation.Resumed(generation.Fenced(highest))
 }

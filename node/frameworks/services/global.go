@@ -3,14 +3,12 @@ package services
 import (
 	"cmp"
 	"maps"
-	"math"
 	"slices"
 	"time"
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
-	"muster/offers/mesos"
 )
 
 // A global service has one slot for each matching agent. Its instances never move: they are replaced in place, and the
@@ -29,6 +27,10 @@ type globalState struct {
 	held       map[int]*app.App    // the earlier definitions that instances keep for now, by index
 	unresolved map[string]string   // why a node lacks one of its NodeValues, by agent ID
 	wave       waveProgress
+
+	staleValues map[string]bool // the agents whose NodeValues have changed
+	outOfScope  int             // number of ready, current instances that were not visited
+	basis       scopeBasis
 }
 
 // instance returns the instance in a slot of a global service, or nil.
@@ -44,11 +46,13 @@ func (s *Scheduler) convergeGlobal(now time.Time, sv *Service) {
 	s.refreshAgents()
 	g := &globalState{waiting: map[string]*slot{}, skipped: map[string][]string{}}
 	sv.global, g.held, g.unresolved = g, map[int]*app.App{}, map[string]string{}
-	byAgent := s.assignAgents(now, sv)
+	nodes, instances := s.nodesInScope(sv), sv.instancesInScope()
+	g.outOfScope = len(sv.Instances) - len(instances)
+	byAgent := s.assignAgents(now, sv, instances)
 	matches := placement.Matcher(sv.Active)
 	var slots []*slot // the slots on active agents
-	count := len(byAgent)
-	for _, m := range s.agentTable.list {
+	count := g.outOfScope + len(byAgent)
+	for _, m := range nodes {
 		i := byAgent[m.Agent]
 		switch {
 		case i == nil && !matches(m.Node):
@@ -65,6 +69,7 @@ func (s *Scheduler) convergeGlobal(now time.Time, sv *Service) {
 		}
 	}
 	s.setCount(sv, count)
+	g.basis = s.currentBasis(sv)
 	s.holdUnresolved(sv, slots)
 	if sv.rollout != nil {
 		s.planRollout(now, sv, byAgent, slots)
@@ -73,7 +78,7 @@ func (s *Scheduler) convergeGlobal(now time.Time, sv *Service) {
 	}
 	slots = s.compareNodeValues(now, sv, slots)
 	if sv.problem == "" {
-		s.replaceInPlace(now, sv, slots)
+		s.replace(now, sv, sv.globalCensus(now, slots))
 		sv.openGlobalSlots(now, slots)
 	}
 	delete(s.changed, sv.id) // everything that this function changed is already accounted for
@@ -86,15 +91,13 @@ func (s *Scheduler) convergeGlobal(now time.Time, sv *Service) {
 
 // assignAgents keeps at most one instance on each matching agent, and retires all others. It returns the instances that
 // stay, by agent ID.
-func (s *Scheduler) assignAgents(now time.Time, sv *Service) map[string]*Instance {
+func (s *Scheduler) assignAgents(now time.Time, sv *Service, instances []*Instance) map[string]*Instance {
 	matches := placement.Matcher(sv.Active)
-	byAgent, indexes := make(map[string]*Instance, len(sv.Instances)), make(map[int]bool, len(sv.Instances))
-	instances := sv.sortedInstances()
+	byAgent, indexes := make(map[string]*Instance, len(instances)), make(map[int]bool, len(instances))
 	slices.SortStableFunc(instances, func(a, b *Instance) int { // the instance to keep comes first
 		return cmp.Or(compareBool(a.Spare, b.Spare), compareBool(b.resident(), a.resident()),
 			cmp.Compare(sv.availability(b), sv.availability(a)))
 	})
-	var occupied map[string]bool
 	for _, i := range instances {
 		m, known := s.agentTable.byID[i.Agent]
 		eligible := known && matches(m.Node) || !known && s.runsAdopted(i) // adoption precedes the agent's admission
@@ -109,10 +112,7 @@ func (s *Scheduler) assignAgents(now time.Time, sv *Service) map[string]*Instanc
 		case m.state == agentDeactivated:
 			stays = !i.Dormant
 		case m.state == agentDraining:
-			if occupied == nil {
-				occupied = s.agentsWithReplicas()
-			}
-			stays = !i.Dormant && occupied[i.Agent]
+			stays = !i.Dormant && s.runsReplicas(i.Agent)
 			sv.recheck = now.Add(agentPollInterval)
 		}
 		s.recordReplacedGroupVolumes(sv, i, !stays && (!known || m.state != agentActive))
@@ -139,111 +139,42 @@ func compareBool(a, b bool) int {
 	return -1
 }
 
-// agentsWithReplicas returns the agents that run an instance of a replicated service. Global instances leave a draining
+// runsReplicas reports whether an agent runs an instance of a replicated service. Global instances leave a draining
 // node last, because the other instances may need them, for example to ship logs or to unmount volumes.
-func (s *Scheduler) agentsWithReplicas() map[string]bool {
-	agents := map[string]bool{}
-	for _, i := range s.tasks {
-		if a := s.services[i.Service].Active; !i.Dormant && a != nil && !a.IsGlobal() {
-			agents[i.Agent] = true
+func (s *Scheduler) runsReplicas(agent string) bool {
+	hasTask := func(i *Instance) bool { return !i.Dormant }
+	for _, other := range s.services {
+		if a := other.Active; a != nil && !a.IsGlobal() && slices.ContainsFunc(other.placed.onAgent[agent], hasTask) {
+			return true
 		}
 	}
-	return agents
+	return false
 }
 
-// downForUpdate reports whether an instance counts against the number of instances that an update may take down. A
-// node that lacks its instance for another reason does not count, so that it cannot block the update.
-func (sv *Service) downForUpdate(i *Instance) bool {
-	switch {
-	case sv.completed(i):
-		return false
-	case i.Dormant:
-		return !i.agentMissing && (sv.upToDate(i) || i.State == mesos.TaskState_TASK_KILLED.String())
-	case !i.Killed.IsZero():
-		return true
-	}
-	return sv.upToDate(i) && !sv.ready(i)
-}
-
-// maxDown returns how many instances of a global service updates and restores may take down at the same time.
-func maxDown(a *app.App) int {
-	return max(1, a.Instances-int(math.Ceil(float64(a.Instances)*a.UpgradeStrategy.MinimumHealthCapacity-1e-9)))
-}
-
-// obstacleInPlace returns why the other instances do not allow a ready one to stop, or "".
-func (sv *Service) obstacleInPlace(others []*Instance) string {
-	var down []string
-	for _, i := range others {
-		if !i.cutOff() && sv.downForUpdate(i) {
-			down = append(down, i.Host)
-		}
-	}
-	if len(down) < maxDown(sv.Active) {
-		return ""
-	}
-	return "minimumHealthCapacity needs the instances on " + listNames(down) + " to be ready"
-}
-
-// replaceInPlace kills outdated and unhealthy instances, as many as may be down at the same time.
-func (s *Scheduler) replaceInPlace(now time.Time, sv *Service, slots []*slot) {
-	updates, repairs, excused := maxDown(sv.Active), replaceAtOnce(sv.Active.Instances), 0
-	var outdated, failing []*Instance
+// globalCensus is like takeCensus for the slots on active agents. It leaves out the tasks on nodes that do not respond.
+func (sv *Service) globalCensus(now time.Time, slots []*slot) *census {
+	c := &census{slots: slots}
 	for _, sl := range slots {
-		for _, i := range sl.all {
-			if sv.downForUpdate(i) && sv.excusedFromRollout(i) {
-				excused++
-			} else if sv.downForUpdate(i) {
-				updates--
-			}
-			switch {
-			case i.Dormant:
-			case !i.Killed.IsZero():
-				repairs--
-			case sv.unresponsive[i.Agent]:
-				sv.global.skipped["not responding"] = append(sv.global.skipped["not responding"], i.Host)
-			case !sv.upToDate(i), sl.staleValues:
-				outdated = append(outdated, i)
-			case i.Failing:
-				failing = append(failing, i)
-			case sv.awaitsHealthCheck(i):
-				repairs--
-			}
+		switch i := sl.instance(); {
+		case i == nil || i.Dormant:
+		case !i.Killed.IsZero():
+			c.stopping = append(c.stopping, i)
+		case sv.unresponsive[i.Agent]:
+			sv.global.skipped["not responding"] = append(sv.global.skipped["not responding"], i.Host)
+		default:
+			c.classify(now, sv, sl, i)
+		}
+		if sl.current != nil {
+			c.current = append(c.current, sl.current)
 		}
 	}
-	slices.SortStableFunc(outdated, func(a, b *Instance) int { return compareBool(sv.ready(a), sv.ready(b)) })
-	pulls := max(updates, 0) + pullAhead
-	for _, i := range outdated {
-		if sv.ready(i) {
-			if pulls--; pulls < 0 {
-				break
-			}
-			if !sv.upToDate(i) && !s.hasImages(now, sv, i.Agent, i.Host) {
-				continue
-			}
-			if updates <= 0 || sv.upToDate(i) && updates <= excused { // a restart for new values excuses none
-				sv.global.blocked = true
-				continue
-			}
-		}
-		updates--
-		s.kill(now, i)
-	}
-	// Start with the instance that has failed longest, so that a node that always fails does not take every turn.
-	slices.SortStableFunc(failing, func(a, b *Instance) int { return a.Since.Compare(b.Since) })
-	for _, i := range failing[:max(0, min(repairs, len(failing)))] {
-		s.killUnhealthy(now, sv, i)
-	}
+	return c
 }
 
 func (sv *Service) openGlobalSlots(now time.Time, slots []*slot) {
-	retiring := map[string]bool{} // agents with a task that belongs to no slot and has not terminated yet
-	for _, i := range sv.Instances {
-		if i.Spare && !i.Dormant {
-			retiring[i.Agent] = true
-		}
-	}
 	for _, sl := range slots {
-		if retiring[sl.agent] || sv.heldForMove(sl.index) || slices.ContainsFunc(sl.all, sv.exited) {
+		if slices.ContainsFunc(sv.placed.onAgent[sl.agent], (*Instance).retiring) ||
+			sv.heldForMove(sl.index) || slices.ContainsFunc(sl.all, sv.exited) {
 			continue
 		}
 		sl.canary = sv.canaryIndexes[sl.index]
@@ -281,7 +212,7 @@ func (s *Scheduler) explainFullNodes(now time.Time, sv *Service) {
 // globalSettled reports whether a deployment may finish. Nodes that are unreachable, out of service or full are left
 // behind, provided that the definition runs somewhere.
 func (sv *Service) globalSettled(now time.Time, slots []*slot) bool {
-	updated, deadline := 0, sv.since.Add(fullNodeWait)
+	updated, deadline := sv.global.outOfScope, sv.since.Add(fullNodeWait)
 	for _, sl := range slots {
 		switch {
 		case sv.global.held[sl.index] != nil:
@@ -297,12 +228,8 @@ func (sv *Service) globalSettled(now time.Time, slots []*slot) bool {
 			return false
 		}
 	}
-	for _, i := range sv.Instances {
-		if i.Spare && !i.Dormant {
-			return false
-		}
-	}
-	return updated > 0 || sv.Active.Instances == 0
+	retiring := slices.ContainsFunc(inScope(sv.scope, sv.placed), (*Instance).retiring)
+	return !retiring && (updated > 0 || sv.Active.Instances == 0)
 }
 
 // placeGlobal starts an instance on each offered node that lacks one.

@@ -68,13 +68,10 @@ func (s *Scheduler) recordGroupVolumes(now time.Time, sv *Service, i *Instance, 
 				len(hosts) >= maxGroupVolumeHosts {
 				continue
 			}
-			if sv.groupVolumeHosts == nil {
-				sv.groupVolumeHosts = map[string][]string{}
-			}
 			if sv.App != nil && len(hosts) >= max(sv.App.Instances, 1) { // an added instance leaves no copy behind
 				sv.groupVolumeSwitch = &GroupVolumeSwitch{Volume: name, From: slices.Clone(hosts), To: i.Host, Time: now}
 			}
-			sv.groupVolumeHosts[name] = append(hosts, i.Host)
+			setKey(&sv.groupVolumeHosts, name, append(hosts, i.Host))
 			s.storeService(sv)
 		}
 	}
@@ -88,10 +85,7 @@ func (s *Scheduler) recordReplacedGroupVolumes(sv *Service, i *Instance, outOfSe
 		if _, declared := s.replacementOf(i); !declared && !outOfService || slices.Contains(hosts, i.Host) {
 			continue
 		}
-		if sv.groupVolumeHosts == nil {
-			sv.groupVolumeHosts = map[string][]string{}
-		}
-		sv.groupVolumeHosts[name] = append(hosts[max(0, len(hosts)+1-maxReplaceableHosts):], i.Host)
+		setKey(&sv.groupVolumeHosts, name, append(hosts[max(0, len(hosts)+1-maxReplaceableHosts):], i.Host))
 		s.storeService(sv)
 	}
 }

@@ -44,10 +44,6 @@ func (i *Instance) outlastedSubstitutes(now time.Time) bool {
 	return i.failedSubstitutes >= maxFailedSubstitutes && now.Sub(i.Since).Abs() >= substituteWait
 }
 
-// replaceAtOnce returns how many unhealthy instances are replaced concurrently: a tenth of the service's instances, but
-// at least one.
-func replaceAtOnce(instances int) int { return max(1, (instances+9)/10) }
-
 // awaitsSubstitute reports whether an instance is up to date but must be replaced because it is unhealthy.
 func (sv *Service) awaitsSubstitute(i *Instance) bool {
 	return i.Failing && !i.Dormant && i.Unreachable.IsZero() && i.Config == sv.Active.VersionInfo.LastConfigChange
@@ -74,32 +70,6 @@ func (c *census) substitutesAllowed(sv *Service) int {
 		}
 	}
 	return allowed
-}
-
-// unhealthyToKill returns how many failing instances may be killed now.
-func (c *census) unhealthyToKill(now time.Time, sv *Service) int {
-	if len(c.failing) == 0 {
-		return 0
-	}
-	n, limit := sv.Active.Instances-len(c.exited), replaceAtOnce(sv.Active.Instances)
-	floor := c.floor(sv)
-	underway, replaced := len(c.stopping), 0
-	for _, i := range c.current {
-		if !i.running() || sv.awaitsHealthCheck(i) {
-			underway++
-		}
-	}
-	for _, i := range c.failing {
-		if replacement := c.byIndex[i.Index].current; replacement != nil && sv.ready(replacement) {
-			replaced++
-		}
-	}
-	missing := max(0, n-len(c.outdated)-len(c.current)-len(c.leaving)-len(c.failing))
-	allowed := min(sv.countReady(c.current, c.outdated, c.leaving)+len(c.failing)-floor, limit-underway-missing)
-	if allowed <= 0 && underway == 0 && sv.outOfCapacity(now) && (missing == 0 || len(c.failing) <= limit) {
-		allowed = 1
-	}
-	return max(allowed, replaced)
 }
 
 // capacityDeadline returns the time at which the scheduler concludes that the cluster has no capacity for a waiting

@@ -79,10 +79,7 @@ func (s *Scheduler) RecordPull(now time.Time, peer string, matches func(name str
 				continue
 			}
 			if m := &sv.marks[n]; !keepsImages(sv.App) || s.recordHostPull(now, sv, pin.Name, peer) {
-				if m.PulledUntil == nil {
-					m.PulledUntil = map[string]string{}
-				}
-				m.PulledUntil[pin.Name] = app.Timestamp(now.Add(pullValidity))
+				setKey(&m.PulledUntil, pin.Name, app.Timestamp(now.Add(pullValidity)))
 				s.writeVersion(sv, n)
 			}
 		}
@@ -94,14 +91,14 @@ func (s *Scheduler) RecordPull(now time.Time, peer string, matches func(name str
 // without instances, one node that could run it is sufficient.
 func (s *Scheduler) recordHostPull(now time.Time, sv *Service, name, peer string) bool {
 	s.refreshAgents()
-	hosts, pulls := sv.instanceAgents(), map[string]time.Time{}
+	hosts, pulls := sv.placed.onAgent, map[string]time.Time{}
 	for _, agent := range s.agentTable.source {
 		switch id := agent.GetInfo().GetId().GetValue(); {
 		case len(hosts) == 0 && agent.GetPeerId() == peer:
 			if m, exists := s.agentTable.byID[id]; exists && placement.Matcher(sv.App)(m.Node) {
 				return true
 			}
-		case !hosts[id]:
+		case hosts[id] == nil:
 		case agent.GetPeerId() == peer:
 			pulls[id] = now
 		case now.Sub(sv.tagPulls[name][id]) < pullValidity:
@@ -112,10 +109,7 @@ func (s *Scheduler) recordHostPull(now time.Time, sv *Service, name, peer string
 		delete(sv.tagPulls, name)
 		return len(hosts) > 0
 	}
-	if sv.tagPulls == nil {
-		sv.tagPulls = map[string]map[string]time.Time{}
-	}
-	sv.tagPulls[name] = pulls
+	setKey(&sv.tagPulls, name, pulls)
 	return false
 }
 
@@ -142,14 +136,10 @@ func (sv *Service) pulledTags(now time.Time) (names []string) {
 	return names
 }
 
-// composeStoppedLabel marks a Compose service that is stopped until the next `compose up`.
-const composeStoppedLabel = "muster.compose.stopped"
-
 // resumesWithNewImage reports whether a change is `compose up` after `compose down`, and a tag may have been pulled or
 // pushed again. It then counts as a restart and not as scaling, because Docker Compose would create new containers.
 func (s *Scheduler) resumesWithNewImage(before, next *app.App) bool {
-	if before == nil || before.Instances > 0 || before.Labels[composeStoppedLabel] == "" ||
-		next.Labels[composeStoppedLabel] != "" {
+	if before == nil || before.Instances > 0 || !optionsOf(before).RecreateContainers || optionsOf(next).RecreateContainers {
 		return false
 	}
 	sv := s.services[before.ID]
@@ -165,15 +155,13 @@ func stopsOrStartsGlobal(before, next *app.App) bool {
 	if next.IsGlobal() {
 		global, stopped = next, before
 	}
-	return global.IsGlobal() && !stopped.IsGlobal() && stopped.Labels["muster.compose.suspended"] != "" &&
-		stopped.Labels[composeStoppedLabel] == "" && global.Stopped().ContainerDigest() == stopped.ContainerDigest()
+	return global.IsGlobal() && !stopped.IsGlobal() && optionsOf(stopped).ResumeContainers &&
+		global.Stopped().ContainerDigest() == stopped.ContainerDigest()
 }
 
 // keepsImages reports whether updates leave a service's images unchanged. A new image may migrate the data in a
 // volume, and Docker Compose does not pull a tag that it has.
-func keepsImages(a *app.App) bool {
-	return a.Labels["muster.compose.project"] != "" || hasWritableVolume(a)
-}
+func keepsImages(a *app.App) bool { return optionsOf(a).KeepImages || hasWritableVolume(a) }
 
 func hasWritableVolume(a *app.App) bool {
 	if a.IsResident() {

@@ -190,6 +190,7 @@ func (sv *Service) countReady(lists ...[]*Instance) (n int) {
 // index adds an instance to the lookup tables by task ID, and starts reconciling its tasks.
 func (s *Scheduler) index(sv *Service, i *Instance) {
 	s.tasks[i.Task], sv.Instances[i.Task] = i, i
+	sv.locate(i)
 	for _, m := range i.Members {
 		s.members[m.Task] = i
 	}
@@ -199,6 +200,15 @@ func (s *Scheduler) index(sv *Service, i *Instance) {
 	} else if i.resident() {
 		s.track(i, i.taskIDs())
 	}
+}
+
+// locate must be called when one of the service's instances has been added or changed.
+func (sv *Service) locate(i *Instance) {
+	if before, known := sv.placed.of[i]; known {
+		sv.touch(before)
+	}
+	sv.placed.put(i, location{i.Index, i.Agent})
+	sv.touch(sv.placed.of[i])
 }
 
 func (s *Scheduler) track(i *Instance, tasks []string) {
@@ -217,6 +227,8 @@ func (s *Scheduler) untrack(i *Instance) {
 func (s *Scheduler) unindex(sv *Service, i *Instance) {
 	delete(s.tasks, i.Task)
 	delete(sv.Instances, i.Task)
+	sv.touch(sv.placed.of[i])
+	sv.placed.remove(i)
 	for _, m := range i.Members {
 		delete(s.members, m.Task)
 	}
@@ -281,3 +293,6 @@ func (s *Scheduler) kill(now time.Time, i *Instance) {
 }
 
 func seconds(s float64) time.Duration { return app.Duration(s) }
+
+// retiring reports whether the instance belongs to no slot, but its task has not terminated yet.
+func (i *Instance) retiring() bool { return i.Spare && !i.Dormant }

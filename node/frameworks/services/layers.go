@@ -3,7 +3,6 @@ package services
 import (
 	"cmp"
 	"encoding/json"
-	"maps"
 	"regexp"
 	"slices"
 	"time"
@@ -38,30 +37,27 @@ type layer struct {
 	waitingSince time.Time
 }
 
-// replica identifies an instance across a stop and a start, after which a global service may have other indexes.
-type replica struct {
-	index int
-	agent string
-}
-
-func replicaOf(a *app.App, index int, agent string) replica {
+// replicaOf identifies an instance across a stop and a start, after which a global service may have other indexes.
+func replicaOf(a *app.App, index int, agent string) location {
 	if a.IsGlobal() {
-		return replica{agent: agent}
+		return location{agent: agent}
 	}
-	return replica{index: index}
+	return location{index: index}
 }
 
 // keepsLayers reports whether a is a Compose service, other than the container of a `compose run`.
 func keepsLayers(a *app.App) bool {
-	return inComposeProject(a) && a.Pod == nil && !a.HasCustomExecutor() && a.Image() != "" &&
-		a.Labels["muster.compose.one-off"] == "" && a.Labels["muster.compose.replaced-by"] == ""
+	return optionsOf(a).KeepLayers && a.Pod == nil && !a.HasCustomExecutor() && a.Image() != ""
 }
 
 // freeLayer returns a replica's layer if a new task of a definition can use it, or else nil.
-func (sv *Service) freeLayer(a *app.App, of replica) (found *layer) {
-	for _, l := range sv.layers {
-		if replicaOf(a, l.Index, l.Agent) == of && l.Digest == a.ContainerDigest() && !sv.usesLayer(l) &&
-			(found == nil || l.ID < found.ID) {
+func (sv *Service) freeLayer(a *app.App, of location) (found *layer) {
+	candidates := sv.placedLayers.atIndex[of.index]
+	if a.IsGlobal() {
+		candidates = sv.placedLayers.onAgent[of.agent]
+	}
+	for _, l := range candidates {
+		if l.Digest == a.ContainerDigest() && !sv.usesLayer(l) && (found == nil || l.ID < found.ID) {
 			found = l
 		}
 	}
@@ -70,12 +66,9 @@ func (sv *Service) freeLayer(a *app.App, of replica) (found *layer) {
 
 // usesLayer reports whether a task may be using a layer. The layer of an adopted task may be unknown.
 func (sv *Service) usesLayer(l *layer) bool {
-	for _, i := range sv.Instances {
-		if !i.Dormant && (i.Layer == l.ID || i.Layer == "" && i.Index == l.Index && i.Agent == l.Agent) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(sv.placed.onAgent[l.Agent], func(i *Instance) bool {
+		return !i.Dormant && (i.Layer == l.ID || i.Layer == "" && i.Index == l.Index)
+	})
 }
 
 // addLayerLabel selects the layer of a task that is about to be launched.
@@ -83,7 +76,7 @@ func (s *Scheduler) addLayerLabel(labels map[string]string, a *app.App, index in
 	if !keepsLayers(a) || !s.policy.SupportsFormat(gate.V4) || !s.policy.AgentSupports(agent, gate.V4) {
 		return
 	}
-	if l := s.services[a.ID].freeLayer(a, replicaOf(a, index, agent)); l != nil && l.Agent == agent {
+	if l := s.services[a.ID].freeLayer(a, location{index, agent}); l != nil && l.Agent == agent {
 		labels[layerid.Label] = l.ID
 	} else {
 		labels[layerid.Label] = s.driver.UUID()
@@ -114,10 +107,10 @@ func (s *Scheduler) adoptLayer(sv *Service, i *Instance) {
 }
 
 func (sv *Service) addLayer(l *layer) {
-	if sv.layers == nil {
-		sv.layers = map[string]*layer{}
-	}
-	sv.layers[l.ID] = l
+	setKey(&sv.layers, l.ID, l)
+	sv.usage.invalidate(sv.placedLayers.of[l].index)
+	sv.placedLayers.put(l, location{l.Index, l.Agent})
+	sv.touch(sv.placedLayers.of[l])
 }
 
 func (s *Scheduler) loadLayer(key string, value []byte) error {
@@ -138,17 +131,19 @@ func (s *Scheduler) pruneLayers(sv *Service) {
 	if len(sv.layers) == 0 {
 		return
 	}
-	// The label has another value if `compose up` stops a service only to start it again.
-	removed := sv.App == nil || sv.App.Instances == 0 && sv.App.Labels[composeStoppedLabel] == "true"
+	removed := sv.App == nil || sv.App.Instances == 0 && optionsOf(sv.App).DeleteLayers
 	obsolete := func(*layer) bool { return removed }
-	if !removed && sv.Active != nil && sv.Active.Instances > 0 && sv.Active.Labels["muster.compose.replaced-by"] == "" {
+	if !removed && sv.Active != nil && sv.Active.Instances > 0 && !optionsOf(sv.Active).Substituted {
 		obsolete = s.obsoleteLayerTest(sv)
 	}
-	for _, id := range slices.Sorted(maps.Keys(sv.layers)) {
-		if obsolete(sv.layers[id]) {
-			delete(sv.layers, id)
-			if s.write(layerKeys+id, nil); s.recovery != nil {
-				s.recovery.prunedLayers[id] = true
+	for _, l := range inScope(sv.scope, sv.placedLayers) {
+		if obsolete(l) {
+			delete(sv.layers, l.ID)
+			sv.placedLayers.remove(l)
+			sv.usage.invalidate(l.Index)
+			s.write(layerKeys+l.ID, nil)
+			if s.recovery != nil {
+				s.recovery.prunedLayers[l.ID] = true
 			}
 		}
 	}
@@ -157,8 +152,10 @@ func (s *Scheduler) pruneLayers(sv *Service) {
 // obsoleteLayerTest returns a function that reports whether a layer's replica has been replaced or scaled away.
 func (s *Scheduler) obsoleteLayerTest(sv *Service) func(*layer) bool {
 	a, used := sv.Active, map[string]bool{}
-	hasLayer := map[replica]bool{} // has a key for each replica
-	for _, i := range sv.Instances {
+	hasLayer := map[location]bool{} // has a key for each replica
+	instances := inScope(sv.scope, sv.placed)
+	settled := len(sv.Instances) - len(instances)
+	for _, i := range instances {
 		used[i.Layer] = used[i.Layer] || !i.Dormant
 		if r := replicaOf(a, i.Index, i.Agent); !i.Spare {
 			hasLayer[r] = hasLayer[r] || !i.Dormant && (i.Layer != "" || !keepsLayers(a))
@@ -167,7 +164,7 @@ func (s *Scheduler) obsoleteLayerTest(sv *Service) func(*layer) bool {
 	return func(l *layer) bool {
 		replaced, exists := hasLayer[replicaOf(a, l.Index, l.Agent)]
 		_, isMember := s.agentTable.byID[l.Agent]
-		scaledAway := !exists && len(hasLayer) >= a.Instances && (!a.IsGlobal() || s.agentTable.byID != nil && !isMember)
+		scaledAway := !exists && settled+len(hasLayer) >= a.Instances && (!a.IsGlobal() || s.agentTable.byID != nil && !isMember)
 		return !used[l.ID] && (replaced || scaledAway)
 	}
 }
@@ -193,7 +190,7 @@ func (s *Scheduler) placeOnLayers(
 	s.refreshAgents()
 	matches := placement.Matcher(r.App)
 	for _, sl := range slots {
-		l := sv.freeLayer(r.App, replica{index: sl.index})
+		l := sv.freeLayer(r.App, location{index: sl.index})
 		if l == nil || l.launches >= maxLayerLaunches || s.driver.Evacuation(l.Agent) != driver.NoEvacuation {
 			rest = append(rest, sl)
 			continue

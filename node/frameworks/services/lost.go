@@ -129,7 +129,7 @@ func (s *Scheduler) predecessors(sv *Service) map[string]*Instance {
 		return nil
 	}
 	found := map[string]*Instance{}
-	for _, i := range sv.sortedInstances() {
+	for _, i := range sv.instancesInScope() {
 		m, known := s.agentTable.byID[i.Agent]
 		if i.Lost || i.resident() && (!known || m.state == agentUnreachable) && s.waitsIfLost(sv, i) {
 			found[i.Host] = i
@@ -167,17 +167,16 @@ func (s *Scheduler) restoreAgent(sv *Service, index int, r MoveRequest) (string,
 	case i.cutOff() && !i.Lost:
 		return "", invalid("/node", "%s is unreachable: if it is lost, run `muster node gone %s` first", i.Host, i.Agent)
 	}
-	agent := i.Agent
+	agent, nodes := i.Agent, s.agentTable.list()
 	if i.Lost {
-		at := slices.IndexFunc(s.agentTable.list, func(m member) bool {
-			return m.Host == i.Host && m.state == agentActive &&
-				!slices.ContainsFunc(sv.sortedInstances(), func(o *Instance) bool { return o.Agent == m.Agent })
+		at := slices.IndexFunc(nodes, func(m member) bool {
+			return m.Host == i.Host && m.state == agentActive && len(sv.placed.onAgent[m.Agent]) == 0
 		})
 		if at < 0 {
 			return "", invalid("/node", "no node named %s is waiting for instance %d of %s: join a replacement with "+
 				"that name, or restore the backup by its full name on another node", i.Host, index, sv.id)
 		}
-		agent = s.agentTable.list[at].Agent
+		agent = nodes[at].Agent
 	}
 	if r.Agent != "" && r.Agent != agent {
 		return "", invalid("/to", "%s has the mode global, so instance %d stays on %s", sv.id, index, i.Host)

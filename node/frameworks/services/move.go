@@ -128,9 +128,8 @@ func (sv *Service) copyOf(m *Move) Move {
 
 // residentAt returns the instance with volumes that has the given index, or nil.
 func (sv *Service) residentAt(index int) (found *Instance) {
-	for _, i := range sv.Instances {
-		if i.Index == index && i.resident() && (found == nil || found.Spare && !i.Spare ||
-			found.Spare == i.Spare && i.Task < found.Task) {
+	for _, i := range sv.placed.atIndex[index] {
+		if i.resident() && (found == nil || found.Spare && !i.Spare || found.Spare == i.Spare && i.Task < found.Task) {
 			found = i
 		}
 	}
@@ -153,6 +152,7 @@ func (s *Scheduler) moveWithStandby(instance string) (*Service, *Move) {
 
 func (s *Scheduler) storeMove(m *Move) {
 	s.write(moveKeys+m.ID, m)
+	s.services[m.Service].usage.invalidate(m.Index)
 	s.changed[m.Service] = true
 	s.emit(Event{VolumeWork: true})
 }
@@ -160,11 +160,13 @@ func (s *Scheduler) storeMove(m *Move) {
 func (s *Scheduler) addMove(sv *Service, m *Move) {
 	sv.moves, s.moving[sv.id] = append(sv.moves, m), sv
 	slices.SortFunc(sv.moves, byStart)
+	sv.usage.invalidate(m.Index)
 }
 
 // deleteMove removes a move and destroys its standby volumes.
 func (s *Scheduler) deleteMove(sv *Service, m *Move) {
 	s.releaseStandby(m)
+	sv.usage.invalidate(m.Index)
 	if sv.moves = slices.DeleteFunc(slices.Clone(sv.moves), func(o *Move) bool { return o == m }); len(sv.moves) == 0 {
 		delete(s.moving, sv.id)
 	}
@@ -239,7 +241,7 @@ func (s *Scheduler) advanceMoves(now time.Time, sv *Service) {
 		case m.CopiesInstance() && (i == nil || i.Lost || i.ID() != m.Source):
 			s.failMove(now, m, "the instance no longer has the volumes that were being copied")
 		case m.Phase == Copying && !sv.inRollout():
-			s.hasImages(now, sv, m.Standby.Agent, m.Standby.Host) // pull while the data is being copied
+			s.hasImages(sv, m.Standby.Agent, m.Standby.Host) // pull while the data is being copied
 		case m.Phase == Ready:
 			if m.Waiting = s.obstacleToStop(now, sv, m, i); m.Waiting == "" {
 				m.Phase, m.Stopped = Stopping, now

@@ -47,17 +47,10 @@ func (s *Scheduler) obstacleToStop(now time.Time, sv *Service, m *Move, i *Insta
 		return ""
 	}
 	// In a rollout, the instance restarts with the image that it already has.
-	if !sv.inRollout() && !s.hasImages(now, sv, m.Standby.Agent, m.Standby.Host) {
+	if !sv.inRollout() && !s.hasImages(sv, m.Standby.Agent, m.Standby.Host) {
 		return cmp.Or(sv.describePulls(), "pulling the image on "+m.Standby.Host)
 	}
-	others := slices.DeleteFunc(sv.sortedInstances(), func(o *Instance) bool { return o == i || o.Spare })
-	if sv.Active.IsGlobal() {
-		return sv.obstacleInPlace(others)
-	}
-	if floor := sv.takeCensus(now).floor(sv); sv.countReady(others) < floor {
-		return fmt.Sprintf("minimumHealthCapacity needs %d other ready instances", floor)
-	}
-	return ""
+	return sv.newBudget(sv.takeCensus(now)).obstacle(i, switching)
 }
 
 func (s *Scheduler) stopForMove(now time.Time, sv *Service, m *Move, i *Instance) {
@@ -99,12 +92,10 @@ func (s *Scheduler) switchVolumes(now time.Time, sv *Service, m *Move, old *Inst
 	}
 	s.promoteVolumes(sv, next, m.Index)
 	next.Index, next.Spare, next.KillPending, next.Failing, next.agentMissing = m.Index, true, false, false, false
-	for _, other := range sv.sortedInstances() {
-		if other.Index == m.Index {
-			next.Spare, next.Exit = next.Spare && other.Spare, other.Exit
-			if other == old || other.vacant() || other.Lost {
-				s.deleteInstance(sv, other)
-			}
+	for _, other := range sv.instancesAt(m.Index) {
+		next.Spare, next.Exit = next.Spare && other.Spare, other.Exit
+		if other == old || other.vacant() || other.Lost {
+			s.deleteInstance(sv, other)
 		}
 	}
 	s.index(sv, next)

@@ -1,7 +1,6 @@
 package services
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
@@ -29,12 +28,10 @@ type NetworkDefinition struct {
 	WasTenant     bool              // that service has belonged to a tenant
 }
 
-func inComposeProject(a *app.App) bool { return a != nil && a.Labels["muster.compose.project"] != "" }
-
 // recordTenant permanently marks a tenant's Compose service. Its names must not become trusted when the group loses its
 // last deployer or its settings.
 func (s *Scheduler) recordTenant(sv *Service) {
-	if !sv.wasTenant && inComposeProject(sv.App) && s.policy.Directory().Owner(sv.id) != "" {
+	if !sv.wasTenant && optionsOf(sv.App).ProjectNetworks && s.policy.Directory().Owner(sv.id) != "" {
 		sv.wasTenant = true
 		s.storeService(sv)
 	}
@@ -77,10 +74,9 @@ func NetworkDefinitionOf(key string, value []byte) (NetworkDefinition, bool) {
 	if !strings.HasPrefix(key, DefinitionKeyPrefix) {
 		return NetworkDefinition{}, false
 	}
-	d := NetworkDefinition{ID: key[len(serviceKeys):], Ports: declaredPorts(value)}
+	d := NetworkDefinition{ID: key[len(serviceKeys):]}
 	var r serviceRecord
 	switch {
-	case !hasNetworkFields(value):
 	case json.Unmarshal(value, &r) != nil: // unreadable entry: keep other services out until it is fixed
 		d.AllowFrom = []string{d.ID}
 	case r.App != nil:
@@ -89,23 +85,15 @@ func NetworkDefinitionOf(key string, value []byte) (NetworkDefinition, bool) {
 	case r.Active != nil: // the service is being deleted; another service may already use its hosts
 		d.AllowFrom, d.Locality = r.Active.AllowFrom, r.Active.Locality
 	}
-	if a := cmp.Or(r.App, r.Active); inComposeProject(a) {
+	a := cmp.Or(r.App, r.Active, &app.App{})
+	for _, p := range a.PortDefinitions {
+		d.Ports = append(d.Ports, DeclaredPort{p.Name, uint16(p.Port)})
+	}
+	if optionsOf(a).ProjectNetworks {
 		d.WasTenant = r.WasTenant
 		d.ComposeLabels, d.Single = a.Labels, a.Instances <= 1 && !a.IsGlobal() && a.Autoscale == nil
 	}
 	return d, true
-}
-
-// declaredPorts decodes only the portDefinitions of a service's entry.
-func declaredPorts(record []byte) []DeclaredPort {
-	type definition struct {
-		Ports []DeclaredPort `json:"portDefinitions"`
-	}
-	var r struct{ App, Active *definition }
-	if json.Unmarshal(record, &r) != nil { // the scheduler reports the entry
-		return nil
-	}
-	return cmp.Or(r.App, r.Active, &definition{}).Ports
 }
 
 func routes(a *app.App) (out []route.Route) {
@@ -122,16 +110,6 @@ func routes(a *app.App) (out []route.Route) {
 		})
 	}
 	return out
-}
-
-// hasNetworkFields finds the network fields in a service's JSON without decoding it. It cannot match inside a string,
-// because quotes are escaped there. The only false match is a label or variable with one of these names.
-func hasNetworkFields(record []byte) bool {
-	fields := []string{
-		`"expose":[`, `"allowFrom":[`, `"publish":[`, `"aliases":[`, `"failOpen":true`, `"locality":"`,
-		`"muster.compose.project":"`,
-	}
-	return slices.ContainsFunc(fields, func(field string) bool { return bytes.Contains(record, []byte(field)) })
 }
 
 // checkExposeConflicts rejects a change that would give two services the same ingress address. It also rejects a change

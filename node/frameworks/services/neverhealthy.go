@@ -1,6 +1,8 @@
 package services
 
-import "muster/node/frameworks/app"
+import (
+	"muster/node/frameworks/app"
+)
 
 // A Compose service can inherit a health check that never passes, such as a worker that uses a web server's image. That
 // check cannot distinguish a broken version from a working one. Such a service's instances therefore count as ready
@@ -9,7 +11,7 @@ import "muster/node/frameworks/app"
 // toleratesUnhealthy reports whether a is a Compose service whose unhealthy instances keep running and receive
 // traffic. a may be nil.
 func toleratesUnhealthy(a *app.App) bool {
-	return inComposeProject(a) && a.FailOpen && a.KeepsUnhealthy()
+	return optionsOf(a).ExcuseNeverHealthy && a.FailOpen && a.KeepsUnhealthy()
 }
 
 // recordHealthy records that the health check of a service with failOpen can pass.

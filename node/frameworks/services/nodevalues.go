@@ -56,7 +56,8 @@ func (s *Scheduler) compareNodeValues(now time.Time, sv *Service, slots []*slot)
 			i.NodeValues = a.NodeValues()
 			s.storeInstance(i)
 		case !i.NodeValues.Equal(*a.NodeValues()):
-			sl.staleValues, i.Backoff = true, Backoff{}
+			setKey(&sv.global.staleValues, sl.agent, true)
+			i.Backoff = Backoff{}
 		}
 		return false
 	})

@@ -136,11 +136,9 @@ func (sv *Service) settledExceptCutOff(now time.Time) (updated int, ok bool) {
 // are updated when they return. If no instance is up to date, the service's dependents wait for it, and so does a
 // deployment that changes nothing else.
 func (s *Scheduler) mayLeaveBehind(now time.Time, d *Deployment, sv *Service) bool {
-	for _, i := range sv.Instances {
-		if i.cutOff() {
-			updated, ok := sv.settledExceptCutOff(now)
-			return ok && (updated > 0 || len(d.Previous) > 1 && !s.neededLater(d, sv))
-		}
+	if sv.global != nil || !slices.ContainsFunc(inScope(sv.scope, sv.placed), (*Instance).cutOff) {
+		return false
 	}
-	return false
+	updated, ok := sv.settledExceptCutOff(now)
+	return ok && (updated > 0 || len(d.Previous) > 1 && !s.neededLater(d, sv))
 }

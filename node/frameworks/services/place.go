@@ -226,6 +226,7 @@ func (s *Scheduler) relaunch(now time.Time, sv *Service, i *Instance, b *placeme
 	case refusal.Reason != "":
 		if sv.refuseVolume(now, i, refusal); refusal.Resizing {
 			i.cost = i.cost.Max(placement.QuotaCost(a))
+			sv.locate(i)
 			s.driver.Revive()
 		}
 	default:

@@ -39,28 +39,9 @@ const (
 // EnablePulls makes updates pull before they stop an instance. The caller must then execute each Event.Pull.
 func (s *Scheduler) EnablePulls() { s.pulling = true }
 
-// stoppable returns up to n outdated instances that can be killed now. A ready instance without a running replacement
-// can be killed only when its node has the new images, so the download does not add to the downtime, and an image that
-// cannot be pulled does not cause any.
-func (s *Scheduler) stoppable(now time.Time, sv *Service, c *census, n int) (out []*Instance) {
-	if n <= 0 {
-		return nil
-	}
-	// Instances that are not ready come first, so skipping an instance never lowers the number of ready ones.
-	for _, i := range c.firstToKill(sv, c.outdated, n+pullAhead) {
-		replacement := c.byIndex[i.Index].current
-		if !sv.ready(i) || replacement != nil && replacement.running() || s.hasImages(now, sv, i.Agent, i.Host) {
-			if out = append(out, i); len(out) == n {
-				break
-			}
-		}
-	}
-	return out
-}
-
 // hasImages reports whether an agent has the images of a service's active definition. If not, it starts a pull, unless
 // one is running or has just failed. The service is reconciled again when the result may have changed.
-func (s *Scheduler) hasImages(_ time.Time, sv *Service, agent, host string) bool {
+func (s *Scheduler) hasImages(sv *Service, agent, host string) bool {
 	if !s.pulling {
 		return true
 	}
@@ -77,10 +58,8 @@ func (s *Scheduler) hasImages(_ time.Time, sv *Service, agent, host string) bool
 	if len(tasks) == 0 || s.PoolMismatch(sv.target(), agent) != "" { // a pull may include credentials
 		return true
 	}
-	if sv.pulls == nil {
-		sv.pulls = map[string]*pullState{}
-	}
-	sv.pulls[agent], p.retryDue, p.running = p, false, &Pull{Service: sv.id, Agent: agent, Tasks: tasks}
+	setKey(&sv.pulls, agent, p)
+	p.retryDue, p.running = false, &Pull{Service: sv.id, Agent: agent, Tasks: tasks}
 	s.emit(Event{Pull: p.running})
 	return false
 }

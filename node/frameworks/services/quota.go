@@ -17,6 +17,20 @@ type indexUsage struct{ running, inheritable tenant.Amounts }
 
 func (u indexUsage) total() tenant.Amounts { return u.running.Max(u.inheritable) }
 
+// quotaUsage caches the usage of a service's indexes.
+type quotaUsage struct {
+	byIndex map[int]indexUsage
+	sum     tenant.Amounts
+	stale   map[int]bool
+}
+
+func (u *quotaUsage) invalidate(index int) { setKey(&u.stale, index, true) }
+
+func (u *quotaUsage) set(index int, next indexUsage) {
+	u.sum = u.sum.Sub(u.byIndex[index].total()).Add(next.total())
+	setKey(&u.byIndex, index, next)
+}
+
 func quotaAccount(id string) tenant.Account { return tenant.Account{Scheduler: Store, Path: id} }
 
 // Policy returns the cluster's restrictions on tasks.
@@ -51,7 +65,7 @@ func (s *Scheduler) recordUsage(sv *Service) {
 	if _, limited := s.policy.QuotaOf(sv.id); !limited {
 		return
 	}
-	for _, i := range sv.sortedInstances() {
+	for _, i := range inScope(sv.scope, sv.placed) {
 		if i.QuotaCost != i.cost {
 			i.QuotaCost = i.cost
 			s.storeInstance(i)
@@ -59,45 +73,45 @@ func (s *Scheduler) recordUsage(sv *Service) {
 	}
 }
 
-// countUsage sets sv.usage and returns its sum.
-func (sv *Service) countUsage() (sum tenant.Amounts) {
+// countUsage updates sv.usage and returns the service's total.
+func (sv *Service) countUsage() (retained tenant.Amounts) {
+	u := &sv.usage
 	if Parent(sv.id) == "/" {
-		return sum
+		return retained
 	}
-	sv.usage = make(map[int]indexUsage, len(sv.Instances))
-	count := func(i *Instance) {
+	for index := range u.stale {
+		u.set(index, sv.usageAt(index))
+	}
+	u.stale = nil
+	for _, m := range sv.moves {
+		if m.Standby != nil && !m.Active() {
+			retained = retained.Add(m.Standby.volumeCost())
+		}
+	}
+	return retained.Add(u.sum)
+}
+
+func (sv *Service) usageAt(index int) (u indexUsage) {
+	instances := sv.placed.atIndex[index]
+	if m := sv.activeMove(index); m != nil && m.Standby != nil {
+		instances = append(slices.Clip(instances), m.Standby)
+	}
+	for _, i := range instances {
 		if i.cost == (tenant.Amounts{}) && !i.Dormant { // the task was adopted
 			i.cost = sv.estimateCost(i)
 		}
-		u, cost := sv.usage[i.Index], i.cost.Max(i.volumeCost())
-		switch {
+		switch cost := i.cost.Max(i.volumeCost()); {
 		case i.vacant() && i.Exit != nil:
 		case i.Dormant || !i.Unreachable.IsZero() || i.evacuation != driver.NoEvacuation:
 			u.inheritable = u.inheritable.Max(cost)
 		default:
 			u.running = u.running.Add(cost)
 		}
-		sv.usage[i.Index] = u
 	}
-	for _, i := range sv.Instances {
-		count(i)
-	}
-	for _, m := range sv.moves {
-		if m.Active() && m.Standby != nil {
-			count(m.Standby)
-		} else if m.Standby != nil {
-			sum = sum.Add(m.Standby.volumeCost())
-		}
-	}
-	for _, l := range sv.layers {
-		u := sv.usage[l.Index]
+	for _, l := range sv.placedLayers.atIndex[index] {
 		u.inheritable = u.inheritable.Max(tenant.NewAmounts(0, 0, l.Disk, 0))
-		sv.usage[l.Index] = u
 	}
-	for _, u := range sv.usage {
-		sum = sum.Add(u.total())
-	}
-	return sum
+	return u
 }
 
 func (i *Instance) volumeCost() (cost tenant.Amounts) {
@@ -128,12 +142,14 @@ func (s *Scheduler) chargeQuota(sv *Service, a *app.App, index int) error {
 		return nil
 	}
 	s.refreshOrphans()
-	before := sv.usage[index]
+	before := sv.usage.byIndex[index]
 	after := indexUsage{before.running.Add(placement.QuotaCost(a)), before.inheritable}
 	if err := s.policy.ChargeQuota(quotaAccount(sv.id), a, after.total().Sub(before.total())); err != nil {
 		return err
 	}
-	sv.usage[index], s.changed[sv.id] = after, true
+	sv.usage.set(index, after)
+	sv.usage.invalidate(index)
+	s.changed[sv.id] = true
 	return nil
 }
 
@@ -157,7 +173,7 @@ func (s *Scheduler) checkQuotaGrowth(sv *Service, next *app.App) error {
 	var more tenant.Amounts
 	for _, i := range sv.Instances {
 		if i.resident() && !i.Spare {
-			paid := sv.usage[i.Index].total()
+			paid := sv.usage.byIndex[i.Index].total()
 			more = more.Add(placement.QuotaCost(next).Max(paid).Sub(paid))
 		}
 	}

@@ -102,7 +102,7 @@ func (s *Scheduler) balanced(sv *Service, c *census) bool {
 	}
 	s.refreshAgents()
 	matches := placement.Matcher(sv.Active)
-	return !slices.ContainsFunc(s.agentTable.list, func(m member) bool {
+	return !slices.ContainsFunc(s.agentTable.list(), func(m member) bool {
 		return m.state == agentActive && counts[m.Agent]+2 <= most && matches(m.Node)
 	})
 }
@@ -151,10 +151,10 @@ func (s *Scheduler) placeMoves(now time.Time, b *placement.Batch) {
 func (s *Scheduler) startMoves(now time.Time, sv *Service, b *placement.Batch) error {
 	defer s.quarantineOnPanic(sv)
 	c := sv.takeCensus(now)
-	floor, ceiling := bounds(sv.Active)
+	_, ceiling := bounds(sv.Active)
 	allowed, surge := ceiling-sv.Active.Instances, ceiling > sv.Active.Instances
 	if !surge {
-		allowed = sv.countReady(c.current) - floor
+		allowed = sv.newBudget(c).spare
 	}
 	counts, candidates := countByAgent(c.current), sv.moveCandidates(c)
 	r := s.request(now, sv, sv.Active, 0, false)

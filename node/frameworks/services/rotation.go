@@ -1,6 +1,7 @@
 package services
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"time"
@@ -77,9 +78,11 @@ func (s *Scheduler) networkMapLag() time.Duration {
 
 // canTakeOver reports whether a ready instance can get the new connections of a stopping one.
 func (sv *Service) canTakeOver(a *app.App, stopping *Instance) bool {
-	sameNode := slices.ContainsFunc(a.Publish, func(p app.Published) bool { return p.Nodes == app.InstanceNodes })
+	if slices.ContainsFunc(a.Publish, func(p app.Published) bool { return p.Nodes == app.InstanceNodes }) {
+		return slices.ContainsFunc(sv.placed.onAgent[stopping.Agent], sv.ready)
+	}
 	for _, i := range sv.Instances {
-		if sv.ready(i) && (!sameNode || i.Agent == stopping.Agent) {
+		if sv.ready(i) {
 			return true
 		}
 	}
@@ -109,4 +112,14 @@ func (i *Instance) applyListening(status *mesos.TaskStatus) {
 	ports := listening.StatusOf(status)
 	i.OpenPorts = max(i.OpenPorts, ports.Open)
 	i.AwaitsPorts = ports.Waiting || slices.ContainsFunc(i.Members, func(m Member) bool { return m.AwaitsPorts })
+}
+
+// killPolicy adds the grace period of a stopped Compose service to an instance's drainPolicy.
+func (s *Scheduler) killPolicy(i *Instance) *mesos.KillPolicy {
+	p, a := s.drainPolicy(i), s.App(i.Service)
+	if grace := optionsOf(a).GracePeriod; grace != nil && a.Instances == 0 && !a.CountIsManaged() {
+		p = cmp.Or(p, &mesos.KillPolicy{})
+		p.GracePeriod = &mesos.DurationInfo{Nanoseconds: new(grace.Nanoseconds())}
+	}
+	return p
 }

@@ -96,19 +96,15 @@ func (s *Scheduler) deleteVacancies(sv *Service, c *census) (changed bool) {
 
 // unusedIndexes returns n instance indexes that a service does not use: those with a layer, and then the lowest.
 func (sv *Service) unusedIndexes(n int) (out []int) {
-	used := make(map[int]bool, len(sv.Instances))
-	for _, i := range sv.Instances {
-		used[i.Index] = true
-	}
-	for _, l := range sv.layers {
-		if !used[l.Index] {
-			used[l.Index], out = true, append(out, l.Index)
+	for index := range sv.placedLayers.atIndex {
+		if sv.placed.atIndex[index] == nil {
+			out = append(out, index)
 		}
 	}
 	slices.Sort(out)
 	out = out[:min(len(out), n)]
 	for index := 0; len(out) < n; index++ {
-		if !used[index] {
+		if sv.placed.atIndex[index] == nil && sv.placedLayers.atIndex[index] == nil {
 			out = append(out, index)
 		}
 	}

@@ -92,13 +92,16 @@ type Service struct {
 
 	tagPulls map[string]map[string]time.Time // by tag and agent ID; see recordHostPull
 
-	pulls      map[string]*pullState // by agent ID
-	moves      []*Move               // oldest first
-	usage      map[int]indexUsage    // by index; see quota.go
-	layers     map[string]*layer     // by ID
-	autoscaler autoscaler
-	rebalancer rebalancer
-	rollout    *rollout // nil unless the last update had waves
+	pulls        map[string]*pullState // by agent ID
+	moves        []*Move               // oldest first
+	usage        quotaUsage
+	layers       map[string]*layer // by ID
+	placed       locations[*Instance]
+	placedLayers locations[*layer]
+	scope        scope
+	autoscaler   autoscaler
+	rebalancer   rebalancer
+	rollout      *rollout // nil unless the last update had waves
 	serviceModes
 	convergence
 }
@@ -223,6 +226,7 @@ func (s *Scheduler) settle(now time.Time) {
 			if sv := s.services[id]; sv != nil {
 				s.converge(now, sv)
 				s.recordUsage(sv)
+				s.narrowScope(sv)
 				s.markStable(now, sv)
 				s.stir(sv.deployment)
 			} else {
@@ -244,6 +248,7 @@ func (s *Scheduler) applyEvacuations(now time.Time) {
 	for _, i := range s.tasks {
 		if agents[i.Agent] {
 			i.evacuation, s.changed[i.Service] = s.driver.Evacuation(i.Agent), true
+			s.services[i.Service].locate(i)
 		}
 	}
 }

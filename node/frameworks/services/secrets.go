@@ -101,7 +101,7 @@ func (s *Scheduler) RollSecrets(now time.Time) (warnings []string) {
 			continue
 		}
 		if len(a.NodeLabels)+len(s.services[id].nodeValues()) > 0 {
-			s.changed[id] = true // see compareNodeValues
+			s.changed[id], s.services[id].scope = true, scope{} // see compareNodeValues
 		}
 		if next, err := s.policy.ResolveSecrets(a, a, consumerOf(a)); err != nil {
 			warnings = append(warnings, fmt.Sprintf("service %s was not restarted: %v", id, err))

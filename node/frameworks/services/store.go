@@ -52,6 +52,9 @@ func (s *Scheduler) write(key string, v any) { s.driver.Write(key, v) }
 func (s *Scheduler) storeInstance(i *Instance) {
 	s.write(instanceKey(i), i)
 	s.storeIndexCopy(i)
+	if s.tasks[i.Task] == i {
+		s.services[i.Service].locate(i)
+	}
 }
 
 func (s *Scheduler) storeService(sv *Service) {

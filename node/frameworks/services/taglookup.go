@@ -58,7 +58,7 @@ func (s *Scheduler) startTagLookups(sv *Service, a *app.App) {
 			preferCached := slices.Contains(m.CachedTags, name)
 			hostsOnly := preferCached && keepsImages(a) && !s.isPushedName(name)
 			l := &TagLookup{tags[name], s.chooseResolvers(sv, a, hostsOnly), preferCached, hostsOnly, a}
-			if hostsOnly && len(l.Peers) < max(1, len(sv.instanceAgents())) { // any digest could change a node's image
+			if hostsOnly && len(l.Peers) < max(1, len(sv.placed.onAgent)) { // any digest could change a node's image
 				s.storePin(sv, a, imagepin.Pin{Name: name, Reason: unknownDigest})
 				continue
 			}
@@ -73,7 +73,7 @@ func (s *Scheduler) startTagLookups(sv *Service, a *app.App) {
 // other nodes.
 func (s *Scheduler) chooseResolvers(sv *Service, a *app.App, hostsOnly bool) []string {
 	s.refreshAgents()
-	hosts, matches := sv.instanceAgents(), placement.Matcher(a)
+	matches := placement.Matcher(a)
 	var peers []string
 	for _, hasInstance := range []bool{true, false} {
 		for _, agent := range s.agentTable.source {
@@ -81,7 +81,7 @@ func (s *Scheduler) chooseResolvers(sv *Service, a *app.App, hostsOnly bool) []s
 			switch {
 			case len(peers) == maxResolvers, hostsOnly && !hasInstance:
 				return peers
-			case m.state != agentActive || hosts[m.Agent] != hasInstance:
+			case m.state != agentActive || (sv.placed.onAgent[m.Agent] != nil) != hasInstance:
 			case s.policy.IsConfined != nil && s.policy.IsConfined(peer):
 			case matches(m.Node) && s.policy.AgentSupports(m.Agent, gate.V4):
 				peers = append(peers, peer)
@@ -89,15 +89,6 @@ func (s *Scheduler) chooseResolvers(sv *Service, a *app.App, hostsOnly bool) []s
 		}
 	}
 	return peers
-}
-
-// instanceAgents returns the IDs of the agents that have an instance.
-func (sv *Service) instanceAgents() map[string]bool {
-	agents := map[string]bool{}
-	for _, i := range sv.Instances {
-		agents[i.Agent] = true
-	}
-	return agents
 }
 
 // FinishTagLookup records the result of a lookup. If it has no digest, each node resolves the tag.

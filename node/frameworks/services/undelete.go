@@ -97,8 +97,7 @@ func (s *Scheduler) adoptUndeleted(sv *Service) {
 	for _, i := range slices.SortedFunc(maps.Values(found), func(a, b *Instance) int {
 		return cmp.Or(cmp.Compare(b.generation(), a.generation()), cmp.Compare(a.Task, b.Task))
 	}) {
-		taken := slices.ContainsFunc(sv.sortedInstances(), func(o *Instance) bool { return o.Index == i.Index })
-		if !taken && checkAttach(sv, i, true, 0) == nil {
+		if len(sv.placed.atIndex[i.Index]) == 0 && checkAttach(sv, i, true, 0) == nil {
 			s.index(sv, i)
 			s.storeInstance(i)
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/app"
+	"muster/offers/composelabel"
 	"muster/offers/imagepin"
 )
 
@@ -149,4 +150,12 @@ func (s *Scheduler) revokeStable(now time.Time, sv *Service, i *Instance) {
 		sv.marks[n].StableSince = time.Time{}
 		s.writeVersion(sv, n)
 	}
+}
+
+// optionsOf returns the Compose options of a definition, which may be nil.
+func optionsOf(a *app.App) (none composelabel.Options) {
+	if a == nil {
+		return none
+	}
+	return composelabel.Parse(a.Labels)
 }

@@ -71,12 +71,12 @@ func (s *Scheduler) confirmVolumes(i *Instance, status *mesos.TaskStatus) {
 // keepVolumesForRetry makes a Compose instance reuse its new volumes after a failed launch, if no other node is left to
 // try. The launch has created directories in them, so every attempt would otherwise add a volume to the trash.
 func (s *Scheduler) keepVolumesForRetry(sv *Service, i *Instance, status *mesos.TaskStatus) {
-	if !inComposeProject(sv.Active) || status.GetState() != mesos.TaskState_TASK_FAILED || !i.neverRan(status) {
+	if !optionsOf(sv.Active).KeepEmptyVolumes || status.GetState() != mesos.TaskState_TASK_FAILED || !i.neverRan(status) {
 		return
 	}
 	s.refreshAgents()
 	matches := placement.Matcher(sv.Active)
-	i.Provisional = !sv.Active.IsGlobal() && slices.ContainsFunc(s.agentTable.list, func(m member) bool {
+	i.Provisional = !sv.Active.IsGlobal() && slices.ContainsFunc(s.agentTable.list(), func(m member) bool {
 		_, tried := sv.failures[m.Agent]
 		return m.Agent != i.Agent && !tried && m.state == agentActive && matches(m.Node)
 	})

@@ -49,15 +49,6 @@ func (sv *Service) rolloutSkips(agent string) bool {
 	return sv.rollout != nil && slices.Contains(sv.rollout.Skipped, agent)
 }
 
-// excusedFromRollout reports whether a rollout continues regardless of an instance that is down. That is the case if its
-// node is skipped, or if it has failed before its wave.
-func (sv *Service) excusedFromRollout(i *Instance) bool {
-	if sv.inRollout() {
-		return sv.rolloutSkips(i.Agent) || !sv.canaryIndexes[i.Index] && (i.Killed.IsZero() || i.Failing)
-	}
-	return sv.rolloutSkips(i.Agent) && sv.upToDate(i) && (i.Killed.IsZero() || i.Failing)
-}
-
 // beginRollout starts with the first wave, unless the update continues the same configuration. A pause stays in effect,
 // so that a changed secret does not end it.
 func (sv *Service) beginRollout() {

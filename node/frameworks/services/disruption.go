@@ -1,0 +1,197 @@
+package services
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/runner/driver"
+	"muster/offers/mesos"
+)
+
+// This file decides when the scheduler may stop an instance that the service still needs. It does not limit what a
+// user asks for: a kill, a scale-down or a deletion.
+
+// budget tells how many more instances may stop, according to minimumHealthCapacity.
+type budget struct {
+	sv       *Service
+	spare    int      // ready instances that may stop; negative if too few are ready
+	excused  int      // the part of spare that only an update may use; see excusedFromRollout
+	starting int      // outdated instances that are not ready
+	floor    int      // of a replicated service
+	down     []string // the hosts of a global service's instances that are downForUpdate
+	spent    bool
+}
+
+func (sv *Service) newBudget(c *census) *budget {
+	if !sv.Active.IsGlobal() {
+		floor, ready := c.floor(sv), sv.countReady(c.outdated)
+		spare := ready + sv.countReady(c.current, c.leaving) - floor
+		return &budget{sv: sv, floor: floor, spare: spare, starting: len(c.outdated) - ready}
+	}
+	b := &budget{sv: sv}
+	for _, sl := range c.slots {
+		if i := sl.instance(); i != nil && !i.cutOff() && sv.downForUpdate(i) {
+			b.down = append(b.down, i.Host)
+			if sv.excusedFromRollout(i) {
+				b.excused++
+			}
+		}
+	}
+	floor, _ := bounds(sv.Active)
+	b.spare = max(1, sv.Active.Instances-floor) - len(b.down) + b.excused
+	return b
+}
+
+// allows reports whether an instance may stop. For unhealthy ones, see unhealthyToKill.
+func (b *budget) allows(i *Instance, why reason) bool {
+	switch ready := b.sv.ready(i); {
+	case ready && why == outdated:
+		return b.spare > 0
+	case ready:
+		return b.spare > b.excused
+	case why == outdated && !b.sv.Active.IsGlobal(): // keep those that may yet fill the floor
+		return b.spare+b.starting > 0
+	}
+	return true
+}
+
+// spend must be called before an instance is killed.
+func (b *budget) spend(i *Instance) {
+	b.spent = true
+	if b.sv.ready(i) || b.sv.Active.IsGlobal() {
+		b.spare--
+	} else {
+		b.starting--
+	}
+}
+
+// obstacle explains why an instance may not stop, or returns "".
+func (b *budget) obstacle(i *Instance, why reason) string {
+	switch {
+	case b.allows(i, why):
+		return ""
+	case b.sv.Active.IsGlobal():
+		return "minimumHealthCapacity needs the instances on " + listNames(b.down) + " to be ready"
+	}
+	return fmt.Sprintf("minimumHealthCapacity needs %d other ready instances", b.floor)
+}
+
+// bounds returns how many instances must stay ready while some are replaced, and how many may exist.
+// Marathon: core/deployment/impl/TaskReplaceActor, computeRestartStrategy.
+func bounds(a *app.App) (floor, ceiling int) {
+	n := float64(a.Instances)
+	floor = int(math.Ceil(n*a.UpgradeStrategy.MinimumHealthCapacity - 1e-9))
+	ceiling = int(math.Floor(n*(1+a.UpgradeStrategy.MaximumOverCapacity) + 1e-9))
+	if a.IsResident() || a.ExclusiveCSI() { // only one task at a time can use a volume
+		return max(min(floor, a.Instances-1), 0), a.Instances
+	}
+	// Allow at least one instance more than the minimum, or no instance could ever be replaced.
+	return floor, max(ceiling, floor+1)
+}
+
+// floor returns how many instances must stay ready. It excludes exited instances, which will not become ready. Failed
+// ones count during an update, so that a broken version does not replace all instances.
+func (c *census) floor(sv *Service) int {
+	floor, _ := bounds(sv.Active)
+	for _, i := range c.exited {
+		if !i.Exit.Failed || len(c.outdated) == 0 {
+			floor--
+		}
+	}
+	return max(floor, 0)
+}
+
+// downForUpdate reports whether an instance counts against the number of instances that an update may take down. A
+// node that lacks its instance for another reason does not count, so that it cannot block the update.
+func (sv *Service) downForUpdate(i *Instance) bool {
+	switch {
+	case sv.completed(i):
+		return false
+	case i.Dormant:
+		return !i.agentMissing && (sv.upToDate(i) || i.State == mesos.TaskState_TASK_KILLED.String())
+	case !i.Killed.IsZero():
+		return true
+	}
+	return sv.upToDate(i) && !sv.ready(i)
+}
+
+// excusedFromRollout reports whether a rollout continues regardless of an instance that is down. That is the case if its
+// node is skipped, or if it has failed before its wave.
+func (sv *Service) excusedFromRollout(i *Instance) bool {
+	if sv.inRollout() {
+		return sv.rolloutSkips(i.Agent) || !sv.canaryIndexes[i.Index] && (i.Killed.IsZero() || i.Failing)
+	}
+	return sv.rolloutSkips(i.Agent) && sv.upToDate(i) && (i.Killed.IsZero() || i.Failing)
+}
+
+// awaitsImages reports whether a ready instance without a running replacement must wait until its node has the new
+// images. The download then adds no downtime, and an image that cannot be pulled causes none.
+func (s *Scheduler) awaitsImages(now time.Time, sv *Service, c *census, i *Instance) bool {
+	replacement := c.replacementOf(i)
+	return sv.ready(i) && !sv.upToDate(i) && (replacement == nil || !replacement.running()) &&
+		!s.hasImages(sv, i.Agent, i.Host)
+}
+
+// mayLeave reports whether an instance that is moving to another agent can be killed. It does not consider the minimum
+// number of ready instances.
+//
+// A moving instance normally keeps running until its replacement is ready. It is killed earlier if it cannot run
+// together with the replacement, or if its agent is being drained and there is no capacity for the replacement.
+func (c *census) mayLeave(now time.Time, sv *Service, i *Instance) bool {
+	if replacement := c.replacementOf(i); replacement != nil {
+		return sv.ready(replacement) || !sv.ready(i)
+	}
+	// If the replacement is also on a draining node, kill one of the two instances. Otherwise a third instance could
+	// not be started.
+	if slices.ContainsFunc(c.byIndex[i.Index].all, func(other *Instance) bool { return other != i && sv.ready(other) }) {
+		return true
+	}
+	_, ceiling := bounds(sv.Active)
+	return ceiling <= sv.Active.Instances || i.evacuation == driver.Drain && sv.outOfCapacity(now)
+}
+
+// delaysDrain reports whether an instance without a ready replacement must keep running on its draining agent, because
+// other tasks need it to leave. The drain's deadline still applies.
+func (s *Scheduler) delaysDrain(now time.Time, sv *Service, c *census, i *Instance) bool {
+	if replacement := c.replacementOf(i); replacement != nil && sv.ready(replacement) ||
+		i.evacuation != driver.Drain || s.policy.DelaysDrain == nil || !s.policy.DelaysDrain(sv.id, i.Agent) {
+		return false
+	}
+	sv.recheck = driver.Earliest(sv.recheck, now.Add(agentPollInterval))
+	return true
+}
+
+// replaceAtOnce returns how many unhealthy instances are replaced concurrently: a tenth of the service's instances, but
+// at least one.
+func replaceAtOnce(instances int) int { return max(1, (instances+9)/10) }
+
+// unhealthyToKill returns how many failing instances may be killed now.
+func (c *census) unhealthyToKill(now time.Time, sv *Service) int {
+	if len(c.failing) == 0 {
+		return 0
+	}
+	n, limit := sv.Active.Instances-len(c.exited), replaceAtOnce(sv.Active.Instances)
+	underway, replaced := len(c.stopping), 0
+	for _, i := range c.current {
+		if !i.running() && !sv.Active.IsGlobal() || sv.awaitsHealthCheck(i) {
+			underway++
+		}
+	}
+	if sv.Active.IsGlobal() {
+		return max(0, limit-underway)
+	}
+	for _, i := range c.failing {
+		if replacement := c.replacementOf(i); replacement != nil && sv.ready(replacement) {
+			replaced++
+		}
+	}
+	missing := max(0, n-len(c.outdated)-len(c.current)-len(c.leaving)-len(c.failing))
+	allowed := min(sv.newBudget(c).spare+len(c.failing), limit-underway-missing)
+	if allowed <= 0 && underway == 0 && sv.outOfCapacity(now) && (missing == 0 || len(c.failing) <= limit) {
+		allowed = 1
+	}
+	return max(allowed, replaced)
+}

@@ -1,0 +1,100 @@
+package services
+
+import (
+	"maps"
+	"slices"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/runner/driver"
+)
+
+// scope limits the reconciliation of a global service to the nodes that have changed or still need attention. A node
+// with a ready, current instance affects no decision, except by being counted.
+type scope struct {
+	agents map[string]bool // nil for all of them
+	basis  scopeBasis
+}
+
+// scopeBasis holds the inputs that affect all nodes.
+type scopeBasis struct {
+	latest, active         *app.App
+	neverHealthy, hasQuota bool
+}
+
+func (sc *scope) add(agent string) {
+	if sc.agents != nil {
+		sc.agents[agent] = true
+	}
+}
+
+func (s *Scheduler) currentBasis(sv *Service) scopeBasis {
+	_, hasQuota := s.policy.QuotaOf(sv.id)
+	return scopeBasis{sv.App, sv.Active, sv.neverHealthy, hasQuota}
+}
+
+// touch records that an instance or layer has entered or left a location, or has changed there.
+func (sv *Service) touch(at location) {
+	sv.usage.invalidate(at.index)
+	sv.scope.add(at.agent)
+	for _, other := range sv.placed.atIndex[at.index] {
+		sv.scope.add(other.Agent)
+	}
+}
+
+// inScope returns the items on the agents in a scope, in no particular order.
+func inScope[T comparable](sc scope, l locations[T]) (items []T) {
+	if sc.agents == nil {
+		return slices.AppendSeq(make([]T, 0, len(l.of)), maps.Keys(l.of))
+	}
+	for agent := range sc.agents {
+		items = append(items, l.onAgent[agent]...)
+	}
+	return items
+}
+
+// instancesInScope is like sortedInstances for the nodes in the scope.
+func (sv *Service) instancesInScope() []*Instance { return sortByIndex(inScope(sv.scope, sv.placed)) }
+
+// nodesInScope returns the agents in the scope, sorted by ID.
+func (s *Scheduler) nodesInScope(sv *Service) (nodes []member) {
+	if sv.scope.agents == nil {
+		return s.agentTable.list()
+	}
+	for _, agent := range slices.Sorted(maps.Keys(sv.scope.agents)) {
+		if m, known := s.agentTable.byID[agent]; known {
+			nodes = append(nodes, m)
+		}
+	}
+	return nodes
+}
+
+// narrowScope drops the nodes that need no attention after a reconciliation. Waves and recoveries compare all nodes.
+func (s *Scheduler) narrowScope(sv *Service) {
+	if sv.global == nil || sv.App == nil || sv.problem != "" || sv.inCanary() || s.recovery != nil {
+		sv.scope = scope{}
+		return
+	}
+	matches, next := placement.Matcher(sv.Active), map[string]bool{}
+	for _, m := range s.nodesInScope(sv) {
+		if here := sv.placed.onAgent[m.Agent]; len(here) == 0 && matches(m.Node) {
+			next[m.Agent] = true
+		}
+	}
+	for _, i := range inScope(sv.scope, sv.placed) {
+		if s.agentTable.byID[i.Agent].state != agentActive || sv.needsAttention(i) {
+			next[i.Agent] = true
+		}
+	}
+	for _, l := range inScope(sv.scope, sv.placedLayers) {
+		if !sv.usesLayer(l) {
+			next[l.Agent] = true
+		}
+	}
+	sv.scope = scope{next, sv.global.basis}
+}
+
+func (sv *Service) needsAttention(i *Instance) bool {
+	return !sv.ready(i) || sv.reasonToReplace(i) != noReason || i.evacuation != driver.NoEvacuation ||
+		sv.global.held[i.Index] != nil || sv.global.unresolved[i.Agent] != "" || len(sv.placed.atIndex[i.Index]) > 1
+}

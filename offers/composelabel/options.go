@@ -1,0 +1,78 @@
+package composelabel
+
+import (
+	"strconv"
+	"time"
+
+	"muster/offers/mesos"
+)
+
+// The keys of the labels that the daemon reads.
+const (
+	Project     = "muster.compose.project"
+	Service     = "muster.compose.service"
+	OneOff      = "muster.compose.one-off"
+	ReplacedBy  = "muster.compose.replaced-by"
+	Suspended   = "muster.compose.suspended"
+	Stopped     = "muster.compose.stopped"
+	StopTimeout = "muster.compose.stop-timeout"
+	Retries     = "muster.compose.retries"
+
+	Networks  = "muster.compose.networks"  // comma-separated names, as Docker would create them
+	Internal  = "muster.compose.internal"  // "true" if all of those networks are internal
+	DNS       = "muster.compose.dns"       // comma-separated addresses of name servers
+	Addresses = "muster.compose.addresses" // comma-separated NETWORK=IP
+)
+
+// Options are the ways in which a service behaves like a Docker container. The zero value is an ordinary service.
+type Options struct {
+	ProjectNetworks    bool // it has the names and networks of a project
+	SignalMainOnly     bool // a stop signals only the main process
+	KeepLayers         bool // a restart keeps the container's files
+	KeepImages         bool // an update does not resolve tags again
+	KeepEmptyVolumes   bool // a failed first launch is repeated on the same volumes
+	ExcuseNeverHealthy bool // a health check that has never passed does not block updates
+	Substituted        bool // it runs another command for now, and needs its layers again afterwards
+
+	// These apply to a service that is scaled to zero.
+	ResumeContainers   bool           // its next start continues with the same images and files
+	RecreateContainers bool           // its next start uses the tags that were pulled since
+	DeleteLayers       bool           // its files are obsolete
+	GracePeriod        *time.Duration // overrides the one that its tasks were started with; may be nil
+
+	HealthRetries uint32 // failed checks before it is unhealthy
+}
+
+// Parse decodes the labels of a definition. It ignores invalid numbers, because labels accept any text.
+func Parse(labels map[string]string) Options {
+	member, stopped, substituted := labels[Project] != "", labels[Stopped], labels[ReplacedBy] != ""
+	o := Options{
+		ProjectNetworks: member, SignalMainOnly: member, KeepImages: member, KeepEmptyVolumes: member,
+		ExcuseNeverHealthy: member, KeepLayers: member && labels[OneOff] == "" && !substituted, Substituted: substituted,
+		ResumeContainers: labels[Suspended] != "" && stopped == "", RecreateContainers: stopped != "",
+		DeleteLayers: stopped == "true",
+	}
+	if seconds, valid := parseNumber(labels[StopTimeout]); valid {
+		o.GracePeriod = new(time.Duration(seconds) * time.Second)
+	}
+	o.HealthRetries, _ = parseNumber(labels[Retries])
+	return o
+}
+
+// OfTask decodes the labels of a task.
+func OfTask(t *mesos.TaskInfo) Options {
+	labels := map[string]string{}
+	for _, l := range t.GetLabels().GetLabels() {
+		labels[l.GetKey()] = l.GetValue()
+	}
+	return Parse(labels)
+}
+
+func parseNumber(text string) (n uint32, valid bool) {
+	if text != "" {
+		if parsed, err := strconv.ParseUint(text, 10, 32); err == nil {
+			return uint32(parsed), true
+		}
+	}
+	return 0, false
+}
