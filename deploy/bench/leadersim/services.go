@@ -12,9 +12,6 @@ import (
 	"muster/offers/registry"
 )
 
-// maxBackups is the number of backups that package mover runs concurrently.
-const maxBackups = 8
-
 // serviceCore is the service scheduler, with the calls that the packages builtin and mover make to it.
 type serviceCore struct {
 	*services.Scheduler
@@ -60,8 +57,9 @@ func (s *serviceCore) startVolumeWork() {
 	for _, search := range s.BackupSearches() {
 		s.FinishBackupSearch(s.leader.now, search, nil)
 	}
-	for _, b := range s.Backups() {
-		if b.Due && len(s.backingUp) < maxBackups && !s.backingUp[b.Instance] {
+	runnable, _ := s.RunnableBackups()
+	for _, b := range runnable {
+		if !s.backingUp[b.Instance] {
 			s.startBackup(b)
 		}
 	}
@@ -79,6 +77,7 @@ func (s *serviceCore) startBackup(b services.BackupStatus) {
 		s.FinishBackup(l.now, b.Service, b.Index, services.BackupResult{
 			Time: l.now, Bytes: 1 << 20, Source: volumes.Instance, Location: location, Lineage: strings.Repeat("a", 32),
 		})
+		l.runner.do(s.startVolumeWork)
 	})
 }
 

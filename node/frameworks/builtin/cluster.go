@@ -98,3 +98,13 @@ func (b *Schedulers) rebootDeadline(agent string) time.Time {
 	deadline, _ := stored.(time.Time)
 	return deadline
 }
+
+func (b *Schedulers) sitesOfAgents() map[string]string {
+	sites := map[string]string{}
+	if m, _ := b.cfg.Network.Map(); m != nil {
+		for _, n := range m.Nodes {
+			sites[n.Agent] = n.Site
+		}
+	}
+	return sites
+}

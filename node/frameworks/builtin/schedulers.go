@@ -174,7 +174,7 @@ func (b *Schedulers) policy() placement.Policy {
 		return removed
 	}
 	p.Unresponsive, p.DelaysDrain = b.unresponsiveAgents, b.Kubernetes.DelaysDrain
-	p.MapIsPaused, p.RebootDeadline = b.cfg.MapIsPaused, b.rebootDeadline
+	p.MapIsPaused, p.RebootDeadline, p.Sites = b.cfg.MapIsPaused, b.rebootDeadline, b.sitesOfAgents
 	p.OversubscriptionOff = func(agent string) bool {
 		mode, _ := b.registrations.modeOf(string(b.peerOfAgent(agent)))
 		return mode == protocol.Oversubscribed_OFF

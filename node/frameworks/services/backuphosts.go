@@ -44,7 +44,7 @@ func (s *Scheduler) resolveBackupHosts(now time.Time, sv *Service) {
 		}
 	}
 	if changed {
-		s.changed[sv.id] = true
+		s.changed[sv.id], sv.global.predecessors = true, s.predecessors(sv)
 		s.storeBackups(sv.id)
 	}
 }

@@ -137,7 +137,11 @@ func (s *Scheduler) updateWaiting(now time.Time, sv *Service) {
 	} else if s.starting[sv.id] == nil || sv.since.After(now) {
 		s.starting[sv.id] = sv
 		sv.since, sv.refusals = now, map[string]placement.Refusal{}
-		s.driver.Revive()
+		s.demand.replace(sv.wants, nil) // wanting an agent again revives it
+		sv.wants = nil
+		if sv.global == nil {
+			s.driver.Revive()
+		}
 	}
 	s.updateDemand(sv)
 	for _, sl := range sv.open {
@@ -164,6 +168,9 @@ func (s *Scheduler) armTimer(now time.Time, sv *Service) {
 		next = driver.Earliest(next, i.deadline(now, sv.Active))
 	}
 	if !next.IsZero() {
+		if delay := sv.batchDelay(); delay > 0 && next.Sub(now) < delay {
+			next = now.Add(delay)
+		}
 		sv.timer = s.timers.Schedule(next, func() { s.changed[sv.id] = true })
 	}
 }

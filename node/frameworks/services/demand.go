@@ -6,21 +6,53 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/runner/driver"
 )
 
-// demand counts, for each role, the services and pending volume releases that need offers for that role.
-type demand map[string]int
+// A want stands for the offers of one agent, or of all if agent is empty.
+type want struct{ role, agent string }
 
-func (d demand) add(role string) { d[role]++ }
+// demand counts the services and releases that need each kind of offer.
+type demand struct {
+	driver *driver.Driver
+	roles  map[string]int
+	agents map[want]int
+}
 
-func (d demand) remove(role string) {
-	if d[role]--; d[role] == 0 {
-		delete(d, role)
+func (d *demand) add(w want, n int) {
+	if w.agent == "" {
+		addCount(d.roles, w.role, n)
+		return
+	}
+	addCount(d.agents, w, n)
+	d.driver.WantAgent(w.role, w.agent, d.agents[w] > 0)
+	if n > 0 {
+		d.driver.ReviveAgent(w.role, w.agent) // another service may have declined its offer
+	}
+}
+
+func (d *demand) replace(before, after map[want]bool) {
+	for w := range after {
+		if !before[w] {
+			d.add(w, 1)
+		}
+	}
+	for w := range before {
+		if !after[w] {
+			d.add(w, -1)
+		}
+	}
+}
+
+func addCount[K comparable](counts map[K]int, key K, n int) {
+	counts[key] += n
+	if counts[key] == 0 {
+		delete(counts, key)
 	}
 }
 
 // wantedRoles returns the roles that need offers.
-func (s *Scheduler) wantedRoles() []string { return slices.Collect(maps.Keys(s.demand)) }
+func (s *Scheduler) wantedRoles() []string { return slices.Collect(maps.Keys(s.demand.roles)) }
 
 // updateDemand records the roles for which a service needs offers. An instance with existing volumes needs offers for
 // the role that created them, even if the service's role has changed since.
@@ -39,19 +71,23 @@ func (s *Scheduler) updateDemand(sv *Service) {
 	} else if sv.Rebalancing && !sv.rebalancer.moving && sv.App != nil {
 		roles = []string{sv.App.Role}
 	}
-	roles = append(roles, sv.moveRoles()...)
-	roles = slices.DeleteFunc(roles, func(role string) bool { return s.policy.CheckRole(role) != nil })
-	for _, role := range roles {
-		s.demand.add(role)
+	agents, wants := []string{""}, map[want]bool{}
+	if sv.global != nil {
+		agents = slices.Collect(maps.Keys(sv.global.waiting))
 	}
-	for _, role := range sv.roles {
-		s.demand.remove(role)
+	forbidden := func(role string) bool { return s.policy.CheckRole(role) != nil }
+	for _, role := range slices.DeleteFunc(roles, forbidden) {
+		for _, agent := range agents {
+			wants[want{role, agent}] = true
+		}
 	}
-	sv.roles = roles
+	for _, role := range slices.DeleteFunc(sv.moveRoles(), forbidden) {
+		wants[want{role: role}] = true
+	}
+	s.demand.replace(sv.wants, wants)
+	sv.wants = wants
 	isRevocable := func(a *app.App) bool { return a != nil && a.Revocable }
-	if delete(s.revocableDemand, sv.id); len(roles) > 0 && (isRevocable(sv.Active) || isRevocable(sv.App)) {
-		s.revocableDemand[sv.id] = true
-	}
+	setMember(s.revocableDemand, sv.id, len(wants) > 0 && (isRevocable(sv.Active) || isRevocable(sv.App)))
 }
 
 // Demand returns the instances that wait for offers.
@@ -60,4 +96,13 @@ func (s *Scheduler) Demand() (all []placement.Demand) {
 		all = append(all, placement.Demand{Path: id, App: s.starting[id].Active, Tasks: s.starting[id].starts()})
 	}
 	return all
+}
+
+// revive requests another offer like o, without the delay that follows a declined one.
+func (sv *Service) revive(d *driver.Driver, o *placement.Offer) {
+	if sv.global != nil {
+		d.ReviveAgent(o.Role, o.Node.Agent)
+	} else {
+		d.Revive()
+	}
 }

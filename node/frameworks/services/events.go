@@ -25,7 +25,9 @@ type Event struct {
 
 const deploymentFailed = "deployment_failed"
 
-func (s *Scheduler) emit(e Event) { s.events = append(s.events, e) }
+func (s *Scheduler) emit(e Event) {
+	s.events, s.volumeWork = append(s.events, e), s.volumeWork || e.VolumeWork
+}
 
 func statusUpdate(i *Instance, status *mesos.TaskStatus) Event {
 	c := *i

@@ -28,9 +28,10 @@ type globalState struct {
 	unresolved map[string]string   // why a node lacks one of its NodeValues, by agent ID
 	wave       waveProgress
 
-	staleValues map[string]bool // the agents whose NodeValues have changed
-	outOfScope  int             // number of ready, current instances that were not visited
-	basis       scopeBasis
+	staleValues  map[string]bool // the agents whose NodeValues have changed
+	outOfScope   int             // number of ready, current instances that were not visited
+	basis        scopeBasis
+	predecessors map[string]*Instance // the result of that method
 }
 
 // instance returns the instance in a slot of a global service, or nil.
@@ -69,7 +70,7 @@ func (s *Scheduler) convergeGlobal(now time.Time, sv *Service) {
 		}
 	}
 	s.setCount(sv, count)
-	g.basis = s.currentBasis(sv)
+	g.basis, g.predecessors = s.currentBasis(sv), s.predecessors(sv)
 	s.holdUnresolved(sv, slots)
 	if sv.rollout != nil {
 		s.planRollout(now, sv, byAgent, slots)
@@ -196,11 +197,8 @@ func (s *Scheduler) explainFullNodes(now time.Time, sv *Service) {
 	maps.DeleteFunc(sv.refusals, func(agent string, _ placement.Refusal) bool {
 		return sv.global.waiting[agent] == nil
 	})
-	for agent, sl := range sv.global.waiting {
+	for agent := range sv.global.waiting {
 		if _, known := sv.refusals[agent]; !known {
-			if sl.dormant == nil && s.agents[agent] != nil {
-				s.driver.Revive() // the node's offer may have been declined before the node was known to match
-			}
 			sv.refusals[agent] = placement.Refusal{
 				Agent: agent, Host: s.agentTable.byID[agent].Host, Time: now,
 				Reason: placement.InsufficientCPUs, Text: "it has offered no free resources",
@@ -234,10 +232,10 @@ func (sv *Service) globalSettled(now time.Time, slots []*slot) bool {
 
 // placeGlobal starts an instance on each offered node that lacks one.
 func (s *Scheduler) placeGlobal(now time.Time, sv *Service, b *placement.Batch) error {
+	defer s.batchChanges(now, sv)()
 	requests := map[*app.App]*placement.Request{}
 	var unused []int
 	s.resolveBackupHosts(now, sv)
-	predecessors := s.predecessors(sv)
 	for _, o := range b.Offers() {
 		sl := sv.global.waiting[o.Node.Agent]
 		if sl == nil || sl.dormant == nil && s.adoptVolumes(sv, o) {
@@ -254,7 +252,7 @@ func (s *Scheduler) placeGlobal(now time.Time, sv *Service, b *placement.Batch) 
 			}
 			continue
 		}
-		if i := predecessors[o.Node.Host]; i != nil {
+		if i := sv.global.predecessors[o.Node.Host]; i != nil {
 			s.holdReplacement(now, sv, i, b, o)
 			continue
 		}
@@ -274,7 +272,7 @@ func (s *Scheduler) placeGlobal(now time.Time, sv *Service, b *placement.Batch) 
 		}
 		if sl.index == noIndex {
 			if unused == nil {
-				unused = sv.unusedIndexes(len(sv.global.waiting))
+				unused = sv.unusedIndexes(len(b.Offers()))
 			}
 			sl.index, unused = unused[0], unused[1:]
 		}

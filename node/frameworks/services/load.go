@@ -84,6 +84,8 @@ func (s *Scheduler) loadEntry(key string, entries map[string][]byte) error {
 		return s.loadMove(value)
 	case strings.HasPrefix(key, backupKeys+"/"):
 		return s.loadBackups(key[len(backupKeys):], value)
+	case strings.HasPrefix(key, resultKeys):
+		return s.loadResult(key, value)
 	case strings.HasPrefix(key, pastKeys):
 		var p past
 		if err := json.Unmarshal(value, &p); err != nil {

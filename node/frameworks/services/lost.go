@@ -46,6 +46,7 @@ func (s *Scheduler) markLost(sv *Service, i *Instance) {
 		s.suspend(sv, i)
 		if r := s.backups[sv.id]; r != nil && r.Instances[i.Index] != nil {
 			r.Instances[i.Index].Due, r.Instances[i.Index].Error = false, ""
+			s.storeResult(sv.id, i.Index)
 		}
 		s.storeBackups(sv.id)
 	}

@@ -227,7 +227,7 @@ func (s *Scheduler) relaunch(now time.Time, sv *Service, i *Instance, b *placeme
 		if sv.refuseVolume(now, i, refusal); refusal.Resizing {
 			i.cost = i.cost.Max(placement.QuotaCost(a))
 			sv.locate(i)
-			s.driver.Revive()
+			sv.revive(s.driver, o)
 		}
 	default:
 		delete(sv.refusals, i.Agent)

@@ -2,7 +2,6 @@ package services
 
 import (
 	"testing"
-	"time"
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
@@ -20,7 +19,7 @@ func TestNodeInAnotherPoolGetsNoPull(t *testing.T) {
 	}}}
 	s := &Scheduler{pulling: true, policy: placement.Policy{Agents: func() []*registry.Agent { return agents }}}
 	a := &app.App{ID: "/a", Container: &app.Container{Docker: &app.Docker{Image: "private"}}}
-	if sv := (&Service{App: a, Active: a}); !s.hasImages(time.Time{}, sv, "shop", "shop") || len(sv.pulls) > 0 {
+	if sv := (&Service{App: a, Active: a}); !s.hasImages(sv, "shop", "shop") || len(sv.pulls) > 0 {
 		t.Error("the node was asked to pull the image")
 	}
 }

@@ -93,7 +93,8 @@ func (s *Scheduler) FinishPull(now time.Time, pull *Pull, err error) {
 	}
 	sv := s.services[pull.Service]
 	p := sv.pulls[pull.Agent]
-	p.running, p.failure, s.changed[sv.id] = nil, "", true
+	p.running, p.failure = nil, ""
+	s.convergeSoon(now, sv)
 	if err == nil {
 		s.timers.Schedule(now.Add(pullRetention), func() {
 			if sv.pulls[pull.Agent] == p {

@@ -100,10 +100,10 @@ func (s *Scheduler) setWantsOffers(r *release, wants bool) {
 		return
 	}
 	if r.wantsOffers = wants; wants {
-		s.demand.add(r.Role)
+		s.demand.add(want{role: r.Role}, 1)
 		s.driver.Revive()
 	} else {
-		s.demand.remove(r.Role)
+		s.demand.add(want{role: r.Role}, -1)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
+	"muster/node/frameworks/services/volumeops"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/registry"
@@ -20,12 +21,16 @@ const Store = "services"
 
 // Scheduler holds all services, their instances and the running deployments. It is not safe for concurrent use.
 type Scheduler struct {
-	driver      *driver.Driver
-	policy      placement.Policy
-	timers      timers.Queue
-	events      []Event
-	lastSettled time.Time
-	tookOver    time.Time // when this scheduler took over running instances, if it did
+	driver         *driver.Driver
+	policy         placement.Policy
+	timers         timers.Queue
+	events         []Event
+	offers         []*mesos.Offer // received since the last Tick
+	backupQueue    volumeops.BackupQueue
+	failingBackups map[string]bool
+	volumeWork     bool
+	lastSettled    time.Time
+	tookOver       time.Time // when this scheduler took over running instances, if it did
 	// secretsRolled is false until the first RollSecrets. The previous leader may have stored a secret and then failed.
 	secretsRolled bool
 	pulling       bool // see EnablePulls
@@ -123,7 +128,7 @@ type convergence struct {
 	neverHealthy  bool            // see updateNeverHealthy
 
 	since    time.Time                    // when the service began to wait for offers
-	roles    []string                     // roles whose offers the service is waiting for
+	wants    map[want]bool                // the offers that the service is waiting for
 	refusals map[string]placement.Refusal // why each agent's offer was unsuitable, by agent ID
 	madeRoom time.Time                    // when an unhealthy instance was last killed
 }
@@ -131,14 +136,15 @@ type convergence struct {
 // New restores a Scheduler from its stored entries. The seed must be unique, because IDs are generated from it.
 // Entries that cannot be read are reported by Problems, so the error is always nil.
 func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Scheduler, error) {
+	d := driver.New("marathon", Store, seed)
 	s := &Scheduler{
-		driver: driver.New("marathon", Store, seed), policy: policy,
+		failingBackups: map[string]bool{}, driver: d, policy: policy,
 		services: map[string]*Service{}, groups: map[string]Group{}, problems: map[string]string{},
 		dirtyDeployments: map[*Deployment]bool{}, tasks: map[string]*Instance{}, members: map[string]*Instance{},
 		releases: releases{
 			map[string]*release{}, map[string]*release{}, map[string]map[*release]bool{}, map[string]uint64{},
 		},
-		changed: map[string]bool{}, starting: map[string]*Service{}, demand: demand{}, revocableDemand: map[string]bool{},
+		changed: map[string]bool{}, starting: map[string]*Service{}, demand: demand{driver: d, roles: map[string]int{}, agents: map[want]int{}}, revocableDemand: map[string]bool{},
 		agents: map[string]*placement.Node{},
 		moving: map[string]*Service{}, backups: map[string]*backupRecord{}, undeleted: map[string]*Instance{},
 	}
@@ -161,8 +167,12 @@ func (s *Scheduler) Handle(now time.Time, e *scheduler.Event) {
 	s.driver.Handle(now, e)
 	switch e.GetType() {
 	case scheduler.Event_OFFERS:
-		s.settle(now)
-		s.place(now, e.GetOffers().GetOffers())
+		s.offers = append(s.offers, e.GetOffers().GetOffers()...)
+	case scheduler.Event_RESCIND:
+		id := e.GetRescind().GetOfferId().GetValue()
+		s.offers = slices.DeleteFunc(s.offers, func(o *mesos.Offer) bool { return o.GetId().GetValue() == id })
+	case scheduler.Event_SUBSCRIBED:
+		s.offers = nil
 	case scheduler.Event_UPDATE:
 		s.handleStatus(now, e.GetUpdate().GetStatus())
 	}
@@ -178,6 +188,7 @@ func (s *Scheduler) FrameworkRemoved(now time.Time) {
 		}
 		s.suspend(s.services[i.Service], i)
 	}
+	s.offers = nil
 	s.driver.FrameworkRemoved()
 }
 
@@ -187,6 +198,11 @@ func (s *Scheduler) Tick(now time.Time) {
 		s.RollSecrets(now) // the request that changed the secret has reported the warnings, or has failed
 	}
 	s.settle(now)
+	if offers := s.offers; len(offers) > 0 {
+		s.offers = nil
+		s.place(now, offers)
+		s.settle(now)
+	}
 	s.driver.WantRevocable(now, len(s.revocableDemand) > 0)
 	s.driver.Tick(now, s.wantedRoles())
 }

@@ -3,6 +3,7 @@ package services
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
@@ -97,4 +98,48 @@ func (s *Scheduler) narrowScope(sv *Service) {
 func (sv *Service) needsAttention(i *Instance) bool {
 	return !sv.ready(i) || sv.reasonToReplace(i) != noReason || i.evacuation != driver.NoEvacuation ||
 		sv.global.held[i.Index] != nil || sv.global.unresolved[i.Agent] != "" || len(sv.placed.atIndex[i.Index]) > 1
+}
+
+// These constants control how status updates are batched. The converge method visits all instances in the scope, so
+// calling it for every status update would take quadratic time when a large service is updated. Instead, converge runs
+// after 5% of the instances have reported, or after a delay that is proportional to the number of instances.
+const (
+	largeService     = 200
+	delayPerInstance = 50 * time.Microsecond
+)
+
+func (sv *Service) scopeSize() int {
+	if sv.scope.agents == nil {
+		return len(sv.Instances)
+	}
+	return len(sv.scope.agents)
+}
+
+func (sv *Service) batchDelay() time.Duration {
+	if size := sv.scopeSize(); size >= largeService {
+		return time.Duration(size) * delayPerInstance
+	}
+	return 0
+}
+
+// convergeSoon schedules a deferred reconciliation. Use it only for changes after which the open slots are still valid.
+func (s *Scheduler) convergeSoon(now time.Time, sv *Service) {
+	sv.deferred++
+	if sv.batchDelay() == 0 || sv.deferred >= sv.scopeSize()/20 {
+		s.changed[sv.id] = true
+	} else if sv.deferred == 1 { // converge sets the timer again
+		s.timers.Stop(sv.timer)
+		sv.timer = s.timers.Schedule(now.Add(sv.batchDelay()), func() { s.changed[sv.id] = true })
+	}
+}
+
+// batchChanges applies convergeSoon to the changes that are made until its result is called.
+func (s *Scheduler) batchChanges(now time.Time, sv *Service) (end func()) {
+	due := s.changed[sv.id]
+	return func() {
+		if !due && s.changed[sv.id] {
+			delete(s.changed, sv.id)
+			s.convergeSoon(now, sv)
+		}
+	}
 }

@@ -162,26 +162,6 @@ func (s *Scheduler) noteProgress(now time.Time, sv *Service, before, i *Instance
 	s.convergeSoon(now, sv)
 }
 
-// These constants control how status updates are batched. The converge method visits all instances of a service, so
-// calling it for every status update would take quadratic time when a large service is updated. Instead, converge runs
-// after 5% of the instances have reported, or after a delay that is proportional to the number of instances.
-const (
-	largeService     = 200
-	delayPerInstance = 50 * time.Microsecond
-)
-
-// convergeSoon schedules a deferred reconciliation of the service. Use it for changes that do not affect which
-// instances may start.
-func (s *Scheduler) convergeSoon(now time.Time, sv *Service) {
-	size := len(sv.Instances)
-	if sv.deferred++; size < largeService || sv.deferred >= size/20 {
-		s.changed[sv.id] = true
-	} else if sv.deferred == 1 { // first deferred update; converge sets the timer again afterwards
-		s.timers.Stop(sv.timer)
-		sv.timer = s.timers.Schedule(now.Add(time.Duration(size)*delayPerInstance), func() { s.changed[sv.id] = true })
-	}
-}
-
 // sameAs reports whether two instances are equal in all persisted fields.
 func (i *Instance) sameAs(before *Instance) bool {
 	starts := before.State == mesos.TaskState_TASK_STAGING.String() && i.State == mesos.TaskState_TASK_STARTING.String()
@@ -240,10 +220,9 @@ func (s *Scheduler) handleTaskEnd(now time.Time, sv *Service, i *Instance, statu
 		s.wipe(sv, i)
 	case i.resident() && state == mesos.TaskState_TASK_GONE_BY_OPERATOR:
 		s.abandon(sv, i)
-	case !i.Killed.IsZero() && !s.changed[sv.id]:
+	case !i.Killed.IsZero() || sv.global != nil:
+		defer s.batchChanges(now, sv)()
 		s.suspend(sv, i)
-		delete(s.changed, sv.id)
-		s.convergeSoon(now, sv)
 	default:
 		s.suspend(sv, i)
 	}

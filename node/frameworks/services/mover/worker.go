@@ -134,16 +134,15 @@ func (w *Worker) run(ctx context.Context) {
 	}
 }
 
-// maxBackups limits the scheduled backups that run concurrently in the cluster.
-const maxBackups = 8
-
 func (w *Worker) update(ctx context.Context) error {
 	var moves []services.Move
 	var backups []services.BackupStatus
+	var failing int
 	var searches []services.BackupSearch
 	w.stopJobs(func(_ string, j *job) bool { return j.finished() }) // before the read, which then includes their results
 	if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
-		moves, backups, searches = s.Moves(), s.Backups(), s.BackupSearches()
+		moves, searches = s.Moves(), s.BackupSearches()
+		backups, failing = s.RunnableBackups()
 		return nil
 	}); err != nil {
 		return err
@@ -154,7 +153,7 @@ func (w *Worker) update(ctx context.Context) error {
 			attempts[m.ID], work[m.ID] = m.Attempt, func(ctx context.Context, j *job) { w.runMove(ctx, j, m.ID) }
 		}
 	}
-	for _, b := range w.selectBackups(backups) {
+	for _, b := range backups {
 		work[backupKey(b)] = func(ctx context.Context, _ *job) { w.runBackup(ctx, b) }
 	}
 	for _, s := range searches {
@@ -163,7 +162,7 @@ func (w *Worker) update(ctx context.Context) error {
 	w.stopJobs(func(key string, j *job) bool { return work[key] == nil || attempts[key] != j.attempt })
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.stats = statsOf(moves, backups)
+	w.stats = statsOf(moves, failing)
 	for key, run := range work {
 		if w.jobs[key] == nil {
 			w.jobs[key] = w.startJob(ctx, attempts[key], run)
@@ -175,19 +174,8 @@ func (w *Worker) update(ctx context.Context) error {
 
 func backupKey(b services.BackupStatus) string { return fmt.Sprint(b.Service, " ", b.Index) }
 
-// selectBackups returns the due backups that should be running, starting with those that already are.
-func (w *Worker) selectBackups(all []services.BackupStatus) (selected []services.BackupStatus) {
-	for _, running := range []bool{true, false} {
-		for _, b := range all {
-			if b.Due && len(selected) < maxBackups && (w.job(backupKey(b)) != nil) == running {
-				selected = append(selected, b)
-			}
-		}
-	}
-	return selected
-}
-
-func statsOf(moves []services.Move, backups []services.BackupStatus) (s Stats) {
+func statsOf(moves []services.Move, failingBackups int) Stats {
+	s := Stats{BackupsFailing: failingBackups}
 	for _, m := range moves {
 		if m.Active() {
 			s.Moving++
@@ -196,11 +184,6 @@ func statsOf(moves []services.Move, backups []services.BackupStatus) (s Stats) {
 		}
 		if m.Error != "" {
 			s.MovesFailing++
-		}
-	}
-	for _, b := range backups {
-		if b.Error != "" {
-			s.BackupsFailing++
 		}
 	}
 	return s
