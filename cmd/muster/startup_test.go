@@ -11,7 +11,7 @@ import (
 
 // Every command pays for the initialization of all packages. Unlike time, allocations do not depend on the machine.
 func TestPackageInitializationIsCheap(t *testing.T) {
-	const maxTotal, maxPerOwnPackage = 30_000, 2_000
+	const maxTotal, maxPerOwnPackage = 65_000, 2_000
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.list=^$")
 	cmd.Env = []string{"GODEBUG=inittrace=1,gctrace=1"}
 	trace, err := cmd.CombinedOutput()

@@ -19,7 +19,6 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/compose/lazyinit"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/secret"
 	"muster/node/frameworks/document"
@@ -43,7 +42,6 @@ func (p *projectFiles) addFlags(c *cobra.Command) {
 }
 
 func (p *projectFiles) options(more ...composecli.ProjectOptionsFn) (*composecli.ProjectOptions, error) {
-	lazyinit.Run()
 	return composecli.NewProjectOptions(p.files, append([]composecli.ProjectOptionsFn{
 		composecli.WithWorkingDirectory(p.dir), composecli.WithOsEnv,
 		// The .env of the current directory may set COMPOSE_FILE, which in turn selects the project's own .env.
