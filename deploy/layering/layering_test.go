@@ -99,7 +99,7 @@ var mayImport = map[string][]string{
 
 	"node/agent/agenttest":      {"offers/mesos", "offers/protocol", "offers/resource"},
 	"node/agent/apicontainer":   {"node/agent/checkpoint", "node/agent/loop", "node/agent/outputs", "node/agent/sandbox", "node/agent/spec", "node/agent/state", "node/agent/supervise", "node/agent/volume", "isolate", "offers/mesos", "offers/resource"},
-	"node/agent/checks":         {"offers/listening", "node/agent/loop", "isolate", "offers/mesos"},
+	"node/agent/checks":         {"offers/composelabel", "offers/listening", "node/agent/loop", "isolate", "offers/mesos"},
 	"node/agent/executorstream": {"offers/mesos"},
 	"node/agent/inventory":      {"node/agent/volume", "isolate", "offers/mesos", "offers/resource"},
 	"node/agent/leader":         {"node/agent/loop", "node/agent/state", "offers/protocol"},
@@ -117,7 +117,7 @@ var mayImport = map[string][]string{
 	"node/agent/taskcgroup":     {"node/agent/supervise", "isolate", "telemetry"},
 	"node/agent/verdict":        {"node/agent/spec", "isolate", "offers/mesos", "offers/resource"},
 	"node/agent/traffic":        {"isolate", "offers/mesos"},
-	"node/agent/workload":       {"offers/layerid", "offers/imagepin", "offers/cgrouplabel", "node/agent/checkpoint", "node/agent/checks", "node/agent/inventory", "node/agent/leader", "node/agent/sandbox", "node/agent/spec", "node/agent/state", "node/agent/supervise", "node/agent/verdict", "node/agent/volume", "isolate", "offers/acl", "offers/mesos", "offers/offline", "offers/protocol", "offers/resource"},
+	"node/agent/workload":       {"offers/composelabel", "offers/layerid", "offers/imagepin", "offers/cgrouplabel", "node/agent/checkpoint", "node/agent/checks", "node/agent/inventory", "node/agent/leader", "node/agent/sandbox", "node/agent/spec", "node/agent/state", "node/agent/supervise", "node/agent/verdict", "node/agent/volume", "isolate", "offers/acl", "offers/mesos", "offers/offline", "offers/protocol", "offers/resource"},
 	"node/agent/trash":          {"isolate"},
 	"node/agent/volume":         {"node/agent/trash", "isolate", "offers/acl", "offers/mesos", "offers/resource", "offers/generation"},
 
@@ -165,12 +165,12 @@ var mayImport = map[string][]string{
 	"node/api/masterapi": {"node/users/auth", "node/api/encode", "node/api/files", "node/api/ui", "node/gateway", "node/link", "offers", "telemetry/metrics"},
 	"node/api/ui":        {},
 
-	"node/netmap":                 {},
+	"node/netmap":                 {"offers/composelabel"},
 	"node/network/dns/clusterdns": {"node/network/dns", "node/frameworks/services", "node/link", "node/netmap", "node/peers", "offers/registry", "p2p", "telemetry/metrics"},
 	"node/network/dns/record":     {"node/netmap"},
 	"node/network/subset":         {"node/netmap", "node/network/replica", "node/network/sets", "node/network/rules", "isolate/network/cluster", "p2p/tunnel"},
 	"node/network/dns/nameserver": {"node/network/replica", "node/network/subset", "isolate/network/netns", "node/network/dns/record", "node/network/companion", "node/netmap", "isolate/durable", "isolate/isolatetest"},
-	"node/network/rules":          {"node/netmap", "isolate/network/cluster"},
+	"node/network/rules":          {"offers/composelabel", "node/netmap", "isolate/network/cluster"},
 	"node/network/publish":        {"node/network/companion", "node/netmap", "isolate/durable", "isolate/network/cluster"},
 	"node/network/companion":      {"isolate/durable"},
 
@@ -229,7 +229,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/placement":             {"offers/layerid", "offers/nodestate", "node/netmap/exposed", "offers/imagepin", "offers/pool", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/operation", "offers/protocol", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/generation", "offers/tenant"},
 	"node/frameworks/runner":                {"node/client", "node/recordio", "offers/mesos", "offers/registry"},
 	"node/frameworks/runner/driver":         {"offers/acl", "offers/mesos", "offers/registry"},
-	"node/frameworks/services":              {"offers/layerid", "offers/listening", "offers/imagepin", "offers/pool", "node/frameworks/gatetest", "node/volumes/backups", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "node/netmap", "offers/acl", "offers/mesos", "offers/offline", "offers/registry", "offers/resource", "offers/timers", "offers/generation", "offers/tenant"},
+	"node/frameworks/services":              {"offers/composelabel", "offers/layerid", "offers/listening", "offers/imagepin", "offers/pool", "node/frameworks/gatetest", "node/volumes/backups", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "node/netmap", "offers/acl", "offers/mesos", "offers/offline", "offers/registry", "offers/resource", "offers/timers", "offers/generation", "offers/tenant"},
 	"node/frameworks/services/marathon":     {"node/frameworks/savings", "telemetry/workload", "offers/imagepin", "node/elements", "node/problems", "node/frameworks/apierror", "node/volumes/backups", "node/secrets/catalog", "node/volumes/wire", "node/frameworks/services/mover", "node/frameworks/app", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/services", "node/client", "node/api/listing", "node/netmap", "offers/registry", "offers/resource", "offers/mesos", "offers/acl", "offers/tenant", "node/frameworks/claims"},
 	"node/frameworks/jobs":                  {"node/frameworks/gatetest", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/mesos", "offers/registry", "offers/resource", "offers/timers", "offers/tenant"},
 	"node/frameworks/kubernetes":            {"offers/claim", "offers/pool", "node/frameworks/runner/driver", "offers/acl", "offers/generation", "offers/mesos", "offers/privilege", "offers/registry", "offers/resource"},
@@ -260,7 +260,7 @@ var mayImport = map[string][]string{
 	"cmd/libmesos":     {"node/client", "offers/mesos"},
 	"deploy/bench":     {"telemetry/estimate", "telemetry/workload", "node/fleet/release", "node/client", "node/netmap", "telemetry/replay", "telemetry/profiling", "deploy/bench/sim", "deploy/bench/leadersim", "deploy/bench/fleet", "deploy/bench/podstart", "deploy/bench/regress", "deploy/release", "deploy/bench/versus", "offers/mesos", "deploy/e2e/kubernetes/fixture", "deploy/testbed", "deploy/testbed/hosts", "deploy/e2e/browser"},
 	"deploy/e2e/drift": {"deploy/testbed/hosts", "isolate/reconcile", "isolate/runc/state"},
-	"deploy": {"node/apitypes", "node/frameworks/savings", "node/netmap", "node/fleet/release", "node/fleet/waves", "isolate/reconcile", "node/client", "node/recordio", "offers/mesos", "isolate/isolatetest", "isolate/crash", "isolate/network/netns", "isolate/volume/csi/csitest",
+	"deploy": {"offers/composelabel", "node/apitypes", "node/frameworks/savings", "node/netmap", "node/fleet/release", "node/fleet/waves", "isolate/reconcile", "node/client", "node/recordio", "offers/mesos", "isolate/isolatetest", "isolate/crash", "isolate/network/netns", "isolate/volume/csi/csitest",
 		"node/frameworks/services/marathon", "offers/tenant", "node/images/transfer"}, // for response types, and to predict which node downloads
 }
 
@@ -281,7 +281,8 @@ var pureFolders = []string{
 	"node/secrets/catalog", "node/frameworks/kubernetes", "node/frameworks/kubernetes/object", "offers/tenant",
 	"node/frameworks/kubernetes/networkpolicy", "node/fleet/selector", "node/fleet/waves", "node/fleet/profile", "node/netmap/mapdelay",
 	"node/frameworks/kubernetes/protocol", "node/frameworks/kubernetes/spec", "node/volumes/backups", "node/problems",
-	"telemetry/workload",
+	"telemetry/workload", "node/frameworks/services/instance", "node/frameworks/services/recovery",
+	"node/frameworks/services/volumeops",
 }
 
 // pure lists the packages that pureFolders may import. None of them does I/O, reads a clock or starts a goroutine.

@@ -4,17 +4,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-)
 
-// The labels from which nodes learn the networks of a Compose service or job.
-const (
-	projectLabel = "muster.compose.project"
-	serviceLabel = "muster.compose.service"
-
-	NetworksLabel  = "muster.compose.networks"  // comma-separated names, as Docker would create them, or NoNetwork
-	InternalLabel  = "muster.compose.internal"  // "true" if all of those networks are internal
-	DNSLabel       = "muster.compose.dns"       // comma-separated addresses of name servers
-	AddressesLabel = "muster.compose.addresses" // comma-separated NETWORK=IP
+	"muster/offers/composelabel"
 )
 
 // NoNetwork is the only network of a container with network_mode none. Docker reserves this name.
@@ -54,24 +45,24 @@ func ParseCompose(path string, label func(key string) string) *Compose {
 	}
 	group, name, inGroup := strings.Cut(strings.TrimPrefix(path, "/"), "/")
 	// A subgroup can have its own deployer, who must not become a part of the project.
-	if !inGroup || strings.Contains(name, "/") || value(projectLabel) == "" {
+	if !inGroup || strings.Contains(name, "/") || value(composelabel.Project) == "" {
 		return nil
 	}
-	c := &Compose{Group: "/" + group, Project: value(projectLabel), Service: value(serviceLabel)}
-	if names := value(NetworksLabel); names != "" {
-		c.Internal = value(InternalLabel) == "true"
+	c := &Compose{Group: "/" + group, Project: value(composelabel.Project), Service: value(composelabel.Service)}
+	if names := value(composelabel.Networks); names != "" {
+		c.Internal = value(composelabel.Internal) == "true"
 		for name := range strings.SplitSeq(names, ",") {
 			if len(c.Networks) < MaxNetworks && !slices.Contains(c.Networks, name) {
 				c.Networks = append(c.Networks, name)
 			}
 		}
 	}
-	for text := range strings.SplitSeq(value(DNSLabel), ",") {
+	for text := range strings.SplitSeq(value(composelabel.DNS), ",") {
 		if server, err := netip.ParseAddr(text); err == nil {
 			c.DNS = append(c.DNS, server.Unmap())
 		}
 	}
-	for entry := range strings.SplitSeq(value(AddressesLabel), ",") {
+	for entry := range strings.SplitSeq(value(composelabel.Addresses), ",") {
 		network, text, _ := strings.Cut(entry, "=")
 		if address, err := netip.ParseAddr(text); err == nil && address.Is4() {
 			if c.Addresses == nil {

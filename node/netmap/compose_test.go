@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"muster/offers/composelabel"
 )
 
 func TestParseComposeLimitsNetworks(t *testing.T) {
@@ -14,7 +16,7 @@ func TestParseComposeLimitsNetworks(t *testing.T) {
 	for networks, want := range map[string]int{
 		distinct: MaxNetworks, strings.Repeat("a,", 1000) + "b": 2, strings.Repeat("a", MaxLabelLength+1): 0,
 	} {
-		labels := map[string]string{projectLabel: "shop", NetworksLabel: networks}
+		labels := map[string]string{composelabel.Project: "shop", composelabel.Networks: networks}
 		if c := ParseCompose("/shop/web", func(key string) string { return labels[key] }); len(c.Networks) != want {
 			t.Errorf("%.20s: got %d networks, want %d", networks, len(c.Networks), want)
 		}

@@ -13,6 +13,7 @@ import (
 	"muster/node/netmap"
 	"muster/node/network/rules"
 	"muster/offers/acl"
+	"muster/offers/composelabel"
 	"muster/offers/mesos"
 	"muster/offers/resource"
 )
@@ -49,8 +50,8 @@ func TestComposeContainerDoesNotStartWithUnwantedInternetAccess(t *testing.T) {
 			ContainerID: "container",
 			Info: &mesos.TaskInfo{Labels: &mesos.Labels{Labels: []*mesos.Label{
 				{Key: new("muster.compose.project"), Value: new("shop")},
-				{Key: new(netmap.NetworksLabel), Value: &c.networks},
-				{Key: new(netmap.InternalLabel), Value: &c.internal},
+				{Key: new(composelabel.Networks), Value: &c.networks},
+				{Key: new(composelabel.Internal), Value: &c.internal},
 			}}},
 		})
 		if (err == nil) != c.starts {
@@ -114,7 +115,7 @@ func TestContainerWithNetworksDoesNotStartWithoutItsProject(t *testing.T) {
 			Task:        &mesos.Task{TaskId: &mesos.TaskID{Value: new("shop.report_1")}},
 			ContainerID: "container",
 			Info: &mesos.TaskInfo{Labels: &mesos.Labels{Labels: []*mesos.Label{
-				{Key: new("muster.compose.project"), Value: new("shop")}, {Key: new(netmap.NetworksLabel), Value: new("back")},
+				{Key: new("muster.compose.project"), Value: new("shop")}, {Key: new(composelabel.Networks), Value: new("back")},
 			}}},
 		})
 		if err == nil || !strings.Contains(err.Error(), "networks of the Compose project") {

@@ -3,8 +3,6 @@ package composelabel
 import (
 	"strconv"
 	"time"
-
-	"muster/offers/mesos"
 )
 
 // The keys of the labels that the daemon reads.
@@ -59,10 +57,15 @@ func Parse(labels map[string]string) Options {
 	return o
 }
 
+type label interface {
+	GetKey() string
+	GetValue() string
+}
+
 // OfTask decodes the labels of a task.
-func OfTask(t *mesos.TaskInfo) Options {
+func OfTask[L label](list []L) Options {
 	labels := map[string]string{}
-	for _, l := range t.GetLabels().GetLabels() {
+	for _, l := range list {
 		labels[l.GetKey()] = l.GetValue()
 	}
 	return Parse(labels)

@@ -144,7 +144,7 @@ func (d *deployed) withContainers() *deployed {
 }
 
 // stoppedLabel marks a service or job that has been removed, but is kept for its volumes.
-const stoppedLabel = "muster.compose.stopped"
+const stoppedLabel = composelabel.Stopped
 
 // stopped returns a definition that runs nothing and occupies no port, but keeps the service's volumes.
 func stopped(a *marathon.App) *app.App {

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"muster/cmd/muster/compose/translate"
-	"muster/node/netmap"
+	"muster/offers/composelabel"
 )
 
 func TestNetworkLabelsUpdateAJobWithoutRunningIt(t *testing.T) {
@@ -14,7 +14,7 @@ func TestNetworkLabelsUpdateAJobWithoutRunningIt(t *testing.T) {
 	if err != nil || networksDiffer(unit, nil) {
 		t.Fatalf("a job without networks needs an update, or: %v", err)
 	}
-	labels[netmap.NetworksLabel] = "back"
+	labels[composelabel.Networks] = "back"
 	if after, err := stampJob(unit, nil); err != nil || after != before || !networksDiffer(unit, nil) {
 		t.Errorf("got the digest %s, the labels %v and %v; want %s and the networks", after, labels, err, before)
 	}

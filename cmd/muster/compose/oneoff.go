@@ -9,13 +9,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/node/client"
+	"muster/offers/composelabel"
 )
 
 const (
 	// oneOffLabel marks a copy of a service or job that `run` has created. It holds the suffix of the copy's ID.
-	oneOffLabel = "muster.compose.one-off"
+	oneOffLabel = composelabel.OneOff
 	// replacedLabel marks a stopped service whose definition `run` has replaced, to mount its persistent volume.
-	replacedLabel = "muster.compose.replaced-by"
+	replacedLabel = composelabel.ReplacedBy
 )
 
 // separateOneOffs moves the one-off containers to the field oneOffs. They are deleted without further checks, so a

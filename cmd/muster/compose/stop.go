@@ -30,7 +30,7 @@ import (
 )
 
 // suspendedLabel marks a service that `stop` has scaled to zero. It holds a suspension as JSON.
-const suspendedLabel = "muster.compose.suspended"
+const suspendedLabel = composelabel.Suspended
 
 // suspension holds the fields that `start` restores.
 type suspension struct {

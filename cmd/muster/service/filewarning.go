@@ -10,6 +10,7 @@ import (
 	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
+	"muster/offers/composelabel"
 )
 
 // FileAgents returns the sorted IDs of the agents that store the files of a Compose service's containers, including
@@ -19,8 +20,8 @@ func FileAgents(a *marathon.App) (agents []string) {
 		return nil
 	}
 	var stopped struct{ Agents []string }
-	if a.Instances == 0 && a.Labels["muster.compose.stopped"] != "true" &&
-		json.Unmarshal([]byte(a.Labels["muster.compose.suspended"]), &stopped) == nil {
+	if a.Instances == 0 && a.Labels[composelabel.Stopped] != "true" &&
+		json.Unmarshal([]byte(a.Labels[composelabel.Suspended]), &stopped) == nil {
 		agents = stopped.Agents
 	}
 	for _, e := range a.Exited {

@@ -19,6 +19,7 @@ import (
 	"muster/deploy/e2e"
 	"muster/deploy/testbed/hosts"
 	"muster/node/netmap"
+	"muster/offers/composelabel"
 )
 
 // Workers with partial maps reach everything on the first attempt, and an offline shop keeps its own services.
@@ -95,7 +96,7 @@ func TestWorkersWithPartialMaps_Long(t *testing.T) {
 	member := func(name, network string, at *e2e.Site) peer {
 		p := server(name, at)
 		p.fields = e2e.Object{"id": "/app/" + name, "labels": e2e.Object{
-			"muster.compose.project": "app", "muster.compose.service": name, netmap.NetworksLabel: network,
+			"muster.compose.project": "app", "muster.compose.service": name, composelabel.Networks: network,
 		}}
 		return p
 	}

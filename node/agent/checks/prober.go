@@ -5,12 +5,12 @@ import (
 	"errors"
 	"hash/fnv"
 	"log/slog"
-	"strconv"
 	"time"
 
 	"muster/isolate/check"
 	"muster/isolate/fair"
 	"muster/node/agent/loop"
+	"muster/offers/composelabel"
 	"muster/offers/mesos"
 )
 
@@ -63,7 +63,7 @@ func (p *Prober) Start(c *Checks, framework string, task *mesos.TaskInfo, target
 	for n, h := range HealthChecks(task) {
 		c.passed = append(c.passed, c.healthy != nil && *c.healthy)
 		health := check.NewHealth(h, began, c.healthy)
-		health.Retries = composeRetries(task)
+		health.Retries = composelabel.OfTask(task.GetLabels().GetLabels()).HealthRetries
 		p.probe(ctx, plan(check.HealthSchedule(h, health)), turn(h.GetCommand() != nil), target, target.HealthProbe(h), func(s *mesos.CheckStatusInfo, err error) {
 			v, news := health.Observe(time.Now(), s, err)
 			switch {
@@ -102,16 +102,6 @@ func (p *Prober) Start(c *Checks, framework string, task *mesos.TaskInfo, target
 			}
 		})
 	}
-}
-
-// composeRetries returns the healthcheck.retries of a Compose service's task, or 0.
-func composeRetries(task *mesos.TaskInfo) uint32 {
-	for _, l := range task.GetLabels().GetLabels() {
-		if n, err := strconv.ParseUint(l.GetValue(), 10, 32); l.GetKey() == "muster.compose.retries" && err == nil {
-			return uint32(n)
-		}
-	}
-	return 0
 }
 
 // probe runs a check according to plan until ctx is canceled. Failures while the target was frozen are ignored.

@@ -20,6 +20,7 @@ import (
 	"muster/node/agent/supervise"
 	"muster/node/agent/verdict"
 	"muster/node/agent/volume"
+	"muster/offers/composelabel"
 	"muster/offers/mesos"
 	"muster/offers/offline"
 	"muster/offers/protocol"
@@ -85,17 +86,8 @@ func (t *Task) ContainerID() isolate.ID { return isolate.ID(t.Launch.GetContaine
 
 // SupervisorHandle returns the handle by which the supervisor knows the task's container.
 func (t *Task) SupervisorHandle() supervise.Container {
-	return supervise.Container{ID: t.ContainerID(), Owner: t.Framework.ID, SignalMainOnly: t.fromCompose()}
-}
-
-// fromCompose reports whether t belongs to a Compose project, and therefore expects to be stopped as Docker would.
-func (t *Task) fromCompose() bool {
-	for _, l := range t.Info().GetLabels().GetLabels() {
-		if l.GetKey() == "muster.compose.project" {
-			return true
-		}
-	}
-	return false
+	mainOnly := composelabel.OfTask(t.Info().GetLabels().GetLabels()).SignalMainOnly
+	return supervise.Container{ID: t.ContainerID(), Owner: t.Framework.ID, SignalMainOnly: mainOnly}
 }
 
 // ContainerPath returns the ID of t's container, prefixed with the IDs of its parents.

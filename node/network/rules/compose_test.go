@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"muster/node/netmap"
+	"muster/offers/composelabel"
 )
 
 func TestComposeNetworksSeparateContainersOfOneProject(t *testing.T) {
@@ -47,7 +48,7 @@ func TestFixedAddressesApplyWithinAProjectAndNetwork(t *testing.T) {
 	} {
 		s, labels := service(row[0], fmt.Sprint("10.214.0.", i)), map[string]string{
 			"muster.compose.project": "shop", "muster.compose.service": row[1],
-			netmap.NetworksLabel: "back", netmap.AddressesLabel: row[2],
+			composelabel.Networks: "back", composelabel.Addresses: row[2],
 		}
 		s.Compose, m.Services[s.Name] = netmap.ParseCompose(s.ID, func(key string) string { return labels[key] }), s
 	}

@@ -11,13 +11,14 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"muster/node/frameworks/app"
+	"muster/offers/composelabel"
 )
 
 // autohealLabel requests that unhealthy containers be replaced. Docker users set it for a sidecar with that name.
 const autohealLabel = "autoheal"
 
 // retriesLabel passes healthcheck.retries to the agent. Unlike a field of the check, adding it restarts nothing.
-const retriesLabel = "muster.compose.retries"
+const retriesLabel = composelabel.Retries
 
 // takeHealthCheck translates the key healthcheck. Each value that is unset or zero comes from the image.
 // Moby: daemon/commit.go, merge.

@@ -6,10 +6,11 @@ import (
 	"strings"
 
 	"muster/node/netmap"
+	"muster/offers/composelabel"
 )
 
 // NetworkLabels lists the labels that configure a unit's networks. Nodes apply a change to running services.
-var NetworkLabels = []string{netmap.NetworksLabel, netmap.InternalLabel, netmap.DNSLabel, netmap.AddressesLabel}
+var NetworkLabels = []string{composelabel.Networks, composelabel.Internal, composelabel.DNS, composelabel.Addresses}
 
 // networkName returns the name that Docker gives a network. Projects share the networks that have the same name.
 func (t *translator) networkName(key string) string {
@@ -37,11 +38,11 @@ func (s *service) joinNetworks() {
 		if strings.Contains(name, ",") {
 			s.fail("networks."+key+".name", "%q must not contain a comma", name)
 		}
-		s.addToLabel(netmap.NetworksLabel, name)
+		s.addToLabel(composelabel.Networks, name)
 		s.takeFixedAddress(key)
 		internal = internal && s.Project.Networks[key].Internal
 	}
-	if length := len(s.labels[netmap.NetworksLabel]); length > netmap.MaxLabelLength {
+	if length := len(s.labels[composelabel.Networks]); length > netmap.MaxLabelLength {
 		s.failAt("networks", "the names have %d characters together: use at most %d", length, netmap.MaxLabelLength)
 	}
 	if len(s.networks) > netmap.MaxNetworks {
@@ -50,7 +51,7 @@ func (s *service) joinNetworks() {
 	if !internal {
 		return
 	}
-	if s.labels[netmap.InternalLabel] = "true"; len(s.config.Ports) > 0 {
+	if s.labels[composelabel.Internal] = "true"; len(s.config.Ports) > 0 {
 		s.warnAt("ports", "are published, although Docker ignores them if all of a service's networks are internal")
 	}
 }
@@ -66,13 +67,13 @@ func (s *service) takeFixedAddress(network string) {
 		s.failAt(key, "%q is not an IPv4 address", text)
 		return
 	}
-	s.addToLabel(netmap.AddressesLabel, s.networkName(network)+"="+text)
+	s.addToLabel(composelabel.Addresses, s.networkName(network)+"="+text)
 	s.warnAt(key, "the project's containers can connect to %s, but the container's interface has another address", text)
 }
 
 // disconnect applies network_mode none.
 func (s *service) disconnect() {
-	if s.labels[netmap.NetworksLabel] = netmap.NoNetwork; len(take(&s.config.Ports)) > 0 {
+	if s.labels[composelabel.Networks] = netmap.NoNetwork; len(take(&s.config.Ports)) > 0 {
 		s.warnAt("ports", "has no effect with network_mode none, as in Docker")
 	}
 }
@@ -81,9 +82,9 @@ func (s *service) disconnect() {
 // still resolve. A container that needs no such names queries them directly, which earlier releases support too.
 func (s *service) takeNameServers() {
 	servers := take(&s.config.DNS)
-	direct := s.labels[netmap.NetworksLabel] == ""
+	direct := s.labels[composelabel.Networks] == ""
 	if deployed, exists := s.Deployed[s.ID]; exists { // switching would restart the service
-		direct = deployed.Labels[netmap.DNSLabel] == ""
+		direct = deployed.Labels[composelabel.DNS] == ""
 	}
 	switch {
 	case len(servers) == 0:
@@ -96,7 +97,7 @@ func (s *service) takeNameServers() {
 			if _, err := netip.ParseAddr(server); err != nil {
 				s.failAt("dns", "%q is not an IP address", server)
 			} else {
-				s.addToLabel(netmap.DNSLabel, server)
+				s.addToLabel(composelabel.DNS, server)
 			}
 		}
 	}

@@ -9,12 +9,13 @@ import (
 	"muster/cmd/muster/compose/allow"
 	"muster/cmd/muster/compose/storage"
 	"muster/node/frameworks/app"
+	"muster/offers/composelabel"
 )
 
 // Labels of the services and jobs of a project.
 const (
-	ProjectLabel = "muster.compose.project"
-	ServiceLabel = "muster.compose.service" // the name in the Compose file
+	ProjectLabel = composelabel.Project
+	ServiceLabel = composelabel.Service     // the name in the Compose file
 	VolumesLabel = "muster.compose.volumes" // comma-separated NAME=SCOPE
 	ItemsLabel   = "muster.compose.items"   // comma-separated KIND:NAME of the secrets and configs that Compose stores
 	NodeLabel    = "muster.compose.node"    // host name of the node with the shared volumes and host paths
