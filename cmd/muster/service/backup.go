@@ -16,15 +16,14 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
 	"muster/node/frameworks/app"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/frameworks/services/volumeops"
 	"muster/node/volumes/archive"
 	"muster/node/volumes/wire"
 )
@@ -227,7 +226,7 @@ func restoreCommand() *cobra.Command {
 				return err
 			}
 			warnOfGroupVolumes(c, nodes, args[0])
-			r := marathon.MoveRequest{Kind: services.Restore, Service: args[0], From: remote, Secret: secret}
+			r := marathon.MoveRequest{Kind: volumeops.Restore, Service: args[0], From: remote, Secret: secret}
 			var upload uploader
 			if file != "" {
 				archive, err := openArchive(c, file)

@@ -18,8 +18,8 @@ import (
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/app"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/frameworks/services/volumeops"
 )
 
 // moveFlags are the flags that `service move` and `volume restore` share.
@@ -211,7 +211,7 @@ func confirmMoves(c *cobra.Command, nodes *client.Client, moves []marathon.Move)
 }
 
 func cancelMoves(c *cobra.Command, nodes *client.Client, moves []marathon.Move) error {
-	switched := func(m marathon.Move) bool { return m.Phase == services.Switched }
+	switched := func(m marathon.Move) bool { return m.Phase == volumeops.Switched }
 	if open := slices.DeleteFunc(slices.Clone(moves), switched); len(open) > 0 {
 		moves = open
 	}
@@ -237,7 +237,7 @@ func (f *moveFlags) revertMove(c *cobra.Command, nodes *client.Client, moves []m
 	if err := nodes.SendJSON(c.Context(), http.MethodPost, movePath(m)+"/revert", nil, nil); err != nil {
 		return err
 	}
-	m.Phase, m.Reverting = services.Copying, true
+	m.Phase, m.Reverting = volumeops.Copying, true
 	return f.finish(c, nodes, m, nil)
 }
 
@@ -250,18 +250,18 @@ func describeMove(m marathon.Move) string {
 	name := instanceName(m)
 	var text string
 	switch {
-	case m.Phase == services.Failed:
+	case m.Phase == volumeops.Failed:
 		return fmt.Sprintf("the %s of %s failed, and it keeps its volumes: %s", m.Kind, name, m.Error)
 	case m.Reverting:
 		return fmt.Sprintf("%s is going back to %s: %s", name, m.FromHost, describeStep(m))
-	case m.Active() && m.Kind == services.Restore:
+	case m.Active() && m.Kind == volumeops.Restore:
 		return fmt.Sprintf("%s is being restored on %s: %s", name, m.Host, describeStep(m))
 	case m.Active():
 		return fmt.Sprintf("%s is moving from %s to %s: %s", name, m.FromHost, m.Host, describeStep(m))
-	case m.Kind == services.Restore:
+	case m.Kind == volumeops.Restore:
 		text = fmt.Sprintf("%s was restored on %s from %s, taken at %s", name, m.Host,
 			cmp.Or(m.Transfer.Archive, "a file"), m.Transfer.BackupTime.Local().Format(time.DateTime))
-	case m.Kind == services.Revert:
+	case m.Kind == volumeops.Revert:
 		text = fmt.Sprintf("%s went back to %s", name, m.Host)
 	default:
 		text = fmt.Sprintf("%s moved to %s", name, m.Host)
@@ -281,17 +281,17 @@ func describeMove(m marathon.Move) string {
 func describeStep(m marathon.Move) string {
 	var text string
 	switch {
-	case m.Phase == services.Reserving:
+	case m.Phase == volumeops.Reserving:
 		text = "waiting for resources"
 	case m.AwaitsUpload:
 		text = "waiting for `muster volume restore` to upload the file"
-	case m.Phase == services.Copying:
+	case m.Phase == volumeops.Copying:
 		text = cmp.Or(describeProgress(m.Progress), "connecting")
-	case m.Phase == services.Ready:
+	case m.Phase == volumeops.Ready:
 		text = "waiting to stop the instance"
-	case m.Phase == services.Stopping:
+	case m.Phase == volumeops.Stopping:
 		text = "stopping the instance"
-	case m.Kind == services.Relocation && !m.Reverting:
+	case m.Kind == volumeops.Relocation && !m.Reverting:
 		text = "copying and verifying the last changes"
 	default:
 		text = "checking that the instance has stopped"

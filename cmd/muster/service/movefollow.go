@@ -10,13 +10,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/frameworks/services/volumeops"
 	"muster/node/volumes/wire"
 )
 
@@ -95,9 +95,9 @@ func followMove(
 		}
 		wasReverting, switchedBefore := m.Reverting, m.Finished
 		switch m = moves[at]; {
-		case m.Phase == services.Failed, !m.Active() && wasReverting && m.Finished.Equal(switchedBefore):
+		case m.Phase == volumeops.Failed, !m.Active() && wasReverting && m.Finished.Equal(switchedBefore):
 			return true, errors.New(describeMove(m))
-		case !m.Active(), untilCopied && m.Phase != services.Reserving && m.Phase != services.Copying:
+		case !m.Active(), untilCopied && m.Phase != volumeops.Reserving && m.Phase != volumeops.Copying:
 			return true, nil
 		case m.AwaitsUpload && upload != nil:
 			if m.Error != "" {

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/node/client"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/frameworks/services/volumeops"
 )
 
 const maxStartAttempts = 4 // each one waits for an election
@@ -49,13 +49,13 @@ func startMove(c *cobra.Command, nodes *client.Client, r marathon.MoveRequest) (
 // if the request has to be repeated.
 func findRequestedMove(r marathon.MoveRequest, before, now []marathon.Move) (marathon.Move, error) {
 	for _, m := range now {
-		if m.Kind != cmp.Or(r.Kind, services.Relocation) || m.Reverting || r.Index != nil && m.Index != *r.Index ||
+		if m.Kind != cmp.Or(r.Kind, volumeops.Relocation) || m.Reverting || r.Index != nil && m.Index != *r.Index ||
 			r.AgentID != "" && m.AgentID != r.AgentID {
 			continue
 		}
 		switch at := slices.IndexFunc(before, func(old marathon.Move) bool { return old.ID == m.ID }); {
 		case at >= 0 && !before[at].Active():
-		case m.Kind == services.Relocation, at < 0 && r.Upload == "":
+		case m.Kind == volumeops.Relocation, at < 0 && r.Upload == "":
 			return m, nil
 		case !m.Active(): // it may have read another backup
 			return marathon.Move{}, fmt.Errorf("the leader's response was lost, and a restore has finished since: %s; "+

@@ -7,6 +7,7 @@ import (
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/kubernetes/clusters"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/recovery"
 	"muster/node/images"
 	"muster/node/volumes/csi"
 	"muster/offers/registry"
@@ -25,7 +26,7 @@ func holdOperations(state *registry.State, now time.Time) error {
 	}
 	for _, name := range volumes {
 		what := "delete the CSI volume " + name
-		held = append(held, services.HeldOperation{Kind: csi.HeldDeletion, Target: name, What: what})
+		held = append(held, recovery.HeldOperation{Kind: csi.HeldDeletion, Target: name, What: what})
 	}
 	machines, err := holdMaintenance(state, now)
 	if err != nil {
@@ -39,7 +40,7 @@ func holdOperations(state *registry.State, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	held = append(slices.Concat(held, machines, drains), services.HeldOperation{Kind: services.LaterPushes})
+	held = append(slices.Concat(held, machines, drains), recovery.HeldOperation{Kind: recovery.LaterPushes})
 	serviceWrites, err := services.Recover(now, state, held)
 	if err != nil {
 		return err

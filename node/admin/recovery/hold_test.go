@@ -10,6 +10,7 @@ import (
 	"muster/node/config"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/recovery"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
@@ -91,7 +92,7 @@ func TestRestoreHoldsStoredMovesAndDeletions(t *testing.T) {
 }
 
 func TestRecoveryWarnsAboutLaterPushes(t *testing.T) {
-	if recoverAndDiscard(t, registry.NewState(), services.LaterPushes, "muster image push")[0].Open() {
+	if recoverAndDiscard(t, registry.NewState(), recovery.LaterPushes, "muster image push")[0].Open() {
 		t.Error("the notice counts as an open difference")
 	}
 }

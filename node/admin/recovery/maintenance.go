@@ -6,14 +6,14 @@ import (
 	"time"
 
 	"muster/node/frameworks/runner/driver"
-	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/recovery"
 	"muster/offers/mesos"
 	"muster/offers/registry"
 )
 
 // holdMaintenance returns to service the machines that are down or inside their maintenance window. Their maintenance
 // may have finished since the state was saved. Other windows stay in the schedule.
-func holdMaintenance(state *registry.State, now time.Time) (held []services.HeldOperation, err error) {
+func holdMaintenance(state *registry.State, now time.Time) (held []recovery.HeldOperation, err error) {
 	for _, w := range state.MaintenanceSchedule().GetWindows() {
 		for _, id := range w.GetMachineIds() {
 			ids := []*mesos.MachineID{id}
@@ -33,14 +33,14 @@ func holdMaintenance(state *registry.State, now time.Time) (held []services.Held
 			}
 			name := strings.TrimSuffix(id.GetHostname()+"/"+id.GetIp(), "/")
 			what := "stop the tasks on " + name + " for maintenance"
-			held = append(held, services.HeldOperation{Kind: services.HeldMaintenance, Target: name, What: what})
+			held = append(held, recovery.HeldOperation{Kind: recovery.HeldMaintenance, Target: name, What: what})
 		}
 	}
 	return held, nil
 }
 
 // holdDrains reactivates the agents that are draining or drained. They may run new tasks by now.
-func holdDrains(state *registry.State) (held []services.HeldOperation, err error) {
+func holdDrains(state *registry.State) (held []recovery.HeldOperation, err error) {
 	for _, a := range slices.Clone(state.Agents()) {
 		if a.GetDrainInfo() == nil || a.GetStatus() == registry.Agent_GONE {
 			continue
@@ -57,7 +57,7 @@ func holdDrains(state *registry.State) (held []services.HeldOperation, err error
 			return nil, err
 		}
 		what := "drain the agent " + id.GetValue() + " on " + a.GetInfo().GetHostname()
-		held = append(held, services.HeldOperation{Kind: services.HeldDrain, Target: id.GetValue(), What: what})
+		held = append(held, recovery.HeldOperation{Kind: recovery.HeldDrain, Target: id.GetValue(), What: what})
 	}
 	return held, nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/recovery"
 	"muster/offers/mesos"
 	"muster/offers/mesos/maintenance"
 	"muster/offers/registry"
@@ -65,7 +66,7 @@ func TestRecoveryHoldsMaintenanceThatHasBegun(t *testing.T) {
 	start := &registry.StartMaintenance{Machines: windows[0].MachineIds}
 	mustApply(t, state, &registry.Op{Op: &registry.Op_StartMaintenance{StartMaintenance: start}})
 
-	recoverAndDiscard(t, state, services.HeldMaintenance, "start down`", "start due`")
+	recoverAndDiscard(t, state, recovery.HeldMaintenance, "start down`", "start due`")
 	left := state.MaintenanceSchedule().GetWindows()
 	if state.IsHostDown("down", "") || len(left) != 1 || left[0].MachineIds[0].GetHostname() != "later" {
 		t.Errorf("%v are down and %v are scheduled, want only the future window", state.MachinesDown(), left)
@@ -82,7 +83,7 @@ func TestRecoveryHoldsDrains(t *testing.T) {
 			drained := &registry.MarkAgentDrained{AgentId: id}
 			mustApply(t, state, &registry.Op{Op: &registry.Op_MarkAgentDrained{MarkAgentDrained: drained}})
 		}
-		recoverAndDiscard(t, state, services.HeldDrain, "drain a`")
+		recoverAndDiscard(t, state, recovery.HeldDrain, "drain a`")
 		if a := state.Agent("a"); a.GetDrainInfo() != nil || a.GetDeactivated() {
 			t.Errorf("the agent is still out of service: %v", a)
 		}

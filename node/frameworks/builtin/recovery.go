@@ -12,6 +12,7 @@ import (
 	"muster/node/frameworks/kubernetes/clusters"
 	"muster/node/frameworks/runner"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/recovery"
 	"muster/node/images"
 	"muster/node/leader"
 	"muster/node/volumes/csi"
@@ -29,7 +30,7 @@ func (b *Schedulers) serveDifferences(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, leader.Errorf(http.StatusServiceUnavailable, "list the pushed images: %w", err)
 	}
-	notice := slices.IndexFunc(all, func(d services.Difference) bool { return d.Kind == services.LaterPushes })
+	notice := slices.IndexFunc(all, func(d services.Difference) bool { return d.Kind == recovery.LaterPushes })
 	if names := b.cfg.Images.LaterPushes(); notice >= 0 && len(names) > 0 {
 		all[notice].What += "; the nodes have reported " + strings.Join(names, ", ")
 	}
@@ -81,7 +82,7 @@ func (b *Schedulers) resolveDifference(ctx context.Context, id string, confirm b
 
 // resumeDeletion executes a held operation of Kubernetes or CSI. It does nothing for other differences.
 func (b *Schedulers) resumeDeletion(ctx context.Context, id string) error {
-	var held services.HeldOperation
+	var held recovery.HeldOperation
 	if err := b.Services.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
 		confirmable := func(d services.Difference) bool { return d.ID == id && d.Confirm != "" }
 		for _, h := range s.HeldOperations() {

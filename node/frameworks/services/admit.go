@@ -17,7 +17,7 @@ import (
 // The argument c holds the requested services with their versions and service ports. For an unchanged service, c holds
 // the current definition. The Scheduler's groups already reflect the change.
 func (s *Scheduler) admit(c Change, u Update) error {
-	if err := s.checkServiceCycles(c); err != nil {
+	if err := s.namespace.checkServiceCycles(c); err != nil {
 		return err
 	}
 	for _, id := range slices.Sorted(maps.Keys(c)) {
@@ -28,13 +28,13 @@ func (s *Scheduler) admit(c Change, u Update) error {
 			return err
 		}
 	}
-	if err := s.checkPublishConflicts(c); err != nil {
+	if err := s.namespace.checkPublishConflicts(c); err != nil {
 		return err
 	}
-	if err := s.checkKubernetesConflicts(c); err != nil {
+	if err := s.namespace.checkKubernetesConflicts(c); err != nil {
 		return err
 	}
-	return s.checkExposeConflicts(c)
+	return s.namespace.checkExposeConflicts(c)
 }
 
 // admitService validates one new definition. The argument sv is the existing service, or nil for a new service. An
@@ -45,7 +45,8 @@ func (s *Scheduler) admitService(sv *Service, next *app.App, u Update) error {
 	}
 	if sv != nil && sv.App != nil && sv.App != sv.placeholder {
 		scaled := *sv.App
-		if scaled.Instances = min(scaled.Instances, next.Instances); scaled.Equal(next) &&
+		scaled.Instances = min(scaled.Instances, next.Instances)
+		if scaled.Equal(next) &&
 			scaled.VersionInfo.LastConfigChange == next.VersionInfo.LastConfigChange {
 			return nil
 		}
@@ -56,10 +57,10 @@ func (s *Scheduler) admitService(sv *Service, next *app.App, u Update) error {
 	if err := s.policy.Validate(next); err != nil || sv == nil {
 		return err
 	}
-	if err := s.checkAgentFormats(sv, next); err != nil {
+	if err := sv.checkAgentFormats(next); err != nil {
 		return err
 	}
-	return cmp.Or(sv.checkVolumeChange(next, u.Force), sv.checkWavesApply(next, u), s.checkQuotaGrowth(sv, next))
+	return cmp.Or(sv.checkVolumeChange(next, u.Force), sv.checkWavesApply(next, u), s.quotas.checkQuotaGrowth(sv, next))
 }
 
 // checkWavesApply rejects an update that asks for waves, but would restart the instances on all nodes. A rollback
@@ -86,12 +87,12 @@ func invalid(path, format string, args ...any) error {
 
 // withGroupRole returns the definition with its role set to the role that its top-level group enforces. A service that
 // existed before the group began to enforce a role may keep its own role. Marathon: util/RoleSettings.scala.
-func (s *Scheduler) withGroupRole(next *app.App) (*app.App, error) {
+func (ns *namespace) withGroupRole(next *app.App) (*app.App, error) {
 	top, _, nested := strings.Cut(strings.TrimPrefix(next.ID, "/"), "/")
-	if !nested || !s.groups["/"+top].EnforceRole || next.Role == top {
+	if !nested || !ns.groups["/"+top].EnforceRole || next.Role == top {
 		return next, nil
 	}
-	if before := s.App(next.ID); before != nil && before.Role == next.Role {
+	if before := ns.App(next.ID); before != nil && before.Role == next.Role {
 		return next, nil
 	}
 	if isDefault := next.Role == "*" || next.IsResident() && next.Role == app.ResidentRole; !isDefault {
@@ -100,4 +101,46 @@ func (s *Scheduler) withGroupRole(next *app.App) (*app.App, error) {
 	out := *next
 	out.Role = top
 	return &out, nil
+}
+
+// checkAgentFormats rejects an update that needs a newer release on a node that an instance cannot leave. The update
+// would stop that instance, and could not start it again.
+func (sv *Service) checkAgentFormats(next *app.App) error {
+	need := sv.policy.RequiredAgentFormat(next)
+	if sv.App == nil || need.Format <= sv.policy.RequiredAgentFormat(sv.App).Format {
+		return nil
+	}
+	var hosts []string
+	for _, i := range sv.Instances {
+		pinned := i.Resident() || next.Replication == app.Global
+		if pinned && !i.Dormant && i.Unreachable.IsZero() && !sv.policy.AgentSupports(i.Agent, need.Format) {
+			hosts = append(hosts, i.Host)
+		}
+	}
+	if len(hosts) == 0 {
+		return nil
+	}
+	return invalid("/", "an instance must stay on %s, whose version of muster lacks %s: upgrade that node first",
+		slices.Min(hosts), need.Field)
+}
+
+// resolve fills in the cluster-dependent defaults of each definition in c. It modifies c in place.
+func (ns *namespace) resolve(c Change) error {
+	added := ns.addedBy(c)
+	exists := func(id string) bool {
+		_, isGroup := ns.Group(id)
+		return isGroup || ns.defined(c, id) || added.children[id] != nil
+	}
+	for _, id := range slices.Sorted(maps.Keys(c)) {
+		if c[id] == nil {
+			continue
+		}
+		cluster := app.ResolveContext{Previous: ns.App(id), Exists: exists, DefaultNetwork: ns.policy.DefaultNetwork}
+		resolved, err := c[id].Resolve(cluster)
+		if err != nil {
+			return err
+		}
+		c[id] = resolved
+	}
+	return nil
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/services/instance"
+	"muster/node/frameworks/services/recovery"
 	"muster/offers/imagepin"
 )
 
@@ -14,22 +16,23 @@ import (
 // restart with the recovered digest.
 
 // indexOfSighting returns the index that runs on a sighting's data, or noIndex.
-func (s *Scheduler) indexOfSighting(f *sighting) int {
-	if i := s.instance(f.ID()); i != nil {
+func (rec *recoverer) indexOfSighting(f *recovery.Sighting) int {
+	if i := rec.instance(f.ID()); i != nil {
 		return i.Index
-	} else if f.Adopted && !f.resident() { // its replacement mounts the same host paths
+	} else if f.Adopted && !f.Resident() { // its replacement mounts the same host paths
 		return f.Index
 	}
-	return noIndex
+	return instance.NoIndex
 }
 
 // imageConflicts returns the sightings whose next launch could downgrade their image.
-func (s *Scheduler) imageConflicts(sv *Service) (out []*sighting) {
-	if s.recovery == nil || sv.Active == nil || !hasWritableVolume(sv.Active) {
+func (rec *recoverer) imageConflicts(sv *Service) (out []*recovery.Sighting) {
+	if rec.current == nil || sv.Active == nil || !hasWritableVolume(sv.Active) {
 		return nil
 	}
-	for _, f := range s.recovery.sightings[sv.id] {
-		if index := s.indexOfSighting(f); f.CheckImages && index != noIndex && s.mayDowngrade(sv, index, f.Images) {
+	for _, f := range rec.current.Sightings[sv.id] {
+		index := rec.indexOfSighting(f)
+		if f.CheckImages && index != instance.NoIndex && rec.mayDowngrade(sv, index, f.Images) {
 			out = append(out, f)
 		}
 	}
@@ -38,11 +41,11 @@ func (s *Scheduler) imageConflicts(sv *Service) (out []*sighting) {
 
 // mayDowngrade reports whether an index would get an image that it has not reported, and that has not been resolved
 // since the recovery.
-func (s *Scheduler) mayDowngrade(sv *Service, index int, reported imagepin.Pins) bool {
+func (rec *recoverer) mayDowngrade(sv *Service, index int, reported imagepin.Pins) bool {
 	a := sv.definitionFor(index)
 	for name := range pinnableTags(a) {
 		digest := sv.pinsOf(a).Find(name).Digest
-		if digest != reported.Find(name).Digest && (digest == "" || s.isRecoveredDigest(sv, name, digest)) {
+		if digest != reported.Find(name).Digest && (digest == "" || rec.isRecoveredDigest(sv, name, digest)) {
 			return true
 		}
 	}
@@ -57,21 +60,23 @@ func (sv *Service) ranOtherImage(i *Instance, reported imagepin.Pins) bool {
 	})
 }
 
-func (s *Scheduler) isRecoveredDigest(sv *Service, name, digest string) bool {
+func (rec *recoverer) isRecoveredDigest(sv *Service, name, digest string) bool {
 	for n, v := range sv.versions {
-		if v.VersionInfo.LastConfigChange <= s.recovery.Version && sv.marks[n].Images.Find(name).Digest == digest {
+		if v.VersionInfo.LastConfigChange <= rec.current.Version && sv.marks[n].Images.Find(name).Digest == digest {
 			return true
 		}
 	}
 	return false
 }
 
-func (s *Scheduler) hasImageConflict(sv *Service, index int) bool {
-	return slices.ContainsFunc(s.imageConflicts(sv), func(f *sighting) bool { return s.indexOfSighting(f) == index })
+func (rec *recoverer) hasImageConflict(sv *Service, index int) bool {
+	return slices.ContainsFunc(rec.imageConflicts(sv), func(f *recovery.Sighting) bool {
+		return rec.indexOfSighting(f) == index
+	})
 }
 
 // commonImages returns the pins on which all sightings with pins agree, provided that they are for a definition's tags.
-func commonImages(a *app.App, sightings []*sighting) (pins imagepin.Pins) {
+func commonImages(a *app.App, sightings []*recovery.Sighting) (pins imagepin.Pins) {
 	for _, f := range sightings {
 		if len(pins) == 0 {
 			pins = f.Images
@@ -88,42 +93,42 @@ func commonImages(a *app.App, sightings []*sighting) (pins imagepin.Pins) {
 
 // adoptImages pins the digests that all instances report. Confined nodes are not sufficient: their proofs cover task
 // labels, but do not show that a task is the latest one.
-func (s *Scheduler) adoptImages(sv *Service) {
-	conflicts := s.imageConflicts(sv)
-	if len(conflicts) == 0 || !s.pinsImages() {
+func (rec *recoverer) adoptImages(sv *Service) {
+	conflicts := rec.imageConflicts(sv)
+	if len(conflicts) == 0 || !rec.images.pinsImages() {
 		return
 	}
 	trusted := false
 	for _, i := range sv.Instances {
-		f := s.sightingOf(i.ID())
+		f := rec.current.SightingOf(i.ID())
 		if !slices.Contains(conflicts, f) || len(f.Images) == 0 || i.Config != sv.App.VersionInfo.LastConfigChange {
 			return
 		}
-		trusted = trusted || s.policy.IsConfined == nil || !s.policy.IsConfined(f.Peer)
+		trusted = trusted || rec.policy.IsConfined == nil || !rec.policy.IsConfined(f.Peer)
 	}
 	if trusted {
 		for _, pin := range commonImages(sv.App, conflicts) {
-			s.storePin(sv, sv.App, pin)
+			sv.storePin(sv.App, pin)
 		}
 	}
 }
 
 // acceptImages stops checking the images of an index.
-func (s *Scheduler) acceptImages(sv *Service, index int) {
-	if s.recovery == nil {
+func (rec *recoverer) acceptImages(sv *Service, index int) {
+	if rec.current == nil {
 		return
 	}
-	all := s.recovery.sightings[sv.id]
+	all := rec.current.Sightings[sv.id]
 	for _, id := range slices.Sorted(maps.Keys(all)) {
-		if f := all[id]; f.CheckImages && s.indexOfSighting(f) == index {
+		if f := all[id]; f.CheckImages && rec.indexOfSighting(f) == index {
 			f.CheckImages = false
-			s.write(sightingKeys+id, f)
+			rec.write(sightingKeys+id, f)
 		}
 	}
 }
 
-func (s *Scheduler) describeImageConflicts(sv *Service) []Difference {
-	conflicts := s.imageConflicts(sv)
+func (rec *recoverer) describeImageConflicts(sv *Service) []Difference {
+	conflicts := rec.imageConflicts(sv)
 	if len(conflicts) == 0 {
 		return nil
 	}
@@ -132,10 +137,10 @@ func (s *Scheduler) describeImageConflicts(sv *Service) []Difference {
 	d.Remedy = "if it has, run the service's current file, or `muster service restart --pull " + sv.id + "`"
 	d.Discard, d.discard = "use the stored image, although it may be older than the data", func(time.Time) {
 		for _, f := range conflicts {
-			s.acceptImages(sv, s.indexOfSighting(f))
+			rec.acceptImages(sv, rec.indexOfSighting(f))
 		}
 	}
-	if pins := commonImages(sv.Active, conflicts); len(pins) > 0 && s.pinsImages() {
+	if pins := commonImages(sv.Active, conflicts); len(pins) > 0 && rec.images.pinsImages() {
 		var names []string
 		for _, pin := range pins {
 			names = append(names, fmt.Sprintf("%s@%.80s", pin.Name, pin.Digest))
@@ -143,12 +148,13 @@ func (s *Scheduler) describeImageConflicts(sv *Service) []Difference {
 		d.Confirm, d.confirm = "use the reported "+listNames(names)+" for all instances", func(time.Time) error {
 			for _, pin := range pins {
 				stored := sv.pinsOf(sv.Active).Find(pin.Name)
-				if s.storePin(sv, sv.Active, pin); stored.Name != "" && sv.pinsOf(sv.App).Find(pin.Name) == stored {
-					s.storePin(sv, sv.App, pin) // a pending update has inherited the stored digest
+				sv.storePin(sv.Active, pin)
+				if stored.Name != "" && sv.pinsOf(sv.App).Find(pin.Name) == stored {
+					sv.storePin(sv.App, pin) // a pending update has inherited the stored digest
 				}
 			}
-			for _, f := range slices.Concat(conflicts, s.imageConflicts(sv)) {
-				s.acceptImages(sv, s.indexOfSighting(f))
+			for _, f := range slices.Concat(conflicts, rec.imageConflicts(sv)) {
+				rec.acceptImages(sv, rec.indexOfSighting(f))
 			}
 			return nil
 		}

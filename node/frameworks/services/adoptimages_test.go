@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services/instance"
+	"muster/node/frameworks/services/recovery"
 	"muster/offers/imagepin"
 )
 
@@ -24,7 +26,7 @@ func (w *pinWorld) recoverAgain(pin imagepin.Pin, confined bool) *pinWorld {
 		Peer: "a", Node: placement.Node{Agent: "agent-a", Host: "a"},
 		Instances: []*placement.ReportedInstance{{
 			Reservation: placement.Reservation{Instance: id}, Tasks: []string{placement.TaskID(id, 2)}, Incarnation: 2,
-			Framework: w.s.recovery.Framework, Running: true, Images: imagepin.Pins{pin}.Resolved(),
+			Framework: w.s.recoverer.current.Framework, Running: true, Images: imagepin.Pins{pin}.Resolved(),
 		}},
 	})
 	w.s.Tick(w.now)
@@ -36,7 +38,7 @@ func (w *pinWorld) recoverAgain(pin imagepin.Pin, confined bool) *pinWorld {
 func (w *pinWorld) expectNext(want string) {
 	w.t.Helper()
 	sv, got := w.s.services["/web"], ""
-	if !w.s.refuseForRecovery(w.now, sv, 0, "agent-a", "a") {
+	if !w.s.recoverer.refuseForRecovery(w.now, sv, 0, "agent-a", "a") {
 		got = sv.pinsOf(sv.Active).Find("web:prod").Digest
 	}
 	listed := slices.ContainsFunc(w.s.Differences(nil), func(d Difference) bool { return d.Kind == ImageConflict })
@@ -70,7 +72,7 @@ func TestWorkersDigestNeedsAConfirmation(t *testing.T) {
 	for confirm, want := range map[bool]string{true: "two", false: "one"} {
 		w := recoverWithImage(t, newerPin, true)
 		w.expectNext("")
-		if _, err := w.s.ResolveDifference(w.now, differenceID(ImageConflict, "/web"), confirm, nil); err != nil {
+		if _, err := w.s.ResolveDifference(w.now, recovery.DifferenceID(ImageConflict, "/web"), confirm, nil); err != nil {
 			t.Fatal(err)
 		}
 		w.take()
@@ -100,15 +102,15 @@ func TestRecoveryHoldsAStoppedInstanceWithAPinnedImage(t *testing.T) {
 	w.play("> offer a" + moveResources)
 	i := w.s.services["/web"].residentAt(0)
 	moveWorld{world: w.world}.recoverState()
-	w.s.recovery.Discovered = true
+	w.s.recoverer.current.Discovered = true
 	w.s.survey(w.now, placement.Inventory{
 		Peer: "a", Node: placement.Node{Agent: i.Agent, Host: i.Host},
 		Instances: []*placement.ReportedInstance{
-			{Reservation: placement.Reservation{Instance: i.ID(), Volumes: i.Volumes}, Index: noIndex},
+			{Reservation: placement.Reservation{Instance: i.ID(), Volumes: i.Volumes}, Index: instance.NoIndex},
 		},
 	})
 	w.expectNext("")
-	if _, err := w.s.ResolveDifference(w.now, differenceID(ImageConflict, "/web"), false, nil); err != nil {
+	if _, err := w.s.ResolveDifference(w.now, recovery.DifferenceID(ImageConflict, "/web"), false, nil); err != nil {
 		t.Fatal(err)
 	}
 	w.expectNext("one")
@@ -123,7 +125,7 @@ func TestDigestIsAdoptedOnlyIfAllInstancesReportIt(t *testing.T) {
 		w.s.EnablePins()
 		for n, i := range w.s.services["/web"].sortedInstances() {
 			pins := imagepin.Pins{{Name: "web:prod", Digest: []string{"two", other}[n]}}
-			w.s.storeSighting(&sighting{Instance: i, Verdict: decided, Images: pins.Resolved(), CheckImages: true})
+			w.s.recoverer.storeSighting(&recovery.Sighting{Instance: i, Verdict: recovery.Decided, Images: pins.Resolved(), CheckImages: true})
 		}
 		w.s.Tick(w.now)
 		w.expectNext(want)

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"time"
 
+	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/offers/registry"
 )
@@ -49,7 +50,7 @@ func stateOf(a *registry.Agent) agentState {
 }
 
 // refreshAgents reads the agents, and marks those that have changed for the reconciliation of the global services.
-func (s *Scheduler) refreshAgents() {
+func (s *state) refreshAgents() {
 	if s.policy.Agents == nil {
 		return
 	}
@@ -100,7 +101,7 @@ func (t *agentTable) list() []member {
 
 // evictGoneAgents deletes the cached descriptions of agents that have left the cluster. It reads all agents, so it does
 // so only when the cache has doubled.
-func (s *Scheduler) evictGoneAgents() {
+func (s *state) evictGoneAgents() {
 	const smallCache = 8 // agents
 	if s.policy.Agents == nil || len(s.agents) <= max(s.agentTable.evictAbove, smallCache) {
 		return
@@ -113,20 +114,50 @@ func (s *Scheduler) evictGoneAgents() {
 	s.agentTable.evictAbove = 2 * len(s.agents)
 }
 
-// unresponsiveFor returns the agents that a service's update avoids although they are not yet marked unreachable.
-func (s *Scheduler) unresponsiveFor(sv *Service) map[string]bool {
-	if s.policy.Unresponsive == nil || sv.deployment == nil || !s.globals[sv.id] && !sv.inCanary() {
+// unresponsiveAgents returns the agents that a service's update avoids although they are not yet marked unreachable.
+func (sv *Service) unresponsiveAgents() map[string]bool {
+	if sv.policy.Unresponsive == nil || sv.deployment == nil || !sv.globals[sv.id] && !sv.inCanary() {
 		return nil
 	}
-	return s.policy.Unresponsive()
+	return sv.policy.Unresponsive()
 }
 
 // pollAgents marks the global services for reconciliation if their nodes have changed.
 func (s *Scheduler) pollAgents() {
 	s.refreshAgents()
 	for id := range s.globals {
-		if sv := s.services[id]; !maps.Equal(sv.unresponsive, s.unresponsiveFor(sv)) {
+		if sv := s.services[id]; !maps.Equal(sv.unresponsive, sv.unresponsiveAgents()) {
 			s.changed[id] = true
 		}
 	}
+}
+
+// PoolMismatch returns why a definition may not use an agent's pool. It returns "" if it may, or if the agent or the
+// definition is unknown.
+func (s *state) PoolMismatch(a *app.App, agent string) string {
+	s.refreshAgents()
+	if m, known := s.agentTable.byID[agent]; known && a != nil {
+		return m.PoolMismatch(a)
+	}
+	return ""
+}
+
+// machines returns the agents as the leader last saw them.
+func (s *state) machines() []placement.Machine {
+	if s.policy.Unoffered == nil {
+		return nil
+	}
+	return s.policy.Unoffered()
+}
+
+func (s *state) goneAgents() map[string]bool {
+	gone := map[string]bool{}
+	if s.policy.Agents != nil {
+		for _, a := range s.policy.Agents() {
+			if a.GetStatus() == registry.Agent_GONE {
+				gone[a.GetInfo().GetId().GetValue()] = true
+			}
+		}
+	}
+	return gone
 }

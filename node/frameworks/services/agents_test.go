@@ -13,7 +13,7 @@ import (
 
 func TestEvictionKeepsAgentsThatMayHaveInstances(t *testing.T) {
 	var agents []*registry.Agent
-	s := &Scheduler{agents: map[string]*placement.Node{}}
+	s := &state{agents: map[string]*placement.Node{}}
 	s.policy.Agents = func() []*registry.Agent { return agents }
 	for _, status := range []registry.Agent_Status{registry.Agent_ADMITTED, registry.Agent_UNREACHABLE, registry.Agent_GONE} {
 		id := status.String()

@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services/instance"
+	"muster/node/frameworks/services/recovery"
+	"muster/node/frameworks/services/volumeops"
 	"muster/offers/mesos"
 )
 
@@ -30,24 +33,16 @@ type VolumeSet struct {
 	State   string
 }
 
-// Reservation returns the instance's volumes, with their location and expected generation.
-func (i *Instance) Reservation() placement.Reservation {
-	return placement.Reservation{
-		Instance: i.ID(), Role: i.Role, Agent: i.Agent, Host: i.Host, Ports: i.Ports, Volumes: i.Volumes,
-		Generation: i.generation(),
-	}
-}
-
 func volumeSetOf(i *Instance) VolumeSet {
 	v := VolumeSet{Service: i.Service, Index: i.Index, State: InUse, Reservation: i.Reservation()}
-	switch {
-	case i.Wipe:
-		v.State, v.Index = Wiping, noIndex
-	case i.Lost:
+	switch phase := i.VolumePhase(); {
+	case phase == instance.Wiping:
+		v.State, v.Index = Wiping, instance.NoIndex
+	case phase == instance.Lost:
 		v.State = Lost
 	case i.Spare:
 		v.State = Spare
-	case i.Dormant:
+	case i.Phase() == instance.Dormant:
 		v.State = Waiting
 	}
 	return v
@@ -61,7 +56,7 @@ func (s *Scheduler) Volumes(machines []placement.Machine) (out []VolumeSet) {
 		owned[i.ID()], out = len(out), append(out, volumeSetOf(i))
 	}
 	for _, i := range s.tasks {
-		if i.resident() {
+		if i.Resident() {
 			add(i)
 		}
 	}
@@ -74,7 +69,8 @@ func (s *Scheduler) Volumes(machines []placement.Machine) (out []VolumeSet) {
 		if m.Standby != nil {
 			add(m.Standby)
 			set := &out[len(out)-1]
-			if set.Index, set.State = noIndex, Retained; m.Active() && !m.Reverting {
+			set.Index, set.State = instance.NoIndex, Retained
+			if m.Active() && !m.Reverting {
 				set.State = Incoming
 			}
 		}
@@ -84,7 +80,7 @@ func (s *Scheduler) Volumes(machines []placement.Machine) (out []VolumeSet) {
 			if at, known := owned[r.Instance]; !known && s.releases.byID[r.Instance] != nil {
 				add(s.releases.byID[r.Instance].Instance) // the attempt to destroy the reservation has failed
 			} else if !known {
-				out = append(out, VolumeSet{r, placement.ServiceOf(r.Instance), noIndex, Orphaned})
+				out = append(out, VolumeSet{r, placement.ServiceOf(r.Instance), instance.NoIndex, Orphaned})
 			} else if len(r.Volumes) > 0 {
 				out[at].Volumes = r.Volumes // report the volumes with their current sizes
 			}
@@ -102,13 +98,13 @@ func (s *Scheduler) Volumes(machines []placement.Machine) (out []VolumeSet) {
 // findVolumes returns the instance that owns a volume set. If the volumes are orphaned, it creates an instance for
 // them. That instance has no task and belongs to no service yet.
 func (s *Scheduler) findVolumes(id string, machines []placement.Machine) (i *Instance, orphaned bool, err error) {
-	if i := s.instance(id); i != nil && i.resident() {
+	if i := s.instance(id); i != nil && i.Resident() {
 		return i, false, nil
 	}
 	if s.releases.byID[id] != nil {
 		return nil, false, invalid("/", "the volumes of %s are being wiped", id)
 	}
-	if _, m := s.moveWithStandby(id); m != nil {
+	if _, m := s.mover.withStandby(id); m != nil {
 		return nil, false, invalid("/", "the volumes of %s belong to a %s: see `muster service move %s`", id, m.Kind, m.Service)
 	}
 	for _, m := range machines {
@@ -145,18 +141,19 @@ func (s *Scheduler) AttachVolumes(now time.Time, id string, index int, machines 
 	if err := checkAttach(sv, i, orphaned, index); err != nil {
 		return err
 	}
-	s.prepareAttach(now, sv, i, index)
-	s.promoteVolumes(sv, i, index)
+	s.recoverer.prepareAttach(now, sv, i, index)
+	sv.promoteVolumes(i, index)
 	spare, displacedTo := true, i.Index
 	if orphaned {
 		displacedTo = sv.highestIndex(max(index, sv.App.Instances-1)) + 1
 	}
 	for _, other := range sv.instancesAt(index) {
 		spare, other.Index = spare && other.Spare, displacedTo
-		s.retire(now, sv, other)
+		sv.retire(now, other)
 	}
-	if i.Index, i.Spare = index, spare; orphaned {
-		s.index(sv, i)
+	i.Index, i.Spare = index, spare
+	if orphaned {
+		sv.index(i)
 	}
 	s.storeInstance(i)
 	s.changed[sv.id] = true
@@ -169,8 +166,8 @@ func checkAttach(sv *Service, i *Instance, orphaned bool, index int) error {
 	if sv == nil || sv.App == nil {
 		return invalid("/", "the service %s does not exist: create it with instances: 0, and attach the volume then", i.Service)
 	}
-	if at := slices.IndexFunc(sv.moves, (*Move).Active); at >= 0 {
-		return sv.moves[at].inProgress()
+	if at := slices.IndexFunc(sv.moves, (*volumeops.Move).Active); at >= 0 {
+		return inProgress(sv.moves[at])
 	}
 	if !orphaned && !i.Spare {
 		return invalid("/", "%s is the volume of instance %d: only a spare or orphaned one can be attached", i.ID(), i.Index)
@@ -178,14 +175,11 @@ func checkAttach(sv *Service, i *Instance, orphaned bool, index int) error {
 	if limit := sv.highestIndex(sv.App.Instances-1) + 1; index < 0 || index > limit {
 		return invalid("/index", "%d is not between 0 and %d", index, limit)
 	}
-	declared := placement.DeclaredVolumes(sv.App)
-	matches := len(declared) == len(i.Volumes) && i.resident()
 	var paths []string
 	for _, v := range i.Volumes {
-		_, ok := declared[v.Path]
-		matches, paths = matches && ok, append(paths, v.Path)
+		paths = append(paths, v.Path)
 	}
-	if !matches {
+	if !i.Resident() || !recovery.DeclaresVolumes(sv.App, i.Volumes) {
 		return invalid("/", "%s has the volumes %q, which are not those that %s declares", i.ID(), paths, sv.id)
 	}
 	return nil
@@ -205,7 +199,7 @@ func (s *Scheduler) WipeVolumes(now time.Time, id string, machines []placement.M
 	if s.releases.byID[id] != nil {
 		return nil
 	}
-	if _, m := s.moveWithStandby(id); m != nil {
+	if _, m := s.mover.withStandby(id); m != nil {
 		return s.ConfirmMove(now, m.ID)
 	}
 	i, orphaned, err := s.findVolumes(id, machines)
@@ -218,11 +212,11 @@ func (s *Scheduler) WipeVolumes(now time.Time, id string, machines []placement.M
 	}
 	// The instance has reserved resources but no volumes. Add a placeholder, because a stored release needs at least
 	// one volume.
-	if !i.resident() {
+	if !i.Resident() {
 		i.Volumes = []placement.Volume{{}}
 	}
-	i.Index = noIndex
-	s.startRelease(i)
+	i.Index = instance.NoIndex
+	s.releases.start(i)
 	s.Tick(now)
 	return nil
 }

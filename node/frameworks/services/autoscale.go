@@ -72,7 +72,7 @@ func (s *Scheduler) AutoscaledAgents() map[string][]string {
 	agents := map[string][]string{}
 	for _, id := range slices.Sorted(maps.Keys(s.autoscaled)) {
 		for _, i := range s.services[id].Instances {
-			if known := agents[i.Agent]; i.running() && !i.Dormant && (len(known) == 0 || known[len(known)-1] != id) {
+			if known := agents[i.Agent]; i.Running() && !i.Dormant && (len(known) == 0 || known[len(known)-1] != id) {
 				agents[i.Agent] = append(known, id)
 			}
 		}
@@ -84,12 +84,12 @@ func (s *Scheduler) AutoscaledAgents() map[string][]string {
 func (s *Scheduler) Autoscale(now time.Time, usage map[string]Usage) {
 	s.settle(now)
 	for _, id := range slices.Sorted(maps.Keys(s.autoscaled)) {
-		s.autoscale(now, s.services[id], usage)
+		s.services[id].autoscale(now, usage)
 	}
 	s.Tick(now)
 }
 
-func (s *Scheduler) autoscale(now time.Time, sv *Service, usage map[string]Usage) {
+func (sv *Service) autoscale(now time.Time, usage map[string]Usage) {
 	policy, current, as := sv.Active.Autoscale, sv.Active.Instances, &sv.autoscaler
 	wanted, reason := current, ""
 	switch {
@@ -102,11 +102,12 @@ func (s *Scheduler) autoscale(now time.Time, sv *Service, usage map[string]Usage
 	}
 	as.atLimit = wanted > policy.Max
 	next := as.stabilize(now, policy, current, policy.Clamp(wanted))
-	switch as.message = reason; {
+	as.message = reason
+	switch {
 	case next != current:
 		sv.LastRescale = &Rescale{Time: now, From: current, To: next, Reason: reason}
-		s.setCount(sv, next)
-		s.changed[sv.id] = true
+		sv.setCount(next)
+		sv.changed[sv.id] = true
 	case as.atLimit && current == policy.Max:
 		as.message += fmt.Sprintf("; at the maximum of %d", policy.Max)
 	case wanted > current:
@@ -123,7 +124,7 @@ func (sv *Service) updating() bool {
 		return false
 	}
 	for _, i := range sv.Instances {
-		if !i.Dormant && !i.cutOff() && !sv.upToDate(i) {
+		if !i.Dormant && !i.CutOff() && !sv.upToDate(i) {
 			return true
 		}
 	}
@@ -193,7 +194,8 @@ func (l load) wanted(policy *app.Autoscale, current int) (n int, reason string) 
 		if m.target == 0 {
 			continue
 		}
-		if n = max(n, l.instancesFor(m.total, m.target, current)); reason != "" {
+		n = max(n, l.instancesFor(m.total, m.target, current))
+		if reason != "" {
 			reason += ", "
 		}
 		reason += fmt.Sprintf("%s %.0f%% (target %.0f%%)", m.name, 100*m.total/float64(l.measured), 100*m.target)
@@ -227,7 +229,8 @@ func (as *autoscaler) stabilize(now time.Time, policy *app.Autoscale, current, w
 	})
 	as.peaks = append(as.peaks, demandAt{now, wanted})
 	sustained := min(as.previous, wanted)
-	if as.previous = wanted; sustained > current {
+	as.previous = wanted
+	if sustained > current {
 		return min(sustained, max(2*current, current+minGrowth))
 	}
 	return policy.Clamp(min(current, as.peaks[0].instances))

@@ -7,6 +7,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services/volumeops"
 )
 
 func TestScheduledBackupSurvivesFailoversAndRunsOnce(t *testing.T) {
@@ -55,14 +56,14 @@ func TestScheduledBackupSurvivesFailoversAndRunsOnce(t *testing.T) {
 	if !advance(time.Hour, false).Due || !advance(time.Minute, true).Due {
 		t.Fatal("the backup is not due at 3:00, or not after a failover")
 	}
-	s.FinishBackup(now, "/db", 0, BackupResult{Time: now, Location: "first"})
+	s.FinishBackup(now, "/db", 0, volumeops.BackupResult{Time: now, Location: "first"})
 	if b := advance(-10*time.Minute, true); b.Due || advance(time.Hour, false).Due {
 		t.Fatal("the backup is repeated after the clock was set back")
 	}
 	if !advance(72*time.Hour, true).Due {
 		t.Fatal("no backup is due after three days without a leader")
 	}
-	s.FinishBackup(now, "/db", 0, BackupResult{Error: "disk full"})
+	s.FinishBackup(now, "/db", 0, volumeops.BackupResult{Error: "disk full"})
 	if b := advance(time.Minute, true); b.Due || b.Error != "disk full" || b.Location != "first" {
 		t.Errorf("after a failure: got %+v, want the error and the last successful backup", b)
 	}

@@ -3,6 +3,7 @@ package services
 import (
 	"testing"
 
+	"muster/node/frameworks/services/volumeops"
 	"muster/node/volumes/backups"
 )
 
@@ -31,7 +32,7 @@ func TestLateHostThatSharesABackupNameWaitsForAUser(t *testing.T) {
 		w.createBackedUp("global", "restore")
 		w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], []backups.Backup{{Node: "shop-1"}})
 		w.wantStart(first, false)
-		w.report(Copied)
+		w.report(volumeops.Copied)
 		w.wantStart(first, true)
 		w.steps("is db#1 RUNNING", "nodes shop_1 shop-1", "lead", "is db#1 RUNNING")
 		w.wantStart(second, false)
@@ -54,7 +55,7 @@ func TestMatchedBackupNameSurvivesAFailover(t *testing.T) {
 	w.steps("nodes shop_1")
 	w.createBackedUp("global", "")
 	w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], []backups.Backup{{Node: "shop-1"}})
-	if w.steps("offer shop_1"+moveResources, "lead"); len(w.s.backups["/db"].FoundHosts["shop-1"]) != 1 {
-		t.Errorf("got %v, want shop_1", w.s.backups["/db"].FoundHosts)
+	if w.steps("offer shop_1"+moveResources, "lead"); len(w.s.backups.records["/db"].FoundHosts["shop-1"]) != 1 {
+		t.Errorf("got %v, want shop_1", w.s.backups.records["/db"].FoundHosts)
 	}
 }

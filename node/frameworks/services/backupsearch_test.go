@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"muster/node/frameworks/services/volumeops"
 	"muster/node/volumes/backups"
 	"muster/offers/generation"
 	"muster/offers/mesos"
@@ -69,7 +70,7 @@ func TestServiceThatWasWipedIgnoresItsBackups(t *testing.T) {
 	w.createBackedUp("replicated", "")
 	w.wantStart("a", true)
 
-	w.s.backups["/db"].Instances = nil // it is deleted again before its first backup
+	w.s.backups.records["/db"].Instances = nil // it is deleted again before its first backup
 	w.steps("stop /db force", "is db#2 KILLED", "lead")
 	w.createBackedUp("replicated", "")
 	w.wantStart("a", true)
@@ -82,7 +83,7 @@ func TestLaunchNamesGroupVolumesThatItsHostHasHad(t *testing.T) {
 		"offer a cpus:4;mem:4096;ports:[31000-31010]", "is db#1 RUNNING", "lead")
 	for host, want := range map[string]string{"a": "files", "b": ""} {
 		labels := map[string]string{}
-		w.s.addGroupVolumeLabel(w.s.services["/db"], labels, w.s.App("/db"), host)
+		w.s.services["/db"].addGroupVolumeLabel(labels, w.s.App("/db"), host)
 		if got := labels[generation.GroupLabel]; got != want {
 			t.Errorf("on %s: got %q, want %q", host, got, want)
 		}
@@ -166,7 +167,7 @@ func TestEmptyStartAfterSearchTimeoutIsReported(t *testing.T) {
 	w.s.RecordBackupSearchTimeout(w.now, w.s.BackupSearches()[0])
 	w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], nil)
 	w.steps("offer a"+moveResources, "is db#1 RUNNING", "lead", "is db#1 RUNNING", "wait 61s")
-	if w.s.FinishBackup(w.now, "/db", 0, BackupResult{}); w.s.Backups()[0].Warning == "" {
+	if w.s.FinishBackup(w.now, "/db", 0, volumeops.BackupResult{}); w.s.Backups()[0].Warning == "" {
 		t.Error("there is no warning after a failover and a backup")
 	}
 	if w.steps("wait 25h"); w.s.Backups()[0].Warning != "" {
@@ -218,7 +219,7 @@ func TestUntrustedLatestBackupWaitsForAUser(t *testing.T) {
 					w.wantStart("b", false)
 					fallthrough
 				default:
-					w.report(Copied)
+					w.report(volumeops.Copied)
 				}
 				if w.wantStart("b", true); w.s.services["/db"].residentAt(0).ManualRestore {
 					t.Error("onLoss is still disabled")
@@ -235,7 +236,7 @@ func TestGlobalServiceFindsBackupsOfAHostWithReplacedCharacters(t *testing.T) {
 	w.createBackedUp("global", "restore")
 	w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], []backups.Backup{{Node: "shop-1"}})
 	w.wantStart("b:shop_1", false)
-	w.report(Copied)
+	w.report(volumeops.Copied)
 	w.wantStart("b:shop_1", true)
 }
 
@@ -244,7 +245,7 @@ func TestOnlyAbsentHostsCountTowardTheSearchLimit(t *testing.T) {
 	w.steps("nodes b")
 	w.createBackedUp("global", "")
 	search, listed := w.s.BackupSearches()[0], []backups.Backup{{Node: "b"}}
-	for n := range maxFoundInstances {
+	for n := range volumeops.MaxFoundInstances {
 		listed = append(listed, backups.Backup{Node: fmt.Sprint("x", n)})
 	}
 	w.must(search.CheckHosts(listed))
@@ -270,14 +271,14 @@ func TestEveryInstanceOfALargeServiceWaitsForItsBackup(t *testing.T) {
 
 func TestSearchLimitsTheIndexesOfAReplicatedService(t *testing.T) {
 	var listed []backups.Backup
-	for n := range maxFoundIndexes {
+	for n := range volumeops.MaxFoundIndexes {
 		listed = append(listed, backups.Backup{Index: n}, backups.Backup{Index: n})
 	}
-	var search BackupSearch
+	var search volumeops.BackupSearch
 	if err := search.CheckHosts(listed); err != nil {
 		t.Errorf("at the limit: %v", err)
 	}
-	if err := search.CheckHosts(append(listed, backups.Backup{Index: maxFoundIndexes})); !errors.Is(err, ErrTooManyHosts) {
+	if err := search.CheckHosts(append(listed, backups.Backup{Index: volumeops.MaxFoundIndexes})); !errors.Is(err, volumeops.ErrTooManyHosts) {
 		t.Errorf("above the limit: got %v", err)
 	}
 }

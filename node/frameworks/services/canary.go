@@ -9,6 +9,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
+	"muster/node/frameworks/services/instance"
 )
 
 // During a canary update, Service.Active stays the previous definition, so scaling, crashes and drains start the
@@ -74,10 +75,10 @@ func (sv *Service) canariesWanted() int {
 func (sv *Service) chooseCanaries(candidates []*Instance) {
 	candidates = slices.DeleteFunc(candidates, func(i *Instance) bool { return i.Spare })
 	// A former canary that returns from being spare must not displace its successor.
-	runs := func(i *Instance) bool { return sv.isCanary(i) && !i.Dormant && i.Killed.IsZero() }
+	runs := func(i *Instance) bool { return sv.isCanary(i) && i.Phase() == instance.Active }
 	slices.SortStableFunc(candidates, func(a, b *Instance) int {
 		return cmp.Or(compareBool(runs(b), runs(a)), compareBool(sv.isCanary(b), sv.isCanary(a)),
-			compareBool(a.cutOff(), b.cutOff()), compareBool(sv.unresponsive[a.Agent], sv.unresponsive[b.Agent]),
+			compareBool(a.CutOff(), b.CutOff()), compareBool(sv.unresponsive[a.Agent], sv.unresponsive[b.Agent]),
 			cmp.Compare(a.Index, b.Index))
 	})
 	sv.canaryIndexes = map[int]bool{}
@@ -89,76 +90,76 @@ func (sv *Service) chooseCanaries(candidates []*Instance) {
 }
 
 // chooseGlobalCanaries picks new canaries among the nodes in service that match both definitions.
-func (s *Scheduler) chooseGlobalCanaries(sv *Service, slots []*slot) {
-	if !sv.inCanary() {
+func (u updater) chooseGlobalCanaries(slots []*slot) {
+	if !u.inCanary() {
 		return
 	}
 	var candidates []*Instance
-	for _, i := range sv.Instances {
-		if sv.isCanary(i) { // it stays the canary while its node is out of service
+	for _, i := range u.Instances {
+		if u.isCanary(i) { // it stays the canary while its node is out of service
 			candidates = append(candidates, i)
 		}
 	}
-	matches := placement.Matcher(sv.App)
+	matches := placement.Matcher(u.App)
 	for _, sl := range slots {
-		if len(sl.all) > 0 && !sv.isCanary(sl.all[0]) && sv.global.unresolved[sl.agent] == "" &&
-			matches(s.agentTable.byID[sl.agent].Node) {
+		if len(sl.all) > 0 && !u.isCanary(sl.all[0]) && u.global.unresolved[sl.agent] == "" &&
+			matches(u.agentTable.byID[sl.agent].Node) {
 			candidates = append(candidates, sl.all[0])
 		}
 	}
-	sv.chooseCanaries(candidates)
+	u.chooseCanaries(candidates)
 }
 
 // convergeCanaries adds the canaries of a replicated service to its open slots, and kills those that must be replaced.
-func (s *Scheduler) convergeCanaries(now time.Time, sv *Service, c *census) {
-	if sv.canariesAreExtra() {
-		sv.open = append(sv.open, s.extraCanarySlots(now, sv, c)...)
+func (u updater) convergeCanaries(c *census) {
+	if u.canariesAreExtra() {
+		u.open = append(u.open, u.extraCanarySlots(c)...)
 	}
 	for _, i := range c.outdated {
-		if sv.canaryIndexes[i.Index] && i.Failing && i.Killed.IsZero() { // an unhealthy service must not block its fix
-			s.kill(now, i)
+		if u.canaryIndexes[i.Index] && i.Failing && i.Phase() != instance.Stopping {
+			u.kill(u.now, i) // an unhealthy service must not block its fix
 		}
 	}
-	sv.open = slices.DeleteFunc(sv.open, func(sl *slot) bool {
-		sl.canary = sl.canary || sv.canaryIndexes[sl.index]
-		return sl.canary && sl.dormant != nil && sl.dormant.backingOff(now, sv.App)
+	u.open = slices.DeleteFunc(u.open, func(sl *slot) bool {
+		sl.canary = sl.canary || u.canaryIndexes[sl.index]
+		return sl.canary && sl.dormant != nil && sl.dormant.BackingOff(u.now, u.App)
 	})
 }
 
-func (s *Scheduler) extraCanarySlots(now time.Time, sv *Service, c *census) (open []*slot) {
+func (u updater) extraCanarySlots(c *census) (open []*slot) {
 	canaries := slices.Clone(c.canaries)
 	slices.SortStableFunc(canaries, func(a, b *Instance) int {
-		return cmp.Compare(sv.availability(b), sv.availability(a))
+		return cmp.Compare(u.availability(b), u.availability(a))
 	})
 	used := map[int]bool{}
 	for _, i := range canaries {
-		surplus := used[i.Index] || len(used) >= sv.canariesWanted()
+		surplus := used[i.Index] || len(used) >= u.canariesWanted()
 		if !surplus {
 			used[i.Index] = true
 		}
 		switch {
 		case i.Dormant && surplus:
-			s.deleteInstance(sv, i)
-		case sv.exited(i):
-		case i.Dormant:
+			u.deleteInstance(i)
+		case u.exited(i):
+		case i.Phase() == instance.Dormant:
 			open = append(open, &slot{index: i.Index, dormant: i, canary: true})
-		case !i.Killed.IsZero():
-		case surplus, i.evacuation != driver.NoEvacuation, i.Inactive(now, sv.App):
-			s.kill(now, i)
-			s.changed[sv.id] = true
+		case i.Phase() == instance.Stopping:
+		case surplus, i.Evacuation != driver.NoEvacuation, i.Inactive(u.now, u.App):
+			u.kill(u.now, i)
+			u.changed[u.id] = true
 		case i.Failing && i.Unreachable.IsZero():
-			s.killUnhealthy(now, sv, i)
+			u.killUnhealthy(i)
 		}
 	}
 	add := func(index int) {
-		if len(used) < sv.canariesWanted() && !used[index] {
+		if len(used) < u.canariesWanted() && !used[index] {
 			used[index], open = true, append(open, &slot{index: index, canary: true})
 		}
 	}
 	for _, sl := range c.slots {
 		add(sl.index)
 	}
-	for index := range sv.canariesWanted() { // the previous version may not have been placed
+	for index := range u.canariesWanted() { // the previous version may not have been placed
 		add(index)
 	}
 	return open
@@ -193,16 +194,16 @@ func (sv *Service) canariesNeeded() int {
 	return max(sv.canariesWanted(), 1)
 }
 
-func (s *Scheduler) autoPromote(now time.Time, sv *Service) {
-	ready, since := sv.readyCanaries()
-	if !sv.App.UpgradeStrategy.AutoPromote || ready < sv.canariesNeeded() {
+func (u updater) autoPromote() {
+	ready, since := u.readyCanaries()
+	if !u.App.UpgradeStrategy.AutoPromote || ready < u.canariesNeeded() {
 		return
 	}
-	if now.Sub(since).Abs() < autoPromoteWait {
-		sv.recheck = driver.Earliest(sv.recheck, since.Add(autoPromoteWait))
+	if u.now.Sub(since).Abs() < autoPromoteWait {
+		u.recheck = driver.Earliest(u.recheck, since.Add(autoPromoteWait))
 		return
 	}
-	s.promote(sv)
+	u.promote()
 }
 
 // Promote rolls out the update that awaits promotion, and returns its deployment. Unless force is set, all canaries
@@ -216,7 +217,7 @@ func (s *Scheduler) Promote(now time.Time, id string, force bool) (*Deployment, 
 	case !sv.inCanary() || sv.deployment == nil:
 		return nil, &StateError{fmt.Sprintf("%s has no update that awaits promotion", id)}
 	case sv.inRollout():
-		return s.changeRollout(now, id, func(sv *Service) error { return s.promoteWave(sv, force) })
+		return s.changeRollout(now, id, func(sv *Service) error { return sv.promoteWave(force) })
 	}
 	if ready, _ := sv.readyCanaries(); ready < sv.canariesNeeded() && !force {
 		return nil, &StateError{fmt.Sprintf(
@@ -224,15 +225,15 @@ func (s *Scheduler) Promote(now time.Time, id string, force bool) (*Deployment, 
 			id, ready, sv.canariesNeeded())}
 	}
 	d := sv.deployment
-	s.promote(sv)
+	sv.promote()
 	s.Tick(now)
 	return d, nil
 }
 
-func (s *Scheduler) promote(sv *Service) {
-	s.activate(sv)
-	s.storeService(sv)
-	s.changed[sv.id] = true
+func (sv *Service) promote() {
+	sv.activate()
+	sv.store()
+	sv.changed[sv.id] = true
 }
 
 // StateError means that a request does not apply to a service in its current state.
@@ -258,7 +259,7 @@ func (sv *Service) canaryStatus() *CanaryStatus {
 	}
 	st := &CanaryStatus{StableVersion: sv.Active.Version, Wanted: sv.canariesNeeded()}
 	for _, a := range sv.versions { // prefer the last version, because the first may have left the history
-		if a.VersionInfo.LastConfigChange == sv.Active.VersionInfo.LastConfigChange {
+		if sameConfig(a, sv.Active) {
 			st.StableVersion = a.Version
 		}
 	}

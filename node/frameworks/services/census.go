@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/services/instance"
 )
 
 // slot holds the instances of a service that have the same instance index. Usually there is only one. While an instance
@@ -62,7 +63,7 @@ func (sv *Service) takeCensus(now time.Time) *census {
 			c.canaries = append(c.canaries, i)
 			continue
 		}
-		if !i.Killed.IsZero() {
+		if i.Phase() == instance.Stopping {
 			c.stopping = append(c.stopping, i)
 		}
 		if i.Spare {
@@ -90,7 +91,7 @@ func (sv *Service) takeCensus(now time.Time) *census {
 
 func (c *census) classify(now time.Time, sv *Service, sl *slot, i *Instance) {
 	if i.Dormant {
-		if sl.dormant == nil || i.resident() || sv.exited(i) && !sl.dormant.resident() {
+		if sl.dormant == nil || i.Resident() || sv.exited(i) && !sl.dormant.Resident() {
 			sl.dormant = i
 		}
 		return
@@ -100,7 +101,7 @@ func (c *census) classify(now time.Time, sv *Service, sl *slot, i *Instance) {
 	}
 	sl.alive++
 	switch why := sv.reasonToReplace(i); {
-	case !i.Killed.IsZero():
+	case i.Phase() == instance.Stopping:
 	case why == outdated, why == newValues:
 		c.outdated = append(c.outdated, i)
 	case why == unhealthy:
@@ -121,11 +122,11 @@ func (c *census) classify(now time.Time, sv *Service, sl *slot, i *Instance) {
 // does more harm.
 func (sv *Service) availability(i *Instance) int {
 	switch {
-	case i.Dormant || !i.Killed.IsZero():
+	case i.Phase() != instance.Active:
 		return 0
 	case !i.Unreachable.IsZero():
 		return 1
-	case !i.running():
+	case !i.Running():
 		return 2
 	case !sv.ready(i):
 		return 3
@@ -141,7 +142,7 @@ func (sv *Service) compareValue(a, b *Instance) int {
 		age = -age
 	}
 	return cmp.Or(
-		cmp.Compare(sv.availability(a), sv.availability(b)), cmp.Compare(b.evacuation, a.evacuation),
+		cmp.Compare(sv.availability(a), sv.availability(b)), cmp.Compare(b.Evacuation, a.Evacuation),
 		age, cmp.Compare(b.Index, a.Index), cmp.Compare(a.Task, b.Task),
 	)
 }

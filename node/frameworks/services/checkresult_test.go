@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/services/instance"
 	"muster/offers/mesos"
 )
 
@@ -12,11 +13,11 @@ func TestCheckResultIsNotTheReadinessResult(t *testing.T) {
 	status := &mesos.TaskStatus{
 		CheckStatus: &mesos.CheckStatusInfo{Http: &mesos.CheckStatusInfo_Http{StatusCode: new(uint32(200))}},
 	}
-	if got := checkResultOf(a, status); got != (CheckResult{}) {
+	if got := instance.CheckResultOf(a, status); got != (CheckResult{}) {
 		t.Errorf("got result %v before the check has run, want none", got)
 	}
 	status.SetSecondCheck(&mesos.CheckStatusInfo{Command: &mesos.CheckStatusInfo_Command{ExitCode: new(int32(3))}})
-	if got := checkResultOf(a, status); got != (CheckResult{"command", 3}) {
+	if got := instance.CheckResultOf(a, status); got != (CheckResult{"command", 3}) {
 		t.Errorf("got %v", got)
 	}
 }

@@ -39,64 +39,65 @@ func (sv *Service) unfinishedIndexes() []int {
 }
 
 // mayHaveCompleted reports whether an index waits for the operator. An update or a restart requests a new run.
-func (s *Scheduler) mayHaveCompleted(sv *Service, index int) bool {
-	r := s.recovery
+func (rec *recoverer) mayHaveCompleted(sv *Service, index int) bool {
+	r := rec.current
 	return r != nil && slices.Contains(r.Unfinished[sv.id], index) &&
 		sv.App != nil && runsOnce(sv.App) && sv.App.VersionInfo.LastConfigChange <= r.Version
 }
 
 // expectResult records that the scheduler will receive the result of a reported task.
-func (s *Scheduler) expectResult(i *Instance) {
-	r := s.recovery
+func (rec *recoverer) expectResult(i *Instance) {
+	r := rec.current
 	if at := slices.Index(r.Unfinished[i.Service], i.Index); at >= 0 {
 		r.Unfinished[i.Service] = slices.Delete(r.Unfinished[i.Service], at, at+1)
-		s.write(recoveryKey, r)
+		rec.write(recoveryKey, r)
 	}
 }
 
-func (s *Scheduler) describeCompletion(sv *Service) []Difference {
-	indexes := slices.DeleteFunc(sv.unfinishedIndexes(), func(index int) bool { return !s.mayHaveCompleted(sv, index) })
+func (rec *recoverer) describeCompletion(sv *Service) []Difference {
+	indexes := slices.DeleteFunc(sv.unfinishedIndexes(), func(index int) bool { return !rec.mayHaveCompleted(sv, index) })
 	if len(indexes) == 0 {
 		return nil
 	}
 	d := NewDifference(Completion, sv.id, "%s waits for confirmation to start: its restartPolicy is %s, and %d of its "+
 		"instances may have completed since the recovered state was saved", sv.id, sv.App.RestartPolicy, len(indexes))
-	if s.recovery.incomplete() {
+	if rec.current.Incomplete() {
 		d.Remedy = "wait until all nodes have reported"
 		return []Difference{d}
 	}
 	release := func() {
-		delete(s.recovery.Unfinished, sv.id)
-		s.write(recoveryKey, s.recovery)
+		delete(rec.current.Unfinished, sv.id)
+		rec.write(recoveryKey, rec.current)
 	}
 	d.Remedy = fmt.Sprintf("confirm this if %s is a server; otherwise check whether it has done its work", sv.id)
 	d.Confirm, d.confirm = "run these instances again", func(time.Time) error {
 		release()
 		return nil
 	}
-	if sv.Active == nil || sv.target().VersionInfo.LastConfigChange != sv.App.VersionInfo.LastConfigChange {
+	if sv.Active == nil || !sameConfig(sv.target(), sv.App) {
 		d.Remedy += "; if so, discard this when its dependencies are ready"
 		return []Difference{d}
 	}
 	d.Discard, d.discard = "record them as completed", func(now time.Time) {
 		for _, index := range indexes {
-			s.markCompleted(now, sv, index)
+			rec.markCompleted(now, sv, index)
 		}
 		release()
 	}
 	return []Difference{d}
 }
 
-func (s *Scheduler) markCompleted(now time.Time, sv *Service, index int) {
+func (rec *recoverer) markCompleted(now time.Time, sv *Service, index int) {
 	config := sv.definitionFor(index).VersionInfo.LastConfigChange
 	instances := slices.DeleteFunc(sv.instancesAt(index), func(i *Instance) bool { return i.Spare })
 	if len(instances) == 0 {
-		s.keepIndex(sv, &Instance{Index: index, Exit: &Exit{Config: config}})
+		sv.keepIndex(&Instance{Index: index, Exit: &Exit{Config: config}})
 	}
 	for _, i := range instances {
 		i.Exit = &Exit{Task: i.Task, Agent: i.Agent, Host: i.Host, Config: config}
-		if s.storeInstance(i); !i.Dormant { // its node is lost
-			s.kill(now, i)
+		rec.storeInstance(i)
+		if !i.Dormant { // its node is lost
+			rec.kill(now, i)
 		}
 	}
 }

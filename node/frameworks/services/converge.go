@@ -6,117 +6,129 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
+	"muster/node/frameworks/services/instance"
 )
+
+// An updater applies statuses to one service and reconciles it, at one time.
+type updater struct {
+	*Service
+	*parts
+	now time.Time
+}
+
+func (s *Scheduler) updater(now time.Time, sv *Service) updater { return updater{sv, &s.parts, now} }
 
 // converge reconciles a service with its active definition. It kills the instances that can be stopped now, and
 // determines which instance indexes need a new task. It works only from the current state and keeps no record of
 // progress, so it can be called after any event.
-func (s *Scheduler) converge(now time.Time, sv *Service) {
-	defer s.quarantineOnPanic(sv)
-	sv.open, sv.missing, sv.steady, sv.deferred = nil, 0, false, 0
-	sv.recheck, sv.global, sv.canaryIndexes = time.Time{}, nil, nil
-	s.adoptSightings(now, sv)
-	s.checkDefinition(sv)
-	s.recordTenant(sv)
-	sv.updateNeverHealthy()
-	if sv.scope.basis != s.currentBasis(sv) {
-		sv.scope = scope{}
+func (u updater) converge() {
+	defer u.quarantineOnPanic()
+	u.open, u.missing, u.steady, u.deferred = nil, 0, false, 0
+	u.recheck, u.global, u.canaryIndexes = time.Time{}, nil, nil
+	u.recoverer.adoptSightings(u.now, u.Service)
+	u.checkDefinition()
+	u.recordTenant()
+	u.updateNeverHealthy()
+	if u.scope.basis != u.currentBasis() {
+		u.scope = scope{}
 	}
-	s.pruneLayers(sv)
-	s.trackModes(sv)
-	s.syncRollout(sv)
-	sv.unresponsive = s.unresponsiveFor(sv)
-	for agent := range sv.unresponsive {
-		sv.scope.add(agent)
+	u.pruneLayers()
+	u.trackModes()
+	u.syncRollout()
+	u.unresponsive = u.unresponsiveAgents()
+	for agent := range u.unresponsive {
+		u.scope.add(agent)
 	}
-	s.scheduleBackups(now, sv)
-	if s.releaseIfDeleted(sv); sv.App == nil && len(sv.Instances) == 0 {
-		s.updateWaiting(now, sv)
-		s.removeEnded(sv)
+	u.backups.advance(u.now, u.Service)
+	u.releaseIfDeleted()
+	if u.App == nil && len(u.Instances) == 0 {
+		u.updateWaiting()
+		u.removeEnded()
 		return
 	}
-	if sv.App == nil && sv.Active == nil { // the service's stored definition was unreadable
-		for _, i := range sv.sortedInstances() {
-			s.retire(now, sv, i)
+	if u.App == nil && u.Active == nil { // the service's stored definition was unreadable
+		for _, i := range u.sortedInstances() {
+			u.retire(u.now, i)
 		}
-		delete(s.changed, sv.id)
+		delete(u.changed, u.id)
 	}
-	s.advanceMoves(now, sv)
+	u.mover.advance(u.now, u.Service)
 	switch {
-	case sv.Active == nil:
-	case sv.Active.IsGlobal():
-		s.expire(now, sv)
-		s.convergeGlobal(now, sv)
-	case !s.convergeReplicated(now, sv):
-		s.changed[sv.id] = true // mark the service so that settle calls converge again
+	case u.Active == nil:
+	case u.Active.IsGlobal():
+		u.expire()
+		u.convergeGlobal()
+	case !u.convergeReplicated():
+		u.changed[u.id] = true // mark the service so that settle calls converge again
 		return
 	}
-	sv.holdMovingSlots()
-	sv.openPorts = sv.countOpenPorts()
-	if sv.inRollout() {
-		s.advanceRollout(now, sv)
-	} else if sv.inCanary() {
-		s.autoPromote(now, sv)
+	u.holdMovingSlots()
+	u.openPorts = u.countOpenPorts()
+	if u.inRollout() {
+		u.advanceRollout()
+	} else if u.inCanary() {
+		u.autoPromote()
 	}
-	s.updateWaiting(now, sv)
-	s.armTimer(now, sv)
+	u.updateWaiting()
+	u.armTimer()
 }
 
 // convergeReplicated is the part of converge for a service that is not global. It returns false if it must be repeated.
-func (s *Scheduler) convergeReplicated(now time.Time, sv *Service) bool {
-	s.expire(now, sv)
-	if sv.inCanary() && !sv.canariesAreExtra() {
-		sv.chooseCanaries(sv.sortedInstances())
+func (u updater) convergeReplicated() bool {
+	u.expire()
+	if u.inCanary() && !u.canariesAreExtra() {
+		u.chooseCanaries(u.sortedInstances())
 	}
-	c := sv.takeCensus(now)
-	if s.scale(now, sv, c) || s.deleteVacancies(sv, c) || s.cancelFailedMoves(sv, c) {
+	c := u.takeCensus(u.now)
+	if u.scale(c) || u.deleteVacancies(c) || u.cancelFailedMoves(c) {
 		return false
 	}
-	if sv.problem == "" {
-		if s.killPredecessors(now, sv, c) {
-			c = sv.takeCensus(now)
+	if u.problem == "" {
+		if u.killPredecessors(c) {
+			c = u.takeCensus(u.now)
 		}
-		if s.replace(now, sv, c) {
-			c = sv.takeCensus(now)
+		if u.replace(c) {
+			c = u.takeCensus(u.now)
 		}
-		if sv.open, sv.missing = c.openSlots(sv); sv.inCanary() {
-			s.convergeCanaries(now, sv, c)
-			sv.bypassBackoff(now)
+		u.open, u.missing = c.openSlots(u.Service)
+		if u.inCanary() {
+			u.convergeCanaries(c)
+			u.bypassBackoff(u.now)
 		}
 	}
-	sv.steady = len(c.outdated)+len(c.failing)+len(c.leaving)+len(c.stopping) == 0 && !sv.inCanary()
-	sv.unready = sv.Active.Instances - sv.countReady(c.current) - c.countCutOff() - len(c.exited)
-	if sv.Rebalancing {
-		s.advanceRebalance(now, sv, c)
+	u.steady = len(c.outdated)+len(c.failing)+len(c.leaving)+len(c.stopping) == 0 && !u.inCanary()
+	u.unready = u.Active.Instances - u.countReady(c.current) - c.countCutOff() - len(c.exited)
+	if u.Rebalancing {
+		u.advanceRebalance(c)
 	}
 	return true
 }
 
 // expire handles a service's timeouts: it retries kills, and times out unreachable instances. It also corrects stored
 // times that lie in the future because the clock was set back.
-func (s *Scheduler) expire(now time.Time, sv *Service) {
-	if latest := now.Add(max(sv.Delay, minLaunchInterval)); sv.BackoffUntil.After(latest) {
-		sv.BackoffUntil = latest
+func (u updater) expire() {
+	if latest := u.now.Add(max(u.Delay, instance.MinLaunchInterval)); u.BackoffUntil.After(latest) {
+		u.BackoffUntil = latest
 	}
-	for _, i := range sv.instancesInScope() {
-		if i.Unreachable.After(now) {
-			i.Unreachable = now
+	for _, i := range u.instancesInScope() {
+		if i.Unreachable.After(u.now) {
+			i.Unreachable = u.now
 		}
-		s.reportInactive(now, sv, i)
-		switch expunge := i.Unreachable.Add(i.RebootWait).Add(seconds(sv.Active.UnreachableStrategy.ExpungeAfter)); {
-		case i.Dormant:
-		case !i.Killed.IsZero() && !i.Unreachable.IsZero():
+		u.reportInactive(i)
+		switch expunge := i.Unreachable.Add(i.RebootWait).Add(seconds(u.Active.UnreachableStrategy.ExpungeAfter)); {
+		case i.Phase() == instance.Dormant:
+		case i.Phase() == instance.Stopping && !i.Unreachable.IsZero():
 			// The kill cannot be confirmed while the agent is unreachable. The leader delivers the kill if the agent
 			// returns.
-			s.suspend(sv, i)
-		case i.Inactive(now, sv.Active) && !now.Before(expunge) && (i.Spare || sv.hasReadyTwin(i)):
+			u.suspend(i)
+		case i.Inactive(u.now, u.Active) && !u.now.Before(expunge) && (i.Spare || u.hasReadyTwin(i)):
 			// An instance that has no ready replacement is kept, so that it continues if its agent returns.
-			s.deleteInstance(sv, i)
-			s.keepIndex(sv, i)
-		case i.Killed.IsZero() && i.Spare:
-			s.kill(now, i)
-		case !i.Killed.IsZero() && (i.Killed.After(now) || !now.Before(i.Killed.Add(driver.RetryInterval))):
-			s.kill(now, i)
+			u.deleteInstance(i)
+			u.keepIndex(i)
+		case i.Phase() != instance.Stopping && i.Spare:
+			u.kill(u.now, i)
+		case i.Phase() == instance.Stopping && (i.Killed.After(u.now) || !u.now.Before(i.Killed.Add(driver.RetryInterval))):
+			u.kill(u.now, i)
 		}
 	}
 }
@@ -130,48 +142,49 @@ func (sv *Service) hasReadyTwin(i *Instance) bool {
 func (sv *Service) starts() int { return len(sv.open) + sv.missing }
 
 // updateWaiting adds a service to the set of services that wait for offers, or removes it from that set.
-func (s *Scheduler) updateWaiting(now time.Time, sv *Service) {
-	if sv.starts() == 0 || now.Before(sv.BackoffUntil) && !sv.opensCanary() || s.awaitsDigests(sv) {
-		delete(s.starting, sv.id)
-		sv.since, sv.refusals = time.Time{}, nil
-	} else if s.starting[sv.id] == nil || sv.since.After(now) {
-		s.starting[sv.id] = sv
-		sv.since, sv.refusals = now, map[string]placement.Refusal{}
-		s.demand.replace(sv.wants, nil) // wanting an agent again revives it
-		sv.wants = nil
-		if sv.global == nil {
-			s.driver.Revive()
+func (u updater) updateWaiting() {
+	if u.starts() == 0 || u.now.Before(u.BackoffUntil) && !u.opensCanary() || u.images.awaitsDigests(u.Service) {
+		delete(u.starting, u.id)
+		u.since, u.refusals = time.Time{}, nil
+	} else if u.starting[u.id] == nil || u.since.After(u.now) {
+		u.starting[u.id] = u.Service
+		u.since, u.refusals = u.now, map[string]placement.Refusal{}
+		u.demand.replace(u.wants, nil) // wanting an agent again revives it
+		u.wants = nil
+		if u.global == nil {
+			u.driver.Revive()
 		}
 	}
-	s.updateDemand(sv)
-	for _, sl := range sv.open {
-		if i := sl.dormant; i != nil && i.resident() && sv.refusals != nil {
-			sv.refuseVolume(now, i, placement.Refusal{})
-			s.refuseForRecovery(now, sv, i.Index, i.Agent, i.Host)
+	u.updateDemand()
+	for _, sl := range u.open {
+		if i := sl.dormant; i != nil && i.Resident() && u.refusals != nil {
+			u.refuseVolume(u.now, i, placement.Refusal{})
+			u.recoverer.refuseForRecovery(u.now, u.Service, i.Index, i.Agent, i.Host)
 		}
 	}
 }
 
 // armTimer sets a timer for the next time that the service must be reconciled even if no event arrives.
-func (s *Scheduler) armTimer(now time.Time, sv *Service) {
-	s.timers.Stop(sv.timer)
-	if sv.timer = nil; sv.Active == nil {
+func (u updater) armTimer() {
+	u.timers.Stop(u.timer)
+	u.timer = nil
+	if u.Active == nil {
 		return
 	}
 	var next time.Time
-	for _, t := range []time.Time{sv.BackoffUntil, sv.capacityDeadline(), sv.cutOffDeadline(), sv.recheck} {
-		if t.After(now) {
+	for _, t := range []time.Time{u.BackoffUntil, u.capacityDeadline(), u.cutOffDeadline(), u.recheck} {
+		if t.After(u.now) {
 			next = driver.Earliest(next, t)
 		}
 	}
-	for _, i := range inScope(sv.scope, sv.placed) {
-		next = driver.Earliest(next, i.deadline(now, sv.Active))
+	for _, i := range inScope(u.scope, u.placed) {
+		next = driver.Earliest(next, i.Deadline(u.now, u.Active))
 	}
 	if !next.IsZero() {
-		if delay := sv.batchDelay(); delay > 0 && next.Sub(now) < delay {
-			next = now.Add(delay)
+		if delay := u.batchDelay(); delay > 0 && next.Sub(u.now) < delay {
+			next = u.now.Add(delay)
 		}
-		sv.timer = s.timers.Schedule(next, func() { s.changed[sv.id] = true })
+		u.timer = u.timers.Schedule(next, func() { u.changed[u.id] = true })
 	}
 }
 
@@ -188,7 +201,8 @@ func (sv *Service) settled(now time.Time) bool {
 	spare := len(sv.Instances) - sv.Active.Instances
 	for _, i := range sv.Instances { // avoids a census for each status update of a large rollout
 		if !sv.readyOrExited(i) {
-			if spare--; spare < 0 {
+			spare--
+			if spare < 0 {
 				return false
 			}
 		}

@@ -56,12 +56,12 @@ func (s *Scheduler) wantedRoles() []string { return slices.Collect(maps.Keys(s.d
 
 // updateDemand records the roles for which a service needs offers. An instance with existing volumes needs offers for
 // the role that created them, even if the service's role has changed since.
-func (s *Scheduler) updateDemand(sv *Service) {
+func (sv *Service) updateDemand() {
 	var roles []string
-	if s.starting[sv.id] != nil {
+	if sv.starting[sv.id] != nil {
 		roles = []string{sv.Active.Role}
 		for _, sl := range sv.open {
-			if i := sl.dormant; i != nil && i.resident() && !slices.Contains(roles, i.Role) {
+			if i := sl.dormant; i != nil && i.Resident() && !slices.Contains(roles, i.Role) {
 				roles = append(roles, i.Role)
 			}
 		}
@@ -75,7 +75,7 @@ func (s *Scheduler) updateDemand(sv *Service) {
 	if sv.global != nil {
 		agents = slices.Collect(maps.Keys(sv.global.waiting))
 	}
-	forbidden := func(role string) bool { return s.policy.CheckRole(role) != nil }
+	forbidden := func(role string) bool { return sv.policy.CheckRole(role) != nil }
 	for _, role := range slices.DeleteFunc(roles, forbidden) {
 		for _, agent := range agents {
 			wants[want{role, agent}] = true
@@ -84,10 +84,10 @@ func (s *Scheduler) updateDemand(sv *Service) {
 	for _, role := range slices.DeleteFunc(sv.moveRoles(), forbidden) {
 		wants[want{role: role}] = true
 	}
-	s.demand.replace(sv.wants, wants)
+	sv.demand.replace(sv.wants, wants)
 	sv.wants = wants
 	isRevocable := func(a *app.App) bool { return a != nil && a.Revocable }
-	setMember(s.revocableDemand, sv.id, len(wants) > 0 && (isRevocable(sv.Active) || isRevocable(sv.App)))
+	setMember(sv.revocableDemand, sv.id, len(wants) > 0 && (isRevocable(sv.Active) || isRevocable(sv.App)))
 }
 
 // Demand returns the instances that wait for offers.
@@ -99,10 +99,10 @@ func (s *Scheduler) Demand() (all []placement.Demand) {
 }
 
 // revive requests another offer like o, without the delay that follows a declined one.
-func (sv *Service) revive(d *driver.Driver, o *placement.Offer) {
+func (sv *Service) revive(o *placement.Offer) {
 	if sv.global != nil {
-		d.ReviveAgent(o.Role, o.Node.Agent)
+		sv.driver.ReviveAgent(o.Role, o.Node.Agent)
 	} else {
-		d.Revive()
+		sv.driver.Revive()
 	}
 }

@@ -10,7 +10,7 @@ import (
 // vertices. A dependency between two groups is therefore a single edge, instead of an edge for each pair of members.
 // Edges are computed on demand, so a search pays only for the part of the graph that it visits.
 type dependencyGraph struct {
-	s      *Scheduler
+	ns     *namespace
 	change Change
 	added  idTree // the services that the change creates
 }
@@ -28,8 +28,8 @@ const (
 	membersVertex                     // has edges to the service with this ID and to all services below it
 )
 
-func (s *Scheduler) dependencyGraph(c Change) *dependencyGraph {
-	return &dependencyGraph{s: s, change: c, added: s.addedBy(c)}
+func (ns *namespace) dependencyGraph(c Change) *dependencyGraph {
+	return &dependencyGraph{ns: ns, change: c, added: ns.addedBy(c)}
 }
 
 // successors returns the vertices that v depends on, in a deterministic order.
@@ -39,18 +39,19 @@ func (g *dependencyGraph) successors(v vertex) (out []vertex) {
 	case serviceVertex:
 		a, changed := g.change[v.id]
 		if !changed {
-			a = g.s.App(v.id)
+			a = g.ns.App(v.id)
 		}
 		targets, out = a.Dependencies, []vertex{{Parent(v.id), inheritedVertex}}
 	case inheritedVertex:
-		if targets = g.s.groups[v.id].Dependencies; v.id != "/" {
+		targets = g.ns.groups[v.id].Dependencies
+		if v.id != "/" {
 			out = []vertex{{Parent(v.id), inheritedVertex}}
 		}
 	case membersVertex:
-		if g.s.defined(g.change, v.id) {
+		if g.ns.defined(g.change, v.id) {
 			out = []vertex{{v.id, serviceVertex}}
 		}
-		targets = slices.AppendSeq(g.s.Children(v.id), slices.Values(slices.Sorted(maps.Keys(g.added.children[v.id]))))
+		targets = slices.AppendSeq(g.ns.Children(v.id), slices.Values(slices.Sorted(maps.Keys(g.added.children[v.id]))))
 	}
 	for _, id := range targets {
 		out = append(out, vertex{id, membersVertex})
@@ -104,26 +105,26 @@ func cycleError(cycle []vertex) error {
 }
 
 // checkServiceCycles rejects a change in which a new service or a new dependency leads to a cycle.
-func (s *Scheduler) checkServiceCycles(c Change) error {
+func (ns *namespace) checkServiceCycles(c Change) error {
 	var from []vertex
 	for _, id := range slices.Sorted(maps.Keys(c)) {
-		before, next := s.App(id), c[id]
+		before, next := ns.App(id), c[id]
 		if next != nil && (before == nil || !slices.Equal(before.Dependencies, next.Dependencies)) {
 			from = append(from, vertex{id, serviceVertex})
 		}
 	}
-	return s.dependencyGraph(c).checkCycles(from)
+	return ns.dependencyGraph(c).checkCycles(from)
 }
 
 // checkGroupCycles rejects an update in which the dependencies of a changed group lead to a cycle.
-func (s *Scheduler) checkGroupCycles(c Change, groups GroupChange) error {
+func (ns *namespace) checkGroupCycles(c Change, groups GroupChange) error {
 	var from []vertex
 	for _, id := range slices.Sorted(maps.Keys(groups)) {
 		if groups[id] != nil && len(groups[id].Dependencies) > 0 {
 			from = append(from, vertex{id, inheritedVertex})
 		}
 	}
-	return s.dependencyGraph(c).checkCycles(from)
+	return ns.dependencyGraph(c).checkCycles(from)
 }
 
 // levels returns the dependency depth of each of the given services. The depth is the length of the longest chain of

@@ -110,22 +110,22 @@ func (s *Scheduler) startDeployment(p proposal, reason string) *Deployment {
 	for _, id := range slices.Sorted(maps.Keys(p.services)) {
 		sv := s.services[id]
 		if sv == nil {
-			sv = &Service{id: id, Instances: map[string]*Instance{}}
+			sv = &Service{state: s.state, id: id, Instances: map[string]*Instance{}}
 			s.services[id] = sv
 		}
 		d.Previous[id], targets[id], sv.deployment = sv.App, sv.rollbackTargetFor(p.services[id]), d
-		s.redefine(sv, p.services[id], s.inheritImages(sv, p.services[id], p.update))
+		s.redefine(sv, p.services[id], s.images.inheritImages(sv, p.services[id], p.update))
 		if d.Previous[id] == nil {
 			s.adoptUndeleted(sv)
 		}
 		if !acted[id] {
 			sv.Active = sv.App // no instance is affected
 		}
-		s.storeService(sv)
+		sv.store()
 	}
-	d.PreviousGroups = s.swapGroups(p.groups)
-	s.storeGroups(d)
-	s.recordHistory(d)
+	d.PreviousGroups = s.namespace.swapGroups(p.groups)
+	s.namespace.storeGroups(d)
+	s.namespace.recordHistory(d)
 	d.Previous = targets // the history keeps the replaced definitions
 	s.deployments = append(s.deployments, d)
 	s.write(deploymentKeys+d.ID, d)
@@ -140,17 +140,18 @@ func (s *Scheduler) startDeployment(p proposal, reason string) *Deployment {
 func (s *Scheduler) redefine(sv *Service, a *app.App, images imageChoice) {
 	s.changed[sv.id] = true
 	if sv.App != a {
-		s.markAbandoned(sv, a)
-		s.recordStoppedGroupVolumes(sv, a)
+		sv.markAbandoned(a)
+		sv.recordStoppedGroupVolumes(a)
 		s.emitHealthChecks(sv.App, a)
-		s.define(sv, a)
-		s.storeVersion(sv, images)
+		s.namespace.define(sv, a)
+		sv.storeVersion(images)
 	}
 }
 
 // enterStep activates the definitions of a deployment's current step.
 func (s *Scheduler) enterStep(d *Deployment) {
-	if d.waiting = 0; d.Current >= len(d.Steps) {
+	d.waiting = 0
+	if d.Current >= len(d.Steps) {
 		return
 	}
 	for _, a := range d.Steps[d.Current].Actions {
@@ -168,20 +169,20 @@ func (s *Scheduler) enterStep(d *Deployment) {
 				sv.beginCanary()
 				delete(s.starting, a.App)
 			} else {
-				s.activate(sv)
+				sv.activate()
 			}
 		}
-		s.storeService(sv)
+		sv.store()
 	}
 }
 
 // activate puts a service's latest definition into effect.
-func (s *Scheduler) activate(sv *Service) {
-	if sv.Active == nil || sv.Active.VersionInfo.LastConfigChange != sv.App.VersionInfo.LastConfigChange {
+func (sv *Service) activate() {
+	if sv.Active == nil || !sameConfig(sv.Active, sv.App) {
 		sv.Delay, sv.BackoffUntil, sv.failures = 0, time.Time{}, nil
 	}
 	sv.Active = sv.App
-	delete(s.starting, sv.id) // the service may now fit on offers that were declined
+	delete(sv.starting, sv.id) // the service may now fit on offers that were declined
 }
 
 // stir marks a deployment as needing a progress check, because one of its services has changed.
@@ -192,7 +193,7 @@ func (s *Scheduler) stir(d *Deployment) {
 }
 
 // advance moves each changed deployment past its finished steps, and rolls back the deployments that have missed their
-// deadline.
+// Deadline.
 func (s *Scheduler) advance(now time.Time) {
 	stirred := slices.SortedFunc(maps.Keys(s.dirtyDeployments), byVersion)
 	// Allocate a new map, because a cleared map keeps its capacity and stays slow to iterate.
@@ -200,7 +201,8 @@ func (s *Scheduler) advance(now time.Time) {
 	for _, d := range stirred {
 		for d.Current < len(d.Steps) && s.stepDone(now, d) {
 			s.emitDeployment("deployment_step_success", d, "")
-			if d.Current++; d.Current < len(d.Steps) {
+			d.Current++
+			if d.Current < len(d.Steps) {
 				s.write(progressKeys+d.ID, d.Current)
 				s.emitDeployment("deployment_info", d, "")
 				s.enterStep(d)
@@ -256,7 +258,7 @@ func (s *Scheduler) endDeployment(d *Deployment, event, reason string) {
 	for _, id := range d.Apps() {
 		if sv := s.services[id]; sv != nil {
 			sv.deployment = nil
-			s.removeEnded(sv)
+			s.updater(s.lastSettled, sv).removeEnded()
 		}
 	}
 	s.emitDeployment(event, d, reason)
@@ -264,25 +266,25 @@ func (s *Scheduler) endDeployment(d *Deployment, event, reason string) {
 
 // removeEnded removes the record of a deleted service, unless a deployment is still waiting for the service. It reports
 // whether the record was removed.
-func (s *Scheduler) removeEnded(sv *Service) bool {
-	if !sv.deleted() || sv.deployment != nil {
+func (u updater) removeEnded() bool {
+	if !u.deleted() || u.deployment != nil {
 		return false
 	}
-	s.timers.Stop(sv.timer)
-	delete(s.services, sv.id)
-	delete(s.starting, sv.id)
-	delete(s.globals, sv.id)
-	delete(s.autoscaled, sv.id)
-	delete(s.rebalancing, sv.id)
-	s.updateDemand(sv)
-	s.liftQuarantine(sv)
-	sv.scope = scope{}
-	s.pruneLayers(sv)
-	s.write(serviceKeys+sv.id, nil)
-	for _, a := range sv.versions {
-		s.write(versionKey(a), nil)
+	u.timers.Stop(u.timer)
+	delete(u.services, u.id)
+	delete(u.starting, u.id)
+	delete(u.globals, u.id)
+	delete(u.autoscaled, u.id)
+	delete(u.rebalancing, u.id)
+	u.updateDemand()
+	u.liftQuarantine()
+	u.scope = scope{}
+	u.pruneLayers()
+	u.write(serviceKeys+u.id, nil)
+	for _, a := range u.versions {
+		u.write(versionKey(a), nil)
 	}
-	s.emit(Event{Type: "app_terminated_event", Service: sv.id})
+	u.emit(Event{Type: "app_terminated_event", Service: u.id})
 	return true
 }
 

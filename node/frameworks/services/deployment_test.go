@@ -54,7 +54,9 @@ func TestPlanFailsLikeDeployAndNeitherLeavesATrace(t *testing.T) {
 		"its group enforces":   {Services: changeOf(t, `{"id":"/g/a","cmd":"x","role":"other"}`), Groups: enforce},
 	} {
 		requested := maps.Clone(u.Services)
-		state := func() string { return fmt.Sprint(w.s.groups, w.s.tree, w.s.servicePorts, w.s.Deployments(), w.s.last) }
+		state := func() string {
+			return fmt.Sprint(w.s.namespace.groups, w.s.namespace.tree, w.s.namespace.servicePorts, w.s.Deployments(), w.s.last)
+		}
 		before := state()
 		_, planErr := w.s.Plan(w.now, u)
 		_, deployErr := w.s.Deploy(w.now, u)

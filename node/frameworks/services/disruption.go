@@ -8,6 +8,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/runner/driver"
+	"muster/node/frameworks/services/instance"
 	"muster/offers/mesos"
 )
 
@@ -33,7 +34,7 @@ func (sv *Service) newBudget(c *census) *budget {
 	}
 	b := &budget{sv: sv}
 	for _, sl := range c.slots {
-		if i := sl.instance(); i != nil && !i.cutOff() && sv.downForUpdate(i) {
+		if i := sl.instance(); i != nil && !i.CutOff() && sv.downForUpdate(i) {
 			b.down = append(b.down, i.Host)
 			if sv.excusedFromRollout(i) {
 				b.excused++
@@ -110,9 +111,9 @@ func (sv *Service) downForUpdate(i *Instance) bool {
 	switch {
 	case sv.completed(i):
 		return false
-	case i.Dormant:
-		return !i.agentMissing && (sv.upToDate(i) || i.State == mesos.TaskState_TASK_KILLED.String())
-	case !i.Killed.IsZero():
+	case i.Phase() == instance.Dormant:
+		return !i.AgentMissing && (sv.upToDate(i) || i.State == mesos.TaskState_TASK_KILLED.String())
+	case i.Phase() == instance.Stopping:
 		return true
 	}
 	return sv.upToDate(i) && !sv.ready(i)
@@ -122,17 +123,17 @@ func (sv *Service) downForUpdate(i *Instance) bool {
 // node is skipped, or if it has failed before its wave.
 func (sv *Service) excusedFromRollout(i *Instance) bool {
 	if sv.inRollout() {
-		return sv.rolloutSkips(i.Agent) || !sv.canaryIndexes[i.Index] && (i.Killed.IsZero() || i.Failing)
+		return sv.rolloutSkips(i.Agent) || !sv.canaryIndexes[i.Index] && (i.Phase() != instance.Stopping || i.Failing)
 	}
-	return sv.rolloutSkips(i.Agent) && sv.upToDate(i) && (i.Killed.IsZero() || i.Failing)
+	return sv.rolloutSkips(i.Agent) && sv.upToDate(i) && (i.Phase() != instance.Stopping || i.Failing)
 }
 
 // awaitsImages reports whether a ready instance without a running replacement must wait until its node has the new
 // images. The download then adds no downtime, and an image that cannot be pulled causes none.
-func (s *Scheduler) awaitsImages(now time.Time, sv *Service, c *census, i *Instance) bool {
+func (u updater) awaitsImages(c *census, i *Instance) bool {
 	replacement := c.replacementOf(i)
-	return sv.ready(i) && !sv.upToDate(i) && (replacement == nil || !replacement.running()) &&
-		!s.hasImages(sv, i.Agent, i.Host)
+	return u.ready(i) && !u.upToDate(i) && (replacement == nil || !replacement.Running()) &&
+		!u.images.hasImages(u.Service, i.Agent, i.Host)
 }
 
 // mayLeave reports whether an instance that is moving to another agent can be killed. It does not consider the minimum
@@ -150,17 +151,17 @@ func (c *census) mayLeave(now time.Time, sv *Service, i *Instance) bool {
 		return true
 	}
 	_, ceiling := bounds(sv.Active)
-	return ceiling <= sv.Active.Instances || i.evacuation == driver.Drain && sv.outOfCapacity(now)
+	return ceiling <= sv.Active.Instances || i.Evacuation == driver.Drain && sv.outOfCapacity(now)
 }
 
 // delaysDrain reports whether an instance without a ready replacement must keep running on its draining agent, because
 // other tasks need it to leave. The drain's deadline still applies.
-func (s *Scheduler) delaysDrain(now time.Time, sv *Service, c *census, i *Instance) bool {
-	if replacement := c.replacementOf(i); replacement != nil && sv.ready(replacement) ||
-		i.evacuation != driver.Drain || s.policy.DelaysDrain == nil || !s.policy.DelaysDrain(sv.id, i.Agent) {
+func (u updater) delaysDrain(c *census, i *Instance) bool {
+	if replacement := c.replacementOf(i); replacement != nil && u.ready(replacement) ||
+		i.Evacuation != driver.Drain || u.policy.DelaysDrain == nil || !u.policy.DelaysDrain(u.id, i.Agent) {
 		return false
 	}
-	sv.recheck = driver.Earliest(sv.recheck, now.Add(agentPollInterval))
+	u.recheck = driver.Earliest(u.recheck, u.now.Add(agentPollInterval))
 	return true
 }
 
@@ -176,7 +177,7 @@ func (c *census) unhealthyToKill(now time.Time, sv *Service) int {
 	n, limit := sv.Active.Instances-len(c.exited), replaceAtOnce(sv.Active.Instances)
 	underway, replaced := len(c.stopping), 0
 	for _, i := range c.current {
-		if !i.running() && !sv.Active.IsGlobal() || sv.awaitsHealthCheck(i) {
+		if !i.Running() && !sv.Active.IsGlobal() || sv.awaitsHealthCheck(i) {
 			underway++
 		}
 	}

@@ -2,9 +2,9 @@ package services
 
 import (
 	"reflect"
-	"time"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/services/volumeops"
 	"muster/offers/mesos"
 )
 
@@ -17,15 +17,15 @@ type Event struct {
 	Service    string   // service ID, set for events about a whole service
 	App        *app.App // for health check events, the definition of the checked service
 
-	VolumeWork bool       // not for clients: the result of Moves or Backups has changed
-	FailedMove *Move      // not for clients: the ID, kind and service of a move or restore that has failed
-	Pull       *Pull      // if set, the event is a request to the scheduler's caller and not for clients
-	TagLookup  *TagLookup // like Pull
+	VolumeWork bool            // not for clients: the result of Moves or Backups has changed
+	FailedMove *volumeops.Move // not for clients: the ID, kind and service of a move or restore that has failed
+	Pull       *Pull           // if set, the event is a request to the scheduler's caller and not for clients
+	TagLookup  *TagLookup      // like Pull
 }
 
 const deploymentFailed = "deployment_failed"
 
-func (s *Scheduler) emit(e Event) {
+func (s *state) emit(e Event) {
 	s.events, s.volumeWork = append(s.events, e), s.volumeWork || e.VolumeWork
 }
 
@@ -63,10 +63,11 @@ const InstanceInactive = "instance_inactive"
 
 // reportInactive emits InstanceInactive when an instance has been unreachable for long enough to be replaced. The event
 // is repeated after a failover.
-func (s *Scheduler) reportInactive(now time.Time, sv *Service, i *Instance) {
-	was := i.inactive
-	if i.inactive = i.Inactive(now, sv.Active); i.inactive && !was {
+func (u updater) reportInactive(i *Instance) {
+	was := i.WasInactive
+	i.WasInactive = i.Inactive(u.now, u.Active)
+	if i.WasInactive && !was {
 		c := *i
-		s.emit(Event{Type: InstanceInactive, Instance: &c})
+		u.emit(Event{Type: InstanceInactive, Instance: &c})
 	}
 }

@@ -2,48 +2,12 @@ package services
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
-	"muster/node/frameworks/app"
+	"muster/node/frameworks/services/instance"
 	"muster/offers/mesos"
 )
-
-// Exit records that an instance's command has exited, and that the restart policy leaves it stopped. The instance stays
-// dormant in its slot until StartExited, or until the service is updated, restarted or scaled down. An Exit is immutable.
-type Exit struct {
-	Task    string `json:"taskId"`
-	Agent   string `json:"agentId"`
-	Host    string `json:"host"`
-	Config  string `json:"config"` // the LastConfigChange of the definition that the task ran
-	Failed  bool   `json:"failed,omitempty"`
-	Message string `json:"message,omitempty"`
-
-	KeepsFiles bool `json:"keepsFiles,omitempty"` // the task had a persistent writable layer
-
-	// Code is set only in API responses. See app.ExitCode.
-	Code int `json:"exitCode,omitempty" since:"0"`
-}
-
-// Exits lists the exited instances of a service.
-type Exits []*Exit
-
-// Failure returns the first exit that was a failure, or nil.
-func (list Exits) Failure() *Exit {
-	if at := slices.IndexFunc(list, func(e *Exit) bool { return e.Failed }); at >= 0 {
-		return list[at]
-	}
-	return nil
-}
-
-// String describes the exits for users.
-func (list Exits) String() string {
-	if e := list.Failure(); e != nil {
-		return fmt.Sprintf("%d exited; failed on %s: %s", len(list), e.Host, e.Message)
-	}
-	return fmt.Sprintf("%d exited with status 0", len(list))
-}
 
 // commandExited reports whether a task ended because its command did. A restart policy does not apply to a task that
 // was killed, could not start, or was lost with its machine.
@@ -54,28 +18,28 @@ func commandExited(status *mesos.TaskStatus) bool {
 }
 
 // recordExit suspends an instance that has exited and must not be restarted. It reports whether it did.
-func (s *Scheduler) recordExit(now time.Time, sv *Service, i *Instance, status *mesos.TaskStatus) bool {
-	a, failed := sv.definitionOf(i), status.GetState() != mesos.TaskState_TASK_FINISHED
+func (u updater) recordExit(i *Instance, status *mesos.TaskStatus) bool {
+	a, failed := u.definitionOf(i), status.GetState() != mesos.TaskState_TASK_FINISHED
 	if !commandExited(status) || a == nil || a.RestartsAfterExit(failed) && a.MaxRestarts == 0 ||
 		i.Spare || i.Wipe || i.Restart ||
-		i.Dormant && i.State == status.GetState().String() || sv.hasSuccessor(i) {
+		i.Dormant && i.State == status.GetState().String() || u.hasSuccessor(i) {
 		return false
 	}
-	if failed && a.MaxRestarts > 0 && i.Killed.IsZero() && !i.Dormant {
+	if failed && a.MaxRestarts > 0 && i.Phase() == instance.Active {
 		i.FailedRuns += 1 + i.Restarts
 	}
-	if i.mayRestart(a, failed) {
+	if i.MayRestart(a, failed) {
 		return false
 	}
 	i.State = status.GetState().String()
 	i.Exit = &Exit{Task: i.Task, Agent: i.Agent, Host: i.Host, Config: i.Config, Failed: failed, KeepsFiles: i.Layer != ""}
 	if failed {
 		i.Exit.Message = status.GetMessage()
-		s.recordFailure(now, sv, i, i.State, status.GetMessage())
-		s.recordWaveFailure(sv, i, status.GetMessage())
+		u.recordFailure(i, i.State, status.GetMessage())
+		u.recordWaveFailure(i, status.GetMessage())
 	}
-	s.emit(statusUpdate(i, status))
-	s.suspend(sv, i)
+	u.emit(statusUpdate(i, status))
+	u.suspend(i)
 	return true
 }
 
@@ -96,11 +60,6 @@ func (s *Scheduler) StartExited(now time.Time, id string) (found bool) {
 	return found
 }
 
-// mayRestart reports whether a definition lets an instance restart after its command has exited.
-func (i *Instance) mayRestart(a *app.App, failed bool) bool {
-	return a.RestartsAfterExit(failed) && (a.MaxRestarts == 0 || i.FailedRuns <= a.MaxRestarts)
-}
-
 // hasSuccessor reports whether a replacement for an instance has already been launched.
 func (sv *Service) hasSuccessor(i *Instance) bool {
 	return slices.ContainsFunc(sv.placed.atIndex[i.Index], func(other *Instance) bool {
@@ -117,7 +76,7 @@ func (sv *Service) exited(i *Instance) bool {
 	if sv.isCanary(i) {
 		a = sv.App
 	}
-	return i.Exit.Config == a.VersionInfo.LastConfigChange && !i.mayRestart(a, i.Exit.Failed)
+	return i.Exit.Config == a.VersionInfo.LastConfigChange && !i.MayRestart(a, i.Exit.Failed)
 }
 
 // completed reports whether an instance stays stopped after a success.

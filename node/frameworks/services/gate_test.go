@@ -9,13 +9,14 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/gatetest"
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services/volumeops"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
 
 func TestNewFieldsHaveAReleaseTag(t *testing.T) {
 	gatetest.CheckTags(t, app.PodForm{}, serviceRecord{}, versionRecord{}, backupRecord{},
-		Instance{}, Move{}, Deployment{}, Group{}, past{})
+		Instance{}, volumeops.Move{}, Deployment{}, Group{}, past{})
 }
 
 func TestNewFieldIsRejectedBeforeItIsStored(t *testing.T) {
@@ -85,7 +86,7 @@ func TestLeaderWithoutIndexesDoesNotPermuteVolumes(t *testing.T) {
 func TestMoveNeedsAnUpgradedQuorum(t *testing.T) {
 	w := newMoveWorld(t, gate.V1)
 	targets := []placement.Machine{w.machine("b", moveResources)}
-	_, err := w.s.StartMove(w.now, MoveRequest{Kind: Relocation, Service: "/db"}, targets)
+	_, err := w.s.StartMove(w.now, MoveRequest{Kind: volumeops.Relocation, Service: "/db"}, targets)
 	if !errors.Is(err, registry.ErrTooNew) {
 		t.Errorf("got %v, want ErrTooNew", err)
 	}
@@ -93,7 +94,7 @@ func TestMoveNeedsAnUpgradedQuorum(t *testing.T) {
 
 func TestRevertDoesNotReplaceAnotherInstance(t *testing.T) {
 	w := newMoveWorld(t, gate.V3).beginLastPass()
-	w.report(Finalized)
+	w.report(volumeops.Finalized)
 	if writes, _, _ := w.s.TakeOutput(); registry.FormatOfEntries(writes...) != gate.V3 {
 		t.Error("the switch does not exclude leaders that lack moves")
 	}

@@ -9,6 +9,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
+	"muster/node/frameworks/services/instance"
 )
 
 // A global service has one slot for each matching agent. Its instances never move: they are replaced in place, and the
@@ -43,14 +44,14 @@ func (sl *slot) instance() *Instance {
 }
 
 // convergeGlobal is the part of converge for a global service.
-func (s *Scheduler) convergeGlobal(now time.Time, sv *Service) {
-	s.refreshAgents()
+func (u updater) convergeGlobal() {
+	u.refreshAgents()
 	g := &globalState{waiting: map[string]*slot{}, skipped: map[string][]string{}}
-	sv.global, g.held, g.unresolved = g, map[int]*app.App{}, map[string]string{}
-	nodes, instances := s.nodesInScope(sv), sv.instancesInScope()
-	g.outOfScope = len(sv.Instances) - len(instances)
-	byAgent := s.assignAgents(now, sv, instances)
-	matches := placement.Matcher(sv.Active)
+	u.global, g.held, g.unresolved = g, map[int]*app.App{}, map[string]string{}
+	nodes, instances := u.nodesInScope(), u.instancesInScope()
+	g.outOfScope = len(u.Instances) - len(instances)
+	byAgent := u.assignAgents(instances)
+	matches := placement.Matcher(u.Active)
 	var slots []*slot // the slots on active agents
 	count := g.outOfScope + len(byAgent)
 	for _, m := range nodes {
@@ -60,71 +61,72 @@ func (s *Scheduler) convergeGlobal(now time.Time, sv *Service) {
 		case m.state != agentActive:
 			g.skipped[string(m.state)] = append(g.skipped[string(m.state)], m.Host)
 		case i == nil:
-			slots, count = append(slots, &slot{index: noIndex, agent: m.Agent}), count+1
-		case i.cutOff() && !i.Dormant:
+			slots, count = append(slots, &slot{index: instance.NoIndex, agent: m.Agent}), count+1
+		case i.CutOff() && !i.Dormant:
 			g.skipped[string(agentUnreachable)] = append(g.skipped[string(agentUnreachable)], m.Host)
-		case i.evacuation != driver.NoEvacuation && !i.Dormant && i.Killed.IsZero(): // a replacement could not start
+		case i.Evacuation != driver.NoEvacuation && i.Phase() == instance.Active: // a replacement could not start
 			g.skipped["in maintenance"] = append(g.skipped["in maintenance"], m.Host)
 		default:
 			slots = append(slots, &slot{index: i.Index, agent: m.Agent, all: []*Instance{i}})
 		}
 	}
-	s.setCount(sv, count)
-	g.basis, g.predecessors = s.currentBasis(sv), s.predecessors(sv)
-	s.holdUnresolved(sv, slots)
-	if sv.rollout != nil {
-		s.planRollout(now, sv, byAgent, slots)
+	u.setCount(count)
+	g.basis, g.predecessors = u.currentBasis(), u.predecessors()
+	u.holdUnresolved(slots)
+	if u.rollout != nil {
+		u.planRollout(byAgent, slots)
 	} else {
-		s.chooseGlobalCanaries(sv, slots)
+		u.chooseGlobalCanaries(slots)
 	}
-	slots = s.compareNodeValues(now, sv, slots)
-	if sv.problem == "" {
-		s.replace(now, sv, sv.globalCensus(now, slots))
-		sv.openGlobalSlots(now, slots)
+	slots = u.compareNodeValues(slots)
+	if u.problem == "" {
+		u.replace(u.globalCensus(u.now, slots))
+		u.openGlobalSlots(u.now, slots)
 	}
-	delete(s.changed, sv.id) // everything that this function changed is already accounted for
-	s.updateWaiting(now, sv)
-	s.explainFullNodes(now, sv)
-	if sv.globalSettled(now, slots) {
-		g.settledFor = sv.Active
+	delete(u.changed, u.id) // everything that this function changed is already accounted for
+	u.updateWaiting()
+	u.explainFullNodes()
+	if u.globalSettled(u.now, slots) {
+		g.settledFor = u.Active
 	}
 }
 
 // assignAgents keeps at most one instance on each matching agent, and retires all others. It returns the instances that
 // stay, by agent ID.
-func (s *Scheduler) assignAgents(now time.Time, sv *Service, instances []*Instance) map[string]*Instance {
-	matches := placement.Matcher(sv.Active)
+func (u updater) assignAgents(instances []*Instance) map[string]*Instance {
+	matches := placement.Matcher(u.Active)
 	byAgent, indexes := make(map[string]*Instance, len(instances)), make(map[int]bool, len(instances))
 	slices.SortStableFunc(instances, func(a, b *Instance) int { // the instance to keep comes first
-		return cmp.Or(compareBool(a.Spare, b.Spare), compareBool(b.resident(), a.resident()),
-			cmp.Compare(sv.availability(b), sv.availability(a)))
+		return cmp.Or(compareBool(a.Spare, b.Spare), compareBool(b.Resident(), a.Resident()),
+			cmp.Compare(u.availability(b), u.availability(a)))
 	})
 	for _, i := range instances {
-		m, known := s.agentTable.byID[i.Agent]
-		eligible := known && matches(m.Node) || !known && s.runsAdopted(i) // adoption precedes the agent's admission
-		if known && s.holdUnmatched(sv, i, m, eligible) {
+		m, known := u.agentTable.byID[i.Agent]
+		eligible := known && matches(m.Node) ||
+			!known && u.recoverer.current.RunsAdopted(i) // adoption precedes the agent's admission
+		if known && u.recoverer.holdUnmatched(u.Service, i, m, eligible) {
 			eligible = true
 		}
 		stays := eligible && byAgent[i.Agent] == nil && !indexes[i.Index]
 		switch {
-		case !stays || m.state == agentActive || sv.exited(i):
+		case !stays || m.state == agentActive || u.exited(i):
 		case i.Spare:
 			stays = false
 		case m.state == agentDeactivated:
 			stays = !i.Dormant
 		case m.state == agentDraining:
-			stays = !i.Dormant && s.runsReplicas(i.Agent)
-			sv.recheck = now.Add(agentPollInterval)
+			stays = !i.Dormant && u.runsReplicas(i.Agent)
+			u.recheck = u.now.Add(agentPollInterval)
 		}
-		s.recordReplacedGroupVolumes(sv, i, !stays && (!known || m.state != agentActive))
+		u.recordReplacedGroupVolumes(i, !stays && (!known || m.state != agentActive))
 		switch {
 		case stays:
 			byAgent[i.Agent], indexes[i.Index] = i, true
-			s.reuse(i)
-		case i.vacant():
-			s.deleteInstance(sv, i)
+			u.reuse(i)
+		case i.Vacant():
+			u.deleteInstance(i)
 		case !i.Spare:
-			s.retire(now, sv, i)
+			u.retire(u.now, i)
 		}
 	}
 	return byAgent
@@ -142,7 +144,7 @@ func compareBool(a, b bool) int {
 
 // runsReplicas reports whether an agent runs an instance of a replicated service. Global instances leave a draining
 // node last, because the other instances may need them, for example to ship logs or to unmount volumes.
-func (s *Scheduler) runsReplicas(agent string) bool {
+func (s *state) runsReplicas(agent string) bool {
 	hasTask := func(i *Instance) bool { return !i.Dormant }
 	for _, other := range s.services {
 		if a := other.Active; a != nil && !a.IsGlobal() && slices.ContainsFunc(other.placed.onAgent[agent], hasTask) {
@@ -158,7 +160,7 @@ func (sv *Service) globalCensus(now time.Time, slots []*slot) *census {
 	for _, sl := range slots {
 		switch i := sl.instance(); {
 		case i == nil || i.Dormant:
-		case !i.Killed.IsZero():
+		case i.Phase() == instance.Stopping:
 			c.stopping = append(c.stopping, i)
 		case sv.unresponsive[i.Agent]:
 			sv.global.skipped["not responding"] = append(sv.global.skipped["not responding"], i.Host)
@@ -174,13 +176,14 @@ func (sv *Service) globalCensus(now time.Time, slots []*slot) *census {
 
 func (sv *Service) openGlobalSlots(now time.Time, slots []*slot) {
 	for _, sl := range slots {
-		if slices.ContainsFunc(sv.placed.onAgent[sl.agent], (*Instance).retiring) ||
+		if slices.ContainsFunc(sv.placed.onAgent[sl.agent], (*Instance).Retiring) ||
 			sv.heldForMove(sl.index) || slices.ContainsFunc(sl.all, sv.exited) {
 			continue
 		}
 		sl.canary = sv.canaryIndexes[sl.index]
 		if len(sl.all) > 0 {
-			if sl.dormant = sl.all[0]; !sl.dormant.Dormant || sl.dormant.backingOff(now, sv.definitionFor(sl.index)) {
+			sl.dormant = sl.all[0]
+			if !sl.dormant.Dormant || sl.dormant.BackingOff(now, sv.definitionFor(sl.index)) {
 				continue
 			}
 		}
@@ -190,17 +193,17 @@ func (sv *Service) openGlobalSlots(now time.Time, slots []*slot) {
 
 // explainFullNodes records a refusal for each node that the service waits for, and for no other node. A node without
 // any free resources sends no offer that could be refused.
-func (s *Scheduler) explainFullNodes(now time.Time, sv *Service) {
-	if sv.refusals == nil {
+func (u updater) explainFullNodes() {
+	if u.refusals == nil {
 		return
 	}
-	maps.DeleteFunc(sv.refusals, func(agent string, _ placement.Refusal) bool {
-		return sv.global.waiting[agent] == nil
+	maps.DeleteFunc(u.refusals, func(agent string, _ placement.Refusal) bool {
+		return u.global.waiting[agent] == nil
 	})
-	for agent := range sv.global.waiting {
-		if _, known := sv.refusals[agent]; !known {
-			sv.refusals[agent] = placement.Refusal{
-				Agent: agent, Host: s.agentTable.byID[agent].Host, Time: now,
+	for agent := range u.global.waiting {
+		if _, known := u.refusals[agent]; !known {
+			u.refusals[agent] = placement.Refusal{
+				Agent: agent, Host: u.agentTable.byID[agent].Host, Time: u.now,
 				Reason: placement.InsufficientCPUs, Text: "it has offered no free resources",
 			}
 		}
@@ -219,85 +222,85 @@ func (sv *Service) globalSettled(now time.Time, slots []*slot) bool {
 		case sv.rolloutSkips(sl.agent):
 		case sv.global.waiting[sl.agent] == nil || sv.since.IsZero():
 			return false
-		case sl.dormant != nil && sv.upToDate(sl.dormant) && !sl.dormant.agentMissing: // the new version has failed
+		case sl.dormant != nil && sv.upToDate(sl.dormant) && !sl.dormant.AgentMissing: // the new version has failed
 			return false
 		case now.Before(deadline):
 			sv.recheck = driver.Earliest(sv.recheck, deadline)
 			return false
 		}
 	}
-	retiring := slices.ContainsFunc(inScope(sv.scope, sv.placed), (*Instance).retiring)
+	retiring := slices.ContainsFunc(inScope(sv.scope, sv.placed), (*Instance).Retiring)
 	return !retiring && (updated > 0 || sv.Active.Instances == 0)
 }
 
 // placeGlobal starts an instance on each offered node that lacks one.
-func (s *Scheduler) placeGlobal(now time.Time, sv *Service, b *placement.Batch) error {
-	defer s.batchChanges(now, sv)()
+func (p placer) placeGlobal() error {
+	defer p.batchChanges(p.now)()
 	requests := map[*app.App]*placement.Request{}
 	var unused []int
-	s.resolveBackupHosts(now, sv)
-	for _, o := range b.Offers() {
-		sl := sv.global.waiting[o.Node.Agent]
-		if sl == nil || sl.dormant == nil && s.adoptVolumes(sv, o) {
+	p.backups.resolveHosts(p.now, p.Service)
+	for _, o := range p.batch.Offers() {
+		sl := p.global.waiting[o.Node.Agent]
+		if sl == nil || sl.dormant == nil && p.adoptVolumes(o) {
 			continue
 		}
-		if i := sl.dormant; i != nil && i.resident() {
-			if b.OfferWithReservation(i.ID(), i.Agent) == o || b.OfferWithReservation(i.ID(), i.Agent) == nil {
-				if err := s.relaunch(now, sv, i, b); err != nil {
+		if i := sl.dormant; i != nil && i.Resident() {
+			if p.batch.OfferWithReservation(i.ID(), i.Agent) == o || p.batch.OfferWithReservation(i.ID(), i.Agent) == nil {
+				if err := p.relaunch(i); err != nil {
 					return err
 				}
 			}
-			if sv.Instances[i.Task] != i {
-				delete(sv.global.waiting, o.Node.Agent)
+			if p.Instances[i.Task] != i {
+				delete(p.global.waiting, o.Node.Agent)
 			}
 			continue
 		}
-		if i := sv.global.predecessors[o.Node.Host]; i != nil {
-			s.holdReplacement(now, sv, i, b, o)
+		if i := p.global.predecessors[o.Node.Host]; i != nil {
+			p.holdReplacement(i, o)
 			continue
 		}
-		if s.refuseBesideConflict(now, sv, o.Node) {
+		if p.recoverer.refuseBesideConflict(p.now, p.Service, o.Node) {
 			continue
 		}
-		a, err := s.forNode(sv.definitionFor(sl.index), sl.agent, sl.dormant)
+		a, err := p.forNode(p.definitionFor(sl.index), sl.agent, sl.dormant)
 		if err != nil {
-			s.changed[sv.id] = true // converge reports the error
+			p.changed[p.id] = true // converge reports the error
 			continue
 		}
 		if requests[a] == nil {
-			requests[a] = &placement.Request{App: a, Refusals: sv.refusals, CheckVolume: s.policy.CheckVolume}
+			requests[a] = &placement.Request{App: a, Refusals: p.refusals, CheckVolume: p.policy.CheckVolume}
 		}
-		if !b.Fits(requests[a], o) {
+		if !p.batch.Fits(requests[a], o) {
 			continue
 		}
-		if sl.index == noIndex {
+		if sl.index == instance.NoIndex {
 			if unused == nil {
-				unused = sv.unusedIndexes(len(b.Offers()))
+				unused = p.unusedIndexes(len(p.batch.Offers()))
 			}
 			sl.index, unused = unused[0], unused[1:]
 		}
-		if err := s.launchOn(now, sv, b, requests[a], o, sl); err != nil {
+		if err := p.launchOn(requests[a], o, sl); err != nil {
 			return err
 		}
-		delete(sv.global.waiting, o.Node.Agent)
+		delete(p.global.waiting, o.Node.Agent)
 	}
 	return nil
 }
 
 // adoptVolumes handles a machine that has registered under a new agent ID, and still has the volumes of one of the
 // service's instances. It reports whether the offer holds such volumes.
-func (s *Scheduler) adoptVolumes(sv *Service, o *placement.Offer) bool {
+func (p placer) adoptVolumes(o *placement.Offer) bool {
 	for _, id := range o.Reservations() {
-		if placement.ServiceOf(id) != sv.id {
+		if placement.ServiceOf(id) != p.id {
 			continue
 		}
-		i := s.instance(id)
-		if i != nil && i.Dormant && i.Agent != o.Node.Agent && !(i.Lost && sv.activeMove(i.Index) != nil) {
-			i.Agent, i.agentMissing, i.Lost = o.Node.Agent, false, false
-			s.storeInstance(i)
-			delete(sv.global.waiting, o.Node.Agent)
-			s.changed[sv.id] = true
-			s.driver.Revive()
+		i := p.instance(id)
+		if i != nil && i.Dormant && i.Agent != o.Node.Agent && !(i.Lost && p.activeMove(i.Index) != nil) {
+			i.Agent, i.AgentMissing, i.Lost = o.Node.Agent, false, false
+			p.storeInstance(i)
+			delete(p.global.waiting, o.Node.Agent)
+			p.changed[p.id] = true
+			p.driver.Revive()
 			return true
 		}
 	}

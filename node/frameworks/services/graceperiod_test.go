@@ -2,7 +2,6 @@ package services
 
 import (
 	"testing"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -11,7 +10,7 @@ import (
 
 func TestFailureInGracePeriodRecordsOnlyItsCause(t *testing.T) {
 	var i Instance
-	new(Scheduler).applyHealth(time.Time{}, &i, &mesos.TaskStatus{
+	updater{}.applyHealth(&i, &mesos.TaskStatus{
 		Reason: mesos.TaskStatus_REASON_TASK_HEALTH_CHECK_STATUS_UPDATED.Enum(), Message: proto.String("refused"),
 	})
 	if i.Cause != "refused" || i.Healthy != nil || i.Failures != 0 {

@@ -6,6 +6,15 @@ import (
 	"time"
 )
 
+// namespace holds what services share: their groups, IDs and ports, and the history of their changes.
+type namespace struct {
+	*state
+	groups       map[string]Group
+	tree         idTree
+	servicePorts portUsers
+	past         []past // oldest first
+}
+
 // Group holds the properties of a group. The members of a group are the services and groups whose IDs are nested under
 // the group's ID, as /shop/web is under /shop. A group that has members exists even without a stored Group, because
 // earlier releases stored only groups with properties.
@@ -24,22 +33,22 @@ func (g Group) Equal(other Group) bool {
 type GroupChange map[string]*Group
 
 // Group returns the properties of a group and whether it exists.
-func (s *Scheduler) Group(id string) (Group, bool) {
-	g, stored := s.groups[id]
-	if id == "/" && len(s.past) > 0 {
-		g.Version = s.past[len(s.past)-1].Version
+func (ns *namespace) Group(id string) (Group, bool) {
+	g, stored := ns.groups[id]
+	if id == "/" && len(ns.past) > 0 {
+		g.Version = ns.past[len(ns.past)-1].Version
 	}
-	return g, stored || id == "/" || s.tree.children[id] != nil
+	return g, stored || id == "/" || ns.tree.children[id] != nil
 }
 
 // Children returns the IDs of the services and groups directly below a group, sorted.
-func (s *Scheduler) Children(group string) []string {
-	return slices.Sorted(maps.Keys(s.tree.children[group]))
+func (ns *namespace) Children(group string) []string {
+	return slices.Sorted(maps.Keys(ns.tree.children[group]))
 }
 
 // GroupMembers returns the IDs of all services and all groups below a group, sorted.
 func (s *Scheduler) GroupMembers(group string) (services, groups []string) {
-	for _, id := range s.tree.below(group) {
+	for _, id := range s.namespace.tree.below(group) {
 		if s.App(id) != nil {
 			services = append(services, id)
 		}
@@ -51,85 +60,85 @@ func (s *Scheduler) GroupMembers(group string) (services, groups []string) {
 }
 
 // indexGroup sets or deletes a group in memory.
-func (s *Scheduler) indexGroup(id string, g *Group) {
+func (ns *namespace) indexGroup(id string, g *Group) {
 	if g == nil {
-		delete(s.groups, id)
+		delete(ns.groups, id)
 	} else {
-		s.groups[id] = *g
+		ns.groups[id] = *g
 	}
-	s.indexID(id)
+	ns.indexID(id)
 }
 
 // swapGroups applies a group change in memory, and returns the inverse change.
-func (s *Scheduler) swapGroups(c GroupChange) GroupChange {
+func (ns *namespace) swapGroups(c GroupChange) GroupChange {
 	previous := GroupChange{}
 	for id, g := range c {
 		previous[id] = nil
-		if old, stored := s.groups[id]; stored {
+		if old, stored := ns.groups[id]; stored {
 			previous[id] = &old
 		}
-		s.indexGroup(id, g)
+		ns.indexGroup(id, g)
 	}
 	return previous
 }
 
 // defined reports whether a service will exist after a change has been applied.
-func (s *Scheduler) defined(c Change, id string) bool {
+func (ns *namespace) defined(c Change, id string) bool {
 	if next, changed := c[id]; changed {
 		return next != nil
 	}
-	return s.App(id) != nil
+	return ns.App(id) != nil
 }
 
 // groupChanges returns the changes that an update makes to the stored groups. These include creating the missing parent
 // groups of all affected IDs, so that a group still exists after its last member is deleted. As in Marathon, a new
 // service replaces a group with the same ID if that group contains no services.
-func (s *Scheduler) groupChanges(u Update) (GroupChange, error) {
+func (ns *namespace) groupChanges(u Update) (GroupChange, error) {
 	c := GroupChange{}
 	maps.Copy(c, u.Groups)
 	for _, id := range slices.Sorted(maps.Keys(u.Services)) {
 		// Check only new services, because earlier releases allowed a service's ID to conflict with a group's.
-		if u.Services[id] == nil || s.App(id) != nil {
+		if u.Services[id] == nil || ns.App(id) != nil {
 			continue
 		}
-		if err := s.checkAncestors(u.Services, id); err != nil {
+		if err := ns.checkAncestors(u.Services, id); err != nil {
 			return nil, err
 		}
-		for _, member := range append(s.tree.below(id), id) {
-			if c[member] != nil || member != id && s.defined(u.Services, member) {
+		for _, member := range append(ns.tree.below(id), id) {
+			if c[member] != nil || member != id && ns.defined(u.Services, member) {
 				return nil, nameConflict(id)
 			}
 			c[member] = nil
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(u.Groups)) {
-		if _, exists := s.Group(id); exists || u.Groups[id] == nil {
+		if _, exists := ns.Group(id); exists || u.Groups[id] == nil {
 			continue
 		}
-		if s.defined(u.Services, id) {
+		if ns.defined(u.Services, id) {
 			return nil, nameConflict(id)
 		}
-		if err := s.checkAncestors(u.Services, id); err != nil {
+		if err := ns.checkAncestors(u.Services, id); err != nil {
 			return nil, err
 		}
 	}
 	for id := range ancestors(slices.Collect(maps.Keys(u.Services)), slices.Collect(maps.Keys(u.Groups))) {
 		_, named := c[id]
-		if _, stored := s.groups[id]; !named && !stored && !s.defined(u.Services, id) {
+		if _, stored := ns.groups[id]; !named && !stored && !ns.defined(u.Services, id) {
 			c[id] = &Group{}
 		}
 	}
 	maps.DeleteFunc(c, func(id string, g *Group) bool {
-		old, stored := s.groups[id]
+		old, stored := ns.groups[id]
 		return g == nil && !stored || g != nil && (stored || id == "/") && g.Equal(old)
 	})
 	return c, nil
 }
 
 // checkAncestors returns an error if a new service or group would be nested under the ID of a service.
-func (s *Scheduler) checkAncestors(c Change, id string) error {
+func (ns *namespace) checkAncestors(c Change, id string) error {
 	for id = Parent(id); id != "/"; id = Parent(id) {
-		if s.defined(c, id) {
+		if ns.defined(c, id) {
 			return nameConflict(id)
 		}
 	}
@@ -157,15 +166,15 @@ func ancestors(lists ...[]string) map[string]bool {
 
 // storeGroups stores every group that a deployment affects, directly or through its members, and sets the group's
 // version to that of the deployment.
-func (s *Scheduler) storeGroups(d *Deployment) {
+func (ns *namespace) storeGroups(d *Deployment) {
 	changed := slices.Collect(maps.Keys(d.PreviousGroups))
 	for _, id := range slices.AppendSeq(changed, maps.Keys(ancestors(d.Apps(), changed))) {
-		if g, stored := s.groups[id]; stored {
+		if g, stored := ns.groups[id]; stored {
 			g.Version = d.Version
-			s.groups[id] = g
-			s.write(groupKeys+id, g)
+			ns.groups[id] = g
+			ns.write(groupKeys+id, g)
 		} else if d.PreviousGroups[id] != nil {
-			s.write(groupKeys+id, nil)
+			ns.write(groupKeys+id, nil)
 		}
 	}
 }
@@ -185,7 +194,13 @@ func (s *Scheduler) GroupStatus(now time.Time, id string) (GroupStatus, bool) {
 		out.Services = append(out.Services, s.services[member].status(now))
 	}
 	for _, member := range groups {
-		out.Groups[member] = s.groups[member]
+		out.Groups[member] = s.namespace.groups[member]
 	}
 	return out, exists
 }
+
+// Group returns the properties of a group and whether it exists.
+func (s *Scheduler) Group(id string) (Group, bool) { return s.namespace.Group(id) }
+
+// Children returns the IDs of the services and groups directly below a group, sorted.
+func (s *Scheduler) Children(group string) []string { return s.namespace.Children(group) }

@@ -57,47 +57,47 @@ func writableGroupVolumes(a *app.App) (names []string) {
 }
 
 // recordGroupVolumes stores the group volumes of a task that is running.
-func (s *Scheduler) recordGroupVolumes(now time.Time, sv *Service, i *Instance, status *mesos.TaskStatus) {
+func (u updater) recordGroupVolumes(i *Instance, status *mesos.TaskStatus) {
 	if status.GetState() != mesos.TaskState_TASK_RUNNING {
 		return
 	}
-	for _, a := range []*app.App{sv.Active, sv.App} {
+	for _, a := range []*app.App{u.Active, u.App} {
 		for _, name := range writableGroupVolumes(a) {
-			hosts := sv.groupVolumeHosts[name]
+			hosts := u.groupVolumeHosts[name]
 			if a.IsGlobal() || a.VersionInfo.LastConfigChange != i.Config || slices.Contains(hosts, i.Host) ||
 				len(hosts) >= maxGroupVolumeHosts {
 				continue
 			}
-			if sv.App != nil && len(hosts) >= max(sv.App.Instances, 1) { // an added instance leaves no copy behind
-				sv.groupVolumeSwitch = &GroupVolumeSwitch{Volume: name, From: slices.Clone(hosts), To: i.Host, Time: now}
+			if u.App != nil && len(hosts) >= max(u.App.Instances, 1) { // an added instance leaves no copy behind
+				u.groupVolumeSwitch = &GroupVolumeSwitch{Volume: name, From: slices.Clone(hosts), To: i.Host, Time: u.now}
 			}
-			setKey(&sv.groupVolumeHosts, name, append(hosts, i.Host))
-			s.storeService(sv)
+			setKey(&u.groupVolumeHosts, name, append(hosts, i.Host))
+			u.store()
 		}
 	}
 }
 
 // recordReplacedGroupVolumes stores the group volumes of a global instance whose machine an admin replaces. It also
 // does so for a node that is out of service, because the instance may be deleted before the admin decides.
-func (s *Scheduler) recordReplacedGroupVolumes(sv *Service, i *Instance, outOfService bool) {
+func (sv *Service) recordReplacedGroupVolumes(i *Instance, outOfService bool) {
 	for _, name := range writableGroupVolumes(sv.definitionOf(i)) {
 		hosts := sv.groupVolumeHosts[name]
-		if _, declared := s.replacementOf(i); !declared && !outOfService || slices.Contains(hosts, i.Host) {
+		if _, declared := sv.replacementOf(i); !declared && !outOfService || slices.Contains(hosts, i.Host) {
 			continue
 		}
 		setKey(&sv.groupVolumeHosts, name, append(hosts[max(0, len(hosts)+1-maxReplaceableHosts):], i.Host))
-		s.storeService(sv)
+		sv.store()
 	}
 }
 
 // recordStoppedGroupVolumes stores the group volumes of a global service that next stops, because a machine may be
 // replaced before the service starts again. next may be nil.
-func (s *Scheduler) recordStoppedGroupVolumes(sv *Service, next *app.App) {
+func (sv *Service) recordStoppedGroupVolumes(next *app.App) {
 	if sv.Active == nil || !sv.Active.IsGlobal() || next == nil || next.IsGlobal() || next.Instances > 0 {
 		return
 	}
 	for _, i := range sv.sortedInstances() {
-		s.recordReplacedGroupVolumes(sv, i, true)
+		sv.recordReplacedGroupVolumes(i, true)
 	}
 }
 
@@ -111,38 +111,38 @@ func (sv *Service) definitionBeforeStop() *app.App {
 	return sv.App
 }
 
-// addGroupVolumeLabel names the group volumes that a host must have. They include those that other services of the
-// group expect there, because an empty copy that this service created would let them start without their data.
-func (s *Scheduler) addGroupVolumeLabel(sv *Service, labels map[string]string, a *app.App, host string) {
-	unused := func(name string) bool {
-		for _, other := range s.services {
-			if other != sv && other.App != nil && len(other.groupVolumeHosts) > 0 && path.Dir(other.id) == path.Dir(sv.id) &&
-				s.expectsGroupVolume(other, other.definitionBeforeStop(), name, host) {
-				return false
-			}
-		}
-		return !s.expectsGroupVolume(sv, a, name, host)
-	}
-	if names := slices.DeleteFunc(writableGroupVolumes(a), unused); len(names) > 0 {
-		labels[generation.GroupLabel] = strings.Join(names, "\n")
-	}
-}
-
 // expectsGroupVolume reports whether a service with the definition a has data on a host, in the volume that contains
 // dir. A global service starts empty on a new machine, unless that is a declared replacement.
-func (s *Scheduler) expectsGroupVolume(sv *Service, a *app.App, dir, host string) bool {
+func (sv *Service) expectsGroupVolume(a *app.App, dir, host string) bool {
 	volume, _ := generation.SplitGroupPath(dir)
 	for used, hosts := range sv.groupVolumeHosts {
 		if name, _ := generation.SplitGroupPath(used); name == volume && slices.Contains(hosts, host) {
-			return !a.IsGlobal() || s.isReplacedHost(host)
+			return !a.IsGlobal() || sv.isReplacedHost(host)
 		}
 	}
 	return false
 }
 
-func (s *Scheduler) isReplacedHost(host string) (declared bool) {
+func (s *state) isReplacedHost(host string) (declared bool) {
 	if s.policy.Replacement != nil {
 		_, declared = s.policy.Replacement("", host)
 	}
 	return declared
+}
+
+// addGroupVolumeLabel names the group volumes that a host must have. They include those that other services of the
+// group expect there, because an empty copy that this service created would let them start without their data.
+func (sv *Service) addGroupVolumeLabel(labels map[string]string, a *app.App, host string) {
+	unused := func(name string) bool {
+		for _, other := range sv.services {
+			if other != sv && other.App != nil && len(other.groupVolumeHosts) > 0 && path.Dir(other.id) == path.Dir(sv.id) &&
+				other.expectsGroupVolume(other.definitionBeforeStop(), name, host) {
+				return false
+			}
+		}
+		return !sv.expectsGroupVolume(a, name, host)
+	}
+	if names := slices.DeleteFunc(writableGroupVolumes(a), unused); len(names) > 0 {
+		labels[generation.GroupLabel] = strings.Join(names, "\n")
+	}
 }

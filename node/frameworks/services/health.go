@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/services/instance"
 	"muster/offers/mesos"
 )
 
@@ -31,7 +32,7 @@ const (
 // was to be replaced, or nil if there is none.
 func (c *census) originalOf(substitute *Instance) *Instance {
 	for _, i := range c.failing {
-		if i.Index == substitute.Index && i.Staged.Before(substitute.Staged) && i.Killed.IsZero() {
+		if i.Index == substitute.Index && i.Staged.Before(substitute.Staged) && i.Phase() != instance.Stopping {
 			return i
 		}
 	}
@@ -40,8 +41,8 @@ func (c *census) originalOf(substitute *Instance) *Instance {
 
 // outlastedSubstitutes reports whether the replacements of an unhealthy instance have failed for so long that the
 // original instance should be killed instead.
-func (i *Instance) outlastedSubstitutes(now time.Time) bool {
-	return i.failedSubstitutes >= maxFailedSubstitutes && now.Sub(i.Since).Abs() >= substituteWait
+func outlastedSubstitutes(now time.Time, i *Instance) bool {
+	return i.FailedSubstitutes >= maxFailedSubstitutes && now.Sub(i.Since).Abs() >= substituteWait
 }
 
 // awaitsSubstitute reports whether an instance is up to date but must be replaced because it is unhealthy.
@@ -90,16 +91,16 @@ func (sv *Service) outOfCapacity(now time.Time) bool {
 }
 
 // killUnhealthy kills an instance that fails its health checks, and records that as the service's last failure.
-func (s *Scheduler) killUnhealthy(now time.Time, sv *Service, i *Instance) {
-	sv.madeRoom = now
-	s.recordFailure(now, sv, i, mesos.TaskState_TASK_KILLED.String(), i.Cause)
+func (u updater) killUnhealthy(i *Instance) {
+	u.madeRoom = u.now
+	u.recordFailure(i, mesos.TaskState_TASK_KILLED.String(), i.Cause)
 	c := *i
-	s.emit(Event{Type: "unhealthy_instance_kill_event", Instance: &c, Message: i.Cause})
-	s.kill(now, i)
+	u.emit(Event{Type: "unhealthy_instance_kill_event", Instance: &c, Message: i.Cause})
+	u.kill(u.now, i)
 }
 
 // applyHealth copies the health check result of a status update into an instance.
-func (s *Scheduler) applyHealth(now time.Time, i *Instance, status *mesos.TaskStatus) {
+func (u updater) applyHealth(i *Instance, status *mesos.TaskStatus) {
 	h := status.Healthy
 	if h == nil {
 		if i.Healthy == nil && status.GetReason() == mesos.TaskStatus_REASON_TASK_HEALTH_CHECK_STATUS_UPDATED {
@@ -107,16 +108,16 @@ func (s *Scheduler) applyHealth(now time.Time, i *Instance, status *mesos.TaskSt
 		}
 		return
 	}
-	if a := s.services[i.Service].definitionOf(i); a != nil && a.Pod == nil {
-		i.recordHealth(now, status, max(len(a.HealthChecks), 1))
+	if a := u.definitionOf(i); a != nil && a.Pod == nil {
+		i.RecordHealth(u.now, status, max(len(a.HealthChecks), 1))
 	}
 	if i.Healthy == nil || *h != *i.Healthy {
-		i.Healthy, i.Since = h, now
-		s.emit(healthChanged(i))
+		i.Healthy, i.Since = h, u.now
+		u.emit(healthChanged(i))
 	}
 	if *h {
-		s.recordHealthy(s.services[i.Service])
-		i.Failing, i.Failures, i.Cause, i.failedSubstitutes = false, 0, "", 0
+		u.recordHealthy()
+		i.Failing, i.Failures, i.Cause, i.FailedSubstitutes = false, 0, "", 0
 		return
 	}
 	if status.GetMessage() != "" {
@@ -130,8 +131,8 @@ func (s *Scheduler) applyHealth(now time.Time, i *Instance, status *mesos.TaskSt
 			if n, err := strconv.Atoi(l.GetValue()); err == nil && n != i.Failures {
 				i.Failures = n
 				c := *i
-				a := s.services[i.Service].definitionOf(i)
-				s.emit(Event{Type: "failed_health_check_event", Instance: &c, Message: i.Cause, App: a})
+				a := u.definitionOf(i)
+				u.emit(Event{Type: "failed_health_check_event", Instance: &c, Message: i.Cause, App: a})
 			}
 		}
 	}
@@ -150,4 +151,42 @@ func DescribeUnhealthy(failing int, a *app.App, cause string) string {
 		text += ": " + cause
 	}
 	return text
+}
+
+// A Compose service can inherit a health check that never passes, such as a worker that uses a web server's image. That
+// check cannot distinguish a broken version from a working one. Such a service's instances therefore count as ready
+// once they have outlasted the grace period. They are still reported as unhealthy.
+
+// toleratesUnhealthy reports whether a is a Compose service whose unhealthy instances keep running and receive
+// traffic. a may be nil.
+func toleratesUnhealthy(a *app.App) bool {
+	return optionsOf(a).ExcuseNeverHealthy && a.FailOpen && a.KeepsUnhealthy()
+}
+
+// recordHealthy records that the health check of a service with failOpen can pass.
+func (u updater) recordHealthy() {
+	if !u.wasHealthy && u.Active != nil && u.Active.FailOpen {
+		u.wasHealthy, u.neverHealthy, u.changed[u.id] = true, false, true
+		u.store()
+	}
+}
+
+// updateNeverHealthy determines whether a service's unhealthy instances count as ready. They do not while they could
+// replace an instance that is healthy or has no such check.
+func (sv *Service) updateNeverHealthy() {
+	sv.neverHealthy = !sv.wasHealthy && toleratesUnhealthy(sv.Active)
+	if !sv.neverHealthy {
+		return
+	}
+	for _, i := range sv.Instances {
+		if !i.Dormant && (i.Healthy != nil && *i.Healthy || !toleratesUnhealthy(sv.definitionOf(i))) {
+			sv.neverHealthy = false
+		}
+	}
+}
+
+// servesUnhealthy reports whether an instance is ready apart from a health check that has never passed.
+func (sv *Service) servesUnhealthy(i *Instance) bool {
+	return sv.neverHealthy && i.Healthy != nil && i.Running() && i.Phase() != instance.Stopping &&
+		(i.Ready || len(sv.definitionOf(i).ReadinessChecks) == 0)
 }

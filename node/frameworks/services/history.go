@@ -17,13 +17,13 @@ type past struct {
 // maxPast is how many deployments the history holds.
 const maxPast = 100
 
-func (s *Scheduler) recordHistory(d *Deployment) {
+func (ns *namespace) recordHistory(d *Deployment) {
 	p := past{d.Version, d.Previous, d.PreviousGroups}
-	s.past = append(s.past, p)
-	s.write(pastKeys+p.Version, p)
-	for len(s.past) > maxPast {
-		s.write(pastKeys+s.past[0].Version, nil)
-		s.past = slices.Delete(s.past, 0, 1)
+	ns.past = append(ns.past, p)
+	ns.write(pastKeys+p.Version, p)
+	for len(ns.past) > maxPast {
+		ns.write(pastKeys+ns.past[0].Version, nil)
+		ns.past = slices.Delete(ns.past, 0, 1)
 	}
 }
 
@@ -38,7 +38,7 @@ func anyWithin[V any](m map[string]V, group string) bool {
 
 // GroupVersions returns the versions to which a group can be rolled back, newest first.
 func (s *Scheduler) GroupVersions(group string) (out []string) {
-	for _, p := range slices.Backward(s.past) {
+	for _, p := range slices.Backward(s.namespace.past) {
 		if group == "/" || anyWithin(p.Previous, group) || anyWithin(p.Groups, group) {
 			out = append(out, p.Version)
 		}
@@ -51,13 +51,13 @@ func (s *Scheduler) GroupVersions(group string) (out []string) {
 
 // changesSince finds the members of a group that changed after the given version, and returns their state at that
 // version. It returns false if the version is not in the history.
-func (s *Scheduler) changesSince(group, version string) (Update, bool) {
-	known := slices.ContainsFunc(s.past, func(p past) bool { return p.Version == version })
-	if g, _ := s.Group(group); !known && (version == "" || version != g.Version) {
+func (ns *namespace) changesSince(group, version string) (Update, bool) {
+	known := slices.ContainsFunc(ns.past, func(p past) bool { return p.Version == version })
+	if g, _ := ns.Group(group); !known && (version == "" || version != g.Version) {
 		return Update{}, false
 	}
 	u := Update{Services: Change{}, Groups: GroupChange{}}
-	for _, p := range slices.Backward(s.past) {
+	for _, p := range slices.Backward(ns.past) {
 		if p.Version <= version {
 			break
 		}
@@ -72,24 +72,24 @@ func (s *Scheduler) changesSince(group, version string) (Update, bool) {
 			}
 		}
 	}
-	maps.DeleteFunc(u.Services, func(id string, before *app.App) bool { return before == nil && s.App(id) == nil })
+	maps.DeleteFunc(u.Services, func(id string, before *app.App) bool { return before == nil && ns.App(id) == nil })
 	return u, true
 }
 
 // GroupAt returns the definitions that a group held at a version. It returns false if the history does not hold that
 // version, or if the group did not exist then.
 func (s *Scheduler) GroupAt(group, version string) (GroupStatus, bool) {
-	u, known := s.changesSince(group, version)
+	u, known := s.namespace.changesSince(group, version)
 	if !known {
 		return GroupStatus{}, false
 	}
 	out := GroupStatus{Groups: map[string]Group{}}
-	for _, id := range append(s.tree.below(group), group) {
+	for _, id := range append(s.namespace.tree.below(group), group) {
 		if _, changed := u.Services[id]; !changed && id != group {
 			u.Services[id] = s.App(id)
 		}
 		_, changed := u.Groups[id]
-		if g, stored := s.groups[id]; stored && !changed {
+		if g, stored := s.namespace.groups[id]; stored && !changed {
 			u.Groups[id] = &g
 		}
 	}
@@ -116,5 +116,5 @@ func (s *Scheduler) RollbackUpdate(group, version string) (Update, bool) {
 	if _, existed := s.GroupAt(group, version); !existed {
 		return Update{}, false
 	}
-	return s.changesSince(group, version)
+	return s.namespace.changesSince(group, version)
 }

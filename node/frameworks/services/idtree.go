@@ -48,7 +48,8 @@ func (t *idTree) add(id string) {
 // children or is in use.
 func (t *idTree) prune(id string, inUse func(id string) bool) {
 	for ; id != "/" && t.children[id] == nil && !inUse(id); id = Parent(id) {
-		if delete(t.children[Parent(id)], id); len(t.children[Parent(id)]) == 0 {
+		delete(t.children[Parent(id)], id)
+		if len(t.children[Parent(id)]) == 0 {
 			delete(t.children, Parent(id))
 		}
 	}
@@ -65,9 +66,9 @@ func (t *idTree) below(group string) []string {
 }
 
 // addedBy returns the tree of the services that a change creates.
-func (s *Scheduler) addedBy(c Change) (added idTree) {
+func (ns *namespace) addedBy(c Change) (added idTree) {
 	for id, next := range c {
-		if next != nil && s.App(id) == nil {
+		if next != nil && ns.App(id) == nil {
 			added.add(id)
 		}
 	}
@@ -75,21 +76,21 @@ func (s *Scheduler) addedBy(c Change) (added idTree) {
 }
 
 // define sets the definition of a service. A nil definition deletes the service's definition.
-func (s *Scheduler) define(sv *Service, a *app.App) {
-	s.servicePorts.replace(sv.id, sv.App, a)
+func (ns *namespace) define(sv *Service, a *app.App) {
+	ns.servicePorts.replace(sv.id, sv.App, a)
 	sv.App = a
-	s.indexID(sv.id)
+	ns.indexID(sv.id)
 }
 
 // indexID updates the tree after a service or group was created or deleted.
-func (s *Scheduler) indexID(id string) {
+func (ns *namespace) indexID(id string) {
 	inUse := func(id string) bool {
-		_, stored := s.groups[id]
-		return stored || s.App(id) != nil
+		_, stored := ns.groups[id]
+		return stored || ns.App(id) != nil
 	}
 	if inUse(id) {
-		s.tree.add(id)
+		ns.tree.add(id)
 	} else {
-		s.tree.prune(id, inUse)
+		ns.tree.prune(id, inUse)
 	}
 }

@@ -31,14 +31,14 @@ func sameConfig(a, b *app.App) bool {
 }
 
 // storePin adds or replaces a pin in all versions of a configuration.
-func (s *Scheduler) storePin(sv *Service, a *app.App, pin imagepin.Pin) {
+func (sv *Service) storePin(a *app.App, pin imagepin.Pin) {
 	pins := slices.DeleteFunc(slices.Clone(sv.pinsOf(a)), func(p imagepin.Pin) bool { return p.Name == pin.Name })
 	pins = append(pins, pin)
 	slices.SortFunc(pins, func(a, b imagepin.Pin) int { return cmp.Compare(a.Name, b.Name) })
 	for n, v := range sv.versions {
 		if sameConfig(a, v) && !slices.Equal(sv.marks[n].Images, pins) {
 			sv.marks[n].Images = pins
-			s.writeVersion(sv, n)
+			sv.writeVersion(n)
 		}
 	}
 }
@@ -71,16 +71,16 @@ func (s *Scheduler) RecordPull(now time.Time, peer string, matches func(name str
 	for _, id := range slices.Sorted(maps.Keys(s.services)) {
 		sv := s.services[id]
 		n := len(sv.marks) - 1
-		if sv.App == nil || n < 0 || !s.pinsImages() {
+		if sv.App == nil || n < 0 || !s.images.pinsImages() {
 			continue
 		}
 		for _, pin := range sv.marks[n].Images.Resolved() {
-			if !matches(pin.Name) || s.isPushedName(pin.Name) {
+			if !matches(pin.Name) || s.images.isPushedName(pin.Name) {
 				continue
 			}
-			if m := &sv.marks[n]; !keepsImages(sv.App) || s.recordHostPull(now, sv, pin.Name, peer) {
+			if m := &sv.marks[n]; !keepsImages(sv.App) || s.images.recordHostPull(now, sv, pin.Name, peer) {
 				setKey(&m.PulledUntil, pin.Name, app.Timestamp(now.Add(pullValidity)))
-				s.writeVersion(sv, n)
+				sv.writeVersion(n)
 			}
 		}
 	}
@@ -89,13 +89,13 @@ func (s *Scheduler) RecordPull(now time.Time, peer string, matches func(name str
 // recordHostPull records a pull on one peer, and reports whether the tag has now been pulled on all nodes of a
 // service. An incomplete set is not stored, so the service keeps its image if the leader changes. For a service
 // without instances, one node that could run it is sufficient.
-func (s *Scheduler) recordHostPull(now time.Time, sv *Service, name, peer string) bool {
-	s.refreshAgents()
+func (im *images) recordHostPull(now time.Time, sv *Service, name, peer string) bool {
+	im.refreshAgents()
 	hosts, pulls := sv.placed.onAgent, map[string]time.Time{}
-	for _, agent := range s.agentTable.source {
+	for _, agent := range im.agentTable.source {
 		switch id := agent.GetInfo().GetId().GetValue(); {
 		case len(hosts) == 0 && agent.GetPeerId() == peer:
-			if m, exists := s.agentTable.byID[id]; exists && placement.Matcher(sv.App)(m.Node) {
+			if m, exists := im.agentTable.byID[id]; exists && placement.Matcher(sv.App)(m.Node) {
 				return true
 			}
 		case hosts[id] == nil:
@@ -138,13 +138,13 @@ func (sv *Service) pulledTags(now time.Time) (names []string) {
 
 // resumesWithNewImage reports whether a change is `compose up` after `compose down`, and a tag may have been pulled or
 // pushed again. It then counts as a restart and not as scaling, because Docker Compose would create new containers.
-func (s *Scheduler) resumesWithNewImage(before, next *app.App) bool {
+func (im *images) resumesWithNewImage(before, next *app.App) bool {
 	if before == nil || before.Instances > 0 || !optionsOf(before).RecreateContainers || optionsOf(next).RecreateContainers {
 		return false
 	}
-	sv := s.services[before.ID]
+	sv := im.services[before.ID]
 	return slices.ContainsFunc(sv.pinsOf(before), func(pin imagepin.Pin) bool {
-		return sv.wasPulled(pin.Name, next.Version) || s.isPushedName(pin.Name)
+		return sv.wasPulled(pin.Name, next.Version) || im.isPushedName(pin.Name)
 	})
 }
 
@@ -177,9 +177,9 @@ func hasWritableVolume(a *app.App) bool {
 
 // inheritImages returns the images that a new definition takes over from an earlier version. Its other tags are
 // resolved again.
-func (s *Scheduler) inheritImages(sv *Service, next *app.App, u Update) (out imageChoice) {
+func (im *images) inheritImages(sv *Service, next *app.App, u Update) (out imageChoice) {
 	from, exact, requested := sv.App, u.automatic, u.Services[sv.id]
-	if from == nil || next == nil || u.Pull || !s.pinsImages() {
+	if from == nil || next == nil || u.Pull || !im.pinsImages() {
 		return out
 	}
 	if u.rollsBack(from) {
@@ -195,15 +195,15 @@ func (s *Scheduler) inheritImages(sv *Service, next *app.App, u Update) (out ima
 		case refresh && !pin.IsPushed(): // an image registry may have an unrelated image with a removed pushed name
 		case pin.Digest == "":
 			out.CachedTags = append(out.CachedTags, name)
-		case exact || !s.isPushedName(name):
+		case exact || !im.isPushedName(name):
 			out.Images = append(out.Images, pin)
 		}
 	}
 	return out
 }
 
-func (s *Scheduler) isPushedName(name string) bool {
-	return s.policy.IsPushed != nil && s.policy.IsPushed(name)
+func (im *images) isPushedName(name string) bool {
+	return im.policy.IsPushed != nil && im.policy.IsPushed(name)
 }
 
 // isUnresolved reports whether a definition has dropped an earlier digest of a tag, and has no new one yet. The nodes'
@@ -216,10 +216,10 @@ func (sv *Service) isUnresolved(a *app.App, name string) bool {
 
 // restoreImages makes a rollback replace the instances that differ from the restored version only in their digests. It
 // modifies c in place.
-func (s *Scheduler) restoreImages(c Change, u Update, version string) {
+func (im *images) restoreImages(c Change, u Update, version string) {
 	for id, next := range c {
-		sv, old := s.services[id], u.Services[id]
-		if next == nil || s.App(id) == nil || !u.rollsBack(sv.App) {
+		sv, old := im.services[id], u.Services[id]
+		if next == nil || im.App(id) == nil || !u.rollsBack(sv.App) {
 			continue
 		}
 		if pins := sv.pinsOf(old).Resolved(); len(pins) == 0 || slices.Equal(pins, sv.pinsOf(next).Resolved()) {

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"muster/node/frameworks/services/instance"
 )
 
 // Kill kills the instances with the given instance IDs or task IDs, and returns the killed instances. Unknown IDs are
@@ -32,12 +34,13 @@ func (s *Scheduler) Kill(now time.Time, ids []string, shrink, wipe, force bool) 
 		return killed, d, nil
 	}
 	for _, i := range named {
-		if !i.Dormant && i.Killed.IsZero() {
+		if i.Phase() == instance.Active {
 			i.Restart = true
 			s.kill(now, i)
 		}
-		if s.changed[i.Service] = true; wipe {
-			s.wipe(s.services[i.Service], i)
+		s.changed[i.Service] = true
+		if wipe {
+			s.releases.wipe(s.services[i.Service], i)
 		}
 	}
 	s.Tick(now)
@@ -75,7 +78,7 @@ func (s *Scheduler) shrink(now time.Time, named []*Instance, force bool) (*Deplo
 		sv := s.services[id]
 		for _, i := range sv.sortedInstances() {
 			if indexes[id][i.Index] {
-				s.retire(now, sv, i)
+				sv.retire(now, i)
 			}
 		}
 	}
@@ -92,7 +95,7 @@ func (s *Scheduler) ResetBackoff(now time.Time, id string) bool {
 	waiting := now.Before(sv.BackoffUntil) || sv.starts() > 0
 	for _, i := range sv.Instances {
 		if now.Before(i.Backoff.Until) {
-			i.Backoff, waiting = Backoff{}, true
+			i.Backoff, waiting = instance.Backoff{}, true
 			s.storeInstance(i)
 		}
 	}
@@ -100,7 +103,7 @@ func (s *Scheduler) ResetBackoff(now time.Time, id string) bool {
 		return false
 	}
 	sv.Delay, sv.BackoffUntil = 0, time.Time{}
-	s.storeService(sv)
+	sv.store()
 	s.changed[id] = true
 	s.Tick(now)
 	return true

@@ -11,13 +11,14 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services/instance"
 	"muster/node/netmap/exposed"
 	"muster/offers/tenant"
 )
 
 // checkKubernetesConflicts rejects a change that would take a port or host from a Kubernetes cluster.
-func (s *Scheduler) checkKubernetesConflicts(c Change) error {
-	if s.policy.KubernetesClaims == nil {
+func (ns *namespace) checkKubernetesConflicts(c Change) error {
+	if ns.policy.KubernetesClaims == nil {
 		return nil
 	}
 	var claims exposed.Claims
@@ -26,13 +27,13 @@ func (s *Scheduler) checkKubernetesConflicts(c Change) error {
 			continue
 		}
 		if claims == nil {
-			claims = s.policy.KubernetesClaims()
+			claims = ns.policy.KubernetesClaims()
 		}
-		if err := checkNodePorts(claims, s.App(id), c[id]); err != nil {
+		if err := checkNodePorts(claims, ns.App(id), c[id]); err != nil {
 			return err
 		}
 		held := exposed.Claims{}
-		if old := s.App(id); old != nil {
+		if old := ns.App(id); old != nil {
 			held.Add(id, publishedPorts(old), routes(old))
 		}
 		for i, p := range publishedPorts(c[id]) {
@@ -68,7 +69,7 @@ func (s *Scheduler) VacateNodePorts(now time.Time, claims exposed.Claims) ([]Ins
 	isOpen := func(port uint64) bool { return claims.NodePortOwner(uint16(port)) != "" }
 	var holders []string
 	for _, i := range s.tasks {
-		if i.Killed.IsZero() && slices.ContainsFunc(i.Ports, isOpen) && tenants.Owner(i.Service) != "" {
+		if i.Phase() != instance.Stopping && slices.ContainsFunc(i.Ports, isOpen) && tenants.Owner(i.Service) != "" {
 			holders = append(holders, i.Task)
 		}
 	}

@@ -3,7 +3,6 @@ package services
 import (
 	"cmp"
 	"encoding/json"
-	"regexp"
 	"slices"
 	"time"
 
@@ -20,8 +19,6 @@ const (
 	// maxLayerLaunches is the number of consecutive failed launches after which an instance may leave its layer.
 	maxLayerLaunches = 5
 )
-
-var layerIDPattern = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
 // layer is the stored record of the writable layer that the tasks of a Compose replica pass on to each other. It
 // outlasts the Instance, which `compose stop` deletes.
@@ -72,38 +69,38 @@ func (sv *Service) usesLayer(l *layer) bool {
 }
 
 // addLayerLabel selects the layer of a task that is about to be launched.
-func (s *Scheduler) addLayerLabel(labels map[string]string, a *app.App, index int, agent string) {
-	if !keepsLayers(a) || !s.policy.SupportsFormat(gate.V4) || !s.policy.AgentSupports(agent, gate.V4) {
+func (p placer) addLayerLabel(labels map[string]string, a *app.App, index int, agent string) {
+	if !keepsLayers(a) || !p.policy.SupportsFormat(gate.V4) || !p.policy.AgentSupports(agent, gate.V4) {
 		return
 	}
-	if l := s.services[a.ID].freeLayer(a, location{index, agent}); l != nil && l.Agent == agent {
+	if l := p.freeLayer(a, location{index, agent}); l != nil && l.Agent == agent {
 		labels[layerid.Label] = l.ID
 	} else {
-		labels[layerid.Label] = s.driver.UUID()
+		labels[layerid.Label] = p.driver.UUID()
 	}
 }
 
 // storeLayer records the layer of a new instance.
-func (s *Scheduler) storeLayer(sv *Service, a *app.App, i *Instance) {
+func (sv *Service) storeLayer(a *app.App, i *Instance) {
 	l := cmp.Or(sv.layers[i.Layer], &layer{ID: i.Layer, Service: sv.id, Agent: i.Agent, Digest: a.ContainerDigest()})
 	l.Index, l.Disk, l.launches, l.waitingSince = i.Index, a.Disk, l.launches+1, time.Time{}
 	sv.addLayer(l)
-	s.write(layerKeys+l.ID, l)
+	sv.write(layerKeys+l.ID, l)
 }
 
 // adoptLayer records the layer that a node has reported after a recovery, unless it belongs to another service or node.
-func (s *Scheduler) adoptLayer(sv *Service, i *Instance) {
+func (rec *recoverer) adoptLayer(sv *Service, i *Instance) {
 	if i.Layer == "" || !keepsLayers(sv.Active) {
 		i.Layer = ""
 		return
 	}
-	for _, owner := range s.services {
+	for _, owner := range rec.services {
 		if l := owner.layers[i.Layer]; l != nil && (owner != sv || l.Agent != i.Agent) {
 			i.Layer = ""
 			return
 		}
 	}
-	s.storeLayer(sv, sv.Active, i)
+	sv.storeLayer(sv.Active, i)
 }
 
 func (sv *Service) addLayer(l *layer) {
@@ -127,34 +124,34 @@ func (s *Scheduler) loadLayer(key string, value []byte) error {
 }
 
 // pruneLayers deletes the records of the layers whose containers Docker would have removed.
-func (s *Scheduler) pruneLayers(sv *Service) {
-	if len(sv.layers) == 0 {
+func (u updater) pruneLayers() {
+	if len(u.layers) == 0 {
 		return
 	}
-	removed := sv.App == nil || sv.App.Instances == 0 && optionsOf(sv.App).DeleteLayers
+	removed := u.App == nil || u.App.Instances == 0 && optionsOf(u.App).DeleteLayers
 	obsolete := func(*layer) bool { return removed }
-	if !removed && sv.Active != nil && sv.Active.Instances > 0 && !optionsOf(sv.Active).Substituted {
-		obsolete = s.obsoleteLayerTest(sv)
+	if !removed && u.Active != nil && u.Active.Instances > 0 && !optionsOf(u.Active).Substituted {
+		obsolete = u.obsoleteLayerTest()
 	}
-	for _, l := range inScope(sv.scope, sv.placedLayers) {
+	for _, l := range inScope(u.scope, u.placedLayers) {
 		if obsolete(l) {
-			delete(sv.layers, l.ID)
-			sv.placedLayers.remove(l)
-			sv.usage.invalidate(l.Index)
-			s.write(layerKeys+l.ID, nil)
-			if s.recovery != nil {
-				s.recovery.prunedLayers[l.ID] = true
+			delete(u.layers, l.ID)
+			u.placedLayers.remove(l)
+			u.usage.invalidate(l.Index)
+			u.write(layerKeys+l.ID, nil)
+			if u.recoverer.current != nil {
+				u.recoverer.current.PrunedLayers[l.ID] = true
 			}
 		}
 	}
 }
 
 // obsoleteLayerTest returns a function that reports whether a layer's replica has been replaced or scaled away.
-func (s *Scheduler) obsoleteLayerTest(sv *Service) func(*layer) bool {
-	a, used := sv.Active, map[string]bool{}
+func (u updater) obsoleteLayerTest() func(*layer) bool {
+	a, used := u.Active, map[string]bool{}
 	hasLayer := map[location]bool{} // has a key for each replica
-	instances := inScope(sv.scope, sv.placed)
-	settled := len(sv.Instances) - len(instances)
+	instances := inScope(u.scope, u.placed)
+	settled := len(u.Instances) - len(instances)
 	for _, i := range instances {
 		used[i.Layer] = used[i.Layer] || !i.Dormant
 		if r := replicaOf(a, i.Index, i.Agent); !i.Spare {
@@ -163,8 +160,9 @@ func (s *Scheduler) obsoleteLayerTest(sv *Service) func(*layer) bool {
 	}
 	return func(l *layer) bool {
 		replaced, exists := hasLayer[replicaOf(a, l.Index, l.Agent)]
-		_, isMember := s.agentTable.byID[l.Agent]
-		scaledAway := !exists && settled+len(hasLayer) >= a.Instances && (!a.IsGlobal() || s.agentTable.byID != nil && !isMember)
+		_, isMember := u.agentTable.byID[l.Agent]
+		scaledAway := !exists && settled+len(hasLayer) >= a.Instances &&
+			(!a.IsGlobal() || u.agentTable.byID != nil && !isMember)
 		return !used[l.ID] && (replaced || scaledAway)
 	}
 }
@@ -178,31 +176,31 @@ func (s *Scheduler) ObsoleteLayers(ids []string) []string {
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool {
-		mayBeNewer := s.recovery != nil && !s.recovery.prunedLayers[id] // than the recovered state
+		mayBeNewer := s.recoverer.current != nil && !s.recoverer.current.PrunedLayers[id] // than the recovered state
 		return stored[id] || mayBeNewer || s.problems[layerKeys+id] != ""
 	})
 }
 
 // placeOnLayers starts tasks on the nodes that have their layers. It returns the slots that may use any node.
-func (s *Scheduler) placeOnLayers(
-	now time.Time, sv *Service, b *placement.Batch, r *placement.Request, slots []*slot,
-) (rest []*slot, err error) {
-	s.refreshAgents()
+func (p placer) placeOnLayers(r *placement.Request, slots []*slot) (rest []*slot, err error) {
+	p.refreshAgents()
 	matches := placement.Matcher(r.App)
 	for _, sl := range slots {
-		l := sv.freeLayer(r.App, location{index: sl.index})
-		if l == nil || l.launches >= maxLayerLaunches || s.driver.Evacuation(l.Agent) != driver.NoEvacuation {
+		l := p.freeLayer(r.App, location{index: sl.index})
+		if l == nil || l.launches >= maxLayerLaunches || p.driver.Evacuation(l.Agent) != driver.NoEvacuation {
 			rest = append(rest, sl)
 			continue
 		}
-		l.waitingSince = cmp.Or(l.waitingSince, now)
-		at := slices.IndexFunc(b.Offers(), func(o *placement.Offer) bool { return o.Node.Agent == l.Agent && b.Fits(r, o) })
-		switch m := s.agentTable.byID[l.Agent]; {
+		l.waitingSince = cmp.Or(l.waitingSince, p.now)
+		at := slices.IndexFunc(p.batch.Offers(), func(o *placement.Offer) bool {
+			return o.Node.Agent == l.Agent && p.batch.Fits(r, o)
+		})
+		switch m := p.agentTable.byID[l.Agent]; {
 		case at >= 0:
-			if err := s.launchOn(now, sv, b, r, b.Offers()[at], sl); err != nil {
+			if err := p.launchOn(r, p.batch.Offers()[at], sl); err != nil {
 				return nil, err
 			}
-		case m.state != agentActive || !matches(m.Node) || now.Sub(l.waitingSince).Abs() >= layerWait:
+		case m.state != agentActive || !matches(m.Node) || p.now.Sub(l.waitingSince).Abs() >= layerWait:
 			rest = append(rest, sl)
 		}
 	}

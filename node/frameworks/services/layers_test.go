@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services/recovery"
 	"muster/offers/layerid"
 	"muster/offers/mesos"
 )
@@ -72,7 +73,7 @@ func TestScalingDownDeletesOnlyTheRemovedReplicasLayer(t *testing.T) {
 	if len(w.s.ObsoleteLayers([]string{w.layerOf(1)})) != 1 || w.layerOf(3) != w.layerOf(2) {
 		t.Errorf("got the layers %v", w.s.services["/w"].layers)
 	}
-	if w.s.recovery = (&recovery{}); len(w.s.ObsoleteLayers([]string{"unknown"})) > 0 {
+	if w.s.recoverer.current = (&recovery.State{}); len(w.s.ObsoleteLayers([]string{"unknown"})) > 0 {
 		t.Error("a recovered state deletes a layer that it does not know")
 	}
 }
@@ -152,7 +153,7 @@ func TestRecoveryAdoptsReportedLayer(t *testing.T) {
 			Peer: "a", Node: placement.Node{Agent: "agent-a", Host: "a"},
 			Instances: []*placement.ReportedInstance{{
 				Reservation: placement.Reservation{Instance: id}, Tasks: []string{placement.TaskID(id, 2)}, Incarnation: 2,
-				Framework: w.s.recovery.Framework, Running: true, Layer: c.reported,
+				Framework: w.s.recoverer.current.Framework, Running: true, Layer: c.reported,
 			}},
 		})
 		w.s.Tick(w.now)
@@ -183,7 +184,7 @@ func TestScalingDownKeepsRestartedFirstReplica(t *testing.T) {
 
 func TestStartFirstServiceStaysUpForNewSecret(t *testing.T) {
 	w := newWorld(t)
-	w.s.pulling = false
+	w.s.images.pulling = false
 	w.setSecret("/pw", false)
 	w.playOffers("nodes a, run :: " + dockerService + inProject +
 		`,"secrets":{"pw":{"source":"/pw"}},"env":{"PW":{"secret":"pw"}}}, a, is w#1 RUNNING`)
@@ -197,7 +198,7 @@ func TestStartFirstServiceStaysUpForNewSecret(t *testing.T) {
 func TestGlobalServiceKeepsItsImageAcrossStop(t *testing.T) {
 	for _, pushed := range []bool{true, false} {
 		w := newPinWorld(t)
-		w.s.pulling, w.s.policy.IsPushed = false, func(string) bool { return pushed }
+		w.s.images.pulling, w.s.policy.IsPushed = false, func(string) bool { return pushed }
 		run := strings.TrimSuffix(runTagged, "}") + `,"labels":{"muster.compose.project":"p"`
 		w.playLines("nodes a")
 		w.step(run+`},"mode":"global"}`, "one")

@@ -10,6 +10,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services/instance"
 )
 
 // load restores the state from the stored entries. An unreadable entry is left in the store and reported by Problems.
@@ -28,7 +29,7 @@ func (s *Scheduler) load(entries map[string][]byte) {
 	}
 	s.loadIndexCopies(entries)
 	for id, sv := range s.services {
-		s.assignIndexes(sv)
+		sv.assignIndexes()
 		s.changed[id] = true
 	}
 }
@@ -42,20 +43,21 @@ func (s *Scheduler) loadService(id string, value []byte) {
 	if err == nil && (r.App != nil && r.App.ID != id || r.Active != nil && r.Active.ID != id) {
 		err = errors.New("the stored definition has a different ID")
 	}
-	sv := &Service{id: id, Instances: map[string]*Instance{}}
+	sv := &Service{state: s.state, id: id, Instances: map[string]*Instance{}}
 	s.services[id] = sv
 	if err != nil {
 		// Give the service a placeholder definition and no active definition. The service is then still listed, and its
 		// instances keep running.
 		sv.placeholder = &app.App{ID: id, Role: "*", Labels: map[string]string{}}
-		s.define(sv, sv.placeholder)
-		s.quarantine(sv, fmt.Errorf("failed to read the stored definition: %w", err))
+		s.namespace.define(sv, sv.placeholder)
+		sv.quarantine(fmt.Errorf("failed to read the stored definition: %w", err))
 		return
 	}
 	sv.Active, sv.Delay, sv.BackoffUntil, sv.LastFailure = r.Active, seconds(r.Delay), r.Until, r.LastFailure
 	sv.serviceModes, sv.groupVolumeHosts, sv.groupVolumeSwitch = r.serviceModes, r.GroupVolumeHosts, r.GroupVolumeSwitch
 	sv.rollout, sv.wasHealthy, sv.wasTenant = r.Rollout, r.WasHealthy, r.WasTenant
-	if s.define(sv, r.App); r.App != nil {
+	s.namespace.define(sv, r.App)
+	if r.App != nil {
 		s.noteVersion(r.App.Version)
 	}
 }
@@ -71,27 +73,27 @@ func (s *Scheduler) loadEntry(key string, entries map[string][]byte) error {
 		if err := json.Unmarshal(value, &g); err != nil {
 			return err
 		}
-		s.indexGroup(key[len(groupKeys):], &g)
+		s.namespace.indexGroup(key[len(groupKeys):], &g)
 	case key == recoveredKey:
-		return json.Unmarshal(value, &s.recovered)
+		return json.Unmarshal(value, &s.recoverer.recovered)
 	case strings.HasPrefix(key, recoveryKey):
-		return s.loadRecovery(key, value)
+		return s.recoverer.loadRecovery(key, value)
 	case strings.HasPrefix(key, undeletedKeys):
-		return s.loadUndeleted(key[len(undeletedKeys):], value)
+		return s.releases.loadUndeleted(key[len(undeletedKeys):], value)
 	case strings.HasPrefix(key, layerKeys):
 		return s.loadLayer(key, value)
 	case strings.HasPrefix(key, moveKeys):
-		return s.loadMove(value)
+		return s.mover.load(value)
 	case strings.HasPrefix(key, backupKeys+"/"):
-		return s.loadBackups(key[len(backupKeys):], value)
+		return s.backups.load(key[len(backupKeys):], value)
 	case strings.HasPrefix(key, resultKeys):
-		return s.loadResult(key, value)
+		return s.backups.loadResult(key, value)
 	case strings.HasPrefix(key, pastKeys):
 		var p past
 		if err := json.Unmarshal(value, &p); err != nil {
 			return err
 		}
-		s.past = append(s.past, p)
+		s.namespace.past = append(s.namespace.past, p)
 		s.noteVersion(p.Version)
 	case strings.HasPrefix(key, deploymentKeys):
 		d := &Deployment{}
@@ -104,21 +106,21 @@ func (s *Scheduler) loadEntry(key string, entries map[string][]byte) error {
 }
 
 func (s *Scheduler) loadInstance(key string, value []byte) error {
-	i := &Instance{Index: noIndex}
+	i := &Instance{Index: instance.NoIndex}
 	if err := json.Unmarshal(value, i); err != nil {
 		// If the unreadable instance belongs to a service with volumes, quarantine the service. Otherwise a replacement
 		// instance could start on an empty volume.
 		if sv := s.services[placement.ServiceOf(key[strings.Index(key, "/")+1:])]; sv != nil && sv.App != nil && sv.App.IsResident() {
-			s.quarantine(sv, fmt.Errorf("failed to read the stored instance %s: %w", key, err))
+			sv.quarantine(fmt.Errorf("failed to read the stored instance %s: %w", key, err))
 		}
 		return err
 	}
 	switch sv := s.services[i.Service]; {
 	case i.Dormant && i.Wipe:
-		s.addRelease(i)
+		s.releases.add(i)
 	case sv != nil:
-		s.index(sv, i)
-	case i.vacant(): // an earlier release has deleted the instance's service
+		sv.index(i)
+	case i.Vacant(): // an earlier release has deleted the instance's service
 		s.write(key, nil)
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services/volumeops"
 	"muster/node/volumes/backups"
 	"muster/offers/generation"
 )
@@ -17,7 +18,7 @@ func newBackedUpWorld(t *testing.T, mode, onLoss string) moveWorld {
 	w.createBackedUp(mode, onLoss)
 	w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], nil)
 	w.steps("offer a"+moveResources, "is db#1 RUNNING", "wait 61s")
-	w.s.FinishBackup(w.now, "/db", 0, BackupResult{Source: w.s.Backups()[0].Instance, Lineage: "first"})
+	w.s.FinishBackup(w.now, "/db", 0, volumeops.BackupResult{Source: w.s.Backups()[0].Instance, Lineage: "first"})
 	return w
 }
 
@@ -38,7 +39,7 @@ func (w moveWorld) wantStart(offered string, want bool) {
 
 func (w moveWorld) restore(on string) {
 	w.t.Helper()
-	r := MoveRequest{Kind: Restore, Service: "/db", Index: new(0), Archive: "/backups"}
+	r := MoveRequest{Kind: volumeops.Restore, Service: "/db", Index: new(0), Archive: "/backups"}
 	target := w.machine(on, moveResources)
 	_, err := w.s.StartMove(w.now, r, []placement.Machine{target})
 	w.must(err)
@@ -47,7 +48,7 @@ func (w moveWorld) restore(on string) {
 func (w moveWorld) finishRestoreOfLost() {
 	w.t.Helper()
 	restored := w.move().Standby.ID()
-	w.report(Copied)
+	w.report(volumeops.Copied)
 	w.wantStart("b:a", true)
 	all := slices.DeleteFunc(w.s.Volumes(nil), func(v VolumeSet) bool { return v.State == Wiping })
 	if len(all) != 1 || all[0].Instance != restored || all[0].State != InUse {
@@ -96,8 +97,8 @@ func TestLostVolumeOutlastsScalingAndTheBackupField(t *testing.T) {
 func TestLostVolumeIsRestoredAutomaticallyAndNeverStartsEmpty(t *testing.T) {
 	inBothModes(t, "restore", func(t *testing.T, w moveWorld) {
 		w.wantStart("b:a", false)
-		w.report(FailedPermanently)
-		if w.wantStart("b:a", false); w.move().Phase != Failed {
+		w.report(volumeops.FailedPermanently)
+		if w.wantStart("b:a", false); w.move().Phase != volumeops.Failed {
 			t.Fatalf("got %+v, want the failed restore to stay", w.move())
 		}
 		w.must(w.s.CancelMove(w.now, w.move().ID))
@@ -123,14 +124,14 @@ func TestGlobalInstanceIsRestoredOnItsNode(t *testing.T) {
 	}
 	w.restore("a")
 	w.steps("offer a" + moveResources)
-	w.report(Copied)
+	w.report(volumeops.Copied)
 	w.steps("is db#1 KILLED")
 	w.wantStart("a", false)
 	w.steps("nodes a b") // the service now waits for offers
 	w.wantStart("a", false)
-	w.report(Finalized)
+	w.report(volumeops.Finalized)
 	w.wantStart("a", true)
-	if m := w.move(); m.Phase != Switched || m.Current.ID() == m.Source || m.Standby.ID() != m.Source {
+	if m := w.move(); m.Phase != volumeops.Switched || m.Current.ID() == m.Source || m.Standby.ID() != m.Source {
 		t.Errorf("got %+v, want new volumes, and the previous ones retained", m)
 	}
 }
@@ -140,10 +141,10 @@ func TestGlobalRestoreWaitsForRestartsButNotForUnreachableNodes(t *testing.T) {
 	w.steps("nodes a b", "wait 5s", "offer b"+moveResources)
 	w.restore("a")
 	w.steps("offer a" + moveResources)
-	if w.report(Copied); w.move().Phase != Ready {
+	if w.report(volumeops.Copied); w.move().Phase != volumeops.Ready {
 		t.Errorf("got the phase %s while another instance is starting", w.move().Phase)
 	}
-	if w.steps("is db#2 UNREACHABLE"); w.move().Phase != Stopping {
+	if w.steps("is db#2 UNREACHABLE"); w.move().Phase != volumeops.Stopping {
 		t.Errorf("the restore waits for an unreachable node: %s", w.move().Waiting)
 	}
 }
@@ -201,11 +202,11 @@ func TestRestoreBeforeItsWaveDoesNotNeedTheNewImage(t *testing.T) {
 	w.startRollout(`{"labels":{"ring":"pilot"}}`, `"docker":{"image":"missing"},`)
 	w.restore("a")
 	w.steps("offer a" + moveResources)
-	if w.report(Copied); w.move().Phase != Stopping {
+	if w.report(volumeops.Copied); w.move().Phase != volumeops.Stopping {
 		t.Fatalf("the restore waits: %s", w.move().Waiting)
 	}
 	w.steps("is db#1 KILLED")
-	w.report(Finalized)
+	w.report(volumeops.Finalized)
 	w.wantStart("a", true)
 	w.wantCommand("serve")
 }
@@ -258,7 +259,7 @@ func TestGlobalServiceExpectsGroupVolumeOnlyOnDeclaredReplacement(t *testing.T) 
 			w.declareReplacement("agent-b")
 		}
 		labels := map[string]string{}
-		w.s.addGroupVolumeLabel(w.s.services["/db"], labels, w.s.App("/db"), "a")
+		w.s.services["/db"].addGroupVolumeLabel(labels, w.s.App("/db"), "a")
 		if got := labels[generation.GroupLabel]; got != want {
 			t.Errorf("declared: %v: got %q, want %q", declared, got, want)
 		}
@@ -292,8 +293,8 @@ func TestRestoreOnReplacementWaitsForItsSettings(t *testing.T) {
 	inBothModes(t, "wait", func(t *testing.T, w moveWorld) {
 		w.declareReplacement("agent-b")
 		w.wantStart("b:a", false)
-		for _, want := range []string{Copying, Failed} {
-			if w.report(FailedPermanently); w.move().Phase != want {
+		for _, want := range []string{volumeops.Copying, volumeops.Failed} {
+			if w.report(volumeops.FailedPermanently); w.move().Phase != want {
 				t.Fatalf("got the phase %s, want %s", w.move().Phase, want)
 			}
 			w.steps("wait 20m")
@@ -318,7 +319,7 @@ func TestNewServiceExpectsTheGroupVolumeOfAnotherService(t *testing.T) {
 		w.declareReplacement("agent-b")
 		w.replaceNode().steps(run(c.id, c.volume))
 		labels := map[string]string{}
-		w.s.addGroupVolumeLabel(w.s.services[c.id], labels, w.s.App(c.id), "a")
+		w.s.services[c.id].addGroupVolumeLabel(labels, w.s.App(c.id), "a")
 		if got := labels[generation.GroupLabel]; got != c.want {
 			t.Errorf("%+v: got %q", c, got)
 		}
@@ -340,7 +341,7 @@ func TestStoppedGlobalServiceExpectsGroupVolumeOnlyOnDeclaredReplacement(t *test
 		w.steps(`run :: {"id":"/new",` + fields)
 		for _, id := range []string{"/db", "/new"} {
 			labels := map[string]string{}
-			w.s.addGroupVolumeLabel(w.s.services[id], labels, global, "a")
+			w.s.services[id].addGroupVolumeLabel(labels, global, "a")
 			if got := labels[generation.GroupLabel]; got != want {
 				t.Errorf("%s, declared=%v: got %q, want %q", id, declared, got, want)
 			}

@@ -4,33 +4,31 @@ import (
 	"cmp"
 	"encoding/json"
 	"slices"
+	"strconv"
 	"strings"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/services/instance"
 )
-
-// noIndex is the temporary index of an instance that was stored by a release without instance indexes. assignIndexes
-// replaces it with a real index.
-const noIndex = -1
 
 // assignIndexes assigns an index to each instance of a service that has no index yet. The instances are not restarted.
 //
 // Running instances get the lowest indexes, oldest first. Instances without a task follow, most recently used first.
 // This order ensures that a long-unused volume never replaces a volume that was in use.
-func (s *Scheduler) assignIndexes(sv *Service) {
+func (sv *Service) assignIndexes() {
 	type key struct {
 		outgoing bool // the instance is being replaced; without volumes, it may share an index
 		index    int
 	}
 	outgoing := func(i *Instance) bool {
 		current := sv.Active != nil && i.Config == sv.Active.VersionInfo.LastConfigChange
-		return !i.resident() && (!current || i.Failing || !i.Killed.IsZero() || !i.Unreachable.IsZero())
+		return !i.Resident() && (!current || i.Failing || i.Phase() == instance.Stopping || !i.Unreachable.IsZero())
 	}
 	used, pending := map[key]bool{}, []*Instance(nil)
 	for _, i := range sv.Instances {
-		if i.Index == noIndex {
+		if i.Index == instance.NoIndex {
 			pending = append(pending, i)
-		} else if !i.vacant() {
+		} else if !i.Vacant() {
 			used[key{outgoing(i), i.Index}] = true
 		}
 	}
@@ -62,10 +60,10 @@ func (s *Scheduler) assignIndexes(sv *Service) {
 	}
 	free, beyond := append(free, shared...), wanted
 	for _, i := range pending {
-		if i.Index == noIndex && len(free) > 0 {
+		if i.Index == instance.NoIndex && len(free) > 0 {
 			i.Index, free = free[0], free[1:]
 		}
-		for ; i.Index == noIndex; beyond++ {
+		for ; i.Index == instance.NoIndex; beyond++ {
 			if !used[key{false, beyond}] && !used[key{true, beyond}] {
 				i.Index = beyond
 			}
@@ -75,7 +73,7 @@ func (s *Scheduler) assignIndexes(sv *Service) {
 		if at := slices.IndexFunc(sv.versions, func(a *app.App) bool { return a.Version == i.Version }); at >= 0 {
 			i.Ready = i.Ready || len(sv.versions[at].ReadinessChecks) == 0
 		}
-		s.storeInstance(i)
+		sv.storeInstance(i)
 	}
 }
 
@@ -83,9 +81,9 @@ func (s *Scheduler) assignIndexes(sv *Service) {
 func compareSeniority(a, b *Instance) int {
 	rank := func(i *Instance) int {
 		switch {
-		case i.Dormant:
+		case i.Phase() == instance.Dormant:
 			return 2
-		case !i.Killed.IsZero():
+		case i.Phase() == instance.Stopping:
 			return 1
 		}
 		return 0
@@ -103,13 +101,60 @@ func compareSeniority(a, b *Instance) int {
 func InstanceIndexes(entries map[string][]byte) map[string]int {
 	out := map[string]int{}
 	for key, value := range entries {
-		i := Instance{Index: noIndex}
-		if !strings.HasPrefix(key, instanceKeys) || json.Unmarshal(value, &i) != nil || i.Index == noIndex {
+		i := Instance{Index: instance.NoIndex}
+		if !strings.HasPrefix(key, instanceKeys) || json.Unmarshal(value, &i) != nil || i.Index == instance.NoIndex {
 			continue // the scheduler reports entries that it cannot read
 		}
-		for _, task := range i.taskIDs() {
+		for _, task := range i.TaskIDs() {
 			out[task] = i.Index
 		}
 	}
 	return out
+}
+
+// indexKeys is followed by the ID of an instance with volumes. The entry is a copy of the instance's index. A leader of
+// release 0.2.0 drops the index when it rewrites the instance, but does not touch entries that it does not know.
+const indexKeys = "index/"
+
+func (s *state) storeIndexCopy(i *Instance) {
+	if i.Resident() && !i.Wipe {
+		s.write(indexKeys+i.ID(), i.Index)
+	}
+}
+
+func (s *state) deleteIndexCopy(i *Instance) {
+	if i.Resident() {
+		s.write(indexKeys+i.ID(), nil)
+	}
+}
+
+// loadIndexCopies restores the indexes that an earlier release has dropped, and updates the copies that an earlier
+// release has not maintained.
+func (s *Scheduler) loadIndexCopies(entries map[string][]byte) {
+	needed := map[string]bool{}
+	for _, sv := range s.services {
+		all := slices.DeleteFunc(sv.sortedInstances(), func(i *Instance) bool { return !i.Resident() })
+		slices.SortFunc(all, compareSeniority)
+		serving := 0
+		for _, i := range all {
+			key := indexKeys + i.ID()
+			needed[key] = true
+			switch index, err := strconv.Atoi(string(entries[key])); {
+			case i.Index == instance.NoIndex && err == nil && sv.residentAt(index) == nil:
+				// Spare was dropped too. An unused volume must not displace one that is in use.
+				i.Index, i.Spare = index, i.Dormant && sv.Active != nil && serving >= sv.Active.Instances
+				s.storeInstance(i)
+			case i.Index != instance.NoIndex && (err != nil || index != i.Index):
+				s.storeIndexCopy(i)
+			}
+			if !i.Spare {
+				serving++
+			}
+		}
+	}
+	for key := range entries {
+		if strings.HasPrefix(key, indexKeys) && !needed[key] {
+			s.write(key, nil)
+		}
+	}
 }

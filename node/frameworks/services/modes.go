@@ -78,7 +78,8 @@ func (t *ticker) update(q *timers.Queue, now time.Time, interval time.Duration, 
 		return
 	}
 	q.Stop(t.timer)
-	if t.timer = nil; needed {
+	t.timer = nil
+	if needed {
 		t.next = now.Add(interval)
 		t.timer = q.Schedule(t.next, func() {
 			t.timer = nil
@@ -90,32 +91,32 @@ func (t *ticker) update(q *timers.Queue, now time.Time, interval time.Duration, 
 // armPolls runs the periodic work of global services, autoscaled services and releases for as long as there are any.
 func (s *Scheduler) armPolls(now time.Time) {
 	s.agentPoll.update(&s.timers, now, agentPollInterval, len(s.globals) > 0, s.pollAgents)
-	s.releasePoll.update(&s.timers, now, releasePollInterval, len(s.releases.byID) > 0, s.requestReleasedVolumes)
-	s.orphans.poll.update(&s.timers, now, orphanPollInterval, s.orphans.exists, s.refreshOrphans)
+	s.releasePoll.update(&s.timers, now, releasePollInterval, len(s.releases.byID) > 0, s.releases.requestVolumes)
+	s.quotas.orphans.poll.update(&s.timers, now, orphanPollInterval, s.quotas.orphans.exists, s.quotas.refreshOrphans)
 	s.usagePoll.update(&s.timers, now, UsageInterval, len(s.autoscaled) > 0, func() {
 		s.emit(Event{Type: UsageWanted})
 	})
 }
 
 // trackModes updates the sets of global, autoscaled and rebalancing services, and discards state that is obsolete.
-func (s *Scheduler) trackModes(sv *Service) {
-	a, before := sv.Active, sv.serviceModes
-	if !sv.inCanary() {
-		sv.CanaryConfig = ""
+func (u updater) trackModes() {
+	a, before := u.Active, u.serviceModes
+	if !u.inCanary() {
+		u.CanaryConfig = ""
 	}
-	if sv.App == nil || sv.deployment != nil || sv.problem != "" {
-		sv.Rebalancing = false
+	if u.App == nil || u.deployment != nil || u.problem != "" {
+		u.Rebalancing = false
 	}
-	autoscaled := a != nil && a.Autoscale != nil && sv.App != nil
+	autoscaled := a != nil && a.Autoscale != nil && u.App != nil
 	if !autoscaled {
-		sv.autoscaler, sv.LastRescale = autoscaler{}, nil
+		u.autoscaler, u.LastRescale = autoscaler{}, nil
 	}
-	if sv.serviceModes != before {
-		s.storeService(sv)
+	if u.serviceModes != before {
+		u.store()
 	}
-	setMember(s.globals, sv.id, a != nil && a.IsGlobal() && sv.App != nil)
-	setMember(s.autoscaled, sv.id, autoscaled)
-	setMember(s.rebalancing, sv.id, sv.Rebalancing)
+	setMember(u.globals, u.id, a != nil && a.IsGlobal() && u.App != nil)
+	setMember(u.autoscaled, u.id, autoscaled)
+	setMember(u.rebalancing, u.id, u.Rebalancing)
 }
 
 func setMember(set map[string]bool, id string, member bool) {
@@ -146,12 +147,13 @@ func withManagedCount(before, next *app.App) *app.App {
 
 // setCount changes the number of instances of a global or autoscaled service. It creates neither a version nor a
 // deployment, so it does not fill the history or lock the service.
-func (s *Scheduler) setCount(sv *Service, n int) {
+func (sv *Service) setCount(n int) {
 	before := sv.Active
 	if before.Instances == n && (!sv.inCanary() || sv.App.Instances == n) {
 		return
 	}
-	if sv.Active = before.WithCount(n); sv.checked == before {
+	sv.Active = before.WithCount(n)
+	if sv.checked == before {
 		sv.checked = sv.Active
 	}
 	if sv.App == before {
@@ -159,26 +161,11 @@ func (s *Scheduler) setCount(sv *Service, n int) {
 	} else if sv.inCanary() {
 		sv.App = sv.App.WithCount(n)
 	}
-	s.storeService(sv)
-}
-
-// Backoff delays the restart of a single instance. Global services and canaries use it instead of the service's
-// backoff, so that one broken node or version does not delay the other instances.
-type Backoff struct {
-	Delay time.Duration `json:"delay,omitempty"`
-	Until time.Time     `json:"until,omitzero"`
+	sv.store()
 }
 
 func (sv *Service) backsOffAlone(i *Instance) bool {
 	return sv.Active != nil && sv.Active.IsGlobal() || sv.isCanary(i)
-}
-
-// backingOff reports whether a dormant instance must wait before it restarts with the definition a.
-func (i *Instance) backingOff(now time.Time, a *app.App) bool {
-	if latest := now.Add(max(i.Backoff.Delay, minLaunchInterval)); i.Backoff.Until.After(latest) {
-		i.Backoff.Until = latest // the clock was set back
-	}
-	return i.Config == a.VersionInfo.LastConfigChange && now.Before(i.Backoff.Until)
 }
 
 // listNames joins the first few names for a message.

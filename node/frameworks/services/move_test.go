@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services/volumeops"
 	"muster/offers/generation"
 	"muster/offers/mesos"
 	"muster/offers/registry/gate"
@@ -52,23 +53,23 @@ func (w moveWorld) machine(host, resources string) placement.Machine {
 
 func (w moveWorld) beginCopy() moveWorld {
 	targets := []placement.Machine{w.machine("b", moveResources)}
-	_, err := w.s.StartMove(w.now, MoveRequest{Kind: Relocation, Service: "/db"}, targets)
+	_, err := w.s.StartMove(w.now, MoveRequest{Kind: volumeops.Relocation, Service: "/db"}, targets)
 	w.must(err)
 	w.steps("offer b" + moveResources)
 	return w
 }
 
 func (w moveWorld) beginLastPass() moveWorld {
-	w.beginCopy().report(Copied)
+	w.beginCopy().report(volumeops.Copied)
 	w.steps("is db#1 KILLED")
 	return w
 }
 
-func (w moveWorld) move() Move { return w.s.Moves()[0] }
+func (w moveWorld) move() volumeops.Move { return w.s.Moves()[0] }
 
-func (w moveWorld) report(o MoveOutcome) {
+func (w moveWorld) report(o volumeops.MoveOutcome) {
 	w.t.Helper()
-	w.must(w.s.ReportMove(w.now, MoveReport{ID: w.move().ID, Attempt: w.move().Attempt, Outcome: o}))
+	w.must(w.s.ReportMove(w.now, volumeops.MoveReport{ID: w.move().ID, Attempt: w.move().Attempt, Outcome: o}))
 }
 
 func (w moveWorld) wantLaunch(host string, want uint64) {
@@ -87,7 +88,7 @@ func TestSwitchRaisesGenerationsOnlyIfEveryLeaderKeepsThem(t *testing.T) {
 		if got := w.steps("wait 5s", "offer a,b"+moveResources); strings.Contains(got, "launch") {
 			t.Errorf("a task starts during the last pass:\n%s", got)
 		}
-		w.report(Finalized)
+		w.report(volumeops.Finalized)
 		w.steps("lead")
 		w.wantLaunch("b", want[1])
 		w.must(w.s.ConfirmMove(w.now, w.move().ID))
@@ -109,12 +110,12 @@ func TestSwitchRaisesGenerationsOnlyIfEveryLeaderKeepsThem(t *testing.T) {
 
 func TestInstanceResumesOnFencedVolumesAndObsoletesTheLastPass(t *testing.T) {
 	w := newMoveWorld(t, gate.V4).beginLastPass()
-	late := MoveReport{ID: w.move().ID, Attempt: w.move().Attempt, Outcome: Finalized}
-	w.report(Interrupted)
+	late := volumeops.MoveReport{ID: w.move().ID, Attempt: w.move().Attempt, Outcome: volumeops.Finalized}
+	w.report(volumeops.Interrupted)
 	w.wantLaunch("a", 3)
-	w.report(Copied)
+	w.report(volumeops.Copied)
 	w.steps("is db#2 KILLED")
-	if err := w.s.ReportMove(w.now, late); w.move().Phase != Finalizing || !errors.Is(err, ErrObsolete) {
+	if err := w.s.ReportMove(w.now, late); w.move().Phase != volumeops.Finalizing || !errors.Is(err, ErrObsolete) {
 		t.Errorf("a pass from before the restart gives the phase %s and the error %v", w.move().Phase, err)
 	}
 }
@@ -127,7 +128,7 @@ func TestMoveDoesNotStopTheInstanceForAnUnusableTarget(t *testing.T) {
 	} {
 		w := newMoveWorld(t, gate.V4).beginCopy()
 		w.steps(change[0])
-		w.report(Copied)
+		w.report(volumeops.Copied)
 		if got := w.steps("wait 5s"); strings.Contains(got, "kill") || !strings.Contains(w.move().Waiting, why) {
 			t.Errorf("the move waits for %q, want %q and no kill:\n%s", w.move().Waiting, why, got)
 		}
@@ -140,13 +141,13 @@ func TestMoveDoesNotStopTheInstanceForAnUnusableTarget(t *testing.T) {
 func TestMoveDoesNotSwitchToATargetThatWasDrainedDuringTheLastPass(t *testing.T) {
 	w := newMoveWorld(t, gate.V4).beginLastPass()
 	w.steps("nodes a b=draining")
-	w.report(Finalized)
+	w.report(volumeops.Finalized)
 	w.wantLaunch("a", 3)
 }
 
 func TestOutdatedMoveKeepsItsTarget(t *testing.T) {
 	w := newMoveWorld(t, gate.V4).beginCopy()
-	w.report(Outdated)
+	w.report(volumeops.Outdated)
 	w.must(w.s.CancelMove(w.now, w.move().ID))
 	if got := w.steps("offer b"+moveResources, "volumes"); !strings.Contains(got, "on b: index -1, orphaned") {
 		t.Errorf("got\n%swant the target's volume to be kept", got)
@@ -157,7 +158,7 @@ func TestRestoreGivesTheReasonOfTheEligibleNode(t *testing.T) {
 	w := newMoveWorld(t, gate.V4)
 	w.steps(`change /db :: {"constraints":[["hostname","IS","a"]]}`)
 	machines := []placement.Machine{w.machine("a", "cpus:4;mem:4096;disk:10"), w.machine("b", moveResources)}
-	_, err := w.s.StartMove(w.now, MoveRequest{Kind: Restore, Service: "/db"}, machines)
+	_, err := w.s.StartMove(w.now, MoveRequest{Kind: volumeops.Restore, Service: "/db"}, machines)
 	if err == nil || !strings.Contains(err.Error(), "a: disk") {
 		t.Errorf("got the error %v, want the lack of disk on a", err)
 	}

@@ -30,10 +30,10 @@ type NetworkDefinition struct {
 
 // recordTenant permanently marks a tenant's Compose service. Its names must not become trusted when the group loses its
 // last deployer or its settings.
-func (s *Scheduler) recordTenant(sv *Service) {
-	if !sv.wasTenant && optionsOf(sv.App).ProjectNetworks && s.policy.Directory().Owner(sv.id) != "" {
-		sv.wasTenant = true
-		s.storeService(sv)
+func (u updater) recordTenant() {
+	if !u.wasTenant && optionsOf(u.App).ProjectNetworks && u.policy.Directory().Owner(u.id) != "" {
+		u.wasTenant = true
+		u.store()
 	}
 }
 
@@ -114,7 +114,7 @@ func routes(a *app.App) (out []route.Route) {
 
 // checkExposeConflicts rejects a change that would give two services the same ingress address. It also rejects a change
 // that would give one host two different certificate sources.
-func (s *Scheduler) checkExposeConflicts(c Change) error {
+func (ns *namespace) checkExposeConflicts(c Change) error {
 	var changed []*app.App
 	for _, id := range slices.Sorted(maps.Keys(c)) {
 		if c[id] != nil && len(c[id].Expose) > 0 {
@@ -134,7 +134,7 @@ func (s *Scheduler) checkExposeConflicts(c Change) error {
 			}
 		}
 	}
-	for id, sv := range s.services {
+	for id, sv := range ns.services {
 		if _, replaced := c[id]; !replaced && sv.App != nil {
 			claim(sv.App)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/runner/driver"
+	"muster/node/frameworks/services/instance"
 )
 
 // labelRetryInterval is how often nodes that lack a value are checked again. A new label does not change an agent's
@@ -15,7 +16,7 @@ import (
 const labelRetryInterval = 30 * time.Second
 
 // forNode returns the definition with the values of an agent's node. previous is the node's instance, or nil.
-func (s *Scheduler) forNode(a *app.App, agent string, previous *Instance) (*app.App, error) {
+func (s *state) forNode(a *app.App, agent string, previous *Instance) (*app.App, error) {
 	if len(a.NodeLabels) == 0 {
 		return a, nil
 	}
@@ -31,12 +32,12 @@ func (s *Scheduler) forNode(a *app.App, agent string, previous *Instance) (*app.
 }
 
 // holdUnresolved finds the nodes that lack a value for the latest definition, and keeps them on their versions.
-func (s *Scheduler) holdUnresolved(sv *Service, slots []*slot) {
+func (u updater) holdUnresolved(slots []*slot) {
 	for _, sl := range slots {
-		if i := sl.instance(); i != nil && i.Config != sv.target().VersionInfo.LastConfigChange {
-			if _, err := s.forNode(sv.target(), sl.agent, i); err != nil {
-				sv.global.unresolved[sl.agent] = fmt.Sprintf("%s: %v", i.Host, err)
-				s.holdVersion(sv, i)
+		if i := sl.instance(); i != nil && i.Config != u.target().VersionInfo.LastConfigChange {
+			if _, err := u.forNode(u.target(), sl.agent, i); err != nil {
+				u.global.unresolved[sl.agent] = fmt.Sprintf("%s: %v", i.Host, err)
+				u.holdVersion(i)
 			}
 		}
 	}
@@ -44,25 +45,25 @@ func (s *Scheduler) holdUnresolved(sv *Service, slots []*slot) {
 
 // compareNodeValues marks the instances whose values have changed, and returns the slots in which a task could start.
 // The instances of the other slots are never stopped.
-func (s *Scheduler) compareNodeValues(now time.Time, sv *Service, slots []*slot) []*slot {
+func (u updater) compareNodeValues(slots []*slot) []*slot {
 	slots = slices.DeleteFunc(slots, func(sl *slot) bool {
 		i := sl.instance()
-		switch a, err := s.forNode(sv.definitionFor(sl.index), sl.agent, i); {
+		switch a, err := u.forNode(u.definitionFor(sl.index), sl.agent, i); {
 		case err != nil:
-			sv.global.unresolved[sl.agent] = fmt.Sprintf("%s: %v", s.agentTable.byID[sl.agent].Host, err)
+			u.global.unresolved[sl.agent] = fmt.Sprintf("%s: %v", u.agentTable.byID[sl.agent].Host, err)
 			return true
-		case i == nil || a.NodeValues() == nil || !sv.upToDate(i):
+		case i == nil || a.NodeValues() == nil || !u.upToDate(i):
 		case i.NodeValues == nil: // the instance was adopted after a recovery
 			i.NodeValues = a.NodeValues()
-			s.storeInstance(i)
+			u.storeInstance(i)
 		case !i.NodeValues.Equal(*a.NodeValues()):
-			setKey(&sv.global.staleValues, sl.agent, true)
-			i.Backoff = Backoff{}
+			setKey(&u.global.staleValues, sl.agent, true)
+			i.Backoff = instance.Backoff{}
 		}
 		return false
 	})
-	if len(sv.global.unresolved) > 0 {
-		sv.recheck = driver.Earliest(sv.recheck, now.Add(labelRetryInterval))
+	if len(u.global.unresolved) > 0 {
+		u.recheck = driver.Earliest(u.recheck, u.now.Add(labelRetryInterval))
 	}
 	return slots
 }

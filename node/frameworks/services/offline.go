@@ -28,19 +28,6 @@ func addOfflineLabels(labels map[string]string, a *app.App) {
 	}
 }
 
-// stopMargin covers the time that an agent needs to notice that it has no leader, and its default kill grace period.
-const stopMargin = 30 * time.Second
-
-// replaceAfter returns how long an instance must be unreachable before it is replaced. An instance with a time limit is
-// replaced only when its agent has stopped it.
-func replaceAfter(a *app.App) time.Duration {
-	wait := seconds(a.UnreachableStrategy.InactiveAfter)
-	if a.Offline.StopAfter > 0 {
-		wait = max(wait, seconds(a.Offline.StopAfter+a.LongestKillGracePeriod()+stopMargin.Seconds()))
-	}
-	return wait
-}
-
 // rebootWait returns Instance.RebootWait. A clean shutdown makes an agent unreachable immediately, but a quick reboot
 // must not separate an instance from the files that it has on the node.
 func rebootWait(now time.Time, p placement.Policy, i *Instance, a *app.App) time.Duration {
@@ -52,7 +39,7 @@ func rebootWait(now time.Time, p placement.Policy, i *Instance, a *app.App) time
 
 // recordRestarts records the restarts that an agent made while it had no leader. They do not delay launches or count
 // against the agent, because the agent has already dealt with them.
-func (s *Scheduler) recordRestarts(sv *Service, i *Instance, status *mesos.TaskStatus) {
+func (u updater) recordRestarts(i *Instance, status *mesos.TaskStatus) {
 	r, known := offline.RestartsOf(status), &i.Restarts
 	if r.Count == 0 {
 		return
@@ -66,32 +53,20 @@ func (s *Scheduler) recordRestarts(sv *Service, i *Instance, status *mesos.TaskS
 		return
 	}
 	*known = r.Count
-	s.storeInstance(i)
-	sv.LastFailure = &Failure{
+	u.storeInstance(i)
+	u.LastFailure = &Failure{
 		Task: i.Task, Agent: i.Agent, Host: i.Host, State: mesos.TaskState_TASK_FAILED.String(), Version: i.Version,
 		Message: fmt.Sprintf("%s (offline restart %d)", r.Cause, r.Count), Started: i.Staged, Time: r.Time,
 	}
-	s.storeService(sv)
+	u.store()
 }
 
-// OfflineRestarts returns how often the instance's agent has restarted its containers while it had no leader.
-func (i *Instance) OfflineRestarts() int {
-	n := i.Restarts
-	for _, m := range i.Members {
-		n += m.Restarts
-	}
-	return n
-}
-
-// cutOff reports whether an instance's agent is unreachable.
-func (i *Instance) cutOff() bool { return !i.Unreachable.IsZero() || i.Dormant && i.agentMissing }
-
-// cutOff reports whether a slot has an instance on an unreachable agent.
-func (sl *slot) cutOff() bool { return slices.ContainsFunc(sl.all, (*Instance).cutOff) }
+// hasCutOff reports whether a slot has an instance on an unreachable agent.
+func (sl *slot) hasCutOff() bool { return slices.ContainsFunc(sl.all, (*Instance).CutOff) }
 
 func (c *census) countCutOff() (n int) {
 	for _, sl := range c.slots {
-		if sl.cutOff() {
+		if sl.hasCutOff() {
 			n++
 		}
 	}
@@ -125,7 +100,7 @@ func (sv *Service) settledExceptCutOff(now time.Time) (updated int, ok bool) {
 		switch {
 		case sl.current != nil && sv.ready(sl.current), sv.exited(sl.dormant):
 			updated++
-		case !pinned || !sl.cutOff(), sl.current != nil && !sl.current.cutOff():
+		case !pinned || !sl.hasCutOff(), sl.current != nil && !sl.current.CutOff():
 			return 0, false
 		}
 	}
@@ -136,7 +111,7 @@ func (sv *Service) settledExceptCutOff(now time.Time) (updated int, ok bool) {
 // are updated when they return. If no instance is up to date, the service's dependents wait for it, and so does a
 // deployment that changes nothing else.
 func (s *Scheduler) mayLeaveBehind(now time.Time, d *Deployment, sv *Service) bool {
-	if sv.global != nil || !slices.ContainsFunc(inScope(sv.scope, sv.placed), (*Instance).cutOff) {
+	if sv.global != nil || !slices.ContainsFunc(inScope(sv.scope, sv.placed), (*Instance).CutOff) {
 		return false
 	}
 	updated, ok := sv.settledExceptCutOff(now)

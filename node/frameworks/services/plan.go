@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/services/instance"
 )
 
 // Change holds new definitions for some services. A nil value deletes the service.
@@ -95,11 +96,11 @@ func (s *Scheduler) Preview(now time.Time, u Update) (Change, error) {
 
 // propose validates an update and plans its steps, without modifying the Scheduler.
 func (s *Scheduler) propose(now time.Time, u Update) (proposal, error) {
-	groups, err := s.groupChanges(u)
+	groups, err := s.namespace.groupChanges(u)
 	if err != nil {
 		return proposal{}, err
 	}
-	defer s.swapGroups(s.swapGroups(groups))
+	defer s.namespace.swapGroups(s.namespace.swapGroups(groups))
 	last := s.last
 	version := s.version(now)
 	s.last = last
@@ -108,8 +109,8 @@ func (s *Scheduler) propose(now time.Time, u Update) (proposal, error) {
 	if err != nil {
 		return proposal{}, err
 	}
-	s.restoreImages(c, u, version)
-	if err := s.checkGroupCycles(c, groups); err != nil {
+	s.images.restoreImages(c, u, version)
+	if err := s.namespace.checkGroupCycles(c, groups); err != nil {
 		return proposal{}, err
 	}
 	if err := s.admit(c, u); err != nil {
@@ -141,13 +142,13 @@ func (s *Scheduler) propose(now time.Time, u Update) (proposal, error) {
 func (s *Scheduler) complete(requested Change, version string) (Change, error) {
 	c := Change{}
 	maps.Copy(c, requested)
-	if err := s.resolve(c); err != nil {
+	if err := s.namespace.resolve(c); err != nil {
 		return nil, err
 	}
 	for _, id := range slices.Sorted(maps.Keys(c)) {
 		var err error
 		if c[id] != nil {
-			c[id], err = s.withGroupRole(c[id])
+			c[id], err = s.namespace.withGroupRole(c[id])
 		} else if s.App(id) == nil {
 			err = fmt.Errorf("app '%s' %w", id, ErrUnknown)
 		}
@@ -158,7 +159,7 @@ func (s *Scheduler) complete(requested Change, version string) (Change, error) {
 	if err := s.resolveSecrets(c); err != nil {
 		return nil, err
 	}
-	if err := s.assignServicePorts(c); err != nil {
+	if err := s.namespace.assignServicePorts(c); err != nil {
 		return nil, err
 	}
 	for id, next := range c {
@@ -175,7 +176,7 @@ func (s *Scheduler) withVersion(before, next *app.App, version string) *app.App 
 	a := *next
 	a.Version, a.VersionInfo = version, app.VersionInfo{LastScaling: version, LastConfigChange: version}
 	switch {
-	case next.VersionInfo.LastConfigChange == restartNow, s.resumesWithNewImage(before, &a):
+	case next.VersionInfo.LastConfigChange == restartNow, s.images.resumesWithNewImage(before, &a):
 	case before != nil && before.Equal(next):
 		return before
 	case before != nil && before.SameRunSpec(next):
@@ -202,7 +203,7 @@ func (s *Scheduler) runningConfig(next *app.App) string {
 	}
 	configs := map[string]bool{}
 	for _, i := range sv.Instances {
-		configs[i.Config] = i.Killed.IsZero() || configs[i.Config]
+		configs[i.Config] = i.Phase() != instance.Stopping || configs[i.Config]
 	}
 	for _, a := range slices.Backward(sv.versions) {
 		if config := a.VersionInfo.LastConfigChange; configs[config] && a.SameRunSpec(next) {
@@ -288,7 +289,7 @@ func (s *Scheduler) planSteps(c Change, unfinished map[string]bool, u Update) []
 		case active == nil:
 			add(1, start, id)
 			actions[id] = scale
-		case next.VersionInfo.LastConfigChange != active.VersionInfo.LastConfigChange &&
+		case !sameConfig(next, active) &&
 			(next.Instances > 0 || next.IsGlobal()):
 			actions[id] = restart
 		case next.Instances != active.Instances || unfinished[id],
@@ -299,7 +300,7 @@ func (s *Scheduler) planSteps(c Change, unfinished map[string]bool, u Update) []
 			ordered = append(ordered, id)
 		}
 	}
-	levels := s.dependencyGraph(c).levels(ordered)
+	levels := s.namespace.dependencyGraph(c).levels(ordered)
 	for _, id := range ordered {
 		add(2+levels[id], actions[id], id)
 	}

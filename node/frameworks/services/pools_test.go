@@ -17,9 +17,9 @@ func TestNodeInAnotherPoolGetsNoPull(t *testing.T) {
 			{Name: new(pool.Attribute), Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: new("shops")}},
 		},
 	}}}
-	s := &Scheduler{pulling: true, policy: placement.Policy{Agents: func() []*registry.Agent { return agents }}}
+	s := &state{policy: placement.Policy{Agents: func() []*registry.Agent { return agents }}}
 	a := &app.App{ID: "/a", Container: &app.Container{Docker: &app.Docker{Image: "private"}}}
-	if sv := (&Service{App: a, Active: a}); !s.hasImages(sv, "shop", "shop") || len(sv.pulls) > 0 {
+	if sv := (&Service{App: a, Active: a}); !(&images{state: s, pulling: true}).hasImages(sv, "shop", "shop") || len(sv.pulls) > 0 {
 		t.Error("the node was asked to pull the image")
 	}
 }

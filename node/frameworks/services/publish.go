@@ -34,7 +34,7 @@ func publishedPorts(a *app.App) (out []route.Published) {
 }
 
 // checkPublishConflicts rejects a change that would make two services publish the same port.
-func (s *Scheduler) checkPublishConflicts(c Change) error {
+func (ns *namespace) checkPublishConflicts(c Change) error {
 	var changed []*app.App
 	for _, id := range slices.Sorted(maps.Keys(c)) {
 		if c[id] != nil && len(c[id].Publish) > 0 {
@@ -54,9 +54,9 @@ func (s *Scheduler) checkPublishConflicts(c Change) error {
 			uses[p.Port] = append(uses[p.Port], use{a.ID, p})
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(s.services)) {
-		if _, replaced := c[id]; !replaced && s.services[id].App != nil {
-			claim(s.services[id].App)
+	for _, id := range slices.Sorted(maps.Keys(ns.services)) {
+		if _, replaced := c[id]; !replaced && ns.services[id].App != nil {
+			claim(ns.services[id].App)
 		}
 	}
 	for _, a := range changed {

@@ -37,12 +37,12 @@ const (
 )
 
 // EnablePulls makes updates pull before they stop an instance. The caller must then execute each Event.Pull.
-func (s *Scheduler) EnablePulls() { s.pulling = true }
+func (s *Scheduler) EnablePulls() { s.images.pulling = true }
 
 // hasImages reports whether an agent has the images of a service's active definition. If not, it starts a pull, unless
 // one is running or has just failed. The service is reconciled again when the result may have changed.
-func (s *Scheduler) hasImages(sv *Service, agent, host string) bool {
-	if !s.pulling {
+func (im *images) hasImages(sv *Service, agent, host string) bool {
+	if !im.pulling {
 		return true
 	}
 	p := sv.pulls[agent]
@@ -51,16 +51,16 @@ func (s *Scheduler) hasImages(sv *Service, agent, host string) bool {
 	} else if !p.retryDue {
 		return p.running == nil && p.failure == ""
 	}
-	if s.awaitsDigests(sv) {
+	if im.awaitsDigests(sv) {
 		return false
 	}
 	tasks := sv.pinnedImageTasks(sv.target())
-	if len(tasks) == 0 || s.PoolMismatch(sv.target(), agent) != "" { // a pull may include credentials
+	if len(tasks) == 0 || im.PoolMismatch(sv.target(), agent) != "" { // a pull may include credentials
 		return true
 	}
 	setKey(&sv.pulls, agent, p)
 	p.retryDue, p.running = false, &Pull{Service: sv.id, Agent: agent, Tasks: tasks}
-	s.emit(Event{Pull: p.running})
+	im.emit(Event{Pull: p.running})
 	return false
 }
 
@@ -94,7 +94,7 @@ func (s *Scheduler) FinishPull(now time.Time, pull *Pull, err error) {
 	sv := s.services[pull.Service]
 	p := sv.pulls[pull.Agent]
 	p.running, p.failure = nil, ""
-	s.convergeSoon(now, sv)
+	sv.convergeSoon(now)
 	if err == nil {
 		s.timers.Schedule(now.Add(pullRetention), func() {
 			if sv.pulls[pull.Agent] == p {

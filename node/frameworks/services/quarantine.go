@@ -15,42 +15,42 @@ import (
 
 // checkDefinition validates a service's active definition if the definition has changed. It quarantines the service if
 // the definition is invalid, and lifts the quarantine otherwise.
-func (s *Scheduler) checkDefinition(sv *Service) {
-	if sv.App != nil && sv.Active == sv.checked {
+func (u updater) checkDefinition() {
+	if u.App != nil && u.Active == u.checked {
 		return
 	}
-	sv.checked = sv.Active
-	s.liftQuarantine(sv)
-	if sv.App != nil && sv.Active != nil {
-		if err := s.policy.Validate(sv.Active); err != nil {
-			s.quarantine(sv, err)
-		} else if sv.inCanary() {
-			if err := s.policy.Validate(sv.App); err != nil {
-				s.quarantine(sv, err)
+	u.checked = u.Active
+	u.liftQuarantine()
+	if u.App != nil && u.Active != nil {
+		if err := u.policy.Validate(u.Active); err != nil {
+			u.quarantine(err)
+		} else if u.inCanary() {
+			if err := u.policy.Validate(u.App); err != nil {
+				u.quarantine(err)
 			}
 		}
 	}
 }
 
 // quarantine stops a service from starting tasks until its definition changes.
-func (s *Scheduler) quarantine(sv *Service, reason error) {
+func (sv *Service) quarantine(reason error) {
 	sv.problem, sv.checked = reason.Error(), sv.Active
-	s.problems[sv.id] = sv.problem
+	sv.problems[sv.id] = sv.problem
 }
 
-func (s *Scheduler) liftQuarantine(sv *Service) {
+func (sv *Service) liftQuarantine() {
 	sv.problem = ""
-	delete(s.problems, sv.id)
+	delete(sv.problems, sv.id)
 }
 
 // quarantineOnPanic recovers from a panic and quarantines the service that was being processed, so that other services
 // are not affected. Defer it in each function that processes a single service.
-func (s *Scheduler) quarantineOnPanic(sv *Service) {
+func (sv *Service) quarantineOnPanic() {
 	if p := recover(); p != nil {
-		s.quarantine(sv, fmt.Errorf("internal error: %v", p))
+		sv.quarantine(fmt.Errorf("internal error: %v", p))
 		sv.open, sv.missing = nil, 0
-		delete(s.starting, sv.id)
-		s.updateDemand(sv)
+		delete(sv.starting, sv.id)
+		sv.updateDemand()
 	}
 }
 
@@ -68,10 +68,11 @@ func (s *Scheduler) neededLater(d *Deployment, sv *Service) bool {
 			pending = append(pending, vertex{a.App, serviceVertex})
 		}
 	}
-	graph, visited := s.dependencyGraph(nil), map[vertex]bool{}
+	graph, visited := s.namespace.dependencyGraph(nil), map[vertex]bool{}
 	for len(pending) > 0 {
 		v := pending[len(pending)-1]
-		if pending = pending[:len(pending)-1]; !visited[v] {
+		pending = pending[:len(pending)-1]
+		if !visited[v] {
 			visited[v], pending = true, append(pending, graph.successors(v)...)
 		}
 	}

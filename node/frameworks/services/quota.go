@@ -2,6 +2,7 @@ package services
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -10,6 +11,13 @@ import (
 	"muster/node/frameworks/runner/driver"
 	"muster/offers/tenant"
 )
+
+// quotas charges instances and orphaned volumes to their groups.
+type quotas struct {
+	*state
+	orphans     orphanUsage
+	listVolumes func([]placement.Machine) []VolumeSet
+}
 
 // indexUsage is what the instances with one index count towards their group's quota. An instance that has stopped, is
 // unreachable or must leave its node passes its share on to its successor. A quota therefore never blocks a restart.
@@ -37,17 +45,18 @@ func quotaAccount(id string) tenant.Account { return tenant.Account{Scheduler: S
 func (s *Scheduler) Policy() placement.Policy { return s.policy }
 
 // loadUsage enters all stored instances in the ledger.
-func (s *Scheduler) loadUsage() {
+func (q *quotas) loadUsage() {
 	usage := map[tenant.Account]tenant.Amounts{}
-	for id, sv := range s.services {
+	for id, sv := range q.services {
 		for _, i := range sv.Instances {
-			if i.cost = i.QuotaCost; i.cost == (tenant.Amounts{}) && i.Config != "" {
-				i.cost = sv.estimateCost(i)
+			i.Cost = i.QuotaCost
+			if i.Cost == (tenant.Amounts{}) && i.Config != "" {
+				i.Cost = sv.estimateCost(i)
 			}
 		}
 		usage[quotaAccount(id)] = sv.countUsage()
 	}
-	s.policy.Ledger.Load(Store, usage)
+	q.policy.Ledger.Load(Store, usage)
 }
 
 // estimateCost returns the cost of an instance that has no stored cost.
@@ -60,15 +69,15 @@ func (sv *Service) estimateCost(i *Instance) tenant.Amounts {
 
 // recordUsage updates the ledger after a service has changed. Under a quota it also stores the instances' costs,
 // because their definitions can be dropped from the history while they run.
-func (s *Scheduler) recordUsage(sv *Service) {
-	s.policy.Ledger.Set(quotaAccount(sv.id), sv.countUsage())
-	if _, limited := s.policy.QuotaOf(sv.id); !limited {
+func (q *quotas) recordUsage(sv *Service) {
+	q.policy.Ledger.Set(quotaAccount(sv.id), sv.countUsage())
+	if _, limited := q.policy.QuotaOf(sv.id); !limited {
 		return
 	}
 	for _, i := range inScope(sv.scope, sv.placed) {
-		if i.QuotaCost != i.cost {
-			i.QuotaCost = i.cost
-			s.storeInstance(i)
+		if i.QuotaCost != i.Cost {
+			i.QuotaCost = i.Cost
+			q.storeInstance(i)
 		}
 	}
 }
@@ -85,7 +94,7 @@ func (sv *Service) countUsage() (retained tenant.Amounts) {
 	u.stale = nil
 	for _, m := range sv.moves {
 		if m.Standby != nil && !m.Active() {
-			retained = retained.Add(m.Standby.volumeCost())
+			retained = retained.Add(m.Standby.VolumeCost())
 		}
 	}
 	return retained.Add(u.sum)
@@ -97,12 +106,12 @@ func (sv *Service) usageAt(index int) (u indexUsage) {
 		instances = append(slices.Clip(instances), m.Standby)
 	}
 	for _, i := range instances {
-		if i.cost == (tenant.Amounts{}) && !i.Dormant { // the task was adopted
-			i.cost = sv.estimateCost(i)
+		if i.Cost == (tenant.Amounts{}) && !i.Dormant { // the task was adopted
+			i.Cost = sv.estimateCost(i)
 		}
-		switch cost := i.cost.Max(i.volumeCost()); {
-		case i.vacant() && i.Exit != nil:
-		case i.Dormant || !i.Unreachable.IsZero() || i.evacuation != driver.NoEvacuation:
+		switch cost := i.Cost.Max(i.VolumeCost()); {
+		case i.Vacant() && i.Exit != nil:
+		case i.Dormant || !i.Unreachable.IsZero() || i.Evacuation != driver.NoEvacuation:
 			u.inheritable = u.inheritable.Max(cost)
 		default:
 			u.running = u.running.Add(cost)
@@ -114,22 +123,15 @@ func (sv *Service) usageAt(index int) (u indexUsage) {
 	return u
 }
 
-func (i *Instance) volumeCost() (cost tenant.Amounts) {
-	for _, v := range i.Volumes {
-		cost = cost.Add(tenant.NewAmounts(0, 0, v.Size, 0))
-	}
-	return cost
-}
-
 // checkRetainedQuota returns an error if the quota has no space for another retained copy of an instance's volumes. The
 // first copy is always allowed, so that a group at its quota can restore a backup.
-func (s *Scheduler) checkRetainedQuota(sv *Service, index int) error {
-	group, _ := s.policy.QuotaOf(sv.id)
+func (q *quotas) checkRetainedQuota(sv *Service, index int) error {
+	group, _ := q.policy.QuotaOf(sv.id)
 	for _, m := range sv.moves {
 		if m.Index != index || m.Standby == nil {
 			continue
 		}
-		if err := group.CheckQuota(s.policy.Ledger.UsedWithoutRevocable(group.ID), m.Standby.volumeCost()); err != nil {
+		if err := group.CheckQuota(q.policy.Ledger.UsedWithoutRevocable(group.ID), m.Standby.VolumeCost()); err != nil {
 			return invalid("/service", "%v: delete the retained volumes with `muster service move %s --confirm`", err, sv.id)
 		}
 	}
@@ -137,48 +139,108 @@ func (s *Scheduler) checkRetainedQuota(sv *Service, index int) error {
 }
 
 // chargeQuota pays for another instance with the given index. If it does not start, recordUsage refunds the charge.
-func (s *Scheduler) chargeQuota(sv *Service, a *app.App, index int) error {
-	if _, limited := s.policy.QuotaOf(sv.id); !limited {
+func (q *quotas) chargeQuota(sv *Service, a *app.App, index int) error {
+	if _, limited := q.policy.QuotaOf(sv.id); !limited {
 		return nil
 	}
-	s.refreshOrphans()
+	q.refreshOrphans()
 	before := sv.usage.byIndex[index]
 	after := indexUsage{before.running.Add(placement.QuotaCost(a)), before.inheritable}
-	if err := s.policy.ChargeQuota(quotaAccount(sv.id), a, after.total().Sub(before.total())); err != nil {
+	if err := q.policy.ChargeQuota(quotaAccount(sv.id), a, after.total().Sub(before.total())); err != nil {
 		return err
 	}
 	sv.usage.set(index, after)
 	sv.usage.invalidate(index)
-	s.changed[sv.id] = true
+	q.changed[sv.id] = true
 	return nil
 }
 
 // refuseForQuota is like chargeQuota, but records the reason why the instance must wait.
-func (s *Scheduler) refuseForQuota(now time.Time, sv *Service, a *app.App, index int, n *placement.Node) bool {
-	err := s.chargeQuota(sv, a, index)
-	if err != nil && sv.refusals != nil {
-		sv.refusals[n.Agent] = placement.Refusal{
-			Agent: n.Agent, Host: n.Host, Time: now, Reason: placement.UnfulfilledConstraint, Text: err.Error(),
+func (p placer) refuseForQuota(a *app.App, index int, n *placement.Node) bool {
+	err := p.quotas.chargeQuota(p.Service, a, index)
+	if err != nil && p.refusals != nil {
+		p.refusals[n.Agent] = placement.Refusal{
+			Agent: n.Agent, Host: n.Host, Time: p.now, Reason: placement.UnfulfilledConstraint, Text: err.Error(),
 		}
 	}
 	return err != nil
 }
 
 // checkQuotaGrowth rejects an update that would stop instances with volumes, and then lack the quota to start them.
-func (s *Scheduler) checkQuotaGrowth(sv *Service, next *app.App) error {
-	group, limited := s.policy.QuotaOf(sv.id)
+func (q *quotas) checkQuotaGrowth(sv *Service, next *app.App) error {
+	group, limited := q.policy.QuotaOf(sv.id)
 	if !limited {
 		return nil
 	}
 	var more tenant.Amounts
 	for _, i := range sv.Instances {
-		if i.resident() && !i.Spare {
+		if i.Resident() && !i.Spare {
 			paid := sv.usage.byIndex[i.Index].total()
 			more = more.Add(placement.QuotaCost(next).Max(paid).Sub(paid))
 		}
 	}
-	if err := group.CheckQuota(s.policy.Ledger.UsedWithoutRevocable(group.ID), more); err != nil {
+	if err := group.CheckQuota(q.policy.Ledger.UsedWithoutRevocable(group.ID), more); err != nil {
 		return invalid("/", "%v", err)
+	}
+	return nil
+}
+
+const (
+	// orphanAccounts is the name under which the ledger holds the reservations that no instance owns.
+	orphanAccounts = Store + "/orphans"
+	// orphanMaxAge limits how often launches read the reservations of all agents.
+	orphanMaxAge       = time.Second
+	orphanPollInterval = 30 * time.Second
+)
+
+// orphanUsage tracks the orphaned reservations of groups with a quota. An undelete creates them without the scheduler.
+type orphanUsage struct {
+	exists  bool
+	counted time.Time
+	poll    ticker
+}
+
+// countOrphans enters the orphaned reservations on the machines in the ledger.
+func (q *quotas) countOrphans(machines []placement.Machine) {
+	usage := map[tenant.Account]tenant.Amounts{}
+	for _, v := range q.listVolumes(machines) {
+		if _, limited := q.policy.QuotaOf(v.Service); limited && v.State == Orphaned {
+			account := tenant.Account{Scheduler: orphanAccounts, Path: v.Service}
+			usage[account] = usage[account].Add(v.Cost)
+		}
+	}
+	q.policy.Ledger.Load(orphanAccounts, usage)
+	q.orphans.exists, q.orphans.counted = len(usage) > 0, q.lastSettled
+}
+
+// refreshOrphans counts the orphans again, unless the count is recent and has found none.
+func (q *quotas) refreshOrphans() {
+	if age := q.lastSettled.Sub(q.orphans.counted).Abs(); age >= orphanMaxAge || q.orphans.exists && age > 0 {
+		q.countOrphans(q.machines())
+	}
+}
+
+// CheckVolumeRequest returns an error unless a node may make a change for a user in a group. The error gives no details,
+// because a confined node can name any group.
+func (s *Scheduler) CheckVolumeRequest(
+	c placement.VolumeChange, jobs placement.Workloads, machines []placement.Machine,
+) error {
+	all := s.Workloads()
+	if c.GroupVolume != "" {
+		return s.policy.CheckGroupVolume(c.Group, c.Owner, c.GroupVolume, all.With(jobs))
+	}
+	if s.policy.CheckVolumeOwner(c.Group, c.Owner, all[c.Owner]...) != nil {
+		return fmt.Errorf("service %.300s exceeds the group's policy: ask an admin to change its volumes", c.Owner)
+	}
+	group, limited := s.policy.QuotaOf(c.Owner)
+	if !limited || !c.Reserves {
+		return nil
+	}
+	// One volume may exceed the quota, so that a group at its quota can undo a wipe.
+	s.quotas.countOrphans(machines)
+	if limit, has := group.Quota["disk"]; has && s.policy.Ledger.Used(group.ID).ByName()["disk"] > limit {
+		return fmt.Errorf("group %s exceeds its quota of disk: delete a volume in `muster volume list`, or ask an admin",
+			group.ID)
 	}
 	return nil
 }

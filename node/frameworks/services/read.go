@@ -9,11 +9,12 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services/instance"
 	"muster/offers/imagepin"
 )
 
 // App returns a service's latest definition, or nil.
-func (s *Scheduler) App(id string) *app.App {
+func (s *state) App(id string) *app.App {
 	if sv := s.services[id]; sv != nil {
 		return sv.App
 	}
@@ -40,18 +41,18 @@ func (s *Scheduler) ServiceOf(id string) string {
 }
 
 // instanceOfTask returns the instance that a task belongs to, or nil.
-func (s *Scheduler) instanceOfTask(task string) *Instance {
+func (s *state) instanceOfTask(task string) *Instance {
 	return cmp.Or(s.tasks[task], s.members[task])
 }
 
 // instance returns the instance with the given instance ID or task ID, or nil.
-func (s *Scheduler) instance(id string) *Instance {
-	if i := s.instanceOfTask(id); i != nil && !i.vacant() {
+func (s *state) instance(id string) *Instance {
+	if i := s.instanceOfTask(id); i != nil && !i.Vacant() {
 		return i
 	}
 	if sv := s.services[placement.ServiceOf(id)]; sv != nil {
 		for _, i := range sv.Instances {
-			if i.ID() == id && !i.vacant() {
+			if i.ID() == id && !i.Vacant() {
 				return i
 			}
 		}
@@ -108,7 +109,7 @@ func (sv *Service) status(now time.Time) Status {
 	}
 	for _, i := range sv.Instances {
 		if i.Dormant {
-			if i.resident() {
+			if i.Resident() {
 				out.Suspended = append(out.Suspended, *i)
 			}
 			continue
@@ -152,7 +153,7 @@ func (s *Scheduler) Deployments() []Deployment {
 // UnconfirmedCount returns how many instances have had no status update since they were launched or loaded.
 func (s *Scheduler) UnconfirmedCount() (n int) {
 	for _, i := range s.tasks {
-		if !i.Dormant && slices.ContainsFunc(i.live(), s.driver.Unconfirmed) {
+		if !i.Dormant && slices.ContainsFunc(i.LiveTasks(), s.driver.Unconfirmed) {
 			n++
 		}
 	}
@@ -215,7 +216,7 @@ func (sv *Service) summary(now time.Time) Summary {
 		}
 		old, ready := i.Config != sv.App.VersionInfo.LastConfigChange, sv.passesChecks(i)
 		switch {
-		case i.Dormant:
+		case i.Phase() == instance.Dormant:
 			continue
 		case old:
 			out.Old++
@@ -250,7 +251,8 @@ func (s *Scheduler) InstancesOn(id string, agents map[string]bool) (n, ready int
 	}
 	for _, i := range sv.Instances {
 		if agents[i.Agent] && !i.Dormant {
-			if n, host = n+1, min(cmp.Or(host, i.Host), i.Host); sv.passesChecks(i) {
+			n, host = n+1, min(cmp.Or(host, i.Host), i.Host)
+			if sv.passesChecks(i) {
 				ready++
 			}
 		}
@@ -263,7 +265,8 @@ func (s *Scheduler) InstancesOn(id string, agents map[string]bool) (n, ready int
 func (s *Scheduler) Definitions(running bool) []*app.App {
 	all := map[*app.App]bool{}
 	for _, sv := range s.services {
-		if all[sv.App] = true; running {
+		all[sv.App] = true
+		if running {
 			all[sv.Active], all[sv.rollbackTarget()] = true, true
 			for _, i := range sv.Instances {
 				all[sv.definitionOf(i)] = true

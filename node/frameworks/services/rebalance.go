@@ -51,7 +51,7 @@ func (s *Scheduler) Rebalance(now time.Time, id string) error {
 		return &StateError{id + " is being deployed: rebalance it when the deployment has finished"}
 	}
 	sv.Rebalancing, sv.rebalancer = true, rebalancer{}
-	s.storeService(sv)
+	sv.store()
 	s.changed[id] = true
 	s.Tick(now)
 	return nil
@@ -59,50 +59,50 @@ func (s *Scheduler) Rebalance(now time.Time, id string) error {
 
 // cancelFailedMoves keeps an instance where it is if its replacement has terminated, and stops rebalancing. It reports
 // whether it changed anything.
-func (s *Scheduler) cancelFailedMoves(sv *Service, c *census) (changed bool) {
+func (u updater) cancelFailedMoves(c *census) (changed bool) {
 	for _, i := range c.leaving {
 		if i.MoveTo != "" && c.byIndex[i.Index].alive == 1 {
-			i.MoveTo, sv.Rebalancing, changed = "", false, true
-			s.storeInstance(i)
-			s.storeService(sv)
+			i.MoveTo, u.Rebalancing, changed = "", false, true
+			u.storeInstance(i)
+			u.store()
 		}
 	}
 	return changed
 }
 
 // advanceRebalance ends rebalancing when the instances are even, or when no node has offered room for a move.
-func (s *Scheduler) advanceRebalance(now time.Time, sv *Service, c *census) {
-	r := &sv.rebalancer
+func (u updater) advanceRebalance(c *census) {
+	r := &u.rebalancer
 	moving := len(c.leaving)+len(c.stopping) > 0 || slices.ContainsFunc(c.slots, func(sl *slot) bool {
 		return sl.dormant != nil && sl.dormant.MoveTo != "" ||
-			sl.current != nil && !sl.current.cutOff() && !sv.ready(sl.current)
+			sl.current != nil && !sl.current.CutOff() && !u.ready(sl.current)
 	})
-	if moving != r.moving || r.since.IsZero() || r.since.After(now) {
-		r.moving, r.since = moving, now
-		s.driver.Revive()
+	if moving != r.moving || r.since.IsZero() || r.since.After(u.now) {
+		r.moving, r.since = moving, u.now
+		u.driver.Revive()
 	}
 	deadline := r.since.Add(offerWait)
 	if moving {
 		deadline = r.since.Add(moveTimeout)
 	}
-	if now.Before(deadline) && (moving || sv.mayMove() && !s.balanced(sv, c)) {
-		sv.steady, sv.recheck = false, driver.Earliest(sv.recheck, deadline)
+	if u.now.Before(deadline) && (moving || u.mayMove() && !u.balanced(c)) {
+		u.steady, u.recheck = false, driver.Earliest(u.recheck, deadline)
 		return
 	}
-	sv.Rebalancing = false
-	s.storeService(sv)
-	s.changed[sv.id] = true
+	u.Rebalancing = false
+	u.store()
+	u.changed[u.id] = true
 }
 
 // balanced reports whether no matching node has two instances more than another.
-func (s *Scheduler) balanced(sv *Service, c *census) bool {
+func (u updater) balanced(c *census) bool {
 	counts, most := countByAgent(c.current), 0
 	for _, n := range counts {
 		most = max(most, n)
 	}
-	s.refreshAgents()
-	matches := placement.Matcher(sv.Active)
-	return !slices.ContainsFunc(s.agentTable.list(), func(m member) bool {
+	u.refreshAgents()
+	matches := placement.Matcher(u.Active)
+	return !slices.ContainsFunc(u.agentTable.list(), func(m member) bool {
 		return m.state == agentActive && counts[m.Agent]+2 <= most && matches(m.Node)
 	})
 }
@@ -141,25 +141,25 @@ func (s *Scheduler) placeMoves(now time.Time, b *placement.Batch) {
 		if sv.rebalancer.moving || sv.starts() > 0 || s.changed[id] {
 			continue
 		}
-		if err := s.startMoves(now, sv, b); err != nil {
-			s.quarantine(sv, err)
+		if err := s.placer(now, sv, b).startMoves(); err != nil {
+			sv.quarantine(err)
 			s.changed[id] = true
 		}
 	}
 }
 
-func (s *Scheduler) startMoves(now time.Time, sv *Service, b *placement.Batch) error {
-	defer s.quarantineOnPanic(sv)
-	c := sv.takeCensus(now)
-	_, ceiling := bounds(sv.Active)
-	allowed, surge := ceiling-sv.Active.Instances, ceiling > sv.Active.Instances
+func (p placer) startMoves() error {
+	defer p.quarantineOnPanic()
+	c := p.takeCensus(p.now)
+	_, ceiling := bounds(p.Active)
+	allowed, surge := ceiling-p.Active.Instances, ceiling > p.Active.Instances
 	if !surge {
-		allowed = sv.newBudget(c).spare
+		allowed = p.newBudget(c).spare
 	}
-	counts, candidates := countByAgent(c.current), sv.moveCandidates(c)
-	r := s.request(now, sv, sv.Active, 0, false)
+	counts, candidates := countByAgent(c.current), p.moveCandidates(c)
+	r := p.request(p.Active, 0, false)
 	// Fill the emptiest nodes first. An offer is dropped when it cannot take another instance.
-	offers := slices.Clone(b.Offers())
+	offers := slices.Clone(p.batch.Offers())
 	for level := 0; len(offers) > 0 && len(candidates) > 0 && candidates[0].height >= level+2; level++ {
 		var remaining []*placement.Offer
 		for _, o := range offers {
@@ -167,28 +167,28 @@ func (s *Scheduler) startMoves(now time.Time, sv *Service, b *placement.Batch) e
 				remaining = append(remaining, o)
 				continue
 			}
-			at := s.chooseCandidate(sv, b, r, o, candidates, level+2)
-			if at < 0 || allowed <= 0 || !sv.mayMove() {
+			at := p.chooseCandidate(r, o, candidates, level+2)
+			if at < 0 || allowed <= 0 || !p.mayMove() {
 				continue
 			}
 			i := candidates[at].Instance
 			candidates = append(candidates[:at], candidates[at+1:]...)
-			r.Remove(i.Agent, s.constraintValues(sv, i))
+			r.Remove(i.Agent, p.constraintValues(i))
 			if surge {
-				before := len(sv.Instances)
-				if err := s.launchOn(now, sv, b, r, o, &slot{index: i.Index}); err != nil || len(sv.Instances) == before {
+				before := len(p.Instances)
+				if err := p.launchOn(r, o, &slot{index: i.Index}); err != nil || len(p.Instances) == before {
 					return err // nil if the launch must wait, as for the group's quota
 				}
 				remaining = append(remaining, o)
 			} else {
-				r.Add(o.Node.Agent, o.Node.ConstraintValues(sv.Active.Constraints))
-				s.kill(now, i)
+				r.Add(o.Node.Agent, o.Node.ConstraintValues(p.Active.Constraints))
+				p.kill(p.now, i)
 			}
 			counts[o.Node.Agent]++
 			i.MoveTo, allowed = o.Node.Agent, allowed-1
-			sv.rebalancer.moves++
-			s.storeInstance(i)
-			s.changed[sv.id] = true
+			p.rebalancer.moves++
+			p.storeInstance(i)
+			p.changed[p.id] = true
 		}
 		offers = remaining
 	}
@@ -196,17 +196,16 @@ func (s *Scheduler) startMoves(now time.Time, sv *Service, b *placement.Batch) e
 }
 
 // chooseCandidate returns the position of the first candidate that may move to an offer's node, or -1.
-func (s *Scheduler) chooseCandidate(
-	sv *Service, b *placement.Batch, r *placement.Request, o *placement.Offer, candidates []candidate, minHeight int,
-) int {
+func (p placer) chooseCandidate(r *placement.Request, o *placement.Offer, candidates []candidate, minHeight int) int {
 	for at, c := range candidates[:min(len(candidates), maxCandidates)] {
 		if c.height < minHeight {
 			break
 		}
-		values := s.constraintValues(sv, c.Instance)
+		values := p.constraintValues(c.Instance)
 		r.Remove(c.Agent, values)
-		fits := b.Fits(r, o)
-		if r.Add(c.Agent, values); fits {
+		fits := p.batch.Fits(r, o)
+		r.Add(c.Agent, values)
+		if fits {
 			return at
 		}
 	}
@@ -215,16 +214,16 @@ func (s *Scheduler) chooseCandidate(
 
 // placeMoved restarts an instance that was stopped for a move, on the node that had offered room for it. It reports
 // false if that node no longer does, so that the instance starts elsewhere.
-func (s *Scheduler) placeMoved(now time.Time, sv *Service, sl *slot, b *placement.Batch) (handled bool, err error) {
-	if sl.dormant == nil || sl.dormant.MoveTo == "" || !sv.Rebalancing || now.Sub(sv.since) >= offerWait {
+func (p placer) placeMoved(sl *slot) (handled bool, err error) {
+	if sl.dormant == nil || sl.dormant.MoveTo == "" || !p.Rebalancing || p.now.Sub(p.since) >= offerWait {
 		return false, nil
 	}
-	for _, o := range b.Offers() {
-		if o.Node.Agent != sl.dormant.MoveTo || o.Role != sv.Active.Role {
+	for _, o := range p.batch.Offers() {
+		if o.Node.Agent != sl.dormant.MoveTo || o.Role != p.Active.Role {
 			continue
 		}
-		if r := s.request(now, sv, sv.Active, 0, false); b.Fits(r, o) {
-			return true, s.launchOn(now, sv, b, r, o, sl)
+		if r := p.request(p.Active, 0, false); p.batch.Fits(r, o) {
+			return true, p.launchOn(r, o, sl)
 		}
 	}
 	return true, nil

@@ -10,6 +10,8 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services/instance"
+	"muster/node/frameworks/services/recovery"
 	"muster/offers/registry"
 	"muster/offers/timers"
 )
@@ -33,45 +35,20 @@ const (
 	recoveryPeriod = 14 * 24 * time.Hour
 )
 
-// recovery is the stored state of a disaster recovery.
-type recovery struct {
-	Time       time.Time       `json:"time" since:"4"`
-	Version    string          `json:"version"`   // the latest version in the recovered state
-	Framework  string          `json:"framework"` // the framework ID in the recovered state
-	Discovered bool            `json:"discovered,omitempty"`
-	Held       []HeldOperation `json:"held,omitempty"`
-	// OtherFrameworks have tasks of services, which this scheduler can neither adopt nor stop.
-	OtherFrameworks []string `json:"otherFrameworks,omitempty"`
-	// RetentionHeld lists the services whose old backups are not deleted. Their backup.keep may have been raised since.
-	RetentionHeld []string `json:"retentionHeld,omitempty"`
-	// Unfinished holds the indexes of each one-time service that may have completed since. See completion.go.
-	Unfinished map[string][]int `json:"unfinished,omitempty" since:"4"`
-	// Readmitted lists the peer IDs that awaitReadmittedWorkers has added, so that a user's discard lasts.
-	Readmitted []string `json:"readmitted,omitempty" since:"4"`
-
-	awaited   map[string]*surveyedNode        // by peer ID
-	surveyed  map[string]bool                 // by peer ID
-	sightings map[string]map[string]*sighting // by service and instance ID
-	read      int                             // number of inventories read in this term
-	open      int                             // number of open differences at the last count
-	leading   time.Time                       // when this scheduler first ran
-	timer     *timers.Timer
-
-	prunedLayers map[string]bool // IDs of the writable layers whose records were deleted in this term
+// recoverer stores the state of a recovery, and applies the decisions of package recovery.
+type recoverer struct {
+	*state
+	images    *images
+	current   *recovery.State // nil unless the state was recently recovered
+	recovered time.Time       // see recoveredKey
 }
 
-// surveyedNode is the stored record of a node that has reported its inventory, or is expected to.
-type surveyedNode struct {
-	Host     string `json:"host,omitempty"`
-	Agent    string `json:"agent,omitempty"`
-	Reported bool   `json:"reported,omitempty"`
-}
-
-func newRecovery() *recovery {
-	return &recovery{
-		awaited: map[string]*surveyedNode{}, surveyed: map[string]bool{}, sightings: map[string]map[string]*sighting{},
-		Unfinished: map[string][]int{}, prunedLayers: map[string]bool{},
-	}
+// recount is this term's progress in examining a recovery.
+type recount struct {
+	read    int       // number of inventories read
+	open    int       // number of open differences at the last count
+	leading time.Time // when this scheduler first ran
+	timer   *timers.Timer
 }
 
 // Recovering reports whether the scheduler of a state needs Policy.Inventories.
@@ -79,27 +56,27 @@ func Recovering(state *registry.State) bool { return state.Entry(Store, recovery
 
 // Recover returns the writes that prepare a recovered state for its first leader. The operations in held belong to
 // other stores, and are only listed.
-func Recover(now time.Time, state *registry.State, held []HeldOperation) ([]*registry.Entry, error) {
+func Recover(now time.Time, state *registry.State, held []recovery.HeldOperation) ([]*registry.Entry, error) {
 	s, err := New([32]byte{}, state.Entries(Store), placement.Policy{})
 	if err != nil {
 		return nil, err
 	}
-	r := newRecovery()
+	r := recovery.New()
 	r.Time, r.Version, r.Framework = now, app.Timestamp(s.last), string(state.Entry(Store, "framework"))
-	awaited := map[string]*surveyedNode{}
-	if earlier := s.recovery; earlier != nil {
-		r.Held, awaited = earlier.Held, earlier.awaited
-		s.endRecovery()
+	awaited := map[string]*recovery.Node{}
+	if earlier := s.recoverer.current; earlier != nil {
+		r.Held, awaited = earlier.Held, earlier.Awaited
+		s.recoverer.endRecovery()
 	}
-	s.recovery = r
+	s.recoverer.current = r
 	for _, h := range held {
-		r.hold(h)
+		r.Hold(h)
 	}
 	s.holdOperations()
 	for _, a := range state.Agents() {
 		if a.GetStatus() != registry.Agent_GONE {
 			info := a.GetInfo()
-			awaited[a.GetPeerId()] = &surveyedNode{Host: info.GetHostname(), Agent: info.GetId().GetValue()}
+			awaited[a.GetPeerId()] = &recovery.Node{Host: info.GetHostname(), Agent: info.GetId().GetValue()}
 		}
 	}
 	for peer, n := range awaited {
@@ -110,8 +87,9 @@ func Recover(now time.Time, state *registry.State, held []HeldOperation) ([]*reg
 			i.Staged = now
 			s.storeInstance(i)
 		}
-		if i.resident() && i.Agent != unknownAgent {
-			s.storeSighting(&sighting{Instance: i, Peer: state.Agent(i.Agent).GetPeerId(), Verdict: unreported})
+		if i.Resident() && i.Agent != instance.UnknownAgent {
+			peer := state.Agent(i.Agent).GetPeerId()
+			s.recoverer.storeSighting(&recovery.Sighting{Instance: i, Peer: peer, Verdict: recovery.Unreported})
 		}
 	}
 	s.write(recoveryKey, r)
@@ -119,126 +97,112 @@ func Recover(now time.Time, state *registry.State, held []HeldOperation) ([]*reg
 	return writes, nil
 }
 
-func (s *Scheduler) loadRecovery(key string, value []byte) error {
-	s.recovery = cmp.Or(s.recovery, newRecovery())
-	switch r := s.recovery; {
+func (rec *recoverer) loadRecovery(key string, value []byte) error {
+	rec.current = cmp.Or(rec.current, recovery.New())
+	switch r := rec.current; {
 	case strings.HasPrefix(key, surveyKeys):
-		n := &surveyedNode{}
+		n := &recovery.Node{}
 		err := json.Unmarshal(value, n)
 		if peer := key[len(surveyKeys):]; n.Reported {
-			r.surveyed[peer] = true
+			r.Surveyed[peer] = true
 		} else {
-			r.awaited[peer] = n
+			r.Awaited[peer] = n
 		}
 		return err
 	case strings.HasPrefix(key, sightingKeys):
-		f := &sighting{Instance: &Instance{}}
+		f := &recovery.Sighting{Instance: &Instance{}}
 		if err := json.Unmarshal(value, f); err != nil {
 			return err
 		}
-		s.indexSighting(f)
+		rec.indexSighting(f)
 		return nil
 	default:
 		return json.Unmarshal(value, r)
 	}
 }
 
-// incomplete reports whether a node that has not reported yet may have newer instances.
-func (r *recovery) incomplete() bool { return !r.Discovered || len(r.awaited) > 0 }
-
 // advanceRecovery must run before any event is handled, because an agent's events follow its registration.
 func (s *Scheduler) advanceRecovery(now time.Time) {
-	r := s.recovery
+	r := s.recoverer.current
 	if r == nil {
 		return
 	}
 	if s.policy.Inventories != nil {
-		for all := s.policy.Inventories(); r.read < len(all); r.read++ {
-			if s.survey(now, all[r.read]); r.open == 0 { // do not wait an hour for the next count
-				s.timers.Stop(r.timer)
-				r.timer = s.timers.Schedule(now.Add(agentPollInterval), func() { r.timer = nil })
+		for all := s.policy.Inventories(); s.recount.read < len(all); s.recount.read++ {
+			s.survey(now, all[s.recount.read])
+			if s.recount.open == 0 { // do not wait an hour for the next count
+				s.timers.Stop(s.recount.timer)
+				s.recount.timer = s.timers.Schedule(now.Add(agentPollInterval), func() { s.recount.timer = nil })
 			}
 		}
 	}
-	if r.leading.IsZero() || r.leading.After(now) {
-		r.leading = now
-		s.timers.Stop(r.timer)
-	} else if r.timer != nil {
+	if s.recount.leading.IsZero() || s.recount.leading.After(now) {
+		s.recount.leading = now
+		s.timers.Stop(s.recount.timer)
+	} else if s.recount.timer != nil {
 		return
 	}
-	s.awaitReadmittedWorkers()
-	if !r.Discovered && now.Sub(r.leading) >= discoveryPeriod {
+	s.recoverer.awaitReadmittedWorkers()
+	if !r.Discovered && now.Sub(s.recount.leading) >= discoveryPeriod {
 		r.Discovered = true
 		s.write(recoveryKey, r)
 		s.reconsiderServices()
 	}
-	s.stopAwaitingGoneNodes()
-	r.open = len(slices.DeleteFunc(s.Differences(nil), func(d Difference) bool { return !d.Open() }))
+	s.recoverer.stopAwaitingGoneNodes()
+	s.recount.open = len(slices.DeleteFunc(s.Differences(nil), func(d Difference) bool { return !d.Open() }))
 	interval := time.Hour
 	switch {
-	case r.incomplete():
+	case r.Incomplete():
 		interval = agentPollInterval
-	case r.open > 0:
+	case s.recount.open > 0:
 		interval = recountInterval
 	case now.Sub(r.Time) > recoveryPeriod:
-		s.recovered = r.Time
+		s.recoverer.recovered = r.Time
 		s.write(recoveredKey, r.Time)
-		s.endRecovery()
+		s.recoverer.endRecovery()
 		return
 	}
-	r.timer = s.timers.Schedule(now.Add(interval), func() { r.timer = nil })
+	s.recount.timer = s.timers.Schedule(now.Add(interval), func() { s.recount.timer = nil })
 }
 
 // awaitReadmittedWorkers waits for the workers that have joined since the state was saved. They may be unable to report
 // their volumes until an admin accepts them, which can take longer than discoveryPeriod.
-func (s *Scheduler) awaitReadmittedWorkers() {
-	if s.policy.ReadmittedWorkers == nil {
+func (rec *recoverer) awaitReadmittedWorkers() {
+	if rec.policy.ReadmittedWorkers == nil {
 		return
 	}
-	r, names := s.recovery, s.policy.ReadmittedWorkers()
+	r, names := rec.current, rec.policy.ReadmittedWorkers()
 	before := len(r.Readmitted)
 	for _, peer := range slices.Sorted(maps.Keys(names)) {
-		if !r.surveyed[peer] && !slices.Contains(r.Readmitted, peer) {
-			r.Readmitted, r.awaited[peer] = append(r.Readmitted, peer), &surveyedNode{Host: names[peer]}
-			s.write(surveyKeys+peer, r.awaited[peer])
+		if !r.Surveyed[peer] && !slices.Contains(r.Readmitted, peer) {
+			r.Readmitted, r.Awaited[peer] = append(r.Readmitted, peer), &recovery.Node{Host: names[peer]}
+			rec.write(surveyKeys+peer, r.Awaited[peer])
 		}
 	}
 	if len(r.Readmitted) > before {
-		s.write(recoveryKey, r)
+		rec.write(recoveryKey, r)
 	}
 }
 
-func (s *Scheduler) goneAgents() map[string]bool {
-	gone := map[string]bool{}
-	if s.policy.Agents != nil {
-		for _, a := range s.policy.Agents() {
-			if a.GetStatus() == registry.Agent_GONE {
-				gone[a.GetInfo().GetId().GetValue()] = true
-			}
-		}
-	}
-	return gone
-}
-
-func (s *Scheduler) stopAwaitingGoneNodes() {
-	gone := s.goneAgents()
-	for peer, n := range s.recovery.awaited {
+func (rec *recoverer) stopAwaitingGoneNodes() {
+	gone := rec.goneAgents()
+	for peer, n := range rec.current.Awaited {
 		// A readmitted worker has no agent that could be marked as gone.
-		if gone[n.Agent] || n.Agent == "" && s.policy.IsRemoved != nil && s.policy.IsRemoved(peer) {
-			s.stopAwaiting(peer)
+		if gone[n.Agent] || n.Agent == "" && rec.policy.IsRemoved != nil && rec.policy.IsRemoved(peer) {
+			rec.stopAwaiting(peer)
 		}
 	}
 }
 
 // stopAwaiting continues without a node. It is still surveyed if it returns.
-func (s *Scheduler) stopAwaiting(peer string) {
-	delete(s.recovery.awaited, peer)
-	s.write(surveyKeys+peer, nil)
-	s.reconsiderServices()
+func (rec *recoverer) stopAwaiting(peer string) {
+	delete(rec.current.Awaited, peer)
+	rec.write(surveyKeys+peer, nil)
+	rec.reconsiderServices()
 }
 
 // reconsiderServices is called when a reason to hold an instance may have ended.
-func (s *Scheduler) reconsiderServices() {
+func (s *state) reconsiderServices() {
 	for id := range s.services {
 		s.changed[id] = true
 		delete(s.starting, id) // discards the refusals, and revives the offers
@@ -246,27 +210,27 @@ func (s *Scheduler) reconsiderServices() {
 	s.emit(Event{VolumeWork: true})
 }
 
-func (s *Scheduler) endRecovery() {
-	r := s.recovery
-	for _, peer := range slices.AppendSeq(slices.Collect(maps.Keys(r.awaited)), maps.Keys(r.surveyed)) {
-		s.write(surveyKeys+peer, nil)
+func (rec *recoverer) endRecovery() {
+	r := rec.current
+	for _, peer := range slices.AppendSeq(slices.Collect(maps.Keys(r.Awaited)), maps.Keys(r.Surveyed)) {
+		rec.write(surveyKeys+peer, nil)
 	}
-	for _, sightings := range r.sightings {
+	for _, sightings := range r.Sightings {
 		for id := range sightings {
-			s.write(sightingKeys+id, nil)
+			rec.write(sightingKeys+id, nil)
 		}
 	}
-	s.write(recoveryKey, nil)
-	s.recovery = nil
+	rec.write(recoveryKey, nil)
+	rec.current = nil
 }
 
 // lastIncarnation returns a number that no task of an instance has exceeded. A recovered record lacks the later tasks,
 // whose IDs must not be used again. An instance is launched less than once a second, so the time is an upper bound.
-func (s *Scheduler) lastIncarnation(i *Instance) int {
+func (rec *recoverer) lastIncarnation(i *Instance) int {
 	_, n := placement.SplitTaskID(i.Task)
-	recovered := s.recovered
-	if s.recovery != nil {
-		recovered = s.recovery.Time
+	recovered := rec.recovered
+	if rec.current != nil {
+		recovered = rec.current.Time
 	}
 	if !recovered.IsZero() && !i.Staged.After(recovered) {
 		return max(n, int(recovered.Unix()))

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services/recovery"
+	"muster/node/frameworks/services/volumeops"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
@@ -34,7 +36,7 @@ func TestRecoveryHoldsRetentionUntilConfirmed(t *testing.T) {
 	}
 	w.steps("wait 1m", "wait 1s", "lead")
 	want(0, 1)
-	_, err := w.s.ResolveDifference(w.now, differenceID(HeldRetention, ""), true, nil)
+	_, err := w.s.ResolveDifference(w.now, recovery.DifferenceID(HeldRetention, ""), true, nil)
 	w.must(err)
 	w.steps("wait 1m", "wait 1s")
 	want(2, 0)
@@ -44,14 +46,14 @@ func TestRecoveryHoldsRetentionUntilConfirmed(t *testing.T) {
 
 func TestCanceledWipeKeepsTheGeneration(t *testing.T) {
 	w := newMoveWorld(t, gate.V4).beginLastPass()
-	w.report(Finalized)
+	w.report(volumeops.Finalized)
 	w.wantLaunch("b", 3)
 	id := w.s.services["/db"].residentAt(0).ID()
 	w.must(w.s.WipeVolumes(w.now, id, nil))
 	w.steps("is db#2 KILLED")
 	w.s.CancelWipe(w.now, id)
 	w.must(w.s.WipeVolumes(w.now, id, w.reservations())) // the agent has not registered since the move
-	if got := w.s.releases.byID[id].generation(); got != 3 {
+	if got := w.s.releases.byID[id].ExpectedGeneration(); got != 3 {
 		t.Errorf("DESTROY expects the generation %d, want 3", got)
 	}
 }
@@ -89,14 +91,14 @@ func TestRecoveryWaitsForReadmittedWorkerUntilDiscarded(t *testing.T) {
 		t.Helper()
 		w.s.policy.ReadmittedWorkers = func() map[string]string { return map[string]string{"peer": "shop"} }
 		w.steps("wait 1m", "wait 2h")
-		if why := w.s.recoveryHold(w.s.services["/db"], 1); (why != "") != want {
+		if why := w.s.recoverer.recoveryHold(w.s.services["/db"], 1); (why != "") != want {
 			t.Fatalf("got the hold %q, want one: %v", why, want)
 		}
 		w.steps("lead")
 	}
 	wantHold(true)
 	wantHold(true)
-	_, err := w.s.ResolveDifference(w.now, differenceID(AwaitedNode, "peer"), false, nil)
+	_, err := w.s.ResolveDifference(w.now, recovery.DifferenceID(AwaitedNode, "peer"), false, nil)
 	w.must(err)
 	wantHold(false)
 }
@@ -108,7 +110,7 @@ func TestRecoveryStopsWaitingForRemovedWorker(t *testing.T) {
 	for _, removed := range []bool{false, true} {
 		w.s.policy.IsRemoved = func(string) bool { return removed }
 		w.steps("wait 1m", "wait 2h")
-		if why := w.s.recoveryHold(w.s.services["/db"], 1); (why == "") != removed {
+		if why := w.s.recoverer.recoveryHold(w.s.services["/db"], 1); (why == "") != removed {
 			t.Errorf("removed: %v: got the hold %q", removed, why)
 		}
 	}

@@ -26,7 +26,8 @@ func (s *Scheduler) VolumesToMeasure(u Update) (measure []VolumeSet, needed bool
 			continue
 		}
 		for _, i := range sv.sortedInstances() {
-			if needed = needed || i.resident(); len(sv.shrinks(i, next)) > 0 {
+			needed = needed || i.Resident()
+			if len(sv.shrinks(i, next)) > 0 {
 				measure = append(measure, volumeSetOf(i))
 			}
 		}
@@ -72,12 +73,12 @@ func (s *Scheduler) checkResize(c Change, u Update) error {
 		// An unreachable node cannot be checked, but its instance cannot be stopped either.
 		staying := slices.DeleteFunc(sv.sortedInstances(), func(i *Instance) bool {
 			_, known := machines[i.Agent]
-			return !known || !i.resident() || i.Index >= next.Instances && (i.Spare || next.Instances < sv.App.Instances)
+			return !known || !i.Resident() || i.Index >= next.Instances && (i.Spare || next.Instances < sv.App.Instances)
 		})
 		if err := sv.checkNewConstraints(next, staying, machines); err != nil {
 			return err
 		}
-		if next.VersionInfo.LastConfigChange != sv.App.VersionInfo.LastConfigChange {
+		if !sameConfig(next, sv.App) {
 			if err := cmp.Or(sv.checkPools(next, staying, machines), sv.checkCapacity(next, staying, machines)); err != nil {
 				return err
 			}
@@ -185,4 +186,17 @@ func (s *Scheduler) recordShrinks(u Update) {
 			}
 		}
 	}
+}
+
+// checkPools rejects an update that would stop an instance whose volumes are outside its pools, because the instance
+// could not start again. A global service simply leaves such a node, and keeps the volumes.
+func (sv *Service) checkPools(next *app.App, staying []*Instance, machines map[string]placement.Machine) error {
+	for _, i := range staying {
+		node := machines[i.Agent].Node()
+		if node.PoolMismatch(next) != "" && !next.IsGlobal() {
+			return invalid("/pools", "instance %d of %s has its volume on %s, in the pool %s: select that pool too, "+
+				"or first run `muster service move %[2]s --index %[1]d --to NODE`", i.Index, sv.id, i.Host, node.Pool())
+		}
+	}
+	return nil
 }

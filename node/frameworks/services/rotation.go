@@ -23,7 +23,7 @@ const (
 )
 
 // drainPolicy returns the kill policy for an instance, or nil if the task's own policy is sufficient.
-func (s *Scheduler) drainPolicy(i *Instance) *mesos.KillPolicy {
+func (s *state) drainPolicy(i *Instance) *mesos.KillPolicy {
 	a := s.App(i.Service)
 	if a == nil || a.HasCustomExecutor() {
 		return nil
@@ -60,12 +60,12 @@ func optionalDuration(d time.Duration) *mesos.DurationInfo {
 
 // networkMapIsBatched reports whether the cluster is so large that nodes may still use a stopping instance after its
 // agent's quiet period.
-func (s *Scheduler) networkMapIsBatched() bool {
+func (s *state) networkMapIsBatched() bool {
 	return s.policy.Agents != nil && len(s.policy.Agents()) > mapdelay.SmallCluster
 }
 
 // networkMapLag returns how much longer some nodes may use the previous leader's network map.
-func (s *Scheduler) networkMapLag() time.Duration {
+func (s *state) networkMapLag() time.Duration {
 	if s.policy.MapIsPaused != nil && s.policy.MapIsPaused() {
 		return mapdelay.MaxFailoverLag
 	}
@@ -107,15 +107,8 @@ func (sv *Service) addListeningLabel(labels map[string]string, a *app.App) {
 	}
 }
 
-// applyListening copies the state of a running instance's ports from a status.
-func (i *Instance) applyListening(status *mesos.TaskStatus) {
-	ports := listening.StatusOf(status)
-	i.OpenPorts = max(i.OpenPorts, ports.Open)
-	i.AwaitsPorts = ports.Waiting || slices.ContainsFunc(i.Members, func(m Member) bool { return m.AwaitsPorts })
-}
-
 // killPolicy adds the grace period of a stopped Compose service to an instance's drainPolicy.
-func (s *Scheduler) killPolicy(i *Instance) *mesos.KillPolicy {
+func (s *state) killPolicy(i *Instance) *mesos.KillPolicy {
 	p, a := s.drainPolicy(i), s.App(i.Service)
 	if grace := optionsOf(a).GracePeriod; grace != nil && a.Instances == 0 && !a.CountIsManaged() {
 		p = cmp.Or(p, &mesos.KillPolicy{})

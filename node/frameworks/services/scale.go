@@ -6,16 +6,17 @@ import (
 	"time"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/services/instance"
 )
 
 // scale adjusts a service to the desired instance count by retiring or reusing existing instances. It reports whether
 // it changed anything. It creates no instances; the place method does that later.
-func (s *Scheduler) scale(now time.Time, sv *Service, c *census) (changed bool) {
-	extra := len(c.slots) - sv.Active.Instances
+func (u updater) scale(c *census) (changed bool) {
+	extra := len(c.slots) - u.Active.Instances
 	if extra > 0 {
-		for _, sl := range sv.leastValuable(c.slots)[:extra] {
+		for _, sl := range u.leastValuable(c.slots)[:extra] {
 			for _, i := range sl.all {
-				s.retire(now, sv, i)
+				u.retire(u.now, i)
 			}
 		}
 		return true
@@ -32,20 +33,21 @@ func (s *Scheduler) scale(now time.Time, sv *Service, c *census) (changed bool) 
 	for _, i := range c.spare {
 		if i.Index < limit && c.byIndex[i.Index] == nil {
 			changed = true
-			s.reuse(i)
+			u.reuse(i)
 		}
 	}
 	return changed
 }
 
 // reuse gives a spare instance its slot back. It does nothing for other instances.
-func (s *Scheduler) reuse(i *Instance) {
+func (s *state) reuse(i *Instance) {
 	if !i.Spare {
 		return
 	}
 	i.Spare = false
-	if s.storeInstance(i); i.Dormant && i.resident() {
-		s.track(i, i.taskIDs())
+	s.storeInstance(i)
+	if i.Dormant && i.Resident() {
+		s.track(i, i.TaskIDs())
 	}
 }
 
@@ -58,7 +60,7 @@ func (sv *Service) leastValuable(slots []*slot) []*slot {
 		}
 		x, y := slices.MaxFunc(a.all, sv.compareValue), slices.MaxFunc(b.all, sv.compareValue)
 		if len(sv.layers) > 0 && sv.Active.KillSelection != app.OldestFirst { // a restart does not make a container new
-			return cmp.Or(cmp.Compare(sv.availability(x), sv.availability(y)), cmp.Compare(y.evacuation, x.evacuation),
+			return cmp.Or(cmp.Compare(sv.availability(x), sv.availability(y)), cmp.Compare(y.Evacuation, x.Evacuation),
 				cmp.Compare(b.index, a.index))
 		}
 		return sv.compareValue(x, y)
@@ -66,27 +68,28 @@ func (sv *Service) leastValuable(slots []*slot) []*slot {
 }
 
 // retire stops an instance during a scale-down. The instance's volumes are kept for a later scale-up.
-func (s *Scheduler) retire(now time.Time, sv *Service, i *Instance) {
-	i.Spare, i.Exit = true, nil
-	if s.storeInstance(i); !i.Dormant && i.Killed.IsZero() {
-		s.kill(now, i)
+func (sv *Service) retire(now time.Time, i *Instance) {
+	i.Retire()
+	sv.storeInstance(i)
+	if i.Phase() == instance.Active {
+		sv.kill(now, i)
 	}
-	s.changed[sv.id] = true
+	sv.changed[sv.id] = true
 }
 
 // deleteVacancies deletes the placeholder instances whose indexes no longer need to be reserved. It reports whether it
 // deleted any placeholder.
-func (s *Scheduler) deleteVacancies(sv *Service, c *census) (changed bool) {
+func (u updater) deleteVacancies(c *census) (changed bool) {
 	for _, i := range c.spare {
-		if i.vacant() {
-			s.deleteInstance(sv, i)
+		if i.Vacant() {
+			u.deleteInstance(i)
 			changed = true
 		}
 	}
 	for _, sl := range c.slots {
 		for _, i := range sl.all {
-			if i.vacant() && (i != sl.dormant || sl.alive > 0 && !sv.exited(i)) {
-				s.deleteInstance(sv, i)
+			if i.Vacant() && (i != sl.dormant || sl.alive > 0 && !u.exited(i)) {
+				u.deleteInstance(i)
 				changed = true
 			}
 		}

@@ -29,9 +29,9 @@ func (sc *scope) add(agent string) {
 	}
 }
 
-func (s *Scheduler) currentBasis(sv *Service) scopeBasis {
-	_, hasQuota := s.policy.QuotaOf(sv.id)
-	return scopeBasis{sv.App, sv.Active, sv.neverHealthy, hasQuota}
+func (u updater) currentBasis() scopeBasis {
+	_, hasQuota := u.policy.QuotaOf(u.id)
+	return scopeBasis{u.App, u.Active, u.neverHealthy, hasQuota}
 }
 
 // touch records that an instance or layer has entered or left a location, or has changed there.
@@ -58,12 +58,12 @@ func inScope[T comparable](sc scope, l locations[T]) (items []T) {
 func (sv *Service) instancesInScope() []*Instance { return sortByIndex(inScope(sv.scope, sv.placed)) }
 
 // nodesInScope returns the agents in the scope, sorted by ID.
-func (s *Scheduler) nodesInScope(sv *Service) (nodes []member) {
-	if sv.scope.agents == nil {
-		return s.agentTable.list()
+func (u updater) nodesInScope() (nodes []member) {
+	if u.scope.agents == nil {
+		return u.agentTable.list()
 	}
-	for _, agent := range slices.Sorted(maps.Keys(sv.scope.agents)) {
-		if m, known := s.agentTable.byID[agent]; known {
+	for _, agent := range slices.Sorted(maps.Keys(u.scope.agents)) {
+		if m, known := u.agentTable.byID[agent]; known {
 			nodes = append(nodes, m)
 		}
 	}
@@ -71,32 +71,32 @@ func (s *Scheduler) nodesInScope(sv *Service) (nodes []member) {
 }
 
 // narrowScope drops the nodes that need no attention after a reconciliation. Waves and recoveries compare all nodes.
-func (s *Scheduler) narrowScope(sv *Service) {
-	if sv.global == nil || sv.App == nil || sv.problem != "" || sv.inCanary() || s.recovery != nil {
-		sv.scope = scope{}
+func (u updater) narrowScope() {
+	if u.global == nil || u.App == nil || u.problem != "" || u.inCanary() || u.recoverer.current != nil {
+		u.scope = scope{}
 		return
 	}
-	matches, next := placement.Matcher(sv.Active), map[string]bool{}
-	for _, m := range s.nodesInScope(sv) {
-		if here := sv.placed.onAgent[m.Agent]; len(here) == 0 && matches(m.Node) {
+	matches, next := placement.Matcher(u.Active), map[string]bool{}
+	for _, m := range u.nodesInScope() {
+		if here := u.placed.onAgent[m.Agent]; len(here) == 0 && matches(m.Node) {
 			next[m.Agent] = true
 		}
 	}
-	for _, i := range inScope(sv.scope, sv.placed) {
-		if s.agentTable.byID[i.Agent].state != agentActive || sv.needsAttention(i) {
+	for _, i := range inScope(u.scope, u.placed) {
+		if u.agentTable.byID[i.Agent].state != agentActive || u.needsAttention(i) {
 			next[i.Agent] = true
 		}
 	}
-	for _, l := range inScope(sv.scope, sv.placedLayers) {
-		if !sv.usesLayer(l) {
+	for _, l := range inScope(u.scope, u.placedLayers) {
+		if !u.usesLayer(l) {
 			next[l.Agent] = true
 		}
 	}
-	sv.scope = scope{next, sv.global.basis}
+	u.scope = scope{next, u.global.basis}
 }
 
 func (sv *Service) needsAttention(i *Instance) bool {
-	return !sv.ready(i) || sv.reasonToReplace(i) != noReason || i.evacuation != driver.NoEvacuation ||
+	return !sv.ready(i) || sv.reasonToReplace(i) != noReason || i.Evacuation != driver.NoEvacuation ||
 		sv.global.held[i.Index] != nil || sv.global.unresolved[i.Agent] != "" || len(sv.placed.atIndex[i.Index]) > 1
 }
 
@@ -123,23 +123,23 @@ func (sv *Service) batchDelay() time.Duration {
 }
 
 // convergeSoon schedules a deferred reconciliation. Use it only for changes after which the open slots are still valid.
-func (s *Scheduler) convergeSoon(now time.Time, sv *Service) {
+func (sv *Service) convergeSoon(now time.Time) {
 	sv.deferred++
 	if sv.batchDelay() == 0 || sv.deferred >= sv.scopeSize()/20 {
-		s.changed[sv.id] = true
+		sv.changed[sv.id] = true
 	} else if sv.deferred == 1 { // converge sets the timer again
-		s.timers.Stop(sv.timer)
-		sv.timer = s.timers.Schedule(now.Add(sv.batchDelay()), func() { s.changed[sv.id] = true })
+		sv.timers.Stop(sv.timer)
+		sv.timer = sv.timers.Schedule(now.Add(sv.batchDelay()), func() { sv.changed[sv.id] = true })
 	}
 }
 
 // batchChanges applies convergeSoon to the changes that are made until its result is called.
-func (s *Scheduler) batchChanges(now time.Time, sv *Service) (end func()) {
-	due := s.changed[sv.id]
+func (sv *Service) batchChanges(now time.Time) (end func()) {
+	due := sv.changed[sv.id]
 	return func() {
-		if !due && s.changed[sv.id] {
-			delete(s.changed, sv.id)
-			s.convergeSoon(now, sv)
+		if !due && sv.changed[sv.id] {
+			delete(sv.changed, sv.id)
+			sv.convergeSoon(now)
 		}
 	}
 }

@@ -50,7 +50,7 @@ func (s *Scheduler) SecretUses(change *catalog.Item) (uses []catalog.Use) {
 			uses = addBackupUse(uses, sv.App, change)
 		}
 		if change != nil {
-			uses = append(uses, s.earlierUses(s.services[id], change)...)
+			uses = append(uses, s.services[id].earlierUses(change)...)
 		}
 	}
 	return uses
@@ -58,12 +58,12 @@ func (s *Scheduler) SecretUses(change *catalog.Item) (uses []catalog.Use) {
 
 // earlierUses returns the uses by definitions that a rollback or a cancellation would restore. They only limit who may
 // make the change, because a restored definition gets the latest versions.
-func (s *Scheduler) earlierUses(sv *Service, change *catalog.Item) (uses []catalog.Use) {
+func (sv *Service) earlierUses(change *catalog.Item) (uses []catalog.Use) {
 	for _, a := range []*app.App{sv.Active, sv.rollbackTarget()} {
 		if a == nil || a == sv.App {
 			continue
 		}
-		for _, u := range s.policy.SecretUses(consumerOf(a), change, a) {
+		for _, u := range sv.policy.SecretUses(consumerOf(a), change, a) {
 			uses = append(uses, catalog.Use{Consumer: u.Consumer, Kind: u.Kind, Name: u.Name, Confined: u.Confined})
 		}
 	}

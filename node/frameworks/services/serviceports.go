@@ -63,7 +63,8 @@ func (u *portUsers) add(id string, port int) {
 }
 
 func (u *portUsers) remove(id string, port int) {
-	if delete(u.byPort[port], id); len(u.byPort[port]) == 0 {
+	delete(u.byPort[port], id)
+	if len(u.byPort[port]) == 0 {
 		delete(u.byPort, port)
 	}
 }
@@ -90,7 +91,7 @@ func (u *portUsers) replace(id string, before, next *app.App) {
 // ServicePortPeer returns another service that uses the given service port, or "" if there is none. If several services
 // use the port, the choice among them is arbitrary.
 func (s *Scheduler) ServicePortPeer(id string, port int) string {
-	for other := range s.servicePorts.byPort[port] {
+	for other := range s.namespace.servicePorts.byPort[port] {
 		if other != id {
 			return other
 		}
@@ -100,7 +101,7 @@ func (s *Scheduler) ServicePortPeer(id string, port int) string {
 
 // portAssigner assigns the service ports of one change. It does not modify the Scheduler.
 type portAssigner struct {
-	s        *Scheduler
+	ns       *namespace
 	change   Change
 	named    map[int]bool // ports that the change sets explicitly or has restored
 	assigned map[int]bool // ports that the change has assigned
@@ -110,13 +111,13 @@ type portAssigner struct {
 // assignServicePorts replaces each definition in c with a copy in which every service port has a number. It never
 // assigns a port that another service uses or that a definition in c sets explicitly. As in Marathon, users may
 // explicitly set the same port in several services. Marathon: core/group/impl/AssignDynamicServiceLogic.scala.
-func (s *Scheduler) assignServicePorts(c Change) error {
-	p := portAssigner{s, c, map[int]bool{}, map[int]bool{}, FirstServicePort + s.servicePorts.filled}
+func (ns *namespace) assignServicePorts(c Change) error {
+	p := portAssigner{ns, c, map[int]bool{}, map[int]bool{}, FirstServicePort + ns.servicePorts.filled}
 	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(c)), func(id string) bool { return c[id] == nil })
 	restored := map[string][]servicePort{}
 	for _, id := range ids {
 		c[id] = withOwnPorts(c[id])
-		held := portSet(s.App(id))
+		held := portSet(ns.App(id))
 		for _, port := range servicePorts(c[id]) {
 			// A definition with a version comes from the store. Its ports were probably assigned automatically, not
 			// chosen by a user.
@@ -129,7 +130,7 @@ func (s *Scheduler) assignServicePorts(c Change) error {
 	}
 	// Assign ports in this order: ports that services already hold, ports that a rollback restores, and new ports.
 	for _, id := range ids {
-		p.keepPorts(s.App(id), c[id])
+		p.keepPorts(ns.App(id), c[id])
 	}
 	for _, id := range ids {
 		for _, port := range restored[id] {
@@ -137,7 +138,7 @@ func (s *Scheduler) assignServicePorts(c Change) error {
 		}
 	}
 	for _, id := range ids {
-		if err := p.assignFreePorts(s.App(id), c[id]); err != nil {
+		if err := p.assignFreePorts(ns.App(id), c[id]); err != nil {
 			return err
 		}
 	}
@@ -192,7 +193,7 @@ func (p *portAssigner) keepPorts(before, next *app.App) {
 func (p *portAssigner) restorePort(port servicePort) {
 	number := *port.number
 	taken := p.named[number] || p.assigned[number]
-	for id := range p.s.servicePorts.byPort[number] {
+	for id := range p.ns.servicePorts.byPort[number] {
 		if _, changed := p.change[id]; !changed {
 			taken = true
 			break
@@ -210,7 +211,7 @@ func (p *portAssigner) assignFreePorts(before, next *app.App) error {
 		if *port.number != 0 || port.fixed {
 			continue
 		}
-		for p.named[p.next] || p.assigned[p.next] || p.s.servicePorts.byPort[p.next] != nil {
+		for p.named[p.next] || p.assigned[p.next] || p.ns.servicePorts.byPort[p.next] != nil {
 			p.next++
 		}
 		if p.next <= LastServicePort {

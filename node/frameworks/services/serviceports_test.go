@@ -93,7 +93,7 @@ func TestServicePortExhaustionIsRejected(t *testing.T) {
 	all.PortDefinitions = slices.Repeat([]app.Port{{Protocol: "tcp"}}, LastServicePort-FirstServicePort)
 	c := changeOf(t, `{"id":"/last","cmd":"x"}`)
 	c["/all"] = &all
-	if err := w.s.assignServicePorts(c); err != nil || ServicePorts(c["/last"])[0] != LastServicePort {
+	if err := w.s.namespace.assignServicePorts(c); err != nil || ServicePorts(c["/last"])[0] != LastServicePort {
 		t.Fatalf("got service ports %v and error %v, want LastServicePort", ServicePorts(c["/last"]), err)
 	}
 	c["/more"] = changeOf(t, `{"id":"/more","cmd":"x"}`)["/more"]

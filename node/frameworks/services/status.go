@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/node/frameworks/app"
+	"muster/node/frameworks/services/instance"
 	"muster/offers/mesos"
 )
 
@@ -29,116 +29,120 @@ func alive(state mesos.TaskState) bool {
 func (s *Scheduler) handleStatus(now time.Time, status *mesos.TaskStatus) {
 	task := status.GetTaskId().GetValue()
 	i := s.instanceOfTask(task)
-	if s.handleSightedStatus(status) && i == nil {
+	if s.recoverer.handleSightedStatus(status) && i == nil {
 		return
 	}
 	if i == nil {
 		// The task was replaced while its agent was unreachable, or its service was deleted.
-		if s.handleReleasedStatus(status); alive(status.GetState()) {
+		s.releases.handleStatus(status)
+		if alive(status.GetState()) {
 			s.driver.Kill(task, status.GetAgentId().GetValue())
 		} else if status.GetState().Terminal() {
 			s.emit(Event{Type: "unknown_instance_terminated_event", Instance: &Instance{Task: task, State: status.GetState().String()}})
 		}
 		return
 	}
-	sv := s.services[i.Service]
-	s.confirmVolumes(i, status)
-	s.keepVolumesForRetry(sv, i, status)
-	s.recordGroupVolumes(now, sv, i, status)
-	if s.recordExit(now, sv, i, status) {
+	s.updater(now, s.services[i.Service]).updateInstance(i, status)
+}
+
+// updateInstance applies a status to its instance.
+func (u updater) updateInstance(i *Instance, status *mesos.TaskStatus) {
+	if i.ConfirmVolumes(status) {
+		u.storeInstance(i)
+	}
+	u.keepVolumesForRetry(i, status)
+	u.recordGroupVolumes(i, status)
+	if u.recordExit(i, status) {
 		return
 	}
 	if i.Dormant && !alive(status.GetState()) {
-		s.handleDormantStatus(sv, i, status)
+		u.handleDormantStatus(i, status)
 		return
 	}
 	if i.Dormant {
-		s.resume(now, sv, i)
+		u.resume(i)
 	}
-	s.recordRestarts(sv, i, status)
+	u.recordRestarts(i, status)
 	if len(i.Members) > 0 {
-		status = s.mergeMemberStatus(now, sv, i, status)
+		status = u.mergeMemberStatus(i, status)
 	}
 	if state := status.GetState(); state.Terminal() || state == mesos.TaskState_TASK_UNKNOWN {
-		s.handleTaskEnd(now, sv, i, status)
+		u.handleTaskEnd(i, status)
 		return
 	}
 	before := *i
-	s.applyStatus(now, sv, i, status)
+	u.applyStatus(i, status)
 	if before.State != i.State && len(i.Members) == 0 {
-		s.emit(statusUpdate(i, status))
+		u.emit(statusUpdate(i, status))
 	}
-	if len(i.Members) > 0 || !i.sameAs(&before) {
-		s.storeInstance(i)
-		s.noteProgress(now, sv, &before, i)
+	if len(i.Members) > 0 || !i.SameAs(&before) {
+		u.storeInstance(i)
+		u.noteProgress(&before, i)
 	}
 }
 
 // resume reactivates an instance whose task was believed to be gone but is still running. This can happen because the
 // leader reports a task as unknown or gone after losing track of its agent, and the agent may later return.
-func (s *Scheduler) resume(now time.Time, sv *Service, i *Instance) {
-	s.deleteInstance(sv, i) // delete the old entry, because a vacant instance is stored under a different key
-	i.Dormant, i.Lost, i.agentMissing, i.Members = false, false, false, slices.Clone(i.Members)
-	i.State = mesos.TaskState_TASK_STAGING.String()
-	for n := range i.Members {
-		i.Members[n].State = i.State
-	}
-	s.index(sv, i)
-	s.storeInstance(i)
+func (u updater) resume(i *Instance) {
+	u.deleteInstance(i) // delete the old entry, because a vacant instance is stored under a different key
+	i.Resume()
+	u.index(i)
+	u.storeInstance(i)
 	// The leader is about to kill the task, so the instance must not count towards the minimum of ready instances.
 	if i.KillPending {
 		i.KillPending = false
-		s.kill(now, i)
+		u.kill(u.now, i)
 	}
 }
 
 // handleDormantStatus applies a reconciliation result for the last task of a stopped instance. The scheduler uses the
 // result to learn whether the agent with the instance's volumes is still available.
-func (s *Scheduler) handleDormantStatus(sv *Service, i *Instance, status *mesos.TaskStatus) {
+func (u updater) handleDormantStatus(i *Instance, status *mesos.TaskStatus) {
 	state := status.GetState()
 	switch {
-	case !i.resident():
-	case i.neverRan(status):
-		s.wipe(sv, i)
+	case !i.Resident():
+	case i.NeverRan(status):
+		u.releases.wipe(u.Service, i)
 	case state == mesos.TaskState_TASK_GONE_BY_OPERATOR,
-		state == mesos.TaskState_TASK_UNKNOWN && s.successorOf(i) != "": // the agent's record had expired
-		s.abandon(sv, i)
+		state == mesos.TaskState_TASK_UNKNOWN && u.successorOf(i) != "": // the agent's record had expired
+		u.backups.abandon(u.Service, i)
 	default:
 		missing := state == mesos.TaskState_TASK_UNREACHABLE || state == mesos.TaskState_TASK_UNKNOWN
-		if missing != i.agentMissing {
-			i.agentMissing, s.changed[sv.id] = missing, true
+		if missing != i.AgentMissing {
+			i.AgentMissing, u.changed[u.id] = missing, true
 		}
-		if i.agentMissing || !i.Spare {
-			s.driver.Track(status.GetTaskId().GetValue(), i.Agent) // keep polling the task's state
+		if i.AgentMissing || !i.Spare {
+			u.driver.Track(status.GetTaskId().GetValue(), i.Agent) // keep polling the task's state
 		}
 	}
 }
 
 // applyStatus copies a non-terminal status into an instance.
-func (s *Scheduler) applyStatus(now time.Time, sv *Service, i *Instance, status *mesos.TaskStatus) {
+func (u updater) applyStatus(i *Instance, status *mesos.TaskStatus) {
 	if status.GetState() != mesos.TaskState_TASK_UNREACHABLE {
 		i.Unreachable = time.Time{}
 	} else if i.Unreachable.IsZero() {
-		i.Unreachable, i.RebootWait = now, rebootWait(now, s.policy, i, sv.definitionOf(i))
+		i.Unreachable, i.RebootWait = u.now, rebootWait(u.now, u.policy, i, u.definitionOf(i))
 	}
 	if status.GetState() != mesos.TaskState_TASK_STARTING {
 		i.Progress = ""
-	} else if a := sv.definitionOf(i); a != nil && len(a.InitSteps) > 0 && status.GetSource() == mesos.TaskStatus_SOURCE_EXECUTOR {
+	} else if a := u.definitionOf(i); a != nil && len(a.InitSteps) > 0 && status.GetSource() == mesos.TaskStatus_SOURCE_EXECUTOR {
 		i.Progress = status.GetMessage()
 	}
-	if i.State = status.GetState().String(); !i.running() {
+	i.State = status.GetState().String()
+	if !i.Running() {
 		return
 	}
 	if i.Started.IsZero() {
-		i.Started = now
-		if l := sv.layers[i.Layer]; l != nil {
+		i.Started = u.now
+		if l := u.layers[i.Layer]; l != nil {
 			l.launches = 0
 		}
 	}
-	i.applyListening(status)
-	s.applyHealth(now, i, status)
-	code, a := int(status.GetCheckStatus().GetHttp().GetStatusCode()), sv.definitionOf(i)
-	i.Addresses, i.Checked = addresses(status), checkResultOf(a, status)
+	i.ApplyListening(status)
+	u.applyHealth(i, status)
+	code, a := int(status.GetCheckStatus().GetHttp().GetStatusCode()), u.definitionOf(i)
+	i.Addresses, i.Checked = addresses(status), instance.CheckResultOf(a, status)
 	if code != 0 && a != nil && len(a.ReadinessChecks) > 0 {
 		i.Answered = code
 		i.Ready = i.Ready || slices.Contains(a.ReadinessChecks[0].Statuses, code)
@@ -147,28 +151,19 @@ func (s *Scheduler) applyStatus(now time.Time, sv *Service, i *Instance, status 
 
 // noteProgress schedules the reconciliation of a service after a status update, unless the update cannot affect the
 // outcome. This keeps the cost of starting a service linear in the number of its instances.
-func (s *Scheduler) noteProgress(now time.Time, sv *Service, before, i *Instance) {
-	if sv.steady && !i.Failing && i.Unreachable.IsZero() && before.Unreachable.IsZero() {
-		switch was, is := sv.ready(before), sv.ready(i); {
+func (u updater) noteProgress(before, i *Instance) {
+	if u.steady && !i.Failing && i.Unreachable.IsZero() && before.Unreachable.IsZero() {
+		switch was, is := u.ready(before), u.ready(i); {
 		case is && !was:
-			sv.unready--
+			u.unready--
 		case was && !is:
-			sv.unready++
+			u.unready++
 		}
-		if sv.unready > 0 {
+		if u.unready > 0 {
 			return
 		}
 	}
-	s.convergeSoon(now, sv)
-}
-
-// sameAs reports whether two instances are equal in all persisted fields.
-func (i *Instance) sameAs(before *Instance) bool {
-	starts := before.State == mesos.TaskState_TASK_STAGING.String() && i.State == mesos.TaskState_TASK_STARTING.String()
-	return (before.State == i.State || starts) && before.Healthy == i.Healthy && before.Failing == i.Failing &&
-		before.Checked == i.Checked && before.Answered == i.Answered && before.Unreachable.Equal(i.Unreachable) &&
-		before.OpenPorts == i.OpenPorts && before.AwaitsPorts == i.AwaitsPorts &&
-		slices.Equal(before.Addresses, i.Addresses)
+	u.convergeSoon(u.now)
 }
 
 func addresses(status *mesos.TaskStatus) (out []string) {
@@ -182,49 +177,51 @@ func addresses(status *mesos.TaskStatus) (out []string) {
 
 // handleTaskEnd suspends an instance whose task has terminated, and records a failure unless the task was killed on
 // request or evicted.
-func (s *Scheduler) handleTaskEnd(now time.Time, sv *Service, i *Instance, status *mesos.TaskStatus) {
+func (u updater) handleTaskEnd(i *Instance, status *mesos.TaskStatus) {
 	state := status.GetState()
-	if i.State = state.String(); len(i.Members) == 0 {
-		s.emit(statusUpdate(i, status))
+	i.State = state.String()
+	if len(i.Members) == 0 {
+		u.emit(statusUpdate(i, status))
 	}
 	unhealthy := status.Healthy != nil && !status.GetHealthy()
-	intended := !i.Killed.IsZero() || state == mesos.TaskState_TASK_KILLED && !unhealthy ||
+	intended := i.Phase() == instance.Stopping || state == mesos.TaskState_TASK_KILLED && !unhealthy ||
 		status.GetReason() == mesos.TaskStatus_REASON_CONTAINER_PREEMPTED
 	offerWasGone := status.GetReason() == mesos.TaskStatus_REASON_INVALID_OFFERS &&
 		status.GetSource() != mesos.TaskStatus_SOURCE_AGENT // an agent drops a task whose volume it failed to create
-	backoff, alone := Backoff{sv.Delay, sv.BackoffUntil}, sv.backsOffAlone(i)
+	backoff, alone := instance.Backoff{Delay: u.Delay, Until: u.BackoffUntil}, u.backsOffAlone(i)
 	if alone {
 		backoff = i.Backoff
 	}
 	failed := false
-	if !intended && !offerWasGone && !launchWasLost(i, status) && sv.Active != nil {
-		s.recordFailure(now, sv, i, i.State, status.GetMessage())
+	if !intended && !offerWasGone && !launchWasLost(i, status) && u.Active != nil {
+		u.recordFailure(i, i.State, status.GetMessage())
 		if !lostWithNode(status) {
-			s.recordWaveFailure(sv, i, status.GetMessage())
+			u.recordWaveFailure(i, status.GetMessage())
 		}
 		declaredGone := state == mesos.TaskState_TASK_GONE_BY_OPERATOR // the operator is waiting for a replacement
-		if failed = !unhealthy && !declaredGone && (sv.upToDate(i) || alone); failed {
-			backoff.increase(now, sv.definitionOf(i))
+		failed = !unhealthy && !declaredGone && (u.upToDate(i) || alone)
+		if failed {
+			backoff.Increase(u.now, u.definitionOf(i))
 		}
 	}
-	if i.Killed.IsZero() && !offerWasGone && state != mesos.TaskState_TASK_GONE_BY_OPERATOR {
-		backoff.limitLaunchRate(now, i.Staged)
+	if i.Phase() != instance.Stopping && !offerWasGone && state != mesos.TaskState_TASK_GONE_BY_OPERATOR {
+		backoff.LimitLaunchRate(u.now, i.Staged)
 	}
 	if alone {
 		i.Backoff = backoff
-	} else if sv.Delay, sv.BackoffUntil = backoff.Delay, backoff.Until; failed {
-		s.storeService(sv)
+	} else if u.Delay, u.BackoffUntil = backoff.Delay, backoff.Until; failed {
+		u.store()
 	}
 	switch {
-	case i.Wipe, i.neverRan(status):
-		s.wipe(sv, i)
-	case i.resident() && state == mesos.TaskState_TASK_GONE_BY_OPERATOR:
-		s.abandon(sv, i)
-	case !i.Killed.IsZero() || sv.global != nil:
-		defer s.batchChanges(now, sv)()
-		s.suspend(sv, i)
+	case i.Wipe, i.NeverRan(status):
+		u.releases.wipe(u.Service, i)
+	case i.Resident() && state == mesos.TaskState_TASK_GONE_BY_OPERATOR:
+		u.backups.abandon(u.Service, i)
+	case i.Phase() == instance.Stopping || u.global != nil:
+		defer u.batchChanges(u.now)()
+		u.suspend(i)
 	default:
-		s.suspend(sv, i)
+		u.suspend(i)
 	}
 }
 
@@ -238,36 +235,13 @@ func launchWasLost(i *Instance, status *mesos.TaskStatus) bool {
 
 // recordFailure stores a service's last failure. It also counts the failure against the agent, so that placement avoids
 // broken nodes.
-func (s *Scheduler) recordFailure(now time.Time, sv *Service, i *Instance, state, message string) {
-	sv.LastFailure = &Failure{
-		Task: i.Task, Agent: i.Agent, Host: i.Host, State: state, Message: message, Version: i.Version, Time: now,
+func (u updater) recordFailure(i *Instance, state, message string) {
+	u.LastFailure = &Failure{
+		Task: i.Task, Agent: i.Agent, Host: i.Host, State: state, Message: message, Version: i.Version, Time: u.now,
 		Started: i.Staged,
 	}
-	s.storeService(sv)
-	s.revokeStable(now, sv, i)
-	sv.retryLookups = true
-	sv.failures.Add(now, i.Agent)
-}
-
-// minLaunchInterval is the minimum time between two launches when tasks keep exiting on their own.
-const minLaunchInterval = time.Second
-
-// limitLaunchRate prevents a tight restart loop when no backoff applies. No backoff applies if the service has none
-// configured, or if its executor reports each task as killed. The argument launched is the launch time of the task that
-// has just ended.
-func (b *Backoff) limitLaunchRate(now, launched time.Time) {
-	if next := launched.Add(minLaunchInterval); next.After(now) && next.After(b.Until) {
-		b.Until = next
-	}
-}
-
-// increase delays the next launch after a failure. The delay is reset once there has been no failure
-// for longer than the maximum delay.
-func (b *Backoff) increase(now time.Time, a *app.App) {
-	delay := b.Delay.Seconds() * a.BackoffFactor
-	if b.Delay == 0 || now.After(b.Until.Add(seconds(a.MaxLaunchDelaySeconds))) {
-		delay = a.BackoffSeconds
-	}
-	b.Delay = seconds(min(delay, a.MaxLaunchDelaySeconds))
-	b.Until = now.Add(b.Delay)
+	u.store()
+	u.revokeStable(i)
+	u.retryLookups = true
+	u.failures.Add(u.now, i.Agent)
 }

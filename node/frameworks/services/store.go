@@ -41,15 +41,15 @@ type serviceRecord struct {
 // prefix, which hides them from earlier releases. If an earlier release became the leader during an upgrade, it would
 // wait for volumes that a placeholder does not have.
 func instanceKey(i *Instance) string {
-	if i.vacant() {
+	if i.Vacant() {
 		return vacancyKeys + i.Task
 	}
 	return instanceKeys + i.Task
 }
 
-func (s *Scheduler) write(key string, v any) { s.driver.Write(key, v) }
+func (s *state) write(key string, v any) { s.driver.Write(key, v) }
 
-func (s *Scheduler) storeInstance(i *Instance) {
+func (s *state) storeInstance(i *Instance) {
 	s.write(instanceKey(i), i)
 	s.storeIndexCopy(i)
 	if s.tasks[i.Task] == i {
@@ -57,17 +57,18 @@ func (s *Scheduler) storeInstance(i *Instance) {
 	}
 }
 
-func (s *Scheduler) storeService(sv *Service) {
+func (sv *Service) store() {
 	if sv.placeholder != nil && sv.App == sv.placeholder {
 		return // keep the unreadable entry until a user replaces or deletes the service
 	}
 	r := serviceRecord{App: sv.App, Active: sv.Active, Delay: sv.Delay.Seconds(), Until: sv.BackoffUntil, LastFailure: sv.LastFailure}
 	r.serviceModes, r.GroupVolumeHosts, r.GroupVolumeSwitch = sv.serviceModes, sv.groupVolumeHosts, sv.groupVolumeSwitch
 	r.Rollout, r.WasHealthy, r.WasTenant = sv.rollout, sv.wasHealthy, sv.wasTenant
-	if r.Same = sv.Active != nil && sv.Active == sv.App; r.Same {
+	r.Same = sv.Active != nil && sv.Active == sv.App
+	if r.Same {
 		r.Active = nil
 	}
-	s.write(serviceKeys+sv.id, r)
+	sv.write(serviceKeys+sv.id, r)
 }
 
 // noteVersion records an existing version timestamp, so that every new version gets a later timestamp.

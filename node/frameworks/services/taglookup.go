@@ -16,6 +16,13 @@ const maxResolvers = 3
 
 const unknownDigest = "the digest of the running image is unknown; `muster service restart --pull` pins the current one"
 
+// images resolves tags and pulls images for the services.
+type images struct {
+	*state
+	pulling bool // see EnablePulls
+	pinning bool // see EnablePins
+}
+
 // TagLookup is a request to resolve a tag. The caller of TakeOutput executes it and calls FinishTagLookup.
 type TagLookup struct {
 	Task         *mesos.TaskInfo // see placement.ImageTasks
@@ -27,16 +34,16 @@ type TagLookup struct {
 }
 
 // EnablePins makes all instances of a version use one digest. The caller must then execute each Event.TagLookup.
-func (s *Scheduler) EnablePins() { s.pinning = true }
+func (s *Scheduler) EnablePins() { s.images.pinning = true }
 
-func (s *Scheduler) pinsImages() bool { return s.pinning && s.policy.SupportsFormat(gate.V4) }
+func (im *images) pinsImages() bool { return im.pinning && im.policy.SupportsFormat(gate.V4) }
 
 // awaitsDigests reports whether a service's launches and pulls must wait for tags to be resolved. It starts the
 // lookups. They are not stored, so a new leader repeats them.
-func (s *Scheduler) awaitsDigests(sv *Service) bool {
+func (im *images) awaitsDigests(sv *Service) bool {
 	for _, a := range slices.Compact([]*app.App{sv.target(), sv.Active}) {
-		if len(sv.lookups) == 0 && s.pinning {
-			s.startTagLookups(sv, a)
+		if len(sv.lookups) == 0 && im.pinning {
+			im.startTagLookups(sv, a)
 		}
 	}
 	return len(sv.lookups) > 0
@@ -44,9 +51,10 @@ func (s *Scheduler) awaitsDigests(sv *Service) bool {
 
 // startTagLookups resolves a tag only before any instance runs it, because the instance's digest would be unknown. A
 // failed lookup is repeated after a failed launch or pull, because the image may have been missing only briefly.
-func (s *Scheduler) startTagLookups(sv *Service, a *app.App) {
+func (im *images) startTagLookups(sv *Service, a *app.App) {
 	n, retry := sv.firstVersionOf(a), sv.retryLookups
-	if sv.retryLookups = false; n < 0 || sv.hasInstanceOf(a, false) {
+	sv.retryLookups = false
+	if n < 0 || sv.hasInstanceOf(a, false) {
 		return
 	}
 	m, tags := sv.marks[n], pinnableTags(a)
@@ -54,16 +62,16 @@ func (s *Scheduler) startTagLookups(sv *Service, a *app.App) {
 		pin := m.Images.Find(name)
 		first := pin.Name == "" && !sv.hasInstanceOf(a, true)
 		again := pin.Name != "" && pin.Digest == "" && retry && m.StableSince.IsZero()
-		if (first || again) && s.pinsImages() {
+		if (first || again) && im.pinsImages() {
 			preferCached := slices.Contains(m.CachedTags, name)
-			hostsOnly := preferCached && keepsImages(a) && !s.isPushedName(name)
-			l := &TagLookup{tags[name], s.chooseResolvers(sv, a, hostsOnly), preferCached, hostsOnly, a}
+			hostsOnly := preferCached && keepsImages(a) && !im.isPushedName(name)
+			l := &TagLookup{tags[name], im.chooseResolvers(sv, a, hostsOnly), preferCached, hostsOnly, a}
 			if hostsOnly && len(l.Peers) < max(1, len(sv.placed.onAgent)) { // any digest could change a node's image
-				s.storePin(sv, a, imagepin.Pin{Name: name, Reason: unknownDigest})
+				sv.storePin(a, imagepin.Pin{Name: name, Reason: unknownDigest})
 				continue
 			}
 			sv.lookups = append(sv.lookups, l)
-			s.emit(Event{TagLookup: l})
+			im.emit(Event{TagLookup: l})
 		}
 	}
 }
@@ -71,19 +79,19 @@ func (s *Scheduler) startTagLookups(sv *Service, a *app.App) {
 // chooseResolvers returns the peer IDs of nodes that could run a definition, because only they may have a route and
 // credentials for its image registry. Nodes with instances come first. A confined node must not choose the image of
 // other nodes.
-func (s *Scheduler) chooseResolvers(sv *Service, a *app.App, hostsOnly bool) []string {
-	s.refreshAgents()
+func (im *images) chooseResolvers(sv *Service, a *app.App, hostsOnly bool) []string {
+	im.refreshAgents()
 	matches := placement.Matcher(a)
 	var peers []string
 	for _, hasInstance := range []bool{true, false} {
-		for _, agent := range s.agentTable.source {
-			m, peer := s.agentTable.byID[agent.GetInfo().GetId().GetValue()], agent.GetPeerId()
+		for _, agent := range im.agentTable.source {
+			m, peer := im.agentTable.byID[agent.GetInfo().GetId().GetValue()], agent.GetPeerId()
 			switch {
 			case len(peers) == maxResolvers, hostsOnly && !hasInstance:
 				return peers
 			case m.state != agentActive || (sv.placed.onAgent[m.Agent] != nil) != hasInstance:
-			case s.policy.IsConfined != nil && s.policy.IsConfined(peer):
-			case matches(m.Node) && s.policy.AgentSupports(m.Agent, gate.V4):
+			case im.policy.IsConfined != nil && im.policy.IsConfined(peer):
+			case matches(m.Node) && im.policy.AgentSupports(m.Agent, gate.V4):
 				peers = append(peers, peer)
 			}
 		}
@@ -107,7 +115,8 @@ func (s *Scheduler) FinishTagLookup(l *TagLookup, pin imagepin.Pin) {
 			}
 		}
 	}
-	if s.changed[sv.id] = true; s.pinsImages() {
-		s.storePin(sv, l.app, pin)
+	s.changed[sv.id] = true
+	if s.images.pinsImages() {
+		sv.storePin(l.app, pin)
 	}
 }

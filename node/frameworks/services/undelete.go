@@ -18,44 +18,36 @@ const undeletedKeys = "undeleted/" // followed by the instance ID
 // node's trash, are then orphaned.
 func (s *Scheduler) CancelWipe(now time.Time, id string) {
 	if r := s.releases.byID[id]; r != nil {
-		s.releases.canceled[id] = r.generation()
-		s.finishRelease(r)
+		s.releases.canceled[id] = r.ExpectedGeneration()
+		s.releases.finish(r)
 		s.Tick(now)
 	}
-}
-
-// machines returns the agents as the leader last saw them.
-func (s *Scheduler) machines() []placement.Machine {
-	if s.policy.Unoffered == nil {
-		return nil
-	}
-	return s.policy.Unoffered()
 }
 
 // RecordUndeleted stores where the undeleted volumes of a deleted service are. If the service is created while their
 // agent is not registered, it then waits for them instead of starting empty.
 func (s *Scheduler) RecordUndeleted(id string, machines []placement.Machine) {
-	s.countOrphans(machines)
+	s.quotas.countOrphans(machines)
 	service := placement.ServiceOf(id)
 	if i := s.findUndeleted(service, machines)[id]; i != nil && s.App(service) == nil && s.policy.SupportsFormat(gate.V4) {
-		s.undeleted[id] = i
+		s.releases.undeleted[id] = i
 		s.write(undeletedKeys+id, i)
 	}
 }
 
-func (s *Scheduler) loadUndeleted(id string, value []byte) error {
+func (rel *releases) loadUndeleted(id string, value []byte) error {
 	i := &Instance{}
 	if err := json.Unmarshal(value, i); err != nil {
 		return err
 	}
-	s.undeleted[id] = i
+	rel.undeleted[id] = i
 	return nil
 }
 
-func (s *Scheduler) dropUndeletedRecord(id string) {
-	if s.undeleted[id] != nil {
-		delete(s.undeleted, id)
-		s.write(undeletedKeys+id, nil)
+func (rel *releases) dropUndeletedRecord(id string) {
+	if rel.undeleted[id] != nil {
+		delete(rel.undeleted, id)
+		rel.write(undeletedKeys+id, nil)
 	}
 }
 
@@ -84,7 +76,7 @@ func (s *Scheduler) adoptUndeleted(sv *Service) {
 	}
 	machines := s.machines()
 	found := s.findUndeleted(sv.id, machines)
-	for id, i := range s.undeleted {
+	for id, i := range s.releases.undeleted {
 		if i.Service != sv.id {
 			continue
 		}
@@ -92,13 +84,13 @@ func (s *Scheduler) adoptUndeleted(sv *Service) {
 		if _, _, err := s.findVolumes(id, machines); !registered && errors.Is(err, ErrUnknown) {
 			found[id] = i
 		}
-		s.dropUndeletedRecord(id)
+		s.releases.dropUndeletedRecord(id)
 	}
 	for _, i := range slices.SortedFunc(maps.Values(found), func(a, b *Instance) int {
-		return cmp.Or(cmp.Compare(b.generation(), a.generation()), cmp.Compare(a.Task, b.Task))
+		return cmp.Or(cmp.Compare(b.ExpectedGeneration(), a.ExpectedGeneration()), cmp.Compare(a.Task, b.Task))
 	}) {
 		if len(sv.placed.atIndex[i.Index]) == 0 && checkAttach(sv, i, true, 0) == nil {
-			s.index(sv, i)
+			sv.index(i)
 			s.storeInstance(i)
 		}
 	}

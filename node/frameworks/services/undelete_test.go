@@ -51,7 +51,7 @@ func TestNewServiceIgnoresOutdatedUndelete(t *testing.T) {
 		switch cause {
 		case "wipe":
 			w.must(w.s.WipeVolumes(w.now, id, machines))
-			w.s.finishRelease(w.s.releases.byID[id])
+			w.s.releases.finish(w.s.releases.byID[id])
 		case "recovery":
 			w.recoverState()
 		default:

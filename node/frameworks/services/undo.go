@@ -88,7 +88,7 @@ func (s *Scheduler) Cancel(now time.Time, id string) error {
 			c[id] = sv.Active
 		}
 	}
-	if err := s.assignServicePorts(c); err != nil { // assignServicePorts also copies the definitions
+	if err := s.namespace.assignServicePorts(c); err != nil { // assignServicePorts also copies the definitions
 		return err
 	}
 	if len(c) > 0 {
@@ -98,11 +98,11 @@ func (s *Scheduler) Cancel(now time.Time, id string) error {
 				a.Version, change.Previous[id] = change.Version, sv.App
 				s.redefine(sv, a, imageChoice{})
 				sv.Active = a
-				s.storeService(sv)
+				sv.store()
 			}
 		}
-		s.storeGroups(change)
-		s.recordHistory(change)
+		s.namespace.storeGroups(change)
+		s.namespace.recordHistory(change)
 	}
 	s.endDeployment(d, deploymentFailed, "cancelled")
 	s.Tick(now)
@@ -119,7 +119,8 @@ func (s *Scheduler) ScheduleRollback(now time.Time, d *Deployment, limit time.Du
 }
 
 func (s *Scheduler) armUndo(d *Deployment) {
-	if s.timers.Stop(d.timer); !d.Undo.IsZero() {
+	s.timers.Stop(d.timer)
+	if !d.Undo.IsZero() {
 		d.timer = s.timers.Schedule(d.Undo, func() { s.stir(d) })
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services/recovery"
 )
 
 func TestAdoptedGlobalTaskRunsOnUnmatchedNodeUntilResolved(t *testing.T) {
@@ -15,7 +16,7 @@ func TestAdoptedGlobalTaskRunsOnUnmatchedNodeUntilResolved(t *testing.T) {
 	}
 	for name, resolve := range map[string]func(moveWorld){
 		"discarded": func(w moveWorld) {
-			_, err := w.s.ResolveDifference(w.now, differenceID(UnmatchedNode, "/till"), false, nil)
+			_, err := w.s.ResolveDifference(w.now, recovery.DifferenceID(UnmatchedNode, "/till"), false, nil)
 			w.must(err)
 		},
 		"excluded after a match": func(w moveWorld) {
@@ -30,7 +31,7 @@ func TestAdoptedGlobalTaskRunsOnUnmatchedNodeUntilResolved(t *testing.T) {
 			w.recoverState()
 			id := placement.InstanceID("/till", w.s.driver.UUID())
 			i := &Instance{Service: "/till", Task: placement.TaskID(id, 1), Agent: "agent-a", Host: "a", State: "TASK_RUNNING"}
-			w.s.recordSighting(w.now, &sighting{Instance: i, Verdict: undecided, InUse: true})
+			w.s.recordSighting(w.now, &recovery.Sighting{Instance: i, Verdict: recovery.Undecided, InUse: true})
 			if got := w.steps("wait 5s", "lead", "wait 5s"); strings.Contains(got, "kill") || w.s.instance(id).Spare {
 				t.Fatalf("the task was stopped:\n%s", got)
 			}
@@ -47,14 +48,14 @@ func TestAdoptedGlobalTaskSurvivesLostPoolChangeButDoesNotRestart(t *testing.T) 
 	w.recoverState()
 	id := placement.InstanceID("/till", w.s.driver.UUID())
 	i := &Instance{Service: "/till", Task: placement.TaskID(id, 1), Agent: "agent-a", Host: "a", State: "TASK_RUNNING"}
-	w.s.recordSighting(w.now, &sighting{Instance: i, Verdict: undecided, InUse: true})
+	w.s.recordSighting(w.now, &recovery.Sighting{Instance: i, Verdict: recovery.Undecided, InUse: true})
 	if got := w.steps("wait 5s", "lead", "wait 5s"); strings.Contains(got, "kill") || w.s.instance(id).Spare {
 		t.Fatalf("the task was stopped:\n%s", got)
 	}
-	if len(w.s.describeUnmatched(w.s.services["/till"])) != 1 {
+	if len(w.s.recoverer.describeUnmatched(w.s.services["/till"])) != 1 {
 		t.Error("the difference is not reported")
 	}
-	w.s.suspend(w.s.services["/till"], w.s.instance(id))
+	w.s.services["/till"].suspend(w.s.instance(id))
 	w.steps("lead")
 	w.wantStart("a", false)
 }

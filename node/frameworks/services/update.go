@@ -3,10 +3,10 @@ package services
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/runner/driver"
+	"muster/node/frameworks/services/instance"
 )
 
 // This file decides which instances are replaced, in every mode. disruption.go decides when they may stop.
@@ -31,7 +31,7 @@ func (sv *Service) reasonToReplace(i *Instance) reason {
 		return newValues
 	case i.Failing && i.Unreachable.IsZero():
 		return unhealthy
-	case i.evacuation == driver.Drain, i.evacuation == driver.Maintenance && !i.resident(), i.MoveTo != "":
+	case i.Evacuation == driver.Drain, i.Evacuation == driver.Maintenance && !i.Resident(), i.MoveTo != "":
 		return leaving
 	}
 	return noReason
@@ -62,64 +62,64 @@ func (sv *Service) target() *app.App {
 }
 
 // replace kills the instances that are to be replaced and may stop. It reports whether there were any.
-func (s *Scheduler) replace(now time.Time, sv *Service, c *census) (killed bool) {
-	b := sv.newBudget(c)
-	s.replaceOutdated(now, sv, c, b)
-	for _, i := range c.firstToKill(sv, c.leaving) {
-		if c.mayLeave(now, sv, i) && b.allows(i, leaving) && !s.delaysDrain(now, sv, c, i) {
+func (u updater) replace(c *census) (killed bool) {
+	b := u.newBudget(c)
+	u.replaceOutdated(c, b)
+	for _, i := range c.firstToKill(u.Service, c.leaving) {
+		if c.mayLeave(u.now, u.Service, i) && b.allows(i, leaving) && !u.delaysDrain(c, i) {
 			b.spend(i)
-			s.kill(now, i)
+			u.kill(u.now, i)
 		}
 	}
-	if b.spent && len(c.failing) > 0 && sv.global == nil {
-		c = sv.takeCensus(now)
+	if b.spent && len(c.failing) > 0 && u.global == nil {
+		c = u.takeCensus(u.now)
 	}
-	return s.replaceUnhealthy(now, sv, c) || b.spent
+	return u.replaceUnhealthy(c) || b.spent
 }
 
-func (s *Scheduler) replaceOutdated(now time.Time, sv *Service, c *census, b *budget) {
+func (u updater) replaceOutdated(c *census, b *budget) {
 	pulls := max(b.spare, 0) + pullAhead
-	for _, i := range c.firstToKill(sv, c.outdated) {
-		if sv.ready(i) {
+	for _, i := range c.firstToKill(u.Service, c.outdated) {
+		if u.ready(i) {
 			pulls--
 		}
-		switch allowed := b.allows(i, sv.reasonToReplace(i)); {
-		case pulls < 0, !allowed && sv.global == nil: // only a global service knows its next nodes, and pulls ahead
+		switch allowed := b.allows(i, u.reasonToReplace(i)); {
+		case pulls < 0, !allowed && u.global == nil: // only a global service knows its next nodes, and pulls ahead
 			return
-		case s.awaitsImages(now, sv, c, i):
+		case u.awaitsImages(c, i):
 		case allowed:
 			b.spend(i)
-			s.kill(now, i)
+			u.kill(u.now, i)
 		default:
-			sv.global.blocked = true
+			u.global.blocked = true
 		}
 	}
 }
 
-func (s *Scheduler) replaceUnhealthy(now time.Time, sv *Service, c *census) (killed bool) {
-	victims := c.firstToKill(sv, c.failing)
-	if sv.global != nil { // a node that always fails must not take every turn
+func (u updater) replaceUnhealthy(c *census) (killed bool) {
+	victims := c.firstToKill(u.Service, c.failing)
+	if u.global != nil { // a node that always fails must not take every turn
 		slices.SortStableFunc(victims, func(a, b *Instance) int { return a.Since.Compare(b.Since) })
 	}
-	victims = victims[:min(len(victims), c.unhealthyToKill(now, sv))]
+	victims = victims[:min(len(victims), c.unhealthyToKill(u.now, u.Service))]
 	for _, i := range victims {
 		if original := c.originalOf(i); original != nil && !slices.Contains(victims, original) {
-			original.failedSubstitutes++
-			if original.outlastedSubstitutes(now) {
+			original.FailedSubstitutes++
+			if outlastedSubstitutes(u.now, original) {
 				i = original
 			}
 		}
-		s.killUnhealthy(now, sv, i)
+		u.killUnhealthy(i)
 	}
 	return len(victims) > 0
 }
 
 // killPredecessors kills the instances whose replacements have exited, and reports whether there were any.
-func (s *Scheduler) killPredecessors(now time.Time, sv *Service, c *census) (killed bool) {
+func (u updater) killPredecessors(c *census) (killed bool) {
 	for _, exited := range c.exited {
 		for _, i := range c.byIndex[exited.Index].all {
-			if !i.Dormant && i.Killed.IsZero() && (!exited.Exit.Failed || sv.upToDate(i)) {
-				s.kill(now, i)
+			if i.Phase() == instance.Active && (!exited.Exit.Failed || u.upToDate(i)) {
+				u.kill(u.now, i)
 				killed = true
 			}
 		}
@@ -133,14 +133,14 @@ func (c *census) openSlots(sv *Service) (open []*slot, missing int) {
 	_, ceiling := bounds(sv.Active)
 	room := ceiling
 	for _, i := range c.stopping {
-		if i.Spare && !i.resident() && i.Config != sv.Active.VersionInfo.LastConfigChange {
+		if i.Spare && !i.Resident() && i.Config != sv.Active.VersionInfo.LastConfigChange {
 			room-- // an outdated instance without a slot counts toward the instance limit too
 		}
 	}
 	substitutes := c.substitutesAllowed(sv)
 	for _, sl := range c.slots {
 		room -= sl.alive
-		if sl.current != nil || sv.exited(sl.dormant) || slices.ContainsFunc(sl.all, (*Instance).blocksSlot) {
+		if sl.current != nil || sv.exited(sl.dormant) || slices.ContainsFunc(sl.all, (*Instance).BlocksSlot) {
 			continue
 		}
 		if slices.ContainsFunc(sl.all, sv.awaitsSubstitute) {
@@ -159,7 +159,3 @@ func (c *census) openSlots(sv *Service) (open []*slot, missing int) {
 	missing = max(min(sv.Active.Instances-len(c.slots), room-empty), 0)
 	return open[:max(min(len(open), room-missing), 0)], missing
 }
-
-// blocksSlot reports whether an instance's task must terminate before a new task with the same instance index may
-// start.
-func (i *Instance) blocksSlot() bool { return !i.Dormant && (i.resident() || i.Restart) }

@@ -57,11 +57,13 @@ func (s *Scheduler) History(id string) (out []Version) {
 }
 
 // VersionNumber returns the number of a service's latest version, or 0 if it has none.
-func (s *Scheduler) VersionNumber(id string) int {
-	if sv := s.services[id]; sv != nil && len(sv.marks) > 0 {
-		return sv.marks[len(sv.marks)-1].Number
+func (s *Scheduler) VersionNumber(id string) int { return s.services[id].versionNumber() }
+
+func (sv *Service) versionNumber() int {
+	if sv == nil || len(sv.marks) == 0 {
+		return 0
 	}
-	return 0
+	return sv.marks[len(sv.marks)-1].Number
 }
 
 // loadVersion restores a version. Versions must be loaded oldest first.
@@ -71,7 +73,7 @@ func (s *Scheduler) loadVersion(value []byte) error {
 		return err
 	}
 	if sv := s.services[r.ID]; sv != nil {
-		if last := s.VersionNumber(r.ID); r.Number <= last {
+		if last := sv.versionNumber(); r.Number <= last {
 			r.Number, r.unstored = last+1, true
 		}
 		sv.versions, sv.marks = append(sv.versions, r.App), append(sv.marks, r.mark)
@@ -81,7 +83,7 @@ func (s *Scheduler) loadVersion(value []byte) error {
 
 // storeVersion adds a service's definition to its version history, for rollbacks. images applies only to a new
 // configuration.
-func (s *Scheduler) storeVersion(sv *Service, images imageChoice) {
+func (sv *Service) storeVersion(images imageChoice) {
 	if sv.App == nil {
 		return
 	}
@@ -89,30 +91,30 @@ func (s *Scheduler) storeVersion(sv *Service, images imageChoice) {
 		images = sv.marks[n].imageChoice
 	}
 	sv.versions = append(sv.versions, sv.App)
-	sv.marks = append(sv.marks, mark{Number: s.VersionNumber(sv.id) + 1, imageChoice: images, unstored: true})
+	sv.marks = append(sv.marks, mark{Number: sv.versionNumber() + 1, imageChoice: images, unstored: true})
 	for n, m := range sv.marks { // all numbers must be stored before the oldest version is deleted
 		if m.unstored {
-			s.writeVersion(sv, n)
+			sv.writeVersion(n)
 		}
 	}
 	for len(sv.versions) > maxVersions {
-		s.write(versionKey(sv.versions[0]), nil)
+		sv.write(versionKey(sv.versions[0]), nil)
 		sv.versions, sv.marks = sv.versions[1:], sv.marks[1:]
 	}
 }
 
-func (s *Scheduler) writeVersion(sv *Service, n int) {
+func (sv *Service) writeVersion(n int) {
 	sv.marks[n].unstored = false
-	s.write(versionKey(sv.versions[n]), versionRecord{sv.versions[n], sv.marks[n]})
+	sv.write(versionKey(sv.versions[n]), versionRecord{sv.versions[n], sv.marks[n]})
 }
 
 // markAbandoned marks the latest version if next replaces it before its final wave has finished. next may be nil.
-func (s *Scheduler) markAbandoned(sv *Service, next *app.App) {
+func (sv *Service) markAbandoned(next *app.App) {
 	n := len(sv.marks) - 1
 	if n >= 0 && sv.App.UpdatesInWaves() && sv.Active != nil && !sameConfig(sv.App, sv.Active) &&
 		(next == nil || !sameConfig(sv.App, next)) {
 		sv.marks[n].Abandoned = true
-		s.writeVersion(sv, n)
+		sv.writeVersion(n)
 	}
 }
 
@@ -128,27 +130,27 @@ func (sv *Service) wasAbandoned(a *app.App) bool {
 
 // markStable marks the version that is being deployed as stable once all of its instances are ready. It does not wait
 // for the other services of the deployment.
-func (s *Scheduler) markStable(now time.Time, sv *Service) {
-	n, a := len(sv.marks)-1, sv.App
-	if sv.deployment == nil || a == nil || a != sv.Active || a.Instances == 0 || n < 0 {
+func (u updater) markStable() {
+	n, a := len(u.marks)-1, u.App
+	if u.deployment == nil || a == nil || a != u.Active || a.Instances == 0 || n < 0 {
 		return
 	}
-	crashed := sv.LastFailure != nil && sv.LastFailure.Version == a.Version && len(a.HealthChecks) == 0
-	if sv.marks[n].StableSince.IsZero() && !crashed && !sv.neverHealthy && sv.settled(now) {
-		sv.marks[n].StableSince = now
-		s.writeVersion(sv, n)
+	crashed := u.LastFailure != nil && u.LastFailure.Version == a.Version && len(a.HealthChecks) == 0
+	if u.marks[n].StableSince.IsZero() && !crashed && !u.neverHealthy && u.settled(u.now) {
+		u.marks[n].StableSince = u.now
+		u.writeVersion(n)
 	}
 }
 
 // revokeStable removes the stable mark of the latest version if one of its instances has failed during probation.
-func (s *Scheduler) revokeStable(now time.Time, sv *Service, i *Instance) {
-	n := len(sv.marks) - 1
-	if n < 0 || i.Config != sv.versions[n].VersionInfo.LastConfigChange {
+func (u updater) revokeStable(i *Instance) {
+	n := len(u.marks) - 1
+	if n < 0 || i.Config != u.versions[n].VersionInfo.LastConfigChange {
 		return
 	}
-	if since := sv.marks[n].StableSince; !since.IsZero() && now.Sub(since) < probation {
-		sv.marks[n].StableSince = time.Time{}
-		s.writeVersion(sv, n)
+	if since := u.marks[n].StableSince; !since.IsZero() && u.now.Sub(since) < probation {
+		u.marks[n].StableSince = time.Time{}
+		u.writeVersion(n)
 	}
 }
 

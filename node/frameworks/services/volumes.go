@@ -5,12 +5,15 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
+	"muster/offers/generation"
 	"muster/offers/mesos"
+	"muster/offers/registry/gate"
 )
 
 // checkVolumeChange rejects a new definition that is incompatible with the service's existing volumes.
@@ -50,79 +53,19 @@ func (sv *Service) hadVolumeSize(path string, size float64) bool {
 	return slices.ContainsFunc(sv.versions, func(a *app.App) bool { return placement.DeclaredVolumes(a)[path].Size == size })
 }
 
-// confirmVolumes clears an instance's Provisional and Unverified flags once a status update shows that its task may
-// have run. From then on, the volumes may hold data.
-func (s *Scheduler) confirmVolumes(i *Instance, status *mesos.TaskStatus) {
-	switch status.GetState() {
-	case mesos.TaskState_TASK_STAGING, mesos.TaskState_TASK_STARTING, mesos.TaskState_TASK_UNREACHABLE,
-		mesos.TaskState_TASK_UNKNOWN, mesos.TaskState_TASK_GONE:
-	default:
-		if i.Provisional && !i.neverRan(status) {
-			i.Provisional = false
-			s.storeInstance(i)
-		}
-		if state := status.GetState(); i.Unverified && state != mesos.TaskState_TASK_DROPPED && state != mesos.TaskState_TASK_ERROR {
-			i.Unverified = false
-			s.storeInstance(i)
-		}
-	}
-}
-
 // keepVolumesForRetry makes a Compose instance reuse its new volumes after a failed launch, if no other node is left to
 // try. The launch has created directories in them, so every attempt would otherwise add a volume to the trash.
-func (s *Scheduler) keepVolumesForRetry(sv *Service, i *Instance, status *mesos.TaskStatus) {
-	if !optionsOf(sv.Active).KeepEmptyVolumes || status.GetState() != mesos.TaskState_TASK_FAILED || !i.neverRan(status) {
+func (u updater) keepVolumesForRetry(i *Instance, status *mesos.TaskStatus) {
+	if !optionsOf(u.Active).KeepEmptyVolumes || status.GetState() != mesos.TaskState_TASK_FAILED || !i.NeverRan(status) {
 		return
 	}
-	s.refreshAgents()
-	matches := placement.Matcher(sv.Active)
-	i.Provisional = !sv.Active.IsGlobal() && slices.ContainsFunc(s.agentTable.list(), func(m member) bool {
-		_, tried := sv.failures[m.Agent]
+	u.refreshAgents()
+	matches := placement.Matcher(u.Active)
+	i.Provisional = !u.Active.IsGlobal() && slices.ContainsFunc(u.agentTable.list(), func(m member) bool {
+		_, tried := u.failures[m.Agent]
 		return m.Agent != i.Agent && !tried && m.state == agentActive && matches(m.Node)
 	})
-	s.storeInstance(i)
-}
-
-// neverRan reports whether a status proves that the first task launched on an instance's volumes never ran. If so, the
-// volumes are empty or were never created. This is the only case in which the scheduler destroys volumes without a
-// request from a user.
-func (i *Instance) neverRan(status *mesos.TaskStatus) bool {
-	switch status.GetState() {
-	case mesos.TaskState_TASK_DROPPED, mesos.TaskState_TASK_ERROR:
-		return i.Provisional
-	case mesos.TaskState_TASK_FAILED:
-		return i.Provisional && status.GetReason() == mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED
-	case mesos.TaskState_TASK_GONE: // the agent is registered and does not know the task
-		return i.Provisional && status.GetReason() == mesos.TaskStatus_REASON_RECONCILIATION
-	}
-	return false
-}
-
-// neverCreated is called for each offer that lacks an instance's unverified volumes. It reports whether the volumes
-// have been missing for long enough to conclude that they were never created.
-func (i *Instance) neverCreated(now time.Time, b *placement.Batch) bool {
-	if !i.Unverified || !slices.ContainsFunc(b.Offers(), func(o *placement.Offer) bool {
-		return o.Node.Agent == i.Agent && o.Role == i.Role
-	}) {
-		return false
-	}
-	if i.absentSince.IsZero() || i.absentSince.After(now) {
-		i.absentSince = now
-	}
-	return now.Sub(i.absentSince) >= absenceProof
-}
-
-// abandon removes an instance whose agent was declared gone. A new instance with the same index gets new volumes on
-// another agent. The old volumes are not destroyed, so they can be attached again if the machine returns.
-//
-// An instance with scheduled backups waits for a restore instead, unless its volumes were never created.
-func (s *Scheduler) abandon(sv *Service, i *Instance) {
-	if i.Lost || s.waitsIfLost(sv, i) && !i.Unverified {
-		s.markLost(sv, i)
-		return
-	}
-	s.deleteInstance(sv, i)
-	s.keepIndex(sv, i)
+	u.storeInstance(i)
 }
 
 // refuseVolume records why an instance with volumes has not been restarted on its agent. A zero refusal stands for the
@@ -133,11 +76,11 @@ func (sv *Service) refuseVolume(now time.Time, i *Instance, r placement.Refusal)
 		r.Reason, r.Text = placement.NoReservation, sv.describeLoss(i)
 	}
 	if r.Reason == "" {
-		if known := sv.refusals[i.Agent].Reason; known != "" && known != placement.NoReservation && !i.agentMissing {
+		if known := sv.refusals[i.Agent].Reason; known != "" && known != placement.NoReservation && !i.AgentMissing {
 			return
 		}
 		r.Reason, r.Text = placement.NoReservation, fmt.Sprintf("instance %d has its volume there, ", i.Index)
-		if i.agentMissing {
+		if i.AgentMissing {
 			r.Text += "and the node is unreachable"
 		} else {
 			r.Text += "and the node is drained, deactivated or busy"
@@ -145,4 +88,43 @@ func (sv *Service) refuseVolume(now time.Time, i *Instance, r placement.Refusal)
 	}
 	r.Agent, r.Host, r.Time = i.Agent, i.Host, now
 	sv.refusals[i.Agent] = r
+}
+
+func addGenerationLabel(labels map[string]string, previous *Instance) {
+	labels[generation.Label] = strconv.FormatUint(generation.Resumed(previous.ExpectedGeneration()), 10)
+}
+
+// While an earlier release may lead, fenceVolumes and promoteVolumes do nothing. That release would drop the
+// ExpectedGeneration, and the agents would then reject the next leader's launches.
+
+// fenceVolumes records that a stopped instance is about to leave its volumes.
+func (mv *mover) fenceVolumes(i *Instance) {
+	if mv.policy.SupportsFormat(gate.V4) {
+		i.Generation = generation.Fenced(i.ExpectedGeneration())
+		mv.storeInstance(i)
+	}
+}
+
+// promoteVolumes gives the volumes that take over an index its highest generation. The caller stores the instance.
+func (sv *Service) promoteVolumes(i *Instance, index int) {
+	if !sv.policy.SupportsFormat(gate.V4) {
+		return
+	}
+	highest := i.ExpectedGeneration()
+	for _, other := range sv.placed.atIndex[index] {
+		highest = max(highest, other.Generation)
+	}
+	i.Generation = generation.Resumed(generation.Fenced(highest))
+}
+
+// setGeneration gives an instance the generation that an agent has reported for its volumes.
+func (s *Scheduler) setGeneration(i *Instance, reported uint64) error {
+	if reported <= i.ExpectedGeneration() {
+		return nil
+	}
+	if err := s.policy.RequireFormat(gate.V4, "using a volume that was moved or restored"); err != nil {
+		return err
+	}
+	i.Generation = reported
+	return nil
 }

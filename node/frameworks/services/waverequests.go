@@ -39,7 +39,8 @@ func (s *Scheduler) PauseRollout(now time.Time, id string) (*Deployment, error) 
 // ResumeRollout continues a paused or stopped rollout. After a stop, the failures so far no longer count.
 func (s *Scheduler) ResumeRollout(now time.Time, id string) (*Deployment, error) {
 	return s.changeRollout(now, id, func(sv *Service) error {
-		if sv.rollout.Paused = false; sv.rolloutStopped() {
+		sv.rollout.Paused = false
+		if sv.rolloutStopped() {
 			sv.rollout.Failed, sv.rollout.Cause = nil, ""
 		}
 		return nil
@@ -47,7 +48,7 @@ func (s *Scheduler) ResumeRollout(now time.Time, id string) (*Deployment, error)
 }
 
 // promoteWave starts the next wave. With force, it skips the nodes that are in the middle of their update.
-func (s *Scheduler) promoteWave(sv *Service, force bool) error {
+func (sv *Service) promoteWave(force bool) error {
 	switch st := sv.canaryStatus(); {
 	case sv.rollout.Paused || sv.rolloutStopped():
 		return &StateError{fmt.Sprintf("%s: %s; run `muster service resume %[1]s` first", sv.id, st.Message)}
@@ -59,7 +60,7 @@ func (s *Scheduler) promoteWave(sv *Service, force bool) error {
 			sv.rollout.Skipped = append(sv.rollout.Skipped, i.Agent)
 		}
 	}
-	s.startNextWave(sv)
+	sv.startNextWave()
 	return nil
 }
 
@@ -76,7 +77,7 @@ func (s *Scheduler) changeRollout(now time.Time, id string, change func(*Service
 	if err := change(sv); err != nil {
 		return nil, err
 	}
-	s.storeService(sv)
+	sv.store()
 	s.changed[id] = true
 	s.Tick(now)
 	return d, nil

@@ -9,6 +9,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
+	"muster/node/frameworks/services/instance"
 	"muster/offers/mesos"
 )
 
@@ -61,23 +62,23 @@ func (sv *Service) beginRollout() {
 }
 
 // syncRollout deletes the progress of a rollout that was rolled back or replaced, and handles removed waves.
-func (s *Scheduler) syncRollout(sv *Service) {
-	if sv.rollout != nil && (!sv.App.UpdatesInWaves() || sv.Active == nil ||
-		sameConfig(sv.App, sv.Active) && sv.rollout.Config != sv.App.VersionInfo.LastConfigChange) {
-		sv.rollout = nil
-		s.storeService(sv)
+func (u updater) syncRollout() {
+	if u.rollout != nil && (!u.App.UpdatesInWaves() || u.Active == nil ||
+		sameConfig(u.App, u.Active) && u.rollout.Config != u.App.VersionInfo.LastConfigChange) {
+		u.rollout = nil
+		u.store()
 	}
-	if sv.inRollout() {
-		sv.rollout.Wave = min(sv.rollout.Wave, len(sv.App.UpgradeStrategy.Rollout.Waves))
+	if u.inRollout() {
+		u.rollout.Wave = min(u.rollout.Wave, len(u.App.UpgradeStrategy.Rollout.Waves))
 	}
 }
 
 // holdVersion keeps an instance on its version, also if it restarts, unless that version could not start again.
-func (s *Scheduler) holdVersion(sv *Service, i *Instance) {
-	a := sv.definitionOf(i)
-	if a != sv.Active && a.IsGlobal() && a.IsResident() == sv.Active.IsResident() && a.Role == sv.Active.Role &&
-		placement.Matcher(a)(s.agentTable.byID[i.Agent].Node) {
-		sv.global.held[i.Index] = a
+func (u updater) holdVersion(i *Instance) {
+	a := u.definitionOf(i)
+	if a != u.Active && a.IsGlobal() && a.IsResident() == u.Active.IsResident() && a.Role == u.Active.Role &&
+		placement.Matcher(a)(u.agentTable.byID[i.Agent].Node) {
+		u.global.held[i.Index] = a
 	}
 }
 
@@ -95,30 +96,31 @@ func (sv *Service) earlierDefinitions() []*app.App {
 }
 
 // planRollout decides which instances may be updated now, and holds all others.
-func (s *Scheduler) planRollout(now time.Time, sv *Service, byAgent map[string]*Instance, slots []*slot) {
-	window := sv.App.UpgradeStrategy.Rollout.Window
+func (u updater) planRollout(byAgent map[string]*Instance, slots []*slot) {
+	window := u.App.UpgradeStrategy.Rollout.Window
 	var due []*Instance // outdated instances whose wave has begun
 	switch {
-	case sv.inRollout():
+	case u.inRollout():
 		for _, sl := range slots {
 			if i := sl.instance(); i != nil && i.Failing {
-				s.recordWaveFailure(sv, i, cmp.Or(i.Cause, "unhealthy"))
+				u.recordWaveFailure(i, cmp.Or(i.Cause, "unhealthy"))
 			}
 		}
-		if due = s.planWave(sv, byAgent, slots); sv.rollout.Paused || sv.rolloutStopped() {
+		due = u.planWave(byAgent, slots)
+		if u.rollout.Paused || u.rolloutStopped() {
 			due = nil
 		}
-	case sameConfig(sv.App, sv.Active): // otherwise the next update waits for a dependency
+	case sameConfig(u.App, u.Active): // otherwise the next update waits for a dependency
 		for _, sl := range slots {
-			if i := sl.instance(); i != nil && !sv.upToDate(i) {
+			if i := sl.instance(); i != nil && !u.upToDate(i) {
 				due = append(due, i)
 			}
 		}
 	}
 	if len(due) > 0 && window != nil {
-		sv.recheck = driver.Earliest(sv.recheck, now.Truncate(time.Minute).Add(time.Minute))
-		if !window.Contains(now) {
-			due, sv.global.wave.closed = nil, true
+		u.recheck = driver.Earliest(u.recheck, u.now.Truncate(time.Minute).Add(time.Minute))
+		if !window.Contains(u.now) {
+			due, u.global.wave.closed = nil, true
 		}
 	}
 	released := map[int]bool{}
@@ -126,38 +128,39 @@ func (s *Scheduler) planRollout(now time.Time, sv *Service, byAgent map[string]*
 		released[i.Index] = true
 	}
 	for agent, i := range byAgent {
-		if _, known := s.agentTable.byID[agent]; sv.isCanary(i) {
+		if _, known := u.agentTable.byID[agent]; u.isCanary(i) {
 			released[i.Index] = true
 		} else if known && !released[i.Index] {
-			s.holdVersion(sv, i)
+			u.holdVersion(i)
 		}
 	}
-	if sv.inRollout() {
-		sv.canaryIndexes = released
+	if u.inRollout() {
+		u.canaryIndexes = released
 	}
 }
 
 // planWave measures the progress of the current wave. It returns the outdated instances of this and earlier waves.
-func (s *Scheduler) planWave(sv *Service, byAgent map[string]*Instance, slots []*slot) (due []*Instance) {
+func (u updater) planWave(byAgent map[string]*Instance, slots []*slot) (due []*Instance) {
 	available := map[string]bool{}
 	for _, sl := range slots {
-		available[sl.agent] = !sv.unresponsive[sl.agent] && sv.global.unresolved[sl.agent] == "" &&
-			!sv.rolloutSkips(sl.agent)
+		available[sl.agent] = !u.unresponsive[sl.agent] && u.global.unresolved[sl.agent] == "" &&
+			!u.rolloutSkips(sl.agent)
 	}
-	candidates, waves := s.waveCandidates(sv, byAgent), sv.App.UpgradeStrategy.Rollout.AllWaves()
-	chosen, p := map[*Instance]bool{}, &sv.global.wave
-	isReady := func(i *Instance) bool { return sv.isCanary(i) && (sv.ready(i) || sv.completed(i)) }
-	for _, w := range waves[:sv.rollout.Wave+1] {
+	candidates, waves := u.waveCandidates(byAgent), u.App.UpgradeStrategy.Rollout.AllWaves()
+	chosen, p := map[*Instance]bool{}, &u.global.wave
+	isReady := func(i *Instance) bool { return u.isCanary(i) && (u.ready(i) || u.completed(i)) }
+	for _, w := range waves[:u.rollout.Wave+1] {
 		members := slices.DeleteFunc(slices.Clone(candidates), func(i *Instance) bool {
-			return len(w.Labels) > 0 && !w.Matches(s.policy.LabelsOf(i.Agent))
+			return len(w.Labels) > 0 && !w.Matches(u.policy.LabelsOf(i.Agent))
 		})
 		p.size, p.ready = (len(members)*w.Percent+99)/100, 0
 		missing := p.size
 		for _, i := range members {
-			if chosen[i] = chosen[i] || sv.isCanary(i); chosen[i] {
+			chosen[i] = chosen[i] || u.isCanary(i)
+			if chosen[i] {
 				missing--
 			}
-			if isReady(i) && !sv.unresponsive[i.Agent] {
+			if isReady(i) && !u.unresponsive[i.Agent] {
 				p.ready = min(p.ready+1, p.size)
 			}
 		}
@@ -171,21 +174,21 @@ func (s *Scheduler) planWave(sv *Service, byAgent map[string]*Instance, slots []
 		return !chosen[i] || !available[i.Agent] || isReady(i)
 	})
 	// A wave whose nodes are mostly offline has not tested the update.
-	p.complete = len(p.pending) == 0 && p.ready > 0 && (2*p.ready >= p.size || sv.inFinalWave())
+	p.complete = len(p.pending) == 0 && p.ready > 0 && (2*p.ready >= p.size || u.inFinalWave())
 	return due
 }
 
 // waveCandidates returns the instances that the update applies to, in the order in which waves choose them. Those that
 // were already stopped come first, so that a node that returns does not take their place.
-func (s *Scheduler) waveCandidates(sv *Service, byAgent map[string]*Instance) []*Instance {
+func (u updater) waveCandidates(byAgent map[string]*Instance) []*Instance {
 	stopped := func(i *Instance) bool {
-		return !i.Killed.IsZero() && !i.Failing && !i.Restart || i.State == mesos.TaskState_TASK_KILLED.String()
+		return i.Phase() == instance.Stopping && !i.Failing && !i.Restart || i.State == mesos.TaskState_TASK_KILLED.String()
 	}
-	matches := placement.Matcher(sv.App)
+	matches := placement.Matcher(u.App)
 	return slices.DeleteFunc(slices.SortedFunc(maps.Values(byAgent), func(a, b *Instance) int {
 		return cmp.Or(compareBool(stopped(b), stopped(a)), cmp.Compare(a.Index, b.Index))
 	}), func(i *Instance) bool {
-		m, known := s.agentTable.byID[i.Agent]
+		m, known := u.agentTable.byID[i.Agent]
 		return !known || !matches(m.Node)
 	})
 }
@@ -195,41 +198,41 @@ func (sv *Service) inFinalWave() bool {
 }
 
 // advanceRollout starts the next wave if the current one has been complete for long enough.
-func (s *Scheduler) advanceRollout(now time.Time, sv *Service) {
-	r, spec, p := sv.rollout, sv.App.UpgradeStrategy.Rollout, sv.global.wave
+func (u updater) advanceRollout() {
+	r, spec, p := u.rollout, u.App.UpgradeStrategy.Rollout, u.global.wave
 	since := r.ReadySince
-	if slices.ContainsFunc(p.pending, func(i *Instance) bool { return !sv.isCanary(i) }) {
+	if slices.ContainsFunc(p.pending, func(i *Instance) bool { return !u.isCanary(i) }) {
 		since = time.Time{}
-	} else if p.complete && (since.IsZero() || since.After(now)) {
-		since = now
+	} else if p.complete && (since.IsZero() || since.After(u.now)) {
+		since = u.now
 	}
 	if !since.Equal(r.ReadySince) {
 		r.ReadySince = since
-		s.storeService(sv)
+		u.store()
 	}
 	switch end := since.Add(seconds(spec.Pause)); {
-	case !p.complete || r.Paused || sv.rolloutStopped() || spec.AllWaves()[r.Wave].Manual:
-	case now.Before(end) && !sv.inFinalWave():
-		sv.recheck = driver.Earliest(sv.recheck, end)
+	case !p.complete || r.Paused || u.rolloutStopped() || spec.AllWaves()[r.Wave].Manual:
+	case u.now.Before(end) && !u.inFinalWave():
+		u.recheck = driver.Earliest(u.recheck, end)
 	default:
-		s.startNextWave(sv)
+		u.startNextWave()
 	}
 }
 
-func (s *Scheduler) startNextWave(sv *Service) {
+func (sv *Service) startNextWave() {
 	if sv.inFinalWave() {
-		s.promote(sv)
+		sv.promote()
 		return
 	}
-	sv.rollout.Wave, sv.rollout.ReadySince, s.changed[sv.id] = sv.rollout.Wave+1, time.Time{}, true
-	s.storeService(sv)
+	sv.rollout.Wave, sv.rollout.ReadySince, sv.changed[sv.id] = sv.rollout.Wave+1, time.Time{}, true
+	sv.store()
 }
 
 // recordWaveFailure counts a failure of the new version. Each node counts once.
-func (s *Scheduler) recordWaveFailure(sv *Service, i *Instance, cause string) {
-	if r := sv.rollout; sv.inRollout() && sv.isCanary(i) && !sv.rolloutSkips(i.Agent) {
+func (u updater) recordWaveFailure(i *Instance, cause string) {
+	if r := u.rollout; u.inRollout() && u.isCanary(i) && !u.rolloutSkips(i.Agent) {
 		r.Failed, r.Skipped, r.Cause = append(r.Failed, i.Host), append(r.Skipped, i.Agent), shortCause(cause)
-		s.storeService(sv)
+		u.store()
 	}
 }
 

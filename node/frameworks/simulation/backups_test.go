@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/volumeops"
 	"muster/node/volumes/backups"
 )
 
@@ -44,7 +45,7 @@ func (w *world) startDueBackups() {
 			continue
 		}
 		w.backingUp[b.Instance] = w.term
-		w.backUp(b.VolumeSet, b.Backup.Keep, func(result services.BackupResult) {
+		w.backUp(b.VolumeSet, b.Backup.Keep, func(result volumeops.BackupResult) {
 			w.services.enqueue(func(batch *batch) {
 				delete(w.backingUp, b.Instance)
 				w.scheduler().FinishBackup(batch.now, b.Service, b.Index, result)
@@ -57,15 +58,15 @@ func (w *world) backUpManually(st step) {
 	w.request(func(s *services.Scheduler, _ time.Time) error {
 		set, err := s.VolumesAt(st.args[0], new(st.number(1)))
 		if err == nil {
-			w.backUp(set, 0, func(services.BackupResult) {})
+			w.backUp(set, 0, func(volumeops.BackupResult) {})
 		}
 		return err
 	})
 }
 
 // backUp imitates package volumes. keep is 0 for a manual backup.
-func (w *world) backUp(set services.VolumeSet, keep int, done func(services.BackupResult)) {
-	failed := services.BackupResult{Source: set.Instance, Error: "the volume is unavailable"}
+func (w *world) backUp(set services.VolumeSet, keep int, done func(volumeops.BackupResult)) {
+	failed := volumeops.BackupResult{Source: set.Instance, Error: "the volume is unavailable"}
 	n, list := w.directoriesOf(&services.Instance{Agent: set.Agent, Volumes: set.Volumes})
 	if list == nil || n.full || n.unmounted || w.outdated(list[0], set.Generation) {
 		done(failed)
@@ -88,7 +89,7 @@ func (w *world) backUp(set services.VolumeSet, keep int, done func(services.Back
 		for _, old := range backups.Expired(w.backupsOf(b.Service), b, keep) {
 			w.deleteArchive(old)
 		}
-		done(services.BackupResult{Time: b.Time, Location: b.Name(), Source: set.Instance, Lineage: b.Lineage})
+		done(volumeops.BackupResult{Time: b.Time, Location: b.Name(), Source: set.Instance, Lineage: b.Lineage})
 	})
 }
 
@@ -111,20 +112,20 @@ func (w *world) deleteArchive(b backups.Backup) {
 
 // fill copies a move's source, or the latest backup if that is nil, to the standby volume. It returns Copied or why it
 // has failed.
-func (w *world) fill(m services.Move, target, source *volume) services.MoveOutcome {
+func (w *world) fill(m volumeops.Move, target, source *volume) volumeops.MoveOutcome {
 	switch {
 	case w.oracle == nil:
-		return services.Copied
+		return volumeops.Copied
 	case target.generation > 0 && !w.scenario.has("old-agents"):
-		return services.Outdated
+		return volumeops.Outdated
 	case source == nil:
 		b, err := backups.Latest(w.backupsOf(m.Service), w.scheduler().BackupQuery(m.Service, m.Index))
 		if err != nil {
-			return services.FailedPermanently
+			return volumeops.FailedPermanently
 		}
 		source = &volume{content: w.archives[w.findArchive(b)].content, lineage: backups.BranchLineage(b.Lineage, target.id)}
 	}
 	w.checkErasure(target, "overwritten")
 	target.content, target.lineage = source.content, source.lineage
-	return services.Copied
+	return volumeops.Copied
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/volumeops"
 )
 
 // moveModel is what the model knows about a move, from the stored state and from its own imitation of the worker.
@@ -19,9 +20,9 @@ type moveModel struct {
 const workerInterval = time.Second
 
 func (w *world) startMove(st step) {
-	r := services.MoveRequest{Kind: services.Relocation, Service: st.args[0], Index: new(st.number(1))}
+	r := services.MoveRequest{Kind: volumeops.Relocation, Service: st.args[0], Index: new(st.number(1))}
 	if st.op == "restore" {
-		r.Kind, r.Archive = services.Restore, "/backups"
+		r.Kind, r.Archive = volumeops.Restore, "/backups"
 	} else if n := w.hosts[st.args[2]]; n != nil {
 		r.Agent = n.id
 	}
@@ -85,7 +86,7 @@ func (w *world) observeMoves() {
 			known = &moveModel{}
 			w.moves[m.ID] = known
 		}
-		if known.standby != nil && idOf(known.standby) != idOf(m.Standby) && (m.Phase == services.Switched || m.Reverting) {
+		if known.standby != nil && idOf(known.standby) != idOf(m.Standby) && (m.Phase == volumeops.Switched || m.Reverting) {
 			w.switchData(m, known)
 		}
 		if known.standby = m.Standby; m.Standby != nil {
@@ -97,16 +98,16 @@ func (w *world) observeMoves() {
 			}
 		}
 	}
-	if w.workerTerm != w.term && slices.ContainsFunc(moves, func(m services.Move) bool { return m.Active() }) {
+	if w.workerTerm != w.term && slices.ContainsFunc(moves, func(m volumeops.Move) bool { return m.Active() }) {
 		w.workerTerm = w.term
 		w.inTerm(workerInterval, func() { w.services.enqueue(w.work) })
 	}
 }
 
 // switchData checks that a move has copied the last write, and records that the index now has its data elsewhere.
-func (w *world) switchData(m services.Move, known *moveModel) {
+func (w *world) switchData(m volumeops.Move, known *moveModel) {
 	if w.oracle != nil {
-		if m.Kind != services.Relocation {
+		if m.Kind != volumeops.Relocation {
 			w.waiveIndex(m.Service, m.Index)
 			w.oracle.rewound[m.Service] = true
 		} else if l := w.oracle.lines[slot{m.Service, strconv.Itoa(m.Index), "data"}]; l != nil {
@@ -115,11 +116,11 @@ func (w *world) switchData(m services.Move, known *moveModel) {
 		return
 	}
 	for v, writes := range known.writes {
-		if m.Kind == services.Relocation && v.writes != writes {
+		if m.Kind == volumeops.Relocation && v.writes != writes {
 			w.fail("volume-lost", "%v was written to after its last copy", v.mark)
 		}
 	}
-	if m.Kind == services.Relocation && len(known.writes) == 0 {
+	if m.Kind == volumeops.Relocation && len(known.writes) == 0 {
 		w.fail("volume-lost", "instance %d of %s has switched without a final copy", m.Index, m.Service)
 	}
 	for _, named := range known.standby.Volumes {
@@ -138,11 +139,11 @@ func (w *world) switchData(m services.Move, known *moveModel) {
 func (w *world) work(*batch) {
 	w.workerTerm = 0
 	for _, m := range w.scheduler().Moves() {
-		if m.Phase != services.Copying && m.Phase != services.Finalizing || w.moves[m.ID] == nil {
+		if m.Phase != volumeops.Copying && m.Phase != volumeops.Finalizing || w.moves[m.ID] == nil {
 			continue
 		}
-		r := services.MoveReport{ID: m.ID, Attempt: m.Attempt, Outcome: w.transfer(m)}
-		if r.Outcome != services.Copied && r.Outcome != services.Finalized {
+		r := volumeops.MoveReport{ID: m.ID, Attempt: m.Attempt, Outcome: w.transfer(m)}
+		if r.Outcome != volumeops.Copied && r.Outcome != volumeops.Finalized {
 			r.Error = "a node is unavailable"
 		}
 		w.inTerm(workerInterval/2, func() {
@@ -151,46 +152,46 @@ func (w *world) work(*batch) {
 	}
 }
 
-func (w *world) transfer(m services.Move) services.MoveOutcome {
+func (w *world) transfer(m volumeops.Move) volumeops.MoveOutcome {
 	target, copies := w.directoriesOf(m.Standby)
-	if m.Phase == services.Copying || m.CopiesInstance() {
+	if m.Phase == volumeops.Copying || m.CopiesInstance() {
 		if target == nil || target.unmounted || target.full {
-			return services.Interrupted
+			return volumeops.Interrupted
 		}
 		if copies == nil {
-			return services.NotCreated
+			return volumeops.NotCreated
 		}
 	}
-	if m.Phase == services.Copying && m.Reverting {
-		return services.Copied
+	if m.Phase == volumeops.Copying && m.Reverting {
+		return volumeops.Copied
 	}
-	if m.Phase == services.Copying && !m.CopiesInstance() {
+	if m.Phase == volumeops.Copying && !m.CopiesInstance() {
 		return w.fill(m, copies[0], nil)
 	}
 	if m.Current == nil {
-		return services.Interrupted
+		return volumeops.Interrupted
 	}
 	source, originals := w.directoriesOf(m.Current)
 	switch {
 	case originals == nil || source.unmounted:
-		return services.Interrupted
+		return volumeops.Interrupted
 	case w.outdated(originals[0], m.Current.Reservation().Generation):
-		return services.Outdated
-	case m.Phase == services.Copying:
+		return volumeops.Outdated
+	case m.Phase == volumeops.Copying:
 		return w.fill(m, copies[0], originals[0])
 	case slices.ContainsFunc(source.processes, func(p *process) bool {
 		return !p.state.Terminal() && slices.Contains(volumeIDs(p.mounts), originals[0].id)
 	}):
-		return services.Interrupted
+		return volumeops.Interrupted
 	}
 	w.moves[m.ID].writes = map[*volume]int{}
 	for _, v := range originals {
 		w.moves[m.ID].writes[v], v.generation = v.writes, m.Current.Reservation().Generation
 	}
-	if m.CopiesInstance() && w.fill(m, copies[0], originals[0]) != services.Copied {
-		return services.Outdated
+	if m.CopiesInstance() && w.fill(m, copies[0], originals[0]) != volumeops.Copied {
+		return volumeops.Outdated
 	}
-	return services.Finalized
+	return volumeops.Finalized
 }
 
 // pendingMove describes a move that should have finished. It cancels the moves that cannot, as a user would.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/volumeops"
 	"muster/offers/mesos"
 	"muster/offers/offline"
 )
@@ -103,7 +103,7 @@ func (w *world) expect(s step) {
 		got = len(w.scheduler().Deployments())
 	case "moved":
 		for _, m := range w.scheduler().Moves() {
-			if m.Service == owner && m.Phase == services.Switched {
+			if m.Service == owner && m.Phase == volumeops.Switched {
 				got++
 			}
 		}

@@ -8,6 +8,8 @@ import (
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/recovery"
+	"muster/node/frameworks/services/volumeops"
 	"muster/offers/protocol"
 )
 
@@ -67,19 +69,19 @@ func (w *world) resolve(now time.Time, d services.Difference, confirm bool) {
 	w.logf("resolve %s (confirm: %v): %s", d.ID, confirm, d.What)
 	named := func(service string) bool { return strings.Contains(d.What, service[1:]) }
 	switch d.Kind {
-	case services.HeldWipe:
+	case recovery.HeldWipe:
 		for _, h := range w.scheduler().HeldOperations() {
 			if h.ID() == d.ID && confirm {
 				w.oracle.deletable[h.Wiped.ID()] = true
 			}
 		}
-	case services.HeldDeletion:
+	case recovery.HeldDeletion:
 		w.allowDeletion(func(v services.VolumeSet) bool { return confirm && named(v.Service) })
 	case services.AwaitedNode:
 		for _, l := range w.oracle.lines {
 			l.hidden = l.writer != nil && w.reported[l.machine] == nil
 		}
-	case services.Conflict, services.MissingVolume, services.UnknownService, services.Revert:
+	case services.Conflict, services.MissingVolume, services.UnknownService, volumeops.Revert:
 		for _, id := range slices.DeleteFunc(slices.Clone(w.serviceIDs), func(id string) bool { return !named(id) }) {
 			w.waiveIndex(id, -1)
 			w.oracle.rewound[id] = true
@@ -101,7 +103,7 @@ func (w *world) finishData() {
 		}
 		if all := w.scheduler().Differences(w.machines()); slices.ContainsFunc(all, services.Difference.Open) {
 			d := all[slices.IndexFunc(all, services.Difference.Open)]
-			if d.Kind == services.HeldWipe { // there may be too many to discard one in each round
+			if d.Kind == recovery.HeldWipe { // there may be too many to discard one in each round
 				w.resolveDifferences(step{op: "discard", args: []string{d.Kind}})
 			} else {
 				w.services.enqueue(func(b *batch) { w.resolve(b.now, d, d.Discard == "") })

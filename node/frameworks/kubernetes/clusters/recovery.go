@@ -10,7 +10,7 @@ import (
 
 	"muster/node/frameworks/kubernetes"
 	"muster/node/frameworks/kubernetes/spec"
-	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/recovery"
 	"muster/offers/registry"
 )
 
@@ -19,7 +19,7 @@ const HeldDeletion = "kubernetes"
 
 // HoldDeletions returns the deletions of clusters and volumes in a recovered state, and the writes that stop them. A
 // cluster may have been created again under the same name.
-func HoldDeletions(state *registry.State) (writes []*registry.Entry, held []services.HeldOperation, err error) {
+func HoldDeletions(state *registry.State) (writes []*registry.Entry, held []recovery.HeldOperation, err error) {
 	definitions := state.Entries(Store)
 	for _, name := range slices.Sorted(maps.Keys(definitions)) {
 		store := Store + "/" + name
@@ -27,7 +27,7 @@ func HoldDeletions(state *registry.State) (writes []*registry.Entry, held []serv
 		writes = append(writes, volumeWrites...)
 		for _, v := range volumes {
 			what := fmt.Sprintf("delete the volume %s of the Kubernetes cluster %s", v, name)
-			held = append(held, services.HeldOperation{Kind: HeldDeletion, Target: name + "/" + v, What: what})
+			held = append(held, recovery.HeldOperation{Kind: HeldDeletion, Target: name + "/" + v, What: what})
 		}
 		var def spec.Cluster
 		if json.Unmarshal(definitions[name], &def) != nil || !def.Deleting { // the leader logs an unreadable definition
@@ -40,7 +40,7 @@ func HoldDeletions(state *registry.State) (writes []*registry.Entry, held []serv
 		}
 		writes = append(writes, &registry.Entry{Store: new(Store), Key: &name, Value: value})
 		what := "delete the Kubernetes cluster " + name + " and its volumes"
-		held = append(held, services.HeldOperation{Kind: HeldDeletion, Target: name, What: what})
+		held = append(held, recovery.HeldOperation{Kind: HeldDeletion, Target: name, What: what})
 	}
 	return writes, held, nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/volumeops"
 	"muster/node/leader"
 	"muster/node/volumes/wire"
 )
@@ -25,7 +26,7 @@ type BackupStatus struct {
 	Service string    `json:"serviceId"`
 	Index   int       `json:"index"`
 	Next    time.Time `json:"next,omitzero"`
-	services.BackupResult
+	volumeops.BackupResult
 	Lost bool `json:"lost,omitempty"` // the instance waits for a restore; Error has the details
 }
 

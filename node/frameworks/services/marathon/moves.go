@@ -13,6 +13,7 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/mover"
+	"muster/node/frameworks/services/volumeops"
 	"muster/node/leader"
 	"muster/node/volumes/wire"
 )
@@ -47,13 +48,13 @@ type Move struct {
 	Host      string `json:"host"`
 	AgentID   string `json:"agentId"`
 
-	Progress     wire.Progress     `json:"progress,omitzero"`
-	AwaitsUpload bool              `json:"awaitsUpload,omitempty"`
-	Waiting      string            `json:"waiting,omitempty"`
-	Error        string            `json:"error,omitempty"`
-	Transfer     services.Transfer `json:"transfer,omitzero"`
-	Retained     string            `json:"retainedInstanceId,omitempty"` // the volumes that are kept on FromHost
-	Warning      string            `json:"warning,omitempty"`
+	Progress     wire.Progress      `json:"progress,omitzero"`
+	AwaitsUpload bool               `json:"awaitsUpload,omitempty"`
+	Waiting      string             `json:"waiting,omitempty"`
+	Error        string             `json:"error,omitempty"`
+	Transfer     volumeops.Transfer `json:"transfer,omitzero"`
+	Retained     string             `json:"retainedInstanceId,omitempty"` // the volumes that are kept on FromHost
+	Warning      string             `json:"warning,omitempty"`
 
 	Started  time.Time `json:"startedAt"`
 	Stopped  time.Time `json:"stoppedAt,omitzero"`
@@ -61,15 +62,15 @@ type Move struct {
 }
 
 // Active reports whether the move is still in progress.
-func (m Move) Active() bool { return m.Phase != services.Switched && m.Phase != services.Failed }
+func (m Move) Active() bool { return m.Phase != volumeops.Switched && m.Phase != volumeops.Failed }
 
-func (a *API) moveOf(m services.Move) Move {
+func (a *API) moveOf(m volumeops.Move) Move {
 	out := Move{
 		ID: m.ID, Kind: m.Kind, Service: m.Service, Index: m.Index, Phase: m.Phase, Reverting: m.Reverting,
 		FromHost: m.FromHost, Host: m.Host, AgentID: m.Agent, Waiting: m.Waiting, Error: m.Error, Transfer: m.Transfer,
 		Started: m.Started, Stopped: m.Stopped,
 	}
-	if m.Phase == services.Switched || m.Reverting {
+	if m.Phase == volumeops.Switched || m.Reverting {
 		if out.Finished = m.Finished; m.Standby != nil {
 			out.Retained = m.Standby.ID()
 		}
@@ -92,7 +93,7 @@ func (a *API) selects(r *http.Request, service string) bool {
 
 // listMoves serves GET /v2/moves[?service=ID].
 func (a *API) listMoves(w http.ResponseWriter, r *http.Request) error {
-	var all []services.Move
+	var all []volumeops.Move
 	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error { all = s.Moves(); return nil }); err != nil {
 		return err
 	}
@@ -153,24 +154,24 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 	}
 	leader.ReportChanged(r.Context(), body.Service)
 	request := services.MoveRequest{
-		Kind: cmp.Or(body.Kind, services.Relocation), Service: app.Path(body.Service, "/"), Index: body.Index,
+		Kind: cmp.Or(body.Kind, volumeops.Relocation), Service: app.Path(body.Service, "/"), Index: body.Index,
 		Agent: body.AgentID, Upload: body.Upload, WithinQuota: a.grant(r).Group != "",
 	}
 	switch {
-	case request.Kind != services.Relocation && request.Kind != services.Restore:
+	case request.Kind != volumeops.Relocation && request.Kind != volumeops.Restore:
 		return invalid("/kind", "got %.40q, but must be move or restore", body.Kind)
-	case request.Kind == services.Relocation && body.From+body.Secret+body.Upload != "":
+	case request.Kind == volumeops.Relocation && body.From+body.Secret+body.Upload != "":
 		return invalid("/kind", "from, secret and upload apply only to a restore")
 	case body.Upload != "" && body.From+body.Secret != "":
 		return invalid("/upload", "from and secret do not apply to an uploaded file")
 	}
 	machines := a.currentMachines(r)
-	var m services.Move
+	var m volumeops.Move
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) (err error) {
 		if err := a.mayUseVolumes(r, s, request.Kind, request.Service); err != nil {
 			return err
 		}
-		if request.Kind == services.Restore {
+		if request.Kind == volumeops.Restore {
 			if err := a.confineStored(r, s.App(request.Service), body.From, body.Secret); err != nil {
 				return err
 			}
@@ -178,7 +179,7 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 		if _, err := s.IndexOf(request.Service, request.Index); err != nil {
 			return err
 		}
-		if request.Kind == services.Restore && body.Upload == "" {
+		if request.Kind == volumeops.Restore && body.Upload == "" {
 			request.Archive, request.Secret, err = backupLocation(s.App(request.Service), "/from", body.From, body.Secret)
 		}
 		if err == nil && request.Secret != "" {

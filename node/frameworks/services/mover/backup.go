@@ -8,6 +8,7 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/volumeops"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
 )
@@ -80,7 +81,7 @@ const (
 
 func (w *Worker) runBackup(ctx context.Context, b services.BackupStatus) {
 	report, err := w.backUpCurrent(ctx, b)
-	for n := 1; n < backupAttempts && err != nil && outcomeOf(err) != services.FailedPermanently; n++ {
+	for n := 1; n < backupAttempts && err != nil && outcomeOf(err) != volumeops.FailedPermanently; n++ {
 		if sleep(ctx, backupRetryDelay) == nil {
 			report, err = w.backUpCurrent(ctx, b)
 		}
@@ -100,21 +101,21 @@ func (w *Worker) runBackup(ctx context.Context, b services.BackupStatus) {
 }
 
 // backUpCurrent looks the volumes up again, because the instance may have moved since the backup became due.
-func (w *Worker) backUpCurrent(ctx context.Context, b services.BackupStatus) (services.BackupResult, error) {
+func (w *Worker) backUpCurrent(ctx context.Context, b services.BackupStatus) (volumeops.BackupResult, error) {
 	var v services.VolumeSet
 	if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) (err error) {
 		v, err = s.VolumesAt(b.Service, &b.Index)
 		return err
 	}); err != nil {
-		return services.BackupResult{}, err
+		return volumeops.BackupResult{}, err
 	}
 	store, err := w.Store(b.Backup.To, b.Backup.Secret, b.Service, v.Role)
 	if err != nil {
-		return services.BackupResult{}, err
+		return volumeops.BackupResult{}, err
 	}
 	current, err := w.knowsLineages(ctx, v.Reservation)
 	if err != nil {
-		return services.BackupResult{}, err
+		return volumeops.BackupResult{}, err
 	}
 	if store.Scheduled = true; current { // an earlier release would also delete the backups of a lost volume
 		store.Keep = b.Backup.Keep
@@ -123,7 +124,7 @@ func (w *Worker) backUpCurrent(ctx context.Context, b services.BackupStatus) (se
 	if !current {
 		r.Warning = v.Host + " runs an earlier release, so its backups are neither verified nor deleted: upgrade it"
 	}
-	return services.BackupResult{
+	return volumeops.BackupResult{
 		Time: r.Time, Location: r.Location, Bytes: r.Bytes, Source: v.Instance, Lineage: r.Lineage, Warning: r.Warning,
 	}, err
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/volumeops"
 	"muster/node/volumes/wire"
 )
 
@@ -18,7 +19,7 @@ const (
 
 // copyInstance copies an instance's volumes, from the first pass to the switch. The streams stay open throughout, so
 // that both nodes keep the hashes of the earlier passes.
-func (v mover) copyInstance(ctx context.Context, m services.Move) (err error) {
+func (v mover) copyInstance(ctx context.Context, m volumeops.Move) (err error) {
 	if m.Current == nil || m.Current.ID() != m.Source {
 		return services.ErrObsolete
 	}
@@ -51,7 +52,7 @@ func (v mover) copyInstance(ctx context.Context, m services.Move) (err error) {
 		_, err = target.await(v.setProgress, nil)
 	}
 	if err == nil {
-		err = v.report(ctx, services.MoveReport{Outcome: services.Progressing})
+		err = v.report(ctx, volumeops.MoveReport{Outcome: volumeops.Progressing})
 	}
 	if err != nil {
 		return err
@@ -69,7 +70,7 @@ func (v mover) copyInstance(ctx context.Context, m services.Move) (err error) {
 
 // copyUntilSmall repeats passes while they get shorter, and then lets the scheduler stop the instance.
 func (v mover) copyUntilSmall(ctx context.Context, pass func() (wire.Result, error)) error {
-	var first services.Transfer
+	var first volumeops.Transfer
 	for n, previous := 0, time.Duration(0); n < maxPasses; n++ {
 		began := time.Now()
 		result, err := pass()
@@ -78,14 +79,14 @@ func (v mover) copyUntilSmall(ctx context.Context, pass func() (wire.Result, err
 		}
 		took := time.Since(began)
 		if n == 0 {
-			first = services.Transfer{Bytes: result.Bytes, Seconds: took.Seconds()}
+			first = volumeops.Transfer{Bytes: result.Bytes, Seconds: took.Seconds()}
 		}
 		if took < shortPass || n > 0 && took > previous*7/10 {
 			break
 		}
 		previous = took
 	}
-	return v.report(ctx, services.MoveReport{Outcome: services.Copied, Transfer: first})
+	return v.report(ctx, volumeops.MoveReport{Outcome: volumeops.Copied, Transfer: first})
 }
 
 func (v mover) finishCopy(ctx context.Context, pass func() (wire.Result, error)) error {
@@ -94,7 +95,7 @@ func (v mover) finishCopy(ctx context.Context, pass func() (wire.Result, error))
 		if err != nil {
 			return err
 		}
-		if m.Phase == services.Finalizing {
+		if m.Phase == volumeops.Finalizing {
 			finalized, err := v.fenceSource(ctx, m)
 			if err != nil {
 				return err

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/volumeops"
 	"muster/node/volumes/wire"
 	"muster/offers/generation"
 )
@@ -36,12 +37,12 @@ func (w *Worker) runMove(ctx context.Context, j *job, id string) {
 		if ctx.Err() != nil || errors.Is(err, services.ErrObsolete) {
 			return
 		}
-		if err == nil || outcomeOf(err) == services.Outdated && v.resumedSince(ctx, m) {
+		if err == nil || outcomeOf(err) == volumeops.Outdated && v.resumedSince(ctx, m) {
 			continue
 		}
 		w.cfg.Log.Warn("failed to transfer volumes", "service", m.Service, "index", m.Index, "kind", m.Kind, "err", err)
 		j.setProgress(wire.Progress{})
-		failure := services.MoveReport{Outcome: outcomeOf(err), Error: err.Error()}
+		failure := volumeops.MoveReport{Outcome: outcomeOf(err), Error: err.Error()}
 		if errors.Is(v.report(ctx, failure), services.ErrObsolete) || sleep(ctx, delay) != nil {
 			return
 		}
@@ -51,7 +52,7 @@ func (w *Worker) runMove(ctx context.Context, j *job, id string) {
 
 // resumedSince reports whether the instance has restarted on its fenced volumes since m was read, as it does after an
 // interrupted switch. A request that is based on m then names an outdated generation, although the records are current.
-func (v mover) resumedSince(ctx context.Context, m services.Move) bool {
+func (v mover) resumedSince(ctx context.Context, m volumeops.Move) bool {
 	now, err := v.read(ctx)
 	if err != nil || m.Current == nil || now.Current == nil {
 		return false
@@ -62,32 +63,32 @@ func (v mover) resumedSince(ctx context.Context, m services.Move) bool {
 
 var errNotCreated = errors.New("the target node does not have the reserved volumes")
 
-func outcomeOf(err error) services.MoveOutcome {
+func outcomeOf(err error) volumeops.MoveOutcome {
 	switch failure, ok := errors.AsType[*wire.Error](err); {
 	case errors.Is(err, errNotCreated):
-		return services.NotCreated
+		return volumeops.NotCreated
 	case ok && failure.Outdated:
-		return services.Outdated
+		return volumeops.Outdated
 	case ok && failure.Permanent:
-		return services.FailedPermanently
+		return volumeops.FailedPermanently
 	}
-	return services.Interrupted
+	return volumeops.Interrupted
 }
 
-func (v mover) read(ctx context.Context) (services.Move, error) {
-	var m services.Move
+func (v mover) read(ctx context.Context) (volumeops.Move, error) {
+	var m volumeops.Move
 	if err := v.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) (err error) {
 		if m, err = s.MoveByID(v.id); err != nil || m.Attempt != v.attempt || !m.Active() {
 			return services.ErrObsolete
 		}
 		return nil
 	}); err != nil {
-		return services.Move{}, err // the function may still be writing to m
+		return volumeops.Move{}, err // the function may still be writing to m
 	}
 	return m, nil
 }
 
-func (v mover) report(ctx context.Context, r services.MoveReport) error {
+func (v mover) report(ctx context.Context, r volumeops.MoveReport) error {
 	r.ID, r.Attempt = v.id, v.attempt
 	return v.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error { return s.ReportMove(now, r) })
 }
@@ -104,14 +105,14 @@ func (v mover) awaitChange(ctx context.Context, timeout time.Duration) (bool, er
 	}
 }
 
-func (v mover) step(ctx context.Context, m services.Move) error {
+func (v mover) step(ctx context.Context, m volumeops.Move) error {
 	switch {
-	case m.Phase == services.Copying:
+	case m.Phase == volumeops.Copying:
 		if err := v.awaitVolumes(ctx, m); err != nil {
 			return err
 		}
 		if m.Reverting {
-			return v.report(ctx, services.MoveReport{Outcome: services.Copied})
+			return v.report(ctx, volumeops.MoveReport{Outcome: volumeops.Copied})
 		}
 		if m.CopiesInstance() {
 			return v.copyInstance(ctx, m)
@@ -119,7 +120,7 @@ func (v mover) step(ctx context.Context, m services.Move) error {
 		return v.restore(ctx, m)
 	case m.CopiesInstance():
 		return errors.New("the copy was interrupted")
-	case m.Phase == services.Finalizing:
+	case m.Phase == volumeops.Finalizing:
 		finalized, err := v.fenceSource(ctx, m)
 		if err != nil {
 			return err
@@ -131,7 +132,7 @@ func (v mover) step(ctx context.Context, m services.Move) error {
 }
 
 // awaitVolumes waits until the target's agent has created the standby volumes.
-func (v mover) awaitVolumes(ctx context.Context, m services.Move) error {
+func (v mover) awaitVolumes(ctx context.Context, m volumeops.Move) error {
 	for began := time.Now(); ; {
 		_, err := v.call(ctx, reservationOf(m.Standby), wire.Request{Operation: wire.Check}, nil, nil)
 		if failure, ok := errors.AsType[*wire.Error](err); !ok || !failure.Missing {
@@ -149,10 +150,10 @@ func (v mover) awaitVolumes(ctx context.Context, m services.Move) error {
 // fenceSource has the instance's node confirm that its volumes are unused, and raise their generation. The scheduler's
 // view is not enough: a task that seems lost may still run, or be restarted, on a node that was cut off. It returns the
 // report that completes the move.
-func (v mover) fenceSource(ctx context.Context, m services.Move) (services.MoveReport, error) {
+func (v mover) fenceSource(ctx context.Context, m volumeops.Move) (volumeops.MoveReport, error) {
 	if m.Current == nil || m.Current.ID() != m.Source {
-		return services.MoveReport{}, services.ErrObsolete
+		return volumeops.MoveReport{}, services.ErrObsolete
 	}
 	result, err := v.call(ctx, reservationOf(m.Current), wire.Request{Operation: wire.Idle}, nil, nil)
-	return services.MoveReport{Outcome: services.Finalized, Unfenced: result.Unfenced}, err
+	return volumeops.MoveReport{Outcome: volumeops.Finalized, Unfenced: result.Unfenced}, err
 }

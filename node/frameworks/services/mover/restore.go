@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/volumeops"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
 )
@@ -18,7 +18,7 @@ import (
 // uploadTimeout is how long a restore waits for a user to start, or repeat, the upload of a file.
 const uploadTimeout = 15 * time.Minute
 
-func (v mover) restore(ctx context.Context, m services.Move) error {
+func (v mover) restore(ctx context.Context, m volumeops.Move) error {
 	request := wire.Request{Operation: wire.Restore, Service: m.Service, Index: m.Index}
 	var upload io.ReadCloser
 	var err error
@@ -53,13 +53,13 @@ func (v mover) restore(ctx context.Context, m services.Move) error {
 		return err
 	}
 	v.setProgress(wire.Progress{})
-	return v.report(ctx, services.MoveReport{Outcome: services.Copied, Transfer: services.Transfer{
+	return v.report(ctx, volumeops.MoveReport{Outcome: volumeops.Copied, Transfer: volumeops.Transfer{
 		Bytes: result.Bytes, Seconds: time.Since(began).Seconds(), Archive: result.Location, BackupTime: result.Time,
 	}})
 }
 
 // restoreSource returns the store from which the target of a restore reads.
-func (v mover) restoreSource(ctx context.Context, m services.Move) (*wire.Store, error) {
+func (v mover) restoreSource(ctx context.Context, m volumeops.Move) (*wire.Store, error) {
 	store, err := v.Store(m.Archive, m.Secret, m.Service, m.Standby.Role)
 	if err != nil || strings.HasSuffix(m.Archive, wire.Extension) {
 		return store, err

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/volumeops"
 	"muster/node/leader"
 	"muster/node/volumes/wire"
 )
@@ -135,10 +136,10 @@ func (w *Worker) run(ctx context.Context) {
 }
 
 func (w *Worker) update(ctx context.Context) error {
-	var moves []services.Move
+	var moves []volumeops.Move
 	var backups []services.BackupStatus
 	var failing int
-	var searches []services.BackupSearch
+	var searches []volumeops.BackupSearch
 	w.stopJobs(func(_ string, j *job) bool { return j.finished() }) // before the read, which then includes their results
 	if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
 		moves, searches = s.Moves(), s.BackupSearches()
@@ -149,7 +150,7 @@ func (w *Worker) update(ctx context.Context) error {
 	}
 	attempts, work := map[string]int{}, map[string]func(context.Context, *job){}
 	for _, m := range moves {
-		if m.Active() && m.Phase != services.Reserving {
+		if m.Active() && m.Phase != volumeops.Reserving {
 			attempts[m.ID], work[m.ID] = m.Attempt, func(ctx context.Context, j *job) { w.runMove(ctx, j, m.ID) }
 		}
 	}
@@ -174,7 +175,7 @@ func (w *Worker) update(ctx context.Context) error {
 
 func backupKey(b services.BackupStatus) string { return fmt.Sprint(b.Service, " ", b.Index) }
 
-func statsOf(moves []services.Move, failingBackups int) Stats {
+func statsOf(moves []volumeops.Move, failingBackups int) Stats {
 	s := Stats{BackupsFailing: failingBackups}
 	for _, m := range moves {
 		if m.Active() {

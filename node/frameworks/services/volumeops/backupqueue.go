@@ -1,6 +1,8 @@
 package volumeops
 
-import "slices"
+import (
+	"slices"
+)
 
 // Limits on concurrent backups. Those of a site share its uplink.
 const (

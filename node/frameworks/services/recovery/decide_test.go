@@ -1,26 +1,26 @@
-package services
+package recovery
 
 import (
 	"testing"
 
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services/instance"
 )
 
 func TestWorkersGenerationAloneDoesNotDisplaceAVolume(t *testing.T) {
-	sighted := func(id string, generation uint64) *sighting {
+	sighted := func(id string, generation uint64) *Sighting {
 		task := placement.TaskID("db.instance-00000000-0000-0000-0000-00000000000"+id, 1)
-		return &sighting{Instance: &Instance{Service: "/db", Task: task, Generation: generation}, History: "h"}
+		return &Sighting{Instance: &instance.Instance{Service: "/db", Task: task, Generation: generation}, History: "h"}
 	}
 	holder, claimant := sighted("1", 3), sighted("2", 99)
-	s := &Scheduler{recovery: &recovery{sightings: map[string]map[string]*sighting{"/db": {holder.ID(): holder}}}}
-	s.recovery.Discovered = true
-	s.policy.IsConfined = func(peer string) bool { return peer == "worker" }
+	r := &State{Discovered: true, Sightings: map[string]map[string]*Sighting{"/db": {holder.ID(): holder}}}
+	isConfined := func(peer string) bool { return peer == "worker" }
 	for _, c := range []struct {
 		peer        string
 		inUse, want bool
 	}{{"voter", false, true}, {"worker", true, true}, {"worker", false, false}} {
 		claimant.Peer, claimant.InUse = c.peer, c.inUse
-		if got := s.supersedes(claimant, holder.Instance); got != c.want {
+		if got := r.supersedes(claimant, holder.Instance, isConfined); got != c.want {
 			t.Errorf("%+v: got %v", c, got)
 		}
 	}

@@ -1,4 +1,4 @@
-package services
+package instance
 
 import (
 	"slices"
@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/node/frameworks/app"
 	"muster/offers/mesos"
 )
 
@@ -22,8 +23,8 @@ type HealthResult struct {
 // noResult is the failure count of a health check that has no result yet.
 const noResult = -1
 
-// recordHealth updates an instance's health check results from a task status whose Healthy field is set.
-func (i *Instance) recordHealth(now time.Time, status *mesos.TaskStatus, checks int) {
+// RecordHealth updates an instance's health check results from a task status whose Healthy field is set.
+func (i *Instance) RecordHealth(now time.Time, status *mesos.TaskStatus, checks int) {
 	if !status.GetHealthy() && status.Labels == nil && slices.ContainsFunc(i.Health, HealthResult.failing) {
 		return // a reconciliation update only repeats a known status, with less detail
 	}
@@ -36,7 +37,8 @@ func (i *Instance) recordHealth(now time.Time, status *mesos.TaskStatus, checks 
 	for n, count := range failures {
 		switch r := &results[n]; {
 		case count == 0 && (r.FirstSuccess.IsZero() || r.failing()):
-			if r.LastSuccess, r.Failures = now, 0; r.FirstSuccess.IsZero() {
+			r.LastSuccess, r.Failures = now, 0
+			if r.FirstSuccess.IsZero() {
 				r.FirstSuccess = now
 			}
 		case count > 0 && count != r.Failures:
@@ -77,4 +79,31 @@ func jointFailures(status *mesos.TaskStatus) int {
 		}
 	}
 	return 1
+}
+
+// CheckResult is the latest result of an instance's check.
+type CheckResult struct {
+	Kind  string `json:"kind"` // http, tcp or command
+	Value int    `json:"value"`
+}
+
+// CheckResultOf returns the result of the definition's check from a task status. a may be nil.
+func CheckResultOf(a *app.App, status *mesos.TaskStatus) CheckResult {
+	c := status.GetCheckStatus()
+	if a != nil && len(a.ReadinessChecks) > 0 { // the task's first check is the readiness check
+		c = status.SecondCheck()
+	}
+	switch {
+	case c.GetHttp().GetStatusCode() != 0:
+		return CheckResult{"http", int(c.GetHttp().GetStatusCode())}
+	case c.GetCommand() != nil && c.Command.ExitCode != nil:
+		return CheckResult{"command", int(c.GetCommand().GetExitCode())}
+	case c.GetTcp() != nil && c.Tcp.Succeeded != nil:
+		r := CheckResult{Kind: "tcp"}
+		if c.Tcp.GetSucceeded() {
+			r.Value = 1
+		}
+		return r
+	}
+	return CheckResult{}
 }

@@ -1,0 +1,50 @@
+package recovery
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+
+	"muster/node/frameworks/services/instance"
+	"muster/node/frameworks/services/volumeops"
+)
+
+// Kinds of a HeldOperation, in addition to those of a Move.
+const (
+	HeldWipe     = "wipe"
+	HeldDeletion = "deletion"
+
+	// These cannot be confirmed. The operator repeats the original command instead.
+	HeldMaintenance = "maintenance"
+	HeldDrain       = "drain"
+	LaterPushes     = "push" // a notice about the image pushes that the recovered state may lack
+)
+
+// HeldOperation is an operation that was in progress in the recovered state.
+type HeldOperation struct {
+	Kind   string `json:"kind"`
+	Target string `json:"target"` // a service ID, or the name of an object outside this scheduler
+	What   string `json:"what"`   // completes the sentence "muster was about to …"
+
+	Move  *volumeops.Move    `json:"move,omitempty"`
+	Wiped *instance.Instance `json:"wiped,omitempty"`
+}
+
+// ID identifies the operation in requests.
+func (h HeldOperation) ID() string { return DifferenceID(h.Kind, h.What) }
+
+// DifferenceID returns an ID that depends only on its arguments.
+func DifferenceID(kind, subject string) string {
+	return fmt.Sprintf("%s-%.4x", kind, sha256.Sum256([]byte(subject)))
+}
+
+// Hold adds an operation to Held.
+func (r *State) Hold(h HeldOperation) {
+	r.RemoveHeld(h.ID()) // an earlier recovery may have held it too
+	r.Held = append(r.Held, h)
+}
+
+// RemoveHeld removes the operation with an ID.
+func (r *State) RemoveHeld(id string) {
+	r.Held = slices.DeleteFunc(r.Held, func(h HeldOperation) bool { return h.ID() == id })
+}

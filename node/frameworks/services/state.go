@@ -1,0 +1,110 @@
+package services
+
+import (
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/runner/driver"
+	"muster/node/frameworks/services/volumeops"
+	"muster/offers/timers"
+)
+
+// state is what the services and the Scheduler's parts share: the cluster, the indexes and the pending output.
+type state struct {
+	driver      *driver.Driver
+	policy      placement.Policy
+	timers      timers.Queue
+	events      []Event
+	volumeWork  bool // Event.VolumeWork was emitted since the last RunnableBackups
+	lastSettled time.Time
+	tookOver    time.Time // when this scheduler took over running instances, if it did
+
+	services map[string]*Service  // by ID
+	tasks    map[string]*Instance // by Instance.Task
+	members  map[string]*Instance // pods' instances, by the task IDs of their containers
+	problems map[string]string    // quarantine reasons by service ID, and read errors by entry key
+
+	changed         map[string]bool     // IDs of the services that must be reconciled
+	starting        map[string]*Service // services that wait for offers, by ID
+	demand          demand
+	revocableDemand map[string]bool            // the revocable services that need offers
+	agents          map[string]*placement.Node // agents seen in offers since the Scheduler was created, by ID
+	modes
+}
+
+func newState(d *driver.Driver, policy placement.Policy) *state {
+	return &state{
+		driver: d, policy: policy, services: map[string]*Service{}, tasks: map[string]*Instance{},
+		members: map[string]*Instance{}, problems: map[string]string{}, changed: map[string]bool{},
+		starting: map[string]*Service{}, demand: demand{d, map[string]int{}, map[want]int{}},
+		revocableDemand: map[string]bool{}, agents: map[string]*placement.Node{},
+		modes: modes{globals: map[string]bool{}, autoscaled: map[string]bool{}, rebalancing: map[string]bool{}},
+	}
+}
+
+// Service is an app or pod with its instances.
+type Service struct {
+	*state
+	App          *app.App             // the latest definition; nil if the service is being deleted
+	Active       *app.App             // definition in effect, or nil; a deployment sets it to App
+	Instances    map[string]*Instance // by Instance.Task
+	Delay        time.Duration        // the current backoff
+	BackoffUntil time.Time            // end of the launch backoff; no task starts before this time
+	LastFailure  *Failure
+
+	id          string
+	versions    []*app.App  // oldest first
+	marks       []mark      // the number and stability of each entry of versions
+	deployment  *Deployment // the deployment that is changing the service, or nil
+	failures    placement.Failures
+	problem     string   // why the service is quarantined, or ""
+	checked     *app.App // the definition that was last validated
+	placeholder *app.App // substitute for a stored definition that cannot be read
+
+	wasHealthy bool // see recordHealthy
+	wasTenant  bool // see recordTenant
+
+	groupVolumeHosts  map[string][]string // see groupvolumes.go
+	groupVolumeSwitch *GroupVolumeSwitch  // the last one, or nil
+
+	lookups      []*TagLookup // those that are running
+	retryLookups bool         // a launch or pull has failed since the last lookups
+
+	tagPulls map[string]map[string]time.Time // by tag and agent ID; see recordHostPull
+
+	pulls        map[string]*pullState // by agent ID
+	moves        []*volumeops.Move     // oldest first
+	usage        quotaUsage
+	layers       map[string]*layer // by ID
+	placed       locations[*Instance]
+	placedLayers locations[*layer]
+	scope        scope
+	autoscaler   autoscaler
+	rebalancer   rebalancer
+	rollout      *rollout // nil unless the last update had waves
+	serviceModes
+	convergence
+}
+
+// convergence caches the result of the last reconciliation (converge) of a service. It is not persisted.
+type convergence struct {
+	open      []*slot // existing instance slots that are ready for a new task
+	missing   int     // number of instance slots that may be created for new tasks
+	openPorts int     // number of ports that a new instance must open; see countOpenPorts
+	steady    bool    // no instance is being replaced or stopped
+	unready   int     // number of reachable slots without a ready instance; valid only if steady is true
+	deferred  int     // status updates since the last converge; see convergeSoon
+	timer     *timers.Timer
+	recheck   time.Time // an additional time at which to reconcile the service; zero if there is none
+
+	global        *globalState    // nil unless the service is global
+	canaryIndexes map[int]bool    // indexes whose instances are replaced by canaries
+	unresponsive  map[string]bool // see unresponsiveAgents
+	neverHealthy  bool            // see updateNeverHealthy
+
+	since    time.Time                    // when the service began to wait for offers
+	wants    map[want]bool                // the offers that the service is waiting for
+	refusals map[string]placement.Refusal // why each agent's offer was unsuitable, by agent ID
+	madeRoom time.Time                    // when an unhealthy instance was last killed
+}

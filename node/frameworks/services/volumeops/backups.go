@@ -1,0 +1,82 @@
+package volumeops
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"muster/node/frameworks/services/instance"
+	"muster/node/volumes/backups"
+)
+
+// Backups is the stored state of a service's scheduled backups. Like moves, they are executed by a worker.
+type Backups struct {
+	Schedule  string                `json:"schedule"` // the schedule and time zone that Checked applies to
+	Checked   time.Time             `json:"checked"`  // all backups up to this time have been marked as due
+	Instances map[int]*BackupResult `json:"instances"`
+	// Split means that each of Instances has its own entry. Earlier releases expect them in this one.
+	Split bool `json:"split,omitempty" since:"5"`
+	// Searching is set until the existing backups of a new service have been listed.
+	Searching bool `json:"searching,omitempty" since:"0"`
+	// Wiped is all that remains of a deleted service that may have backups. A new service with its ID starts empty.
+	Wiped bool `json:"wiped,omitempty" since:"0"`
+	// WasWiped is set if the record has replaced a Wiped one.
+	WasWiped bool `json:"wasWiped,omitempty" since:"0"`
+	// SearchTimedOut is when the service stopped waiting for an unreadable store. It is zero once the warning expires.
+	SearchTimedOut time.Time `json:"searchTimedOut,omitzero" since:"0"`
+	// FoundHosts lists the hosts that have been matched to each host name in found backups.
+	FoundHosts map[string][]string `json:"foundHosts,omitempty" since:"0"`
+}
+
+// BackupResult is the state of an instance's scheduled backups.
+type BackupResult struct {
+	Due      bool      `json:"due,omitempty"`      // a backup is waiting or running
+	Time     time.Time `json:"time,omitzero"`      // of the last successful backup
+	Location string    `json:"location,omitempty"` // of the last successful backup
+	Bytes    int64     `json:"bytes,omitempty"`
+	Error    string    `json:"error,omitempty"` // why the last backup failed; "" if it succeeded
+	Failed   time.Time `json:"failed,omitzero"`
+
+	// These fields describe the last successful backup too.
+	Source  string `json:"instanceId,omitempty" since:"0"`
+	Lineage string `json:"lineage,omitempty" since:"0"`
+	Warning string `json:"warning,omitempty" since:"0"` // for example, why old backups were not deleted
+}
+
+// NextRound returns the results to keep for a service's instances, and marks those that need a backup as due.
+func (r *Backups) NextRound(instances map[string]*instance.Instance) map[int]*BackupResult {
+	results := map[int]*BackupResult{}
+	for _, i := range instances {
+		if i.Resident() && i.VolumePhase() != instance.Provisional && i.Agent != instance.UnknownAgent {
+			results[i.Index] = r.Instances[i.Index]
+			if r.Instances[i.Index] == nil {
+				results[i.Index] = &BackupResult{}
+			}
+			if !i.Spare && !i.Lost {
+				results[i.Index].Due = true
+			}
+		}
+	}
+	return results
+}
+
+// DeletionDiscardsData reports whether deleting a service also gives up the data in its backups. Manual backups leave no
+// record, so any volume counts, unless the store may hold data that the service has never had.
+func (r *Backups) DeletionDiscardsData(instances []*instance.Instance) bool {
+	unrestored := slices.ContainsFunc(instances, func(i *instance.Instance) bool { return i.Agent == instance.UnknownAgent })
+	return len(r.Instances) > 0 || r.WasWiped ||
+		slices.ContainsFunc(instances, (*instance.Instance).Resident) && !unrestored && r.SearchTimedOut.IsZero()
+}
+
+// AddFoundHost returns false if a host is already in FoundHosts, or cannot share its name.
+func (r *Backups) AddFoundHost(host string) bool {
+	name := backups.SafeHost(host)
+	if !strings.Contains(name, "-") || slices.Contains(r.FoundHosts[name], host) {
+		return false
+	}
+	if r.FoundHosts == nil {
+		r.FoundHosts = map[string][]string{}
+	}
+	r.FoundHosts[name] = append(r.FoundHosts[name], host)
+	return true
+}

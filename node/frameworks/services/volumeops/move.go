@@ -1,0 +1,116 @@
+package volumeops
+
+import (
+	"cmp"
+	"time"
+
+	"muster/node/frameworks/services/instance"
+)
+
+// Kinds of a Move.
+const (
+	Relocation = "move"
+	Restore    = "restore"
+	Revert     = "revert" // a finished move that was reverted
+)
+
+// Phases of a Move, in order.
+const (
+	Reserving  = "reserving"  // waiting for an offer of the target node
+	Copying    = "copying"    // the worker fills the new volumes while the instance runs
+	Ready      = "ready"      // waiting for the target's images, and for enough other ready instances
+	Stopping   = "stopping"   // the instance is being stopped, and may not start again
+	Finalizing = "finalizing" // the worker checks that the old volumes are idle, and copies the last changes
+	Switched   = "switched"   // the instance has the new volumes; the old ones are retained until a user confirms
+	Failed     = "failed"     // the instance has kept its volumes
+)
+
+// Move is the stored state of a move. Readers get copies.
+type Move struct {
+	ID        string `json:"id"`
+	Service   string `json:"service"`
+	Index     int    `json:"index"`
+	Kind      string `json:"kind"`
+	Phase     string `json:"phase"`
+	Attempt   int    `json:"attempt"`             // grows whenever the worker's current work becomes obsolete
+	Reverting bool   `json:"reverting,omitempty"` // the instance is returning to Standby, which needs no data
+
+	Source   string `json:"source,omitempty"` // ID of the instance whose volumes are copied
+	FromHost string `json:"fromHost,omitempty"`
+	Agent    string `json:"agent"` // the target
+	Host     string `json:"host"`
+	Archive  string `json:"archive,omitempty"` // location of the backup to restore; "" if a user uploads it
+	Secret   string `json:"secret,omitempty"`  // holds the credentials for Archive
+	Upload   string `json:"upload,omitempty"`  // identifies the uploaded file
+
+	// Standby holds the volumes that the instance does not use: the new ones before the switch, the old ones after it.
+	Standby *instance.Instance `json:"standby,omitempty"`
+	// Successor is the ID of the instance that replaced Standby at the switch. It is empty if an earlier release stored
+	// the move last.
+	Successor string `json:"successor,omitempty" since:"3"`
+
+	Started  time.Time `json:"started"`
+	Stopped  time.Time `json:"stopped,omitzero"` // when the instance was asked to stop
+	Finished time.Time `json:"finished,omitzero"`
+	Error    string    `json:"error,omitempty"` // the last error; unless Phase is Failed, the step is retried
+	Transfer Transfer  `json:"transfer,omitzero"`
+	// Unfenced means that the node with the retained volumes could not write to its disk that the instance has left.
+	Unfenced bool `json:"unfenced,omitempty" since:"0"`
+
+	Waiting string             `json:"-"` // why the move cannot leave the phase Reserving or Ready
+	Current *instance.Instance `json:"-"` // in a reader's copy: the instance that has the index now, or nil
+
+	Trimming   TrimState `json:"-"`
+	Rechecking bool      `json:"-"` // a timer will reconcile the service
+}
+
+// Transfer describes the data that a move has transferred.
+type Transfer struct {
+	Bytes      int64     `json:"bytes,omitempty"`
+	Seconds    float64   `json:"seconds,omitempty"`
+	Archive    string    `json:"archive,omitempty"` // the backup that was restored
+	BackupTime time.Time `json:"backupTime,omitzero"`
+}
+
+// TrimState tracks the release of the CPUs, memory and ports that are reserved with the retained volumes.
+type TrimState int
+
+// The states of trimming, in order.
+const (
+	TrimUnstarted TrimState = iota
+	TrimWantsOffers
+	TrimPassive // done, or the node is not being offered; its offers are still used if they come
+)
+
+// Active reports whether the move is still in progress.
+func (m *Move) Active() bool { return m.Phase != Switched && m.Phase != Failed }
+
+// CopiesInstance reports whether the move copies the volumes of the running instance.
+func (m *Move) CopiesInstance() bool { return m.Kind == Relocation && !m.Reverting }
+
+// ByStart sorts moves, oldest first.
+func ByStart(a, b *Move) int { return cmp.Or(a.Started.Compare(b.Started), cmp.Compare(a.ID, b.ID)) }
+
+// MoveOutcome is the result of the worker's attempt at a phase of a move.
+type MoveOutcome int
+
+// Outcomes of a MoveReport.
+const (
+	Progressing       MoveOutcome = iota // the attempt has got past the last error
+	Copied                               // the standby volumes are complete, apart from the instance's latest changes
+	Finalized                            // the old volumes are idle, and the standby volumes are complete and durable
+	Interrupted                          // the attempt has failed, and will be repeated
+	NotCreated                           // the target's agent does not have the standby volumes
+	FailedPermanently                    // no further attempt can succeed
+	Outdated                             // a node has newer volumes than the move expects
+)
+
+// MoveReport is a report of the worker.
+type MoveReport struct {
+	ID       string
+	Attempt  int
+	Outcome  MoveOutcome
+	Error    string
+	Transfer Transfer // with Copied
+	Unfenced bool     // with Finalized; see Move
+}
