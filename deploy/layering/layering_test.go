@@ -186,7 +186,7 @@ var mayImport = map[string][]string{
 	"node/volumes/s3":                {"isolate"},
 	"node/volumes/mirror":            {"node/volumes/tree"},
 	"node/volumes/archive":           {"node/volumes/tree"},
-	"node/frameworks/services/mover": {"offers/generation", "node/volumes/backups", "node/volumes/wire", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/services", "offers/mesos", "offers/registry", "offers/pool", "node/elements"},
+	"node/frameworks/services/mover": {"node/frameworks/services/volumeops", "offers/generation", "node/volumes/backups", "node/volumes/wire", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/services", "offers/mesos", "offers/registry", "offers/pool", "node/elements"},
 	"node/volumes/csi/csinode":       {"node/agentguard", "offers/mesos", "node/frameworks/app", "node/peers", "node/secrets", "isolate", "offers/registry", "p2p", "offers/pool"},
 	"node/volumes/csi":               {"isolate", "offers/mesos", "offers/registry", "offers/pool"},
 

@@ -8,6 +8,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/volumeops"
+	"muster/offers/registry/gate"
 )
 
 func TestScheduledBackupSurvivesFailoversAndRunsOnce(t *testing.T) {
@@ -66,5 +67,26 @@ func TestScheduledBackupSurvivesFailoversAndRunsOnce(t *testing.T) {
 	s.FinishBackup(now, "/db", 0, volumeops.BackupResult{Error: "disk full"})
 	if b := advance(time.Minute, true); b.Due || b.Error != "disk full" || b.Location != "first" {
 		t.Errorf("after a failure: got %+v, want the error and the last successful backup", b)
+	}
+}
+
+func TestBackupResultsGetTheirOwnEntriesAfterAnUpgrade(t *testing.T) {
+	w, quorum := moveWorld{newWorld(t)}, gate.V4
+	w.s.policy.QuorumFormat = func() gate.Format { return quorum }
+	w.steps("nodes a")
+	w.createBackedUp("global", "wait")
+	w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], nil)
+	w.steps("offer a"+moveResources, "is db#1 RUNNING")
+	last := ""
+	for _, key := range []string{"backup/db", "result/0/db"} {
+		w.steps("wait 61s")
+		if due, _ := w.s.RunnableBackups(); len(due) != 1 || due[0].Location != last {
+			t.Fatalf("got the backups %+v, want one after %q", due, last)
+		}
+		w.s.FinishBackup(w.now, "/db", 0, volumeops.BackupResult{Location: key})
+		if writes, _, _ := w.s.TakeOutput(); len(writes) != 1 || writes[0].GetKey() != key {
+			t.Errorf("format %d: got the writes %v, want only %s", quorum, writes, key)
+		}
+		quorum, last = gate.V5, key
 	}
 }

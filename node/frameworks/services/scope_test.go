@@ -1,0 +1,37 @@
+package services
+
+import (
+	"maps"
+	"testing"
+
+	"muster/offers/mesos/scheduler"
+)
+
+func TestGlobalServiceVisitsOnlyNodesThatNeedAttention(t *testing.T) {
+	w := moveWorld{newWorld(t)}
+	w.steps("nodes a b c", `run :: {"id":"/g","cmd":"x","mode":"global"}`,
+		"offer a,b,c cpus:4;mem:4096;ports:[31000-32000]", "is g#1 g#2 g#3 RUNNING", "is g#2 FAILED", "wait 5s")
+	sv := w.s.services["/g"]
+	if want := map[string]bool{"agent-b": true}; !maps.Equal(sv.scope.agents, want) || sv.Active.Instances != 3 {
+		t.Errorf("got the scope %v and %d instances, want %v and 3", sv.scope.agents, sv.Active.Instances, want)
+	}
+	if only := map[want]bool{{"*", "agent-b"}: true}; !maps.Equal(sv.wants, only) {
+		t.Errorf("it requests the offers %v, want %v", sv.wants, only)
+	}
+}
+
+func TestWithdrawnOfferIsNotUsed(t *testing.T) {
+	for kind, want := range map[scheduler.Event_Type]int{
+		scheduler.Event_HEARTBEAT: 1, scheduler.Event_RESCIND: 0, scheduler.Event_SUBSCRIBED: 0,
+	} {
+		w := moveWorld{newWorld(t)}
+		w.steps(`run :: {"id":"/web","cmd":"x"}`)
+		offers := w.offered([]string{"offer", "a", "cpus:4;mem:4096;ports:[31000-32000]"})
+		w.s.Handle(w.now, &scheduler.Event{Type: scheduler.Event_OFFERS.Enum(), Offers: &scheduler.Event_Offers{Offers: offers}})
+		w.s.Handle(w.now, &scheduler.Event{Type: &kind, Rescind: &scheduler.Event_Rescind{OfferId: offers[0].Id}})
+		w.s.Tick(w.now)
+		if len(w.s.tasks) != want {
+			t.Errorf("after %v: got %d tasks, want %d", kind, len(w.s.tasks), want)
+		}
+	}
+}

@@ -1,0 +1,22 @@
+package services
+
+import (
+	"testing"
+	"time"
+)
+
+func TestInstanceWithFilesWaitsForAReboot(t *testing.T) {
+	const offer = " cpus:4;mem:4096;ports:[31000-32000]"
+	for mode, waits := range map[string]bool{"RW": true, "RO": false} {
+		w := moveWorld{newWorld(t)}
+		deadline := w.now.Add(time.Minute)
+		w.s.policy.RebootDeadline = func(string) time.Time { return deadline }
+		w.steps(`run :: {"id":"/web","cmd":"x","container":{"volumes":[{"containerPath":"d","hostPath":"/d","mode":"`+mode+`"}]}}`,
+			"offer a"+offer, "is web#1 RUNNING", "is web#1 UNREACHABLE", "wait 30s", "offer b"+offer)
+		early := len(w.s.tasks)
+		w.steps("wait 31s", "offer b"+offer)
+		if early == 1 != waits || len(w.s.tasks) != 2 {
+			t.Errorf("%s: got %d instances before the deadline, and %d after it", mode, early, len(w.s.tasks))
+		}
+	}
+}
