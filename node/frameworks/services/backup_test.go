@@ -90,3 +90,19 @@ func TestBackupResultsGetTheirOwnEntriesAfterAnUpgrade(t *testing.T) {
 		quorum, last = gate.V5, key
 	}
 }
+
+func TestReplacedBackupResultsAreStored(t *testing.T) {
+	w := newWorld(t)
+	w.s.backups.records["/db"] = &backupRecord{
+		Backups: volumeops.Backups{Split: true, Instances: map[int]*volumeops.BackupResult{0: {}, 1: {}}},
+	}
+	w.s.backups.replaceResults("/db", map[int]*volumeops.BackupResult{0: {Due: true}})
+	stored := map[string]string{"result/0/db": "{}", "result/1/db": "{}"}
+	writes, _, _ := w.s.TakeOutput()
+	for _, e := range writes {
+		stored[e.GetKey()] = string(e.GetValue())
+	}
+	if stored["result/0/db"] != `{"due":true}` || stored["result/1/db"] != "" {
+		t.Errorf("got %q, want index 0 due and index 1 deleted", stored)
+	}
+}

@@ -136,3 +136,14 @@ func TestQuotaLimitsRetainedVolumes(t *testing.T) {
 	}
 	moves.must(moveTo("a", false))
 }
+
+func TestChargeWithoutALaunchIsRefunded(t *testing.T) {
+	w := newQuotaWorld(t)
+	w.quota["cpus"] = 2
+	w.expect(1, 1, `run :: {"id":"/shop/web","cmd":"x"}`)
+	sv := w.s.services["/shop/web"]
+	if err := w.s.quotas.chargeQuota(sv, sv.Active, 1); err != nil {
+		t.Fatal(err)
+	}
+	w.expect(1, 1)
+}

@@ -25,3 +25,16 @@ func TestWorkersGenerationAloneDoesNotDisplaceAVolume(t *testing.T) {
 		}
 	}
 }
+
+func TestVolumeInUseIsNotSuperseded(t *testing.T) {
+	task := placement.TaskID("db.instance-00000000-0000-0000-0000-000000000001", 1)
+	other := placement.TaskID("db.instance-00000000-0000-0000-0000-000000000002", 1)
+	claimant := &Sighting{Instance: &instance.Instance{Task: other}, InUse: true}
+	for _, inUse := range []bool{false, true} {
+		holder := &Sighting{Instance: &instance.Instance{Task: task}, Verdict: Decided, InUse: inUse}
+		r := &State{Sightings: map[string]map[string]*Sighting{"/db": {holder.ID(): holder}}}
+		if got := r.supersedes(claimant, holder.Instance, nil); got == inUse {
+			t.Errorf("in use: %v, superseded: %v", inUse, got)
+		}
+	}
+}
