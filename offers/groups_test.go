@@ -229,3 +229,54 @@ func TestGroupHasALimitedNumberOfFrameworks(t *testing.T) {
 	}
 	c.expectEvent("already has 200 frameworks")
 }
+
+func TestGroupGetsNoOffersUntilItsServicesAreCounted(t *testing.T) {
+	c := newGroupCluster(t)
+	c.store(acl.UsersStore, "bob", `{"role":"deployer","group":"/bank"}`)
+	c.store(tenant.Store, "/bank", `{"quota":{"cpus":3}}`)
+	c.addAgent(twoCPUs, true)
+	c.subscribe("bob", "s", "", "")
+	c.expectOffered(0)
+	c.step(offers.BuiltInUsage{Group: "/bank"})
+	c.expectOffered(2)
+}
+
+func scalarText(name string, value int) string {
+	return fmt.Sprintf(`resources{name:%q type:SCALAR scalar{value:%d}}`, name, value)
+}
+
+func TestRunningExecutorIsChargedOnce(t *testing.T) {
+	c := newGroupCluster(t)
+	c.addAgent(scalarText("cpus", 4)+scalarText("mem", 999)+scalarText("disk", 999), true)
+	c.subscribe("ann", "s", "", "")
+	o, each := c.offered[0], scalarText("cpus", 1)+scalarText("mem", 64)+scalarText("disk", 64)
+	launch := func(id string) string {
+		return fmt.Sprintf(`operations{type:LAUNCH_GROUP launch_group{
+			executor{type:DEFAULT executor_id{value:"e"} framework_id{value:"m-0000"} %[1]s}
+			task_group{tasks{name:"t" task_id{value:%[2]q} agent_id{%[3]v} command{value:"true"} %[1]s}}}}`, each, id, o.AgentId)
+	}
+	c.call(fmt.Sprintf(`type:ACCEPT accept{offer_ids{%v} %s %s}`, o.Id, launch("a"), launch("b")))
+	if got := c.GroupUsage()["/shop"].Ordinary.ByName()["cpus"]; got != 3 {
+		t.Errorf("an executor and two tasks use %v CPUs, want 3: %s", got, c.events)
+	}
+}
+
+func TestVolumeIsNotCreatedOnATemporaryNode(t *testing.T) {
+	const disk = `name:"disk" type:SCALAR scalar{value:64} reservations{type:STATIC role:"db"}`
+	for removeAfter, want := range map[float64]bool{0: true, 60: false} {
+		c := newGroupCluster(t)
+		member := &registry.AdmitMember{PeerId: new("peer2"), Assignment: &registry.Assignment{RemoveAfter: &removeAfter}}
+		op := &registry.Op{Op: &registry.Op_AdmitMember{AdmitMember: member}}
+		c.step(offers.Committed{Op: op, Err: c.state.Apply(op)})
+		c.store(acl.UsersStore, "ann", `{"role":"admin"}`)
+		c.addAgent(twoCPUs+`resources{`+disk+`}`, true)
+		c.subscribe("ann", "s", "", `role:"db" capabilities{type:RESERVATION_REFINEMENT}`)
+		c.expectOffered(2)
+		c.call(fmt.Sprintf(`type:ACCEPT accept{offer_ids{%v} operations{type:CREATE create{volumes{%s
+			disk{persistence{id:"v" principal:"ann"} volume{container_path:"data" mode:RW}}}}}}`, c.offered[0].Id, disk))
+		total := fmt.Sprint(c.Agents["m-S0"].Total.Proto())
+		if strings.Contains(total, "persistence") != want {
+			t.Errorf("remove_after %v: got %s, want a volume: %v", removeAfter, total, want)
+		}
+	}
+}
