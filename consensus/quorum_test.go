@@ -278,6 +278,7 @@ func TestLeaderTransfersLeadershipOnShutdown(t *testing.T) {
 		c := newCluster(t, nil)
 		c.grow(3, 3, 0)
 		for range 5 {
+			time.Sleep(2 * time.Second) // Raft delays its next message to a voter that was down
 			id := c.leader(time.Second).Status().Node
 			begin := time.Now()
 			c.stop(id)

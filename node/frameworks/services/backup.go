@@ -159,7 +159,7 @@ func (bs *backupSchedule) advance(now time.Time, sv *Service) {
 		r.Schedule, r.Checked = schedule, now
 		bs.store(sv.id)
 	case due:
-		r.Checked, r.Split = now, r.Split || bs.policy.SupportsFormat(gate.V5)
+		r.Checked, r.Split = now, r.Split || len(sv.Instances) > maxJointResults && bs.policy.SupportsFormat(gate.V5)
 		bs.replaceResults(sv.id, r.NextRound(sv.Instances))
 		bs.store(sv.id)
 	case r.timer != nil:

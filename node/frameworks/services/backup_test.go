@@ -73,10 +73,10 @@ func TestScheduledBackupSurvivesFailoversAndRunsOnce(t *testing.T) {
 func TestBackupResultsGetTheirOwnEntriesAfterAnUpgrade(t *testing.T) {
 	w, quorum := moveWorld{newWorld(t)}, gate.V4
 	w.s.policy.QuorumFormat = func() gate.Format { return quorum }
-	w.steps("nodes a")
+	w.steps("nodes a b c d e")
 	w.createBackedUp("global", "wait")
 	w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], nil)
-	w.steps("offer a"+moveResources, "is db#1 RUNNING")
+	w.steps("offer a,b,c,d,e"+moveResources, "is db#1 RUNNING")
 	last := ""
 	for _, key := range []string{"backup/db", "result/0/db"} {
 		w.steps("wait 61s")

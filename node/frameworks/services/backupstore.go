@@ -16,6 +16,9 @@ const (
 	resultKeys = "result/" // followed by the index and the service ID
 )
 
+// maxJointResults is how many results stay in their service's entry, which keeps small clusters able to downgrade.
+const maxJointResults = 4
+
 // backupRecord is a service's stored backups, with the state that a new leader computes again.
 type backupRecord struct {
 	volumeops.Backups
