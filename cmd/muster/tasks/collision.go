@@ -38,7 +38,7 @@ func rejectNameCollision(ctx context.Context, nodes *client.Client, text string,
 		err := nodes.GetJSON(ctx, target.String(), &struct{}{})
 		if err == nil {
 			return fmt.Errorf("%q names a service or job, but also matches the unrelated task %s: "+
-				"use a task's ID, or the service's ID with its leading slash", text, id)
+				"use a task's ID, which `muster task list` shows", text, id)
 		}
 		if (isUnavailable(err) || ctx.Err() != nil) && !matchesTenantName(text, t) && placement.ServiceOf(id) != "" {
 			return nil // a service's task name must work at a site that is offline

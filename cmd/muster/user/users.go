@@ -153,7 +153,7 @@ func removeCommand() *cobra.Command {
 				return err
 			}
 			return output.Show(c, map[string]string{"removed": args[0]}, func(out *output.Printer) {
-				out.Line("Removed user %s and its tokens. Its services and jobs keep running.", args[0])
+				out.Line("Removed user %s and its tokens. Its services, jobs and tasks keep running.", args[0])
 			})
 		})
 	c.Aliases = []string{"remove"}

@@ -43,7 +43,7 @@ func TestSpark4AndSpark3StayWithinTheQuotasOfTheirGroups(t *testing.T) {
 		app.checkResult()
 	}
 	leader.StartDaemon()
-	leader = e2e.AwaitLeader(t, voters)
+	leader = e2e.AwaitLeader(t, all[:4])
 	e2e.Await(t, "both quotas to be in use", func() bool {
 		var groups []tenant.Status
 		e2e.ParseJSON(t, leader.CLI("group", "list", "-o", "json"), &groups)

@@ -155,3 +155,12 @@ func (b *Schedulers) poolGauges(emit func(string, float64)) {
 		}
 	}
 }
+
+func (b *Schedulers) isTemporaryPool(name string) (found bool) {
+	b.cfg.Terms.Read(func(s *registry.State) {
+		for _, t := range s.Tokens() {
+			found = found || t.GetAssignment().GetPool() == name && t.GetAssignment().GetRemoveAfter() > 0
+		}
+	})
+	return found
+}

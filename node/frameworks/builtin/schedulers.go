@@ -166,7 +166,7 @@ func (b *Schedulers) policy() placement.Policy {
 	p.Inventories, p.Agents, p.Unoffered = b.registrations.listInventories, b.storedAgents, b.unofferedMachines
 	p.QuorumFormat, p.AgentFormat = b.quorumFormat, b.agentFormat
 	p.Secrets, p.HasSecretDir = b.cfg.Secrets.Lookup, b.cfg.Secrets.HasSecretDir
-	p.KubernetesClaims = b.kubernetesClaims
+	p.KubernetesClaims, p.IsTemporaryPool = b.kubernetesClaims, b.isTemporaryPool
 	p.Tenants, p.Ledger = b.Groups.Directory, b.Groups.Ledger()
 	p.IsConfined, p.ReadmittedWorkers = b.cfg.Peers.IsConfined, b.readmittedWorkers
 	p.IsRemoved = func(peer string) (removed bool) {

@@ -38,6 +38,8 @@ type Policy struct {
 	Agents func() []*registry.Agent
 	// TrustedLabels returns the labels that were assigned to an agent's node. It must do no I/O. It may be nil.
 	TrustedLabels func(agent string) map[string]string
+	// IsTemporaryPool reports whether a join token adds temporary nodes to a pool, which may then be empty. It may be nil.
+	IsTemporaryPool func(name string) bool
 	// Sites returns the site of each agent, as far as it is known. It must do no I/O. It may be nil.
 	Sites func() map[string]string
 	// Unresponsive returns the IDs of the agents whose nodes do not respond. It must do no I/O. It may be nil.

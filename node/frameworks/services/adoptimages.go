@@ -15,7 +15,7 @@ import (
 // A newer image may have migrated an instance's data since the recovered state was saved. Such an instance must not
 // restart with the recovered digest.
 
-// indexOfSighting returns the index that runs on a sighting's data, or noIndex.
+// indexOfSighting returns the index that runs on a sighting's data, or NoIndex.
 func (rec *recoverer) indexOfSighting(f *recovery.Sighting) int {
 	if i := rec.instance(f.ID()); i != nil {
 		return i.Index

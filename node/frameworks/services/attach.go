@@ -88,7 +88,7 @@ func (s *Scheduler) Volumes(machines []placement.Machine) (out []VolumeSet) {
 	}
 	slices.SortFunc(out, func(a, b VolumeSet) int {
 		return cmp.Or(
-			cmp.Compare(a.Service, b.Service), cmp.Compare(uint(a.Index), uint(b.Index)), // noIndex sorts last
+			cmp.Compare(a.Service, b.Service), cmp.Compare(uint(a.Index), uint(b.Index)), // NoIndex sorts last
 			cmp.Compare(a.Instance, b.Instance),
 		)
 	})

@@ -93,7 +93,10 @@ func (bs *backupSchedule) refillQueue() {
 		sites = bs.policy.Sites()
 	}
 	clear(bs.failing)
-	for _, b := range bs.list() {
+	// Those that have waited longest come first, because a round can outlast the schedule's interval.
+	all, attempted := bs.list(), func(b BackupStatus) time.Time { return cmp.Or(b.Failed, b.Time) }
+	slices.SortStableFunc(all, func(a, b BackupStatus) int { return attempted(a).Compare(attempted(b)) })
+	for _, b := range all {
 		if b.Error != "" {
 			bs.failing[resultKey(b.Service, b.Index)] = true
 		}

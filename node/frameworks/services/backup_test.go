@@ -2,6 +2,8 @@ package services
 
 import (
 	"encoding/json"
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -104,5 +106,33 @@ func TestReplacedBackupResultsAreStored(t *testing.T) {
 	}
 	if stored["result/0/db"] != `{"due":true}` || stored["result/1/db"] != "" {
 		t.Errorf("got %q, want index 0 due and index 1 deleted", stored)
+	}
+}
+
+func TestSlowRoundOfBackupsStarvesNoInstance(t *testing.T) {
+	w := moveWorld{newWorld(t)}
+	hosts, sites := strings.Fields("a b c d e f g h i j"), map[string]string{}
+	w.s.policy.Sites = func() map[string]string { return sites }
+	w.steps("nodes " + strings.Join(hosts, " "))
+	w.createBackedUp("global", "wait")
+	w.steps("offer a" + moveResources)
+	if len(w.s.services["/db"].global.waiting) != len(hosts) {
+		t.Error("a node stopped waiting after its launch was refused")
+	}
+	w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], nil)
+	for n, host := range hosts {
+		sites["agent-"+host] = "shared"
+		w.steps("offer "+host+moveResources, fmt.Sprintf("is db#%d RUNNING", n+1))
+	}
+	done := map[int]bool{}
+	for range hosts {
+		w.steps("wait 61s")
+		due, _ := w.s.RunnableBackups()
+		w.s.FinishBackup(w.now, "/db", due[0].Index, volumeops.BackupResult{Time: w.now})
+		w.s.RunnableBackups()
+		done[due[0].Index] = true
+	}
+	if len(done) != len(hosts) {
+		t.Errorf("only the instances %v were backed up", done)
 	}
 }

@@ -17,7 +17,7 @@ func TestCheckResultIsNotTheReadinessResult(t *testing.T) {
 		t.Errorf("got result %v before the check has run, want none", got)
 	}
 	status.SetSecondCheck(&mesos.CheckStatusInfo{Command: &mesos.CheckStatusInfo_Command{ExitCode: new(int32(3))}})
-	if got := instance.CheckResultOf(a, status); got != (CheckResult{"command", 3}) {
+	if got := instance.CheckResultOf(a, status); got != (CheckResult{Kind: "command", Value: 3}) {
 		t.Errorf("got %v", got)
 	}
 }

@@ -63,7 +63,9 @@ func (u updater) converge() {
 		return
 	}
 	u.holdMovingSlots()
-	u.openPorts = u.countOpenPorts()
+	if u.starts() > 0 || u.Rebalancing {
+		u.openPorts = u.countOpenPorts()
+	}
 	if u.inRollout() {
 		u.advanceRollout()
 	} else if u.inCanary() {

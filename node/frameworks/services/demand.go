@@ -51,7 +51,7 @@ func addCount[K comparable](counts map[K]int, key K, n int) {
 	}
 }
 
-// wantedRoles returns the roles that need offers.
+// wantedRoles returns the roles that need the offers of all agents.
 func (s *Scheduler) wantedRoles() []string { return slices.Collect(maps.Keys(s.demand.roles)) }
 
 // updateDemand records the roles for which a service needs offers. An instance with existing volumes needs offers for

@@ -12,8 +12,11 @@ import (
 	"muster/offers/mesos"
 )
 
-// This file decides when the scheduler may stop an instance that the service still needs. It does not limit what a
-// user asks for: a kill, a scale-down or a deletion.
+// This file decides when the scheduler may stop an instance that the service still needs. These stops are exempt:
+//   - a kill, scale-down or deletion by a user;
+//   - a global instance whose node is drained or no longer matches;
+//   - an extra canary, and an unhealthy instance that a canary replaces;
+//   - an instance whose replacement has run to its end.
 
 // budget tells how many more instances may stop, according to minimumHealthCapacity.
 type budget struct {

@@ -17,7 +17,7 @@ type Event struct {
 	Service    string   // service ID, set for events about a whole service
 	App        *app.App // for health check events, the definition of the checked service
 
-	VolumeWork bool            // not for clients: the result of Moves or Backups has changed
+	VolumeWork bool            // not for clients: moves, searches or due backups have changed
 	FailedMove *volumeops.Move // not for clients: the ID, kind and service of a move or restore that has failed
 	Pull       *Pull           // if set, the event is a request to the scheduler's caller and not for clients
 	TagLookup  *TagLookup      // like Pull

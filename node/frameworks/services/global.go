@@ -273,16 +273,19 @@ func (p placer) placeGlobal() error {
 		if !p.batch.Fits(requests[a], o) {
 			continue
 		}
+		target := *sl
 		if sl.index == instance.NoIndex {
 			if unused == nil {
 				unused = p.unusedIndexes(len(p.batch.Offers()))
 			}
-			sl.index, unused = unused[0], unused[1:]
+			target.index, unused = unused[0], unused[1:]
 		}
-		if err := p.launchOn(requests[a], o, sl); err != nil {
+		if err := p.launchOn(requests[a], o, &target); err != nil {
 			return err
 		}
-		delete(p.global.waiting, o.Node.Agent)
+		if slices.ContainsFunc(p.placed.atIndex[target.index], func(i *Instance) bool { return i.Phase() == instance.Active }) {
+			delete(p.global.waiting, o.Node.Agent) // otherwise the launch was refused, as for the quota
+		}
 	}
 	return nil
 }

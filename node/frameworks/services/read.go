@@ -204,7 +204,8 @@ func (sv *Service) summary(now time.Time) Summary {
 		Canary: sv.canaryStatus(), Exited: sv.exits(), Retry: sv.BackoffUntil, Backoff: sv.Delay,
 		Unresolved: sv.global.describeUnresolved(),
 	}
-	if a := sv.Active; sv.global != nil && a != nil && a.IsGlobal() && a.Instances == 0 {
+	if a := sv.Active; sv.global != nil && a != nil && a.IsGlobal() && a.Instances == 0 &&
+		(sv.policy.IsTemporaryPool == nil || !slices.ContainsFunc(a.Pools, sv.policy.IsTemporaryPool)) {
 		out.NoNode = sv.globalStatus(now).Message
 	}
 	if f := sv.LastFailure; f != nil && now.Sub(f.Time) < time.Minute {

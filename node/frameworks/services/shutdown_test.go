@@ -20,3 +20,14 @@ func TestInstanceWithFilesWaitsForAReboot(t *testing.T) {
 		}
 	}
 }
+
+func TestEmptyPoolOfTemporaryNodesIsNoProblem(t *testing.T) {
+	w := moveWorld{newWorld(t)}
+	w.s.policy.IsTemporaryPool = func(name string) bool { return name == "cloud" }
+	for pool, want := range map[string]bool{"cloud": false, "typo": true} {
+		w.steps(`run :: {"id":"/` + pool + `","cmd":"x","mode":"global","pools":["` + pool + `"]}`)
+		if _, summary, _ := w.s.Service(w.now, "/"+pool); summary.NoNode != "" != want {
+			t.Errorf("%s: got the problem %q", pool, summary.NoNode)
+		}
+	}
+}

@@ -94,7 +94,7 @@ type convergence struct {
 	openPorts int     // number of ports that a new instance must open; see countOpenPorts
 	steady    bool    // no instance is being replaced or stopped
 	unready   int     // number of reachable slots without a ready instance; valid only if steady is true
-	deferred  int     // status updates since the last converge; see convergeSoon
+	deferred  int     // batched changes since the last converge; see convergeSoon
 	timer     *timers.Timer
 	recheck   time.Time // an additional time at which to reconcile the service; zero if there is none
 

@@ -9,7 +9,8 @@ import (
 	"muster/node/frameworks/services/instance"
 )
 
-// This file decides which instances are replaced, in every mode. disruption.go decides when they may stop.
+// This file decides which reachable instances are replaced, in every mode. disruption.go decides when they may stop.
+// An instance without a task, or one that is Inactive on an unreachable node, simply leaves its slot open.
 
 // A reason tells why an instance is to be stopped.
 type reason int

@@ -16,7 +16,7 @@ import (
 // A Sighting is the stored record of an instance as its node has reported it after a recovery. An instance with volumes
 // has none only if it was created after the recovery.
 type Sighting struct {
-	*instance.Instance         // Index is noIndex if it is unknown
+	*instance.Instance         // Index is NoIndex if it is unknown
 	Peer               string  `json:"peer"`
 	History            string  `json:"history,omitempty"` // the lineage's origin; "" on an agent of an earlier release
 	Verdict            Verdict `json:"verdict"`
