@@ -41,7 +41,7 @@ func undoNote(absent []apitypes.UnreachableNode, err error) string {
 		for _, a := range absent {
 			names = append(names, a.Node)
 		}
-		return fmt.Sprintf("Warning: %s did not report a trash. %s\nOn newer nodes, deleted volumes %s",
+		return fmt.Sprintf("Warning: %s did not report a trash. %s On newer nodes, deleted volumes %s",
 			strings.Join(names, ", "), lost, kept)
 	}
 	return "Deleted volumes " + kept

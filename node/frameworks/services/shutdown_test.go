@@ -1,6 +1,7 @@
 package services
 
 import (
+	"strings"
 	"testing"
 	"time"
 )
@@ -29,5 +30,15 @@ func TestEmptyPoolOfTemporaryNodesIsNoProblem(t *testing.T) {
 		if _, summary, _ := w.s.Service(w.now, "/"+pool); summary.NoNode != "" != want {
 			t.Errorf("%s: got the problem %q", pool, summary.NoNode)
 		}
+	}
+}
+
+func TestNewLeaderRepeatsAKill(t *testing.T) {
+	w := moveWorld{newWorld(t)}
+	w.steps(`run :: {"id":"/web","cmd":"x"}`, "offer a cpus:4;mem:4096;ports:[31000-32000]", "is web#1 RUNNING",
+		"scale /web 0", "wait 1s")
+	w.lead()
+	if out := w.steps("is web#1 RUNNING reconciled"); !strings.Contains(out, "kill web#1") {
+		t.Errorf("got %q, want a kill", out)
 	}
 }

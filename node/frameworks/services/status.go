@@ -70,6 +70,9 @@ func (u updater) updateInstance(i *Instance, status *mesos.TaskStatus) {
 		u.handleTaskEnd(i, status)
 		return
 	}
+	if i.Phase() == instance.Stopping && i.Killed.Before(u.tookOver) && alive(status.GetState()) {
+		u.kill(u.now, i) // the previous leader may have failed before it sent the call
+	}
 	before := *i
 	u.applyStatus(i, status)
 	if before.State != i.State && len(i.Members) == 0 {
