@@ -96,10 +96,13 @@ func (u updater) convergeGlobal() {
 func (u updater) assignAgents(instances []*Instance) map[string]*Instance {
 	matches := placement.Matcher(u.Active)
 	byAgent, indexes := make(map[string]*Instance, len(instances)), make(map[int]bool, len(instances))
-	slices.SortStableFunc(instances, func(a, b *Instance) int { // the instance to keep comes first
-		return cmp.Or(compareBool(a.Spare, b.Spare), compareBool(b.Resident(), a.Resident()),
-			cmp.Compare(u.availability(b), u.availability(a)))
-	})
+	hasRival := func(i *Instance) bool { return len(u.placed.onAgent[i.Agent])+len(u.placed.atIndex[i.Index]) > 2 }
+	if slices.ContainsFunc(instances, hasRival) {
+		slices.SortStableFunc(instances, func(a, b *Instance) int { // the instance to keep comes first
+			return cmp.Or(compareBool(a.Spare, b.Spare), compareBool(b.Resident(), a.Resident()),
+				cmp.Compare(u.availability(b), u.availability(a)))
+		})
+	}
 	for _, i := range instances {
 		m, known := u.agentTable.byID[i.Agent]
 		eligible := known && matches(m.Node) ||

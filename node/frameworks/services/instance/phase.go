@@ -52,7 +52,7 @@ func (i *Instance) Resume() {
 func (i *Instance) Retire() { i.Spare, i.Exit = true, nil }
 
 // Running reports whether the task's last status was TASK_RUNNING.
-func (i *Instance) Running() bool { return i.State == mesos.TaskState_TASK_RUNNING.String() }
+func (i *Instance) Running() bool { return i.State == "TASK_RUNNING" }
 
 // Vacant reports whether the instance is only a placeholder that reserves its index. It has neither a task nor volumes.
 func (i *Instance) Vacant() bool { return i.Dormant && !i.Resident() }
