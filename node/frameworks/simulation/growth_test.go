@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// churnCycle creates and deletes objects of each kind under a new NAME, and replaces a node.
+// churnCycle creates and deletes objects of each kind under a new NAME, and replaces a node. It first waits until the
+// deletion of the volumes is confirmed, because a missing node keeps its deletions pending.
 const churnCycle = `
 run {"id":"/shop/NAME-web","cmd":"serve","instances":2,"portDefinitions":[{"port":0}]}
 run {"id":"/shop/NAME-db","cmd":"serve","container":{"volumes":[{"containerPath":"data","persistent":{"size":16}}]}}
@@ -23,7 +24,7 @@ expect /shop/NAME-db processes 1
 expect NAME launches 1
 delete /shop
 delete-job NAME
-wait 20s
+wait 90s
 replace n1
 heal n1
 wait 2m
