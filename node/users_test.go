@@ -39,10 +39,10 @@ var routeRoles = map[string][]string{
 		"POST /v2/apps/shop/web/pause", "POST /v2/apps/shop/web/resume",
 		"POST /muster/v1/images/uploads", "POST /muster/v1/images/push?name=shop/web",
 		"DELETE /muster/v1/images/pushed?name=shop/web:1",
+		"POST /api/v1/scheduler", "POST /muster/v1/kill", "POST /muster/v1/variables", "POST /teardown",
 	},
 	"D": {
-		"DELETE /v2/apps/bank/web", "DELETE /v1/jobs/bank.a", "POST /api/v1/scheduler", "POST /muster/v1/kill",
-		"POST /muster/v1/variables", "POST /reserve", "POST /teardown", "POST /muster/v1/images/pull",
+		"DELETE /v2/apps/bank/web", "DELETE /v1/jobs/bank.a", "POST /reserve", "POST /muster/v1/images/pull",
 		"POST /muster/v1/images/push?name=nginx", "DELETE /muster/v1/images/pushed?name=shop-web",
 		"POST /muster/v1/images/push?name=registry.example/shop/web",
 		"GET /files/read?path=/frameworks/f/executors/e/runs/latest/password",

@@ -35,6 +35,7 @@ func launch(t testing.TB, api *API, id string) (task string) {
 				AllocationInfo: &mesos.Resource_AllocationInfo{Role: proto.String("*")},
 			}},
 		}})
+		s.Tick(now)
 		st, _, _ := s.Service(now, id)
 		if len(st.Instances) == 0 {
 			return fmt.Errorf("%s was not launched: %v", id, st.Refusals)
