@@ -203,7 +203,7 @@ func TestTasksOutliveTheNodeOfTheirFrameworksStream_Long(t *testing.T) {
 	tasks := f.Launch(leader.IP, "lives", 2, "sleep 1000")
 	f.AwaitState(mesos.TaskState_TASK_RUNNING, tasks...)
 	for name, end := range map[string]func() error{
-		"stopped": gateway.Stop,
+		"stopped": func() error { return gateway.Stop() }, // a method value would keep the first process
 		"killed":  func() error { gateway.Kill(); return nil },
 	} {
 		if err := end(); err != nil {
