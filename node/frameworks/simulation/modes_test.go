@@ -205,6 +205,7 @@ func (w *world) checkRebalance() {
 	if !slices.ContainsFunc(w.scenario.steps, func(s step) bool { return s.op == "rebalance" }) {
 		return
 	}
+	w.advance(6 * time.Minute) // the offers of a lost DECLINE stay unavailable until they expire
 	for _, id := range w.serviceIDs {
 		st, _, exists := w.scheduler().Service(w.wallClock(), id)
 		if !exists || w.mayBeStuck(id) || st.Deployment != "" || st.App.IsGlobal() || st.App.IsResident() ||
