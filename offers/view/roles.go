@@ -45,12 +45,9 @@ func (v *View) Roles() []*Role {
 	}
 	var unused resource.Quantities
 	for _, a := range v.Agents() {
-		if !guaranteed && !slices.ContainsFunc(a.GetTotalResources(), mayBeReserved) {
-			continue // converting the resources of thousands of agents is slow
-		}
-		total := resource.Of(a.GetTotalResources()...)
-		t.addReservations(total)
+		t.addReservations(a.GetTotalResources())
 		if guaranteed && a.GetActive() && !a.GetDeactivated() {
+			total := resource.Of(a.GetTotalResources()...)
 			used := resource.Of(a.GetAllocatedResources()...).Unreserved().NonRevocable().Quantities()
 			unused = unused.Add(total.Unreserved().NonRevocable().Quantities().Sub(used))
 		}
@@ -105,9 +102,21 @@ func (t tree) addFramework(f *master.Response_GetFrameworks_Framework) {
 	}
 }
 
-func (t tree) addReservations(total resource.Set) {
-	for _, name := range total.ReservedRoles() {
-		q := total.ReservedTo(name).Quantities()
+// addReservations drops labels and volume IDs first, because converting them for thousands of agents is slow.
+func (t tree) addReservations(total []*mesos.Resource) {
+	byRole := map[string][]*mesos.Resource{}
+	for _, r := range total {
+		name := r.GetRole()
+		if stack := r.GetReservations(); len(stack) > 0 {
+			name = stack[len(stack)-1].GetRole()
+		}
+		if name != "*" {
+			amount := &mesos.Resource{Name: r.Name, Type: r.Type, Scalar: r.Scalar, Ranges: r.Ranges, Set: r.Set}
+			byRole[name] = append(byRole[name], amount)
+		}
+	}
+	for name, amounts := range byRole {
+		q := resource.Of(amounts...).Quantities()
 		t.each(name, func(r *Role) {
 			r.Reserved, r.Consumed = r.Reserved.Add(q), r.Consumed.Add(q)
 		})

@@ -14,9 +14,9 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/leader"
+	"muster/offers/mesos"
 	"muster/offers/pool"
 	"muster/offers/registry"
-	"muster/offers/resource"
 	"muster/offers/tenant"
 	"muster/offers/view"
 )
@@ -72,8 +72,9 @@ func (t *idleTimes) update(now time.Time, idle map[string]time.Time) map[string]
 // idleAgents returns when each idle agent was last used. global has the IDs of the global services.
 func idleAgents(v *view.View, global map[string]bool) map[string]time.Time {
 	idle := map[string]time.Time{}
+	isVolume := func(r *mesos.Resource) bool { return r.GetDisk().GetPersistence() != nil }
 	for _, a := range v.Agents() {
-		if resource.Of(a.GetTotalResources()...).PersistentVolumes().Empty() {
+		if !slices.ContainsFunc(a.GetTotalResources(), isVolume) {
 			registered := max(a.GetRegisteredTime().GetNanoseconds(), a.GetReregisteredTime().GetNanoseconds())
 			idle[a.GetAgentInfo().GetId().GetValue()] = time.Unix(0, registered)
 		}
