@@ -223,7 +223,7 @@ var mayImport = map[string][]string{
 
 	"node/frameworks/apierror":              {"node/frameworks/app", "node/frameworks/jobs", "node/frameworks/services"},
 	"node/frameworks/builtin":               {"node/apitypes", "node/replacement", "offers/imagepin", "isolate/image/format", "node/netmap", "isolate/volume/csi/protocol", "node/agent", "node/api", "node/client", "node/config", "node/network/dns", "node/frameworks", "node/gateway", "node/link", "node/network", "node/peers", "node/images", "node/secrets", "node/volumes/csi", "node/volumes", "consensus", "offers", "p2p", "telemetry"},
-	"node/frameworks/app":                   {"offers/pool", "node/frameworks/jobs/cron", "offers/registry/gate", "offers/resource"},
+	"node/frameworks/app":                   {"offers/composelabel", "offers/pool", "node/frameworks/jobs/cron", "offers/registry/gate", "offers/resource"},
 	"node/frameworks/gatetest":              {"offers/registry/gate"},
 	"node/frameworks/document":              {"node/elements", "node/frameworks/app", "offers/mesos"},
 	"node/frameworks/placement":             {"offers/layerid", "offers/nodestate", "node/netmap/exposed", "offers/imagepin", "offers/pool", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/operation", "offers/protocol", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/generation", "offers/tenant"},

@@ -35,6 +35,7 @@ type NodeView struct {
 	Refuses   string          `json:"refuses,omitempty"` // why this member rejects the responding node's connections
 
 	Architecture string `json:"architecture,omitempty"` // such as arm64; empty for earlier releases
+	Format       int    `json:"format,omitempty"`       // the newest format of definitions that it supports; 0 if unknown
 
 	// Confined marks a worker or gateway of a secured cluster. A client must not send credentials to its addresses
 	// unless the user has chosen that node.

@@ -45,6 +45,7 @@ func (p *Peers) Nodes(ctx context.Context) NodesView {
 			NoTasks: !registry.RunsTasks(d.Labels[RoleLabel]), API: d.API, AgentAPI: d.AgentAPI, Version: d.Version, Zone: d.Labels[ZoneLabel], Fault: d.Labels[FaultLabel],
 			Started: d.Started, LastSeen: d.LastSeen, Address: called.Address, Architecture: d.Labels[ArchitectureLabel],
 			Addresses: d.Addresses, Via: p.mesh.ConnectionType(d.Peer), Refuses: p.refusedBy(d.Peer),
+			Format: int(p.SupportedFormat(string(d.Peer))),
 		})
 	}
 	for _, m := range p.missing(known) {

@@ -9,6 +9,7 @@ import (
 const (
 	Project     = "muster.compose.project"
 	Service     = "muster.compose.service"
+	Edition     = "muster.compose.edition" // "2"; absent in edition 1
 	OneOff      = "muster.compose.one-off"
 	ReplacedBy  = "muster.compose.replaced-by"
 	Suspended   = "muster.compose.suspended"
@@ -21,6 +22,10 @@ const (
 	DNS       = "muster.compose.dns"       // comma-separated addresses of name servers
 	Addresses = "muster.compose.addresses" // comma-separated NETWORK=IP
 )
+
+// Edition2Parameter is the value of the Docker parameter "label" that accompanies the label Edition. Unlike the label,
+// it replaces the containers when the edition changes, and requires nodes that know the edition.
+const Edition2Parameter = Edition + "=2"
 
 // Options are the ways in which a service behaves like a Docker container. The zero value is an ordinary service.
 type Options struct {

@@ -19,6 +19,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	"muster/offers/registry/gate"
 )
 
 // inventory holds a project's volumes, as its record, the scheduler and the nodes list them.
@@ -30,6 +31,7 @@ type inventory struct {
 	listed   apitypes.NodeResponses[apitypes.NodeVolumes]
 	active   []target
 	confined map[string]bool // by node name
+	outdated []string        // names of the nodes that are not known to support edition 2
 }
 
 func fetchInventory(ctx context.Context, nodes *client.Client, project string) (i *inventory, err error) {
@@ -46,6 +48,9 @@ func fetchInventory(ctx context.Context, nodes *client.Client, project string) (
 	}
 	for _, n := range view.Nodes {
 		i.confined[n.Name] = n.Confined
+		if n.Version != "" && gate.Format(n.Format) < gate.V5 {
+			i.outdated = append(i.outdated, n.Name)
+		}
 	}
 	return i, i.refresh(ctx, nodes)
 }

@@ -184,6 +184,9 @@ func (u *update) hostFor(units []*translate.Unit) (string, error) {
 		return hosts[0], nil
 	}
 	isBetter := func(a, b target) bool {
+		if a.Format != b.Format && u.project.Edition >= translate.Edition2 {
+			return a.Format > b.Format
+		}
 		if prepared := u.isPrepared(a, units); prepared != u.isPrepared(b, units) {
 			return prepared
 		}

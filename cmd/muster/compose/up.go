@@ -53,6 +53,7 @@ func (u *update) up(f upFlags) error {
 		return u.uninspected
 	}
 	u.warnOfOrphans()
+	u.suggestEdition()
 	if err := errors.Join(u.checkActiveRuns(), u.checkSettings()); err != nil {
 		return err
 	}

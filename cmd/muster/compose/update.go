@@ -94,6 +94,9 @@ func prepareUpdate(
 	in.Stored = func(kind catalog.Kind, name string) bool { // later requests report any other error
 		return !hasStatus(nodes.GetJSON(c.Context(), kind.Path()+(&url.URL{Path: name}).String(), nil), http.StatusNotFound)
 	}
+	if len(u.inventory.outdated) > 0 {
+		in.Edition = translate.Edition1
+	}
 	in.Legacy, in.Images = u.current.legacyUnits(), map[string]translate.Image{}
 	u.input, u.deferredImages = in, map[string]translate.Image{}
 	u.input.ChecksSettings = true
@@ -105,7 +108,7 @@ func prepareUpdate(
 	if err := u.translate(); err != nil {
 		return nil, err
 	}
-	if err := u.checkContainerNames(); err != nil {
+	if err := errors.Join(u.checkEdition(), u.checkContainerNames()); err != nil {
 		return nil, err
 	}
 	if err := u.applyUnconfined(); err != nil {

@@ -18,6 +18,8 @@ import (
 // Input is a loaded Compose project, and what the translation needs to know about this machine and the cluster.
 type Input struct {
 	Project *types.Project // Translate consumes it
+	// Edition is the edition of a new project [Edition1]. During the translation, it is the project's actual edition.
+	Edition int
 
 	// Relative holds the sources of the bind mounts that the Compose file specifies with a relative path. The loader
 	// has already made them absolute.
@@ -63,6 +65,9 @@ type Project struct {
 	Builds   []*Build
 	Warnings []string // each starts with a key of the Compose file
 
+	Edition       int
+	EditionInFile bool
+
 	// Colocated lists the sets of units that share volumes or host paths and must run on one node. See Unit.PinToNode.
 	Colocated [][]*Unit
 	// NewVolumes lists the volumes that start empty, and the bind mounts that are empty and get no volume.
@@ -107,6 +112,7 @@ func Translate(in Input) (*Project, error) {
 	if reason := app.CheckGroupID(t.out.Group); reason != "" {
 		return t.out, fmt.Errorf("name: %s: choose another project name", reason)
 	}
+	t.selectEdition()
 	t.collectServices()
 	for _, s := range t.services {
 		if s.Kind == Service {

@@ -31,7 +31,7 @@ func DeployedImage(labels map[string]string) (image Image) {
 	return image
 }
 
-func (s *service) legacy() bool { return s.Legacy[s.ID] }
+func (s *service) legacy() bool { return s.Legacy[s.ID] && s.Edition < Edition2 }
 
 // wasLegacy reports whether the unit is currently deployed as release 0.3.0 translated it.
 func (s *service) wasLegacy() bool {

@@ -120,7 +120,7 @@ func (t *translator) takeExtension(key string, extensions types.Extensions) map[
 	delete(extensions, extensionKey)
 	fields, ok := value.(map[string]any)
 	if !ok && value != nil {
-		t.fail(key+"."+extensionKey, "got %.60v, expected a mapping", value)
+		t.fail(join(key, extensionKey), "got %.60v, expected a mapping", value)
 	}
 	return maps.Clone(fields)
 }
@@ -159,6 +159,7 @@ func (s *service) translate() {
 	s.addDefaultHostname()
 	s.takeContainerOptions()
 	s.recordRevision()
+	s.recordEdition()
 	s.addMounts()
 	s.takeSecretsAndConfigs()
 	container := map[string]any{"type": app.DockerContainer, "docker": &s.docker}
