@@ -10,6 +10,11 @@ const (
 	// reservedLaunches more, so that a restart does not wait for a rollout.
 	maxUnconfirmed, reservedLaunches = 128, 64
 
+	// Slow agents lower that limit, or expiring launches would keep them overloaded. A launch that is not confirmed
+	// within lateAfter takes latePenalty from it, and any other adds one. So it shrinks if over a fifth are late.
+	minUnconfirmed, latePenalty = 8, 4
+	lateAfter                   = 2 * time.Second
+
 	// A stuck agent must not delay the others. It therefore counts with at most maxAgentCharge tasks, and each launch
 	// counts for at most confirmTimeout.
 	maxAgentCharge = 4
@@ -24,7 +29,7 @@ type launchWindow struct {
 
 	charges            map[string]*charge // by pendingCall.confirmation
 	byAge              []*charge          // oldest first; includes released charges
-	total              int
+	total, limit       int
 	byWorkload, byLane counts
 }
 
@@ -32,7 +37,7 @@ type launchWindow struct {
 type charge struct {
 	key, workload, lane string
 	tasks               int
-	expires             time.Time
+	sent                time.Time
 }
 
 // counts is a map of counters that stores no zeros.
@@ -48,6 +53,7 @@ func (c counts) add(key string, n int) {
 func newLaunchWindow() launchWindow {
 	return launchWindow{
 		waiting: map[string][]*pendingCall{}, charges: map[string]*charge{}, byWorkload: counts{}, byLane: counts{},
+		limit: maxUnconfirmed,
 	}
 }
 
@@ -61,12 +67,12 @@ func (w *launchWindow) enqueue(workload string, p *pendingCall) {
 // advance passes waiting calls to admit until the window is full, and charges the calls that admit returns. It returns
 // when the next charge expires, or zero if no call is waiting.
 func (w *launchWindow) advance(now time.Time, admit func(*pendingCall) []*pendingCall) time.Time {
-	for len(w.byAge) > 0 && !now.Before(w.byAge[0].expires) {
-		w.confirm(w.byAge[0].key)
+	for len(w.byAge) > 0 && now.Sub(w.byAge[0].sent) >= confirmTimeout {
+		w.confirm(now, w.byAge[0].key)
 		w.byAge = w.byAge[1:]
 	}
 	for w.total < maxUnconfirmed+reservedLaunches {
-		i := slices.IndexFunc(w.turns, func(name string) bool { return w.total < maxUnconfirmed || w.byWorkload[name] == 0 })
+		i := slices.IndexFunc(w.turns, func(name string) bool { return w.total < w.limit || w.byWorkload[name] == 0 })
 		if i < 0 {
 			break
 		}
@@ -85,7 +91,7 @@ func (w *launchWindow) advance(now time.Time, admit func(*pendingCall) []*pendin
 	if len(w.turns) == 0 {
 		return time.Time{}
 	}
-	return w.byAge[0].expires
+	return w.byAge[0].sent.Add(confirmTimeout)
 }
 
 func (w *launchWindow) addCharge(now time.Time, workload string, p *pendingCall) {
@@ -93,18 +99,25 @@ func (w *launchWindow) addCharge(now time.Time, workload string, p *pendingCall)
 		return
 	}
 	c := &charge{
-		key: p.confirmation(), workload: workload, lane: p.lane, expires: now.Add(confirmTimeout),
+		key: p.confirmation(), workload: workload, lane: p.lane, sent: now,
 		tasks: min(max(1, len(p.tasks)), maxAgentCharge-w.byLane[p.lane]),
 	}
 	w.charges[c.key], w.byAge = c, append(w.byAge, c)
 	w.count(c, c.tasks)
 }
 
-// confirm releases the charge with the given key, if there is one.
-func (w *launchWindow) confirm(key string) {
-	if c := w.charges[key]; c != nil {
-		delete(w.charges, key)
-		w.count(c, -c.tasks)
+// confirm releases the charge with the given key, if there is one, and adapts the limit.
+func (w *launchWindow) confirm(now time.Time, key string) {
+	c := w.charges[key]
+	if c == nil {
+		return
+	}
+	delete(w.charges, key)
+	w.count(c, -c.tasks)
+	if now.Sub(c.sent) < lateAfter {
+		w.limit = min(w.limit+c.tasks, maxUnconfirmed)
+	} else {
+		w.limit = max(w.limit-c.tasks*latePenalty, minUnconfirmed)
 	}
 }
 

@@ -146,7 +146,7 @@ func (o *outbox) admit(last *pendingCall) (admitted []*pendingCall) {
 // confirm records a status update. The leader reports TASK_STAGING without having heard from the agent.
 func (o *outbox) confirm(status *mesos.TaskStatus) {
 	if status.GetState() != mesos.TaskState_TASK_STAGING {
-		o.update(func() { o.window.confirm(status.GetTaskId().GetValue()) })
+		o.update(func() { o.window.confirm(time.Now(), status.GetTaskId().GetValue()) })
 	}
 }
 
@@ -212,7 +212,7 @@ func (o *outbox) finish(p *pendingCall) {
 		delete(o.offers, id.GetValue())
 	}
 	if len(p.tasks) == 0 {
-		o.window.confirm(p.confirmation())
+		o.window.confirm(time.Now(), p.confirmation())
 	}
 	p.call, o.permits = nil, o.permits-p.permits
 	rest := o.lanes[p.lane][1:]

@@ -159,7 +159,7 @@ func TestOvertakingCallsSpareQueuedLaunch(t *testing.T) {
 }
 
 func TestUnconfirmedLaunchesAreLimited(t *testing.T) {
-	for _, delay := range []time.Duration{time.Second, 10 * time.Minute} {
+	for delay, limit := range map[time.Duration]int{time.Second: maxUnconfirmed, time.Minute: minUnconfirmed} {
 		testOutbox(t, func(t *testing.T, l *fakeLeader) {
 			l.delay = func(string) time.Duration { return delay }
 			calls, restart := rollout(500), launch("other", "a")
@@ -171,7 +171,7 @@ func TestUnconfirmedLaunchesAreLimited(t *testing.T) {
 			}
 			for round := range 3 {
 				within := time.Duration(round) * min(delay, confirmTimeout)
-				if got, want := l.sentWithin(within, calls...), (round+1)*maxUnconfirmed; got != want {
+				if got, want := l.sentWithin(within, calls...), maxUnconfirmed+round*limit; got != want {
 					t.Errorf("with a delay of %v, %d launches were sent within %v, want %d", delay, got, within, want)
 				}
 			}
@@ -237,4 +237,17 @@ func TestFewerLargeLaunchesAreInFlight(t *testing.T) {
 			}
 		})
 	}
+}
+
+
+func TestLimitRecoversWhenAgentsDo(t *testing.T) {
+	testOutbox(t, func(t *testing.T, l *fakeLeader) {
+		recovered := time.Now().Add(2 * confirmTimeout)
+		l.delay = func(string) time.Duration { return max(roundTrip, time.Until(recovered)) }
+		calls := rollout(1000)
+		l.put(calls)
+		if n := l.sentWithin(2*confirmTimeout+12*roundTrip, calls...); n != len(calls) {
+			t.Errorf("%d launches were sent, want all", n)
+		}
+	})
 }
