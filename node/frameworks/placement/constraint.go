@@ -116,7 +116,7 @@ func (r *Request) unmetConstraint(n *Node) string {
 			continue
 		}
 		why, typed := r.violation(c, value), n.typed[c[0]]
-		if !equalValues(typed, value) { // the hostname, or a later attribute of the same name, takes precedence
+		if typed != "" && !equalValues(typed, value) { // the hostname or a later attribute takes precedence
 			typed = ""
 		}
 		// A number matches if either of its forms does, so UNLIKE must hold for both.

@@ -68,7 +68,7 @@ func (sv *Service) describeLoss(i *Instance) string {
 		text += " (only a worker that cannot run it lists the latest backup, or hosts share its backup name)"
 	}
 	if sv.global != nil {
-		flag = "--node " + i.Host
+		text, flag = text+", and needs a node of that name", "--node "+i.Host
 	}
 	if !sv.hasBackups() {
 		text, flag = text+", and has no scheduled backups", "FILE "+flag

@@ -216,6 +216,9 @@ func (u updater) handleTaskEnd(i *Instance, status *mesos.TaskStatus) {
 		u.store()
 	}
 	switch {
+	case offerWasGone && i.NeverRan(status): // the leader dropped the whole call, so nothing is reserved
+		u.deleteInstance(i)
+		u.keepIndex(i)
 	case i.Wipe, i.NeverRan(status):
 		u.releases.wipe(u.Service, i)
 	case i.Resident() && state == mesos.TaskState_TASK_GONE_BY_OPERATOR:

@@ -1,0 +1,25 @@
+package services
+
+import (
+	"testing"
+
+	"muster/offers/mesos"
+)
+
+func TestDroppedLaunchIsReleasedOnlyIfItReachedTheAgent(t *testing.T) {
+	for source, want := range map[mesos.TaskStatus_Source]int{
+		mesos.TaskStatus_SOURCE_MASTER: 0, mesos.TaskStatus_SOURCE_AGENT: 1,
+	} {
+		w := newQuotaWorld(t)
+		w.expect(1, 1, `run :: {"id":"/shop/db","cmd":"x",`+
+			`"container":{"volumes":[{"containerPath":"v","persistent":{"size":100}}]}}`)
+		sv := w.s.services["/shop/db"]
+		w.s.handleStatus(w.now, &mesos.TaskStatus{
+			TaskId: taskID(sv.sortedInstances()[0].Task), State: mesos.TaskState_TASK_DROPPED.Enum(),
+			Source: &source, Reason: mesos.TaskStatus_REASON_INVALID_OFFERS.Enum(),
+		})
+		if got := len(w.s.releases.byID); got != want || sv.residentAt(0) != nil {
+			t.Errorf("%v: %d releases and instance %v, want %d and none", source, got, sv.residentAt(0), want)
+		}
+	}
+}
