@@ -184,10 +184,12 @@ func changedProperties(info, pinned *mesos.AgentInfo) (changes []string) {
 func limitResources(total, limit resource.Set) resource.Set {
 	converted := total.Converted()
 	plain := total.Sub(converted)
-	if !limit.Contains(converted.Original()) { // proofs do not cover amounts
+	original := converted.Original()
+	if !limit.Contains(original) { // proofs do not cover amounts
 		converted = limitReservations(converted, limit)
+		original = converted.Original()
 	}
-	return converted.Add(intersect(plain, limit.Sub(converted.Original())))
+	return converted.Add(intersect(plain, limit.Sub(original)))
 }
 
 // limitReservations returns all volumes, and the other reservations that fit in limit. An honest node exceeds its limit

@@ -24,7 +24,8 @@ func (s signer) mac(c claim.Claim) []byte {
 	// Marshal fails only for missing required fields, and for invalid UTF-8 in proto3.
 	content, _ := proto.MarshalOptions{Deterministic: true, AllowPartial: true}.Marshal(c.Content)
 	h := hmac.New(sha256.New, s.key)
-	fmt.Fprintf(h, "%+q %+q %s", s.peer, c.Name, content)
+	fmt.Fprintf(h, "%+q %+q ", s.peer, c.Name)
+	h.Write(content)
 	return h.Sum(nil)[:macSize]
 }
 
@@ -42,11 +43,12 @@ func (s signer) sign(claims []claim.Claim) map[string][]byte {
 // verifier checks claims against the proofs that a node has presented.
 type verifier struct {
 	signer
-	macs map[string]bool
+	macs  map[string]bool
+	names map[string]bool // the proven claims without content; a reservation recurs in each of its resources
 }
 
 func (s signer) verifier(proofs ...[]byte) verifier {
-	v := verifier{s, map[string]bool{}}
+	v := verifier{s, map[string]bool{}, map[string]bool{}}
 	for _, proof := range proofs {
 		for mac := range slices.Chunk(proof, macSize) {
 			v.macs[string(mac)] = true
@@ -56,5 +58,16 @@ func (s signer) verifier(proofs ...[]byte) verifier {
 }
 
 func (v verifier) proves(claims ...claim.Claim) bool {
-	return !slices.ContainsFunc(claims, func(c claim.Claim) bool { return !v.macs[string(v.mac(c))] })
+	for _, c := range claims {
+		if c.Content == nil && v.names[c.Name] {
+			continue
+		}
+		if !v.macs[string(v.mac(c))] {
+			return false
+		}
+		if c.Content == nil {
+			v.names[c.Name] = true
+		}
+	}
+	return true
 }

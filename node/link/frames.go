@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -144,7 +145,11 @@ func (f *frames) body(from source) error {
 
 // write appends m to the current batch, and writes the batch if flush is set or it has reached burstSize.
 func (f *frames) write(m proto.Message, flush bool) error {
-	out := binary.AppendUvarint(f.out, uint64(proto.Size(m)))
+	size, out := proto.Size(m), f.out
+	if needed := binary.MaxVarintLen32 + size; cap(out)-len(out) < needed {
+		out = slices.Grow(out, max(needed, 2*len(out))) // append would grow a large batch by only a quarter
+	}
+	out = binary.AppendUvarint(out, uint64(size))
 	out, err := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(out, m)
 	if err != nil {
 		return err

@@ -158,24 +158,23 @@ func (s Set) Converted() Set {
 
 // StripVolumes returns the set with each persistent volume replaced by its underlying disk.
 func (s Set) StripVolumes() Set {
-	sum := Set{}
-	for _, r := range s.Proto() {
+	all := s.Proto()
+	for i, r := range all {
 		if r.GetDisk().GetPersistence() != nil {
-			r = withoutVolume(r)
+			all[i] = withoutVolume(r)
 		}
-		sum = sum.Add(fromOne(r))
 	}
-	return sum
+	return fromValid(all)
 }
 
 // Original returns the set as it was before any operations: without persistent volumes or dynamic reservations.
 func (s Set) Original() Set {
-	return s.StripVolumes().restack(func(stack []*mesos.Resource_ReservationInfo) []*mesos.Resource_ReservationInfo {
+	return s.restack(func(stack []*mesos.Resource_ReservationInfo) []*mesos.Resource_ReservationInfo {
 		if len(stack) > 0 && stack[0].GetType() == mesos.Resource_ReservationInfo_STATIC {
 			return stack[:1]
 		}
 		return nil
-	})
+	}).StripVolumes()
 }
 
 // Upgrade converts a valid resource to the reservations[] format. If the resource has no allocation info, Upgrade

@@ -1,9 +1,9 @@
 package resource
 
 import (
+	"bytes"
 	"encoding/binary"
 	"slices"
-	"strings"
 
 	"muster/offers/mesos"
 )
@@ -20,8 +20,12 @@ type kind struct {
 	indivisible bool // the resource can be used only as a whole
 }
 
+func (k *kind) plain() bool {
+	return len(k.stack) == 0 && k.disk == nil && k.provider == "" && !k.revocable && !k.shared
+}
+
 func newKind(k kind) *kind {
-	if len(k.stack) == 0 && k.disk == nil && k.provider == "" && !k.revocable && !k.shared {
+	if k.plain() {
 		return nil
 	}
 	kept := k // copy, so that k does not escape to the heap for plain resources
@@ -35,7 +39,7 @@ func newKind(k kind) *kind {
 	if k.disk.GetPersistence() != nil {
 		kept.indivisible = true
 	}
-	kept.key = kept.encode()
+	kept.key = string(kept.encode(make(encoder, 0, usualKeySize)))
 	return &kept
 }
 
@@ -58,76 +62,70 @@ func (k *kind) isRevocable() bool  { return k != nil && k.revocable }
 func (k *kind) isShared() bool     { return k != nil && k.shared }
 func (k *kind) isPersistent() bool { return k != nil && k.disk.GetPersistence() != nil }
 
-// encode returns the string that identifies the kind. It omits the fields that Mesos ignores in comparisons, which are
+// usualKeySize is enough for the key of a service's volume, which can then be built on the stack.
+const usualKeySize = 512
+
+// encode appends the key that identifies the kind. It omits the fields that Mesos ignores in comparisons, which are
 // DiskInfo.volume and Persistence.principal. The order of labels does not affect the result.
-func (k *kind) encode() string {
-	e := encoder(append([]byte(k.role()), 0))
-	e.flag(k.revocable, k.shared, k.disk != nil)
-	e.text(k.provider)
-	e.number(len(k.stack))
+func (k *kind) encode(e encoder) encoder {
+	e = append(append(e, k.role()...), 0)
+	e = e.flag(k.revocable, k.shared, k.disk != nil).text(k.provider).number(len(k.stack))
 	for _, r := range k.stack {
-		e.number(int(r.GetType()))
-		e.text(r.GetRole())
-		e.optional(r.Principal)
-		e.flag(r.Labels != nil)
-		e.labels(r.Labels)
+		e = e.number(int(r.GetType())).text(r.GetRole()).optional(r.Principal).flag(r.Labels != nil).labels(r.Labels)
 	}
 	if p := k.disk.GetPersistence(); p != nil {
-		e.optional(p.Id)
+		e = e.optional(p.Id)
 	} else {
-		e.optional(nil)
+		e = e.optional(nil)
 	}
 	if s := k.disk.GetSource(); s != nil {
-		e.number(1 + int(s.GetType()))
-		e.flag(s.Path != nil, s.Mount != nil, s.Metadata != nil)
+		e = e.number(1+int(s.GetType())).flag(s.Path != nil, s.Mount != nil, s.Metadata != nil)
 		if s.Path != nil {
-			e.optional(s.Path.Root)
+			e = e.optional(s.Path.Root)
 		}
 		if s.Mount != nil {
-			e.optional(s.Mount.Root)
+			e = e.optional(s.Mount.Root)
 		}
-		e.optional(s.Vendor)
-		e.optional(s.Id)
-		e.optional(s.Profile)
-		e.labels(s.Metadata)
+		e = e.optional(s.Vendor).optional(s.Id).optional(s.Profile).labels(s.Metadata)
 	}
-	return string(e)
+	return e
 }
 
+// The methods of an encoder append a value.
 type encoder []byte
 
-func (e *encoder) number(n int) { *e = binary.AppendUvarint(*e, uint64(n)) }
+func (e encoder) number(n int) encoder  { return binary.AppendUvarint(e, uint64(n)) }
+func (e encoder) text(s string) encoder { return append(e.number(len(s)), s...) }
 
-func (e *encoder) text(s string) {
-	e.number(len(s))
-	*e = append(*e, s...)
-}
-
-func (e *encoder) optional(s *string) {
-	e.flag(s != nil)
-	if s != nil {
-		e.text(*s)
+func (e encoder) optional(s *string) encoder {
+	if s == nil {
+		return e.flag(false)
 	}
+	return e.flag(true).text(*s)
 }
 
-func (e *encoder) flag(flags ...bool) {
+func (e encoder) flag(flags ...bool) encoder {
 	for _, f := range flags {
 		b := byte(0)
 		if f {
 			b = 1
 		}
-		*e = append(*e, b)
+		e = append(e, b)
 	}
+	return e
 }
 
-func (e *encoder) labels(l *mesos.Labels) {
-	var texts []string
+func (e encoder) labels(l *mesos.Labels) encoder {
+	all, spans := make(encoder, 0, usualKeySize), make([][2]int, 0, 4)
 	for _, label := range l.GetLabels() {
-		var one encoder
-		one.text(label.GetKey())
-		one.optional(label.Value)
-		texts = append(texts, string(one))
+		begin := len(all)
+		all = all.text(label.GetKey()).optional(label.Value)
+		spans = append(spans, [2]int{begin, len(all)})
 	}
-	slices.Sort(texts)
-	e.text(strings.Join(texts, ""))
+	slices.SortFunc(spans, func(a, b [2]int) int { return bytes.Compare(all[a[0]:a[1]], all[b[0]:b[1]]) })
+	e = e.number(len(all))
+	for _, s := range spans {
+		e = append(e, all[s[0]:s[1]]...)
+	}
+	return e
 }

@@ -27,18 +27,35 @@ func Of(rs ...*mesos.Resource) Set {
 }
 
 func fromValid(rs []*mesos.Resource) Set {
-	switch len(rs) {
-	case 0:
-		return Set{}
-	case 1:
-		return fromOne(rs[0])
+	parts := slices.Grow(make([]part, 0, 8), len(rs))
+	for _, r := range rs {
+		var p part
+		if last := len(parts) - 1; last >= 0 && parts[last].describes(r) { // saves copying the metadata
+			p = partOf(r, parts[last].kind)
+		} else {
+			p = partOf(r, kindOf(r))
+		}
+		if !p.empty() {
+			parts = append(parts, p)
+		}
 	}
-	half := len(rs) / 2
-	return fromValid(rs[:half]).Add(fromValid(rs[half:]))
+	return sumParts(parts)
 }
 
-func fromOne(r *mesos.Resource) Set {
-	p := part{alloc: r.GetAllocationInfo().GetRole(), kind: kindOf(r)}
+// describes reports whether r has the label of p.
+func (p *part) describes(r *mesos.Resource) bool {
+	if p.alloc != r.GetAllocationInfo().GetRole() {
+		return false
+	}
+	k := metadataOf(r)
+	if p.kind == nil {
+		return k.plain()
+	}
+	return p.kind.key == string(k.encode(make(encoder, 0, usualKeySize)))
+}
+
+func partOf(r *mesos.Resource, k *kind) part {
+	p := part{alloc: r.GetAllocationInfo().GetRole(), kind: k}
 	base := baseIndex(r.GetName())
 	switch {
 	case base == disk && p.kind != nil && p.kind.indivisible:
@@ -63,9 +80,7 @@ func fromOne(r *mesos.Resource) Set {
 			p.more = &more{values: []value{v}}
 		}
 	}
-	out := Set{}
-	out.push(p)
-	return out
+	return p
 }
 
 func rangesOf(r *mesos.Resource) []Range {
@@ -81,31 +96,36 @@ func rangesOf(r *mesos.Resource) []Range {
 }
 
 func kindOf(r *mesos.Resource) *kind {
+	k := metadataOf(r)
+	if k.plain() {
+		return nil
+	}
+	k.disk, k.stack = proto.CloneOf(k.disk), slices.Clone(k.stack)
+	for i, reservation := range k.stack {
+		k.stack[i] = proto.CloneOf(reservation)
+	}
+	return newKind(k)
+}
+
+// metadataOf returns the argument of newKind for r. It aliases r.
+func metadataOf(r *mesos.Resource) kind {
 	k := kind{
-		provider:  r.GetProviderId().GetValue(),
-		revocable: r.Revocable != nil,
-		shared:    r.Shared != nil,
+		provider: r.GetProviderId().GetValue(), revocable: r.Revocable != nil, shared: r.Shared != nil,
+		stack: r.Reservations,
 	}
 	if r.Disk != nil && (r.Disk.Persistence != nil || r.Disk.Source != nil || r.Disk.Volume != nil) {
-		k.disk = proto.CloneOf(r.Disk)
+		k.disk = r.Disk
 	}
-	switch {
-	case len(r.Reservations) > 0:
-		for _, reservation := range r.Reservations {
-			k.stack = append(k.stack, proto.CloneOf(reservation))
-		}
-	case r.GetRole() != "*":
-		reservation := &mesos.Resource_ReservationInfo{}
+	if len(k.stack) == 0 && r.GetRole() != "*" {
+		reservation := &mesos.Resource_ReservationInfo{Type: mesos.Resource_ReservationInfo_STATIC.Enum()}
 		if r.Reservation != nil {
 			reservation = proto.CloneOf(r.Reservation)
 			reservation.Type = mesos.Resource_ReservationInfo_DYNAMIC.Enum()
-		} else {
-			reservation.Type = mesos.Resource_ReservationInfo_STATIC.Enum()
 		}
-		reservation.Role = proto.String(r.GetRole())
-		k.stack = append(k.stack, reservation)
+		reservation.Role = r.Role
+		k.stack = []*mesos.Resource_ReservationInfo{reservation}
 	}
-	return newKind(k)
+	return k
 }
 
 // Proto returns the set as messages in the reservations[] format, in a deterministic order. The messages share fields

@@ -3,6 +3,7 @@ package resource
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -29,11 +30,13 @@ func (s Set) Unallocate() Set { return s.Allocate("") }
 
 // relabel changes the label (allocation role and kind) of each part, and merges the parts whose labels become equal.
 func (s Set) relabel(change func(part) part) Set {
-	sets := make([]Set, s.len())
-	for i := range sets {
-		sets[i].head = change(*s.at(i))
+	parts := slices.Grow(make([]part, 0, 4), s.len())
+	for i := range s.len() {
+		if p := change(*s.at(i)); !p.empty() {
+			parts = append(parts, p)
+		}
 	}
-	return Sum(sets...)
+	return sumParts(parts)
 }
 
 // Reserve adds a reservation to every resource in the set. If a resource is already reserved, the new reservation must

@@ -49,6 +49,32 @@ func (s *Set) push(p part) {
 	}
 }
 
+// sumParts adds parts that are not empty. It overwrites its argument.
+func sumParts(parts []part) Set {
+	if len(parts) == 0 {
+		return Set{}
+	}
+	slices.SortStableFunc(parts, func(a, b part) int { return a.compareLabel(&b) })
+	sums := parts[:0]
+	for len(parts) > 0 {
+		n := 1
+		for n < len(parts) && parts[0].sameLabel(&parts[n]) {
+			n++
+		}
+		sums, parts = append(sums, addAll(parts[:n])), parts[n:]
+	}
+	return Set{head: sums[0], tail: append([]part(nil), sums[1:]...)}
+}
+
+// addAll adds parts with the same label. Adding them one by one would take quadratic time for many names or ranges.
+func addAll(parts []part) part {
+	if len(parts) == 1 {
+		return parts[0]
+	}
+	a, b := addAll(parts[:len(parts)/2]), addAll(parts[len(parts)/2:])
+	return a.add(&b)
+}
+
 // Add returns the sum of both multisets. Scalars saturate at the maximum int64.
 func (s Set) Add(o Set) Set {
 	if o.Empty() {
@@ -60,8 +86,8 @@ func (s Set) Add(o Set) Set {
 	if s.tail == nil && o.tail == nil && s.head.sameLabel(&o.head) {
 		return Set{head: s.head.add(&o.head)}
 	}
-	out := Set{}
 	i, j, n, m := 0, 0, s.len(), o.len()
+	out := Set{tail: make([]part, 0, n+m-1)} // the sum has several parts
 	for i < n && j < m {
 		a, b := s.at(i), o.at(j)
 		switch c := a.compareLabel(b); {

@@ -102,21 +102,20 @@ func (t tree) addFramework(f *master.Response_GetFrameworks_Framework) {
 	}
 }
 
-// addReservations drops labels and volume IDs first, because converting them for thousands of agents is slow.
+// addReservations reads only the amounts, because converting labels and volume IDs for thousands of agents is slow.
 func (t tree) addReservations(total []*mesos.Resource) {
-	byRole := map[string][]*mesos.Resource{}
+	byRole, amount := map[string]resource.Quantities{}, &mesos.Resource{}
 	for _, r := range total {
 		name := r.GetRole()
 		if stack := r.GetReservations(); len(stack) > 0 {
 			name = stack[len(stack)-1].GetRole()
 		}
 		if name != "*" {
-			amount := &mesos.Resource{Name: r.Name, Type: r.Type, Scalar: r.Scalar, Ranges: r.Ranges, Set: r.Set}
-			byRole[name] = append(byRole[name], amount)
+			amount.Name, amount.Type, amount.Scalar, amount.Ranges, amount.Set = r.Name, r.Type, r.Scalar, r.Ranges, r.Set
+			byRole[name] = byRole[name].Add(resource.Of(amount).Quantities())
 		}
 	}
-	for name, amounts := range byRole {
-		q := resource.Of(amounts...).Quantities()
+	for name, q := range byRole {
 		t.each(name, func(r *Role) {
 			r.Reserved, r.Consumed = r.Reserved.Add(q), r.Consumed.Add(q)
 		})
