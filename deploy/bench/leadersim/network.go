@@ -33,6 +33,7 @@ func (l *leader) startMap(previous *leader) {
 	if previous != nil {
 		m.receivers, inherited = previous.network.receivers, previous.network.builder.Map()
 	}
+	m.receivers.Now = func() time.Time { return l.now }
 	unknown := func(netmap.NodeID) netip.Addr { return netip.Addr{} }
 	sources := network.Sources{
 		Read: func(f func(*registry.State)) { f(l.state) }, MachineAddress: unknown, RemoteIP: unknown, Voters: l.voters,
@@ -58,7 +59,7 @@ func (m *networkMap) observe(input func(*network.Builder)) {
 		return
 	}
 	m.charge(&m.cost.Map, func() { input(m.builder) })
-	if !m.scheduled && m.builder.Stale() {
+	if !m.scheduled && (m.builder.Stale() || m.receivers.Delayed()) {
 		m.scheduled = true
 		m.schedule(mapUpdateInterval, m.update)
 	}
@@ -97,7 +98,7 @@ func (m *networkMap) update() {
 	m.store(writes)
 }
 
-// expectReady checks the number of ready backends.
+// expectReady waits until all updates are sent, and checks the number of ready backends.
 func (m *networkMap) expectReady(want int) {
 	if m == nil || m.err != nil {
 		return
@@ -105,6 +106,7 @@ func (m *networkMap) expectReady(want int) {
 	if problems := m.builder.Problems(); len(problems) > 0 {
 		m.check(fmt.Errorf("the network map has problems: %q", problems))
 	}
+	m.await("the delayed updates of the network map", func() bool { return !m.receivers.Delayed() })
 	ready := 0
 	for _, s := range m.builder.Map().Services {
 		for _, b := range s.Backends {
