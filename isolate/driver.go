@@ -78,6 +78,10 @@ type Spec struct {
 	// WritableLayer, if set, is the ID of a layer that keeps the writes to the root image, both across Restart and for
 	// the next container with this ID. See package writable.
 	WritableLayer string
+	// ProjectNames makes the container resolve short names to the containers of its Compose project.
+	ProjectNames bool
+	// Replica, if set, gives the container the address that the same replica last had on this node.
+	Replica *Replica
 
 	// StepImages names the images of the init steps that run under this container's ID, one after the other. They are
 	// pulled and retained together with the container's own images. Step is set if Command is such a step.
@@ -358,4 +362,11 @@ func WorkloadName(framework string, t *mesos.TaskInfo) string {
 	}
 	// For a task in a pod, the discovery name identifies the pod, and the task name identifies the container in it.
 	return framework + "/" + t.GetDiscovery().GetName() + "/" + t.GetName()
+}
+
+// Replica identifies the successive containers of one instance of a service.
+type Replica struct {
+	Service string // the service's ID
+	Index   string
+	Running []ID // the service's containers that have not exited; their addresses are not about to become free
 }

@@ -117,7 +117,7 @@ var mayImport = map[string][]string{
 	"node/agent/taskcgroup":     {"node/agent/supervise", "isolate", "telemetry"},
 	"node/agent/verdict":        {"node/agent/spec", "isolate", "offers/mesos", "offers/resource"},
 	"node/agent/traffic":        {"isolate", "offers/mesos"},
-	"node/agent/workload":       {"offers/composelabel", "offers/layerid", "offers/imagepin", "offers/cgrouplabel", "node/agent/checkpoint", "node/agent/checks", "node/agent/inventory", "node/agent/leader", "node/agent/sandbox", "node/agent/spec", "node/agent/state", "node/agent/supervise", "node/agent/verdict", "node/agent/volume", "isolate", "offers/acl", "offers/mesos", "offers/offline", "offers/protocol", "offers/resource"},
+	"node/agent/workload":       {"offers/tenant", "offers/composelabel", "offers/layerid", "offers/imagepin", "offers/cgrouplabel", "node/agent/checkpoint", "node/agent/checks", "node/agent/inventory", "node/agent/leader", "node/agent/sandbox", "node/agent/spec", "node/agent/state", "node/agent/supervise", "node/agent/verdict", "node/agent/volume", "isolate", "offers/acl", "offers/mesos", "offers/offline", "offers/protocol", "offers/resource"},
 	"node/agent/trash":          {"isolate"},
 	"node/agent/volume":         {"node/agent/trash", "isolate", "offers/acl", "offers/mesos", "offers/resource", "offers/generation"},
 
@@ -170,7 +170,7 @@ var mayImport = map[string][]string{
 	"node/network/dns/record":     {"node/netmap"},
 	"node/network/subset":         {"node/netmap", "node/network/replica", "node/network/sets", "node/network/rules", "isolate/network/cluster", "p2p/tunnel"},
 	"node/network/dns/nameserver": {"node/network/replica", "node/network/subset", "isolate/network/netns", "node/network/dns/record", "node/network/companion", "node/netmap", "isolate/durable", "isolate/isolatetest"},
-	"node/network/rules":          {"offers/composelabel", "node/netmap", "isolate/network/cluster"},
+	"node/network/rules":          {"isolate/durable", "offers/composelabel", "node/netmap", "isolate/network/cluster"},
 	"node/network/publish":        {"node/network/companion", "node/netmap", "isolate/durable", "isolate/network/cluster"},
 	"node/network/companion":      {"isolate/durable"},
 

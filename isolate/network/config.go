@@ -30,6 +30,10 @@ type Config struct {
 	// ClusterDomain is the DNS domain that holds the short names of services. If it is set, containers that use the
 	// cluster's DNS server get search domains for their service group.
 	ClusterDomain string
+	// ProjectDomain replaces those search domains for containers with isolate.Spec.ProjectNames.
+	ProjectDomain string
+	// IsRemoved reports whether a service is known not to exist, so that its addresses can be reused. It may be nil.
+	IsRemoved func(service string) bool
 	// LocalHost returns the host name under which other nodes reach this node's tasks, and the machine's address. The
 	// address is invalid if the node is not in the cluster network. LocalHost may be nil.
 	LocalHost func() (name string, address netip.Addr)
@@ -39,7 +43,7 @@ type Config struct {
 	Cgroup  string // parent cgroup of containers; the cluster network exposes their sockets [muster]
 
 	BlockWait time.Duration // how long to wait for an address block before using the bridge's own subnet [5s]
-	PortWait  time.Duration // how long to wait for another container's host ports, or for a routed subnet [30s]
+	PortWait  time.Duration // how long to wait for another container's ports or address, or for a routed subnet [30s]
 }
 
 // ErrConfig is wrapped by errors about an invalid setting. The error text names the setting.
@@ -55,6 +59,7 @@ type parsedConfig struct {
 
 	resolver      func(netip.Addr) netip.Addr
 	clusterDomain string
+	projectDomain string
 	localHost     func() (string, netip.Addr)
 	routed        bool // containers get addresses in the cluster network
 	blockWait     time.Duration
@@ -70,7 +75,7 @@ func (c Config) parse() (p parsedConfig, err error) {
 	if p.resolver == nil {
 		p.resolver = func(netip.Addr) netip.Addr { return netip.Addr{} }
 	}
-	p.clusterDomain, p.localHost = c.ClusterDomain, c.LocalHost
+	p.clusterDomain, p.projectDomain, p.localHost = c.ClusterDomain, c.ProjectDomain, c.LocalHost
 	if p.localHost == nil {
 		p.localHost = func() (string, netip.Addr) { return "", netip.Addr{} }
 	}

@@ -152,7 +152,8 @@ const hostGateway = "host-gateway"
 const containerAddress = "container-address"
 
 // extraHosts returns the /etc/hosts lines for the container's add-host parameters. gateway is the host's address in the
-// container's network, and is invalid if there is none. own is the container's address.
+// container's network, and is invalid if there is none. own is the container's address. If own is invalid, the lines
+// for it are omitted.
 func extraHosts(c *mesos.ContainerInfo, gateway, own netip.Addr) (lines []string, err error) {
 	for _, p := range c.GetDocker().GetParameters() {
 		if p.GetKey() != "add-host" {
@@ -164,7 +165,9 @@ func extraHosts(c *mesos.ContainerInfo, gateway, own netip.Addr) (lines []string
 		}
 		addr, err := netip.ParseAddr(strings.Trim(at, "[]"))
 		if at == containerAddress {
-			addr, err = own, nil
+			if addr, err = own, nil; !own.IsValid() {
+				continue
+			}
 		}
 		if at == hostGateway {
 			if addr, err = gateway, nil; !gateway.IsValid() {

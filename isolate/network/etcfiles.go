@@ -25,16 +25,19 @@ func (s *Step) writeEtcFiles(spec *isolate.Spec, r *record, h containerDir) erro
 		}
 	}
 	fmt.Fprintln(&hosts, own, r.Hostname)
+	resolv, err := s.resolv(spec, r)
+	if err != nil {
+		return err
+	}
+	if spec.Replica != nil && slices.Contains(parseResolv(string(resolv)).Search, s.cfg.projectDomain) {
+		own = netip.Addr{} // the service's names in this file would hide its other replicas
+	}
 	extra, err := extraHosts(spec.Container, r.gateway(), own)
 	if err != nil {
 		return fmt.Errorf("%w: %w", isolate.ErrStart, err)
 	}
 	for _, line := range extra {
 		fmt.Fprintln(&hosts, line)
-	}
-	resolv, err := s.resolv(spec, r)
-	if err != nil {
-		return err
 	}
 	for name, body := range map[string][]byte{"hosts": hosts.Bytes(), "hostname": []byte(r.Hostname + "\n"), "resolv.conf": resolv} {
 		if err := writeWorldReadable(h.file(name), body); err != nil {
@@ -60,6 +63,7 @@ func (s *Step) resolv(spec *isolate.Spec, r *record) ([]byte, error) {
 		return nil, fmt.Errorf("%w: %w", isolate.ErrStart, err)
 	}
 	var out dns
+	projectNames := false
 	for _, j := range r.Joined {
 		if len(j.DNS.Nameservers) > 0 {
 			out = out.merge(j.DNS)
@@ -80,6 +84,7 @@ func (s *Step) resolv(spec *isolate.Spec, r *record) ([]byte, error) {
 		}
 		if cluster.IsValid() && len(asked.Nameservers) == 0 {
 			host = s.withClusterDNS(host, cluster, spec)
+			projectNames = spec.ProjectNames && slices.ContainsFunc(r.Joined, joined.isRouted)
 		}
 		if len(host.Nameservers) == 0 && len(asked.Nameservers) == 0 && len(r.Joined) > 0 {
 			s.warnNoNameServer.Do(func() {
@@ -94,6 +99,9 @@ func (s *Step) resolv(spec *isolate.Spec, r *record) ([]byte, error) {
 	}
 	if len(asked.Search) > 0 {
 		out.Search = asked.Search
+	}
+	if projectNames {
+		out = out.withProject(groupOf(spec), s.cfg.clusterDomain, s.cfg.projectDomain)
 	}
 	if len(asked.Options) > 0 {
 		out.Options = asked.Options

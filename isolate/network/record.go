@@ -45,6 +45,8 @@ type joined struct {
 	DNS       dns
 }
 
+func (j joined) isRouted() bool { return j.Lease != nil && j.Lease.Routed() }
+
 // addresses returns the container's addresses in this network.
 func (j joined) addresses() []netip.Prefix {
 	if j.Lease != nil {

@@ -64,3 +64,14 @@ func (d dns) withGroup(group []string, clusterDomain string) dns {
 	d.Domain, d.Search = "", slices.Concat(own, others)
 	return d
 }
+
+// withProject replaces the cluster's search domains of a Compose container by projectDomain. The name server could
+// otherwise not distinguish db, which stands for containers, from db.shop.muster, which stands for a virtual IP.
+func (d dns) withProject(group []string, clusterDomain, projectDomain string) dns {
+	if len(group) != 1 || projectDomain == "" { // a project is a top-level group
+		return d
+	}
+	replaced := func(name string) bool { return name == clusterDomain || name == group[0]+"."+clusterDomain }
+	d.Search = append([]string{projectDomain}, slices.DeleteFunc(slices.Clone(d.Search), replaced)...)
+	return d
+}

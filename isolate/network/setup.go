@@ -42,7 +42,7 @@ func (s *Step) plan(ctx context.Context, spec *isolate.Spec) (*record, error) {
 			return nil, errors.Join(err, s.bridge.Release(string(spec.ID)))
 		}
 		if w.name == Name {
-			l, err := s.lease(ctx, spec.ID, w.ports, subnet)
+			l, err := s.lease(ctx, spec, w.ports, subnet)
 			if errors.Is(err, bridge.ErrPortUnavailable) {
 				err = fmt.Errorf("%w: %w", isolate.ErrStart, err)
 			}
@@ -63,16 +63,17 @@ func (s *Step) plan(ctx context.Context, spec *isolate.Spec) (*record, error) {
 
 // lease leases an address and host ports on the bridge. If another container holds one of the ports, it waits. That is
 // needed because the ports of an exited container can be offered again before its network has been removed. It waits
-// equally long for a routed subnet.
-func (s *Step) lease(ctx context.Context, id isolate.ID, ports []bridge.Port, subnet bool) (bridge.Lease, error) {
-	try := s.tryLease
-	if subnet {
-		try = s.tryLeaseWithSubnet
-	}
+// equally long for a routed subnet, and for the replica's address.
+func (s *Step) lease(ctx context.Context, spec *isolate.Spec, ports []bridge.Port, subnet bool) (l bridge.Lease, err error) {
 	for until := time.Now().Add(s.cfg.wait); ; {
-		l, err := try(id, ports)
-		temporary := errors.Is(err, bridge.ErrPortLeased) || errors.Is(err, errNoSubnet)
-		if !errors.Is(err, errAwaitingBlock) && (!temporary || time.Now().After(until)) {
+		canWait := time.Now().Before(until)
+		if subnet {
+			l, err = s.tryLeaseWithSubnet(spec.ID, ports)
+		} else {
+			l, err = s.tryLease(spec, ports, canWait)
+		}
+		temporary := errors.Is(err, bridge.ErrPortLeased) || errors.Is(err, errNoSubnet) || errors.Is(err, errAddressHeld)
+		if !errors.Is(err, errAwaitingBlock) && (!temporary || !canWait) {
 			return l, err
 		}
 		select {
@@ -88,14 +89,17 @@ var errAwaitingBlock = errors.New("waiting for an address block")
 // tryLease leases an address in the cluster network, if that network is enabled. The node first needs an address block
 // from the leader, but there may be no leader, or it may run an earlier release. After a timeout, tryLease therefore
 // falls back to the bridge's private subnet. All waiting containers share the same deadline.
-func (s *Step) tryLease(id isolate.ID, ports []bridge.Port) (bridge.Lease, error) {
-	link := s.linkName(id)
+func (s *Step) tryLease(spec *isolate.Spec, ports []bridge.Port, canWait bool) (bridge.Lease, error) {
+	id, link := spec.ID, s.linkName(spec.ID)
 	if !s.cfg.routed {
 		return s.bridge.Lease(string(id), link, ports)
 	}
-	l, err := s.bridge.LeaseRouted(string(id), link, ports)
+	l, err := s.reservations.lease(spec, link, ports, canWait)
 	if err == nil {
 		s.blockDeadline.Store(nil)
+		if err := s.reservations.save(); err != nil {
+			s.log.Warn("failed to save the reserved addresses; a restart of the daemon would lose the new ones", "err", err)
+		}
 	}
 	if !errors.Is(err, bridge.ErrNoFreeAddress) {
 		return l, err

@@ -29,6 +29,7 @@ type Step struct {
 	boot   string
 	bridge *bridge.Bridge
 
+	reservations     *reservations
 	warnNoNameServer sync.Once
 	cluster          *cluster.Network
 	// blockDeadline is the time at which containers stop waiting for the leader to assign an address block. It is nil
@@ -66,6 +67,10 @@ func New(cfg Config, log *slog.Logger) (*Step, error) {
 	s.bridge = bridge.New(bridge.Config{Name: deviceName("-", 8, p.dir), Subnet: p.subnet, Shared: cfg.Shared}, leases, log)
 	for id, device := range devices {
 		s.bridge.Adopt(string(id), s.dirOf(id).namespace(), device)
+	}
+	s.reservations = &reservations{file: p.dir + reservationsSuffix, bridge: s.bridge, isRemoved: cfg.IsRemoved}
+	if err := s.reservations.load(); err != nil {
+		log.Warn("failed to read the reserved addresses; Compose containers will get new ones", "err", err)
 	}
 	s.cluster = cluster.New(s.bridge, p.dir, cmp.Or(cfg.Cgroup, "muster"))
 	gateways := map[netip.Addr]bool{}
@@ -284,6 +289,7 @@ func (s *Step) Cleanup(ctx context.Context, id isolate.ID) error {
 	if err := s.detach(ctx, id); err != nil {
 		return err
 	}
+	s.reservations.markUsed(id)
 	if err := s.bridge.Release(string(id)); err != nil {
 		return err
 	}

@@ -31,6 +31,11 @@ type Compose struct {
 
 	Addresses map[string]netip.Addr `json:"addresses,omitempty"` // the fixed IPv4 addresses, by network
 
+	// Direct means that the containers resolve names to containers instead of virtual IPs, and can be resolved that way.
+	Direct        bool   `json:"direct,omitempty"`
+	UsesVIP       bool   `json:"uses_vip,omitempty"` // despite Direct, its name and aliases resolve to its virtual IP
+	ContainerName string `json:"container_name,omitempty"`
+
 	Single bool `json:"single,omitempty"` // the service has one instance
 	Tenant bool `json:"tenant,omitempty"` // the service is or was a tenant's, so it adds no names to other projects
 }
@@ -49,6 +54,8 @@ func ParseCompose(path string, label func(key string) string) *Compose {
 		return nil
 	}
 	c := &Compose{Group: "/" + group, Project: value(composelabel.Project), Service: value(composelabel.Service)}
+	c.Direct, c.UsesVIP = value(composelabel.Edition) == "2", value(composelabel.EndpointMode) == "vip"
+	c.ContainerName = value(composelabel.ContainerName)
 	if names := value(composelabel.Networks); names != "" {
 		c.Internal = value(composelabel.Internal) == "true"
 		for name := range strings.SplitSeq(names, ",") {
@@ -101,6 +108,33 @@ func (c *Compose) Joined() []string {
 // SeparatedFrom reports whether both belong to one project and have no network in common. Either may be nil.
 func (c *Compose) SeparatedFrom(other *Compose) bool {
 	return c.HasNetworks() && other.HasNetworks() && c.Group == other.Group && len(c.SharedNetworks(other)) == 0
+}
+
+// IsDirect returns Direct. c may be nil.
+func (c *Compose) IsDirect() bool { return c != nil && c.Direct }
+
+// Resolves reports whether the containers of c can resolve the short names of other, which may be nil.
+func (c *Compose) Resolves(other *Compose) bool {
+	switch {
+	case other == nil:
+		return false
+	case c.Group == other.Group:
+		return !c.SeparatedFrom(other)
+	}
+	// Any deployer can join any network, and must not redirect another project's connections that way.
+	return !other.Tenant && len(c.SharedNetworks(other)) > 0
+}
+
+// Replicas returns the backend that currently represents each index. While an instance is replaced, it has several.
+func (s *Service) Replicas() map[int]Backend {
+	preference := []State{Draining, Unready, Ready}
+	replicas := map[int]Backend{}
+	for _, b := range s.Backends {
+		if b.Index != nil && slices.Index(preference, b.State) > slices.Index(preference, replicas[*b.Index].State) {
+			replicas[*b.Index] = b
+		}
+	}
+	return replicas
 }
 
 // IsComposeService reports whether s is a service of a Compose file, and not a copy that `compose run` has made.

@@ -26,7 +26,7 @@ func (f *Feature) newRules() *rules.Updater {
 	}
 	return rules.New(rules.Config{
 		Kernel: f.cfg.Machine.Kernel, Maps: f.Local, Unreachable: f.paths.Unreachable, Containers: f.outermostContainers,
-		Tasks: f.localTasks, Log: f.cfg.Log,
+		Tasks: f.localTasks, Dir: f.cfg.Node.ClusterNetworkDir(), Log: f.cfg.Log,
 	})
 }
 

@@ -76,6 +76,7 @@ func (f *Feature) serveComposeNames(t rules.LocalTask, instance string) error {
 	}
 	c := nameserver.Container{
 		Address: t.Address, Namespace: network.NamespacePath(f.cfg.Node.NetworkDir(), t.Container), Compose: *t.Compose,
+		Started: time.Now(),
 	}
 	if !t.Job {
 		c.Service, c.Instance = t.Path, instance

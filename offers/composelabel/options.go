@@ -21,6 +21,9 @@ const (
 	Internal  = "muster.compose.internal"  // "true" if all of those networks are internal
 	DNS       = "muster.compose.dns"       // comma-separated addresses of name servers
 	Addresses = "muster.compose.addresses" // comma-separated NETWORK=IP
+
+	EndpointMode  = "muster.compose.endpoint-mode"  // "vip" if the service's names resolve to its virtual IP
+	ContainerName = "muster.compose.container-name" // for reverse lookups
 )
 
 // Edition2Parameter is the value of the Docker parameter "label" that accompanies the label Edition. Unlike the label,
@@ -30,6 +33,7 @@ const Edition2Parameter = Edition + "=2"
 // Options are the ways in which a service behaves like a Docker container. The zero value is an ordinary service.
 type Options struct {
 	ProjectNetworks    bool // it has the names and networks of a project
+	ContainerAddresses bool // it keeps its address, and resolves the project's names to containers
 	SignalMainOnly     bool // a stop signals only the main process
 	KeepLayers         bool // a restart keeps the container's files
 	KeepImages         bool // an update does not resolve tags again
@@ -58,6 +62,7 @@ func Parse(labels map[string]string) Options {
 	if seconds, valid := parseNumber(labels[StopTimeout]); valid {
 		o.GracePeriod = new(time.Duration(seconds) * time.Second)
 	}
+	o.ContainerAddresses = member && labels[Edition] == "2"
 	o.HealthRetries, _ = parseNumber(labels[Retries])
 	return o
 }

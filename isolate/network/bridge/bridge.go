@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -63,6 +64,7 @@ type Bridge struct {
 	rulesWritten bool       // this process has written the nftables rules
 	warned       bool       // the firewall warning has been logged
 
+	reserved       []netip.Addr          // see SetReserved
 	awaitingSubnet map[string]bool       // IDs of the containers that wait for a free block
 	attached       map[string]attachment // the connected containers, by ID
 	guarded        []guardedDevice       // as of the last write of the IPv4 table
@@ -192,6 +194,13 @@ func (b *Bridge) nextAddress(networks []netip.Prefix, last netip.Addr) (next net
 	for _, l := range b.leases {
 		used[l.Address.Addr()] = true
 	}
+	var reclaimable netip.Addr
+	for _, a := range slices.Backward(b.reserved) {
+		if !used[a] && containsAddress(networks, a) {
+			reclaimable = a
+		}
+		used[a] = true
+	}
 	for _, p := range slices.SortedFunc(slices.Values(networks), netip.Prefix.Compare) {
 		for a := p.Addr().Next().Next(); p.Contains(a.Next()); a = a.Next() {
 			switch {
@@ -203,7 +212,12 @@ func (b *Bridge) nextAddress(networks []netip.Prefix, last netip.Addr) (next net
 			}
 		}
 	}
+	next = cmp.Or(next, reclaimable)
 	return next, next.IsValid()
+}
+
+func containsAddress(networks []netip.Prefix, a netip.Addr) bool {
+	return slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
 // Gateway returns the address at which a container can reach the host.

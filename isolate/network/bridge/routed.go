@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/google/nftables"
 	"github.com/vishvananda/netlink"
@@ -45,26 +46,56 @@ func (b *Bridge) SetCluster(c Cluster) error {
 // LeaseRouted is like Lease, but allocates an address in the cluster network. It returns ErrNoFreeAddress if the node
 // has no block with a free address.
 func (b *Bridge) LeaseRouted(id, link string, ports []Port) (Lease, error) {
+	return b.LeasePreferred(id, link, ports, netip.Addr{})
+}
+
+// LeasePreferred is like LeaseRouted, but allocates the preferred address if it is free and belongs to the node.
+func (b *Bridge) LeasePreferred(id, link string, ports []Port, preferred netip.Addr) (Lease, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if l, ok := b.leases[id]; ok {
 		return l, nil
 	}
-	return b.leaseRouted(id, Lease{Link: link, Ports: ports})
+	return b.leaseRouted(id, Lease{Link: link, Ports: ports}, preferred)
 }
 
-// leaseRouted completes l with an address in the cluster network, and stores it.
-func (b *Bridge) leaseRouted(id string, l Lease) (Lease, error) {
+// SetReserved sets the addresses that are allocated only on request, or else in the given order if no other is free.
+func (b *Bridge) SetReserved(addresses []netip.Addr) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.reserved = addresses
+}
+
+// Holders returns the ID of the container that holds each leased address.
+func (b *Bridge) Holders() map[netip.Addr]string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.holders()
+}
+
+func (b *Bridge) holders() map[netip.Addr]string {
+	ids := make(map[netip.Addr]string, len(b.leases))
+	for id, l := range b.leases {
+		ids[l.Address.Addr()] = id
+	}
+	return ids
+}
+
+// leaseRouted completes l with addr or another address in the cluster network, and stores it.
+func (b *Bridge) leaseRouted(id string, l Lease, addr netip.Addr) (Lease, error) {
 	if err := b.checkPortsFree(l.Ports); err != nil {
 		return Lease{}, err
 	}
-	shared, _ := b.partitionBlocks()
-	addr, ok := b.nextAddress(shared, b.lastRouted)
-	if !ok {
-		return Lease{}, fmt.Errorf("cluster network: %w in the node's blocks %v", ErrNoFreeAddress, b.cluster.Blocks)
+	shared, free := b.partitionBlocks()
+	if !containsAddress(slices.Concat(shared, free), addr) || b.holders()[addr] != "" {
+		var ok bool
+		if addr, ok = b.nextAddress(shared, b.lastRouted); !ok {
+			return Lease{}, fmt.Errorf("cluster network: %w in the node's blocks %v", ErrNoFreeAddress, b.cluster.Blocks)
+		}
+		b.lastRouted = addr
 	}
 	l.Address, l.Gateway = netip.PrefixFrom(addr, 32), b.cluster.Gateway
-	b.leases[id], b.lastRouted = l, addr
+	b.leases[id] = l
 	return l, nil
 }
 

@@ -34,7 +34,7 @@ func (b *Bridge) LeaseWithSubnet(id, link string, ports []Port) (Lease, error) {
 	if len(free) == 0 {
 		return Lease{}, fmt.Errorf("%w: the leader has not assigned this node another address block", ErrNoFreeAddress)
 	}
-	l, err := b.leaseRouted(id, Lease{Link: link, Ports: ports, Subnet: free[0]})
+	l, err := b.leaseRouted(id, Lease{Link: link, Ports: ports, Subnet: free[0]}, netip.Addr{})
 	if err == nil {
 		delete(b.awaitingSubnet, id)
 	}

@@ -28,11 +28,12 @@ type Network struct {
 	canMatchSockets func() bool
 
 	// applyMu serializes changes to the kernel's configuration, so it is held during netlink calls.
-	applyMu sync.Mutex
-	spec    Spec
-	cgroups cgroupIDs   // the cgroup IDs that the last attempt to write the rules used
-	rules   *ruleset    // nil if the table's content is unknown
-	udp     udpBackends // backends that existing UDP flows may be using; nil if unknown
+	applyMu   sync.Mutex
+	spec      Spec
+	cgroups   cgroupIDs   // the cgroup IDs that the last attempt to write the rules used
+	rules     *ruleset    // nil if the table's content is unknown
+	udp       udpBackends // backends that existing UDP flows may be using; nil if unknown
+	redirects redirects   // as of the last deleteRedirectedFlows
 	// configured is true if the node should have its address, routes and rules.
 	configured bool
 	// restricted is the result of restrictedCgroups in the last Apply.
@@ -188,7 +189,7 @@ func (n *Network) apply(status *Status) error {
 	})
 	return errors.Join(
 		n.bridge.SetCluster(bridge.Cluster{Gateway: spec.Address, Blocks: usable, Ranges: spec.ranges()}),
-		n.deleteStaleFlows(local), n.deleteUntranslatedFlows(clashes))
+		n.deleteStaleFlows(local), n.deleteUntranslatedFlows(clashes), n.deleteRedirectedFlows())
 }
 
 // markStale adds ErrStaleRules to err if the node has joined the cluster network.

@@ -36,6 +36,7 @@ func (w *Workload) Spec(t *Task) isolate.Spec {
 	}
 	if s.BuiltIn { // other frameworks must not decide what a cached tag stands for
 		s.ImagePins = imagepin.FromLabels(info.GetLabels())
+		w.applyProjectAddresses(t, &s)
 	}
 	if w.Host.SwitchUser {
 		s.User = t.Launch.GetUser()

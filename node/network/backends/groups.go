@@ -34,7 +34,7 @@ func jobTask(t *mesos.Task, framework *mesos.FrameworkInfo, host Host, groups te
 	path := tenant.PathOfTask(framework, t.GetTaskId().GetValue())
 	group, _ := groups.Find(path)
 	compose := netmap.ParseCompose(path, func(key string) string { return labelOf(t.GetLabels(), key) })
-	if !group.Isolated && !compose.HasNetworks() {
+	if !group.Isolated && !compose.HasNetworks() && !compose.IsDirect() {
 		return nil
 	}
 	e, reachable := endpointOf(t, host)

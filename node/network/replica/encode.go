@@ -76,5 +76,7 @@ var urgentFields = [][]byte{[]byte(`"allow_from":`), []byte(`"allowed":`), []byt
 func (get getter) hasUrgentService(key string) bool {
 	name, _, _ := strings.Cut(strings.TrimPrefix(key, backendKeys), "/")
 	service := get(ServiceKey(name))
-	return slices.ContainsFunc(urgentFields, func(field []byte) bool { return bytes.Contains(service, field) })
+	has := func(field []byte) bool { return bytes.Contains(service, field) }
+	resolvesToBackends := has([]byte(`"direct":`)) && !has([]byte(`"uses_vip":`))
+	return resolvesToBackends || slices.ContainsFunc(urgentFields, has)
 }

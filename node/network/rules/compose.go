@@ -9,9 +9,9 @@ import (
 	"muster/node/netmap"
 )
 
-// separations returns the rules that keep each local Compose container within its networks.
+// separations returns the rules that keep each local Compose container within its networks, and redirect it.
 func (c converter) separations() (out []cluster.Separation) {
-	members := c.composeContainers()
+	members, redirects := c.composeContainers(), map[string][]redirect{}
 	addresses := slices.SortedFunc(maps.Keys(members), netip.Addr.Compare)
 	for _, address := range addresses {
 		if !contains(c.Local().Blocks, address) {
@@ -25,6 +25,14 @@ func (c converter) separations() (out []cluster.Separation) {
 			}
 		}
 		s.Redirects = c.fixedAddresses(own)
+		if _, done := redirects[own.Group]; !done {
+			redirects[own.Group] = c.formerAddresses(own.Group)
+		}
+		for _, r := range redirects[own.Group] {
+			if own.Direct && own.Resolves(r.server) {
+				s.Redirects[r.from] = r.to
+			}
+		}
 		out = append(out, s)
 	}
 	return out
@@ -52,11 +60,11 @@ func (c converter) fixedAddresses(client *netmap.Compose) map[netip.Addr]netip.A
 	return out
 }
 
-// composeContainers returns the known containers that have Compose networks, by address.
+// composeContainers returns the known containers that have Compose networks or direct names, by address.
 func (c converter) composeContainers() map[netip.Addr]*netmap.Compose {
 	members := map[netip.Addr]*netmap.Compose{}
 	add := func(b netmap.Backend, compose *netmap.Compose) {
-		if b.Own && compose.HasNetworks() { // other tasks share their address
+		if b.Own && needsRules(compose) { // other tasks share their address
 			members[b.Address] = compose
 		}
 	}
@@ -76,6 +84,8 @@ func (c converter) composeContainers() map[netip.Addr]*netmap.Compose {
 	return members
 }
 
+func needsRules(c *netmap.Compose) bool { return c.HasNetworks() || c.IsDirect() }
+
 // pendingNetworks returns the Compose networks of a local task whose address is not in the map yet, or else nil.
 func pendingNetworks(m *netmap.Map, t LocalTask) *netmap.Compose {
 	listed := func(b netmap.Backend) bool { return b.Task == t.Backend && b.Address == t.Address }
@@ -90,7 +100,7 @@ func pendingNetworks(m *netmap.Map, t LocalTask) *netmap.Compose {
 			return s.Compose
 		}
 	}
-	if !t.Compose.HasNetworks() {
+	if !needsRules(t.Compose) {
 		return nil
 	}
 	return t.Compose

@@ -14,6 +14,8 @@ type Conditions struct {
 	Routed      []netip.Prefix         // the machine's own routes, excluding those of the cluster network
 	Containers  map[string]string      // the ID of each local task's outermost container, by task ID
 	Tasks       []LocalTask
+
+	history addressHistory
 }
 
 // converter builds a cluster.Spec from a map that contains the local node.

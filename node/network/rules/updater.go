@@ -30,6 +30,7 @@ type Config struct {
 	Kernel Kernel
 	Maps   Maps
 	Log    *slog.Logger
+	Dir    string // holds the file with the former addresses of Compose containers
 	// Containers returns the ID of each local task's outermost container, by task ID.
 	Containers func() map[string]string
 	// Tasks returns the local tasks that have not terminated.
@@ -41,8 +42,9 @@ type Config struct {
 // Updater keeps the kernel's state in line with the network map. Package reconcile repairs changes by other programs.
 type Updater struct {
 	cfg       Config
-	applying  sync.Mutex    // keeps an older Spec from replacing a newer one
-	applied   *netmap.Map   // the map of the last attempt; guarded by applying
+	applying  sync.Mutex  // keeps an older Spec from replacing a newer one
+	applied   *netmap.Map // the map of the last attempt; guarded by applying
+	history   *historyFile
 	protected chan struct{} // signals that Protect has added rules
 
 	// These fields suppress duplicate log messages. Only the goroutine that calls Run accesses them.
@@ -51,7 +53,13 @@ type Updater struct {
 }
 
 // New returns an Updater. It changes nothing on the machine.
-func New(cfg Config) *Updater { return &Updater{cfg: cfg, protected: make(chan struct{}, 1)} }
+func New(cfg Config) *Updater {
+	u := &Updater{cfg: cfg, protected: make(chan struct{}, 1), history: newHistoryFile(cfg.Dir)}
+	if err := u.history.load(); err != nil {
+		cfg.Log.Warn("ignoring the saved addresses of Compose containers", "err", err)
+	}
+	return u
+}
 
 // Status returns the state of the node's address, routes and rules.
 func (u *Updater) Status() cluster.Status { return u.cfg.Kernel.Status() }
@@ -59,6 +67,9 @@ func (u *Updater) Status() cluster.Status { return u.cfg.Kernel.Status() }
 // Run applies each version of the network map to the kernel, and retries after failures, until ctx is done. The routes
 // and rules stay in place after Run returns.
 func (u *Updater) Run(ctx context.Context) {
+	var saving sync.WaitGroup // a slow disk must not delay the rules
+	defer saving.Wait()
+	saving.Go(func() { u.history.saveLoop(ctx, u.cfg.Log) })
 	retry := backoff.Backoff{Min: time.Second, Max: time.Minute}
 	for ctx.Err() == nil {
 		_, mapChanged := u.cfg.Maps.Map()
@@ -105,6 +116,7 @@ func (u *Updater) apply() (provisional bool, _ error) {
 	unreachable, _ := u.cfg.Unreachable()
 	needs, _ := u.cfg.Kernel.Requirements()
 	c := Conditions{Unreachable: unreachable, Routed: needs.Local, Containers: u.cfg.Containers(), Tasks: u.cfg.Tasks()}
+	c.history = u.history.observe(m, c.Tasks)
 	spec := Convert(m, c)
 	pending := slices.ContainsFunc(c.Tasks, func(t LocalTask) bool { return IsPending(m, t) })
 	return pending || lacksContainers(spec), u.cfg.Kernel.Apply(spec)

@@ -42,7 +42,7 @@ func (s *service) takeContainerOptions() {
 	takeIf(&c.Cgroup, "private")
 	takeIf(&c.Isolation, "default")
 	takeIf(&c.VolumeDriver, "local")
-	takeIf(&c.Deploy.EndpointMode, "vip")
+	s.takeEndpointMode()
 	s.takeUlimits()
 	s.takePidsLimit()
 	s.takeCPUSet()

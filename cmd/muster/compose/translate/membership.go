@@ -10,7 +10,9 @@ import (
 )
 
 // NetworkLabels lists the labels that configure a unit's networks. Nodes apply a change to running services.
-var NetworkLabels = []string{composelabel.Networks, composelabel.Internal, composelabel.DNS, composelabel.Addresses}
+var NetworkLabels = []string{
+	composelabel.Networks, composelabel.Internal, composelabel.DNS, composelabel.Addresses, composelabel.EndpointMode,
+}
 
 // networkName returns the name that Docker gives a network. Projects share the networks that have the same name.
 func (t *translator) networkName(key string) string {

@@ -10,6 +10,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"muster/node/frameworks/app"
+	"muster/offers/composelabel"
 )
 
 // bridgeNetwork is the name of the network in which each container has its own cluster address.
@@ -20,6 +21,9 @@ func (t *translator) collectAliases() {
 	for _, s := range t.services {
 		c := s.config
 		s.addAlias(s.key, s.Name)
+		if c.ContainerName != "" && t.Edition >= Edition2 && s.Kind == Service {
+			s.labels[composelabel.ContainerName] = strings.ToLower(c.ContainerName)
+		}
 		s.addAlias(s.key+".container_name", take(&c.ContainerName))
 		s.addAlias(s.key+".hostname", c.Hostname)
 		s.networks = sortedKeys(c.Networks)
@@ -107,8 +111,22 @@ func (s *service) takeNetwork() {
 	s.parameter("dns-option", take(&c.DNSOpts)...)
 }
 
+// takeEndpointMode selects whether the service's names resolve to its containers or to its virtual IP.
+func (s *service) takeEndpointMode() {
+	mode := &s.config.Deploy.EndpointMode
+	if s.Edition >= Edition2 {
+		// Only a virtual IP prefers the client's site, and leads existing clients to added replicas.
+		prefersVIP := *mode == "" && (s.global || s.extra["autoscale"] != nil)
+		if s.Kind == Service && (*mode == "vip" || prefersVIP) {
+			s.labels[composelabel.EndpointMode] = "vip"
+		}
+		takeIf(mode, "dnsrr")
+	}
+	takeIf(mode, "vip")
+}
+
 // addOwnNames makes the service's names resolve to the container itself, as in Docker. Servers often listen on their
-// own name, which is impossible with a virtual IP.
+// own name, which is impossible with a virtual IP. A node that resolves names to containers omits these entries.
 func (s *service) addOwnNames() {
 	names := slices.Concat([]string{s.segment()}, s.aliases)
 	if slices.Contains(names, strings.ToLower(s.Name)) {

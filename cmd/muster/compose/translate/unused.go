@@ -33,7 +33,7 @@ var harmless = map[string]string{
 	"services.cpu_shares":                   useLimits,
 	"services.cpuset":                       "it applies from the service's next update on upgraded nodes",
 	"services.credential_spec":              windowsOnly,
-	"services.deploy.endpoint_mode":         "a service's name resolves to its virtual IP",
+	"services.deploy.endpoint_mode":         "use vip, or dnsrr in edition 2",
 	"services.deploy.resources.limits.pids": "the node setting pids_limit applies to all containers",
 	"services.deploy.restart_policy":        "the delay between restarts grows with each failure",
 	"services.deploy.rollback_config":       "a rollback follows update_config",

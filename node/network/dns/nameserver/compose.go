@@ -29,9 +29,17 @@ func (h *handler) answerCompose(w dns.ResponseWriter, q *dns.Msg, x *mapIndex) *
 		return failure(q, dns.RcodeServerFailure)
 	}
 	zone, supported := x.zoneOf(name), checkQuery(q) == dns.RcodeSuccess
+	if dns.IsSubDomain(projectZone, name) {
+		return h.answerProjectName(q, x, c)
+	}
+	if pointer := x.containerName(c, reversedAddress(name)); pointer != "" && supported && zone != "" {
+		return record.Entry{Exists: true, Pointer: pointer}.Answer(q, zone)
+	}
 	// Resolvers try the project's domain first. An answer there keeps them from trying the machine's search domains.
 	if short, ok := strings.CutSuffix(name, "."+netmap.ServiceName(c.Compose.Group)+"."); ok && supported {
-		addresses, inProject := x.resolveCompose(c, short)
+		viaVIPs := *c
+		viaVIPs.Compose.Direct = false
+		addresses, inProject := x.resolveCompose(&viaVIPs, short)
 		if inProject || len(addresses) > 0 && len(x.addresses(name)) == 0 {
 			return record.Entry{Exists: len(addresses) > 0, Addresses: addresses}.Answer(q, zone)
 		}
@@ -40,7 +48,7 @@ func (h *handler) answerCompose(w dns.ResponseWriter, q *dns.Msg, x *mapIndex) *
 		return nil
 	}
 	if supported && (kind == dns.TypeA || kind == dns.TypeAAAA) {
-		if addresses, _ := x.resolveCompose(c, strings.TrimSuffix(name, ".")); len(addresses) > 0 {
+		if addresses, _ := h.awaitContainers(x, c, strings.TrimSuffix(name, ".")); len(addresses) > 0 {
 			return record.Entry{Exists: true, Addresses: addresses}.Answer(q, name)
 		}
 	}
@@ -55,15 +63,21 @@ func (h *handler) answerCompose(w dns.ResponseWriter, q *dns.Msg, x *mapIndex) *
 
 // composeNames holds the services of all Compose projects by their names, without a domain.
 type composeNames struct {
-	services   map[string][]*netmap.Service // by name and alias
-	containers map[string][]*netmap.Service // by PROJECT-SERVICE
+	services   map[string][]*netmap.Service   // by name and alias
+	containers map[string][]*netmap.Service   // by PROJECT-SERVICE
+	byAddress  map[netip.Addr]*netmap.Service // by the address of each container
 }
 
 func (x *mapIndex) buildComposeNames() composeNames {
-	names := composeNames{map[string][]*netmap.Service{}, map[string][]*netmap.Service{}}
+	names := composeNames{map[string][]*netmap.Service{}, map[string][]*netmap.Service{}, map[netip.Addr]*netmap.Service{}}
 	for _, s := range x.Services {
 		if s.Compose == nil {
 			continue
+		}
+		for _, b := range s.Backends {
+			if b.Own && s.Compose.Direct {
+				names.byAddress[b.Address] = s
+			}
 		}
 		own := append([]string{path.Base(s.ID)}, s.Aliases...)
 		for _, name := range own {
@@ -87,6 +101,7 @@ func (x *mapIndex) buildComposeNames() composeNames {
 // networks. inProject reports whether that project has the name, even if the container cannot see it.
 func (x *mapIndex) resolveCompose(c *Container, name string) (addresses []netip.Addr, inProject bool) {
 	var own, foreign []netip.Addr
+	stopped := false // another project must not take over the name while a service has no containers
 	collect := func(host, network string) {
 		for s, found := range x.composeHosts(c, host) {
 			shared := c.Compose.SharedNetworks(s.Compose)
@@ -94,10 +109,9 @@ func (x *mapIndex) resolveCompose(c *Container, name string) (addresses []netip.
 			case network != "" && !slices.Contains(shared, network):
 			case s.Compose.Group == c.Compose.Group:
 				if inProject = true; !c.Compose.SeparatedFrom(s.Compose) {
-					own = append(own, found...)
+					own, stopped = append(own, found...), c.Compose.Direct && len(found) == 0
 				}
-			// Any deployer can join any network, and must not redirect another project's connections that way.
-			case len(shared) > 0 && !s.Compose.Tenant && !strings.Contains(host, "."):
+			case c.Compose.Resolves(s.Compose) && !strings.Contains(host, "."):
 				foreign = append(foreign, found...)
 			}
 		}
@@ -108,7 +122,7 @@ func (x *mapIndex) resolveCompose(c *Container, name string) (addresses []netip.
 			collect(host, network)
 		}
 	}
-	if len(own) == 0 {
+	if len(own) == 0 && !stopped {
 		own = foreign
 	}
 	return record.Distinct(own), inProject
@@ -124,7 +138,7 @@ func (x *mapIndex) composeHosts(c *Container, name string) map[*netmap.Service][
 		}
 	}
 	for _, s := range names.services[name] {
-		hosts[s] = []netip.Addr{s.VIP}
+		hosts[s] = x.serviceAddresses(c, s)
 	}
 	return hosts
 }
@@ -136,7 +150,7 @@ func (x *mapIndex) containerAddresses(c *Container, s *netmap.Service, number in
 	case s.ID == c.Service && (only || index == c.Instance):
 		return []netip.Addr{c.Address} // a server can listen on its own name
 	case only:
-		return []netip.Addr{s.VIP} // proxies resolve a name once, and a restarted instance gets another address
+		return x.serviceAddresses(c, s)
 	}
 	return x.addresses(index + "." + s.Name)
 }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/miekg/dns"
 
@@ -33,6 +34,7 @@ type Container struct {
 	Service   string         `json:"service,omitempty"`  // the ID; empty for a job
 	Instance  string         `json:"instance,omitempty"` // the index
 	Compose   netmap.Compose `json:"compose"`
+	Started   time.Time      `json:"started,omitzero"`
 }
 
 // Register records a container before its command starts. The network map would list it too late for its first query.

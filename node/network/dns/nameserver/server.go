@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"path"
 	"slices"
 	"sync"
 	"time"
@@ -123,6 +124,16 @@ func (s *Server) ClusterDomain() string {
 		return ""
 	}
 	return netmap.ServiceDomain
+}
+
+// IsServiceRemoved reports whether the network map shows that a service does not exist. s may be nil.
+func (s *Server) IsServiceRemoved(id string) bool {
+	if s == nil {
+		return false
+	}
+	x := s.handler.indexOf(s.handler.currentSources())
+	return x != nil && x.Local() != nil && x.Services[netmap.ServiceName(id)] == nil &&
+		(x.Scope == nil || slices.Contains(x.Scope.Domains, netmap.ServiceName(path.Dir(id))))
 }
 
 // LocalHost returns this node's host name and machine address. The address is invalid if other nodes do not resolve the

@@ -1,0 +1,30 @@
+package workload
+
+import (
+	"muster/isolate"
+	"muster/offers/composelabel"
+	"muster/offers/tenant"
+)
+
+const instanceLabel = "MUSTER_INSTANCE"
+
+// applyProjectAddresses sets the fields of s that give a Compose container its address and its project's names. t must
+// belong to a built-in scheduler, because other frameworks could claim the address of any service.
+func (w *Workload) applyProjectAddresses(t *Task, s *isolate.Spec) {
+	labels := t.Info().GetLabels().GetLabels()
+	s.ProjectNames = composelabel.OfTask(labels).ContainerAddresses
+	if !s.ProjectNames || t.Framework.Info.GetName() != "marathon" {
+		return
+	}
+	s.Replica = &isolate.Replica{Service: tenant.PathOfTask(t.Framework.Info, t.Key.Task)}
+	for _, l := range labels {
+		if l.GetKey() == instanceLabel {
+			s.Replica.Index = l.GetValue()
+		}
+	}
+	for _, other := range w.Tasks {
+		if other.Phase != Terminated && other.Info().GetName() == t.Info().GetName() {
+			s.Replica.Running = append(s.Replica.Running, other.ContainerID())
+		}
+	}
+}
