@@ -20,6 +20,9 @@ import (
 // ID identifies a container. It is never reused for another task, and is also used as a file name.
 type ID string
 
+// JoinedNetworkPrefix and Spec.NetworkOf form the name of the network that such a container reports.
+const JoinedNetworkPrefix = "container:"
+
 // Spec holds everything that a driver needs to run one container.
 type Spec struct {
 	ID      ID
@@ -75,6 +78,8 @@ type Spec struct {
 	Restart bool
 	// Boot identifies the current boot of the machine. The driver only stores it, for Status.
 	Boot string
+	// NetworkOf, if set, is the container whose network and host name this one gets, instead of those in Container.
+	NetworkOf ID
 	// WritableLayer, if set, is the ID of a layer that keeps the writes to the root image, both across Restart and for
 	// the next container with this ID. See package writable.
 	WritableLayer string

@@ -4,4 +4,5 @@ package release
 const (
 	Format2 = "d138ef12"
 	Format3 = "44a71f83"
+	Format4 = "c3882d6d"
 )

@@ -68,10 +68,11 @@ func (d dns) withGroup(group []string, clusterDomain string) dns {
 // withProject replaces the cluster's search domains of a Compose container by projectDomain. The name server could
 // otherwise not distinguish db, which stands for containers, from db.shop.muster, which stands for a virtual IP.
 func (d dns) withProject(group []string, clusterDomain, projectDomain string) dns {
-	if len(group) != 1 || projectDomain == "" { // a project is a top-level group
+	if len(group) == 0 || projectDomain == "" {
 		return d
 	}
-	replaced := func(name string) bool { return name == clusterDomain || name == group[0]+"."+clusterDomain }
+	own := dns{}.withGroup(group, clusterDomain).Search // a parent group's db must not stand in for a stopped one
+	replaced := func(name string) bool { return slices.Contains(own, name) }
 	d.Search = append([]string{projectDomain}, slices.DeleteFunc(slices.Clone(d.Search), replaced)...)
 	return d
 }

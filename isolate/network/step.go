@@ -127,6 +127,9 @@ func (s *Step) Name() string { return "network" }
 
 // Prepare creates the network that spec requests.
 func (s *Step) Prepare(ctx context.Context, spec *isolate.Spec) error {
+	if spec.NetworkOf != "" {
+		return s.joinContainer(spec)
+	}
 	if !isolate.NeedsNetworkNamespace(spec.Container) || spec.Debug {
 		if err := rejectPortMappings(spec.Container); err != nil {
 			return fmt.Errorf("%w: %w", isolate.ErrStart, err)

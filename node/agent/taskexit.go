@@ -40,6 +40,7 @@ func (a *Agent) finishTask(t *workload.Task, v verdict.Verdict) {
 		a.containers.KillNested(t.ContainerPath())
 	}
 	a.abandonExecutor(t.Executor)
+	a.killInReplacedNetworks(t)
 	a.admitWaiting()
 }
 

@@ -171,9 +171,16 @@ func (a *Agent) removeWaiting(t *workload.Task) {
 // start starts a task's container in a background job. If the container already exists, start reattaches to it.
 func (a *Agent) start(t *workload.Task) {
 	t.SetPhase(workload.Starting)
+	container := a.work.Spec(t)
+	if name, owner := a.work.NetworkOwner(t); owner != nil {
+		container.NetworkOf = owner.ContainerID()
+	} else if name != "" {
+		a.awaitNetworkOwner(t, time.Now().Add(networkOwnerTimeout))
+		return
+	}
 	prepare := a.prepare(t.User(), a.volumesToChown(t), t)
 	policy, view := a.egressOf(t), a.work.View(t)
-	t.Cancel = a.supervisor.Start(t.Framework.ID, a.work.Spec(t), func(spec *isolate.Spec) error {
+	t.Cancel = a.supervisor.Start(t.Framework.ID, container, func(spec *isolate.Spec) error {
 		spec.Egress, spec.Boot = policy(), a.boot
 		a.protectBeforeStart(spec, view)
 		if err := prepare(spec); err != nil || spec.Parent == "" {
@@ -302,6 +309,7 @@ func (a *Agent) attached(t *workload.Task, s isolate.Status, measured bool) {
 	a.startCompletionTimer(t)
 	a.beginChecks(t, resumed && !restarted)
 	a.reportRestarts(t)
+	a.killInReplacedNetworks(t)
 }
 
 // startCompletionTimer kills a task when it has run for max_completion_time.

@@ -21,7 +21,7 @@ const MaxNetworks = 64
 // Compose describes the place of a service or job in the networks of its Compose project.
 type Compose struct {
 	Group   string `json:"group"`   // identifies the project; unlike the labels, a deployer cannot forge it
-	Project string `json:"project"` // as in the Compose file
+	Project string `json:"project"` // as in the Compose file, after any parent group: team-a/blog
 	Service string `json:"service"` // as in the Compose file
 
 	// Networks is empty if the project has only its default network, or an earlier release has deployed the service.
@@ -48,12 +48,12 @@ func ParseCompose(path string, label func(key string) string) *Compose {
 		}
 		return ""
 	}
-	group, name, inGroup := strings.Cut(strings.TrimPrefix(path, "/"), "/")
+	group, project := path[:max(strings.LastIndexByte(path, '/'), 0)], value(composelabel.Project)
 	// A subgroup can have its own deployer, who must not become a part of the project.
-	if !inGroup || strings.Contains(name, "/") || value(composelabel.Project) == "" {
+	if project == "" || strings.Count(group, "/") != strings.Count(project, "/")+1 {
 		return nil
 	}
-	c := &Compose{Group: "/" + group, Project: value(composelabel.Project), Service: value(composelabel.Service)}
+	c := &Compose{Group: group, Project: project, Service: value(composelabel.Service)}
 	c.Direct, c.UsesVIP = value(composelabel.Edition) == "2", value(composelabel.EndpointMode) == "vip"
 	c.ContainerName = value(composelabel.ContainerName)
 	if names := value(composelabel.Networks); names != "" {

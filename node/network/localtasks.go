@@ -15,6 +15,7 @@ import (
 	"muster/node/netmap"
 	"muster/node/network/dns/nameserver"
 	"muster/node/network/rules"
+	"muster/offers/composelabel"
 	"muster/offers/mesos"
 	"muster/offers/tenant"
 )
@@ -114,6 +115,9 @@ func (f *Feature) localTask(t *state.Task) (rules.LocalTask, bool) {
 		Job: t.Framework.GetName() != "marathon",
 	}
 	if local.Path == "" || t.ContainerID == "" || t.Task.GetState().Terminal() {
+		return local, false
+	}
+	if t.Executor == nil && taskLabel(t, composelabel.NetworkOf) != "" { // the rules of the network's owner apply
 		return local, false
 	}
 	if t.Executor != nil && !local.Job {

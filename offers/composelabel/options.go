@@ -17,6 +17,9 @@ const (
 	StopTimeout = "muster.compose.stop-timeout"
 	Retries     = "muster.compose.retries"
 
+	NetworkOf     = "muster.compose.network-of"     // the last segment of a service's ID
+	NetworkShared = "muster.compose.network-shared" // "true" if other services may name this one in NetworkOf
+
 	Networks  = "muster.compose.networks"  // comma-separated names, as Docker would create them
 	Internal  = "muster.compose.internal"  // "true" if all of those networks are internal
 	DNS       = "muster.compose.dns"       // comma-separated addresses of name servers
@@ -41,6 +44,9 @@ type Options struct {
 	ExcuseNeverHealthy bool // a health check that has never passed does not block updates
 	Substituted        bool // it runs another command for now, and needs its layers again afterwards
 
+	NetworkOf     string // the service of the same group whose network it joins, instead of having its own
+	NetworkShared bool   // other services of its group may join its network
+
 	// These apply to a service that is scaled to zero.
 	ResumeContainers   bool           // its next start continues with the same images and files
 	RecreateContainers bool           // its next start uses the tags that were pulled since
@@ -59,6 +65,7 @@ func Parse(labels map[string]string) Options {
 		ResumeContainers: labels[Suspended] != "" && stopped == "", RecreateContainers: stopped != "",
 		DeleteLayers: stopped == "true",
 	}
+	o.NetworkOf, o.NetworkShared = labels[NetworkOf], labels[NetworkShared] == "true"
 	if seconds, valid := parseNumber(labels[StopTimeout]); valid {
 		o.GracePeriod = new(time.Duration(seconds) * time.Second)
 	}

@@ -3,6 +3,7 @@ package compose
 import (
 	"cmp"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -49,7 +50,7 @@ func (d *deployed) containers() (all []container) {
 	add := func(labels map[string]string, list []container) {
 		for _, c := range list {
 			c.Project, c.Service = labels[translate.ProjectLabel], labels[translate.ServiceLabel]
-			c.Name = c.Project + "-" + c.Service + "-" + cmp.Or(labels[oneOffLabel], fmt.Sprint(c.number))
+			c.Name = path.Base(c.Project) + "-" + c.Service + "-" + cmp.Or(labels[oneOffLabel], fmt.Sprint(c.number))
 			c.Names, c.Status = c.Name, c.describe()
 			all = append(all, c)
 		}

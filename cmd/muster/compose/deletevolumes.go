@@ -23,10 +23,10 @@ import (
 
 // deletion returns the project's name and the volumes for `down --volumes`. It reads the files only once, because one
 // may be standard input. Like Docker Compose, it reads no file if only the project's name is given.
-func (p *projectFiles) deletion(c *cobra.Command, all bool) (string, *storage.Deletion, error) {
+func (p *projectFiles) deletion(c *cobra.Command, nodes *client.Client, all bool) (string, *storage.Deletion, error) {
 	d := &storage.Deletion{All: all, NoFile: p.name != "" && len(p.files) == 0}
 	if d.NoFile {
-		name, err := p.projectName(c)
+		name, err := p.projectName(c, nodes)
 		return name, d, err
 	}
 	defer captureWarnings()() // they concern only deployments
@@ -49,7 +49,8 @@ func (p *projectFiles) deletion(c *cobra.Command, all bool) (string, *storage.De
 			d.Named = append(d.Named, translate.NamedQuery(project.Name, v))
 		}
 	}
-	return project.Name, d, nil
+	name, err := p.qualify(c.Context(), nodes, project.Name)
+	return name, d, err
 }
 
 // downResult is the output of `muster compose down`.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
+	"muster/offers/tenant"
 )
 
 const (
@@ -46,7 +48,10 @@ func fetchDeployed(ctx context.Context, nodes *client.Client, project string) (*
 		return nil, err
 	}
 	d := &deployed{siblings: &deployed{}}
-	for _, a := range list.Apps { // the filter matches anywhere in an ID, so the label decides
+	for _, a := range list.Apps {
+		if path.Dir(a.ID) != group { // the filter matches anywhere in an ID
+			continue
+		}
 		if a.Labels[translate.ProjectLabel] == project {
 			d.services = append(d.services, a)
 		} else {
@@ -57,7 +62,7 @@ func fetchDeployed(ctx context.Context, nodes *client.Client, project string) (*
 		}
 	}
 	for _, j := range allJobs {
-		if !strings.HasPrefix(j.ID, group[1:]+".") {
+		if path.Dir(tenant.PathOfJob(j.ID)) != tenant.PathOfJob(group[1:]) {
 			continue
 		}
 		if j.Labels[translate.ProjectLabel] != project {
@@ -177,7 +182,7 @@ func convert(from, to any) error {
 
 // selectDeployed returns the deployed services and jobs with the given Compose names, or all if there are no names.
 func selectDeployed(c *cobra.Command, nodes *client.Client, files *projectFiles, names []string) (*deployed, error) {
-	project, err := files.projectName(c)
+	project, err := files.projectName(c, nodes)
 	if err != nil {
 		return nil, err
 	}

@@ -38,18 +38,18 @@ func downCommand(files *projectFiles) *cobra.Command {
 			return downServices(c, nodes, files, args, timeout)
 		}
 		if !volumes && !allVolumes {
-			project, err := files.projectName(c)
+			project, err := files.projectName(c, nodes)
 			if err != nil {
 				return err
 			}
-			return down(c, nodes, project, nil, timeout)
+			return files.down(c, nodes, project, nil, timeout)
 		}
-		project, deletion, err := files.deletion(c, allVolumes)
+		project, deletion, err := files.deletion(c, nodes, allVolumes)
 		if err != nil {
 			return err
 		}
-		scope := func(v apitypes.Volume) bool { return volume.BelongsToGroup(v, translate.Group(project)) }
-		return volume.Delete(c, nodes, scope, func() error { return down(c, nodes, project, deletion, timeout) })
+		scope := func(v apitypes.Volume) bool { return ownsVolume(project, v) }
+		return volume.Delete(c, nodes, scope, func() error { return files.down(c, nodes, project, deletion, timeout) })
 	}
 	c := service.Command("down [SERVICE…]", "Stop and remove a project, or some of its services",
 		cobra.ArbitraryArgs, run)
@@ -96,12 +96,17 @@ func takeDown(c *cobra.Command, nodes *client.Client, d *deployed, timeout stopT
 	return remove(c, nodes, d, true)
 }
 
-func down(c *cobra.Command, nodes *client.Client, project string, deletion *storage.Deletion, t stopTimeout) error {
+func (p *projectFiles) down(
+	c *cobra.Command, nodes *client.Client, project string, deletion *storage.Deletion, t stopTimeout,
+) error {
 	d, err := fetchDeployed(c.Context(), nodes, project)
 	if err != nil {
 		return err
 	}
 	if len(d.summary()) == 0 {
+		if err := p.checkMissing(project); err != nil && len(d.withOneOffs().summary()) == 0 {
+			return err
+		}
 		output.Notef(c, "the project %s is not deployed", project)
 		if len(d.siblings.summary()) > 0 { // any unrecorded volumes belong to the other project
 			deletion = nil

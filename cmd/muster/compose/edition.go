@@ -19,7 +19,7 @@ func (u *update) checkEdition() error {
 		return err
 	}
 	if format < gate.V5 {
-		return errors.New("x-muster.edition: a voter or standby runs a release without edition 2: upgrade it, or set 1")
+		return errors.New("x-muster.edition: a voter or standby runs a release without edition 2: upgrade it first")
 	}
 	u.warnOnce("x-muster.edition: nodes of an earlier release do not run projects of edition 2: upgrade them")
 	return nil

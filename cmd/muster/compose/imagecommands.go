@@ -23,7 +23,7 @@ type imageFlags struct{ quiet, dependencies bool }
 func (f imageFlags) prepare(
 	c *cobra.Command, nodes *client.Client, files *projectFiles, names []string,
 ) (*update, error) {
-	in, err := files.load(c, names)
+	in, err := files.loadForCluster(c, nodes, names)
 	if err != nil {
 		return nil, err
 	}

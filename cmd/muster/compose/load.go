@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -21,6 +22,7 @@ import (
 
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/secret"
+	"muster/node/client"
 	"muster/node/frameworks/document"
 	"muster/node/secrets/catalog"
 )
@@ -35,20 +37,22 @@ func (p *projectFiles) addFlags(c *cobra.Command) {
 	f := c.PersistentFlags()
 	f.StringArrayVarP(&p.files, "file", "f", nil,
 		"Compose file; repeat to merge several (default $COMPOSE_FILE, or compose.yaml with its override file)")
-	f.StringVarP(&p.name, "project-name", "p", "", "project name (default: the file's key name, or its directory's name)")
+	f.StringVarP(&p.name, "project-name", "p", "",
+		"project `name`, or GROUP/NAME (default: the file's key name, or its directory's name)")
 	f.StringVar(&p.dir, "project-directory", "", "directory for relative paths (default: that of the first file)")
 	f.StringArrayVar(&p.envFiles, "env-file", nil, "file with variables for the Compose file (default: .env)")
 	f.StringArrayVar(&p.profiles, "profile", nil, "also run the services of this profile (default $COMPOSE_PROFILES)")
 }
 
 func (p *projectFiles) options(more ...composecli.ProjectOptionsFn) (*composecli.ProjectOptions, error) {
+	_, name := p.splitName()
 	return composecli.NewProjectOptions(p.files, append([]composecli.ProjectOptionsFn{
 		composecli.WithWorkingDirectory(p.dir), composecli.WithOsEnv,
 		// The .env of the current directory may set COMPOSE_FILE, which in turn selects the project's own .env.
 		composecli.WithEnvFiles(p.envFiles...), composecli.WithDotEnv,
 		composecli.WithConfigFileEnv, composecli.WithDefaultConfigPath,
 		composecli.WithEnvFiles(p.envFiles...), composecli.WithDotEnv,
-		composecli.WithDefaultProfiles(p.profiles...), composecli.WithName(p.name),
+		composecli.WithDefaultProfiles(p.profiles...), composecli.WithName(name),
 		composecli.WithLoadOptions(limitPortRanges),
 	}, more...)...)
 }
@@ -56,6 +60,7 @@ func (p *projectFiles) options(more ...composecli.ProjectOptionsFn) (*composecli
 // load reads the project, and returns it as input for the translation. It activates the profiles of the given services.
 func (p *projectFiles) load(c *cobra.Command, services []string) (translate.Input, error) {
 	in := translate.Input{Edition: translate.Edition2, Read: readLocal, Stat: statLocal, IsFile: isRegularFile}
+	in.Parent, _ = p.splitName()
 	warnings := captureWarnings()
 	project, err := p.loadProject(c.Context(), composecli.WithoutEnvironmentResolution)
 	if loaded := project; err == nil {
@@ -74,6 +79,17 @@ func (p *projectFiles) load(c *cobra.Command, services []string) (translate.Inpu
 	for _, text := range warnings() {
 		warnf(c, "%s", text)
 	}
+	return in, err
+}
+
+// loadForCluster is like load, but also finds the project's parent group.
+func (p *projectFiles) loadForCluster(c *cobra.Command, nodes *client.Client, names []string) (translate.Input, error) {
+	in, err := p.load(c, names)
+	if err != nil {
+		return in, err
+	}
+	project, err := p.qualify(c.Context(), nodes, in.Project.Name)
+	in.Parent = path.Dir("/" + project)
 	return in, err
 }
 
@@ -189,18 +205,20 @@ func (p *projectFiles) relativeBinds(ctx context.Context, project *types.Project
 	return relative, nil
 }
 
-// projectName returns the name of the selected project. It needs no file if the name is given.
-func (p *projectFiles) projectName(c *cobra.Command) (string, error) {
-	if p.name != "" {
-		_, err := composecli.NewProjectOptions(nil, composecli.WithName(p.name))
-		return p.name, err
+// projectName returns the qualified name of the selected project. It needs no file if the name is given.
+func (p *projectFiles) projectName(c *cobra.Command, nodes *client.Client) (string, error) {
+	if _, name := p.splitName(); name != "" {
+		if _, err := composecli.NewProjectOptions(nil, composecli.WithName(name)); err != nil {
+			return "", err
+		}
+		return p.qualify(c.Context(), nodes, name)
 	}
 	defer captureWarnings()() // they concern only deployments
 	project, err := p.loadProject(c.Context(), composecli.WithoutEnvironmentResolution)
 	if err != nil {
 		return "", fmt.Errorf("%w\nTo select a project without its files, use --project-name", err)
 	}
-	return project.Name, nil
+	return p.qualify(c.Context(), nodes, project.Name)
 }
 
 // readLocal reads a file or directory tree. Only a missing top-level path counts as fs.ErrNotExist.

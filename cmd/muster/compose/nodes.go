@@ -173,7 +173,7 @@ func (u *update) hostFor(units []*translate.Unit) (string, error) {
 	}
 	switch {
 	case len(hosts) > 1:
-		return "", fmt.Errorf("%s share a volume, but already have data on different nodes: %s",
+		return "", fmt.Errorf("%s share a volume or a network, but already have data on different nodes: %s",
 			who, strings.Join(hosts, ", "))
 	case len(hosts) == 1:
 		excluded := func(t target) bool { return t.properties.Host == hosts[0] && !matches(t.properties) }
@@ -194,7 +194,7 @@ func (u *update) hostFor(units []*translate.Unit) (string, error) {
 	}
 	var best *target
 	for i, t := range u.targets {
-		if matches(t.properties) && u.hasUndeletedVolume(t, units) {
+		if matches(t.properties) && (u.hasUndeletedVolume(t, units) || u.hostsSharedNetwork(t.properties.Host, units)) {
 			return t.properties.Host, nil
 		}
 		if matches(t.properties) && (best == nil || isBetter(t, *best)) {

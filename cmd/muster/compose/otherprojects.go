@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -56,7 +57,7 @@ func (o *otherProject) findAny(p *translate.Project) *storage.Volume {
 			switch source.Kind {
 			case storage.Named:
 				return slices.Contains(other.Sources, source) ||
-					len(other.Sources) == 0 && other.Dir() == strings.TrimPrefix(source.Name, o.name+"_")
+					len(other.Sources) == 0 && other.Dir() == strings.TrimPrefix(source.Name, path.Base(o.name)+"_")
 			case storage.Bind:
 				return contains(other.LocalPath, v.LocalPath) || contains(v.LocalPath, other.LocalPath) ||
 					renamed && other.Dir() == v.Dir()
@@ -74,7 +75,8 @@ func contains(dir, path string) bool {
 	return err == nil && filepath.IsLocal(relative)
 }
 
-// fetchOtherProjects returns the projects that the user may read, by name.
+// fetchOtherProjects returns the projects with the same parent group that the user may read, by name. Each parent
+// has its own volume names, like a Docker host.
 func (u *update) fetchOtherProjects() (map[string]*otherProject, error) {
 	ctx, others := u.cmd.Context(), map[string]*otherProject{}
 	project := func(name string) *otherProject {
@@ -87,6 +89,9 @@ func (u *update) fetchOtherProjects() (map[string]*otherProject, error) {
 	}
 	owners := map[string]string{} // by group, for the entries of a record that name no project
 	for _, a := range list.Apps {
+		if path.Dir(path.Dir(a.ID)) != path.Dir(u.project.Group) {
+			continue
+		}
 		p := project(a.Labels[translate.ProjectLabel])
 		p.services, owners[translate.Group(p.name)] = append(p.services, a), p.name
 	}
@@ -97,7 +102,7 @@ func (u *update) fetchOtherProjects() (map[string]*otherProject, error) {
 	}
 	for _, item := range configs.Items {
 		group, isRecord := strings.CutSuffix(item.Name, recordSuffix)
-		if !isRecord || strings.Count(group, "/") != 1 {
+		if !isRecord || path.Dir(group) != path.Dir(u.project.Group) {
 			continue
 		}
 		stored, err := fetchRecord(ctx, u.nodes, item.Name)

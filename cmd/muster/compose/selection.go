@@ -24,13 +24,13 @@ type selection struct {
 
 // newSelection selects the named services, or else those of the file's active profiles.
 func newSelection(c *cobra.Command, nodes *client.Client, files *projectFiles, names []string) (*selection, error) {
-	s := &selection{cmd: c, nodes: nodes, project: files.name, names: slices.Clone(names)}
+	s := &selection{cmd: c, nodes: nodes, names: slices.Clone(names)}
 	var err error
 	defer captureWarnings()() // they concern only deployments
 	if files.name != "" && len(files.files) == 0 {
-		_, err = files.projectName(c)
+		s.project, err = files.projectName(c, nodes)
 	} else if s.file, err = files.loadProject(c.Context(), composecli.WithoutEnvironmentResolution); err == nil {
-		s.project = s.file.Name
+		s.project, err = files.qualify(c.Context(), nodes, s.file.Name)
 	}
 	if err == nil {
 		err = s.refresh()

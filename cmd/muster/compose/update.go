@@ -70,7 +70,7 @@ func (f *updateFlags) add(c *cobra.Command) {
 func prepareUpdate(
 	c *cobra.Command, nodes *client.Client, files *projectFiles, selected []string, flags updateFlags,
 ) (*update, error) {
-	in, err := files.load(c, selected)
+	in, err := files.loadForCluster(c, nodes, selected)
 	if err != nil {
 		return nil, err
 	}
@@ -81,10 +81,11 @@ func prepareUpdate(
 		cmd: c, nodes: nodes, updateFlags: flags, selected: selected,
 		versions: map[string]int{}, built: map[string]string{},
 	}
-	if u.current, err = fetchDeployed(c.Context(), nodes, in.Project.Name); err != nil {
+	project := translate.QualifiedName(in.Parent, in.Project.Name)
+	if u.current, err = fetchDeployed(c.Context(), nodes, project); err != nil {
 		return nil, err
 	}
-	if u.inventory, err = fetchInventory(c.Context(), nodes, in.Project.Name); err != nil {
+	if u.inventory, err = fetchInventory(c.Context(), nodes, project); err != nil {
 		return nil, err
 	}
 	if r := u.inventory.record; r.hidden {
@@ -108,7 +109,7 @@ func prepareUpdate(
 	if err := u.translate(); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(u.checkEdition(), u.checkContainerNames()); err != nil {
+	if err := errors.Join(u.checkEdition(), u.checkContainerNames(), u.checkSharedNetworks()); err != nil {
 		return nil, err
 	}
 	if err := u.applyUnconfined(); err != nil {

@@ -222,6 +222,7 @@ type Kill struct {
 	Unhealthy       string            // health check failure that caused the kill, or ""
 	Offline         string            // how long the agent has had no leader, if that caused the kill
 	FailedGroupTask string            // ID of the task in its group whose failure caused the kill, or ""; not checkpointed
+	NetworkReplaced bool              // the container whose network it has joined was replaced; not checkpointed
 	Operator        *string           // operator who requested the kill; nil if there was none
 	Policy          *mesos.KillPolicy // kill policy sent to the executor; if nil, the task's own policy applies
 	Started         bool              // the kill has started, and any TASK_KILLING has been reported
@@ -259,6 +260,9 @@ func (t *Task) KillVerdict(message string) verdict.Verdict {
 	}
 	if k.FailedGroupTask != "" {
 		v.Message += fmt.Sprintf("; it was killed because task '%s' of its group did not finish", k.FailedGroupTask)
+	}
+	if k.NetworkReplaced {
+		v.Message += "; it was killed because the container whose network it shares was replaced"
 	}
 	if k.Offline != "" {
 		v.Message += "; it was killed because its " + k.Offline

@@ -4,7 +4,9 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 
+	"muster/isolate"
 	"muster/node/netmap"
 	"muster/offers/listening"
 	"muster/offers/mesos"
@@ -48,6 +50,9 @@ func endpointOf(t *mesos.Task, host Host) (endpoint, bool) {
 		Task: t.GetTaskId().GetValue(), Node: host.Node, Index: indexOf(t), State: stateOf(t), Address: host.Address,
 	}}
 	for _, n := range networks {
+		if strings.HasPrefix(n.GetName(), isolate.JoinedNetworkPrefix) { // only the network's owner has the address
+			return endpoint{}, false
+		}
 		e.mappings = append(e.mappings, n.GetPortMappings()...)
 		// A CNI network without port mappings is assumed to be routed between the nodes.
 		routed := n.GetName() != "" && n.GetName() != bridgeNetwork && len(n.GetPortMappings()) == 0 ||

@@ -27,7 +27,9 @@ func (s *service) addBind(m mount, source string) {
 	relative, local := s.localPath(source)
 	switch {
 	case strings.HasSuffix(source, "docker.sock") || strings.HasSuffix(source, "podman.sock"):
-		s.warnAt("volumes", "%s is not mounted: muster has no Docker API", source)
+		s.mountsDockerSocket = true
+		s.warnAt("volumes", "%s is not mounted: muster has no Docker API; instead of a proxy that reads labels, %s",
+			source, useIngress)
 	case slices.Contains(timezoneFiles, source):
 		m.readOnly = true
 		s.addLocalBind(m, source, source[1:])

@@ -22,6 +22,7 @@ func (t *translator) selectEdition() {
 	for _, name := range sortedKeys(fields) {
 		t.fail(join(extensionKey, name), "unknown field: the top level has only edition")
 	}
+	nested := t.out.Name != t.Project.Name                                  // nodes of earlier releases would not apply its networks
 	switch text, deployed := fmt.Sprint(requested), t.deployedEditions(); { // a variable yields a string
 	case text == "1":
 		t.Edition = Edition1
@@ -33,8 +34,12 @@ func (t *translator) selectEdition() {
 		t.fail(key, "is required, because the project has services of both editions: set it to 1 or 2")
 	case len(deployed) == 1:
 		t.Edition = deployed[0]
+	case nested:
+		t.Edition = Edition2
 	}
-	t.Edition = cmp.Or(t.Edition, Edition1)
+	if t.Edition = cmp.Or(t.Edition, Edition1); nested && t.Edition < Edition2 {
+		t.fail(key, "must be 2 for a project below a group")
+	}
 	t.out.Edition, t.out.EditionInFile = t.Edition, isSet
 }
 
@@ -61,7 +66,6 @@ func (t *translator) deployedEditions() []int {
 
 func (s *service) recordEdition() {
 	if s.Edition >= Edition2 {
-		s.labels[composelabel.Edition] = "2"
-		s.parameter("label", composelabel.Edition2Parameter)
+		s.setContainerLabel(composelabel.Edition, "2")
 	}
 }

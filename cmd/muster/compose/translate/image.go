@@ -106,7 +106,7 @@ func (s *service) takeBuild() {
 func (t *translator) shareBuiltImages() {
 	plain := func(name string) string { return strings.TrimSuffix(name, ":latest") }
 	for _, b := range t.out.Builds {
-		names := []string{plain(b.Fallback), t.out.Name + "-" + b.Units[0].Name} // the second is Docker Compose's default
+		names := []string{plain(b.Fallback), t.Project.Name + "-" + b.Units[0].Name} // the second is Docker Compose's default
 		for _, s := range t.services {
 			if s.config.Build == nil && slices.Contains(names, plain(s.docker.Image)) {
 				s.setImage(b.Image)

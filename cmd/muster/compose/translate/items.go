@@ -95,7 +95,7 @@ func (t *translator) storedName(kind catalog.Kind, name string) string {
 		return stored
 	}
 	object := t.object(kind, name)
-	stored := t.out.Group + "/" + strings.TrimPrefix(object.Name, t.out.Name+"_")
+	stored := t.out.Group + "/" + strings.TrimPrefix(object.Name, t.Project.Name+"_")
 	if object.External {
 		stored = t.externalName(kind, key, object.Name)
 	} else {
@@ -105,9 +105,9 @@ func (t *translator) storedName(kind catalog.Kind, name string) string {
 	return stored
 }
 
-// externalName finds an existing secret or config, in the project's group or else at the top level.
+// externalName finds an existing secret or config, in the project's group or else in its parent.
 func (t *translator) externalName(kind catalog.Kind, key, name string) string {
-	candidates := []string{t.out.Group + "/" + name, "/" + name}
+	candidates := []string{t.out.Group + "/" + name, "/" + QualifiedName(t.Parent, name)}
 	if path.IsAbs(name) {
 		candidates = []string{name}
 	}

@@ -1,7 +1,6 @@
 package translate
 
 import (
-	"cmp"
 	"net/netip"
 	"strings"
 
@@ -16,7 +15,11 @@ var NetworkLabels = []string{
 
 // networkName returns the name that Docker gives a network. Projects share the networks that have the same name.
 func (t *translator) networkName(key string) string {
-	return cmp.Or(t.Project.Networks[key].Name, t.out.Name+"_"+key)
+	n := t.Project.Networks[key]
+	if n.Name == "" || n.Name == t.Project.Name+"_"+key {
+		return t.out.Name + "_" + key // includes the parent group, because projects in other groups can have the same name
+	}
+	return n.Name
 }
 
 // definesNetworks reports whether the project has more than a plain default network.

@@ -10,6 +10,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"muster/node/frameworks/app"
+	"muster/node/netmap"
 	"muster/offers/composelabel"
 )
 
@@ -88,14 +89,13 @@ func (s *service) takeNetwork() {
 		s.addOwnNames()
 		s.joinNetworks()
 	default:
-		s.failAt("network_mode", "%q is not supported: each service has its own network, or the host's; "+
-			"use a pod for containers that share one", mode)
+		s.failAt("network_mode", "%q is not supported: use host, bridge, none or service:NAME", mode)
 	}
 	s.optionalParameter("hostname", take(&c.Hostname))
 	s.parameter("add-host", slices.Sorted(slices.Values(take(&c.ExtraHosts).AsList("=")))...)
 	s.takeNameServers()
 	if search := take(&c.DNSSearch); len(search) > 0 { // the parameter replaces the whole list
-		s.parameter("dns-search", s.out.Group[1:]+".muster")
+		s.parameter("dns-search", netmap.ServiceName(s.out.Group))
 		s.parameter("dns-search", search...)
 	}
 	// musl uses the search list only for names with fewer dots than ndots.

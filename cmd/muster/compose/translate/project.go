@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -20,6 +21,7 @@ type Input struct {
 	Project *types.Project // Translate consumes it
 	// Edition is the edition of a new project [Edition1]. During the translation, it is the project's actual edition.
 	Edition int
+	Parent  string // the group that contains the project's group, such as /team-a [/]
 
 	// Relative holds the sources of the bind mounts that the Compose file specifies with a relative path. The loader
 	// has already made them absolute.
@@ -58,7 +60,7 @@ type Deployed struct {
 
 // Project is the result of a translation.
 type Project struct {
-	Name     string
+	Name     string  // see QualifiedName
 	Group    string  // such as /shop
 	Units    []*Unit // each unit follows its dependencies
 	Items    []Item
@@ -95,6 +97,8 @@ type translator struct {
 	stored   map[string]string // cluster names of the secrets and configs, by key such as secrets.password
 	errors   []string
 
+	mountsDockerSocket bool // in any service
+
 	anyNodeBinds  []string                // named volumes that are bind mounts with the scope node
 	fileOwners    map[string]*Permissions // see applyFileModes
 	writableBinds []storage.Source
@@ -103,10 +107,10 @@ type translator struct {
 // Translate converts a project. The error lists all problems, each with its key. The result is never nil, so that the
 // caller can show the warnings also after an error.
 func Translate(in Input) (*Project, error) {
-	p := in.Project
+	name := QualifiedName(in.Parent, in.Project.Name)
 	in.Storage = cmp.Or(in.Storage, &storage.State{})
 	t := &translator{
-		Input: in, out: &Project{Name: p.Name, Group: Group(p.Name)},
+		Input: in, out: &Project{Name: name, Group: Group(name)},
 		byName: map[string]*service{}, stored: map[string]string{},
 	}
 	if reason := app.CheckGroupID(t.out.Group); reason != "" {
@@ -135,8 +139,14 @@ func Translate(in Input) (*Project, error) {
 	return t.out, nil
 }
 
-// Group returns the ID of a project's group.
-func Group(project string) string { return "/" + idSegment(project) }
+// QualifiedName returns the name that identifies a project in the cluster: blog, or team-a/blog below a parent group.
+func QualifiedName(parent, name string) string { return strings.TrimLeft(parent+"/"+name, "/") }
+
+// Group returns the ID of a project's group, given its qualified name.
+func Group(project string) string {
+	parent, name := path.Split(project)
+	return "/" + parent + idSegment(name)
+}
 
 // idSegment converts a Compose name to a segment of a service ID.
 func idSegment(name string) string {

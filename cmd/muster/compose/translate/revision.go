@@ -72,7 +72,7 @@ func (s *service) addDefaultHostname() {
 		return
 	}
 	const maxLength = 57 // a DNS label has 63 characters, including the replica's number
-	name := s.out.Group[1:] + "-" + s.segment()
+	name := idSegment(s.Project.Name) + "-" + s.segment()
 	if len(name) > maxLength {
 		name = fmt.Sprintf("%.*s-%.4x", maxLength-9, name, sha256.Sum256([]byte(name)))
 	}

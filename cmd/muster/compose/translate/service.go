@@ -32,6 +32,8 @@ type service struct {
 	mounts    []mount
 	schedule  map[string]any
 
+	networkOwner *service // whose network it joins; may be nil
+
 	fields       map[string]any // the definition, in the form of a service
 	labels       map[string]string
 	docker       app.Docker
@@ -79,7 +81,7 @@ func (t *translator) collectServices() {
 			t.fail(s.key, "has the same ID as %s: the names must differ in more than case and punctuation", other)
 		}
 		if owners[segment], s.ID = s.key, t.out.Group+"/"+segment; s.Kind != Service {
-			s.ID = t.out.Group[1:] + "." + segment
+			s.ID = strings.ReplaceAll(s.ID[1:], "/", ".")
 		}
 		visit(s)
 	}
@@ -155,8 +157,7 @@ func (s *service) translate() {
 	s.takeLabels()
 	s.takeResources()
 	s.takePlacement()
-	s.takeNetwork()
-	s.addDefaultHostname()
+	s.takeOwnOrSharedNetwork()
 	s.takeContainerOptions()
 	s.recordRevision()
 	s.recordEdition()
@@ -232,6 +233,10 @@ func (s *service) takeLabels() {
 	maps.Copy(s.labels, take(&s.config.Annotations))
 	maps.Copy(s.labels, take(&s.config.Labels))
 	maps.Copy(s.labels, take(&s.config.Deploy.Labels))
+	isRouter := func(key string) bool { return strings.HasPrefix(key, "traefik.") && strings.HasSuffix(key, ".rule") }
+	if s.extra["expose"] == nil && s.mountsDockerSocket && slices.ContainsFunc(sortedKeys(s.labels), isRouter) {
+		s.warnAt("labels", "Traefik cannot read its rules without a Docker API: %s", useIngress)
+	}
 	s.labels[ProjectLabel], s.labels[ServiceLabel] = s.out.Name, s.Name
 }
 

@@ -59,6 +59,7 @@ type Unit struct {
 
 	WantsUnconfined bool // the file disables the seccomp filter; see Input.Unconfined
 	PublishesSSH    bool // it publishes port 22, which needs a node setting
+	SharesNetwork   bool // it is on either side of a `network_mode: service:NAME`
 	Skipped         bool // it is a one-time job with no replicas
 }
 

@@ -15,6 +15,7 @@ const (
 	notBuilt    = "it is not passed to the builder"
 	noGPUs      = "the container gets no GPU: GPUs need a service definition with the container type MESOS"
 	notStored   = "labels are stored only for services"
+	useIngress  = "route requests to a service with `x-muster: {expose: [{host: example.com, port: 80}]}`"
 	noHooks     = "hooks do not run in jobs, or in containers that are deployed as in release 0.3.0"
 )
 

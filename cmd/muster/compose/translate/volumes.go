@@ -67,7 +67,7 @@ func (s *service) addNamedVolume(m mount, name string) {
 			"every node, and define the volume as "+
 			"`{driver_opts: {type: none, o: bind, device: /mnt/%[1]s}, x-muster: {scope: node}}`", name)
 	default:
-		q := NamedQuery(s.out.Name, config)
+		q := NamedQuery(s.Project.Name, config)
 		if strings.ContainsAny(q.Dir, "/,=") || strings.Trim(q.Dir, ".") == "" {
 			s.fail(key+".name", "%q is not a valid volume name", config.Name)
 		}
@@ -168,7 +168,7 @@ func (t *translator) planVolumes() {
 
 // groupColocated finds the sets of units that are connected by shared volumes and host paths.
 func (t *translator) groupColocated() {
-	sharing := t.hostPathUsers()
+	sharing := append(t.hostPathUsers(), t.resolveSharedNetworks()...)
 	for _, v := range t.volumes {
 		if len(v.users) > 0 && v.stored.Scope == storage.Shared {
 			sharing = append(sharing, v.users)

@@ -86,9 +86,9 @@ func (x *mapIndex) buildComposeNames() composeNames {
 			}
 		}
 		// A host name is made of the segments of the ID, and a container's name of the names in the file.
-		prefixes := []string{s.Compose.Group[1:] + "-" + own[0]}
+		prefixes := []string{path.Base(s.Compose.Group) + "-" + own[0]}
 		if s.IsComposeService() {
-			prefixes = append(prefixes, s.Compose.Project+"-"+strings.ToLower(s.Compose.Service))
+			prefixes = append(prefixes, path.Base(s.Compose.Project)+"-"+strings.ToLower(s.Compose.Service))
 		}
 		for _, prefix := range slices.Compact(prefixes) {
 			names.containers[prefix] = append(names.containers[prefix], s)
@@ -118,7 +118,7 @@ func (x *mapIndex) resolveCompose(c *Container, name string) (addresses []netip.
 	}
 	collect(name, "")
 	for _, network := range c.Compose.Joined() {
-		if host, ok := strings.CutSuffix(name, "."+strings.ToLower(network)); ok {
+		if host, ok := strings.CutSuffix(name, "."+strings.ToLower(path.Base(network))); ok {
 			collect(host, network)
 		}
 	}

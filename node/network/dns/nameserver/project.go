@@ -120,12 +120,12 @@ func (x *mapIndex) containerName(c *Container, address netip.Addr) string {
 			index = *b.Index
 		}
 	}
-	name := fmt.Sprintf("%s-%s-%d", s.Compose.Group[1:], path.Base(s.ID), index+1)
+	name := fmt.Sprintf("%s-%s-%d", path.Base(s.Compose.Group), path.Base(s.ID), index+1)
 	if given := s.Compose.ContainerName; given == path.Base(s.ID) || slices.Contains(s.Aliases, given) {
 		name = given
 	}
 	if shared := c.Compose.SharedNetworks(s.Compose); len(shared) > 0 {
-		name += "." + strings.ToLower(shared[0])
+		name += "." + strings.ToLower(path.Base(shared[0]))
 	}
 	if index < 0 || !record.IsValidName(name+".") {
 		return ""

@@ -79,8 +79,6 @@ cases:
   network-test/mac_address.yaml:
     warning: services.test.mac_address
     steps: [up, observe, "compose exec -T test busybox ip link | grep -c 00:e0:84"]
-  network-test/compose.yaml: {warning: services.mydb.network_mode}
-  no-deps/network-mode.yaml: {warning: services.app.network_mode}
   pause/compose.yaml: {steps: [up, observe, quiet down]}
   profiles/docker-compose.yaml: # Docker's log prefix is the container_name, and muster's is the service
     steps: [up, "until compose ps -a --status exited --services | grep db; do sleep 1; done", compose logs --no-log-prefix]

@@ -1,0 +1,59 @@
+package workload
+
+import (
+	"testing"
+
+	"github.com/google/uuid"
+
+	"muster/isolate"
+	"muster/node/agent/checkpoint"
+	"muster/offers/acl"
+	"muster/offers/composelabel"
+	"muster/offers/mesos"
+)
+
+func addLabeledTask(w *Workload, service, key, value string) *Task {
+	id := uuid.NewString()
+	t := &Task{
+		Key: checkpoint.Key{Task: service + ".instance-" + id + "._app.1"}, Phase: Running, Executor: &Executor{},
+		Framework: NewFramework("f", &mesos.FrameworkInfo{Name: new("marathon"), Principal: new(acl.BuiltInPrincipal)}),
+		Launch: &checkpoint.Launch{ContainerId: &id, Task: &mesos.TaskInfo{
+			Labels: &mesos.Labels{Labels: []*mesos.Label{{Key: &key, Value: &value}}},
+		}},
+	}
+	w.Tasks[t.Key] = t
+	return t
+}
+
+func TestTaskJoinsOnlyOfferedNetworkOfItsGroup(t *testing.T) {
+	for _, c := range []struct {
+		name, service, shared string
+		want                  bool
+	}{
+		{"vpn", "a_vpn", "true", true},
+		{"vpn", "a_vpn", "", false},
+		{"vpn", "b_vpn", "true", false},
+		{"../b/vpn", "b_vpn", "true", false},
+		{"sub/vpn", "a_sub_vpn", "true", false},
+	} {
+		w := New(Config{})
+		addLabeledTask(w, c.service, composelabel.NetworkShared, c.shared)
+		if _, owner := w.NetworkOwner(addLabeledTask(w, "a_app", composelabel.NetworkOf, c.name)); (owner != nil) != c.want {
+			t.Errorf("%+v: got the owner %v", c, owner)
+		}
+	}
+}
+
+func TestNetworkIsReplacedOnceItsOwnerHasASuccessor(t *testing.T) {
+	w := New(Config{})
+	app := addLabeledTask(w, "a_app", composelabel.NetworkOf, "vpn")
+	old := addLabeledTask(w, "a_vpn", composelabel.NetworkShared, "true")
+	next := addLabeledTask(w, "a_vpn", composelabel.NetworkShared, "true")
+	app.Container.Networks = []*mesos.NetworkInfo{{Name: new(isolate.JoinedNetworkPrefix + old.ContainerPath())}}
+	for phases, want := range map[[2]Phase]int{{Running, Running}: 0, {Terminated, Starting}: 0, {Terminated, Running}: 1} {
+		old.Phase, next.Phase = phases[0], phases[1]
+		if got := len(w.InReplacedNetworks(next)); got != want {
+			t.Errorf("phases %v: got %d tasks, want %d", phases, got, want)
+		}
+	}
+}
