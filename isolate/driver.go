@@ -99,6 +99,9 @@ type Spec struct {
 	// package secret interprets it.
 	SecretGrants []byte
 
+	// HighLimits raises the default limits on open files, processes and threads, as Docker images expect.
+	HighLimits bool
+
 	// BeforeStart, if set, is called by StepDriver after the last step. An error prevents the start.
 	BeforeStart func() error
 
@@ -108,8 +111,8 @@ type Spec struct {
 	WorkDir string // working directory in the container; "" means the sandbox
 	// StopSignal is the signal that stops the command. The default is SIGTERM.
 	StopSignal int
-	// RunAsInit means that the command is an init system and must run as PID 1 of the container. The kernel does not
-	// deliver signals that PID 1 has no handler for.
+	// RunAsInit makes the command PID 1 of the container. The kernel does not deliver signals that PID 1 has no handler
+	// for. The caller may set it as a default, which the Docker parameter init overrides.
 	RunAsInit bool
 	Network   *Network // if nil, the container uses the network of its parent or of the host
 	// Privileged gives the container all of the daemon's privileges, if the operator allows that. It applies only to a

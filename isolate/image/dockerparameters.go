@@ -35,7 +35,7 @@ type options struct {
 	quota, period       float64  // hard CPU limit as a quota per period, in microseconds
 	home                string   // home directory of the container's user
 	writable            []string // directories that stay writable in a read-only root
-	first               *bool    // whether the command runs as PID 1; if nil, isInit decides
+	first               *bool    // whether the command runs as PID 1; if nil, the Spec and isInit decide
 	hold                bool     // see session.InitMode
 }
 
@@ -96,7 +96,6 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 	"entrypoint": func(o *options, v string, _ *capabilities) error { o.entrypoint = &v; return nil },
 	"env":        (*options).setEnv,
 	"label":      ignoreParameter, // there is no API for querying labels
-	// An init process is used by default, unless the command is itself an init.
 	"init": func(o *options, v string, _ *capabilities) error {
 		if o.hold = v == session.InitMode; o.hold {
 			v = "true"

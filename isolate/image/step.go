@@ -265,7 +265,7 @@ func (p *Step) applyRootImage(ctx context.Context, spec *isolate.Spec, w *imageN
 	if spec.Command, err = run.command(task, w.docker != nil); err != nil {
 		return err
 	}
-	spec.RunAsInit = isInit(spec.Command)
+	spec.RunAsInit = spec.RunAsInit && spec.Step == nil || isInit(spec.Command)
 	if w.docker != nil && w.docker.first != nil {
 		spec.RunAsInit = *w.docker.first
 	}

@@ -17,10 +17,22 @@ const minMemory = 32 << 20
 // setupThreads is added to a container's own process limit, because the limit also applies to the setup process.
 const setupThreads = 16
 
+// maxPids returns the node's limit on the processes and threads of a container.
+func (d *Driver) maxPids(spec isolate.Spec) int64 {
+	const defaultPids = 4096
+	switch {
+	case d.cfg.Pids != 0:
+		return d.cfg.Pids
+	case spec.HighLimits:
+		return max(defaultPids, int64(d.highPids))
+	}
+	return defaultPids
+}
+
 // limits computes a container's cgroup settings as Mesos does. CPU shares follow the request. CPU time is capped by an
 // explicit limit, or by the request if Config.CapCPU is set. Memory is capped by its limit, or else by its request.
 func (d *Driver) limits(spec isolate.Spec) state.Limits {
-	l := state.Limits{CPUIdle: spec.Revocable, Pids: d.cfg.Pids, Mems: formatCPUSet(d.cfg.Mems)}
+	l := state.Limits{CPUIdle: spec.Revocable, Pids: d.maxPids(spec), Mems: formatCPUSet(d.cfg.Mems)}
 	if spec.PidsLimit > 0 && (l.Pids < 0 || spec.PidsLimit+setupThreads < l.Pids) {
 		l.Pids = spec.PidsLimit + setupThreads
 	}

@@ -41,7 +41,7 @@ func (d *Driver) remove(ctx context.Context, id isolate.ID) error {
 		return fmt.Errorf("destroy container %s: %w", id, err)
 	}
 	d.program.reap(d.dir(id))
-	reapInherited(d.dir(id))
+	reapInherited(d.dir(id), task)
 	crash.At(crash.Killed)
 	if err := d.unnest(id, task); err != nil {
 		return fmt.Errorf("destroy container %s: %w", id, err)

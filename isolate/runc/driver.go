@@ -35,7 +35,7 @@ type Config struct {
 	Cgroup  string      // parent of the containers' cgroups ["muster"]
 	CPUs    []int       // CPUs that containers run on [all]
 	Mems    []int       // NUMA nodes whose memory containers use [all]
-	Pids    int64       // maximum number of processes and threads per container [4096]
+	Pids    int64       // maximum number of processes and threads per container [4096; see Spec.HighLimits]
 	Swap    bool        // let containers use swap in addition to their memory limit
 	CapCPU  bool        // cap a container that has no CPU limit at its CPU request
 	Users   bool        // run containers in user namespaces whose IDs are unprivileged on the host
@@ -58,6 +58,7 @@ type Driver struct {
 
 	revocableStarts *fair.Semaphore
 	transient       *transientStore
+	highPids        int // default process limit with Spec.HighLimits
 
 	host    *hostRoot
 	rights  *rights
@@ -78,9 +79,6 @@ func New(cfg Config, log *slog.Logger) (*Driver, error) {
 	if cfg.Cgroup == "" {
 		cfg.Cgroup = "muster"
 	}
-	if cfg.Pids == 0 {
-		cfg.Pids = 4096
-	}
 	cfg.GPUWait = cmp.Or(cfg.GPUWait, 30*time.Second)
 	rights, err := newRights(cfg.Rights)
 	if err != nil {
@@ -100,6 +98,9 @@ func New(cfg Config, log *slog.Logger) (*Driver, error) {
 	d := &Driver{cfg: cfg, rights: rights, log: log,
 		locks: locks{held: make(map[isolate.ID]*lock)}, changes: locks{held: make(map[isolate.ID]*lock)}}
 	d.starts, d.revocableStarts = fair.NewSemaphore(startsPerCPU*d.cpus()), fair.NewSemaphore(startsPerCPU*d.cpus())
+	if d.highPids, err = state.HighPidsLimit(); err != nil {
+		log.Warn("failed to raise the default process limit", "err", err)
+	}
 	if d.program, err = newProgram(cfg.Program); err != nil {
 		return nil, fmt.Errorf("shim: %w", err)
 	}

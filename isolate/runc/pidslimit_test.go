@@ -14,3 +14,16 @@ func TestContainerCanOnlyLowerItsProcessLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestHighLimitsRaiseOnlyTheDefaultProcessLimit(t *testing.T) {
+	for _, c := range []struct {
+		high          bool
+		machine       int
+		setting, want int64
+	}{{false, 8192, 0, 4096}, {true, 8192, 0, 8192}, {true, 1000, 0, 4096}, {true, 8192, 4096, 4096}} {
+		d := &Driver{cfg: Config{Pids: c.setting}, highPids: c.machine}
+		if got := d.limits(isolate.Spec{HighLimits: c.high}).Pids; got != c.want {
+			t.Errorf("%+v: got %d", c, got)
+		}
+	}
+}

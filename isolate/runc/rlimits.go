@@ -2,6 +2,7 @@ package runc
 
 import (
 	"fmt"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -63,4 +64,18 @@ func rlimits(info *mesos.RLimitInfo, held, bounding capabilities) ([]state.Rlimi
 		out = append(out, r)
 	}
 	return out, nil
+}
+
+// withHighFileLimit adds Docker's limit on open files, as far as this process's hard limit allows, unless limits
+// already has one. The inherited soft limit is usually 1024.
+func withHighFileLimit(limits []state.Rlimit) ([]state.Rlimit, error) {
+	if slices.ContainsFunc(limits, func(r state.Rlimit) bool { return r.Resource == unix.RLIMIT_NOFILE }) {
+		return limits, nil
+	}
+	var own unix.Rlimit
+	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &own); err != nil {
+		return nil, fmt.Errorf("read the limit on open files: %w", err)
+	}
+	n := min(own.Max, 1<<20)
+	return append(limits, state.Rlimit{Resource: unix.RLIMIT_NOFILE, Soft: n, Hard: n}), nil
 }

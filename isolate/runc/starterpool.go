@@ -215,14 +215,24 @@ func (p *program) reap(dir state.Dir) {
 // reapInherited reaps the first process and the shim of an exited container, if they have become children of this
 // process. That happens when the daemon runs as PID 1 of a container and the starter that created them has exited,
 // because orphans are reparented to PID 1.
-func reapInherited(dir state.Dir) {
-	if os.Getpid() != 1 {
+//
+// A starter that has become a keeper also remains a child across an upgrade, which keeps the daemon's PID.
+func reapInherited(dir state.Dir, task *state.Task) {
+	adopts := os.Getpid() == 1
+	if !adopts && (task == nil || task.Debug || !task.NeedsStarter()) {
 		return
 	}
 	for _, pid := range dir.Processes() {
-		// Wait4 fails if the starter is still alive, in which case the starter reaps the process.
-		_, _ = unix.Wait4(pid, nil, unix.WNOHANG, nil)
+		if adopts || isKeeper(pid) { // another child may have reused the PID
+			// Wait4 fails if the starter is still alive, in which case the starter reaps the process.
+			_, _ = unix.Wait4(pid, nil, unix.WNOHANG, nil)
+		}
 	}
+}
+
+func isKeeper(pid int) bool {
+	name, err := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
+	return err == nil && string(name) == state.Name+"\n"
 }
 
 func wait(pid int) {

@@ -63,6 +63,9 @@ func (d *Driver) resolveTask(spec isolate.Spec) (*state.Task, error) {
 		return nil, err
 	}
 	rights, confined, err := d.rights.forSpec(&spec, who.Uid == 0, d.inHostNetwork(spec))
+	if err == nil && spec.HighLimits {
+		rights.Limits, err = withHighFileLimit(rights.Limits)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -8,11 +8,9 @@
 // As "muster-debug", it joins the namespaces of another container. Only the command enters that container's PID
 // namespace. See joining in debug.go.
 //
-// As "muster-first", it replaces itself with the command. This is for init systems that exit unless they are PID 1. The
-// command then handles signals and orphans itself, and its exit status is that of the process.
+// As "muster-first", it replaces itself with the command, which then handles signals and orphans itself.
 //
-// As "muster-pipe", it connects the command's output to pipes and copies from them to the log files. Scripts reopen
-// /dev/stdout, which would truncate a regular file.
+// As "muster-docker", it stays accessible through /proc, because cron jobs in Docker images write to /proc/1/fd/1.
 //
 // If PATH is empty, there is no command. The process then keeps the container alive for its nested containers until a
 // signal stops it.
@@ -45,7 +43,6 @@
 #include <linux/keyctl.h>
 #include <linux/openat2.h>
 #include <linux/seccomp.h>
-#include <poll.h>
 #include <sched.h>
 #include <signal.h>
 #include <stddef.h>
@@ -55,8 +52,6 @@
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
-#include <sys/signalfd.h>
-#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/types.h>
 #include <sys/wait.h>
@@ -281,54 +276,7 @@ static pid_t start(const char *path, char **argv, const sigset_t *mask, volatile
 	return pid;
 }
 
-// output holds the pipe's read end (from) and the log file (to) for the command's stdout and stderr.
-static struct { int from, to; } output[2] = {{-1, -1}, {-1, -1}};
-
-static void pipe_output(void) {
-	for (int i = 0; i < 2; i++) {
-		int ends[2];
-		if (pipe2(ends, O_CLOEXEC))
-			continue; // fall back to writing directly to the file
-		fchmod(ends[1], 0666); // the command may reopen it after changing its user
-		fcntl(ends[0], F_SETFL, O_NONBLOCK);
-		output[i].from = ends[0];
-		output[i].to = fcntl(i + 1, F_DUPFD_CLOEXEC, PARENT + 1);
-		dup2(ends[1], i + 1);
-		close(ends[1]);
-	}
-}
-
-// copy copies one chunk of output to its log file, and returns whether there was any.
-static int copy(int i) {
-	char text[4096];
-	ssize_t n = output[i].from < 0 ? 0 : read(output[i].from, text, sizeof text);
-	if (n == 0 && output[i].from >= 0) { // all writers have closed the pipe
-		close(output[i].from);
-		output[i].from = -1;
-	}
-	for (ssize_t done = 0, now; done < n; done += now)
-		if ((now = write(output[i].to, text + done, n - done)) <= 0)
-			break; // for example, the disk is full
-	return n > 0;
-}
-
-// next_signal waits for a signal, and copies output while it waits.
-static int next_signal(int signals, const sigset_t *all) {
-	while (signals >= 0) {
-		struct pollfd ready[3] = {{signals, POLLIN, 0}, {output[0].from, POLLIN, 0}, {output[1].from, POLLIN, 0}};
-		struct signalfd_siginfo sig;
-		if (poll(ready, 3, -1) < 0 && errno != EINTR)
-			break;
-		for (int i = 0; i < 2; i++)
-			if (ready[i + 1].revents)
-				copy(i);
-		if (ready[0].revents && read(signals, &sig, sizeof sig) == sizeof sig)
-			return sig.ssi_signo;
-	}
-	return sigwaitinfo(all, NULL);
-}
-
-enum kind { INIT, FIRST, PIPE, DEBUG };
+enum kind { INIT, FIRST, DOCKER, DEBUG };
 
 static void run(enum kind as, char **argv) {
 	sigset_t all, none;
@@ -349,17 +297,11 @@ static void run(enum kind as, char **argv) {
 		prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0);
 	if (as == DEBUG)
 		join();
-	int signals = -1;
-	if (as == PIPE) {
-		pipe_output();
-		signals = signalfd(-1, &all, SFD_CLOEXEC);
-	}
-	if (as != DEBUG)
+	else
 		receive_restrictions();
-	// Keep the command from inspecting this process through /proc or writing to its fd 4. Pipe mode is exempt, because
-	// Docker images expect access: cron jobs write to /proc/1/fd/1. Through fd 4, the command could at worst report
-	// that it has exited.
-	if (as != PIPE)
+	// Keep the command from inspecting this process through /proc or writing to its fd 4. In Docker mode, the command
+	// could at worst report that it has exited.
+	if (as != DOCKER)
 		prctl(PR_SET_DUMPABLE, 0);
 	char kind;
 	if (as == FIRST) {
@@ -371,11 +313,11 @@ static void run(enum kind as, char **argv) {
 		give_up(kind, -command);
 	report('S', 0);
 	for (int fd = 0; fd < PROGRAM; fd++)
-		if (as != PIPE)
+		if (as != DOCKER)
 			close(fd);
 
 	for (;;) {
-		int sig = next_signal(signals, &all);
+		int sig = sigwaitinfo(&all, NULL);
 		if (sig < 0)
 			continue;
 		if (command == 0 && (sig == SIGTERM || sig == SIGINT || sig == SIGHUP || sig == SIGQUIT)) {
@@ -393,9 +335,6 @@ static void run(enum kind as, char **argv) {
 			if (pid <= 0)
 				break;
 			if (pid == command) {
-				for (int i = 0, left; i < 2; i++)
-					for (left = 64; left > 0 && copy(i); left--) { // drain a full pipe, but stop if others keep writing
-					}
 				report('X', status);
 				_exit(WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status));
 			}
@@ -426,8 +365,8 @@ __attribute__((constructor)) static void muster_init(int argc, char **argv) {
 		run(INIT, argv + 2);
 	if (argc >= 4 && strcmp(argv[1], "muster-first") == 0)
 		run(FIRST, argv + 2);
-	if (argc >= 4 && strcmp(argv[1], "muster-pipe") == 0)
-		run(PIPE, argv + 2);
+	if (argc >= 4 && strcmp(argv[1], "muster-docker") == 0)
+		run(DOCKER, argv + 2);
 	if (argc >= 4 && strcmp(argv[1], "muster-debug") == 0)
 		run(DEBUG, argv + 2);
 	if (argc >= 2 && strcmp(argv[1], "muster-keep") == 0)

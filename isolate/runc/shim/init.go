@@ -23,8 +23,8 @@ func initArgs(task *state.Task) []string {
 	switch {
 	case task.First:
 		verb = "muster-first"
-	case task.Docker && task.Terminal == nil && !task.Streams:
-		verb = "muster-pipe"
+	case task.Docker && pipesOutput(task):
+		verb = "muster-docker"
 	}
 	if task.Hold {
 		return []string{"/proc/self/fd/3", verb, session.Helper, state.Name, session.Helper, session.Hold}

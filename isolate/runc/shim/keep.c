@@ -1,31 +1,39 @@
 // The process that stays alongside a running task. The starter re-executes its own binary, and this code runs before
-// the Go runtime starts, so it needs only a few pages of memory. It waits for the container to exit, records the exit
-// and removes the cgroups. For harder cases, such as nested containers or a full disk, it executes the Go program. See
-// end in keep.go.
+// the Go runtime starts, so it needs only a few pages of memory. It copies the container's output, waits for the
+// container to exit, records the exit and removes the cgroups. For harder cases, such as nested containers or a full
+// disk, it executes the Go program. See end in keep.go.
 //
-// argv: program "muster-keep" DIRECTORY OOM PEAK CGROUP…
+// argv: program "muster-keep" DIRECTORY FILES OOM PEAK [CGROUP…]
 //	DIRECTORY is the container's directory, OOM and PEAK are the kernel's files with the OOM kill count and
-//	the peak memory usage, and CGROUP… are the container's cgroups
-// fd 3: the socket to the init process, see init.c
-// fd 4: the container's lock file
-// fd 5: a pidfd of the init process, which is not a child of this process
+//	the peak memory usage, and CGROUP… are the container's cgroups. Without them, the Go program cleans up.
+//
+// FILES lists these descriptors, separated by spaces:
+//	the socket to the init process, see init.c
+//	the container's lock file
+//	a pidfd of the container's first process
+//	optionally, a pipe and its log file for each of stdout and stderr
 
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/capability.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/fsuid.h>
+#include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
-enum { LINE = 3, LOCK = 4, FIRST = 5 };
+static int init_socket, lock, first_process;
+static struct output { int pipe, log, failing; } outputs[2] = {{-1, -1, 0}, {-1, -1, 0}};
 
 static void crash_at(const char *step) {
 #ifdef CRASHPOINTS
@@ -46,29 +54,101 @@ static void crash_at(const char *step) {
 static void hold(void) {
 	char text[16];
 	int size = snprintf(text, sizeof text, "%-8d", getpid()); // same format as state.Hold
-	if (pwrite(LOCK, text, size, 0) != size)
+	if (pwrite(lock, text, size, 0) != size)
 		dprintf(2, "muster-shim: write to a container's lock: %s\n", strerror(errno));
 }
 
-// watch waits until the init process has exited, and with it all other processes. It sets code and signal to the
-// command's exit status, or to SIGKILL if no status was reported.
-static void watch(int *code, int *signal) {
-	struct { char kind[4]; int32_t value; } message;
-	*code = 0, *signal = SIGKILL;
-	for (;;) {
-		ssize_t n = read(LINE, &message, sizeof message); // each report is sent in a single write
-		if (n < 0 && errno == EINTR)
-			continue;
-		if (n != sizeof message)
+// copy copies one chunk of output to its log file, and returns its size. It discards output that cannot be written, so
+// that a full disk does not block the container.
+static ssize_t copy(struct output *o) {
+	static char text[16 << 10];
+	ssize_t n = read(o->pipe, text, sizeof text);
+	if (n == 0) { // all writers have closed the pipe
+		close(o->pipe);
+		o->pipe = -1;
+	}
+	for (ssize_t done = 0, now; done < n; done += now) {
+		if ((now = write(o->log, text + done, n - done)) <= 0) {
+			if (!o->failing)
+				dprintf(2, "muster-shim: failed to save output: %s\n", strerror(errno));
+			o->failing = 1; // never reset, because the shims' log is not rotated
 			break;
-		if (message.kind[0] != 'X')
+		}
+	}
+	return n;
+}
+
+// drain copies the output that is in the pipe now. It does not wait for EOF, because a process outside the container
+// may have the pipe open.
+static void drain(struct output *o) {
+	int left;
+	if (o->pipe < 0 || ioctl(o->pipe, FIONREAD, &left))
+		return;
+	for (ssize_t n; left > 0 && (n = copy(o)) > 0;)
+		left -= n;
+}
+
+// await copies output until fd is readable.
+static void await(int fd) {
+	for (;;) {
+		struct pollfd ready[3] = {{outputs[0].pipe, POLLIN, 0}, {outputs[1].pipe, POLLIN, 0}, {fd, POLLIN, 0}};
+		if (poll(ready, 3, -1) < 0)
 			continue;
-		*code = WIFEXITED(message.value) ? WEXITSTATUS(message.value) : 0;
-		*signal = WIFSIGNALED(message.value) ? WTERMSIG(message.value) : 0;
+		for (int i = 0; i < 2; i++)
+			if (ready[i].revents)
+				copy(&outputs[i]);
+		if (ready[2].revents)
+			return;
 	}
-	struct pollfd first = {FIRST, POLLIN, 0};
-	while (poll(&first, 1, -1) < 0 && errno == EINTR) {
+}
+
+// watch waits until the first process has exited, and returns the command's wait status, or SIGKILL if it is unknown.
+static int watch(void) {
+	struct { char kind[4]; int32_t value; } message;
+	int status = SIGKILL, reported = 0;
+	for (;;) {
+		await(init_socket);
+		if (read(init_socket, &message, sizeof message) != sizeof message) // each report is sent in a single write
+			break;
+		if (message.kind[0] == 'X')
+			status = message.value, reported = 1;
 	}
+	await(first_process);
+	const idtype_t by_pidfd = 3; // P_PIDFD, which older C libraries lack
+	siginfo_t child; // the first process is a child only if the starter has become this process
+	if (waitid(by_pidfd, first_process, &child, WEXITED) == 0 && !reported)
+		status = child.si_code == CLD_EXITED ? W_EXITCODE(child.si_status, 0) : child.si_status;
+	return status;
+}
+
+// watch_with_output is watch for a container whose output is copied.
+static int watch_with_output(void) {
+	// A shutdown may send SIGTERM to all processes. Delay it, or the container would get SIGPIPE while it saves its data.
+	sigset_t term;
+	sigemptyset(&term);
+	sigaddset(&term, SIGTERM);
+	sigprocmask(SIG_BLOCK, &term, NULL);
+
+	// Write as the container's user, who owns the pipes. On ext4, root could use the reserved blocks and exceed quotas.
+	struct __user_cap_header_struct head = {_LINUX_CAPABILITY_VERSION_3, 0};
+	struct __user_cap_data_struct held[2], reduced[2];
+	struct stat owner;
+	int failed = fstat(outputs[0].pipe, &owner) || syscall(SYS_capget, &head, held);
+	uid_t own = setfsuid(failed ? (uid_t)-1 : owner.st_uid);
+	memcpy(reduced, held, sizeof held);
+	reduced[0].effective = reduced[1].effective = 0;
+	if (failed || syscall(SYS_capset, &head, reduced))
+		dprintf(2, "muster-shim: drop privileges: %s\n", strerror(errno));
+
+	int status = watch();
+	drain(&outputs[0]);
+	drain(&outputs[1]);
+
+	setfsuid(own);
+	if (!failed && syscall(SYS_capset, &head, held))
+		dprintf(2, "muster-shim: restore privileges: %s\n", strerror(errno));
+	sigprocmask(SIG_UNBLOCK, &term, NULL);
+	return status;
 }
 
 // figure returns the number that follows key in a cgroup file, or 0 if there is none. An empty key selects the first
@@ -160,16 +240,17 @@ static int remove_cgroups(char **cgroups) {
 }
 
 void muster_keep(int argc, char **argv) {
-	if (argc < 5)
+	if (argc < 6 || sscanf(argv[3], "%d %d %d %d %d %d %d", &init_socket, &lock, &first_process,
+	                       &outputs[0].pipe, &outputs[0].log, &outputs[1].pipe, &outputs[1].log) < 3)
 		_exit(2);
-	char *dir = argv[2], **cgroups = argv + 5;
+	char *dir = argv[2], **cgroups = argv + 6;
 	prctl(PR_SET_NAME, "muster-shim");
 	hold();
-	int code, signal;
-	watch(&code, &signal);
+	int status = outputs[0].pipe < 0 ? watch() : watch_with_output();
+	int code = WIFEXITED(status) ? WEXITSTATUS(status) : 0, signal = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
 	crash_at("shim: end seen");
-	int oom = figure(argv[3], "oom_kill ") > 0;
-	if (has_below(cgroups) || record(dir, code, signal, oom, figure(argv[4], ""))) {
+	int oom = figure(argv[4], "oom_kill ") > 0;
+	if (!*cgroups || has_below(cgroups) || record(dir, code, signal, oom, figure(argv[5], ""))) {
 		char codes[16], signals[16];
 		snprintf(codes, sizeof codes, "%d", code);
 		snprintf(signals, sizeof signals, "%d", signal);

@@ -4,6 +4,7 @@ package shim
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -29,9 +30,65 @@ func output(path string, task *state.Task) (*os.File, error) {
 	return f, nil
 }
 
-// output opens an output file through an ID-mapped mount, so that the container can reopen the file as /dev/stdout.
+// pipesOutput reports whether the keeper copies a container's output from pipes to the log files. Images reopen
+// /dev/stdout, which would truncate a regular file.
+func pipesOutput(task *state.Task) bool {
+	return task.Root != nil && task.Terminal == nil && !task.Streams
+}
+
+// outputPipe is an output stream that the keeper copies.
+type outputPipe struct {
+	readEnd int // non-blocking
+	log     *os.File
+}
+
+// pipeTo returns the write end of a new pipe for a log file, and takes ownership of that file.
+func (c *container) pipeTo(log *os.File) (*os.File, error) {
+	var ends [2]int
+	if err := unix.Pipe2(ends[:], unix.O_CLOEXEC); err != nil {
+		log.Close()
+		return nil, fmt.Errorf("output pipe: %w", err)
+	}
+	c.pipes = append(c.pipes, outputPipe{ends[0], log})
+	w := os.NewFile(uintptr(ends[1]), "output")
+	if err := errors.Join(unix.SetNonblock(ends[0], true), allowReopening(w, c.task)); err != nil {
+		w.Close()
+		return nil, fmt.Errorf("output pipe: %w", err)
+	}
+	return w, nil
+}
+
+// allowReopening lets a container open a pipe through a path such as /dev/stdout, even after it has changed its user.
+func allowReopening(pipe *os.File, task *state.Task) error {
+	return errors.Join(pipe.Chmod(0o666), pipe.Chown(int(task.Users)+task.UID, int(task.Users)+task.GID))
+}
+
+// saveSetupOutput copies the output of a container that has failed to start, and so has no keeper.
+func (c *container) saveSetupOutput() (err error) {
+	for _, p := range c.pipes {
+		text := make([]byte, 64<<10)
+		if n, _ := unix.Read(p.readEnd, text); n > 0 { // it fails if the pipe is empty
+			_, failed := p.log.Write(text[:n])
+			err = errors.Join(err, failed)
+		}
+	}
+	return err
+}
+
+func (c *container) closePipes() {
+	for _, p := range c.pipes {
+		unix.Close(p.readEnd)
+		p.log.Close()
+	}
+}
+
+// output returns the container's end of an output stream. In a user namespace, a file is opened through an ID-mapped
+// mount, so that the container can reopen it as /dev/stdout.
 func (c *container) output(path string) (*os.File, error) {
 	f, err := output(path, c.task)
+	if err == nil && pipesOutput(c.task) {
+		return c.pipeTo(f)
+	}
 	if err != nil || path == "" || c.users == nil {
 		return f, err
 	}

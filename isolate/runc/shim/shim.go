@@ -130,6 +130,7 @@ type container struct {
 	conn    initConn
 	users   *os.File // the container's user namespace; nil if it uses the host's
 	streams *streams // nil if clients cannot attach
+	pipes   []outputPipe
 	started *state.StartRecord
 }
 
@@ -358,7 +359,8 @@ func (c *container) fail(cause error) error {
 	if err := state.Kill(c.task.Cgroup); err != nil {
 		return errors.Join(cause, err)
 	}
-	err := c.dir.WriteExit(&state.ExitRecord{Code: 127, Failed: oneLine(cause), At: time.Now()})
+	err := c.saveSetupOutput()
+	err = errors.Join(err, c.dir.WriteExit(&state.ExitRecord{Code: 127, Failed: oneLine(cause), At: time.Now()}))
 	err = errors.Join(err, state.RemoveCgroups(c.task.Cgroup, until))
 	if p := c.task.Parent; p != nil && !p.Alive() {
 		state.PruneCgroups(filepath.Dir(c.task.Cgroup), c.task.Home)

@@ -144,9 +144,9 @@ func reap() {
 	}
 }
 
-// handleRequest starts a container and hands it over to a keeper, the minimal shim in keep.c. Some containers need more
-// than a keeper can do; see Task.NeedsStarter. For such a container, this process stays on as the shim and exits with
-// the container.
+// handleRequest starts a container and hands it over to a keeper, the minimal shim in keep.c. If the shim must be the
+// parent of the container's first process or serve its streams, this process stays on as the shim and exits with the
+// container; see Task.NeedsStarter.
 func handleRequest(r request, driver driver) error {
 	defer r.lock.Close()
 	task, err := claimContainer(r)
@@ -154,6 +154,7 @@ func handleRequest(r request, driver driver) error {
 	if err == nil {
 		c, err = startSupervised(r, c)
 	}
+	defer c.closePipes()
 	if err != nil {
 		left := c.fail(err)
 		// Release the lock first. Destroy may kill the lock's holder, and this process must survive to start other
@@ -168,6 +169,9 @@ func handleRequest(r request, driver driver) error {
 		return nil
 	}
 	driver.Close()
+	if pipesOutput(task) {
+		exitWith(c.fail(c.becomeKeeper(r.lock)))
+	}
 	ended := c.wait()
 	crash.At(crash.ShimExitObserved)
 	exitWith(c.finish(ended))

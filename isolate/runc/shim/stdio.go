@@ -101,7 +101,7 @@ func (s *streams) pipes(task *state.Task) ([]*os.File, error) {
 		theirs = append(theirs, file)
 		ours, err := pollable(own, name)
 		if err == nil {
-			err = file.Chown(int(task.Users)+task.UID, int(task.Users)+task.GID) // so that the container can reopen /dev/stdout
+			err = allowReopening(file, task)
 		}
 		if err != nil {
 			return theirs, err

@@ -42,7 +42,7 @@ type Task struct {
 	Users    uint32 `json:",omitempty"` // first host ID of the user namespace's range; 0 means no user namespace
 	Hostname string // "" means the host's name
 	Stop     int    `json:",omitempty"` // stop signal; 0 means SIGTERM
-	Docker   bool   `json:",omitempty"` // provide what Docker images expect: pipes for output, and /.dockerenv
+	Docker   bool   `json:",omitempty"` // provide what Docker images expect: access to /proc/1, and /.dockerenv
 	First    bool   `json:",omitempty"` // run the command as PID 1, without an init process
 	Netns    string // path of the network namespace to join; "" shares the host's
 
@@ -83,9 +83,9 @@ type Task struct {
 	Private Private `json:"-"`
 }
 
-// NeedsStarter reports whether the starter process must stay on as the container's shim, because the minimal shim in
-// keep.c is not sufficient. That is the case if clients can attach to the container, if it shares a PID namespace, or
-// if its command runs as PID 1.
+// NeedsStarter reports whether the starter process must stay on as the container's shim. That is the case if clients
+// can attach to the container, if it shares a PID namespace, or if its command runs as PID 1, whose exit status only
+// its parent can read.
 func (t *Task) NeedsStarter() bool {
 	return t.First || t.Terminal != nil || t.Streams || t.Debug || t.Rights.ParentPIDs || t.Rights.HostPIDs
 }

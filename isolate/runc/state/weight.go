@@ -99,6 +99,9 @@ func setParentPidsLimit(roots map[string]string, parent string, share float64) e
 // MaxRevocablePids returns the highest process limit of one task in RevocableCgroup, so that it cannot fill it.
 func MaxRevocablePids() (int, error) { return pidsShare(revocablePidsShare / 4) }
 
+// HighPidsLimit returns a process limit for one container that leaves most of the common limit to the others.
+func HighPidsLimit() (int, error) { return pidsShare(parentPidsShare / 3) }
+
 // pidsShare returns a share of the machine's maximum number of processes and threads.
 func pidsShare(share float64) (int, error) {
 	most := math.MaxInt
