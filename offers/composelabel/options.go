@@ -38,6 +38,8 @@ type Options struct {
 	ProjectNetworks    bool // it has the names and networks of a project
 	ContainerAddresses bool // it keeps its address, and resolves the project's names to containers
 	SignalMainOnly     bool // a stop signals only the main process
+	CommandIsPID1      bool // it has no init process unless it requests one
+	HighLimits         bool // it may have many more open files and threads by default
 	KeepLayers         bool // a restart keeps the container's files
 	KeepImages         bool // an update does not resolve tags again
 	KeepEmptyVolumes   bool // a failed first launch is repeated on the same volumes
@@ -69,7 +71,9 @@ func Parse(labels map[string]string) Options {
 	if seconds, valid := parseNumber(labels[StopTimeout]); valid {
 		o.GracePeriod = new(time.Duration(seconds) * time.Second)
 	}
-	o.ContainerAddresses = member && labels[Edition] == "2"
+	if member && labels[Edition] == "2" {
+		o.ContainerAddresses, o.CommandIsPID1, o.HighLimits = true, true, true
+	}
 	o.HealthRetries, _ = parseNumber(labels[Retries])
 	return o
 }

@@ -76,9 +76,9 @@ func TestInvalidValuesAreRejectedWithAnExample(t *testing.T) {
 }
 
 func TestZeroThatSelectsDefaultIsReported(t *testing.T) {
-	cfg, printed, err := read(t, "muster.yaml", "gc_delay: 0\nadvertise_port: 0\n", "--pids-limit=0")
-	if err != nil || cfg.GCDelay > time.Second || cfg.PidsLimit != 4096 || printed != "muster: pids_limit: 0 in --pids-limit selects the default value, 4096\n" {
-		t.Errorf("%v, %d, %q, %v", cfg.GCDelay, cfg.PidsLimit, printed, err)
+	cfg, printed, err := read(t, "muster.yaml", "gc_delay: 0\nadvertise_port: 0\n", "--framework-qps=0")
+	if err != nil || cfg.GCDelay > time.Second || cfg.FrameworkQPS != 5000 || printed != "muster: framework_qps: 0 in --framework-qps selects the default value, 5000\n" {
+		t.Errorf("%v, %d, %q, %v", cfg.GCDelay, cfg.FrameworkQPS, printed, err)
 	}
 }
 

@@ -18,6 +18,7 @@ services:
   db:
     image: box
     restart: always
+    init: true
     entrypoint: [sh, -c]
     command: ['echo start; [ -e /data/ran ] && exec httpd -f -h /data; echo >/data/ran; exit 1']
     volumes: ["data:/data"]

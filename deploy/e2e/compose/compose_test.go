@@ -20,6 +20,7 @@ services:
     image: box
     container_name: db.internal
     user: "70"
+    init: true
     command: [sh, -c, 'echo -n x >>/data/starts && exec httpd -f -p $$(lookup Main_DB):80 -h /data']
     volumes: ["data:/data"]
     healthcheck: {test: [CMD, wget, -qO-, "http://main_db/seed"], interval: 1s}
@@ -31,6 +32,7 @@ services:
     depends_on: {Main_DB: {condition: service_healthy}}
   web:
     image: box
+    init: true
     entrypoint: [httpd, -f]
     command: [-p, "8000", -h, /www]
     links: ["Main_DB:postgres"]
@@ -128,6 +130,7 @@ name: shop
 services:
   db:
     image: box
+    init: true
     command: [httpd, -f, -h, /data]
     healthcheck: {test: [CMD, wget, -qO-, "http://db/seed"], interval: 1s}
   migrate:
@@ -164,7 +167,7 @@ func TestComposeAppliesChangedPlacement_Long(t *testing.T) {
 		e2e.NoError(t, os.WriteFile(file, []byte(`
 name: app
 services:
-  web: {image: box, command: [httpd, -f], deploy: {placement: {constraints: [node.hostname == `+host+`]}}}
+  web: {image: box, init: true, command: [httpd, -f], deploy: {placement: {constraints: [node.hostname == `+host+`]}}}
 `), 0o644))
 		if status := string(c.Cloud.CLI("compose", "-f", file, "up")); !strings.Contains(status, host) {
 			t.Fatalf("want the service on %s:\n%s", host, status)

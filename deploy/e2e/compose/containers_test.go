@@ -34,6 +34,7 @@ func checkedImage(t *testing.T, version string) v1.Image {
 	}
 	return registry.Image(t, v1.Config{
 		User: "70", Env: []string{"PATH=/bin", "V=" + version}, Cmd: []string{"sleep", "9999"},
+		StopSignal:  "SIGKILL", // as PID 1, sleep ignores SIGTERM
 		Healthcheck: &v1.HealthConfig{Test: []string{"CMD-SHELL", "[ ! -e /tmp/ill ]"}, Interval: time.Hour, Retries: 1},
 	}, registry.Layer(t, files...))
 }
@@ -56,11 +57,13 @@ func TestComposeContainersBehaveAsInDocker_Long(t *testing.T) {
 	p.Up(`web: {image: checked, healthcheck: {interval: 1s}, volumes: ["./key.pem:/key:ro"],
   env_file: [{path: key.pem, format: raw}]},
   strict: {image: checked, command: [cat], stdin_open: true, pids_limit: 20, tmpfs: ["/t:noexec"],
-  security_opt: [no-new-privileges], depends_on: {web: {condition: service_healthy}}},
+  init: true, security_opt: [no-new-privileges], depends_on: {web: {condition: service_healthy}}},
   job: {image: checked, command: [sh, -c, "echo version $$V"], deploy: {mode: replicated-job}},
   twice: {image: box, scale: 2, command: [cat, /etc/hostname]}`, "")
 	const capabilities = "/raw/grep CapEff /proc/self/status"
 	p.Expect("web", "hostname; stat -c %a /key; echo $A; cat /key", `shop-web-1 600 "$b" A="$b"`)
+	p.Expect("web", "cat /proc/1/comm; [ $(ulimit -n) -ge 1048576 -o $(ulimit -n) = $(ulimit -Hn) ]", "sleep")
+	p.Expect("strict", "cat /proc/1/comm", "muster-init")
 	p.Expect("web", capabilities, "CapEff: 0000000000002000")
 	p.Expect("strict", capabilities, "CapEff: 0000000000000000")
 	p.Expect("strict", "/raw/grep -c ' /t .*noexec' /proc/mounts", "1")

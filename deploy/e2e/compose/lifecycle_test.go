@@ -13,7 +13,7 @@ import (
 const lifecycleFile = `
 name: life
 services:
-  db: {image: box, command: [httpd, -f, -h, /data], volumes: ["own:/mnt", "log:/log"]}
+  db: {image: box, init: true, command: [httpd, -f, -h, /data], volumes: ["own:/mnt", "log:/log"]}
   app: &app
     image: box
     depends_on: [db]

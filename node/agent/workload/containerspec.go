@@ -6,6 +6,7 @@ import (
 	"muster/node/agent/spec"
 	"muster/node/agent/volume"
 	"muster/offers/acl"
+	"muster/offers/composelabel"
 	"muster/offers/imagepin"
 	"muster/offers/layerid"
 )
@@ -34,9 +35,11 @@ func (w *Workload) Spec(t *Task) isolate.Spec {
 		SecretGrants:  t.Launch.GetSecretGrants(),
 		WritableLayer: t.WritableLayer(),
 	}
-	if s.BuiltIn { // other frameworks must not decide what a cached tag stands for
+	if s.BuiltIn { // other frameworks must not decide what a cached tag stands for, or raise their limits
 		s.ImagePins = imagepin.FromLabels(info.GetLabels())
 		w.applyProjectAddresses(t, &s)
+		options := composelabel.OfTask(info.GetLabels().GetLabels())
+		s.RunAsInit, s.HighLimits = options.CommandIsPID1, options.HighLimits
 	}
 	if w.Host.SwitchUser {
 		s.User = t.Launch.GetUser()

@@ -21,6 +21,7 @@ func TestSettingsAreExtended(t *testing.T) {
 		{HostPaths, "/a", "/ab", "/a,/ab"},
 		{Capabilities, "", "BPF", strings.Join(DefaultCapabilities, ",") + ",BPF"},
 		{Capabilities, `{"capabilities":["KILL"]}`, "BPF", "KILL,BPF"},
+		{Capabilities, "", "NET_RAW", strings.Join(DefaultCapabilities, ",")},
 		{Capabilities, "cap_bpf", "BPF", ""},
 		{Capabilities, "all", "BPF", ""},
 		{Privileged, "false", "true", "true"},

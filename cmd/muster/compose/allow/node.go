@@ -111,6 +111,8 @@ func withCapability(list, name string) string {
 		return ""
 	case name == "ALL":
 		return "all"
+	case list == "" && name == "NET_RAW": // in the host network, it is allowed only if the setting lists it
+		return strings.Join(DefaultCapabilities, ",")
 	case list == "":
 		set.Capabilities = slices.Clone(DefaultCapabilities)
 	case list != "none" && json.Unmarshal([]byte(list), &set) != nil:

@@ -58,7 +58,9 @@ func (s *service) takePidsLimit() {
 	}
 	limits.Pids, s.config.PidsLimit = 0, 0
 	const nodeDefault = 4096
-	if s.parameter("pids-limit", strconv.FormatInt(n, 10)); n > nodeDefault {
+	if s.parameter("pids-limit", strconv.FormatInt(n, 10)); n > nodeDefault && s.Edition >= Edition2 {
+		s.warnAt("pids_limit", "cannot exceed the node setting pids_limit, by default a quarter of the machine's limit")
+	} else if n > nodeDefault {
 		s.warnAt("pids_limit", "cannot exceed the node setting pids_limit, which is %d by default", nodeDefault)
 	}
 }
@@ -97,6 +99,7 @@ func (s *service) takePrivileges() {
 		s.require("privileged", allow.Need{Setting: allow.Privileged, Value: "true"},
 			"the service starts only on nodes with the setting allow_privileged")
 	}
+	s.checkRawSockets()
 	s.parameter("cap-drop", s.knownCapabilities("cap_drop", take(&c.CapDrop))...) // first, because it may drop ALL
 	for _, name := range s.knownCapabilities("cap_add", take(&c.CapAdd)) {
 		s.parameter("cap-add", name)

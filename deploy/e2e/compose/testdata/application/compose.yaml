@@ -3,6 +3,7 @@ name: shop
 
 x-client: &client
   image: runtime
+  init: true
   secrets: [password]
   depends_on: {db: {condition: service_healthy}}
 
