@@ -27,12 +27,13 @@ var topLevel = []string{
 // itself and its subfolders. The longest matching key applies.
 var mayImport = map[string][]string{
 	"offers":             {"offers/pool", "offers/acl", "offers/agents", "offers/allocator", "offers/capability", "offers/cgrouplabel", "offers/cluster", "offers/constraints", "offers/explain", "offers/mesos", "offers/operation", "offers/outbox", "offers/protocol", "offers/ratelimit", "offers/reclaim", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/view"},
-	"offers/agents":      {"offers/pool", "offers/allocator", "offers/cluster", "offers/mesos", "offers/protocol", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/view"},
+	"offers/agents":      {"offers/device", "offers/pool", "offers/allocator", "offers/cluster", "offers/mesos", "offers/protocol", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/view"},
 	"offers/cluster":     {"offers/tenant", "offers/nodestate", "offers/pool", "offers/acl", "offers/allocator", "offers/capability", "offers/constraints", "offers/mesos", "offers/operation", "offers/outbox", "offers/protocol", "offers/ratelimit", "offers/recent", "offers/registry", "offers/resource", "offers/task", "offers/timers", "offers/validate", "offers/view"},
 	"offers/mesos":       {},
 	"offers/resource":    {"offers/mesos"},
 	"offers/generation":  {"offers/mesos"},
 	"offers/claim":       {"offers/mesos", "offers/protocol", "offers/resource"},
+	"offers/device":      {"offers/mesos"},
 	"offers/imagepin":    {"offers/mesos"},
 	"offers/layerid":     {"offers/mesos"},
 	"offers/nodestate":   {"offers/acl", "offers/mesos"},
@@ -77,13 +78,13 @@ var mayImport = map[string][]string{
 	"p2p/join":           {"p2p/host", "p2p/directory", "p2p/identity"},
 	"consensus":          {"p2p/lag", "offers/registry", "offers/mesos", "isolate/durable", "isolate/isolatetest"},
 	"consensus/elect":    {},
-	"isolate":            {"offers/imagepin", "offers/mesos", "offers/privilege", "offers/resource"},
+	"isolate":            {"offers/device", "offers/imagepin", "offers/mesos", "offers/privilege", "offers/resource"},
 	"telemetry":          {"offers/resource", "isolate/durable", "isolate/isolatetest"},
 	"telemetry/estimate": {},
 	"telemetry/workload": {},
 
 	"node":       {"offers", "consensus", "p2p", "isolate", "telemetry", "node"},
-	"node/agent": {"offers/tenant", "offers/layerid", "offers/nodestate", "offers/listening", "node/statuslimit", "node/elements", "offers/claim", "isolate", "telemetry", "offers/acl", "offers/mesos", "offers/offline", "offers/privilege", "offers/protocol", "offers/resource", "offers/generation"},
+	"node/agent": {"offers/device", "offers/tenant", "offers/layerid", "offers/nodestate", "offers/listening", "node/statuslimit", "node/elements", "offers/claim", "isolate", "telemetry", "offers/acl", "offers/mesos", "offers/offline", "offers/privilege", "offers/protocol", "offers/resource", "offers/generation"},
 
 	"node/volumes/volumenode": {"node/agent", "node/config", "node/volumes", "isolate", "offers/registry", "p2p"},
 	"node/volumes/volumeapi":  {"node/agent", "node/apitypes", "node/frameworks/placement", "isolate", "offers"},
@@ -169,9 +170,9 @@ var mayImport = map[string][]string{
 	"node/network/dns/clusterdns": {"node/network/dns", "node/frameworks/services", "node/link", "node/netmap", "node/peers", "offers/registry", "p2p", "telemetry/metrics"},
 	"node/network/dns/record":     {"node/netmap"},
 	"node/network/subset":         {"node/netmap", "node/network/replica", "node/network/sets", "node/network/rules", "isolate/network/cluster", "p2p/tunnel"},
-	"node/network/dns/nameserver": {"node/network/replica", "node/network/subset", "isolate/network/netns", "node/network/dns/record", "node/network/companion", "node/netmap", "isolate/durable", "isolate/isolatetest"},
+	"node/network/dns/nameserver": {"isolate/network/steer", "node/network/replica", "node/network/subset", "isolate/network/netns", "node/network/dns/record", "node/network/companion", "node/netmap", "isolate/durable", "isolate/isolatetest"},
 	"node/network/rules":          {"isolate/durable", "offers/composelabel", "node/netmap", "isolate/network/cluster"},
-	"node/network/publish":        {"node/network/companion", "node/netmap", "isolate/durable", "isolate/network/cluster"},
+	"node/network/publish":        {"node/network/companion", "node/netmap", "isolate/durable", "isolate/isolatetest", "isolate/network/cluster"},
 	"node/network/companion":      {"isolate/durable"},
 
 	"node/network/ingress":               {"node/network/companion", "isolate/durable"},
@@ -226,7 +227,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/app":                   {"offers/composelabel", "offers/pool", "node/frameworks/jobs/cron", "offers/registry/gate", "offers/resource"},
 	"node/frameworks/gatetest":              {"offers/registry/gate"},
 	"node/frameworks/document":              {"node/elements", "node/frameworks/app", "offers/mesos"},
-	"node/frameworks/placement":             {"offers/layerid", "offers/nodestate", "node/netmap/exposed", "offers/imagepin", "offers/pool", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/operation", "offers/protocol", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/generation", "offers/tenant"},
+	"node/frameworks/placement":             {"offers/device", "offers/layerid", "offers/nodestate", "node/netmap/exposed", "offers/imagepin", "offers/pool", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/operation", "offers/protocol", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/generation", "offers/tenant"},
 	"node/frameworks/runner":                {"node/client", "node/recordio", "offers/mesos", "offers/registry"},
 	"node/frameworks/runner/driver":         {"offers/acl", "offers/mesos", "offers/registry"},
 	"node/frameworks/services":              {"offers/composelabel", "offers/layerid", "offers/listening", "offers/imagepin", "offers/pool", "node/frameworks/gatetest", "node/volumes/backups", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "node/netmap", "offers/acl", "offers/mesos", "offers/offline", "offers/registry", "offers/resource", "offers/timers", "offers/generation", "offers/tenant"},
@@ -264,10 +265,10 @@ var mayImport = map[string][]string{
 		"node/frameworks/services/marathon", "offers/tenant", "node/images/transfer"}, // for response types, and to predict which node downloads
 }
 
-// onlyIn maps a library to the only folder that may import it.
+// onlyIn maps a library to the only folders that may import it.
 var onlyIn = map[string]string{
 	"github.com/opencontainers/runc":    "isolate/runc",
-	"github.com/cilium/ebpf":            "telemetry/bpf",
+	"github.com/cilium/ebpf":            "telemetry/bpf isolate/network/steer",
 	"github.com/hashicorp/raft":         "consensus",
 	"github.com/tailscale/wireguard-go": "p2p/tunnel/engine",
 	"github.com/libp2p":                 "p2p",
@@ -429,9 +430,9 @@ func TestImportsFollowLayeringRules(t *testing.T) {
 func TestLargeLibrariesHaveOneImporter(t *testing.T) {
 	for _, s := range sources(t) {
 		for _, i := range s.imports {
-			for lib, folder := range onlyIn {
-				if below(i, lib) && !below(s.dir, folder) {
-					t.Errorf("%s imports %s, which is only allowed in %s", s.file, i, folder)
+			for lib, folders := range onlyIn {
+				if below(i, lib) && !slices.ContainsFunc(strings.Fields(folders), func(f string) bool { return below(s.dir, f) }) {
+					t.Errorf("%s imports %s, which is only allowed in %s", s.file, i, folders)
 				}
 			}
 		}

@@ -24,7 +24,7 @@ func daemonPorts(cfg config.Config) []uint16 {
 	return []uint16{uint16(cfg.MeshPort), uint16(apiPort), uint16(agentPort)}
 }
 
-// ReservedPorts returns the ports that a node does not publish by default, apart from those of its ingress.
+// ReservedPorts returns the ports that Kubernetes Services cannot use, apart from those of the ingress.
 func ReservedPorts(cfg config.Config) []uint16 {
 	return append(daemonPorts(cfg), dnsPort, publish.SSHPort)
 }
@@ -74,9 +74,9 @@ func (f *Feature) newPublisher() (*publish.Supervisor, error) {
 }
 
 func forwarderConfig(cfg config.Config) publish.Config {
-	reserved := ReservedPorts(cfg)
-	if cfg.PublishSSHPort {
-		reserved = append(daemonPorts(cfg), dnsPort)
+	reserved := daemonPorts(cfg)
+	if !cfg.PublishSSHPort {
+		reserved = append(reserved, publish.SSHPort)
 	}
 	if cfg.IngressNode {
 		reserved = append(reserved, uint16(cfg.IngressHTTPPort), uint16(cfg.IngressHTTPSPort))

@@ -23,6 +23,7 @@ import (
 // ProtectTask applies allowFrom, group isolation and Compose networks to a task before its command starts. It also
 // waits until no Kubernetes node port occupies the task's host ports.
 func (f *Feature) ProtectTask(t *state.Task) error {
+	f.shareDNSPort(t)
 	if f.publisher != nil {
 		resources := slices.Concat(t.Info.GetResources(), t.Executor.GetResources())
 		if err := awaitNodePorts(resources, f.Map(), f.publisher.IsOpen); err != nil {

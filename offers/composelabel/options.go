@@ -48,6 +48,7 @@ type Options struct {
 
 	NetworkOf     string // the service of the same group whose network it joins, instead of having its own
 	NetworkShared bool   // other services of its group may join its network
+	SharesDNSPort bool   // in the host network, it can listen on port 53 of all addresses
 
 	// These apply to a service that is scaled to zero.
 	ResumeContainers   bool           // its next start continues with the same images and files
@@ -74,6 +75,8 @@ func Parse(labels map[string]string) Options {
 	if member && labels[Edition] == "2" {
 		o.ContainerAddresses, o.CommandIsPID1, o.HighLimits = true, true, true
 	}
+	o.ContainerAddresses = member && labels[Edition] == "2"
+	o.SharesDNSPort = labels[Edition] == "2"
 	o.HealthRetries, _ = parseNumber(labels[Retries])
 	return o
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"muster/isolate/network"
+	"muster/isolate/network/steer"
 	"muster/node/config"
 	"muster/node/network/dns/nameserver"
 )
@@ -19,6 +20,7 @@ func openNames(cfg config.Config, clusterNetwork bool, log *slog.Logger) *namese
 			SharesNetwork:    !clusterNetwork && hasSharedNetwork(cfg, log),
 			LegacyResolvConf: network.LegacyResolvConf(cfg.NetworkDir()),
 			Dir:              cfg.ClusterNetworkDir(), ClusterNetwork: clusterNetwork, API: listenAddress(cfg.API),
+			Steer: func(port uint16) (nameserver.Steering, error) { return steer.Open(port) },
 		}, log)
 		if err == nil {
 			return server

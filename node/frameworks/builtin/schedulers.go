@@ -72,7 +72,7 @@ type Config struct {
 	UsageHistory func(ctx context.Context, id string) (workload.History, error)
 	MapIsPaused  func() bool // see placement.Policy
 
-	ReservedPorts []uint16 // never published
+	ReservedPorts []uint16 // never given to Kubernetes Services
 	IngressLabel  string   // the trusted label of confined nodes that may receive traffic from outside
 
 	// AuditFailure records that work has failed after its request was accepted.

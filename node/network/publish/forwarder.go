@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"net/netip"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -46,6 +47,8 @@ type forwarder struct {
 	open   map[socketKey]func() // the function closes the socket
 	status []Port
 
+	addresses []netip.Addr // see expandDNSPort
+
 	unrecordedSSHConflict bool // sshConflictFile could not be written
 }
 
@@ -55,7 +58,13 @@ func newForwarder(cfg Config, s sockets, log *slog.Logger) *forwarder {
 	return f
 }
 
-func (f *forwarder) targetOf(key socketKey) target { return (*f.wanted.Load())[key] }
+func (f *forwarder) targetOf(key socketKey) target {
+	wanted := *f.wanted.Load()
+	if _, exact := wanted[key]; !exact && key.port == dnsPort { // see expandDNSPort
+		key.ip = netip.Addr{}
+	}
+	return wanted[key]
+}
 
 // run forwards traffic until ctx is done, and then waits for the open connections to finish.
 func (f *forwarder) run(ctx context.Context) error {
@@ -111,7 +120,7 @@ func (f *forwarder) mapLoaded(changed chan<- struct{}) func(*netmap.Map, error) 
 
 // updateSockets opens and closes sockets to match the map. It returns false if a port has to be tried again.
 func (f *forwarder) updateSockets(connections context.Context) (complete bool) {
-	wanted := *f.wanted.Load()
+	wanted, expanded := f.expandDNSPort(*f.wanted.Load())
 	for key, closeSocket := range f.open {
 		if _, ok := wanted[key]; !ok {
 			closeSocket()
@@ -119,7 +128,7 @@ func (f *forwarder) updateSockets(connections context.Context) (complete bool) {
 		}
 	}
 	var status []Port
-	complete = true
+	complete = !expanded // the machine's addresses may change
 	for key, t := range wanted {
 		err := f.openSocket(connections, key)
 		complete = complete && (err == nil || err == errReserved)
@@ -131,7 +140,7 @@ func (f *forwarder) updateSockets(connections context.Context) (complete bool) {
 			f.log.Warn("failed to publish a port", "service", t.service, "port", key.port, "err", err)
 		}
 	}
-	if !slices.Equal(sorted(status), f.status) {
+	if status = slices.Compact(sorted(status)); !slices.Equal(status, f.status) {
 		f.status = status
 		if err := f.writeStatus(); err != nil {
 			f.log.Warn("failed to write the status of the published ports", "err", err)
@@ -143,7 +152,7 @@ func (f *forwarder) updateSockets(connections context.Context) (complete bool) {
 func (f *forwarder) openSocket(connections context.Context, key socketKey) error {
 	switch {
 	case f.open[key] != nil:
-	case slices.Contains(f.cfg.Reserved, key.port):
+	case slices.Contains(f.cfg.Reserved, key.port), f.targetOf(key).needsDNSPortItself():
 		return errReserved
 	case key.udp:
 		name := "udp " + key.address()

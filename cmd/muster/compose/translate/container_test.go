@@ -121,7 +121,7 @@ func TestPrivateFileStaysReadableForItsUser(t *testing.T) {
 
 func TestSuggestedReplacementsTranslate(t *testing.T) {
 	for format, rejected := range map[string]string{
-		"services: {web: {image: app, ports: [%q]}}":                               "53:53/udp",
+		"services: {web: {image: app, ports: [%q]}}":                               "5050:53/udp",
 		"services: {web: {image: app, volumes: [media:/m]}}\nvolumes: {media: %s}": "{driver_opts: {type: nfs}}",
 	} {
 		messages := func(value string) string {

@@ -146,7 +146,7 @@ func (s *service) addOwnNames() {
 const sshPort = 22
 
 // reservedPorts holds the ports that a node with default settings does not publish.
-var reservedPorts = map[int]string{sshPort: "SSH", 53: "DNS", 5050: "API", 5051: "agent API"}
+var reservedPorts = map[int]string{sshPort: "SSH", 5050: "API", 5051: "agent API"}
 
 func (s *service) takePorts(container map[string]any) {
 	if s.hostNetwork() {

@@ -26,6 +26,8 @@ type Config struct {
 	ClusterNetwork bool           // the node takes part in the cluster network
 	SharesNetwork  bool           // the node's tasks use the network of netmap.Map.SharedNode instead
 	API            netip.AddrPort // address on which the node serves the cluster's API
+
+	Steer func(port uint16) (Steering, error) // for SharePort; may be nil
 }
 
 // addresses returns the addresses to listen on. The first is the name server address for new tasks. The optional second

@@ -42,7 +42,8 @@ func (l *listeners) serve(all sockets) {
 		}
 		server.Handler = l.handler
 		l.running.Go(func() {
-			if err := serveUntilDone(ctx, server); err != nil {
+			// EINVAL means that SharePort has shut the listener down.
+			if err := serveUntilDone(ctx, server); err != nil && !errors.Is(err, unix.EINVAL) {
 				l.log.Warn("DNS server stopped", "address", at.Address, "err", err)
 			}
 		})

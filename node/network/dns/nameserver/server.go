@@ -36,6 +36,7 @@ type Server struct {
 	delegated bool         // the daemon does not read from the sockets, because muster-net does
 	udpOnly   []netip.Addr // addresses whose TCP port is opened after the local resolver starts
 	tcpTried  time.Time
+	shared    *sharedPort // nil before SharePort
 	closed    bool
 }
 
@@ -54,6 +55,11 @@ func NewServer(cfg Config, log *slog.Logger) (*Server, error) {
 	})}
 	s.handler.sources.settings = settings{ResolvConf: cfg.ResolvConf, Primary: primary, API: cfg.API}
 	s.inherit()
+	if s.wasShared() {
+		if err := s.SharePort(); err != nil {
+			log.Warn("failed to share port 53 with containers in the host network", "err", err)
+		}
+	}
 	if secondary.IsValid() {
 		if err := s.listen(secondary); err != nil {
 			log.Info("DNS is not served on an optional address", "address", secondary, "err", err)
@@ -176,6 +182,12 @@ func (s *Server) listen(at netip.Addr) error {
 	if s.closed || s.sockets.has(udp) {
 		return nil
 	}
+	if s.shared != nil {
+		if err := s.open(udp, true); err != nil {
+			return err
+		}
+		return s.share(at)
+	}
 	shared := at != localhost && slices.ContainsFunc(s.handler.upstreams(), func(a netip.Addr) bool {
 		return a == localhost || a == netip.IPv6Loopback()
 	})
@@ -251,8 +263,10 @@ func (s *Server) Close() error {
 	s.closed, s.udpOnly = true, nil
 	s.listeners.serve(nil)
 	err := errors.Join(s.sockets.close(), s.inherited.close())
+	shared := s.shared
+	s.shared = nil
 	// Unlock first, because the handlers acquire the lock.
 	s.mu.Unlock()
 	s.listeners.running.Wait()
-	return err
+	return errors.Join(err, shared.close())
 }

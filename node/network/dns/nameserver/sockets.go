@@ -19,7 +19,9 @@ type endpoint struct {
 type sockets map[endpoint]int
 
 // bind opens a socket. The address need not be assigned to the machine yet. reuse sets SO_REUSEADDR for UDP.
-func (s sockets) bind(at endpoint, reuse bool) (err error) {
+func (s sockets) bind(at endpoint, reuse bool) error { return s.bindPort(at, port, reuse) }
+
+func (s sockets) bindPort(at endpoint, port uint16, reuse bool) (err error) {
 	kind, network := unix.SOCK_DGRAM, "udp"
 	if at.TCP {
 		kind, network, reuse = unix.SOCK_STREAM, "tcp", true // connections in TIME_WAIT must not block the port
@@ -41,7 +43,7 @@ func (s sockets) bind(at endpoint, reuse bool) (err error) {
 		err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)
 	}
 	if err == nil {
-		err = unix.Bind(fd, &unix.SockaddrInet4{Addr: at.Address.As4(), Port: port})
+		err = unix.Bind(fd, &unix.SockaddrInet4{Addr: at.Address.As4(), Port: int(port)})
 	}
 	if err == nil && at.TCP {
 		err = unix.Listen(fd, unix.SOMAXCONN)
