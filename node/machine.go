@@ -107,6 +107,7 @@ func (n *Node) agentConfig() agent.Config {
 	}
 	c.NativeLibrary = n.findNativeLibrary()
 	c.PrivilegedRoles, _ = n.cfg.RolesWithPrivilege() // validated by Defaults
+	c.Devices, _ = n.cfg.PermittedDevices()           // validated when the machine was opened
 	c.CPUs = len(n.cpus())
 	c.Variables, _ = n.cfg.ContainerEnvironment() // validated by Defaults
 	c.Disk, _ = n.cfg.DiskRules()                 // validated by Defaults

@@ -28,7 +28,6 @@ type Config struct {
 
 	Privileged bool       // allow DockerInfo.privileged
 	Secrets    secret.Dir // secrets that tasks can reference as registry credentials [none]
-	Devices    []string   // paths of the devices that all containers get
 
 	PrivilegedRoles privilege.Roles // roles that may use DockerInfo.privileged even without Privileged [none]
 }

@@ -106,7 +106,7 @@ func TestPaaSTADockerParametersAreAccepted(t *testing.T) {
 	} {
 		c.Docker.Parameters = append(c.Docker.Parameters, &mesos.Parameter{Key: &p[0], Value: &p[1]})
 	}
-	o, err := parseDockerInfo(c, &Config{})
+	o, err := parseDockerInfo(c)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"muster/isolate"
 	"muster/isolate/session"
+	"muster/offers/device"
 	"muster/offers/mesos"
 )
 
@@ -24,7 +25,6 @@ type options struct {
 	readOnly            bool
 	groups              []string             // additional groups of the container's user
 	sysctls             map[string]string    // kernel parameters to set in the container's own namespaces
-	devices             []string             // devices that every container on this node gets
 	container           *mesos.ContainerInfo // the ContainerInfo to which volumes, privileges and rlimits are added
 	privileged          bool
 	newPrivileges       bool
@@ -57,10 +57,10 @@ func (o *options) limits(task map[string]float64) map[string]float64 {
 	return task
 }
 
-// parseDockerInfo applies the DockerInfo of c. It rejects anything that this node cannot provide, with an error that
+// parseDockerInfo applies the DockerInfo of c. It rejects anything that no node can provide, with an error that
 // names the field or parameter.
-func parseDockerInfo(c *mesos.ContainerInfo, cfg *Config) (*options, error) {
-	o := &options{env: map[string]string{}, sysctls: map[string]string{}, devices: cfg.Devices, container: c}
+func parseDockerInfo(c *mesos.ContainerInfo) (*options, error) {
+	o := &options{env: map[string]string{}, sysctls: map[string]string{}, container: c}
 	info := c.GetDocker()
 	caps := capabilities{kept: defaultCapabilities(isolate.NeedsNetworkNamespace(c))}
 	switch {
@@ -144,11 +144,8 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 		return nil
 	},
 	"device": func(o *options, v string, _ *capabilities) error {
-		from, to, _ := strings.Cut(v, ":")
-		if to, _, _ = strings.Cut(to, ":"); !o.privileged && !slices.Contains(o.devices, from) || strings.HasPrefix(to, "/") && to != from {
-			return fmt.Errorf("%q is not an allowed device on this node: add it to the allowed_devices setting", v)
-		}
-		return nil
+		_, err := device.ParseRequest(v, o.privileged) // isolate/runc provides the device
+		return err
 	},
 	"ulimit":     (*options).setLimit,
 	"cpus":       func(o *options, v string, _ *capabilities) error { return parseAmount(&o.cpus, v) },

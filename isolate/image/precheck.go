@@ -1,8 +1,6 @@
 package image
 
 import (
-	"strings"
-
 	"google.golang.org/protobuf/proto"
 
 	"muster/offers/mesos"
@@ -14,13 +12,7 @@ func Precheck(c *mesos.ContainerInfo) (*mesos.ContainerInfo, error) {
 	name := c.GetMesos().GetImage().GetDocker().GetName()
 	if c.GetDocker() != nil && c.GetType() == mesos.ContainerInfo_DOCKER {
 		c, name = proto.CloneOf(c), c.GetDocker().GetImage()
-		permissive := &Config{}
-		for _, p := range c.GetDocker().GetParameters() {
-			if device, _, _ := strings.Cut(p.GetValue(), ":"); p.GetKey() == "device" {
-				permissive.Devices = append(permissive.Devices, device)
-			}
-		}
-		if _, err := parseDockerInfo(c, permissive); err != nil {
+		if _, err := parseDockerInfo(c); err != nil {
 			return nil, err
 		}
 	}

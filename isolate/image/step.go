@@ -115,7 +115,7 @@ func (p *Step) imageNeedsOf(spec *isolate.Spec) (*imageNeeds, error) {
 	c := w.container
 	if info := c.GetDocker(); info != nil && c.GetType() == mesos.ContainerInfo_DOCKER {
 		var err error
-		if w.docker, err = parseDockerInfo(c, &p.store.cfg); err != nil {
+		if w.docker, err = parseDockerInfo(c); err != nil {
 			return nil, err
 		}
 		w.root = true

@@ -280,7 +280,7 @@ func TestEnvParameterWithoutValueRemovesVariable(t *testing.T) {
 }
 
 func TestDockerParametersAreApplied(t *testing.T) {
-	r, s := registry.New(t), open(t, Config{Devices: []string{"/dev/fuse"}})
+	r, s := registry.New(t), open(t, Config{})
 	full := r.Push("x:1", registry.Image(t, v1.Config{Entrypoint: []string{"e"}, Cmd: []string{"c"}, WorkingDir: "/w"}, users(t)))
 	info := &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: &mesos.ContainerInfo_DockerInfo{Image: &full}}
 	prepare := func(list ...*mesos.Parameter) (*isolate.Spec, error) {
@@ -306,7 +306,7 @@ func TestDockerParametersAreApplied(t *testing.T) {
 		t.Errorf("unexpected result of Prepare():\nspec %+v\nroot %+v", spec, spec.Root)
 	}
 	for key, value := range map[string]string{
-		"device": "/dev/x", "env": "=noname", "ulimit": "nofile=x", "cap-add": "nosuch", "read-only": "maybe", "volume": "a:b", "security-opt": "seccomp=x",
+		"device": "/etc/x", "env": "=noname", "ulimit": "nofile=x", "cap-add": "nosuch", "read-only": "maybe", "volume": "a:b", "security-opt": "seccomp=x",
 		"shm-size": "x", "user": "nosuch", "log-driver": "syslog", "volume-driver": "rexray", "net": "bridge", "group-add": "nosuch", "sysctl": "x", "memory": "1g",
 	} {
 		if _, err := prepare(parameter(key, value)); !errors.Is(err, isolate.ErrStart) || !strings.Contains(err.Error(), key) {

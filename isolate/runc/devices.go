@@ -19,7 +19,6 @@ import (
 	"muster/isolate/backoff"
 	"muster/isolate/gpu"
 	"muster/isolate/runc/state"
-	"muster/offers/mesos"
 	"muster/offers/resource"
 )
 
@@ -67,37 +66,6 @@ func hostDevices() ([]state.Device, error) {
 		return err
 	})
 	return out, err
-}
-
-// allowedDevices converts a device whitelist. The access mode applies to the whole container, whichever user its
-// processes run as.
-// Mesos: src/slave/containerizer/mesos/isolators/linux/devices.cpp.
-func allowedDevices(list *mesos.DeviceWhitelist) ([]state.Device, error) {
-	var out []state.Device
-	for i, a := range list.GetAllowedDevices() {
-		if a.GetDevice().GetPath() == "" {
-			return nil, fmt.Errorf("allowed devices: allowed_devices[%d]: device.path is missing", i)
-		}
-		d, err := hostDevice(a.GetDevice().GetPath())
-		if err != nil {
-			return nil, fmt.Errorf("allowed devices: allowed_devices[%d]: %w", i, err)
-		}
-		d.Access, d.Mode, d.UID, d.GID = "", 0o600, 0, 0
-		if a.GetAccess().GetRead() {
-			d.Access, d.Mode = d.Access+"r", d.Mode|0o044
-		}
-		if a.GetAccess().GetWrite() {
-			d.Access, d.Mode = d.Access+"w", d.Mode|0o022
-		}
-		if a.GetAccess().GetMknod() {
-			d.Access += "m"
-		}
-		if d.Access == "" {
-			return nil, fmt.Errorf("allowed devices: allowed_devices[%d]: access: set at least one of read, write and mknod", i)
-		}
-		out = append(out, d)
-	}
-	return out, nil
 }
 
 // gpus holds the device files of the node's GPUs. Each GPU is assigned to one container at a time. The assignment is

@@ -60,6 +60,7 @@ func (d *Driver) nest(task *state.Task, spec isolate.Spec) error {
 	task.Parent = parent
 	task.Cgroup = above.Cgroup + "/" + string(spec.ID)
 	task.Users = above.Users
+	d.rights.dropNewerDevices(&task.Rights, &above.Rights)
 	if !spec.Debug && spec.Network == nil {
 		shareNetwork(task, above)
 	}

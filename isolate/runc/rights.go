@@ -8,6 +8,7 @@ import (
 	"muster/isolate"
 	"muster/isolate/gpu"
 	"muster/isolate/runc/state"
+	"muster/offers/device"
 	"muster/offers/mesos"
 )
 
@@ -27,6 +28,8 @@ type Privileges struct {
 	SharePID bool // a container may see and signal the host's processes
 
 	Shm int64 // default size of a container's /dev/shm in bytes [64 MB]
+
+	HostDevices device.List // devices that a container may request
 
 	Devices  *mesos.DeviceWhitelist // additional devices for every container
 	GPUs     [][]string             // device files of each GPU, assigned together; the first identifies the GPU
@@ -110,7 +113,7 @@ func (r *rights) withheld(hostNet bool) capabilities {
 // and name the offending field.
 func (r *rights) forSpec(spec *isolate.Spec, root, hostNet bool) (state.Privileges, bool, error) {
 	c, linux, nested := spec.Container, spec.Container.GetLinuxInfo(), spec.Parent != ""
-	out := state.Privileges{Devices: r.devices, Privileged: spec.Privileged, NewPrivileges: spec.NewPrivileges}
+	out := state.Privileges{Devices: r.commonDevices(), Privileged: spec.Privileged, NewPrivileges: spec.NewPrivileges}
 	var effective, bounding capabilities
 	var err error
 	if spec.Privileged {
@@ -123,6 +126,9 @@ func (r *rights) forSpec(spec *isolate.Spec, root, hostNet bool) (state.Privileg
 		}
 	}
 	if err != nil {
+		return out, false, err
+	}
+	if err := r.addRequestedDevices(spec, &out); err != nil {
 		return out, false, err
 	}
 	out.Effective, out.Bounding = effective.names(), bounding.names()

@@ -302,9 +302,9 @@ func TestOnlyAllowedDevicesAreAccessible(t *testing.T) {
 			t.Errorf("did not find %q in %s", want, out)
 		}
 	}
-	b.cfg.Rights.Devices.AllowedDevices[0].Device.Path = proto.String("/dev/no-such-device")
+	b.cfg.Rights.Devices.AllowedDevices[0].Device.Path = proto.String("/etc/passwd")
 	if _, err := runc.New(b.cfg, nil); err == nil || !strings.Contains(err.Error(), "allowed_devices[0]") {
-		t.Errorf("missing device: got %v, want an error that names the entry", err)
+		t.Errorf("path outside /dev: got %v, want an error that names the entry", err)
 	}
 }
 

@@ -100,6 +100,8 @@ type Agent struct {
 
 	proofs []*checkpoint.Proof // see storeProofs
 
+	devices []string // the permitted devices that exist; see watchDevices
+
 	offline         offlineState
 	watchingVolumes bool // whether watchVolumes is running
 
@@ -222,6 +224,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	written := make(chan error, 1)
 	go func() { written <- a.journal.Run(writing) }()
 
+	a.watchDevices()
 	a.recover()
 	a.watcher.Run()
 	a.watchVolumes()

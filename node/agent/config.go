@@ -21,6 +21,7 @@ import (
 	"muster/node/agent/sandbox"
 	"muster/node/agent/state"
 	"muster/node/agent/traffic"
+	"muster/offers/device"
 	"muster/offers/mesos"
 	"muster/offers/privilege"
 	"muster/offers/protocol"
@@ -58,6 +59,7 @@ type Config struct {
 	// MissingGPUs is the number of configured GPUs that the machine lacks. They are not offered.
 	MissingGPUs int
 
+	Devices         device.List     // permitted devices, reported to the leader; the driver enforces them [none]
 	PrivilegedRoles privilege.Roles // advertised as an attribute; the driver enforces them [none]
 
 	Ports limitation.PortRules // port enforcement for tasks in the host's network

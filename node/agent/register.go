@@ -64,6 +64,7 @@ func (a *Agent) register() {
 	if a.cfg.TLSOnly != nil && a.cfg.TLSOnly() {
 		m.TlsOnly = proto.Bool(true)
 	}
+	m.PermittedDevices, m.Devices = a.cfg.Devices.Paths(), a.devices
 	m.Operations, m.Volumes = a.operations.Messages(), a.volumeHistories()
 	listed := make(map[string]bool)
 	addFramework := func(f *workload.Framework) {

@@ -3,10 +3,13 @@ package config
 import (
 	"encoding/json"
 	"fmt"
+	"path"
 	"path/filepath"
 	"strings"
 
 	"muster/isolate/cpuset"
+	"muster/offers/device"
+	"muster/offers/mesos"
 	"muster/offers/privilege"
 )
 
@@ -24,6 +27,7 @@ type Isolation struct {
 	NoSharedIPC           string   `key:"disallow_sharing_agent_ipc_namespace" kind:"switch" default:"on" help:"reject containers that request the host's IPC namespace and /dev/shm: on or off"`
 	Users                 string   `key:"user_namespaces" kind:"switch" default:"off" help:"map all users in a container, including root, to unprivileged users on the host: on or off"`
 	ShmSize               string   `key:"default_container_shm_size" kind:"size" default:"64MB" help:"size of a container's /dev/shm"`
+	HostDevices           string   `key:"host_devices" list:"," unset:"none" example:"/dev/ttyUSB0,/dev/bus/usb" help:"devices and directories of devices that containers may request, such as {}"`
 	AllowedDevices        string   `key:"allowed_devices" kind:"json" example:"{\"allowed_devices\":[{\"device\":{\"path\":\"/dev/fuse\"},\"access\":{\"read\":true,\"write\":true}}]}" help:"devices available to all containers, as Mesos JSON: {}"`
 	GPUs                  string   `key:"nvidia_gpu_devices" list:"," unset:"all" example:"0,1" help:"indexes of the GPUs that make up the gpus resource, as listed by nvidia-smi, such as {}"`
 	LimitSwap             string   `key:"cgroups_limit_swap" kind:"switch" default:"on" help:"prevent containers from using swap in addition to their memory limit: on or off"`
@@ -55,6 +59,31 @@ func (i Isolation) UsesUserNamespaces() (bool, error) {
 // EnforcesCPUQuota parses the setting cgroups_enable_cfs.
 func (i Isolation) EnforcesCPUQuota() (bool, error) {
 	return onOff("cgroups_enable_cfs", i.CapCPU, false)
+}
+
+// RequestableDevices parses the setting host_devices.
+func (i Isolation) RequestableDevices() (device.List, error) {
+	list, err := device.ParseList(i.HostDevices)
+	if err != nil {
+		return "", fmt.Errorf("%w: host_devices: %w", ErrConfig, err)
+	}
+	return list, nil
+}
+
+// PermittedDevices returns the paths in host_devices and allowed_devices.
+func (i Isolation) PermittedDevices() (device.List, error) {
+	list, err := i.RequestableDevices()
+	if err != nil || i.AllowedDevices == "" {
+		return list, err
+	}
+	paths, common := list.Paths(), new(mesos.DeviceWhitelist)
+	if err := mesos.UnmarshalSetting(i.AllowedDevices, common); err != nil {
+		return "", fmt.Errorf("%w: allowed_devices: %w", ErrConfig, err)
+	}
+	for _, d := range common.GetAllowedDevices() {
+		paths = append(paths, path.Clean(d.GetDevice().GetPath()))
+	}
+	return device.ListOf(paths), nil
 }
 
 // RolesWithPrivilege parses the setting privileged_roles.

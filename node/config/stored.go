@@ -40,7 +40,7 @@ var storable = strings.Fields(`
 // taskPrivileges lists the storable settings that give tasks access to the machine. They are as powerful as an upgrade.
 var taskPrivileges = strings.Fields(`
 	allow_privileged privileged_roles effective_capabilities bounding_capabilities allow_unconfined_seccomp
-	disallow_sharing_agent_pid_namespace disallow_sharing_agent_ipc_namespace allowed_devices
+	disallow_sharing_agent_pid_namespace disallow_sharing_agent_ipc_namespace allowed_devices host_devices
 	host_path_volumes host_path_volume_force_creation local_volumes allow_published_ssh_port`)
 
 // IsTaskPrivilege reports whether a setting is storable and gives tasks access to the machine.

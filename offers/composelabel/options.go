@@ -73,10 +73,8 @@ func Parse(labels map[string]string) Options {
 		o.GracePeriod = new(time.Duration(seconds) * time.Second)
 	}
 	if member && labels[Edition] == "2" {
-		o.ContainerAddresses, o.CommandIsPID1, o.HighLimits = true, true, true
+		o.ContainerAddresses, o.CommandIsPID1, o.HighLimits, o.SharesDNSPort = true, true, true, true
 	}
-	o.ContainerAddresses = member && labels[Edition] == "2"
-	o.SharesDNSPort = labels[Edition] == "2"
 	o.HealthRetries, _ = parseNumber(labels[Retries])
 	return o
 }

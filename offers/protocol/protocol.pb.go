@@ -652,8 +652,12 @@ type Register struct {
 	UnallocatedLimit []*mesos.Resource `protobuf:"bytes,19,rep,name=unallocated_limit,json=unallocatedLimit" json:"unallocated_limit,omitempty"`
 	// The agent applies a group's isolation to the tasks of the group's frameworks.
 	ConfinesFrameworks *bool `protobuf:"varint,20,opt,name=confines_frameworks,json=confinesFrameworks" json:"confines_frameworks,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The devices and directories that containers may request, and the device files among them that exist. The leader
+	// turns them into attributes. They are not pinned for a confined node, because they change whenever one is plugged in.
+	PermittedDevices []string `protobuf:"bytes,21,rep,name=permitted_devices,json=permittedDevices" json:"permitted_devices,omitempty"`
+	Devices          []string `protobuf:"bytes,22,rep,name=devices" json:"devices,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Register) Reset() {
@@ -824,6 +828,20 @@ func (x *Register) GetConfinesFrameworks() bool {
 		return *x.ConfinesFrameworks
 	}
 	return false
+}
+
+func (x *Register) GetPermittedDevices() []string {
+	if x != nil {
+		return x.PermittedDevices
+	}
+	return nil
+}
+
+func (x *Register) GetDevices() []string {
+	if x != nil {
+		return x.Devices
+	}
+	return nil
 }
 
 // VolumeHistory is the record that is stored with a persistent volume. See package isolate/history.
@@ -5098,7 +5116,7 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\vProofsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01B\t\n" +
-	"\amessage\"\xc6\b\n" +
+	"\amessage\"\x8d\t\n" +
 	"\bRegister\x12)\n" +
 	"\x05agent\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12B\n" +
@@ -5124,7 +5142,9 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\x0fattribute_texts\x18\x11 \x03(\v20.muster.protocol.v1.Register.AttributeTextsEntryR\x0eattributeTexts\x12S\n" +
 	"\x10oversubscription\x18\x12 \x01(\x0e2'.muster.protocol.v1.Oversubscribed.ModeR\x10oversubscription\x12?\n" +
 	"\x11unallocated_limit\x18\x13 \x03(\v2\x12.mesos.v1.ResourceR\x10unallocatedLimit\x12/\n" +
-	"\x13confines_frameworks\x18\x14 \x01(\bR\x12confinesFrameworks\x1aA\n" +
+	"\x13confines_frameworks\x18\x14 \x01(\bR\x12confinesFrameworks\x12+\n" +
+	"\x11permitted_devices\x18\x15 \x03(\tR\x10permittedDevices\x12\x18\n" +
+	"\adevices\x18\x16 \x03(\tR\adevices\x1aA\n" +
 	"\x13AttributeTextsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"]\n" +

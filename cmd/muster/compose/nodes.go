@@ -192,13 +192,19 @@ func (u *update) hostFor(units []*translate.Unit) (string, error) {
 		}
 		return a.freeMem > b.freeMem
 	}
-	var best *target
-	for i, t := range u.targets {
+	for _, t := range u.targets {
 		if matches(t.properties) && (u.hasUndeletedVolume(t, units) || u.hostsSharedNetwork(t.properties.Host, units)) {
 			return t.properties.Host, nil
 		}
-		if matches(t.properties) && (best == nil || isBetter(t, *best)) {
-			best = &u.targets[i]
+	}
+	candidates, err := u.volumeCandidates(units, matches)
+	if err != nil {
+		return "", err
+	}
+	var best *target
+	for i, t := range candidates {
+		if best == nil || isBetter(t, *best) {
+			best = &candidates[i]
 		}
 	}
 	if best == nil {

@@ -3,6 +3,7 @@ package compose
 import (
 	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -21,8 +22,9 @@ import (
 func (u *update) settingsOf(t target) *allow.Node {
 	if u.settings == nil {
 		u.settings = map[string]*allow.Node{}
+		query := url.Values{"device": devicesOf(u.project.Units...)}
 		var all apitypes.NodeResponses[profile.Report]
-		if err := u.nodes.GetJSON(u.cmd.Context(), cli.NodePath(profile.ReportPath, "*", nil), &all); err != nil {
+		if err := u.nodes.GetJSON(u.cmd.Context(), cli.NodePath(profile.ReportPath, "*", query), &all); err != nil {
 			warnf(u.cmd, "cannot read the settings of the nodes: %v", err)
 		}
 		for _, r := range all.Nodes {
@@ -110,11 +112,18 @@ func (u *update) warnInLines(text string) {
 
 // planSettings adds a unit's needs to the nodes that may run it.
 func (u *update) planSettings(unit *translate.Unit) (lacking, mayStart bool) {
+	if unit.Settings == nil {
+		return false, false
+	}
 	matches := placement.Matcher(&app.App{Constraints: unit.Constraints, Pools: unit.Pools})
-	for _, t := range u.targets {
-		if unit.Settings == nil || !matches(t.properties) || unit.Node != "" && unit.Node != t.properties.Host {
-			continue
-		}
+	candidates, absent := u.selectByDevices(devicesOf(unit), func(n *placement.Node) bool {
+		return matches(n) && (unit.Node == "" || unit.Node == n.Host)
+	})
+	if absent {
+		u.warnOnce(fmt.Sprintf("services.%s.devices: none of its nodes has %s: the service cannot start until one does",
+			unit.Name, strings.Join(devicesOf(unit), " and ")))
+	}
+	for _, t := range candidates {
 		switch n := u.settingsOf(t); {
 		case n == nil:
 			mayStart = true

@@ -81,9 +81,6 @@ func runDaemon(c *cobra.Command, trials *trial.Daemon) error {
 		log.Warn("failed to release the daemon's ports", "err", err)
 	}
 	if !trials.OnTrial() {
-		if err := omitMissingStoredDevices(&cfg, sources.Settings, log); err != nil {
-			return err
-		}
 		if err := replaceBusyStoredPort(&cfg, sources, log); err != nil {
 			return err
 		}

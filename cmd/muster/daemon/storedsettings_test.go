@@ -3,28 +3,12 @@ package daemon
 import (
 	"log/slog"
 	"net"
-	"strings"
 	"testing"
 
 	"muster/node/config"
 	"muster/node/fleet/nodesettings"
 	"muster/node/fleet/profile"
 )
-
-func TestOnlyStoredDevicesMayBeMissing(t *testing.T) {
-	for source, kept := range map[string]bool{"profile shops": false, "file": true} {
-		var cfg config.Config
-		cfg.AllowedDevices = `{"allowed_devices":[{"device":{"path":"/dev/null"},"access":{"read":true}},
-			{"device":{"path":"/proc"},"access":{"read":true}},
-			{"device":{"path":"/dev/unplugged"},"access":{"read":true}}]}`
-		settings := []profile.Setting{{Key: "allowed_devices", Source: source}}
-		err := omitMissingStoredDevices(&cfg, settings, slog.New(slog.DiscardHandler))
-		if got := cfg.AllowedDevices; err != nil || !strings.Contains(got, "null") || strings.Contains(got, "unplugged") != kept ||
-			strings.Contains(got, "proc") != kept {
-			t.Errorf("%s: got %s, %v", source, got, err)
-		}
-	}
-}
 
 func TestOnlyBusyStoredMeshPortIsReplaced(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -22,13 +22,6 @@ func openImages(cfg config.Config, log *slog.Logger) (*image.Store, error) {
 	if c.PrivilegedRoles, err = cfg.RolesWithPrivilege(); err != nil {
 		return nil, err
 	}
-	rights, err := isolation(cfg.Isolation)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", config.ErrConfig, err)
-	}
-	for _, d := range rights.Rights.Devices.GetAllowedDevices() {
-		c.Devices = append(c.Devices, d.GetDevice().GetPath())
-	}
 	for _, host := range strings.FieldsFunc(cfg.Insecure, func(r rune) bool { return r == ',' || r == ' ' }) {
 		if strings.Contains(host, "/") {
 			return nil, fmt.Errorf("%w: insecure_registries: %q is not host[:port]", config.ErrConfig, host)

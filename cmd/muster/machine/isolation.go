@@ -73,6 +73,9 @@ func isolation(s config.Isolation) (runc.Config, error) {
 			return c, fmt.Errorf("allowed_devices: %w", err)
 		}
 	}
+	if c.Rights.HostDevices, err = s.RequestableDevices(); err != nil {
+		return c, err
+	}
 	if c.Users, err = s.UsesUserNamespaces(); err != nil {
 		return c, err
 	}

@@ -9,12 +9,14 @@ import (
 	"net/url"
 	"time"
 
+	"muster/isolate/hostdevice"
 	"muster/node/agent/state"
 	"muster/node/config"
 	"muster/node/fleet/profile"
 	"muster/node/fleet/trial"
 	"muster/node/leader"
 	"muster/offers/acl"
+	"muster/offers/device"
 )
 
 const orderPath = profile.ReportPath + "/order"
@@ -95,14 +97,22 @@ func (rc *Receiver) Revision() string {
 
 // Routes returns the node's routes.
 func (rc *Receiver) Routes() []leader.Route {
-	report := leader.NodeReportRoute(profile.ReportPath, func(url.Values) (profile.Report, error) {
-		return profile.Report{Node: rc.Config.Name, Settings: append([]profile.Setting{}, rc.Sources.Settings...)}, nil
-	})
+	report := leader.NodeReportRoute(profile.ReportPath, rc.report)
 	report.Authorize = func(_ *http.Request, principal string) error { return rc.ACLs.Authorize(principal, acl.ViewFlags) }
 	return []leader.Route{report, {
 		Pattern: "POST " + orderPath, At: leader.OnReceiver, Audience: leader.Members, Forwarders: leader.OnlyLeader,
 		MaxBody: 1 << 20, Handle: leader.JSONBody(rc.serveOrder),
 	}}
+}
+
+func (rc *Receiver) report(query url.Values) (profile.Report, error) {
+	r := profile.Report{
+		Node: rc.Config.Name, Settings: append([]profile.Setting{}, rc.Sources.Settings...), Devices: map[string]bool{},
+	}
+	for _, path := range query["device"] {
+		r.Devices[path] = device.CheckPath(path) == nil && hostdevice.Find(path) != nil
+	}
+	return r, nil
 }
 
 func (rc *Receiver) serveOrder(_ *http.Request, o order) (any, error) {

@@ -42,6 +42,9 @@ type Progress struct {
 type Report struct {
 	Node     string    `json:"node"`
 	Settings []Setting `json:"settings"`
+
+	// Devices reports for each query parameter "device" whether the node has it. Earlier releases omit it.
+	Devices map[string]bool `json:"devices,omitempty"`
 }
 
 // Setting is a value with which a daemon runs.

@@ -52,6 +52,7 @@ func TestDefinitionAndLaunchedTaskGetTheSameVerdict(t *testing.T) {
 		{`"containers":[` + member + `]` + host, "the host network", ""},
 		{image("x") + `,"networks":[{"mode":"container","name":"lan"}]`, "cni-networks", tenant.HostNetwork},
 		{docker(lowPorts) + host, "sysctl", tenant.HostNetwork},
+		{docker(`"parameters":[{"key":"device","value":"/dev/fuse"}]`), "device", ""},
 		{docker(`"privileged":true`), "privileged", ""},
 		{`"cmd":"x","user":"nobody"`, "no-image", ""},
 		{`"cmd":"x","user":"nobody"`, "", tenant.NoImage},

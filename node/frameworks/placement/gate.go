@@ -51,27 +51,31 @@ func (p Policy) RequiredAgentFormat(a *app.App) gate.Requirement {
 	return need
 }
 
-// ExcludeOutdated keeps each definition off the agents whose release lacks one of its features. It also lets
+// ExcludeOutdated keeps each definition off the agents that lack one of its features or devices. It also lets
 // refusals name an agent whose oversubscription is off.
 func (b *Batch) ExcludeOutdated(p Policy) {
 	for _, o := range b.offers {
 		o.oversubscriptionOff = p.OversubscriptionOff
 	}
 	needs := map[*app.App]gate.Requirement{}
-	b.setMissingFeature(func(agent string, a *app.App) string {
+	b.setMissingFeature(func(n *Node, a *app.App) string {
 		need, ok := needs[a]
 		if !ok {
 			need = p.RequiredAgentFormat(a)
 			needs[a] = need
 		}
-		if p.AgentSupports(agent, need.Format) {
-			return ""
+		if p.AgentSupports(n.Agent, need.Format) {
+			return p.UnavailableDevice(a, n)
 		}
-		return need.Field
+		return outdated(need.Field)
 	})
 }
 
-func (b *Batch) setMissingFeature(missing func(agent string, a *app.App) string) *Batch {
+func outdated(feature string) string {
+	return "its version of muster lacks " + feature + ": upgrade it"
+}
+
+func (b *Batch) setMissingFeature(missing func(n *Node, a *app.App) string) *Batch {
 	b.missingFeature = missing
 	for _, o := range b.offers {
 		o.missingFeature = missing
@@ -79,13 +83,13 @@ func (b *Batch) setMissingFeature(missing func(agent string, a *app.App) string)
 	return b
 }
 
-// checkRelease returns a refusal if the offer's agent is too old for a definition.
+// checkRelease returns a refusal if the offer's agent is too old for a definition, or lacks one of its devices.
 func (o *Offer) checkRelease(a *app.App) Refusal {
 	if o.missingFeature == nil {
 		return Refusal{}
 	}
-	if feature := o.missingFeature(o.Node.Agent, a); feature != "" {
-		return Refusal{Reason: UnfulfilledConstraint, Text: "its version of muster lacks " + feature + ": upgrade it"}
+	if why := o.missingFeature(o.Node, a); why != "" {
+		return Refusal{Reason: UnfulfilledConstraint, Text: why}
 	}
 	return Refusal{}
 }

@@ -46,9 +46,9 @@ type Offer struct {
 	operations  []*mesos.Offer_Operation     // applied before the tasks are launched
 	tasks       []*mesos.TaskInfo
 
-	missingFeature      func(agent string, a *app.App) string // set by Batch.ExcludeOutdated; may be nil
-	oversubscriptionOff func(agent string) bool               // likewise
-	nodePorts           *nodePortPolicy                       // set by Batch.AvoidNodePorts; may be nil
+	missingFeature      func(n *Node, a *app.App) string // set by Batch.ExcludeOutdated; may be nil
+	oversubscriptionOff func(agent string) bool          // likewise
+	nodePorts           *nodePortPolicy                  // set by Batch.AvoidNodePorts; may be nil
 }
 
 // ID returns the ID of the offer.

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"muster/node/frameworks/app"
-	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
 	"muster/node/frameworks/services/instance"
 )
@@ -100,7 +99,7 @@ func (u updater) chooseGlobalCanaries(slots []*slot) {
 			candidates = append(candidates, i)
 		}
 	}
-	matches := placement.Matcher(u.App)
+	matches := u.launchMatcher(u.App)
 	for _, sl := range slots {
 		if len(sl.all) > 0 && !u.isCanary(sl.all[0]) && u.global.unresolved[sl.agent] == "" &&
 			matches(u.agentTable.byID[sl.agent].Node) {

@@ -56,10 +56,12 @@ func (u updater) convergeGlobal() {
 	count := g.outOfScope + len(byAgent)
 	for _, m := range nodes {
 		i := byAgent[m.Agent]
-		switch {
+		switch noDevice := u.policy.UnavailableDevice(u.Active, m.Node); {
 		case i == nil && !matches(m.Node):
 		case m.state != agentActive:
 			g.skipped[string(m.state)] = append(g.skipped[string(m.state)], m.Host)
+		case noDevice != "" && (i == nil || i.Dormant && !u.exited(i)):
+			g.skipped[noDevice] = append(g.skipped[noDevice], m.Host)
 		case i == nil:
 			slots, count = append(slots, &slot{index: instance.NoIndex, agent: m.Agent}), count+1
 		case i.CutOff() && !i.Dormant:
@@ -105,7 +107,7 @@ func (u updater) assignAgents(instances []*Instance) map[string]*Instance {
 	}
 	for _, i := range instances {
 		m, known := u.agentTable.byID[i.Agent]
-		eligible := known && matches(m.Node) ||
+		eligible := known && matches(m.Node) && !u.lacksDeviceForUpdate(i, m) ||
 			!known && u.recoverer.current.RunsAdopted(i) // adoption precedes the agent's admission
 		if known && u.recoverer.holdUnmatched(u.Service, i, m, eligible) {
 			eligible = true
@@ -133,6 +135,17 @@ func (u updater) assignAgents(instances []*Instance) map[string]*Instance {
 		}
 	}
 	return byAgent
+}
+
+// lacksDeviceForUpdate reports whether an instance has stopped for a definition whose devices its node does not have.
+func (u updater) lacksDeviceForUpdate(i *Instance, m member) bool {
+	return i.Dormant && !i.Resident() && !u.upToDate(i) && u.policy.UnavailableDevice(u.Active, m.Node) != ""
+}
+
+// launchMatcher is like placement.Matcher, but also requires the definition's devices.
+func (u updater) launchMatcher(a *app.App) func(*placement.Node) bool {
+	matches := placement.Matcher(a)
+	return func(n *placement.Node) bool { return matches(n) && u.policy.UnavailableDevice(a, n) == "" }
 }
 
 func compareBool(a, b bool) int {

@@ -101,7 +101,7 @@ func (u updater) balanced(c *census) bool {
 		most = max(most, n)
 	}
 	u.refreshAgents()
-	matches := placement.Matcher(u.Active)
+	matches := u.launchMatcher(u.Active)
 	return !slices.ContainsFunc(u.agentTable.list(), func(m member) bool {
 		return m.state == agentActive && counts[m.Agent]+2 <= most && matches(m.Node)
 	})

@@ -60,7 +60,7 @@ func (u updater) keepVolumesForRetry(i *Instance, status *mesos.TaskStatus) {
 		return
 	}
 	u.refreshAgents()
-	matches := placement.Matcher(u.Active)
+	matches := u.launchMatcher(u.Active)
 	i.Provisional = !u.Active.IsGlobal() && slices.ContainsFunc(u.agentTable.list(), func(m member) bool {
 		_, tried := u.failures[m.Agent]
 		return m.Agent != i.Agent && !tried && m.state == agentActive && matches(m.Node)

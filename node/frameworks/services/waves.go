@@ -184,7 +184,7 @@ func (u updater) waveCandidates(byAgent map[string]*Instance) []*Instance {
 	stopped := func(i *Instance) bool {
 		return i.Phase() == instance.Stopping && !i.Failing && !i.Restart || i.State == mesos.TaskState_TASK_KILLED.String()
 	}
-	matches := placement.Matcher(u.App)
+	matches := u.launchMatcher(u.App)
 	return slices.DeleteFunc(slices.SortedFunc(maps.Values(byAgent), func(a, b *Instance) int {
 		return cmp.Or(compareBool(stopped(b), stopped(a)), cmp.Compare(a.Index, b.Index))
 	}), func(i *Instance) bool {

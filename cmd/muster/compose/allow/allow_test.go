@@ -49,3 +49,13 @@ func TestInstructionsKeepNodesApartAndTakePrecedence(t *testing.T) {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
 }
+
+func TestDeviceSettingSuitsTheNodesRelease(t *testing.T) {
+	needs := []Need{{HostDevices, "/dev/a"}}
+	for want, devices := range map[string]map[string]bool{HostDevices: {"/dev/a": false}, Devices: nil} {
+		n := &Node{Report: profile.Report{Devices: devices}}
+		if n.Add(needs); len(n.changes) != 1 || nodeWith("n", "", want, n.changes[want]).Lacks(needs) {
+			t.Errorf("got %v, want a sufficient value for %s", n.changes, want)
+		}
+	}
+}

@@ -15,7 +15,8 @@ import (
 const (
 	HostPaths    = "host_path_volumes"
 	Capabilities = "bounding_capabilities"
-	Devices      = "allowed_devices"
+	HostDevices  = "host_devices"
+	Devices      = "allowed_devices" // replaces HostDevices on a node of an earlier release
 	Privileged   = "allow_privileged"
 	Unconfined   = "allow_unconfined_seccomp"
 	SSHPort      = "allow_published_ssh_port"
@@ -53,6 +54,21 @@ func (n *Node) Lacks(needs []Need) bool {
 	return slices.ContainsFunc(needs, func(need Need) bool { return current.extended(need) != "" })
 }
 
+// DevicePaths returns the devices among the needs.
+func DevicePaths(needs []Need) (paths []string) {
+	for _, need := range needs {
+		if need.Setting == HostDevices {
+			paths = append(paths, need.Value)
+		}
+	}
+	return paths
+}
+
+// HasDevices reports whether the node is known to have all the devices. n may be nil.
+func (n *Node) HasDevices(paths []string) bool {
+	return !slices.ContainsFunc(paths, func(path string) bool { return n == nil || !n.Devices[path] })
+}
+
 // HasExceptions reports whether the node may allow more than Lacks can determine.
 func (n *Node) HasExceptions() bool {
 	return n.value("privileged_roles") != "" || n.value("default_container_info") != ""
@@ -64,6 +80,9 @@ func (n *Node) Add(needs []Need) {
 		n.changes = map[string]string{}
 	}
 	for _, need := range needs {
+		if need.Setting == HostDevices && n.Devices == nil {
+			need.Setting = Devices
+		}
 		if value := n.extended(need); value != "" {
 			n.changes[need.Setting] = value
 		}
@@ -82,6 +101,11 @@ func (n *Node) extended(need Need) string {
 		return withPath(current, ":", need.Value)
 	case Capabilities:
 		return withCapability(cmp.Or(current, n.value("effective_capabilities")), need.Value)
+	case HostDevices:
+		if withDevice(n.value(Devices), need.Value) == "" {
+			return ""
+		}
+		return withPath(current, ",", need.Value)
 	case Devices:
 		return withDevice(current, need.Value)
 	default:

@@ -106,11 +106,7 @@ func (s *service) takePrivileges() {
 		s.requirePrivilege("cap_add", allow.Capabilities, name)
 	}
 	for i := range c.Devices {
-		d := &c.Devices[i]
-		s.requirePrivilege("devices", allow.Devices, d.Source)
-		takeIf(&d.Target, d.Source)
-		takeIf(&d.Permissions, "rwm", "rw")
-		s.parameter("device", take(&d.Source))
+		s.takeDevice(&c.Devices[i])
 	}
 	s.takeSecurityOptions()
 }

@@ -1,0 +1,2 @@
+// Package hostdevice finds the device files of this machine.
+package hostdevice
