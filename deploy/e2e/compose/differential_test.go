@@ -93,13 +93,13 @@ func startDifferential(t *testing.T, suite *differentialSuite) *differential {
 		e2e.NoError(t, dev.Cmd.Process.Signal(os.Interrupt))
 		<-dev.Done
 	})
-	docker := startDocker(t)
+	docker := e2e.StartDocker(t)
 	e2e.Await(t, "the cluster to be ready", func() bool { return strings.Contains(dev.Stdout.String(), "Ctrl-C") })
 	suite.loadImages(t, docker)
-	env := append(docker.environment(), "DOCKER_BUILDKIT=1", "COMPOSE_BAKE=false", "WORK="+work)
+	env := append(docker.Environment(), "DOCKER_BUILDKIT=1", "COMPOSE_BAKE=false", "WORK="+work)
 	return &differential{
 		suite: suite, totals: map[string]map[string]int{"fixtures": {}, "all": {}},
-		docker: composeDriver{docker.tools + "/compose/bin/docker-compose", work, env, docker.pid},
+		docker: composeDriver{docker.Tools + "/compose/bin/docker-compose", work, env, docker.PID()},
 		muster: composeDriver{muster + " compose", work, slices.Concat(env, []string{"MUSTER=" + muster}), os.Getpid()},
 	}
 }

@@ -124,7 +124,7 @@ func (s *differentialSuite) diff(docker, muster []string, prefix string) string 
 }
 
 // loadImages gives both engines the stand-in images: BusyBox, with the probe as the entry point.
-func (s *differentialSuite) loadImages(t *testing.T, docker dockerEngine) {
+func (s *differentialSuite) loadImages(t *testing.T, docker *e2e.Docker) {
 	path, err := exec.LookPath("busybox")
 	e2e.NoError(t, err)
 	busybox, err := os.ReadFile(path)
@@ -151,7 +151,7 @@ func (s *differentialSuite) loadImages(t *testing.T, docker dockerEngine) {
 			ref, err := name.NewTag(tag)
 			e2e.NoError(t, err)
 			e2e.NoError(t, tarball.WriteToFile(archive, ref, registry.Image(t, config, layer)))
-			e2e.NoError(t, docker.command("usr/bin/docker", "load", "--input", archive).Run())
+			e2e.NoError(t, docker.Command("usr/bin/docker", "load", "--input", archive).Run())
 			e2e.CLI(t, "image", "push", archive)
 		}
 	}

@@ -41,10 +41,10 @@ func TestComposeEditsKeepSameDataAsDocker(t *testing.T) {
 		t.Fatalf("COMPOSE_SEEDS: %v: expected a range such as 1-200", err)
 	}
 	e2e.StartComposeCluster(t)
-	docker, database := startDocker(t), e2e.ComposeImageWith(t, "database", "/image")
+	docker, database := e2e.StartDocker(t), e2e.ComposeImageWith(t, "database", "/image")
 	e2e.CLI(t, "image", "push", database)
 	for _, archive := range []string{e2e.ComposeImage(t), database} {
-		e2e.NoError(t, docker.command("usr/bin/docker", "load", "--input", archive).Run())
+		e2e.NoError(t, docker.Command("usr/bin/docker", "load", "--input", archive).Run())
 	}
 	var mu sync.Mutex
 	var sequences errgroup.Group
@@ -104,7 +104,7 @@ type editSequence struct {
 // composeRefusal matches the errors with which muster rejects an update that would hide data.
 var composeRefusal = regexp.MustCompile(`belongs to the project|would not get the data|would lack the data`)
 
-func (s *editSequence) run(t *testing.T, docker dockerEngine, seed uint64) {
+func (s *editSequence) run(t *testing.T, docker *e2e.Docker, seed uint64) {
 	const edits = 6
 	s.t = t
 	s.muster = composeEngine{
@@ -116,7 +116,7 @@ func (s *editSequence) run(t *testing.T, docker dockerEngine, seed uint64) {
 		fmt.Sprintf("%d.%d1", os.Getpid(), seed),
 	}
 	s.docker = composeEngine{
-		func(args ...string) *exec.Cmd { return docker.command("compose/bin/docker-compose", args...) },
+		func(args ...string) *exec.Cmd { return docker.Command("compose/bin/docker-compose", args...) },
 		t.TempDir(), "network_mode: host, pull_policy: never", fmt.Sprintf("%d.%d2", os.Getpid(), seed),
 	}
 	r := rand.New(rand.NewPCG(seed, 0))

@@ -38,11 +38,11 @@ func TestComposeImportsPostgreSQLFromDocker(t *testing.T) {
 		return
 	}
 	e2e.StartComposeCluster(t)
-	docker, image, p := startDocker(t), postgresImage(t), e2e.NewComposeProject(t)
+	docker, image, p := e2e.StartDocker(t), postgresImage(t), e2e.NewComposeProject(t)
 	e2e.CLI(t, "image", "push", image)
 	e2e.NoError(t, os.WriteFile(p.File, []byte(moveInFile), 0o644))
-	withoutVolumes, tools := os.Getenv("PATH"), docker.tools+"/usr/bin:"+docker.tools+"/compose/bin:"
-	t.Setenv("DOCKER_HOST", "unix://"+docker.dir+"/socket")
+	withoutVolumes, tools := os.Getenv("PATH"), docker.Tools+"/usr/bin:"+docker.Tools+"/compose/bin:"
+	t.Setenv("DOCKER_HOST", "unix://"+docker.Dir+"/socket")
 	t.Setenv("PATH", tools+withoutVolumes)
 	shellIn(p, "docker load -i "+image+`; install -d -o 70 -m 700 data; NETWORK=host docker-compose up --wait
 		for s in anonymous bind named; do
@@ -53,7 +53,7 @@ func TestComposeImportsPostgreSQLFromDocker(t *testing.T) {
 	shellIn(p, "docker-compose stop")
 
 	broken := t.TempDir()
-	script := fmt.Sprintf("#!/bin/sh\n%s/usr/bin/docker \"$@\" | head -c 20000000\n[ $1 != cp ]\n", docker.tools)
+	script := fmt.Sprintf("#!/bin/sh\n%s/usr/bin/docker \"$@\" | head -c 20000000\n[ $1 != cp ]\n", docker.Tools)
 	e2e.NoError(t, os.WriteFile(filepath.Join(broken, "docker"), []byte(script), 0o755))
 	t.Setenv("PATH", broken+":"+withoutVolumes)
 	upPrints(p, false, "Its services have not started")

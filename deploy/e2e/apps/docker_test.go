@@ -1,0 +1,58 @@
+//go:build release && soak
+
+package apps
+
+import (
+	"fmt"
+	"os/exec"
+	"testing"
+
+	"muster/deploy/e2e"
+	"muster/deploy/testbed"
+)
+
+func TestCatalogueInDocker(t *testing.T) {
+	_, err := testbed.Output(t.Context(), nil, exec.Command("../testdata/install-docker.sh"))
+	e2e.NoError(t, err)
+	runSelected(t, startDocker)
+}
+
+// dockerEngine is one machine with Docker.
+type dockerEngine struct {
+	*e2e.Docker
+	t *testing.T
+}
+
+func startDocker(t *testing.T, bootScript string) engine {
+	d := dockerEngine{e2e.StartDockerWith(t, bootScript), t}
+	d.connect()
+	return d
+}
+
+// connect attaches the machine to the test's bridge. The fixed MAC address keeps the ARP cache valid after a reboot.
+func (d dockerEngine) connect() {
+	e2e.NoError(d.t, d.shell(`ip link add "docker$1" master wan up type veth peer eth0 address 02:00:00:00:00:01 netns "$1"
+nsenter --net --target "$1" sh -ec "ip address add $2/24 dev eth0; ip link set eth0 up"`, fmt.Sprint(d.PID()), nodeAddress))
+}
+
+func (d dockerEngine) shell(script string, args ...string) error {
+	cmd := exec.Command("sh", append([]string{"-ec", script, "sh"}, args...)...)
+	cmd.Env = d.Environment()
+	_, err := testbed.Output(d.t.Context(), nil, cmd)
+	return err
+}
+
+func (d dockerEngine) environment() []string {
+	return append(d.Environment(), "ENGINE=docker", "COMPOSE="+d.Tools+"/compose/bin/docker-compose --progress quiet")
+}
+
+func (d dockerEngine) loadImage(dir string) error {
+	return d.shell(`tar -cC "$1" . | "$2/usr/bin/docker" load`, dir, d.Tools)
+}
+
+func (d dockerEngine) crashDaemons() { d.CrashDaemon() }
+
+func (d dockerEngine) reboot() {
+	d.Reboot()
+	d.connect()
+}

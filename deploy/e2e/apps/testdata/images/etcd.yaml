@@ -1,0 +1,2 @@
+packages: [etcd-server, etcd-client]
+config: {Cmd: [etcd]}

@@ -1,0 +1,2 @@
+packages: [prometheus-node-exporter]
+config: {Entrypoint: [prometheus-node-exporter], User: nobody}

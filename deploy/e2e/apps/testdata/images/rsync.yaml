@@ -1,0 +1,3 @@
+packages: [rsync]
+run: install -d -o nobody /data
+config: {Cmd: [rsync, --daemon, --no-detach, --log-file=/dev/stdout]}

@@ -1,0 +1,2 @@
+packages: [rsyslog, bsdutils]
+config: {Cmd: [rsyslogd, -n, -iNONE]}

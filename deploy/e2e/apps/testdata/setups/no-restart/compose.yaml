@@ -1,0 +1,2 @@
+services:
+  redis: {image: catalogue/redis, command: --appendonly yes --appendfsync always}

@@ -1,0 +1,4 @@
+scrape_configs:
+  - job_name: exporter
+    scrape_interval: 2s
+    dns_sd_configs: [{names: [exporter], type: A, port: 9100, refresh_interval: 2s}]

@@ -1,0 +1,3 @@
+services:
+  app: {image: catalogue/s6, restart: always, volumes: ["data:/data"]}
+volumes: {data: }
