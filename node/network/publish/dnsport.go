@@ -31,10 +31,10 @@ func (f *forwarder) expandDNSPort(wanted map[socketKey]target) (_ map[socketKey]
 	return wanted, expanded
 }
 
-// needsDNSPortItself reports whether the instances listen on port 53 in the host network. The forwarder would take the
-// port from them, and send the queries to itself.
-func (t target) needsDNSPortItself() bool {
-	return t.port.Port == dnsPort && t.port.Target == dnsPort && t.machine.IsValid()
+// mayOpenDNSPort reports whether a service may publish port 53. Earlier releases stored such entries without opening the
+// port, and an upgrade must not expose them. Instances in the host network may need the port themselves.
+func (t target) mayOpenDNSPort() bool {
+	return t.edition2 && (t.port.Target != dnsPort || !t.machine.IsValid())
 }
 
 // machineAddresses returns the IPv4 addresses at which other machines can reach this one, outside the cluster network.

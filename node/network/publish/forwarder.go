@@ -152,7 +152,7 @@ func (f *forwarder) updateSockets(connections context.Context) (complete bool) {
 func (f *forwarder) openSocket(connections context.Context, key socketKey) error {
 	switch {
 	case f.open[key] != nil:
-	case slices.Contains(f.cfg.Reserved, key.port), f.targetOf(key).needsDNSPortItself():
+	case slices.Contains(f.cfg.Reserved, key.port), key.port == dnsPort && !f.targetOf(key).mayOpenDNSPort():
 		return errReserved
 	case key.udp:
 		name := "udp " + key.address()

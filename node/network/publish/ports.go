@@ -39,7 +39,7 @@ func wantedPorts(m *netmap.Map) map[socketKey]target {
 	wanted := map[socketKey]target{}
 	for _, s := range m.Services {
 		for _, p := range s.Published {
-			if p.Port == dnsPort && len(s.Backends) == 0 { // needsDNSPortItself cannot be decided yet
+			if p.Port == dnsPort && len(s.Backends) == 0 { // mayOpenDNSPort cannot be decided yet
 				continue
 			}
 			if t := newTarget(m, s, p); !m.IsClosedPort(p.Port) && (t.vip.IsValid() || len(t.running) > 0) {

@@ -145,6 +145,8 @@ func (s *service) addOwnNames() {
 
 const sshPort = 22
 
+const dnsPort = 53
+
 // reservedPorts holds the ports that a node with default settings does not publish.
 var reservedPorts = map[int]string{sshPort: "SSH", 5050: "API", 5051: "agent API"}
 
@@ -220,6 +222,8 @@ func (s *service) takePort(p *types.ServicePortConfig, mapping map[string]any) {
 	case !slices.Contains(s.published, out):
 		if port == sshPort && !s.legacy() {
 			s.PublishesSSH = true
+		} else if port == dnsPort && s.Edition < Edition2 {
+			s.warnAt("ports", "nodes reserve port 53 for their DNS server: to publish it, add `x-muster: {edition: 2}`")
 		} else if use := reservedPorts[port]; use != "" {
 			const offset = 10000
 			s.warnAt("ports", "nodes reserve port %d for their %s: replace the entry with another port, such as "+
