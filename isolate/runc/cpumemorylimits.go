@@ -19,12 +19,12 @@ const setupThreads = 16
 
 // maxPids returns the node's limit on the processes and threads of a container.
 func (d *Driver) maxPids(spec isolate.Spec) int64 {
-	const defaultPids = 4096
+	const defaultPids, maxHighPids = 4096, 32768 // a few leaking containers must not exhaust the common limit
 	switch {
 	case d.cfg.Pids != 0:
 		return d.cfg.Pids
 	case spec.HighLimits:
-		return max(defaultPids, int64(d.highPids))
+		return max(defaultPids, min(int64(d.highPids), maxHighPids))
 	}
 	return defaultPids
 }
