@@ -193,7 +193,7 @@ func (u *update) hostFor(units []*translate.Unit) (string, error) {
 		return a.freeMem > b.freeMem
 	}
 	for _, t := range u.targets {
-		if matches(t.properties) && (u.hasUndeletedVolume(t, units) || u.hostsSharedNetwork(t.properties.Host, units)) {
+		if matches(t.properties) && u.hasUndeletedVolume(t, units) {
 			return t.properties.Host, nil
 		}
 	}
@@ -203,6 +203,9 @@ func (u *update) hostFor(units []*translate.Unit) (string, error) {
 	}
 	var best *target
 	for i, t := range candidates {
+		if u.hostsSharedNetwork(t.properties.Host, units) {
+			return t.properties.Host, nil
+		}
 		if best == nil || isBetter(t, *best) {
 			best = &candidates[i]
 		}

@@ -1,6 +1,7 @@
 package translate
 
 import (
+	"cmp"
 	"net/netip"
 	"strings"
 
@@ -13,13 +14,10 @@ var NetworkLabels = []string{
 	composelabel.Networks, composelabel.Internal, composelabel.DNS, composelabel.Addresses, composelabel.EndpointMode,
 }
 
-// networkName returns the name that Docker gives a network. Projects share the networks that have the same name.
+// networkName returns the name that Docker gives a network. Projects with the same parent group share the networks that
+// have the same name.
 func (t *translator) networkName(key string) string {
-	n := t.Project.Networks[key]
-	if n.Name == "" || n.Name == t.Project.Name+"_"+key {
-		return t.out.Name + "_" + key // includes the parent group, because projects in other groups can have the same name
-	}
-	return n.Name
+	return QualifiedName(t.Parent, cmp.Or(t.Project.Networks[key].Name, t.Project.Name+"_"+key))
 }
 
 // definesNetworks reports whether the project has more than a plain default network.

@@ -85,7 +85,15 @@ func (s *service) joinNetworkOf(owner *service) {
 		s.Needs[at].Restart = true
 	}
 	if s.global {
-		s.Constraints = append(s.Constraints, owner.Constraints...)
+		s.followPlacementOf(owner)
+	}
+}
+
+// followPlacementOf keeps a global service off the nodes on which owner does not run.
+func (s *service) followPlacementOf(owner *service) {
+	s.Constraints = append(s.Constraints, owner.Constraints...)
+	if len(owner.Pools) > 0 && s.extra["pools"] == nil {
+		s.fields["pools"] = owner.Pools
 	}
 }
 

@@ -1,6 +1,9 @@
 package translate
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestServiceJoinsNetworkOfAnother(t *testing.T) {
 	for keys, want := range map[[3]string][]string{ // of the owner, the other service, and the edition
@@ -18,4 +21,25 @@ func TestServiceJoinsNetworkOfAnother(t *testing.T) {
 			keys[1] + "}}\nx-muster: {edition: " + keys[2] + "}"
 		expect(t, file, describe(t, file, nil), want)
 	}
+}
+
+
+func TestGlobalSidecarUsesThePoolsOfItsNetwork(t *testing.T) {
+	got := describe(t, `{x-muster: {edition: 2}, services: {
+		vpn: {image: a, deploy: {mode: global}, x-muster: {pools: [shops]}},
+		app: {image: a, deploy: {mode: global}, network_mode: "service:vpn"}}}`, nil)
+	if strings.Count(got, "pools:[shops]") != 2 {
+		t.Errorf("want both services in the pool:\n%s", got)
+	}
+}
+
+func TestExternalNetworkIsInTheParentGroup(t *testing.T) {
+	loaded, err := load("{services: {a: {image: a, networks: [proxy_default]}}, networks: {proxy_default: {external: true}}}")
+	if err != nil {
+		t.Fatal(err)
+	}
+	in := input(loaded)
+	in.Parent = "/team"
+	p, err := Translate(in)
+	expect(t, "networks", describeResult(t, p, err), []string{"networks:team/proxy_default"})
 }
