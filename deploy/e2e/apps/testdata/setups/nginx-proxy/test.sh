@@ -16,5 +16,5 @@ disrupt_app_update() { replace_app APP_VERSION=2; }
 # Docker has one machine, and only replaces the container.
 disrupt_app_move() {
 	replace_app APP_NODE=node3
-	[ "$ENGINE" = docker ] || inside app printenv HOST | expect '^(node3|198.18.0.3)$'
+	[ "$ENGINE" = docker ] || compose ps app | expect ' node3 '
 }
