@@ -101,7 +101,12 @@ func (w *world) checkGlobalLaunch(next *attempt) {
 // checkGlobalKill checks that an update of a global service does not take down too many nodes at a time.
 func (w *world) checkGlobalKill(victim *attempt) {
 	m, agent := w.serviceModels[victim.owner], w.registry.Agent(victim.agent)
-	allowed := 1
+	allowed, nodes := 1, len(w.nodes)
+	if registered := slices.DeleteFunc(slices.Clone(w.registry.Agents()), func(a *registry.Agent) bool {
+		return a.GetStatus() == registry.Agent_UNREACHABLE || a.GetStatus() == registry.Agent_GONE
+	}); len(registered) > nodes {
+		nodes = len(registered) // a replaced machine counts until its loss is noticed
+	}
 	for _, a := range m.inForce {
 		if a == nil || !a.IsGlobal() || !w.isGlobal(victim) || !placement.Matcher(a)(placement.NodeOf(agent.GetInfo())) {
 			return
@@ -109,7 +114,7 @@ func (w *world) checkGlobalKill(victim *attempt) {
 		if a.UpdatesInWaves() && m.promoted >= a.VersionInfo.LastConfigChange { // see promote
 			return
 		}
-		allowed = max(allowed, len(w.nodes)-int(float64(len(w.nodes))*a.UpgradeStrategy.MinimumHealthCapacity))
+		allowed = max(allowed, nodes-int(float64(nodes)*a.UpgradeStrategy.MinimumHealthCapacity))
 	}
 	if agent.GetDrainInfo() != nil || agent.GetStatus() == registry.Agent_GONE {
 		return
