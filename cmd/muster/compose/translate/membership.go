@@ -71,7 +71,8 @@ func (s *service) takeFixedAddress(network string) {
 		return
 	}
 	s.addToLabel(composelabel.Addresses, s.networkName(network)+"="+text)
-	s.warnAt(key, "the project's containers can connect to %s, but the container's interface has another address", text)
+	s.warnAt(key, "the project's containers can connect to %s, but the container's interface has another address: "+
+		"access rules that list this one will not match", text)
 }
 
 // disconnect applies network_mode none.

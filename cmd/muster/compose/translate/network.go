@@ -147,6 +147,8 @@ const sshPort = 22
 
 const dnsPort = 53
 
+var smtpPorts = []int{25, 465, 587}
+
 // reservedPorts holds the ports that a node with default settings does not publish.
 var reservedPorts = map[int]string{sshPort: "SSH", 5050: "API", 5051: "agent API"}
 
@@ -211,6 +213,10 @@ func (s *service) takePort(p *types.ServicePortConfig, mapping map[string]any) {
 	}
 	if out.Address = take(&p.HostIP); take(&p.Mode) == "host" || s.extra["allowFrom"] != nil {
 		out.Nodes = app.InstanceNodes
+	} else if s.Edition >= Edition2 && port != 0 && slices.Contains(smtpPorts, out.TargetPort) {
+		out.Nodes = app.InstanceNodes
+		s.warnAt("ports", "port %d opens only on the nodes that run the service, as with `mode: host`: through other "+
+			"nodes, a mail server would see a private address and might relay for anyone", port)
 	}
 	switch {
 	case err != nil:

@@ -8,7 +8,7 @@ http() { curl -sS --fail-with-body --noproxy '*' --connect-timeout 3 --max-time 
 expect() {
 	local text
 	text=$(tr -d '\r')
-	grep -Eq -- "$1" <<<"$text" || { echo "got '${text: -1500}', want a match for '$1'" >&2; return 1; }
+	grep -Eq -- "$1" <<<"$text" || { echo "got '${text:0:1500}', want a match for '$1'" >&2; return 1; }
 }
 
 # These functions compare the containers of the given services, or of all, with those of an earlier time.
