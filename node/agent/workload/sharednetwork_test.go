@@ -35,6 +35,7 @@ func TestTaskJoinsOnlyOfferedNetworkOfItsGroup(t *testing.T) {
 		{"vpn", "b_vpn", "true", false},
 		{"../b/vpn", "b_vpn", "true", false},
 		{"sub/vpn", "a_sub_vpn", "true", false},
+		{"vpn", "a_sub_vpn", "true", false},
 	} {
 		w := New(Config{})
 		addLabeledTask(w, c.service, composelabel.NetworkShared, c.shared)
@@ -55,5 +56,16 @@ func TestNetworkIsReplacedOnceItsOwnerHasASuccessor(t *testing.T) {
 		if got := len(w.InReplacedNetworks(next)); got != want {
 			t.Errorf("phases %v: got %d tasks, want %d", phases, got, want)
 		}
+	}
+}
+
+func TestExternalFrameworkCannotJoinANetworkOfItsGroup(t *testing.T) {
+	w := New(Config{})
+	addLabeledTask(w, "a_vpn", composelabel.NetworkShared, "true")
+	app := addLabeledTask(w, "a_app", composelabel.NetworkOf, "vpn")
+	app.Framework.Info.Principal = new("alice")
+	app.Framework.Info.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(acl.GroupLabel), Value: new("/a")}}}
+	if name, owner := w.NetworkOwner(app); name != "" || owner != nil {
+		t.Errorf("got the service %q (has a task: %v), want the label to be ignored", name, owner != nil)
 	}
 }

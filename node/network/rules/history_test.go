@@ -60,3 +60,21 @@ func TestFormerAddressLeadsToTheSameReplica(t *testing.T) {
 		t.Errorf("a node without clients keeps %v", h)
 	}
 }
+
+func TestFormerAddressIsNotRedirectedOnceAJobOfTheProjectHasIt(t *testing.T) {
+	project := func(group string) *netmap.Compose {
+		return &netmap.Compose{Group: group, Networks: []string{"default"}, Direct: true}
+	}
+	former := backend("10.213.2.2", netmap.Ready)
+	app := service("/shop/app", "10.214.0.1")
+	app.Compose, app.Backends = project("/shop"), []netmap.Backend{backend("10.213.1.2", netmap.Ready)}
+	before := addressHistory{"/shop": {former.Address: {Service: app.Name}}}
+	for group, want := range map[string]bool{"/shop": false, "/blog": true} {
+		m := newMap(app)
+		m.JobTasks = map[string]*netmap.JobTask{former.Task: {Backend: former, Path: group + "/job", Compose: project(group)}}
+		redirects := Convert(m, Conditions{history: before.next(m, nil)}).Separations[0].Redirects
+		if _, got := redirects[former.Address]; got != want {
+			t.Errorf("a job of %s has the address: redirected = %v, want %v", group, got, want)
+		}
+	}
+}
