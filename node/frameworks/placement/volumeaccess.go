@@ -3,11 +3,13 @@ package placement
 import (
 	"fmt"
 	"maps"
+	"net/url"
 	"path"
 	"slices"
 	"strings"
 
 	"muster/node/frameworks/app"
+	"muster/offers/composelabel"
 	"muster/offers/nodestate"
 	"muster/offers/tenant"
 )
@@ -36,12 +38,30 @@ type VolumeChange struct {
 	Reserves    bool   // the volume comes back from the trash with a reservation
 }
 
+// sharedNetwork stands for the networks that a group's containers share. It is protected like a volume, because a
+// sidecar reaches the loopback interface of the container that it joins.
+const sharedNetwork = "\x00network"
+
 // groupMounts returns a definition's mounts of group volumes. The definition may be nil.
 func groupMounts(a *app.App) []app.Volume {
 	if a == nil || a.Container == nil {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(a.Container.Volumes), func(v app.Volume) bool { return v.GroupVolume == "" })
+}
+
+// sharedMounts is like groupMounts, but includes sharedNetwork.
+func sharedMounts(a *app.App) []app.Volume {
+	if a == nil {
+		return nil
+	}
+	mounts := groupMounts(a)
+	if o := composelabel.Parse(a.Labels); o.NetworkOf != "" {
+		mounts = append(mounts, app.Volume{GroupVolume: sharedNetwork + "/of-" + url.PathEscape(o.NetworkOf)})
+	} else if o.NetworkShared {
+		mounts = append(mounts, app.Volume{GroupVolume: sharedNetwork})
+	}
+	return mounts
 }
 
 // groupVolumeName strips the subdirectory from the value of groupVolume.
@@ -51,13 +71,15 @@ func groupVolumeName(directory string) string {
 }
 
 // volumesOverlap reports whether two group volumes share files. The name "." mounts all volumes of the group.
-func volumesOverlap(a, b string) bool { return a == b || a == "." || b == "." }
+func volumesOverlap(a, b string) bool {
+	return a == b || (a == "." || b == ".") && a != sharedNetwork && b != sharedNetwork
+}
 
 // CheckVolumeOwner returns an error if one of the definitions of a service or job has volumes that are protected from
 // a user in a group. Replacing or deleting the definition would end that protection.
 func (p Policy) CheckVolumeOwner(group, owner string, definitions ...*app.App) error {
 	for _, a := range definitions {
-		if !a.IsResident() && len(groupMounts(a)) == 0 {
+		if !a.IsResident() && len(sharedMounts(a)) == 0 {
 			continue
 		}
 		if err := p.CheckTasksConfined(group, owner, a); err != nil {
@@ -77,7 +99,11 @@ func (p Policy) CheckGroupVolume(group, owner, directory string, all Workloads) 
 	same := func(v app.Volume) bool { return volumesOverlap(groupVolumeName(v.GroupVolume), name) }
 	for at, definitions := range all {
 		for _, a := range definitions {
-			if slices.ContainsFunc(groupMounts(a), same) && path.Dir(at) == owner && p.CheckTasksConfined(group, at, a) != nil {
+			if slices.ContainsFunc(sharedMounts(a), same) && path.Dir(at) == owner && p.CheckTasksConfined(group, at, a) != nil {
+				if name == sharedNetwork {
+					return fmt.Errorf("network_mode: %s shares a network and exceeds the policy of group %s: "+
+						"use another project, or ask an admin", at, group)
+				}
 				return fmt.Errorf("groupVolume: %.80q is used by a service or job that exceeds the policy of group %s: "+
 					"use another volume, or ask an admin", directory, group)
 			}
@@ -92,8 +118,8 @@ func (p Policy) CheckVolumeChange(group, at string, old, next *app.App, all Work
 	if err := p.CheckVolumeOwner(group, at, all[at]...); err != nil {
 		return err
 	}
-	for _, v := range groupMounts(next) {
-		if slices.ContainsFunc(groupMounts(old), func(had app.Volume) bool {
+	for _, v := range sharedMounts(next) {
+		if slices.ContainsFunc(sharedMounts(old), func(had app.Volume) bool {
 			return had.GroupVolume == v.GroupVolume && had.Initialize == v.Initialize && (had.Mode != "RO" || v.Mode == "RO")
 		}) {
 			continue
@@ -120,7 +146,7 @@ type sharedVolume struct {
 func (p Policy) CheckVolumeSharing(next, sameKind, otherKind Workloads) error {
 	owners := map[string]bool{}
 	for at, definitions := range next {
-		if slices.ContainsFunc(definitions, func(a *app.App) bool { return len(groupMounts(a)) > 0 }) {
+		if slices.ContainsFunc(definitions, func(a *app.App) bool { return len(sharedMounts(a)) > 0 }) {
 			owners[path.Dir(at)] = true
 		}
 	}
@@ -129,6 +155,11 @@ func (p Policy) CheckVolumeSharing(next, sameKind, otherKind Workloads) error {
 		maps.Copy(after, next)
 		for v, confirmed := range p.sharedVolumes(owner, after.With(otherKind)) {
 			if _, existed := before[v]; !existed && !confirmed {
+				if v.name == sharedNetwork {
+					return fmt.Errorf("network_mode: %s exceeds the policy of group %s, whose deployers could enter its "+
+						"network through %s: confirm with the label %s=true on %[1]s",
+						v.privileged, v.group, v.confined, shareVolumesLabel)
+				}
 				return fmt.Errorf("groupVolume: %s exceeds the policy of group %s, whose deployers could access its volume "+
 					"%.80q through %s: use another volume, or confirm with the label %s=true on %[1]s",
 					v.privileged, v.group, v.name, v.confined, shareVolumesLabel)
@@ -148,7 +179,7 @@ func (p Policy) sharedVolumes(owner string, all Workloads) map[sharedVolume]bool
 		protected, confined := map[sharedVolume]bool{}, map[string][]string{}
 		for at, definitions := range all {
 			for _, a := range definitions {
-				mounts := groupMounts(a)
+				mounts := sharedMounts(a)
 				if len(mounts) == 0 || path.Dir(at) != owner {
 					continue
 				}

@@ -60,3 +60,21 @@ func TestSharingThroughTheGroupsDirectoryNeedsConfirmation(t *testing.T) {
 		}
 	}
 }
+
+func TestNetworkOfAPrivilegedServiceIsProtected(t *testing.T) {
+	policy := Policy{Tenants: func() tenant.Directory { return tenant.NewDirectory(tenant.Groups{"/shop": {ID: "/shop"}}, nil) }}
+	labeled := func(label string) *app.App {
+		return parseInShop(t, `"container":{"docker":{"image":"x"}},"labels":{`+label+`}`)
+	}
+	vpn, sidecar := labeled(`"muster.compose.network-shared":"true"`), labeled(`"muster.compose.network-of":"vpn"`)
+	owner := Workloads{"/shop/vpn": {vpn}}
+	for _, privileged := range []bool{false, true} {
+		vpn.Container.Docker.Privileged = privileged
+		if err := policy.CheckVolumeChange("/shop", "/shop/app", nil, sidecar, owner); (err != nil) != privileged {
+			t.Errorf("a deployer joins, privileged %v: got %v", privileged, err)
+		}
+		if err := policy.CheckVolumeSharing(owner, Workloads{"/shop/app": {sidecar}}, nil); (err != nil) != privileged {
+			t.Errorf("an admin offers, privileged %v: got %v", privileged, err)
+		}
+	}
+}
