@@ -68,6 +68,13 @@ func TestComposeContainerStaysReachableAtItsAddress(t *testing.T) {
 			t.Fatalf("%s: got %s, want %s", path, got, want)
 		}
 	}
+	awaitRefusal := func(address string) {
+		t.Helper()
+		e2e.Await(t, "a refusal at "+address, func() bool {
+			probe := "busybox timeout 2 busybox wget -O- http://" + address + "/server 2>&1; true"
+			return strings.Contains(compose("exec", "-T", "proxy", "sh", "-c", probe), "refused")
+		})
+	}
 	up("stop-first", "== till")
 	proxy, app := get("server", ""), get("once/server", "")
 	expect("once/client", proxy)
@@ -77,6 +84,7 @@ func TestComposeContainerStaysReachableAtItsAddress(t *testing.T) {
 	}
 	for _, disrupt := range []func(){
 		func() { compose("restart", "app") },
+		func() { compose("stop", "app"); awaitRefusal(app); compose("start", "app") },
 		func() { compose("stop", "app"); till.Node.Kill(); c.AwaitLeader(); compose("start", "app") },
 		func() { up("stop-first", "== till") },
 		func() { till.Node.Kill(); till.Reboot(); c.AwaitLeader() },
@@ -98,6 +106,7 @@ func TestComposeContainerStaysReachableAtItsAddress(t *testing.T) {
 	}
 	host.Node.Kill()
 	e2e.NoError(t, host.PowerOff())
+	awaitRefusal(last)
 	c.Cloud.Node.Kill() // a new leader marks the node unreachable sooner
 	c.Cloud.StartDaemon(c.Cloud.Args...)
 	get("once/server", last)

@@ -184,6 +184,7 @@ func (l layout) filterChains() []nft.Chain {
 			fromDisconnected,
 			nft.All(nft.In(disconnectedSet, nft.Destination), nft.Drop),
 			nft.All(nft.In(internalSet, nft.Source), l.toSite(), nft.Goto(refuseChain)),
+			nft.All(nft.In(refusedSet, nft.Source, nft.Destination), nft.Goto(refuseChain)),
 			nft.All(nft.In(separatedSet, nft.Source, nft.Destination), nft.Drop),
 			nft.All(nft.In(openSet, endpoint...), nft.Accept),
 			nft.All(nft.In(openClientSet, nft.Destination, nft.Protocol, nft.DestinationPort, nft.Source), nft.Accept),

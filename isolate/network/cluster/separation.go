@@ -9,7 +9,7 @@ type Separation struct {
 	Internal     bool         // the container reaches only its node and the cluster network
 	Disconnected bool         // the container reaches nothing, and no task reaches it
 
-	// Redirects translates the destination addresses of the container's connections.
+	// Redirects translates the destination addresses of the container's connections. The zero address refuses them.
 	Redirects map[netip.Addr]netip.Addr
 }
 
@@ -20,7 +20,11 @@ func (c contents) addSeparation(s Separation) {
 		c.add(separatedSet, peer.AsSlice(), address)
 	}
 	for from, to := range s.Redirects {
-		c.put(redirectMap, value{data: string(to.AsSlice())}, address, from.AsSlice())
+		if to.IsValid() {
+			c.put(redirectMap, value{data: string(to.AsSlice())}, address, from.AsSlice())
+		} else { // after a translation, the reset would come from an address that the client has not dialed
+			c.add(refusedSet, address, from.AsSlice())
+		}
 	}
 	if s.Internal {
 		c.add(internalSet, address)

@@ -43,6 +43,7 @@ const (
 	remoteClosedSet = "remote_closed_to_host" // remote ports that reject tasks on the host network
 
 	separatedSet    = "separated"    // pairs of containers that cannot connect to each other
+	refusedSet      = "refused"      // a container, and an address at which its connections are refused
 	internalSet     = "internal"     // containers that cannot connect to addresses outside the cluster network
 	disconnectedSet = "disconnected" // containers without any connections
 	redirectMap     = "redirects"    // container and destination address -> address
@@ -82,6 +83,7 @@ func declareSets(tx *nft.Transaction) {
 		{Name: remoteClientSet, Key: types{address, protocol, port, address}},
 		{Name: remoteClosedSet, Key: types{address, protocol, port}},
 		{Name: separatedSet, Key: types{address, address}},
+		{Name: refusedSet, Key: types{address, address}},
 		{Name: redirectMap, Key: types{address, address}, Value: types{address}},
 		{Name: internalSet, Key: types{address}},
 		{Name: disconnectedSet, Key: types{address}},

@@ -239,7 +239,6 @@ func TestFewerLargeLaunchesAreInFlight(t *testing.T) {
 	}
 }
 
-
 func TestLimitRecoversWhenAgentsDo(t *testing.T) {
 	testOutbox(t, func(t *testing.T, l *fakeLeader) {
 		recovered := time.Now().Add(2 * confirmTimeout)

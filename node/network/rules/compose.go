@@ -45,9 +45,9 @@ func (c converter) fixedAddresses(client *netmap.Compose) map[netip.Addr]netip.A
 		if s.Compose == nil || s.Compose.Group != client.Group || !s.IsComposeService() {
 			continue
 		}
-		to := s.VIP // is not translated again, so the connection is refused instead of leaving the node
+		var to netip.Addr // refuses the connection, which would otherwise leave the node
 		for _, b := range s.Backends {
-			if b.Own && (to == s.VIP || b.State == netmap.Ready) {
+			if b.Own && (!to.IsValid() || b.State == netmap.Ready) {
 				to = b.Address
 			}
 		}

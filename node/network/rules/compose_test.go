@@ -55,7 +55,7 @@ func TestFixedAddressesApplyWithinAProjectAndNetwork(t *testing.T) {
 	m.Services["db.shop.muster"].Backends = []netmap.Backend{
 		backend("10.213.1.2", netmap.Ready), backend("10.213.2.2", netmap.Draining),
 	}
-	const want = "map[192.0.2.1:10.213.1.2 192.0.2.3:10.214.0.1]"
+	const want = "map[192.0.2.1:10.213.1.2 192.0.2.3:invalid IP]"
 	if got := fmt.Sprint(Convert(m, Conditions{}).Separations[0].Redirects); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}

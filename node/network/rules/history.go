@@ -73,7 +73,8 @@ func directClients(m *netmap.Map, tasks []LocalTask) map[string][]*netmap.Compos
 	return clients
 }
 
-// redirect leads from a replica's former address to its current one.
+// redirect leads from a replica's former address to its current one. Without one, connections are refused, so that
+// the client tries the next replica.
 type redirect struct {
 	from, to netip.Addr
 	server   *netmap.Compose
@@ -91,6 +92,7 @@ func (c converter) formerAddresses(group string) (out []redirect) {
 		if s == nil {
 			continue
 		}
+		s = c.withoutUnreachable(s)
 		replicas, states := s.Replicas(), c.containerStates(s)
 		for _, from := range addresses {
 			current, exists := replicas[c.history[group][from].Index]
@@ -102,12 +104,19 @@ func (c converter) formerAddresses(group string) (out []redirect) {
 			case exists && current.Own:
 				out = append(out, redirect{from, current.Address, s.Compose})
 			case c.Coverage(name) == netmap.AllBackends:
-				// A virtual IP is not translated again. The connection is refused, so a proxy tries the next replica.
-				out = append(out, redirect{from, s.VIP, s.Compose})
+				out = append(out, redirect{from: from, server: s.Compose})
 			}
 		}
 	}
 	return out
+}
+
+func (c converter) withoutUnreachable(s *netmap.Service) *netmap.Service {
+	if len(c.Unreachable) > 0 {
+		s = new(*s)
+		s.Backends = slices.DeleteFunc(slices.Clone(s.Backends), func(b netmap.Backend) bool { return c.Unreachable[b.Node] })
+	}
+	return s
 }
 
 // containerStates returns the state at each address of a service, including local containers that the map lacks.

@@ -23,7 +23,7 @@ func TestFormerAddressLeadsToTheSameReplica(t *testing.T) {
 		return s
 	}
 	app := func(containers ...string) *netmap.Service { return member("/shop/app", "front", containers...) }
-	dir := t.TempDir()
+	dir, unreachable := t.TempDir(), map[netmap.NodeID]bool{}
 	observe := func(m *netmap.Map) addressHistory { // restarts the daemon for each version
 		f := newHistoryFile(dir)
 		if err := f.load(); err != nil {
@@ -39,7 +39,7 @@ func TestFormerAddressLeadsToTheSameReplica(t *testing.T) {
 		t.Helper()
 		m := newMap(append(services, member("/shop/proxy", "front", "0 1.2 ready"),
 			member("/shop/db", "back", "0 1.3 ready"), member("/blog/web", "front", "0 1.4 ready"))...)
-		all := Convert(m, Conditions{history: observe(m)}).Separations
+		all := Convert(m, Conditions{history: observe(m), Unreachable: unreachable}).Separations
 		if got := strings.ReplaceAll(fmt.Sprint(all[0].Redirects), "10.213.", ""); got != "map["+want+"]" {
 			t.Errorf("%s: got %s, want %s", when, got, want)
 		}
@@ -50,10 +50,13 @@ func TestFormerAddressLeadsToTheSameReplica(t *testing.T) {
 	expect("start", "", app("0 2.2 ready", "1 2.3 unready"))
 	expect("successor starts", "", app("0 2.2 draining", "0 3.2 unready", "1 2.3 ready"))
 	expect("successor is ready", "2.2:3.2", app("0 2.2 draining", "0 3.2 ready", "1 2.3 ready"))
-	expect("one replica stops", "2.2:3.2 2.3:10.214.0.1", app("0 3.2 ready"))
+	expect("one replica stops", "2.2:3.2 2.3:invalid IP", app("0 3.2 ready"))
 	observe(&netmap.Map{})
 	back := app("0 2.2 unready", "1 2.3 ready")
 	expect("moved back", "3.2:2.2", back)
+	unreachable[back.Backends[0].Node] = true
+	expect("its node does not respond", "2.2:invalid IP 2.3:invalid IP 3.2:invalid IP", back)
+	clear(unreachable)
 	expect("another tenant has the address", "3.2:2.2", back, member("/blog/db", "front", "0 3.2 ready"))
 	expect("the project has the address", "", back, member("/shop/new", "front", "0 3.2 ready"))
 	if h := observe(newMap(back)); len(h) > 0 {

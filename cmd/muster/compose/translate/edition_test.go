@@ -45,7 +45,6 @@ func TestEditionComesFromFileThenCluster(t *testing.T) {
 	}
 }
 
-
 func TestMailServerSeesItsClientsInEdition2(t *testing.T) {
 	for edition, want := range map[string]string{"1": "!nodes:instances", "2": "nodes:instances"} {
 		file := `{services: {mail: {image: a, ports: ["25:25"]}}, x-muster: {edition: ` + edition + "}}"

@@ -23,7 +23,6 @@ func TestServiceJoinsNetworkOfAnother(t *testing.T) {
 	}
 }
 
-
 func TestGlobalSidecarUsesThePoolsOfItsNetwork(t *testing.T) {
 	got := describe(t, `{x-muster: {edition: 2}, services: {
 		vpn: {image: a, deploy: {mode: global}, x-muster: {pools: [shops]}},
