@@ -7,6 +7,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
+
+	"muster/offers/composelabel"
 )
 
 // SameRunSpec reports whether running instances can stay up when their definition changes from a to b. They can if a
@@ -47,6 +50,11 @@ func (a *App) taskFields() *App {
 	t.Backup, t.RestartPolicy, t.MaxRestarts, t.Locality = nil, "", 0, ""
 	t.Expose, t.AllowFrom, t.Publish, t.Aliases, t.FailOpen = nil, nil, nil, nil, false
 	t.Labels = nil // tasks keep the labels that they were started with
+	if o := composelabel.Parse(a.Labels); o.NetworkOf != "" || o.NetworkShared { // the agent and the policy must agree
+		t.Labels = map[string]string{
+			composelabel.NetworkOf: o.NetworkOf, composelabel.NetworkShared: strconv.FormatBool(o.NetworkShared),
+		}
+	}
 	t.RequirePorts = t.RequirePorts && t.NetworkMode() == HostNetwork
 	// Clear the readiness check fields that only the scheduler uses. The other fields affect the task, because the
 	// agent runs the check as part of the task.

@@ -83,7 +83,8 @@ func (p Policy) CheckVolumeOwner(group, owner string, definitions ...*app.App) e
 			continue
 		}
 		if err := p.CheckTasksConfined(group, owner, a); err != nil {
-			return fmt.Errorf("%s has volumes and exceeds the group's policy, so ask an admin: %w", owner, err)
+			return fmt.Errorf("%s has volumes or a shared network, and exceeds the group's policy, so ask an admin: %w",
+				owner, err)
 		}
 	}
 	return nil
