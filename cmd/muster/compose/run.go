@@ -31,7 +31,7 @@ type runFlags struct {
 func runCommand(files *projectFiles) *cobra.Command {
 	var f runFlags
 	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
-		if strings.ContainsAny(files.name, ":/") || files.name != "" && strings.Trim(files.name, "0123456789") == "" {
+		if looksLikePort(files.name) {
 			return fmt.Errorf("-p selects the project, and cannot publish %s: %s", files.name, dockercli.PublishAdvice)
 		}
 		if f.spec.Command = commandOf(args); f.spec.Entrypoint != nil && len(f.spec.Entrypoint)+len(f.spec.Command) == 0 {
@@ -65,6 +65,12 @@ existing container.`
 		return err
 	})
 	return c
+}
+
+// looksLikePort distinguishes 8080:80 and 53/udp from project names such as team-a/blog.
+func looksLikePort(name string) bool {
+	number, _, _ := strings.Cut(name, "/")
+	return strings.Contains(name, ":") || number != "" && strings.Trim(number, "0123456789") == ""
 }
 
 // oneOffRun is one invocation of `muster compose run`.
