@@ -1,5 +1,5 @@
 # The checks that are too slow for CI. The Makefile includes this file.
-.PHONY: test-apps test-vm test-csi test-service test-host test-spark test-yarn test-sharing \
+.PHONY: catalogue test-vm test-csi test-service test-host test-spark test-yarn test-sharing \
 	test-kubernetes test-kubernetes-policy test-kubernetes-everyday test-kubernetes-scenarios test-kubernetes-vm \
 	faults faults-cluster faults-volumes simulate faults-data test-compat check-inputs release-check soak
 
@@ -7,8 +7,8 @@
 CHECK_RUN  := CGO_ENABLED=0 go run -trimpath
 CHECK_TEST := $(CHECK_RUN) ./deploy/e2e/leakcheck go test -trimpath -vet=off -count=1
 
-# Runs the catalogue of real applications, or a part of it: make test-apps RUN=redis. ENGINE=Docker runs it in Docker.
-test-apps: muster
+# Runs the catalogue of real applications, or a part of it: make catalogue RUN=redis. ENGINE=Docker runs it in Docker.
+catalogue: muster
 	@deploy/deps.sh test
 	$(CHECK_TEST) -timeout=30m -v -tags release,soak -run '^TestCatalogueIn$(or $(ENGINE),Muster)$$' ./deploy/e2e/apps \
 		-apps '$(value RUN)'
