@@ -20,6 +20,17 @@ const (
 	Verify  = "verify"  // read and check the backup that Store names; names no volumes
 )
 
+// Operations for standby copies. A copy always has the data of one complete pass, or has never had any.
+const (
+	// Publish is like Export, for one pass of Follow. It freezes the tasks briefly, to get a crash-consistent state.
+	Publish = "publish"
+	// Follow runs one pass from the Sources that Peer has published. Its result means that the pass is durable.
+	Follow = "follow"
+	// Settle ends any pass, and reports the Time of the last complete one, which the volumes then contain. It fails
+	// permanently if there is none. The volumes can then be used or exported, until a Follow with a higher Sequence.
+	Settle = "settle"
+)
+
 // Request is a request to a node.
 type Request struct {
 	Operation string       `json:"operation"`
@@ -37,6 +48,9 @@ type Request struct {
 	Ticket   string   `json:"ticket,omitempty"`
 	Sources  []Volume `json:"sources,omitempty"`  // in the order of Volumes
 	Lineages []string `json:"lineages,omitempty"` // of Sources
+
+	Time     time.Time `json:"time,omitzero"`      // when the leader began this pass of Follow; stored with the copy
+	FromCopy bool      `json:"fromCopy,omitempty"` // the volumes of a Backup are a standby copy
 
 	Service string `json:"service,omitempty"`
 	Index   int    `json:"index,omitempty"`
@@ -85,7 +99,7 @@ type Result struct {
 	Lineage  string    `json:"lineage,omitempty"`       // of the backup
 	Warning  string    `json:"warning,omitempty"`       // a problem that does not affect the new backup
 	Location string    `json:"location,omitempty"`      // where the archive is stored
-	Time     time.Time `json:"time,omitzero"`           // when the backup was taken
+	Time     time.Time `json:"time,omitzero"`           // when the backup was taken, or the pass began
 	Frozen   float64   `json:"frozenSeconds,omitempty"` // how long the instance was frozen for the backup
 
 	Lineages   []string `json:"lineages,omitempty"` // of each volume
