@@ -98,6 +98,7 @@ type Config struct {
 	MinAllocatable     string        `key:"min_allocatable_resources" default:"cpus:0.01|mem:32" help:"minimum resources that an offer must contain; separate alternatives with \"|\""`
 	Reclaim            bool          `key:"reclaim" help:"evict tasks of other roles when a role with waiting work cannot get its quota guarantee, and offer idle guarantees as revocable resources"`
 	ReclaimGrace       time.Duration `key:"reclaim_grace_period" default:"30s" help:"time between SIGTERM and SIGKILL for a task that reclaim evicts"`
+	LostVolumes        string        `key:"lost_volumes" unset:"the last value that a leader had; wait in a new cluster" help:"wait: an instance whose volume is lost waits for its data; replace: it starts empty"`
 	Weights            string        `key:"weights" list:"," example:"web=2,db=0.5" help:"initial weights of resource roles, such as {}; weights set at run time take precedence"`
 	SplitOffers        string        `key:"split_offers" list:";" unset:"offers are not split" example:"cpus:1;mem:1024" help:"minimum size of each offer when a large agent is split among frameworks that have no resources, such as {}"`
 	GPUsForAll         bool          `key:"offer_gpus_to_all" help:"also offer agents with GPUs to frameworks that lack the GPU_RESOURCES capability"`

@@ -9,5 +9,7 @@ func EditionDefaults(edition int) map[string]string {
 	if edition < 1 {
 		return nil
 	}
-	return map[string]string{"oversubscription": "auto", "cgroups_separate_revocable": "true"}
+	return map[string]string{
+		"oversubscription": "auto", "cgroups_separate_revocable": "true", "lost_volumes": WaitForLostVolumes,
+	}
 }

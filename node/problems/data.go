@@ -55,11 +55,21 @@ func (f *findings) checkMoves(s *Snapshot) {
 }
 
 func (f *findings) checkDifferences(s *Snapshot) {
+	for _, v := range s.LostVolumes {
+		p := f.add(VolumeLost, v.Service, v.Cause)
+		p.part, p.Check, p.Remedy = strconv.Itoa(v.Index), "volumes", v.Remedy
+	}
 	for _, d := range s.Differences {
 		switch d.Kind {
 		case "image": // see checkImages
+		case "empty":
+			p := f.add(VolumeStartedEmpty, d.Service, d.What)
+			p.part, p.Remedy = d.ID, d.Remedy
 		case "orphan":
-			f.add(VolumeOrphaned, d.ID, d.What).Remedy = d.Remedy
+			p := f.add(VolumeOrphaned, d.ID, d.What)
+			if p.Remedy = d.Remedy; d.Service != "" {
+				p.Severity, p.Summary = Warning, "An orphaned volume may have newer data than "+d.Service+" uses"
+			}
 		case "conflict", "missing", "service":
 			f.add(RecoveryDifference, d.ID, d.What).Severity = Critical
 		default:

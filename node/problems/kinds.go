@@ -31,6 +31,7 @@ const (
 	VolumeLost           Kind = "volume_lost"
 	VolumeUnavailable    Kind = "volume_unavailable"
 	VolumeOrphaned       Kind = "volume_orphaned"
+	VolumeStartedEmpty   Kind = "volume_started_empty"
 	GroupVolumeSwitched  Kind = "group_volume_switched"
 	BackupFailed         Kind = "backup_failed"
 	BackupOverdue        Kind = "backup_overdue"
@@ -123,8 +124,9 @@ var kinds = map[Kind]struct {
 
 	VolumeLost: {Critical, "service", "backups", "Service $ is waiting for a lost volume",
 		"`muster volume backups $` lists its backups"},
-	VolumeUnavailable: {Critical, "node", "volumes", "A volume or disk is unavailable on $", ""},
-	VolumeOrphaned:    {Info, "difference", "volumes", "Volumes are orphaned ($)", ""},
+	VolumeUnavailable:  {Critical, "node", "volumes", "A volume or disk is unavailable on $", ""},
+	VolumeOrphaned:     {Info, "difference", "volumes", "Volumes are orphaned ($)", ""},
+	VolumeStartedEmpty: {Warning, "service", "volumes", "Service $ has started on an empty volume", ""},
 	GroupVolumeSwitched: {Warning, "service", "volumes", "Service $ uses another copy of a group volume",
 		"if it needs the earlier data, constrain it to that node, or see `muster volume restore --help`"},
 	BackupFailed: {Critical, "service", "backups", "A backup of $ failed",

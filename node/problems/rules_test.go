@@ -55,6 +55,10 @@ var ruleTests = [][2]string{
 		"framework_disconnected:a framework_idle:b"},
 	{`'backups': [{'serviceId': 'a', 'error': 'x'}, {'serviceId': 'b', 'error': 'x', 'lost': true}, {'due': true},
 		{'serviceId': 'c', 'warning': 'x'}]`, "backup_failed:a volume_lost:b backup_warning:c"},
+	{`'lostVolumes': [{'service': 'a', 'cause': 'x', 'remedy': 'x'}], 'differences': [
+		{'kind': 'empty', 'serviceId': 'b', 'what': 'x', 'remedy': 'x'},
+		{'id': 'c', 'kind': 'orphan', 'serviceId': 'c', 'what': 'x', 'remedy': 'x'}]`,
+		"volume_lost:a volume_orphaned:c volume_started_empty:b"},
 	{`'groupVolumeSwitches': [{'service': 'a'}]`, "group_volume_switched:a"},
 	{`'moves': [{'serviceId': 'a', 'error': 'x'}, {'serviceId': 'b', 'retainedInstanceId': 'x', 'phase': 'switched'}, {}]`,
 		"move_failed:a move_unconfirmed:b"},

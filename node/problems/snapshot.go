@@ -52,6 +52,7 @@ type Data struct {
 	Backups     []Backup
 	Moves       []Move
 	Differences []Difference
+	LostVolumes []LostVolume
 	Images      []Image
 	CSI         CSI
 
@@ -181,7 +182,17 @@ type GroupVolumeSwitch struct {
 }
 
 // Difference is a disagreement between the stored state and the nodes.
-type Difference struct{ ID, Kind, What, Remedy string }
+type Difference struct {
+	ID, Kind, What, Remedy string
+	Service                string `json:"serviceId"` // set if it may be running without its latest data
+}
+
+// LostVolume is a lost volume that has no scheduled backups.
+type LostVolume struct {
+	Service       string
+	Index         int
+	Cause, Remedy string
+}
 
 // Image is a pushed image.
 type Image struct {

@@ -30,3 +30,10 @@ func SplitGroupPath(p string) (name, inside string) {
 	}
 	return name, inside
 }
+
+// ReportsMissingGroupVolume reports whether a task's status message says that its node lacks the data of a group volume.
+// The status has no reason code for that.
+func ReportsMissingGroupVolume(message string) bool {
+	_, rest, _ := strings.Cut(message, "group volume ")
+	return strings.Contains(rest, " is unavailable: ")
+}

@@ -26,6 +26,7 @@
     volumes: [{containerPath: data, persistent: {size: 1024}}]
 - id: /datanode
   instances: 3
+  selfReplicating: true  # HDFS replaces the blocks of a lost datanode
   constraints: [[hostname, UNIQUE]]
   dependencies: [/namenode]
   upgradeStrategy: {minimumHealthCapacity: 1} # with volumes, this restarts one datanode at a time

@@ -3,6 +3,7 @@
 # Clients in the cluster use bootstrap.servers=kafka.marathon.mesos:31092
 - id: /kafka
   instances: 3
+  selfReplicating: true  # a broker whose node is gone starts empty, and copies its partitions from the others
   cmd: |
     domain=kafka.marathon.mesos roles=broker listeners=PLAINTEXT://:$PORT_CLIENTS
     if [ "$MUSTER_INSTANCE" -lt 3 ]; then # the first three brokers are also the controllers

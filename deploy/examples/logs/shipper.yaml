@@ -1,6 +1,7 @@
 # Sends the output of all tasks to a syslog server. See "Shipping logs" in deploy/docs/tasks.md.
 id: /logs/shipper
 mode: global
+selfReplicating: true  # its state is useless without the logs of the same machine
 pools: [all]
 user: root
 cpus: 0.05

@@ -39,6 +39,7 @@ func newBackups(ctx context.Context, cfg Config) (b backups, env []string, err e
 	return b, []string{
 		"MUSTER_SNAPSHOT_DIR=" + b.dir, "MUSTER_SNAPSHOT_KEY=" + pair.Public,
 		"MUSTER_SNAPSHOT_INTERVAL=" + saveEvery.String(), "MUSTER_SNAPSHOTS_KEPT=" + savesKept,
+		"MUSTER_LOST_VOLUMES=replace", // a restore destroys all disks, and the workload never wipes a volume
 	}, nil
 }
 

@@ -74,6 +74,9 @@ type App struct {
 	NodeLabels []string `json:"nodeLabels,omitempty" since:"4"`
 	Locality   string   `json:"locality,omitempty" enum:"site node" since:"4,agent"` // see netmap.Locality
 
+	// SelfReplicating lets an instance start empty if its volumes are lost, because it rebuilds their data.
+	SelfReplicating bool `json:"selfReplicating,omitempty" since:"5"`
+
 	Pod *Pod `json:"pod,omitempty" since:"1"` // nil unless the service is a pod
 
 	Version     string      `json:"version,omitempty"`

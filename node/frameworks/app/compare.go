@@ -45,7 +45,7 @@ func (a *App) taskFields() *App {
 	t.Instances, t.Constraints, t.AcceptedResourceRoles, t.Dependencies = 0, nil, nil, nil
 	t.BackoffSeconds, t.BackoffFactor, t.MaxLaunchDelaySeconds, t.KillSelection = 0, 0, 0, ""
 	t.UpgradeStrategy, t.UnreachableStrategy = UpgradeStrategy{}, Unreachable{}
-	t.Version, t.VersionInfo = "", VersionInfo{}
+	t.Version, t.VersionInfo, t.SelfReplicating = "", VersionInfo{}, false
 	t.ExecutorResources, t.Autoscale = nil, nil
 	t.Backup, t.RestartPolicy, t.MaxRestarts, t.Locality = nil, "", 0, ""
 	t.Expose, t.AllowFrom, t.Publish, t.Aliases, t.FailOpen = nil, nil, nil, nil, false

@@ -17,6 +17,7 @@ type PodForm struct {
 	Offline             Offline             `json:"offline,omitzero" since:"3"`
 	Backup              *Backup             `json:"backup,omitempty" since:"3"`
 	Scaling             Scaling             `json:"scaling"`
+	SelfReplicating     bool                `json:"selfReplicating,omitempty" since:"5"`
 	Scheduling          Scheduling          `json:"scheduling"`
 	ExecutorResources   Amounts             `json:"executorResources"`
 	Role                string              `json:"role,omitempty"`
@@ -97,6 +98,7 @@ func (f PodForm) app() *App {
 		Instances: f.Scaling.Instances, Networks: f.Networks, Expose: f.Expose, AllowFrom: f.AllowFrom,
 		Offline: f.Offline, Configs: f.Configs, Backup: f.Backup,
 		BackoffSeconds: s.Backoff.Backoff, BackoffFactor: s.Backoff.BackoffFactor,
+		SelfReplicating:       f.SelfReplicating,
 		MaxLaunchDelaySeconds: s.Backoff.MaxLaunchDelay,
 		UpgradeStrategy:       s.Upgrade, KillSelection: s.KillSelection, UnreachableStrategy: s.UnreachableStrategy,
 		AcceptedResourceRoles: s.Placement.AcceptedResourceRoles, Pools: s.Placement.Pools,
@@ -122,7 +124,8 @@ func (a *App) PodForm() PodForm {
 		Scaling: Scaling{"fixed", a.Instances}, Role: a.Role, Networks: a.Networks,
 		Expose: a.Expose, AllowFrom: a.AllowFrom, Offline: a.Offline, Configs: a.Configs, Backup: a.Backup,
 		Containers: a.Pod.Containers, Volumes: a.Pod.Volumes, ExecutorResources: a.Pod.Executor,
-		LinuxInfo: a.Pod.LinuxInfo, LegacySharedCgroups: a.Pod.SharesCgroups(),
+		SelfReplicating: a.SelfReplicating,
+		LinuxInfo:       a.Pod.LinuxInfo, LegacySharedCgroups: a.Pod.SharesCgroups(),
 	}
 	if f.Environment == nil {
 		f.Environment = map[string]Variable{}

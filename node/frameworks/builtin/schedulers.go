@@ -187,6 +187,9 @@ func (b *Schedulers) policy() placement.Policy {
 		b.cfg.Terms.Read(func(s *registry.State) { successor, declared = replacement.Find(s, agent, host) })
 		return successor, declared
 	}
+	if mode := b.cfg.Settings.LostVolumes; mode != "" {
+		p.WaitForLostVolumes = new(mode == config.WaitForLostVolumes)
+	}
 	p.IsPushed, p.CheckVolume = b.cfg.Images.Has, b.checkCSIVolume
 	b.cfg.Terms.Read(func(s *registry.State) { p.HomeRegion = cmp.Or(p.HomeRegion, s.Cluster().GetHomeRegion()) })
 	return p

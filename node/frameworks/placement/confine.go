@@ -20,7 +20,7 @@ var reviewedFields = map[reflect.Type]string{
 		Executor ExecutorResources Constraints AcceptedResourceRoles Role Fetch Container Networks PortDefinitions
 		RequirePorts Expose AllowFrom HealthChecks ReadinessChecks Check Dependencies Labels BackoffSeconds
 		BackoffFactor MaxLaunchDelaySeconds KillGracePeriod ShutdownDelay KillSelection UpgradeStrategy
-		UnreachableStrategy Offline TTY Pod Version VersionInfo Replication Autoscale InitSteps
+		UnreachableStrategy Offline TTY Pod Version VersionInfo Replication Autoscale InitSteps SelfReplicating
 		Backup Publish Aliases FailOpen OmitHostVariables Revocable RestartPolicy Pools NodeLabels Locality
 		MaxRestarts`,
 	reflect.TypeFor[app.Container](): `Type Docker PortMappings Volumes LinuxInfo`,

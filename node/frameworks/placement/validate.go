@@ -90,6 +90,8 @@ type Policy struct {
 	// Replacement reports whether an admin has declared a replacement for the machine of an agent, and returns the new
 	// machine's agent ID once it has one. It must do no I/O. It may be nil.
 	Replacement func(agent, host string) (successor string, declared bool)
+	// WaitForLostVolumes is the setting lost_volumes. It is nil if that is unset.
+	WaitForLostVolumes *bool
 	// ReadmittedWorkers returns the names of the confined workers that a recovered state lacked, and whose agents have
 	// not registered since, by peer ID. It may be nil.
 	ReadmittedWorkers func() map[string]string

@@ -28,6 +28,7 @@ func (u updater) converge() {
 	u.recoverer.adoptSightings(u.now, u.Service)
 	u.checkDefinition()
 	u.recordTenant()
+	u.storeLossPolicy()
 	u.updateNeverHealthy()
 	if u.scope.basis != u.currentBasis() {
 		u.scope = scope{}

@@ -140,6 +140,9 @@ func (s *Scheduler) startDeployment(p proposal, reason string) *Deployment {
 func (s *Scheduler) redefine(sv *Service, a *app.App, images imageChoice) {
 	s.changed[sv.id] = true
 	if sv.App != a {
+		if a == nil {
+			sv.keepAwaitedCopies()
+		}
 		sv.markAbandoned(a)
 		sv.recordStoppedGroupVolumes(a)
 		s.emitHealthChecks(sv.App, a)
@@ -280,6 +283,9 @@ func (u updater) removeEnded() bool {
 	u.liftQuarantine()
 	u.scope = scope{}
 	u.pruneLayers()
+	for id := range u.emptyStarts {
+		u.deleteEmptyStart(id)
+	}
 	u.write(serviceKeys+u.id, nil)
 	for _, a := range u.versions {
 		u.write(versionKey(a), nil)

@@ -29,6 +29,7 @@ const (
 	Orphan         = "orphan"     // volumes belong to no instance
 	ImageConflict  = "digest"     // instances with volumes may have run a newer image than the stored one
 	UnmatchedNode  = "constraint" // instances of a global service run on nodes that its constraints exclude
+	StartedEmpty   = "empty"      // an instance has started empty after its volumes were lost
 	LostImage      = "image"      // no node has a pushed image
 )
 
@@ -40,6 +41,9 @@ type Difference struct {
 	Remedy  string `json:"remedy,omitempty"`  // what to do, other than confirming or discarding
 	Confirm string `json:"confirm,omitempty"` // the effect of confirming it; "" if that is not possible
 	Discard string `json:"discard,omitempty"` // the effect of discarding it, which never deletes data
+
+	// Service is set if that service may be running without its latest data.
+	Service string `json:"serviceId,omitempty"`
 
 	confirm func(now time.Time) error
 	discard func(now time.Time)
@@ -57,7 +61,7 @@ func NewDifference(kind, subject, format string, args ...any) Difference {
 
 // Open reports whether something waits until the difference is resolved.
 func (d Difference) Open() bool {
-	return d.Kind != Adoption && d.Kind != Orphan && d.Kind != recovery.LaterPushes
+	return d.Kind != Adoption && d.Kind != Orphan && d.Kind != StartedEmpty && d.Kind != recovery.LaterPushes
 }
 
 // Differences returns the differences that a recovery has found, and the orphaned volumes of the given machines.
@@ -80,10 +84,14 @@ func (s *Scheduler) Differences(machines []placement.Machine) (out []Difference)
 		if v.State == Orphaned && len(v.Volumes) > 0 && (f == nil || f.Verdict == recovery.Decided) {
 			d := NewDifference(Orphan, v.Instance, "no instance uses the volumes of %s on %s", v.Instance, v.Host)
 			d.Remedy = "check whether you need their data; to use it, run " + attachCommand(v.Instance, "INDEX")
+			if f == nil && s.mayHaveNewerData(v) {
+				d.Service = v.Service
+				d.Remedy += fmt.Sprintf("; to delete it, run `muster service wipe %s %s`", v.Service, v.Instance)
+			}
 			out = append(out, d)
 		}
 	}
-	return out
+	return append(out, s.describeEmptyStarts()...)
 }
 
 func attachCommand(instance, index string) string {

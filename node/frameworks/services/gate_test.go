@@ -16,6 +16,7 @@ import (
 
 func TestNewFieldsHaveAReleaseTag(t *testing.T) {
 	gatetest.CheckTags(t, app.PodForm{}, serviceRecord{}, versionRecord{}, backupRecord{},
+		emptyStart{}, groupVolumeCopy{},
 		Instance{}, volumeops.Move{}, Deployment{}, Group{}, past{})
 }
 

@@ -33,6 +33,7 @@ type globalState struct {
 	outOfScope   int             // number of ready, current instances that were not visited
 	basis        scopeBasis
 	predecessors map[string]*Instance // the result of that method
+	unawaited    map[string]*Instance // like predecessors, for the volumes that nothing waits for
 }
 
 // instance returns the instance in a slot of a global service, or nil.
@@ -73,7 +74,7 @@ func (u updater) convergeGlobal() {
 		}
 	}
 	u.setCount(count)
-	g.basis, g.predecessors = u.currentBasis(), u.predecessors()
+	g.basis, g.predecessors, g.unawaited = u.currentBasis(), u.predecessors(), u.onMissingNodes(false)
 	u.holdUnresolved(slots)
 	if u.rollout != nil {
 		u.planRollout(byAgent, slots)
@@ -123,7 +124,11 @@ func (u updater) assignAgents(instances []*Instance) map[string]*Instance {
 			stays = !i.Dormant && u.runsReplicas(i.Agent)
 			u.recheck = u.now.Add(agentPollInterval)
 		}
-		u.recordReplacedGroupVolumes(i, !stays && (!known || m.state != agentActive))
+		mayBeReplaced := !stays || m.state == agentUnreachable && u.protectsVolumes()
+		u.recordReplacedGroupVolumes(i, mayBeReplaced && (!known || m.state != agentActive))
+		if !known && i.Dormant && i.Resident() && !i.AgentMissing && !i.Lost && u.protectsVolumes() {
+			u.track(i, i.TaskIDs()) // finds out whether a drained node has been removed
+		}
 		switch {
 		case stays:
 			byAgent[i.Agent], indexes[i.Index] = i, true

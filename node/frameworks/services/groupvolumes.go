@@ -63,6 +63,9 @@ func (u updater) recordGroupVolumes(i *Instance, status *mesos.TaskStatus) {
 	}
 	for _, a := range []*app.App{u.Active, u.App} {
 		for _, name := range writableGroupVolumes(a) {
+			if a.VersionInfo.LastConfigChange == i.Config && u.App != nil {
+				u.stopAwaitingCopy(u.groupVolumeOn(i.Host, name))
+			}
 			hosts := u.groupVolumeHosts[name]
 			if a.IsGlobal() || a.VersionInfo.LastConfigChange != i.Config || slices.Contains(hosts, i.Host) ||
 				len(hosts) >= maxGroupVolumeHosts {
@@ -112,12 +115,13 @@ func (sv *Service) definitionBeforeStop() *app.App {
 }
 
 // expectsGroupVolume reports whether a service with the definition a has data on a host, in the volume that contains
-// dir. A global service starts empty on a new machine, unless that is a declared replacement.
+// dir. A global service starts empty on a new machine, unless that is a declared replacement or
+// protectsVolumes applies.
 func (sv *Service) expectsGroupVolume(a *app.App, dir, host string) bool {
 	volume, _ := generation.SplitGroupPath(dir)
 	for used, hosts := range sv.groupVolumeHosts {
 		if name, _ := generation.SplitGroupPath(used); name == volume && slices.Contains(hosts, host) {
-			return !a.IsGlobal() || sv.isReplacedHost(host)
+			return !a.SelfReplicating && (!a.IsGlobal() || sv.protectsVolumes() || sv.isReplacedHost(host))
 		}
 	}
 	return false
@@ -140,7 +144,8 @@ func (sv *Service) addGroupVolumeLabel(labels map[string]string, a *app.App, hos
 				return false
 			}
 		}
-		return !sv.expectsGroupVolume(a, name, host)
+		return !sv.expectsGroupVolume(a, name, host) && !sv.awaitedCopies[sv.groupVolumeOn(host, name)] &&
+			!sv.replacesLostCopy(a, name)
 	}
 	if names := slices.DeleteFunc(writableGroupVolumes(a), unused); len(names) > 0 {
 		labels[generation.GroupLabel] = strings.Join(names, "\n")

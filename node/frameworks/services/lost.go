@@ -14,7 +14,8 @@ import (
 
 // An instance with scheduled backups does not start empty when its node is declared gone. It stays dormant and keeps
 // its index, with Lost set, until it is restored, wiped or given other volumes, or until its volumes are offered again.
-// The same applies to every instance with volumes on a node that an admin replaces.
+// The same applies to every instance with volumes on a node that an admin replaces, and on any node if the setting
+// lost_volumes is "wait", unless the service is self-replicating.
 
 func (sv *Service) hasBackups() bool { return sv.App != nil && sv.App.Backup != nil }
 
@@ -38,7 +39,7 @@ func (sv *Service) waitsIfLost(i *Instance) bool {
 		return true
 	}
 	_, declared := sv.replacementOf(i)
-	return declared
+	return sv.protectsVolumes() || declared && !sv.selfReplicating()
 }
 
 // markLost records that the node with an instance's volumes is gone.
@@ -126,16 +127,19 @@ func (p placer) awaitsRestore(i *Instance) bool {
 	return true
 }
 
-// predecessors returns the instances of a global service whose backed-up volumes are on missing nodes, by host name. A
+// predecessors returns the instances of a global service whose awaited volumes are on missing nodes, by host name. A
 // new node with such a name is that machine's replacement.
-func (sv *Service) predecessors() map[string]*Instance {
+func (sv *Service) predecessors() map[string]*Instance { return sv.onMissingNodes(true) }
+
+func (sv *Service) onMissingNodes(awaited bool) map[string]*Instance {
 	if sv.Active == nil || !sv.Active.IsResident() {
 		return nil
 	}
 	found := map[string]*Instance{}
 	for _, i := range sv.instancesInScope() {
 		m, known := sv.agentTable.byID[i.Agent]
-		if i.Lost || i.Resident() && (!known || m.state == agentUnreachable) && sv.waitsIfLost(i) {
+		missing := i.Lost || i.Resident() && (!known || m.state == agentUnreachable)
+		if missing && awaited == (i.Lost || sv.waitsIfLost(i)) {
 			found[i.Host] = i
 		}
 	}
@@ -189,11 +193,14 @@ func (mv *mover) restoreAgent(sv *Service, index int, r MoveRequest) (string, er
 // abandon removes an instance whose agent was declared gone. A new instance with the same index gets new volumes on
 // another agent. The old volumes are not destroyed, so they can be attached again if the machine returns.
 //
-// An instance with scheduled backups waits for a restore instead, unless its volumes were never created.
+// If waitsIfLost applies, the instance waits instead, unless its volumes were never created.
 func (bs *backupSchedule) abandon(sv *Service, i *Instance) {
 	if phase := i.VolumePhase(); phase == instance.Lost || sv.waitsIfLost(i) && phase != instance.Unverified {
 		bs.markLost(sv, i)
 		return
+	}
+	if !i.Unverified {
+		sv.expectEmptyStart(i)
 	}
 	sv.deleteInstance(i)
 	sv.keepIndex(i)

@@ -292,6 +292,9 @@ func (p placer) addInstance(
 		p.storeLayer(a, i)
 	}
 	i.Provisional = i.Resident() && (previous == nil || !previous.Resident())
+	if i.Resident() {
+		p.recordEmptyStart(i)
+	}
 	i.Unverified = previous != nil && previous.Unverified // offered volumes may still be unconfirmed by their agent
 	if previous != nil && previous.Config == i.Config {
 		i.Backoff, i.FailedRuns = previous.Backoff, previous.FailedRuns

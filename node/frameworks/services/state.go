@@ -31,6 +31,9 @@ type state struct {
 	revocableDemand map[string]bool            // the revocable services that need offers
 	agents          map[string]*placement.Node // agents seen in offers since the Scheduler was created, by ID
 	modes
+
+	storedWaitForLost bool                     // see waitsForLostVolumes
+	awaitedCopies     map[groupVolumeCopy]bool // see lostgroupvolumes.go
 }
 
 func newState(d *driver.Driver, policy placement.Policy) *state {
@@ -64,6 +67,8 @@ type Service struct {
 
 	wasHealthy bool // see recordHealthy
 	wasTenant  bool // see recordTenant
+
+	emptyStarts map[string]emptyStart // by the ID of the lost instance
 
 	groupVolumeHosts  map[string][]string // see groupvolumes.go
 	groupVolumeSwitch *GroupVolumeSwitch  // the last one, or nil

@@ -96,7 +96,7 @@ var appOptions = []option{
 		`"unreachableStrategy":{"inactiveAfterSeconds":180,"expungeAfterSeconds":600}`},
 	{`"offline":{"restart":false}`, `"offline":{"stopAfterSeconds":15}`},
 	{`"backup":{"schedule":"* * * * *","timeZone":"Europe/Oslo","to":"s3://backups/a","keep":2,"secret":"s3"}`,
-		`"backup":{"schedule":"* * * * *","to":"/backups","onLoss":"restore"}`},
+		`"backup":{"schedule":"* * * * *","to":"/backups","onLoss":"restore"}`, `"selfReplicating":true`},
 	{`"tty":true`, `"revocable":true`, `"pools":["all"]`},
 	{`"initSteps":[{"name":"a","cmd":"true","user":"app"},{"name":"b","args":["migrate"],"image":"tools"}]`},
 }
@@ -125,7 +125,7 @@ var podOptions = []option{
 	{`"expose":[{"host":"pod.test","port":"ep"}]`, `"allowFrom":["/shop"]`},
 	{`"offline":{"restart":false}`, `"offline":{"stopAfterSeconds":15}`},
 	{`"backup":{"schedule":"* * * * *","timeZone":"Europe/Oslo","to":"s3://backups/a","keep":2,"secret":"s3"}`,
-		`"backup":{"schedule":"* * * * *","to":"/backups","onLoss":"restore"}`},
+		`"backup":{"schedule":"* * * * *","to":"/backups","onLoss":"restore"}`, `"selfReplicating":true`},
 	{`"scheduling":{"backoff":{"backoff":5,"backoffFactor":2,"maxLaunchDelay":60},"killSelection":"OLDEST_FIRST"}`},
 	{`"scheduling":{"upgrade":{"minimumHealthCapacity":0.5,"maximumOverCapacity":0}}`},
 	{`"scheduling":{"unreachableStrategy":{"inactiveAfterSeconds":10,"expungeAfterSeconds":60}}`},

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/offers/registry"
@@ -128,7 +129,11 @@ func (w *world) allowDeletion(matches func(services.VolumeSet) bool) {
 	}
 }
 
-// waiveMachine records that an operator has declared an agent gone. That does not give up data that has backups,
+func (w *world) mayStartEmpty(a *app.App) bool {
+	return a.Backup == nil && (a.SelfReplicating || !w.waitsForLostVolumes())
+}
+
+// waiveMachine records that an operator has declared an agent gone. That does not give up data that is awaited,
 // unless a recovered state does not know that the agent had it.
 func (w *world) waiveMachine(agent string) {
 	recorded := map[slot]bool{}
@@ -136,14 +141,14 @@ func (w *world) waiveMachine(agent string) {
 		if v.Agent == agent {
 			recorded[slot{v.Service, strconv.Itoa(v.Index), "data"}] = true
 		}
-		if a := w.scheduler().App(v.Service); v.Agent == agent && (a == nil || a.Backup == nil) {
+		if a := w.scheduler().App(v.Service); v.Agent == agent && (a == nil || w.mayStartEmpty(a)) {
 			w.waiveIndex(v.Service, v.Index)
 		}
 	}
 	peer := w.peers[agent]
 	w.waive(func(s slot, l *line) bool {
 		a := w.scheduler().App(s.service)
-		return l.machine == peer && (a == nil || a.Backup == nil || services.Recovering(w.registry) && !recorded[s])
+		return l.machine == peer && (a == nil || w.mayStartEmpty(a) || services.Recovering(w.registry) && !recorded[s])
 	})
 }
 
@@ -153,7 +158,7 @@ func (w *world) waiveGoneTask(task string) {
 		if v.Instance != placement.InstanceOfTask(task) || v.Index < 0 || v.State == services.Lost {
 			continue
 		}
-		if a := w.scheduler().App(v.Service); a != nil && a.Backup == nil {
+		if a := w.scheduler().App(v.Service); a != nil && w.mayStartEmpty(a) {
 			w.waiveIndex(v.Service, v.Index)
 		}
 	}

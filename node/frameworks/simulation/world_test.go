@@ -173,13 +173,17 @@ func (w *world) settings() (cfg offers.Config) {
 	return cfg
 }
 
+// waitsForLostVolumes gives half of the random scenarios the default of a new cluster.
+func (w *world) waitsForLostVolumes() bool { return w.scenario.seed%2 == 1 }
+
 // policy derives the schedulers' policy from the settings, as package node does.
 func (w *world) policy() placement.Policy {
 	cfg := w.settings()
 	return placement.Policy{
 		Roles: cfg.Roles, NoRoot: cfg.NoRootSubmissions, NamedUsers: cfg.ACLs.Restricts(acl.RunTasks),
 		Agents: w.registry.Agents, Unoffered: w.unoffered, TrustedLabels: w.trustedLabels,
-		Inventories: func() []placement.Inventory { return w.inventories },
+		WaitForLostVolumes: new(w.waitsForLostVolumes()),
+		Inventories:        func() []placement.Inventory { return w.inventories },
 	}
 }
 

@@ -69,8 +69,8 @@ func deployServices(s *services.Scheduler, now time.Time, def spec.Cluster) (rea
 	return ready, nil
 }
 
-// pendingChanges returns new definitions for the services that are missing or outdated. Only the image and the
-// published port of an existing service are managed, so that administrators can resize it and add backups.
+// pendingChanges returns new definitions for the services that are missing or outdated. Only the image, the published
+// port and selfReplicating are managed, so that administrators can resize an existing service and add backups.
 func pendingChanges(s *services.Scheduler, def spec.Cluster) (services.Change, error) {
 	change := services.Change{}
 	for _, k := range controlplane.Components {
@@ -78,10 +78,11 @@ func pendingChanges(s *services.Scheduler, def spec.Cluster) (services.Change, e
 		if err != nil {
 			return nil, err
 		}
+		want.SelfReplicating = k == controlplane.Etcd && def.Members > 1 && s.NeedsSelfReplicating()
 		switch old := s.App(want.ID); {
 		case old == nil || old.Image() == "":
 			change[want.ID] = want
-		case old.Image() != def.Image || !slices.Equal(old.Publish, want.Publish):
+		case old.Image() != def.Image || !slices.Equal(old.Publish, want.Publish), want.SelfReplicating && !old.SelfReplicating:
 			change[want.ID] = updated(old, want)
 		}
 	}
@@ -92,7 +93,7 @@ func pendingChanges(s *services.Scheduler, def spec.Cluster) (services.Change, e
 // then also gets the container parameters that an earlier release did not set.
 func updated(old, want *app.App) *app.App {
 	next := *old
-	next.Publish = want.Publish
+	next.Publish, next.SelfReplicating = want.Publish, old.SelfReplicating || want.SelfReplicating
 	next.Container = new(*old.Container)
 	next.Container.Docker = new(*old.Container.Docker)
 	if docker := next.Container.Docker; docker.Image != want.Image() {

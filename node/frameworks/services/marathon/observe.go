@@ -41,6 +41,7 @@ func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
 	}
 	into.Backups, into.Moves, into.Differences = seen.Backups, seen.Moves, seen.Differences
 	into.GroupVolumeSwitches = seen.GroupVolumeSwitches
+	into.LostVolumes = seen.LostVolumes
 	into.Services = make([]problems.Service, len(assessed))
 	compared := 0
 	for i, one := range assessed {
@@ -101,7 +102,12 @@ func (a *API) observeVolumes(s *services.Scheduler, machines []placement.Machine
 		})
 	}
 	for _, x := range s.Differences(machines) {
-		d.Differences = append(d.Differences, problems.Difference{ID: x.ID, Kind: x.Kind, What: x.What, Remedy: x.Remedy})
+		d.Differences = append(d.Differences, problems.Difference{
+			ID: x.ID, Kind: x.Kind, What: x.What, Remedy: x.Remedy, Service: x.Service,
+		})
+	}
+	for _, v := range s.LostVolumes() {
+		d.LostVolumes = append(d.LostVolumes, problems.LostVolume(v))
 	}
 	return d
 }

@@ -1,0 +1,173 @@
+package services
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"muster/node/frameworks/placement"
+	"muster/offers/generation"
+	"muster/offers/registry/gate"
+)
+
+const (
+	waitForLostKey = "wait-for-lost-volumes"
+	emptyStartKeys = "empty/" // followed by the ID of the instance whose volumes were lost
+)
+
+// maxEmptyStarts limits a service's records. The oldest is evicted.
+const maxEmptyStarts = 1024
+
+// waitsForLostVolumes reports whether instances wait for lost volumes by default. A leader that lacks the setting, such
+// as a new machine with a restored snapshot, keeps the choice of the earlier leaders.
+func (s *state) waitsForLostVolumes() bool {
+	if s.policy.WaitForLostVolumes != nil {
+		return *s.policy.WaitForLostVolumes
+	}
+	return s.storedWaitForLost
+}
+
+// NeedsSelfReplicating reports whether a generated definition needs that field, and may have it. It would needlessly
+// keep other clusters from downgrading.
+func (s *Scheduler) NeedsSelfReplicating() bool {
+	return s.waitsForLostVolumes() && s.policy.SupportsFormat(gate.V5)
+}
+
+// storeLossPolicy stores the leader's setting once the cluster has a service.
+func (s *state) storeLossPolicy() {
+	if waits := s.waitsForLostVolumes(); waits != s.storedWaitForLost {
+		s.storedWaitForLost = waits
+		s.write(waitForLostKey, waits)
+	}
+}
+
+func (sv *Service) selfReplicating() bool { return sv.App != nil && sv.App.SelfReplicating }
+
+// protectsVolumes reports whether the service waits for lost data even without backups or a declared replacement.
+func (sv *Service) protectsVolumes() bool { return sv.waitsForLostVolumes() && !sv.selfReplicating() }
+
+// emptyStart records lost volumes that their service did not wait for.
+type emptyStart struct {
+	Instance string    `json:"instance" since:"0"`
+	Index    int       `json:"index" since:"0"`
+	Host     string    `json:"host" since:"0"`
+	Time     time.Time `json:"time" since:"0"`
+	NewHost  string    `json:"newHost,omitempty" since:"0"` // "" until an instance has started empty
+}
+
+func (s *state) loadEmptyStart(key string, value []byte) error {
+	var e emptyStart
+	if err := json.Unmarshal(value, &e); err != nil {
+		return err
+	}
+	if sv := s.services[placement.ServiceOf(e.Instance)]; sv != nil {
+		setKey(&sv.emptyStarts, e.Instance, e)
+	} else { // an earlier release has deleted the service
+		s.write(key, nil)
+	}
+	return nil
+}
+
+func (sv *Service) storeEmptyStart(e emptyStart) {
+	setKey(&sv.emptyStarts, e.Instance, e)
+	sv.write(emptyStartKeys+e.Instance, e)
+}
+
+func (sv *Service) deleteEmptyStart(instance string) {
+	if _, exists := sv.emptyStarts[instance]; exists {
+		delete(sv.emptyStarts, instance)
+		sv.write(emptyStartKeys+instance, nil)
+	}
+}
+
+// expectEmptyStart records that the service continues without an instance's volumes.
+func (sv *Service) expectEmptyStart(i *Instance) {
+	if _, exists := sv.emptyStarts[i.ID()]; exists || sv.selfReplicating() {
+		return
+	}
+	if len(sv.emptyStarts) >= maxEmptyStarts {
+		sv.deleteEmptyStart(slices.MinFunc(slices.Sorted(maps.Keys(sv.emptyStarts)), func(a, b string) int {
+			return sv.emptyStarts[a].Time.Compare(sv.emptyStarts[b].Time)
+		}))
+	}
+	sv.storeEmptyStart(emptyStart{Instance: i.ID(), Index: i.Index, Host: i.Host, Time: sv.lastSettled})
+}
+
+// recordEmptyStart updates the records when an instance with volumes is launched.
+func (p placer) recordEmptyStart(i *Instance) {
+	p.deleteEmptyStart(i.ID()) // the volumes have returned
+	if p.global != nil && i.Provisional && p.global.unawaited[i.Host] != nil {
+		p.expectEmptyStart(p.global.unawaited[i.Host])
+	}
+	for id, e := range p.emptyStarts {
+		switch replaces := p.global == nil && e.Index == i.Index || p.global != nil && e.Host == i.Host; {
+		case !replaces || e.NewHost != "":
+		case i.Provisional:
+			e.Index, e.NewHost, e.Time = i.Index, i.Host, p.now
+			p.storeEmptyStart(e)
+		default: // a user has restored or attached data
+			p.deleteEmptyStart(id)
+		}
+	}
+}
+
+func (s *Scheduler) describeEmptyStarts() (out []Difference) {
+	all := map[string]emptyStart{}
+	for _, sv := range s.services {
+		maps.Copy(all, sv.emptyStarts)
+	}
+	for _, id := range slices.Sorted(maps.Keys(all)) {
+		e, sv := all[id], s.services[placement.ServiceOf(id)]
+		if e.NewHost == "" {
+			continue
+		}
+		d := NewDifference(StartedEmpty, id, "instance %d of %s started empty on %s at %s, because its volume on %s was lost",
+			e.Index, sv.id, e.NewHost, e.Time.UTC().Format(time.RFC3339), e.Host)
+		d.Remedy = fmt.Sprintf("if the old disk returns, run %s; otherwise restore any backup with `muster volume restore`, "+
+			"and dismiss this with `muster cluster recovery discard %s`", attachCommand(id, strconv.Itoa(e.Index)), d.ID)
+		d.Service, d.Discard, d.discard = sv.id, "remove this notice", func(time.Time) { sv.deleteEmptyStart(id) }
+		out = append(out, d)
+	}
+	return out
+}
+
+// mayHaveNewerData reports whether orphaned volumes were taken from their instance without a switch, which would have
+// fenced them. No other volume then has their last writes.
+func (s *Scheduler) mayHaveNewerData(v VolumeSet) bool {
+	sv := s.services[v.Service]
+	return sv != nil && sv.App != nil && !sv.selfReplicating() && v.UndeletedIndex == nil &&
+		v.Generation == generation.Resumed(v.Generation)
+}
+
+// LostVolume is lost data that needs a user's decision.
+type LostVolume struct {
+	Service       string
+	Index         int
+	Cause, Remedy string
+}
+
+// LostVolumes returns the lost volumes in no particular order, except those that Backups reports.
+func (s *Scheduler) LostVolumes() (out []LostVolume) {
+	for _, sv := range s.services {
+		if sv.App == nil {
+			continue
+		}
+		if i := sv.awaitingGroupVolume(); i != nil {
+			out = append(out, LostVolume{sv.id, i.Index, "on " + i.Host + ": " + sv.LastFailure.Message,
+				"restore the group volume with `muster volume restore --group`, or accept an empty one"})
+		}
+		if sv.hasBackups() || !sv.App.IsResident() {
+			continue
+		}
+		for _, i := range sv.Instances {
+			if i.Lost {
+				out = append(out, LostVolume{sv.id, i.Index, sv.describeLoss(i), fmt.Sprintf("if the disk is intact, join %s "+
+					"again; if the data is no longer needed, run `muster service wipe %s %d`", i.Host, sv.id, i.Index)})
+			}
+		}
+	}
+	return out
+}

@@ -1,0 +1,105 @@
+package services
+
+import (
+	"encoding/json"
+	"maps"
+	"path"
+	"slices"
+
+	"muster/node/frameworks/app"
+	"muster/offers/generation"
+)
+
+// A group volume outlives its services, and so does its loss. A deleted service leaves a record of the copies that may
+// still be missing. The record is deleted when a service has run on the copy.
+
+const awaitedKeys = "awaited/" // followed by the host name and the volume's path
+
+// groupVolumeCopy identifies a node's copy of a group volume.
+type groupVolumeCopy struct {
+	Group  string `json:"group" since:"0"`
+	Volume string `json:"volume" since:"0"`
+	Host   string `json:"host" since:"0"`
+}
+
+func (c groupVolumeCopy) key() string { return awaitedKeys + c.Host + c.Group + "/@" + c.Volume }
+
+// groupVolumeOn returns a host's copy of the volume that contains dir.
+func (sv *Service) groupVolumeOn(host, dir string) groupVolumeCopy {
+	volume, _ := generation.SplitGroupPath(dir)
+	return groupVolumeCopy{path.Dir(sv.id), volume, host}
+}
+
+func (s *state) loadAwaitedCopy(value []byte) error {
+	var c groupVolumeCopy
+	if err := json.Unmarshal(value, &c); err != nil {
+		return err
+	}
+	setKey(&s.awaitedCopies, c, true)
+	return nil
+}
+
+func (s *state) stopAwaitingCopy(c groupVolumeCopy) {
+	if s.awaitedCopies[c] {
+		delete(s.awaitedCopies, c)
+		s.write(c.key(), nil)
+	}
+}
+
+// keepAwaitedCopies is called before a service is deleted.
+func (sv *Service) keepAwaitedCopies() {
+	if len(sv.groupVolumeHosts) == 0 || sv.App == nil {
+		return
+	}
+	reachable, running := sv.reachableHosts(), map[string]bool{}
+	for _, i := range sv.Instances {
+		running[i.Host] = running[i.Host] || i.Running() && reachable[i.Host]
+	}
+	for _, dir := range slices.Sorted(maps.Keys(sv.groupVolumeHosts)) {
+		for _, host := range sv.groupVolumeHosts[dir] {
+			missing := !reachable[host] || sv.failedForGroupVolume() || sv.isReplacedHost(host)
+			if c := sv.groupVolumeOn(host, dir); missing && !running[host] &&
+				sv.expectsGroupVolume(sv.definitionBeforeStop(), dir, host) {
+				setKey(&sv.awaitedCopies, c, true)
+				sv.write(c.key(), c)
+			}
+		}
+	}
+}
+
+func (s *state) reachableHosts() map[string]bool {
+	s.refreshAgents()
+	hosts := map[string]bool{}
+	for _, m := range s.agentTable.byID {
+		hosts[m.Host] = hosts[m.Host] || m.state != agentUnreachable
+	}
+	return hosts
+}
+
+// replacesLostCopy reports whether a task on a new host would take the place of one whose copy of a group volume is on
+// a missing node. Compose pins its services, unless the file asks for separate copies.
+func (sv *Service) replacesLostCopy(a *app.App, dir string) bool {
+	hosts := sv.groupVolumeHosts[dir]
+	if !sv.protectsVolumes() || a.IsGlobal() || optionsOf(a).KeepEmptyVolumes || len(hosts) < a.Instances {
+		return false
+	}
+	reachable := sv.reachableHosts()
+	return len(slices.DeleteFunc(slices.Clone(hosts), func(host string) bool { return !reachable[host] })) < a.Instances
+}
+
+func (sv *Service) failedForGroupVolume() bool {
+	return sv.LastFailure != nil && generation.ReportsMissingGroupVolume(sv.LastFailure.Message)
+}
+
+// awaitingGroupVolume returns the instance that has last failed for a missing group volume, unless it runs again.
+func (sv *Service) awaitingGroupVolume() *Instance {
+	if !sv.failedForGroupVolume() {
+		return nil
+	}
+	for _, i := range sv.placed.onAgent[sv.LastFailure.Agent] {
+		if !i.Spare && i.Started.IsZero() && i.Version == sv.LastFailure.Version {
+			return i
+		}
+	}
+	return nil
+}
