@@ -142,6 +142,7 @@ func (s *Scheduler) AttachVolumes(now time.Time, id string, index int, machines 
 		return err
 	}
 	s.recoverer.prepareAttach(now, sv, i, index)
+	s.backups.followAttach(now, sv, i, index)
 	sv.promoteVolumes(i, index)
 	spare, displacedTo := true, i.Index
 	if orphaned {

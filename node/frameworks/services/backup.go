@@ -8,8 +8,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services/volumeops"
-	"muster/node/volumes/backups"
-	"muster/offers/registry/gate"
+	"muster/offers/timers"
 )
 
 // backupSchedule tracks which backups are due, and their results.
@@ -19,6 +18,8 @@ type backupSchedule struct {
 	records   map[string]*backupRecord // by service ID
 	queue     volumeops.BackupQueue
 	failing   map[string]bool // by resultKey
+	poll      *timers.Timer   // nil unless pollRetries is scheduled
+	nextPoll  time.Time
 }
 
 // BackupStatus describes the scheduled backups of one instance.
@@ -27,7 +28,18 @@ type BackupStatus struct {
 	volumeops.BackupResult
 	Backup app.Backup
 	Next   time.Time
+
+	Restorable time.Time // of the newest known backup that would survive the loss of the volumes, or zero
+	Retry      time.Time // when the delay before the next attempt ends, or zero
+	Attempted  bool      // this leader has already tried the backup
+	Offline    bool      // the backup waits for its node
 }
+
+// unmet reports whether the instance still needs a backup on another disk. If it is not Due, an attempt writes nothing
+// unless the store has moved to one, because retention would replace the history with copies from the same day.
+func (b BackupStatus) unmet() bool { return b.Due || b.SameDisk && b.State != Lost }
+
+func (b BackupStatus) runnable() bool { return b.unmet() && b.Retry.IsZero() && !b.Offline }
 
 // Backups returns the status of each instance that has scheduled backups, by service and index.
 func (s *Scheduler) Backups() []BackupStatus { return s.backups.list() }
@@ -45,6 +57,14 @@ func (bs *backupSchedule) list() (out []BackupStatus) {
 	return out
 }
 
+// statusAt returns the zero value unless an index has scheduled backups.
+func (bs *backupSchedule) statusAt(service string, index int) (status BackupStatus) {
+	if sv := bs.services[service]; sv != nil {
+		status, _ = bs.status(sv, sv.residentAt(index))
+	}
+	return status
+}
+
 // status also reports whether an instance, which may be nil, has scheduled backups.
 func (bs *backupSchedule) status(sv *Service, i *Instance) (status BackupStatus, scheduled bool) {
 	r := bs.records[sv.id]
@@ -54,7 +74,11 @@ func (bs *backupSchedule) status(sv *Service, i *Instance) (status BackupStatus,
 	status = BackupStatus{VolumeSet: volumeSetOf(i), Backup: *sv.App.Backup, Next: r.next}
 	if result := r.Instances[i.Index]; result != nil {
 		status.BackupResult = *result
+		status.Branches = nil
+		status.Restorable, _ = bs.latestOfLineage(sv, i)
 	}
+	retry := r.retries[i.Index]
+	status.Retry, status.Attempted, status.Offline = retry.notBefore, retry.delay > 0, retry.offline
 	if status.Warning == "" && !r.SearchTimedOut.IsZero() {
 		status.Warning = "it started empty, because " + status.Backup.To + " could not be checked for earlier backups"
 	}
@@ -69,17 +93,15 @@ func (bs *backupSchedule) status(sv *Service, i *Instance) (status BackupStatus,
 }
 
 // RunnableBackups returns the due backups that may run now, and the number of instances whose backups fail. A backup
-// stays in the result until FinishBackup, after which the caller must call this again.
+// stays in the result until FinishBackup or PostponeBackup, after which the caller must call this again.
 func (s *Scheduler) RunnableBackups() (runnable []BackupStatus, failing int) {
 	if s.volumeWork {
 		s.volumeWork = false
 		s.backups.refillQueue()
 	}
 	s.backups.queue.Advance(func(b volumeops.QueuedBackup) (due bool) {
-		if sv := s.services[b.Service]; sv != nil {
-			if status, _ := s.backups.status(sv, sv.residentAt(b.Index)); status.Due {
-				runnable, due = append(runnable, status), true
-			}
+		if status := s.backups.statusAt(b.Service, b.Index); status.runnable() {
+			runnable, due = append(runnable, status), true
 		}
 		return due
 	})
@@ -93,6 +115,8 @@ func (bs *backupSchedule) refillQueue() {
 		sites = bs.policy.Sites()
 	}
 	clear(bs.failing)
+	bs.findDueSpares()
+	isOffline := bs.offlineCheck()
 	// Those that have waited longest come first, because a round can outlast the schedule's interval.
 	all, attempted := bs.list(), func(b BackupStatus) time.Time { return cmp.Or(b.Failed, b.Time) }
 	slices.SortStableFunc(all, func(a, b BackupStatus) int { return attempted(a).Compare(attempted(b)) })
@@ -100,7 +124,14 @@ func (bs *backupSchedule) refillQueue() {
 		if b.Error != "" {
 			bs.failing[resultKey(b.Service, b.Index)] = true
 		}
-		if b.Due {
+		switch r := bs.records[b.Service]; {
+		case !b.runnable() || bs.queue.IsRunning(b.Service, b.Index):
+		case isOffline(bs.services[b.Service].residentAt(b.Index)):
+			retry := r.retries[b.Index]
+			retry.offline = true
+			setKey(&r.retries, b.Index, retry)
+			bs.pollAt(bs.lastSettled.Add(backupPollInterval))
+		default:
 			due = append(due, volumeops.QueuedBackup{
 				Service: b.Service, Index: b.Index, Store: b.Backup.To, Site: cmp.Or(sites[b.Agent], b.Agent),
 			})
@@ -109,21 +140,27 @@ func (bs *backupSchedule) refillQueue() {
 	bs.queue.Refill(due)
 }
 
-// BackupQuery returns the query for an instance's backups. It has a lineage only if the instance has lost the volumes
-// of its last scheduled backup. Volumes that are in use may be an empty replacement, so their lineage proves nothing.
-func (s *Scheduler) BackupQuery(service string, index int) backups.Query {
-	q, sv := backups.Query{Index: index}, s.services[service]
-	if sv == nil || sv.App == nil || sv.residentAt(index) == nil {
-		return q
+func (bs *backupSchedule) findDueSpares() {
+	for id, r := range bs.records {
+		r.dueSpares = nil
+		for index, result := range r.Instances {
+			if result.Due && !bs.statusAt(id, index).Due {
+				r.dueSpares = append(r.dueSpares, index)
+			}
+		}
 	}
-	i := sv.residentAt(index)
-	if sv.App.IsGlobal() {
-		q.Node = i.Host
+}
+
+// wake queues the backups that a change of their service may have made possible.
+func (bs *backupSchedule) wake(sv *Service, r *backupRecord) {
+	if r.definition != *sv.App.Backup {
+		r.definition = *sv.App.Backup
+		bs.retryNow(r)
 	}
-	if r := s.backups.records[service]; i.Lost && r != nil && r.Instances[index] != nil && r.Instances[index].Source == i.ID() {
-		q.Lineage = r.Instances[index].Lineage
+	if slices.ContainsFunc(r.dueSpares, func(index int) bool { return bs.statusAt(sv.id, index).Due }) {
+		r.dueSpares = nil
+		bs.emit(Event{VolumeWork: true})
 	}
-	return q
 }
 
 // advance marks a service's instances for a backup when one is due. Times that passed without a leader cause
@@ -152,6 +189,7 @@ func (bs *backupSchedule) advance(now time.Time, sv *Service) {
 		bs.records[sv.id] = r
 	}
 	bs.expireSearchWarning(now, sv, r)
+	bs.wake(sv, r)
 	b := sv.App.Backup
 	if r.timer == nil {
 		r.next = b.Next(r.Checked)
@@ -162,7 +200,8 @@ func (bs *backupSchedule) advance(now time.Time, sv *Service) {
 		r.Schedule, r.Checked = schedule, now
 		bs.store(sv.id)
 	case due:
-		r.Checked, r.Split = now, r.Split || len(sv.Instances) > maxJointResults && bs.policy.SupportsFormat(gate.V5)
+		r.Checked, r.Split = now, r.Split || bs.needsSplit(sv)
+		bs.retryNow(r)
 		bs.replaceResults(sv.id, r.NextRound(sv.Instances))
 		bs.store(sv.id)
 	case r.timer != nil:
@@ -175,17 +214,33 @@ func (bs *backupSchedule) advance(now time.Time, sv *Service) {
 	}
 }
 
-// FinishBackup records the result of a scheduled backup. If it has an Error, the other fields are ignored.
+// FinishBackup records the result of a scheduled backup. If it has an Error, the other fields are ignored, and the
+// backup stays due. Only the first failure in a row is stored.
 func (s *Scheduler) FinishBackup(now time.Time, service string, index int, result volumeops.BackupResult) {
-	r := s.backups.records[service]
-	if r == nil || r.Instances[index] == nil {
+	last := s.backups.result(service, index)
+	if last == nil {
 		return
 	}
-	if last := r.Instances[index]; result.Error != "" {
-		last.Due, last.Error, last.Failed = false, result.Error, now
-	} else {
-		*last = result
+	repeated := last.Error != "" && result.Error != ""
+	switch {
+	case result.Error != "":
+		last.Error, last.Failed = result.Error, now
+	case result.Source != "" && !s.services[service].hasVolumesAt(index, result.Source):
+		return // the index has switched to other volumes, which still need their backup
+	default:
+		last.Succeed(result)
+		delete(s.backups.records[service].retries, index)
+	}
+	if result.Error != "" || result.SameDisk {
+		s.PostponeBackup(now, service, index)
 	}
 	setMember(s.backups.failing, resultKey(service, index), result.Error != "")
-	s.backups.storeResult(service, index)
+	if !repeated {
+		s.backups.storeResult(service, index)
+	}
+}
+
+func (sv *Service) hasVolumesAt(index int, id string) bool {
+	i := sv.residentAt(index)
+	return i != nil && i.ID() == id
 }

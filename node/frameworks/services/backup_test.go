@@ -67,8 +67,8 @@ func TestScheduledBackupSurvivesFailoversAndRunsOnce(t *testing.T) {
 		t.Fatal("no backup is due after three days without a leader")
 	}
 	s.FinishBackup(now, "/db", 0, volumeops.BackupResult{Error: "disk full"})
-	if b := advance(time.Minute, true); b.Due || b.Error != "disk full" || b.Location != "first" {
-		t.Errorf("after a failure: got %+v, want the error and the last successful backup", b)
+	if b := advance(time.Minute, true); !b.Due || b.Error != "disk full" || b.Location != "first" {
+		t.Errorf("after a failure: got %+v, want it due, with the error and the last successful backup", b)
 	}
 }
 

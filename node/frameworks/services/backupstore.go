@@ -7,7 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"muster/node/frameworks/app"
 	"muster/node/frameworks/services/volumeops"
+	"muster/offers/registry/gate"
 	"muster/offers/timers"
 )
 
@@ -24,7 +26,10 @@ type backupRecord struct {
 	volumeops.Backups
 	searchError string
 	next        time.Time
-	timer       *timers.Timer // nil until next has been computed
+	timer       *timers.Timer       // nil until next has been computed
+	definition  app.Backup          // as advance last saw it
+	retries     map[int]backupRetry // by index
+	dueSpares   []int               // indexes whose backups wait for the service to be scaled up
 }
 
 func (bs *backupSchedule) load(service string, value []byte) error {
@@ -75,6 +80,36 @@ func (bs *backupSchedule) storeResult(service string, index int) {
 	} else {
 		bs.store(service)
 	}
+}
+
+// result returns nil if an index has none.
+func (bs *backupSchedule) result(service string, index int) *volumeops.BackupResult {
+	if r := bs.records[service]; r != nil {
+		return r.Instances[index]
+	}
+	return nil
+}
+
+// editResult changes and stores the result of an index, if the service has scheduled backups. It ends a retry's delay.
+func (bs *backupSchedule) editResult(sv *Service, index int, edit func(*volumeops.BackupResult)) {
+	r := bs.records[sv.id]
+	if r == nil || r.Wiped {
+		return
+	}
+	if !r.Split && bs.needsSplit(sv) {
+		r.Split = true
+		bs.replaceResults(sv.id, r.Instances)
+		bs.store(sv.id)
+	}
+	setKey(&r.Instances, index, cmp.Or(r.Instances[index], &volumeops.BackupResult{}))
+	edit(r.Instances[index])
+	delete(r.retries, index)
+	bs.storeResult(sv.id, index)
+	bs.emit(Event{VolumeWork: true})
+}
+
+func (bs *backupSchedule) needsSplit(sv *Service) bool {
+	return len(sv.Instances) > maxJointResults && bs.policy.SupportsFormat(gate.V5)
 }
 
 // replaceResults must be followed by store.

@@ -29,6 +29,7 @@ type mover struct {
 	images   *images
 	quotas   *quotas
 	releases *releases
+	backups  *backupSchedule
 	moving   map[string]*Service // the services that have moves, by ID
 }
 

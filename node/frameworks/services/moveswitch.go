@@ -85,6 +85,7 @@ func (sv *Service) holdMovingSlots() {
 
 // switchVolumes gives the index to the standby volumes. The old instance has no task, and may be nil.
 func (mv *mover) switchVolumes(now time.Time, sv *Service, m *volumeops.Move, old *Instance) {
+	mv.backups.followSwitch(now, sv, m)
 	next := m.Standby
 	if old != nil {
 		next.Cost = old.Cost

@@ -38,8 +38,8 @@ type parts struct {
 	quotas    quotas
 	recoverer recoverer
 	releases  releases
-	mover     mover
 	backups   backupSchedule
+	mover     mover
 }
 
 // New restores a Scheduler from its stored entries. The seed must be unique, because IDs are generated from it.
@@ -56,8 +56,8 @@ func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Sc
 			state: st, recoverer: &s.recoverer, undeleted: map[string]*Instance{}, byID: map[string]*release{},
 			byTask: map[string]*release{}, byAgent: map[string]map[*release]bool{}, canceled: map[string]uint64{},
 		},
-		mover{st, &s.images, &s.quotas, &s.releases, map[string]*Service{}},
 		backupSchedule{state: st, recoverer: &s.recoverer, records: map[string]*backupRecord{}, failing: map[string]bool{}},
+		mover{st, &s.images, &s.quotas, &s.releases, &s.backups, map[string]*Service{}},
 	}
 	s.load(entries)
 	s.quotas.loadUsage()

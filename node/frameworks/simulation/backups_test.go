@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -41,7 +42,7 @@ func (w *world) finishBackupSearches() {
 // startDueBackups imitates package worker.
 func (w *world) startDueBackups() {
 	for _, b := range w.scheduler().Backups() {
-		if !b.Due || w.backingUp[b.Instance] == w.term {
+		if !b.Due || !b.Retry.IsZero() || w.backingUp[b.Instance] == w.term {
 			continue
 		}
 		w.backingUp[b.Instance] = w.term
@@ -119,7 +120,12 @@ func (w *world) fill(m volumeops.Move, target, source *volume) volumeops.MoveOut
 	case target.generation > 0 && !w.scenario.has("old-agents"):
 		return volumeops.Outdated
 	case source == nil:
-		b, err := backups.Latest(w.backupsOf(m.Service), w.scheduler().BackupQuery(m.Service, m.Index))
+		q, live := w.scheduler().LiveBranch(m.Service, m.Index)
+		b, err := backups.Latest(w.backupsOf(m.Service), q)
+		known := slices.IndexFunc(w.archives, func(a archive) bool { return a.Name() == live.Location })
+		if errors.Is(err, backups.ErrNoneSince) && known >= 0 {
+			b, err = w.archives[known].Backup, nil
+		}
 		if err != nil {
 			return volumeops.FailedPermanently
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Expired returns the backups that retention deletes after one was written. all is a result of ForService. Only
@@ -41,6 +42,8 @@ type Query struct {
 	// Lineage is that of the instance's lost volume, or "" if it is unknown. It overrules only older backups, because
 	// it may come from a stale snapshot of the replicated state.
 	Lineage string
+	// Since excludes the backups up to that time, because the instance has abandoned their data. It may be zero.
+	Since time.Time
 }
 
 func (q Query) matches(b Backup) bool {
@@ -53,6 +56,7 @@ func (q Query) matches(b Backup) bool {
 // Errors of Latest.
 var (
 	ErrNoBackup  = errors.New("there is no verified backup of the instance")
+	ErrNoneSince = errors.New("the instance has no backup since its data was last restored, reverted or attached")
 	ErrAmbiguous = errors.New("the instance has backups of different volumes")
 )
 
@@ -61,8 +65,11 @@ var (
 // other one had ended. It skips unverified backups, except for those of earlier releases, which verified none.
 func Latest(all []Backup, q Query) (Backup, error) {
 	all = slices.DeleteFunc(slices.Clone(all), func(b Backup) bool {
-		return !q.matches(b) || !b.Verified && b.Lineage != ""
+		return !q.matches(b) || !b.Verified && b.Lineage != "" || !q.Since.IsZero() && !b.Time.After(q.Since)
 	})
+	if len(all) == 0 && !q.Since.IsZero() {
+		return Backup{}, ErrNoneSince
+	}
 	var heads []Backup // the newest backup of each lineage, newest first
 	for _, b := range slices.Backward(all) {
 		supersedes := func(head Backup) bool {

@@ -25,13 +25,16 @@ type BackupQueue struct {
 
 // Refill replaces the waiting backups. It ignores those that are running.
 func (q *BackupQueue) Refill(due []QueuedBackup) {
-	due = slices.DeleteFunc(due, func(b QueuedBackup) bool {
-		return slices.ContainsFunc(q.running, func(r QueuedBackup) bool { return r.Service == b.Service && r.Index == b.Index })
-	})
+	due = slices.DeleteFunc(due, func(b QueuedBackup) bool { return q.IsRunning(b.Service, b.Index) })
 	q.waiting = nil
 	for _, store := range groupBy(due, func(b QueuedBackup) string { return b.Store }) {
 		q.waiting = append(q.waiting, groupBy(store, func(b QueuedBackup) string { return b.Site }))
 	}
+}
+
+// IsRunning reports whether an instance's backup has a place.
+func (q *BackupQueue) IsRunning(service string, index int) bool {
+	return slices.ContainsFunc(q.running, func(r QueuedBackup) bool { return r.Service == service && r.Index == index })
 }
 
 func groupBy(all []QueuedBackup, key func(QueuedBackup) string) (groups [][]QueuedBackup) {

@@ -30,7 +30,7 @@ type Backups struct {
 
 // BackupResult is the state of an instance's scheduled backups.
 type BackupResult struct {
-	Due      bool      `json:"due,omitempty"`      // a backup is waiting or running
+	Due      bool      `json:"due,omitempty"`      // a backup is waiting, running, or to be retried
 	Time     time.Time `json:"time,omitzero"`      // of the last successful backup
 	Location string    `json:"location,omitempty"` // of the last successful backup
 	Bytes    int64     `json:"bytes,omitempty"`
@@ -41,6 +41,13 @@ type BackupResult struct {
 	Source  string `json:"instanceId,omitempty" since:"0"`
 	Lineage string `json:"lineage,omitempty" since:"0"`
 	Warning string `json:"warning,omitempty" since:"0"` // for example, why old backups were not deleted
+	// SameDisk means that the backup would be lost together with the volumes.
+	SameDisk bool `json:"sameDisk,omitempty" since:"0"`
+	// Recipients has the public keys for which the backup is encrypted.
+	Recipients []string `json:"recipients,omitempty" since:"0"`
+
+	// Branches supplements these fields for the volumes that have had the index, oldest first. See BranchOf.
+	Branches []Branch `json:"branches,omitempty" since:"0"`
 }
 
 // NextRound returns the results to keep for a service's instances, and marks those that need a backup as due.

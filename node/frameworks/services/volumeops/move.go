@@ -43,6 +43,8 @@ type Move struct {
 	Secret   string `json:"secret,omitempty"`  // holds the credentials for Archive
 	Upload   string `json:"upload,omitempty"`  // identifies the uploaded file
 
+	KeySecret string `json:"keySecret,omitempty" since:"5"` // replaces the service's backup.keySecret for a restore
+
 	// Standby holds the volumes that the instance does not use: the new ones before the switch, the old ones after it.
 	Standby *instance.Instance `json:"standby,omitempty"`
 	// Successor is the ID of the instance that replaced Standby at the switch. It is empty if an earlier release stored
@@ -70,6 +72,7 @@ type Transfer struct {
 	Seconds    float64   `json:"seconds,omitempty"`
 	Archive    string    `json:"archive,omitempty"` // the backup that was restored
 	BackupTime time.Time `json:"backupTime,omitzero"`
+	Lineage    string    `json:"lineage,omitempty" since:"0"` // of the restored volumes
 }
 
 // TrimState tracks the release of the CPUs, memory and ports that are reserved with the retained volumes.
