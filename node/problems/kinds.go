@@ -34,6 +34,7 @@ const (
 	VolumeStartedEmpty   Kind = "volume_started_empty"
 	GroupVolumeSwitched  Kind = "group_volume_switched"
 	BackupFailed         Kind = "backup_failed"
+	StandbyStale         Kind = "standby_stale"
 	BackupOverdue        Kind = "backup_overdue"
 	BackupWarning        Kind = "backup_warning"
 	MoveFailed           Kind = "move_failed"
@@ -135,6 +136,8 @@ var kinds = map[Kind]struct {
 		"check the instance's node, its free disk space and its link to the backup's destination"},
 	BackupWarning: {Warning, "service", "backups", "The backups of $ have a warning",
 		"see `muster volume backups $`"},
+	StandbyStale: {Warning, "service", "volumes", "A standby copy of $ is stale",
+		"fix the cause; `muster volume show $` lists the copies"},
 	MoveFailed: {Warning, "service", "moves", "A move or restore of $ has a problem",
 		"fix the cause; `muster service volumes $` shows where the data is"},
 	MoveUnconfirmed: {Info, "service", "moves", "A move or restore of $ is not confirmed",

@@ -116,7 +116,7 @@ func applyRules(s *Snapshot, crashes map[string]crashHistory) (f findings) {
 	}
 	for _, rule := range []func(*Snapshot){
 		f.checkJobs, f.checkSchedulers, f.checkViolations, f.checkTasks, f.checkFrameworks, f.checkContention,
-		f.checkBackups, f.checkMoves, f.checkDifferences, f.checkImages, f.checkCSI,
+		f.checkBackups, f.checkStandbys, f.checkMoves, f.checkDifferences, f.checkImages, f.checkCSI,
 		f.checkNodes, f.checkVersions, f.checkReports, f.checkClocks, f.checkNetwork, f.checkQuorum, f.checkCluster,
 		f.checkSecurity, f.checkSettings, f.checkUpgrade, f.checkReplacements,
 	} {

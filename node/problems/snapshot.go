@@ -51,6 +51,7 @@ type Workloads struct {
 type Data struct {
 	Backups     []Backup
 	Moves       []Move
+	Standbys    []Standby
 	Differences []Difference
 	LostVolumes []LostVolume
 	Images      []Image

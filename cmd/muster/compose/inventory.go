@@ -126,7 +126,7 @@ func (i *inventory) groupDisks() (disks []storage.Disk) {
 }
 
 func (i *inventory) persistentDisks(set marathon.VolumeSet) (disks []storage.Disk) {
-	if slices.Contains([]string{services.Wiping, services.Orphaned, services.Retained}, set.State) {
+	if slices.Contains([]string{services.Wiping, services.Orphaned, services.Retained, services.Standby}, set.State) {
 		return nil
 	}
 	for _, local := range set.Volumes {

@@ -31,7 +31,9 @@ import (
 
 // VolumeCommands returns the subcommands of `muster volume` that back up and restore the volumes of services.
 func VolumeCommands() []*cobra.Command {
-	return []*cobra.Command{backupCommand(), backupsCommand(), verifyCommand(), restoreCommand()}
+	return []*cobra.Command{
+		showCopiesCommand(), recoverCommand(), backupCommand(), backupsCommand(), verifyCommand(), restoreCommand(),
+	}
 }
 
 // nodeScheme marks a path on the instance's node, as opposed to a file on the machine that runs the command.

@@ -231,8 +231,9 @@ func (f *moveFlags) revertMove(c *cobra.Command, nodes *client.Client, moves []m
 	}
 	if !f.yes {
 		return fmt.Errorf("%s would go back to its volumes on %s as they were at %s (%s ago), and lose every write since "+
-			"then. Its current volumes would be kept until you confirm. To go back, add --yes",
-			instanceName(m), m.FromHost, m.Finished.Local().Format(time.DateTime), output.Since(m.Finished))
+			"then. Its current volumes would be kept until you confirm. To go back, add --yes. "+
+			"`muster volume show %s` lists the other copies",
+			instanceName(m), m.FromHost, m.Finished.Local().Format(time.DateTime), output.Since(m.Finished), m.Service)
 	}
 	if err := nodes.SendJSON(c.Context(), http.MethodPost, movePath(m)+"/revert", nil, nil); err != nil {
 		return err
@@ -254,13 +255,18 @@ func describeMove(m marathon.Move) string {
 		return fmt.Sprintf("the %s of %s failed, and it keeps its volumes: %s", m.Kind, name, m.Error)
 	case m.Reverting:
 		return fmt.Sprintf("%s is going back to %s: %s", name, m.FromHost, describeStep(m))
-	case m.Active() && m.Kind == volumeops.Restore:
+	case m.Active() && m.Kind != volumeops.Relocation:
 		return fmt.Sprintf("%s is being restored on %s: %s", name, m.Host, describeStep(m))
 	case m.Active():
 		return fmt.Sprintf("%s is moving from %s to %s: %s", name, m.FromHost, m.Host, describeStep(m))
 	case m.Kind == volumeops.Restore:
 		text = fmt.Sprintf("%s was restored on %s from %s, taken at %s", name, m.Host,
 			cmp.Or(m.Transfer.Archive, "a file"), m.Transfer.BackupTime.Local().Format(time.DateTime))
+	case m.Kind == volumeops.Recovery || m.Kind == volumeops.Attachment:
+		text = fmt.Sprintf("%s continues on %s from a copy", name, m.Host)
+		if taken := m.Transfer.BackupTime; !taken.IsZero() {
+			text += " taken at " + taken.Local().Format(time.DateTime)
+		}
 	case m.Kind == volumeops.Revert:
 		text = fmt.Sprintf("%s went back to %s", name, m.Host)
 	default:

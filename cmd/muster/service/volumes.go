@@ -37,7 +37,7 @@ var errNoVolumeAPI = errors.New("the leader runs an earlier release, which canno
 
 func uuidOf(v marathon.VolumeSet) string {
 	const infix = ".instance-"
-	return v.InstanceID[strings.LastIndex(v.InstanceID, infix)+len(infix):]
+	return v.InstanceID[min(strings.LastIndex(v.InstanceID, infix)+len(infix), len(v.InstanceID)):]
 }
 
 func shortID(v marathon.VolumeSet) string { return fmt.Sprintf("%.*s", shortIDLength, uuidOf(v)) }
@@ -56,6 +56,9 @@ func printVolumes(out *output.Printer, list []marathon.VolumeSet) {
 				one.Path += fmt.Sprintf(" (%g MiB)", one.Size)
 			}
 			paths = append(paths, one.Path)
+		}
+		if v.State == services.Standby && !v.Time.IsZero() {
+			v.State += ", " + output.Since(v.Time) + " old"
 		}
 		rows = append(rows, []string{shortID(v), v.ServiceID, index, v.State, v.Host, strings.Join(paths, ", ")})
 		orphans = orphans || v.State == services.Orphaned
@@ -98,52 +101,43 @@ func findVolume(list []marathon.VolumeSet, service, name string) (marathon.Volum
 	return found[0], nil
 }
 
-// changeVolume sends a request for the volume that args select, and prints a confirmation that ends with the text in
-// done.
-func changeVolume(c *cobra.Command, nodes *client.Client, args []string, method, suffix, done string) error {
-	if app.Path(args[0], "/") == "/" {
-		return fmt.Errorf("%q is not the ID of a service", args[0])
+// changeVolume sends a request for a volume. It returns the ID of the move that this has started, or else prints a
+// confirmation that ends with the text in done.
+func changeVolume(
+	c *cobra.Command, nodes *client.Client, v marathon.VolumeSet, method, suffix, done string,
+) (move string, _ error) {
+	var response map[string]string
+	err := nodes.SendJSON(c.Context(), method, "/v2/volumes/"+url.PathEscape(v.InstanceID)+suffix, nil, &response)
+	if err != nil || response["moveId"] != "" {
+		return response["moveId"], err
 	}
-	list, err := getVolumes(c, nodes, args[0])
-	if err != nil {
-		return err
-	}
-	v, err := findVolume(list, args[0], args[1])
-	if err != nil {
-		return err
-	}
-	path := "/v2/volumes/" + url.PathEscape(v.InstanceID) + suffix
-	send := func() error {
-		var response map[string]string
-		if err := nodes.SendJSON(c.Context(), method, path, nil, &response); err != nil {
-			return err
-		}
-		return output.Show(c, response, func(out *output.Printer) {
-			out.Line("volume %s of %s on %s %s", shortID(v), v.ServiceID, v.Host, done)
-		})
-	}
-	if method != http.MethodDelete {
-		return send()
-	}
-	return volume.Delete(c, nodes, func(one apitypes.Volume) bool { return one.Instance == v.InstanceID }, send)
+	return "", output.Show(c, response, func(out *output.Printer) {
+		out.Line("volume %s of %s on %s %s", shortID(v), v.ServiceID, v.Host, done)
+	})
 }
 
-func attachCommand() *cobra.Command {
-	c := command("attach SERVICE VOLUME INDEX", "Give an instance a spare or orphaned volume",
-		cli.ExactArgs("SERVICE", "VOLUME", "INDEX"), func(c *cobra.Command, nodes *client.Client, args []string) error {
-			return changeVolume(c, nodes, args, http.MethodPost, "/attach?index="+url.QueryEscape(args[2]),
-				"now belongs to instance "+args[2])
-		})
-	c.Long = `Attaches a spare or orphaned volume of a service to its instance INDEX. To list the volumes, run ` + "`muster service volumes`" + `.
-The instance restarts on the node that has the volume. The volume that it used before is kept as a spare.`
-	c.Example = "  muster service attach db 4f1c09ab 0"
-	return c
+func getVolume(c *cobra.Command, nodes *client.Client, service, name string) (marathon.VolumeSet, error) {
+	if app.Path(service, "/") == "/" {
+		return marathon.VolumeSet{}, fmt.Errorf("%q is not the ID of a service", service)
+	}
+	list, err := getVolumes(c, nodes, service)
+	if err != nil {
+		return marathon.VolumeSet{}, err
+	}
+	return findVolume(list, service, name)
 }
 
 func wipeCommand() *cobra.Command {
 	c := command("wipe SERVICE VOLUME", "Delete the persistent volumes of one instance, with their data",
 		cli.ExactArgs("SERVICE", "VOLUME"), func(c *cobra.Command, nodes *client.Client, args []string) error {
-			return changeVolume(c, nodes, args, http.MethodDelete, "", "is being deleted")
+			v, err := getVolume(c, nodes, args[0], args[1])
+			if err != nil {
+				return err
+			}
+			return volume.Delete(c, nodes, func(one apitypes.Volume) bool { return one.Instance == v.InstanceID }, func() error {
+				_, err := changeVolume(c, nodes, v, http.MethodDelete, "", "is being deleted")
+				return err
+			})
 		})
 	c.Long = `Moves the persistent volumes of one instance to the trash. See "muster volume undelete".
 VOLUME is an ID from ` + "`muster service volumes`" + `, or an instance's index.

@@ -65,7 +65,8 @@ type App struct {
 	Autoscale   *Autoscale `json:"autoscale,omitempty" since:"3"`
 	InitSteps   []InitStep `json:"initSteps,omitempty" since:"3,agent"`
 
-	Backup *Backup `json:"backup,omitempty" since:"3"` // a muster extension
+	Backup  *Backup  `json:"backup,omitempty" since:"3"`  // a muster extension
+	Standby *Standby `json:"standby,omitempty" since:"5"` // a muster extension
 
 	RestartPolicy string `json:"restartPolicy,omitempty" enum:"always on-failure never" since:"4"` // a muster extension
 	MaxRestarts   int    `json:"maxRestarts,omitempty" since:"4"`                                  // 0 means no limit

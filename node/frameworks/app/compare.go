@@ -46,10 +46,11 @@ func (a *App) taskFields() *App {
 	t.BackoffSeconds, t.BackoffFactor, t.MaxLaunchDelaySeconds, t.KillSelection = 0, 0, 0, ""
 	t.UpgradeStrategy, t.UnreachableStrategy = UpgradeStrategy{}, Unreachable{}
 	t.Version, t.VersionInfo, t.SelfReplicating = "", VersionInfo{}, false
-	t.ExecutorResources, t.Autoscale = nil, nil
+	t.ExecutorResources, t.Autoscale, t.Standby = nil, nil, nil
 	t.Backup, t.RestartPolicy, t.MaxRestarts, t.Locality = nil, "", 0, ""
 	t.Expose, t.AllowFrom, t.Publish, t.Aliases, t.FailOpen = nil, nil, nil, nil, false
-	t.Labels = nil                                                               // tasks keep the labels that they were started with
+	t.Labels = nil // tasks keep the labels that they were started with
+
 	if o := composelabel.Parse(a.Labels); o.NetworkOf != "" || o.NetworkShared { // the agent and the policy must agree
 		t.Labels = map[string]string{
 			composelabel.NetworkOf: o.NetworkOf, composelabel.NetworkShared: strconv.FormatBool(o.NetworkShared),

@@ -64,6 +64,9 @@ func (a *App) patterns() (all []string) {
 		}
 	}
 	add(a.Constraints)
+	if a.Standby != nil {
+		add(a.Standby.Constraints)
+	}
 	if a.Container != nil {
 		for _, v := range a.Container.Volumes {
 			if v.Persistent != nil {

@@ -16,6 +16,7 @@ type PodForm struct {
 	AllowFrom           []string            `json:"allowFrom,omitempty" since:"2"`
 	Offline             Offline             `json:"offline,omitzero" since:"3"`
 	Backup              *Backup             `json:"backup,omitempty" since:"3"`
+	Standby             *Standby            `json:"standby,omitempty" since:"5"`
 	Scaling             Scaling             `json:"scaling"`
 	SelfReplicating     bool                `json:"selfReplicating,omitempty" since:"5"`
 	Scheduling          Scheduling          `json:"scheduling"`
@@ -96,7 +97,7 @@ func (f PodForm) app() *App {
 	a := &App{
 		ID: f.ID, User: f.User, Env: f.Environment, Secrets: f.Secrets, Labels: f.Labels, Role: f.Role,
 		Instances: f.Scaling.Instances, Networks: f.Networks, Expose: f.Expose, AllowFrom: f.AllowFrom,
-		Offline: f.Offline, Configs: f.Configs, Backup: f.Backup,
+		Offline: f.Offline, Configs: f.Configs, Backup: f.Backup, Standby: f.Standby,
 		BackoffSeconds: s.Backoff.Backoff, BackoffFactor: s.Backoff.BackoffFactor,
 		SelfReplicating:       f.SelfReplicating,
 		MaxLaunchDelaySeconds: s.Backoff.MaxLaunchDelay,
@@ -123,6 +124,7 @@ func (a *App) PodForm() PodForm {
 		ID: a.ID, Version: a.Version, User: a.User, Environment: a.Env, Secrets: a.Secrets, Labels: a.Labels,
 		Scaling: Scaling{"fixed", a.Instances}, Role: a.Role, Networks: a.Networks,
 		Expose: a.Expose, AllowFrom: a.AllowFrom, Offline: a.Offline, Configs: a.Configs, Backup: a.Backup,
+		Standby:    a.Standby,
 		Containers: a.Pod.Containers, Volumes: a.Pod.Volumes, ExecutorResources: a.Pod.Executor,
 		SelfReplicating: a.SelfReplicating,
 		LinuxInfo:       a.Pod.LinuxInfo, LegacySharedCgroups: a.Pod.SharesCgroups(),

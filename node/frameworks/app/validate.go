@@ -154,6 +154,7 @@ func (a *App) validateStrategies(v *violations) {
 	a.validateOffline(v)
 	a.validateRestartPolicy(v)
 	a.validateBackup(v)
+	a.validateStandby(v)
 	if a.KillGracePeriod != nil {
 		v.seconds("/taskKillGracePeriodSeconds", *a.KillGracePeriod)
 	}

@@ -22,7 +22,7 @@ var reviewedFields = map[reflect.Type]string{
 		BackoffFactor MaxLaunchDelaySeconds KillGracePeriod ShutdownDelay KillSelection UpgradeStrategy
 		UnreachableStrategy Offline TTY Pod Version VersionInfo Replication Autoscale InitSteps SelfReplicating
 		Backup Publish Aliases FailOpen OmitHostVariables Revocable RestartPolicy Pools NodeLabels Locality
-		MaxRestarts`,
+		Standby MaxRestarts`,
 	reflect.TypeFor[app.Container](): `Type Docker PortMappings Volumes LinuxInfo`,
 	reflect.TypeFor[app.Docker]():    `Image ForcePull Parameters PullConfig`,
 	reflect.TypeFor[app.Volume]():    `ContainerPath HostPath Mode Secret Config Persistent GroupVolume Initialize`,
@@ -59,6 +59,10 @@ func (p Policy) CheckConfined(group, path string, a *app.App, previousRole strin
 		if b.Secret != "" {
 			r.CheckName("backup.secret", b.Secret)
 		}
+	}
+	if s := a.Standby; s != nil && len(s.Pools) > 0 {
+		r.DenyIf(!r.Pools.Covers(s.Pools), "standby.pools: %.200s (the group may use %s; see `muster group set --pools`)",
+			strings.Join(s.Pools, ","), r.Pools)
 	}
 	settings, _ := p.Directory().Settings.Find(path)
 	for _, client := range a.AllowFrom {

@@ -85,6 +85,16 @@ func OfflineMachine(a *mesos.AgentInfo) Machine {
 // Reservations returns the machine's reservations for instances, sorted by instance ID.
 func (m Machine) Reservations() []Reservation { return m.reservations }
 
+// FindReservation returns the machine that has an instance's reservation. Its agent ID may have changed since it was made.
+func FindReservation(machines []Machine, instance string) (Machine, Reservation, bool) {
+	for _, m := range machines {
+		if at := slices.IndexFunc(m.reservations, func(r Reservation) bool { return r.Instance == instance }); at >= 0 {
+			return m, m.reservations[at], true
+		}
+	}
+	return Machine{}, Reservation{}, false
+}
+
 // PermanentRefusal returns the reason why the machine can never run an instance, even when it is empty. It returns the
 // zero Refusal if the instance would fit.
 func (m Machine) PermanentRefusal(a *app.App) Refusal {

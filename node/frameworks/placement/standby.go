@@ -22,6 +22,16 @@ func VolumesOnly(a *app.App) *app.App {
 	return out
 }
 
+// StandbyCopy returns the definition by which the standby copies of a are placed. a must have the field standby.
+func StandbyCopy(a *app.App) *app.App {
+	out := VolumesOnly(a)
+	out.Constraints = a.Standby.Constraints
+	if len(a.Standby.Pools) > 0 {
+		out.Pools = a.Standby.Pools
+	}
+	return out
+}
+
 // Reserve plans to reserve an instance's resources on an agent and to create its volumes, without starting a task. It
 // prefers the ports in i.Ports. It returns nil if the agent has no suitable offer. The Refusal is zero if it has none
 // at all.

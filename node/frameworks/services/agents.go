@@ -161,3 +161,29 @@ func (s *state) goneAgents() map[string]bool {
 	}
 	return gone
 }
+
+// downMatcher returns a function that reports whether an instance's node is gone or does not respond.
+func (s *state) downMatcher() func(*Instance) bool {
+	var unresponsive map[string]bool
+	if s.policy.Unresponsive != nil {
+		unresponsive = s.policy.Unresponsive()
+	}
+	return func(i *Instance) bool { return i.Lost || i.CutOff() || unresponsive[i.Agent] }
+}
+
+// currentAgent returns the agent that has the volumes of a record without a task. A machine gets a new agent ID after
+// maintenance, and keeps its host name. Its report alone is not trusted, because it could name any volume.
+func (s *state) currentAgent(i *Instance) string {
+	s.refreshAgents()
+	if _, known := s.agentTable.byID[i.Agent]; known {
+		return i.Agent
+	}
+	for _, m := range s.agentTable.list() {
+		if m.Host == i.Host {
+			if _, r, found := placement.FindReservation(s.machines(), i.ID()); found && r.Agent == m.Agent {
+				return m.Agent
+			}
+		}
+	}
+	return i.Agent
+}

@@ -81,7 +81,7 @@ func (s *Scheduler) Differences(machines []placement.Machine) (out []Difference)
 	}
 	for _, v := range s.Volumes(machines) {
 		f := s.recoverer.current.SightingOf(v.Instance)
-		if v.State == Orphaned && len(v.Volumes) > 0 && (f == nil || f.Verdict == recovery.Decided) {
+		if (v.State == Orphaned || s.outlivesSource(v)) && len(v.Volumes) > 0 && (f == nil || f.Verdict == recovery.Decided) {
 			d := NewDifference(Orphan, v.Instance, "no instance uses the volumes of %s on %s", v.Instance, v.Host)
 			d.Remedy = "check whether you need their data; to use it, run " + attachCommand(v.Instance, "INDEX")
 			if f == nil && s.mayHaveNewerData(v) {

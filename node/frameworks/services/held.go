@@ -88,6 +88,8 @@ func (rec *recoverer) holdMove(sv *Service, m *volumeops.Move) {
 		return
 	case m.Reverting:
 		h.Kind, h.What = volumeops.Revert, fmt.Sprintf("return %s to its previous volumes on %s", which, m.Standby.Host)
+	case m.From != nil:
+		h.What = fmt.Sprintf("replace the data of %s with its copy on %s", which, m.From.Host)
 	case m.Kind == volumeops.Restore:
 		h.What = fmt.Sprintf("replace the data of %s with %s", which, cmp.Or(m.Archive, "an uploaded backup"))
 	default:
@@ -131,6 +133,8 @@ func (s *Scheduler) obsolete(h recovery.HeldOperation) string {
 	case sv == nil || sv.App == nil:
 		return "the service no longer exists"
 	case h.Move == nil:
+	case h.Move.From != nil:
+		return "the copy must be chosen again"
 	case h.Kind == volumeops.Restore && h.Move.Archive == "":
 		return "the upload must be repeated"
 	default:

@@ -88,6 +88,8 @@ func (s *Scheduler) loadEntry(key string, entries map[string][]byte) error {
 		return s.releases.loadUndeleted(key[len(undeletedKeys):], value)
 	case strings.HasPrefix(key, layerKeys):
 		return s.loadLayer(key, value)
+	case strings.HasPrefix(key, standbyKeys):
+		return s.standbys.load(value)
 	case strings.HasPrefix(key, moveKeys):
 		return s.mover.load(value)
 	case strings.HasPrefix(key, backupKeys+"/"):

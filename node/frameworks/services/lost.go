@@ -35,7 +35,7 @@ func (s *state) successorOf(i *Instance) string {
 
 // waitsIfLost reports whether an instance must not start empty once its node is gone.
 func (sv *Service) waitsIfLost(i *Instance) bool {
-	if sv.hasBackups() {
+	if sv.hasBackups() || sv.wantsStandby() || len(sv.copies.byID) > 0 {
 		return true
 	}
 	_, declared := sv.replacementOf(i)
@@ -71,6 +71,9 @@ func (sv *Service) describeLoss(i *Instance) string {
 	if sv.global != nil {
 		text, flag = text+", and needs a node of that name", "--node "+i.Host
 	}
+	if v, found := sv.newestCopy(i); found {
+		return fmt.Sprintf("%s; %s has a copy: run `muster volume recover %s %s`", text, v.Host, sv.id, flag)
+	}
 	if !sv.hasBackups() {
 		text, flag = text+", and has no scheduled backups", "FILE "+flag
 	}
@@ -81,17 +84,24 @@ func (sv *Service) describeLoss(i *Instance) string {
 // restoresAutomatically reports whether the scheduler should start the restore of a lost instance. A restore that has
 // failed is not repeated until a user has canceled it.
 func (sv *Service) restoresAutomatically(i *Instance, replaced bool) bool {
-	return i.Lost && sv.hasBackups() && (replaced || sv.App.Backup.OnLoss == app.RestoreOnLoss) &&
+	return i.Lost && (replaced || sv.restoresOnLoss()) &&
 		!sv.canariesBlockMoves(i) && !i.ManualRestore && !slices.ContainsFunc(sv.moves, func(m *volumeops.Move) bool {
-		failed := m.Kind == volumeops.Restore && m.Phase == volumeops.Failed && m.Source == i.ID()
+		failed := m.Kind != volumeops.Relocation && m.Phase == volumeops.Failed && m.Source == i.ID()
 		return m.Index == i.Index && (m.Active() || failed)
 	})
 }
 
-// restoreLost starts the restore of a lost instance's latest backup on an offered node.
-func (mv *mover) restoreLost(now time.Time, sv *Service, i *Instance, b *placement.Batch, o *placement.Offer) {
-	r := MoveRequest{Kind: volumeops.Restore, Archive: sv.App.Backup.To, Secret: sv.App.Backup.Secret}
-	mv.reserveStandby(now, sv, mv.create(now, sv, i.Index, r, *o.Node), b)
+func (sv *Service) restoresOnLoss() bool {
+	return sv.hasBackups() && sv.App.Backup.OnLoss == app.RestoreOnLoss
+}
+
+// restoreLost gives a lost instance its newest data on an offered node, if there is any.
+func (p placer) restoreLost(i *Instance, o *placement.Offer) {
+	if r, possible := p.backups.recoveryRequest(p.Service, i); possible {
+		if m := p.mover.create(p.now, p.Service, i.Index, r, *o.Node); !m.InPlace() {
+			p.mover.reserveStandby(p.now, p.Service, m, p.batch)
+		}
+	}
 }
 
 // settingsWait is how long a replacement may take to receive its stored settings.
@@ -112,16 +122,16 @@ func (p placer) awaitsRestore(i *Instance) bool {
 		return false
 	}
 	if successor := p.successorOf(i); p.restoresAutomatically(i, successor != "") {
-		r := p.mover.request(p.Service, i.Index, "-")
+		r := p.moveRequest(i.Index, "-")
 		r.Exclude = func(agent string) string {
-			if agent == successor || p.App.Backup.OnLoss == app.RestoreOnLoss {
+			if agent == successor || p.restoresOnLoss() {
 				return ""
 			}
 			return "it is not the replacement of " + i.Host
 		}
 		r.Refusals, r.MaxRefusals, r.Since, r.HomeRegion = p.refusals, minRefusalsPerService, p.since, p.policy.HomeRegion
 		if o := p.batch.Choose(r); o != nil {
-			p.mover.restoreLost(p.now, p.Service, i, p.batch, o)
+			p.restoreLost(i, o)
 		}
 	}
 	return true
@@ -150,7 +160,7 @@ func (sv *Service) onMissingNodes(awaited bool) map[string]*Instance {
 // starts the restore if the definition asks for that.
 func (p placer) holdReplacement(i *Instance, o *placement.Offer) {
 	if p.restoresAutomatically(i, p.successorOf(i) == o.Node.Agent) && p.recoverer.recoveryHold(p.Service, i.Index) == "" {
-		p.mover.restoreLost(p.now, p.Service, i, p.batch, o)
+		p.restoreLost(i, o)
 	}
 	text := p.describeLoss(i)
 	if !i.Lost {
@@ -166,7 +176,7 @@ func (p placer) holdReplacement(i *Instance, o *placement.Offer) {
 func (mv *mover) restoreAgent(sv *Service, index int, r MoveRequest) (string, error) {
 	i := sv.residentAt(index)
 	switch {
-	case r.Kind != volumeops.Restore:
+	case r.Kind == volumeops.Relocation:
 		return "", invalid("/service", "%s has the mode global, which does not support a %s", sv.id, r.Kind)
 	case i == nil:
 		return "", invalid("/index", "%s has no instance %d: choose a node with --node", sv.id, index)

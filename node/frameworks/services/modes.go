@@ -91,6 +91,7 @@ func (t *ticker) update(q *timers.Queue, now time.Time, interval time.Duration, 
 // armPolls runs the periodic work of global services, autoscaled services and releases for as long as there are any.
 func (s *Scheduler) armPolls(now time.Time) {
 	s.agentPoll.update(&s.timers, now, agentPollInterval, len(s.globals) > 0, s.pollAgents)
+	s.standbys.poll.update(&s.timers, now, standbyPollInterval, len(s.standbys.watched) > 0, s.standbys.reconcileAll)
 	s.releasePoll.update(&s.timers, now, releasePollInterval, len(s.releases.byID) > 0, s.releases.requestVolumes)
 	s.quotas.orphans.poll.update(&s.timers, now, orphanPollInterval, s.quotas.orphans.exists, s.quotas.refreshOrphans)
 	s.usagePoll.update(&s.timers, now, UsageInterval, len(s.autoscaled) > 0, func() {
@@ -115,6 +116,7 @@ func (u updater) trackModes() {
 		u.store()
 	}
 	setMember(u.globals, u.id, a != nil && a.IsGlobal() && u.App != nil)
+	setMember(u.standbys.watched, u.id, u.wantsStandby() || len(u.copies.byID) > 0)
 	setMember(u.autoscaled, u.id, autoscaled)
 	setMember(u.rebalancing, u.id, u.Rebalancing)
 }

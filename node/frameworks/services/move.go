@@ -30,6 +30,7 @@ type mover struct {
 	quotas   *quotas
 	releases *releases
 	backups  *backupSchedule
+	standbys *standbys
 	moving   map[string]*Service // the services that have moves, by ID
 }
 
@@ -106,10 +107,10 @@ func (mv *mover) remove(sv *Service, m *volumeops.Move) {
 }
 
 func (mv *mover) releaseStandby(m *volumeops.Move) {
-	if m.Standby != nil {
+	if m.Standby != nil && !m.InPlace() {
 		mv.releases.start(m.Standby)
-		m.Standby = nil
 	}
+	m.Standby = nil
 }
 
 func (mv *mover) load(value []byte) error {
@@ -128,6 +129,9 @@ func (mv *mover) load(value []byte) error {
 	}
 	mv.add(sv, m)
 	mv.emit(Event{VolumeWork: true})
+	if m.Standby != nil && m.Standby.KillPending {
+		mv.track(m.Standby, m.Standby.TaskIDs())
+	}
 	if m.CopiesInstance() && m.Active() && m.Phase != volumeops.Reserving {
 		mv.retry(m, volumeops.Copying) // the nodes must compare all data again, and the instance should run meanwhile
 	}
@@ -152,7 +156,7 @@ func (mv *mover) fail(now time.Time, m *volumeops.Move, why string) {
 		return
 	}
 	mv.releaseStandby(m)
-	m.Finished = now
+	m.Finished, m.From = now, nil
 	mv.retry(m, volumeops.Failed)
 }
 
@@ -209,8 +213,11 @@ func (mv *mover) startTrimming(now time.Time, m *volumeops.Move) {
 	mv.timers.Schedule(now.Add(trimTimeout), func() { m.Trimming, mv.changed[m.Service] = volumeops.TrimPassive, true })
 }
 
-// moveRoles returns the roles whose offers a service's moves need.
+// moveRoles returns the roles whose offers a service's moves and standby copies need.
 func (sv *Service) moveRoles() (roles []string) {
+	if len(sv.copies.lacking) > 0 && sv.wantsStandby() {
+		roles = append(roles, sv.App.Role)
+	}
 	for _, m := range sv.moves {
 		switch {
 		case m.Phase == volumeops.Reserving && sv.Active != nil:
@@ -248,13 +255,13 @@ func (sv *Service) definitionForMove(index int) *app.App {
 	return sv.Active
 }
 
-// request returns the request for the standby volumes of an index on an agent. On the instance's own agent, they
+// moveRequest returns the request for the standby volumes of an index on an agent. On the instance's own agent, they
 // take over the CPUs, memory and ports of the old reservation after the switch.
-func (mv *mover) request(sv *Service, index int, agent string) *placement.Request {
+func (sv *Service) moveRequest(index int, agent string) *placement.Request {
 	if i := sv.residentAt(index); i != nil && i.Agent == agent {
 		return &placement.Request{App: placement.VolumesOnly(sv.definitionForMove(index))}
 	}
-	r := &placement.Request{App: sv.definitionForMove(index), Nodes: mv.agents}
+	r := &placement.Request{App: sv.definitionForMove(index), Nodes: sv.agents}
 	for _, i := range sv.Instances {
 		if i.Resident() && i.Index != index {
 			r.Add(i.Agent, sv.constraintValues(i))
@@ -279,7 +286,7 @@ func (mv *mover) reserveStandby(now time.Time, sv *Service, m *volumeops.Move, b
 		return
 	}
 	ports := launch.Ports
-	o, refusal := b.Reserve(mv.request(sv, m.Index, m.Agent), m.Agent, launch)
+	o, refusal := b.Reserve(sv.moveRequest(m.Index, m.Agent), m.Agent, launch)
 	if o == nil {
 		m.Waiting = cmp.Or(refusal.Text, m.Waiting)
 		return
@@ -287,12 +294,18 @@ func (mv *mover) reserveStandby(now time.Time, sv *Service, m *volumeops.Move, b
 	if len(launch.Ports) > 0 {
 		ports = launch.Ports
 	}
-	m.Standby = &Instance{
-		Service: sv.id, Index: m.Index, Task: placement.TaskID(launch.ID, 0), Dormant: true, Staged: now,
-		Agent: o.Node.Agent, Host: o.Node.Host, Region: o.Node.Region, Zone: o.Node.Zone, Role: o.Role,
-		At: o.Node.ConstraintValues(sv.Active.Constraints), Ports: ports, Volumes: launch.Volumes,
-		State: mesos.TaskState_TASK_KILLED.String(), Cost: cost,
-	}
+	m.Standby = sv.reservedInstance(now, m.Index, o, launch)
+	m.Standby.Ports, m.Standby.Cost = ports, cost
 	m.Phase, m.Waiting = volumeops.Copying, ""
 	mv.store(m)
+}
+
+// reservedInstance returns the record of volumes that were planned on an offer without a task.
+func (sv *Service) reservedInstance(now time.Time, index int, o *placement.Offer, launch *placement.Instance) *Instance {
+	return &Instance{
+		Service: sv.id, Index: index, Task: placement.TaskID(launch.ID, 0), Dormant: true, Staged: now,
+		Agent: o.Node.Agent, Host: o.Node.Host, Region: o.Node.Region, Zone: o.Node.Zone, Role: o.Role,
+		At: o.Node.ConstraintValues(sv.Active.Constraints), Volumes: launch.Volumes,
+		State: mesos.TaskState_TASK_KILLED.String(),
+	}
 }

@@ -15,13 +15,17 @@ import (
 
 // MoveRequest asks for a move or a restore.
 type MoveRequest struct {
-	Kind    string // Relocation or Restore
+	Kind    string // any but Revert
 	Service string
 	Index   *int   // may be nil if the service has at most one instance
 	Agent   string // the target; "" lets the scheduler choose
 	Archive string // see Move
 	Secret  string
 	Upload  string
+
+	Copy        string    // the instance ID of the volumes for an Attachment
+	Unavailable string    // the instance's ID, if its node has failed to confirm that it has the volumes
+	from        VolumeSet // the copy that the scheduler has chosen
 
 	WithinQuota bool // the caller may not pile up retained volumes beyond the quota of the service's group
 }
@@ -71,6 +75,15 @@ func (s *Scheduler) VolumesAt(service string, index *int) (VolumeSet, error) {
 	return volumeSetOf(i), nil
 }
 
+// CurrentVolumes returns the volumes of an instance in any state, or the zero value if it has none.
+func (s *Scheduler) CurrentVolumes(service string, index *int) (VolumeSet, error) {
+	n, err := s.IndexOf(service, index)
+	if err != nil || s.services[service].residentAt(n) == nil {
+		return VolumeSet{}, err
+	}
+	return volumeSetOf(s.services[service].residentAt(n)), nil
+}
+
 // StartMove starts a move. If the same one is in progress, it returns that instead.
 func (s *Scheduler) StartMove(now time.Time, r MoveRequest, machines []placement.Machine) (volumeops.Move, error) {
 	s.settle(now)
@@ -95,6 +108,9 @@ func (s *Scheduler) StartMove(now time.Time, r MoveRequest, machines []placement
 	}
 	if m := sv.activeMove(index); m != nil {
 		sameData := m.Kind == r.Kind && m.Archive == r.Archive && m.Upload == r.Upload
+		if r.Kind == volumeops.Attachment {
+			sameData = m.Reads(r.Copy)
+		}
 		if m.Reverting || !sameData || r.Agent != "" && r.Agent != m.Agent {
 			return volumeops.Move{}, inProgress(m)
 		}
@@ -103,16 +119,37 @@ func (s *Scheduler) StartMove(now time.Time, r MoveRequest, machines []placement
 	if sv.canariesBlockMoves(sv.residentAt(index)) {
 		return volumeops.Move{}, invalid("/service", "%s has canaries: promote or roll back the update first", sv.id)
 	}
-	if err := s.quotas.checkRetainedQuota(sv, index); err != nil && r.WithinQuota {
-		return volumeops.Move{}, err
-	}
-	target, err := s.mover.chooseTarget(now, sv, index, r, machines)
+	r, target, err := s.planMove(now, sv, index, r, machines)
 	if err != nil {
 		return volumeops.Move{}, err
 	}
 	m := s.mover.create(now, sv, index, r, target)
 	s.Tick(now)
 	return sv.copyOf(m), nil
+}
+
+// planMove chooses the data and the target of a move.
+func (s *Scheduler) planMove(
+	now time.Time, sv *Service, index int, r MoveRequest, machines []placement.Machine,
+) (_ MoveRequest, target placement.Node, err error) {
+	switch r.Kind {
+	case volumeops.Recovery:
+		r, err = s.chooseRecovery(sv, index, r)
+	case volumeops.Attachment:
+		r, err = s.chooseAttachment(sv, index, r, machines)
+	}
+	if err != nil {
+		return r, target, err
+	}
+	if r.from.record != nil {
+		target, err = s.mover.chooseTargetForCopy(now, sv, index, r, machines)
+	} else {
+		target, err = s.mover.chooseTarget(now, sv, index, r, machines)
+	}
+	if inPlace := err == nil && target.Agent == r.from.Agent; r.WithinQuota && !inPlace {
+		err = cmp.Or(s.quotas.checkRetainedQuota(sv, index), err)
+	}
+	return r, target, err
 }
 
 // canariesBlockMoves reports whether an update must finish before a move can start. A rollout can take days, so it
@@ -138,6 +175,9 @@ func (mv *mover) create(now time.Time, sv *Service, index int, r MoveRequest, ta
 	}
 	if i := sv.residentAt(index); i != nil {
 		m.Source, m.FromHost = i.ID(), i.Host
+	}
+	if r.from.record != nil {
+		readFrom(m, r, sv.residentAt(index))
 	}
 	mv.add(sv, m)
 	mv.store(m)
@@ -166,15 +206,16 @@ func (mv *mover) chooseTarget(
 	if r.Kind == volumeops.Relocation && r.Agent == own.Agent {
 		return best, invalid("/to", "instance %d of %s is already on %s", index, sv.id, own.Host)
 	}
-	elsewhere, mostFree := mv.request(sv, index, "-"), -1.0
+	elsewhere, mostFree := sv.moveRequest(index, "-"), -1.0
 	why, eligible := "no such node runs tasks", false
+	leaves := r.Kind == volumeops.Relocation || r.Unavailable != "" && r.Agent == ""
 	for _, m := range machines {
 		node, request := m.Node(), elsewhere
-		if r.Agent != "" && node.Agent != r.Agent || r.Kind == volumeops.Relocation && node.Agent == own.Agent {
+		if r.Agent != "" && node.Agent != r.Agent || leaves && node.Agent == own.Agent {
 			continue
 		}
 		if node.Agent == own.Agent {
-			request = mv.request(sv, index, own.Agent)
+			request = sv.moveRequest(index, own.Agent)
 		}
 		switch problem := m.UnsuitableReason(now, request); {
 		case problem != "":
@@ -224,8 +265,29 @@ func (s *Scheduler) ConfirmMove(now time.Time, id string) error {
 	if err != nil {
 		return err
 	}
+	if !m.Active() && m.Standby != nil && s.VolumeIsDown(m.Service, m.Index) {
+		return invalid("/service", "the node of instance %d of %s is down, so the volumes on %s may be its only copy: "+
+			"see `muster volume show %[2]s`", m.Index, m.Service, m.Standby.Host)
+	}
+	return s.deleteRetained(now, sv, m)
+}
+
+// VolumeIsDown reports whether the node with an instance's volumes is gone or does not respond.
+func (s *Scheduler) VolumeIsDown(service string, index int) bool {
+	i := s.services[service].residentAt(index)
+	return i != nil && s.downMatcher()(i)
+}
+
+// deleteRetained removes a finished move, with its volumes and their standby copies.
+func (s *Scheduler) deleteRetained(now time.Time, sv *Service, m *volumeops.Move) error {
 	if m.Active() {
 		return inProgress(m)
+	}
+	if m.Standby != nil {
+		if _, reader := s.mover.find(func(o *volumeops.Move) bool { return o.Service == sv.id && o.From != nil }); reader != nil {
+			return inProgress(reader)
+		}
+		s.standbys.remove(sv, sv.copies.bySource()[m.Standby.ID()]...)
 	}
 	s.mover.remove(sv, m)
 	s.Tick(now)
@@ -267,21 +329,17 @@ func (s *Scheduler) RevertMove(now time.Time, id string, machines []placement.Ma
 		return invalid("/service", "the moved volumes now belong to instance %d of %s, so a revert would replace other "+
 			"data: first give them back to instance %d with `muster service attach`", i.Index, m.Service, m.Index)
 	}
-	at := slices.IndexFunc(machines, func(o placement.Machine) bool { return o.Node().Agent == m.Standby.Agent })
-	why := "it is unreachable"
-	if at >= 0 {
-		request := s.mover.request(sv, m.Index, m.Standby.Agent)
-		if request.App == sv.definitionForMove(m.Index) { // on the instance's own node, it brings its resources along
-			_, why = machines[at].Shortage(request.App, []string{m.Standby.ID()})
-		} else {
-			why = ""
-		}
-		why = cmp.Or(machines[at].UnavailableReason(), machines[at].UnmetConstraint(request), why)
+	if err := s.mover.checkUnread(m.Standby.ID()); err != nil {
+		return err
+	}
+	agent, why := s.currentAgent(m.Standby), "it is unreachable"
+	if holder, found := machineOf(machines, agent); found {
+		why = sv.obstacleToStart(m.Index, m.Standby.ID(), holder)
 	}
 	if why != "" {
 		return invalid("/service", "instance %d of %s cannot go back to %s: %s", m.Index, m.Service, m.Standby.Host, why)
 	}
-	m.Reverting, m.Error = true, ""
+	m.Reverting, m.Error, m.Standby.Agent = true, "", agent
 	s.mover.retry(m, volumeops.Copying)
 	s.Tick(now)
 	return nil

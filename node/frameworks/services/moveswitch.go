@@ -25,7 +25,7 @@ func (mv *mover) obstacleOnTarget(sv *Service, m *volumeops.Move, i *Instance) s
 	case target.state != agentActive:
 		return fmt.Sprintf("%s is %s", target.Host, target.state)
 	}
-	if why := mv.request(sv, m.Index, target.Agent).ExclusionReason(target.Node); why != "" {
+	if why := sv.moveRequest(m.Index, target.Agent).ExclusionReason(target.Node); why != "" {
 		return fmt.Sprintf("the constraints now exclude %s (%s)", target.Host, why)
 	}
 	return ""
@@ -45,7 +45,7 @@ func (mv *mover) obstacleToStop(now time.Time, sv *Service, m *volumeops.Move, i
 		mv.recheckSoon(now, m)
 		return why
 	}
-	if i == nil || !sv.ready(i) {
+	if i == nil || !sv.ready(i) || m.SourceDown {
 		return ""
 	}
 	// In a rollout, the instance restarts with the image that it already has.
@@ -59,6 +59,8 @@ func (mv *mover) stop(now time.Time, sv *Service, m *volumeops.Move, i *Instance
 	switch {
 	case i == nil, i.Lost:
 		mv.switchVolumes(now, sv, m, nil)
+	case m.SourceDown && i.ID() == m.Source:
+		mv.leaveBehind(now, sv, m, i)
 	case i.Phase() == instance.Dormant:
 		mv.fenceVolumes(i)
 		m.Phase, m.Source = volumeops.Finalizing, i.ID()
@@ -87,6 +89,12 @@ func (sv *Service) holdMovingSlots() {
 func (mv *mover) switchVolumes(now time.Time, sv *Service, m *volumeops.Move, old *Instance) {
 	mv.backups.followSwitch(now, sv, m)
 	next := m.Standby
+	mv.standbys.handOver(sv, m, next)
+	if _, holder := mv.withStandby(next.ID()); holder != m { // the volumes were retained by an earlier move
+		holder.Standby = nil
+		mv.remove(sv, holder)
+	}
+	m.From, m.SourceDown = nil, false
 	if old != nil {
 		next.Cost = old.Cost
 	}

@@ -60,6 +60,7 @@ func (s *Scheduler) place(now time.Time, offers []*mesos.Offer) {
 		}
 	}
 	s.placeMoves(now, b)
+	s.standbys.place(now, b)
 	s.releases.releaseReservations(now, b)
 	s.driver.Call(b.Calls()...)
 }

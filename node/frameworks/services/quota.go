@@ -97,7 +97,7 @@ func (sv *Service) countUsage() (retained tenant.Amounts) {
 			retained = retained.Add(m.Standby.VolumeCost())
 		}
 	}
-	return retained.Add(u.sum)
+	return retained.Add(u.sum).Add(sv.copies.cost)
 }
 
 func (sv *Service) usageAt(index int) (u indexUsage) {

@@ -56,6 +56,9 @@ func (u updater) releaseIfDeleted() {
 	for _, m := range u.moves {
 		u.mover.remove(u.Service, m)
 	}
+	for _, id := range slices.Sorted(maps.Keys(u.copies.byID)) {
+		u.standbys.remove(u.Service, u.copies.byID[id])
+	}
 }
 
 // wipe removes an instance and schedules the destruction of its volumes. The instance's index can be reused

@@ -38,6 +38,7 @@ type parts struct {
 	quotas    quotas
 	recoverer recoverer
 	releases  releases
+	standbys  standbys
 	backups   backupSchedule
 	mover     mover
 }
@@ -56,8 +57,9 @@ func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Sc
 			state: st, recoverer: &s.recoverer, undeleted: map[string]*Instance{}, byID: map[string]*release{},
 			byTask: map[string]*release{}, byAgent: map[string]map[*release]bool{}, canceled: map[string]uint64{},
 		},
+		standbys{state: st, recoverer: &s.recoverer, releases: &s.releases, watched: map[string]bool{}},
 		backupSchedule{state: st, recoverer: &s.recoverer, records: map[string]*backupRecord{}, failing: map[string]bool{}},
-		mover{st, &s.images, &s.quotas, &s.releases, &s.backups, map[string]*Service{}},
+		mover{st, &s.images, &s.quotas, &s.releases, &s.backups, &s.standbys, map[string]*Service{}},
 	}
 	s.load(entries)
 	s.quotas.loadUsage()

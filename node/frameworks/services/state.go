@@ -80,6 +80,7 @@ type Service struct {
 
 	pulls        map[string]*pullState // by agent ID
 	moves        []*volumeops.Move     // oldest first
+	copies       serviceStandbys
 	usage        quotaUsage
 	layers       map[string]*layer // by ID
 	placed       locations[*Instance]

@@ -35,6 +35,7 @@ func (s *Scheduler) handleStatus(now time.Time, status *mesos.TaskStatus) {
 	if i == nil {
 		// The task was replaced while its agent was unreachable, or its service was deleted.
 		s.releases.handleStatus(status)
+		s.mover.pollLeftBehind(status)
 		if alive(status.GetState()) {
 			s.driver.Kill(task, status.GetAgentId().GetValue())
 		} else if status.GetState().Terminal() {

@@ -45,6 +45,12 @@ func (s *Scheduler) survey(now time.Time, inventory placement.Inventory) {
 			reported.Tasks, reported.Running, reported.Index = nil, false, instance.NoIndex
 		}
 		f := r.NewSighting(inventory, reported)
+		if sv, c := s.standbyByID(f.ID()); c != nil {
+			if f.Unused {
+				continue // it is still a standby copy
+			}
+			s.standbys.forget(sv, c)
+		}
 		if reported.Running && reported.Framework != r.Framework {
 			f.Dormant = true
 			if !slices.Contains(r.OtherFrameworks, reported.Framework) {

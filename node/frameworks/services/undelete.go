@@ -60,8 +60,8 @@ func (s *Scheduler) findUndeleted(service string, machines []placement.Machine) 
 			if r.UndeletedIndex == nil || r.Generation == 0 || placement.ServiceOf(r.Instance) != service {
 				continue
 			}
-			if i, orphaned, err := s.findVolumes(r.Instance, machines); err == nil && orphaned {
-				i.Index, i.Spare, found[r.Instance] = *r.UndeletedIndex, true, i
+			if v, err := s.findCopy(r.Instance, machines); err == nil && v.State == Orphaned {
+				v.record.Index, v.record.Spare, found[r.Instance] = v.CopyOf, true, v.record
 			}
 		}
 	}
@@ -81,7 +81,7 @@ func (s *Scheduler) adoptUndeleted(sv *Service) {
 			continue
 		}
 		registered := slices.ContainsFunc(machines, func(m placement.Machine) bool { return m.Node().Agent == i.Agent })
-		if _, _, err := s.findVolumes(id, machines); !registered && errors.Is(err, ErrUnknown) {
+		if _, err := s.findCopy(id, machines); !registered && errors.Is(err, ErrUnknown) {
 			found[id] = i
 		}
 		s.releases.dropUndeletedRecord(id)

@@ -80,7 +80,7 @@ func (u *Unit) OneOff(o OneOff) *Unit {
 		delete(d, "publish")
 	}
 	if o.ID != u.ID {
-		delete(d, "backup")
+		deleteFields(d, "backup standby")
 		useTemporaryVolumes(object(d, "container"))
 	}
 	o.override(d, one.dockerFields())

@@ -60,7 +60,7 @@ func (t *translator) create(v *volume) {
 	case v.imported != nil:
 		scope = storage.Shared
 	case scope != "":
-	case private && v.source.Kind == storage.Anonymous:
+	case private && (v.source.Kind == storage.Anonymous || first.global && v.wantsStandby()):
 		scope = storage.Instance
 	case v.usedBy(true):
 		scope = storage.PerNode

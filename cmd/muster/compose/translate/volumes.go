@@ -23,8 +23,9 @@ type volume struct {
 	dir      string          // name for the directory of a new volume
 	key      string          // for messages
 	external bool
-	scope    storage.Scope // empty unless the file sets it
-	size     float64       // MiB
+	scope    storage.Scope  // empty unless the file sets it
+	size     float64        // MiB
+	standby  map[string]any // nil unless the file asks for a standby copy
 	users    []*service
 	inactive bool            // a service in an inactive profile uses it too
 	imported *storage.Import // set if a new volume gets data from this machine
@@ -116,8 +117,10 @@ func (t *translator) configureVolume(v *volume, name string, config types.Volume
 				t.fail(key, "got %q, expected a size such as 10g", fmt.Sprint(extra[field]))
 			}
 			v.size = mebibytes(size)
+		case "standby":
+			v.standby = t.parseStandby(key, extra[field])
 		default:
-			t.fail(key, "unknown field; expected size or scope")
+			t.fail(key, "unknown field; expected size, scope or standby")
 		}
 	}
 }
@@ -163,6 +166,7 @@ func (t *translator) planVolumes() {
 	for _, s := range t.services {
 		s.checkMountPoints()
 		s.checkBackupCoverage()
+		s.addStandby()
 	}
 }
 

@@ -25,7 +25,7 @@ const UploadRoute = "PUT /v2/moves/{id}/archive"
 
 // MoveRequest is the body of POST /v2/moves.
 type MoveRequest struct {
-	Kind    string `json:"kind,omitempty"` // "move" (the default) or "restore"
+	Kind    string `json:"kind,omitempty"` // "move" (the default), "restore" or "recovery"
 	Service string `json:"serviceId"`
 	Index   *int   `json:"index,omitempty"`
 	AgentID string `json:"agentId,omitempty"` // the target; by default, any suitable node
@@ -158,12 +158,19 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 		Agent: body.AgentID, Upload: body.Upload, WithinQuota: a.grant(r).Group != "",
 	}
 	switch {
-	case request.Kind != volumeops.Relocation && request.Kind != volumeops.Restore:
-		return invalid("/kind", "got %.40q, but must be move or restore", body.Kind)
-	case request.Kind == volumeops.Relocation && body.From+body.Secret+body.Upload != "":
+	case request.Kind != volumeops.Relocation && request.Kind != volumeops.Restore && request.Kind != volumeops.Recovery:
+		return invalid("/kind", "got %.40q, but must be move, restore or recovery", body.Kind)
+	case request.Kind != volumeops.Restore && body.From+body.Secret+body.Upload != "":
 		return invalid("/kind", "from, secret and upload apply only to a restore")
 	case body.Upload != "" && body.From+body.Secret != "":
 		return invalid("/upload", "from and secret do not apply to an uploaded file")
+	}
+	if request.Kind == volumeops.Recovery {
+		m, err := a.startFromCopy(r, request)
+		if err != nil {
+			return err
+		}
+		return write(w, http.StatusOK, a.moveOf(m))
 	}
 	machines := a.currentMachines(r)
 	var m volumeops.Move
@@ -196,6 +203,38 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	return write(w, http.StatusOK, a.moveOf(m))
+}
+
+// startFromCopy starts a recovery or an attachment. It first asks the instance's node for the volumes, because the
+// scheduler notices a lost node late, and a failed disk never.
+func (a *API) startFromCopy(r *http.Request, request services.MoveRequest) (volumeops.Move, error) {
+	var current services.VolumeSet
+	authorize := func(s *services.Scheduler) error { return a.mayUseVolumes(r, s, "change", request.Service) }
+	if err := a.do(r, func(s *services.Scheduler, _ time.Time) (err error) {
+		if err = authorize(s); err == nil {
+			current, err = s.CurrentVolumes(request.Service, request.Index)
+		}
+		return err
+	}); err != nil {
+		return volumeops.Move{}, err
+	}
+	if current.Instance != "" && current.State != services.Lost && !a.info.Volumes.Available(r.Context(), current.Reservation) {
+		request.Unavailable = current.Instance
+	}
+	if err := r.Context().Err(); err != nil { // a canceled check says nothing about the node
+		return volumeops.Move{}, err
+	}
+	machines := a.currentMachines(r)
+	var m volumeops.Move
+	if err := a.do(r, func(s *services.Scheduler, now time.Time) (err error) {
+		if err = authorize(s); err == nil {
+			m, err = s.StartMove(now, request, machines)
+		}
+		return err
+	}); err != nil {
+		return volumeops.Move{}, err
+	}
+	return m, nil
 }
 
 // withMove authorizes a request for the move in its path, and calls f on the scheduler's goroutine.

@@ -40,6 +40,7 @@ func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
 		return err
 	}
 	into.Backups, into.Moves, into.Differences = seen.Backups, seen.Moves, seen.Differences
+	into.Standbys = seen.Standbys
 	into.GroupVolumeSwitches = seen.GroupVolumeSwitches
 	into.LostVolumes = seen.LostVolumes
 	into.Services = make([]problems.Service, len(assessed))
@@ -96,10 +97,16 @@ func (a *API) observeVolumes(s *services.Scheduler, machines []placement.Machine
 	}
 	for _, stored := range s.Moves() {
 		m := a.moveOf(stored)
+		if m.Retained != "" && s.VolumeIsDown(m.Service, m.Index) {
+			continue // it must not be confirmed now
+		}
 		d.Moves = append(d.Moves, problems.Move{
 			Service: m.Service, Index: m.Index, Kind: m.Kind, Phase: m.Phase, FromHost: m.FromHost,
 			Error: m.Error, Warning: m.Warning, Retained: m.Retained,
 		})
+	}
+	for _, st := range s.Standbys() {
+		d.Standbys = append(d.Standbys, problems.Standby(st))
 	}
 	for _, x := range s.Differences(machines) {
 		d.Differences = append(d.Differences, problems.Difference{

@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"errors"
 	"net/http"
 	"strconv"
 	"strings"
@@ -9,6 +10,8 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/volumeops"
+	"muster/node/volumes/wire"
 )
 
 // The routes below /v2/volumes are a muster extension. Marathon does not have them.
@@ -24,6 +27,15 @@ type VolumeSet struct {
 	Role       string        `json:"role"`
 	Ports      []uint64      `json:"ports"`
 	Volumes    []LocalVolume `json:"volumes"`
+
+	// See services.VolumeSet for these fields.
+	CopyOf  *int      `json:"copyOf,omitempty"`
+	Live    bool      `json:"live,omitempty"`
+	Time    time.Time `json:"time,omitzero"`
+	Lineage string    `json:"lineage,omitempty"`
+
+	Progress     wire.Progress `json:"progress,omitzero"`      // of a standby copy's current pass
+	StandbyError string        `json:"standbyError,omitempty"` // why the standby copy of these volumes is not being updated
 }
 
 // LocalVolume is one persistent volume of an instance.
@@ -58,8 +70,12 @@ func (a *API) currentMachines(r *http.Request) []placement.Machine {
 func (a *API) listVolumes(w http.ResponseWriter, r *http.Request) error {
 	machines, service := a.currentMachines(r), r.URL.Query().Get("service")
 	var all []services.VolumeSet
+	obstacles := map[string]string{}
 	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
 		all = s.Volumes(machines)
+		for _, st := range s.Standbys() {
+			obstacles[st.Instance] = st.Obstacle
+		}
 		return nil
 	}); err != nil {
 		return err
@@ -72,6 +88,13 @@ func (a *API) listVolumes(w http.ResponseWriter, r *http.Request) error {
 		set := VolumeSet{
 			InstanceID: v.Instance, ServiceID: v.Service, State: v.State, Host: v.Host, AgentID: v.Agent, Role: v.Role,
 			Ports: hostPorts(v.Ports), Volumes: localVolumes(v.Service, v.Volumes),
+			Live: v.Live, Time: v.AsOf, Lineage: v.CopyLineage, StandbyError: obstacles[v.Instance],
+		}
+		if v.CopyOf >= 0 {
+			set.CopyOf = &v.CopyOf
+		}
+		if v.State == services.Standby && a.info.Volumes != nil {
+			set.Progress, _ = a.info.Volumes.Progress(v.Instance)
 		}
 		if v.Index >= 0 {
 			set.Index = &v.Index
@@ -87,9 +110,21 @@ func (a *API) attachVolumes(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return invalid("/index", "%q is not an instance index", r.URL.Query().Get("index"))
 	}
-	return a.changeVolumes(w, r, func(s *services.Scheduler, now time.Time, machines []placement.Machine) error {
-		return s.AttachVolumes(now, r.PathValue("instance"), index, machines)
+	id := r.PathValue("instance")
+	err = a.changeVolumes(w, r, func(s *services.Scheduler, now time.Time, machines []placement.Machine) error {
+		return s.AttachVolumes(now, id, index, machines)
 	})
+	if !errors.Is(err, services.ErrNeedsMove) || a.info.Volumes == nil {
+		return err
+	}
+	m, err := a.startFromCopy(r, services.MoveRequest{
+		Kind: volumeops.Attachment, Service: placement.ServiceOf(id), Index: &index, Copy: id,
+		WithinQuota: a.grant(r).Group != "",
+	})
+	if err != nil {
+		return err
+	}
+	return write(w, http.StatusOK, map[string]string{"instanceId": id, "moveId": m.ID})
 }
 
 // wipeVolumes serves DELETE /v2/volumes/{instance}.

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/volumeops"
 	"muster/node/volumes/wire"
@@ -19,57 +20,76 @@ const (
 
 // copyInstance copies an instance's volumes, from the first pass to the switch. The streams stay open throughout, so
 // that both nodes keep the hashes of the earlier passes.
-func (v mover) copyInstance(ctx context.Context, m volumeops.Move) (err error) {
+func (v mover) copyInstance(ctx context.Context, m volumeops.Move) error {
 	if m.Current == nil || m.Current.ID() != m.Source {
 		return services.ErrObsolete
 	}
-	var background sync.WaitGroup
-	defer background.Wait()
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	defer func() {
-		if err != nil && ctx.Err() != nil {
-			err = context.Cause(ctx)
+	return v.mirror(ctx, m.Current, m.Standby, func(ctx context.Context, pass copyPass) error {
+		if err := v.copyUntilSmall(ctx, pass); err != nil {
+			return err
 		}
-	}()
-	source, ticket := reservationOf(m.Current), rand.Text()
-	export, err := v.open(ctx, source, wire.Request{
-		Operation: wire.Export, Peer: v.cfg.Peer(m.Standby.Agent), Ticket: ticket,
+		return v.finishCopy(ctx, pass)
 	})
-	var exported wire.Result
-	if err == nil {
-		exported, err = export.await(nil, nil)
-	}
+}
+
+// useCopy prepares the existing copy of a recovery or attachment, and transfers it if necessary.
+func (v mover) useCopy(ctx context.Context, m volumeops.Move) error {
+	from, began := m.From.Reservation(), time.Now()
+	state, err := v.call(ctx, from, wire.Request{Operation: wire.Check}, nil, nil)
 	if err != nil {
 		return err
 	}
-	background.Go(func() { _, err := export.await(nil, nil); cancel(err) })
-	target, err := v.open(ctx, reservationOf(m.Standby), wire.Request{
-		Operation: wire.Copy, Peer: v.cfg.Peer(source.Agent), Ticket: ticket, Sources: volumesOf(source),
-		Lineages: exported.Lineages,
+	operation := wire.Idle // a task that was left behind may still be running
+	if state.Generation == 0 && len(state.Lineages) > 0 {
+		operation = wire.Settle
+	}
+	if state, err = v.call(ctx, from, wire.Request{Operation: operation}, v.setProgress, nil); err != nil {
+		return err
+	}
+	var copied wire.Result
+	if !m.InPlace() {
+		if err := v.mirror(ctx, m.From, m.Standby, func(_ context.Context, pass copyPass) (err error) {
+			copied, err = pass()
+			return err
+		}); err != nil {
+			return err
+		}
+	}
+	v.setProgress(wire.Progress{})
+	return v.report(ctx, volumeops.MoveReport{Outcome: volumeops.Copied, Transfer: volumeops.Transfer{
+		Bytes: copied.Bytes, Seconds: time.Since(began).Seconds(), BackupTime: state.Time,
+	}})
+}
+
+// A copyPass brings the target up to date, and makes it durable.
+type copyPass func() (wire.Result, error)
+
+// mirror connects two sets of volumes for the passes that run makes.
+func (v mover) mirror(ctx context.Context, from, to *services.Instance, run func(context.Context, copyPass) error) error {
+	var sending sync.WaitGroup
+	defer sending.Wait()
+	return v.whileExported(ctx, wire.Export, from.Reservation(), to.Reservation(), func(ctx context.Context, r wire.Request) error {
+		r.Operation = wire.Copy
+		target, err := v.open(ctx, to.Reservation(), r)
+		if err == nil {
+			_, err = target.await(v.setProgress, nil)
+		}
+		if err == nil {
+			err = v.report(ctx, volumeops.MoveReport{Outcome: volumeops.Progressing})
+		}
+		if err != nil {
+			return err
+		}
+		return run(ctx, func() (wire.Result, error) {
+			// Send concurrently, because a node that has failed reads nothing until its error has been read.
+			sending.Go(func() { _ = target.out.Send(wire.Request{Operation: wire.Copy}) }) // await reports a failure
+			return target.await(v.setProgress, nil)
+		})
 	})
-	if err == nil {
-		_, err = target.await(v.setProgress, nil)
-	}
-	if err == nil {
-		err = v.report(ctx, volumeops.MoveReport{Outcome: volumeops.Progressing})
-	}
-	if err != nil {
-		return err
-	}
-	pass := func() (wire.Result, error) {
-		// Send concurrently, because a node that has failed reads nothing until its error has been read.
-		background.Go(func() { _ = target.out.Send(wire.Request{Operation: wire.Copy}) }) // await reports a failure
-		return target.await(v.setProgress, nil)
-	}
-	if err := v.copyUntilSmall(ctx, pass); err != nil {
-		return err
-	}
-	return v.finishCopy(ctx, pass)
 }
 
 // copyUntilSmall repeats passes while they get shorter, and then lets the scheduler stop the instance.
-func (v mover) copyUntilSmall(ctx context.Context, pass func() (wire.Result, error)) error {
+func (v mover) copyUntilSmall(ctx context.Context, pass copyPass) error {
 	var first volumeops.Transfer
 	for n, previous := 0, time.Duration(0); n < maxPasses; n++ {
 		began := time.Now()
@@ -89,7 +109,7 @@ func (v mover) copyUntilSmall(ctx context.Context, pass func() (wire.Result, err
 	return v.report(ctx, volumeops.MoveReport{Outcome: volumeops.Copied, Transfer: first})
 }
 
-func (v mover) finishCopy(ctx context.Context, pass func() (wire.Result, error)) error {
+func (v mover) finishCopy(ctx context.Context, pass copyPass) error {
 	for {
 		m, err := v.read(ctx)
 		if err != nil {
@@ -113,4 +133,37 @@ func (v mover) finishCopy(ctx context.Context, pass func() (wire.Result, error))
 			return err
 		}
 	}
+}
+
+// whileExported lets the target's node read the source while read runs. read gets the request with the ticket.
+func (w *Worker) whileExported(
+	ctx context.Context, operation string, source, target placement.Reservation, read func(context.Context, wire.Request) error,
+) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	ticket := rand.Text()
+	export, err := w.open(ctx, source, wire.Request{Operation: operation, Peer: w.cfg.Peer(target.Agent), Ticket: ticket})
+	if err != nil {
+		return err
+	}
+	exported, err := export.await(nil, nil)
+	if err != nil {
+		return err
+	}
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		if _, err := export.await(nil, nil); err != nil {
+			cancel(err)
+		}
+	}()
+	err = read(ctx, wire.Request{
+		Peer: w.cfg.Peer(source.Agent), Ticket: ticket, Sources: volumesOf(source), Lineages: exported.Lineages,
+	})
+	if err != nil && ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	cancel(nil)
+	<-ended
+	return err
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/volumeops"
 	"muster/node/volumes/wire"
@@ -108,7 +109,7 @@ func (v mover) awaitChange(ctx context.Context, timeout time.Duration) (bool, er
 func (v mover) step(ctx context.Context, m volumeops.Move) error {
 	switch {
 	case m.Phase == volumeops.Copying:
-		if err := v.awaitVolumes(ctx, m); err != nil {
+		if err := v.awaitVolumes(ctx, m.Standby.Reservation()); err != nil {
 			return err
 		}
 		if m.Reverting {
@@ -116,6 +117,9 @@ func (v mover) step(ctx context.Context, m volumeops.Move) error {
 		}
 		if m.CopiesInstance() {
 			return v.copyInstance(ctx, m)
+		}
+		if m.From != nil {
+			return v.useCopy(ctx, m)
 		}
 		return v.restore(ctx, m)
 	case m.CopiesInstance():
@@ -131,10 +135,10 @@ func (v mover) step(ctx context.Context, m volumeops.Move) error {
 	return err
 }
 
-// awaitVolumes waits until the target's agent has created the standby volumes.
-func (v mover) awaitVolumes(ctx context.Context, m volumeops.Move) error {
+// awaitVolumes waits until an agent has created reserved volumes.
+func (w *Worker) awaitVolumes(ctx context.Context, at placement.Reservation) error {
 	for began := time.Now(); ; {
-		_, err := v.call(ctx, reservationOf(m.Standby), wire.Request{Operation: wire.Check}, nil, nil)
+		_, err := w.call(ctx, at, wire.Request{Operation: wire.Check}, nil, nil)
 		if failure, ok := errors.AsType[*wire.Error](err); !ok || !failure.Missing {
 			return err
 		}

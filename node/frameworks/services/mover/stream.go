@@ -97,3 +97,18 @@ func (w *Worker) Measure(ctx context.Context, at placement.Reservation) ([]int64
 	}
 	return result.Usage, err
 }
+
+// availabilityTimeout outlasts the restart of a daemon.
+const availabilityTimeout = 5 * time.Second
+
+// Available reports whether a node confirms within a few seconds that it has some volumes.
+func (w *Worker) Available(ctx context.Context, at placement.Reservation) bool {
+	ctx, cancel := context.WithTimeout(ctx, availabilityTimeout)
+	defer cancel()
+	for {
+		_, err := w.call(ctx, at, wire.Request{Operation: wire.Check}, nil, nil)
+		if err == nil || sleep(ctx, availabilityTimeout/10) != nil {
+			return err == nil
+		}
+	}
+}

@@ -35,17 +35,20 @@ type Worker struct {
 	sequence atomic.Uint64
 	wake     chan struct{}
 
+	passQueues sync.Map // a semaphore for each passQueue
+
 	mu      sync.Mutex
 	term    *leader.Term // the latest leadership
 	running bool
-	jobs    map[string]*job // by move ID, or by backupKey
+	jobs    map[string]*job  // by move ID, by backupKey, or by a standby copy's instance ID
+	passes  []volumeops.Pass // as last read
 	stats   Stats
 }
 
 // Stats counts the moves and backups that the leader knows.
 type Stats struct{ Moving, MovesFailing, Retained, BackupsFailing int }
 
-// job is one attempt at a move, or one scheduled backup.
+// job is one attempt at a move, one scheduled backup, or the passes of a standby copy.
 type job struct {
 	attempt int
 	cancel  context.CancelFunc
@@ -53,7 +56,10 @@ type job struct {
 	changed chan struct{} // signaled when the scheduler's state may have changed; capacity 1
 	uploads chan io.ReadCloser
 
+	passRequests chan chan<- error // each receives the result of an immediate pass
+
 	awaitsUpload atomic.Bool
+	copyComplete atomic.Bool // the standby copy has had its first pass
 	progress     atomic.Pointer[wire.Progress]
 }
 
@@ -99,7 +105,7 @@ func (w *Worker) Lead(term *leader.Term) {
 	w.term, w.running, w.stats = term, false, Stats{}
 }
 
-// Progress returns the progress of a move, and whether it is waiting for Upload.
+// Progress returns the progress of a move or a standby copy, and whether it is waiting for Upload.
 func (w *Worker) Progress(move string) (p wire.Progress, awaitsUpload bool) {
 	j := w.job(move)
 	if j == nil {
@@ -139,10 +145,11 @@ func (w *Worker) update(ctx context.Context) error {
 	var moves []volumeops.Move
 	var backups []services.BackupStatus
 	var failing int
+	var passes []volumeops.Pass
 	var searches []volumeops.BackupSearch
 	w.stopJobs(func(_ string, j *job) bool { return j.finished() }) // before the read, which then includes their results
 	if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
-		moves, searches = s.Moves(), s.BackupSearches()
+		moves, searches, passes = s.Moves(), s.BackupSearches(), s.Passes()
 		backups, failing = s.RunnableBackups()
 		return nil
 	}); err != nil {
@@ -157,13 +164,17 @@ func (w *Worker) update(ctx context.Context) error {
 	for _, b := range backups {
 		work[backupKey(b)] = func(ctx context.Context, _ *job) { w.runBackup(ctx, b) }
 	}
+	for _, p := range passes {
+		attempts[p.Copy.Instance] = int(p.Interval.Seconds()) // a new interval restarts the job
+		work[p.Copy.Instance] = func(ctx context.Context, j *job) { w.runStandby(ctx, j, p) }
+	}
 	for _, s := range searches {
 		work[fmt.Sprint(s.Service, s.Backup)] = func(ctx context.Context, _ *job) { w.runSearch(ctx, s) }
 	}
 	w.stopJobs(func(key string, j *job) bool { return work[key] == nil || attempts[key] != j.attempt })
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.stats = statsOf(moves, failing)
+	w.stats, w.passes = statsOf(moves, failing), passes
 	for key, run := range work {
 		if w.jobs[key] == nil {
 			w.jobs[key] = w.startJob(ctx, attempts[key], run)
@@ -193,6 +204,7 @@ func statsOf(moves []volumeops.Move, failingBackups int) Stats {
 func (w *Worker) startJob(ctx context.Context, attempt int, run func(context.Context, *job)) *job {
 	j := &job{
 		attempt: attempt, done: make(chan struct{}), changed: make(chan struct{}, 1), uploads: make(chan io.ReadCloser),
+		passRequests: make(chan chan<- error),
 	}
 	j.setProgress(wire.Progress{})
 	ctx, j.cancel = context.WithCancel(ctx)

@@ -11,7 +11,9 @@ import (
 const (
 	Relocation = "move"
 	Restore    = "restore"
-	Revert     = "revert" // a finished move that was reverted
+	Revert     = "revert"   // a finished move that was reverted
+	Recovery   = "recovery" // the instance continues from a copy of its current data
+	Attachment = "attach"   // the instance gets any other copy
 )
 
 // Phases of a Move, in order.
@@ -44,6 +46,10 @@ type Move struct {
 	Upload   string `json:"upload,omitempty"`  // identifies the uploaded file
 
 	KeySecret string `json:"keySecret,omitempty" since:"5"` // replaces the service's backup.keySecret for a restore
+	// From is the copy that a recovery or attachment uses. The move does not own it.
+	From *instance.Instance `json:"from,omitempty" since:"5"`
+	// SourceDown means that the instance's volumes were unavailable, so the switch does not wait for its task to end.
+	SourceDown bool `json:"sourceDown,omitempty" since:"5"`
 
 	// Standby holds the volumes that the instance does not use: the new ones before the switch, the old ones after it.
 	Standby *instance.Instance `json:"standby,omitempty"`
@@ -90,6 +96,17 @@ func (m *Move) Active() bool { return m.Phase != Switched && m.Phase != Failed }
 
 // CopiesInstance reports whether the move copies the volumes of the running instance.
 func (m *Move) CopiesInstance() bool { return m.Kind == Relocation && !m.Reverting }
+
+// Reads reports whether the move still needs the copy with the given instance ID.
+func (m *Move) Reads(id string) bool { return m.From != nil && m.From.ID() == id }
+
+// InPlace reports whether the instance is about to start on From itself, so that no data is transferred.
+func (m *Move) InPlace() bool { return m.Standby != nil && m.Reads(m.Standby.ID()) }
+
+// KeepsLineage reports whether the new volumes continue the data of the old ones.
+func (m *Move) KeepsLineage() bool {
+	return (m.Kind == Relocation || m.Kind == Recovery) && !m.Reverting
+}
 
 // ByStart sorts moves, oldest first.
 func ByStart(a, b *Move) int { return cmp.Or(a.Started.Compare(b.Started), cmp.Compare(a.ID, b.ID)) }

@@ -1,6 +1,8 @@
 package volumeops
 
 import (
+	"cmp"
+
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services/instance"
 )
@@ -84,6 +86,7 @@ func (m *Move) Record(r MoveReport, obstructed bool) Step {
 	case r.Outcome == Copied:
 		m.Phase = Ready
 		if !m.Reverting {
+			r.Transfer.BackupTime = cmp.Or(r.Transfer.BackupTime, m.Transfer.BackupTime)
 			m.Transfer = r.Transfer
 		}
 	case r.Outcome == Finalized && !obstructed:
@@ -96,7 +99,7 @@ func (m *Move) Record(r MoveReport, obstructed bool) Step {
 	case r.Outcome == Outdated && !m.Reverting:
 		m.Standby = nil // the volumes may have the latest data, so they become orphans instead of being destroyed
 		return fail(r.Error)
-	case r.Outcome == Outdated, r.Outcome == FailedPermanently, r.Outcome == NotCreated && m.Reverting:
+	case r.Outcome == Outdated, r.Outcome == FailedPermanently, r.Outcome == NotCreated && (m.Reverting || m.InPlace()):
 		return fail(r.Error)
 	case r.Outcome == NotCreated:
 		return retry(Reserving)

@@ -1,0 +1,188 @@
+package service
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
+	"muster/cmd/muster/volume"
+	"muster/node/client"
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/marathon"
+	"muster/node/frameworks/services/mover"
+	"muster/node/volumes/backups"
+)
+
+// volumeCopy is one copy of an instance's volumes.
+type volumeCopy struct {
+	Name    string    `json:"name"` // as `service attach` takes it
+	Index   *int      `json:"index,omitempty"`
+	State   string    `json:"state"` // live, standby, retained, trashed, backup, incoming or lost
+	Node    string    `json:"node,omitempty"`
+	Lineage string    `json:"lineage,omitempty"`
+	Time    time.Time `json:"time,omitzero"` // of its data; for a trashed copy, of its deletion
+	Note    string    `json:"note,omitempty"`
+}
+
+const liveCopy = "live"
+
+func showCopiesCommand() *cobra.Command {
+	c := command("show SERVICE", "List every copy of a service's persistent volumes", cli.ExactlyOneArg("SERVICE"),
+		func(c *cobra.Command, nodes *client.Client, args []string) error {
+			service := app.Path(args[0], "/")
+			if err := resolveNodeFlag(c, nodes, service); err != nil {
+				return err
+			}
+			all, err := getCopies(c, nodes, service)
+			if err != nil {
+				return err
+			}
+			if index := indexOf(c); index != nil {
+				all = slices.DeleteFunc(all, func(v volumeCopy) bool { return v.Index != nil && *v.Index != *index })
+			}
+			return output.Show(c, all, func(out *output.Printer) { printCopies(out, service, all) })
+		})
+	c.Long = `Lists the live, standby, retained, trashed and backed-up copies of each instance's volumes, newest first.
+Copies with the same lineage are states of the same data. "muster service attach" gives an instance any of them.`
+	c.Example = `  muster volume show db
+  muster volume show till --node shop2`
+	addIndexFlag(c)
+	addNodeFlag(c)
+	return c
+}
+
+// getCopies asks the leader, the nodes and the backup store. It also works for a deleted service.
+func getCopies(c *cobra.Command, nodes *client.Client, service string) ([]volumeCopy, error) {
+	sets, err := getVolumes(c, nodes, service)
+	if err != nil {
+		return nil, err
+	}
+	onNodes, err := volume.OfService(c, nodes, service)
+	if err != nil {
+		output.Notef(c, "warning: the trash and the lineages are missing: %v", err)
+	}
+	var stored []mover.StoredBackup
+	switch a, err := getApp(c, nodes, service); {
+	case err != nil && (len(sets)+len(onNodes) == 0 || isOutage(err)):
+		return nil, err
+	case err == nil && !a.IsResident() && len(sets)+len(onNodes) == 0:
+		return nil, fmt.Errorf("%s has no persistent volumes: `muster volume list` shows the other kinds", service)
+	case err == nil && a.Backup != nil:
+		if stored, err = getStoredBackups(c, nodes, marathon.VerifyRequest{Service: service}); err != nil {
+			output.Notef(c, "warning: the backups are missing: %v", formatAPIError(err))
+		}
+	}
+	return mergeCopies(sets, onNodes, stored), nil
+}
+
+func mergeCopies(sets []marathon.VolumeSet, onNodes []volume.Stored, stored []mover.StoredBackup) []volumeCopy {
+	all, reported, indexOfHost := []volumeCopy{}, map[string][]volume.Stored{}, map[string]*int{}
+	for _, v := range onNodes {
+		reported[v.Instance] = append(reported[v.Instance], v)
+	}
+	for _, set := range sets {
+		if set.State != services.Wiping {
+			all = append(all, copyOfSet(set, reported[set.InstanceID]))
+		}
+		if set.Index != nil {
+			indexOfHost[backups.SafeHost(set.Host)] = set.Index
+		}
+	}
+	for id, parts := range reported {
+		if parts = slices.DeleteFunc(parts, func(v volume.Stored) bool { return v.Entry == "" }); len(parts) > 0 {
+			v := parts[0]
+			all = append(all, volumeCopy{
+				Name: shortID(marathon.VolumeSet{InstanceID: id}), Index: v.Index, State: "trashed", Node: v.Node,
+				Lineage: lineageOf(parts), Time: v.Deleted, Note: output.Duration(app.Duration(v.Remaining)) + " left",
+			})
+		}
+	}
+	for _, b := range stored {
+		v := volumeCopy{Name: argumentFor(b.Location), Index: &b.Index, State: "backup", Lineage: b.Lineage, Time: b.Time}
+		if b.Node != "" { // a global service's indexes differ between clusters
+			v.Index = indexOfHost[b.Node]
+		}
+		if !b.Verified {
+			v.Note = "not verified"
+		}
+		all = append(all, v)
+	}
+	slices.SortFunc(all, compareCopies)
+	return all
+}
+
+func copyOfSet(set marathon.VolumeSet, reported []volume.Stored) volumeCopy {
+	v := volumeCopy{
+		Name: shortID(set), Index: cmp.Or(set.Index, set.CopyOf), State: set.State, Node: set.Host,
+		Lineage: cmp.Or(set.Lineage, lineageOf(reported)), Time: set.Time,
+	}
+	switch set.State {
+	case services.InUse, services.Waiting:
+		v.State = liveCopy
+	case services.Spare, services.Orphaned:
+		v.State, v.Note = services.Retained, set.State
+	case services.Standby:
+		if v.Note = describeProgress(set.Progress); set.Time.IsZero() {
+			v.Lineage, v.Note = "", "incomplete: "+cmp.Or(v.Note, "waiting for the first pass")
+		}
+	}
+	if set.StandbyError != "" {
+		v.Note = "its standby copy is not being updated: " + set.StandbyError
+	}
+	if len(reported) == 0 && set.State != services.Lost {
+		v.Note = "its node has not reported it"
+	}
+	for _, part := range reported {
+		v.Note = cmp.Or(part.Problem, v.Note)
+	}
+	return v
+}
+
+func lineageOf(parts []volume.Stored) string {
+	var lineages []string
+	for _, v := range parts {
+		lineages = append(lineages, v.Lineage)
+	}
+	if len(lineages) == 0 {
+		return ""
+	}
+	return backups.CombineLineages(lineages)
+}
+
+// compareCopies sorts by index, with each instance's own volumes first, and then the newest.
+func compareCopies(a, b volumeCopy) int {
+	rank := func(v volumeCopy) int { return slices.Index([]string{liveCopy, services.Lost}, v.State) }
+	index := func(v volumeCopy) uint { return uint(*cmp.Or(v.Index, new(-1))) }
+	return cmp.Or(
+		cmp.Compare(index(a), index(b)), cmp.Compare(rank(b), rank(a)), b.Time.Compare(a.Time), cmp.Compare(a.Name, b.Name),
+	)
+}
+
+func printCopies(out *output.Printer, service string, all []volumeCopy) {
+	var rows [][]string
+	for _, v := range all {
+		index, age := "-", "-"
+		if v.Index != nil {
+			index = strconv.Itoa(*v.Index)
+		}
+		if !v.Time.IsZero() {
+			age = output.Since(v.Time)
+		}
+		if v.Note != "" {
+			v.Name += " (" + v.Note + ")"
+		}
+		rows = append(rows, []string{index, v.State, cmp.Or(v.Node, "-"), cmp.Or(v.Lineage, "-"), age, v.Name})
+	}
+	out.Table([]string{"INDEX", "STATE", "NODE", "LINEAGE", "AGE", "COPY"}, rows)
+	if slices.ContainsFunc(all, func(v volumeCopy) bool { return v.State != liveCopy }) {
+		out.Line("")
+		out.Line("To use a copy, run `muster service attach %s COPY INDEX`.", service)
+	}
+}

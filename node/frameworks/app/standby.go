@@ -1,0 +1,53 @@
+package app
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"muster/offers/pool"
+)
+
+// Standby keeps a copy of each instance's persistent volumes on another node.
+type Standby struct {
+	IntervalSeconds float64      `json:"intervalSeconds,omitempty"` // between two passes; 0 means a minute
+	Pools           []string     `json:"pools,omitempty"`           // of the copy's node; by default the service's
+	Constraints     []Constraint `json:"constraints,omitempty"`     // on the copy's node
+}
+
+const minStandbyInterval, defaultStandbyInterval = 5, 60 // seconds
+
+// Interval returns the time from the start of one pass to the next.
+func (s *Standby) Interval() time.Duration {
+	return Duration(cmp.Or(s.IntervalSeconds, defaultStandbyInterval))
+}
+
+// SelectsNodes reports whether the definition says where the copies go.
+func (s *Standby) SelectsNodes() bool { return len(s.Pools)+len(s.Constraints) > 0 }
+
+func (a *App) validateStandby(v *violations) {
+	s := a.Standby
+	if s == nil {
+		return
+	}
+	if !a.IsResident() {
+		v.add("/standby", "the service has no persistent volume to copy")
+	}
+	if s.IntervalSeconds != 0 && s.IntervalSeconds < minStandbyInterval {
+		v.add("/standby/intervalSeconds", "got %g, but must be at least %d", s.IntervalSeconds, minStandbyInterval)
+	}
+	if err := pool.Selector(s.Pools).Validate(); err != nil {
+		v.add("/standby/pools", "%v", err)
+	}
+	const path = "/standby/constraints"
+	if !v.atMost(path, len(s.Constraints), maxConstraints) {
+		return
+	}
+	for i, c := range s.Constraints {
+		if len(c) > 1 && !slices.Contains([]string{"IS", "LIKE", "UNLIKE"}, c[1]) {
+			v.add(item(path, i), "got the operator %s, but must be IS, LIKE or UNLIKE", quote(c[1]))
+		} else {
+			v.constraint(item(path, i), c)
+		}
+	}
+}

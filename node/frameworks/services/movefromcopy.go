@@ -1,0 +1,146 @@
+package services
+
+import (
+	"cmp"
+	"time"
+
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services/instance"
+	"muster/node/frameworks/services/volumeops"
+	"muster/offers/mesos"
+	"muster/offers/registry/gate"
+)
+
+// A recovery or an attachment is a move whose data comes from an existing copy. The instance starts on that copy if its
+// node can run it. Otherwise the copy is transferred, and stays what it was.
+
+// recoveryRequest returns the request for the newest data of an instance's live lineage: a copy, or else its backups.
+func (bs *backupSchedule) recoveryRequest(sv *Service, i *Instance) (r MoveRequest, possible bool) {
+	v, found := sv.newestCopy(i)
+	backedUp, _ := bs.latestOfLineage(sv, i)
+	switch {
+	case found && bs.policy.SupportsFormat(gate.V5) && !(sv.hasBackups() && backedUp.After(v.AsOf)):
+		return MoveRequest{Kind: volumeops.Recovery, from: v}, true
+	case sv.hasBackups():
+		return MoveRequest{Kind: volumeops.Restore, Archive: sv.App.Backup.To, Secret: sv.App.Backup.Secret}, true
+	}
+	return r, false
+}
+
+// chooseRecovery completes a user's request for a recovery.
+func (s *Scheduler) chooseRecovery(sv *Service, index int, r MoveRequest) (MoveRequest, error) {
+	i := sv.residentAt(index)
+	switch {
+	case i == nil:
+		return r, invalid("/index", "instance %d of %s has never had a volume: see `muster volume show %[2]s`", index, sv.id)
+	case !i.Lost && r.Unavailable != i.ID():
+		return r, invalid("/service", "the volume of instance %d of %s is available on %s. To leave that node with every "+
+			"write, run `muster service move %[2]s --index %[1]d --to NODE`. To go back to a copy, see `muster volume show %[2]s`",
+			index, sv.id, i.Host)
+	}
+	chosen, possible := s.backups.recoveryRequest(sv, i)
+	switch {
+	case !possible:
+		return r, invalid("/service", "instance %d of %s has neither a complete copy of its current data nor scheduled "+
+			"backups: `muster volume show %[2]s` lists any other copies", index, sv.id)
+	case chosen.Kind == volumeops.Restore && !i.Lost:
+		return r, invalid("/service", "the newest copy of instance %d of %s is a backup: if %s is lost, run "+
+			"`muster node gone %[3]s`, and then this command again", index, sv.id, i.Host)
+	}
+	chosen.Agent, chosen.Unavailable = r.Agent, r.Unavailable
+	return chosen, nil
+}
+
+// chooseAttachment completes a user's request for a named copy.
+func (s *Scheduler) chooseAttachment(sv *Service, index int, r MoveRequest, machines []placement.Machine) (MoveRequest, error) {
+	v, err := s.findCopy(r.Copy, machines)
+	switch _, standby := s.standbyByID(r.Copy); {
+	case err != nil:
+		return r, err
+	case v.Service != sv.id || v.Index != instance.NoIndex:
+		return r, invalid("/", "%s is not an unused copy of %s", r.Copy, sv.id)
+	case v.State == Incoming || standby != nil && !standby.Complete():
+		return r, invalid("/", "the copy %s on %s is not complete yet", r.Copy, v.Host)
+	case v.State == Standby && v.CopyOf != index:
+		return r, invalid("/index", "%s is the standby copy of instance %d, not of %d", r.Copy, v.CopyOf, index)
+	}
+	if newest, _ := sv.newestCopy(cmp.Or(sv.residentAt(index), &Instance{})); v.State == Standby && newest.Instance == r.Copy {
+		r.Kind = volumeops.Recovery
+	}
+	if m := sv.activeMove(v.CopyOf); m != nil {
+		return r, inProgress(m)
+	}
+	r.from = v
+	return r, cmp.Or(s.mover.checkUnread(r.Copy), checkDeclared(sv, v.record),
+		s.policy.RequireFormat(gate.V5, "attaching this copy"))
+}
+
+// checkUnread returns an error if a move needs a copy.
+func (mv *mover) checkUnread(id string) error {
+	if _, m := mv.find(func(m *volumeops.Move) bool { return m.Reads(id) }); m != nil {
+		return inProgress(m)
+	}
+	return nil
+}
+
+// chooseTargetForCopy prefers the node that has the copy.
+func (mv *mover) chooseTargetForCopy(
+	now time.Time, sv *Service, index int, r MoveRequest, machines []placement.Machine,
+) (placement.Node, error) {
+	holder, found := machineOf(machines, r.from.Agent)
+	if !found {
+		return placement.Node{}, invalid("/service", "the copy is on %s, which is unreachable: start that node, or attach "+
+			"another copy from `muster volume show %s`", r.from.Host, sv.id)
+	}
+	if cmp.Or(r.Agent, r.from.Agent) == r.from.Agent && sv.obstacleToStart(index, r.from.Instance, holder) == "" {
+		return holder.Node(), nil
+	}
+	return mv.chooseTarget(now, sv, index, r, machines)
+}
+
+func machineOf(machines []placement.Machine, agent string) (placement.Machine, bool) {
+	for _, m := range machines {
+		if m.Node().Agent == agent {
+			return m, true
+		}
+	}
+	return placement.Machine{}, false
+}
+
+// obstacleToStart returns why an instance could not start on a copy that a machine has, or "".
+func (sv *Service) obstacleToStart(index int, copyID string, on placement.Machine) (why string) {
+	request := sv.moveRequest(index, on.Node().Agent)
+	if request.App == sv.definitionForMove(index) { // on the instance's own node, it brings its resources along
+		_, why = on.Shortage(request.App, []string{copyID})
+	}
+	return cmp.Or(on.UnavailableReason(), on.UnmetConstraint(request), why)
+}
+
+// readFrom gives a new move its copy. i is the instance that has the index, or nil.
+func readFrom(m *volumeops.Move, r MoveRequest, i *Instance) {
+	m.From, m.Transfer.BackupTime = new(*r.from.record), r.from.AsOf
+	m.From.Agent = r.from.Agent
+	if i != nil {
+		m.From.Ports, m.From.Cost, m.SourceDown = i.Ports, i.Cost, r.Unavailable == i.ID()
+	}
+	if m.Agent == m.From.Agent {
+		m.Standby, m.Phase = new(*m.From), volumeops.Copying
+	}
+}
+
+// leaveBehind gives up on a task whose end cannot be confirmed. It is killed when its node returns.
+func (mv *mover) leaveBehind(now time.Time, sv *Service, m *volumeops.Move, i *Instance) {
+	mv.kill(now, i)
+	sv.suspend(i)
+	i.KillPending = true
+	mv.switchVolumes(now, sv, m, i)
+	mv.track(i, i.TaskIDs())
+}
+
+// pollLeftBehind keeps asking for the state of such a task until it has ended.
+func (mv *mover) pollLeftBehind(status *mesos.TaskStatus) {
+	task := status.GetTaskId().GetValue()
+	if _, m := mv.withStandby(placement.InstanceOfTask(task)); m != nil && m.Standby.KillPending && !status.GetState().Terminal() {
+		mv.driver.Track(task, m.Standby.Agent)
+	}
+}

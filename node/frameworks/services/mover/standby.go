@@ -1,0 +1,133 @@
+package mover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/volumeops"
+	"muster/node/volumes/backups"
+	"muster/node/volumes/wire"
+)
+
+// Limits on the concurrent passes to one node. A first pass can take hours, so it must not delay the others.
+const (
+	maxFirstPasses = 4
+	maxLaterPasses = 32
+)
+
+const minPassRetryDelay = 5 * time.Second
+
+type passQueue struct {
+	agent string
+	first bool
+}
+
+// runStandby updates a copy at its interval. Only this job writes to the copy, so stopping it ends all passes.
+func (w *Worker) runStandby(ctx context.Context, j *job, p volumeops.Pass) {
+	wait, retry := min(p.Interval, time.Until(p.Last.Add(p.Interval))), minPassRetryDelay
+	j.copyComplete.Store(!p.Last.IsZero())
+	for {
+		var requester chan<- error
+		select {
+		case <-ctx.Done():
+			return
+		case requester = <-j.passRequests:
+		case <-time.After(wait):
+		}
+		began, err := w.runPass(ctx, j, p.Copy.Instance)
+		if requester != nil {
+			requester <- err
+		}
+		if err == nil { // a pass that overruns is followed by a pause, so that the instance is not frozen continually
+			wait, retry = max(time.Until(began.Add(p.Interval)), p.Interval/10), minPassRetryDelay
+		} else {
+			wait, retry = retry, min(2*retry, p.Interval)
+		}
+	}
+}
+
+// runPass runs and reports one pass.
+func (w *Worker) runPass(ctx context.Context, j *job, id string) (began time.Time, _ error) {
+	var p volumeops.Pass
+	if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) (err error) {
+		p, err = s.PassOf(id)
+		return err
+	}); err != nil {
+		return began, err
+	}
+	slots := w.passSlots(passQueue{p.Copy.Agent, p.Last.IsZero()})
+	select {
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
+	case <-ctx.Done():
+		return began, context.Cause(ctx)
+	}
+	report := volumeops.PassReport{Copy: id, Time: time.Now()}
+	lineages, err := w.transferPass(ctx, j, p, report.Time)
+	if err != nil {
+		report.Error, report.NotCreated = err.Error(), errors.Is(err, errNotCreated)
+	} else {
+		j.copyComplete.Store(true)
+		report.Lineage = backups.CombineLineages(lineages)
+	}
+	return report.Time, cmp.Or(err, w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
+		s.FinishPass(now, report)
+		return nil
+	}))
+}
+
+func (w *Worker) passSlots(q passQueue) chan struct{} {
+	limit := maxLaterPasses
+	if q.first {
+		limit = maxFirstPasses
+	}
+	slots, _ := w.passQueues.LoadOrStore(q, make(chan struct{}, limit))
+	return slots.(chan struct{})
+}
+
+func (w *Worker) transferPass(ctx context.Context, j *job, p volumeops.Pass, began time.Time) (lineages []string, _ error) {
+	defer j.setProgress(wire.Progress{})
+	if p.Last.IsZero() {
+		if err := w.awaitVolumes(ctx, p.Copy); err != nil {
+			return nil, err
+		}
+	}
+	err := w.whileExported(ctx, wire.Publish, p.Source, p.Copy, func(ctx context.Context, r wire.Request) error {
+		r.Operation, r.Time, lineages = wire.Follow, began, r.Lineages
+		_, err := w.call(ctx, p.Copy, r, j.setProgress, nil)
+		return err
+	})
+	return lineages, err
+}
+
+// updatedStandby runs a pass of an instance's standby copy, and returns the copy. If there is none, or the pass fails,
+// it returns false. The copy's status reports that failure.
+func (w *Worker) updatedStandby(ctx context.Context, instance string) (_ placement.Reservation, ok bool) {
+	w.mu.Lock()
+	passes := w.passes
+	w.mu.Unlock()
+	at := slices.IndexFunc(passes, func(p volumeops.Pass) bool { return p.Source.Instance == instance })
+	if at < 0 {
+		return placement.Reservation{}, false
+	}
+	j, result := w.job(passes[at].Copy.Instance), make(chan error, 1)
+	if j == nil || !j.copyComplete.Load() {
+		return placement.Reservation{}, false
+	}
+	for requests := j.passRequests; ; requests = nil {
+		select {
+		case requests <- result:
+			continue
+		case err := <-result:
+			ok = err == nil
+		case <-j.done:
+		case <-ctx.Done():
+		}
+		return passes[at].Copy, ok
+	}
+}

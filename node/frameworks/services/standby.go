@@ -1,0 +1,297 @@
+package services
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services/instance"
+	"muster/node/frameworks/services/volumeops"
+	"muster/offers/registry/gate"
+	"muster/offers/tenant"
+)
+
+const standbyKeys = "standby/" // followed by the copy's instance ID
+
+// standbyPollInterval is how often the copies are compared with the instances and nodes. Nothing depends on that for
+// safety, because each pass checks its source.
+const standbyPollInterval = 3 * time.Second
+
+// standbys gives each instance of a service with the field standby a copy on another node.
+type standbys struct {
+	*state
+	recoverer *recoverer
+	releases  *releases
+	watched   map[string]bool // the services that have or want copies
+	poll      ticker
+}
+
+// serviceStandbys holds the standby copies of one service.
+type serviceStandbys struct {
+	byID     map[string]*volumeops.Standby // by the copy's instance ID
+	cost     tenant.Amounts
+	settings *app.Standby // as last reconciled
+	lacking  []*Instance  // those that need a new copy
+	waiting  string       // why they have none
+}
+
+func (all serviceStandbys) bySource() map[string][]*volumeops.Standby {
+	found := map[string][]*volumeops.Standby{}
+	for _, id := range slices.Sorted(maps.Keys(all.byID)) {
+		c := all.byID[id]
+		found[c.Source] = append(found[c.Source], c)
+	}
+	return found
+}
+
+func (sv *Service) wantsStandby() bool {
+	return sv.App != nil && sv.App.Standby != nil && sv.Active != nil && sv.Active.IsResident()
+}
+
+// standbyByID returns nil if there is no such copy.
+func (s *state) standbyByID(id string) (*Service, *volumeops.Standby) {
+	if sv := s.services[placement.ServiceOf(id)]; sv != nil {
+		return sv, sv.copies.byID[id]
+	}
+	return nil, nil
+}
+
+func (sb *standbys) load(value []byte) error {
+	c := &volumeops.Standby{}
+	if err := json.Unmarshal(value, c); err != nil {
+		return err
+	}
+	if c.Copy == nil || sb.services[c.Copy.Service] == nil {
+		return errors.New("the standby copy has no service")
+	}
+	sb.add(sb.services[c.Copy.Service], c)
+	return nil
+}
+
+func (sb *standbys) add(sv *Service, c *volumeops.Standby) {
+	setKey(&sv.copies.byID, c.Copy.ID(), c)
+	sv.copies.cost, sb.changed[sv.id] = sv.copies.cost.Add(c.Copy.VolumeCost()), true
+}
+
+func (sb *standbys) store(c *volumeops.Standby) { sb.write(standbyKeys+c.Copy.ID(), c) }
+
+// forget deletes a copy's record, and leaves its volumes alone.
+func (sb *standbys) forget(sv *Service, c *volumeops.Standby) {
+	delete(sv.copies.byID, c.Copy.ID())
+	sv.copies.cost, sb.changed[sv.id] = sv.copies.cost.Sub(c.Copy.VolumeCost()), true
+	sb.write(standbyKeys+c.Copy.ID(), nil)
+	sb.emit(Event{VolumeWork: true})
+}
+
+// remove moves copies to the trash. They get no index there, so that they do not compete with their source.
+func (sb *standbys) remove(sv *Service, copies ...*volumeops.Standby) {
+	for _, c := range copies {
+		sb.forget(sv, c)
+		c.Copy.Index = instance.NoIndex
+		sb.releases.start(c.Copy)
+	}
+}
+
+func (sb *standbys) setFollowing(copies []*volumeops.Standby, chosen *volumeops.Standby) {
+	for _, c := range copies {
+		if c.Following != (c == chosen) {
+			c.Following, c.Error = c == chosen, ""
+			sb.emit(Event{VolumeWork: true})
+		}
+	}
+}
+
+func (sb *standbys) reconcileAll() {
+	sb.refreshAgents()
+	for _, id := range slices.Sorted(maps.Keys(sb.watched)) {
+		if sv := sb.services[id]; sv != nil && sv.App != nil {
+			sb.reconcile(sv)
+		} else {
+			delete(sb.watched, id)
+		}
+	}
+}
+
+// reconcile decides which copies get passes, which are obsolete, and which instances need a new one.
+func (sb *standbys) reconcile(sv *Service) {
+	var lacking []*Instance
+	bySource, exclusion, down := sv.copies.bySource(), sv.standbyExclusion(), sb.downMatcher()
+	for _, i := range sv.sortedInstances() {
+		copies := bySource[i.ID()]
+		delete(bySource, i.ID())
+		sb.locate(copies, i.Index)
+		if down(i) || !sb.mayCopy(sv, i) {
+			sb.setFollowing(copies, nil)
+			continue
+		}
+		if !sv.wantsStandby() {
+			sb.remove(sv, copies...)
+			continue
+		}
+		fit := func(c *volumeops.Standby) volumeops.Fit { return sv.fitOf(c.Copy, i, exclusion) }
+		best, obsolete := volumeops.ChooseStandby(copies, fit)
+		sb.setFollowing(copies, best)
+		sb.remove(sv, obsolete...)
+		if !i.Spare && (best == nil || fit(best) < volumeops.Good) {
+			lacking = append(lacking, i)
+		}
+	}
+	for _, source := range slices.Sorted(maps.Keys(bySource)) { // no instance has these volumes any more
+		sb.setFollowing(bySource[source], nil)
+		sb.remove(sv, slices.DeleteFunc(bySource[source], (*volumeops.Standby).Complete)...)
+	}
+	if len(lacking) > len(sv.copies.lacking) {
+		sb.driver.Revive()
+	}
+	if sv.copies.settings != sv.App.Standby {
+		sb.emit(Event{VolumeWork: true})
+	}
+	sv.copies.lacking, sv.copies.settings = lacking, sv.App.Standby
+	sv.updateDemand()
+}
+
+// locate updates the index and the agent ID of copies, both of which can change.
+func (sb *standbys) locate(copies []*volumeops.Standby, index int) {
+	for _, c := range copies {
+		if agent := sb.currentAgent(c.Copy); agent != c.Copy.Agent || index != c.Copy.Index {
+			c.Copy.Agent, c.Copy.Index = agent, index
+			sb.store(c)
+		}
+	}
+}
+
+// mayCopy reports whether an instance's volumes are known to have its current data. Otherwise its copies stay as they are.
+func (sb *standbys) mayCopy(sv *Service, i *Instance) bool {
+	m := sv.activeMove(i.Index)
+	return sv.problem == "" && i.Resident() && i.VolumePhase() == instance.Confirmed &&
+		(m == nil || m.From == nil) && sb.recoverer.recoveryHold(sv, i.Index) == ""
+}
+
+// standbyExclusion returns a function that tells why an agent may not get the service's data, or "".
+func (sv *Service) standbyExclusion() func(agent string) string {
+	if !sv.wantsStandby() {
+		return nil
+	}
+	excluded := volumeops.StandbyExclusion(sv.App)
+	return func(agent string) string {
+		m, known := sv.agentTable.byID[agent]
+		if !known {
+			return "it is not in the cluster"
+		}
+		return excluded(m.Node)
+	}
+}
+
+func (sv *Service) fitOf(c, source *Instance, exclusion func(agent string) string) volumeops.Fit {
+	declared := placement.DeclaredVolumes(sv.App)
+	tooSmall := func(v placement.Volume) bool { return v.Size < declared[v.Path].Size }
+	switch {
+	case c.Agent == source.Agent || exclusion(c.Agent) != "":
+		return volumeops.Forbidden
+	case sv.agentTable.byID[c.Agent].state == agentDraining || slices.ContainsFunc(c.Volumes, tooSmall):
+		return volumeops.Poor
+	}
+	return volumeops.Good
+}
+
+// place reserves the missing copies.
+func (sb *standbys) place(now time.Time, b *placement.Batch) {
+	for _, id := range slices.Sorted(maps.Keys(sb.watched)) {
+		sv := sb.services[id]
+		if sv == nil || len(sv.copies.lacking) == 0 || !sv.wantsStandby() {
+			continue
+		}
+		// Instances differ only in the node that their copy must avoid, so after failures for two nodes, all would fail.
+		failed := map[string]bool{}
+		sv.copies.lacking = slices.DeleteFunc(sv.copies.lacking, func(i *Instance) bool {
+			placed := len(failed) < 2 && sb.reserve(now, sv, i, b)
+			if !placed {
+				failed[i.Agent] = true
+			}
+			return placed
+		})
+	}
+}
+
+func (sb *standbys) reserve(now time.Time, sv *Service, source *Instance, b *placement.Batch) bool {
+	r, o := sb.chooseNode(sv, source, b)
+	if o == nil {
+		return false
+	}
+	var cost tenant.Amounts
+	for _, v := range placement.DeclaredVolumes(r.App) {
+		cost = cost.Add(tenant.NewAmounts(0, 0, v.Size, 0))
+	}
+	if _, limited := sb.policy.QuotaOf(sv.id); limited {
+		if err := sb.policy.ChargeQuota(quotaAccount(sv.id), sv.App, cost); err != nil {
+			sv.copies.waiting = err.Error()
+			return false
+		}
+	}
+	launch := &placement.Instance{ID: placement.InstanceID(sv.id, sb.driver.UUID())}
+	b.Reserve(r, o.Node.Agent, launch)
+	c := &volumeops.Standby{Copy: sv.reservedInstance(now, source.Index, o, launch), Source: source.ID()}
+	sb.add(sv, c)
+	sb.store(c)
+	return true
+}
+
+// chooseNode prefers a node on which the instance could continue, and then the one with the fewest copies.
+func (sb *standbys) chooseNode(sv *Service, source *Instance, b *placement.Batch) (*placement.Request, *placement.Offer) {
+	exclusion, refusals := sv.standbyExclusion(), map[string]placement.Refusal{}
+	preferences := []*placement.Request{nil}
+	if !sv.App.IsGlobal() {
+		preferences = []*placement.Request{sv.moveRequest(source.Index, "-"), nil}
+	}
+	for _, preferred := range preferences {
+		r := &placement.Request{App: placement.StandbyCopy(sv.App), Refusals: refusals, MaxRefusals: len(b.Offers())}
+		for _, c := range sv.copies.byID {
+			r.Add(c.Copy.Agent, nil)
+		}
+		r.Exclude = func(agent string) string {
+			switch why := exclusion(agent); {
+			case agent == source.Agent:
+				return "it has the instance itself"
+			case !sb.policy.AgentSupports(agent, gate.V5):
+				return "its version of muster lacks standby copies: upgrade it"
+			case why == "" && preferred != nil:
+				return preferred.ExclusionReason(sb.agentTable.byID[agent].Node)
+			default:
+				return why
+			}
+		}
+		if o := b.Choose(r); o != nil {
+			return r, o
+		}
+	}
+	delete(refusals, source.Agent)
+	explained := false
+	for _, agent := range slices.Sorted(maps.Keys(refusals)) {
+		if r := refusals[agent]; !explained && r.Reason != placement.UnfulfilledRole {
+			sv.copies.waiting, explained = r.Host+": "+r.Text, exclusion(agent) == ""
+		}
+	}
+	return nil, nil
+}
+
+// handOver is called when a move has switched. The copies follow the new volumes only if those continue the same data.
+func (sb *standbys) handOver(sv *Service, m *volumeops.Move, next *Instance) {
+	if c := sv.copies.byID[next.ID()]; c != nil {
+		sb.forget(sv, c)
+	}
+	for _, c := range sv.copies.bySource()[m.Source] {
+		if m.KeepsLineage() {
+			c.Source, c.Following = next.ID(), false
+			sb.store(c)
+		}
+	}
+}
+
+func (sv *Service) whyNoStandby() string {
+	return "no node can take one (" + cmp.Or(sv.copies.waiting, "no other node has offered resources") + ")"
+}

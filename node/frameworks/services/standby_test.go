@@ -1,0 +1,236 @@
+package services
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services/volumeops"
+	"muster/offers/mesos"
+	"muster/offers/registry/gate"
+	"muster/offers/resource"
+)
+
+// newStandbyWorld has /db running on the node a, with a complete copy on b.
+func newStandbyWorld(t *testing.T) moveWorld {
+	w := newMoveWorld(t, gate.V5)
+	w.steps("nodes a b c", `change /db :: {"standby":{}}`)
+	w.placeCopy("a,b")
+	w.finishPass()
+	w.wantCopies("in use on a", "standby on b")
+	return w
+}
+
+func (w moveWorld) placeCopy(offered string) {
+	w.steps("wait 4s", "offer "+offered+moveResources, "wait 4s")
+}
+
+func (w moveWorld) finishPass() {
+	w.t.Helper()
+	w.wantPasses(1)
+	w.s.FinishPass(w.now, volumeops.PassReport{Copy: w.s.Passes()[0].Copy.Instance, Time: w.now})
+	w.steps("wait 4s")
+}
+
+func (w moveWorld) wantPasses(want int) {
+	w.t.Helper()
+	if got := w.s.Passes(); len(got) != want {
+		w.t.Fatalf("got the passes %+v, want %d", got, want)
+	}
+}
+
+func (w moveWorld) wantCopies(want ...string) {
+	w.t.Helper()
+	var got []string
+	for _, v := range w.s.Volumes(nil) {
+		got = append(got, fmt.Sprint(v.State, " on ", v.Host))
+	}
+	if slices.Sort(got); !slices.Equal(got, want) {
+		w.t.Fatalf("got the copies %q, want %q", got, want)
+	}
+}
+
+func (w moveWorld) copyOn(host string) string {
+	all := w.s.Volumes(nil)
+	return all[slices.IndexFunc(all, func(v VolumeSet) bool { return v.Host == host })].Instance
+}
+
+func (w moveWorld) machines(hosts ...string) (all []placement.Machine) {
+	free, err := resource.Parse(strings.Fields(moveResources)[0])
+	w.must(err)
+	for _, host := range hosts {
+		info := &mesos.AgentInfo{Id: &mesos.AgentID{Value: new("agent-" + host)}, Hostname: &host, Resources: free.Proto()}
+		all = append(all, placement.MachineOf(info, free.Add(w.reserved["agent-"+host].Unallocate()).Proto()...))
+	}
+	return all
+}
+
+func (w moveWorld) recoverFromLossOf(host string, up ...string) error {
+	r := MoveRequest{Kind: volumeops.Recovery, Service: "/db", Unavailable: w.copyOn(host)}
+	_, err := w.s.StartMove(w.now, r, w.machines(up...))
+	return err
+}
+
+func (w moveWorld) reportLast(o volumeops.MoveOutcome) {
+	w.t.Helper()
+	m := w.s.Moves()[len(w.s.Moves())-1]
+	w.must(w.s.ReportMove(w.now, volumeops.MoveReport{ID: m.ID, Attempt: m.Attempt, Outcome: o}))
+}
+
+func (w moveWorld) wantRefusal(err error, want string) {
+	w.t.Helper()
+	if err == nil || !strings.Contains(err.Error(), want) {
+		w.t.Errorf("got the error %v, want %q", err, want)
+	}
+}
+
+func TestRecoveryStartsOnTheCopyAndStopsTheReturningTask(t *testing.T) {
+	w := newStandbyWorld(t)
+	_, err := w.s.StartMove(w.now, MoveRequest{Kind: volumeops.Recovery, Service: "/db"}, w.machines("b"))
+	w.wantRefusal(err, "is available on a")
+	w.wantRefusal(w.recoverFromLossOf("a", "c"), "on b, which is unreachable")
+	w.must(w.recoverFromLossOf("a", "b", "c"))
+	w.wantPasses(0)
+	w.wantRefusal(w.s.WipeVolumes(w.now, w.copyOn("b"), nil), "in progress")
+	w.steps("lead")
+	w.report(volumeops.Copied)
+	w.wantLaunch("b", 3)
+	w.wantCopies("in use on b", "retained on a")
+	if got := w.steps("lead", "is db#1 UNREACHABLE", "is db#1 RUNNING"); !strings.Contains(got, "kill db#1") {
+		t.Errorf("got\n%swant the returning task to be killed", got)
+	}
+	w.steps("is db#1 KILLED", "is db#2 RUNNING")
+	w.placeCopy("c")
+	w.wantCopies("in use on b", "retained on a", "standby on c")
+}
+
+func TestFailedOrCanceledRecoveryKeepsTheCopy(t *testing.T) {
+	w := newStandbyWorld(t)
+	for _, outcome := range []volumeops.MoveOutcome{volumeops.Interrupted, volumeops.FailedPermanently, volumeops.NotCreated} {
+		w.must(w.recoverFromLossOf("a", "b"))
+		w.report(outcome)
+		w.must(w.s.CancelMove(w.now, w.move().ID))
+		w.wantCopies("in use on a", "standby on b")
+	}
+	w.steps("wait 4s")
+	w.wantPasses(1)
+}
+
+func TestCopyIsTransferredToAReplacementAndThenFollowsIt(t *testing.T) {
+	for _, mode := range []string{"replicated", "global"} {
+		w := moveWorld{newWorld(t)}
+		w.steps("nodes a c", `run :: {"id":"/db","cmd":"serve","mode":"`+mode+`","standby":{},"constraints":[["hostname","IS","a"]],
+			"container":{"volumes":[{"containerPath":"data","mode":"RW","persistent":{"size":100}}]}}`,
+			"offer a"+moveResources, "is db#1 RUNNING")
+		w.placeCopy("c")
+		w.finishPass()
+		w.steps("nodes b c")
+		w.members[0].Info.Hostname = new("a")
+		w.steps("wait 5s", "is db#1 GONE_BY_OPERATOR")
+		w.wantStart("b:a", false)
+		w.declareReplacement("agent-b")
+		w.wantStart("b:a", false)
+		w.report(volumeops.Copied)
+		w.wantStart("b:a", true)
+		w.steps("is db#2 RUNNING", "wait 4s")
+		w.wantCopies("in use on a", "standby on c")
+		w.wantPasses(1)
+	}
+}
+
+func TestOtherDataNeverOverwritesACopy(t *testing.T) {
+	for name, replace := range map[string]func(moveWorld){
+		"wipe": func(w moveWorld) { w.steps("destroy db#1", "is db#1 KILLED") },
+		"restore": func(w moveWorld) {
+			w.restore("c")
+			w.steps("offer c" + moveResources)
+			w.report(volumeops.Copied)
+			w.steps("is db#1 KILLED")
+			w.report(volumeops.Finalized)
+		},
+	} {
+		w := newStandbyWorld(t)
+		id := w.copyOn("b")
+		replace(w)
+		for _, step := range []string{"offer c" + moveResources, "is db#2 RUNNING", "wait 61s"} {
+			w.steps(step)
+			if _, err := w.s.PassOf(id); !errors.Is(err, ErrObsolete) {
+				t.Errorf("the copy gets passes after a %s", name)
+			}
+		}
+		if v, err := w.s.findCopy(id, nil); v.State != Retained {
+			t.Errorf("after a %s, got the copy %+v (%v), want it retained", name, v, err)
+		}
+		w.wantRefusal(w.recoverFromLossOf("c", "a", "b"), "neither a complete copy")
+	}
+}
+
+func TestCopyIsDeletedOnlyAfterItsReplacementIsComplete(t *testing.T) {
+	for _, change := range []string{"nodes a b=draining c", `change /db :: {"standby":{"constraints":[["hostname","IS","c"]]}}`} {
+		w := newStandbyWorld(t)
+		w.steps(change)
+		w.placeCopy("c")
+		w.wantCopies("in use on a", "standby on b", "standby on c")
+		r := MoveRequest{Kind: volumeops.Attachment, Service: "/db", Copy: w.copyOn("c")}
+		_, err := w.s.StartMove(w.now, r, w.machines("c"))
+		w.wantRefusal(err, "not complete")
+		w.finishPass()
+		w.wantCopies("in use on a", "standby on c", "wiping on b")
+	}
+}
+
+func TestRemovingTheFieldKeepsTheCopyWhileTheSourceIsDown(t *testing.T) {
+	w := newStandbyWorld(t)
+	w.steps("is db#1 UNREACHABLE", `change /db :: {"standby":null}`, "wait 61s")
+	w.wantCopies("in use on a", "standby on b")
+	w.steps("is db#1 RUNNING", "wait 4s")
+	w.wantCopies("in use on a", "wiping on b")
+}
+
+func TestRetainedVolumeSurvivesTheLossOfTheMovesTarget(t *testing.T) {
+	w := newMoveWorld(t, gate.V5).beginLastPass()
+	w.report(volumeops.Finalized)
+	w.wantLaunch("b", 3)
+	w.steps("is db#2 RUNNING", "is db#2 UNREACHABLE")
+	w.wantRefusal(w.s.ConfirmMove(w.now, w.move().ID), "may be its only copy")
+	w.must(w.recoverFromLossOf("b", "a"))
+	w.reportLast(volumeops.Copied)
+	w.wantStart("a", true)
+	w.wantCopies("in use on a", "retained on b")
+}
+
+func TestAnyRetainedVolumeCanBeAttached(t *testing.T) {
+	w := newMoveWorld(t, gate.V5)
+	w.steps("nodes a b c")
+	switchTo := func(host string, task int) {
+		w.steps("offer " + host + moveResources)
+		w.reportLast(volumeops.Copied)
+		w.steps(fmt.Sprintf("is db#%d KILLED", task))
+		w.reportLast(volumeops.Finalized)
+		w.wantStart(host, true)
+		w.steps(fmt.Sprintf("is db#%d RUNNING", task+1))
+	}
+	for n, host := range []string{"b", "c"} {
+		w.restore(host)
+		switchTo(host, n+1)
+	}
+	_, err := w.s.StartMove(w.now, MoveRequest{Kind: volumeops.Attachment, Service: "/db", Copy: w.copyOn("a")}, w.machines("a"))
+	w.must(err)
+	switchTo("a", 3)
+	w.wantCopies("in use on a", "retained on b", "retained on c")
+}
+
+func TestRevertFindsItsVolumeUnderANewAgentID(t *testing.T) {
+	w := newMoveWorld(t, gate.V5).beginLastPass()
+	w.report(volumeops.Finalized)
+	w.steps("nodes b c")
+	w.members[1].Info.Hostname, w.reserved["agent-c"] = new("a"), w.reserved["agent-a"]
+	w.s.policy.Unoffered = func() []placement.Machine { return w.machines("b", "c") }
+	w.must(w.s.RevertMove(w.now, w.move().ID, w.machines("b", "c")))
+	if got := w.move().Standby.Agent; got != "agent-c" {
+		t.Errorf("the revert uses %s, want the new agent ID", got)
+	}
+}

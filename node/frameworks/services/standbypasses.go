@@ -1,0 +1,118 @@
+package services
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"muster/node/frameworks/services/instance"
+	"muster/node/frameworks/services/volumeops"
+	"muster/offers/registry/gate"
+)
+
+// Passes returns the next pass of each standby copy that follows its source, in no particular order.
+func (s *Scheduler) Passes() (all []volumeops.Pass) {
+	for id := range s.standbys.watched {
+		if sv := s.services[id]; sv != nil {
+			for copyID := range sv.copies.byID {
+				if p, err := s.PassOf(copyID); err == nil {
+					all = append(all, p)
+				}
+			}
+		}
+	}
+	return all
+}
+
+// PassOf returns the next pass of a copy, or ErrObsolete if it must not be written to.
+func (s *Scheduler) PassOf(id string) (volumeops.Pass, error) {
+	sv, c := s.standbyByID(id)
+	if c == nil || !c.Following || !sv.wantsStandby() {
+		return volumeops.Pass{}, ErrObsolete
+	}
+	i := sv.sourceOf(c)
+	if i == nil || !s.standbys.mayCopy(sv, i) {
+		return volumeops.Pass{}, ErrObsolete
+	}
+	return volumeops.Pass{
+		Source: i.Reservation(), Copy: c.Copy.Reservation(), Last: c.Time, Interval: sv.App.Standby.Interval(),
+	}, nil
+}
+
+// sourceOf returns the instance that a copy follows, or nil if no instance has those volumes any more.
+func (sv *Service) sourceOf(c *volumeops.Standby) *Instance {
+	if i := sv.residentAt(c.Copy.Index); i != nil && i.ID() == c.Source {
+		return i
+	}
+	return nil
+}
+
+// FinishPass records the result of a pass.
+func (s *Scheduler) FinishPass(now time.Time, r volumeops.PassReport) {
+	switch sv, c := s.standbyByID(r.Copy); {
+	case c == nil:
+	case r.NotCreated && !c.Complete():
+		s.standbys.remove(sv, c)
+		s.Tick(now)
+	case r.Error != "":
+		c.Error = r.Error
+	default:
+		c.Time, c.Lineage, c.Error = r.Time, r.Lineage, ""
+		s.standbys.store(c)
+	}
+}
+
+// StandbyStatus tells how current the standby copy of an instance is.
+type StandbyStatus struct {
+	Service, Instance string
+	Index             int
+	Host              string    // of the newest copy; "" if there is none
+	Time              time.Time // of its last complete pass, if any
+	Interval          time.Duration
+	Obstacle          string // why it is not being updated, or ""
+	SourceDown        bool
+}
+
+// Standbys returns the status of each instance that should have a standby copy, by service and index.
+func (s *Scheduler) Standbys() (all []StandbyStatus) {
+	for _, id := range slices.Sorted(maps.Keys(s.standbys.watched)) {
+		sv := s.services[id]
+		if sv == nil || !sv.wantsStandby() {
+			continue
+		}
+		bySource, down := sv.copies.bySource(), s.downMatcher()
+		for _, i := range sv.sortedInstances() {
+			if i.Resident() && !i.Spare && i.VolumePhase() == instance.Confirmed {
+				all = append(all, s.standbys.status(sv, i, bySource[i.ID()], down(i)))
+			}
+		}
+	}
+	return all
+}
+
+func (sb *standbys) status(sv *Service, i *Instance, copies []*volumeops.Standby, down bool) StandbyStatus {
+	st := StandbyStatus{
+		Service: sv.id, Instance: i.ID(), Index: i.Index, Interval: sv.App.Standby.Interval(), SourceDown: down,
+	}
+	if slices.Contains(sv.copies.lacking, i) {
+		st.Obstacle = sv.whyNoStandby()
+	}
+	for _, c := range copies {
+		if !c.Time.Before(st.Time) && c.Copy.Agent != i.Agent {
+			st.Host, st.Time = c.Copy.Host, c.Time
+		}
+		if c.Following {
+			st.Obstacle = c.Error
+		}
+	}
+	switch {
+	case down:
+		st.Obstacle = i.Host + " does not respond"
+	case !sb.policy.AgentSupports(i.Agent, gate.V5):
+		st.Obstacle = i.Host + " runs an earlier release: upgrade it"
+	default:
+		st.Obstacle = cmp.Or(sb.recoverer.recoveryHold(sv, i.Index), st.Obstacle)
+	}
+	return st
+}

@@ -1,0 +1,80 @@
+package volumeops
+
+import (
+	"cmp"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services/instance"
+)
+
+// Standby is the stored state of a standby copy. It follows a set of volumes and not an index, so that neither an empty
+// replacement nor a restored backup can overwrite it.
+type Standby struct {
+	Copy    *instance.Instance `json:"copy" since:"5"`              // its Index is that of the source
+	Source  string             `json:"source" since:"5"`            // the ID of the instance whose volumes it follows
+	Time    time.Time          `json:"time,omitzero" since:"5"`     // when the last complete pass began
+	Lineage string             `json:"lineage,omitempty" since:"5"` // of that pass
+
+	Following bool   `json:"-"` // of the source's copies, this one gets the passes
+	Error     string `json:"-"` // why the last pass failed
+}
+
+// Complete reports whether the copy is known to have had a complete pass.
+func (c *Standby) Complete() bool { return !c.Time.IsZero() }
+
+// Fit tells how well a node suits a standby copy.
+type Fit int
+
+// The values of Fit, from worst to best.
+const (
+	Forbidden Fit = iota // the copy gets no more data
+	Poor                 // the copy gets passes until it has been replaced
+	Good
+)
+
+// ChooseStandby returns which of one source's copies gets the passes, or nil, and those that can be deleted. A copy
+// with data is deleted only when its replacement has newer data.
+func ChooseStandby(copies []*Standby, fit func(*Standby) Fit) (best *Standby, obsolete []*Standby) {
+	for _, c := range copies {
+		if fit(c) > Forbidden && (best == nil || cmp.Or(cmp.Compare(fit(c), fit(best)), c.Time.Compare(best.Time)) > 0) {
+			best = c
+		}
+	}
+	for _, c := range copies {
+		if c != best && (!c.Complete() || best != nil && best.Time.After(c.Time)) {
+			obsolete = append(obsolete, c)
+		}
+	}
+	return best, obsolete
+}
+
+// StandbyExclusion returns a function that tells why a node may not have standby copies of a service, or "". Unless the
+// definition selects it, a confined node gets only the data that it could get by running the instance.
+func StandbyExclusion(a *app.App) func(*placement.Node) string {
+	request, mayRun := &placement.Request{App: placement.StandbyCopy(a)}, placement.Matcher(a)
+	return func(n *placement.Node) string {
+		why := request.ExclusionReason(n)
+		if why == "" && n.Confined() && !a.Standby.SelectsNodes() && (a.IsGlobal() || !mayRun(n)) {
+			return "it is a worker that may not run this instance, and standby does not select it"
+		}
+		return why
+	}
+}
+
+// Pass is a request for the worker to update a standby copy.
+type Pass struct {
+	Source, Copy placement.Reservation
+	Last         time.Time // see Standby.Time
+	Interval     time.Duration
+}
+
+// PassReport is the result of a Pass.
+type PassReport struct {
+	Copy       string // its instance ID
+	Time       time.Time
+	Lineage    string
+	Error      string
+	NotCreated bool // the copy's agent does not have its volumes
+}
