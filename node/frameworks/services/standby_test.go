@@ -10,6 +10,7 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/volumeops"
 	"muster/offers/mesos"
+	"muster/offers/pool"
 	"muster/offers/registry/gate"
 	"muster/offers/resource"
 )
@@ -232,5 +233,47 @@ func TestRevertFindsItsVolumeUnderANewAgentID(t *testing.T) {
 	w.must(w.s.RevertMove(w.now, w.move().ID, w.machines("b", "c")))
 	if got := w.move().Standby.Agent; got != "agent-c" {
 		t.Errorf("the revert uses %s, want the new agent ID", got)
+	}
+}
+
+func TestCopiesObeyQuotasAndPools(t *testing.T) {
+	q := newQuotaWorld(t)
+	q.quota["disk"] = 150
+	w := moveWorld{q.world}
+	w.steps("nodes a b", `run :: {"id":"/shop/db","cmd":"serve","standby":{},"container":{"volumes":[
+		{"containerPath":"data","mode":"RW","persistent":{"size":100}}]}}`, "offer a"+moveResources)
+	w.steps(q.all("/shop/db", "RUNNING"))
+	w.placeCopy("b")
+	w.wantRefusal(errors.New(w.s.Standbys()[0].Obstacle), "disk: 100 of 150")
+	q.quota["disk"] = 200
+	w.placeCopy("b")
+	w.finishPass()
+	if q.changeLeader(); w.policy.Ledger.Used("/shop").ByName()["disk"] != 200 {
+		t.Errorf("the group uses %v, want the disk of both copies", w.policy.Ledger.Used("/shop"))
+	}
+	w.steps(`change /shop/db :: {"standby":{"pools":["office"]}}`)
+	w.placeCopy("b")
+	w.wantPasses(0)
+	w.wantRefusal(errors.New(w.s.Standbys()[0].Obstacle), "pools selects office")
+	w.wantRefusal(w.policy.CheckConfined("/shop", "/shop/db", w.s.App("/shop/db"), ""), "standby.pools: office")
+}
+
+func TestConfinedNodeGetsOnlyDataThatItMayRunOrThatSelectsIt(t *testing.T) {
+	worker := placement.NodeOf(&mesos.AgentInfo{Hostname: new("shop2"), Attributes: []*mesos.Attribute{
+		{Name: new(pool.ConfinedAttribute), Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: new("true")}},
+	}})
+	for fields, allowed := range map[string]bool{
+		`"standby":{}`:                 true,
+		`"standby":{},"mode":"global"`: false,
+		`"standby":{},"constraints":[["hostname","IS","shop1"]]`: false,
+		`"standby":{"pools":["default"]},"mode":"global"`:        true,
+	} {
+		a, err := defined(`{"id":"/db","cmd":"x","container":{"volumes":[{"containerPath":"d","persistent":{"size":1}}]},` + fields + `}`)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if why := volumeops.StandbyExclusion(a)(worker); (why == "") != allowed {
+			t.Errorf("with %s, got the exclusion %q", fields, why)
+		}
 	}
 }

@@ -171,12 +171,18 @@ func TestServiceKeys(t *testing.T) {
 
 func TestProjects(t *testing.T) {
 	const a, b, v = `a: {image: i, volumes: ["vol:/v"]`, `b: {image: i, volumes: ["vol:/v"]`, "\nvolumes: {vol: {}}"
+	const copied = "\nvolumes: {vol: {x-muster: {standby: true}}}"
 	owned := map[string]Deployed{"/my-shop/a": {Labels: map[string]string{VolumesLabel: "vol=instance"}, VolumeSize: 4096}}
 	for _, c := range []struct {
 		file     string
 		deployed map[string]Deployed
 		want     []string
 	}{
+		{"{" + a + "}}" + copied, nil, []string{"standby:{}"}},
+		{"{" + a + ", deploy: {mode: global}}}" + copied, nil, []string{"standby:{}", "size:1024"}},
+		{"{" + a + "}, " + b + "}}" + copied, nil, []string{"needs the scope instance"}},
+		{"{" + a + ", x-muster: {standby: {intervalSeconds: 9}}}}" + copied, nil, []string{"settings differ"}},
+		{"{" + a + ", x-muster: {standby: often}}}" + v, nil, []string{"often"}},
 		{"{" + a + "}}" + v, nil, []string{"hostPath:volumes/vol,initialize:image", "size:1024", "!colocated"}},
 		{"{" + a + "}}\nvolumes: {vol: {x-muster: {size: 2g}}}", nil, []string{"size:2048"}},
 		{"{" + a + "}}" + v, owned, []string{"size:4096"}},
