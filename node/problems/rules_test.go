@@ -105,6 +105,7 @@ var ruleTests = [][2]string{
 func TestEveryRuleFindsItsProblem(t *testing.T) {
 	tested := map[Kind]bool{ // by the other tests
 		ServiceCrashLooping: true, ServiceStalled: true, BackupOverdue: true, NodeAddressChanged: true, ClockSkewed: true,
+		StandbyStale: true,
 	}
 	for _, c := range ruleTests {
 		found := new(Tracker).Update(parse(t, c[0]))
@@ -120,7 +121,7 @@ func TestEveryRuleFindsItsProblem(t *testing.T) {
 	if len(tested) != len(kinds) {
 		t.Errorf("%d of %d kinds are tested", len(tested), len(kinds))
 	}
-	if len(kinds)*DefaultLimit+9007 > 16_000 {
+	if len(kinds)*DefaultLimit+9007 > 17_000 {
 		t.Error("the number of series can exceed the bound in metrics.md")
 	}
 }

@@ -33,8 +33,8 @@ func (a *App) validateStandby(v *violations) {
 	if !a.IsResident() {
 		v.add("/standby", "the service has no persistent volume to copy")
 	}
-	if s.IntervalSeconds != 0 && s.IntervalSeconds < minStandbyInterval {
-		v.add("/standby/intervalSeconds", "got %g, but must be at least %d", s.IntervalSeconds, minStandbyInterval)
+	if s.IntervalSeconds != 0 {
+		v.between("/standby/intervalSeconds", s.IntervalSeconds, minStandbyInterval, MaxSeconds)
 	}
 	if err := pool.Selector(s.Pools).Validate(); err != nil {
 		v.add("/standby/pools", "%v", err)

@@ -46,11 +46,10 @@ func (s *Scheduler) LiveBranch(service string, index int) (backups.Query, volume
 	return q, b
 }
 
-// followSwitch must be called just before a move gives its index to its standby volumes. Only restores and reverts
-// change the lineage.
+// followSwitch must be called just before a move gives its index to its standby volumes.
 func (bs *backupSchedule) followSwitch(now time.Time, sv *Service, m *volumeops.Move) {
 	switch old := sv.residentAt(m.Index); {
-	case m.Reverting:
+	case m.Reverting, m.Kind == volumeops.Attachment:
 		bs.followAttach(now, sv, m.Standby, m.Index)
 	case m.Kind == volumeops.Restore:
 		b := volumeops.Branch{Source: m.Standby.ID(), Lineage: m.Transfer.Lineage}

@@ -98,7 +98,7 @@ func TestRecoveryStartsOnTheCopyAndStopsTheReturningTask(t *testing.T) {
 	w.wantRefusal(w.s.WipeVolumes(w.now, w.copyOn("b"), nil), "in progress")
 	w.steps("lead")
 	w.report(volumeops.Copied)
-	w.wantLaunch("b", 3)
+	w.wantStart("b", true)
 	w.wantCopies("in use on b", "retained on a")
 	if got := w.steps("lead", "is db#1 UNREACHABLE", "is db#1 RUNNING"); !strings.Contains(got, "kill db#1") {
 		t.Errorf("got\n%swant the returning task to be killed", got)
@@ -185,7 +185,8 @@ func TestCopyIsDeletedOnlyAfterItsReplacementIsComplete(t *testing.T) {
 
 func TestRemovingTheFieldKeepsTheCopyWhileTheSourceIsDown(t *testing.T) {
 	w := newStandbyWorld(t)
-	w.steps("is db#1 UNREACHABLE", `change /db :: {"standby":null}`, "wait 61s")
+	w.steps("is db#1 UNREACHABLE", `run :: {"id":"/db","cmd":"serve","container":{"volumes":[
+		{"containerPath":"data","mode":"RW","persistent":{"size":100}}]}}`, "wait 61s")
 	w.wantCopies("in use on a", "standby on b")
 	w.steps("is db#1 RUNNING", "wait 4s")
 	w.wantCopies("in use on a", "wiping on b")
