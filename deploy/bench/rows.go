@@ -70,6 +70,15 @@ func runRows() []row {
 		{name: "run/image-faults", unit: "×", goal: maxCopies, better: lower, root: true, measure: imageToSiteWithFaults},
 		{name: "run/upgrade-uplink", unit: "×", goal: maxCopies, better: lower, root: true, measure: releaseToSite},
 		{name: "run/volume-move", unit: "s", goal: 5, better: lower, root: true, measure: volumeMove},
+		{name: "run/standby-traffic", unit: "×", goal: 1.5, better: lower, measure: benchmark{
+			dir: "./node/volumes", name: "BenchmarkStandbyPass", unit: "sent/changed", time: "5x", count: 1,
+		}.measure},
+		{name: "run/standby-freeze", unit: "s", goal: 1, better: lower, measure: benchmark{
+			dir: "./node/volumes", name: "BenchmarkStandbyPass", unit: "frozen-s", time: "5x", count: 1,
+		}.measure},
+		{name: "run/standby-memory", unit: "×", goal: 1.25, better: lower, measure: benchmark{
+			dir: "./node/volumes", name: "BenchmarkStandbyMemory", unit: "large/small", time: "1x", count: 1,
+		}.measure},
 	}
 }
 

@@ -28,6 +28,11 @@ func (a *Agent) AdvanceVolume(v volume.Volume, to uint64) error {
 	return a.volumes.AdvanceGeneration(v, to)
 }
 
+// OnDetachCopy sets volume.Store.DetachCopy. Call it before Run.
+func (a *Agent) OnDetachCopy(detach func(v volume.Volume, destroy bool) (release func())) {
+	a.volumes.DetachCopy = detach
+}
+
 var errOtherLeader = errors.New("the node is not registered with this leader")
 
 // VolumeUsers returns the containers that have any of the given volumes, sorted by ID. It includes tasks that wait for

@@ -152,6 +152,9 @@ func (s *Server) reserveForBackup(ctx context.Context, c *call, to *place, usage
 		slices.ContainsFunc(claims, func(o claim) bool { return sameDisk(to.directory, o.dir) })) {
 		claims = append(claims, claim{dir: to.directory, most: total})
 	}
+	if c.FromCopy { // needs no snapshot
+		claims = claims[len(c.volumes):]
+	}
 	return s.reserve(ctx, c, claims)
 }
 

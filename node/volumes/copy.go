@@ -8,24 +8,28 @@ import (
 	"net"
 	"os"
 	"slices"
+	"sync"
 
 	"muster/node/agent/volume"
 	"muster/node/volumes/mirror"
 	"muster/node/volumes/wire"
 )
 
-// export lets one peer read some volumes, each on one stream.
+// export lets one peer read some volumes, each on one stream. Published volumes share the stream of the first.
 type export struct {
 	*call
-	ended <-chan struct{}
-	read  map[wire.Volume]bool // guarded by Server.mu
+	ended   <-chan struct{}
+	read    map[wire.Volume]bool // guarded by Server.mu
+	readers *sync.WaitGroup
 }
 
 // serveExport keeps an export open until the leader closes the stream.
 func (s *Server) serveExport(ctx context.Context, c *call) error {
 	ended := make(chan struct{})
+	var readers sync.WaitGroup
+	defer readers.Wait() // they rely on the call's directories and locks
 	s.mu.Lock()
-	s.exports[c.Ticket] = export{c, ended, map[wire.Volume]bool{}}
+	s.exports[c.Ticket] = export{c, ended, map[wire.Volume]bool{}, &readers}
 	s.mu.Unlock()
 	defer func() {
 		s.mu.Lock()
@@ -49,10 +53,11 @@ func (s *Server) redeemTicket(peer string, r wire.Request) (export, error) {
 	if !found || e.Peer != peer || len(r.Volumes) != 1 || !slices.Contains(e.Volumes, r.Volumes[0]) {
 		return e, errors.New("the volume is not exported to this peer")
 	}
-	if e.read[r.Volumes[0]] {
+	if e.read[r.Volumes[0]] || e.Operation == wire.Publish && len(e.read) > 0 {
 		return e, errors.New("the ticket has already been used for this volume")
 	}
 	e.read[r.Volumes[0]] = true
+	e.readers.Add(1)
 	return e, nil
 }
 
@@ -62,6 +67,7 @@ func (s *Server) serveRead(ctx context.Context, conn net.Conn, peer string, r wi
 	if err != nil {
 		return err
 	}
+	defer e.readers.Done()
 	root, err := openDirectory(e.volumes[slices.Index(e.Volumes, r.Volumes[0])].Dir)
 	if err != nil {
 		return err
@@ -79,6 +85,9 @@ func (s *Server) serveRead(ctx context.Context, conn net.Conn, peer string, r wi
 	}()
 	paced, done := s.cfg.Pace(ctx, peer, conn)
 	defer done()
+	if e.Operation == wire.Publish {
+		return s.sendPass(ctx, e.call, paced)
+	}
 	return mirror.Send(ctx, paced, root)
 }
 

@@ -64,17 +64,23 @@ type Server struct {
 	cfg      Config
 	space    spaceLedger
 	freezing sync.RWMutex // see guardFreeze
+	frozen   lockTable    // held while the users of volumes are frozen
+	standby  lockTable    // held while a standby copy is read or written, and while its source is published
+
+	beforeWrite func() // lets tests crash a pass at each step
 
 	mu      sync.Mutex
 	exports map[string]export  // by ticket
 	writers map[string]*writer // the latest request that wrote to each volume, by volume.Volume.Key
 	backups map[string]chan struct{}
+	indexes map[string]*cachedIndex // by the key of the first published volume
 }
 
 // New returns a Server. It starts nothing.
 func New(cfg Config) *Server {
 	return &Server{
 		cfg: cfg, exports: map[string]export{}, writers: map[string]*writer{}, backups: map[string]chan struct{}{},
+		indexes: map[string]*cachedIndex{}, beforeWrite: func() {},
 	}
 }
 
@@ -167,6 +173,11 @@ func (s *Server) serveLeader(ctx context.Context, c *call, peer string) (result 
 	if err := s.openVolumes(c); err != nil {
 		return result, err
 	}
+	release, err := s.guardCopy(ctx, c)
+	if err != nil {
+		return result, err
+	}
+	defer release()
 	switch c.Operation {
 	case wire.Check:
 		return c.describeHistory(), nil
@@ -175,7 +186,11 @@ func (s *Server) serveLeader(ctx context.Context, c *call, peer string) (result 
 		return result, err
 	case wire.Idle:
 		return s.serveIdle(ctx, c)
-	case wire.Export:
+	case wire.Follow:
+		return s.serveFollow(ctx, c)
+	case wire.Settle:
+		return s.serveSettle(ctx, c)
+	case wire.Export, wire.Publish:
 		return result, s.serveExport(ctx, c)
 	case wire.Copy:
 		return result, s.serveCopy(ctx, c)

@@ -130,6 +130,10 @@ func (s *Server) createDirectories(c *call, p *snapshot) error {
 
 // takeSnapshot fills p. The caller must discard p, even after an error.
 func (s *Server) takeSnapshot(ctx context.Context, c *call, p *snapshot) error {
+	if c.FromCopy { // see guardCopy
+		p.roots, p.time = c.roots, c.Time.UTC()
+		return nil
+	}
 	if err := s.createDirectories(c, p); err != nil {
 		return err
 	}
@@ -163,7 +167,7 @@ func (s *Server) takeSnapshot(ctx context.Context, c *call, p *snapshot) error {
 		if first && time.Since(began) > time.Second {
 			continue // catch up first, to keep the freeze short
 		}
-		err := s.guardFreeze(ctx, c, func() error { return s.finishSnapshot(ctx, c, p, all) })
+		err := s.finishSnapshot(ctx, c, p, all)
 		if !errors.Is(err, errRestarting) {
 			return err
 		}
@@ -178,8 +182,62 @@ const maxSnapshotAttempts = 60
 
 var errRestarting = errors.New("the instance is starting or stopping, so it cannot be frozen")
 
-// finishSnapshot runs a pass while nothing can write to the volumes.
-func (s *Server) finishSnapshot(ctx context.Context, c *call, p *snapshot, all copies) (err error) {
+// finishSnapshot runs a pass while nothing can write to the volumes. It verifies the copies after thawing.
+func (s *Server) finishSnapshot(ctx context.Context, c *call, p *snapshot, all copies) error {
+	var unfinished []func(context.Context) error
+	err := s.whileFrozen(ctx, c, p, func() error {
+		for _, r := range all {
+			finish, err := r.ReceivePass()
+			if err != nil {
+				return err
+			}
+			unfinished = append(unfinished, finish)
+		}
+		return nil
+	})
+	if err != nil && !errors.Is(err, errRestarting) {
+		return err
+	}
+	for _, finish := range unfinished {
+		if err := finish(ctx); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+// whileFrozen calls read while the users of a call's volumes are frozen. A backup and a pass of a standby copy take
+// turns, so that neither thaws the instance for the other.
+func (s *Server) whileFrozen(ctx context.Context, c *call, p *snapshot, read func() error) error {
+	unlock, err := s.frozen.lock(ctx, lockRequest{keys: c.keys()})
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	return s.guardFreeze(ctx, c, func() error { return s.freezeAndRead(ctx, c, p, read) })
+}
+
+// recordFrozen stores which containers Recover must thaw.
+//
+// A pass of a standby copy has no directories, so its record need not survive a reboot. It even continues without one,
+// because the copy matters most when the disk fails. If the daemon then dies, the next pass thaws the instance.
+func (s *Server) recordFrozen(p *snapshot) error {
+	if len(p.record.Directories) > 0 {
+		return p.save()
+	}
+	text, err := json.Marshal(p.record)
+	if len(p.record.Frozen) == 0 {
+		err = os.RemoveAll(p.file)
+	} else if err == nil {
+		err = errors.Join(os.MkdirAll(s.recordsDir(), 0o700), durable.Swap(p.file, text, 0o600))
+	}
+	if err != nil {
+		s.cfg.Log.Warn("failed to record frozen containers", "err", err)
+	}
+	return nil
+}
+
+func (s *Server) freezeAndRead(ctx context.Context, c *call, p *snapshot, read func() error) (err error) {
 	users, err := s.usersOf(ctx, c)
 	if err != nil {
 		return err
@@ -192,7 +250,7 @@ func (s *Server) finishSnapshot(ctx context.Context, c *call, p *snapshot, all c
 			p.record.Frozen = append(p.record.Frozen, u.Outermost)
 		}
 	}
-	if err := p.save(); err != nil {
+	if err := s.recordFrozen(p); err != nil {
 		return err
 	}
 	began := time.Now()
@@ -201,7 +259,7 @@ func (s *Server) finishSnapshot(ctx context.Context, c *call, p *snapshot, all c
 			err = errors.Join(err, thawErr)
 		} else if len(p.record.Frozen) > 0 {
 			p.frozen, p.record.Frozen = time.Since(began), nil
-			err = errors.Join(err, p.save())
+			err = errors.Join(err, s.recordFrozen(p))
 		}
 	}()
 	if err := s.setFrozen(p.record.Frozen, true); err != nil {
@@ -210,7 +268,7 @@ func (s *Server) finishSnapshot(ctx context.Context, c *call, p *snapshot, all c
 	p.time = time.Now().UTC()
 	tooLong := fmt.Errorf("the last changes were not copied after freezing the instance for %v", maxFreeze)
 	defer time.AfterFunc(maxFreeze, func() { p.cancel(tooLong) }).Stop()
-	if err := all.pass(ctx); err != nil {
+	if err := read(); err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
 	after, err := s.usersOf(ctx, c)
@@ -230,11 +288,26 @@ func (s *Server) checkCurrent(c *call) error {
 	for n, named := range c.Volumes {
 		v, err := s.cfg.Agent.Volume(named.Role, named.ID)
 		if err != nil {
-			return fmt.Errorf("volume %s has disappeared during the backup: %w", named.Path, err)
+			return fmt.Errorf("volume %s has disappeared while it was being copied: %w", named.Path, err)
 		}
 		before := c.volumes[n].History
 		if v.History.Lineage != before.Lineage || v.History.Generation > max(before.Generation, c.Generation) {
-			return fmt.Errorf("volume %s was moved or replaced during the backup: try again", named.Path)
+			return fmt.Errorf("volume %s was moved or replaced while it was being copied: try again", named.Path)
+		}
+	}
+	return c.checkDirectories()
+}
+
+// checkDirectories returns an error unless a call's open directories are still at the paths of its volumes.
+func (c *call) checkDirectories() error {
+	for n, root := range c.roots {
+		opened, openedErr := root.Stat()
+		current, err := os.Stat(c.volumes[n].Dir)
+		if err := cmp.Or(err, openedErr); err != nil {
+			return err
+		}
+		if !os.SameFile(opened, current) {
+			return fmt.Errorf("the directory of volume %s was replaced: try again", c.Volumes[n].Path)
 		}
 	}
 	return nil

@@ -28,6 +28,8 @@ type Item struct {
 	Resource []byte         `json:"resource,omitempty"` // a persistent volume's encoded mesos.Resource
 	// WholeDisk means that the directory holds the bin. It stays in place, and its other contents are moved.
 	WholeDisk bool `json:"whole_disk,omitempty"`
+	// Incomplete means that the data is a standby copy without a complete pass.
+	Incomplete bool `json:"incomplete,omitempty"`
 }
 
 // Entry is an item in a bin.

@@ -62,13 +62,17 @@ func (s *Store) isMountDisk(dir string) bool {
 // Destroy moves a volume's data to the trash. It refuses to do so if the directory at the volume's path is no longer
 // the recorded directory. The call is idempotent.
 func (s *Store) Destroy(v Volume) error {
+	if err := s.CheckDestroy(v); err != nil { // a volume that stays needs its journal
+		return err
+	}
+	defer s.detachCopy(v, true)()
 	e := s.track(v)
 	e.busy.Lock()
 	defer e.busy.Unlock()
 	if err := s.checkDestroy(e); err != nil {
 		return err
 	}
-	v.History = s.recordedHistory(v)
+	v.History, e.emptied = s.recordedHistory(v), v.WholeDisk
 	defer s.saveOrWarn()
 	defer s.guardDisk(v.Disk)
 	dir := v.DataDir()
@@ -96,6 +100,7 @@ func (s *Store) discard(v Volume, dir string, at Location) (_ trash.Entry, err e
 		s.resetGroupRecords(at)
 		return s.Trash.Put(s.groupBin(), dir, "", item)
 	}
+	item.Incomplete = errors.Is(s.checkComplete(v), ErrIncomplete)
 	if item.Resource, err = (proto.MarshalOptions{AllowPartial: true}).Marshal(v.Resource); err != nil {
 		return trash.Entry{}, err
 	}
@@ -116,6 +121,9 @@ func (s *Store) discard(v Volume, dir string, at Location) (_ trash.Entry, err e
 // Undelete moves a destroyed volume back from the trash. It then calls commit, which must add the volume to the agent's
 // resources durably.
 func (s *Store) Undelete(v Volume, from trash.Entry, commit func() error) error {
+	if from.Incomplete {
+		return fmt.Errorf("%w, so it cannot be undeleted: its files are in %s", ErrIncomplete, from.Data())
+	}
 	if err := s.checkDisk(v.Disk); err != nil {
 		return s.withAdvice(err, v.Disk)
 	}

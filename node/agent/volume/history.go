@@ -103,7 +103,10 @@ func (s *Store) acceptHistory(v Volume) error {
 	if h.ID == "" {
 		h = history.New(v.ID())
 	}
-	h.Generation = max(h.Generation, s.recordedHistory(v).Generation, generation.First)
+	h.Generation = max(h.Generation, s.recordedHistory(v).Generation)
+	if !errors.Is(CheckComplete(v.DataDir(), h.Generation), ErrIncomplete) {
+		h.Generation = max(h.Generation, generation.First)
+	}
 	return s.writeHistory(v, h)
 }
 
@@ -140,6 +143,9 @@ func (s *Store) SetLineage(v Volume, lineage string) error {
 // generation.ErrOutdated if the volume's is higher.
 func (s *Store) AdvanceGeneration(v Volume, expected uint64) error {
 	return s.updateHistory(v, func(h *history.Record) error {
+		if err := s.checkComplete(v); err != nil {
+			return err
+		}
 		h.Generation = max(h.Generation, expected, generation.First)
 		return generation.Check(h.ID, h.Generation, expected)
 	})
@@ -148,9 +154,16 @@ func (s *Store) AdvanceGeneration(v Volume, expected uint64) error {
 // AdvanceForTask advances the volumes of a task that is about to start. Whether the directories are available is left
 // to Verify.
 func (s *Store) AdvanceForTask(volumes []Volume, expected uint64) error {
+	for _, v := range volumes { // a standby copy stays one unless all of its volumes are complete
+		release := s.detachCopy(v, false)
+		err := s.checkComplete(v)
+		if release(); errors.Is(err, ErrIncomplete) {
+			return err
+		}
+	}
 	for _, v := range volumes {
 		err := s.AdvanceGeneration(v, expected)
-		if errors.Is(err, generation.ErrOutdated) {
+		if errors.Is(err, generation.ErrOutdated) || errors.Is(err, ErrIncomplete) {
 			return err
 		}
 		s.warnUnrecorded(v, err)

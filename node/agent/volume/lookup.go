@@ -28,6 +28,9 @@ func (s *Store) Lookup(role, id string) (Volume, error) {
 	}
 	found.busy.Lock()
 	defer found.busy.Unlock()
+	if found.emptied {
+		return Volume{}, fmt.Errorf("%w: %q is being destroyed", ErrUnknown, id)
+	}
 	v, err := found.Volume, s.verify(found)
 	v.History, v.Dir = s.recordedHistory(v), v.DataDir()
 	return v, err

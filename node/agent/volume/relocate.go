@@ -38,6 +38,9 @@ func (s *Store) CheckRelocation(r Relocation) (root string, err error) {
 	if r.From.Group != "" {
 		return v.Disk, nil
 	}
+	if err := CheckComplete(v.Dir, v.History.Generation); err != nil {
+		return "", err
+	}
 	var from, to unix.Statx_t
 	err = errors.Join(os.MkdirAll(s.cfg.GroupDir, 0o700),
 		unix.Statx(unix.AT_FDCWD, v.Dir, 0, unix.STATX_MNT_ID, &from),

@@ -41,6 +41,9 @@ type Config struct {
 // methods block on disk I/O, but a disk that hangs does not delay calls about volumes on other disks.
 type Store struct {
 	Trash *trash.Trash
+	// DetachCopy, if set, is called before a volume gets its first task or is destroyed. It stops the passes from and to
+	// the volume until release is called, and finishes one that is partly applied.
+	DetachCopy func(v Volume, destroy bool) (release func())
 
 	cfg      Config
 	stamping sync.Mutex // serializes the first lookups of group volumes
@@ -70,6 +73,7 @@ type records struct {
 type entry struct {
 	Volume
 	busy    sync.Mutex // serializes work on the volume's directory
+	emptied bool       // Destroy has begun on a MOUNT disk, whose root still passes verification; guarded by busy
 	problem error      // the result of the last verification; guarded by Store.mu
 }
 
@@ -240,7 +244,7 @@ func (s *Store) Create(v Volume) error {
 	if _, err := s.checkUnclaimed(v); err != nil {
 		return fmt.Errorf("cannot create volume %s: %w", v.ID(), err)
 	}
-	if err := errors.Join(s.hideTrash(v), s.releaseBin(v)); err != nil {
+	if err := errors.Join(s.hideTrash(v), s.releaseBin(v), clearCopy(v.Dir)); err != nil {
 		return fmt.Errorf("cannot create volume %s: %w", v.ID(), err)
 	}
 	if err := s.restamp(v); err != nil {

@@ -60,7 +60,7 @@ func (s *Store) Verify(mounts []isolate.Volume) error {
 			continue
 		}
 		e.busy.Lock()
-		err := s.verify(e)
+		err := cmp.Or(s.verify(e), s.checkComplete(e.Volume))
 		e.busy.Unlock()
 		s.saveOrWarn()
 		if err != nil {

@@ -58,13 +58,17 @@ func (s *sender) recordCopy(ctx context.Context, f *file) error {
 var ErrTreeSize = errors.New("the volume has too many files for the node's memory: choose a node with more memory")
 
 // LimitMemory limits the index to a quarter of the machine's memory. A verification holds two indexes.
-func (r *Receiver) LimitMemory() error {
+func (r *Receiver) LimitMemory() (err error) {
+	r.maxIndex, err = indexLimit()
+	return err
+}
+
+func indexLimit() (int64, error) {
 	var info unix.Sysinfo_t
 	if err := unix.Sysinfo(&info); err != nil {
-		return os.NewSyscallError("sysinfo", err)
+		return 0, os.NewSyscallError("sysinfo", err)
 	}
-	r.maxIndex = int64(info.Totalram) * int64(info.Unit) / 4
-	return nil
+	return int64(info.Totalram) * int64(info.Unit) / 4, nil
 }
 
 func (x index) cost() (total int64) {

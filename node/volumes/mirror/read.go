@@ -19,7 +19,7 @@ var buffers = sync.Pool{New: func() any { return new([chunkSize]byte) }}
 
 // chunk is a part of a file, with the hashes of its blocks.
 type chunk struct {
-	offset int64 // a multiple of the block size
+	offset int64 // a multiple of the block size; in readChunks, of chunkSize
 	data   []byte
 	blocks []block
 	err    error
@@ -58,7 +58,7 @@ func readChunks(ctx context.Context, f *os.File, size, blockSize int64, use func
 			if offset = tree.NextData(int(f.Fd()), offset, size); offset == size {
 				break
 			}
-			offset -= offset % blockSize
+			offset -= offset % chunkSize
 		}
 		c := &chunk{offset: offset, data: buffers.Get().(*[chunkSize]byte)[:min(chunkSize, size-offset)]}
 		done := make(chan *chunk, 1)

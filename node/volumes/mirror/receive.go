@@ -68,18 +68,23 @@ var ErrMismatch = errors.New("verification failed: the copy differs from the sou
 
 // RunPass brings the copy up to date and verifies it.
 func (r *Receiver) RunPass(ctx context.Context) error {
-	if err := r.sendNow(message{Pass: true}); err != nil {
+	finish, err := r.ReceivePass()
+	if err != nil {
 		return err
+	}
+	return finish(ctx)
+}
+
+// ReceivePass is the part of RunPass that reads the source. finish does the rest, and must precede the next pass.
+func (r *Receiver) ReceivePass() (finish func(context.Context) error, err error) {
+	if err := r.sendNow(message{Pass: true}); err != nil {
+		return nil, err
 	}
 	p := &pass{
 		Receiver: r, written: map[string][]extent{}, directories: map[string]*tree.Entry{}, buffer: make([]byte, chunkSize),
 		indexCost: r.copied.cost(),
 	}
-	defer func() {
-		if p.content != nil {
-			p.content.Close()
-		}
-	}()
+	defer p.close()
 	for {
 		m, err := r.receive()
 		if err == nil {
@@ -96,12 +101,12 @@ func (r *Receiver) RunPass(ctx context.Context) error {
 		case m.Remove != "":
 			err = p.remove(m.Remove)
 		case m.End != nil:
-			return p.finish(ctx, m.End)
+			return func(ctx context.Context) error { return p.finish(ctx, m.End) }, p.closeFile()
 		default:
 			err = errProtocol
 		}
 		if err != nil {
-			return err
+			return nil, err
 		}
 	}
 }
@@ -177,6 +182,13 @@ func (p *pass) make(e *tree.Entry) (err error) {
 	return err
 }
 
+// close releases the file that a failed pass has left open.
+func (p *pass) close() {
+	if p.content != nil {
+		p.content.Close()
+	}
+}
+
 func (p *pass) closeFile() error {
 	if p.content == nil {
 		return nil
@@ -215,11 +227,15 @@ func (p *pass) write(x extent) error {
 	if _, err := io.ReadFull(p.in, data); err != nil {
 		return err
 	}
-	if _, err := p.content.WriteAt(data, x.Offset); err != nil {
+	return p.writeAt(data, x.Offset)
+}
+
+func (p *pass) writeAt(data []byte, offset int64) error {
+	if _, err := p.content.WriteAt(data, offset); err != nil {
 		return err
 	}
-	p.Received.Add(x.Length)
-	if p.unflushed += x.Length; p.unflushed >= writebackInterval && !p.Temporary {
+	p.Received.Add(int64(len(data)))
+	if p.unflushed += int64(len(data)); p.unflushed >= writebackInterval && !p.Temporary {
 		p.unflushed = 0
 		_ = unix.SyncFileRange(int(p.content.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE) // Sync reports disk errors
 	}
@@ -238,14 +254,14 @@ func (p *pass) zero(x extent) error {
 }
 
 func (p *pass) writeZeros(x extent) error {
-	clear(p.buffer)
+	zeros := make([]byte, min(chunkSize, x.Length))
 	for done := int64(0); done < x.Length; done += chunkSize {
 		if p.CheckSpace != nil {
 			if err := p.CheckSpace(); err != nil {
 				return err
 			}
 		}
-		if _, err := p.content.WriteAt(p.buffer[:min(chunkSize, x.Length-done)], x.Offset+done); err != nil {
+		if _, err := p.content.WriteAt(zeros[:min(chunkSize, x.Length-done)], x.Offset+done); err != nil {
 			return err
 		}
 	}
@@ -253,9 +269,6 @@ func (p *pass) writeZeros(x extent) error {
 }
 
 func (p *pass) finish(ctx context.Context, e *end) error {
-	if err := p.closeFile(); err != nil {
-		return err
-	}
 	for _, d := range p.directories {
 		changed, err := p.tree.SetMetadata(d)
 		if err != nil {

@@ -88,7 +88,7 @@ func (s *sender) sendPass(ctx context.Context) error {
 }
 
 // sendFile sends the differences between a regular file and its copy old, which may be nil. It fills in f.
-func (s *sender) sendFile(ctx context.Context, found *tree.WalkEntry, f, old *file) error {
+func (s *sender) sendFile(ctx context.Context, found *tree.WalkEntry, f, old *file) (err error) {
 	if old != nil && old.stable && old.inode == found.Inode && old.changed == found.Changed && old.Equal(&f.Entry) {
 		*f = *old
 		return nil
@@ -98,12 +98,14 @@ func (s *sender) sendFile(ctx context.Context, found *tree.WalkEntry, f, old *fi
 			return err
 		}
 	}
-	content, err := found.Open()
-	if err != nil {
-		return err
+	var content *os.File
+	if f.Size > 0 {
+		if content, err = found.Open(); err != nil {
+			return err
+		}
+		defer content.Close()
 	}
-	defer content.Close()
-	f.stable, f.inode, f.changed = s.isStable(found, content), found.Inode, found.Changed
+	f.stable, f.inode, f.changed = isStable(found, content, s.stableAge), found.Inode, found.Changed
 	d := difference{sender: s, file: f}
 	if old != nil {
 		d.old, f.Blocks = old.Blocks, make([]block, 0, len(old.Blocks))
@@ -127,15 +129,14 @@ const stableAge = time.Minute
 //
 // A write through a shared mapping updates the timestamps only if the page is clean. isStable therefore writes the
 // dirty pages back, which makes the next write to each page fault. That works only on some file systems.
-func (s *sender) isStable(found *tree.WalkEntry, content *os.File) bool {
-	var system unix.Statfs_t
-	fd := int(content.Fd())
-	if time.Since(time.Unix(found.Changed.Sec, found.Changed.Nsec)) < s.stableAge || unix.Fstatfs(fd, &system) != nil {
+// content is nil if the entry has none.
+func isStable(found *tree.WalkEntry, content *os.File, age time.Duration) bool {
+	if time.Since(time.Unix(found.Changed.Sec, found.Changed.Nsec)) < age {
 		return false
 	}
-	switch uint32(system.Type) {
+	switch found.FileSystem() {
 	case unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC:
-		return unix.SyncFileRange(fd, 0, 0, unix.SYNC_FILE_RANGE_WRITE_AND_WAIT) == nil
+		return content == nil || unix.SyncFileRange(int(content.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE_AND_WAIT) == nil
 	}
 	return false
 }

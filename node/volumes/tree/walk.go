@@ -20,6 +20,7 @@ type WalkEntry struct {
 	Inode     uint64
 	Changed   Time  // st_ctime
 	Allocated int64 // bytes on disk
+	Linked    bool  // later entries may be hard links to this one
 
 	fd int // an O_PATH descriptor
 }
@@ -36,6 +37,15 @@ func (f *WalkEntry) Open() (*os.File, error) {
 		return nil, pathError("open", f.Path, err)
 	}
 	return os.NewFile(uintptr(fd), f.Path), nil
+}
+
+// FileSystem returns the type of the entry's file system, such as unix.XFS_SUPER_MAGIC, or 0 if it is unknown.
+func (f *WalkEntry) FileSystem() uint32 {
+	var system unix.Statfs_t
+	if f.Link != "" || unix.Fstatfs(f.fd, &system) != nil {
+		return 0
+	}
+	return uint32(system.Type)
 }
 
 func pathError(operation, path string, err error) error {
@@ -119,7 +129,7 @@ func (w *walker) examine(dir, fd int, name, at string) (*WalkEntry, error) {
 	}
 	var err error
 	if f.Xattrs, err = readXattrs(dir, name, at); err == nil && linked {
-		w.links[inode] = at
+		w.links[inode], f.Linked = at, true
 	}
 	return f, err
 }

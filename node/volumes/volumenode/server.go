@@ -58,6 +58,7 @@ func New(cfg Config) *Server {
 		Freeze: s.freezeContainer, Dial: s.Dial, MayLead: s.mayLead, Pace: cfg.Pacer.Pace,
 		OpenHostPath: s.openHostPath, Reserve: *rules.WithDefaults().Reserve, Egress: cfg.Egress, Log: cfg.Log,
 	})
+	cfg.Agent.OnDetachCopy(s.DetachCopy)
 	return s
 }
 

@@ -1,0 +1,179 @@
+package mirror
+
+import (
+	"context"
+	"io"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"muster/node/volumes/tree"
+)
+
+// Replica is the standby copy of one tree.
+type Replica struct {
+	Root *os.File
+	// Admit is called before an entry is journaled or created, and can reject it.
+	Admit func(*tree.Entry) error
+	// CheckSpace is called before the tree grows by up to the given number of bytes.
+	CheckSpace func(bytes int64) error
+	// Cost estimates the memory for listing the tree, which is limited as in a move. A pass updates it.
+	Cost int64
+}
+
+// Target receives one pass from a Source, which it does not trust. Call Connect, and then either Fill or Record.
+type Target struct {
+	Replicas []*Replica
+	// Received counts the bytes of file content. Missing estimates their total for Fill. Both may be read concurrently.
+	Received, Missing atomic.Int64
+
+	in      *frameReader
+	out     *frameWriter
+	offer   offer
+	commit  commit
+	maxCost int64
+}
+
+// Connect requests a pass. has is the ID of the pass that the replicas contain, or "".
+func (t *Target) Connect(c io.ReadWriter, has, pass string) (_ Origin, err error) {
+	t.in, t.out = newFrameReader(c), newFrameWriter(c)
+	if t.maxCost, err = indexLimit(); err == nil {
+		err = t.out.sendJSON(requestFrame, request{has, pass})
+	}
+	if err == nil {
+		err = t.in.readJSON(offerFrame, &t.offer)
+	}
+	if err == nil && (t.offer.Compare && len(t.offer.Usage) != len(t.Replicas) || !t.offer.Compare && has == "") {
+		err = errProtocol
+	}
+	return t.offer.Origin, err
+}
+
+// Frozen returns for how long the pass has frozen the source.
+func (t *Target) Frozen() time.Duration { return max(t.commit.Frozen, 0) }
+
+// sendIndex hashes the replicas, if the source needs that.
+func (t *Target) sendIndex(ctx context.Context) error {
+	if !t.offer.Compare {
+		return nil
+	}
+	for _, r := range t.Replicas {
+		err := r.walk(ctx, func(found *tree.WalkEntry) error {
+			if err := entryRecord(found.Entry, stamp{}).writeTo(t.out); err != nil || found.Size == 0 {
+				return err
+			}
+			content, err := found.Open()
+			if err != nil {
+				return err
+			}
+			defer content.Close()
+			return readChunks(ctx, content, found.Size, minBlockSize, func(c *chunk) error {
+				return chunkRecord(found.Path, c).writeTo(t.out)
+			})
+		})
+		if err == nil {
+			err = t.out.write(endFrame, nil)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return t.out.out.Flush()
+}
+
+func (r *Replica) walk(ctx context.Context, visit func(*tree.WalkEntry) error) error {
+	r.Cost = 0
+	return tree.Walk(ctx, r.Root, func(found *tree.WalkEntry) error {
+		r.Cost += costOf(&found.Entry)
+		return visit(found)
+	})
+}
+
+// receiveRound checks the changes of a round, and passes them to use.
+func (t *Target) receiveRound(r *Replica, use func(change) error) error {
+	return t.in.readChanges(func(c change) error {
+		if t.Received.Add(int64(len(c.data))); c.entry != nil {
+			if r.Cost += costOf(c.entry); r.Cost > t.maxCost {
+				return ErrTreeSize
+			}
+			if err := r.Admit(c.entry); err != nil {
+				return err
+			}
+		}
+		return use(c)
+	})
+}
+
+// Fill writes a pass directly to the replicas, and syncs them. After an error they are inconsistent, but another Fill
+// does not transfer their data again.
+func (t *Target) Fill(ctx context.Context) (err error) {
+	for n, total := range t.offer.Usage {
+		present, err := tree.Usage(ctx, t.Replicas[n].Root)
+		if err == nil && total > present {
+			t.Missing.Add(total - present)
+			err = t.Replicas[n].CheckSpace(total - present)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if err := t.sendIndex(ctx); err != nil {
+		return err
+	}
+	if t.commit, err = t.in.readRounds(len(t.Replicas), func(n int) error {
+		a := newApplier(t.Replicas[n])
+		defer a.close()
+		if err := t.receiveRound(t.Replicas[n], a.apply); err != nil {
+			return err
+		}
+		return a.leave(tree.Root)
+	}); err != nil {
+		return err
+	}
+	for _, r := range t.Replicas {
+		if err := (tree.Writer{Root: r.Root}).SyncAll(); err != nil {
+			return err
+		}
+	}
+	return t.commit.verify(ctx, t.Replicas)
+}
+
+// Growth is the space that a replica needs for a journal to be applied, in bytes.
+type Growth struct {
+	Limit    int64 // an upper bound
+	Estimate int64 // by the source
+}
+
+// Record writes a pass to a journal, which begins with the caller's header as JSON. It does not modify the replicas.
+// If the pass has no changes, it writes nothing and returns nil.
+func (t *Target) Record(ctx context.Context, journal io.Writer, header any) (growth []Growth, err error) {
+	if err := t.sendIndex(ctx); err != nil {
+		return nil, err
+	}
+	w := newFrameWriter(journal)
+	t.commit, err = t.in.readRounds(len(t.Replicas), func(n int) error {
+		if growth == nil {
+			growth = make([]Growth, len(t.Replicas))
+			if err := w.sendJSON(headerFrame, header); err != nil {
+				return err
+			}
+		}
+		if err := w.write(roundFrame, appendNumbers(nil, int64(n))); err != nil {
+			return err
+		}
+		if err := t.receiveRound(t.Replicas[n], func(c change) error {
+			growth[n].Limit += c.space()
+			return w.write(c.kind, c.payload)
+		}); err != nil {
+			return err
+		}
+		return w.write(endFrame, nil)
+	})
+	if err != nil || growth == nil {
+		return nil, err
+	}
+	for n := range growth {
+		growth[n].Estimate = min(t.commit.Growth[n], growth[n].Limit)
+	}
+	return growth, w.sendJSON(commitFrame, t.commit)
+}

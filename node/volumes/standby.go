@@ -1,0 +1,300 @@
+package volumes
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"muster/node/agent/volume"
+	"muster/node/volumes/mirror"
+	"muster/node/volumes/wire"
+)
+
+// copySet is the standby copy of all volumes of an instance. Its user holds their lock in Server.standby.
+type copySet struct {
+	server   *Server
+	volumes  []volume.Volume
+	states   []volume.Copy
+	replicas []*mirror.Replica
+}
+
+// openCopy fails if a task has had one of the volumes. If keepReserve is set, writes stop at the disk's reserve.
+func (s *Server) openCopy(names []wire.Volume, keepReserve bool) (*copySet, error) {
+	set := &copySet{server: s}
+	for _, name := range names {
+		if err := set.add(name, keepReserve); err != nil {
+			set.close()
+			return nil, err
+		}
+	}
+	return set, nil
+}
+
+func (set *copySet) add(name wire.Volume, keepReserve bool) error {
+	v, err := set.server.cfg.Agent.Volume(name.Role, name.ID)
+	if err != nil {
+		return err
+	}
+	if v.History.Generation > 0 {
+		return outdated(fmt.Errorf("volume %s may hold a task's data, so it is not a standby copy", name.ID))
+	}
+	state, err := volume.ReadCopy(v.Dir)
+	if err != nil {
+		return err
+	}
+	root, err := openDirectory(v.Dir)
+	if err != nil {
+		return err
+	}
+	r := &mirror.Replica{Root: root, Admit: guardHost(v), Cost: state.Cost, CheckSpace: func(bytes int64) error {
+		if v.WholeDisk || !keepReserve { // no other task uses a whole disk
+			return nil
+		}
+		return set.server.checkHeadroom(v.Disk, bytes)
+	}}
+	set.volumes, set.states, set.replicas = append(set.volumes, v), append(set.states, state), append(set.replicas, r)
+	return nil
+}
+
+func (set *copySet) close() {
+	for _, r := range set.replicas {
+		r.Root.Close()
+	}
+}
+
+// pass returns the ID of the pass that the volumes contain, or "". Their IDs differ only if the completion of a pass
+// without changes was interrupted, so each of them is right.
+func (set *copySet) pass() string {
+	if slices.ContainsFunc(set.states, func(state volume.Copy) bool { return !state.Complete() }) {
+		return ""
+	}
+	return set.states[0].Pass
+}
+
+// update changes the states durably, one after the other.
+func (set *copySet) update(change func(n int, state *volume.Copy)) error {
+	for n, state := range set.states {
+		if change(n, &state); state != set.states[n] {
+			set.server.beforeWrite()
+			if err := volume.WriteCopy(set.replicas[n].Root, state); err != nil {
+				return err
+			}
+			set.states[n] = state
+		}
+	}
+	return nil
+}
+
+func (set *copySet) invalidate() error {
+	return set.update(func(_ int, state *volume.Copy) {
+		*state = volume.Copy{First: set.volumes[0].Location(), Time: state.Time, Generation: state.Generation}
+	})
+}
+
+func (set *copySet) complete(h journalHeader) error {
+	return set.update(func(n int, state *volume.Copy) {
+		*state = volume.Copy{
+			First: state.First, Pass: h.Pass, Time: h.Time, Generation: max(state.Generation, h.Generation),
+			Cost: set.replicas[n].Cost,
+		}
+	})
+}
+
+// journalHeader describes a pass.
+type journalHeader struct {
+	Volumes    []wire.Volume `json:"volumes"`
+	Pass       string        `json:"pass"`
+	Time       time.Time     `json:"time"`
+	Generation uint64        `json:"generation"` // of the source
+}
+
+// journalPath returns a path that tasks cannot see, if possible on the disk of a copy's first volume.
+func (s *Server) journalPath(first volume.Volume) string {
+	dir := first.Disk
+	if first.WholeDisk {
+		dir = s.cfg.Dir
+	}
+	return filepath.Join(dir, fmt.Sprintf("standby-%.16x.journal", sha256.Sum256([]byte(first.Key))))
+}
+
+func (s *Server) removeJournal(first volume.Volume) error {
+	s.beforeWrite()
+	if _, err := os.Lstat(s.journalPath(first)); errors.Is(err, fs.ErrNotExist) {
+		return nil // on a read-only disk, Remove would fail
+	}
+	return os.Remove(s.journalPath(first))
+}
+
+// finishJournal applies a copy's journal if it is committed, and deletes it. A journal is committed once the states of
+// all volumes name its pass. After an error, the states still tell whether the copy is complete.
+func (s *Server) finishJournal(ctx context.Context, first volume.Volume, keepReserve bool) error {
+	file, err := os.Open(s.journalPath(first))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer file.Close()
+	var h journalHeader
+	journal, err := mirror.OpenJournal(file, &h)
+	if err != nil {
+		return fmt.Errorf("read %s: %w", file.Name(), err)
+	}
+	set, err := s.openCopy(h.Volumes, keepReserve)
+	if err != nil {
+		return err
+	}
+	defer set.close()
+	if err := set.resolve(ctx, journal, h); err != nil {
+		return fmt.Errorf("apply %s: %w", file.Name(), err)
+	}
+	return s.removeJournal(first)
+}
+
+func (set *copySet) resolve(ctx context.Context, journal mirror.Journal, h journalHeader) error {
+	for _, r := range set.replicas { // the daemon may have died between writing a state and syncing it
+		if err := r.Root.Sync(); err != nil {
+			return err
+		}
+	}
+	var pending, applied, untouched int
+	for _, state := range set.states {
+		switch {
+		case state.Pending == h.Pass:
+			pending++
+		case state.Complete() && state.Pass == h.Pass:
+			applied++
+		case state.Complete():
+			untouched++
+		}
+	}
+	switch {
+	case pending == 0:
+		return nil
+	case pending+untouched == len(set.states) && untouched > 0:
+		return set.update(func(_ int, state *volume.Copy) { state.Pending = "" })
+	case pending+applied < len(set.states):
+		return errors.New("the volumes of the standby copy are from different passes")
+	case applied > 0:
+		return set.complete(h)
+	}
+	if err := journal.Apply(ctx, set.replicas, set.states[0].Offset, func(offset int64) error {
+		return set.update(func(n int, state *volume.Copy) {
+			if n == 0 {
+				state.Offset = offset
+			}
+		})
+	}); err != nil {
+		return err
+	}
+	return set.complete(h)
+}
+
+// lockCopy gives a call the only access to a standby copy. Passes and backups wait for each other. Any other operation
+// cancels them.
+func (s *Server) lockCopy(ctx context.Context, c *call) (unlock func(), err error) {
+	c.report(func() wire.Progress { return wire.Progress{Step: "waiting for the standby copy"} })
+	waits := c.Operation == wire.Follow || c.Operation == wire.Backup
+	if unlock, err = s.standby.lock(ctx, lockRequest{keys: c.keys(), preempt: !waits, cancel: c.cancel}); err != nil {
+		return nil, err
+	}
+	if err := cmp.Or(s.checkUnused(ctx, c), c.checkDirectories()); err != nil {
+		unlock()
+		return nil, err
+	}
+	return unlock, nil
+}
+
+// holdCopy makes a call's volumes contain their last complete pass until release is called. It sets c.Time to the time
+// of that pass.
+func (s *Server) holdCopy(ctx context.Context, c *call) (release func(), err error) {
+	if release, err = s.lockCopy(ctx, c); err != nil {
+		return nil, err
+	}
+	unfinished := s.finishJournal(ctx, c.volumes[0], c.Operation == wire.Backup)
+	set, err := s.openCopy(c.Volumes, false)
+	if err == nil {
+		defer set.close()
+		switch {
+		case set.pass() != "":
+			c.volumes, c.Time = set.volumes, set.states[0].Time
+			return release, nil
+		case unfinished == nil:
+			err = permanent(volume.ErrIncomplete)
+		case isTransient(unfinished) || ctx.Err() != nil:
+			err = unfinished
+		default:
+			err = permanent(fmt.Errorf("%w: %w", volume.ErrIncomplete, unfinished))
+		}
+	}
+	release()
+	return nil, err
+}
+
+func (s *Server) serveSettle(ctx context.Context, c *call) (result wire.Result, err error) {
+	end, err := s.beginWriting(ctx, c)
+	if err != nil {
+		return result, err
+	}
+	defer end()
+	release, err := s.holdCopy(ctx, c)
+	if err != nil {
+		return result, err
+	}
+	defer release()
+	result = c.describeHistory()
+	result.Time = c.Time
+	return result, nil
+}
+
+// guardCopy precedes every operation. It keeps the readers of a standby copy from seeing a part of a pass, and other
+// writers from modifying it.
+func (s *Server) guardCopy(ctx context.Context, c *call) (release func(), err error) {
+	reads := c.Operation == wire.Export || c.Operation == wire.Publish || c.Operation == wire.Backup
+	writes := c.Operation == wire.Copy || c.Operation == wire.Restore
+	var state volume.Copy
+	if v := c.volumes[0]; v.History.Generation == 0 && (reads || writes) {
+		if state, err = volume.ReadCopy(v.Dir); err != nil {
+			return nil, err
+		}
+	}
+	switch isCopy := state.First.ID != ""; {
+	case isCopy && writes:
+		return nil, permanent(errors.New("the volume is a standby copy, so it is not overwritten"))
+	case (isCopy || c.FromCopy) && state.Pass == "": // do not wait for a first pass, or cancel it
+		return nil, permanent(volume.ErrIncomplete)
+	case isCopy:
+		return s.holdCopy(ctx, c)
+	case c.Operation == wire.Publish:
+		return s.standby.lock(ctx, lockRequest{keys: c.keys(), preempt: true, cancel: c.cancel})
+	}
+	return func() {}, nil
+}
+
+// DetachCopy implements volume.Store.DetachCopy.
+func (s *Server) DetachCopy(v volume.Volume, destroy bool) (release func()) {
+	ctx, first := context.Background(), v
+	// If either call fails, the journal stays unapplied, and the caller finds the copy incomplete.
+	if state, err := volume.ReadCopy(v.DataDir()); err == nil && state.First.ID != "" && v.History.Generation == 0 {
+		if found, err := s.cfg.Agent.Volume(state.First.Role, state.First.ID); err == nil {
+			first = found
+		}
+	}
+	release, _ = s.standby.lock(ctx, lockRequest{keys: []string{v.Key, first.Key}, preempt: true}) // cannot be canceled
+	err := s.finishJournal(ctx, first, false)
+	if destroy {
+		s.dropIndex(v.Key)
+		err = errors.Join(err, s.removeJournal(v))
+	}
+	if err != nil {
+		s.cfg.Log.Warn("failed to apply the journal of a standby copy", "volume_id", v.ID(), "err", err)
+	}
+	return release
+}
