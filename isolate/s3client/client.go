@@ -26,6 +26,7 @@ type Client struct {
 	bucket string
 	http   *http.Client
 	cfg    atomic.Pointer[Config] // replaced when the server reports another region
+	skew   atomic.Int64           // by how many nanoseconds the server's clock is ahead, once it has complained
 }
 
 // New returns a client for a bucket. The HTTP client is responsible for timeouts and redirects.
@@ -47,16 +48,22 @@ type Request struct {
 }
 
 // Send returns a response with a 2xx status, whose body the caller must close. Any other response becomes an *Error.
-// Send repeats a request only if the server reports that the bucket is in another region.
+// Send repeats a request once if the bucket is in another region, and once if the server's clock differs.
 func (c *Client) Send(ctx context.Context, r Request) (*http.Response, error) {
 	cfg := *c.cfg.Load()
-	response, err := c.sendTo(ctx, cfg, r)
-	if failure, ok := errors.AsType[*Error](err); ok && failure.Region != "" && failure.Region != cfg.Region {
-		cfg.Region = failure.Region
-		c.cfg.Store(&cfg)
-		return c.sendTo(ctx, cfg, r)
+	for moved, skewed := false, false; ; {
+		response, err := c.sendTo(ctx, cfg, r)
+		switch failure, ok := errors.AsType[*Error](err); {
+		case ok && !moved && failure.Region != "" && failure.Region != cfg.Region:
+			cfg.Region, moved = failure.Region, true
+			c.cfg.Store(&cfg)
+		case ok && !skewed && failure.Code == "RequestTimeTooSkewed" && !failure.date.IsZero():
+			skewed = true
+			c.skew.Store(int64(time.Until(failure.date)))
+		default:
+			return response, err
+		}
 	}
-	return response, err
 }
 
 func (c *Client) sendTo(ctx context.Context, cfg Config, r Request) (*http.Response, error) {
@@ -65,7 +72,7 @@ func (c *Client) sendTo(ctx context.Context, cfg Config, r Request) (*http.Respo
 		return nil, err
 	}
 	hash := sha256.Sum256(r.Body)
-	if err := cfg.sign(request, hash[:], time.Now()); err != nil {
+	if err := cfg.sign(request, hash[:], time.Now().Add(time.Duration(c.skew.Load()))); err != nil {
 		return nil, err
 	}
 	response, err := c.http.Do(request)

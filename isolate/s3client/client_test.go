@@ -80,3 +80,34 @@ func FuzzErrorResponse(f *testing.F) {
 		}
 	})
 }
+
+func TestClientAdoptsTheServersClock(t *testing.T) {
+	requests := 0
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		requests++
+		now := time.Now().UTC().Add(20 * time.Minute)
+		w.Header().Set("Date", now.Format(http.TimeFormat))
+		signed, err := time.Parse("20060102T150405Z", r.Header.Get("X-Amz-Date"))
+		if err != nil || now.Sub(signed).Abs() > time.Minute || r.URL.Path == "/b/never" {
+			http.Error(w, "<Error><Code>RequestTimeTooSkewed</Code></Error>", http.StatusForbidden)
+		}
+	}))
+	cfg := Config{Endpoint: server.URL, Region: "us-east-1"}
+	cfg.AccessKeyID, cfg.SecretAccessKey = "id", "key"
+	c, err := New(cfg, "b", server.Client())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, key := range []string{"first", "second", "never"} {
+		response, err := c.Send(t.Context(), Request{Method: http.MethodGet, Key: key})
+		if err == nil {
+			response.Body.Close()
+		}
+		if (err != nil) != (key == "never") {
+			t.Errorf("%s: got error %v", key, err)
+		}
+	}
+	if server.Close(); requests != 2+1+2 {
+		t.Errorf("got %d requests, want 5", requests)
+	}
+}

@@ -24,6 +24,7 @@ type Error struct {
 	Region  string   // the bucket's region, if the server reported it
 
 	retryAfter time.Duration
+	date       time.Time // by the server's clock; zero if it is unknown
 }
 
 func errorOf(status int, header http.Header, body io.Reader) *Error {
@@ -36,6 +37,9 @@ func errorOf(status int, header http.Header, body io.Reader) *Error {
 	}
 	if !regionName.MatchString(e.Region) { // it becomes part of a host name
 		e.Region = ""
+	}
+	if date, err := http.ParseTime(header.Get("Date")); err == nil {
+		e.date = date
 	}
 	if seconds, err := strconv.ParseUint(header.Get("Retry-After"), 10, 32); err == nil {
 		e.retryAfter = time.Duration(seconds) * time.Second

@@ -14,6 +14,9 @@ const backupTimeout = time.Hour
 func (f *findings) checkBackups(s *Snapshot) {
 	for _, b := range s.Backups {
 		index := strconv.Itoa(b.Index)
+		if b.KeyError != "" {
+			f.add(BackupKeyUnusable, b.Service, b.KeyError)
+		}
 		if b.Lost {
 			f.add(VolumeLost, b.Service, b.Error).part = index
 			continue
@@ -23,12 +26,19 @@ func (f *findings) checkBackups(s *Snapshot) {
 			p.part, p.Since = index, b.Failed
 			continue
 		}
+		if b.SameDisk {
+			f.addf(BackupOnSameDisk, b.Service, "the last backup of instance %d would be lost with its volume", b.Index).part = index
+		}
 		if b.Warning != "" {
 			p := f.addf(BackupWarning, b.Service, "instance %d: %s", b.Index, b.Warning)
 			p.part, p.Since = index, b.Time
 		}
 		if b.Due {
-			p := f.addf(BackupOverdue, b.Service, "the scheduled backup of instance %d has not finished", b.Index)
+			state := "has not finished"
+			if b.Offline {
+				state = "waits for its node, which is offline"
+			}
+			p := f.addf(BackupOverdue, b.Service, "the scheduled backup of instance %d %s", b.Index, state)
 			p.part, p.grace = fmt.Sprint(b.Index, b.Time.Unix()), backupTimeout // a success restarts the timeout
 		}
 	}

@@ -37,6 +37,8 @@ const (
 	StandbyStale         Kind = "standby_stale"
 	BackupOverdue        Kind = "backup_overdue"
 	BackupWarning        Kind = "backup_warning"
+	BackupOnSameDisk     Kind = "backup_on_same_disk"
+	BackupKeyUnusable    Kind = "backup_key_unusable"
 	MoveFailed           Kind = "move_failed"
 	MoveUnconfirmed      Kind = "move_unconfirmed"
 	RecoveryDifference   Kind = "recovery_difference"
@@ -138,6 +140,10 @@ var kinds = map[Kind]struct {
 		"see `muster volume backups $`"},
 	StandbyStale: {Warning, "service", "volumes", "A standby copy of $ is stale",
 		"fix the cause; `muster volume show $` lists the copies"},
+	BackupOnSameDisk: {Warning, "service", "backups", "The backups of $ are on the same disk as its data",
+		"set backup.to to s3://BUCKET/PREFIX, or mount another disk there"},
+	BackupKeyUnusable: {Critical, "service", "backups", "The backup key of $ is missing or wrong",
+		"store the key file with `muster secret set NAME < FILE`, and set backup.keySecret to NAME"},
 	MoveFailed: {Warning, "service", "moves", "A move or restore of $ has a problem",
 		"fix the cause; `muster service volumes $` shows where the data is"},
 	MoveUnconfirmed: {Info, "service", "moves", "A move or restore of $ is not confirmed",

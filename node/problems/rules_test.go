@@ -59,6 +59,7 @@ var ruleTests = [][2]string{
 		{'kind': 'empty', 'serviceId': 'b', 'what': 'x', 'remedy': 'x'},
 		{'id': 'c', 'kind': 'orphan', 'serviceId': 'c', 'what': 'x', 'remedy': 'x'}]`,
 		"volume_lost:a volume_orphaned:c volume_started_empty:b"},
+	{`'backups': [{'serviceId': 'a', 'keyError': 'x', 'sameDisk': true}]`, "backup_key_unusable:a backup_on_same_disk:a"},
 	{`'groupVolumeSwitches': [{'service': 'a'}]`, "group_volume_switched:a"},
 	{`'moves': [{'serviceId': 'a', 'error': 'x'}, {'serviceId': 'b', 'retainedInstanceId': 'x', 'phase': 'switched'}, {}]`,
 		"move_failed:a move_unconfirmed:b"},

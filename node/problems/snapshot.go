@@ -162,6 +162,9 @@ type Backup struct {
 	Service        string `json:"serviceId"`
 	Index          int
 	Due, Lost      bool
+	SameDisk       bool
+	Offline        bool
+	KeyError       string
 	Time, Failed   time.Time // of the last success and failure
 	Error, Warning string
 }

@@ -2,6 +2,7 @@ package volumes
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -90,6 +91,9 @@ func (s *Server) serveBackup(ctx context.Context, c *call) (result wire.Result, 
 		}
 		defer to.Close()
 	}
+	if result.SameDisk = c.sharesDisk(to); result.SameDisk && to.OtherDisk {
+		return result, nil
+	}
 	unlock, err := s.lockBackups(ctx, c)
 	if err != nil {
 		return result, err
@@ -100,6 +104,9 @@ func (s *Server) serveBackup(ctx context.Context, c *call) (result wire.Result, 
 		return result, err
 	}
 	space, err := s.reserveForBackup(ctx, c, to, usage)
+	if _, full := errors.AsType[noSpaceError](err); full {
+		return s.backUpInPlace(ctx, c, to, err)
+	}
 	if err != nil {
 		return result, err
 	}
@@ -113,20 +120,31 @@ func (s *Server) serveBackup(ctx context.Context, c *call) (result wire.Result, 
 	if err := s.takeSnapshot(ctx, c, p); err != nil {
 		return result, err
 	}
-	result.Time, result.Frozen, result.Lineage = p.time, p.frozen.Seconds(), c.lineage()
-	progress := c.reportArchive("writing the archive")
-	write := func(out io.Writer) error {
+	return c.storeArchive(ctx, to, p, c.archiver(ctx, p))
+}
+
+func (c *call) archiver(ctx context.Context, p *snapshot) writeFunc {
+	return func(out io.Writer) error {
 		m := archive.Manifest{Service: c.Service, Index: c.Index, Time: p.time}
-		return archive.Write(ctx, countingWriter{space.guardWrites(out), &result.Bytes}, m, c.trees(p.roots), progress)
+		return archive.Write(ctx, out, m, c.trees(p.roots), c.reportArchive("writing the archive"))
+	}
+}
+
+// storeArchive writes the archive of a snapshot to a place, or to the leader if that is nil.
+func (c *call) storeArchive(ctx context.Context, to *place, p *snapshot, plain writeFunc) (wire.Result, error) {
+	result := wire.Result{Time: p.time, Frozen: p.frozen.Seconds(), Lineage: c.lineage(), SameDisk: c.sharesDisk(to)}
+	write := func(out io.Writer) error {
+		return c.encrypt(plain, &result)(countingWriter{p.space.guardWrites(out), &result.Bytes})
 	}
 	if to == nil {
-		err = write(c.out)
+		err := write(c.out)
 		return result, err
 	}
 	b := backups.Backup{
 		Service: c.Service, Index: c.Index, Time: p.time, Lineage: result.Lineage, Node: to.Node, Manual: !to.Scheduled,
 	}
-	if usage, err = measure(ctx, p.roots); err != nil {
+	usage, err := measure(ctx, p.roots)
+	if err != nil {
 		return result, err
 	}
 	if result.Location, err = to.put(ctx, c, b, usage, write); err == nil && to.Scheduled {

@@ -115,7 +115,8 @@ func (p *place) prune(ctx context.Context, written backups.Backup) error {
 	if err != nil {
 		return fmt.Errorf("failed to delete old backups: %w", err)
 	}
-	if _, err := backups.Latest(all, backups.Query{Index: written.Index, Node: written.Node}); err != nil {
+	q := backups.Query{Index: written.Index, Node: written.Node, Since: p.Since}
+	if _, err := backups.Latest(all, q); errors.Is(err, backups.ErrAmbiguous) {
 		return fmt.Errorf("%w: restore the earlier volume, or move its backups out of %s", err, p.directory)
 	}
 	return nil

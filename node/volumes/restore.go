@@ -8,8 +8,10 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"syscall"
 
 	"muster/isolate/history"
+	"muster/node/agent/volume"
 	"muster/node/volumes/archive"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/tree"
@@ -23,12 +25,16 @@ func (s *Server) serveRestore(ctx context.Context, c *call) (result wire.Result,
 		return result, err
 	}
 	defer end()
-	return s.fill(ctx, c, func(lineages []string) error {
+	var lineage string
+	result, err = s.fill(ctx, c, func(lineages []string) error {
 		for n, v := range c.Volumes {
 			lineages[n] = backups.BranchLineage(lineages[n], v.ID)
 		}
+		lineage = backups.CombineLineages(lineages)
 		return s.inheritLineages(c, lineages)
 	})
+	result.Lineage = lineage
+	return result, err
 }
 
 // fill extracts and syncs a call's archive into directories that no task has used. It passes their lineages to inherit.
@@ -89,6 +95,10 @@ func (c *call) clear() (err error) {
 
 // extract reserves the space that an archive's manifest states, and extracts the archive into a call's volumes.
 func (s *Server) extract(ctx context.Context, c *call, in io.Reader) (archive.Manifest, error) {
+	in, err := c.decrypt(in)
+	if err != nil {
+		return archive.Manifest{}, err
+	}
 	var head bytes.Buffer
 	m, err := archive.ReadManifest(io.TeeReader(in, &head))
 	if err != nil {
@@ -97,8 +107,8 @@ func (s *Server) extract(ctx context.Context, c *call, in io.Reader) (archive.Ma
 	var claims []claim
 	for n, v := range c.volumes {
 		if !v.WholeDisk { // no other task uses a whole disk
-			size := min(max(m.VolumeFor(c.Volumes[n].Path).Bytes, 0), v.Size)
-			claims = append(claims, claim{dir: v.Disk, least: size, most: size, unverified: true})
+			size := min(max(m.VolumeFor(c.Volumes[n].Path).Bytes, 0), maxGroupSize)
+			claims = append(claims, claim{dir: v.Disk, least: size, most: size})
 		}
 	}
 	space, err := s.reserve(ctx, c, claims)
@@ -106,12 +116,31 @@ func (s *Server) extract(ctx context.Context, c *call, in io.Reader) (archive.Ma
 		return m, err
 	}
 	defer space.release()
+	trees := c.trees(c.roots)
+	for n, v := range c.volumes {
+		if trees[n].Limit, err = s.restoreLimit(v); err != nil {
+			return m, err
+		}
+	}
 	in = space.guardReads(io.MultiReader(&head, in))
-	m, err = archive.Extract(ctx, in, c.trees(c.roots), c.reportArchive("extracting"))
+	m, err = archive.Extract(ctx, in, trees, c.reportArchive("extracting"))
 	if errors.Is(err, errReserveReached) {
 		err = errReserveReached // the archive is not damaged
 	}
+	if errors.Is(err, syscall.EDQUOT) {
+		err = fmt.Errorf("%w: this node enforces the volume's size, so increase it", err)
+	}
 	return m, err
+}
+
+// restoreLimit returns how many bytes an archive may write to a volume. It allows whatever a task could have written.
+// Even an enforced size is exceeded between two measurements, and by the cost that Extract charges for each entry.
+func (s *Server) restoreLimit(v volume.Volume) (int64, error) {
+	if s.cfg.EnforcesSize {
+		return 2 * v.Size, nil
+	}
+	spare, err := s.spareBytes(v.Disk)
+	return max(2*v.Size, spare), err
 }
 
 // lineagesIn returns the lineages that a call's volumes inherit from a backup.

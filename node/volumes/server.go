@@ -55,6 +55,8 @@ type Config struct {
 	Reserve float64
 	Log     *slog.Logger
 
+	// EnforcesSize is set if tasks cannot outgrow the sizes of their volumes.
+	EnforcesSize bool
 	// Egress returns the limits of the connections that are made for a service. It may be nil.
 	Egress func(service string) *egress.Policy
 }
@@ -115,6 +117,9 @@ func (s *Server) Serve(ctx context.Context, conn net.Conn, peer string) error {
 	c.Request, err = c.in.Request()
 	if late.Stop(); err != nil {
 		return err
+	}
+	if c.Operation == wire.EncryptedBackup && c.Recipient != "" {
+		c.Operation = wire.Backup
 	}
 	if c.Operation == wire.Read {
 		return s.serveRead(ctx, conn, peer, c.Request)

@@ -1,6 +1,7 @@
 package volumes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,7 +21,6 @@ import (
 type claim struct {
 	dir         string
 	least, most int64
-	unverified  bool // the size comes from a manifest, so no trash is erased for it
 }
 
 // spaceLedger holds the reservations of the running backups and restores. The zero value is empty.
@@ -80,12 +80,18 @@ func (s *Server) checkSpace(dir string, bytes int64) error {
 	if err != nil || bytes <= max(spare, 0) {
 		return err
 	}
-	return permanent(fmt.Errorf("the copy needs %d MiB, but the node's disk has only %d MiB to spare: "+
-		"free some space, for example with `muster volume rm --erase`", bytes>>20+1, max(spare, 0)>>20))
+	return noSpaceError{permanent(fmt.Errorf("the copy needs %d MiB, but the node's disk has only %d MiB to spare: "+
+		"free some space, for example with `muster volume rm --erase`", bytes>>20+1, max(spare, 0)>>20))}
 }
 
+// noSpaceError means that a claim does not fit on its disk.
+type noSpaceError struct{ error }
+
+func (e noSpaceError) Unwrap() error { return e.error }
+
 // reserve waits until the claims fit alongside the earlier reservations. It fails if they do not fit on their own. A
-// reservation waits only for earlier ones, so none starves or deadlocks.
+// reservation waits only for earlier ones, so none starves or deadlocks. It erases no trash: a snapshot is temporary,
+// and the size in a manifest is unverified.
 func (s *Server) reserve(ctx context.Context, c *call, claims []claim) (*reservation, error) {
 	r := &reservation{server: s, disks: map[uint64]claim{}, released: make(chan struct{})}
 	for _, one := range claims {
@@ -94,7 +100,7 @@ func (s *Server) reserve(ctx context.Context, c *call, claims []claim) (*reserva
 			return nil, err
 		}
 		sum := r.disks[device]
-		r.disks[device] = claim{one.dir, one.least + sum.least, one.most + sum.most, one.unverified || sum.unverified}
+		r.disks[device] = claim{one.dir, one.least + sum.least, one.most + sum.most}
 	}
 	s.space.mu.Lock()
 	earlier := slices.Clone(s.space.held)
@@ -131,10 +137,7 @@ func (r *reservation) awaitSpace(ctx context.Context, device uint64, earlier []*
 		case <-earlier[0].released:
 		}
 	}
-	if own.unverified {
-		return r.server.checkSpace(own.dir, own.least)
-	}
-	return r.server.ensureSpace(own.dir, own.least)
+	return r.server.checkSpace(own.dir, own.least)
 }
 
 func (r *reservation) release() {
@@ -155,11 +158,12 @@ func (s *Server) checkReserve(dir string) error {
 	return err
 }
 
-// guard fails once one of the disks has no space to spare. Tasks can take the space in spite of the reservation.
+// guard fails once one of the disks has no space to spare. Tasks can take the space in spite of the reservation. It fails
+// before the data is written, because the agent erases trash below the reserve.
 func (r *reservation) guard(data []byte) (int, error) {
 	for _, disk := range r.disks {
-		if err := r.server.checkReserve(disk.dir); err != nil {
-			return 0, err
+		if spare, err := r.server.spareBytes(disk.dir); err != nil || spare <= int64(len(data)) {
+			return 0, cmp.Or(err, errReserveReached)
 		}
 	}
 	return len(data), nil

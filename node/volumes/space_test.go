@@ -53,14 +53,13 @@ func TestBackupsAndRestoresWaitForReservedSpace(t *testing.T) {
 		check(t, n.awaitStep(n.open("leader", c[1], n.scheduled(c[0])), "waiting for disk space", other.release))
 	}
 	check(t, n.fill("volumes/trash", 700))
-	n.backUp("old")
-	check(t, n.fill("volumes/other", 700))
-	for operation, id := range map[string]string{wire.Backup: "old", wire.Restore: "new"} {
-		r := n.scheduled(operation)
-		r.Sequence = 1
-		_, err := n.call(id, r, nil)
-		expectFailure(t, err, "to spare")
+	if n.backUp("old"); !exists(n.path("volumes/trash")) {
+		t.Error("a temporary copy has erased the trash")
 	}
+	r := n.scheduled(wire.Restore)
+	r.Sequence = 1
+	_, err := n.call("new", r, nil)
+	expectFailure(t, err, "to spare")
 	if len(n.space.held) > 0 {
 		t.Error("a reservation was not released")
 	}

@@ -13,6 +13,7 @@ import (
 
 	"muster/node/volumes/archive"
 	"muster/node/volumes/backups"
+	"muster/node/volumes/encryption"
 	"muster/node/volumes/wire"
 )
 
@@ -37,8 +38,8 @@ func (s *Server) serveStored(ctx context.Context, c *call) (result wire.Result, 
 	if err != nil {
 		return result, fmt.Errorf("read the checksum of %s: %w", p.Location, err)
 	}
-	if result, err = p.verify(ctx, c, p.name, sum); errors.Is(err, errDamaged) {
-		err = &wire.Error{Message: err.Error(), Permanent: true, Damaged: true}
+	if result, err = p.verify(ctx, c, p.name, sum); errors.Is(err, errDamaged) || errors.Is(err, encryption.ErrKey) {
+		err = &wire.Error{Message: err.Error(), Permanent: true, Damaged: true} // another node would fail too
 	}
 	return result, err
 }
@@ -77,11 +78,11 @@ func (p *place) verify(ctx context.Context, c *call, name, sum string) (result w
 		hash.Write(data)
 		return len(data), context.Cause(ctx)
 	}))}
-	m, err := archive.Verify(source)
+	m, err := c.readArchive(source)
 	switch {
 	case source.err != nil:
 		return result, fmt.Errorf("read %s: %w", result.Location, source.err)
-	case errors.Is(err, archive.ErrBusy):
+	case errors.Is(err, archive.ErrBusy), errors.Is(err, encryption.ErrKey):
 		return result, err
 	case err != nil:
 		return result, fmt.Errorf("%s %w: %w", result.Location, errDamaged, err)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"path"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -80,8 +81,20 @@ func describeRestore(v marathon.VolumeSet, backups []marathon.BackupStatus) stri
 	for _, b := range backups {
 		switch {
 		case b.Service != v.ServiceID || b.Index != *v.Index:
+		case b.SameDisk && b.Restorable.IsZero():
+			return "has its backups on the old machine's own disk: unless you copy them, it will wait for a restore or a wipe"
+		case b.SameDisk:
+			return fmt.Sprintf("has its latest backups on the old machine's own disk; the last one elsewhere is %s old",
+				output.Since(b.Restorable))
 		case b.Time.IsZero():
 			return "has had no scheduled backup yet: it will be restored from a manual one, or else wait"
+		case b.Due && b.Restorable.IsZero() && b.Source != v.InstanceID:
+			return "has no known backup of its current volumes: it may wait for a restore or a wipe"
+		case !b.Restorable.IsZero() && b.Restorable.Before(b.Time):
+			return fmt.Sprintf("will be restored; the last backup of its current data is %s old", output.Since(b.Restorable))
+		case path.IsAbs(b.Location):
+			return fmt.Sprintf("will be restored if the new machine can read %s; its last scheduled backup is %s old",
+				path.Dir(b.Location), output.Since(b.Time))
 		default:
 			return fmt.Sprintf("will be restored; its last scheduled backup is %s old", output.Since(b.Time))
 		}

@@ -2,6 +2,8 @@ package service
 
 import (
 	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -41,6 +43,19 @@ const nodeScheme = "node:"
 
 const secretHelp = "secret with the S3 credentials (default: backup.secret of the service)"
 
+func addKeySecretFlag(c *cobra.Command) *cobra.Command {
+	c.Flags().String("key-secret", "", "secret with the age key of the backup (default: backup.keySecret of the service)")
+	c.Args = cobra.MatchAll(c.Args, func(c *cobra.Command, _ []string) error {
+		if c.Flags().Changed("key-secret") && keySecretOf(c) == "" { // as from an unset shell variable
+			return errors.New("--key-secret is empty: expected the name of a secret")
+		}
+		return nil
+	})
+	return c
+}
+
+func keySecretOf(c *cobra.Command) string { return c.Flag("key-secret").Value.String() }
+
 // splitLocation returns the optional second argument as either a local file or a location that the cluster accesses.
 func splitLocation(args []string) (file, remote string, err error) {
 	switch {
@@ -72,6 +87,7 @@ func backupCommand() *cobra.Command {
 			}
 			warnOfGroupVolumes(c, nodes, args[0])
 			r := marathon.BackupRequest{Service: args[0], Index: indexOf(c), Download: file != "", To: remote, Secret: secret}
+			r.KeySecret = keySecretOf(c)
 			return saveBackup(c, file, app.Path(args[0], "/"), "the instance", func(data io.Writer) (wire.Result, error) {
 				return awaitFrames(c, nodes, "/v2/backups", r, data)
 			})
@@ -83,11 +99,11 @@ FILE is a file on this machine, or - for standard output. node:/PATH is a direct
 Without a second argument, the backup goes to the place in the service's backup field.`
 	c.Example = `  muster volume backup db db.tar.zst
   muster volume backup uploads uploads.tar.zst --group /shop
-  muster volume backup db s3://backups/shop --secret s3`
+  muster volume backup db s3://backups/shop --secret s3 --key-secret backup-key`
 	addIndexFlag(c)
 	addNodeFlag(c)
 	c.Flags().StringVar(&secret, "secret", "", secretHelp)
-	return addGroupFlag(c)
+	return addGroupFlag(addKeySecretFlag(c))
 }
 
 // warnOfGroupVolumes names the writable volumes that a backup or restore of a service omits.
@@ -121,15 +137,22 @@ func saveBackup(
 	case "-":
 		return backUp(c.OutOrStdout())
 	default:
-		err = writeAtomically(file, backUp)
+		err = writeAtomically(file, backUp, &result)
 		result.Location = file
 	}
 	if err != nil {
 		return err
 	}
+	if result.SameDisk {
+		output.Notef(c, "warning: the backup is on the same disk as the volume, and would be lost with it")
+	}
+	size := humanize.IBytes(uint64(result.Bytes))
+	if result.Recipient != "" {
+		size += ", encrypted"
+	}
 	return output.Show(c, result, func(out *output.Printer) {
 		out.Line("backed up %s to %s (%s); %s was frozen for %v", subject, result.Location,
-			humanize.IBytes(uint64(result.Bytes)), frozen, app.Duration(result.Frozen).Round(time.Millisecond))
+			size, frozen, app.Duration(result.Frozen).Round(time.Millisecond))
 	})
 }
 
@@ -187,7 +210,8 @@ func resolveNodeFlag(c *cobra.Command, nodes *client.Client, service string) err
 }
 
 // writeAtomically replaces a file only with a verified backup, so that a failure does not destroy an earlier one.
-func writeAtomically(name string, write func(io.Writer) error) error {
+// write fills in result.
+func writeAtomically(name string, write func(io.Writer) error, result *wire.Result) error {
 	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
 		return fmt.Errorf("%q is not a regular file: give a file name such as backup%s", name, wire.Extension)
 	}
@@ -196,7 +220,7 @@ func writeAtomically(name string, write func(io.Writer) error) error {
 		return err
 	}
 	if err = errors.Join(write(f), f.Sync()); err == nil {
-		_, err = archive.Verify(io.NewSectionReader(f, 0, math.MaxInt64))
+		err = verifyDownload(io.NewSectionReader(f, 0, math.MaxInt64), result.Checksum)
 	}
 	if err = errors.Join(err, f.Close()); err == nil {
 		err = os.Rename(f.Name(), name)
@@ -205,6 +229,19 @@ func writeAtomically(name string, write func(io.Writer) error) error {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
 	return nil
+}
+
+// verifyDownload checks an encrypted backup by its checksum, and any other by its content.
+func verifyDownload(in io.Reader, checksum string) error {
+	if checksum == "" {
+		_, err := archive.Verify(in)
+		return err
+	}
+	hash := sha256.New()
+	if _, err := io.Copy(hash, in); err != nil || hex.EncodeToString(hash.Sum(nil)) == checksum {
+		return err
+	}
+	return errors.New("the file differs from the backup that the node has sent")
 }
 
 func restoreCommand() *cobra.Command {
@@ -230,6 +267,7 @@ func restoreCommand() *cobra.Command {
 			}
 			warnOfGroupVolumes(c, nodes, args[0])
 			r := marathon.MoveRequest{Kind: volumeops.Restore, Service: args[0], From: remote, Secret: secret}
+			r.KeySecret = keySecretOf(c)
 			var upload uploader
 			if file != "" {
 				archive, err := openArchive(c, file)
@@ -259,7 +297,7 @@ Without a second argument, that is the place in the service's backup field.`
 	f.add(c, "restore")
 	addNodeFlag(c)
 	c.Flags().StringVar(&secret, "secret", "", secretHelp)
-	return addGroupFlag(c)
+	return addGroupFlag(addKeySecretFlag(c))
 }
 
 // archiveFile is a backup that is uploaded for a restore.

@@ -101,7 +101,15 @@ func (g groupCopy) url(c *cobra.Command, route, place, location string) string {
 	return route + "?" + url.Values{
 		"group": {g.Group}, "name": {g.Name}, "lineage": {g.Lineage}, "generation": {strconv.FormatUint(g.Generation, 10)},
 		"agentId": {g.agent}, place: {location}, "secret": {c.Flag("secret").Value.String()},
-	}.Encode()
+	}.Encode() + keySecretParameter(c)
+}
+
+// keySecretParameter is empty without --key-secret, because earlier releases reject the parameter.
+func keySecretParameter(c *cobra.Command) string {
+	if keySecretOf(c) == "" {
+		return ""
+	}
+	return "&keySecret=" + url.QueryEscape(keySecretOf(c))
 }
 
 func backUpGroupVolume(c *cobra.Command, nodes *client.Client, args []string) error {

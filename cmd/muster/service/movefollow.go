@@ -163,6 +163,12 @@ func moveRows(moves []marathon.Move, backups []marathon.BackupStatus) (rows [][]
 		if !b.Time.IsZero() {
 			text = fmt.Sprintf("%s ago, %s, %s", output.Since(b.Time), humanize.IBytes(uint64(b.Bytes)), b.Location)
 		}
+		if b.Recipient != "" {
+			text += ", encrypted"
+		}
+		if b.SameDisk {
+			text += ", ON THE VOLUME'S OWN DISK"
+		}
 		if b.Warning != "" {
 			text += "; " + b.Warning
 		}
@@ -171,9 +177,14 @@ func moveRows(moves []marathon.Move, backups []marathon.BackupStatus) (rows [][]
 		} else if b.Error != "" {
 			text = fmt.Sprintf("FAILED %s ago: %s; last success: %s", output.Since(b.Failed), b.Error, text)
 		}
-		if b.Due {
+		switch {
+		case b.Due && b.Offline:
+			text += "; due when the node returns"
+		case b.Due && !b.Retry.IsZero():
+			text += "; next attempt in " + output.Duration(max(time.Until(b.Retry), 0))
+		case b.Due:
 			text += "; one is in progress"
-		} else if !b.Next.IsZero() {
+		case !b.Next.IsZero():
 			text += "; next in " + output.Duration(time.Until(b.Next))
 		}
 		rows = append(rows, []string{"backup", fmt.Sprintf("instance %d: %s", b.Index, text)})

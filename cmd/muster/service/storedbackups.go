@@ -2,8 +2,11 @@ package service
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"io"
 	"net/url"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,6 +21,7 @@ import (
 	"muster/node/frameworks/services/marathon"
 	"muster/node/frameworks/services/mover"
 	"muster/node/volumes/archive"
+	"muster/node/volumes/encryption"
 	"muster/node/volumes/wire"
 )
 
@@ -115,11 +119,15 @@ func verifyCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if file == "" && c.Flags().Changed("key") || file != "" && keySecretOf(c) != "" {
+				return errors.New("use --key for a file on this machine, and --key-secret for a stored backup")
+			}
 			if file == "" {
 				r, err := newReadRequest(c, nodes, args[0], remote)
 				if err != nil {
 					return err
 				}
+				r.KeySecret = keySecretOf(c)
 				return verifyStored(c, nodes, r, all)
 			}
 			content, err := openArchive(c, file)
@@ -127,7 +135,7 @@ func verifyCommand() *cobra.Command {
 				return err
 			}
 			defer content.Close()
-			m, err := archive.Verify(content)
+			m, err := verifyFile(content, c.Flag("key").Value.String())
 			return showVerdicts(c, []verdict{verdictOf(file, m.Time, err)})
 		})
 	c.Long = `Checks the structure and the checksums of backups. It changes nothing, and fails if a backup is damaged.
@@ -138,7 +146,28 @@ Without a second argument, that is the place in the service's backup field. FILE
   muster volume verify db db.tar.zst`
 	addReadFlags(c)
 	c.Flags().BoolVar(&all, "all", false, "verify the older backups too")
-	return addGroupFlag(c)
+	c.Flags().String("key", "", "file with the private age key, if FILE is encrypted")
+	return addGroupFlag(addKeySecretFlag(c))
+}
+
+// verifyFile checks a backup on this machine. keyFile may be empty.
+func verifyFile(in io.Reader, keyFile string) (m archive.Manifest, err error) {
+	var keys encryption.Keys
+	if keyFile != "" {
+		text, err := os.ReadFile(keyFile)
+		if err == nil {
+			keys, err = encryption.ParseKeys(text)
+		}
+		if err != nil {
+			return m, fmt.Errorf("--key: %w", err)
+		}
+	}
+	if in, err = encryption.Decrypt(in, keys.Identities); errors.Is(err, encryption.ErrKey) {
+		return m, fmt.Errorf("%w: pass its key file with --key", err)
+	} else if err != nil {
+		return m, err
+	}
+	return archive.Verify(in)
 }
 
 func verifyStored(c *cobra.Command, nodes *client.Client, r marathon.VerifyRequest, all bool) (err error) {

@@ -20,6 +20,8 @@ type Backup struct {
 	Secret   string `json:"secret,omitempty"`   // name of the cluster secret with the S3 credentials
 
 	OnLoss string `json:"onLoss,omitempty" since:"4"` // "" means WaitOnLoss
+	// KeySecret names the cluster secret with the age key. Without one, backups are not encrypted.
+	KeySecret string `json:"keySecret,omitempty" since:"5"`
 }
 
 // Values of Backup.OnLoss, which applies when the node with an instance's volumes is declared gone.

@@ -59,6 +59,9 @@ func (p Policy) CheckConfined(group, path string, a *app.App, previousRole strin
 		if b.Secret != "" {
 			r.CheckName("backup.secret", b.Secret)
 		}
+		if b.KeySecret != "" {
+			r.CheckName("backup.keySecret", b.KeySecret)
+		}
 	}
 	if s := a.Standby; s != nil && len(s.Pools) > 0 {
 		r.DenyIf(!r.Pools.Covers(s.Pools), "standby.pools: %.200s (the group may use %s; see `muster group set --pools`)",

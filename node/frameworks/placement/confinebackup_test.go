@@ -12,8 +12,10 @@ func TestBackupSecretMustBeInTheUsersGroup(t *testing.T) {
 			ID: "/shop/db", Container: &app.Container{Docker: &app.Docker{Image: "db"}},
 			Networks: []app.Network{{Mode: app.BridgeNetwork}}, Backup: &app.Backup{To: "s3://b", Secret: secret},
 		}
-		if err := (Policy{}).CheckConfined("/shop", a.ID, a, ""); (err == nil) != allowed {
-			t.Errorf("%s: got %v, want allowed = %t", secret, err, allowed)
+		for _, a.Backup = range []*app.Backup{a.Backup, {To: "s3://b", KeySecret: secret}} {
+			if err := (Policy{}).CheckConfined("/shop", a.ID, a, ""); (err == nil) != allowed {
+				t.Errorf("%+v: got %v, want allowed = %t", a.Backup, err, allowed)
+			}
 		}
 	}
 }

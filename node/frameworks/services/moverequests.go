@@ -23,6 +23,8 @@ type MoveRequest struct {
 	Secret  string
 	Upload  string
 
+	KeySecret string // see Move
+
 	Copy        string    // the instance ID of the volumes for an Attachment
 	Unavailable string    // the instance's ID, if its node has failed to confirm that it has the volumes
 	from        VolumeSet // the copy that the scheduler has chosen
@@ -169,6 +171,7 @@ func (mv *mover) create(now time.Time, sv *Service, index int, r MoveRequest, ta
 	m := &volumeops.Move{
 		ID: mv.driver.UUID(), Service: sv.id, Index: index, Kind: r.Kind, Phase: volumeops.Reserving, Started: now,
 		Agent: target.Agent, Host: target.Host, Archive: r.Archive, Secret: r.Secret, Upload: r.Upload,
+		KeySecret: r.KeySecret,
 	}
 	if n := len(sv.moves); n > 0 && !now.After(sv.moves[n-1].Started) { // the order decides which one Revert undoes
 		m.Started = sv.moves[n-1].Started.Add(time.Millisecond)

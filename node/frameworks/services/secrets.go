@@ -47,7 +47,10 @@ func (s *Scheduler) SecretUses(change *catalog.Item) (uses []catalog.Use) {
 		if sv := s.services[id]; sv.App != nil {
 			shared := s.policy.SecretUses(consumerOf(sv.App), change, sv.App, sv.earlierDefinitions()...)
 			uses = append(uses, placement.AddNodeUses(shared, consumerOf(sv.App), change, sv.nodeValues())...)
-			uses = addBackupUse(uses, sv.App, change)
+			if b := sv.App.Backup; b != nil {
+				uses = addBackupUse(uses, sv.App, b.Secret, change)
+				uses = addBackupUse(uses, sv.App, b.KeySecret, change)
+			}
 		}
 		if change != nil {
 			uses = append(uses, s.services[id].earlierUses(change)...)
@@ -70,12 +73,9 @@ func (sv *Service) earlierUses(change *catalog.Item) (uses []catalog.Use) {
 	return uses
 }
 
-// addBackupUse adds the use of the secret for a service's backups, unless the service's tasks use that secret too.
-func addBackupUse(uses []catalog.Use, a *app.App, change *catalog.Item) []catalog.Use {
-	if a.Backup == nil {
-		return uses
-	}
-	name, err := catalog.CleanName(a.Backup.Secret)
+// addBackupUse adds the use of a secret for a service's backups, unless the service's tasks use that secret too.
+func addBackupUse(uses []catalog.Use, a *app.App, secret string, change *catalog.Item) []catalog.Use {
+	name, err := catalog.CleanName(secret)
 	if err != nil || slices.ContainsFunc(uses, func(u catalog.Use) bool {
 		return u.Service == a.ID && u.Kind == catalog.Secret && u.Name == name
 	}) {

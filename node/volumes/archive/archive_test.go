@@ -149,6 +149,8 @@ func extractBeside(t *testing.T, plain []byte) error {
 }
 
 var escapes = map[string][]tar.Header{
+	"missing directory": {{Name: "data/d/file"}},
+	"long name":         {{Name: "data/" + strings.Repeat("x", 256)}},
 	"parent":            {{Name: "data/../other/new"}},
 	"through a symlink": {{Name: "data/l", Typeflag: tar.TypeSymlink, Linkname: "../other"}, {Name: "data/l/new"}},
 	"hard link":         {{Name: "data/h", Typeflag: tar.TypeLink, Linkname: "../other/file"}},
@@ -168,6 +170,9 @@ func TestExtractStaysInsideTheVolume(t *testing.T) {
 	for name, headers := range escapes {
 		if extractBeside(t, tarOf(t, headers...)) == nil {
 			t.Errorf("%s: the archive was accepted", name)
+		}
+		if _, err := Verify(bytes.NewReader(zstd.EncodeTo(nil, tarOf(t, headers...)))); err == nil {
+			t.Errorf("%s: the archive verifies, but cannot be extracted", name)
 		}
 	}
 }

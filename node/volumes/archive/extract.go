@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"os"
 	"path"
 	"slices"
@@ -77,7 +76,8 @@ type target struct {
 func (t *target) writer() tree.Writer { return tree.Writer{Root: t.Root} }
 
 func (t *target) tooSmall() error {
-	return fmt.Errorf("the backup does not fit into volume %s of %d MiB: increase the volume's size", t.Path, t.Limit>>20)
+	return fmt.Errorf("the backup of volume %s does not fit into %d MiB: increase the volume's size, or free disk space",
+		t.Path, t.Limit>>20)
 }
 
 func (x *extractor) matchVolumes(m Manifest, trees []Tree) error {
@@ -113,8 +113,8 @@ func (x *extractor) extract(ctx context.Context, h *tar.Header) error {
 	if t == nil {
 		return fmt.Errorf("%.200q is outside the volumes of the backup", h.Name)
 	}
-	if h.Uid < 0 || h.Gid < 0 || int64(h.Uid) >= math.MaxUint32 || int64(h.Gid) >= math.MaxUint32 {
-		return fmt.Errorf("%.200q has an invalid owner", h.Name)
+	if err := checkOwner(h); err != nil {
+		return err
 	}
 	modified := tree.Time{Sec: h.ModTime.Unix(), Nsec: int64(h.ModTime.Nanosecond())}
 	// The strings are cloned, because each would keep its whole pax header in memory.

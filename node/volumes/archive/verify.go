@@ -2,12 +2,14 @@ package archive
 
 import (
 	"archive/tar"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 )
 
-// Verify reads a whole backup, and checks its structure and its checksum. It writes nothing.
+// Verify reads a whole backup, and checks its structure and its checksum. It writes nothing, but rejects the
+// entries that Extract could not create.
 func Verify(in io.Reader) (Manifest, error) {
 	plain, err := decompress(in)
 	if err != nil {
@@ -19,13 +21,17 @@ func Verify(in io.Reader) (Manifest, error) {
 	if err != nil {
 		return m, fmt.Errorf("not a backup of a muster volume: %w", err)
 	}
+	layout := newLayout(m)
 	for err == nil {
-		_, err = entries.Next()
+		var h *tar.Header
+		if h, err = entries.Next(); err == nil {
+			err = layout.add(h)
+		}
 	}
 	if err != io.EOF {
 		return m, err
 	}
-	return m, readChecksum(plain)
+	return m, cmp.Or(readChecksum(plain), layout.checkVolumes(m))
 }
 
 // readChecksum verifies the checksum. It follows the end of the tar archive, which tar pads to at most a few blocks.

@@ -57,6 +57,7 @@ func New(cfg Config) *Server {
 		Dir: cfg.Settings.AgentDir(), Agent: cfg.Agent, Groups: cfg.Agent, GroupDir: cfg.Settings.VolumeConfig().GroupDir,
 		Freeze: s.freezeContainer, Dial: s.Dial, MayLead: s.mayLead, Pace: cfg.Pacer.Pace,
 		OpenHostPath: s.openHostPath, Reserve: *rules.WithDefaults().Reserve, Egress: cfg.Egress, Log: cfg.Log,
+		EnforcesSize: rules.Enforce,
 	})
 	cfg.Agent.OnDetachCopy(s.DetachCopy)
 	return s

@@ -20,6 +20,10 @@ const (
 	Verify  = "verify"  // read and check the backup that Store names; names no volumes
 )
 
+// EncryptedBackup is sent in place of Backup if the request has a Recipient. Earlier releases reject it, whereas they
+// would ignore the field and write plaintext.
+const EncryptedBackup = "encrypted-backup"
+
 // Operations for standby copies. A copy always has the data of one complete pass, or has never had any.
 const (
 	// Publish is like Export, for one pass of Follow. It freezes the tasks briefly, to get a crash-consistent state.
@@ -55,6 +59,9 @@ type Request struct {
 	Service string `json:"service,omitempty"`
 	Index   int    `json:"index,omitempty"`
 	Store   *Store `json:"store,omitempty"`
+
+	Recipient  string   `json:"recipient,omitempty"`  // the public age key for Backup
+	Identities []string `json:"identities,omitempty"` // the private age keys for Restore and Verify
 }
 
 // Volume identifies a persistent volume on a node.
@@ -73,9 +80,14 @@ type Store struct {
 	Keep        int    `json:"keep,omitempty"`    // number of scheduled backups to keep; 0 keeps all
 	Node        string `json:"node,omitempty"`    // the instance's host name, if the service is global
 	Lineage     string `json:"lineage,omitempty"` // limits the choice of the latest backup
+
+	Since time.Time `json:"since,omitzero"` // earlier backups of other volumes cause no warning
+	// OtherDisk makes a Backup only report SameDisk, if Location is on the disk of the volumes.
+	OtherDisk bool `json:"otherDisk,omitempty"`
 }
 
-// Extension is the file name extension of a backup.
+// Extension is the file name extension of a backup. Encryption does not change it, because an earlier release would
+// overlook the backup, and restore an older one or start empty.
 const Extension = ".tar.zst"
 
 // Event reports the progress or the end of an operation.
@@ -96,7 +108,7 @@ type Progress struct {
 type Result struct {
 	Usage    []int64   `json:"usage,omitempty"`         // bytes in each volume
 	Bytes    int64     `json:"bytes,omitempty"`         // size of the archive, or bytes copied
-	Lineage  string    `json:"lineage,omitempty"`       // of the backup
+	Lineage  string    `json:"lineage,omitempty"`       // of the backup, or of the restored volumes
 	Warning  string    `json:"warning,omitempty"`       // a problem that does not affect the new backup
 	Location string    `json:"location,omitempty"`      // where the archive is stored
 	Time     time.Time `json:"time,omitzero"`           // when the backup was taken, or the pass began
@@ -105,6 +117,10 @@ type Result struct {
 	Lineages   []string `json:"lineages,omitempty"` // of each volume
 	Generation uint64   `json:"generation,omitempty"`
 	Unfenced   bool     `json:"unfenced,omitempty"` // Idle could not write the generation to disk
+
+	SameDisk  bool   `json:"sameDisk,omitempty"`  // the backup would be lost together with the volumes
+	Recipient string `json:"recipient,omitempty"` // the public key for which the backup is encrypted
+	Checksum  string `json:"sha256,omitempty"`    // of an encrypted backup, in hexadecimal
 
 	Conflicts []string `json:"conflicts,omitempty"` // some of the paths because of which Merge has changed nothing
 }

@@ -7,6 +7,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/mover"
 	"muster/node/frameworks/services/volumeops"
 	"muster/node/leader"
 	"muster/node/volumes/wire"
@@ -19,6 +20,8 @@ type BackupRequest struct {
 	Download bool   `json:"download,omitempty"` // send the archive in the response
 	To       string `json:"to,omitempty"`       // by default, the place of the service's scheduled backups
 	Secret   string `json:"secret,omitempty"`
+
+	KeySecret string `json:"keySecret,omitempty"` // by default, backup.keySecret
 }
 
 // BackupStatus describes the scheduled backups of one instance.
@@ -28,6 +31,10 @@ type BackupStatus struct {
 	Next    time.Time `json:"next,omitzero"`
 	volumeops.BackupResult
 	Lost bool `json:"lost,omitempty"` // the instance waits for a restore; Error has the details
+
+	Restorable time.Time `json:"restorable,omitzero"` // of the newest known backup of the live data on another disk
+	Retry      time.Time `json:"retry,omitzero"`
+	Offline    bool      `json:"offline,omitempty"` // the backup waits for its node
 }
 
 // listBackups serves GET /v2/backups[?service=ID].
@@ -39,7 +46,9 @@ func (a *API) listBackups(w http.ResponseWriter, r *http.Request) error {
 	out := []BackupStatus{}
 	for _, b := range all {
 		if a.selects(r, b.Service) {
-			out = append(out, BackupStatus{b.Service, b.Index, b.Next, b.BackupResult, b.State == services.Lost})
+			out = append(out, BackupStatus{
+				b.Service, b.Index, b.Next, b.BackupResult, b.State == services.Lost, b.Restorable, b.Retry, b.Offline,
+			})
 		}
 	}
 	return write(w, http.StatusOK, map[string]any{"backups": out})
@@ -57,6 +66,7 @@ func (a *API) backUp(w http.ResponseWriter, r *http.Request) error {
 	}
 	service := app.Path(body.Service, "/")
 	var volumes services.VolumeSet
+	var owner *app.App
 	err := a.do(r, func(s *services.Scheduler, _ time.Time) (err error) {
 		if err := a.mayUseVolumes(r, s, "back up", service); err != nil {
 			return err
@@ -64,22 +74,31 @@ func (a *API) backUp(w http.ResponseWriter, r *http.Request) error {
 		if err := a.confineBackup(r, s.App(service), body.To, body.Secret); err != nil {
 			return err
 		}
+		owner = s.App(service)
 		if volumes, err = s.VolumesAt(service, body.Index); err == nil && !body.Download {
-			body.To, body.Secret, err = backupLocation(s.App(service), "/to", body.To, body.Secret)
+			body.To, body.Secret, err = backupLocation(owner, "/to", body.To, body.Secret)
 		}
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	var store *wire.Store
+	keys, err := a.backupKeys(r, owner, body.KeySecret, false)
+	if err != nil {
+		return err
+	}
+	to := mover.Target{Recipient: keys.Recipient()}
 	if !body.Download {
-		if store, err = a.info.Volumes.Store(body.To, body.Secret, service, volumes.Role); err != nil {
+		if to.Store, err = a.info.Volumes.Store(body.To, body.Secret, service, volumes.Role); err != nil {
 			return invalid("/secret", "%v", err)
 		}
 	}
 	return streamResult(w, r, func(progress func(wire.Progress), data *wire.Writer) (wire.Result, error) {
-		return a.info.Volumes.Backup(r.Context(), volumes, store, progress, data)
+		result, err := a.info.Volumes.Backup(r.Context(), volumes, to, progress, data)
+		if err == nil && !body.Download {
+			err = a.info.Volumes.RecordManualBackup(r.Context(), volumes, result)
+		}
+		return result, err
 	})
 }
 

@@ -14,7 +14,6 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/leader"
-	"muster/node/volumes/backups"
 	"muster/offers/acl"
 )
 
@@ -188,11 +187,8 @@ func (a *API) confineNode(r *http.Request, path string, n placement.Node) error 
 
 // confineStored is like confineBackup, but also lets a user read any of the service's own scheduled backups.
 func (a *API) confineStored(r *http.Request, service *app.App, location, secret string) error {
-	if service != nil && service.Backup != nil && secret == "" {
-		name, inPlace := strings.CutPrefix(location, strings.TrimSuffix(service.Backup.To, "/")+"/")
-		if _, own := backups.Parse(service.ID, name); inPlace && own {
-			return nil
-		}
+	if isOwnBackup(service, location, secret) {
+		return nil
 	}
 	return a.confineBackup(r, service, location, secret)
 }

@@ -55,7 +55,7 @@ func (a *API) groupTransfer(r *http.Request, verb, place string) (t mover.GroupT
 		q.Del("merge")
 	}
 	for name := range q {
-		if !slices.Contains([]string{"group", "name", "lineage", "generation", "agentId", "secret", place}, name) {
+		if !slices.Contains([]string{"group", "name", "lineage", "generation", "agentId", "secret", "keySecret", place}, name) {
 			return t, refuse(http.StatusBadRequest, "unknown parameter %.100q", name)
 		}
 	}
@@ -67,6 +67,9 @@ func (a *API) groupTransfer(r *http.Request, verb, place string) (t mover.GroupT
 		a.may(r, verb+" the volumes of group "+t.Volume.Group, owner), a.confineBackup(r, nil, location, secret),
 		a.confineGroupVolume(r, t.Volume),
 	); err != nil {
+		return t, err
+	}
+	if t.Keys, err = a.backupKeys(r, owner, q.Get("keySecret"), true); err != nil {
 		return t, err
 	}
 	if location != "" {

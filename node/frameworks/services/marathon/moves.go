@@ -34,6 +34,8 @@ type MoveRequest struct {
 	From   string `json:"from,omitempty"`
 	Secret string `json:"secret,omitempty"`
 	Upload string `json:"upload,omitempty"` // identifies the file, so that only its uploader continues the restore
+
+	KeySecret string `json:"keySecret,omitempty"` // by default, backup.keySecret
 }
 
 // Move is a move or a restore.
@@ -155,13 +157,13 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 	leader.ReportChanged(r.Context(), body.Service)
 	request := services.MoveRequest{
 		Kind: cmp.Or(body.Kind, volumeops.Relocation), Service: app.Path(body.Service, "/"), Index: body.Index,
-		Agent: body.AgentID, Upload: body.Upload, WithinQuota: a.grant(r).Group != "",
+		Agent: body.AgentID, Upload: body.Upload, WithinQuota: a.grant(r).Group != "", KeySecret: body.KeySecret,
 	}
 	switch {
 	case request.Kind != volumeops.Relocation && request.Kind != volumeops.Restore && request.Kind != volumeops.Recovery:
 		return invalid("/kind", "got %.40q, but must be move, restore or recovery", body.Kind)
-	case request.Kind != volumeops.Restore && body.From+body.Secret+body.Upload != "":
-		return invalid("/kind", "from, secret and upload apply only to a restore")
+	case request.Kind != volumeops.Restore && body.From+body.Secret+body.KeySecret+body.Upload != "":
+		return invalid("/kind", "from, secret, keySecret and upload apply only to a restore")
 	case body.Upload != "" && body.From+body.Secret != "":
 		return invalid("/upload", "from and secret do not apply to an uploaded file")
 	}
@@ -194,6 +196,9 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 			if _, err := a.info.Volumes.Store(request.Archive, request.Secret, request.Service, role); err != nil {
 				return invalid("/secret", "%v", err)
 			}
+		}
+		if err == nil && request.Kind == volumeops.Restore {
+			err = a.checkRestoreKey(r, s, s.App(request.Service), body)
 		}
 		if err == nil {
 			m, err = s.StartMove(now, request, machines)

@@ -89,11 +89,15 @@ func (a assessment) backoffGrewTwice() bool {
 }
 
 func (a *API) observeVolumes(s *services.Scheduler, machines []placement.Machine) (d problems.Data) {
-	for _, b := range s.Backups() {
+	all := s.Backups()
+	keyErrors := a.info.Volumes.CheckKeys(all)
+	for _, b := range all {
 		d.Backups = append(d.Backups, problems.Backup{
 			Service: b.Service, Index: b.Index, Due: b.Due, Lost: b.State == services.Lost,
 			Time: b.Time, Failed: b.Failed, Error: b.Error, Warning: b.Warning,
+			SameDisk: b.SameDisk, Offline: b.Offline, KeyError: keyErrors[b.Service],
 		})
+		delete(keyErrors, b.Service) // one problem for the whole service
 	}
 	for _, stored := range s.Moves() {
 		m := a.moveOf(stored)

@@ -28,10 +28,13 @@ type VerifyRequest struct {
 	From    string `json:"from"` // the location of one backup
 	Secret  string `json:"secret,omitempty"`
 	AgentID string `json:"agentId,omitempty"` // the node that reads it; by default, any that can
+
+	KeySecret string `json:"keySecret,omitempty"` // by default, backup.keySecret
 }
 
 // backupSource is a place with a service's backups.
 type backupSource struct {
+	owner *app.App
 	store *wire.Store
 	own   []mover.Node // the nodes with the service's volumes
 	nodes []mover.Node // all nodes that may read the place, in order of preference
@@ -45,7 +48,7 @@ func (a *API) backupSource(r *http.Request, service, location, secret, agent str
 	if a.info.Volumes == nil {
 		return backupSource{}, refuse(http.StatusNotImplemented, "this leader cannot read backups")
 	}
-	var role string
+	var owner *app.App
 	var sets []services.VolumeSet
 	err := a.do(r, func(s *services.Scheduler, _ time.Time) (err error) {
 		if err := a.mayUseVolumes(r, s, "read the backups of", service); err != nil {
@@ -54,8 +57,8 @@ func (a *API) backupSource(r *http.Request, service, location, secret, agent str
 		if err := a.confineStored(r, s.App(service), location, secret); err != nil {
 			return err
 		}
-		owner := cmp.Or(s.App(service), &app.App{ID: service}) // backups outlive their service
-		role, sets = owner.Role, s.Volumes(nil)
+		owner = cmp.Or(s.App(service), &app.App{ID: service}) // backups outlive their service
+		sets = s.Volumes(nil)
 		location, secret, err = backupLocation(owner, "/from", location, secret)
 		sets = slices.DeleteFunc(sets, func(v services.VolumeSet) bool {
 			return v.Service != service || secret != "" && s.PoolMismatch(owner, v.Agent) != ""
@@ -65,8 +68,8 @@ func (a *API) backupSource(r *http.Request, service, location, secret, agent str
 	if err != nil {
 		return backupSource{}, err
 	}
-	var from backupSource
-	if from.store, err = a.info.Volumes.Store(location, secret, service, role); err != nil {
+	from := backupSource{owner: owner}
+	if from.store, err = a.info.Volumes.Store(location, secret, service, owner.Role); err != nil {
 		return from, invalid("/secret", "%v", err)
 	}
 	for _, v := range sets {
@@ -134,6 +137,21 @@ func (a *API) listStoredBackups(w http.ResponseWriter, r *http.Request) error {
 	return write(w, http.StatusOK, out)
 }
 
+// inPools returns those nodes of a source that may get a private key: the leader, and those in the service's pools.
+func (a *API) inPools(r *http.Request, from backupSource) ([]mover.Node, error) {
+	nodes := slices.Clone(from.nodes)
+	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
+		nodes = slices.DeleteFunc(nodes, func(n mover.Node) bool { return s.PoolMismatch(from.owner, n.Agent) != "" })
+		if len(nodes) == 0 {
+			return invalid("/agentId", "%s is outside the service's pools, so it may not get the key", from.nodes[0].Host)
+		}
+		return nil
+	}); err != nil {
+		return nil, err
+	}
+	return nodes, nil
+}
+
 // verifyBackup serves POST /v2/backups/verify.
 func (a *API) verifyBackup(w http.ResponseWriter, r *http.Request) error {
 	var body VerifyRequest
@@ -149,7 +167,14 @@ func (a *API) verifyBackup(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	keys, err := a.backupKeys(r, from.owner, body.KeySecret, !isOwnBackup(from.owner, body.From, body.Secret))
+	if err == nil && len(keys.Identities) > 0 {
+		from.nodes, err = a.inPools(r, from)
+	}
+	if err != nil {
+		return err
+	}
 	return streamResult(w, r, func(progress func(wire.Progress), _ *wire.Writer) (wire.Result, error) {
-		return a.info.Volumes.VerifyBackup(r.Context(), from.nodes, service, from.store, progress)
+		return a.info.Volumes.VerifyBackup(r.Context(), from.nodes, service, from.store, keys.Identities, progress)
 	})
 }

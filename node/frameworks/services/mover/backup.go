@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"path"
 	"time"
 
 	"muster/node/frameworks/placement"
@@ -24,15 +25,16 @@ func (w *Worker) Store(location, secret, service, role string) (store *wire.Stor
 	return store, nil
 }
 
-func (w *Worker) backupQuery(ctx context.Context, service string, index int) (backups.Query, error) {
+func (w *Worker) liveBranch(ctx context.Context, service string, index int) (backups.Query, volumeops.Branch, error) {
 	var q backups.Query
+	var live volumeops.Branch
 	if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
-		q = s.BackupQuery(service, index)
+		q, live = s.LiveBranch(service, index)
 		return nil
 	}); err != nil {
-		return backups.Query{}, err // the function may still be writing to q
+		return backups.Query{}, volumeops.Branch{}, err // the function may still be writing
 	}
-	return q, nil
+	return q, live, nil
 }
 
 // knowsLineages reports whether the node with some volumes runs a release that records lineages and verifies backups.
@@ -41,21 +43,28 @@ func (w *Worker) knowsLineages(ctx context.Context, at placement.Reservation) (b
 	return len(result.Lineages) > 0, err
 }
 
-// Backup backs up an instance's volumes to a store. If store is nil, it writes the archive to data.
+// Target describes where and how a backup is written.
+type Target struct {
+	Store     *wire.Store // nil if the archive is downloaded
+	Recipient string      // the public key; "" means no encryption
+}
+
+// Backup backs up an instance's volumes. Without a store, it writes the archive to data.
 func (w *Worker) Backup(
-	ctx context.Context, v services.VolumeSet, store *wire.Store, progress func(wire.Progress), data io.Writer,
+	ctx context.Context, v services.VolumeSet, to Target, progress func(wire.Progress), data io.Writer,
 ) (wire.Result, error) {
+	store := to.Store
 	if store != nil {
-		q, err := w.backupQuery(ctx, v.Service, v.Index)
+		q, live, err := w.liveBranch(ctx, v.Service, v.Index)
 		if err != nil {
 			return wire.Result{}, err
 		}
-		store.Node = q.Node
+		store.Node, store.Since = q.Node, live.Since
 		if err := w.checkPool(ctx, v, store); err != nil {
 			return wire.Result{}, err
 		}
 	}
-	request := wire.Request{Operation: wire.Backup, Service: v.Service, Index: v.Index, Store: store}
+	request := wire.Request{Operation: wire.Backup, Service: v.Service, Index: v.Index, Store: store, Recipient: to.Recipient}
 	return w.call(ctx, v.Reservation, request, progress, data)
 }
 
@@ -73,19 +82,23 @@ func (w *Worker) checkPool(ctx context.Context, v services.VolumeSet, store *wir
 	})
 }
 
-// A scheduled backup is tried several times, so that a restarting daemon or an election does not make it fail.
-const (
-	backupAttempts   = 3
-	backupRetryDelay = 10 * time.Second
-)
+// RecordManualBackup passes a backup to the scheduler, if a restore from the service's backup.to would find it.
+func (w *Worker) RecordManualBackup(ctx context.Context, v services.VolumeSet, r wire.Result) error {
+	return w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
+		dir, name := path.Split(r.Location)
+		_, listed := backups.Parse(v.Service, name)
+		if a := s.App(v.Service); listed && a != nil && a.Backup != nil && samePlace(dir, a.Backup.To) {
+			s.RecordManualBackup(v.Service, v.Index, resultOf(v, r))
+		}
+		return nil
+	})
+}
 
+func samePlace(a, b string) bool { return path.Clean(a) == path.Clean(b) }
+
+// runBackup makes one attempt at a scheduled backup.
 func (w *Worker) runBackup(ctx context.Context, b services.BackupStatus) {
 	report, err := w.backUpCurrent(ctx, b)
-	for n := 1; n < backupAttempts && err != nil && outcomeOf(err) != volumeops.FailedPermanently; n++ {
-		if sleep(ctx, backupRetryDelay) == nil {
-			report, err = w.backUpCurrent(ctx, b)
-		}
-	}
 	if ctx.Err() != nil {
 		return // the backup is still due, so the next leader repeats it
 	}
@@ -93,9 +106,15 @@ func (w *Worker) runBackup(ctx context.Context, b services.BackupStatus) {
 		w.cfg.Log.Error("scheduled backup failed", "service", b.Service, "index", b.Index, "err", err)
 		report.Error = err.Error()
 	}
+	// A restarting daemon or an election causes no alert. A backup that is not due has only looked for another disk.
+	quiet := err != nil && (!b.Due || !b.Attempted && outcomeOf(err) == volumeops.Interrupted) || !b.Due && report.SameDisk
 	// If the report is not stored, the backup is still due and runs again.
 	_ = w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
-		s.FinishBackup(now, b.Service, b.Index, report)
+		if quiet {
+			s.PostponeBackup(now, b.Service, b.Index)
+		} else {
+			s.FinishBackup(now, b.Service, b.Index, report)
+		}
 		return nil
 	})
 }
@@ -113,6 +132,11 @@ func (w *Worker) backUpCurrent(ctx context.Context, b services.BackupStatus) (vo
 	if err != nil {
 		return volumeops.BackupResult{}, err
 	}
+	keys, err := w.Keys(b.Backup.KeySecret, b.Service, v.Role)
+	if err != nil {
+		return volumeops.BackupResult{}, err
+	}
+	store.OtherDisk = !b.Due
 	current, err := w.knowsLineages(ctx, v.Reservation)
 	if err != nil {
 		return volumeops.BackupResult{}, err
@@ -120,11 +144,16 @@ func (w *Worker) backUpCurrent(ctx context.Context, b services.BackupStatus) (vo
 	if store.Scheduled = true; current { // an earlier release would also delete the backups of a lost volume
 		store.Keep = b.Backup.Keep
 	}
-	r, err := w.Backup(ctx, v, store, nil, nil)
+	r, err := w.Backup(ctx, v, Target{store, keys.Recipient()}, nil, nil)
 	if !current {
 		r.Warning = v.Host + " runs an earlier release, so its backups are neither verified nor deleted: upgrade it"
 	}
+	return resultOf(v, r), err
+}
+
+func resultOf(v services.VolumeSet, r wire.Result) volumeops.BackupResult {
 	return volumeops.BackupResult{
 		Time: r.Time, Location: r.Location, Bytes: r.Bytes, Source: v.Instance, Lineage: r.Lineage, Warning: r.Warning,
-	}, err
+		SameDisk: r.SameDisk, Recipient: r.Recipient,
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"muster/node/volumes/encryption"
 	"muster/node/volumes/wire"
 )
 
@@ -14,7 +15,8 @@ type GroupTransfer struct {
 	Node   Node
 	Volume wire.GroupVolume
 	Store  *wire.Store // nil if the archive is downloaded or uploaded
-	Merge  bool        // a restore applies edits instead of replacing the volume
+	Keys   encryption.Keys
+	Merge  bool // a restore applies edits instead of replacing the volume
 }
 
 func (t GroupTransfer) request(operation string) wire.Request {
@@ -22,6 +24,11 @@ func (t GroupTransfer) request(operation string) wire.Request {
 		operation = wire.Merge
 	}
 	r := wire.Request{Operation: operation, Service: t.Volume.BackupID(), Group: &t.Volume}
+	if operation == wire.Backup {
+		r.Recipient = t.Keys.Recipient()
+	} else {
+		r.Identities = t.Keys.Identities
+	}
 	if t.Store != nil {
 		r.Store = new(*t.Store)
 		r.Store.Node = t.Node.Host // each node has its own data

@@ -24,7 +24,7 @@ func TestNodeInAnotherPoolGetsNoBackupCredentials(t *testing.T) {
 		Do: func(_ context.Context, f func(*services.Scheduler, time.Time) error) error { return f(s, time.Now()) },
 	})
 	v := services.VolumeSet{Service: "/db", Reservation: placement.Reservation{Agent: "1"}}
-	_, err := w.Backup(t.Context(), v, &wire.Store{Credentials: []byte("key")}, nil, nil)
+	_, err := w.Backup(t.Context(), v, Target{Store: &wire.Store{Credentials: []byte("key")}}, nil, nil)
 	if err == nil || !strings.Contains(err.Error(), "in the pool default") {
 		t.Errorf("got %v, want an error that names the node's pool", err)
 	}

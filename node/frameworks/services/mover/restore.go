@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path"
 	"strings"
 	"sync"
 	"time"
@@ -19,18 +20,16 @@ import (
 const uploadTimeout = 15 * time.Minute
 
 func (v mover) restore(ctx context.Context, m volumeops.Move) error {
-	request := wire.Request{Operation: wire.Restore, Service: m.Service, Index: m.Index}
-	var upload io.ReadCloser
-	var err error
-	if m.Archive != "" {
-		request.Store, err = v.restoreSource(ctx, m)
-	} else if upload, err = v.awaitUpload(ctx); err == nil {
-		defer upload.Close()
-	} else {
-		err = &wire.Error{Message: err.Error(), Permanent: true}
-	}
+	request, err := v.restoreRequest(ctx, m)
 	if err != nil {
 		return err
+	}
+	var upload io.ReadCloser
+	if m.Archive == "" {
+		if upload, err = v.awaitUpload(ctx); err != nil {
+			return &wire.Error{Message: err.Error(), Permanent: true}
+		}
+		defer upload.Close()
 	}
 	s, err := v.open(ctx, reservationOf(m.Standby), request)
 	if err != nil {
@@ -55,18 +54,71 @@ func (v mover) restore(ctx context.Context, m volumeops.Move) error {
 	v.setProgress(wire.Progress{})
 	return v.report(ctx, volumeops.MoveReport{Outcome: volumeops.Copied, Transfer: volumeops.Transfer{
 		Bytes: result.Bytes, Seconds: time.Since(began).Seconds(), Archive: result.Location, BackupTime: result.Time,
+		Lineage: result.Lineage,
 	}})
 }
 
+// restoreRequest chooses the backup and the keys for a restore.
+func (v mover) restoreRequest(ctx context.Context, m volumeops.Move) (wire.Request, error) {
+	r := wire.Request{Operation: wire.Restore, Service: m.Service, Index: m.Index}
+	definition, err := v.definition(ctx, m.Service)
+	if err != nil {
+		return r, err
+	}
+	q, live, err := v.liveBranch(ctx, m.Service, m.Index)
+	if err == nil && !q.Since.IsZero() {
+		if samePlace(m.Archive, definition.To) {
+			m, err = v.chooseOnBranch(ctx, m, q, live)
+		}
+		q.Lineage, q.Since = "", time.Time{} // the branch does not apply to other places
+	}
+	if err == nil && m.Archive != "" {
+		r.Store, err = v.restoreSource(ctx, m, q)
+	}
+	if err != nil {
+		return r, err
+	}
+	keys, err := v.Keys(cmp.Or(m.KeySecret, definition.KeySecret), m.Service, m.Standby.Role)
+	r.Identities = keys.Identities
+	return r, err
+}
+
+// chooseOnBranch returns m with the name of the newest backup of the live data. The leader chooses it, because a
+// target with an earlier release would not exclude abandoned data.
+func (v mover) chooseOnBranch(
+	ctx context.Context, m volumeops.Move, q backups.Query, live volumeops.Branch,
+) (volumeops.Move, error) {
+	store, err := v.Store(m.Archive, m.Secret, m.Service, m.Standby.Role)
+	if err != nil {
+		return m, err
+	}
+	all, err := v.listOn(ctx, Node{m.Standby.Agent, m.Standby.Host}, m.Service, store)
+	if errors.Is(err, errEarlierRelease) {
+		all, err = v.listOn(ctx, Leader, m.Service, store)
+	}
+	if err != nil {
+		return m, err
+	}
+	switch latest, err := backups.Latest(all, q); {
+	case err == nil:
+		m.Archive = locationIn(store, latest)
+	case errors.Is(err, backups.ErrNoneSince) && live.Location != "":
+		if !samePlace(path.Dir(live.Location), m.Archive) {
+			m.Secret = cmp.Or(live.Secret, m.Secret)
+		}
+		m.Archive, m.KeySecret = live.Location, cmp.Or(m.KeySecret, live.KeySecret)
+	default:
+		text := fmt.Sprintf("%s: %v: give the full name of one that `muster volume backups` lists", m.Archive, err)
+		return m, &wire.Error{Message: text, Permanent: true}
+	}
+	return m, nil
+}
+
 // restoreSource returns the store from which the target of a restore reads.
-func (v mover) restoreSource(ctx context.Context, m volumeops.Move) (*wire.Store, error) {
+func (v mover) restoreSource(ctx context.Context, m volumeops.Move, q backups.Query) (*wire.Store, error) {
 	store, err := v.Store(m.Archive, m.Secret, m.Service, m.Standby.Role)
 	if err != nil || strings.HasSuffix(m.Archive, wire.Extension) {
 		return store, err
-	}
-	q, err := v.backupQuery(ctx, m.Service, m.Index)
-	if err != nil {
-		return nil, err
 	}
 	store.Node, store.Lineage = q.Node, q.Lineage
 	if current, err := v.knowsLineages(ctx, m.Standby.Reservation()); err != nil || current {

@@ -147,10 +147,10 @@ func joinFirst(errs []error) error {
 
 // VerifyBackup has the first node that can read the backup that store names check all of it.
 func (w *Worker) VerifyBackup(
-	ctx context.Context, nodes []Node, service string, store *wire.Store, progress func(wire.Progress),
+	ctx context.Context, nodes []Node, service string, store *wire.Store, identities []string, progress func(wire.Progress),
 ) (wire.Result, error) {
 	var errs []error
-	request := wire.Request{Operation: wire.Verify, Service: service, Store: store}
+	request := wire.Request{Operation: wire.Verify, Service: service, Store: store, Identities: identities}
 	for _, n := range nodes {
 		result, err := w.callStored(ctx, n, request, progress, nil)
 		if failure, ok := errors.AsType[*wire.Error](err); err == nil || ok && failure.Damaged {

@@ -43,8 +43,8 @@ type BackupResult struct {
 	Warning string `json:"warning,omitempty" since:"0"` // for example, why old backups were not deleted
 	// SameDisk means that the backup would be lost together with the volumes.
 	SameDisk bool `json:"sameDisk,omitempty" since:"0"`
-	// Recipients has the public keys for which the backup is encrypted.
-	Recipients []string `json:"recipients,omitempty" since:"0"`
+	// Recipient is the public key for which the backup is encrypted.
+	Recipient string `json:"recipient,omitempty" since:"0"`
 
 	// Branches supplements these fields for the volumes that have had the index, oldest first. See BranchOf.
 	Branches []Branch `json:"branches,omitempty" since:"0"`
