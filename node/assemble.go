@@ -8,7 +8,6 @@ import (
 
 	"muster/node/admin"
 	"muster/node/admin/secure"
-	"muster/node/agent"
 	"muster/node/agent/precheck"
 	"muster/node/agentguard"
 	"muster/node/api/access"
@@ -155,8 +154,7 @@ func (n *Node) assembleAdministration() (err error) {
 func (n *Node) assembleAgent() (err error) {
 	n.monitor = telemetry.NewMonitor(telemetry.Config{}, n.machine.Source, n.log)
 	n.failures = n.newFailures()
-	toLeader := &link.HeartbeatFilter{Next: n.agents.Send, ReportAgentAlive: n.mesh.ReportAgentAlive}
-	if n.agent, err = agent.New(n.agentConfig(), n.machine.Driver, n.monitor, toLeader, n.log); err != nil {
+	if err := n.openAgent(); err != nil {
 		return err
 	}
 	n.ownSettings = &nodesettings.Receiver{

@@ -14,7 +14,10 @@ import (
 func (n *Node) diagnosisRoutes() []leader.Route {
 	own := &diagnosis.API{
 		Node: n.cfg.Name, AllowShell: n.cfg.NodeShell, DaemonLog: n.machine.DaemonLog, Doctor: n.machine.Doctor,
-		ACLs: n.acls, Log: n.log,
+		ACLs: n.acls, Log: n.log, Repair: n.repair,
+	}
+	if n.machine.Trial != nil {
+		own.Restart = n.machine.Trial.Restart
 	}
 	return own.Routes()
 }

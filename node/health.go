@@ -14,6 +14,8 @@ func (n *Node) checkHealth() trial.Health {
 	h := trial.Health{Faults: n.network.LocalFaults(n.machine.Trial.OnTrial())}
 	known, quorum := n.mesh.Directory(), n.quorum.Status()
 	switch link := n.agent.State().Link; {
+	case n.suspended != nil:
+		h.NotReady = "it is suspended: " + n.describeSuspension()
 	case !known.HasLiveLeader(time.Now()), known.Leader() == n.mesh.ID() && quorum.Leader == "":
 		h.NotReady = "it cannot reach the leader"
 	case n.registers && !link.Registered && link.RejectReason != "":

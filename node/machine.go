@@ -47,6 +47,8 @@ type Machine struct {
 	// WrapJournal wraps the file of the agent's checkpoints. It may be nil.
 	WrapJournal func(checkpoint.File) checkpoint.File
 
+	// Suspended, if not nil, is why the node cannot use its state. The node then only stays connected and reports it.
+	Suspended error
 	// MissingFeatures lists why no task can run on this machine, each cause with its remedy.
 	MissingFeatures []string
 	// MissingGPUs is the number of configured GPUs that the machine lacks. They are not offered.

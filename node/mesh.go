@@ -85,7 +85,9 @@ func (n *Node) registerProtocols() error {
 		n.logStreamClosed(network.LookupProtocol, s, n.network.ServeLookup(ctx, s))
 	}))
 	n.mesh.Handle(shutdownProtocol, peers.LimitLinks(n.peers.IsConfined, n.serveShutdown))
-	n.mesh.Handle(wire.Protocol, n.volumes.ServeStream)
+	if n.suspended == nil {
+		n.mesh.Handle(wire.Protocol, n.volumes.ServeStream)
+	}
 	n.mesh.Handle(link.ViewProtocol, peers.LimitLinks(n.peers.IsConfined, func(ctx context.Context, s host.Stream) {
 		peer := string(s.RemotePeer())
 		err := link.ServeFilteredView(ctx, s, n.viewForMember(peer), gateways.ViewFilter(peer))
@@ -150,6 +152,9 @@ func (n *Node) record() directory.Record {
 	}
 	if n.cfg.Zone != "" || n.cfg.Region != "" {
 		r.Labels[peers.ZoneLabel] = n.cfg.Region + "/" + n.cfg.Zone
+	}
+	if n.suspended != nil {
+		r.Labels[peers.SuspendedLabel] = n.describeSuspension()
 	}
 	if n.departure.IsLeaving() {
 		r.Labels[peers.LeavingLabel] = "yes"

@@ -114,6 +114,7 @@ type Node struct {
 	caller            api.Caller // nil if requests from tasks cannot be identified
 	epoch             uint64     // the cluster's recovery epoch when the node was created
 
+	suspended      error         // why the node is suspended, or nil
 	registers      bool          // whether the agent registers with the leader
 	agentID        atomic.Value  // string: the ID that the agent last registered with
 	agentIDChanged chan struct{} // signaled when agentID changes; capacity 1

@@ -93,7 +93,7 @@ func (n *Node) moveDamagedLog(damage error) error {
 	if err != nil {
 		return errors.Join(damage, err)
 	}
-	n.log.Error("the Raft log is damaged and is being moved aside; this node votes again once the leader has resent the log; if no leader can be elected, run muster cluster recover on a node that has a copy",
+	n.log.Error("the Raft log is damaged and is being moved aside; this node votes again once the leader has resent the log; if no leader can be elected, run muster cluster recover on a node that has a copy, or else muster cluster snapshot restore",
 		"aside", aside, "err", damage)
 	return ErrRaftLogLost
 }

@@ -56,28 +56,17 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { return n.monitor.Run(ctx) })
 	// Open the socket before the agent starts, which mounts it in containers.
 	g.Go(agentapi.ListenSocket(ctx, n.cfg.AgentSocket(), socketHandler, files/32, n.log))
-	g.Go(func() error { return n.agent.Run(ctx) })
+	if n.suspended == nil {
+		n.startWorkloads(ctx, g)
+	}
 	g.Go(func() error { return n.webhooks.Run(ctx) })
 	g.Go(func() error { return n.failures.Run(ctx) })
 	g.Go(func() error { recoverBackups(); return nil })
-	if n.machine.Images != nil {
-		g.Go(func() error { return n.machine.Images.Run(ctx) })
-		g.Go(func() error { return n.images.Run(ctx) })
-	}
-	if n.machine.CSI != nil {
-		g.Go(func() error { n.machine.CSI.Run(ctx); return nil })
-	}
-	g.Go(func() error { return n.oversubscriber.Run(ctx) })
-	g.Go(func() error { return n.usageRecorder.Upload(ctx, n.forwarder) })
-	if n.registers { // an unregistered agent receives no tasks
-		g.Go(func() error { return n.agents.Run(ctx, agentEndpoint{n.agent, n}) })
-	}
 	g.Go(func() error { return n.departure.Run(ctx) })
 	g.Go(func() error { return n.departure.WatchRemoval(ctx, n.network.HandleRemoval) })
 	g.Go(func() error { return n.runGatewayLink(ctx) })
 	g.Go(func() error { return n.views.Run(ctx) })
 	g.Go(func() error { return n.names.Run(ctx) })
-	g.Go(func() error { return n.network.Run(ctx) })
 	g.Go(func() error { return n.machine.Network.Names.Run(ctx) })
 	g.Go(func() error { return n.serveMembers(ctx, leader.Tell, peers.HTTPProtocol, peers.MaxHTTPConns) })
 	g.Go(func() error { return n.serveAgent(ctx) })
@@ -109,6 +98,24 @@ func (n *Node) Run(ctx context.Context) error {
 		err = n.moveDamagedLog(err)
 	}
 	return err
+}
+
+// startWorkloads starts the components that act on the tasks of this node. A suspended node does not know its tasks.
+func (n *Node) startWorkloads(ctx context.Context, g *errgroup.Group) {
+	g.Go(func() error { return n.agent.Run(ctx) })
+	g.Go(func() error { return n.network.Run(ctx) })
+	if n.machine.Images != nil {
+		g.Go(func() error { return n.machine.Images.Run(ctx) })
+		g.Go(func() error { return n.images.Run(ctx) })
+	}
+	if n.machine.CSI != nil {
+		g.Go(func() error { n.machine.CSI.Run(ctx); return nil })
+	}
+	g.Go(func() error { return n.oversubscriber.Run(ctx) })
+	g.Go(func() error { return n.usageRecorder.Upload(ctx, n.forwarder) })
+	if n.registers { // an unregistered agent receives no tasks
+		g.Go(func() error { return n.agents.Run(ctx, agentEndpoint{n.agent, n}) })
+	}
 }
 
 // openFiles returns the daemon's limit on open files. HTTP clients may use about three quarters of it. The rest is

@@ -122,6 +122,7 @@ var mayImport = map[string][]string{
 	"node/agent/trash":          {"isolate"},
 	"node/agent/volume":         {"node/agent/trash", "isolate", "offers/acl", "offers/mesos", "offers/resource", "offers/generation"},
 
+	"node/datadir":          {"isolate/durable", "isolate/isolatetest"},
 	"node/snapshot":         {"isolate/durable", "offers/mesos"},
 	"node/config":           {"node/config/setting", "node/snapshot", "node/tlscert", "node/agent", "p2p/hostaddr", "isolate", "telemetry", "offers"},
 	"node/apitypes":         {"node/apitypes/address", "consensus/elect", "isolate/image/blob", "isolate/image/format", "p2p/directory", "p2p/identity"},

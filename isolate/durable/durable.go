@@ -8,12 +8,9 @@ import (
 	"strings"
 )
 
-// WriteFile atomically replaces the content of path and syncs it to disk.
+// WriteFile atomically replaces the content of path and syncs it to disk. It stores a checksum for ReadVerified.
 func WriteFile(path string, body []byte, mode fs.FileMode) error {
-	return Write(path, mode, func(f *os.File) error {
-		_, err := f.Write(body)
-		return err
-	})
+	return Write(path, mode, writeWithChecksum(body))
 }
 
 // Write is like WriteFile, but calls write to produce the content. If write fails, path is unchanged.

@@ -247,6 +247,9 @@ func (s *Store) trashLayer(dir string) (string, error) {
 			return "", nil
 		}
 	}
+	if s.mayBeMounted(dir) {
+		return "", nil
+	}
 	aside := s.path("part", "gone-"+dir)
 	if err := os.RemoveAll(aside); err != nil {
 		return "", err

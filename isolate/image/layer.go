@@ -24,6 +24,8 @@ import (
 type layerInfo struct {
 	Chain string // chain ID; it covers the lower layers, from which directories inherit attributes
 	Size  int64  // total size of the layer's files in bytes
+
+	Checksum string `json:",omitempty"` // see checksumTree; empty if unknown
 }
 
 // chainIDs returns the chain ID of each layer, as the OCI image specification defines it. A chain ID identifies a layer
@@ -100,18 +102,26 @@ func (s *Store) unpack(
 	if got := digest(sum); got != diff.String() {
 		return fmt.Errorf("%w: the layer's digest is %s, but the image specifies %s", isolate.ErrStart, got, diff)
 	}
-	if err := writeJSON(filepath.Join(part, "layer.json"), layerInfo{Chain: chain, Size: size}); err != nil {
+	checksum, err := s.checksumTree(root)
+	if err != nil {
+		s.log.Warn("failed to compute the checksum of an image layer", "layer", chain, "err", err)
+	}
+	if err := writeJSON(filepath.Join(part, "layer.json"), layerInfo{chain, size, checksum}); err != nil {
 		return err
 	}
 	if err := syncDisk(part); err != nil {
 		return err
 	}
-	if err := os.Rename(part, s.layerDir(chain)); err != nil {
-		if present, _ := s.hasLayer(chain); !present { // otherwise a pull from another source was faster
-			return err
-		}
+	if err := os.Rename(part, s.layerDir(chain)); !errors.Is(err, os.ErrExist) {
+		return err
 	}
-	return nil
+	if present, err := s.hasLayer(chain); present || err != nil { // a pull from another source was faster
+		return err
+	}
+	if err := s.retireLayer(chain); err != nil { // it has lost its layer.json
+		return err
+	}
+	return os.Rename(part, s.layerDir(chain))
 }
 
 // inheritRootAttributes copies the owner and mode of the root directory from the layer below. This is needed because a

@@ -67,6 +67,7 @@ func (p *Step) Prepare(ctx context.Context, spec *isolate.Spec) error {
 	n := 0
 	if root := w.chooseRoot(spec, images); root != nil {
 		if err := p.applyRootImage(ctx, spec, w, root); err != nil {
+			p.store.RecordFailure(spec.ID)
 			return err
 		}
 		n = 1

@@ -102,7 +102,7 @@ type Store struct {
 	// callers. It is always locked with the key "".
 	evictLock keyedMutex
 	flights   flights
-	removals  sync.WaitGroup // background removals of containers' directories
+	removals  sync.WaitGroup // background removals of containers' directories, and verifications
 	removing  sync.Mutex     // held by the removal in progress
 	closed    atomic.Bool
 
@@ -112,6 +112,9 @@ type Store struct {
 	pinned  map[string]int // reference counts of image and chain IDs that are about to be used
 
 	spaceNeeded map[string]spaceNeed // by the digest of each image that has filled the disk; see handleFullDisk
+
+	failures  map[string]failureCount // by image ID
+	verifying bool                    // verifyImage is running
 }
 
 // WritableLayers returns the writable layers that outlast their containers.
@@ -127,7 +130,7 @@ func Open(cfg Config, log *slog.Logger) (*Store, error) {
 	}
 	cfg.StallTimeout = cmp.Or(cfg.StallTimeout, time.Minute)
 	s := &Store{cfg: cfg, log: log, uses: map[isolate.ID]use{}, pinned: map[string]int{},
-		spaceNeeded: map[string]spaceNeed{}, writable: writable.New(cfg.Dir),
+		spaceNeeded: map[string]spaceNeed{}, writable: writable.New(cfg.Dir), failures: map[string]failureCount{},
 		catalog: catalog{Images: map[string]*Image{}, Names: map[string]nameEntry{}, Retained: map[string][]string{}}}
 	var err error
 	if s.cfg.GC, err = cfg.GC.withDefaults(); err != nil {
@@ -224,6 +227,7 @@ func (s *Store) containers() ([]isolate.ID, error) {
 // dropImage removes an image and its names from the catalog.
 func (s *Store) dropImage(id string) {
 	delete(s.catalog.Images, id)
+	delete(s.failures, id)
 	maps.DeleteFunc(s.catalog.Names, func(_ string, n nameEntry) bool { return n.Image == id })
 	maps.DeleteFunc(s.catalog.Retained, func(_ string, ids []string) bool {
 		return !slices.ContainsFunc(ids, func(id string) bool { return s.catalog.Images[id] != nil })
@@ -301,6 +305,9 @@ func writeJSON(path string, v any) error {
 	body, err := json.Marshal(v)
 	if err != nil {
 		return err
+	}
+	if _, ok := v.(catalog); ok {
+		return durable.WriteWithCopy(path, body, 0o600)
 	}
 	return durable.WriteFile(path, body, 0o600)
 }

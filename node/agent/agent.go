@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -152,16 +151,16 @@ func New(cfg Config, driver isolate.Driver, meter supervise.Meter, uplink leader
 	if err := a.load(own); err != nil {
 		return nil, err
 	}
+	if cfg.Suspended {
+		a.rejectCalls()
+	}
 	return a, nil
 }
 
 // load opens the journal and builds the components that depend on it. The argument own holds the agent's configured
 // resources.
 func (a *Agent) load(own resource.Set) error {
-	journal, saved, err := checkpoint.Open(checkpoint.Config{
-		Dir: filepath.Join(a.cfg.Dir, "checkpoint"), MaxCompleted: a.cfg.MaxCompletedTasks, Wrap: a.cfg.WrapJournal,
-		Changed: func() { a.loop.Post(a.updateDiskHealth) },
-	}, a.log)
+	journal, saved, err := a.openJournal()
 	if err != nil {
 		return fmt.Errorf("agent: %w", err)
 	}

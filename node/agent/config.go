@@ -29,6 +29,9 @@ import (
 
 // Config configures an Agent. Defaults are in brackets.
 type Config struct {
+	// Suspended creates an agent that loads no state and rejects all calls. Do not call its Run method.
+	Suspended bool
+
 	Dir      string      // work directory for checkpoints and sandboxes; required
 	Name     string      // node name, used in the CLI commands that error messages suggest [Hostname]
 	Hostname string      // host name in offers [the machine's name]

@@ -29,7 +29,7 @@ func (a *Agent) openVolumes(own resource.Set, saved *checkpoint.State) (*volume.
 		}
 	}
 	cfg := volume.Config{WorkDir: a.cfg.Dir, GroupDir: a.cfg.GroupVolumes, Node: a.cfg.Name, Resources: own, Log: a.log}
-	cfg.OnCreate = a.freeTrashForVolume
+	cfg.OnCreate, cfg.Suspended = a.freeTrashForVolume, a.cfg.Suspended
 	for _, r := range resources {
 		if r.GetDisk().GetPersistence() != nil {
 			cfg.Volumes = append(cfg.Volumes, volume.FromResource(a.cfg.Dir, r))

@@ -8,6 +8,7 @@ import (
 const (
 	DoctorPath      = "/muster/v1/diagnosis/doctor"
 	DaemonLogPath   = "/muster/v1/diagnosis/log"
+	RepairPath      = "/muster/v1/diagnosis/repair"
 	SystemPath      = "/muster/v1/diagnosis/system"
 	ShellPath       = "/muster/v1/diagnosis/shell"
 	PortForwardPath = "/muster/v1/port-forward"
@@ -25,4 +26,9 @@ type TaskFailure struct {
 	Message   string    `json:"message"`
 	Stdout    []byte    `json:"stdout,omitempty"` // the output is included only if the query names the task
 	Stderr    []byte    `json:"stderr,omitempty"`
+}
+
+// Repair is the response of RepairPath.
+type Repair struct {
+	Steps []string `json:"steps"` // sentences for the admin
 }

@@ -26,7 +26,9 @@ type NodeView struct {
 	AgentAPI  string          `json:"agent_api"`
 	Version   string          `json:"version"`
 	Zone      string          `json:"zone,omitempty"`
-	Fault     string          `json:"fault,omitempty"` // why the running node does not participate in the quorum
+	Fault     string          `json:"fault,omitempty"`     // why the running node does not participate in the quorum
+	Suspended string          `json:"suspended,omitempty"` // why the running node cannot open its state
+	LogLost   bool            `json:"log_lost,omitempty"`  // its Raft log was damaged
 	Started   time.Time       `json:"started"`
 	LastSeen  time.Time       `json:"last_seen"`         // zero if the responding node has never seen this member
 	Address   string          `json:"address,omitempty"` // IP address of the member's machine, as served by DNS

@@ -24,6 +24,8 @@ const (
 	IngressLabel = "ingress"
 	// FaultLabel holds the disk error that keeps a running node from participating in the quorum.
 	FaultLabel = "fault"
+	// SuspendedLabel holds the reason why a node cannot open its state.
+	SuspendedLabel = "suspended"
 	// LogLostLabel marks a node that has lost its Raft log and its record of votes.
 	LogLostLabel = "lost"
 	// ReachableCountLabel holds the number of members that a node can reach without a relay. Only quorum members

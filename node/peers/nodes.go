@@ -40,9 +40,13 @@ func (p *Peers) Nodes(ctx context.Context) NodesView {
 			info := agents()[string(d.Peer)].GetInfo()
 			called.Hostname, called.Agent = info.GetHostname(), info.GetId().GetValue()
 		}
+		if d.Labels[SuspendedLabel] != "" { // it has not read its agent ID
+			called.Agent = agents()[string(d.Peer)].GetInfo().GetId().GetValue()
+		}
 		out.Nodes = append(out.Nodes, NodeView{
 			Peer: d.Peer, Name: d.Name, Hostname: called.Hostname, AgentID: called.Agent, Role: cmp.Or(role[d.Peer], nonQuorumRole(d.Labels)), Alive: d.Alive, Self: d.Peer == p.mesh.ID(),
 			NoTasks: !registry.RunsTasks(d.Labels[RoleLabel]), API: d.API, AgentAPI: d.AgentAPI, Version: d.Version, Zone: d.Labels[ZoneLabel], Fault: d.Labels[FaultLabel],
+			Suspended: d.Labels[SuspendedLabel], LogLost: d.Labels[LogLostLabel] != "",
 			Started: d.Started, LastSeen: d.LastSeen, Address: called.Address, Architecture: d.Labels[ArchitectureLabel],
 			Addresses: d.Addresses, Via: p.mesh.ConnectionType(d.Peer), Refuses: p.refusedBy(d.Peer),
 			Format: int(p.SupportedFormat(string(d.Peer))),

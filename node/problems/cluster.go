@@ -25,6 +25,10 @@ func (f *findings) checkNodes(s *Snapshot) {
 			f.addNode(NodePoolMismatch, n, "%d of its tasks started before it was moved to the pool %s",
 				n.Misplaced, n.Pool)
 		}
+		if n.Suspended != "" {
+			f.addNode(NodeSuspended, n, "%s", n.Suspended)
+			continue
+		}
 		var down *Problem
 		switch n.State {
 		case "silent":
@@ -75,12 +79,15 @@ func (f *findings) checkVersions(s *Snapshot) {
 }
 
 func (f *findings) checkQuorum(s *Snapshot) {
-	var down []string
+	var down, logLost []string
 	voters, votersByZone := 0, map[string]int{}
 	for _, n := range s.Nodes {
+		if n.LogLost {
+			logLost = append(logLost, n.Name)
+		}
 		vote := 0
 		if n.Role == "leader" || n.Role == "voter" {
-			if vote = 1; n.Down() {
+			if vote = 1; n.Down() && n.Suspended == "" {
 				down = append(down, n.Name)
 			}
 		}
@@ -90,6 +97,14 @@ func (f *findings) checkQuorum(s *Snapshot) {
 	}
 	responding := fmt.Sprintf("responding voters: %d of %d", voters-len(down), voters)
 	switch {
+	case s.Leaderless && len(logLost) > 0:
+		p := f.addf(NoLeader, s.Name, "the Raft log (quorum/log) is damaged on %s; tasks keep running, but nothing can be changed",
+			strings.Join(logLost, ", "))
+		p.Remedy = "stop the daemon on " + logLost[0] + ", and run `muster cluster snapshot restore FILE` there"
+		hasCopy := func(n Node) bool { return !n.LogLost && (n.Role == "voter" || n.Role == "standby") }
+		if voters != 1 || slices.ContainsFunc(s.Nodes, hasCopy) {
+			p.Remedy = "start the other voters, or run `muster cluster recover` on a node with an intact log; if there is none, " + p.Remedy
+		}
 	case s.Leaderless:
 		f.addf(NoLeader, s.Name, "this node reaches none (%s); tasks keep running, but nothing can be changed", responding)
 	case voters == 1:

@@ -50,6 +50,7 @@ const (
 	NodeDown            Kind = "node_down"
 	NodeAwaited         Kind = "node_awaited"
 	NodeUnhealthy       Kind = "node_unhealthy"
+	NodeSuspended       Kind = "node_suspended"
 	NodeOutOfService    Kind = "node_out_of_service"
 	SettingsNotApplied  Kind = "settings_not_applied"
 	ReplacementRejected Kind = "replacement_rejected"
@@ -165,6 +166,7 @@ var kinds = map[Kind]struct {
 	NodeAwaited: {Warning, "node", "nodes", "Node $ has not re-registered",
 		"if this lasts, run `muster node doctor $`"},
 	NodeUnhealthy: {Warning, "node", "nodes", "Node $ is unhealthy", "run `muster node doctor $`"},
+	NodeSuspended: {Critical, "node", "nodes", "Node $ is suspended", "run `muster node repair $`"},
 	NodeOutOfService: {Info, "node", "nodes", "Node $ is out of service",
 		"to use it again, run `muster node reactivate $`"},
 	SettingsNotApplied: {Warning, "node", "nodes", "Node $ does not follow its stored settings",

@@ -61,11 +61,11 @@ type NetworkFault struct {
 	Do     string `json:"do"`
 }
 
-// currentReports omits the nodes that are down, because their reports are outdated.
+// currentReports omits the nodes that are down or suspended, because their reports are outdated.
 func (s *Snapshot) currentReports() iter.Seq2[Node, Report] {
 	return func(yield func(Node, Report) bool) {
 		for _, n := range s.Nodes {
-			if r, ok := s.Reports[n.Peer]; ok && !n.Down() && !yield(n, r) {
+			if r, ok := s.Reports[n.Peer]; ok && !n.Down() && n.Suspended == "" && !yield(n, r) {
 				return
 			}
 		}

@@ -33,6 +33,7 @@ func brief(all []Problem) string {
 }
 
 var ruleTests = [][2]string{
+	{`'nodes': [{'peer': 'a', 'name': 'a', 'state': 'unreachable', 'suspended': 'x'}]`, "node_suspended:a"},
 	{`'nodes': [{'peer': 'a', 'name': 'a'}], 'contention': [{'service': 's', 'peer': 'a'},
 		{'service': 't', 'peer': 'a', 'throttled': true}, {'service': 'u', 'peer': 'removed'}]`,
 		"service_starved:s service_throttled:t"},

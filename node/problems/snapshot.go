@@ -79,7 +79,9 @@ type Node struct {
 	Fault               string   `json:"ill"` // for example, a full disk
 	PublicAddress       string   `json:"public_address"`
 	Pool                string
-	Misplaced           int // number of its tasks that do not select Pool
+	Misplaced           int    // number of its tasks that do not select Pool
+	Suspended           string // why the connected node cannot open its state
+	LogLost             bool   // its Raft log was damaged
 }
 
 // Down reports whether the leader cannot use the node.

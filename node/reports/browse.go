@@ -86,7 +86,7 @@ func (f *Feature) Members() []browse.Member {
 		member := browse.Member{
 			Peer: string(v.Peer), Name: v.Name, Hostname: v.Hostname, AgentID: v.AgentID, Role: v.Role, Alive: v.Alive,
 			Self: v.Self, Zone: apitypes.FormatZone(v.Zone), Version: v.Version,
-			Address: v.Identifiers().Address, Fault: v.Fault,
+			Address: v.Identifiers().Address, Fault: v.Fault, Suspended: v.Suspended, LogLost: v.LogLost,
 			RejectReason: v.Refuses, Started: v.Started, LastSeen: v.LastSeen, Site: network.SiteOf(m, v.Peer, v.Zone),
 		}
 		if d, known := f.Mesh.Directory().Node(v.Peer); known {

@@ -55,5 +55,5 @@ func SavePeers(dir string, known map[identity.PeerID][]string) error {
 	if old, err := os.ReadFile(path); err == nil && string(old) == string(raw) {
 		return nil
 	}
-	return durable.WriteFile(path, raw, 0o600)
+	return durable.WriteWithCopy(path, raw, 0o600)
 }

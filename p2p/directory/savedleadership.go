@@ -71,7 +71,7 @@ func SaveJoined(dir string, leader identity.PeerID, voters []identity.PeerID, si
 func (s savedLeadership) store(dir string) error {
 	raw, err := json.Marshal(s)
 	if err == nil {
-		err = durable.WriteFile(filepath.Join(dir, leadershipFile), raw, 0o600)
+		err = durable.WriteWithCopy(filepath.Join(dir, leadershipFile), raw, 0o600)
 	}
 	if err != nil {
 		return fmt.Errorf("save leadership: %w", err)

@@ -82,5 +82,5 @@ func Epoch(dir string) (uint64, error) {
 
 // SetEpoch stores the epoch of the node in dir. The node then ignores leaders of earlier epochs.
 func SetEpoch(dir string, epoch uint64) error {
-	return durable.WriteFile(filepath.Join(dir, epochFile), []byte(strconv.FormatUint(epoch, 10)+"\n"), 0o600)
+	return durable.WriteWithCopy(filepath.Join(dir, epochFile), []byte(strconv.FormatUint(epoch, 10)+"\n"), 0o600)
 }

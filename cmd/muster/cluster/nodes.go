@@ -33,6 +33,9 @@ func printNodes(out *output.Printer, view apitypes.NodesView, states func(apityp
 		} else if !n.Alive {
 			state = unresponsiveState(n)
 		}
+		if n.Suspended != "" {
+			state += ", suspended"
+		}
 		if n.Fault != "" {
 			state += ", out of the quorum: " + n.Fault
 		}

@@ -14,6 +14,7 @@ import (
 	"muster/cmd/muster/machine"
 	"muster/cmd/muster/settings"
 	"muster/node"
+	"muster/node/datadir"
 	"muster/node/fleet/daemonlog"
 	"muster/node/fleet/trial"
 	"muster/node/network"
@@ -68,6 +69,9 @@ func runDaemon(c *cobra.Command, trials *trial.Daemon) error {
 	if _, err := node.Membership(cfg); errors.Is(err, identity.ErrNoIdentity) {
 		return fmt.Errorf("%s does not belong to a cluster yet: create one with `muster init%[2]s`, or join one with `muster join%[2]s TOKEN`", cfg.Dir, settings.NodeSelectionFlags(c))
 	}
+	if trials == nil { // otherwise runRestartable has done it
+		checkFiles(cfg.Dir)
+	}
 	unlock, err := lock.Dir(cfg.Dir)
 	if err != nil {
 		return err
@@ -93,6 +97,9 @@ func runDaemon(c *cobra.Command, trials *trial.Daemon) error {
 	defer closeMachine()
 	markMissingGPUs(sources.Settings, machine.MissingGPUs)
 	machine.Trial, machine.Settings = trials, sources
+	if lost := datadir.LostRecords(cfg.Dir); lost != nil {
+		machine.Suspended, cfg.RequireAuth = lost, true // lost settings may have restricted the APIs
+	}
 	machine.DaemonLog = logCopy
 	machine.Doctor = func(ctx context.Context) ([]byte, error) { return doctor.RunSubprocess(ctx, cfg) }
 	work := make(chan struct{}, 1)

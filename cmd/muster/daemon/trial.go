@@ -25,6 +25,7 @@ func runRestartable(c *cobra.Command, run func(*cobra.Command, *trial.Daemon) er
 	if err != nil {
 		return err
 	}
+	checkFiles(dir)
 	log := slog.New(slog.NewTextHandler(&droppingWriter{out: os.Stderr}, nil))
 	d, err := trial.Open(c.Context(), trial.Config{
 		Dir: dir, OperationKind: registry.NewestKind(), Log: log,

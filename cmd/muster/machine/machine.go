@@ -163,7 +163,7 @@ func Open(cfg config.Config, allowMissingGPUs bool, log *slog.Logger) (node.Mach
 		return images.CollectGarbage(ctx)
 	}
 	return node.Machine{
-		Driver:  hookedDriver{isolate.WithSteps(driver, steps...), source, kernel},
+		Driver:  hookedDriver{isolate.WithSteps(failureReporter{driver, images.RecordFailure}, steps...), source, kernel},
 		Control: driver, Attacher: driver, Source: source, FetchStats: fetcher.Stats, Images: images, EvictCaches: spare,
 		EvictRetainedImages: images.CollectRetained, ShareFetches: fetcher.EnableSharing, Secrets: secrets.Cache,
 		OpenHostDirectory: cfg.VolumeConfig().OpenHostDirectory,

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -26,7 +27,7 @@ const maxResponse = 16 << 20
 
 // Commands returns the subcommands for "muster node".
 func Commands() []*cobra.Command {
-	return []*cobra.Command{doctorCommand(), logsCommand(), bundleCommand(), shellCommand()}
+	return []*cobra.Command{doctorCommand(), logsCommand(), bundleCommand(), shellCommand(), repairCommand()}
 }
 
 // nodeCommand returns a command whose first argument is a node. run receives a client for that node's agent API.
@@ -87,6 +88,24 @@ func doctorCommand() *cobra.Command {
 	}
 	c := nodeCommand("doctor NODE", "Run the checks of muster doctor on another node", run)
 	output.AddFlag(c)
+	return c
+}
+
+func repairCommand() *cobra.Command {
+	run := func(c *cobra.Command, node *client.Client, _ []string) error {
+		data, err := fetch(c.Context(), node, http.MethodPost, apitypes.RepairPath)
+		if err != nil {
+			return err
+		}
+		var result apitypes.Repair
+		if err := json.Unmarshal(data, &result); err != nil {
+			return fmt.Errorf("the node returned an invalid result: %w", err)
+		}
+		return output.CopyEscaped(c.OutOrStdout(), strings.NewReader(strings.Join(result.Steps, "\n")+"\n"))
+	}
+	c := nodeCommand("repair NODE", "Rebuild the damaged records of a suspended node", run)
+	c.Long = `Keeps the damaged files aside, rebuilds them as far as possible, and restarts the daemon.
+If the journal is damaged, the node's tasks are killed. Services then restart with their volumes.`
 	return c
 }
 

@@ -127,7 +127,7 @@ func (s Saved) Write(cfg config.Config) error {
 	}
 	text, err := json.Marshal(s)
 	if err == nil {
-		err = durable.WriteFile(savedFile(cfg), append(text, '\n'), 0o600)
+		err = durable.WriteWithCopy(savedFile(cfg), append(text, '\n'), 0o600)
 	}
 	if err != nil {
 		return fmt.Errorf("the node is a member, but saving its settings failed: %w; put them in %s", err, cfg.File)

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"time"
 
 	"muster/isolate/backoff"
@@ -18,6 +19,7 @@ type Config struct {
 	Dir          string
 	MaxCompleted int           // number of completed tasks to keep [200]
 	RetryDelay   time.Duration // delay before a failed write is retried [1s]
+	HasVolumes   bool          // the agent has volumes on disk, so its journal cannot be empty
 	// Changed is called when the result of Err may have changed. It may be nil.
 	Changed func()
 	// Wrap wraps the journal file, for tests.
@@ -50,6 +52,8 @@ type Journal struct {
 	compacted int64 // size after the last compaction
 	renamed   bool  // the file was replaced and its directory is not synced yet
 	failing   error // error of the last write
+
+	essentialsStale bool // see saveEssentials
 
 	mu         sync.Mutex
 	queue      []entry
@@ -101,10 +105,16 @@ func Open(cfg Config, log *slog.Logger) (*Journal, *State, error) {
 
 func (j *Journal) load() error {
 	b, err := os.ReadFile(j.path)
+	if errors.Is(err, syscall.EIO) {
+		return fmt.Errorf("%w: %w", err, ErrCorrupt)
+	}
 	if err := ignoreAbsent(err); err != nil {
 		return err
 	}
 	good, err := replay(b, j.state)
+	if err == nil {
+		err = j.checkComplete(b, good)
+	}
 	if err != nil {
 		return err
 	}
@@ -121,10 +131,13 @@ func (j *Journal) load() error {
 		good = len(magic)
 	}
 	f, err := openFile(j.path, int64(good))
-	if err == nil {
-		j.useFile(f, int64(good))
+	if err != nil {
+		return err
 	}
-	return err
+	if j.useFile(f, int64(good)); good > len(magic) {
+		j.saveEssentials()
+	}
+	return nil
 }
 
 // useFile switches the journal to the given open file. size is the file's current length.
@@ -219,8 +232,11 @@ func (j *Journal) finish(rest []entry) error {
 	return errors.Join(err, j.Close())
 }
 
-// Close closes the journal file and releases the lock. Run calls it before returning.
+// Close closes the journal file and releases the lock. Run calls it before returning. j may be nil.
 func (j *Journal) Close() error {
+	if j == nil {
+		return nil
+	}
 	j.mu.Lock()
 	j.closed = true
 	j.mu.Unlock()

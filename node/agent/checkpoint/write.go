@@ -111,8 +111,14 @@ func (j *Journal) writeBatch(entries []entry) (n int, err error) {
 		if bad[i] == nil {
 			for _, r := range e.records {
 				j.state.Apply(r)
+				j.essentialsStale = j.essentialsStale || isEssential(r)
 			}
 		}
+	}
+	if j.essentialsStale {
+		j.saveEssentials()
+	}
+	for i, e := range entries[:n] {
 		e.finish(bad[i])
 	}
 	return n, nil
@@ -151,6 +157,7 @@ func (j *Journal) commit(b []byte) error {
 		return err
 	}
 	j.size += int64(len(b))
+	j.recordSynced()
 	return nil
 }
 
@@ -177,6 +184,7 @@ func (j *Journal) compact() {
 	old := j.file
 	j.useFile(f, int64(len(b)))
 	j.renamed = true
+	j.recordSynced()
 	if err := old.Close(); err != nil {
 		j.log.Warn("failed to close old journal", "err", err)
 	}

@@ -60,7 +60,7 @@ func (e Entry) save() error {
 	if err != nil {
 		return err
 	}
-	return durable.WriteFile(e.recordFile(), text, 0o600)
+	return durable.WriteWithCopy(e.recordFile(), text, 0o600)
 }
 
 // ErrUnknown means that an entry has been erased or restored, or has never existed.

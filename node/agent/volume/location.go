@@ -50,6 +50,9 @@ func CheckLocation(at Location) error {
 
 // Locate returns the volume that contains a location, with its history.
 func (s *Store) Locate(at Location) (Volume, error) {
+	if s.cfg.Suspended {
+		return Volume{}, errSuspended
+	}
 	if err := CheckLocation(at); err != nil {
 		return Volume{}, err
 	}

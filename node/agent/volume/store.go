@@ -25,6 +25,8 @@ import (
 // RecordsFile is the file in the work directory in which a Store persists its records.
 const RecordsFile = "volumes.json"
 
+var errSuspended = errors.New("the node is suspended: see `muster status`")
+
 // Config configures a Store.
 type Config struct {
 	WorkDir   string       // the agent's work directory
@@ -34,6 +36,7 @@ type Config struct {
 	Volumes   []Volume     // the volumes that exist, including those that are being destroyed
 	Fstab     string       // consulted for disks that have no record yet [/etc/fstab]
 	OnCreate  func(Volume) // called before Create succeeds; may be nil
+	Suspended bool         // the Store has no volumes or disks, and neither reads nor writes its records
 	Log       *slog.Logger
 }
 
@@ -82,8 +85,11 @@ type entry struct {
 func Open(cfg Config) (*Store, error) {
 	cfg.Fstab = cmp.Or(cfg.Fstab, "/etc/fstab")
 	cfg.GroupDir = cmp.Or(cfg.GroupDir, filepath.Join(cfg.WorkDir, "group-volumes"))
-	saved, err := readRecords(filepath.Join(cfg.WorkDir, RecordsFile))
-	if err == nil && saved.BinSuffix == "" {
+	var saved records
+	var err error
+	if cfg.Suspended {
+		cfg.Resources = resource.Set{}
+	} else if saved, err = readRecords(filepath.Join(cfg.WorkDir, RecordsFile)); err == nil && saved.BinSuffix == "" {
 		saved.BinSuffix, err = readBinSuffix(cfg.WorkDir)
 	}
 	if err != nil {
@@ -160,6 +166,9 @@ func readRecords(path string) (records, error) {
 
 // save persists the records if they have changed.
 func (s *Store) save() error {
+	if s.cfg.Suspended {
+		return errSuspended
+	}
 	s.saving.Lock()
 	defer s.saving.Unlock()
 	s.mu.Lock()
@@ -177,7 +186,7 @@ func (s *Store) save() error {
 
 	text, err := json.Marshal(snapshot)
 	if err == nil {
-		err = durable.WriteFile(filepath.Join(s.cfg.WorkDir, RecordsFile), text, 0o600)
+		err = durable.WriteWithCopy(filepath.Join(s.cfg.WorkDir, RecordsFile), text, 0o600)
 	}
 	if err != nil {
 		s.mu.Lock()
@@ -286,6 +295,9 @@ var ErrUnknown = errors.New("no such volume or disk")
 // this after restoring or moving the data. name is a volume's ID, or the directory of a volume or disk. Accept returns
 // the directory.
 func (s *Store) Accept(name string) (string, error) {
+	if s.cfg.Suspended {
+		return "", errSuspended
+	}
 	if key, err := filepath.Rel(s.cfg.GroupDir, name); err == nil && strings.HasPrefix(key, "_") {
 		s.setPlaceholder(groupLocation(key), false)
 		return name, errors.Join(s.recordGroupVolume(groupLocation(key)), s.save())

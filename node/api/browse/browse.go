@@ -50,6 +50,8 @@ type Member struct {
 	PublicAddress                 string // the address of the node's NAT router, if it is known
 	// Fault is why the node is not in the quorum. RejectReason is why the node rejects the responding node.
 	Fault, RejectReason string
+	Suspended           string    // why the node cannot open its state
+	LogLost             bool      // its Raft log was damaged
 	Started, LastSeen   time.Time // LastSeen is zero if the responding node has never seen it
 }
 

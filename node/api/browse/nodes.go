@@ -13,6 +13,9 @@ import (
 
 // nodeRow is one row of the web UI's node list. It describes a node, an agent, or both.
 type nodeRow struct {
+	suspended string // see Member
+	logLost   bool
+
 	Peer      string   `json:"peer,omitempty"`
 	Name      string   `json:"name"`
 	Hostname  string   `json:"hostname,omitempty"`
@@ -54,11 +57,11 @@ func (c *cluster) nodes() map[string]*nodeRow {
 	for _, m := range c.members {
 		row := &nodeRow{
 			Peer: m.Peer, Name: m.Name, Hostname: m.Hostname, Agent: m.AgentID, Role: m.Role, State: up, Self: m.Self, Zone: m.Zone, Version: m.Version,
-			Address: m.Address, Since: float64(m.Started.Unix()), Ill: cmp.Or(m.Fault, m.RejectReason),
-			Site: m.Site, NAT: m.NAT, Public: m.PublicAddress, Ingress: m.Ingress,
+			Address: m.Address, Since: float64(m.Started.Unix()), Ill: cmp.Or(m.Suspended, m.Fault, m.RejectReason),
+			Site: m.Site, NAT: m.NAT, Public: m.PublicAddress, Ingress: m.Ingress, suspended: m.Suspended, logLost: m.LogLost,
 		}
 		if !m.Alive {
-			row.State, row.Since = silent, m.silentSince()
+			row.State, row.Since, row.suspended = silent, m.silentSince(), ""
 		}
 		all[cmp.Or(m.AgentID, m.Peer)] = row
 	}

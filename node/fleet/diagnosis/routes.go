@@ -26,7 +26,11 @@ type API struct {
 	ACLs       *acl.Rules
 	Log        *slog.Logger
 
-	doctorRuns singleflight.Group
+	Repair  func(context.Context) (steps []string, err error)
+	Restart func() // nil if the daemon cannot restart itself
+
+	runs     singleflight.Group
+	repaired *apitypes.Repair // guarded by runs
 }
 
 var errNoDaemon = leader.Errorf(http.StatusNotImplemented, "this node is not run by `muster daemon`")
@@ -51,6 +55,7 @@ func (a *API) Routes() []leader.Route {
 		route("GET "+apitypes.DaemonLogPath, acl.AccessLogs, a.serveLog),
 		route("GET "+apitypes.SystemPath, acl.ManageCluster, serveSystem),
 		route("POST "+apitypes.ShellPath, acl.ManageCluster, a.serveShell),
+		route("POST "+apitypes.RepairPath, acl.ManageCluster, leader.JSON(a.serveRepair)),
 	}
 }
 
@@ -58,7 +63,7 @@ func (a *API) serveDoctor(r *http.Request) (any, error) {
 	if a.Doctor == nil {
 		return nil, errNoDaemon
 	}
-	result, err, _ := a.doctorRuns.Do("", func() (any, error) {
+	result, err, _ := a.runs.Do("doctor", func() (any, error) {
 		// Finish even if the client leaves, so that the test containers are removed.
 		text, err := a.Doctor(context.WithoutCancel(r.Context()))
 		return json.RawMessage(text), err

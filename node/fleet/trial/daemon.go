@@ -119,3 +119,10 @@ func (d *Daemon) writeChange(c Change) (change *staged, err error) {
 	}
 	return change, nil
 }
+
+// Restart makes the daemon restart without a change, unless it is about to restart anyway.
+func (d *Daemon) Restart() {
+	if !d.OnTrial() && !d.staging.Swap(true) {
+		close(d.restart)
+	}
+}

@@ -110,6 +110,9 @@ func (s store) write(name string, v any) error {
 	if err != nil {
 		return err
 	}
+	if name == stateFile {
+		return durable.WriteWithCopy(s.path(name), text, 0o600)
+	}
 	return durable.WriteFile(s.path(name), text, 0o600)
 }
 

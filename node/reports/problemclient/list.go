@@ -63,10 +63,11 @@ func (get GetFunc) collectNodes(ctx context.Context, members apitypes.NodesView,
 	for _, m := range members.Nodes {
 		n := problems.Node{
 			Peer: string(m.Peer), Agent: m.AgentID, Name: m.Name, Role: m.Role, Zone: m.Zone, Version: m.Version,
-			State: "up", Fault: m.Fault,
+			State: "up", Fault: m.Fault, Suspended: m.Suspended, LogLost: m.LogLost,
 		}
 		if !m.Alive {
 			n.State, n.Since, n.Fault = "silent", problems.UnixTime(m.LastSeen.Unix()), m.Refuses
+			n.Suspended = ""
 		} else if m.Self || len(peers) < concurrentReports {
 			peers = append(peers, n.Peer)
 		}

@@ -1,0 +1,73 @@
+package durable
+
+import (
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"io/fs"
+	"os"
+)
+
+// CopySuffix follows the name of a file in the name of its second copy.
+const CopySuffix = ".copy"
+
+// Errors of ReadVerified.
+var (
+	ErrLength   = errors.New("its length has changed")
+	ErrChecksum = errors.New("its checksum is wrong")
+)
+
+// checksumOf returns the length and the CRC-32 of body.
+func checksumOf(body []byte) (sum [8]byte) {
+	binary.BigEndian.PutUint32(sum[:], uint32(len(body)))
+	binary.BigEndian.PutUint32(sum[4:], crc32.ChecksumIEEE(body))
+	return sum
+}
+
+func writeWithChecksum(body []byte) func(*os.File) error {
+	return func(f *os.File) error {
+		_, err := f.Write(body)
+		setChecksum(f.Name(), checksumOf(body))
+		return err
+	}
+}
+
+// ReadVerified reads a file, and compares it with its checksum if it has one. It also returns the content after a
+// mismatch. The file must not be replaced concurrently.
+func ReadVerified(path string) ([]byte, error) {
+	body, err := os.ReadFile(path)
+	stored, ok := getChecksum(path)
+	switch actual := checksumOf(body); {
+	case err != nil || !ok || actual == stored:
+		return body, err
+	case [4]byte(actual[:]) != [4]byte(stored[:]):
+		return body, ErrLength
+	}
+	return body, ErrChecksum
+}
+
+// WriteWithCopy is like WriteFile, but also keeps a second copy if the disk has space for it. The copy is written first
+// and shares the sync of the directory, so after a crash it may be incomplete, but not older than the file.
+func WriteWithCopy(path string, body []byte, mode fs.FileMode) error {
+	if replace(path+CopySuffix, mode, writeWithChecksum(body)) == nil && WriteFile(path, body, mode) == nil {
+		return nil
+	}
+	if err := os.RemoveAll(path + CopySuffix); err != nil {
+		return err
+	}
+	return WriteFile(path, body, mode)
+}
+
+// Adopt gives an existing file with the given content the checksum and the copy that WriteWithCopy would have written.
+func Adopt(path string, body []byte, mode fs.FileMode) error {
+	if stored, _ := getChecksum(path); stored != checksumOf(body) {
+		setChecksum(path, checksumOf(body))
+	}
+	if copied, err := ReadVerified(path + CopySuffix); err == nil && string(copied) == string(body) {
+		return nil
+	}
+	if err := os.RemoveAll(path + CopySuffix); err != nil { // an outdated copy must not outlast a failed write
+		return err
+	}
+	return WriteFile(path+CopySuffix, body, mode)
+}

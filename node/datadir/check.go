@@ -1,0 +1,147 @@
+package datadir
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"muster/isolate/durable"
+)
+
+const (
+	asideSuffix = ".damaged" // has the content of a damaged file
+	lostSuffix  = ".lost"    // marks a lost record until AcceptLosses is called
+)
+
+var errFormat = errors.New("it is empty or malformed")
+
+// Damage describes a damaged file that Check has found.
+type Damage struct {
+	File     string
+	Cause    error
+	Restored bool // from its copy
+}
+
+// Check verifies the files in the data directory of a stopped daemon. It sets each damaged file aside, and restores it
+// from its copy if possible. It continues after an error.
+func Check(dir string) (found []Damage, err error) {
+	for _, k := range Kinds {
+		if k.Protection == ByOwner {
+			continue
+		}
+		for _, name := range glob(dir, k.Pattern) {
+			file := filepath.Join(dir, name)
+			body, failure := k.read(file)
+			if isDamage(failure) {
+				d := Damage{File: name, Cause: failure}
+				d.Restored, failure = k.replace(file)
+				found = append(found, d)
+			} else if failure == nil && k.Protection == Copy {
+				failure = durable.Adopt(file, body, 0o600)
+			}
+			err = errors.Join(err, failure)
+		}
+	}
+	return found, err
+}
+
+func glob(dir, pattern string) []string {
+	names, _ := fs.Glob(os.DirFS(dir), pattern) // the patterns are valid
+	return names
+}
+
+func isDamage(err error) bool {
+	return errors.Is(err, errFormat) || errors.Is(err, durable.ErrLength) || errors.Is(err, durable.ErrChecksum) ||
+		errors.Is(err, syscall.EIO)
+}
+
+func (k Kind) read(file string) ([]byte, error) {
+	body, err := durable.ReadVerified(file)
+	resized, isJSON := errors.Is(err, durable.ErrLength), strings.HasSuffix(k.Pattern, ".json")
+	switch {
+	case err != nil && !resized && !errors.Is(err, durable.ErrChecksum):
+		return nil, err
+	case len(body) == 0 || isJSON && !json.Valid(body):
+		return nil, errFormat
+	case isJSON && resized, k.editable && isNewerThanCopy(file): // a failing disk causes neither, so this is an edit
+		return body, nil
+	}
+	return body, err
+}
+
+func isNewerThanCopy(file string) bool {
+	original, err := os.Stat(file)
+	copied, copyErr := os.Stat(file + durable.CopySuffix)
+	return err == nil && copyErr == nil && original.ModTime().Sub(copied.ModTime()) > time.Second
+}
+
+// replace handles a damaged file. The file stays in place until the last step, so a crash cannot hide the damage.
+func (k Kind) replace(file string) (restored bool, err error) {
+	body, copyErr := k.read(file + durable.CopySuffix)
+	if copyErr != nil && k.Class == Identity {
+		return false, nil
+	}
+	if copyErr != nil && k.Class == Record {
+		if err := durable.WriteFile(file+lostSuffix, nil, 0o600); err != nil {
+			return false, err
+		}
+	}
+	if err := errors.Join(os.RemoveAll(file+asideSuffix), os.Link(file, file+asideSuffix)); err != nil {
+		return false, err
+	}
+	switch {
+	case copyErr == nil:
+		err = durable.WriteFile(file, body, 0o600)
+		return err == nil, err
+	case k.placeholder != "":
+		return false, durable.WriteFile(file, []byte(k.placeholder), 0o600)
+	}
+	return false, os.Remove(file)
+}
+
+// LostRecords returns an error that names the records that Check has failed to restore, or nil if there are none.
+func LostRecords(dir string) error {
+	var names []string
+	for _, k := range Kinds {
+		if k.Class != Record || k.Protection == ByOwner {
+			continue
+		}
+		names = append(names, k.markedLost(dir)...)
+		for _, name := range glob(dir, k.Pattern) { // Check changes nothing on a disk that rejects writes
+			if _, err := k.read(filepath.Join(dir, name)); isDamage(err) {
+				names = append(names, name)
+			}
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return fmt.Errorf("damaged and not restored: %s", strings.Join(names, ", "))
+}
+
+func (k Kind) markedLost(dir string) (names []string) {
+	for _, marker := range glob(dir, k.Pattern+lostSuffix) {
+		names = append(names, strings.TrimSuffix(marker, lostSuffix))
+	}
+	return names
+}
+
+// AcceptLosses lets the next daemon run without the lost records, and returns their names.
+func AcceptLosses(dir string) (names []string, err error) {
+	for _, k := range Kinds {
+		if k.Protection == ByOwner {
+			continue
+		}
+		for _, name := range k.markedLost(dir) {
+			marker := filepath.Join(dir, name+lostSuffix)
+			names, err = append(names, name), errors.Join(err, os.Remove(marker), durable.SyncDir(filepath.Dir(marker)))
+		}
+	}
+	return names, err
+}

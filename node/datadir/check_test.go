@@ -1,0 +1,93 @@
+package datadir
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/isolate/durable"
+)
+
+const content = `{"a":"b"}`
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func expectFile(t *testing.T, file, want string) {
+	t.Helper()
+	if got, err := os.ReadFile(file); string(got) != want || err != nil && want != "" {
+		t.Errorf("%s has %q, %v; want %q", file, got, err, want)
+	}
+}
+
+func expectDamaged(t *testing.T, dir string, want int) {
+	t.Helper()
+	if found, err := Check(dir); len(found) != want || err != nil {
+		t.Fatalf("Check() = %v, %v; want %d files", found, err, want)
+	}
+}
+
+func TestCheckHandlesEachKind(t *testing.T) {
+	for _, k := range Kinds {
+		if k.Protection == ByOwner {
+			continue
+		}
+		dir, name := t.TempDir(), strings.ReplaceAll(k.Pattern, "*", "x")
+		file := filepath.Join(dir, name)
+		must(t, os.MkdirAll(filepath.Dir(file), 0o700))
+		for _, damaged := range []string{"", content[:4], `{"a":"c"}`} {
+			must(t, durable.WriteFile(file, []byte(content), 0o600))
+			expectDamaged(t, dir, 0)
+			if k.Protection == Copy {
+				must(t, errors.Join(os.WriteFile(file, []byte(damaged), 0), os.Chtimes(file, time.Time{}, time.Unix(1, 0))))
+				expectDamaged(t, dir, 1)
+				expectFile(t, file, content)
+				must(t, errors.Join(LostRecords(dir), os.Truncate(file+durable.CopySuffix, 0)))
+			}
+			must(t, os.WriteFile(file, []byte(damaged), 0))
+			expectDamaged(t, dir, 1)
+			if k.Class == Identity {
+				expectFile(t, file, damaged)
+				continue
+			}
+			expectFile(t, file, k.placeholder)
+			expectDamaged(t, dir, 0)
+			if err := LostRecords(dir); (err != nil && strings.Contains(err.Error(), name)) != (k.Class == Record) {
+				t.Errorf("%s: LostRecords() = %v", name, err)
+			}
+			_, err := AcceptLosses(dir)
+			must(t, errors.Join(err, LostRecords(dir)))
+			expectFile(t, file+asideSuffix, damaged)
+		}
+	}
+}
+
+func TestCheckKeepsEdits(t *testing.T) {
+	for name, edited := range map[string]string{"settings.json": `{"a":"c"}`, "peers.json": "{}"} {
+		dir := t.TempDir()
+		file := filepath.Join(dir, "identity", name)
+		must(t, errors.Join(os.Mkdir(filepath.Dir(file), 0o700), durable.WriteWithCopy(file, []byte(content), 0o600),
+			os.WriteFile(file, []byte(edited), 0), os.Chtimes(file+durable.CopySuffix, time.Time{}, time.Unix(1, 0))))
+		expectDamaged(t, dir, 0)
+		expectDamaged(t, dir, 0)
+		expectFile(t, file+durable.CopySuffix, edited)
+	}
+}
+
+func TestKindOfRejectsUndeclaredFiles(t *testing.T) {
+	for name, want := range map[string]bool{
+		"agent/volumes.json.copy": true, "agent/.volumes.json-123": true, "images/blobs/a/b": true,
+		"agent/new.json": false, "images/blobs2": false,
+	} {
+		if _, ok := KindOf(name); ok != want {
+			t.Errorf("KindOf(%q) = %t", name, ok)
+		}
+	}
+}
