@@ -80,6 +80,7 @@ var Kinds = []Kind{
 	{Pattern: "trial/staged.json", Protection: Checksum},
 	{Pattern: "quorum/history.json", Protection: Checksum},
 	{Pattern: "agent/trash-suffix", Protection: Checksum},
+	{Pattern: "agent/volumes/backups/*.json", Protection: Checksum},
 	{Pattern: "images/space.json", Protection: Checksum},
 	{Pattern: "images/containers/*/use.json", Protection: Checksum},
 	{Pattern: "images/layers/*/layer.json", Protection: Checksum},
@@ -99,6 +100,7 @@ var Kinds = []Kind{
 	{Pattern: "images/part/"},
 	{Pattern: "trial/muster-*"},
 	{Pattern: "fetch/"},
+	{Pattern: "agent/volumes/backups/"},
 	{Pattern: "root-token.json"},
 	// These last as long as a container or a process.
 	{Pattern: "containers/*/task.json"},

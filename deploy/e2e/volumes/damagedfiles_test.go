@@ -160,7 +160,7 @@ func (c *usedCluster) recover() (causes string) {
 			}
 		}
 		return prints("precious\nhunter2", "exec", "db", "--", "wget", "-qO-", "127.0.0.1:8080/rows", "127.0.0.1:8080/password") &&
-			prints(`"trashed"`, "volume", "list", "-o", "json") && prints("49h", "node", "settings", "show", "shop") &&
+			prints(`"trashed"`, "volume", "list", "-o", "json") && prints("49h", "node", "show", "shop") &&
 			prints("", "network", "check", "office", "shop")
 	})
 	if err != nil {
