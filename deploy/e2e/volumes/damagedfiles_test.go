@@ -24,7 +24,7 @@ import (
 
 const damageService = `
 id: /%s
-cmd: echo $PASSWORD > /data/password; exec httpd -f -p 8080 -h /data
+cmd: echo $PASSWORD > /data/password; exec httpd -r damaged-files -f -p 8080 -h /data
 cpus: 0.1
 mem: 32
 backoffFactor: 1
@@ -182,6 +182,17 @@ func (c *usedCluster) runRemedy(p problems.Problem) {
 	c.voter.StartDaemon()
 }
 
+func countDatabases(t *testing.T) (n int) {
+	processes, err := filepath.Glob("/proc/[0-9]*")
+	e2e.NoError(t, err)
+	for _, p := range processes {
+		if strings.HasPrefix(testbed.CommandLine(p), "httpd -r damaged-files") {
+			n++
+		}
+	}
+	return n
+}
+
 func matching(pattern string) selection {
 	return func(_ string, k datadir.Kind) bool { return k.Pattern == pattern }
 }
@@ -237,7 +248,7 @@ func TestNodesSurviveDamagedFiles(t *testing.T) {
 			round.on.StartDaemon()
 			if round.named == journal && !round.reboot {
 				c.voter.AwaitOutput("status", e2e.AnyExit, "is suspended")
-				if n := len(c.worker.PIDsOf("httpd")); n != 1 {
+				if n := countDatabases(t); n != 1 {
 					t.Errorf("%d databases run before the repair, want 1", n)
 				}
 			}
@@ -245,7 +256,7 @@ func TestNodesSurviveDamagedFiles(t *testing.T) {
 			if !strings.Contains(causes, round.named) && !round.optional || round.named == "" && causes != "" {
 				t.Errorf("the problems were %q, want %q", causes, round.named)
 			}
-			if n := len(c.worker.PIDsOf("httpd")); n != 1 {
+			if n := countDatabases(t); n != 1 {
 				t.Errorf("%d databases run, want 1", n)
 			}
 		}
