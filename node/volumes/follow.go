@@ -94,6 +94,9 @@ func (set *copySet) receive(ctx context.Context, c *call, target *mirror.Target)
 		return set.fill(ctx, c, target, h)
 	}
 	changed, err := set.writeJournal(ctx, target, h)
+	if errors.Is(err, mirror.ErrMismatch) { // an ID that the source does not know makes the next pass compare all data
+		err = errors.Join(err, set.update(func(_ int, state *volume.Copy) { state.Pass = "modified" }))
+	}
 	if err = cmp.Or(err, s.checkUnused(ctx, c), context.Cause(ctx)); err != nil {
 		return errors.Join(err, s.removeJournal(set.volumes[0]))
 	}

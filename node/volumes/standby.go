@@ -53,12 +53,13 @@ func (set *copySet) add(name wire.Volume, keepReserve bool) error {
 	if err != nil {
 		return err
 	}
-	r := &mirror.Replica{Root: root, Admit: guardHost(v), Cost: state.Cost, CheckSpace: func(bytes int64) error {
+	r := &mirror.Replica{Root: root, Admit: guardHost(v), Cost: state.Cost, Digest: state.Digest}
+	r.CheckSpace = func(bytes int64) error {
 		if v.WholeDisk || !keepReserve { // no other task uses a whole disk
 			return nil
 		}
 		return set.server.checkHeadroom(v.Disk, bytes)
-	}}
+	}
 	set.volumes, set.states, set.replicas = append(set.volumes, v), append(set.states, state), append(set.replicas, r)
 	return nil
 }
@@ -69,8 +70,8 @@ func (set *copySet) close() {
 	}
 }
 
-// pass returns the ID of the pass that the volumes contain, or "". Their IDs differ only if the completion of a pass
-// without changes was interrupted, so each of them is right.
+// pass returns the ID of the pass that the volumes contain, or "". Their IDs differ only after an interrupted update
+// that has changed no data.
 func (set *copySet) pass() string {
 	if slices.ContainsFunc(set.states, func(state volume.Copy) bool { return !state.Complete() }) {
 		return ""
@@ -102,7 +103,7 @@ func (set *copySet) complete(h journalHeader) error {
 	return set.update(func(n int, state *volume.Copy) {
 		*state = volume.Copy{
 			First: state.First, Pass: h.Pass, Time: h.Time, Generation: max(state.Generation, h.Generation),
-			Cost: set.replicas[n].Cost,
+			Cost: set.replicas[n].Cost, Digest: set.replicas[n].Digest,
 		}
 	})
 }
@@ -182,12 +183,11 @@ func (set *copySet) resolve(ctx context.Context, journal mirror.Journal, h journ
 		return set.update(func(_ int, state *volume.Copy) { state.Pending = "" })
 	case pending+applied < len(set.states):
 		return errors.New("the volumes of the standby copy are from different passes")
-	case applied > 0:
-		return set.complete(h)
 	}
-	if err := journal.Apply(ctx, set.replicas, set.states[0].Offset, func(offset int64) error {
+	last := len(set.states) - 1 // has the offset, because it is the last to become complete
+	if err := journal.Apply(ctx, set.replicas, set.states[last].Offset, func(offset int64) error {
 		return set.update(func(n int, state *volume.Copy) {
-			if n == 0 {
+			if n == last {
 				state.Offset = offset
 			}
 		})

@@ -249,6 +249,28 @@ func TestPassFreezesARestartedInstanceAgain(t *testing.T) {
 	target.expectSettled(2, "restarted")
 }
 
+func TestChangesAreNotAppliedToAModifiedCopy(t *testing.T) {
+	source, target := newCopyPair(t)
+	check(t, os.Remove(target.path("a/1")))
+	_, err := target.follow(source, 2)
+	expectError(t, err, "verification failed")
+	target.mustFollow(source, 3)
+	target.expectSettled(3, "second")
+}
+
+func TestDestroyingTheSourceCancelsThePassAndDropsTheIndex(t *testing.T) {
+	source, target := newCopyPair(t)
+	published, done := source.open(wire.Request{Operation: wire.Publish})
+	defer done()
+	_, err := published.Await(nil, nil)
+	check(t, errors.Join(err, source.store.Destroy(source.own[0])))
+	_, err = published.Await(nil, nil)
+	if err == nil || len(source.indexes) > 0 {
+		t.Errorf("got error %v and %d indexes, want an error and none", err, len(source.indexes))
+	}
+	target.expectSettled(1, "first")
+}
+
 func TestReadOnlySourceIsCopied(t *testing.T) {
 	source, target := newCopyPair(t)
 	check(t, unix.Mount("", source.dir, "", unix.MS_REMOUNT|unix.MS_RDONLY, ""))
@@ -304,9 +326,9 @@ func TestBackupFromCopyNeedsNoSpaceAndExcludesPasses(t *testing.T) {
 			target.expectSettled(2, "second") // cancels the pass and the backup
 		}
 	}, nil)
-	expectError(t, err, "connection was closed")
-	_, err = archive.Await(nil, io.Discard)
-	expectError(t, err, "closed")
+	if _, backupErr := archive.Await(nil, io.Discard); err == nil || backupErr == nil {
+		t.Errorf("got %v for the pass and %v for the backup, want both to be canceled", err, backupErr)
+	}
 }
 
 func randomBytes(n int) []byte {

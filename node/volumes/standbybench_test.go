@@ -87,6 +87,7 @@ func BenchmarkStandbyMemory(b *testing.B) {
 		sample := func() {
 			var m runtime.MemStats
 			runtime.GC()
+			runtime.GC() // a sync.Pool keeps unused buffers for one cycle
 			runtime.ReadMemStats(&m)
 			peak = max(peak, float64(m.HeapAlloc)/(1<<20))
 		}

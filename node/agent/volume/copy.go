@@ -19,8 +19,9 @@ type Copy struct {
 	Time       time.Time `json:"time,omitzero"`        // of that pass
 	Generation uint64    `json:"generation,omitempty"` // of its source
 	Cost       int64     `json:"cost,omitempty"`       // see mirror.Replica
+	Digest     uint64    `json:"digest,omitempty"`     // see mirror.Replica
 	Pending    string    `json:"pending,omitempty"`    // ID of a pass that may be partly applied
-	Offset     int64     `json:"offset,omitempty"`     // the applied part of its journal, in bytes
+	Offset     int64     `json:"offset,omitempty"`     // the applied part of its journal, in bytes; last volume only
 }
 
 // Complete reports whether the volume has exactly the data of one pass.

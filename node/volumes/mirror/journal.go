@@ -77,12 +77,8 @@ func (r *frameReader) readRounds(trees int, readRound func(tree int) error) (c c
 
 func (c commit) verify(ctx context.Context, replicas []*Replica) error {
 	for n, r := range replicas {
-		var d metadataDigest
-		if err := r.walk(ctx, func(found *tree.WalkEntry) error { d.add(found.Entry); return nil }); err != nil {
+		if err := r.verify(ctx, c.Digests[n]); err != nil {
 			return err
-		}
-		if d.sum != c.Digests[n] {
-			return ErrMismatch
 		}
 	}
 	return nil

@@ -19,6 +19,8 @@ type Replica struct {
 	CheckSpace func(bytes int64) error
 	// Cost estimates the memory for listing the tree, which is limited as in a move. A pass updates it.
 	Cost int64
+	// Digest summarizes the metadata of the tree. A pass updates it.
+	Digest uint64
 }
 
 // Target receives one pass from a Source, which it does not trust. Call Connect, and then either Fill or Record.
@@ -83,10 +85,21 @@ func (t *Target) sendIndex(ctx context.Context) error {
 
 func (r *Replica) walk(ctx context.Context, visit func(*tree.WalkEntry) error) error {
 	r.Cost = 0
+	var d metadataDigest
+	defer func() { r.Digest = d.sum }()
 	return tree.Walk(ctx, r.Root, func(found *tree.WalkEntry) error {
 		r.Cost += costOf(&found.Entry)
+		d.add(found.Entry)
 		return visit(found)
 	})
+}
+
+func (r *Replica) verify(ctx context.Context, digest uint64) error {
+	err := r.walk(ctx, func(*tree.WalkEntry) error { return nil })
+	if err == nil && r.Digest != digest {
+		return ErrMismatch
+	}
+	return err
 }
 
 // receiveRound checks the changes of a round, and passes them to use.
@@ -145,7 +158,8 @@ type Growth struct {
 }
 
 // Record writes a pass to a journal, which begins with the caller's header as JSON. It does not modify the replicas.
-// If the pass has no changes, it writes nothing and returns nil.
+// If the pass has no changes, it writes nothing and returns nil. The error is ErrMismatch if something else has
+// modified a replica, so that the changes do not apply to it.
 func (t *Target) Record(ctx context.Context, journal io.Writer, header any) (growth []Growth, err error) {
 	if err := t.sendIndex(ctx); err != nil {
 		return nil, err
@@ -172,7 +186,10 @@ func (t *Target) Record(ctx context.Context, journal io.Writer, header any) (gro
 	if err != nil || growth == nil {
 		return nil, err
 	}
-	for n := range growth {
+	for n, r := range t.Replicas {
+		if err := r.verify(ctx, r.Digest); err != nil {
+			return nil, err
+		}
 		growth[n].Estimate = min(t.commit.Growth[n], growth[n].Limit)
 	}
 	return growth, w.sendJSON(commitFrame, t.commit)
