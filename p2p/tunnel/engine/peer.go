@@ -159,6 +159,9 @@ func (p *peer) sendProbes(flags byte, to ...netip.AddrPort) {
 	p.mu.Lock()
 	if p.path.active(p.tunnel.now()) {
 		flags |= flagWanted
+		if p.handshakeRetries > 1 && p.initiated.Load() != 0 {
+			flags |= flagInitiate
+		}
 	}
 	p.mu.Unlock()
 	if m := p.tunnel.members.Load().byKey[p.key]; m != nil {
@@ -174,6 +177,9 @@ func (p *peer) handleRequest(request probe, from netip.AddrPort, now time.Time) 
 	}
 	if search {
 		p.sendProbes(0, p.candidates()...)
+	}
+	if request.flags&flagInitiate != 0 {
+		p.tunnel.initiateHandshake(p.key)
 	}
 }
 

@@ -39,6 +39,7 @@ const (
 	flagWanted   // the sender has traffic for the receiver, so the receiver should also look for a path
 	flagSearch   // asks the receiver to probe all of the sender's addresses, which opens its NAT
 	flagSession  // in a response: the sender has a WireGuard session with the receiver
+	flagInitiate // asks the receiver to start the handshake, because it does not respond to those of the sender
 )
 
 // viaDaemon is a placeholder endpoint that means "relay the packet through the daemon".

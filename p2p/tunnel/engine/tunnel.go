@@ -310,6 +310,14 @@ func (t *Tunnel) startSession(key Key) {
 	}
 }
 
+// initiateHandshake starts a handshake, at most once in 5 s. It keeps the current session, because the request for it
+// may be a replay.
+func (t *Tunnel) initiateHandshake(key Key) {
+	if p, ok := t.device.Load().LookupActivePeer(key); ok {
+		_ = p.SendHandshakeInitiation(false) // WireGuard logs any error itself
+	}
+}
+
 // resetSession discards the session and any pending handshake with a peer, and optionally starts a new handshake.
 func (t *Tunnel) resetSession(key Key, handshake bool) {
 	p, ok := t.device.Load().LookupActivePeer(key)
