@@ -156,6 +156,16 @@ func agentID(a *registry.Agent) string { return a.GetInfo().GetId().GetValue() }
 
 func isAdmitted(a *registry.Agent) bool { return a.GetStatus() == registry.Agent_ADMITTED }
 
+// currentAgent returns a node's admitted agent, or else one that is not gone, or nil.
+func currentAgent(agents []*registry.Agent) (current *registry.Agent) {
+	for _, a := range agents {
+		if isAdmitted(a) || current == nil && a.GetStatus() != registry.Agent_GONE {
+			current = a
+		}
+	}
+	return current
+}
+
 func (t *nodeTable) readMember(s *registry.State, id netmap.NodeID) {
 	if t.members[id] == nil {
 		t.members[id] = &member{}
@@ -165,6 +175,7 @@ func (t *nodeTable) readMember(s *registry.State, id netmap.NodeID) {
 	if m.admitted {
 		t.addresses.SetMember(id, ipam.Member{
 			Name: record.GetName(), Site: record.GetAssignment().GetLabels()[siteLabel],
+			Hostname: currentAgent(agents).GetInfo().GetHostname(),
 			Confined: s.Secured() && !registry.MayVote(record.GetRole()),
 			Offline:  len(agents) > 0 && !slices.ContainsFunc(agents, isAdmitted),
 		})
@@ -259,12 +270,7 @@ func (t *nodeTable) deriveEntry(id netmap.NodeID, m *member) *netmap.Node {
 	if reported == nil || len(m.agents) == 0 {
 		return reported
 	}
-	agent := m.agents[0]
-	for _, a := range m.agents {
-		if isAdmitted(a) {
-			agent = a
-		}
-	}
+	agent := currentAgent(m.agents)
 	n, old, state := new(*reported), t.previous.Nodes[id], t.agentStates[agentID(agent)]
 	n.Agent = agentID(agent)
 	// After a snapshot has been restored on a new machine, the backends are neither in the view nor in the previous map.

@@ -15,9 +15,14 @@ const originSeparator = " via "
 // Member holds the facts about a member that do not come from its report.
 type Member struct {
 	Name     string // the name under which it was admitted
+	Hostname string // the host name with which the leader has registered its agent, if it has one
 	Confined bool   // its reports are not trusted
 	Site     string // the site that an admin has assigned to it, if any
 	Offline  bool   // it may have lost its machine address to another node
+}
+
+func (m Member) pinsHostname() bool {
+	return m.Confined && m.Hostname != "" && len(m.Hostname) <= maxText
 }
 
 // SetMember adds or updates a member.
@@ -43,8 +48,15 @@ func sourceAddress(old *node, r Report, observed netip.Addr) netip.Addr {
 }
 
 // pinHostname keeps a confined node from changing its host name, which every task's DNS server resolves to the node.
+// If the node has an agent, the agent's host name counts: package agentguard reports a change, and lets an admin accept
+// it.
 func (s *State) pinHostname(id netmap.NodeID, old, n *node) error {
-	if m := s.members[id]; !m.Confined || old.Key == nil || n.Hostname == old.Hostname || n.Hostname == m.Name {
+	m := s.members[id]
+	if m.pinsHostname() {
+		n.Hostname = m.Hostname
+		return nil
+	}
+	if !m.Confined || old.Key == nil || n.Hostname == old.Hostname || n.Hostname == m.Name {
 		return nil
 	}
 	claimed := n.Hostname
@@ -75,6 +87,9 @@ func (s *State) claimNames(d *derivation) {
 func (s *State) applyConfinement(d *derivation, n *netmap.Node) {
 	source := s.nodes[d.id].Source
 	n.Confined, n.Name, n.Unverified = true, s.members[d.id].Name, source != n.Machine
+	if m := s.members[d.id]; m.pinsHostname() {
+		n.Hostname = m.Hostname
+	}
 	if n.Hostname != "" && d.namesAnotherMember(n.Hostname) {
 		n.Hostname = ""
 	}

@@ -85,3 +85,20 @@ func TestRoutesOfConfinedNodeCannotStopAllocation(t *testing.T) {
 	register(t, s, report("shop", "0.0.0.0/1", "128.0.0.0/1"), "")
 	register(t, s, report("cloud"), "")
 }
+
+func TestConfinedNodeHasTheAcceptedHostnameOfItsAgent(t *testing.T) {
+	s, _ := securedState(t)
+	s.SetMember("shop", Member{Name: "shop", Confined: true, Hostname: "old.corp"})
+	r := report("shop")
+	for _, r.Hostname = range []string{"old.corp", "new.corp"} {
+		if n := register(t, s, r, ""); n.Hostname != "old.corp" {
+			t.Errorf("got the host name %q before it was accepted", n.Hostname)
+		}
+	}
+	for accepted, want := range map[string]string{"new.corp": "new.corp", "db.corp": ""} {
+		s.SetMember("shop", Member{Name: "shop", Confined: true, Hostname: accepted})
+		if got := s.Nodes()["shop"].Hostname; got != want {
+			t.Errorf("after accepting %q: got %q, want %q", accepted, got, want)
+		}
+	}
+}
