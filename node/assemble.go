@@ -279,7 +279,7 @@ func (n *Node) assembleReports() error {
 		Schedulers: n.services, CSI: n.csi, Security: n.security.Observe,
 		Settings: n.settings.Observe, Admin: n.admin.Observe, Usage: n.usage.Observe,
 		Deadlines: func(r *problems.Report) {
-			if r.TLSExpires = n.tls.Expires(); n.snapshots != nil {
+			if r.TLSValidFrom, r.TLSExpires = n.tls.ValidFrom(), n.tls.Expires(); n.snapshots != nil {
 				r.SnapshotDue = n.snapshots.Due()
 			}
 		},

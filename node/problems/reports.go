@@ -22,6 +22,7 @@ const (
 type Report struct {
 	Time              time.Time     `json:"time"`
 	MembershipExpires time.Time     `json:"membership_expires,omitzero"`
+	TLSValidFrom      time.Time     `json:"tls_valid_from,omitzero"`
 	TLSExpires        time.Time     `json:"tls_expires,omitzero"`
 	SnapshotDue       time.Time     `json:"snapshot_due,omitzero"`
 	Volumes           []VolumeFault `json:"volumes,omitempty"`
@@ -97,6 +98,11 @@ func (f *findings) checkReports(s *Snapshot) {
 		}
 		checkExpiry("membership", r.MembershipExpires, membershipMargin)
 		checkExpiry("HTTPS", r.TLSExpires, tlsMargin)
+		if r.TLSValidFrom.After(r.Time.Add(-r.Skew)) {
+			p := f.addNode(CertificateExpiring, n, "its HTTPS certificate is not valid before %s", formatTime(r.TLSValidFrom))
+			p.part, p.Remedy = "HTTPS start", "replace tls_cert if it is set; otherwise the node renews it within minutes "+
+				"once its own clock and the leader's are right"
+		}
 		if !r.SnapshotDue.IsZero() && r.Time.Sub(r.SnapshotDue) > snapshotTimeout {
 			f.addNode(SnapshotOverdue, n, "it was due at %s", formatTime(r.SnapshotDue)).Since = r.SnapshotDue.Add(-r.Skew)
 		}

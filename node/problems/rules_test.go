@@ -96,6 +96,8 @@ var ruleTests = [][2]string{
 	{`NODES, 'reports': {'a': {'time': NOW, 'tls_expires': NOW, 'snapshot_due': PAST, 'unlinked': ['b']},
 		'b': {'volumes': [{'problem': 'x', 'advice': 'x'}], 'unlinked': ['lost']}}`,
 		"snapshot_overdue:a volume_unavailable:b certificate_expiring:a node_link_down:a"},
+	{`NODES, 'reports': {'a': {'time': PAST, 'tls_valid_from': NOW}, 'b': {'time': NOW, 'tls_valid_from': PAST}}`,
+		"certificate_expiring:a"},
 	{`NODES, 'reports': {'b': {}, 'a': {'network': {'enabled': true, 'exposed': 1,
 		'faults': [{'check': 'ingress', 'what': 'x', 'do': 'x'}]}}}`,
 		"ingress_degraded:a no_ingress_node:c network_degraded:b"},

@@ -33,6 +33,8 @@ type NodeCertificate struct {
 	request []byte // identifies the request for which the current certificate was issued
 	roots   []byte
 	pending *ecdsa.PrivateKey // the key for which a certificate has been requested
+
+	installed time.Time // when this process last received a certificate
 }
 
 const (
@@ -40,6 +42,12 @@ const (
 	rootsFile = "ca.pem"
 
 	requestBlock = "MUSTER REQUEST" // PEM type of the request's description
+
+	// postdatedRetry limits the requests while this node's clock or the leader's is still wrong.
+	postdatedRetry = 5 * time.Minute
+	// A clock before earliestYear has been reset. After a power failure, the leader's may have been reset too, and a
+	// renewal would replace a valid certificate with an expired one.
+	earliestYear = 2026
 )
 
 // LoadStored loads the certificate that is stored in dir, if there is one.
@@ -82,11 +90,15 @@ func (i *NodeCertificate) Roots() []byte {
 }
 
 // NeedsRenewal reports whether a new certificate should be requested. This is the case if the node has no certificate,
-// or if a third of the certificate's lifetime has passed.
+// if a third of the certificate's lifetime has passed, or if a leader with a wrong clock has dated it in the future.
 func (i *NodeCertificate) NeedsRenewal(now time.Time) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	return i.current == nil || i.roots == nil || i.current.Leaf.NotAfter.Sub(now) < Validity*2/3
+	if i.current == nil || i.roots == nil {
+		return true
+	}
+	postdated := now.Before(i.current.Leaf.NotBefore) && now.Year() >= earliestYear
+	return i.current.Leaf.NotAfter.Sub(now) < Validity*2/3 || postdated && now.Sub(i.installed).Abs() >= postdatedRetry
 }
 
 // IssuedFor reports whether the current certificate was issued for the given request, as passed to Install.
@@ -142,6 +154,6 @@ func (i *NodeCertificate) Install(certificate, roots, request []byte) error {
 	if err := errors.Join(durable.WriteFile(filepath.Join(i.dir, rootsFile), roots, 0o644), durable.WriteFile(filepath.Join(i.dir, ownFile), own, 0o600)); err != nil {
 		return err
 	}
-	i.current, i.roots, i.request = &pair, roots, request
+	i.current, i.roots, i.request, i.installed = &pair, roots, request, time.Now()
 	return nil
 }

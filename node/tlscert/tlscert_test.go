@@ -249,3 +249,24 @@ func TestStoredCertificateRemembersItsRequest(t *testing.T) {
 		t.Error("expected Covers() to be true only for names that are in the certificate")
 	}
 }
+
+func TestCertificateFromTheFutureIsRenewed(t *testing.T) {
+	a, now := authority(t, 0), time.Now()
+	c := &NodeCertificate{dir: t.TempDir()}
+	key, err := c.GenerateKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+	der, err := a.IssueForNode(key, []string{"n1"}, now.AddDate(0, 0, 200))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := c.Install(der, a.PEM(), nil); err != nil {
+		t.Fatal(err)
+	}
+	for at, want := range map[time.Time]bool{now: false, now.Add(2 * postdatedRetry): true, time.Unix(0, 0): false} {
+		if got := c.NeedsRenewal(at); got != want {
+			t.Errorf("NeedsRenewal(%v) = %v, want %v", at, got, want)
+		}
+	}
+}

@@ -283,6 +283,14 @@ func (f *Feature) Expires() time.Time {
 	return time.Time{}
 }
 
+// ValidFrom returns when the APIs' TLS certificate becomes valid, or the zero time if there is none.
+func (f *Feature) ValidFrom() time.Time {
+	if c, err := f.certificate.Certificate(); err == nil {
+		return c.Leaf.NotBefore
+	}
+	return time.Time{}
+}
+
 // Gauges reports the remaining lifetime of the APIs' TLS certificate, or 0 if there is none.
 func (f *Feature) Gauges(emit func(string, float64)) {
 	var left time.Duration

@@ -41,7 +41,7 @@ type Daemon struct {
 	View      func(context.Context) (*view.View, error)
 	Members   func() []browse.Member
 	Network   func(peers string, firewallAge time.Duration) *diagnose.Status
-	Deadlines func(*problems.Report) // sets TLSExpires and SnapshotDue
+	Deadlines func(*problems.Report) // sets TLSValidFrom, TLSExpires and SnapshotDue
 }
 
 // NewMonitor returns the daemon's monitor.

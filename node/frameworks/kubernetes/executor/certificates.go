@@ -70,11 +70,11 @@ func (c *certificates) receive(response protocol.Certificates) {
 	}
 }
 
-// renewLoop requests certificates at the start, and whenever half of their lifetime has passed.
+// renewLoop requests certificates at the start, and whenever they are not in the first half of their lifetime.
 func (c *certificates) renewLoop(ctx context.Context, address string, send messageSender) {
 	request := &protocol.CertificateRequest{PublicKey: c.publicKey, Address: address, ReloadsMirrors: true}
 	signalReady := sync.OnceFunc(func() { close(c.ready) })
-	var renewAt time.Time
+	var validFrom, renewAt time.Time
 	interval, check := firstRequestInterval, time.After(0)
 	for {
 		select {
@@ -82,7 +82,7 @@ func (c *certificates) renewLoop(ctx context.Context, address string, send messa
 			return
 		case <-check:
 			check = time.After(interval)
-			if time.Now().Before(renewAt) {
+			if now := time.Now(); !now.Before(validFrom) && now.Before(renewAt) {
 				continue
 			}
 			if err := send(ctx, protocol.Message{CertificateRequest: request}); err != nil {
@@ -95,6 +95,7 @@ func (c *certificates) renewLoop(ctx context.Context, address string, send messa
 				continue
 			}
 			c.log.Info("installed certificates", "expires", leaf.NotAfter)
+			validFrom = leaf.NotBefore
 			renewAt, interval = leaf.NotBefore.Add(leaf.NotAfter.Sub(leaf.NotBefore)/2), renewalInterval
 			signalReady()
 		}

@@ -18,11 +18,16 @@ import (
 // sign returns certificates that are valid for two hours.
 func sign(t *testing.T, publicKey []byte) protocol.Certificates {
 	t.Helper()
+	return signAt(t, publicKey, time.Now())
+}
+
+func signAt(t *testing.T, publicKey []byte, now time.Time) protocol.Certificates {
+	t.Helper()
 	key, err := x509.ParsePKIXPublicKey(publicKey)
 	if err != nil {
 		t.Fatal(err)
 	}
-	template := &x509.Certificate{NotBefore: time.Now(), NotAfter: time.Now().Add(2 * time.Hour)}
+	template := &x509.Certificate{NotBefore: now, NotAfter: now.Add(2 * time.Hour)}
 	signer := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key, signer)
 	if err != nil {
@@ -62,6 +67,12 @@ func TestCertificatesAreRequestedUntilValidAndRenewed(t *testing.T) {
 		synctest.Wait()
 		if got, err := os.ReadFile(filepath.Join(c.dir, kubeletCertFile)); string(got) != renewed.Kubelet {
 			t.Errorf("the renewed certificate was not written: %v", err)
+		}
+
+		issued = time.Now()
+		c.receive(signAt(t, key, issued.AddDate(0, 0, 200)))
+		if <-requests; time.Since(issued) > renewalInterval {
+			t.Errorf("kept certificates from the future for %v", time.Since(issued))
 		}
 	})
 }

@@ -17,8 +17,12 @@ const (
 	// Lifetime is how long the certificates of the control plane and the nodes are valid.
 	Lifetime = 90 * 24 * time.Hour
 
-	clockSkew = time.Hour // how long before its creation a certificate becomes valid
+	clockSkew = time.Hour // how long before its creation a node's certificate becomes valid
 )
+
+// distantPast is the start of all other certificates, so that they work even if the issuer's clock was ahead. Nodes need
+// a real start, from which they compute when to renew.
+var distantPast = time.Unix(0, 0)
 
 // AdminGroup is the Kubernetes group whose members bypass authorization.
 const AdminGroup = "system:masters"
@@ -39,7 +43,7 @@ type Identity struct {
 // GenerateCA returns the certificate and private key of a new CA, in PEM.
 func GenerateCA(name string) ([]byte, error) {
 	return withNewKey(func(key crypto.Signer) ([]byte, error) {
-		template := newTemplate(pkix.Name{CommonName: name}, CALifetime)
+		template := newTemplate(pkix.Name{CommonName: name}, distantPast, CALifetime)
 		template.IsCA = true
 		template.KeyUsage |= x509.KeyUsageCertSign
 		return (&CA{template, key}).create(template, key.Public())
@@ -60,7 +64,7 @@ func (ca *CA) Certificate() []byte { return encodeCertificate(ca.cert.Raw) }
 
 // Issue returns a certificate followed by its new private key, in PEM.
 func (ca *CA) Issue(id Identity, lifetime time.Duration) ([]byte, error) {
-	return withNewKey(func(key crypto.Signer) ([]byte, error) { return ca.sign(id, key.Public(), lifetime) })
+	return withNewKey(func(key crypto.Signer) ([]byte, error) { return ca.sign(id, key.Public(), distantPast, lifetime) })
 }
 
 // TLSConfig returns a configuration for either side of a mutually authenticated connection. Its key exists only in
@@ -82,8 +86,8 @@ func (ca *CA) TLSConfig(id Identity) (*tls.Config, error) {
 	}, nil
 }
 
-func (ca *CA) sign(id Identity, key crypto.PublicKey, lifetime time.Duration) ([]byte, error) {
-	template := newTemplate(pkix.Name{CommonName: id.User, Organization: id.Groups}, lifetime)
+func (ca *CA) sign(id Identity, key crypto.PublicKey, start time.Time, lifetime time.Duration) ([]byte, error) {
+	template := newTemplate(pkix.Name{CommonName: id.User, Organization: id.Groups}, start, lifetime)
 	template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
 	if len(id.Hosts) > 0 {
 		template.ExtKeyUsage = append(template.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
@@ -106,10 +110,9 @@ func (ca *CA) create(template *x509.Certificate, key crypto.PublicKey) ([]byte, 
 	return encodeCertificate(der), nil
 }
 
-func newTemplate(subject pkix.Name, lifetime time.Duration) *x509.Certificate {
-	now := time.Now()
+func newTemplate(subject pkix.Name, start time.Time, lifetime time.Duration) *x509.Certificate {
 	return &x509.Certificate{
-		Subject: subject, NotBefore: now.Add(-clockSkew), NotAfter: now.Add(lifetime),
+		Subject: subject, NotBefore: start, NotAfter: time.Now().Add(lifetime),
 		KeyUsage: x509.KeyUsageDigitalSignature, BasicConstraintsValid: true,
 	}
 }

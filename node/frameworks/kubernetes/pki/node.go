@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"time"
 
 	"muster/node/frameworks/kubernetes/protocol"
 )
@@ -24,11 +25,12 @@ func (ca *CA) SignNode(
 	}
 	node := Identity{User: "system:node:" + name, Groups: []string{"system:nodes"}, Hosts: []string{r.Address}}
 	node.Groups = append(node.Groups, groups...)
-	kubelet, err := ca.sign(node, key, Lifetime)
+	start := time.Now().Add(-clockSkew)
+	kubelet, err := ca.sign(node, key, start, Lifetime)
 	if err != nil {
 		return protocol.Certificates{}, err
 	}
-	proxy, err := ca.sign(Identity{User: "system:kube-proxy", Groups: groups}, key, Lifetime)
+	proxy, err := ca.sign(Identity{User: "system:kube-proxy", Groups: groups}, key, start, Lifetime)
 	if err != nil {
 		return protocol.Certificates{}, err
 	}

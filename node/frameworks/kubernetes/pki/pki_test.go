@@ -65,3 +65,11 @@ func TestKubeconfigContainsAKeyPairAndNoCAKey(t *testing.T) {
 		t.Errorf("got:\n%s", text)
 	}
 }
+
+func TestCertificatesStayValidWhenTheIssuersClockIsSetBack(t *testing.T) {
+	cfg := must(must(ParseCA(must(GenerateCA("test")))).TLSConfig(Identity{Hosts: []string{APIServerName}}))
+	options := x509.VerifyOptions{Roots: cfg.RootCAs, CurrentTime: time.Now().AddDate(0, 0, -200)}
+	if _, err := cfg.Certificates[0].Leaf.Verify(options); err != nil {
+		t.Error(err)
+	}
+}
