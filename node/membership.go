@@ -32,7 +32,7 @@ func Init(cfg config.Config, cluster string) (identity.Token, error) {
 	if err != nil {
 		return identity.Token{}, err
 	}
-	return identity.NewToken(f.CACertificate, f.Secret, cfg.MeshAddresses()), bootstrap(cfg, f)
+	return identity.NewToken(f.CACertificate, f.Secret, cfg.TokenAddresses()), bootstrap(cfg, f)
 }
 
 // SecuredCluster holds the credentials of a new secured cluster.
@@ -55,7 +55,7 @@ func InitSecured(cfg config.Config, cluster, adminName string) (c SecuredCluster
 		return c, err
 	}
 	ops, secret := admin.ReplaceFoundingToken(f.SecretHash)
-	c = SecuredCluster{WorkerToken: identity.NewToken(f.CACertificate, secret, cfg.MeshAddresses()), Admin: token}
+	c = SecuredCluster{WorkerToken: identity.NewToken(f.CACertificate, secret, cfg.TokenAddresses()), Admin: token}
 	if c.CA, err = new(tlscert.CACache).Get(f.Name, 0, f.CAKey); err != nil {
 		return c, err
 	}

@@ -189,7 +189,7 @@ func (n *Node) meshConfig() p2p.Config {
 	cfg := p2p.Config{
 		Dir: n.cfg.IdentityDir(), Listen: n.cfg.MeshListen(), Advertise: n.cfg.MeshAdvertised(), Name: n.cfg.Name, NoMDNS: n.cfg.NoMDNS,
 		Reachability: n.cfg.Reachability, Bootstrap: n.cfg.BootstrapAddresses(), MayLead: registry.MayVote,
-		OnAgentAlive: n.repeatHeartbeat, Log: n.log,
+		DNSNames: n.cfg.MeshNames(), OnAgentAlive: n.repeatHeartbeat, Log: n.log,
 		Confines: func(role string) bool { return !registry.MayVote(role) && n.auth.Secured() },
 	}
 	if n.machine.Network.ClusterNetwork {

@@ -93,7 +93,7 @@ func (m *Mesh) announceRecord() error {
 	r := m.record
 	m.mu.Unlock()
 	_, newest := m.id.TrustedCARange()
-	a := &directory.Announcement{Sequence: m.nextSequence(), Record: &r, Addresses: m.reach.Addresses(), Reach: m.reach.Reachability(), Trusts: newest, Asks: true}
+	a := &directory.Announcement{Sequence: m.nextSequence(), Record: &r, Addresses: m.announcedAddresses(), Reach: m.reach.Reachability(), Trusts: newest, Asks: true}
 	a.ReachDisputed = m.reach.Disputed()
 	if err := a.Sign(m.id); err != nil {
 		return err

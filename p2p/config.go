@@ -15,6 +15,7 @@ type Config struct {
 	Dir          string       // directory that contains the node's identity
 	Listen       []string     // ip:port addresses to listen on, for both TCP and UDP [0.0.0.0:5055]
 	Advertise    []string     // host:port addresses that other nodes should dial [the listen addresses]
+	DNSNames     []string     // name:port addresses to announce in addition, which outlast a change of address
 	Bootstrap    []string     // host:port addresses of members to dial in addition to the saved peers
 	Name         string       // this node's name [the name in its certificate]
 	NoMDNS       bool         // disables advertising and discovery by multicast DNS

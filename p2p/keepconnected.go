@@ -23,6 +23,7 @@ const (
 	lastBackoff        = 10 * time.Second
 	maxConcurrentDials = 16
 	minConnectPause    = 10 * time.Millisecond // minimum time between two passes of connectLoop
+	nameDialDelay      = time.Second           // head start of a voter's IP addresses, which need one handshake fewer
 
 	// In a large cluster, workers stagger their dials. Each constant below is multiplied by the cluster size to give
 	// the period over which the dials are spread.
@@ -49,7 +50,7 @@ type attempt struct {
 	busy  bool
 }
 
-// connectLoop maintains this node's connections to the voters. While no member is connected, it also dials the
+// connectLoop maintains this node's connections to the voters. While it is cut off from them, it also dials the
 // bootstrap addresses. The loop owns the backoff state. Each dial runs in its own goroutine, so that an unresponsive
 // peer does not delay the others.
 func (m *Mesh) connectLoop(ctx context.Context) error {
@@ -161,6 +162,12 @@ func (m *Mesh) wanted(now time.Time) map[string]target {
 			rank++
 		}
 		want[string(p)] = t
+		for _, name := range m.dnsNamesOf(p) {
+			t := t
+			t.delay += nameDialDelay + m.spread(reserveDialEach)
+			t.dial = func(ctx context.Context, _ time.Duration) error { return m.bootstrap(ctx, name) }
+			want[name] = t
+		}
 	}
 	if m.probing(now) {
 		for _, p := range m.probedPeers() {
@@ -169,7 +176,7 @@ func (m *Mesh) wanted(now time.Time) map[string]target {
 			}
 		}
 	}
-	if !anyVoter && !m.host.AnyConnected() {
+	if !anyVoter && (!m.host.AnyConnected() || len(voters) > 0 && !m.directory.HasLiveLeader(now)) {
 		for _, a := range m.cfg.Bootstrap {
 			want[a] = target{dial: func(ctx context.Context, _ time.Duration) error { return m.bootstrap(ctx, a) }}
 		}

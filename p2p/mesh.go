@@ -33,6 +33,7 @@ type Mesh struct {
 	log       *slog.Logger
 	id        *identity.Identity
 	self      peer.ID
+	dnsNames  []string // Config.DNSNames as multiaddrs
 	host      *host.Host
 	directory *directory.Directory
 	former    directory.FormerPeers
@@ -118,6 +119,11 @@ func New(cfg Config) (*Mesh, error) {
 		exchangeSem:       make(chan struct{}, 1), record: directory.Record{Name: cfg.Name},
 		discoveries: host.NewConcurrencyLimiter(1, maxConcurrentDials), created: time.Now(), seed: maphash.MakeSeed(),
 	}
+	names, err := host.Multiaddrs(cfg.DNSNames, host.Transports{TCP: true})
+	if err != nil {
+		return nil, fmt.Errorf("mesh: %w", err)
+	}
+	m.dnsNames = host.Dialable(names)
 	id.AcceptExpiredIf(m.knowsRemovals)
 	m.directory.Confine(cfg.Confines)
 	if m.host, err = m.newHost(); err != nil {
@@ -406,7 +412,7 @@ func (m *Mesh) Directory() *directory.Directory { return m.directory }
 func (m *Mesh) Addresses() []string {
 	select {
 	case <-m.host.Ready():
-		return m.reach.Addresses()
+		return m.announcedAddresses()
 	default:
 		return nil
 	}

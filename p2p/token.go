@@ -1,6 +1,7 @@
 package p2p
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -49,11 +50,15 @@ func (m *Mesh) TokenWith(secret []byte) identity.Token {
 }
 
 // addressKinds groups host:port addresses by the sites that can use them. Some sites allow only IPv6 or only port 443,
-// so each kind must fit into a token, and must be tried before the join times out.
+// and only DNS names outlast a change of address. Each kind must therefore fit into a token, and must be tried
+// before the join times out.
 type addressKinds [][]string
 
 func (k *addressKinds) add(address string) {
-	kind := func(a string) [2]bool { return [2]bool{strings.HasPrefix(a, "["), strings.HasSuffix(a, ":443")} }
+	kind := func(a string) [3]bool {
+		_, err := netip.ParseAddrPort(a)
+		return [3]bool{strings.HasPrefix(a, "["), strings.HasSuffix(a, ":443"), err != nil}
+	}
 	i := slices.IndexFunc(*k, func(group []string) bool { return kind(group[0]) == kind(address) })
 	if i < 0 {
 		*k = append(*k, []string{address})

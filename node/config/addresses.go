@@ -33,9 +33,12 @@ func (c Config) checkAddresses() error {
 			return fmt.Errorf("%w: bootstrap: %q is not host:port", ErrConfig, a)
 		}
 	}
+	if c.AdvertiseName != "" && !isDNSName(c.AdvertiseName) {
+		return fmt.Errorf("%w: advertise_name: %q must be a DNS name without a port, such as hq.example.org", ErrConfig, c.AdvertiseName)
+	}
 	if c.AdvertiseIP == "" {
-		if c.AdvertisePort != 0 && c.AdvertisePort != c.MeshPort {
-			return fmt.Errorf("%w: advertise_port: requires advertise_ip", ErrConfig)
+		if c.AdvertiseName == "" && c.AdvertisePort != 0 && c.AdvertisePort != c.MeshPort {
+			return fmt.Errorf("%w: advertise_port: requires advertise_ip or advertise_name", ErrConfig)
 		}
 		return nil
 	}
@@ -43,6 +46,15 @@ func (c Config) checkAddresses() error {
 		return fmt.Errorf("%w: advertise_ip: %q is not an IP address that other nodes can connect to", ErrConfig, c.AdvertiseIP)
 	}
 	return nil
+}
+
+func isDNSName(name string) bool {
+	_, err := netip.ParseAddr(name)
+	isInvalid := func(label string) bool {
+		return label == "" || strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-_") != ""
+	}
+	labels := strings.Split(strings.ToLower(strings.TrimSuffix(name, ".")), ".")
+	return err != nil && len(name) <= 253 && !slices.ContainsFunc(labels, isInvalid)
 }
 
 // AdvertisedAPI and AdvertisedAgentAPI return the API addresses that are advertised to clients.
@@ -100,6 +112,17 @@ func (c Config) MeshAdvertised() []string {
 	}
 	return []string{net.JoinHostPort(c.AdvertiseIP, strconv.Itoa(c.AdvertisePort))}
 }
+
+// MeshNames returns the name:port address to advertise in addition to the IP addresses, or nil if none is configured.
+func (c Config) MeshNames() []string {
+	if c.AdvertiseName == "" {
+		return nil
+	}
+	return []string{net.JoinHostPort(c.AdvertiseName, strconv.Itoa(c.AdvertisePort))}
+}
+
+// TokenAddresses returns the addresses for the first join token of a cluster that this node creates.
+func (c Config) TokenAddresses() []string { return append(c.MeshNames(), c.MeshAddresses()...) }
 
 // MeshAddresses returns the host:port addresses at which other nodes may reach this node.
 func (c Config) MeshAddresses() []string {

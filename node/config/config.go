@@ -41,7 +41,8 @@ type Config struct {
 	JoinTokenFile string        `key:"join_token_file" kind:"file" help:"file that contains the join token, instead of join_token; it may be created after the daemon has started"`
 	Reachability  string        `key:"reachability" default:"auto" help:"whether other nodes can connect directly to this node: public, private (reached through relays) or auto (detect)"`
 	AdvertiseIP   string        `key:"advertise_ip" help:"IP address that other nodes connect to, if a NAT forwards it to this node"`
-	AdvertisePort int           `key:"advertise_port" unset:"mesh_port" help:"TCP and UDP port that other nodes connect to at advertise_ip"`
+	AdvertiseName string        `key:"advertise_name" help:"DNS name of this node, by which other nodes and join tokens find a voter after its address has changed"`
+	AdvertisePort int           `key:"advertise_port" unset:"mesh_port" help:"TCP and UDP port that other nodes connect to at advertise_ip and advertise_name"`
 	HTTPProxy     string        `key:"http_proxy" unset:"$HTTPS_PROXY and $HTTP_PROXY" example:"http://proxy:3128" help:"proxy for downloads, and for mesh connections that fail without it, such as {}"`
 	NoProxy       string        `key:"no_proxy" list:"," unset:"$NO_PROXY" example:"example.org,10.0.0.0/8" help:"domains and subnets for which the proxy is never used, such as {}"`
 	Voters        int           `key:"voters" default:"3" help:"target number of voters; must be odd; if nodes disagree, the most common value is used"`

@@ -18,7 +18,7 @@ import (
 // name its files, protect it from the cluster, control access to its APIs, or can break running tasks.
 var storable = strings.Fields(`
 	region zone site attributes resources
-	mesh_port no_mdns bootstrap reachability advertise_ip advertise_port http_proxy no_proxy voters
+	mesh_port no_mdns bootstrap reachability advertise_ip advertise_name advertise_port http_proxy no_proxy voters
 	snapshot_interval announce tls_names framework_qps framework_capacity rate_limits lost_volumes
 	agent_ping_timeout max_agent_ping_timeouts agent_reregister_timeout agent_removal_rate_limit
 	max_completed_frameworks max_completed_tasks_per_framework max_unreachable_tasks_per_framework

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"strings"
 
 	"muster/p2p/directory"
 
@@ -65,6 +66,9 @@ func FormatHostPort(a ma.Multiaddr) (string, bool) {
 	}
 	return "", false
 }
+
+// IsNamed reports whether a multiaddr has a DNS name instead of an IP address.
+func IsNamed(multiaddr string) bool { return strings.HasPrefix(multiaddr, "/dns") }
 
 // IsRelayed reports whether an address goes through a relay.
 func IsRelayed(a ma.Multiaddr) bool {

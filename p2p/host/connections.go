@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -151,8 +152,10 @@ func (h *Host) HandshakePending(p peer.ID) bool { return h.upgrades.pending(p) !
 // AddAddresses records the addresses at which to dial a peer.
 func (h *Host) AddAddresses(p peer.ID, texts []string) {
 	var addrs []ma.Multiaddr
+	// libp2p resolves all names before it dials any address, so an unresponsive DNS server would block the IP addresses.
+	hasIP := slices.ContainsFunc(texts, func(t string) bool { return !IsNamed(t) })
 	for _, t := range texts {
-		if a, err := ma.NewMultiaddr(t); err == nil {
+		if a, err := ma.NewMultiaddr(t); err == nil && !(hasIP && IsNamed(t)) {
 			addrs = append(addrs, a)
 		}
 	}

@@ -68,7 +68,7 @@ worker has access only to its own tasks. The join token then admits only workers
 	}
 	c.Flags().StringVar(&created.Cluster, "cluster", "muster", "display name of the cluster")
 	c.Flags().StringVar(&created.Admin, "admin", "", "secure the cluster, and create an admin with this name")
-	settings.AddFlags(c, "dir", "name", "listen", "mesh_port", "advertise_ip", "advertise_port", "region")
+	settings.AddFlags(c, "dir", "name", "listen", "mesh_port", "advertise_ip", "advertise_name", "advertise_port", "region")
 	output.AddFlag(c)
 	return c
 }
