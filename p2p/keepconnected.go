@@ -215,7 +215,7 @@ func (m *Mesh) connect(ctx context.Context, p identity.PeerID, mayRelay bool, ex
 	if err != nil {
 		return err
 	}
-	if !m.directory.IsVoter(p) && m.IsClone() {
+	if !m.directory.IsVoter(p) && m.rejectedByVoter() {
 		return host.ErrDuplicateIdentity
 	}
 	if !m.host.HandshakeDone(id) {
@@ -225,13 +225,6 @@ func (m *Mesh) connect(ctx context.Context, p identity.PeerID, mayRelay bool, ex
 		return m.host.Connect(ctx, id)
 	}
 	return err
-}
-
-// IsClone reports whether a voter has rejected this process because another machine has the same identity. A clone must
-// not dial workers. Workers are not connected to the original node, so they cannot detect the clone and would accept
-// it.
-func (m *Mesh) IsClone() bool {
-	return slices.ContainsFunc(m.directory.LastVoters(), func(p identity.PeerID) bool { return errors.Is(m.RejectionBy(p), host.ErrDuplicateIdentity) })
 }
 
 // needsRelay reports whether a dial failed because there is no network path. A relay does not help with a slow peer.

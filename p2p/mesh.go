@@ -165,7 +165,7 @@ func (m *Mesh) newHost() (*host.Host, error) {
 		NegotiationTimeout: m.cfg.NegotiationTimeout, StartTime: m.cfg.Clock(), Allow: m.cfg.Allow,
 		AllowDirect: m.cfg.AllowDirect,
 		Legacy:      m.cfg.Legacy, ListenUDP: m.cfg.ListenUDP, SkipAddress: m.cfg.SkipAddress,
-		Notify: m.handleHostEvent, Log: m.log,
+		Dir: m.cfg.Dir, MayLead: m.cfg.MayLead, Notify: m.handleHostEvent, Log: m.log,
 	}), nil
 }
 
@@ -204,6 +204,8 @@ func (m *Mesh) handleHostEvent(e host.Event) {
 		if p := identity.PeerOf(e.Peer); m.leads() && !m.connectedTo(p) && m.directory.Alive(p, time.Now()) {
 			m.host.Go(func(ctx context.Context) { m.checkEnded(ctx, p) })
 		}
+	case host.CloneAccepted:
+		m.republishRecord() // supersedes the record of the other machine
 	case host.HandoverReceived:
 		if m.applyRotation(e.Handover, nil) {
 			m.republishRecord()
@@ -250,7 +252,7 @@ func (m *Mesh) Run(ctx context.Context) error {
 	g.Go(func() error { return m.announceLoop(ctx, gossip) })
 	for _, loop := range []func(context.Context) error{
 		m.connectLoop, m.searchLoop, m.followLoop, m.watchLiveness, m.reach.Run, m.watchAddresses, m.saveLoop,
-		m.renewCertificateLoop, m.retryRotationLoop, m.fetchRemovedLoop, m.repeatLoop,
+		m.renewCertificateLoop, m.retryRotationLoop, m.fetchRemovedLoop, m.repeatLoop, m.host.SaveCloneState,
 	} {
 		g.Go(func() error { return loop(ctx) })
 	}

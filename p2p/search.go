@@ -174,7 +174,7 @@ func (m *Mesh) bootstrap(ctx context.Context, addr string) error {
 	if info.ID == m.self {
 		return host.ErrSelf
 	}
-	if m.IsClone() {
+	if !m.directory.IsVoter(identity.PeerOf(info.ID)) && m.rejectedByVoter() {
 		return host.ErrDuplicateIdentity
 	}
 	if err := m.host.Libp2p().Connect(ctx, info); err != nil {

@@ -35,11 +35,23 @@ func (l *Leader) memberRoutes() []leader.Route {
 			Forwarders: leader.Operators,
 		},
 		{
+			// It needs no leader, because the rejected machine may be missing from the quorum.
+			Pattern: "POST " + MembersPath + "/{peer}/accept-machine", Handle: leader.JSON(l.serveAcceptMachine),
+			At: leader.OnNamedNode, Forwarders: leader.Operators,
+		},
+		{
 			Pattern: "DELETE " + MembersPath + "/{peer}", Handle: leader.JSON(l.serveRemoveMember),
 			Forwarders: leader.OperatorsOrSelf, AllowConfined: true, Receive: l.rejectOwnRemoval,
 			Timeout: l.releaseRouteTimeout(),
 		},
 	}
+}
+
+func (l *Leader) serveAcceptMachine(r *http.Request) (any, error) {
+	if err := l.mesh.AcceptClone(identity.PeerID(r.PathValue("peer")), r.URL.Query().Get("machine")); err != nil {
+		return nil, fmt.Errorf("%w: %w", leader.ErrRefused, err)
+	}
+	return struct{}{}, nil
 }
 
 // rejectOwnRemoval wraps next so that it rejects the forced removal of the node that received the request.

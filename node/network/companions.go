@@ -119,9 +119,24 @@ func (f *Feature) runTunnel(ctx context.Context) {
 	if f.paths == nil {
 		return
 	}
-	if f.whileMember(ctx, f.paths.Run); ctx.Err() != nil {
-		return
+	if runUntil(ctx, f.removed, f.runTunnelUnlessClone); ctx.Err() == nil {
+		f.stopTunnel(ctx)
 	}
+}
+
+// runTunnelUnlessClone stops the tunnel while this machine is rejected as a clone. It has the original's key and
+// addresses, so it would attract the original's traffic.
+func (f *Feature) runTunnelUnlessClone(ctx context.Context) {
+	for ctx.Err() == nil {
+		if clone, changed := f.cfg.Mesh.KnownClone(); clone {
+			runUntil(ctx, changed, f.stopTunnel)
+		} else {
+			runUntil(ctx, changed, f.paths.Run)
+		}
+	}
+}
+
+func (f *Feature) stopTunnel(ctx context.Context) {
 	if err := paths.StopProcess(ctx, f.cfg.Node.ClusterNetworkDir()); err != nil && ctx.Err() == nil {
 		f.cfg.Log.Warn("failed to stop the tunnel", "err", err)
 	}
@@ -131,7 +146,7 @@ func (f *Feature) runTunnel(ctx context.Context) {
 // stopped if the ingress has been disabled on this node or the node has been removed from the cluster.
 func (f *Feature) runIngress(ctx context.Context) {
 	if f.ingress != nil {
-		f.whileMember(ctx, f.ingress.Run)
+		runUntil(ctx, f.removed, f.ingress.Run)
 	}
 	if ctx.Err() != nil {
 		return
@@ -141,14 +156,14 @@ func (f *Feature) runIngress(ctx context.Context) {
 	}
 }
 
-// whileMember runs a function until ctx is done or the node is removed from the cluster.
-func (f *Feature) whileMember(ctx context.Context, run func(context.Context)) {
-	member, cancel := context.WithCancel(ctx)
+// runUntil starts a function, and cancels it and returns when ctx is done or stop is closed.
+func runUntil(ctx context.Context, stop <-chan struct{}, run func(context.Context)) {
+	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
-	running.Go(func() { run(member) })
+	running.Go(func() { run(ctx) })
 	select {
 	case <-ctx.Done():
-	case <-f.removed:
+	case <-stop:
 	}
 	cancel()
 	running.Wait()

@@ -58,6 +58,7 @@ const (
 	NodeLinkDown        Kind = "node_link_down"
 	NodeAddressChanged  Kind = "node_address_changed"
 	NodeNameReused      Kind = "node_name_reused"
+	NodeCloned          Kind = "node_cloned"
 	NodeInsecure        Kind = "node_insecure"
 	NodeOutdated        Kind = "node_outdated"
 	NodeVersionDiffers  Kind = "node_version_differs"
@@ -178,6 +179,7 @@ var kinds = map[Kind]struct {
 	NodeAddressChanged: {Info, "node", "nodes", "Node $ has a new public address",
 		"update any firewall rule or DNS record that has the old address"},
 	NodeNameReused: {Warning, "node", "names", "Two members are named $", ""},
+	NodeCloned:     {Warning, "node", "nodes", "A machine is rejected as a clone of $", ""},
 	NodeInsecure:   {Warning, "node", "security", "Node $ is a security risk", ""},
 	NodeOutdated: {Critical, "node", "versions", "Node $ cannot vote or lead",
 		"upgrade it, or start it with `--role worker`"},

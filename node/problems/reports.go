@@ -27,6 +27,7 @@ type Report struct {
 	SnapshotDue       time.Time     `json:"snapshot_due,omitzero"`
 	Volumes           []VolumeFault `json:"volumes,omitempty"`
 	Network           Network       `json:"network"`
+	Clones            []Clone       `json:"clones,omitempty"`
 	// Unlinked has the IDs of peers that accept connections, but that this node reaches only by relay, or not at all.
 	Unlinked []string `json:"unlinked,omitempty"`
 	// AgentRejected is the leader's reason for rejecting the node's agent.
@@ -74,6 +75,7 @@ func (s *Snapshot) currentReports() iter.Seq2[Node, Report] {
 }
 
 func (f *findings) checkReports(s *Snapshot) {
+	f.checkClones(s)
 	running := make(map[string]string, len(s.Reports))
 	for n := range s.currentReports() {
 		running[n.Peer] = n.Name
@@ -98,8 +100,8 @@ func (f *findings) checkReports(s *Snapshot) {
 		}
 		checkExpiry("membership", r.MembershipExpires, membershipMargin)
 		checkExpiry("HTTPS", r.TLSExpires, tlsMargin)
-		if r.TLSValidFrom.After(r.Time.Add(-r.Skew)) {
-			p := f.addNode(CertificateExpiring, n, "its HTTPS certificate is not valid before %s", formatTime(r.TLSValidFrom))
+		if from := r.TLSValidFrom; from.After(r.Time) && from.After(r.Time.Add(-r.Skew)) { // by both clocks
+			p := f.addNode(CertificateExpiring, n, "its HTTPS certificate is not valid before %s", formatTime(from))
 			p.part, p.Remedy = "HTTPS start", "replace tls_cert if it is set; otherwise the node renews it within minutes "+
 				"once its own clock and the leader's are right"
 		}
@@ -123,7 +125,7 @@ const UnverifiedAdvice = "the node's own advice, to be run only on that node: "
 
 // adviceOf returns the remedy for a node's advice.
 func (s *Snapshot) adviceOf(n Node, advice string) string {
-	if s.Security.NotSecured || advice == "" || slices.Contains([]string{"leader", "voter", "standby"}, n.Role) {
+	if s.Security.NotSecured || advice == "" || n.inQuorum() {
 		return truncate(advice, maxText)
 	}
 	return UnverifiedAdvice + truncate(advice, maxText)

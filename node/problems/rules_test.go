@@ -98,6 +98,9 @@ var ruleTests = [][2]string{
 		"snapshot_overdue:a volume_unavailable:b certificate_expiring:a node_link_down:a"},
 	{`NODES, 'reports': {'a': {'time': PAST, 'tls_valid_from': NOW}, 'b': {'time': NOW, 'tls_valid_from': PAST}}`,
 		"certificate_expiring:a"},
+	{`'nodes': [{'peer': 'a', 'role': 'standby'}, {'peer': 'b'}, {'peer': 'w'}], 'reports': {
+		'a': {'clones': [{'peer': 'b', 'id': 'x'}, {'peer': 'b', 'id': 'x'}, {'peer': 'removed'}]},
+		'b': {'clones': [{'peer': 'w'}]}, 'w': {'clones': [{'peer': 'a'}]}}`, "node_cloned:b node_unhealthy:w"},
 	{`NODES, 'reports': {'b': {}, 'a': {'network': {'enabled': true, 'exposed': 1,
 		'faults': [{'check': 'ingress', 'what': 'x', 'do': 'x'}]}}}`,
 		"ingress_degraded:a no_ingress_node:c network_degraded:b"},

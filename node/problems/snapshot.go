@@ -87,6 +87,8 @@ type Node struct {
 // Down reports whether the leader cannot use the node.
 func (n Node) Down() bool { return n.State == "silent" || n.State == "unreachable" }
 
+func (n Node) inQuorum() bool { return n.Role == "leader" || n.Role == "voter" || n.Role == "standby" }
+
 // Announcement is the leader's registration in ZooKeeper.
 type Announcement struct {
 	Place, Error string // Place is "" if ZooKeeper is not used

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -33,7 +34,7 @@ type processes struct {
 	current    int64
 	legacy     bool    // the peer's latest process runs an older release without the session protocol
 	upToDate   bool    // the peer's latest process supports the current revision of the session protocol
-	duplicates []int64 // process IDs (Hello.Process) of clones; a clone is rejected until it restarts
+	duplicates []int64 // process IDs (Hello.Process) of clones
 }
 
 // rejectDuplicate checks whether the peer on conn has the same identity as another running process. If the peer is the
@@ -48,6 +49,8 @@ func (h *Host) rejectDuplicate(conn network.Conn, theirs Hello) error {
 		return nil
 	case theirs.Duplicate || slices.Contains(known.duplicates, theirs.Process):
 		return ErrDuplicateIdentity
+	case theirs.Generation != 0 && theirs.Generation < h.clones.generationOf(identity.PeerOf(p)):
+		return ErrDuplicateIdentity
 	case known.current == 0 || known.current == theirs.Process:
 		return nil
 	}
@@ -60,9 +63,9 @@ func (h *Host) rejectDuplicate(conn network.Conn, theirs Hello) error {
 			// This is a second connection to the same process, because both sides dialed at the same time.
 			continue
 		}
-		if err == nil && running.Process != 0 && !slices.Contains(known.duplicates, running.Process) {
-			h.log.Warn("two machines have the same node identity, rejecting the one that connected later", "peer", identity.PeerOf(p))
-			if !startedBefore(theirs, running) {
+		if err == nil && running.Process != 0 && !running.Duplicate && !slices.Contains(known.duplicates, running.Process) {
+			h.log.Warn("two machines have the same node identity, rejecting one of them", "peer", identity.PeerOf(p))
+			if !takesPrecedence(theirs, running) {
 				h.roster.markDuplicate(p, theirs.Process)
 				return ErrDuplicateIdentity
 			}
@@ -74,9 +77,13 @@ func (h *Host) rejectDuplicate(conn network.Conn, theirs Hello) error {
 	return nil
 }
 
-// startedBefore reports whether process a was started before process b. It compares uptimes, because a clone may boot
-// with a wrong clock. Earlier releases send no uptime, so for them it compares start times.
-func startedBefore(a, b Hello) bool {
+// takesPrecedence reports whether process a was accepted after process b, or else started before it. It compares
+// uptimes, because a clone may boot with a wrong clock. Earlier releases send no uptime, so for them it compares start
+// times.
+func takesPrecedence(a, b Hello) bool {
+	if a.Generation != b.Generation && max(a.Generation, b.Generation) > firstGeneration {
+		return a.Generation > b.Generation
+	}
 	if a.Uptime > 0 && b.Uptime > 0 {
 		return a.Uptime > b.Uptime
 	}
@@ -123,6 +130,9 @@ func (h *Host) verifyProcess(conn network.Conn, theirs Hello) (*identity.Certifi
 	if err := h.rejectDuplicate(conn, theirs); err != nil {
 		return nil, fmt.Errorf("peer %s: %w", identity.PeerOf(conn.RemotePeer()), err)
 	}
+	if h.clones.raiseGeneration(c.Peer, theirs.Generation) {
+		h.rejectedClones.clear(c.Peer)
+	}
 	legacy := !theirs.Sessions || h.cfg.Legacy
 	h.roster.setRelease(conn.RemotePeer(), legacy, !legacy && theirs.Revision >= sessionRevision)
 	return c, nil
@@ -165,4 +175,11 @@ func (r *roster) rejectedAsDuplicate(p peer.ID) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.duplicateAt[p]
+}
+
+// clearDuplicateRejections deletes the refusals that this node received as a clone.
+func (r *roster) clearDuplicateRejections() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.DeleteFunc(r.refusing, func(_ identity.PeerID, err error) bool { return errors.Is(err, ErrDuplicateIdentity) })
 }

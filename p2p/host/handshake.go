@@ -41,10 +41,12 @@ type Hello struct {
 	Revision int `json:"revision,omitempty"`
 
 	Uptime time.Duration `json:"uptime,omitempty"` // uptime of the sender's process
-	// Duplicate is set by a sender that the receiver has previously rejected as a clone. A receiver that has restarted
-	// since then has forgotten the rejection. Without this flag, it would admit the clone if the clone connected before
-	// the original.
+	// Duplicate is set by a sender that has previously been rejected as a clone. Without this flag, the receiver would
+	// admit the clone if the clone connected before the original.
 	Duplicate bool `json:"duplicate,omitempty"`
+	// Generation increases when an admin accepts the sender's machine, which makes all others with its identity clones.
+	// Earlier releases send none.
+	Generation int64 `json:"generation,omitempty"`
 }
 
 // verifyPeer returns an error unless the peer of an incoming stream is a member. Normally the handshake has already
@@ -140,7 +142,7 @@ func (h *Host) sendHello(ctx context.Context, p peer.ID) error {
 	c, verdict := h.verifyProcess(s.Conn(), theirs)
 	reply := Hello{}
 	if verdict != nil {
-		reply.Refusal = RefusalOf(verdict)
+		reply.Refusal = h.refuse(s.Conn(), theirs, verdict)
 	} else {
 		h.roster.admit(p, c)
 	}
@@ -151,9 +153,8 @@ func (h *Host) sendHello(ctx context.Context, p peer.ID) error {
 		closeIfDuplicate(s, verdict)
 		return verdict
 	case theirs.Refusal != nil:
-		err = theirs.Refusal.Err()
-		h.refusedBy(p, err)
-		return fmt.Errorf("peer %s: %w", identity.PeerOf(p), err)
+		h.handleRefusal(p, c, theirs.Refusal)
+		return fmt.Errorf("peer %s: %w", identity.PeerOf(p), theirs.Refusal.Err())
 	case err != nil:
 		return fmt.Errorf("%w: greet %s: %w", ErrUnreachable, identity.PeerOf(p).Short(), err)
 	}
@@ -167,9 +168,10 @@ func (h *Host) sendHello(ctx context.Context, p peer.ID) error {
 }
 
 func (h *Host) introduction(to peer.ID) Hello {
-	hello := Hello{
-		Introduction: h.id.Introduction(), Process: h.cfg.StartTime.UnixNano(), Uptime: time.Since(h.created),
-		Duplicate: h.roster.rejectedAsDuplicate(to),
+	hello := Hello{Introduction: h.id.Introduction(), Uptime: time.Since(h.created)}
+	h.clones.describe(&hello)
+	if accepted := hello.Process != h.cfg.StartTime.UnixNano(); !accepted && h.roster.rejectedAsDuplicate(to) {
+		hello.Duplicate = true
 	}
 	if !h.cfg.Legacy {
 		hello.Sessions, hello.Revision = true, sessionRevision
@@ -201,7 +203,7 @@ func (h *Host) answerHello(s network.Stream) {
 	}
 	c, verdict := h.verifyProcess(s.Conn(), theirs)
 	if verdict != nil {
-		mine.Refusal = RefusalOf(verdict)
+		mine.Refusal = h.refuse(s.Conn(), theirs, verdict)
 	} else {
 		// Admit the peer before responding, because it opens streams as soon as it has the response.
 		h.roster.admit(p, c)
@@ -217,7 +219,7 @@ func (h *Host) answerHello(s network.Stream) {
 	case err != nil:
 		h.log.Debug("handshake interrupted", "peer", identity.PeerOf(p), "err", err)
 	case last.Refusal != nil:
-		h.refusedBy(p, last.Refusal.Err())
+		h.handleRefusal(p, c, last.Refusal)
 	default:
 		apart := simultaneousDialWindow
 		if h.roster.setProcess(p, theirs.Process) {

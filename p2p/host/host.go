@@ -41,6 +41,9 @@ type Config struct {
 	AllowDirect        func(identity.PeerID) bool // filters connections that bypass relays [allow all]
 	Legacy             bool                       // for tests: presents this node as a legacy node
 
+	Dir     string                 // directory for the verdicts about clones [none are loaded]
+	MayLead func(role string) bool // reports whether a node role may reject or accept a machine permanently [any role]
+
 	Notify func(Event) // called for each event; must not block
 	Log    *slog.Logger
 }
@@ -60,8 +63,11 @@ type (
 	// HandoverReceived reports that a peer has presented a certificate from an unknown CA, along with a signed handover
 	// that introduces that CA.
 	HandoverReceived struct{ Handover []byte }
+	// CloneAccepted reports that this machine is no longer rejected as a clone.
+	CloneAccepted struct{}
 )
 
+func (CloneAccepted) event()    {}
 func (PeerConnected) event()    {}
 func (PeerDisconnected) event() {}
 func (HandoverReceived) event() {}
@@ -82,6 +88,9 @@ type Host struct {
 	upgrades  *upgrades
 	proxyLog  LogLimiter
 
+	clones         *cloneState
+	rejectedClones rejectedClones
+
 	Discovered directory.DiscoveredPeers // probable members
 
 	ready chan struct{} // closed once libp2p is set up and listening
@@ -100,6 +109,7 @@ type Host struct {
 func New(cfg Config) *Host {
 	return &Host{
 		cfg: cfg, log: cfg.Log, id: cfg.Identity, directory: cfg.Directory, roster: newRoster(cfg.Identity),
+		clones:  loadCloneState(cfg),
 		traffic: newTraffic("/muster/" + cfg.Identity.Cluster + "/"), limits: newLimits(), upgrades: newUpgrades(cfg.Directory.ExtendTimeout), created: time.Now(),
 		ready: make(chan struct{}), done: make(chan struct{}), handlers: map[string]network.StreamHandler{}, listeners: map[string]*listener{},
 	}

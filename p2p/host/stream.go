@@ -235,6 +235,8 @@ func (l *listener) Addr() net.Addr { return Addr{l.host.id.Peer} }
 type Refusal struct {
 	Code string `json:"code"`
 	Text string `json:"text"`
+
+	Clone *CloneVerdict `json:"clone,omitempty"`
 }
 
 var refusals = []struct {

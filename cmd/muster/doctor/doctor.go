@@ -196,7 +196,8 @@ func examineMembers(view peers.NodesView) finding {
 	if len(refusing) > 0 {
 		return finding{
 			Check: "members", Verdict: trouble, What: rejected,
-			Do: "stop the daemon and join again with a new token; if this node was cloned, use an empty data directory",
+			Do: "stop the daemon and join again with a new token; if this node was cloned, use an empty data directory; " +
+				"if it is the original, see `muster status` on another node",
 		}
 	}
 	if !met && view.Leader == "" { // a single-node cluster would have elected itself

@@ -22,6 +22,9 @@ func (d Daemon) buildReport(refresh bool) problems.Report {
 	for _, v := range volumes() {
 		r.Volumes = append(r.Volumes, problems.VolumeFault{Directory: v.Dir, Problem: v.Description, Advice: v.Advice})
 	}
+	for _, c := range d.Mesh.Clones() {
+		r.Clones = append(r.Clones, problems.Clone{Peer: string(c.Peer), ID: c.ID, Address: c.Address})
+	}
 	agent := d.Agent.State()
 	if r.UnreadableContainers = agent.UnreadableContainers; !agent.Link.Registered {
 		r.AgentRejected = agent.Link.RejectReason
