@@ -22,6 +22,15 @@ func awaitNoProblem(voter *e2e.Site, text string) {
 	})
 }
 
+// awaitInFile waits until a file in a machine's data directory contains a text.
+func awaitInFile(m *e2e.Site, file, text string) {
+	m.T.Helper()
+	e2e.Await(m.T, text+" in "+file, func() bool {
+		data, err := os.ReadFile(filepath.Join(m.Node.Dir, file))
+		return err == nil && strings.Contains(string(data), text)
+	})
+}
+
 func TestRenamedWorkerIsAccepted(t *testing.T) {
 	if e2e.RerunIsolated(t) {
 		return
@@ -31,7 +40,7 @@ func TestRenamedWorkerIsAccepted(t *testing.T) {
 	till.StartDaemon("--hostname", "checkout")
 	c.Cloud.AwaitOutput("status", e2e.AnyExit, "node accept --resources")
 	c.Cloud.CLI("node", "accept", "till", "--resources")
-	e2e.Await(t, "the new name to resolve", func() bool { _, err := c.Cloud.Resolve("checkout."); return err == nil })
+	awaitInFile(c.Cloud, "cluster-network/map.json", `"checkout"`)
 	awaitNoProblem(c.Cloud, "hostname")
 }
 
@@ -47,8 +56,8 @@ func TestWorkersBehindNATFollowTheVotersName(t *testing.T) {
 		e2e.NoError(t, m.Shell(`mount --bind "$HOSTS" /etc/hosts`, "HOSTS="+hosts)) // in the machine's mount namespace
 	}
 	c.Cloud.CLI("node", "settings", "set", "hq-name", "--node", "cloud", "advertise_name=hq.test")
-	till.AwaitOutput("node list -o json", e2e.Succeeds, "hq.test")
-	store.AwaitOutput("node list -o json", e2e.Succeeds, "hq.test")
+	awaitInFile(till, "identity/peers.json", "hq.test")
+	awaitInFile(store, "identity/peers.json", "hq.test")
 
 	for _, ip := range []string{"198.18.0.77", "198.18.0.78"} {
 		c.Cloud.StopDaemon()
