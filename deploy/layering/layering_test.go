@@ -70,7 +70,7 @@ var mayImport = map[string][]string{
 	"p2p/tunnel":         {"isolate/durable", "isolate/isolatetest"},
 	"p2p/identity":       {"isolate/durable"},
 	"p2p/directory":      {"p2p/lag", "p2p/identity", "isolate/durable"},
-	"p2p/host":           {"p2p/lag", "p2p/host/turns", "p2p/hostaddr", "p2p/directory", "p2p/identity"},
+	"p2p/host":           {"p2p/lag", "p2p/host/turns", "p2p/hostaddr", "p2p/directory", "p2p/identity", "isolate/durable"},
 	"p2p/host/turns":     {},
 	"p2p/hostaddr":       {"isolate/isolatetest"},
 	"p2p/topic":          {"p2p/host", "p2p/identity"},
