@@ -41,6 +41,7 @@ func TestRenamedWorkerIsAccepted(t *testing.T) {
 	c.Cloud.AwaitOutput("status", e2e.AnyExit, "node accept --resources")
 	c.Cloud.CLI("node", "accept", "till", "--resources")
 	awaitInFile(c.Cloud, "cluster-network/map.json", `"checkout"`)
+	c.Cloud.CLI("run", "--node", "cloud", "--follow", "--", "getent", "hosts", "checkout")
 	awaitNoProblem(c.Cloud, "hostname")
 }
 
