@@ -67,6 +67,7 @@ var Kinds = []Kind{
 	// Only the existence of these matters.
 	{Pattern: "users.json.secured", Class: Record},
 	{Pattern: "quorum/lost", Class: Record},
+	{Pattern: "identity/rejected-clone", Class: Record},
 	{Pattern: "agent/trash-claim-*", Class: Record},
 
 	// A node may need these to reach the sources from which they are rebuilt.
@@ -75,6 +76,7 @@ var Kinds = []Kind{
 	// A node without this file has no users. With one that it cannot decode, it rejects all tokens.
 	{Pattern: "users.json", Protection: Checksum, placeholder: `"damaged"`},
 	{Pattern: "audit-queue.json", Protection: Checksum},
+	{Pattern: "identity/generations.json", Protection: Checksum},
 	{Pattern: "tls/tls.pem", Protection: Checksum},
 	{Pattern: "tls/ca.pem", Protection: Checksum},
 	{Pattern: "trial/staged.json", Protection: Checksum},
