@@ -165,7 +165,7 @@ func (s *Server) serveLeader(ctx context.Context, c *call, peer string) (result 
 	if s.cfg.Egress != nil {
 		ctx = egress.NewContext(ctx, s.cfg.Egress(c.Service))
 	}
-	if c.Operation == wire.List || c.Operation == wire.Verify { // these change nothing, and need no agent
+	if c.Operation == wire.List || c.Operation == wire.Verify || c.Operation == wire.Fetch { // these change nothing, and need no agent
 		return s.serveStored(ctx, c)
 	}
 	if _, err := s.cfg.Agent.VolumeUsers(ctx, c.Term, nil); err != nil {

@@ -17,7 +17,7 @@ import (
 	"muster/node/volumes/wire"
 )
 
-// serveStored lists or verifies stored backups. The node need not have the service's volumes.
+// serveStored lists, sends or verifies stored backups. The node need not have the service's volumes.
 func (s *Server) serveStored(ctx context.Context, c *call) (result wire.Result, err error) {
 	if c.Store == nil {
 		return result, permanent(errors.New("the request names no place for backups"))
@@ -33,6 +33,15 @@ func (s *Server) serveStored(ctx context.Context, c *call) (result wire.Result, 
 			return result, err
 		}
 		return result, json.NewEncoder(c.out).Encode(all)
+	}
+	if c.Operation == wire.Fetch {
+		content, location, err := p.openBackup(ctx, c.Service, c.Index)
+		if err != nil {
+			return result, err
+		}
+		defer content.Close()
+		_, err = io.Copy(c.out, content)
+		return wire.Result{Location: location}, err
 	}
 	sum, err := p.storedChecksum(ctx)
 	if err != nil {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -42,8 +43,8 @@ func nodeReplaceCommand() *cobra.Command {
 	}
 	c := cli.Command("replace NODE", "Create a join token for the machine that replaces a lost one", cli.ExactlyOneArg("NODE"), run)
 	c.Long = `Creates a join token with which a new machine takes over a member's name, hostname, role, pool, labels and
-stored settings. Persistent volumes are restored on it from their latest backups. An instance without a
-backup waits for "muster volume restore" or "muster service wipe".
+stored settings. Persistent volumes are restored on it from their newest standby copies or backups. An instance
+without any waits for "muster volume restore" or "muster service wipe".
 
 The old member is removed when the new machine joins. If it is responding at that time, the new machine is
 rejected until you run this command again. To cancel, revoke the token with "muster token rm".`
@@ -71,10 +72,27 @@ func noteRestores(c *cobra.Command, nodes *client.Client, node string) error {
 	}
 	for _, v := range all.Volumes {
 		if v.AgentID == target.ID && v.Index != nil {
-			output.Notef(c, "Instance %d of %s %s.", *v.Index, v.ServiceID, describeRestore(v, all.Backups))
+			output.Notef(c, "Instance %d of %s %s.", *v.Index, v.ServiceID,
+				cmp.Or(describeCopy(v, all.Volumes), describeRestore(v, all.Backups)))
 		}
 	}
 	return nil
+}
+
+// describeCopy returns "" unless another node has a copy of an instance's data.
+func describeCopy(v marathon.VolumeSet, all []marathon.VolumeSet) string {
+	var newest marathon.VolumeSet
+	for _, c := range all {
+		if c.Live && c.ServiceID == v.ServiceID && c.CopyOf != nil && *c.CopyOf == *v.Index && c.AgentID != v.AgentID &&
+			c.Time.After(newest.Time) {
+			newest = c
+		}
+	}
+	if newest.Time.IsZero() {
+		return ""
+	}
+	return fmt.Sprintf("will continue from its %s copy on %s, which is %s old, unless a backup is newer",
+		newest.State, newest.Host, output.Since(newest.Time))
 }
 
 func describeRestore(v marathon.VolumeSet, backups []marathon.BackupStatus) string {

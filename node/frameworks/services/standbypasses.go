@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
 	"muster/node/frameworks/services/volumeops"
 	"muster/offers/registry/gate"
@@ -61,6 +62,19 @@ func (s *Scheduler) FinishPass(now time.Time, r volumeops.PassReport) {
 		c.Time, c.Lineage, c.Error = r.Time, r.Lineage, ""
 		s.standbys.store(c)
 	}
+}
+
+// StandbysOf returns an index's complete standby copies on the cluster's nodes, including those of its earlier volumes.
+func (s *Scheduler) StandbysOf(service string, index int) (all []placement.Reservation) {
+	copies := cmp.Or(s.services[service], &Service{}).copies.byID
+	s.refreshAgents()
+	for _, id := range slices.Sorted(maps.Keys(copies)) {
+		c := copies[id]
+		if _, known := s.agentTable.byID[c.Copy.Agent]; known && c.Copy.Index == index && c.Complete() {
+			all = append(all, c.Copy.Reservation())
+		}
+	}
+	return all
 }
 
 // StandbyStatus tells how current the standby copy of an instance is.

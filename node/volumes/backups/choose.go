@@ -46,7 +46,8 @@ type Query struct {
 	Since time.Time
 }
 
-func (q Query) matches(b Backup) bool {
+// Matches reports whether a backup is of the query's instance.
+func (q Query) Matches(b Backup) bool {
 	if q.Node != "" {
 		return SafeHost(b.Node) == SafeHost(q.Node)
 	}
@@ -65,7 +66,7 @@ var (
 // other one had ended. It skips unverified backups, except for those of earlier releases, which verified none.
 func Latest(all []Backup, q Query) (Backup, error) {
 	all = slices.DeleteFunc(slices.Clone(all), func(b Backup) bool {
-		return !q.matches(b) || !b.Verified && b.Lineage != "" || !q.Since.IsZero() && !b.Time.After(q.Since)
+		return !q.Matches(b) || !b.Verified && b.Lineage != "" || !q.Since.IsZero() && !b.Time.After(q.Since)
 	})
 	if len(all) == 0 && !q.Since.IsZero() {
 		return Backup{}, ErrNoneSince

@@ -18,6 +18,7 @@ const (
 	Merge   = "merge"   // apply an archive of package merge to a group volume
 	List    = "list"    // send the backups of Service in Store as JSON, in data frames; names no volumes
 	Verify  = "verify"  // read and check the backup that Store names; names no volumes
+	Fetch   = "fetch"   // send the backup that Restore would read from Store, in data frames; names no volumes
 )
 
 // EncryptedBackup is sent in place of Backup if the request has a Recipient. Earlier releases reject it, whereas they

@@ -60,17 +60,20 @@ func (w *Worker) Backup(
 			return wire.Result{}, err
 		}
 		store.Node, store.Since = q.Node, live.Since
-		if err := w.checkPool(ctx, v, store); err != nil {
-			return wire.Result{}, err
-		}
 	}
 	request := wire.Request{Operation: wire.Backup, Service: v.Service, Index: v.Index, Store: store, Recipient: to.Recipient}
+	if result, done, err := w.backUpCopy(ctx, v.Instance, request, progress, data); done {
+		return result, err
+	}
+	if err := w.checkPool(ctx, v, store); err != nil {
+		return wire.Result{}, err
+	}
 	return w.call(ctx, v.Reservation, request, progress, data)
 }
 
 // checkPool keeps a store's credentials away from a node that has left the service's pools.
 func (w *Worker) checkPool(ctx context.Context, v services.VolumeSet, store *wire.Store) error {
-	if len(store.Credentials) == 0 {
+	if store == nil || len(store.Credentials) == 0 {
 		return nil
 	}
 	return w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {

@@ -99,7 +99,7 @@ func TestRestoreNeverChoosesAbandonedData(t *testing.T) {
 			return nil
 		})}
 		m := volumeops.Move{Service: "/db", Archive: "/b", Standby: &services.Instance{}}
-		m, err := v.chooseOnBranch(t.Context(), m, q, volumeops.Branch{Location: c.restored})
+		m, err := v.chooseOnBranch(t.Context(), m, Leader, q, volumeops.Branch{Location: c.restored})
 		if (err != nil) != (c.want == "") || err == nil && m.Archive != c.want {
 			t.Errorf("got %s and error %v, want %q", m.Archive, err, c.want)
 		}

@@ -20,7 +20,11 @@ import (
 const uploadTimeout = 15 * time.Minute
 
 func (v mover) restore(ctx context.Context, m volumeops.Move) error {
-	request, err := v.restoreRequest(ctx, m)
+	reader, err := v.chooseReader(ctx, m)
+	if err != nil {
+		return err
+	}
+	request, err := v.restoreRequest(ctx, m, reader)
 	if err != nil {
 		return err
 	}
@@ -29,26 +33,18 @@ func (v mover) restore(ctx context.Context, m volumeops.Move) error {
 		if upload, err = v.awaitUpload(ctx); err != nil {
 			return &wire.Error{Message: err.Error(), Permanent: true}
 		}
-		defer upload.Close()
 	}
-	s, err := v.open(ctx, reservationOf(m.Standby), request)
-	if err != nil {
-		return err
-	}
-	var sending sync.WaitGroup
-	if upload != nil {
-		sending.Go(func() {
-			if _, err := io.Copy(s.out, upload); err != nil || s.out.EndData() != nil {
-				s.close()
-			}
-		})
-	}
+	var result wire.Result
 	began := time.Now()
-	result, err := s.await(v.setProgress, nil)
-	if s.close(); upload != nil {
-		upload.Close()
+	switch {
+	case upload != nil:
+		result, err = v.sendRestore(ctx, m, request, upload)
+	case reader.Agent != m.Standby.Agent:
+		result, err = v.relayRestore(ctx, m, reader, request)
+	default:
+		result, err = v.call(ctx, m.Standby.Reservation(), request, v.setProgress, nil)
 	}
-	if sending.Wait(); err != nil {
+	if err != nil {
 		return err
 	}
 	v.setProgress(wire.Progress{})
@@ -58,8 +54,26 @@ func (v mover) restore(ctx context.Context, m volumeops.Move) error {
 	}})
 }
 
+// sendRestore sends a request to the target, followed by an archive, which it closes.
+func (v mover) sendRestore(ctx context.Context, m volumeops.Move, r wire.Request, archive io.ReadCloser) (wire.Result, error) {
+	var sending sync.WaitGroup
+	defer sending.Wait()
+	defer archive.Close()
+	s, err := v.open(ctx, m.Standby.Reservation(), r)
+	if err != nil {
+		return wire.Result{}, err
+	}
+	defer s.close()
+	sending.Go(func() {
+		if _, err := io.Copy(s.out, archive); err != nil || s.out.EndData() != nil {
+			s.close()
+		}
+	})
+	return s.await(v.setProgress, nil)
+}
+
 // restoreRequest chooses the backup and the keys for a restore.
-func (v mover) restoreRequest(ctx context.Context, m volumeops.Move) (wire.Request, error) {
+func (v mover) restoreRequest(ctx context.Context, m volumeops.Move, reader Node) (wire.Request, error) {
 	r := wire.Request{Operation: wire.Restore, Service: m.Service, Index: m.Index}
 	definition, err := v.definition(ctx, m.Service)
 	if err != nil {
@@ -68,7 +82,7 @@ func (v mover) restoreRequest(ctx context.Context, m volumeops.Move) (wire.Reque
 	q, live, err := v.liveBranch(ctx, m.Service, m.Index)
 	if err == nil && !q.Since.IsZero() {
 		if samePlace(m.Archive, definition.To) {
-			m, err = v.chooseOnBranch(ctx, m, q, live)
+			m, err = v.chooseOnBranch(ctx, m, reader, q, live)
 		}
 		q.Lineage, q.Since = "", time.Time{} // the branch does not apply to other places
 	}
@@ -86,13 +100,13 @@ func (v mover) restoreRequest(ctx context.Context, m volumeops.Move) (wire.Reque
 // chooseOnBranch returns m with the name of the newest backup of the live data. The leader chooses it, because a
 // target with an earlier release would not exclude abandoned data.
 func (v mover) chooseOnBranch(
-	ctx context.Context, m volumeops.Move, q backups.Query, live volumeops.Branch,
+	ctx context.Context, m volumeops.Move, reader Node, q backups.Query, live volumeops.Branch,
 ) (volumeops.Move, error) {
 	store, err := v.Store(m.Archive, m.Secret, m.Service, m.Standby.Role)
 	if err != nil {
 		return m, err
 	}
-	all, err := v.listOn(ctx, Node{m.Standby.Agent, m.Standby.Host}, m.Service, store)
+	all, err := v.listOn(ctx, reader, m.Service, store)
 	if errors.Is(err, errEarlierRelease) {
 		all, err = v.listOn(ctx, Leader, m.Service, store)
 	}

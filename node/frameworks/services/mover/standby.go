@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"time"
 
-	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/volumeops"
 	"muster/node/volumes/backups"
@@ -103,31 +101,4 @@ func (w *Worker) transferPass(ctx context.Context, j *job, p volumeops.Pass, beg
 		return err
 	})
 	return lineages, err
-}
-
-// updatedStandby runs a pass of an instance's standby copy, and returns the copy. If there is none, or the pass fails,
-// it returns false. The copy's status reports that failure.
-func (w *Worker) updatedStandby(ctx context.Context, instance string) (_ placement.Reservation, ok bool) {
-	w.mu.Lock()
-	passes := w.passes
-	w.mu.Unlock()
-	at := slices.IndexFunc(passes, func(p volumeops.Pass) bool { return p.Source.Instance == instance })
-	if at < 0 {
-		return placement.Reservation{}, false
-	}
-	j, result := w.job(passes[at].Copy.Instance), make(chan error, 1)
-	if j == nil || !j.copyComplete.Load() {
-		return placement.Reservation{}, false
-	}
-	for requests := j.passRequests; ; requests = nil {
-		select {
-		case requests <- result:
-			continue
-		case err := <-result:
-			ok = err == nil
-		case <-j.done:
-		case <-ctx.Done():
-		}
-		return passes[at].Copy, ok
-	}
 }

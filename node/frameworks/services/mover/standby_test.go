@@ -1,0 +1,135 @@
+package mover
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/volumeops"
+	"muster/node/volumes/backups"
+	"muster/node/volumes/wire"
+	"muster/offers/mesos"
+	"muster/offers/registry"
+)
+
+// standbyRig has /db on the node "shop", and its copy on "office". Only the office has backups.
+type standbyRig struct {
+	*Worker
+	mu       sync.Mutex
+	s        *services.Scheduler
+	requests []string
+	failing  string // a request that fails permanently
+}
+
+var officeBackup = backups.Backup{Service: "/db", Time: time.Unix(1e9, 0).UTC(), Lineage: "1000000000aaaaaa", Verified: true}
+
+func newStandbyRig() *standbyRig {
+	a := must(must(app.Parse([]byte(`{"id":"/db","cmd":"serve","standby":{},"backup":{"schedule":"0 3 * * *","to":"/b"},
+		"container":{"volumes":[{"containerPath":"data","persistent":{"size":8}}]}}`))).New())
+	var agents []*registry.Agent
+	on := func(agent string) *services.Instance {
+		agents = append(agents, &registry.Agent{Info: &mesos.AgentInfo{Id: &mesos.AgentID{Value: &agent}, Hostname: &agent}})
+		id := placement.InstanceID("/db", fmt.Sprint("00000000-0000-4000-8000-00000000000", len(agents)))
+		return &services.Instance{
+			Service: "/db", Task: placement.TaskID(id, 1), Dormant: true, Role: a.Role, Agent: agent, Host: agent,
+			Volumes: []placement.Volume{{Path: "data", ID: agent, Size: 8}},
+		}
+	}
+	standby, live := on("office"), on("shop")
+	r := &standbyRig{s: must(services.New([32]byte{}, map[string][]byte{
+		"service/db":              must(json.Marshal(map[string]any{"app": a, "same": true})),
+		"instance/" + live.Task:   must(json.Marshal(live)),
+		"standby/" + standby.ID(): must(json.Marshal(volumeops.Standby{Copy: standby, Source: live.ID(), Time: time.Now()})),
+	}, placement.Policy{Agents: func() []*registry.Agent { return agents }}))}
+	r.s.Tick(time.Now())
+	r.s.Tick(time.Now().Add(5 * time.Second))
+	r.Worker = New(Config{
+		Do: func(_ context.Context, f func(*services.Scheduler, time.Time) error) error {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			return f(r.s, time.Now())
+		},
+		Peer: func(agent string) string { return agent },
+		Term: func() uint64 { return 1 },
+		Dial: func(_ context.Context, peer string) (net.Conn, error) {
+			near, far := net.Pipe()
+			go r.serve(far, peer)
+			return near, nil
+		},
+	})
+	return r
+}
+
+func (r *standbyRig) serve(conn net.Conn, node string) {
+	in, out := wire.NewReader(conn), wire.NewWriter(conn)
+	text := node + " " + must(in.Request()).Operation
+	response := wire.Event{Result: &wire.Result{Lineages: []string{officeBackup.Lineage}}}
+	switch text {
+	case r.failing, "shop list":
+		response = wire.Event{Error: &wire.Error{Message: "failed", Permanent: true}}
+	case "office list":
+		must(out.Write(must(json.Marshal([]backups.Backup{officeBackup}))))
+	case "office fetch":
+		must(out.Write([]byte("archive")))
+	case "shop restore":
+		text += " " + string(must(io.ReadAll(in)))
+	}
+	r.mu.Lock()
+	r.requests = append(r.requests, text)
+	r.mu.Unlock()
+	_ = out.Send(response) // or the call fails
+}
+
+func TestBackupIsTakenFromAFreshCopyIfPossible(t *testing.T) {
+	for _, c := range []struct{ to, failing, want string }{
+		{"s3://b", "", "[shop publish office follow office backup]"},
+		{"s3://b", "office follow", "[shop publish office follow shop backup]"},
+		{"/b", "", "[shop publish office follow office list office backup]"},
+		{"/b", "office list", "[shop publish office follow office list shop backup]"},
+		{"/other", "", "[shop backup]"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newStandbyRig()
+			r.failing = c.failing
+			if err := r.update(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			must(r.Backup(t.Context(), must(r.s.VolumesAt("/db", nil)), Target{Store: &wire.Store{Location: c.to}}, nil, nil))
+			if got := fmt.Sprint(r.requests); got != c.want {
+				t.Errorf("%+v: got %s", c, got)
+			}
+		})
+	}
+}
+
+func TestRestoreReadsTheDirectoryOfTheCopysNode(t *testing.T) {
+	for _, archive := range []string{"/b", "/b/" + officeBackup.Name()} {
+		r := newStandbyRig()
+		m := volumeops.Move{Service: "/db", Archive: archive, Standby: &services.Instance{Agent: "shop"}}
+		err := mover{Worker: r.Worker, job: &job{}}.restore(t.Context(), m)
+		if !slices.Contains(r.requests, "shop restore archive") {
+			t.Errorf("%s: got the requests %q (%v)", archive, r.requests, err)
+		}
+	}
+}
+
+func TestCopyIsSettledBeforeItIsUsed(t *testing.T) {
+	r := newStandbyRig()
+	r.failing = "office settle"
+	standby := &services.Instance{Agent: "office"}
+	err := mover{Worker: r.Worker, job: &job{}}.useCopy(t.Context(), volumeops.Move{From: standby, Standby: standby})
+	if outcomeOf(err) != volumeops.FailedPermanently {
+		t.Errorf("got the error %v after %q, want that of the incomplete copy", err, r.requests)
+	}
+}
