@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/node/admin"
+	"muster/node/admin/offsite"
 	"muster/node/admin/secure"
 	"muster/node/agent/precheck"
 	"muster/node/agentguard"
@@ -144,6 +145,10 @@ func (n *Node) assembleAdministration() (err error) {
 	if n.tls, err = apitls.New(&n.cfg, n.mesh, n.admin, n.auth.Secured, n.log); err != nil {
 		return err
 	}
+	n.offsite = offsite.New(offsite.Config{
+		Terms: n.terms, Cluster: n.mesh.ClusterName(), ID: n.mesh.ClusterID(), Snapshot: n.admin.Snapshot,
+		Secret: n.secrets.ValueForAdmin, Log: n.log,
+	})
 	if n.snapshots, err = n.admin.NewSnapshotSchedule(n.cfg, n.metrics); err != nil {
 		return err
 	}
@@ -277,7 +282,7 @@ func (n *Node) assembleReports() error {
 		Mesh: n.mesh, Peers: n.peers, Agent: n.agent, ACLs: n.acls, Client: n.forwarder, Webhooks: n.webhooks.Observe,
 		View: n.views.Snapshot, Members: n.reports.Members, Network: n.network.Status, Upgrade: n.upgrades.Observe,
 		Schedulers: n.services, CSI: n.csi, Security: n.security.Observe,
-		Settings: n.settings.Observe, Admin: n.admin.Observe, Usage: n.usage.Observe,
+		Settings: n.settings.Observe, Admin: n.admin.Observe, Usage: n.usage.Observe, Snapshots: n.offsite.Observe,
 		Deadlines: func(r *problems.Report) {
 			if r.TLSValidFrom, r.TLSExpires = n.tls.ValidFrom(), n.tls.Expires(); n.snapshots != nil {
 				r.SnapshotDue = n.snapshots.Due()

@@ -9,6 +9,7 @@ import (
 
 	"muster/consensus"
 	"muster/node/admin"
+	"muster/node/admin/offsite"
 	"muster/node/admin/secure"
 	"muster/node/agent"
 	"muster/node/agent/oversubscribe"
@@ -75,6 +76,7 @@ type Node struct {
 	forwarder         *peers.Forwarder
 	features          []leader.Feature
 	snapshots         *admin.SnapshotSchedule // nil if periodic snapshots are disabled
+	offsite           *offsite.Feature
 	security          *secure.Feature
 	departure         *admin.Departure
 	master            *master.Master
@@ -164,6 +166,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		n.webhooks,
 		n.failures,
 		n.secrets,
+		n.offsite,
 		n.agentGuard,
 		n.settings,
 		leader.Routes(n.ownSettings.Routes),

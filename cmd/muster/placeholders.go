@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/snapshots"
 )
 
 // linuxOnlyCommands lists the commands that nodeCommands returns on Linux.
@@ -20,6 +22,10 @@ func linuxOnlyPlaceholders() (out []*cobra.Command) {
 				return fmt.Errorf("`%s` needs Linux, and this is %s: run it on a node", c.CommandPath(), runtime.GOOS)
 			},
 		})
+		if name == "snapshot" {
+			out[len(out)-1].Short = "Schedule snapshots; saving and restoring them needs Linux"
+			out[len(out)-1].AddCommand(snapshots.Commands()...)
+		}
 	}
 	return out
 }

@@ -129,6 +129,7 @@ var mayImport = map[string][]string{
 	"node/users":            {"isolate/durable", "offers/acl", "offers/registry"},
 	"node/users/audit":      {"isolate/durable", "offers/mesos", "offers/registry"},
 	"node/api/access":       {"node/api", "node/users/audit", "node/users/auth", "node/users", "offers/acl", "offers/registry"},
+	"node/admin/offsite":    {"node/apitypes", "node/frameworks/app", "node/problems", "node/snapshot", "node/volumes/s3", "offers/registry"},
 	"node/admin/secure":     {"node/admin", "node/apitypes", "node/config", "offers/tenant", "node/peers", "node/problems", "node/users", "offers", "p2p"},
 	"node/admin/recovery":   {"node/users", "node/admin", "node/config", "node/frameworks", "node/images", "node/peers", "node/secrets", "node/snapshot", "node/volumes/csi", "consensus", "isolate/durable", "offers", "p2p"},
 	"node/api/gauges":       {"node/agent/state", "node/master/tally", "offers", "telemetry"},
@@ -263,7 +264,7 @@ var mayImport = map[string][]string{
 	"cmd/libmesos":     {"node/client", "offers/mesos"},
 	"deploy/bench":     {"telemetry/estimate", "telemetry/workload", "node/fleet/release", "node/client", "node/netmap", "telemetry/replay", "telemetry/profiling", "deploy/bench/sim", "deploy/bench/leadersim", "deploy/bench/fleet", "deploy/bench/podstart", "deploy/bench/regress", "deploy/release", "deploy/bench/versus", "offers/mesos", "deploy/e2e/kubernetes/fixture", "deploy/testbed", "deploy/testbed/hosts", "deploy/e2e/browser"},
 	"deploy/e2e/drift": {"deploy/testbed/hosts", "isolate/reconcile", "isolate/runc/state"},
-	"deploy": {"node/datadir", "node/problems", "offers/composelabel", "node/apitypes", "node/frameworks/savings", "node/netmap", "node/fleet/release", "node/fleet/waves", "isolate/reconcile", "node/client", "node/recordio", "offers/mesos", "isolate/isolatetest", "isolate/crash", "isolate/network/netns", "isolate/volume/csi/csitest",
+	"deploy": {"node/volumes/s3/s3test", "node/datadir", "node/problems", "offers/composelabel", "node/apitypes", "node/frameworks/savings", "node/netmap", "node/fleet/release", "node/fleet/waves", "isolate/reconcile", "node/client", "node/recordio", "offers/mesos", "isolate/isolatetest", "isolate/crash", "isolate/network/netns", "isolate/volume/csi/csitest",
 		"node/frameworks/services/marathon", "offers/tenant", "node/images/transfer"}, // for response types, and to predict which node downloads
 }
 

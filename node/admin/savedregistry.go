@@ -2,12 +2,14 @@ package admin
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"net/http"
 
 	"google.golang.org/protobuf/proto"
 
 	"muster/consensus"
+	"muster/node/leader"
 	"muster/node/network/ingress/certs"
 	"muster/node/secrets"
 	"muster/offers/registry"
@@ -20,6 +22,12 @@ const RegistryPath = "/muster/v1/registry"
 type savedRegistry struct {
 	Registry []byte `json:"registry"`
 	Secrets  bool   `json:"secrets,omitempty"` // it holds secrets or configs, whose key is needed too
+}
+
+// Snapshot fetches an unencrypted snapshot from the leader.
+func (l *Leader) Snapshot(ctx context.Context) ([]byte, error) {
+	saved, err := leader.Call[savedRegistry](ctx, l.client, leader.Request{Method: http.MethodGet, Path: RegistryPath}, nil)
+	return saved.Registry, err
 }
 
 // saveRegistry creates a snapshot. It includes the members' current addresses, so that a node that restores the

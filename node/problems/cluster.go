@@ -145,6 +145,9 @@ func (f *findings) checkCluster(s *Snapshot) {
 			p.Remedy = "log in as a user with `muster login`"
 		}
 	}
+	if s.SnapshotError != "" {
+		f.add(SnapshotFailed, s.Name, s.SnapshotError)
+	}
 	if s.SecretsLocked {
 		f.add(SecretsLocked, s.Name, "the leader lacks the key, so new tasks cannot get secrets and configs")
 	}

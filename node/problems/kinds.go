@@ -66,6 +66,7 @@ const (
 	ClockSkewed         Kind = "clock_skewed"
 	CertificateExpiring Kind = "certificate_expiring"
 	SnapshotOverdue     Kind = "snapshot_overdue"
+	SnapshotFailed      Kind = "snapshot_failed"
 	NetworkDegraded     Kind = "network_degraded"
 	MachineChanged      Kind = "machine_changed"
 	IngressDegraded     Kind = "ingress_degraded"
@@ -193,6 +194,8 @@ var kinds = map[Kind]struct {
 		"run an NTP client on it: tokens, certificates, offers and maintenance depend on the clock"},
 	CertificateExpiring: {Warning, "node", "certificates", "A certificate of $ needs renewal",
 		"replace tls_cert if it is set; otherwise see the node's log for why the renewal fails"},
+	SnapshotFailed: {Critical, "cluster", "snapshots", "A scheduled snapshot of cluster $ failed",
+		"check the bucket and the secret that `muster cluster snapshot schedule` shows; the leader keeps trying"},
 	SnapshotOverdue: {Critical, "node", "snapshots", "A snapshot is overdue on $",
 		"see the node's log: snapshot_dir may be full, not writable, or on an unresponsive server"},
 	NetworkDegraded: {Warning, "node", "network", "Network problem on $",

@@ -61,6 +61,7 @@ var ruleTests = [][2]string{
 		{'id': 'c', 'kind': 'orphan', 'serviceId': 'c', 'what': 'x', 'remedy': 'x'}]`,
 		"volume_lost:a volume_orphaned:c volume_started_empty:b"},
 	{`'backups': [{'serviceId': 'a', 'keyError': 'x', 'sameDisk': true}]`, "backup_key_unusable:a backup_on_same_disk:a"},
+	{`'name': 'c', 'snapshotError': 'x'`, "snapshot_failed:c"},
 	{`'groupVolumeSwitches': [{'service': 'a'}]`, "group_volume_switched:a"},
 	{`'moves': [{'serviceId': 'a', 'error': 'x'}, {'serviceId': 'b', 'retainedInstanceId': 'x', 'phase': 'switched'}, {}]`,
 		"move_failed:a move_unconfirmed:b"},

@@ -25,6 +25,7 @@ type Cluster struct {
 	Outdated      []string          // names of the nodes whose release is too old to vote
 	WebhookErrors map[string]string // by name
 	SecretsLocked bool
+	SnapshotError string // why the last snapshot to S3 failed
 	Upgrade       Upgrade
 	Announcement  Announcement
 	Security      Security

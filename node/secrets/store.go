@@ -198,6 +198,19 @@ func (s *Store) Content(kind catalog.Kind, name string, version int) (catalog.Co
 	return c, nil
 }
 
+// ValueForAdmin returns the current version of a secret that an admin has named, whatever its scope.
+func (s *Store) ValueForAdmin(name string) ([]byte, error) {
+	name, err := catalog.CleanName(name)
+	if err != nil {
+		return nil, err
+	}
+	content, err := s.Content(catalog.Secret, name, 0)
+	if err != nil {
+		return nil, err
+	}
+	return content[0].Data, nil
+}
+
 // Value returns a version of a secret, if it is within the consumer's scope. Version 0 is the current version.
 func (s *Store) Value(name string, version int, c catalog.Consumer) ([]byte, error) {
 	name, err := catalog.CleanName(name)

@@ -3,6 +3,7 @@ package snapshot
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -23,12 +24,12 @@ type Store struct {
 }
 
 const (
-	stamp  = "20060102T150405Z" // sorts chronologically
-	ending = ".snapshot"
+	stamp     = "20060102T150405Z" // sorts chronologically
+	Extension = ".snapshot"
 )
 
-// prefix returns the prefix of this node's file names.
-func (f Store) prefix() string {
+// Prefix returns the prefix of this node's file names.
+func (f Store) Prefix() string {
 	return url.PathEscape(f.Cluster) + "-" + url.PathEscape(f.Node) + "-" + url.PathEscape(f.ID) + "-"
 }
 
@@ -40,18 +41,59 @@ func (f Store) list(now time.Time) (names []string, err error) {
 		return nil, nil
 	}
 	for _, e := range entries {
-		if at, ok := f.at(e.Name()); ok && !at.After(now) {
-			names = append(names, e.Name())
+		names = append(names, e.Name())
+	}
+	return f.own(names, now), err
+}
+
+func (f Store) own(names []string, now time.Time) []string {
+	return slices.DeleteFunc(slices.Sorted(slices.Values(names)), func(name string) bool {
+		at, ok := f.at(name)
+		return !ok || at.After(now)
+	})
+}
+
+// Name returns the file name of a snapshot.
+func (f Store) Name(at time.Time) string { return f.Prefix() + at.UTC().Format(stamp) + Extension }
+
+// Newest returns the time of this node's latest snapshot among some files, or the zero time.
+func (f Store) Newest(names []string, now time.Time) (at time.Time) {
+	if names = f.own(names, now); len(names) > 0 {
+		at, _ = f.at(names[len(names)-1])
+	}
+	return at
+}
+
+// Expired returns this node's snapshots among some files, except for the newest Keep.
+func (f Store) Expired(names []string, now time.Time) []string {
+	names = f.own(names, now)
+	return names[:max(0, len(names)-f.Keep)]
+}
+
+// Choose returns the newest snapshot among some files. It fails if they have several origins.
+func Choose(names []string) (string, error) {
+	newest := map[string]string{} // by prefix
+	for _, name := range names {
+		if end := len(name) - len(stamp+Extension); end > 0 {
+			if _, err := time.Parse(stamp+Extension, name[end:]); err == nil {
+				newest[name[:end]] = max(newest[name[:end]], name)
+			}
 		}
 	}
-	slices.Sort(names)
-	return names, err
+	switch all := slices.Sorted(maps.Values(newest)); len(all) {
+	case 0:
+		return "", errors.New("there is no snapshot")
+	case 1:
+		return all[0], nil
+	default:
+		return "", fmt.Errorf("there are snapshots of several clusters or nodes: name one of %.200q", all)
+	}
 }
 
 // at parses the timestamp in a snapshot's file name. It returns false if the file is not a snapshot of this node.
 func (f Store) at(name string) (time.Time, bool) {
-	rest, ours := strings.CutPrefix(name, f.prefix())
-	rest, whole := strings.CutSuffix(rest, ending)
+	rest, ours := strings.CutPrefix(name, f.Prefix())
+	rest, whole := strings.CutSuffix(rest, Extension)
 	at, err := time.Parse(stamp, rest)
 	return at, ours && whole && err == nil
 }
@@ -59,11 +101,7 @@ func (f Store) at(name string) (time.Time, bool) {
 // Latest returns the time of the latest snapshot, or the zero time if there is none.
 func (f Store) Latest(now time.Time) (time.Time, error) {
 	names, err := f.list(now)
-	if len(names) == 0 {
-		return time.Time{}, err
-	}
-	at, _ := f.at(names[len(names)-1])
-	return at, err
+	return f.Newest(names, now), err
 }
 
 // Put writes a snapshot and then deletes the oldest ones beyond Keep. It returns the path of the new file.
@@ -71,12 +109,12 @@ func (f Store) Put(at time.Time, sealed []byte) (string, error) {
 	if err := os.MkdirAll(f.Dir, 0o700); err != nil {
 		return "", err
 	}
-	file := filepath.Join(f.Dir, f.prefix()+at.UTC().Format(stamp)+ending)
+	file := filepath.Join(f.Dir, f.Name(at))
 	if err := durable.WriteFile(file, sealed, 0o600); err != nil {
 		return "", err
 	}
 	names, err := f.list(at)
-	for _, name := range names[:max(0, len(names)-f.Keep)] {
+	for _, name := range f.Expired(names, at) {
 		err = errors.Join(err, os.Remove(filepath.Join(f.Dir, name)))
 	}
 	if err != nil {

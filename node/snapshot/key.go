@@ -141,6 +141,26 @@ func Passphrase(text string) (Key, error) {
 	return Key{seals: []age.Recipient{r}, opens: []age.Identity{id}, slow: true}, err
 }
 
+// ParsePublicKey is like ReadKey, but reads no file.
+func ParsePublicKey(text string) (Key, error) {
+	key, err := public(text)
+	if err != nil { // it may quote a private key
+		return key, errors.New("expected a public age key: create one with `muster cluster snapshot key FILE`")
+	}
+	return key, nil
+}
+
+// Public returns the text for ParsePublicKey, or "" for a passphrase.
+func (k Key) Public() string {
+	var lines []string
+	for _, recipient := range k.seals {
+		if printable, ok := recipient.(fmt.Stringer); ok && !k.slow {
+			lines = append(lines, printable.String())
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
 // IsPassphrase reports whether the key is a passphrase.
 func (k Key) IsPassphrase() bool { return k.slow }
 

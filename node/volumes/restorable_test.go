@@ -120,3 +120,25 @@ func TestEncryptedBackupNeedsItsPrivateKey(t *testing.T) {
 	expectFailure(t, err, "differs from the archive")
 	expectFailure(t, c.encrypt(writeBytes([]byte("not an archive")), &result)(io.Discard), "not a backup")
 }
+
+// The files in testdata were written by package archive of each release that has backups.
+func TestArchivesOfEarlierReleasesVerifyAndRestore(t *testing.T) {
+	isolatetest.NeedRoot(t)
+	key, err := age.GenerateX25519Identity()
+	check(t, err)
+	for _, release := range []string{"format3", "format4"} {
+		n := newTestNode(t)
+		check(t, os.WriteFile(n.path("old/data"), append(make([]byte, 4<<20), "end"...), 0o600))
+		store := &wire.Store{Location: "testdata/" + release + wire.Extension}
+		r := wire.Request{Operation: wire.Verify, Store: store, Identities: []string{key.String()}}
+		_, err := n.call("new", r, nil)
+		check(t, err)
+		r.Operation = wire.Restore
+		n.expectRestored(r)
+		for _, name := range []string{"dir/file", "hardlink", "symlink"} {
+			if got, err := os.ReadFile(n.path("new/" + name)); string(got) != "text" {
+				t.Errorf("%s: %s has %q (%v)", release, name, got, err)
+			}
+		}
+	}
+}

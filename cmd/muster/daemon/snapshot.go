@@ -5,14 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/settings"
+	"muster/cmd/muster/snapshots"
 	"muster/consensus"
 	"muster/isolate/durable"
+	"muster/node/admin/offsite"
 	"muster/node/admin/recovery"
 	"muster/node/client"
 	"muster/node/snapshot"
@@ -30,26 +33,8 @@ state, the cluster's keys and the addresses of its members.
 
 Store snapshots and their decryption key outside the cluster.`,
 	}
-	c.AddCommand(snapshotKeyCommand(), snapshotSaveCommand(), snapshotRestoreCommand())
-	return c
-}
-
-func snapshotKeyCommand() *cobra.Command {
-	c := &cobra.Command{
-		Use: "key FILE", Short: "Create a key pair for encrypting snapshots and write the secret key to FILE", Args: cli.ExactlyOneArg("FILE"),
-		RunE: func(c *cobra.Command, args []string) error {
-			public, err := snapshot.NewKey(args[0])
-			if err != nil {
-				return err
-			}
-			return output.Show(c, map[string]string{"file": args[0], "public": public}, func(out *output.Printer) {
-				out.Line("Wrote the secret key to %s. Public key: %s", args[0], public)
-				out.Line("")
-				out.Line("Nodes need only the public key (setting snapshot_key). Store the file outside the cluster: snapshots cannot be decrypted without it.")
-			})
-		},
-	}
-	output.AddFlag(c)
+	c.AddCommand(snapshotSaveCommand(), snapshotRestoreCommand())
+	c.AddCommand(snapshots.Commands()...)
 	return c
 }
 
@@ -153,9 +138,25 @@ func sealingKey(c *cobra.Command) (snapshot.Key, bool, error) {
 	return key, true, err
 }
 
+// readSnapshot reads a file, or an S3 location with the credentials in the environment.
+func readSnapshot(c *cobra.Command, location string) ([]byte, error) {
+	if !strings.HasPrefix(location, "s3://") {
+		return os.ReadFile(location)
+	}
+	if os.Getenv("AWS_ACCESS_KEY_ID") == "" || os.Getenv("AWS_SECRET_ACCESS_KEY") == "" {
+		return nil, fmt.Errorf("%s needs credentials: export AWS_ACCESS_KEY_ID and the other lines of its secret", location)
+	}
+	content, from, err := offsite.Fetch(c.Context(), location, []byte(strings.Join(os.Environ(), "\n")))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", location, err)
+	}
+	output.Notef(c, "Using %s.", from)
+	return content, nil
+}
+
 // openSnapshot reads a snapshot file, decrypting it if necessary.
 func openSnapshot(c *cobra.Command, file string) (*registry.State, error) {
-	raw, err := os.ReadFile(file)
+	raw, err := readSnapshot(c, file)
 	if err != nil {
 		return nil, err
 	}
@@ -195,6 +196,7 @@ func snapshotRestoreCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "restore FILE", Short: "Restore a snapshot on this node while its daemon is stopped", Args: cli.ExactlyOneArg("FILE"),
 		Long: `Restores a snapshot and makes this node the cluster's only voter. The daemon must be stopped.
+FILE may be an S3 object, or s3://BUCKET/PREFIX for the newest one, with credentials in the AWS_ variables.
 
 On a new machine, use this after all machines were lost. The machine becomes a member, unless an
 existing member reports that the cluster is still running. The cluster keeps its identity, so

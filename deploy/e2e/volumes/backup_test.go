@@ -69,5 +69,8 @@ func TestLostVolumesAreRestoredOnAReplacement_Long(t *testing.T) {
 	l.run("volume", "restore", "db", "node:"+stored[0].Location)
 	e2e.ExpectStart(t, l.shared, "db", 3, true)
 	e2e.NoError(t, os.Truncate(stored[0].Location, 100))
-	l.reject("1 of 2 backups failed", "volume", "verify", "db")
+	e2e.Await(t, "a backup of the restored volume", func() bool {
+		return strings.Count(l.run("volume", "backups", "db", "-o", "json"), `"location"`) == 3
+	})
+	l.reject("1 of 3 backups failed", "volume", "verify", "db")
 }

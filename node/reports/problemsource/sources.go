@@ -37,6 +37,7 @@ type Daemon struct {
 	Upgrade    problemapi.Source
 	Admin      problemapi.Source
 	Usage      problemapi.Source
+	Snapshots  problemapi.Source
 
 	View      func(context.Context) (*view.View, error)
 	Members   func() []browse.Member
@@ -59,6 +60,7 @@ func NewMonitor(d Daemon) *problemapi.Monitor {
 			"replacements": d.Admin,
 			"images":       fromRoute(d, "images/pushed", func(s *snapshot, v []problems.Image) { s.Images = v }),
 			"announcement": fromRoute(d, "announced", func(s *snapshot, v problems.Announcement) { s.Announcement = v }),
+			"snapshots":    d.Snapshots,
 			"usage":        d.Usage,
 			"webhooks":     d.Webhooks,
 		},
