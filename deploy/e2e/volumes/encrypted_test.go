@@ -1,3 +1,5 @@
+//go:build release
+
 package volumes
 
 import (
@@ -12,7 +14,7 @@ import (
 	"muster/node/volumes/s3/s3test"
 )
 
-func TestEncryptedBackupsAndSnapshotsSurviveLosses_Long(t *testing.T) {
+func TestEncryptedBackupsAndSnapshotsSurviveLosses(t *testing.T) {
 	l, store, laptop := &ledger{t: t, shared: t.TempDir()}, s3test.Start(t), t.TempDir()+"/"
 	l.Cluster = e2e.StartClusterWith(t, testbed.Config{Nodes: 2, Voters: 1, Args: []string{"--host-path-volumes", l.shared}})
 	shop := l.otherThan(l.AwaitLeader().Machine)
