@@ -11,9 +11,13 @@ import (
 	"muster/offers/mesos"
 )
 
-// ErrUnavailable means that the probe could not run, through no fault of the container. Such a probe has no result and
-// is not reported.
+// ErrUnavailable means that the probe could not run, through no fault of the container. Such a probe has no result. It is
+// reported as a failure only after maxUnavailable consecutive ones.
 var ErrUnavailable = errors.New("probe is not available")
+
+// maxUnavailable is the number of consecutive unavailable probes that are ignored. They are normal while a container
+// exits, but a container that can no longer be probed must not stay healthy.
+const maxUnavailable = 2
 
 // minInterval is the minimum time between two probes. Without it, a task with a check interval of 0 could keep the
 // daemon busy without using any of its own CPU time.
@@ -76,16 +80,20 @@ func (p Schedule) AfterRestart(ran time.Duration, part float64) Schedule {
 // function releases the slot, and is safe to call more than once.
 type AcquireSlot func(context.Context) (leave func(), err error)
 
-// Run probes until ctx is canceled, and reports every result except ErrUnavailable. Time spent waiting for a
+// Run probes until ctx is canceled, and reports the results; see ErrUnavailable. Time spent waiting for a
 // concurrency slot does not count towards the timeout. Mesos: src/checks/checker_process.cpp,
 // CheckerProcess::performCheck.
 func (p Schedule) Run(ctx context.Context, await AcquireSlot, probe Probe, report func(*mesos.CheckStatusInfo, error)) {
+	unavailable := 0
 	for wait := p.Delay; backoff.Sleep(ctx, wait); wait = p.nextInterval() {
 		status, err := p.probeOnce(ctx, await, probe)
 		if ctx.Err() != nil {
 			return
 		}
-		if !errors.Is(err, ErrUnavailable) {
+		if unavailable++; !errors.Is(err, ErrUnavailable) {
+			unavailable = 0
+		}
+		if unavailable == 0 || unavailable > maxUnavailable {
 			report(status, err)
 		}
 	}

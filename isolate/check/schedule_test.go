@@ -172,3 +172,19 @@ func TestStartIntervalAppliesUntilTheFirstSuccess(t *testing.T) {
 		}
 	})
 }
+
+func TestRepeatedlyUnavailableProbesAreFailures(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := 0
+		_, reports := probed(t, Schedule{Interval: time.Second}, nil, 6500*time.Millisecond, func(context.Context) (*mesos.CheckStatusInfo, error) {
+			if n++; n == 5 {
+				return exited(0), nil
+			}
+			return nil, ErrUnavailable
+		})
+		want := []string{"2s 0 probe is not available", "3s 0 probe is not available", "4s 0 <nil>"}
+		if !slices.Equal(reports, want) {
+			t.Errorf("got reports %q, want %q", reports, want)
+		}
+	})
+}

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"muster/isolate/durable"
@@ -72,7 +73,7 @@ func openCache(dir string, size int64) (*cache, error) {
 		case err != nil:
 			return nil, err
 		case strings.HasPrefix(file.Name(), tempPrefix):
-			if err := os.Remove(filepath.Join(dir, file.Name())); err != nil {
+			if err := os.Remove(filepath.Join(dir, file.Name())); err != nil && !errors.Is(err, syscall.EROFS) {
 				return nil, err
 			}
 		case info.Mode().IsRegular() && len(file.Name()) == 2*sha256.Size:

@@ -31,7 +31,10 @@ func (f *Fetcher) EnableSharing(fill Fill) (*blob.Store, error) {
 		return nil, fmt.Errorf("fetcher cache: %w", err)
 	}
 	f.fill, f.cache.shared = fill, blobs
-	return blobs, f.cache.sweepShared(resumableFor)
+	if err := f.cache.sweepShared(resumableFor); !errors.Is(err, syscall.EROFS) {
+		return blobs, err
+	}
+	return blobs, nil
 }
 
 func (c *cache) checkFreeSpace(context.Context, int64) error {

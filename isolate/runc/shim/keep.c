@@ -25,6 +25,7 @@
 #include <string.h>
 #include <sys/fsuid.h>
 #include <sys/ioctl.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -199,7 +200,8 @@ static int record(const char *dir, int code, int signal, int oom, unsigned long 
 	int size = snprintf(text, sizeof text,
 	                    "{\"Code\":%d,\"Signal\":%d,\"OOM\":%s,\"PeakMem\":%llu,\"Failed\":\"\",\"Lost\":\"\",\"At\":\"%s\"}",
 	                    code, signal, oom ? "true" : "false", peak, at);
-	if (chdir(dir))
+	int held = memfd_create("exit.json", MFD_CLOEXEC); // the disk may hang; see state.HoldExit
+	if (held < 0 || write(held, text, size) != size || chdir(dir))
 		return 1;
 	int fd = open(unfinished, O_CREAT | O_WRONLY | O_CLOEXEC, 0600); // see state.Dir.ReserveExit
 	if (fd < 0)

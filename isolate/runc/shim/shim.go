@@ -80,9 +80,14 @@ func (c *container) finish(ended *state.ExitRecord) error {
 	return state.RemoveCgroups(c.task.Cgroup, time.Now().Add(10*time.Second))
 }
 
-// recordExit writes the exit status to exit.json. No other process knows the status, so a failed write is retried, for
-// example on a full disk. The retries stop only when the container's directory is removed or the driver kills the shim.
+// recordExit writes the exit status to exit.json. Until that succeeds, the driver can read the status from this
+// process's memory. The retries stop only when the container's directory is removed or the driver kills the shim.
 func recordExit(dir state.Dir, ended *state.ExitRecord) error {
+	if held, err := state.HoldExit(ended); err != nil {
+		fmt.Fprintln(os.Stderr, "muster-shim: failed to hold the exit status in memory:", err)
+	} else {
+		defer held.Close()
+	}
 	const first = 100 * time.Millisecond
 	for wait := first; ; wait = min(2*wait, 2*time.Second) {
 		err := dir.WriteExit(ended)

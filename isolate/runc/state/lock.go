@@ -71,7 +71,7 @@ type Shim struct {
 // Shim returns the container's running shim, or nil if there is none. It opens a pidfd for the recorded PID, and then
 // checks that the lock is still held. That proves that the PID still belongs to the shim.
 func (d Dir) Shim() (*Shim, error) {
-	f, err := os.OpenFile(d.path("lock"), os.O_RDWR, 0)
+	f, err := os.Open(d.path("lock"))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
