@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"time"
@@ -36,4 +37,10 @@ func (n *Node) checkHealth() trial.Health {
 		h.Faults["quorum"] = "it cannot take part in the quorum: " + err.Error()
 	}
 	return h
+}
+
+// Ping returns nil if the agent and the mesh respond. It may block beyond ctx if they do not.
+func (n *Node) Ping(ctx context.Context) error {
+	n.mesh.Directory().Leader()
+	return n.agent.Ping(ctx)
 }

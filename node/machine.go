@@ -51,6 +51,8 @@ type Machine struct {
 	Suspended error
 	// MissingFeatures lists why no task can run on this machine, each cause with its remedy.
 	MissingFeatures []string
+	// ProbeDisk enables periodic test writes. Simulations leave it off.
+	ProbeDisk bool
 	// MissingGPUs is the number of configured GPUs that the machine lacks. They are not offered.
 	MissingGPUs int
 
@@ -89,6 +91,7 @@ func (n *Node) agentConfig() agent.Config {
 		IP: ip, Port: port, LocalAddress: config.AdvertisedAddress(n.cfg.AgentAPI), Socket: n.cfg.AgentSocket(),
 		Resources: n.cfg.Resources, MissingGPUs: n.machine.MissingGPUs, Attributes: n.cfg.Attributes,
 		Domain: n.domain(), Retired: !registry.RunsTasks(n.role()), MissingFeatures: n.machine.MissingFeatures,
+		ProbeDisk:           n.machine.ProbeDisk,
 		RegistrationTimeout: n.cfg.ExecutorRegistration, ReregistrationTimeout: n.cfg.ExecutorReregistration,
 		ShutdownGrace: n.cfg.ExecutorShutdown, RecoveryTimeout: n.cfg.RecoveryWait, Authenticate: n.cfg.Secrets != "",
 	}

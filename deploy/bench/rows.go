@@ -60,6 +60,7 @@ func runRows() []row {
 		{name: "run/stand-1000", unit: "%", goal: 10, better: lower, root: true, measure: idleTasks1000},
 		{name: "run/cpu-per-container", unit: "ms", goal: 15, better: lower, reference: reference{"libcontainer", 12}, root: true, measure: cpuPerContainer},
 		{name: "run/memory-per-task", unit: "MB", goal: 0.3, better: lower, reference: reference{"Nomad", 27.7}, root: true, measure: memoryPerTask},
+		{name: "run/writes-per-day", unit: "MB", goal: 100, better: lower, root: true, measure: diskWear},
 		{name: "run/idle-private", unit: "MB", goal: 15, better: lower, worst: true, measure: idlePrivateMemory},
 		{name: "run/idle-rss", unit: "MB", noGoal: true, better: lower, reference: reference{"Nomad server", 91}, worst: true, measure: idleRSS},
 		{name: "run/idle-cpu", unit: "%", goal: 0.8, better: lower, reference: reference{"Nomad server", 1.5}, worst: true, measure: idleCPU},

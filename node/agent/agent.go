@@ -93,9 +93,11 @@ type Agent struct {
 	prober        *checks.Prober
 	diskFull      bool   // the disk is full, so no task can start
 	journalErr    error  // why the journal cannot be written; nil if it can
-	diskDead      bool   // writes keep failing although the disk is not full; see markDiskDead
 	draining      *drain // nil unless the agent is draining
 	purging       bool   // the agent was marked gone; it is killing its tasks and will then discard its ID
+
+	journalBlocked debounced // status updates are sent without being checkpointed
+	diskFailed     debounced // writes keep failing although the disk is not full
 
 	proofs []*checkpoint.Proof // see storeProofs
 
@@ -232,6 +234,12 @@ func (a *Agent) Run(ctx context.Context) error {
 	a.loop.Run(ctx)
 	stopWriting()
 	return <-written
+}
+
+// Ping returns nil once the event loop has run. It needs neither the disk nor a leader.
+func (a *Agent) Ping(ctx context.Context) error {
+	_, err := loop.Query(ctx, a.loop, func(answer func(struct{}, error)) { answer(struct{}{}, nil) })
+	return err
 }
 
 // Connected notifies the agent of a new link to the leader of the given term.

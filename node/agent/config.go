@@ -59,6 +59,8 @@ type Config struct {
 
 	// MissingFeatures lists why no task can run on this machine. If there are any, the agent is not offered.
 	MissingFeatures []string
+	// ProbeDisk enables periodic test writes. Simulations leave it off.
+	ProbeDisk bool
 	// MissingGPUs is the number of configured GPUs that the machine lacks. They are not offered.
 	MissingGPUs int
 

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"muster/node/agent/checkpoint"
 	"muster/node/agent/workload"
 )
 
@@ -16,35 +17,67 @@ import (
 func (a *Agent) updateDiskHealth() {
 	before, now := a.journalErr, a.journal.Err()
 	a.journalErr = now
-	if (before == nil) != (now == nil) {
+	a.journalBlocked.update(a, a.journal.Blocked(), blockedJournalTimeout, a.sendWithoutCheckpoints)
+	a.diskFailed.update(a, checkpoint.IsDiskFailure(now), deadDiskTimeout, a.reportCapacityChange)
+	if (before == nil) != (now == nil) || checkpoint.IsDiskFailure(before) != checkpoint.IsDiskFailure(now) {
 		a.reportCapacityChange()
 	}
+}
+
+const (
+	// blockedJournalTimeout is how long status updates wait for a journal that is blocked.
+	blockedJournalTimeout = 2500 * time.Millisecond
+	// deadDiskTimeout is how long writes may fail or hang before the leader is asked to move services away.
+	deadDiskTimeout = 10 * time.Second
+)
+
+// debounced is a condition that becomes active after it has held for some time without interruption.
+type debounced struct {
+	active bool
+	timer  *time.Timer // nil unless the condition holds
+}
+
+func (d *debounced) update(a *Agent, holds bool, delay time.Duration, onActive func()) {
 	switch {
-	case now == nil || isNoSpace(now):
-		a.diskDead = false
-	case before == nil || isNoSpace(before):
-		a.loop.After(deadDiskTimeout, a.markDiskDead)
+	case !holds && d.timer != nil:
+		d.timer.Stop()
+		*d = debounced{}
+	case holds && d.timer == nil:
+		var timer *time.Timer
+		timer = a.loop.After(delay, func() {
+			if d.timer == timer {
+				d.active = true
+				onActive()
+			}
+		})
+		d.timer = timer
 	}
 }
 
 // diskUnusable reports whether tasks cannot start because the disk is full, fails writes or hangs.
 func (a *Agent) diskUnusable() bool { return a.diskFull || a.journalErr != nil }
 
-// deadDiskTimeout is how long writes may fail or hang before the disk is considered dead.
-const deadDiskTimeout = 10 * time.Second
-
-// markDiskDead makes the agent send status updates even though they cannot be checkpointed. Otherwise a task that fails
-// on a dead disk would appear to run forever and would never be replaced. A restarted agent has no record of these
-// updates, so it reports the termination of such tasks a second time.
-//
-// A full disk is not treated as dead, because it can recover and the journal reserves space for terminal updates.
-func (a *Agent) markDiskDead() {
-	if err := a.journal.Err(); err == nil || isNoSpace(err) || a.diskDead {
-		return
+// DiskFailure returns why the disk has failed, or "" if it works or is only full.
+func (a *Agent) DiskFailure() string {
+	if a.journal == nil { // the node is suspended
+		return ""
 	}
-	a.diskDead = true
+	if err := a.journal.Err(); checkpoint.IsDiskFailure(err) {
+		return errnoText(err)
+	}
+	return ""
+}
+
+// LowDiskSpace returns the used percentage of the disk if its free space is below the reserve, and otherwise 0.
+func (a *Agent) LowDiskSpace() int { return a.watcher.LowDiskSpace() }
+
+// sendWithoutCheckpoints sends the status updates that cannot be checkpointed. Otherwise a task that fails on a dead
+// disk would appear to run forever and would never be replaced. A restarted agent has no record of these updates, so it
+// reports the termination of such tasks a second time.
+func (a *Agent) sendWithoutCheckpoints() {
 	a.log.Warn("disk is not writable; sending task status updates without checkpointing them", "directory", a.cfg.Dir, "err", a.journalErr)
 	for _, t := range a.work.SortedTasks() {
+		a.published.PutTask(t.Key, a.work.View(t))
 		if t.Delivery.Acknowledged {
 			a.advanceWithoutCheckpoint(t)
 		} else {

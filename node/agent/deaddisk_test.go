@@ -1,6 +1,8 @@
 package agent
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -8,6 +10,7 @@ import (
 	"time"
 
 	"muster/isolate"
+	"muster/isolate/isolatetest"
 )
 
 // An agent with a dead disk must no longer be offered, but must still report task exits. Unlike a full disk, a dead
@@ -119,20 +122,75 @@ func TestKillProceedsWhileDiskHangs(t *testing.T) {
 	})
 }
 
-func TestFullDiskCanBecomeDead(t *testing.T) {
+func TestOnlyLastingFailureRequestsEvacuation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
+		after := func(err error, d time.Duration, want bool) {
+			t.Helper()
+			r.world.fillDisk(err)
+			time.Sleep(d)
+			r.settle()
+			if all := r.leader.Registrations(); all[len(all)-1].GetDiskFailed() != want {
+				t.Errorf("after %v with error %v, DiskFailed is not %t", d, err, want)
+			}
+		}
 		r.launch(frameworkInfo(), command("a"))
 		r.world.fillDisk(syscall.ENOSPC)
 		r.exit("a", isolate.Exit{Code: 2})
-		time.Sleep(time.Minute)
-		r.settle()
-		r.wantStates("a", starting, runs)
-		r.world.fillDisk(syscall.EIO)
-		time.Sleep(time.Minute)
+		after(syscall.ENOSPC, 3*time.Second, false)
+		r.wantStates("a", starting, runs, failed)
+		after(syscall.ENOSPC, time.Minute, false)
+		after(syscall.EIO, 6*time.Second, false)
+		after(syscall.ENOSPC, 2*time.Second, false)
+		after(syscall.EIO, 6*time.Second, false)
+		after(syscall.EIO, 6*time.Second, true)
+		after(nil, 3*time.Second, false)
+	})
+}
+
+func TestIdleAgentDetectsDiskFailureAndRecovery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, nil)
+		r.cfg.ProbeDisk = true
+		defer r.ready().end()
+		probe := filepath.Join(r.cfg.Dir, "checkpoint", "journal.probe")
+		after := func(err error, want string) {
+			t.Helper()
+			time.Sleep(11 * time.Second)
+			if got := r.agent.DiskFailure(); err != nil || got != want {
+				t.Fatalf("DiskFailure() = %q, want %q; error: %v", got, want, err)
+			}
+		}
+		after(os.Mkdir(probe, 0o700), "is a directory")
+		after(os.Remove(probe), "")
+	})
+}
+
+func TestAgentRestartsOnReadOnlyDisk(t *testing.T) {
+	disk := t.TempDir()
+	isolatetest.SmallDisk(t, disk, "size=64m")
+	synctest.Test(t, func(t *testing.T) {
+		remount := func(flags uintptr) {
+			if err := syscall.Mount("", disk, "", syscall.MS_REMOUNT|flags, ""); err != nil {
+				t.Fatal(err)
+			}
+		}
+		r := newRig(t, nil)
+		r.cfg.Dir = disk
+		r.ready()
+		defer func() { r.end() }()
+		r.launch(frameworkInfo(), command("a"))
+		r.kill()
+		remount(syscall.MS_RDONLY)
+		r.ready()
+		r.exit("a", isolate.Exit{Code: 2})
+		time.Sleep(3 * time.Second)
 		r.settle()
 		r.wantStates("a", starting, runs, failed)
-		r.world.fillDisk(nil)
+		remount(0)
+		time.Sleep(3 * time.Second)
+		r.launch(frameworkInfo(), command("b"))
+		r.wantStates("b", starting, runs)
 	})
 }

@@ -283,6 +283,9 @@ func TestAgentWithFullDiskIsNotOffered(t *testing.T) {
 				free.Store(c.free)
 				time.Sleep(6 * time.Second)
 				r.settle()
+				if low := c.full || float64(c.free) < reserve*(200<<20); r.agent.LowDiskSpace() > 0 != low {
+					t.Errorf("with %d bytes free, LowDiskSpace() = %d", c.free, r.agent.LowDiskSpace())
+				}
 				all := r.leader.Registrations()
 				if last := all[len(all)-1]; last.GetDiskFull() != c.full || len(last.GetWithheld()) > 0 != c.full {
 					t.Errorf("with %d bytes free, the agent reported DiskFull = %v and withheld resources %q, want "+

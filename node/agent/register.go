@@ -59,6 +59,9 @@ func (a *Agent) register() {
 		Withheld:           a.withheld(),
 		DiskFull:           &full,
 	}
+	if a.diskFailed.active {
+		m.DiskFailed = new(true)
+	}
 	m.AcceptsIdleGuarantees = new(!a.inventory.Contended)
 	m.Oversubscription, m.UnallocatedLimit = a.cfg.Oversubscription.Enum(), a.inventory.UnallocatedLimit.Proto()
 	if a.cfg.TLSOnly != nil && a.cfg.TLSOnly() {

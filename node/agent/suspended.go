@@ -21,7 +21,7 @@ func (a *Agent) openJournal() (*checkpoint.Journal, *checkpoint.State, error) {
 	volumes, _ := fs.Glob(os.DirFS(a.cfg.Dir), "volumes/roles/*/*") // the pattern is valid
 	return checkpoint.Open(checkpoint.Config{
 		Dir: a.journalDir(), MaxCompleted: a.cfg.MaxCompletedTasks, Wrap: a.cfg.WrapJournal,
-		Changed: func() { a.loop.Post(a.updateDiskHealth) }, HasVolumes: len(volumes) > 0,
+		Changed: func() { a.loop.Post(a.updateDiskHealth) }, HasVolumes: len(volumes) > 0, ProbeDisk: a.cfg.ProbeDisk,
 	}, a.log)
 }
 

@@ -67,7 +67,9 @@ func (a *Agent) volumeUsers(volumes []volume.Volume) (users []volume.User) {
 		for _, t := range e.Tasks { // the processes of a custom executor can outlive its tasks
 			has = has || includes(t.Info().GetResources())
 		}
-		if has && !e.IsCommandTask() && !e.Exited() {
+		// A pod's own container runs no command. It stays until the exits of its tasks have been checkpointed.
+		idlePod := a.journalBlocked.active && e.AgentManaged() && !e.HasActiveTasks()
+		if has && !e.IsCommandTask() && !e.Exited() && !idlePod {
 			add(string(e.ContainerID()), e.Running(), e.Container.PID)
 		}
 	}

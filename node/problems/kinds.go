@@ -51,6 +51,8 @@ const (
 	NodeAwaited         Kind = "node_awaited"
 	NodeUnhealthy       Kind = "node_unhealthy"
 	NodeSuspended       Kind = "node_suspended"
+	DiskFailed          Kind = "disk_failed"
+	DiskNearlyFull      Kind = "disk_nearly_full"
 	NodeOutOfService    Kind = "node_out_of_service"
 	SettingsNotApplied  Kind = "settings_not_applied"
 	ReplacementRejected Kind = "replacement_rejected"
@@ -169,6 +171,11 @@ var kinds = map[Kind]struct {
 		"if this lasts, run `muster node doctor $`"},
 	NodeUnhealthy: {Warning, "node", "nodes", "Node $ is unhealthy", "run `muster node doctor $`"},
 	NodeSuspended: {Critical, "node", "nodes", "Node $ is suspended", "run `muster node repair $`"},
+	DiskFailed: {Critical, "node", "nodes", "The disk of $ has failed",
+		"move its remaining instances and their volumes with `muster node drain $ --move-volumes`, " +
+			"then repair the disk and reactivate the node"},
+	DiskNearlyFull: {Warning, "node", "nodes", "The disk of $ is nearly full",
+		"delete files, or move instances with `muster service move`; no task can start once it is full"},
 	NodeOutOfService: {Info, "node", "nodes", "Node $ is out of service",
 		"to use it again, run `muster node reactivate $`"},
 	SettingsNotApplied: {Warning, "node", "nodes", "Node $ does not follow its stored settings",

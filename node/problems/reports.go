@@ -34,6 +34,10 @@ type Report struct {
 	AgentRejected string `json:"agent_rejected,omitempty"`
 	// UnreadableContainers counts the containers whose status the daemon has failed to read since it restarted.
 	UnreadableContainers int `json:"unreadable_containers,omitempty"`
+	// DiskFailure is why writes to the node's directory fail, unless its disk is only full.
+	DiskFailure string `json:"disk_failure,omitempty"`
+	// LowDiskSpace is the used percentage of that disk. It is 0 unless the free space is below the reserve.
+	LowDiskSpace int `json:"low_disk_space,omitempty"`
 
 	Skew time.Duration `json:"-"` // how far the node's clock is ahead of the receiver's
 }
@@ -88,6 +92,12 @@ func (f *findings) checkReports(s *Snapshot) {
 		if r.UnreadableContainers > 0 {
 			p := f.addNode(NodeUnhealthy, n, "health checks are suspended for containers whose status is unreadable (%d)", r.UnreadableContainers)
 			p.part, p.Remedy = "containers", "see the node's log for the error; the checks resume once the status is readable"
+		}
+		if r.DiskFailure != "" {
+			f.addNode(DiskFailed, n, "%s", r.DiskFailure)
+		}
+		if r.LowDiskSpace > 0 {
+			f.addNode(DiskNearlyFull, n, "%d%% of its space or inodes are in use after deleting caches", r.LowDiskSpace)
 		}
 		for _, v := range r.Volumes[:min(len(r.Volumes), maxPerReport)] {
 			p := f.addNode(VolumeUnavailable, n, "%s", v.Problem)

@@ -79,6 +79,7 @@ var ruleTests = [][2]string{
 	{`'unappliedSettings': [{'node': 'a', 'cause': 'its release is too old'}]`, "settings_not_applied:a"},
 	{`'nodes': [{'version': '1'}, {'name': 'a', 'version': '2'}, {'version': '1'}], 'outdated': ['b']`,
 		"node_outdated:b node_version_differs:a"},
+	{`NODES, 'reports': {'a': {'disk_failure': 'x'}, 'b': {'low_disk_space': 97}}`, "disk_failed:a disk_nearly_full:b"},
 	{`'returnedNodes': [{'name': 'a'}]`, "replacement_rejected:a"},
 	{`'upgrade': {'blocked': 'x', 'failed': [{'name': 'a'}]}`, "upgrade_blocked:c upgrade_failed:a"},
 	{`'nodes': [{'peer': 'a', 'role': 'leader'}]`, "single_voter:c"},

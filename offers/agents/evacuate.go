@@ -15,6 +15,7 @@ import (
 // running until a deadline. Until then, these schedulers receive inverse offers, and stop their own tasks once
 // replacements are ready.
 const (
+	diskFailureReminder  = 10 * time.Second
 	defaultDrainDeadline = 10 * time.Minute
 	evacuationReminder   = 2 * time.Second // time between inverse offers; repeated for schedulers that subscribe late
 )
@@ -72,15 +73,7 @@ func (m *Lifecycle) sparedFrameworks(a *cluster.Agent) (spared []*cluster.Framew
 func (m *Lifecycle) requestEvacuation(a *cluster.Agent, spared []*cluster.Framework) {
 	deadline := m.drainDeadline(a)
 	for _, f := range spared {
-		id, _ := m.IDs.Offer()
-		m.SendEvent(f, &scheduler.Event{
-			Type: scheduler.Event_INVERSE_OFFERS.Enum(),
-			InverseOffers: &scheduler.Event_InverseOffers{InverseOffers: []*mesos.InverseOffer{{
-				Id: cluster.OfferID(id), FrameworkId: f.Info.GetId(), AgentId: a.Info.GetId(),
-				Unavailability: &mesos.Unavailability{Start: cluster.TimeInfo(deadline)},
-				Resources:      a.Total.Proto(),
-			}}},
-		})
+		m.sendInverseOffer(f, a, &mesos.Unavailability{Start: cluster.TimeInfo(deadline)}, a.Total.Proto())
 	}
 	a.Evacuation = m.After(min(evacuationReminder, deadline.Sub(m.Now)), func() {
 		if m.Agents[a.ID] != a || m.drainInfo(a).GetState() != mesos.DrainState_DRAINING {
@@ -91,5 +84,34 @@ func (m *Lifecycle) requestEvacuation(a *cluster.Agent, spared []*cluster.Framew
 		} else {
 			m.sendDrain(a)
 		}
+	})
+}
+
+// announceDiskFailure sends inverse offers to the built-in schedulers for as long as an agent reports a failed disk.
+// Their duration is negative, which no maintenance schedule allows. Nothing is stored, and no task is killed.
+func (m *Lifecycle) announceDiskFailure(a *cluster.Agent) {
+	m.Timers.Stop(a.DiskNotice)
+	if !a.DiskFailed || m.Agents[a.ID] != a {
+		return
+	}
+	since := &mesos.Unavailability{
+		Start: cluster.TimeInfo(m.Now), Duration: &mesos.DurationInfo{Nanoseconds: proto.Int64(-1)},
+	}
+	for _, id := range a.FrameworkIDs() {
+		if f := m.Frameworks[id]; f != nil && f.BuiltIn() {
+			m.sendInverseOffer(f, a, since, nil)
+		}
+	}
+	a.DiskNotice = m.After(diskFailureReminder, func() { m.announceDiskFailure(a) })
+}
+
+func (m *Lifecycle) sendInverseOffer(f *cluster.Framework, a *cluster.Agent, when *mesos.Unavailability, resources []*mesos.Resource) {
+	id, _ := m.IDs.Offer()
+	m.SendEvent(f, &scheduler.Event{
+		Type: scheduler.Event_INVERSE_OFFERS.Enum(),
+		InverseOffers: &scheduler.Event_InverseOffers{InverseOffers: []*mesos.InverseOffer{{
+			Id: cluster.OfferID(id), FrameworkId: f.Info.GetId(), AgentId: a.Info.GetId(),
+			Unavailability: when, Resources: resources,
+		}}},
 	})
 }

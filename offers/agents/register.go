@@ -198,6 +198,7 @@ func (m *Lifecycle) reregister(l *cluster.Connection, a *cluster.Agent, reg *pro
 	m.mergeExecutors(a, reg)
 	m.mergeTasks(a, reg)
 	m.sendDrain(a)
+	m.announceDiskFailure(a)
 	m.uses = a.UsedBy(m.uses[:0])
 	m.Allocator.ReconcileUsage(m.Now, a.ID, m.uses)
 	m.shutdownRemoved(a, reg)
@@ -238,6 +239,7 @@ func (m *Lifecycle) addAgent(l *cluster.Connection, id string, reg *protocol.Reg
 	m.mergeExecutors(a, reg)
 	found := m.mergeTasks(a, reg)
 	m.sendDrain(a)
+	m.announceDiskFailure(a)
 	if returning {
 		m.reportReturnedTasks(a, found)
 	}
@@ -279,7 +281,7 @@ func (m *Lifecycle) applyAgentInfo(a *cluster.Agent, l *cluster.Connection, reg 
 	a.Peer, a.Incarnation = l.Peer, reg.GetIncarnation()
 	a.Version, a.Address, a.Caps = reg.GetVersion(), reg.GetHttpAddress(), reg.GetCapabilities()
 	a.ConfinesFrameworks = reg.GetConfinesFrameworks()
-	a.Withheld, a.DiskFull = reg.GetWithheld(), reg.GetDiskFull()
+	a.Withheld, a.DiskFull, a.DiskFailed = reg.GetWithheld(), reg.GetDiskFull(), reg.GetDiskFailed()
 	a.TLSOnly, a.URL = reg.GetTlsOnly(), nil
 	if l.Peer != "" {
 		m.peers[l.Peer] = a.ID

@@ -30,12 +30,14 @@ type Agent struct {
 	Caps            mesos.AgentCapabilities
 	Withheld        []string // reasons why the agent has fewer resources than configured
 	DiskFull        bool     // the agent cannot start tasks because its disk is full
+	DiskFailed      bool     // its disk is read-only, broken or hung; implies DiskFull
 	HistoryReceived bool     // the agent has sent the tasks that completed before this leader was elected
 
 	Link        *Connection // nil while the agent is disconnected
 	Silence     *timers.Timer
 	Absence     *timers.Timer // re-registration timeout; runs while the agent is disconnected
 	Evacuation  *timers.Timer // runs while the built-in schedulers' tasks are exempt from a drain
+	DiskNotice  *timers.Timer // runs while DiskFailed is set
 	LastContact time.Time
 	Maintenance *AgentMaintenance // nil if no maintenance is scheduled for the agent's machine
 	Stale       staleness

@@ -656,8 +656,10 @@ type Register struct {
 	// turns them into attributes. They are not pinned for a confined node, because they change whenever one is plugged in.
 	PermittedDevices []string `protobuf:"bytes,21,rep,name=permitted_devices,json=permittedDevices" json:"permitted_devices,omitempty"`
 	Devices          []string `protobuf:"bytes,22,rep,name=devices" json:"devices,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Writes keep failing or hanging although there is space. disk_full is then set too, for leaders of earlier releases.
+	DiskFailed    *bool `protobuf:"varint,23,opt,name=disk_failed,json=diskFailed" json:"disk_failed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Register) Reset() {
@@ -842,6 +844,13 @@ func (x *Register) GetDevices() []string {
 		return x.Devices
 	}
 	return nil
+}
+
+func (x *Register) GetDiskFailed() bool {
+	if x != nil && x.DiskFailed != nil {
+		return *x.DiskFailed
+	}
+	return false
 }
 
 // VolumeHistory is the record that is stored with a persistent volume. See package isolate/history.
@@ -5116,7 +5125,7 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\vProofsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01B\t\n" +
-	"\amessage\"\x8d\t\n" +
+	"\amessage\"\xae\t\n" +
 	"\bRegister\x12)\n" +
 	"\x05agent\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12B\n" +
@@ -5144,7 +5153,9 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\x11unallocated_limit\x18\x13 \x03(\v2\x12.mesos.v1.ResourceR\x10unallocatedLimit\x12/\n" +
 	"\x13confines_frameworks\x18\x14 \x01(\bR\x12confinesFrameworks\x12+\n" +
 	"\x11permitted_devices\x18\x15 \x03(\tR\x10permittedDevices\x12\x18\n" +
-	"\adevices\x18\x16 \x03(\tR\adevices\x1aA\n" +
+	"\adevices\x18\x16 \x03(\tR\adevices\x12\x1f\n" +
+	"\vdisk_failed\x18\x17 \x01(\bR\n" +
+	"diskFailed\x1aA\n" +
 	"\x13AttributeTextsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"]\n" +

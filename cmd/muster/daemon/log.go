@@ -20,7 +20,9 @@ func openLog(file, level string, copies ...io.Writer) (log *slog.Logger, end fun
 		return nil, nil, fmt.Errorf("invalid --log-level %q: must be debug, info, warn or error", level)
 	}
 	out := &logFile{path: file, file: os.Stderr}
-	if err := out.reopen(); err != nil {
+	if err := out.reopen(); errors.Is(err, syscall.EROFS) {
+		fmt.Fprintln(os.Stderr, "muster: warning: logging to standard error:", err)
+	} else if err != nil {
 		return nil, nil, fmt.Errorf("failed to open the log file: %w", err)
 	}
 	all := teeWriter{{out: out}}

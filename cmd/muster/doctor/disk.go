@@ -68,7 +68,7 @@ func writeTo(dir string) {
 // evaluateDisk returns the finding for a failed test write.
 func evaluateDisk(cfg config.Config, err error) finding {
 	f := finding{Check: "disk", Verdict: trouble, What: fmt.Sprintf("failed to write to %s: %v", cfg.Dir, err)}
-	f.Do = "check `dmesg` for disk errors; repair or remount the disk, then restart the daemon. Until then, this node's tasks are replaced on other nodes"
+	f.Do = "check `dmesg` for disk errors; repair or remount the disk. Until then, no task starts here; `muster node drain NODE --move-volumes` moves the instances that remain"
 	if err.Error() == unix.ENOSPC.Error() {
 		f.What, f.Do = fmt.Sprintf("the disk of %s is full", cfg.Dir), diskFullAdvice
 	}

@@ -34,7 +34,7 @@ const (
 	certExpiryWarning = 60 * 24 * time.Hour // remaining certificate lifetime below which doctor warns
 )
 
-const diskFullAdvice = "free up disk space: until then, tasks cannot start, task exits are reported late, and a leader that cannot write steps down"
+const diskFullAdvice = "free up disk space: until then, tasks cannot start, and a leader that cannot write steps down"
 
 // examineMachine runs the checks that do not need the daemon.
 func examineMachine(cfg config.Config) []finding {

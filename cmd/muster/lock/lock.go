@@ -23,12 +23,16 @@ func (e BusyError) Error() string {
 }
 
 // Dir locks a node directory exclusively and writes this process's ID to the lock file. The kernel releases the lock
-// when the process exits for any reason.
+// when the process exits for any reason. A read-only or full disk can be locked too, but keeps no process ID.
 func Dir(dir string) (unlock func(), err error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("failed to create the node directory: %w", err)
 	}
 	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
+	readOnly := errors.Is(err, unix.EROFS)
+	if readOnly {
+		f, err = os.Open(filepath.Join(dir, "lock"))
+	}
 	if err != nil {
 		return nil, fmt.Errorf("failed to open the lock file: %w", err)
 	}
@@ -37,13 +41,13 @@ func Dir(dir string) (unlock func(), err error) {
 		defer f.Close()
 		return nil, BusyError{dir, holder(f)}
 	}
-	if err == nil {
+	if err == nil && !readOnly {
 		err = f.Truncate(0)
 	}
-	if err == nil {
+	if err == nil && !readOnly {
 		_, err = fmt.Fprintln(f, os.Getpid())
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, unix.ENOSPC) {
 		return nil, errors.Join(fmt.Errorf("lock %s: %w", f.Name(), err), f.Close())
 	}
 	return func() { f.Close() }, nil

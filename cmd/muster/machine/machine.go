@@ -169,6 +169,7 @@ func Open(cfg config.Config, allowMissingGPUs bool, log *slog.Logger) (node.Mach
 		OpenHostDirectory: cfg.VolumeConfig().OpenHostDirectory,
 		CSI:               csiStep,
 		MissingFeatures:   unsupported,
+		ProbeDisk:         true,
 		MissingGPUs:       missingGPUs,
 		Network: clusternetwork.Machine{
 			ClusterNetwork: networkOff == nil, NetworkOff: networkOff, NetBinary: netBinary, Kernel: nodeKernel,

@@ -3,7 +3,6 @@ package containers
 import (
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -16,7 +15,7 @@ import (
 )
 
 // A node with a full disk reports the problem, and its resources are not offered. Tasks that exit during that time,
-// even while the daemon is down, are reported once there is free space again.
+// even while the daemon is down, are still reported.
 func TestNodeWithAFullDisk_Long(t *testing.T) {
 	t.Parallel()
 	isolatetest.NeedRoot(t)
@@ -42,6 +41,16 @@ func TestNodeWithAFullDisk_Long(t *testing.T) {
 	// The custom executor can still finish its task, because its status update is written to reserved disk space.
 	f.MessageExecutor(f.Status("custom").GetAgentId(), "e", "finish custom")
 	f.AwaitState(mesos.TaskState_TASK_FINISHED, "custom")
+	expectExits := func(f *e2e.Framework, ids ...string) {
+		t.Helper()
+		f.AwaitState(mesos.TaskState_TASK_FAILED, ids...)
+		for _, id := range ids {
+			if s := f.Status(id); !strings.Contains(s.GetMessage(), "exited with status 3") {
+				t.Errorf("%s: %v", id, s)
+			}
+		}
+	}
+	expectExits(f, "plain", "nested")
 	isFull(d)
 	out, err := e2e.TryCLI("doctor", "--dir", d.Dir, "--api", d.API(), "-o", "json")
 	if err == nil || !strings.Contains(err.Error(), "1 check failed") {
@@ -54,18 +63,8 @@ func TestNodeWithAFullDisk_Long(t *testing.T) {
 	d.MustStart()
 	isFull(d)
 	again := e2e.Subscribe(t, d, client.JSON, func(info *mesos.FrameworkInfo) { info.Id = f.Session.FrameworkID() })
-	for _, id := range []string{"plain", "later", "nested"} {
-		if states := again.StatesOf(id); slices.ContainsFunc(states, mesos.TaskState.Terminal) {
-			t.Errorf("%s reported states %v, although its terminal state could not be checkpointed", id, states)
-		}
-	}
+	expectExits(again, "later")
 	room()
-	again.AwaitState(mesos.TaskState_TASK_FAILED, "plain", "later", "nested")
-	for _, id := range []string{"plain", "later", "nested"} {
-		if s := again.Status(id); !strings.Contains(s.GetMessage(), "exited with status 3") {
-			t.Errorf("%s: %v", id, s)
-		}
-	}
 	again.LaunchOne("next", "true")
 	again.AwaitState(mesos.TaskState_TASK_FINISHED, "next")
 }

@@ -106,6 +106,9 @@ const lockTimeout = time.Second
 // lock takes an exclusive lock that keeps a second daemon out of the directory until the returned file is closed.
 func lock(path string) (*os.File, error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
+	if errors.Is(err, unix.EROFS) {
+		f, err = os.Open(path)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -20,7 +20,8 @@ type Config struct {
 	MaxCompleted int           // number of completed tasks to keep [200]
 	RetryDelay   time.Duration // delay before a failed write is retried [1s]
 	HasVolumes   bool          // the agent has volumes on disk, so its journal cannot be empty
-	// Changed is called when the result of Err may have changed. It may be nil.
+	ProbeDisk    bool          // test the disk periodically, also while there is nothing to write
+	// Changed is called when the result of Err or Blocked may have changed. It may be nil.
 	Changed func()
 	// Wrap wraps the journal file, for tests.
 	Wrap func(File) File
@@ -52,6 +53,10 @@ type Journal struct {
 	compacted int64 // size after the last compaction
 	renamed   bool  // the file was replaced and its directory is not synced yet
 	failing   error // error of the last write
+	readOnly  bool  // file is not open for writing yet
+	torn      bool  // a failed write may have left data beyond size
+
+	synced time.Time // when data last reached the disk
 
 	essentialsStale bool // see saveEssentials
 
@@ -59,6 +64,7 @@ type Journal struct {
 	queue      []entry
 	closed     bool
 	lateWrites int           // number of unfinished writes that have taken longer than writeTimeout
+	retrying   bool          // records are waiting for another attempt
 	lastErr    error         // last write error, readable by other goroutines
 	wake       chan struct{} // signaled when entries are added to the queue
 }
@@ -130,7 +136,7 @@ func (j *Journal) load() error {
 		}
 		good = len(magic)
 	}
-	f, err := openFile(j.path, int64(good))
+	f, err := j.openOrReadOnly(int64(good))
 	if err != nil {
 		return err
 	}
@@ -189,10 +195,15 @@ func (e entry) finish(err error) {
 // journal.
 func (j *Journal) Run(ctx context.Context) error {
 	var rest []entry
+	var probes <-chan time.Time
+	if j.cfg.ProbeDisk {
+		probes = time.Tick(probeInterval)
+	}
 	for {
 		rest = j.write(append(rest, j.takeQueue()...))
+		j.setRetrying(len(rest) > 0)
 		if len(rest) == 0 && j.failing != nil {
-			j.probe()
+			j.probeRecovery()
 		}
 		var retry <-chan time.Time
 		if len(rest) > 0 || j.failing != nil {
@@ -204,6 +215,10 @@ func (j *Journal) Run(ctx context.Context) error {
 				return j.finish(rest)
 			case <-retry:
 				due = true
+			case <-probes:
+				if due = j.failing == nil; due {
+					j.probeFailure()
+				}
 			case <-j.wake:
 				if due = len(rest) == 0; !due {
 					// Writes are failing. Report the error immediately to those callers of TryAppend and AppendOrReport

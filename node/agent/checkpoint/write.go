@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -50,7 +51,7 @@ func (j *Journal) reserveSpace(batch int64) bool {
 		return true
 	}
 	want := j.size + batch + reserve
-	if err := j.file.Reserve(want); err != nil {
+	if err := j.detectHang(func() error { return j.preallocate(want) }); err != nil {
 		j.recordFailure(fmt.Errorf("reserve disk space: %w", err))
 		return false
 	}
@@ -100,7 +101,7 @@ func (j *Journal) writeBatch(entries []entry) (n int, err error) {
 		}
 		n++
 	}
-	if err := j.commit(b); err != nil {
+	if err := j.detectHang(func() error { return j.commit(b) }); err != nil {
 		j.recordFailure(err)
 		return 0, err
 	}
@@ -137,13 +138,19 @@ func (j *Journal) commit(b []byte) error {
 		}
 		j.renamed = false
 	}
-	err := j.detectHang(func() error {
-		_, err := j.file.Write(b)
-		if err == nil {
-			err = j.file.Sync()
-		}
+	if err := j.reopenForWriting(); err != nil {
 		return err
-	})
+	}
+	if j.torn {
+		if err := j.file.Truncate(j.size); err != nil {
+			return err
+		}
+		j.torn, j.reserved = false, 0
+	}
+	_, err := j.file.Write(b)
+	if err == nil {
+		err = j.file.Sync()
+	}
 	if err != nil {
 		// Truncate durably before reporting the failure, so that the records cannot reappear after a crash.
 		back := j.file.Truncate(j.size)
@@ -151,12 +158,12 @@ func (j *Journal) commit(b []byte) error {
 		if back == nil {
 			back = j.file.Sync()
 		}
-		if back != nil {
+		if j.torn = back != nil; j.torn {
 			err = fmt.Errorf("%w; truncate the partial write: %w", err, back)
 		}
 		return err
 	}
-	j.size += int64(len(b))
+	j.size, j.synced = j.size+int64(len(b)), time.Now()
 	j.recordSynced()
 	return nil
 }
@@ -175,7 +182,11 @@ func (j *Journal) compact() {
 			return
 		}
 	}
-	f, err := putFile(j.path, b)
+	var f *os.File
+	err := j.detectHang(func() (err error) {
+		f, err = putFile(j.path, b)
+		return err
+	})
 	if err != nil {
 		j.log.Warn("failed to compact journal", "path", j.path, "err", err)
 		j.compacted = j.size // retry after the journal has doubled again

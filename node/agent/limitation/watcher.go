@@ -39,6 +39,8 @@ type Watcher struct {
 
 	evictRetainedAt time.Time // when images of services and jobs may be evicted; zero while there is enough space
 	shortSince      time.Time // when the disk fell below its reserve; valid while evictRetainedAt is set
+
+	lowSpace atomic.Int64 // see LowDiskSpace
 }
 
 // Run starts the periodic checks and returns immediately. It must be called on the agent's event loop.
@@ -157,6 +159,7 @@ func (w *Watcher) watchReserve(next time.Time) {
 			if err != nil || !disk.FreeBelow(*w.Disk.Reserve) {
 				w.Loop.Post(func() {
 					w.evictRetainedAt = time.Time{}
+					w.lowSpace.Store(0)
 					w.Containers.SetDiskFull(false)
 					w.watchReserve(next)
 				})
@@ -174,12 +177,19 @@ func (w *Watcher) watchReserve(next time.Time) {
 	})
 }
 
+// LowDiskSpace returns the used percentage of the disk if a cleanup has left it below its reserve, and otherwise 0. It
+// is safe for concurrent use.
+func (w *Watcher) LowDiskSpace() int { return int(w.lowSpace.Load()) }
+
 // killIfStillFull kills a container if the disk is still below its reserve after the cleanup, and then resumes
 // watchReserve.
 func (w *Watcher) killIfStillFull(next time.Time) {
 	all := w.Containers.DiskAllocations()
 	w.Loop.Spawn(func() {
 		disk, err := w.Disk.Space(w.Dir)
+		if err == nil && disk.FreeBelow(*w.Disk.Reserve) {
+			w.lowSpace.Store(100 - 100*disk.Free/disk.Size)
+		}
 		measured, fileShare := false, int64(0)
 		if err == nil && disk.FreeBelow(*w.Disk.Reserve) && *w.Disk.Reserve > 0 && !time.Now().Before(next) {
 			fileShare = BytesPerInode(w.Dir)

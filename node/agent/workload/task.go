@@ -103,10 +103,10 @@ func (t *Task) pid() int {
 
 func (t *Task) revocable() bool { return t.Claim.Revocable.Scalar("cpus") > 0 }
 
-// State returns the task's latest state that has been checkpointed.
+// State returns the task's latest state that has been checkpointed, or acknowledged despite a dead disk.
 func (t *Task) State() mesos.TaskState {
-	for _, u := range slices.Backward(t.Updates) {
-		if u.Durable {
+	for i, u := range slices.Backward(t.Updates) {
+		if u.Durable || i < t.Acked {
 			return u.Status.GetState()
 		}
 	}

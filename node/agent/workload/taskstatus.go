@@ -111,7 +111,7 @@ func (w *Workload) TaskProto(t *Task) *mesos.Task {
 		p.Name = proto.String("")
 	}
 	for i, u := range t.Updates {
-		if !u.Durable {
+		if !u.Durable && i >= t.Acked {
 			break
 		}
 		p.Statuses = append(p.Statuses, u.withoutData())

@@ -32,7 +32,7 @@ func (s *Scheduler) keeps(n *node) bool {
 }
 
 func (s *Scheduler) evacuating(n *node) bool {
-	return s.driver.Evacuation(n.Agent) != driver.NoEvacuation
+	return s.driver.Evacuation(n.Agent) >= driver.Maintenance
 }
 
 // syncStoppedNode restarts or removes a node whose container has exited. As for any node that is not ready, Kubernetes

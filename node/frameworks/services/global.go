@@ -67,6 +67,8 @@ func (u updater) convergeGlobal() {
 			slots, count = append(slots, &slot{index: instance.NoIndex, agent: m.Agent}), count+1
 		case i.CutOff() && !i.Dormant:
 			g.skipped[string(agentUnreachable)] = append(g.skipped[string(agentUnreachable)], m.Host)
+		case i.Evacuation == driver.DiskFailure && i.Phase() == instance.Active:
+			g.skipped["with a failed disk"] = append(g.skipped["with a failed disk"], m.Host)
 		case i.Evacuation != driver.NoEvacuation && i.Phase() == instance.Active: // a replacement could not start
 			g.skipped["in maintenance"] = append(g.skipped["in maintenance"], m.Host)
 		default:

@@ -182,7 +182,7 @@ func (p placer) request(a *app.App, maxRefusals int, forCutOff bool) *placement.
 		case forCutOff && !i.CutOff() && !i.Spare && i.Agent != "" && (i.Dormant || i.Config != config):
 			r.Add(i.Agent, p.constraintValues(i))
 		case i.Phase() != instance.Active:
-		case i.Failing || i.Evacuation != driver.NoEvacuation || i.MoveTo != "" ||
+		case i.Failing || i.Evacuation >= driver.Maintenance || p.leavesFailedDisk(i) || i.MoveTo != "" ||
 			i.Inactive(p.now, p.Active), i.Config != config:
 			r.Add(i.Agent, nil)
 		default:

@@ -111,7 +111,7 @@ func (sv *Service) usageAt(index int) (u indexUsage) {
 		}
 		switch cost := i.Cost.Max(i.VolumeCost()); {
 		case i.Vacant() && i.Exit != nil:
-		case i.Dormant || !i.Unreachable.IsZero() || i.Evacuation != driver.NoEvacuation:
+		case i.Dormant || !i.Unreachable.IsZero() || i.Evacuation >= driver.Maintenance || sv.leavesFailedDisk(i):
 			u.inheritable = u.inheritable.Max(cost)
 		default:
 			u.running = u.running.Add(cost)

@@ -231,10 +231,13 @@ func (w *world) do(line string) {
 		}
 		clear(w.uses)
 		w.handle(&scheduler.Event{Type: scheduler.Event_SUBSCRIBED.Enum()})
-	case "drain", "maintain": // drain|maintain HOST: the leader sends an inverse offer
+	case "drain", "maintain", "faildisk": // drain|maintain|faildisk HOST: the leader sends an inverse offer
 		o := &mesos.InverseOffer{
 			AgentId:        &mesos.AgentID{Value: proto.String("agent-" + words[1])},
 			Unavailability: &mesos.Unavailability{Start: &mesos.TimeInfo{Nanoseconds: new(w.now.Add(time.Minute).UnixNano())}},
+		}
+		if words[0] == "faildisk" {
+			o.Unavailability.Duration = &mesos.DurationInfo{Nanoseconds: proto.Int64(-1)}
 		}
 		if words[0] == "drain" {
 			o.Resources = []*mesos.Resource{{Name: new("cpus")}}

@@ -32,7 +32,8 @@ func (sv *Service) reasonToReplace(i *Instance) reason {
 		return newValues
 	case i.Failing && i.Unreachable.IsZero():
 		return unhealthy
-	case i.Evacuation == driver.Drain, i.Evacuation == driver.Maintenance && !i.Resident(), i.MoveTo != "":
+	case i.Evacuation == driver.Drain, i.Evacuation == driver.Maintenance && !i.Resident(), i.MoveTo != "",
+		sv.leavesFailedDisk(i):
 		return leaving
 	}
 	return noReason

@@ -29,6 +29,7 @@ func (d Daemon) buildReport(refresh bool) problems.Report {
 	if r.UnreadableContainers = agent.UnreadableContainers; !agent.Link.Registered {
 		r.AgentRejected = agent.Link.RejectReason
 	}
+	r.DiskFailure, r.LowDiskSpace = d.Agent.DiskFailure(), d.Agent.LowDiskSpace()
 	d.Deadlines(&r)
 	r.Time = time.Now()
 	return r

@@ -24,6 +24,7 @@ type Evacuation int
 
 const (
 	NoEvacuation Evacuation = iota
+	DiskFailure             // tasks without local data should move, but stop only after their replacements are ready
 	Maintenance             // tasks should move to other agents if they can
 	Drain                   // all tasks have to stop
 )
@@ -67,12 +68,16 @@ func (e *evacuations) expire(now time.Time) {
 }
 
 // handleInverseOffer accepts an inverse offer. An inverse offer that lists resources means that the agent is being
-// drained, so the resources must be returned.
+// drained, so the resources must be returned. A negative duration means that its disk has failed.
 func (d *Driver) handleInverseOffer(now time.Time, o *mesos.InverseOffer) {
 	agent, repeatAfter := o.GetAgentId().GetValue(), renewInterval
 	switch window := MaintenanceWindow(o.GetUnavailability()); {
 	case len(o.GetResources()) > 0:
 		d.evacuation.renew(now, agent, Drain)
+	case o.GetUnavailability().GetDuration().GetNanoseconds() < 0:
+		if d.Evacuation(agent) <= DiskFailure {
+			d.evacuation.renew(now, agent, DiskFailure)
+		}
 	case window.Contains(now):
 		d.evacuation.renew(now, agent, Maintenance)
 	case now.Before(window.Start):

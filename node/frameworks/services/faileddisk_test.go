@@ -1,0 +1,36 @@
+package services
+
+import (
+	"strings"
+	"testing"
+)
+
+const (
+	failingOffer = "offer a cpus:4;mem:4096;disk:1000;ports:[31000-32000] role=services"
+	healthyOffer = "offer b cpus:4;mem:4096;disk:1000;ports:[31000-32000] role=services"
+)
+
+func TestInstanceLeavesFailedDiskAfterItsReplacementIsReady(t *testing.T) {
+	w := newWorld(t)
+	w.playLines(`run :: {"id":"/w","cmd":"x","upgradeStrategy":{"minimumHealthCapacity":0,"maximumOverCapacity":1}}`,
+		failingOffer, "is w#1 RUNNING")
+	for range 10 {
+		w.wantKills(0, "faildisk a", "wait 20s")
+	}
+	w.wantKills(0, healthyOffer)
+	w.wantKills(1, "is w#2 RUNNING")
+}
+
+func TestInstancesThatStayOnFailedDisk(t *testing.T) {
+	for _, fields := range []string{
+		`"container":{"volumes":[{"containerPath":"data","persistent":{"size":100}}]}`,
+		`"container":{"volumes":[{"containerPath":"data","hostPath":"/srv","mode":"RW"}]}`,
+		`"upgradeStrategy":{"minimumHealthCapacity":0,"maximumOverCapacity":0}`,
+	} {
+		w := newWorld(t)
+		w.playLines(`run :: {"id":"/w","cmd":"x",`+fields+`}`, failingOffer, "is w#1 RUNNING")
+		if out := w.playLines("faildisk a", "wait 5s", healthyOffer); strings.Contains(out, "w#") {
+			t.Errorf("the instance with %s is replaced:\n%s", fields, out)
+		}
+	}
+}
