@@ -102,6 +102,7 @@ func runDaemon(c *cobra.Command, trials *trial.Daemon) error {
 	}
 	machine.DaemonLog = logCopy
 	machine.Doctor = func(ctx context.Context) ([]byte, error) { return doctor.RunSubprocess(ctx, cfg) }
+	systemd := newWatchdog(trials.OnTrial(), log)
 	work := make(chan struct{}, 1)
 	machine.Driver = wakingDriver{machine.Driver, work}
 	go idleLoop(c.Context(), work, overloaded)
@@ -110,7 +111,10 @@ func runDaemon(c *cobra.Command, trials *trial.Daemon) error {
 		if err != nil {
 			return err
 		}
-		switch err := n.Run(c.Context()); {
+		stopWatchdog := systemd.start(c.Context(), n.Ping)
+		err = n.Run(c.Context())
+		stopWatchdog()
+		switch {
 		case errors.Is(err, node.ErrNewEpoch):
 			log.Info("restarting node in the cluster's new epoch")
 		case errors.Is(err, node.ErrRaftLogLost):

@@ -39,7 +39,7 @@ func TestSystemdAcceptsUnits(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, line := range []string{"StartLimitIntervalSec=0", "Restart=on-failure", "LimitNOFILE=1024:1048576"} {
+	for _, line := range []string{"StartLimitIntervalSec=0", "Restart=on-failure", "NotifyAccess=main", "LimitNOFILE=1024:1048576"} {
 		if !strings.Contains(string(daemon), "\n"+line+"\n") {
 			t.Errorf("muster.service does not contain the line %s", line)
 		}
