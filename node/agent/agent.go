@@ -96,7 +96,8 @@ type Agent struct {
 	draining      *drain // nil unless the agent is draining
 	purging       bool   // the agent was marked gone; it is killing its tasks and will then discard its ID
 
-	journalBlocked debounced // status updates are sent without being checkpointed
+	journalBlocked debounced // status updates cannot be checkpointed
+	journalFull    debounced // the same, for lack of space
 	diskFailed     debounced // writes keep failing although the disk is not full
 
 	proofs []*checkpoint.Proof // see storeProofs

@@ -17,7 +17,9 @@ import (
 func (a *Agent) updateDiskHealth() {
 	before, now := a.journalErr, a.journal.Err()
 	a.journalErr = now
-	a.journalBlocked.update(a, a.journal.Blocked(), blockedJournalTimeout, a.sendWithoutCheckpoints)
+	blocked := a.journal.Blocked()
+	a.journalBlocked.update(a, blocked && !isNoSpace(now), blockedJournalTimeout, a.sendWithoutCheckpoints)
+	a.journalFull.update(a, blocked && isNoSpace(now), fullJournalTimeout, a.sendWithoutCheckpoints)
 	a.diskFailed.update(a, checkpoint.IsDiskFailure(now), deadDiskTimeout, a.reportCapacityChange)
 	if (before == nil) != (now == nil) || checkpoint.IsDiskFailure(before) != checkpoint.IsDiskFailure(now) {
 		a.reportCapacityChange()
@@ -27,6 +29,8 @@ func (a *Agent) updateDiskHealth() {
 const (
 	// blockedJournalTimeout is how long status updates wait for a journal that is blocked.
 	blockedJournalTimeout = 2500 * time.Millisecond
+	// fullJournalTimeout applies instead if the journal has used up its reserved space, which a cleanup usually cures.
+	fullJournalTimeout = 5 * time.Minute
 	// deadDiskTimeout is how long writes may fail or hang before the leader is asked to move services away.
 	deadDiskTimeout = 10 * time.Second
 )
@@ -70,6 +74,9 @@ func (a *Agent) DiskFailure() string {
 
 // LowDiskSpace returns the used percentage of the disk if its free space is below the reserve, and otherwise 0.
 func (a *Agent) LowDiskSpace() int { return a.watcher.LowDiskSpace() }
+
+// skipsCheckpoints reports whether status updates are sent before they are on disk.
+func (a *Agent) skipsCheckpoints() bool { return a.journalBlocked.active || a.journalFull.active }
 
 // sendWithoutCheckpoints sends the status updates that cannot be checkpointed. Otherwise a task that fails on a dead
 // disk would appear to run forever and would never be replaced. A restarted agent has no record of these updates, so it

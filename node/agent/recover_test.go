@@ -224,7 +224,7 @@ func TestFullDiskLosesNothing(t *testing.T) {
 		r.exit("a", isolate.Exit{})
 		time.Sleep(time.Minute)
 		r.settle()
-		r.wantStates("a", starting, runs, finished)
+		r.wantStates("a", starting, runs)
 		if len(r.agent.State().Tasks) != 1 {
 			t.Error("the task was removed from the agent's state while the disk was full, want it kept")
 		}

@@ -253,7 +253,7 @@ func TestFullDiskLosesNoTerminalUpdate(t *testing.T) {
 		for _, id := range []string{"a", "b", "c"} {
 			r.exit(id, isolate.Exit{Code: 2})
 		}
-		time.Sleep(blockedJournalTimeout / 2)
+		time.Sleep(time.Minute)
 		r.settle()
 		for _, id := range []string{"a", "b", "c"} {
 			r.wantStates(id, starting, runs)

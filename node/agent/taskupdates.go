@@ -26,7 +26,7 @@ func (a *Agent) reportThen(t *workload.Task, s *mesos.TaskStatus, then func()) {
 		return
 	}
 	a.journal.Append(a.onUpdatePersisted(t, u), workload.UpdateRecord(t, s))
-	if a.journalBlocked.active {
+	if a.skipsCheckpoints() {
 		a.published.PutTask(t.Key, a.work.View(t))
 		if t.Updates[t.Acked] == u {
 			a.deliver(t)
@@ -135,13 +135,13 @@ func (a *Agent) acknowledge(m *protocol.Acknowledge) {
 	}), &checkpoint.Record{Record: &checkpoint.Record_Acknowledged{Acknowledged: &checkpoint.Acknowledged{
 		FrameworkId: m.GetFrameworkId(), TaskId: m.GetTaskId(), Uuid: m.GetUuid(),
 	}}})
-	if a.journalBlocked.active {
+	if a.skipsCheckpoints() {
 		a.advanceWithoutCheckpoint(t)
 	}
 }
 
 // canSend reports whether a status update may be sent. An update must be checkpointed first, unless the disk is dead.
-func (a *Agent) canSend(u *workload.Update) bool { return u.Durable || a.journalBlocked.active }
+func (a *Agent) canSend(u *workload.Update) bool { return u.Durable || a.skipsCheckpoints() }
 
 func (a *Agent) acknowledged(t *workload.Task) {
 	if a.work.Tasks[t.Key] != t {

@@ -68,7 +68,7 @@ func (a *Agent) volumeUsers(volumes []volume.Volume) (users []volume.User) {
 			has = has || includes(t.Info().GetResources())
 		}
 		// A pod's own container runs no command. It stays until the exits of its tasks have been checkpointed.
-		idlePod := a.journalBlocked.active && e.AgentManaged() && !e.HasActiveTasks()
+		idlePod := a.skipsCheckpoints() && e.AgentManaged() && !e.HasActiveTasks()
 		if has && !e.IsCommandTask() && !e.Exited() && !idlePod {
 			add(string(e.ContainerID()), e.Running(), e.Container.PID)
 		}
