@@ -12,7 +12,7 @@ const (
 
 func TestInstanceLeavesFailedDiskAfterItsReplacementIsReady(t *testing.T) {
 	w := newWorld(t)
-	w.playLines(`run :: {"id":"/w","cmd":"x","upgradeStrategy":{"minimumHealthCapacity":0,"maximumOverCapacity":1}}`,
+	w.playLines(`run :: {"id":"/w","role":"services","cmd":"x","upgradeStrategy":{"minimumHealthCapacity":0,"maximumOverCapacity":1}}`,
 		failingOffer, "is w#1 RUNNING")
 	for range 10 {
 		w.wantKills(0, "faildisk a", "wait 20s")
@@ -28,7 +28,7 @@ func TestInstancesThatStayOnFailedDisk(t *testing.T) {
 		`"upgradeStrategy":{"minimumHealthCapacity":0,"maximumOverCapacity":0}`,
 	} {
 		w := newWorld(t)
-		w.playLines(`run :: {"id":"/w","cmd":"x",`+fields+`}`, failingOffer, "is w#1 RUNNING")
+		w.playLines(`run :: {"id":"/w","role":"services","cmd":"x",`+fields+`}`, failingOffer, "is w#1 RUNNING")
 		if out := w.playLines("faildisk a", "wait 5s", healthyOffer); strings.Contains(out, "w#") {
 			t.Errorf("the instance with %s is replaced:\n%s", fields, out)
 		}
