@@ -60,6 +60,7 @@ func TestMovedVoterIsFoundByItsSavedName(t *testing.T) {
 	})
 	c.Stop(0)
 	c.Stop(1)
+	c.Add() // a worker without any peer would also find the voter by searching
 	forgetPeers(t, c.Dir(0))
 	free.Close()
 	voter, worker := run(t, p2p.Config{Dir: c.Dir(0), Listen: []string{free.Addr().String()}, NoQUIC: true}), c.Start(1)
