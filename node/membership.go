@@ -12,6 +12,7 @@ import (
 
 	"muster/consensus"
 	"muster/node/admin"
+	"muster/node/agent/checkpoint"
 	"muster/node/config"
 	"muster/node/fleet/trial"
 	"muster/node/network"
@@ -116,9 +117,11 @@ func JoinAndSave(ctx context.Context, cfg config.Config, token string, save func
 	collect := func(n join.NameConflict) { joined.Namesakes = append(joined.Namesakes, n) }
 	err = join.Join(ctx, cfg.IdentityDir(), token, join.Config{
 		Name: cfg.Name, NoMDNS: cfg.NoMDNS, OnNameConflict: collect, Role: cfg.Role, Timeout: timeout,
-		BeforeInstall: func() error { return save(joined) },
-		WithinRole:    func(granted string) bool { return registry.IntersectRoles(granted, cfg.Role) == granted },
-		OnProxyUsed:   func() { joined.ViaProxy = true },
+		BeforeInstall: func() error {
+			return errors.Join(checkpoint.ResetTerm(checkpoint.Dir(cfg.AgentDir())), save(joined))
+		},
+		WithinRole:  func(granted string) bool { return registry.IntersectRoles(granted, cfg.Role) == granted },
+		OnProxyUsed: func() { joined.ViaProxy = true },
 	})
 	return joined, err
 }

@@ -14,6 +14,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
+	"muster/cmd/muster/service"
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/offers/mesos"
@@ -21,7 +22,7 @@ import (
 )
 
 func leaveCommand() *cobra.Command {
-	var drain bool
+	var drain, confirmed bool
 	c := cli.Command("leave", "Remove this node from its cluster gracefully", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		var view apitypes.NodesView
 		if err := nodes.GetJSON(c.Context(), "/muster/v1/nodes", &view); err != nil {
@@ -32,6 +33,9 @@ func leaveCommand() *cobra.Command {
 			if n.Self {
 				self = n
 			}
+		}
+		if err := confirmLeavingVolumes(c, nodes, confirmed); err != nil {
+			return err
 		}
 		if drain {
 			var err error
@@ -57,6 +61,7 @@ hands over that role. Its membership is then removed, and its daemon exits.
 
 The node must have no running tasks. Use --drain to stop them first.`
 	c.Flags().BoolVar(&drain, "drain", false, "drain the node first")
+	c.Flags().BoolVar(&confirmed, "yes", false, "do not ask for confirmation if the node has volumes")
 	return c
 }
 
@@ -94,7 +99,7 @@ func drainSelf(c *cobra.Command, nodes *client.Client, self apitypes.NodeView) (
 		output.Notef(c, "not drained: %v", err)
 		return false, nil
 	}
-	warnAboutVolumes(c, nodes, t, true)
+	service.WarnAboutFilesOn(c, nodes, t.ID)
 	call := &master.Call_DrainAgent{AgentId: &mesos.AgentID{Value: proto.String(t.ID)}}
 	if _, err := nodes.Master(c.Context(), &master.Call{Type: master.Call_DRAIN_AGENT.Enum(), DrainAgent: call}); err != nil {
 		return false, err

@@ -40,8 +40,8 @@ func volumeWarning(v marathon.VolumeSet, permanent bool) string {
 	}
 	text := fmt.Sprintf("instance %d of %s has a persistent volume on %s", *v.Index, v.ServiceID, v.Host)
 	if permanent {
-		return text + ": its data stays behind, and the instance starts on an empty volume elsewhere " +
-			"(with a backup schedule, it waits for a restore)"
+		return text + ": its data stays behind, and the instance waits for a restore " +
+			"(it starts on an empty volume if it is selfReplicating, or has neither backups nor lost_volumes=wait)"
 	}
 	return text + " and cannot move: it will be down until the node is reactivated (see --move-volumes)"
 }

@@ -24,6 +24,7 @@ const savedSettingsHelp = `A new member saves the settings given as flags, excep
 directory. The daemon uses them unless its flags, environment or configuration file override them.`
 
 func joinCommand() *cobra.Command {
+	var switching bool
 	c := &cobra.Command{
 		Use: "join TOKEN", Short: "Join this node to an existing cluster", Args: cli.AtLeastOneArg("TOKEN"),
 		Example: `  muster join TOKEN
@@ -53,7 +54,12 @@ joins as a new member.
 			fmt.Fprintln(os.Stderr, "joining the cluster …")
 			joined, err := joinAndSave(c, &cfg, token, saved)
 			if errors.Is(err, identity.ErrHasIdentity) {
-				if err = refreshAddresses(c, cfg, token); !errors.Is(err, host.ErrRemoved) {
+				switch err = refreshAddresses(c, cfg, token); {
+				case errors.Is(err, identity.ErrOtherCluster) && switching:
+					joined, err = switchCluster(c, &cfg, token, saved)
+				case errors.Is(err, identity.ErrOtherCluster):
+					return fmt.Errorf("%w; if that cluster is lost for good, add --switch-cluster", err)
+				case !errors.Is(err, host.ErrRemoved):
 					return err
 				}
 			}
@@ -81,6 +87,8 @@ joins as a new member.
 		},
 	}
 	settings.AddFlags(c, "dir", "name", "hostname", "no_mdns", "region", "zone", "attributes", "role", "http_proxy")
+	c.Flags().BoolVar(&switching, "switch-cluster", false,
+		"give up another cluster: stop its tasks and delete its state and keys, but keep the volumes")
 	output.AddFlag(c)
 	return c
 }

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"bufio"
 	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
@@ -35,6 +36,7 @@ import (
 func VolumeCommands() []*cobra.Command {
 	return []*cobra.Command{
 		showCopiesCommand(), recoverCommand(), backupCommand(), backupsCommand(), verifyCommand(), restoreCommand(),
+		exportCommand(),
 	}
 }
 
@@ -287,6 +289,7 @@ func restoreCommand() *cobra.Command {
 restarts on the new volumes. Its previous volumes are kept until you confirm the restore.
 
 The backup may come from another service or cluster. FILE is a file on this machine, or - for standard input.
+It may also be a tar or tar.gz file with the contents of one volume.
 node:/PATH is a path on the node. An S3 prefix or a directory selects the instance's latest backup there.
 Without a second argument, that is the place in the service's backup field.`
 	c.Example = `  muster volume restore db db.tar.zst
@@ -302,11 +305,13 @@ Without a second argument, that is the place in the service's backup field.`
 
 // archiveFile is a backup that is uploaded for a restore.
 type archiveFile struct {
-	*os.File
-	c        *cobra.Command
-	identity string // the same if the command is repeated with the same file
-	size     int64  // 0 if unknown
-	attempts int
+	File      *os.File
+	buffered  *bufio.Reader // of File
+	temporary bool          // Close must remove File
+	c         *cobra.Command
+	identity  string // the same if the command is repeated with the same file
+	size      int64  // 0 if unknown
+	attempts  int
 }
 
 func openArchive(c *cobra.Command, name string) (a *archiveFile, err error) {
@@ -316,12 +321,15 @@ func openArchive(c *cobra.Command, name string) (a *archiveFile, err error) {
 			return nil, err
 		}
 	}
-	info, err := a.Stat()
+	info, err := a.File.Stat()
 	if err != nil || info.IsDir() {
 		return nil, errors.Join(err, fmt.Errorf("%q is not a backup file", name), a.Close())
 	}
 	a.size = info.Size()
 	a.identity = fmt.Sprintf("%.100s %d %d", info.Name(), info.Size(), info.ModTime().UnixNano())
+	if err := a.convertPlainTar(); err != nil {
+		return nil, errors.Join(err, a.Close())
+	}
 	return a, nil
 }
 
@@ -336,7 +344,7 @@ func (a *archiveFile) upload(nodes *client.Client, m marathon.Move) error {
 			"run `muster volume restore %s --cancel`, and start again", m.Service)
 	}
 	body := &uploadBody{
-		file: a.File, printer: progressPrinter{c: a.c}, progress: wire.Progress{Step: "uploading", Total: a.size},
+		file: a, printer: progressPrinter{c: a.c}, progress: wire.Progress{Step: "uploading", Total: a.size},
 	}
 	err := nodes.Upload(a.c.Context(), http.MethodPut, movePath(m)+"/archive", body)
 	if readErr := body.finish(); readErr != nil {

@@ -39,9 +39,10 @@ func CheckErase(c *cobra.Command, deletes bool, flag string) error {
 // in the trash, and erases them. Earlier entries of the trash are kept.
 func Delete(c *cobra.Command, nodes *client.Client, scope func(apitypes.Volume) bool, request func() error) error {
 	if !erases(c) {
+		affected := findAffectedNodes(c, nodes, scope)
 		err := request()
 		if err == nil {
-			PrintUndoNote(c, nodes)
+			printUndoNote(c, nodes, affected)
 		}
 		return err
 	}

@@ -1,0 +1,68 @@
+package cluster
+
+import (
+	"bufio"
+	"errors"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
+	"muster/node/apitypes"
+	"muster/node/client"
+	"muster/offers/generation"
+)
+
+// confirmLeavingVolumes lists the live volumes of the node that is about to leave. The node itself reports them, so
+// root on a worker needs no login. Only a user at a terminal must confirm, because scripts expect no question.
+func confirmLeavingVolumes(c *cobra.Command, nodes *client.Client, confirmed bool) error {
+	var local apitypes.NodeVolumes
+	if err := nodes.GetJSON(c.Context(), apitypes.VolumesPath, &local); err != nil {
+		output.Notef(c, "warning: failed to list this node's volumes: %v", cli.DescribeError(err, nodes))
+	} else if names := liveVolumes(local.Volumes); len(names) > 0 {
+		output.Notef(c, "warning: the cluster will lose the latest data of %s, which stays on this node's disk. "+
+			"To save it, use `muster node drain --move-volumes` or `muster volume backup` first, or "+
+			"`muster volume export` afterwards.", strings.Join(names, ", "))
+	} else {
+		return nil
+	}
+	if confirmed || !term.IsTerminal(int(os.Stdin.Fd())) || !term.IsTerminal(int(os.Stderr.Fd())) {
+		return nil
+	}
+	return askToLeave(c)
+}
+
+func liveVolumes(all []apitypes.Volume) (names []string) {
+	for _, v := range all {
+		switch {
+		case v.Kind != apitypes.ServiceVolume:
+			names = append(names, path.Join(v.Owner, v.ID))
+		case v.Problem != "" || v.Generation == generation.Resumed(v.Generation):
+			names = append(names, v.Owner)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func askToLeave(c *cobra.Command) error {
+	output.Fprintf(c.ErrOrStderr(), "Leave anyway? [y/N] ")
+	answers := make(chan string, 1)
+	go func() { // reading cannot be interrupted
+		line, _ := bufio.NewReader(c.InOrStdin()).ReadString('\n') // a failure means no
+		answers <- strings.ToLower(strings.TrimSpace(line))
+	}()
+	select {
+	case answer := <-answers:
+		if answer == "y" || answer == "yes" {
+			return nil
+		}
+	case <-c.Context().Done():
+	}
+	return errors.New("the node has not left the cluster")
+}

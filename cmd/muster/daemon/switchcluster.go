@@ -1,0 +1,56 @@
+package daemon
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/lock"
+	"muster/cmd/muster/machine"
+	"muster/cmd/muster/output"
+	"muster/cmd/muster/settings"
+	"muster/isolate/durable"
+	"muster/node"
+	"muster/node/agent/checkpoint"
+	"muster/node/config"
+	"muster/p2p/identity"
+)
+
+const switchGrace = 30 * time.Second // for the tasks of the previous cluster to exit
+
+// switchCluster makes a member of another cluster join the token's. It joins in a separate directory first, so that a
+// rejected token changes nothing. Repeating it continues after a failure.
+func switchCluster(c *cobra.Command, cfg *config.Config, token string, saved settings.Saved) (joined node.Joined, _ error) {
+	unlock, err := lock.Dir(cfg.Dir)
+	if err != nil {
+		return joined, err
+	}
+	defer unlock()
+	next := *cfg
+	next.Dir = filepath.Join(cfg.Dir, "joining")
+	if joined, err = joinAndSave(c, &next, token, saved); errors.Is(err, identity.ErrHasIdentity) {
+		_, err = node.RediscoverMembers(c.Context(), next, token)
+	}
+	if err != nil {
+		return joined, errors.Join(err, os.RemoveAll(next.Dir))
+	}
+	if _, err := machine.DestroyContainers(c.Context(), *cfg, switchGrace); err != nil {
+		return joined, err
+	}
+	if err := checkpoint.KeepOnlyVolumes(checkpoint.Dir(cfg.AgentDir())); err != nil {
+		return joined, err
+	}
+	if err := node.DeleteIdentity(*cfg); err != nil {
+		return joined, err
+	}
+	if err := os.Rename(next.IdentityDir(), cfg.IdentityDir()); err != nil {
+		return joined, err
+	}
+	cfg.Name = next.Name
+	output.Notef(c, "The node has kept its volumes. Once it runs, `muster node accept %s` admits those of a worker, and "+
+		"`muster service attach` reuses them.", cfg.Name)
+	return joined, errors.Join(durable.SyncDir(cfg.Dir), os.RemoveAll(next.Dir))
+}

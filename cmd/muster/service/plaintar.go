@@ -1,0 +1,53 @@
+package service
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"muster/node/volumes/archive"
+)
+
+// convertPlainTar replaces a tar or tar.gz file with a temporary backup, which nodes of all releases can restore.
+func (a *archiveFile) convertPlainTar() error {
+	a.buffered = bufio.NewReader(a.File)
+	head, err := a.buffered.Peek(archive.TarHeadSize)
+	if err != nil && err != io.EOF {
+		return err
+	}
+	if !archive.IsPlainTar(head) {
+		return nil
+	}
+	converted, err := os.CreateTemp("", "muster-restore-")
+	if err != nil {
+		return err
+	}
+	defer a.File.Close()
+	a.File, a.temporary = converted, os.Remove(converted.Name()) != nil // Windows cannot remove an open file
+	if err := archive.ConvertTar(converted, a.buffered); err != nil {
+		return fmt.Errorf("failed to convert the tar file: %w", err)
+	}
+	if a.size, err = a.File.Seek(0, io.SeekCurrent); err == nil {
+		_, err = a.Seek(0, io.SeekStart)
+	}
+	return err
+}
+
+func (a *archiveFile) Read(p []byte) (int, error) { return a.buffered.Read(p) }
+
+func (a *archiveFile) Seek(offset int64, whence int) (int64, error) {
+	position, err := a.File.Seek(offset, whence)
+	if err == nil {
+		a.buffered.Reset(a.File)
+	}
+	return position, err
+}
+
+func (a *archiveFile) Close() error {
+	if a.temporary {
+		return errors.Join(a.File.Close(), os.Remove(a.File.Name()))
+	}
+	return a.File.Close()
+}
