@@ -3,6 +3,10 @@ package operations
 import (
 	"errors"
 	"fmt"
+	"math"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
 
 	"muster/node/agent/inventory"
 	"muster/node/agent/trash"
@@ -21,6 +25,11 @@ var ErrBusy = errors.New("the node is creating or destroying volumes: try again"
 func (q *Queue) Undelete(r *mesos.Resource, from trash.Entry, waiting []*inventory.Claim, done func(error)) {
 	v := volume.FromResource(q.WorkDir, r)
 	c, err := q.planUndelete(v, waiting)
+	for smaller, ok := q.halve(v); err != nil && ok; smaller, ok = q.halve(smaller) {
+		if fitting, failure := q.planUndelete(smaller, waiting); failure == nil {
+			v, c, err = smaller, fitting, nil
+		}
+	}
 	if err != nil {
 		done(err)
 		return
@@ -45,6 +54,14 @@ func (q *Queue) Undelete(r *mesos.Resource, from trash.Entry, waiting []*invento
 			done(err)
 		})
 	})
+}
+
+// halve returns a service's volume with half of its reservation. The scheduler grows it before its next task starts.
+func (q *Queue) halve(v volume.Volume) (_ volume.Volume, ok bool) {
+	r := proto.CloneOf(v.Resource)
+	r.Scalar = &mesos.Value_Scalar{Value: new(math.Floor(r.GetScalar().GetValue() / 2))}
+	ofService := v.BuiltIn() && strings.Contains(v.ID(), "#") // unlike the IDs of Kubernetes volumes
+	return volume.FromResource(q.WorkDir, r), ofService && !v.WholeDisk && r.GetScalar().GetValue() >= 1
 }
 
 // planUndelete chooses the disk space for a volume: its old reservation if that still exists, or else unreserved space.

@@ -286,7 +286,7 @@ func (mv *mover) reserveStandby(now time.Time, sv *Service, m *volumeops.Move, b
 		return
 	}
 	ports := launch.Ports
-	o, refusal := b.Reserve(sv.moveRequest(m.Index, m.Agent), m.Agent, launch)
+	o, refusal := b.Reserve(sv.reservationRequest(m), m.Agent, launch)
 	if o == nil {
 		m.Waiting = cmp.Or(refusal.Text, m.Waiting)
 		return

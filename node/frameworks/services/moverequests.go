@@ -28,6 +28,7 @@ type MoveRequest struct {
 	Copy        string    // the instance ID of the volumes for an Attachment
 	Unavailable string    // the instance's ID, if its node has failed to confirm that it has the volumes
 	from        VolumeSet // the copy that the scheduler has chosen
+	sizePercent int       // see Move
 
 	WithinQuota bool // the caller may not pile up retained volumes beyond the quota of the service's group
 }
@@ -148,6 +149,11 @@ func (s *Scheduler) planMove(
 	} else {
 		target, err = s.mover.chooseTarget(now, sv, index, r, machines)
 	}
+	if err != nil {
+		if r.sizePercent, target = sv.fitBesideInstance(now, index, r, machines); r.sizePercent > 0 {
+			err = nil
+		}
+	}
 	if inPlace := err == nil && target.Agent == r.from.Agent; r.WithinQuota && !inPlace {
 		err = cmp.Or(s.quotas.checkRetainedQuota(sv, index), err)
 	}
@@ -182,6 +188,7 @@ func (mv *mover) create(now time.Time, sv *Service, index int, r MoveRequest, ta
 	if r.from.record != nil {
 		readFrom(m, r, sv.residentAt(index))
 	}
+	m.SizePercent = r.sizePercent
 	mv.add(sv, m)
 	mv.store(m)
 	mv.driver.Revive()
@@ -235,7 +242,10 @@ func (mv *mover) chooseTarget(
 	case best.Agent != "":
 		return best, nil
 	case r.Kind == volumeops.Restore && own.Resident() && !own.Lost:
-		why += ". A restore keeps the current volumes. To make room, scale the service to 0 and wipe them"
+		why += ". A restore keeps the current volumes. To make room, lower persistent.size, or wipe another volume"
+		if !sv.App.IsGlobal() {
+			why += ", or scale the service to 0 and wipe its own"
+		}
 	case r.Agent == "" && len(machines) < 2:
 		why = "there is no other node"
 	}

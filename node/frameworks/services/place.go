@@ -233,6 +233,7 @@ func (p placer) relaunch(i *Instance) error {
 	case refusal.Reason == placement.NoReservation && i.NeverCreated(p.now, p.batch):
 		p.releases.wipe(p.Service, i) // the resources were reserved, but CREATE failed
 	case refusal.Reason != "":
+		refusal.Resizing = refusal.Resizing || refusal.Reason == placement.InsufficientDisk && p.takeOverDisk(i, o)
 		p.refuseVolume(p.now, i, refusal)
 		if refusal.Resizing {
 			i.Cost = i.Cost.Max(placement.QuotaCost(a))

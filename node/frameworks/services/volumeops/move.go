@@ -46,6 +46,8 @@ type Move struct {
 	Upload   string `json:"upload,omitempty"`  // identifies the uploaded file
 
 	KeySecret string `json:"keySecret,omitempty" since:"5"` // replaces the service's backup.keySecret for a restore
+	// SizePercent is the part of their size that the new volumes get until the switch, or 0 for all of it.
+	SizePercent int `json:"sizePercent,omitempty" since:"5"`
 	// From is the copy that a recovery or attachment uses. The move does not own it.
 	From *instance.Instance `json:"from,omitempty" since:"5"`
 	// SourceDown means that the instance's volumes were unavailable, so the switch does not wait for its task to end.

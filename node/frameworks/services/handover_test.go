@@ -1,0 +1,33 @@
+package services
+
+import (
+	"strings"
+	"testing"
+
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services/volumeops"
+	"muster/offers/registry/gate"
+)
+
+func TestRestoreOnAFullNodeTakesOverTheReservationOnlyAfterTheSwitch(t *testing.T) {
+	const little, none = " cpus:4;mem:4096;disk:40 role=services", " cpus:4;mem:4096 role=services"
+	start := func(w moveWorld) error {
+		r := MoveRequest{Kind: volumeops.Restore, Service: "/db", Archive: "/backups"}
+		_, err := w.s.StartMove(w.now, r, []placement.Machine{w.machine("a", little)})
+		return err
+	}
+	if start(newMoveWorld(t, gate.V4)) == nil {
+		t.Error("the restore has started, although an earlier leader could not finish it")
+	}
+	w := newMoveWorld(t, gate.V5)
+	w.must(start(w))
+	if got := w.steps("lead", "offer a"+little); strings.Contains(got, "shrink") || w.move().Standby.Volumes[0].Size != 40 {
+		t.Fatalf("got %+v after\n%s", w.move().Standby, got)
+	}
+	w.report(volumeops.Copied)
+	w.steps("is db#1 KILLED")
+	w.report(volumeops.Finalized)
+	if got := w.steps("wait 5s", "offer a"+none); !strings.Contains(got, "shrink") || strings.Contains(got, "destroy") {
+		t.Errorf("got\n%swant the previous volume to shrink", got)
+	}
+}
