@@ -40,7 +40,13 @@ func switchCluster(c *cobra.Command, cfg *config.Config, token string, saved set
 	if _, err := machine.DestroyContainers(c.Context(), *cfg, switchGrace); err != nil {
 		return joined, err
 	}
-	if err := checkpoint.KeepOnlyVolumes(checkpoint.Dir(cfg.AgentDir())); err != nil {
+	journal := checkpoint.Dir(cfg.AgentDir())
+	if err = checkpoint.KeepOnlyVolumes(journal); errors.Is(err, checkpoint.ErrCorrupt) {
+		if _, err = checkpoint.Rebuild(journal); err == nil {
+			err = checkpoint.KeepOnlyVolumes(journal)
+		}
+	}
+	if err != nil {
 		return joined, err
 	}
 	if err := node.DeleteIdentity(*cfg); err != nil {

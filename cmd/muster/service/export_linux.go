@@ -21,6 +21,7 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/volumes/archive"
+	"muster/node/volumes/wire"
 	"muster/offers/generation"
 )
 
@@ -58,7 +59,7 @@ func export(c *cobra.Command, args []string) error {
 	if args[1] == "-" {
 		return write(c.OutOrStdout())
 	}
-	if err := writeAtomically(args[1], write); err != nil {
+	if err := writeAtomically(args[1], write, &wire.Result{}); err != nil {
 		return err
 	}
 	return output.Show(c, map[string]string{"location": args[1]}, func(out *output.Printer) {
