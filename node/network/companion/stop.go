@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"syscall"
 	"time"
 )
 
@@ -26,10 +27,11 @@ func stop(ctx context.Context, dir, name string) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return errNotRunning
 	}
-	if err != nil {
+	if err == nil {
+		defer lock.Close()
+	} else if !errors.Is(err, syscall.EROFS) { // no process can start on a read-only disk
 		return err
 	}
-	defer lock.Close()
 	c, err := connect(ctx, dir, name)
 	if err != nil {
 		return err
