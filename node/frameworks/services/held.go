@@ -35,6 +35,7 @@ func (s *Scheduler) holdOperations() {
 		for _, m := range sv.moves {
 			s.recoverer.holdMove(sv, m)
 		}
+		s.standbys.forgetIncomplete(sv)
 		for _, i := range sv.sortedInstances() {
 			if i.Wipe {
 				s.recoverer.holdWipe(new(*i))

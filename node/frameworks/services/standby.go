@@ -97,6 +97,23 @@ func (sb *standbys) remove(sv *Service, copies ...*volumeops.Standby) {
 	}
 }
 
+// forgetIncomplete prepares a recovered state. Its incomplete copies may have data by now, so they become orphans.
+func (sb *standbys) forgetIncomplete(sv *Service) {
+	for _, id := range slices.Sorted(maps.Keys(sv.copies.byID)) {
+		if c := sv.copies.byID[id]; !c.Complete() {
+			sb.forget(sv, c)
+		}
+	}
+}
+
+// retain ends the passes of copies that may be newer than their source, which then gets another copy.
+func (sb *standbys) retain(copies ...*volumeops.Standby) {
+	for _, c := range copies {
+		c.Source = ""
+		sb.store(c)
+	}
+}
+
 func (sb *standbys) setFollowing(copies []*volumeops.Standby, chosen *volumeops.Standby) {
 	for _, c := range copies {
 		if c.Following != (c == chosen) {
@@ -285,7 +302,8 @@ func (sb *standbys) handOver(sv *Service, m *volumeops.Move, next *Instance) {
 		sb.forget(sv, c)
 	}
 	for _, c := range sv.copies.bySource()[m.Source] {
-		if m.KeepsLineage() {
+		newer := m.From != nil && !m.Reads(c.Copy.ID()) && c.Time.After(m.Transfer.BackupTime)
+		if m.KeepsLineage() && !newer {
 			c.Source, c.Following = next.ID(), false
 			sb.store(c)
 		}

@@ -56,11 +56,35 @@ func (s *Scheduler) FinishPass(now time.Time, r volumeops.PassReport) {
 	case r.NotCreated && !c.Complete():
 		s.standbys.remove(sv, c)
 		s.Tick(now)
+	case r.Missing && s.mover.checkUnread(r.Copy) == nil:
+		s.standbys.forget(sv, c) // if the volumes reappear, they are orphans
+	case r.Diverged && s.recoverer.current != nil: // at other times, a worker could pile up copies in this way
+		s.standbys.retain(c)
 	case r.Error != "":
 		c.Error = r.Error
 	default:
 		c.Time, c.Lineage, c.Error = r.Time, r.Lineage, ""
 		s.standbys.store(c)
+		if c.Following {
+			s.backdateCopies(now, sv, c)
+		}
+	}
+}
+
+// backdateCopies keeps an index's other copies older than the latest pass after the clock was set back.
+func (s *Scheduler) backdateCopies(now time.Time, sv *Service, latest *volumeops.Standby) {
+	before := latest.Time.Add(-time.Millisecond)
+	for _, c := range sv.copies.byID {
+		if c != latest && c.Source == latest.Source && c.Time.After(now) {
+			c.Time = before
+			s.standbys.store(c)
+		}
+	}
+	for _, m := range sv.moves {
+		if m.Index == latest.Copy.Index && !m.Active() && m.Stopped.After(now) {
+			m.Stopped, m.Finished = before, before.Add(m.Finished.Sub(m.Stopped))
+			s.mover.store(m)
+		}
 	}
 }
 

@@ -78,6 +78,9 @@ func (s *Scheduler) survey(now time.Time, inventory placement.Inventory) {
 // recordSighting stores a new sighting, and corrects the records that it disproves.
 func (s *Scheduler) recordSighting(now time.Time, f *recovery.Sighting) {
 	own, wiping := s.instance(f.ID()), cmp.Or(s.releases.byID[f.ID()], &release{})
+	if own != nil && f.ExpectedGeneration() > own.ExpectedGeneration() { // its copies may have followed other volumes
+		s.standbys.retain(s.services[own.Service].copies.bySource()[own.ID()]...)
+	}
 	switch s.recoverer.current.Compare(f, own, wiping.Instance) {
 	case recovery.CancelWipe:
 		s.releases.finish(wiping)

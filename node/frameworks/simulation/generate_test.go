@@ -198,6 +198,7 @@ func (g *generator) placeholder(name string) string {
 
 var placeholders = map[string][]string{
 	"$n":     {"0", "1", "2"},
+	"$any":   nodeNames,
 	"$index": {"0", "0", "1"},
 	"$kind":  {"node", "service", "conflict", "missing", "move", "restore", "wipe", "deletion"},
 	"$count": {"0", "1", "1", "2", "2", "3"},

@@ -51,7 +51,9 @@ func generateData(seed uint64) scenario {
 	return sc
 }
 
-func (g *generator) defineDatabase() {
+func (g *generator) defineDatabase() { g.add("run", g.database()) }
+
+func (g *generator) database() body {
 	id := pick(g, "/db", "/db", "/queue")
 	b := body{"id": raw("%q", id)}
 	if g.oneIn(6) {
@@ -66,7 +68,49 @@ func (g *generator) defineDatabase() {
 				pick(g, 1, 2), pick(g, "", "", `,"onLoss":"restore"`))
 		}
 	}
-	if g.add("run", b); !slices.Contains(g.services, id) {
+	if !slices.Contains(g.services, id) {
 		g.services = append(g.services, id)
 	}
+	return b
+}
+
+var standbyMoves = []move{
+	template(8, "partition $service; wait $short; recover-volume $service 0; wait $long; heal $service"),
+	template(6, "partition $node; wait $long; recover-volume $service $index; wait $short"),
+	template(4, "partition $node; recover-volume $service $index; wait $short; elect; wait $short; heal $node"),
+	template(4, "partition $node; recover-volume $service $index; wait $short; snapshot; heal $node; wait $long"),
+	template(6, "replace $node; gone $node; wait 12s; recover-volume $service $index; wait $short"),
+	template(3, "unmount $node; recover-volume $service $index; wait $short; heal $node"),
+	template(4, "partition $any; recover-volume $service $index; wait 12s; heal $any; wait 15s"),
+	template(8, "attach-copy $service $n $index; wait $short"),
+	template(2, "wipe-copy $service $n"),
+	template(3, "drain $any; wait $long; reactivate $any"),
+	template(3, "wait 15s"),
+	{4, func(g *generator) {
+		b := body{}
+		b.merge(pick(g, `"standby":null`, pick(g, standbySettings...), pick(g, standbySettings...),
+			`"container":{"volumes":[{"containerPath":"data","persistent":{"size":32}}]}`))
+		g.add("update $service", b)
+	}},
+}
+
+var standbySettings = option{
+	`"standby":{"intervalSeconds":5}`, `"standby":{"intervalSeconds":20}`,
+	`"standby":{"intervalSeconds":5,"pools":["default"],"constraints":[["hostname","UNLIKE","n0"]]}`,
+}
+
+// generateStandby returns a history for the data oracle in which the first service has standby copies.
+func generateStandby(seed uint64) scenario {
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 4))}
+	b := g.database()
+	if b.merge(pick(g, standbySettings...)); b["containers"] == nil {
+		b.merge(pick(g, ``, ``, `"constraints":[["rack","IS","r0"]]`, `"mode":"global"`))
+	}
+	if b["mode"] != nil {
+		delete(b, "instances")
+	}
+	g.add("run", b)
+	g.expand("wait $short; snapshot; wait 15s")
+	g.addMoves(slices.Concat(dataMoves, standbyMoves))
+	return scenario{seed: seed, settings: []string{"data", "standby"}, steps: g.steps}
 }

@@ -47,6 +47,7 @@ func (w *world) changeMoves(st step) {
 			case "revert-move":
 				w.checkRejection(s.RevertMove(b.now, m.ID, w.machines()))
 			case "confirm-move":
+				w.giveUpCopies(m.Service, m.Index)
 				if s.ConfirmMove(b.now, m.ID) == nil {
 					b.stored = append(b.stored, func() { w.instanceWiped(idOf(m.Standby)) })
 				}
@@ -165,6 +166,9 @@ func (w *world) transfer(m volumeops.Move) volumeops.MoveOutcome {
 	if m.Phase == volumeops.Copying && m.Reverting {
 		return volumeops.Copied
 	}
+	if m.Phase == volumeops.Copying && m.From != nil {
+		return w.useCopy(m, copies[0])
+	}
 	if m.Phase == volumeops.Copying && !m.CopiesInstance() {
 		return w.fill(m, copies[0], nil)
 	}
@@ -179,9 +183,7 @@ func (w *world) transfer(m volumeops.Move) volumeops.MoveOutcome {
 		return volumeops.Outdated
 	case m.Phase == volumeops.Copying:
 		return w.fill(m, copies[0], originals[0])
-	case slices.ContainsFunc(source.processes, func(p *process) bool {
-		return !p.state.Terminal() && slices.Contains(volumeIDs(p.mounts), originals[0].id)
-	}):
+	case source.uses(originals[0]):
 		return volumeops.Interrupted
 	}
 	w.moves[m.ID].writes = map[*volume]int{}
@@ -206,6 +208,10 @@ func (w *world) pendingMove() (pending string) {
 		if m.Reverting {
 			target, _ := w.directoriesOf(m.Standby)
 			hopeless = hopeless || target == nil
+		}
+		if m.From != nil {
+			_, from := w.directoriesOf(m.From)
+			hopeless = hopeless || from == nil
 		}
 		if m.Current != nil {
 			_, originals := w.directoriesOf(m.Current)

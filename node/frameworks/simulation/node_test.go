@@ -266,6 +266,7 @@ func (n *node) apply(m *protocol.ApplyOperation) {
 		n.total, state = total, mesos.OperationState_OPERATION_FINISHED
 		for _, r := range m.GetInfo().GetCreate().GetVolumes() {
 			n.volumes[volumeID(r)] = n.w.newVolume(r)
+			n.w.created[volumeID(r)] = n.volumes[volumeID(r)]
 		}
 		for _, id := range volumeIDs(m.GetInfo().GetDestroy().GetVolumes()) {
 			n.w.checkDestroy(n.volumes[id])

@@ -93,6 +93,7 @@ func (w *world) writeEverywhere() {
 
 // checkErasure checks invariant I11 when a volume is deleted or overwritten. It does not count on the trash.
 func (w *world) checkErasure(v *volume, how string) {
+	w.checkCopyErasure(v, how)
 	if v.writes > 0 && !w.oracle.deletable[v.instance] {
 		w.fail("data-lost", "volume %s is %s with %d acknowledged writes", v.id, how, v.writes)
 	}
@@ -130,7 +131,7 @@ func (w *world) allowDeletion(matches func(services.VolumeSet) bool) {
 }
 
 func (w *world) mayStartEmpty(a *app.App) bool {
-	return a.Backup == nil && (a.SelfReplicating || !w.waitsForLostVolumes())
+	return a.Backup == nil && a.Standby == nil && (a.SelfReplicating || !w.waitsForLostVolumes())
 }
 
 // waiveMachine records that an operator has declared an agent gone. That does not give up data that is awaited,

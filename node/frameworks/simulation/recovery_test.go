@@ -117,8 +117,12 @@ func (w *world) finishData() {
 				return "the processes differ from the definition" + w.status([]string{id})
 			}
 		}
-		return ""
+		return w.pendingStandby()
 	})
+	if w.scenario.has("standby") {
+		w.logf("> everything is deleted")
+		w.await("cleanup", w.deleteAllData)
+	}
 }
 
 func (w *world) tearDownOtherFrameworks() {

@@ -11,7 +11,7 @@ import (
 // A scenario describes one simulation: a cluster configuration and a sequence of steps.
 type scenario struct {
 	seed     uint64   // seeds the IDs, ports and offer order
-	settings []string // any of "acl", "roles", "no-root", "data" and "old-agents"
+	settings []string // any of "acl", "roles", "no-root", "data", "standby" and "old-agents"
 	steps    []step
 }
 
@@ -137,6 +137,11 @@ var operations = map[string]operation{
 	"confirm":  {"KIND", (*world).resolveDifferences},
 	"discard":  {"KIND", (*world).resolveDifferences},
 	"fill":     {"NODE", onNode(func(n *node, _ step) { n.full = true; n.disconnect() })},
+
+	// Copies also need the setting "data". N counts the volumes of the service that no instance uses.
+	"recover-volume": {"SERVICE INDEX", (*world).recoverVolume},
+	"attach-copy":    {"SERVICE N INDEX", (*world).changeCopy},
+	"wipe-copy":      {"SERVICE N", (*world).changeCopy},
 
 	// Requests to the jobs scheduler.
 	"job":        {"", (*world).defineJob},

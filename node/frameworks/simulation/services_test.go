@@ -65,6 +65,7 @@ func (w *world) observeServices(b *batch) {
 	if w.observeMoves(); w.oracle != nil {
 		w.recordLaunches(b, "MARATHON_APP_ID", w.forkIfHidden)
 		w.startDueBackups()
+		w.observeStandbys()
 		return
 	}
 	if len(b.writes)+len(b.updates)+len(b.calls) == 0 {

@@ -41,6 +41,8 @@ func TestRandomHistories_Long(t *testing.T) { playHistories(t, *histories, gener
 
 func TestDataHistories(t *testing.T) { playHistories(t, *histories, generateData) }
 
+func TestStandbyHistories(t *testing.T) { playHistories(t, *histories/10, generateStandby) }
+
 func playHistories(t *testing.T, count int, generate func(uint64) scenario) {
 	counts := map[string]int{}
 	for i := range uint64(count) {
@@ -126,7 +128,7 @@ func TestSameSeedGivesSameHistory(t *testing.T) {
 	for i := range uint64(*histories / 20) {
 		seed := *firstSeed + i
 		var first, second strings.Builder
-		sc := history([]func(uint64) scenario{generate, generateData, generateRollouts}[i%3], seed)
+		sc := history([]func(uint64) scenario{generate, generateData, generateRollouts, generateStandby}[i%4], seed)
 		play(sc, &first)
 		play(must(parseScenario(sc.String())), &second)
 		a, b := strings.Split(first.String(), "\n"), strings.Split(second.String(), "\n")
@@ -171,7 +173,7 @@ func TestEveryFieldIsGenerated(t *testing.T) {
 		}
 	}
 	for seed := range uint64(3000) {
-		for _, s := range append(generate(seed).steps, generateRollouts(seed).steps...) {
+		for _, s := range slices.Concat(generate(seed).steps, generateRollouts(seed).steps, generateStandby(seed).steps) {
 			if s.body != "" {
 				var value any
 				mustDecode(s.body, &value)

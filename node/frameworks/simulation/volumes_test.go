@@ -30,7 +30,8 @@ type volume struct {
 	instance, role string
 	lineage        string
 	generation     uint64
-	content        []uint64 // acknowledged writes, including copied ones
+	content        []uint64   // acknowledged writes, including copied ones
+	standby        *copyState // nil before the first complete pass
 }
 
 // A claim records that a scheduler has launched a task on a volume. The agent may not have created the volume yet.

@@ -68,6 +68,10 @@ type world struct {
 	reported    map[string]placement.Histories // in this term, by peer
 	inventories []placement.Inventory
 
+	created   map[string]*volume // by persistence ID, including destroyed and lost volumes
+	copies    []*volume          // those that have had a pass
+	following map[string]uint64  // the term in which each standby copy gets passes
+
 	healedAt   time.Time     // when the faults stopped
 	startDelay time.Duration // how long new tasks stay in TASK_STARTING
 	failNext   string        // phase in which the next task or operation will fail
@@ -124,6 +128,7 @@ func newWorld(sc scenario, trace io.Writer) *world {
 		scenario: sc, random: rand.New(rand.NewPCG(sc.seed, 1)), trace: trace,
 		now: epoch, registry: registry.NewState(), model: newModel(), hosts: map[string]*node{},
 		moves: map[string]*moveModel{}, backingUp: map[string]uint64{}, peers: map[string]string{},
+		created: map[string]*volume{}, following: map[string]uint64{},
 	}
 	if sc.has("data") {
 		w.oracle = newOracle()

@@ -66,7 +66,7 @@ func (w *Worker) runPass(ctx context.Context, j *job, id string) (began time.Tim
 		return began, context.Cause(ctx)
 	}
 	report := volumeops.PassReport{Copy: id, Time: time.Now()}
-	lineages, err := w.transferPass(ctx, j, p, report.Time)
+	lineages, err := w.transferPass(ctx, j, p, &report)
 	if err != nil {
 		report.Error, report.NotCreated = err.Error(), errors.Is(err, errNotCreated)
 	} else {
@@ -88,7 +88,9 @@ func (w *Worker) passSlots(q passQueue) chan struct{} {
 	return slots.(chan struct{})
 }
 
-func (w *Worker) transferPass(ctx context.Context, j *job, p volumeops.Pass, began time.Time) (lineages []string, _ error) {
+func (w *Worker) transferPass(
+	ctx context.Context, j *job, p volumeops.Pass, report *volumeops.PassReport,
+) (lineages []string, _ error) {
 	defer j.setProgress(wire.Progress{})
 	if p.Last.IsZero() {
 		if err := w.awaitVolumes(ctx, p.Copy); err != nil {
@@ -96,8 +98,11 @@ func (w *Worker) transferPass(ctx context.Context, j *job, p volumeops.Pass, beg
 		}
 	}
 	err := w.whileExported(ctx, wire.Publish, p.Source, p.Copy, func(ctx context.Context, r wire.Request) error {
-		r.Operation, r.Time, lineages = wire.Follow, began, r.Lineages
+		r.Operation, r.Time, lineages = wire.Follow, report.Time, r.Lineages
 		_, err := w.call(ctx, p.Copy, r, j.setProgress, nil)
+		if failure, ok := errors.AsType[*wire.Error](err); ok {
+			report.Missing, report.Diverged = failure.Missing, failure.Outdated
+		}
 		return err
 	})
 	return lineages, err

@@ -13,7 +13,7 @@ import (
 // replacement nor a restored backup can overwrite it.
 type Standby struct {
 	Copy    *instance.Instance `json:"copy" since:"5"`              // its Index is that of the source
-	Source  string             `json:"source" since:"5"`            // the ID of the instance whose volumes it follows
+	Source  string             `json:"source" since:"5"`            // the ID of the instance whose volumes it follows, if any
 	Time    time.Time          `json:"time,omitzero" since:"5"`     // when the last complete pass began
 	Lineage string             `json:"lineage,omitempty" since:"5"` // of that pass
 
@@ -77,4 +77,6 @@ type PassReport struct {
 	Lineage    string
 	Error      string
 	NotCreated bool // the copy's agent does not have its volumes
+	Missing    bool // it no longer has them, although the source is available
+	Diverged   bool // the copy has newer or other data than the source
 }

@@ -1,0 +1,41 @@
+package mover
+
+import (
+	"context"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/node/frameworks/services/volumeops"
+	"muster/node/volumes/wire"
+)
+
+func TestOnlyTheNodeOfACopyReportsItMissingOrDiverged(t *testing.T) {
+	for failing, want := range map[string]bool{wire.Publish: false, wire.Follow: true} {
+		synctest.Test(t, func(t *testing.T) {
+			serve := func(conn net.Conn) {
+				response := wire.Event{Result: &wire.Result{}}
+				if must(wire.NewReader(conn).Request()).Operation == failing {
+					response = wire.Event{Error: &wire.Error{Missing: true, Outdated: true}}
+				}
+				if err := wire.NewWriter(conn).Send(response); err != nil {
+					t.Error(err)
+				}
+			}
+			var r volumeops.PassReport
+			_, err := New(Config{
+				Peer: func(agent string) string { return agent },
+				Term: func() uint64 { return 1 },
+				Dial: func(context.Context, string) (net.Conn, error) {
+					near, far := net.Pipe()
+					go serve(far)
+					return near, nil
+				},
+			}).transferPass(t.Context(), &job{}, volumeops.Pass{Last: time.Now()}, &r)
+			if err == nil || r.Missing != want || r.Diverged != want {
+				t.Errorf("after %s has failed, got the report %+v and the error %v", failing, r, err)
+			}
+		})
+	}
+}
