@@ -16,6 +16,7 @@ type Standby struct {
 	Interval          time.Duration
 	Obstacle          string
 	SourceDown        bool
+	GlobalHost        string
 }
 
 // standbyGrace is how late a pass may be, in addition to one missed interval.
@@ -34,7 +35,9 @@ func (f *findings) checkStandbys(s *Snapshot) {
 		case c.SourceDown || s.Time.Sub(c.Time) > 2*c.Interval+standbyGrace:
 			p = f.addf(StandbyStale, c.Service, "the copy of instance %d on %s is from %s: %s", c.Index, c.Host,
 				c.Time.UTC().Format(time.RFC3339), cmp.Or(c.Obstacle, "a pass takes longer than standby.intervalSeconds"))
-			if c.SourceDown {
+			if c.SourceDown && c.GlobalHost != "" {
+				p.Remedy = "if the node is lost, continue from the copy with `muster node replace " + quoteArgument(c.GlobalHost) + "`"
+			} else if c.SourceDown {
 				p.Remedy = fmt.Sprintf("if the node is lost, continue from the copy with `muster volume recover %s --index %d`",
 					c.Service, c.Index)
 			}

@@ -16,6 +16,7 @@ func TestStandbyIsStaleAfterTwoIntervalsOrWithoutItsSource(t *testing.T) {
 		{Standby{Time: start}, 150, ""},
 		{Standby{Time: start, Obstacle: "the disk is full"}, 151, "the disk is full"},
 		{Standby{Time: start, SourceDown: true}, 1, "muster volume recover /db --index 0"},
+		{Standby{Time: start, SourceDown: true, GlobalHost: "shop"}, 1, "muster node replace shop"},
 		{Standby{}, 149, ""},
 		{Standby{}, 151, "not complete"},
 		{Standby{Obstacle: "no node"}, 31, "no node"},

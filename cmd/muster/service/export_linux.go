@@ -42,6 +42,9 @@ func export(c *cobra.Command, args []string) error {
 		if err != nil && (v.WholeDisk || !errors.Is(err, history.ErrNoRecord)) {
 			return fmt.Errorf("%s: %w: check that its disk is mounted", v.Dir, err)
 		}
+		if err := volume.CheckComplete(v.DataDir(), h.Generation); err != nil {
+			return fmt.Errorf("%s: %w", v.Dir, err)
+		}
 		root, err := os.Open(v.DataDir())
 		if err != nil {
 			return err

@@ -181,7 +181,8 @@ func (mv *mover) restoreAgent(sv *Service, index int, r MoveRequest) (string, er
 	case i == nil:
 		return "", invalid("/index", "%s has no instance %d: choose a node with --node", sv.id, index)
 	case i.CutOff() && !i.Lost:
-		return "", invalid("/node", "%s is unreachable: if it is lost, run `muster node gone %s` first", i.Host, i.Agent)
+		return "", invalid("/node", "%s is unreachable: if it is lost, run `muster node replace %[1]s`, or "+
+			"`muster node gone %s` if its replacement has already joined", i.Host, i.Agent)
 	}
 	agent, nodes := i.Agent, mv.agentTable.list()
 	if i.Lost {

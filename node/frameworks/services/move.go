@@ -167,6 +167,11 @@ func (mv *mover) advance(now time.Time, sv *Service) {
 		if sv.App == nil {
 			a = nil
 		}
+		if m.From != nil && m.Phase == volumeops.Copying && m.Error != "" {
+			if mv.recheckSoon(now, m); mv.goneAgents()[m.From.Agent] {
+				mv.fail(now, m, "the copy's node "+m.From.Host+" is gone")
+			}
+		}
 		leftPool := m.Active() && m.Standby != nil && mv.PoolMismatch(a, m.Standby.Agent) != ""
 		mv.applyStep(now, sv, m, m.Next(a, sv.residentAt(m.Index), leftPool))
 	}

@@ -119,7 +119,7 @@ func (sv *Service) obstacleToStart(index int, copyID string, on placement.Machin
 // readFrom gives a new move its copy. i is the instance that has the index, or nil.
 func readFrom(m *volumeops.Move, r MoveRequest, i *Instance) {
 	m.From, m.Transfer.BackupTime = new(*r.from.record), r.from.AsOf
-	m.From.Agent = r.from.Agent
+	m.From.Agent, m.FromLineage = r.from.Agent, r.from.CopyLineage
 	if i != nil {
 		m.From.Ports, m.From.Cost, m.SourceDown = i.Ports, i.Cost, r.Unavailable == i.ID()
 	}

@@ -318,6 +318,8 @@ func (s *Scheduler) CancelMove(now time.Time, id string) error {
 			"`muster service move %[2]s --revert`", m.Index, m.Service, m.Host)
 	case m.Reverting:
 		s.mover.fail(now, m, "")
+	case m.From != nil: // the record keeps an automatic recovery from choosing the same copy again
+		s.mover.fail(now, m, "it was canceled")
 	default:
 		s.mover.remove(sv, m)
 	}

@@ -1,7 +1,6 @@
 package services
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"maps"
@@ -12,7 +11,6 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
 	"muster/node/frameworks/services/volumeops"
-	"muster/offers/registry/gate"
 	"muster/offers/tenant"
 )
 
@@ -114,10 +112,10 @@ func (sb *standbys) retain(copies ...*volumeops.Standby) {
 	}
 }
 
-func (sb *standbys) setFollowing(copies []*volumeops.Standby, chosen *volumeops.Standby) {
+func (sb *standbys) setFollowing(copies, chosen []*volumeops.Standby) {
 	for _, c := range copies {
-		if c.Following != (c == chosen) {
-			c.Following, c.Error = c == chosen, ""
+		if c.Following != slices.Contains(chosen, c) {
+			c.Following, c.Error = !c.Following, ""
 			sb.emit(Event{VolumeWork: true})
 		}
 	}
@@ -151,10 +149,10 @@ func (sb *standbys) reconcile(sv *Service) {
 			continue
 		}
 		fit := func(c *volumeops.Standby) volumeops.Fit { return sv.fitOf(c.Copy, i, exclusion) }
-		best, obsolete := volumeops.ChooseStandby(copies, fit)
-		sb.setFollowing(copies, best)
+		following, obsolete := volumeops.ChooseStandbys(copies, fit)
+		sb.setFollowing(copies, following)
 		sb.remove(sv, obsolete...)
-		if !i.Spare && (best == nil || fit(best) < volumeops.Good) {
+		if !i.Spare && (len(following) == 0 || fit(following[0]) < volumeops.Good) {
 			lacking = append(lacking, i)
 		}
 	}
@@ -216,86 +214,6 @@ func (sv *Service) fitOf(c, source *Instance, exclusion func(agent string) strin
 	return volumeops.Good
 }
 
-// place reserves the missing copies.
-func (sb *standbys) place(now time.Time, b *placement.Batch) {
-	for _, id := range slices.Sorted(maps.Keys(sb.watched)) {
-		sv := sb.services[id]
-		if sv == nil || len(sv.copies.lacking) == 0 || !sv.wantsStandby() {
-			continue
-		}
-		// Instances differ only in the node that their copy must avoid, so after failures for two nodes, all would fail.
-		failed := map[string]bool{}
-		sv.copies.lacking = slices.DeleteFunc(sv.copies.lacking, func(i *Instance) bool {
-			placed := len(failed) < 2 && sb.reserve(now, sv, i, b)
-			if !placed {
-				failed[i.Agent] = true
-			}
-			return placed
-		})
-	}
-}
-
-func (sb *standbys) reserve(now time.Time, sv *Service, source *Instance, b *placement.Batch) bool {
-	r, o := sb.chooseNode(sv, source, b)
-	if o == nil {
-		return false
-	}
-	var cost tenant.Amounts
-	for _, v := range placement.DeclaredVolumes(r.App) {
-		cost = cost.Add(tenant.NewAmounts(0, 0, v.Size, 0))
-	}
-	if _, limited := sb.policy.QuotaOf(sv.id); limited {
-		if err := sb.policy.ChargeQuota(quotaAccount(sv.id), sv.App, cost); err != nil {
-			sv.copies.waiting = err.Error()
-			return false
-		}
-	}
-	launch := &placement.Instance{ID: placement.InstanceID(sv.id, sb.driver.UUID())}
-	b.Reserve(r, o.Node.Agent, launch)
-	c := &volumeops.Standby{Copy: sv.reservedInstance(now, source.Index, o, launch), Source: source.ID()}
-	sb.add(sv, c)
-	sb.store(c)
-	return true
-}
-
-// chooseNode prefers a node on which the instance could continue, and then the one with the fewest copies.
-func (sb *standbys) chooseNode(sv *Service, source *Instance, b *placement.Batch) (*placement.Request, *placement.Offer) {
-	exclusion, refusals := sv.standbyExclusion(), map[string]placement.Refusal{}
-	preferences := []*placement.Request{nil}
-	if !sv.App.IsGlobal() {
-		preferences = []*placement.Request{sv.moveRequest(source.Index, "-"), nil}
-	}
-	for _, preferred := range preferences {
-		r := &placement.Request{App: placement.StandbyCopy(sv.App), Refusals: refusals, MaxRefusals: len(b.Offers())}
-		for _, c := range sv.copies.byID {
-			r.Add(c.Copy.Agent, nil)
-		}
-		r.Exclude = func(agent string) string {
-			switch why := exclusion(agent); {
-			case agent == source.Agent:
-				return "it has the instance itself"
-			case !sb.policy.AgentSupports(agent, gate.V5):
-				return "its version of muster lacks standby copies: upgrade it"
-			case why == "" && preferred != nil:
-				return preferred.ExclusionReason(sb.agentTable.byID[agent].Node)
-			default:
-				return why
-			}
-		}
-		if o := b.Choose(r); o != nil {
-			return r, o
-		}
-	}
-	delete(refusals, source.Agent)
-	explained := false
-	for _, agent := range slices.Sorted(maps.Keys(refusals)) {
-		if r := refusals[agent]; !explained && r.Reason != placement.UnfulfilledRole {
-			sv.copies.waiting, explained = r.Host+": "+r.Text, exclusion(agent) == ""
-		}
-	}
-	return nil, nil
-}
-
 // handOver is called when a move has switched. The copies follow the new volumes only if those continue the same data.
 func (sb *standbys) handOver(sv *Service, m *volumeops.Move, next *Instance) {
 	if c := sv.copies.byID[next.ID()]; c != nil {
@@ -308,8 +226,4 @@ func (sb *standbys) handOver(sv *Service, m *volumeops.Move, next *Instance) {
 			sb.store(c)
 		}
 	}
-}
-
-func (sv *Service) whyNoStandby() string {
-	return "no node can take one (" + cmp.Or(sv.copies.waiting, "no other node has offered resources") + ")"
 }

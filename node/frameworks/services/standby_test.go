@@ -11,6 +11,7 @@ import (
 	"muster/node/frameworks/services/volumeops"
 	"muster/offers/mesos"
 	"muster/offers/pool"
+	"muster/offers/registry"
 	"muster/offers/registry/gate"
 	"muster/offers/resource"
 )
@@ -31,8 +32,8 @@ func (w moveWorld) placeCopy(offered string) {
 
 func (w moveWorld) finishPass() {
 	w.t.Helper()
-	w.wantPasses(1)
-	w.s.FinishPass(w.now, volumeops.PassReport{Copy: w.s.Passes()[0].Copy.Instance, Time: w.now})
+	oldest := slices.MinFunc(w.s.Passes(), func(a, b volumeops.Pass) int { return a.Last.Compare(b.Last) })
+	w.s.FinishPass(w.now, volumeops.PassReport{Copy: oldest.Copy.Instance, Time: w.now})
 	w.steps("wait 4s")
 }
 
@@ -181,6 +182,28 @@ func TestCopyIsDeletedOnlyAfterItsReplacementIsComplete(t *testing.T) {
 		w.finishPass()
 		w.wantCopies("in use on a", "standby on c", "wiping on b")
 	}
+}
+
+func TestCopyOfAnotherLineageReplacesNoCopy(t *testing.T) {
+	w := newStandbyWorld(t)
+	w.steps("nodes a b=draining c")
+	w.placeCopy("c")
+	w.wantPasses(2)
+	w.s.FinishPass(w.now, volumeops.PassReport{Copy: w.copyOn("c"), Time: w.now, Lineage: "empty"})
+	w.steps("wait 4s")
+	for _, host := range []string{"b", "c"} {
+		w.s.FinishPass(w.now, volumeops.PassReport{Copy: w.copyOn(host), Error: "another lineage", Diverged: true})
+		w.wantCopies("in use on a", "retained on b", "standby on c")
+	}
+}
+
+func TestRecoveryFailsWhenTheCopysNodeIsGone(t *testing.T) {
+	w := newStandbyWorld(t)
+	w.must(w.recoverFromLossOf("a", "b"))
+	w.must(w.s.ReportMove(w.now, volumeops.MoveReport{ID: w.move().ID, Outcome: volumeops.Interrupted, Error: "no route"}))
+	w.members[1].Status = registry.Agent_GONE.Enum()
+	w.steps("wait 4s")
+	w.wantRefusal(errors.New(w.move().Error), "b is gone")
 }
 
 func TestRemovingTheFieldKeepsTheCopyWhileTheSourceIsDown(t *testing.T) {

@@ -58,7 +58,7 @@ func (s *Scheduler) FinishPass(now time.Time, r volumeops.PassReport) {
 		s.Tick(now)
 	case r.Missing && s.mover.checkUnread(r.Copy) == nil:
 		s.standbys.forget(sv, c) // if the volumes reappear, they are orphans
-	case r.Diverged && s.recoverer.current != nil: // at other times, a worker could pile up copies in this way
+	case r.Diverged && (s.recoverer.current != nil || !sv.hasDivergedCopy(c.Copy.Index)):
 		s.standbys.retain(c)
 	case r.Error != "":
 		c.Error = r.Error
@@ -69,6 +69,11 @@ func (s *Scheduler) FinishPass(now time.Time, r volumeops.PassReport) {
 			s.backdateCopies(now, sv, c)
 		}
 	}
+}
+
+// hasDivergedCopy limits the retained copies that a worker can cause by claiming new lineages.
+func (sv *Service) hasDivergedCopy(index int) bool {
+	return slices.ContainsFunc(sv.copies.bySource()[""], func(c *volumeops.Standby) bool { return c.Copy.Index == index })
 }
 
 // backdateCopies keeps an index's other copies older than the latest pass after the clock was set back.
@@ -110,6 +115,7 @@ type StandbyStatus struct {
 	Interval          time.Duration
 	Obstacle          string // why it is not being updated, or ""
 	SourceDown        bool
+	GlobalHost        string // the instance's node, if the service is global
 }
 
 // Standbys returns the status of each instance that should have a standby copy, by service and index.
@@ -133,6 +139,9 @@ func (sb *standbys) status(sv *Service, i *Instance, copies []*volumeops.Standby
 	st := StandbyStatus{
 		Service: sv.id, Instance: i.ID(), Index: i.Index, Interval: sv.App.Standby.Interval(), SourceDown: down,
 	}
+	if sv.App.IsGlobal() {
+		st.GlobalHost = i.Host
+	}
 	if slices.Contains(sv.copies.lacking, i) {
 		st.Obstacle = sv.whyNoStandby()
 	}
@@ -140,9 +149,7 @@ func (sb *standbys) status(sv *Service, i *Instance, copies []*volumeops.Standby
 		if !c.Time.Before(st.Time) && c.Copy.Agent != i.Agent {
 			st.Host, st.Time = c.Copy.Host, c.Time
 		}
-		if c.Following {
-			st.Obstacle = c.Error
-		}
+		st.Obstacle = cmp.Or(c.Error, st.Obstacle)
 	}
 	switch {
 	case down:

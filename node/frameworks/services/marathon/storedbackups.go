@@ -61,7 +61,7 @@ func (a *API) backupSource(r *http.Request, service, location, secret, agent str
 		sets = s.Volumes(nil)
 		location, secret, err = backupLocation(owner, "/from", location, secret)
 		sets = slices.DeleteFunc(sets, func(v services.VolumeSet) bool {
-			return v.Service != service || secret != "" && s.PoolMismatch(owner, v.Agent) != ""
+			return v.Service != service || secret != "" && !takesBackups(s, owner, v.Agent)
 		})
 		return err
 	})
@@ -137,11 +137,23 @@ func (a *API) listStoredBackups(w http.ResponseWriter, r *http.Request) error {
 	return write(w, http.StatusOK, out)
 }
 
-// inPools returns those nodes of a source that may get a private key: the leader, and those in the service's pools.
-func (a *API) inPools(r *http.Request, from backupSource) ([]mover.Node, error) {
-	nodes := slices.Clone(from.nodes)
+// takesBackups reports whether an agent is in the pools of a service or of its standby copies.
+func takesBackups(s *services.Scheduler, owner *app.App, agent string) bool {
+	return s.PoolMismatch(owner, agent) == "" ||
+		owner.Standby != nil && s.PoolMismatch(placement.StandbyCopy(owner), agent) == ""
+}
+
+// keyReaders returns those nodes of a source that may get a private key. The key opens the backups of all instances, so
+// a confined node gets it only if the client has named that node.
+func (a *API) keyReaders(r *http.Request, from backupSource, named string) ([]mover.Node, error) {
+	trusted := map[string]bool{mover.Leader.Agent: true}
+	for _, m := range a.currentMachines(r) {
+		node := m.Node()
+		trusted[node.Agent] = !node.Confined()
+	}
+	nodes := slices.DeleteFunc(slices.Clone(from.nodes), func(n mover.Node) bool { return !trusted[n.Agent] && n.Agent != named })
 	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
-		nodes = slices.DeleteFunc(nodes, func(n mover.Node) bool { return s.PoolMismatch(from.owner, n.Agent) != "" })
+		nodes = slices.DeleteFunc(nodes, func(n mover.Node) bool { return !takesBackups(s, from.owner, n.Agent) })
 		if len(nodes) == 0 {
 			return invalid("/agentId", "%s is outside the service's pools, so it may not get the key", from.nodes[0].Host)
 		}
@@ -169,7 +181,7 @@ func (a *API) verifyBackup(w http.ResponseWriter, r *http.Request) error {
 	}
 	keys, err := a.backupKeys(r, from.owner, body.KeySecret, !isOwnBackup(from.owner, body.From, body.Secret))
 	if err == nil && len(keys.Identities) > 0 {
-		from.nodes, err = a.inPools(r, from)
+		from.nodes, err = a.keyReaders(r, from, body.AgentID)
 	}
 	if err != nil {
 		return err

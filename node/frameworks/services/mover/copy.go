@@ -3,12 +3,14 @@ package mover
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"sync"
 	"time"
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/volumeops"
+	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
 )
 
@@ -34,16 +36,11 @@ func (v mover) copyInstance(ctx context.Context, m volumeops.Move) error {
 
 // useCopy prepares the existing copy of a recovery or attachment, and transfers it if necessary.
 func (v mover) useCopy(ctx context.Context, m volumeops.Move) error {
-	from, began := m.From.Reservation(), time.Now()
-	state, err := v.call(ctx, from, wire.Request{Operation: wire.Check}, nil, nil)
-	if err != nil {
-		return err
-	}
-	operation := wire.Idle // a task that was left behind may still be running
-	if state.Generation == 0 && len(state.Lineages) > 0 {
-		operation = wire.Settle
-	}
-	if state, err = v.call(ctx, from, wire.Request{Operation: operation}, v.setProgress, nil); err != nil {
+	began := time.Now()
+	state, err := v.settleCopy(ctx, m)
+	if failure, ok := errors.AsType[*wire.Error](err); ok && (failure.Missing || failure.Outdated) {
+		return permanent(err.Error())
+	} else if err != nil {
 		return err
 	}
 	var copied wire.Result
@@ -56,9 +53,32 @@ func (v mover) useCopy(ctx context.Context, m volumeops.Move) error {
 		}
 	}
 	v.setProgress(wire.Progress{})
+	if m.SourceDown && m.Current != nil && time.Since(m.Started) > sourceRecheckAge && v.Available(ctx, m.Current.Reservation()) {
+		return permanent(m.FromHost + " has returned with newer data")
+	}
 	return v.report(ctx, volumeops.MoveReport{Outcome: volumeops.Copied, Transfer: volumeops.Transfer{
 		Bytes: copied.Bytes, Seconds: time.Since(began).Seconds(), BackupTime: state.Time,
 	}})
+}
+
+// sourceRecheckAge is how long a move relies on the finding that its instance's volumes are unavailable.
+const sourceRecheckAge = 20 * time.Second
+
+func permanent(text string) error { return &wire.Error{Message: text, Permanent: true} }
+
+// settleCopy has a node confirm that a move's copy is complete, and that nothing writes to it.
+func (v mover) settleCopy(ctx context.Context, m volumeops.Move) (wire.Result, error) {
+	state, err := v.call(ctx, m.From.Reservation(), wire.Request{Operation: wire.Check}, nil, nil)
+	operation := wire.Idle // a task that was left behind may still be running
+	switch {
+	case err != nil:
+		return state, err
+	case m.FromLineage != "" && m.FromLineage != backups.CombineLineages(state.Lineages):
+		return state, permanent("the copy on " + m.From.Host + " has been replaced by other data")
+	case m.FromLineage != "", state.Generation == 0 && len(state.Lineages) > 0:
+		operation = wire.Settle
+	}
+	return v.call(ctx, m.From.Reservation(), wire.Request{Operation: operation}, v.setProgress, nil)
 }
 
 // A copyPass brings the target up to date, and makes it durable.

@@ -31,7 +31,7 @@ func (v mover) restore(ctx context.Context, m volumeops.Move) error {
 	var upload io.ReadCloser
 	if m.Archive == "" {
 		if upload, err = v.awaitUpload(ctx); err != nil {
-			return &wire.Error{Message: err.Error(), Permanent: true}
+			return permanent(err.Error())
 		}
 	}
 	var result wire.Result
@@ -123,7 +123,7 @@ func (v mover) chooseOnBranch(
 		m.Archive, m.KeySecret = live.Location, cmp.Or(m.KeySecret, live.KeySecret)
 	default:
 		text := fmt.Sprintf("%s: %v: give the full name of one that `muster volume backups` lists", m.Archive, err)
-		return m, &wire.Error{Message: text, Permanent: true}
+		return m, permanent(text)
 	}
 	return m, nil
 }
@@ -146,7 +146,7 @@ func (v mover) restoreSource(ctx context.Context, m volumeops.Move, q backups.Qu
 	latest, choiceErr := backups.Latest(all, q)
 	if err := cmp.Or(err, choiceErr); err != nil {
 		text := fmt.Sprintf("%s: %v: give the full name of a backup", m.Archive, err)
-		return nil, &wire.Error{Message: text, Permanent: true}
+		return nil, permanent(text)
 	}
 	store.Location = locationIn(store, latest)
 	return store, nil

@@ -21,8 +21,8 @@ const (
 const minPassRetryDelay = 5 * time.Second
 
 type passQueue struct {
-	agent string
-	first bool
+	id    string // of an agent or an instance
+	limit int
 }
 
 // runStandby updates a copy at its interval. Only this job writes to the copy, so stopping it ends all passes.
@@ -58,12 +58,18 @@ func (w *Worker) runPass(ctx context.Context, j *job, id string) (began time.Tim
 	}); err != nil {
 		return began, err
 	}
-	slots := w.passSlots(passQueue{p.Copy.Agent, p.Last.IsZero()})
-	select {
-	case slots <- struct{}{}:
-		defer func() { <-slots }()
-	case <-ctx.Done():
-		return began, context.Cause(ctx)
+	target := passQueue{p.Copy.Agent, maxLaterPasses}
+	if p.Last.IsZero() {
+		target.limit = maxFirstPasses
+	}
+	for _, q := range []passQueue{target, {p.Source.Instance, 1}} { // a second pass from a source would cancel the first
+		slots, _ := w.passQueues.LoadOrStore(q, make(chan struct{}, q.limit))
+		select {
+		case slots.(chan struct{}) <- struct{}{}:
+			defer func() { <-slots.(chan struct{}) }()
+		case <-ctx.Done():
+			return began, context.Cause(ctx)
+		}
 	}
 	report := volumeops.PassReport{Copy: id, Time: time.Now()}
 	lineages, err := w.transferPass(ctx, j, p, &report)
@@ -77,15 +83,6 @@ func (w *Worker) runPass(ctx context.Context, j *job, id string) (began time.Tim
 		s.FinishPass(now, report)
 		return nil
 	}))
-}
-
-func (w *Worker) passSlots(q passQueue) chan struct{} {
-	limit := maxLaterPasses
-	if q.first {
-		limit = maxFirstPasses
-	}
-	slots, _ := w.passQueues.LoadOrStore(q, make(chan struct{}, limit))
-	return slots.(chan struct{})
 }
 
 func (w *Worker) transferPass(

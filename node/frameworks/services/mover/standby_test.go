@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -131,5 +132,19 @@ func TestCopyIsSettledBeforeItIsUsed(t *testing.T) {
 	err := mover{Worker: r.Worker, job: &job{}}.useCopy(t.Context(), volumeops.Move{From: standby, Standby: standby})
 	if outcomeOf(err) != volumeops.FailedPermanently {
 		t.Errorf("got the error %v after %q, want that of the incomplete copy", err, r.requests)
+	}
+}
+
+func TestRecoveryRejectsAReplacedCopyAndAReturnedSource(t *testing.T) {
+	standby := &services.Instance{Agent: "office"}
+	for want, m := range map[string]volumeops.Move{
+		"other data":   {FromLineage: "1000000000bbbbbb"},
+		"has returned": {SourceDown: true, Current: &services.Instance{Agent: "shop"}},
+	} {
+		m.From, m.Standby = standby, standby
+		err := mover{Worker: newStandbyRig().Worker, job: &job{}}.useCopy(t.Context(), m)
+		if outcomeOf(err) != volumeops.FailedPermanently || !strings.Contains(err.Error(), want) {
+			t.Errorf("got the error %v, want %q", err, want)
+		}
 	}
 }

@@ -45,14 +45,18 @@ func (w *Worker) updatedStandby(ctx context.Context, instance string) (_ placeme
 	w.mu.Lock()
 	passes := w.passes
 	w.mu.Unlock()
-	at := slices.IndexFunc(passes, func(p volumeops.Pass) bool { return p.Source.Instance == instance })
+	var j *job
+	at := slices.IndexFunc(passes, func(p volumeops.Pass) bool {
+		if p.Source.Instance == instance {
+			j = w.job(p.Copy.Instance)
+			return j != nil && j.copyComplete.Load()
+		}
+		return false
+	})
 	if at < 0 {
 		return placement.Reservation{}, false
 	}
-	j, result := w.job(passes[at].Copy.Instance), make(chan error, 1)
-	if j == nil || !j.copyComplete.Load() {
-		return placement.Reservation{}, false
-	}
+	result := make(chan error, 1)
 	for requests := j.passRequests; ; requests = nil {
 		select {
 		case requests <- result:

@@ -103,6 +103,7 @@ func (w *Worker) Lead(term *leader.Term) {
 	defer w.mu.Unlock()
 	// A Wake at the end of the previous term may have set running without starting a goroutine.
 	w.term, w.running, w.stats = term, false, Stats{}
+	w.passQueues.Clear()
 }
 
 // Progress returns the progress of a move or a standby copy, and whether it is waiting for Upload.

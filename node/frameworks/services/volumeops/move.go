@@ -50,6 +50,8 @@ type Move struct {
 	SizePercent int `json:"sizePercent,omitempty" since:"5"`
 	// From is the copy that a recovery or attachment uses. The move does not own it.
 	From *instance.Instance `json:"from,omitempty" since:"5"`
+	// FromLineage is set if From is a standby copy, which must still have a complete pass of this lineage.
+	FromLineage string `json:"fromLineage,omitempty" since:"5"`
 	// SourceDown means that the instance's volumes were unavailable, so the switch does not wait for its task to end.
 	SourceDown bool `json:"sourceDown,omitempty" since:"5"`
 

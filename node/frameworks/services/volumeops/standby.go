@@ -2,6 +2,7 @@ package volumeops
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"muster/node/frameworks/app"
@@ -17,7 +18,7 @@ type Standby struct {
 	Time    time.Time          `json:"time,omitzero" since:"5"`     // when the last complete pass began
 	Lineage string             `json:"lineage,omitempty" since:"5"` // of that pass
 
-	Following bool   `json:"-"` // of the source's copies, this one gets the passes
+	Following bool   `json:"-"` // it gets passes; see ChooseStandbys
 	Error     string `json:"-"` // why the last pass failed
 }
 
@@ -34,20 +35,24 @@ const (
 	Good
 )
 
-// ChooseStandby returns which of one source's copies gets the passes, or nil, and those that can be deleted. A copy
-// with data is deleted only when its replacement has newer data.
-func ChooseStandby(copies []*Standby, fit func(*Standby) Fit) (best *Standby, obsolete []*Standby) {
-	for _, c := range copies {
-		if fit(c) > Forbidden && (best == nil || cmp.Or(cmp.Compare(fit(c), fit(best)), c.Time.Compare(best.Time)) > 0) {
-			best = c
-		}
+// ChooseStandbys returns which of one source's copies get passes, best first, and which can be deleted. A complete copy
+// gets passes until its replacement is complete, and is deleted only when that has a newer state of the same data.
+func ChooseStandbys(copies []*Standby, fit func(*Standby) Fit) (following, obsolete []*Standby) {
+	allowed := slices.DeleteFunc(slices.Clone(copies), func(c *Standby) bool { return fit(c) == Forbidden })
+	slices.SortStableFunc(allowed, func(a, b *Standby) int { return cmp.Or(cmp.Compare(fit(b), fit(a)), b.Time.Compare(a.Time)) })
+	best := &Standby{}
+	if len(allowed) > 0 {
+		best, following = allowed[0], []*Standby{allowed[0]}
+	}
+	if at := slices.IndexFunc(allowed, (*Standby).Complete); at > 0 {
+		following = append(following, allowed[at])
 	}
 	for _, c := range copies {
-		if c != best && (!c.Complete() || best != nil && best.Time.After(c.Time)) {
+		if c != best && (!c.Complete() || best.Time.After(c.Time) && best.Lineage == c.Lineage) {
 			obsolete = append(obsolete, c)
 		}
 	}
-	return best, obsolete
+	return following, obsolete
 }
 
 // StandbyExclusion returns a function that tells why a node may not have standby copies of a service, or "". Unless the
