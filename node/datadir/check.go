@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
-	"time"
 
 	"muster/isolate/durable"
 )
@@ -69,16 +68,10 @@ func (k Kind) read(file string) ([]byte, error) {
 		return nil, err
 	case len(body) == 0 || isJSON && !json.Valid(body):
 		return nil, errFormat
-	case isJSON && resized, k.editable && isNewerThanCopy(file): // a failing disk causes neither, so this is an edit
+	case isJSON && resized: // truncation leaves no valid JSON, so an operator has edited the file
 		return body, nil
 	}
 	return body, err
-}
-
-func isNewerThanCopy(file string) bool {
-	original, err := os.Stat(file)
-	copied, copyErr := os.Stat(file + durable.CopySuffix)
-	return err == nil && copyErr == nil && original.ModTime().Sub(copied.ModTime()) > time.Second
 }
 
 // replace handles a damaged file. The file stays in place until the last step, so a crash cannot hide the damage.

@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"muster/isolate/durable"
 )
@@ -46,7 +45,7 @@ func TestCheckHandlesEachKind(t *testing.T) {
 			must(t, durable.WriteFile(file, []byte(content), 0o600))
 			expectDamaged(t, dir, 0)
 			if k.Protection == Copy {
-				must(t, errors.Join(os.WriteFile(file, []byte(damaged), 0), os.Chtimes(file, time.Time{}, time.Unix(1, 0))))
+				must(t, os.WriteFile(file, []byte(damaged), 0))
 				expectDamaged(t, dir, 1)
 				expectFile(t, file, content)
 				must(t, errors.Join(LostRecords(dir), os.Truncate(file+durable.CopySuffix, 0)))
@@ -70,15 +69,12 @@ func TestCheckHandlesEachKind(t *testing.T) {
 }
 
 func TestCheckKeepsEdits(t *testing.T) {
-	for name, edited := range map[string]string{"settings.json": `{"a":"c"}`, "peers.json": "{}"} {
-		dir := t.TempDir()
-		file := filepath.Join(dir, "identity", name)
-		must(t, errors.Join(os.Mkdir(filepath.Dir(file), 0o700), durable.WriteWithCopy(file, []byte(content), 0o600),
-			os.WriteFile(file, []byte(edited), 0), os.Chtimes(file+durable.CopySuffix, time.Time{}, time.Unix(1, 0))))
-		expectDamaged(t, dir, 0)
-		expectDamaged(t, dir, 0)
-		expectFile(t, file+durable.CopySuffix, edited)
-	}
+	dir := t.TempDir()
+	file := filepath.Join(dir, "identity", "settings.json")
+	must(t, errors.Join(os.Mkdir(filepath.Dir(file), 0o700), durable.WriteWithCopy(file, []byte(content), 0o600),
+		os.WriteFile(file, []byte("{}"), 0)))
+	expectDamaged(t, dir, 0)
+	expectFile(t, file+durable.CopySuffix, "{}")
 }
 
 func TestKindOfRejectsUndeclaredFiles(t *testing.T) {

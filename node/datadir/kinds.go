@@ -41,7 +41,6 @@ type Kind struct {
 	Protection Protection
 
 	placeholder string // replaces a lost file whose absence would have a meaning
-	editable    bool   // operators may change the file in place
 }
 
 // Kinds lists all files. The first match applies.
@@ -50,7 +49,7 @@ var Kinds = []Kind{
 	{Pattern: "identity/membership.json", Class: Identity},
 	{Pattern: "identity/epoch", Class: Identity, Protection: Copy},
 
-	{Pattern: "identity/settings.json", Class: Record, Protection: Copy, editable: true},
+	{Pattern: "identity/settings.json", Class: Record, Protection: Copy},
 	{Pattern: "identity/heard.json", Class: Record, Protection: Copy}, // lists the removed members
 	{Pattern: "trial/state.json", Class: Record, Protection: Copy},
 	{Pattern: "agent/volumes.json", Class: Record, Protection: Copy},
@@ -96,7 +95,7 @@ var Kinds = []Kind{
 
 	// These are verified by a digest or rewritten when they are used.
 	{Pattern: "agent/checkpoint/essentials"},
-	{Pattern: "agent/usage"},
+	{Pattern: "agent/usage*"},
 	{Pattern: "images/blobs/"},
 	{Pattern: "images/layers/*/fs/"},
 	{Pattern: "images/part/"},

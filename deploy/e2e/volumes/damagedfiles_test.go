@@ -68,7 +68,7 @@ func startUsedCluster(t *testing.T) *usedCluster {
 	voter := e2e.PowerOn(t, dir, "office", "198.18.0.1", e2e.InternetGateway, nil)
 	worker := e2e.PowerOn(t, dir, "shop", "198.18.0.2", e2e.InternetGateway, nil)
 	voter.InitCluster()
-	voter.Start()
+	voter.Start("--agent-reregister-timeout", "10s")
 	worker.Join(voter.Machine, "--role", "worker")
 	worker.Start()
 	e2e.AwaitLeader(t, []*e2e.Machine{voter.Machine, worker.Machine})
@@ -104,7 +104,7 @@ func (c *usedCluster) files(on *e2e.Site) map[string]datadir.Kind {
 
 type selection func(name string, k datadir.Kind) bool
 
-// damage changes files of a stopped daemon as a disk does, which keeps their modification times.
+// damage changes files of a stopped daemon in place.
 func (c *usedCluster) damage(on *e2e.Site, selected selection, apply func([]byte) []byte) {
 	var names []string
 	for name, kind := range c.files(on) {
@@ -117,7 +117,7 @@ func (c *usedCluster) damage(on *e2e.Site, selected selection, apply func([]byte
 		body, err := os.ReadFile(file)
 		e2e.NoError(c.t, err)
 		if err := os.WriteFile(file, apply(body), 0); !errors.Is(err, syscall.ETXTBSY) { // a running binary
-			e2e.NoError(c.t, errors.Join(err, os.Chtimes(file, time.Time{}, info.ModTime())))
+			e2e.NoError(c.t, err)
 			names = append(names, kind.Pattern)
 		}
 	}
@@ -179,7 +179,7 @@ func (c *usedCluster) runRemedy(p problems.Problem) {
 	}
 	c.voter.StopDaemon()
 	c.voter.AsRoot(append(args, "--confirm", "muster")...)
-	c.voter.StartDaemon()
+	c.voter.StartDaemon(c.voter.Args...)
 }
 
 func countDatabases(t *testing.T) (n int) {
@@ -222,9 +222,6 @@ func TestNodesSurviveDamagedFiles(t *testing.T) {
 		named    string // by the problem; "" if the node must recover by itself
 		optional bool   // the damage may hit unused space
 	}{
-		{on: c.worker, selected: matching(journal), named: journal},
-		{on: c.worker, selected: matching(journal), named: journal, reboot: true},
-		{on: c.worker, selected: matching("images/layers/*/fs/"), reboot: true},
 		{on: c.worker, selected: recoverable, reboot: true},
 		{on: c.worker, selected: besideTasks},
 		{on: c.voter, selected: exceptPushedImage, reboot: true},
@@ -233,6 +230,9 @@ func TestNodesSurviveDamagedFiles(t *testing.T) {
 		{on: c.voter, selected: matching("quorum/log/*.wal"), named: "quorum/log"},
 		{on: c.voter, selected: matching("quorum/snapshots/"), named: "quorum/log"},
 		{on: c.voter, selected: matching("quorum/log/wal-meta.db"), named: "quorum/log", optional: true},
+		{on: c.worker, selected: matching(journal), named: journal},
+		{on: c.worker, selected: matching(journal), named: journal, reboot: true},
+		{on: c.worker, selected: matching("images/layers/*/fs/"), reboot: true},
 	} {
 		for _, d := range damages {
 			t.Logf("%s: files %s on %s, reboot: %t", time.Now().Format(time.TimeOnly), d.name, round.on.Name, round.reboot)
@@ -245,9 +245,12 @@ func TestNodesSurviveDamagedFiles(t *testing.T) {
 				round.on.PowerOn()
 			}
 			c.damage(round.on, round.selected, d.apply)
-			round.on.StartDaemon()
+			round.on.StartDaemon(round.on.Args...)
 			if round.named == journal && !round.reboot {
 				c.voter.AwaitOutput("status", e2e.AnyExit, "is suspended")
+				if round.on == c.worker && d.name == "flipped" { // most repairs come this late
+					c.voter.AwaitOutput("service show db", e2e.AnyExit, "unreachable")
+				}
 				if n := countDatabases(t); n != 1 {
 					t.Errorf("%d databases run before the repair, want 1", n)
 				}
