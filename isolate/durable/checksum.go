@@ -49,13 +49,26 @@ func ReadVerified(path string) ([]byte, error) {
 // WriteWithCopy is like WriteFile, but also keeps a second copy if the disk has space for it. The copy is written first
 // and shares the sync of the directory, so after a crash it may be incomplete, but not older than the file.
 func WriteWithCopy(path string, body []byte, mode fs.FileMode) error {
-	if replace(path+CopySuffix, mode, writeWithChecksum(body)) == nil && WriteFile(path, body, mode) == nil {
+	return withCopy(WriteFile, path, body, mode)
+}
+
+// SwapWithCopy is like WriteWithCopy, but does not sync.
+func SwapWithCopy(path string, body []byte, mode fs.FileMode) error {
+	return withCopy(swapWithChecksum, path, body, mode)
+}
+
+func swapWithChecksum(path string, body []byte, mode fs.FileMode) error {
+	return replace(path, mode, writeWithChecksum(body))
+}
+
+func withCopy(write func(string, []byte, fs.FileMode) error, path string, body []byte, mode fs.FileMode) error {
+	if swapWithChecksum(path+CopySuffix, body, mode) == nil && write(path, body, mode) == nil {
 		return nil
 	}
 	if err := os.RemoveAll(path + CopySuffix); err != nil {
 		return err
 	}
-	return WriteFile(path, body, mode)
+	return write(path, body, mode)
 }
 
 // Adopt gives an existing file with the given content the checksum and the copy that WriteWithCopy would have written.
@@ -69,5 +82,5 @@ func Adopt(path string, body []byte, mode fs.FileMode) error {
 	if err := os.RemoveAll(path + CopySuffix); err != nil { // an outdated copy must not outlast a failed write
 		return err
 	}
-	return WriteFile(path+CopySuffix, body, mode)
+	return swapWithChecksum(path+CopySuffix, body, mode)
 }

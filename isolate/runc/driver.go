@@ -118,6 +118,7 @@ func New(cfg Config, log *slog.Logger) (*Driver, error) {
 	if err := errors.Join(d.emptyTrash(dir), ignoreGone(d.emptyTrash(d.transient.dir))); err != nil {
 		return nil, err
 	}
+	d.repairLocks()
 	d.reserveSpare()
 	d.warnOfParentCgroup(state.SetParentLimits(d.parent(), d.cpus()))
 	d.warnOfMissingCapabilities()
@@ -125,6 +126,16 @@ func New(cfg Config, log *slog.Logger) (*Driver, error) {
 		log.Warn("containers will run without seccomp: no system call list for this architecture", "arch", runtime.GOARCH)
 	}
 	return d, nil
+}
+
+func (d *Driver) repairLocks() {
+	ids, err := d.List()
+	for _, id := range ids {
+		err = errors.Join(err, d.dir(id).RepairLock())
+	}
+	if err != nil {
+		d.log.Warn("failed to verify the lock files of containers", "err", err)
+	}
 }
 
 // cpus returns the number of CPUs available to all containers together. It uses the CPU affinity of PID 1, because the

@@ -77,7 +77,7 @@ func (k Kind) read(file string) ([]byte, error) {
 // replace handles a damaged file. The file stays in place until the last step, so a crash cannot hide the damage.
 func (k Kind) replace(file string) (restored bool, err error) {
 	body, copyErr := k.read(file + durable.CopySuffix)
-	if copyErr != nil && k.Class == Identity {
+	if copyErr != nil && k.stays {
 		return false, nil
 	}
 	if copyErr != nil && k.Class == Record {

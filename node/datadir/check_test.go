@@ -52,7 +52,7 @@ func TestCheckHandlesEachKind(t *testing.T) {
 			}
 			must(t, os.WriteFile(file, []byte(damaged), 0))
 			expectDamaged(t, dir, 1)
-			if k.Class == Identity {
+			if k.stays {
 				expectFile(t, file, damaged)
 				continue
 			}

@@ -41,13 +41,14 @@ type Kind struct {
 	Protection Protection
 
 	placeholder string // replaces a lost file whose absence would have a meaning
+	stays       bool   // a lost file stays in place, and its reader reports it
 }
 
 // Kinds lists all files. The first match applies.
 var Kinds = []Kind{
 	{Pattern: "identity/node.key", Class: Identity},
 	{Pattern: "identity/membership.json", Class: Identity},
-	{Pattern: "identity/epoch", Class: Identity, Protection: Copy},
+	{Pattern: "identity/epoch", Class: Identity, Protection: Copy, stays: true},
 
 	{Pattern: "identity/settings.json", Class: Record, Protection: Copy},
 	{Pattern: "identity/heard.json", Class: Record, Protection: Copy}, // lists the removed members
@@ -101,11 +102,14 @@ var Kinds = []Kind{
 	{Pattern: "images/part/"},
 	{Pattern: "trial/muster-*"},
 	{Pattern: "fetch/"},
+	{Pattern: "agent/standby-*.journal"},
+	{Pattern: "agent/volumes/standby-*.journal"},
 	{Pattern: "agent/volumes/backups/"},
 	{Pattern: "root-token.json"},
 	// These last as long as a container or a process.
-	{Pattern: "containers/*/task.json"},
-	{Pattern: "containers/*/start.json"},
+	{Pattern: "containers/*/task.json", Protection: Copy, stays: true},
+	{Pattern: "containers/*/start.json", Protection: Copy, stays: true},
+	{Pattern: "containers/*/exit.json", Protection: Checksum},
 	{Pattern: "containers/"},
 	{Pattern: "networks/"},
 	{Pattern: "cluster-network/muster-*"},

@@ -68,7 +68,8 @@ func startUsedCluster(t *testing.T) *usedCluster {
 	voter := e2e.PowerOn(t, dir, "office", "198.18.0.1", e2e.InternetGateway, nil)
 	worker := e2e.PowerOn(t, dir, "shop", "198.18.0.2", e2e.InternetGateway, nil)
 	voter.InitCluster()
-	voter.Start("--agent-reregister-timeout", "10s")
+	voter.Args = []string{"--agent-reregister-timeout", "10s"}
+	voter.Start(voter.Args...)
 	worker.Join(voter.Machine, "--role", "worker")
 	worker.Start()
 	e2e.AwaitLeader(t, []*e2e.Machine{voter.Machine, worker.Machine})
@@ -116,7 +117,10 @@ func (c *usedCluster) damage(on *e2e.Site, selected selection, apply func([]byte
 		}
 		body, err := os.ReadFile(file)
 		e2e.NoError(c.t, err)
-		if err := os.WriteFile(file, apply(body), 0); !errors.Is(err, syscall.ETXTBSY) { // a running binary
+		if body = apply(body); filepath.Base(name) == "lock" {
+			body = nil // a wrong PID could belong to any process on the test machine
+		}
+		if err := os.WriteFile(file, body, 0); !errors.Is(err, syscall.ETXTBSY) { // a running binary
 			e2e.NoError(c.t, err)
 			names = append(names, kind.Pattern)
 		}
@@ -208,7 +212,8 @@ func TestNodesSurviveDamagedFiles(t *testing.T) {
 	}
 	c := startUsedCluster(t)
 	besideTasks := func(name string, k datadir.Kind) bool {
-		return recoverable(name, k) && k.Pattern != "images/layers/*/fs/"
+		// A running container's image and secrets are replaced only when it restarts.
+		return recoverable(name, k) && k.Pattern != "images/layers/*/fs/" && !strings.HasPrefix(name, "secrets/")
 	}
 	exceptPushedImage := func(name string, k datadir.Kind) bool { // the worker's copy is damaged already
 		return recoverable(name, k) && k.Pattern != "images/blobs/"

@@ -211,9 +211,7 @@ func (d Dir) WriteTask(t *Task) error {
 	if err != nil {
 		return fmt.Errorf("encode task.json: %w", err)
 	}
-	// The write need not be atomic. The shim is started only after the write, so a driver that finds a partial file can
-	// simply repeat the start.
-	return os.WriteFile(d.path("task.json"), body, 0o600)
+	return durable.SwapWithCopy(d.path("task.json"), body, 0o600)
 }
 
 // WriteQuota records a CPU quota that replaces the one in task.json.
@@ -233,7 +231,9 @@ func (d Dir) ReadTask() (*Task, error) {
 }
 
 // WriteStart records that the command is about to run.
-func (d Dir) WriteStart(s *StartRecord) error { return write(d.path("start.json"), s, durable.Swap) }
+func (d Dir) WriteStart(s *StartRecord) error {
+	return write(d.path("start.json"), s, durable.SwapWithCopy)
+}
 
 // ReadStart reads start.json. It returns nil if the command never ran. It also returns nil if the file is truncated,
 // which can happen only after a machine crash.
