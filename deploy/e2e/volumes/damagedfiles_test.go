@@ -155,7 +155,10 @@ func (c *usedCluster) recover() (causes string) {
 			if strings.Contains(p.Remedy, "muster node gone") {
 				c.t.Fatalf("dangerous advice: %+v", p)
 			}
-			if p.Kind == problems.NodeSuspended || strings.Contains(p.Cause, "Raft log") {
+			if p.Kind == problems.SettingsNotApplied && causes != "" && !slices.ContainsFunc(list.Problems, isSuspension) {
+				c.runRemedy(p)
+			}
+			if isSuspension(p) || strings.Contains(p.Cause, "Raft log") {
 				if !strings.Contains(causes, p.Cause) {
 					causes += p.Cause
 					c.runRemedy(p)
@@ -177,7 +180,7 @@ func (c *usedCluster) runRemedy(p problems.Problem) {
 	c.t.Logf("%s: %s: %s", p.Summary, p.Cause, p.Remedy)
 	quoted := strings.Split(p.Remedy, "`")
 	args := strings.Fields(strings.Replace(quoted[len(quoted)-2], "FILE", c.snapshot, 1))[1:]
-	if p.Kind == problems.NodeSuspended {
+	if p.Kind != problems.NoLeader {
 		c.t.Logf("%s", c.voter.CLI(args...))
 		return
 	}
@@ -196,6 +199,8 @@ func countDatabases(t *testing.T) (n int) {
 	}
 	return n
 }
+
+func isSuspension(p problems.Problem) bool { return p.Kind == problems.NodeSuspended }
 
 func matching(pattern string) selection {
 	return func(_ string, k datadir.Kind) bool { return k.Pattern == pattern }
