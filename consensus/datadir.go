@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
@@ -35,6 +36,7 @@ type store struct {
 // openStore locks, opens and verifies the data directory, creating it if necessary.
 func openStore(dir string, log hclog.Logger) (s *store, err error) {
 	s = &store{meta: &metadb.BoltMetaDB{}, lost: &atomic.Bool{}, dir: dir}
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // bbolt maps its file, which may be truncated
 	defer func() {
 		// The storage libraries panic on some kinds of corruption.
 		if p := recover(); p != nil {
