@@ -1,7 +1,7 @@
 # The checks that are too slow for CI. The Makefile includes this file.
 .PHONY: catalogue test-vm test-csi test-service test-host test-spark test-yarn test-sharing \
 	test-kubernetes test-kubernetes-policy test-kubernetes-everyday test-kubernetes-scenarios test-kubernetes-vm \
-	faults faults-cluster faults-volumes simulate faults-data test-compat check-inputs release-check soak
+	faults faults-cluster faults-volumes faults-standby simulate faults-data test-compat check-inputs release-check soak
 
 # These flags share the build cache with make muster.
 CHECK_RUN  := CGO_ENABLED=0 go run -trimpath
@@ -93,6 +93,11 @@ faults-cluster: muster
 faults-volumes: muster
 	@deploy/deps.sh faults && deploy/faults/volumes/install.sh
 	$(CHECK_RUN) ./deploy/faults/volumes $(VOLUMES)
+
+# Loses the machine of a PostgreSQL with a standby copy 20 times: make faults-standby STANDBY='--interval 5s'.
+faults-standby: muster
+	@deploy/deps.sh faults
+	$(CHECK_RUN) ./deploy/faults/volumes --losses 20 $(STANDBY)
 
 # The built-in schedulers under 100,000 random histories, in about 40 minutes: make simulate SIMULATE='-histories 5000'.
 KUBERNETES_HISTORIES ?= 2000

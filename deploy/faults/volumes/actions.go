@@ -20,7 +20,7 @@ var actions = map[string]action{
 	"move": (*trial).move, "revert": (*trial).revert, "backup": (*trial).backUpDuringMove, "restore": (*trial).restore,
 	"scale": (*trial).scale, "drain": (*trial).drain, "compose": (*trial).editCompose,
 	"gone": (*trial).loseMachine, "snapshot": (*trial).restoreAnySnapshot,
-	"snapshot-move": (*trial).restoreSnapshotOfMove,
+	"snapshot-move": (*trial).restoreSnapshotOfMove, "recover": (*trial).recoverFromCopy, "attach": (*trial).attachCopies,
 }
 
 // confirm deletes the volumes that an instance's last move has retained, so that it can move again.

@@ -24,15 +24,17 @@ const (
 	gateway = "198.18.0.254" // this process's address on the bridge
 	dataDir = "/var/lib/muster"
 
+	resources      = "cpus:16;mem:16384;disk:3000"
 	commandTimeout = 90 * time.Second
 )
 
 // machine is a simulated machine with its own ext4 disk. One goroutine at a time may use it.
 type machine struct {
 	*hosts.Host
-	dir     string // the trial's directory
-	address netip.Addr
-	disk    string // path to the mounted disk from outside the machine; "" while the power is off
+	dir     string      // the trial's directory
+	address netip.Addr  // its own, or that of its router
+	router  *hosts.Host // nil unless the machine is behind a NAT
+	disk    string      // path to the mounted disk from outside the machine; "" while the power is off
 	daemon  *testbed.Machine
 }
 
@@ -50,9 +52,16 @@ func (m *machine) run(ctx context.Context, program string, args ...string) (stri
 	return string(out), err
 }
 
+func (m *machine) plugIn() error {
+	if m.router != nil {
+		return m.ConnectToBridge("eth0", "192.168.1.10/24", "192.168.1.1", m.router, "lan")
+	}
+	return m.ConnectToBridge("eth0", m.address.String()+"/24", gateway, nil, bridge)
+}
+
 // powerOn boots the machine, without starting the daemon. The disk is mounted only in the machine's namespace.
 func (m *machine) powerOn(ctx context.Context) error {
-	if err := m.ConnectToBridge("eth0", m.address.String()+"/24", gateway, nil, bridge); err != nil {
+	if err := m.plugIn(); err != nil {
 		return err
 	}
 	if err := m.Boot(m.dir); err != nil {
@@ -119,10 +128,19 @@ func (m *machine) forEachCgroup(do func(dir string) error) error {
 
 func (m *machine) daemonFlags() []string {
 	return []string{
-		"--no-mdns", "--resources", "cpus:16;mem:16384;disk:3000",
+		"--no-mdns", "--resources", resources,
 		"--host-path-volumes", filepath.Join(m.dir, "side"), "--cgroups-root", m.cgroup(),
 		"--agent-ping-timeout", "2s", "--max-agent-ping-timeouts", "4", "--disk-watch-interval", "5s",
 	}
+}
+
+// daemonSuspended reports whether SIGSTOP has reached all of the daemon's threads.
+func (m *machine) daemonSuspended() bool {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", m.daemon.PID())) // the pattern is valid
+	return !slices.ContainsFunc(threads, func(file string) bool {
+		stat, err := os.ReadFile(file)
+		return err != nil || !strings.Contains(string(stat), ") T ")
+	})
 }
 
 func (m *machine) daemonExited() bool { return !m.daemon.Running() }

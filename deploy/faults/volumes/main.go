@@ -27,8 +27,10 @@ type options struct {
 	seed                 uint64
 	duration, linger     time.Duration
 	muster, from, rclone string
+	postgres             string // the directory of its binaries
 	actions, faults      []string
-	files                int
+	files, losses        int
+	interval             time.Duration
 }
 
 func main() {
@@ -41,6 +43,8 @@ func main() {
 	flag.StringVar(&o.from, "from", "release", "the binary to upgrade from: a path, release (the last one) or none")
 	flag.StringVar(&o.rclone, "rclone", "bin/s3/bin/rclone", "rclone 1.65 or later, which is the S3 server")
 	flag.IntVar(&o.files, "files", 1000, "number of small files in each volume of the service /files")
+	flag.IntVar(&o.losses, "losses", 0, "instead of playing rounds, lose a database with a standby copy this many times")
+	flag.DurationVar(&o.interval, "interval", time.Minute, "between the passes of that standby copy")
 	listFlag(&o.actions, "actions", actions)
 	listFlag(&o.faults, "faults", faults)
 	flag.Parse()
@@ -74,6 +78,13 @@ func start(o options) (err error) {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
+	if o.postgres, err = findPostgres(); err != nil {
+		return err
+	}
+	binaries := []*string{&o.muster, &o.from, &o.rclone}
+	if o.losses > 0 {
+		o.from, binaries = "none", binaries[:1]
+	}
 	switch o.from {
 	case "none":
 		o.from = o.muster
@@ -82,7 +93,7 @@ func start(o options) (err error) {
 			return err
 		}
 	}
-	for _, binary := range []*string{&o.muster, &o.from, &o.rclone} {
+	for _, binary := range binaries {
 		if *binary, err = exec.LookPath(*binary); err != nil {
 			return err
 		}
@@ -95,6 +106,9 @@ func start(o options) (err error) {
 	}
 	if err := errors.Join(hosts.SetLinkUp("lo", ""), hosts.Bridge(bridge, gateway+"/24")); err != nil {
 		return err
+	}
+	if o.losses > 0 {
+		return runLosses(ctx, o)
 	}
 	return runClusters(ctx, o)
 }

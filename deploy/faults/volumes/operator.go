@@ -62,14 +62,18 @@ func (t *trial) hasCommand(ctx context.Context, parent, name string) bool {
 }
 
 func (t *trial) get(ctx context.Context, path string, into any) error {
-	api := testbed.Machine{IP: "127.0.0.1", Host: t.console.Host}
+	api := testbed.Machine{IP: "127.0.0.1", Host: t.console.Host, Token: t.console.daemon.Token}
 	return retry(ctx, func() error { return api.GetJSON(ctx, path, into) })
 }
 
 // item has the fields of a move or a volume that the operator uses.
 type item struct {
-	ServiceID, Host, Phase, State string
-	Index                         int
+	ServiceID, Host, Phase, State  string
+	InstanceID, RetainedInstanceID string
+	Index, CopyOf                  int
+	Time, StartedAt                time.Time
+	Transfer                       struct{ BackupTime time.Time }
+	Volumes                        []struct{ PersistenceID string }
 }
 
 func (it item) instance() instance { return instance(fmt.Sprintf("%s-%d", it.ServiceID[1:], it.Index)) }
@@ -127,12 +131,15 @@ func (t *trial) settle(ctx context.Context) error {
 
 // printStatus prints the cluster's own view of a failure.
 func (t *trial) printStatus(ctx context.Context) {
+	t.printCommands(ctx,
+		"nodes", "service list", "service volumes", "service move db", "service move files", "recovery", "doctor",
+		"service logs db --stderr", "service logs files --stderr", "service logs shop/writer --stderr")
+}
+
+func (t *trial) printCommands(ctx context.Context, lines ...string) {
 	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
 	defer cancel()
-	for _, line := range []string{
-		"nodes", "service list", "service volumes", "service move db", "service move files", "recovery", "doctor",
-		"service logs db --stderr", "service logs files --stderr", "service logs shop/writer --stderr",
-	} {
+	for _, line := range lines {
 		out, _ := t.command(ctx, "%s", line) // command logs the error
 		fmt.Print(out)
 	}

@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 
 	"muster/deploy/testbed"
@@ -44,28 +43,34 @@ func (t *trial) startS3() (stop func(), err error) {
 	return func() { _, _ = server.Process.Kill(), server.Wait() }, server.Start() // Wait only reports the signal
 }
 
-// addMachine puts a new machine into a slot. The first one creates the cluster.
-func (t *trial) addMachine(ctx context.Context, slot int, binary string) error {
+// newMachine puts a machine with an empty disk into a slot.
+func (t *trial) newMachine(slot int, binary string) (*machine, error) {
 	t.counts["machines"]++
 	host, err := hosts.New(t.dir, fmt.Sprintf("node%d", t.counts["machines"]))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	daemon, err := testbed.NewMachine(host, t.dir, binary)
 	if err != nil {
-		return errors.Join(err, host.Release())
+		return nil, errors.Join(err, host.Release())
 	}
 	m := &machine{Host: host, dir: t.dir, address: addressOf(slot), daemon: daemon}
-	daemon.Args = m.daemonFlags()
 	t.machines[slot] = m
-	if err := formatDisk(m.image()); err != nil {
+	return m, formatDisk(m.image())
+}
+
+// addMachine starts a new machine. The first one creates the cluster.
+func (t *trial) addMachine(ctx context.Context, slot int, binary string) error {
+	m, err := t.newMachine(slot, binary)
+	if err != nil {
 		return err
 	}
+	m.daemon.Args = m.daemonFlags()
 	if err := m.powerOn(ctx); err != nil {
 		return err
 	}
 	if t.token == "" {
-		created, err := daemon.Init(ctx, false)
+		created, err := m.daemon.Init(ctx, false)
 		if err != nil {
 			return err
 		}
@@ -79,7 +84,7 @@ func (t *trial) addMachine(ctx context.Context, slot int, binary string) error {
 	return m.daemon.Start()
 }
 
-// servicesFile takes the directory of the journal, that of PostgreSQL, the number of files, and the backup field.
+// servicesFile takes the directory of the journal, that of PostgreSQL, the number of files, and further fields.
 const servicesFile = `
 - id: /db
   cmd: exec sh side/writer.sh db-$MUSTER_INSTANCE data %[2]s
@@ -103,12 +108,18 @@ const servicesFile = `
   %[4]s
 `
 
+const backupField = `backup: {schedule: "* * * * *", to: "s3://backups/all", keep: 1, secret: s3}`
+
+func (t *trial) runServices(ctx context.Context, fields ...string) error {
+	text := fmt.Appendf(nil, servicesFile, t.path("side"), t.postgres, t.files, strings.Join(fields, "\n  "))
+	if err := os.WriteFile(t.path("services.yaml"), text, 0o644); err != nil {
+		return err
+	}
+	return t.insist(ctx, "service run %s", t.path("services.yaml"))
+}
+
 // deploy creates the cluster and starts the writers.
 func (t *trial) deploy(ctx context.Context) error {
-	postgres, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres") // the pattern is valid
-	if len(postgres) == 0 {
-		return errors.New("PostgreSQL is missing: run deploy/deps.sh faults")
-	}
 	for slot := range machineCount {
 		if err := t.addMachine(ctx, slot, t.from); err != nil {
 			return err
@@ -126,12 +137,8 @@ func (t *trial) deploy(ctx context.Context) error {
 		return err
 	}
 	// Backups begin once the volumes have data, so that none is empty.
-	for _, backup := range []string{"", `backup: {schedule: "* * * * *", to: "s3://backups/all", keep: 1, secret: s3}`} {
-		text := fmt.Appendf(nil, servicesFile, t.path("side"), filepath.Dir(postgres[0]), t.files, backup)
-		if err := os.WriteFile(t.path("services.yaml"), text, 0o644); err != nil {
-			return err
-		}
-		if err := t.insist(ctx, "service run %s", t.path("services.yaml")); err != nil {
+	for _, backup := range []string{"", backupField} {
+		if err := t.runServices(ctx, backup); err != nil {
 			return err
 		}
 		if err := t.settle(ctx); err != nil {

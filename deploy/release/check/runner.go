@@ -123,7 +123,7 @@ func (s step) run(ctx context.Context, logFile string) result {
 	cmd.Stderr, cmd.WaitDelay = cmd.Stdout, cleanupTimeout
 	// go test reports skipped tests only with -v. The empty variables would narrow a step or hide its failure.
 	cmd.Env = append(os.Environ(), "GOFLAGS=-v "+os.Getenv("GOFLAGS"),
-		"MAKEFLAGS=", "RUN=", "FOCUS=", "CONFORMANCE=", "SIMULATE=", "FAULTS=", "VM_TESTS=", "COMPOSE_CASES=",
+		"MAKEFLAGS=", "RUN=", "FOCUS=", "CONFORMANCE=", "SIMULATE=", "FAULTS=", "STANDBY=", "VM_TESTS=", "COMPOSE_CASES=",
 		"CGO_ENABLED=") // make disables cgo for this program, but some steps need it
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }

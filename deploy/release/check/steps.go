@@ -31,7 +31,7 @@ var (
 
 // The steps call the VM scripts directly, because make would hide their exit status.
 
-// releaseSteps must take less than 100 minutes on two cores, including the downloads and builds of a first run.
+// releaseSteps must take less than 135 minutes on two cores, including the downloads and builds of a first run.
 func releaseSteps(sources fs.FS) ([]step, error) {
 	const (
 		limit     = 12 * time.Minute
@@ -45,6 +45,7 @@ func releaseSteps(sources fs.FS) ([]step, error) {
 		{"simulate", limit, "make simulate SIMULATE='-first-seed 1000 -histories 2000' KUBERNETES_HISTORIES=100", nil},
 		{"faults-cluster", limit, "make faults-cluster FAULTS='--duration 1m'", []requirement{root}},
 		{"faults-volumes", limit, "make faults-volumes VOLUMES='--duration 2m'", []requirement{root, micromamba}},
+		{"faults-standby", time.Hour, "make faults-standby", []requirement{root}},
 		{"faults-data/kafka", limit, "make faults-data DATA='--duration 1m kafka'", []requirement{root}},
 		{"faults-data/hadoop", limit, "make faults-data DATA='--duration 1m hadoop'", []requirement{root}},
 		{"test-yarn", limit, "make test-yarn", []requirement{root}},
