@@ -67,6 +67,7 @@ func (rec *recoverer) adoptSighting(now time.Time, sv *Service, f *recovery.Sigh
 		}
 	}
 	rec.adoptLayer(sv, i)
+	sv.forgetLeftBehind(i.TaskIDs()...)
 	sv.index(i)
 	rec.storeInstance(i)
 	rec.pollTasks(now, i)

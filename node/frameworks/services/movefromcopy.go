@@ -2,6 +2,7 @@ package services
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"muster/node/frameworks/placement"
@@ -128,8 +129,12 @@ func readFrom(m *volumeops.Move, r MoveRequest, i *Instance) {
 	}
 }
 
-// leaveBehind gives up on a task whose end cannot be confirmed. It is killed when its node returns.
+// leaveBehind gives up on a task whose end cannot be confirmed. It is killed when its node returns. Clients can reach
+// it before that, so it leaves the network map now.
 func (mv *mover) leaveBehind(now time.Time, sv *Service, m *volumeops.Move, i *Instance) {
+	if !i.Dormant {
+		sv.leftBehind = append(sv.leftBehind, i.LiveTasks()...)
+	}
 	mv.kill(now, i)
 	sv.suspend(i)
 	i.KillPending = true
@@ -137,9 +142,21 @@ func (mv *mover) leaveBehind(now time.Time, sv *Service, m *volumeops.Move, i *I
 	mv.track(i, i.TaskIDs())
 }
 
+func (sv *Service) forgetLeftBehind(tasks ...string) {
+	for _, task := range tasks {
+		if at := slices.Index(sv.leftBehind, task); at >= 0 {
+			sv.leftBehind = slices.Delete(sv.leftBehind, at, at+1)
+			sv.store()
+		}
+	}
+}
+
 // pollLeftBehind keeps asking for the state of such a task until it has ended.
 func (mv *mover) pollLeftBehind(status *mesos.TaskStatus) {
 	task := status.GetTaskId().GetValue()
+	if sv := mv.services[placement.ServiceOf(task)]; sv != nil && status.GetState().Terminal() {
+		sv.forgetLeftBehind(task)
+	}
 	if _, m := mv.withStandby(placement.InstanceOfTask(task)); m != nil && m.Standby.KillPending && !status.GetState().Terminal() {
 		mv.driver.Track(task, m.Standby.Agent)
 	}

@@ -109,6 +109,7 @@ func (mv *mover) switchVolumes(now time.Time, sv *Service, m *volumeops.Move, ol
 			sv.deleteInstance(other)
 		}
 	}
+	sv.forgetLeftBehind(next.TaskIDs()...)
 	sv.index(next)
 	mv.storeInstance(next)
 	if m.Reverting {

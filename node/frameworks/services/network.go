@@ -23,6 +23,8 @@ type NetworkDefinition struct {
 	FailOpen  bool
 	Locality  string
 
+	LeftBehind []string // IDs of tasks that must get no connections, because their instance continues from a copy
+
 	ComposeLabels map[string]string // nil unless the service belongs to a Compose project
 	Single        bool              // that service has one instance
 	WasTenant     bool              // that service has belonged to a tenant
@@ -85,6 +87,7 @@ func NetworkDefinitionOf(key string, value []byte) (NetworkDefinition, bool) {
 	case r.Active != nil: // the service is being deleted; another service may already use its hosts
 		d.AllowFrom, d.Locality = r.Active.AllowFrom, r.Active.Locality
 	}
+	d.LeftBehind = r.LeftBehind
 	a := cmp.Or(r.App, r.Active, &app.App{})
 	for _, p := range a.PortDefinitions {
 		d.Ports = append(d.Ports, DeclaredPort{p.Name, uint16(p.Port)})

@@ -104,7 +104,13 @@ func TestRecoveryStartsOnTheCopyAndStopsTheReturningTask(t *testing.T) {
 	if got := w.steps("lead", "is db#1 UNREACHABLE", "is db#1 RUNNING"); !strings.Contains(got, "kill db#1") {
 		t.Errorf("got\n%swant the returning task to be killed", got)
 	}
+	if got := NetworkDefinitions(w.entries)[0].LeftBehind; len(got) != 1 || placement.InstanceOfTask(got[0]) != w.copyOn("a") {
+		t.Errorf("the network map leaves out %q, want the task on a", got)
+	}
 	w.steps("is db#1 KILLED", "is db#2 RUNNING")
+	if got := NetworkDefinitions(w.entries)[0].LeftBehind; len(got) > 0 {
+		t.Errorf("the network map still leaves out %q", got)
+	}
 	w.placeCopy("c")
 	w.wantCopies("in use on b", "retained on a", "standby on c")
 }

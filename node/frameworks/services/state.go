@@ -68,6 +68,8 @@ type Service struct {
 	wasHealthy bool // see recordHealthy
 	wasTenant  bool // see recordTenant
 
+	leftBehind []string // IDs of the tasks that a recovery has replaced, and that may still run
+
 	emptyStarts map[string]emptyStart // by the ID of the lost instance
 
 	groupVolumeHosts  map[string][]string // see groupvolumes.go

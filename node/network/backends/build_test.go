@@ -209,3 +209,21 @@ func TestLocalityAlsoAppliesToLabeledVIPs(t *testing.T) {
 		}
 	}
 }
+
+func TestTaskThatARecoveryLeftBehindIsNoBackend(t *testing.T) {
+	in := input(t, acl.BuiltInPrincipal, running("inside", onHost, hostPort), running("outside", onHost, hostPort))
+	old := replica.BackendID{Service: netmap.ServiceName("/shop/db"), Task: instance + "._app.0"}
+	before, _ := build(in)
+	in.Definitions[0].LeftBehind = []string{old.Task}
+	after, _ := build(in)
+	if got := after[old.Service].Backends; len(got) != 1 || got[0].Task == old.Task {
+		t.Errorf("got the backends %v, want only the other task", got)
+	}
+	next := NewTracker()
+	next.SetCatalog(in.Catalog)
+	next.KeepBackends(&netmap.Map{Services: before}, map[netmap.NodeID]bool{"a": true, "b": true})
+	next.Update()
+	if got := slices.Collect(next.TasksOf(old.Service)); len(got) != 1 || got[0] == old.Task {
+		t.Errorf("a new leader has kept the backends %q, want only the other task", got)
+	}
+}

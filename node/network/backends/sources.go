@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services"
 	"muster/node/netmap"
 	"muster/node/netmap/exposed"
 	"muster/node/network/replica"
@@ -47,6 +48,17 @@ type source struct {
 	kept *output
 
 	output output // as of the last update
+}
+
+// isLeftBehind takes the definition of the source's service, or nil.
+func (s *source) isLeftBehind(d *services.NetworkDefinition) bool {
+	return d != nil && slices.ContainsFunc(d.LeftBehind, func(task string) bool {
+		if s.kept == nil {
+			return task == s.id
+		}
+		kept := s.kept.backends[0].Task // the instance ID, for a pod
+		return kept == task || kept == placement.InstanceOfTask(task)
+	})
 }
 
 func compareSources(a, b *source) int {

@@ -123,7 +123,7 @@ func (t *Tracker) Update() Changes {
 
 func (t *Tracker) derive(s *source) (o output) {
 	switch {
-	case s.removed:
+	case s.removed, s.isLeftBehind(t.definitions[s.service]):
 	case s.task != nil:
 		o = t.deriveTask(s)
 	case s.pod != nil:
