@@ -122,7 +122,10 @@ func (p *pacer) update(roundTrip time.Duration, throughput float64) float64 {
 	if p.delayed++; roundTrip <= p.base+targetDelay {
 		p.delayed = 0
 	}
-	if p.samples++; p.delayed > maxDelayed {
+	if throughput >= burst { // a stream that is still idle does not measure the link
+		p.samples++
+	}
+	if p.delayed > maxDelayed {
 		p.samples, p.delayed = 0, 0
 	}
 	switch {
