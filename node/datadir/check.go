@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -50,9 +51,41 @@ func Check(dir string) (found []Damage, err error) {
 	return found, err
 }
 
+// glob returns the regular files that match a pattern. It skips volumes that are named like a trash, because tasks
+// control their content.
 func glob(dir, pattern string) []string {
+	if strings.Contains(pattern, binPrefix) {
+		suffix := binSuffix(dir)
+		if suffix == "" {
+			return nil
+		}
+		pattern = strings.Replace(pattern, binPrefix+"*", binPrefix+suffix, 1)
+	}
 	names, _ := fs.Glob(os.DirFS(dir), pattern) // the patterns are valid
-	return names
+	return slices.DeleteFunc(names, func(name string) bool {
+		file := filepath.Join(dir, name)
+		return isIrregular(file) || isIrregular(file+durable.CopySuffix)
+	})
+}
+
+func isIrregular(file string) bool {
+	info, err := os.Lstat(file)
+	return err == nil && !info.Mode().IsRegular()
+}
+
+// binSuffix returns the suffix that package agent/volume has stored, or "" if it is unreadable.
+func binSuffix(dir string) string {
+	var records struct {
+		Suffix string `json:"bin_suffix"`
+	}
+	body, err := os.ReadFile(filepath.Join(dir, "agent", "volumes.json"))
+	if err == nil && json.Unmarshal(body, &records) == nil && records.Suffix != "" {
+		return records.Suffix
+	}
+	if body, err = durable.ReadVerified(filepath.Join(dir, "agent", "trash-suffix")); err != nil {
+		return ""
+	}
+	return string(body)
 }
 
 func isDamage(err error) bool {
@@ -102,20 +135,29 @@ func (k Kind) replace(file string) (restored bool, err error) {
 func LostRecords(dir string) error {
 	var names []string
 	for _, k := range Kinds {
-		if k.Class != Record || k.Protection == ByOwner {
-			continue
-		}
-		names = append(names, k.markedLost(dir)...)
-		for _, name := range glob(dir, k.Pattern) { // Check changes nothing on a disk that rejects writes
-			if _, err := k.read(filepath.Join(dir, name)); isDamage(err) {
-				names = append(names, name)
-			}
+		if k.Class == Record && k.Protection != ByOwner {
+			names = append(names, k.lost(dir)...)
 		}
 	}
 	if len(names) == 0 {
 		return nil
 	}
 	return fmt.Errorf("damaged and not restored: %s", strings.Join(names, ", "))
+}
+
+// LostSettings reports whether one of the LostRecords held settings.
+func LostSettings(dir string) bool {
+	return slices.ContainsFunc(Kinds, func(k Kind) bool { return k.settings && len(k.lost(dir)) > 0 })
+}
+
+func (k Kind) lost(dir string) []string {
+	names := k.markedLost(dir)
+	for _, name := range glob(dir, k.Pattern) { // Check changes nothing on a disk that rejects writes
+		if _, err := k.read(filepath.Join(dir, name)); isDamage(err) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 func (k Kind) markedLost(dir string) (names []string) {

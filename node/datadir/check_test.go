@@ -41,6 +41,7 @@ func TestCheckHandlesEachKind(t *testing.T) {
 		dir, name := t.TempDir(), strings.ReplaceAll(k.Pattern, "*", "x")
 		file := filepath.Join(dir, name)
 		must(t, os.MkdirAll(filepath.Dir(file), 0o700))
+		plant(t, dir, "agent/volumes.json", `{"bin_suffix":"x"}`)
 		for _, damaged := range []string{"", content[:4], `{"a":"c"}`} {
 			must(t, durable.WriteFile(file, []byte(content), 0o600))
 			expectDamaged(t, dir, 0)
@@ -60,6 +61,9 @@ func TestCheckHandlesEachKind(t *testing.T) {
 			expectDamaged(t, dir, 0)
 			if err := LostRecords(dir); (err != nil && strings.Contains(err.Error(), name)) != (k.Class == Record) {
 				t.Errorf("%s: LostRecords() = %v", name, err)
+			}
+			if got := LostSettings(dir); got != (name == "identity/settings.json" || name == "trial/state.json") {
+				t.Errorf("%s: LostSettings() = %t", name, got)
 			}
 			_, err := AcceptLosses(dir)
 			must(t, errors.Join(err, LostRecords(dir)))
@@ -86,4 +90,33 @@ func TestKindOfRejectsUndeclaredFiles(t *testing.T) {
 			t.Errorf("KindOf(%q) = %t", name, ok)
 		}
 	}
+}
+
+func plant(t *testing.T, dir, name, text string) string {
+	file := filepath.Join(dir, name)
+	must(t, errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, []byte(text), 0o600)))
+	return file
+}
+
+func TestCheckSkipsVolumesNamedLikeTheTrash(t *testing.T) {
+	dir := t.TempDir()
+	for _, id := range []string{binPrefix, binPrefix + "x"} {
+		plant(t, dir, "agent/volumes/roles/r/"+id+"/a/entry.json", "")
+		plant(t, dir, "agent/volumes/roles/r/"+id+"/b/entry.json"+lostSuffix, "")
+	}
+	for _, records := range []string{`{}`, `{"bin_suffix":"own"}`} {
+		plant(t, dir, "agent/volumes.json", records)
+		expectDamaged(t, dir, 0)
+		must(t, LostRecords(dir))
+	}
+}
+
+func TestCheckReadsOnlyRegularFiles(t *testing.T) {
+	dir := t.TempDir()
+	other, file := plant(t, dir, "other", content), plant(t, dir, "agent/volumes/trash/a/entry.json", "")
+	must(t, os.Symlink(other, file+durable.CopySuffix))
+	expectDamaged(t, dir, 0)
+	must(t, os.Rename(file+durable.CopySuffix, file))
+	expectDamaged(t, dir, 0)
+	expectFile(t, file+durable.CopySuffix, "")
 }

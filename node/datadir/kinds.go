@@ -42,7 +42,11 @@ type Kind struct {
 
 	placeholder string // replaces a lost file whose absence would have a meaning
 	stays       bool   // a lost file stays in place, and its reader reports it
+	settings    bool   // the file holds settings of the daemon
 }
+
+// binPrefix and a random suffix name the trash among the volumes of a role.
+const binPrefix = ".muster-trash-"
 
 // Kinds lists all files. The first match applies.
 var Kinds = []Kind{
@@ -50,9 +54,9 @@ var Kinds = []Kind{
 	{Pattern: "identity/membership.json", Class: Identity},
 	{Pattern: "identity/epoch", Class: Identity, Protection: Copy, stays: true},
 
-	{Pattern: "identity/settings.json", Class: Record, Protection: Copy},
+	{Pattern: "identity/settings.json", Class: Record, Protection: Copy, settings: true},
 	{Pattern: "identity/heard.json", Class: Record, Protection: Copy}, // lists the removed members
-	{Pattern: "trial/state.json", Class: Record, Protection: Copy},
+	{Pattern: "trial/state.json", Class: Record, Protection: Copy, settings: true},
 	{Pattern: "agent/volumes.json", Class: Record, Protection: Copy},
 	{Pattern: "agent/checkpoint/journal", Class: Record},
 	{Pattern: "quorum/log/*.wal", Class: Record},
@@ -62,7 +66,7 @@ var Kinds = []Kind{
 	{Pattern: "used-join-token", Class: Record},
 	// The trash erases an entry that has no file.
 	{Pattern: "agent/volumes/trash/*/entry.json", Class: Record, Protection: Copy, placeholder: "{}"},
-	{Pattern: "agent/volumes/roles/*/.muster-trash-*/*/entry.json", Class: Record, Protection: Copy, placeholder: "{}"},
+	{Pattern: "agent/volumes/roles/*/" + binPrefix + "*/*/entry.json", Class: Record, Protection: Copy, placeholder: "{}"},
 	{Pattern: "group-volumes/trash/*/entry.json", Class: Record, Protection: Copy, placeholder: "{}"},
 	// Only the existence of these matters.
 	{Pattern: "users.json.secured", Class: Record},

@@ -131,3 +131,12 @@ func FuzzLocationStaysInItsGroup(f *testing.F) {
 		}
 	})
 }
+
+func TestVolumeCannotHaveTheNameOfTheTrash(t *testing.T) {
+	m := newMachine(t)
+	s := m.boot()
+	must(t, s.Create(m.volume(binPrefix+"x", nil)))
+	if s.Create(m.volume(binPrefix+s.records.BinSuffix, nil)) == nil {
+		t.Error("the trash has become a volume")
+	}
+}

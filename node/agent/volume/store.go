@@ -244,6 +244,9 @@ func (s *Store) restamp(v Volume) error {
 
 // Create creates the directory of a new volume and records its identity, durably. It is idempotent.
 func (s *Store) Create(v Volume) error {
+	if v.Dir == s.binIn(filepath.Dir(v.Dir)) { // a task on a MOUNT disk may have seen the name
+		return fmt.Errorf("cannot create volume %s: the trash has this name", v.ID())
+	}
 	if err := s.checkDisk(v.Disk); err != nil {
 		return fmt.Errorf("cannot create volume %s: %w", v.ID(), s.withAdvice(err, v.Disk))
 	}
