@@ -50,13 +50,39 @@ func (j *Journal) checkComplete(b []byte, good int) error {
 			return fmt.Errorf("it has no records, but the agent has been in use: %w", ErrCorrupt)
 		}
 	}
-	if synced > 0 && bytes.Contains(b[good:], make([]byte, sectorSize)) {
+	if hasHole(b, good) && (synced > 0 || !j.contradictsEssentials()) {
 		return nil // the sectors of the last write have reached the disk out of order
 	}
 	for range salvage(b[good:]) {
 		return fmt.Errorf("valid records follow the invalid one at byte %d: %w", good, ErrCorrupt)
 	}
 	return nil
+}
+
+// hasHole reports whether a sector is unwritten after the offset. The first one may also hold earlier records.
+func hasHole(b []byte, offset int) bool {
+	zeros := make([]byte, sectorSize)
+	return bytes.HasPrefix(b[offset:], zeros[offset%sectorSize:]) || bytes.Contains(b[offset:], zeros)
+}
+
+// contradictsEssentials reports whether the state differs from essentialsFile, which has only synced records.
+func (j *Journal) contradictsEssentials() bool {
+	saved, readErr := os.ReadFile(filepath.Join(j.cfg.Dir, essentialsFile))
+	b, err := encodeEssentials(j.state)
+	return readErr == nil && (err != nil || !bytes.Equal(saved, b))
+}
+
+// intactTail returns the records after the last invalid byte of b.
+func intactTail(b []byte) []byte {
+	for rest := b; len(rest) > 0; {
+		if body, ok := frame(rest); ok {
+			rest = rest[headSize+len(body):]
+		} else {
+			rest = rest[1:]
+			b = rest
+		}
+	}
+	return b
 }
 
 // salvage returns the valid records in b, and skips the bytes between them.
@@ -102,11 +128,19 @@ func (j *Journal) saveEssentials() {
 // damaged file is kept as journal.damaged.
 func Rebuild(dir string) (*State, error) {
 	path, s := filepath.Join(dir, "journal"), NewState(0)
-	for _, source := range []string{path, filepath.Join(dir, essentialsFile)} {
-		b, err := os.ReadFile(source)
+	journal, journalErr := os.ReadFile(path)
+	essentials, essentialsErr := os.ReadFile(filepath.Join(dir, essentialsFile))
+	for _, err := range []error{journalErr, essentialsErr} {
 		if ignoreAbsent(err) != nil && !errors.Is(err, unix.EIO) {
 			return nil, err
 		}
+	}
+	// The copy may be stale, so it only stands in for the damaged part.
+	sources := [][]byte{journal, essentials}
+	if journalErr == nil && uint64(len(journal)) >= syncedLength(path) {
+		sources = append(sources, intactTail(journal))
+	}
+	for _, b := range sources {
 		for r := range salvage(b) {
 			if isEssential(r) {
 				s.Apply(r)

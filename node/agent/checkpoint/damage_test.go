@@ -63,11 +63,55 @@ func TestDamagedJournalIsRejectedAndRebuilt(t *testing.T) {
 }
 
 func TestHoleInUnsyncedWriteIsNotDamage(t *testing.T) {
+	for _, write := range []func(string, []byte) error{overwrite, recreate} {
+		dir, path, b := usedJournal(t)
+		for _, hole := range [][]byte{make([]byte, sectorSize-len(b)%sectorSize), append([]byte{1}, make([]byte, sectorSize)...)} {
+			if err := write(path, slices.Concat(b, hole, b[len(magic):])); err != nil {
+				t.Fatal(err)
+			}
+			if s := read(t, dir); len(s.Converted) != 1 {
+				t.Errorf("read %+v", s)
+			}
+		}
+	}
+}
+
+func overwrite(path string, b []byte) error { return os.WriteFile(path, b, 0o600) }
+
+// recreate drops the synced length.
+func recreate(path string, b []byte) error { return errors.Join(os.Remove(path), overwrite(path, b)) }
+
+func firstRecordEnd(journal []byte) int {
+	body, _ := frame(journal[len(magic):])
+	return len(magic) + headSize + len(body)
+}
+
+func TestHoleBeforeCopiedVolumesIsDamage(t *testing.T) {
 	dir, path, b := usedJournal(t)
-	if err := os.WriteFile(path, slices.Concat(b, make([]byte, sectorSize), b[len(magic):]), 0o600); err != nil {
+	if err := recreate(path, slices.Insert(b, firstRecordEnd(b), make([]byte, sectorSize)...)); err != nil {
 		t.Fatal(err)
 	}
-	if s := read(t, dir); len(s.Converted) != 1 {
-		t.Errorf("read %+v", s)
+	if _, _, err := Open(Config{Dir: dir}, nil); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("Open() = %v, want ErrCorrupt", err)
+	}
+}
+
+func TestRebuildPrefersRecordsAfterTheDamage(t *testing.T) {
+	dir, path, b := usedJournal(t)
+	two, err := appendFrame(nil, &Record{Record: &Record_Resources{&Resources{Made: []*mesos.Resource{{}, {}}}}})
+	for _, c := range []struct {
+		journal []byte
+		want    int
+	}{
+		{slices.Concat([]byte(magic), two), 1}, // shorter than the synced length
+		{slices.Concat(b, two, []byte("damage")), 1},
+		{slices.Concat(b, []byte("damage"), two), 2},
+	} {
+		if err := errors.Join(err, overwrite(path, c.journal)); err != nil {
+			t.Fatal(err)
+		}
+		if s, err := Rebuild(dir); err != nil || len(s.Converted) != c.want {
+			t.Errorf("Rebuild() = %+v, %v; want %d resources", s, err, c.want)
+		}
 	}
 }
