@@ -31,6 +31,7 @@ type command struct {
 	driver   isolate.Driver
 	spec     isolate.Spec
 	leftover isolate.ID // container of an earlier run that still has to be removed; "" if there is none
+	passed   bool       // the last run has exited with 0
 }
 
 func (c *command) probe(ctx context.Context) (*mesos.CheckStatusInfo, error) {
@@ -40,6 +41,7 @@ func (c *command) probe(ctx context.Context) (*mesos.CheckStatusInfo, error) {
 	c.spec.ID = isolate.ID("check-" + uuid.NewString())
 	c.leftover = c.spec.ID
 	code, err := c.run(ctx)
+	c.passed = err == nil && code == 0
 	if no := c.remove(ctx); err == nil {
 		err = no
 	}
@@ -101,6 +103,9 @@ func (c *command) remove(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
 	if err := c.driver.Destroy(ctx, c.leftover); err != nil && !errors.Is(err, isolate.ErrUnknownContainer) {
+		if c.passed {
+			err = fmt.Errorf("%w (%w)", err, errCleanup)
+		}
 		return fmt.Errorf("%w: remove the command: %w", ErrUnavailable, err)
 	}
 	c.leftover = ""

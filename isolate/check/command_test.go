@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -213,4 +214,27 @@ func TestHungCommandDoesNotBlockOtherProbes(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestShortagesAndCleanupAfterSuccessAreNotFailures(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		failingStart := func(err error) isolate.Driver {
+			return driver(t, func(isolate.Spec) isolatetest.Behavior { return isolatetest.Behavior{StartErr: err} })
+		}
+		for name, c := range map[string]struct {
+			driver isolate.Driver
+			fails  bool
+		}{
+			"EMFILE":                {failingStart(syscall.EMFILE), false},
+			"ENOMEM":                {failingStart(syscall.ENOMEM), false},
+			"EIO":                   {failingStart(syscall.EIO), true},
+			"cleanup after success": {&stuck{exitingDriver(t, isolate.Exit{}), 100}, false},
+			"cleanup after failure": {&stuck{exitingDriver(t, isolate.Exit{Code: 1}), 100}, true},
+		} {
+			_, reports := probed(t, Schedule{Interval: time.Second}, nil, 5500*time.Millisecond, Command(c.driver, parent))
+			if (len(reports) > 0) != c.fails {
+				t.Errorf("%s: reported %q", name, reports)
+			}
+		}
+	})
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
+	"syscall"
 	"time"
 
 	"muster/isolate/backoff"
@@ -12,12 +14,23 @@ import (
 )
 
 // ErrUnavailable means that the probe could not run, through no fault of the container. Such a probe has no result. It is
-// reported as a failure only after maxUnavailable consecutive ones.
+// reported as a failure only after maxUnavailable consecutive ones; see also neverCounts.
 var ErrUnavailable = errors.New("probe is not available")
 
 // maxUnavailable is the number of consecutive unavailable probes that are ignored. They are normal while a container
 // exits, but a container that can no longer be probed must not stay healthy.
 const maxUnavailable = 2
+
+// errCleanup means that the last command has passed, but its container cannot be removed.
+var errCleanup = errors.New("the last command has passed")
+
+// neverCounts reports whether a probe is unavailable for a reason that casts no doubt on the container.
+func neverCounts(err error) bool {
+	causes := []error{
+		errCleanup, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.ENOBUFS, syscall.EAGAIN, syscall.ENOSPC,
+	}
+	return errors.Is(err, ErrUnavailable) && slices.ContainsFunc(causes, func(c error) bool { return errors.Is(err, c) })
+}
 
 // minInterval is the minimum time between two probes. Without it, a task with a check interval of 0 could keep the
 // daemon busy without using any of its own CPU time.
@@ -89,6 +102,9 @@ func (p Schedule) Run(ctx context.Context, await AcquireSlot, probe Probe, repor
 		status, err := p.probeOnce(ctx, await, probe)
 		if ctx.Err() != nil {
 			return
+		}
+		if neverCounts(err) {
+			continue
 		}
 		if unavailable++; !errors.Is(err, ErrUnavailable) {
 			unavailable = 0

@@ -115,7 +115,7 @@ func (p *Prober) probe(ctx context.Context, plan check.Schedule, turn check.Acqu
 			if !errors.Is(err, check.ErrUnavailable) || ctx.Err() != nil { // a timeout counts as a result
 				unavailable = 0
 			} else if unavailable++; unavailable == 2 { // a single failure is normal when the container exits
-				p.log.Warn("failed to probe container; further attempts count as failures", "container_id", target.ID, "err", err)
+				p.log.Warn("failed to probe container; further attempts may count as failures", "container_id", target.ID, "err", err)
 			}
 			return s, err
 		}, func(s *mesos.CheckStatusInfo, err error) {
