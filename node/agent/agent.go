@@ -98,7 +98,8 @@ type Agent struct {
 
 	journalBlocked debounced // status updates cannot be checkpointed
 	journalFull    debounced // the same, for lack of space
-	diskFailed     debounced // writes keep failing although the disk is not full
+	diskDead       debounced // writes keep failing although the disk is not full
+	diskStalled    debounced // the same, but they may also hang
 
 	proofs []*checkpoint.Proof // see storeProofs
 

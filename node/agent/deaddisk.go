@@ -2,6 +2,7 @@ package agent
 
 import (
 	"errors"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -20,8 +21,10 @@ func (a *Agent) updateDiskHealth() {
 	blocked := a.journal.Blocked()
 	a.journalBlocked.update(a, blocked && !isNoSpace(now), blockedJournalTimeout, a.sendWithoutCheckpoints)
 	a.journalFull.update(a, blocked && isNoSpace(now), fullJournalTimeout, a.sendWithoutCheckpoints)
-	a.diskFailed.update(a, checkpoint.IsDiskFailure(now), deadDiskTimeout, a.reportCapacityChange)
-	if (before == nil) != (now == nil) || checkpoint.IsDiskFailure(before) != checkpoint.IsDiskFailure(now) {
+	failing, hung := checkpoint.IsDiskFailure(now), errors.Is(now, checkpoint.ErrDiskHung)
+	a.diskDead.update(a, failing && (!hung || a.diskDead.active.Load()), deadDiskTimeout, a.reportCapacityChange)
+	a.diskStalled.update(a, failing, stalledDiskTimeout, a.reportCapacityChange)
+	if (before == nil) != (now == nil) || checkpoint.IsDiskFailure(before) != failing {
 		a.reportCapacityChange()
 	}
 }
@@ -31,13 +34,15 @@ const (
 	blockedJournalTimeout = 2500 * time.Millisecond
 	// fullJournalTimeout applies instead if the journal has used up its reserved space, which a cleanup usually cures.
 	fullJournalTimeout = 5 * time.Minute
-	// deadDiskTimeout is how long writes may fail or hang before the leader is asked to move services away.
+	// deadDiskTimeout is how long writes may fail before the leader is asked to move services away.
 	deadDiskTimeout = 10 * time.Second
+	// stalledDiskTimeout applies instead if writes hang, as they do on a healthy SD card during an image pull.
+	stalledDiskTimeout = 2 * time.Minute
 )
 
 // debounced is a condition that becomes active after it has held for some time without interruption.
 type debounced struct {
-	active bool
+	active atomic.Bool
 	timer  *time.Timer // nil unless the condition holds
 }
 
@@ -45,12 +50,13 @@ func (d *debounced) update(a *Agent, holds bool, delay time.Duration, onActive f
 	switch {
 	case !holds && d.timer != nil:
 		d.timer.Stop()
-		*d = debounced{}
+		d.timer = nil
+		d.active.Store(false)
 	case holds && d.timer == nil:
 		var timer *time.Timer
 		timer = a.loop.After(delay, func() {
 			if d.timer == timer {
-				d.active = true
+				d.active.Store(true)
 				onActive()
 			}
 		})
@@ -61,9 +67,12 @@ func (d *debounced) update(a *Agent, holds bool, delay time.Duration, onActive f
 // diskUnusable reports whether tasks cannot start because the disk is full, fails writes or hangs.
 func (a *Agent) diskUnusable() bool { return a.diskFull || a.journalErr != nil }
 
+// diskFailed is safe for concurrent use.
+func (a *Agent) diskFailed() bool { return a.diskDead.active.Load() || a.diskStalled.active.Load() }
+
 // DiskFailure returns why the disk has failed, or "" if it works or is only full.
 func (a *Agent) DiskFailure() string {
-	if a.journal == nil { // the node is suspended
+	if !a.diskFailed() {
 		return ""
 	}
 	if err := a.journal.Err(); checkpoint.IsDiskFailure(err) {
@@ -76,7 +85,9 @@ func (a *Agent) DiskFailure() string {
 func (a *Agent) LowDiskSpace() int { return a.watcher.LowDiskSpace() }
 
 // skipsCheckpoints reports whether status updates are sent before they are on disk.
-func (a *Agent) skipsCheckpoints() bool { return a.journalBlocked.active || a.journalFull.active }
+func (a *Agent) skipsCheckpoints() bool {
+	return a.journalBlocked.active.Load() || a.journalFull.active.Load()
+}
 
 // sendWithoutCheckpoints sends the status updates that cannot be checkpointed. Otherwise a task that fails on a dead
 // disk would appear to run forever and would never be replaced. A restarted agent has no record of these updates, so it

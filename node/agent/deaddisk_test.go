@@ -148,6 +148,25 @@ func TestOnlyLastingFailureRequestsEvacuation(t *testing.T) {
 	})
 }
 
+func TestOnlyLongStallIsDiskFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, nil).ready()
+		defer r.end()
+		hung := make(chan struct{})
+		defer close(hung)
+		r.world.during = func() { <-hung }
+		r.launch(frameworkInfo(), command("a"))
+		for _, want := range []bool{false, true} {
+			time.Sleep(100 * time.Second)
+			r.settle()
+			all := r.leader.Registrations()
+			if got, why := all[len(all)-1].GetDiskFailed(), r.agent.DiskFailure(); got != want || (why != "") != want {
+				t.Errorf("DiskFailed is %t with the cause %q, want %t", got, why, want)
+			}
+		}
+	})
+}
+
 func TestIdleAgentDetectsDiskFailureAndRecovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
@@ -161,7 +180,8 @@ func TestIdleAgentDetectsDiskFailureAndRecovery(t *testing.T) {
 				t.Fatalf("DiskFailure() = %q, want %q; error: %v", got, want, err)
 			}
 		}
-		after(os.Mkdir(probe, 0o700), "is a directory")
+		after(os.Mkdir(probe, 0o700), "")
+		after(nil, "is a directory")
 		after(os.Remove(probe), "")
 	})
 }

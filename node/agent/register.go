@@ -59,7 +59,7 @@ func (a *Agent) register() {
 		Withheld:           a.withheld(),
 		DiskFull:           &full,
 	}
-	if a.diskFailed.active {
+	if a.diskFailed() {
 		m.DiskFailed = new(true)
 	}
 	m.AcceptsIdleGuarantees = new(!a.inventory.Contended)

@@ -87,7 +87,7 @@ func (c *diskCluster) killOnVictim(service string) {
 func (c *diskCluster) await(what string, ok func() bool) {
 	c.t.Helper()
 	began := time.Now()
-	e2e.AwaitFor(c.t, 90*time.Second, what, ok)
+	e2e.AwaitFor(c.t, 4*time.Minute, what, ok)
 	c.t.Logf("waited %v for %s", time.Since(began).Round(time.Second/10), what)
 }
 
@@ -231,7 +231,10 @@ func TestNodeRecoversFromStalledAndFullDisk(t *testing.T) {
 		staysHealthy(1)
 	}
 	whileFrozen(func() {
-		c.awaitProblem("disk_failed", true)
+		began := time.Now()
+		if c.awaitProblem("disk_failed", true); time.Since(began) < 2*time.Minute {
+			t.Errorf("a stall of %v is reported as a failed disk", time.Since(began))
+		}
 		c.awaitEvacuation("checked")
 	})
 	c.awaitProblem("disk_failed", false)
