@@ -36,6 +36,10 @@ func TestDataLargerThanItsVolumeIsRestoredUnlessSizesAreEnforced(t *testing.T) {
 	n.cfg.EnforcesSize, r.Sequence = true, 1
 	_, err := n.call("new", r, nil)
 	expectFailure(t, err, "increase the volume's size")
+	r.SizePercent, r.Sequence = 25, 2
+	if n.expectRestored(r); n.quota.Load() != 4<<20 {
+		t.Errorf("the quota is %d, want the declared 4 MiB", n.quota.Load())
+	}
 }
 
 func TestVolumeWithoutRoomForACopyIsBackedUpOnlyIfUnchanged(t *testing.T) {

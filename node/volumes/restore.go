@@ -20,6 +20,11 @@ import (
 
 // serveRestore fills new volumes from an archive. The volumes of the running instance are not involved.
 func (s *Server) serveRestore(ctx context.Context, c *call) (result wire.Result, err error) {
+	if c.SizePercent > 0 { // the quota and restoreLimit follow the declared size
+		for n, v := range c.volumes {
+			c.volumes[n].Size = v.Size * 100 / int64(c.SizePercent)
+		}
+	}
 	end, err := s.beginWriting(ctx, c)
 	if err != nil {
 		return result, err

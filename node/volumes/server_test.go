@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"muster/isolate/history"
@@ -33,6 +34,7 @@ type testNode struct {
 	t        *testing.T
 	dir      string
 	onFreeze func(frozen bool) error
+	quota    atomic.Int64 // the last one applied
 }
 
 func newTestNode(t *testing.T) *testNode {
@@ -79,7 +81,7 @@ func (n *testNode) VolumeUsers(_ context.Context, term uint64, volumes []volume.
 	return nil, nil
 }
 
-func (n *testNode) ApplyVolumeQuota(volume.Volume) {}
+func (n *testNode) ApplyVolumeQuota(v volume.Volume) { n.quota.Store(v.Size) }
 
 // open sends a request, by default with the term 1.
 func (n *testNode) open(peer, id string, r wire.Request) net.Conn {

@@ -63,6 +63,9 @@ type Request struct {
 
 	Recipient  string   `json:"recipient,omitempty"`  // the public age key for Backup
 	Identities []string `json:"identities,omitempty"` // the private age keys for Restore and Verify
+
+	// SizePercent is the part of their declared size that the volumes of a Restore have so far, or 0 for all of it.
+	SizePercent int `json:"sizePercent,omitempty"`
 }
 
 // Volume identifies a persistent volume on a node.

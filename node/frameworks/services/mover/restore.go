@@ -74,7 +74,7 @@ func (v mover) sendRestore(ctx context.Context, m volumeops.Move, r wire.Request
 
 // restoreRequest chooses the backup and the keys for a restore.
 func (v mover) restoreRequest(ctx context.Context, m volumeops.Move, reader Node) (wire.Request, error) {
-	r := wire.Request{Operation: wire.Restore, Service: m.Service, Index: m.Index}
+	r := wire.Request{Operation: wire.Restore, Service: m.Service, Index: m.Index, SizePercent: m.SizePercent}
 	definition, err := v.definition(ctx, m.Service)
 	if err != nil {
 		return r, err
