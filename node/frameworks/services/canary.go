@@ -143,7 +143,7 @@ func (u updater) extraCanarySlots(c *census) (open []*slot) {
 		case i.Phase() == instance.Dormant:
 			open = append(open, &slot{index: i.Index, dormant: i, canary: true})
 		case i.Phase() == instance.Stopping:
-		case surplus, i.Evacuation != driver.NoEvacuation, i.Inactive(u.now, u.App):
+		case surplus, i.Evacuation >= driver.Maintenance, i.Inactive(u.now, u.App):
 			u.kill(u.now, i)
 			u.changed[u.id] = true
 		case i.Failing && i.Unreachable.IsZero():

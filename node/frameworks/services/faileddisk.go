@@ -4,18 +4,32 @@ import (
 	"slices"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
 )
 
 // leavesFailedDisk reports whether an instance is replaced because its node's disk has failed. No user has requested
-// that, so it stays if it would leave data behind, or would have to stop before its replacement starts.
+// that, so it stays if it would leave data behind.
 func (sv *Service) leavesFailedDisk(i *Instance) bool {
 	a := sv.Active
-	if i.Evacuation != driver.DiskFailure || a == nil || a.IsGlobal() || i.Resident() || writesToNode(a) {
+	return i.Evacuation == driver.DiskFailure && a != nil && !a.IsGlobal() && !i.Resident() && !writesToNode(a)
+}
+
+// awaitsOtherNode reports whether an instance that must stop before its replacement starts keeps running on a failed
+// disk, because no other node is eligible for the replacement.
+func (u updater) awaitsOtherNode(c *census, i *Instance) bool {
+	if i.Evacuation != driver.DiskFailure || c.replacementOf(i) != nil {
 		return false
 	}
-	_, ceiling := bounds(a)
-	return ceiling > a.Instances
+	u.refreshAgents()
+	matches := placement.Matcher(u.Active)
+	for agent, m := range u.agentTable.byID {
+		if m.state == agentActive && u.driver.Evacuation(agent) == driver.NoEvacuation && matches(m.Node) {
+			return false
+		}
+	}
+	u.recheck = driver.Earliest(u.recheck, u.now.Add(agentPollInterval))
+	return true
 }
 
 // writesToNode reports whether a definition mounts a group volume, a host path or a driver's volume for writing.

@@ -25,7 +25,6 @@ func TestInstancesThatStayOnFailedDisk(t *testing.T) {
 	for _, fields := range []string{
 		`"container":{"volumes":[{"containerPath":"data","persistent":{"size":100}}]}`,
 		`"container":{"volumes":[{"containerPath":"data","hostPath":"/srv","mode":"RW"}]}`,
-		`"upgradeStrategy":{"minimumHealthCapacity":0,"maximumOverCapacity":0}`,
 	} {
 		w := newWorld(t)
 		w.playLines(`run :: {"id":"/w","role":"services","cmd":"x",`+fields+`}`, failingOffer, "is w#1 RUNNING")
@@ -33,4 +32,23 @@ func TestInstancesThatStayOnFailedDisk(t *testing.T) {
 			t.Errorf("the instance with %s is replaced:\n%s", fields, out)
 		}
 	}
+}
+
+func TestStopFirstInstanceLeavesFailedDiskOnceAnotherNodeIsEligible(t *testing.T) {
+	w := newWorld(t)
+	w.playLines("nodes a", `run :: {"id":"/w","role":"services","cmd":"x","constraints":[["hostname","UNLIKE","c"]],`+
+		`"upgradeStrategy":{"minimumHealthCapacity":0,"maximumOverCapacity":0}}`, failingOffer, "is w#1 RUNNING")
+	w.wantKills(0, "faildisk a", "wait 5s", "nodes a c", "wait 5s")
+	w.wantKills(1, "faildisk a", "nodes a b c", "wait 5s")
+	if out := w.playLines("is w#1 KILLED", healthyOffer); !strings.Contains(out, "w#2") {
+		t.Errorf("the instance is not replaced:\n%s", out)
+	}
+}
+
+func TestCanaryStaysOnFailedDisk(t *testing.T) {
+	w := newWorld(t)
+	w.playLines(`run :: {"id":"/w","role":"services","cmd":"x"}`, healthyOffer, "is w#1 RUNNING",
+		`change /w force :: {"cmd":"new","upgradeStrategy":{"canary":1}}`, failingOffer, "is w#2 RUNNING")
+	w.wantKills(0, "faildisk a", "wait 5s")
+	w.wantKills(1, "drain a")
 }

@@ -68,7 +68,7 @@ func (u updater) replace(c *census) (killed bool) {
 	b := u.newBudget(c)
 	u.replaceOutdated(c, b)
 	for _, i := range c.firstToKill(u.Service, c.leaving) {
-		if c.mayLeave(u.now, u.Service, i) && b.allows(i, leaving) && !u.delaysDrain(c, i) {
+		if c.mayLeave(u.now, u.Service, i) && b.allows(i, leaving) && !u.delaysDrain(c, i) && !u.awaitsOtherNode(c, i) {
 			b.spend(i)
 			u.kill(u.now, i)
 		}
