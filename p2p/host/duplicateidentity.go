@@ -64,8 +64,15 @@ func (h *Host) rejectDuplicate(conn network.Conn, theirs Hello) error {
 			continue
 		}
 		if err == nil && running.Process != 0 && !running.Duplicate && !slices.Contains(known.duplicates, running.Process) {
+			wins := takesPrecedence(theirs, running)
+			if wins {
+				// The hello may have been delayed, and come from the dead predecessor of the running process.
+				if _, err := h.probe(conn); err != nil {
+					return errors.Join(fmt.Errorf("%w: probe its process: %w", ErrUnreachable, err), conn.Close())
+				}
+			}
 			h.log.Warn("two machines have the same node identity, rejecting one of them", "peer", identity.PeerOf(p))
-			if !takesPrecedence(theirs, running) {
+			if !wins {
 				h.roster.markDuplicate(p, theirs.Process)
 				return ErrDuplicateIdentity
 			}
