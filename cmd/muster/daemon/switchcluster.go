@@ -16,6 +16,7 @@ import (
 	"muster/node"
 	"muster/node/agent/checkpoint"
 	"muster/node/config"
+	"muster/p2p/host"
 	"muster/p2p/identity"
 )
 
@@ -35,7 +36,11 @@ func switchCluster(c *cobra.Command, cfg *config.Config, token string, saved set
 		_, err = node.RediscoverMembers(c.Context(), next, token)
 	}
 	if err != nil {
-		return joined, errors.Join(err, os.RemoveAll(next.Dir))
+		// Keep an identity that this cluster has admitted, because the token may be used up.
+		if !identity.HasMembership(next.IdentityDir()) || errors.Is(err, identity.ErrOtherCluster) || errors.Is(err, host.ErrRemoved) {
+			err = errors.Join(err, os.RemoveAll(next.Dir))
+		}
+		return joined, err
 	}
 	if _, err := machine.DestroyContainers(c.Context(), *cfg, switchGrace); err != nil {
 		return joined, err
