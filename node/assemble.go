@@ -14,12 +14,14 @@ import (
 	"muster/node/api/access"
 	"muster/node/api/apitls"
 	"muster/node/api/browse"
+	"muster/node/apitypes"
 	"muster/node/config"
 	"muster/node/fleet/nodesettings"
 	"muster/node/fleet/webhook"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/builtin"
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services"
 	"muster/node/gateway"
 	"muster/node/images"
 	"muster/node/link"
@@ -67,6 +69,9 @@ func (n *Node) assembleCluster() (err error) {
 	if n.auth, err = userapi.NewCallers(n.cfg, n.mayVote, n.log); err != nil {
 		return err
 	}
+	if n.machine.LostSettings {
+		n.auth.RequireExceptFor(apitypes.RepairPath)
+	}
 	n.peers = peers.New(n.cfg.Name, n.mesh, n.quorum, n.auth, n.log)
 	n.policy.Cluster, n.acls = n.mesh.ClusterName(), n.policy.ACLs.WithUsers(n.auth.Users)
 	n.terms = newTerms(n.quorum, n.metrics)
@@ -105,7 +110,8 @@ func (n *Node) assembleMaster() (err error) {
 	if n.secrets, err = secrets.New(secrets.Config{
 		IdentityDir: n.cfg.IdentityDir(), Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Quorum: n.quorum, ACLs: n.acls,
 		Cache: n.machine.Secrets, Consumers: func() secrets.Consumers { return n.services }, Log: n.log,
-		Placement: func(ctx context.Context, peer string) agentguard.Placement { return n.agentGuard.Placement(ctx, peer) },
+		SnapshotSecret: func() (string, error) { return n.offsite.SecretName() },
+		Placement:      func(ctx context.Context, peer string) agentguard.Placement { return n.agentGuard.Placement(ctx, peer) },
 	}); err != nil {
 		return err
 	}
@@ -147,7 +153,7 @@ func (n *Node) assembleAdministration() (err error) {
 	}
 	n.offsite = offsite.New(offsite.Config{
 		Terms: n.terms, Cluster: n.mesh.ClusterName(), ID: n.mesh.ClusterID(), Snapshot: n.admin.Snapshot,
-		Secret: n.secrets.ValueForAdmin, Log: n.log,
+		Secret: n.secrets.ValueForAdmin, Recovering: services.Recovering, Log: n.log,
 	})
 	if n.snapshots, err = n.admin.NewSnapshotSchedule(n.cfg, n.metrics); err != nil {
 		return err

@@ -49,6 +49,8 @@ type Machine struct {
 
 	// Suspended, if not nil, is why the node cannot use its state. The node then only stays connected and reports it.
 	Suspended error
+	// LostSettings makes the APIs require credentials, because the lost settings may have done so.
+	LostSettings bool
 	// MissingFeatures lists why no task can run on this machine, each cause with its remedy.
 	MissingFeatures []string
 	// ProbeDisk enables periodic test writes. Simulations leave it off.

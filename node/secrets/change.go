@@ -273,7 +273,7 @@ func (s *Store) withGarbage(key string, value []byte) (writes map[string][]byte,
 	return writes, size, nil
 }
 
-// Remove deletes an item with all its versions, unless a service or job uses it.
+// Remove deletes an item with all its versions, unless a service, a job or the snapshot schedule uses it.
 func (s *Store) Remove(ctx context.Context, kind catalog.Kind, name string) error {
 	return s.table.Update(ctx, func(tx *transaction) error { return s.remove(ctx, tx, kind, name) })
 }
@@ -303,6 +303,13 @@ func (s *Store) remove(ctx context.Context, tx *transaction, kind catalog.Kind, 
 }
 
 func (s *Store) checkUnused(ctx context.Context, item catalog.Item) error {
+	scheduled, err := s.cfg.SnapshotSecret()
+	if err != nil {
+		return err
+	}
+	if name, err := catalog.CleanName(scheduled); err == nil && item.Kind == catalog.Secret && item.Name == name {
+		return fmt.Errorf("%v %w by the snapshot schedule", item, ErrInUse)
+	}
 	uses, err := s.usesOf(ctx, item, false)
 	if err != nil || len(uses) == 0 {
 		return err

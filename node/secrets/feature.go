@@ -32,6 +32,8 @@ type Config struct {
 	Cache       *secret.Cache // nil if this node's tasks cannot use cluster secrets
 	// Consumers returns the schedulers. They depend on the Store, so New does not call it.
 	Consumers func() Consumers
+	// SnapshotSecret returns the name of the snapshot schedule's secret, or "".
+	SnapshotSecret func() (string, error)
 	// Placement returns the work that leaders have placed on a node.
 	Placement func(ctx context.Context, peer string) agentguard.Placement
 	Log       *slog.Logger
@@ -58,6 +60,7 @@ func New(cfg Config) (*Feature, error) {
 	f := &Feature{node: cfg, Store: newStore(storeConfig{
 		Self: string(cfg.Mesh.ID()), NodeKey: nodeKey, Terms: cfg.Terms,
 		Members: meshMembers{cfg.Quorum, cfg.Client, cfg.Mesh.Directory()}, Consumers: cfg.Consumers, Log: cfg.Log,
+		SnapshotSecret: cfg.SnapshotSecret,
 	})}
 	if cfg.Cache != nil {
 		err = cfg.Cache.Connect(nodeKey, f.fetchGranted)

@@ -47,6 +47,8 @@ type storeConfig struct {
 	Members   members
 	Consumers func() Consumers
 	Log       *slog.Logger
+
+	SnapshotSecret func() (string, error) // see Config
 }
 
 // members gives access to the nodes that hold the cluster key.

@@ -64,7 +64,8 @@ func nodeKey(peer string) ed25519.PrivateKey {
 func (c *cluster) start(peer string) *Store {
 	return newStore(storeConfig{
 		Self: peer, NodeKey: nodeKey(peer), Terms: c.terms, Members: c, Consumers: func() Consumers { return c },
-		Log: slog.New(slog.NewTextHandler(&c.log, nil)),
+		SnapshotSecret: func() (string, error) { return "snapshots", nil },
+		Log:            slog.New(slog.NewTextHandler(&c.log, nil)),
 	})
 }
 
@@ -358,4 +359,13 @@ func FuzzDecodeContent(f *testing.F) {
 			t.Errorf("got %v, %v; want %v", decoded, err, c)
 		}
 	})
+}
+
+func TestSecretOfSnapshotScheduleIsNotRemoved(t *testing.T) {
+	c := newCluster(t, "a")
+	s := c.start("a")
+	c.set(s, "/snapshots", "credentials")
+	if err := s.Remove(t.Context(), catalog.Secret, "/snapshots"); !errors.Is(err, ErrInUse) {
+		t.Errorf("got %v, want ErrInUse", err)
+	}
 }

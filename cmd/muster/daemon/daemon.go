@@ -98,7 +98,7 @@ func runDaemon(c *cobra.Command, trials *trial.Daemon) error {
 	markMissingGPUs(sources.Settings, machine.MissingGPUs)
 	machine.Trial, machine.Settings = trials, sources
 	if lost := datadir.LostRecords(cfg.Dir); lost != nil {
-		machine.Suspended, cfg.RequireAuth = lost, true // lost settings may have restricted the APIs
+		machine.Suspended, machine.LostSettings = lost, datadir.LostSettings(cfg.Dir)
 	}
 	machine.DaemonLog = logCopy
 	machine.Doctor = func(ctx context.Context) ([]byte, error) { return doctor.RunSubprocess(ctx, cfg) }

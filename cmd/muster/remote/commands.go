@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -101,11 +100,16 @@ func repairCommand() *cobra.Command {
 		if err := json.Unmarshal(data, &result); err != nil {
 			return fmt.Errorf("the node returned an invalid result: %w", err)
 		}
-		return output.CopyEscaped(c.OutOrStdout(), strings.NewReader(strings.Join(result.Steps, "\n")+"\n"))
+		return output.Show(c, result, func(out *output.Printer) {
+			for _, step := range result.Steps {
+				out.Line("%s", step)
+			}
+		})
 	}
 	c := nodeCommand("repair NODE", "Rebuild the damaged records of a suspended node", run)
 	c.Long = `Keeps the damaged files aside, rebuilds them as far as possible, and restarts the daemon.
 If the journal is damaged, the node's tasks are killed. Services then restart with their volumes.`
+	output.AddFlag(c)
 	return c
 }
 

@@ -13,6 +13,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/snapshot"
 	"muster/node/volumes/s3"
+	"muster/offers/registry"
 )
 
 // bucket is a prefix in an S3 bucket.
@@ -111,7 +112,12 @@ func (f *Feature) save(ctx context.Context, b *bucket) error {
 	return nil
 }
 
-func prune(ctx context.Context, b *bucket) error {
+// prune deletes old snapshots, except during a recovery, when they may have a newer state than the restored one.
+func (f *Feature) prune(ctx context.Context, b *bucket) error {
+	var recovering bool
+	if f.cfg.Terms.Read(func(s *registry.State) { recovering = f.cfg.Recovering(s) }); recovering {
+		return nil
+	}
 	names, err := b.names(ctx, b.files.Prefix())
 	for old := b.files.Expired(names, b.status.Saved); len(old) > 0 && err == nil; old = old[1:] {
 		err = b.Delete(ctx, b.prefix+old[0])

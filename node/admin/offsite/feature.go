@@ -15,6 +15,7 @@ import (
 	"muster/node/leader"
 	"muster/node/problems"
 	"muster/node/snapshot"
+	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
 
@@ -24,6 +25,7 @@ type Config struct {
 	Cluster, ID string // the cluster's name and ID
 	Snapshot    func(context.Context) ([]byte, error)
 	Secret      func(name string) ([]byte, error)
+	Recovering  func(*registry.State) bool // reports whether the state was recently restored
 	Log         *slog.Logger
 }
 
@@ -76,6 +78,12 @@ func (f *Feature) Observe(_ context.Context, into *problems.Snapshot) error {
 	status, err := f.status()
 	into.SnapshotError = status.Error
 	return err
+}
+
+// SecretName returns the name of the schedule's secret, or "".
+func (f *Feature) SecretName() (string, error) {
+	s, _, err := f.table.Get(scheduleKey)
+	return s.Secret, err
 }
 
 func (f *Feature) status() (apitypes.SnapshotStatus, error) {
@@ -146,7 +154,7 @@ func (f *Feature) run(ctx context.Context) {
 		if status, err := f.status(); err == nil && status.To != "" { // Observe reports the error
 			steps := []step{findLatest}
 			if due {
-				steps = []step{f.save, prune}
+				steps = []step{f.save, f.prune}
 			}
 			err := f.withBucket(ctx, &status, steps...)
 			wait := time.Until(status.Saved.Add(status.Interval()))

@@ -13,6 +13,7 @@ import (
 	"muster/node/leader/leadertest"
 	"muster/node/snapshot"
 	"muster/node/volumes/s3/s3test"
+	"muster/offers/registry"
 )
 
 func TestScheduleNeedsAWorkingStoreAndPrunesOnlyItsOwnSnapshots(t *testing.T) {
@@ -23,11 +24,12 @@ func TestScheduleNeedsAWorkingStoreAndPrunesOnlyItsOwnSnapshots(t *testing.T) {
 		}
 	}
 	store, ctx := s3test.Start(t), t.Context()
-	credentials := []byte(store.Credentials)
+	credentials, recovering := []byte(store.Credentials), true
 	f := New(Config{
 		Terms: leadertest.Leading(t, leadertest.NewLog()), Cluster: "shop", ID: "own",
-		Snapshot: func(context.Context) ([]byte, error) { return []byte("state"), nil },
-		Secret:   func(string) ([]byte, error) { return credentials, nil },
+		Snapshot:   func(context.Context) ([]byte, error) { return []byte("state"), nil },
+		Secret:     func(string) ([]byte, error) { return credentials, nil },
+		Recovering: func(*registry.State) bool { return recovering },
 	})
 	key, err := snapshot.NewKey(t.TempDir() + "/key")
 	expect(err, "<nil>")
@@ -46,7 +48,11 @@ func TestScheduleNeedsAWorkingStoreAndPrunesOnlyItsOwnSnapshots(t *testing.T) {
 			b.Put(ctx, b.prefix+b.files.Name(time.Unix(0, 0)), strings.NewReader("x"), 1))
 	}
 	saved, found := apitypes.SnapshotStatus{SnapshotSchedule: s}, apitypes.SnapshotStatus{SnapshotSchedule: s}
-	expect(errors.Join(f.withBucket(ctx, &saved, plant, f.save, prune), f.withBucket(ctx, &found, findLatest)), "<nil>")
+	if expect(f.withBucket(ctx, &saved, plant, f.save, f.prune), "<nil>"); len(store.Objects()) != 3 {
+		t.Errorf("got %d objects during a recovery, want 3", len(store.Objects()))
+	}
+	recovering = false
+	expect(errors.Join(f.withBucket(ctx, &saved, f.prune), f.withBucket(ctx, &found, findLatest)), "<nil>")
 	if len(store.Objects()) != 2 || found.Location != saved.Location {
 		t.Errorf("got %d objects and the latest snapshot %s, want 2 and %s", len(store.Objects()), found.Location, saved.Location)
 	}

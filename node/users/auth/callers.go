@@ -37,6 +37,21 @@ type Authenticator struct {
 
 	failures failureThrottle
 	guesses  guessLimit
+	openPath string // see RequireExceptFor
+}
+
+// RequireExceptFor sets Required, but leaves one path open to trusted members while nothing else requires credentials.
+// It must be called before the first request.
+func (c *Authenticator) RequireExceptFor(path string) {
+	if !c.Enabled() {
+		c.openPath = path
+	}
+	c.Required = true
+}
+
+func (c *Authenticator) isOpen(r *http.Request) bool {
+	return c.openPath != "" && r.URL.Path == c.openPath && (c.Users == nil || !c.Users.HasUsers()) &&
+		FromMesh(r) && c.TrustsRootOf(r.RemoteAddr)
 }
 
 // Enabled reports whether requests currently need credentials.
@@ -64,6 +79,9 @@ func (c *Authenticator) Authenticate(r *http.Request) (string, error) {
 func (c *Authenticator) Failures() uint64 { return c.failures.total.Load() }
 
 func (c *Authenticator) verify(r *http.Request) (principal string, err error) {
+	if c.isOpen(r) {
+		return acl.Root, nil
+	}
 	if v, ok := c.VoucherOf(r); ok {
 		return c.acceptVoucher(v)
 	}

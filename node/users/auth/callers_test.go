@@ -1,12 +1,18 @@
 package auth
 
 import (
+	"context"
 	"errors"
+	"log/slog"
+	"net"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"muster/node/users"
 )
 
 func TestCredentialsFileIsParsed(t *testing.T) {
@@ -87,5 +93,29 @@ func TestAuthenticate(t *testing.T) {
 				t.Fatalf("authentication returned user %q, ok = %t; want %q, %t", who, ok, c.user, c.ok)
 			}
 		})
+	}
+}
+
+func TestExceptedPathIsOpenOnlyToTrustedMembersWithoutUsers(t *testing.T) {
+	for _, difference := range []string{"", "path", "local", "untrusted", "required", "secured"} {
+		c := &Authenticator{
+			Users:    users.Open(filepath.Join(t.TempDir(), "users"), slog.New(slog.DiscardHandler)),
+			Required: difference == "required", TrustsRootOf: func(string) bool { return difference != "untrusted" },
+		}
+		c.RequireExceptFor("/repair")
+		path, local := "/repair", net.Addr(&net.UnixAddr{})
+		switch difference {
+		case "path":
+			path = "/shell"
+		case "local":
+			local = &net.TCPAddr{}
+		case "secured":
+			c.Users.MarkSecured()
+		}
+		ctx := context.WithValue(t.Context(), http.LocalAddrContextKey, local)
+		_, err := c.Authenticate(httptest.NewRequestWithContext(ctx, "POST", path, nil))
+		if !c.Enabled() || (err == nil) != (difference == "") {
+			t.Errorf("%q: enabled %t, error %v", difference, c.Enabled(), err)
+		}
 	}
 }
