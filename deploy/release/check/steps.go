@@ -31,7 +31,7 @@ var (
 
 // The steps call the VM scripts directly, because make would hide their exit status.
 
-// releaseSteps must take less than 135 minutes on two cores, including the downloads and builds of a first run.
+// releaseSteps must take less than 110 minutes on two cores, including the downloads and builds of a first run.
 func releaseSteps(sources fs.FS) ([]step, error) {
 	const (
 		limit     = 12 * time.Minute
@@ -45,7 +45,7 @@ func releaseSteps(sources fs.FS) ([]step, error) {
 		{"simulate", limit, "make simulate SIMULATE='-first-seed 1000 -histories 2000' KUBERNETES_HISTORIES=100", nil},
 		{"faults-cluster", limit, "make faults-cluster FAULTS='--duration 1m'", []requirement{root}},
 		{"faults-volumes", limit, "make faults-volumes VOLUMES='--duration 2m'", []requirement{root, micromamba}},
-		{"faults-standby", time.Hour, "make faults-standby", []requirement{root}},
+		{"faults-standby", limit, "make faults-standby STANDBY='--losses 5 --interval 5s'", []requirement{root}},
 		{"faults-data/kafka", limit, "make faults-data DATA='--duration 1m kafka'", []requirement{root}},
 		{"faults-data/hadoop", limit, "make faults-data DATA='--duration 1m hadoop'", []requirement{root}},
 		{"test-yarn", limit, "make test-yarn", []requirement{root}},
@@ -66,6 +66,7 @@ func soakSteps(sources fs.FS) ([]step, error) {
 		{"simulate", limit, "make simulate", nil},
 		{"faults-cluster", time.Hour, "make faults-cluster", []requirement{root}},
 		{"faults-volumes", limit, "make faults-volumes VOLUMES='--duration 2h'", []requirement{root, micromamba}},
+		{"faults-standby", time.Hour, "make faults-standby", []requirement{root}},
 		{"faults-data/kafka", time.Hour, "make faults-data DATA=kafka", []requirement{root}},
 		{"faults-data/hadoop", time.Hour, "make faults-data DATA=hadoop", []requirement{root}},
 		{"test-csi", time.Hour, "make test-csi", []requirement{root}},
