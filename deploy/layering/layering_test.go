@@ -154,7 +154,7 @@ var mayImport = map[string][]string{
 	"node/tlscert":         {"isolate/durable"},
 	"node/images/transfer": {"isolate/image", "p2p/host"},
 	"node/images":          {"offers/imagepin", "node/agentguard", "offers/claim", "node/apitypes", "node/users/auth", "node/config", "node/netmap", "node/peers", "node/images/transfer", "isolate", "offers/acl", "offers/mesos", "offers/registry", "p2p"},
-	"node/network/dns":     {"offers/tenant", "offers/listening", "node/gateway/guard", "node/netmap", "offers/mesos", "offers/protocol", "offers/resource", "offers/view"},
+	"node/network/dns":     {"offers/generation", "offers/tenant", "offers/listening", "node/gateway/guard", "node/netmap", "offers/mesos", "offers/protocol", "offers/resource", "offers/view"},
 	"node/link":            {"node/elements", "p2p", "offers/protocol", "offers/view", "offers/mesos"},
 	"node/gateway/guard":   {"node/link", "node/users", "offers"},
 	"node/gateway":         {"node/link", "offers", "telemetry/metrics"},

@@ -10,6 +10,7 @@ import (
 	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/frameworks/placement"
+	"muster/offers/generation"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
 )
@@ -86,10 +87,11 @@ func pickTask(tasks *master.Response_GetTasks, framework, text string) (*mesos.T
 	return nil, fmt.Errorf("no task %q %w: see muster task list --all", text, errNoTask)
 }
 
-// dropEarlierRuns keeps only the latest task for each task ID that a framework has reused.
+// dropEarlierRuns keeps only the latest task for each task ID that a framework has reused, and for each instance
+// that has continued on other volumes.
 func dropEarlierRuns(list []*mesos.Task) (latest []*mesos.Task) {
 	index := map[[2]string]int{}
-	for _, t := range list {
+	for _, t := range generation.DropSuperseded(list) {
 		key := [2]string{t.GetFrameworkId().GetValue(), t.GetTaskId().GetValue()}
 		if i, ok := index[key]; !ok {
 			index[key], latest = len(latest), append(latest, t)

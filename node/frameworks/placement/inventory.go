@@ -17,7 +17,7 @@ import (
 )
 
 // IndexLabel is the task label that holds an instance's index.
-const IndexLabel = "MUSTER_INSTANCE"
+const IndexLabel = generation.TaskIndexLabel
 
 // Inventory lists the instances of services and the tasks of jobs that a node had when it registered.
 type Inventory struct {

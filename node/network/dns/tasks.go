@@ -8,6 +8,7 @@ import (
 
 	"muster/node/netmap/dnsname"
 	"muster/node/network/dns/record"
+	"muster/offers/generation"
 	"muster/offers/listening"
 	"muster/offers/mesos"
 	"muster/offers/resource"
@@ -115,7 +116,7 @@ func (b *builder) groupsOf(t *mesos.Task, domain string) (service, instance grou
 
 // resolvable filters tasks in place and returns the tasks that should have DNS records.
 func (b *builder) resolvable(tasks []*mesos.Task) []*mesos.Task {
-	return slices.DeleteFunc(tasks, func(t *mesos.Task) bool {
+	return slices.DeleteFunc(generation.DropSuperseded(tasks), func(t *mesos.Task) bool {
 		_, known := b.agents[t.GetAgentId().GetValue()]
 		return !known || fitnessOf(t) == unfit
 	})
