@@ -109,7 +109,7 @@ func (s *Scheduler) WipeVolumes(now time.Time, id string, machines []placement.M
 	if err := s.mover.checkUnread(id); err != nil {
 		return err
 	}
-	if sv, m := s.mover.withStandby(id); m != nil {
+	if sv, m := s.mover.withSecondary(id); m != nil {
 		return s.deleteRetained(now, sv, m)
 	}
 	v, err := s.findCopy(id, machines)

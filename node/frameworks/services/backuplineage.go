@@ -46,13 +46,13 @@ func (s *Scheduler) LiveBranch(service string, index int) (backups.Query, volume
 	return q, b
 }
 
-// followSwitch must be called just before a move gives its index to its standby volumes.
+// followSwitch must be called just before a move gives its index to its secondary volumes.
 func (bs *backupSchedule) followSwitch(now time.Time, sv *Service, m *volumeops.Move) {
 	switch old := sv.residentAt(m.Index); {
 	case m.Reverting, m.Kind == volumeops.Attachment:
-		bs.followAttach(now, sv, m.Standby, m.Index)
+		bs.followAttach(now, sv, m.Secondary, m.Index)
 	case m.Kind == volumeops.Restore:
-		b := volumeops.Branch{Source: m.Standby.ID(), Lineage: m.Transfer.Lineage}
+		b := volumeops.Branch{Source: m.Secondary.ID(), Lineage: m.Transfer.Lineage}
 		if m.Transfer.Archive != "" { // an uploaded file cannot be read again
 			b.Location, b.Time, b.Secret, b.KeySecret = m.Transfer.Archive, m.Transfer.BackupTime, m.Secret, m.KeySecret
 		}
@@ -61,7 +61,7 @@ func (bs *backupSchedule) followSwitch(now time.Time, sv *Service, m *volumeops.
 		bs.editResult(sv, m.Index, func(r *volumeops.BackupResult) {
 			b := bs.branchOf(sv, old)
 			r.SetBranch(b)
-			b.Source, r.Due = m.Standby.ID(), r.Due || old.Lost
+			b.Source, r.Due = m.Secondary.ID(), r.Due || old.Lost
 			r.SetBranch(b)
 		})
 	}

@@ -80,11 +80,11 @@ func (sv *Service) unusedCopies() (out []VolumeSet) {
 		live := m.Phase == volumeops.Switched && m.KeepsLineage() && (ancestors[m.Successor] || i != nil && i.ID() == m.Successor)
 		ancestors[m.Source] = ancestors[m.Source] || live
 		switch {
-		case m.Standby == nil || m.InPlace():
+		case m.Secondary == nil || m.InPlace():
 		case m.Active() && !m.Reverting:
-			out = append(out, unusedSet(m.Standby, Incoming, m.Index))
+			out = append(out, unusedSet(m.Secondary, Incoming, m.Index))
 		default:
-			set := unusedSet(m.Standby, Retained, m.Index)
+			set := unusedSet(m.Secondary, Retained, m.Index)
 			set.AsOf, set.Live = m.Stopped, live
 			out = append(out, set)
 		}
@@ -192,6 +192,6 @@ func (s *Scheduler) outlivesSource(v VolumeSet) bool {
 	if c == nil || v.State != Retained {
 		return false
 	}
-	_, retaining := s.mover.withStandby(c.Source)
+	_, retaining := s.mover.withSecondary(c.Source)
 	return retaining == nil
 }

@@ -46,7 +46,7 @@ func (p placer) takeOverDisk(i *Instance, o *placement.Offer) bool {
 			continue
 		}
 		other := p.instance(id)
-		_, m := p.mover.withStandby(id)
+		_, m := p.mover.withSecondary(id)
 		idle := other != nil && other.Spare && other.Dormant || m != nil && !m.Active()
 		if idle && o.HandOverDisk(p.definitionFor(i.Index), id, i.ID()) {
 			return true

@@ -21,8 +21,8 @@ func TestRestoreOnAFullNodeTakesOverTheReservationOnlyAfterTheSwitch(t *testing.
 	}
 	w := newMoveWorld(t, gate.V5)
 	w.must(start(w))
-	if got := w.steps("lead", "offer a"+little); strings.Contains(got, "shrink") || w.move().Standby.Volumes[0].Size != 40 {
-		t.Fatalf("got %+v after\n%s", w.move().Standby, got)
+	if got := w.steps("lead", "offer a"+little); strings.Contains(got, "shrink") || w.move().Secondary.Volumes[0].Size != 40 {
+		t.Fatalf("got %+v after\n%s", w.move().Secondary, got)
 	}
 	w.report(volumeops.Copied)
 	w.steps("is db#1 KILLED")

@@ -88,7 +88,7 @@ func (rec *recoverer) holdMove(sv *Service, m *volumeops.Move) {
 	case !m.Active():
 		return
 	case m.Reverting:
-		h.Kind, h.What = volumeops.Revert, fmt.Sprintf("return %s to its previous volumes on %s", which, m.Standby.Host)
+		h.Kind, h.What = volumeops.Revert, fmt.Sprintf("return %s to its previous volumes on %s", which, m.Secondary.Host)
 	case m.From != nil:
 		h.What = fmt.Sprintf("replace the data of %s with its copy on %s", which, m.From.Host)
 	case m.Kind == volumeops.Restore:
@@ -124,7 +124,7 @@ func (s *Scheduler) holdDeletion(sv *Service) {
 func (s *Scheduler) obsolete(h recovery.HeldOperation) string {
 	switch sv := s.services[h.Target]; {
 	case h.Wiped != nil:
-		if _, m := s.mover.withStandby(h.Wiped.ID()); m != nil || s.instance(h.Wiped.ID()) != nil {
+		if _, m := s.mover.withSecondary(h.Wiped.ID()); m != nil || s.instance(h.Wiped.ID()) != nil {
 			return "an instance uses these volumes"
 		}
 		if f := s.recoverer.current.SightingOf(h.Wiped.ID()); f != nil && f.UsedSince(h.Wiped) {
@@ -159,7 +159,7 @@ func (s *Scheduler) repeat(now time.Time, h recovery.HeldOperation, machines []p
 	case recovery.HeldDeletion:
 		_, err = s.Apply(now, Change{h.Target: nil}, true)
 	case volumeops.Revert:
-		err = s.AttachVolumes(now, m.Standby.ID(), m.Index, machines)
+		err = s.AttachVolumes(now, m.Secondary.ID(), m.Index, machines)
 	case volumeops.Relocation, volumeops.Restore:
 		_, err = s.StartMove(now, MoveRequest{
 			Kind: m.Kind, Service: m.Service, Index: &m.Index, Agent: m.Agent, Archive: m.Archive, Secret: m.Secret,

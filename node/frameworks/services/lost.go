@@ -99,7 +99,7 @@ func (sv *Service) restoresOnLoss() bool {
 func (p placer) restoreLost(i *Instance, o *placement.Offer) {
 	if r, possible := p.backups.recoveryRequest(p.Service, i); possible {
 		if m := p.mover.create(p.now, p.Service, i.Index, r, *o.Node); !m.InPlace() {
-			p.mover.reserveStandby(p.now, p.Service, m, p.batch)
+			p.mover.reserveSecondary(p.now, p.Service, m, p.batch)
 		}
 	}
 }

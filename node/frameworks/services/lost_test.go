@@ -47,7 +47,7 @@ func (w moveWorld) restore(on string) {
 
 func (w moveWorld) finishRestoreOfLost() {
 	w.t.Helper()
-	restored := w.move().Standby.ID()
+	restored := w.move().Secondary.ID()
 	w.report(volumeops.Copied)
 	w.wantStart("b:a", true)
 	all := slices.DeleteFunc(w.s.Volumes(nil), func(v VolumeSet) bool { return v.State == Wiping })
@@ -131,7 +131,7 @@ func TestGlobalInstanceIsRestoredOnItsNode(t *testing.T) {
 	w.wantStart("a", false)
 	w.report(volumeops.Finalized)
 	w.wantStart("a", true)
-	if m := w.move(); m.Phase != volumeops.Switched || m.Current.ID() == m.Source || m.Standby.ID() != m.Source {
+	if m := w.move(); m.Phase != volumeops.Switched || m.Current.ID() == m.Source || m.Secondary.ID() != m.Source {
 		t.Errorf("got %+v, want new volumes, and the previous ones retained", m)
 	}
 }
@@ -189,8 +189,8 @@ func TestReplacedMachineIsRestoredWithItsVersionDuringARollout(t *testing.T) {
 	w.declareReplacement("agent-b")
 	w.steps("wait 5s", "is db#2 GONE_BY_OPERATOR")
 	w.wantStart("b:a", false)
-	if w.steps("lead"); w.move().Standby.Volumes[0].Size != 200 {
-		t.Errorf("got %+v, want the size of the new version", w.move().Standby.Volumes)
+	if w.steps("lead"); w.move().Secondary.Volumes[0].Size != 200 {
+		t.Errorf("got %+v, want the size of the new version", w.move().Secondary.Volumes)
 	}
 	w.finishRestoreOfLost()
 	w.wantCommand("new")

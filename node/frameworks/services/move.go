@@ -47,8 +47,8 @@ func (s *Scheduler) Moves() (out []volumeops.Move) {
 
 func (sv *Service) copyOf(m *volumeops.Move) volumeops.Move {
 	out := *m
-	if m.Standby != nil {
-		out.Standby = new(*m.Standby)
+	if m.Secondary != nil {
+		out.Secondary = new(*m.Secondary)
 	}
 	if i := sv.residentAt(m.Index); i != nil {
 		out.Current = new(*i)
@@ -75,9 +75,9 @@ func (mv *mover) find(matches func(*volumeops.Move) bool) (*Service, *volumeops.
 	return nil, nil
 }
 
-// withStandby returns the move that holds the volumes of the given instance ID, or nil.
-func (mv *mover) withStandby(instance string) (*Service, *volumeops.Move) {
-	return mv.find(func(m *volumeops.Move) bool { return m.Standby != nil && m.Standby.ID() == instance })
+// withSecondary returns the move that holds the volumes of the given instance ID, or nil.
+func (mv *mover) withSecondary(instance string) (*Service, *volumeops.Move) {
+	return mv.find(func(m *volumeops.Move) bool { return m.Secondary != nil && m.Secondary.ID() == instance })
 }
 
 func (mv *mover) store(m *volumeops.Move) {
@@ -93,9 +93,9 @@ func (mv *mover) add(sv *Service, m *volumeops.Move) {
 	sv.usage.invalidate(m.Index)
 }
 
-// remove removes a move and destroys its standby volumes.
+// remove removes a move and destroys its secondary volumes.
 func (mv *mover) remove(sv *Service, m *volumeops.Move) {
-	mv.releaseStandby(m)
+	mv.releaseSecondary(m)
 	sv.usage.invalidate(m.Index)
 	sv.moves = slices.DeleteFunc(slices.Clone(sv.moves), func(o *volumeops.Move) bool { return o == m })
 	if len(sv.moves) == 0 {
@@ -106,11 +106,11 @@ func (mv *mover) remove(sv *Service, m *volumeops.Move) {
 	mv.emit(Event{VolumeWork: true})
 }
 
-func (mv *mover) releaseStandby(m *volumeops.Move) {
-	if m.Standby != nil && !m.InPlace() {
-		mv.releases.start(m.Standby)
+func (mv *mover) releaseSecondary(m *volumeops.Move) {
+	if m.Secondary != nil && !m.InPlace() {
+		mv.releases.start(m.Secondary)
 	}
-	m.Standby = nil
+	m.Secondary = nil
 }
 
 func (mv *mover) load(value []byte) error {
@@ -120,17 +120,17 @@ func (mv *mover) load(value []byte) error {
 	}
 	// An earlier release ignores moves. It may have deleted the service, or attached the volumes as orphans.
 	sv := mv.services[m.Service]
-	if sv == nil || m.Standby != nil && (mv.instance(m.Standby.ID()) != nil || mv.releases.byID[m.Standby.ID()] != nil) {
+	if sv == nil || m.Secondary != nil && (mv.instance(m.Secondary.ID()) != nil || mv.releases.byID[m.Secondary.ID()] != nil) {
 		mv.write(moveKeys+m.ID, nil)
 		return nil
 	}
-	if m.Active() && m.Phase != volumeops.Reserving && m.Standby == nil {
+	if m.Active() && m.Phase != volumeops.Reserving && m.Secondary == nil {
 		return fmt.Errorf("the move of %s has no volumes", m.Service)
 	}
 	mv.add(sv, m)
 	mv.emit(Event{VolumeWork: true})
-	if m.Standby != nil && m.Standby.KillPending {
-		mv.track(m.Standby, m.Standby.TaskIDs())
+	if m.Secondary != nil && m.Secondary.KillPending {
+		mv.track(m.Secondary, m.Secondary.TaskIDs())
 	}
 	if m.CopiesInstance() && m.Active() && m.Phase != volumeops.Reserving {
 		mv.retry(m, volumeops.Copying) // the nodes must compare all data again, and the instance should run meanwhile
@@ -155,7 +155,7 @@ func (mv *mover) fail(now time.Time, m *volumeops.Move, why string) {
 		mv.retry(m, volumeops.Switched)
 		return
 	}
-	mv.releaseStandby(m)
+	mv.releaseSecondary(m)
 	m.Finished, m.From = now, nil
 	mv.retry(m, volumeops.Failed)
 }
@@ -172,7 +172,7 @@ func (mv *mover) advance(now time.Time, sv *Service) {
 				mv.fail(now, m, "the copy's node "+m.From.Host+" is gone")
 			}
 		}
-		leftPool := m.Active() && m.Standby != nil && mv.PoolMismatch(a, m.Standby.Agent) != ""
+		leftPool := m.Active() && m.Secondary != nil && mv.PoolMismatch(a, m.Secondary.Agent) != ""
 		mv.applyStep(now, sv, m, m.Next(a, sv.residentAt(m.Index), leftPool))
 	}
 }
@@ -183,7 +183,7 @@ func (mv *mover) applyStep(now time.Time, sv *Service, m *volumeops.Move, step v
 		mv.startTrimming(now, m)
 	case volumeops.Pull:
 		if !sv.inRollout() {
-			mv.images.hasImages(sv, m.Standby.Agent, m.Standby.Host)
+			mv.images.hasImages(sv, m.Secondary.Agent, m.Secondary.Host)
 		}
 	case volumeops.RequestStop:
 		m.Waiting = mv.obstacleToStop(now, sv, m, i)
@@ -198,7 +198,7 @@ func (mv *mover) applyStep(now time.Time, sv *Service, m *volumeops.Move, step v
 		mv.switchVolumes(now, sv, m, i)
 	case volumeops.Retry:
 		if step.Phase == volumeops.Reserving {
-			mv.releaseStandby(m)
+			mv.releaseSecondary(m)
 			mv.driver.Revive()
 		}
 		mv.retry(m, step.Phase)
@@ -210,7 +210,7 @@ func (mv *mover) applyStep(now time.Time, sv *Service, m *volumeops.Move, step v
 }
 
 func (mv *mover) startTrimming(now time.Time, m *volumeops.Move) {
-	if m.Standby == nil || m.Trimming != volumeops.TrimUnstarted {
+	if m.Secondary == nil || m.Trimming != volumeops.TrimUnstarted {
 		return
 	}
 	m.Trimming = volumeops.TrimWantsOffers
@@ -227,23 +227,23 @@ func (sv *Service) moveRoles() (roles []string) {
 		switch {
 		case m.Phase == volumeops.Reserving && sv.Active != nil:
 			roles = append(roles, sv.Active.Role)
-		case m.Phase == volumeops.Switched && m.Standby != nil && m.Trimming == volumeops.TrimWantsOffers:
-			roles = append(roles, m.Standby.Role)
+		case m.Phase == volumeops.Switched && m.Secondary != nil && m.Trimming == volumeops.TrimWantsOffers:
+			roles = append(roles, m.Secondary.Role)
 		}
 	}
 	return roles
 }
 
-// placeStandbys reserves the new volumes of moves, and trims the reservations of retained volumes.
-func (mv *mover) placeStandbys(now time.Time, b *placement.Batch) {
+// placeSecondaries reserves the new volumes of moves, and trims the reservations of retained volumes.
+func (mv *mover) placeSecondaries(now time.Time, b *placement.Batch) {
 	for _, id := range slices.Sorted(maps.Keys(mv.moving)) {
 		sv := mv.moving[id]
 		for _, m := range sv.moves {
 			switch {
 			case m.Phase == volumeops.Reserving && sv.Active != nil && sv.problem == "":
-				mv.reserveStandby(now, sv, m, b)
-			case m.Phase == volumeops.Switched && m.Standby != nil:
-				if b.TrimReservation(m.Standby.ID(), m.Standby.Agent) && m.Trimming != volumeops.TrimPassive {
+				mv.reserveSecondary(now, sv, m, b)
+			case m.Phase == volumeops.Switched && m.Secondary != nil:
+				if b.TrimReservation(m.Secondary.ID(), m.Secondary.Agent) && m.Trimming != volumeops.TrimPassive {
 					m.Trimming, mv.changed[id] = volumeops.TrimPassive, true
 				}
 			}
@@ -251,7 +251,7 @@ func (mv *mover) placeStandbys(now time.Time, b *placement.Batch) {
 	}
 }
 
-// definitionForMove returns the definition for which the standby volumes of an index are reserved. A rollout may
+// definitionForMove returns the definition for which the secondary volumes of an index are reserved. A rollout may
 // already have enlarged the instance's volumes.
 func (sv *Service) definitionForMove(index int) *app.App {
 	if i := sv.residentAt(index); i != nil && sv.inRollout() {
@@ -260,7 +260,7 @@ func (sv *Service) definitionForMove(index int) *app.App {
 	return sv.Active
 }
 
-// moveRequest returns the request for the standby volumes of an index on an agent. On the instance's own agent, they
+// moveRequest returns the request for the secondary volumes of an index on an agent. On the instance's own agent, they
 // take over the CPUs, memory and ports of the old reservation after the switch.
 func (sv *Service) moveRequest(index int, agent string) *placement.Request {
 	if i := sv.residentAt(index); i != nil && i.Agent == agent {
@@ -273,15 +273,15 @@ func (sv *Service) moveRequest(index int, agent string) *placement.Request {
 		}
 	}
 	for _, m := range sv.moves {
-		if m.Active() && m.Index != index && m.Standby != nil {
-			r.Add(m.Standby.Agent, sv.constraintValues(m.Standby))
+		if m.Active() && m.Index != index && m.Secondary != nil {
+			r.Add(m.Secondary.Agent, sv.constraintValues(m.Secondary))
 		}
 	}
 	return r
 }
 
-// reserveStandby uses a new instance ID for each attempt, so an attempt that seemed lost cannot collide with the next.
-func (mv *mover) reserveStandby(now time.Time, sv *Service, m *volumeops.Move, b *placement.Batch) {
+// reserveSecondary uses a new instance ID for each attempt, so an attempt that seemed lost cannot collide with the next.
+func (mv *mover) reserveSecondary(now time.Time, sv *Service, m *volumeops.Move, b *placement.Batch) {
 	launch := &placement.Instance{ID: placement.InstanceID(sv.id, mv.driver.UUID())}
 	cost := placement.QuotaCost(sv.Active)
 	if i := sv.residentAt(m.Index); i != nil {
@@ -299,8 +299,8 @@ func (mv *mover) reserveStandby(now time.Time, sv *Service, m *volumeops.Move, b
 	if len(launch.Ports) > 0 {
 		ports = launch.Ports
 	}
-	m.Standby = sv.reservedInstance(now, m.Index, o, launch)
-	m.Standby.Ports, m.Standby.Cost = ports, cost
+	m.Secondary = sv.reservedInstance(now, m.Index, o, launch)
+	m.Secondary.Ports, m.Secondary.Cost = ports, cost
 	m.Phase, m.Waiting = volumeops.Copying, ""
 	mv.store(m)
 }

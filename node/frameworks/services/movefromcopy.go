@@ -125,7 +125,7 @@ func readFrom(m *volumeops.Move, r MoveRequest, i *Instance) {
 		m.From.Ports, m.From.Cost, m.SourceDown = i.Ports, i.Cost, r.Unavailable == i.ID()
 	}
 	if m.Agent == m.From.Agent {
-		m.Standby, m.Phase = new(*m.From), volumeops.Copying
+		m.Secondary, m.Phase = new(*m.From), volumeops.Copying
 	}
 }
 
@@ -157,7 +157,7 @@ func (mv *mover) pollLeftBehind(status *mesos.TaskStatus) {
 	if sv := mv.services[placement.ServiceOf(task)]; sv != nil && status.GetState().Terminal() {
 		sv.forgetLeftBehind(task)
 	}
-	if _, m := mv.withStandby(placement.InstanceOfTask(task)); m != nil && m.Standby.KillPending && !status.GetState().Terminal() {
-		mv.driver.Track(task, m.Standby.Agent)
+	if _, m := mv.withSecondary(placement.InstanceOfTask(task)); m != nil && m.Secondary.KillPending && !status.GetState().Terminal() {
+		mv.driver.Track(task, m.Secondary.Agent)
 	}
 }

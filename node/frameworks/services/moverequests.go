@@ -170,7 +170,7 @@ func (sv *Service) canariesBlockMoves(i *Instance) bool {
 // create stores a new move, which replaces the finished ones of its index that have retained nothing.
 func (mv *mover) create(now time.Time, sv *Service, index int, r MoveRequest, target placement.Node) *volumeops.Move {
 	for _, old := range sv.moves {
-		if old.Index == index && old.Standby == nil {
+		if old.Index == index && old.Secondary == nil {
 			mv.remove(sv, old)
 		}
 	}
@@ -249,7 +249,7 @@ func (mv *mover) chooseTarget(
 	case r.Agent == "" && len(machines) < 2:
 		why = "there is no other node"
 	}
-	if slices.ContainsFunc(sv.moves, func(m *volumeops.Move) bool { return m.Standby != nil && !m.Active() }) {
+	if slices.ContainsFunc(sv.moves, func(m *volumeops.Move) bool { return m.Secondary != nil && !m.Active() }) {
 		why += ". Retained volumes take space until you run `muster service move " + sv.id + " --confirm`"
 	}
 	return best, invalid("/to", "cannot place the new volumes of instance %d of %s: %s", index, sv.id, why)
@@ -278,9 +278,9 @@ func (s *Scheduler) ConfirmMove(now time.Time, id string) error {
 	if err != nil {
 		return err
 	}
-	if !m.Active() && m.Standby != nil && s.VolumeIsDown(m.Service, m.Index) {
+	if !m.Active() && m.Secondary != nil && s.VolumeIsDown(m.Service, m.Index) {
 		return invalid("/service", "the node of instance %d of %s is down, so the volumes on %s may be its only copy: "+
-			"see `muster volume show %[2]s`", m.Index, m.Service, m.Standby.Host)
+			"see `muster volume show %[2]s`", m.Index, m.Service, m.Secondary.Host)
 	}
 	return s.deleteRetained(now, sv, m)
 }
@@ -296,11 +296,11 @@ func (s *Scheduler) deleteRetained(now time.Time, sv *Service, m *volumeops.Move
 	if m.Active() {
 		return inProgress(m)
 	}
-	if m.Standby != nil {
+	if m.Secondary != nil {
 		if _, reader := s.mover.find(func(o *volumeops.Move) bool { return o.Service == sv.id && o.From != nil }); reader != nil {
 			return inProgress(reader)
 		}
-		s.standbys.remove(sv, sv.copies.bySource()[m.Standby.ID()]...)
+		s.standbys.remove(sv, sv.copies.bySource()[m.Secondary.ID()]...)
 	}
 	s.mover.remove(sv, m)
 	s.Tick(now)
@@ -337,24 +337,24 @@ func (s *Scheduler) RevertMove(now time.Time, id string, machines []placement.Ma
 	if other := sv.activeMove(m.Index); other != nil {
 		return inProgress(other)
 	}
-	if m.Standby == nil || sv.App == nil || sv.Active == nil {
+	if m.Secondary == nil || sv.App == nil || sv.Active == nil {
 		return invalid("/service", "instance %d of %s has no retained volumes to go back to", m.Index, m.Service)
 	}
 	if i := s.instance(m.Successor); i != nil && i.Index != m.Index && !i.Spare {
 		return invalid("/service", "the moved volumes now belong to instance %d of %s, so a revert would replace other "+
 			"data: first give them back to instance %d with `muster service attach`", i.Index, m.Service, m.Index)
 	}
-	if err := s.mover.checkUnread(m.Standby.ID()); err != nil {
+	if err := s.mover.checkUnread(m.Secondary.ID()); err != nil {
 		return err
 	}
-	agent, why := s.currentAgent(m.Standby), "it is unreachable"
+	agent, why := s.currentAgent(m.Secondary), "it is unreachable"
 	if holder, found := machineOf(machines, agent); found {
-		why = sv.obstacleToStart(m.Index, m.Standby.ID(), holder)
+		why = sv.obstacleToStart(m.Index, m.Secondary.ID(), holder)
 	}
 	if why != "" {
-		return invalid("/service", "instance %d of %s cannot go back to %s: %s", m.Index, m.Service, m.Standby.Host, why)
+		return invalid("/service", "instance %d of %s cannot go back to %s: %s", m.Index, m.Service, m.Secondary.Host, why)
 	}
-	m.Reverting, m.Error, m.Standby.Agent = true, "", agent
+	m.Reverting, m.Error, m.Secondary.Agent = true, "", agent
 	s.mover.retry(m, volumeops.Copying)
 	s.Tick(now)
 	return nil

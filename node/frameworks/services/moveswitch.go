@@ -14,14 +14,14 @@ import (
 // obstacleOnTarget returns why an instance, which may be nil, could not start on the target of its move, or "". The
 // target and the constraints may have changed while the data was being copied.
 func (mv *mover) obstacleOnTarget(sv *Service, m *volumeops.Move, i *Instance) string {
-	if i == nil || i.Agent == m.Standby.Agent || mv.policy.Agents == nil {
+	if i == nil || i.Agent == m.Secondary.Agent || mv.policy.Agents == nil {
 		return ""
 	}
 	mv.refreshAgents()
-	target, known := mv.agentTable.byID[m.Standby.Agent]
+	target, known := mv.agentTable.byID[m.Secondary.Agent]
 	switch {
 	case !known:
-		return m.Standby.Host + " is no longer in the cluster"
+		return m.Secondary.Host + " is no longer in the cluster"
 	case target.state != agentActive:
 		return fmt.Sprintf("%s is %s", target.Host, target.state)
 	}
@@ -49,8 +49,8 @@ func (mv *mover) obstacleToStop(now time.Time, sv *Service, m *volumeops.Move, i
 		return ""
 	}
 	// In a rollout, the instance restarts with the image that it already has.
-	if !sv.inRollout() && !mv.images.hasImages(sv, m.Standby.Agent, m.Standby.Host) {
-		return cmp.Or(sv.describePulls(), "pulling the image on "+m.Standby.Host)
+	if !sv.inRollout() && !mv.images.hasImages(sv, m.Secondary.Agent, m.Secondary.Host) {
+		return cmp.Or(sv.describePulls(), "pulling the image on "+m.Secondary.Host)
 	}
 	return sv.newBudget(sv.takeCensus(now)).obstacle(i, switching)
 }
@@ -85,13 +85,13 @@ func (sv *Service) holdMovingSlots() {
 	}
 }
 
-// switchVolumes gives the index to the standby volumes. The old instance has no task, and may be nil.
+// switchVolumes gives the index to the secondary volumes. The old instance has no task, and may be nil.
 func (mv *mover) switchVolumes(now time.Time, sv *Service, m *volumeops.Move, old *Instance) {
 	mv.backups.followSwitch(now, sv, m)
-	next := m.Standby
+	next := m.Secondary
 	mv.standbys.handOver(sv, m, next)
-	if _, holder := mv.withStandby(next.ID()); holder != m { // the volumes were retained by an earlier move
-		holder.Standby = nil
+	if _, holder := mv.withSecondary(next.ID()); holder != m { // the volumes were retained by an earlier move
+		holder.Secondary = nil
 		mv.remove(sv, holder)
 	}
 	m.From, m.SourceDown = nil, false
@@ -119,7 +119,7 @@ func (mv *mover) switchVolumes(now time.Time, sv *Service, m *volumeops.Move, ol
 	if old != nil {
 		m.FromHost = old.Host
 	}
-	m.Agent, m.Host, m.Standby, m.Trimming = next.Agent, next.Host, old, volumeops.TrimUnstarted
+	m.Agent, m.Host, m.Secondary, m.Trimming = next.Agent, next.Host, old, volumeops.TrimUnstarted
 	if mv.policy.SupportsFormat(gate.V3) { // an earlier leader may have started the move without that check
 		m.Successor = next.ID()
 	}

@@ -44,10 +44,10 @@ func (s *Scheduler) place(now time.Time, offers []*mesos.Offer) {
 	for _, o := range b.Offers() {
 		s.agents[o.Node.Agent] = o.Node
 	}
-	s.mover.placeStandbys(now, b)
+	s.mover.placeSecondaries(now, b)
 	waiting := slices.SortedFunc(maps.Values(s.starting), func(a, b *Service) int {
 		// Global services come first, because they cannot use any other node.
-		// Services with moves may need the resources that placeStandbys has just unreserved.
+		// Services with moves may need the resources that placeSecondaries has just unreserved.
 		return cmp.Or(
 			compareBool(a.global == nil, b.global == nil), cmp.Compare(len(b.moves), len(a.moves)),
 			a.since.Compare(b.since), cmp.Compare(a.id, b.id),

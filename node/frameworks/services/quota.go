@@ -93,8 +93,8 @@ func (sv *Service) countUsage() (retained tenant.Amounts) {
 	}
 	u.stale = nil
 	for _, m := range sv.moves {
-		if m.Standby != nil && !m.Active() {
-			retained = retained.Add(m.Standby.VolumeCost())
+		if m.Secondary != nil && !m.Active() {
+			retained = retained.Add(m.Secondary.VolumeCost())
 		}
 	}
 	return retained.Add(u.sum).Add(sv.copies.cost)
@@ -102,8 +102,8 @@ func (sv *Service) countUsage() (retained tenant.Amounts) {
 
 func (sv *Service) usageAt(index int) (u indexUsage) {
 	instances := sv.placed.atIndex[index]
-	if m := sv.activeMove(index); m != nil && m.Standby != nil {
-		instances = append(slices.Clip(instances), m.Standby)
+	if m := sv.activeMove(index); m != nil && m.Secondary != nil {
+		instances = append(slices.Clip(instances), m.Secondary)
 	}
 	for _, i := range instances {
 		if i.Cost == (tenant.Amounts{}) && !i.Dormant { // the task was adopted
@@ -128,10 +128,10 @@ func (sv *Service) usageAt(index int) (u indexUsage) {
 func (q *quotas) checkRetainedQuota(sv *Service, index int) error {
 	group, _ := q.policy.QuotaOf(sv.id)
 	for _, m := range sv.moves {
-		if m.Index != index || m.Standby == nil {
+		if m.Index != index || m.Secondary == nil {
 			continue
 		}
-		if err := group.CheckQuota(q.policy.Ledger.UsedWithoutRevocable(group.ID), m.Standby.VolumeCost()); err != nil {
+		if err := group.CheckQuota(q.policy.Ledger.UsedWithoutRevocable(group.ID), m.Secondary.VolumeCost()); err != nil {
 			return invalid("/service", "%v: delete the retained volumes with `muster service move %s --confirm`", err, sv.id)
 		}
 	}

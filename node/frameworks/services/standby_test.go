@@ -261,7 +261,7 @@ func TestRevertFindsItsVolumeUnderANewAgentID(t *testing.T) {
 	w.members[1].Info.Hostname, w.reserved["agent-c"] = new("a"), w.reserved["agent-a"]
 	w.s.policy.Unoffered = func() []placement.Machine { return w.machines("b", "c") }
 	w.must(w.s.RevertMove(w.now, w.move().ID, w.machines("b", "c")))
-	if got := w.move().Standby.Agent; got != "agent-c" {
+	if got := w.move().Secondary.Agent; got != "agent-c" {
 		t.Errorf("the revert uses %s, want the new agent ID", got)
 	}
 }

@@ -12,8 +12,8 @@ import (
 
 // moveModel is what the model knows about a move, from the stored state and from its own imitation of the worker.
 type moveModel struct {
-	standby *services.Instance // the standby volumes as last stored
-	writes  map[*volume]int    // the source's write counts when the last pass copied it
+	secondary *services.Instance // the secondary volumes as last stored
+	writes    map[*volume]int    // the source's write counts when the last pass copied it
 }
 
 // workerInterval is the time between two steps of the simulated worker. Faults can come between a step and its report.
@@ -38,7 +38,7 @@ func (w *world) changeMoves(st step) {
 		s := w.scheduler()
 		for _, m := range s.Moves() {
 			known := w.moves[m.ID]
-			if m.Service != st.args[0] || known == nil || idOf(known.standby) != idOf(m.Standby) {
+			if m.Service != st.args[0] || known == nil || idOf(known.secondary) != idOf(m.Secondary) {
 				continue
 			}
 			switch st.op {
@@ -49,7 +49,7 @@ func (w *world) changeMoves(st step) {
 			case "confirm-move":
 				w.giveUpCopies(m.Service, m.Index)
 				if s.ConfirmMove(b.now, m.ID) == nil {
-					b.stored = append(b.stored, func() { w.instanceWiped(idOf(m.Standby)) })
+					b.stored = append(b.stored, func() { w.instanceWiped(idOf(m.Secondary)) })
 				}
 			}
 		}
@@ -87,14 +87,14 @@ func (w *world) observeMoves() {
 			known = &moveModel{}
 			w.moves[m.ID] = known
 		}
-		if known.standby != nil && idOf(known.standby) != idOf(m.Standby) && (m.Phase == volumeops.Switched || m.Reverting) {
+		if known.secondary != nil && idOf(known.secondary) != idOf(m.Secondary) && (m.Phase == volumeops.Switched || m.Reverting) {
 			w.switchData(m, known)
 		}
-		if known.standby = m.Standby; m.Standby != nil {
-			for _, v := range m.Standby.Volumes {
+		if known.secondary = m.Secondary; m.Secondary != nil {
+			for _, v := range m.Secondary.Volumes {
 				if w.claims[v.ID] == nil {
-					agent := m.Standby.Agent
-					w.claims[v.ID] = &claim{service: m.Service, instance: m.Standby.ID(), agent: agent, abandoned: w.goneAgents[agent]}
+					agent := m.Secondary.Agent
+					w.claims[v.ID] = &claim{service: m.Service, instance: m.Secondary.ID(), agent: agent, abandoned: w.goneAgents[agent]}
 				}
 			}
 		}
@@ -112,7 +112,7 @@ func (w *world) switchData(m volumeops.Move, known *moveModel) {
 			w.waiveIndex(m.Service, m.Index)
 			w.oracle.rewound[m.Service] = true
 		} else if l := w.oracle.lines[slot{m.Service, strconv.Itoa(m.Index), "data"}]; l != nil {
-			l.machine = w.peers[known.standby.Agent]
+			l.machine = w.peers[known.secondary.Agent]
 		}
 		return
 	}
@@ -124,7 +124,7 @@ func (w *world) switchData(m volumeops.Move, known *moveModel) {
 	if m.Kind == volumeops.Relocation && len(known.writes) == 0 {
 		w.fail("volume-lost", "instance %d of %s has switched without a final copy", m.Index, m.Service)
 	}
-	for _, named := range known.standby.Volumes {
+	for _, named := range known.secondary.Volumes {
 		s, c := slot{m.Service, strconv.Itoa(m.Index), named.Path}, w.claims[named.ID]
 		delete(w.data, s)
 		c.latest = nil
@@ -154,7 +154,7 @@ func (w *world) work(*batch) {
 }
 
 func (w *world) transfer(m volumeops.Move) volumeops.MoveOutcome {
-	target, copies := w.directoriesOf(m.Standby)
+	target, copies := w.directoriesOf(m.Secondary)
 	if m.Phase == volumeops.Copying || m.CopiesInstance() {
 		if target == nil || target.unmounted || target.full {
 			return volumeops.Interrupted
@@ -206,7 +206,7 @@ func (w *world) pendingMove() (pending string) {
 		hopeless := m.Waiting != "" || w.mayBeStuck(m.Service) ||
 			!slices.ContainsFunc(w.nodes, func(n *node) bool { return n.id == m.Agent })
 		if m.Reverting {
-			target, _ := w.directoriesOf(m.Standby)
+			target, _ := w.directoriesOf(m.Secondary)
 			hopeless = hopeless || target == nil
 		}
 		if m.From != nil {

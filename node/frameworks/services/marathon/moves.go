@@ -73,8 +73,8 @@ func (a *API) moveOf(m volumeops.Move) Move {
 		Started: m.Started, Stopped: m.Stopped,
 	}
 	if m.Phase == volumeops.Switched || m.Reverting {
-		if out.Finished = m.Finished; m.Standby != nil {
-			out.Retained = m.Standby.ID()
+		if out.Finished = m.Finished; m.Secondary != nil {
+			out.Retained = m.Secondary.ID()
 		}
 	}
 	if m.Unfenced {

@@ -26,7 +26,7 @@ func (v mover) copyInstance(ctx context.Context, m volumeops.Move) error {
 	if m.Current == nil || m.Current.ID() != m.Source {
 		return services.ErrObsolete
 	}
-	return v.mirror(ctx, m.Current, m.Standby, func(ctx context.Context, pass copyPass) error {
+	return v.mirror(ctx, m.Current, m.Secondary, func(ctx context.Context, pass copyPass) error {
 		if err := v.copyUntilSmall(ctx, pass); err != nil {
 			return err
 		}
@@ -45,7 +45,7 @@ func (v mover) useCopy(ctx context.Context, m volumeops.Move) error {
 	}
 	var copied wire.Result
 	if !m.InPlace() {
-		if err := v.mirror(ctx, m.From, m.Standby, func(_ context.Context, pass copyPass) (err error) {
+		if err := v.mirror(ctx, m.From, m.Secondary, func(_ context.Context, pass copyPass) (err error) {
 			copied, err = pass()
 			return err
 		}); err != nil {

@@ -44,7 +44,7 @@ func movingSchedulerAt(generation uint64) *services.Scheduler {
 		"instance/" + on("1").Task: must(json.Marshal(on("1"))),
 		"move/m": must(json.Marshal(volumeops.Move{
 			ID: "m", Service: "/db", Kind: volumeops.Relocation, Phase: volumeops.Copying, Source: on("1").ID(),
-			Standby: on("2"),
+			Secondary: on("2"),
 		})),
 	}, placement.Policy{}))
 }

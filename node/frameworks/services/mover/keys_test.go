@@ -98,7 +98,7 @@ func TestRestoreNeverChoosesAbandonedData(t *testing.T) {
 			must(out.Write(must(json.Marshal(c.stored))))
 			return nil
 		})}
-		m := volumeops.Move{Service: "/db", Archive: "/b", Standby: &services.Instance{}}
+		m := volumeops.Move{Service: "/db", Archive: "/b", Secondary: &services.Instance{}}
 		m, err := v.chooseOnBranch(t.Context(), m, Leader, q, volumeops.Branch{Location: c.restored})
 		if (err != nil) != (c.want == "") || err == nil && m.Archive != c.want {
 			t.Errorf("got %s and error %v, want %q", m.Archive, err, c.want)

@@ -109,7 +109,7 @@ func (v mover) awaitChange(ctx context.Context, timeout time.Duration) (bool, er
 func (v mover) step(ctx context.Context, m volumeops.Move) error {
 	switch {
 	case m.Phase == volumeops.Copying:
-		if err := v.awaitVolumes(ctx, m.Standby.Reservation()); err != nil {
+		if err := v.awaitVolumes(ctx, m.Secondary.Reservation()); err != nil {
 			return err
 		}
 		if m.Reverting {

@@ -39,10 +39,10 @@ func (v mover) restore(ctx context.Context, m volumeops.Move) error {
 	switch {
 	case upload != nil:
 		result, err = v.sendRestore(ctx, m, request, upload)
-	case reader.Agent != m.Standby.Agent:
+	case reader.Agent != m.Secondary.Agent:
 		result, err = v.relayRestore(ctx, m, reader, request)
 	default:
-		result, err = v.call(ctx, m.Standby.Reservation(), request, v.setProgress, nil)
+		result, err = v.call(ctx, m.Secondary.Reservation(), request, v.setProgress, nil)
 	}
 	if err != nil {
 		return err
@@ -59,7 +59,7 @@ func (v mover) sendRestore(ctx context.Context, m volumeops.Move, r wire.Request
 	var sending sync.WaitGroup
 	defer sending.Wait()
 	defer archive.Close()
-	s, err := v.open(ctx, m.Standby.Reservation(), r)
+	s, err := v.open(ctx, m.Secondary.Reservation(), r)
 	if err != nil {
 		return wire.Result{}, err
 	}
@@ -92,7 +92,7 @@ func (v mover) restoreRequest(ctx context.Context, m volumeops.Move, reader Node
 	if err != nil {
 		return r, err
 	}
-	keys, err := v.Keys(cmp.Or(m.KeySecret, definition.KeySecret), m.Service, m.Standby.Role)
+	keys, err := v.Keys(cmp.Or(m.KeySecret, definition.KeySecret), m.Service, m.Secondary.Role)
 	r.Identities = keys.Identities
 	return r, err
 }
@@ -102,7 +102,7 @@ func (v mover) restoreRequest(ctx context.Context, m volumeops.Move, reader Node
 func (v mover) chooseOnBranch(
 	ctx context.Context, m volumeops.Move, reader Node, q backups.Query, live volumeops.Branch,
 ) (volumeops.Move, error) {
-	store, err := v.Store(m.Archive, m.Secret, m.Service, m.Standby.Role)
+	store, err := v.Store(m.Archive, m.Secret, m.Service, m.Secondary.Role)
 	if err != nil {
 		return m, err
 	}
@@ -130,12 +130,12 @@ func (v mover) chooseOnBranch(
 
 // restoreSource returns the store from which the target of a restore reads.
 func (v mover) restoreSource(ctx context.Context, m volumeops.Move, q backups.Query) (*wire.Store, error) {
-	store, err := v.Store(m.Archive, m.Secret, m.Service, m.Standby.Role)
+	store, err := v.Store(m.Archive, m.Secret, m.Service, m.Secondary.Role)
 	if err != nil || strings.HasSuffix(m.Archive, wire.Extension) {
 		return store, err
 	}
 	store.Node, store.Lineage = q.Node, q.Lineage
-	if current, err := v.knowsLineages(ctx, m.Standby.Reservation()); err != nil || current {
+	if current, err := v.knowsLineages(ctx, m.Secondary.Reservation()); err != nil || current {
 		return store, err
 	}
 	// The target runs an earlier release, which would overlook the backups with a lineage, and restore an older one.

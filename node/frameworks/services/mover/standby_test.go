@@ -117,7 +117,7 @@ func TestBackupIsTakenFromAFreshCopyIfPossible(t *testing.T) {
 func TestRestoreReadsTheDirectoryOfTheCopysNode(t *testing.T) {
 	for _, archive := range []string{"/b", "/b/" + officeBackup.Name()} {
 		r := newStandbyRig()
-		m := volumeops.Move{Service: "/db", Archive: archive, Standby: &services.Instance{Agent: "shop"}}
+		m := volumeops.Move{Service: "/db", Archive: archive, Secondary: &services.Instance{Agent: "shop"}}
 		err := mover{Worker: r.Worker, job: &job{}}.restore(t.Context(), m)
 		if !slices.Contains(r.requests, "shop restore archive") {
 			t.Errorf("%s: got the requests %q (%v)", archive, r.requests, err)
@@ -129,7 +129,7 @@ func TestCopyIsSettledBeforeItIsUsed(t *testing.T) {
 	r := newStandbyRig()
 	r.failing = "office settle"
 	standby := &services.Instance{Agent: "office"}
-	err := mover{Worker: r.Worker, job: &job{}}.useCopy(t.Context(), volumeops.Move{From: standby, Standby: standby})
+	err := mover{Worker: r.Worker, job: &job{}}.useCopy(t.Context(), volumeops.Move{From: standby, Secondary: standby})
 	if outcomeOf(err) != volumeops.FailedPermanently {
 		t.Errorf("got the error %v after %q, want that of the incomplete copy", err, r.requests)
 	}
@@ -141,7 +141,7 @@ func TestRecoveryRejectsAReplacedCopyAndAReturnedSource(t *testing.T) {
 		"other data":   {FromLineage: "1000000000bbbbbb"},
 		"has returned": {SourceDown: true, Current: &services.Instance{Agent: "shop"}},
 	} {
-		m.From, m.Standby = standby, standby
+		m.From, m.Secondary = standby, standby
 		err := mover{Worker: newStandbyRig().Worker, job: &job{}}.useCopy(t.Context(), m)
 		if outcomeOf(err) != volumeops.FailedPermanently || !strings.Contains(err.Error(), want) {
 			t.Errorf("got the error %v, want %q", err, want)

@@ -73,7 +73,7 @@ func (w *Worker) updatedStandby(ctx context.Context, instance string) (_ placeme
 // chooseReader returns the node that reads the backup for a restore. That is the target, unless a node with a standby
 // copy has a newer backup in its own directory.
 func (v mover) chooseReader(ctx context.Context, m volumeops.Move) (Node, error) {
-	target, holders, q := Node{m.Standby.Agent, m.Standby.Host}, []placement.Reservation{}, backups.Query{}
+	target, holders, q := Node{m.Secondary.Agent, m.Secondary.Host}, []placement.Reservation{}, backups.Query{}
 	if !path.IsAbs(m.Archive) {
 		return target, nil
 	}

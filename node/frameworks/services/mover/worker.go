@@ -192,7 +192,7 @@ func statsOf(moves []volumeops.Move, failingBackups int) Stats {
 	for _, m := range moves {
 		if m.Active() {
 			s.Moving++
-		} else if m.Standby != nil {
+		} else if m.Secondary != nil {
 			s.Retained++
 		}
 		if m.Error != "" {

@@ -35,7 +35,7 @@ type Move struct {
 	Kind      string `json:"kind"`
 	Phase     string `json:"phase"`
 	Attempt   int    `json:"attempt"`             // grows whenever the worker's current work becomes obsolete
-	Reverting bool   `json:"reverting,omitempty"` // the instance is returning to Standby, which needs no data
+	Reverting bool   `json:"reverting,omitempty"` // the instance is returning to Secondary, which needs no data
 
 	Source   string `json:"source,omitempty"` // ID of the instance whose volumes are copied
 	FromHost string `json:"fromHost,omitempty"`
@@ -55,9 +55,9 @@ type Move struct {
 	// SourceDown means that the instance's volumes were unavailable, so the switch does not wait for its task to end.
 	SourceDown bool `json:"sourceDown,omitempty" since:"5"`
 
-	// Standby holds the volumes that the instance does not use: the new ones before the switch, the old ones after it.
-	Standby *instance.Instance `json:"standby,omitempty"`
-	// Successor is the ID of the instance that replaced Standby at the switch. It is empty if an earlier release stored
+	// Secondary holds the volumes that the instance does not use: the new ones before the switch, the old ones after it.
+	Secondary *instance.Instance `json:"standby,omitempty"`
+	// Successor is the ID of the instance that replaced Secondary at the switch. It is empty if an earlier release stored
 	// the move last.
 	Successor string `json:"successor,omitempty" since:"3"`
 
@@ -105,7 +105,7 @@ func (m *Move) CopiesInstance() bool { return m.Kind == Relocation && !m.Reverti
 func (m *Move) Reads(id string) bool { return m.From != nil && m.From.ID() == id }
 
 // InPlace reports whether the instance is about to start on From itself, so that no data is transferred.
-func (m *Move) InPlace() bool { return m.Standby != nil && m.Reads(m.Standby.ID()) }
+func (m *Move) InPlace() bool { return m.Secondary != nil && m.Reads(m.Secondary.ID()) }
 
 // KeepsLineage reports whether the new volumes continue the data of the old ones.
 func (m *Move) KeepsLineage() bool {
@@ -121,10 +121,10 @@ type MoveOutcome int
 // Outcomes of a MoveReport.
 const (
 	Progressing       MoveOutcome = iota // the attempt has got past the last error
-	Copied                               // the standby volumes are complete, apart from the instance's latest changes
-	Finalized                            // the old volumes are idle, and the standby volumes are complete and durable
+	Copied                               // the secondary volumes are complete, apart from the instance's latest changes
+	Finalized                            // the old volumes are idle, and the secondary volumes are complete and durable
 	Interrupted                          // the attempt has failed, and will be repeated
-	NotCreated                           // the target's agent does not have the standby volumes
+	NotCreated                           // the target's agent does not have the secondary volumes
 	FailedPermanently                    // no further attempt can succeed
 	Outdated                             // a node has newer volumes than the move expects
 )

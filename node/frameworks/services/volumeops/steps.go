@@ -17,7 +17,7 @@ const (
 	Pull               // download the images on the target while the data is being copied
 	RequestStop        // enter Stopping if the instance may stop
 	Stop               // kill the instance, and enter Finalizing once its task has ended
-	Switch             // give the index to the standby volumes
+	Switch             // give the index to the secondary volumes
 	Retry              // return to Step.Phase
 	Fail               // end the move, and destroy its new volumes
 	Trim               // unreserve everything but the retained volumes
@@ -45,7 +45,7 @@ func (m *Move) Next(a *app.App, i *instance.Instance, leftPool bool) Step {
 	case a.IsGlobal() && !m.staysOnNode(i):
 		return fail("the service is global, and the instance is not on the target node")
 	case leftPool:
-		return fail(m.Standby.Host + " is no longer in one of the service's pools")
+		return fail(m.Secondary.Host + " is no longer in one of the service's pools")
 	case m.CopiesInstance() && !hasSource:
 		return fail("the instance no longer has the volumes that were being copied")
 	case m.Phase == Copying:
@@ -65,8 +65,8 @@ func (m *Move) Next(a *app.App, i *instance.Instance, leftPool bool) Step {
 // staysOnNode reports whether a move leaves the instance i on its node, as a global service requires. i may be nil.
 func (m *Move) staysOnNode(i *instance.Instance) bool {
 	target := &instance.Instance{Agent: m.Agent, Host: m.Host}
-	if m.Standby != nil {
-		target = m.Standby
+	if m.Secondary != nil {
+		target = m.Secondary
 	}
 	return i != nil && (i.Agent == target.Agent || i.Lost && i.Host == target.Host)
 }
@@ -97,7 +97,7 @@ func (m *Move) Record(r MoveReport, obstructed bool) Step {
 	case r.Outcome == Finalized:
 		return retry(Ready)
 	case r.Outcome == Outdated && !m.Reverting:
-		m.Standby = nil // the volumes may have the latest data, so they become orphans instead of being destroyed
+		m.Secondary = nil // the volumes may have the latest data, so they become orphans instead of being destroyed
 		return fail(r.Error)
 	case r.Outcome == Outdated, r.Outcome == FailedPermanently, r.Outcome == NotCreated && (m.Reverting || m.InPlace()):
 		return fail(r.Error)
