@@ -24,6 +24,7 @@ func (f *findings) checkBackups(s *Snapshot) {
 		if b.Error != "" {
 			p := f.addf(BackupFailed, b.Service, "instance %d: %s", b.Index, b.Error)
 			p.part, p.Since = index, b.Failed
+			p.Remedy = fmt.Sprintf("fix the cause, and test it with `muster volume backup %s --index %d`", b.Service, b.Index)
 			continue
 		}
 		if b.SameDisk {
@@ -55,6 +56,11 @@ func (f *findings) checkMoves(s *Snapshot) {
 			p := f.addf(MoveFailed, m.Service, "instance %d: %s", m.Index, m.Warning)
 			p.part, p.Remedy = index, fmt.Sprintf("repair the disk, boot %s with its network connected, and then run "+
 				"`muster service move %s --confirm`", m.FromHost, m.Service)
+		case m.Retained != "" && m.Kind == "recovery":
+			p := f.addf(MoveUnconfirmed, m.Service, "the previous volumes of instance %d on %s have the writes that its "+
+				"copy lacked", m.Index, m.FromHost)
+			p.part, p.Remedy = index, fmt.Sprintf("if you need them, save them there with `muster volume export`; then run "+
+				"`muster service move %s --index %d --confirm`", m.Service, m.Index)
 		case m.Retained != "" && (m.Phase == "switched" || m.Phase == "failed"):
 			f.addf(MoveUnconfirmed, m.Service, "the previous volumes of instance %d still take space on %s",
 				m.Index, m.FromHost).part = index

@@ -24,7 +24,7 @@ import (
 type volumeCopy struct {
 	Name    string    `json:"name"` // as `service attach` takes it
 	Index   *int      `json:"index,omitempty"`
-	State   string    `json:"state"` // live, standby, retained, trashed, backup, incoming or lost
+	State   string    `json:"state"` // live, spare, standby, retained, trashed, backup, incoming or lost
 	Node    string    `json:"node,omitempty"`
 	Lineage string    `json:"lineage,omitempty"`
 	Time    time.Time `json:"time,omitzero"` // of its data; for a trashed copy, of its deletion
@@ -126,7 +126,7 @@ func copyOfSet(set marathon.VolumeSet, reported []volume.Stored) volumeCopy {
 	switch set.State {
 	case services.InUse, services.Waiting:
 		v.State = liveCopy
-	case services.Spare, services.Orphaned:
+	case services.Orphaned:
 		v.State, v.Note = services.Retained, set.State
 	case services.Standby:
 		if v.Note = describeProgress(set.Progress); set.Time.IsZero() {
@@ -158,7 +158,9 @@ func lineageOf(parts []volume.Stored) string {
 
 // compareCopies sorts by index, with each instance's own volumes first, and then the newest.
 func compareCopies(a, b volumeCopy) int {
-	rank := func(v volumeCopy) int { return slices.Index([]string{liveCopy, services.Lost}, v.State) }
+	rank := func(v volumeCopy) int {
+		return slices.Index([]string{liveCopy, services.Spare, services.Lost}, v.State)
+	}
 	index := func(v volumeCopy) uint { return uint(*cmp.Or(v.Index, new(-1))) }
 	return cmp.Or(
 		cmp.Compare(index(a), index(b)), cmp.Compare(rank(b), rank(a)), b.Time.Compare(a.Time), cmp.Compare(a.Name, b.Name),

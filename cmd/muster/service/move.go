@@ -132,6 +132,11 @@ func (f *moveFlags) finish(c *cobra.Command, nodes *client.Client, m marathon.Mo
 
 // MoveAway moves an instance to any other node and waits for it. It is for `muster node drain`.
 func MoveAway(c *cobra.Command, nodes *client.Client, service string, index int) error {
+	if a, err := getApp(c, nodes, service); err == nil && a.IsGlobal() { // startMove reports an error
+		output.Notef(c, "warning: %s is global, so its volume stays on the node: save it with "+
+			"`muster volume backup %[1]s FILE --index %d`", service, index)
+		return nil
+	}
 	m, err := startMove(c, nodes, marathon.MoveRequest{Service: service, Index: &index})
 	if err == nil {
 		m, err = followMove(c, nodes, m, nil, false)

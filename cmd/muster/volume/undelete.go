@@ -90,6 +90,11 @@ func (all inventory) selectEntries(name string) ([]item, error) {
 	named := all.where(func(v item) bool { return v.trashed() && v.hasName(name) })
 	if len(named) == 0 {
 		named = all.where(func(v item) bool { return v.trashed() && BelongsToGroup(v.Volume, path.Join("/", name)) })
+		// Standby copies have no index. They are needed only if their service has nothing else.
+		named = slices.DeleteFunc(slices.Clone(named), func(v item) bool {
+			return v.isInstanceVolume() && v.Generation == 0 && v.Index == nil &&
+				slices.ContainsFunc(named, func(o item) bool { return o.Owner == v.Owner && o.Generation > 0 })
+		})
 	}
 	if len(named) == 0 {
 		return nil, fmt.Errorf("the trash has no volume %q: see `muster volume list`", name)

@@ -34,6 +34,9 @@ type agentTable struct {
 	source []*registry.Agent // sorted by ID; immutable, so that equal pointers mean equal agents
 	byID   map[string]member
 
+	machines     []placement.Machine // see recentMachines
+	machinesRead time.Time
+
 	evictAbove int // size of Scheduler.agents that triggers evictGoneAgents
 }
 
@@ -150,6 +153,14 @@ func (s *state) machines() []placement.Machine {
 	return s.policy.Unoffered()
 }
 
+// recentMachines is like machines, but reads them at most once a second.
+func (s *state) recentMachines() []placement.Machine {
+	if t := &s.agentTable; t.machines == nil || s.lastSettled.Sub(t.machinesRead).Abs() >= time.Second {
+		t.machines, t.machinesRead = s.machines(), s.lastSettled
+	}
+	return s.agentTable.machines
+}
+
 func (s *state) goneAgents() map[string]bool {
 	gone := map[string]bool{}
 	if s.policy.Agents != nil {
@@ -178,11 +189,9 @@ func (s *state) currentAgent(i *Instance) string {
 	if _, known := s.agentTable.byID[i.Agent]; known {
 		return i.Agent
 	}
-	for _, m := range s.agentTable.list() {
-		if m.Host == i.Host {
-			if _, r, found := placement.FindReservation(s.machines(), i.ID()); found && r.Agent == m.Agent {
-				return m.Agent
-			}
+	if _, r, found := placement.FindReservation(s.recentMachines(), i.ID()); found {
+		if m, known := s.agentTable.byID[r.Agent]; known && m.Host == i.Host {
+			return r.Agent
 		}
 	}
 	return i.Agent

@@ -79,6 +79,7 @@ func (u updater) converge() {
 // convergeReplicated is the part of converge for a service that is not global. It returns false if it must be repeated.
 func (u updater) convergeReplicated() bool {
 	u.expire()
+	u.findLostSpares()
 	if u.inCanary() && !u.canariesAreExtra() {
 		u.chooseCanaries(u.sortedInstances())
 	}

@@ -105,7 +105,7 @@ func (u updater) assignAgents(instances []*Instance) map[string]*Instance {
 	if slices.ContainsFunc(instances, hasRival) {
 		slices.SortStableFunc(instances, func(a, b *Instance) int { // the instance to keep comes first
 			return cmp.Or(compareBool(a.Spare, b.Spare), compareBool(b.Resident(), a.Resident()),
-				cmp.Compare(u.availability(b), u.availability(a)))
+				cmp.Compare(u.availability(b), u.availability(a)), cmp.Compare(b.Generation, a.Generation))
 		})
 	}
 	for _, i := range instances {
@@ -313,9 +313,9 @@ func (p placer) placeGlobal() error {
 	return nil
 }
 
-// adoptVolumes handles a machine that has registered under a new agent ID, and still has the volumes of one of the
-// service's instances. It reports whether the offer holds such volumes.
-func (p placer) adoptVolumes(o *placement.Offer) bool {
+// adoptVolumes handles a machine that has registered under a new agent ID, and still has volumes of the service. It
+// reports whether the offer holds any. It adopts all of them, so that assignAgents can choose the newest.
+func (p placer) adoptVolumes(o *placement.Offer) (found bool) {
 	for _, id := range o.Reservations() {
 		if placement.ServiceOf(id) != p.id {
 			continue
@@ -327,8 +327,8 @@ func (p placer) adoptVolumes(o *placement.Offer) bool {
 			delete(p.global.waiting, o.Node.Agent)
 			p.changed[p.id] = true
 			p.driver.Revive()
-			return true
+			found = true
 		}
 	}
-	return false
+	return found
 }

@@ -56,6 +56,20 @@ func (bs *backupSchedule) markLost(sv *Service, i *Instance) {
 	i.AgentMissing, bs.changed[sv.id] = true, true
 }
 
+// findLostSpares notices spare volumes that have returned. No launch would, because they wait for no offer.
+func (u updater) findLostSpares() {
+	for _, i := range u.Instances {
+		if !i.Lost || !i.Spare || u.activeMove(i.Index) != nil {
+			continue
+		}
+		if agent := u.currentAgent(i); agent != i.Agent {
+			i.Agent, i.AgentMissing, i.Lost = agent, false, false
+			u.untrack(i)
+			u.storeInstance(i)
+		}
+	}
+}
+
 // describeLoss explains why an instance with lost volumes does not start, and what a user can do.
 func (sv *Service) describeLoss(i *Instance) string {
 	text, flag := fmt.Sprintf("instance %d has lost its volume on %s", i.Index, i.Host), fmt.Sprint("--index ", i.Index)
@@ -70,6 +84,9 @@ func (sv *Service) describeLoss(i *Instance) string {
 	}
 	if sv.global != nil {
 		text, flag = text+", and needs a node of that name", "--node "+i.Host
+	}
+	if i.Agent != instance.UnknownAgent {
+		text += fmt.Sprintf(" (if that worker has joined again with its disk, `muster node accept %s` is enough)", i.Host)
 	}
 	if v, found := sv.newestCopy(i); found {
 		return fmt.Sprintf("%s; %s has a copy: run `muster volume recover %s %s`", text, v.Host, sv.id, flag)
@@ -150,7 +167,9 @@ func (sv *Service) onMissingNodes(awaited bool) map[string]*Instance {
 		m, known := sv.agentTable.byID[i.Agent]
 		missing := i.Lost || i.Resident() && (!known || m.state == agentUnreachable)
 		if missing && awaited == (i.Lost || sv.waitsIfLost(i)) {
-			found[i.Host] = i
+			if other := found[i.Host]; other == nil || i.Generation >= other.Generation { // an attach leaves a spare behind
+				found[i.Host] = i
+			}
 		}
 	}
 	return found

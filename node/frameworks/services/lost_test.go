@@ -1,6 +1,7 @@
 package services
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -344,6 +345,40 @@ func TestStoppedGlobalServiceExpectsGroupVolumeOnlyOnDeclaredReplacement(t *test
 			w.s.services[id].addGroupVolumeLabel(labels, global, "a")
 			if got := labels[generation.GroupLabel]; got != want {
 				t.Errorf("%s, declared=%v: got %q, want %q", id, declared, got, want)
+			}
+		}
+	}
+}
+
+func TestRejoinedNodeRunsTheAttachedVolumeAndNotTheSpare(t *testing.T) {
+	for _, mode := range []string{"replicated", "global"} {
+		for _, swap := range []bool{false, true} { // covers both orders of the IDs
+			w := newBackedUpWorld(t, mode, "wait")
+			first := w.copyOn("a")
+			w.steps("destroy db#1", "is db#1 KILLED")
+			w.s.CancelWipe(w.now, first)
+			w.wantStart("a", true)
+			want, task := w.copyOn("a"), "db#2"
+			if !swap {
+				want = first
+			}
+			for n, id := range slices.Compact([]string{first, want}) {
+				w.steps("is " + task + " RUNNING")
+				w.must(w.s.AttachVolumes(w.now, id, 0, w.reservations()))
+				w.steps("is " + task + " KILLED")
+				w.wantStart("a", true)
+				task = fmt.Sprint("db#", n+3)
+			}
+			w.steps("is "+task+" RUNNING", "nodes b")
+			w.members[0].Info.Hostname = new("a")
+			for _, i := range w.s.services["/db"].sortedInstances() {
+				w.steps("wait 5s", "is "+w.names[i.Task]+" GONE_BY_OPERATOR")
+			}
+			w.reserved["agent-b"] = w.reserved["agent-a"]
+			w.s.policy.Unoffered = func() []placement.Machine { return w.machines("b") }
+			w.steps("wait 61s", "offer b:a"+moveResources, "wait 61s", "offer b:a"+moveResources)
+			if w.wantCopies("in use on a", "spare on a"); w.s.instance(want).Dormant {
+				t.Errorf("the %s service runs on its spare", mode)
 			}
 		}
 	}

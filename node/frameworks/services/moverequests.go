@@ -330,6 +330,7 @@ func (s *Scheduler) CancelMove(now time.Time, id string) error {
 // RevertMove returns an instance to the volumes that a finished move has retained. Its current volumes are retained in
 // their place, so nothing is destroyed.
 func (s *Scheduler) RevertMove(now time.Time, id string, machines []placement.Machine) error {
+	s.settle(now)
 	sv, m, err := s.mover.byID(id)
 	if err != nil || m.Reverting {
 		return err

@@ -94,10 +94,19 @@ func (sv *Service) countUsage() (retained tenant.Amounts) {
 	u.stale = nil
 	for _, m := range sv.moves {
 		if m.Secondary != nil && !m.Active() {
-			retained = retained.Add(m.Secondary.VolumeCost())
+			retained = retained.Add(sv.costOfCopy(m.Secondary))
 		}
 	}
-	return retained.Add(u.sum).Add(sv.copies.cost)
+	return retained.Add(u.sum).Add(sv.standbyCost())
+}
+
+// costOfCopy returns nothing for a copy whose node has left the cluster, so that it does not block its replacement.
+func (s *state) costOfCopy(i *Instance) tenant.Amounts {
+	agent := s.currentAgent(i)
+	if _, known := s.agentTable.byID[agent]; !known && len(s.agentTable.byID) > 0 {
+		return tenant.Amounts{}
+	}
+	return i.VolumeCost()
 }
 
 func (sv *Service) usageAt(index int) (u indexUsage) {

@@ -32,10 +32,10 @@ type standbys struct {
 // serviceStandbys holds the standby copies of one service.
 type serviceStandbys struct {
 	byID     map[string]*volumeops.Standby // by the copy's instance ID
-	cost     tenant.Amounts
-	settings *app.Standby // as last reconciled
-	lacking  []*Instance  // those that need a new copy
-	waiting  string       // why they have none
+	cost     *tenant.Amounts               // caches standbyCost
+	settings *app.Standby                  // as last reconciled
+	lacking  []*Instance                   // those that need a new copy
+	waiting  string                        // why they have none
 }
 
 func (all serviceStandbys) bySource() map[string][]*volumeops.Standby {
@@ -45,6 +45,17 @@ func (all serviceStandbys) bySource() map[string][]*volumeops.Standby {
 		found[c.Source] = append(found[c.Source], c)
 	}
 	return found
+}
+
+func (sv *Service) standbyCost() tenant.Amounts {
+	if sv.copies.cost == nil {
+		var sum tenant.Amounts
+		for _, c := range sv.copies.byID {
+			sum = sum.Add(sv.costOfCopy(c.Copy))
+		}
+		sv.copies.cost = &sum
+	}
+	return *sv.copies.cost
 }
 
 func (sv *Service) wantsStandby() bool {
@@ -73,7 +84,7 @@ func (sb *standbys) load(value []byte) error {
 
 func (sb *standbys) add(sv *Service, c *volumeops.Standby) {
 	setKey(&sv.copies.byID, c.Copy.ID(), c)
-	sv.copies.cost, sb.changed[sv.id] = sv.copies.cost.Add(c.Copy.VolumeCost()), true
+	sv.copies.cost, sb.changed[sv.id] = nil, true
 }
 
 func (sb *standbys) store(c *volumeops.Standby) { sb.write(standbyKeys+c.Copy.ID(), c) }
@@ -81,7 +92,7 @@ func (sb *standbys) store(c *volumeops.Standby) { sb.write(standbyKeys+c.Copy.ID
 // forget deletes a copy's record, and leaves its volumes alone.
 func (sb *standbys) forget(sv *Service, c *volumeops.Standby) {
 	delete(sv.copies.byID, c.Copy.ID())
-	sv.copies.cost, sb.changed[sv.id] = sv.copies.cost.Sub(c.Copy.VolumeCost()), true
+	sv.copies.cost, sb.changed[sv.id] = nil, true
 	sb.write(standbyKeys+c.Copy.ID(), nil)
 	sb.emit(Event{VolumeWork: true})
 }
@@ -162,6 +173,11 @@ func (sb *standbys) reconcile(sv *Service) {
 	}
 	if len(lacking) > len(sv.copies.lacking) {
 		sb.driver.Revive()
+	}
+	sv.copies.cost = nil // nodes may have come or gone
+	sb.policy.Ledger.Set(quotaAccount(sv.id), sv.countUsage())
+	if len(lacking) == 0 {
+		sv.copies.waiting = ""
 	}
 	if sv.copies.settings != sv.App.Standby {
 		sb.emit(Event{VolumeWork: true})

@@ -34,7 +34,7 @@ func (w moveWorld) finishPass() {
 	w.t.Helper()
 	oldest := slices.MinFunc(w.s.Passes(), func(a, b volumeops.Pass) int { return a.Last.Compare(b.Last) })
 	w.s.FinishPass(w.now, volumeops.PassReport{Copy: oldest.Copy.Instance, Time: w.now})
-	w.steps("wait 4s")
+	w.steps("wait 4s", "wait 4s")
 }
 
 func (w moveWorld) wantPasses(want int) {
@@ -196,7 +196,7 @@ func TestCopyOfAnotherLineageReplacesNoCopy(t *testing.T) {
 	w.placeCopy("c")
 	w.wantPasses(2)
 	w.s.FinishPass(w.now, volumeops.PassReport{Copy: w.copyOn("c"), Time: w.now, Lineage: "empty"})
-	w.steps("wait 4s")
+	w.steps("wait 4s", "wait 4s")
 	for _, host := range []string{"b", "c"} {
 		w.s.FinishPass(w.now, volumeops.PassReport{Copy: w.copyOn(host), Error: "another lineage", Diverged: true})
 		w.wantCopies("in use on a", "retained on b", "standby on c")
@@ -281,7 +281,10 @@ func TestCopiesObeyQuotasAndPools(t *testing.T) {
 	if q.changeLeader(); w.policy.Ledger.Used("/shop").ByName()["disk"] != 200 {
 		t.Errorf("the group uses %v, want the disk of both copies", w.policy.Ledger.Used("/shop"))
 	}
-	w.steps(`change /shop/db :: {"standby":{"pools":["office"]}}`)
+	if w.steps("nodes a", "wait 4s"); w.policy.Ledger.Used("/shop").ByName()["disk"] != 100 {
+		t.Error("a copy on a removed node counts towards the quota")
+	}
+	w.steps("nodes a b", `change /shop/db :: {"standby":{"pools":["office"]}}`)
 	w.placeCopy("b")
 	w.wantPasses(0)
 	w.wantRefusal(errors.New(w.s.Standbys()[0].Obstacle), "pools selects office")

@@ -135,6 +135,15 @@ func (s *Scheduler) Standbys() (all []StandbyStatus) {
 	return all
 }
 
+// StandbyObstacle returns why an instance's standby copy is not being updated, and whether it should have one.
+func (s *Scheduler) StandbyObstacle(v VolumeSet) (why string, wanted bool) {
+	sv := s.services[v.Service]
+	if !sv.wantsStandby() {
+		return "", false
+	}
+	return s.standbys.status(sv, v.record, sv.copies.bySource()[v.Instance], false).Obstacle, true
+}
+
 func (sb *standbys) status(sv *Service, i *Instance, copies []*volumeops.Standby, down bool) StandbyStatus {
 	st := StandbyStatus{
 		Service: sv.id, Instance: i.ID(), Index: i.Index, Interval: sv.App.Standby.Interval(), SourceDown: down,

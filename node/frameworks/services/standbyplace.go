@@ -83,10 +83,9 @@ func (sb *standbys) chooseNode(sv *Service, source *Instance, b *placement.Batch
 		}
 	}
 	delete(refusals, source.Agent)
-	explained := false
 	for _, agent := range slices.Sorted(maps.Keys(refusals)) {
-		if r := refusals[agent]; !explained && r.Reason != placement.UnfulfilledRole {
-			sv.copies.waiting, explained = r.Host+": "+r.Text, exclusion(agent) == ""
+		if r := refusals[agent]; r.Reason != placement.UnfulfilledRole && (sv.copies.waiting == "" || exclusion(agent) == "") {
+			sv.copies.waiting = r.Host + ": " + r.Text // prefers a node that could be used
 		}
 	}
 	return nil, nil

@@ -2,6 +2,7 @@ package marathon
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -127,7 +128,9 @@ func (a *API) listStoredBackups(w http.ResponseWriter, r *http.Request) error {
 	}
 	out := StoredBackups{Backups: all}
 	for _, n := range from.own {
-		if failures[n] != nil {
+		// With standby copies, only their nodes need the directory.
+		failure, _ := errors.AsType[*wire.Error](failures[n])
+		if failures[n] != nil && (from.owner.Standby == nil || failure == nil || !failure.Permanent) {
 			out.Warnings = append(out.Warnings, failures[n].Error())
 		}
 	}

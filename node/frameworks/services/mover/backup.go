@@ -2,6 +2,7 @@ package mover
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"path"
@@ -47,6 +48,8 @@ func (w *Worker) knowsLineages(ctx context.Context, at placement.Reservation) (b
 type Target struct {
 	Store     *wire.Store // nil if the archive is downloaded
 	Recipient string      // the public key; "" means no encryption
+
+	awaitCopy bool // fail with errAwaitsCopy if the standby copy is not ready
 }
 
 // Backup backs up an instance's volumes. Without a store, it writes the archive to data.
@@ -62,7 +65,7 @@ func (w *Worker) Backup(
 		store.Node, store.Since = q.Node, live.Since
 	}
 	request := wire.Request{Operation: wire.Backup, Service: v.Service, Index: v.Index, Store: store, Recipient: to.Recipient}
-	if result, done, err := w.backUpCopy(ctx, v.Instance, request, progress, data); done {
+	if result, done, err := w.backUpCopy(ctx, v.Instance, to.awaitCopy, request, progress, data); done {
 		return result, err
 	}
 	if err := w.checkPool(ctx, v, store); err != nil {
@@ -105,7 +108,8 @@ func (w *Worker) runBackup(ctx context.Context, b services.BackupStatus) {
 	if ctx.Err() != nil {
 		return // the backup is still due, so the next leader repeats it
 	}
-	if err != nil {
+	waits := errors.Is(err, errAwaitsCopy)
+	if err != nil && !waits {
 		w.cfg.Log.Error("scheduled backup failed", "service", b.Service, "index", b.Index, "err", err)
 		report.Error = err.Error()
 	}
@@ -113,7 +117,7 @@ func (w *Worker) runBackup(ctx context.Context, b services.BackupStatus) {
 	quiet := err != nil && (!b.Due || !b.Attempted && outcomeOf(err) == volumeops.Interrupted) || !b.Due && report.SameDisk
 	// If the report is not stored, the backup is still due and runs again.
 	_ = w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
-		if quiet {
+		if quiet || waits {
 			s.PostponeBackup(now, b.Service, b.Index)
 		} else {
 			s.FinishBackup(now, b.Service, b.Index, report)
@@ -125,8 +129,12 @@ func (w *Worker) runBackup(ctx context.Context, b services.BackupStatus) {
 // backUpCurrent looks the volumes up again, because the instance may have moved since the backup became due.
 func (w *Worker) backUpCurrent(ctx context.Context, b services.BackupStatus) (volumeops.BackupResult, error) {
 	var v services.VolumeSet
+	var obstacle string
+	var hasStandby bool
 	if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) (err error) {
-		v, err = s.VolumesAt(b.Service, &b.Index)
+		if v, err = s.VolumesAt(b.Service, &b.Index); err == nil {
+			obstacle, hasStandby = s.StandbyObstacle(v)
+		}
 		return err
 	}); err != nil {
 		return volumeops.BackupResult{}, err
@@ -147,7 +155,10 @@ func (w *Worker) backUpCurrent(ctx context.Context, b services.BackupStatus) (vo
 	if store.Scheduled = true; current { // an earlier release would also delete the backups of a lost volume
 		store.Keep = b.Backup.Keep
 	}
-	r, err := w.Backup(ctx, v, Target{store, keys.Recipient()}, nil, nil)
+	r, err := w.Backup(ctx, v, Target{store, keys.Recipient(), hasStandby && (obstacle == "" || !b.Attempted)}, nil, nil)
+	if err != nil && obstacle != "" {
+		err = fmt.Errorf("the standby copy is unavailable (%s), and %w", obstacle, err)
+	}
 	if !current {
 		r.Warning = v.Host + " runs an earlier release, so its backups are neither verified nor deleted: upgrade it"
 	}

@@ -3,6 +3,7 @@ package mover
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -146,5 +147,17 @@ func TestRecoveryRejectsAReplacedCopyAndAReturnedSource(t *testing.T) {
 		if outcomeOf(err) != volumeops.FailedPermanently || !strings.Contains(err.Error(), want) {
 			t.Errorf("got the error %v, want %q", err, want)
 		}
+	}
+}
+
+func TestScheduledBackupWaitsForTheCopyUnlessThatFails(t *testing.T) {
+	r := newStandbyRig() // no job has started, as just after a node has returned
+	due := services.BackupStatus{VolumeSet: services.VolumeSet{Service: "/db"}, Backup: app.Backup{To: "/b"}, Attempted: true}
+	if _, err := r.backUpCurrent(t.Context(), due); !errors.Is(err, errAwaitsCopy) {
+		t.Errorf("got the error %v after %q, want a wait", err, r.requests)
+	}
+	r.s.FinishPass(time.Now(), volumeops.PassReport{Copy: r.s.Passes()[0].Copy.Instance, Error: "the disk is full"})
+	if must(r.backUpCurrent(t.Context(), due)); !slices.Contains(r.requests, "shop backup") {
+		t.Errorf("got the requests %q, want a backup on the instance's node", r.requests)
 	}
 }

@@ -2,6 +2,7 @@ package mover
 
 import (
 	"context"
+	"errors"
 	"io"
 	"path"
 	"slices"
@@ -15,9 +16,11 @@ import (
 	"muster/node/volumes/wire"
 )
 
+var errAwaitsCopy = errors.New("the standby copy is not ready yet")
+
 // backUpCopy takes a backup from an instance's standby copy. If it returns false, the instance's node must take it.
 func (w *Worker) backUpCopy(
-	ctx context.Context, instance string, r wire.Request, progress func(wire.Progress), data io.Writer,
+	ctx context.Context, instance string, await bool, r wire.Request, progress func(wire.Progress), data io.Writer,
 ) (_ wire.Result, done bool, _ error) {
 	toDirectory := r.Store != nil && path.IsAbs(r.Store.Location)
 	if toDirectory { // any directory but backup.to is on the instance's node
@@ -27,7 +30,7 @@ func (w *Worker) backUpCopy(
 	}
 	standby, updated := w.updatedStandby(ctx, instance)
 	if !updated {
-		return wire.Result{}, false, nil
+		return wire.Result{}, await, errAwaitsCopy
 	}
 	if toDirectory {
 		if _, err := w.listOn(ctx, Node{standby.Agent, standby.Host}, r.Service, r.Store); err != nil {

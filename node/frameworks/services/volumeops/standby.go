@@ -48,7 +48,7 @@ func ChooseStandbys(copies []*Standby, fit func(*Standby) Fit) (following, obsol
 		following = append(following, allowed[at])
 	}
 	for _, c := range copies {
-		if c != best && (!c.Complete() || best.Time.After(c.Time) && best.Lineage == c.Lineage) {
+		if c != best && (!c.Complete() || !c.Following && best.Time.After(c.Time) && best.Lineage == c.Lineage) {
 			obsolete = append(obsolete, c)
 		}
 	}
