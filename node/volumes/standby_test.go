@@ -379,3 +379,12 @@ func TestBackupVerifiesItsSnapshotAfterThawing(t *testing.T) {
 	_, err := n.call(wire.Request{Operation: wire.Backup})
 	expectError(t, err, "verification failed")
 }
+
+// A journal names its own volumes, so the checks of a request do not cover it.
+func TestVolumeThatATaskHasUsedIsNotOpenedAsACopy(t *testing.T) {
+	_, target := newCopyPair(t)
+	check(t, target.store.AdvanceForTask(target.own, 3))
+	used := target.own[0].Location()
+	_, err := target.openCopy([]wire.Volume{{Role: used.Role, ID: used.ID}}, false)
+	expectError(t, err, "a task's data")
+}

@@ -46,3 +46,24 @@ func TestUndeleteFailsWhileAVolumeOfTheServiceAwaitsDeletion(t *testing.T) {
 		}
 	}
 }
+
+func TestUndeleteSelectsAStandbyCopyOnlyIfNamedOrTheLastCopy(t *testing.T) {
+	entry := func(name, service string, generation uint64, index *int) item {
+		v := item{TrashEntry: apitypes.TrashEntry{Entry: name, Index: index}}
+		v.Kind, v.Owner, v.Instance, v.ID, v.Generation = apitypes.ServiceVolume, service, name, name, generation
+		return v
+	}
+	all := inventory{Volumes: []item{
+		entry("a", "/shop/db", 1, new(0)), entry("b", "/shop/db", 0, nil), entry("c", "/shop/till", 0, nil),
+	}}
+	for name, want := range map[string]string{"/shop/db": "a", "/shop": "ac", "b": "b"} {
+		entries, err := all.selectEntries(name)
+		got := ""
+		for _, v := range entries {
+			got += v.Entry
+		}
+		if err != nil || got != want {
+			t.Errorf("%q: got %q (%v), want %q", name, got, err, want)
+		}
+	}
+}

@@ -72,6 +72,7 @@ func TestLimitedUserChangesOnlyItsGroup(t *testing.T) {
 		{"POST /v2/group-volumes/restore?group=/shop&name=v&generation=0&keySecret=/bank/key", "", 403, "a key of that group"},
 		{"POST /v2/moves", `{"kind":"restore","serviceId":"/shop/a/web","from":"s3://b/x","secret":"/bank/s3"}`, 403, "in S3"},
 		{"POST /v2/moves", `{"kind":"restore","serviceId":"/shop/privileged","upload":"x"}`, 403, "node's file system"},
+		{"POST /v2/moves", `{"kind":"recovery","serviceId":"/bank/web"}`, 403, "limited to group /shop"},
 		{"DELETE /v2/groups/shop?force=true", "", 200, ""},
 		{"POST /v2/apps?force=true", `{"id":"/shop/new","cmd":"x","user":"nobody"}`, 201, ""},
 	}...)
@@ -164,5 +165,6 @@ func TestLimitedUserCannotRestoreVolumesThatRollbackWouldGiveToPrivilegedTasks(t
 	expect(t, api, []exchange{
 		{"PUT /v2/apps/shop/privileged?force=true&undoAfterSeconds=600", `{"user":"nobody"}`, 200, ""},
 		{"POST /v2/moves", `{"kind":"restore","serviceId":"/shop/privileged","upload":"x"}`, 403, "node's file system"},
+		{"POST /v2/moves", `{"kind":"recovery","serviceId":"/bank/web"}`, 403, "limited to group /shop"},
 	}...)
 }

@@ -161,3 +161,19 @@ func TestScheduledBackupWaitsForTheCopyUnlessThatFails(t *testing.T) {
 		t.Errorf("got the requests %q, want a backup on the instance's node", r.requests)
 	}
 }
+
+func TestRestoreOfTheLatestBackupWaitsForTheCopysNode(t *testing.T) {
+	r, down := newStandbyRig(), errors.New("no route")
+	dial := r.cfg.Dial
+	r.cfg.Dial = func(ctx context.Context, peer string) (net.Conn, error) {
+		if peer == "office" {
+			return nil, down
+		}
+		return dial(ctx, peer)
+	}
+	m := volumeops.Move{Service: "/db", Archive: "/b", Secondary: &services.Instance{Agent: "shop"}}
+	reader, err := mover{Worker: r.Worker}.chooseReader(t.Context(), m)
+	if !errors.Is(err, down) || outcomeOf(err) != volumeops.Interrupted {
+		t.Errorf("got the reader %+v and the error %v, want a retry", reader, err)
+	}
+}
