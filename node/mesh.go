@@ -87,6 +87,7 @@ func (n *Node) registerProtocols() error {
 	n.mesh.Handle(shutdownProtocol, peers.LimitLinks(n.peers.IsConfined, n.serveShutdown))
 	if n.suspended == nil {
 		n.mesh.Handle(wire.Protocol, n.volumes.ServeStream)
+		n.mesh.DrainOnReplace(wire.Protocol)
 	}
 	n.mesh.Handle(link.ViewProtocol, peers.LimitLinks(n.peers.IsConfined, func(ctx context.Context, s host.Stream) {
 		peer := string(s.RemotePeer())

@@ -286,6 +286,9 @@ func (m *Mesh) Handle(protocol string, f func(ctx context.Context, s host.Stream
 	m.host.Handle(protocol, f)
 }
 
+// DrainOnReplace gives a protocol's streams time to finish when a direct connection replaces their relayed one.
+func (m *Mesh) DrainOnReplace(protocol string) { m.host.DrainOnReplace(protocol) }
+
 // Listener returns a net.Listener for the incoming streams of a protocol.
 func (m *Mesh) Listener(protocol string) net.Listener { return m.host.Listener(protocol) }
 

@@ -47,10 +47,9 @@ func (h *Host) onConnected(n network.Network, c network.Conn) {
 		return
 	}
 	h.Go(func(ctx context.Context) {
-		if !IsRelayed(c.RemoteMultiaddr()) {
-			h.preferDirect(c.RemotePeer())
-		}
-		if err := h.handshake(ctx, c.RemotePeer()); err != nil {
+		if !IsRelayed(c.RemoteMultiaddr()) && h.preferDirect(c.RemotePeer()) {
+			h.repeatHandshake(c.RemotePeer())
+		} else if err := h.handshake(ctx, c.RemotePeer()); err != nil {
 			h.log.Debug("not greeted", "peer", identity.PeerOf(c.RemotePeer()), "err", err)
 		}
 	})
@@ -65,8 +64,22 @@ func (h *Host) onDisconnected(n network.Network, c network.Conn) {
 	// while the other is still open.
 	if greeted := h.roster.dropHandshake(p, c.ID()); (greeted || h.IsMember(p)) && n.Connectedness(p) != network.Connected {
 		h.onPeerDisconnected(p)
+	} else if greeted {
+		h.repeatHandshake(p)
 	}
 	h.cfg.Notify(PeerDisconnected{p})
+}
+
+// repeatHandshake starts a handshake on a peer's remaining connection. Without one, the connection would carry no
+// heartbeats, and be closed as unresponsive.
+func (h *Host) repeatHandshake(p peer.ID) {
+	h.Go(func(ctx context.Context) {
+		for range 2 { // the first call may join a handshake that is still running on the previous connection
+			if err := h.handshake(ctx, p); err != nil {
+				h.log.Debug("failed to repeat handshake", "peer", identity.PeerOf(p), "err", err)
+			}
+		}
+	})
 }
 
 // onPeerDisconnected is called when a member's last connection has closed.
@@ -95,6 +108,8 @@ func (h *Host) onHandshakeDone(c network.Conn, dialled bool) {
 		h.roster.dropHandshake(p, c.ID())
 		if h.libp2p.Network().Connectedness(p) != network.Connected {
 			h.onPeerDisconnected(p)
+		} else {
+			h.repeatHandshake(p)
 		}
 		h.cfg.Notify(PeerDisconnected{p})
 	}
@@ -175,17 +190,6 @@ func (h *Host) CloseUnauthenticated() {
 	for _, c := range h.libp2p.Network().Conns() {
 		if now.Sub(c.Stat().Opened) > unauthenticatedTimeout && !h.roster.member(c.RemotePeer(), now) {
 			h.log.Debug("closed unauthenticated connection", "peer", identity.PeerOf(c.RemotePeer()))
-			_ = c.Close()
-		}
-	}
-}
-
-// preferDirect closes the relayed connections to a peer once there is a direct one. The handshake is then repeated on
-// the direct connection.
-func (h *Host) preferDirect(p peer.ID) {
-	for _, c := range h.libp2p.Network().ConnsToPeer(p) {
-		if IsRelayed(c.RemoteMultiaddr()) {
-			h.log.Debug("replacing relayed connection with direct connection", "peer", identity.PeerOf(p))
 			_ = c.Close()
 		}
 	}

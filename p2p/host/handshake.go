@@ -244,7 +244,9 @@ const simultaneousDialWindow = time.Second
 func (h *Host) closeSuperseded(fresh network.Conn, apart time.Duration) {
 	p := fresh.RemotePeer()
 	for _, c := range h.libp2p.Network().ConnsToPeer(p) {
-		if fresh.Stat().Opened.Sub(c.Stat().Opened) > apart {
+		if sameProcess := apart > 0; sameProcess && IsRelayed(c.RemoteMultiaddr()) && !IsRelayed(fresh.RemoteMultiaddr()) {
+			h.replaceRelayed(c)
+		} else if fresh.Stat().Opened.Sub(c.Stat().Opened) > apart {
 			h.roster.dropHandshake(p, c.ID())
 			h.log.Debug("connection superseded", "peer", identity.PeerOf(p))
 			h.Go(func(context.Context) { _ = c.Close() })

@@ -87,6 +87,7 @@ type Host struct {
 	sides     sides
 	upgrades  *upgrades
 	proxyLog  LogLimiter
+	drained   sync.Map // set of protocol.ID; see DrainOnReplace
 
 	clones         *cloneState
 	rejectedClones rejectedClones
