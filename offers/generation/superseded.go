@@ -27,7 +27,7 @@ func slotOf(t *mesos.Task) (slot, uint64) {
 func DropSuperseded(tasks []*mesos.Task) []*mesos.Task {
 	newest := map[slot]uint64{}
 	for _, t := range tasks {
-		if s, g := slotOf(t); g > First {
+		if s, g := slotOf(t); g > First && t.GetState() != mesos.TaskState_TASK_KILLING && !t.GetState().Terminal() {
 			newest[s] = max(newest[s], g)
 		}
 	}

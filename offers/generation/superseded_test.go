@@ -17,4 +17,8 @@ func TestOnlyAnInstancesOwnNewerTaskSupersedesIt(t *testing.T) {
 	if got := DropSuperseded(slices.Clone(all)); !slices.Equal(got, all[1:]) {
 		t.Errorf("got %v, want all but the first", got)
 	}
+	all[1].State = mesos.TaskState_TASK_KILLING.Enum() // as if its service had been deleted and created again
+	if got := DropSuperseded(slices.Clone(all)); !slices.Equal(got, all) {
+		t.Errorf("got %v, want all", got)
+	}
 }

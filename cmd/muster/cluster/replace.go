@@ -71,7 +71,7 @@ func noteRestores(c *cobra.Command, nodes *client.Client, node string) error {
 		}
 	}
 	for _, v := range all.Volumes {
-		if v.AgentID == target.ID && v.Index != nil {
+		if v.AgentID == target.ID && v.Index != nil && (v.Live || v.CopyOf == nil) { // earlier leaders report neither
 			output.Notef(c, "Instance %d of %s %s.", *v.Index, v.ServiceID,
 				cmp.Or(describeCopy(v, all.Volumes), describeRestore(v, all.Backups)))
 		}

@@ -204,6 +204,9 @@ func resolveNodeFlag(c *cobra.Command, nodes *client.Client, service string) err
 		host = agent.Hostname
 	}
 	all = slices.DeleteFunc(all, func(v marathon.VolumeSet) bool { return v.Index == nil || v.Host != host })
+	if slices.ContainsFunc(all, func(v marathon.VolumeSet) bool { return v.Live }) { // earlier leaders do not report it
+		all = slices.DeleteFunc(all, func(v marathon.VolumeSet) bool { return !v.Live })
+	}
 	if len(all) != 1 {
 		return fmt.Errorf("--node %s: %s has %s there: find the --index with `muster service volumes %[2]s`",
 			node, app.Path(service, "/"), output.Count(len(all), "instance"))

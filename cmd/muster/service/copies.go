@@ -91,8 +91,8 @@ func mergeCopies(sets []marathon.VolumeSet, onNodes []volume.Stored, stored []mo
 		if set.State != services.Wiping {
 			all = append(all, copyOfSet(set, reported[set.InstanceID]))
 		}
-		if set.Index != nil {
-			indexOfHost[backups.SafeHost(set.Host)] = set.Index
+		if host := backups.SafeHost(set.Host); set.Index != nil && (set.Live || indexOfHost[host] == nil) {
+			indexOfHost[host] = set.Index
 		}
 	}
 	for id, parts := range reported {

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -84,7 +85,8 @@ var errNoMoveAPI = errors.New("the leader runs an earlier release, which lacks t
 // explainMissingAPI recognizes the response of an earlier release to the routes for moves and backups.
 func explainMissingAPI(err error) error {
 	status, ok := errors.AsType[*client.StatusError](formatAPIError(err))
-	if ok && status.Text == "there is no such endpoint" {
+	if ok && slices.ContainsFunc([]string{"there is no such endpoint", "must be move or restore", "json: unknown field"},
+		func(text string) bool { return strings.Contains(status.Text, text) }) {
 		return errNoMoveAPI
 	}
 	return err
@@ -143,6 +145,10 @@ func MoveAway(c *cobra.Command, nodes *client.Client, service string, index int)
 	}
 	if err != nil {
 		return formatAPIError(err)
+	}
+	if m.Warning != "" {
+		output.Notef(c, "warning: %s", m.Warning)
+		m.Warning = ""
 	}
 	output.Notef(c, "%s until you run `muster service move %s --confirm`", describeMove(m), service)
 	return nil

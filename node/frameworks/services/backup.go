@@ -68,7 +68,7 @@ func (bs *backupSchedule) statusAt(service string, index int) (status BackupStat
 // status also reports whether an instance, which may be nil, has scheduled backups.
 func (bs *backupSchedule) status(sv *Service, i *Instance) (status BackupStatus, scheduled bool) {
 	r := bs.records[sv.id]
-	if r == nil || !sv.hasBackups() || i == nil || !i.Lost && (i.Spare || !i.Resident()) {
+	if r == nil || !sv.hasBackups() || i == nil || !i.Lost && (i.Spare || !i.Resident()) || sv.displaced(i) {
 		return status, false
 	}
 	status = BackupStatus{VolumeSet: volumeSetOf(i), Backup: *sv.App.Backup, Next: r.next}

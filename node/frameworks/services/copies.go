@@ -112,7 +112,9 @@ func (sv *Service) newestCopy(i *Instance) (newest VolumeSet, found bool) {
 func (s *Scheduler) Volumes(machines []placement.Machine) (out []VolumeSet) {
 	for _, i := range s.tasks {
 		if i.Resident() {
-			out = append(out, volumeSetOf(i))
+			set := volumeSetOf(i)
+			set.Live = set.Live && !s.services[i.Service].displaced(i)
+			out = append(out, set)
 		}
 	}
 	for _, r := range s.releases.byID {

@@ -163,7 +163,7 @@ func (s *Scheduler) LostVolumes() (out []LostVolume) {
 			continue
 		}
 		for _, i := range sv.Instances {
-			if i.Lost {
+			if i.Lost && !sv.displaced(i) {
 				out = append(out, LostVolume{sv.id, i.Index, sv.describeLoss(i), fmt.Sprintf("if the disk is intact, join %s "+
 					"again; if the data is no longer needed, run `muster service wipe %s %d`", i.Host, sv.id, i.Index)})
 			}

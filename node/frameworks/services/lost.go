@@ -70,6 +70,19 @@ func (u updater) findLostSpares() {
 	}
 }
 
+// displaced reports whether a global service runs on other volumes on a spare's host. Nothing waits for such a spare.
+func (sv *Service) displaced(i *Instance) bool {
+	if !i.Spare || sv.App == nil || !sv.App.IsGlobal() {
+		return false
+	}
+	for _, other := range sv.Instances {
+		if other.Host == i.Host && other.Resident() && other.Generation > i.Generation {
+			return true
+		}
+	}
+	return false
+}
+
 // describeLoss explains why an instance with lost volumes does not start, and what a user can do.
 func (sv *Service) describeLoss(i *Instance) string {
 	text, flag := fmt.Sprintf("instance %d has lost its volume on %s", i.Index, i.Host), fmt.Sprint("--index ", i.Index)

@@ -374,6 +374,9 @@ func TestRejoinedNodeRunsTheAttachedVolumeAndNotTheSpare(t *testing.T) {
 			for _, i := range w.s.services["/db"].sortedInstances() {
 				w.steps("wait 5s", "is "+w.names[i.Task]+" GONE_BY_OPERATOR")
 			}
+			if lost := w.s.Backups(); mode == "global" && (len(lost) != 1 || lost[0].Instance != want) {
+				t.Errorf("got the losses %+v, want only that of the attached volume", lost)
+			}
 			w.reserved["agent-b"] = w.reserved["agent-a"]
 			w.s.policy.Unoffered = func() []placement.Machine { return w.machines("b") }
 			w.steps("wait 61s", "offer b:a"+moveResources, "wait 61s", "offer b:a"+moveResources)

@@ -287,7 +287,7 @@ func TestCopiesObeyQuotasAndPools(t *testing.T) {
 	w.steps("nodes a b", `change /shop/db :: {"standby":{"pools":["office"]}}`)
 	w.placeCopy("b")
 	w.wantPasses(0)
-	w.wantRefusal(errors.New(w.s.Standbys()[0].Obstacle), "pools selects office")
+	w.wantRefusal(errors.New(w.s.Standbys()[0].Obstacle), "matches its pools")
 	w.wantRefusal(w.policy.CheckConfined("/shop", "/shop/db", w.s.App("/shop/db"), ""), "standby.pools: office")
 }
 

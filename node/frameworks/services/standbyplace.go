@@ -83,14 +83,15 @@ func (sb *standbys) chooseNode(sv *Service, source *Instance, b *placement.Batch
 		}
 	}
 	delete(refusals, source.Agent)
+	selected := placement.Matcher(placement.StandbyCopy(sv.App))
 	for _, agent := range slices.Sorted(maps.Keys(refusals)) {
-		if r := refusals[agent]; r.Reason != placement.UnfulfilledRole && (sv.copies.waiting == "" || exclusion(agent) == "") {
-			sv.copies.waiting = r.Host + ": " + r.Text // prefers a node that could be used
+		if r := refusals[agent]; r.Reason != placement.UnfulfilledRole && selected(sb.agents[agent]) {
+			sv.copies.waiting = r.Host + ": " + r.Text
 		}
 	}
 	return nil, nil
 }
 
 func (sv *Service) whyNoStandby() string {
-	return "no node can take one (" + cmp.Or(sv.copies.waiting, "no other node has offered resources") + ")"
+	return "no node can take one (" + cmp.Or(sv.copies.waiting, "no other active node with room matches its pools and constraints") + ")"
 }

@@ -62,7 +62,7 @@ func StandbyExclusion(a *app.App) func(*placement.Node) string {
 	return func(n *placement.Node) string {
 		why := request.ExclusionReason(n)
 		if why == "" && n.Confined() && !a.Standby.SelectsNodes() && (a.IsGlobal() || !mayRun(n)) {
-			return "it is a worker that may not run this instance, and standby does not select it"
+			return "it is a worker that may not run this instance: select it with standby.pools or standby.constraints"
 		}
 		return why
 	}
