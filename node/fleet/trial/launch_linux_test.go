@@ -158,7 +158,7 @@ func TestFullDisk(t *testing.T) {
 	dir := t.TempDir()
 	isolatetest.SmallDisk(t, dir, "size=128k")
 	filler := filepath.Join(dir, "filler")
-	fill := "cat /dev/zero >>" + filler
+	fill := "rm -f " + storeIn(dir).path(stateFile+".copy") + "; cat /dev/zero >>" + filler // the copy would make room
 	p := startUpgraded(t, dir)
 	g := p.send(upgrade(t, "large", strings.Repeat("x", 1<<20))).expect("v2", Binary, Confirmed)
 	if !strings.Contains(g.Error, "no space left") {

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"syscall"
 	"testing"
@@ -188,7 +189,10 @@ func (p *process) expect(version string, kind Kind, phase Phase) greeting {
 
 func expectFiles(t *testing.T, dir string, count int) {
 	t.Helper()
-	if files := must(filepath.Glob(storeIn(dir).path("*"))); len(files) != count {
+	files := slices.DeleteFunc(must(filepath.Glob(storeIn(dir).path("*"))), func(name string) bool {
+		return filepath.Base(name) == stateFile+".copy"
+	})
+	if len(files) != count {
 		t.Errorf("got the files %q, want %d", files, count)
 	}
 }

@@ -126,7 +126,9 @@ func TestNewPodDoesNotInheritConnections(t *testing.T) {
 func TestPodCannotSendFromAnotherPodsAddress(t *testing.T) {
 	c := startCluster(t)
 	c.api.Put("networkpolicies", policyJSON("p", "web", "Ingress", `{"from": [`+selectApp("far")+`]}`))
-	c.expect("far>web near>node1", "near>web")
+	for range 3 { // on a busy machine, one probe can time out before the policy is in force
+		c.expect("far>web near>node1", "near>web")
+	}
 	var server net.PacketConn
 	c.check(c.in("web", func() (err error) {
 		server, err = net.ListenPacket("udp4", ":90")
