@@ -158,6 +158,6 @@ func (v mover) fenceSource(ctx context.Context, m volumeops.Move) (volumeops.Mov
 	if m.Current == nil || m.Current.ID() != m.Source {
 		return volumeops.MoveReport{}, services.ErrObsolete
 	}
-	result, err := v.call(ctx, reservationOf(m.Current), wire.Request{Operation: wire.Idle}, nil, nil)
+	result, err := v.call(ctx, m.Current.Reservation(), wire.Request{Operation: wire.Idle}, nil, nil)
 	return volumeops.MoveReport{Outcome: volumeops.Finalized, Unfenced: result.Unfenced}, err
 }

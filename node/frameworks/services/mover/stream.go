@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services"
 	"muster/node/volumes/wire"
 )
 
@@ -41,8 +40,6 @@ func (r deadlineReader) Read(p []byte) (int, error) {
 	}
 	return n, err
 }
-
-func reservationOf(i *services.Instance) placement.Reservation { return i.Reservation() }
 
 func volumesOf(at placement.Reservation) (list []wire.Volume) {
 	for _, v := range at.Volumes {
