@@ -126,7 +126,7 @@ func (c *child) awaitHealth(ctx context.Context, timeout time.Duration) error {
 			return fmt.Errorf("the new daemon was not healthy within %v: %.400s", timeout, problem)
 		case r := <-c.reports:
 			if r.Healthy {
-				healthy, problem = healthy+1, "it was healthy only briefly"
+				healthy, problem = healthy+1, brieflyHealthy
 			} else {
 				healthy, problem = 0, r.Problem
 			}
