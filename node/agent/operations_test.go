@@ -424,8 +424,12 @@ func TestCreateFailsOnNonEmptyDirectory(t *testing.T) {
 		r := rigWithForeignVolume(t)
 		before := r.total()
 		r.apply("r", reserveOp(reserved(t, "disk:10")...))
-		r.apply("c", createOp(volumeResource(t, "v1")))
-		r.apply("d", destroyOp(volumeResource(t, "v1")))
+		create, destroy := operationNamed("c", createOp(volumeResource(t, "v1"))), operationNamed("d", destroyOp(volumeResource(t, "v1")))
+		// Send both together. A DESTROY that arrives after CREATE has failed is dropped instead.
+		r.agent.loop.Post(func() {
+			r.agent.handle(create)
+			r.agent.handle(destroy)
+		})
 		r.settle()
 		for letter, want := range map[string]mesos.OperationState{
 			"r": mesos.OperationState_OPERATION_FINISHED, "c": mesos.OperationState_OPERATION_FAILED, "d": mesos.OperationState_OPERATION_FAILED,

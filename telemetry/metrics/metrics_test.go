@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -127,7 +128,7 @@ func TestTimerRetainsLatestDurations(t *testing.T) {
 	for range timerSamples {
 		timer.Observe(time.Millisecond)
 	}
-	timer.Start()()
+	synctest.Test(t, func(*testing.T) { timer.Start()() }) // takes no virtual time
 	got := s.Snapshot()
 	if got["t_ms/count"] != timerSamples+2 || got["t_ms/max"] != 1 {
 		t.Errorf("%v", got)
