@@ -143,6 +143,8 @@ func (f *findings) checkCluster(s *Snapshot) {
 	for part, why := range s.Unchecked {
 		if p := f.add(CheckFailed, part, why); why == LoginRequired {
 			p.Remedy = "log in as a user with `muster login`"
+		} else if name, found := strings.CutPrefix(part, "node "); found && name != "reports" {
+			p.Node = name
 		}
 	}
 	if s.SnapshotError != "" {

@@ -12,26 +12,27 @@ import (
 const backupTimeout = time.Hour
 
 func (f *findings) checkBackups(s *Snapshot) {
+	nodes := s.indexNodes()
 	for _, b := range s.Backups {
-		index := strconv.Itoa(b.Index)
+		index, n := strconv.Itoa(b.Index), nodes.find(b.Agent, b.Host)
 		if b.KeyError != "" {
 			f.add(BackupKeyUnusable, b.Service, b.KeyError)
 		}
 		if b.Lost {
-			f.add(VolumeLost, b.Service, b.Error).part = index
+			f.add(VolumeLost, b.Service, b.Error).on(n).part = index
 			continue
 		}
 		if b.Error != "" {
-			p := f.addf(BackupFailed, b.Service, "instance %d: %s", b.Index, b.Error)
+			p := f.addf(BackupFailed, b.Service, "instance %d: %s", b.Index, b.Error).on(n)
 			p.part, p.Since = index, b.Failed
 			p.Remedy = fmt.Sprintf("fix the cause, and test it with `muster volume backup %s --index %d`", b.Service, b.Index)
 			continue
 		}
 		if b.SameDisk {
-			f.addf(BackupOnSameDisk, b.Service, "the last backup of instance %d would be lost with its volume", b.Index).part = index
+			f.addf(BackupOnSameDisk, b.Service, "the last backup of instance %d would be lost with its volume", b.Index).on(n).part = index
 		}
 		if b.Warning != "" {
-			p := f.addf(BackupWarning, b.Service, "instance %d: %s", b.Index, b.Warning)
+			p := f.addf(BackupWarning, b.Service, "instance %d: %s", b.Index, b.Warning).on(n)
 			p.part, p.Since = index, b.Time
 		}
 		if b.Due {
@@ -39,7 +40,8 @@ func (f *findings) checkBackups(s *Snapshot) {
 			if b.Offline {
 				state = "waits for its node, which is offline"
 			}
-			p := f.addf(BackupOverdue, b.Service, "the scheduled backup of instance %d %s", b.Index, state)
+			p := f.addf(BackupOverdue, b.Service, "the scheduled backup of instance %d %s", b.Index, state).on(n)
+			p.Secondary = n.offline()
 			p.part, p.grace = fmt.Sprint(b.Index, b.Time.Unix()), backupTimeout // a success restarts the timeout
 		}
 	}
@@ -107,7 +109,7 @@ func (f *findings) checkImages(s *Snapshot) {
 func (f *findings) checkCSI(s *Snapshot) {
 	for _, p := range s.CSI.Plugins {
 		if p.Problem != "" {
-			f.addf(CSIPluginUnhealthy, p.Name, "on %s: %s", p.Node.Name, p.Problem).part = p.Node.Name
+			f.addf(CSIPluginUnhealthy, p.Name, "on %s: %s", p.Node.Name, p.Problem).on(Node{Name: p.Node.Name})
 		}
 	}
 	for _, v := range s.CSI.Volumes {

@@ -37,10 +37,21 @@ type Problem struct {
 	Since    time.Time `json:"since,omitzero"` // may be zero in a partial List
 	Remedy   string    `json:"remedy"`
 
+	Node    string      `json:"node,omitempty"` // the name of the node that it belongs to
+	NodeID  string      `json:"node_id,omitempty"`
+	Silence SilenceMark `json:"silence,omitzero"`
+	// Secondary is set if offline nodes explain the problem. Groups and webhooks report those nodes instead.
+	Secondary    bool     `json:"secondary,omitempty"`
+	ServicesDown []string `json:"services_down,omitempty"` // the services that are down because the node is offline
+
+	offline  []string      // IDs of the nodes that explain a secondary problem
 	part     string        // distinguishes problems of the same kind and subject
 	neighbor string        // another workload, whose name ends the Cause
 	grace    time.Duration // how long the condition must last before it is a problem
 }
+
+// Redundant reports whether the problem adds nothing for a reader who sees the problems of the nodes.
+func (p Problem) Redundant() bool { return p.Secondary && p.Kind == ServiceDegraded }
 
 // Subject is the object that has a problem.
 type Subject struct {
@@ -56,6 +67,9 @@ type List struct {
 	Counts   map[Severity]int `json:"counts"`            // includes the problems beyond the limit
 	Checks   []string         `json:"checks,omitempty"`  // the checks that had something to examine
 	Partial  bool             `json:"partial,omitempty"` // the list does not come from the leader
+
+	Groups  []Group `json:"groups,omitempty"`  // for display; the limit applies to the groups, not to their members
+	Omitted int     `json:"omitted,omitempty"` // the problems in the groups beyond the limit
 }
 
 // DefaultLimit is how many problems of each kind are listed. The limit is per kind, so that a thousand lost nodes do
@@ -90,13 +104,25 @@ func (f Filter) Select(s *Snapshot, all []Problem) List {
 		list.Checks = s.checks()
 	}
 	listed := map[Kind]int{}
+	var shown []Problem
 	for _, p := range all {
-		if !f.allows(p) {
+		if !f.allows(p) || p.Redundant() && f.Group == "" {
 			continue
+		}
+		if p = f.hideNeighbor(p); !p.Secondary || f.Group != "" {
+			shown = append(shown, p)
 		}
 		list.Counts[p.Severity]++
 		if listed[p.Kind]++; listed[p.Kind] <= cmp.Or(f.Limit, DefaultLimit) {
-			list.Problems = append(list.Problems, f.hideNeighbor(p))
+			list.Problems = append(list.Problems, p)
+		}
+	}
+	clear(listed)
+	for _, g := range GroupProblems(shown) {
+		if listed[g.Kind]++; listed[g.Kind] <= cmp.Or(f.Limit, DefaultLimit) {
+			list.Groups = append(list.Groups, g)
+		} else {
+			list.Omitted += g.Count
 		}
 	}
 	return list
@@ -104,16 +130,14 @@ func (f Filter) Select(s *Snapshot, all []Problem) List {
 
 // Find returns the problems that are evident from one snapshot, most severe first.
 func Find(s *Snapshot) []Problem {
-	return sortProblems(slices.DeleteFunc(applyRules(s, nil), func(p Problem) bool { return p.grace > 0 }))
+	return sortProblems(slices.DeleteFunc(applyRules(s, nil).linkNodes(), func(p Problem) bool { return p.grace > 0 }))
 }
 
 // findings collects the results of the rules.
 type findings []Problem
 
-func applyRules(s *Snapshot, crashes map[string]crashHistory) (f findings) {
-	for _, service := range s.Services {
-		f.checkService(service, crashes[service.ID])
-	}
+func applyRules(s *Snapshot, crashes map[crashKey]crashHistory) (f findings) {
+	f.checkServices(s, crashes)
 	for _, rule := range []func(*Snapshot){
 		f.checkJobs, f.checkSchedulers, f.checkViolations, f.checkTasks, f.checkFrameworks, f.checkContention,
 		f.checkBackups, f.checkStandbys, f.checkMoves, f.checkDifferences, f.checkImages, f.checkCSI,
@@ -166,7 +190,7 @@ func sortProblems(all []Problem) []Problem {
 			return slices.Index(Severities, a.Severity) - slices.Index(Severities, b.Severity)
 		}
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), strings.Compare(a.Subject.Name, b.Subject.Name),
-			strings.Compare(a.Subject.ID, b.Subject.ID), strings.Compare(a.part, b.part))
+			strings.Compare(a.Subject.ID, b.Subject.ID), strings.Compare(a.Node, b.Node), strings.Compare(a.part, b.part))
 	})
 	return all
 }

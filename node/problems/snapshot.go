@@ -10,6 +10,7 @@ import (
 type Snapshot struct {
 	Time      time.Time
 	Unchecked map[string]string // why a part could not be read, by its name
+	Silences  []Silence
 
 	Cluster
 	Workloads
@@ -109,6 +110,10 @@ type Service struct {
 	Progress     string    // changes whenever a deployment advances; "" if none should be advancing
 	WaitingSince time.Time // for an offer
 	LastCrash    Crash     // of the current configuration
+
+	// The list of services lacks these fields, so a client applies only the rules for a whole service.
+	Global, Changing bool       `json:"-"`
+	Faults           []Instance `json:"-"` // the instances that are not ready, or have crashed
 }
 
 // Crash is a task's unrequested exit. The zero value means that there was none.
@@ -166,6 +171,7 @@ type Role struct {
 type Backup struct {
 	Service        string `json:"serviceId"`
 	Index          int
+	Agent, Host    string `json:"-"`
 	Due, Lost      bool
 	SameDisk       bool
 	Offline        bool

@@ -44,6 +44,6 @@ func (f *findings) checkStandbys(s *Snapshot) {
 		default:
 			continue
 		}
-		p.part = strconv.Itoa(c.Index)
+		p.on(Node{Name: c.GlobalHost}).part = strconv.Itoa(c.Index)
 	}
 }

@@ -1,6 +1,10 @@
 package problems
 
-import "time"
+import (
+	"cmp"
+	"maps"
+	"time"
+)
 
 const (
 	loopCrashes   = 3                // this many crashes in a row are a crash loop
@@ -12,23 +16,26 @@ const (
 // Tracker finds problems in a series of snapshots. The zero value is ready to use.
 type Tracker struct {
 	started   map[problemKey]time.Time
-	crashes   map[string]crashHistory   // by service; nil until the services have been read once
+	crashes   map[crashKey]crashHistory // nil until the services have been read once
 	addresses map[string]addressHistory // by peer ID
+
+	unconfirmed []Problem
 }
 
 type problemKey struct {
-	kind    Kind
-	subject Subject
-	part    string
+	kind       Kind
+	subject    Subject
+	node, part string
 }
 
 // Update returns the current problems, most severe first. Each keeps its start time for as long as it lasts.
 func (t *Tracker) Update(s *Snapshot) []Problem {
 	t.trackCrashes(s)
-	found := append(applyRules(s, t.crashes), t.trackAddresses(s)...)
+	found := append(applyRules(s, t.crashes), t.trackAddresses(s)...).linkNodes()
+	t.unconfirmed = nil
 	started, current := make(map[problemKey]time.Time, len(found)), found[:0]
 	for _, p := range found {
-		key := problemKey{p.Kind, p.Subject, p.part}
+		key := problemKey{p.Kind, p.Subject, cmp.Or(p.NodeID, p.Node), p.part}
 		if since, known := t.started[key]; known {
 			p.Since = since
 		}
@@ -36,16 +43,27 @@ func (t *Tracker) Update(s *Snapshot) []Problem {
 			p.Since = s.Time
 		}
 		if started[key] = p.Since; s.Time.Sub(p.Since) >= p.grace {
+			s.markSilenced(&p)
 			current = append(current, p)
+		} else {
+			t.unconfirmed = append(t.unconfirmed, p)
 		}
 	}
 	t.started = started
 	return sortProblems(current)
 }
 
-// crashHistory is a series of crashes of one service. Several crashes between two snapshots count as one.
+// Unconfirmed returns the conditions of the last Update that are not problems, but rule out a recovery. An example is
+// a service that is ready, but has crashed recently.
+func (t *Tracker) Unconfirmed() []Problem { return t.unconfirmed }
+
+// crashKey has an agent ID only for a global service, because the instances of other services change nodes.
+type crashKey struct{ service, agent string }
+
+// crashHistory is a series of crashes. Several crashes between two snapshots count as one.
 type crashHistory struct {
-	count   int
+	host    string
+	count   int // 0 if the configuration has changed since
 	first   time.Time
 	last    Crash
 	longest time.Duration // lifetime
@@ -61,26 +79,48 @@ func (t *Tracker) trackCrashes(s *Snapshot) {
 	if s.Unchecked["services"] != "" {
 		return
 	}
-	next := map[string]crashHistory{}
+	next, running := map[crashKey]crashHistory{}, make(map[string]bool, len(s.Services))
 	for _, service := range s.Services {
-		h, crash := t.crashes[service.ID], service.LastCrash
-		if crash.Time.IsZero() || service.Condition == "stopped" {
-			continue
+		instances := service.Faults
+		if running[service.ID] = service.Condition != "stopped"; !service.Global {
+			instances = []Instance{{LastCrash: service.LastCrash}}
 		}
-		if crash.Lifetime < stableAfter && !crash.Time.Equal(h.last.Time) {
-			if h.count++; h.count == 1 {
-				h.first = crash.Time
+		for _, i := range instances {
+			if key := (crashKey{service.ID, i.Agent}); !i.LastCrash.Time.IsZero() {
+				// A replicated service's backoff counts only for a loop that began under the previous leader, because
+				// its instances share it.
+				next[key] = t.crashes[key].record(i, service.Global || t.crashes == nil)
 			}
-			if t.crashes == nil && crash.Repeated { // the loop began under the previous leader
-				h.count = loopCrashes
-			}
-			h.last, h.longest = crash, max(h.longest, crash.Lifetime)
-		}
-		if h.last.Retry = crash.Retry; h.count > 0 && !h.expired(s.Time) {
-			next[service.ID] = h
 		}
 	}
+	for key, h := range t.crashes {
+		if _, found := next[key]; !found {
+			if h.count > 0 { // the new configuration has yet to outlive the old one
+				h = crashHistory{host: h.host, last: Crash{Time: s.Time}, longest: h.longest}
+			}
+			next[key] = h
+		}
+	}
+	maps.DeleteFunc(next, func(key crashKey, h crashHistory) bool {
+		return !running[key.service] || h.last.Time.IsZero() || h.expired(s.Time)
+	})
 	t.crashes = next
+}
+
+// record returns the history with an instance's last crash.
+func (h crashHistory) record(i Instance, trustBackoff bool) crashHistory {
+	crash := i.LastCrash
+	if crash.Lifetime < stableAfter && !crash.Time.Equal(h.last.Time) {
+		if h.count++; h.count == 1 {
+			h.first = crash.Time
+		}
+		if trustBackoff && crash.Repeated {
+			h.count = max(h.count, loopCrashes)
+		}
+		h.last, h.longest = crash, max(h.longest, crash.Lifetime)
+	}
+	h.host, h.last.Retry = i.Host, crash.Retry
+	return h
 }
 
 type addressHistory struct {

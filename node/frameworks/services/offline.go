@@ -58,6 +58,7 @@ func (u updater) recordRestarts(i *Instance, status *mesos.TaskStatus) {
 		Task: i.Task, Agent: i.Agent, Host: i.Host, State: mesos.TaskState_TASK_FAILED.String(), Version: i.Version,
 		Message: fmt.Sprintf("%s (offline restart %d)", r.Cause, r.Count), Started: i.Staged, Time: r.Time,
 	}
+	u.recordNodeFailure()
 	u.store()
 }
 

@@ -65,6 +65,8 @@ type Service struct {
 	checked     *app.App // the definition that was last validated
 	placeholder *app.App // substitute for a stored definition that cannot be read
 
+	nodeFailures map[string]*Failure // by agent ID; see recordNodeFailure
+
 	wasHealthy bool // see recordHealthy
 	wasTenant  bool // see recordTenant
 

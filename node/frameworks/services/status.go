@@ -248,6 +248,7 @@ func (u updater) recordFailure(i *Instance, state, message string) {
 		Started: i.Staged,
 	}
 	u.store()
+	u.recordNodeFailure()
 	u.revokeStable(i)
 	u.retryLookups = true
 	u.failures.Add(u.now, i.Agent)

@@ -20,6 +20,7 @@ const maxExplained = 10_000
 func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
 	var seen problems.Data // the scheduler may still write to it after ctx is canceled
 	var assessed []assessment
+	faults := map[string][]services.NodeFault{}
 	shortfalls, machines, away := map[string]string{}, a.machines(ctx), a.unresponsive()
 	if err := a.run.Do(ctx, func(s *services.Scheduler, now time.Time) error {
 		for summary := range s.Summaries(now) {
@@ -28,6 +29,15 @@ func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
 		}
 		for _, d := range s.Degraded() {
 			shortfalls[d.ID] = d.Reason
+		}
+		for _, one := range assessed {
+			id := one.App.ID
+			if one.App.IsGlobal() {
+				shortfalls[id] = s.RolloutProblem(id) // the other reasons belong to nodes
+			}
+			if one.App.IsGlobal() || one.Ready < one.wanted() {
+				faults[id] = s.NodeFaults(now, id, away)
+			}
 		}
 		seen = a.observeVolumes(s, machines)
 		for id, last := range s.GroupVolumeSwitches(now) {
@@ -48,6 +58,7 @@ func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
 	for i, one := range assessed {
 		into.Services[i] = one.observe(machines)
 		into.Services[i].Shortfall = shortfalls[one.App.ID]
+		into.Services[i].Faults = one.observeFaults(faults[one.App.ID])
 		if one.Waiting && !one.Delayed {
 			if compared += len(machines); compared >= maxExplained {
 				machines = nil
@@ -63,12 +74,14 @@ var crashStates = []string{"TASK_FAILED", "TASK_FINISHED", "TASK_KILLED", "TASK_
 func (a assessment) observe(machines []placement.Machine) problems.Service {
 	s := problems.Service{
 		ID: a.App.ID, Condition: a.condition, Why: a.why(machines), Ready: a.Ready, Wanted: a.wanted(),
-		Quarantined: a.Problem != "", NoNode: a.NoNode != "",
+		Quarantined: a.Problem != "", NoNode: a.NoNode != "", Global: a.App.IsGlobal(), Changing: a.Changing,
 	}
 	if a.Waiting {
 		s.WaitingSince = a.Since
 	}
-	if a.condition == conditionDeploying && (a.Canary == nil || a.Canary.ShouldAdvance()) {
+	// A global service also deploys while some of its nodes make it degraded.
+	deploying := a.condition == conditionDeploying || s.Global && a.Changing && a.Old > 0
+	if deploying && (a.Canary == nil || a.Canary.ShouldAdvance()) {
 		s.Progress = fmt.Sprint(a.App.Version, a.Fresh, a.Old)
 	}
 	f, restarts := a.LastFailure, len(a.Exited) < a.App.Instances
@@ -79,6 +92,21 @@ func (a assessment) observe(machines []placement.Machine) problems.Service {
 		}
 	}
 	return s
+}
+
+func (a assessment) observeFaults(faults []services.NodeFault) (out []problems.Instance) {
+	for _, fault := range faults {
+		i := problems.Instance{Agent: fault.Agent, Host: fault.Host, Ready: fault.Ready, Fault: fault.Cause}
+		if f := fault.Failure; f != nil && slices.Contains(crashStates, f.State) {
+			a.Backoff = fault.Backoff.Delay
+			i.LastCrash = problems.Crash{
+				Time: f.Time, Retry: fault.Backoff.Until, Lifetime: f.Time.Sub(f.Started),
+				Message: "last failure: " + f.Message, Repeated: a.backoffGrewTwice(),
+			}
+		}
+		out = append(out, i)
+	}
+	return out
 }
 
 // backoffGrewTwice reports whether the launch delay is that of a third failure in a row, or has grown to its maximum.
@@ -95,7 +123,7 @@ func (a *API) observeVolumes(s *services.Scheduler, machines []placement.Machine
 		d.Backups = append(d.Backups, problems.Backup{
 			Service: b.Service, Index: b.Index, Due: b.Due, Lost: b.State == services.Lost,
 			Time: b.Time, Failed: b.Failed, Error: b.Error, Warning: b.Warning,
-			SameDisk: b.SameDisk, Offline: b.Offline, KeyError: keyErrors[b.Service],
+			SameDisk: b.SameDisk, Offline: b.Offline, KeyError: keyErrors[b.Service], Agent: b.Agent, Host: b.Host,
 		})
 		delete(keyErrors, b.Service) // one problem for the whole service
 	}

@@ -1,0 +1,99 @@
+package services
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"muster/node/frameworks/services/instance"
+	"muster/offers/mesos"
+)
+
+// NodeFault describes an instance that is not ready or has failed before, or a node that lacks its instance.
+type NodeFault struct {
+	Agent, Host string
+	Ready       bool
+	Cause       string   // why it is not ready; "" if it may only be starting or restarting
+	Failure     *Failure // the last one of a global instance's configuration, or nil
+	Backoff     instance.Backoff
+}
+
+// NodeFaults returns a service's faults, sorted by agent ID. The instances on the unresponsive agents are not ready.
+func (s *Scheduler) NodeFaults(now time.Time, id string, unresponsive map[string]bool) (out []NodeFault) {
+	sv := s.services[id]
+	obstacles := sv.launchObstacles(now)
+	for _, i := range sv.Instances {
+		if i.Spare || i.Agent == "" || i.Vacant() && sv.global == nil || sv.exited(i) && !i.Exit.Failed {
+			continue
+		}
+		f := NodeFault{
+			Agent: i.Agent, Host: i.Host, Ready: sv.passesChecks(i) && !unresponsive[i.Agent], Cause: obstacles[i.Agent],
+			Failure: sv.lastFailureOf(i), Backoff: i.Backoff,
+		}
+		delete(obstacles, i.Agent)
+		switch {
+		case sv.exited(i):
+			f.Cause, f.Failure = "its instance has exited: "+i.Exit.Message, nil
+		case i.Healthy != nil && !*i.Healthy:
+			f.Cause = "its instance is unhealthy: " + cmp.Or(i.Cause, "a health check fails")
+		}
+		if !f.Ready || f.Cause != "" || f.Failure != nil {
+			out = append(out, f)
+		}
+	}
+	for agent, cause := range obstacles {
+		if m, known := s.agentTable.byID[agent]; known {
+			out = append(out, NodeFault{Agent: agent, Host: m.Host, Cause: cause})
+		}
+	}
+	slices.SortFunc(out, func(a, b NodeFault) int { return cmp.Compare(a.Agent, b.Agent) })
+	return out
+}
+
+// RolloutProblem returns why the update of an existing service cannot continue, or "".
+func (s *Scheduler) RolloutProblem(id string) string { return s.services[id].rolloutProblem() }
+
+// launchObstacles returns why a global service cannot start, by agent ID. The reason is "" during a brief wait.
+func (sv *Service) launchObstacles(now time.Time) map[string]string {
+	if sv.global == nil {
+		return nil
+	}
+	causes := map[string]string{}
+	for agent := range sv.global.waiting {
+		causes[agent] = ""
+		if r, refused := sv.refusals[agent]; refused && now.Sub(sv.since) >= fullNodeWait {
+			causes[agent] = "it cannot start there: " + r.Text
+		}
+	}
+	for agent, why := range sv.global.unresolved {
+		causes[agent] = "it lacks a value on " + why
+	}
+	return causes
+}
+
+// recordNodeFailure caches LastFailure for its node, because a failure on another node replaces it.
+func (sv *Service) recordNodeFailure() {
+	if sv.global == nil {
+		return
+	}
+	if len(sv.nodeFailures) > 2*len(sv.Instances) {
+		maps.DeleteFunc(sv.nodeFailures, func(agent string, _ *Failure) bool { return len(sv.placed.onAgent[agent]) == 0 })
+	}
+	setKey(&sv.nodeFailures, sv.LastFailure.Agent, sv.LastFailure)
+}
+
+// lastFailureOf returns the last failure of a global instance's configuration on its node, or nil.
+func (sv *Service) lastFailureOf(i *Instance) *Failure {
+	switch f := cmp.Or(sv.nodeFailures[i.Agent], sv.LastFailure); {
+	case sv.global == nil:
+	case f != nil && f.Agent == i.Agent && f.Version >= i.Config:
+		return f
+	case i.Backoff.Delay > 0: // only the backoff is stored for each node
+		at := i.Backoff.Until.Add(-i.Backoff.Delay)
+		return &Failure{
+			State: mesos.TaskState_TASK_FAILED.String(), Message: "it exited before the leader changed", Started: at, Time: at,
+		}
+	}
+	return nil
+}

@@ -1,0 +1,157 @@
+package problems
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+)
+
+// Instance is a service's state on one node.
+type Instance struct {
+	Agent, Host string
+	Ready       bool
+	Fault       string // why it is not ready; "" if it may only be starting or restarting
+	LastCrash   Crash  // set only for a global service
+}
+
+// nodeIndex holds the nodes by agent ID.
+type nodeIndex map[string]*Node
+
+func (s *Snapshot) indexNodes() nodeIndex {
+	index := make(nodeIndex, len(s.Nodes))
+	for i, n := range s.Nodes {
+		if n.Agent != "" {
+			index[n.Agent] = &s.Nodes[i]
+		}
+	}
+	return index
+}
+
+// find returns an agent's node. If that has left the cluster, it has only a name.
+func (index nodeIndex) find(agent, host string) Node {
+	if n := index[agent]; n != nil {
+		return *n
+	}
+	return Node{Name: host}
+}
+
+// offline reports whether the node has a problem for which Kind.MeansOffline is true.
+func (n Node) offline() bool { return n.Down() || n.State == "awaited" || n.Suspended != "" }
+
+// MeansOffline reports whether a node with this kind of problem cannot report its other problems.
+func (k Kind) MeansOffline() bool { return k == NodeDown || k == NodeAwaited || k == NodeSuspended }
+
+// on assigns a problem of a service or plugin to a node, unless that is the zero Node.
+func (p *Problem) on(n Node) *Problem {
+	if p.Node, p.NodeID = truncate(n.Name, maxName), cmp.Or(n.Peer, n.Agent); p.Node != "" {
+		p.Summary += " on " + p.Node
+	}
+	return p
+}
+
+// addUnconfirmed records that a service may still be failing. See Tracker.Unconfirmed.
+func (f *findings) addUnconfirmed(service string, n Node) {
+	p := f.add(ServiceDegraded, service, "").on(n)
+	p.part, p.grace = "unconfirmed", math.MaxInt64
+}
+
+func (f *findings) checkServices(s *Snapshot, crashes map[crashKey]crashHistory) {
+	nodes := s.indexNodes()
+	for _, service := range s.Services {
+		var offline []string
+		for _, i := range service.Faults {
+			if n := nodes.find(i.Agent, i.Host); n.offline() {
+				offline = append(offline, cmp.Or(n.Peer, n.Agent))
+			} else if service.Global && !service.Quarantined {
+				f.checkInstance(service, i, n, crashes[crashKey{service.ID, i.Agent}])
+			}
+		}
+		history := crashes[crashKey{service: service.ID}]
+		failing := service.Condition == "down" || service.Condition == "degraded"
+		switch {
+		case service.Quarantined || service.NoNode:
+			f.checkService(service, history)
+		case service.Global:
+			f.checkGlobalService(service, offline)
+		case failing && len(offline) > 0 && len(offline) == len(service.Faults) && history.count == 0 &&
+			service.Ready+len(offline) >= service.Wanted && service.Shortfall == "" && !service.Changing:
+			f.addSecondary(service, offline)
+		default:
+			f.checkService(service, history)
+		}
+		if !service.Global && (failing || service.Ready < service.Wanted) {
+			f.addUnconfirmed(service.ID, Node{})
+		}
+	}
+	for key, h := range crashes {
+		f.addUnconfirmed(key.service, nodes.find(key.agent, h.host))
+	}
+}
+
+// checkInstance reports at most one problem of a global service on a node that is online.
+func (f *findings) checkInstance(s Service, i Instance, n Node, crashes crashHistory) {
+	cause := cmp.Or(i.Fault, i.LastCrash.Message, "its instance is not ready")
+	switch {
+	case crashes.count >= loopCrashes:
+		f.add(ServiceCrashLooping, s.ID, crashes.last.Message).on(n).Since = crashes.first
+	case i.Ready && i.Fault == "":
+	case s.Condition == "down" && (i.Fault != "" || crashes.count > 0 || !s.Changing):
+		f.add(ServiceDown, s.ID, cause).on(n)
+	case i.Fault != "":
+		f.add(ServiceDegraded, s.ID, cause).on(n)
+	case s.Changing && crashes.count == 0:
+		f.add(ServiceDegraded, s.ID, cause).on(n).grace = stallTimeout
+	default:
+		f.add(ServiceDegraded, s.ID, cause).on(n).grace = slowStart
+	}
+}
+
+// checkGlobalService reports the problems that belong to no single node.
+func (f *findings) checkGlobalService(s Service, offline []string) {
+	switch {
+	case s.Shortfall != "":
+		f.checkService(Service{ID: s.ID, Shortfall: s.Shortfall}, crashHistory{})
+		(*f)[len(*f)-1].Summary = "The update of " + s.ID + " has stopped"
+	case len(s.Faults) == 0 && s.Ready < s.Wanted: // no node explains it
+		f.checkService(s, crashHistory{})
+	case s.Condition != "down":
+		s.Condition = "deploying"
+		f.checkService(s, crashHistory{})
+	}
+	if len(offline) > 0 {
+		f.addSecondary(s, offline)
+	}
+}
+
+// addSecondary reports a service's instances on the offline nodes with the given IDs.
+func (f *findings) addSecondary(s Service, offline []string) {
+	kind := ServiceDegraded
+	if s.Ready == 0 && len(offline) >= s.Wanted {
+		kind = ServiceDown
+	}
+	p := f.add(kind, s.ID, cmp.Or(s.Why, fmt.Sprintf("%d of its instances are on offline nodes", len(offline))))
+	p.part, p.Secondary, p.offline = "offline", true, offline
+}
+
+// linkNodes sets the node of each node's own problem, and lists the services that are down with an offline node.
+func (f findings) linkNodes() findings {
+	down := map[string][]string{}
+	for _, p := range f {
+		for _, id := range p.offline {
+			if p.Kind == ServiceDown {
+				down[id] = append(down[id], p.Subject.Name)
+			}
+		}
+	}
+	for i := range f {
+		p := &f[i]
+		if p.Subject.Type == "node" {
+			p.Node, p.NodeID = p.Subject.Name, p.Subject.ID
+		}
+		if p.Kind.MeansOffline() {
+			p.ServicesDown = slices.Compact(down[p.NodeID])
+		}
+	}
+	return f
+}

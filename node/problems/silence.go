@@ -1,0 +1,41 @@
+package problems
+
+import (
+	"cmp"
+	"strings"
+	"time"
+)
+
+// SilenceMark identifies the silence that keeps a problem from being sent to webhooks.
+type SilenceMark struct {
+	ID    string    `json:"id"`
+	Until time.Time `json:"until"`
+}
+
+// Silence matches the problems that satisfy all of its non-empty conditions.
+type Silence struct {
+	SilenceMark
+	Kind    Kind
+	Service string          // a service or group; only a group if it ends with a slash
+	Nodes   map[string]bool // peer IDs and names; nil if the silence has no selector
+}
+
+// Exists reports whether k is one of the kinds.
+func (k Kind) Exists() bool { return kinds[k].severity != "" }
+
+func (s Silence) matches(p *Problem) bool {
+	if s.Kind != "" && s.Kind != p.Kind || s.Nodes != nil && (p.Node == "" || !s.Nodes[cmp.Or(p.NodeID, p.Node)]) {
+		return false
+	}
+	return s.Service == "" || p.Subject.Type == "service" &&
+		(p.Subject.Name == s.Service || strings.HasPrefix(p.Subject.Name, strings.TrimSuffix(s.Service, "/")+"/"))
+}
+
+// markSilenced marks a problem with the matching silence that lasts longest.
+func (s *Snapshot) markSilenced(p *Problem) {
+	for _, silence := range s.Silences {
+		if silence.Until.After(s.Time) && silence.Until.After(p.Silence.Until) && silence.matches(p) {
+			p.Silence = silence.SilenceMark
+		}
+	}
+}
