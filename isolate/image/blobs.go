@@ -13,13 +13,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/partial"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
-	"muster/isolate"
 	"muster/isolate/image/blob"
-	"muster/isolate/image/format"
 )
-
-// maxManifest is the size limit of a manifest in bytes, as in the OCI distribution specification.
-const maxManifest = 4 << 20
 
 // fetchBlob returns once the store has a blob. upstream may be nil.
 func (s *Store) fetchBlob(ctx context.Context, r blob.Ref, holders []string, upstream upstreamFor) error {
@@ -41,10 +36,10 @@ func (s *Store) fetchBlob(ctx context.Context, r blob.Ref, holders []string, ups
 // upstreamFor is called when a download starts. It may return nil.
 type upstreamFor func(*blob.Download) blob.Upstream
 
-// readBlob fetches a small blob from other nodes if necessary, and returns its content.
-func (s *Store) readBlob(ctx context.Context, r blob.Ref, holders []string) ([]byte, error) {
+// readBlob fetches a small blob if necessary, and returns its content. upstream may be nil.
+func (s *Store) readBlob(ctx context.Context, r blob.Ref, holders []string, upstream upstreamFor) ([]byte, error) {
 	defer s.blobs.Pin(r)()
-	if err := s.fetchBlob(ctx, r, holders, nil); err != nil {
+	if err := s.fetchBlob(ctx, r, holders, upstream); err != nil {
 		return nil, err
 	}
 	f, err := s.blobs.Open(r)
@@ -57,72 +52,41 @@ func (s *Store) readBlob(ctx context.Context, r blob.Ref, holders []string) ([]b
 
 // putBlob stores data that is already in memory.
 func (s *Store) putBlob(ctx context.Context, r blob.Ref, data []byte) error {
-	return s.blobs.Fetch(ctx, r, func(d *blob.Download) error {
-		if err := d.Reset(); err != nil {
-			return err
-		}
-		return d.Append(ctx, bytes.NewReader(data))
-	})
+	return s.blobs.Fetch(ctx, r, func(d *blob.Download) error { return overwrite(ctx, d, data) })
 }
 
-// openSource fetches the manifest and the configuration of an image from other nodes.
-func (s *Store) openSource(ctx context.Context, from *Source) (*sourceImage, error) {
-	if from.Manifest.Size > maxManifest {
-		return nil, fmt.Errorf("%w: the image's manifest is %d bytes, over the limit of %d",
-			isolate.ErrStart, from.Manifest.Size, maxManifest)
+func overwrite(ctx context.Context, d *blob.Download, data []byte) error {
+	if err := d.Reset(); err != nil {
+		return err
 	}
-	var img peerImage
-	var err error
-	if img.rawManifest, err = s.readBlob(ctx, from.Manifest, from.Holders); err != nil {
-		return nil, fmt.Errorf("the image's manifest: %w", err)
-	}
-	if img.manifest, err = v1.ParseManifest(bytes.NewReader(img.rawManifest)); err == nil {
-		err = checkSizes(img.manifest)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%w: the image's manifest: %w", isolate.ErrStart, err)
-	}
-	for _, d := range append([]v1.Descriptor{img.manifest.Config}, img.manifest.Layers...) {
-		if len(from.Blobs) > 0 && !slices.Contains(from.Blobs, format.RefOf(from.Manifest.Scope, d)) {
-			return nil, fmt.Errorf("%w: the image's manifest names blob %s, which was not pushed with it: push it again",
-				isolate.ErrStart, d.Digest)
-		}
-	}
-	if img.rawConfig, err = s.readBlob(ctx, format.RefOf(from.Manifest.Scope, img.manifest.Config), from.Holders); err != nil {
-		return nil, fmt.Errorf("the image's configuration: %w", err)
-	}
-	full, err := partial.CompressedToImage(&img)
-	return &sourceImage{
-		Image: full, manifest: from.Digest, remote: true,
-		scope: from.Manifest.Scope, holders: from.Holders, resolved: from.Resolved, verified: from.cachedAtSite,
-	}, err
+	return d.Append(ctx, bytes.NewReader(data))
 }
 
-// peerImage is an image whose layers only other nodes can supply. It implements partial.CompressedImageCore.
-type peerImage struct {
+// metadataImage is an image without the content of its layers. It implements partial.CompressedImageCore.
+type metadataImage struct {
 	rawManifest, rawConfig []byte
 	manifest               *v1.Manifest
 }
 
-func (i *peerImage) RawManifest() ([]byte, error)        { return i.rawManifest, nil }
-func (i *peerImage) RawConfigFile() ([]byte, error)      { return i.rawConfig, nil }
-func (i *peerImage) MediaType() (types.MediaType, error) { return i.manifest.MediaType, nil }
+func (i *metadataImage) RawManifest() ([]byte, error)        { return i.rawManifest, nil }
+func (i *metadataImage) RawConfigFile() ([]byte, error)      { return i.rawConfig, nil }
+func (i *metadataImage) MediaType() (types.MediaType, error) { return i.manifest.MediaType, nil }
 
-func (i *peerImage) LayerByDigest(h v1.Hash) (partial.CompressedLayer, error) {
+func (i *metadataImage) LayerByDigest(h v1.Hash) (partial.CompressedLayer, error) {
 	for _, d := range i.manifest.Layers {
 		if d.Digest == h {
-			return peerLayer{d}, nil
+			return metadataLayer{d}, nil
 		}
 	}
 	return nil, fmt.Errorf("the manifest has no layer %s", h)
 }
 
-type peerLayer struct{ d v1.Descriptor }
+type metadataLayer struct{ d v1.Descriptor }
 
-func (l peerLayer) Digest() (v1.Hash, error)            { return l.d.Digest, nil }
-func (l peerLayer) Size() (int64, error)                { return l.d.Size, nil }
-func (l peerLayer) MediaType() (types.MediaType, error) { return l.d.MediaType, nil }
-func (l peerLayer) Compressed() (io.ReadCloser, error)  { return nil, errors.ErrUnsupported }
+func (l metadataLayer) Digest() (v1.Hash, error)            { return l.d.Digest, nil }
+func (l metadataLayer) Size() (int64, error)                { return l.d.Size, nil }
+func (l metadataLayer) MediaType() (types.MediaType, error) { return l.d.MediaType, nil }
+func (l metadataLayer) Compressed() (io.ReadCloser, error)  { return nil, errors.ErrUnsupported }
 
 // Inspect validates the manifest and the configuration of an image for any architecture.
 func (s *Store) Inspect(ctx context.Context, from *Source) (Contents, error) {
@@ -198,6 +162,9 @@ func (s *Store) sweepBlobs(keepCached bool, age time.Duration) error {
 		keep[r.Key()] = true
 	}
 	for _, n := range s.catalog.Names {
+		if n.Source != nil && keepCached {
+			keep[n.Source.Index.Key()] = true
+		}
 		for _, k := range n.Blobs {
 			keep[k] = keep[k] || keepCached
 		}

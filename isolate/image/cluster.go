@@ -44,7 +44,10 @@ type Source struct {
 	// Blobs, if set, are the only blobs that the manifest may name. The leader authorizes a push by this list, without
 	// reading the manifest.
 	Blobs []blob.Ref `json:"blobs,omitempty"`
+	// Index is the blob of Digest, if that is an index and the node has read it.
+	Index blob.Ref `json:"index,omitzero"`
 
+	Untrusted    bool `json:"-"` // reported by a node that may not vote; see Query.AskUntrusted
 	cachedAtSite bool // a node that may vote has completed a pull of the image
 }
 
@@ -54,6 +57,9 @@ type Query struct {
 	Architecture string `json:"architecture"`
 	Access       string `json:"access,omitempty"` // see accessProof
 	Digest       string `json:"digest,omitempty"` // if set, what the name must have resolved to
+
+	// AskUntrusted includes the nodes that may not vote. The caller must verify their result, and leave Access empty.
+	AskUntrusted bool `json:"-"`
 }
 
 // SetCluster connects the store to the other nodes. It must be called before the first pull.
@@ -139,43 +145,17 @@ func (p *pull) locate(ctx context.Context, ref name.Reference, auth credentials)
 	if s.origin.isLocal(p.name) {
 		return s.origin.open(p.name, ref)
 	}
-	return p.locateAtRegistry(ctx, ref, auth, query)
+	return p.locateExternal(ctx, ref, auth, query)
 }
 
 // lookupAtSite checks the digest of the result, because nodes of earlier releases ignore Query.Digest.
 func (s *Store) lookupAtSite(ctx context.Context, q Query) *Source {
 	if found := s.cluster.LookupAtSite(ctx, q); found != nil && (q.Digest == "" || q.Digest == found.Digest) {
 		source := *found
-		source.cachedAtSite = true
+		source.cachedAtSite = !found.Untrusted
 		return &source
 	}
 	return nil
-}
-
-// locateAtRegistry sends query to the nodes at this site if the image registry is unavailable.
-func (p *pull) locateAtRegistry(
-	ctx context.Context, ref name.Reference, auth credentials, query Query,
-) (f *sourceImage, err error) {
-	s := p.store
-	if auth == nil {
-		auth = s.credentialsFor(ctx, ref.Context().RegistryStr())
-	}
-	if query.Access, err = accessProof(ref.Context(), auth); err != nil {
-		return nil, err
-	}
-	f, err = p.resolveAtRegistry(ctx, ref, auth)
-	// ErrStart means that the registry has responded and rejected the request. Many delete a digest once its tag moves.
-	deleted := query.Digest != "" && errors.Is(err, errNotFound) && ref.Context().Name() == p.pin.Repository
-	if err != nil && (deleted || !errors.Is(err, isolate.ErrStart)) && s.cluster != nil && p.mayAskSite && ctx.Err() == nil {
-		if found := s.lookupAtSite(ctx, query); found != nil && !found.isPushed() {
-			p.progress(fmt.Sprintf("using the copy of image %q at this site: %v", p.name, err))
-			f, err = s.openSource(ctx, found)
-		}
-	}
-	if err == nil {
-		f.access = query.Access
-	}
-	return f, err
 }
 
 func (s *Source) isPushed() bool { return s != nil && s.Manifest.Scope == blob.PushedScope }
@@ -188,24 +168,4 @@ func (s *Source) hasOtherName(text string) bool {
 	}
 	canonical, err := format.PushedName(text)
 	return err != nil || canonical != s.PushedAs
-}
-
-// fallbackTimeout is how long a registry may take to resolve a name if the cached image can be used instead.
-const fallbackTimeout = 20 * time.Second
-
-func (p *pull) resolveAtRegistry(ctx context.Context, ref name.Reference, auth credentials) (*sourceImage, error) {
-	if p.hasFallback {
-		// The image keeps using ctx for its layers, so a context with a deadline would not work.
-		timer := time.AfterFunc(fallbackTimeout, func() { p.cancel(errStalled) })
-		defer timer.Stop()
-	}
-	s := p.store
-	ctx = withProgress(ctx, p.progress)
-	f, err := s.transport.resolve(ctx, ref, auth)
-	if other := s.origin.libraryName(p.name, ref); errors.Is(err, isolate.ErrStart) && other != nil {
-		if mirrored, no := s.transport.resolve(ctx, other, auth); no == nil {
-			return mirrored, nil
-		}
-	}
-	return f, err
 }

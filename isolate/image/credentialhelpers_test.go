@@ -60,28 +60,7 @@ func TestCredentialsAreReloadedForEachPull(t *testing.T) {
 	}
 }
 
-func TestRateLimitedRequestHonorsRetryAfter(t *testing.T) {
-	asked := 0
-	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		if asked++; asked == 1 {
-			w.Header().Set("Retry-After", "0")
-			w.WriteHeader(http.StatusTooManyRequests)
-		}
-	}))
-	defer registry.Close()
-	w := newRegistryTransport(nil, time.Minute)
-	defer w.close()
-	var reported []string
-	r, err := http.NewRequestWithContext(withProgress(t.Context(), func(line string) { reported = append(reported, line) }), http.MethodGet, registry.URL, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	answer, err := w.RoundTrip(r)
-	if err != nil || answer.StatusCode != http.StatusOK || asked != 2 || len(reported) != 1 || !strings.Contains(reported[0], "rate limiting") {
-		t.Fatalf("got %v, %v after %d requests with messages %q, want one retry and a rate limit message",
-			answer, err, asked, reported)
-	}
-	answer.Body.Close()
+func TestRetryAfterAcceptsSecondsAndDates(t *testing.T) {
 	for text, want := range map[string]time.Duration{"120": 2 * time.Minute, "": 30 * time.Second, "Mon, 02 Jan 2006 15:04:05 GMT": 0} {
 		if got := retryAfter(text); got != want {
 			t.Errorf("%q: %v, want %v", text, got, want)

@@ -58,10 +58,13 @@ func (s *Store) ResolveTag(ctx context.Context, spec *isolate.Spec) (out TagDige
 		auth = s.credentialsFor(ctx, ref.Context().RegistryStr())
 	}
 	out.Repository = ref.Context().Name()
-	out.Current, err = s.transport.resolveDigest(ctx, ref, auth)
-	if other := s.origin.libraryName(r.Name, ref); errors.Is(err, isolate.ErrStart) && other != nil {
-		out.Current, err = s.transport.resolveDigest(ctx, other, auth)
-	}
+	err = retryRateLimited(ctx, ResolveTimeout, func() error {
+		resolved, err := s.resolve(ctx, r.Name, ref, auth)
+		if err == nil {
+			out.Current = resolved.root.Digest
+		}
+		return err
+	})
 	if err != nil {
 		out.Error = err.Error()
 	}
@@ -98,7 +101,7 @@ func (p *pull) locatePinned(ctx context.Context, ref name.Reference, auth creden
 	if p.pin.IsPushed() {
 		return p.locatePinnedPush(ctx, query)
 	}
-	f, err := p.locateAtRegistry(ctx, ref.Context().Digest(p.pin.Digest), auth, query)
+	f, err := p.locateExternal(ctx, ref.Context().Digest(p.pin.Digest), auth, query)
 	if !errors.Is(err, isolate.ErrStart) {
 		return f, err
 	}
@@ -109,7 +112,7 @@ func (p *pull) locatePinned(ctx context.Context, ref name.Reference, auth creden
 	p.store.log.Warn("using the tag because docker_registry lacks the pinned digest", "image", p.name, "err", err)
 	p.progress(fmt.Sprintf("using the tag of image %q instead of its pinned digest: %v", p.name, err))
 	query.Digest = ""
-	return p.locateAtRegistry(ctx, ref, auth, query)
+	return p.locateExternal(ctx, ref, auth, query)
 }
 
 func (p *pull) locatePinnedPush(ctx context.Context, query Query) (*sourceImage, error) {

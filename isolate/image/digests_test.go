@@ -2,10 +2,8 @@ package image
 
 import (
 	"errors"
-	"net/http"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -118,23 +116,6 @@ func TestPinGivesNoAccessToAnotherGroupsImage(t *testing.T) {
 	}
 	request.Workload = "marathon/web.shop/web.shop"
 	s.expectPullError(t, request, "401")
-}
-
-func TestDeletedDigestComesFromTheSite(t *testing.T) {
-	r, s, status := registry.New(t), open(t, Config{}), new(atomic.Int64)
-	r.Intercept = func(w http.ResponseWriter, q *http.Request) bool {
-		fail := status.Load() != 0 && strings.Contains(q.URL.Path, "/manifests/")
-		if fail {
-			w.WriteHeader(int(status.Load()))
-		}
-		return fail
-	}
-	request := s.pinnedRequest(t, r.Push("app:prod", imageVersion(t, "1")))
-	s.mustPull(t, request)
-	status.Store(http.StatusForbidden)
-	openNextTo(t, &neighbor{Store: s}).expectPullError(t, request, "403")
-	status.Store(http.StatusNotFound)
-	openNextTo(t, &neighbor{Store: s}).expectVersion(t, request, "1")
 }
 
 func TestPinnedImageListsItsTagAfterTheOlderOneIsEvicted(t *testing.T) {

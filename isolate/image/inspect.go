@@ -33,7 +33,11 @@ func (s *Store) Describe(ctx context.Context, name string, resolve bool) (out fo
 	}
 	p := &pull{store: s, name: name, progress: func(string) {}, wasPushed: entry.Source.isPushed(), mayAskSite: !usable}
 	var config *v1.ConfigFile
-	if p.source, err = p.locate(ctx, ref, nil); err == nil {
+	err = retryRateLimited(ctx, ResolveTimeout, func() (err error) {
+		p.source, err = p.locate(ctx, ref, nil)
+		return err
+	})
+	if err == nil {
 		if config, err = p.readConfig(func(*v1.ConfigFile) error { return nil }); err != nil { // for any platform
 			err = fmt.Errorf("image %s: %w", name, err)
 		}

@@ -28,10 +28,12 @@ type pull struct {
 	onTransfer func(done, total int64) // may be nil
 	cancel     context.CancelCauseFunc
 
-	hasFallback bool // the requester uses the cached image if the name cannot be resolved
-	needsProof  bool // see mayReuseLayer
-	wasPushed   bool // the cached image with this name is a pushed one
-	mayAskSite  bool // other nodes may resolve the name if the image registry is unavailable
+	hasFallback  bool   // the requester uses the cached image if the name cannot be resolved
+	needsProof   bool   // see mayReuseLayer
+	wasPushed    bool   // the cached image with this name is a pushed one
+	mayAskSite   bool   // other nodes may resolve the name
+	forceResolve bool   // as in Request
+	cachedDigest string // of the cached image with this name, unless that is a pushed one
 
 	source  *sourceImage
 	layers  []v1.Layer
@@ -49,16 +51,21 @@ func (p *pull) layerBlob(n int) blob.Ref { return p.blobs[2+n] }
 // credentials of its own.
 func (p *pull) update(ctx context.Context, ref name.Reference, own credentials) (err error) {
 	s, began := p.store, time.Now()
+	key := cacheKey(ref.Name(), p.pin.Digest)
+	img, entry, unpin := s.cachedAs(p.name, key)
+	if unpin(); img != nil && !entry.Source.isPushed() {
+		p.cachedDigest = entry.Manifest
+	}
 	if p.source, err = p.locate(ctx, ref, own); err != nil {
 		if !errors.Is(err, isolate.ErrStart) {
 			err = unavailableError{err}
 		}
 		return err
 	}
-	img, entry, unpin := s.cachedAs(p.name, cacheKey(ref.Name(), p.pin.Digest))
+	img, entry, unpin = s.cachedAs(p.name, key) // another pull may have finished
 	unpin()
 	isPushed := p.source.scope == blob.PushedScope
-	if img != nil && entry.Manifest == p.source.manifest && entry.Source.isPushed() == isPushed {
+	if p.source.unchanged || img != nil && entry.Manifest == p.source.manifest && entry.Source.isPushed() == isPushed {
 		return nil
 	}
 	if err := p.run(ctx, ref); err != nil {
@@ -158,10 +165,11 @@ func (p *pull) addToCatalog(ctx context.Context, c *v1.ConfigFile, ref name.Refe
 	entry := nameEntry{Image: img.ID, Manifest: p.source.manifest, Access: p.source.access}
 	if p.source.remote {
 		defer p.store.blobs.Pin(p.blobs...)()
+		defer p.store.blobs.Pin(p.source.index)()
 		if err := p.storeMetadata(ctx); err != nil {
 			return err
 		}
-		entry.Source = &Source{Manifest: p.blobs[0], Digest: p.source.manifest, Resolved: p.source.resolved}
+		entry.Source = &Source{Manifest: p.blobs[0], Index: p.source.index, Digest: p.source.manifest, Resolved: p.source.resolved}
 		if entry.Source.isPushed() {
 			if entry.Source.PushedAs, err = format.PushedName(p.name); err != nil {
 				return err
@@ -181,8 +189,13 @@ func (p *pull) addToCatalog(ctx context.Context, c *v1.ConfigFile, ref name.Refe
 	})
 }
 
-// storeMetadata stores the manifest and the configuration, for nodes that cannot reach the image registry.
+// storeMetadata stores the index, the manifest and the configuration for other nodes.
 func (p *pull) storeMetadata(ctx context.Context) error {
+	if p.source.rawIndex != nil {
+		if err := p.store.putBlob(ctx, p.source.index, p.source.rawIndex); err != nil {
+			return err
+		}
+	}
 	for i, read := range []func() ([]byte, error){p.source.RawManifest, p.source.RawConfigFile} {
 		raw, err := read()
 		if err == nil {

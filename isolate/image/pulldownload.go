@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"time"
 
-	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
@@ -30,7 +29,7 @@ func (p *pull) fetchLayers(ctx context.Context, downloads []layerDownload) error
 			if p.source.openAt == nil {
 				return nil
 			}
-			return func(throttle func(io.Reader) io.Reader) error { return p.download(ctx, d, p.layers[n], throttle) }
+			return func(throttle func(io.Reader) io.Reader) error { return p.download(ctx, d, throttle) }
 		}
 		g.Go(func() error {
 			err := p.store.fetchBlob(ctx, p.layerBlob(n), p.source.holders, upstream)
@@ -44,10 +43,10 @@ func (p *pull) fetchLayers(ctx context.Context, downloads []layerDownload) error
 }
 
 // download completes the download of a layer from the image registry.
-func (p *pull) download(ctx context.Context, d *blob.Download, l v1.Layer, throttle func(io.Reader) io.Reader) error {
+func (p *pull) download(ctx context.Context, d *blob.Download, throttle func(io.Reader) io.Reader) error {
 	for try := 1; ; try++ {
 		resumed := d.Offset() > 0
-		err := p.downloadOnce(ctx, d, l, throttle)
+		err := p.downloadOnce(ctx, d, throttle)
 		if err != nil && ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -64,16 +63,12 @@ func (p *pull) download(ctx context.Context, d *blob.Download, l v1.Layer, throt
 	}
 }
 
-func (p *pull) downloadOnce(
-	ctx context.Context, d *blob.Download, l v1.Layer, throttle func(io.Reader) io.Reader,
-) error {
+func (p *pull) downloadOnce(ctx context.Context, d *blob.Download, throttle func(io.Reader) io.Reader) error {
 	var body io.ReadCloser = http.NoBody
 	var err error
-	if offset := d.Offset(); offset == 0 {
-		body, err = l.Compressed()
-	} else if offset < d.Ref.Size {
+	if offset := d.Offset(); offset < d.Ref.Size {
 		rest := byteRange{offset, d.Ref.Size - 1}
-		body, err = p.source.openAt(withRange(withProgress(ctx, p.progress), rest), d.Ref.Digest)
+		body, err = p.source.openAt(withRange(ctx, rest), d.Ref.Digest)
 	}
 	if err != nil {
 		return err

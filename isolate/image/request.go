@@ -68,9 +68,10 @@ func (s *Store) get(ctx context.Context, r Request) (img *Image, unpin func(), e
 		unpinCached = func() {}
 	}
 	p := &pull{store: s, name: r.Name, pin: r.Pin, onTransfer: r.OnTransfer, hasFallback: hasFallback,
-		wasPushed: entry.Source.isPushed(), mayAskSite: !r.ForceResolve || r.Workload != "" && !hasFallback}
+		forceResolve: r.ForceResolve,
+		wasPushed:    entry.Source.isPushed(), mayAskSite: !r.ForceResolve || r.Workload != "" && !hasFallback}
 	img, unpin, err = s.sharePull(ctx, r, ref, own, p)
-	if _, ok := errors.AsType[unavailableError](err); ok && hasFallback {
+	if hasFallback && (errors.As(err, new(unavailableError)) || errors.As(err, new(rateLimitError))) {
 		s.log.Warn("using the cached image because its name cannot be resolved", "image", r.Name, "err", err)
 		if r.Progress != nil {
 			r.Progress(fmt.Sprintf("using the cached copy of image %q: %v", r.Name, err))
@@ -123,14 +124,21 @@ func (s *Store) sharePull(
 	if r.OnTransfer != nil {
 		key += fmt.Sprintf(" %p", p)
 	}
+	maxWait := maxRateLimitWait
+	if p.hasFallback {
+		maxWait = fallbackTimeout
+	}
 	for {
 		err := s.flights.join(ctx, key, r.Progress, func(ctx context.Context, progress func(string)) error {
-			attempt := *p
-			attempt.progress = progress
-			attempt.needsProof = policy != nil || s.cluster != nil && s.cluster.HasTenants()
-			ctx, attempt.cancel = context.WithCancelCause(egress.NewContext(ctx, policy))
-			defer attempt.cancel(nil)
-			return attempt.update(ctx, ref, own)
+			ctx = withProgress(egress.NewContext(ctx, policy), progress)
+			return retryRateLimited(ctx, maxWait, func() error {
+				ctx, cancel := context.WithCancelCause(ctx)
+				defer cancel(nil)
+				attempt := *p
+				attempt.progress, attempt.cancel = progress, cancel
+				attempt.needsProof = policy != nil || s.cluster != nil && s.cluster.HasTenants()
+				return attempt.update(ctx, ref, own)
+			})
 		})
 		if err != nil {
 			return nil, nil, err

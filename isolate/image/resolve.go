@@ -17,21 +17,21 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/layout"
-	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
-	"github.com/google/go-containerregistry/pkg/v1/types"
 
 	"muster/isolate"
 	"muster/isolate/egress"
+	"muster/isolate/image/blob"
 	"muster/isolate/image/format"
 )
 
 // sourceImage is an image in a registry, archive or layout.
 type sourceImage struct {
 	v1.Image
-	manifest string // digest that the name resolved to: a manifest or an index
-	remote   bool   // the layers must be downloaded
+	manifest  string // digest that the name resolved to: a manifest or an index
+	remote    bool   // the layers must be downloaded
+	unchanged bool   // the name resolved to pull.cachedDigest, so the image was not read
 
 	// The following fields are set only for a remote image.
 	scope    string    // scope of the image's blobs
@@ -39,67 +39,21 @@ type sourceImage struct {
 	resolved time.Time // when the registry or the leader resolved the name
 	access   string    // see accessProof
 	holders  []string  // the nodes that store a pushed image
-	// openAt opens a blob in the registry with the range in ctx. It is nil if only other nodes have the image.
-	openAt func(ctx context.Context, digest string) (io.ReadCloser, error)
+	index    blob.Ref  // zero if the name resolved to a manifest, or if the index was not read
+	rawIndex []byte
+	openAt   blobOpener // nil if only other nodes have the image
 }
 
-func (w *registryTransport) options(ctx context.Context, accounts credentials) []remote.Option {
-	return []remote.Option{remote.WithContext(ctx), remote.WithTransport(w), remote.WithPlatform(format.Platform),
-		remote.WithAuthFromKeychain(accounts), remote.WithUserAgent(isolate.UserAgent)}
-}
-
-// resolveDigest returns the digest of a tag without selecting a platform. It prefers HEAD, which Docker Hub does not
-// count as a pull. Not every registry returns the digest for it.
-func (w *registryTransport) resolveDigest(ctx context.Context, ref name.Reference, accounts credentials) (string, error) {
-	if d, err := remote.Head(ref, w.options(ctx, accounts)...); err == nil {
-		return d.Digest.String(), nil
-	}
-	d, err := remote.Get(ref, w.options(ctx, accounts)...)
-	if err != nil {
-		return "", explainRegistryError(ref, accounts, err)
-	}
-	return d.Digest.String(), nil
-}
-
-// resolve asks a registry which image a reference currently points to.
-func (w *registryTransport) resolve(ctx context.Context, ref name.Reference, accounts credentials) (*sourceImage, error) {
-	d, err := remote.Get(ref, w.options(ctx, accounts)...)
-	if err != nil {
-		return nil, explainRegistryError(ref, accounts, err)
-	}
-	switch d.MediaType {
-	case types.DockerManifestSchema1, types.DockerManifestSchema1Signed:
-		return nil, fmt.Errorf("%w: image %s has an unsupported Docker schema 1 manifest: push it again with a newer Docker", isolate.ErrStart, ref)
-	}
-	var img v1.Image
-	if d.MediaType.IsIndex() {
-		var index v1.ImageIndex
-		if index, err = d.ImageIndex(); err == nil {
-			img, err = format.SelectPlatform(index)
-		}
-	} else {
-		img, err = d.Image()
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%w: image %s: %w", isolate.ErrStart, ref, err)
-	}
-	openAt := func(ctx context.Context, digest string) (io.ReadCloser, error) {
-		l, err := remote.Layer(ref.Context().Digest(digest), w.options(ctx, accounts)...)
-		if err != nil {
-			return nil, err
-		}
-		return l.Compressed()
-	}
-	return &sourceImage{Image: img, manifest: d.Digest.String(), remote: true,
-		scope: scopeOf(ref.Context(), accounts), resolved: time.Now(), openAt: openAt}, nil
-}
-
-var errNotFound = errors.New("no such image, tag or digest")
+// blobOpener opens a blob in the image registry with the range in ctx.
+type blobOpener func(ctx context.Context, digest string) (io.ReadCloser, error)
 
 // explainRegistryError converts a registry's error response to a message for the user.
 func explainRegistryError(ref name.Reference, accounts credentials, err error) error {
 	if errors.Is(err, egress.ErrDenied) {
 		return fmt.Errorf("%w: image %s: %w", isolate.ErrStart, ref, err)
+	}
+	if limited, ok := errors.AsType[rateLimitError](err); ok {
+		return fmt.Errorf("image %s: %w", ref, limited)
 	}
 	var answer *transport.Error
 	if !errors.As(err, &answer) {
@@ -114,10 +68,8 @@ func explainRegistryError(ref name.Reference, accounts credentials, err error) e
 		}
 		return fmt.Errorf("%w: image %s: %d %s by registry %s: %s", isolate.ErrStart, ref, answer.StatusCode,
 			http.StatusText(answer.StatusCode), host, why)
-	case http.StatusTooManyRequests:
-		return fmt.Errorf("image %s: registry %s is rate limiting requests; adding credentials for it to docker_config may raise the limit", ref, host)
 	case http.StatusNotFound:
-		return fmt.Errorf("%w: image %s: registry %s has %w", isolate.ErrStart, ref, host, errNotFound)
+		return fmt.Errorf("%w: image %s: registry %s has no such image, tag or digest", isolate.ErrStart, ref, host)
 	}
 	return fmt.Errorf("image %s: registry %s: %w", ref, host, err)
 }

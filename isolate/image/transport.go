@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/http"
 	"slices"
-	"strconv"
 	"time"
 
 	"muster/isolate/egress"
@@ -49,9 +48,6 @@ func (w *registryTransport) close() {
 	w.lax.CloseIdleConnections()
 }
 
-// maxRateLimitWait is the maximum total time that a request waits for a registry's rate limit.
-const maxRateLimitWait = 15 * time.Minute
-
 type progressKey struct{}
 
 // withProgress returns a context that carries a callback for explaining why a pull is waiting.
@@ -65,38 +61,14 @@ func notifyProgress(ctx context.Context, why string) {
 	}
 }
 
-// RoundTrip sends a request. After a 429 response, it waits for the time in the Retry-After header and tries again,
-// unless the request has a body or the total wait would exceed maxRateLimitWait.
+// RoundTrip sends a request. It converts the status 429 to a rateLimitError.
 func (w *registryTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	began := time.Now()
-	for {
-		response, err := w.sendResumable(r)
-		if err != nil || response.StatusCode != http.StatusTooManyRequests || r.Body != nil && r.Body != http.NoBody {
-			return response, err
-		}
-		wait := retryAfter(response.Header.Get("Retry-After"))
-		if time.Since(began)+wait > maxRateLimitWait {
-			return response, nil
-		}
-		response.Body.Close()
-		notifyProgress(r.Context(), fmt.Sprintf("registry %s is rate limiting requests, retrying in %v; authenticated clients may have a higher limit", r.URL.Host, wait))
-		select {
-		case <-r.Context().Done():
-			return nil, context.Cause(r.Context())
-		case <-time.After(wait):
-		}
+	response, err := w.sendResumable(r)
+	if err != nil || response.StatusCode != http.StatusTooManyRequests {
+		return response, err
 	}
-}
-
-// retryAfter parses a Retry-After header, which holds seconds or a date. The default is 30 seconds.
-func retryAfter(text string) time.Duration {
-	if n, err := strconv.Atoi(text); err == nil && n >= 0 {
-		return time.Duration(min(n, 1<<30)) * time.Second
-	}
-	if at, err := http.ParseTime(text); err == nil {
-		return max(0, time.Until(at)).Round(time.Second)
-	}
-	return 30 * time.Second
+	response.Body.Close()
+	return nil, rateLimitError{r.URL.Host, retryAfter(response.Header.Get("Retry-After"))}
 }
 
 // sendOnce sends a request without retries, and cancels it if the response stalls.

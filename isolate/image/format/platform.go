@@ -41,6 +41,15 @@ func SelectPlatform(index v1.ImageIndex) (v1.Image, error) {
 	if err != nil {
 		return nil, err
 	}
+	chosen, err := SelectManifest(list)
+	if err != nil {
+		return nil, err
+	}
+	return index.Image(chosen.Digest)
+}
+
+// SelectManifest returns the entry of an index whose platform best matches this machine.
+func SelectManifest(list *v1.IndexManifest) (*v1.Descriptor, error) {
 	var chosen *v1.Descriptor
 	least := math.MaxInt
 	var others []string
@@ -55,7 +64,7 @@ func SelectPlatform(index v1.ImageIndex) (v1.Image, error) {
 	if chosen == nil {
 		return nil, fmt.Errorf("the index contains no image for %s, only for %s", Platform, strings.Join(others, ", "))
 	}
-	return index.Image(chosen.Digest)
+	return chosen, nil
 }
 
 // RunsOn reports whether an image of a platform can run on an architecture.

@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -225,23 +226,40 @@ func (t *Transfers) storeOf(r blob.Ref) *blob.Store {
 }
 
 // LookupAtSite asks the nodes at this site what a name resolved to, and returns the newest answer or nil. A name cannot
-// be verified by digest, so only trusted nodes are believed.
-func (t *Transfers) LookupAtSite(ctx context.Context, q image.Query) (newest *image.Source) {
+// be verified by digest, so untrusted nodes are used only as a last resort, and only if the query allows it.
+func (t *Transfers) LookupAtSite(ctx context.Context, q image.Query) *image.Source {
+	ctx, finish := context.WithCancel(ctx)
+	defer finish()
 	var mu sync.Mutex
-	t.queryCell(ctx, func(ctx context.Context, peer string) {
+	var newest, untrusted *image.Source
+	t.queryCell(ctx, func(limited context.Context, peer string) {
 		// Connect first, because only then is the node's role known, and the query may contain an access proof.
-		var found *image.Source
-		if t.call(ctx, peer, request{Has: "none"}, new(bool)) != nil || !t.cfg.Network.Trusted(peer) ||
-			t.call(ctx, peer, request{Lookup: &q}, &found) != nil || found == nil {
+		if t.call(limited, peer, request{Has: "none"}, new(bool)) != nil {
+			if ctx.Err() == nil {
+				t.markDown(peer) // otherwise each blob of the image would wait for it again
+			}
 			return
 		}
+		var found *image.Source
+		trusted := t.cfg.Network.Trusted(peer)
+		if !trusted && !q.AskUntrusted || t.call(limited, peer, request{Lookup: &q}, &found) != nil || found == nil {
+			return
+		}
+		found.Holders, found.Untrusted = []string{peer}, !trusted
 		mu.Lock()
 		defer mu.Unlock()
-		if found.Holders = []string{peer}; newest == nil || found.Resolved.After(newest.Resolved) {
+		switch {
+		case q.Digest != "" && found.Digest != q.Digest: // earlier releases ignore the digest
+		case !trusted:
+			untrusted = found
+		case q.Digest != "":
+			newest = found
+			finish()
+		case newest == nil || found.Resolved.After(newest.Resolved):
 			newest = found
 		}
 	}, dialTimeout)
-	return newest
+	return cmp.Or(newest, untrusted)
 }
 
 // maxAttempts limits the streams for one blob that end without progress.

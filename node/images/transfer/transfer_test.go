@@ -306,6 +306,12 @@ func TestOnlyTrustedNodesResolveNames(t *testing.T) {
 		if got := w.nodes["a00"].LookupAtSite(w.t.Context(), image.Query{}); got == nil || got.Digest != "a02" {
 			w.t.Errorf("got %+v, want the answer of a02", got)
 		}
+		for _, allowed := range []bool{false, true} {
+			got := w.nodes["a00"].LookupAtSite(w.t.Context(), image.Query{Digest: "a03", AskUntrusted: allowed})
+			if (got != nil) != allowed || allowed && !got.Untrusted {
+				w.t.Errorf("with AskUntrusted %v: got %+v", allowed, got)
+			}
+		}
 	})
 }
 
