@@ -10,6 +10,15 @@ import (
 	"muster/p2p/directory"
 )
 
+// watchHealth reports the node's health during a trial.
+func (n *Node) watchHealth(ctx context.Context) error {
+	var test trial.ContainerTest
+	if n.registers {
+		test = n.machine.TestContainers
+	}
+	return n.machine.Trial.WatchHealth(ctx, n.checkHealth, test)
+}
+
 // checkHealth decides whether a daemon with a new binary or new settings works.
 func (n *Node) checkHealth() trial.Health {
 	h := trial.Health{Faults: n.network.LocalFaults(n.machine.Trial.OnTrial())}
@@ -18,17 +27,17 @@ func (n *Node) checkHealth() trial.Health {
 	case n.suspended != nil:
 		h.NotReady = "it is suspended: " + n.describeSuspension()
 	case !known.HasLiveLeader(time.Now()), known.Leader() == n.mesh.ID() && quorum.Leader == "":
-		h.NotReady = "it cannot reach the leader"
+		h.NotReady = trial.NoLeader
 	case n.registers && !link.Registered && link.RejectReason != "":
 		h.NotReady = "the leader rejected its agent: " + link.RejectReason
 	case n.registers && !link.Registered: // an agent registers after it has recovered its tasks
-		h.NotReady = "its agent has not registered with the leader"
+		h.NotReady = trial.Unregistered
 	}
 	// A cluster's only voter always reaches the leader, even if the change has cut it off from all other nodes.
 	if !slices.ContainsFunc(known.Nodes(), func(d directory.Node) bool {
 		return d.Peer != n.mesh.ID() && n.mesh.ConnectionType(d.Peer) != ""
 	}) {
-		h.Faults["isolated"] = "it is not connected to any other node"
+		h.Faults["isolated"] = trial.Isolated
 	}
 	if missing := n.machine.MissingFeatures; len(missing) > 0 {
 		h.Faults["tasks"] = "it cannot run tasks: " + strings.Join(missing, "; ")

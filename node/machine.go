@@ -42,6 +42,8 @@ type Machine struct {
 
 	Network network.Machine
 	Trial   *trial.Daemon // nil if the node cannot restart itself
+	// TestContainers is called during a trial. It may be nil.
+	TestContainers trial.ContainerTest
 	// SettingsTrial replaces Trial for changes of settings, on a node that shares its process. It may be nil.
 	SettingsTrial nodesettings.Trial
 	// WrapJournal wraps the file of the agent's checkpoints. It may be nil.

@@ -51,7 +51,7 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { return n.runQuorum(ctx) })
 	g.Go(func() error { return n.announceLoop(ctx) })
 	g.Go(func() error { return n.peers.WatchLeader(ctx) })
-	g.Go(func() error { return n.machine.Trial.WatchHealth(ctx, n.checkHealth) })
+	g.Go(func() error { return n.watchHealth(ctx) })
 	g.Go(func() error { return n.snapshots.Run(ctx) })
 	g.Go(func() error { return n.monitor.Run(ctx) })
 	// Open the socket before the agent starts, which mounts it in containers.

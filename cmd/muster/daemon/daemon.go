@@ -102,6 +102,7 @@ func runDaemon(c *cobra.Command, trials *trial.Daemon) error {
 	}
 	machine.DaemonLog = logCopy
 	machine.Doctor = func(ctx context.Context) ([]byte, error) { return doctor.RunSubprocess(ctx, cfg) }
+	machine.TestContainers = newContainerTest(cfg, sources)
 	systemd := newWatchdog(trials.OnTrial(), log)
 	work := make(chan struct{}, 1)
 	machine.Driver = wakingDriver{machine.Driver, work}

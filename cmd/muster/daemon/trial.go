@@ -9,9 +9,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/doctor"
 	"muster/cmd/muster/lock"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/settings"
+	"muster/node/config"
+	"muster/node/fleet/nodesettings"
 	"muster/node/fleet/trial"
 	"muster/offers/registry"
 )
@@ -41,6 +44,23 @@ func runRestartable(c *cobra.Command, run func(*cobra.Command, *trial.Daemon) er
 		c.SetContext(ctx)
 		return run(c, d)
 	})
+}
+
+func newContainerTest(running config.Config, sources nodesettings.Sources) trial.ContainerTest {
+	return func(ctx context.Context, binary string, encoded []byte) error {
+		stored, err := nodesettings.DecodeStored(encoded)
+		if err != nil {
+			return err
+		}
+		if stored.ID == sources.Revision {
+			return doctor.RunTestContainers(ctx, binary, running)
+		}
+		cfg, err := sources.Preview(stored.Values)
+		if err != nil {
+			return err
+		}
+		return doctor.RunTestContainers(ctx, binary, cfg)
+	}
 }
 
 // delegateToUpgraded runs the command in the binary that the node was upgraded to. It returns if there is none.

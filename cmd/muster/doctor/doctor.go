@@ -64,6 +64,9 @@ To check another node, use "muster node doctor".`,
 }
 
 func examine(c *cobra.Command, cfg config.Config) []finding {
+	if checksOnlyContainers() {
+		return []finding{examineContainers(c.Context(), cfg)}
+	}
 	disk := tryDisk(cfg.Dir)
 	if errors.Is(disk, errHangs) { // any check that reads the directory would hang too
 		return append([]finding{evaluateDisk(cfg, disk)}, queryDaemon(c, cfg, 0)...)

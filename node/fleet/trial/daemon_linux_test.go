@@ -39,7 +39,7 @@ func TestStageAcceptsOneChange(t *testing.T) {
 func TestOnlyNewFaultsFailTrial(t *testing.T) {
 	d := newDaemon(t.TempDir())
 	h := Health{Faults: map[string]string{"isolated": "no peers"}}
-	check(d.WatchHealth(t.Context(), func() Health { return h }))
+	check(d.WatchHealth(t.Context(), func() Health { return h }, nil))
 	check(d.Stage(configure("a").Change))
 	_, change, err := d.store.load()
 	check(err)
@@ -53,7 +53,7 @@ func TestFlappingDaemonIsNotConfirmed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &child{reports: make(chan report, 3*healthyReports)}
 		for i := range cap(c.reports) {
-			c.reports <- report{(i+1)%healthyReports != 0, "offline"}
+			c.reports <- report{Healthy: (i+1)%healthyReports != 0, Problem: "offline"}
 		}
 		if err := c.awaitHealth(t.Context(), time.Minute); err == nil || !strings.HasSuffix(err.Error(), "offline") {
 			t.Errorf("got %v", err)

@@ -1,11 +1,13 @@
 package trial
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -34,6 +36,7 @@ func (h Health) problem(tolerated map[string]string) string {
 type report struct {
 	Healthy bool   `json:"healthy"`
 	Problem string `json:"problem,omitempty"`
+	Final   bool   `json:"final,omitempty"` // the problem is permanent; earlier releases wait for the timeout anyway
 }
 
 // probeInterval is a variable so that tests can shorten it.
@@ -43,22 +46,39 @@ var probeInterval = 200 * time.Millisecond
 const healthyReports = 15
 
 // WatchHealth sets the node's health check. During a trial, it reports the results to the supervisor until ctx is
-// canceled. Otherwise it returns immediately.
-func (d *Daemon) WatchHealth(ctx context.Context, probe func() Health) error {
+// canceled. Otherwise it returns immediately. test is nil if the node runs no containers.
+func (d *Daemon) WatchHealth(ctx context.Context, probe func() Health, test ContainerTest) error {
 	if d == nil {
 		return nil
 	}
 	d.mu.Lock()
 	d.probe = probe
 	d.mu.Unlock()
-	for d.OnTrial() {
+	if !d.OnTrial() {
+		return nil
+	}
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var containers report // takes precedence, so that a lost uplink does not hide a broken release
+	tested := make(chan error, 1)
+	if test != nil {
+		containers.Problem = "its test containers have not finished"
+		running.Go(func() { tested <- d.testContainers(ctx, test) })
+	}
+	for ctx.Err() == nil {
 		problem := probe().problem(d.change.Load().Faults)
-		if err := json.NewEncoder(d.supervisor).Encode(report{problem == "", problem}); err != nil {
+		r := cmp.Or(containers, report{Healthy: problem == "", Problem: problem})
+		if err := json.NewEncoder(d.supervisor).Encode(r); err != nil {
 			return fmt.Errorf("report health to the previous daemon: %w", err)
 		}
 		select {
 		case <-ctx.Done():
-			return nil
+		case err := <-tested:
+			if containers = (report{}); err != nil {
+				containers = report{Problem: err.Error(), Final: true}
+			}
 		case <-time.After(probeInterval):
 		}
 	}

@@ -64,7 +64,7 @@ func fakeDaemon(dir string) error {
 	check(os.Setenv("DERIVED", "from the settings"))
 	return d.Run(ctx, slog.Default(), func(ctx context.Context) error {
 		if d.OnTrial() {
-			return d.WatchHealth(ctx, func() Health { return Health{NotReady: os.Getenv("NOT_READY")} })
+			return d.WatchHealth(ctx, func() Health { return Health{NotReady: os.Getenv("NOT_READY")} }, nil)
 		}
 		if os.Getenv("SHIM") != "" && g.Version == "" {
 			g.Child = must(os.StartProcess(must(exec.LookPath("sleep")), []string{"sleep", "600"}, &os.ProcAttr{})).Pid

@@ -125,6 +125,9 @@ func (c *child) awaitHealth(ctx context.Context, timeout time.Duration) error {
 		case <-expired:
 			return fmt.Errorf("the new daemon was not healthy within %v: %.400s", timeout, problem)
 		case r := <-c.reports:
+			if r.Final {
+				return fmt.Errorf("the new daemon failed: %.400s", r.Problem)
+			}
 			if r.Healthy {
 				healthy, problem = healthy+1, brieflyHealthy
 			} else {

@@ -1,0 +1,64 @@
+package trial
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// runTrial connects a daemon that tries the settings "new" to a supervisor, and returns the cause of the rollback.
+func runTrial(t *testing.T, h Health, test ContainerTest) (cause string) {
+	from, to := io.Pipe()
+	d := &Daemon{self: handover{OnTrial: true}, supervisor: to, state: state{setup: setup{Settings: []byte("old")}}}
+	d.change.Store(&staged{Kind: Settings, setup: setup{Settings: []byte("new")}})
+	c := &child{reports: make(chan report), exited: make(chan struct{})}
+	defer close(c.exited)
+	defer from.Close()
+	go c.readReports(from)
+	go func() { to.CloseWithError(d.WatchHealth(t.Context(), func() Health { return h }, test)) }()
+	if err := c.awaitHealth(t.Context(), time.Minute); err != nil {
+		return err.Error()
+	}
+	return ""
+}
+
+func TestTrialFailsIfOnlyThePreviousSetupStartsContainers(t *testing.T) {
+	const broken = "the new daemon failed: it cannot start containers"
+	hangs := errors.New("hangs")
+	for name, c := range map[string]struct {
+		next, previous error
+		notReady, want string
+	}{
+		"works":              {},
+		"broken":             {next: ErrContainers, want: broken},
+		"broken before":      {next: ErrContainers, previous: ErrContainers},
+		"unknown before":     {next: ErrContainers, previous: io.EOF, want: broken},
+		"hangs":              {next: hangs, want: "have not finished"},
+		"offline":            {notReady: NoLeader, want: NoLeader},
+		"broken and offline": {next: ErrContainers, notReady: NoLeader, want: broken},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			cause := runTrial(t, Health{NotReady: c.notReady}, func(ctx context.Context, binary string, settings []byte) error {
+				if string(settings) == "old" && binary == fmt.Sprintf("/proc/%d/exe", os.Getppid()) {
+					return c.previous
+				}
+				if c.next == hangs {
+					<-ctx.Done()
+				}
+				return c.next
+			})
+			if !strings.Contains(cause, c.want) || (cause == "") != (c.want == "") {
+				t.Errorf("%s: got the cause %q, want %q", name, cause, c.want)
+			}
+			if got := LostContact(cause + "\nlog: " + NoLeader); got != (c.want == NoLeader) {
+				t.Errorf("%s: LostContact(%q) = %v", name, cause, got)
+			}
+		})
+	}
+}
