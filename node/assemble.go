@@ -17,6 +17,7 @@ import (
 	"muster/node/apitypes"
 	"muster/node/config"
 	"muster/node/fleet/nodesettings"
+	"muster/node/fleet/silence"
 	"muster/node/fleet/webhook"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/builtin"
@@ -282,12 +283,17 @@ func (n *Node) assembleReports() error {
 	n.webhooks = webhook.New(webhook.Config{
 		Cluster: n.mesh.ClusterName(), Terms: n.terms, Log: n.log, Node: n.cfg.Name,
 		LostLeader: n.peers.LostLeader, HasLeader: func() bool { return n.peers.Leadership().Leader != "" },
-		Problems: func(ctx context.Context) ([]problems.Problem, error) { return n.problems.Current(ctx) },
+		Problems: func(ctx context.Context) (_, _ []problems.Problem, _ error) { return n.problems.Current(ctx) },
+		DefaultDelay: func() (time.Duration, error) {
+			edition, err := identity.LoadEdition(n.cfg.IdentityDir())
+			return config.DefaultAlertDelay(edition), err
+		},
 	})
+	n.silences = silence.New(silence.Config{Terms: n.terms, ACLs: n.acls, Members: n.settings.Members, Log: n.log})
 	n.problems = problemsource.NewMonitor(problemsource.Daemon{
 		Mesh: n.mesh, Peers: n.peers, Agent: n.agent, ACLs: n.acls, Client: n.forwarder, Webhooks: n.webhooks.Observe,
 		View: n.views.Snapshot, Members: n.reports.Members, Network: n.network.Status, Upgrade: n.upgrades.Observe,
-		Schedulers: n.services, CSI: n.csi, Security: n.security.Observe,
+		Schedulers: n.services, CSI: n.csi, Security: n.security.Observe, Silences: n.silences.Observe,
 		Settings: n.settings.Observe, Admin: n.admin.Observe, Usage: n.usage.Observe, Snapshots: n.offsite.Observe,
 		Deadlines: func(r *problems.Report) {
 			if r.TLSValidFrom, r.TLSExpires = n.tls.ValidFrom(), n.tls.Expires(); n.snapshots != nil {

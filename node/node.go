@@ -20,6 +20,7 @@ import (
 	"muster/node/config"
 	"muster/node/fleet/failures"
 	"muster/node/fleet/nodesettings"
+	"muster/node/fleet/silence"
 	"muster/node/fleet/upgrade"
 	"muster/node/fleet/webhook"
 	"muster/node/frameworks/builtin"
@@ -68,6 +69,7 @@ type Node struct {
 	problems          *problemapi.Monitor
 	failures          *failures.Feature
 	webhooks          *webhook.Feature
+	silences          *silence.Feature
 	verbosity         *api.Verbosity // controls the level of log
 	quorum            *consensus.Quorum
 	peers             *peers.Peers
@@ -163,7 +165,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		n.reports,
 		n.usage,
 		n.problems,
-		n.webhooks,
+		n.webhooks, n.silences,
 		n.failures,
 		n.secrets,
 		n.offsite,

@@ -80,7 +80,7 @@ func root() *cobra.Command {
 	findCommand(c, []string{"node"}).AddCommand(remote.Commands()...)
 	complete.Add(c)
 	arrangeCommands(c)
-	findCommand(c, []string{"cluster"}).AddCommand(cluster.WebhookCommand(), service.SavingsCommand())
+	findCommand(c, []string{"cluster"}).AddCommand(cluster.WebhookCommand(), cluster.SilenceCommand(), service.SavingsCommand())
 	findCommand(c, []string{"task"}).AddCommand(tasks.FailuresCommand())
 	return c
 }

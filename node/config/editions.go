@@ -1,5 +1,7 @@
 package config
 
+import "time"
+
 // Edition identifies the defaults of a cluster that this release creates. A cluster keeps its edition for life, so
 // neither an upgrade nor a new node changes its behavior. Clusters from before the editions have 0.
 const Edition = 1
@@ -12,4 +14,12 @@ func EditionDefaults(edition int) map[string]string {
 	return map[string]string{
 		"oversubscription": "auto", "cgroups_separate_revocable": "true", "lost_volumes": WaitForLostVolumes,
 	}
+}
+
+// DefaultAlertDelay returns the delay of a new webhook for a chat service or Alertmanager. It outlasts a reboot.
+func DefaultAlertDelay(edition int) time.Duration {
+	if edition < 1 {
+		return 0
+	}
+	return 2 * time.Minute
 }

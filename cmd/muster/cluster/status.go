@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -14,8 +15,8 @@ import (
 	"muster/node/reports/problemclient"
 )
 
-// shownPerKind is how many problems of one kind the table shows.
-const shownPerKind = 10
+// How many groups of one kind, and how many nodes of one group, the table shows.
+const shownPerKind, shownNodes = 10, 20
 
 func statusCommand() *cobra.Command {
 	c := cli.QueryCommand("status", "Show the nodes and the problems of the cluster", showStatus)
@@ -49,23 +50,20 @@ func showStatus(c *cobra.Command, nodes *client.Client) error {
 }
 
 func printProblems(out *output.Printer, list problems.List) {
-	hidden := list.Counts[problems.Critical] + list.Counts[problems.Warning]
-	if hidden == 0 {
+	if list.Counts[problems.Critical]+list.Counts[problems.Warning] == 0 {
 		out.Line("\nNo problems.")
 		if list.Counts[problems.Info] > 0 {
 			out.Line("The following notices may need no action.")
 		}
 	}
-	hidden += list.Counts[problems.Info]
+	groups, hidden := list.Grouped()
 	shown := map[problems.Kind]int{}
-	for _, p := range list.Problems {
-		if shown[p.Kind]++; shown[p.Kind] > shownPerKind {
-			continue
+	for _, g := range groups {
+		if shown[g.Kind]++; shown[g.Kind] > shownPerKind {
+			hidden += g.Count
+		} else {
+			printGroup(out, g)
 		}
-		if hidden--; !p.Since.IsZero() {
-			p.Summary += " (" + output.Since(p.Since) + ")"
-		}
-		out.Line("\n%-9s %s\n          %s\n          → %s", string(p.Severity), p.Summary, p.Cause, p.Remedy)
 	}
 	if hidden > 0 {
 		out.Line("\n%d more are not shown; -o json lists up to %d of each kind.", hidden, problems.DefaultLimit)
@@ -74,4 +72,19 @@ func printProblems(out *output.Printer, list problems.List) {
 	if list.Partial && !slices.ContainsFunc(list.Problems, needsLogin) {
 		out.Line("\nThis list may be incomplete: the leader does not respond, or a node runs an earlier release.")
 	}
+}
+
+func printGroup(out *output.Printer, g problems.Group) {
+	if !g.Since.IsZero() {
+		g.Summary += " (" + output.Since(g.Since) + ")"
+	}
+	if g.Silence.ID != "" {
+		g.Summary += " [silenced for " + output.Duration(time.Until(g.Silence.Until)) + " by " + g.Silence.ID + "]"
+	}
+	out.Line("\n%-9s %s", string(g.Severity), g.Summary)
+	if g.Count > 1 {
+		out.Line("          %s", problems.JoinNames(g.Nodes, shownNodes))
+		g.Cause = "for example, " + g.Node + ": " + g.Cause
+	}
+	out.Line("          %s\n          → %s", g.Cause, g.Remedy)
 }

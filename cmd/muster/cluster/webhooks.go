@@ -40,15 +40,25 @@ func setWebhookCommand() *cobra.Command {
 				return fmt.Errorf("read the URL from standard input: %w", err)
 			}
 		}
-		if err := nodes.SendJSON(c.Context(), http.MethodPut, webhookPath(h.Name), h, nil); err != nil {
+		var saved webhook.Status
+		if err := nodes.SendJSON(c.Context(), http.MethodPut, webhookPath(h.Name), h, &saved); err != nil {
 			return err
 		}
-		return output.Show(c, struct{}{}, func(out *output.Printer) { out.Line("Saved webhook %s.", h.Name) })
+		return output.Show(c, saved, func(out *output.Printer) {
+			out.Line("Saved webhook %s.", h.Name)
+			if saved.Format != "" { // an earlier release reports none
+				out.Line("Its format is %s, and its delay is %s.", saved.Format, saved.Delay)
+			}
+		})
 	}
 	c := cli.Command("set NAME URL", "Add or change a webhook", cli.ExactArgs("NAME", "URL"), run)
 	c.Long = `The leader posts each problem of "muster status" to URL when it begins and when it is resolved, and
-retries until the receiver accepts it. If URL is -, it is read from standard input.`
+retries until the receiver accepts it. If URL is -, it is read from standard input. An existing webhook keeps
+its delay, and its format unless the host changes.`
 	c.Flags().StringVar((*string)(&h.Severity), "severity", "warning", "least severity to send: critical, warning or info")
+	c.Flags().StringVar((*string)(&h.Format), "format", "", webhook.FormatNames+" (default: inferred from URL)")
+	c.Flags().StringVar(&h.Delay, "delay", "",
+		"send only problems that last for this `DURATION` (default: 2m in a new cluster, unless the format is generic)")
 	return c
 }
 
@@ -60,8 +70,8 @@ func listWebhooks(c *cobra.Command, nodes *client.Client) error {
 	return output.Show(c, list, func(out *output.Printer) {
 		var rows [][]string
 		for _, s := range list {
-			rows = append(rows, []string{s.Name, s.Host, string(s.Severity), s.Error})
+			rows = append(rows, []string{s.Name, s.Host, string(s.Severity), string(s.Format), s.Delay, s.Error})
 		}
-		out.Table([]string{"NAME", "HOST", "SEVERITY", "ERROR"}, rows)
+		out.Table([]string{"NAME", "HOST", "SEVERITY", "FORMAT", "DELAY", "ERROR"}, rows)
 	})
 }

@@ -50,15 +50,16 @@ func mergeProblems(found []finding, list problems.List, self string) []finding {
 	for _, check := range list.Checks {
 		found = append(found, finding{Check: check, Verdict: fine, What: cmp.Or(passed[check], "no problem")})
 	}
-	unlisted := list.Counts[problems.Critical] + list.Counts[problems.Warning] + list.Counts[problems.Info]
+	groups, unlisted := list.Grouped()
 	listed, affected := map[problems.Kind]int{}, map[string]bool{}
-	for _, p := range list.Problems {
-		f := finding{Check: p.Check, Verdict: verdictOf(p, self), What: p.Summary + ": " + p.Cause, Do: p.Remedy}
-		if listed[p.Kind]++; f.Verdict == warning && listed[p.Kind] > maxWarnings {
+	for _, g := range groups {
+		f := describeGroup(g, list.Problems, self)
+		if listed[g.Kind]++; f.Verdict == warning && listed[g.Kind] > maxWarnings {
+			unlisted += g.Count
 			continue
 		}
-		if unlisted--; f.Verdict != fine {
-			found, affected[p.Check] = append(found, f), true
+		if f.Verdict != fine {
+			found, affected[g.Check] = append(found, f), true
 		}
 	}
 	if unlisted > 0 {
@@ -66,6 +67,23 @@ func mergeProblems(found []finding, list problems.List, self string) []finding {
 		found = append(found, finding{Check: "problems", Verdict: warning, What: what, Do: "see `muster status -o json`"})
 	}
 	return slices.DeleteFunc(found, func(f finding) bool { return f.Verdict == fine && affected[f.Check] })
+}
+
+// describeGroup returns the finding for a group. Its verdict, cause and remedy are those of its worst member.
+func describeGroup(g problems.Group, all []problems.Problem, self string) finding {
+	worst, what := g.Problem, g.Summary
+	if g.Count > 1 {
+		for _, p := range all {
+			if v := verdictOf(worst, self); p.GroupKey() == g.GroupKey() && (v == fine || v == warning && verdictOf(p, self) == trouble) {
+				worst = p
+			}
+		}
+		what += " (" + problems.JoinNames(g.Nodes, maxWarnings) + "); for example, " + worst.Node
+	}
+	if what += ": " + worst.Cause; g.Silence.ID != "" {
+		what += " [silenced]"
+	}
+	return finding{Check: g.Check, Verdict: verdictOf(worst, self), What: what, Do: worst.Remedy}
 }
 
 // verdictOf returns fine for a problem that doctor omits.

@@ -43,6 +43,9 @@ func (c MeshCluster) Describe(nodes []profile.Node) {
 	}
 }
 
+// Members returns the members as selectors see them.
+func (f *Feature) Members() []selector.Node { return f.members() }
+
 // members returns the members, sorted by name.
 func (f *Feature) members() (list []selector.Node) {
 	f.cfg.Terms.Read(func(s *registry.State) {

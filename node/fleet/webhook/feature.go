@@ -2,11 +2,10 @@ package webhook
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"log/slog"
 	"net/http"
 	"path"
-	"slices"
 	"sync"
 	"time"
 
@@ -24,9 +23,11 @@ const (
 type Config struct {
 	Cluster   string
 	Terms     *leader.Terms
-	Problems  func(context.Context) ([]problems.Problem, error)
+	Problems  func(context.Context) (current, unconfirmed []problems.Problem, err error)
 	Transport http.RoundTripper // [http.DefaultTransport]
 	Log       *slog.Logger
+
+	DefaultDelay func() (time.Duration, error) // of a new webhook that is not generic
 
 	Node       string                                      // this node's name
 	LostLeader func() (lost bool, changed <-chan struct{}) // whether this voter or standby has no Raft leader
@@ -36,17 +37,17 @@ type Config struct {
 // Feature stores the webhooks, and delivers to them while this node leads.
 type Feature struct {
 	cfg       Config
-	hooks     *leader.Table[Hook]             // by name
-	delivered *leader.Table[problems.Problem] // by Hook.id and problemKey
-	changed   chan struct{}                   // capacity 1
-	failures  sync.Map                        // the error of the last attempt, as a string, by name
+	hooks     *leader.Table[Hook]     // by name
+	delivered *leader.Table[delivery] // by Hook.id and recordKey
+	changed   chan struct{}           // capacity 1
+	failures  sync.Map                // the error of the last attempt, by name
 }
 
 // New returns the feature.
 func New(cfg Config) *Feature {
 	return &Feature{
 		cfg: cfg, changed: make(chan struct{}, 1), hooks: leader.NewTable[Hook](cfg.Terms, "webhooks", gate.V4),
-		delivered: leader.NewTable[problems.Problem](cfg.Terms, "webhook-deliveries", gate.V4),
+		delivered: leader.NewTable[delivery](cfg.Terms, "webhook-deliveries", gate.V4),
 	}
 }
 
@@ -57,7 +58,11 @@ func (*Feature) Gauges(func(string, float64)) {}
 func (f *Feature) Observe(_ context.Context, s *problems.Snapshot) error {
 	s.WebhookErrors = map[string]string{}
 	for name, cause := range f.failures.Range {
-		s.WebhookErrors[name.(string)] = cause.(string)
+		err := cause.(error)
+		if r, ok := errors.AsType[rejection](err); ok {
+			err = rejection{status: r.status} // viewers and other webhooks receive the problems
+		}
+		s.WebhookErrors[name.(string)] = err.Error()
 	}
 	return nil
 }
@@ -103,21 +108,22 @@ func (f *Feature) reconcileSenders(ctx context.Context, running map[Hook]func())
 	for _, h := range hooks {
 		if running[h] == nil {
 			ctx, cancel := context.WithCancel(ctx)
-			var sender sync.WaitGroup
-			sender.Go(func() { f.deliverLoop(ctx, h, boxes[h.id()]) })
-			running[h] = func() { cancel(); sender.Wait() }
+			s := &sender{Feature: f, hook: h, box: boxes[h.id()], pacer: pacer{}}
+			var loop sync.WaitGroup
+			loop.Go(func() { s.deliverLoop(ctx) })
+			running[h] = func() { cancel(); loop.Wait() }
 		}
 	}
 	return nil
 }
 
 // loadOutboxes returns the recorded deliveries by Hook.id, and deletes those of removed webhooks.
-func (f *Feature) loadOutboxes(ctx context.Context, hooks map[string]Hook) (map[string]outbox, error) {
-	boxes := map[string]outbox{}
+func (f *Feature) loadOutboxes(ctx context.Context, hooks map[string]Hook) (map[string]*outbox, error) {
+	boxes := map[string]*outbox{}
 	for _, h := range hooks {
-		boxes[h.id()] = outbox{}
+		boxes[h.id()] = newOutbox(h)
 	}
-	return boxes, f.delivered.Update(ctx, func(tx *leader.Tx[problems.Problem]) error {
+	return boxes, f.delivered.Update(ctx, func(tx *leader.Tx[delivery]) error {
 		all, err := tx.List()
 		for key, p := range all {
 			if box := boxes[path.Dir(key)]; box != nil {
@@ -128,64 +134,4 @@ func (f *Feature) loadOutboxes(ctx context.Context, hooks map[string]Hook) (map[
 		}
 		return err
 	})
-}
-
-func (f *Feature) deliverLoop(ctx context.Context, h Hook, box outbox) {
-	defer f.failures.Delete(h.Name)
-	var delay time.Duration
-	var retryAt time.Time
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(checkInterval):
-		}
-		current, err := f.cfg.Problems(ctx)
-		if err != nil { // this must not look like a recovery
-			f.cfg.Log.Warn("failed to list the problems for a webhook", "name", h.Name, "err", err)
-			continue
-		}
-		now := time.Now()
-		box.observe(slices.DeleteFunc(slices.Clone(current), func(p problems.Problem) bool {
-			return p.Kind == problems.WebhookFailing && p.Subject.Name == h.Name
-		}), h.Severity, now)
-		if now.Before(retryAt) {
-			continue
-		}
-		if retryAfter, err := f.deliver(ctx, h, box, now); err == nil {
-			f.failures.Delete(h.Name)
-			delay = 0
-		} else if ctx.Err() == nil {
-			f.cfg.Log.Warn("failed to deliver problems to a webhook", "name", h.Name, "err", err)
-			f.failures.Store(h.Name, err.Error())
-			delay = min(max(2*delay, checkInterval, retryAfter), maxRetryDelay)
-			retryAt = time.Now().Add(delay)
-		}
-	}
-}
-
-// deliver sends and records the next message, if there is one.
-func (f *Feature) deliver(ctx context.Context, h Hook, box outbox, now time.Time) (retryAfter time.Duration, err error) {
-	m := box.nextMessage(now)
-	if m.size() == 0 {
-		return 0, nil
-	}
-	if retryAfter, err = f.post(ctx, h, m); err != nil {
-		return retryAfter, err
-	}
-	err = f.delivered.Update(ctx, func(tx *leader.Tx[problems.Problem]) error {
-		for _, p := range m.Firing {
-			p.Cause, p.Remedy = "", "" // they can be long, and a resolution does not need them
-			tx.Put(path.Join(h.id(), problemKey(p)), p)
-		}
-		for _, p := range m.Resolved {
-			tx.Delete(path.Join(h.id(), problemKey(p)))
-		}
-		return nil
-	})
-	if err != nil {
-		return 0, fmt.Errorf("record the delivery: %w", err)
-	}
-	box.markDelivered(m)
-	return 0, nil
 }

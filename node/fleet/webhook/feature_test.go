@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -33,12 +34,12 @@ func newRig(t *testing.T) *rig {
 	r.status.Store(http.StatusOK)
 	r.Feature = New(Config{
 		Terms: leadertest.Terms(leadertest.NewLog()), Transport: r, Log: slog.New(slog.DiscardHandler),
-		Problems: func(context.Context) ([]problems.Problem, error) {
-			list := []problems.Problem{{Severity: problems.Info}}
+		Problems: func(context.Context) (_, _ []problems.Problem, _ error) {
+			list := []problems.Problem{{Kind: problems.SingleVoter, Severity: problems.Info}}
 			if r.reads.Add(1); r.down.Load() {
 				list = append(list, problems.Problem{Severity: problems.Critical})
 			}
-			return list, nil
+			return list, nil, nil
 		},
 	})
 	_, r.endTerm = r.cfg.Terms.Begin(t.Context(), 1, r)
@@ -55,7 +56,8 @@ func (r *rig) RoundTrip(request *http.Request) (*http.Response, error) {
 	if status == http.StatusOK || request.URL.Path == "/moved" {
 		r.accepted <- strings.Repeat("+", len(m.Firing)) + strings.Repeat("-", len(m.Resolved))
 	}
-	return &http.Response{StatusCode: status, Header: http.Header{"Location": {"/moved"}}, Body: http.NoBody}, nil
+	reason := io.NopCloser(strings.NewReader("no_service\n" + request.URL.String()))
+	return &http.Response{StatusCode: status, Header: http.Header{"Location": {"/moved"}}, Body: reason}, nil
 }
 
 func (r *rig) call(method, suffix, body string) string {
@@ -117,6 +119,11 @@ func TestFailedDeliveryIsRetriedAndHidesTheURL(t *testing.T) {
 			if strings.Contains(shown, "SECRET") || !strings.Contains(shown, `"error"`) || r.sent.Load() > 20 {
 				t.Errorf("status %d: %d requests, %s", status, r.sent.Load(), shown)
 			}
+			var s problems.Snapshot
+			if err := r.Observe(t.Context(), &s); err != nil || strings.Contains(s.WebhookErrors["ops"], "no_service") ||
+				status != 0 && strings.Count(shown, "no_service") != 2 {
+				t.Errorf("only admins must see the reason: they get %s, and viewers %v, %v", shown, s.WebhookErrors, err)
+			}
 			r.status.Store(http.StatusOK)
 			r.expect(false, 6*time.Minute, "+-")
 		})
@@ -126,16 +133,16 @@ func TestFailedDeliveryIsRetriedAndHidesTheURL(t *testing.T) {
 func TestBriefOutageIsNotSent(t *testing.T) {
 	// Each character is one check, and x finds the node down.
 	for checks, want := range map[string]int{"x": 0, "x....x....": 0, "xx": 1, "x.x": 1, "xx......": 1} {
-		box, now := outbox{}, time.Now()
+		box, now := newOutbox(Hook{Severity: problems.Warning}), time.Now()
 		for _, c := range checks {
 			var current []problems.Problem
 			if c == 'x' {
 				current = append(current, problems.Problem{Kind: problems.NodeDown, Severity: problems.Critical})
 			}
 			now = now.Add(checkInterval)
-			box.observe(current, problems.Warning, now)
+			box.observe(current, nil, now)
 		}
-		if m := box.nextMessage(now); len(m.Firing) != want || len(m.Resolved) > 0 {
+		if m := box.changes(now); len(m.Firing) != want || len(m.Resolved) > 0 {
 			t.Errorf("%s: got %+v, want %d firing", checks, m, want)
 		}
 	}
@@ -144,7 +151,11 @@ func TestBriefOutageIsNotSent(t *testing.T) {
 func TestInvalidWebhooksAreRejected(t *testing.T) {
 	r := newRig(t)
 	defer r.endTerm()
-	for _, test := range [][3]string{{"/A", hook, "name is"}, {"/a", `{"url":"ftp://a.invalid"}`, "url is"}, {"/a", `{"severity":"x"}`, "severity is"}} {
+	for _, test := range [][3]string{
+		{"/A", hook, "name is"}, {"/a", `{"url":"ftp://a.invalid"}`, "url is"}, {"/a", `{"severity":"x"}`, "severity is"},
+		{"/a", `{"url":"http://a.invalid","format":"x"}`, "format is"},
+		{"/a", `{"url":"http://a.invalid","delay":"-1s"}`, "delay is"},
+	} {
 		if got := r.call("PUT", test[0], test[1]); !strings.HasPrefix(got, test[2]) {
 			t.Errorf("%v: got %s", test, got)
 		}
@@ -190,11 +201,11 @@ func TestVoterReportsLostLeader(t *testing.T) {
 }
 
 func TestNewLeaderResolvesProblemThatItNeverSaw(t *testing.T) {
-	box, now := outbox{}, time.Now()
-	box.inherit(problems.Problem{Kind: problems.NodeDown}, now)
+	box, now := newOutbox(Hook{Severity: problems.Warning}), time.Now()
+	box.inherit(delivery{Problem: problems.Problem{Kind: problems.NodeDown}}, now)
 	now = now.Add(takeoverDelay)
-	box.observe(nil, problems.Warning, now)
-	if m := box.nextMessage(now); len(m.Resolved) != 1 {
+	box.observe(nil, nil, now)
+	if m := box.changes(now); len(m.Resolved) != 1 {
 		t.Errorf("got %+v, want one resolution", m)
 	}
 }

@@ -13,10 +13,16 @@ const (
 	leaderlessRetryDelay = time.Minute
 )
 
+// notice is a report of the lost leader that a webhook has accepted.
+type notice struct {
+	problem problems.Problem
+	sent    time.Time
+}
+
 // Run reports a lost leader, and later its return, until ctx is canceled. Each voter and standby does so by itself,
 // because they cannot agree on a sender without a leader.
 func (f *Feature) Run(ctx context.Context) error {
-	notified := map[Hook]problems.Problem{}
+	notified := map[Hook]notice{}
 	var since, retryAt time.Time
 	for {
 		lost, changed := f.cfg.LostLeader()
@@ -48,21 +54,21 @@ func (f *Feature) Run(ctx context.Context) error {
 
 // reportLeaderless sends current to the webhooks that are not in notified. If current is nil, it sends a resolution to
 // those that are. It updates notified, and reports whether all deliveries succeeded.
-func (f *Feature) reportLeaderless(ctx context.Context, current *problems.Problem, notified map[Hook]problems.Problem) bool {
+func (f *Feature) reportLeaderless(ctx context.Context, current *problems.Problem, notified map[Hook]notice) bool {
 	hooks, err := f.hooks.List()
 	if err != nil {
 		f.cfg.Log.Warn("failed to load the webhooks", "err", err)
 		return false
 	}
-	maps.DeleteFunc(notified, func(h Hook, _ problems.Problem) bool { return hooks[h.Name] != h })
+	maps.DeleteFunc(notified, func(h Hook, _ notice) bool { return hooks[h.Name] != h })
 	ok := true
 	for _, h := range hooks {
 		m := newMessage()
-		switch sent, found := notified[h]; {
-		case current != nil && !found:
+		switch last, found := notified[h]; {
+		case current != nil && (!found || h.Format == Alertmanager && time.Since(last.sent) >= resendInterval):
 			m.Firing = append(m.Firing, *current)
 		case current == nil && found:
-			m.Resolved = append(m.Resolved, sent)
+			m.Resolved = append(m.Resolved, last.problem)
 		default:
 			continue
 		}
@@ -70,7 +76,7 @@ func (f *Feature) reportLeaderless(ctx context.Context, current *problems.Proble
 			f.cfg.Log.Warn("failed to deliver problems to a webhook", "name", h.Name, "err", err)
 			ok = false
 		} else if current != nil {
-			notified[h] = *current
+			notified[h] = notice{*current, time.Now()}
 		} else {
 			delete(notified, h)
 		}

@@ -1,31 +1,26 @@
 package webhook
 
 import (
-	"bytes"
-	"cmp"
-	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"net/http"
-	"strconv"
 	"strings"
-	"time"
+	"unicode"
 
 	"muster/node/problems"
 )
 
 const (
-	postTimeout  = 10 * time.Second
 	maxTextLines = 10
+	testText     = "This is a test message."
 )
 
-// Message is the body of a request to a webhook.
+// Message is the body of a request to a generic webhook.
 type Message struct {
 	Cluster  string             `json:"cluster"`
 	Text     string             `json:"text"` // a summary for chat services
 	Firing   []problems.Problem `json:"firing"`
 	Resolved []problems.Problem `json:"resolved"`
+
+	active []problems.Problem // sent before, and repeated for Alertmanager
 }
 
 // newMessage returns a message whose lists are empty in JSON, instead of null.
@@ -35,49 +30,59 @@ func newMessage() Message {
 
 func (m Message) size() int { return len(m.Firing) + len(m.Resolved) }
 
-// chatEscaper keeps the texts of tasks and nodes from becoming mentions, disguised links or further lines.
-var chatEscaper = strings.NewReplacer(
-	"&", "&amp;", "<", "&lt;", ">", "&gt;", "@", "@\u200b", "](", "] (", "\n", " ", "\r", " ")
-
-func (m Message) summarize() string {
-	var lines []string
-	for _, p := range m.Firing {
-		lines = append(lines, chatEscaper.Replace(fmt.Sprintf("[%s] %s: %.200s", p.Severity, p.Summary, p.Cause)))
-	}
-	for _, p := range m.Resolved {
-		lines = append(lines, chatEscaper.Replace("[resolved] "+p.Summary))
-	}
-	if more := len(lines) - maxTextLines; more > 0 {
-		lines = append(lines[:maxTextLines], fmt.Sprintf("and %d more", more))
-	}
-	return "Cluster " + m.Cluster + "\n" + cmp.Or(strings.Join(lines, "\n"), "This is a test message.")
+// truncate returns a message with at most size changes. It prefers the firing problems.
+func (m Message) truncate(size int) Message {
+	m.Firing = m.Firing[:min(len(m.Firing), size)]
+	m.Resolved = m.Resolved[:min(len(m.Resolved), size-len(m.Firing))]
+	return m
 }
 
-// post sends a message once. Its error contains neither the URL, which is often a secret, nor the response's body.
-func (f *Feature) post(ctx context.Context, h Hook, m Message) (retryAfter time.Duration, err error) {
-	m.Cluster = f.cfg.Cluster
-	m.Text = m.summarize()
-	body, err := json.Marshal(m)
-	if err != nil {
-		return 0, err
+// chatEscaper keeps the texts of tasks and nodes from becoming mentions or disguised links.
+var chatEscaper = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "@", "@\u200b", "](", "] (")
+
+// escapeLine applies an escaper, and replaces line breaks and control characters.
+func escapeLine(escaper *strings.Replacer, text string) string {
+	return escaper.Replace(strings.Map(func(r rune) rune {
+		if !unicode.IsPrint(r) {
+			return ' '
+		}
+		return r
+	}, text))
+}
+
+// lines returns a heading, and a line for each group that names all its nodes.
+func (m Message) lines(escaper *strings.Replacer) []string {
+	lines := []string{fmt.Sprintf("Cluster %.100s", m.Cluster)}
+	for _, g := range problems.GroupProblems(m.Firing) {
+		separator := ": "
+		if g.Count > 1 {
+			separator = "; for example: "
+		}
+		lines = append(lines, fmt.Sprintf("[%s] %s%s%.200s", g.Severity, describeGroup(g), separator, g.Cause))
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, h.URL, bytes.NewReader(body))
-	if err != nil {
-		return 0, errInvalidURL
+	for _, g := range problems.GroupProblems(m.Resolved) {
+		lines = append(lines, "[resolved] "+describeGroup(g))
 	}
-	request.Header.Set("Content-Type", "application/json")
-	sender := http.Client{
-		Transport: f.cfg.Transport, Timeout: postTimeout,
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	if m.size() == 0 {
+		lines = append(lines, testText)
 	}
-	response, err := sender.Do(request)
-	if err != nil {
-		return 0, errors.Unwrap(err) // always a *url.Error
+	for i := range lines {
+		lines[i] = escapeLine(escaper, lines[i])
 	}
-	defer response.Body.Close()
-	if response.StatusCode/100 == 2 {
-		return 0, nil
+	return lines
+}
+
+func describeGroup(g problems.Group) string {
+	if g.Count == 1 {
+		return g.Summary
 	}
-	seconds, _ := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 16) // the header is optional
-	return time.Duration(seconds) * time.Second, fmt.Errorf("the receiver responded with status %d", response.StatusCode)
+	return g.Summary + ": " + strings.Join(g.Nodes, ", ")
+}
+
+func (m Message) summarize() string {
+	lines := m.lines(chatEscaper)
+	if more := len(lines) - 1 - maxTextLines; more > 0 {
+		lines = append(lines[:1+maxTextLines], fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(lines, "\n")
 }

@@ -3,6 +3,7 @@ package webhook
 import (
 	"cmp"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -10,16 +11,22 @@ import (
 	"regexp"
 	"slices"
 	"sync"
+	"time"
 
 	"muster/isolate/backoff"
 	"muster/node/leader"
 	"muster/node/problems"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 // Path is the route of the webhooks.
 const Path = "/muster/v1/webhooks"
 
-const maxHooks = 10
+const (
+	maxHooks = 10
+	maxDelay = 24 * time.Hour
+)
 
 var (
 	validName = sync.OnceValue(func() *regexp.Regexp {
@@ -33,11 +40,20 @@ type Hook struct {
 	Name     string            `json:"name"`
 	URL      string            `json:"url"`
 	Severity problems.Severity `json:"severity"` // the least severity that is sent [warning]
+
+	// A request that omits these fields keeps their values, or gets the defaults of a new webhook.
+	Format Format `json:"format,omitempty" since:"5"`
+	Delay  string `json:"delay,omitempty" since:"5"` // how long a problem must last, such as 2m
 }
 
-// id changes with any field, so that a changed webhook receives all current problems.
+func (h Hook) delay() time.Duration {
+	d, _ := time.ParseDuration(h.Delay) // it has been validated, or is empty
+	return d
+}
+
+// id changes with any field but the delay, so that a changed webhook receives all current problems.
 func (h Hook) id() string {
-	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendln(nil, h.Name, h.URL, h.Severity)))
+	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendln(nil, h.Name, h.URL+string(h.Format), h.Severity)))
 }
 
 // Status describes a Hook without the secret parts of its URL.
@@ -45,7 +61,15 @@ type Status struct {
 	Name     string            `json:"name"`
 	Host     string            `json:"host"`
 	Severity problems.Severity `json:"severity"`
+	Format   Format            `json:"format"`
+	Delay    string            `json:"delay"`
 	Error    string            `json:"error,omitempty"` // of the last delivery
+}
+
+func (h Hook) status() Status {
+	return Status{
+		Name: h.Name, Host: hostOf(h.URL), Severity: h.Severity, Format: cmp.Or(h.Format, Generic), Delay: h.delay().String(),
+	}
 }
 
 // Routes implements leader.Feature.
@@ -65,9 +89,9 @@ func (f *Feature) serveList(*http.Request) (any, error) {
 	hooks, err := f.hooks.List()
 	list := []Status{}
 	for _, name := range slices.Sorted(maps.Keys(hooks)) {
-		s := Status{Name: name, Host: hostOf(hooks[name].URL), Severity: hooks[name].Severity}
+		s := hooks[name].status()
 		if cause, failed := f.failures.Load(name); failed {
-			s.Error = cause.(string)
+			s.Error = cause.(error).Error()
 		}
 		list = append(list, s)
 	}
@@ -83,6 +107,7 @@ func hostOf(address string) string {
 }
 
 func (f *Feature) servePut(r *http.Request, h Hook) (any, error) {
+	delay, delayErr := time.ParseDuration(cmp.Or(h.Delay, "0"))
 	switch h.Name, h.Severity = r.PathValue("name"), cmp.Or(h.Severity, problems.Warning); {
 	case !validName().MatchString(h.Name):
 		return nil, leader.Errorf(http.StatusBadRequest,
@@ -91,8 +116,55 @@ func (f *Feature) servePut(r *http.Request, h Hook) (any, error) {
 		return nil, leader.Errorf(http.StatusBadRequest, "severity is %.40q: use critical, warning or info", h.Severity)
 	case hostOf(h.URL) == "":
 		return nil, errInvalidURL
+	case h.Format != "" && !slices.Contains(formats, h.Format):
+		return nil, leader.Errorf(http.StatusBadRequest, "format is %.40q: use %s", h.Format, FormatNames)
+	case delayErr != nil || delay < 0 || delay > maxDelay:
+		return nil, leader.Errorf(http.StatusBadRequest, "delay is %.40q: use a duration from 0s to 24h", h.Delay)
 	}
+	stored, err := f.applyDefaults(h)
+	if err != nil {
+		return nil, err
+	}
+	_, err = f.storeHook(r, stored)
+	if errors.Is(err, registry.ErrTooNew) && h.Format == "" && h.Delay == "" && stored.Format == Slack {
+		stored = h // Slack also accepts the generic format, which earlier releases can send
+		_, err = f.storeHook(r, stored)
+	}
+	return stored.status(), err
+}
+
+// applyDefaults returns the stored form of a request.
+func (f *Feature) applyDefaults(h Hook) (Hook, error) {
+	u, err := url.Parse(h.URL)
+	if err != nil {
+		return h, errInvalidURL
+	}
+	old, exists, err := f.hooks.Get(h.Name)
+	if err != nil {
+		return h, err
+	}
+	if hostOf(old.URL) == u.Host {
+		h.Format = cmp.Or(h.Format, old.Format, Generic)
+	}
+	if h.Format = cmp.Or(h.Format, inferFormat(u)); h.Format == Generic {
+		h.Format = ""
+	}
+	if h.Delay = cmp.Or(h.Delay, old.Delay); h.Delay == "" && !exists && h.Format != "" {
+		delay, err := f.cfg.DefaultDelay()
+		if err != nil {
+			return h, err
+		}
+		h.Delay = delay.String()
+	}
+	if h.delay() == 0 {
+		h.Delay = ""
+	}
+	return h, nil
+}
+
+func (f *Feature) storeHook(r *http.Request, h Hook) (any, error) {
 	return f.updateHooks(r, func(tx *leader.Tx[Hook]) error {
+		tx.RequireFormat(gate.QuorumRequirement(h).Format)
 		if tx.Put(h.Name, h); len(tx.Encoded()) > maxHooks {
 			return leader.Errorf(http.StatusConflict, "the cluster already has %d webhooks: remove one", maxHooks)
 		}

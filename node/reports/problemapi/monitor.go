@@ -61,7 +61,7 @@ func (m *Monitor) startTerm(start func(func(context.Context))) {
 // result is one evaluation. It is immutable.
 type result struct {
 	problems.Snapshot
-	problems []problems.Problem
+	problems, unconfirmed []problems.Problem
 }
 
 // term is the state of one leadership.
@@ -73,13 +73,14 @@ type term struct {
 	latest   atomic.Pointer[result]
 }
 
-// Current returns all problems, which the caller must not modify. It works only on the leader.
-func (m *Monitor) Current(ctx context.Context) ([]problems.Problem, error) {
+// Current returns all problems and unconfirmed conditions, which the caller must not modify.
+// It works only on the leader.
+func (m *Monitor) Current(ctx context.Context) (current, unconfirmed []problems.Problem, err error) {
 	latest, err := m.read(ctx, false)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return latest.problems, nil
+	return latest.problems, latest.unconfirmed, nil
 }
 
 // read returns a recent evaluation.
@@ -145,7 +146,7 @@ func (t *term) evaluate(ctx context.Context) {
 	}
 	t.poller.observe(&s)
 	s.Time = time.Now()
-	t.latest.Store(&result{s, t.tracker.Update(&s)})
+	t.latest.Store(&result{s, t.tracker.Update(&s), t.tracker.Unconfirmed()})
 }
 
 // requests wakes a loop on behalf of readers.

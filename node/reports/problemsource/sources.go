@@ -30,6 +30,7 @@ type Daemon struct {
 	Client leader.Client
 
 	Webhooks   problemapi.Source
+	Silences   problemapi.Source
 	Schedulers *builtin.Schedulers
 	CSI        *csinode.Feature
 	Settings   problemapi.Source
@@ -63,6 +64,7 @@ func NewMonitor(d Daemon) *problemapi.Monitor {
 			"snapshots":    d.Snapshots,
 			"usage":        d.Usage,
 			"webhooks":     d.Webhooks,
+			"silences":     d.Silences,
 		},
 	})
 }

@@ -1,0 +1,70 @@
+package cluster
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
+	"muster/node/client"
+	"muster/node/fleet/silence"
+)
+
+// SilenceCommand returns the command "cluster silence".
+func SilenceCommand() *cobra.Command {
+	c := &cobra.Command{Use: "silence", Short: "Keep problems from being sent to webhooks for a while"}
+	c.AddCommand(addSilenceCommand(), cli.QueryCommand("list", "List the silences", listSilences),
+		cli.Command("rm ID", "Remove a silence", cli.ExactlyOneArg("ID"), removeSilence))
+	return c
+}
+
+func addSilenceCommand() *cobra.Command {
+	var q silence.Request
+	c := cli.QueryCommand("add", "Silence the problems that match all given conditions", func(c *cobra.Command, nodes *client.Client) error {
+		for _, name := range []string{"kind", "service"} {
+			if flag := c.Flag(name); flag.Changed && flag.Value.String() == "" {
+				return fmt.Errorf("--%s is empty: give it a value, or omit it to match any %[1]s", name)
+			}
+		}
+		var s silence.Silence
+		if err := nodes.SendJSON(c.Context(), http.MethodPost, silence.Path, q, &s); err != nil {
+			return err
+		}
+		return output.Show(c, s, func(out *output.Printer) {
+			out.Line("Added silence %s for %s, until %s.", s.ID, s.Scope, s.Until.Format(time.RFC3339))
+		})
+	})
+	f := c.Flags()
+	f.StringVar(&q.Duration, "for", "", "end the silence after this `DURATION`, such as 30m or 48h (required)")
+	f.StringVar((*string)(&q.Kind), "kind", "", "match problems of this `KIND`, such as node_down")
+	f.StringVar(&q.Service, "service", "", "match problems of the service or group with this `ID`")
+	f.StringVar(&q.Comment, "comment", "", "reason for the silence")
+	cli.AddSelectorFlags(c, &q.Selector)
+	c.MarkFlagsOneRequired("for")
+	return c
+}
+
+func listSilences(c *cobra.Command, nodes *client.Client) error {
+	var list []silence.Silence
+	if err := nodes.GetJSON(c.Context(), silence.Path, &list); err != nil {
+		return err
+	}
+	return output.Show(c, list, func(out *output.Printer) {
+		var rows [][]string
+		for _, s := range list {
+			rows = append(rows, []string{s.ID, s.Scope.String(), output.Duration(time.Until(s.Until)), s.Author, s.Comment})
+		}
+		out.Table([]string{"ID", "MATCHES", "REMAINING", "AUTHOR", "COMMENT"}, rows)
+	})
+}
+
+func removeSilence(c *cobra.Command, nodes *client.Client, args []string) error {
+	if err := nodes.SendJSON(c.Context(), http.MethodDelete, silence.Path+"/"+url.PathEscape(args[0]), nil, nil); err != nil {
+		return err
+	}
+	return output.Show(c, struct{}{}, func(out *output.Printer) { out.Line("Removed silence %s.", args[0]) })
+}

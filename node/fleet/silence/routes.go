@@ -1,0 +1,177 @@
+package silence
+
+import (
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/isolate/backoff"
+	"muster/node/frameworks/app"
+	"muster/node/leader"
+	"muster/node/problems"
+	"muster/offers/acl"
+)
+
+// Path is the route of the silences.
+const Path = "/muster/v1/silences"
+
+const (
+	maxDays      = 90
+	maxPerAuthor = 100
+	maxComment   = 500 // bytes
+	maxRequest   = 16 << 10
+)
+
+// Request is the body of POST Path. It needs either Duration or Until.
+type Request struct {
+	Scope
+	Comment  string    `json:"comment,omitempty"`
+	Duration string    `json:"duration,omitempty"` // such as 2h
+	Until    time.Time `json:"until,omitzero"`
+}
+
+// String describes the scope, as in "service_down, /retail, pool shops".
+func (s Scope) String() string {
+	parts := []string{string(s.Kind), s.Service}
+	if !s.Selector.IsZero() {
+		parts = append(parts, s.Selector.String())
+	}
+	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), ", ")
+}
+
+// Routes implements leader.Feature.
+func (f *Feature) Routes() []leader.Route {
+	change := func(pattern string, handle leader.Handler) leader.Route {
+		return leader.Route{
+			Pattern: pattern, Handle: handle, Audience: leader.Deployers, Authorize: f.authorizeChange,
+			Protocol: leader.Services, Forwarders: leader.Operators, MaxBody: maxRequest,
+		}
+	}
+	return []leader.Route{
+		{
+			Pattern: "GET " + Path, Handle: leader.JSON(f.serveList), Audience: leader.Everyone,
+			Protocol: leader.Services, Forwarders: leader.AnyMember,
+		},
+		change("POST "+Path, leader.JSONBody(f.serveAdd)),
+		change("DELETE "+Path+"/{id}", leader.JSON(f.serveDelete)),
+	}
+}
+
+// authorizeChange admits those who manage the cluster, and deployers, whom checkScope limits.
+func (f *Feature) authorizeChange(_ *http.Request, principal string) error {
+	if grant, _ := f.cfg.ACLs.Grant(principal); grant.Role == acl.Deployer {
+		return nil
+	}
+	return f.cfg.ACLs.Authorize(principal, acl.ManageCluster)
+}
+
+func (f *Feature) grantOf(r *http.Request) acl.Grant {
+	grant, _ := f.cfg.ACLs.Grant(leader.Principal(r))
+	return grant
+}
+
+func checkScope(grant acl.Grant, s Scope) error {
+	if grant.Role == acl.Deployer && s.Service == "" || !grant.Covers(s.Service) {
+		return leader.Errorf(http.StatusForbidden, "you may silence only services in %s/", grant.Group)
+	}
+	return nil
+}
+
+func (f *Feature) serveList(r *http.Request) (any, error) {
+	all, err := f.silences.List()
+	list, grant := []Silence{}, f.grantOf(r)
+	for _, s := range all {
+		if grant.Covers(s.Service) && s.Until.After(time.Now()) {
+			list = append(list, s)
+		}
+	}
+	slices.SortFunc(list, func(a, b Silence) int { return cmp.Or(a.Until.Compare(b.Until), cmp.Compare(a.ID, b.ID)) })
+	return list, err
+}
+
+// parse validates a request.
+func (q Request) parse(now time.Time) (s Silence, err error) {
+	s = Silence{Scope: q.Scope, Comment: q.Comment, Created: now, Until: q.Until.UTC()}
+	if q.Duration != "" {
+		d, err := time.ParseDuration(q.Duration)
+		if err != nil {
+			return s, fmt.Errorf("duration is %.40q: use a value such as 30m or 48h", q.Duration)
+		}
+		s.Until = now.Add(d)
+	}
+	if s.Service != "" {
+		s.Service = app.Path(s.Service, "/")
+		if why := app.CheckID(s.Service); why != "" && s.Service != "/" {
+			return s, fmt.Errorf("service is %.80q: %s", q.Service, why)
+		}
+	}
+	switch {
+	case (q.Duration == "") == q.Until.IsZero():
+		return s, errors.New("a silence needs an end: set either duration or until")
+	case !s.Until.After(now) || s.Until.After(now.AddDate(0, 0, maxDays)):
+		return s, fmt.Errorf("the silence would end at %s: use a time in the next %d days", s.Until.Format(time.RFC3339), maxDays)
+	case s.Scope.String() == "":
+		return s, errors.New("a silence needs a kind, a service or a node selector")
+	case s.Kind == problems.NoLeader:
+		return s, errors.New("no_leader cannot be silenced, because no other problem is sent without a leader")
+	case s.Kind != "" && !s.Kind.Exists():
+		return s, fmt.Errorf("kind is %.40q: use a kind from `muster status -o json`, such as node_down", s.Kind)
+	case len(s.Comment) > maxComment:
+		return s, fmt.Errorf("comment has %d bytes: use up to %d", len(s.Comment), maxComment)
+	}
+	return s, s.Selector.Validate()
+}
+
+func (f *Feature) serveAdd(r *http.Request, q Request) (any, error) {
+	s, err := q.parse(time.Now().UTC())
+	if err != nil {
+		return nil, leader.WithDefaultStatus(err, http.StatusBadRequest)
+	}
+	grant := f.grantOf(r)
+	if grant.Group != "" && s.Service == grant.Group {
+		s.Service += "/" // a service with the group's own name is outside the group
+	}
+	s.ID, s.Author = strings.ToLower(rand.Text()[:10]), leader.Principal(r)
+	leader.ReportChanged(r.Context(), s.ID, s.Scope.String(), "until "+s.Until.Format(time.RFC3339))
+	if err := checkScope(grant, s.Scope); err != nil {
+		return nil, err
+	}
+	if !s.Selector.IsZero() && !slices.ContainsFunc(f.cfg.Members(), s.Selector.Matches) {
+		return nil, leader.Errorf(http.StatusBadRequest, "no node matches %s", s.Selector)
+	}
+	defer backoff.Wake(f.added)
+	return s, f.silences.Update(r.Context(), func(tx *leader.Tx[Silence]) error {
+		all, err := tx.List()
+		own := 0
+		for _, other := range all {
+			if other.Author == s.Author {
+				own++
+			}
+		}
+		if own >= maxPerAuthor {
+			return leader.Errorf(http.StatusConflict, "you already have %d silences: remove one", own)
+		}
+		tx.Put(s.ID, s)
+		return err
+	})
+}
+
+func (f *Feature) serveDelete(r *http.Request) (any, error) {
+	id, grant := r.PathValue("id"), f.grantOf(r)
+	return struct{}{}, f.silences.Update(r.Context(), func(tx *leader.Tx[Silence]) error {
+		s, found, err := tx.Get(id)
+		if err != nil {
+			return err
+		}
+		if !found || !grant.Covers(s.Service) {
+			return leader.Errorf(http.StatusNotFound, "no silence %.40q: see `muster cluster silence list`", id)
+		}
+		tx.Delete(id)
+		return checkScope(grant, s.Scope)
+	})
+}
