@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -25,6 +26,9 @@ func SilenceCommand() *cobra.Command {
 func addSilenceCommand() *cobra.Command {
 	var q silence.Request
 	c := cli.QueryCommand("add", "Silence the problems that match all given conditions", func(c *cobra.Command, nodes *client.Client) error {
+		if q.Duration == "" {
+			return errors.New("a silence needs an end: add --for, as in --for 2h")
+		}
 		for _, name := range []string{"kind", "service"} {
 			if flag := c.Flag(name); flag.Changed && flag.Value.String() == "" {
 				return fmt.Errorf("--%s is empty: give it a value, or omit it to match any %[1]s", name)
@@ -44,7 +48,6 @@ func addSilenceCommand() *cobra.Command {
 	f.StringVar(&q.Service, "service", "", "match problems of the service or group with this `ID`")
 	f.StringVar(&q.Comment, "comment", "", "reason for the silence")
 	cli.AddSelectorFlags(c, &q.Selector)
-	c.MarkFlagsOneRequired("for")
 	return c
 }
 

@@ -81,7 +81,7 @@ func (r *rig) expect(down bool, d time.Duration, want string) {
 	}
 }
 
-const hook = `{"url":"https://user:SECRET@receiver.invalid/SECRET"}`
+const hook = `{"url":"https://user:SECRET-password@receiver.invalid/SECRET-path?key=SECRET%3D"}`
 
 func TestProblemIsSentOnceDespiteFlappingAndFailover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

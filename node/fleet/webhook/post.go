@@ -19,7 +19,7 @@ import (
 const (
 	postTimeout = 10 * time.Second
 	maxResponse = 8 << 10
-	minSecret   = 6 // shorter parts of a URL's path and query are ordinary words
+	minSecret   = 7 // shorter parts of a URL's path and query are ordinary words
 )
 
 // rejection is a response other than 2xx.
