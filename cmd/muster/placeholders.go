@@ -16,10 +16,14 @@ const linuxOnlyCommands = "daemon dev doctor init join migrate purge recover rep
 // linuxOnlyPlaceholders returns commands that explain why they are not available on this system.
 func linuxOnlyPlaceholders() (out []*cobra.Command) {
 	for name := range strings.FieldsSeq(linuxOnlyCommands) {
+		advice := "run it on a node"
+		if name == "doctor" {
+			advice = "use `muster status` or `muster node doctor NODE`"
+		}
 		out = append(out, &cobra.Command{
 			Use: name, Short: "Needs Linux", DisableFlagParsing: true,
 			RunE: func(c *cobra.Command, _ []string) error {
-				return fmt.Errorf("`%s` needs Linux, and this is %s: run it on a node", c.CommandPath(), runtime.GOOS)
+				return fmt.Errorf("`%s` needs Linux, and this is %s: %s", c.CommandPath(), runtime.GOOS, advice)
 			},
 		})
 		if name == "snapshot" {

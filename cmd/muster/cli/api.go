@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"os"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -38,35 +40,64 @@ func AddCredentialFlags(c *cobra.Command) {
 }
 
 // Connect returns a client for the node that the flags select. If they list several nodes, it uses the first one that
-// responds.
+// responds. If none of a context's own addresses responds, it uses one of the context's fallbacks.
 func Connect(c *cobra.Command) (*client.Client, error) {
-	each, err := selectedNodes(c)
+	each, fallbacks, err := selectedNodes(c)
 	if err != nil {
 		return nil, err
 	}
-	if len(each) == 1 { // skip the health probe if there is only one node
+	if len(each)+len(fallbacks) == 1 { // skip the health probe if there is only one node
 		return each[0], nil
 	}
-	return firstResponsive(c.Context(), each)
+	nodes, err := firstResponsive(c.Context(), each)
+	if err == nil {
+		return nodes, nil
+	}
+	if other := fastestResponsive(c.Context(), fallbacks); other != nil {
+		output.Notef(c, "muster: %s does not respond; using %s", each[0].Address(), other.Address())
+		return other, nil
+	}
+	if len(each) == 1 { // it may only be slow, and otherwise the request gives a better error
+		return each[0], nil
+	}
+	return nil, err
 }
 
-func selectedNodes(c *cobra.Command) (each []*client.Client, err error) {
+func selectedNodes(c *cobra.Command) (each, fallbacks []*client.Client, err error) {
 	text, saved, err := selectCluster(c)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	for a := range strings.SplitSeq(text, ",") {
+	for _, a := range append(strings.Split(text, ","), saved.Fallbacks...) {
 		a = strings.TrimSpace(a)
 		if strings.Contains(strings.ToLower(text), "https://") && !strings.Contains(a, "://") {
 			a = "https://" + withDefaultPort(a) // falling back to the next node must not drop TLS
 		}
 		nodes, err := connect(c, a, saved)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		each = append(each, nodes)
 	}
-	return each, nil
+	own := len(each) - len(saved.Fallbacks)
+	return each[:own], each[own:], nil
+}
+
+// fastestResponsive probes the nodes concurrently, and returns the first one that responds, or nil.
+func fastestResponsive(ctx context.Context, each []*client.Client) *client.Client {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var fastest atomic.Pointer[client.Client]
+	var probes sync.WaitGroup
+	for _, nodes := range each {
+		probes.Go(func() {
+			if probe(ctx, nodes) == nil && fastest.CompareAndSwap(nil, nodes) {
+				cancel()
+			}
+		})
+	}
+	probes.Wait()
+	return fastest.Load()
 }
 
 func withDefaultPort(address string) string {

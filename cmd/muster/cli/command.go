@@ -20,13 +20,20 @@ func QueryCommand(use, short string, ask func(c *cobra.Command, nodes *client.Cl
 
 // Command returns a command that connects to a node and runs call with the arguments.
 func Command(use, short string, args cobra.PositionalArgs, call func(c *cobra.Command, nodes *client.Client, args []string) error) *cobra.Command {
+	return newCommand(use, short, args, Connect, call)
+}
+
+func newCommand(
+	use, short string, args cobra.PositionalArgs, connect func(*cobra.Command) (*client.Client, error),
+	call func(*cobra.Command, *client.Client, []string) error,
+) *cobra.Command {
 	c := &cobra.Command{
 		Use: use, Short: short, Args: args,
 		RunE: func(c *cobra.Command, args []string) error {
 			if _, err := output.WantsJSON(c); err != nil { // reject a bad format before changing anything
 				return err
 			}
-			nodes, err := Connect(c)
+			nodes, err := connect(c)
 			if err != nil {
 				return err
 			}

@@ -18,6 +18,8 @@ import (
 	"muster/node/users"
 )
 
+const defaultAddress = "127.0.0.1:5050"
+
 func flagValue(c *cobra.Command, name string) string {
 	if f := c.Flags().Lookup(name); f != nil && f.Changed {
 		return f.Value.String()
@@ -31,10 +33,7 @@ func flagValue(c *cobra.Command, name string) string {
 // An address that is given without a context does not get the current context's token, because it may belong to another
 // cluster.
 func selectCluster(c *cobra.Command) (address string, saved contexts.Context, err error) {
-	address, name := flagValue(c, "api"), flagValue(c, "context")
-	if address == "" && name == "" {
-		address, name = os.Getenv("MUSTER_API"), os.Getenv("MUSTER_CONTEXT")
-	}
+	address, name := explicitSelection(c)
 	file, err := contexts.Load()
 	switch current := file.Contexts[file.Current]; {
 	case name == "" && address != "" && (err != nil || address != current.API):
@@ -46,7 +45,10 @@ func selectCluster(c *cobra.Command) (address string, saved contexts.Context, er
 	default:
 		saved, err = file.Get(name)
 	}
-	return cmp.Or(address, saved.API, "127.0.0.1:5050"), saved, err
+	if address != "" {
+		saved.Fallbacks = nil
+	}
+	return cmp.Or(address, saved.API, defaultAddress), saved, err
 }
 
 // clientConfig returns the settings for calling a node. Flags and the environment override the context.

@@ -27,11 +27,11 @@ type Failover struct {
 
 // NewFailover starts with the result of Connect. It also uses the other selected nodes, and those that may vote.
 func NewFailover(c *cobra.Command, first *client.Client) *Failover {
-	selected, err := selectedNodes(c)
+	selected, fallbacks, err := selectedNodes(c)
 	if err != nil { // the context has changed since Connect
 		selected = []*client.Client{first}
 	}
-	return &Failover{selected: selected, current: first}
+	return &Failover{selected: slices.Concat(selected, fallbacks), current: first}
 }
 
 // Current returns the node to use.

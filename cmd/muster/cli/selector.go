@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"errors"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -24,13 +26,22 @@ func AddAllNodesFlag(c *cobra.Command, all *bool) {
 	}
 }
 
-// nameList is a list flag that keeps empty values, so that an unset shell variable does not select all nodes.
+// AddNamesFlag adds a flag for a list of names, none of which may be empty.
+func AddNamesFlag(c *cobra.Command, names *[]string, flag, usage string) {
+	c.Flags().Var((*nameList)(names), flag, usage)
+}
+
+// nameList is a list flag that rejects empty values, so that an unset shell variable does not select all nodes.
 type nameList []string
 
 func (l *nameList) String() string { return strings.Join(*l, ",") }
 func (l *nameList) Type() string   { return "strings" }
 
 func (l *nameList) Set(text string) error {
-	*l = append(*l, strings.Split(text, ",")...)
+	names := strings.Split(text, ",")
+	if slices.Contains(names, "") || strings.HasPrefix(text, "--") { // without quotes, the next flag becomes the value
+		return errors.New("a name is missing")
+	}
+	*l = append(*l, names...)
 	return nil
 }

@@ -6,6 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,8 +25,8 @@ import (
 )
 
 func leaveCommand() *cobra.Command {
-	var drain, confirmed bool
-	c := cli.Command("leave", "Remove this node from its cluster gracefully", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
+	var drain bool
+	c := cli.LocalCommand("leave", "Remove this node from its cluster gracefully", func(c *cobra.Command, nodes *client.Client) error {
 		var view apitypes.NodesView
 		if err := nodes.GetJSON(c.Context(), "/muster/v1/nodes", &view); err != nil {
 			return err
@@ -34,7 +37,14 @@ func leaveCommand() *cobra.Command {
 				self = n
 			}
 		}
-		if err := confirmLeavingVolumes(c, nodes, confirmed); err != nil {
+		if drain && isLastVoter(view, self) {
+			return fmt.Errorf("%s was not drained and cannot leave, because no other member that may vote is responding: "+
+				"start or add one first; to delete the cluster, stop its daemons and run `muster node purge`", self.Name)
+		}
+		if err := confirmOtherMachine(c, self); err != nil {
+			return err
+		}
+		if err := confirmLeavingVolumes(c, nodes); err != nil {
 			return err
 		}
 		if drain {
@@ -57,12 +67,32 @@ func leaveCommand() *cobra.Command {
 		})
 	})
 	c.Long = `Makes this node, or the node that --api selects, leave the cluster. If the node is a voter, it first
-hands over that role. Its membership is then removed, and its daemon exits.
+hands over that role. Its membership is then removed, and its daemon exits. A context from
+"muster login" never selects another machine.
 
 The node must have no running tasks. Use --drain to stop them first.`
 	c.Flags().BoolVar(&drain, "drain", false, "drain the node first")
-	c.Flags().BoolVar(&confirmed, "yes", false, "do not ask for confirmation if the node has volumes")
+	c.Flags().Bool("yes", false, "do not ask for confirmation")
+	c.Flag("api").Usage = "API address of the node that leaves (default $MUSTER_API, or the node on this machine)"
 	return c
+}
+
+// isLastVoter reports whether the node would refuse to leave after a drain. If it does not lead, either another voter
+// does, or the drain fails before it stops anything.
+func isLastVoter(view apitypes.NodesView, self apitypes.NodeView) bool {
+	return view.Leader == self.Peer && !slices.ContainsFunc(view.Nodes, func(n apitypes.NodeView) bool {
+		return !n.Self && n.Alive && n.Fault == "" && !slices.Contains([]string{"worker", "gateway", "leaving"}, n.Role)
+	})
+}
+
+// confirmOtherMachine guards against a forgotten $MUSTER_API, and against a local port that leads to another machine.
+func confirmOtherMachine(c *cobra.Command, self apitypes.NodeView) error {
+	here, err := os.Hostname()
+	if err != nil || c.Flags().Changed("api") || strings.EqualFold(here, cmp.Or(self.Hostname, self.Name)) {
+		return err
+	}
+	output.Notef(c, "warning: this removes node %s, but this machine is named %s", self.Name, here)
+	return askToLeave(c)
 }
 
 // requestLeave asks the node to leave. After a drain it retries, because the leader sees the tasks as terminated

@@ -1,15 +1,12 @@
 package cluster
 
 import (
-	"bufio"
 	"errors"
-	"os"
 	"path"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
@@ -20,7 +17,7 @@ import (
 
 // confirmLeavingVolumes lists the live volumes of the node that is about to leave. The node itself reports them, so
 // root on a worker needs no login. Only a user at a terminal must confirm, because scripts expect no question.
-func confirmLeavingVolumes(c *cobra.Command, nodes *client.Client, confirmed bool) error {
+func confirmLeavingVolumes(c *cobra.Command, nodes *client.Client) error {
 	var local apitypes.NodeVolumes
 	if err := nodes.GetJSON(c.Context(), apitypes.VolumesPath, &local); err != nil {
 		output.Notef(c, "warning: failed to list this node's volumes: %v", cli.DescribeError(err, nodes))
@@ -29,9 +26,6 @@ func confirmLeavingVolumes(c *cobra.Command, nodes *client.Client, confirmed boo
 			"To save it, use `muster node drain --move-volumes` or `muster volume backup` first, or "+
 			"`muster volume export` afterwards.", strings.Join(names, ", "))
 	} else {
-		return nil
-	}
-	if confirmed || !term.IsTerminal(int(os.Stdin.Fd())) || !term.IsTerminal(int(os.Stderr.Fd())) {
 		return nil
 	}
 	return askToLeave(c)
@@ -51,18 +45,8 @@ func liveVolumes(all []apitypes.Volume) (names []string) {
 }
 
 func askToLeave(c *cobra.Command) error {
-	output.Fprintf(c.ErrOrStderr(), "Leave anyway? [y/N] ")
-	answers := make(chan string, 1)
-	go func() { // reading cannot be interrupted
-		line, _ := bufio.NewReader(c.InOrStdin()).ReadString('\n') // a failure means no
-		answers <- strings.ToLower(strings.TrimSpace(line))
-	}()
-	select {
-	case answer := <-answers:
-		if answer == "y" || answer == "yes" {
-			return nil
-		}
-	case <-c.Context().Done():
+	if !cli.Confirm(c, "Leave anyway?") {
+		return errors.New("the node has not left the cluster")
 	}
-	return errors.New("the node has not left the cluster")
+	return nil
 }

@@ -18,7 +18,9 @@ func recoveryCommand() *cobra.Command {
 		listDifferences)
 	c.Long = `Lists the differences between the cluster's records and what its nodes run and hold.
 Run it after "muster cluster recover" or "muster cluster snapshot restore". It also lists the moves, restores and
-deletions that wait for your confirmation, orphaned volumes, and lost images.`
+deletions that wait for your confirmation, orphaned volumes, and lost images.
+
+To rebuild a lost quorum, use "muster cluster recover" instead.`
 	c.AddCommand(
 		resolveCommand("confirm", "Run a held operation, or use the volumes of a conflict"),
 		resolveCommand("discard", "Drop a held operation or another difference, without deleting data"),

@@ -19,6 +19,8 @@ type Context struct {
 	Token        string `json:"token,omitempty"`
 	CA           string `json:"ca,omitempty"`           // PEM; if empty, the system's CAs are trusted
 	InsecureHTTP bool   `json:"insecureHttp,omitempty"` // the token may be sent over plain HTTP
+
+	Fallbacks []string `json:"fallbacks,omitempty"` // URLs of other nodes, for when none in API responds
 }
 
 // File is the contents of the contexts file.

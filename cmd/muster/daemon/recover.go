@@ -37,7 +37,9 @@ voters that come back. Changes that only those old voters had are lost.
 The command first contacts the other members, and refuses to recover if they have a leader or could
 elect one together with this node. If the machines of most voters do not respond, they may still be
 running behind a network partition. Check them, and then confirm that they are gone, at the prompt
-or with --gone.`,
+or with --gone.
+
+Afterwards, "muster cluster recovery" lists what is left to resolve.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			cfg, unlock, err := lockStoppedNode(c)
 			if err != nil {

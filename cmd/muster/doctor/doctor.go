@@ -36,6 +36,7 @@ from "muster status". The command starts two test containers and removes them af
 
 The exit code is 1 if a check fails. Warnings do not affect the exit code.
 
+On a logged-in machine that is not a node, it checks the cluster of the current context instead.
 To check another node, use "muster node doctor".`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if write != "" {
@@ -54,6 +55,7 @@ To check another node, use "muster node doctor".`,
 	}
 	settings.AddFlags(c, "dir", "api", "agent_api")
 	cli.AddCredentialFlags(c)
+	c.Flags().String("context", "", "check the cluster of this context instead of this machine")
 	c.Flags().StringVar(&write, writeFlag, "", "")
 	c.Flags().Bool(stdinFlag, false, "")
 	if err := errors.Join(c.Flags().MarkHidden(writeFlag), c.Flags().MarkHidden(stdinFlag)); err != nil {
@@ -70,6 +72,9 @@ func examine(c *cobra.Command, cfg config.Config) []finding {
 	disk := tryDisk(cfg.Dir)
 	if errors.Is(disk, errHangs) { // any check that reads the directory would hang too
 		return append([]finding{evaluateDisk(cfg, disk)}, queryDaemon(c, cfg, 0)...)
+	}
+	if checksContext(c, cfg) {
+		return examineContext(c)
 	}
 	if !c.Flags().Changed("dir") {
 		cfg.Dir = dirOf(c, cfg)

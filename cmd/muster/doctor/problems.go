@@ -88,7 +88,7 @@ func describeGroup(g problems.Group, all []problems.Problem, self string) findin
 
 // verdictOf returns fine for a problem that doctor omits.
 func verdictOf(p problems.Problem, self string) verdict {
-	own := p.Subject.ID == self
+	own := self != "" && p.Subject.ID == self
 	switch p.Kind {
 	case problems.NoLeader: // see leaderless
 		return fine

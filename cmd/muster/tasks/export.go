@@ -49,7 +49,7 @@ To estimate how much oversubscription would have freed on these nodes, pass the 
 			return cli.DescribeError(e.write(c, nodes), nodes)
 		},
 	}
-	c.Flags().StringSliceVar(&e.nodes, "node", nil, "node to export, by name or peer ID; may be repeated (default: all reachable nodes)")
+	cli.AddNamesFlag(c, &e.nodes, "node", "node to export, by name or peer ID; may be repeated (default: all reachable nodes)")
 	c.Flags().StringVarP(&e.file, "output", "o", "-", "file to write, compressed if its name ends with .gz; - is standard output")
 	_ = c.MarkFlagFilename("output") // cannot fail: the flag is defined above
 	cli.AddFlags(c)

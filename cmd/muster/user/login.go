@@ -29,6 +29,8 @@ import (
 
 const loginTimeout = 20 * time.Second // for each request
 
+const maxFallbacks = 32
+
 type login struct {
 	name, token, caFile, fingerprint string
 	insecureHTTP                     bool
@@ -39,7 +41,8 @@ func loginCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "login ADDRESS", Short: "Save a cluster's address and your token for later commands",
 		Args: cli.ExactlyOneArg("ADDRESS"), RunE: l.run,
-		Long: `Checks an API token, and saves it with the cluster's address and CA as the current context.
+		Long: `Checks an API token, and saves it with the cluster's address and CA as the current context. With TLS,
+it also saves the addresses of other nodes, which commands use if ADDRESS does not respond.
 
 ADDRESS is the API of any node, or a comma-separated list. The token is read from $MUSTER_TOKEN or from
 standard input. Pass --fingerprint or --ca unless this machine already trusts the node's certificate.`,
@@ -85,6 +88,9 @@ func (l *login) run(c *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+	if saved.Fallbacks, err = findFallbacks(c.Context(), urls[0], saved); err != nil {
+		output.Notef(c, "muster: warning: failed to find the addresses of other nodes: %v", err)
+	}
 	name := cmp.Or(l.name, urls[0].Hostname())
 	saved.User, file.Current = who.Name, name
 	file.Contexts[name] = saved
@@ -94,6 +100,26 @@ func (l *login) run(c *cobra.Command, args []string) error {
 	return output.Show(c, listedContext{name, true, saved.API, saved.User}, func(out *output.Printer) {
 		out.Line("Logged in as %s. Commands now use context %s.", describe(who), name)
 	})
+}
+
+// findFallbacks returns the addresses of the other live nodes that may receive the token. There are none without TLS,
+// because another machine could have such an address by the time it is used.
+func findFallbacks(ctx context.Context, node *url.URL, saved contexts.Context) (addresses []string, err error) {
+	if node.Scheme != "https" {
+		return nil, nil
+	}
+	nodes, err := client.New(client.Config{Address: node.String(), Token: saved.Token, CAText: []byte(saved.CA)})
+	if err != nil {
+		return nil, err
+	}
+	defer nodes.Close()
+	others, err := nodes.Others(ctx)
+	for _, other := range others {
+		if len(addresses) < maxFallbacks && !slices.Contains(strings.Split(saved.API, ","), other.Address()) {
+			addresses = append(addresses, other.Address())
+		}
+	}
+	return addresses, err
 }
 
 // parseAddresses converts a list of addresses to URLs. An address without a scheme uses TLS, unless it is local and no

@@ -94,3 +94,25 @@ func TestTokenIsNotSentOverPlainHTTP(t *testing.T) {
 	}
 	expect(t, "whoami --insecure-http --api "+address, "env-token")
 }
+
+func TestContextFallsBackToOtherVoters(t *testing.T) {
+	isolate(t)
+	var leaked atomic.Int32
+	voter, worker := httptest.NewTLSServer(echoNode(new(atomic.Int32))), httptest.NewTLSServer(echoNode(&leaked))
+	defer voter.Close()
+	defer worker.Close()
+	list := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(w, `{"nodes":[{"alive":true,"confined":true,"api":%q},{"alive":true,"api":%q}]}`,
+			worker.Listener.Addr(), voter.Listener.Addr())
+	})
+	first, plain := httptest.NewTLSServer(list), httptest.NewServer(list)
+	defer plain.Close()
+	expect(t, "login --name plain "+plain.URL, "Logged in")
+	expect(t, "login "+first.URL+" --fingerprint "+cli.Fingerprint(first.Certificate().Raw), "Logged in")
+	first.Close()
+	expect(t, "whoami", "at "+voter.URL)
+	expect(t, "whoami --api "+first.URL, first.URL)
+	if file, err := contexts.Load(); err != nil || file.Contexts["plain"].Fallbacks != nil || leaked.Load() > 0 {
+		t.Errorf("the token can reach a worker or an unverified node: %v, %v", file, err)
+	}
+}
