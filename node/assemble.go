@@ -146,8 +146,10 @@ func (n *Node) assembleAdministration() (err error) {
 	})
 	n.settings = nodesettings.New(nodesettings.Config{
 		Terms: n.terms, Client: n.forwarder, UnreachableAfter: n.cfg.UnreachableAfter(), Log: n.log,
-		Cluster:       nodesettings.MeshCluster{Directory: n.mesh.Directory(), Quorum: n.quorum},
-		AssignMembers: n.admin.AssignMembers, RejectAnonymous: userapi.RejectAnonymous(n.auth, userapi.RootTokenFile(n.cfg)),
+		Cluster:           nodesettings.MeshCluster{Directory: n.mesh.Directory(), Quorum: n.quorum},
+		CheckNewLabelKeys: n.admin.CheckNewLabelKeys,
+		Definitions:       func(ctx context.Context) (map[string]*app.App, error) { return n.services.Definitions(ctx) },
+		AssignMembers:     n.admin.AssignMembers, RejectAnonymous: userapi.RejectAnonymous(n.auth, userapi.RootTokenFile(n.cfg)),
 	})
 	if n.tls, err = apitls.New(&n.cfg, n.mesh, n.admin, n.auth.Secured, n.log); err != nil {
 		return err

@@ -25,7 +25,7 @@ func (l *Leader) AssignMembers(
 	term := l.terms.Current()
 	members = slices.DeleteFunc(l.peers.Members(), func(m peers.MemberInfo) bool { return !selected[m.Peer] })
 	if !change.Force {
-		if err := l.checkNewLabelKeys(change.Labels, ""); err != nil {
+		if err := l.CheckNewLabelKeys(change.Labels, ""); err != nil {
 			return nil, err
 		}
 	}

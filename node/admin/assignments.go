@@ -28,7 +28,7 @@ func (l *Leader) serveAssign(r *http.Request, change apitypes.AssignmentChange) 
 	}
 	op, err := changeAssignment(&m, change)
 	if err == nil && !change.Force {
-		err = l.checkNewLabelKeys(m.Labels, m.Peer)
+		err = l.CheckNewLabelKeys(m.Labels, m.Peer)
 	}
 	if err != nil {
 		return nil, err
@@ -43,13 +43,7 @@ func (l *Leader) serveAssign(r *http.Request, change apitypes.AssignmentChange) 
 
 // changeAssignment applies a change to m, and returns the operation that stores it.
 func changeAssignment(m *peers.MemberInfo, change apitypes.AssignmentChange) (*registry.Op, error) {
-	labels := map[string]string{}
-	maps.Copy(labels, m.Labels)
-	for _, key := range change.RemoveLabels {
-		delete(labels, key)
-	}
-	maps.Copy(labels, change.Labels)
-	m.Pool, m.Labels = cmp.Or(change.Pool, m.Pool), labels
+	m.Pool, m.Labels = change.Apply(m.Pool, m.Labels)
 	assignment, err := newAssignment(m.Pool, m.Labels)
 	assign := &registry.AssignMember{PeerId: &m.Peer, Assignment: assignment}
 	return &registry.Op{Op: &registry.Op_AssignMember{AssignMember: assign}}, err
@@ -76,9 +70,9 @@ func newAssignment(name string, labels map[string]string) (*registry.Assignment,
 	return a, nil
 }
 
-// checkNewLabelKeys rejects the first use of a key that other workers report as an attribute. In a secured cluster they
+// CheckNewLabelKeys rejects the first use of a key that other workers report as an attribute. In a secured cluster they
 // would lose the attribute, and with it the instances of global services that select it.
-func (l *Leader) checkNewLabelKeys(labels map[string]string, except string) (err error) {
+func (l *Leader) CheckNewLabelKeys(labels map[string]string, except string) (err error) {
 	l.terms.Read(func(s *registry.State) {
 		for _, key := range slices.Sorted(maps.Keys(labels)) {
 			if s.IsTrustedLabel(key) {

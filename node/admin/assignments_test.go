@@ -27,10 +27,10 @@ func leaderWithWorker(t *testing.T) *Leader {
 
 func TestNewLabelKeyMustNotHideAnotherWorkersAttribute(t *testing.T) {
 	l, labels := leaderWithWorker(t), map[string]string{"rack": "a"}
-	if l.checkNewLabelKeys(labels, "other") == nil {
+	if l.CheckNewLabelKeys(labels, "other") == nil {
 		t.Error("the key was accepted for another node")
 	}
-	if err := l.checkNewLabelKeys(labels, "p"); err != nil {
+	if err := l.CheckNewLabelKeys(labels, "p"); err != nil {
 		t.Error(err)
 	}
 }

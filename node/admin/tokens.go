@@ -100,7 +100,7 @@ func (l *Leader) addToken(ctx context.Context, o TokenRequest, token identity.To
 		return TokenView{}, fmt.Errorf("%w: role: %q must be any, voter, worker or gateway", leader.ErrRefused, o.Role)
 	}
 	assignment, err := newAssignment(o.Pool, o.Labels)
-	if err := cmp.Or(checkTokenTTL(o.TTL), err, l.checkNewLabelKeys(o.Labels, "")); err != nil {
+	if err := cmp.Or(checkTokenTTL(o.TTL), err, l.CheckNewLabelKeys(o.Labels, "")); err != nil {
 		return TokenView{}, err
 	}
 	if o.RemoveAfter != 0 {

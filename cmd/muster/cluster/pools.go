@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"maps"
 	"net/http"
 	"net/url"
@@ -14,9 +15,12 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/preview"
 	"muster/node/apitypes"
 	"muster/node/client"
+	"muster/node/fleet/reachapi"
 	"muster/node/fleet/selector"
+	"muster/node/frameworks/reach"
 	"muster/offers/pool"
 )
 
@@ -25,27 +29,34 @@ var errNoPools = errors.New("this node or the leader runs a release of muster wi
 func nodeSetCommand() *cobra.Command {
 	var change apitypes.AssignmentChange
 	var selected selector.Selector
-	var all bool
+	var all, dryRun bool
 	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
+		a := reachapi.Assignment{AssignmentChange: change}
 		if hasSelector := all || !selected.IsZero(); hasSelector && len(args) == 0 {
-			return assignSelected(c, nodes, selectedChange{Selector: &selected, AssignmentChange: change})
-		} else if hasSelector || len(args) != 1 {
+			a.Selector = &selected
+		} else if hasSelector || len(args) != 1 || args[0] == "" {
 			return errors.New("expecting either one NODE, or --all, --in-pool, --with-label or --node")
 		}
-		var m apitypes.MemberInfo
-		err := nodes.SendJSON(c.Context(), http.MethodPatch, membersPath+"/"+url.PathEscape(args[0]), change, &m)
-		if e, ok := errors.AsType[*client.StatusError](err); ok &&
-			(e.Code == http.StatusNotFound || e.Code == http.StatusMethodNotAllowed) {
-			return errNoPools
-		} else if err != nil {
+		effects, previewErr := previewAssignment(c, nodes, a, args)
+		var err error
+		switch {
+		case dryRun && previewErr != nil:
+			return fmt.Errorf("dry run: %w", previewErr)
+		case dryRun:
+			return output.Show(c, reachapi.Report{Reach: effects}, func(out *output.Printer) { preview.Print(out, effects) })
+		case a.Selector != nil:
+			err = assignSelected(c, nodes, a)
+		default:
+			err = assignMember(c, nodes, args[0], change)
+		}
+		if err != nil {
 			return err
 		}
-		return output.Show(c, m, func(out *output.Printer) {
-			printMember(out, m)
-			if change.Pool != "" {
-				out.Line("\nRunning tasks are not moved. `muster doctor` reports those that do not select this pool.")
-			}
-		})
+		if previewErr != nil {
+			preview.WarnUnknown(c, previewErr)
+		}
+		preview.Note(c, effects)
+		return nil
 	}
 	c := cli.Command("set [NODE]", "Assign the pool and trusted labels of members", cobra.ArbitraryArgs, run)
 	c.Long = `Work runs outside the pool "default" only if it names the pool. Constraints select trusted labels like
@@ -59,17 +70,41 @@ attributes, but a node cannot set them itself. The change needs no restart.`
 	f.StringToStringVar(&change.Labels, "label", nil, "trusted label to set, as `KEY=VALUE` (repeatable)")
 	f.StringSliceVar(&change.RemoveLabels, "remove-label", nil, "`KEY` of a trusted label to remove (repeatable)")
 	f.BoolVar(&change.Force, "force", false, "use a new key even though other workers report it as an attribute")
+	f.BoolVar(&dryRun, "dry-run", false, "only validate the change and show what each node would gain or lose")
 	c.MarkFlagsOneRequired("pool", "label", "remove-label")
 	return c
 }
 
-// selectedChange is the body of PATCH /muster/v1/members.
-type selectedChange struct {
-	Selector *selector.Selector `json:"selector"`
-	apitypes.AssignmentChange
+// previewAssignment returns the effects of an assignment. Without a selector, args names its node.
+func previewAssignment(c *cobra.Command, nodes *client.Client, a reachapi.Assignment, args []string) ([]reach.Effect, error) {
+	if a.Selector == nil {
+		m, err := fetchMember(c, nodes, args[0])
+		if err != nil {
+			return nil, err
+		}
+		a.Peer = m.Peer
+	}
+	return preview.Fetch(c, nodes, reachapi.Proposal{Assignments: []reachapi.Assignment{a}})
 }
 
-func assignSelected(c *cobra.Command, nodes *client.Client, change selectedChange) error {
+func assignMember(c *cobra.Command, nodes *client.Client, name string, change apitypes.AssignmentChange) error {
+	var m apitypes.MemberInfo
+	err := nodes.SendJSON(c.Context(), http.MethodPatch, membersPath+"/"+url.PathEscape(name), change, &m)
+	if e, ok := errors.AsType[*client.StatusError](err); ok &&
+		(e.Code == http.StatusNotFound || e.Code == http.StatusMethodNotAllowed) {
+		return errNoPools
+	} else if err != nil {
+		return err
+	}
+	return output.Show(c, m, func(out *output.Printer) {
+		printMember(out, m)
+		if change.Pool != "" {
+			out.Line("\nRunning tasks are not moved. `muster status` reports those that do not select this pool.")
+		}
+	})
+}
+
+func assignSelected(c *cobra.Command, nodes *client.Client, change reachapi.Assignment) error {
 	var changed []apitypes.MemberInfo
 	if err := nodes.SendJSON(c.Context(), http.MethodPatch, membersPath, change, &changed); err != nil {
 		return err

@@ -20,11 +20,14 @@ func (s *session) execute(kinds []kind, p *plan) error {
 		}
 	}
 	if s.detach {
-		return nil
+		return nodeStore{s}.removeLabels(p, len(p.filter(s.serviceKind(), update)) > 0)
 	}
 	unfinished, err := s.awaitDeployments(p)
 	if err == nil {
 		err = s.checkServicesExist(p)
+	}
+	if err == nil {
+		err = nodeStore{s}.removeLabels(p, unfinished)
 	}
 	if err != nil {
 		return err

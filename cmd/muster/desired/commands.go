@@ -7,6 +7,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/preview"
 	"muster/node/client"
 )
 
@@ -37,8 +38,9 @@ func exportCommand() *cobra.Command {
 			}
 		})
 	})
-	c.Long = `Writes services, jobs, configs, quotas, group settings and node settings as YAML files for "muster diff"
-and "muster apply". It omits secrets, and the objects of Compose projects and Kubernetes clusters.`
+	c.Long = `Writes services, jobs, configs, quotas, group settings, and the settings, pools and labels of nodes as
+YAML files for "muster diff" and "muster apply". It omits secrets, and the objects of Compose projects
+and Kubernetes clusters.`
 	return c
 }
 
@@ -48,7 +50,11 @@ func (s *session) showPlan(kinds []kind, prune bool) (*plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.files = files
 	p, err := newPlan(kinds, files, prune)
+	if err == nil {
+		err = s.addReach(p)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -93,6 +99,9 @@ func applyCommand() *cobra.Command {
 		if err := p.checkRemovals(kinds); err != nil && !massRemoval {
 			return fmt.Errorf("nothing was changed: %w", err)
 		}
+		if err := s.confirmSelectors(kinds, p); err != nil {
+			return err
+		}
 		return s.execute(kinds, p)
 	})
 	c.Long = `Creates and updates the objects that DIR defines, and waits until the services are ready. DIR has the
@@ -107,6 +116,7 @@ removes a service with persistent volumes, or the objects of Compose projects an
 	c.Flags().BoolVar(&massRemoval, "allow-mass-removal", false, "let --prune remove more than half of the objects of a kind")
 	c.Flags().BoolVarP(&s.detach, "detach", "d", false, "do not wait for the services")
 	c.Flags().DurationVar(&s.undoAfter, "undo-after", 0, "roll back changed services that are not ready within this time, such as 5m (default: never)")
+	preview.AddYesFlag(c)
 	c.MarkFlagsMutuallyExclusive("prune", "detach")
 	return c
 }

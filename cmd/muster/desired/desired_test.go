@@ -42,6 +42,7 @@ var responses = map[string]string{
 		{"name":"/proxy","usedBy":[{"service":"/proxy"}]}, {"name":"/x/old","usedBy":[{"service":"/old"}]}]}`,
 	"/muster/v1/browse/service-definition": `{"text":"id: /web"}`,
 	"/muster/v1/settings/profiles":         `[{"name":"all","values":{"docker_config":"<redacted>"}}]`,
+	"/muster/v1/assignments":               `[]`,
 	"/v2/deployments":                      `[]`,
 	"/muster/v1/groups":                    `[{"id":"/kubernetes","isolated":true}, {"id":"/batch"}]`,
 	"/v2/info":                             `{"muster_format":4}`,

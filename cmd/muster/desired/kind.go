@@ -16,6 +16,7 @@ import (
 	"muster/cmd/muster/deffile"
 	"muster/cmd/muster/service"
 	"muster/node/client"
+	"muster/node/fleet/reachapi"
 	"muster/node/frameworks/document"
 )
 
@@ -26,6 +27,9 @@ type session struct {
 	dir       string
 	undoAfter time.Duration
 	detach    bool
+
+	files   map[string][]definition    // by kind.dir
+	members map[string]reachapi.Member // by object ID
 
 	assumed     []string          // references to the configs that will change before the services and jobs do
 	attachments map[string][]byte // files that exported configs refer to, by path; nil unless exporting
@@ -61,7 +65,9 @@ type store interface {
 
 // kinds returns all kinds. Objects depend only on those of the same or an earlier kind.
 func (s *session) kinds() []kind {
-	return []kind{s.profileKind(), s.quotaKind(), s.groupKind(), s.configKind(), s.serviceKind(), s.jobKind()}
+	return []kind{
+		s.nodeKind(), s.profileKind(), s.quotaKind(), s.groupKind(), s.configKind(), s.serviceKind(), s.jobKind(),
+	}
 }
 
 // object is a service, job or other item that exists in the cluster.
@@ -69,6 +75,7 @@ type object struct {
 	id, version string
 	owner       string   // the system that manages it, or ""
 	keep        string   // why it must not be pruned, or ""
+	empty       bool     // pruning would not change it
 	usedBy      []string // such as "service /web"
 
 	listed json.RawMessage // a service or job as the API has listed it

@@ -1,15 +1,15 @@
 package desired
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/preview"
 	"muster/cmd/muster/service"
+	"muster/node/frameworks/reach"
 )
 
 type action string
@@ -30,19 +30,17 @@ type change struct {
 	Before any    `json:"before,omitempty"`
 	After  any    `json:"after,omitempty"`
 
-	// For a settings profile, the names of the nodes that it will apply to, and of those that will lose it.
-	Nodes       []string `json:"nodes,omitzero"`
-	RemovedFrom []string `json:"removedFrom,omitempty"`
-
-	request any    // for store.apply
-	object  object // for store.remove
+	reach   []reach.Effect // from the dry run of a service
+	request any            // for store.apply
+	object  object         // for store.remove
 }
 
 func (c change) String() string { return c.Kind + " " + c.ID }
 
 // plan lists the differences in the order of the kinds.
 type plan struct {
-	Changes []change `json:"changes"`
+	Changes []change       `json:"changes"`
+	Reach   []reach.Effect `json:"reach,omitzero"`
 
 	defined map[string]bool // the objects that a file defines, such as "service /web"
 	matched map[string]int  // how many of them exist, by kind
@@ -59,17 +57,11 @@ func newPlan(kinds []kind, files map[string][]definition, prune bool) (*plan, er
 		if err != nil {
 			return nil, fmt.Errorf("list %s: %w", k.dir, describe(err))
 		}
-		first := len(p.Changes)
 		if err := p.addChanges(k, defs, objects); err != nil {
 			return nil, err
 		}
 		if prune {
 			p.addRemovals(k, objects)
-		}
-		if profiles, ok := k.store.(profileStore); ok {
-			if err := profiles.addAffectedNodes(p.Changes[first:]); err != nil {
-				return nil, fmt.Errorf("list the nodes of %s: %w", k.dir, describe(err))
-			}
 		}
 	}
 	p.keepUsed()
@@ -114,7 +106,7 @@ func (p *plan) addRemovals(k kind, objects []object) {
 		if o.keep != "" {
 			c.Action = keep
 		}
-		if o.owner == "" && !p.defined[c.String()] {
+		if o.owner == "" && !o.empty && !p.defined[c.String()] {
 			p.Changes = append(p.Changes, c)
 		}
 	}
@@ -151,7 +143,7 @@ func (p *plan) filter(k kind, actions ...action) []change {
 // checkRemovals rejects a plan that probably comes from the wrong directory or the wrong cluster.
 func (p *plan) checkRemovals(kinds []kind) error {
 	for _, k := range kinds {
-		if n := len(p.filter(k, remove)); n > p.matched[k.noun] {
+		if n := len(p.filter(k, remove)); n > max(1, p.matched[k.noun]) {
 			return fmt.Errorf("pruning would remove %d of %s: check the directory and the context, or apply with "+
 				"--allow-mass-removal", n, output.Count(n+p.matched[k.noun], k.noun))
 		}
@@ -175,13 +167,8 @@ func (p *plan) print(out *output.Printer) {
 		case keep:
 			out.Line("! %s is in no file, but is kept: %s", c.String(), c.Reason)
 		}
-		if c.Nodes != nil {
-			out.Line("  applies to: %s", cmp.Or(strings.Join(c.Nodes, ", "), "no node"))
-		}
-		if len(c.RemovedFrom) > 0 {
-			out.Line("  no longer applies to: %s", strings.Join(c.RemovedFrom, ", "))
-		}
 	}
+	preview.Print(out, p.Reach)
 }
 
 // planEach calls compare for each definition, and returns the changes whose Before and After differ as JSON.

@@ -2,14 +2,13 @@ package desired
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 
 	"muster/cmd/muster/compose/allow"
-	"muster/node/client"
+	"muster/cmd/muster/deffile"
+	"muster/node/config/setting"
 	"muster/node/fleet/profile"
 )
 
@@ -18,7 +17,7 @@ type profileStore struct{ *recordStore[profile.Profile] }
 func (s *session) profileKind() kind {
 	records := &recordStore[profile.Profile]{
 		session: s, path: profile.ProfilesPath, idOf: func(p profile.Profile) string { return p.Name },
-		schema: stringsExcept(),
+		schema: deffile.Schema{ExpectsString: profileExpectsString},
 	}
 	records.check = func(p profile.Profile) (profile.Profile, error) { return p, s.checkProfile(records.current[p.Name], p) }
 	return kind{
@@ -61,34 +60,23 @@ func (s *session) checkProfile(old *profile.Profile, p profile.Profile) error {
 	return s.send(http.MethodPut, profile.ProfilesPath+"/"+p.Name, url.Values{"dryRun": {"true"}}, p, nil)
 }
 
-// addAffectedNodes fills in the nodes that get or lose each changed profile.
-func (s profileStore) addAffectedNodes(changes []change) (err error) {
-	for i := range changes {
-		c := &changes[i]
-		if next, ok := c.request.(profile.Profile); ok {
-			if c.Nodes, err = s.selectedNodes(next); err != nil {
-				return err
-			}
-		}
-		if c.Action == update || c.Action == remove {
-			before, err := s.selectedNodes(*s.current[c.ID])
+// plan accepts lists and maps as values, like the daemon's configuration file.
+func (s profileStore) plan(defs []definition) ([]change, error) {
+	for _, def := range defs {
+		values, _ := def.Fields["values"].(map[string]any)
+		for key, value := range values {
+			text, err := setting.SyntaxOf(key).Text(value)
 			if err != nil {
-				return err
+				return nil, fmt.Errorf("%s: values.%s: %w", def.Position("values", key), key, err)
 			}
-			c.RemovedFrom = slices.DeleteFunc(before, func(name string) bool { return slices.Contains(c.Nodes, name) })
+			if value != nil { // decode rejects it
+				values[key] = text
+			}
 		}
 	}
-	return nil
+	return s.recordStore.plan(defs)
 }
 
-// selectedNodes returns the names of the nodes that a profile's selector matches.
-func (s *session) selectedNodes(p profile.Profile) ([]string, error) {
-	p.Values = map[string]string{} // stored values may have become invalid
-	var selected profile.Selection
-	err := s.send(http.MethodPut, profile.ProfilesPath+"/"+p.Name, url.Values{"dryRun": {"true"}}, p, &selected)
-	e, ok := errors.AsType[*client.StatusError](err)
-	if ok && (e.Code == http.StatusForbidden || e.Code == http.StatusUnauthorized) {
-		return nil, nil // a user who may only read profiles can still list removals, without their nodes
-	}
-	return selected.Nodes, err
+func profileExpectsString(path []string) bool {
+	return len(path) < 3 || path[0] != "values" || setting.SyntaxOf(path[1]).HasStringField(path[len(path)-1])
 }

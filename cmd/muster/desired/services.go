@@ -104,7 +104,7 @@ func (s serviceStore) plan(defs []definition) (changes []change, err error) {
 	}
 	for _, c := range planned {
 		if byID[c.ID] != nil {
-			changes = append(changes, change{ID: c.ID, Before: c.Before, After: c.After, request: byID[c.ID]})
+			changes = append(changes, change{ID: c.ID, Before: c.Before, After: c.After, request: byID[c.ID], reach: c.Reach})
 		}
 	}
 	return changes, nil

@@ -14,6 +14,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/preview"
 	"muster/node/client"
 	"muster/node/fleet/profile"
 	"muster/node/fleet/selector"
@@ -45,14 +46,15 @@ func setCommand() *cobra.Command {
 		if all || !selected.IsZero() {
 			patch.Selector = &selected
 		}
-		return sendChange(c, nodes, http.MethodPatch, profilePath(args[0]), patch)
+		return editProfile(c, nodes, args[0], &patch)
 	}
 	c := cli.Command("set PROFILE [KEY=VALUE...]", "Create or change a profile", cli.AtLeastOneArg("PROFILE"), run)
-	c.Long = `A new profile needs --all or a selector. For an existing profile, these flags replace its selector.
-The value - is read from standard input.`
+	c.Long = `A new profile needs --all or a selector. For an existing profile, these flags replace its selector,
+and nodes that no longer match lose its settings. The value - is read from standard input.`
 	c.Example = "  muster node settings set shops --in-pool shops image_download_rate=2MB gc_delay=2d"
 	cli.AddSelectorFlags(c, &selected)
 	cli.AddAllNodesFlag(c, &all)
+	preview.AddYesFlag(c)
 	return withEditFlags(c)
 }
 
@@ -83,14 +85,14 @@ func unsetCommand() *cobra.Command {
 			if len(args) == 1 {
 				return errors.New("expecting at least one KEY after the profile's name")
 			}
-			return sendChange(c, nodes, http.MethodPatch, profilePath(args[0]), profile.Patch{Unset: args[1:]})
+			return editProfile(c, nodes, args[0], &profile.Patch{Unset: args[1:]})
 		}))
 }
 
 func removeCommand() *cobra.Command {
 	return withEditFlags(cli.Command("rm PROFILE", "Remove a profile and its settings", cli.ExactlyOneArg("PROFILE"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
-			return sendChange(c, nodes, http.MethodDelete, profilePath(args[0]), nil)
+			return editProfile(c, nodes, args[0], nil)
 		}))
 }
 
@@ -126,7 +128,7 @@ func listCommand() *cobra.Command {
 func profilePath(name string) string { return profile.ProfilesPath + "/" + url.PathEscape(name) }
 
 func withEditFlags(c *cobra.Command) *cobra.Command {
-	c.Flags().Bool("dry-run", false, "only validate the change and list the selected nodes")
+	c.Flags().Bool("dry-run", false, "only validate the change and show what each node would gain or lose")
 	return withDetachFlag(c)
 }
 

@@ -69,9 +69,6 @@ func summarizeRollout(r profile.Rollout) string {
 // sendChange sends a request that starts a rollout, and follows it.
 func sendChange(c *cobra.Command, nodes *client.Client, method, path string, body any) error {
 	isSet := func(name string) bool { f := c.Flags().Lookup(name); return f != nil && f.Value.String() == "true" }
-	if isSet("dry-run") {
-		path += "?dryRun=true"
-	}
 	var s profile.Selection
 	if err := nodes.SendJSON(c.Context(), method, path, body, &s); err != nil {
 		if method == http.MethodDelete { // status 404 refers to the profile
@@ -79,11 +76,8 @@ func sendChange(c *cobra.Command, nodes *client.Client, method, path string, bod
 		}
 		return explainMissingRoute(err)
 	}
-	summary := fmt.Sprintf("Selected %s: %s", output.Count(len(s.Nodes), "node"), output.JoinTruncated(s.Nodes, ", "))
-	if len(s.Nodes) == 0 {
-		summary = "No node matches the selector now. See `muster node list`."
-	}
-	if isSet("dry-run") || isSet("detach") {
+	summary := summarizeSelection(s)
+	if isSet("detach") {
 		return output.Show(c, s, func(out *output.Printer) { out.Line("%s", summary) })
 	}
 	output.Notef(c, "%s", summary)

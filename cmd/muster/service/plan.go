@@ -14,6 +14,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/deffile"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/preview"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
 )
@@ -62,6 +63,7 @@ func PrintChanges(out *output.Printer, changes []marathon.DefinitionChange) {
 			out.Line("~ %s", change.ID)
 			printDiff(out, "", change.Before, change.After)
 		}
+		preview.Print(out, change.Reach)
 	}
 }
 

@@ -126,12 +126,6 @@ func suggest(key string) string {
 	return "see `muster daemon --help` for all settings (write _ instead of - in the file)"
 }
 
-// stringFields lists the fields that hold strings inside JSON-valued settings, such as acls.
-var stringFields = []string{
-	"values", "principal", "name", "key", "value", "path", "host_path", "container_path", "hostname", "groups",
-	"network_name", "domain", "search", "options", "driver", "id",
-}
-
 // expectsString reports whether the value at path must be read as a string, even if it looks like a number.
 func expectsString(path []string) bool {
 	if len(path) == 0 {
@@ -143,8 +137,6 @@ func expectsString(path []string) bool {
 		return false
 	case len(path) == 1:
 		return s.Type() == "string" || s.Type() == "duration"
-	case s.Key == "executor_environment_variables" || s.Key == "docker_config" || !strings.HasPrefix(s.Kind, "json"):
-		return true
 	}
-	return slices.Contains(stringFields, path[len(path)-1])
+	return s.HasStringField(path[len(path)-1])
 }

@@ -25,6 +25,7 @@ func (f *fleet) changeSettings() {
 	f.run("daemon", "--validate", "--config", file)
 
 	expectError("no member matches node shop9", "node", "set", "--node", "shop1,shop9", "--label", "stage=early")
+	f.awaitOutput(`\(shop1\):\s+\+ label stage`, "node", "set", "shop1", "--label", "stage=early", "--dry-run")
 	f.run("node", "set", "--in-pool", "shops", "--with-label", "shop=shop1", "--label", "stage=early")
 	e2e.NoError(f.t, os.WriteFile(file, []byte(`{id: /early, cmd: sleep 1000, cpus: 0.1, mem: 32, pools: [shops],
   constraints: [[stage, IS, early]]}`), 0o644))

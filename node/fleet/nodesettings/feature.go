@@ -9,6 +9,8 @@ import (
 	"muster/node/apitypes"
 	"muster/node/fleet/interlock"
 	"muster/node/fleet/profile"
+	"muster/node/fleet/reachapi"
+	"muster/node/frameworks/app"
 	"muster/node/leader"
 	"muster/offers/registry/gate"
 )
@@ -23,6 +25,10 @@ type Config struct {
 	Cluster Cluster
 	// AssignMembers is the method of admin.Leader.
 	AssignMembers func(context.Context, map[string]bool, apitypes.AssignmentChange) ([]apitypes.MemberInfo, error)
+	// CheckNewLabelKeys is the method of admin.Leader.
+	CheckNewLabelKeys func(labels map[string]string, exceptPeer string) error
+	// Definitions returns the services by ID.
+	Definitions func(context.Context) (map[string]*app.App, error)
 	// RejectAnonymous is the Route.Receive for changes of profiles, which can give tasks root access.
 	RejectAnonymous func(leader.Handler) leader.Handler
 	// UnreachableAfter is how long a node may be disconnected before its tasks are replaced.
@@ -69,6 +75,11 @@ func (f *Feature) Routes() []leader.Route {
 		{Pattern: "POST " + profile.RolloutPath + "/retry", Handle: leader.JSONBody(f.serveRetry)},
 		{Pattern: "POST " + profile.RolloutPath + "/skip", Handle: leader.JSONBody(f.serveSkip)},
 		{Pattern: "PATCH /muster/v1/members", Handle: leader.JSONBody(f.serveAssign), Timeout: time.Minute},
+		{Pattern: "GET " + reachapi.MembersPath, Handle: leader.JSON(f.serveAssignments)},
+		{
+			Pattern: "POST " + reachapi.Path, Handle: leader.JSONBody(f.serveReach), MaxBody: maxProposalSize,
+			Timeout: time.Minute, Audit: leader.AuditNever,
+		},
 	}
 	for i := range routes {
 		routes[i].Forwarders = leader.Operators

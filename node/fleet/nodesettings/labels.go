@@ -18,7 +18,16 @@ type selectedChange struct {
 
 // serveAssign changes the pool and the trusted labels of the members that a selector matches.
 func (f *Feature) serveAssign(r *http.Request, change selectedChange) (any, error) {
-	s := change.Selector
+	selected, err := selectMembers(f.members(), change.Selector)
+	if err != nil {
+		return nil, err
+	}
+	leader.ReportChanged(r.Context(), change.Selector.String())
+	return f.cfg.AssignMembers(r.Context(), selected, change.AssignmentChange)
+}
+
+// selectMembers returns the peer IDs of the members that s matches. There must be one, and each named node must exist.
+func selectMembers(members []selector.Node, s *selector.Selector) (map[string]bool, error) {
 	if s == nil {
 		return nil, fmt.Errorf("%w: selector: the field is required; {} selects all members", leader.ErrRefused)
 	}
@@ -26,7 +35,7 @@ func (f *Feature) serveAssign(r *http.Request, change selectedChange) (any, erro
 		return nil, fmt.Errorf("%w: selector: %w", leader.ErrRefused, err)
 	}
 	selected, unknown := map[string]bool{}, slices.Clone(s.Nodes)
-	for _, m := range f.members() {
+	for _, m := range members {
 		if unknown = slices.DeleteFunc(unknown, m.IsCalled); s.Matches(m) {
 			selected[m.Peer] = true
 		}
@@ -37,6 +46,5 @@ func (f *Feature) serveAssign(r *http.Request, change selectedChange) (any, erro
 	if len(selected) == 0 {
 		return nil, fmt.Errorf("%w: no member matches %s: see `muster node list`", leader.ErrRefused, s)
 	}
-	leader.ReportChanged(r.Context(), s.String())
-	return f.cfg.AssignMembers(r.Context(), selected, change.AssignmentChange)
+	return selected, nil
 }

@@ -50,7 +50,7 @@ func (n Node) IsCalled(text string) bool {
 	return text == n.Peer || text == n.Name && !strings.HasPrefix(text, peerIDPrefix)
 }
 
-// UnmarshalJSON rejects unknown fields, and fields that are all null or empty. Ignoring them would select more nodes.
+// UnmarshalJSON rejects null, unknown fields, and fields that are all empty. Ignoring them would select more nodes.
 func (s *Selector) UnmarshalJSON(text []byte) error {
 	type selector Selector // without this method
 	var fields map[string]json.RawMessage
@@ -58,6 +58,9 @@ func (s *Selector) UnmarshalJSON(text []byte) error {
 	d.DisallowUnknownFields()
 	if err := cmp.Or(d.Decode((*selector)(s)), json.Unmarshal(text, &fields)); err != nil {
 		return err
+	}
+	if fields == nil {
+		return errors.New("selector is null: name nodes, pools or labels, or write {} to select all nodes")
 	}
 	if len(fields) > 0 && s.IsZero() {
 		return emptyFieldError(slices.Sorted(maps.Keys(fields))[0])

@@ -44,7 +44,7 @@ func TestPeerIDSelectsReplacement(t *testing.T) {
 func TestEmptyFieldNeverWidensSelection(t *testing.T) {
 	for text, valid := range map[string]bool{
 		`{}`: true, `{"pools": ["a"], "nodes": null}`: true, `{"nodes": ["a"], "pools": [], "labels": {}}`: true,
-		`{"nodes": []}`: false, `{"pools": []}`: false, `{"labels": {}}`: false, `{"nodes": null}`: false,
+		`{"nodes": []}`: false, `{"pools": []}`: false, `{"labels": {}}`: false, `{"nodes": null}`: false, `null`: false,
 		`{"pools": ["a"], "nodes": []}`: false, `{"pools": ["a"], "labels": {}}`: true,
 		`{"pools": [], "labels": {"a": "b"}}`: false, `{"pools": ["a"], "node": ["b"]}`: false,
 	} {

@@ -105,6 +105,9 @@ func (a *App) validateRollout(v *violations) {
 	if v.atMost(path+"/waves", len(r.Waves), maxWaves) {
 		for n, w := range r.Waves {
 			v.between(item(path+"/waves", n)+"/percent", float64(w.Percent), 1, 100)
+			if w.Labels != nil && len(w.Labels) == 0 && w.Percent == 100 {
+				v.add(item(path+"/waves", n)+"/labels", "is empty: add a label, or remove the field to select all nodes")
+			}
 			if err := pool.ValidateAssignment("", w.Labels); err != nil {
 				v.add(item(path+"/waves", n)+"/labels", "%.300v", err)
 			}

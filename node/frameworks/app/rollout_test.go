@@ -26,6 +26,7 @@ func TestInvalidRolloutsAndNodeLabelsAreRejected(t *testing.T) {
 		rollout + `{"window":{"days":["Monday"]}}}`:                           `got "Monday"`,
 		rollout + `{"window":{"timeZone":"Oslo"}}}`:                           "unknown time zone",
 		`"locality":"zone"`:                                                   "/locality",
+		rollout + `{"waves":[{"labels":{}}]}}`:                                "is empty",
 		`"nodeLabels":["a"]`:                                                  "mode: global",
 		`"mode":"global","nodeLabels":["@zone"]`:                              "the key of a label", // its value has a slash
 		labels + `"env":{"A":"${node.labels.b}"}`:                             "add it to nodeLabels",

@@ -2,6 +2,8 @@ package placement
 
 import (
 	"cmp"
+	"maps"
+	"strings"
 
 	"muster/node/frameworks/app"
 	"muster/offers/pool"
@@ -31,3 +33,29 @@ func (n *Node) PoolMismatch(a *app.App) string {
 }
 
 func storesDataOnNode(a *app.App) bool { return a.IsResident() || len(groupMounts(a)) > 0 }
+
+// WithAssignment returns a copy of the node without the dropped attributes, and with a pool and trusted labels.
+func (n *Node) WithAssignment(dropped []string, poolName string, labels map[string]string) *Node {
+	next := *n
+	next.attributes, next.typed = maps.Clone(n.attributes), maps.Clone(n.typed)
+	set := func(key, value string) {
+		delete(next.attributes, key)
+		delete(next.typed, key)
+		if key == pool.ZoneLabel {
+			next.Region, next.Zone, _ = strings.Cut(value, "/")
+		} else if value != "" {
+			next.attributes[key] = value
+		}
+	}
+	for _, key := range dropped {
+		set(key, "")
+	}
+	for key, value := range labels {
+		set(key, value)
+	}
+	if poolName == pool.Default {
+		poolName = ""
+	}
+	set(pool.Attribute, poolName)
+	return &next
+}

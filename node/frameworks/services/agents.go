@@ -145,6 +145,14 @@ func (s *state) PoolMismatch(a *app.App, agent string) string {
 	return ""
 }
 
+// VisitNodes calls visit for each agent that a global service could select, with its trusted labels.
+func (s *state) VisitNodes(visit func(n *placement.Node, labels map[string]string)) {
+	s.refreshAgents()
+	for _, m := range s.agentTable.list() {
+		visit(m.Node, s.policy.LabelsOf(m.Agent))
+	}
+}
+
 // machines returns the agents as the leader last saw them.
 func (s *state) machines() []placement.Machine {
 	if s.policy.Unoffered == nil {

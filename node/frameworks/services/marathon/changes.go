@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/reach"
 	"muster/node/frameworks/services"
 )
 
@@ -15,6 +17,8 @@ type DefinitionChange struct {
 	ID     string `json:"id"`
 	Before any    `json:"before"` // null for a new service
 	After  any    `json:"after"`  // null for a deleted service
+
+	Reach []reach.Effect `json:"reach,omitzero"` // only for a global service; nodes have their host names
 
 	// With the parameter format=yaml, these fields hold Before and After as YAML without default values.
 	BeforeText string `json:"beforeText,omitempty"`
@@ -28,10 +32,25 @@ func changesOf(s *services.Scheduler, now time.Time, u services.Update) ([]Defin
 	for _, id := range slices.Sorted(maps.Keys(planned)) {
 		before, after := s.App(id), planned[id]
 		if before != after && (before == nil || after == nil || !before.Equal(after)) {
-			changes = append(changes, DefinitionChange{ID: id, Before: unversioned(before), After: unversioned(after)})
+			changes = append(changes, DefinitionChange{
+				ID: id, Before: unversioned(before), After: unversioned(after), Reach: reachOf(s, id, before, after),
+			})
 		}
 	}
 	return changes, err
+}
+
+// reachOf returns the effects of a new definition on the nodes, or nil if neither definition is global.
+func reachOf(s *services.Scheduler, id string, before, after *app.App) []reach.Effect {
+	if (before == nil || !before.IsGlobal()) && (after == nil || !after.IsGlobal()) {
+		return nil
+	}
+	var nodes []reach.Node
+	s.VisitNodes(func(agent *placement.Node, labels map[string]string) {
+		nodes = append(nodes, reach.Node{Name: agent.Host, Labels: labels, Agent: agent})
+	})
+	return reach.Compare(reach.Fleet{Nodes: nodes, Services: services.Change{id: before}},
+		reach.Fleet{Nodes: nodes, Services: services.Change{id: after}})
 }
 
 // unversioned returns a definition as a user would write it, without version fields.

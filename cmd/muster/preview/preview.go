@@ -1,0 +1,97 @@
+package preview
+
+import (
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
+	"muster/node/client"
+	"muster/node/fleet/profile"
+	"muster/node/fleet/reachapi"
+	"muster/node/frameworks/reach"
+)
+
+// ErrUnsupported means that the cluster cannot compute the effects of a change.
+var ErrUnsupported = errors.New("this node or the leader runs an earlier release")
+
+// Fetch returns the effects that a proposal would have. They are nil only if they are unknown.
+func Fetch(c *cobra.Command, nodes *client.Client, p reachapi.Proposal) ([]reach.Effect, error) {
+	var report reachapi.Report
+	err := nodes.SendJSON(c.Context(), http.MethodPost, reachapi.Path, p, &report)
+	if e, ok := errors.AsType[*client.StatusError](err); ok && e.Code == http.StatusNotFound {
+		return nil, ErrUnsupported
+	}
+	return report.Reach, err
+}
+
+// WarnUnknown reports an error from Fetch that does not stop the command.
+func WarnUnknown(c *cobra.Command, err error) {
+	output.Notef(c, "muster: warning: failed to list the affected nodes: %v", err)
+}
+
+// Print prints effects, grouped by their nodes. It abbreviates long lists of nodes.
+func Print(out *output.Printer, effects []reach.Effect) {
+	if effects != nil && len(effects) == 0 {
+		out.Line("No node gains or loses a label, setting or global service.")
+	}
+	var groups [][]string
+	lines := map[string][]string{}
+	add := func(sign string, item reach.Item, names []string) {
+		key := strings.Join(names, "\n")
+		if len(names) > 0 && lines[key] == nil {
+			groups = append(groups, names)
+		}
+		lines[key] = append(lines[key], sign+" "+item.String())
+	}
+	for _, e := range effects {
+		add("-", e.Item, e.Lost)
+		add("~", e.Item, e.Changed)
+		add("+", e.Item, e.Gained)
+	}
+	for _, names := range groups {
+		out.Line("On %s:", describeNodes(names))
+		for _, line := range lines[strings.Join(names, "\n")] {
+			out.Line("    %s", line)
+		}
+	}
+}
+
+// Note is like Print for a command that makes the change, and prints its result to standard output.
+func Note(c *cobra.Command, effects []reach.Effect) {
+	Print(&output.Printer{W: c.ErrOrStderr()}, effects)
+}
+
+func describeNodes(names []string) string {
+	return output.Count(len(names), "node") + " (" + output.JoinTruncated(names, ", ") + ")"
+}
+
+// AddYesFlag adds the flag that ConfirmSelector respects.
+func AddYesFlag(c *cobra.Command) {
+	c.Flags().Bool("yes", false, "do not ask for confirmation if a new selector takes a profile away from nodes")
+}
+
+// ConfirmSelector warns if a new selector takes a profile away from nodes, and asks a user at a terminal to confirm.
+func ConfirmSelector(c *cobra.Command, old, next profile.Profile, effects []reach.Effect) error {
+	at := slices.IndexFunc(effects, func(e reach.Effect) bool {
+		return e.Kind == reach.Profile && e.Name == old.Name && len(e.Lost) > 0
+	})
+	if old.Selector.String() == next.Selector.String() || effects != nil && at < 0 {
+		return nil
+	}
+	affected := "nodes that no longer match"
+	if at >= 0 {
+		affected = describeNodes(effects[at].Lost)
+	}
+	output.Notef(c, "muster: warning: profile %s will select %s instead of %s, so %s will lose its settings. "+
+		"To try a change on some nodes, create a separate profile.",
+		old.Name, next.Selector.String(), old.Selector.String(), affected)
+	if !cli.Confirm(c, "Change the selector?") {
+		return errors.New("nothing was changed")
+	}
+	return nil
+}

@@ -1,0 +1,78 @@
+package profiles
+
+import (
+	"maps"
+	"net/http"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/output"
+	"muster/cmd/muster/preview"
+	"muster/node/client"
+	"muster/node/fleet/profile"
+	"muster/node/fleet/reachapi"
+)
+
+// editProfile shows the nodes that a patch affects, and then applies it. A nil patch removes the profile.
+func editProfile(c *cobra.Command, nodes *client.Client, name string, patch *profile.Patch) error {
+	var stored []profile.Profile
+	err := nodes.GetJSON(c.Context(), profile.ProfilesPath, &stored)
+	if err != nil {
+		return explainMissingRoute(err)
+	}
+	var old profile.Profile
+	if at := slices.IndexFunc(stored, func(p profile.Profile) bool { return p.Name == name }); at >= 0 {
+		old = stored[at]
+	}
+	var body any
+	var next *profile.Profile
+	method := http.MethodDelete
+	if patch != nil {
+		method, body, next = http.MethodPatch, patch, patched(old, *patch)
+	}
+	var plan struct {
+		profile.Selection
+		reachapi.Report
+	}
+	if err := nodes.SendJSON(c.Context(), method, profilePath(name)+"?dryRun=true", body, &plan.Selection); err != nil {
+		return err
+	}
+	proposal := reachapi.Proposal{Profiles: map[string]*profile.Profile{name: next}}
+	if plan.Reach, err = preview.Fetch(c, nodes, proposal); err != nil {
+		preview.WarnUnknown(c, err)
+	}
+	if c.Flag("dry-run").Value.String() == "true" {
+		return output.Show(c, plan, func(out *output.Printer) {
+			out.Line("%s", summarizeSelection(plan.Selection))
+			preview.Print(out, plan.Reach)
+		})
+	}
+	preview.Note(c, plan.Reach)
+	if old.Name != "" && next != nil {
+		if err := preview.ConfirmSelector(c, old, *next, plan.Reach); err != nil {
+			return err
+		}
+	}
+	return sendChange(c, nodes, method, profilePath(name), body)
+}
+
+func patched(old profile.Profile, patch profile.Patch) *profile.Profile {
+	next := &profile.Profile{Name: old.Name, Selector: old.Selector, Values: map[string]string{}}
+	if patch.Selector != nil {
+		next.Selector = *patch.Selector
+	}
+	maps.Copy(next.Values, old.Values)
+	for _, key := range patch.Unset {
+		delete(next.Values, key)
+	}
+	maps.Copy(next.Values, patch.Values)
+	return next
+}
+
+func summarizeSelection(s profile.Selection) string {
+	if len(s.Nodes) == 0 {
+		return "No node matches the selector now. See `muster node list`."
+	}
+	return "Selected " + output.Count(len(s.Nodes), "node") + ": " + output.JoinTruncated(s.Nodes, ", ")
+}

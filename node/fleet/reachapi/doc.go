@@ -1,0 +1,2 @@
+// Package reachapi defines the routes that preview a change. Package nodesettings serves them.
+package reachapi
