@@ -66,6 +66,7 @@ type Client struct {
 	base       *url.URL
 	pathPrefix string // prefix of all request paths
 	http       *http.Client
+	grep       string // see WithOutputFilter
 }
 
 const (

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -21,6 +22,16 @@ func (c *Client) ReadOutput(ctx context.Context, path string, position, length u
 	return c.readOutput(ctx, path, strconv.FormatUint(position, 10), length)
 }
 
+// WithOutputFilter returns a client whose ReadOutput and Follow let the node omit the lines that do not match pattern,
+// which may be nil. The caller must still check each line: nodes pass on partial lines, and earlier releases all lines.
+func (c *Client) WithOutputFilter(pattern *regexp.Regexp) *Client {
+	filtered := *c
+	if filtered.grep = ""; pattern != nil {
+		filtered.grep = pattern.String()
+	}
+	return &filtered
+}
+
 // OutputPosition returns a position in a task's output file before which all output is older than age.
 func (c *Client) OutputPosition(ctx context.Context, path string, age time.Duration) (uint64, error) {
 	_, at, _, err := c.readOutput(ctx, path, "since:"+max(age, 0).String(), 0)
@@ -32,6 +43,9 @@ func (c *Client) OutputPosition(ctx context.Context, path string, age time.Durat
 
 func (c *Client) readOutput(ctx context.Context, path, position string, length uint64) (data []byte, at, end uint64, err error) {
 	query := url.Values{"path": {path}, "position": {position}, "length": {strconv.FormatUint(length, 10)}}
+	if c.grep != "" {
+		query.Set("grep", c.grep)
+	}
 	chunk, err := c.queryOutput(ctx, query)
 	return chunk.Data, chunk.Position, chunk.End, err
 }
@@ -96,6 +110,11 @@ func (c *Client) Follow(ctx context.Context, path string, position uint64, out i
 	defer tick.Stop()
 	read := c.ReadOutput
 	last := false // read once more after done is closed
+	select {
+	case <-done:
+		last = true
+	default:
+	}
 	var answered time.Time
 	for {
 		data, at, end, err := read(ctx, path, position, chunk)

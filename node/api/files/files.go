@@ -44,6 +44,7 @@ type Files struct {
 	log       string    // path of the daemon's log file, or "" if there is none
 	rules     *acl.Rules
 	entry     api.GroupEntry
+	searching chan struct{} // held during a search, so that searches use at most one CPU
 
 	principal string // the caller
 	request   *http.Request
@@ -51,7 +52,7 @@ type Files struct {
 
 // New returns a Files that serves the given sandboxes and the log file at path log, subject to rules.
 func New(sandboxes Sandboxes, log string, rules *acl.Rules) *Files {
-	return &Files{sandboxes: sandboxes, log: log, rules: rules}
+	return &Files{sandboxes: sandboxes, log: log, rules: rules, searching: make(chan struct{}, 1)}
 }
 
 // WithGroupEntry returns a copy of f that lets a group's deployers read the sandboxes of tasks that they could deploy.

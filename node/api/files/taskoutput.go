@@ -76,8 +76,8 @@ func (f *Files) withOutput(name string, read func(dir *os.File, file string) err
 	return nil
 }
 
-// output serves GET /muster/v1/output?path=&position=&length=. The position may be an age, as in since:10m. Earlier
-// releases reject that, whereas they would ignore another parameter.
+// output serves GET /muster/v1/output?path=&position=&length=&grep=. The position may be an age, as in since:10m.
+// Earlier releases reject that, whereas they would ignore another parameter.
 func (f *Files) output(w http.ResponseWriter, r *http.Request) error {
 	q := r.URL.Query()
 	name := q.Get("path")
@@ -106,6 +106,9 @@ func (f *Files) output(w http.ResponseWriter, r *http.Request) error {
 	}
 	buf := make([]byte, min(length, readSizeMax))
 	c, err := f.ForRequest(r).readOutput(name, max(position, 0), since, buf)
+	if pattern := q.Get("grep"); err == nil && c.N > 0 && pattern != "" {
+		c, err = f.ForRequest(r).searchOutput(r.Context(), name, pattern, c.Offset, buf)
+	}
 	if err == nil && c.N > 0 && q.Get("times") == "true" {
 		err = f.ForRequest(r).withOutput(name, func(dir *os.File, file string) error {
 			times, err := logs.FormatTimes(dir, file)
