@@ -273,10 +273,11 @@ func (n *Node) assembleReports() error {
 		Master: n.master, Views: n.views, Agent: n.agent, Oversubscriber: n.oversubscriber, Fetched: n.machine.FetchStats, Log: n.log,
 		Client: n.forwarder, ACLs: n.acls,
 	}
+	n.inventory = n.newInventory()
 	n.reports = &reports.Feature{
 		Name: n.cfg.Name, Mesh: n.mesh, Peers: n.peers, Views: n.views, Map: n.network.WholeMap, Agent: n.agent,
 		Monitor: n.monitor, Oversubscriber: n.oversubscriber, Announcer: n.announcer,
-		ACLs: n.acls, HasACLFile: n.cfg.ACLs != "",
+		ACLs: n.acls, HasACLFile: n.cfg.ACLs != "", Facts: n.inventory.Facts,
 	}
 	n.security = &secure.Feature{
 		Terms: n.terms, Directory: n.mesh.Directory(), Users: n.users, View: n.views.Snapshot,

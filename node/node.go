@@ -19,6 +19,7 @@ import (
 	"muster/node/api/apitls"
 	"muster/node/config"
 	"muster/node/fleet/failures"
+	"muster/node/fleet/inventory"
 	"muster/node/fleet/nodesettings"
 	"muster/node/fleet/silence"
 	"muster/node/fleet/upgrade"
@@ -65,6 +66,7 @@ type Node struct {
 
 	mesh              *p2p.Mesh
 	gauges            *reports.DaemonMetrics
+	inventory         *inventory.Feature
 	reports           *reports.Feature
 	problems          *problemapi.Monitor
 	failures          *failures.Feature
@@ -163,6 +165,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		n.network,
 		n.names,
 		n.reports,
+		n.inventory,
 		n.usage,
 		n.problems,
 		n.webhooks, n.silences,

@@ -161,11 +161,12 @@ var mayImport = map[string][]string{
 
 	"node/api":           {"node/elements", "node/users/audit", "node/users", "node/agent", "node/users/auth", "node/gateway", "node/link", "node/recordio", "node/config/setting", "isolate", "offers", "telemetry"},
 	"node/api/agentapi":  {"node/apitypes", "node/duplex", "node/users/audit", "node/api/encode", "node/api/files", "node/agent", "node/users/auth", "node/recordio", "isolate", "offers", "telemetry"},
-	"node/api/browse":    {"node/problems", "node/api/encode", "node/api/listing", "node/gateway", "offers"},
+	"node/api/browse":    {"node/api/nodetable", "node/fleet/selector", "node/problems", "node/api/encode", "node/api/listing", "node/gateway", "offers"},
 	"node/api/encode":    {"node/hugepages", "offers"},
 	"node/api/files":     {"isolate/logs", "offers/acl", "offers/mesos"},
 	"node/api/listing":   {},
 	"node/api/masterapi": {"node/users/auth", "node/api/encode", "node/api/files", "node/api/ui", "node/gateway", "node/link", "offers", "telemetry/metrics"},
+	"node/api/nodetable": {"node/config/setting"},
 	"node/api/ui":        {},
 
 	"node/netmap":                 {"offers/composelabel"},
@@ -214,6 +215,7 @@ var mayImport = map[string][]string{
 	"node/elements": {},
 	"node/duplex":   {"node/recordio"},
 
+	"node/fleet/inventory": {"node/api/nodetable", "node/fleet/selector", "node/replacement", "offers/pool", "offers/registry"},
 	"node/fleet/daemonlog": {},
 	"node/fleet/diagnosis": {"node/apitypes", "node/client", "node/duplex", "node/fleet/daemonlog", "offers/acl"},
 	"node/fleet/failures":  {"node/agent/state", "node/api", "node/apitypes", "node/frameworks/placement", "offers"},
@@ -236,7 +238,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/runner":                {"node/client", "node/recordio", "offers/mesos", "offers/registry"},
 	"node/frameworks/runner/driver":         {"offers/acl", "offers/mesos", "offers/registry"},
 	"node/frameworks/services":              {"offers/device", "offers/composelabel", "offers/layerid", "offers/listening", "offers/imagepin", "offers/pool", "node/frameworks/gatetest", "node/volumes/backups", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "node/netmap", "offers/acl", "offers/mesos", "offers/offline", "offers/registry", "offers/resource", "offers/timers", "offers/generation", "offers/tenant"},
-	"node/frameworks/services/marathon":     {"node/frameworks/reach", "node/volumes/encryption", "node/frameworks/savings", "telemetry/workload", "offers/imagepin", "node/elements", "node/problems", "node/frameworks/apierror", "node/volumes/backups", "node/secrets/catalog", "node/volumes/wire", "node/frameworks/services/mover", "node/frameworks/app", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/services", "node/client", "node/api/listing", "node/netmap", "offers/registry", "offers/resource", "offers/mesos", "offers/acl", "offers/tenant", "node/frameworks/claims"},
+	"node/frameworks/services/marathon":     {"node/api/nodetable", "node/frameworks/reach", "node/volumes/encryption", "node/frameworks/savings", "telemetry/workload", "offers/imagepin", "node/elements", "node/problems", "node/frameworks/apierror", "node/volumes/backups", "node/secrets/catalog", "node/volumes/wire", "node/frameworks/services/mover", "node/frameworks/app", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/services", "node/client", "node/api/listing", "node/netmap", "offers/registry", "offers/resource", "offers/mesos", "offers/acl", "offers/tenant", "node/frameworks/claims"},
 	"node/frameworks/jobs":                  {"node/frameworks/gatetest", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/mesos", "offers/registry", "offers/resource", "offers/timers", "offers/tenant"},
 	"node/frameworks/kubernetes":            {"offers/claim", "offers/pool", "node/frameworks/runner/driver", "offers/acl", "offers/generation", "offers/mesos", "offers/privilege", "offers/registry", "offers/resource"},
 	"node/frameworks/kubernetes/simulation": {"node/frameworks/kubernetes", "offers"},

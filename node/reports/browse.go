@@ -6,18 +6,21 @@ import (
 
 	"muster/node/api"
 	"muster/node/api/browse"
+	"muster/node/api/nodetable"
 	"muster/node/apitypes"
 	"muster/node/leader"
 	"muster/node/netmap"
 	"muster/node/network"
 	"muster/node/peers"
 	"muster/offers/acl"
+	"muster/offers/registry/gate"
 	"muster/p2p/directory"
 )
 
 // browseRoutes declares the web UI's cluster-wide queries.
 func (f *Feature) browseRoutes() []leader.Route {
-	h, unknown := leader.FromHTTPHandler(f.browseAnywhere()), "GET "+browse.Path+"{what}"
+	here := f.browse(f.ACLs)
+	h, unknown := leader.FromHTTPHandler(f.browseAnywhere(here)), "GET "+browse.Path+"{what}"
 	routes := []leader.Route{
 		{Pattern: unknown, Handle: h, At: leader.OnReceiver, Authorize: leader.ByHandler},
 		{ // No ACLs apply, because members forward only requests from callers that may view everything.
@@ -33,20 +36,38 @@ func (f *Feature) browseRoutes() []leader.Route {
 	}
 	add(leader.Everyone, "overview", "tasks", "task", "nodes")
 	add(leader.ClusterReaders, "sites", "frameworks", "roles", "offers", "events")
-	return routes
+	return append(routes, f.nodeTableRoute(leader.FromHTTPHandler(here)))
+}
+
+// nodeTableRoute declares the table of nodes. It runs on the leader, which knows the health of services. If the leader
+// is missing or too old, the receiving node serves the other columns, unless it is confined.
+func (f *Feature) nodeTableRoute(serve leader.Handler) leader.Route {
+	return leader.Route{
+		Pattern: "GET " + nodetable.Path, Handle: serve,
+		Audience: leader.Everyone, Protocol: leader.Services, Forwarders: leader.AnyMember,
+		Receive: func(forward leader.Handler) leader.Handler {
+			return func(w http.ResponseWriter, r *http.Request) error {
+				l := string(f.Peers.Leadership().Leader)
+				if !f.Peers.SelfConfined() && (l == "" || f.Peers.SupportedFormat(l) < gate.V5) {
+					return serve(w, r)
+				}
+				return forward(w, r)
+			}
+		},
+	}
 }
 
 // browse returns the handler for the web UI's cluster-wide queries. Responses are filtered by acls.
 func (f *Feature) browse(acls *acl.Rules) http.Handler {
 	return browse.New(browse.Config{
 		Snapshot: f.Views.Snapshot, AwaitedTasks: f.Views.TasksOfUnregisteredAgents, Members: f.Members, ACLs: acls,
+		Facts: f.Facts,
 	})
 }
 
 // browseAnywhere returns the handler for the web UI's queries on any node. A node that has the cluster view responds
 // directly. A follower that is still fetching the view forwards the request to the leader.
-func (f *Feature) browseAnywhere() http.Handler {
-	here := f.browse(f.ACLs)
+func (f *Feature) browseAnywhere(here http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if to, ok := f.viewElsewhere(); ok && !f.HasACLFile && f.seesEverything(r) {
 			response, err := f.Peers.Request(r.Context(), r.Method, r.URL, to)

@@ -1,12 +1,14 @@
 package reports
 
 import (
+	"context"
 	"net/http"
 	"net/url"
 	"time"
 
 	"muster/node/agent/oversubscribe"
 	"muster/node/agent/state"
+	"muster/node/api/nodetable"
 	"muster/node/apitypes"
 	"muster/node/leader"
 	"muster/node/link"
@@ -25,6 +27,7 @@ type Feature struct {
 	Peers          *peers.Peers
 	Views          *link.Views
 	Map            func() *netmap.Map
+	Facts          func(context.Context) *nodetable.Facts
 	Agent          interface{ State() *state.Agent }
 	Monitor        *telemetry.Monitor
 	Oversubscriber *oversubscribe.Oversubscriber

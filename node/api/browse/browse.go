@@ -14,6 +14,7 @@ import (
 	"muster/node/api"
 	"muster/node/api/encode"
 	"muster/node/api/listing"
+	"muster/node/api/nodetable"
 	"muster/node/gateway"
 	"muster/node/leader"
 	"muster/offers/acl"
@@ -37,6 +38,8 @@ type Config struct {
 	AwaitedTasks func(*view.View) []*mesos.Task // returns the tasks of agents that have not re-registered; may be nil
 	Members      func() []Member                // if nil, nodes are derived from the agents
 	ACLs         *acl.Rules                     // nil if callers may view everything
+
+	Facts func(context.Context) *nodetable.Facts // may be nil
 }
 
 // Member describes a node in the mesh's directory.
@@ -109,11 +112,13 @@ type cluster struct {
 	away    map[string]bool // IDs of the agents on unresponsive nodes
 	entries *entries
 	members []Member
+	facts   *nodetable.Facts // only for the node table
 	// Node names by agent ID, and framework names by framework ID.
 	agentNamed, frameworkNamed map[string]string
 
-	sees  func(do acl.Action, role string) bool
-	pause func() // called regularly to yield the CPU
+	sees        func(do acl.Action, role string) bool
+	seesService func(id string) bool
+	pause       func() // called regularly to yield the CPU
 }
 
 // endpoints maps each endpoint's name to the function that builds its response.
@@ -122,6 +127,7 @@ var endpoints = map[string]func(*cluster, listing.Query) (any, error){
 	"tasks":      (*cluster).listTasks,
 	"task":       (*cluster).task,
 	"nodes":      (*cluster).listNodes,
+	"node-table": (*cluster).nodeTable,
 	"sites":      (*cluster).listSites,
 	"frameworks": (*cluster).listFrameworks,
 	"roles":      (*cluster).listRoles,
@@ -143,8 +149,12 @@ func (b *browser) serve(w http.ResponseWriter, r *http.Request) error {
 	if err != nil && !leaderless[what] {
 		return api.Errorf(http.StatusServiceUnavailable, "%v", err)
 	}
+	facts := &nodetable.Facts{}
+	if r.URL.Path == nodetable.Path && b.cfg.Facts != nil {
+		facts = b.cfg.Facts(r.Context())
+	}
 	body, err := b.buildResponse(v, leader.Principal(r), func(c *cluster) (any, error) {
-		c.old = old
+		c.old, c.facts = old, facts
 		return answer(c, q)
 	})
 	switch {
@@ -157,7 +167,7 @@ func (b *browser) serve(w http.ResponseWriter, r *http.Request) error {
 }
 
 // leaderless is the set of endpoints that can respond without any view of the cluster.
-var leaderless = map[string]bool{"overview": true, "nodes": true, "sites": true}
+var leaderless = map[string]bool{"overview": true, "nodes": true, "node-table": true, "sites": true}
 
 // view returns the current view of the cluster. If there is no leader, it returns the cached view and the time at which
 // it was cached. On error it returns an empty view.
@@ -190,6 +200,8 @@ func (b *browser) buildResponse(v *view.View, principal string, fill func(*clust
 	seen := api.VisibleTo(b.cfg.ACLs, principal, v)
 	c := &cluster{View: seen, now: time.Now(), pause: b.pace.Yield}
 	c.sees = func(do acl.Action, role string) bool { return b.cfg.ACLs.Allows(principal, do, role) }
+	grant, _ := b.cfg.ACLs.Grant(principal)
+	c.seesService = grant.Covers
 	if b.cfg.AwaitedTasks != nil {
 		c.awaited = b.cfg.AwaitedTasks(v)
 	}
@@ -198,8 +210,8 @@ func (b *browser) buildResponse(v *view.View, principal string, fill func(*clust
 		kept = &entries{}
 		c.awaited = slices.DeleteFunc(slices.Clone(c.awaited), func(t *mesos.Task) bool {
 			f := seen.Framework(t.GetFrameworkId().GetValue())
-			if g, _ := b.cfg.ACLs.Grant(principal); g.Group != "" {
-				return !g.CoversTask(f.GetFrameworkInfo(), t.GetTaskId().GetValue())
+			if grant.Group != "" {
+				return !grant.CoversTask(f.GetFrameworkInfo(), t.GetTaskId().GetValue())
 			}
 			return f == nil || !c.sees(acl.ViewTasks, t.GetUser())
 		})

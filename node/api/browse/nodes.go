@@ -3,34 +3,30 @@ package browse
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"muster/node/api/listing"
+	"muster/node/api/nodetable"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
 )
 
 // nodeRow is one row of the web UI's node list. It describes a node, an agent, or both.
 type nodeRow struct {
+	nodetable.Row
+
 	suspended string // see Member
 	logLost   bool
+	lastSeen  time.Time
 
-	Peer      string   `json:"peer,omitempty"`
-	Name      string   `json:"name"`
 	Hostname  string   `json:"hostname,omitempty"`
-	Agent     string   `json:"agent,omitempty"`
-	Role      string   `json:"role,omitempty"` // the node's role, such as leader or voter
-	State     string   `json:"state"`
 	Ill       string   `json:"ill,omitempty"` // describes a problem on a node that is otherwise running
 	Self      bool     `json:"self,omitempty"`
 	Zone      string   `json:"zone,omitempty"`
-	Pool      string   `json:"pool,omitempty"`
-	Labels    []string `json:"labels,omitempty"` // KEY=VALUE
-	Version   string   `json:"version,omitempty"`
 	Address   string   `json:"address,omitempty"`
-	Site      string   `json:"site,omitempty"`
-	SiteName  string   `json:"site_name,omitempty"`
 	NAT       bool     `json:"nat,omitempty"`
 	Public    string   `json:"public_address,omitempty"`
 	Ingress   bool     `json:"ingress,omitempty"`
@@ -56,9 +52,12 @@ func (c *cluster) nodes() map[string]*nodeRow {
 	all := map[string]*nodeRow{}
 	for _, m := range c.members {
 		row := &nodeRow{
-			Peer: m.Peer, Name: m.Name, Hostname: m.Hostname, Agent: m.AgentID, Role: m.Role, State: up, Self: m.Self, Zone: m.Zone, Version: m.Version,
+			Row: nodetable.Row{
+				Peer: m.Peer, Name: m.Name, Agent: m.AgentID, Role: m.Role, State: up, Version: m.Version, Site: m.Site,
+			},
+			Hostname: m.Hostname, Self: m.Self, Zone: m.Zone, lastSeen: m.LastSeen,
 			Address: m.Address, Since: float64(m.Started.Unix()), Ill: cmp.Or(m.Suspended, m.Fault, m.RejectReason),
-			Site: m.Site, NAT: m.NAT, Public: m.PublicAddress, Ingress: m.Ingress, suspended: m.Suspended, logLost: m.LogLost,
+			NAT: m.NAT, Public: m.PublicAddress, Ingress: m.Ingress, suspended: m.Suspended, logLost: m.LogLost,
 		}
 		if !m.Alive {
 			row.State, row.Since, row.suspended = silent, m.silentSince(), ""
@@ -67,7 +66,7 @@ func (c *cluster) nodes() map[string]*nodeRow {
 	}
 	row := func(id string) *nodeRow {
 		if all[id] == nil {
-			all[id] = &nodeRow{Name: id, Agent: id, State: up}
+			all[id] = &nodeRow{Row: nodetable.Row{Name: id, Agent: id, State: up}}
 		}
 		return all[id]
 	}
@@ -128,25 +127,29 @@ func (r *nodeRow) describe(a *master.Response_GetAgents_Agent) {
 	}
 }
 
-func (c *cluster) listNodes(q listing.Query) (any, error) {
-	rows, err := listing.NewTopRows(q, map[string]listing.SortKey[*nodeRow]{
-		"name":      {Text: func(r *nodeRow) string { return r.Name }},
-		"state":     {Text: func(r *nodeRow) string { return r.State }},
-		"role":      {Text: func(r *nodeRow) string { return r.Role }},
-		"zone":      {Text: func(r *nodeRow) string { return r.Zone }},
-		"pool":      {Text: func(r *nodeRow) string { return r.Pool }},
-		"site":      {Text: func(r *nodeRow) string { return r.SiteName }},
-		"version":   {Text: func(r *nodeRow) string { return r.Version }},
-		"since":     {Number: func(r *nodeRow) float64 { return r.Since }},
-		"tasks":     {Number: func(r *nodeRow) float64 { return float64(r.Tasks) }},
-		"cpus":      {Number: func(r *nodeRow) float64 { return share(r, func(a *amounts) float64 { return a.CPUs }) }},
-		"mem":       {Number: func(r *nodeRow) float64 { return share(r, func(a *amounts) float64 { return a.Mem }) }},
-		"total":     {Number: func(r *nodeRow) float64 { return or(r.Total).CPUs }},
-		"total_mem": {Number: func(r *nodeRow) float64 { return or(r.Total).Mem }},
-	}, "name")
-	if err != nil {
-		return nil, err
-	}
+var nodeColumns = map[string]listing.SortKey[*nodeRow]{
+	"name":      {Text: func(r *nodeRow) string { return r.Name }},
+	"state":     {Text: func(r *nodeRow) string { return r.State }},
+	"role":      {Text: func(r *nodeRow) string { return r.Role }},
+	"zone":      {Text: func(r *nodeRow) string { return r.Zone }},
+	"pool":      {Text: func(r *nodeRow) string { return r.Pool }},
+	"site":      {Text: func(r *nodeRow) string { return r.SiteName }},
+	"version":   {Text: func(r *nodeRow) string { return r.Version }},
+	"since":     {Number: func(r *nodeRow) float64 { return r.Since }},
+	"tasks":     {Number: func(r *nodeRow) float64 { return float64(r.Tasks) }},
+	"cpus":      {Number: func(r *nodeRow) float64 { return share(r, func(a *amounts) float64 { return a.CPUs }) }},
+	"mem":       {Number: func(r *nodeRow) float64 { return share(r, func(a *amounts) float64 { return a.Mem }) }},
+	"total":     {Number: func(r *nodeRow) float64 { return or(r.Total).CPUs }},
+	"total_mem": {Number: func(r *nodeRow) float64 { return or(r.Total).Mem }},
+
+	"os":           {Text: func(r *nodeRow) string { return r.OS }},
+	"disk":         {Number: func(r *nodeRow) float64 { return r.Disk.Percent() }},
+	"health":       {Number: func(r *nodeRow) float64 { return float64(r.Health.Rank()) }},
+	"last_contact": {Number: func(r *nodeRow) float64 { return float64(cmp.Or(r.LastContact, math.MaxInt64)) }},
+}
+
+// nodeRows returns all nodes in a stable order, with their task counts and site names.
+func (c *cluster) nodeRows() []*nodeRow {
 	all := c.nodes()
 	c.tasks(func(e *entry) {
 		if !e.terminal {
@@ -156,14 +159,28 @@ func (c *cluster) listNodes(q listing.Query) (any, error) {
 		}
 	})
 	sites := c.sites()
-	l, states := &listing.List{Total: len(all), States: map[string]int{}}, q.Filter("state")
+	rows := make([]*nodeRow, 0, len(all))
 	for _, id := range slices.Sorted(maps.Keys(all)) {
 		r := all[id]
 		if site := sites[r.Site]; site != nil {
 			r.SiteName = site.Name
 		}
-		if q.Get("id") != "" && q.Get("id") != r.Agent && q.Get("id") != r.Peer ||
-			q.Get("site") != "" && q.Get("site") != r.Site ||
+		rows = append(rows, r)
+	}
+	return rows
+}
+
+func (r *nodeRow) hasID(id string) bool { return id == "" || id == r.Agent || id == r.Peer }
+
+func (c *cluster) listNodes(q listing.Query) (any, error) {
+	rows, err := listing.NewTopRows(q, nodeColumns, "name")
+	if err != nil {
+		return nil, err
+	}
+	all := c.nodeRows()
+	l, states := &listing.List{Total: len(all), States: map[string]int{}}, q.Filter("state")
+	for _, r := range all {
+		if !r.hasID(q.Get("id")) || q.Get("site") != "" && q.Get("site") != r.Site ||
 			!q.Matches(r.Name, r.Hostname, r.Agent, r.Peer, r.Zone, r.Pool, r.Role, r.Address, r.SiteName) {
 			continue
 		}
@@ -173,7 +190,10 @@ func (c *cluster) listNodes(q listing.Query) (any, error) {
 			rows.Add(r)
 		}
 	}
-	page := rows.Page(q)
+	return encodeNodes(l, q, rows.Page(q))
+}
+
+func encodeNodes(l *listing.List, q listing.Query, page []*nodeRow) (*listing.List, error) {
 	for _, r := range page {
 		for _, a := range []*amounts{r.Total, r.Allocated, r.Offered} {
 			if a != nil {
