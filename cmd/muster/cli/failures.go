@@ -1,7 +1,7 @@
 package cli
 
 import (
-	"bytes"
+	"io"
 	"net/url"
 	"slices"
 
@@ -40,8 +40,13 @@ func PrintKeptOutput(c *cobra.Command, nodes *client.Client, stream string, matc
 		if stream == "stderr" {
 			f.Stdout, f.Stderr = f.Stderr, nil
 		}
-		return output.CopyEscaped(c.OutOrStdout(), bytes.NewReader(f.Stdout)) == nil &&
-			output.CopyEscaped(c.ErrOrStderr(), bytes.NewReader(f.Stderr)) == nil
+		return printMatches(c, c.OutOrStdout(), f.Stdout) && printMatches(c, c.ErrOrStderr(), f.Stderr)
 	}
 	return false
+}
+
+func printMatches(c *cobra.Command, to io.Writer, text []byte) bool {
+	w := &output.LogWriter{To: to, Pattern: Grep(c)}
+	_, err := io.WriteString(w, output.EscapeLines(string(text)))
+	return err == nil && w.Flush() == nil
 }

@@ -1,12 +1,14 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/config/setting"
 )
@@ -44,14 +46,22 @@ func Since(c *cobra.Command) time.Time {
 	return time.Time{}
 }
 
-// FollowOutput is client.Follow from the position that --since selects.
+// StartPosition returns the position in a task's output that --since selects.
+func StartPosition(c *cobra.Command, agent *client.Client, file string) (uint64, error) {
+	if since := Since(c); !since.IsZero() {
+		return agent.OutputPosition(c.Context(), file, time.Since(since))
+	}
+	return 0, nil
+}
+
+// FollowOutput is client.Follow with --since, --grep and output.EscapeLog applied.
 func FollowOutput(
 	c *cobra.Command, agent *client.Client, file string, out io.Writer, every time.Duration, done <-chan struct{},
 ) (position uint64, err error) {
-	if since := Since(c); !since.IsZero() {
-		if position, err = agent.OutputPosition(c.Context(), file, time.Since(since)); err != nil {
-			return 0, err
-		}
+	if position, err = StartPosition(c, agent, file); err != nil {
+		return 0, err
 	}
-	return agent.Follow(c.Context(), file, position, out, every, done)
+	w := &output.LogWriter{To: out, Pattern: Grep(c)}
+	position, err = agent.WithOutputFilter(w.Pattern).Follow(c.Context(), file, position, w, every, done)
+	return position, cmp.Or(err, w.Flush())
 }

@@ -1,53 +1,46 @@
 package cluster
 
 import (
-	"github.com/spf13/cobra"
-
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/resolve"
 	"muster/node/apitypes"
-	"muster/node/client"
 )
 
-func nodesCommand() *cobra.Command {
-	return cli.QueryCommand("nodes", "Show the state, quorum role, addresses and version of each node", func(c *cobra.Command, nodes *client.Client) error {
-		var view apitypes.NodesView
-		if err := nodes.GetJSON(c.Context(), "/muster/v1/nodes", &view); err != nil {
-			return err
-		}
-		states, err := resolve.AgentStates(c, nodes, view)
-		if err != nil {
-			return err
-		}
-		return output.Show(c, view, func(out *output.Printer) { printNodes(out, view, states) })
-	})
+// nodeHeads names the columns of nodeCells. Scripts rely on their positions.
+var nodeHeads = []string{"NAME", "ROLE", "STATE", "API", "AGENT", "ZONE", "VERSION", "PEER"}
+
+func nodeCells(n apitypes.NodeView, states func(apitypes.NodeView) string) []string {
+	state := "up " + output.Since(n.Started)
+	if n.Refuses != "" {
+		state = "rejects this node"
+	} else if !n.Alive {
+		state = unresponsiveState(n)
+	}
+	if n.Suspended != "" {
+		state += ", suspended"
+	}
+	if n.Fault != "" {
+		state += ", out of the quorum: " + n.Fault
+	}
+	if s := states(n); s != "" && n.Role != "gateway" {
+		state += ", " + s
+	}
+	return []string{
+		n.Name, n.Role, state, n.API, n.AgentAPI, apitypes.FormatZone(n.Zone), n.Version, output.ShortID(string(n.Peer)),
+	}
 }
 
 func printNodes(out *output.Printer, view apitypes.NodesView, states func(apitypes.NodeView) string) {
 	var rows [][]string
 	for _, n := range view.Nodes {
-		state := "up " + output.Since(n.Started)
-		if n.Refuses != "" {
-			state = "rejects this node"
-		} else if !n.Alive {
-			state = unresponsiveState(n)
-		}
-		if n.Suspended != "" {
-			state += ", suspended"
-		}
-		if n.Fault != "" {
-			state += ", out of the quorum: " + n.Fault
-		}
-		if s := states(n); s != "" && n.Role != "gateway" {
-			state += ", " + s
-		}
-		rows = append(rows, []string{
-			n.Name, n.Role, state, n.API, n.AgentAPI, apitypes.FormatZone(n.Zone), n.Version, output.ShortID(string(n.Peer)),
-		})
+		rows = append(rows, nodeCells(n, states))
 	}
 	out.SetOptionalColumns("PEER", "VERSION", "AGENT")
-	out.Table([]string{"NAME", "ROLE", "STATE", "API", "AGENT", "ZONE", "VERSION", "PEER"}, rows)
+	out.Table(nodeHeads, rows)
+	printLeaderNote(out, view)
+}
+
+func printLeaderNote(out *output.Printer, view apitypes.NodesView) {
 	if view.Rejected() {
 		out.Line("\nOther members reject this node: run `muster doctor` on it to see why.")
 	} else if cli.LeaderName(view) == "" {

@@ -218,6 +218,6 @@ func (p *logPrinter) printLine(prefix string, line logmerge.Line) error {
 	if !p.noPrefix {
 		line.Text = fmt.Sprintf("%-*s | %s", p.width, output.Escape(prefix), line.Text)
 	}
-	_, err := fmt.Fprintln(p.cmd.OutOrStdout(), line.Text)
+	_, err := fmt.Fprint(p.cmd.OutOrStdout(), output.EscapeLog(p.cmd.OutOrStdout(), line.Text+"\n"))
 	return err
 }

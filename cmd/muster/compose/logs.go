@@ -164,7 +164,7 @@ func (w *prefixWriter) Close() error {
 		}
 	}
 	for ; len(w.lines) > 0; w.lines = w.lines[1:] {
-		if _, err := fmt.Fprintf(w.to, "%s%s", w.prefix, w.lines[0]); err != nil {
+		if _, err := fmt.Fprintf(w.to, "%s%s", w.prefix, output.EscapeLog(w.to, string(w.lines[0]))); err != nil {
 			return err
 		}
 	}

@@ -59,6 +59,8 @@ type Printer struct {
 	Width int // maximum table width; defaults to the width of W if it is a terminal
 	Err   error
 	spare []string // columns to omit when a table is too wide
+
+	WidenHint string // how to see the omitted columns [pipe the output]
 }
 
 // Line prints a line with its arguments escaped.
@@ -85,6 +87,7 @@ func (p *Printer) Columns(rows [][]string) {
 	rows, leftOut := fit(rows, cmp.Or(p.Width, Width(p.W)), p.spare)
 	_, p.Err = io.WriteString(p.W, align(rows))
 	if len(leftOut) > 0 && p.Width == 0 {
-		p.Line("\ncolumns not shown: %s; widen the terminal or pipe the output to see them", strings.Join(slices.Compact(leftOut), ", "))
+		p.Line("\ncolumns not shown: %s; widen the terminal or %s to see them",
+			strings.Join(slices.Compact(leftOut), ", "), cmp.Or(p.WidenHint, "pipe the output"))
 	}
 }

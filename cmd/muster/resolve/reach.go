@@ -36,13 +36,16 @@ func AgentClient(c *cobra.Command, nodes *client.Client, id string) (*client.Cli
 	}
 }
 
-// tryAgentAPI makes one attempt to get a client for an agent's AgentClient. It returns nil if the agent's ID is not
-// known yet.
-func tryAgentAPI(c *cobra.Command, nodes *client.Client, id string) (*client.Client, error) {
-	view, err := Nodes(c.Context(), nodes)
-	if err != nil {
-		return nil, err
+// AgentClientIn is like AgentClient, but lists the nodes again only if view does not lead to the agent.
+func AgentClientIn(c *cobra.Command, nodes *client.Client, view apitypes.NodesView, id string) (*client.Client, error) {
+	if agent, err := tryProxy(c, nodes, view, id); agent != nil {
+		return agent, err
 	}
+	return AgentClient(c, nodes, id)
+}
+
+// tryProxy returns a client that reaches an agent through the connected node, or nil.
+func tryProxy(c *cobra.Command, nodes *client.Client, view apitypes.NodesView, id string) (*client.Client, error) {
 	for _, n := range view.Nodes {
 		if n.AgentID != id {
 			continue
@@ -51,6 +54,19 @@ func tryAgentAPI(c *cobra.Command, nodes *client.Client, id string) (*client.Cli
 		if err := CheckResponsive(c.Context(), through); err == nil || !proxyUnsupported(err) {
 			return through, err
 		}
+	}
+	return nil, nil
+}
+
+// tryAgentAPI makes one attempt to get a client for an agent's AgentClient. It returns nil if the agent's ID is not
+// known yet.
+func tryAgentAPI(c *cobra.Command, nodes *client.Client, id string) (*client.Client, error) {
+	view, err := Nodes(c.Context(), nodes)
+	if err != nil {
+		return nil, err
+	}
+	if agent, err := tryProxy(c, nodes, view, id); agent != nil {
+		return agent, err
 	}
 	// A confined node could pretend to be of an older version, to receive the credentials.
 	if slices.ContainsFunc(view.Nodes, func(n apitypes.NodeView) bool { return n.Confined }) {

@@ -32,7 +32,7 @@ rolls out changes.
 
 A service is defined in a JSON or YAML file that has the fields of a Marathon app.`,
 	}
-	c.AddCommand(runCommand(), planCommand(), listCommand(), showCommand(), scaleCommand(), restartCommand(), rollbackCommand(), versionsCommand(), stopCommand(), logsCommand(),
+	c.AddCommand(runCommand(), planCommand(), listCommand(), showCommand(), scaleCommand(), restartCommand(), rollbackCommand(), versionsCommand(), stopCommand(),
 		resizeCommand(), promoteCommand(), pauseCommand(), resumeCommand(),
 		rebalanceCommand(), volumesCommand(), attachCommand(), moveCommand(), wipeCommand())
 	return []*cobra.Command{c}

@@ -73,17 +73,23 @@ func containerOf(c *cobra.Command, nodes *client.Client, framework, id string) (
 		return nil, nil, err
 	}
 	noteKubernetesPod(c, t)
+	container := reportedContainer(t)
+	agent, err := resolve.AgentClient(c, nodes, t.GetAgentId().GetValue())
+	if err == nil && container == nil {
+		return nil, nil, fmt.Errorf("task %s has not reported a container ID", id)
+	}
+	return agent, container, err
+}
+
+// reportedContainer returns the ID of a task's container, or nil if the task has not reported one.
+func reportedContainer(t *mesos.Task) *mesos.ContainerID {
 	var container *mesos.ContainerID
 	for _, s := range t.GetStatuses() {
 		if found := s.GetContainerStatus().GetContainerId(); found != nil {
 			container = found
 		}
 	}
-	agent, err := resolve.AgentClient(c, nodes, t.GetAgentId().GetValue())
-	if err == nil && container == nil {
-		return nil, nil, fmt.Errorf("task %s has not reported a container ID", id)
-	}
-	return agent, container, err
+	return container
 }
 
 // explainStartError shortens the error for a command that could not be started to the underlying cause. It sets the

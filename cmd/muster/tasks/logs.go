@@ -57,6 +57,7 @@ TASK is a task ID, a unique ID suffix, or a unique task name.`,
 	}
 	c.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new output until the task exits")
 	cli.AddSinceFlag(c)
+	cli.AddGrepFlag(c)
 	c.Flags().BoolVar(&stderr, "stderr", false, "print standard error instead of standard output")
 	c.Flags().StringVar(&framework, "framework", "", "framework of the task: an ID, ID prefix or suffix, or name (default: any)")
 	cli.AddFlags(c)

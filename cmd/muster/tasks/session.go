@@ -14,10 +14,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
+	"muster/cmd/muster/resolve"
 	"muster/isolate/session"
+	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/offers/mesos"
 	agentv1 "muster/offers/mesos/agent"
+	"muster/offers/mesos/master"
 )
 
 // Container is the container of a running task.
@@ -30,6 +33,30 @@ type Container struct {
 func FindContainer(c *cobra.Command, nodes *client.Client, task string) (Container, error) {
 	agent, id, err := containerOf(c, nodes, "", task)
 	return Container{agent, id}, err
+}
+
+// ContainerFinder returns a FindContainer for the task IDs of one framework. It lists the tasks only once.
+func ContainerFinder(
+	c *cobra.Command, nodes *client.Client, view apitypes.NodesView, framework string,
+) (func(task string) (Container, error), error) {
+	r, err := nodes.Get(c.Context(), master.Call_GET_TASKS)
+	if err != nil {
+		return nil, err
+	}
+	running := map[string]*mesos.Task{}
+	for _, t := range r.GetGetTasks().GetTasks() {
+		if t.GetFrameworkId().GetValue() == framework && t.GetState() == mesos.TaskState_TASK_RUNNING {
+			running[t.GetTaskId().GetValue()] = t
+		}
+	}
+	return func(task string) (Container, error) {
+		id := reportedContainer(running[task])
+		if id == nil {
+			return Container{}, errors.New("the instance is not running")
+		}
+		agent, err := resolve.AgentClientIn(c, nodes, view, running[task].GetAgentId().GetValue())
+		return Container{agent, id}, err
+	}, nil
 }
 
 // Session is a command to run in a Container.

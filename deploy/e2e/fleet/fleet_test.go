@@ -28,6 +28,7 @@ func TestFleetIsOperatedFromALaptop_Long(t *testing.T) {
 		{"settings", (*fleet).changeSettings},
 		{"rollouts", (*fleet).rollOutBySite},
 		{"diagnose", (*fleet).diagnoseNodes},
+		{"table", (*fleet).findFailingShop},
 		{"port-forward", (*fleet).forwardPorts},
 		{"failures", (*fleet).reportFailures},
 		{"git", (*fleet).applyFromGit},
@@ -49,6 +50,7 @@ type fleet struct {
 	office *e2e.Site
 	shops  []*e2e.Site
 	laptop *e2e.Machine
+	env    []string // additional variables for commands on the laptop
 }
 
 func newFleet(t *testing.T) *fleet {
@@ -86,6 +88,7 @@ func (f *fleet) try(args ...string) (string, error) {
 	home := filepath.Join(f.dir, "home")
 	command := f.laptop.Node.Command(args...)
 	command.Env = append(os.Environ(), "HOME="+home, "XDG_CONFIG_HOME="+home)
+	command.Env = append(command.Env, f.env...)
 	out, err := testbed.Output(context.Background(), f.laptop.Host, command)
 	if err != nil {
 		err = fmt.Errorf("muster %v: %w", args, err)

@@ -1,4 +1,4 @@
-package service
+package instances
 
 import (
 	"fmt"
@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"muster/node/api/nodetable"
 )
 
 func TestLogsOfACrashLoopShowTheLastFailedInstance(t *testing.T) {
@@ -25,7 +27,9 @@ func TestLogsOfACrashLoopShowTheLastFailedInstance(t *testing.T) {
 			case r.URL.Path == "/v2/apps/web":
 				fmt.Fprintf(w, `{"app": {"id": "/web", %s}}`, c.app)
 			case r.URL.Path == "/muster/v1/nodes":
-				io.WriteString(w, `{"nodes": [{"peer": "P", "agent_id": "A"}]}`)
+				io.WriteString(w, `{"nodes": [{"peer": "P", "agent_id": "A", "alive": true}]}`)
+			case r.URL.Path == nodetable.Path: // an earlier release
+				http.NotFound(w, r)
 			case file == "" && !strings.HasSuffix(r.URL.Path, "/api/v1"):
 				io.WriteString(w, `{"frameworkId": "F"}`)
 			case file == "" || strings.Contains(file, "instance-2"):
@@ -39,7 +43,7 @@ func TestLogsOfACrashLoopShowTheLastFailedInstance(t *testing.T) {
 					io.WriteString(w, text)
 				}
 			}
-		}, "", "logs", "web")
+		}, "logs", "web")
 		if err != nil || got != c.want {
 			t.Errorf("%s:\n got %q, %v\nwant %q", c.app, got, err, c.want)
 		}
