@@ -144,13 +144,6 @@ func (n *Node) assembleAdministration() (err error) {
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Quorum: n.quorum, Peers: n.peers, Master: n.master,
 		Users: n.users, Log: n.log, WithoutExposedHosts: certapi.WithoutExposedHosts, CheckDemotion: n.checkDemotion,
 	})
-	n.settings = nodesettings.New(nodesettings.Config{
-		Terms: n.terms, Client: n.forwarder, UnreachableAfter: n.cfg.UnreachableAfter(), Log: n.log,
-		Cluster:           nodesettings.MeshCluster{Directory: n.mesh.Directory(), Quorum: n.quorum},
-		CheckNewLabelKeys: n.admin.CheckNewLabelKeys,
-		Definitions:       func(ctx context.Context) (map[string]*app.App, error) { return n.services.Definitions(ctx) },
-		AssignMembers:     n.admin.AssignMembers, RejectAnonymous: userapi.RejectAnonymous(n.auth, userapi.RootTokenFile(n.cfg)),
-	})
 	if n.tls, err = apitls.New(&n.cfg, n.mesh, n.admin, n.auth.Secured, n.log); err != nil {
 		return err
 	}
@@ -292,10 +285,10 @@ func (n *Node) assembleReports() error {
 			return config.DefaultAlertDelay(edition), err
 		},
 	})
-	n.silences = silence.New(silence.Config{Terms: n.terms, ACLs: n.acls, Members: n.settings.Members, Log: n.log})
+	n.silences = silence.New(silence.Config{Terms: n.terms, ACLs: n.acls, Members: n.rollouts.Members, Log: n.log})
 	n.problems = problemsource.NewMonitor(problemsource.Daemon{
 		Mesh: n.mesh, Peers: n.peers, Agent: n.agent, ACLs: n.acls, Client: n.forwarder, Webhooks: n.webhooks.Observe,
-		View: n.views.Snapshot, Members: n.reports.Members, Network: n.network.Status, Upgrade: n.upgrades.Observe,
+		View: n.views.Snapshot, Members: n.reports.Members, Network: n.network.Status, Upgrade: n.observeRollouts,
 		Schedulers: n.services, CSI: n.csi, Security: n.security.Observe, Silences: n.silences.Observe,
 		Settings: n.settings.Observe, Admin: n.admin.Observe, Usage: n.usage.Observe, Snapshots: n.offsite.Observe,
 		Deadlines: func(r *problems.Report) {

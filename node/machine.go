@@ -46,6 +46,8 @@ type Machine struct {
 	TestContainers trial.ContainerTest
 	// SettingsTrial replaces Trial for changes of settings, on a node that shares its process. It may be nil.
 	SettingsTrial nodesettings.Trial
+	// Reboot asks the init system to reboot the machine. It is nil on a simulated machine.
+	Reboot func() error
 	// WrapJournal wraps the file of the agent's checkpoints. It may be nil.
 	WrapJournal func(checkpoint.File) checkpoint.File
 

@@ -21,6 +21,7 @@ import (
 	"muster/node/fleet/failures"
 	"muster/node/fleet/inventory"
 	"muster/node/fleet/nodesettings"
+	"muster/node/fleet/rollout"
 	"muster/node/fleet/silence"
 	"muster/node/fleet/upgrade"
 	"muster/node/fleet/webhook"
@@ -109,7 +110,9 @@ type Node struct {
 	names             *clusterdns.Feature
 	network           *network.Feature
 	images            *images.Feature
-	upgrades          *upgrade.Coordinator
+	upgrades          *upgrade.Feature
+	rollouts          *rollout.Coordinator
+	restartRoutes     []leader.Route
 	installer         *upgrade.Installer
 	services          *builtin.Schedulers
 	volumes           *volumenode.Server
@@ -153,7 +156,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	}
 	for _, assemble := range []func() error{
 		n.assembleCluster, n.assembleMaster, n.assembleAdministration, n.assembleAgent, n.assembleApplications,
-		n.assembleUpgrades, n.assembleReports,
+		n.assembleRollouts, n.assembleReports,
 	} {
 		if err := assemble(); err != nil {
 			return nil, err
@@ -173,13 +176,15 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		n.secrets,
 		n.offsite,
 		n.agentGuard,
-		n.settings,
+		leader.Routes(n.settings.Routes),
 		leader.Routes(n.ownSettings.Routes),
 		variables.New(n.terms, n.auth),
 		n.users,
 		n.audit,
 		n.images,
-		n.upgrades,
+		n.rollouts,
+		leader.Routes(func() []leader.Route { return n.restartRoutes }),
+		leader.Routes(n.upgrades.Routes),
 		leader.Routes(n.installer.Routes),
 		certapi.New(n.terms, n.mesh.Directory(), n.admin),
 		n.admin,

@@ -18,6 +18,7 @@ import (
 	"muster/cmd/muster/network"
 	"muster/cmd/muster/remote"
 	"muster/cmd/muster/resources"
+	"muster/cmd/muster/rollouts"
 	"muster/cmd/muster/secret"
 	"muster/cmd/muster/service"
 	"muster/cmd/muster/tasks"
@@ -78,6 +79,8 @@ func root() *cobra.Command {
 	c.AddCommand(compose.Commands()...)
 	c.AddCommand(kubernetes.Command())
 	findCommand(c, []string{"node"}).AddCommand(remote.Commands()...)
+	findCommand(c, []string{"node"}).AddCommand(rollouts.Commands()...)
+	rollouts.AddNoWaitFlags(c)
 	complete.Add(c)
 	arrangeCommands(c)
 	findCommand(c, []string{"cluster"}).AddCommand(cluster.WebhookCommand(), cluster.SilenceCommand(), service.SavingsCommand())

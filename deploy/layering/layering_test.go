@@ -148,6 +148,7 @@ var mayImport = map[string][]string{
 	"node/users/userapi":           {"node/users/auth", "node/config", "node/link", "isolate/durable", "offers/acl", "offers/registry", "p2p"},
 
 	"node/fleet/release":      {"node/fleet/selector", "node/fleet/waves", "node/apitypes", "isolate/image/blob", "offers/registry"},
+	"node/fleet/waves":        {"node/fleet/selector", "node/frameworks/app"},
 	"node/fleet/upgrade":      {"node/fleet", "node/admin", "node/peers", "node/problems", "consensus", "isolate/image/blob", "offers/registry", "p2p"},
 	"deploy/release/manifest": {"node/fleet/release", "offers/registry"},
 

@@ -84,6 +84,7 @@ var Kinds = []Kind{
 	{Pattern: "tls/tls.pem", Protection: Checksum},
 	{Pattern: "tls/ca.pem", Protection: Checksum},
 	{Pattern: "trial/staged.json", Protection: Checksum},
+	{Pattern: "trial/previous.json", Protection: Checksum},
 	{Pattern: "quorum/history.json", Protection: Checksum},
 	{Pattern: "agent/trash-suffix", Protection: Checksum},
 	{Pattern: "agent/volumes/backups/*.json", Protection: Checksum},

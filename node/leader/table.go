@@ -151,17 +151,17 @@ func (tx *Tx[T]) RequireFormat(format gate.Format) { tx.format = max(tx.format, 
 // Commit stores the changes made so far. Update calls it, so an edit needs it only to act on the outcome before the
 // next update begins. Records that are already stored in the same form are not written again.
 func (tx *Tx[T]) Commit(ctx context.Context) error {
-	var entries []*registry.Entry
+	return (&Batch{tx.term, []batchPart{tx}}).Commit(ctx)
+}
+
+func (tx *Tx[T]) takeEntries() (entries []*registry.Entry, _ gate.Format, _ error) {
 	for _, key := range slices.Sorted(maps.Keys(tx.changes)) {
 		if old, value := tx.committed(key), tx.changes[key]; (old == nil) != (value == nil) || !bytes.Equal(old, value) {
 			entries = append(entries, &registry.Entry{Store: new(tx.store), Key: &key, Value: value})
 		}
 	}
 	clear(tx.changes)
-	if tx.err != nil || len(entries) == 0 {
-		return tx.err
-	}
-	return tx.term.Commit(ctx, registry.UpdateEntriesOp(tx.format, entries...))
+	return entries, tx.format, tx.err
 }
 
 func (tx *Tx[T]) committed(key string) (value []byte) {

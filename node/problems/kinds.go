@@ -64,6 +64,7 @@ const (
 	NodeInsecure        Kind = "node_insecure"
 	NodeOutdated        Kind = "node_outdated"
 	NodeVersionDiffers  Kind = "node_version_differs"
+	NodeRolloutFailed   Kind = "node_rollout_failed"
 	UpgradeFailed       Kind = "upgrade_failed"
 	ClockSkewed         Kind = "clock_skewed"
 	CertificateExpiring Kind = "certificate_expiring"
@@ -194,6 +195,8 @@ var kinds = map[Kind]struct {
 		"finish the upgrade: new features are rejected until all nodes run the new version"},
 	ReplacementRejected: {Warning, "node", "nodes", "The machine that replaces $ cannot join",
 		"back up the old machine's volumes, turn it off and run `muster node replace $` again, or cancel with `muster token rm`"},
+	NodeRolloutFailed: {Warning, "node", "nodes", "A rollout has failed on $",
+		"see `muster node reboot status`, then run `muster node reboot resume` or `muster node reboot skip $`"},
 	UpgradeFailed: {Warning, "node", "versions", "The upgrade has stopped at $",
 		"run `muster upgrade resume`, `muster upgrade skip $` or `muster upgrade cancel`"},
 	ClockSkewed: {Warning, "node", "clocks", "The clock of $ is wrong",

@@ -32,6 +32,7 @@ type Cluster struct {
 	Security      Security
 
 	UnappliedSettings []UnappliedSettings
+	RolloutFailures   []RolloutFailure
 
 	ReturnedNodes []Node // the members that have responded while their replacements were joining
 }

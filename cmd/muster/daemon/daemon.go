@@ -16,6 +16,7 @@ import (
 	"muster/node"
 	"muster/node/datadir"
 	"muster/node/fleet/daemonlog"
+	"muster/node/fleet/restart"
 	"muster/node/fleet/trial"
 	"muster/node/network"
 	"muster/p2p/identity"
@@ -100,6 +101,7 @@ func runDaemon(c *cobra.Command, trials *trial.Daemon) error {
 	if lost := datadir.LostRecords(cfg.Dir); lost != nil {
 		machine.Suspended, machine.LostSettings = lost, datadir.LostSettings(cfg.Dir)
 	}
+	machine.Reboot = restart.RunReboot
 	machine.DaemonLog = logCopy
 	machine.Doctor = func(ctx context.Context) ([]byte, error) { return doctor.RunSubprocess(ctx, cfg) }
 	machine.TestContainers = newContainerTest(cfg, sources)

@@ -40,6 +40,9 @@ func runRestartable(c *cobra.Command, run func(*cobra.Command, *trial.Daemon) er
 	if err != nil {
 		return err
 	}
+	if err := d.KeepPrevious(); err != nil {
+		log.Warn("failed to keep the previous binary for a later rollback", "err", err)
+	}
 	return d.Run(c.Context(), log, func(ctx context.Context) error {
 		c.SetContext(ctx)
 		return run(c, d)

@@ -15,9 +15,11 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/preview"
+	"muster/cmd/muster/rollouts"
 	"muster/node/client"
 	"muster/node/fleet/profile"
 	"muster/node/fleet/selector"
+	"muster/node/fleet/waves"
 )
 
 // Command returns `muster node settings`.
@@ -25,12 +27,11 @@ func Command() *cobra.Command {
 	c := &cobra.Command{
 		Use: "settings", Short: "Store node settings in the cluster and roll them out",
 		Long: `A profile is a named group of settings for all nodes or for selected ones. After a change, the daemons
-restart in waves while their tasks keep running. A node that cannot reach the leader with its new
+restart in waves while their tasks keep running. A node that is not healthy with its new
 settings returns to the previous ones, and the rollout stops.`,
 	}
-	c.AddCommand(setCommand(), unsetCommand(), removeCommand(), listCommand(), statusCommand(),
-		rolloutCommand("retry", "Retry failed nodes, or include selected skipped nodes again"),
-		rolloutCommand("skip", "Exclude nodes from changes of settings, and continue the rollout"))
+	c.AddCommand(setCommand(), unsetCommand(), removeCommand(), listCommand())
+	c.AddCommand(subject().Commands()...)
 	return c
 }
 
@@ -96,15 +97,6 @@ func removeCommand() *cobra.Command {
 		}))
 }
 
-func rolloutCommand(action, short string) *cobra.Command {
-	var selected selector.Selector
-	c := cli.Command(action, short, cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
-		return sendChange(c, nodes, http.MethodPost, profile.RolloutPath+"/"+action, selected)
-	})
-	cli.AddSelectorFlags(c, &selected)
-	return withDetachFlag(c)
-}
-
 func listCommand() *cobra.Command {
 	return cli.QueryCommand("list", "List the profiles; later ones take precedence", func(c *cobra.Command, nodes *client.Client) error {
 		var list []profile.Profile
@@ -129,10 +121,7 @@ func profilePath(name string) string { return profile.ProfilesPath + "/" + url.P
 
 func withEditFlags(c *cobra.Command) *cobra.Command {
 	c.Flags().Bool("dry-run", false, "only validate the change and show what each node would gain or lose")
-	return withDetachFlag(c)
-}
-
-func withDetachFlag(c *cobra.Command) *cobra.Command {
+	rollouts.AddPolicyFlags(c, waves.DefaultSize)
 	c.Flags().BoolP("detach", "d", false, "do not wait for the rollout")
 	return c
 }

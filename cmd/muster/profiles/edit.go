@@ -21,6 +21,10 @@ func editProfile(c *cobra.Command, nodes *client.Client, name string, patch *pro
 	if err != nil {
 		return explainMissingRoute(err)
 	}
+	query, err := policyQuery(c, nodes)
+	if err != nil {
+		return err
+	}
 	var old profile.Profile
 	if at := slices.IndexFunc(stored, func(p profile.Profile) bool { return p.Name == name }); at >= 0 {
 		old = stored[at]
@@ -54,7 +58,7 @@ func editProfile(c *cobra.Command, nodes *client.Client, name string, patch *pro
 			return err
 		}
 	}
-	return sendChange(c, nodes, method, profilePath(name), body)
+	return sendChange(c, nodes, method, profilePath(name)+query, body)
 }
 
 func patched(old profile.Profile, patch profile.Patch) *profile.Profile {

@@ -1,52 +1,59 @@
 package profiles
 
 import (
-	"context"
-	"errors"
+	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/rollouts"
 	"muster/node/client"
 	"muster/node/fleet/profile"
+	"muster/node/fleet/selector"
 	"muster/node/fleet/waves"
 )
 
-// maxOutage is how long the API may be unavailable, because the rollout also restarts the node that serves it.
-const maxOutage = 5 * time.Minute
-
-func statusCommand() *cobra.Command {
-	return cli.QueryCommand("status", "Show the progress of each node", func(c *cobra.Command, nodes *client.Client) error {
-		var r profile.Rollout
-		if err := nodes.GetJSON(c.Context(), profile.RolloutPath, &r); err != nil {
-			return explainMissingRoute(err)
-		}
-		return showRollout(c, r)
-	})
+func subject() rollouts.Subject {
+	return rollouts.Subject{Kind: waves.Settings, Load: loadRollout, Send: sendAction}
 }
 
-func showRollout(c *cobra.Command, r profile.Rollout) error {
-	return output.Show(c, r, func(out *output.Printer) {
-		var rows [][]string
-		for _, n := range r.Nodes {
-			summary, _, _ := strings.Cut(n.Message, "\n")
-			rows = append(rows, []string{n.Node, string(n.State), summary})
-		}
+func sendAction(c *cobra.Command, nodes *client.Client, action waves.Action, s selector.Selector) (handled bool, _ error) {
+	suffix, handled := map[waves.Action]string{waves.Resume: "/retry", waves.Skip: "/skip"}[action]
+	if !handled {
+		return false, nil
+	}
+	var selected profile.Selection
+	if err := nodes.SendJSON(c.Context(), http.MethodPost, profile.RolloutPath+suffix, s, &selected); err != nil {
+		return true, explainMissingRoute(err)
+	}
+	if rollouts.IsSet(c, "detach") {
+		return true, output.Show(c, selected, func(out *output.Printer) {
+			out.Line("The rollout continues: see `muster node settings status`.")
+		})
+	}
+	return true, subject().Follow(c, nodes)
+}
+
+func loadRollout(c *cobra.Command, nodes *client.Client) (rollouts.Report, error) {
+	var r profile.Rollout
+	err := nodes.GetJSON(c.Context(), profile.RolloutPath, &r)
+	shared := waves.Rollout{Kind: waves.Settings, State: r.Status, Reason: r.Reason, Pace: r.Pace}
+	var rows [][]string
+	for _, n := range r.Nodes {
+		summary, _, _ := strings.Cut(n.Message, "\n")
+		rows = append(rows, []string{n.Node, string(n.State), summary})
+		shared.Nodes = append(shared.Nodes, waves.NodeStatus{Peer: n.Peer, Name: n.Node, State: n.State.Shared(), Reason: n.Message})
+	}
+	return rollouts.Report{Rollout: shared, JSON: r, Print: func(out *output.Printer, _ bool) {
 		if len(rows) > 0 {
 			out.Table([]string{"NODE", "STATE", "MESSAGE"}, rows)
 		}
-		for _, n := range r.Nodes {
-			for _, line := range strings.Split(strings.TrimSpace(n.Message), "\n")[1:] { // the failed daemon's output
-				out.Line("%s | %s", n.Node, line)
-			}
-		}
 		out.Line("%s", summarizeRollout(r))
-	})
+	}}, explainMissingRoute(err)
 }
 
 func summarizeRollout(r profile.Rollout) string {
@@ -68,7 +75,6 @@ func summarizeRollout(r profile.Rollout) string {
 
 // sendChange sends a request that starts a rollout, and follows it.
 func sendChange(c *cobra.Command, nodes *client.Client, method, path string, body any) error {
-	isSet := func(name string) bool { f := c.Flags().Lookup(name); return f != nil && f.Value.String() == "true" }
 	var s profile.Selection
 	if err := nodes.SendJSON(c.Context(), method, path, body, &s); err != nil {
 		if method == http.MethodDelete { // status 404 refers to the profile
@@ -77,51 +83,22 @@ func sendChange(c *cobra.Command, nodes *client.Client, method, path string, bod
 		return explainMissingRoute(err)
 	}
 	summary := summarizeSelection(s)
-	if isSet("detach") {
+	if rollouts.IsSet(c, "detach") {
 		return output.Show(c, s, func(out *output.Printer) { out.Line("%s", summary) })
 	}
 	output.Notef(c, "%s", summary)
-	r, err := awaitRollout(c, nodes)
-	if err != nil {
-		return fmt.Errorf("%w; the rollout continues: see `muster node settings status`", err)
-	}
-	if err := showRollout(c, r); err != nil || r.Status != waves.Stopped {
-		return err
-	}
-	return errors.New("a node has failed: correct the profile, or run `muster node settings retry` or " +
-		"`muster node settings skip --node NAME`")
+	return subject().Follow(c, nodes)
 }
 
-func awaitRollout(c *cobra.Command, nodes *client.Client) (profile.Rollout, error) {
-	printed, lastResponse := map[string]bool{}, time.Now()
-	printOnce := func(line string) {
-		if !printed[line] {
-			printed[line] = true
-			output.Notef(c, "%s", line)
-		}
+// policyQuery returns the query, with its question mark, for a command's rollout flags.
+func policyQuery(c *cobra.Command, nodes *client.Client) (string, error) {
+	policy, given, err := rollouts.PolicyOf(c)
+	if err != nil || !given {
+		return "", err
 	}
-	for {
-		var r profile.Rollout
-		switch err := nodes.GetJSON(c.Context(), profile.RolloutPath, &r); {
-		case err != nil && time.Since(lastResponse) > maxOutage:
-			return r, err
-		case err == nil && r.Status != waves.Running && r.Status != waves.AwaitingQuorum:
-			return r, nil
-		case err == nil:
-			lastResponse = time.Now()
-		}
-		if r.Status == waves.AwaitingQuorum {
-			printOnce("Waiting for unavailable voters: see `muster cluster quorum`")
-		}
-		for _, n := range r.Nodes {
-			if n.State == profile.Changing {
-				printOnce("Changing " + n.Node)
-			}
-		}
-		select {
-		case <-c.Context().Done():
-			return r, context.Cause(c.Context())
-		case <-time.After(500 * time.Millisecond):
-		}
+	if _, err := rollouts.List(c, nodes); err != nil { // an earlier release would ignore the parameter
+		return "", err
 	}
+	text, err := json.Marshal(policy)
+	return "?" + url.Values{profile.PolicyParameter: {string(text)}}.Encode(), err
 }

@@ -35,8 +35,10 @@ func resumeCommand() *cobra.Command {
 	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
 		return change(c, nodes, http.MethodPost, appPath(args[0])+"/resume", nil)
 	}
-	return withDetachFlag(command("resume SERVICE", "Continue an update in waves that was paused or has stopped",
-		cli.ExactlyOneArg("SERVICE"), run))
+	c := command("resume SERVICE", "Continue an update in waves that was paused or has stopped",
+		cli.ExactlyOneArg("SERVICE"), run)
+	c.Aliases = []string{"retry"}
+	return withDetachFlag(c)
 }
 
 // checkRolloutContinues returns an error if a rollout has stopped, and the cluster will not roll it back.

@@ -6,13 +6,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/rollouts"
 	"muster/node/client"
 	"muster/node/fleet/release"
+	"muster/node/fleet/selector"
+	"muster/node/fleet/waves"
 )
-
-const noWaitHelp = "do not wait for the upgrade to finish"
 
 func send(c *cobra.Command, nodes *client.Client, method, suffix string, body any) (s release.Status, err error) {
 	err = nodes.SendJSON(c.Context(), method, release.Path+suffix, body, &s)
@@ -22,57 +22,60 @@ func send(c *cobra.Command, nodes *client.Client, method, suffix string, body an
 	return s, err
 }
 
-func statusCommand() *cobra.Command {
-	var wait bool
-	c := cli.QueryCommand("status", "Show the progress of the upgrade on each node",
-		func(c *cobra.Command, nodes *client.Client) error {
-			status, err := send(c, nodes, http.MethodGet, "", nil)
-			if err != nil {
-				return err
-			}
-			return showOrFollow(c, nodes, status, wait && status.State != release.None)
-		})
-	c.Flags().BoolVar(&wait, "wait", false, "wait for the upgrade to finish, and fail if it stops")
-	return c
+func subject() rollouts.Subject {
+	load := func(c *cobra.Command, nodes *client.Client) (rollouts.Report, error) {
+		s, err := send(c, nodes, http.MethodGet, "", nil)
+		return reportOf(s), err
+	}
+	return rollouts.Subject{Kind: waves.Upgrade, Load: load, Send: sendAction}
 }
 
-func resumeCommand() *cobra.Command {
-	var noWait bool
-	c := cli.QueryCommand("resume", "Retry the nodes that have failed, and continue the upgrade",
-		func(c *cobra.Command, nodes *client.Client) error {
-			status, err := send(c, nodes, http.MethodPost, "/resume", nil)
-			if err != nil {
-				return err
-			}
-			return showOrFollow(c, nodes, status, !noWait)
-		})
-	c.Flags().BoolVar(&noWait, "no-wait", false, noWaitHelp)
-	return c
+func sendAction(c *cobra.Command, nodes *client.Client, action waves.Action, s selector.Selector) (handled bool, err error) {
+	var status release.Status
+	switch {
+	case action == waves.Resume && s.IsZero():
+		_, err = send(c, nodes, http.MethodPost, "/resume", nil)
+	case action == waves.Skip && len(s.Pools)+len(s.Labels) == 0:
+		_, err = send(c, nodes, http.MethodPost, "/skip", release.SkipRequest{Nodes: s.Nodes})
+	case action == waves.Cancel:
+		status, err = send(c, nodes, http.MethodDelete, "", nil)
+	default:
+		return false, nil
+	}
+	if err != nil {
+		return true, err
+	}
+	if action != waves.Cancel {
+		return true, subject().Follow(c, nodes)
+	}
+	return true, output.Show(c, status, func(out *output.Printer) {
+		out.Line("canceled the upgrade; upgraded nodes keep the release, and restarting nodes finish")
+	})
 }
 
-func skipCommand() *cobra.Command {
-	var noWait bool
-	c := cli.Command("skip NODE...", "Continue the upgrade without some nodes", cli.AtLeastOneArg("NODE"),
-		func(c *cobra.Command, nodes *client.Client, names []string) error {
-			status, err := send(c, nodes, http.MethodPost, "/skip", release.SkipRequest{Nodes: names})
-			if err != nil {
-				return err
-			}
-			return showOrFollow(c, nodes, status, !noWait)
-		})
-	c.Flags().BoolVar(&noWait, "no-wait", false, noWaitHelp)
-	return c
-}
-
-func cancelCommand() *cobra.Command {
-	return cli.QueryCommand("cancel", "Upgrade no further nodes, and delete the stored release",
-		func(c *cobra.Command, nodes *client.Client) error {
-			status, err := send(c, nodes, http.MethodDelete, "", nil)
-			if err != nil {
-				return err
-			}
-			return output.Show(c, status, func(out *output.Printer) {
-				out.Line("canceled the upgrade; upgraded nodes keep the release, and restarting nodes finish")
-			})
-		})
+func reportOf(s release.Status) rollouts.Report {
+	r := waves.Rollout{Kind: waves.Upgrade, Target: s.Target(), State: s.State, Reason: s.Reason, Started: s.Started, Pace: s.Pace}
+	var rows [][]string
+	for _, n := range s.Nodes {
+		shared := waves.NodeStatus{Peer: n.Peer, Name: n.Name, State: n.State.Shared(), Reason: n.Reason}
+		switch {
+		case n.Overdue && n.State == release.Restarting:
+			shared.State = waves.Failed
+		case n.State == release.Downloaded:
+			shared.State = waves.Preparing
+		case n.State == release.Failed:
+			n.Reason = "" // too long for a table
+		case n.State == release.Upgraded && s.Rollback:
+			n.State = "rolled back"
+		}
+		r.Nodes, rows = append(r.Nodes, shared), append(rows, []string{n.Name, n.Version, string(n.State), n.Reason})
+	}
+	if r.State == waves.Running && len(r.Names(waves.Failed)) > r.Policy.MaxFailures {
+		r.State = waves.Stopped // a leader of an earlier release waits forever for an overdue node
+	}
+	return rollouts.Report{Rollout: r, JSON: s, Print: func(out *output.Printer, brief bool) {
+		if out.Line("%s", rollouts.Summarize(r)); !brief && rows != nil {
+			out.Table([]string{"NODE", "VERSION", "STATE", "REASON"}, rows)
+		}
+	}}
 }

@@ -18,6 +18,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/image"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/rollouts"
 	"muster/node/client"
 	"muster/node/fleet/release"
 	"muster/node/fleet/trial"
@@ -28,9 +29,8 @@ import (
 const copyTimeout = 10 * time.Minute
 
 type startOptions struct {
-	request        release.Request
-	healthTimeout  time.Duration
-	dryRun, noWait bool
+	request       release.Request
+	healthTimeout time.Duration
 }
 
 // Command returns `muster upgrade` with its subcommands.
@@ -43,18 +43,25 @@ func Command() *cobra.Command {
 	c.ValidArgsFunction = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)
 	cli.AddSelectorFlags(c, &o.request.Selector)
 	f := c.Flags()
-	f.IntVar(&o.request.WaveSize, "wave-size", waves.DefaultSize, "largest number of nodes that upgrade at the same time")
 	f.DurationVar(&o.healthTimeout, "health-timeout", trial.DefaultTimeout,
 		"how long a node may take to become healthy before it rolls back")
 	f.BoolVar(&o.request.AllowDowngrade, "allow-downgrade", false, "also replace newer releases")
-	f.BoolVar(&o.dryRun, "dry-run", false, "check the release and list the nodes, without changing anything")
-	f.BoolVar(&o.noWait, "no-wait", false, noWaitHelp)
-	c.AddCommand(statusCommand(), resumeCommand(), skipCommand(), cancelCommand())
+	rollouts.AddPolicyFlags(c, waves.DefaultSize)
+	rollouts.AddRequestFlags(c)
+	c.AddCommand(subject().Commands()...)
 	return c
 }
 
 func (o *startOptions) start(c *cobra.Command, nodes *client.Client, files []string) error {
 	request := o.request
+	policy, _, err := rollouts.PolicyOf(c)
+	request.WaveSize, policy.WaveSize = policy.WaveSize, 0 // earlier releases know this field
+	if request.Rollout = policy; err == nil && !policy.IsZero() {
+		_, err = rollouts.List(c, nodes)
+	}
+	if err != nil {
+		return err
+	}
 	request.HealthTimeout = int(math.Ceil(o.healthTimeout.Seconds()))
 	var images []v1.Image
 	for _, file := range files {
@@ -77,19 +84,19 @@ func (o *startOptions) start(c *cobra.Command, nodes *client.Client, files []str
 		output.Notef(c, "warning: this replaces the unfinished upgrade to %s, so these nodes will not catch up: %s",
 			previous.Version, strings.Join(dropped, ", "))
 	}
-	if o.dryRun {
+	if rollouts.IsSet(c, "dry-run") {
 		status.State = "not started"
-		return show(c, status)
+		return reportOf(status).Show(c)
 	}
 	for i, t := range request.Tarballs {
 		if err := image.Push(c, nodes, images[i], t.ImageName(), copyTimeout); err != nil {
 			return fmt.Errorf("upload %s: %w", files[i], err)
 		}
 	}
-	if status, err = send(c, nodes, http.MethodPut, "", request); err != nil {
+	if _, err := send(c, nodes, http.MethodPut, "", request); err != nil {
 		return err
 	}
-	return showOrFollow(c, nodes, status, !o.noWait)
+	return subject().Follow(c, nodes)
 }
 
 // droppedNodes returns the names of the nodes that wait for the previous upgrade, and that the next one leaves out.

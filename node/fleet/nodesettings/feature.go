@@ -5,24 +5,25 @@ import (
 	"log/slog"
 	"time"
 
-	"muster/isolate/backoff"
 	"muster/node/apitypes"
-	"muster/node/fleet/interlock"
 	"muster/node/fleet/profile"
 	"muster/node/fleet/reachapi"
+	"muster/node/fleet/rollout"
+	"muster/node/fleet/selector"
+	"muster/node/fleet/waves"
 	"muster/node/frameworks/app"
 	"muster/node/leader"
 	"muster/offers/registry/gate"
 )
 
 // Label is the key under which a node publishes Receiver.Revision in the directory.
-const Label = "settings"
+const Label = rollout.RevisionLabel
 
 // Config connects the leader's part to its node. All fields are required.
 type Config struct {
-	Terms   *leader.Terms
-	Client  leader.Client
-	Cluster Cluster
+	Terms    *leader.Terms
+	Client   leader.Client
+	Rollouts *rollout.Coordinator
 	// AssignMembers is the method of admin.Leader.
 	AssignMembers func(context.Context, map[string]bool, apitypes.AssignmentChange) ([]apitypes.MemberInfo, error)
 	// CheckNewLabelKeys is the method of admin.Leader.
@@ -36,34 +37,25 @@ type Config struct {
 	Log              *slog.Logger
 }
 
-// Cluster supplies the facts about nodes that are not replicated.
-type Cluster interface {
-	// Describe sets each node's Role, Online and Running.
-	Describe([]profile.Node)
-	// Changed returns a channel that is closed when Online or Running may have changed.
-	Changed() <-chan struct{}
-}
-
-// Feature is the leader's part.
+// Feature is the leader's part, a rollout.Change.
 type Feature struct {
-	Interlock interlock.Interlock // must not change once a term has begun
-
 	cfg      Config
 	profiles *leader.Table[profile.Profile] // by name
 	records  *leader.Table[profile.Record]  // by peer ID
-	wake     chan struct{}                  // capacity 1
+	history  *leader.Table[history]
 }
 
 // New returns the leader's part.
 func New(cfg Config) *Feature {
 	return &Feature{
-		cfg: cfg, wake: make(chan struct{}, 1),
+		cfg:      cfg,
+		history:  leader.NewTable[history](cfg.Terms, "settings-history", gate.V4),
 		profiles: leader.NewTable[profile.Profile](cfg.Terms, "settings-profiles", gate.V4),
 		records:  leader.NewTable[profile.Record](cfg.Terms, "settings-nodes", gate.V4),
 	}
 }
 
-// Routes implements leader.Feature.
+// Routes returns the leader's routes.
 func (f *Feature) Routes() []leader.Route {
 	const named = profile.ProfilesPath + "/{name}"
 	routes := []leader.Route{
@@ -72,8 +64,8 @@ func (f *Feature) Routes() []leader.Route {
 		{Pattern: "PATCH " + named, Handle: leader.JSONBody(f.servePatch), DryRun: true, Receive: f.cfg.RejectAnonymous},
 		{Pattern: "DELETE " + named, Handle: leader.JSON(f.serveDelete), DryRun: true, Receive: f.cfg.RejectAnonymous},
 		{Pattern: "GET " + profile.RolloutPath, Handle: leader.JSON(f.serveRollout)},
-		{Pattern: "POST " + profile.RolloutPath + "/retry", Handle: leader.JSONBody(f.serveRetry)},
-		{Pattern: "POST " + profile.RolloutPath + "/skip", Handle: leader.JSONBody(f.serveSkip)},
+		{Pattern: "POST " + profile.RolloutPath + "/retry", Handle: f.serveAction(waves.Resume)},
+		{Pattern: "POST " + profile.RolloutPath + "/skip", Handle: f.serveAction(waves.Skip)},
 		{Pattern: "PATCH /muster/v1/members", Handle: leader.JSONBody(f.serveAssign), Timeout: time.Minute},
 		{Pattern: "GET " + reachapi.MembersPath, Handle: leader.JSON(f.serveAssignments)},
 		{
@@ -87,7 +79,4 @@ func (f *Feature) Routes() []leader.Route {
 	return routes
 }
 
-// Gauges implements leader.Feature. Failures are exported as problems.
-func (*Feature) Gauges(func(string, float64)) {}
-
-func (f *Feature) wakeRollout() { backoff.Wake(f.wake) }
+func (f *Feature) members() []selector.Node { return rollout.ListMembers(f.cfg.Terms) }

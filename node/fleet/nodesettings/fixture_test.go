@@ -15,6 +15,7 @@ import (
 
 	"muster/node/config"
 	"muster/node/fleet/profile"
+	"muster/node/fleet/rollout"
 	"muster/node/fleet/trial"
 	"muster/node/fleet/waves"
 	"muster/node/leader"
@@ -41,7 +42,7 @@ type fakeNode struct {
 	w                                  *world
 	name                               string
 	offline, old, reverts, busy, votes bool
-	dropsOrders                        bool
+	dropsOrders, losesContact          bool
 	status                             trial.Status
 	values                             profile.Values
 }
@@ -58,9 +59,10 @@ func simulate(t *testing.T, test func(*world)) {
 			n.Receiver = Receiver{Config: &cfg, Trial: n, Sources: Sources{Preview: preview}, IsVoter: func() bool { return name == "a" }}
 			w.nodes[name] = n
 		}
-		w.feature = New(Config{
-			Terms: leadertest.Terms(log), Client: w, Cluster: w, Log: slog.New(slog.DiscardHandler),
-		})
+		terms, discard := leadertest.Terms(log), slog.New(slog.DiscardHandler)
+		c := rollout.New(rollout.Config{Terms: terms, Cluster: w, Log: discard})
+		w.feature = New(Config{Terms: terms, Client: w, Rollouts: c, Log: discard})
+		c.Register(w.feature)
 		w.endTerm = func() {}
 		w.failOver()
 		defer func() { w.endTerm() }()
@@ -88,7 +90,7 @@ func (w *world) check(err error) {
 
 func (w *world) failOver() {
 	w.endTerm()
-	_, w.endTerm = w.feature.cfg.Terms.Begin(context.Background(), 1, w.feature)
+	_, w.endTerm = w.feature.cfg.Terms.Begin(context.Background(), 1, w.feature.cfg.Rollouts)
 }
 
 func (w *world) edit(name string, change func(*fakeNode)) {
@@ -106,20 +108,29 @@ func (w *world) Changed() <-chan struct{} {
 	return w.changed
 }
 
-func (w *world) Describe(nodes []profile.Node) {
+func (w *world) Facts() (f rollout.Facts) {
+	members := w.feature.members()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for i := range nodes {
-		n := w.nodes[nodes[i].Peer]
+	for _, member := range members {
+		n := w.nodes[member.Peer]
+		m := rollout.Member{Node: member, Alive: !n.offline, InSync: true, OnTrial: n.OnTrial()}
 		if n.name == "a" {
-			nodes[i].Role = waves.Leader
+			m.Role = waves.Leader
 		} else if n.votes {
-			nodes[i].Role = waves.Voter
+			m.Role = waves.Voter
 		}
-		if nodes[i].Online = !n.offline; !n.old {
-			nodes[i].Running = n.Revision()
+		if !n.old {
+			m.Revision = n.Revision()
 		}
+		f.Members = append(f.Members, m)
 	}
+	return f
+}
+
+func (w *world) act(action waves.Action) error {
+	_, err := serve(w.feature.cfg.Rollouts.Routes(), "POST", waves.Path+"/settings/"+string(action), "")
+	return err
 }
 
 func (w *world) Send(_ context.Context, r leader.Request, body []byte) ([]byte, error) {
@@ -150,7 +161,7 @@ func (w *world) call(method, path, body string) []byte {
 // expect lets the rollout settle. It checks the states of the nodes, and how many have restarted since the last call.
 func (w *world) expect(restarts int, states string) {
 	w.Helper()
-	time.Sleep(attemptTimeout + time.Minute)
+	time.Sleep(4 * time.Minute)
 	var r profile.Rollout
 	w.check(json.Unmarshal(w.call("GET", "/rollout", ""), &r))
 	var got []string
@@ -181,6 +192,8 @@ func (n *fakeNode) Stage(c trial.Change) error {
 		n.w.edit(n.name, func(*fakeNode) {
 			if n.reverts {
 				n.status.Phase, n.status.Cause = trial.RolledBack, "output with hunter2"
+			} else if n.losesContact {
+				n.status.Phase, n.status.Cause, n.losesContact = trial.RolledBack, trial.NoLeader, false
 			} else {
 				n.status.Phase, n.Sources.Revision, n.values = trial.Confirmed, c.ID, stored.Values
 			}

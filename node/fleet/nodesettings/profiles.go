@@ -60,9 +60,8 @@ func (f *Feature) servePatch(r *http.Request, patch profile.Patch) (any, error) 
 
 // editProfile validates and stores a change to the profile that a request names.
 func (f *Feature) editProfile(r *http.Request, edit func(p *profile.Profile, exists bool) error) (any, error) {
-	defer f.wakeRollout()
 	p := profile.Profile{Name: r.PathValue("name"), Values: map[string]string{}}
-	err := f.profiles.Update(r.Context(), func(tx *leader.Tx[profile.Profile]) error {
+	err := f.updateProfiles(r, func(tx *leader.Tx[profile.Profile]) error {
 		old, exists, err := tx.Get(p.Name)
 		if err != nil {
 			return err
@@ -98,9 +97,8 @@ func restoreSecrets(p *profile.Profile, old profile.Profile) error {
 }
 
 func (f *Feature) serveDelete(r *http.Request) (result any, err error) {
-	defer f.wakeRollout()
 	name := r.PathValue("name")
-	err = f.profiles.Update(r.Context(), func(tx *leader.Tx[profile.Profile]) error {
+	err = f.updateProfiles(r, func(tx *leader.Tx[profile.Profile]) error {
 		p, exists, err := tx.Get(name)
 		if !exists {
 			return leader.Errorf(http.StatusNotFound, "no profile is named %.80q: see `muster node settings list`", name)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"sync"
 	"time"
 
 	"muster/isolate/hostdevice"
@@ -42,7 +43,7 @@ type order struct {
 	Stored
 	Timeout   time.Duration `json:"timeout"`
 	Withdrawn bool          `json:"withdrawn,omitempty"` // the node must not start the trial, only report on it
-	Deferred  bool          `json:"deferred,omitempty"`  // the quorum needs the node, so it must not start the trial yet
+	Deferred  bool          `json:"deferred,omitempty"`  // the node must not start the trial yet
 	Replaces  *string       `json:"replaces,omitempty"`  // the only revision that the node may discard; nil allows any
 }
 
@@ -53,7 +54,6 @@ const (
 	rejected outcome = "rejected"
 	reverted outcome = "reverted"
 	busy     outcome = "busy" // another change is on trial, or the order is deferred
-	timedOut outcome = "timed out"
 )
 
 type result struct {
@@ -85,6 +85,8 @@ type Receiver struct {
 	Agent   func() *state.Agent
 	IsVoter func() bool
 	ACLs    *acl.Rules
+
+	mu sync.Mutex // held during an order, so that a repeated one sees the staged change
 }
 
 // Revision returns the value of Label.
@@ -116,6 +118,8 @@ func (rc *Receiver) report(query url.Values) (profile.Report, error) {
 }
 
 func (rc *Receiver) serveOrder(_ *http.Request, o order) (any, error) {
+	rc.mu.Lock()
+	defer rc.mu.Unlock()
 	switch status := rc.Trial.Status(trial.Settings); {
 	case o.ID == "":
 		return nil, fmt.Errorf("%w: id: the field is required", leader.ErrRefused)

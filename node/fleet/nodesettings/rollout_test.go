@@ -1,20 +1,20 @@
 package nodesettings
 
 import (
+	"cmp"
 	"fmt"
 	"net/http/httptest"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"muster/node/agent/state"
-	"muster/node/fleet/interlock"
 	"muster/node/fleet/profile"
 	"muster/node/fleet/waves"
 	"muster/node/problems"
 	"muster/offers/mesos"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 	"muster/offers/resource"
 )
 
@@ -127,14 +127,15 @@ func TestRepeatedOrderWaitsForTheQuorum(t *testing.T) {
 	})
 }
 
-func TestLostNodeStopsRolloutUntilItReturns(t *testing.T) {
+func TestLostContactStopsNothing(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.setZone("z")
 		time.Sleep(5 * time.Second)
 		w.edit("b", func(n *fakeNode) { n.offline, n.old = true, true })
-		w.expect(1, stoppedAtB)
+		w.edit("c", func(n *fakeNode) { n.losesContact = true })
+		w.expect(6, "b:offline")
 		w.edit("b", func(n *fakeNode) { n.offline, n.old = false, false })
-		w.expect(4, "")
+		w.expect(0, "")
 	})
 }
 
@@ -176,7 +177,7 @@ func TestInvalidRequestsAreRejected(t *testing.T) {
 			`PATCH /profiles/p {"values": {"zone": "z"}}`:                 "needs a selector",
 			`PATCH /profiles/p {"unset": ["zone"]}`:                       "does not set",
 			`POST /rollout/skip {}`:                                       "select the nodes",
-			`POST /rollout/skip {"nodes": ["x"]}`:                         "no selected node",
+			`POST /rollout/skip {"nodes": ["x"]}`:                         "no node is named",
 		} {
 			r := strings.SplitN(request, " ", 3)
 			if _, err := serve(w.feature.Routes(), r[0], profile.ReportPath+r[1], r[2]); !strings.Contains(fmt.Sprint(err), want) {
@@ -227,27 +228,45 @@ func TestRestoredAttemptKeepsNewerSettings(t *testing.T) {
 	})
 }
 
-func TestVotersWaitForAnUpgrade(t *testing.T) {
+func TestEditsJoinUnfinishedRolloutAndRollBackTogether(t *testing.T) {
 	simulate(t, func(w *world) {
-		var upgraded atomic.Bool
-		var upgrade interlock.Interlock
-		w.endTerm()
-		w.feature.Interlock, upgrade = interlock.NewPair(w.feature.IsRestartingVoter, func() bool { return !upgraded.Load() })
-		_, w.endTerm = w.feature.cfg.Terms.Begin(w.Context(), 1, w.feature)
+		const waiting = "a:pending c:pending d:pending e:pending"
+		expectFormat := func(want gate.Format) {
+			w.feature.cfg.Terms.Read(func(s *registry.State) {
+				if got := registry.FormatOfKind(s.NewestAppliedKind()); got != want {
+					w.Errorf("the cluster needs format %d, want %d", got, want)
+				}
+			})
+		}
+		w.setZone("good")
+		w.expect(5, "")
+		expectFormat(gate.V4)
+		w.call("PUT", `/profiles/p?rollout={"waves":[{"percent":20,"manual":true}]}`, `{"values": {"zone": "bad"}}`)
+		w.expect(1, waiting)
+		expectFormat(gate.V5)
+		w.setZone("worse")
+		w.expect(1, waiting)
+		w.check(cmp.Or(w.act(waves.Cancel), w.act(waves.Promote)))
+		w.expect(0, waiting)
+		w.check(w.act(waves.Rollback))
+		if w.expect(1, ""); w.act(waves.Rollback) == nil {
+			w.Error("a second rollback succeeded")
+		}
+		w.check(w.act(waves.Pause))
+		w.setZone("next")
+		w.expect(0, "a:pending b:pending c:pending d:pending e:pending")
+		w.call("POST", "/rollout/retry", "")
+		w.expect(5, "")
+	})
+}
+
+func TestRollbackDoesNotUndoEditOfEarlierRelease(t *testing.T) {
+	simulate(t, func(w *world) {
 		w.setZone("z")
-		if time.Sleep(5 * time.Second); upgrade.BlocksVoters() {
-			w.Error("a worker blocks the upgrade")
-		}
-		w.expect(4, "a:pending")
-		if got := string(w.call("GET", "/rollout", "")); !strings.Contains(got, string(waves.Running)) {
-			w.Errorf("got %s", got)
-		}
-		upgraded.Store(true)
-		if time.Sleep(5 * time.Second); !upgrade.BlocksVoters() {
-			w.Error("the upgrade may restart a second voter")
-		}
-		if w.expect(1, ""); upgrade.BlocksVoters() {
-			w.Error("the finished rollout blocks the upgrade")
+		w.expect(5, "")
+		w.check(w.feature.profiles.UpdateRecord(w.Context(), "q", func(p *profile.Profile) { p.Name = "q" }))
+		if w.act(waves.Rollback) == nil {
+			w.Error("the rollback used an outdated history")
 		}
 	})
 }

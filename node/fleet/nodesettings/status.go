@@ -7,21 +7,42 @@ import (
 	"strings"
 
 	"muster/node/fleet/profile"
+	"muster/node/fleet/rollout"
 	"muster/node/fleet/selector"
+	"muster/node/fleet/waves"
 	"muster/node/leader"
 	"muster/node/problems"
 )
 
-func (f *Feature) serveRollout(*http.Request) (any, error) {
-	nodes, err := f.loadNodes()
-	result := profile.Rollout{Nodes: []profile.Progress{}}
-	_, result.Status = profile.NextWave(nodes, nil)
-	for _, n := range nodes {
-		if state := n.State(); state != profile.Current || n.Applied.ID != "" {
-			result.Nodes = append(result.Nodes, profile.Progress{Node: n.Name, Peer: n.Peer, State: state, Message: explain(n)})
+func (f *Feature) serveRollout(*http.Request) (any, error) { return f.status() }
+
+func (f *Feature) status() (profile.Rollout, error) {
+	v, err := f.cfg.Rollouts.View(waves.Settings)
+	if err != nil {
+		return profile.Rollout{}, err
+	}
+	result := profile.Rollout{Status: v.Rollout.State, Reason: v.Rollout.Reason, Pace: v.Rollout.Pace, Nodes: []profile.Progress{}}
+	if result.Status == waves.None {
+		result.Status = waves.Complete
+	}
+	shared := map[string]waves.NodeStatus{}
+	for _, n := range v.Rollout.Nodes {
+		shared[n.Peer] = n
+	}
+	for _, m := range v.Nodes {
+		n := v.Progress.(*progress).nodes[m.Peer]
+		row := profile.Progress{Node: n.Name, Peer: n.Peer, State: n.State(), Message: explain(n)}
+		switch s := shared[n.Peer]; s.State {
+		case waves.Failed, waves.Offline:
+			row.State, row.Message = profile.State(s.State), s.Reason
+		case waves.Lost:
+			row.State, row.Message = profile.Pending, "it lost contact with the leader during its trial, and will be retried"
+		}
+		if row.State != profile.Current || n.Applied.ID != "" {
+			result.Nodes = append(result.Nodes, row)
 		}
 	}
-	return result, err
+	return result, nil
 }
 
 func explain(n profile.Node) string {
@@ -44,66 +65,44 @@ func explain(n profile.Node) string {
 
 // Observe adds the nodes that need an admin to a snapshot.
 func (f *Feature) Observe(_ context.Context, s *problems.Snapshot) error {
-	nodes, err := f.loadNodes()
+	status, err := f.status()
 	if err != nil {
 		return err
 	}
 	s.UnappliedSettings = nil
-	for _, n := range nodes {
-		if n.State() == profile.Changing { // every restart makes a node unresponsive for a moment
-			continue
-		}
+	for _, n := range status.Nodes {
 		// Viewers can read problems, and the node's own message may quote a secret.
-		if cause, _, _ := strings.Cut(explain(n), ":"); cause != "" && n.State() != profile.Current {
-			s.UnappliedSettings = append(s.UnappliedSettings, problems.UnappliedSettings{Node: n.Name, Peer: n.Peer, Cause: cause})
+		cause, _, _ := strings.Cut(n.Message, ":")
+		switch n.State {
+		case profile.Current, profile.Changing, profile.Offline:
+			continue
+		case profile.Pending:
+			if cause = "an admin has canceled the rollout"; status.Status != waves.Canceled {
+				continue
+			}
 		}
+		s.UnappliedSettings = append(s.UnappliedSettings, problems.UnappliedSettings{Node: n.Node, Peer: n.Peer, Cause: cause})
 	}
 	return nil
 }
 
-// serveRetry sends their settings again to failed and diverged nodes. It includes skipped nodes only if the selector
-// has a condition.
-func (f *Feature) serveRetry(r *http.Request, s selector.Selector) (any, error) {
-	return f.editRecords(r, s, "has failed, diverged or been skipped", func(n *profile.Node) (changed bool) {
-		if n.Skipped && !s.IsZero() {
-			n.Skipped, changed = false, true
-		}
-		if state := n.State(); state == profile.Failed || state == profile.Diverged {
-			n.Resend = n.Resend || state == profile.Diverged || n.RunsUnknownRevision()
-			n.Attempt, n.Failure, changed = profile.Revision{}, "", true
-		}
-		return changed
-	})
-}
-
-func (f *Feature) serveSkip(r *http.Request, s selector.Selector) (any, error) {
-	if s.IsZero() {
-		return nil, fmt.Errorf("%w: select the nodes to skip with --node, --in-pool or --with-label", leader.ErrRefused)
-	}
-	return f.editRecords(r, s, "exists", func(n *profile.Node) bool { n.Skipped = true; return true })
-}
-
-// editRecords edits the records of the selected nodes. If none changes, the error names the requirement.
-func (f *Feature) editRecords(
-	r *http.Request, s selector.Selector, requirement string, edit func(*profile.Node) (changed bool),
-) (any, error) {
-	if err := s.Validate(); err != nil {
-		return nil, fmt.Errorf("%w: %w", leader.ErrRefused, err)
-	}
-	defer f.wakeRollout()
-	var result profile.Selection
-	err := f.records.Update(r.Context(), func(tx *leader.Tx[profile.Record]) error {
-		nodes, err := f.loadNodes()
-		for _, n := range nodes {
-			if s.Matches(n.Node) && edit(&n) {
-				tx.Put(n.Peer, n.Record)
-				result.Nodes = append(result.Nodes, n.Name)
+// serveAction returns the handler of Resume or Skip that responds with the affected nodes.
+func (f *Feature) serveAction(action waves.Action) leader.Handler {
+	return leader.JSONBody(func(r *http.Request, s selector.Selector) (any, error) {
+		leader.ReportChanged(r.Context(), s.String())
+		result := f.selection(s)
+		_, err := f.cfg.Rollouts.Edit(r, waves.Settings, func(tx *rollout.Tx, v rollout.View) error {
+			if action == waves.Resume {
+				result.Nodes = []string{}
+				for _, m := range tx.Resumable(v, s) {
+					result.Nodes = append(result.Nodes, m.Name)
+				}
+				if len(result.Nodes) == 0 && v.Control.Halt == "" && v.Control.Suspicion.Batches == 0 {
+					return fmt.Errorf("%w: %s: no selected node has failed, diverged or been skipped", leader.ErrRefused, s)
+				}
 			}
-		}
-		if leader.ReportChanged(r.Context(), s.String()); err == nil && result.Nodes == nil {
-			return fmt.Errorf("%w: %s: no selected node %s", leader.ErrRefused, s, requirement)
-		}
-		return err
+			return tx.Act(v, action, waves.ActionRequest{Selector: s})
+		})
+		return result, err
 	})
-	return result, err
 }

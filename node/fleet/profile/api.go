@@ -12,6 +12,9 @@ const (
 	RolloutPath  = ReportPath + "/rollout"
 )
 
+// PolicyParameter is the query parameter of a change of profiles that holds a waves.Policy as JSON.
+const PolicyParameter = "rollout"
+
 // Patch is the body of a PATCH request for a profile. Omitted parts stay unchanged.
 type Patch struct {
 	Selector *selector.Selector `json:"selector,omitempty"` // required for a new profile
@@ -27,7 +30,9 @@ type Selection struct {
 // Rollout is the progress of all nodes toward their stored settings.
 type Rollout struct {
 	Status waves.Status `json:"status"`
-	Nodes  []Progress   `json:"nodes"` // without those that have never had stored settings
+	Reason string       `json:"reason,omitempty"`
+	waves.Pace
+	Nodes []Progress `json:"nodes"` // without those that have never had stored settings
 }
 
 // Progress is one node's part of a Rollout.

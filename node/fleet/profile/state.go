@@ -38,6 +38,7 @@ type Record struct {
 	Failure    string   `json:"failure,omitempty"` // of Attempt
 	Resend     bool     `json:"resend,omitempty"`  // an admin has asked to replace a diverged node's settings
 	Skipped    bool     `json:"skipped,omitempty"`
+	Rollout    string   `json:"rollout,omitempty"` // the waves.Spec.ID during which Applied was confirmed
 }
 
 // Values of Node.Running other than a revision's ID.
@@ -50,9 +51,7 @@ const (
 type Node struct {
 	selector.Node
 	Record
-	Role    waves.Role
 	Online  bool
-	Blocked bool   // the node votes, and an upgrade is restarting a voter
 	Running string // the revision that the node publishes; "" for an older release
 	Wanted  Values
 }
@@ -101,25 +100,15 @@ func (n *Node) ClearObsoleteFailure() bool {
 	return n.Failure == ""
 }
 
-// NextWave returns the peer IDs of the nodes to change now. Only the nodes in succeeded make a wave larger.
-func NextWave(nodes []Node, succeeded map[string]bool) ([]string, waves.Status) {
-	list := make([]waves.Node, len(nodes))
-	for i, n := range nodes {
-		list[i] = waves.Node{ID: n.Peer, Role: n.Role, Online: n.Online && n.Running != OnTrial && !n.Blocked}
-		switch state := n.State(); {
-		case state == Pending || state == Offline:
-			list[i].State = waves.Pending
-		case state == Changing:
-			list[i].State = waves.Changing
-		case state == Failed:
-			list[i].State = waves.Failed
-		case state == Current && succeeded[n.Peer]:
-			list[i].State = waves.Done
-		}
+// Shared returns the state in the terms that all kinds of rollouts use.
+func (s State) Shared() waves.State {
+	switch s {
+	case Current:
+		return waves.Done
+	case Pending:
+		return waves.Pending
+	case Changing:
+		return waves.Changing
 	}
-	wave, status := waves.Next(list, waves.DefaultSize)
-	if status == waves.AwaitingOffline && slices.ContainsFunc(nodes, func(n Node) bool { return n.State() == Pending }) {
-		status = waves.Running // the node waits for an upgrade
-	}
-	return wave, status
+	return waves.State(s)
 }

@@ -41,6 +41,7 @@ type Request struct {
 	WaveSize       int               `json:"wave_size,omitempty"`      // the largest wave [waves.DefaultSize]
 	HealthTimeout  int               `json:"health_timeout,omitempty"` // seconds until a node rolls back [trial.DefaultTimeout]
 	AllowDowngrade bool              `json:"allow_downgrade,omitempty"`
+	Rollout        waves.Policy      `json:"rollout,omitzero"`
 }
 
 // Validate checks r without looking at the cluster.
@@ -64,7 +65,7 @@ func (r Request) Validate() error {
 			return fmt.Errorf("two tarballs are for %s: pass only one", t.Architecture)
 		}
 	}
-	return r.Selector.Validate()
+	return cmp.Or(r.Selector.Validate(), r.Rollout.Validate())
 }
 
 // Version returns the version of a valid request's tarballs.
@@ -76,16 +77,26 @@ type SkipRequest struct {
 }
 
 // None is the state of a cluster that has no upgrade.
-const None waves.Status = "none"
+const None = waves.None
 
 // Status is the progress of an upgrade.
 type Status struct {
 	State    waves.Status      `json:"state"`
-	Reason   string            `json:"reason,omitempty"` // why it has stopped, unless a node has failed
+	Reason   string            `json:"reason,omitempty"` // why it has stopped or waits, unless a node has failed
 	Version  string            `json:"version,omitempty"`
 	Started  time.Time         `json:"started,omitzero"`
 	Selector selector.Selector `json:"selector,omitzero"`
-	Nodes    []NodeStatus      `json:"nodes,omitempty"` // the selected nodes, by name
+	Nodes    []NodeStatus      `json:"nodes,omitempty"`    // the selected nodes, by name
+	Rollback bool              `json:"rollback,omitempty"` // the nodes return from Version to their previous binaries
+	waves.Pace
+}
+
+// Target describes the upgrade, as in "upgrade of all nodes to 1.2.0".
+func (s Status) Target() string {
+	if s.Rollback {
+		return "rollback of the upgrade to " + s.Version
+	}
+	return fmt.Sprintf("upgrade of %s to %s", s.Selector, s.Version)
 }
 
 // Count returns the number of nodes that are in one of the given states.
@@ -125,3 +136,16 @@ const (
 
 // InProgress reports whether a node in this state belongs to the running wave.
 func (s State) InProgress() bool { return s == Downloading || s == Downloaded || s == Restarting }
+
+// Shared returns the state in the terms that all kinds of rollouts use.
+func (s State) Shared() waves.State {
+	switch s {
+	case Downloading:
+		return waves.Preparing
+	case Downloaded:
+		return waves.Prepared
+	case Upgraded:
+		return waves.Done
+	}
+	return waves.State(s)
+}

@@ -134,7 +134,8 @@ func (s store) addBinary(r io.Reader) (digest string, err error) {
 	return digest, durable.SyncDir(string(s))
 }
 
-// prune deletes the staged change, temporary files, and all binaries except one. It needs no free space.
+// prune deletes the staged change, temporary files, and all binaries except one and its predecessor. It needs no free
+// space.
 func (s store) prune(keep string) error {
 	defer afterStep()
 	// The sync also covers a state file whose writer was killed before it could sync the directory.
@@ -142,9 +143,11 @@ func (s store) prune(keep string) error {
 		return err
 	}
 	afterStep()
+	previous, _ := s.predecessorOf(keep) // OpenPrevious reports a damaged file
 	entries, err := os.ReadDir(string(s))
 	for _, e := range entries {
-		if digest, ok := strings.CutPrefix(e.Name(), binaryPrefix); ok && digest != keep || e.Name()[0] == '.' {
+		digest, ok := strings.CutPrefix(e.Name(), binaryPrefix)
+		if ok && digest != keep && digest != previous.Digest || e.Name()[0] == '.' {
 			err = errors.Join(err, os.Remove(s.path(e.Name())))
 		}
 	}

@@ -20,28 +20,31 @@ import (
 	"muster/isolate/image/blob"
 	"muster/node/fleet/release"
 	"muster/node/fleet/release/releasetest"
+	"muster/node/fleet/rollout"
 	"muster/node/fleet/selector"
 	"muster/node/fleet/trial"
 	"muster/node/fleet/waves"
 	"muster/node/leader"
 	"muster/node/leader/leadertest"
+	"muster/offers/registry/gate"
 )
 
 const (
 	oldVersion, newVersion = "1.0.0+a", "1.1.0+b"
 	fakeSignature          = "signed:"
+	pollInterval           = rollout.PollInterval
 	stepTime               = 10 * time.Second // of a download and of a restart
 )
 
 // fakeFleet runs a real Coordinator and real Installers on simulated nodes, in virtual time.
 type fakeFleet struct {
-	t           *testing.T
-	terms       *leader.Terms
-	coordinator *Coordinator
-	endTerm     func()
+	t       *testing.T
+	terms   *leader.Terms
+	feature *Feature
+	endTerm func()
 
-	mu       sync.Mutex // also guards the nodes
-	facts    Facts      // without the members
+	mu       sync.Mutex    // also guards the nodes
+	facts    rollout.Facts // without the members
 	nodes    []*fakeNode
 	changed  chan struct{}
 	restarts []string // each entry lists the nodes that restarted together
@@ -50,12 +53,13 @@ type fakeFleet struct {
 }
 
 type fakeNode struct {
-	Member
+	rollout.Member
 	fleet     *fakeFleet
 	installer *Installer
 	status    trial.Status
 
 	rollsBack, diskFull, busy, distrusts bool
+	losses                               int // of contact, in its next trials
 }
 
 // simulate runs a test on nodes with the given names. Those that begin with "v" vote.
@@ -73,13 +77,16 @@ func simulate(t *testing.T, names string, test func(*fakeFleet)) {
 
 func (f *fakeFleet) elect() {
 	f.endTerm()
-	f.coordinator = NewCoordinator(f.terms, f, f, f, slog.New(slog.DiscardHandler))
-	_, f.endTerm = f.terms.Begin(f.t.Context(), 1, f.coordinator)
+	log := slog.New(slog.DiscardHandler)
+	c := rollout.New(rollout.Config{Terms: f.terms, Cluster: f, Log: log})
+	f.feature = New(Config{Terms: f.terms, Rollouts: c, Catalog: f, Client: f, Sign: f.Sign, Log: log})
+	c.Register(f.feature)
+	_, f.endTerm = f.terms.Begin(f.t.Context(), 1, c)
 }
 
 func (f *fakeFleet) join(name string) {
-	n := &fakeNode{fleet: f, Member: Member{
-		Node: selector.Node{Peer: name, Name: name}, Alive: true,
+	n := &fakeNode{fleet: f, Member: rollout.Member{
+		Node: selector.Node{Peer: name, Name: name}, Alive: true, InSync: true, Format: gate.V5,
 		Version: oldVersion, Architecture: runtime.GOARCH, Consent: accepting,
 	}}
 	if name[0] == 'v' {
@@ -104,13 +111,13 @@ func (f *fakeFleet) node(name string) *fakeNode {
 	return f.nodes[slices.IndexFunc(f.nodes, func(n *fakeNode) bool { return n.Name == name })]
 }
 
-func (f *fakeFleet) Facts() Facts {
+func (f *fakeFleet) Facts() rollout.Facts {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.calls++
 	facts := f.facts
 	for _, n := range f.nodes {
-		n.Ready = n.Alive && n.status.Phase != trial.Pending
+		n.Member.OnTrial = n.status.Phase == trial.Pending
 		facts.Members = append(facts.Members, n.Member)
 	}
 	return facts
@@ -176,6 +183,13 @@ func (n *fakeNode) open(ctx context.Context, _ string, _ blob.Ref) (io.ReadClose
 func (n *fakeNode) Status(trial.Kind) trial.Status { return n.snapshot().status }
 func (n *fakeNode) OnTrial() bool                  { return n.snapshot().status.Phase == trial.Pending }
 
+func (n *fakeNode) OpenPrevious(operationKind int) (io.ReadCloser, error) {
+	if operationKind > 39 {
+		return nil, errors.New("too old")
+	}
+	return io.NopCloser(strings.NewReader(oldVersion)), nil
+}
+
 func (n *fakeNode) Stage(c trial.Change) error {
 	if n.snapshot().busy {
 		return trial.ErrBusy
@@ -192,7 +206,9 @@ func (n *fakeNode) Stage(c trial.Change) error {
 	})
 	time.AfterFunc(stepTime, func() {
 		f.change(func() {
-			if n.status.Phase, n.status.Cause = trial.RolledBack, "it exited\nits log"; !n.rollsBack {
+			if n.status.Phase, n.status.Cause = trial.RolledBack, "it exited\nits log"; n.losses > 0 {
+				n.losses, n.status.Cause = n.losses-1, trial.NoLeader
+			} else if !n.rollsBack {
 				n.status.Phase, n.Version = trial.Confirmed, string(binary)
 			}
 		})
@@ -212,17 +228,24 @@ func (f *fakeFleet) request(method, suffix string, body any, wantErr string) {
 	f.t.Helper()
 	text, err := json.Marshal(body)
 	if err == nil {
-		_, err = serve(f.coordinator.Routes(), method, release.Path+suffix, text)
+		_, err = serve(f.feature.Routes(), method, release.Path+suffix, text)
 	}
 	if (err == nil) != (wantErr == "") || err != nil && !strings.Contains(err.Error(), wantErr) {
 		f.t.Fatalf("%s %s: got the error %v, want %q", method, suffix, err, wantErr)
 	}
 }
 
+func (f *fakeFleet) act(action waves.Action) {
+	f.t.Helper()
+	if _, err := serve(f.feature.cfg.Rollouts.Routes(), http.MethodPost, waves.Path+"/upgrade/"+string(action), nil); err != nil {
+		f.t.Fatal(err)
+	}
+}
+
 func (f *fakeFleet) start() { f.request(http.MethodPut, "", validRequest(), "") }
 
 func (f *fakeFleet) status() release.Status {
-	s, err := f.coordinator.Status()
+	s, err := f.feature.Status()
 	if err != nil {
 		f.t.Fatal(err)
 	}

@@ -31,6 +31,7 @@ type Daemon interface {
 	Stage(trial.Change) error
 	Status(trial.Kind) trial.Status
 	OnTrial() bool
+	OpenPrevious(operationKind int) (io.ReadCloser, error)
 }
 
 // InstallerConfig holds the dependencies of an Installer.
@@ -155,6 +156,9 @@ func (i *Installer) startWork(
 }
 
 func (i *Installer) download(ctx context.Context, in instruction) (release.State, error) {
+	if in.Rollback {
+		return release.Downloaded, nil
+	}
 	for attempt := 1; ; attempt++ {
 		tarball, err := i.cfg.Open(ctx, in.Tarball.ImageName(), in.Tarball.Blob())
 		if err == nil {
@@ -172,6 +176,14 @@ func (i *Installer) download(ctx context.Context, in instruction) (release.State
 }
 
 func (i *Installer) install(ctx context.Context, in instruction) (release.State, error) {
+	if in.Rollback {
+		binary, err := i.cfg.Daemon.OpenPrevious(in.Operations)
+		if err != nil {
+			return "", err
+		}
+		defer binary.Close()
+		return i.stage(in, binary)
+	}
 	tarball, err := i.cfg.Open(ctx, in.Tarball.ImageName(), in.Tarball.Blob())
 	if err != nil {
 		return "", fmt.Errorf("open the release: %w", err)
@@ -181,7 +193,11 @@ func (i *Installer) install(ctx context.Context, in instruction) (release.State,
 	if err != nil {
 		return "", err
 	}
-	err = i.cfg.Daemon.Stage(trial.Change{Kind: trial.Binary, ID: in.Attempt, Binary: binary, Timeout: in.HealthTimeout})
+	return i.stage(in, binary)
+}
+
+func (i *Installer) stage(in instruction, binary io.Reader) (release.State, error) {
+	err := i.cfg.Daemon.Stage(trial.Change{Kind: trial.Binary, ID: in.Attempt, Binary: binary, Timeout: in.HealthTimeout})
 	if errors.Is(err, trial.ErrBusy) {
 		return release.Downloaded, nil // the next instruction tries again
 	}

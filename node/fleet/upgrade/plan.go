@@ -2,15 +2,21 @@ package upgrade
 
 import (
 	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
 	"fmt"
-	"maps"
+	"net/http"
 	"slices"
 	"time"
 
 	"muster/node/fleet/release"
-	"muster/node/fleet/selector"
+	"muster/node/fleet/rollout"
 	"muster/node/fleet/trial"
 	"muster/node/fleet/waves"
+	"muster/node/leader"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 // plan is the stored request of an admin.
@@ -18,7 +24,11 @@ type plan struct {
 	release.Request
 	Started time.Time `json:"started"`
 	Epoch   uint64    `json:"epoch,omitempty"` // the cluster's recovery epoch at the start
+	// Undo makes the plan a rollback. It holds the state that each affected peer had reached: Restarting or Upgraded.
+	Undo map[string]release.State `json:"undo,omitzero"`
 }
+
+func (p *plan) isRollback() bool { return p.Undo != nil }
 
 func (p *plan) tarballFor(architecture string) (release.Tarball, bool) {
 	for _, t := range p.Tarballs {
@@ -27,6 +37,11 @@ func (p *plan) tarballFor(architecture string) (release.Tarball, bool) {
 		}
 	}
 	return release.Tarball{}, false
+}
+
+// supports reports whether the release knows a kind of operation of the replicated state.
+func (p *plan) supports(operationKind int) bool {
+	return !slices.ContainsFunc(p.Tarballs, func(t release.Tarball) bool { return t.Operations < operationKind })
 }
 
 func (p *plan) healthTimeout() time.Duration {
@@ -41,39 +56,28 @@ type step struct {
 	Reason  string        `json:"reason,omitempty"`
 }
 
-// Member is a node as the leader sees it.
-type Member struct {
-	selector.Node
-	Role  waves.Role
-	Alive bool
-	Ready bool // it is alive, is not trying out a change, and has caught up with the log if it votes
-
-	// The node's own claims. They are empty if the leader has not received its record.
-	Version, Architecture string
-	Consent               string // the value of Label
-}
-
-// Facts is the state of the cluster on which an upgrade depends.
-type Facts struct {
-	Members    []Member // sorted by name
-	Operations int      // the newest kind of operation in the replicated state
-	Epoch      uint64
-}
-
-// progress is an upgrade at one moment. Its methods do no I/O and read no clock.
+// progress implements rollout.Progress.
 type progress struct {
-	Facts
-	now   time.Time
-	plan  *plan           // nil if there is no upgrade
+	*Feature
+	tx    *rollout.Tx
+	plan  *plan
 	steps map[string]step // by peer ID
+}
+
+func (p *progress) Spec() waves.Spec {
+	status := release.Status{Version: p.plan.Version(), Selector: p.plan.Selector, Rollback: p.plan.isRollback()}
+	return waves.Spec{
+		ID: p.plan.Started.Format(time.RFC3339Nano), Target: status.Target(), Started: p.plan.Started, Blocker: p.blocker(),
+		Timeout: p.plan.healthTimeout(), WaveSize: p.plan.WaveSize, Prepares: true, Reversible: !p.plan.isRollback(),
+	}
 }
 
 // blocker returns why no node may install the release, or "".
 func (p *progress) blocker() string {
-	if p.plan.Epoch != p.Epoch {
+	if p.plan.Epoch != p.tx.Facts().Epoch {
 		return "the cluster was recovered after this upgrade began: start it again, or cancel it"
 	}
-	if slices.ContainsFunc(p.plan.Tarballs, func(t release.Tarball) bool { return t.Operations < p.Operations }) {
+	if !p.plan.isRollback() && !p.plan.supports(p.tx.Facts().Operations) {
 		return fmt.Sprintf("release %s cannot read the cluster's data, because the cluster has used newer features: "+
 			"choose a later release", p.plan.Version())
 	}
@@ -81,7 +85,7 @@ func (p *progress) blocker() string {
 }
 
 // stepOf returns a node's stored or implied step. Its state is "" if the node is not selected.
-func (p *progress) stepOf(m Member) step {
+func (p *progress) stepOf(m rollout.Member) step {
 	if s, ok := p.steps[m.Peer]; ok {
 		return s
 	}
@@ -90,14 +94,17 @@ func (p *progress) stepOf(m Member) step {
 
 const newerReason = "it runs a newer release: use --allow-downgrade to replace that"
 
-func (p *progress) initialStep(m Member) step {
+func (p *progress) initialStep(m rollout.Member) step {
+	if p.plan.isRollback() {
+		return p.initialRollbackStep(m)
+	}
 	skip := func(reason string) step { return step{State: release.Skipped, Reason: reason} }
 	switch _, available := p.plan.tarballFor(m.Architecture); {
 	case !p.plan.Selector.Matches(m.Node):
 		return step{}
 	case !m.Alive:
 		return step{State: release.Offline}
-	case m.Version == p.plan.Version() && m.Ready:
+	case m.Version == p.plan.Version() && !m.OnTrial:
 		return step{State: release.Current}
 	case m.Consent == "":
 		return skip("its release cannot upgrade itself: upgrade it by hand once")
@@ -107,136 +114,169 @@ func (p *progress) initialStep(m Member) step {
 		return skip(fmt.Sprintf("no tarball was given for its architecture %.16q", m.Architecture))
 	case release.IsNewer(m.Version, p.plan.Version()) && !p.plan.AllowDowngrade:
 		return skip(newerReason)
-	case !m.Ready:
-		return step{State: release.Waiting, Reason: "another change is in progress, or its Raft log is behind"}
 	}
 	return step{State: release.Waiting}
 }
 
-// nextWave returns the nodes that should start now, and the state of the upgrade.
-func (p *progress) nextWave() ([]string, waves.Status) {
-	nodes := make([]waves.Node, len(p.Members))
-	for i, m := range p.Members {
-		nodes[i] = waves.Node{ID: m.Peer, Role: m.Role, Online: m.Ready}
-		switch state := p.stepOf(m).State; {
-		case state == release.Waiting, state == release.Offline:
-			nodes[i].State = waves.Pending
-		case state.InProgress():
-			nodes[i].State = waves.Changing
-		case state == release.Upgraded:
-			nodes[i].State = waves.Done
-		case state == release.Failed:
-			nodes[i].State = waves.Failed
-		}
+func (p *progress) initialRollbackStep(m rollout.Member) step {
+	switch reached := p.plan.Undo[m.Peer]; {
+	case reached == "":
+		return step{}
+	case !m.Alive:
+		return step{State: release.Offline}
+	case m.OnTrial, reached == release.Restarting && p.tx.IsAbandoned(waves.Upgrade, m.Peer):
+	case reached == release.Restarting && m.Version != p.plan.Version():
+		return step{State: release.Current}
+	case m.Format < gate.V5:
+		return step{State: release.Skipped, Reason: "its release cannot roll back: run `muster upgrade FILE` with the other one"}
 	}
-	wave, status := waves.Next(nodes, p.plan.WaveSize)
-	if status != waves.Complete && p.blocker() != "" {
-		return nil, waves.Stopped
-	}
-	return wave, status
+	return step{State: release.Waiting}
 }
 
-// quorumAllows reports whether a node can restart now. Voters may have failed or changed since its wave began.
-func (p *progress) quorumAllows(m Member) bool {
-	if m.Role < waves.Voter {
-		return true
-	}
-	nodes := []waves.Node{{ID: m.Peer, Role: m.Role, State: waves.Pending, Online: true}}
-	for _, other := range p.Members {
-		if other.Peer != m.Peer {
-			// Of two voters that were both cleared to restart, the one with the lower ID goes first.
-			goesFirst := p.steps[other.Peer].State == release.Restarting &&
-				(p.steps[m.Peer].State != release.Restarting || other.Peer < m.Peer)
-			nodes = append(nodes, waves.Node{ID: other.Peer, Role: other.Role, Online: other.Ready && !goesFirst})
+// reconcile stores the steps that follow from a member's facts.
+func (p *progress) reconcile(m rollout.Member) {
+	s, stored := p.steps[m.Peer]
+	switch {
+	case !stored && !p.plan.isRollback():
+		if s = p.initialStep(m); s.State == release.Current || s.Reason == newerReason && !m.OnTrial {
+			p.put(m.Peer, s) // so that a binary that is installed by hand later stays in place
+		}
+	case s.State == release.Downloading, s.State == release.Downloaded, s.hasLostContact() && m.Alive:
+		if p.initialStep(m).State != release.Waiting {
+			p.put(m.Peer, step{})
 		}
 	}
-	wave, _ := waves.Next(nodes, 1)
-	return len(wave) > 0
+}
+
+func (s step) hasLostContact() bool { return s.State == release.Failed && trial.LostContact(s.Reason) }
+
+func (p *progress) put(peer string, s step) {
+	if p.steps[peer] = s; s.State == "" {
+		delete(p.steps, peer)
+	}
+	p.storeStep(p.tx, peer, s)
+}
+
+// storeStep deletes the stored step if s is the zero value.
+func (f *Feature) storeStep(tx *rollout.Tx, peer string, s step) {
+	if table := f.table.In(tx.Batch); s.State == "" {
+		table.Delete(peer)
+	} else {
+		table.Put(peer, entry{Step: &s})
+	}
+}
+
+func (p *progress) State(m rollout.Member) (waves.State, string) {
+	switch s := p.stepOf(m); {
+	case s.State == release.Offline:
+		return waves.Pending, ""
+	case s.hasLostContact():
+		return waves.Lost, s.Reason
+	default:
+		return s.State.Shared(), s.Reason
+	}
+}
+
+func (p *progress) Move(m rollout.Member, to waves.State) {
+	switch to {
+	case waves.Preparing:
+		p.put(m.Peer, step{State: release.Downloading, Attempt: rand.Text(), Since: p.tx.Now})
+	case waves.Changing:
+		p.put(m.Peer, step{State: release.Restarting, Attempt: p.steps[m.Peer].Attempt, Since: p.tx.Now})
+	default:
+		p.put(m.Peer, step{})
+	}
+}
+
+func (p *progress) Send(ctx context.Context, m rollout.Member, apply bool) (func(*rollout.Tx) error, error) {
+	in := instruction{Peer: m.Peer, Attempt: p.steps[m.Peer].Attempt, Install: apply, HealthTimeout: p.plan.healthTimeout()}
+	if p.plan.isRollback() {
+		in.Rollback, in.Operations, in.Tarball.Architecture = true, p.tx.Facts().Operations, m.Architecture
+	} else {
+		in.Tarball, _ = p.plan.tarballFor(m.Architecture) // the node rejects an empty one
+	}
+	r, err := p.sendInstruction(ctx, in)
+	return func(tx *rollout.Tx) error {
+		e, _, err := p.table.In(tx.Batch).Get(m.Peer)
+		if e.Step != nil {
+			p.storeStep(tx, m.Peer, e.Step.after(r, apply))
+		}
+		return err
+	}, err
+}
+
+func (f *Feature) sendInstruction(ctx context.Context, in instruction) (r report, err error) {
+	signed, err := f.cfg.Sign(in)
+	if err != nil {
+		return report{Attempt: in.Attempt, State: release.Failed, Reason: "sign the instruction: " + err.Error()}, nil
+	}
+	response, err := f.cfg.Client.Send(ctx, leader.Request{Method: http.MethodPost, Path: instructionPath, Peer: in.Peer}, signed)
+	if err == nil {
+		err = json.Unmarshal(response, &r)
+	} else if leader.Status(err) == statusUnverified {
+		return report{Attempt: in.Attempt, State: release.Failed, Reason: err.Error()}, nil
+	}
+	return r, err
 }
 
 // maxReason limits the text that a node can have stored, in characters.
 const maxReason = 3000
 
-// record applies a node's report to its own step.
-func (p *progress) record(peer string, r report) {
-	switch s := p.steps[peer]; {
+// after returns the step that follows a node's report. mayInstall is the Install of the instruction.
+func (s step) after(r report, mayInstall bool) step {
+	switch {
 	case !s.State.InProgress() || s.Attempt != r.Attempt:
 	case r.State == release.Failed:
-		p.steps[peer] = step{State: release.Failed, Reason: fmt.Sprintf("%.*s", maxReason, r.Reason)}
-	case r.State == release.Upgraded && s.State == release.Restarting:
-		p.steps[peer] = step{State: release.Upgraded}
-	case r.State == release.Downloaded && s.State == release.Downloading:
+		return step{State: release.Failed, Reason: fmt.Sprintf("%.*s", maxReason, r.Reason)}
+	case s.State == release.Downloading && r.State == release.Downloaded:
 		s.State = release.Downloaded
-		p.steps[peer] = s
+	case s.State != release.Restarting:
+	case r.State == release.Upgraded:
+		return step{State: release.Upgraded}
+	case !mayInstall && (r.State == release.Downloading || r.State == release.Downloaded):
+		return step{}
 	}
+	return s
 }
 
-// advance moves the nodes to their next steps. attempt must differ from that of all earlier calls.
-func (p *progress) advance(attempt string) {
-	_, status := p.nextWave()
-	members := map[string]bool{}
-	for _, m := range p.Members {
-		members[m.Peer] = true
-		switch s := p.stepOf(m); {
-		case s.State == release.Current, s.State == release.Skipped && s.Reason == newerReason && m.Ready:
-			p.steps[m.Peer] = s // so that a binary that is installed by hand later stays in place
-		case s.State != release.Downloading && s.State != release.Downloaded:
-		case status == waves.Stopped, p.initialStep(m).State != release.Waiting, !p.quorumAllows(m):
-			delete(p.steps, m.Peer)
-		case s.State == release.Downloaded && m.Ready:
-			p.steps[m.Peer] = step{State: release.Restarting, Attempt: s.Attempt, Since: p.now}
+func (p *progress) Act(action waves.Action, members []rollout.Member) error {
+	switch action {
+	case waves.Pause:
+		return p.checkControllable()
+	case waves.Cancel:
+		p.replacePlan(p.tx, nil)
+	case waves.Rollback:
+		next := plan{Request: p.plan.Request, Started: p.tx.Now, Epoch: p.plan.Epoch, Undo: map[string]release.State{}}
+		for peer, s := range p.steps {
+			if s.State == release.Restarting || s.State == release.Upgraded {
+				next.Undo[peer] = s.State
+			} else if s.State == release.Skipped && s.Attempt != "" {
+				next.Undo[peer] = release.Restarting
+			}
+		}
+		p.replacePlan(p.tx, &next)
+	case waves.Resume:
+		for _, m := range members {
+			if p.steps[m.Peer].State != release.Restarting {
+				p.put(m.Peer, step{})
+			}
+		}
+	case waves.Skip:
+		for _, m := range members {
+			if s := p.stepOf(m); s.State != release.Upgraded && s.State != release.Current {
+				p.put(m.Peer, step{State: release.Skipped, Attempt: s.Attempt, Reason: "an admin has skipped it"})
+			}
 		}
 	}
-	maps.DeleteFunc(p.steps, func(peer string, _ step) bool { return !members[peer] })
-	wave, _ := p.nextWave()
-	for _, peer := range wave {
-		p.steps[peer] = step{State: release.Downloading, Attempt: attempt, Since: p.now}
-	}
+	return nil
 }
 
-// instructions returns the instructions for the reachable nodes of the running wave.
-func (p *progress) instructions() (all []instruction) {
-	for _, m := range p.Members {
-		s := p.steps[m.Peer]
-		if t, ok := p.plan.tarballFor(m.Architecture); ok && m.Alive && s.State.InProgress() {
-			all = append(all, instruction{
-				Peer: m.Peer, Attempt: s.Attempt, Tarball: t, HealthTimeout: p.plan.healthTimeout(),
-				Install: s.State == release.Restarting && p.blocker() == "" && p.quorumAllows(m),
-			})
-		}
+// checkControllable returns an error if storing a policy or a pause could lock out the binaries that the plan installs.
+func (p *progress) checkControllable() error {
+	needed := registry.UpdateEntriesOp(gate.V5).Kind()
+	if p.tx.Facts().Operations < needed && (p.plan.isRollback() || !p.plan.supports(needed)) {
+		return fmt.Errorf("%w: waves, windows, failure budgets and pauses need a data format that the older release "+
+			"may be unable to read: select fewer nodes, or cancel instead", leader.ErrRefused)
 	}
-	return all
-}
-
-// A step is overdue after these times. It does not fail, because the node may yet report its outcome.
-const (
-	downloadLimit = time.Hour
-	restartMargin = 5 * time.Minute // in addition to the health timeout
-)
-
-func (p *progress) status() release.Status {
-	if p.plan == nil {
-		return release.Status{State: release.None}
-	}
-	out := release.Status{Version: p.plan.Version(), Started: p.plan.Started, Selector: p.plan.Selector}
-	if _, out.State = p.nextWave(); out.State == waves.Stopped {
-		out.Reason = p.blocker()
-	}
-	for _, m := range p.Members {
-		s, limit := p.stepOf(m), downloadLimit
-		if s.State == release.Restarting {
-			limit = p.plan.healthTimeout() + restartMargin
-		}
-		n := release.NodeStatus{Peer: m.Peer, Name: m.Name, Version: m.Version, State: s.State, Reason: s.Reason}
-		if n.Overdue = s.State.InProgress() && p.now.Sub(s.Since) > limit; n.Overdue {
-			n.Reason = fmt.Sprintf("it is still %s after %.0f minutes", s.State, limit.Minutes())
-		}
-		if s.State != "" {
-			out.Nodes = append(out.Nodes, n)
-		}
-	}
-	if out.State == waves.AwaitingOffline && out.Count(release.Waiting) > 0 {
-		out.State = waves.Running // a node is alive, but not ready yet
-	}
-	return out
+	return nil
 }

@@ -4,16 +4,17 @@ import (
 	"time"
 
 	"muster/node/fleet/release"
+	"muster/node/fleet/rollout"
 )
 
 // Label in a node's directory record shows whether it accepts upgrades. Releases that cannot upgrade themselves lack it.
-const Label = "upgrades"
+const Label = rollout.ConsentLabel
 
 // Values of Label.
 const (
 	accepting = "yes"
 	optedOut  = "no"
-	onTrial   = "trial" // it is trying out a binary or settings, and is about to restart again
+	onTrial   = rollout.OnTrial // it is trying out a binary or settings, and is about to restart again
 )
 
 const optOutReason = "it has opted out with the setting no_upgrades"
@@ -29,6 +30,11 @@ type instruction struct {
 	Tarball       release.Tarball `json:"tarball"`
 	Install       bool            `json:"install,omitempty"` // also restart with it, if the download is complete
 	HealthTimeout time.Duration   `json:"health_timeout"`
+
+	// Rollback selects the node's previous binary, which must support the kind of operation in Operations. Tarball then
+	// has only the architecture, so that a release without these fields cannot install anything.
+	Rollback   bool `json:"rollback,omitempty"`
+	Operations int  `json:"operations,omitempty"`
 }
 
 // report is a node's response to an instruction.

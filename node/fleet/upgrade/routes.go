@@ -1,145 +1,91 @@
 package upgrade
 
 import (
-	"context"
 	"fmt"
-	"maps"
 	"net/http"
 	"slices"
 
 	"muster/node/fleet/release"
+	"muster/node/fleet/rollout"
+	"muster/node/fleet/selector"
 	"muster/node/fleet/waves"
 	"muster/node/leader"
 )
 
-var errNoUpgrade = leader.Errorf(http.StatusConflict, "there is no upgrade: start one with `muster upgrade FILE`")
-
-// Routes implements leader.Feature.
-func (c *Coordinator) Routes() []leader.Route {
-	show := func(*http.Request) (any, error) { return c.Status() }
+// Routes returns the leader's routes.
+func (f *Feature) Routes() []leader.Route {
+	show := func(*http.Request) (any, error) { return f.Status() }
+	checked := f.cfg.RejectAnonymous
 	return []leader.Route{
 		{Pattern: "GET " + release.Path, Handle: leader.JSON(show)}, // for admins, because a reason may quote a daemon's log
-		{Pattern: "PUT " + release.Path, Handle: leader.JSONBody(c.serveStart), DryRun: true, Receive: c.RejectAnonymous},
-		{Pattern: "DELETE " + release.Path, Handle: leader.JSON(c.serveCancel), Receive: c.RejectAnonymous},
-		{Pattern: "POST " + release.Path + "/resume", Handle: leader.JSON(c.serveResume), Receive: c.RejectAnonymous},
-		{Pattern: "POST " + release.Path + "/skip", Handle: leader.JSONBody(c.serveSkip), Receive: c.RejectAnonymous},
+		{Pattern: "PUT " + release.Path, Handle: leader.JSONBody(f.serveStart), DryRun: true, Receive: checked},
+		{Pattern: "DELETE " + release.Path, Handle: f.serveAction(waves.Cancel), Receive: checked},
+		{Pattern: "POST " + release.Path + "/resume", Handle: f.serveAction(waves.Resume), Receive: checked},
+		{Pattern: "POST " + release.Path + "/skip", Handle: leader.JSONBody(f.serveSkip), Receive: checked},
 	}
 }
 
+func (f *Feature) serveAction(action waves.Action) leader.Handler {
+	return leader.JSON(func(r *http.Request) (any, error) {
+		return statusOf(f.cfg.Rollouts.Act(r, waves.Upgrade, action, waves.ActionRequest{}))
+	})
+}
+
+func (f *Feature) serveSkip(r *http.Request, request release.SkipRequest) (any, error) {
+	named := waves.ActionRequest{Selector: selector.Selector{Nodes: request.Nodes}}
+	return statusOf(f.cfg.Rollouts.Act(r, waves.Upgrade, waves.Skip, named))
+}
+
 // serveStart replaces the upgrade. A dry run works before the tarballs have been pushed.
-func (c *Coordinator) serveStart(r *http.Request, request release.Request) (any, error) {
+func (f *Feature) serveStart(r *http.Request, request release.Request) (any, error) {
 	if err := request.Validate(); err != nil {
 		return nil, fmt.Errorf("%w: %w", leader.ErrRefused, err)
 	}
-	if leader.IsDryRun(r) {
-		entries, err := c.table.List()
-		if err != nil {
-			return nil, err
-		}
-		p := c.progressOf(entries)
-		err = p.start(request)
-		return p.status(), err
-	}
-	var images []string
 	for _, t := range request.Tarballs {
 		leader.ReportChanged(r.Context(), t.Version, t.Digest)
-		if images = append(images, t.ImageName()); !c.catalog.HasRelease(t.ImageName(), t.Blob()) {
+		if !leader.IsDryRun(r) && !f.cfg.Catalog.HasRelease(t.ImageName(), t.Blob()) {
 			return nil, fmt.Errorf("%w: the tarball %s has not been pushed as %s: run `muster upgrade` again",
 				leader.ErrRefused, t.Digest, t.ImageName())
 		}
 	}
-	defer c.wakeUp()
-	status, err := c.update(r.Context(), func(p *progress) error { return p.start(request) })
-	if err == nil {
-		c.pruneReleases(r.Context(), images...)
-	}
-	return status, err
-}
-
-func (c *Coordinator) serveCancel(r *http.Request) (any, error) {
-	status, err := c.edit(r, func(p *progress) error { p.plan = nil; return nil })
-	if err == nil {
-		c.pruneReleases(r.Context())
-	}
-	return status, err
-}
-
-func (c *Coordinator) serveResume(r *http.Request) (any, error) {
-	return c.edit(r, func(p *progress) error {
-		maps.DeleteFunc(p.steps, func(_ string, s step) bool { return s.State == release.Failed })
-		return nil
-	})
-}
-
-func (c *Coordinator) serveSkip(r *http.Request, request release.SkipRequest) (any, error) {
-	leader.ReportChanged(r.Context(), request.Nodes...)
-	return c.edit(r, func(p *progress) error { return p.skip(request.Nodes) })
-}
-
-// edit applies an admin's change to the existing upgrade.
-func (c *Coordinator) edit(r *http.Request, change func(*progress) error) (release.Status, error) {
-	defer c.wakeUp()
-	return c.update(r.Context(), func(p *progress) error {
-		if p.plan == nil {
-			return errNoUpgrade
+	return statusOf(f.cfg.Rollouts.Edit(r, waves.Upgrade, func(tx *rollout.Tx, before rollout.View) error {
+		if isChangingNodes(before) {
+			return leader.Errorf(http.StatusConflict,
+				"the %s is still running: see `muster upgrade status`, or run `muster upgrade cancel`", before.Rollout.Target)
 		}
-		leader.ReportChanged(r.Context(), p.plan.Version())
-		return change(p)
-	})
+		return f.start(tx, request)
+	}))
 }
 
-func (c *Coordinator) pruneReleases(ctx context.Context, keep ...string) {
-	if err := c.catalog.PruneReleases(ctx, keep...); err != nil {
-		c.log.Warn("failed to delete unused releases; the next upgrade deletes them", "err", err)
-	}
-}
-
-// isChangingNodes reports whether a wave is running or about to begin. Steps from before a recovery never finish.
-func (p *progress) isChangingNodes() bool {
-	if p.plan == nil || p.plan.Epoch != p.Epoch {
+// isChangingNodes reports whether a batch is running or about to begin. Steps from before a recovery never finish, and
+// the retries of a stopped upgrade must not delay its correction.
+func isChangingNodes(v rollout.View) bool {
+	if v.Rollout.State == waves.Stopped && v.Rollout.Reason != "" {
 		return false
 	}
-	_, state := p.nextWave()
-	return state == waves.Running || p.status().Count(release.Restarting) > 0
+	return len(v.Rollout.Names(waves.Changing)) > 0 ||
+		slices.ContainsFunc(v.Nodes, func(n waves.Node) bool { return n.Online && n.State.InProgress() })
 }
 
-// start replaces the plan. After an error, p must not be stored.
-func (p *progress) start(request release.Request) error {
-	if p.isChangingNodes() {
-		return leader.Errorf(http.StatusConflict,
-			"the upgrade to %s is still running: see `muster upgrade status`, or run `muster upgrade cancel`", p.plan.Version())
-	}
-	p.plan, p.steps = &plan{Request: request, Started: p.now, Epoch: p.Epoch}, map[string]step{}
+func (f *Feature) start(tx *rollout.Tx, request release.Request) error {
+	policy := request.Rollout
+	request.Rollout = waves.Policy{}
+	p := &progress{Feature: f, tx: tx, plan: &plan{Request: request, Started: tx.Now, Epoch: tx.Facts().Epoch}}
 	if reason := p.blocker(); reason != "" {
 		return fmt.Errorf("%w: %s", leader.ErrRefused, reason)
 	}
-	if err := p.checkNames(request.Selector.Nodes); err != nil {
+	if err := p.checkControllable(); err != nil && !policy.IsZero() {
 		return err
 	}
-	switch s := p.status(); len(s.Nodes) {
-	case 0:
-		return fmt.Errorf("%w: no node matches %s", leader.ErrRefused, request.Selector)
-	case s.Count(release.Skipped):
-		return fmt.Errorf("%w: all nodes would be skipped; %s: %s", leader.ErrRefused, s.Nodes[0].Name, s.Nodes[0].Reason)
+	selected, err := tx.Facts().Select(request.Selector)
+	if err != nil {
+		return err
 	}
-	return nil
-}
-
-func (p *progress) skip(names []string) error {
-	for _, m := range p.Members {
-		state := p.stepOf(m).State
-		if slices.ContainsFunc(names, m.IsCalled) && state != release.Upgraded && state != release.Current {
-			p.steps[m.Peer] = step{State: release.Skipped, Reason: "an admin has skipped it"}
-		}
+	if !slices.ContainsFunc(selected, func(m rollout.Member) bool { return p.initialStep(m).State != release.Skipped }) {
+		first := selected[0]
+		return fmt.Errorf("%w: all nodes would be skipped; %s: %s", leader.ErrRefused, first.Name, p.initialStep(first).Reason)
 	}
-	return p.checkNames(names)
-}
-
-func (p *progress) checkNames(names []string) error {
-	for _, name := range names {
-		if !slices.ContainsFunc(p.Members, func(m Member) bool { return m.IsCalled(name) }) {
-			return fmt.Errorf("%w: no node is named %.100q: see `muster node list`", leader.ErrRefused, name)
-		}
-	}
+	f.replacePlan(tx, p.plan)
+	*tx.Control(waves.Upgrade) = waves.Control{Policy: policy}
 	return nil
 }

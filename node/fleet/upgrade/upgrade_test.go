@@ -7,12 +7,14 @@ import (
 	"testing"
 	"time"
 
-	"muster/consensus"
 	"muster/node/fleet/release"
+	"muster/node/fleet/rollout"
 	"muster/node/fleet/trial"
 	"muster/node/fleet/waves"
 	"muster/node/leader"
 	"muster/node/problems"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 func TestEachNodeRestartsOnceDespiteLeaderChanges(t *testing.T) {
@@ -41,7 +43,7 @@ func TestFailureStopsUpgradeUntilAdminDecides(t *testing.T) {
 			f.start()
 			f.expect(waves.Stopped, once)
 			var s problems.Snapshot
-			err := f.coordinator.Observe(f.t.Context(), &s)
+			err := f.feature.Observe(f.t.Context(), &s)
 			if got := fmt.Sprint(s.Upgrade); err != nil || !strings.Contains(got, cause) || strings.Contains(got, "its log") {
 				f.t.Errorf("got %+v and %v, want the cause %q", s.Upgrade, err, cause)
 			}
@@ -77,6 +79,10 @@ func TestOfflineAndNewNodesCatchUpWithoutPolling(t *testing.T) {
 		})
 		f.expect(waves.Complete, "b, a")
 		f.join("c")
+		admit := &registry.Op{Op: &registry.Op_AdmitMember{AdmitMember: &registry.AdmitMember{PeerId: new("c"), Name: new("c")}}}
+		if err := f.terms.Current().Commit(f.t.Context(), admit); err != nil {
+			f.t.Fatal(err)
+		}
 		f.expect(waves.Complete, "b, a, c")
 	})
 }
@@ -111,20 +117,18 @@ func TestBusyVoterInstallsLaterIfQuorumAllows(t *testing.T) {
 		f.change(func() { f.node("v3").Alive = false })
 		time.Sleep(time.Minute)
 		f.change(func() { f.node("v1").busy = false })
-		f.expect(waves.Running, "")
+		f.expect(waves.AwaitingQuorum, "")
 		f.change(func() { f.node("v3").Alive = true })
 		f.expect(waves.Complete, "v1, v2, v3")
 	})
 }
 
-func TestNodeThatVanishesWhileRestartingHoldsUpgradeUntilItReturns(t *testing.T) {
+func TestNodeThatVanishesWhileRestartingReportsWhenItReturns(t *testing.T) {
 	simulate(t, "a b", func(f *fakeFleet) {
 		f.start()
 		time.Sleep(2 * stepTime)
 		f.change(func() { f.node("a").Alive = false })
-		if s := f.expect(waves.Running, "a"); !s.Nodes[0].Overdue {
-			f.t.Errorf("not overdue: %+v", s)
-		}
+		f.expect(waves.AwaitingOffline, "a, b")
 		f.change(func() { f.node("a").Alive = true })
 		f.expect(waves.Complete, "a, b")
 	})
@@ -151,7 +155,7 @@ func TestIneligibleNodesAreLeftAlone(t *testing.T) {
 }
 
 func TestUpgradeStopsAfterRecoveryOrUseOfNewerFeatures(t *testing.T) {
-	for reason, facts := range map[string]Facts{"recovered": {Epoch: 1}, "cannot read": {Operations: 41}} {
+	for reason, facts := range map[string]rollout.Facts{"recovered": {Epoch: 1}, "cannot read": {Operations: 41}} {
 		simulate(t, "a", func(f *fakeFleet) {
 			f.start()
 			time.Sleep(stepTime / 2)
@@ -175,6 +179,7 @@ func TestRejectedAndCanceledRequestsRestartNothing(t *testing.T) {
 				r.Tarballs[1].Version = "2.0.0"
 			},
 			"digest":           func(r *release.Request) { r.Tarballs[0].Digest = "" },
+			"data format":      func(r *release.Request) { r.Rollout.MaxFailures = 1 },
 			"wave size":        func(r *release.Request) { r.WaveSize = -1 },
 			"health timeout":   func(r *release.Request) { r.HealthTimeout = 1 },
 			"no node is named": func(r *release.Request) { r.Selector.Nodes = []string{"a", "x"} },
@@ -213,28 +218,14 @@ func TestNodeRejectsInstructionForAnotherNodeOrArchitecture(t *testing.T) {
 
 func TestReportsOutOfTurnAreIgnoredAndReasonsAreLimited(t *testing.T) {
 	before := step{State: release.Downloading, Attempt: "2"}
-	p := progress{steps: map[string]step{"a": before}}
-	p.record("a", report{Attempt: "1", State: release.Failed})
-	p.record("a", report{Attempt: "2", State: release.Upgraded})
-	p.record("b", report{State: release.Failed})
-	if len(p.steps) != 1 || p.steps["a"] != before {
-		t.Errorf("%+v", p.steps)
-	}
-	p.record("a", report{Attempt: "2", State: release.Failed, Reason: strings.Repeat("x", 1<<20)})
-	if got := len(p.steps["a"].Reason); got != maxReason {
-		t.Errorf("stored %d bytes", got)
-	}
-}
-
-func TestVoterMustHaveCaughtUp(t *testing.T) {
-	recent := time.Now().Add(time.Hour)
-	s := consensus.Status{Node: "leader", Voters: []consensus.Member{
-		{ID: "leader"}, {ID: "good", LastContact: recent}, {ID: "behind", LastContact: recent, Lag: maxLag}, {ID: "down"},
-	}}
-	for peer, want := range map[string]bool{"leader": true, "good": true, "behind": false, "down": false} {
-		if role, got := roleOf(peer, s); got != want || role < waves.Voter {
-			t.Errorf("%s: role %v, caught up: %v", peer, role, got)
+	for _, r := range []report{{Attempt: "1", State: release.Failed}, {Attempt: "2", State: release.Upgraded}} {
+		if got := before.after(r, false); got != before {
+			t.Errorf("%+v: got %+v", r, got)
 		}
+	}
+	long := report{Attempt: "2", State: release.Failed, Reason: strings.Repeat("x", 1<<20)}
+	if got := len(before.after(long, false).Reason); got != maxReason {
+		t.Errorf("stored %d bytes", got)
 	}
 }
 
@@ -277,7 +268,11 @@ func TestStoppedUpgradeIsNotReplacedWhileNodeRestarts(t *testing.T) {
 	simulate(t, "a b c", func(f *fakeFleet) {
 		f.node("b").busy, f.node("c").rollsBack = true, true
 		f.start()
-		f.expect(waves.Stopped, "a, c")
+		time.Sleep(5 * stepTime)
+		f.change(func() { f.node("b").Alive = false })
+		for f.status().State != waves.Stopped {
+			time.Sleep(pollInterval)
+		}
 		f.request(http.MethodPut, "", validRequest(), "still running")
 	})
 }
@@ -290,5 +285,37 @@ func TestNodeDoesNotRestartDuringAnotherTrial(t *testing.T) {
 		f.expect(waves.Running, "")
 		f.change(func() { f.node("a").status.Phase, f.restarts = trial.Confirmed, nil })
 		f.expect(waves.Complete, "a")
+	})
+}
+
+func TestLostContactIsRetried(t *testing.T) {
+	simulate(t, "a b", func(f *fakeFleet) {
+		f.node("a").losses = 2
+		f.start()
+		f.expect(waves.Complete, "a, b, a, a")
+	})
+}
+
+func TestRollbackReturnsOnlyUpgradedNodes(t *testing.T) {
+	simulate(t, "a b c current", func(f *fakeFleet) {
+		f.node("c").Alive, f.node("current").Version = false, newVersion
+		f.start()
+		for f.status().Nodes[1].State != release.Restarting {
+			time.Sleep(pollInterval)
+		}
+		time.Sleep(stepTime / 2) // b is unpacking the release
+		f.act(waves.Rollback)
+		f.change(func() { f.node("c").Alive, f.facts.Operations = true, 40 })
+		f.expect(waves.Stopped, "a, b")
+		f.change(func() { f.facts.Operations = 39 })
+		f.act(waves.Resume)
+		if s := f.expect(waves.Complete, "a, b, a, b"); len(s.Nodes) != 2 || s.Nodes[1].Version != oldVersion {
+			f.t.Errorf("got %+v", s)
+		}
+		f.terms.Read(func(s *registry.State) {
+			if s.Entry("upgrade", planKey) != nil || registry.FormatOfKind(s.NewestAppliedKind()) != gate.V4 {
+				f.t.Error("a leader of the earlier release would upgrade again, or be unable to read the state")
+			}
+		})
 	})
 }

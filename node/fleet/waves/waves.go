@@ -1,8 +1,9 @@
 package waves
 
 import (
-	"cmp"
-	"slices"
+	"time"
+
+	"muster/node/fleet/selector"
 )
 
 // Role is a node's part in the quorum. Lower roles change first.
@@ -15,82 +16,122 @@ const (
 	Leader
 )
 
-// State is a node's progress in a change.
-type State int
+// State is a node's progress in a rollout.
+type State string
 
 const (
-	Excluded State = iota // not selected, or skipped
-	Pending
-	Changing // the caller must turn this into Done or Failed after a timeout
-	Done
-	Failed
+	Excluded    State = "" // not selected
+	Pending     State = "waiting"
+	Preparing   State = "preparing"
+	Prepared    State = "prepared" // reported as Preparing
+	Changing    State = "restarting"
+	Lost        State = "retrying" // it undid the change, because it lost contact with the leader
+	Done        State = "done"
+	Current     State = "current" // it needed no change
+	Failed      State = "failed"
+	Skipped     State = "skipped"
+	Unsupported State = "unsupported"
+	Diverged    State = "diverged" // it runs something that the leader does not know, and changes only after Resume
+	Offline     State = "offline"  // only in a NodeStatus: the node is due when it returns
 )
+
+// InProgress reports whether a node has begun its change and has not reported a result.
+func (s State) InProgress() bool { return s == Preparing || s == Prepared || s == Changing }
+
+func (s State) isDue() bool { return s == Pending || s == Lost || s.InProgress() }
 
 // Node is a member of the cluster.
 type Node struct {
-	ID     string
+	selector.Node
 	Role   Role
+	Online bool
+	InSync bool // if it votes, it has no fault and has caught up with the log
+	Busy   bool // it is on trial, or another rollout is restarting it
 	State  State
-	Online bool // a voter must also have caught up with the log
+	Reason string
 }
 
-// Status is the state of a whole change.
-type Status string
+func (n Node) isRestarting() bool { return n.Busy || n.State == Changing }
 
-const (
-	Running         Status = "running"
-	Stopped         Status = "stopped"                   // a node has failed
-	AwaitingQuorum  Status = "waiting for voters"        // restarting the next voter would lose the quorum
-	AwaitingOffline Status = "waiting for offline nodes" // all other nodes are done
-	Complete        Status = "complete"
-)
-
-// DefaultSize is the default for the largest wave.
-const DefaultSize = 50
-
-// Next returns the IDs of the nodes to change now, at most maxSize [DefaultSize]. The list must include all voters,
-// even excluded ones. Nodes with the same role change in the order of the list.
-func Next(nodes []Node, maxSize int) ([]string, Status) {
-	count := map[State]int{}
-	var ready []Node
+// MayRestart reports whether a node can restart now without endangering the quorum. The list must include all voters.
+// One or two voters never have a spare, so it is enough that the other one is available.
+func MayRestart(target Node, nodes []Node) bool {
+	if !target.Online || target.Busy {
+		return false
+	}
+	if target.Role < Voter {
+		return true
+	}
+	voters, remaining := 1, 0
 	for _, n := range nodes {
-		if count[n.State]++; n.State == Pending && n.Online {
-			ready = append(ready, n)
+		if n.Role < Voter || n.Peer == target.Peer {
+			continue
+		}
+		if n.Online && n.isRestarting() {
+			return false
+		}
+		if voters++; n.Online && n.InSync {
+			remaining++
 		}
 	}
-	switch {
-	case count[Failed] > 0:
-		return nil, Stopped
-	case count[Changing] > 0:
-		return nil, Running
-	case count[Pending] == 0:
-		return nil, Complete
-	case len(ready) == 0:
-		return nil, AwaitingOffline
-	}
-	slices.SortStableFunc(ready, func(a, b Node) int { return cmp.Compare(a.Role, b.Role) })
-	if ready[0].Role >= Voter && !CanRestartVoter(nodes) {
-		return nil, AwaitingQuorum
-	}
-	wave, size := []string{ready[0].ID}, min(count[Done]+1, cmp.Or(maxSize, DefaultSize))
-	for _, n := range ready[1:] {
-		if n.Role == Worker && len(wave) < size {
-			wave = append(wave, n.ID)
-		}
-	}
-	return wave, Running
+	return remaining == voters-1 || remaining > voters/2
 }
 
-// CanRestartVoter reports whether a majority remains without one online voter. One or two voters never have a spare,
-// so it is enough that they are all online.
-func CanRestartVoter(nodes []Node) bool {
-	var voters, online int
-	for _, n := range nodes {
-		if n.Role >= Voter {
-			if voters++; n.Online {
-				online++
-			}
+// Spec describes a change.
+type Spec struct {
+	ID      string // differs for each change of a kind; "" if there is none
+	Target  string // see Rollout
+	Started time.Time
+	Blocker string // why no node may change, or ""
+
+	Timeout    time.Duration // for a restarted node to become healthy
+	WaveSize   int           // the default of Policy.WaveSize [DefaultSize]
+	Prepares   bool          // nodes pass through Preparing and Prepared
+	MustReturn bool          // a node that is still offline after Timeout has failed
+	Reversible bool          // Rollback is possible
+}
+
+// Control is the stored state that all kinds of rollouts share.
+type Control struct {
+	ID     string `json:"id,omitempty"` // Spec.ID
+	Policy Policy `json:"policy,omitzero"`
+	Halt   Status `json:"halt,omitempty"` // Paused, Canceled or ""
+
+	Wave      int       `json:"wave,omitempty"`      // index into Policy.Waves
+	NotBefore time.Time `json:"not_before,omitzero"` // the end of a pause between waves
+	Batch     []string  `json:"batch,omitempty"`     // the running batch's peers, without retries
+	Growth    int       `json:"growth,omitempty"`    // the size of the next batch, minus one
+
+	Suspicion Suspicion        `json:"suspicion,omitzero"`
+	Tracks    map[string]Track `json:"tracks,omitempty"` // by peer ID
+}
+
+// Suspicion is the evidence that the change itself cuts nodes off.
+type Suspicion struct {
+	Batches int       `json:"batches"` // consecutive ones in which most nodes lost contact
+	Peers   []string  `json:"peers"`   // those nodes
+	Since   time.Time `json:"since"`   // the end of the last of those batches
+}
+
+// Track holds the timers of a node that is changing or will be retried.
+type Track struct {
+	Since   time.Time `json:"since,omitzero"`   // when it began Changing, or returned
+	Absent  bool      `json:"absent,omitempty"` // it is Changing and offline, and its batch has stopped waiting
+	Late    bool      `json:"late,omitempty"`   // it was Absent, so it may only report its result
+	Losses  int       `json:"losses,omitempty"` // attempts that ended as Lost, since its last outage
+	RetryAt time.Time `json:"retry_at,omitzero"`
+}
+
+// ForChange returns c for the change with the given ID. Another change starts again with one node of the first wave.
+func (c Control) ForChange(id string) Control {
+	if id == c.ID {
+		return c
+	}
+	next := Control{ID: id, Policy: c.Policy, Halt: c.Halt, Tracks: map[string]Track{}}
+	for peer, t := range c.Tracks {
+		if !t.Since.IsZero() {
+			next.Tracks[peer] = Track{Since: t.Since, Absent: t.Absent, Late: t.Late}
 		}
 	}
-	return online == voters || online-1 > voters/2
+	return next
 }

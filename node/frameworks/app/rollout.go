@@ -100,6 +100,17 @@ func (a *App) validateRollout(v *violations) {
 	case a.UpgradeStrategy.Canary > 0:
 		v.add(path, "cannot be combined with canary; use a first wave with manual: true")
 	}
+	v.rollout(path, r)
+}
+
+// Validate checks a Rollout that is not part of a service.
+func (r *Rollout) Validate() error {
+	var v violations
+	v.rollout("/rollout", r)
+	return v.err()
+}
+
+func (v *violations) rollout(path string, r *Rollout) {
 	v.seconds(path+"/pauseSeconds", r.Pause)
 	v.between(path+"/maxFailures", float64(r.MaxFailures), 0, MaxInstances)
 	if v.atMost(path+"/waves", len(r.Waves), maxWaves) {

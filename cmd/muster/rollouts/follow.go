@@ -1,0 +1,163 @@
+package rollouts
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/output"
+	"muster/node/client"
+	"muster/node/fleet/waves"
+)
+
+const (
+	pollInterval = 500 * time.Millisecond
+	// maxOutage is how long the contacted node may be unavailable, because the rollout restarts it too.
+	maxOutage = 15 * time.Minute
+	// maxFollowedPause is the longest pause between waves that a command waits for.
+	maxFollowedPause = 10 * time.Minute
+)
+
+// Follow waits until the rollout has finished, needs an admin or waits long. It fails if the rollout has stopped. With
+// --detach, it only shows the progress.
+func (s Subject) Follow(c *cobra.Command, nodes *client.Client) error {
+	return s.showOrFollow(c, nodes, !IsSet(c, "detach"))
+}
+
+func (s Subject) showOrFollow(c *cobra.Command, nodes *client.Client, wait bool) error {
+	r, err := s.Load(c, nodes)
+	if err != nil && c.Name() != "status" {
+		r, err = s.poll(c, nodes)
+	}
+	if err != nil {
+		return err
+	}
+	if !wait {
+		return r.Show(c)
+	}
+	printed := map[string]string{}
+	for printChanges(c, r.Rollout, printed); isWorthWaiting(r.Rollout); printChanges(c, r.Rollout, printed) {
+		next, err := s.poll(c, nodes)
+		if err != nil {
+			return err
+		}
+		if next.State == waves.None && c.Name() == string(waves.Rollback) {
+			if _, err := List(c, nodes); err != nil {
+				output.Notef(c, "The leader now runs the earlier release, which does not continue the rollback. "+
+					"Check the versions with `muster node status`.")
+				return r.show(c, true)
+			}
+		}
+		if !next.Started.Equal(r.Started) {
+			return fmt.Errorf("the %s was canceled or replaced", s.Kind)
+		}
+		r = next
+	}
+	if err := r.show(c, true); err != nil || r.State != waves.Stopped {
+		return err
+	}
+	return errors.New(strings.Join(explain(r.Rollout), "\n"))
+}
+
+func isWorthWaiting(r waves.Rollout) bool {
+	return r.State == waves.Running || r.State == waves.AwaitingQuorum ||
+		r.State == waves.BetweenWaves && r.Policy.Pause <= maxFollowedPause.Seconds()
+}
+
+func (s Subject) poll(c *cobra.Command, nodes *client.Client) (r Report, err error) {
+	for began := time.Now(); time.Since(began) < maxOutage && c.Context().Err() == nil; {
+		select {
+		case <-c.Context().Done():
+		case <-time.After(pollInterval):
+		}
+		if r, err = s.Load(c, nodes); err == nil {
+			return r, nil
+		}
+		if e, ok := errors.AsType[*client.StatusError](err); ok && (e.Code == http.StatusUnauthorized || e.Code == http.StatusForbidden) {
+			break
+		}
+	}
+	return r, fmt.Errorf("%w; the rollout continues: see `%s status`", cmp.Or(context.Cause(c.Context()), err), s.Kind.Command())
+}
+
+// printChanges prints the lines that differ from those in printed, which it updates.
+func printChanges(c *cobra.Command, r waves.Rollout, printed map[string]string) {
+	printOnce := func(key, line string) {
+		if printed[key] != line && line != "" {
+			output.Notef(c, "%s", line)
+		}
+		printed[key] = line
+	}
+	for _, n := range r.Nodes {
+		line := n.Name + ": " + string(n.State)
+		if n.Reason != "" && n.State != waves.Failed && n.State != waves.Changing {
+			line += ": " + n.Reason
+		}
+		if printed[n.Peer] != "" || n.State != waves.Pending && n.State != waves.Done {
+			printOnce(n.Peer, line)
+		}
+	}
+	if r.State == waves.AwaitingQuorum {
+		printOnce("", "waiting, because restarting the next voter would lose the quorum: see `muster cluster quorum`")
+	} else if isWorthWaiting(r) {
+		printOnce("", r.Reason)
+	}
+}
+
+// Show prints the progress of each node.
+func (r Report) Show(c *cobra.Command) error { return r.show(c, false) }
+
+func (r Report) show(c *cobra.Command, waited bool) error {
+	return output.Show(c, r.JSON, func(out *output.Printer) {
+		if r.Print(out, waited); waited && r.State == waves.Stopped {
+			return // the command's error has the explanation
+		}
+		for _, line := range explain(r.Rollout) {
+			out.Line("%s", line)
+		}
+	})
+}
+
+// explain returns lines that name the unfinished nodes and the admin's next step.
+func explain(r waves.Rollout) (lines []string) {
+	add := func(format string, args ...any) {
+		lines = append(lines, strings.Split(strings.TrimSpace(fmt.Sprintf(format, args...)), "\n")...)
+	}
+	for _, n := range r.Nodes {
+		if n.State == waves.Failed {
+			add("%s: %s", n.Name, n.Reason)
+		}
+	}
+	if r.Reason != "" {
+		add("%s", r.Reason)
+	}
+	if offline := r.Names(waves.Offline); offline != nil {
+		add("offline, and still due: %s", strings.Join(offline, ", "))
+	}
+	if r.Waves > 0 && !r.State.IsFinished() {
+		add("wave %d of %d", r.Wave, r.Waves)
+	}
+	switch command, w := r.Kind.Command(), r.Policy.Window; {
+	case r.State == waves.Stopped && (r.Kind == waves.Upgrade || r.Kind == waves.Settings):
+		add("run `%s resume`, `%[1]s skip NODE`, `%[1]s rollback` or `%[1]s cancel`", command)
+	case r.State == waves.Stopped:
+		add("run `%s resume`, `%[1]s skip NODE` or `%[1]s cancel`", command)
+	case r.State == waves.Paused:
+		add("`%s resume` continues the rollout", command)
+	case r.State == waves.Canceled:
+		add("the profiles keep their new values: `%s rollback` restores them, and any other edit rolls them out", command)
+	case r.State == waves.AwaitingPromotion && r.Reason != "":
+		add("`%s promote --force` starts the next wave anyway", command)
+	case r.State == waves.AwaitingPromotion:
+		add("`%s promote` starts the next wave", command)
+	case r.State == waves.AwaitingWindow && w != nil:
+		add("the window opens at %s %s %s", w.Start, cmp.Or(w.TimeZone, "UTC"), strings.Join(w.Days, ","))
+	}
+	return lines
+}

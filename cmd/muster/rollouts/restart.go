@@ -1,0 +1,59 @@
+package rollouts
+
+import (
+	"math"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/node/client"
+	"muster/node/fleet/waves"
+)
+
+// Commands returns `muster node restart` and `muster node reboot`.
+func Commands() []*cobra.Command {
+	return []*cobra.Command{
+		restartCommand(waves.Restart, "Restart daemons in waves; their tasks keep running",
+			waves.DefaultSize, waves.DefaultRestartTimeout),
+		restartCommand(waves.Reboot, "Reboot machines in waves; their tasks stop",
+			waves.DefaultRebootSize, waves.DefaultRebootTimeout),
+	}
+}
+
+func restartCommand(kind waves.Kind, short string, waveSize int, timeout time.Duration) *cobra.Command {
+	s := Subject{Kind: kind, Load: func(c *cobra.Command, nodes *client.Client) (Report, error) {
+		all, err := List(c, nodes)
+		for _, r := range all {
+			if r.Kind == kind {
+				return reportOf(r), nil
+			}
+		}
+		return reportOf(waves.Rollout{Kind: kind, State: waves.None}), err
+	}}
+	var request waves.RestartRequest
+	run := func(c *cobra.Command, nodes *client.Client, names []string) (err error) {
+		request.Selector.Nodes = append(request.Selector.Nodes, names...)
+		request.HealthTimeout = int(math.Ceil(timeout.Seconds()))
+		if request.Rollout, _, err = PolicyOf(c); err != nil {
+			return err
+		}
+		r, err := post(c, nodes, string(kind), request)
+		switch {
+		case err != nil:
+			return err
+		case IsSet(c, "dry-run"):
+			return showDryRun(c, r)
+		}
+		return s.Follow(c, nodes)
+	}
+	c := cli.Command(string(kind)+" [NODE...]", short, cobra.ArbitraryArgs, run)
+	c.Long = short + ". Name the nodes, select them, or pass --all. Offline nodes follow when they return."
+	cli.AddSelectorFlags(c, &request.Selector)
+	cli.AddAllNodesFlag(c, &request.All)
+	c.Flags().DurationVar(&timeout, "health-timeout", timeout, "how long a node may take to be back and healthy")
+	AddPolicyFlags(c, waveSize)
+	AddRequestFlags(c)
+	c.AddCommand(s.Commands()...)
+	return c
+}

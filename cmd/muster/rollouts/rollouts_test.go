@@ -1,0 +1,55 @@
+package rollouts
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/output"
+	"muster/node/client"
+	"muster/node/fleet/waves"
+)
+
+func TestPolicyFlags(t *testing.T) {
+	for flags, want := range map[string]string{
+		"--wave=ring=pilot,manual;--wave=25%":  `[{"labels":{"ring":"pilot"},"percent":100,"manual":true},{"percent":25}]}<nil>`,
+		"--window=Sat 23:00-05:00 Europe/Oslo": `"end":"05:00","days":["Sat"],"timeZone":"Europe/Oslo"}}<nil>`,
+		"--pause=1m;--max-failures=2":          `{"pauseSeconds":60,"maxFailures":2}<nil>`,
+		"--wave=":                              "expected KEY=VALUE",
+		"--wave=25":                            "expected KEY=VALUE",
+		"--wave=0%":                            "/percent",
+		"--window=":                            "expected [DAYS]",
+		"--window=25:00-01:00":                 "expected a time",
+	} {
+		c := &cobra.Command{}
+		AddPolicyFlags(c, waves.DefaultSize)
+		parseErr := c.ParseFlags(strings.Split(flags, ";"))
+		p, _, err := PolicyOf(c)
+		text, jsonErr := json.Marshal(p)
+		if got := fmt.Sprintf("%s%v", text, cmp.Or(parseErr, err, jsonErr)); !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", flags, got, want)
+		}
+	}
+}
+
+func TestWaitingFailsOnlyIfRolloutHasStopped(t *testing.T) {
+	for _, state := range []waves.Status{waves.AwaitingOffline, waves.AwaitingPromotion, waves.Paused, waves.Stopped} {
+		s := Subject{Load: func(*cobra.Command, *client.Client) (Report, error) {
+			return reportOf(waves.Rollout{State: state, Nodes: []waves.NodeStatus{{Name: "shop7", State: waves.Offline}}}), nil
+		}}
+		var out strings.Builder
+		c := &cobra.Command{}
+		output.AddFlag(c)
+		c.SetOut(&out)
+		c.SetErr(io.Discard)
+		err := s.Follow(c, nil)
+		if got := fmt.Sprint(&out, err); (err != nil) != (state == waves.Stopped) || !strings.Contains(got, "still due: shop7") {
+			t.Errorf("%s: got %s", state, got)
+		}
+	}
+}

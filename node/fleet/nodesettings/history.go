@@ -1,0 +1,90 @@
+package nodesettings
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"reflect"
+	"strings"
+	"time"
+
+	"muster/node/fleet/profile"
+	"muster/node/fleet/rollout"
+	"muster/node/fleet/waves"
+	"muster/node/leader"
+)
+
+const historyKey = "previous"
+
+// history holds the profiles to which a rollback returns: those from before the edits of the current rollout.
+type history struct {
+	Profiles map[string]profile.Profile `json:"profiles"`
+	// Successor is the digest of the profiles after the last edit. A leader of an earlier release keeps no history, so
+	// its edits make this one invalid.
+	Successor string `json:"successor"`
+}
+
+func digestOf(profiles *leader.Tx[profile.Profile]) string {
+	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%q", profiles.Encoded()))) // fmt sorts the keys
+}
+
+// parsePolicy returns the policy in a request's query, or nil.
+func parsePolicy(r *http.Request) (*waves.Policy, error) {
+	if !r.URL.Query().Has(profile.PolicyParameter) {
+		return nil, nil
+	}
+	var policy waves.Policy
+	d := json.NewDecoder(strings.NewReader(r.URL.Query().Get(profile.PolicyParameter)))
+	d.DisallowUnknownFields()
+	if err := d.Decode(&policy); err != nil {
+		return nil, err
+	}
+	return &policy, policy.Validate()
+}
+
+// updateProfiles stores an edit of the profiles. An edit during an unfinished rollout joins that rollout. It keeps the
+// policy by default, because it would otherwise release the earlier edits to all nodes.
+func (f *Feature) updateProfiles(r *http.Request, edit func(*leader.Tx[profile.Profile]) error) error {
+	policy, err := parsePolicy(r)
+	if err != nil {
+		return fmt.Errorf("%w: %s: %w", leader.ErrRefused, profile.PolicyParameter, err)
+	}
+	_, err = f.cfg.Rollouts.Edit(r, waves.Settings, func(tx *rollout.Tx, before rollout.View) error {
+		profiles, control := f.profiles.In(tx.Batch), tx.Control(waves.Settings)
+		old, err := f.load(tx)
+		if err == nil {
+			err = edit(profiles)
+		}
+		if err != nil {
+			return err
+		}
+		if id := digestOf(profiles); id != old.id {
+			h := history{old.byName, id}
+			if r := before.Rollout; r.State.IsFinished() || r.Names(waves.Pending, waves.Changing, waves.Lost, waves.Failed) == nil {
+				control.Policy = waves.Policy{}
+			} else if old.Spec().Reversible {
+				h.Profiles = old.previous.Profiles
+			}
+			if f.history.In(tx.Batch).Put(historyKey, h); control.Halt == waves.Canceled {
+				control.Halt = ""
+			}
+		}
+		if policy != nil && !reflect.DeepEqual(*policy, control.Policy) {
+			control.Policy, control.Wave, control.NotBefore = *policy, 0, time.Time{}
+		}
+		return nil
+	})
+	return err
+}
+
+func (p *progress) restoreProfiles() {
+	profiles := p.profiles.In(p.tx.Batch)
+	for name := range p.byName {
+		profiles.Delete(name)
+	}
+	for name, previous := range p.previous.Profiles {
+		profiles.Put(name, previous)
+	}
+	p.history.In(p.tx.Batch).Delete(historyKey)
+}

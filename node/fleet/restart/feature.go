@@ -1,0 +1,139 @@
+package restart
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net/http"
+	"reflect"
+	"slices"
+	"time"
+
+	"muster/node/fleet/rollout"
+	"muster/node/fleet/waves"
+	"muster/node/leader"
+	"muster/offers/registry/gate"
+)
+
+const (
+	planKey          = "plan" // the other keys are the peer IDs of the selected nodes
+	maxHealthTimeout = 24 * 60 * 60
+)
+
+// entry is a record in the replicated state. Exactly one field is set.
+type entry struct {
+	Plan plan `json:"plan,omitzero"`
+	Step step `json:"step,omitzero"`
+}
+
+type plan struct {
+	ID      string        `json:"id"`
+	Target  string        `json:"target"`
+	Started time.Time     `json:"started"`
+	Timeout time.Duration `json:"timeout"`
+	Epoch   uint64        `json:"epoch,omitempty"`
+}
+
+type step struct {
+	State    waves.State `json:"state"`
+	Reason   string      `json:"reason,omitempty"`
+	Attempt  string      `json:"attempt,omitempty"`
+	Instance string      `json:"instance,omitempty"` // the one to end; a retry keeps it
+	Faults   []string    `json:"faults,omitempty"`   // names of those that the instance had
+}
+
+// Config connects the leader's part to its node.
+type Config struct {
+	Terms    *leader.Terms
+	Rollouts *rollout.Coordinator
+	Client   leader.Client
+	// RejectAnonymous is the Route.Receive for changes.
+	RejectAnonymous func(leader.Handler) leader.Handler
+}
+
+// Feature is the leader's part, a rollout.Change.
+type Feature struct {
+	cfg   Config
+	kind  waves.Kind
+	table *leader.Table[entry]
+}
+
+// New returns the Feature for waves.Restart or waves.Reboot.
+func New(kind waves.Kind, cfg Config) *Feature {
+	return &Feature{cfg, kind, leader.NewTable[entry](cfg.Terms, "node-"+string(kind), gate.V5)}
+}
+
+// Kind implements rollout.Change.
+func (f *Feature) Kind() waves.Kind { return f.kind }
+
+// Routes returns the route that starts a rollout.
+func (f *Feature) Routes() []leader.Route {
+	return []leader.Route{{
+		Pattern: "POST " + waves.Path + "/" + string(f.kind), Handle: leader.JSONBody(f.serveStart),
+		DryRun: true, Receive: f.cfg.RejectAnonymous,
+	}}
+}
+
+func validate(r waves.RestartRequest) error {
+	switch {
+	case r.All != r.Selector.IsZero():
+		return errors.New("select the nodes either by name, pool or label, or with --all")
+	case r.HealthTimeout != 0 && (r.HealthTimeout < 10 || r.HealthTimeout > maxHealthTimeout):
+		return fmt.Errorf("the health timeout of %d seconds is not between 10 seconds and 1 day", r.HealthTimeout)
+	}
+	return r.Rollout.Validate()
+}
+
+func (f *Feature) serveStart(r *http.Request, request waves.RestartRequest) (any, error) {
+	if err := validate(request); err != nil {
+		return nil, fmt.Errorf("%w: %w", leader.ErrRefused, err)
+	}
+	leader.ReportChanged(r.Context(), request.Selector.String())
+	v, err := f.cfg.Rollouts.Edit(r, f.kind, func(tx *rollout.Tx, before rollout.View) error {
+		if !mayReplace(before.Rollout, request.Rollout) {
+			return leader.Errorf(http.StatusConflict, "the %s is %s: see `%s status`, or run `%[3]s cancel`",
+				before.Rollout.Target, before.Rollout.State, f.kind.Command())
+		}
+		return f.start(tx, request, before.Rollout)
+	})
+	return v.Rollout, err
+}
+
+// mayReplace reports whether a new request would neither drop a node that is due, nor take it out of its window.
+func mayReplace(old waves.Rollout, next waves.Policy) bool {
+	if old.State == waves.AwaitingOffline {
+		return old.Policy.Window == nil || reflect.DeepEqual(old.Policy.Window, next.Window)
+	}
+	return len(old.Names(waves.Pending, waves.Offline, waves.Preparing, waves.Changing)) == 0
+}
+
+// start replaces the plan. The offline nodes of the old one stay due.
+func (f *Feature) start(tx *rollout.Tx, request waves.RestartRequest, old waves.Rollout) error {
+	selected, err := tx.Facts().Select(request.Selector)
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(selected, mayBeSupported) {
+		return fmt.Errorf("%w: %s: %s", leader.ErrRefused, selected[0].Name, unsupportedReason)
+	}
+	table := f.table.In(tx.Batch)
+	finished := table.Encoded()
+	for _, n := range old.Nodes {
+		if n.State == waves.Offline {
+			delete(finished, n.Peer)
+		}
+	}
+	for key := range finished {
+		table.Delete(key)
+	}
+	for _, m := range selected {
+		table.Put(m.Peer, entry{Step: step{State: waves.Pending}})
+	}
+	table.Put(planKey, entry{Plan: plan{
+		ID: rand.Text(), Target: fmt.Sprintf("%s of %.200s", f.kind, request.Selector), Started: tx.Now,
+		Timeout: time.Duration(request.HealthTimeout) * time.Second, Epoch: tx.Facts().Epoch,
+	}})
+	control := tx.Control(f.kind)
+	control.Policy, control.Halt = request.Rollout, ""
+	return nil
+}

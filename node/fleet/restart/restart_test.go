@@ -1,0 +1,262 @@
+package restart
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/node/fleet/rollout"
+	"muster/node/fleet/selector"
+	"muster/node/fleet/trial"
+	"muster/node/fleet/waves"
+	"muster/node/leader"
+	"muster/node/leader/leadertest"
+	"muster/node/problems"
+	"muster/offers/registry/gate"
+)
+
+const downtime = 20 * time.Second
+
+// world has the workers a and b and the voters x, y and z, in virtual time.
+type world struct {
+	*testing.T
+	terms       *leader.Terms
+	coordinator *rollout.Coordinator
+	routes      []leader.Route
+	endTerm     func()
+
+	mu       sync.Mutex // guards the fields below, and the nodes
+	nodes    map[string]*fakeNode
+	epoch    uint64
+	changed  chan struct{}
+	restarts string // the names of the nodes, in order
+}
+
+// fakeNode appears alive while it restarts, as a real one does until it is missed.
+type fakeNode struct {
+	Receiver
+	instances                map[waves.Kind]int
+	restarting, offline, old bool
+	health                   trial.Health
+	whileDown                func(*fakeNode)
+}
+
+func simulate(t *testing.T, test func(*world)) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{T: t, terms: leadertest.Terms(leadertest.NewLog()), nodes: map[string]*fakeNode{}, changed: make(chan struct{})}
+		log := slog.New(slog.DiscardHandler)
+		w.coordinator = rollout.New(rollout.Config{Terms: w.terms, Cluster: w, Log: log})
+		cfg := Config{Terms: w.terms, Rollouts: w.coordinator, Client: w}
+		restarts, reboots := New(waves.Restart, cfg), New(waves.Reboot, cfg)
+		w.coordinator.Register(restarts, reboots)
+		w.routes = slices.Concat(w.coordinator.Routes(), restarts.Routes(), reboots.Routes())
+		for name := range strings.SplitSeq("abxyz", "") {
+			n := &fakeNode{instances: map[waves.Kind]int{}, whileDown: func(*fakeNode) {}}
+			w.nodes[name], n.Log, n.Health = n, log, func() trial.Health { return n.health }
+			n.Methods = map[waves.Kind]Method{waves.Restart: w.method(name, waves.Restart), waves.Reboot: w.method(name, waves.Reboot)}
+		}
+		w.endTerm = func() {}
+		w.failOver()
+		defer func() { w.endTerm() }()
+		test(w)
+	})
+}
+
+func (w *world) method(name string, kind waves.Kind) Method {
+	n := w.nodes[name]
+	return Method{
+		Instance: func() (string, error) { return strconv.Itoa(n.instances[kind]), nil },
+		Begin: func() error {
+			for otherName, other := range w.nodes {
+				if other.restarting && (other == n || name >= "x" && otherName >= "x") {
+					w.Errorf("%s restarts while %s does", name, otherName)
+				}
+			}
+			w.restarts, n.restarting = w.restarts+name, true
+			time.AfterFunc(downtime, func() {
+				w.edit(name, func(*fakeNode) {
+					n.restarting, n.latest = false, order{}
+					n.instances[kind]++
+					n.whileDown(n)
+				})
+			})
+			return nil
+		},
+	}
+}
+
+func (w *world) failOver() {
+	w.endTerm()
+	_, w.endTerm = w.terms.Begin(w.Context(), 1, w.coordinator)
+}
+
+func (w *world) edit(name string, change func(*fakeNode)) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	change(w.nodes[name])
+	close(w.changed)
+	w.changed = make(chan struct{})
+}
+
+func (w *world) Changed() <-chan struct{} {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.changed
+}
+
+func (w *world) Facts() rollout.Facts {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	f := rollout.Facts{Epoch: w.epoch}
+	for _, name := range slices.Sorted(maps.Keys(w.nodes)) {
+		m := rollout.Member{Node: selector.Node{Peer: name, Name: name}, Alive: !w.nodes[name].offline, InSync: true}
+		if name >= "x" {
+			m.Role = waves.Voter
+		}
+		if !w.nodes[name].old {
+			m.Format = gate.V5
+		}
+		f.Members = append(f.Members, m)
+	}
+	return f
+}
+
+func (w *world) Send(_ context.Context, r leader.Request, body []byte) ([]byte, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.nodes[r.Peer].offline {
+		return nil, errors.New("no route")
+	}
+	return post(w.nodes[r.Peer].Routes(), r.Path, string(body)).Body.Bytes(), nil
+}
+
+func post(routes []leader.Route, path, body string) *httptest.ResponseRecorder {
+	response := httptest.NewRecorder()
+	leadertest.Handler(routes).ServeHTTP(response, httptest.NewRequest(http.MethodPost, path, strings.NewReader(body)))
+	return response
+}
+
+func (w *world) request(path, body string, status int) {
+	w.Helper()
+	if r := post(w.routes, waves.Path+"/"+path, body); r.Code != status {
+		w.Fatalf("%s %s: got %d %s, want %d", path, body, r.Code, r.Body, status)
+	}
+}
+
+// expect lets the reboot settle, and checks its state and all restarts so far.
+func (w *world) expect(state waves.Status, restarts string) waves.Rollout {
+	w.Helper()
+	time.Sleep(4 * time.Minute)
+	v, err := w.coordinator.View(waves.Reboot)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if err != nil || v.Rollout.State != state || w.restarts != restarts {
+		w.Fatalf("got %+v, %v and the restarts %q, want %q and %q", v.Rollout, err, w.restarts, state, restarts)
+	}
+	return v.Rollout
+}
+
+const all = `{"all": true, "health_timeout": 60}`
+
+func TestEachNodeRebootsOnceDespiteFailovers(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.edit("a", func(n *fakeNode) { n.health.Faults = map[string]string{"network": "it has always been off"} })
+		w.request("reboot", all, http.StatusOK)
+		w.request("reboot", all, http.StatusConflict)
+		for range 50 {
+			time.Sleep(3 * time.Second)
+			w.failOver()
+		}
+		w.expect(waves.Complete, "abxyz")
+		w.request("reboot/rollback", "", http.StatusConflict)
+	})
+}
+
+func TestInvalidRequestsAndDryRunsRebootNothing(t *testing.T) {
+	simulate(t, func(w *world) {
+		for _, body := range []string{
+			``, `{"selector": {}}`, `{"selector": {"nodes": []}}`, `{"selector": {"nodes": [""]}}`,
+			`{"selector": {"nodes": ["a", "typo"]}}`, `{"selector": {"pools": ["empty"]}}`,
+			`{"all": true, "selector": {"nodes": ["a"]}}`, `{"all": true, "rollout": {"maxFailures": -1}}`,
+		} {
+			w.request("reboot", body, http.StatusBadRequest)
+		}
+		w.request("reboot?dryRun=true", all, http.StatusOK)
+		w.expect(waves.None, "")
+	})
+}
+
+func TestNodeThatIsNotBackAndHealthyStopsReboot(t *testing.T) {
+	for _, damage := range []func(*fakeNode){
+		func(n *fakeNode) { n.offline = true },
+		func(n *fakeNode) { n.health.NotReady = "its agent has not registered" },
+		func(n *fakeNode) { n.health.Faults = map[string]string{"tasks": "the new kernel lacks cgroups"} },
+	} {
+		simulate(t, func(w *world) {
+			w.edit("a", func(n *fakeNode) { n.whileDown = damage })
+			w.request("reboot", all, http.StatusOK)
+			w.expect(waves.Stopped, "a")
+			var s problems.Snapshot
+			if err := w.coordinator.Observe(w.Context(), &s); err != nil || len(s.RolloutFailures) != 1 {
+				w.Errorf("got %v, %v", s.RolloutFailures, err)
+			}
+			w.request("reboot/retry", "", http.StatusOK)
+			w.expect(waves.Stopped, "a")
+			w.edit("a", func(n *fakeNode) { n.offline, n.health = false, trial.Health{} })
+			w.expect(waves.Complete, "abxyz")
+		})
+	}
+}
+
+func TestOfflineNodeStaysDueAndOldNodeDoesNot(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.edit("a", func(n *fakeNode) { n.offline = true })
+		w.edit("b", func(n *fakeNode) { n.old = true })
+		w.request("reboot", all, http.StatusOK)
+		w.expect(waves.AwaitingOffline, "xyz")
+		w.edit("b", func(n *fakeNode) { n.old = false })
+		if r := w.expect(waves.AwaitingOffline, "xyz"); len(r.Names(waves.Unsupported)) != 1 {
+			w.Errorf("got %+v", r)
+		}
+		w.request("reboot", `{"selector": {"nodes": ["x"]}}`, http.StatusOK)
+		w.expect(waves.AwaitingOffline, "xyzx")
+		w.edit("a", func(n *fakeNode) { n.offline = false })
+		w.expect(waves.Complete, "xyzxa")
+	})
+}
+
+func TestVotersOfDifferentRolloutsRestartInTurn(t *testing.T) {
+	for _, cancel := range []bool{false, true} {
+		simulate(t, func(w *world) {
+			w.request("restart", `{"selector": {"nodes": ["x"]}}`, http.StatusOK)
+			w.request("reboot", `{"selector": {"nodes": ["y"]}}`, http.StatusOK)
+			if time.Sleep(downtime / 4); cancel {
+				w.request("restart/cancel", "", http.StatusOK)
+			}
+			w.expect(waves.Complete, "xy")
+		})
+	}
+}
+
+func TestPauseAndRecoveryHoldReboot(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.request("reboot", all, http.StatusOK)
+		time.Sleep(downtime / 4)
+		w.request("reboot/pause", "", http.StatusOK)
+		w.failOver()
+		w.expect(waves.Paused, "a")
+		w.edit("a", func(*fakeNode) { w.epoch++ })
+		w.request("reboot/resume", "", http.StatusOK)
+		w.expect(waves.Stopped, "a")
+	})
+}

@@ -1,0 +1,216 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"muster/isolate/backoff"
+	"muster/node/fleet/waves"
+	"muster/node/leader"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
+)
+
+const (
+	// PollInterval is the pause between two rounds while nodes are changing.
+	PollInterval  = 500 * time.Millisecond
+	scanPauseEach = time.Millisecond // per node, otherwise: every join causes a scan of all nodes
+	sendTimeout   = 10 * time.Second
+)
+
+// Config connects a Coordinator to its node.
+type Config struct {
+	Terms   *leader.Terms
+	Cluster Cluster
+	// RejectAnonymous is the Route.Receive for changes.
+	RejectAnonymous func(leader.Handler) leader.Handler
+	Log             *slog.Logger
+}
+
+// Coordinator is the leader.Feature that runs the rollouts. It keeps all of its state in the replicated state.
+type Coordinator struct {
+	cfg     Config
+	changes []Change
+	table   *leader.Table[record] // by kind
+	wake    chan struct{}         // capacity 1
+	mu      sync.Mutex            // held during each update of its own table and those of the changes
+}
+
+// New returns a Coordinator without any Change.
+func New(cfg Config) *Coordinator {
+	return &Coordinator{cfg: cfg, table: leader.NewTable[record](cfg.Terms, "rollouts", gate.V4), wake: make(chan struct{}, 1)}
+}
+
+// Register adds kinds of rollouts. It must be called before the first term.
+func (c *Coordinator) Register(changes ...Change) { c.changes = append(c.changes, changes...) }
+
+// Gauges implements leader.Feature. Failures are exported as problems.
+func (*Coordinator) Gauges(func(string, float64)) {}
+
+// Lead implements leader.Feature.
+func (c *Coordinator) Lead(t *leader.Term) {
+	t.OnCommit(func(op *registry.Op) {
+		if op.GetAdmitMember() != nil || op.GetAssignMember() != nil || op.GetRemoveMember() != nil {
+			backoff.Wake(c.wake)
+		}
+	})
+	t.Go(c.run)
+}
+
+func (c *Coordinator) run(ctx context.Context) {
+	for ctx.Err() == nil {
+		changed := c.cfg.Cluster.Changed()
+		views, err := c.runRound(ctx)
+		if err != nil && ctx.Err() == nil {
+			c.cfg.Log.Warn("failed to advance the node rollouts", "err", err)
+		}
+		if err != nil || slices.ContainsFunc(views, func(v View) bool { return v.Poll }) {
+			backoff.Sleep(ctx, PollInterval)
+		} else {
+			c.awaitEvent(ctx, views, changed)
+		}
+	}
+}
+
+// awaitEvent returns when another round may have work. It watches the members only while some are unfinished.
+func (c *Coordinator) awaitEvent(ctx context.Context, views []View, changed <-chan struct{}) {
+	var watched <-chan struct{}
+	var wakes []time.Time
+	pause := PollInterval
+	for _, v := range views {
+		if len(v.Rollout.Names(waves.Done, waves.Current)) < len(v.Rollout.Nodes) {
+			watched = changed
+		}
+		if !v.Wake.IsZero() {
+			wakes = append(wakes, v.Wake)
+		}
+		pause = max(pause, time.Duration(len(v.Nodes))*scanPauseEach)
+	}
+	var timer <-chan time.Time
+	if wakes != nil {
+		timer = time.After(time.Until(slices.MinFunc(wakes, time.Time.Compare)))
+	}
+	select {
+	case <-ctx.Done():
+	case <-c.wake:
+	case <-watched:
+	case <-timer:
+	}
+	backoff.Sleep(ctx, pause)
+}
+
+// runRound stores the next steps, sends their requests, and stores the responses.
+func (c *Coordinator) runRound(ctx context.Context) (views []View, err error) {
+	var members []Member
+	err = c.update(ctx, false, func(tx *Tx) (err error) {
+		views, err = tx.decideAll()
+		for _, v := range views {
+			*tx.Control(v.kind) = v.Control
+			for i, n := range v.Nodes {
+				if members = tx.Facts().Members; n.State != v.stored[i].State {
+					v.Progress.Move(members[i], n.State)
+					c.cfg.Log.Info("advancing a node's rollout", "kind", v.kind, "name", n.Name, "state", n.State)
+				}
+			}
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	responses := c.sendAll(ctx, views, members)
+	if len(responses) == 0 {
+		return views, nil
+	}
+	return views, c.update(ctx, false, func(tx *Tx) (err error) {
+		for _, store := range responses {
+			err = errors.Join(err, store(tx))
+		}
+		return err
+	})
+}
+
+func (c *Coordinator) sendAll(ctx context.Context, views []View, members []Member) (responses []func(*Tx) error) {
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
+	defer cancel()
+	var sending sync.WaitGroup
+	var mu sync.Mutex
+	for _, v := range views {
+		for i, n := range v.Nodes {
+			if !n.Online || !n.State.InProgress() {
+				continue
+			}
+			sending.Go(func() {
+				store, err := v.Progress.Send(ctx, members[i], v.Apply[n.Peer])
+				if err != nil { // expected while the node restarts
+					c.cfg.Log.Debug("failed to send a rollout's request", "kind", v.kind, "peer", n.Peer, "err", err)
+					return
+				}
+				mu.Lock()
+				defer mu.Unlock()
+				responses = append(responses, store)
+			})
+		}
+	}
+	sending.Wait()
+	return responses
+}
+
+func (c *Coordinator) update(ctx context.Context, dryRun bool, edit func(*Tx) error) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.cfg.Terms.Current().Ended() {
+		return leader.ErrNotLeading
+	}
+	tx, err := c.begin()
+	if err == nil {
+		err = edit(tx)
+	}
+	if err != nil || dryRun {
+		return err
+	}
+	return tx.commit(ctx)
+}
+
+// View returns the state of a kind. It never waits for an update, and may be called only on the leader.
+func (c *Coordinator) View(kind waves.Kind) (View, error) {
+	tx, err := c.begin()
+	if err != nil {
+		return View{}, err
+	}
+	return tx.View(kind)
+}
+
+// Edit applies an admin's request to a rollout, and returns the result. It stores nothing for a dry run.
+func (c *Coordinator) Edit(r *http.Request, kind waves.Kind, edit func(tx *Tx, before View) error) (after View, err error) {
+	defer backoff.Wake(c.wake)
+	err = c.update(r.Context(), leader.IsDryRun(r), func(tx *Tx) error {
+		before, err := tx.View(kind)
+		if err == nil {
+			err = edit(tx, before)
+		}
+		if err == nil {
+			after, err = tx.View(kind)
+		}
+		if err != nil {
+			return err
+		}
+		stored := tx.records[kind]
+		stored.Control = stored.ForChange(after.spec.ID)
+		for i, n := range before.stored {
+			if n.State == waves.Changing && (after.Progress == nil || after.stored[i].State != waves.Changing) {
+				if stored.Abandoned == nil {
+					stored.Abandoned = map[string]time.Time{}
+				}
+				stored.Abandoned[n.Peer] = tx.Now
+			}
+		}
+		return nil
+	})
+	return after, err
+}

@@ -1,0 +1,29 @@
+package rollout
+
+import (
+	"testing"
+	"time"
+
+	"muster/consensus"
+	"muster/node/fleet/selector"
+	"muster/node/fleet/waves"
+	"muster/node/peers"
+	"muster/p2p/directory"
+)
+
+func TestVoterCountsOnlyIfCaughtUpAndWithoutFault(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	quorum := consensus.Status{Node: "leader", Voters: []consensus.Member{
+		{ID: "leader"}, {ID: "good", LastContact: now}, {ID: "faulty", LastContact: now},
+		{ID: "behind", LastContact: now, Lag: maxLag + 1}, {ID: "unresponsive", LastContact: now.Add(-maxContactAge)},
+	}}
+	for i, v := range quorum.Voters {
+		d := directory.Node{Alive: true}
+		if v.ID == "faulty" {
+			d.Labels = map[string]string{peers.FaultLabel: "its disk is full"}
+		}
+		if m := describeMember(selector.Node{Peer: v.ID}, d, quorum, now); m.InSync != (i < 2) || m.Role < waves.Voter {
+			t.Errorf("got %+v", m)
+		}
+	}
+}

@@ -1,0 +1,89 @@
+package node
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"net"
+	"slices"
+	"sync"
+
+	"muster/node/admin"
+	"muster/node/agent/machine"
+	"muster/node/fleet/nodesettings"
+	"muster/node/fleet/restart"
+	"muster/node/fleet/rollout"
+	"muster/node/fleet/upgrade"
+	"muster/node/fleet/waves"
+	"muster/node/problems"
+	"muster/node/users/userapi"
+	"muster/offers/registry"
+	"muster/p2p/identity"
+)
+
+// processID differs after each restart of the daemon.
+var processID = sync.OnceValue(rand.Text)
+
+// assembleRollouts creates the leader's and this node's parts of the changes that restart nodes.
+func (n *Node) assembleRollouts() error {
+	rejectAnonymous := userapi.RejectAnonymous(n.auth, userapi.RootTokenFile(n.cfg))
+	n.rollouts = rollout.New(rollout.Config{
+		Terms: n.terms, RejectAnonymous: rejectAnonymous, Log: n.log,
+		Cluster: rollout.Mesh{Terms: n.terms, Directory: n.mesh.Directory(), Quorum: n.quorum.Status},
+	})
+	n.upgrades = upgrade.New(upgrade.Config{
+		Terms: n.terms, Rollouts: n.rollouts, Client: n.forwarder, RejectAnonymous: rejectAnonymous, Log: n.log,
+		Catalog: n.images.Catalog, Sign: n.signRelease,
+	})
+	n.settings = nodesettings.New(nodesettings.Config{
+		Terms: n.terms, Rollouts: n.rollouts, Client: n.forwarder, RejectAnonymous: rejectAnonymous, Log: n.log,
+		UnreachableAfter: n.cfg.UnreachableAfter(), AssignMembers: n.admin.AssignMembers,
+		CheckNewLabelKeys: n.admin.CheckNewLabelKeys, Definitions: n.services.Definitions,
+	})
+	cfg := restart.Config{Terms: n.terms, Rollouts: n.rollouts, Client: n.forwarder, RejectAnonymous: rejectAnonymous}
+	restarts, reboots := restart.New(waves.Restart, cfg), restart.New(waves.Reboot, cfg)
+	n.rollouts.Register(n.upgrades, n.settings, restarts, reboots)
+
+	receiver := &restart.Receiver{Methods: n.restartMethods(), Health: n.checkHealth, Log: n.log}
+	n.restartRoutes = slices.Concat(restarts.Routes(), reboots.Routes(), receiver.Routes())
+	n.installer = upgrade.NewInstaller(upgrade.InstallerConfig{
+		Self: string(n.mesh.ID()), OptOut: n.cfg.NoUpgrades, Daemon: n.machine.Trial, Verify: n.mesh.VerifyRelease,
+		Open: n.images.OpenRelease, Log: n.log,
+	})
+	return nil
+}
+
+func (n *Node) restartMethods() map[waves.Kind]restart.Method {
+	methods := map[waves.Kind]restart.Method{}
+	if n.machine.Trial != nil {
+		methods[waves.Restart] = restart.Method{
+			Instance: func() (string, error) { return processID(), nil },
+			Begin:    func() error { n.machine.Trial.Restart(); return nil },
+		}
+	}
+	if n.machine.Reboot != nil {
+		methods[waves.Reboot] = restart.Method{Instance: n.bootID, Begin: n.machine.Reboot}
+	}
+	return methods
+}
+
+// bootID returns an error if the cluster may not reboot the machine.
+func (n *Node) bootID() (string, error) {
+	switch {
+	case n.cfg.NoUpgrades:
+		return "", errors.New("it has opted out with the setting no_upgrades")
+	case net.ParseIP(n.cfg.Listen).IsLoopback():
+		return "", errors.New("it listens on a loopback address, so its machine runs the whole cluster")
+	}
+	return machine.BootID()
+}
+
+func (n *Node) signRelease(document any) ([]byte, error) {
+	var ca identity.CA
+	n.terms.Read(func(s *registry.State) { ca = admin.IssuingCA(s) })
+	return ca.SignRelease(document)
+}
+
+func (n *Node) observeRollouts(ctx context.Context, s *problems.Snapshot) error {
+	return errors.Join(n.upgrades.Observe(ctx, s), n.rollouts.Observe(ctx, s))
+}
