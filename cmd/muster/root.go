@@ -13,6 +13,7 @@ import (
 	"muster/cmd/muster/compose"
 	"muster/cmd/muster/desired"
 	"muster/cmd/muster/image"
+	"muster/cmd/muster/instances"
 	"muster/cmd/muster/job"
 	"muster/cmd/muster/kubernetes"
 	"muster/cmd/muster/network"
@@ -81,6 +82,7 @@ func root() *cobra.Command {
 	findCommand(c, []string{"node"}).AddCommand(remote.Commands()...)
 	findCommand(c, []string{"node"}).AddCommand(rollouts.Commands()...)
 	rollouts.AddNoWaitFlags(c)
+	findCommand(c, []string{"service"}).AddCommand(instances.Commands()...)
 	complete.Add(c)
 	arrangeCommands(c)
 	findCommand(c, []string{"cluster"}).AddCommand(cluster.WebhookCommand(), cluster.SilenceCommand(), service.SavingsCommand())

@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/instances"
 	"muster/cmd/muster/proxy"
 )
 
@@ -86,7 +85,6 @@ func arrangeCommands(root *cobra.Command) {
 		&cobra.Command{Use: "task", Short: "List and stop tasks, read their logs and run commands in them"},
 	)
 	findCommand(root, []string{"framework"}).AddCommand(proxy.Command())
-	findCommand(root, []string{"service"}).AddCommand(instances.Commands()...)
 	for _, s := range spellings {
 		findCommand(root, strings.Fields(s.older)).Hidden = true
 	}
