@@ -38,14 +38,16 @@ func (r *rig) deployGlobal(ctx context.Context) error {
 		if err := r.awaitTasks(ctx); err != nil {
 			return err
 		}
-		return r.await(ctx, func() error {
-			var deployments []struct{}
-			err := r.voters.Machines[0].GetJSON(ctx, "/v2/deployments", &deployments)
-			if err == nil && len(deployments) > 0 {
-				err = fmt.Errorf("%d deployments are in progress", len(deployments))
-			}
-			return err
-		})
+		return r.await(ctx, func() error { return r.checkDeployed(ctx) })
 	}
 	return r.throttled(ctx, func() error { return r.timed(ctx, put, await) })
+}
+
+func (r *rig) checkDeployed(ctx context.Context) error {
+	var deployments []struct{}
+	err := r.voters.Machines[0].GetJSON(ctx, "/v2/deployments", &deployments)
+	if err == nil && len(deployments) > 0 {
+		err = fmt.Errorf("%d deployments are in progress", len(deployments))
+	}
+	return err
 }

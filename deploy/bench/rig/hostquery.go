@@ -4,17 +4,20 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"runtime"
 )
 
 // hostQuery is a request on a host's standard input. The host writes a hostStatus to its standard output.
 type hostQuery struct {
-	Memory bool // measure the memory, which takes a garbage collection
+	Memory bool             // measure the memory, which takes a garbage collection
+	Faults map[string]fault // by worker; unless it is nil, it replaces all faults
 }
 
 type hostStatus struct {
-	Networked int    // workers whose kernel has an address in the cluster network
-	Memory    uint64 // bytes of live heap and of stacks, without those of the empty host
+	Networked int                 // workers whose kernel has an address in the cluster network
+	Memory    uint64              // bytes of live heap and of stacks, without those of the empty host
+	Commands  map[string][]string // of the running containers by worker, if the query has Faults
 }
 
 func liveMemory() uint64 {
@@ -31,8 +34,11 @@ func serveQueries(in *json.Decoder, out *json.Encoder, workers []*worker, baseli
 		if err := in.Decode(&query); err != nil {
 			return err
 		}
-		var status hostStatus
+		status := hostStatus{Commands: map[string][]string{}}
 		for _, w := range workers {
+			if query.Faults != nil {
+				status.Commands[w.name] = w.applyFault(query.Faults[w.name])
+			}
 			if w.kernel.Status().Address.IsValid() {
 				status.Networked++
 			}
@@ -48,12 +54,14 @@ func serveQueries(in *json.Decoder, out *json.Encoder, workers []*worker, baseli
 
 // queryHosts returns the sum over all hosts.
 func (r *rig) queryHosts(query hostQuery) (sum hostStatus, err error) {
+	sum.Commands = map[string][]string{}
 	for _, h := range r.hosts {
 		var status hostStatus
 		if err := errors.Join(h.in.Encode(query), h.out.Decode(&status)); err != nil {
 			return sum, errors.Join(fmt.Errorf("query a host: %w", err), r.checkHosts())
 		}
 		sum.Networked += status.Networked
+		maps.Copy(sum.Commands, status.Commands)
 		sum.Memory += status.Memory
 	}
 	return sum, nil

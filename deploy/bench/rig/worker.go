@@ -43,6 +43,7 @@ type worker struct {
 	log           *slog.Logger
 	driver        *isolatetest.Driver
 	kernel        fakeKernel
+	fault         faultState
 	names         *nameserver.Server // of the running node
 }
 
@@ -64,7 +65,7 @@ func (w *worker) run(ctx context.Context, token string) error {
 	}
 	w.driver = isolatetest.NewDriver(w.prepareContainer)
 	for {
-		if err := w.runNode(ctx); !errors.Is(err, errNewSettings) {
+		if err := w.runNode(ctx); !errors.Is(err, errNewSettings) && !errors.Is(err, errOffline) {
 			return err
 		}
 	}
@@ -90,6 +91,7 @@ func (w *worker) config(stored profile.Values) (config.Config, error) {
 func (w *worker) runNode(ctx context.Context) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
+	w.fault.awaitOnline(ctx, stop)
 	settings := &settingsFile{path: filepath.Join(w.dir, "stored-settings.json"), stop: stop}
 	if err := settings.load(); err != nil {
 		return err
@@ -130,6 +132,9 @@ func (w *worker) prepareContainer(spec isolate.Spec) (b isolatetest.Behavior) {
 	w.names.AddressFor(netip.Addr{})
 	if !slices.Contains(spec.Env, secretVariable+"="+secretValue) {
 		b.StartErr = fmt.Errorf("%w: the task did not get its secret", isolate.ErrStart)
+	}
+	if w.crashes(spec.Command.GetValue()) {
+		b.Exit = &isolate.Exit{Code: 1}
 	}
 	return b
 }
