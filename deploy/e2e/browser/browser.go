@@ -229,6 +229,21 @@ func (b *Browser) Fill(selector, text string) error {
 		return true`, selector, text)
 }
 
+// Focus waits for an enabled element that matches a CSS selector, and gives it the keyboard focus.
+func (b *Browser) Focus(selector string) error {
+	return b.until("focus "+selector, `
+		const element = document.querySelector(args[0]);
+		element?.focus();
+		return element === document.activeElement`, selector)
+}
+
+// WaitForList waits until the elements that match a CSS selector have exactly the given texts, in any order.
+func (b *Browser) WaitForList(selector string, texts ...string) error {
+	return b.until(fmt.Sprintf("%s lists %q", selector, texts), `
+		const found = [...document.querySelectorAll(args[0])].map(e => e.innerText.trim());
+		return JSON.stringify(found.sort()) === JSON.stringify((args[1] ?? []).sort())`, selector, texts)
+}
+
 // WaitForElement waits until an element matches a CSS selector.
 func (b *Browser) WaitForElement(selector string) error {
 	return b.until("has "+selector, `return !!document.querySelector(args[0])`, selector)

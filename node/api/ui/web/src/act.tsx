@@ -9,10 +9,12 @@ interface Props {
   work: (form: FormData) => Promise<unknown>;
   danger?: boolean;
   primary?: boolean;
+  disabled?: boolean;
   wide?: boolean; // the dialog needs room for a diff
   after?: string; // label after success; if set, the action can be performed only once
   question?: string; // title of the confirmation dialog; no dialog if unset
   sure?: string; // label of the confirmation button
+  dismiss?: string; // label of the button that closes the dialog
   fields?: ComponentChildren; // form fields in the dialog
   children?: ComponentChildren; // description of the action's effect
 }
@@ -45,7 +47,7 @@ export function Act(p: Props) {
     <>
       <button
         class={kind}
-        disabled={busy || done}
+        disabled={busy || done || p.disabled}
         onClick={() => (p.question ? setOpen(true) : void work(new FormData()))}
       >
         {done ? p.after : p.title}
@@ -69,9 +71,9 @@ export function Act(p: Props) {
           >
             {p.fields}
             <button type="button" onClick={() => dialog.current?.close()}>
-              Cancel
+              {p.dismiss ?? "Cancel"}
             </button>
-            <button class={kind ?? "primary"} disabled={busy}>
+            <button class={kind ?? "primary"} disabled={busy || p.disabled}>
               {p.sure}
             </button>
           </form>

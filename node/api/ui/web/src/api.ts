@@ -108,7 +108,7 @@ export async function get<T>(path: string, signal?: AbortSignal): Promise<T> {
   return (await request(path, signal ? { signal } : {})).json() as Promise<T>;
 }
 
-export async function send(method: "POST" | "PUT" | "DELETE", path: string, body?: unknown): Promise<Response> {
+export async function send(method: "POST" | "PUT" | "PATCH" | "DELETE", path: string, body?: unknown): Promise<Response> {
   return request(path, {
     method,
     headers: { "Content-Type": "application/json", Accept: "application/json" },
@@ -198,6 +198,8 @@ export interface Rows<R> {
   total: number;
   matched: number;
   states?: Record<string, number>;
+  healths?: Record<string, number>; // only in the node table
+  warning?: string;
   rows: R[];
 }
 
@@ -228,9 +230,7 @@ export function useRows<R extends { mark?: string }>(
               was &&
               !before.failure &&
               before.params === params &&
-              was.total === response.total &&
-              was.matched === response.matched &&
-              JSON.stringify(was.states) === JSON.stringify(response.states)
+              JSON.stringify({ ...was, rows: [] }) === JSON.stringify({ ...response, rows: [] })
             )
               return before;
             return { params, value: { ...response, rows: rows.current } };

@@ -5,13 +5,14 @@ import { Component, render, type ComponentChildren } from "preact";
 import { useEffect, useReducer, useRef } from "preact/hooks";
 import { session, usePoll } from "./api";
 import { Events } from "./events";
+import { Nodes } from "./fleet/nodes";
+import { Rollouts } from "./fleet/rollouts";
 import { taskName } from "./format";
 import { Frameworks, OneFramework } from "./frameworks";
 import { IdentityContext, SignIn, useIdentity, type Identity } from "./identity";
 import { Navigation } from "./navigation";
 import { Network, NodeNetwork } from "./network";
 import { OneNode } from "./node";
-import { Nodes } from "./nodes";
 import { Offers } from "./offers";
 import { Oversubscription } from "./oversubscription";
 import { Overview } from "./overview";
@@ -61,6 +62,8 @@ function view([page = "", ...rest]: string[], health: Health): ComponentChildren
       return <Nodes />;
     case "node":
       return <OneNode id={a} />;
+    case "rollouts":
+      return <Rollouts />;
     case "sites":
       return <Sites />;
     case "network":

@@ -9,10 +9,11 @@ import { change, useRoute } from "./route";
 
 export interface Column<R> {
   title: string;
+  head?: ComponentChildren; // shown in the header instead of the title
   sort?: string; // sort key in the API
   figures?: boolean; // the column is numeric
   minor?: boolean; // hide the column on narrow screens
-  phone?: "main" | "side" | "full" | "bare"; // the cell's place at phone width; by default it is shown with its title
+  phone?: "main" | "side" | "full" | "bare" | "check"; // its place at phone width; by default shown with its title
   has?: (row: R) => unknown; // hide the column unless some row satisfies this
   cell: (row: R) => ComponentChildren;
 }
@@ -130,7 +131,7 @@ function Head<R>({ column: c, sort, by }: { column: Column<R>; sort: string; by:
     c.sort && sort === c.sort ? "ascending" : c.sort && sort === "-" + c.sort ? "descending" : undefined;
   return (
     <th scope="col" class={classOf(c)} aria-sort={direction}>
-      {c.sort ? <button onClick={() => by(c.sort!)}>{c.title}</button> : c.title}
+      {c.sort ? <button onClick={() => by(c.sort!)}>{c.title}</button> : (c.head ?? c.title)}
     </th>
   );
 }
@@ -159,7 +160,7 @@ function walk(e: KeyboardEvent) {
   if (e.key !== "ArrowDown" && e.key !== "ArrowUp") return;
   const row = (e.target as Element).closest("tbody tr");
   const next = e.key === "ArrowDown" ? row?.nextElementSibling : row?.previousElementSibling;
-  const link = next?.querySelector<HTMLElement>("a, button");
+  const link = next?.querySelector<HTMLElement>(e.target instanceof HTMLInputElement ? "input" : "a, button");
   if (!link) return;
   e.preventDefault();
   link.focus();
@@ -178,25 +179,11 @@ function Tools({
 }) {
   const { query } = useRoute();
   const chosen = query.get("state") ?? "";
-  const [text, setText] = useState(query.get("search") ?? "");
-  const timer = useRef(0);
-  useEffect(() => setText(query.get("search") ?? ""), [query.get("search")]);
   const names = Object.keys(states ?? {}).sort();
   if (chosen && !names.includes(chosen)) names.push(chosen);
   return (
     <div class="tools">
-      <input
-        type="search"
-        placeholder="Filter"
-        aria-label={`Filter ${caption}`}
-        value={text}
-        onInput={e => {
-          const value = e.currentTarget.value;
-          setText(value);
-          clearTimeout(timer.current);
-          timer.current = setTimeout(() => change({ search: value, limit: "" }), 200);
-        }}
-      />
+      <SearchBox caption={caption} placeholder="Filter" />
       <span class="filters" role="group" aria-label="States">
         {names.length > 1 || chosen
           ? names.map(name => (
@@ -216,5 +203,28 @@ function Tools({
           (matched === total ? number(total) : `${number(matched)} of ${number(total)}`)}
       </span>
     </div>
+  );
+}
+
+/** SearchBox edits the URL's search text. */
+export function SearchBox({ caption, placeholder }: { caption: string; placeholder: string }) {
+  const { query } = useRoute();
+  const [text, setText] = useState(query.get("search") ?? "");
+  const timer = useRef(0);
+  useEffect(() => setText(query.get("search") ?? ""), [query.get("search")]);
+  useEffect(() => () => clearTimeout(timer.current), []);
+  return (
+    <input
+      type="search"
+      placeholder={placeholder}
+      aria-label={`Filter ${caption}`}
+      value={text}
+      onInput={e => {
+        const value = e.currentTarget.value;
+        setText(value);
+        clearTimeout(timer.current);
+        timer.current = setTimeout(() => change({ search: value, limit: "", page: "" }), 200);
+      }}
+    />
   );
 }

@@ -89,6 +89,7 @@ export function Navigation({
         <h2>Cluster</h2>
         {links([
           { title: "Nodes", pages: ["nodes", "node"], icon: "nodes" },
+          { title: "Node rollouts", pages: ["rollouts"], icon: "rollouts", hidden: !may.manageCluster },
           { title: "Sites", pages: ["sites"], icon: "sites", hidden: limited },
           { title: "Network", pages: ["network"], icon: "network", hidden: !network?.enabled && !network?.map.nodes },
           { title: "Tasks", pages: ["tasks", "task", "ended"], icon: "tasks" },

@@ -1,20 +1,21 @@
 // Detail view of a node: its health, tasks and oversubscription.
 import { useState } from "preact/hooks";
-import { Act } from "./act";
-import { send, usePoll, useRows } from "./api";
+import { usePoll, useRows } from "./api";
+import { NodeActions } from "./fleet/actions";
+import { Address, DiskUsage, NodeState, ServiceHealth } from "./fleet/cells";
 import { useIdentity } from "./identity";
 import { NodeLog, NodeSettings } from "./nodedaemon";
-import { Address } from "./nodes";
 import { to } from "./route";
 import { NodeOversubscription } from "./oversubscription";
-import { bytes, megabytes, number, plural } from "./format";
-import { Ago, Fact, Facts, Loading, Problem, Section, State, Taken, TaskLink } from "./parts";
+import { bytes, megabytes, number } from "./format";
+import { Ago, Fact, Facts, Loading, Problem, Section, Taken, TaskLink } from "./parts";
 import { TaskList } from "./tasks";
 import type { NodeRow, TaskUsage, Usage } from "./types";
 
 export function OneNode({ id }: { id: string }) {
-  const { value, failure } = useRows<NodeRow>("nodes", { id });
+  const { value, failure } = useRows<NodeRow>("node-table", { id });
   const n = value?.rows[0];
+  const [result, setResult] = useState("");
   const { may } = useIdentity();
   const { value: usage } = usePoll<Usage>(
     n && n.state !== "silent" && may.viewCluster ? `muster/v1/usage?node=${encodeURIComponent(id)}` : null,
@@ -26,12 +27,17 @@ export function OneNode({ id }: { id: string }) {
     <>
       <div class="title">
         <h1>{n.name}</h1>
-        <State of={n.state} />
+        <NodeState of={n} />
         <span class="dim">
-          for <Ago at={n.since} />
+          {n.state === "up" && "online "}for <Ago at={n.since} />
         </span>
-        {n.agent && may.manageCluster && <Actions node={n} />}
+        <NodeActions nodes={[n]} onDone={setResult} />
       </div>
+      {result && (
+        <p class="reason good" role="status">
+          {result}
+        </p>
+      )}
       <Problem failure={failure} />
       {n.ill && <p class="reason bad">{n.ill}</p>}
       {n.state === "silent" && (
@@ -41,9 +47,15 @@ export function OneNode({ id }: { id: string }) {
         </p>
       )}
       <Facts>
+        <Fact name="Services">
+          <ServiceHealth of={n} />
+        </Fact>
         <Fact name="CPUs">{n.total && <Taken of={n.allocated} total={n.total} which="cpus" />}</Fact>
         <Fact name="Memory">{n.total && <Taken of={n.allocated} total={n.total} which="mem" />}</Fact>
-        <Fact name="Disk">{n.total?.disk && `${megabytes(n.allocated?.disk ?? 0)} of ${megabytes(n.total.disk)}`}</Fact>
+        <Fact name="Disk used">{n.disk && <DiskUsage of={n} />}</Fact>
+        <Fact name="Disk allocated">
+          {n.total?.disk && `${megabytes(n.allocated?.disk ?? 0)} of ${megabytes(n.total.disk)}`}
+        </Fact>
         <Fact name="GPUs">{n.total?.gpus && `${number(n.allocated?.gpus ?? 0)} of ${number(n.total.gpus)}`}</Fact>
         <Fact name="Offered">
           {n.offered &&
@@ -57,8 +69,10 @@ export function OneNode({ id }: { id: string }) {
         <Fact name="Site">{n.site_name && <a href={to(["sites"], { site: n.site })}>{n.site_name}</a>}</Fact>
         <Fact name="Zone">{n.zone}</Fact>
         <Fact name="Pool">{n.pool}</Fact>
-        <Fact name="Labels and attributes">{n.labels?.join(", ")}</Fact>
+        <Fact name="Labels">{n.labels?.join(", ")}</Fact>
+        <Fact name="Attributes">{n.attributes?.join(", ")}</Fact>
         <Fact name="Version">{n.version}</Fact>
+        <Fact name="Operating system">{n.os}</Fact>
         <Fact name="Agent">{n.agent && <code>{n.agent}</code>}</Fact>
         <Fact name="Peer">{n.peer && <code>{n.peer}</code>}</Fact>
       </Facts>
@@ -145,28 +159,5 @@ function Users({ tasks }: { tasks: TaskUsage[] }) {
         </p>
       )}
     </Section>
-  );
-}
-
-function Actions({ node }: { node: NodeRow }) {
-  const call = (type: string) =>
-    send("POST", "api/v1", { type, [type.toLowerCase()]: { agent_id: { value: node.agent } } });
-  return (
-    <span class="actions">
-      {["draining", "drained", "deactivated"].includes(node.state) ? (
-        <Act key="reactivate" title="Reactivate" work={() => call("REACTIVATE_AGENT")} />
-      ) : (
-        <Act
-          key="drain"
-          title="Drain"
-          question={`Drain ${node.name}?`}
-          sure="Drain the node"
-          work={() => call("DRAIN_AGENT")}
-        >
-          Its {plural(node.tasks, "task")} will be stopped, and no new tasks will start on it until it is reactivated.
-          Services with volumes on this node stay down until then.
-        </Act>
-      )}
-    </span>
   );
 }

@@ -1,11 +1,13 @@
 // The overview: what is down and why, followed by the services and jobs.
 import { useRows } from "./api";
 import { EventList } from "./events";
+import { abbreviate } from "./fleet/cells";
+import { SilenceGroup, Silences } from "./fleet/silences";
 import { megabytes, number, plural, secondsOf } from "./format";
 import { useIdentity } from "./identity";
 import { Table } from "./list";
 import { Ago, Loading, Meter, Problem, Section, stateLabel, tone } from "./parts";
-import { linkTo, type Health, type Problem as Entry } from "./problems";
+import { linkTo, type Group, type Health } from "./problems";
 import { to } from "./route";
 import type { Overview as Cluster } from "./types";
 import { jobColumns } from "./workloads/jobs";
@@ -15,8 +17,9 @@ import type { JobRow, ServiceRow } from "./workloads/types";
 export function Overview({ health: { cluster, list, count } }: { health: Health }) {
   const services = useRows<ServiceRow>("services", { by: "condition", sort: "condition", limit: "10" });
   const jobs = useRows<JobRow>("jobs", { sort: "severity", limit: "5" });
-  const problems = list.value?.problems.filter(p => p.severity !== "info") ?? [];
-  const notices = list.value?.problems.filter(p => p.severity === "info") ?? [];
+  const groups = list.value?.groups ?? list.value?.problems ?? [];
+  const problems = groups.filter(p => p.severity !== "info");
+  const notices = groups.filter(p => p.severity === "info");
   const { may } = useIdentity();
   const o = cluster.value;
   if (!o && !services.value && !services.failure) return <Loading />;
@@ -35,6 +38,7 @@ export function Overview({ health: { cluster, list, count } }: { health: Health 
       </div>
       {!o?.old && !cluster.failure && <Problem failure={list.failure ?? services.failure ?? jobs.failure} />}
       <Problems label="Problems" list={problems} total={count} />
+      <Silences />
       <div class="tiles">
         <Counts title="Services" of={services.value?.states} />
         <Counts title="Jobs" of={jobs.value?.states} />
@@ -87,22 +91,31 @@ export function Overview({ health: { cluster, list, count } }: { health: Health 
 const maxProblems = 20;
 const tones = { critical: "bad", warning: "warn", info: "info" };
 
-function Problems({ label, list, total }: { label: string; list: Entry[]; total: number }) {
+function Problems({ label, list, total }: { label: string; list: Group[]; total: number }) {
   if (total === 0) return null;
   const shown = list.slice(0, maxProblems);
+  const omitted = shown.reduce((rest, p) => rest - (p.count ?? 1), total);
   return (
     <ul class="trouble" aria-label={label}>
       {shown.map(p => (
-        <li class={tones[p.severity]}>
+        <li key={[p.kind, p.subject.name, p.nodes?.[0]].join()} class={p.silence ? undefined : tones[p.severity]}>
           {linkTo(p) ? <a href={linkTo(p)!}>{p.summary}</a> : <strong>{p.summary}</strong>}
           <span class="why">
+            {p.nodes && p.nodes.length > 1 && (
+              <p>
+                On <a href={to(["nodes"], { name: p.nodes.join() })}>{abbreviate(p.nodes)}</a>
+              </p>
+            )}
             {p.cause}
             <br />→ {p.remedy.split("`").map((text, i) => (i % 2 ? <code>{text}</code> : text))}
           </span>
-          <Ago at={p.since ? secondsOf(p.since) : undefined} />
+          <span class="buttons">
+            <Ago at={p.since ? secondsOf(p.since) : undefined} />
+            <SilenceGroup group={p} />
+          </span>
         </li>
       ))}
-      {total > shown.length && <li class="dim">and {number(total - shown.length)} more</li>}
+      {omitted > 0 && <li class="dim">and {number(omitted)} more</li>}
     </ul>
   );
 }

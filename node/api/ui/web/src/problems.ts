@@ -15,11 +15,19 @@ export interface Problem {
   cause: string;
   since?: string;
   remedy: string;
+  silence?: { id: string; until: string };
+}
+
+/** Group is the same problem on one or more nodes. Its cause and remedy are those of its first member. */
+export interface Group extends Problem {
+  count?: number;
+  nodes?: string[];
 }
 
 export interface Health {
   cluster: Polled<Overview>;
-  list: Polled<{ problems: Problem[]; counts: Record<Severity, number> }>; // a few of each kind, most severe first
+  // A few of each kind, most severe first. A leader of an earlier release sends no groups.
+  list: Polled<{ problems: Problem[]; groups?: Group[]; counts: Record<Severity, number> }>;
   count: number; // without notices
 }
 
@@ -30,7 +38,9 @@ export function useHealth(viewCluster: boolean, every: number): Health {
   return { cluster, list, count: critical + warning };
 }
 
-export function linkTo({ subject: s, check }: Problem): string | undefined {
+export function linkTo({ subject: s, check, nodes = [] }: Group): string | undefined {
+  const failsOnNode = nodes.length === 1 && s.type === "service" && check === "services"; // its row links to the log
+  if (nodes.length > 1 || failsOnNode) return to(["nodes"], { name: nodes.join() });
   switch (s.type) {
     case "service":
       return to(service.path(s.name), check === "services" ? {} : { tab: "volumes" });

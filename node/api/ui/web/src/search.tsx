@@ -44,10 +44,10 @@ const find = (text: string, signal: AbortSignal) =>
       state: t.state,
       href: to(["task", t.framework, t.id]),
     })),
-    some<NodeRow>("nodes", text, signal, n => ({
+    some<NodeRow>("node-table", text, signal, n => ({
       kind: "node",
       name: n.name,
-      state: n.state,
+      state: n.health === "unhealthy" ? n.health : n.state,
       href: to(["node", n.agent ?? n.peer!]),
     })),
     some<FrameworkRow>("frameworks", text, signal, f => ({

@@ -46,6 +46,19 @@ export interface NodeRow {
   total?: Amounts;
   allocated?: Amounts;
   offered?: Amounts;
+  attributes?: string[];
+  os?: string;
+  disk?: { used: number; size: number }; // in bytes
+  last_contact?: number; // only for offline nodes
+  health?: "healthy" | "unhealthy" | "starting" | "unknown" | "none";
+  services?: number;
+  unhealthy?: { service: string; reason: string; task?: string }[];
+}
+
+export interface Selector {
+  nodes?: string[];
+  pools?: string[];
+  labels?: Record<string, string>;
 }
 
 export interface FrameworkRow {
