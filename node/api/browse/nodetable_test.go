@@ -102,3 +102,21 @@ func TestNodeTableAllocatesLittleForEachNode(t *testing.T) {
 		t.Error("want at most 25")
 	}
 }
+
+func TestNodeTableListsFilterValuesOfVisibleServices(t *testing.T) {
+	_, facts := newTableRig(t, 3)
+	c := &cluster{facts: facts, seesService: func(id string) bool { return id == "/till" }}
+	got := c.filterValues([]*nodeRow{
+		{Row: nodetable.Row{Agent: "S0", Pool: "shops", Labels: []string{"odd=1"}}},
+		{Row: nodetable.Row{Agent: "S1", Pool: "shops", Labels: []string{"odd=0"}}},
+	})
+	if want := "map[label:[odd=0 odd=1] pool:[shops] service:[/till]]"; fmt.Sprint(got) != want {
+		t.Errorf("got %v, want %s", got, want)
+	}
+}
+
+func TestNodeTableSearchesIDsOnlyForLongWords(t *testing.T) {
+	r, _ := newTableRig(t, 3)
+	r.cfg.Members()[0].Peer = "12D3KooWTiLL"
+	r.checkTable(map[string]string{"search=till": "shop1", "search=KooWTiLL": "shop0"})
+}

@@ -75,6 +75,8 @@ type Notes struct {
 	Healths   map[Health]int `json:"healths"`             // rows per health, ignoring the health filter
 	Unmatched []string       `json:"unmatched,omitempty"` // requested names that are unknown, or lack the service
 	Warning   string         `json:"warning,omitempty"`   // why columns are missing
+
+	Values map[string][]string `json:"values,omitempty"` // the choices for each filter; requested with values=1
 }
 
 // Machine holds the facts that a node reports about itself.
