@@ -263,7 +263,7 @@ var mayImport = map[string][]string{
 	"deploy/bench/leadersim": {"offers", "node"},
 
 	"deploy/bench/sim": {"offers", "node", "p2p", "consensus", "telemetry/metrics", "telemetry/estimate"},
-	"deploy/bench/rig": {"node", "p2p/identity", "p2p/tunnel", "consensus", "telemetry", "offers/registry", "isolate", "deploy/testbed"},
+	"deploy/bench/rig": {"node", "p2p/identity", "p2p/tunnel", "consensus", "telemetry", "offers/registry", "isolate", "deploy/testbed", "deploy/e2e/browser"},
 	"cmd":              {"node", "p2p", "consensus", "isolate", "telemetry", "offers"},
 	"cmd/muster-shim":  {"isolate"},
 	"cmd/libmesos":     {"node/client", "offers/mesos"},

@@ -135,6 +135,8 @@ func (w *worker) prepareContainer(spec isolate.Spec) (b isolatetest.Behavior) {
 	}
 	if w.crashes(spec.Command.GetValue()) {
 		b.Exit = &isolate.Exit{Code: 1}
+		err := os.WriteFile(filepath.Join(spec.Sandbox, "stderr"), []byte("crashed on "+w.name+"\n"), 0o644)
+		b.StartErr = errors.Join(b.StartErr, err)
 	}
 	return b
 }
