@@ -114,14 +114,14 @@ func (f *unreliableFleet) applyFaults() error {
 
 func (f *unreliableFleet) command(service string) string { return fmt.Sprint(service, " ", f.version) }
 
-// putServices deploys the next version of two services. The one that can crash has waves and a failure budget, and the
-// other has the default strategy.
+// putServices deploys the next version of two services. The one that can crash has waves, and the other has
+// the default strategy.
 func (f *unreliableFleet) putServices(ctx context.Context) error {
 	f.version++
 	till, kiosk := newGlobalService(fragileCommand, 0, false), newGlobalService("kiosk", 0, false)
 	till["cmd"], kiosk["cmd"] = f.command(fragileCommand), f.command("kiosk")
 	till["upgradeStrategy"] = map[string]any{
-		"rollout": map[string]any{"waves": []any{map[string]int{"percent": 50}}, "maxFailures": 2},
+		"rollout": map[string]any{"waves": []any{map[string]int{"percent": 50}}},
 	}
 	delete(kiosk, "upgradeStrategy")
 	return f.rig.send(ctx, http.MethodPut, "/v2/apps?partialUpdate=false", []any{till, kiosk}, new(any))

@@ -95,12 +95,12 @@ func (s *Scheduler) Deploy(now time.Time, u Update) (*Deployment, error) {
 		return nil, err
 	}
 	s.recordShrinks(u)
-	d := s.startDeployment(p, u.reason)
+	d := s.startDeployment(now, p, u.reason)
 	s.Tick(now)
 	return d, nil
 }
 
-func (s *Scheduler) startDeployment(p proposal, reason string) *Deployment {
+func (s *Scheduler) startDeployment(now time.Time, p proposal, reason string) *Deployment {
 	d := &Deployment{ID: s.driver.UUID(), Version: p.version, Steps: p.steps, Previous: map[string]*app.App{}}
 	s.noteVersion(d.Version)
 	for _, old := range p.overridden {
@@ -131,7 +131,7 @@ func (s *Scheduler) startDeployment(p proposal, reason string) *Deployment {
 	s.write(deploymentKeys+d.ID, d)
 	s.emitDeployment("group_change_success", d, "")
 	s.emitDeployment("deployment_info", d, "")
-	s.enterStep(d)
+	s.enterStep(now, d)
 	s.stir(d)
 	return d
 }
@@ -152,7 +152,7 @@ func (s *Scheduler) redefine(sv *Service, a *app.App, images imageChoice) {
 }
 
 // enterStep activates the definitions of a deployment's current step.
-func (s *Scheduler) enterStep(d *Deployment) {
+func (s *Scheduler) enterStep(now time.Time, d *Deployment) {
 	d.waiting = 0
 	if d.Current >= len(d.Steps) {
 		return
@@ -168,6 +168,7 @@ func (s *Scheduler) enterStep(d *Deployment) {
 				sv.Active = sv.Active.Stopped()
 			}
 		default:
+			sv.recordBrokenNodes(now)
 			if a.Canary {
 				sv.beginCanary()
 				delete(s.starting, a.App)
@@ -208,7 +209,7 @@ func (s *Scheduler) advance(now time.Time) {
 			if d.Current < len(d.Steps) {
 				s.write(progressKeys+d.ID, d.Current)
 				s.emitDeployment("deployment_info", d, "")
-				s.enterStep(d)
+				s.enterStep(now, d)
 			}
 		}
 		switch {

@@ -123,12 +123,13 @@ func (sv *Service) downForUpdate(i *Instance) bool {
 }
 
 // excusedFromRollout reports whether a rollout continues regardless of an instance that is down. That is the case if its
-// node is skipped, or if it has failed before its wave.
+// node is skipped or was broken, or if it has failed before its wave.
 func (sv *Service) excusedFromRollout(i *Instance) bool {
+	skipped := sv.rolloutSkips(i.Agent) || sv.wasBroken(i.Agent)
 	if sv.inRollout() {
-		return sv.rolloutSkips(i.Agent) || !sv.canaryIndexes[i.Index] && (i.Phase() != instance.Stopping || i.Failing)
+		return skipped || !sv.canaryIndexes[i.Index] && (i.Phase() != instance.Stopping || i.Failing)
 	}
-	return sv.rolloutSkips(i.Agent) && sv.upToDate(i) && (i.Phase() != instance.Stopping || i.Failing)
+	return skipped && sv.upToDate(i) && (i.Phase() != instance.Stopping || i.Failing)
 }
 
 // awaitsImages reports whether a ready instance without a running replacement must wait until its node has the new

@@ -56,6 +56,7 @@ func (s *Scheduler) loadService(id string, value []byte) {
 	sv.Active, sv.Delay, sv.BackoffUntil, sv.LastFailure = r.Active, seconds(r.Delay), r.Until, r.LastFailure
 	sv.serviceModes, sv.groupVolumeHosts, sv.groupVolumeSwitch = r.serviceModes, r.GroupVolumeHosts, r.GroupVolumeSwitch
 	sv.rollout, sv.wasHealthy, sv.wasTenant, sv.leftBehind = r.Rollout, r.WasHealthy, r.WasTenant, r.LeftBehind
+	sv.brokenNodes = r.BrokenNodes
 	s.namespace.define(sv, r.App)
 	if r.App != nil {
 		s.noteVersion(r.App.Version)

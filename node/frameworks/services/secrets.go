@@ -128,7 +128,7 @@ func (s *Scheduler) roll(now time.Time, c Change) error {
 	if err != nil {
 		return err
 	}
-	d := s.startDeployment(p, "")
+	d := s.startDeployment(now, p, "")
 	d.Previous, d.Automatic = maps.Clone(d.Previous), true // the history shares the original map
 	for _, old := range p.overridden {
 		for id, before := range old.Previous {

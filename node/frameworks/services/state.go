@@ -66,6 +66,7 @@ type Service struct {
 	placeholder *app.App // substitute for a stored definition that cannot be read
 
 	nodeFailures map[string]*Failure // by agent ID; see recordNodeFailure
+	brokenNodes  []string            // agent IDs; see recordBrokenNodes
 
 	wasHealthy bool // see recordHealthy
 	wasTenant  bool // see recordTenant

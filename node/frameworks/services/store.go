@@ -33,7 +33,8 @@ type serviceRecord struct {
 	WasHealthy bool `json:"wasHealthy,omitempty" since:"0"`
 	WasTenant  bool `json:"wasTenant,omitempty" since:"0"`
 
-	LeftBehind []string `json:"leftBehind,omitempty" since:"5"`
+	LeftBehind  []string `json:"leftBehind,omitempty" since:"5"`
+	BrokenNodes []string `json:"brokenNodes,omitempty" since:"0"`
 
 	GroupVolumeHosts  map[string][]string `json:"groupVolumeHosts,omitempty" since:"0"`
 	GroupVolumeSwitch *GroupVolumeSwitch  `json:"groupVolumeSwitch,omitempty" since:"0"`
@@ -66,6 +67,7 @@ func (sv *Service) store() {
 	r := serviceRecord{App: sv.App, Active: sv.Active, Delay: sv.Delay.Seconds(), Until: sv.BackoffUntil, LastFailure: sv.LastFailure}
 	r.serviceModes, r.GroupVolumeHosts, r.GroupVolumeSwitch = sv.serviceModes, sv.groupVolumeHosts, sv.groupVolumeSwitch
 	r.Rollout, r.WasHealthy, r.WasTenant, r.LeftBehind = sv.rollout, sv.wasHealthy, sv.wasTenant, sv.leftBehind
+	r.BrokenNodes = sv.brokenNodes
 	r.Same = sv.Active != nil && sv.Active == sv.App
 	if r.Same {
 		r.Active = nil

@@ -137,5 +137,5 @@ func (s *Scheduler) undoOverdue(now time.Time, d *Deployment) {
 		s.emitDeployment("deployment_step_failure", d, "not finished in time, and the rollback was rejected: "+d.UndoError)
 		return
 	}
-	s.startDeployment(p, u.reason)
+	s.startDeployment(now, p, u.reason)
 }

@@ -135,7 +135,8 @@ func (u updater) markStable() {
 	if u.deployment == nil || a == nil || a != u.Active || a.Instances == 0 || n < 0 {
 		return
 	}
-	crashed := u.LastFailure != nil && u.LastFailure.Version == a.Version && len(a.HealthChecks) == 0
+	crashed := u.LastFailure != nil && u.LastFailure.Version == a.Version && len(a.HealthChecks) == 0 &&
+		!u.wasBroken(u.LastFailure.Agent)
 	if u.marks[n].StableSince.IsZero() && !crashed && !u.neverHealthy && u.settled(u.now) {
 		u.marks[n].StableSince = u.now
 		u.writeVersion(n)
@@ -145,7 +146,7 @@ func (u updater) markStable() {
 // revokeStable removes the stable mark of the latest version if one of its instances has failed during probation.
 func (u updater) revokeStable(i *Instance) {
 	n := len(u.marks) - 1
-	if n < 0 || i.Config != u.versions[n].VersionInfo.LastConfigChange {
+	if n < 0 || i.Config != u.versions[n].VersionInfo.LastConfigChange || u.wasBroken(i.Agent) {
 		return
 	}
 	if since := u.marks[n].StableSince; !since.IsZero() && u.now.Sub(since) < probation {

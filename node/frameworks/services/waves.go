@@ -102,7 +102,7 @@ func (u updater) planRollout(byAgent map[string]*Instance, slots []*slot) {
 	switch {
 	case u.inRollout():
 		for _, sl := range slots {
-			if i := sl.instance(); i != nil && i.Failing {
+			if i := sl.instance(); i != nil && (i.Failing || u.isStillBroken(i)) {
 				u.recordWaveFailure(i, cmp.Or(i.Cause, "unhealthy"))
 			}
 		}
@@ -179,14 +179,15 @@ func (u updater) planWave(byAgent map[string]*Instance, slots []*slot) (due []*I
 }
 
 // waveCandidates returns the instances that the update applies to, in the order in which waves choose them. Those that
-// were already stopped come first, so that a node that returns does not take their place.
+// were already stopped come first, so that a node that returns does not take their place. Broken nodes come last.
 func (u updater) waveCandidates(byAgent map[string]*Instance) []*Instance {
 	stopped := func(i *Instance) bool {
 		return i.Phase() == instance.Stopping && !i.Failing && !i.Restart || i.State == mesos.TaskState_TASK_KILLED.String()
 	}
 	matches := u.launchMatcher(u.App)
 	return slices.DeleteFunc(slices.SortedFunc(maps.Values(byAgent), func(a, b *Instance) int {
-		return cmp.Or(compareBool(stopped(b), stopped(a)), cmp.Compare(a.Index, b.Index))
+		return cmp.Or(compareBool(stopped(b), stopped(a)), compareBool(u.wasBroken(a.Agent), u.wasBroken(b.Agent)),
+			cmp.Compare(a.Index, b.Index))
 	}), func(i *Instance) bool {
 		m, known := u.agentTable.byID[i.Agent]
 		return !known || !matches(m.Node)
@@ -231,7 +232,10 @@ func (sv *Service) startNextWave() {
 // recordWaveFailure counts a failure of the new version. Each node counts once.
 func (u updater) recordWaveFailure(i *Instance, cause string) {
 	if r := u.rollout; u.inRollout() && u.isCanary(i) && !u.rolloutSkips(i.Agent) {
-		r.Failed, r.Skipped, r.Cause = append(r.Failed, i.Host), append(r.Skipped, i.Agent), shortCause(cause)
+		r.Skipped = append(r.Skipped, i.Agent)
+		if !u.wasBroken(i.Agent) {
+			r.Failed, r.Cause = append(r.Failed, i.Host), shortCause(cause)
+		}
 		u.store()
 	}
 }
