@@ -344,7 +344,7 @@ func (a *archiveFile) upload(nodes *client.Client, m marathon.Move) error {
 	}
 	if _, err := a.Seek(0, io.SeekStart); err != nil && a.attempts > 1 {
 		return fmt.Errorf("the upload was interrupted, and cannot be repeated from a pipe: "+
-			"run `muster volume restore %s --cancel`, and start again", m.Service)
+			"run %s, and start again", suggestForMove(m, "--cancel"))
 	}
 	body := &uploadBody{
 		file: a, printer: progressPrinter{c: a.c}, progress: wire.Progress{Step: "uploading", Total: a.size},

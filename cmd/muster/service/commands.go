@@ -93,7 +93,7 @@ func scaleCommand() *cobra.Command {
 		if _, err := getApp(c, nodes, args[0]); err != nil {
 			return err
 		}
-		return change(c, nodes, http.MethodPut, appPath(args[0]), map[string]int{"instances": n})
+		return updateService(c, nodes, args[0], map[string]int{"instances": n})
 	}))
 }
 
@@ -110,6 +110,7 @@ type deployed struct {
 
 	deleted []string // if set, wait only until these services are deleted
 	ignored []string // do not wait for these services
+	only    string   // if set, the command has changed only this service
 }
 
 func (d deployed) printDetached(out *output.Printer) {
@@ -119,27 +120,43 @@ func (d deployed) printDetached(out *output.Printer) {
 // change submits a change to a service, overriding any deployment in progress. It waits for the new deployment to
 // finish, unless --detach is set.
 func change(c *cobra.Command, nodes *client.Client, method, path string, body any, more ...url.Values) error {
+	return changeRequest{method: method, path: path, body: body}.run(c, nodes, more...)
+}
+
+// updateService is like change for some fields of one service.
+func updateService(c *cobra.Command, nodes *client.Client, id string, fields any) error {
+	return changeRequest{method: http.MethodPut, path: appPath(id), body: fields, only: app.Path(id, "/")}.run(c, nodes)
+}
+
+// changeRequest is a request that starts or continues a deployment.
+type changeRequest struct {
+	method, path string
+	body         any
+	only         string // as in deployed
+}
+
+func (r changeRequest) run(c *cobra.Command, nodes *client.Client, more ...url.Values) error {
 	detach, err := c.Flags().GetBool("detach")
 	if err != nil {
 		return err
 	}
-	return submitChange(c, nodes, method, path, body, detach, more...)
+	return r.submit(c, nodes, detach, more...)
 }
 
-func submitChange(c *cobra.Command, nodes *client.Client, method, path string, body any, detach bool, more ...url.Values) error {
-	query := url.Values{"force": {"true"}, "pods": {"true"}, "partialUpdate": {strconv.FormatBool(!isFullDefinition(body))}}
+func (r changeRequest) submit(c *cobra.Command, nodes *client.Client, detach bool, more ...url.Values) error {
+	query := url.Values{"force": {"true"}, "pods": {"true"}, "partialUpdate": {strconv.FormatBool(!isFullDefinition(r.body))}}
 	for _, q := range more {
 		maps.Copy(query, q)
 	}
-	var d deployed
-	if err := nodes.SendJSON(c.Context(), method, path+"?"+query.Encode(), body, &d); err != nil {
+	d := deployed{only: r.only}
+	if err := nodes.SendJSON(c.Context(), r.method, r.path+"?"+query.Encode(), r.body, &d); err != nil {
 		return err
 	}
 	if !detach {
 		if err := follow(c, nodes, d); err != nil {
 			return err
 		}
-		if list, ok := body.([]any); ok {
+		if list, ok := r.body.([]any); ok {
 			warnAboutUnmatched(c, nodes, list)
 		}
 	}

@@ -42,7 +42,8 @@ func (d InlineDefinition) Run(c *cobra.Command, nodes *client.Client) error {
 	if err := deffile.CheckSupported(c.Context(), nodes, definition); err != nil {
 		return err
 	}
-	return formatAPIError(submitChange(c, nodes, http.MethodPut, "/v2/apps", []any{definition}, false))
+	put := changeRequest{method: http.MethodPut, path: "/v2/apps", body: []any{definition}}
+	return formatAPIError(put.submit(c, nodes, false))
 }
 
 func (d InlineDefinition) definition() (map[string]any, error) {

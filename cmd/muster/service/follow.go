@@ -42,16 +42,17 @@ type follower struct {
 
 // follow prints the progress of a deployment until it is done.
 func follow(c *cobra.Command, nodes *client.Client, change deployed) error {
-	return NewWatcher(c, nodes).Follow(change.DeploymentID, change.Version, change.deleted, change.ignored)
+	return NewWatcher(c, nodes).followChange(change)
 }
 
 // Follow prints the progress of a deployment until it is done. If deleted is set, it waits only for the deletion of
 // those services. It does not wait for the ignored services to become ready.
 func (w *Watcher) Follow(id, version string, deleted, ignored []string) error {
-	f := &follower{
-		Watcher: w, change: deployed{id, version, deleted, ignored}, began: time.Now(),
-		printed: map[string]string{}, canaries: canaryWatch{},
-	}
+	return w.followChange(deployed{DeploymentID: id, Version: version, deleted: deleted, ignored: ignored})
+}
+
+func (w *Watcher) followChange(change deployed) error {
+	f := &follower{Watcher: w, change: change, began: time.Now(), printed: map[string]string{}, canaries: canaryWatch{}}
 	for ctx := w.cmd.Context(); ; {
 		done, err := f.check()
 		if done || err != nil && ctx.Err() == nil && !client.Temporary(err) {
@@ -73,6 +74,7 @@ func (f *follower) check() (done bool, err error) {
 	if at >= 0 {
 		f.last = list[at]
 	}
+	shared := f.omitOtherServices(at < 0)
 	switch {
 	case f.last.UndoError != "":
 		return true, fmt.Errorf("the deployment timed out, but continues because it cannot be rolled back: %s",
@@ -89,11 +91,40 @@ func (f *follower) check() (done bool, err error) {
 	if waitsOnlyFor(f.last, apps, f.change.ignored) {
 		return true, f.outcome(apps)
 	}
+	if a := apps[f.change.only]; shared && a != nil && a.CanaryStatus == nil && rolledOut(a) && countReachable(a) <= a.Instances {
+		output.Notef(f.cmd, "an earlier update of other services continues: see `muster service list`")
+		return true, f.outcome(apps)
+	}
 	waiting, err := f.canaries.awaitingPromotion(f.cmd, apps, f.last)
 	if waiting != nil {
 		explainPromotion(f.cmd, f.last, waiting)
 	}
 	return waiting != nil || err != nil, err
+}
+
+// omitOtherServices limits the deployment to the service that the command has changed, and reports whether it had
+// others. A deployment takes over the unfinished work of those that it overrides. That work matters to the command only
+// while its service waits for a later step.
+func (f *follower) omitOtherServices(finished bool) bool {
+	d, id := &f.last, f.change.only
+	later := marathon.Deployment{Steps: d.Steps[min(d.CurrentStep, len(d.Steps)):]}
+	if id == "" || len(servicesOf(*d)) < 2 || !finished && leavesRunning(later, id) {
+		return false
+	}
+	d.AffectedApps, d.AffectedPods = []string{id}, nil
+	d.CurrentActions = slices.DeleteFunc(slices.Clone(d.CurrentActions), func(a marathon.CurrentAction) bool {
+		return a.App+a.Pod != id
+	})
+	return true
+}
+
+func countReachable(a *marathon.App) (n int) {
+	for _, t := range *a.Tasks {
+		if t.State != "TASK_UNREACHABLE" {
+			n++
+		}
+	}
+	return n
 }
 
 func (f *follower) serviceIDs() []string {
@@ -175,7 +206,7 @@ func (f *follower) printProgress(apps appsByID, reasons map[string]WaitReason) {
 		case a == nil:
 			line = "gone"
 		case len(a.Deployments) == 0 && a.GlobalStatus != nil:
-			line = state(a) + "; " + a.GlobalStatus.Message
+			line = globalState(a)
 		case len(a.Deployments) > 0 && (reason.Code == marathon.WaitUnplaceable || time.Since(f.began) > reasonDelay):
 			line = state(a) + reason.Suffix()
 		default:
@@ -188,13 +219,26 @@ func (f *follower) printProgress(apps appsByID, reasons map[string]WaitReason) {
 	}
 }
 
+// globalState adds the state of a global service's nodes to that of its instances. Each fact appears once.
+func globalState(a *marathon.App) string {
+	own, nodes := strings.Split(state(a), "; "), strings.Split(a.GlobalStatus.Message, "; ")
+	if len(nodes) > 1 && a.Instances > 0 {
+		nodes = nodes[1:] // the first clause claims an instance on each node, and the others are the exceptions
+	}
+	own = slices.DeleteFunc(own, func(clause string) bool {
+		label, _, _ := strings.Cut(clause, ": ")
+		return slices.ContainsFunc(nodes, func(other string) bool { return strings.HasPrefix(other, label+": ") })
+	})
+	return strings.Join(append(own, nodes...), "; ")
+}
+
 // state summarizes a service's ready instances and any problems.
 func state(a *marathon.App) string {
 	ready, old, unhealthy, cause := 0, 0, 0, ""
 	var silent []string
 	starting := "" // why a new instance is not ready yet
 	for _, t := range *a.Tasks {
-		if t.State == mesos.TaskState_TASK_UNREACHABLE.String() && !slices.Contains(silent, t.Host) {
+		if (t.Unresponsive || t.State == mesos.TaskState_TASK_UNREACHABLE.String()) && !slices.Contains(silent, t.Host) {
 			silent = append(silent, t.Host)
 		}
 		if check := t.FailingCheck(); check != nil {
@@ -230,7 +274,7 @@ func state(a *marathon.App) string {
 		text += "; " + g.Unresolved
 	}
 	if len(silent) > 0 {
-		text += "; unreachable on " + strings.Join(silent, ", ")
+		text += "; unreachable: " + output.JoinTruncated(silent, ", ")
 	}
 	if a.Pulling != "" {
 		return text + "; " + a.Pulling

@@ -125,9 +125,9 @@ func (f *moveFlags) finish(c *cobra.Command, nodes *client.Client, m marathon.Mo
 		out.Line("%s", describeMove(m))
 		switch {
 		case m.Active():
-			out.Line("Follow it with `muster service move %s`.", m.Service)
+			out.Line("Follow it with `muster service show %s`.", m.Service)
 		case m.Retained != "":
-			out.Line("Delete them with `muster service move %s --confirm`, or go back with --revert.", m.Service)
+			out.Line("Delete the previous volumes with %s, or go back with --revert.", suggestForMove(m, "--confirm"))
 		}
 	})
 }
@@ -150,7 +150,7 @@ func MoveAway(c *cobra.Command, nodes *client.Client, service string, index int)
 		output.Notef(c, "warning: %s", m.Warning)
 		m.Warning = ""
 	}
-	output.Notef(c, "%s until you run `muster service move %s --confirm`", describeMove(m), service)
+	output.Notef(c, "%s until you run %s", describeMove(m), suggestForMove(m, "--confirm"))
 	return nil
 }
 
@@ -251,6 +251,16 @@ func (f *moveFlags) revertMove(c *cobra.Command, nodes *client.Client, moves []m
 	}
 	m.Phase, m.Reverting = volumeops.Copying, true
 	return f.finish(c, nodes, m, nil)
+}
+
+// suggestForMove returns the command that applies a flag to a move or restore. Without the index, it would also apply
+// to those of other instances.
+func suggestForMove(m marathon.Move, flag string) string {
+	command := "service move"
+	if m.Kind == volumeops.Restore {
+		command = "volume restore"
+	}
+	return fmt.Sprintf("`muster %s %s --index %d %s`", command, m.Service, m.Index, flag)
 }
 
 func instanceName(m marathon.Move) string {

@@ -144,7 +144,7 @@ func awaitInstance(c *cobra.Command, nodes *client.Client, m marathon.Move, prin
 		}
 		if len(failures) >= maxStartFailures {
 			return true, fmt.Errorf("%s keeps failing on its new volumes (%s): see `muster service logs %s`, or go back "+
-				"with `muster service move %[3]s --revert`", instanceName(m), a.LastFailure.Message, m.Service)
+				"with %s", instanceName(m), a.LastFailure.Message, m.Service, suggestForMove(m, "--revert"))
 		}
 		printer.print(text, text)
 		return false, nil

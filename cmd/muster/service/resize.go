@@ -3,7 +3,6 @@ package service
 import (
 	"errors"
 	"fmt"
-	"net/http"
 	"net/url"
 	"time"
 
@@ -35,7 +34,7 @@ func resizeCommand() *cobra.Command {
 		}
 		output.Notef(c, "%s: cpus %g -> %g, mem %g -> %g, from %s of usage. Put these values in its file too.",
 			a.ID, a.CPUs, r.CPUs, a.Mem, r.Mem, formatSeconds(r.Seconds))
-		return change(c, nodes, http.MethodPut, appPath(a.ID), resizeUpdate(a.App, r.Resources))
+		return updateService(c, nodes, a.ID, resizeUpdate(a.App, r.Resources))
 	}
 	r := command("resize SERVICE --recommended", "Give a service the recommended CPUs and memory",
 		cli.ExactlyOneArg("SERVICE"), run)

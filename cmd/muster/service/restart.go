@@ -12,6 +12,7 @@ import (
 	"muster/cmd/muster/image"
 	"muster/cmd/muster/output"
 	"muster/node/client"
+	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/offers/imagepin"
 )
@@ -26,7 +27,8 @@ func restartCommand() *cobra.Command {
 				return err
 			}
 		}
-		if err := change(c, nodes, http.MethodPost, appPath(args[0])+"/restart", nil, query); err != nil || !pull {
+		restart := changeRequest{method: http.MethodPost, path: appPath(args[0]) + "/restart", only: app.Path(args[0], "/")}
+		if err := restart.run(c, nodes, query); err != nil || !pull {
 			return err
 		}
 		a, err := getApp(c, nodes, args[0])

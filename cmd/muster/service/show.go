@@ -202,8 +202,12 @@ func printTasks(out *output.Printer, tasks []marathon.Task, known versions) {
 		if t.Index != nil {
 			index = strconv.Itoa(*t.Index)
 		}
+		state := strings.TrimPrefix(t.State, "TASK_")
+		if t.Unresponsive && state != "UNREACHABLE" {
+			state += ", node unresponsive"
+		}
 		rows = append(rows, []string{
-			t.ID, strings.TrimPrefix(t.State, "TASK_"), health, output.Since(parseTime(t.StagedAt)),
+			t.ID, state, health, output.Since(parseTime(t.StagedAt)),
 			cmp.Or(strings.Join(at, " "), t.Host), index, known.numberOf(t),
 		})
 	}

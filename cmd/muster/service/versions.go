@@ -3,7 +3,6 @@ package service
 import (
 	"errors"
 	"fmt"
-	"net/http"
 	"strconv"
 	"strings"
 
@@ -119,7 +118,7 @@ func rollbackCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return change(c, nodes, http.MethodPut, appPath(args[0]), map[string]string{"version": version})
+		return updateService(c, nodes, args[0], map[string]string{"version": version})
 	}
 	const use, short = "rollback SERVICE [VERSION]", "Roll a service back to an earlier version"
 	c := withDetachFlag(command(use, short, cobra.RangeArgs(1, 2), run))

@@ -49,7 +49,7 @@ func describeWait(q marathon.QueueItem) string {
 	case marathon.WaitBackoff:
 		return "the next start is delayed after failures"
 	case marathon.WaitNoOffers:
-		return "no offers received yet: see `muster explain`"
+		return "no offers received yet: see `muster framework explain marathon`"
 	case marathon.WaitOffersDeclined:
 		return "no suitable offer on " + describeOffers(q.Unused)
 	case marathon.WaitUnplaceable:

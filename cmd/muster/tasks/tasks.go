@@ -36,10 +36,7 @@ func tasksCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		awaited := map[string]bool{}
-		for _, a := range agents.GetGetAgents().GetRecoveredAgents() {
-			awaited[a.GetId().GetValue()] = true
-		}
+		awaited, absent := agents.GetGetAgents().GetRecoveredAgents(), absentAgents(agents.GetGetAgents())
 		if len(awaited) > 0 {
 			addAwaited(c.Context(), nodes, r.GetGetTasks())
 		}
@@ -57,8 +54,8 @@ func tasksCommand() *cobra.Command {
 			var rows [][]string
 			for _, t := range list {
 				state, framework := taskState(t), t.GetFrameworkId().GetValue()
-				if awaited[t.GetAgentId().GetValue()] && !t.GetState().Terminal() {
-					state += ", agent " + resolve.AwaitedLabel
+				if why := absent[t.GetAgentId().GetValue()]; why != "" && !t.GetState().Terminal() {
+					state += ", agent " + why
 				}
 				rows = append(rows, []string{
 					t.GetTaskId().GetValue(), state, host[t.GetAgentId().GetValue()],
@@ -78,6 +75,20 @@ func tasksCommand() *cobra.Command {
 	c.Flags().BoolVarP(&all, "all", "a", false, "include completed tasks")
 	c.Flags().BoolVar(&local, "local", false, "list only the tasks of the connected node; needs no leader")
 	return c
+}
+
+// absentAgents returns, by agent ID, why the states of an agent's tasks may be outdated.
+func absentAgents(agents *master.Response_GetAgents) map[string]string {
+	absent := map[string]string{}
+	for _, a := range agents.GetRecoveredAgents() {
+		absent[a.GetId().GetValue()] = resolve.AwaitedLabel
+	}
+	for _, a := range agents.GetAgents() {
+		if !a.GetActive() && !a.GetDeactivated() && a.GetDrainInfo() == nil && len(a.GetWithheld()) == 0 {
+			absent[a.GetAgentInfo().GetId().GetValue()] = "disconnected"
+		}
+	}
+	return absent
 }
 
 // hostnames maps agent IDs to hostnames. It includes the unreachable and removed agents of the given tasks.

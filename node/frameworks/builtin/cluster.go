@@ -18,8 +18,14 @@ func (b *Schedulers) Machines(ctx context.Context) (out []placement.Machine) {
 	if err != nil {
 		return nil // without a view, the scheduler learns about the machines from offers
 	}
+	headroom := placement.RoleHeadroom{}
+	if len(v.Quota().GetConfigs()) > 0 { // Roles adds up the resources of all agents
+		for _, r := range v.Roles() {
+			headroom[r.Name] = r.Limits.Sub(r.Consumed)
+		}
+	}
 	for _, a := range v.Agents() {
-		m := b.withHistories(placement.MachineOf(a.GetAgentInfo(), a.GetTotalResources()...))
+		m := b.withHistories(placement.MachineOf(a.GetAgentInfo(), a.GetTotalResources()...)).WithHeadroom(headroom)
 		out = append(out, m.WithUsage(a.GetAllocatedResources(), !a.GetActive() || a.GetDeactivated()))
 	}
 	return out

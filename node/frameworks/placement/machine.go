@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -24,6 +25,7 @@ type Machine struct {
 	total, allocated []*mesos.Resource // see MachineOf and WithUsage
 	closed           bool
 	offline          bool // see OfflineMachine
+	headroom         RoleHeadroom
 }
 
 // Reservation holds the resources that a built-in scheduler has reserved on an agent for one instance.
@@ -128,6 +130,7 @@ func (m Machine) PermanentRefusal(a *app.App) Refusal {
 // Explain extends the refusals that were collected from offers. It adds an entry for each machine that can never run
 // the definition, replacing any existing refusal for the same agent. New entries get the timestamp given in the
 // parameter since. If only offline machines could run the definition, it returns only entries for them.
+// It also adds the causes that offers do not reveal: a role's quota, and a node that is out of service.
 func Explain(a *app.App, refusals []Refusal, machines []Machine, since time.Time) []Refusal {
 	var never, awaited []Refusal
 	online, hasVolume := 0, map[string]bool{}
@@ -160,6 +163,18 @@ func Explain(a *app.App, refusals []Refusal, machines []Machine, since time.Time
 	position := make(map[string]int, len(refusals))
 	for at, r := range refusals {
 		position[r.Agent] = at
+	}
+	for _, m := range machines {
+		switch at, known := position[m.node.Agent]; {
+		case known && refusals[at].Unoffered && m.closed:
+			refusals[at].Text += "; the node is out of service or disconnected"
+		case known && refusals[at].IsShortage():
+			refusals[at] = cmp.Or(m.quotaRefusal(a, refusals[at].Time), refusals[at])
+		case len(refusals) == 0 && !a.IsGlobal(): // a role at its limit may get no offers
+			if r := m.quotaRefusal(a, since); r.Reason != "" {
+				refusals = append(refusals, r)
+			}
+		}
 	}
 	for _, r := range never {
 		r.Time, r.Never = since, len(never) == online

@@ -14,7 +14,8 @@ type Refusal struct {
 	Time   time.Time
 	Never  bool // no agent in the cluster could run the instance, even if it were idle
 
-	Resizing bool // a volume is being resized, and the next offer will have it
+	Resizing  bool // a volume is being resized, and the next offer will have it
+	Unoffered bool // the instance's volume has not been offered yet, which is normal during a restart
 }
 
 // IsShortage reports whether the agent suits the instance, but lacks resources. That explains a wait best.

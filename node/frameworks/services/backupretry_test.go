@@ -102,3 +102,15 @@ func TestBackupsFollowRestoreAndRevert(t *testing.T) {
 	w.report(volumeops.Finalized)
 	want("tuesday", tuesday)
 }
+
+func TestManualBackupRetriesTheFailedScheduledOne(t *testing.T) {
+	w := newDueWorld(t)
+	w.s.FinishBackup(w.now, "/db", 0, volumeops.BackupResult{Error: "disk full"})
+	if w.steps("wait 1s"); w.backupRuns() {
+		t.Fatal("the failed backup has no backoff")
+	}
+	w.s.RecordManualBackup("/db", 0, volumeops.BackupResult{Source: w.s.Backups()[0].Instance, Time: w.now})
+	if w.steps("wait 1s"); !w.backupRuns() {
+		t.Error("the failure is reported until the backoff ends")
+	}
+}

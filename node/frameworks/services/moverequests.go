@@ -197,7 +197,7 @@ func (mv *mover) create(now time.Time, sv *Service, index int, r MoveRequest, ta
 
 func inProgress(m *volumeops.Move) error {
 	return invalid("/service", "a %s of instance %d of %s is in progress: wait for it, or cancel it with "+
-		"`muster service move %[3]s --cancel`", m.Kind, m.Index, m.Service)
+		"`muster service move %[3]s --index %[2]d --cancel`", m.Kind, m.Index, m.Service)
 }
 
 func (sv *Service) activeMove(index int) *volumeops.Move {
@@ -315,7 +315,7 @@ func (s *Scheduler) CancelMove(now time.Time, id string) error {
 		return err
 	case m.Phase == volumeops.Switched:
 		return invalid("/service", "instance %d of %s already uses its new volumes on %s: to go back, run "+
-			"`muster service move %[2]s --revert`", m.Index, m.Service, m.Host)
+			"`muster service move %[2]s --index %[1]d --revert`", m.Index, m.Service, m.Host)
 	case m.Reverting:
 		s.mover.fail(now, m, "")
 	case m.From != nil: // the record keeps an automatic recovery from choosing the same copy again

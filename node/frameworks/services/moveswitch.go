@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
 	"muster/node/frameworks/services/volumeops"
 	"muster/offers/registry/gate"
@@ -126,6 +127,9 @@ func (mv *mover) switchVolumes(now time.Time, sv *Service, m *volumeops.Move, ol
 	m.Phase, m.Finished, m.Error = volumeops.Switched, now, ""
 	mv.store(m)
 	sv.Delay, sv.BackoffUntil = 0, time.Time{} // the old data may have caused the failures
+	if f := sv.LastFailure; f != nil && old != nil && placement.InstanceOfTask(f.Task) == old.ID() {
+		sv.LastFailure = nil
+	}
 	sv.store()
 	mv.driver.Revive()
 }

@@ -10,6 +10,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
+	"muster/offers/generation"
 	"muster/offers/imagepin"
 )
 
@@ -171,7 +172,7 @@ type Summary struct {
 	Waiting     bool      // the service is waiting for an offer or for its backoff to end
 	Since       time.Time // when the instances began to wait for offers
 	Delayed     bool
-	Failing     bool   // instances have failed repeatedly, most recently within the last minute
+	Failing     bool   // instances have failed repeatedly, most recently within a minute and since the last change
 	Changing    bool   // a deployment is changing the service
 	Problem     string // why the service is quarantined, or ""
 	Pulling     string // as in Status
@@ -208,7 +209,9 @@ func (sv *Service) summary(now time.Time) Summary {
 		(sv.policy.IsTemporaryPool == nil || !slices.ContainsFunc(a.Pools, sv.policy.IsTemporaryPool)) {
 		out.NoNode = sv.globalStatus(now).Message
 	}
-	if f := sv.LastFailure; f != nil && now.Sub(f.Time) < time.Minute {
+	if f := sv.LastFailure; f != nil && sv.groupVolumeRestored(f) {
+		out.LastFailure = nil
+	} else if f != nil && now.Sub(f.Time) < time.Minute && max(f.Version, app.Timestamp(f.Time)) >= sv.App.Version {
 		out.Failing = sv.Delay > seconds(sv.App.BackoffSeconds)
 	}
 	for _, i := range sv.Instances {
@@ -236,6 +239,18 @@ func (sv *Service) summary(now time.Time) Summary {
 		out.Delayed = out.Waiting
 	}
 	return out
+}
+
+// groupVolumeRestored reports whether a failure was for a missing group volume, which a later task has mounted.
+func (sv *Service) groupVolumeRestored(f *Failure) bool {
+	if generation.ReportsMissingGroupVolume(f.Message) {
+		for _, i := range sv.placed.onAgent[f.Agent] {
+			if i.Running() && !i.Staged.Before(f.Time) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // AddRefusals adds a refusal to the service's status for each of the given machines that can never run the service.

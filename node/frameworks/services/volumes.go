@@ -83,7 +83,7 @@ func (sv *Service) refuseVolume(now time.Time, i *Instance, r placement.Refusal)
 		if i.AgentMissing {
 			r.Text += "and the node is unreachable"
 		} else {
-			r.Text += "and the node is drained, deactivated or busy"
+			r.Text, r.Unoffered = r.Text+"and waits for the node to offer it", true
 		}
 	}
 	r.Agent, r.Host, r.Time = i.Agent, i.Host, now

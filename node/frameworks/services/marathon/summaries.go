@@ -120,8 +120,7 @@ type instance struct {
 	Task
 	Old bool `json:"old,omitempty"` // the task runs an earlier version
 
-	Number       int  `json:"number,omitempty"`       // the number of the version that the task runs
-	Unresponsive bool `json:"unresponsive,omitempty"` // the task's node does not respond, so its state may be outdated
+	Number int `json:"number,omitempty"` // the number of the version that the task runs
 }
 
 // instances handles GET /muster/v1/browse/instances?service=ID.
@@ -157,7 +156,8 @@ func (a *API) instances(w http.ResponseWriter, r *http.Request) error {
 		l.Total++
 		if q.Matches(t.ID, t.Host) {
 			l.Matched++
-			i := instance{Task: t, Number: numbers[st.App.Version], Unresponsive: away[t.SlaveID]}
+			i := instance{Task: t, Number: numbers[st.App.Version]}
+			i.Unresponsive = away[t.SlaveID]
 			if i.Old = t.Version < st.App.VersionInfo.LastConfigChange; i.Old {
 				i.Number = numbers[t.Version]
 			}

@@ -74,6 +74,8 @@ type Task struct {
 	Progress string `json:"progress,omitempty"`
 	// Unpinned means that the instance runs by tag, whatever App.Images lists. It is not in Marathon.
 	Unpinned bool `json:"unpinned,omitempty"`
+	// Unresponsive means that the task's node does not respond, so State may be outdated. It is not in Marathon.
+	Unresponsive bool `json:"unresponsive,omitempty"`
 }
 
 // Container is one container of a pod's instance.
@@ -143,6 +145,22 @@ func viewsOf(list []services.Status, e embeds) []App {
 		out = append(out, viewOf(st, e))
 	}
 	return out
+}
+
+// markUnresponsive sets Task.Unresponsive. Only muster's own clients, which list pods as apps, get that field.
+func (a *API) markUnresponsive(r *http.Request, views []App) []App {
+	if !flag(r, "pods", false) {
+		return views
+	}
+	away := a.unresponsive()
+	for _, v := range views {
+		if v.Tasks != nil {
+			for n, t := range *v.Tasks {
+				(*v.Tasks)[n].Unresponsive = away[t.SlaveID]
+			}
+		}
+	}
+	return views
 }
 
 func viewOf(st services.Status, e embeds) App {

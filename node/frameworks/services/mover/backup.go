@@ -81,8 +81,8 @@ func (w *Worker) checkPool(ctx context.Context, v services.VolumeSet, store *wir
 	}
 	return w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
 		if why := s.PoolMismatch(s.App(v.Service), v.Agent); why != "" {
-			return fmt.Errorf("%s may not get the backup's credentials, because %s: run `muster service move %s`",
-				v.Host, why, v.Service)
+			return fmt.Errorf("%s may not get the backup's credentials, because %s: "+
+				"run `muster service move %s --index %d --to NODE`", v.Host, why, v.Service, v.Index)
 		}
 		return nil
 	})

@@ -1,0 +1,32 @@
+package services
+
+import (
+	"testing"
+
+	"muster/node/frameworks/services/volumeops"
+	"muster/offers/registry/gate"
+)
+
+func TestServiceStopsFailingWhenItsDataIsReplaced(t *testing.T) {
+	const offer = "offer a" + moveResources
+	for message, repair := range map[string]func(moveWorld){
+		"group volume /a is unavailable: it is missing": func(w moveWorld) { w.steps(offer, "is db#3 RUNNING") },
+		"the group volume is corrupt":                   func(w moveWorld) { w.steps("scale /db 0", "scale /db 1") },
+		"the persistent volume is corrupt": func(w moveWorld) {
+			w.beginCopy().report(volumeops.Copied)
+			w.steps("wait 1s")
+			w.report(volumeops.Finalized)
+			if _, s, _ := w.s.Service(w.now, "/db"); s.LastFailure != nil {
+				t.Error("the failure on the previous volumes still counts toward a crash loop")
+			}
+		},
+	} {
+		w := newMoveWorld(t, gate.Current)
+		w.steps("is db#1 FAILED :: "+message, "wait 5s", offer, "is db#2 FAILED :: "+message, "wait 5s")
+		_, before, _ := w.s.Service(w.now, "/db")
+		repair(w)
+		if _, after, _ := w.s.Service(w.now, "/db"); !before.Failing || after.Failing {
+			t.Errorf("%s: failing is %t before the repair, and %t after it", message, before.Failing, after.Failing)
+		}
+	}
+}
