@@ -106,7 +106,7 @@ func (p *pull) locatePinned(ctx context.Context, ref name.Reference, auth creden
 		return f, err
 	}
 	if ref.Context().Name() == p.pin.Repository {
-		return nil, fmt.Errorf("%w; `muster service restart --pull` resolves the tag again", err)
+		return nil, fmt.Errorf("%w; `muster service restart --pull SERVICE` resolves the tag again", err)
 	}
 	// This node has another docker_registry. Copying an image there with `docker push` changes its digest.
 	p.store.log.Warn("using the tag because docker_registry lacks the pinned digest", "image", p.name, "err", err)
@@ -133,5 +133,5 @@ func (p *pull) locatePinnedPush(ctx context.Context, query Query) (*sourceImage,
 		}
 	}
 	return nil, fmt.Errorf("%w: the cluster no longer stores image %s@%s: push it again, or run "+
-		"`muster service restart --pull` to use the current image", isolate.ErrStart, p.name, query.Digest)
+		"`muster service restart --pull SERVICE` to use the current image", isolate.ErrStart, p.name, query.Digest)
 }

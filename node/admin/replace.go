@@ -112,17 +112,20 @@ func (l *Leader) replacementsByToken() (map[string]replacement.Record, error) {
 	return byToken, err
 }
 
-// Observe lists the members whose replacements are rejected, until an admin repeats or cancels the replacement.
+// Observe lists the members that are being replaced, and those among them whose replacements are rejected.
 func (l *Leader) Observe(_ context.Context, s *problems.Snapshot) error {
 	records, err := l.replacements.List()
 	tokens, tokensErr := l.tokens()
 	if err := cmp.Or(err, tokensErr); err != nil {
 		return err
 	}
-	s.ReturnedNodes = nil
+	s.ReturnedNodes, s.Replacements = nil, map[string]string{}
 	for _, r := range records {
-		replaces := func(t TokenView) bool { return slices.Contains(r.Tokens, t.ID) }
-		if r.Returned && l.LookupMember(r.Peer) != nil && slices.ContainsFunc(tokens, replaces) {
+		at := slices.IndexFunc(tokens, func(t TokenView) bool { return slices.Contains(r.Tokens, t.ID) })
+		if at < 0 || l.LookupMember(r.Peer) == nil {
+			continue
+		}
+		if s.Replacements[r.Peer] = tokens[at].ID; r.Returned {
 			s.ReturnedNodes = append(s.ReturnedNodes, problems.Node{Peer: r.Peer, Name: r.Name})
 		}
 	}

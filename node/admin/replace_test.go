@@ -47,4 +47,7 @@ func TestRejectedReplacementIsReportedWhileItsTokenIsValid(t *testing.T) {
 	if got := s.ReturnedNodes; err != nil || len(got) != 1 || got[0].Peer != "rejected" {
 		t.Errorf("got %+v and %v, want only the rejected member", got, err)
 	}
+	if got := s.Replacements; len(got) != 2 || got["pending"] != "01" {
+		t.Errorf("got the replacements %v, want the rejected and the pending one", got)
+	}
 }

@@ -103,8 +103,8 @@ func (l *agentLink) applyPinned(r *protocol.Register, stored record) error {
 	r.Oversubscribed = limitRevocable(r.Oversubscribed, l.capacity)
 	if len(ignored) > 0 {
 		r.Withheld = slices.Insert(r.Withheld, 0, fmt.Sprintf(
-			"ignoring its %s: if you made this change, run `muster node accept --resources` for it",
-			strings.Join(ignored, ", ")))
+			"ignoring its %s: if you made this change, run `muster node accept --resources %s`",
+			strings.Join(ignored, ", "), l.peer))
 	}
 	return nil
 }
@@ -130,7 +130,7 @@ func (l *agentLink) acceptedTexts(reported map[string]string, stored record, app
 // errOversizedVolumes closes the link, like errNotAccepted. Volumes count toward quotas, but cannot be left out of a
 // registration, because their instances could start empty.
 var errOversizedVolumes = errors.New("the node's volumes are larger than its accepted disk space: " +
-	"if you have added disk space, run `muster node accept --resources` for it")
+	"if you have added disk space, run `muster node accept --resources NODE`")
 
 // HasOversizedVolumes reports whether a node cannot register until an admin accepts its resources.
 func (g *Guard) HasOversizedVolumes(peer string) (oversized bool) {

@@ -93,7 +93,7 @@ func (l *agentLink) refuse(why error) error {
 	}})
 }
 
-const acceptHint = "if you trust this machine, run `muster node accept` for it"
+const acceptHint = "if you trust this machine, run `muster node accept NODE`"
 
 // checkAgentID returns an error unless the node may register under an ID, which is empty for a new agent.
 func (l *agentLink) checkAgentID(id string, proven bool) error {

@@ -43,17 +43,30 @@ func (f *findings) checkNodes(s *Snapshot) {
 			p := f.addNode(NodeOutOfService, n, "no new tasks are scheduled on it")
 			p.Summary = "Node " + p.Subject.Name + " is " + n.State
 		}
-		switch {
-		case down == nil && n.Fault != "":
-			f.addNode(NodeUnhealthy, n, "%s", n.Fault)
+		switch fault := s.unreportedFault(n); {
+		case down == nil && fault != "":
+			f.addNode(NodeUnhealthy, n, "%s", fault)
+		case down != nil && s.Replacements[n.Peer] != "":
+			down.Remedy = Remedyf("it is being replaced: the new machine is admitted a minute after its daemon starts; "+
+				"to cancel, run `muster token rm %s`", s.Replacements[n.Peer])
 		case down != nil && n.Peer == "":
-			down.Remedy = "no member has this agent; if it is permanently lost, run `muster node gone " + n.Agent + "`"
+			down.Remedy = Remedyf("no member has this agent; if it is permanently lost, run `muster node gone %s`", n.Agent)
 		case down != nil && running[n.Name]: // the name could select the wrong node
-			remedy := "if the machine was reinstalled, remove its old membership: muster node rm " + n.Peer
+			remedy := Remedyf("if the machine was reinstalled, remove its old membership with `muster node rm %s`", n.Peer)
 			down.Remedy = remedy
 			f.addNode(NodeNameReused, n, "one is unresponsive, and the other is running").Remedy = remedy
 		}
 	}
+}
+
+// unreportedFault returns a node's faults without the write errors that DiskFailed already reports. Its agent and its
+// Raft log report them only as text.
+func (s *Snapshot) unreportedFault(n Node) string {
+	if s.Reports[n.Peer].DiskFailure == "" {
+		return n.Fault
+	}
+	isWriteError := func(fault string) bool { return strings.Contains(fault, " cannot be written to") }
+	return strings.Join(slices.DeleteFunc(strings.Split(n.Fault, "; "), isWriteError), "; ")
 }
 
 func (f *findings) checkVersions(s *Snapshot) {
@@ -142,7 +155,7 @@ func (f *findings) checkCluster(s *Snapshot) {
 	}
 	for part, why := range s.Unchecked {
 		if p := f.add(CheckFailed, part, why); why == LoginRequired {
-			p.Remedy = "log in as a user with `muster login`"
+			p.Remedy = "log in as a user with `muster login ADDRESS`"
 		} else if name, found := strings.CutPrefix(part, "node "); found && name != "reports" {
 			p.Node = name
 		}
@@ -175,6 +188,8 @@ func (f *findings) checkCluster(s *Snapshot) {
 
 func (f *findings) checkReplacements(s *Snapshot) {
 	for _, n := range s.ReturnedNodes {
-		f.addNode(ReplacementRejected, n, "the old machine has responded again, and may have newer data than its backups")
+		p := f.addNode(ReplacementRejected, n, "the old machine has responded again, and may have newer data than its backups")
+		p.Remedy = Remedyf("back up the old machine's volumes, turn it off and run `muster node replace %s` again, "+
+			"or cancel with `muster token rm %s`", p.Subject.Name, s.Replacements[n.Peer])
 	}
 }

@@ -3,6 +3,7 @@ package problems
 import (
 	"cmp"
 	"fmt"
+	"path"
 	"strconv"
 	"strings"
 	"time"
@@ -19,13 +20,15 @@ func (f *findings) checkBackups(s *Snapshot) {
 			f.add(BackupKeyUnusable, b.Service, b.KeyError)
 		}
 		if b.Lost {
-			f.add(VolumeLost, b.Service, b.Error).on(n).part = index
+			p := f.add(VolumeLost, b.Service, b.Error).on(n)
+			p.part, p.Remedy = index, Remedyf("see `muster volume show %s`; unless it lists a newer copy, "+
+				"run `muster volume restore %[1]s --index %d`", b.Service, b.Index)
 			continue
 		}
 		if b.Error != "" {
 			p := f.addf(BackupFailed, b.Service, "instance %d: %s", b.Index, b.Error).on(n)
 			p.part, p.Since = index, b.Failed
-			p.Remedy = fmt.Sprintf("fix the cause, and test it with `muster volume backup %s --index %d`", b.Service, b.Index)
+			p.Remedy = Remedyf("fix the cause, and run `muster volume backup %s --index %d`", b.Service, b.Index)
 			continue
 		}
 		if b.SameDisk {
@@ -43,6 +46,8 @@ func (f *findings) checkBackups(s *Snapshot) {
 			p := f.addf(BackupOverdue, b.Service, "the scheduled backup of instance %d %s", b.Index, state).on(n)
 			p.Secondary = n.offline()
 			p.part, p.grace = fmt.Sprint(b.Index, b.Time.Unix()), backupTimeout // a success restarts the timeout
+			p.Remedy = Remedyf("check the instance's node, its free disk space and its link to the backup's destination, "+
+				"and run `muster volume backup %s --index %d`", b.Service, b.Index)
 		}
 	}
 }
@@ -56,18 +61,23 @@ func (f *findings) checkMoves(s *Snapshot) {
 		switch index := strconv.Itoa(m.Index); {
 		case m.Warning != "":
 			p := f.addf(MoveFailed, m.Service, "instance %d: %s", m.Index, m.Warning)
-			p.part, p.Remedy = index, fmt.Sprintf("repair the disk, boot %s with its network connected, and then run "+
-				"`muster service move %s --confirm`", m.FromHost, m.Service)
+			p.part, p.Remedy = index, fmt.Sprintf("repair the disk, boot %s with its network connected, and then run %s",
+				m.FromHost, m.finishCommand("--confirm"))
 		case m.Retained != "" && m.Kind == "recovery":
 			p := f.addf(MoveUnconfirmed, m.Service, "the previous volumes of instance %d on %s have the writes that its "+
 				"copy lacked", m.Index, m.FromHost)
-			p.part, p.Remedy = index, fmt.Sprintf("if you need them, save them there with `muster volume export`; then run "+
-				"`muster service move %s --index %d --confirm`", m.Service, m.Index)
+			p.part, p.Remedy = index, Remedyf("if you need them, save them on that machine with "+
+				"`muster volume export VOLUME FILE` (see `muster volume show %s`); then run ", m.Service)+m.finishCommand("--confirm")
 		case m.Retained != "" && (m.Phase == "switched" || m.Phase == "failed"):
-			f.addf(MoveUnconfirmed, m.Service, "the previous volumes of instance %d still take space on %s",
-				m.Index, m.FromHost).part = index
+			p := f.addf(MoveUnconfirmed, m.Service, "the previous volumes of instance %d still take space on %s",
+				m.Index, m.FromHost)
+			p.part, p.Remedy = index, "if the service works, run "+m.finishCommand("--confirm")
 		case m.Error != "":
-			f.addf(MoveFailed, m.Service, "the %s of instance %d (%s): %s", m.Kind, m.Index, m.Phase, m.Error).part = index
+			p := f.addf(MoveFailed, m.Service, "the %s of instance %d (%s): %s", m.Kind, m.Index, m.Phase, m.Error)
+			p.part, p.Remedy = index, "fix the cause, or give up with "+m.finishCommand("--cancel")
+			if m.Phase == "switched" { // it can no longer be canceled
+				p.Remedy = "if the service works, run " + m.finishCommand("--confirm")
+			}
 		}
 	}
 }
@@ -76,6 +86,10 @@ func (f *findings) checkDifferences(s *Snapshot) {
 	for _, v := range s.LostVolumes {
 		p := f.add(VolumeLost, v.Service, v.Cause)
 		p.part, p.Check, p.Remedy = strconv.Itoa(v.Index), "volumes", v.Remedy
+		if v.Remedy == "" {
+			p.Remedy = Remedyf("mount its disk, restore it with `muster volume restore %s FILE --group %s --node %s`, "+
+				"or accept an empty one", v.GroupVolume, path.Dir(v.Service), v.Host)
+		}
 	}
 	for _, d := range s.Differences {
 		switch d.Kind {
@@ -96,12 +110,22 @@ func (f *findings) checkDifferences(s *Snapshot) {
 	}
 }
 
+// ReleaseImages begins the names of the images in which an upgrade stores releases.
+const ReleaseImages = "muster.invalid/release:"
+
+// imageCopyTimeout is how long the nodes may take to copy an image, after a push or the loss of a node.
+const imageCopyTimeout = 5 * time.Minute
+
 func (f *findings) checkImages(s *Snapshot) {
 	for _, image := range s.Images {
+		if strings.HasPrefix(image.Name, ReleaseImages) {
+			continue // the upgrade reports a release that nodes cannot download
+		}
 		if copies := len(image.Nodes); copies == 0 {
 			f.add(ImageLost, image.Name, "no node that is up has a copy of it")
 		} else if copies < image.Wanted {
-			f.addf(ImageUnderreplicated, image.Name, "%d of %d copies are on nodes that are up", copies, image.Wanted)
+			f.addf(ImageUnderreplicated, image.Name, "%d of %d copies are on nodes that are up", copies, image.Wanted).
+				grace = imageCopyTimeout
 		}
 	}
 }

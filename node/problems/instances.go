@@ -12,6 +12,7 @@ type Instance struct {
 	Agent, Host string
 	Ready       bool
 	Fault       string // why it is not ready; "" if it may only be starting or restarting
+	Unplaced    bool   // the node cannot start it
 	LastCrash   Crash  // set only for a global service
 }
 
@@ -60,6 +61,7 @@ func (f *findings) checkServices(s *Snapshot, crashes map[crashKey]crashHistory)
 	nodes := s.indexNodes()
 	for _, service := range s.Services {
 		var offline []string
+		first := len(*f)
 		for _, i := range service.Faults {
 			if n := nodes.find(i.Agent, i.Host); n.offline() {
 				offline = append(offline, cmp.Or(n.Peer, n.Agent))
@@ -80,6 +82,7 @@ func (f *findings) checkServices(s *Snapshot, crashes map[crashKey]crashHistory)
 		default:
 			f.checkService(service, history)
 		}
+		(*f)[first:].completeRemedies(service.Repair)
 		if !service.Global && (failing || service.Ready < service.Wanted) {
 			f.addUnconfirmed(service.ID, Node{})
 		}
@@ -92,6 +95,7 @@ func (f *findings) checkServices(s *Snapshot, crashes map[crashKey]crashHistory)
 // checkInstance reports at most one problem of a global service on a node that is online.
 func (f *findings) checkInstance(s Service, i Instance, n Node, crashes crashHistory) {
 	cause := cmp.Or(i.Fault, i.LastCrash.Message, "its instance is not ready")
+	first := len(*f)
 	switch {
 	case crashes.count >= loopCrashes:
 		f.add(ServiceCrashLooping, s.ID, crashes.last.Message).on(n).Since = crashes.first
@@ -105,6 +109,8 @@ func (f *findings) checkInstance(s Service, i Instance, n Node, crashes crashHis
 	default:
 		f.add(ServiceDegraded, s.ID, cause).on(n).grace = slowStart
 	}
+	s.Repair.Unplaced = i.Unplaced
+	(*f)[first:].completeRemedies(s.Repair)
 }
 
 // checkGlobalService reports the problems that belong to no single node.
@@ -112,7 +118,10 @@ func (f *findings) checkGlobalService(s Service, offline []string) {
 	switch {
 	case s.Shortfall != "":
 		f.checkService(Service{ID: s.ID, Shortfall: s.Shortfall}, crashHistory{})
-		(*f)[len(*f)-1].Summary = "The update of " + s.ID + " has stopped"
+		p := &(*f)[len(*f)-1]
+		p.Summary = "The update of " + s.ID + " has stopped"
+		p.Remedy = Remedyf("see `muster service show %s`; remove the cause and run `muster service resume %[1]s`, "+
+			"or go back with `muster service rollback %[1]s`", s.ID)
 	case len(s.Faults) == 0 && s.Ready < s.Wanted: // no node explains it
 		f.checkService(s, crashHistory{})
 	case s.Condition != "down":
@@ -132,6 +141,7 @@ func (f *findings) addSecondary(s Service, offline []string) {
 	}
 	p := f.add(kind, s.ID, cmp.Or(s.Why, fmt.Sprintf("%d of its instances are on offline nodes", len(offline))))
 	p.part, p.Secondary, p.offline = "offline", true, offline
+	p.Remedy = Remedyf("bring back or replace the offline nodes in `muster service show %s`", s.ID)
 }
 
 // linkNodes sets the node of each node's own problem, and lists the services that are down with an offline node.

@@ -168,7 +168,7 @@ func (f *findings) addf(kind Kind, name, format string, args ...any) *Problem {
 // quoteArgument makes a name safe to paste into a shell.
 func quoteArgument(name string) string {
 	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./:@"
-	if strings.Trim(name, plain) == "" {
+	if name != "" && strings.Trim(name, plain) == "" {
 		return name
 	}
 	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"

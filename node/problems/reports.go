@@ -91,7 +91,8 @@ func (f *findings) checkReports(s *Snapshot) {
 		}
 		if r.UnreadableContainers > 0 {
 			p := f.addNode(NodeUnhealthy, n, "health checks are suspended for containers whose status is unreadable (%d)", r.UnreadableContainers)
-			p.part, p.Remedy = "containers", "see the node's log for the error; the checks resume once the status is readable"
+			p.part, p.Remedy = "containers", Remedyf("see `muster node logs %s` for the error; "+
+				"the checks resume once the status is readable", p.Subject.Name)
 		}
 		if r.DiskFailure != "" {
 			f.addNode(DiskFailed, n, "%s", r.DiskFailure)
@@ -169,7 +170,8 @@ func (f *findings) checkNetwork(s *Snapshot) {
 		exposed, reporting = max(exposed, r.Network.Exposed), reporting+1
 	}
 	if exposed > 0 && !ingress && reporting == len(s.Nodes) {
-		f.addf(NoIngressNode, s.Name, "no node is an ingress node, but services are exposed (%d)", exposed)
+		f.addf(NoIngressNode, s.Name, "no node is an ingress node, but services are exposed (%d)", exposed).
+			Remedy = s.ingressRemedy()
 	}
 	for n, r := range s.currentReports() {
 		if inUse && !r.Network.Enabled && !r.Network.Shared && n.Agent != "" {

@@ -52,7 +52,7 @@ var ruleTests = [][2]string{
 	{`'tasks': [{'id': 'a', 'state': 'unreachable'}, {'id': 'b', 'state': 'staging', 'since': 1}, {'state': 'failed'},
 		{'id': 'c', 'state': 'unhealthy'}, {'id': 'd', 'state': 'lost', 'since': UNIX}, {'state': 'staging'}]`,
 		"task_unreachable:a task_slow_to_start:b task_unhealthy:c task_failed:d"},
-	{`'frameworks': [{'name': 'a', 'state': 'disconnected'}, {'name': 'b', 'state': 'connected'}]`,
+	{`'frameworks': [{'id': '1', 'name': 'a', 'state': 'disconnected'}, {'id': '2', 'name': 'b', 'state': 'connected'}]`,
 		"framework_disconnected:a framework_idle:b"},
 	{`'backups': [{'serviceId': 'a', 'error': 'x'}, {'serviceId': 'b', 'error': 'x', 'lost': true}, {'due': true},
 		{'serviceId': 'c', 'warning': 'x'}]`, "backup_failed:a volume_lost:b backup_warning:c"},
@@ -69,7 +69,7 @@ var ruleTests = [][2]string{
 		{'id': 'c', 'kind': 'orphan', 'what': 'x', 'remedy': 'x'}]`,
 		"recovery_difference:b recovery_difference:a volume_orphaned:c"},
 	{`'images': [{'name': 'a'}, {'name': 'b', 'nodes': ['n'], 'wanted': 2}, {'nodes': ['n'], 'wanted': 1}]`,
-		"image_lost:a image_underreplicated:b"},
+		"image_lost:a"},
 	{`'csi': {'plugins': [{'name': 'a', 'problem': 'x'}, {}], 'volumes': [{'name': 'b', 'problem': 'x'}, {}]}`,
 		"csi_plugin_unhealthy:a csi_volume_blocked:b"},
 	{`'nodes': [{'peer': '1', 'name': 'a', 'state': 'silent'}, {'name': 'a', 'state': 'awaited'},
@@ -115,7 +115,7 @@ var ruleTests = [][2]string{
 func TestEveryRuleFindsItsProblem(t *testing.T) {
 	tested := map[Kind]bool{ // by the other tests
 		ServiceCrashLooping: true, ServiceStalled: true, BackupOverdue: true, NodeAddressChanged: true, ClockSkewed: true,
-		StandbyStale: true,
+		StandbyStale: true, ImageUnderreplicated: true,
 	}
 	for _, c := range ruleTests {
 		found := new(Tracker).Update(parse(t, c[0]))
@@ -180,7 +180,7 @@ func TestFilterHidesOtherUsersProblems(t *testing.T) {
 }
 
 func TestRemedyQuotesTheName(t *testing.T) {
-	if got := new(findings).add(TaskFailed, "a;b'c", "").Remedy; !strings.Contains(got, ` 'a;b'\''c'`) {
+	if got := new(findings).add(JobFailed, "a;b'c", "").Remedy; !strings.Contains(got, ` 'a;b'\''c'`) {
 		t.Error(got)
 	}
 }

@@ -22,8 +22,12 @@ func (f *findings) checkSecurity(s *Snapshot) {
 		f.add(NotSecured, s.Name, "root on any node, including a worker, can run tasks anywhere and read all secrets")
 	}
 	if ids := s.Security.UnlimitedTokens; len(ids) > 0 && !trial {
+		var commands []string
+		for _, id := range ids {
+			commands = append(commands, Remedyf("`muster token rm %s`", id))
+		}
 		f.addf(JoinTokenUnlimited, s.Name, "any machine that joins with %s may receive all keys and secrets",
-			strings.Join(ids, " or ")).Remedy = "once your nodes have joined, run `muster token rm " + ids[0] + "`"
+			strings.Join(ids, " or ")).Remedy = "once your nodes have joined, run " + strings.Join(commands, " and ")
 	}
 	for _, r := range s.Security.Risks {
 		p := f.add(NodeInsecure, r.Node, r.Cause)

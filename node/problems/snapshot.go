@@ -35,6 +35,8 @@ type Cluster struct {
 	RolloutFailures   []RolloutFailure
 
 	ReturnedNodes []Node // the members that have responded while their replacements were joining
+	// Replacements has the ID of a valid join token for each member that is being replaced, by peer ID.
+	Replacements map[string]string
 }
 
 // Workloads holds the facts about everything that runs.
@@ -111,6 +113,7 @@ type Service struct {
 	Progress     string    // changes whenever a deployment advances; "" if none should be advancing
 	WaitingSince time.Time // for an offer
 	LastCrash    Crash     // of the current configuration
+	Repair       Repair
 
 	// The list of services lacks these fields, so a client applies only the rules for a whole service.
 	Global, Changing bool       `json:"-"`
@@ -205,9 +208,10 @@ type Difference struct {
 
 // LostVolume is a lost volume that has no scheduled backups.
 type LostVolume struct {
-	Service       string
-	Index         int
-	Cause, Remedy string
+	Service           string
+	Index             int
+	Cause, Remedy     string
+	GroupVolume, Host string // set instead of Remedy for a group volume
 }
 
 // Image is a pushed image.

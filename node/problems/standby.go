@@ -2,7 +2,6 @@ package problems
 
 import (
 	"cmp"
-	"fmt"
 	"strconv"
 	"time"
 )
@@ -38,7 +37,7 @@ func (f *findings) checkStandbys(s *Snapshot) {
 			if c.SourceDown && c.GlobalHost != "" {
 				p.Remedy = "if the node is lost, continue from the copy with `muster node replace " + quoteArgument(c.GlobalHost) + "`"
 			} else if c.SourceDown {
-				p.Remedy = fmt.Sprintf("if the node is lost, continue from the copy with `muster volume recover %s --index %d`",
+				p.Remedy = Remedyf("if the node is lost, continue from the copy with `muster volume recover %s --index %d`",
 					c.Service, c.Index)
 			}
 		default:

@@ -87,6 +87,9 @@ func (f *findings) checkTasks(s *Snapshot) {
 		if kind != "" {
 			p := f.add(kind, t.ID, cmp.Or(t.Why, "its state is "+t.State))
 			p.Subject.Framework, p.Since = t.Framework, t.Since.time()
+			if kind != TaskUnreachable {
+				p.Remedy = t.remedy(kind)
+			}
 		}
 	}
 }
@@ -95,11 +98,11 @@ func (f *findings) checkFrameworks(s *Snapshot) {
 	for _, w := range s.Frameworks {
 		switch {
 		case w.State == "disconnected":
-			f.addf(FrameworkDisconnected, w.Name, "its tasks keep running; it has %.0f s to reconnect", w.Failover).
-				Subject.ID = w.ID
+			p := f.addf(FrameworkDisconnected, w.Name, "its tasks keep running; it has %.0f s to reconnect", w.Failover)
+			p.Subject.ID, p.Remedy = w.ID, Remedyf("start its scheduler, or remove it with `muster framework rm %s`", w.ID)
 		case w.State == "connected" && w.Tasks == 0 && s.Time.Sub(w.Since.time()) > idleFramework:
-			f.add(FrameworkIdle, w.Name, "it has nothing to launch, or is waiting for a large enough offer").
-				Subject.ID = w.ID
+			p := f.add(FrameworkIdle, w.Name, "it has nothing to launch, or is waiting for a large enough offer")
+			p.Subject.ID, p.Remedy = w.ID, Remedyf("see `muster framework explain %s`", w.ID)
 		}
 	}
 }
@@ -110,6 +113,7 @@ func (f *findings) checkViolations(s *Snapshot) {
 		if v.Kind == "job" {
 			kind = JobExceedsPolicy
 		}
-		f.add(kind, v.ID, v.Reason)
+		f.add(kind, v.ID, v.Reason).Remedy = Remedyf("it keeps running; unless only admins should change it, correct it, "+
+			"or widen the policy that `muster group show %s` prints", v.Group)
 	}
 }

@@ -172,7 +172,7 @@ func (m *Lifecycle) HandleNodeCall(l *cluster.Connection, id uint64, call *maste
 		m.reactivate(l.ID, id, call.GetReactivateAgent(), proto.Bool(true))
 	default:
 		m.Reply(l.ID, id, cluster.StatusForbidden,
-			"Without a user's token, a worker can only drain, deactivate and reactivate its own node: run `muster login`")
+			"Without a user's token, a worker can only drain, deactivate and reactivate its own node: run `muster login ADDRESS`")
 	}
 }
 

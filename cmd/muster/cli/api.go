@@ -205,7 +205,7 @@ func DescribeError(err error, nodes *client.Client) error {
 	_, rest, _ := strings.Cut(err.Error(), status.Error())
 	switch {
 	case status.Code == http.StatusUnauthorized:
-		return fmt.Errorf("%w: run `muster login`, set $MUSTER_TOKEN, or set credentials with --principal "+
+		return fmt.Errorf("%w: run `muster login ADDRESS`, set $MUSTER_TOKEN, or set credentials with --principal "+
 			"(or $MUSTER_PRINCIPAL) and $MUSTER_SECRET", err)
 	case status.Text == "404 page not found":
 		return fmt.Errorf("%w; if the address is correct, the node or the leader runs an earlier release that lacks "+

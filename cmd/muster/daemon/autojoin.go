@@ -70,7 +70,7 @@ func joinFromSettings(c *cobra.Command) error {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return err
 	case string(used) == hash:
-		return errors.New("this node has left the cluster that it joined with this token: set a new token, or run `muster join`")
+		return errors.New("this node has left the cluster that it joined with this token: set a new token, or run `muster join TOKEN`")
 	}
 	if _, err := joinAndSave(c, &cfg, token.String(), settings.Saved{}); err != nil {
 		return err

@@ -80,7 +80,7 @@ func runDaemon(c *cobra.Command, trials *trial.Daemon) error {
 	defer unlock()
 	if _, err := os.Stat(cfg.UsersFile()); err != nil && cfg.RequireAuth && cfg.Secrets == "" {
 		log.Warn("the API requires credentials, but this node knows no users yet; " +
-			"if the cluster has none, run `muster user add` as root")
+			"if the cluster has none, run `muster user add NAME --role admin` as root")
 	}
 	if err := network.ReleaseDaemonPorts(c.Context(), cfg); err != nil {
 		log.Warn("failed to release the daemon's ports", "err", err)

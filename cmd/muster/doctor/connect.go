@@ -30,7 +30,7 @@ func dialAddress(listen string) string {
 // none were given, the finding is only a warning, because the daemon is working correctly. Wrong credentials are
 // reported as a problem.
 func checkAPIError(c *cobra.Command, nodes *client.Client, err error) finding {
-	const setCredentials = "run `muster login`, or set MUSTER_PRINCIPAL and MUSTER_SECRET; with sudo, add " +
+	const setCredentials = "run `muster login ADDRESS`, or set MUSTER_PRINCIPAL and MUSTER_SECRET; with sudo, add " +
 		"--preserve-env=MUSTER_PRINCIPAL,MUSTER_SECRET"
 	status, ok := errors.AsType[*client.StatusError](err)
 	principal, flagErr := cli.FlagOrEnv(c, "principal", "MUSTER_PRINCIPAL", "$MUSTER_TOKEN")

@@ -314,7 +314,7 @@ func examineAgent(c *cobra.Command, nodes *client.Client, view peers.NodesView, 
 		f.What = "registered"
 		if s := states(self); s != "" {
 			f.Verdict, f.What = warning, s
-			f.Do = "see `muster node agents`; if the node was drained or deactivated, run `muster node reactivate`"
+			f.Do = "see `muster node agents`; if the node was drained or deactivated, run `muster node reactivate " + string(self.Peer) + "`"
 		}
 	}
 	return f

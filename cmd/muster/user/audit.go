@@ -44,7 +44,7 @@ func auditCommand() *cobra.Command {
 			}
 			out.Table([]string{"TIME", "USER", "FROM", "NODE", "RESULT", "REQUEST"}, rows)
 			if len(rows) == 0 {
-				out.Line("\nNo records. Changes are recorded while the nodes require credentials: see `muster user add`.")
+				out.Line("\nNo records. Changes are recorded while the nodes require credentials: see `muster user add --help`.")
 			}
 		})
 	})

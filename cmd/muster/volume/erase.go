@@ -60,7 +60,7 @@ func Delete(c *cobra.Command, nodes *client.Client, scope func(apitypes.Volume) 
 		return err
 	}
 	if err := await(c, func() (string, error) { return eraseDeleted(c, nodes, known) }); err != nil {
-		return fmt.Errorf("not all data was erased: %w. Run `muster volume rm --erase` once it is in the trash", err)
+		return fmt.Errorf("not all data was erased: %w. Run `muster volume rm --erase VOLUME` once it is in the trash", err)
 	}
 	return nil
 }

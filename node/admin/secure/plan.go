@@ -52,7 +52,7 @@ func (f *Feature) plan(ctx context.Context) (apitypes.SecurePlan, error) {
 		describe("Root needs a login for anything beyond its own node on", confined),
 		describe("Certificates need the label tls-name for host names other than the member name on", confined),
 		describe("The ingress gets no certificates until you run `muster node set NODE --label ingress=true` for", ingress),
-		describe("These attributes are ignored until you set them with `muster node set NODE --label`", attributes),
+		describe("These attributes are ignored until you set them with `muster node set NODE --label KEY=VALUE`", attributes),
 		describe("These offline workers need `muster node accept NODE` unless they return within an hour", offline),
 		describe("These nodes may vote, and keep access to all keys and secrets", trusted),
 		describe("These join tokens are revoked, because nodes may have stored them", tokens),

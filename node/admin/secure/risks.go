@@ -4,6 +4,7 @@ import (
 	"muster/node/apitypes"
 	"muster/node/config"
 	"muster/node/peers"
+	"muster/node/problems"
 	"muster/node/users/auth"
 	"muster/node/users/userapi"
 	"muster/offers/registry"
@@ -70,11 +71,11 @@ func findRisks(members []member) []apitypes.SecurityRisk {
 		}
 		if m.mayVote && !registry.MayVote(m.labels[peers.RoleLabel]) {
 			risks = append(risks, m.risk("only its settings keep it from voting; its certificate gives access to all keys",
-				"run `muster node demote "+m.name+"`"))
+				problems.Remedyf("run `muster node demote %s`", m.name)))
 		}
 		if role := m.labels[peers.RoleLabel]; !m.mayVote && role != "" && registry.MayVote(role) {
 			risks = append(risks, m.risk("its demotion is incomplete, so it may still have the replicated state",
-				"run `muster node demote "+m.name+"` again"))
+				problems.Remedyf("run `muster node demote %s` again", m.name)))
 		}
 		if key := m.labels[jwtKeyLabel]; !m.mayVote && key != "" && keyUsers[key] > 1 {
 			risks = append(risks, m.risk("it shares jwt_secret_key with other nodes, so it can sign any principal's token",
@@ -86,11 +87,11 @@ func findRisks(members []member) []apitypes.SecurityRisk {
 		}
 		if m.oversized {
 			risks = append(risks, m.risk("its agent cannot register, because its volumes exceed its accepted disk space",
-				"if you have added disk space, run `muster node accept "+m.name+" --resources`"))
+				problems.Remedyf("if you have added disk space, run `muster node accept %s --resources`", m.name)))
 		}
 		if m.awaitsAdmin {
 			risks = append(risks, m.risk("its agent cannot register, because it has no proofs of placement for its work",
-				"if you trust the machine, run `muster node accept "+m.name+"`"))
+				problems.Remedyf("if you trust the machine, run `muster node accept %s`", m.name)))
 		}
 		if m.labels[anonymousReadsLabel] != "" {
 			risks = append(risks, m.risk("it serves the cluster's state without credentials",

@@ -59,7 +59,7 @@ func (s *Store) prepareGroupVolume(mount string, used, visit bool) error {
 	}
 	if err != nil {
 		name := path.Join(at.Group, at.Path)
-		return fmt.Errorf("group volume %s is unavailable: %w. Mount its disk, or run `muster volume restore`. To start "+
+		return fmt.Errorf("group volume %s is unavailable: %w. Mount its disk, or restore a backup with `muster volume restore`. To start "+
 			"without its data, run `muster volume accept %s %s`", name, err, shellQuote(s.cfg.Node),
 			shellQuote(filepath.Join(s.cfg.GroupDir, s.groupKey(at))))
 	}

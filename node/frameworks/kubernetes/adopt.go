@@ -122,7 +122,7 @@ func (s *Scheduler) storageProblems() (problems []string) {
 	for _, c := range sorted(s.claims) {
 		if name := volumeName(c); max(s.age("missing", name), s.age("offers to mount", name)) >= provisionTimeout {
 			problems = append(problems, fmt.Sprintf("no node offers the volume %s of claim %s: see `muster volume list`, "+
-				"and run `muster volume undelete` if it was deleted", name, c.Ref()))
+				"and run `muster volume undelete NAME` if it was deleted", name, c.Ref()))
 		}
 	}
 	for _, o := range sorted(s.volumeObjects) {

@@ -147,7 +147,7 @@ func (rec *recoverer) describeAwaited() (out []Difference) {
 	}
 	for _, id := range r.OtherFrameworks {
 		d := NewDifference(OtherFramework, id, "instances run under the unknown framework %s", id)
-		d.Remedy = "create their services again, then run `muster teardown " + id + "` to restart them on their data"
+		d.Remedy = "create their services again, then run `muster framework rm " + id + "` to restart them on their data"
 		d.Discard, d.discard = "remove this notice", func(time.Time) {
 			r.OtherFrameworks = slices.DeleteFunc(r.OtherFrameworks, func(other string) bool { return other == id })
 			rec.write(recoveryKey, r)
@@ -165,10 +165,10 @@ func (s *Scheduler) describeHeld(h recovery.HeldOperation, machines []placement.
 	}
 	switch why := s.obsolete(h); {
 	case h.Kind == recovery.HeldMaintenance:
-		d.Remedy = fmt.Sprintf("if that is still needed, run `muster maintenance schedule --force %s` and "+
-			"`muster maintenance start %[1]s`; then discard this", h.Target)
+		d.Remedy = fmt.Sprintf("if that is still needed, run `muster node maintenance schedule --force %s` and "+
+			"`muster node maintenance start %[1]s`; then discard this", h.Target)
 	case h.Kind == recovery.HeldDrain:
-		d.Remedy = "if that is still needed, run `muster drain " + h.Target + "`; then discard this"
+		d.Remedy = "if that is still needed, run `muster node drain " + h.Target + "`; then discard this"
 	case h.Kind == recovery.LaterPushes:
 		d.What = "any image that was pushed after the recovered state was saved is missing, or has its earlier contents"
 		d.Remedy = "push such images again with `muster image push`, before their instances restart"
@@ -316,7 +316,8 @@ func (s *Scheduler) describeConflict(sv *Service, f *recovery.Sighting, machines
 func (rec *recoverer) describeMissing(i *Instance, candidates []string, machines []placement.Machine) Difference {
 	d := NewDifference(MissingVolume, i.ID(), "the volume of instance %d of %s no longer exists on %s",
 		i.Index, i.Service, i.Host)
-	d.Remedy = "start the node that has the data, or use `muster volume undelete` or `muster volume restore`"
+	d.Remedy = fmt.Sprintf("start the node that has the data, or run `muster volume undelete %s` or "+
+		"`muster volume restore %[1]s --index %d`", i.Service, i.Index)
 	if len(candidates) > 0 {
 		d.Remedy = "attach the volume that has its data, which may be " + strings.Join(candidates, " or ")
 	}

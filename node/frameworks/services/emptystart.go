@@ -126,8 +126,9 @@ func (s *Scheduler) describeEmptyStarts() (out []Difference) {
 		}
 		d := NewDifference(StartedEmpty, id, "instance %d of %s started empty on %s at %s, because its volume on %s was lost",
 			e.Index, sv.id, e.NewHost, e.Time.UTC().Format(time.RFC3339), e.Host)
-		d.Remedy = fmt.Sprintf("if the old disk returns, run %s; otherwise restore any backup with `muster volume restore`, "+
-			"and dismiss this with `muster cluster recovery discard %s`", attachCommand(id, strconv.Itoa(e.Index)), d.ID)
+		d.Remedy = fmt.Sprintf("if the old disk returns, run %s; otherwise restore any backup with "+
+			"`muster volume restore %s FILE --index %d`, and dismiss this with `muster cluster recovery discard %s`",
+			attachCommand(id, strconv.Itoa(e.Index)), sv.id, e.Index, d.ID)
 		d.Service, d.Discard, d.discard = sv.id, "remove this notice", func(time.Time) { sv.deleteEmptyStart(id) }
 		out = append(out, d)
 	}
@@ -144,9 +145,10 @@ func (s *Scheduler) mayHaveNewerData(v VolumeSet) bool {
 
 // LostVolume is lost data that needs a user's decision.
 type LostVolume struct {
-	Service       string
-	Index         int
-	Cause, Remedy string
+	Service           string
+	Index             int
+	Cause, Remedy     string
+	GroupVolume, Host string // set instead of Remedy for a group volume
 }
 
 // LostVolumes returns the lost volumes in no particular order, except those that Backups reports.
@@ -156,16 +158,19 @@ func (s *Scheduler) LostVolumes() (out []LostVolume) {
 			continue
 		}
 		if i := sv.awaitingGroupVolume(); i != nil {
-			out = append(out, LostVolume{sv.id, i.Index, "on " + i.Host + ": " + sv.LastFailure.Message,
-				"restore the group volume with `muster volume restore --group`, or accept an empty one"})
+			out = append(out, LostVolume{
+				Service: sv.id, Index: i.Index, Cause: "on " + i.Host + ": " + sv.LastFailure.Message,
+				GroupVolume: sv.missingGroupVolume(), Host: i.Host,
+			})
 		}
 		if sv.hasBackups() || !sv.App.IsResident() {
 			continue
 		}
 		for _, i := range sv.Instances {
 			if i.Lost && !sv.displaced(i) {
-				out = append(out, LostVolume{sv.id, i.Index, sv.describeLoss(i), fmt.Sprintf("if the disk is intact, join %s "+
-					"again; if the data is no longer needed, run `muster service wipe %s %d`", i.Host, sv.id, i.Index)})
+				remedy := fmt.Sprintf("if the disk is intact, join %s "+
+					"again; if the data is no longer needed, run `muster service wipe %s %d`", i.Host, sv.id, i.Index)
+				out = append(out, LostVolume{Service: sv.id, Index: i.Index, Cause: sv.describeLoss(i), Remedy: remedy})
 			}
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 
 	"muster/node/frameworks/app"
 	"muster/offers/generation"
@@ -89,6 +90,15 @@ func (sv *Service) replacesLostCopy(a *app.App, dir string) bool {
 
 func (sv *Service) failedForGroupVolume() bool {
 	return sv.LastFailure != nil && generation.ReportsMissingGroupVolume(sv.LastFailure.Message)
+}
+
+// missingGroupVolume returns the name of the group volume for which the service has last failed.
+func (sv *Service) missingGroupVolume() string {
+	_, rest, _ := strings.Cut(sv.LastFailure.Message, "group volume ")
+	dir, _, _ := strings.Cut(rest, " is unavailable: ")
+	group := path.Dir(sv.id)
+	volume, _ := generation.SplitGroupPath(strings.TrimPrefix(strings.TrimPrefix(path.Join("/", dir), group), "/"))
+	return path.Join(group, volume)
 }
 
 // awaitingGroupVolume returns the instance that has last failed for a missing group volume, unless it runs again.

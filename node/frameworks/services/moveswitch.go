@@ -130,6 +130,7 @@ func (mv *mover) switchVolumes(now time.Time, sv *Service, m *volumeops.Move, ol
 	if f := sv.LastFailure; f != nil && old != nil && placement.InstanceOfTask(f.Task) == old.ID() {
 		sv.LastFailure = nil
 	}
+	delete(sv.nodeFailures, next.Agent)
 	sv.store()
 	mv.driver.Revive()
 }

@@ -14,6 +14,7 @@ import (
 type NodeFault struct {
 	Agent, Host string
 	Ready       bool
+	Unplaced    bool     // Cause is why the node cannot start the instance
 	Cause       string   // why it is not ready; "" if it may only be starting or restarting
 	Failure     *Failure // the last one of a global instance's configuration, or nil
 	Backoff     instance.Backoff
@@ -29,7 +30,7 @@ func (s *Scheduler) NodeFaults(now time.Time, id string, unresponsive map[string
 		}
 		f := NodeFault{
 			Agent: i.Agent, Host: i.Host, Ready: sv.passesChecks(i) && !unresponsive[i.Agent], Cause: obstacles[i.Agent],
-			Failure: sv.lastFailureOf(i), Backoff: i.Backoff,
+			Failure: sv.lastFailureOf(i), Backoff: i.Backoff, Unplaced: obstacles[i.Agent] != "",
 		}
 		delete(obstacles, i.Agent)
 		switch {
@@ -44,7 +45,7 @@ func (s *Scheduler) NodeFaults(now time.Time, id string, unresponsive map[string
 	}
 	for agent, cause := range obstacles {
 		if m, known := s.agentTable.byID[agent]; known {
-			out = append(out, NodeFault{Agent: agent, Host: m.Host, Cause: cause})
+			out = append(out, NodeFault{Agent: agent, Host: m.Host, Cause: cause, Unplaced: cause != ""})
 		}
 	}
 	slices.SortFunc(out, func(a, b NodeFault) int { return cmp.Compare(a.Agent, b.Agent) })
@@ -86,7 +87,7 @@ func (sv *Service) recordNodeFailure() {
 // lastFailureOf returns the last failure of a global instance's configuration on its node, or nil.
 func (sv *Service) lastFailureOf(i *Instance) *Failure {
 	switch f := cmp.Or(sv.nodeFailures[i.Agent], sv.LastFailure); {
-	case sv.global == nil:
+	case sv.global == nil, f != nil && f.Agent == i.Agent && sv.groupVolumeRestored(f):
 	case f != nil && f.Agent == i.Agent && f.Version >= i.Config:
 		return f
 	case i.Backoff.Delay > 0: // only the backoff is stored for each node

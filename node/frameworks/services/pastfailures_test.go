@@ -30,3 +30,12 @@ func TestServiceStopsFailingWhenItsDataIsReplaced(t *testing.T) {
 		}
 	}
 }
+
+func TestMissingGroupVolumeIsNamed(t *testing.T) {
+	for dir, want := range map[string]string{"/shop/uploads/a": "/shop/uploads", "shop/compose/db": "/shop/compose/db"} {
+		sv := &Service{id: "/shop/web", LastFailure: &Failure{Message: "group volume " + dir + " is unavailable: x"}}
+		if got := sv.missingGroupVolume(); got != want {
+			t.Errorf("%s: got %q, want %q", dir, got, want)
+		}
+	}
+}

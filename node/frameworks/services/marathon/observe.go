@@ -20,7 +20,7 @@ const maxExplained = 10_000
 func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
 	var seen problems.Data // the scheduler may still write to it after ctx is canceled
 	var assessed []assessment
-	faults := map[string][]services.NodeFault{}
+	faults, repairs := map[string][]services.NodeFault{}, map[string]problems.Repair{}
 	shortfalls, machines, away := map[string]string{}, a.machines(ctx), a.unresponsive()
 	if err := a.run.Do(ctx, func(s *services.Scheduler, now time.Time) error {
 		for summary := range s.Summaries(now) {
@@ -32,6 +32,7 @@ func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
 		}
 		for _, one := range assessed {
 			id := one.App.ID
+			repairs[id] = one.repair(s)
 			if one.App.IsGlobal() {
 				shortfalls[id] = s.RolloutProblem(id) // the other reasons belong to nodes
 			}
@@ -58,6 +59,7 @@ func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
 	for i, one := range assessed {
 		into.Services[i] = one.observe(machines)
 		into.Services[i].Shortfall = shortfalls[one.App.ID]
+		into.Services[i].Repair = repairs[one.App.ID]
 		into.Services[i].Faults = one.observeFaults(faults[one.App.ID])
 		if one.Waiting && !one.Delayed {
 			if compared += len(machines); compared >= maxExplained {
@@ -97,6 +99,7 @@ func (a assessment) observe(machines []placement.Machine) problems.Service {
 func (a assessment) observeFaults(faults []services.NodeFault) (out []problems.Instance) {
 	for _, fault := range faults {
 		i := problems.Instance{Agent: fault.Agent, Host: fault.Host, Ready: fault.Ready, Fault: fault.Cause}
+		i.Unplaced = fault.Unplaced
 		if f := fault.Failure; f != nil && slices.Contains(crashStates, f.State) {
 			a.Backoff = fault.Backoff.Delay
 			i.LastCrash = problems.Crash{

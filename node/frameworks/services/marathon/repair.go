@@ -1,0 +1,27 @@
+package marathon
+
+import (
+	"slices"
+
+	"muster/node/frameworks/services"
+	"muster/node/problems"
+)
+
+// repair returns the facts from which the remedy of a service's problem is chosen.
+func (a assessment) repair(s *services.Scheduler) problems.Repair {
+	f, config := a.LastFailure, a.App.VersionInfo.LastConfigChange
+	r := problems.Repair{
+		Unplaced: a.Waiting && !a.Delayed && !a.Failing,
+		Failed:   a.Ill > 0 || f != nil && f.Version >= config && slices.Contains(crashStates, f.State),
+	}
+	if a.condition == conditionRunning && !r.Failed {
+		return r
+	}
+	for n, v := range s.History(a.App.ID) {
+		if v.Stable && v.App.VersionInfo.LastConfigChange != config {
+			r.Stable, r.StableIsDefault = v.Number, n == 1 || a.Canary != nil
+			break
+		}
+	}
+	return r
+}

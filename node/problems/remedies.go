@@ -1,0 +1,92 @@
+package problems
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+)
+
+// Remedyf formats a remedy whose arguments are all arguments of commands. It quotes the strings among them.
+func Remedyf(format string, args ...any) string {
+	quoted := make([]any, len(args))
+	for n, arg := range args {
+		if text, ok := arg.(string); ok {
+			arg = quoteArgument(truncate(text, maxName))
+		}
+		quoted[n] = arg
+	}
+	return fmt.Sprintf(format, quoted...)
+}
+
+// Repair holds the facts that decide which commands can help a service.
+type Repair struct {
+	Unplaced bool // an instance is waiting for a suitable node
+	Failed   bool // an instance of the current configuration has crashed or is unhealthy
+	// Stable is the number of the latest stable version with another configuration, or 0.
+	Stable int
+	// StableIsDefault means that a rollback selects that version by itself.
+	StableIsDefault bool
+}
+
+// remedy returns the remedy for a service that lacks ready instances. node is set if the problem belongs to one.
+func (r Repair) remedy(service, node string) string {
+	look := Remedyf("see `muster service show %s`", service)
+	fix := Remedyf("remove the cause, and restart all instances with `muster service restart %s`", service)
+	switch {
+	case r.Unplaced:
+		fix = "provide what it waits for, or change its definition and run `muster service run FILE`"
+	case node != "":
+		look = Remedyf("see `muster service logs %s --node %s`", service, node)
+	case r.Failed:
+		look = Remedyf("see `muster service logs %s`", service)
+	}
+	switch {
+	case r.StableIsDefault:
+		fix = Remedyf("if an update caused it, run `muster service rollback %s`; otherwise ", service) + fix
+	case r.Stable > 0:
+		fix = Remedyf("if an update caused it, run `muster service rollback %s %d`; otherwise ", service, r.Stable) + fix
+	}
+	return look + "; " + fix
+}
+
+// completeRemedies gives a service's problems the remedy that follows from r, unless they have one.
+func (f findings) completeRemedies(r Repair) {
+	for n, p := range f {
+		if p.Remedy == "" {
+			f[n].Remedy = r.remedy(p.Subject.Name, p.Node)
+		}
+	}
+}
+
+// remedy returns the remedy for a task whose node is reachable. Its ID is unique only within its framework.
+func (t Task) remedy(kind Kind) string {
+	task := Remedyf("%s --framework %s", t.ID, t.Framework)
+	if strings.HasPrefix(t.ID, "-") {
+		task = Remedyf("--framework %s -- %s", t.Framework, t.ID)
+	}
+	text := "see `muster task logs " + task + "`"
+	if kind != TaskFailed {
+		text += "; after `muster task stop " + task + "`, its framework can replace it"
+	}
+	return text
+}
+
+// finishCommand returns the command that applies a flag to this move or restore, and to no other.
+func (m Move) finishCommand(flag string) string {
+	if m.Kind == "restore" {
+		return Remedyf("`muster volume restore %s --index %d %s`", m.Service, m.Index, flag)
+	}
+	return Remedyf("`muster service move %s --index %d %s`", m.Service, m.Index, flag)
+}
+
+// ingressRemedy suggests a member of the quorum, because those are the most likely to accept connections.
+func (s *Snapshot) ingressRemedy() string {
+	var best Node
+	for n := range s.currentReports() {
+		if best.Peer == "" || n.inQuorum() && !best.inQuorum() {
+			best = n
+		}
+	}
+	return Remedyf("choose a node that clients can reach, as in `muster node settings set ingress --node %s ingress=true`",
+		cmp.Or(best.Name, best.Peer))
+}

@@ -1,0 +1,113 @@
+package problems
+
+import (
+	"flag"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+var update = flag.Bool("update", false, "rewrite testdata/remedies.txt")
+
+// remedyTests reaches the remedies that ruleTests does not.
+var remedyTests = []string{
+	`'services': [{'id': 'a', 'condition': 'down', 'repair': {'unplaced': true, 'stable': 2}},
+		{'id': 'c', 'progress': '1'},
+		{'id': 'd', 'lastCrash': {'time': NOW, 'repeated': true}, 'repair': {'failed': true, 'stableIsDefault': true}}]`,
+	`'nodes': [{'agent': 'up', 'name': 'n'}, {'agent': 'down', 'state': 'silent'}], 'services': [{'id': 'global;', 'shortfall': 'x'}]`,
+	`'lostVolumes': [{'service': '/g;/a', 'groupVolume': 'v', 'host': 'h'}]`,
+	`'rolloutFailures': [{'node': 'a', 'command': 'muster node reboot'}]`,
+	`'tasks': [{'id': '-t', 'framework': 'f', 'state': 'unhealthy'}]`,
+	`'backups': [{'serviceId': 'a', 'due': true}]`,
+	`'standbys': [{'service': 'a'}, {'service': 'b', 'time': PAST, 'sourceDown': true},
+		{'service': 'c', 'time': PAST, 'sourceDown': true, 'globalHost': 'h'}]`,
+	`'moves': [{'serviceId': 'a', 'warning': 'x', 'fromHost': 'h'}, {'serviceId': 'b', 'retainedInstanceId': 'x', 'kind': 'recovery'},
+		{'serviceId': 'c', 'retainedInstanceId': 'x', 'kind': 'restore', 'phase': 'switched'},
+		{'serviceId': 'd', 'error': 'x', 'phase': 'switched'}]`,
+	`'nodes': [{'agent': 'a', 'state': 'silent'}, {'peer': 'b', 'state': 'silent'}], 'replacements': {'b': 't'}`,
+	`'nodes': [{'peer': 'a', 'public_address': '1'}, {'peer': 'skewed'}],
+		'reports': {'a': {'unreadable_containers': 1, 'agent_rejected': 'x'}, 'skewed': {}}`,
+	`'leaderless': true, 'nodes': [{'name': 'a', 'logLost': true}], 'unchecked': {'services': '` + LoginRequired + `'}`,
+}
+
+// The tests of cmd/muster parse the commands in the file, and check that it covers every command in this package.
+func TestRemediesOfAllKindsAreRecorded(t *testing.T) {
+	snapshots := slices.Clone(remedyTests)
+	for _, c := range ruleTests {
+		snapshots = append(snapshots, c[0])
+	}
+	lines, missing, name := map[string]bool{}, maps.Clone(kinds), regexp.MustCompile(`'(\w)'`)
+	record := func(found []Problem) {
+		for _, p := range found {
+			if delete(missing, p.Kind); p.Remedy == "" {
+				t.Errorf("%+v has no remedy", p)
+			}
+			lines[string(p.Kind)+": "+p.Remedy+"\n"] = true
+		}
+	}
+	for _, fields := range snapshots {
+		fields = strings.ReplaceAll(fields, "NODES", `'nodes': [{'peer': 'a'}, {'peer': 'b', 'agent': 'B'}]`)
+		s, tracker := parse(t, name.ReplaceAllString(fields, "'$1;'")), new(Tracker) // such names need quotes
+		if len(s.Services) == 1 && s.Services[0].ID == "global;" {                   // JSON cannot set these fields
+			s.Services[0].Global, s.Services[0].Faults = true, []Instance{{Agent: "up", Fault: "x"}, {Agent: "down"}}
+		}
+		record(tracker.Update(s))
+		s.Time = s.Time.Add(2 * time.Hour)
+		if _, found := s.Reports["skewed"]; found {
+			s.Reports["skewed"], s.Nodes[0].PublicAddress = Report{Skew: time.Hour}, "2"
+		}
+		record(tracker.Update(s))
+	}
+	for kind := range missing {
+		t.Errorf("no snapshot has the problem %s", kind)
+	}
+	const file = "testdata/remedies.txt"
+	got := strings.Join(slices.Sorted(maps.Keys(lines)), "")
+	if *update {
+		if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if want, err := os.ReadFile(file); string(want) != got {
+		t.Errorf("%s is outdated (%v): run go test ./node/problems -update", file, err)
+	}
+}
+
+func TestImagesGetTimeToBeCopied(t *testing.T) {
+	s := parse(t, `'images': [{'name': 'a', 'nodes': ['n'], 'wanted': 2},
+		{'name': '`+ReleaseImages+`amd64', 'nodes': ['n'], 'wanted': 2}]`)
+	var tracker Tracker
+	for _, want := range []string{"", "image_underreplicated:a"} {
+		if got := brief(tracker.Update(s)); got != want {
+			t.Errorf("after %v: got %q, want %q", s.Time.Sub(start), got, want)
+		}
+		s.Time = s.Time.Add(imageCopyTimeout)
+	}
+}
+
+func TestFailedDiskIsOneProblem(t *testing.T) {
+	const agent = "the disk of /d cannot be written to (input/output error), and no task can start"
+	for fault, want := range map[string]string{
+		agent: "disk_failed:a", "its disk cannot be written to: input/output error": "disk_failed:a",
+		"it cannot run tasks; " + agent: "disk_failed:a node_unhealthy:a",
+	} {
+		s := parse(t, `'nodes': [{'peer': 'a', 'ill': '`+fault+`'}], 'reports': {'a': {'disk_failure': 'x'}}`)
+		if got := brief(Find(s)); got != want {
+			t.Errorf("%s: got %q, want %q", fault, got, want)
+		}
+		if s.Reports = nil; brief(Find(s)) != "node_unhealthy:a" {
+			t.Errorf("%s: the fault is hidden without a report", fault)
+		}
+	}
+}
+
+func TestReplacementIsNotSuggestedTwice(t *testing.T) {
+	found := Find(parse(t, `'nodes': [{'peer': 'a', 'state': 'silent'}], 'replacements': {'a': 't'}`))
+	if len(found) != 1 || strings.Contains(found[0].Remedy, "node replace") {
+		t.Errorf("got %+v", found)
+	}
+}
