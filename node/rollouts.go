@@ -5,8 +5,11 @@ import (
 	"crypto/rand"
 	"errors"
 	"net"
+	"os"
 	"slices"
+	"strings"
 	"sync"
+	"time"
 
 	"muster/node/admin"
 	"muster/node/agent/machine"
@@ -23,6 +26,8 @@ import (
 
 // processID differs after each restart of the daemon.
 var processID = sync.OnceValue(rand.Text)
+
+var processStart = time.Now()
 
 // assembleRollouts creates the leader's and this node's parts of the changes that restart nodes.
 func (n *Node) assembleRollouts() error {
@@ -57,25 +62,29 @@ func (n *Node) restartMethods() map[waves.Kind]restart.Method {
 	methods := map[waves.Kind]restart.Method{}
 	if n.machine.Trial != nil {
 		methods[waves.Restart] = restart.Method{
-			Instance: func() (string, error) { return processID(), nil },
+			Instance: func() (string, time.Duration, error) { return processID(), time.Since(processStart), nil },
 			Begin:    func() error { n.machine.Trial.Restart(); return nil },
 		}
 	}
 	if n.machine.Reboot != nil {
-		methods[waves.Reboot] = restart.Method{Instance: n.bootID, Begin: n.machine.Reboot}
+		methods[waves.Reboot] = restart.Method{Instance: n.currentBoot, Begin: n.machine.Reboot}
 	}
 	return methods
 }
 
-// bootID returns an error if the cluster may not reboot the machine.
-func (n *Node) bootID() (string, error) {
+// currentBoot returns the ID and age of the machine's boot. It fails if the cluster may not reboot the machine.
+func (n *Node) currentBoot() (string, time.Duration, error) {
 	switch {
 	case n.cfg.NoUpgrades:
-		return "", errors.New("it has opted out with the setting no_upgrades")
+		return "", 0, errors.New("it has opted out with the setting no_upgrades")
 	case net.ParseIP(n.cfg.Listen).IsLoopback():
-		return "", errors.New("it listens on a loopback address, so its machine runs the whole cluster")
+		return "", 0, errors.New("it listens on a loopback address, so its machine runs the whole cluster")
 	}
-	return machine.BootID()
+	id, idErr := machine.BootID()
+	text, readErr := os.ReadFile("/proc/uptime")
+	seconds, _, _ := strings.Cut(string(text), " ")
+	uptime, err := time.ParseDuration(seconds + "s")
+	return id, uptime, errors.Join(idErr, readErr, err)
 }
 
 func (n *Node) signRelease(document any) ([]byte, error) {

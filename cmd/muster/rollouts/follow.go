@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,7 +25,7 @@ const (
 	maxFollowedPause = 10 * time.Minute
 )
 
-// Follow waits until the rollout has finished, needs an admin or waits long. It fails if the rollout has stopped. With
+// Follow waits until the rollout has finished, needs an admin or waits long. It fails if the rollout is stuck. With
 // --detach, it only shows the progress.
 func (s Subject) Follow(c *cobra.Command, nodes *client.Client) error {
 	return s.showOrFollow(c, nodes, !IsSet(c, "detach"))
@@ -59,10 +60,23 @@ func (s Subject) showOrFollow(c *cobra.Command, nodes *client.Client, wait bool)
 		}
 		r = next
 	}
-	if err := r.show(c, true); err != nil || r.State != waves.Stopped {
+	if err := r.show(c, true); err != nil || !isStuck(c, r.Rollout) {
 		return err
 	}
 	return errors.New(strings.Join(explain(r.Rollout), "\n"))
+}
+
+// isStuck reports whether a command that has waited for the rollout must fail.
+func isStuck(c *cobra.Command, r waves.Rollout) bool {
+	switch r.State {
+	case waves.Paused, waves.Canceled:
+		keepsHalt := slices.Contains([]waves.Action{waves.Pause, waves.Cancel, waves.Promote, waves.Skip}, waves.Action(c.Name()))
+		return !keepsHalt && r.Names(waves.Pending, waves.Offline, waves.Lost) != nil
+	case waves.AwaitingOffline: // the change may have cut off the only nodes that tried it
+		return r.Names(waves.Done) == nil &&
+			slices.ContainsFunc(r.Nodes, func(n waves.NodeStatus) bool { return n.State == waves.Offline && n.Reason != "" })
+	}
+	return r.State == waves.Stopped
 }
 
 func isWorthWaiting(r waves.Rollout) bool {
@@ -115,7 +129,7 @@ func (r Report) Show(c *cobra.Command) error { return r.show(c, false) }
 
 func (r Report) show(c *cobra.Command, waited bool) error {
 	return output.Show(c, r.JSON, func(out *output.Printer) {
-		if r.Print(out, waited); waited && r.State == waves.Stopped {
+		if r.Print(out, waited); waited && isStuck(c, r.Rollout) {
 			return // the command's error has the explanation
 		}
 		for _, line := range explain(r.Rollout) {
@@ -149,7 +163,7 @@ func explain(r waves.Rollout) (lines []string) {
 	case r.State == waves.Stopped:
 		add("run `%s resume`, `%[1]s skip NODE` or `%[1]s cancel`", command)
 	case r.State == waves.Paused:
-		add("`%s resume` continues the rollout", command)
+		add("the rollout is paused: `%s resume` continues it", command)
 	case r.State == waves.Canceled:
 		add("the profiles keep their new values: `%s rollback` restores them, and any other edit rolls them out", command)
 	case r.State == waves.AwaitingPromotion && r.Reason != "":

@@ -37,8 +37,10 @@ func TestPolicyFlags(t *testing.T) {
 	}
 }
 
-func TestWaitingFailsOnlyIfRolloutHasStopped(t *testing.T) {
-	for _, state := range []waves.Status{waves.AwaitingOffline, waves.AwaitingPromotion, waves.Paused, waves.Stopped} {
+func TestWaitingFailsOnlyIfRolloutIsHalted(t *testing.T) {
+	for state, fails := range map[waves.Status]bool{
+		waves.AwaitingOffline: false, waves.AwaitingPromotion: false, waves.Paused: true, waves.Canceled: true, waves.Stopped: true,
+	} {
 		s := Subject{Load: func(*cobra.Command, *client.Client) (Report, error) {
 			return reportOf(waves.Rollout{State: state, Nodes: []waves.NodeStatus{{Name: "shop7", State: waves.Offline}}}), nil
 		}}
@@ -48,8 +50,18 @@ func TestWaitingFailsOnlyIfRolloutHasStopped(t *testing.T) {
 		c.SetOut(&out)
 		c.SetErr(io.Discard)
 		err := s.Follow(c, nil)
-		if got := fmt.Sprint(&out, err); (err != nil) != (state == waves.Stopped) || !strings.Contains(got, "still due: shop7") {
+		if got := fmt.Sprint(&out, err); (err != nil) != fails || !strings.Contains(got, "still due: shop7") {
 			t.Errorf("%s: got %s", state, got)
 		}
+	}
+}
+
+func TestPauseSucceedsAndVanishedNodeFails(t *testing.T) {
+	r := waves.Rollout{State: waves.Paused, Nodes: []waves.NodeStatus{{State: waves.Offline, Reason: "it has not responded"}}}
+	if isStuck(&cobra.Command{Use: "pause"}, r) {
+		t.Error("the pause command fails")
+	}
+	if r.State = waves.AwaitingOffline; !isStuck(&cobra.Command{Use: "upgrade"}, r) {
+		t.Error("the command succeeds although its only node has vanished")
 	}
 }

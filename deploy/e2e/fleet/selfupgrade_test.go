@@ -217,19 +217,13 @@ func (c *upgradeCluster) tryBadReleases(running, version string) {
 	} {
 		members, err := c.nodes[0].Node.Members(c.t.Context())
 		e2e.NoError(c.t, err)
-		command := []string{"upgrade", writeRelease(c.t, "99.0.0", []byte(bad.binary)), "--health-timeout", "10s"}
+		command := []string{"upgrade", writeRelease(c.t, "99.0.0", []byte(bad.binary)), "--health-timeout", "30s"}
 		for _, selector := range [][]string{nil, {"--node", members.LeaderName()}} {
 			_, err := c.nodes[0].TryAsRoot(slices.Concat(command, selector)...)
 			c.t.Logf("%.500v", err)
-			s := c.status()
-			tried, limit := len(s.Nodes)-s.Count(release.Waiting, release.Offline), 1
-			if bad.cause == "not healthy" { // one node's lost contact could be an outage
-				limit = 3
+			if s := c.status(); !strings.Contains(fmt.Sprint(err), bad.cause) || s.Count(release.Failed) != 1 {
+				c.t.Fatalf("want one failure with the cause %q, got %+v", bad.cause, s)
 			}
-			if !strings.Contains(fmt.Sprint(err), bad.cause) || tried > limit || s.Count(release.Upgraded) > 0 {
-				c.t.Fatalf("want at most %d failures with the cause %q, got %+v", limit, bad.cause, s)
-			}
-			c.nodes[0].AsRoot("upgrade", "cancel")
 			c.awaitHealthy(version)
 		}
 	}

@@ -1,6 +1,7 @@
 package nodesettings
 
 import (
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -23,6 +24,15 @@ type history struct {
 	// Successor is the digest of the profiles after the last edit. A leader of an earlier release keeps no history, so
 	// its edits make this one invalid.
 	Successor string `json:"successor"`
+	Rollout   string `json:"rollout,omitempty"` // see rolloutID
+}
+
+// rolloutID stays the same when an edit joins the rollout, so that finished nodes still count toward their waves.
+func (p *progress) rolloutID() string {
+	if p.previous.Successor == p.id {
+		return p.previous.Rollout
+	}
+	return p.id
 }
 
 func digestOf(profiles *leader.Tx[profile.Profile]) string {
@@ -60,10 +70,10 @@ func (f *Feature) updateProfiles(r *http.Request, edit func(*leader.Tx[profile.P
 			return err
 		}
 		if id := digestOf(profiles); id != old.id {
-			h := history{old.byName, id}
+			h := history{old.byName, id, rand.Text()}
 			if r := before.Rollout; r.State.IsFinished() || r.Names(waves.Pending, waves.Changing, waves.Lost, waves.Failed) == nil {
-				control.Policy = waves.Policy{}
-			} else if old.Spec().Reversible {
+				control.Supersede(r, waves.Policy{})
+			} else if h.Rollout = old.rolloutID(); old.Spec().Reversible {
 				h.Profiles = old.previous.Profiles
 			}
 			if f.history.In(tx.Batch).Put(historyKey, h); control.Halt == waves.Canceled {

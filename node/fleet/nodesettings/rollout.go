@@ -79,7 +79,7 @@ func (p *progress) Spec() waves.Spec {
 func (p *progress) State(m rollout.Member) (waves.State, string) {
 	n := p.nodes[m.Peer]
 	switch state := n.State(); {
-	case state == profile.Current && n.Rollout != p.id:
+	case state == profile.Current && n.Rollout != p.rolloutID():
 		return waves.Excluded, ""
 	case state == profile.Failed && trial.LostContact(n.Failure):
 		return waves.Lost, n.Failure
@@ -127,7 +127,7 @@ func (p *progress) storeResult(records *leader.Tx[profile.Record], n profile.Nod
 		overridden := slices.DeleteFunc(slices.Sorted(maps.Keys(n.Wanted)), func(key string) bool {
 			return !slices.Contains(got.Overridden, key)
 		})
-		record = profile.Record{Applied: n.Attempt, Overridden: overridden, Skipped: record.Skipped, Rollout: p.id}
+		record = profile.Record{Applied: n.Attempt, Overridden: overridden, Skipped: record.Skipped, Rollout: p.rolloutID()}
 	case failures[got.Outcome] != "":
 		record.Failure, record.Attempt.Description = fmt.Sprintf("%s: %.2500s", failures[got.Outcome], got.Cause), nil
 	default:

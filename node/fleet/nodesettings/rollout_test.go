@@ -255,8 +255,39 @@ func TestEditsJoinUnfinishedRolloutAndRollBackTogether(t *testing.T) {
 		w.check(w.act(waves.Pause))
 		w.setZone("next")
 		w.expect(0, "a:pending b:pending c:pending d:pending e:pending")
+		var s problems.Snapshot
+		if w.check(w.feature.Observe(w.Context(), &s)); len(s.UnappliedSettings) != 5 {
+			w.Errorf("got the problems %v during a pause", s.UnappliedSettings)
+		}
 		w.call("POST", "/rollout/retry", "")
 		w.expect(5, "")
+	})
+}
+
+func TestUnrelatedEditNeitherPassesNorJamsManualWave(t *testing.T) {
+	simulate(t, func(w *world) {
+		const waiting = "a:pending c:pending d:pending e:pending"
+		w.call("PUT", `/profiles/p?rollout={"waves":[{"percent":20,"manual":true}]}`, `{"values": {"zone": "z"}}`)
+		w.expect(1, waiting)
+		w.call("PUT", "/profiles/q", `{"selector": {"nodes": ["e"]}, "values": {"gc_delay": "1h"}}`)
+		w.expect(0, waiting)
+		w.check(w.act(waves.Promote))
+		w.expect(4, "")
+	})
+}
+
+// Virtual time begins at midnight.
+func TestLeftoverNodesKeepTheirBudgetAndWindow(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.edit("b", func(n *fakeNode) { n.reverts = true })
+		w.edit("c", func(n *fakeNode) { n.offline = true })
+		w.call("PUT", `/profiles/p?rollout={"maxFailures":1,"window":{"start":"00:00","end":"00:03"}}`, `{"values": {"zone": "z"}}`)
+		w.expect(4, "b:failed c:offline")
+		w.call("PUT", "/profiles/q", `{"selector": {"nodes": ["e"]}, "values": {"gc_delay": "1h"}}`)
+		w.edit("c", func(n *fakeNode) { n.offline = false })
+		w.expect(1, "b:failed c:pending")
+		w.call("POST", "/rollout/retry", `{"nodes": ["c"]}`)
+		w.expect(1, "b:failed")
 	})
 }
 

@@ -35,6 +35,8 @@ func (f *Feature) status() (profile.Rollout, error) {
 		switch s := shared[n.Peer]; s.State {
 		case waves.Failed, waves.Offline:
 			row.State, row.Message = profile.State(s.State), s.Reason
+		case waves.Pending:
+			row.Message = s.Reason
 		case waves.Lost:
 			row.State, row.Message = profile.Pending, "it lost contact with the leader during its trial, and will be retried"
 		}
@@ -77,7 +79,8 @@ func (f *Feature) Observe(_ context.Context, s *problems.Snapshot) error {
 		case profile.Current, profile.Changing, profile.Offline:
 			continue
 		case profile.Pending:
-			if cause = "an admin has canceled the rollout"; status.Status != waves.Canceled {
+			cause = fmt.Sprintf("an admin has %s the rollout", status.Status)
+			if status.Status != waves.Canceled && status.Status != waves.Paused {
 				continue
 			}
 		}
@@ -97,7 +100,7 @@ func (f *Feature) serveAction(action waves.Action) leader.Handler {
 				for _, m := range tx.Resumable(v, s) {
 					result.Nodes = append(result.Nodes, m.Name)
 				}
-				if len(result.Nodes) == 0 && v.Control.Halt == "" && v.Control.Suspicion.Batches == 0 {
+				if c := v.Control; len(result.Nodes)+len(c.Leftovers)+c.Suspicion.Batches == 0 && c.Halt == "" && c.Stop == "" {
 					return fmt.Errorf("%w: %s: no selected node has failed, diverged or been skipped", leader.ErrRefused, s)
 				}
 			}

@@ -38,7 +38,7 @@ type Record struct {
 	Failure    string   `json:"failure,omitempty"` // of Attempt
 	Resend     bool     `json:"resend,omitempty"`  // an admin has asked to replace a diverged node's settings
 	Skipped    bool     `json:"skipped,omitempty"`
-	Rollout    string   `json:"rollout,omitempty"` // the waves.Spec.ID during which Applied was confirmed
+	Rollout    string   `json:"rollout,omitempty"` // the ID of the rollout during which Applied was confirmed
 }
 
 // Values of Node.Running other than a revision's ID.

@@ -96,6 +96,9 @@ func (s Status) Target() string {
 	if s.Rollback {
 		return "rollback of the upgrade to " + s.Version
 	}
+	for _, n := range s.Nodes {
+		s.Selector = s.Selector.WithName(n.Peer, n.Name)
+	}
 	return fmt.Sprintf("upgrade of %s to %s", s.Selector, s.Version)
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"reflect"
 	"slices"
 	"time"
 
@@ -40,6 +39,9 @@ type step struct {
 	Attempt  string      `json:"attempt,omitempty"`
 	Instance string      `json:"instance,omitempty"` // the one to end; a retry keeps it
 	Faults   []string    `json:"faults,omitempty"`   // names of those that the instance had
+
+	Requested time.Time `json:"requested,omitzero"` // any later instance satisfies the request
+	Expires   time.Time `json:"expires,omitzero"`   // set while the node is offline
 }
 
 // Config connects the leader's part to its node.
@@ -90,7 +92,7 @@ func (f *Feature) serveStart(r *http.Request, request waves.RestartRequest) (any
 	}
 	leader.ReportChanged(r.Context(), request.Selector.String())
 	v, err := f.cfg.Rollouts.Edit(r, f.kind, func(tx *rollout.Tx, before rollout.View) error {
-		if !mayReplace(before.Rollout, request.Rollout) {
+		if !mayReplace(before.Rollout) {
 			return leader.Errorf(http.StatusConflict, "the %s is %s: see `%s status`, or run `%[3]s cancel`",
 				before.Rollout.Target, before.Rollout.State, f.kind.Command())
 		}
@@ -99,41 +101,40 @@ func (f *Feature) serveStart(r *http.Request, request waves.RestartRequest) (any
 	return v.Rollout, err
 }
 
-// mayReplace reports whether a new request would neither drop a node that is due, nor take it out of its window.
-func mayReplace(old waves.Rollout, next waves.Policy) bool {
-	if old.State == waves.AwaitingOffline {
-		return old.Policy.Window == nil || reflect.DeepEqual(old.Policy.Window, next.Window)
-	}
-	return len(old.Names(waves.Pending, waves.Offline, waves.Preparing, waves.Changing)) == 0
+// mayReplace reports whether a new request would interrupt no rollout.
+func mayReplace(old waves.Rollout) bool {
+	return old.State.IsFinished() || old.Names(waves.Pending, waves.Offline, waves.Preparing, waves.Changing) == nil
 }
 
-// start replaces the plan. The offline nodes of the old one stay due.
+// start replaces the plan. The remaining nodes of the old one stay due.
 func (f *Feature) start(tx *rollout.Tx, request waves.RestartRequest, old waves.Rollout) error {
 	selected, err := tx.Facts().Select(request.Selector)
 	if err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(selected, mayBeSupported) {
-		return fmt.Errorf("%w: %s: %s", leader.ErrRefused, selected[0].Name, unsupportedReason)
+	if !slices.ContainsFunc(selected, func(m rollout.Member) bool { return f.exemption(m).State == "" }) {
+		return fmt.Errorf("%w: %s: %s", leader.ErrRefused, selected[0].Name, f.exemption(selected[0]).Reason)
 	}
 	table := f.table.In(tx.Batch)
 	finished := table.Encoded()
 	for _, n := range old.Nodes {
-		if n.State == waves.Offline {
+		if n.State == waves.Offline || n.State == waves.Pending || n.State == waves.Changing {
 			delete(finished, n.Peer)
 		}
 	}
 	for key := range finished {
 		table.Delete(key)
 	}
+	control := tx.Control(f.kind)
+	control.Supersede(old, request.Rollout)
+	control.Halt = ""
 	for _, m := range selected {
-		table.Put(m.Peer, entry{Step: step{State: waves.Pending}})
+		delete(control.Leftovers, m.Peer)
+		table.Put(m.Peer, entry{Step: step{State: waves.Pending, Requested: tx.Now}})
 	}
 	table.Put(planKey, entry{Plan: plan{
-		ID: rand.Text(), Target: fmt.Sprintf("%s of %.200s", f.kind, request.Selector), Started: tx.Now,
+		ID: rand.Text(), Target: fmt.Sprintf("%s of %.200s", f.kind, tx.Facts().WithNames(request.Selector)), Started: tx.Now,
 		Timeout: time.Duration(request.HealthTimeout) * time.Second, Epoch: tx.Facts().Epoch,
 	}})
-	control := tx.Control(f.kind)
-	control.Policy, control.Halt = request.Rollout, ""
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"muster/node/fleet/rollout"
 	"muster/node/fleet/waves"
@@ -17,13 +18,23 @@ import (
 )
 
 const (
-	unsupportedReason = "its release does not support this command: upgrade it first"
+	// maxOffline is how long a reboot without a window stays due for an offline node.
+	maxOffline = 6 * time.Hour
 	// Limits of what a node can have stored.
 	maxText, maxFaults = 1000, 32
 )
 
-// mayBeSupported is true for a node on trial, which announces the format of its previous binary.
-func mayBeSupported(m rollout.Member) bool { return !m.Alive || m.OnTrial || m.Format >= gate.V5 }
+// exemption returns the final step of a node that cannot take part, or the zero value.
+func (f *Feature) exemption(m rollout.Member) step {
+	switch {
+	case !m.Alive, m.OnTrial: // a node on trial announces the format of its previous binary
+	case m.Format < gate.V5:
+		return step{State: waves.Unsupported, Reason: "its release does not support this command: upgrade it first"}
+	case f.kind == waves.Reboot && m.Consent == rollout.OptedOut:
+		return step{State: waves.Skipped, Reason: "it has opted out with the setting no_upgrades"}
+	}
+	return step{}
+}
 
 // progress implements rollout.Progress.
 type progress struct {
@@ -40,12 +51,28 @@ func (f *Feature) Load(tx *rollout.Tx) (rollout.Progress, error) {
 	}
 	p := &progress{f, tx, entries}
 	for _, m := range tx.Facts().Members {
-		if s := entries[m.Peer].Step; (s.State == waves.Pending || s.State == waves.Preparing) && !mayBeSupported(m) {
-			// This is stored, so that an upgrade months later does not cause a reboot.
-			p.put(m, step{State: waves.Unsupported, Reason: unsupportedReason})
+		if s := entries[m.Peer].Step; s.State == waves.Pending || s.State == waves.Preparing {
+			p.reconcile(m, s)
 		}
 	}
 	return p, nil
+}
+
+// reconcile stores why a node is no longer due, so that it is not rebooted unexpectedly months later.
+func (p *progress) reconcile(m rollout.Member, s step) {
+	switch exempt := p.exemption(m); {
+	case exempt.State != "":
+		s.State, s.Reason = exempt.State, exempt.Reason
+	case !s.Expires.IsZero() && p.tx.Now.After(s.Expires):
+		s.State, s.Reason = waves.Skipped, fmt.Sprintf("it was offline for more than %.0f hours", maxOffline.Hours())
+	case !s.Expires.IsZero() && m.Alive:
+		s.Expires = time.Time{}
+	case s.Expires.IsZero() && !m.Alive && p.kind == waves.Reboot && p.tx.Control(p.kind).WindowOf(m.Peer) == nil:
+		s.Expires = p.tx.Now.Add(maxOffline)
+	default:
+		return
+	}
+	p.put(m, s)
 }
 
 func (p *progress) put(m rollout.Member, s step) {
@@ -72,7 +99,8 @@ func (p *progress) State(m rollout.Member) (waves.State, string) {
 
 func (p *progress) Move(m rollout.Member, to waves.State) {
 	s := p.entries[m.Peer].Step
-	if s.State, s.Reason = to, ""; to == waves.Changing || to == waves.Preparing {
+	s.State, s.Reason, s.Expires = to, "", time.Time{}
+	if to == waves.Changing || to == waves.Preparing {
 		s.Attempt = rand.Text()
 	}
 	p.put(m, s)
@@ -89,18 +117,20 @@ func (p *progress) Send(ctx context.Context, m rollout.Member, apply bool) (func
 		table := p.table.In(tx.Batch)
 		e, _, err := table.Get(m.Peer)
 		if e.Step.State == sent.State && e.Step.Attempt == sent.Attempt {
-			table.Put(m.Peer, entry{Step: sent.after(r)})
+			table.Put(m.Peer, entry{Step: sent.after(r, p.tx.Now)})
 		}
 		return err
 	}, err
 }
 
-// after returns the step that follows a node's report.
-func (s step) after(r report) step {
+// after returns the step that follows a node's report to a request that was sent at the given time.
+func (s step) after(r report, sent time.Time) step {
 	faults := slices.Sorted(maps.Keys(r.Faults))
 	switch {
 	case r.Error != "" || r.Instance == "" || len(r.Instance+strings.Join(faults, "")) > maxText || len(faults) > maxFaults:
 		s.State, s.Reason = waves.Failed, cmp.Or(r.Error, "its response is invalid")
+	case s.Instance == "" && r.Uptime > 0 && sent.Add(-r.Uptime).After(s.Requested):
+		return step{State: waves.Current, Reason: "it has restarted since the request"}
 	case s.State == waves.Preparing:
 		if s.State = waves.Prepared; s.Instance == "" {
 			s.Instance, s.Faults = r.Instance, faults
@@ -134,7 +164,7 @@ func (p *progress) Act(action waves.Action, members []rollout.Member) error {
 			p.Move(m, waves.Changing)
 		case action == waves.Resume:
 			p.Move(m, waves.Pending)
-		case action == waves.Skip && s.State != waves.Excluded && s.State != waves.Done:
+		case action == waves.Skip && s.State != waves.Excluded && s.State != waves.Done && s.State != waves.Current:
 			p.Move(m, waves.Skipped)
 		}
 	}

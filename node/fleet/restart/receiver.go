@@ -27,17 +27,18 @@ type order struct {
 }
 
 type report struct {
-	Instance string            `json:"instance"`        // the ID of the process or the boot
-	Begun    bool              `json:"begun,omitempty"` // the instance is about to end
-	Error    string            `json:"error,omitempty"` // why it cannot restart
+	Instance string            `json:"instance"`         // the ID of the process or the boot
+	Uptime   time.Duration     `json:"uptime,omitempty"` // of the instance
+	Begun    bool              `json:"begun,omitempty"`  // the instance is about to end
+	Error    string            `json:"error,omitempty"`  // why it cannot restart
 	NotReady string            `json:"not_ready,omitempty"`
 	Faults   map[string]string `json:"faults,omitempty"`
 }
 
 // Method is a node's way to carry out one kind.
 type Method struct {
-	// Instance returns an ID that changes with each restart. It fails if the node cannot restart.
-	Instance func() (string, error)
+	// Instance returns an ID that changes with each restart, and its age. It fails if the node cannot restart.
+	Instance func() (id string, uptime time.Duration, _ error)
 	// Begin starts the restart. It need not wait for it.
 	Begin func() error
 }
@@ -70,7 +71,7 @@ func (rc *Receiver) serveOrder(r *http.Request) (any, error) {
 	if !ok {
 		return report{Error: fmt.Sprintf("its daemon does not support a %.20s", o.Kind)}, nil
 	}
-	instance, err := method.Instance()
+	instance, uptime, err := method.Instance()
 	if err != nil {
 		return report{Error: err.Error()}, nil
 	}
@@ -85,7 +86,7 @@ func (rc *Receiver) serveOrder(r *http.Request) (any, error) {
 	if begun && rc.err != nil {
 		return report{Error: rc.err.Error()}, nil
 	}
-	return report{Instance: instance, Begun: begun, NotReady: health.NotReady, Faults: health.Faults}, nil
+	return report{Instance: instance, Uptime: uptime, Begun: begun, NotReady: health.NotReady, Faults: health.Faults}, nil
 }
 
 // RunReboot asks the init system to reboot, so that it stops the tasks and unmounts the file systems first.

@@ -47,6 +47,8 @@ type fakeNode struct {
 	Receiver
 	instances                map[waves.Kind]int
 	restarting, offline, old bool
+	optedOut, dropsOrders    bool
+	booted                   time.Time
 	health                   trial.Health
 	whileDown                func(*fakeNode)
 }
@@ -75,7 +77,9 @@ func simulate(t *testing.T, test func(*world)) {
 func (w *world) method(name string, kind waves.Kind) Method {
 	n := w.nodes[name]
 	return Method{
-		Instance: func() (string, error) { return strconv.Itoa(n.instances[kind]), nil },
+		Instance: func() (string, time.Duration, error) {
+			return strconv.Itoa(n.instances[kind]), time.Since(n.booted), nil
+		},
 		Begin: func() error {
 			for otherName, other := range w.nodes {
 				if other.restarting && (other == n || name >= "x" && otherName >= "x") {
@@ -123,6 +127,9 @@ func (w *world) Facts() rollout.Facts {
 		if name >= "x" {
 			m.Role = waves.Voter
 		}
+		if w.nodes[name].optedOut {
+			m.Consent = rollout.OptedOut
+		}
 		if !w.nodes[name].old {
 			m.Format = gate.V5
 		}
@@ -134,7 +141,7 @@ func (w *world) Facts() rollout.Facts {
 func (w *world) Send(_ context.Context, r leader.Request, body []byte) ([]byte, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.nodes[r.Peer].offline {
+	if n := w.nodes[r.Peer]; n.offline || n.dropsOrders {
 		return nil, errors.New("no route")
 	}
 	return post(w.nodes[r.Peer].Routes(), r.Path, string(body)).Body.Bytes(), nil
@@ -213,6 +220,12 @@ func TestNodeThatIsNotBackAndHealthyStopsReboot(t *testing.T) {
 			w.request("reboot/retry", "", http.StatusOK)
 			w.expect(waves.Stopped, "a")
 			w.edit("a", func(n *fakeNode) { n.offline, n.health = false, trial.Health{} })
+			w.failOver()
+			w.expect(waves.Stopped, "a")
+			if err := w.coordinator.Observe(w.Context(), &s); err != nil || len(s.RolloutFailures) != 1 {
+				w.Errorf("after the node's return: got %v, %v", s.RolloutFailures, err)
+			}
+			w.request("reboot/resume", "", http.StatusOK)
 			w.expect(waves.Complete, "abxyz")
 		})
 	}
@@ -258,5 +271,59 @@ func TestPauseAndRecoveryHoldReboot(t *testing.T) {
 		w.edit("a", func(*fakeNode) { w.epoch++ })
 		w.request("reboot/resume", "", http.StatusOK)
 		w.expect(waves.Stopped, "a")
+	})
+}
+
+func TestRebootLeavesOutRebootedExpiredAndOptedOutNodes(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.edit("a", func(n *fakeNode) { n.offline = true })
+		w.edit("b", func(n *fakeNode) { n.offline = true })
+		w.edit("x", func(n *fakeNode) { n.optedOut = true })
+		w.request("reboot", `{"selector": {"nodes": ["x"]}}`, http.StatusBadRequest)
+		w.request("reboot", all, http.StatusOK)
+		w.expect(waves.AwaitingOffline, "yz")
+		w.edit("a", func(n *fakeNode) { n.offline, n.booted = false, time.Now().Add(-time.Minute) })
+		time.Sleep(maxOffline)
+		w.edit("b", func(n *fakeNode) { n.offline = false })
+		if r := w.expect(waves.Complete, "yz"); !slices.Equal(r.Names(waves.Skipped), []string{"b", "x"}) {
+			w.Errorf("got %+v", r)
+		}
+		w.request("reboot/resume", `{"selector": {"nodes": ["b"]}}`, http.StatusOK)
+		w.expect(waves.Complete, "yzb")
+	})
+}
+
+// Virtual time begins at midnight.
+func TestOfflineNodeKeepsItsWindowAndBlocksNoReboot(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.edit("a", func(n *fakeNode) { n.offline = true })
+		w.request("reboot", `{"all": true, "rollout": {"window": {"start": "00:00", "end": "01:00"}}}`, http.StatusOK)
+		time.Sleep(22 * time.Hour)
+		w.request("reboot", `{"selector": {"nodes": ["b"]}}`, http.StatusOK)
+		w.edit("a", func(n *fakeNode) { n.offline = false })
+		w.expect(waves.AwaitingOffline, "bxyzb")
+		w.request("reboot", `{"selector": {"nodes": ["x"]}, "rollout": {"window": {"start": "02:00", "end": "03:00"}}}`, http.StatusOK)
+		time.Sleep(2 * time.Hour)
+		w.expect(waves.AwaitingWindow, "bxyzba")
+	})
+}
+
+func TestSkippedVoterStaysBusyDuringSlowShutdown(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.request("reboot", `{"selector": {"nodes": ["x", "y"]}, "health_timeout": 300}`, http.StatusOK)
+		time.Sleep(downtime / 4)
+		w.request("reboot/skip", `{"selector": {"nodes": ["x"]}}`, http.StatusOK)
+		w.expect(waves.Running, "x")
+		w.expect(waves.Complete, "xy")
+	})
+}
+
+func TestStatusShowsFailingRequests(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.edit("a", func(n *fakeNode) { n.dropsOrders = true })
+		w.request("reboot", all, http.StatusOK)
+		if r := w.expect(waves.Running, ""); !strings.Contains(r.Nodes[0].Reason, "no route") {
+			w.Errorf("got %+v", r)
+		}
 	})
 }

@@ -40,10 +40,27 @@ type Progress interface {
 // abandonedFor covers the time from a request to restart until the node is offline or on trial.
 const abandonedFor = 30 * time.Second
 
+// abandonment keeps a node busy that was restarting when it left the rollout.
+type abandonment struct {
+	Since time.Time     `json:"since"`
+	For   time.Duration `json:"for"`
+}
+
 // record is the coordinator's stored state for one kind.
 type record struct {
 	waves.Control
-	Abandoned map[string]time.Time `json:"abandoned,omitempty"` // when restarting peers left the rollout
+	Abandoned map[string]abandonment `json:"abandonments,omitempty"` // by peer ID
+}
+
+func (r *record) abandon(n waves.Node, v View, now time.Time) {
+	a := abandonment{now, abandonedFor}
+	if v.spec.MustReturn && n.Role >= waves.Voter { // its daemon stays in sync during a slow shutdown
+		a.For = max(a.For, v.spec.Timeout-now.Sub(v.Control.Tracks[n.Peer].Since))
+	}
+	if r.Abandoned == nil {
+		r.Abandoned = map[string]abandonment{}
+	}
+	r.Abandoned[n.Peer] = a
 }
 
 // Tx is one atomic update, or one read, of the tables of all rollouts.
@@ -65,7 +82,7 @@ func (c *Coordinator) begin() (*Tx, error) {
 	stored, err := c.table.In(tx.Batch).List()
 	for _, change := range c.changes {
 		r := stored[string(change.Kind())]
-		maps.DeleteFunc(r.Abandoned, func(_ string, t time.Time) bool { return tx.Now.Sub(t).Abs() > abandonedFor })
+		maps.DeleteFunc(r.Abandoned, func(_ string, a abandonment) bool { return tx.Now.Sub(a.Since).Abs() > a.For })
 		tx.records[change.Kind()] = &r
 	}
 	return tx, err
@@ -76,7 +93,7 @@ func (tx *Tx) Control(kind waves.Kind) *waves.Control { return &tx.records[kind]
 
 // IsAbandoned reports whether a peer may still be acting on a request of a change that has just been replaced.
 func (tx *Tx) IsAbandoned(kind waves.Kind, peer string) bool {
-	return !tx.records[kind].Abandoned[peer].IsZero()
+	return tx.records[kind].Abandoned[peer].For > 0
 }
 
 // AfterCommit registers a function that runs once the update has been stored.
@@ -85,11 +102,10 @@ func (tx *Tx) AfterCommit(f func(context.Context)) { tx.committed = append(tx.co
 func (tx *Tx) commit(ctx context.Context) error {
 	table := tx.c.table.In(tx.Batch)
 	for kind, r := range tx.records {
-		restricts := !r.Policy.IsZero() || r.Halt != ""
-		if restricts {
+		if r.IsPaced() && kind != waves.Upgrade { // a paced upgrade hides its plan from older leaders instead
 			table.RequireFormat(gate.V5)
 		}
-		if table.Put(string(kind), *r); r.ID == "" && !restricts && len(r.Abandoned) == 0 {
+		if table.Put(string(kind), *r); r.ID == "" && !r.IsPaced() && len(r.Abandoned) == 0 {
 			table.Delete(string(kind))
 		}
 	}
@@ -139,6 +155,9 @@ func (tx *Tx) decideAll() ([]View, error) {
 		for _, m := range tx.Facts().Members {
 			n := waves.Node{Node: m.Node, Role: m.Role, Online: m.Alive, InSync: m.InSync, Busy: m.Alive && m.OnTrial}
 			n.State, n.Reason = p.State(m)
+			if n.State == waves.Preparing {
+				n.Reason = tx.c.lastSendError(v.kind, m.Peer)
+			}
 			v.stored = append(v.stored, n)
 		}
 		v.spec, v.Nodes = p.Spec(), v.stored

@@ -3,10 +3,12 @@ package rollout
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"muster/isolate/backoff"
@@ -39,6 +41,13 @@ type Coordinator struct {
 	table   *leader.Table[record] // by kind
 	wake    chan struct{}         // capacity 1
 	mu      sync.Mutex            // held during each update of its own table and those of the changes
+
+	sendErrors atomic.Pointer[map[recipient]error] // of the last round
+}
+
+type recipient struct {
+	kind waves.Kind
+	peer string
 }
 
 // New returns a Coordinator without any Change.
@@ -83,7 +92,7 @@ func (c *Coordinator) awaitEvent(ctx context.Context, views []View, changed <-ch
 	var wakes []time.Time
 	pause := PollInterval
 	for _, v := range views {
-		if len(v.Rollout.Names(waves.Done, waves.Current)) < len(v.Rollout.Nodes) {
+		if v.dependsOnMembers() {
 			watched = changed
 		}
 		if !v.Wake.IsZero() {
@@ -102,6 +111,14 @@ func (c *Coordinator) awaitEvent(ctx context.Context, views []View, changed <-ch
 	case <-timer:
 	}
 	backoff.Sleep(ctx, pause)
+}
+
+// dependsOnMembers reports whether a change of a member's record can make a node due. Only an upgrade derives from that
+// record whether a node is skipped.
+func (v View) dependsOnMembers() bool {
+	return slices.ContainsFunc(v.Rollout.Nodes, func(n waves.NodeStatus) bool {
+		return n.State != waves.Done && n.State != waves.Current && (n.State != waves.Skipped || v.kind == waves.Upgrade)
+	})
 }
 
 // runRound stores the next steps, sends their requests, and stores the responses.
@@ -140,6 +157,7 @@ func (c *Coordinator) sendAll(ctx context.Context, views []View, members []Membe
 	defer cancel()
 	var sending sync.WaitGroup
 	var mu sync.Mutex
+	failures := map[recipient]error{}
 	for _, v := range views {
 		for i, n := range v.Nodes {
 			if !n.Online || !n.State.InProgress() {
@@ -147,18 +165,27 @@ func (c *Coordinator) sendAll(ctx context.Context, views []View, members []Membe
 			}
 			sending.Go(func() {
 				store, err := v.Progress.Send(ctx, members[i], v.Apply[n.Peer])
+				mu.Lock()
+				defer mu.Unlock()
 				if err != nil { // expected while the node restarts
+					failures[recipient{v.kind, n.Peer}] = err
 					c.cfg.Log.Debug("failed to send a rollout's request", "kind", v.kind, "peer", n.Peer, "err", err)
 					return
 				}
-				mu.Lock()
-				defer mu.Unlock()
 				responses = append(responses, store)
 			})
 		}
 	}
 	sending.Wait()
+	c.sendErrors.Store(&failures)
 	return responses
+}
+
+func (c *Coordinator) lastSendError(kind waves.Kind, peer string) string {
+	if all := c.sendErrors.Load(); all != nil && (*all)[recipient{kind, peer}] != nil {
+		return fmt.Sprintf("the last request failed: %.300v", (*all)[recipient{kind, peer}])
+	}
+	return ""
 }
 
 func (c *Coordinator) update(ctx context.Context, dryRun bool, edit func(*Tx) error) error {
@@ -204,10 +231,7 @@ func (c *Coordinator) Edit(r *http.Request, kind waves.Kind, edit func(tx *Tx, b
 		stored.Control = stored.ForChange(after.spec.ID)
 		for i, n := range before.stored {
 			if n.State == waves.Changing && (after.Progress == nil || after.stored[i].State != waves.Changing) {
-				if stored.Abandoned == nil {
-					stored.Abandoned = map[string]time.Time{}
-				}
-				stored.Abandoned[n.Peer] = tx.Now
+				stored.abandon(n, before, tx.Now)
 			}
 		}
 		return nil

@@ -26,6 +26,9 @@ const (
 	OnTrial       = "trial"
 )
 
+// OptedOut is the Consent of a node with the setting no_upgrades.
+const OptedOut = "no"
+
 // A voter within these limits has caught up with the log.
 const (
 	maxContactAge = 5 * time.Second
@@ -73,6 +76,14 @@ func (f Facts) Select(s selector.Selector) (selected []Member, err error) {
 		return nil, fmt.Errorf("%w: no node matches %s", leader.ErrRefused, s)
 	}
 	return selected, nil
+}
+
+// WithNames returns s for display, with names instead of peer IDs.
+func (f Facts) WithNames(s selector.Selector) selector.Selector {
+	for _, m := range f.Members {
+		s = s.WithName(m.Peer, m.Name)
+	}
+	return s
 }
 
 // Cluster is the leader's view of the members.

@@ -27,3 +27,11 @@ func TestVoterCountsOnlyIfCaughtUpAndWithoutFault(t *testing.T) {
 		}
 	}
 }
+
+func TestTargetNamesNodes(t *testing.T) {
+	f := Facts{Members: []Member{{Node: selector.Node{Peer: "id", Name: "shop"}}}}
+	s := selector.Selector{Nodes: []string{"id", "hq"}}
+	if got := f.WithNames(s).String(); got != "node shop or hq" || s.Nodes[0] != "id" {
+		t.Errorf("got %q from %v", got, s)
+	}
+}

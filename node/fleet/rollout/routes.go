@@ -51,6 +51,7 @@ func (c *Coordinator) serveAction(r *http.Request, request waves.ActionRequest) 
 func (c *Coordinator) Act(r *http.Request, kind waves.Kind, a waves.Action, request waves.ActionRequest) (View, error) {
 	return c.Edit(r, kind, func(tx *Tx, v View) error {
 		switch {
+		case a == waves.Rollback && v.spec.Reversible: // also after a cancellation
 		case v.spec.ID == "" && kind == waves.Upgrade:
 			return leader.Errorf(http.StatusConflict, "there is no upgrade: start one with `muster upgrade FILE`")
 		case v.spec.ID == "":
@@ -80,7 +81,12 @@ func (tx *Tx) Act(v View, action waves.Action, request waves.ActionRequest) erro
 	case waves.Pause:
 		control.Halt = waves.Paused
 	case waves.Resume:
-		control.Halt, control.Suspicion, members = "", waves.Suspicion{}, tx.Resumable(v, request.Selector)
+		if selects {
+			for _, m := range members {
+				delete(control.Leftovers, m.Peer)
+			}
+		}
+		control.Halt, control.Stop, control.Suspicion, members = "", "", waves.Suspicion{}, tx.Resumable(v, request.Selector)
 		for _, m := range members {
 			delete(control.Tracks, m.Peer)
 		}
@@ -92,9 +98,11 @@ func (tx *Tx) Act(v View, action waves.Action, request waves.ActionRequest) erro
 		if !v.spec.Reversible {
 			return leader.Errorf(http.StatusConflict, "the %s has nothing to roll back", v.spec.Target)
 		}
-		control.Halt = ""
+		control.Halt, control.Leftovers = "", nil
 		control.Policy = waves.Policy{MaxFailures: control.Policy.MaxFailures, WaveSize: control.Policy.WaveSize}
-	case waves.Skip, waves.Cancel:
+	case waves.Skip:
+		control.Stop = ""
+	case waves.Cancel:
 	default:
 		return leader.Errorf(http.StatusNotFound,
 			"unknown action %.40q: use pause, resume, promote, skip, cancel or rollback", action)
@@ -127,8 +135,16 @@ func (c *Coordinator) Observe(_ context.Context, s *problems.Snapshot) error {
 		if r.Kind == waves.Upgrade && stopped {
 			continue
 		}
-		for _, n := range r.Nodes {
-			if n.State == waves.Failed && r.Kind != waves.Settings || stopped && n.State == waves.Offline && n.Reason != "" {
+		isMissing := func(n waves.NodeStatus) bool { return stopped && n.State == waves.Offline && n.Reason != "" }
+		next := -1 // is reported if the nodes that caused the stop have recovered
+		if stopped && r.Names(waves.Failed) == nil && !slices.ContainsFunc(r.Nodes, isMissing) {
+			next = slices.IndexFunc(r.Nodes, func(n waves.NodeStatus) bool { return n.State == waves.Pending })
+		}
+		for i, n := range r.Nodes {
+			if i == next {
+				n.Reason = "stopped before this node, because " + r.Reason
+			}
+			if n.State == waves.Failed && r.Kind != waves.Settings || isMissing(n) || i == next {
 				cause, _, _ := strings.Cut(n.Reason, "\n") // the rest quotes the daemon's log
 				s.RolloutFailures = append(s.RolloutFailures, problems.RolloutFailure{
 					Node: n.Name, Peer: n.Peer, Command: r.Kind.Command(), Cause: r.Target + ": " + cause,

@@ -102,3 +102,12 @@ func (s Selector) String() string {
 	}
 	return cmp.Or(strings.Join(parts, ", "), "all nodes")
 }
+
+// WithName returns s for display, with a node's name instead of its peer ID.
+func (s Selector) WithName(peer, name string) Selector {
+	if i := slices.Index(s.Nodes, peer); i >= 0 && name != "" {
+		s.Nodes = slices.Clone(s.Nodes)
+		s.Nodes[i] = name
+	}
+	return s
+}

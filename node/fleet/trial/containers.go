@@ -1,10 +1,12 @@
 package trial
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
+	"time"
 )
 
 // ErrContainers means that a ContainerTest has run, and has failed.
@@ -16,12 +18,26 @@ type ContainerTest func(ctx context.Context, binary string, settings []byte) err
 // testContainers returns an error if the change on trial prevents containers from starting. It repeats a failed test
 // with the previous binary and settings, because the machine may be at fault.
 func (d *Daemon) testContainers(ctx context.Context, test ContainerTest) error {
-	binaryOf := func(pid int) string { return fmt.Sprintf("/proc/%d/exe", pid) }
-	failure := test(ctx, binaryOf(os.Getpid()), d.Settings())
+	run := func(limit time.Duration, pid int, settings []byte) (timedOut bool, _ error) {
+		ctx, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		err := test(ctx, fmt.Sprintf("/proc/%d/exe", pid), settings)
+		return ctx.Err() != nil, err
+	}
+	timeout := cmp.Or(d.change.Load().Timeout, DefaultTimeout)
+	share := timeout / 4 // leaves time for two runs to clean up, and for the healthy reports
+	timedOut, failure := run(share, os.Getpid(), d.Settings())
+	if timedOut {
+		if timedOut, previous := run(share, os.Getppid(), d.state.Settings); timedOut || errors.Is(previous, ErrContainers) {
+			return nil
+		}
+		_, failure = run(timeout, os.Getpid(), d.Settings()) // the machine may have been busy
+		return failure
+	}
 	if failure == nil {
 		return nil
 	}
-	previous := test(ctx, binaryOf(os.Getppid()), d.state.Settings)
+	_, previous := run(timeout, os.Getppid(), d.state.Settings)
 	if errors.Is(previous, ErrContainers) {
 		return nil
 	}

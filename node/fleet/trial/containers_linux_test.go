@@ -16,12 +16,15 @@ import (
 func runTrial(t *testing.T, h Health, test ContainerTest) (cause string) {
 	from, to := io.Pipe()
 	d := &Daemon{self: handover{OnTrial: true}, supervisor: to, state: state{setup: setup{Settings: []byte("old")}}}
-	d.change.Store(&staged{Kind: Settings, setup: setup{Settings: []byte("new")}})
+	d.change.Store(&staged{Kind: Settings, Timeout: time.Minute, setup: setup{Settings: []byte("new")}})
 	c := &child{reports: make(chan report), exited: make(chan struct{})}
 	defer close(c.exited)
 	defer from.Close()
 	go c.readReports(from)
-	go func() { to.CloseWithError(d.WatchHealth(t.Context(), func() Health { return h }, test)) }()
+	go func() {
+		time.Sleep(time.Second) // the daemon starts, in virtual time
+		to.CloseWithError(d.WatchHealth(t.Context(), func() Health { return h }, test))
+	}()
 	if err := c.awaitHealth(t.Context(), time.Minute); err != nil {
 		return err.Error()
 	}
@@ -35,23 +38,26 @@ func TestTrialFailsIfOnlyThePreviousSetupStartsContainers(t *testing.T) {
 		next, previous error
 		notReady, want string
 	}{
-		"works":              {},
-		"broken":             {next: ErrContainers, want: broken},
-		"broken before":      {next: ErrContainers, previous: ErrContainers},
-		"unknown before":     {next: ErrContainers, previous: io.EOF, want: broken},
-		"hangs":              {next: hangs, want: "have not finished"},
-		"offline":            {notReady: NoLeader, want: NoLeader},
-		"broken and offline": {next: ErrContainers, notReady: NoLeader, want: broken},
+		"works":               {},
+		"broken":              {next: ErrContainers, want: broken},
+		"broken before":       {next: ErrContainers, previous: ErrContainers},
+		"unknown before":      {next: ErrContainers, previous: io.EOF, want: broken},
+		"hangs":               {next: hangs, want: "have not finished"},
+		"hung before":         {next: hangs, previous: hangs},
+		"broken, slow before": {next: ErrContainers, previous: hangs, want: "have not finished"},
+		"offline":             {notReady: NoLeader, want: NoLeader},
+		"broken and offline":  {next: ErrContainers, notReady: NoLeader, want: broken},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			cause := runTrial(t, Health{NotReady: c.notReady}, func(ctx context.Context, binary string, settings []byte) error {
+				result := c.next
 				if string(settings) == "old" && binary == fmt.Sprintf("/proc/%d/exe", os.Getppid()) {
-					return c.previous
+					result = c.previous
 				}
-				if c.next == hangs {
+				if result == hangs {
 					<-ctx.Done()
 				}
-				return c.next
+				return result
 			})
 			if !strings.Contains(cause, c.want) || (cause == "") != (c.want == "") {
 				t.Errorf("%s: got the cause %q, want %q", name, cause, c.want)

@@ -15,11 +15,11 @@ import (
 	"muster/offers/registry/gate"
 )
 
-// The other keys of the table are peer IDs. A rollback has its own key, so that a leader of an earlier release sees no
-// upgrade, instead of installing the release again.
+// The plan has one of these keys, and the other keys of the table are peer IDs. A leader of format 4 reads only planKey.
+// It would ignore a pause, a policy, a rollback or a cancellation, so it must see no upgrade in those cases.
 const (
-	planKey     = "plan"
-	rollbackKey = "rollback"
+	planKey   = "plan"
+	hiddenKey = "hidden-plan"
 )
 
 // entry is a record in the replicated state. Exactly one field is set.
@@ -64,9 +64,12 @@ func (*Feature) Kind() waves.Kind { return waves.Upgrade }
 // Load implements rollout.Change.
 func (f *Feature) Load(tx *rollout.Tx) (rollout.Progress, error) {
 	entries, err := f.table.In(tx.Batch).List()
-	plan := cmp.Or(entries[planKey].Plan, entries[rollbackKey].Plan)
+	plan := cmp.Or(entries[planKey].Plan, entries[hiddenKey].Plan)
 	if plan == nil {
 		return nil, err
+	}
+	if control := tx.Control(waves.Upgrade); entries[planKey].Plan != nil {
+		control.Policy, control.Halt = waves.Policy{}, "" // an older leader may have replaced a paced plan
 	}
 	p := &progress{Feature: f, tx: tx, plan: plan, steps: map[string]step{}}
 	for _, m := range tx.Facts().Members {
@@ -84,19 +87,24 @@ func (f *Feature) Load(tx *rollout.Tx) (rollout.Progress, error) {
 	return p, nil
 }
 
-// replacePlan deletes the plan, its steps and its release, and stores the next plan unless that is nil.
+// storePlan must follow each change of the policy or the pause.
+func (f *Feature) storePlan(tx *rollout.Tx, p *plan) {
+	key, unused := planKey, hiddenKey
+	if !p.installs() || tx.Control(waves.Upgrade).IsPaced() {
+		key, unused = unused, key
+	}
+	f.table.In(tx.Batch).Delete(unused)
+	f.table.In(tx.Batch).Put(key, entry{Plan: p})
+}
+
+// replacePlan deletes the plan, its steps and its release, and stores the next plan.
 func (f *Feature) replacePlan(tx *rollout.Tx, next *plan) {
 	table := f.table.In(tx.Batch)
 	for key := range table.Encoded() {
 		table.Delete(key)
 	}
 	var images []string
-	switch {
-	case next == nil:
-	case next.isRollback():
-		table.Put(rollbackKey, entry{Plan: next})
-	default:
-		table.Put(planKey, entry{Plan: next})
+	if f.storePlan(tx, next); next.installs() {
 		for _, t := range next.Tarballs {
 			images = append(images, t.ImageName())
 		}
@@ -118,7 +126,7 @@ const downloadLimit = time.Hour
 
 func statusOf(v rollout.View, err error) (release.Status, error) {
 	p, ok := v.Progress.(*progress)
-	if !ok {
+	if !ok || p.plan.Canceled {
 		return release.Status{State: release.None}, err
 	}
 	out := release.Status{

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"time"
@@ -15,7 +16,6 @@ import (
 	"muster/node/fleet/trial"
 	"muster/node/fleet/waves"
 	"muster/node/leader"
-	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
 
@@ -26,7 +26,12 @@ type plan struct {
 	Epoch   uint64    `json:"epoch,omitempty"` // the cluster's recovery epoch at the start
 	// Undo makes the plan a rollback. It holds the state that each affected peer had reached: Restarting or Upgraded.
 	Undo map[string]release.State `json:"undo,omitzero"`
+	// Earlier lists the peers that preceding plans for the same version may have upgraded. A rollback includes them.
+	Earlier  []string `json:"earlier,omitempty"`
+	Canceled bool     `json:"canceled,omitempty"` // the plan is kept only for a rollback
 }
+
+func (p *plan) installs() bool { return !p.Canceled && !p.isRollback() }
 
 func (p *plan) isRollback() bool { return p.Undo != nil }
 
@@ -65,7 +70,10 @@ type progress struct {
 }
 
 func (p *progress) Spec() waves.Spec {
-	status := release.Status{Version: p.plan.Version(), Selector: p.plan.Selector, Rollback: p.plan.isRollback()}
+	status := release.Status{Version: p.plan.Version(), Rollback: p.plan.isRollback()}
+	if status.Selector = p.tx.Facts().WithNames(p.plan.Selector); p.plan.Canceled {
+		return waves.Spec{Target: status.Target(), Reversible: len(p.plan.Earlier) > 0}
+	}
 	return waves.Spec{
 		ID: p.plan.Started.Format(time.RFC3339Nano), Target: status.Target(), Started: p.plan.Started, Blocker: p.blocker(),
 		Timeout: p.plan.healthTimeout(), WaveSize: p.plan.WaveSize, Prepares: true, Reversible: !p.plan.isRollback(),
@@ -100,7 +108,7 @@ func (p *progress) initialStep(m rollout.Member) step {
 	}
 	skip := func(reason string) step { return step{State: release.Skipped, Reason: reason} }
 	switch _, available := p.plan.tarballFor(m.Architecture); {
-	case !p.plan.Selector.Matches(m.Node):
+	case p.plan.Canceled, !p.plan.Selector.Matches(m.Node):
 		return step{}
 	case !m.Alive:
 		return step{State: release.Offline}
@@ -120,6 +128,8 @@ func (p *progress) initialStep(m rollout.Member) step {
 
 func (p *progress) initialRollbackStep(m rollout.Member) step {
 	switch reached := p.plan.Undo[m.Peer]; {
+	case reached == "" && m.Version == p.plan.Version():
+		return step{State: release.Skipped, Reason: "it keeps this release, which the upgrade did not install"}
 	case reached == "":
 		return step{}
 	case !m.Alive:
@@ -191,7 +201,10 @@ func (p *progress) Move(m rollout.Member, to waves.State) {
 func (p *progress) Send(ctx context.Context, m rollout.Member, apply bool) (func(*rollout.Tx) error, error) {
 	in := instruction{Peer: m.Peer, Attempt: p.steps[m.Peer].Attempt, Install: apply, HealthTimeout: p.plan.healthTimeout()}
 	if p.plan.isRollback() {
-		in.Rollback, in.Operations, in.Tarball.Architecture = true, p.tx.Facts().Operations, m.Architecture
+		in.Rollback, in.Tarball.Architecture = true, m.Architecture
+		if m.Role != waves.Worker { // workers do not read the replicated state
+			in.Operations = p.tx.Facts().Operations
+		}
 	} else {
 		in.Tarball, _ = p.plan.tarballFor(m.Architecture) // the node rejects an empty one
 	}
@@ -242,20 +255,14 @@ func (s step) after(r report, mayInstall bool) step {
 func (p *progress) Act(action waves.Action, members []rollout.Member) error {
 	switch action {
 	case waves.Pause:
-		return p.checkControllable()
+		p.storePlan(p.tx, p.plan)
 	case waves.Cancel:
-		p.replacePlan(p.tx, nil)
+		earlier := slices.Sorted(maps.Keys(p.affectedPeers()))
+		p.replacePlan(p.tx, &plan{Request: p.plan.Request, Epoch: p.plan.Epoch, Earlier: earlier, Canceled: true})
 	case waves.Rollback:
-		next := plan{Request: p.plan.Request, Started: p.tx.Now, Epoch: p.plan.Epoch, Undo: map[string]release.State{}}
-		for peer, s := range p.steps {
-			if s.State == release.Restarting || s.State == release.Upgraded {
-				next.Undo[peer] = s.State
-			} else if s.State == release.Skipped && s.Attempt != "" {
-				next.Undo[peer] = release.Restarting
-			}
-		}
-		p.replacePlan(p.tx, &next)
+		p.replacePlan(p.tx, &plan{Request: p.plan.Request, Started: p.tx.Now, Epoch: p.plan.Epoch, Undo: p.affectedPeers()})
 	case waves.Resume:
+		p.storePlan(p.tx, p.plan)
 		for _, m := range members {
 			if p.steps[m.Peer].State != release.Restarting {
 				p.put(m.Peer, step{})
@@ -271,12 +278,18 @@ func (p *progress) Act(action waves.Action, members []rollout.Member) error {
 	return nil
 }
 
-// checkControllable returns an error if storing a policy or a pause could lock out the binaries that the plan installs.
-func (p *progress) checkControllable() error {
-	needed := registry.UpdateEntriesOp(gate.V5).Kind()
-	if p.tx.Facts().Operations < needed && (p.plan.isRollback() || !p.plan.supports(needed)) {
-		return fmt.Errorf("%w: waves, windows, failure budgets and pauses need a data format that the older release "+
-			"may be unable to read: select fewer nodes, or cancel instead", leader.ErrRefused)
+// affectedPeers returns a value for plan.Undo. Restarting stands for any node whose version must be checked first.
+func (p *progress) affectedPeers() map[string]release.State {
+	peers := map[string]release.State{}
+	for _, peer := range slices.AppendSeq(slices.Clone(p.plan.Earlier), maps.Keys(p.plan.Undo)) {
+		peers[peer] = release.Restarting
 	}
-	return nil
+	for peer, s := range p.steps {
+		if s.State == release.Restarting || s.State == release.Upgraded {
+			peers[peer] = s.State
+		} else if s.State == release.Skipped && s.Attempt != "" {
+			peers[peer] = release.Restarting
+		}
+	}
+	return peers
 }

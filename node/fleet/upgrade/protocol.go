@@ -13,7 +13,7 @@ const Label = rollout.ConsentLabel
 // Values of Label.
 const (
 	accepting = "yes"
-	optedOut  = "no"
+	optedOut  = rollout.OptedOut
 	onTrial   = rollout.OnTrial // it is trying out a binary or settings, and is about to restart again
 )
 

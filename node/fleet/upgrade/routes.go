@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 
@@ -53,12 +54,12 @@ func (f *Feature) serveStart(r *http.Request, request release.Request) (any, err
 			return leader.Errorf(http.StatusConflict,
 				"the %s is still running: see `muster upgrade status`, or run `muster upgrade cancel`", before.Rollout.Target)
 		}
-		return f.start(tx, request)
+		return f.start(tx, request, before)
 	}))
 }
 
 // isChangingNodes reports whether a batch is running or about to begin. Steps from before a recovery never finish, and
-// the retries of a stopped upgrade must not delay its correction.
+// nodes that a release has cut off must not delay its correction.
 func isChangingNodes(v rollout.View) bool {
 	if v.Rollout.State == waves.Stopped && v.Rollout.Reason != "" {
 		return false
@@ -67,15 +68,15 @@ func isChangingNodes(v rollout.View) bool {
 		slices.ContainsFunc(v.Nodes, func(n waves.Node) bool { return n.Online && n.State.InProgress() })
 }
 
-func (f *Feature) start(tx *rollout.Tx, request release.Request) error {
+func (f *Feature) start(tx *rollout.Tx, request release.Request, before rollout.View) error {
 	policy := request.Rollout
 	request.Rollout = waves.Policy{}
 	p := &progress{Feature: f, tx: tx, plan: &plan{Request: request, Started: tx.Now, Epoch: tx.Facts().Epoch}}
 	if reason := p.blocker(); reason != "" {
 		return fmt.Errorf("%w: %s", leader.ErrRefused, reason)
 	}
-	if err := p.checkControllable(); err != nil && !policy.IsZero() {
-		return err
+	if old, ok := before.Progress.(*progress); ok && old.plan.Version() == request.Version() {
+		p.plan.Earlier = slices.Sorted(maps.Keys(old.affectedPeers()))
 	}
 	selected, err := tx.Facts().Select(request.Selector)
 	if err != nil {
@@ -85,7 +86,7 @@ func (f *Feature) start(tx *rollout.Tx, request release.Request) error {
 		first := selected[0]
 		return fmt.Errorf("%w: all nodes would be skipped; %s: %s", leader.ErrRefused, first.Name, p.initialStep(first).Reason)
 	}
-	f.replacePlan(tx, p.plan)
 	*tx.Control(waves.Upgrade) = waves.Control{Policy: policy}
+	f.replacePlan(tx, p.plan)
 	return nil
 }

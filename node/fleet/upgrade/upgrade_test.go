@@ -179,7 +179,6 @@ func TestRejectedAndCanceledRequestsRestartNothing(t *testing.T) {
 				r.Tarballs[1].Version = "2.0.0"
 			},
 			"digest":           func(r *release.Request) { r.Tarballs[0].Digest = "" },
-			"data format":      func(r *release.Request) { r.Rollout.MaxFailures = 1 },
 			"wave size":        func(r *release.Request) { r.WaveSize = -1 },
 			"health timeout":   func(r *release.Request) { r.HealthTimeout = 1 },
 			"no node is named": func(r *release.Request) { r.Selector.Nodes = []string{"a", "x"} },
@@ -233,7 +232,7 @@ func TestUpgradeStartsAgainIfSnapshotHasRestartingNode(t *testing.T) {
 	simulate(t, "a", func(f *fakeFleet) {
 		f.node("a").busy = true
 		f.start()
-		f.expect(waves.Running, "")
+		time.Sleep(time.Minute)
 		f.change(func() { f.facts.Epoch++ })
 		f.expect(waves.Stopped, "")
 		f.change(func() { f.node("a").busy = false })
@@ -292,7 +291,7 @@ func TestLostContactIsRetried(t *testing.T) {
 	simulate(t, "a b", func(f *fakeFleet) {
 		f.node("a").losses = 2
 		f.start()
-		f.expect(waves.Complete, "a, b, a, a")
+		f.expect(waves.Complete, "a, a, a, b")
 	})
 }
 
@@ -305,17 +304,47 @@ func TestRollbackReturnsOnlyUpgradedNodes(t *testing.T) {
 		}
 		time.Sleep(stepTime / 2) // b is unpacking the release
 		f.act(waves.Rollback)
-		f.change(func() { f.node("c").Alive, f.facts.Operations = true, 40 })
-		f.expect(waves.Stopped, "a, b")
+		f.change(func() { f.node("c").Alive, f.node("b").Role, f.facts.Operations = true, waves.Standby, 40 })
+		f.expect(waves.Stopped, "a, a b") // only a worker can ignore the newer format
 		f.change(func() { f.facts.Operations = 39 })
 		f.act(waves.Resume)
-		if s := f.expect(waves.Complete, "a, b, a, b"); len(s.Nodes) != 2 || s.Nodes[1].Version != oldVersion {
+		if s := f.expect(waves.Complete, "a, a b, b"); s.Count(release.Skipped) != 1 || s.Nodes[1].Version != oldVersion {
 			f.t.Errorf("got %+v", s)
 		}
-		f.terms.Read(func(s *registry.State) {
-			if s.Entry("upgrade", planKey) != nil || registry.FormatOfKind(s.NewestAppliedKind()) != gate.V4 {
-				f.t.Error("a leader of the earlier release would upgrade again, or be unable to read the state")
-			}
-		})
+		f.expectHiddenPlan(true)
+	})
+}
+
+// expectHiddenPlan checks whether a leader of format 4 would see the plan, and that it could read the state.
+func (f *fakeFleet) expectHiddenPlan(want bool) {
+	f.t.Helper()
+	f.terms.Read(func(s *registry.State) {
+		hidden, format := s.Entry("upgrade", planKey) == nil, registry.FormatOfKind(s.NewestAppliedKind())
+		if hidden != want || format != gate.V4 {
+			f.t.Errorf("got the format %d and hidden=%v, want hidden=%v", format, hidden, want)
+		}
+	})
+}
+
+func TestRollbackFollowsPilotsPacingAndCancellation(t *testing.T) {
+	simulate(t, "a b v1", func(f *fakeFleet) {
+		r := validRequest()
+		r.Selector.Nodes, r.Rollout.MaxFailures = []string{"a"}, 1
+		f.request(http.MethodPut, "", r, "")
+		f.expect(waves.Complete, "a")
+		f.expectHiddenPlan(true)
+		f.start()
+		f.act(waves.Pause)
+		f.elect()
+		f.expect(waves.Paused, "a")
+		f.expectHiddenPlan(true)
+		f.act(waves.Resume)
+		f.expectHiddenPlan(false)
+		f.expect(waves.Complete, "a, b, v1")
+		f.act(waves.Cancel)
+		f.expect(waves.None, "a, b, v1")
+		f.expectHiddenPlan(true)
+		f.act(waves.Rollback)
+		f.expect(waves.Complete, "a, b, v1, a, b, v1")
 	})
 }

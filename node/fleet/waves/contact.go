@@ -1,6 +1,7 @@
 package waves
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -15,11 +16,20 @@ const (
 	stragglerWait  = 20 * time.Second // for an offline node, once most of its batch is done
 	rollbackMargin = 30 * time.Second // after Spec.Timeout, for the previous daemon to start
 	overdueMargin  = 5 * time.Minute  // after Spec.Timeout, for an online node to report
-	suspicionLimit = 10 * time.Minute // until the wait for lost nodes is reported as Stopped
+	suspicionLimit = 10 * time.Minute // until the wait for lost nodes stops the rollout
+	overduePoll    = 10 * time.Second // between requests to a node that has missed its deadline
 )
 
-const cutOffReason = "the latest nodes lost contact with the leader after the change, " +
-	"so no further node starts until one of them succeeds"
+// A batch stops waiting for a worker that prepares slowly. Many slow workers suggest a shared bottleneck.
+const (
+	prepareWait = 5 * time.Minute
+	maxSlow     = 10
+)
+
+const (
+	cutOffReason = "the latest nodes lost contact with the leader after the change"
+	retryReason  = cutOffReason + ", so no further node starts until one of them succeeds"
+)
 
 func (d *decider) deadline() time.Duration {
 	if d.spec.MustReturn {
@@ -28,7 +38,7 @@ func (d *decider) deadline() time.Duration {
 	return d.spec.Timeout + overdueMargin
 }
 
-// hasFailed reports whether a node counts against the failure budget. An overdue node can still succeed.
+// hasFailed reports whether a node needs an admin. An overdue node can still succeed.
 func (d *decider) hasFailed(n Node) bool {
 	switch n.State {
 	case Lost:
@@ -39,6 +49,12 @@ func (d *decider) hasFailed(n Node) bool {
 	}
 	return n.State == Failed
 }
+
+func (d *decider) usesBudget(n Node) bool {
+	return d.hasFailed(n) && !d.Control.Leftovers[n.Peer].Failed
+}
+
+func (d *decider) isSlow(n Node) bool { return d.Control.Tracks[n.Peer].Slow }
 
 func (d *decider) isRetry(n Node) bool {
 	return d.Control.Tracks[n.Peer].Losses > 0 || slices.Contains(d.Control.Suspicion.Peers, n.Peer)
@@ -62,6 +78,7 @@ func (d *decider) offlineWait() time.Duration {
 
 func (d *decider) updateTracks() {
 	before, wait := d.Control.Tracks, d.offlineWait()
+	slow := d.count(d.isSlow)
 	d.Control.Tracks = map[string]Track{}
 	for _, n := range d.Nodes {
 		switch t := before[n.Peer]; n.State {
@@ -76,6 +93,9 @@ func (d *decider) updateTracks() {
 		case Lost:
 			if t.RetryAt.IsZero() {
 				losses := t.Losses + 1
+				if t == (Track{}) { // a leader of an earlier release has reported it as failed
+					losses = maxLosses
+				}
 				t = Track{Losses: losses, RetryAt: d.now.Add(time.Duration(losses*losses) * retryDelay)}
 			}
 			if !n.Online && t.Losses < maxLosses { // its uplink also fails without the change
@@ -83,10 +103,28 @@ func (d *decider) updateTracks() {
 			}
 			d.setTrack(n.Peer, t)
 			d.wakeAt(t.RetryAt)
-		case Pending, Preparing, Prepared:
-			d.setTrack(n.Peer, Track{Losses: t.Losses})
+		case Preparing, Prepared:
+			t.PreparingSince = cmp.Or(t.PreparingSince, d.now)
+			if !t.Slow && n.Role == Worker && slow < maxSlow && d.now.Sub(t.PreparingSince) > prepareWait {
+				t.Slow, slow = true, slow+1
+			}
+			d.setTrack(n.Peer, t)
+		case Pending:
+			if t.RetryAt.IsZero() { // otherwise it was Lost, and now gets another change
+				d.setTrack(n.Peer, Track{Losses: t.Losses})
+			}
 		}
 	}
+}
+
+func (d *decider) pruneLeftovers() {
+	remaining := map[string]Leftover{}
+	for _, n := range d.Nodes {
+		if l := d.Control.Leftovers[n.Peer]; l.Failed && d.hasFailed(n) || l.Window != nil && n.State.isDue() {
+			remaining[n.Peer] = l
+		}
+	}
+	d.Control.Leftovers = remaining
 }
 
 // finishBatch sizes the next batch by the results of the last one.
@@ -123,19 +161,27 @@ func (d *decider) reviewSuspicion() {
 }
 
 // isSuspect reports whether only the nodes that have lost contact may try the change.
+// Until the first success, one such node is enough while it is online.
 func (d *decider) isSuspect() bool {
+	return d.hasLostManyBatches() ||
+		d.count(isDone) == 0 && d.count(func(n Node) bool { return d.isWaiting(n) && d.isRetry(n) }) > 0
+}
+
+func (d *decider) hasLostManyBatches() bool {
 	return d.Control.Suspicion.Batches >= maxLostBatches+d.Control.Policy.MaxFailures
 }
 
-// isCuttingOff reports whether the lost contacts need an admin's attention. The retries continue.
-func (d *decider) isCuttingOff() bool {
-	s := d.Control.Suspicion
-	if s.Batches == 0 {
-		return false
+// findTimeout returns a value for Control.Stop.
+func (d *decider) findTimeout() string {
+	overdue := slices.IndexFunc(d.Nodes, func(n Node) bool { return n.State == Changing && d.usesBudget(n) })
+	if overdue >= 0 && d.count(d.usesBudget) > d.Control.Policy.MaxFailures {
+		return d.Nodes[overdue].Name + " was not back and healthy in time"
 	}
-	untried := d.count(func(n Node) bool { return (d.isWaiting(n) || d.isActive(n)) && !d.isRetry(n) }) > 0
-	if d.count(isDone) == 0 {
-		return d.isSuspect() || !untried
+	// Only nodes that stay away stop the rollout in this way. The others succeed or fail.
+	returned := func(n Node) bool { return d.isRetry(n) && (d.isWaiting(n) || d.isActive(n)) }
+	if d.hasLostManyBatches() && d.now.Sub(d.Control.Suspicion.Since) > suspicionLimit &&
+		d.count(returned) == 0 && d.count(d.isWaiting) > 0 {
+		return cutOffReason
 	}
-	return d.isSuspect() && untried && d.now.Sub(s.Since) > suspicionLimit
+	return ""
 }

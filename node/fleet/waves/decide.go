@@ -34,6 +34,9 @@ func Decide(spec Spec, c Control, nodes []Node, now time.Time) Decision {
 	}
 	d := decider{Decision{Control: c.ForChange(spec.ID), Nodes: slices.Clone(nodes), Apply: map[string]bool{}}, spec, now}
 	d.updateTracks()
+	d.pruneLeftovers()
+	d.reviewSuspicion()
+	d.Control.Stop = cmp.Or(d.Control.Stop, d.findTimeout())
 	halt, reason := d.checkHalt()
 	d.advanceStarted(halt == "")
 	status := Running
@@ -41,23 +44,27 @@ func Decide(spec Spec, c Control, nodes []Node, now time.Time) Decision {
 	if !active {
 		d.finishBatch()
 	}
-	d.reviewSuspicion()
 	switch {
 	case halt != "":
 		status = halt
 	case !active:
 		status, reason = d.startBatch()
 	}
-	if halt == "" && d.isCuttingOff() {
-		status, reason = Stopped, cutOffReason
+	if (status == AwaitingOffline || status == AwaitingPromotion && reason != "") && d.count(d.isSlow) > 0 {
+		status, reason = Running, ""
 	}
 	if status.IsFinished() {
-		d.Control.Growth = 0
+		d.Control.Growth, d.Control.Stop = 0, ""
 	}
 	d.Poll = status == Running || status == AwaitingQuorum
 	for _, n := range d.Nodes {
-		d.Poll = d.Poll || d.isActive(n) || n.State == Changing && n.Online
-		if n.State == Changing && halt == "" && !d.Control.Tracks[n.Peer].Late && MayRestart(n, d.Nodes) {
+		d.Poll = d.Poll || d.isActive(n) || d.isSlow(n)
+		if n.State == Changing && n.Online {
+			d.wakeAt(now.Add(overduePoll))
+		} else if d.isHeld(n) {
+			d.wakeNextMinute()
+		}
+		if n.State == Changing && halt == "" && d.inWindow(n) && !d.Control.Tracks[n.Peer].Late && MayRestart(n, d.Nodes) {
 			d.Apply[n.Peer] = true
 		}
 	}
@@ -80,21 +87,32 @@ func (d *decider) wakeAt(t time.Time) {
 	}
 }
 
+func (d *decider) wakeNextMinute() { d.wakeAt(d.now.Truncate(time.Minute).Add(time.Minute)) }
+
+func (d *decider) inWindow(n Node) bool { return d.Control.WindowOf(n.Peer).Contains(d.now) }
+
+// isHeld reports whether a node waits for the window of an earlier rollout.
+func (d *decider) isHeld(n Node) bool {
+	return n.Online && !d.Control.Leftovers[n.Peer].Window.Contains(d.now)
+}
+
 func isDone(n Node) bool { return n.State == Done }
 
 // isActive reports whether the next batch waits for a node.
 func (d *decider) isActive(n Node) bool {
-	return n.State.InProgress() && !d.Control.Tracks[n.Peer].Absent && !d.hasFailed(n)
+	return n.State.InProgress() && !d.Control.Tracks[n.Peer].Absent && !d.isSlow(n) && !d.hasFailed(n)
 }
 
 // isWaiting reports whether a node is online and needs its first or another attempt.
 func (d *decider) isWaiting(n Node) bool {
-	return n.Online && (n.State == Pending || n.State == Lost && !d.hasFailed(n))
+	return n.Online && (n.State == Pending || n.State == Lost && !d.hasFailed(n)) && !d.isHeld(n)
 }
 
 // checkHalt returns why no node may restart now, or "".
 func (d *decider) checkHalt() (_ Status, reason string) {
-	c, failed := d.Control, d.count(d.hasFailed)
+	c, failed := d.Control, d.count(d.usesBudget)
+	isLive := func(n Node) bool { return d.isWaiting(n) || d.isActive(n) || d.isSlow(n) }
+	isLiveLeftover := func(n Node) bool { return c.Leftovers[n.Peer].Window != nil && isLive(n) }
 	due := d.count(func(n Node) bool { return n.State.isDue() && !d.hasFailed(n) })
 	switch {
 	case c.Halt == Paused && d.spec.Blocker == "": // it also holds the next change
@@ -109,12 +127,14 @@ func (d *decider) checkHalt() (_ Status, reason string) {
 		return Stopped, ""
 	case due == 0:
 		return Complete, ""
-	case c.Policy.Window.Contains(d.now):
+	case c.Stop != "":
+		return Stopped, c.Stop
+	case c.Policy.Window.Contains(d.now), d.count(isLiveLeftover) > 0:
 		return "", ""
-	case d.count(d.isWaiting)+d.count(d.isActive) == 0:
+	case d.count(isLive) == 0:
 		return AwaitingOffline, ""
 	}
-	d.wakeAt(d.now.Truncate(time.Minute).Add(time.Minute))
+	d.wakeNextMinute()
 	return AwaitingWindow, ""
 }
 
@@ -123,9 +143,9 @@ func (d *decider) advanceStarted(allowed bool) {
 	for i, n := range d.Nodes {
 		switch {
 		case n.State != Preparing && n.State != Prepared:
-		case !allowed || !MayRestart(n, d.Nodes):
+		case !allowed || !d.inWindow(n) || !MayRestart(n, d.Nodes):
 			d.move(i, Pending)
-		case n.State == Prepared:
+		case n.State == Prepared && (!d.isSlow(n) || d.count(d.isActive) == 0): // a slow node goes between two batches
 			d.move(i, Changing)
 		}
 	}
@@ -136,6 +156,8 @@ func (d *decider) move(i int, to State) {
 	t := Track{Losses: d.Control.Tracks[n.Peer].Losses}
 	if n.State = to; to == Changing {
 		t.Since = d.now
+	} else if to == Preparing {
+		t.PreparingSince = d.now
 	}
 	d.setTrack(n.Peer, t)
 }
@@ -235,7 +257,7 @@ func (d *decider) countAdmitted(w app.Wave, admitted map[int]bool) (count int) {
 
 // startSome starts several workers, or one member of the quorum. It reports whether it has started any node.
 func (d *decider) startSome(admitted []int) bool {
-	c, started, first := &d.Control, 0, Changing
+	c, started, first, suspect := &d.Control, 0, Changing, d.isSuspect()
 	if d.spec.Prepares {
 		first = Preparing
 	}
@@ -245,7 +267,7 @@ func (d *decider) startSome(admitted []int) bool {
 			break
 		}
 		retry := d.isRetry(n)
-		if !retry && (len(c.Batch) > c.Growth || d.isSuspect()) ||
+		if !retry && (len(c.Batch) > c.Growth || suspect) || !d.inWindow(n) ||
 			d.now.Before(c.Tracks[n.Peer].RetryAt) || !MayRestart(n, d.Nodes) {
 			continue
 		}
@@ -265,7 +287,7 @@ func (d *decider) maxBatch() int {
 // explainWait returns why none of the admitted nodes has started.
 func (d *decider) explainWait(admitted []int) (_ Status, reason string) {
 	if d.isSuspect() {
-		return Running, cutOffReason
+		return Running, retryReason
 	}
 	if d.count(func(n Node) bool { return n.Role >= Voter && n.Busy }) == 0 &&
 		slices.ContainsFunc(admitted, func(i int) bool { return !d.Nodes[i].Busy && !MayRestart(d.Nodes[i], d.Nodes) }) {
@@ -297,6 +319,8 @@ func (d *decider) describe(status Status, reason string, stored []Node) {
 			s.State, s.Reason = Offline, "it has not responded since its restart began"
 		case !n.Online && (n.State == Pending || n.State == Lost):
 			s.State = Offline
+		case n.State == Pending && d.isHeld(n):
+			s.Reason = "it waits for the window of an earlier rollout"
 		case n.State == Pending && n.Busy:
 			s.Reason = "another change is in progress"
 		case n.State == Prepared:

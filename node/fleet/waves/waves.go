@@ -1,9 +1,11 @@
 package waves
 
 import (
+	"cmp"
 	"time"
 
 	"muster/node/fleet/selector"
+	"muster/node/frameworks/app"
 )
 
 // Role is a node's part in the quorum. Lower roles change first.
@@ -96,14 +98,45 @@ type Control struct {
 	ID     string `json:"id,omitempty"` // Spec.ID
 	Policy Policy `json:"policy,omitzero"`
 	Halt   Status `json:"halt,omitempty"` // Paused, Canceled or ""
+	// Stop says which timeout has stopped the rollout. It is stored, so that a node's late return restarts no other node.
+	Stop string `json:"stop,omitempty"`
 
 	Wave      int       `json:"wave,omitempty"`      // index into Policy.Waves
 	NotBefore time.Time `json:"not_before,omitzero"` // the end of a pause between waves
 	Batch     []string  `json:"batch,omitempty"`     // the running batch's peers, without retries
 	Growth    int       `json:"growth,omitempty"`    // the size of the next batch, minus one
 
-	Suspicion Suspicion        `json:"suspicion,omitzero"`
-	Tracks    map[string]Track `json:"tracks,omitempty"` // by peer ID
+	Suspicion Suspicion           `json:"suspicion,omitzero"`
+	Tracks    map[string]Track    `json:"tracks,omitempty"`    // by peer ID
+	Leftovers map[string]Leftover `json:"leftovers,omitempty"` // by peer ID
+}
+
+// Leftover is an unfinished node of an earlier rollout.
+type Leftover struct {
+	Failed bool        `json:"failed,omitempty"` // it does not count against the current failure budget
+	Window *app.Window `json:"window,omitempty"` // replaces the current window
+}
+
+// IsPaced reports whether c has a policy or a halt, which a leader of format 4 would ignore.
+func (c Control) IsPaced() bool { return !c.Policy.IsZero() || c.Halt != "" }
+
+// Supersede replaces the policy of a finished rollout. Its remaining nodes stay under the old window and budget.
+func (c *Control) Supersede(old Rollout, next Policy) {
+	leftovers := map[string]Leftover{}
+	for _, n := range old.Nodes {
+		switch window := c.WindowOf(n.Peer); {
+		case n.State == Failed:
+			leftovers[n.Peer] = Leftover{Failed: true}
+		case window != nil && (n.State == Offline || n.State.isDue()):
+			leftovers[n.Peer] = Leftover{Window: window}
+		}
+	}
+	c.Policy, c.Leftovers = next, leftovers
+}
+
+// WindowOf returns the window that applies to a node, or nil.
+func (c Control) WindowOf(peer string) *app.Window {
+	return cmp.Or(c.Leftovers[peer].Window, c.Policy.Window)
 }
 
 // Suspicion is the evidence that the change itself cuts nodes off.
@@ -120,6 +153,9 @@ type Track struct {
 	Late    bool      `json:"late,omitempty"`   // it was Absent, so it may only report its result
 	Losses  int       `json:"losses,omitempty"` // attempts that ended as Lost, since its last outage
 	RetryAt time.Time `json:"retry_at,omitzero"`
+
+	PreparingSince time.Time `json:"preparing_since,omitzero"`
+	Slow           bool      `json:"slow,omitempty"` // its batch has stopped waiting for its preparation
 }
 
 // ForChange returns c for the change with the given ID. Another change starts again with one node of the first wave.
@@ -127,11 +163,12 @@ func (c Control) ForChange(id string) Control {
 	if id == c.ID {
 		return c
 	}
-	next := Control{ID: id, Policy: c.Policy, Halt: c.Halt, Tracks: map[string]Track{}}
+	next := Control{ID: id, Policy: c.Policy, Halt: c.Halt, Leftovers: c.Leftovers, Tracks: map[string]Track{}}
 	for peer, t := range c.Tracks {
-		if !t.Since.IsZero() {
-			next.Tracks[peer] = Track{Since: t.Since, Absent: t.Absent, Late: t.Late}
+		if t.RetryAt.IsZero() { // a Lost node keeps its count, because the new change may not concern it
+			t.Losses = 0
 		}
+		next.Tracks[peer] = t
 	}
 	return next
 }

@@ -29,7 +29,8 @@ type world struct {
 	result func(i int) State
 	trials map[int]int // remaining ticks
 	starts map[int]int
-	sizes  []int // of the batches
+	slow   map[int]bool // they stay Preparing
+	sizes  []int        // of the batches
 }
 
 func newWorld(t *testing.T, voters, workers int, p Policy) *world {
@@ -65,7 +66,7 @@ func (w *world) step() {
 	size := 0
 	for i, n := range w.nodes {
 		switch _, onTrial := w.trials[i]; {
-		case !n.Online || onTrial:
+		case !n.Online || onTrial || w.slow[i]:
 		case n.State == Preparing:
 			w.nodes[i].State = Prepared
 		case d.Apply[n.Peer]:
@@ -142,6 +143,9 @@ func TestSimulatedFaultsNeverBreakQuorumOrBudget(t *testing.T) {
 				if slices.Contains(w.last.Names(Failed), w.nodes[i].Name) && w.nodes[i].State != Changing { // an admin acts
 					w.nodes[i].State = []State{Pending, Skipped}[random.IntN(2)]
 				}
+				if w.control.Stop != "" {
+					w.control.Stop, w.control.Suspicion = "", Suspicion{}
+				}
 				if step%7 == 0 {
 					w.failOver(random.IntN(voters))
 				}
@@ -194,7 +198,7 @@ func TestBadChangeStopsEarly(t *testing.T) {
 	}{
 		"fails":                     {result: Failed, touched: 1},
 		"fails beyond the budget":   {result: Failed, budget: 2, touched: 3},
-		"cuts nodes off":            {result: Lost, touched: 3},
+		"cuts nodes off":            {result: Lost, touched: 1},
 		"cuts off only later nodes": {result: Lost, good: 3, touched: 3 + 4 + 2},
 		"loses nodes":               {result: Offline, touched: 3},
 		"loses only later nodes":    {result: Offline, good: 3, touched: 3 + 4 + 2},
@@ -210,7 +214,15 @@ func TestBadChangeStopsEarly(t *testing.T) {
 				}
 				return Done
 			}
+			for range 5 * time.Minute / tick {
+				w.step()
+			}
 			w.expect(Stopped, c.touched)
+			batches := len(w.sizes)
+			w.isDown, w.result = func(int) bool { return false }, func(int) State { return Done }
+			if w.expect(Stopped, c.touched); len(w.sizes) != batches {
+				t.Error("a node restarted after the stop")
+			}
 		})
 	}
 }
@@ -244,4 +256,37 @@ func TestWavesWaitForWindowPromotionAndPause(t *testing.T) {
 	w.expect(AwaitingOffline, 19)
 	w.isDown = func(int) bool { return false }
 	w.expect(Complete, 20)
+}
+
+func TestLongOutageOfOnlyNodeNeedsNoAdmin(t *testing.T) {
+	w := newWorld(t, 1, 1, Policy{})
+	w.nodes[0].State, w.isDown = Excluded, func(i int) bool { return w.starts[i] > 0 }
+	w.expect(AwaitingOffline, 1)
+	w.isDown = func(int) bool { return false }
+	w.expect(Complete, 1)
+}
+
+func TestLostContactUnderEarlierReleaseStaysFailure(t *testing.T) {
+	w := newWorld(t, 1, 3, Policy{})
+	w.nodes[1].State = Lost
+	w.expect(Stopped, 0)
+}
+
+func TestSlowPreparationHoldsNoOtherNode(t *testing.T) {
+	w := newWorld(t, 1, 9, Policy{})
+	w.spec.Prepares, w.slow = true, map[int]bool{1: true, 3: true}
+	w.expect(Running, 8)
+	w.slow, w.sizes = nil, nil
+	if w.expect(Complete, 10); !slices.Equal(w.sizes, []int{1, 1}) {
+		t.Errorf("got the batches %v", w.sizes)
+	}
+}
+
+func TestOverdueNodeIsPolledSlowly(t *testing.T) {
+	w := newWorld(t, 1, 1, Policy{})
+	w.step()
+	later := w.now.Add(time.Hour)
+	if d := Decide(w.spec, w.control, w.nodes, later); d.Poll || d.Wake.Sub(later) != overduePoll {
+		t.Errorf("got %+v", d)
+	}
 }
