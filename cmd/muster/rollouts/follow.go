@@ -170,7 +170,7 @@ func explain(r waves.Rollout) (lines []string) {
 		add("`%s promote --force` starts the next wave anyway", command)
 	case r.State == waves.AwaitingPromotion:
 		add("`%s promote` starts the next wave", command)
-	case r.State == waves.AwaitingWindow && w != nil:
+	case r.State == waves.AwaitingWindow && w != nil && !r.IsFinished():
 		add("the window opens at %s %s %s", w.Start, cmp.Or(w.TimeZone, "UTC"), strings.Join(w.Days, ","))
 	}
 	return lines

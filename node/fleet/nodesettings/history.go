@@ -71,7 +71,7 @@ func (f *Feature) updateProfiles(r *http.Request, edit func(*leader.Tx[profile.P
 		}
 		if id := digestOf(profiles); id != old.id {
 			h := history{old.byName, id, rand.Text()}
-			if r := before.Rollout; r.State.IsFinished() || r.Names(waves.Pending, waves.Changing, waves.Lost, waves.Failed) == nil {
+			if r := before.Rollout; r.IsFinished() || r.Names(waves.Pending, waves.Changing, waves.Lost, waves.Failed) == nil {
 				control.Supersede(r, waves.Policy{})
 			} else if h.Rollout = old.rolloutID(); old.Spec().Reversible {
 				h.Profiles = old.previous.Profiles

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"reflect"
 	"slices"
 	"time"
 
@@ -92,7 +93,7 @@ func (f *Feature) serveStart(r *http.Request, request waves.RestartRequest) (any
 	}
 	leader.ReportChanged(r.Context(), request.Selector.String())
 	v, err := f.cfg.Rollouts.Edit(r, f.kind, func(tx *rollout.Tx, before rollout.View) error {
-		if !mayReplace(before.Rollout) {
+		if !mayReplace(before.Rollout, request.Rollout) {
 			return leader.Errorf(http.StatusConflict, "the %s is %s: see `%s status`, or run `%[3]s cancel`",
 				before.Rollout.Target, before.Rollout.State, f.kind.Command())
 		}
@@ -101,9 +102,13 @@ func (f *Feature) serveStart(r *http.Request, request waves.RestartRequest) (any
 	return v.Rollout, err
 }
 
-// mayReplace reports whether a new request would interrupt no rollout.
-func mayReplace(old waves.Rollout) bool {
-	return old.State.IsFinished() || old.Names(waves.Pending, waves.Offline, waves.Preparing, waves.Changing) == nil
+// mayReplace reports whether a new request would interrupt no rollout. Nodes that are carried over keep only their
+// window, so the rest of a waiting rollout's policy must stay the same.
+func mayReplace(old waves.Rollout, next waves.Policy) bool {
+	if next.Window = old.Policy.Window; old.State == waves.AwaitingWindow && old.Waves == 0 && reflect.DeepEqual(old.Policy, next) {
+		return old.Names(waves.Changing) == nil
+	}
+	return old.IsFinished() || old.Names(waves.Pending, waves.Offline, waves.Preparing, waves.Changing) == nil
 }
 
 // start replaces the plan. The remaining nodes of the old one stay due.

@@ -301,10 +301,15 @@ func TestOfflineNodeKeepsItsWindowAndBlocksNoReboot(t *testing.T) {
 		time.Sleep(22 * time.Hour)
 		w.request("reboot", `{"selector": {"nodes": ["b"]}}`, http.StatusOK)
 		w.edit("a", func(n *fakeNode) { n.offline = false })
-		w.expect(waves.AwaitingOffline, "bxyzb")
+		w.expect(waves.AwaitingWindow, "bxyzb")
 		w.request("reboot", `{"selector": {"nodes": ["x"]}, "rollout": {"window": {"start": "02:00", "end": "03:00"}}}`, http.StatusOK)
 		time.Sleep(2 * time.Hour)
 		w.expect(waves.AwaitingWindow, "bxyzba")
+		w.request("reboot", `{"selector": {"nodes": ["b"]}, "rollout": {"waveSize": 9}}`, http.StatusConflict)
+		w.request("reboot", `{"selector": {"nodes": ["b"]}}`, http.StatusOK)
+		w.expect(waves.AwaitingWindow, "bxyzbab")
+		time.Sleep(2 * time.Hour)
+		w.expect(waves.Complete, "bxyzbabx")
 	})
 }
 

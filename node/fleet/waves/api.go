@@ -133,6 +133,11 @@ type NodeStatus struct {
 	Reason string `json:"reason,omitempty"` // may quote the daemon's log
 }
 
+const leftoverReason = "the remaining nodes wait for the window of an earlier rollout"
+
+// IsFinished reports whether only offline nodes and those of earlier rollouts are left to change.
+func (r Rollout) IsFinished() bool { return r.State.IsFinished() || r.Reason == leftoverReason }
+
 // Names returns the names of the nodes that are in one of the given states.
 func (r Rollout) Names(states ...State) (names []string) {
 	for _, n := range r.Nodes {

@@ -56,6 +56,9 @@ func Decide(spec Spec, c Control, nodes []Node, now time.Time) Decision {
 	if status.IsFinished() {
 		d.Control.Growth, d.Control.Stop = 0, ""
 	}
+	if status == AwaitingOffline && d.count(d.isHeld) > 0 {
+		status, reason = AwaitingWindow, leftoverReason
+	}
 	d.Poll = status == Running || status == AwaitingQuorum
 	for _, n := range d.Nodes {
 		d.Poll = d.Poll || d.isActive(n) || d.isSlow(n)
