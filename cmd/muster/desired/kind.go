@@ -75,7 +75,7 @@ type object struct {
 	id, version string
 	owner       string   // the system that manages it, or ""
 	keep        string   // why it must not be pruned, or ""
-	empty       bool     // pruning would not change it
+	empty       bool     // it has nothing that a file would need to define
 	usedBy      []string // such as "service /web"
 
 	listed json.RawMessage // a service or job as the API has listed it

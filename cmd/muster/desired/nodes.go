@@ -30,8 +30,8 @@ func newNodeFile(id string, m reachapi.Member) nodeFile {
 	return file
 }
 
-// nodeStore changes existing members. It never adds or removes one. Pruning removes a node's labels but leaves its
-// pool, because the pool default would give the node other work and its secrets.
+// nodeStore changes existing members. It never adds or removes one. Pruning leaves a node that is in no
+// file unchanged, because it may have joined since the files were written.
 type nodeStore struct{ *session }
 
 func (s *session) nodeKind() kind {
@@ -55,15 +55,12 @@ func (s nodeStore) list() (all []object, err error) {
 	}
 	s.members = map[string]reachapi.Member{}
 	for _, m := range members {
-		o := object{id: cmp.Or(ids[m.Peer], m.Peer), empty: len(m.Labels) == 0}
+		o := object{id: cmp.Or(ids[m.Peer], m.Peer), empty: len(m.Labels) == 0, keep: "only a file changes its labels"}
 		if ids[m.Peer] == "" && namesakes[m.Name] == 1 && (selector.Node{Name: m.Name}).IsCalled(m.Name) {
 			o.id = m.Name
 		}
 		if m.Temporary {
 			o.owner = "the join token of that temporary node"
-		}
-		if len(ids) == 0 {
-			o.keep = "no file names any node of this cluster"
 		}
 		s.members[o.id], all = m, append(all, o)
 	}
@@ -136,10 +133,6 @@ func assignmentOf(m reachapi.Member, file nodeFile) reachapi.Assignment {
 	return a
 }
 
-func (s nodeStore) removalOf(id string) reachapi.Assignment {
-	return assignmentOf(s.members[id], nodeFile{Labels: map[string]string{}})
-}
-
 // apply sets pools and labels. It leaves the rest to removeLabels.
 func (s nodeStore) apply(changes []change) error {
 	return inDependencyOrder(changes, func(c change) error {
@@ -166,10 +159,8 @@ func (s nodeStore) removeLabels(p *plan, deploying bool) error {
 	return nil
 }
 
-func (s nodeStore) remove(o object) error {
-	a := s.removalOf(o.id)
-	return s.assign(a.Peer, a.AssignmentChange)
-}
+// remove is never called, because list marks every node as kept.
+func (nodeStore) remove(object) error { return errors.ErrUnsupported }
 
 func (s nodeStore) assign(peer string, c apitypes.AssignmentChange) error {
 	return s.send(http.MethodPatch, "/muster/v1/members/"+peer, nil, c, nil)

@@ -38,9 +38,6 @@ func (s *session) proposalOf(p *plan) (proposal reachapi.Proposal, err error) {
 	for _, c := range p.filter(s.nodeKind(), update) {
 		proposal.Assignments = append(proposal.Assignments, c.request.(reachapi.Assignment))
 	}
-	for _, c := range p.filter(s.nodeKind(), remove) {
-		proposal.Assignments = append(proposal.Assignments, nodeStore{s}.removalOf(c.ID))
-	}
 	for _, c := range p.filter(s.profileKind(), create, update, remove) {
 		if proposal.Profiles[c.ID] = nil; c.Action != remove {
 			proposal.Profiles[c.ID] = new(c.request.(profile.Profile))
