@@ -49,7 +49,7 @@ func logsCommand() *cobra.Command {
 	}
 	c := service.Command("logs SERVICE", "Print or search a service's output", cli.ExactlyOneArg("SERVICE"), run)
 	c.Long = `Prints the output of a service's instances. Where the service is failing, it adds the instance that failed last,
-whose standard error goes to standard error. It exits with 1 if a selected node is offline.`
+whose standard error goes to standard error. It exits with 1 if a task or a selected node is offline.`
 	c.Example = `  muster service logs retail/till --in-pool shops --grep 'printer|scanner'`
 	c.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new output, including that of new instances")
 	c.Flags().BoolVar(&stderr, "stderr", false, "print standard error instead of standard output")
@@ -89,8 +89,10 @@ func (p *logPrinter) printOnce(s *selection) error {
 	all.Wait()
 	close(failures)
 	var missing []string
-	if offline := s.offlineNodes(); len(offline) > 0 {
+	if offline := s.offlineNodes(); len(offline) > 0 && (s.filtered || s.hasOfflineTask()) {
 		missing = append(missing, describeOffline(offline))
+	} else if len(offline) > 0 {
+		p.notef("warning: %s", describeOffline(offline))
 	}
 	for text := range failures {
 		missing = append(missing, text)

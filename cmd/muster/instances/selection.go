@@ -82,6 +82,16 @@ func (s *selection) tasks() []marathon.Task {
 	return slices.DeleteFunc(slices.Clone(*s.app.Tasks), func(t marathon.Task) bool { return !s.includes(t.SlaveID) })
 }
 
+// hasOfflineTask reports whether a current or exited task is on an offline node.
+func (s *selection) hasOfflineTask() bool {
+	for _, e := range s.app.Exited {
+		if s.byAgent[e.Agent].offline {
+			return true
+		}
+	}
+	return slices.ContainsFunc(s.tasks(), func(t marathon.Task) bool { return s.byAgent[t.SlaveID].offline })
+}
+
 // offlineNodes returns the sorted names of the selected nodes that are offline.
 func (s *selection) offlineNodes() (names []string) {
 	for _, t := range s.tasks() {

@@ -90,3 +90,13 @@ func TestDoubtfulSelectionsAreRejected(t *testing.T) {
 		}
 	}
 }
+
+func TestOfflineNodeWithoutATaskFailsLogsOnlyIfSelected(t *testing.T) {
+	const table = `{"rows": [{"agent": "A9", "name": "shop9", "state": "unreachable"}]}`
+	for args, fails := range map[string]bool{"logs till": false, "logs till --node shop9": true} {
+		got, err := execute(t, shopsAPI(t, 0, table, new(atomic.Int64)), strings.Fields(args)...)
+		if (err != nil) != fails || !strings.Contains(fmt.Sprint(got, err), "skipped 1 offline node (shop9)") {
+			t.Errorf("%s: got %q, %v", args, got, err)
+		}
+	}
+}
