@@ -48,9 +48,9 @@ type Feature struct {
 	added    chan struct{}          // capacity 1
 }
 
-// New returns the feature.
+// New returns the feature. Silences do not raise the data format: a leader that ignores them only sends more alerts.
 func New(cfg Config) *Feature {
-	return &Feature{cfg, leader.NewTable[Silence](cfg.Terms, "silences", gate.V5), make(chan struct{}, 1)}
+	return &Feature{cfg, leader.NewTable[Silence](cfg.Terms, "silences", gate.V4), make(chan struct{}, 1)}
 }
 
 // Gauges implements leader.Feature.

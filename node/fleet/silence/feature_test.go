@@ -15,11 +15,20 @@ import (
 	"muster/node/leader/leadertest"
 	"muster/node/problems"
 	"muster/offers/acl"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 func newFeature(t *testing.T) *Feature {
+	log := leadertest.NewLog()
+	log.Before = func(op *registry.Op) error {
+		if registry.FormatOfKind(op.Kind()) > gate.V4 {
+			t.Error("a silence prevents a downgrade")
+		}
+		return nil
+	}
 	f := New(Config{
-		Terms: leadertest.Terms(leadertest.NewLog()), Log: slog.New(slog.DiscardHandler),
+		Terms: leadertest.Terms(log), Log: slog.New(slog.DiscardHandler),
 		ACLs: &acl.Rules{Users: acl.Grants{
 			"ada": {Role: acl.Admin}, "ci": {Role: acl.Deployer}, "team": {Role: acl.Deployer, Group: "/shop"},
 		}},
@@ -80,7 +89,7 @@ func TestOnlyAdminsRemoveSilencesOfNodes(t *testing.T) {
 	}
 	expect(t, f, "team", "GET", "", "[]")
 	expect(t, f, "team", "DELETE /"+s.ID, "", "no silence")
-	expect(t, f, "ci", "DELETE /"+s.ID, "", "only services")
+	expect(t, f, "ci", "DELETE /"+s.ID, "", "only your own")
 	expect(t, f, "ada", "DELETE /"+s.ID, "", "{}")
 	expect(t, f, "ada", "GET", "", "[]")
 }
@@ -100,4 +109,15 @@ func TestSilenceSelectsNodesUntilItIsDeleted(t *testing.T) {
 			t.Errorf("got the records %v, %v", left, err)
 		}
 	})
+}
+
+func TestDeployersRemoveOnlyTheirOwnSilences(t *testing.T) {
+	f := newFeature(t)
+	for _, c := range [][3]string{{"ada", "team", "only your own"}, {"team", "team", "{}"}, {"team", "ada", "{}"}} {
+		var s Silence
+		if err := json.Unmarshal(expect(t, f, c[0], "POST", `{"duration":"1h","service":"/shop/till"}`, `"id"`), &s); err != nil {
+			t.Fatal(err)
+		}
+		expect(t, f, c[1], "DELETE /"+s.ID, "", c[2])
+	}
 }

@@ -171,7 +171,10 @@ func (f *Feature) serveDelete(r *http.Request) (any, error) {
 		if !found || !grant.Covers(s.Service) {
 			return leader.Errorf(http.StatusNotFound, "no silence %.40q: see `muster cluster silence list`", id)
 		}
+		if grant.Role == acl.Deployer && s.Author != leader.Principal(r) {
+			return leader.Errorf(http.StatusForbidden, "you may remove only your own silences")
+		}
 		tx.Delete(id)
-		return checkScope(grant, s.Scope)
+		return nil
 	})
 }
