@@ -42,3 +42,15 @@ func (sv *Service) isStillBroken(i *Instance) bool {
 	return sv.wasBroken(i.Agent) && i.Config == sv.target().VersionInfo.LastConfigChange &&
 		(i.Backoff.Delay > 0 || i.Healthy != nil && !*i.Healthy)
 }
+
+// clearBrokenIfRecovered must be called before a failure is applied to an instance. If the instance has worked for a
+// while until then, its node is no longer broken, and the failure counts.
+func (u updater) clearBrokenIfRecovered(i *Instance) {
+	if !u.wasBroken(i.Agent) || u.Active == nil || i.Config != u.target().VersionInfo.LastConfigChange {
+		return
+	}
+	if !i.Started.IsZero() && u.checksHavePassed(i) && min(u.now.Sub(i.Started), u.now.Sub(i.Since)) >= crashExpiry {
+		u.brokenNodes = slices.DeleteFunc(slices.Clone(u.brokenNodes), func(agent string) bool { return agent == i.Agent })
+		u.store()
+	}
+}

@@ -112,6 +112,7 @@ func (u updater) applyHealth(i *Instance, status *mesos.TaskStatus) {
 		i.RecordHealth(u.now, status, max(len(a.HealthChecks), 1))
 	}
 	if i.Healthy == nil || *h != *i.Healthy {
+		u.clearBrokenIfRecovered(i)
 		i.Healthy, i.Since = h, u.now
 		u.emit(healthChanged(i))
 	}

@@ -46,9 +46,11 @@ func (sv *Service) ready(i *Instance) bool { return sv.passesChecks(i) || sv.ser
 // passesChecks reports whether an instance is running and has passed the checks of the definition that it was started
 // with.
 func (sv *Service) passesChecks(i *Instance) bool {
-	if !i.Running() || i.Phase() != instance.Active || i.AwaitsPorts {
-		return false
-	}
+	return i.Running() && i.Phase() == instance.Active && !i.AwaitsPorts && sv.checksHavePassed(i)
+}
+
+// checksHavePassed reports whether the last results of an instance's checks were good, even if its task has exited.
+func (sv *Service) checksHavePassed(i *Instance) bool {
 	a := sv.definitionOf(i)
 	return a != nil && (!HasHealthChecks(a) || i.Healthy != nil && *i.Healthy) && (len(a.ReadinessChecks) == 0 || i.Ready)
 }

@@ -16,6 +16,7 @@ type NodeFault struct {
 	Ready       bool
 	Unplaced    bool     // Cause is why the node cannot start the instance
 	Cause       string   // why it is not ready; "" if it may only be starting or restarting
+	Task        string   // set if the instance is running, but unhealthy
 	Failure     *Failure // the last one of a global instance's configuration, or nil
 	Backoff     instance.Backoff
 }
@@ -38,6 +39,9 @@ func (s *Scheduler) NodeFaults(now time.Time, id string, unresponsive map[string
 			f.Cause, f.Failure = "its instance has exited: "+i.Exit.Message, nil
 		case i.Healthy != nil && !*i.Healthy:
 			f.Cause = "its instance is unhealthy: " + cmp.Or(i.Cause, "a health check fails")
+			if i.Running() {
+				f.Task = failingTask(i)
+			}
 		}
 		if !f.Ready || f.Cause != "" || f.Failure != nil {
 			out = append(out, f)

@@ -243,6 +243,7 @@ func launchWasLost(i *Instance, status *mesos.TaskStatus) bool {
 // recordFailure stores a service's last failure. It also counts the failure against the agent, so that placement avoids
 // broken nodes.
 func (u updater) recordFailure(i *Instance, state, message string) {
+	u.clearBrokenIfRecovered(i)
 	u.LastFailure = &Failure{
 		Task: i.Task, Agent: i.Agent, Host: i.Host, State: state, Message: message, Version: i.Version, Time: u.now,
 		Started: i.Staged,
