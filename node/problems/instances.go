@@ -13,6 +13,7 @@ type Instance struct {
 	Ready       bool
 	Fault       string // why it is not ready; "" if it may only be starting or restarting
 	Unplaced    bool   // the node cannot start it
+	Task        string // an unhealthy task that is replaced if it is stopped
 	LastCrash   Crash  // set only for a global service
 }
 
@@ -75,7 +76,7 @@ func (f *findings) checkServices(s *Snapshot, crashes map[crashKey]crashHistory)
 		case service.Quarantined || service.NoNode:
 			f.checkService(service, history)
 		case service.Global:
-			f.checkGlobalService(service, offline)
+			f.checkGlobalService(service, offline, (*f)[first:].criticalNodes())
 		case failing && len(offline) > 0 && len(offline) == len(service.Faults) && history.count == 0 &&
 			service.Ready+len(offline) >= service.Wanted && service.Shortfall == "" && !service.Changing:
 			f.addSecondary(service, offline)
@@ -109,12 +110,14 @@ func (f *findings) checkInstance(s Service, i Instance, n Node, crashes crashHis
 	default:
 		f.add(ServiceDegraded, s.ID, cause).on(n).grace = slowStart
 	}
-	s.Repair.Unplaced = i.Unplaced
+	s.Repair.Unplaced, s.Repair.task = i.Unplaced, i.Task
+	s.Repair.restarting = i.Fault == "" && crashes.count > 0
 	(*f)[first:].completeRemedies(s.Repair)
 }
 
 // checkGlobalService reports the problems that belong to no single node.
-func (f *findings) checkGlobalService(s Service, offline []string) {
+func (f *findings) checkGlobalService(s Service, offline, critical []string) {
+	down := s.Condition == "down"
 	switch {
 	case s.Shortfall != "":
 		f.checkService(Service{ID: s.ID, Shortfall: s.Shortfall}, crashHistory{})
@@ -124,13 +127,26 @@ func (f *findings) checkGlobalService(s Service, offline []string) {
 			"or go back with `muster service rollback %[1]s`", s.ID)
 	case len(s.Faults) == 0 && s.Ready < s.Wanted: // no node explains it
 		f.checkService(s, crashHistory{})
-	case s.Condition != "down":
+	case !down:
 		s.Condition = "deploying"
 		f.checkService(s, crashHistory{})
 	}
-	if len(offline) > 0 {
+	if down && len(critical) > 0 {
+		p := f.add(ServiceDown, s.ID, "no instance is ready")
+		p.Secondary, p.nodes = true, slices.Concat(critical, offline)
+	} else if len(offline) > 0 {
 		f.addSecondary(s, offline)
 	}
+}
+
+// criticalNodes returns the node IDs of the critical problems.
+func (f findings) criticalNodes() (ids []string) {
+	for _, p := range f {
+		if p.Severity == Critical {
+			ids = append(ids, p.NodeID)
+		}
+	}
+	return ids
 }
 
 // addSecondary reports a service's instances on the offline nodes with the given IDs.
@@ -140,7 +156,7 @@ func (f *findings) addSecondary(s Service, offline []string) {
 		kind = ServiceDown
 	}
 	p := f.add(kind, s.ID, cmp.Or(s.Why, fmt.Sprintf("%d of its instances are on offline nodes", len(offline))))
-	p.part, p.Secondary, p.offline = "offline", true, offline
+	p.part, p.Secondary, p.nodes = "offline", true, offline
 	p.Remedy = Remedyf("bring back or replace the offline nodes in `muster service show %s`", s.ID)
 }
 
@@ -148,7 +164,7 @@ func (f *findings) addSecondary(s Service, offline []string) {
 func (f findings) linkNodes() findings {
 	down := map[string][]string{}
 	for _, p := range f {
-		for _, id := range p.offline {
+		for _, id := range p.nodes {
 			if p.Kind == ServiceDown {
 				down[id] = append(down[id], p.Subject.Name)
 			}

@@ -50,8 +50,11 @@ func TestOfflineNodeIsOneProblem(t *testing.T) {
 	if got := summaries(list); got != "5 nodes are unresponsive" || !strings.HasSuffix(list.Groups[0].Cause, "down: /db") {
 		t.Errorf("got %+v", list.Groups)
 	}
-	if got := brief(list.Problems[5:]); got != "service_down:/db" {
+	if got := brief(list.Problems[5:]); got != "service_down:/db service_degraded:/retail/till" {
 		t.Errorf("scripts get %q", got)
+	}
+	if list.Counts[Critical]-list.Secondary[Critical] != 5 || list.Counts[Warning] != list.Secondary[Warning] {
+		t.Errorf("the counts %v without %v differ from the groups", list.Counts, list.Secondary)
 	}
 	if got := summaries(Filter{Group: "/retail"}.Select(s, Find(s))); got != "Service /retail/till is degraded" {
 		t.Errorf("a user who sees no nodes gets %q", got)
@@ -81,6 +84,18 @@ func TestSilenceMarksOnlyMatchingProblems(t *testing.T) {
 		}
 		if got != c.want {
 			t.Errorf("%+v: got %d", c, got)
+		}
+	}
+}
+
+func TestRemedyOfOneShopSparesTheOthers(t *testing.T) {
+	for want, i := range map[string]Instance{
+		"`muster task stop till.1`": {Fault: "unhealthy", Task: "till.1"},
+		"restarts by itself":        {LastCrash: Crash{Time: start, Repeated: true}},
+		"restart all instances":     {Fault: "its instance has exited"}, // no command starts only that one
+	} {
+		if got := new(Tracker).Update(fleet(1, "up", i)); len(got) != 1 || !strings.Contains(got[0].Remedy, want) {
+			t.Errorf("got %+v, want %s", got, want)
 		}
 	}
 }

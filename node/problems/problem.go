@@ -40,18 +40,18 @@ type Problem struct {
 	Node    string      `json:"node,omitempty"` // the name of the node that it belongs to
 	NodeID  string      `json:"node_id,omitempty"`
 	Silence SilenceMark `json:"silence,omitzero"`
-	// Secondary is set if offline nodes explain the problem. Groups and webhooks report those nodes instead.
+	// Secondary is set if the problems of single nodes explain this one. List.Groups has only those.
 	Secondary    bool     `json:"secondary,omitempty"`
 	ServicesDown []string `json:"services_down,omitempty"` // the services that are down because the node is offline
 
-	offline  []string      // IDs of the nodes that explain a secondary problem
+	nodes    []string      // IDs of the nodes that explain a secondary problem
 	part     string        // distinguishes problems of the same kind and subject
 	neighbor string        // another workload, whose name ends the Cause
 	grace    time.Duration // how long the condition must last before it is a problem
 }
 
 // Redundant reports whether the problem adds nothing for a reader who sees the problems of the nodes.
-func (p Problem) Redundant() bool { return p.Secondary && p.Kind == ServiceDegraded }
+func (p Problem) Redundant() bool { return p.Secondary && p.Kind != ServiceDown }
 
 // Subject is the object that has a problem.
 type Subject struct {
@@ -70,6 +70,8 @@ type List struct {
 
 	Groups  []Group `json:"groups,omitempty"`  // for display; the limit applies to the groups, not to their members
 	Omitted int     `json:"omitted,omitempty"` // the problems in the groups beyond the limit
+	// Secondary is the part of Counts that belongs to no group.
+	Secondary map[Severity]int `json:"secondary,omitempty"`
 }
 
 // DefaultLimit is how many problems of each kind are listed. The limit is per kind, so that a thousand lost nodes do
@@ -103,14 +105,17 @@ func (f Filter) Select(s *Snapshot, all []Problem) List {
 	if f.Group == "" {
 		list.Checks = s.checks()
 	}
+	list.Secondary = map[Severity]int{}
 	listed := map[Kind]int{}
 	var shown []Problem
 	for _, p := range all {
-		if !f.allows(p) || p.Redundant() && f.Group == "" {
+		if !f.allows(p) {
 			continue
 		}
 		if p = f.hideNeighbor(p); !p.Secondary || f.Group != "" {
 			shown = append(shown, p)
+		} else {
+			list.Secondary[p.Severity]++
 		}
 		list.Counts[p.Severity]++
 		if listed[p.Kind]++; listed[p.Kind] <= cmp.Or(f.Limit, DefaultLimit) {

@@ -26,6 +26,9 @@ type Repair struct {
 	Stable int
 	// StableIsDefault means that a rollback selects that version by itself.
 	StableIsDefault bool
+
+	task       string // see Instance.Task
+	restarting bool   // the instance has crashed, and its restart policy starts it again
 }
 
 // remedy returns the remedy for a service that lacks ready instances. node is set if the problem belongs to one.
@@ -37,6 +40,11 @@ func (r Repair) remedy(service, node string) string {
 		fix = "provide what it waits for, or change its definition and run `muster service run FILE`"
 	case node != "":
 		look = Remedyf("see `muster service logs %s --node %s`", service, node)
+		if r.task != "" {
+			fix = Remedyf("remove the cause, and restart this instance with `muster task stop %s`", r.task)
+		} else if r.restarting {
+			fix = "remove the cause; the instance restarts by itself after its backoff"
+		}
 	case r.Failed:
 		look = Remedyf("see `muster service logs %s`", service)
 	}

@@ -53,7 +53,7 @@ func TestRemediesOfAllKindsAreRecorded(t *testing.T) {
 		fields = strings.ReplaceAll(fields, "NODES", `'nodes': [{'peer': 'a'}, {'peer': 'b', 'agent': 'B'}]`)
 		s, tracker := parse(t, name.ReplaceAllString(fields, "'$1;'")), new(Tracker) // such names need quotes
 		if len(s.Services) == 1 && s.Services[0].ID == "global;" {                   // JSON cannot set these fields
-			s.Services[0].Global, s.Services[0].Faults = true, []Instance{{Agent: "up", Fault: "x"}, {Agent: "down"}}
+			s.Services[0].Global, s.Services[0].Faults = true, []Instance{{Agent: "up", Fault: "x", Task: "t;"}, {Agent: "down"}}
 		}
 		record(tracker.Update(s))
 		s.Time = s.Time.Add(2 * time.Hour)

@@ -2,6 +2,7 @@ package problems
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 )
@@ -24,11 +25,19 @@ type Silence struct {
 func (k Kind) Exists() bool { return kinds[k].severity != "" }
 
 func (s Silence) matches(p *Problem) bool {
-	if s.Kind != "" && s.Kind != p.Kind || s.Nodes != nil && (p.Node == "" || !s.Nodes[cmp.Or(p.NodeID, p.Node)]) {
+	if s.Kind != "" && s.Kind != p.Kind || s.Nodes != nil && !s.selectsNodesOf(p) {
 		return false
 	}
 	return s.Service == "" || p.Subject.Type == "service" &&
 		(p.Subject.Name == s.Service || strings.HasPrefix(p.Subject.Name, strings.TrimSuffix(s.Service, "/")+"/"))
+}
+
+// selectsNodesOf reports whether the silence selects a problem's node, or all nodes that explain a secondary one.
+func (s Silence) selectsNodesOf(p *Problem) bool {
+	if p.Node != "" {
+		return s.Nodes[cmp.Or(p.NodeID, p.Node)]
+	}
+	return len(p.nodes) > 0 && !slices.ContainsFunc(p.nodes, func(id string) bool { return !s.Nodes[id] })
 }
 
 // markSilenced marks a problem with the matching silence that lasts longest.

@@ -56,7 +56,9 @@ func TestRemediesEndTheirProblems(t *testing.T) {
 	deploy(`id: /web, cmd: sleep 1000`)
 	deploy(`id: /web, cmd: exit 3`, "--detach")
 	deploy(`id: /mail, cmd: "test -e shared/mail && sleep 1000", backoffSeconds: 300, container: {`+volumes+"}", "--detach")
-	deploy(`id: /till, cmd: "(mkdir shared/first || test -e shared/till) && sleep 1000", backoffSeconds: 300,
+	deploy(`id: /till, cmd: "(mkdir shared/first || test -e shared/till) && touch ok; sleep 1000",
+		healthChecks: [{protocol: COMMAND, command: {value: test -e ok}, delaySeconds: 1, gracePeriodSeconds: 0,
+			intervalSeconds: 6, timeoutSeconds: 5, maxConsecutiveFailures: 1000}],
 		mode: global, pools: [shops], container: {`+volumes+"}", "--detach")
 	f.run("job", "run", write("j.yaml", `{id: report, run: {cmd: test -e shared/report, cpus: 0.05, mem: 32, `+volumes+"}}"))
 	f.run("job", "start", "report")

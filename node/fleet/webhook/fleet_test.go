@@ -107,6 +107,23 @@ func (f *fleet) expectNamed(name string, firing, resolved int) {
 	}
 }
 
+// expectShopsNamed is like expectNamed for every shop, but reads the messages only once.
+func (f *fleet) expectShopsNamed(firing, resolved int) {
+	f.t.Helper()
+	got := map[bool]map[string]int{false: {}, true: {}}
+	for line := range strings.Lines(strings.Join(f.messages, "\n")) {
+		for word := range strings.FieldsSeq(line) {
+			got[strings.HasPrefix(line, "[resolved]")][strings.TrimRight(word, ",;:")]++
+		}
+	}
+	for _, n := range f.Nodes {
+		if got[false][n.Name] != firing || got[true][n.Name] != resolved {
+			f.t.Fatalf("%s: %s has fired %d and resolved %d times, want %d and %d",
+				f.format, n.Name, got[false][n.Name], got[true][n.Name], firing, resolved)
+		}
+	}
+}
+
 // crash lets an instance run and crash several times.
 func (f *fleet) crash(last *problems.Crash, times int, lifetime time.Duration) {
 	for range times {
@@ -122,14 +139,15 @@ func TestOutageOfManyShopsSendsFewMessages(t *testing.T) {
 				for resolved, state := range []string{"silent", "up"} {
 					for n := range f.Nodes {
 						f.Nodes[n].State, f.till.Faults[n].Ready = state, state == "up"
-						f.pass(1200 * time.Millisecond)
+						f.till.Ready += 2*resolved - 1
+						if n%5 == 4 {
+							f.pass(6 * time.Second)
+						}
 					}
 					f.pass(3 * time.Minute)
-					for n := range f.Nodes {
-						f.expectNamed(shopName(n), 1, resolved)
-					}
+					f.expectShopsNamed(1, resolved)
 				}
-				if f.expectNamed("/till is", 0, 0); len(f.messages) > 5 {
+				if f.expectNamed("/till is", 1, 1); len(f.messages) > 5 {
 					f.t.Errorf("%s, delay %s: got %d messages for the outage and its end", format, delay, len(f.messages))
 				}
 			})
@@ -147,15 +165,13 @@ func TestLimitsHideNoFailingShop(t *testing.T) {
 				f.till.Faults[n].Fault = "unhealthy"
 			}
 			f.pass(90 * time.Second)
-			for n := range f.Nodes {
-				f.expectNamed(shopName(n), 1, 0)
-			}
+			f.expectShopsNamed(1, 0)
 		})
 	}
 }
 
 func TestCrashingShopIsNamedOnce(t *testing.T) {
-	for _, format := range []Format{Generic, Alertmanager} {
+	for format, want := range map[Format]int{Generic: 1, Alertmanager: 2} { // Alertmanager gets each severity once
 		testFleet(t, format, "0s", 2, func(f *fleet) {
 			const name, lifetime = " on shop000", 4 * time.Minute
 			i := &f.till.Faults[0]
@@ -172,9 +188,9 @@ func TestCrashingShopIsNamedOnce(t *testing.T) {
 			f.pass(time.Hour)
 			f.Nodes[0].State = "up"
 			f.crash(&i.LastCrash, 4, lifetime)
-			f.expectNamed(name, 1, 0)
+			f.expectNamed(name, want, 0)
 			f.pass(15 * time.Minute)
-			f.expectNamed(name, 1, 1)
+			f.expectNamed(name, want, want)
 		})
 	}
 }
@@ -297,13 +313,14 @@ func TestOnlyNewWebhooksGetDefaults(t *testing.T) {
 			f.expectSaved(string(want), url, "", fmt.Sprintf(`"format":%q,"delay":"2m0s"`, want))
 		}
 		const plain = `"format":"generic","delay":"0s"`
+		f.expectSaved("logic-app", "a.logic.azure.com/x", "", plain)
 		f.expectSaved("suffix", "discord.com/api/webhooks/1/x/slack", "", plain)
 		f.expectSaved("ops", "receiver.invalid/api/v2/alerts", "", plain)
 		f.expectSaved("alertmanager", "a.invalid/proxy", "", `"format":"alertmanager","delay":"2m0s"`)
 	})
 }
 
-func TestFormatAndDelayNeedUpgradedVoters(t *testing.T) {
+func TestOnlyExplicitFormatAndDelayNeedUpgradedVoters(t *testing.T) {
 	testFleet(t, Generic, "", 0, func(f *fleet) {
 		f.log.Before = func(op *registry.Op) error {
 			if registry.FormatOfKind(op.Kind()) > gate.V4 {
@@ -312,7 +329,79 @@ func TestFormatAndDelayNeedUpgradedVoters(t *testing.T) {
 			return nil
 		}
 		f.expectSaved("a", "a.invalid", `,"delay":"1m"`, registry.ErrTooNew.Error())
-		f.expectSaved("a", "a.invalid/api/v2/alerts", `,"delay":"0s"`, registry.ErrTooNew.Error())
-		f.expectSaved("a", "hooks.slack.com/services/x", "", `"generic"`)
+		f.expectSaved("a", "a.invalid", `,"format":"slack"`, registry.ErrTooNew.Error())
+		f.expectSaved("a", "a.invalid", `,"format":"generic","delay":"0s"`, `"generic"`)
+		for range 2 {
+			f.expectSaved("b", "a.invalid/api/v2/alerts", "", `"format":"alertmanager","delay":"2m0s"`)
+		}
 	})
+}
+
+func TestServicesOfOfflineShopsAreSentInFewMessages(t *testing.T) {
+	for _, format := range []Format{Generic, Slack} {
+		testFleet(t, format, "0s", 100, func(f *fleet) {
+			for n, shop := range f.Nodes {
+				f.Nodes[n].State = "silent"
+				f.Services = append(f.Services, problems.Service{
+					ID: "/db" + shop.Agent, Condition: "down", Why: "waiting for " + shop.Name, Wanted: 1,
+					Faults: []problems.Instance{{Agent: shop.Agent}},
+				})
+				if n%20 == 0 {
+					f.pass(checkInterval)
+				}
+			}
+			f.pass(2 * time.Minute)
+			f.expectShopsNamed(1, 0)
+			if sent, err := f.delivered.List(); err != nil || len(sent) != 200 || len(f.messages) > 5 {
+				f.t.Errorf("%s: got %d problems in %d messages, %v", format, len(sent), len(f.messages), err)
+			}
+		})
+	}
+}
+
+func TestServiceIsSentUnlessAllItsNodesAreSilenced(t *testing.T) {
+	for _, c := range []struct {
+		problems.Silence
+		want int
+	}{
+		{problems.Silence{Kind: problems.NodeDown}, 1},
+		{problems.Silence{Nodes: map[string]bool{"0": true}}, 1},
+		{problems.Silence{Nodes: map[string]bool{"0": true, "1": true}}, 0},
+	} {
+		testFleet(t, Generic, "0s", 2, func(f *fleet) {
+			c.ID, c.Until = "a", time.Now().Add(time.Hour)
+			f.Silences = []problems.Silence{c.Silence}
+			f.till.Global, f.till.Condition, f.till.Ready = false, "down", 0
+			f.Nodes[0].State, f.Nodes[1].State = "silent", "silent"
+			f.pass(time.Minute)
+			f.expectNamed("/till is down", c.want, 0)
+		})
+	}
+}
+
+func TestTotalOutageIsSentAfterWarningsOfAllShops(t *testing.T) {
+	testFleet(t, Generic, "0s", 2, func(f *fleet) {
+		f.till.Faults[0].Fault, f.till.Faults[1].Fault = "unhealthy", "unhealthy"
+		f.pass(time.Minute)
+		f.till.Condition, f.till.Ready = "down", 0
+		f.pass(time.Minute)
+		f.expectNamed("[critical] Service /till is down", 1, 0)
+		f.till.Condition, f.till.Ready = "degraded", 1
+		f.pass(time.Minute)
+		f.expectNamed("/till is down", 1, 1)
+		f.expectShopsNamed(1, 0)
+	})
+}
+
+func TestTunnelOfReturningShopGetsTimeToStart(t *testing.T) {
+	for lasts, want := range map[time.Duration]int{45 * time.Second: 0, 2 * time.Minute: 1} {
+		testFleet(t, Generic, "0s", 1, func(f *fleet) {
+			faults := []problems.NetworkFault{{Check: "tunnel", What: "muster-net does not respond"}}
+			f.Reports = map[string]problems.Report{"0": {Network: problems.Network{Enabled: true, Faults: faults}}}
+			f.pass(lasts)
+			f.Reports = nil
+			f.pass(time.Minute)
+			f.expectNamed("muster-net", want, 0)
+		})
+	}
 }

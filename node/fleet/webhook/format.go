@@ -36,7 +36,7 @@ func inferFormat(u *url.URL) Format {
 	switch {
 	case within("hooks.slack.com", "hooks.slack-gov.com") && strings.HasPrefix(u.Path, "/services/"):
 		return Slack
-	case within("logic.azure.com", "api.powerplatform.com", "webhook.office.com"):
+	case within("api.powerplatform.com", "webhook.office.com"):
 		return Teams
 	case within("discord.com", "discordapp.com") && !strings.HasSuffix(u.Path, "/slack"):
 		return Discord

@@ -53,15 +53,23 @@ func escapeLine(escaper *strings.Replacer, text string) string {
 // lines returns a heading, and a line for each group that names all its nodes.
 func (m Message) lines(escaper *strings.Replacer) []string {
 	lines := []string{fmt.Sprintf("Cluster %.100s", m.Cluster)}
-	for _, g := range problems.GroupProblems(m.Firing) {
+	firing, down := groupChanges(m.Firing)
+	resolved, recovered := groupChanges(m.Resolved)
+	for _, g := range firing {
 		separator := ": "
 		if g.Count > 1 {
 			separator = "; for example: "
 		}
 		lines = append(lines, fmt.Sprintf("[%s] %s%s%.200s", g.Severity, describeGroup(g), separator, g.Cause))
 	}
-	for _, g := range problems.GroupProblems(m.Resolved) {
+	if down != "" {
+		lines = append(lines, "[critical] "+down)
+	}
+	for _, g := range resolved {
 		lines = append(lines, "[resolved] "+describeGroup(g))
+	}
+	if recovered != "" {
+		lines = append(lines, "[resolved] "+recovered)
 	}
 	if m.size() == 0 {
 		lines = append(lines, testText)
@@ -70,6 +78,22 @@ func (m Message) lines(escaper *strings.Replacer) []string {
 		lines[i] = escapeLine(escaper, lines[i])
 	}
 	return lines
+}
+
+// groupChanges groups problems. The secondary ones share one text, without the causes, which would repeat the nodes.
+func groupChanges(all []problems.Problem) (groups []problems.Group, servicesDown string) {
+	var names []string
+	for _, g := range problems.GroupProblems(all) {
+		if g.Secondary {
+			names, servicesDown = append(names, g.Subject.Name), g.Summary
+		} else {
+			groups = append(groups, g)
+		}
+	}
+	if len(names) > 1 {
+		servicesDown = fmt.Sprintf("%d services are down: %s", len(names), strings.Join(names, ", "))
+	}
+	return groups, servicesDown
 }
 
 func describeGroup(g problems.Group) string {

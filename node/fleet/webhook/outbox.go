@@ -46,14 +46,15 @@ func incidentOf(p problems.Problem) incident {
 }
 
 // alertKey identifies an alert. An incident is sent again if it gets more severe, except for a service on one node.
+// Alertmanager gets that too, because it routes by severity.
 type alertKey struct {
 	incident
 	severity problems.Severity
 }
 
-func keyOf(p problems.Problem) alertKey {
+func (o *outbox) keyOf(p problems.Problem) alertKey {
 	key := alertKey{incident: incidentOf(p)}
-	if key.node == "" {
+	if key.node == "" || o.format == Alertmanager {
 		key.severity = p.Severity
 	}
 	return key
@@ -96,6 +97,7 @@ func (a *alert) holdUntil(t time.Time) {
 
 // outbox decides which changes one webhook has yet to receive. It does no I/O.
 type outbox struct {
+	format     Format
 	least      problems.Severity
 	delay      time.Duration
 	alerts     map[alertKey]*alert
@@ -103,18 +105,18 @@ type outbox struct {
 }
 
 func newOutbox(h Hook) *outbox {
-	return &outbox{h.Severity, h.delay(), map[alertKey]*alert{}, map[string]*delivery{}}
+	return &outbox{h.Format, h.Severity, h.delay(), map[alertKey]*alert{}, map[string]*delivery{}}
 }
 
 func urgency(s problems.Severity) int { return -slices.Index(problems.Severities, s) }
 
 // inherit adds a problem that an earlier leader has delivered.
 func (o *outbox) inherit(d delivery, now time.Time) {
-	if o.alerts[keyOf(d.Problem)] != nil { // an earlier release has sent two kinds for one incident
+	if o.alerts[o.keyOf(d.Problem)] != nil { // an earlier release has sent two kinds for one incident
 		o.unrecorded[recordKey(d.Problem)] = nil
 		return
 	}
-	o.alerts[keyOf(d.Problem)] = &alert{delivery: d, state: firing, resolveAt: now.Add(max(takeoverDelay, d.ResolveDelay))}
+	o.alerts[o.keyOf(d.Problem)] = &alert{delivery: d, state: firing, resolveAt: now.Add(max(takeoverDelay, d.ResolveDelay))}
 }
 
 // evidence is the part of one check that decides whether an alert may be resolved.
@@ -161,7 +163,7 @@ func (o *outbox) observe(current, unconfirmed []problems.Problem, now time.Time)
 		}
 		switch {
 		case now.Before(a.resolveAt):
-		case a.state == firing && a.lastSeen.IsZero() && e.onNodes[key.incident]:
+		case a.state == firing && a.lastSeen.IsZero() && !a.Secondary && e.onNodes[key.incident]:
 			o.unrecorded[recordKey(a.Problem)] = nil // it is from an earlier release, and the nodes' alerts replace it
 			delete(o.alerts, key)
 		case a.state == pending, a.state == resolved && now.Sub(a.resolveAt) > flapWindow,
@@ -172,7 +174,7 @@ func (o *outbox) observe(current, unconfirmed []problems.Problem, now time.Time)
 }
 
 func (o *outbox) track(p problems.Problem, now time.Time) {
-	key := keyOf(p)
+	key := o.keyOf(p)
 	a := o.alerts[key]
 	switch {
 	case a == nil:
@@ -201,6 +203,8 @@ func (o *outbox) track(p problems.Problem, now time.Time) {
 func confirmationTime(p problems.Problem) time.Duration {
 	switch {
 	case p.Kind == problems.CheckFailed && p.Node != "": // the node is usually about to be reported as down
+		return time.Minute
+	case p.Kind == problems.NetworkDegraded: // a node's first report can precede the start of its tunnel
 		return time.Minute
 	case slices.Contains(restartKinds, p.Kind):
 		return checkInterval
@@ -258,12 +262,12 @@ func (o *outbox) list(matches func(*alert) bool) []problems.Problem {
 
 func (o *outbox) markDelivered(m Message) {
 	for _, p := range m.Firing {
-		a := o.alerts[keyOf(p)]
+		a := o.alerts[o.keyOf(p)]
 		record := a.delivery
 		record.Cause, record.Remedy, record.ServicesDown = "", "", nil // they can be long
 		a.state, o.unrecorded[recordKey(p)] = firing, &record
 	}
 	for _, p := range m.Resolved {
-		o.alerts[keyOf(p)].state, o.unrecorded[recordKey(p)] = resolved, nil
+		o.alerts[o.keyOf(p)].state, o.unrecorded[recordKey(p)] = resolved, nil
 	}
 }

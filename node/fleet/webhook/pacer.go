@@ -17,6 +17,13 @@ type topic struct {
 	resolved bool
 }
 
+func topicOf(p problems.Problem, resolved bool) topic {
+	if p.Secondary { // it usually belongs to an outage of nodes
+		return topic{problems.NodeDown, resolved}
+	}
+	return topic{p.Kind, resolved}
+}
+
 type batch struct {
 	size        int
 	grown, sent time.Time
@@ -28,10 +35,10 @@ type pacer map[topic]batch
 func countTopics(m Message) map[topic]int {
 	sizes := map[topic]int{}
 	for _, p := range m.Firing {
-		sizes[topic{p.Kind, false}]++
+		sizes[topicOf(p, false)]++
 	}
 	for _, p := range m.Resolved {
-		sizes[topic{p.Kind, true}]++
+		sizes[topicOf(p, true)]++
 	}
 	return sizes
 }

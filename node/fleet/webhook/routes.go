@@ -3,7 +3,6 @@ package webhook
 import (
 	"cmp"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -16,7 +15,6 @@ import (
 	"muster/isolate/backoff"
 	"muster/node/leader"
 	"muster/node/problems"
-	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
 
@@ -51,9 +49,9 @@ func (h Hook) delay() time.Duration {
 	return d
 }
 
-// id changes with any field but the delay, so that a changed webhook receives all current problems.
+// id changes with the URL and severity, so that the webhook then receives all current problems. All releases agree on it.
 func (h Hook) id() string {
-	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendln(nil, h.Name, h.URL+string(h.Format), h.Severity)))
+	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendln(nil, h.Name, h.URL, h.Severity)))
 }
 
 // Status describes a Hook without the secret parts of its URL.
@@ -125,11 +123,15 @@ func (f *Feature) servePut(r *http.Request, h Hook) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, err = f.storeHook(r, stored)
-	if errors.Is(err, registry.ErrTooNew) && h.Format == "" && h.Delay == "" && stored.Format == Slack {
-		stored = h // Slack also accepts the generic format, which earlier releases can send
-		_, err = f.storeHook(r, stored)
-	}
+	_, err = f.updateHooks(r, func(tx *leader.Tx[Hook]) error {
+		if cmp.Or(h.Format, Generic) != Generic || delay > 0 { // an earlier leader may ignore a default, but not a choice
+			tx.RequireFormat(gate.V5)
+		}
+		if tx.Put(h.Name, stored); len(tx.Encoded()) > maxHooks {
+			return leader.Errorf(http.StatusConflict, "the cluster already has %d webhooks: remove one", maxHooks)
+		}
+		return nil
+	})
 	return stored.status(), err
 }
 
@@ -160,16 +162,6 @@ func (f *Feature) applyDefaults(h Hook) (Hook, error) {
 		h.Delay = ""
 	}
 	return h, nil
-}
-
-func (f *Feature) storeHook(r *http.Request, h Hook) (any, error) {
-	return f.updateHooks(r, func(tx *leader.Tx[Hook]) error {
-		tx.RequireFormat(gate.QuorumRequirement(h).Format)
-		if tx.Put(h.Name, h); len(tx.Encoded()) > maxHooks {
-			return leader.Errorf(http.StatusConflict, "the cluster already has %d webhooks: remove one", maxHooks)
-		}
-		return nil
-	})
 }
 
 func (f *Feature) serveDelete(r *http.Request) (any, error) {

@@ -38,7 +38,7 @@ func (s *sender) deliverLoop(ctx context.Context) {
 		}
 		now := time.Now()
 		s.box.observe(slices.DeleteFunc(slices.Clone(current), func(p problems.Problem) bool {
-			return p.Secondary || p.Kind == problems.WebhookFailing && p.Subject.Name == name
+			return p.Redundant() || p.Kind == problems.WebhookFailing && p.Subject.Name == name
 		}), unconfirmed, now)
 		if now.Before(retryAt) {
 			continue

@@ -91,9 +91,6 @@ func (r *result) collectProblems(emit func(*prometheus.Desc, float64, ...string)
 	beyondLimit := 0
 	for _, p := range r.problems {
 		bySubject[p.Subject.Name]++
-		if p.Redundant() {
-			continue
-		}
 		bySeverity[p.Severity]++
 		// Task IDs would create new series without end. The instances of one service must not use up the limit.
 		if p.Subject.Type == "task" || p.Kind == previous.Kind && p.Subject == previous.Subject {
