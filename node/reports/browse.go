@@ -3,6 +3,7 @@ package reports
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"muster/node/api"
 	"muster/node/api/browse"
@@ -16,6 +17,9 @@ import (
 	"muster/offers/registry/gate"
 	"muster/p2p/directory"
 )
+
+// sitesTimeout is how long a follower waits for the leader before it lists the sites without their health.
+const sitesTimeout = 3 * time.Second
 
 // browseRoutes declares the web UI's cluster-wide queries.
 func (f *Feature) browseRoutes() []leader.Route {
@@ -66,11 +70,18 @@ func (f *Feature) browse(acls *acl.Rules) http.Handler {
 }
 
 // browseAnywhere returns the handler for the web UI's queries on any node. A node that has the cluster view responds
-// directly. A follower that is still fetching the view forwards the request to the leader.
+// directly. A follower that is still fetching the view forwards the request to the leader. So does any follower for the
+// sites, because only the leader knows the health of their services.
 func (f *Feature) browseAnywhere(here http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if to, ok := f.viewElsewhere(); ok && !f.HasACLFile && f.seesEverything(r) {
-			response, err := f.Peers.Request(r.Context(), r.Method, r.URL, to)
+		ctx, forward := r.Context(), !f.Views.Ready() && !f.HasACLFile && f.seesEverything(r)
+		if !forward && r.URL.Path == browse.Path+"sites" {
+			limited, cancel := context.WithTimeout(ctx, sitesTimeout)
+			defer cancel()
+			ctx, forward = limited, true
+		}
+		if to, ok := f.remoteLeader(); ok && forward {
+			response, err := f.Peers.Request(ctx, r.Method, r.URL, to)
 			if err == nil && response.StatusCode != http.StatusNotFound {
 				peers.CopyResponse(w, response)
 				return
@@ -88,10 +99,9 @@ func (f *Feature) seesEverything(r *http.Request) bool {
 	return api.Config{ACLs: f.ACLs}.Visibility(r).Unrestricted()
 }
 
-// viewElsewhere returns the leader if a query should be forwarded there, which is the case until this node has fetched
-// the cluster view. The leader rejects such queries from a confined node.
-func (f *Feature) viewElsewhere() (directory.Node, bool) {
-	if f.Views.Ready() || f.Peers.SelfConfined() {
+// remoteLeader returns the leader if a query can be forwarded there. It rejects those of a confined node.
+func (f *Feature) remoteLeader() (directory.Node, bool) {
+	if f.Peers.SelfConfined() {
 		return directory.Node{}, false
 	}
 	d, known := f.Mesh.Directory().Node(f.Peers.Leadership().Leader)

@@ -112,7 +112,7 @@ type cluster struct {
 	away    map[string]bool // IDs of the agents on unresponsive nodes
 	entries *entries
 	members []Member
-	facts   *nodetable.Facts // only for the node table
+	facts   *nodetable.Facts // only for the node table and the sites
 	// Node names by agent ID, and framework names by framework ID.
 	agentNamed, frameworkNamed map[string]string
 
@@ -150,7 +150,7 @@ func (b *browser) serve(w http.ResponseWriter, r *http.Request) error {
 		return api.Errorf(http.StatusServiceUnavailable, "%v", err)
 	}
 	facts := &nodetable.Facts{}
-	if r.URL.Path == nodetable.Path && b.cfg.Facts != nil {
+	if (r.URL.Path == nodetable.Path || what == "sites") && b.cfg.Facts != nil {
 		facts = b.cfg.Facts(r.Context())
 	}
 	body, err := b.buildResponse(v, leader.Principal(r), func(c *cluster) (any, error) {

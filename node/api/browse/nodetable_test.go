@@ -120,3 +120,12 @@ func TestNodeTableSearchesIDsOnlyForLongWords(t *testing.T) {
 	r.cfg.Members()[0].Peer = "12D3KooWTiLL"
 	r.checkTable(map[string]string{"search=till": "shop1", "search=KooWTiLL": "shop0"})
 }
+
+func TestSiteWithAFailingServiceIsDegraded(t *testing.T) {
+	r, facts := newTableRig(t, 3)
+	facts.Services["S2"] = facts.Services["S1"] // that site stays down
+	var page struct{ Rows []siteRow }
+	if r.get("sites?state=degraded", &page); len(page.Rows) != 1 || page.Rows[0].ID != "town1" || page.Rows[0].Unhealthy != 1 {
+		t.Errorf("got %+v", page.Rows)
+	}
+}

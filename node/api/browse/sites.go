@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"muster/node/api/listing"
+	"muster/node/api/nodetable"
 )
 
 // ZoneSite is the prefix of the site IDs of nodes outside the cluster network. Those nodes are grouped by zone.
@@ -19,17 +20,18 @@ const maxProbes = 2
 
 // siteRow is one row of the web UI's list of sites.
 type siteRow struct {
-	ID      string   `json:"id"`
-	Name    string   `json:"name"`
-	State   string   `json:"state"` // up, degraded or down
-	Nodes   int      `json:"nodes"`
-	Down    int      `json:"down"` // unresponsive nodes
-	Voters  int      `json:"voters"`
-	Leader  bool     `json:"leader,omitempty"`
-	Ingress bool     `json:"ingress,omitempty"`
-	NAT     bool     `json:"nat,omitempty"`
-	Public  string   `json:"public_address,omitempty"`
-	Probes  []string `json:"probes"` // peer IDs of responsive nodes, voters first
+	ID        string   `json:"id"`
+	Name      string   `json:"name"`
+	State     string   `json:"state"` // up, degraded or down
+	Nodes     int      `json:"nodes"`
+	Down      int      `json:"down"`                // unresponsive nodes
+	Unhealthy int      `json:"unhealthy,omitempty"` // responsive nodes with a failing service
+	Voters    int      `json:"voters"`
+	Leader    bool     `json:"leader,omitempty"`
+	Ingress   bool     `json:"ingress,omitempty"`
+	NAT       bool     `json:"nat,omitempty"`
+	Public    string   `json:"public_address,omitempty"`
+	Probes    []string `json:"probes"` // peer IDs of responsive nodes, voters first
 
 	firstNode, zone string // zone is "" unless all nodes have the same one
 }
@@ -115,7 +117,14 @@ func (c *cluster) listSites(q listing.Query) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	all := slices.SortedFunc(maps.Values(c.sites()), func(a, b *siteRow) int {
+	sites := c.sites()
+	failing := func(s nodetable.Service) bool { return s.Health == nodetable.Unhealthy && c.seesService(s.ID) }
+	for _, m := range c.members {
+		if s := sites[m.Site]; m.Alive && slices.ContainsFunc(c.facts.Services[m.AgentID], failing) {
+			s.State, s.Unhealthy = "degraded", s.Unhealthy+1
+		}
+	}
+	all := slices.SortedFunc(maps.Values(sites), func(a, b *siteRow) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID))
 	})
 	l, states := &listing.List{Total: len(all), States: map[string]int{}}, q.Filter("state")

@@ -14,7 +14,7 @@ import { jobColumns } from "./workloads/jobs";
 import { NoServices, serviceColumns } from "./workloads/services";
 import type { JobRow, ServiceRow } from "./workloads/types";
 
-export function Overview({ health: { cluster, list, count } }: { health: Health }) {
+export function Overview({ health: { cluster, list, count, noticeCount } }: { health: Health }) {
   const services = useRows<ServiceRow>("services", { by: "condition", sort: "condition", limit: "10" });
   const jobs = useRows<JobRow>("jobs", { sort: "severity", limit: "5" });
   const groups = list.value?.groups ?? list.value?.problems ?? [];
@@ -42,7 +42,7 @@ export function Overview({ health: { cluster, list, count } }: { health: Health 
       <div class="tiles">
         <Counts title="Services" of={services.value?.states} />
         <Counts title="Jobs" of={jobs.value?.states} />
-        {o && <Counts title="Nodes" of={o.nodes} />}
+        {o && <NodeCounts states={o.nodes} />}
         {o && <Amount title="CPUs" cluster={o} of="cpus" text={v => number(v, 1)} />}
         {o && <Amount title="Memory" cluster={o} of="mem" text={megabytes} />}
       </div>
@@ -76,7 +76,7 @@ export function Overview({ health: { cluster, list, count } }: { health: Health 
       )}
       {notices.length > 0 && (
         <Section title="Notices">
-          <Problems label="Notices" list={notices} total={list.value!.counts.info} />
+          <Problems label="Notices" list={notices} total={noticeCount} />
         </Section>
       )}
       {may.viewCluster && (
@@ -142,9 +142,20 @@ function Amount({
   );
 }
 
+/** NodeCounts counts a node with a failing service as unhealthy instead of up. */
+function NodeCounts({ states }: { states: Record<string, number> }) {
+  const { value } = useRows("node-table", { state: "up", limit: "0" }, 5000);
+  const up = states.up ?? 0;
+  const unhealthy = Math.min(up, value?.healths?.unhealthy ?? 0);
+  return <Counts title="Nodes" of={{ ...states, up: up - unhealthy, unhealthy }} />;
+}
+
 function Counts({ title, of = {} }: { title: string; of: Record<string, number> | undefined }) {
-  const states = Object.entries(of).sort((a, b) => b[1] - a[1]);
+  const states = Object.entries(of)
+    .filter(([, n]) => n > 0)
+    .sort((a, b) => b[1] - a[1]);
   const page = [title.toLowerCase()];
+  const filter = (state: string) => (title === "Nodes" && state === "unhealthy" ? { health: state } : { state });
   return (
     <div class="tile">
       <h2>
@@ -153,7 +164,7 @@ function Counts({ title, of = {} }: { title: string; of: Record<string, number> 
       <strong>{number(states.reduce((sum, [, n]) => sum + n, 0))}</strong>
       <p class="counts">
         {states.map(([state, n]) => (
-          <a key={state} class={`state ${tone(state)}`} href={to(page, { state })}>
+          <a key={state} class={`state ${tone(state)}`} href={to(page, filter(state))}>
             {number(n)} {stateLabel(state)}
           </a>
         ))}

@@ -6,6 +6,8 @@ import { job, service } from "./workloads/kinds";
 
 type Severity = "critical" | "warning" | "info";
 
+type Counts = Partial<Record<Severity, number>>;
+
 export interface Problem {
   kind: string;
   severity: Severity;
@@ -27,15 +29,16 @@ export interface Group extends Problem {
 export interface Health {
   cluster: Polled<Overview>;
   // A few of each kind, most severe first. A leader of an earlier release sends no groups.
-  list: Polled<{ problems: Problem[]; groups?: Group[]; counts: Record<Severity, number> }>;
+  list: Polled<{ problems: Problem[]; groups?: Group[]; counts: Counts; secondary?: Counts }>;
   count: number; // without notices
+  noticeCount: number;
 }
 
 export function useHealth(viewCluster: boolean, every: number): Health {
   const cluster = usePoll<Overview>(viewCluster ? "muster/v1/browse/overview?trouble=false" : null, every);
   const list: Health["list"] = usePoll("muster/v1/problems?limit=5", every);
-  const { critical = 0, warning = 0 } = list.value?.counts ?? {};
-  return { cluster, list, count: critical + warning };
+  const grouped = (s: Severity) => (list.value?.counts[s] ?? 0) - (list.value?.secondary?.[s] ?? 0);
+  return { cluster, list, count: grouped("critical") + grouped("warning"), noticeCount: grouped("info") };
 }
 
 export function linkTo({ subject: s, check, nodes = [] }: Group): string | undefined {

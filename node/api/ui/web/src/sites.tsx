@@ -13,6 +13,7 @@ interface Site {
   state: string;
   nodes: number;
   down: number;
+  unhealthy?: number; // nodes with a failing service
   voters: number;
   leader?: boolean;
   ingress?: boolean;
@@ -138,6 +139,11 @@ export function Sites() {
 
 const roundTrip = (l: Link) => (l.roundTrip ? `${number(l.roundTrip, l.roundTrip < 10 ? 1 : 0)} ms` : "");
 
+function describeNodes(s: Site) {
+  if (s.down) return `${number(s.down)} of ${number(s.nodes)} down`;
+  return s.unhealthy ? `${number(s.unhealthy)} unhealthy` : plural(s.nodes, "node");
+}
+
 /** Drawing places the sites on an ellipse, with the leader's site at the top. */
 function Drawing({
   sites,
@@ -198,7 +204,7 @@ function Drawing({
         >
           <b>{s.name}</b>
           <span class={`state ${tone(s.state)}`}>
-            {s.down ? `${number(s.down)} of ${number(s.nodes)} down` : plural(s.nodes, "node")}
+            {describeNodes(s)}
           </span>
           <small>{[s.leader && "leader", s.ingress && "ingress", s.nat && "NAT"].filter(Boolean).join(" · ")}</small>
         </button>
