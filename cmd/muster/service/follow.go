@@ -22,8 +22,9 @@ import (
 
 const (
 	pollInterval   = 300 * time.Millisecond
-	statusInterval = time.Second     // between reads of a deployment's services
-	reasonDelay    = 3 * time.Second // delay before printing why a service is waiting
+	statusInterval = time.Second      // between reads of a deployment's services
+	reasonDelay    = 3 * time.Second  // delay before printing why a service is waiting
+	hintDelay      = 30 * time.Second // delay before explaining that a failing node holds a deployment
 )
 
 // volatileText matches the parts of a message that differ between containers. Ignoring these parts lets the command
@@ -38,6 +39,7 @@ type follower struct {
 	began, lastProgress time.Time
 	printed             map[string]string // the last line, by service ID
 	canaries            canaryWatch
+	hinted              bool
 }
 
 // follow prints the progress of a deployment until it is done.
@@ -71,8 +73,13 @@ func (f *follower) check() (done bool, err error) {
 		return false, err
 	}
 	at := slices.IndexFunc(list, func(d marathon.Deployment) bool { return d.ID == f.change.DeploymentID })
+	if at < 0 {
+		if at, err = f.findSuccessor(list); err != nil {
+			return false, err
+		}
+	}
 	if at >= 0 {
-		f.last = list[at]
+		f.last, f.change.DeploymentID = list[at], list[at].ID
 	}
 	shared := f.omitOtherServices(at < 0)
 	switch {
@@ -100,6 +107,20 @@ func (f *follower) check() (done bool, err error) {
 		explainPromotion(f.cmd, f.last, waiting)
 	}
 	return waiting != nil || err != nil, err
+}
+
+// findSuccessor returns the index of a later deployment that has taken over the command's service unchanged, or -1.
+func (f *follower) findSuccessor(list []marathon.Deployment) (int, error) {
+	own := []string{f.change.only}
+	at := slices.IndexFunc(list, func(d marathon.Deployment) bool { return d.Version > f.change.Version && includesAny(d, own) })
+	if at < 0 {
+		return -1, nil
+	}
+	apps, err := f.pollApps(own)
+	if a := apps[f.change.only]; err != nil || a == nil || a.Version > f.change.Version {
+		return -1, err
+	}
+	return at, nil
 }
 
 // omitOtherServices limits the deployment to the service that the command has changed, and reports whether it had
@@ -160,8 +181,23 @@ func (f *follower) pollProgress() (appsByID, error) {
 	}
 	if f.cmd.Context().Err() == nil {
 		f.printProgress(apps, reasons)
+		f.noteFailingNode(apps)
 	}
 	return apps, err
+}
+
+// noteFailingNode explains, once, why the deployment of a global service may never finish.
+func (f *follower) noteFailingNode(apps appsByID) {
+	if f.hinted || f.change.deleted != nil || time.Since(f.began) < hintDelay {
+		return
+	}
+	for _, id := range slices.Sorted(maps.Keys(apps)) {
+		if a := apps[id]; a != nil && a.IsGlobal() && a.LastFailure != nil && !failureIsResolved(a) {
+			f.hinted = true
+			output.Notef(f.cmd, "%s is failing on %s: see `muster service logs %[1]s --health unhealthy`. "+
+				"Press Ctrl-C to stop waiting; the deployment continues.", id, a.LastFailure.Host)
+		}
+	}
 }
 
 // fullyReady reports whether all of a service's instances are known to be ready and up to date.

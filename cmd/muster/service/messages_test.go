@@ -1,10 +1,13 @@
 package service
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/spf13/cobra"
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services"
@@ -43,17 +46,21 @@ func TestShowMarksTasksOnUnresponsiveNodes(t *testing.T) {
 
 func TestChangeOfOneServiceIgnoresTheWorkThatItTakesOver(t *testing.T) {
 	const ready = `{"id":"/a","instances":1,"tasks":[{"state":"TASK_RUNNING"}]}`
-	for _, command := range []string{"rollback a 2030-01-01T00:00:00Z", "restart a", "scale a 1"} {
+	for _, command := range []string{"rollback a 2030-01-01T00:00:00Z", "restart a", "scale a 1", "run -"} {
 		out, err := execute(t, func(w http.ResponseWriter, r *http.Request) {
 			switch r.URL.Path {
 			case "/v2/deployments":
 				fmt.Fprint(w, `[{"id":"d","affectedApps":["/a","/broken"]}]`)
 			case "/v2/apps":
+				if r.Method == http.MethodPut {
+					fmt.Fprint(w, `{"deploymentId":"d"}`)
+					return
+				}
 				http.Error(w, "the command has read /broken", http.StatusBadRequest)
 			default:
 				fmt.Fprintf(w, `{"deploymentId":"d","app":%s}`, ready)
 			}
-		}, "", strings.Fields(command)...)
+		}, "{id: a, cmd: x}", strings.Fields(command)...)
 		if err != nil || !strings.Contains(out, "/a: 1 of 1 ready") || strings.Contains(out, "/broken") {
 			t.Errorf("%s: got %q and %v", command, out, err)
 		}
@@ -70,5 +77,18 @@ func TestChangeOfOneServiceShowsTheStepsThatItWaitsFor(t *testing.T) {
 	}
 	if f.last.CurrentStep++; !f.omitOtherServices(false) {
 		t.Error("the dependency is still followed in the service's own step")
+	}
+}
+
+func TestLongWaitNamesTheFailingNodeOnce(t *testing.T) {
+	var apps appsByID
+	if err := json.Unmarshal([]byte(`{"/a":{"mode":"global","tasks":[],"lastTaskFailure":{"host":"n4"}}}`), &apps); err != nil {
+		t.Fatal(err)
+	}
+	f, out := follower{Watcher: NewWatcher(&cobra.Command{}, nil)}, &strings.Builder{}
+	f.cmd.SetErr(out)
+	f.noteFailingNode(apps)
+	if f.noteFailingNode(apps); strings.Count(out.String(), "/a is failing on n4") != 1 {
+		t.Errorf("got %q", out)
 	}
 }

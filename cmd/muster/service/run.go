@@ -32,10 +32,10 @@ func runCommand() *cobra.Command {
 		noteEmptyStarts(c, nodes, list)
 		undo := url.Values{"undoAfterSeconds": {fmt.Sprint(limit.Seconds())}}
 		if !inTurn {
-			return change(c, nodes, http.MethodPut, "/v2/apps", list, undo)
+			return runRequest(list).run(c, nodes, undo)
 		}
 		for _, one := range list {
-			if err := change(c, nodes, http.MethodPut, "/v2/apps", []any{one}, undo); err != nil {
+			if err := runRequest([]any{one}).run(c, nodes, undo); err != nil {
 				return err
 			}
 		}
@@ -53,6 +53,18 @@ Unknown fields are rejected unless --allow-unknown-fields is given.`
   muster service run --in-turn brokers.yaml
   muster service run - <<< '{"id": "/web", "cmd": "python3 -m http.server $PORT", "instances": 3}'`
 	return c
+}
+
+// runRequest returns the request that deploys definitions. For a single service, it waits for no other.
+func runRequest(definitions []any) changeRequest {
+	r := changeRequest{method: http.MethodPut, path: "/v2/apps", body: definitions}
+	if len(definitions) == 1 {
+		fields, _ := definitions[0].(map[string]any)
+		if id, ok := fields["id"].(string); ok && fields["apps"] == nil && fields["groups"] == nil && fields["pods"] == nil {
+			r.only = app.Path(id, "/")
+		}
+	}
+	return r
 }
 
 // warnAboutUnmatched names the global services that match no node, because their deployment succeeds immediately.

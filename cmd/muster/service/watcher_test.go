@@ -27,6 +27,12 @@ func (h handlerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 // followStuck follows a deployment of n unplaceable services, and is interrupted after ten seconds. If intercept returns
 // true, it has handled the request.
 func followStuck(t *testing.T, n int, intercept func(http.ResponseWriter, *http.Request) bool) (printed string, err error) {
+	return followStuckChange(t, deployed{DeploymentID: "d"}, n, intercept)
+}
+
+func followStuckChange(
+	t *testing.T, change deployed, n int, intercept func(http.ResponseWriter, *http.Request) bool,
+) (printed string, err error) {
 	var ids, apps []string
 	for i := range n {
 		ids = append(ids, fmt.Sprintf(`"/s%d"`, i))
@@ -54,7 +60,7 @@ func followStuck(t *testing.T, n int, intercept func(http.ResponseWriter, *http.
 		c := &cobra.Command{}
 		c.SetContext(ctx)
 		c.SetErr(&out)
-		err = follow(c, nodes, deployed{DeploymentID: "d"})
+		err = follow(c, nodes, change)
 	})
 	return out.String(), err
 }
@@ -101,6 +107,24 @@ func TestGoneIsPrintedOnlyForMissingServices(t *testing.T) {
 		})
 		if strings.Count(out, ": gone") != c.gone || err == nil {
 			t.Errorf("%+v: got %q and %v", c, out, err)
+		}
+	}
+}
+
+func TestWaitContinuesIfAnotherDeploymentTakesOverTheService(t *testing.T) {
+	for version, want := range map[string]string{"1": "continues in the background", "2": "/s0: the deployment did not complete"} {
+		change, polls := deployed{DeploymentID: "1", Version: "1", only: "/s0"}, 0
+		_, err := followStuckChange(t, change, 2, func(w http.ResponseWriter, r *http.Request) bool {
+			if r.URL.Path == "/v2/deployments" {
+				polls++
+				fmt.Fprintf(w, `[{"id":"%d","version":"%[1]d","affectedApps":["/s0","/s1"]}]`, min(polls, 2))
+			} else {
+				fmt.Fprintf(w, `{"app":{"id":"/s0","version":%q,"instances":1,"tasks":[]}}`, version)
+			}
+			return true
+		})
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("version %s: got %v, want %q", version, err, want)
 		}
 	}
 }
