@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"muster/cmd/muster/cli"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/marathon"
 	"muster/offers/mesos"
@@ -54,7 +55,7 @@ func (p *logPrinter) listFiles(s *selection) (files []logFile) {
 		for _, f := range p.filesOf(s, t, needsPrefix) {
 			if !listed[f.path] {
 				listed[f.path], f.failure = true, failures[f.task]
-				files = append(files, f.withStderr()...)
+				files = append(files, p.withStderr(f)...)
 			}
 		}
 	}
@@ -62,9 +63,10 @@ func (p *logPrinter) listFiles(s *selection) (files []logFile) {
 	return files
 }
 
-// withStderr adds the standard error of a failing task, which usually has the reason.
-func (f logFile) withStderr() []logFile {
-	if f.failure == "" || f.stream == "stderr" {
+// withStderr adds the standard error of a failing task, which usually has the reason. A search covers both
+// streams of every task.
+func (p *logPrinter) withStderr(f logFile) []logFile {
+	if f.failure == "" && cli.Grep(p.cmd) == nil || f.stream == "stderr" {
 		return []logFile{f}
 	}
 	stderr := f
@@ -130,7 +132,7 @@ func (p *logPrinter) lastFailureFiles(s *selection) (files []logFile) {
 	t.Host = last.Host
 	for _, f := range p.filesOf(s, t, s.filtered || s.app.Pod != nil) {
 		f.failure = cmp.Or(last.Message, last.State, "unknown reason")
-		files = append(files, f.withStderr()...)
+		files = append(files, p.withStderr(f)...)
 	}
 	return files
 }

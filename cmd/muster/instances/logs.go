@@ -186,7 +186,7 @@ type logReader struct {
 
 func (p *logPrinter) newReader(s *selection, f logFile) *logReader {
 	out := output.LogWriter{To: p.cmd.OutOrStdout(), Lock: &p.mu, Prefix: f.prefix, Pattern: cli.Grep(p.cmd)}
-	if f.stream != p.stream {
+	if f.stream != p.stream && out.Pattern == nil { // all matches belong to the result
 		out.To = p.cmd.ErrOrStderr()
 	}
 	return &logReader{logFile: f, view: s.view, out: out}

@@ -60,13 +60,13 @@ func shopsAPI(t *testing.T, shops int, table string, requests *atomic.Int64) htt
 }
 
 func TestLogsOfManyShopsSkipOfflineNodes(t *testing.T) {
-	const shops = 500
+	const shops = 250 // with two streams each
 	var requests atomic.Int64
 	got, err := execute(t, shopsAPI(t, shops, "", &requests), "logs", "till", "--grep", "jam")
-	if strings.Count(got, "  jam\n") != shops-1 || strings.Contains(got, "ok") || !strings.Contains(got, "h7  jam") {
+	if strings.Count(got, "  jam\n") != 2*(shops-1) || strings.Contains(got, "ok") || !strings.Contains(got, "h7  jam") {
 		t.Errorf("got %.200q", got)
 	}
-	if !strings.Contains(fmt.Sprint(err), "skipped 1 offline node (shop0)") || requests.Load() > 2*shops+5 {
+	if !strings.Contains(fmt.Sprint(err), "skipped 1 offline node (shop0)") || requests.Load() > 2*2*shops+5 {
 		t.Errorf("got %v after %d requests", err, requests.Load())
 	}
 }
