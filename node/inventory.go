@@ -1,7 +1,6 @@
 package node
 
 import (
-	"muster/node/agent/limitation"
 	"muster/node/api/nodetable"
 	"muster/node/fleet/inventory"
 )
@@ -21,8 +20,8 @@ func (n *Node) newInventory() *inventory.Feature {
 
 func (n *Node) describeMachine() nodetable.Machine {
 	m := nodetable.Machine{Version: n.cfg.Version, OS: inventory.OSName()}
-	if space, err := limitation.DiskSpaceOf(n.cfg.Dir); err == nil { // a failed disk is reported as a problem
-		m.Disk = nodetable.Disk{Used: space.Size - space.Free, Size: space.Size}
+	if disk, err := inventory.DiskOf(n.cfg.Dir); err == nil { // a failed disk is reported as a problem
+		m.Disk = disk
 	}
 	return m
 }

@@ -220,7 +220,7 @@ var mayImport = map[string][]string{
 	"node/fleet/daemonlog": {},
 	"node/fleet/diagnosis": {"node/apitypes", "node/client", "node/duplex", "node/fleet/daemonlog", "offers/acl"},
 	"node/fleet/failures":  {"node/agent/state", "node/api", "node/apitypes", "node/frameworks/placement", "offers"},
-	"node/fleet/silence":   {"node/fleet/selector", "node/frameworks/app", "node/problems", "offers/acl", "offers/registry"},
+	"node/fleet/silence":   {"node/config/setting", "node/fleet/selector", "node/frameworks/app", "node/problems", "offers/acl", "offers/registry"},
 	"node/fleet/webhook":   {"node/problems", "offers/registry"},
 
 	"node/statuslimit": {"offers/mesos", "offers/resource"},

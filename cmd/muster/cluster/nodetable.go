@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -90,7 +91,12 @@ func fetchNodeRows(
 		defer cancel()
 		ctx = limited
 	}
-	table, err := cli.GetNodeTable(ctx, nodes, filter.Query())
+	query := filter.Query()
+	query.Set("values", "true")
+	table, err := cli.GetNodeTable(ctx, nodes, query)
+	if err == nil && len(table.Rows) == 0 {
+		noteKnownValues(c, query, table.Values)
+	}
 	if err != nil && filter.IsZero() {
 		table.Warning, err = err.Error(), nil
 	}
@@ -101,6 +107,15 @@ func fetchNodeRows(
 		return nil, fmt.Errorf("no matching node is named %s", output.JoinTruncated(table.Unmatched, " or "))
 	}
 	return table.Rows, err
+}
+
+// noteKnownValues explains an empty table, whose cause is often a misspelled value.
+func noteKnownValues(c *cobra.Command, query url.Values, known map[string][]string) {
+	for _, name := range []string{"pool", "site", "label", "version", "service"} {
+		if slices.ContainsFunc(query[name], func(value string) bool { return !slices.Contains(known[name], value) }) {
+			output.Notef(c, "muster: no node matches; the %ss in use are: %s", name, cmp.Or(output.JoinTruncated(known[name], ", "), "none"))
+		}
+	}
 }
 
 // joinNodes returns the members that have a row. With all, it also returns the other members in view.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -38,6 +39,9 @@ func addSilenceCommand() *cobra.Command {
 		if err := nodes.SendJSON(c.Context(), http.MethodPost, silence.Path, q, &s); err != nil {
 			return err
 		}
+		if s.Service != "" {
+			warnIfNoService(c, nodes, s.Service)
+		}
 		return output.Show(c, s, func(out *output.Printer) {
 			out.Line("Added silence %s for %s, until %s.", s.ID, s.Scope, s.Until.Format(time.RFC3339))
 		})
@@ -49,6 +53,21 @@ func addSilenceCommand() *cobra.Command {
 	f.StringVar(&q.Comment, "comment", "", "reason for the silence")
 	cli.AddSelectorFlags(c, &q.Selector)
 	return c
+}
+
+// warnIfNoService checks that a service or group exists. A silence may precede it, so that is not an error.
+func warnIfNoService(c *cobra.Command, nodes *client.Client, id string) {
+	var list struct{ Apps []struct{ ID string } }
+	if err := nodes.GetJSON(c.Context(), "/v2/apps?pods=true&id="+url.QueryEscape(id), &list); err != nil {
+		output.Notef(c, "muster: warning: failed to check that %s exists: %v", id, err)
+		return
+	}
+	for _, a := range list.Apps {
+		if strings.HasPrefix(a.ID+"/", strings.TrimSuffix(id, "/")+"/") {
+			return
+		}
+	}
+	output.Notef(c, "muster: warning: no service matches %s: see `muster service list` for the full IDs", id)
 }
 
 func listSilences(c *cobra.Command, nodes *client.Client) error {

@@ -32,7 +32,7 @@ func newTableRig(t *testing.T, shops int) (*rig, *nodetable.Facts) {
 				return selector.Selector{Nodes: s.Nodes, Pools: s.Pools, Labels: s.Labels}.Matches(node)
 			},
 			Machine: nodetable.Machine{
-				Version: fmt.Sprint("v", i), OS: fmt.Sprint("Debian ", i), Disk: nodetable.Disk{Used: int64(i), Size: 4},
+				Version: fmt.Sprint("v", i, "+abc"), OS: fmt.Sprint("Debian ", i), Disk: nodetable.Disk{Used: int64(i), Size: 4},
 			},
 		}
 		facts.Services[agent] = []nodetable.Service{{ID: "/kiosk", Health: nodetable.Healthy}}
@@ -70,6 +70,7 @@ func TestNodeTableFiltersByEachColumn(t *testing.T) {
 		"pool=shops": "shop0 shop1 shop2", "pool=other": "", "name=shop0,p1&name=typo": "shop0 shop1 !typo",
 		"label=odd=0": "shop0 shop2", "label=odd=0&state=online": "shop0", "site=town1": "shop1", "role=voter": "",
 		"version=v2": "shop2", "os=debian+2": "shop2", "disk=50": "shop2", "offline_for=1h": "shop2", "offline_for=1d": "",
+		"version=v2%2Babc": "shop2", "version=v2%2Bdef": "",
 		"health=unhealthy": "shop1", "health=unknown": "shop2", "service=kiosk&health=healthy": "shop0 shop1",
 		"service=till&name=shop0": "!shop0", "search=odd=1+till": "shop1", "sort=health": "shop1 shop2 shop0",
 

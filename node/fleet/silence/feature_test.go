@@ -59,6 +59,7 @@ func TestRequestsAreValidatedAndLimitedToOwnServices(t *testing.T) {
 		{"ada", `"kind":"node_down","duration":""`, "needs an end"},
 		{"ada", `"kind":"node_down","duration":"-1h"`, "next 90 days"},
 		{"ada", `"kind":"node_down","duration":"9999h"`, "next 90 days"},
+		{"ada", `"kind":"node_down","duration":"2d"`, `"id"`},
 		{"ada", `"kind":"typo"`, "kind is"},
 		{"ada", `"kind":"no_leader"`, "cannot be silenced"},
 		{"ada", `"kind":"node_down","selector":{"nodes":[]}`, "is empty"},

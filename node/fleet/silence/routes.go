@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/isolate/backoff"
+	"muster/node/config/setting"
 	"muster/node/frameworks/app"
 	"muster/node/leader"
 	"muster/node/problems"
@@ -98,7 +99,7 @@ func (f *Feature) serveList(r *http.Request) (any, error) {
 func (q Request) parse(now time.Time) (s Silence, err error) {
 	s = Silence{Scope: q.Scope, Comment: q.Comment, Created: now, Until: q.Until.UTC()}
 	if q.Duration != "" {
-		d, err := time.ParseDuration(q.Duration)
+		d, err := setting.ParseDuration(q.Duration)
 		if err != nil {
 			return s, fmt.Errorf("duration is %.40q: use a value such as 30m or 48h", q.Duration)
 		}
