@@ -46,6 +46,9 @@ func (f *findings) checkNodes(s *Snapshot) {
 		switch fault := s.unreportedFault(n); {
 		case down == nil && fault != "":
 			f.addNode(NodeUnhealthy, n, "%s", fault)
+		case n.State == "silent" && s.Restarting[n.Peer]:
+			down.Severity, down.Summary = Info, "Node "+down.Subject.Name+" is restarting"
+			down.Cause, down.Remedy = "a rollout has restarted it", "wait for it to return"
 		case down != nil && s.Replacements[n.Peer] != "":
 			down.Remedy = Remedyf("it is being replaced: the new machine is admitted a minute after its daemon starts; "+
 				"to cancel, run `muster token rm %s`", s.Replacements[n.Peer])

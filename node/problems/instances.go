@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 )
 
 // Instance is a service's state on one node.
@@ -14,6 +15,7 @@ type Instance struct {
 	Fault       string // why it is not ready; "" if it may only be starting or restarting
 	Unplaced    bool   // the node cannot start it
 	Task        string // an unhealthy task that is replaced if it is stopped
+	WasBroken   bool   // it was already failing before the last update
 	LastCrash   Crash  // set only for a global service
 }
 
@@ -99,7 +101,10 @@ func (f *findings) checkInstance(s Service, i Instance, n Node, crashes crashHis
 	first := len(*f)
 	switch {
 	case crashes.count >= loopCrashes:
-		f.add(ServiceCrashLooping, s.ID, crashes.last.Message).on(n).Since = crashes.first
+		p := f.add(ServiceCrashLooping, s.ID, crashes.last.Message).on(n)
+		if p.Since = crashes.first; i.Ready {
+			p.QuietSince = crashes.last.Time
+		}
 	case i.Ready && i.Fault == "":
 	case s.Condition == "down" && (i.Fault != "" || crashes.count > 0 || !s.Changing):
 		f.add(ServiceDown, s.ID, cause).on(n)
@@ -109,6 +114,9 @@ func (f *findings) checkInstance(s Service, i Instance, n Node, crashes crashHis
 		f.add(ServiceDegraded, s.ID, cause).on(n).grace = stallTimeout
 	default:
 		f.add(ServiceDegraded, s.ID, cause).on(n).grace = slowStart
+	}
+	if i.WasBroken { // a rollback would not help
+		s.Repair = Repair{}
 	}
 	s.Repair.Unplaced, s.Repair.task = i.Unplaced, i.Task
 	s.Repair.restarting = i.Fault == "" && crashes.count > 0
@@ -123,6 +131,7 @@ func (f *findings) checkGlobalService(s Service, offline, critical []string) {
 		f.checkService(Service{ID: s.ID, Shortfall: s.Shortfall}, crashHistory{})
 		p := &(*f)[len(*f)-1]
 		p.Summary = "The update of " + s.ID + " has stopped"
+		p.Cause = strings.TrimPrefix(p.Cause, "it cannot continue its update: ")
 		p.Remedy = Remedyf("see `muster service show %s`; remove the cause and run `muster service resume %[1]s`, "+
 			"or go back with `muster service rollback %[1]s`", s.ID)
 	case len(s.Faults) == 0 && s.Ready < s.Wanted: // no node explains it

@@ -99,3 +99,24 @@ func TestRemedyOfOneShopSparesTheOthers(t *testing.T) {
 		}
 	}
 }
+
+func TestUpdateIsNotBlamedForAShopThatWasAlreadyCrashing(t *testing.T) {
+	s, tracker := fleet(1, "up", Instance{WasBroken: true}), new(Tracker)
+	s.Services[0].Repair.StableIsDefault = true
+	var got []Problem
+	for _, crash := range []Crash{{Time: start, Repeated: true}, {}, {Time: start.Add(70 * time.Second), Repeated: true}} {
+		s.Time, s.Services[0].Faults[0].LastCrash = s.Time.Add(30*time.Second), crash
+		got = tracker.Update(s)
+	}
+	if len(got) != 1 || !got[0].Since.Equal(start) || strings.Contains(got[0].Remedy, "rollback") {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestPlannedRestartIsOnlyANotice(t *testing.T) {
+	s := fleet(2, "silent", Instance{})
+	s.Services, s.Restarting = nil, map[string]bool{"peer0": true}
+	if got := Find(s); len(got) != 2 || got[0].Severity != Critical || got[1].Severity != Info || got[1].Node != "shop0" {
+		t.Errorf("got %+v", got)
+	}
+}

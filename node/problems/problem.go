@@ -48,6 +48,9 @@ type Problem struct {
 	part     string        // distinguishes problems of the same kind and subject
 	neighbor string        // another workload, whose name ends the Cause
 	grace    time.Duration // how long the condition must last before it is a problem
+
+	// QuietSince is the last crash of a crash loop whose instances are ready. The loop may have ended then.
+	QuietSince time.Time `json:"-"`
 }
 
 // Redundant reports whether the problem adds nothing for a reader who sees the problems of the nodes.

@@ -33,6 +33,7 @@ type Cluster struct {
 
 	UnappliedSettings []UnappliedSettings
 	RolloutFailures   []RolloutFailure
+	Restarting        map[string]bool // the peers that a rollout is restarting, and still waits for
 
 	ReturnedNodes []Node // the members that have responded while their replacements were joining
 	// Replacements has the ID of a valid join token for each member that is being replaced, by peer ID.

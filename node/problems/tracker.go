@@ -65,6 +65,7 @@ type crashHistory struct {
 	host    string
 	count   int // 0 if the configuration has changed since
 	first   time.Time
+	earlier time.Time // the first crash of the previous configuration
 	last    Crash
 	longest time.Duration // lifetime
 }
@@ -96,7 +97,7 @@ func (t *Tracker) trackCrashes(s *Snapshot) {
 	for key, h := range t.crashes {
 		if _, found := next[key]; !found {
 			if h.count > 0 { // the new configuration has yet to outlive the old one
-				h = crashHistory{host: h.host, last: Crash{Time: s.Time}, longest: h.longest}
+				h = crashHistory{host: h.host, earlier: h.first, last: Crash{Time: s.Time}, longest: h.longest}
 			}
 			next[key] = h
 		}
@@ -113,6 +114,9 @@ func (h crashHistory) record(i Instance, trustBackoff bool) crashHistory {
 	if crash.Lifetime < stableAfter && !crash.Time.Equal(h.last.Time) {
 		if h.count++; h.count == 1 {
 			h.first = crash.Time
+		}
+		if i.WasBroken {
+			h.first = cmp.Or(h.earlier, h.first)
 		}
 		if trustBackoff && crash.Repeated {
 			h.count = max(h.count, loopCrashes)

@@ -22,8 +22,10 @@ func (f *findings) checkService(s Service, crashes crashHistory) {
 	case s.NoNode:
 		f.add(ServiceMatchesNoNode, s.ID, cause())
 	case crashes.count >= loopCrashes:
-		f.addf(ServiceCrashLooping, s.ID, "%d of %d ready; %s", s.Ready, s.Wanted, crashes.last.Message).
-			Since = crashes.first
+		p := f.addf(ServiceCrashLooping, s.ID, "%d of %d ready; %s", s.Ready, s.Wanted, crashes.last.Message)
+		if p.Since = crashes.first; s.Ready >= s.Wanted {
+			p.QuietSince = crashes.last.Time
+		}
 	case s.Condition == "down":
 		f.add(ServiceDown, s.ID, cause()).Since = cmp.Or(crashes.first, s.WaitingSince)
 	case s.Condition == "degraded":

@@ -214,8 +214,8 @@ func TestNodeThatIsNotBackAndHealthyStopsReboot(t *testing.T) {
 			w.request("reboot", all, http.StatusOK)
 			w.expect(waves.Stopped, "a")
 			var s problems.Snapshot
-			if err := w.coordinator.Observe(w.Context(), &s); err != nil || len(s.RolloutFailures) != 1 {
-				w.Errorf("got %v, %v", s.RolloutFailures, err)
+			if err := w.coordinator.Observe(w.Context(), &s); err != nil || len(s.RolloutFailures) != 1 || len(s.Restarting) > 0 {
+				w.Errorf("got %v, restarting %v, %v", s.RolloutFailures, s.Restarting, err)
 			}
 			w.request("reboot/retry", "", http.StatusOK)
 			w.expect(waves.Stopped, "a")

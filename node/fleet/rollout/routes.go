@@ -129,8 +129,13 @@ func (c *Coordinator) Observe(_ context.Context, s *problems.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	s.RolloutFailures = nil
+	s.RolloutFailures, s.Restarting = nil, map[string]bool{}
 	for _, r := range all {
+		for _, n := range r.Nodes {
+			if n.State == waves.Changing {
+				s.Restarting[n.Peer] = true
+			}
+		}
 		stopped := r.State == waves.Stopped
 		if r.Kind == waves.Upgrade && stopped {
 			continue

@@ -157,10 +157,10 @@ func TestOutageOfManyShopsSendsFewMessages(t *testing.T) {
 
 func TestLimitsHideNoFailingShop(t *testing.T) {
 	for _, format := range formats {
-		testFleet(t, format, "0s", 500, func(f *fleet) {
+		testFleet(t, format, "0s", 130, func(f *fleet) { // more than a generic or chat message holds
 			for n := range f.Nodes {
-				if n == 499 {
-					f.pass(80 * time.Second)
+				if n == len(f.Nodes)-1 {
+					f.pass(2 * checkInterval)
 				}
 				f.till.Faults[n].Fault = "unhealthy"
 			}
@@ -402,6 +402,16 @@ func TestTunnelOfReturningShopGetsTimeToStart(t *testing.T) {
 			f.Reports = nil
 			f.pass(time.Minute)
 			f.expectNamed("muster-net", want, 0)
+		})
+	}
+}
+
+func TestCrashLoopThatEndsWithinTheDelayIsNotSent(t *testing.T) {
+	for crashes, want := range map[int]int{4: 0, 9: 1} {
+		testFleet(t, Discord, "2m", 1, func(f *fleet) {
+			f.crash(&f.till.Faults[0].LastCrash, crashes, 20*time.Second)
+			f.pass(10 * time.Minute)
+			f.expectShopsNamed(want, want)
 		})
 	}
 }

@@ -192,9 +192,10 @@ func (o *outbox) track(p problems.Problem, now time.Time) {
 		return
 	}
 	a.Problem, a.resolveAt = p, now.Add(resolveDelay)
+	lasted := max(0, cmp.Or(p.QuietSince, now).Sub(cmp.Or(p.Since, a.firstSeen)))
 	if p.Silence.ID != "" || o.hasWorseAlert(key, now) {
 		a.state = pending
-	} else if now.Sub(cmp.Or(p.Since, a.firstSeen)) >= o.delay && now.Sub(a.firstSeen) >= confirmationTime(p) {
+	} else if lasted >= o.delay && now.Sub(a.firstSeen) >= confirmationTime(p) {
 		a.state = due
 	}
 }

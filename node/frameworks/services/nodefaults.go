@@ -14,6 +14,7 @@ import (
 type NodeFault struct {
 	Agent, Host string
 	Ready       bool
+	WasBroken   bool     // see recordBrokenNodes
 	Unplaced    bool     // Cause is why the node cannot start the instance
 	Cause       string   // why it is not ready; "" if it may only be starting or restarting
 	Task        string   // set if the instance is running, but unhealthy
@@ -31,7 +32,7 @@ func (s *Scheduler) NodeFaults(now time.Time, id string, unresponsive map[string
 		}
 		f := NodeFault{
 			Agent: i.Agent, Host: i.Host, Ready: sv.passesChecks(i) && !unresponsive[i.Agent], Cause: obstacles[i.Agent],
-			Failure: sv.lastFailureOf(i), Backoff: i.Backoff, Unplaced: obstacles[i.Agent] != "",
+			Failure: sv.lastFailureOf(i), Backoff: i.Backoff, Unplaced: obstacles[i.Agent] != "", WasBroken: sv.wasBroken(i.Agent),
 		}
 		delete(obstacles, i.Agent)
 		switch {

@@ -99,7 +99,7 @@ func (a assessment) observe(machines []placement.Machine) problems.Service {
 func (a assessment) observeFaults(faults []services.NodeFault) (out []problems.Instance) {
 	for _, fault := range faults {
 		i := problems.Instance{Agent: fault.Agent, Host: fault.Host, Ready: fault.Ready, Fault: fault.Cause}
-		i.Unplaced, i.Task = fault.Unplaced, fault.Task
+		i.Unplaced, i.Task, i.WasBroken = fault.Unplaced, fault.Task, fault.WasBroken
 		if f := fault.Failure; f != nil && slices.Contains(crashStates, f.State) {
 			a.Backoff = fault.Backoff.Delay
 			i.LastCrash = problems.Crash{
