@@ -37,7 +37,9 @@ func shopsAPI(t *testing.T, shops int, table string, requests *atomic.Int64) htt
 		nodes = append(nodes, fmt.Sprintf(`{"peer": "P%d", "agent_id": "A%[1]d", "name": "shop%[1]d", "alive": %t}`, i, i > 0))
 	}
 	return func(w http.ResponseWriter, r *http.Request) {
-		requests.Add(1)
+		if r.URL.Path != "/health" { // the client probes whenever a response is slow
+			requests.Add(1)
+		}
 		switch path := r.URL.Path; {
 		case path == "/v2/apps/till":
 			fmt.Fprintf(w, `{"app": {"id": "/till", "tasks": [%s]}}`, strings.Join(tasks, ","))
