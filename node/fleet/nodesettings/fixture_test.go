@@ -91,6 +91,13 @@ func (w *world) check(err error) {
 func (w *world) failOver() {
 	w.endTerm()
 	_, w.endTerm = w.feature.cfg.Terms.Begin(context.Background(), 1, w.feature.cfg.Rollouts)
+	synctest.Wait()
+}
+
+// advance lets virtual time pass. A round that is due at the same instant finishes before the test continues.
+func advance(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
 }
 
 func (w *world) edit(name string, change func(*fakeNode)) {
@@ -161,7 +168,7 @@ func (w *world) call(method, path, body string) []byte {
 // expect lets the rollout settle. It checks the states of the nodes, and how many have restarted since the last call.
 func (w *world) expect(restarts int, states string) {
 	w.Helper()
-	time.Sleep(4 * time.Minute)
+	advance(4 * time.Minute)
 	var r profile.Rollout
 	w.check(json.Unmarshal(w.call("GET", "/rollout", ""), &r))
 	var got []string

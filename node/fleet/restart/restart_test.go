@@ -102,6 +102,13 @@ func (w *world) method(name string, kind waves.Kind) Method {
 func (w *world) failOver() {
 	w.endTerm()
 	_, w.endTerm = w.terms.Begin(w.Context(), 1, w.coordinator)
+	synctest.Wait()
+}
+
+// advance lets virtual time pass. A round that is due at the same instant finishes before the test continues.
+func advance(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
 }
 
 func (w *world) edit(name string, change func(*fakeNode)) {
@@ -163,7 +170,7 @@ func (w *world) request(path, body string, status int) {
 // expect lets the reboot settle, and checks its state and all restarts so far.
 func (w *world) expect(state waves.Status, restarts string) waves.Rollout {
 	w.Helper()
-	time.Sleep(4 * time.Minute)
+	advance(4 * time.Minute)
 	v, err := w.coordinator.View(waves.Reboot)
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -181,7 +188,7 @@ func TestEachNodeRebootsOnceDespiteFailovers(t *testing.T) {
 		w.request("reboot", all, http.StatusOK)
 		w.request("reboot", all, http.StatusConflict)
 		for range 50 {
-			time.Sleep(3 * time.Second)
+			advance(3 * time.Second)
 			w.failOver()
 		}
 		w.expect(waves.Complete, "abxyz")
@@ -253,7 +260,7 @@ func TestVotersOfDifferentRolloutsRestartInTurn(t *testing.T) {
 		simulate(t, func(w *world) {
 			w.request("restart", `{"selector": {"nodes": ["x"]}}`, http.StatusOK)
 			w.request("reboot", `{"selector": {"nodes": ["y"]}}`, http.StatusOK)
-			if time.Sleep(downtime / 4); cancel {
+			if advance(downtime / 4); cancel {
 				w.request("restart/cancel", "", http.StatusOK)
 			}
 			w.expect(waves.Complete, "xy")
@@ -264,7 +271,7 @@ func TestVotersOfDifferentRolloutsRestartInTurn(t *testing.T) {
 func TestPauseAndRecoveryHoldReboot(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.request("reboot", all, http.StatusOK)
-		time.Sleep(downtime / 4)
+		advance(downtime / 4)
 		w.request("reboot/pause", "", http.StatusOK)
 		w.failOver()
 		w.expect(waves.Paused, "a")
@@ -283,7 +290,7 @@ func TestRebootLeavesOutRebootedExpiredAndOptedOutNodes(t *testing.T) {
 		w.request("reboot", all, http.StatusOK)
 		w.expect(waves.AwaitingOffline, "yz")
 		w.edit("a", func(n *fakeNode) { n.offline, n.booted = false, time.Now().Add(-time.Minute) })
-		time.Sleep(maxOffline)
+		advance(maxOffline)
 		w.edit("b", func(n *fakeNode) { n.offline = false })
 		if r := w.expect(waves.Complete, "yz"); !slices.Equal(r.Names(waves.Skipped), []string{"b", "x"}) {
 			w.Errorf("got %+v", r)
@@ -298,17 +305,17 @@ func TestOfflineNodeKeepsItsWindowAndBlocksNoReboot(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.edit("a", func(n *fakeNode) { n.offline = true })
 		w.request("reboot", `{"all": true, "rollout": {"window": {"start": "00:00", "end": "01:00"}}}`, http.StatusOK)
-		time.Sleep(22 * time.Hour)
+		advance(22 * time.Hour)
 		w.request("reboot", `{"selector": {"nodes": ["b"]}}`, http.StatusOK)
 		w.edit("a", func(n *fakeNode) { n.offline = false })
 		w.expect(waves.AwaitingWindow, "bxyzb")
 		w.request("reboot", `{"selector": {"nodes": ["x"]}, "rollout": {"window": {"start": "02:00", "end": "03:00"}}}`, http.StatusOK)
-		time.Sleep(2 * time.Hour)
+		advance(2 * time.Hour)
 		w.expect(waves.AwaitingWindow, "bxyzba")
 		w.request("reboot", `{"selector": {"nodes": ["b"]}, "rollout": {"waveSize": 9}}`, http.StatusConflict)
 		w.request("reboot", `{"selector": {"nodes": ["b"]}}`, http.StatusOK)
 		w.expect(waves.AwaitingWindow, "bxyzbab")
-		time.Sleep(2 * time.Hour)
+		advance(2 * time.Hour)
 		w.expect(waves.Complete, "bxyzbabx")
 	})
 }
@@ -316,7 +323,7 @@ func TestOfflineNodeKeepsItsWindowAndBlocksNoReboot(t *testing.T) {
 func TestSkippedVoterStaysBusyDuringSlowShutdown(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.request("reboot", `{"selector": {"nodes": ["x", "y"]}, "health_timeout": 300}`, http.StatusOK)
-		time.Sleep(downtime / 4)
+		advance(downtime / 4)
 		w.request("reboot/skip", `{"selector": {"nodes": ["x"]}}`, http.StatusOK)
 		w.expect(waves.Running, "x")
 		w.expect(waves.Complete, "xy")
@@ -330,5 +337,16 @@ func TestStatusShowsFailingRequests(t *testing.T) {
 		if r := w.expect(waves.Running, ""); !strings.Contains(r.Nodes[0].Reason, "no route") {
 			w.Errorf("got %+v", r)
 		}
+	})
+}
+
+func TestRetryDoesNotRepeatRebootThatHasHappened(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.edit("a", func(n *fakeNode) { n.whileDown = func(n *fakeNode) { clear(n.Methods) } }) // it returns with an error
+		w.request("reboot", `{"selector": {"nodes": ["a"]}}`, http.StatusOK)
+		w.expect(waves.Stopped, "a")
+		w.edit("a", func(n *fakeNode) { n.Methods[waves.Reboot] = w.method("a", waves.Reboot) })
+		w.request("reboot/resume", "", http.StatusOK)
+		w.expect(waves.Complete, "a")
 	})
 }

@@ -82,6 +82,13 @@ func (f *fakeFleet) elect() {
 	f.feature = New(Config{Terms: f.terms, Rollouts: c, Catalog: f, Client: f, Sign: f.Sign, Log: log})
 	c.Register(f.feature)
 	_, f.endTerm = f.terms.Begin(f.t.Context(), 1, c)
+	synctest.Wait()
+}
+
+// advance lets virtual time pass. A round that is due at the same instant finishes before the test continues.
+func advance(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
 }
 
 func (f *fakeFleet) join(name string) {
@@ -255,7 +262,7 @@ func (f *fakeFleet) status() release.Status {
 // expect lets the upgrade settle, and checks its state and all restarts so far.
 func (f *fakeFleet) expect(state waves.Status, restarts string) release.Status {
 	f.t.Helper()
-	time.Sleep(10 * time.Minute)
+	advance(10 * time.Minute)
 	s := f.status()
 	f.mu.Lock()
 	defer f.mu.Unlock()

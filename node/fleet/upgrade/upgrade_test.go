@@ -21,7 +21,7 @@ func TestEachNodeRestartsOnceDespiteLeaderChanges(t *testing.T) {
 	simulate(t, "a b c d e v1 v2 v3", func(f *fakeFleet) {
 		f.start()
 		for range 100 {
-			time.Sleep(3 * time.Second)
+			advance(3 * time.Second)
 			f.elect()
 		}
 		f.expect(waves.Complete, "a, b c, d e, v1, v2, v3")
@@ -67,11 +67,11 @@ func TestFailureKeepsRestOfWaveFromRestarting(t *testing.T) {
 func TestOfflineAndNewNodesCatchUpWithoutPolling(t *testing.T) {
 	simulate(t, "a b", func(f *fakeFleet) {
 		f.start()
-		time.Sleep(stepTime / 2)
+		advance(stepTime / 2)
 		f.change(func() { f.node("a").Alive = false })
 		f.expect(waves.AwaitingOffline, "b")
 		f.change(func() { f.calls = 0 })
-		time.Sleep(time.Hour)
+		advance(time.Hour)
 		f.change(func() {
 			if f.node("a").Alive = true; f.calls > 1 {
 				f.t.Errorf("the idle leader made %d calls", f.calls)
@@ -90,7 +90,7 @@ func TestOfflineAndNewNodesCatchUpWithoutPolling(t *testing.T) {
 func TestVoterDoesNotRestartIfAnotherFailsDuringItsDownload(t *testing.T) {
 	simulate(t, "v1 v2 v3", func(f *fakeFleet) {
 		f.start()
-		time.Sleep(stepTime / 2)
+		advance(stepTime / 2)
 		f.change(func() { f.node("v3").Alive = false })
 		f.expect(waves.AwaitingQuorum, "")
 		f.change(func() { f.node("v3").Alive = true })
@@ -102,7 +102,7 @@ func TestNodesThatBecomeVotersInOneWaveRestartSeparately(t *testing.T) {
 	simulate(t, "a b c v1", func(f *fakeFleet) {
 		f.start()
 		for f.status().Count(release.Downloading) < 2 {
-			time.Sleep(pollInterval)
+			advance(pollInterval)
 		}
 		f.change(func() { f.node("b").Role, f.node("c").Role = waves.Voter, waves.Voter })
 		f.expect(waves.Complete, "a, b, c, v1")
@@ -113,9 +113,9 @@ func TestBusyVoterInstallsLaterIfQuorumAllows(t *testing.T) {
 	simulate(t, "v1 v2 v3", func(f *fakeFleet) {
 		f.node("v1").busy = true
 		f.start()
-		time.Sleep(time.Minute)
+		advance(time.Minute)
 		f.change(func() { f.node("v3").Alive = false })
-		time.Sleep(time.Minute)
+		advance(time.Minute)
 		f.change(func() { f.node("v1").busy = false })
 		f.expect(waves.AwaitingQuorum, "")
 		f.change(func() { f.node("v3").Alive = true })
@@ -126,7 +126,7 @@ func TestBusyVoterInstallsLaterIfQuorumAllows(t *testing.T) {
 func TestNodeThatVanishesWhileRestartingReportsWhenItReturns(t *testing.T) {
 	simulate(t, "a b", func(f *fakeFleet) {
 		f.start()
-		time.Sleep(2 * stepTime)
+		advance(2 * stepTime)
 		f.change(func() { f.node("a").Alive = false })
 		f.expect(waves.AwaitingOffline, "a, b")
 		f.change(func() { f.node("a").Alive = true })
@@ -158,7 +158,7 @@ func TestUpgradeStopsAfterRecoveryOrUseOfNewerFeatures(t *testing.T) {
 	for reason, facts := range map[string]rollout.Facts{"recovered": {Epoch: 1}, "cannot read": {Operations: 41}} {
 		simulate(t, "a", func(f *fakeFleet) {
 			f.start()
-			time.Sleep(stepTime / 2)
+			advance(stepTime / 2)
 			f.change(func() { f.facts = facts })
 			if s := f.expect(waves.Stopped, ""); !strings.Contains(s.Reason, reason) {
 				f.t.Errorf("got %q, want %q", s.Reason, reason)
@@ -195,7 +195,7 @@ func TestRejectedAndCanceledRequestsRestartNothing(t *testing.T) {
 		f.unpushed = false
 		f.start()
 		f.request(http.MethodPut, "", validRequest(), "still running")
-		time.Sleep(stepTime / 2)
+		advance(stepTime / 2)
 		f.request(http.MethodDelete, "", nil, "")
 		f.expect(release.None, "")
 	})
@@ -232,7 +232,7 @@ func TestUpgradeStartsAgainIfSnapshotHasRestartingNode(t *testing.T) {
 	simulate(t, "a", func(f *fakeFleet) {
 		f.node("a").busy = true
 		f.start()
-		time.Sleep(time.Minute)
+		advance(time.Minute)
 		f.change(func() { f.facts.Epoch++ })
 		f.expect(waves.Stopped, "")
 		f.change(func() { f.node("a").busy = false })
@@ -267,10 +267,10 @@ func TestStoppedUpgradeIsNotReplacedWhileNodeRestarts(t *testing.T) {
 	simulate(t, "a b c", func(f *fakeFleet) {
 		f.node("b").busy, f.node("c").rollsBack = true, true
 		f.start()
-		time.Sleep(5 * stepTime)
+		advance(5 * stepTime)
 		f.change(func() { f.node("b").Alive = false })
 		for f.status().State != waves.Stopped {
-			time.Sleep(pollInterval)
+			advance(pollInterval)
 		}
 		f.request(http.MethodPut, "", validRequest(), "still running")
 	})
@@ -279,7 +279,7 @@ func TestStoppedUpgradeIsNotReplacedWhileNodeRestarts(t *testing.T) {
 func TestNodeDoesNotRestartDuringAnotherTrial(t *testing.T) {
 	simulate(t, "a", func(f *fakeFleet) {
 		f.start()
-		time.Sleep(stepTime / 2)
+		advance(stepTime / 2)
 		f.change(func() { f.node("a").status.Phase, f.restarts = trial.Pending, []string{""} })
 		f.expect(waves.Running, "")
 		f.change(func() { f.node("a").status.Phase, f.restarts = trial.Confirmed, nil })
@@ -300,9 +300,9 @@ func TestRollbackReturnsOnlyUpgradedNodes(t *testing.T) {
 		f.node("c").Alive, f.node("current").Version = false, newVersion
 		f.start()
 		for f.status().Nodes[1].State != release.Restarting {
-			time.Sleep(pollInterval)
+			advance(pollInterval)
 		}
-		time.Sleep(stepTime / 2) // b is unpacking the release
+		advance(stepTime / 2) // b is unpacking the release
 		f.act(waves.Rollback)
 		f.change(func() { f.node("c").Alive, f.node("b").Role, f.facts.Operations = true, waves.Standby, 40 })
 		f.expect(waves.Stopped, "a, a b") // only a worker can ignore the newer format

@@ -290,3 +290,19 @@ func TestOverdueNodeIsPolledSlowly(t *testing.T) {
 		t.Errorf("got %+v", d)
 	}
 }
+
+func TestLeftoverFailureUsesBudgetOnlyIfItRecurs(t *testing.T) {
+	w := newWorld(t, 1, 3, Policy{})
+	w.nodes[1].State = Failed
+	w.control.Supersede(Rollout{Nodes: []NodeStatus{{Peer: "1", State: Failed}}}, Policy{})
+	w.spec.Prepares, w.slow = true, map[int]bool{2: true}
+	if w.step(); w.last.State != Running {
+		t.Fatalf("got %q, want the earlier failure to stop nothing", w.last.State)
+	}
+	w.nodes[1].State = Pending // an admin retries it
+	w.step()
+	w.nodes[1].State = Failed
+	if w.step(); w.last.State != Stopped {
+		t.Errorf("got %q, want the new failure to stop the rollout", w.last.State)
+	}
+}
