@@ -143,7 +143,7 @@ func (f *Fetcher) fetch(ctx context.Context, spec *isolate.Spec) (err error) {
 	defer func() { err = errors.Join(err, job.close()) }()
 	for _, it := range items {
 		if err := job.fetchItem(ctx, it); err != nil {
-			err = fmt.Errorf("failed to fetch '%s': %w", it.redacted, err)
+			err = fmt.Errorf("failed to fetch '%s': %w", it.redacted, redactedError{err})
 			job.logf("%v", err)
 			return err
 		}
@@ -319,6 +319,6 @@ func (j *job) store(ctx context.Context, it item, from content) (err error) {
 	if err = errors.Join(err, to.Close()); err != nil {
 		return errors.Join(err, j.sandbox.Remove(it.name))
 	}
-	j.logf("Fetched '%s' to '%s'", it.redacted, it.name)
+	j.logf("Fetched '%s' to '%s'", it.redacted, redactQueries(it.name))
 	return nil
 }

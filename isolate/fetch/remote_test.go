@@ -209,3 +209,12 @@ func TestFTPRepliesAreLimited(t *testing.T) {
 		t.Errorf("got %.200v, want %v", err, errLongFTPReply)
 	}
 }
+
+func TestErrorsOmitTheSignatureOfAURL(t *testing.T) {
+	server := httptest.NewServer(http.RedirectHandler("unsupported://host/f?signature=hush", http.StatusFound))
+	defer server.Close()
+	err := newFetcher(t, 1<<20).fetch(t.Context(), spec(t, uri(server.URL+"/f?a=1&signature=hush")))
+	if err == nil || strings.Contains(err.Error(), "hush") || !strings.Contains(err.Error(), server.URL+"/f?xxxxx") {
+		t.Errorf("got %v, want an error without the queries", err)
+	}
+}

@@ -180,7 +180,7 @@ func (f *sharedFile) download(ctx context.Context, d *blob.Download, throttle fu
 		case err == nil || local || ctx.Err() != nil || d.Offset() <= furthest:
 			return err
 		default:
-			f.job.logf("Resuming the download of '%s' at byte %d: %v", f.item.redacted, d.Offset(), err)
+			f.job.logf("Resuming the download of '%s' at byte %d: %v", f.item.redacted, d.Offset(), redactedError{err})
 		}
 	}
 }

@@ -17,7 +17,7 @@ import (
 // item is a parsed URI to fetch.
 type item struct {
 	uri      *mesos.CommandInfo_URI
-	redacted string   // the URI without its password, for logs and errors
+	redacted string   // the URI without its password and query, for logs and errors
 	remote   *url.URL // nil for a local file
 	local    string   // absolute host path of a local file
 	key      string   // the URI without its checksum; identifies the content
@@ -85,9 +85,19 @@ func brokenUserinfo(text string) bool {
 	return cutShort || strings.HasSuffix(u.Host, ":") || isObject(u) && u.Port() != ""
 }
 
-var delegationToken = regexp.MustCompile(`([?&]delegation=)[^&#]*`)
+// query matches the query of a URL, or of a file name that was derived from one, within a message.
+var query = regexp.MustCompile(`\?[^\s"']*[^\s"':]`)
 
-// redact returns a URI without its password or delegation token, even if the URI is not valid.
+// redactQueries removes the queries from a text, because they may hold signatures and tokens.
+func redactQueries(text string) string { return query.ReplaceAllString(text, "?xxxxx") }
+
+// redactedError hides the queries that an HTTP client or a file name has put into an error, also after a redirect.
+type redactedError struct{ error }
+
+func (e redactedError) Error() string { return redactQueries(e.error.Error()) }
+func (e redactedError) Unwrap() error { return e.error }
+
+// redact returns a URI without its password or query, even if the URI is not valid.
 func redact(text string) string {
 	scheme, rest, isURL := strings.Cut(text, "://")
 	if !isURL {
@@ -99,7 +109,7 @@ func redact(text string) string {
 	} else if u, err := url.Parse(origin); err == nil && u.User != nil {
 		text = u.Redacted() + path
 	}
-	return delegationToken.ReplaceAllString(text, "${1}xxxxx")
+	return redactQueries(text)
 }
 
 // cutChecksum splits a checksum fragment, such as #sha256=<64 hex digits>, off a URI. Any other fragment stays in the
