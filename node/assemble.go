@@ -108,11 +108,17 @@ func (n *Node) assembleMaster() (err error) {
 			Dir: n.cfg.Record, Effects: n.cfg.RecordEffects, Limit: int64(n.cfg.RecordLimit) << 20, Version: n.cfg.Version,
 		},
 	}, currentTerm{n.terms}, n.log)
+	edition, err := identity.LoadEdition(n.cfg.IdentityDir())
+	if err != nil {
+		return err
+	}
 	if n.secrets, err = secrets.New(secrets.Config{
 		IdentityDir: n.cfg.IdentityDir(), Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Quorum: n.quorum, ACLs: n.acls,
 		Cache: n.machine.Secrets, Consumers: func() secrets.Consumers { return n.services }, Log: n.log,
 		SnapshotSecret: func() (string, error) { return n.offsite.SecretName() },
 		Placement:      func(ctx context.Context, peer string) agentguard.Placement { return n.agentGuard.Placement(ctx, peer) },
+
+		EncryptByDefault: config.EncryptsRecords(edition),
 	}); err != nil {
 		return err
 	}
@@ -138,7 +144,7 @@ func (n *Node) assembleAdministration() (err error) {
 	n.audit = audit.New(n.cfg.AuditQueueFile(), n.terms, n.forwarder, n.log)
 	n.users = userapi.New(userapi.Config{
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Callers: n.auth, ACLs: n.acls, Views: n.views,
-		Master: n.master, Log: n.log,
+		Master: n.master, Log: n.log, RootTokenFile: userapi.RootTokenFile(n.cfg),
 	})
 	n.admin = admin.New(admin.Config{
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Quorum: n.quorum, Peers: n.peers, Master: n.master,
@@ -245,8 +251,8 @@ func (n *Node) assembleApplications() (err error) {
 		Settings: n.cfg, Policy: taskPolicy, ACLs: n.acls, Mesh: n.mesh, Peers: n.peers, Client: n.forwarder,
 		ReservedPorts: network.ReservedPorts(n.cfg), IngressLabel: certapi.TrustedLabel,
 		Terms: n.terms, Quorum: n.quorum, Views: n.views, Network: n.network.Local, Secrets: n.secrets,
-		MapIsPaused: n.network.MapIsPaused,
-		Addresses:   n.network.ServiceAddresses, Images: n.images, CSI: n.csi, AuditFailure: n.access.AuditFailure, Secured: n.auth.Secured,
+		MapIsPaused: n.network.MapIsPaused, Issue: n.users.Issue,
+		Addresses: n.network.ServiceAddresses, Images: n.images, CSI: n.csi, AuditFailure: n.access.AuditFailure, Secured: n.auth.Secured,
 		UsageHistory: n.usage.History, Volumes: n.volumes, Metrics: n.metrics, Log: n.log,
 	}); err != nil {
 		return err

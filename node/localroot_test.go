@@ -12,7 +12,7 @@ import (
 func TestChangingNodesWithoutUsersNeedsRootToken(t *testing.T) {
 	p := startCluster(t, nil)
 	for _, request := range []string{
-		"PUT upgrade", "DELETE upgrade", "POST upgrade/resume", "POST upgrade/skip",
+		"POST users", "POST secure", "PUT upgrade", "DELETE upgrade", "POST upgrade/resume", "POST upgrade/skip",
 		"PUT settings/profiles/p", "PATCH settings/profiles/p", "DELETE settings/profiles/p",
 	} {
 		send := func(token string, rejected bool) (tokenFile string) {

@@ -33,7 +33,8 @@ func Init(cfg config.Config, cluster string) (identity.Token, error) {
 	if err != nil {
 		return identity.Token{}, err
 	}
-	return identity.NewToken(f.CACertificate, f.Secret, cfg.TokenAddresses()), bootstrap(cfg, f)
+	issuer := users.RootIssuedOp(registry.TokenID(f.SecretHash))
+	return identity.NewToken(f.CACertificate, f.Secret, cfg.TokenAddresses()), bootstrap(cfg, f, issuer)
 }
 
 // SecuredCluster holds the credentials of a new secured cluster.
@@ -60,7 +61,8 @@ func InitSecured(cfg config.Config, cluster, adminName string) (c SecuredCluster
 	if c.CA, err = new(tlscert.CACache).Get(f.Name, 0, f.CAKey); err != nil {
 		return c, err
 	}
-	return c, bootstrap(cfg, f, append(ops, addAdmin, registry.SecureOp())...)
+	issuer := users.RootIssuedOp(registry.TokenID(identity.HashSecret(secret)))
+	return c, bootstrap(cfg, f, append(ops, issuer, addAdmin, registry.SecureOp())...)
 }
 
 // bootstrap writes the first replicated state of a new cluster.

@@ -19,6 +19,7 @@ import (
 	"muster/node/fleet/upgrade"
 	"muster/node/fleet/waves"
 	"muster/node/problems"
+	"muster/node/secrets"
 	"muster/node/users/userapi"
 	"muster/offers/registry"
 	"muster/p2p/identity"
@@ -33,7 +34,7 @@ var processStart = time.Now()
 func (n *Node) assembleRollouts() error {
 	rejectAnonymous := userapi.RejectAnonymous(n.auth, userapi.RootTokenFile(n.cfg))
 	n.rollouts = rollout.New(rollout.Config{
-		Terms: n.terms, RejectAnonymous: rejectAnonymous, Log: n.log,
+		Terms: n.terms, RejectAnonymous: rejectAnonymous, Log: n.log, Unlocks: secrets.ChangesKeyring,
 		Cluster: rollout.Mesh{Terms: n.terms, Directory: n.mesh.Directory(), Quorum: n.quorum.Status},
 	})
 	n.upgrades = upgrade.New(upgrade.Config{

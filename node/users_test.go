@@ -108,9 +108,12 @@ func TestRolesByRoute(t *testing.T) {
 			}
 		}
 	}
-	// Whatever routes are added, a viewer changes nothing.
+	// Whatever routes are added, a viewer changes nothing but its own tokens.
 	for _, rt := range p.routes() {
 		pattern := rt.Pattern
+		if strings.Contains(pattern, users.OwnTokensPath) {
+			continue
+		}
 		path := regexp.MustCompile(`\{.*?\}`).ReplaceAllString(pattern[strings.Index(pattern, "/"):], "one")
 		for _, method := range []string{"POST ", "PUT ", "PATCH ", "DELETE "} {
 			if code, text := send(tokens["V"], method+path, ""); code != http.StatusForbidden && path != apitls.RootsPath {

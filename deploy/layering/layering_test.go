@@ -136,7 +136,7 @@ var mayImport = map[string][]string{
 	"node/users/auth":       {"node/users", "offers/acl", "offers/mesos"},
 	"node/leader":           {"offers/registry"},
 	"node/peers":            {"node/elements", "node/link", "offers/protocol", "offers/pool", "node/api/access", "node/users", "offers/acl", "offers/mesos", "node/apitypes", "node/api", "node/gateway", "node/config", "consensus", "p2p", "offers/registry"},
-	"node/admin":            {"node/problems", "node/replacement", "offers/pool", "node/agent", "node/apitypes", "node/config", "node/network/ingress/certs", "node/peers", "node/secrets", "node/snapshot", "node/tlscert", "consensus", "p2p", "offers/registry", "telemetry/metrics", "offers/mesos"},
+	"node/admin":            {"node/users", "node/problems", "node/replacement", "offers/pool", "node/agent", "node/apitypes", "node/config", "node/network/ingress/certs", "node/peers", "node/secrets", "node/snapshot", "node/tlscert", "consensus", "p2p", "offers/registry", "telemetry/metrics", "offers/mesos"},
 	"node/master":           {"offers", "node/link", "node/master/recording"},
 	"node/master/recording": {"offers"},
 
@@ -211,7 +211,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/kubernetes/extenderlink": {"node/frameworks/kubernetes/pki"},
 	"node/frameworks/kubernetes/revocation":   {"node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object"},
 	"node/frameworks/kubernetes/controlplane": {"node/frameworks/kubernetes/revocation", "offers/pool", "node/frameworks/kubernetes/extenderlink", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/pki", "node/frameworks/kubernetes/spec", "node/frameworks/app", "node/netmap"},
-	"node/frameworks/kubernetes/clusters":     {"node/frameworks", "node/netmap", "node/secrets/catalog", "offers"},
+	"node/frameworks/kubernetes/clusters":     {"node/users", "node/frameworks", "node/netmap", "node/secrets/catalog", "offers"},
 
 	"node/elements": {},
 	"node/duplex":   {"node/recordio"},
@@ -219,8 +219,8 @@ var mayImport = map[string][]string{
 	"node/fleet/inventory": {"node/api/nodetable", "node/fleet/selector", "node/replacement", "offers/pool", "offers/registry"},
 	"node/fleet/daemonlog": {},
 	"node/fleet/diagnosis": {"node/apitypes", "node/client", "node/duplex", "node/fleet/daemonlog", "offers/acl"},
-	"node/fleet/failures":  {"node/agent/state", "node/api", "node/apitypes", "node/frameworks/placement", "offers"},
 	"node/fleet/silence":   {"node/config/setting", "node/fleet/selector", "node/frameworks/app", "node/problems", "offers/acl", "offers/registry"},
+	"node/fleet/failures":  {"node/frameworks/services", "node/agent/state", "node/api", "node/apitypes", "node/frameworks/placement", "offers"},
 	"node/fleet/webhook":   {"node/problems", "offers/registry"},
 
 	"node/statuslimit": {"offers/mesos", "offers/resource"},
@@ -230,7 +230,7 @@ var mayImport = map[string][]string{
 	"node/hugepages":   {},
 
 	"node/frameworks/apierror":              {"node/frameworks/app", "node/frameworks/jobs", "node/frameworks/services"},
-	"node/frameworks/builtin":               {"node/apitypes", "node/replacement", "offers/imagepin", "isolate/image/format", "node/netmap", "isolate/volume/csi/protocol", "node/agent", "node/api", "node/client", "node/config", "node/network/dns", "node/frameworks", "node/gateway", "node/link", "node/network", "node/peers", "node/images", "node/secrets", "node/volumes/csi", "node/volumes", "consensus", "offers", "p2p", "telemetry"},
+	"node/frameworks/builtin":               {"node/users", "node/apitypes", "node/replacement", "offers/imagepin", "isolate/image/format", "node/netmap", "isolate/volume/csi/protocol", "node/agent", "node/api", "node/client", "node/config", "node/network/dns", "node/frameworks", "node/gateway", "node/link", "node/network", "node/peers", "node/images", "node/secrets", "node/volumes/csi", "node/volumes", "consensus", "offers", "p2p", "telemetry"},
 	"node/frameworks/app":                   {"offers/composelabel", "offers/pool", "node/frameworks/jobs/cron", "offers/registry/gate", "offers/resource"},
 	"node/frameworks/reach":                 {"node/frameworks/app", "node/frameworks/placement", "offers/mesos", "offers/pool"},
 	"node/frameworks/gatetest":              {"offers/registry/gate"},

@@ -34,6 +34,7 @@ func (l *Leader) serveAssign(r *http.Request, change apitypes.AssignmentChange) 
 		return nil, err
 	}
 	leader.ReportChanged(r.Context(), m.Name+" pool="+m.Pool)
+	leader.ReportChanged(r.Context(), change.LabelChanges()...)
 	if err := term.Commit(r.Context(), op); err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"muster/node/peers"
 	"muster/node/replacement"
 	"muster/node/tlscert"
+	"muster/node/users"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 	"muster/p2p"
@@ -46,8 +48,12 @@ type Quorum interface {
 // Master receives the committed operations that affect its agents.
 type Master interface{ NotifyCommitted(*registry.Op) }
 
-// Users supplies the digest of the users, which is part of the leader's announcement.
-type Users interface{ Digest(term uint64) []byte }
+// Users supplies the digest of the users, which is part of the leader's announcement, and records issuers.
+type Users interface {
+	Digest(term uint64) []byte
+	Issue(*http.Request, users.IssueRequest) error
+	Store() *users.Store
+}
 
 // Leader is the leader.Feature for members, join tokens, the CA and snapshots.
 type Leader struct {

@@ -45,7 +45,7 @@ func (l *Leader) serveReplace(r *http.Request, o apitypes.ReplaceRequest) (any, 
 			return err
 		}
 		request := TokenRequest{Role: old.Role, Uses: 1, TTL: o.TTL, Pool: old.Pool, Labels: old.Labels}
-		view, err = l.addToken(r.Context(), request, token)
+		view, err = l.issueToken(r, request, token)
 		view.Replaces = old.Name
 		return err
 	})

@@ -10,7 +10,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/node/apitypes"
 	"muster/node/leader"
+	"muster/node/users"
 	"muster/offers/registry"
 	"muster/p2p/identity"
 )
@@ -35,7 +37,24 @@ func (l *Leader) serveNewToken(r *http.Request, o TokenRequest) (any, error) {
 	if err := checkTokenForwarder(r, o.Role); err != nil {
 		return nil, err
 	}
-	return l.NewToken(r.Context(), o)
+	if o.Pool != "" {
+		leader.ReportChanged(r.Context(), "pool="+o.Pool)
+	}
+	leader.ReportChanged(r.Context(), apitypes.AssignmentChange{Labels: o.Labels}.LabelChanges()...)
+	return l.issueToken(r, o, l.mesh.TokenWith(identity.NewSecret()))
+}
+
+// issueToken adds a join token in the name of a request's caller.
+func (l *Leader) issueToken(r *http.Request, o TokenRequest, token identity.Token) (v TokenView, err error) {
+	err = l.users.Issue(r, users.IssueRequest{
+		Kind: users.JoinToken, ID: registry.TokenID(identity.HashSecret(token.Secret)), TTLSeconds: o.TTL,
+		Create: func(seconds float64) (err error) {
+			o.TTL = seconds
+			v, err = l.addToken(r.Context(), o, token)
+			return err
+		},
+	})
+	return v, err
 }
 
 // checkTokenForwarder keeps a worker or gateway from requesting a token for a voter-eligible role, because the
@@ -82,12 +101,13 @@ func (l *Leader) tokens() ([]TokenView, error) {
 	})
 	replaced, err := l.replacementsByToken()
 	for i := range out {
-		out[i].Replaces = replaced[out[i].ID].Name
+		issuer, issuerErr := l.users.Store().JoinTokenIssuer(out[i].ID)
+		out[i].Replaces, out[i].Issuer, err = replaced[out[i].ID].Name, issuer, cmp.Or(err, issuerErr)
 	}
 	return slices.DeleteFunc(out, func(t TokenView) bool { return replaced[t.ID].Successor != "" }), err
 }
 
-// NewToken creates a join token.
+// NewToken creates a join token without an issuer.
 func (l *Leader) NewToken(ctx context.Context, o TokenRequest) (TokenView, error) {
 	return l.addToken(ctx, o, l.mesh.TokenWith(identity.NewSecret()))
 }

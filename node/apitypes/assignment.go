@@ -3,6 +3,7 @@ package apitypes
 import (
 	"cmp"
 	"maps"
+	"slices"
 )
 
 // AssignmentChange is the body of PATCH /muster/v1/members/{node}. Whatever it omits stays unchanged.
@@ -22,4 +23,15 @@ func (c AssignmentChange) Apply(pool string, labels map[string]string) (string, 
 	}
 	maps.Copy(next, c.Labels)
 	return cmp.Or(c.Pool, pool), next
+}
+
+// LabelChanges describes the changes of labels for the audit log.
+func (c AssignmentChange) LabelChanges() (changes []string) {
+	for _, key := range slices.Sorted(maps.Keys(c.Labels)) {
+		changes = append(changes, "label="+key+"="+c.Labels[key])
+	}
+	for _, key := range c.RemoveLabels {
+		changes = append(changes, "remove-label="+key)
+	}
+	return changes
 }

@@ -23,3 +23,6 @@ func DefaultAlertDelay(edition int) time.Duration {
 	}
 	return 2 * time.Minute
 }
+
+// EncryptsRecords reports whether stored passwords are encrypted from the start. Older clusters may need to downgrade.
+func EncryptsRecords(edition int) bool { return edition >= 1 }

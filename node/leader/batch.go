@@ -2,6 +2,7 @@ package leader
 
 import (
 	"context"
+	"slices"
 
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
@@ -15,7 +16,8 @@ type Batch struct {
 }
 
 type batchPart interface {
-	takeEntries() ([]*registry.Entry, gate.Format, error)
+	isEncrypted() bool
+	takeEntries(context.Context) ([]*registry.Entry, gate.Format, error)
 }
 
 // NewBatch returns an empty Batch that reads and writes in the current term.
@@ -35,10 +37,14 @@ func (t *Table[T]) In(b *Batch) *Tx[T] {
 
 // Commit stores all changes in one operation, which has the newest format of the changed tables.
 func (b *Batch) Commit(ctx context.Context) error {
+	if slices.ContainsFunc(b.parts, batchPart.isEncrypted) {
+		b.term.terms.encrypted.writing.RLock()
+		defer b.term.terms.encrypted.writing.RUnlock()
+	}
 	var all []*registry.Entry
 	var newest gate.Format
 	for _, part := range b.parts {
-		entries, format, err := part.takeEntries()
+		entries, format, err := part.takeEntries(ctx)
 		if err != nil {
 			return err
 		}

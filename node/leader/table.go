@@ -20,9 +20,10 @@ type TermSource interface{ Current() *Term }
 // Table is a named store of records in the replicated state. Records are stored as JSON, except that a Table[[]byte]
 // stores its values as they are. Only one Table may write to a store.
 type Table[T any] struct {
-	terms  TermSource
-	store  string
-	format gate.Format
+	terms      TermSource
+	store      string
+	format     gate.Format
+	encryption *encryption // nil unless the table is Encrypted
 	// The locks are held from the start of an update until its outcome is known.
 	mu   sync.RWMutex // shared by calls of UpdateRecord
 	busy sync.Map     // for each key in an UpdateRecord, a channel that is closed when that call returns
@@ -88,7 +89,11 @@ func (t *Table[T]) update(ctx context.Context, edit func(*Tx[T]) error) error {
 }
 
 func (t *Table[T]) begin() *Tx[T] {
-	return &Tx[T]{term: t.terms.Current(), store: t.store, format: t.format, changes: map[string][]byte{}}
+	tx := &Tx[T]{term: t.terms.Current(), store: t.store, format: t.format, changes: map[string][]byte{}}
+	if t.encryption != nil {
+		tx.cipher = &recordCipher{encryption: t.encryption, keys: tx.term.terms.encrypted.keys}
+	}
+	return tx
 }
 
 // Tx is one update of a Table. Its reads see its own changes.
@@ -96,6 +101,7 @@ type Tx[T any] struct {
 	term    *Term
 	store   string
 	format  gate.Format
+	cipher  *recordCipher     // nil unless the table is Encrypted
 	changes map[string][]byte // a nil value deletes its key
 	err     error             // a failure of Put, which fails the update
 }
@@ -123,9 +129,14 @@ func (tx *Tx[T]) List() (records map[string]T, err error) {
 	return records, nil
 }
 
-// Encoded returns all records by key, in their stored form.
+// Encoded returns all records by key, in their stored form but decrypted.
 func (tx *Tx[T]) Encoded() (values map[string][]byte) {
 	tx.term.Read(func(s *registry.State) { values = s.Entries(tx.store) })
+	if tx.isEncrypted() {
+		for key, value := range values {
+			values[key] = tx.cipher.plain(key, value)
+		}
+	}
 	maps.Copy(values, tx.changes)
 	maps.DeleteFunc(values, func(_ string, value []byte) bool { return value == nil })
 	return values
@@ -154,9 +165,15 @@ func (tx *Tx[T]) Commit(ctx context.Context) error {
 	return (&Batch{tx.term, []batchPart{tx}}).Commit(ctx)
 }
 
-func (tx *Tx[T]) takeEntries() (entries []*registry.Entry, _ gate.Format, _ error) {
+func (tx *Tx[T]) isEncrypted() bool { return tx.cipher != nil }
+
+func (tx *Tx[T]) takeEntries(ctx context.Context) (entries []*registry.Entry, _ gate.Format, _ error) {
 	for _, key := range slices.Sorted(maps.Keys(tx.changes)) {
 		if old, value := tx.committed(key), tx.changes[key]; (old == nil) != (value == nil) || !bytes.Equal(old, value) {
+			value, err := tx.cipher.stored(ctx, key, value)
+			if err != nil {
+				return nil, 0, err
+			}
 			entries = append(entries, &registry.Entry{Store: new(tx.store), Key: &key, Value: value})
 		}
 	}
@@ -166,7 +183,7 @@ func (tx *Tx[T]) takeEntries() (entries []*registry.Entry, _ gate.Format, _ erro
 
 func (tx *Tx[T]) committed(key string) (value []byte) {
 	tx.term.Read(func(s *registry.State) { value = s.Entry(tx.store, key) })
-	return value
+	return tx.cipher.plain(key, value)
 }
 
 func (tx *Tx[T]) decode(key string, value []byte) (record T, err error) {

@@ -22,6 +22,8 @@ type Terms struct {
 	measure func(took time.Duration, err error)
 	current atomic.Pointer[Term]
 
+	encrypted encryptedTables
+
 	pending  atomic.Int64
 	progress atomic.Pointer[time.Time] // when a write last finished, or began while none was pending
 }

@@ -79,6 +79,7 @@ const (
 	SingleVoter        Kind = "single_voter"
 	VotersInOneZone    Kind = "voters_in_one_zone"
 	NotSecured         Kind = "not_secured"
+	NotEncrypted       Kind = "not_encrypted"
 	JoinTokenUnlimited Kind = "join_token_unlimited"
 	SecretsLocked      Kind = "secrets_locked"
 	NoIngressNode      Kind = "no_ingress_node"
@@ -218,6 +219,8 @@ var kinds = map[Kind]struct {
 		"run nodes that may vote in at least three zones; muster then spreads the voters"},
 	NotSecured: {Info, "cluster", "security", "The cluster is not secured",
 		"see `muster cluster secure --dry-run`, and then run `muster cluster secure --yes`"},
+	NotEncrypted: {Info, "cluster", "security", "Stored passwords are not encrypted",
+		"once you no longer need to downgrade, run `muster secret key encrypt`"},
 	JoinTokenUnlimited: {Info, "cluster", "security", "A join token for voters never expires", ""},
 	SecretsLocked: {Critical, "cluster", "secrets", "The secrets are locked",
 		"start a former voter, or run `muster secret key import FILE`"},

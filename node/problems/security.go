@@ -5,6 +5,8 @@ import "strings"
 // Security holds the facts about what a stolen machine or join token would allow.
 type Security struct {
 	NotSecured      bool
+	Anonymous       bool     // the leader requires no credentials
+	Unencrypted     bool     // passwords or webhook URLs are stored in plain text
 	UnlimitedTokens []string // IDs of the join tokens that admit any number of voters and never expire
 	Risks           []Risk
 	LoopbackOnly    bool // no other machine can reach any member
@@ -19,7 +21,13 @@ type Risk struct{ Node, Peer, Cause, Remedy string }
 func (f *findings) checkSecurity(s *Snapshot) {
 	trial := s.Name == DevCluster && s.Security.LoopbackOnly // it has no other machine to distrust
 	if s.Security.NotSecured && !trial {
-		f.add(NotSecured, s.Name, "root on any node, including a worker, can run tasks anywhere and read all secrets")
+		p := f.add(NotSecured, s.Name, "root on any node, including a worker, can run tasks anywhere and read all secrets")
+		if s.Security.Anonymous {
+			p.Cause = "every local user of a node can become root on every node, and read all secrets"
+		}
+	}
+	if s.Security.Unencrypted {
+		f.add(NotEncrypted, s.Name, "snapshots contain the passwords in profiles and the URLs of webhooks")
 	}
 	if ids := s.Security.UnlimitedTokens; len(ids) > 0 && !trial {
 		var commands []string

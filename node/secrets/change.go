@@ -247,7 +247,7 @@ func (s *Store) withGarbage(key string, value []byte) (writes map[string][]byte,
 	if entries[key] = value; value == nil {
 		delete(entries, key)
 	}
-	live := map[string]bool{}
+	live := map[string]bool{recordsID: true}
 	for _, kind := range []catalog.Kind{catalog.Secret, catalog.Config} {
 		all, err := records(entries, kind)
 		if err != nil {

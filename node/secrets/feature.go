@@ -37,6 +37,8 @@ type Config struct {
 	// Placement returns the work that leaders have placed on a node.
 	Placement func(ctx context.Context, peer string) agentguard.Placement
 	Log       *slog.Logger
+	// EncryptByDefault is set if the cluster was created by a release with encrypted tables.
+	EncryptByDefault bool
 }
 
 // Quorum reports the voters and standbys. consensus.Quorum implements it.
@@ -51,7 +53,7 @@ type Feature struct {
 	node Config
 }
 
-// New returns a Feature, and connects this node's tasks to it.
+// New returns a Feature, and connects this node's tasks and encrypted tables to it.
 func New(cfg Config) (*Feature, error) {
 	nodeKey, _, err := identity.EnsureKey(cfg.IdentityDir)
 	if err != nil {
@@ -60,8 +62,9 @@ func New(cfg Config) (*Feature, error) {
 	f := &Feature{node: cfg, Store: newStore(storeConfig{
 		Self: string(cfg.Mesh.ID()), NodeKey: nodeKey, Terms: cfg.Terms,
 		Members: meshMembers{cfg.Quorum, cfg.Client, cfg.Mesh.Directory()}, Consumers: cfg.Consumers, Log: cfg.Log,
-		SnapshotSecret: cfg.SnapshotSecret,
+		SnapshotSecret: cfg.SnapshotSecret, EncryptByDefault: cfg.EncryptByDefault,
 	})}
+	cfg.Terms.SetKeys(f.Store)
 	if cfg.Cache != nil {
 		err = cfg.Cache.Connect(nodeKey, f.fetchGranted)
 	}
@@ -84,6 +87,7 @@ func (f *Feature) Routes() []leader.Route {
 // Lead implements leader.Feature.
 func (f *Feature) Lead(t *leader.Term) {
 	t.Go(func(ctx context.Context) { f.followQuorum(ctx, f.node.Quorum.Changed) })
+	f.migrateRecords(t)
 }
 
 // Gauges reports whether this node leads without the cluster key.

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"time"
 
 	"muster/node/leader"
 	"muster/node/secrets/catalog"
@@ -27,6 +28,7 @@ func (s *Store) keyRoutes() []leader.Route {
 		{Pattern: "POST " + catalog.KeyPath + "/export", Handle: leader.JSON(s.serveExport)},
 		{Pattern: "POST " + catalog.KeyPath + "/import", Handle: leader.JSONBody(s.serveImport)},
 		{Pattern: "POST " + catalog.KeyPath + "/rotate", Handle: leader.JSONBody(s.serveRotate)},
+		{Pattern: "POST " + catalog.KeyPath + "/encrypt", Handle: leader.JSON(s.serveEncrypt), Timeout: time.Minute},
 		{
 			Pattern: "POST " + unwrapPath, Handle: leader.JSON(s.serveUnwrap), At: leader.OnReceiver,
 			Audience: leader.Members, Forwarders: leader.OnlyLeader, MaxBody: maxWrappedKey,

@@ -80,6 +80,8 @@ func (s *Store) ensureKey(ctx context.Context, tx *transaction) (key, error) {
 	if errors.Is(err, errNoKey) {
 		k = newKey()
 		err = s.commitKeyring(ctx, tx, k, map[string][]byte{})
+	} else if err == nil {
+		err = commit(ctx, tx, map[string][]byte{expendableKey: nil})
 	}
 	return k, err
 }
@@ -121,6 +123,9 @@ func (s *Store) updateKeyring(ctx context.Context) error {
 			return nil
 		}
 		k, err := s.keyIn(stored)
+		if errors.Is(err, ErrLocked) && s.entry(expendableKey) != nil {
+			return s.commitKeyring(ctx, tx, newKey(), map[string][]byte{})
+		}
 		if err != nil {
 			return err
 		}

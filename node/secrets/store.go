@@ -48,7 +48,8 @@ type storeConfig struct {
 	Consumers func() Consumers
 	Log       *slog.Logger
 
-	SnapshotSecret func() (string, error) // see Config
+	SnapshotSecret   func() (string, error) // see Config
+	EncryptByDefault bool
 }
 
 // members gives access to the nodes that hold the cluster key.
@@ -71,8 +72,8 @@ type Consumers interface {
 	IsBuiltIn(frameworkID string) bool
 }
 
-// Store holds the secrets and configs. Except for Unwrap, its methods must be called on the leader. They are safe for
-// concurrent use.
+// Store holds the secrets and configs. Except for Unwrap and RecordKey, its methods must be called on the leader. They
+// are safe for concurrent use.
 type Store struct {
 	cfg      storeConfig
 	table    *leader.Table[[]byte]  // serializes changes; readers and the schedulers never wait for it
@@ -257,5 +258,7 @@ func commit(ctx context.Context, tx *transaction, entries map[string][]byte) err
 	return tx.Commit(context.WithoutCancel(ctx))
 }
 
-// InUse reports whether a replicated state holds secrets or configs.
-func InUse(state *registry.State) bool { return len(state.Entries(StoreName)) > 1 } // the keyring is never deleted
+// InUse reports whether a replicated state holds secrets, configs or other values that need the cluster key.
+func InUse(state *registry.State) bool {
+	return state.Entry(StoreName, expendableKey) == nil && len(state.Entries(StoreName)) > 1 // the keyring is never deleted
+}

@@ -65,8 +65,8 @@ func FirstAdmin(name string) (*registry.Op, IssuedToken, error) {
 		return nil, IssuedToken{}, err
 	}
 	now := time.Now().UTC().Truncate(time.Millisecond)
-	a := all{name: {Name: name, Grant: acl.Grant{Role: acl.Admin}, Created: now}}
-	token, err := a.issue(name, now, TokenRequest{})
+	a := all{name: {Name: name, Grant: acl.Grant{Role: acl.Admin}, Created: now, AddedBy: acl.Root}}
+	token, err := a.issue(name, now, TokenRequest{Caller: Caller{Name: acl.Root}})
 	if err != nil {
 		return nil, token, err
 	}

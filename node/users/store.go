@@ -37,11 +37,19 @@ type Policy interface {
 type Store struct {
 	table  *leader.Table[User]
 	policy Policy
+
+	terms       leader.TermSource
+	issued      *leader.Table[Credential] // join tokens and kubeconfigs; changed only within an update of table
+	tokenPolicy *leader.Table[TokenPolicy]
 }
 
 // NewStore returns the Store of the users in the replicated state.
 func NewStore(terms leader.TermSource, policy Policy) *Store {
-	return &Store{leader.NewTable[User](terms, acl.UsersStore, gate.V0), policy}
+	return &Store{
+		table: leader.NewTable[User](terms, acl.UsersStore, gate.V0), policy: policy, terms: terms,
+		issued:      leader.NewTable[Credential](terms, issuedStore, gate.V0),
+		tokenPolicy: leader.NewTable[TokenPolicy](terms, "token-policy", gate.V5),
+	}
 }
 
 // all is the decoded contents of the store, including removed users, by name.
@@ -69,7 +77,8 @@ func (a all) find(name string) (User, error) {
 	return a[name], nil
 }
 
-// change calls edit with all users, and commits the differences.
+// change calls edit with all users, and commits the differences. It first revokes the join tokens of each admin that
+// loses the role, so that repeating an interrupted change completes it.
 func (s *Store) change(ctx context.Context, edit func(a all, now time.Time) error) error {
 	return s.table.Update(ctx, func(tx *leader.Tx[User]) error {
 		users, err := tx.List()
@@ -78,7 +87,7 @@ func (s *Store) change(ctx context.Context, edit func(a all, now time.Time) erro
 		}
 		_, secured := users[registry.SecuredKey]
 		delete(users, registry.SecuredKey)
-		hadAdmin := all(users).hasAdmin()
+		hadAdmin, previous := all(users).hasAdmin(), maps.Clone(users)
 		err = edit(users, time.Now().UTC().Truncate(time.Millisecond))
 		if secured && (errors.Is(err, errLastUser) || err == nil && hadAdmin && !all(users).hasAdmin()) {
 			return invalid("a secured cluster needs an admin: first add another with `muster user add NAME --role admin`")
@@ -93,12 +102,19 @@ func (s *Store) change(ctx context.Context, edit func(a all, now time.Time) erro
 			}
 		}
 		for name, u := range users {
-			tx.Put(name, u)
+			if tx.Put(name, u); u.Provider != "" {
+				tx.RequireFormat(gate.V5)
+			}
 		}
 		if size := len(Encode(tx.Encoded())); size > MaxEncoded && size > len(Encode(before)) {
 			return invalid("the users and tokens would exceed %d bytes: revoke unused tokens", MaxEncoded)
 		}
-		return nil
+		for name, u := range previous {
+			if u.Role == acl.Admin && users[name].Role != acl.Admin {
+				err = errors.Join(err, s.revokeJoinTokens(ctx, name))
+			}
+		}
+		return err
 	})
 }
 
@@ -120,6 +136,9 @@ func (s *Store) Add(ctx context.Context, r AddRequest) (out IssuedToken, err err
 		return out, err
 	}
 	err = s.change(ctx, func(a all, now time.Time) error {
+		if err := a.checkIssuer(r.Caller); err != nil {
+			return err
+		}
 		count := len(a.sorted(false))
 		switch {
 		case a[r.Name].Role != "":
@@ -131,8 +150,8 @@ func (s *Store) Add(ctx context.Context, r AddRequest) (out IssuedToken, err err
 				return invalid("%v", err)
 			}
 		}
-		a[r.Name] = User{Name: r.Name, Grant: r.Grant, Created: now}
-		out, err = a.issue(r.Name, now, r.TokenRequest)
+		a[r.Name] = User{Name: r.Name, Grant: r.Grant, Created: now, AddedBy: r.Caller.Name}
+		out, err = s.issueToken(a, r.Name, now, r.TokenRequest)
 		out.First = count == 0
 		return err
 	})
@@ -186,7 +205,10 @@ func (s *Store) Remove(ctx context.Context, name string, force bool) error {
 // CreateToken gives a user another token.
 func (s *Store) CreateToken(ctx context.Context, name string, r TokenRequest) (out IssuedToken, err error) {
 	err = s.change(ctx, func(a all, now time.Time) error {
-		out, err = a.issue(name, now, r)
+		if err := a.checkIssuer(r.Caller); err != nil {
+			return err
+		}
+		out, err = s.issueToken(a, name, now, r)
 		return err
 	})
 	return out, err

@@ -26,7 +26,7 @@ func newToken(now time.Time, r TokenRequest) (text string, t Token, err error) {
 	case len(r.Description) > maxText || strings.ContainsFunc(r.Description, unicode.IsControl):
 		return "", t, invalid("description: %.40q must be one line of at most %d bytes", r.Description, maxText)
 	}
-	t = Token{ID: strings.ToLower(rand.Text()[:idLength]), Description: r.Description, Created: now}
+	t = Token{ID: strings.ToLower(rand.Text()[:idLength]), Description: r.Description, Created: now, Issuer: r.Caller.Name}
 	if r.TTLSeconds > 0 {
 		t.Expires = now.Add(time.Duration(r.TTLSeconds * float64(time.Second)))
 	}

@@ -13,6 +13,10 @@ import (
 const (
 	Path       = "/muster/v1/users"
 	WhoamiPath = "/muster/v1/whoami"
+
+	OwnTokensPath   = WhoamiPath + "/tokens"
+	CredentialsPath = "/muster/v1/credentials"
+	TokenPolicyPath = "/muster/v1/token-policy"
 )
 
 // User is a person or program that may use the API.
@@ -21,6 +25,11 @@ type User struct {
 	acl.Grant
 	Created time.Time `json:"created"` // for a removed user, the time of the removal
 	Tokens  []Token   `json:"tokens"`
+	AddedBy string    `json:"addedBy,omitempty" since:"0"`
+
+	// These fields are set for a user of single sign-on.
+	Provider string `json:"provider,omitempty" since:"5"`
+	Subject  string `json:"subject,omitempty" since:"5"`
 }
 
 // Token describes an API token. The token itself is not stored.
@@ -30,6 +39,9 @@ type Token struct {
 	Created     time.Time `json:"created"`
 	Expires     time.Time `json:"expires,omitzero"`
 	Hash        []byte    `json:"hash,omitempty"` // SHA-256 of the token; never in API responses
+
+	Issuer   string    `json:"issuer,omitempty" since:"0"`  // empty if an earlier release stored the token
+	Replaced time.Time `json:"replaced,omitzero" since:"0"` // when its holder last exchanged it
 }
 
 // Expired reports whether the token has expired.
@@ -47,7 +59,8 @@ type AddRequest struct {
 // TokenRequest is the body of POST /muster/v1/users/{name}/tokens.
 type TokenRequest struct {
 	Description string  `json:"description,omitempty"`
-	TTLSeconds  float64 `json:"ttlSeconds,omitempty"` // 0 means that the token does not expire
+	TTLSeconds  float64 `json:"ttlSeconds,omitempty"` // 0 means the longest allowed lifetime
+	Caller      Caller  `json:"-"`
 }
 
 // IssuedToken is the response to a request that creates a token. It is the only place where the token appears.
@@ -57,6 +70,8 @@ type IssuedToken struct {
 	Token   string    `json:"token"`
 	Expires time.Time `json:"expires,omitzero"`
 	First   bool      `json:"firstUser,omitempty"` // the request added the cluster's first user
+
+	Replaces string `json:"replaces,omitempty"` // the ID of the token that the request revoked
 }
 
 // Identity is the response of GET /muster/v1/whoami.
@@ -91,6 +106,10 @@ func IdentityOf(rules *acl.Rules, principal string) Identity {
 
 func invalid(format string, args ...any) error {
 	return leader.Errorf(http.StatusBadRequest, format, args...)
+}
+
+func forbidden(format string, args ...any) error {
+	return leader.Errorf(http.StatusForbidden, format, args...)
 }
 
 func notFound(format string, args ...any) error {

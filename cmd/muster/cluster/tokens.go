@@ -121,10 +121,10 @@ func tokenListCommand() *cobra.Command {
 					usable += ", for temporary nodes"
 				}
 				rows = append(rows, []string{
-					t.ID, t.Role, usable, made, cmp.Or(t.Pool, pool.Default), formatLabels(t.Labels),
+					t.ID, t.Role, usable, made, cmp.Or(t.Pool, pool.Default), formatLabels(t.Labels), cmp.Or(t.Issuer, "unknown"),
 				})
 			}
-			out.Table([]string{"TOKEN", "ROLE", "USABLE", "CREATED", "POOL", "LABELS"}, rows)
+			out.Table([]string{"TOKEN", "ROLE", "USABLE", "CREATED", "POOL", "LABELS", "ISSUER"}, rows)
 			if len(rows) == 0 {
 				out.Line("\nThere are no valid tokens. To create one, run:  muster token create")
 			}

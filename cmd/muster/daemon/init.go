@@ -98,7 +98,8 @@ func (v *createdCluster) print(out *output.Printer, daemonCommand string) {
 		out.Line("")
 		out.Line("Anyone who has the token can join the cluster. Keep it secret.")
 		out.Line("It never expires, and a node that joins with it may receive all of the cluster's keys and secrets.")
-		out.Line("The cluster is not secured. To secure it, run:  muster cluster secure --admin NAME")
+		out.Line("The cluster is not secured: every local user of a node can become root on every node.")
+		out.Line("To secure it, run:  muster cluster secure --admin NAME")
 		return
 	}
 	out.Line("Add a worker:         muster join %s", v.Token)

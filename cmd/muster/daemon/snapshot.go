@@ -73,7 +73,7 @@ func snapshotSaveCommand() *cobra.Command {
 				out.Line("Saved %d bytes to %s, unencrypted. It contains the key that admits members: keep it secret, or encrypt it with --key.", len(body), args[0])
 			}
 			if saved.Secrets {
-				out.Line("Its secrets and configs can be restored only with their key. Export that once: muster secret key export FILE")
+				out.Line("Its secrets, configs and stored passwords can be restored only with their key. Export that once: muster secret key export FILE")
 			}
 		})
 	})

@@ -22,7 +22,10 @@ func kubeconfigCommand() *cobra.Command {
 			if ttl < time.Second {
 				return fmt.Errorf("--ttl: got %v, expected at least 1s", ttl)
 			}
-			request := spec.KubeconfigRequest{Server: server, TTLSeconds: ttl.Seconds()}
+			request := spec.KubeconfigRequest{Server: server}
+			if c.Flags().Changed("ttl") { // the cluster may shorten the default
+				request.TTLSeconds = ttl.Seconds()
+			}
 			var config spec.Kubeconfig
 			err := t.nodes.SendJSON(c.Context(), http.MethodPost, t.path()+"/kubeconfig", request, &config)
 			if err != nil {

@@ -24,7 +24,7 @@ you also need the cluster's key. Export it once, and store it apart from the sna
 	c.AddCommand(
 		cli.Command("export FILE", "Write the key to a new file", cli.ExactlyOneArg("FILE"), exportKey),
 		cli.Command("import FILE", "Unlock the secrets after a snapshot was restored", cli.ExactlyOneArg("FILE"), importKey),
-		rotateCommand(),
+		rotateCommand(), encryptCommand(),
 	)
 	return c
 }
@@ -71,5 +71,21 @@ func rotateCommand() *cobra.Command {
 		})
 	})
 	c.Flags().BoolVar(&r.Force, "force", false, "replace a key that is lost; all secrets and configs must then be set again")
+	return c
+}
+
+func encryptCommand() *cobra.Command {
+	c := cli.Command("encrypt", "Encrypt stored passwords, webhook URLs and the output of failed tasks", cobra.NoArgs,
+		func(c *cobra.Command, nodes *client.Client, _ []string) error {
+			if err := nodes.SendJSON(c.Context(), http.MethodPost, catalog.KeyPath+"/encrypt", nil, nil); err != nil {
+				return err
+			}
+			return output.Show(c, struct{}{}, func(out *output.Printer) {
+				out.Line("They are encrypted. Voters can no longer be downgraded to 0.4.0.")
+				out.Line("Earlier snapshots and Raft logs still contain the values, so change the passwords.")
+				out.Line("A restore needs the key from:  muster secret key export FILE")
+			})
+		})
+	c.Long = "Only a cluster that was upgraded from 0.4.0 needs this command. Its voters can then no longer be downgraded."
 	return c
 }

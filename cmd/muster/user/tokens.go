@@ -2,6 +2,7 @@ package user
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -18,8 +19,8 @@ import (
 )
 
 func tokenCommand() *cobra.Command {
-	c := &cobra.Command{Use: "token", Short: "Create, list and revoke API tokens"}
-	c.AddCommand(tokenCreateCommand(), tokenListCommand(), tokenRevokeCommand())
+	c := &cobra.Command{Use: "token", Short: "Create, list, replace and revoke API tokens"}
+	c.AddCommand(tokenCreateCommand(), tokenListCommand(), tokenRevokeCommand(), tokenReplaceCommand(), tokenPolicyCommand())
 	return c
 }
 
@@ -36,7 +37,7 @@ func (s *seconds) String() string { return fmt.Sprint(float64(*s)) }
 func (*seconds) Type() string     { return "duration" }
 
 func addTokenFlags(c *cobra.Command, r *users.TokenRequest) {
-	c.Flags().Var((*seconds)(&r.TTLSeconds), "ttl", "how long the token is valid, such as 12h or 90d; 0 means no expiry")
+	c.Flags().Var((*seconds)(&r.TTLSeconds), "ttl", "how long the token is valid, such as 12h or 90d; 0 means as long as allowed")
 	c.Flags().StringVar(&r.Description, "description", "", "what the token is for")
 }
 
@@ -81,11 +82,19 @@ func tokenCreateCommand() *cobra.Command {
 type listedToken struct {
 	User string `json:"user"`
 	users.Token
+	path string // at which the caller can revoke it
 }
 
-// listTokens returns the tokens of the named users, or of all users.
+// listTokens returns the tokens of the named users, or of all users. Only admins see those of others.
 func listTokens(c *cobra.Command, nodes *client.Client, names []string) ([]listedToken, error) {
 	list, err := listUsers(c, nodes)
+	tokensPath := func(user string) string { return userPath(user) + "/tokens" }
+	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusForbidden {
+		var own users.User
+		if nodes.GetJSON(c.Context(), users.OwnTokensPath, &own) == nil && (len(names) == 0 || names[0] == own.Name) {
+			list, err, tokensPath = []users.User{own}, nil, func(string) string { return users.OwnTokensPath }
+		}
+	}
 	if err == nil && len(names) > 0 {
 		var u users.User
 		u, err = findUser(list, names[0])
@@ -94,7 +103,7 @@ func listTokens(c *cobra.Command, nodes *client.Client, names []string) ([]liste
 	out := []listedToken{}
 	for _, u := range list {
 		for _, t := range u.Tokens {
-			out = append(out, listedToken{u.Name, t})
+			out = append(out, listedToken{u.Name, t, tokensPath(u.Name) + "/" + url.PathEscape(t.ID)})
 		}
 	}
 	return out, err
@@ -112,9 +121,10 @@ func tokenListCommand() *cobra.Command {
 				for _, t := range tokens {
 					rows = append(rows, []string{
 						t.ID, t.User, output.Since(t.Created) + " ago", expiry(t.Expires), cmp.Or(t.Description, "-"),
+						cmp.Or(t.Issuer, "unknown"),
 					})
 				}
-				out.Table([]string{"TOKEN", "USER", "CREATED", "EXPIRES", "DESCRIPTION"}, rows)
+				out.Table([]string{"TOKEN", "USER", "CREATED", "EXPIRES", "DESCRIPTION", "ISSUER"}, rows)
 			})
 		})
 }
@@ -131,8 +141,7 @@ func tokenRevokeCommand() *cobra.Command {
 			if at < 0 {
 				return fmt.Errorf("token %.12q does not exist: see `muster user token list`", id)
 			}
-			path := userPath(tokens[at].User) + "/tokens/" + url.PathEscape(id)
-			if err := nodes.SendJSON(c.Context(), http.MethodDelete, path, nil, nil); err != nil {
+			if err := nodes.SendJSON(c.Context(), http.MethodDelete, tokens[at].path, nil, nil); err != nil {
 				return err
 			}
 			return output.Show(c, map[string]string{"revoked": id}, func(out *output.Printer) {

@@ -22,7 +22,7 @@ import (
 // Commands returns the package's top-level commands.
 func Commands() []*cobra.Command {
 	c := &cobra.Command{Use: "user", Short: "Manage users and their API tokens"}
-	c.AddCommand(addCommand(), listCommand(), setCommand(), removeCommand(), tokenCommand())
+	c.AddCommand(addCommand(), listCommand(), setCommand(), removeCommand(), tokenCommand(), credentialsCommand())
 	return []*cobra.Command{c, groupCommand(), auditCommand(), loginCommand(), contextCommand(), whoamiCommand()}
 }
 
@@ -130,10 +130,17 @@ func setCommand() *cobra.Command {
 			if want.Role == acl.Admin && want.Group == "" {
 				g.Group = ""
 			}
-			if err := nodes.SendJSON(c.Context(), http.MethodPut, userPath(u.Name), g, nil); err != nil {
+			var result struct {
+				acl.Grant
+				users.Review
+			}
+			if err := nodes.SendJSON(c.Context(), http.MethodPut, userPath(u.Name), g, &result); err != nil {
 				return err
 			}
-			return output.Show(c, g, func(out *output.Printer) { out.Line("User %s is now %s.", u.Name, g) })
+			return output.Show(c, result, func(out *output.Printer) {
+				out.Line("User %s is now %s.", u.Name, g)
+				printReview(out, u.Name, result.Review)
+			})
 		})
 	c.Example = `  muster user set bob --role viewer
   muster user set bob --group /      # no longer limited to a group`
@@ -149,11 +156,16 @@ func removeCommand() *cobra.Command {
 			if force {
 				path += "?force=true"
 			}
-			if err := nodes.SendJSON(c.Context(), http.MethodDelete, path, nil, nil); err != nil {
+			result := struct {
+				Removed string `json:"removed"`
+				users.Review
+			}{Removed: args[0]}
+			if err := nodes.SendJSON(c.Context(), http.MethodDelete, path, nil, &result.Review); err != nil {
 				return err
 			}
-			return output.Show(c, map[string]string{"removed": args[0]}, func(out *output.Printer) {
+			return output.Show(c, result, func(out *output.Printer) {
 				out.Line("Removed user %s and its tokens. Its services, jobs and tasks keep running.", args[0])
+				printReview(out, args[0], result.Review)
 			})
 		})
 	c.Aliases = []string{"remove"}

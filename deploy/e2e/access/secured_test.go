@@ -91,8 +91,8 @@ func TestSecureExistingCluster(t *testing.T) {
 	leader.AwaitText("site on "+worker.Name, "cluster", "secure", "--dry-run")
 	leader.AwaitText("plain text", "cluster", "secure", "--dry-run")
 	expect(leader, "cluster secure --admin alice --yes", false, "plain text", "--force")
-	leader.AwaitText("is not secured", "doctor", "--dir", leader.Dir)
-	expect(leader, "status", true, "never expires")
+	leader.AwaitText("every local user", "doctor", "--dir", leader.Dir)
+	expect(leader, "status", true, "never expires", "every local user")
 
 	words := strings.Fields(expect(leader, "cluster secure --admin alice --yes --force", true, "The token of alice"))
 	checkRejectsAnonymous(leader)

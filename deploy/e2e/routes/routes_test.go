@@ -137,7 +137,7 @@ func (f *fixture) addUsers() {
 	} {
 		var issued struct{ Token string }
 		body := fmt.Sprintf(`{"name":%q,"role":%q,"group":%q}`, u.name, u.role, u.group)
-		f.call(f.leader, "admin", "POST /muster/v1/users "+body, &issued)
+		f.call(f.leader, "root", "POST /muster/v1/users "+body, &issued)
 		f.tokens[f.leader][u.name], f.tokens[f.worker][u.name] = issued.Token, issued.Token
 	}
 	f.await(f.worker, "group", "/flags", 403)

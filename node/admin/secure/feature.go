@@ -44,7 +44,7 @@ type Agents interface {
 func (f *Feature) Routes() []leader.Route {
 	return []leader.Route{{
 		Pattern: "POST " + apitypes.SecurePath, Handle: leader.JSONBody(f.serveSecure), DryRun: true,
-		Receive: f.Users.SyncAfter,
+		Receive: f.Users.ReceiveNewUser,
 	}}
 }
 
@@ -68,6 +68,10 @@ func (f *Feature) serveSecure(r *http.Request, request apitypes.SecureRequest) (
 		return nil, fmt.Errorf("%w: node %s: %s: %s; or accept all risks with --force",
 			leader.ErrRefused, first.Node, first.Cause, first.Remedy)
 	}
+	caller, err := f.Users.Caller(r)
+	if err != nil {
+		return nil, err
+	}
 	f.Agents.BeginConversion()
 	var ops []*registry.Op
 	term.Read(func(s *registry.State) { ops = admin.SecureOps(s) })
@@ -82,6 +86,7 @@ func (f *Feature) serveSecure(r *http.Request, request apitypes.SecureRequest) (
 	if plan.Secured = true; createAdmin {
 		leader.ReportChanged(ctx, request.Admin)
 		add := users.AddRequest{Name: request.Admin, Grant: acl.Grant{Role: acl.Admin}, Force: true}
+		add.Caller = caller
 		issued, err := f.Users.Store().Add(ctx, add)
 		if err != nil {
 			return nil, fmt.Errorf("the cluster is secured, but lacks the admin; retry as root on a voter: %w", err)
@@ -109,7 +114,8 @@ func (f *Feature) listMembers() (members []member) {
 
 // Observe adds the facts about the cluster's security to a snapshot. It runs on the leader.
 func (f *Feature) Observe(_ context.Context, into *problems.Snapshot) error {
-	var found problems.Security
+	unencrypted, err := f.Terms.Current().HasUnencrypted()
+	found := problems.Security{Anonymous: !f.Users.RequiresCredentials(), Unencrypted: unencrypted}
 	f.Terms.Read(func(s *registry.State) {
 		found.NotSecured = !s.Secured()
 		for _, t := range s.Tokens() {
@@ -132,5 +138,5 @@ func (f *Feature) Observe(_ context.Context, into *problems.Snapshot) error {
 		found.Risks = append(found.Risks, problems.Risk(r))
 	}
 	into.Security = found
-	return nil
+	return err
 }

@@ -7,13 +7,17 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/time/rate"
 
+	"muster/isolate/backoff"
 	"muster/node/agent/state"
 	"muster/node/api"
 	"muster/node/apitypes"
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services"
 	"muster/node/leader"
 	"muster/offers/acl"
 	"muster/offers/mesos"
@@ -68,12 +72,17 @@ type report struct {
 
 // New returns the feature.
 func New(cfg Config) *Feature {
+	// Releases of format 3 replicate this store without reading it. A newer format would let any failing task end the
+	// option to downgrade.
+	table := leader.NewTable[record](cfg.Terms, "task-failures", gate.V3).Encrypted(leader.Expendable, redactOutput)
 	return &Feature{
-		// Releases of format 3 replicate this store without reading it. A newer format would let any failing task end
-		// the option to downgrade.
-		cfg: cfg, table: leader.NewTable[record](cfg.Terms, "task-failures", gate.V3), queue: make(chan failure, maxQueued),
+		cfg: cfg, table: table, queue: make(chan failure, maxQueued),
 		perNode: leader.MemberLimit{Interval: 10 * time.Second, Burst: 10}, allNodes: rate.NewLimiter(2, 2*groupQuota),
 	}
+}
+
+func redactOutput(r *record) {
+	r.Stdout, r.Stderr, r.Message = nil, nil, "the output cannot be decrypted"
 }
 
 // Routes implements leader.Feature.
@@ -93,20 +102,51 @@ func (f *Feature) Routes() []leader.Route {
 // Gauges implements leader.Feature.
 func (*Feature) Gauges(func(string, float64)) {}
 
-// Lead implements leader.Feature. It deletes expired records.
+// Lead implements leader.Feature. It deletes expired records, and those of removed services.
 func (f *Feature) Lead(t *leader.Term) {
+	removed := make(chan struct{}, 1)
+	t.OnCommit(func(op *registry.Op) {
+		if op.GetStageEntries().GetLast() || slices.ContainsFunc(op.UpdatedEntries(), removesService) {
+			backoff.Wake(removed)
+		}
+	})
 	t.Go(func(ctx context.Context) {
 		for {
 			select {
 			case <-ctx.Done():
 				return
+			case <-removed:
 			case <-time.After(time.Hour):
 			}
-			if err := f.table.Update(ctx, prune); err != nil {
+			if err := f.table.Update(ctx, f.pruneOrphans); err != nil {
 				f.cfg.Log.Warn("failed to delete the expired output of failed tasks", "err", err)
 			}
 		}
 	})
+}
+
+func removesService(e *registry.Entry) bool {
+	return e.GetStore() == services.Store && e.Value == nil && strings.HasPrefix(e.GetKey(), services.DefinitionKeyPrefix)
+}
+
+// isOrphan reports whether a record belongs to a service that no longer exists.
+func (f *Feature) isOrphan(r record) (orphan bool) {
+	if id := placement.ServiceOf(r.Task); id != "" && r.FrameworkPrincipal == acl.BuiltInPrincipal && r.FrameworkName == "marathon" {
+		key := services.DefinitionKeyPrefix + id[1:]
+		f.cfg.Terms.Read(func(s *registry.State) { orphan = s.Entry(services.Store, key) == nil })
+	}
+	return orphan
+}
+
+// pruneOrphans is like prune, but also deletes the records of removed services.
+func (f *Feature) pruneOrphans(tx *leader.Tx[record]) error {
+	records, err := tx.List()
+	for key, r := range records {
+		if f.isOrphan(r) {
+			tx.Delete(key)
+		}
+	}
+	return cmp.Or(err, prune(tx))
 }
 
 func prune(tx *leader.Tx[record]) error {
@@ -143,7 +183,9 @@ func (f *Feature) serveReport(r *http.Request, in report) (any, error) {
 		return nil, err
 	}
 	return struct{}{}, f.table.Update(r.Context(), func(tx *leader.Tx[record]) error {
-		tx.Put(key, stored)
+		if !f.isOrphan(stored) {
+			tx.Put(key, stored)
+		}
 		return prune(tx)
 	})
 }

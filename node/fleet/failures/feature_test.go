@@ -132,6 +132,7 @@ func TestOfflineNodeSendsItsLastFailuresLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, began := &countingClient{}, time.Now()
 		f := New(Config{
+			Terms:  leadertest.Terms(leadertest.NewLog()),
 			Client: c, HasLeader: func() bool { return time.Since(began) > time.Hour },
 			ReadTail: func(*state.Task, string, int) ([]byte, error) { return []byte("x"), nil },
 		})
@@ -158,7 +159,7 @@ func TestCrashLoopsLeaveRoomForOtherReports(t *testing.T) {
 		{500, 1, workloadQuota, "0/shop/other"},
 		{500, 500, groupQuota, "0/other/0"},
 	} {
-		f, now := New(Config{}), time.Now()
+		f, now := New(Config{Terms: leadertest.Terms(leadertest.NewLog())}), time.Now()
 		for range 2 {
 			writes := 0
 			for i := range 500 {

@@ -23,6 +23,10 @@ func (f *Feature) serveAssign(r *http.Request, change selectedChange) (any, erro
 		return nil, err
 	}
 	leader.ReportChanged(r.Context(), change.Selector.String())
+	if change.Pool != "" {
+		leader.ReportChanged(r.Context(), "pool="+change.Pool)
+	}
+	leader.ReportChanged(r.Context(), change.LabelChanges()...)
 	return f.cfg.AssignMembers(r.Context(), selected, change.AssignmentChange)
 }
 

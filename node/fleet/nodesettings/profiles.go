@@ -18,11 +18,7 @@ import (
 func (f *Feature) serveList(*http.Request) (any, error) {
 	profiles, err := f.profiles.List()
 	for _, p := range profiles {
-		for key, text := range p.Values {
-			if config.IsSecret(key, text) {
-				p.Values[key] = profile.Redacted
-			}
-		}
+		redactProfile(&p)
 	}
 	return append([]profile.Profile{}, profile.Sorted(profiles)...), err
 }

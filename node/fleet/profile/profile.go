@@ -83,3 +83,13 @@ func (v Values) Digest() string {
 	}
 	return fmt.Sprintf("%.16x", hash.Sum(nil))
 }
+
+// Unreadable returns a key whose value could not be decrypted, or "". Such values must not reach a node.
+func (v Values) Unreadable() (key string) {
+	for k, value := range v {
+		if value.Text == Redacted {
+			key = max(key, k)
+		}
+	}
+	return key
+}

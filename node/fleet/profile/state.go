@@ -64,6 +64,8 @@ func (n Node) State() State {
 		return Skipped
 	case n.Attempt.ID != "" && n.Failure == "":
 		return Changing
+	case n.Wanted.Unreadable() != "":
+		return Diverged
 	case n.Failure != "" && n.Attempt.Digest == wanted:
 		return Failed
 	case n.Online && n.Running == "" && wanted+n.Applied.Digest != "":
@@ -90,7 +92,7 @@ func (n Node) RunsUnknownRevision() bool {
 // are no longer wanted. It reports whether the record has changed.
 func (n *Node) ClearObsoleteFailure() bool {
 	switch {
-	case n.Failure == "":
+	case n.Failure == "", n.Wanted.Unreadable() != "":
 		return false
 	case n.Running == n.Attempt.ID:
 		n.Record = Record{Applied: n.Attempt, Skipped: n.Skipped}

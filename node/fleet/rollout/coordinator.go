@@ -32,6 +32,8 @@ type Config struct {
 	// RejectAnonymous is the Route.Receive for changes.
 	RejectAnonymous func(leader.Handler) leader.Handler
 	Log             *slog.Logger
+	// Unlocks reports whether an operation may have made encrypted records readable. It may be nil.
+	Unlocks func(*registry.Op) bool
 }
 
 // Coordinator is the leader.Feature that runs the rollouts. It keeps all of its state in the replicated state.
@@ -64,7 +66,8 @@ func (*Coordinator) Gauges(func(string, float64)) {}
 // Lead implements leader.Feature.
 func (c *Coordinator) Lead(t *leader.Term) {
 	t.OnCommit(func(op *registry.Op) {
-		if op.GetAdmitMember() != nil || op.GetAssignMember() != nil || op.GetRemoveMember() != nil {
+		if op.GetAdmitMember() != nil || op.GetAssignMember() != nil || op.GetRemoveMember() != nil ||
+			c.cfg.Unlocks != nil && c.cfg.Unlocks(op) {
 			backoff.Wake(c.wake)
 		}
 	})

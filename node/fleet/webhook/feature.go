@@ -46,10 +46,13 @@ type Feature struct {
 // New returns the feature.
 func New(cfg Config) *Feature {
 	return &Feature{
-		cfg: cfg, changed: make(chan struct{}, 1), hooks: leader.NewTable[Hook](cfg.Terms, "webhooks", gate.V4),
+		cfg: cfg, changed: make(chan struct{}, 1),
+		hooks:     leader.NewTable[Hook](cfg.Terms, "webhooks", gate.V4).Encrypted(leader.Essential, redactURL),
 		delivered: leader.NewTable[delivery](cfg.Terms, "webhook-deliveries", gate.V4),
 	}
 }
+
+func redactURL(h *Hook) { h.URL = "" }
 
 // Gauges implements leader.Feature. Failures are problems, which have their own metrics.
 func (*Feature) Gauges(func(string, float64)) {}
@@ -76,6 +79,11 @@ func (f *Feature) Lead(t *leader.Term) {
 			if err := f.reconcileSenders(ctx, running); err != nil {
 				f.cfg.Log.Warn("failed to load the webhooks", "err", err)
 				retry = time.After(checkInterval)
+			}
+			for h := range running {
+				if h.URL == "" { // until the key has been imported
+					retry = time.After(checkInterval)
+				}
 			}
 			select {
 			case <-ctx.Done():

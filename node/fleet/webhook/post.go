@@ -34,6 +34,9 @@ func (r rejection) Error() string {
 
 // post sends a message once. Its error does not contain the URL, which is often a secret.
 func (f *Feature) post(ctx context.Context, h Hook, m Message) (retryAfter time.Duration, err error) {
+	if h.URL == "" {
+		return 0, errors.New("its URL cannot be decrypted: run `muster secret key import FILE`, or set the webhook again")
+	}
 	m.Cluster = f.cfg.Cluster
 	var body bytes.Buffer
 	encoder := json.NewEncoder(&body)

@@ -17,7 +17,7 @@ func (b *Schedulers) newKubernetes() *clusters.Feature {
 	return clusters.New(clusters.Config{
 		Services: b.Services, Secrets: b.cfg.Secrets, NewController: b.newController,
 		Agents: b.kubernetesAgents, CheckRole: b.cfg.Policy.CheckRole, QuorumFormat: b.quorumFormat,
-		Network: b.cfg.Network.Map, Dial: new(net.Dialer).DialContext, Log: b.cfg.Log,
+		Network: b.cfg.Network.Map, Dial: new(net.Dialer).DialContext, Log: b.cfg.Log, Issue: b.cfg.Issue,
 	})
 }
 

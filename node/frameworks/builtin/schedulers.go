@@ -34,6 +34,7 @@ import (
 	"muster/node/peers"
 	"muster/node/replacement"
 	"muster/node/secrets"
+	"muster/node/users"
 	"muster/node/volumes/csi/csinode"
 	"muster/node/volumes/volumenode"
 	"muster/offers/acl"
@@ -77,6 +78,8 @@ type Config struct {
 
 	// AuditFailure records that work has failed after its request was accepted.
 	AuditFailure func(action, target string)
+	// Issue records the issuer of a kubeconfig.
+	Issue users.IssueFunc
 
 	Metrics *metrics.Set
 	Log     *slog.Logger

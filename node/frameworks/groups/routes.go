@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strconv"
 
 	"muster/node/frameworks/app"
 	"muster/node/leader"
@@ -50,6 +51,7 @@ func (f *Feature) servePut(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, leader.WithDefaultStatus(err, http.StatusBadRequest)
 	}
+	auditSettings(r, s)
 	err = f.table.Update(r.Context(), func(tx *leader.Tx[tenant.Settings]) error {
 		tx.Put(s.ID, s)
 		ids := slices.Sorted(maps.Keys(tx.Encoded()))
@@ -65,6 +67,17 @@ func (f *Feature) servePut(r *http.Request) (any, error) {
 		return nil
 	})
 	return f.statusOf(s), err
+}
+
+// auditSettings reports what the settings grant.
+func auditSettings(r *http.Request, s tenant.Settings) {
+	leader.ReportChanged(r.Context(), "isolated="+strconv.FormatBool(s.Isolated))
+	for _, a := range s.Allow {
+		leader.ReportChanged(r.Context(), "allow="+string(a))
+	}
+	for _, p := range s.Pools {
+		leader.ReportChanged(r.Context(), "pool="+p)
+	}
 }
 
 func parseSettings(r *http.Request) (s tenant.Settings, err error) {

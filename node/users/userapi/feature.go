@@ -32,6 +32,8 @@ type Config struct {
 	Views   *link.Views
 	Master  interface{ NotifyCommitted(*registry.Op) } // authorizes frameworks against its own copy of the users
 	Log     *slog.Logger
+
+	RootTokenFile string
 }
 
 // Feature is the leader.Feature for users and their API tokens.
@@ -89,7 +91,7 @@ func (f *Feature) Changed() <-chan struct{} { return f.changed }
 // observeCommit passes a committed change of users to the master and to the other nodes.
 func (f *Feature) observeCommit(op *registry.Op) {
 	isUser := func(e *registry.Entry) bool { return e.GetStore() == acl.UsersStore }
-	if !op.Secures() && !slices.ContainsFunc(op.GetUpdateEntries().GetEntries(), isUser) {
+	if !slices.ContainsFunc(op.UpdatedEntries(), isUser) {
 		return
 	}
 	f.adoptSecured()

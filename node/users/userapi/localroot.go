@@ -10,7 +10,8 @@ import (
 )
 
 var errAnonymous = leader.Errorf(http.StatusUnauthorized,
-	"in a cluster without users, only root on this node may change the binaries and settings of nodes: use sudo")
+	"in a cluster without users, only root on this node may add the first user, "+
+		"or change the binaries and settings of nodes: use sudo")
 
 // RejectAnonymous returns a Route.Receive that requires the root token from clients that have not authenticated. The
 // CLI responds to the rejection by reading tokenFile.
@@ -29,3 +30,18 @@ func RejectAnonymous(c *auth.Authenticator, tokenFile string) func(leader.Handle
 		}
 	}
 }
+
+// ReceiveNewUser is the Route.Receive of a request that can add the first user. Otherwise any local user of a node could
+// become the only admin.
+func (f *Feature) ReceiveNewUser(next leader.Handler) leader.Handler {
+	change := RejectAnonymous(f.cfg.Callers, f.cfg.RootTokenFile)(f.SyncAfter(next))
+	return func(w http.ResponseWriter, r *http.Request) error {
+		if leader.IsDryRun(r) {
+			return next(w, r)
+		}
+		return change(w, r)
+	}
+}
+
+// RequiresCredentials reports whether this node rejects anonymous clients.
+func (f *Feature) RequiresCredentials() bool { return f.cfg.Callers.Enabled() }

@@ -20,8 +20,10 @@ func (f *Feature) Routes() []leader.Route {
 	change := func(pattern string, handle leader.Handler) leader.Route {
 		return leader.Route{Pattern: pattern, Handle: handle, Forwarders: leader.Operators, Receive: f.SyncAfter}
 	}
-	return []leader.Route{
-		change("POST "+users.Path, leader.JSONBody(f.addUser)),
+	add := change("POST "+users.Path, leader.JSONBody(f.addUser))
+	add.Receive = f.ReceiveNewUser
+	return append(f.credentialRoutes(), []leader.Route{
+		add,
 		change("PUT "+userPath, leader.JSONBody(f.setGrant)),
 		change("DELETE "+userPath, leader.JSON(f.removeUser)),
 		change("POST "+userPath+"/tokens", leader.JSONBody(f.createToken)),
@@ -38,18 +40,25 @@ func (f *Feature) Routes() []leader.Route {
 			Pattern: "GET " + tablePath, Audience: leader.Members, Forwarders: leader.AnyMember, AllowConfined: true,
 			Handle: leader.JSON(func(*http.Request) (any, error) { return json.RawMessage(f.encodedUsers()), nil }),
 		},
-	}
+	}...)
 }
 
-func (f *Feature) addUser(r *http.Request, add users.AddRequest) (any, error) {
+func (f *Feature) addUser(r *http.Request, add users.AddRequest) (_ any, err error) {
 	leader.ReportChanged(r.Context(), add.Name)
 	auditGrant(r.Context(), add.Grant)
+	if add.Caller, err = f.Caller(r); err != nil {
+		return nil, err
+	}
 	return f.store.Add(r.Context(), add)
 }
 
 func (f *Feature) setGrant(r *http.Request, g acl.Grant) (any, error) {
 	auditGrant(r.Context(), g)
-	return g, f.store.Set(r.Context(), r.PathValue("name"), g)
+	review, err := f.review(r, func(name string) error { return f.store.Set(r.Context(), name, g) })
+	return struct {
+		acl.Grant
+		users.Review
+	}{g, review}, err
 }
 
 func auditGrant(ctx context.Context, g acl.Grant) {
@@ -62,10 +71,14 @@ func auditGrant(ctx context.Context, g acl.Grant) {
 }
 
 func (f *Feature) removeUser(r *http.Request) (any, error) {
-	return struct{}{}, f.store.Remove(r.Context(), r.PathValue("name"), r.URL.Query().Get("force") == "true")
+	force := r.URL.Query().Get("force") == "true"
+	return f.review(r, func(name string) error { return f.store.Remove(r.Context(), name, force) })
 }
 
-func (f *Feature) createToken(r *http.Request, t users.TokenRequest) (any, error) {
+func (f *Feature) createToken(r *http.Request, t users.TokenRequest) (_ any, err error) {
+	if t.Caller, err = f.Caller(r); err != nil {
+		return nil, err
+	}
 	return f.store.CreateToken(r.Context(), r.PathValue("name"), t)
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"muster/node/frameworks/kubernetes/spec"
 	"muster/node/leader"
+	"muster/node/users"
 	"muster/offers/registry"
 )
 
@@ -124,7 +125,16 @@ func (s *Supervisor) serveKubeconfig(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.kubeconfig(request, leader.Principal(r))
+	var config spec.Kubeconfig
+	err = s.cfg.Issue(r, users.IssueRequest{
+		Kind: users.Kubeconfig, ID: c.definition().Name, TTLSeconds: request.TTLSeconds, DefaultTTL: kubeconfigTTL,
+		Create: func(seconds float64) (err error) {
+			request.TTLSeconds = seconds
+			config, err = c.kubeconfig(request, leader.Principal(r))
+			return err
+		},
+	})
+	return config, err
 }
 
 // decode reads a JSON body. An empty body sets no field.

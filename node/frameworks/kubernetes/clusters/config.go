@@ -14,6 +14,7 @@ import (
 	"muster/node/leader"
 	"muster/node/netmap"
 	"muster/node/secrets/catalog"
+	"muster/node/users"
 	"muster/offers/mesos"
 	"muster/offers/registry/gate"
 )
@@ -34,6 +35,7 @@ type Config struct {
 	Log       *slog.Logger
 
 	QuorumFormat func() gate.Format
+	Issue        users.IssueFunc
 }
 
 // Agent is a muster node that runs tasks.

@@ -21,6 +21,7 @@ import (
 	"muster/node/leader"
 	"muster/node/leader/leadertest"
 	"muster/node/netmap"
+	"muster/node/users"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/privilege"
@@ -78,6 +79,7 @@ func (h *harness) electLeader() {
 		},
 		Network:      func() (*netmap.Map, <-chan struct{}) { return network, nil },
 		QuorumFormat: func() gate.Format { return gate.Current },
+		Issue:        func(_ *http.Request, r users.IssueRequest) error { return r.Create(r.TTLSeconds) },
 		CheckRole:    placement.Policy{}.CheckRole, Log: slog.New(slog.DiscardHandler),
 	})
 	_, h.resign = leadertest.Terms(h.log).Begin(h.Context(), 1, h.leader)

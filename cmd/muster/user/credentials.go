@@ -1,0 +1,132 @@
+package user
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/contexts"
+	"muster/cmd/muster/output"
+	"muster/node/client"
+	"muster/node/users"
+)
+
+func credentialsCommand() *cobra.Command {
+	return cli.Command("credentials [ISSUER]", "List who issued each token and kubeconfig, and who added each admin and node",
+		cobra.MaximumNArgs(1), func(c *cobra.Command, nodes *client.Client, args []string) error {
+			var list []users.Credential
+			if err := nodes.GetJSON(c.Context(), users.CredentialsPath, &list); err != nil {
+				return err
+			}
+			list = slices.DeleteFunc(list, func(c users.Credential) bool {
+				return len(args) > 0 && cmp.Or(c.Issuer, "unknown") != args[0]
+			})
+			return output.Show(c, list, func(out *output.Printer) { printCredentials(out, list) })
+		})
+}
+
+func printCredentials(out *output.Printer, list []users.Credential) {
+	var rows [][]string
+	for _, c := range list {
+		rows = append(rows, []string{
+			string(c.Kind), c.ID, cmp.Or(c.Holder, "-"), cmp.Or(c.Issuer, "unknown"), expiry(c.Expires), c.Command,
+		})
+	}
+	out.Table([]string{"KIND", "ID", "FOR", "ISSUER", "EXPIRES", "TO END THE ACCESS"}, rows)
+	if slices.ContainsFunc(list, func(c users.Credential) bool { return c.Kind == users.Kubeconfig }) {
+		out.Line("A kubeconfig cannot be revoked. Its command deletes the whole Kubernetes cluster.")
+	}
+}
+
+func printReview(out *output.Printer, name string, r users.Review) {
+	for _, c := range r.Revoked {
+		out.Line("Revoked join token %s.", c.ID)
+	}
+	if len(r.Kept) > 0 {
+		out.Line("\nThese stay valid, and %s may have a copy. Users can run `muster user token replace`.", name)
+		printCredentials(out, r.Kept)
+	}
+	if r.WasAdmin {
+		out.Line("\nLook for saved snapshots, exported keys and older kubeconfigs:  muster cluster audit --user %s", name)
+		out.Line("A snapshot gives full access until you run:  muster cluster ca rotate --overlap 0s")
+	}
+}
+
+func tokenReplaceCommand() *cobra.Command {
+	c := cli.Command("replace", "Exchange your current API token for a new one", cobra.NoArgs,
+		func(c *cobra.Command, nodes *client.Client, _ []string) error {
+			saved, err := contexts.Load()
+			if err != nil {
+				return err
+			}
+			var issued users.IssuedToken
+			if err := nodes.SendJSON(c.Context(), http.MethodPost, users.OwnTokensPath, nil, &issued); err != nil {
+				return err
+			}
+			return errors.Join(output.Show(c, issued, func(out *output.Printer) {
+				output.Notef(c, "Revoked token %s. Token %s is shown only once (expires: %s).",
+					issued.Replaces, issued.ID, expiry(issued.Expires))
+				out.Line("%s", issued.Token)
+			}), replaceSavedToken(saved, issued))
+		})
+	c.Long = `Revokes the token that this command uses, prints a new one, and saves it in the contexts that had the old one.
+The new token expires no later than the old one.`
+	return c
+}
+
+func replaceSavedToken(saved contexts.File, issued users.IssuedToken) error {
+	for name, context := range saved.Contexts {
+		if users.TokenID(context.Token) == issued.Replaces {
+			context.Token = issued.Token
+			saved.Contexts[name] = context
+			if err := saved.Save(); err != nil {
+				return fmt.Errorf("save the new token: %w: pass it to `muster login`", err)
+			}
+		}
+	}
+	return nil
+}
+
+func tokenPolicyCommand() *cobra.Command {
+	var p users.TokenPolicy
+	c := cli.Command("policy", "Show or set the maximum lifetime of new tokens and kubeconfigs", cobra.NoArgs,
+		func(c *cobra.Command, nodes *client.Client, _ []string) (err error) {
+			if c.Flags().Changed("max-ttl") {
+				err = nodes.SendJSON(c.Context(), http.MethodPut, users.TokenPolicyPath, p, nil)
+			} else {
+				err = nodes.GetJSON(c.Context(), users.TokenPolicyPath, &p)
+			}
+			var list []users.Credential
+			if err == nil {
+				err = nodes.GetJSON(c.Context(), users.CredentialsPath, &list)
+			}
+			if err != nil {
+				return err
+			}
+			return output.Show(c, p, func(out *output.Printer) { printTokenPolicy(out, p.MaxTTL(), list) })
+		})
+	c.Example = `  muster user token policy --max-ttl 90d`
+	c.Flags().Var((*seconds)(&p.MaxTTLSeconds), "max-ttl", "longest lifetime, such as 90d; 0 means no limit")
+	return c
+}
+
+func printTokenPolicy(out *output.Printer, longest time.Duration, list []users.Credential) {
+	if longest == 0 {
+		out.Line("There is no maximum lifetime.")
+		return
+	}
+	out.Line("New API tokens, join tokens and kubeconfigs last at most %v.", longest)
+	list = slices.DeleteFunc(list, func(c users.Credential) bool {
+		return c.Kind == users.AdminUser || c.Kind == users.Node || !c.Expires.IsZero() && time.Until(c.Expires) <= longest
+	})
+	if len(list) > 0 {
+		out.Line("\nThese existing ones last longer:")
+		printCredentials(out, list)
+	}
+}

@@ -1,0 +1,140 @@
+package secrets
+
+import (
+	"bytes"
+	"errors"
+	"testing"
+	"testing/synctest"
+
+	"muster/node/leader"
+	"muster/node/leader/leadertest"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
+)
+
+type login struct{ User, Password string }
+
+// logins is a cluster with one encrypted table.
+type logins struct {
+	*cluster
+	store    *Store
+	table    *leader.Table[login]
+	oldVoter bool
+	endTerm  func()
+}
+
+func withLogins(t *testing.T, importance leader.Importance, test func(*logins)) {
+	synctest.Test(t, func(t *testing.T) {
+		log := leadertest.NewLog()
+		l := &logins{cluster: &cluster{t: t, state: log.State, terms: leadertest.Terms(log)}, endTerm: func() {}}
+		log.Before = func(op *registry.Op) error {
+			if op.GetUpdateFormat5Entries() != nil && l.oldVoter {
+				return registry.ErrTooNew
+			}
+			return nil
+		}
+		l.table = leader.NewTable[login](l.terms, "logins", gate.V4).Encrypted(importance, func(l *login) { l.Password = "" })
+		l.lead("a")
+		defer func() { l.endTerm() }()
+		test(l)
+	})
+}
+
+func (l *logins) lead(peer string) {
+	l.endTerm()
+	l.store = l.start(peer)
+	l.terms.SetKeys(l.store)
+	var term *leader.Term
+	term, l.endTerm = l.terms.Begin(l.t.Context(), 1)
+	l.store.migrateRecords(term)
+	synctest.Wait()
+}
+
+func (l *logins) put(password string) error {
+	return l.table.UpdateRecord(l.t.Context(), "k", func(r *login) { *r = login{"ann", password} })
+}
+
+func (l *logins) expect(password string, inPlainText bool) {
+	l.t.Helper()
+	synctest.Wait()
+	got, err := l.table.List()
+	stored := l.state.Entry("logins", "k")
+	if err != nil || got["k"] != (login{"ann", password}) || bytes.Contains(stored, []byte("hunter")) != inPlainText {
+		l.t.Fatalf("read %v, %v from %q; want %q, in plain text: %v", got, err, stored, password, inPlainText)
+	}
+}
+
+func TestUpgradedClusterEncryptsOnceItCannotDowngrade(t *testing.T) {
+	withLogins(t, leader.Essential, func(l *logins) {
+		l.check(l.put("hunter2"))
+		l.lead("a")
+		l.expect("hunter2", true)
+		if found, err := l.terms.Current().HasUnencrypted(); !found || l.store.encryptsRecords() {
+			l.t.Fatalf("the record is not reported, or the format was raised: %v", err)
+		}
+		l.check(l.terms.Current().Commit(l.t.Context(), registry.UpdateEntriesOp(gate.V5)))
+		l.expect("hunter2", false)
+	})
+}
+
+func TestRecordsStayReadableForAnOlderVoter(t *testing.T) {
+	withLogins(t, leader.Essential, func(l *logins) {
+		l.store.cfg.EncryptByDefault, l.oldVoter = true, true
+		l.check(l.put("hunter2"))
+		l.expect("hunter2", true)
+	})
+}
+
+func TestRecordsSurviveRotationAndRestore(t *testing.T) {
+	withLogins(t, leader.Essential, func(l *logins) {
+		ctx := l.t.Context()
+		l.store.cfg.EncryptByDefault, l.quorum = true, []string{"standby"}
+		l.check(l.put("hunter2"))
+		l.set(l.store, "/s", "collects garbage")
+		l.check(l.store.RotateKey(ctx, false))
+		exported, err := l.store.ExportKey(ctx)
+		l.check(err)
+
+		l.endTerm()
+		l.terms.SetKeys(l.start("standby"))
+		l.expect("hunter2", false) // without a leader
+
+		l.lead("restored")
+		l.expect("", false)
+		if err := l.table.UpdateRecord(ctx, "k", func(r *login) { r.User = "bob" }); !errors.Is(err, ErrLocked) {
+			l.t.Fatalf("overwriting a locked record: got %v", err)
+		}
+		l.check(l.store.ImportKey(ctx, exported))
+		l.expect("hunter2", false)
+
+		l.lead("without-key")
+		l.check(l.store.RotateKey(ctx, true))
+		l.expect("", false)
+		l.check(l.put("hunter3"))
+		l.expect("hunter3", false)
+	})
+}
+
+func TestOnlyAnExpendableKeyIsReplacedWhenMissing(t *testing.T) {
+	for use, do := range map[string]func(*logins){
+		"":       func(*logins) {},
+		"secret": func(l *logins) { l.set(l.store, "/s", "x") },
+		"export": func(l *logins) { _, err := l.store.ExportKey(l.t.Context()); l.check(err) },
+		"record": func(l *logins) { _, err := l.store.EnsureRecordKey(l.t.Context(), leader.Essential); l.check(err) },
+	} {
+		withLogins(t, leader.Expendable, func(l *logins) {
+			l.store.cfg.EncryptByDefault = true
+			l.check(l.put("hunter2"))
+			do(l)
+			l.lead("restored")
+			err, want := l.store.updateKeyring(l.t.Context()), ""
+			if needed := use != ""; errors.Is(err, ErrLocked) != needed || InUse(l.state) != needed {
+				l.t.Fatalf("after the use %q: got %v", use, err)
+			} else if !needed {
+				want = "hunter3"
+			}
+			l.check(l.put("hunter3"))
+			l.expect(want, false)
+		})
+	}
+}

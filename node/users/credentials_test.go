@@ -1,0 +1,110 @@
+package users
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/offers/acl"
+	"muster/offers/registry"
+)
+
+func addAdmin(t *testing.T, s *Store, name string, r TokenRequest) Caller {
+	t.Helper()
+	issued, err := s.Add(t.Context(), AddRequest{Name: name, Grant: acl.Grant{Role: acl.Admin}, TokenRequest: r})
+	must(t, err)
+	return Caller{name, issued.ID}
+}
+
+func joinToken(c fakeCluster, hash byte) IssueRequest {
+	token := &registry.Token{Id: new(registry.TokenID([]byte{hash})), SecretHash: []byte{hash}, Role: new("any")}
+	return IssueRequest{Kind: JoinToken, ID: token.GetId(), Create: func(float64) error {
+		return c.Apply(&registry.Op{Op: &registry.Op_AddToken{AddToken: &registry.AddToken{Token: token}}})
+	}}
+}
+
+func wantError(t *testing.T, err error, text string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), text) {
+		t.Errorf("got %v, want an error with %q", err, text)
+	}
+}
+
+func TestFormerAdminsCredentialsAreRevokedOrListed(t *testing.T) {
+	for _, remove := range []bool{true, false} {
+		s, c := newStore(t)
+		ctx, ann := t.Context(), addAdmin(t, s, "ann", TokenRequest{})
+		bob := addAdmin(t, s, "bob", TokenRequest{Caller: ann})
+		must(t, s.Issue(ctx, ann, joinToken(c, 1)))
+		must(t, s.Issue(ctx, bob, joinToken(c, 2)))
+		must(t, joinToken(c, 3).Create(0)) // as an earlier release does
+		c.PutMember(&registry.AdmitMember{PeerId: new("p"), Name: new("n"), TokenId: new("01")})
+		for _, ttl := range []time.Duration{time.Hour, time.Nanosecond} {
+			must(t, s.Issue(ctx, ann, IssueRequest{Kind: Kubeconfig, ID: "k", DefaultTTL: ttl, Create: func(float64) error { return nil }}))
+		}
+		replaced, err := s.ReplaceToken(ctx, bob)
+		must(t, err)
+		review, err := s.Review("ann", func() error {
+			if remove {
+				return s.Remove(ctx, "ann", false)
+			}
+			return s.Set(ctx, "ann", acl.Grant{Role: acl.Deployer})
+		})
+		must(t, err)
+		var kept []string
+		for _, c := range review.Kept {
+			kept = append(kept, c.ID)
+		}
+		if fmt.Sprint(kept) != "[bob "+replaced.ID+" 03 k n]" || len(review.Revoked) != 1 || review.Revoked[0].ID != "01" ||
+			len(c.Tokens()) != 2 || registry.FormatOfKind(c.NewestAppliedKind()) != 0 {
+			t.Errorf("got %+v, and the join tokens %v", review, c.Tokens())
+		}
+		wantError(t, s.Issue(ctx, ann, joinToken(c, 4)), "no longer an admin")
+		_, err = s.CreateToken(ctx, "bob", TokenRequest{Caller: ann})
+		wantError(t, err, "no longer an admin")
+	}
+}
+
+func TestTokensCannotOutliveTheirLimits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, c := newStore(t)
+		ctx, start := t.Context(), time.Now()
+		expires := func(after time.Duration) func(IssuedToken, error) {
+			return func(got IssuedToken, err error) {
+				if t.Helper(); err != nil || got.Expires.Sub(start) != after {
+					t.Errorf("got %v, %v; want an expiry after %v", got.Expires, err, after)
+				}
+			}
+		}
+		ann, bob := addAdmin(t, s, "ann", TokenRequest{TTLSeconds: 7200}), addAdmin(t, s, "bob", TokenRequest{})
+		time.Sleep(time.Hour)
+		for _, seconds := range []float64{0, 3601} {
+			_, err := s.CreateToken(ctx, "ann", TokenRequest{Caller: ann, TTLSeconds: seconds})
+			wantError(t, err, "cannot extend itself")
+		}
+		wantError(t, s.SetTokenPolicy(ctx, TokenPolicy{1}), "maxTtlSeconds")
+		must(t, s.SetTokenPolicy(ctx, TokenPolicy{4 * 3600}))
+		expires(2 * time.Hour)(s.ReplaceToken(ctx, ann))
+		_, err := s.ReplaceToken(ctx, ann)
+		wantError(t, err, "no user's API token")
+		expires(5 * time.Hour)(s.CreateToken(ctx, "ann", TokenRequest{Caller: bob}))
+		expires(5 * time.Hour)(s.ReplaceToken(ctx, bob))
+		long := joinToken(c, 1)
+		long.TTLSeconds = 5 * 3600
+		wantError(t, s.Issue(ctx, bob, long), "at most 4h")
+
+		in := SignIn{Name: "eve", Grant: acl.Grant{Role: acl.Admin}, Provider: "corp", Subject: "1", TTL: 48 * time.Hour}
+		for range maxTokensPerUser + 1 {
+			expires(5 * time.Hour)(s.SignIn(ctx, in))
+		}
+		_, err = s.CreateToken(ctx, "eve", TokenRequest{})
+		wantError(t, err, "only through single sign-on")
+		for _, in.Name = range []string{"ann", "ops", "eve"} {
+			in.Subject = "2"
+			_, err = s.SignIn(ctx, in)
+			wantError(t, err, "belongs to")
+		}
+	})
+}

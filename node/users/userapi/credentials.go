@@ -1,0 +1,115 @@
+package userapi
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"muster/node/leader"
+	"muster/node/users"
+	"muster/node/users/auth"
+	"muster/offers/acl"
+)
+
+func (f *Feature) credentialRoutes() []leader.Route {
+	admin := func(pattern string, handle leader.Handler) leader.Route {
+		return leader.Route{Pattern: pattern, Handle: handle, Forwarders: leader.Operators}
+	}
+	// The leader verifies the token itself, so any member may forward these requests.
+	own := func(pattern string, serve func(*http.Request, users.Caller) (any, error)) leader.Route {
+		return leader.Route{
+			Pattern: pattern, Audience: leader.Everyone, Forwarders: leader.AnyMember, Receive: f.SyncAfter,
+			Handle: leader.JSONBody(func(r *http.Request, _ struct{}) (any, error) {
+				c, err := f.Caller(r)
+				if err != nil {
+					return nil, err
+				}
+				if c.TokenID == "" {
+					return nil, leader.Errorf(http.StatusBadRequest, "this request needs a user's API token: run `muster login ADDRESS`")
+				}
+				return serve(r, c)
+			}),
+		}
+	}
+	return []leader.Route{
+		admin("GET "+users.CredentialsPath, leader.JSON(func(*http.Request) (any, error) { return f.store.Credentials() })),
+		admin("GET "+users.TokenPolicyPath, leader.JSON(func(*http.Request) (any, error) { return f.store.TokenPolicy() })),
+		admin("PUT "+users.TokenPolicyPath, leader.JSONBody(f.setTokenPolicy)),
+		own("GET "+users.OwnTokensPath, f.listOwnTokens),
+		own("POST "+users.OwnTokensPath, f.replaceOwnToken),
+		own("DELETE "+users.OwnTokensPath+"/{id}", f.revokeOwnToken),
+	}
+}
+
+// Caller identifies the sender of an authorized request on the leader. The protocol leader.Tell forwards the credentials
+// but no principal.
+func (f *Feature) Caller(r *http.Request) (users.Caller, error) {
+	token, callers := auth.APIToken(r), f.cfg.Callers
+	if strings.HasPrefix(token, users.RootTokenPrefix) { // only its own node can verify it
+		return users.Caller{Name: acl.Root}, nil
+	}
+	table, err := users.Decode(f.encodedUsers())
+	if err != nil {
+		return users.Caller{}, err
+	}
+	basicName, _, _ := r.BasicAuth()
+	if token != "" && table.HasUsers() {
+		if name, _, err := table.Verify(token, time.Now()); err == nil {
+			return users.Caller{Name: name, TokenID: users.TokenID(token)}, nil
+		} else if !callers.Credentials.Has(basicName) {
+			return users.Caller{}, leader.Errorf(http.StatusUnauthorized, "%w: %w", auth.ErrToken, err)
+		}
+	}
+	if name := leader.Principal(r); name != "" {
+		return users.Caller{Name: name}, nil
+	}
+	if !callers.Enabled() {
+		return users.Caller{Name: users.Anonymous}, nil
+	}
+	name, _ := callers.Authenticate(r) // fails for a principal that only the forwarding node knows
+	return users.Caller{Name: name}, nil
+}
+
+// Issue is a users.IssueFunc.
+func (f *Feature) Issue(r *http.Request, request users.IssueRequest) error {
+	c, err := f.Caller(r)
+	if err != nil {
+		return err
+	}
+	return f.store.Issue(r.Context(), c, request)
+}
+
+func (f *Feature) review(r *http.Request, change func(name string) error) (users.Review, error) {
+	name := r.PathValue("name")
+	review, err := f.store.Review(name, func() error { return change(name) })
+	for _, c := range review.Revoked {
+		leader.ReportChanged(r.Context(), "revoked="+c.ID)
+	}
+	return review, err
+}
+
+func (f *Feature) setTokenPolicy(r *http.Request, p users.TokenPolicy) (any, error) {
+	leader.ReportChanged(r.Context(), fmt.Sprint("max-ttl=", p.MaxTTL()))
+	return p, f.store.SetTokenPolicy(r.Context(), p)
+}
+
+func (f *Feature) listOwnTokens(_ *http.Request, c users.Caller) (any, error) {
+	list, err := f.store.List()
+	for _, u := range list {
+		if u.Name == c.Name {
+			return u, nil
+		}
+	}
+	return users.User{Name: c.Name}, err
+}
+
+func (f *Feature) replaceOwnToken(r *http.Request, c users.Caller) (any, error) {
+	issued, err := f.store.ReplaceToken(r.Context(), c)
+	leader.ReportChanged(r.Context(), issued.ID)
+	return issued, err
+}
+
+func (f *Feature) revokeOwnToken(r *http.Request, c users.Caller) (any, error) {
+	return struct{}{}, f.store.RevokeToken(r.Context(), c.Name, r.PathValue("id"))
+}
