@@ -102,11 +102,13 @@ func tryIn(ctx context.Context, cfg config.Config, home string, program io.Reade
 	if err != nil {
 		return err
 	}
-	spec := isolate.Spec{ID: "image", Sandbox: sandbox, Resources: resources, Command: noopCommand("/" + state.Name), Root: &isolate.Root{Layers: []string{layer}, Scratch: scratch}}
+	// The IDs name cgroups below the daemon's, so concurrent checks need different ones.
+	id := isolate.ID(strings.TrimPrefix(filepath.Base(cfg.Dir), "."))
+	spec := isolate.Spec{ID: id + "-image", Sandbox: sandbox, Resources: resources, Command: noopCommand("/" + state.Name), Root: &isolate.Root{Layers: []string{layer}, Scratch: scratch}}
 	if err := try(ctx, driver, spec); err != nil {
 		return fmt.Errorf("failed to run a container from an image: %w", err)
 	}
-	spec.ID, spec.Command, spec.Root = "sandbox", noopCommand(isolate.SandboxPath+"/"+state.Name), nil
+	spec.ID, spec.Command, spec.Root = id+"-sandbox", noopCommand(isolate.SandboxPath+"/"+state.Name), nil
 	if err := try(ctx, driver, spec); err != nil {
 		return fmt.Errorf("failed to run a binary from a sandbox: %w", err)
 	}

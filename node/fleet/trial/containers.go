@@ -41,5 +41,8 @@ func (d *Daemon) testContainers(ctx context.Context, test ContainerTest) error {
 	if errors.Is(previous, ErrContainers) {
 		return nil
 	}
+	if _, failure = run(timeout, os.Getpid(), d.Settings()); failure == nil { // one chance failure must not stop a fleet
+		return nil
+	}
 	return errors.Join(failure, previous)
 }

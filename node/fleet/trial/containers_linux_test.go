@@ -68,3 +68,16 @@ func TestTrialFailsIfOnlyThePreviousSetupStartsContainers(t *testing.T) {
 		})
 	}
 }
+
+func TestTrialRepeatsAFailedContainerTest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		next := ErrContainers
+		cause := runTrial(t, Health{}, func(context.Context, string, []byte) (result error) {
+			result, next = next, nil
+			return result
+		})
+		if cause != "" {
+			t.Errorf("a single failure caused a rollback: %s", cause)
+		}
+	})
+}
