@@ -70,6 +70,9 @@ func (d Downloader) installArtifact(ctx context.Context, a artifact, dir string)
 	if got := hex.EncodeToString(hash.Sum(nil)); got != want {
 		return fmt.Errorf("its SHA-256 checksum is %s, but %s lists %s", got, a.checksums, want)
 	}
+	if embedded, ok := embeddedChecksum(a.baseURL + a.file); ok && embedded != want {
+		return fmt.Errorf("its SHA-256 checksum is %s, but muster expects %s: the release has been replaced", want, embedded)
+	}
 	if !strings.HasSuffix(a.file, "gz") {
 		return os.Rename(file, filepath.Join(dir, a.binaries[0]))
 	}

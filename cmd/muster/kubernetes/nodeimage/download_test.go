@@ -73,7 +73,17 @@ func (f fakeReleases) download(t *testing.T, cache string) (string, error) {
 }
 
 func TestDownloadCachesOnlyVerifiedBinaries(t *testing.T) {
-	cache := t.TempDir()
+	cache, original := t.TempDir(), embeddedChecksums
+	t.Cleanup(func() { embeddedChecksums = original })
+	first := releaseArtifacts(DefaultVersion, runtime.GOARCH)[0]
+	embed := func(content string) {
+		embeddedChecksums = fmt.Sprintf("%x  %s\n", sha256.Sum256([]byte(content)), first.baseURL+first.file)
+	}
+	embed("before the file and its published checksum were replaced")
+	if _, err := newFakeReleases(t).download(t, cache); err == nil || !strings.Contains(err.Error(), "muster expects") {
+		t.Errorf("a replaced release: error = %v", err)
+	}
+	embed(first.binaries[0])
 	for _, fault := range []struct{ file, content, want string }{
 		{"kubelet", "", "/kubelet: 404 Not Found"},
 		{"kubelet", "corrupt", "download kubelet: its SHA-256 checksum is"},
@@ -101,6 +111,21 @@ func TestDownloadCachesOnlyVerifiedBinaries(t *testing.T) {
 	for _, binary := range releaseBinaries {
 		if content, err := os.ReadFile(filepath.Join(dir, binary)); err != nil || string(content) != binary {
 			t.Errorf("%s = %q, %v", binary, content, err)
+		}
+	}
+}
+
+func TestDefaultDownloadsHaveEmbeddedChecksums(t *testing.T) {
+	const want = "kube-apiserver kube-controller-manager kube-scheduler kube-proxy containerd runc"
+	for _, arch := range []string{"amd64", "arm64"} {
+		var missing []string
+		for _, a := range releaseArtifacts(DefaultVersion, arch) {
+			if sum, _ := embeddedChecksum(a.baseURL + a.file); len(sum) != 2*sha256.Size {
+				missing = append(missing, a.binaries[0])
+			}
+		}
+		if got := strings.Join(missing, " "); got != want {
+			t.Errorf("checksums.txt lacks %q for %s, want only %q", got, arch, want)
 		}
 	}
 }

@@ -1,6 +1,23 @@
 package nodeimage
 
-import "fmt"
+import (
+	_ "embed"
+	"fmt"
+	"strings"
+)
+
+//go:embed checksums.txt
+var embeddedChecksums string
+
+// embeddedChecksum returns the SHA-256 checksum that muster expects of a URL, if it has one.
+func embeddedChecksum(url string) (sum string, ok bool) {
+	for line := range strings.Lines(embeddedChecksums) {
+		if sum, ok := strings.CutSuffix(strings.TrimSpace(line), "  "+url); ok {
+			return sum, true
+		}
+	}
+	return "", false
+}
 
 // Versions of the dependencies. etcd, CoreDNS and the CNI plugins follow build/dependencies.yaml of DefaultVersion.
 // containerd is its current long-term release, and runc follows its script/setup/runc-version.
