@@ -53,7 +53,7 @@ func (p *projectFiles) options(more ...composecli.ProjectOptionsFn) (*composecli
 		composecli.WithConfigFileEnv, composecli.WithDefaultConfigPath,
 		composecli.WithEnvFiles(p.envFiles...), composecli.WithDotEnv,
 		composecli.WithDefaultProfiles(p.profiles...), composecli.WithName(name),
-		composecli.WithLoadOptions(limitPortRanges),
+		composecli.WithLoadOptions(limitPortRanges, limitExpandedText),
 	}, more...)...)
 }
 

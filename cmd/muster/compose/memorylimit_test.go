@@ -4,9 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/compose-spec/compose-go/v2/interpolation"
+	"github.com/compose-spec/compose-go/v2/loader"
+	"github.com/compose-spec/compose-go/v2/template"
 	"github.com/compose-spec/compose-go/v2/types"
 )
 
@@ -25,5 +29,16 @@ func TestLargePortRangeIsRejected(t *testing.T) {
 	_, err := runConfig(t, map[string]string{"compose.yaml": `services: {a: {image: a, ports: ["1-4097:1-4097"]}}`})
 	if !strings.Contains(fmt.Sprint(err), "more than 4096 ports") {
 		t.Errorf("got %v, want an error about the ports", err)
+	}
+}
+
+func TestRepeatedTextIsRejectedOnce(t *testing.T) {
+	unchanged := func(text string, _ template.Mapping) (string, error) { return text, nil }
+	o := loader.Options{Interpolate: &interpolation.Options{Substitute: unchanged}}
+	limitExpandedText(&o)
+	aliases := slices.Repeat([]any{strings.Repeat("x", 300_000)}, 20_000)
+	_, err := interpolation.Interpolate(map[string]any{"args": aliases}, *o.Interpolate)
+	if strings.Count(fmt.Sprint(err), errTooMuchText.Error()) != 1 {
+		t.Errorf("got %.200v, want errTooMuchText once", err)
 	}
 }

@@ -97,6 +97,10 @@ func seekableTar(path string, info os.FileInfo, scratch string) (string, error) 
 	if err != nil {
 		return "", err
 	}
+	// Check the first header before copying the rest, which may be endless.
+	if _, err := tar.NewReader(io.TeeReader(plain, out)).Next(); err != nil {
+		return "", errors.Join(fmt.Errorf("not a Docker or OCI archive: %w", err), out.Close())
+	}
 	_, err = io.Copy(out, plain)
 	return out.Name(), errors.Join(err, out.Close())
 }

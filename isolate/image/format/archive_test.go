@@ -74,3 +74,16 @@ func TestOpenArchivePrefersTheIndex(t *testing.T) {
 		t.Errorf("an image with only plain layers was not compressed (error %v)", err)
 	}
 }
+
+func TestInputWithoutTarHeaderIsNotCopied(t *testing.T) {
+	zeros, scratch := filepath.Join(t.TempDir(), "zeros"), t.TempDir()
+	if err := os.WriteFile(zeros, make([]byte, 1<<20), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := OpenArchive(zeros, "", scratch); err == nil {
+		t.Error("zeros were accepted as an archive")
+	}
+	if copied, err := os.ReadFile(filepath.Join(scratch, "plain.tar")); err != nil || len(copied) > 1024 {
+		t.Errorf("copied %d bytes, %v", len(copied), err)
+	}
+}
