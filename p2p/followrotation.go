@@ -77,6 +77,12 @@ func (m *Mesh) certificateOutdated() bool {
 	return signer < issuing && issuing <= newest
 }
 
+// MissedRotation reports whether a peer last presented a certificate from the retired CA to this node.
+func (m *Mesh) MissedRotation(p identity.PeerID) bool {
+	id, err := p.Decode()
+	return err == nil && errors.Is(m.host.RejectionOf(id), identity.ErrRetired)
+}
+
 func (m *Mesh) republishRecord() {
 	if err := m.announceRecord(); err != nil {
 		m.log.Warn("failed to announce node record", "err", err)

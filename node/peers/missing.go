@@ -35,7 +35,7 @@ func (p *Peers) missing(known []directory.Node) (out []NodeView) {
 	}
 	// A node outside the quorum has only a stale copy of the replicated state.
 	if _, takesPart := members[p.mesh.ID()]; !takesPart {
-		return nil
+		return p.rejectingVoters(known)
 	}
 	p.quorum.Read(func(s *registry.State) {
 		for _, m := range s.Members() {
@@ -59,6 +59,17 @@ func (p *Peers) missing(known []directory.Node) (out []NodeView) {
 			v.LastSeen = time.Unix(0, a.GetSince())
 		}
 		out = append(out, v)
+	}
+	return out
+}
+
+// rejectingVoters returns the last known voters that reject this node, and so have not sent their records.
+func (p *Peers) rejectingVoters(known []directory.Node) (out []NodeView) {
+	for _, voter := range p.mesh.Directory().LastVoters() {
+		isVoter := func(d directory.Node) bool { return d.Peer == voter }
+		if reason := p.refusedBy(voter); reason != "" && !slices.ContainsFunc(known, isVoter) {
+			out = append(out, NodeView{Peer: voter, Role: "voter", Refuses: reason})
+		}
 	}
 	return out
 }

@@ -15,6 +15,9 @@ func (f *findings) addNode(kind Kind, n Node, format string, args ...any) *Probl
 	return p
 }
 
+// MissedRotation is the Node.Fault of a member whose certificate is from the retired CA.
+const MissedRotation = "the cluster rejects its certificate, because it was offline throughout a CA rotation"
+
 func (f *findings) checkNodes(s *Snapshot) {
 	running := make(map[string]bool, len(s.Nodes))
 	for _, n := range s.Nodes {
@@ -52,6 +55,9 @@ func (f *findings) checkNodes(s *Snapshot) {
 		case down != nil && s.Replacements[n.Peer] != "":
 			down.Remedy = Remedyf("it is being replaced: the new machine is admitted a minute after its daemon starts; "+
 				"to cancel, run `muster token rm %s`", s.Replacements[n.Peer])
+		case down != nil && n.Fault == MissedRotation:
+			down.Remedy = "create a token with `muster token create`; on the node, stop the daemon, run `muster join TOKEN`, " +
+				"and start the daemon"
 		case down != nil && n.Peer == "":
 			down.Remedy = Remedyf("no member has this agent; if it is permanently lost, run `muster node gone %s`", n.Agent)
 		case down != nil && running[n.Name]: // the name could select the wrong node

@@ -13,6 +13,7 @@ import (
 	"muster/node/netmap"
 	"muster/node/network"
 	"muster/node/peers"
+	"muster/node/problems"
 	"muster/offers/acl"
 	"muster/offers/registry/gate"
 	"muster/p2p/directory"
@@ -119,6 +120,9 @@ func (f *Feature) Members() []browse.Member {
 			Self: v.Self, Zone: apitypes.FormatZone(v.Zone), Version: v.Version,
 			Address: v.Identifiers().Address, Fault: v.Fault, Suspended: v.Suspended, LogLost: v.LogLost,
 			RejectReason: v.Refuses, Started: v.Started, LastSeen: v.LastSeen, Site: network.SiteOf(m, v.Peer, v.Zone),
+		}
+		if !v.Alive && f.Mesh.MissedRotation(v.Peer) {
+			member.Fault = problems.MissedRotation
 		}
 		if d, known := f.Mesh.Directory().Node(v.Peer); known {
 			member.NAT = d.Reach == directory.ReachRelayed

@@ -57,6 +57,9 @@ func (h *Host) CertificateOf(p identity.PeerID) *identity.Certificate {
 // ErrDuplicateIdentity, ErrNotMember or ErrOtherCluster.
 func (h *Host) RejectionBy(p identity.PeerID) error { return h.roster.refusal(p) }
 
+// RejectionOf returns the reason why this node has rejected a peer's latest handshake, or nil if it has not.
+func (h *Host) RejectionOf(p peer.ID) error { return h.roster.lastRejection(p) }
+
 // IsRemoved reports whether a member has been removed from the cluster.
 func (h *Host) IsRemoved(p identity.PeerID) bool { return h.roster.isRemoved(p) }
 

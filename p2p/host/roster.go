@@ -191,6 +191,13 @@ func (r *roster) recentRejection(p peer.ID, now time.Time) error {
 	return nil
 }
 
+// lastRejection returns why this node has rejected a peer, or nil if it has admitted the peer since.
+func (r *roster) lastRejection(p peer.ID) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.rejected[p].err
+}
+
 // refusedBy records that a peer rejects this node. The next completed handshake clears the record.
 func (r *roster) refusedBy(p peer.ID, err error) {
 	r.mu.Lock()

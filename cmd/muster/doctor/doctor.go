@@ -88,7 +88,18 @@ func examine(c *cobra.Command, cfg config.Config) []finding {
 		// Check containers only if the disk works, because a broken disk would fail this check too.
 		found = append(found, examineContainers(c.Context(), cfg))
 	}
-	return append(found, examineDaemon(c, cfg)...)
+	return withoutRejectedMembership(append(found, examineDaemon(c, cfg)...))
+}
+
+const rejoinAdvice = "stop the daemon and join again with a new token; if this node was cloned, use an empty data directory; " +
+	"if it is the original, see `muster status` on another node"
+
+// withoutRejectedMembership removes the finding that the node's certificate is valid if the members reject the node.
+func withoutRejectedMembership(found []finding) []finding {
+	if !slices.ContainsFunc(found, func(f finding) bool { return f.Do == rejoinAdvice }) {
+		return found
+	}
+	return slices.DeleteFunc(found, func(f finding) bool { return f.Check == "membership" && f.Verdict == fine })
 }
 
 // dirOf returns the node directory to check. Normally that is the configured directory. If it contains no node, dirOf
@@ -202,11 +213,7 @@ func examineMembers(view peers.NodesView) finding {
 		}
 	}
 	if len(refusing) > 0 {
-		return finding{
-			Check: "members", Verdict: trouble, What: rejected,
-			Do: "stop the daemon and join again with a new token; if this node was cloned, use an empty data directory; " +
-				"if it is the original, see `muster status` on another node",
-		}
+		return finding{Check: "members", Verdict: trouble, What: rejected, Do: rejoinAdvice}
 	}
 	if !met && view.Leader == "" { // a single-node cluster would have elected itself
 		return finding{

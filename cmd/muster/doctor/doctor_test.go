@@ -91,3 +91,11 @@ func TestTableUsesLabelsAndJSONKeepsItsValues(t *testing.T) {
 		t.Errorf("unexpected JSON: %s, %v", got, err)
 	}
 }
+
+func TestRejectedNodeDoesNotReportValidMembership(t *testing.T) {
+	members := examineMembers(peers.NodesView{Nodes: []peers.NodeView{{Self: true, Alive: true}, {Name: "a", Refuses: "retired"}}})
+	got := withoutRejectedMembership([]finding{{Check: "membership", Verdict: fine}, members})
+	if len(got) != 1 || !strings.Contains(got[0].What, "retired") {
+		t.Errorf("got %+v, want only the rejection", got)
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"muster/deploy/e2e"
+	"muster/deploy/testbed"
 	"muster/node/client"
 	"muster/offers/mesos"
 )
@@ -109,5 +110,22 @@ func TestCARotationWhileTasksRun_Long(t *testing.T) {
 	for _, d := range c.Nodes {
 		d.MustStart()
 	}
+	c.AwaitLeader()
+}
+
+func TestWorkerThatMissedCARotationIsToldToRejoin_Long(t *testing.T) {
+	t.Parallel()
+	c := e2e.StartClusterWith(t, testbed.Config{Nodes: 2, Workers: 1, Args: []string{"--cluster-network", "off"}})
+	voter, worker := c.AwaitLeader(), c.Nodes[1]
+	worker.Kill()
+	voter.AsAdmin("cluster", "ca", "rotate", "--overlap", "0s")
+	e2e.Await(t, "the old CA to be retired", func() bool { a := caOf(voter); return a.Number == 1 && a.Rotation == nil })
+	worker.MustStart()
+	voter.AwaitText("muster join TOKEN", "status")
+	worker.AwaitText("has retired; rejoin", "doctor", "--dir", worker.Dir)
+
+	worker.Kill()
+	voter.CLI("join", voter.NewJoinToken().Token, "--dir", worker.Dir, "--no-mdns", "--name", worker.Name)
+	worker.MustStart()
 	c.AwaitLeader()
 }
