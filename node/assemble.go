@@ -146,9 +146,13 @@ func (n *Node) assembleAdministration() (err error) {
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Callers: n.auth, ACLs: n.acls, Views: n.views,
 		Master: n.master, Log: n.log, RootTokenFile: userapi.RootTokenFile(n.cfg),
 	})
+	if n.edition, err = identity.LoadEdition(n.cfg.IdentityDir()); err != nil {
+		return err
+	}
 	n.admin = admin.New(admin.Config{
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Quorum: n.quorum, Peers: n.peers, Master: n.master,
 		Users: n.users, Log: n.log, WithoutExposedHosts: certapi.WithoutExposedHosts, CheckDemotion: n.checkDemotion,
+		ProtectPublicNames: config.ProtectsPublicNames(n.edition),
 	})
 	if n.tls, err = apitls.New(&n.cfg, n.mesh, n.admin, n.auth.Secured, n.log); err != nil {
 		return err
@@ -240,6 +244,7 @@ func (n *Node) assembleApplications() (err error) {
 	taskPolicy := placement.Policy{
 		Roles: n.policy.Roles, NoRoot: n.policy.NoRootSubmissions, NamedUsers: n.policy.ACLs.Restricts(acl.RunTasks),
 		DefaultNetwork: n.cfg.DefaultNetworkName, HomeRegion: n.policy.HomeRegion, CheckTask: precheck.Task,
+		ProtectPublicNames: config.ProtectsPublicNames(n.edition),
 	}
 	n.usage = usage.New(usage.Config{
 		Recorder: n.usageRecorder, Client: n.forwarder, ACLs: n.acls, View: n.views.Snapshot, Log: n.log,

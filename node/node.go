@@ -61,6 +61,7 @@ import (
 type Node struct {
 	cfg     config.Config
 	policy  offers.Config
+	edition int // see config.Edition
 	log     *slog.Logger
 	started time.Time
 	metrics *metrics.Set

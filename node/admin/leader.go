@@ -31,6 +31,8 @@ type Config struct {
 	Users  Users
 	Log    *slog.Logger
 
+	// ProtectPublicNames makes a confined member need a label to get a certificate for its own name, if that has a dot.
+	ProtectPublicNames bool
 	// CheckDemotion returns an error if an agent has work that must stay on a node that may vote.
 	CheckDemotion func(ctx context.Context, agent string) error
 	// WithoutExposedHosts removes the hosts of services from the names for a member's API certificate.
@@ -84,7 +86,8 @@ type Leader struct {
 func New(cfg Config) *Leader {
 	return &Leader{
 		terms: cfg.Terms, client: cfg.Client, mesh: cfg.Mesh, quorum: cfg.Quorum, peers: cfg.Peers,
-		master: cfg.Master, users: cfg.Users, log: cfg.Log, tlsNames: tlsNames{directory: cfg.Mesh.Directory()},
+		master: cfg.Master, users: cfg.Users, log: cfg.Log,
+		tlsNames:            tlsNames{directory: cfg.Mesh.Directory(), protectPublicNames: cfg.ProtectPublicNames},
 		withoutExposedHosts: cfg.WithoutExposedHosts, checkDemotion: cfg.CheckDemotion,
 		replacements: leader.NewTable[replacement.Record](cfg.Terms, replacement.Store, gate.V4),
 	}

@@ -19,7 +19,8 @@ const tlsNamesStore = "tls-names"
 
 // tlsNames keeps the confined members of a secured cluster from getting certificates for the names of other nodes.
 type tlsNames struct {
-	directory *directory.Directory
+	directory          *directory.Directory
+	protectPublicNames bool // see Config
 
 	mu      sync.Mutex
 	term    *leader.Term               // the term in which the maps were loaded
@@ -83,16 +84,18 @@ const (
 
 // isApprovedName reports whether a folded name is an address, the member's name or in its labels. Any other name could
 // later be given to a service or a load balancer. Addresses change without an admin, and NAT hides them from the leader.
-func isApprovedName(m *registry.AdmitMember, name string) bool {
+func (t *tlsNames) isApprovedName(m *registry.AdmitMember, name string) bool {
+	own := name == foldTLSName(m.GetName())
 	for key, value := range m.GetAssignment().GetLabels() {
 		kind, _, _ := strings.Cut(key, ".")
 		if kind == tlsNameLabel && name == foldTLSName(value) ||
-			kind == tlsDomainLabel && name == foldTLSName(m.GetName()+"."+value) {
+			kind == tlsDomainLabel && name == foldTLSName(m.GetName()+"."+value) ||
+			kind == tlsDomainLabel && own && strings.HasSuffix(name, "."+foldTLSName(value)) {
 			return true
 		}
 	}
 	_, err := netip.ParseAddr(name)
-	return err == nil || name == foldTLSName(m.GetName())
+	return err == nil || own && !(t.protectPublicNames && strings.Contains(name, "."))
 }
 
 func (t *tlsNames) mayClaim(s *registry.State, peer, name string) bool {
@@ -102,7 +105,7 @@ func (t *tlsNames) mayClaim(s *registry.State, peer, name string) bool {
 		return false
 	case registry.MayVote(self.GetRole()): // it can obtain the CA key anyway
 		return true
-	case strings.HasSuffix(name, ".mesos"), !isApprovedName(self, name):
+	case strings.HasSuffix(name, ".mesos"), !t.isApprovedName(self, name):
 		return false
 	}
 	ownName := foldTLSName(self.GetName()) == name

@@ -70,3 +70,24 @@ func TestConfinedMemberGetsOnlyApprovedAndUnusedTLSNames(t *testing.T) {
 		}
 	})
 }
+
+func TestDottedMemberNameNeedsApprovalInNewCluster(t *testing.T) {
+	const name = "mail.corp.example"
+	for _, c := range []struct {
+		role, label, value string
+		protect, want      bool
+	}{
+		{"worker", "", "", false, true}, {"worker", "", "", true, false}, {"any", "", "", true, true},
+		{"worker", tlsNameLabel, name, true, true}, {"worker", tlsDomainLabel, "corp.example", true, true},
+		{"worker", tlsDomainLabel, "orp.example", true, false},
+	} {
+		log, m := leadertest.NewLog(), AdmitMember("peer", name, nil).GetAdmitMember()
+		m.Role, m.Assignment = &c.role, &registry.Assignment{Labels: map[string]string{c.label: c.value}}
+		log.State.PutMember(m)
+		names := &tlsNames{directory: directory.New("self", time.Second), protectPublicNames: c.protect}
+		got, err := names.claim(t.Context(), leadertest.Leading(t, log).Current(), "peer", []string{name})
+		if err != nil || (len(got) == 1) != c.want {
+			t.Errorf("%+v: got %q, %v", c, got, err)
+		}
+	}
+}

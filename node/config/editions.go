@@ -26,3 +26,7 @@ func DefaultAlertDelay(edition int) time.Duration {
 
 // EncryptsRecords reports whether stored passwords are encrypted from the start. Older clusters may need to downgrade.
 func EncryptsRecords(edition int) bool { return edition >= 1 }
+
+// ProtectsPublicNames reports whether the names that workers and groups choose are kept from passing as the names of
+// public hosts and images.
+func ProtectsPublicNames(edition int) bool { return edition >= 1 }

@@ -243,6 +243,11 @@ func TestGroupPolicyAppliesOnEveryNodeOfSecuredCluster(t *testing.T) {
 
 	archive := e2e.ComposeImage(t)
 	worker.As(ann.UserToken).Must("image", "push", archive, "--name", "shop/agent:1")
+	_, err = admin.Deploy(`{"id":"/infra/agent","instances":0,"networks":[{"mode":"host"}],` +
+		`"container":{"docker":{"image":"shop/agent:1"}}}`)
+	if !strings.Contains(fmt.Sprint(err), "a pushed image of group /shop") {
+		t.Errorf("the group's image with access outside the group: got %v", err)
+	}
 	_, err = admin.Deploy(`{"id":"/shop/agent","instances":0,"networks":[{"mode":"host"}],` +
 		`"container":{"docker":{"image":"shop/agent:1"}}}`)
 	e2e.NoError(t, err)

@@ -7,6 +7,7 @@ import (
 
 	"muster/isolate/image/format"
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
 	"muster/node/leader"
 )
 
@@ -33,18 +34,7 @@ func (b *Schedulers) CheckImageChange(ctx context.Context, group, name string) e
 
 // usesImage reports whether a definition refers to the tag with the given canonical name.
 func usesImage(a *app.App, name string) bool {
-	images := []string{a.Image()}
-	for _, step := range a.InitSteps {
-		images = append(images, step.Image)
-	}
-	if a.Pod != nil {
-		for _, c := range a.Pod.Containers {
-			if c.Image != nil {
-				images = append(images, c.Image.ID)
-			}
-		}
-	}
-	return slices.ContainsFunc(images, func(image string) bool {
+	return slices.ContainsFunc(placement.ImagesOf(a), func(image string) bool {
 		canonical, err := format.PushedName(image) // fails for a digest, whose content no push can change
 		return err == nil && (canonical == name || canonical == format.OriginalName(name))
 	})

@@ -42,7 +42,7 @@ func (r *request) parseJob() (*jobs.Job, []jobs.Schedule, error) {
 		return nil, nil, err
 	}
 	r.applyGroupDefaults(job)
-	if err := cmp.Or(r.authorize(job), r.confine(job), r.checkVolumeSharing(job)); err != nil {
+	if err := cmp.Or(r.authorize(job), r.confine(job), r.checkVolumeSharing(job), r.checkImageOwners(job)); err != nil {
 		return nil, nil, err
 	}
 	if job.Run.IgnoresCmd() {

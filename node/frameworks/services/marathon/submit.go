@@ -53,6 +53,9 @@ func (a *API) submit(w http.ResponseWriter, r *http.Request, build builder, resp
 		if err := cmp.Or(a.authorizeUpdate(r, s, u), a.confineMounts(r, s, u, jobs)); err != nil {
 			return err
 		}
+		if warnings, err = checkImageOwners(s, u.Services); err != nil {
+			return err
+		}
 		if err := checkExpectedVersion(r, s, u); err != nil {
 			return err
 		}
@@ -81,12 +84,13 @@ func (a *API) submit(w http.ResponseWriter, r *http.Request, build builder, resp
 		for id := range u.Services {
 			done.after[id] = s.App(id)
 		}
-		warnings = append(sharedServicePorts(s, done.after), invalidVIPLabels(done.after)...)
+		warnings = slices.Concat(warnings, sharedServicePorts(s, done.after), invalidVIPLabels(done.after))
 		return nil
 	})
 	if err != nil {
 		return err
 	}
+	warn(w, warnings)
 	if dryRun {
 		if err := formatChanges(r, changes); err != nil {
 			return err
@@ -96,7 +100,6 @@ func (a *API) submit(w http.ResponseWriter, r *http.Request, build builder, resp
 	for _, id := range slices.Sorted(maps.Keys(done.after)) {
 		a.publishPost(r, done.before[id], done.after[id])
 	}
-	warn(w, warnings)
 	w.Header().Set("Marathon-Deployment-Id", done.deployment.ID)
 	return respond(done)
 }

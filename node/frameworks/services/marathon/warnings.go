@@ -92,3 +92,15 @@ func invalidVIPLabels(c services.Change) (texts []string) {
 	}
 	return texts
 }
+
+// checkImageOwners applies placement.Policy.CheckImageOwners to each service in the change c.
+func checkImageOwners(s *services.Scheduler, c services.Change) (texts []string, _ error) {
+	for _, id := range slices.Sorted(maps.Keys(c)) {
+		warnings, err := s.Policy().CheckImageOwners(id, s.App(id), c[id])
+		if err != nil {
+			return nil, refuse(http.StatusUnprocessableEntity, "service %s: %v", id, err)
+		}
+		texts = append(texts, warnings...)
+	}
+	return texts, nil
+}

@@ -1,0 +1,45 @@
+package placement
+
+import (
+	"strings"
+	"testing"
+
+	"muster/node/frameworks/app"
+	"muster/offers/tenant"
+)
+
+func TestImageOfTenantGetsNoOutsideAccessUnderPublicName(t *testing.T) {
+	define := func(image string, privileged bool) *app.App {
+		docker := map[string]any{"image": image, "privileged": privileged}
+		a, err := app.Fields{"id": "/x", "container": map[string]any{"type": "DOCKER", "docker": docker}}.New()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return a
+	}
+	plain, privileged := define("grafana/loki:3", false), define("grafana/loki:3", true)
+	for name, c := range map[string]struct {
+		path                     string
+		previous, next           *app.App
+		protect, warns, rejected bool
+	}{
+		"new":            {"/infra/x", nil, privileged, true, false, true},
+		"full name":      {"/infra/x", nil, define("docker.io/grafana/loki:3", true), true, false, true},
+		"gains access":   {"/infra/x", plain, privileged, true, false, true},
+		"had the access": {"/infra/x", privileged, privileged, true, true, false},
+		"no more access": {"/infra/x", nil, plain, true, true, false},
+		"older cluster":  {"/infra/x", nil, privileged, false, true, false},
+		"in the group":   {"/grafana/x", nil, privileged, true, false, false},
+		"not pushed":     {"/infra/x", nil, define("grafana/grafana:11", true), true, false, false},
+		"public":         {"/infra/x", nil, define("registry-1.docker.io/grafana/loki:3", true), true, false, false},
+		"deleted":        {"/infra/x", privileged, nil, true, false, false},
+	} {
+		warnings, err := Policy{
+			ProtectPublicNames: c.protect, IsPushed: func(image string) bool { return strings.Contains(image, "loki") },
+			Tenants: func() tenant.Directory { return tenant.Directory{Tenants: []string{"/grafana"}} },
+		}.CheckImageOwners(c.path, c.previous, c.next)
+		if (len(warnings) > 0) != c.warns || (err != nil) != c.rejected {
+			t.Errorf("%s: got %q, %v", name, warnings, err)
+		}
+	}
+}
