@@ -24,7 +24,7 @@ packages = $(patsubst muster/%,./%,$(or $(shell CGO_ENABLED=1 go list -e -find -
 matching = $(shell grep -lE '$(1)' /dev/null $(2:=/*.go) | xargs -r dirname | uniq -c | sort -srn | awk '{print $$2}')
 
 .PHONY: all build muster install dist cli package package-arm64 clients java spark \
-	test test-long e2e lint demo up down bench generate deps clean
+	test test-long e2e lint vulncheck demo up down bench generate deps clean
 
 all: build
 
@@ -43,7 +43,8 @@ install:
 	@if command -v go >/dev/null; then $(MAKE) build; fi
 	deploy/install.sh
 
-# bin/dist: release tarballs for amd64 and arm64, with checksums. make dist ARCH=amd64 builds one.
+# bin/dist: release tarballs for amd64 and arm64, with bills of materials and checksums. ARCH=amd64 builds one, and
+# SIGNING_KEY=FILE signs them with minisign.
 dist:
 	deploy/dist.sh $(ARCH)
 
@@ -120,6 +121,13 @@ lint:
 	@CGO_ENABLED=1 go vet -trimpath -tags $(TEST_TAGS),$(SHIM_TAGS) $(cgo)
 	@CGO_ENABLED=0 $(TRIMPATH) bin/staticcheck -tags $(TEST_TAGS) $(plain)
 	@CGO_ENABLED=1 $(TRIMPATH) bin/staticcheck -tags $(TEST_TAGS),$(SHIM_TAGS) $(cgo)
+
+# Reports the known vulnerabilities that the binaries can reach. VULNDB=URL selects a copy of Go's vulnerability database.
+GOVULNCHECK = $(TRIMPATH) bin/govulncheck $(if $(VULNDB),-db '$(VULNDB)')
+vulncheck:
+	CGO_ENABLED=0 GOBIN='$(CURDIR)/bin' go install -trimpath golang.org/x/vuln/cmd/govulncheck@v1.11.0
+	CGO_ENABLED=0 $(GOVULNCHECK) ./cmd/muster ./cmd/muster-net
+	CGO_ENABLED=1 $(GOVULNCHECK) -tags $(SHIM_TAGS) ./cmd/muster-shim ./cmd/libmesos
 
 # Starts a local cluster, runs a third-party framework's tasks and kills the leader.
 demo: muster clients

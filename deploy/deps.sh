@@ -11,6 +11,7 @@
 #   deps.sh kubernetes to run make test-kubernetes
 #   deps.sh arm64      to build for arm64 on another machine
 #   deps.sh amd64      to build for amd64 on another machine
+#   deps.sh sign       to sign a release
 #   deps.sh compare    to compare the benchmarks with the last release
 #   deps.sh bench      to measure all rows of make bench
 set -eu
@@ -81,6 +82,9 @@ if [ "${1:-}" = kubernetes ]; then
 	need wget sh -c 'command -v wget'
 	need netcat-openbsd sh -c 'command -v nc.openbsd'
 	need nginx-light sh -c 'command -v nginx'
+fi
+if [ "${1:-}" = sign ]; then
+	need minisign sh -c 'command -v minisign'
 fi
 if [ "${1:-}" = arm64 ]; then
 	need gcc-aarch64-linux-gnu sh -c 'command -v aarch64-linux-gnu-gcc'

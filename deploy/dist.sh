@@ -1,8 +1,11 @@
 #!/bin/sh
-# Builds release tarballs and their checksums in bin/dist: dist.sh [ARCH…]. The default is amd64 and arm64.
+# Builds release tarballs, their bills of materials and checksums in bin/dist: dist.sh [ARCH…]. The default is amd64 and
+# arm64. SIGNING_KEY names the file of a minisign secret key, with which the tarballs and checksums are then signed.
 set -eu
 umask 022
+key=${SIGNING_KEY:+$(realpath -e "$SIGNING_KEY")}
 cd "$(dirname "$0")/.."
+[ -z "$key" ] || deploy/deps.sh sign
 [ $# -gt 0 ] || set -- amd64 arm64
 release=$(cat cmd/muster/VERSION)
 commit=$(git describe --always --dirty --exclude '*' 2>/dev/null || echo unknown)
@@ -16,6 +19,12 @@ mkdir -p "$out"
 archive() {
 	tar -C "$stage" --sort=name --owner=0 --group=0 --numeric-owner \
 		--mtime="@$(git log -1 --format=%ct 2>/dev/null || date +%s)" -czf "$out/$1.tar.gz" "$1"
+}
+
+bill() { # bill NAME ARGUMENT…
+	file=$out/$1.cdx.json
+	shift
+	CGO_ENABLED=0 go run -trimpath ./deploy/release/sbom -version "$release+$commit" "$@" >"$file"
 }
 
 for arch in "$@"; do
@@ -41,6 +50,9 @@ for arch in "$@"; do
 	cp -r --no-preserve=mode deploy/examples "$dir/deploy"
 	CGO_ENABLED=0 go run -trimpath ./deploy/release/manifest "$release+$commit" "$arch" >"$dir/release.json"
 	GOARCH=$arch deploy/licenses.sh >"$dir/third-party-licenses"
+	glibc=$(echo __GLIBC__ __GLIBC_MINOR__ | $compiler -E -P -include features.h - | sed -n 's/^\([0-9][0-9]*\) /\1./p')
+	bill "$name" -npm node/api/ui/web/package-lock.json -glibc "$glibc" \
+		bin/muster bin/libmesos.so cmd/muster/embedded/muster-shim cmd/muster/embedded/muster-net
 	archive "$name"
 done
 [ "$arch" = "$native" ] || make -s build # leave bin/muster runnable on this machine
@@ -52,8 +64,14 @@ for system in ${CLI_SYSTEMS-darwin windows}; do
 		name=muster_${release}_${system}_$arch
 		install -D -m 644 -t "$stage/$name" README.md LICENSE "$dir/third-party-licenses"
 		GOOS=$system GOARCH=$arch make -s cli CLI_DIR="$stage/$name"
+		bill "$name" "$stage/$name"/muster*
 		archive "$name"
 	done
 done
 cd "$out"
-sha256sum ./*.tar.gz | sed 's| \./| |' | tee SHA256SUMS
+sha256sum ./*.tar.gz ./*.cdx.json | sed 's| \./| |' | tee SHA256SUMS
+if [ -n "$key" ]; then
+	minisign -S -H -s "$key" -m SHA256SUMS ./*.tar.gz
+else
+	echo "the release is not signed: set SIGNING_KEY to sign it"
+fi
