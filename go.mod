@@ -11,6 +11,7 @@ tool (
 )
 
 require (
+	aead.dev/minisign v0.3.0
 	filippo.io/age v1.3.2
 	filippo.io/edwards25519 v1.2.0
 	github.com/anishathalye/porcupine v1.3.1

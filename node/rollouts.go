@@ -52,9 +52,13 @@ func (n *Node) assembleRollouts() error {
 
 	receiver := &restart.Receiver{Methods: n.restartMethods(), Health: n.checkHealth, Log: n.log}
 	n.restartRoutes = slices.Concat(restarts.Routes(), reboots.Routes(), receiver.Routes())
+	keys, err := n.cfg.TrustedReleaseKeys()
+	if err != nil {
+		return err
+	}
 	n.installer = upgrade.NewInstaller(upgrade.InstallerConfig{
 		Self: string(n.mesh.ID()), OptOut: n.cfg.NoUpgrades, Daemon: n.machine.Trial, Verify: n.mesh.VerifyRelease,
-		Open: n.images.OpenRelease, Log: n.log,
+		Open: n.images.OpenRelease, Keys: keys, Log: n.log,
 	})
 	return nil
 }

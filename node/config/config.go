@@ -30,6 +30,7 @@ type Config struct {
 	NoUpgrades bool     `key:"no_upgrades" help:"leave this node out of upgrades that the cluster distributes, and ignore the task privileges and host paths that the cluster stores"`
 	LogFile    string   `key:"log_file" kind:"file" unset:"standard error" help:"file to write logs to; reopened on SIGHUP"`
 
+	ReleaseKeys    string `key:"release_keys" list:"," unset:"none" help:"minisign public keys, one of which must have signed an upgrade; the node then ignores the task privileges and host paths that the cluster stores"`
 	LockedSettings string `key:"locked_settings" list:"," unset:"none" example:"ingress,resources" help:"settings for which this node ignores the values stored in the cluster, such as {}, or all"`
 
 	_             struct{}      `section:"Mesh and quorum"`

@@ -123,7 +123,8 @@ func IsSecret(key, text string) bool {
 // IsLocked reports whether the node ignores the cluster's value for a setting.
 func (c Config) IsLocked(key string) bool {
 	locked := strings.Split(c.LockedSettings, ",")
-	return slices.Contains(locked, key) || slices.Contains(locked, "all") || c.NoUpgrades && IsTaskPrivilege(key)
+	restrictsUpgrades := c.NoUpgrades || c.ReleaseKeys != ""
+	return slices.Contains(locked, key) || slices.Contains(locked, "all") || restrictsUpgrades && IsTaskPrivilege(key)
 }
 
 func (c Config) checkLocks() error {

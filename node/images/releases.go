@@ -34,7 +34,7 @@ func (c *Catalog) PruneReleases(ctx context.Context, keep ...string) error {
 }
 
 // OpenRelease returns a tarball that matches its digest. It needs the leader only if this node has no copy yet.
-func (f *Feature) OpenRelease(ctx context.Context, name string, tarball blob.Ref) (io.ReadCloser, error) {
+func (f *Feature) OpenRelease(ctx context.Context, name string, tarball blob.Ref) (io.ReadSeekCloser, error) {
 	if f.cfg.Cache == nil {
 		return nil, errNoCache
 	}

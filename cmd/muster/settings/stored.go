@@ -75,7 +75,7 @@ func resolve(c *cobra.Command, file source, stored profile.Values) (cfg config.C
 	// Without a readable membership no daemon starts, and the commands that create or repair one need the settings.
 	edition, _ := identity.LoadEdition(cfg.IdentityDir())
 	defaults := source{"the cluster's defaults", config.EditionDefaults(edition)}
-	if cfg, err = merge(c, saved, file, []string{"locked_settings", "no_upgrades"}); err != nil {
+	if cfg, err = merge(c, saved, file, []string{"locked_settings", "no_upgrades", "release_keys"}); err != nil {
 		return cfg, nil, err
 	}
 	sources := []source{defaults, saved}

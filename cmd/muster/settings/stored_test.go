@@ -51,11 +51,13 @@ func TestStoredSettingsYieldToTheFileAndToLocks(t *testing.T) {
 	if text, _ := json.Marshal(report); strings.Contains(string(text), "hunter2") {
 		t.Errorf("the report contains a secret: %s", text)
 	}
-	if err := os.WriteFile(file, []byte("no_upgrades: true"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if cfg, err := sources.Preview(stored); err != nil || cfg.Privileged || !cfg.IngressNode {
-		t.Errorf("with no_upgrades: got %+v, %v", cfg, err)
+	for _, text := range []string{"no_upgrades: true", "release_keys: [RWQ" + strings.Repeat("A", 53) + "]"} {
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if cfg, err := sources.Preview(stored); err != nil || cfg.Privileged || !cfg.IngressNode {
+			t.Errorf("with %s: got %+v, %v", text, cfg, err)
+		}
 	}
 	if err := os.WriteFile(file, []byte("regoin: own"), 0o600); err != nil {
 		t.Fatal(err)
@@ -110,5 +112,11 @@ func TestOnlyNewClustersOversubscribeByDefault(t *testing.T) {
 		if err != nil || cfg.Oversubscription != tc.want || cfg.SeparateRevocable != (tc.edition > 0) {
 			t.Errorf("%+v: got %q and %v, %v", tc, cfg.Oversubscription, cfg.SeparateRevocable, err)
 		}
+	}
+}
+
+func TestInvalidReleaseKeyIsRejected(t *testing.T) {
+	if _, _, err := read(t, "muster.yaml", "release_keys: minisign.pub"); err == nil || !strings.Contains(err.Error(), "last line") {
+		t.Errorf("got %v, want an error about the key", err)
 	}
 }

@@ -3,6 +3,8 @@ package upgrade
 import (
 	"errors"
 	"fmt"
+	"io"
+	"io/fs"
 	"math"
 	"net/http"
 	"os"
@@ -37,7 +39,8 @@ type startOptions struct {
 func Command() *cobra.Command {
 	var o startOptions
 	c := cli.Command("upgrade FILE...", "Upgrade muster on the nodes, in waves", cli.AtLeastOneArg("FILE"), o.start)
-	c.Long = "Each FILE is a release tarball for one architecture. Tasks keep running. " +
+	c.Long = "Each FILE is a release tarball for one architecture. Nodes with the setting release_keys also need its " +
+		"signature, FILE.minisig. Tasks keep running. " +
 		"A node that does not become healthy returns to its previous binary, and the upgrade stops. " +
 		"The upgrade continues if this command is interrupted, and offline nodes catch up when they return."
 	c.ValidArgsFunction = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)
@@ -76,7 +79,7 @@ func (o *startOptions) start(c *cobra.Command, nodes *client.Client, files []str
 	if err != nil {
 		return err
 	}
-	status, err := send(c, nodes, http.MethodPut, "?dryRun=true", request)
+	status, err := dryRun(c, nodes, &request)
 	if err != nil {
 		return err
 	}
@@ -97,6 +100,32 @@ func (o *startOptions) start(c *cobra.Command, nodes *client.Client, files []str
 		return err
 	}
 	return subject().Follow(c, nodes)
+}
+
+// dryRun checks a request. It removes the signatures if the leader's release does not know them.
+func dryRun(c *cobra.Command, nodes *client.Client, request *release.Request) (release.Status, error) {
+	status, err := send(c, nodes, http.MethodPut, "?dryRun=true", request)
+	if err == nil || !strings.Contains(err.Error(), `unknown field "signature"`) {
+		return status, err
+	}
+	output.Notef(c, "warning: the leader's release does not support signatures, so nodes with release_keys will not upgrade")
+	for i := range request.Tarballs {
+		request.Tarballs[i].Signature = ""
+	}
+	return send(c, nodes, http.MethodPut, "?dryRun=true", request)
+}
+
+// readSignature returns "" if a tarball has no signature file.
+func readSignature(tarballPath string) (string, error) {
+	f, err := os.Open(tarballPath + release.SignatureSuffix)
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	} else if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	text, err := io.ReadAll(io.LimitReader(f, release.MaxSignature+1)) // the leader rejects the excess
+	return string(text), err
 }
 
 // droppedNodes returns the names of the nodes that wait for the previous upgrade, and that the next one leaves out.
@@ -121,6 +150,9 @@ func openTarball(path string) (t release.Tarball, img v1.Image, err error) {
 	}
 	defer f.Close()
 	if t.Manifest, err = release.Inspect(f); err != nil {
+		return t, nil, err
+	}
+	if t.Signature, err = readSignature(path); err != nil {
 		return t, nil, err
 	}
 	layer, err := tarball.LayerFromFile(path) // reads the whole file, and so verifies its gzip checksum

@@ -22,6 +22,8 @@ type Tarball struct {
 	Manifest
 	Digest string `json:"digest"` // sha256:HEX
 	Size   int64  `json:"size"`   // bytes
+
+	Signature string `json:"signature,omitempty"` // the content of its file with SignatureSuffix
 }
 
 // Blob returns the tarball's reference in the image store.
@@ -55,7 +57,7 @@ func (r Request) Validate() error {
 		return fmt.Errorf("the health timeout of %d seconds is not between 10 seconds and 1 hour", r.HealthTimeout)
 	}
 	for i, t := range r.Tarballs {
-		if err := cmp.Or(t.Validate(), t.Blob().Check()); err != nil {
+		if err := cmp.Or(t.Validate(), t.Blob().Check(), t.validateSignature()); err != nil {
 			return err
 		}
 		if t.Version != r.Version() {

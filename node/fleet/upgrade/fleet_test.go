@@ -175,7 +175,7 @@ func (n *fakeNode) verify(signed []byte, document any) error {
 	return nil
 }
 
-func (n *fakeNode) open(ctx context.Context, _ string, _ blob.Ref) (io.ReadCloser, error) {
+func (n *fakeNode) open(ctx context.Context, _ string, _ blob.Ref) (io.ReadSeekCloser, error) {
 	select {
 	case <-ctx.Done():
 	case <-time.After(stepTime + pollInterval/2):
@@ -184,8 +184,12 @@ func (n *fakeNode) open(ctx context.Context, _ string, _ blob.Ref) (io.ReadClose
 		return nil, errors.New("no space left")
 	}
 	tarball, err := releasetest.Tarball(newVersion, []byte(newVersion))
-	return io.NopCloser(bytes.NewReader(tarball)), err
+	return memoryFile{bytes.NewReader(tarball)}, err
 }
+
+type memoryFile struct{ *bytes.Reader }
+
+func (memoryFile) Close() error { return nil }
 
 func (n *fakeNode) Status(trial.Kind) trial.Status { return n.snapshot().status }
 func (n *fakeNode) OnTrial() bool                  { return n.snapshot().status.Phase == trial.Pending }

@@ -11,10 +11,14 @@ import (
 	"sync"
 	"time"
 
+	"aead.dev/minisign"
+
 	"muster/isolate/image/blob"
 	"muster/node/fleet/release"
 	"muster/node/fleet/trial"
 	"muster/node/leader"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 // statusUnverified is the response to an instruction that the cluster has not signed for this node.
@@ -38,11 +42,12 @@ type Daemon interface {
 type InstallerConfig struct {
 	Self   string // peer ID
 	OptOut bool
+	Keys   []minisign.PublicKey // if there are any, one of them must have signed a release
 	Daemon Daemon
 	// Verify decodes a document if the cluster's CA has signed it.
 	Verify func(signed []byte, document any) error
 	// Open downloads a tarball if necessary, and verifies its digest.
-	Open func(ctx context.Context, image string, tarball blob.Ref) (io.ReadCloser, error)
+	Open func(ctx context.Context, image string, tarball blob.Ref) (io.ReadSeekCloser, error)
 	Log  *slog.Logger
 }
 
@@ -77,6 +82,8 @@ func (i *Installer) Consent() string {
 		return onTrial
 	case i.cfg.OptOut:
 		return optedOut
+	case len(i.cfg.Keys) > 0:
+		return signedOnly
 	}
 	return accepting
 }
@@ -177,7 +184,7 @@ func (i *Installer) download(ctx context.Context, in instruction) (release.State
 
 func (i *Installer) install(ctx context.Context, in instruction) (release.State, error) {
 	if in.Rollback {
-		binary, err := i.cfg.Daemon.OpenPrevious(in.Operations)
+		binary, err := i.openPrevious(in.Operations)
 		if err != nil {
 			return "", err
 		}
@@ -189,11 +196,39 @@ func (i *Installer) install(ctx context.Context, in instruction) (release.State,
 		return "", fmt.Errorf("open the release: %w", err)
 	}
 	defer tarball.Close()
+	if err := i.verifyRelease(in.Tarball, tarball); err != nil {
+		return "", err
+	}
 	binary, err := release.OpenFile(tarball, release.BinaryFile)
 	if err != nil {
 		return "", err
 	}
 	return i.stage(in, binary)
+}
+
+// firstKindWithKeys is a kind of operation that only the releases with the setting release_keys support. Installing an
+// earlier release would lift the requirement.
+var firstKindWithKeys = registry.UpdateEntriesOp(gate.V5).Kind()
+
+func (i *Installer) verifyRelease(t release.Tarball, content io.ReadSeeker) error {
+	switch {
+	case len(i.cfg.Keys) == 0:
+		return nil
+	case t.Operations < firstKindWithKeys:
+		return fmt.Errorf("release %s cannot enforce this node's setting release_keys", t.Version)
+	}
+	return t.Verify(content, i.cfg.Keys)
+}
+
+func (i *Installer) openPrevious(operationKind int) (io.ReadCloser, error) {
+	if len(i.cfg.Keys) == 0 {
+		return i.cfg.Daemon.OpenPrevious(operationKind)
+	}
+	binary, err := i.cfg.Daemon.OpenPrevious(max(operationKind, firstKindWithKeys))
+	if err != nil {
+		return nil, fmt.Errorf("roll back to a release that enforces release_keys: %w", err)
+	}
+	return binary, nil
 }
 
 func (i *Installer) stage(in instruction, binary io.Reader) (release.State, error) {

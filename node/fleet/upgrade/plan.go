@@ -107,7 +107,7 @@ func (p *progress) initialStep(m rollout.Member) step {
 		return p.initialRollbackStep(m)
 	}
 	skip := func(reason string) step { return step{State: release.Skipped, Reason: reason} }
-	switch _, available := p.plan.tarballFor(m.Architecture); {
+	switch tarball, available := p.plan.tarballFor(m.Architecture); {
 	case p.plan.Canceled, !p.plan.Selector.Matches(m.Node):
 		return step{}
 	case !m.Alive:
@@ -122,6 +122,8 @@ func (p *progress) initialStep(m rollout.Member) step {
 		return skip(fmt.Sprintf("no tarball was given for its architecture %.16q", m.Architecture))
 	case release.IsNewer(m.Version, p.plan.Version()) && !p.plan.AllowDowngrade:
 		return skip(newerReason)
+	case m.Consent == signedOnly && tarball.Signature == "":
+		return skip(release.ErrUnsigned.Error())
 	}
 	return step{State: release.Waiting}
 }

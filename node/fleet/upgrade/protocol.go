@@ -12,9 +12,10 @@ const Label = rollout.ConsentLabel
 
 // Values of Label.
 const (
-	accepting = "yes"
-	optedOut  = rollout.OptedOut
-	onTrial   = rollout.OnTrial // it is trying out a binary or settings, and is about to restart again
+	accepting  = "yes"
+	signedOnly = "signed" // earlier leaders treat it like accepting, and the node then rejects their instruction
+	optedOut   = rollout.OptedOut
+	onTrial    = rollout.OnTrial // it is trying out a binary or settings, and is about to restart again
 )
 
 const optOutReason = "it has opted out with the setting no_upgrades"

@@ -48,7 +48,8 @@ func Instructions(nodes []*Node, existing []profile.Profile) (lines []string) {
 func (n *Node) isLocal(key string) bool {
 	locked := strings.Fields(strings.ReplaceAll(n.value("locked_settings"), ",", " "))
 	return slices.Contains([]string{"file", "environment", "flag"}, n.setting(key).Source) ||
-		n.value("no_upgrades") == "true" || slices.Contains(locked, key) || slices.Contains(locked, "all")
+		n.value("no_upgrades") == "true" || n.value("release_keys") != "" ||
+		slices.Contains(locked, key) || slices.Contains(locked, "all")
 }
 
 // nextName returns a profile name that sorts later, and therefore takes precedence.

@@ -1,0 +1,99 @@
+package upgrade
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"aead.dev/minisign"
+
+	"muster/node/fleet/release"
+	"muster/node/fleet/release/releasetest"
+	"muster/node/fleet/waves"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
+)
+
+// signRelease signs a release with a new key. The simulated nodes download the one whose binary is newVersion.
+func signRelease(t *testing.T, binary string) (minisign.PublicKey, string) {
+	tarball, err := releasetest.Tarball(newVersion, []byte(binary))
+	if err != nil {
+		t.Fatal(err)
+	}
+	key, signature, err := releasetest.Sign(tarball)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return key, signature
+}
+
+// The leader does not know of the requirement here, so each rejection is the node's own.
+func TestNodeWithKeysStagesOnlySignedRelease(t *testing.T) {
+	key, valid := signRelease(t, newVersion)
+	secondKey, ofOtherFile := signRelease(t, "other")
+	_, untrusted := signRelease(t, newVersion)
+	simulate(t, "a", func(f *fakeFleet) {
+		f.node("a").installer.cfg.Keys = []minisign.PublicKey{secondKey, key}
+		start := func(edit func(*release.Tarball)) {
+			r := validRequest()
+			r.Tarballs[0].Signature, r.Tarballs[0].Operations = valid, registry.NewestKind()
+			edit(&r.Tarballs[0])
+			f.request(http.MethodPut, "", r, "")
+		}
+		for want, edit := range map[string]func(*release.Tarball){
+			"requires a signature": func(t *release.Tarball) { t.Signature = "" },
+			"not in release_keys":  func(t *release.Tarball) { t.Signature = untrusted },
+			"does not match":       func(t *release.Tarball) { t.Signature = ofOtherFile },
+			"describes it as":      func(t *release.Tarball) { t.Version = "9.0.0" },
+			"cannot enforce":       func(t *release.Tarball) { t.Operations = registry.UpdateEntriesOp(gate.V4).Kind() },
+		} {
+			start(edit)
+			if got := f.expect(waves.Stopped, "").Nodes[0].Reason; !strings.Contains(got, want) {
+				f.t.Errorf("got the reason %q, want %q", got, want)
+			}
+		}
+		start(func(*release.Tarball) {})
+		f.expect(waves.Complete, "a")
+	})
+}
+
+func TestDryRunReportsMissingOrMalformedSignature(t *testing.T) {
+	key, secret, err := minisign.GenerateKey(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	simulate(t, "a", func(f *fakeFleet) {
+		n := f.node("a")
+		n.installer.cfg.Keys = []minisign.PublicKey{key}
+		consent := n.installer.Consent()
+		f.change(func() { n.Consent = consent })
+		for want, signature := range map[string]string{
+			"requires a signature": "", "invalid signature": "x", "larger than": strings.Repeat("x", 2000),
+			"legacy format": string(minisign.Sign(secret, nil)),
+		} {
+			r := validRequest()
+			r.Tarballs[0].Signature = signature
+			f.request(http.MethodPut, "?dryRun=true", r, want)
+		}
+	})
+}
+
+// daemonAfterFormat4 has replaced a binary that does not know release_keys.
+type daemonAfterFormat4 struct{ Daemon }
+
+func (daemonAfterFormat4) OpenPrevious(operationKind int) (io.ReadCloser, error) {
+	if registry.FormatOfKind(operationKind) > gate.V4 {
+		return nil, registry.ErrUnknown
+	}
+	return http.NoBody, nil
+}
+
+func TestRollbackDoesNotLiftSignatureRequirement(t *testing.T) {
+	for keys := range 2 {
+		i := NewInstaller(InstallerConfig{Daemon: daemonAfterFormat4{}, Keys: make([]minisign.PublicKey, keys)})
+		if _, err := i.openPrevious(0); (err == nil) != (keys == 0) {
+			t.Errorf("with %d keys: got %v", keys, err)
+		}
+	}
+}
