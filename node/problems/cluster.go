@@ -56,8 +56,15 @@ func (f *findings) checkNodes(s *Snapshot) {
 			down.Remedy = Remedyf("it is being replaced: the new machine is admitted a minute after its daemon starts; "+
 				"to cancel, run `muster token rm %s`", s.Replacements[n.Peer])
 		case down != nil && n.Fault == MissedRotation:
-			down.Remedy = "create a token with `muster token create`; on the node, stop the daemon, run `muster join TOKEN`, " +
-				"and start the daemon"
+			role := "any"
+			if n.Role == "worker" || n.Role == "gateway" {
+				role = n.Role
+			}
+			down.Remedy = Remedyf("run `muster token create --role %s`; on the node, stop the daemon, "+
+				"run `muster join TOKEN`, and start the daemon", role)
+		case down != nil && n.Rejects:
+			down.Summary = "Node " + down.Subject.Name + " rejects this node"
+			down.Remedy = "it is running: see `muster status` on another node"
 		case down != nil && n.Peer == "":
 			down.Remedy = Remedyf("no member has this agent; if it is permanently lost, run `muster node gone %s`", n.Agent)
 		case down != nil && running[n.Name]: // the name could select the wrong node

@@ -88,6 +88,7 @@ type Node struct {
 	Misplaced           int    // number of its tasks that do not select Pool
 	Suspended           string // why the connected node cannot open its state
 	LogLost             bool   // its Raft log was damaged
+	Rejects             bool   // it rejects the connections of the observing node
 }
 
 // Down reports whether the leader cannot use the node.

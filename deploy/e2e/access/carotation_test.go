@@ -125,7 +125,7 @@ func TestWorkerThatMissedCARotationIsToldToRejoin_Long(t *testing.T) {
 	worker.AwaitText("has retired; rejoin", "doctor", "--dir", worker.Dir)
 
 	worker.Kill()
-	voter.CLI("join", voter.NewJoinToken().Token, "--dir", worker.Dir, "--no-mdns", "--name", worker.Name)
+	voter.CLI("join", voter.NewJoinToken("--role", "worker").Token, "--dir", worker.Dir, "--no-mdns", "--name", worker.Name)
 	worker.MustStart()
 	c.AwaitLeader()
 }

@@ -20,6 +20,7 @@ type nodeRow struct {
 
 	suspended string // see Member
 	logLost   bool
+	rejects   bool
 	lastSeen  time.Time
 
 	Hostname  string   `json:"hostname,omitempty"`
@@ -58,6 +59,7 @@ func (c *cluster) nodes() map[string]*nodeRow {
 			Hostname: m.Hostname, Self: m.Self, Zone: m.Zone, lastSeen: m.LastSeen,
 			Address: m.Address, Since: float64(m.Started.Unix()), Ill: cmp.Or(m.Suspended, m.Fault, m.RejectReason),
 			NAT: m.NAT, Public: m.PublicAddress, Ingress: m.Ingress, suspended: m.Suspended, logLost: m.LogLost,
+			rejects: m.RejectReason != "",
 		}
 		if !m.Alive {
 			row.State, row.Since, row.suspended = silent, m.silentSince(), ""

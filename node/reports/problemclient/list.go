@@ -63,7 +63,7 @@ func (get GetFunc) collectNodes(ctx context.Context, members apitypes.NodesView,
 	for _, m := range members.Nodes {
 		n := problems.Node{
 			Peer: string(m.Peer), Agent: m.AgentID, Name: m.Name, Role: m.Role, Zone: m.Zone, Version: m.Version,
-			State: "up", Fault: m.Fault, Suspended: m.Suspended, LogLost: m.LogLost,
+			State: "up", Fault: m.Fault, Suspended: m.Suspended, LogLost: m.LogLost, Rejects: m.Refuses != "",
 		}
 		if !m.Alive {
 			n.State, n.Since, n.Fault = "silent", problems.UnixTime(m.LastSeen.Unix()), m.Refuses
