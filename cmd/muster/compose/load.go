@@ -102,6 +102,9 @@ func (p *projectFiles) readProject(ctx context.Context, more []composecli.Projec
 	if err != nil {
 		return nil, err
 	}
+	if err := checkAliases(options.ConfigPaths); err != nil {
+		return nil, err
+	}
 	project, err := options.LoadProject(ctx)
 	if errors.Is(err, errdefs.ErrNotFound) && len(options.ConfigPaths) == 0 {
 		return nil, errors.New("there is no compose.yaml or docker-compose.yml in this directory or above: use --file")

@@ -42,3 +42,10 @@ func TestRepeatedTextIsRejectedOnce(t *testing.T) {
 		t.Errorf("got %.200v, want errTooMuchText once", err)
 	}
 }
+
+func TestTooManyAliasesAreRejectedBeforeLoading(t *testing.T) {
+	text := "x-0: &a " + strings.Repeat("x", 300_000) + "\nargs: [" + strings.Repeat("*a,", 20_000) + "]"
+	if _, err := runConfig(t, map[string]string{"compose.yaml": text}); !strings.Contains(fmt.Sprint(err), "5000 aliases") {
+		t.Errorf("got %.200v, want an error about the aliases", err)
+	}
+}
