@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -58,4 +59,17 @@ func (f *Failover) Skip(failed *client.Client) {
 			f.current = all[f.turn%len(all)]
 		}
 	}
+}
+
+// Reconnect returns the node on which to repeat a failed request. That is the same node unless another one responds.
+func Reconnect(c *cobra.Command, failed *client.Client) *client.Client {
+	selected, fallbacks, err := selectedNodes(c)
+	if err != nil || len(selected)+len(fallbacks) == 1 { // the repeated request reports its own error
+		return failed
+	}
+	all := slices.Concat(selected, fallbacks)
+	if !slices.ContainsFunc(all, func(n *client.Client) bool { return n.Address() == failed.Address() }) {
+		return failed // the user has switched to another context
+	}
+	return cmp.Or(fastestResponsive(c.Context(), all), failed)
 }

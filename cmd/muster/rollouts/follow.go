@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/fleet/waves"
@@ -34,7 +35,7 @@ func (s Subject) Follow(c *cobra.Command, nodes *client.Client) error {
 func (s Subject) showOrFollow(c *cobra.Command, nodes *client.Client, wait bool) error {
 	r, err := s.Load(c, nodes)
 	if err != nil && c.Name() != "status" {
-		r, err = s.poll(c, nodes)
+		r, nodes, err = s.poll(c, nodes)
 	}
 	if err != nil {
 		return err
@@ -44,8 +45,8 @@ func (s Subject) showOrFollow(c *cobra.Command, nodes *client.Client, wait bool)
 	}
 	printed := map[string]string{}
 	for printChanges(c, r.Rollout, printed); isWorthWaiting(r.Rollout); printChanges(c, r.Rollout, printed) {
-		next, err := s.poll(c, nodes)
-		if err != nil {
+		var next Report
+		if next, nodes, err = s.poll(c, nodes); err != nil {
 			return err
 		}
 		if next.State == waves.None && c.Name() == string(waves.Rollback) {
@@ -84,20 +85,22 @@ func isWorthWaiting(r waves.Rollout) bool {
 		r.State == waves.BetweenWaves && r.Policy.Pause <= maxFollowedPause.Seconds()
 }
 
-func (s Subject) poll(c *cobra.Command, nodes *client.Client) (r Report, err error) {
+// poll returns the next report, and the node that has sent it.
+func (s Subject) poll(c *cobra.Command, nodes *client.Client) (r Report, _ *client.Client, err error) {
 	for began := time.Now(); time.Since(began) < maxOutage && c.Context().Err() == nil; {
 		select {
 		case <-c.Context().Done():
 		case <-time.After(pollInterval):
 		}
 		if r, err = s.Load(c, nodes); err == nil {
-			return r, nil
+			return r, nodes, nil
 		}
 		if e, ok := errors.AsType[*client.StatusError](err); ok && (e.Code == http.StatusUnauthorized || e.Code == http.StatusForbidden) {
 			break
 		}
+		nodes = cli.Reconnect(c, nodes)
 	}
-	return r, fmt.Errorf("%w; the rollout continues: see `%s status`", cmp.Or(context.Cause(c.Context()), err), s.Kind.Command())
+	return r, nodes, fmt.Errorf("%w; the rollout continues: see `%s status`", cmp.Or(context.Cause(c.Context()), err), s.Kind.Command())
 }
 
 // printChanges prints the lines that differ from those in printed, which it updates.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/frameworks/placement"
@@ -59,6 +60,9 @@ func (w *Watcher) followChange(change deployed) error {
 		done, err := f.check()
 		if done || err != nil && ctx.Err() == nil && !client.Temporary(err) {
 			return err
+		}
+		if err != nil {
+			w.nodes = cli.Reconnect(w.cmd, w.nodes)
 		}
 		if w.sleep(pollInterval+time.Duration(len(f.printed))*time.Millisecond) != nil { // long lists burden the leader
 			return fmt.Errorf("%w: the deployment continues in the background", context.Cause(ctx))

@@ -118,7 +118,7 @@ func (o *visitor) restartsDaemons(shops []string) {
 	o.click("Select all 2", "Restart")
 	o.confirm("Restart", shops)
 	o.must(o.WaitForList(".node-rollout td a", shops...))
-	o.must(o.WaitForText("Restart of "+shops[0], "complete", "2 of 2 done"))
+	o.must(o.WaitForText("Restart of node "+shops[0], "complete", "2 of 2 done"))
 }
 
 func (o *visitor) seesOnlyPermittedActions() {

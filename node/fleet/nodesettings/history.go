@@ -1,6 +1,7 @@
 package nodesettings
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
@@ -53,6 +54,21 @@ func parsePolicy(r *http.Request) (*waves.Policy, error) {
 	return &policy, policy.Validate()
 }
 
+// mergePolicy returns current with the fields that are set in given, which may be nil.
+func mergePolicy(current waves.Policy, given *waves.Policy) *waves.Policy {
+	if given == nil {
+		return nil
+	}
+	if len(given.Waves) > 0 {
+		current.Waves = given.Waves
+	}
+	current.Pause = cmp.Or(given.Pause, current.Pause)
+	current.MaxFailures = cmp.Or(given.MaxFailures, current.MaxFailures)
+	current.Window = cmp.Or(given.Window, current.Window)
+	current.WaveSize = cmp.Or(given.WaveSize, current.WaveSize)
+	return &current
+}
+
 // updateProfiles stores an edit of the profiles. An edit during an unfinished rollout joins that rollout. It keeps the
 // policy by default, because it would otherwise release the earlier edits to all nodes.
 func (f *Feature) updateProfiles(r *http.Request, edit func(*leader.Tx[profile.Profile]) error) error {
@@ -73,8 +89,11 @@ func (f *Feature) updateProfiles(r *http.Request, edit func(*leader.Tx[profile.P
 			h := history{old.byName, id, rand.Text()}
 			if r := before.Rollout; r.IsFinished() || r.Names(waves.Pending, waves.Changing, waves.Lost, waves.Failed) == nil {
 				control.Supersede(r, waves.Policy{})
-			} else if h.Rollout = old.rolloutID(); old.Spec().Reversible {
-				h.Profiles = old.previous.Profiles
+			} else {
+				h.Rollout, policy = old.rolloutID(), mergePolicy(control.Policy, policy)
+				if old.Spec().Reversible {
+					h.Profiles = old.previous.Profiles
+				}
 			}
 			if f.history.In(tx.Batch).Put(historyKey, h); control.Halt == waves.Canceled {
 				control.Halt = ""

@@ -271,6 +271,8 @@ func TestUnrelatedEditNeitherPassesNorJamsManualWave(t *testing.T) {
 		w.expect(1, waiting)
 		w.call("PUT", "/profiles/q", `{"selector": {"nodes": ["e"]}, "values": {"gc_delay": "1h"}}`)
 		w.expect(0, waiting)
+		w.call("PUT", `/profiles/q?rollout={"maxFailures":1}`, `{"selector": {"nodes": ["e"]}, "values": {"gc_delay": "2h"}}`)
+		w.expect(0, waiting)
 		w.check(w.act(waves.Promote))
 		w.expect(4, "")
 	})

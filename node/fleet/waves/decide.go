@@ -169,6 +169,9 @@ func (d *decider) move(i int, to State) {
 func (d *decider) startBatch() (_ Status, reason string) {
 	for c := &d.Control; ; c.Wave++ {
 		if d.count(d.isWaiting) == 0 {
+			if d.count(func(n Node) bool { return n.State == Pending && n.Busy && n.Role < Voter }) > 0 {
+				return Running, "" // another rollout is restarting it, for a limited time
+			}
 			return AwaitingOffline, ""
 		}
 		if d.now.Before(c.NotBefore) {

@@ -306,3 +306,12 @@ func TestLeftoverFailureUsesBudgetOnlyIfItRecurs(t *testing.T) {
 		t.Errorf("got %q, want the new failure to stop the rollout", w.last.State)
 	}
 }
+
+func TestWorkerThatAnotherRolloutRestartsIsAwaited(t *testing.T) {
+	for busy, want := range map[bool]Status{true: Running, false: AwaitingOffline} {
+		d := Decide(Spec{ID: "1"}, Control{}, []Node{{State: Pending, Busy: busy}}, time.Unix(1, 0))
+		if d.Rollout.State != want {
+			t.Errorf("busy=%v: got %s, want %s", busy, d.Rollout.State, want)
+		}
+	}
+}
