@@ -40,6 +40,7 @@ import (
 	"muster/node/usage"
 	"muster/node/usage/recorder"
 	"muster/node/users/audit"
+	"muster/node/users/sso"
 	"muster/node/users/userapi"
 	"muster/node/volumes/csi/csinode"
 	"muster/node/volumes/volumeapi"
@@ -149,6 +150,10 @@ func (n *Node) assembleAdministration() (err error) {
 	if n.edition, err = identity.LoadEdition(n.cfg.IdentityDir()); err != nil {
 		return err
 	}
+	n.sso = sso.New(sso.Config{
+		Node: n.cfg.Name, Terms: n.terms, Users: n.users.Store(), SyncAfter: n.users.SyncAfter, Audit: n.audit.Add,
+		Log: n.log,
+	})
 	n.admin = admin.New(admin.Config{
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Quorum: n.quorum, Peers: n.peers, Master: n.master,
 		Users: n.users, Log: n.log, WithoutExposedHosts: certapi.WithoutExposedHosts, CheckDemotion: n.checkDemotion,

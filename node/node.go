@@ -44,6 +44,7 @@ import (
 	"muster/node/usage/recorder"
 	"muster/node/users/audit"
 	"muster/node/users/auth"
+	"muster/node/users/sso"
 	"muster/node/users/userapi"
 	"muster/node/volumes/csi/csinode"
 	"muster/node/volumes/volumeapi"
@@ -101,6 +102,7 @@ type Node struct {
 	access            *access.Control
 	audit             *audit.Feature
 	users             *userapi.Feature
+	sso               *sso.Feature
 	tls               *apitls.Feature
 	gateway           *gateway.Gateway
 	gateways          *link.Uplink[*protocol.GatewayToMaster, *protocol.MasterToGateway]
@@ -181,6 +183,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		leader.Routes(n.ownSettings.Routes),
 		variables.New(n.terms, n.auth),
 		n.users,
+		n.sso,
 		n.audit,
 		n.images,
 		n.rollouts,

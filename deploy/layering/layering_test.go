@@ -133,6 +133,7 @@ var mayImport = map[string][]string{
 	"node/admin/secure":     {"node/admin", "node/apitypes", "node/config", "offers/tenant", "node/peers", "node/problems", "node/users", "offers", "p2p"},
 	"node/admin/recovery":   {"node/users", "node/admin", "node/config", "node/frameworks", "node/images", "node/peers", "node/secrets", "node/snapshot", "node/volumes/csi", "consensus", "isolate/durable", "offers", "p2p"},
 	"node/api/gauges":       {"node/agent/state", "node/master/tally", "offers", "telemetry"},
+	"node/users/sso":        {"node/users", "isolate/backoff", "offers/acl", "offers/registry"},
 	"node/users/auth":       {"node/users", "offers/acl", "offers/mesos"},
 	"node/leader":           {"offers/registry"},
 	"node/peers":            {"node/elements", "node/link", "offers/protocol", "offers/pool", "node/api/access", "node/users", "offers/acl", "offers/mesos", "node/apitypes", "node/api", "node/gateway", "node/config", "consensus", "p2p", "offers/registry"},

@@ -25,10 +25,13 @@ func (c Config) Authenticates() bool {
 	return c.Auth != nil && (!ok || optional.Enabled())
 }
 
-// isAlwaysPublic reports whether a request is for the CA certificate, or for one of the endpoints that load balancers
-// and clients use to find a node.
+// isAlwaysPublic reports whether a request is for the CA certificate, for single sign-on, or for one of the endpoints
+// that load balancers and clients use to find a node.
 func isAlwaysPublic(r *http.Request) bool {
-	return slices.Contains([]string{"/health", "/version", "/redirect", "/muster/v1/ca.pem"}, r.URL.Path)
+	return slices.Contains([]string{
+		"/health", "/version", "/redirect", "/muster/v1/ca.pem",
+		users.LoginPath, users.LoginBeginPath, users.LoginFinishPath, users.LoginExchangePath,
+	}, r.URL.Path)
 }
 
 // isPublic reports whether a request needs no credentials. If AnonymousReads is set, that includes GET requests for the

@@ -95,16 +95,6 @@ func TestTokensCannotOutliveTheirLimits(t *testing.T) {
 		long.TTLSeconds = 5 * 3600
 		wantError(t, s.Issue(ctx, bob, long), "at most 4h")
 
-		in := SignIn{Name: "eve", Grant: acl.Grant{Role: acl.Admin}, Provider: "corp", Subject: "1", TTL: 48 * time.Hour}
-		for range maxTokensPerUser + 1 {
-			expires(5 * time.Hour)(s.SignIn(ctx, in))
-		}
-		_, err = s.CreateToken(ctx, "eve", TokenRequest{})
-		wantError(t, err, "only through single sign-on")
-		for _, in.Name = range []string{"ann", "ops", "eve"} {
-			in.Subject = "2"
-			_, err = s.SignIn(ctx, in)
-			wantError(t, err, "belongs to")
-		}
+		expires(5 * time.Hour)(s.SignIn(ctx, SignIn{"eve", acl.Grant{Role: acl.Admin}, Origin{"corp", "ops", "1"}, MaxExternalTTL}))
 	})
 }

@@ -58,8 +58,9 @@ func (s *Store) lifetime(requested, byDefault float64) (float64, error) {
 
 // issueToken adds a token that an admin has requested.
 func (s *Store) issueToken(a all, name string, now time.Time, r TokenRequest) (_ IssuedToken, err error) {
-	if a[name].Provider != "" {
-		return IssuedToken{}, forbidden("user %q gets tokens only through single sign-on: run `muster login ADDRESS`", name)
+	if IsExternal(name) {
+		return IssuedToken{}, forbidden("user %q gets tokens only through single sign-on: "+
+			"run `muster login ADDRESS --sso PROVIDER`", name)
 	}
 	if r.TTLSeconds, err = s.lifetime(r.TTLSeconds, 0); err != nil {
 		return IssuedToken{}, err

@@ -19,7 +19,7 @@ const (
 	maxTokensPerUser = 50
 	maxRemoved       = 100 // removed users that are remembered
 
-	// MaxEncoded is the size limit of an encoded table, in bytes.
+	// MaxEncoded is the size limit of the local users in an encoded table, in bytes.
 	MaxEncoded = 2 << 20
 )
 
@@ -55,11 +55,11 @@ func NewStore(terms leader.TermSource, policy Policy) *Store {
 // all is the decoded contents of the store, including removed users, by name.
 type all map[string]User
 
-// sorted returns the current users, or the removed ones, by name.
+// sorted returns the current local users, or the removed ones, by name.
 func (a all) sorted(removed bool) []User {
 	out := []User{}
 	for _, name := range slices.Sorted(maps.Keys(a)) {
-		if (a[name].Role == "") == removed {
+		if (a[name].Role == "") == removed && !IsExternal(name) {
 			out = append(out, a[name])
 		}
 	}
@@ -71,7 +71,7 @@ func (a all) hasAdmin() bool {
 }
 
 func (a all) find(name string) (User, error) {
-	if a[name].Role == "" {
+	if a[name].Role == "" || isRuleEntry(name) {
 		return User{}, notFound("user %.80q does not exist", name)
 	}
 	return a[name], nil
@@ -102,11 +102,11 @@ func (s *Store) change(ctx context.Context, edit func(a all, now time.Time) erro
 			}
 		}
 		for name, u := range users {
-			if tx.Put(name, u); u.Provider != "" {
+			if tx.Put(name, u); IsExternal(name) {
 				tx.RequireFormat(gate.V5)
 			}
 		}
-		if size := len(Encode(tx.Encoded())); size > MaxEncoded && size > len(Encode(before)) {
+		if size := localSize(tx.Encoded()); size > MaxEncoded && size > localSize(before) {
 			return invalid("the users and tokens would exceed %d bytes: revoke unused tokens", MaxEncoded)
 		}
 		for name, u := range previous {
@@ -121,7 +121,8 @@ func (s *Store) change(ctx context.Context, edit func(a all, now time.Time) erro
 // List returns the users, without the hashes of their tokens.
 func (s *Store) List() ([]User, error) {
 	users, err := s.table.List()
-	list := all(users).sorted(false)
+	external := slices.DeleteFunc(all(users).external(), func(u User) bool { return u.Role == "" })
+	list := append(all(users).sorted(false), external...)
 	for _, u := range list {
 		for i := range u.Tokens {
 			u.Tokens[i].Hash = nil
@@ -160,7 +161,7 @@ func (s *Store) Add(ctx context.Context, r AddRequest) (out IssuedToken, err err
 
 // Set changes a user's role and group.
 func (s *Store) Set(ctx context.Context, name string, g acl.Grant) error {
-	if err := checkGrant(g); err != nil {
+	if err := cmp.Or(checkLocal(name), checkGrant(g)); err != nil {
 		return err
 	}
 	return s.change(ctx, func(a all, _ time.Time) error {
@@ -180,6 +181,10 @@ func (s *Store) Remove(ctx context.Context, name string, force bool) error {
 	return s.change(ctx, func(a all, now time.Time) error {
 		if _, err := a.find(name); err != nil {
 			return err
+		}
+		if IsExternal(name) {
+			a.removeExternal(a[name], now)
+			return nil
 		}
 		if len(a.sorted(false)) == 1 && !force {
 			return invalid("%q %w, and without users the nodes no longer require credentials, "+

@@ -27,9 +27,7 @@ type User struct {
 	Tokens  []Token   `json:"tokens"`
 	AddedBy string    `json:"addedBy,omitempty" since:"0"`
 
-	// These fields are set for a user of single sign-on.
-	Provider string `json:"provider,omitempty" since:"5"`
-	Subject  string `json:"subject,omitempty" since:"5"`
+	Origin Origin `json:"origin,omitzero" since:"5"` // only for external users
 }
 
 // Token describes an API token. The token itself is not stored.

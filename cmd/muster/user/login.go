@@ -34,6 +34,9 @@ const maxFallbacks = 32
 type login struct {
 	name, token, caFile, fingerprint string
 	insecureHTTP                     bool
+
+	provider     string // for single sign-on
+	callbackPort uint16
 }
 
 func loginCommand() *cobra.Command {
@@ -45,9 +48,13 @@ func loginCommand() *cobra.Command {
 it also saves the addresses of other nodes, which commands use if ADDRESS does not respond.
 
 ADDRESS is the API of any node, or a comma-separated list. The token is read from $MUSTER_TOKEN or from
-standard input. Pass --fingerprint or --ca unless this machine already trusts the node's certificate.`,
+standard input. Pass --fingerprint or --ca unless this machine already trusts the node's certificate.
+
+With --sso, the token comes from a login in a browser. A CI job instead presents its ID token, from
+$MUSTER_ID_TOKEN or from GitHub Actions.`,
 		Example: `  muster login https://host1:5050 --fingerprint sha256:4be1…
-  muster login host1,host2 --ca ca.pem --name production < token.txt`,
+  muster login host1,host2 --ca ca.pem --name production < token.txt
+  muster login host1 --ca ca.pem --sso corp`,
 	}
 	c.Flags().StringVar(&l.name, "name", "", "name of the context (default: the host in ADDRESS)")
 	c.Flags().StringVar(&l.token, "token", "", "API token; other users of this machine can see the values of flags")
@@ -56,6 +63,10 @@ standard input. Pass --fingerprint or --ca unless this machine already trusts th
 	c.Flags().StringVar(&l.fingerprint, "fingerprint", "",
 		"fingerprint of the CA, as printed by muster cluster ca fingerprint")
 	c.Flags().BoolVar(&l.insecureHTTP, "insecure-http", false, "allow sending the token over plain HTTP to another machine")
+	c.Flags().StringVar(&l.provider, "sso", "", "log in through this single sign-on provider")
+	c.Flags().Uint16Var(&l.callbackPort, "callback-port", defaultCallbackPort,
+		"port on 127.0.0.1 to which the provider redirects the browser")
+	c.MarkFlagsMutuallyExclusive("sso", "token")
 	c.MarkFlagsMutuallyExclusive("ca", "fingerprint")
 	output.AddFlag(c)
 	return c
@@ -81,7 +92,12 @@ func (l *login) run(c *cobra.Command, args []string) error {
 	if saved.CA, err = l.trustedCA(c.Context(), urls[0]); err != nil {
 		return err
 	}
-	if saved.Token, err = l.readToken(c); err != nil {
+	if l.provider != "" {
+		saved.Token, err = l.singleSignOn(c, urls[0], saved)
+	} else {
+		saved.Token, err = l.readToken(c)
+	}
+	if err != nil {
 		return err
 	}
 	who, err := whoami(c.Context(), urls[0], saved)

@@ -22,9 +22,12 @@ import (
 // Commands returns the package's top-level commands.
 func Commands() []*cobra.Command {
 	c := &cobra.Command{Use: "user", Short: "Manage users and their API tokens"}
-	c.AddCommand(addCommand(), listCommand(), setCommand(), removeCommand(), tokenCommand(), credentialsCommand())
+	c.AddCommand(addCommand(), listCommand(), setCommand(), removeCommand(), tokenCommand(), credentialsCommand(),
+		ssoCommand())
 	return []*cobra.Command{c, groupCommand(), auditCommand(), loginCommand(), contextCommand(), whoamiCommand()}
 }
+
+var errEmptyGroup = errors.New("--group is empty: name a group such as /shop, or omit the flag")
 
 func userPath(name string) string { return users.Path + "/" + url.PathEscape(name) }
 
@@ -48,7 +51,7 @@ func addCommand() *cobra.Command {
 			case r.Role == "":
 				return errors.New("--role is required: admin, deployer or viewer")
 			case c.Flags().Changed("group") && r.Group == "":
-				return errors.New("--group is empty: name a group such as /shop, or omit the flag")
+				return errEmptyGroup
 			}
 			r.Name, r.Group = args[0], canonicalGroup(r.Group)
 			var issued users.IssuedToken

@@ -120,7 +120,7 @@ func (c *Authenticator) authenticatePassword(r *http.Request) (principal string,
 	}
 	name, _, _ := r.BasicAuth()
 	principal, ok = c.Credentials.Authenticate(r)
-	return principal, c.Credentials.Has(name) && c.guesses.accept(sourceOf(r), name, ok)
+	return principal, c.Credentials.Has(name) && c.guesses.accept(SourceOf(r), name, ok)
 }
 
 func (c *Authenticator) authenticateUser(r *http.Request, token string) (string, error) {

@@ -32,7 +32,7 @@ type failureThrottle struct {
 // throttle records a failed login, and waits if its source has had too many.
 func (f *failureThrottle) throttle(r *http.Request) (overLimit bool) {
 	f.total.Add(1)
-	if !f.record(sourceOf(r)) {
+	if !f.record(SourceOf(r)) {
 		return false
 	}
 	defer f.delayed.Add(-1)
@@ -58,8 +58,8 @@ func (f *failureThrottle) record(source string) (overLimit bool) {
 	return f.bySource[source] > freeFailures
 }
 
-// sourceOf returns the client's IP address, or the peer ID of the member that has forwarded the request.
-func sourceOf(r *http.Request) string {
+// SourceOf returns the client's IP address, or the peer ID of the member that has forwarded the request.
+func SourceOf(r *http.Request) string {
 	from, err := netip.ParseAddrPort(r.RemoteAddr)
 	switch ip := from.Addr().Unmap(); {
 	case err != nil:

@@ -24,6 +24,7 @@ import { useRoute } from "./route";
 import { Savings } from "./savings";
 import { Secrets } from "./secrets";
 import { Sites } from "./sites";
+import { finishSingleSignOn } from "./sso";
 import { OneTask } from "./task";
 import { Tasks } from "./tasks";
 import { AuditLog, Users } from "./users";
@@ -176,4 +177,4 @@ class Guard extends Component<{ children: ComponentChildren }, { broken?: string
   }
 }
 
-render(<App />, document.body);
+void finishSingleSignOn().then(() => render(<App />, document.body));

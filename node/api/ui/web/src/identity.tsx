@@ -4,6 +4,7 @@ import { useContext, useEffect, useRef, useState } from "preact/hooks";
 import { Failure, failureOf, request, session } from "./api";
 import { Logo } from "./icons";
 import { Problem } from "./parts";
+import { SingleSignOn } from "./sso";
 
 type Right = "deploy" | "exec" | "readFiles" | "viewCluster" | "manageCluster" | "manageUsers";
 
@@ -44,6 +45,7 @@ export function SignIn() {
       <h1>
         <Logo /> muster
       </h1>
+      <SingleSignOn />
       <form class="card" onSubmit={submit}>
         <label>
           Token or password

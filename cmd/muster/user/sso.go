@@ -1,0 +1,172 @@
+package user
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
+	"muster/node/client"
+	"muster/node/users/sso"
+)
+
+func ssoCommand() *cobra.Command {
+	rule := &cobra.Command{Use: "rule", Short: "Map a provider's claims to roles and groups"}
+	rule.AddCommand(ruleSetCommand(), ssoRemoveCommand("rm PROVIDER RULE", "rule", cobra.ExactArgs(2)))
+	c := &cobra.Command{Use: "sso", Short: "Manage single sign-on with OpenID Connect"}
+	c.AddCommand(providerSetCommand(), providerListCommand(), rule,
+		ssoRemoveCommand("rm PROVIDER", "provider", cli.ExactlyOneArg("PROVIDER")))
+	return c
+}
+
+// ssoPath returns the path for the arguments PROVIDER or PROVIDER RULE.
+func ssoPath(args []string) string {
+	path := sso.Path + "/" + url.PathEscape(args[0])
+	if len(args) > 1 {
+		path += "/rules/" + url.PathEscape(args[1])
+	}
+	return path
+}
+
+func providerSetCommand() *cobra.Command {
+	var s sso.Settings
+	var secretFile, caFile string
+	c := cli.Command("set PROVIDER", "Add or change a provider", cli.ExactlyOneArg("PROVIDER"),
+		func(c *cobra.Command, nodes *client.Client, args []string) (err error) {
+			if s.ClientSecret, err = readText(c, secretFile); err != nil {
+				return err
+			}
+			if s.CA, err = readText(c, caFile); err != nil {
+				return err
+			}
+			var p sso.Provider
+			if err := nodes.SendJSON(c.Context(), http.MethodPatch, ssoPath(args), changedSettings(c, s), &p); err != nil {
+				return err
+			}
+			return output.Show(c, p, func(out *output.Printer) {
+				out.Line("Saved provider %s.", p.Name)
+				if len(p.Rules) == 0 {
+					out.Line("Logins need a rule: add one with `muster user sso rule set`.")
+				}
+			})
+		})
+	c.Example = `  muster user sso set corp --issuer https://id.example.com --client-id muster --client-secret-file secret.txt
+  muster user sso set github --ci --issuer https://token.actions.githubusercontent.com --client-id muster-prod`
+	f := c.Flags()
+	f.StringVar(&s.Issuer, "issuer", "", "the provider's issuer URL")
+	f.StringVar(&s.ClientID, "client-id", "", "the cluster's client ID; with --ci, the audience that jobs request")
+	f.StringVar(&secretFile, "client-secret-file", "", "file with the client secret, or - for standard input")
+	f.StringVar(&caFile, "issuer-ca", "", "CA certificate file for the provider (default: the leader's system CAs)")
+	f.BoolVar(&s.CI, "ci", false, "accept the ID tokens of CI jobs instead of logins with a browser")
+	f.StringSliceVar(&s.Scopes, "scopes", nil, "scopes to request besides openid, email and profile")
+	f.StringVar(&s.NameClaim, "name-claim", "", "the claim that names a user (default email)")
+	f.Var((*seconds)(&s.TTLSeconds), "ttl", "how long a login lasts, up to 24h (default 8h, or 1h with --ci)")
+	return c
+}
+
+// changedSettings returns the JSON fields whose flags were given.
+func changedSettings(c *cobra.Command, s sso.Settings) map[string]any {
+	patch := map[string]any{}
+	add := func(flag, field string, value any) {
+		if c.Flags().Changed(flag) {
+			patch[field] = value
+		}
+	}
+	add("issuer", "issuer", s.Issuer)
+	add("client-id", "clientId", s.ClientID)
+	add("client-secret-file", "clientSecret", s.ClientSecret)
+	add("issuer-ca", "ca", s.CA)
+	add("ci", "ci", s.CI)
+	add("scopes", "scopes", s.Scopes)
+	add("name-claim", "nameClaim", s.NameClaim)
+	add("ttl", "ttlSeconds", s.TTLSeconds)
+	return patch
+}
+
+// readText returns the trimmed contents of a file, of standard input for "-", or nothing for "".
+func readText(c *cobra.Command, file string) (_ string, err error) {
+	var data []byte
+	if file == "-" {
+		data, err = io.ReadAll(c.InOrStdin())
+	} else if file != "" {
+		data, err = os.ReadFile(file)
+	}
+	return strings.TrimSpace(string(data)), err
+}
+
+func providerListCommand() *cobra.Command {
+	return cli.QueryCommand("list", "List the providers and their rules", func(c *cobra.Command, nodes *client.Client) error {
+		var list []sso.Provider
+		if err := nodes.GetJSON(c.Context(), sso.Path, &list); err != nil {
+			return err
+		}
+		return output.Show(c, list, func(out *output.Printer) {
+			var providers, rules [][]string
+			for _, p := range list {
+				kind := "browser"
+				if p.CI {
+					kind = "CI"
+				}
+				providers = append(providers, []string{p.Name, kind, p.Issuer, p.ClientID, p.TTL().String()})
+				for _, name := range p.RuleNames() {
+					r := p.Rules[name]
+					claims := strings.Join(r.Conditions(), " ")
+					rules = append(rules, []string{p.Name, name, string(r.Role), cmp.Or(r.Group, "-"), claims})
+				}
+			}
+			out.Table([]string{"PROVIDER", "LOGIN", "ISSUER", "CLIENT ID", "TTL"}, providers)
+			if len(rules) > 0 {
+				out.Line("")
+				out.Table([]string{"PROVIDER", "RULE", "ROLE", "GROUP", "CLAIMS"}, rules)
+			}
+		})
+	})
+}
+
+func ruleSetCommand() *cobra.Command {
+	var r sso.Rule
+	var conditions []string
+	c := cli.Command("set PROVIDER RULE", "Add or replace a rule; a change revokes its tokens", cobra.ExactArgs(2),
+		func(c *cobra.Command, nodes *client.Client, args []string) error {
+			if c.Flags().Changed("group") && r.Group == "" {
+				return errEmptyGroup
+			}
+			r.Claims, r.Group = map[string]string{}, canonicalGroup(r.Group)
+			for _, condition := range conditions {
+				name, value, _ := strings.Cut(condition, "=")
+				if _, repeated := r.Claims[name]; repeated {
+					return fmt.Errorf("--claim %s is given twice: use one rule for each value", name)
+				}
+				r.Claims[name] = value
+			}
+			if err := nodes.SendJSON(c.Context(), http.MethodPut, ssoPath(args), r, nil); err != nil {
+				return err
+			}
+			return output.Show(c, r, func(out *output.Printer) { out.Line("Saved rule %s (%s).", args[1], r.Grant) })
+		})
+	c.Example = `  muster user sso rule set corp ops --claim groups=ops --role admin
+  muster user sso rule set github shop --claim repository=acme/shop --role deployer --group /shop`
+	c.Flags().StringArrayVar(&conditions, "claim", nil, "required CLAIM=VALUE, in which one * matches any text; repeatable")
+	addGrantFlags(c, &r.Grant)
+	return c
+}
+
+func ssoRemoveCommand(use, noun string, args cobra.PositionalArgs) *cobra.Command {
+	return cli.Command(use, "Remove a "+noun+" and revoke its tokens", args,
+		func(c *cobra.Command, nodes *client.Client, args []string) error {
+			if err := nodes.SendJSON(c.Context(), http.MethodDelete, ssoPath(args), nil, nil); err != nil {
+				return err
+			}
+			name := args[len(args)-1]
+			return output.Show(c, map[string]string{"removed": name}, func(out *output.Printer) {
+				out.Line("Removed %s %s, its users and their tokens.", noun, name)
+			})
+		})
+}

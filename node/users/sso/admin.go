@@ -1,0 +1,161 @@
+package sso
+
+import (
+	"bytes"
+	"encoding/json"
+	"maps"
+	"net/http"
+	"slices"
+
+	"muster/node/leader"
+	"muster/offers/acl"
+)
+
+func (f *Feature) find(name string) (Provider, error) {
+	p, found, err := f.providers.Get(name)
+	if err == nil && !found {
+		err = leader.Errorf(http.StatusNotFound, "single sign-on provider %.40q does not exist", name)
+	}
+	return p, err
+}
+
+// list returns the providers by name, without their secrets.
+func (f *Feature) list() ([]Provider, error) {
+	all, err := f.providers.List()
+	out := []Provider{}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		p := all[name]
+		p.ClientSecret = ""
+		out = append(out, p)
+	}
+	return out, err
+}
+
+func (f *Feature) listProviders(*http.Request) (any, error) { return f.list() }
+
+// patched returns a provider, which may be new, with the settings in a request's body.
+func (f *Feature) patched(name string, patch json.RawMessage) (Provider, error) {
+	old, found, err := f.providers.Get(name)
+	if err != nil {
+		return old, err
+	}
+	p := old
+	if !found {
+		p = Provider{Name: name, Rules: map[string]Rule{}}
+	}
+	d := json.NewDecoder(bytes.NewReader(patch))
+	d.DisallowUnknownFields()
+	if err := d.Decode(&p.Settings); err != nil {
+		return p, invalid("body: %v", err)
+	}
+	if found && (p.Issuer != old.Issuer || p.CI != old.CI) {
+		return p, invalid("issuer and ci cannot change, because the rules depend on them: remove provider %s first", name)
+	}
+	if err := checkName(name, maxProviderName); err != nil {
+		return p, err
+	}
+	return p, p.validate()
+}
+
+func (f *Feature) setProvider(r *http.Request, patch json.RawMessage) (any, error) {
+	p, err := f.patched(r.PathValue("name"), patch)
+	if err != nil {
+		return nil, err
+	}
+	leader.ReportChanged(r.Context(), "issuer="+p.Issuer, "client="+p.ClientID)
+	if missing, err := f.cfg.Users.NeedsAdmin(""); err != nil {
+		return nil, err
+	} else if missing {
+		return nil, invalid("single sign-on needs a local admin: add one with `muster user add NAME --role admin`")
+	}
+	if _, err := discover(r.Context(), p, newTransport(p.Settings, f.now)); err != nil {
+		return nil, err
+	}
+	err = f.update(r, func(tx *leader.Tx[Provider]) (err error) {
+		if p, err = f.patched(p.Name, patch); err != nil { // it may have changed during the discovery
+			return err
+		}
+		if tx.Encoded()[p.Name] == nil {
+			err = addProvider(r, tx, p)
+		}
+		tx.Put(p.Name, p)
+		return err
+	})
+	p.ClientSecret = ""
+	return p, err
+}
+
+// addProvider commits a new provider without its secret, because an upgraded cluster encrypts records only after its
+// first write in the providers' format.
+func addProvider(r *http.Request, tx *leader.Tx[Provider], p Provider) error {
+	if len(tx.Encoded()) >= maxProviders {
+		return invalid("the cluster already has the maximum of %d providers", maxProviders)
+	}
+	p.redact()
+	tx.Put(p.Name, p)
+	return tx.Commit(r.Context())
+}
+
+func (f *Feature) update(r *http.Request, edit func(*leader.Tx[Provider]) error) error {
+	f.changing.Lock()
+	defer f.changing.Unlock()
+	return f.providers.Update(r.Context(), edit)
+}
+
+func (f *Feature) removeProvider(r *http.Request) (any, error) {
+	name := r.PathValue("name")
+	return struct{}{}, f.update(r, func(tx *leader.Tx[Provider]) error {
+		if _, err := f.find(name); tx.Encoded()[name] == nil { // an unreadable provider can be removed too
+			return err
+		}
+		tx.Delete(name)
+		return f.cfg.Users.ResetRule(r.Context(), name, "", acl.Grant{})
+	})
+}
+
+func (f *Feature) setRule(r *http.Request, rule Rule) (any, error) {
+	leader.ReportChanged(r.Context(), "role="+string(rule.Role))
+	if rule.Group != "" {
+		leader.ReportChanged(r.Context(), "group="+rule.Group)
+	}
+	leader.ReportChanged(r.Context(), rule.Conditions()...)
+	return rule, f.changeRule(r, func(p Provider, name string) error {
+		if p.Rules[name] = rule; len(p.Rules) > maxRules {
+			return invalid("provider %s already has the maximum of %d rules", p.Name, maxRules)
+		}
+		if err := checkName(name, maxName); err != nil {
+			return err
+		}
+		return rule.validate(p.CI)
+	})
+}
+
+func (f *Feature) removeRule(r *http.Request) (any, error) {
+	return struct{}{}, f.changeRule(r, func(p Provider, name string) error {
+		if _, found := p.Rules[name]; !found {
+			return leader.Errorf(http.StatusNotFound, "provider %s has no rule %.80q", p.Name, name)
+		}
+		delete(p.Rules, name)
+		return nil
+	})
+}
+
+// changeRule edits the rule in a request's path. If that changes the rule, it first removes the rule's users.
+func (f *Feature) changeRule(r *http.Request, edit func(p Provider, rule string) error) error {
+	name := r.PathValue("rule")
+	return f.update(r, func(tx *leader.Tx[Provider]) error {
+		p, err := f.find(r.PathValue("name"))
+		if err != nil {
+			return err
+		}
+		old := p.Rules[name]
+		if err := edit(p, name); err != nil {
+			return err
+		}
+		if rule := p.Rules[name]; rule.Grant == old.Grant && maps.Equal(rule.Claims, old.Claims) {
+			return nil
+		}
+		tx.Put(p.Name, p)
+		return f.cfg.Users.ResetRule(r.Context(), p.Name, name, p.Rules[name].Grant)
+	})
+}

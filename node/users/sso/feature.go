@@ -1,0 +1,129 @@
+package sso
+
+import (
+	"context"
+	"hash/maphash"
+	"log/slog"
+	"sync"
+	"time"
+
+	"muster/isolate/backoff"
+	"muster/node/leader"
+	"muster/node/users"
+	"muster/node/users/audit"
+	"muster/offers/registry/gate"
+)
+
+const (
+	store = "sso-providers"
+
+	loginTimeout = 4*fetchTimeout + 5*time.Second // discovery, two forms of client authentication, keys, and the write
+	// expiryInterval batches the removal of expired tokens, because every node fetches the users after each change.
+	expiryInterval = 5 * time.Minute
+)
+
+// Config holds the dependencies of a Feature. All fields are required.
+type Config struct {
+	Node      string // this node's name
+	Terms     *leader.Terms
+	Users     *users.Store
+	SyncAfter func(leader.Handler) leader.Handler // updates this node's copy of the users before the response
+	Audit     func(audit.Record)
+	Log       *slog.Logger
+}
+
+// Feature is the leader.Feature for single sign-on.
+type Feature struct {
+	cfg       Config
+	providers *leader.Table[Provider]
+	now       func() time.Time
+	signedIn  chan struct{} // capacity 1
+	changing  sync.RWMutex  // keeps a login from using a rule whose users are being removed
+
+	seed                       maphash.Seed
+	bySource, byMember, byUser leader.MemberLimit
+
+	mu         sync.Mutex
+	transports map[string]*transport // by provider
+}
+
+// New returns a Feature.
+func New(cfg Config) *Feature {
+	providers := leader.NewTable[Provider](cfg.Terms, store, gate.V5).Encrypted(leader.Essential, (*Provider).redact)
+	return &Feature{
+		cfg: cfg, providers: providers, now: time.Now,
+		signedIn: make(chan struct{}, 1), seed: maphash.MakeSeed(), transports: map[string]*transport{},
+		bySource: leader.MemberLimit{Interval: time.Second / 5, Burst: 200},
+		byMember: leader.MemberLimit{Interval: time.Second / 50, Burst: 1000},
+		byUser:   leader.MemberLimit{Interval: 2 * time.Second, Burst: 60},
+	}
+}
+
+// Routes implements leader.Feature.
+func (f *Feature) Routes() []leader.Route {
+	public := func(pattern string, handle leader.Handler) leader.Route {
+		return leader.Route{
+			Pattern: pattern, Handle: f.byMember.WrapConfined(handle), Receive: f.receiveAnonymous, Timeout: loginTimeout,
+			Audience: leader.Everyone, Forwarders: leader.AnyMember, AllowConfined: true,
+			Audit: leader.AuditNever, // signIn writes the record, once the user is known
+		}
+	}
+	issue := func(pattern string, handle leader.Handler) leader.Route {
+		rt := public(pattern, handle)
+		rt.Receive = func(next leader.Handler) leader.Handler { return f.receiveAnonymous(f.cfg.SyncAfter(next)) }
+		return rt
+	}
+	change := func(pattern string, maxBody int64, handle leader.Handler) leader.Route {
+		return leader.Route{
+			Pattern: pattern, Handle: handle, MaxBody: maxBody, Timeout: 2 * fetchTimeout,
+			Forwarders: leader.Operators, Receive: f.cfg.SyncAfter,
+		}
+	}
+	const provider, rule = Path + "/{name}", Path + "/{name}/rules/{rule}"
+	return []leader.Route{
+		public("GET "+users.LoginPath, leader.JSON(f.listChoices)),
+		public("POST "+users.LoginBeginPath, leader.JSONBody(f.begin)),
+		issue("POST "+users.LoginFinishPath, leader.JSONBody(f.finish)),
+		issue("POST "+users.LoginExchangePath, leader.JSONBody(f.exchange)),
+		{Pattern: "GET " + Path, Handle: leader.JSON(f.listProviders), Forwarders: leader.Operators},
+		change("PATCH "+provider, leader.DefaultMaxBody, leader.JSONBody(f.setProvider)),
+		change("DELETE "+provider, leader.DefaultMaxBody, leader.JSON(f.removeProvider)),
+		change("PUT "+rule, maxRuleBody, leader.JSONBody(f.setRule)),
+		change("DELETE "+rule, leader.DefaultMaxBody, leader.JSON(f.removeRule)),
+	}
+}
+
+// Lead implements leader.Feature.
+func (f *Feature) Lead(t *leader.Term) { t.Go(f.expireLoop) }
+
+// Gauges implements leader.Feature.
+func (*Feature) Gauges(func(string, float64)) {}
+
+func (f *Feature) scheduleExpiry() { backoff.Wake(f.signedIn) }
+
+// expireLoop removes expired tokens and their users. It sets no timer while providers have no users.
+func (f *Feature) expireLoop(ctx context.Context) {
+	for {
+		remaining, err := f.cfg.Users.ExpireExternal(ctx)
+		if err != nil && ctx.Err() == nil {
+			f.cfg.Log.Warn("failed to remove expired single sign-on users; retrying", "err", err)
+		} else if !remaining {
+			select {
+			case <-f.signedIn:
+			case <-ctx.Done():
+			}
+		}
+		if !backoff.Sleep(ctx, expiryInterval) {
+			return
+		}
+	}
+}
+
+func (f *Feature) transportOf(p Provider) *transport {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if t := f.transports[p.Name]; t == nil || t.ca != p.CA || t.issuer != p.Issuer {
+		f.transports[p.Name] = newTransport(p.Settings, f.now)
+	}
+	return f.transports[p.Name]
+}

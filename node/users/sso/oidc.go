@@ -1,0 +1,81 @@
+package sso
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+
+	"github.com/coreos/go-oidc/v3/oidc"
+	"golang.org/x/oauth2"
+
+	"muster/node/leader"
+)
+
+// relyingParty is the cluster as the client of one provider. It serves one request.
+type relyingParty struct {
+	Provider
+	transport  *transport
+	discovered *oidc.Provider
+}
+
+func discover(ctx context.Context, p Provider, t *transport) (rp relyingParty, err error) {
+	rp = relyingParty{Provider: p, transport: t}
+	if rp.discovered, err = oidc.NewProvider(rp.withClient(ctx), p.Issuer); err == nil && !p.CI {
+		err = t.checkEndpoint(rp.discovered.Endpoint().AuthURL)
+	}
+	if err != nil {
+		return rp, rp.unavailable(err)
+	}
+	return rp, nil
+}
+
+func (rp relyingParty) withClient(ctx context.Context) context.Context {
+	return oidc.ClientContext(ctx, &http.Client{Transport: rp.transport})
+}
+
+func (rp relyingParty) unavailable(err error) error {
+	return leader.Errorf(http.StatusFailedDependency, "the leader cannot use provider %s: %.400s", rp.Name, err.Error())
+}
+
+func (rp relyingParty) oauthConfig(redirectURI string) *oauth2.Config {
+	scopes := append([]string{oidc.ScopeOpenID, "email", "profile"}, rp.Scopes...)
+	c := &oauth2.Config{
+		ClientID: rp.ClientID, ClientSecret: rp.ClientSecret, Endpoint: rp.discovered.Endpoint(),
+		RedirectURL: redirectURI, Scopes: slices.Compact(slices.Sorted(slices.Values(scopes))),
+	}
+	if rp.ClientSecret == "" {
+		c.Endpoint.AuthStyle = oauth2.AuthStyleInParams
+	}
+	return c
+}
+
+// redeem exchanges an authorization code for an ID token.
+func (rp relyingParty) redeem(ctx context.Context, a Attempt, code string) (string, error) {
+	response, err := rp.oauthConfig(a.RedirectURI).Exchange(rp.withClient(ctx), code, oauth2.VerifierOption(a.Verifier))
+	if rejection, ok := errors.AsType[*oauth2.RetrieveError](err); ok { // its text may repeat the client secret
+		return "", denied("the provider rejected the authorization code with the error %.40q", rejection.ErrorCode)
+	} else if err != nil {
+		return "", rp.unavailable(err)
+	}
+	token, ok := response.Extra("id_token").(string)
+	if !ok {
+		return "", denied("the provider returned no ID token")
+	}
+	return token, nil
+}
+
+// verify checks the signature, issuer, audience and expiry of an ID token.
+func (rp relyingParty) verify(ctx context.Context, text string) (c claims, err error) {
+	token, err := rp.discovered.Verifier(&oidc.Config{ClientID: rp.ClientID, Now: rp.transport.now}).Verify(ctx, text)
+	if err == nil {
+		err = token.Claims(&c)
+	}
+	if err != nil {
+		return nil, denied("%.400s", err.Error())
+	}
+	if party := c.value("azp"); !rp.CI && party != "" && party != rp.ClientID {
+		return nil, denied("the ID token was issued to another client, %.80q", party)
+	}
+	return c, nil
+}

@@ -1,0 +1,213 @@
+package sso
+
+import (
+	"bytes"
+	"context"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/tls"
+	"encoding/json"
+	"encoding/pem"
+	"log/slog"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+	"github.com/oauth2-proxy/mockoidc"
+
+	"muster/node/leader"
+	"muster/node/leader/leadertest"
+	"muster/node/users"
+	"muster/node/users/audit"
+	"muster/offers/acl"
+	"muster/offers/registry"
+)
+
+type object = map[string]any
+
+type openPolicy struct{}
+
+func (openPolicy) InFile(string) bool                     { return false }
+func (openPolicy) CheckFirst(context.Context, bool) error { return nil }
+
+// upgradedKeys encrypts only after the first write of a provider, like an upgraded cluster.
+type upgradedKeys struct{ log *leadertest.Log }
+
+func (upgradedKeys) RecordKey() (cipher.AEAD, error) {
+	block, err := aes.NewCipher(make([]byte, 32))
+	if err != nil {
+		return nil, err
+	}
+	return cipher.NewGCMWithRandomNonce(block)
+}
+
+func (k upgradedKeys) EnsureRecordKey(context.Context, leader.Importance) (key cipher.AEAD, err error) {
+	k.log.Read(func(s *registry.State) {
+		if len(s.Entries(store)) > 0 {
+			key, err = k.RecordKey()
+		}
+	})
+	return key, err
+}
+
+// rig is a leader whose providers corp and ci use the same server.
+type rig struct {
+	*testing.T
+	feature *Feature
+	log     *leadertest.Log
+	now     time.Time
+	records []audit.Record
+
+	mu       sync.Mutex // held while idp serves a request
+	idp      *mockoidc.MockOIDC
+	requests int
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// newLeader returns a rig without providers.
+func newLeader(t *testing.T) *rig {
+	r := &rig{T: t, log: leadertest.NewLog(), now: time.Now()}
+	terms := leadertest.Terms(r.log)
+	terms.SetKeys(upgradedKeys{r.log})
+	r.feature = New(Config{
+		Terms: terms, Users: users.NewStore(terms, openPolicy{}), Log: slog.New(slog.DiscardHandler),
+		Audit: func(record audit.Record) { r.records = append(r.records, record) },
+	})
+	r.feature.now = func() time.Time { return r.now }
+	_, end := terms.Begin(t.Context(), 1, r.feature)
+	t.Cleanup(end)
+	_, err := r.feature.cfg.Users.Add(t.Context(), users.AddRequest{Name: "ann", Grant: acl.Grant{Role: acl.Admin}})
+	must(t, err)
+	return r
+}
+
+func newRig(t *testing.T) *rig {
+	r := newLeader(t)
+	var err error
+	r.idp, err = mockoidc.NewServer(nil)
+	must(t, err)
+	must(t, r.idp.AddMiddleware(func(next http.Handler) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			r.requests++
+			next.ServeHTTP(w, request)
+		})
+	}))
+	certified := httptest.NewTLSServer(nil) // only for its certificate
+	certified.Close()
+	listener, err := tls.Listen("tcp", "127.0.0.1:0", certified.TLS)
+	must(t, err)
+	must(t, r.idp.Start(listener, certified.TLS.Clone()))
+	t.Cleanup(func() { must(t, r.idp.Shutdown()) })
+	ca := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certified.Certificate().Raw}))
+	issuer, id := r.idp.Issuer(), r.idp.ClientID
+	r.call("PATCH /sso/corp", Settings{Issuer: issuer, ClientID: id, CA: ca, ClientSecret: r.idp.ClientSecret}, "")
+	r.log.Read(func(s *registry.State) {
+		if bytes.Contains(s.Entry(store, "corp"), []byte(r.idp.ClientSecret)) {
+			t.Error("the client secret is stored in plain text")
+		}
+	})
+	r.call("PATCH /sso/ci", Settings{Issuer: issuer, ClientID: id, CA: ca, CI: true}, "")
+	r.call("PUT /sso/corp/rules/ops", rule(acl.Admin, "groups=ops"), "")
+	r.call("PUT /sso/corp/rules/all", rule(acl.Viewer, "email=*@example.com"), "")
+	r.call("PUT /sso/ci/rules/shop", rule(acl.Deployer, "repository=acme/shop ref_protected=true"), "")
+	return r
+}
+
+func rule(role acl.Role, conditions string) Rule {
+	r := Rule{map[string]string{}, acl.Grant{Role: role}}
+	for condition := range strings.FieldsSeq(conditions) {
+		name, value, _ := strings.Cut(condition, "=")
+		r.Claims[name] = value
+	}
+	return r
+}
+
+// call sends a request that must fail with the given reason, or succeed if there is none.
+func (r *rig) call(request string, body any, reason string) []byte {
+	r.Helper()
+	data, err := json.Marshal(body)
+	must(r.T, err)
+	method, path, _ := strings.Cut(request, " ")
+	w := httptest.NewRecorder()
+	leader.NewMux(r.feature.Routes()...).ServeHTTP(w, httptest.NewRequest(method, "/muster/v1"+path, bytes.NewReader(data)))
+	if text := w.Body.String(); (w.Code == http.StatusOK) != (reason == "") || !strings.Contains(text, reason) {
+		r.Fatalf("%s: got %d %s, want %q", request, w.Code, text, reason)
+	}
+	return w.Body.Bytes()
+}
+
+// claims returns valid claims with some changes.
+func (r *rig) claims(changes object) jwt.MapClaims {
+	c := jwt.MapClaims{
+		"iss": r.idp.Issuer(), "aud": r.idp.ClientID, "exp": r.now.Add(time.Minute).Unix(), "sub": "1",
+		"email": "ann@example.com", "email_verified": true, "repository": "acme/shop", "ref_protected": "true",
+	}
+	maps.Copy(c, changes)
+	return c
+}
+
+type account struct {
+	mockoidc.MockUser
+	claims jwt.MapClaims
+}
+
+func (a *account) Claims(_ []string, base *mockoidc.IDTokenClaims) (jwt.Claims, error) {
+	c := jwt.MapClaims{"nonce": base.Nonce}
+	maps.Copy(c, a.claims)
+	return c, nil
+}
+
+// authorize begins a login, and visits the provider's page.
+func (r *rig) authorize(changes object) FinishRequest {
+	r.Helper()
+	var begun BeginResponse
+	must(r.T, json.Unmarshal(r.call("POST /login/begin", BeginRequest{"corp", "http://127.0.0.1:1/"}, ""), &begun))
+	r.idp.QueueUser(&account{claims: r.claims(changes)})
+	w := httptest.NewRecorder()
+	r.idp.Server.Handler.ServeHTTP(w, httptest.NewRequest(http.MethodGet, begun.URL, nil))
+	redirect, err := url.Parse(w.Header().Get("Location"))
+	must(r.T, err)
+	return FinishRequest{begun.Attempt, redirect.RawQuery}
+}
+
+func (r *rig) login(changes object, reason string) []byte {
+	r.Helper()
+	return r.call("POST /login/finish", r.authorize(changes), reason)
+}
+
+func (r *rig) job(changes object) ExchangeRequest {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	token, err := r.idp.Keypair.SignJWT(r.claims(changes))
+	must(r.T, err)
+	return ExchangeRequest{"ci", token}
+}
+
+// wantUser checks the user and role of the token in a response. They are "" if the token is not valid.
+func (r *rig) wantUser(response []byte, want string) {
+	r.Helper()
+	var issued users.IssuedToken
+	must(r.T, json.Unmarshal(response, &issued))
+	var encoded []byte
+	r.log.Read(func(s *registry.State) { encoded = users.Encode(s.Entries(acl.UsersStore)) })
+	table, err := users.Decode(encoded)
+	must(r.T, err)
+	name, _, err := table.Verify(issued.Token, r.now)
+	if got := strings.TrimSpace(name + " " + string(table.Grants[name].Role)); got != want || issued.Expires.IsZero() {
+		r.Errorf("got %q until %v (%v), want %q", got, issued.Expires, err, want)
+	}
+}
