@@ -77,6 +77,9 @@ func (n *Node) assembleCluster() (err error) {
 	n.peers = peers.New(n.cfg.Name, n.mesh, n.quorum, n.auth, n.log)
 	n.policy.Cluster, n.acls = n.mesh.ClusterName(), n.policy.ACLs.WithUsers(n.auth.Users)
 	n.terms = newTerms(n.quorum, n.metrics)
+	if n.limits, err = n.newLimitChecker(); err != nil {
+		return err
+	}
 	n.access = &access.Control{
 		Node: n.cfg.Name, Callers: n.auth, Rules: n.acls, Audit: func(r audit.Record) { n.audit.Add(r) },
 		NameOf: func(peer string) string { return n.peers.NameOf(identity.PeerID(peer)) },
@@ -227,6 +230,7 @@ func (n *Node) assembleApplications() (err error) {
 		PinnedDigests: func(ctx context.Context, name string) ([]string, error) {
 			return n.services.PinnedDigests(ctx, name)
 		},
+		Limits: n.limits, UsedImages: n.usedImages,
 		Egress: n.network.Egress, HasTenants: n.auth.Users.WhenDeployerLimited(),
 		Peers: n.peers, Secured: n.auth.Secured, Placements: n.agentGuard, ACLs: n.acls, Log: n.log,
 	}); err != nil {
@@ -259,7 +263,7 @@ func (n *Node) assembleApplications() (err error) {
 	})
 	if n.services, err = builtin.New(builtin.Config{
 		Settings: n.cfg, Policy: taskPolicy, ACLs: n.acls, Mesh: n.mesh, Peers: n.peers, Client: n.forwarder,
-		ReservedPorts: network.ReservedPorts(n.cfg), IngressLabel: certapi.TrustedLabel,
+		ReservedPorts: network.ReservedPorts(n.cfg), IngressLabel: certapi.TrustedLabel, Limits: n.limits,
 		Terms: n.terms, Quorum: n.quorum, Views: n.views, Network: n.network.Local, Secrets: n.secrets,
 		MapIsPaused: n.network.MapIsPaused, Issue: n.users.Issue,
 		Addresses: n.network.ServiceAddresses, Images: n.images, CSI: n.csi, AuditFailure: n.access.AuditFailure, Secured: n.auth.Secured,
@@ -307,6 +311,7 @@ func (n *Node) assembleReports() error {
 		View: n.views.Snapshot, Members: n.reports.Members, Network: n.network.Status, Upgrade: n.observeRollouts,
 		Schedulers: n.services, CSI: n.csi, Security: n.security.Observe, Silences: n.silences.Observe,
 		Settings: n.settings.Observe, Admin: n.admin.Observe, Usage: n.usage.Observe, Snapshots: n.offsite.Observe,
+		Limits: n.observeLimits,
 		Deadlines: func(r *problems.Report) {
 			if r.TLSValidFrom, r.TLSExpires = n.tls.ValidFrom(), n.tls.Expires(); n.snapshots != nil {
 				r.SnapshotDue = n.snapshots.Due()

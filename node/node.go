@@ -30,6 +30,7 @@ import (
 	"muster/node/gateway"
 	"muster/node/images"
 	"muster/node/leader"
+	"muster/node/limits"
 	"muster/node/link"
 	"muster/node/master"
 	"muster/node/master/zookeeper"
@@ -80,6 +81,7 @@ type Node struct {
 	peers             *peers.Peers
 	admin             *admin.Leader
 	terms             *leader.Terms
+	limits            limits.Checker
 	forwarder         *peers.Forwarder
 	features          []leader.Feature
 	snapshots         *admin.SnapshotSchedule // nil if periodic snapshots are disabled
@@ -181,7 +183,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		n.agentGuard,
 		leader.Routes(n.settings.Routes),
 		leader.Routes(n.ownSettings.Routes),
-		variables.New(n.terms, n.auth),
+		variables.New(n.terms, n.auth, n.variableQuota()),
 		n.users,
 		n.sso,
 		n.audit,

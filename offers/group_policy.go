@@ -8,9 +8,6 @@ import (
 	"muster/offers/tenant"
 )
 
-// maxGroupFrameworks limits the frameworks of one group, because all groups share the space for them.
-const maxGroupFrameworks = 200
-
 // rulesOf returns the policy for a group's frameworks.
 func (m *Master) rulesOf(group string) tenant.Rules {
 	d := m.tenants
@@ -34,9 +31,9 @@ func (m *Master) confineFramework(info *mesos.FrameworkInfo) (*mesos.FrameworkIn
 		return info, nil
 	case f == nil && id != "": // the ID would give access to the sandboxes of a framework that had it earlier
 		return nil, registry.ErrFrameworkRemoved
-	case f == nil && len(m.GroupFrameworks[group]) >= maxGroupFrameworks:
+	case f == nil && len(m.GroupFrameworks[group]) >= tenant.MaxFrameworks:
 		return nil, mesos.Errorf("Group %s already has %d frameworks: remove some with `muster framework rm`",
-			group, maxGroupFrameworks)
+			group, tenant.MaxFrameworks)
 	}
 	return m.rulesOf(group).ConfineFramework(info)
 }

@@ -135,6 +135,7 @@ var mayImport = map[string][]string{
 	"node/api/gauges":       {"node/agent/state", "node/master/tally", "offers", "telemetry"},
 	"node/users/sso":        {"node/users", "isolate/backoff", "offers/acl", "offers/registry"},
 	"node/users/auth":       {"node/users", "offers/acl", "offers/mesos"},
+	"node/limits":           {"offers/acl", "offers/registry", "offers/tenant"},
 	"node/leader":           {"offers/registry"},
 	"node/peers":            {"node/elements", "node/link", "offers/protocol", "offers/pool", "node/api/access", "node/users", "offers/acl", "offers/mesos", "node/apitypes", "node/api", "node/gateway", "node/config", "consensus", "p2p", "offers/registry"},
 	"node/admin":            {"node/users", "node/problems", "node/replacement", "offers/pool", "node/agent", "node/apitypes", "node/config", "node/network/ingress/certs", "node/peers", "node/secrets", "node/snapshot", "node/tlscert", "consensus", "p2p", "offers/registry", "telemetry/metrics", "offers/mesos"},
@@ -155,7 +156,7 @@ var mayImport = map[string][]string{
 
 	"node/tlscert":         {"isolate/durable"},
 	"node/images/transfer": {"isolate/image", "p2p/host"},
-	"node/images":          {"offers/imagepin", "node/agentguard", "offers/claim", "node/apitypes", "node/users/auth", "node/config", "node/netmap", "node/peers", "node/images/transfer", "isolate", "offers/acl", "offers/mesos", "offers/registry", "p2p"},
+	"node/images":          {"offers/view", "offers/protocol", "offers/imagepin", "node/agentguard", "offers/claim", "node/apitypes", "node/users/auth", "node/config", "node/netmap", "node/peers", "node/images/transfer", "isolate", "offers/acl", "offers/mesos", "offers/registry", "p2p"},
 	"node/network/dns":     {"offers/generation", "offers/tenant", "offers/listening", "node/gateway/guard", "node/netmap", "offers/mesos", "offers/protocol", "offers/resource", "offers/view"},
 	"node/link":            {"node/elements", "p2p", "offers/protocol", "offers/view", "offers/mesos"},
 	"node/gateway/guard":   {"node/link", "node/users", "offers"},
@@ -252,7 +253,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/jobs/metronome":        {"node/elements", "offers/tenant", "node/frameworks/claims", "node/problems", "node/frameworks/apierror", "node/secrets/catalog", "offers/acl", "node/frameworks/app", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/jobs", "node/api/listing", "offers/registry"},
 
 	"node/client":               {"node/duplex", "node/recordio", "offers/mesos"},
-	"node/frameworks/variables": {"offers/registry", "node/users/auth"},
+	"node/frameworks/variables": {"offers/acl", "offers/registry", "node/users/auth"},
 	"node/frameworks/claims":    {"node/frameworks/app", "node/frameworks/placement", "offers/tenant", "node/netmap", "node/network/dns", "node/frameworks/jobs", "node/volumes/backups", "offers/mesos", "offers/resource"},
 	"node/frameworks/groups":    {"offers/mesos", "offers/pool", "node/agent/state", "node/frameworks/app", "offers/tenant", "offers/acl", "offers/registry"},
 	"offers/tenant":             {"offers/capability", "offers/resource", "offers/pool", "offers/acl", "offers/mesos"},
@@ -426,8 +427,8 @@ func TestImportsFollowLayeringRules(t *testing.T) {
 			if ours == "isolate/backoff" {
 				continue // every layer waits
 			}
-			if below(s.dir, "node") && below(ours, "node/leader") {
-				continue // every feature builds on it
+			if below(s.dir, "node") && (below(ours, "node/leader") || ours == "node/limits") {
+				continue // every feature builds on them
 			}
 			if !slices.ContainsFunc(mayImport[rule], func(f string) bool { return below(ours, f) }) {
 				t.Errorf("%s imports %s, but %s may import only %v", s.file, i, rule, mayImport[rule])

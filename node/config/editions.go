@@ -16,6 +16,9 @@ func EditionDefaults(edition int) map[string]string {
 	}
 }
 
+// EnforcesAllLimits reports whether deployers are limited in the resources that had no limit before the editions.
+func EnforcesAllLimits(edition int) bool { return edition >= 1 }
+
 // DefaultAlertDelay returns the delay of a new webhook for a chat service or Alertmanager. It outlasts a reboot.
 func DefaultAlertDelay(edition int) time.Duration {
 	if edition < 1 {

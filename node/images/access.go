@@ -39,7 +39,7 @@ func (r rights) allowImage(img Image) bool {
 }
 
 // rightsOf must be called on the leader.
-func (f *Feature) rightsOf(ctx context.Context, peer string) (r rights) {
+func (f *Feature) rightsOf(ctx context.Context, peer string) rights {
 	p := f.cfg.Placements.Placement(ctx, peer)
 	if !p.Confined {
 		return rights{all: true}
@@ -48,14 +48,15 @@ func (f *Feature) rightsOf(ctx context.Context, peer string) (r rights) {
 	for _, c := range p.Containers {
 		names = append(names, imagesOf(c)...)
 	}
-	for _, l := range p.ExecutorLabels {
-		if l.GetKey() == claim.ImagesLabel {
-			names = append(names, strings.Fields(l.GetValue())...)
-		}
-	}
+	names = append(names, imagesInLabels(p.ExecutorLabels)...)
 	if len(p.ExecutorLabels) > 0 && f.cfg.PodImages != nil {
 		names = append(names, f.cfg.PodImages(ctx, p.Agent)...)
 	}
+	return rightsTo(names)
+}
+
+// rightsTo ignores invalid names, and modifies its argument.
+func rightsTo(names []string) (r rights) {
 	slices.Sort(names)
 	for _, text := range slices.Compact(names) {
 		if name, _ := format.CanonicalName(text); name != "" {
@@ -63,6 +64,16 @@ func (f *Feature) rightsOf(ctx context.Context, peer string) (r rights) {
 		}
 	}
 	return r
+}
+
+// imagesInLabels returns the images that a custom executor pulls for a task.
+func imagesInLabels(labels []*mesos.Label) (names []string) {
+	for _, l := range labels {
+		if l.GetKey() == claim.ImagesLabel {
+			names = append(names, strings.Fields(l.GetValue())...)
+		}
+	}
+	return names
 }
 
 // imagesOf returns the image names of a container and its volumes. Some may be empty.

@@ -16,6 +16,7 @@ import (
 	"muster/isolate/image/blob"
 	"muster/isolate/image/format"
 	"muster/node/leader"
+	"muster/node/limits"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
@@ -23,10 +24,7 @@ import (
 // StoreName is the store in the replicated state that has one Image per name.
 const StoreName = "images"
 
-const (
-	maxImages = 1000
-	maxBlobs  = 130 // 128 layers, the manifest and the configuration
-)
+const maxBlobs = 130 // 128 layers, the manifest and the configuration
 
 // Image is a pushed image.
 type Image struct {
@@ -85,6 +83,7 @@ type Catalog struct {
 	terms   *leader.Terms
 	table   *leader.Table[[]byte] // not decoded, so that an invalid record cannot hide the others
 	cluster Cluster
+	limits  limits.Checker
 	log     *slog.Logger
 	changed chan struct{} // capacity 1
 
@@ -213,6 +212,11 @@ func (c *Catalog) update(ctx context.Context, change func([]Image) ([]Image, err
 
 // Put creates or replaces a name. The node holder must have all blobs. pinned lists the digests that services use.
 func (c *Catalog) Put(ctx context.Context, img Image, holder string, pinned ...string) error {
+	return c.put(ctx, img, holder, false, pinned)
+}
+
+// put is Put for an admin or a deployer.
+func (c *Catalog) put(ctx context.Context, img Image, holder string, byDeployer bool, pinned []string) error {
 	if err := img.check(); err != nil {
 		return err
 	}
@@ -223,16 +227,16 @@ func (c *Catalog) Put(ctx context.Context, img Image, holder string, pinned ...s
 	return c.update(ctx, func(all []Image) ([]Image, error) {
 		img.Pushed, img.Holders, img.Pending = time.Now().UTC(), []string{holder}, nil
 		i := slices.IndexFunc(all, func(other Image) bool { return other.Name == img.Name })
-		if i < 0 && len(all) >= maxImages {
-			return nil, fmt.Errorf("%w: the cluster already has %d pushed images: remove some with `muster image rm`",
-				registry.ErrFull, maxImages)
-		}
 		if i >= 0 && all[i].Digest() == img.Digest() {
 			img.Holders = append(without(all[i].Holders, holder), holder)
 			img.Pending = without(all[i].Pending, holder)
 		}
 		changes, err := keepPinned(all, img, pinned)
-		return append(changes, img), err
+		if err != nil {
+			return nil, err
+		}
+		changes = append(changes, img)
+		return changes, c.checkLimits(all, changes, limits.Change{Deployer: byDeployer, Update: i >= 0})
 	})
 }
 

@@ -60,12 +60,15 @@ func (f *Feature) serveLookup(r *http.Request) (any, error) {
 	return found, nil
 }
 
-// put records an image that this node holds. authorization is the header of the operator's request, which the leader
-// requires if this node may not vote. group is the group to which the operator is limited, or "".
-func (f *Feature) put(ctx context.Context, img Image, authorization, group string) error {
-	query := url.Values{"name": {img.Name}, groupParameter: {group}}
+// put records an image that this node holds. r is the operator's request, whose credentials the leader requires if this
+// node may not vote.
+func (f *Feature) put(ctx context.Context, img Image, r *http.Request) error {
+	query := url.Values{"name": {img.Name}, groupParameter: {f.callerGroup(r)}}
+	if f.isDeployer(r) {
+		query.Set(deployerParameter, "true")
+	}
 	_, err := leader.Call[struct{}](ctx, f.cfg.Client, leader.Request{
-		Method: http.MethodPut, Path: catalogPath + "?" + query.Encode(), Authorization: authorization,
+		Method: http.MethodPut, Path: catalogPath + "?" + query.Encode(), Authorization: r.Header.Get("Authorization"),
 	}, img)
 	return err
 }
@@ -89,7 +92,7 @@ func (f *Feature) servePut(r *http.Request, img Image) (any, error) {
 	if err != nil {
 		return nil, leader.WithDefaultStatus(err, http.StatusServiceUnavailable)
 	}
-	return struct{}{}, f.Catalog.Put(r.Context(), img, leader.SenderOf(r).Peer, pinned...)
+	return struct{}{}, f.Catalog.put(r.Context(), img, leader.SenderOf(r).Peer, f.isDeployer(r), pinned)
 }
 
 func (f *Feature) serveDelete(r *http.Request) (any, error) {

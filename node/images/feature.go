@@ -18,6 +18,7 @@ import (
 	"muster/node/config"
 	"muster/node/images/transfer"
 	"muster/node/leader"
+	"muster/node/limits"
 	"muster/node/netmap"
 	"muster/node/peers"
 	"muster/offers/acl"
@@ -73,6 +74,7 @@ type Config struct {
 	FetchMap    func(context.Context, ...netmap.Key) error // adds entries to a partial network map
 	Credentials Credentials
 	Tenants     func() Tenants // the schedulers are created later
+	Limits      limits.Checker
 	ACLs        *acl.Rules
 	Log         *slog.Logger
 
@@ -80,6 +82,8 @@ type Config struct {
 	RecordPull func(ctx context.Context, name, peer string) error
 	// PinnedDigests returns the digests of a pushed name that services use. It is called only on the leader.
 	PinnedDigests func(ctx context.Context, name string) ([]string, error)
+	// UsedImages returns the images that must not expire. It is called only on the leader.
+	UsedImages func(context.Context) ([]string, error)
 	// ObsoleteLayers selects the writable layers that no service needs. It is called only on the leader.
 	ObsoleteLayers func(ctx context.Context, ids []string) ([]string, error)
 	// Egress returns the limits of the connections that are made for a service.
@@ -111,6 +115,7 @@ type Feature struct {
 func New(cfg Config) (*Feature, error) {
 	holders := meshHolders{cfg.Mesh.Directory(), cfg.Client, cfg.Terms}
 	f := &Feature{cfg: cfg, Catalog: NewCatalog(cfg.Terms, holders, cfg.Log)}
+	f.Catalog.limits = cfg.Limits
 	if cfg.Cache == nil {
 		return f, nil
 	}

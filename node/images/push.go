@@ -138,7 +138,7 @@ func (f *Feature) publishImage(w http.ResponseWriter, r *http.Request) error {
 			if err := f.checkPossession(group, existing, img.Blobs...); err != nil {
 				return err
 			}
-			return f.put(ctx, img, r.Header.Get("Authorization"), group)
+			return f.put(ctx, img, r)
 		})
 		return img.ID, err
 	})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/isolate/image/format"
+	"muster/node/limits"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
@@ -70,7 +71,7 @@ func (c *Catalog) recordLaterPushes(ctx context.Context, reported []string) erro
 			continue
 		}
 		name, err := format.PushedName(text)
-		if err == nil && len(name) <= 512 && len(r.Missing) < maxImages {
+		if err == nil && len(name) <= 512 && len(r.Missing) < int(limits.ImageNames.Share) {
 			r.Missing[name] = pushed
 		}
 	}

@@ -34,6 +34,7 @@ const (
 // Limits on request bodies, in bytes.
 const (
 	maxCatalogBody  = 256 << 10
+	maxReportBody   = 1 << 20 // a digest for each of limits.ImageNames
 	maxPrefetchBody = 4 << 20
 )
 
@@ -63,6 +64,10 @@ func (f *Feature) catalogRoutes() []leader.Route {
 			Audience: leader.Members, Forwarders: leader.Operators, Authorize: f.authorizeName,
 		},
 		{
+			Pattern: "POST " + apitypes.ExpireImagesPath, Handle: leader.JSON(f.serveExpire), DryRun: true,
+			Audience: leader.Deployers, Forwarders: leader.Operators, Authorize: f.authorizeExpire,
+		},
+		{
 			Pattern: "POST " + leasePath, Handle: leader.JSON(f.serveLease),
 			Audience: leader.Members, Forwarders: leader.Operators, Authorize: f.authorizeName,
 		},
@@ -83,7 +88,7 @@ func (f *Feature) catalogRoutes() []leader.Route {
 			Audience: leader.Members, Forwarders: leader.AnyMember, AllowConfined: true,
 		},
 		{
-			Pattern: "POST " + syncPath, Handle: leader.JSONBody(f.serveReport), MaxBody: maxCatalogBody,
+			Pattern: "POST " + syncPath, Handle: leader.JSONBody(f.serveReport), MaxBody: maxReportBody,
 			Audience: leader.Members, Forwarders: leader.AnyMember, AllowConfined: true,
 		},
 	}

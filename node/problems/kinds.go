@@ -82,6 +82,7 @@ const (
 	NotEncrypted       Kind = "not_encrypted"
 	JoinTokenUnlimited Kind = "join_token_unlimited"
 	SecretsLocked      Kind = "secrets_locked"
+	LimitNearlyReached Kind = "limit_nearly_reached"
 	NoIngressNode      Kind = "no_ingress_node"
 	WebhookFailing     Kind = "webhook_failing"
 	UpgradeBlocked     Kind = "upgrade_blocked"
@@ -224,7 +225,8 @@ var kinds = map[Kind]struct {
 	JoinTokenUnlimited: {Info, "cluster", "security", "A join token for voters never expires", ""},
 	SecretsLocked: {Critical, "cluster", "secrets", "The secrets are locked",
 		"start a former voter, or run `muster secret key import FILE`"},
-	NoIngressNode: {Warning, "cluster", "ingress", "Exposed services cannot be reached", ""},
+	LimitNearlyReached: {Warning, "limit", "limits", "The limit on $ is at least 80% used", ""},
+	NoIngressNode:      {Warning, "cluster", "ingress", "Exposed services cannot be reached", ""},
 	WebhookFailing: {Warning, "webhook", "webhooks", "Webhook $ is not receiving problems",
 		"check that the leader can reach the receiver, with `muster cluster webhook test $`; " +
 			"change its address with `muster cluster webhook set $ URL`"},

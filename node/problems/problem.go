@@ -94,6 +94,8 @@ func (f Filter) allows(p Problem) bool {
 		return grant.Covers(p.Subject.Name)
 	case "job":
 		return grant.CoversJob(p.Subject.Name)
+	case "limit":
+		return f.Group == "" || grant.CoversGroup(p.part)
 	case "framework", "task", "role":
 		return f.Group == "" && !f.HideFrameworks
 	case "check": // a group needs this and NoLeader, or its empty list would look like good news
@@ -150,7 +152,7 @@ func applyRules(s *Snapshot, crashes map[crashKey]crashHistory) (f findings) {
 		f.checkJobs, f.checkSchedulers, f.checkViolations, f.checkTasks, f.checkFrameworks, f.checkContention,
 		f.checkBackups, f.checkStandbys, f.checkMoves, f.checkDifferences, f.checkImages, f.checkCSI,
 		f.checkNodes, f.checkVersions, f.checkReports, f.checkClocks, f.checkNetwork, f.checkQuorum, f.checkCluster,
-		f.checkSecurity, f.checkSettings, f.checkUpgrade, f.checkReplacements,
+		f.checkSecurity, f.checkSettings, f.checkUpgrade, f.checkReplacements, f.checkLimits,
 	} {
 		rule(s)
 	}

@@ -43,6 +43,7 @@ var ruleTests = [][2]string{
 		"service_down:a service_matches_no_node:c service_degraded:b service_degraded:d"},
 	{`'jobs': [{'id': 'a', 'state': 'failed', 'ended': UNIX}, {'id': 'b', 'state': 'failed', 'ended': 1, 'due': 2},
 		{'id': 'old', 'state': 'failed', 'ended': 1}]`, "job_failed:a job_failed:b"},
+	{`'limits': [{'name': 'secrets', 'cause': 'x', 'remedy': 'x'}]`, "limit_nearly_reached:secrets"},
 	{`'jobs': [{'id': 'a', 'failing': 'items 1-3'}]`, "job_failing:a"},
 	{`'schedulers': [{'name': 'jobs', 'lastCrash': 'x', 'quarantined': [{'id': 'j', 'reason': 'x'}]},
 		{'name': 'services', 'subscribeError': 'x', 'quarantined': [{'id': 's', 'reason': 'x'}]}]`,
@@ -132,7 +133,7 @@ func TestEveryRuleFindsItsProblem(t *testing.T) {
 	if len(tested) != len(kinds) {
 		t.Errorf("%d of %d kinds are tested", len(tested), len(kinds))
 	}
-	if len(kinds)*DefaultLimit+9007 > 17_000 {
+	if len(kinds)*DefaultLimit+9007 > 18_000 {
 		t.Error("the number of series can exceed the bound in metrics.md")
 	}
 }

@@ -61,6 +61,7 @@ type Data struct {
 	Differences []Difference
 	LostVolumes []LostVolume
 	Images      []Image
+	Limits      []Limit
 	CSI         CSI
 
 	GroupVolumeSwitches []GroupVolumeSwitch

@@ -186,7 +186,7 @@ func (a itemAPI) set(r *http.Request, name string) (any, error) {
 		}
 	}
 	grant, _ := a.acls.Grant(leader.Principal(r))
-	request.CallerGroup = grant.Group
+	request.CallerGroup, request.ByDeployer = grant.Group, grant.Role == acl.Deployer
 	return a.store.Set(r.Context(), a.kind, name, request, leader.IsDryRun(r))
 }
 

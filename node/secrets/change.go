@@ -15,15 +15,12 @@ import (
 
 	"muster/node/leader"
 	"muster/node/secrets/catalog"
-	"muster/offers/registry"
 	"muster/offers/resource"
 )
 
 const (
-	keptVersions = 5         // how many of an item's latest versions are retained in addition to those in use
-	maxPart      = 1 << 19   // bytes per Raft entry; the log keeps a buffer as large as its largest entry
-	maxTotal     = 128 << 20 // bytes of all retained versions; every quorum member holds them in memory
-	maxItems     = 10_000    // of each kind
+	keptVersions = 5       // how many of an item's latest versions are retained in addition to those in use
+	maxPart      = 1 << 19 // bytes per Raft entry; the log keeps a buffer as large as its largest entry
 )
 
 // Set stores a new version of an item, selects an earlier version, or changes the item's scope. It then rolls the
@@ -64,6 +61,9 @@ func (s *Store) set(
 		return catalog.SetResult{}, err
 	}
 	next.prune(uses)
+	if err := s.checkLimits(tx, old, next, r); err != nil {
+		return catalog.SetResult{}, err
+	}
 	if result.Item = next.Item; dryRun {
 		return result, nil
 	}
@@ -207,16 +207,12 @@ func (s *Store) store(ctx context.Context, tx *transaction, r record, content ca
 	if err != nil {
 		return err
 	}
-	writes, size, err := s.withGarbage(recordKey(r.Kind, r.Name), encoded)
+	writes, err := s.withGarbage(recordKey(r.Kind, r.Name), encoded)
 	if err != nil {
 		return err
 	}
 	if !isNew {
 		return commit(ctx, tx, writes)
-	}
-	if size += content.Size(); size > maxTotal {
-		return fmt.Errorf("%w: all secrets and configs would total %d MiB, over the limit of %d MiB: remove unused ones",
-			registry.ErrFull, size>>20, maxTotal>>20)
 	}
 	cluster, err := s.ensureKey(ctx, tx)
 	if err != nil {
@@ -240,9 +236,8 @@ func (s *Store) store(ctx context.Context, tx *transaction, r record, content ca
 	return commit(ctx, tx, writes)
 }
 
-// withGarbage returns the writes that replace a record and delete all versions to which no record refers. It also
-// returns the size of the remaining entries.
-func (s *Store) withGarbage(key string, value []byte) (writes map[string][]byte, size int, err error) {
+// withGarbage returns the writes that replace a record and delete all versions to which no record refers.
+func (s *Store) withGarbage(key string, value []byte) (writes map[string][]byte, err error) {
 	entries := s.entries()
 	if entries[key] = value; value == nil {
 		delete(entries, key)
@@ -251,10 +246,7 @@ func (s *Store) withGarbage(key string, value []byte) (writes map[string][]byte,
 	for _, kind := range []catalog.Kind{catalog.Secret, catalog.Config} {
 		all, err := records(entries, kind)
 		if err != nil {
-			return nil, 0, err
-		}
-		if len(all) > maxItems {
-			return nil, 0, fmt.Errorf("%w: the cluster already has %d %ss", registry.ErrFull, maxItems, kind)
+			return nil, err
 		}
 		for _, r := range all {
 			for _, id := range r.IDs {
@@ -263,14 +255,12 @@ func (s *Store) withGarbage(key string, value []byte) (writes map[string][]byte,
 		}
 	}
 	writes = map[string][]byte{key: value}
-	for name, value := range entries {
+	for name := range entries {
 		if (strings.HasPrefix(name, versionKeys) || strings.HasPrefix(name, dataKeys)) && !live[strings.Split(name, "/")[1]] {
 			writes[name] = nil
-		} else {
-			size += len(value)
 		}
 	}
-	return writes, size, nil
+	return writes, nil
 }
 
 // Remove deletes an item with all its versions, unless a service, a job or the snapshot schedule uses it.
@@ -292,7 +282,7 @@ func (s *Store) remove(ctx context.Context, tx *transaction, kind catalog.Kind, 
 	if err := s.checkUnused(ctx, r.Item); err != nil {
 		return err
 	}
-	writes, _, err := s.withGarbage(recordKey(kind, name), nil)
+	writes, err := s.withGarbage(recordKey(kind, name), nil)
 	if err == nil {
 		err = commit(ctx, tx, writes)
 	}

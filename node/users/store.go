@@ -9,18 +9,19 @@ import (
 	"time"
 
 	"muster/node/leader"
+	"muster/node/limits"
 	"muster/offers/acl"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
 
+var maxUsers, maxTokensPerUser = int(limits.Users.Total), int(limits.Tokens.Share)
+
 const (
-	maxUsers         = 1000
-	maxTokensPerUser = 50
-	maxRemoved       = 100 // removed users that are remembered
+	maxRemoved = 100 // removed users that are remembered
 
 	// MaxEncoded is the size limit of the local users in an encoded table, in bytes.
-	MaxEncoded = 2 << 20
+	MaxEncoded = limits.MaxUserData
 )
 
 var errLastUser = errors.New("is the last user")

@@ -139,10 +139,10 @@ func TestTokensAreBounded(t *testing.T) {
 	if err := s.Apply(initCluster("c")); err != nil {
 		t.Fatal(err)
 	}
-	for i := range maxTokens + 1 {
+	for i := range MaxTokens + 1 {
 		h := []byte{byte(i >> 8), byte(i), 1, 1, 1}
 		err := s.Apply(&Op{Op: &Op_AddToken{&AddToken{Token: &Token{Id: proto.String(TokenID(h)), SecretHash: h, Role: proto.String(RoleAny)}}}})
-		if full := i == maxTokens; full != errors.Is(err, ErrInvalid) {
+		if full := i == MaxTokens; full != errors.Is(err, ErrInvalid) {
 			t.Fatalf("token %d: %v", i, err)
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// maxTokens limits the number of usable join tokens.
-const maxTokens = 1000
+// MaxTokens limits the number of usable join tokens.
+const MaxTokens = 1000
 
 // Token returns the join token whose secret has the given hash. If the token is not usable at the given time, the error
 // says why.
@@ -79,7 +79,7 @@ func (s *State) addToken(o *AddToken) error {
 			delete(s.tokens, id)
 		}
 	}
-	if len(s.tokens) >= maxTokens {
+	if len(s.tokens) >= MaxTokens {
 		return fmt.Errorf("add token: %w: %d tokens already exist; revoke some first", ErrInvalid, len(s.tokens))
 	}
 	s.tokens[t.GetId()] = t

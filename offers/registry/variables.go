@@ -58,6 +58,20 @@ func (s *State) Variables(principal, space string) (out []*Variable) {
 	return out
 }
 
+// VariableBytes returns the size of each principal's variables.
+func (s *State) VariableBytes() map[string]int64 {
+	sizes := map[string]int64{}
+	for principal, u := range s.usageByPrincipal {
+		sizes[principal] = int64(u.bytes)
+	}
+	return sizes
+}
+
+// VariableGrowth returns the number of bytes that storing v would add.
+func (s *State) VariableGrowth(v *Variable) int64 {
+	return int64(sizeOf(v) - sizeOf(s.variables[keyOf(v)]))
+}
+
 func (s *State) sortedVariables() (out []*Variable) {
 	for _, key := range slices.SortedFunc(maps.Keys(s.variables), VariableKey.compare) {
 		out = append(out, s.variables[key])

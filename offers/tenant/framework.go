@@ -15,6 +15,9 @@ import (
 // maxFrameworkSize keeps one group from filling the space for all FrameworkInfos.
 const maxFrameworkSize = 16 << 10
 
+// MaxFrameworks limits the frameworks of one group, because all groups share the space for them.
+const MaxFrameworks = 200
+
 // ConfineFramework checks the FrameworkInfo that a group's deployer has sent, and returns a copy with the group's label.
 // A framework that selects no pools gets those of the group, unless the group may use the default pool.
 func (rules Rules) ConfineFramework(f *mesos.FrameworkInfo) (*mesos.FrameworkInfo, error) {

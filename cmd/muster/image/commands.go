@@ -27,7 +27,7 @@ const (
 // Commands returns `muster image` and `muster image cached`.
 func Commands() []*cobra.Command {
 	c := &cobra.Command{Use: "image", Short: "Push, pull, list and remove container images"}
-	c.AddCommand(pushCommand(), saveCommand(), listCommand(), pullCommand(), removeCommand())
+	c.AddCommand(pushCommand(), saveCommand(), listCommand(), pullCommand(), removeCommand(), expireCommand())
 	return []*cobra.Command{c, imagesCommand()}
 }
 
@@ -151,39 +151,56 @@ func pullCommand() *cobra.Command {
 	return c
 }
 
-// removal is the JSON output of `muster image rm`.
+// removal is the JSON output of `muster image rm`. For several images, the output is a list.
 type removal struct {
+	Name    string   `json:"name"`
 	Pushed  bool     `json:"pushed"`  // the image was a pushed one
 	Removed []string `json:"removed"` // nodes that have deleted their cached copy
 	InUse   []string `json:"in_use"`  // nodes that keep it for a container
 }
 
 func removeCommand() *cobra.Command {
-	c := cli.Command("rm IMAGE", "Remove a pushed image, and the cached copies that no container uses", cobra.ExactArgs(1),
-		func(c *cobra.Command, nodes *client.Client, args []string) error {
-			r, err := remove(c, nodes, args[0])
-			if err != nil {
-				return err
-			}
-			if !r.Pushed && len(r.Removed) == 0 {
-				if len(r.InUse) > 0 {
-					return fmt.Errorf("image %q is in use on %s", args[0], output.JoinTruncated(r.InUse, ", "))
-				}
-				return fmt.Errorf("image %q is neither pushed nor cached: `muster image list` shows the images", args[0])
-			}
-			return output.Show(c, r, func(out *output.Printer) {
-				out.Line("removed %s", args[0])
-				if len(r.InUse) > 0 {
-					out.Line("containers still use a cached copy on %s", output.JoinTruncated(r.InUse, ", "))
-				}
-			})
-		})
+	c := cli.Command("rm IMAGE...", "Remove pushed images, and the cached copies that no container uses",
+		cli.AtLeastOneArg("IMAGE"), removeAll)
 	c.Long = "Services and jobs that name a removed image can start only on nodes that still have a cached copy."
 	return c
 }
 
+// removeAll continues after a failure, and returns all errors.
+func removeAll(c *cobra.Command, nodes *client.Client, names []string) (failures error) {
+	var removed []removal
+	for _, name := range names {
+		r, err := remove(c, nodes, name)
+		switch {
+		case err != nil:
+		case r.Pushed || len(r.Removed) > 0:
+			removed = append(removed, r)
+		case len(r.InUse) > 0:
+			err = fmt.Errorf("image %q is in use on %s", name, output.JoinTruncated(r.InUse, ", "))
+		default:
+			err = fmt.Errorf("image %q is neither pushed nor cached: `muster image list` shows the images", name)
+		}
+		failures = errors.Join(failures, err)
+	}
+	if len(removed) == 0 {
+		return failures
+	}
+	var result any = removed
+	if len(names) == 1 {
+		result = removed[0]
+	}
+	return errors.Join(failures, output.Show(c, result, func(out *output.Printer) {
+		for _, r := range removed {
+			out.Line("removed %s", r.Name)
+			if len(r.InUse) > 0 {
+				out.Line("containers still use a cached copy on %s", output.JoinTruncated(r.InUse, ", "))
+			}
+		}
+	}))
+}
+
 func remove(c *cobra.Command, nodes *client.Client, name string) (removal, error) {
-	r, query := removal{Removed: []string{}, InUse: []string{}}, url.Values{"name": {name}}
+	r, query := removal{Name: name, Removed: []string{}, InUse: []string{}}, url.Values{"name": {name}}
 	send := func(path string) (code int, err error) {
 		err = nodes.SendJSON(c.Context(), http.MethodDelete, path, nil, &struct{}{})
 		if status, ok := errors.AsType[*client.StatusError](err); ok &&

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"muster/node/client"
@@ -29,5 +30,10 @@ func TestRemoveSucceedsWithoutAccessToCaches(t *testing.T) {
 	c.SetContext(t.Context())
 	if r, err := remove(c, nodes, "shop/web:1"); err != nil || !r.Pushed {
 		t.Errorf("got %+v, %v, want the pushed image removed", r, err)
+	}
+	var out strings.Builder
+	c.SetOut(&out)
+	if err := removeAll(c, nodes, []string{"shop/missing:1", "shop/web:1"}); err == nil || out.String() != "removed shop/web:1\n" {
+		t.Errorf("got %q, %v, want one image removed and an error for the other", out.String(), err)
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"muster/node/apitypes"
 	"muster/node/duplex"
 	"muster/node/leader"
+	"muster/node/users/audit"
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	agentv1 "muster/offers/mesos/agent"
@@ -48,6 +49,7 @@ func (h *agentAPI) portForward(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	leader.ReportChanged(r.Context(), fmt.Sprint("port=", port))
+	audit.JoinSession(r, q.Get("check") == "true")
 	namespace, err := os.Open(fmt.Sprintf("/proc/%d/ns/net", t.PID))
 	if err != nil {
 		return api.Errorf(http.StatusGone, "task %s has exited", q.Get("task"))

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"muster/node/frameworks/placement"
+	"muster/node/limits"
 	"muster/offers/acl"
 )
 
 const (
-	maxTotal       = 4 << 20 // bytes of all records
 	minCharge      = 4 << 10 // what a smaller record counts as, which limits the number of records
 	maxPerWorkload = 3       // records of one service, job or other framework on one node
 )
@@ -70,7 +70,7 @@ func selectEvictions(records map[string][]byte, now time.Time) (evicted []string
 		counts[workload]++
 		kept, total = append(kept, e), total+e.size
 	}
-	for total > maxTotal {
+	for total > int(limits.TaskFailures.Total) {
 		candidates := largestShare(largestShare(kept, byGroup), byNode)
 		oldest := candidates[len(candidates)-1]
 		evicted, total = append(evicted, oldest.key), total-oldest.size

@@ -16,6 +16,7 @@ import (
 	"muster/node/apitypes"
 	"muster/node/leader"
 	"muster/node/leader/leadertest"
+	"muster/node/limits"
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
@@ -98,7 +99,7 @@ func TestEvictionSparesQuietNodesAndGroups(t *testing.T) {
 		key := keyOf(peer, record{FrameworkName: "marathon", FrameworkPrincipal: acl.BuiltInPrincipal, TaskFailure: apitypes.TaskFailure{
 			Task: fmt.Sprintf("%s.instance-00000000-0000-0000-0000-%012d", service, len(records)), Time: now.Add(-age),
 		}})
-		records[key] = make([]byte, maxTotal/64)
+		records[key] = make([]byte, int(limits.TaskFailures.Total)/64)
 		return key
 	}
 	want := map[string]bool{add("two", "shop_old", maxAge+1): true, add("two", "shop_web", time.Hour): false}

@@ -13,6 +13,7 @@ import (
 	"muster/node/fleet/selector"
 	"muster/node/leader"
 	"muster/node/leader/leadertest"
+	"muster/node/limits"
 	"muster/node/problems"
 	"muster/offers/acl"
 	"muster/offers/registry"
@@ -75,7 +76,7 @@ func TestRequestsAreValidatedAndLimitedToOwnServices(t *testing.T) {
 		expect(t, f, c[0], "POST", `{"duration":"1h",`+c[1]+"}", c[2])
 	}
 	const own = `{"duration":"1h","service":"/shop/till"}`
-	for range maxPerAuthor - 1 {
+	for range int(limits.Silences.Share) - 1 {
 		expect(t, f, "team", "POST", own, `"id"`)
 	}
 	expect(t, f, "team", "POST", own, "already have")

@@ -14,6 +14,7 @@ import (
 	"muster/node/config/setting"
 	"muster/node/frameworks/app"
 	"muster/node/leader"
+	"muster/node/limits"
 	"muster/node/problems"
 	"muster/offers/acl"
 )
@@ -22,10 +23,9 @@ import (
 const Path = "/muster/v1/silences"
 
 const (
-	maxDays      = 90
-	maxPerAuthor = 100
-	maxComment   = 500 // bytes
-	maxRequest   = 16 << 10
+	maxDays    = 90
+	maxComment = 500 // bytes
+	maxRequest = 16 << 10
 )
 
 // Request is the body of POST Path. It needs either Duration or Until.
@@ -154,7 +154,7 @@ func (f *Feature) serveAdd(r *http.Request, q Request) (any, error) {
 				own++
 			}
 		}
-		if own >= maxPerAuthor {
+		if own >= int(limits.Silences.Share) {
 			return leader.Errorf(http.StatusConflict, "you already have %d silences: remove one", own)
 		}
 		tx.Put(s.ID, s)
@@ -178,4 +178,14 @@ func (f *Feature) serveDelete(r *http.Request) (any, error) {
 		tx.Delete(id)
 		return nil
 	})
+}
+
+// MeasureLimits adds the number of each user's silences.
+func (f *Feature) MeasureLimits(measured map[*limits.Limit]limits.Usage) error {
+	all, err := f.silences.List()
+	measured[limits.Silences] = limits.Usage{}
+	for _, s := range all {
+		measured[limits.Silences][s.Author]++
+	}
+	return err
 }

@@ -19,6 +19,9 @@ const (
 	maxRetryDelay = 5 * time.Minute
 )
 
+// Store is the store in the replicated state that has one entry per webhook.
+const Store = "webhooks"
+
 // Config connects the feature to the daemon.
 type Config struct {
 	Cluster   string
@@ -47,7 +50,7 @@ type Feature struct {
 func New(cfg Config) *Feature {
 	return &Feature{
 		cfg: cfg, changed: make(chan struct{}, 1),
-		hooks:     leader.NewTable[Hook](cfg.Terms, "webhooks", gate.V4).Encrypted(leader.Essential, redactURL),
+		hooks:     leader.NewTable[Hook](cfg.Terms, Store, gate.V4).Encrypted(leader.Essential, redactURL),
 		delivered: leader.NewTable[delivery](cfg.Terms, "webhook-deliveries", gate.V4),
 	}
 }

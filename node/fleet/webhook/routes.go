@@ -14,6 +14,7 @@ import (
 
 	"muster/isolate/backoff"
 	"muster/node/leader"
+	"muster/node/limits"
 	"muster/node/problems"
 	"muster/offers/registry/gate"
 )
@@ -21,10 +22,7 @@ import (
 // Path is the route of the webhooks.
 const Path = "/muster/v1/webhooks"
 
-const (
-	maxHooks = 10
-	maxDelay = 24 * time.Hour
-)
+const maxDelay = 24 * time.Hour
 
 var (
 	validName = sync.OnceValue(func() *regexp.Regexp {
@@ -127,8 +125,8 @@ func (f *Feature) servePut(r *http.Request, h Hook) (any, error) {
 		if cmp.Or(h.Format, Generic) != Generic || delay > 0 { // an earlier leader may ignore a default, but not a choice
 			tx.RequireFormat(gate.V5)
 		}
-		if tx.Put(h.Name, stored); len(tx.Encoded()) > maxHooks {
-			return leader.Errorf(http.StatusConflict, "the cluster already has %d webhooks: remove one", maxHooks)
+		if tx.Put(h.Name, stored); len(tx.Encoded()) > int(limits.Webhooks.Total) {
+			return leader.Errorf(http.StatusConflict, "the cluster already has %d webhooks: remove one", limits.Webhooks.Total)
 		}
 		return nil
 	})

@@ -4,10 +4,13 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"time"
 
 	"muster/isolate/image/format"
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services"
 	"muster/node/leader"
 )
 
@@ -30,6 +33,26 @@ func (b *Schedulers) CheckImageChange(ctx context.Context, group, name string) e
 		}
 	}
 	return nil
+}
+
+// KeptImages returns the images of all stored versions of the services and jobs. Names may be repeated or empty.
+func (b *Schedulers) KeptImages(ctx context.Context) ([]string, error) {
+	var names []string
+	if err := b.Services.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
+		for _, a := range s.KeptDefinitions() {
+			names = append(names, placement.ImagesOf(a)...)
+		}
+		return nil
+	}); err != nil {
+		return nil, err
+	}
+	if err := b.Jobs.Do(ctx, func(s *jobs.Scheduler, _ time.Time) error {
+		names = append(names, s.KeptImages()...)
+		return nil
+	}); err != nil {
+		return nil, err
+	}
+	return names, nil
 }
 
 // usesImage reports whether a definition refers to the tag with the given canonical name.

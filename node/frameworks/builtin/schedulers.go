@@ -28,6 +28,7 @@ import (
 	"muster/node/gateway"
 	"muster/node/images"
 	"muster/node/leader"
+	"muster/node/limits"
 	"muster/node/link"
 	"muster/node/netmap"
 	"muster/node/netmap/exposed"
@@ -55,6 +56,7 @@ type Config struct {
 	Policy   placement.Policy // the part that follows from the settings
 	ACLs     *acl.Rules
 	Secured  func() bool
+	Limits   limits.Checker
 
 	Mesh   *p2p.Mesh
 	Peers  *peers.Peers
@@ -260,6 +262,7 @@ func (b *Schedulers) Routes() []leader.Route {
 	})
 	ofJobs := metronome.Routes(b.Jobs, metronome.Config{
 		Leader: b.cfg.Settings.AdvertisedAPI(), ACLs: b.cfg.ACLs, Services: b.serviceWorkloads, HasTenants: b.hasTenants,
+		CheckLimits: b.checkJobLimits,
 	})
 	return slices.Concat(own, b.Marathon.Routes(), ofJobs, b.Kubernetes.Routes(), b.Groups.Routes())
 }

@@ -91,6 +91,7 @@ func (b *Schedulers) newMarathonAPI() *marathon.API {
 		Usage:        b.measureTasks,
 		UsageHistory: b.cfg.UsageHistory, RecordsUsage: b.RecordsUsage,
 		QuorumFormat: b.quorumFormat, Jobs: b.jobWorkloads, HasTenants: b.hasTenants,
+		CheckLimits:        b.checkServiceLimits,
 		TransferLeadership: b.cfg.Quorum.TransferLeadership,
 	})
 }

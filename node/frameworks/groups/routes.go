@@ -9,10 +9,9 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/leader"
+	"muster/node/limits"
 	"muster/offers/tenant"
 )
-
-const maxGroups = 1000
 
 // Routes declares the API.
 func (f *Feature) Routes() []leader.Route {
@@ -55,8 +54,8 @@ func (f *Feature) servePut(r *http.Request) (any, error) {
 	err = f.table.Update(r.Context(), func(tx *leader.Tx[tenant.Settings]) error {
 		tx.Put(s.ID, s)
 		ids := slices.Sorted(maps.Keys(tx.Encoded()))
-		if len(ids) > maxGroups {
-			return leader.Errorf(http.StatusConflict, "%d groups already have settings: remove some", maxGroups)
+		if len(ids) > int(limits.Groups.Total) {
+			return leader.Errorf(http.StatusConflict, "%d groups already have settings: remove some", limits.Groups.Total)
 		}
 		for _, other := range ids {
 			if tenant.Contains(other, s.ID) || tenant.Contains(s.ID, other) {

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -9,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"muster/offers/registry"
 )
 
 // These constants are the key prefixes of the stored entries. For compatibility, fields may be added to an entry but
@@ -30,6 +33,23 @@ const (
 )
 
 func pastKey(job, run string) string { return pastPrefix + job + "/" + run }
+
+// StoredBytes returns the stored size of each job with its versions and runs, by ID.
+func StoredBytes(state *registry.State) map[string]int64 {
+	sizes := map[string]int64{}
+	for key, value := range state.Entries(Store) {
+		switch kind, rest, _ := strings.Cut(key, "/"); kind + "/" {
+		case jobPrefix, versionPrefix, pastPrefix:
+			id, _, _ := strings.Cut(rest, "/")
+			sizes[id] += int64(len(key) + len(value))
+		case runPrefix: // a run can be too large to decode for each request
+			_, id, _ := bytes.Cut(value, []byte(`"job":"`))
+			id, _, _ = bytes.Cut(id, []byte(`"`))
+			sizes[string(id)] += int64(len(key) + len(value))
+		}
+	}
+	return sizes
+}
 
 // record is a job as it is stored.
 type record struct {

@@ -40,6 +40,27 @@ func (s *Scheduler) Versions(id string) []Version {
 	return out
 }
 
+// KeptImages returns the images of all versions and runs, in no particular order. It includes quarantined jobs.
+func (s *Scheduler) KeptImages() (names []string) {
+	add := func(j *Job) {
+		if j != nil && j.Run.Docker != nil {
+			names = append(names, j.Run.Docker.Image)
+		}
+		if j != nil && j.Run.UCR != nil {
+			names = append(names, j.Run.UCR.Image.ID)
+		}
+	}
+	for _, j := range s.jobs {
+		for _, v := range j.versions {
+			add(v.Job)
+		}
+	}
+	for _, r := range s.runs {
+		add(r.Definition)
+	}
+	return names
+}
+
 // addVersion appends the job's definition to its history, unless it equals the latest version.
 func (j *job) addVersion(now time.Time) {
 	v := Version{Number: 1, Time: now, Job: j.Job, Schedules: j.schedules}

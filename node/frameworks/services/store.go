@@ -1,9 +1,11 @@
 package services
 
 import (
+	"strings"
 	"time"
 
 	"muster/node/frameworks/app"
+	"muster/offers/registry"
 )
 
 // These constants are the key prefixes of the stored entries. Each service, instance and deployment has its own entry,
@@ -18,6 +20,18 @@ const (
 	layerKeys      = "layer/"   // followed by the ID of a writable layer
 	pastKeys       = "past/"    // followed by the version of a deployment
 )
+
+// DefinitionBytes returns the stored size of each service with its versions, and of each group, by ID.
+func DefinitionBytes(state *registry.State) map[string]int64 {
+	sizes := map[string]int64{}
+	for _, prefix := range []string{serviceKeys, versionKeys, groupKeys} {
+		for key, value := range state.EntriesWithPrefix(Store, prefix) {
+			_, id, _ := strings.Cut(key[len(prefix):], "/")
+			sizes["/"+id] += int64(len(key) + len(value))
+		}
+	}
+	return sizes
+}
 
 // serviceRecord is a stored Service, without its instances and versions.
 type serviceRecord struct {

@@ -2,6 +2,7 @@ package services
 
 import (
 	"encoding/json"
+	"maps"
 	"slices"
 	"time"
 
@@ -54,6 +55,18 @@ func (s *Scheduler) History(id string) (out []Version) {
 		}
 	}
 	return out
+}
+
+// KeptDefinitions returns all definitions that are in use, or that a rollback of a service or group could restore.
+func (s *Scheduler) KeptDefinitions() []*app.App {
+	all := s.Definitions(true)
+	for _, sv := range s.services {
+		all = append(all, sv.versions...)
+	}
+	for _, p := range s.namespace.past {
+		all = slices.AppendSeq(all, maps.Values(p.Previous))
+	}
+	return slices.DeleteFunc(all, func(a *app.App) bool { return a == nil })
 }
 
 // VersionNumber returns the number of a service's latest version, or 0 if it has none.

@@ -12,7 +12,7 @@ const path = "/muster/v1/variables"
 
 // New returns the feature that serves the variables. Each principal has its own. Reads also run on the leader,
 // so that a framework never sees a stale value after a write.
-func New(terms *leader.Terms, callers *auth.Authenticator) leader.Feature {
+func New(terms *leader.Terms, callers *auth.Authenticator, quota Quota) leader.Feature {
 	return leader.Routes(func() []leader.Route {
 		route := func(method string, handle leader.Handler) leader.Route {
 			return leader.Route{
@@ -32,7 +32,7 @@ func New(terms *leader.Terms, callers *auth.Authenticator) leader.Feature {
 				return Get(terms.Current(), leader.Principal(r), r.URL.Query())
 			})),
 			route("POST", leader.JSONBody(func(r *http.Request, c Change) (any, error) {
-				return Set(r.Context(), terms.Current(), leader.Principal(r), c)
+				return quota.set(r.Context(), terms.Current(), leader.Principal(r), c)
 			})),
 			route("DELETE", leader.JSON(func(r *http.Request) (any, error) {
 				return struct{}{}, Expunge(r.Context(), terms.Current(), leader.Principal(r), r.URL.Query())

@@ -39,6 +39,7 @@ type Daemon struct {
 	Admin      problemapi.Source
 	Usage      problemapi.Source
 	Snapshots  problemapi.Source
+	Limits     problemapi.Source
 
 	View      func(context.Context) (*view.View, error)
 	Members   func() []browse.Member
@@ -62,6 +63,7 @@ func NewMonitor(d Daemon) *problemapi.Monitor {
 			"images":       fromRoute(d, "images/pushed", func(s *snapshot, v []problems.Image) { s.Images = v }),
 			"announcement": fromRoute(d, "announced", func(s *snapshot, v problems.Announcement) { s.Announcement = v }),
 			"snapshots":    d.Snapshots,
+			"limits":       d.Limits,
 			"usage":        d.Usage,
 			"webhooks":     d.Webhooks,
 			"silences":     d.Silences,

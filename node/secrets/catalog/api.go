@@ -13,6 +13,8 @@ type SetRequest struct {
 
 	// CallerGroup is the group to which the caller is limited, or "". The leader sets it.
 	CallerGroup string `json:"-"`
+	// ByDeployer reports whether the caller is a deployer. The leader sets it.
+	ByDeployer bool `json:"-"`
 }
 
 // SetResult is the response to a SetRequest.

@@ -18,6 +18,7 @@ import (
 
 	"muster/node/leader"
 	"muster/node/leader/leadertest"
+	"muster/node/limits"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
 	"muster/offers/mesos/scheduler"
@@ -77,7 +78,7 @@ func TestObserveRecordsChangesWithoutSecrets(t *testing.T) {
 
 func TestFailedRequestsDoNotEvictChanges(t *testing.T) {
 	log := NewLog(leadertest.Leading(t, leadertest.NewLog()))
-	for n := range maxFailed/MaxBatch + 2 {
+	for n := range int(limits.FailedAuditRecords.Share)/MaxBatch + 2 {
 		batch := []Record{{ID: "change", User: "ann", Status: http.StatusOK}} // a repeated record is stored once
 		for i := 1; i < MaxBatch; i++ {
 			batch = append(batch, Record{ID: fmt.Sprint(n, "-", i), Status: http.StatusForbidden})
@@ -88,7 +89,7 @@ func TestFailedRequestsDoNotEvictChanges(t *testing.T) {
 	}
 	all, err := log.List(Query{})
 	changes, _ := log.List(Query{User: "ann"})
-	if err != nil || len(all) != maxFailed+1 || len(changes) != 1 {
+	if err != nil || len(all) != int(limits.FailedAuditRecords.Share)+1 || len(changes) != 1 {
 		t.Errorf("got %d records with %d changes, %v", len(all), len(changes), err)
 	}
 }

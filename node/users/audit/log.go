@@ -3,12 +3,12 @@ package audit
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"muster/node/leader"
+	"muster/node/limits"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
@@ -17,10 +17,7 @@ import (
 // a sequence number within the batch, and the record's ID. Keys of failed requests begin with failedPrefix.
 const Store = "audit"
 
-// Failed requests have their own limit, so that a user without rights cannot push changes out of the log.
 const (
-	maxSucceeded = 5000
-	maxFailed    = 1000
 	failedPrefix = "failed/"
 
 	// MaxBatch is the maximum number of records in one call to Append.
@@ -48,29 +45,31 @@ func (l *Log) Append(ctx context.Context, records []Record) error {
 	})
 }
 
+// appendRecords keeps failed requests under their own limit, so that they cannot push changes out of the log.
 func appendRecords(tx *leader.Tx[Record], records []Record, now time.Time) {
-	keys, known := map[bool][]string{}, map[string]bool{}
-	for _, key := range slices.Sorted(maps.Keys(tx.Encoded())) {
-		if strings.HasPrefix(key, unverifiedPrefix) {
-			continue
+	stored, known := tx.Encoded(), map[string]bool{}
+	byFailure := map[bool]keysByUser{false: {}, true: {}}
+	for key, value := range stored {
+		if !strings.HasPrefix(key, unverifiedPrefix) {
+			byFailure[strings.HasPrefix(key, failedPrefix)].add(userOf(value), key)
+			known[key[strings.LastIndex(key, "/")+1:]] = true
 		}
-		failed := strings.HasPrefix(key, failedPrefix)
-		keys[failed], known[key[strings.LastIndex(key, "/")+1:]] = append(keys[failed], key), true
 	}
 	for i, r := range records {
 		if r = r.clipped(); known[r.ID] {
 			continue // the node did not receive the response to its previous attempt
 		}
-		key, limit := fmt.Sprintf("%016x%02x/%s", now.UnixNano(), i, r.ID), maxSucceeded
+		key := fmt.Sprintf("%016x%02x/%s", now.UnixNano(), i, r.ID)
 		if r.Failed() {
-			key, limit = failedPrefix+key, maxFailed
+			key = failedPrefix + key
 		}
 		tx.Put(key, r)
-		list := append(keys[r.Failed()], key)
-		for ; len(list) > limit; list = list[1:] {
-			tx.Delete(list[0])
+		byFailure[r.Failed()].add(r.User, key)
+	}
+	for failed, l := range map[bool]*limits.Limit{false: limits.AuditRecords, true: limits.FailedAuditRecords} {
+		for _, key := range byFailure[failed].evict(int(l.Share), int(l.Total)) {
+			tx.Delete(key)
 		}
-		keys[r.Failed()] = list
 	}
 }
 

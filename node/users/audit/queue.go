@@ -27,6 +27,8 @@ type Queue struct {
 	send func(context.Context, []Record) error
 	log  *slog.Logger
 
+	sessions sessions
+
 	flushing sync.Mutex // serializes Flush
 	stored   []Record   // the contents of the file; guarded by flushing
 
@@ -70,14 +72,16 @@ func (q *Queue) Start(ctx context.Context) (wait func()) {
 	}
 }
 
-// Add writes a record to the daemon's log and queues it. A full queue drops a failed request, or else the oldest one.
+// Add writes a record to the daemon's log and queues it. See selectDrop for a full queue.
 func (q *Queue) Add(r Record) {
-	r = r.clipped()
+	if r = r.clipped(); q.sessions.repeats(r) {
+		return
+	}
 	q.log.Info("audit", "user", r.User, "from", r.From, "action", r.Action, "target", r.Target, "status", r.Status)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.records = append(q.records, r); len(q.records) > maxQueued {
-		at := max(0, slices.IndexFunc(q.records, Record.Failed))
+		at := selectDrop(q.records)
 		q.records = slices.Delete(q.records, at, at+1)
 		q.dropped++
 	}

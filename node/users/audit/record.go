@@ -22,6 +22,8 @@ type Record struct {
 
 	// Unverified means that a confined member has reported the record. Only Node is certain.
 	Unverified bool `json:"unverified,omitempty"`
+
+	session sessionPart
 }
 
 // Failed reports whether the request was denied or has failed.

@@ -14,7 +14,7 @@ import (
 )
 
 // The records of confined members have their own limit. Each member has one list of successful requests and one of
-// failed requests, and the longest list loses its oldest record. A member therefore cannot flood the others out.
+// failed requests, and the longest list loses a record. A member therefore cannot flood the others out.
 //
 // A key is unverifiedPrefix, the list, "/", the time of arrival with a sequence number, "-" and the record's ID.
 const (
@@ -47,11 +47,26 @@ func (l *Log) appendUnverified(ctx context.Context, peer string, records []Recor
 			tx.Put(key, r)
 			lists[list] = append(lists[list], key)
 		}
-		for _, key := range excessKeys(lists) {
-			tx.Delete(key)
-		}
+		trimLists(tx, lists)
 		return nil
 	})
+}
+
+// trimLists deletes the records beyond maxUnverified. Within a list, they are those of the users that have the most.
+func trimLists(tx *leader.Tx[Record], lists map[string][]string) {
+	stored, excess := tx.Encoded(), map[string]int{}
+	for _, key := range excessKeys(lists) {
+		excess[path.Dir(key)]++
+	}
+	for list, count := range excess {
+		byUser := keysByUser{}
+		for _, key := range lists[list] {
+			byUser.add(userOf(stored[key]), key)
+		}
+		for _, key := range byUser.evict(maxUnverified, len(lists[list])-count) {
+			tx.Delete(key)
+		}
+	}
 }
 
 // excessKeys returns the keys beyond maxUnverified: those with the most successors in their list, and then the oldest.

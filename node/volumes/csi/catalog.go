@@ -11,6 +11,7 @@ import (
 
 	"muster/isolate/backoff"
 	"muster/isolate/volume/csi/protocol"
+	"muster/node/limits"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
@@ -18,10 +19,7 @@ import (
 // StoreName is the store in the replicated state that has one Volume per key.
 const StoreName = "csi"
 
-const (
-	maxVolumes = 10_000
-	maxClaims  = 1000 // per volume
-)
+const maxClaims = 1000 // per volume
 
 // Cluster is what a Catalog needs from the leader.
 type Cluster interface {
@@ -153,9 +151,9 @@ func (c *Catalog) lock(ctx context.Context, plugin, id string) (v Volume, unlock
 	if stored, ok := c.volumes[v.key()]; ok {
 		v = stored
 		v.Claims = slices.Clone(v.Claims)
-	} else if len(c.volumes) >= maxVolumes {
+	} else if len(c.volumes) >= int(limits.CSIVolumes.Total) {
 		unlock()
-		return v, nil, protocol.Errorf(0, "the cluster already has %d CSI volumes", maxVolumes)
+		return v, nil, protocol.Errorf(0, "the cluster already has %d CSI volumes", limits.CSIVolumes.Total)
 	}
 	return v, unlock, nil
 }

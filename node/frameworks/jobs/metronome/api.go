@@ -41,6 +41,8 @@ type Config struct {
 	Services func(context.Context) (placement.Workloads, error)
 	// HasTenants reports whether any group is a tenant. It may be nil.
 	HasTenants func() bool
+	// CheckLimits returns an error if a deployer may not add a number of bytes to a job. It may be nil.
+	CheckLimits func(id string, growth int, exists bool) error
 }
 
 // ACLs authorizes callers. *acl.Rules implements it.

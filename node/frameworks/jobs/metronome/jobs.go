@@ -42,7 +42,8 @@ func (r *request) parseJob() (*jobs.Job, []jobs.Schedule, error) {
 		return nil, nil, err
 	}
 	r.applyGroupDefaults(job)
-	if err := cmp.Or(r.authorize(job), r.confine(job), r.checkVolumeSharing(job), r.checkImageOwners(job)); err != nil {
+	if err := cmp.Or(r.authorize(job), r.confine(job), r.checkVolumeSharing(job), r.checkImageOwners(job),
+		r.checkLimits(job.ID)); err != nil {
 		return nil, nil, err
 	}
 	if job.Run.IgnoresCmd() {
@@ -148,7 +149,7 @@ func startRun(r *request) (int, any, error) {
 	if err := r.confineParameters(parameters); err != nil {
 		return 0, nil, err
 	}
-	if err := r.confineCopies(); err != nil {
+	if err := cmp.Or(r.confineCopies(), r.checkLimits(r.jobID())); err != nil {
 		return 0, nil, err
 	}
 	run, err := r.scheduler.Start(r.now, r.jobID(), parameters)
@@ -157,7 +158,7 @@ func startRun(r *request) (int, any, error) {
 
 func retryRun(r *request) (int, any, error) {
 	past, err := r.scheduler.Progress(r.jobID(), r.PathValue("run"))
-	if err := cmp.Or(err, r.confineParameters(past.Parameters), r.confineCopies()); err != nil {
+	if err := cmp.Or(err, r.confineParameters(past.Parameters), r.confineCopies(), r.checkLimits(r.jobID())); err != nil {
 		return 0, nil, err
 	}
 	run, err := r.scheduler.Retry(r.now, r.jobID(), past.ID)

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"muster/node/leader"
+	"muster/offers/acl"
 )
 
 // maxCopiedBytes limits the total size of the definitions of a job's active runs, for a user who is limited to a group.
@@ -29,4 +30,12 @@ func (r *request) confineCopies() error {
 		}
 	}
 	return nil
+}
+
+// checkLimits returns an error if the cluster has no space for the definition or run in the request.
+func (r *request) checkLimits(id string) error {
+	if r.cfg.CheckLimits == nil || r.grant().Role != acl.Deployer {
+		return nil
+	}
+	return r.cfg.CheckLimits(id, len(id)+len(r.body), r.scheduler.Definition(id) != nil)
 }

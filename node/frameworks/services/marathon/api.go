@@ -48,6 +48,8 @@ type Config struct {
 	Jobs func(context.Context) (placement.Workloads, error)
 	// HasTenants reports whether any group is a tenant. It may be nil.
 	HasTenants func() bool
+	// CheckLimits returns an error if a deployer's update exceeds a cluster-wide limit.
+	CheckLimits func(*services.Scheduler, services.Update) error
 	// Volumes measures, backs up and restores volumes.
 	Volumes *mover.Worker
 	// QuorumFormat returns the newest format that the quorum accepts. If it is nil, that is gate.Current.

@@ -13,6 +13,7 @@ import (
 	"muster/node/frameworks/services"
 	"muster/node/leader"
 	"muster/node/secrets/catalog"
+	"muster/offers/acl"
 )
 
 // builder builds the update for a request. It runs on the scheduler's goroutine and must not modify the scheduler.
@@ -58,6 +59,11 @@ func (a *API) submit(w http.ResponseWriter, r *http.Request, build builder, resp
 		}
 		if err := checkExpectedVersion(r, s, u); err != nil {
 			return err
+		}
+		if a.info.CheckLimits != nil && a.grant(r).Role == acl.Deployer {
+			if err := a.info.CheckLimits(s, u); err != nil {
+				return err
+			}
 		}
 		if err := nodes.apply(s, &u); err != nil {
 			return err

@@ -1,0 +1,83 @@
+package image
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
+	"muster/node/apitypes"
+	"muster/node/client"
+)
+
+func expireCommand() *cobra.Command {
+	var keep int
+	var dryRun bool
+	c := cli.Command("expire REPOSITORY|/GROUP", "Delete old tags of pushed images that nothing uses", cobra.ExactArgs(1),
+		func(c *cobra.Command, nodes *client.Client, args []string) error {
+			if strings.LastIndex(args[0], ":") > strings.LastIndex(args[0], "/") {
+				return fmt.Errorf("%q has a tag: name only its repository, or use `muster image rm IMAGE`", args[0])
+			}
+			result, err := expire(c, nodes, args[0], keep, dryRun)
+			if err != nil {
+				return err
+			}
+			verb := "removed"
+			if dryRun {
+				verb = "would remove"
+			}
+			return output.Show(c, result, func(out *output.Printer) {
+				for _, name := range result.Removed {
+					out.Line("%s %s", verb, shortName(name))
+				}
+				out.Line("old tags: %d unused, %d in use", len(result.Removed), len(result.InUse))
+			})
+		})
+	c.Long = "A tag is in use if a task runs it, or if any stored version of a service or job names it. " +
+		"The group / selects the repositories outside all deployers' groups."
+	c.Flags().IntVar(&keep, "keep", 50, "number of each repository's newest tags to keep, even if they are unused")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "list the tags without deleting them")
+	return c
+}
+
+func expire(c *cobra.Command, nodes *client.Client, target string, keep int, dryRun bool) (r apitypes.ExpiredImages, _ error) {
+	query := url.Values{"keep": {strconv.Itoa(keep)}}
+	if strings.HasPrefix(target, "/") {
+		query.Set("group", target)
+	} else {
+		query.Set("name", target)
+	}
+	if dryRun {
+		query.Set("dryRun", "true")
+	}
+	err := nodes.SendJSON(c.Context(), http.MethodPost, apitypes.ExpireImagesPath+"?"+query.Encode(), nil, &r)
+	if hasStatus(err, http.StatusNotFound) {
+		err = errors.New("the cluster runs an earlier release that cannot expire tags: upgrade it")
+	}
+	return r, err
+}
+
+// expireBeforePush frees names for a push. It tolerates a leader that does not know all tasks yet, because the next push
+// catches up.
+func expireBeforePush(c *cobra.Command, nodes *client.Client, name string, keep int) error {
+	result, err := expire(c, nodes, name, keep, false)
+	if hasStatus(err, http.StatusServiceUnavailable) {
+		output.Notef(c, "muster: warning: no tags have expired: %v", err)
+		return nil
+	}
+	for _, name := range result.Removed {
+		output.Notef(c, "removed %s", shortName(name))
+	}
+	return err
+}
+
+func hasStatus(err error, code int) bool {
+	status, ok := errors.AsType[*client.StatusError](err)
+	return ok && status.Code == code
+}

@@ -1,0 +1,117 @@
+package builtin
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/jobs"
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services"
+	"muster/node/limits"
+	"muster/offers/registry"
+	"muster/offers/tenant"
+)
+
+// serviceMeter counts how much of a limit a service uses.
+type serviceMeter struct {
+	limit *limits.Limit
+	count func(*app.App) int
+}
+
+var serviceMeters = []serviceMeter{
+	{limits.ServicePorts, countServicePorts},
+	{limits.NodePorts, countNodePorts},
+	{limits.VirtualIPs, func(a *app.App) int { return 1 + len(a.VIPLabels()) }},
+}
+
+// countServicePorts counts the ports that are, or will be, in the range for automatic assignment.
+func countServicePorts(a *app.App) (n int) {
+	for _, port := range services.ServicePorts(a) {
+		if port == 0 || port >= services.FirstServicePort && port <= services.LastServicePort {
+			n++
+		}
+	}
+	return n
+}
+
+func countNodePorts(a *app.App) int {
+	n := len(a.Publish) + len(placement.FixedHostPorts(a))
+	for _, e := range a.Expose {
+		n += min(e.Listen, 1)
+	}
+	return n
+}
+
+// measure skips nil definitions.
+func (m serviceMeter) measure(definitions ...*app.App) limits.Usage {
+	usage := limits.Usage{}
+	for _, a := range definitions {
+		if a != nil {
+			usage[a.ID] = int64(m.count(a))
+		}
+	}
+	return usage
+}
+
+func (b *Schedulers) measureDefinitions() (usage limits.Usage) {
+	b.cfg.Terms.Read(func(s *registry.State) {
+		usage = services.DefinitionBytes(s)
+		for id, size := range jobs.StoredBytes(s) {
+			usage[tenant.PathOfJob(id)] += size
+		}
+	})
+	return usage
+}
+
+// MeasureLimits adds the usage of the services and jobs.
+func (b *Schedulers) MeasureLimits(ctx context.Context, measured map[*limits.Limit]limits.Usage) error {
+	var definitions []*app.App
+	if err := b.Services.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
+		definitions = s.Definitions(false)
+		return nil
+	}); err != nil {
+		return err
+	}
+	for _, m := range serviceMeters {
+		measured[m.limit] = m.measure(definitions...)
+	}
+	measured[limits.Definitions] = b.measureDefinitions()
+	return nil
+}
+
+func (b *Schedulers) checkServiceLimits(s *services.Scheduler, u services.Update) error {
+	for _, m := range serviceMeters {
+		change := limits.Change{Growth: limits.Usage{}, Deployer: true}
+		for id, next := range u.Services {
+			change.Growth[id] = m.measure(next)[id] - m.measure(s.App(id))[id]
+		}
+		if err := b.cfg.Limits.Check(m.limit, change, func() limits.Usage { return m.measure(s.Definitions(false)...) }); err != nil {
+			return err
+		}
+	}
+	change := limits.Change{Growth: limits.Usage{}, Deployer: true, Update: true}
+	for id, next := range u.Services {
+		old := s.App(id)
+		if next == nil || next == old || old != nil && old.Instances > 0 && old.WithCount(0).Equal(next) {
+			continue // a service can always be stopped or deleted
+		}
+		version, err := json.Marshal(next)
+		if err != nil {
+			return err
+		}
+		change.Growth[id], change.Update = int64(len(version)), change.Update && old != nil
+	}
+	for id, next := range u.Groups {
+		if _, exists := s.Group(id); next != nil && !exists {
+			change.Growth[id+"/"], change.Update = int64(len(id)), false
+		}
+	}
+	return b.cfg.Limits.Check(limits.Definitions, change, b.measureDefinitions)
+}
+
+func (b *Schedulers) checkJobLimits(id string, growth int, exists bool) error {
+	change := limits.Change{Growth: limits.Usage{tenant.PathOfJob(id): int64(growth)}, Deployer: true, Update: exists}
+	return b.cfg.Limits.Check(limits.Definitions, change, b.measureDefinitions)
+}

@@ -1,0 +1,91 @@
+package limits
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"muster/node/leader"
+	"muster/node/leader/leadertest"
+	"muster/offers/acl"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
+)
+
+func newChecker(t *testing.T) Checker {
+	terms := leadertest.Leading(t, leadertest.NewLog())
+	if err := leader.NewTable[acl.Grant](terms, acl.UsersStore, gate.V0).Update(t.Context(), func(tx *leader.Tx[acl.Grant]) error {
+		for _, group := range []string{"/a", "/a/inner", "/b"} {
+			tx.Put(group, acl.Grant{Role: acl.Deployer, Group: group})
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	return Checker{Terms: terms, DiskSize: func() (int64, error) { return 1000, nil }}
+}
+
+func TestCheckAppliesShareTotalAndReserve(t *testing.T) {
+	c, l, one := newChecker(t), &Limit{Share: 10, Total: 30, Reserve: 5}, Usage{"/a/x": 1}
+	create, update, admin := Change{one, true, false}, Change{one, true, true}, Change{Growth: one}
+	for name, test := range map[string]struct {
+		used   Usage
+		change Change
+		full   bool
+	}{
+		"the last of the share":       {Usage{"/a/y": 9, "/a/inner/y": 5, "/ab/y": 5}, create, false},
+		"subgroups count":             {Usage{"/a/y": 5, "/a/sub/y": 5}, create, true},
+		"the total":                   {Usage{"/b/y": 30}, create, true},
+		"an update over the share":    {Usage{"/a/x": 22}, update, false},
+		"an update in the last fifth": {Usage{"/a/x": 23}, update, true},
+		"an update within the share":  {Usage{"/b/x": 29}, update, false},
+		"no growth over every limit":  {Usage{"/a/x": 99}, Change{Usage{"/a/x": -1, "/a/y": 1}, true, false}, false},
+		"the last of the reserve":     {Usage{"/a/x": 34}, admin, false},
+		"beyond the reserve":          {Usage{"/a/x": 35}, admin, true},
+	} {
+		if err := c.Check(l, test.change, func() Usage { return test.used }); errors.Is(err, registry.ErrFull) != test.full {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
+
+func TestEarlierClustersAcceptWhatOneTeamCouldStore(t *testing.T) {
+	const unlimited = 1 << 40
+	c := newChecker(t)
+	for l, amount := range map[*Limit]int64{
+		ImageNames: 1000, Secrets: 10_000, Configs: 10_000, SecretData: 128 << 20, Variables: 64 << 20, ServicePorts: 10_001,
+		ImageData: unlimited, Definitions: unlimited, NodePorts: unlimited, VirtualIPs: unlimited,
+	} {
+		if err := c.Check(l, Change{Growth: Usage{"/a/x": amount}, Deployer: true}, func() Usage { return nil }); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestWarningsBeginAtEightyPercent(t *testing.T) {
+	warnings, err := newChecker(t).Warnings(map[*Limit]Usage{
+		ImageNames: {"/a/x": 800, "/b/x": 799, "/of-admins": 900}, ImageData: {"/a/x": 160, "/b/x": 400},
+	})
+	want := []Warning{
+		{"image names of group /a", "group /a uses 800 of its share of 1,000", ImageNames.remedyFor("/a"), "/a"},
+		{"image data", "the cluster uses 560 B of 700 B; group /b uses the most, 400 B", ImageData.remedyFor("/b"), ""},
+	}
+	if err != nil || !slices.Equal(warnings, want) {
+		t.Errorf("got %q, %v", warnings, err)
+	}
+}
+
+func TestManualHasTheTable(t *testing.T) {
+	table := "| limit | share | total | reserve | note |\n|---|---|---|---|---|\n"
+	for _, l := range Table {
+		cell := func(amount int64) string { return map[bool]string{true: l.Unit.format(amount) + " "}[amount > 0] }
+		table += fmt.Sprintf("| %s | %s%s| %s| %s| %s|\n", l.Name, cell(l.Share), map[bool]string{true: "per user "}[l.PerUser],
+			cell(l.Total), cell(l.Reserve), map[Kind]string{RejectsInNewClusters: "new ", Evicts: "history ", AdminOnly: "admins "}[l.Kind])
+	}
+	if page, err := os.ReadFile("../../deploy/docs/retention.md"); err != nil || !strings.Contains(string(page), table+"\n") {
+		t.Errorf("retention.md lacks this table (%v):\n%s", err, table)
+	}
+}

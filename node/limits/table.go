@@ -1,0 +1,142 @@
+package limits
+
+import (
+	"fmt"
+
+	"github.com/dustin/go-humanize"
+
+	"muster/offers/registry"
+	"muster/offers/tenant"
+)
+
+// Limit is one row of the table. An amount of 0 is not enforced.
+type Limit struct {
+	Name string
+	Unit Unit
+	Kind Kind
+
+	Share   int64 // of each group
+	PerUser bool  // the share is that of each user instead
+	Total   int64 // deployers cannot add more once the whole cluster uses this much
+	Reserve int64 // what admins can add beyond Total
+
+	Remedy string // "$" stands for the group or user
+}
+
+// Unit is the unit of a limit's amounts.
+type Unit int
+
+// The units.
+const (
+	Count Unit = iota
+	Bytes
+	DiskPercent // of the leader's disk; usage is measured in bytes
+)
+
+// Kind is what happens when a limit is reached.
+type Kind int
+
+// The kinds.
+const (
+	Rejects              Kind = iota
+	RejectsInNewClusters      // earlier releases had no share, so their clusters only report a problem
+	Evicts                    // the largest consumer loses its oldest record; being full is not a problem
+	AdminOnly                 // only admins create the objects, up to Total
+)
+
+// MaxUserData is the size of the table of users that nodes of all releases accept, in bytes.
+const MaxUserData = 2 << 20
+
+const removeServices = "see `muster service list`, and remove unused services with `muster service rm SERVICE`"
+
+const expireImages = "delete old, unused tags with `muster image expire $ --keep 10`, and push with --keep"
+
+// The limits. A share that earlier clusters enforce must never be lowered.
+var (
+	ImageNames = &Limit{Name: "image names", Share: 1000, Total: 3500, Reserve: 500, Remedy: expireImages}
+	ImageData  = &Limit{
+		Name: "image data", Unit: DiskPercent, Kind: RejectsInNewClusters, Share: 40, Total: 70, Remedy: expireImages,
+	}
+	Secrets = &Limit{
+		Name: "secrets", Share: 10_000, Total: 30_000, Reserve: 2000,
+		Remedy: "see `muster secret list`, and remove unused ones with `muster secret rm NAME`",
+	}
+	Configs = &Limit{
+		Name: "configs", Share: 10_000, Total: 30_000, Reserve: 2000,
+		Remedy: "see `muster config list`, and remove unused ones with `muster config rm NAME`",
+	}
+	SecretData = &Limit{
+		Name: "secret and config data", Unit: Bytes, Share: 128 << 20, Total: 288 << 20, Reserve: 32 << 20,
+		Remedy: "see `muster config list`, and remove large items with `muster config rm NAME` or `muster secret rm NAME`",
+	}
+	// Definitions includes versions and runs. With the other limits, it keeps the replicated state below the 1 GiB
+	// that a Raft snapshot can have.
+	Definitions = &Limit{
+		Name: "service and job data", Unit: Bytes, Kind: RejectsInNewClusters, Share: 96 << 20, Total: 320 << 20,
+		Remedy: "remove unused services and jobs with `muster service rm SERVICE` and `muster job rm JOB`",
+	}
+	ServicePorts = &Limit{
+		Name: "service ports", Kind: RejectsInNewClusters, Share: 4000, Total: 9500, Remedy: removeServices,
+	}
+	NodePorts = &Limit{
+		Name: "published and fixed ports", Kind: RejectsInNewClusters, Share: 20_000, Total: 60_000, Remedy: removeServices,
+	}
+	VirtualIPs = &Limit{
+		Name: "virtual IPs", Kind: RejectsInNewClusters, Share: 20_000, Total: 60_000, Remedy: removeServices,
+	}
+	Variables = &Limit{
+		Name: "framework variables", Unit: Bytes, Kind: RejectsInNewClusters,
+		Share: registry.MaxPrincipalBytes, Total: registry.MaxTotalBytes - 8<<20, Reserve: 8 << 20,
+		Remedy: "as the framework's user, delete unused variables with DELETE /muster/v1/variables",
+	}
+	Frameworks = &Limit{
+		Name: "frameworks", Share: tenant.MaxFrameworks,
+		Remedy: "see `muster framework list`, and remove unused ones with `muster framework rm FRAMEWORK`",
+	}
+	Silences = &Limit{
+		Name: "silences", Share: 100, PerUser: true,
+		Remedy: "see `muster cluster silence list`, and remove some with `muster cluster silence rm ID`",
+	}
+	Tokens = &Limit{
+		Name: "tokens", Share: 50, PerUser: true,
+		Remedy: "see `muster user token list`, and revoke unused ones with `muster user token rm ID`",
+	}
+
+	AuditRecords       = &Limit{Name: "audit records", Kind: Evicts, Share: 5000, PerUser: true, Total: 15_000}
+	FailedAuditRecords = &Limit{Name: "audit records of failures", Kind: Evicts, Share: 1000, PerUser: true, Total: 3000}
+	TaskFailures       = &Limit{Name: "output of failed tasks", Unit: Bytes, Kind: Evicts, Total: 4 << 20}
+
+	Users = &Limit{
+		Name: "users", Kind: AdminOnly, Total: 1000, Remedy: "remove unused ones with `muster user rm NAME`",
+	}
+	UserData = &Limit{Name: "user and token data", Unit: Bytes, Kind: AdminOnly, Total: MaxUserData, Remedy: Tokens.Remedy}
+	Groups   = &Limit{
+		Name: "groups with settings", Kind: AdminOnly, Total: 1000, Remedy: "remove unused ones with `muster group rm GROUP`",
+	}
+	JoinTokens = &Limit{
+		Name: "join tokens", Kind: AdminOnly, Total: registry.MaxTokens, Remedy: "remove unused ones with `muster token rm ID`",
+	}
+	Webhooks = &Limit{
+		Name: "webhooks", Kind: AdminOnly, Total: 10, Remedy: "remove unused ones with `muster cluster webhook rm NAME`",
+	}
+	CSIVolumes = &Limit{
+		Name: "CSI volumes", Kind: AdminOnly, Total: 10_000, Remedy: "remove unused ones with `muster volume csi rm NAME`",
+	}
+)
+
+// Table lists all limits, in the order of the manual.
+var Table = []*Limit{
+	ImageNames, ImageData, Secrets, Configs, SecretData, Definitions, ServicePorts, NodePorts, VirtualIPs, Variables,
+	Frameworks, Silences, Tokens, AuditRecords, FailedAuditRecords, TaskFailures,
+	Users, UserData, Groups, JoinTokens, Webhooks, CSIVolumes,
+}
+
+func (u Unit) format(amount int64) string {
+	switch u {
+	case Bytes:
+		return humanize.IBytes(uint64(amount))
+	case DiskPercent:
+		return fmt.Sprint(amount, "%")
+	}
+	return humanize.Comma(amount)
+}

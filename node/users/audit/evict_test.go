@@ -1,0 +1,67 @@
+package audit
+
+import (
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/node/leader"
+	"muster/node/leader/leadertest"
+)
+
+func TestFullLogEvictsFromTheLargestUsers(t *testing.T) {
+	keys := keysByUser{"admin": {"1"}, "ann": {"7", "4", "5", "6"}, "bob": {"2", "3", "8"}}
+	if got := keys.evict(10, 5); !slices.Equal(got, []string{"4", "2", "5"}) {
+		t.Errorf("evicted %v", got)
+	}
+}
+
+func TestUserCannotDisplaceOthersOnAWorkerOrInTheQueue(t *testing.T) {
+	log := NewLog(leadertest.Leading(t, leadertest.NewLog()))
+	q := NewQueue(filepath.Join(t.TempDir(), "queue"), nil, slog.New(slog.DiscardHandler))
+	records := []Record{{ID: "first", User: "bob"}}
+	for i := range maxUnverified {
+		records = append(records, Record{ID: fmt.Sprint(i), User: `bob"`})
+	}
+	for batch := range slices.Chunk(records, MaxBatch) {
+		if err := log.appendUnverified(t.Context(), "worker", batch); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, r := range records[:maxQueued+1] {
+		q.Add(r)
+	}
+	if kept, err := log.List(Query{User: "bob"}); err != nil || len(kept) != 1 || q.waiting()[0] != records[0] {
+		t.Errorf("the log has %v (%v), and the queue begins with %v", kept, err, q.waiting()[0])
+	}
+}
+
+func TestSessionHasOneRecord(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := NewQueue(filepath.Join(t.TempDir(), "queue"), nil, slog.New(slog.DiscardHandler))
+		for i, step := range []struct {
+			user, port string
+			starts     bool
+			after      time.Duration
+			records    int
+		}{
+			{"ann", "80", true, 0, 1}, {"ann", "80", false, time.Hour, 1}, {"ann", "81", false, 0, 2},
+			{"bob", "80", false, 0, 3}, {"ann", "80", true, 0, 4}, {"ann", "80", false, sessionLength, 5},
+		} {
+			<-time.After(step.after)
+			Observe(&leader.Route{}, Record{User: step.user}, q.Add, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+				leader.ReportChanged(r.Context(), step.port)
+				JoinSession(r, step.starts)
+			})).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/", nil))
+			if got := q.waiting(); len(got) != step.records {
+				t.Fatalf("step %d: got %v", i, got)
+			}
+		}
+	})
+}
