@@ -29,6 +29,7 @@ var remedyTests = []string{
 		{'serviceId': 'c', 'retainedInstanceId': 'x', 'kind': 'restore', 'phase': 'switched'},
 		{'serviceId': 'd', 'error': 'x', 'phase': 'switched'}]`,
 	`'nodes': [{'agent': 'a', 'state': 'silent'}, {'peer': 'b', 'state': 'silent'}], 'replacements': {'b': 't'}`,
+	`'nodes': [{'peer': 'a', 'state': 'silent', 'ill': '` + MissedRotation + `'}, {'peer': 'b', 'state': 'silent', 'rejects': true}]`,
 	`'nodes': [{'peer': 'a', 'public_address': '1'}, {'peer': 'skewed'}],
 		'reports': {'a': {'unreadable_containers': 1, 'agent_rejected': 'x'}, 'skewed': {}}`,
 	`'leaderless': true, 'nodes': [{'name': 'a', 'logLost': true}], 'unchecked': {'services': '` + LoginRequired + `'}`,
