@@ -155,7 +155,7 @@ func (n *Node) assembleAdministration() (err error) {
 	}
 	n.sso = sso.New(sso.Config{
 		Node: n.cfg.Name, Terms: n.terms, Users: n.users.Store(), SyncAfter: n.users.SyncAfter, Audit: n.audit.Add,
-		Log: n.log,
+		EnableEncryption: n.secrets.EnableEncryption, Log: n.log,
 	})
 	n.admin = admin.New(admin.Config{
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Quorum: n.quorum, Peers: n.peers, Master: n.master,
@@ -230,7 +230,7 @@ func (n *Node) assembleApplications() (err error) {
 		PinnedDigests: func(ctx context.Context, name string) ([]string, error) {
 			return n.services.PinnedDigests(ctx, name)
 		},
-		Limits: n.limits, UsedImages: n.usedImages,
+		Limits: n.limits, UsedImages: n.usedImages, HasKubernetes: n.hasKubernetes,
 		Egress: n.network.Egress, HasTenants: n.auth.Users.WhenDeployerLimited(),
 		Peers: n.peers, Secured: n.auth.Secured, Placements: n.agentGuard, ACLs: n.acls, Log: n.log,
 	}); err != nil {
@@ -265,7 +265,7 @@ func (n *Node) assembleApplications() (err error) {
 		Settings: n.cfg, Policy: taskPolicy, ACLs: n.acls, Mesh: n.mesh, Peers: n.peers, Client: n.forwarder,
 		ReservedPorts: network.ReservedPorts(n.cfg), IngressLabel: certapi.TrustedLabel, Limits: n.limits,
 		Terms: n.terms, Quorum: n.quorum, Views: n.views, Network: n.network.Local, Secrets: n.secrets,
-		MapIsPaused: n.network.MapIsPaused, Issue: n.users.Issue,
+		MapIsPaused: n.network.MapIsPaused, Issue: n.users.Issue, OnServiceChange: n.failures.TrackDeletions,
 		Addresses: n.network.ServiceAddresses, Images: n.images, CSI: n.csi, AuditFailure: n.access.AuditFailure, Secured: n.auth.Secured,
 		UsageHistory: n.usage.History, Volumes: n.volumes, Metrics: n.metrics, Log: n.log,
 	}); err != nil {
@@ -293,7 +293,8 @@ func (n *Node) assembleReports() error {
 		ACLs: n.acls, HasACLFile: n.cfg.ACLs != "", Facts: n.inventory.Facts,
 	}
 	n.security = &secure.Feature{
-		Terms: n.terms, Directory: n.mesh.Directory(), Users: n.users, View: n.views.Snapshot,
+		KeyNeedsExport: n.secrets.KeyNeedsExport,
+		Terms:          n.terms, Directory: n.mesh.Directory(), Users: n.users, View: n.views.Snapshot,
 		Violations: n.services.PolicyViolations, Agents: n.agentGuard, HasUsers: n.auth.Users.HasUsers,
 	}
 	n.webhooks = webhook.New(webhook.Config{

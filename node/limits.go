@@ -8,6 +8,7 @@ import (
 
 	"muster/node/config"
 	"muster/node/fleet/webhook"
+	"muster/node/frameworks/kubernetes/clusters"
 	"muster/node/frameworks/variables"
 	"muster/node/limits"
 	"muster/node/problems"
@@ -87,4 +88,9 @@ func (n *Node) usedImages(ctx context.Context) ([]string, error) {
 	}
 	kept, err := n.services.KeptImages(ctx)
 	return append(running, kept...), err
+}
+
+func (n *Node) hasKubernetes() (found bool) {
+	n.terms.Read(func(s *registry.State) { found = len(s.Entries(clusters.Store)) > 0 })
+	return found
 }

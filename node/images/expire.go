@@ -26,6 +26,10 @@ func (f *Feature) serveExpire(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if f.cfg.HasKubernetes() && !leader.IsDryRun(r) && r.URL.Query().Get("force") != "true" {
+		return nil, leader.Errorf(http.StatusConflict, "Kubernetes workloads without a running pod may need old tags: "+
+			"check the list from `muster image expire --dry-run`, and then use --force")
+	}
 	names, err := f.cfg.UsedImages(r.Context())
 	if err != nil {
 		return nil, leader.Errorf(http.StatusServiceUnavailable, "cannot determine which images are in use: %w", err)

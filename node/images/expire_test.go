@@ -1,6 +1,10 @@
 package images
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http/httptest"
 	"testing"
 
 	"muster/offers/claim"
@@ -33,5 +37,19 @@ func TestRunningImagesCoversAllTasksOrFails(t *testing.T) {
 	v.Apply(&protocol.ViewEvent{Event: &protocol.ViewEvent_RecoveredAgent{RecoveredAgent: &mesos.AgentInfo{}}})
 	if _, err := f.RunningImages(t.Context(), v); err == nil {
 		t.Error("got no error while a node's tasks are unknown")
+	}
+}
+
+func TestExpiryNeedsForceWhileKubernetesExists(t *testing.T) {
+	admitted := errors.New("admitted")
+	f := &Feature{cfg: Config{
+		HasKubernetes: func() bool { return true },
+		UsedImages:    func(context.Context) ([]string, error) { return nil, admitted },
+	}}
+	for _, force := range []bool{false, true} {
+		_, err := f.serveExpire(httptest.NewRequest("POST", fmt.Sprint("/?name=shop/web&keep=1&force=", force), nil))
+		if errors.Is(err, admitted) != force {
+			t.Errorf("force=%v: got %v", force, err)
+		}
 	}
 }

@@ -82,6 +82,8 @@ type Config struct {
 	RecordPull func(ctx context.Context, name, peer string) error
 	// PinnedDigests returns the digests of a pushed name that services use. It is called only on the leader.
 	PinnedDigests func(ctx context.Context, name string) ([]string, error)
+	// HasKubernetes reports whether a Kubernetes cluster exists. UsedImages covers only its running pods.
+	HasKubernetes func() bool
 	// UsedImages returns the images that must not expire. It is called only on the leader.
 	UsedImages func(context.Context) ([]string, error)
 	// ObsoleteLayers selects the writable layers that no service needs. It is called only on the leader.

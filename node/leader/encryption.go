@@ -25,7 +25,7 @@ type Keys interface {
 type Importance int
 
 const (
-	// Essential values come from an admin. While the key is unavailable, their table accepts only deletions.
+	// Essential values come from an admin. While the key is unavailable, an update that reads or adds one can only delete.
 	Essential Importance = iota
 	// Expendable values are diagnostic. While the key is unavailable, records are stored without them.
 	Expendable
@@ -109,12 +109,20 @@ func (c *recordCipher) plain(key string, stored []byte) []byte {
 	return redacted // the key is locked or lost
 }
 
+// Locked returns an error if tx has read a redacted record because this node cannot obtain the key.
+func (tx *Tx[T]) Locked() error {
+	if !tx.isEncrypted() {
+		return nil
+	}
+	return tx.cipher.locked
+}
+
 // stored needs no format of its own, because creating the key has required gate.V5.
 func (c *recordCipher) stored(ctx context.Context, key string, whole []byte) ([]byte, error) {
 	if c == nil || c.keys == nil || whole == nil {
 		return whole, nil
 	}
-	if c.loadKey(); c.locked != nil && c.importance == Essential {
+	if c.locked != nil && c.importance == Essential {
 		return nil, c.locked
 	}
 	redacted, err := c.redact(whole)

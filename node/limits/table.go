@@ -49,7 +49,7 @@ const MaxUserData = 2 << 20
 
 const removeServices = "see `muster service list`, and remove unused services with `muster service rm SERVICE`"
 
-const expireImages = "delete old, unused tags with `muster image expire $ --keep 10`, and push with --keep"
+const expireImages = "list old tags with `muster image expire $ --keep 10`, delete them with --yes, and push with --keep"
 
 // The limits. A share that earlier clusters enforce must never be lowered.
 var (

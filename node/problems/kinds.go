@@ -80,6 +80,7 @@ const (
 	VotersInOneZone    Kind = "voters_in_one_zone"
 	NotSecured         Kind = "not_secured"
 	NotEncrypted       Kind = "not_encrypted"
+	KeyNotExported     Kind = "key_not_exported"
 	JoinTokenUnlimited Kind = "join_token_unlimited"
 	SecretsLocked      Kind = "secrets_locked"
 	LimitNearlyReached Kind = "limit_nearly_reached"
@@ -222,6 +223,8 @@ var kinds = map[Kind]struct {
 		"see `muster cluster secure --dry-run`, and then run `muster cluster secure --yes`"},
 	NotEncrypted: {Info, "cluster", "security", "Stored passwords are not encrypted",
 		"once you no longer need to downgrade, run `muster secret key encrypt`"},
+	KeyNotExported: {Info, "cluster", "secrets", "The key for secrets has not been exported",
+		"run `muster secret key export FILE`, and store the file apart from the snapshots"},
 	JoinTokenUnlimited: {Info, "cluster", "security", "A join token for voters never expires", ""},
 	SecretsLocked: {Critical, "cluster", "secrets", "The secrets are locked",
 		"start a former voter, or run `muster secret key import FILE`"},

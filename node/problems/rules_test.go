@@ -86,6 +86,7 @@ var ruleTests = [][2]string{
 	{`'upgrade': {'blocked': 'x', 'failed': [{'name': 'a'}]}`, "upgrade_blocked:c upgrade_failed:a"},
 	{`'nodes': [{'peer': 'a', 'role': 'leader'}]`, "single_voter:c"},
 	{`'security': {'unencrypted': true}`, "not_encrypted:c"},
+	{`'security': {'keyNotExported': true}`, "key_not_exported:c"},
 	{`'security': {'notSecured': true, 'unlimitedTokens': ['t'], 'risks': [{'node': 'a', 'cause': 'x', 'remedy': 'x'}]}`,
 		"node_insecure:a join_token_unlimited:c not_secured:c"},
 	{`'nodes': [{'peer': 'a', 'role': 'leader'}, {'peer': 'b', 'role': 'voter'}, {'peer': 'c', 'role': 'voter'}]`, ""},

@@ -7,6 +7,7 @@ type Security struct {
 	NotSecured      bool
 	Anonymous       bool     // the leader requires no credentials
 	Unencrypted     bool     // passwords or webhook URLs are stored in plain text
+	KeyNotExported  bool     // a restore would need a key that only the quorum has
 	UnlimitedTokens []string // IDs of the join tokens that admit any number of voters and never expire
 	Risks           []Risk
 	LoopbackOnly    bool // no other machine can reach any member
@@ -28,6 +29,9 @@ func (f *findings) checkSecurity(s *Snapshot) {
 	}
 	if s.Security.Unencrypted {
 		f.add(NotEncrypted, s.Name, "snapshots contain the passwords in profiles and the URLs of webhooks")
+	}
+	if s.Security.KeyNotExported && !trial {
+		f.add(KeyNotExported, s.Name, "a restore on a new machine would lose secrets, configs, passwords and webhooks")
 	}
 	if ids := s.Security.UnlimitedTokens; len(ids) > 0 && !trial {
 		var commands []string

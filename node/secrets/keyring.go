@@ -168,6 +168,7 @@ func (s *Store) ExportKey(ctx context.Context) (text string, err error) {
 		k, err := s.ensureKey(ctx, tx)
 		if err == nil {
 			text = k.text()
+			tx.Put(exportedKey, []byte(k.fingerprint()))
 		}
 		return err
 	})
@@ -189,7 +190,7 @@ func (s *Store) ImportKey(ctx context.Context, text string) error {
 			return fmt.Errorf("%w: the key belongs to another cluster, or was exported before or after a rotation",
 				ErrInvalid)
 		}
-		return s.commitKeyring(ctx, tx, k, map[string][]byte{})
+		return s.commitKeyring(ctx, tx, k, map[string][]byte{exportedKey: []byte(k.fingerprint())})
 	})
 }
 

@@ -20,6 +20,8 @@ const (
 	// expendableKey is an entry that exists while the cluster key has never been exported, and has encrypted only
 	// leader.Expendable values. A leader that lacks such a key replaces it, so a restore needs no key file.
 	expendableKey = "expendable"
+	// exportedKey is an entry with the fingerprint of the cluster key that was last exported or imported.
+	exportedKey = "exported"
 )
 
 // RecordKey implements leader.Keys. It works on every voter and standby, also without a leader.
@@ -34,11 +36,26 @@ func (s *Store) RecordKey() (cipher.AEAD, error) {
 	}
 }
 
-// encryptsRecords reports whether encryption leaves the cluster's options to downgrade as they are: it has never run a
-// release without encrypted tables, or it can no longer return to one.
-func (s *Store) encryptsRecords() (yes bool) {
-	s.cfg.Terms.Read(func(state *registry.State) { yes = registry.FormatOfKind(state.NewestAppliedKind()) >= gate.V5 })
-	return yes || s.cfg.EncryptByDefault
+// encryptsRecords is false in an upgraded cluster until EnableEncryption, because its restores may have needed no key.
+func (s *Store) encryptsRecords() bool {
+	return s.cfg.EncryptByDefault || s.entry(versionKeys+recordsID) != nil
+}
+
+// EnableEncryption encrypts the existing and all future records.
+func (s *Store) EnableEncryption(ctx context.Context) error {
+	if _, err := s.ensureRecordKey(ctx, leader.Expendable); err != nil {
+		return err
+	}
+	return s.cfg.Terms.Current().EncryptExisting(ctx)
+}
+
+// KeyNeedsExport reports whether a restore would need a key that has never been exported. Earlier releases did not
+// record exports, so it is false in their clusters until EnableEncryption.
+func (s *Store) KeyNeedsExport() (needed bool) {
+	if k, err := s.clusterKey(); err == nil && s.encryptsRecords() && string(s.entry(exportedKey)) != k.fingerprint() {
+		s.cfg.Terms.Read(func(state *registry.State) { needed = InUse(state) })
+	}
+	return needed
 }
 
 // EnsureRecordKey implements leader.Keys.
@@ -46,6 +63,14 @@ func (s *Store) EnsureRecordKey(ctx context.Context, importance leader.Importanc
 	if !s.encryptsRecords() {
 		return nil, nil
 	}
+	aead, err := s.ensureRecordKey(ctx, importance)
+	if errors.Is(err, registry.ErrTooNew) { // a voter of an earlier release has joined, and must be able to lead
+		return nil, nil
+	}
+	return aead, err
+}
+
+func (s *Store) ensureRecordKey(ctx context.Context, importance leader.Importance) (cipher.AEAD, error) {
 	aead, err := s.RecordKey()
 	if err != nil || aead != nil && (importance == leader.Expendable || s.entry(expendableKey) == nil) {
 		return aead, err
@@ -70,24 +95,15 @@ func (s *Store) EnsureRecordKey(ctx context.Context, importance leader.Importanc
 		}
 		return s.commitKeyring(ctx, tx, cluster, entries)
 	})
-	switch {
-	case errors.Is(err, registry.ErrTooNew): // a voter of an earlier release has joined, and must be able to lead
-		return nil, nil
-	case err != nil:
+	if err != nil {
 		return nil, err
 	}
 	return aead, nil
 }
 
-// migrateRecords encrypts the existing records as soon as the cluster encrypts new ones.
+// migrateRecords encrypts the records that an earlier leader has left in plain text.
 func (s *Store) migrateRecords(t *leader.Term) {
-	enabled, firstKind := make(chan struct{}, 1), registry.UpdateEntriesOp(gate.V5).Kind()
-	t.OnCommit(func(op *registry.Op) {
-		if op.Kind() >= firstKind {
-			backoff.Wake(enabled)
-		}
-	})
-	migrate := func(ctx context.Context) {
+	t.Go(func(ctx context.Context) {
 		for retries := (backoff.Backoff{Min: keyRetry, Max: time.Minute}); ctx.Err() == nil; {
 			err := t.EncryptExisting(ctx)
 			if err == nil {
@@ -96,23 +112,11 @@ func (s *Store) migrateRecords(t *leader.Term) {
 			s.cfg.Log.Warn("failed to encrypt stored records; will retry", "err", err)
 			backoff.Sleep(ctx, retries.Next())
 		}
-	}
-	t.Go(func(ctx context.Context) {
-		migrate(ctx)
-		select {
-		case <-ctx.Done():
-		case <-enabled:
-			migrate(ctx)
-		}
 	})
 }
 
 func (s *Store) serveEncrypt(r *http.Request) (any, error) {
-	term := s.cfg.Terms.Current()
-	if err := term.Commit(r.Context(), registry.UpdateEntriesOp(gate.V5)); err != nil {
-		return nil, err
-	}
-	return struct{}{}, term.EncryptExisting(r.Context())
+	return struct{}{}, s.EnableEncryption(r.Context())
 }
 
 // ChangesKeyring reports whether an operation may have unlocked the encrypted tables.

@@ -64,7 +64,7 @@ func (l *logins) expect(password string, inPlainText bool) {
 	}
 }
 
-func TestUpgradedClusterEncryptsOnceItCannotDowngrade(t *testing.T) {
+func TestUpgradedClusterEncryptsOnlyOnRequest(t *testing.T) {
 	withLogins(t, leader.Essential, func(l *logins) {
 		l.check(l.put("hunter2"))
 		l.lead("a")
@@ -73,7 +73,13 @@ func TestUpgradedClusterEncryptsOnceItCannotDowngrade(t *testing.T) {
 			l.t.Fatalf("the record is not reported, or the format was raised: %v", err)
 		}
 		l.check(l.terms.Current().Commit(l.t.Context(), registry.UpdateEntriesOp(gate.V5)))
-		l.expect("hunter2", false)
+		l.check(l.put("hunter3"))
+		l.expect("hunter3", true)
+		l.check(l.store.EnableEncryption(l.t.Context()))
+		l.expect("hunter3", false)
+		l.lead("a")
+		l.check(l.put("hunter4"))
+		l.expect("hunter4", false)
 	})
 }
 
@@ -103,6 +109,10 @@ func TestRecordsSurviveRotationAndRestore(t *testing.T) {
 		l.expect("", false)
 		if err := l.table.UpdateRecord(ctx, "k", func(r *login) { r.User = "bob" }); !errors.Is(err, ErrLocked) {
 			l.t.Fatalf("overwriting a locked record: got %v", err)
+		}
+		l.check(l.table.UpdateRecord(ctx, "other", func(r *login) { r.User = "bob" }))
+		if err := l.table.UpdateRecord(ctx, "other", func(r *login) { r.Password = "x" }); !errors.Is(err, ErrLocked) {
+			l.t.Fatalf("adding a password without the key: got %v", err)
 		}
 		l.check(l.store.ImportKey(ctx, exported))
 		l.expect("hunter2", false)
@@ -137,4 +147,21 @@ func TestOnlyAnExpendableKeyIsReplacedWhenMissing(t *testing.T) {
 			l.expect(want, false)
 		})
 	}
+}
+
+func TestKeyNeedsExportAfterFirstUseAndRotation(t *testing.T) {
+	withLogins(t, leader.Essential, func(l *logins) {
+		after := func(err error, want bool) {
+			l.t.Helper()
+			if l.check(err); l.store.KeyNeedsExport() != want {
+				l.t.Errorf("got %v, want %v", !want, want)
+			}
+		}
+		ctx := l.t.Context()
+		after(l.store.EnableEncryption(ctx), false)
+		after(l.put("hunter2"), true)
+		_, err := l.store.ExportKey(ctx)
+		after(err, false)
+		after(l.store.RotateKey(ctx, false), true)
+	})
 }

@@ -35,7 +35,7 @@ var (
 	ErrInUse   = leader.Errorf(http.StatusConflict, "is in use")
 	ErrDenied  = leader.Errorf(http.StatusForbidden, "access denied")
 	ErrLocked  = leader.Errorf(http.StatusLocked, "secrets and configs are locked, because the leader lacks their key: "+
-		"start a former voter, or run `muster secret key import FILE`")
+		"start a former voter, or run `muster secret key import FILE`; if the key is lost, run `muster secret key rotate --force`")
 	errLostKey = leader.Errorf(http.StatusConflict, "its key was lost: set it again")
 )
 
@@ -260,5 +260,7 @@ func commit(ctx context.Context, tx *transaction, entries map[string][]byte) err
 
 // InUse reports whether a replicated state holds secrets, configs or other values that need the cluster key.
 func InUse(state *registry.State) bool {
-	return state.Entry(StoreName, expendableKey) == nil && len(state.Entries(StoreName)) > 1 // the keyring is never deleted
+	entries := state.Entries(StoreName)
+	delete(entries, exportedKey)
+	return entries[expendableKey] == nil && len(entries) > 1 // the keyring is never deleted
 }

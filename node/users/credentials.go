@@ -2,9 +2,11 @@ package users
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"time"
 
+	"muster/node/leader"
 	"muster/offers/acl"
 	"muster/offers/registry"
 )
@@ -85,29 +87,42 @@ type Review struct {
 	Kept     []Credential `json:"kept,omitempty"` // for an admin, also those whose issuer is unknown or anonymous
 }
 
+// Audit adds the revoked credentials to the audit record of a request.
+func (r Review) Audit(ctx context.Context) {
+	for _, c := range r.Revoked {
+		leader.ReportChanged(ctx, "revoked="+c.ID)
+	}
+}
+
 // Review calls change, which removes a user or changes its role, and reports the effect.
-func (s *Store) Review(name string, change func() error) (r Review, _ error) {
+func (s *Store) Review(name string, change func() error) (Review, error) {
+	return s.reviewUsers(func() ([]string, error) { return []string{name}, change() })
+}
+
+// reviewUsers is Review for the users whose names change returns.
+func (s *Store) reviewUsers(change func() ([]string, error)) (r Review, _ error) {
+	var names []string
 	before, err := s.Credentials()
 	if err == nil {
-		err = change()
+		names, err = change()
 	}
 	if err != nil {
 		return r, err
 	}
 	after, err := s.Credentials()
-	isAdmin := func(c Credential) bool { return c.Kind == AdminUser && c.ID == name }
+	isAdmin := func(c Credential) bool { return c.Kind == AdminUser && slices.Contains(names, c.ID) }
 	if err != nil || slices.ContainsFunc(after, isAdmin) {
 		return r, err
 	}
 	r.WasAdmin = slices.ContainsFunc(before, isAdmin)
 	for _, c := range before {
-		if c.Kind == JoinToken && c.Issuer == name && !slices.Contains(after, c) {
+		if c.Kind == JoinToken && slices.Contains(names, c.Issuer) && !slices.Contains(after, c) {
 			r.Revoked = append(r.Revoked, c)
 		}
 	}
 	for _, c := range after {
-		own := c.Kind == APIToken && c.Holder == name // it has the user's new role
-		if !own && (c.Issuer == name || r.WasAdmin && (c.Issuer == "" || c.Issuer == Anonymous)) {
+		own := c.Kind == APIToken && slices.Contains(names, c.Holder) // it has the user's new role
+		if !own && (slices.Contains(names, c.Issuer) || r.WasAdmin && (c.Issuer == "" || c.Issuer == Anonymous)) {
 			r.Kept = append(r.Kept, c)
 		}
 	}

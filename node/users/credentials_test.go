@@ -46,6 +46,7 @@ func TestFormerAdminsCredentialsAreRevokedOrListed(t *testing.T) {
 		}
 		replaced, err := s.ReplaceToken(ctx, bob)
 		must(t, err)
+		must(t, s.RevokeToken(ctx, "bob", bob.TokenID))
 		review, err := s.Review("ann", func() error {
 			if remove {
 				return s.Remove(ctx, "ann", false)
@@ -87,6 +88,7 @@ func TestTokensCannotOutliveTheirLimits(t *testing.T) {
 		wantError(t, s.SetTokenPolicy(ctx, TokenPolicy{1}), "maxTtlSeconds")
 		must(t, s.SetTokenPolicy(ctx, TokenPolicy{4 * 3600}))
 		expires(2 * time.Hour)(s.ReplaceToken(ctx, ann))
+		must(t, s.RevokeToken(ctx, "ann", ann.TokenID))
 		_, err := s.ReplaceToken(ctx, ann)
 		wantError(t, err, "no user's API token")
 		expires(5 * time.Hour)(s.CreateToken(ctx, "ann", TokenRequest{Caller: bob}))
@@ -96,5 +98,45 @@ func TestTokensCannotOutliveTheirLimits(t *testing.T) {
 		wantError(t, s.Issue(ctx, bob, long), "at most 4h")
 
 		expires(5 * time.Hour)(s.SignIn(ctx, SignIn{"eve", acl.Grant{Role: acl.Admin}, Origin{"corp", "ops", "1"}, MaxExternalTTL}))
+	})
+}
+
+func TestOnlyLocalTokenWithMaximumLifetimeRenewsAnAdmin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := newStore(t)
+		must(t, s.SetTokenPolicy(t.Context(), TokenPolicy{3600}))
+		ann, login := addAdmin(t, s, "ann", TokenRequest{}), mustSignIn(t, s, person("eve", acl.Admin))
+		eve := Caller{login.User, login.ID}
+		add(t, s, "ci", 0)
+		time.Sleep(time.Minute)
+		create := func(name string, c Caller, seconds float64) error {
+			_, err := s.CreateToken(t.Context(), name, TokenRequest{Caller: c, TTLSeconds: seconds})
+			return err
+		}
+		must(t, create("ann", ann, 0))
+		must(t, create("ann", eve, 60))
+		must(t, create("ci", eve, 0))
+		wantError(t, create("ann", eve, 0), "cannot extend itself")
+	})
+}
+
+func TestReplaceTokenCanBeRepeatedAfterALostResponse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, c := newStore(t)
+		old := add(t, s, "ann", 0)
+		var lost, last IssuedToken
+		for range s.replacements.Burst {
+			next, err := s.ReplaceToken(t.Context(), Caller{"ann", old.ID})
+			must(t, err)
+			lost, last = last, next
+		}
+		_, err := s.ReplaceToken(t.Context(), Caller{"ann", old.ID})
+		wantError(t, err, "too many")
+		if !c.acceptsToken(t, old) || c.acceptsToken(t, lost) {
+			t.Error("want the old token valid, and the lost one revoked")
+		}
+		if time.Sleep(replaceGrace); c.acceptsToken(t, old) || !c.acceptsToken(t, last) {
+			t.Error("want only the last token valid")
+		}
 	})
 }

@@ -99,6 +99,11 @@ func (s *Store) SignIn(ctx context.Context, r SignIn) (out IssuedToken, err erro
 		}
 		u, limit := a[name], maxLogins
 		if u.Grant != r.Grant || u.Origin != r.Origin { // earlier tokens must not gain the new rights
+			if u.Name != "" && r.Role != acl.Admin {
+				if err := s.revokeJoinTokens(ctx, name); err != nil {
+					return err
+				}
+			}
 			u = User{Name: name, Grant: r.Grant, Origin: r.Origin, Created: now, AddedBy: issuer.Name}
 		}
 		if r.Origin.Subject == "" {
@@ -154,20 +159,34 @@ func (a all) putRuleEntry(provider, rule string, g acl.Grant) {
 
 // ResetRule removes the users that a provider's rule has admitted, or all the provider's users if rule is "".
 // The grant is the rule's new one, or empty if the rule is being removed.
-func (s *Store) ResetRule(ctx context.Context, provider, rule string, g acl.Grant) error {
-	return s.change(ctx, func(a all, now time.Time) error {
-		for name, u := range a {
-			switch {
-			case !IsExternal(name), u.Origin.Provider != provider, rule != "" && u.Origin.Rule != rule:
-			case isRuleEntry(name):
-				delete(a, name)
-			case u.Role != "":
+// Unless it is that of an admin, the users' join tokens are revoked.
+func (s *Store) ResetRule(ctx context.Context, provider, rule string, g acl.Grant) (Review, error) {
+	return s.reviewUsers(func() (names []string, err error) {
+		err = s.change(ctx, func(a all, now time.Time) error {
+			names = a.removeUsersOfRule(provider, rule, now)
+			if a.putRuleEntry(provider, rule, g); g.Role == acl.Admin {
+				return nil
+			}
+			return s.revokeJoinTokens(ctx, names...)
+		})
+		return names, err
+	})
+}
+
+// removeUsersOfRule returns the users' names, including those whose logins have expired.
+func (a all) removeUsersOfRule(provider, rule string, now time.Time) (names []string) {
+	for name, u := range a {
+		switch {
+		case !IsExternal(name), u.Origin.Provider != provider, rule != "" && u.Origin.Rule != rule:
+		case isRuleEntry(name):
+			delete(a, name)
+		default:
+			if names = append(names, name); u.Role != "" {
 				a.removeExternal(u, now)
 			}
 		}
-		a.putRuleEntry(provider, rule, g)
-		return nil
-	})
+	}
+	return names
 }
 
 func (a all) removeExternal(u User, now time.Time) {
@@ -182,7 +201,17 @@ func (s *Store) ExpireExternal(ctx context.Context) (remaining bool, err error) 
 	}
 	return true, s.change(ctx, func(a all, now time.Time) error {
 		a.expireExternal(now)
-		return nil
+		credentials, err := s.Credentials()
+		issuers := map[string]bool{} // they stay known, so that removing them or their rule finds their credentials
+		for _, c := range credentials {
+			issuers[c.Issuer] = true
+		}
+		for _, u := range a.external() {
+			if u.Role == "" && now.Sub(u.Created) > externalRetention && !issuers[u.Name] {
+				delete(a, u.Name)
+			}
+		}
+		return err
 	})
 }
 
@@ -194,8 +223,6 @@ func (a all) expireExternal(now time.Time) {
 			a[u.Name] = u
 		case u.Role != "":
 			a.removeExternal(u, now)
-		case now.Sub(u.Created) > externalRetention:
-			delete(a, u.Name)
 		}
 	}
 }

@@ -107,8 +107,9 @@ func TestGroupHasDeployerWhileItsRuleExists(t *testing.T) {
 	shop := acl.Grant{Role: acl.Deployer, Group: "/shop"}
 	check := func(g acl.Grant, want bool) {
 		t.Helper()
-		must(t, s.ResetRule(t.Context(), "corp", "shop", g))
-		_, err := s.ExpireExternal(t.Context())
+		_, err := s.ResetRule(t.Context(), "corp", "shop", g)
+		must(t, err)
+		_, err = s.ExpireExternal(t.Context())
 		must(t, err)
 		if grants := (acl.Grants{}).With(c.Entries(acl.UsersStore)); (grants["corp+rule:shop"] == shop) != want {
 			t.Errorf("got %v, want a deployer in /shop: %v", grants, want)
@@ -146,4 +147,35 @@ func TestLoginsDoNotLockOthersOut(t *testing.T) {
 	wantRejection(t, err, "maximum")
 	late.Origin.Rule = "ops"
 	mustSignIn(t, s, late)
+}
+
+func TestJoinTokensOutlastALoginButNotADismissal(t *testing.T) {
+	resetRule := func(t *testing.T, s *Store, role acl.Role, revoked int) {
+		review, err := s.ResetRule(t.Context(), "corp", "staff", acl.Grant{Role: role})
+		if err != nil || len(review.Revoked) != revoked || len(review.Kept) != 1-revoked {
+			t.Errorf("role %q: got %+v, %v", role, review, err)
+		}
+	}
+	for name, dismiss := range map[string]func(*testing.T, *Store){
+		"removed user": func(t *testing.T, s *Store) { must(t, s.Remove(t.Context(), "corp+ann", false)) },
+		"demoted user": func(t *testing.T, s *Store) { mustSignIn(t, s, person("ann", acl.Viewer)) },
+		"removed rule": func(t *testing.T, s *Store) { resetRule(t, s, "", 1) },
+		"demoted rule": func(t *testing.T, s *Store) { resetRule(t, s, acl.Viewer, 1) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, c := newStore(t)
+			add(t, s, "local", 0)
+			ann := mustSignIn(t, s, person("ann", acl.Admin))
+			must(t, s.Issue(t.Context(), Caller{ann.User, ann.ID}, joinToken(c, 1)))
+			for range 2 {
+				time.Sleep(2 * externalRetention)
+				_, err := s.ExpireExternal(t.Context())
+				must(t, err)
+			}
+			resetRule(t, s, acl.Admin, 0)
+			if dismiss(t, s); len(c.Tokens()) != 0 {
+				t.Errorf("%s: the join token is still valid", name)
+			}
+		})
+	}
 }

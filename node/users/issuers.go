@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"muster/node/leader"
@@ -99,10 +100,10 @@ func (s *Store) JoinTokenIssuer(id string) (string, error) {
 	return c.Issuer, err
 }
 
-func (s *Store) revokeJoinTokens(ctx context.Context, issuer string) error {
+func (s *Store) revokeJoinTokens(ctx context.Context, issuers ...string) error {
 	list, err := s.Credentials()
 	for _, c := range list {
-		if c.Kind != JoinToken || c.Issuer != issuer {
+		if c.Kind != JoinToken || !slices.Contains(issuers, c.Issuer) {
 			continue
 		}
 		op := &registry.Op{Op: &registry.Op_RevokeToken{RevokeToken: &registry.RevokeToken{Id: &c.ID}}}

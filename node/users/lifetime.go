@@ -3,14 +3,20 @@ package users
 import (
 	"cmp"
 	"context"
+	"net/http"
 	"slices"
 	"time"
+
+	"muster/node/leader"
+	"muster/offers/acl"
 )
 
 const (
 	tokenPolicyKey = "policy"
 	// shortLived is the lifetime up to which an admin's token cannot give its own user a token that outlasts it.
 	shortLived = 24 * time.Hour
+	// replaceGrace is how long a replaced token stays valid, in case the response with the new one is lost.
+	replaceGrace = 10 * time.Minute
 	// longestMaximum is the longest lifetime of a join token that expires.
 	longestMaximum = 10 * 365 * 24 * time.Hour
 )
@@ -65,22 +71,42 @@ func (s *Store) issueToken(a all, name string, now time.Time, r TokenRequest) (_
 	if r.TTLSeconds, err = s.lifetime(r.TTLSeconds, 0); err != nil {
 		return IssuedToken{}, err
 	}
-	for _, own := range a[name].Tokens {
-		if own.ID == r.Caller.TokenID && !own.Expires.IsZero() && own.Expires.Sub(own.Created) <= shortLived &&
-			(r.TTLSeconds == 0 || r.TTLSeconds > own.Expires.Sub(now).Seconds()) {
-			return IssuedToken{}, forbidden("ttl: your token is short-lived, and cannot extend itself beyond %s: "+
-				"use a shorter --ttl, or ask another admin", own.Expires.Format(time.RFC3339))
-		}
-	}
 	return a.issue(name, now, r)
 }
 
+// checkExtension keeps a temporary admin from outlasting its token, as itself or under another admin's name.
+func (s *Store) checkExtension(a all, c Caller, issued IssuedToken) error {
+	p, err := s.TokenPolicy()
+	for _, own := range a[c.Name].Tokens {
+		if own.ID != c.TokenID || own.Expires.IsZero() || (Token{Expires: issued.Expires}).Expired(own.Expires) {
+			continue
+		}
+		lifetime := own.Expires.Sub(own.Created)
+		isShort := lifetime <= shortLived && (p.MaxTTL() == 0 || lifetime < p.MaxTTL())
+		if isShort && issued.User == c.Name || IsExternal(c.Name) && a[issued.User].Role == acl.Admin {
+			return forbidden("ttl: your token is short-lived, and cannot extend itself beyond %s: use a shorter --ttl, "+
+				"ask a local admin, or run the command as root on a voter", own.Expires.Format(time.RFC3339))
+		}
+	}
+	return err
+}
+
 // ReplaceToken exchanges the token with which the caller has authenticated for one that expires no later. It keeps the
-// issuer, who has seen the old token and could otherwise hide it from a Review.
+// issuer, who has seen the old token and could otherwise hide it from a Review. The old token lasts for replaceGrace,
+// or until the client revokes it. Repeating the request with it exchanges the new token again.
 func (s *Store) ReplaceToken(ctx context.Context, c Caller) (out IssuedToken, err error) {
+	if s.replacements.Allow(c.Name) != nil {
+		return out, leader.Errorf(http.StatusTooManyRequests, "you have replaced too many tokens: try again in a minute")
+	}
 	err = s.change(ctx, func(a all, now time.Time) error {
-		tokens := a[c.Name].Tokens
-		at := slices.IndexFunc(tokens, func(t Token) bool { return t.ID == c.TokenID })
+		u := a[c.Name]
+		var old Token
+		if at := u.indexOfToken(c.TokenID); at >= 0 {
+			old = u.Tokens[at]
+		}
+		current := cmp.Or(old.ReplacedBy, old.ID)
+		u.Tokens = slices.DeleteFunc(u.Tokens, func(t Token) bool { return t.ReplacedBy == current })
+		at := u.indexOfToken(current)
 		if at < 0 {
 			return invalid("the request has no user's API token to replace: run `muster login ADDRESS`")
 		}
@@ -89,11 +115,16 @@ func (s *Store) ReplaceToken(ctx context.Context, c Caller) (out IssuedToken, er
 			return err
 		}
 		text, fresh, err := newToken(now, TokenRequest{TTLSeconds: longest})
-		t := &tokens[at]
+		t := &u.Tokens[at]
 		if t.ID, t.Hash, t.Replaced = fresh.ID, fresh.Hash, now; longest > 0 && !t.Expired(fresh.Expires) {
 			t.Expires = fresh.Expires
 		}
 		out = IssuedToken{User: c.Name, ID: t.ID, Token: text, Expires: t.Expires, Replaces: c.TokenID}
+		if old.ReplacedBy = t.ID; !old.Expired(now.Add(replaceGrace)) {
+			old.Expires = now.Add(replaceGrace)
+		}
+		u.Tokens = slices.Insert(u.Tokens, at, old)
+		a[c.Name] = u
 		return err
 	})
 	return out, err

@@ -42,14 +42,17 @@ type Store struct {
 	terms       leader.TermSource
 	issued      *leader.Table[Credential] // join tokens and kubeconfigs; changed only within an update of table
 	tokenPolicy *leader.Table[TokenPolicy]
+
+	replacements leader.MemberLimit // by user; every node fetches all users after each one
 }
 
 // NewStore returns the Store of the users in the replicated state.
 func NewStore(terms leader.TermSource, policy Policy) *Store {
 	return &Store{
 		table: leader.NewTable[User](terms, acl.UsersStore, gate.V0), policy: policy, terms: terms,
-		issued:      leader.NewTable[Credential](terms, issuedStore, gate.V0),
-		tokenPolicy: leader.NewTable[TokenPolicy](terms, "token-policy", gate.V5),
+		issued:       leader.NewTable[Credential](terms, issuedStore, gate.V0),
+		tokenPolicy:  leader.NewTable[TokenPolicy](terms, "token-policy", gate.V5),
+		replacements: leader.MemberLimit{Interval: time.Minute, Burst: 10},
 	}
 }
 
@@ -78,8 +81,8 @@ func (a all) find(name string) (User, error) {
 	return a[name], nil
 }
 
-// change calls edit with all users, and commits the differences. It first revokes the join tokens of each admin that
-// loses the role, so that repeating an interrupted change completes it.
+// change calls edit with all users, and commits the differences. It first revokes the join tokens of each local admin
+// that loses the role, so that repeating an interrupted change completes it.
 func (s *Store) change(ctx context.Context, edit func(a all, now time.Time) error) error {
 	return s.table.Update(ctx, func(tx *leader.Tx[User]) error {
 		users, err := tx.List()
@@ -111,7 +114,7 @@ func (s *Store) change(ctx context.Context, edit func(a all, now time.Time) erro
 			return invalid("the users and tokens would exceed %d bytes: revoke unused tokens", MaxEncoded)
 		}
 		for name, u := range previous {
-			if u.Role == acl.Admin && users[name].Role != acl.Admin {
+			if u.Role == acl.Admin && users[name].Role != acl.Admin && !IsExternal(name) { // its login may only have expired
 				err = errors.Join(err, s.revokeJoinTokens(ctx, name))
 			}
 		}
@@ -180,12 +183,12 @@ func (s *Store) Set(ctx context.Context, name string, g acl.Grant) error {
 // too, so that such a request stays limited to it.
 func (s *Store) Remove(ctx context.Context, name string, force bool) error {
 	return s.change(ctx, func(a all, now time.Time) error {
+		if u, known := a[name]; known && IsExternal(name) && !isRuleEntry(name) { // also after its login has expired
+			a.removeExternal(u, now)
+			return s.revokeJoinTokens(ctx, name)
+		}
 		if _, err := a.find(name); err != nil {
 			return err
-		}
-		if IsExternal(name) {
-			a.removeExternal(a[name], now)
-			return nil
 		}
 		if len(a.sorted(false)) == 1 && !force {
 			return invalid("%q %w, and without users the nodes no longer require credentials, "+
@@ -214,8 +217,10 @@ func (s *Store) CreateToken(ctx context.Context, name string, r TokenRequest) (o
 		if err := a.checkIssuer(r.Caller); err != nil {
 			return err
 		}
-		out, err = s.issueToken(a, name, now, r)
-		return err
+		if out, err = s.issueToken(a, name, now, r); err != nil {
+			return err
+		}
+		return s.checkExtension(a, r.Caller, out)
 	})
 	return out, err
 }
@@ -243,7 +248,7 @@ func (s *Store) RevokeToken(ctx context.Context, name, id string) error {
 		if err != nil {
 			return err
 		}
-		at := slices.IndexFunc(u.Tokens, func(t Token) bool { return t.ID == id })
+		at := u.indexOfToken(id)
 		if at < 0 {
 			return notFound("user %q has no token with the ID %.12q", name, id)
 		}

@@ -3,6 +3,7 @@ package users
 import (
 	"net/http"
 	"regexp"
+	"slices"
 	"time"
 
 	"muster/node/leader"
@@ -30,6 +31,10 @@ type User struct {
 	Origin Origin `json:"origin,omitzero" since:"5"` // only for external users
 }
 
+func (u User) indexOfToken(id string) int {
+	return slices.IndexFunc(u.Tokens, func(t Token) bool { return t.ID == id })
+}
+
 // Token describes an API token. The token itself is not stored.
 type Token struct {
 	ID          string    `json:"id"`
@@ -40,6 +45,8 @@ type Token struct {
 
 	Issuer   string    `json:"issuer,omitempty" since:"0"`  // empty if an earlier release stored the token
 	Replaced time.Time `json:"replaced,omitzero" since:"0"` // when its holder last exchanged it
+
+	ReplacedBy string `json:"replacedBy,omitempty" since:"0"` // the ID of its successor; see Store.ReplaceToken
 }
 
 // Expired reports whether the token has expired.
@@ -69,7 +76,7 @@ type IssuedToken struct {
 	Expires time.Time `json:"expires,omitzero"`
 	First   bool      `json:"firstUser,omitempty"` // the request added the cluster's first user
 
-	Replaces string `json:"replaces,omitempty"` // the ID of the token that the request revoked
+	Replaces string `json:"replaces,omitempty"` // the ID of the token that the client should now revoke
 }
 
 // Identity is the response of GET /muster/v1/whoami.

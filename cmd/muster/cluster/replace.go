@@ -18,11 +18,13 @@ import (
 	"muster/node/client"
 	"muster/node/config/setting"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/users"
 )
 
 func nodeReplaceCommand() *cobra.Command {
 	ttl, force := 7*24*time.Hour, false
 	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
+		ttl = limitDefaultTTL(c, nodes, ttl)
 		var t apitypes.TokenView
 		path := membersPath + "/" + url.PathEscape(args[0]) + "/replace"
 		err := nodes.SendJSON(c.Context(), http.MethodPost, path, apitypes.ReplaceRequest{TTL: ttl.Seconds(), Force: force}, &t)
@@ -51,6 +53,16 @@ rejected until you run this command again. To cancel, revoke the token with "mus
 	c.Flags().Var((*setting.DurationFlag)(&ttl), "ttl", "how long the token is valid; 0 means no expiry")
 	c.Flags().BoolVar(&force, "force", false, "replace the member even if it responds; changes since its last backups stay behind")
 	return c
+}
+
+// limitDefaultTTL shortens the default of --ttl to the cluster's maximum. Earlier releases have none, and the request
+// for the token reports any other error.
+func limitDefaultTTL(c *cobra.Command, nodes *client.Client, ttl time.Duration) time.Duration {
+	var p users.TokenPolicy
+	if c.Flags().Changed("ttl") || nodes.GetJSON(c.Context(), users.TokenPolicyPath, &p) != nil || p.MaxTTL() == 0 {
+		return ttl
+	}
+	return min(ttl, p.MaxTTL())
 }
 
 // noteRestores prints what a replacement of the node means for its data.

@@ -37,3 +37,20 @@ func TestRemoveSucceedsWithoutAccessToCaches(t *testing.T) {
 		t.Errorf("got %q, %v, want one image removed and an error for the other", out.String(), err)
 	}
 }
+
+func TestExpiringAGroupNeedsConfirmation(t *testing.T) {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprintf(w, `{"removed":[%q]}`, r.URL.RawQuery)
+	}))
+	defer s.Close()
+	for args, deletes := range map[string]bool{"/": false, "/ --force": false, "/ --yes": true, "shop/web": true} {
+		var out strings.Builder
+		c := expireCommand()
+		c.SetOut(&out)
+		c.SetErr(&out)
+		c.SetArgs(strings.Fields(args + " --api " + s.URL))
+		if err := c.ExecuteContext(t.Context()); (err == nil) != deletes || strings.Contains(out.String(), "dryRun") == deletes {
+			t.Errorf("%s: got %q, %v", args, out.String(), err)
+		}
+	}
+}

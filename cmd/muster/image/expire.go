@@ -16,44 +16,60 @@ import (
 	"muster/node/client"
 )
 
+type expireOptions struct {
+	keep          int
+	dryRun, force bool
+}
+
 func expireCommand() *cobra.Command {
-	var keep int
-	var dryRun bool
+	var o expireOptions
+	var yes bool
 	c := cli.Command("expire REPOSITORY|/GROUP", "Delete old tags of pushed images that nothing uses", cobra.ExactArgs(1),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			if strings.LastIndex(args[0], ":") > strings.LastIndex(args[0], "/") {
 				return fmt.Errorf("%q has a tag: name only its repository, or use `muster image rm IMAGE`", args[0])
 			}
-			result, err := expire(c, nodes, args[0], keep, dryRun)
+			unconfirmed := strings.HasPrefix(args[0], "/") && !yes && !o.dryRun
+			o.dryRun = o.dryRun || unconfirmed
+			result, err := expire(c, nodes, args[0], o)
 			if err != nil {
 				return err
 			}
 			verb := "removed"
-			if dryRun {
+			if o.dryRun {
 				verb = "would remove"
 			}
-			return output.Show(c, result, func(out *output.Printer) {
+			err = output.Show(c, result, func(out *output.Printer) {
 				for _, name := range result.Removed {
 					out.Line("%s %s", verb, shortName(name))
 				}
 				out.Line("old tags: %d unused, %d in use", len(result.Removed), len(result.InUse))
 			})
+			if err == nil && unconfirmed && len(result.Removed) > 0 {
+				return errors.New("nothing was deleted: check the list, and pass --yes to delete these tags permanently")
+			}
+			return err
 		})
 	c.Long = "A tag is in use if a task runs it, or if any stored version of a service or job names it. " +
 		"The group / selects the repositories outside all deployers' groups."
-	c.Flags().IntVar(&keep, "keep", 50, "number of each repository's newest tags to keep, even if they are unused")
-	c.Flags().BoolVar(&dryRun, "dry-run", false, "list the tags without deleting them")
+	c.Flags().IntVar(&o.keep, "keep", 50, "number of each repository's newest tags to keep, even if they are unused")
+	c.Flags().BoolVar(&o.dryRun, "dry-run", false, "list the tags without deleting them")
+	c.Flags().BoolVar(&o.force, "force", false, "delete tags although Kubernetes may need them")
+	c.Flags().BoolVar(&yes, "yes", false, "confirm the deletion for a group")
 	return c
 }
 
-func expire(c *cobra.Command, nodes *client.Client, target string, keep int, dryRun bool) (r apitypes.ExpiredImages, _ error) {
-	query := url.Values{"keep": {strconv.Itoa(keep)}}
+func expire(c *cobra.Command, nodes *client.Client, target string, o expireOptions) (r apitypes.ExpiredImages, _ error) {
+	query := url.Values{"keep": {strconv.Itoa(o.keep)}}
 	if strings.HasPrefix(target, "/") {
 		query.Set("group", target)
 	} else {
 		query.Set("name", target)
 	}
-	if dryRun {
+	if o.force {
+		query.Set("force", "true")
+	}
+	if o.dryRun {
 		query.Set("dryRun", "true")
 	}
 	err := nodes.SendJSON(c.Context(), http.MethodPost, apitypes.ExpireImagesPath+"?"+query.Encode(), nil, &r)
@@ -63,11 +79,10 @@ func expire(c *cobra.Command, nodes *client.Client, target string, keep int, dry
 	return r, err
 }
 
-// expireBeforePush frees names for a push. It tolerates a leader that does not know all tasks yet, because the next push
-// catches up.
+// expireBeforePush frees names for a push. The push continues if the leader cannot determine which tags are in use.
 func expireBeforePush(c *cobra.Command, nodes *client.Client, name string, keep int) error {
-	result, err := expire(c, nodes, name, keep, false)
-	if hasStatus(err, http.StatusServiceUnavailable) {
+	result, err := expire(c, nodes, name, expireOptions{keep: keep})
+	if hasStatus(err, http.StatusServiceUnavailable) || hasStatus(err, http.StatusConflict) {
 		output.Notef(c, "muster: warning: no tags have expired: %v", err)
 		return nil
 	}

@@ -44,12 +44,21 @@ func printCredentials(out *output.Printer, list []users.Credential) {
 	}
 }
 
+// warnIfNoReview must precede the change, which may end the caller's own access. That request reports other errors.
+func warnIfNoReview(c *cobra.Command, nodes *client.Client) {
+	err := nodes.GetJSON(c.Context(), users.TokenPolicyPath, new(users.TokenPolicy))
+	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusNotFound {
+		output.Notef(c, "muster: warning: the cluster runs an earlier release, which does not revoke a former admin's "+
+			"join tokens: check `muster token list`")
+	}
+}
+
 func printReview(out *output.Printer, name string, r users.Review) {
 	for _, c := range r.Revoked {
 		out.Line("Revoked join token %s.", c.ID)
 	}
 	if len(r.Kept) > 0 {
-		out.Line("\nThese stay valid, and %s may have a copy. Users can run `muster user token replace`.", name)
+		out.Line("\nThese stay valid, and their issuer may have a copy. Users can run `muster user token replace`.")
 		printCredentials(out, r.Kept)
 	}
 	if r.WasAdmin {
@@ -69,14 +78,20 @@ func tokenReplaceCommand() *cobra.Command {
 			if err := nodes.SendJSON(c.Context(), http.MethodPost, users.OwnTokensPath, nil, &issued); err != nil {
 				return err
 			}
-			return errors.Join(output.Show(c, issued, func(out *output.Printer) {
-				output.Notef(c, "Revoked token %s. Token %s is shown only once (expires: %s).",
-					issued.Replaces, issued.ID, expiry(issued.Expires))
+			if err := errors.Join(output.Show(c, issued, func(out *output.Printer) {
+				output.Notef(c, "Token %s replaces %s, and is shown only once (expires: %s).",
+					issued.ID, issued.Replaces, expiry(issued.Expires))
 				out.Line("%s", issued.Token)
-			}), replaceSavedToken(saved, issued))
+			}), replaceSavedToken(saved, issued)); err != nil {
+				return err
+			}
+			if err := nodes.SendJSON(c.Context(), http.MethodDelete, users.OwnTokensPath+"/"+issued.Replaces, nil, nil); err != nil {
+				output.Notef(c, "muster: warning: the old token may stay valid for 10 minutes: %v", err)
+			}
+			return nil
 		})
 	c.Long = `Revokes the token that this command uses, prints a new one, and saves it in the contexts that had the old one.
-The new token expires no later than the old one.`
+The new token expires no later than the old one. If the command fails, repeat it within 10 minutes.`
 	return c
 }
 

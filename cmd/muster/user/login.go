@@ -36,6 +36,7 @@ type login struct {
 	insecureHTTP                     bool
 
 	provider     string // for single sign-on
+	audience     string
 	callbackPort uint16
 }
 
@@ -64,6 +65,7 @@ $MUSTER_ID_TOKEN or from GitHub Actions.`,
 		"fingerprint of the CA, as printed by muster cluster ca fingerprint")
 	c.Flags().BoolVar(&l.insecureHTTP, "insecure-http", false, "allow sending the token over plain HTTP to another machine")
 	c.Flags().StringVar(&l.provider, "sso", "", "log in through this single sign-on provider")
+	c.Flags().StringVar(&l.audience, "audience", "", "the provider's client ID, in GitHub Actions")
 	c.Flags().Uint16Var(&l.callbackPort, "callback-port", defaultCallbackPort,
 		"port on 127.0.0.1 to which the provider redirects the browser")
 	c.MarkFlagsMutuallyExclusive("sso", "token")

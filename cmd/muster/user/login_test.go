@@ -33,6 +33,7 @@ func expect(t *testing.T, line, want string) {
 	var out bytes.Buffer
 	root.SetIn(strings.NewReader("stdin-token\n"))
 	root.SetOut(&out)
+	root.SetErr(&out)
 	root.SetArgs(strings.Fields(line))
 	if err := root.ExecuteContext(t.Context()); !strings.Contains(fmt.Sprint(out.String(), err), want) {
 		t.Errorf("%s: got %q, %v, want %q", line, out.String(), err, want)
@@ -115,4 +116,39 @@ func TestContextFallsBackToOtherVoters(t *testing.T) {
 	if file, err := contexts.Load(); err != nil || file.Contexts["plain"].Fallbacks != nil || leaked.Load() > 0 {
 		t.Errorf("the token can reach a worker or an unverified node: %v, %v", file, err)
 	}
+}
+
+// serveResponses starts a server that has a response for each given method and URI, and returns its URL.
+func serveResponses(t *testing.T, responses map[string]string) string {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if body, ok := responses[r.Method+" "+r.RequestURI]; ok {
+			fmt.Fprint(w, body)
+		} else {
+			http.Error(w, "no route "+r.RequestURI, http.StatusNotFound)
+		}
+	}))
+	t.Cleanup(s.Close)
+	return s.URL
+}
+
+func TestNodeCannotChooseTheAudience(t *testing.T) {
+	isolate(t)
+	node := serveResponses(t, map[string]string{
+		"GET /muster/v1/login":             `[{"name":"ci","audience":"muster-prod"}]`,
+		"GET /github?v=2&audience=staging": `{"value":"id"}`,
+		"POST /muster/v1/login/exchange":   `{"token":"t"}`,
+	})
+	t.Setenv("MUSTER_ID_TOKEN", "")
+	t.Setenv("ACTIONS_ID_TOKEN_REQUEST_URL", node+"/github?v=2")
+	expect(t, "login --sso ci "+node, "without --audience")
+	expect(t, "login --sso ci --audience staging "+node, "The login expires")
+}
+
+func TestCommandsWarnAboutTokensThatStayValid(t *testing.T) {
+	isolate(t)
+	node := serveResponses(t, map[string]string{
+		"DELETE /muster/v1/users/ann": `{}`, "POST /muster/v1/whoami/tokens": `{"replaces":"old"}`,
+	})
+	expect(t, "user rm ann --api "+node, "does not revoke")
+	expect(t, "user token replace --api "+node, "old token may stay valid")
 }

@@ -161,12 +161,13 @@ func ruleSetCommand() *cobra.Command {
 func ssoRemoveCommand(use, noun string, args cobra.PositionalArgs) *cobra.Command {
 	return cli.Command(use, "Remove a "+noun+" and revoke its tokens", args,
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
-			if err := nodes.SendJSON(c.Context(), http.MethodDelete, ssoPath(args), nil, nil); err != nil {
+			result := removal{Removed: args[len(args)-1]}
+			if err := nodes.SendJSON(c.Context(), http.MethodDelete, ssoPath(args), nil, &result.Review); err != nil {
 				return err
 			}
-			name := args[len(args)-1]
-			return output.Show(c, map[string]string{"removed": name}, func(out *output.Printer) {
-				out.Line("Removed %s %s, its users and their tokens.", noun, name)
+			return output.Show(c, result, func(out *output.Printer) {
+				out.Line("Removed %s %s, its users and their tokens.", noun, result.Removed)
+				printReview(out, args[0]+"+NAME", result.Review)
 			})
 		})
 }

@@ -45,7 +45,7 @@ func (l *login) singleSignOn(c *cobra.Command, node *url.URL, saved contexts.Con
 	var issued users.IssuedToken
 	provider, err := findProvider(ctx, nodes, l.provider)
 	if err == nil && provider.Audience != "" {
-		issued, err = loginAsJob(ctx, nodes, provider)
+		issued, err = l.loginAsJob(ctx, nodes, provider)
 	} else if err == nil {
 		issued, err = l.loginWithBrowser(ctx, c, nodes)
 	}
@@ -76,19 +76,18 @@ func findProvider(ctx context.Context, nodes *client.Client, name string) (sso.C
 		name, cmp.Or(strings.Join(names, ", "), "none"))
 }
 
-func loginAsJob(ctx context.Context, nodes *client.Client, provider sso.Choice) (issued users.IssuedToken, err error) {
+func (l *login) loginAsJob(ctx context.Context, nodes *client.Client, provider sso.Choice) (issued users.IssuedToken, err error) {
 	r := sso.ExchangeRequest{Provider: provider.Name, IDToken: strings.TrimSpace(os.Getenv("MUSTER_ID_TOKEN"))}
 	switch endpoint := os.Getenv("ACTIONS_ID_TOKEN_REQUEST_URL"); {
 	case r.IDToken != "":
 	case endpoint == "":
 		return issued, fmt.Errorf("provider %s needs the job's ID token for the audience %q: set $MUSTER_ID_TOKEN, "+
 			"or give a GitHub Actions job the permission `id-token: write`", provider.Name, provider.Audience)
-	case !strings.HasPrefix(provider.Audience, "muster"):
-		// Otherwise a node could obtain the job's token for another service, such as a cloud account.
-		return issued, fmt.Errorf("refusing to request an ID token for the audience %q, which does not begin with "+
-			"\"muster\": change the provider's client ID, or set $MUSTER_ID_TOKEN", provider.Audience)
+	case l.audience == "":
+		// A node that chose the audience could obtain the job's token for another cluster or a cloud account.
+		return issued, errors.New("refusing to request an ID token without --audience: pass the provider's client ID")
 	default:
-		if r.IDToken, err = requestGitHubToken(ctx, endpoint, provider.Audience); err != nil {
+		if r.IDToken, err = requestGitHubToken(ctx, endpoint, l.audience); err != nil {
 			return issued, fmt.Errorf("request an ID token from GitHub Actions: %w", err)
 		}
 	}

@@ -133,6 +133,9 @@ func setCommand() *cobra.Command {
 			if want.Role == acl.Admin && want.Group == "" {
 				g.Group = ""
 			}
+			if u.Role == acl.Admin && g.Role != acl.Admin {
+				warnIfNoReview(c, nodes)
+			}
 			var result struct {
 				acl.Grant
 				users.Review
@@ -151,18 +154,22 @@ func setCommand() *cobra.Command {
 	return c
 }
 
+// removal is the result of removing a user, a rule or a provider.
+type removal struct {
+	Removed string `json:"removed"`
+	users.Review
+}
+
 func removeCommand() *cobra.Command {
 	var force bool
 	c := cli.Command("rm NAME", "Remove a user and revoke its tokens", cli.ExactlyOneArg("NAME"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
+			warnIfNoReview(c, nodes)
 			path := userPath(args[0])
 			if force {
 				path += "?force=true"
 			}
-			result := struct {
-				Removed string `json:"removed"`
-				users.Review
-			}{Removed: args[0]}
+			result := removal{Removed: args[0]}
 			if err := nodes.SendJSON(c.Context(), http.MethodDelete, path, nil, &result.Review); err != nil {
 				return err
 			}

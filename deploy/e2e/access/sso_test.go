@@ -163,8 +163,8 @@ func checkJobLogins(c ssoClient, idp *mockoidc.MockOIDC) {
 	github := c.with("ACTIONS_ID_TOKEN_REQUEST_URL="+runner.URL+"?api-version=2.0", "ACTIONS_ID_TOKEN_REQUEST_TOKEN=job")
 	gitlab := c.with("MUSTER_ID_TOKEN=" + token)
 	c.expect(c.login+"ci", "set $MUSTER_ID_TOKEN", nil)
-	github.expect(c.login+"cloud", "refusing to request", nil)
+	github.expect(c.login+"ci", "refusing to request", nil)
 	gitlab.expect(c.login+"cloud", "expected audience", nil)
-	github.expect(c.login+"ci", "Logged in as ci+shop", nil)
+	github.expect(c.login+"ci --audience muster-test", "Logged in as ci+shop", nil)
 	gitlab.expect(c.login+"ci", "Logged in as ci+shop", nil)
 }

@@ -8,6 +8,8 @@ dir=$PWD/bin/compat
 rm -rf "$dir/sources" "$dir/run"
 mkdir -p "$dir/sources" "$dir/run/bin"
 git archive "$1" | tar -x -C "$dir/sources"
+routes=$dir/sources/deploy/e2e/routes
+sed -E -i -f deploy/release/compat/routes.sed "$routes/routes_test.go" "$routes"/testdata/*.txt
 tar -c --exclude=./.git --exclude=./bin --exclude=./deploy --exclude=node_modules . | tar -x -C "$dir/run"
 cp -r "$dir/sources/deploy" "$dir/sources/README.md" "$dir/run"
 cp deploy/docs/metrics.md "$dir/run/deploy/docs" # a test requires the manual to list every metric, including new ones

@@ -30,6 +30,8 @@ type Feature struct {
 	View       func(context.Context) (*view.View, error)
 	Violations func(ctx context.Context, assumeSecured bool) ([]tenant.Violation, error)
 	Agents     Agents
+
+	KeyNeedsExport func() bool
 }
 
 // Agents verifies the registrations of confined nodes. agentguard.Guard implements it.
@@ -116,6 +118,7 @@ func (f *Feature) listMembers() (members []member) {
 func (f *Feature) Observe(_ context.Context, into *problems.Snapshot) error {
 	unencrypted, err := f.Terms.Current().HasUnencrypted()
 	found := problems.Security{Anonymous: !f.Users.RequiresCredentials(), Unencrypted: unencrypted}
+	found.KeyNotExported = f.KeyNeedsExport()
 	f.Terms.Read(func(s *registry.State) {
 		found.NotSecured = !s.Secured()
 		for _, t := range s.Tokens() {

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -53,6 +54,7 @@ type Feature struct {
 	perNode  leader.MemberLimit
 	allNodes *rate.Limiter
 	quota    quota
+	deleted  sync.Map // when a user deleted a service, by its ID
 }
 
 // record is a stored failure, with the facts that ACLs need after the leader has forgotten the task.
@@ -104,6 +106,7 @@ func (*Feature) Gauges(func(string, float64)) {}
 
 // Lead implements leader.Feature. It deletes expired records, and those of removed services.
 func (f *Feature) Lead(t *leader.Term) {
+	f.deleted.Clear() // another leader may have created the services again
 	removed := make(chan struct{}, 1)
 	t.OnCommit(func(op *registry.Op) {
 		if op.GetStageEntries().GetLast() || slices.ContainsFunc(op.UpdatedEntries(), removesService) {
@@ -129,9 +132,22 @@ func removesService(e *registry.Entry) bool {
 	return e.GetStore() == services.Store && e.Value == nil && strings.HasPrefix(e.GetKey(), services.DefinitionKeyPrefix)
 }
 
-// isOrphan reports whether a record belongs to a service that no longer exists.
+// TrackDeletions records which services a user's request deletes. Only they lose their records: if a rollback removes a
+// service, its failures explain why. If the leader changes during a deletion, the records expire as usual.
+func (f *Feature) TrackDeletions(c services.Change) {
+	for id, next := range c {
+		if next == nil {
+			f.deleted.Store(id, time.Now())
+		} else {
+			f.deleted.Delete(id)
+		}
+	}
+}
+
+// isOrphan reports whether a record belongs to a service that a user has deleted.
 func (f *Feature) isOrphan(r record) (orphan bool) {
-	if id := placement.ServiceOf(r.Task); id != "" && r.FrameworkPrincipal == acl.BuiltInPrincipal && r.FrameworkName == "marathon" {
+	id := placement.ServiceOf(r.Task)
+	if _, deleted := f.deleted.Load(id); deleted && r.FrameworkPrincipal == acl.BuiltInPrincipal && r.FrameworkName == "marathon" {
 		key := services.DefinitionKeyPrefix + id[1:]
 		f.cfg.Terms.Read(func(s *registry.State) { orphan = s.Entry(services.Store, key) == nil })
 	}
@@ -144,6 +160,11 @@ func (f *Feature) pruneOrphans(tx *leader.Tx[record]) error {
 	for key, r := range records {
 		if f.isOrphan(r) {
 			tx.Delete(key)
+		}
+	}
+	for id, when := range f.deleted.Range {
+		if time.Since(when.(time.Time)) > maxAge {
+			f.deleted.CompareAndDelete(id, when)
 		}
 	}
 	return cmp.Or(err, prune(tx))

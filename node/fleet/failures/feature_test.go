@@ -14,6 +14,7 @@ import (
 
 	"muster/node/agent/state"
 	"muster/node/apitypes"
+	"muster/node/frameworks/services"
 	"muster/node/leader"
 	"muster/node/leader/leadertest"
 	"muster/node/limits"
@@ -182,5 +183,23 @@ func TestReportFromTheFutureIsRejected(t *testing.T) {
 	in := report{TaskFailure: apitypes.TaskFailure{Framework: "f", Task: "shop_web.1"}, Age: -time.Hour}
 	if _, err := newLeader(t).serveReport(r, in); !errors.Is(err, leader.ErrRefused) {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestOnlyARequestedDeletionRemovesFailures(t *testing.T) {
+	f, r := newLeader(t), record{FrameworkName: "marathon", FrameworkPrincipal: acl.BuiltInPrincipal}
+	r.Task, r.Time = "web.instance-00000000-0000-0000-0000-000000000000", time.Now()
+	for _, step := range []struct {
+		request services.Change
+		kept    int
+	}{{nil, 1}, {services.Change{"/web": nil}, 0}, {services.Change{"/web": {}}, 1}} {
+		f.TrackDeletions(step.request)
+		err := f.table.Update(t.Context(), func(tx *leader.Tx[record]) error {
+			tx.Put(keyOf("one", r), r)
+			return f.pruneOrphans(tx)
+		})
+		if got, listErr := f.table.List(); err != nil || listErr != nil || len(got) != step.kept {
+			t.Errorf("%v: got %v, %v, %v", step, got, err, listErr)
+		}
 	}
 }

@@ -42,6 +42,8 @@ func (f *Feature) load(tx *rollout.Tx) (*progress, error) {
 	if err := cmp.Or(profilesErr, recordsErr, historyErr); err != nil {
 		return nil, err
 	}
+	// Redacted profiles would look like a new change, and an edit or a rollback would copy them between the tables.
+	tx.Freeze(waves.Settings, cmp.Or(f.profiles.In(tx.Batch).Locked(), f.history.In(tx.Batch).Locked()))
 	p := &progress{f, tx, byName, digestOf(f.profiles.In(tx.Batch)), previous, map[string]profile.Node{}, false}
 	p.used = len(byName)+len(records) > 0 || previous.Successor != ""
 	sorted := profile.Sorted(byName)

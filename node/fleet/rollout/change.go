@@ -71,13 +71,14 @@ type Tx struct {
 
 	c         *Coordinator
 	records   map[waves.Kind]*record
+	frozen    map[waves.Kind]error
 	committed []func(context.Context)
 }
 
 func (c *Coordinator) begin() (*Tx, error) {
 	tx := &Tx{
 		Batch: leader.NewBatch(c.cfg.Terms), Now: time.Now().UTC(), Facts: sync.OnceValue(c.cfg.Cluster.Facts),
-		c: c, records: map[waves.Kind]*record{},
+		c: c, records: map[waves.Kind]*record{}, frozen: map[waves.Kind]error{},
 	}
 	stored, err := c.table.In(tx.Batch).List()
 	for _, change := range c.changes {
@@ -90,6 +91,9 @@ func (c *Coordinator) begin() (*Tx, error) {
 
 // Control returns the shared state of a kind. The caller may modify it.
 func (tx *Tx) Control(kind waves.Kind) *waves.Control { return &tx.records[kind].Control }
+
+// Freeze keeps a kind from advancing and from being edited in tx, unless cause is nil. Change.Load calls it.
+func (tx *Tx) Freeze(kind waves.Kind, cause error) { tx.frozen[kind] = cause }
 
 // IsAbandoned reports whether a peer may still be acting on a request of a change that has just been replaced.
 func (tx *Tx) IsAbandoned(kind waves.Kind, peer string) bool {
@@ -125,6 +129,7 @@ type View struct {
 
 	kind   waves.Kind
 	spec   waves.Spec
+	frozen error        // see Tx.Freeze
 	stored []waves.Node // in the order of Facts.Members
 }
 
@@ -167,7 +172,13 @@ func (tx *Tx) decideAll() ([]View, error) {
 		for _, other := range views {
 			tx.markBusy(v, other)
 		}
+		if v.frozen = tx.frozen[v.kind]; v.frozen != nil {
+			v.spec.Blocker = v.frozen.Error()
+		}
 		v.Decision = waves.Decide(v.spec, *tx.Control(v.kind), v.stored, tx.Now)
+		if v.frozen != nil {
+			v.Decision = waves.Decision{Control: *tx.Control(v.kind), Nodes: v.stored, Rollout: v.Rollout}
+		}
 		v.Rollout.Kind = v.kind
 	}
 	return views, nil

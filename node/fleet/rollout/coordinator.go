@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -163,7 +164,7 @@ func (c *Coordinator) sendAll(ctx context.Context, views []View, members []Membe
 	failures := map[recipient]error{}
 	for _, v := range views {
 		for i, n := range v.Nodes {
-			if !n.Online || !n.State.InProgress() {
+			if !n.Online || !n.State.InProgress() || v.frozen != nil {
 				continue
 			}
 			sending.Go(func() {
@@ -221,7 +222,7 @@ func (c *Coordinator) Edit(r *http.Request, kind waves.Kind, edit func(tx *Tx, b
 	defer backoff.Wake(c.wake)
 	err = c.update(r.Context(), leader.IsDryRun(r), func(tx *Tx) error {
 		before, err := tx.View(kind)
-		if err == nil {
+		if err = cmp.Or(err, before.frozen); err == nil {
 			err = edit(tx, before)
 		}
 		if err == nil {

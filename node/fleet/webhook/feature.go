@@ -130,16 +130,17 @@ func (f *Feature) reconcileSenders(ctx context.Context, running map[Hook]func())
 
 // loadOutboxes returns the recorded deliveries by Hook.id, and deletes those of removed webhooks.
 func (f *Feature) loadOutboxes(ctx context.Context, hooks map[string]Hook) (map[string]*outbox, error) {
-	boxes := map[string]*outbox{}
+	boxes, allKnown := map[string]*outbox{}, true
 	for _, h := range hooks {
 		boxes[h.id()] = newOutbox(h)
+		allKnown = allKnown && h.URL != "" // the ID depends on the decrypted URL
 	}
 	return boxes, f.delivered.Update(ctx, func(tx *leader.Tx[delivery]) error {
 		all, err := tx.List()
 		for key, p := range all {
 			if box := boxes[path.Dir(key)]; box != nil {
 				box.inherit(p, time.Now())
-			} else {
+			} else if allKnown {
 				tx.Delete(key)
 			}
 		}

@@ -209,3 +209,15 @@ func TestNewLeaderResolvesProblemThatItNeverSaw(t *testing.T) {
 		t.Errorf("got %+v, want one resolution", m)
 	}
 }
+
+func TestDeliveriesAreKeptWhileAURLIsRedacted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.call("PUT", "/ops", hook)
+		r.expect(true, time.Hour, "+")
+		_, loadErr := r.loadOutboxes(t.Context(), map[string]Hook{"ops": {Name: "ops"}})
+		if left, err := r.delivered.List(); len(left) == 0 || loadErr != nil {
+			t.Errorf("got the records %v, %v, %v", left, loadErr, err)
+		}
+	})
+}

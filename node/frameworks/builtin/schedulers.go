@@ -58,6 +58,8 @@ type Config struct {
 	Secured  func() bool
 	Limits   limits.Checker
 
+	OnServiceChange func(services.Change) // receives the changes that users request; may be nil
+
 	Mesh   *p2p.Mesh
 	Peers  *peers.Peers
 	Client leader.Client

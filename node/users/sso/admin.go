@@ -2,12 +2,14 @@ package sso
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"maps"
 	"net/http"
 	"slices"
 
 	"muster/node/leader"
+	"muster/node/users"
 	"muster/offers/acl"
 )
 
@@ -71,29 +73,22 @@ func (f *Feature) setProvider(r *http.Request, patch json.RawMessage) (any, erro
 	if _, err := discover(r.Context(), p, newTransport(p.Settings, f.now)); err != nil {
 		return nil, err
 	}
+	if p.ClientSecret != "" {
+		if err := f.cfg.EnableEncryption(r.Context()); err != nil {
+			return nil, err
+		}
+	}
 	err = f.update(r, func(tx *leader.Tx[Provider]) (err error) {
 		if p, err = f.patched(p.Name, patch); err != nil { // it may have changed during the discovery
 			return err
 		}
-		if tx.Encoded()[p.Name] == nil {
-			err = addProvider(r, tx, p)
+		if tx.Put(p.Name, p); len(tx.Encoded()) > maxProviders {
+			return invalid("the cluster already has the maximum of %d providers", maxProviders)
 		}
-		tx.Put(p.Name, p)
-		return err
+		return nil
 	})
 	p.ClientSecret = ""
 	return p, err
-}
-
-// addProvider commits a new provider without its secret, because an upgraded cluster encrypts records only after its
-// first write in the providers' format.
-func addProvider(r *http.Request, tx *leader.Tx[Provider], p Provider) error {
-	if len(tx.Encoded()) >= maxProviders {
-		return invalid("the cluster already has the maximum of %d providers", maxProviders)
-	}
-	p.redact()
-	tx.Put(p.Name, p)
-	return tx.Commit(r.Context())
 }
 
 func (f *Feature) update(r *http.Request, edit func(*leader.Tx[Provider]) error) error {
@@ -104,13 +99,17 @@ func (f *Feature) update(r *http.Request, edit func(*leader.Tx[Provider]) error)
 
 func (f *Feature) removeProvider(r *http.Request) (any, error) {
 	name := r.PathValue("name")
-	return struct{}{}, f.update(r, func(tx *leader.Tx[Provider]) error {
+	var review users.Review
+	err := f.update(r, func(tx *leader.Tx[Provider]) (err error) {
 		if _, err := f.find(name); tx.Encoded()[name] == nil { // an unreadable provider can be removed too
 			return err
 		}
 		tx.Delete(name)
-		return f.cfg.Users.ResetRule(r.Context(), name, "", acl.Grant{})
+		review, err = f.cfg.Users.ResetRule(r.Context(), name, "", acl.Grant{})
+		return err
 	})
+	review.Audit(r.Context())
+	return review, err
 }
 
 func (f *Feature) setRule(r *http.Request, rule Rule) (any, error) {
@@ -119,7 +118,7 @@ func (f *Feature) setRule(r *http.Request, rule Rule) (any, error) {
 		leader.ReportChanged(r.Context(), "group="+rule.Group)
 	}
 	leader.ReportChanged(r.Context(), rule.Conditions()...)
-	return rule, f.changeRule(r, func(p Provider, name string) error {
+	_, err := f.changeRule(r, func(p Provider, name string) error {
 		if p.Rules[name] = rule; len(p.Rules) > maxRules {
 			return invalid("provider %s already has the maximum of %d rules", p.Name, maxRules)
 		}
@@ -128,10 +127,11 @@ func (f *Feature) setRule(r *http.Request, rule Rule) (any, error) {
 		}
 		return rule.validate(p.CI)
 	})
+	return rule, err
 }
 
 func (f *Feature) removeRule(r *http.Request) (any, error) {
-	return struct{}{}, f.changeRule(r, func(p Provider, name string) error {
+	return f.changeRule(r, func(p Provider, name string) error {
 		if _, found := p.Rules[name]; !found {
 			return leader.Errorf(http.StatusNotFound, "provider %s has no rule %.80q", p.Name, name)
 		}
@@ -141,9 +141,12 @@ func (f *Feature) removeRule(r *http.Request) (any, error) {
 }
 
 // changeRule edits the rule in a request's path. If that changes the rule, it first removes the rule's users.
-func (f *Feature) changeRule(r *http.Request, edit func(p Provider, rule string) error) error {
+func (f *Feature) changeRule(r *http.Request, edit func(p Provider, rule string) error) (review users.Review, err error) {
 	name := r.PathValue("rule")
-	return f.update(r, func(tx *leader.Tx[Provider]) error {
+	err = f.update(r, func(tx *leader.Tx[Provider]) error {
+		if _, _, err := tx.Get(r.PathValue("name")); err != nil || tx.Locked() != nil {
+			return cmp.Or(err, tx.Locked())
+		}
 		p, err := f.find(r.PathValue("name"))
 		if err != nil {
 			return err
@@ -156,6 +159,9 @@ func (f *Feature) changeRule(r *http.Request, edit func(p Provider, rule string)
 			return nil
 		}
 		tx.Put(p.Name, p)
-		return f.cfg.Users.ResetRule(r.Context(), p.Name, name, p.Rules[name].Grant)
+		review, err = f.cfg.Users.ResetRule(r.Context(), p.Name, name, p.Rules[name].Grant)
+		return err
 	})
+	review.Audit(r.Context())
+	return review, err
 }

@@ -30,6 +30,8 @@ type Config struct {
 	SyncAfter func(leader.Handler) leader.Handler // updates this node's copy of the users before the response
 	Audit     func(audit.Record)
 	Log       *slog.Logger
+
+	EnableEncryption func(context.Context) error // an upgraded cluster does not encrypt records by default
 }
 
 // Feature is the leader.Feature for single sign-on.

@@ -36,10 +36,16 @@ type openPolicy struct{}
 func (openPolicy) InFile(string) bool                     { return false }
 func (openPolicy) CheckFirst(context.Context, bool) error { return nil }
 
-// upgradedKeys encrypts only after the first write of a provider, like an upgraded cluster.
-type upgradedKeys struct{ log *leadertest.Log }
+// upgradedKeys encrypts only once it is enabled, like an upgraded cluster.
+type upgradedKeys struct {
+	enabled bool
+	locked  error
+}
 
-func (upgradedKeys) RecordKey() (cipher.AEAD, error) {
+func (k *upgradedKeys) RecordKey() (cipher.AEAD, error) {
+	if !k.enabled || k.locked != nil {
+		return nil, k.locked
+	}
 	block, err := aes.NewCipher(make([]byte, 32))
 	if err != nil {
 		return nil, err
@@ -47,19 +53,15 @@ func (upgradedKeys) RecordKey() (cipher.AEAD, error) {
 	return cipher.NewGCMWithRandomNonce(block)
 }
 
-func (k upgradedKeys) EnsureRecordKey(context.Context, leader.Importance) (key cipher.AEAD, err error) {
-	k.log.Read(func(s *registry.State) {
-		if len(s.Entries(store)) > 0 {
-			key, err = k.RecordKey()
-		}
-	})
-	return key, err
+func (k *upgradedKeys) EnsureRecordKey(context.Context, leader.Importance) (cipher.AEAD, error) {
+	return k.RecordKey()
 }
 
 // rig is a leader whose providers corp and ci use the same server.
 type rig struct {
 	*testing.T
 	feature *Feature
+	keys    upgradedKeys
 	log     *leadertest.Log
 	now     time.Time
 	records []audit.Record
@@ -80,10 +82,11 @@ func must(t *testing.T, err error) {
 func newLeader(t *testing.T) *rig {
 	r := &rig{T: t, log: leadertest.NewLog(), now: time.Now()}
 	terms := leadertest.Terms(r.log)
-	terms.SetKeys(upgradedKeys{r.log})
+	terms.SetKeys(&r.keys)
 	r.feature = New(Config{
 		Terms: terms, Users: users.NewStore(terms, openPolicy{}), Log: slog.New(slog.DiscardHandler),
-		Audit: func(record audit.Record) { r.records = append(r.records, record) },
+		EnableEncryption: func(context.Context) error { r.keys.enabled = true; return nil },
+		Audit:            func(record audit.Record) { r.records = append(r.records, record) },
 	})
 	r.feature.now = func() time.Time { return r.now }
 	_, end := terms.Begin(t.Context(), 1, r.feature)

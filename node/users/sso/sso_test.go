@@ -226,3 +226,14 @@ func TestUserNamesAreSafeAndDistinct(t *testing.T) {
 		seen[name] = true
 	}
 }
+
+func TestLockedKeyBlocksOnlyProvidersWithASecret(t *testing.T) {
+	r := newRig(t)
+	r.login(object{"groups": []string{"ops"}}, "")
+	r.keys.locked = errors.New("locked")
+	r.call("DELETE /sso/ci/rules/shop", nil, "")
+	r.call("DELETE /sso/corp/rules/ops", nil, "locked")
+	if review := r.call("DELETE /sso/corp", nil, ""); !bytes.Contains(review, []byte("wasAdmin")) {
+		t.Errorf("got %s, want the review of the admin, who was still logged in", review)
+	}
+}

@@ -83,9 +83,7 @@ func (f *Feature) Issue(r *http.Request, request users.IssueRequest) error {
 func (f *Feature) review(r *http.Request, change func(name string) error) (users.Review, error) {
 	name := r.PathValue("name")
 	review, err := f.store.Review(name, func() error { return change(name) })
-	for _, c := range review.Revoked {
-		leader.ReportChanged(r.Context(), "revoked="+c.ID)
-	}
+	review.Audit(r.Context())
 	return review, err
 }
 

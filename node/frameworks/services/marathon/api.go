@@ -50,6 +50,8 @@ type Config struct {
 	HasTenants func() bool
 	// CheckLimits returns an error if a deployer's update exceeds a cluster-wide limit.
 	CheckLimits func(*services.Scheduler, services.Update) error
+	// OnChange receives the services of each accepted request, before they are stored. It may be nil, and must not block.
+	OnChange func(services.Change)
 	// Volumes measures, backs up and restores volumes.
 	Volumes *mover.Worker
 	// QuorumFormat returns the newest format that the quorum accepts. If it is nil, that is gate.Current.

@@ -90,6 +90,9 @@ func (a *API) submit(w http.ResponseWriter, r *http.Request, build builder, resp
 		for id := range u.Services {
 			done.after[id] = s.App(id)
 		}
+		if a.info.OnChange != nil {
+			a.info.OnChange(done.after)
+		}
 		warnings = slices.Concat(warnings, sharedServicePorts(s, done.after), invalidVIPLabels(done.after))
 		return nil
 	})
