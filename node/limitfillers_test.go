@@ -99,6 +99,9 @@ var fillers = map[*limits.Limit]filler{
 	limits.JoinTokens: {add: sending(`POST /muster/v1/tokens {}`)},
 	limits.Webhooks:   {add: sending(`PUT /muster/v1/webhooks/w# {}`)},
 	limits.CSIVolumes: {add: sending(`POST /muster/v1/csi/volumes {}`)},
+
+	limits.SSOUsers:     {add: sending(`PUT /muster/v1/sso/corp/rules/r# {}`)},
+	limits.SSOProviders: {add: sending(`PATCH /muster/v1/sso/p# {}`)},
 }
 
 // reportFailure starts a task in the team's group, and sends the report that its node would send after a crash.

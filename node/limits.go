@@ -12,6 +12,7 @@ import (
 	"muster/node/frameworks/variables"
 	"muster/node/limits"
 	"muster/node/problems"
+	"muster/node/users/sso"
 	"muster/node/volumes/csi"
 	"muster/offers/acl"
 	"muster/offers/registry"
@@ -53,6 +54,7 @@ func (n *Node) measureLimits(ctx context.Context) (map[*limits.Limit]limits.Usag
 		for l, count := range map[*limits.Limit]int{
 			limits.Groups: len(s.Entries(tenant.Store)), limits.JoinTokens: len(s.Tokens()),
 			limits.Webhooks: len(s.Entries(webhook.Store)), limits.CSIVolumes: len(s.Entries(csi.StoreName)),
+			limits.SSOProviders: len(s.Entries(sso.Store)),
 		} {
 			measured[l] = limits.Usage{"": int64(count)}
 		}

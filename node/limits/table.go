@@ -119,6 +119,14 @@ var (
 	Webhooks = &Limit{
 		Name: "webhooks", Kind: AdminOnly, Total: 10, Remedy: "remove unused ones with `muster cluster webhook rm NAME`",
 	}
+	SSOUsers = &Limit{
+		Name: "single sign-on users", Kind: AdminOnly, Total: 2000,
+		Remedy: "see `muster user sso list`, and narrow the rules; users count until 25 hours after their removal",
+	}
+	SSOProviders = &Limit{
+		Name: "single sign-on providers", Kind: AdminOnly, Total: 10,
+		Remedy: "remove unused ones with `muster user sso rm NAME`",
+	}
 	CSIVolumes = &Limit{
 		Name: "CSI volumes", Kind: AdminOnly, Total: 10_000, Remedy: "remove unused ones with `muster volume csi rm NAME`",
 	}
@@ -128,7 +136,7 @@ var (
 var Table = []*Limit{
 	ImageNames, ImageData, Secrets, Configs, SecretData, Definitions, ServicePorts, NodePorts, VirtualIPs, Variables,
 	Frameworks, Silences, Tokens, AuditRecords, FailedAuditRecords, TaskFailures,
-	Users, UserData, Groups, JoinTokens, Webhooks, CSIVolumes,
+	Users, UserData, Groups, JoinTokens, Webhooks, SSOUsers, SSOProviders, CSIVolumes,
 }
 
 func (u Unit) format(amount int64) string {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"muster/node/leader"
+	"muster/node/limits"
 	"muster/offers/acl"
 )
 
@@ -27,13 +28,15 @@ const (
 	// externalRetention is how long a removed external user keeps its entry without a role. See Store.Remove.
 	externalRetention = MaxExternalTTL + time.Hour
 
-	maxExternal     = 2000 // entries of external users, including removed ones
-	reservedPerRule = 10   // entries that a rule can have even beyond maxExternal
-	maxLogins       = 10   // tokens per person
+	reservedPerRule = 10 // entries that a rule can have even beyond maxExternal
+	maxLogins       = 10 // tokens per person
 
 	providerSeparator = "+"      // not valid in the name of a local user
 	ruleSeparator     = "+rule:" // not valid in the name of any user
 )
+
+// maxExternal limits the entries of external users, including removed ones.
+var maxExternal = int(limits.SSOUsers.Total)
 
 // IsExternal reports whether a user comes from a single sign-on provider.
 func IsExternal(name string) bool { return strings.Contains(name, providerSeparator) }

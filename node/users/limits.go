@@ -1,7 +1,6 @@
 package users
 
 import (
-	"slices"
 	"time"
 
 	"muster/node/limits"
@@ -9,10 +8,11 @@ import (
 	"muster/offers/registry"
 )
 
-// MeasureLimits adds the local users and their valid tokens.
+// MeasureLimits adds the users, and the valid tokens of local users.
 func (s *Store) MeasureLimits(measured map[*limits.Limit]limits.Usage) error {
-	users, err := s.List()
-	users = slices.DeleteFunc(users, func(u User) bool { return IsExternal(u.Name) })
+	entries, err := s.table.List()
+	users := all(entries).sorted(false)
+	measured[limits.SSOUsers] = limits.Usage{"": int64(len(all(entries).external()))}
 	s.terms.Current().Read(func(state *registry.State) {
 		measured[limits.UserData] = limits.Usage{"": int64(localSize(state.Entries(acl.UsersStore)))}
 	})

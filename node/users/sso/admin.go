@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"muster/node/leader"
+	"muster/node/limits"
 	"muster/node/users"
 	"muster/offers/acl"
 )
@@ -82,8 +83,8 @@ func (f *Feature) setProvider(r *http.Request, patch json.RawMessage) (any, erro
 		if p, err = f.patched(p.Name, patch); err != nil { // it may have changed during the discovery
 			return err
 		}
-		if tx.Put(p.Name, p); len(tx.Encoded()) > maxProviders {
-			return invalid("the cluster already has the maximum of %d providers", maxProviders)
+		if tx.Put(p.Name, p); len(tx.Encoded()) > int(limits.SSOProviders.Total) {
+			return invalid("the cluster already has the maximum of %d providers", int(limits.SSOProviders.Total))
 		}
 		return nil
 	})

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	store = "sso-providers"
+	// Store is the store in the replicated state that has one entry per provider.
+	Store = "sso-providers"
 
 	loginTimeout = 4*fetchTimeout + 5*time.Second // discovery, two forms of client authentication, keys, and the write
 	// expiryInterval batches the removal of expired tokens, because every node fetches the users after each change.
@@ -51,7 +52,7 @@ type Feature struct {
 
 // New returns a Feature.
 func New(cfg Config) *Feature {
-	providers := leader.NewTable[Provider](cfg.Terms, store, gate.V5).Encrypted(leader.Essential, (*Provider).redact)
+	providers := leader.NewTable[Provider](cfg.Terms, Store, gate.V5).Encrypted(leader.Essential, (*Provider).redact)
 	return &Feature{
 		cfg: cfg, providers: providers, now: time.Now,
 		signedIn: make(chan struct{}, 1), seed: maphash.MakeSeed(), transports: map[string]*transport{},

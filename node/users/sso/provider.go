@@ -17,8 +17,7 @@ import (
 const Path = "/muster/v1/sso"
 
 const (
-	maxProviders = 10
-	maxRules     = 200 // per provider
+	maxRules = 200 // per provider
 
 	defaultTTL   = 8 * time.Hour
 	defaultCITTL = time.Hour

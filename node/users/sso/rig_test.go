@@ -119,7 +119,7 @@ func newRig(t *testing.T) *rig {
 	issuer, id := r.idp.Issuer(), r.idp.ClientID
 	r.call("PATCH /sso/corp", Settings{Issuer: issuer, ClientID: id, CA: ca, ClientSecret: r.idp.ClientSecret}, "")
 	r.log.Read(func(s *registry.State) {
-		if bytes.Contains(s.Entry(store, "corp"), []byte(r.idp.ClientSecret)) {
+		if bytes.Contains(s.Entry(Store, "corp"), []byte(r.idp.ClientSecret)) {
 			t.Error("the client secret is stored in plain text")
 		}
 	})
