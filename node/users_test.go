@@ -108,10 +108,10 @@ func TestRolesByRoute(t *testing.T) {
 			}
 		}
 	}
-	// Whatever routes are added, a viewer changes nothing but its own tokens.
+	// Whatever routes are added, a viewer changes nothing but its own tokens. Logins need no role.
 	for _, rt := range p.routes() {
 		pattern := rt.Pattern
-		if strings.Contains(pattern, users.OwnTokensPath) {
+		if strings.Contains(pattern, users.OwnTokensPath) || strings.Contains(pattern, users.LoginPath) {
 			continue
 		}
 		path := regexp.MustCompile(`\{.*?\}`).ReplaceAllString(pattern[strings.Index(pattern, "/"):], "one")

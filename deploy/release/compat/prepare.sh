@@ -10,6 +10,9 @@ mkdir -p "$dir/sources" "$dir/run/bin"
 git archive "$1" | tar -x -C "$dir/sources"
 routes=$dir/sources/deploy/e2e/routes
 sed -E -i -f deploy/release/compat/routes.sed "$routes/routes_test.go" "$routes"/testdata/*.txt
+# The tests pack the current binary as a release, so its manifest must state the current format.
+kind=$(CGO_ENABLED=0 go run -trimpath ./deploy/release/manifest 0.0.0 amd64 | sed -n 's/.*"operations":\([0-9]*\).*/\1/p' | grep .)
+sed -i "s/registry.NewestKind()/max(&, $kind)/" "$dir/sources/node/fleet/release/releasetest/tarball.go"
 tar -c --exclude=./.git --exclude=./bin --exclude=./deploy --exclude=node_modules . | tar -x -C "$dir/run"
 cp -r "$dir/sources/deploy" "$dir/sources/README.md" "$dir/run"
 cp deploy/docs/metrics.md "$dir/run/deploy/docs" # a test requires the manual to list every metric, including new ones
