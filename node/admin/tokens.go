@@ -20,7 +20,7 @@ import (
 const TokensPath = "/muster/v1/tokens"
 
 func (l *Leader) tokenRoutes() []leader.Route {
-	list := func(*http.Request) (any, error) { return l.tokens() }
+	list := func(*http.Request) (any, error) { return l.tokensWithIssuers() }
 	revoke := func(r *http.Request) (any, error) { return struct{}{}, l.revokeToken(r.Context(), r.PathValue("id")) }
 	return []leader.Route{
 		{Pattern: "GET " + TokensPath, Handle: leader.JSON(list), Forwarders: leader.AnyMember},
@@ -101,10 +101,18 @@ func (l *Leader) tokens() ([]TokenView, error) {
 	})
 	replaced, err := l.replacementsByToken()
 	for i := range out {
-		issuer, issuerErr := l.users.Store().JoinTokenIssuer(out[i].ID)
-		out[i].Replaces, out[i].Issuer, err = replaced[out[i].ID].Name, issuer, cmp.Or(err, issuerErr)
+		out[i].Replaces = replaced[out[i].ID].Name
 	}
 	return slices.DeleteFunc(out, func(t TokenView) bool { return replaced[t.ID].Successor != "" }), err
+}
+
+func (l *Leader) tokensWithIssuers() ([]TokenView, error) {
+	list, err := l.tokens()
+	for i := range list {
+		issuer, issuerErr := l.users.Store().JoinTokenIssuer(list[i].ID)
+		list[i].Issuer, err = issuer, cmp.Or(err, issuerErr)
+	}
+	return list, err
 }
 
 // NewToken creates a join token without an issuer.
