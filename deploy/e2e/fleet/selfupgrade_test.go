@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"muster/deploy/e2e"
+	"muster/deploy/testbed"
 	"muster/deploy/testbed/hosts"
 	"muster/isolate/isolatetest"
 	"muster/node/fleet/release"
@@ -34,7 +35,7 @@ func TestClusterUpgradesItself(t *testing.T) {
 	tarball, version := releaseOf(t, other)
 	c.underTraffic(func() {
 		began := time.Now()
-		t.Logf("%s after %v", c.nodes[0].AsRoot("upgrade", tarball, "--wave-size", "8"), time.Since(began))
+		t.Logf("%s after %v", c.runRollout("upgrade", tarball, "--wave-size", "8"), time.Since(began))
 		c.awaitHealthy(version)
 		c.tryBadReleases(other, version)
 	})
@@ -44,7 +45,7 @@ func TestClusterUpgradesItself(t *testing.T) {
 	offline := c.nodes[c.size-1]
 	offline.StopDaemon()
 	tarball, version = releaseOf(t, e2e.Binary)
-	t.Logf("%s", c.nodes[0].AsRoot("upgrade", tarball, "--wave-size", "8"))
+	t.Logf("%s", c.runRollout("upgrade", tarball, "--wave-size", "8"))
 	offline.StartDaemon(offline.Args...)
 	e2e.AwaitFor(t, 10*time.Minute, "the offline node to catch up", func() bool { return c.status().State == waves.Complete })
 	c.awaitHealthy(version)
@@ -61,7 +62,7 @@ func TestClusterRevertsSettingThatCutsNodeOff(t *testing.T) {
 nft add rule inet test out udp dport 5055 udp sport != 5055 drop
 nft add rule inet test out tcp dport 5055 tcp sport != 5055 tcp flags == syn drop`))
 	c.withServices(func(clients map[string]*http.Client) {
-		out, err := c.nodes[0].TryAsRoot("node", "settings", "set", "bad", "--all", "mesh_port=6055")
+		out, err := tryRollout(t, c.nodes[0].Node, "node", "settings", "set", "bad", "--all", "mesh_port=6055")
 		if t.Logf("%s%v", out, err); !strings.Contains(fmt.Sprint(string(out), err), "returned to its previous settings") {
 			t.Fatal("the node did not revert the setting")
 		}
@@ -219,7 +220,7 @@ func (c *upgradeCluster) tryBadReleases(running, version string) {
 		e2e.NoError(c.t, err)
 		command := []string{"upgrade", writeRelease(c.t, "99.0.0", []byte(bad.binary)), "--health-timeout", "30s"}
 		for _, selector := range [][]string{nil, {"--node", members.LeaderName()}} {
-			_, err := c.nodes[0].TryAsRoot(slices.Concat(command, selector)...)
+			_, err := tryRollout(c.t, c.nodes[0].Node, slices.Concat(command, selector)...)
 			c.t.Logf("%.500v", err)
 			if s := c.status(); !strings.Contains(fmt.Sprint(err), bad.cause) || s.Count(release.Failed) != 1 {
 				c.t.Fatalf("want one failure with the cause %q, got %+v", bad.cause, s)
@@ -255,7 +256,7 @@ func (c *upgradeCluster) cutPowerAtEachStep(programs ...string) {
 			c.boot(l)
 			l.StartDaemon(l.Args...)
 			e2e.AwaitFor(c.t, 10*time.Minute, l.Name+" to run "+version, func() bool {
-				c.nodes[0].AsRoot("upgrade", "status", "--wait")
+				c.runRollout("upgrade", "status", "--wait")
 				return c.status().State == waves.Complete && strings.Contains(l.HTTPGet("/version"), version)
 			})
 			c.awaitHealthy("")
@@ -273,4 +274,20 @@ func wasWritten(pattern, content string, since time.Time) bool {
 		text, err := os.ReadFile(file)
 		return err == nil && strings.Contains(string(text), content)
 	})
+}
+
+// tryRollout runs a command that waits for a rollout. That can exceed the time limit of other commands, because a node
+// that loses contact fails only after three trials and the delays between them.
+func tryRollout(t *testing.T, on *e2e.Node, args ...string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+	defer cancel()
+	return testbed.Output(ctx, on.Host, on.Command(args...))
+}
+
+// runRollout is like tryRollout for a command that must succeed.
+func (c *upgradeCluster) runRollout(args ...string) []byte {
+	c.t.Helper()
+	out, err := tryRollout(c.t, c.nodes[0].Node, args...)
+	e2e.NoError(c.t, err)
+	return out
 }

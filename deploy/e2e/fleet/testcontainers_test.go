@@ -33,7 +33,7 @@ func TestReleaseThatCannotStartContainersStopsInFirstWave(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := e2e.StartClusterWith(t, testbed.Config{Muster: from, Nodes: 3, Workers: 2, Voters: 1})
 			d := c.AwaitLeader()
-			_, err := d.Run(t.Context(), "upgrade", broken, "--health-timeout", "90s", "--api", d.API())
+			_, err := tryRollout(t, d, "upgrade", broken, "--health-timeout", "90s", "--api", d.API())
 			if t.Logf("%.600v", err); !strings.Contains(fmt.Sprint(err), "it cannot start containers") {
 				t.Error("the release was not rejected for its containers")
 			}

@@ -37,7 +37,7 @@ func releaseSteps(sources fs.FS) ([]step, error) {
 		limit     = 12 * time.Minute
 		shortened = `COMPOSE_SEEDS=1-6 COMPOSE_CASES=^own/ UPGRADE_NODES=6 GOFLAGS="$GOFLAGS -skip=HundredUpdates"`
 	)
-	tagged, err := taggedSteps(sources, "release", shortened, 40*time.Minute)
+	tagged, err := taggedSteps(sources, "release", shortened, time.Hour)
 	return slices.Concat([]step{
 		{"build", 30 * time.Minute, "make check-inputs", []requirement{root, micromamba}},
 	}, tagged, []step{
