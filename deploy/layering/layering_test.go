@@ -29,6 +29,7 @@ var mayImport = map[string][]string{
 	"offers":             {"offers/pool", "offers/acl", "offers/agents", "offers/allocator", "offers/capability", "offers/cgrouplabel", "offers/cluster", "offers/constraints", "offers/explain", "offers/mesos", "offers/operation", "offers/outbox", "offers/protocol", "offers/ratelimit", "offers/reclaim", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/view"},
 	"offers/agents":      {"offers/device", "offers/pool", "offers/allocator", "offers/cluster", "offers/mesos", "offers/protocol", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/view"},
 	"offers/cluster":     {"offers/tenant", "offers/nodestate", "offers/pool", "offers/acl", "offers/allocator", "offers/capability", "offers/constraints", "offers/mesos", "offers/operation", "offers/outbox", "offers/protocol", "offers/ratelimit", "offers/recent", "offers/registry", "offers/resource", "offers/task", "offers/timers", "offers/validate", "offers/view"},
+	"offers/allowlist":   {},
 	"offers/mesos":       {},
 	"offers/resource":    {"offers/mesos"},
 	"offers/generation":  {"offers/mesos"},
@@ -78,7 +79,7 @@ var mayImport = map[string][]string{
 	"p2p/join":           {"p2p/host", "p2p/directory", "p2p/identity"},
 	"consensus":          {"p2p/lag", "offers/registry", "offers/mesos", "isolate/durable", "isolate/isolatetest"},
 	"consensus/elect":    {},
-	"isolate":            {"offers/device", "offers/imagepin", "offers/mesos", "offers/privilege", "offers/resource"},
+	"isolate":            {"offers/allowlist", "offers/device", "offers/imagepin", "offers/mesos", "offers/privilege", "offers/resource"},
 	"telemetry":          {"offers/resource", "isolate/durable", "isolate/isolatetest"},
 	"telemetry/estimate": {},
 	"telemetry/workload": {},
@@ -177,7 +178,7 @@ var mayImport = map[string][]string{
 	"node/network/dns/record":     {"node/netmap"},
 	"node/network/subset":         {"node/netmap", "node/network/replica", "node/network/sets", "node/network/rules", "isolate/network/cluster", "p2p/tunnel"},
 	"node/network/dns/nameserver": {"isolate/network/steer", "node/network/replica", "node/network/subset", "isolate/network/netns", "node/network/dns/record", "node/network/companion", "node/netmap", "isolate/durable", "isolate/isolatetest"},
-	"node/network/rules":          {"isolate/durable", "offers/composelabel", "node/netmap", "isolate/network/cluster"},
+	"node/network/rules":          {"offers/allowlist", "isolate/durable", "offers/composelabel", "node/netmap", "isolate/network/cluster"},
 	"node/network/publish":        {"node/network/companion", "node/netmap", "isolate/durable", "isolate/isolatetest", "isolate/network/cluster"},
 	"node/network/companion":      {"isolate/durable"},
 
@@ -201,8 +202,8 @@ var mayImport = map[string][]string{
 	"deploy/e2e/kubernetes/testimage":   {"cmd/muster/kubernetes/nodeimage/rootfs"},
 	"deploy/e2e/kubernetes/conformance": {"cmd/muster/kubernetes/nodeimage", "node/frameworks/kubernetes/pki", "deploy/e2e", "deploy/testbed", "isolate/isolatetest"},
 
-	"node/frameworks/kubernetes/networkpolicy":           {"node/frameworks/kubernetes/object"},
-	"node/frameworks/kubernetes/networkpolicy/enforcer":  {"node/frameworks/kubernetes/networkpolicy", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object", "isolate/network/conntrack", "isolate/network/nft", "isolate/network/netns", "isolate/isolatetest"},
+	"node/frameworks/kubernetes/networkpolicy":           {"offers/allowlist", "node/frameworks/kubernetes/object"},
+	"node/frameworks/kubernetes/networkpolicy/enforcer":  {"offers/allowlist", "node/frameworks/kubernetes/networkpolicy", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object", "isolate/network/conntrack", "isolate/network/nft", "isolate/network/netns", "isolate/isolatetest"},
 	"node/frameworks/kubernetes/networkpolicy/publisher": {"node/frameworks/kubernetes/networkpolicy", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object"},
 
 	"node/frameworks/kubernetes/executor": {"offers/nodestate", "isolate/image/registryconfig", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/networkpolicy/enforcer", "node/frameworks/kubernetes/protocol", "node/agent/limitation", "node/client", "isolate/durable", "isolate/logs", "offers/mesos", "offers/resource"},
@@ -256,7 +257,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/variables": {"offers/acl", "offers/registry", "node/users/auth"},
 	"node/frameworks/claims":    {"node/frameworks/app", "node/frameworks/placement", "offers/tenant", "node/netmap", "node/network/dns", "node/frameworks/jobs", "node/volumes/backups", "offers/mesos", "offers/resource"},
 	"node/frameworks/groups":    {"offers/mesos", "offers/pool", "node/agent/state", "node/frameworks/app", "offers/tenant", "offers/acl", "offers/registry"},
-	"offers/tenant":             {"offers/capability", "offers/resource", "offers/pool", "offers/acl", "offers/mesos"},
+	"offers/tenant":             {"offers/allowlist", "offers/capability", "offers/resource", "offers/pool", "offers/acl", "offers/mesos"},
 
 	"deploy/bench/regress":  {"deploy/release"},
 	"deploy/bench/versus":   {"deploy/e2e", "deploy/testbed", "deploy/bench/fleet"},

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"slices"
 	"syscall"
 	"time"
 )
@@ -17,6 +18,8 @@ const dialTimeout = 30 * time.Second
 
 // ErrDenied means that the task itself could not make a connection.
 var ErrDenied = errors.New("the task's group may not connect to this address")
+
+var errNotListed = fmt.Errorf("%w: ask an admin to add it to the egress rules that `muster group list` shows", ErrDenied)
 
 // metadataServers are the cloud metadata services that have no link-local address: AWS, Google and Alibaba.
 var metadataServers = map[string]bool{"fd00:ec2::254": true, "fd20:ce::254": true, "100.100.100.200": true}
@@ -27,6 +30,8 @@ type Policy struct {
 	DenyLocal bool   // deny the node's loopback and link-local addresses
 	// Protected reports whether an address belongs to another task that does not admit this one. It may be nil.
 	Protected func(netip.AddrPort) bool
+	// Listed reports whether the group's egress rules allow an address. It is nil if the group has none.
+	Listed func(netip.AddrPort) bool
 }
 
 // Check returns an error that wraps ErrDenied if the task may not connect to an address.
@@ -37,6 +42,8 @@ func (p *Policy) Check(to netip.AddrPort) error {
 	case p.DenyLocal && (!ip.IsGlobalUnicast() || metadataServers[ip.String()]):
 		return fmt.Errorf("%w: it is local to the node; use an address that the containers of %s can reach",
 			ErrDenied, p.Group)
+	case p.Listed != nil && !p.Listed(netip.AddrPortFrom(ip, to.Port())):
+		return errNotListed
 	case p.Protected != nil && p.Protected(netip.AddrPortFrom(ip, to.Port())):
 		return fmt.Errorf("%w: ask the service's owner to add %s to allowFrom", ErrDenied, p.Group)
 	}
@@ -48,7 +55,15 @@ func (p *Policy) AllowingLocal() *Policy {
 	if p == nil {
 		return nil
 	}
-	return &Policy{Group: p.Group, Protected: p.Protected}
+	return &Policy{Group: p.Group, Protected: p.Protected, Listed: p.Listed}
+}
+
+// AllowingUnlisted returns the policy without Listed.
+func (p *Policy) AllowingUnlisted() *Policy {
+	if p == nil {
+		return nil
+	}
+	return &Policy{Group: p.Group, DenyLocal: p.DenyLocal, Protected: p.Protected}
 }
 
 // CacheKey returns a suffix for the keys of cached or shared downloads. It is "" for a nil Policy.
@@ -71,8 +86,8 @@ func (p *Policy) Control(_, address string, _ syscall.RawConn) error {
 	return p.Check(to)
 }
 
-// CheckURL checks the addresses of a server that this process does not dial. It allows a name that the node cannot
-// resolve, because at some sites only the HTTP proxy can.
+// CheckURL checks the addresses of a server that this process does not dial. Without egress rules, it allows a name
+// that the node cannot resolve, because at some sites only the HTTP proxy can.
 func (p *Policy) CheckURL(ctx context.Context, u *url.URL) error {
 	if p == nil {
 		return nil
@@ -82,8 +97,16 @@ func (p *Policy) CheckURL(ctx context.Context, u *url.URL) error {
 		return err
 	}
 	addresses, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", u.Hostname()) // none after an error
+	isIPv4 := func(ip netip.Addr) bool { return ip.Unmap().Is4() }
+	if p.Listed != nil && !slices.ContainsFunc(addresses, isIPv4) {
+		return fmt.Errorf("%s: %w: the node found no IPv4 address to check against the egress rules", u.Host, ErrDenied)
+	}
 	for _, ip := range addresses {
-		if err := p.Check(netip.AddrPortFrom(ip, uint16(port))); err != nil {
+		policy := p
+		if !isIPv4(ip) { // egress rules cannot list it
+			policy = p.AllowingUnlisted()
+		}
+		if err := policy.Check(netip.AddrPortFrom(ip, uint16(port))); err != nil {
 			return fmt.Errorf("%s: %w", u.Host, err)
 		}
 	}

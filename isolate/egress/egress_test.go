@@ -66,3 +66,13 @@ func TestTransportChecksEveryConnection(t *testing.T) {
 		}
 	}
 }
+
+func TestEgressRulesApplyToServersBehindAProxy(t *testing.T) {
+	p := &Policy{Listed: func(to netip.AddrPort) bool { return to.Port() == 80 }}
+	for host, allowed := range map[string]bool{"127.0.0.1": true, "127.0.0.1:81": false, "[::1]": false, "": false} {
+		u := &url.URL{Scheme: "http", Host: host}
+		if err := p.AllowingLocal().CheckURL(t.Context(), u); errors.Is(err, ErrDenied) == allowed {
+			t.Errorf("%q: got %v", host, err)
+		}
+	}
+}

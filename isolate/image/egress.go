@@ -15,11 +15,13 @@ import (
 const egressLookupTimeout = time.Second
 
 // policyFor returns the egress policy for a request. A registry that the node's settings name may be on the node.
+// As in Kubernetes, egress rules do not apply to images: registries redirect to addresses that cannot be listed.
 func (w *registryTransport) policyFor(ctx context.Context, host string) *egress.Policy {
+	policy := egress.FromContext(ctx).AllowingUnlisted()
 	if host == w.origin || slices.Contains(w.insecure, host) {
-		return egress.FromContext(ctx).AllowingLocal()
+		return policy.AllowingLocal()
 	}
-	return egress.FromContext(ctx)
+	return policy
 }
 
 // checkEgress returns an error if a task may not connect to a registry, and so may not use its cached images.

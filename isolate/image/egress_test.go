@@ -2,6 +2,7 @@ package image
 
 import (
 	"errors"
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -25,6 +26,7 @@ func TestPullHasTheRightsOfItsTask(t *testing.T) {
 			}
 		}
 	}
+	spec.Egress.Listed = func(netip.AddrPort) bool { return false } // does not apply to images
 	host, _, _ := strings.Cut(name, "/")
 	if err := open(t, Config{Insecure: []string{host}}).Prefetch(t.Context(), spec); err != nil {
 		t.Errorf("pull from a registry in the node's settings: %v", err)

@@ -2,6 +2,7 @@ package netmap
 
 import (
 	"maps"
+	"path"
 	"slices"
 	"strings"
 )
@@ -11,9 +12,21 @@ type Group struct {
 	HostNetwork bool `json:"host_network,omitempty"` // its tasks may use the host's network
 	Isolated    bool `json:"isolated,omitempty"`
 
+	Egress []string `json:"egress,omitempty"` // see allowlist.Parse; empty if the group is unrestricted
+
 	// A node that is cut off needs these to decide whether the group's users may enter a container.
 	Allow []string `json:"allow,omitempty"`
 	Pools []string `json:"pools,omitempty"`
+}
+
+// GroupOf returns the group whose settings apply to a service or job. The ID is empty if there is none.
+func (m *Map) GroupOf(workload string) (id string, settings Group) {
+	for id := path.Dir(workload); len(id) > 1; id = path.Dir(id) {
+		if g := m.Groups[id]; g != nil {
+			return id, *g
+		}
+	}
+	return "", Group{}
 }
 
 // JobTask is a task of a job in an isolated group or in Compose networks. It has no name and no virtual IP.

@@ -12,6 +12,8 @@ import (
 	"muster/node/network/rules"
 	"muster/offers/acl"
 	"muster/offers/mesos"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
 	"muster/offers/tenant"
 )
 
@@ -62,15 +64,24 @@ func egressPolicy(m *netmap.Map, users acl.Grants, secured bool, workload string
 			owner = g.Group
 		}
 	}
-	for id := path.Dir(workload); len(id) > 1; id = path.Dir(id) {
-		if settings := m.Groups[id]; settings != nil {
-			return &egress.Policy{Group: max(owner, id), DenyLocal: !settings.HostNetwork}
-		}
+	if id, group := m.GroupOf(workload); id != "" {
+		return &egress.Policy{Group: max(owner, id), DenyLocal: !group.HostNetwork, Listed: listedDestinations(m, group)}
 	}
 	if owner == "" {
 		return nil
 	}
 	return &egress.Policy{Group: owner, DenyLocal: secured}
+}
+
+// listedDestinations returns the egress.Policy.Listed of a group.
+func listedDestinations(m *netmap.Map, group netmap.Group) func(netip.AddrPort) bool {
+	if len(group.Egress) == 0 {
+		return nil
+	}
+	list := rules.EgressList(group)
+	return func(to netip.AddrPort) bool {
+		return list.AllowsTCP(to) || m.Ranges.Contains(to.Addr()) && !isLocal(to.Addr())
+	}
 }
 
 // isLocal reports whether an address may belong to this machine.
@@ -80,4 +91,10 @@ func isLocal(ip netip.Addr) bool {
 		network, ok := a.(*net.IPNet)
 		return ok && network.IP.Equal(ip.AsSlice())
 	})
+}
+
+// predatesEgressRules is false while the node's release is unknown.
+func (f *Feature) predatesEgressRules(id netmap.NodeID) bool {
+	kind := f.cfg.Peers.SupportedKind(string(id))
+	return kind != 0 && registry.FormatOfKind(kind) < gate.V5
 }

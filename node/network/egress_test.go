@@ -1,6 +1,7 @@
 package network
 
 import (
+	"net/netip"
 	"reflect"
 	"testing"
 
@@ -26,6 +27,17 @@ func TestEgressPolicyAppliesToTenants(t *testing.T) {
 	} {
 		if got := egressPolicy(m, users, c.secured, c.workload); !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s, secured %v: got %+v, want %+v", c.workload, c.secured, got, c.want)
+		}
+	}
+}
+
+func TestEgressRulesLetDownloadsReachTasksButNotTheNode(t *testing.T) {
+	// The loopback address stands for the node's own address in the cluster network.
+	tasks := []netip.Prefix{netip.MustParsePrefix("203.0.113.0/24"), netip.MustParsePrefix("127.0.0.0/24")}
+	listed := listedDestinations(&netmap.Map{Ranges: netmap.Ranges{Tasks: tasks}}, netmap.Group{Egress: []string{"10.0.0.1"}})
+	for to, want := range map[string]bool{"10.0.0.1:80": true, "10.0.0.2:80": false, "203.0.113.7:80": true, "127.0.0.1:80": false} {
+		if listed(netip.MustParseAddrPort(to)) != want {
+			t.Errorf("%s: got %t", to, !want)
 		}
 	}
 }

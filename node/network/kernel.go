@@ -26,8 +26,16 @@ func (f *Feature) newRules() *rules.Updater {
 	}
 	return rules.New(rules.Config{
 		Kernel: f.cfg.Machine.Kernel, Maps: f.Local, Unreachable: f.paths.Unreachable, Containers: f.outermostContainers,
-		Tasks: f.localTasks, Dir: f.cfg.Node.ClusterNetworkDir(), Log: f.cfg.Log,
+		Tasks: f.localTasks, HasAddress: f.hasClusterAddress, Dir: f.cfg.Node.ClusterNetworkDir(), Log: f.cfg.Log,
 	})
+}
+
+func (f *Feature) hasClusterAddress(container string) bool {
+	if f.cfg.Machine.Kernel == nil {
+		return false
+	}
+	address, _ := f.cfg.Machine.Kernel.ContainerAddress(container)
+	return address.IsValid()
 }
 
 // RemoveRules removes the tunnel device, its routes and its rules from the machine.

@@ -20,7 +20,7 @@ import (
 	"muster/offers/tenant"
 )
 
-// ProtectTask applies allowFrom, group isolation and Compose networks to a task before its command starts. It also
+// ProtectTask applies allowFrom, group settings and Compose networks to a task before its command starts. It also
 // waits until no Kubernetes node port occupies the task's host ports.
 func (f *Feature) ProtectTask(t *state.Task) error {
 	f.shareDNSPort(t)
@@ -35,6 +35,10 @@ func (f *Feature) ProtectTask(t *state.Task) error {
 		return errors.New("internal networks and network_mode none require an address in the cluster network, " +
 			"but the container has none: run `muster doctor` on this node")
 	}
+	if ok && rules.LimitsEgress(f.Map(), local.Path) && !f.hasClusterAddress(local.Container) {
+		return errors.New("the group's egress rules require an address in the cluster network, but the container has none: " +
+			"use the network mode container/bridge, on a node that has cluster_network on")
+	}
 	if !ok || f.rules == nil {
 		return nil
 	}
@@ -47,7 +51,7 @@ func (f *Feature) ProtectTask(t *state.Task) error {
 		notify(f.follower.needed)
 	}
 	if err := f.rules.Protect(local); err != nil {
-		return fmt.Errorf("apply allowFrom or group isolation (see `muster doctor`): %w", err)
+		return fmt.Errorf("apply allowFrom or the group's network settings (see `muster doctor`): %w", err)
 	}
 	if err := f.serveComposeNames(local, taskLabel(t, "MUSTER_INSTANCE")); err != nil {
 		return fmt.Errorf("set up the name server %s: %w", nameserver.DockerAddress, err)

@@ -44,7 +44,7 @@ func TestComposeContainerDoesNotStartWithUnwantedInternetAccess(t *testing.T) {
 		networks, internal string
 		starts             bool
 	}{{netmap.NoNetwork, "", false}, {"back", "true", false}, {"back", "", true}} {
-		err := new(Feature).ProtectTask(&state.Task{ // on a node without the cluster network
+		err := (&Feature{Local: NewLocalMap(&netmap.Map{})}).ProtectTask(&state.Task{ // on a node without the cluster network
 			Framework:   &mesos.FrameworkInfo{Name: new("metronome"), Principal: new(acl.BuiltInPrincipal)},
 			Task:        &mesos.Task{TaskId: &mesos.TaskID{Value: new("shop.report_1")}},
 			ContainerID: "container",
@@ -122,4 +122,17 @@ func TestContainerWithNetworksDoesNotStartWithoutItsProject(t *testing.T) {
 			c.Errorf("got %v", err)
 		}
 	})
+}
+
+func TestContainerDoesNotStartWithoutItsEgressRules(t *testing.T) {
+	f := &Feature{Local: NewLocalMap(&netmap.Map{Groups: map[string]*netmap.Group{"/shop": {Egress: []string{"none"}}}})}
+	for id, starts := range map[string]bool{"shop.report_1": false, "other.report_1": true} {
+		err := f.ProtectTask(&state.Task{
+			Framework: &mesos.FrameworkInfo{Name: new("metronome"), Principal: new(acl.BuiltInPrincipal)},
+			Task:      &mesos.Task{TaskId: &mesos.TaskID{Value: &id}}, ContainerID: "container",
+		})
+		if (err == nil) != starts {
+			t.Errorf("%s: got %v", id, err)
+		}
+	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"muster/offers/acl"
+	"muster/offers/allowlist"
 	"muster/offers/mesos"
 	"muster/offers/pool"
 )
@@ -27,6 +28,10 @@ type Settings struct {
 	Pools    []string    `json:"pools,omitempty"`    // the allowed node pools; empty for only the default pool
 	Isolated bool        `json:"isolated,omitempty"` // tasks of other groups cannot connect to the group's tasks
 	Allow    []Allowance `json:"allow,omitempty"`
+
+	// Egress lists the destinations outside the cluster network that the group's tasks may connect to; see
+	// allowlist.Parse. A request without it keeps the stored list, because earlier clients drop the field.
+	Egress []string `json:"egress,omitempty" since:"5"`
 }
 
 // Allowance lifts one restriction of a group.
@@ -53,7 +58,39 @@ func (s Settings) Validate() error {
 	if err := pool.Selector(s.Pools).Validate(); err != nil {
 		return fmt.Errorf("pools: %w", err)
 	}
+	if err := s.validateEgress(); err != nil {
+		return fmt.Errorf("egress: %w", err)
+	}
 	return s.Quota.validate()
+}
+
+func (s Settings) validateEgress() error {
+	if !s.LimitsEgress() {
+		return nil
+	}
+	if len(s.Egress) == 0 {
+		return fmt.Errorf("got an empty list, expected destinations, %s or %s", allowlist.All, allowlist.None)
+	}
+	for _, a := range []Allowance{HostNetwork, CNINetworks} {
+		if slices.Contains(s.Allow, a) {
+			return fmt.Errorf("the rules cannot be enforced in a group that allows %s: remove one of the two settings", a)
+		}
+	}
+	_, err := allowlist.Parse(s.Egress)
+	return err
+}
+
+// LimitsEgress reports whether the group has egress rules.
+func (s Settings) LimitsEgress() bool {
+	return s.Egress != nil && !slices.Equal(s.Egress, []string{allowlist.All})
+}
+
+// Normalized returns the settings as they are stored and listed.
+func (s Settings) Normalized() Settings {
+	if !s.LimitsEgress() {
+		s.Egress = nil
+	}
+	return s
 }
 
 // BlocksOutsideClients reports whether the group is isolated, and its deployers cannot make exceptions.

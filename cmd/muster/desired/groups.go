@@ -3,6 +3,7 @@ package desired
 import (
 	"cmp"
 
+	"muster/offers/allowlist"
 	"muster/offers/tenant"
 )
 
@@ -14,7 +15,7 @@ func (s *session) groupKind() kind {
 		noun: "group", dir: "groups", schema: schema, idField: "id", rooted: true,
 		store: groupStore{&recordStore[tenant.Settings]{
 			session: s, path: tenant.Path, schema: schema, idOf: func(g tenant.Settings) string { return g.ID },
-			check: func(g tenant.Settings) (tenant.Settings, error) { return g, g.Validate() },
+			check: func(g tenant.Settings) (tenant.Settings, error) { return g.Normalized(), g.Validate() },
 		}},
 	}
 }
@@ -37,4 +38,16 @@ func (s groupStore) list() ([]object, error) {
 		}
 	}
 	return all, cmp.Or(err, appsErr, jobsErr)
+}
+
+// plan lifts the egress rules of a group whose file has none, because the API keeps them by default.
+func (s groupStore) plan(defs []definition) ([]change, error) {
+	changes, err := s.recordStore.plan(defs)
+	for i, c := range changes {
+		if next, ok := c.request.(tenant.Settings); ok && next.Egress == nil && s.current[c.ID] != nil && s.current[c.ID].LimitsEgress() {
+			next.Egress = []string{allowlist.All}
+			changes[i].request = next
+		}
+	}
+	return changes, err
 }

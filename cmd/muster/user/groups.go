@@ -41,9 +41,9 @@ func fetchGroup(c *cobra.Command, nodes *client.Client, arg string) (g tenant.St
 
 // groupFlags holds the flags of `muster group set`.
 type groupFlags struct {
-	quota        [len(tenant.Resources)]string
-	pools, allow []string
-	isolated     bool
+	quota                [len(tenant.Resources)]string
+	pools, allow, egress []string
+	isolated             bool
 }
 
 // apply changes the settings whose flags were given.
@@ -62,6 +62,9 @@ func (f *groupFlags) apply(changed func(flag string) bool, s *tenant.Settings) (
 	}
 	if changed("pools") {
 		s.Pools = f.pools
+	}
+	if changed("egress") {
+		s.Egress = f.egress
 	}
 	if changed("isolated") {
 		s.Isolated = f.isolated
@@ -98,12 +101,15 @@ func setGroupCommand() *cobra.Command {
 The quota covers the services, pods and jobs of the group and its subgroups. The deployers of a group with
 settings must use images and the bridge network, unless --allow permits more. No task is stopped or restarted.`
 	c.Example = `  muster group set /shop --cpus 8 --mem 16384 --isolated
-  muster group set /shop --cpus unlimited --allow host-network`
+  muster group set /shop --egress internet:443,10.1.2.3:5432
+  muster group set /tools --cpus unlimited --allow host-network`
 	for n, unit := range []string{"CPUs", "memory in MiB", "disk space in MiB", "GPUs"} {
 		c.Flags().StringVar(&flags.quota[n], tenant.Resources[n], "", "quota of "+unit+", or unlimited")
 	}
 	c.Flags().StringSliceVar(&flags.pools, "pools", nil, "the node pools that the group's deployers may use, or all")
 	c.Flags().BoolVar(&flags.isolated, "isolated", false, "block connections from the tasks of other groups")
+	c.Flags().StringSliceVar(&flags.egress, "egress", nil,
+		"the destinations outside the cluster that tasks may reach, as NETWORK[:PORTS[/udp]], or all or none")
 	c.Flags().StringSliceVar(&flags.allow, "allow", nil,
 		`any of host-network, cni-networks, no-image and outside-clients; "" for none`)
 	return c
@@ -132,6 +138,11 @@ func printGroups(out *output.Printer, groups ...tenant.Status) {
 		rows = append(rows, append(row, pools, network, cmp.Or(strings.Join(allowed, ","), "-")))
 	}
 	out.Table([]string{"GROUP", "CPUS", "MEM", "DISK", "GPUS", "POOLS", "NETWORK", "ALLOWED"}, rows)
+	for _, g := range groups {
+		if g.LimitsEgress() {
+			out.Line("Egress of %s: %s", g.ID, strings.Join(g.Egress, ","))
+		}
+	}
 }
 
 func listGroupsCommand() *cobra.Command {

@@ -56,6 +56,7 @@ func (n *Network) checkLocalNetworks(fix reconcile.Fix) error {
 	}
 	// The rules also depend on the containers, each of which causes an event when it is connected or released.
 	local := newLocalTasks(n.layout(m), n.bridge.Leases(), n.restrictedCgroups())
+	local.addresses = n.restrictedAddresses()
 	if n.rules.layout != local.layout || !n.rules.contents.equal(buildContents(n.spec, local, n.cgroups)) {
 		return n.applyAndRecord()
 	}
@@ -69,7 +70,7 @@ func (n *Network) diffRules() (string, error) {
 	if n.rules == nil {
 		return "nftables table " + Device + " is incomplete", nil
 	}
-	chains, elements := n.rules.layout.chains(), map[string]int{}
+	chains, elements := n.rules.chains(), map[string]int{}
 	for p := range n.rules.pickers {
 		chains = append(chains, p.chain())
 	}

@@ -228,10 +228,17 @@ func (n *Network) restrictedCgroups() map[string]uint64 {
 }
 
 func (n *Network) restrictedAddresses() map[string]netip.Addr {
-	addresses := map[string]netip.Addr{}
+	var containers []string
 	for _, r := range n.spec.Restrictions {
-		if lease, ok := n.bridge.LeaseOf(r.Container); ok {
-			addresses[r.Container] = lease.Address.Addr()
+		containers = append(containers, r.Container)
+	}
+	for _, e := range n.spec.Egress {
+		containers = append(containers, e.Containers...)
+	}
+	addresses := map[string]netip.Addr{}
+	for _, id := range containers {
+		if lease, ok := n.bridge.LeaseOf(id); ok {
+			addresses[id] = lease.Address.Addr()
 		}
 	}
 	return addresses
@@ -240,7 +247,7 @@ func (n *Network) restrictedAddresses() map[string]netip.Addr {
 func (n *Network) writeRules(local localTasks, clashes []netip.Prefix) error {
 	spec := n.spec
 	rules := &ruleset{
-		layout: local.layout, contents: buildContents(spec, local, n.cgroups),
+		layout: local.layout, contents: buildContents(spec, local, n.cgroups), egress: spec.egressLists(),
 		networks: map[string][]netip.Prefix{
 			rangeSet: spec.ranges(), vipRangeSet: spec.VIPRanges, blockSet: spec.Blocks, clashSet: clashes,
 		},

@@ -142,7 +142,7 @@ type localTasks struct {
 	subnet  []netip.Addr            // containers without a cluster address; they use the node's address
 	cgroups map[string]uint64       // the cgroup IDs of the existing containers in Spec.Restrictions
 
-	addresses map[string]netip.Addr // the addresses of those containers on the bridge
+	addresses map[string]netip.Addr // the bridge addresses of those containers, and of those in Spec.Egress
 }
 
 func newLocalTasks(l layout, leases []bridge.Lease, cgroups map[string]uint64) localTasks {
@@ -281,6 +281,7 @@ func buildContents(spec Spec, local localTasks, cgroups cgroupIDs) contents {
 	for _, s := range spec.Separations {
 		c.addSeparation(s)
 	}
+	c.addEgress(spec.Egress, local)
 	for id, set := range map[uint64]string{
 		cgroups.tasks: taskCgroupSet, cgroups.revocable: taskCgroupSet, cgroups.shims: shimCgroupSet,
 	} {

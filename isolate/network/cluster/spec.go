@@ -22,6 +22,7 @@ type Spec struct {
 	VIPs         []VIP
 	Restrictions []Restriction
 	Separations  []Separation
+	Egress       []Egress
 	// TaskPorts lists the host ports of the node's tasks. If the kernel cannot identify the sockets of tasks, other
 	// nodes can reach these ports through the tunnel.
 	TaskPorts []Port

@@ -3,12 +3,14 @@ package cluster
 import (
 	"maps"
 	"net/netip"
+	"reflect"
 	"slices"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 
 	"muster/isolate/network/nft"
+	"muster/offers/allowlist"
 )
 
 var table = nft.Table{Family: nftables.TableFamilyIPv4, Name: Device}
@@ -17,6 +19,7 @@ var table = nft.Table{Family: nftables.TableFamilyIPv4, Name: Device}
 type ruleset struct {
 	layout   layout
 	networks map[string][]netip.Prefix // the interval sets, by name
+	egress   []allowlist.List
 	contents contents
 	pickers  map[picker]bool // backend-picking chains in the kernel; unused chains stay until the table is replaced
 
@@ -27,7 +30,7 @@ type ruleset struct {
 // unknown. If the two differ only in set elements, write sends just those differences.
 func (r *ruleset) write(old *ruleset) error {
 	if old != nil && old.layout == r.layout && maps.EqualFunc(old.networks, r.networks, slices.Equal) &&
-		table.HasRules(guardChain) {
+		reflect.DeepEqual(old.egress, r.egress) && table.HasRules(guardChain) {
 		r.pickers = old.pickers
 		tx := table.Begin()
 		r.changeContents(tx, old.contents)
@@ -40,6 +43,10 @@ func (r *ruleset) write(old *ruleset) error {
 	return table.Write(r.fillTable)
 }
 
+func (r *ruleset) chains() []nft.Chain {
+	return append(r.layout.chains(), r.layout.egressChains(r.egress)...)
+}
+
 func (r *ruleset) fillTable(tx *nft.Transaction) {
 	r.pickers = map[picker]bool{}
 	declareSets(tx)
@@ -49,7 +56,10 @@ func (r *ruleset) fillTable(tx *nft.Transaction) {
 	for name, networks := range r.networks {
 		tx.AddElements(name, intervals(networks)...)
 	}
-	for _, c := range r.layout.chains() {
+	for i := range r.egress {
+		tx.AddSet(nft.Set{Name: egressSet(i), Key: []nftables.SetDatatype{nftables.TypeIPAddr}})
+	}
+	for _, c := range r.chains() {
 		tx.AddChain(c)
 	}
 	r.changeContents(tx, nil)

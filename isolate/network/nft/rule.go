@@ -245,6 +245,8 @@ const (
 var (
 	// Established matches packets that belong or relate to an established connection.
 	Established = hasFlag(expr.CtKeySTATE, expr.CtStateBitESTABLISHED|expr.CtStateBitRELATED)
+	// IsReply matches packets from the side that has accepted the connection.
+	IsReply = Field{1, func(r uint32) expr.Any { return &expr.Ct{Key: expr.CtKeyDIRECTION, Register: r} }}.Is(1)
 	// Invalid matches packets that connection tracking cannot assign to a connection. NAT does not apply to them.
 	Invalid = hasFlag(expr.CtKeySTATE, expr.CtStateBitINVALID)
 	// IsReset matches TCP resets.

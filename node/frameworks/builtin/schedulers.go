@@ -142,7 +142,7 @@ func New(cfg Config) (b *Schedulers, err error) {
 	b.Groups = groups.New(groups.Config{
 		Terms: cfg.Terms, Client: cfg.Client, ACLs: cfg.ACLs, Secured: cfg.Secured, Log: cfg.Log,
 		HasLeader:  func() bool { return cfg.Peers.Leadership().Leader != "" },
-		Schedulers: []string{services.Store, jobs.Store, tenant.Master},
+		Schedulers: []string{services.Store, jobs.Store, tenant.Master}, RequireBridge: b.requireBridge,
 	})
 	b.Services = newRunner(b, services.Store, newServiceScheduler, b.publishServiceEvents)
 	b.Jobs = newRunner(b, jobs.Store, b.newJobScheduler, b.jobEventReporter())

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/leader"
 	"muster/offers/tenant"
 )
 
@@ -59,6 +61,18 @@ func findViolations(policy placement.Policy, definitions []storedDefinition) (al
 	}
 	slices.SortFunc(all, func(a, b tenant.Violation) int { return cmp.Compare(a.ID, b.ID) })
 	return all
+}
+
+// requireBridge keeps new egress rules from stopping a service or job, which could not start again on another network.
+func (b *Schedulers) requireBridge(ctx context.Context, group string) error {
+	definitions, err := b.storedDefinitions(ctx, true)
+	for _, d := range definitions {
+		if tenant.Contains(group, d.path) && !placement.UsesOnlyBridge(d.app) {
+			return leader.Errorf(http.StatusConflict, "egress: %s %s uses a network that the rules cannot cover: "+
+				"change its network mode to container/bridge, or move it out of %s", d.kind, d.id, group)
+		}
+	}
+	return err
 }
 
 // storedDefinitions lists the services and jobs. With running, it adds the earlier definitions that still have tasks.

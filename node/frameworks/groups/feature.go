@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"context"
 	"log/slog"
 	"slices"
 	"sync"
@@ -21,6 +22,9 @@ type Config struct {
 	HasLeader  func() bool
 	Schedulers []string // the schedulers that share the quotas
 	Log        *slog.Logger
+
+	// RequireBridge returns an error if a service or job of a group uses another network than the bridge.
+	RequireBridge func(ctx context.Context, group string) error
 }
 
 // Feature manages the settings of groups. It is safe for concurrent use.

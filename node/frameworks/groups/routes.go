@@ -10,6 +10,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/leader"
 	"muster/node/limits"
+	"muster/offers/registry/gate"
 	"muster/offers/tenant"
 )
 
@@ -51,7 +52,20 @@ func (f *Feature) servePut(r *http.Request) (any, error) {
 		return nil, leader.WithDefaultStatus(err, http.StatusBadRequest)
 	}
 	auditSettings(r, s)
+	if s.LimitsEgress() && !f.Directory().Settings[s.ID].LimitsEgress() {
+		if err := f.cfg.RequireBridge(r.Context(), s.ID); err != nil {
+			return nil, err
+		}
+	}
 	err = f.table.Update(r.Context(), func(tx *leader.Tx[tenant.Settings]) error {
+		if s.Egress == nil {
+			s.Egress = tenant.Decode(tx.Encoded())[s.ID].Egress
+		}
+		s = s.Normalized()
+		if err := s.Validate(); err != nil {
+			return leader.WithDefaultStatus(err, http.StatusBadRequest)
+		}
+		tx.RequireFormat(gate.QuorumRequirement(s).Format)
 		tx.Put(s.ID, s)
 		ids := slices.Sorted(maps.Keys(tx.Encoded()))
 		if len(ids) > int(limits.Groups.Total) {
@@ -76,6 +90,9 @@ func auditSettings(r *http.Request, s tenant.Settings) {
 	}
 	for _, p := range s.Pools {
 		leader.ReportChanged(r.Context(), "pool="+p)
+	}
+	for _, destination := range s.Egress {
+		leader.ReportChanged(r.Context(), "egress="+destination)
 	}
 }
 

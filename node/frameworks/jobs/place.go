@@ -10,6 +10,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
+	"muster/offers/tenant"
 )
 
 const (
@@ -131,13 +132,14 @@ func (s *Scheduler) launchMissingTasks(r *run, batch *placement.Batch, claimed *
 	}
 	defer s.trimTasks(r)
 	request := s.newRequest(r, claimed)
+	exclude := request.Exclude
 	missing, _ := r.classifySlots(s.now)
 	for number := range r.tasks.numbers(missing) {
 		if r.missingTasks(s.now) == 0 {
 			break
 		}
 		if !together && r.tasks.slots[number].failures > 0 {
-			request.Exclude = r.excludeBrokenAgents(claimed.exclusion(r))
+			request.Exclude = r.excludeBrokenAgents(exclude)
 		}
 		if !together && !s.chargeQuota(r, 1) {
 			return false
@@ -186,7 +188,8 @@ func (s *Scheduler) allTasksFit(r *run, batch *placement.Batch, claimed *claims)
 func (s *Scheduler) newRequest(r *run, claimed *claims) *placement.Request {
 	request := &placement.Request{
 		App: s.withSecrets(r.template), Nodes: s.waiting.nodes, Refusals: map[string]placement.Refusal{},
-		MaxRefusals: 1, HomeRegion: s.policy.HomeRegion, Exclude: claimed.exclusion(r),
+		MaxRefusals: 1, HomeRegion: s.policy.HomeRegion,
+		Exclude: s.policy.ExcludeOutdatedForGroup(tenant.PathOfJob(r.Job), claimed.exclusion(r)),
 	}
 	if s.now.Before(r.avoidUntil) {
 		request.Since = r.since

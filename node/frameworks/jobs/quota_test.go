@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"muster/offers/mesos"
+	"muster/offers/registry/gate"
 	"muster/offers/tenant"
 )
 
@@ -66,5 +67,19 @@ func TestStoredRunsCountAgainstQuotaBeforeFirstEvent(t *testing.T) {
 	w.load()
 	if used := w.policy.Ledger.Used("/shop").ByName()["cpus"]; used != 1 {
 		t.Errorf("got %v CPUs in use, want 1", used)
+	}
+}
+
+func TestEgressRulesAvoidAgentsOfEarlierReleases(t *testing.T) {
+	w := newWorld(t, definition("shop.a", ""), definition("bank.a", ""))
+	directory := tenant.NewDirectory(tenant.Groups{"/shop": {ID: "/shop", Egress: []string{"none"}}}, nil)
+	w.policy.Tenants = func() tenant.Directory { return directory }
+	w.policy.AgentFormat = func(string) gate.Format { return gate.V4 }
+	w.failOver()
+	w.start("shop.a")
+	w.start("bank.a")
+	w.settle()
+	if message := w.view("shop.a").Runs[0].Message; len(w.launched) != 1 || !strings.Contains(message, "lacks egress rules") {
+		t.Errorf("got %d launches and the message %q", len(w.launched), message)
 	}
 }

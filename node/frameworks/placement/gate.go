@@ -38,6 +38,7 @@ func (p Policy) AgentSupports(agent string, format gate.Format) bool {
 // RequiredAgentFormat returns the format that an agent must support to run a definition.
 func (p Policy) RequiredAgentFormat(a *app.App) gate.Requirement {
 	need := gate.AgentRequirement(a)
+	need = need.Max(p.groupRequirement(a.ID))
 	if p.IsPushed == nil {
 		return need
 	}
@@ -49,6 +50,31 @@ func (p Policy) RequiredAgentFormat(a *app.App) gate.Requirement {
 		}
 	}
 	return need
+}
+
+// groupRequirement returns the format that an agent needs to enforce the settings of a service's or job's group.
+func (p Policy) groupRequirement(path string) gate.Requirement {
+	if group, _ := p.Directory().Settings.Find(path); group.LimitsEgress() {
+		return gate.Requirement{Format: gate.V5, Field: "egress rules"}
+	}
+	return gate.Requirement{}
+}
+
+// ExcludeOutdatedForGroup extends a Request.Exclude, which may be nil, for a job. Its definition does not name its group.
+func (p Policy) ExcludeOutdatedForGroup(path string, exclude func(agent string) string) func(agent string) string {
+	need := p.groupRequirement(path)
+	if need.Format == gate.V0 {
+		return exclude
+	}
+	return func(agent string) string {
+		switch {
+		case !p.AgentSupports(agent, need.Format):
+			return outdated(need.Field)
+		case exclude != nil:
+			return exclude(agent)
+		}
+		return ""
+	}
 }
 
 // ExcludeOutdated keeps each definition off the agents that lack one of its features or devices. It also lets

@@ -157,3 +157,8 @@ func discovery(a *app.App, ports []taskPort) *mesos.DiscoveryInfo {
 	}
 	return d
 }
+
+// UsesOnlyBridge reports whether the built-in bridge is a definition's only network.
+func UsesOnlyBridge(a *app.App) bool {
+	return len(a.Networks) == 1 && (a.Networks[0].Mode == app.BridgeNetwork || a.Networks[0].Name == bridgeName)
+}

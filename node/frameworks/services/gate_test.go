@@ -12,6 +12,7 @@ import (
 	"muster/node/frameworks/services/volumeops"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
+	"muster/offers/tenant"
 )
 
 func TestNewFieldsHaveAReleaseTag(t *testing.T) {
@@ -113,5 +114,17 @@ func TestGlobalUpdateThatANodeCannotRunIsRejected(t *testing.T) {
 	err := applyDefinitions(t, w, global+`,"initSteps":[{"name":"a","cmd":"x"}]}`)
 	if err == nil || !strings.Contains(err.Error(), "must stay on old") {
 		t.Errorf("got %v, want a rejection that names the node", err)
+	}
+}
+
+func TestEgressRulesAvoidAgentsOfEarlierReleases(t *testing.T) {
+	w := mixedWorld(t)
+	directory := tenant.NewDirectory(tenant.Groups{"/shop": {ID: "/shop", Egress: []string{"none"}}}, nil)
+	w.s.policy.Tenants = func() tenant.Directory { return directory }
+	got := w.play(`> run :: {"id":"/shop/a","cmd":"x"}
+> offer old cpus:4;mem:4096;ports:[31000-32000]
+> show`)
+	if !strings.Contains(got, "lacks egress rules: upgrade it") {
+		t.Errorf("the agent was not refused:\n%s", got)
 	}
 }

@@ -17,6 +17,7 @@ func Groups(in Catalog) map[string]*netmap.Group {
 	for id, s := range in.Groups {
 		out[id] = &netmap.Group{
 			HostNetwork: slices.Contains(s.Allow, tenant.HostNetwork), Isolated: s.Isolated, Pools: s.Pools,
+			Egress: s.Egress,
 		}
 		for _, a := range s.Allow {
 			out[id].Allow = append(out[id].Allow, string(a))
@@ -77,5 +78,20 @@ func (t *Tracker) checkIsolation(o *output) {
 	}
 	if o.job != nil && o.job.Group != "" {
 		check(o.job.Path, o.job.Backend)
+	}
+}
+
+// checkEgress adds a problem if a task runs without its group's egress rules, because it has started before them.
+func (t *Tracker) checkEgress(o *output, task *mesos.Task, framework *mesos.FrameworkInfo, host Host) {
+	if len(t.groups) == 0 || task.GetState() != mesos.TaskState_TASK_RUNNING {
+		return
+	}
+	path := tenant.PathOfTask(framework, task.GetTaskId().GetValue())
+	if group, _ := t.groups.Find(path); !group.LimitsEgress() {
+		return
+	}
+	if e, known := endpointOf(task, host); host.Outdated || known && !e.backend.Own {
+		o.addProblem("%s has no egress rules, because it runs outside the cluster network or on an earlier release: "+
+			"restart it on an upgraded node that has cluster_network on", path)
 	}
 }

@@ -71,3 +71,20 @@ func TestComposeServicesOfTenantsAreMarked(t *testing.T) {
 		}
 	}
 }
+
+func TestTasksWithoutTheirEgressRulesAreReported(t *testing.T) {
+	const bridged = `name:"muster" ip_addresses{ip_address:"10.213.0.7"}`
+	for _, c := range []struct {
+		network  string
+		outdated bool
+		problems int
+	}{{bridged, false, 0}, {bridged, true, 1}, {onHost, false, 1}} {
+		in := input(t, acl.BuiltInPrincipal, running("inside", c.network, hostPort))
+		host := in.Hosts["inside"]
+		host.Outdated = c.outdated
+		in.Hosts["inside"], in.Groups = host, tenant.Groups{"/shop": {ID: "/shop", Egress: []string{"none"}}}
+		if _, problems := build(in); len(problems) != c.problems {
+			t.Errorf("%+v: got %v", c, problems)
+		}
+	}
+}

@@ -26,6 +26,7 @@ type Host struct {
 
 	Confined    bool // the addresses in its task statuses count only if they are in Blocks
 	Unreachable bool // the leader has marked the agent unreachable
+	Outdated    bool // its release cannot enforce egress rules
 	// SharesNetwork means that Address belongs to netmap.Map.SharedNode, which can reach this node's bridge directly.
 	SharesNetwork bool
 }

@@ -73,7 +73,10 @@ func (t *Tracker) SetCatalog(c Catalog) {
 	for id := range replica.CompareValues(t.definitions, definitions) {
 		t.stale.AddAll(t.byService[id])
 	}
-	if !maps.EqualFunc(t.groups, c.Groups, func(a, b tenant.Settings) bool { return a.Isolated == b.Isolated }) {
+	same := func(a, b tenant.Settings) bool {
+		return a.Isolated == b.Isolated && a.LimitsEgress() == b.LimitsEgress()
+	}
+	if !maps.EqualFunc(t.groups, c.Groups, same) {
 		t.markAllStale()
 	}
 	t.definitions, t.groups, t.declared = definitions, c.Groups, c.declaredServices()
@@ -145,6 +148,7 @@ func (t *Tracker) deriveTask(s *source) (o output) {
 		o.addTask(s.task, framework, host, t.definitions[s.service])
 	}
 	o.job = jobTask(s.task, framework, host, t.groups)
+	t.checkEgress(&o, s.task, framework, host)
 	return o
 }
 

@@ -16,6 +16,7 @@ type Conditions struct {
 	Tasks       []LocalTask
 
 	history addressHistory
+	limited limitedContainers
 }
 
 // converter builds a cluster.Spec from a map that contains the local node.
@@ -64,7 +65,7 @@ func Convert(m *netmap.Map, conditions Conditions) cluster.Spec {
 		}
 	}
 	spec.Restrictions = append(spec.Restrictions, c.pendingRestrictions()...)
-	spec.Separations = c.separations()
+	spec.Separations, spec.Egress = c.separations(), c.egress()
 	return spec
 }
 

@@ -3,7 +3,6 @@ package rules
 import (
 	"errors"
 	"net/netip"
-	"path"
 	"slices"
 
 	"muster/isolate/network/cluster"
@@ -44,10 +43,8 @@ func pendingRule(m *netmap.Map, t LocalTask) *netmap.Service {
 	if t.Restricted {
 		return &netmap.Service{ID: t.Path, AllowFrom: []string{t.Path}}
 	}
-	for id := path.Dir(t.Path); len(id) > 1; id = path.Dir(id) {
-		if g := m.Groups[id]; g != nil && g.Isolated {
-			return &netmap.Service{ID: t.Path, AllowFrom: []string{id}}
-		}
+	if id, group := m.GroupOf(t.Path); group.Isolated {
+		return &netmap.Service{ID: t.Path, AllowFrom: []string{id}}
 	}
 	return nil
 }
@@ -65,17 +62,18 @@ func (c converter) pendingRestrictions() (out []cluster.Restriction) {
 }
 
 // Protect installs the rules of a task whose network is ready and whose command is about to start. It does nothing if
-// the task admits every client. Any goroutine may call it. After an error the task must not start.
+// the task needs none. Any goroutine may call it. After an error the task must not start.
 func (u *Updater) Protect(t LocalTask) error {
-	if m, _ := u.cfg.Maps.Map(); !IsPending(m, t) {
+	m, _ := u.cfg.Maps.Map()
+	if !IsPending(m, t) && !LimitsEgress(m, t.Path) {
 		return nil
 	}
-	_, err := u.apply()
+	_, err := u.apply(t)
 	select {
 	case u.protected <- struct{}{}:
 	default:
 	}
-	if errors.Is(err, cluster.ErrStaleRules) {
+	if errors.Is(err, cluster.ErrStaleRules) || LimitsEgress(m, t.Path) {
 		return err
 	}
 	return nil // the rules are installed, or the node is outside the cluster network; Run reports other failures

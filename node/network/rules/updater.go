@@ -35,6 +35,8 @@ type Config struct {
 	Containers func() map[string]string
 	// Tasks returns the local tasks that have not terminated.
 	Tasks func() []LocalTask
+	// HasAddress reports whether a container has an address in the cluster network.
+	HasAddress func(container string) bool
 	// Unreachable returns the nodes that the tunnel cannot reach, and a channel that is closed when they change.
 	Unreachable func() (map[netmap.NodeID]bool, <-chan struct{})
 }
@@ -42,8 +44,9 @@ type Config struct {
 // Updater keeps the kernel's state in line with the network map. Package reconcile repairs changes by other programs.
 type Updater struct {
 	cfg       Config
-	applying  sync.Mutex  // keeps an older Spec from replacing a newer one
-	applied   *netmap.Map // the map of the last attempt; guarded by applying
+	applying  sync.Mutex        // keeps an older Spec from replacing a newer one
+	applied   *netmap.Map       // the map of the last attempt; guarded by applying
+	limited   limitedContainers // guarded by applying
 	history   *historyFile
 	protected chan struct{} // signals that Protect has added rules
 
@@ -54,7 +57,7 @@ type Updater struct {
 
 // New returns an Updater. It changes nothing on the machine.
 func New(cfg Config) *Updater {
-	u := &Updater{cfg: cfg, protected: make(chan struct{}, 1), history: newHistoryFile(cfg.Dir)}
+	u := &Updater{cfg: cfg, protected: make(chan struct{}, 1), history: newHistoryFile(cfg.Dir), limited: limitedContainers{}}
 	if err := u.history.load(); err != nil {
 		cfg.Log.Warn("ignoring the saved addresses of Compose containers", "err", err)
 	}
@@ -108,7 +111,7 @@ func (u *Updater) Sync() {
 
 // apply writes the current state to the kernel. The rules are provisional if they can become outdated without a change
 // of the map, as when a task fails before the map lists it.
-func (u *Updater) apply() (provisional bool, _ error) {
+func (u *Updater) apply(starting ...LocalTask) (provisional bool, _ error) {
 	u.applying.Lock()
 	defer u.applying.Unlock()
 	m, _ := u.cfg.Maps.Map()
@@ -116,7 +119,8 @@ func (u *Updater) apply() (provisional bool, _ error) {
 	unreachable, _ := u.cfg.Unreachable()
 	needs, _ := u.cfg.Kernel.Requirements()
 	c := Conditions{Unreachable: unreachable, Routed: needs.Local, Containers: u.cfg.Containers(), Tasks: u.cfg.Tasks()}
-	c.history = u.history.observe(m, c.Tasks)
+	u.limited.update(m, slices.Concat(c.Tasks, starting), u.cfg.HasAddress)
+	c.history, c.limited = u.history.observe(m, c.Tasks), u.limited
 	spec := Convert(m, c)
 	pending := slices.ContainsFunc(c.Tasks, func(t LocalTask) bool { return IsPending(m, t) })
 	return pending || lacksContainers(spec), u.cfg.Kernel.Apply(spec)

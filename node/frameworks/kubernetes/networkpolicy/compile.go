@@ -3,6 +3,8 @@ package networkpolicy
 import (
 	"math"
 	"net/netip"
+
+	"muster/offers/allowlist"
 )
 
 // Endpoint is a pod and its address.
@@ -20,22 +22,8 @@ type Ruleset struct {
 
 // Filter holds the rules of one direction.
 type Filter struct {
-	Policies [][]Allow
+	Policies []allowlist.List
 	Isolated map[netip.Addr][]int // indexes into Policies; other pods are unrestricted
-}
-
-// Allow matches a connection if its peer is in one of PodSets or Ranges, and its destination matches one of Ports.
-type Allow struct {
-	PodSets []string
-	Ranges  []AddressRange
-	Ports   []PortRange // empty for all ports and protocols
-}
-
-// PortRange is an inclusive range of destination ports.
-type PortRange struct {
-	Protocol    string
-	First, Last uint16
-	Set         string // if not empty, the destination address and port must also be in this port set
 }
 
 // Compile returns the filter for the pods of the node with the given address. A missing peer set matches nothing.
@@ -69,7 +57,7 @@ func (c compiler) compileFilter(direction string, policies []*Policy) Filter {
 		if !used {
 			continue
 		}
-		var allows []Allow
+		var allows allowlist.List
 		for _, rule := range rules {
 			allows = append(allows, c.compileRule(direction, p.Namespace, rule))
 		}
@@ -78,18 +66,18 @@ func (c compiler) compileFilter(direction string, policies []*Policy) Filter {
 	return f
 }
 
-func (c compiler) compileRule(direction, namespace string, rule Rule) (a Allow) {
+func (c compiler) compileRule(direction, namespace string, rule Rule) (a allowlist.Rule) {
 	peers := rule.peers()
 	if len(peers) == 0 {
-		peers = []Peer{{IPBlock: &IPBlock{CIDR: "0.0.0.0/0"}}}
+		peers = []Peer{{IPBlock: &allowlist.IPBlock{CIDR: "0.0.0.0/0"}}}
 	}
 	for _, peer := range peers {
 		if peer.IPBlock != nil {
-			ranges, _ := peer.IPBlock.ranges() // Exceptions reports the error
+			ranges, _ := peer.IPBlock.Ranges() // Exceptions reports the error
 			a.Ranges = append(a.Ranges, ranges...)
 		} else if peer.selectsPods() {
 			name := podSetName(peer.selectors(namespace))
-			a.PodSets = append(a.PodSets, name)
+			a.Sets = append(a.Sets, name)
 			c.importSet(c.out.PodSets, name)
 		}
 	}
@@ -99,8 +87,8 @@ func (c compiler) compileRule(direction, namespace string, rule Rule) (a Allow) 
 	return a
 }
 
-func (c compiler) compilePort(direction string, port Port) PortRange {
-	r := PortRange{Protocol: port.Protocol, Last: math.MaxUint16}
+func (c compiler) compilePort(direction string, port Port) allowlist.PortRange {
+	r := allowlist.PortRange{Protocol: port.Protocol, Last: math.MaxUint16}
 	switch value := port.Port.(type) {
 	case float64:
 		r.First, r.Last = uint16(value), max(uint16(value), port.EndPort)

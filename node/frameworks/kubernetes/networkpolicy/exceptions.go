@@ -83,7 +83,7 @@ func (f *exceptionFinder) checkPeers(p *Policy) (warnings []string) {
 	for _, rule := range slices.Concat(p.Spec.Ingress, p.Spec.Egress) {
 		for _, peer := range rule.peers() {
 			if peer.IPBlock != nil {
-				if _, err := peer.IPBlock.ranges(); err != nil {
+				if _, err := peer.IPBlock.Ranges(); err != nil {
 					warnings = append(warnings, "has an ipBlock that allows nothing: "+err.Error())
 				}
 				continue

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"muster/node/frameworks/kubernetes/object"
+	"muster/offers/allowlist"
 )
 
 const (
@@ -55,7 +56,7 @@ func (r Rule) peers() []Peer { return slices.Concat(r.From, r.To) }
 
 // Peer is either an IPBlock or a selection of pods.
 type Peer struct {
-	IPBlock                        *IPBlock
+	IPBlock                        *allowlist.IPBlock
 	NamespaceSelector, PodSelector *object.LabelSelector
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"muster/isolate/network/conntrack"
 	"muster/node/frameworks/kubernetes/networkpolicy"
+	"muster/offers/allowlist"
 )
 
 type flowEnds struct{ client, server netip.Addr }
@@ -57,7 +58,7 @@ func (e *Enforcer) revokeDeletedPods(current []netip.AddrPort) {
 
 // podsAllowing returns the isolated pods whose policies refer to a pod set.
 func podsAllowing(f networkpolicy.Filter, set string) (pods []netip.Addr) {
-	usesSet := func(a networkpolicy.Allow) bool { return slices.Contains(a.PodSets, set) }
+	usesSet := func(r allowlist.Rule) bool { return slices.Contains(r.Sets, set) }
 	for pod, policies := range f.Isolated {
 		if slices.ContainsFunc(policies, func(i int) bool { return slices.ContainsFunc(f.Policies[i], usesSet) }) {
 			pods = append(pods, pod)

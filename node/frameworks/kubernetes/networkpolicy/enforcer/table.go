@@ -18,8 +18,6 @@ var table = nft.Table{Family: nftables.TableFamilyIPv4, Name: "muster-network-po
 
 const sourceChain = "check-source"
 
-var protocols = map[string]byte{"TCP": unix.IPPROTO_TCP, "UDP": unix.IPPROTO_UDP, "SCTP": unix.IPPROTO_SCTP}
-
 // writeTable installs a ruleset atomically, or removes the table if it is nil. The filters run after kube-proxy has
 // chosen a Service's backend, and before it masquerades the client.
 func writeTable(r *networkpolicy.Ruleset) error {
@@ -66,7 +64,9 @@ type direction struct {
 func (d direction) addChains(tx *nft.Transaction, f networkpolicy.Filter) {
 	policyChain := func(index int) string { return fmt.Sprintf("%s-policy-%d", d.name, index) }
 	for i, allows := range f.Policies {
-		d.addPolicy(tx, policyChain(i), allows)
+		for _, c := range nft.AcceptChains(policyChain(i), d.peer, allows) {
+			tx.AddChain(c)
+		}
 	}
 	dispatch := []nft.Rule{nft.All(nft.Established, nft.Accept)}
 	for _, address := range slices.SortedFunc(maps.Keys(f.Isolated), netip.Addr.Compare) {
@@ -80,32 +80,6 @@ func (d direction) addChains(tx *nft.Transaction, f networkpolicy.Filter) {
 	}
 	tx.AddChain(nft.Chain{Name: d.name, Rules: dispatch})
 	tx.AddChain(nft.Filter("forward-"+d.name, nftables.ChainHookForward, nft.PriorityFilter, nft.Goto(d.name)))
-}
-
-// addPolicy matches ports and peers in separate chains, so that the number of rules is their sum, not their product.
-func (d direction) addPolicy(tx *nft.Transaction, name string, allows []networkpolicy.Allow) {
-	policy := nft.Chain{Name: name}
-	for i, a := range allows {
-		peers := nft.Chain{Name: fmt.Sprintf("%s-peers-%d", name, i)}
-		for _, set := range a.PodSets {
-			peers.Rules = append(peers.Rules, nft.All(nft.In(set, d.peer), nft.Accept))
-		}
-		for _, r := range a.Ranges {
-			peers.Rules = append(peers.Rules, nft.All(d.peer.Between(r.First.AsSlice(), r.Last.AsSlice()), nft.Accept))
-		}
-		tx.AddChain(peers)
-		if len(a.Ports) == 0 {
-			policy.Rules = append(policy.Rules, nft.Jump(peers.Name))
-		}
-		for _, p := range a.Ports {
-			port := nft.DestinationPort.Between(nft.Port(p.First), nft.Port(p.Last))
-			if p.Set != "" {
-				port = nft.In(p.Set, nft.Destination, nft.DestinationPort)
-			}
-			policy.Rules = append(policy.Rules, nft.All(nft.Protocol.Is(protocols[p.Protocol]), port, nft.Jump(peers.Name)))
-		}
-	}
-	tx.AddChain(policy)
 }
 
 // deleteFlows keeps a new pod from inheriting the established connections of the previous pod with its address.

@@ -1,4 +1,4 @@
-package networkpolicy
+package allowlist
 
 import (
 	"encoding/binary"
@@ -16,8 +16,8 @@ type IPBlock struct {
 // AddressRange is an inclusive range of IPv4 addresses.
 type AddressRange struct{ First, Last netip.Addr }
 
-// ranges returns the block's addresses. It returns none with an error, so that a bad exception allows nothing.
-func (b IPBlock) ranges() ([]AddressRange, error) {
+// Ranges returns the block's addresses. It returns none with an error, so that a bad exception allows nothing.
+func (b IPBlock) Ranges() ([]AddressRange, error) {
 	all, err := parseRange(b.CIDR)
 	if err != nil || !all.First.IsValid() {
 		return nil, err
@@ -37,6 +37,8 @@ func (b IPBlock) ranges() ([]AddressRange, error) {
 	return ranges, nil
 }
 
+func (r AddressRange) contains(a netip.Addr) bool { return !a.Less(r.First) && !r.Last.Less(a) }
+
 func (r AddressRange) without(other AddressRange) (rest []AddressRange) {
 	if other.Last.Less(r.First) || r.Last.Less(other.First) {
 		return []AddressRange{r}
@@ -50,8 +52,8 @@ func (r AddressRange) without(other AddressRange) (rest []AddressRange) {
 	return rest
 }
 
-// parseRange returns the zero value for IPv6, which pods do not have. It rejects leading zeros and IPv4-mapped
-// addresses, which the API server accepts with a warning that they are ambiguous.
+// parseRange returns the zero value for IPv6, which containers do not have. It rejects leading zeros and IPv4-mapped
+// addresses, which Kubernetes accepts with a warning that they are ambiguous.
 func parseRange(cidr string) (AddressRange, error) {
 	prefix, err := netip.ParsePrefix(cidr)
 	if err != nil || prefix.Addr().Is4In6() {

@@ -1,0 +1,70 @@
+package cluster_test
+
+import (
+	"testing"
+
+	"muster/isolate/network/cluster"
+	"muster/offers/allowlist"
+)
+
+const fromRouter = "router to " + machineAddress
+
+func (n *node) limitEgress(container string, destinations ...string) {
+	list, err := allowlist.Parse(destinations)
+	must(n.t, err)
+	n.spec.Egress = []cluster.Egress{{Containers: []string{"absent"}}, {Containers: []string{container}, Allowed: list}}
+	n.apply()
+}
+
+func TestEgressLimitsEverythingButTasksAndDNS(t *testing.T) {
+	withAndWithoutBridgeNetfilter(t, func(t *testing.T, a, b *node) {
+		web, other := a.container("web", 31000), a.container("other")
+		b.container("db")
+		a.hostTask("task").serve(machineAddress + ":81")
+		a.serve(machineAddress + ":22")
+		a.serve("10.213.1.1:53")
+		a.router.serve(":80")
+		a.router.serve(":53")
+		a.spec.VIPs = []cluster.VIP{vip("10.214.0.1", "10.213.1.3:80"), vip("10.214.0.2", "192.168.1.1:53")}
+		a.limitEgress("web", "192.168.1.0/24:80")
+
+		web.expectOver("tcp", "192.168.1.1:80", fromRouter)
+		web.expectOver("udp", "192.168.1.1:80", refused)
+		for _, to := range []string{"192.168.1.1:53", machineAddress + ":22", "10.213.1.1:22"} {
+			web.expect(to, refused)
+		}
+		web.expectOver("udp", "10.214.0.2:8000", refused) // br_netfilter does not translate a TCP reset back
+		web.expect("10.213.2.2:80", "db to 10.213.1.2")
+		web.expect("10.214.0.1:8000", "other to 10.213.1.2")
+		web.expect(machineAddress+":81", "task to 10.213.1.2")
+		web.expect("10.213.1.1:53", "host1 to 10.213.1.2")
+		a.router.expect(machineAddress+":31000", "web to 192.168.1.1")
+		other.expect("192.168.1.1:53", fromRouter)
+
+		a.limitEgress("web", machineAddress)
+		web.expect(machineAddress+":22", "host1 to 10.213.1.2")
+		a.spec.Egress = nil
+		a.apply()
+		web.expect("192.168.1.1:53", fromRouter)
+	})
+}
+
+func TestEgressRulesCloseOpenConnectionsAndAreRepaired(t *testing.T) {
+	n := newNode(t, 1)
+	n.DisableSocketMatching() // nft finds cgroups only on machines without cgroup v1
+	n.apply()
+	web := n.container("web")
+	n.router.serve(":80")
+	open := web.connect("tcp", "192.168.1.1:80")
+	before := open.exchange(fromRouter)
+	n.limitEgress("web", "internet:443", "10.0.0.1")
+	if after := open.exchange(refused); before != fromRouter || after == fromRouter {
+		t.Errorf("got %q before the rules, and %q after them", before, after)
+	}
+	n.nft(n.nft("list ruleset"), "--check")
+	for _, damage := range []string{"flush chain ip muster0 egress", "flush set ip muster0 egress_1"} {
+		n.nft(damage)
+		n.reconcile()
+		web.expect("192.168.1.1:80", refused)
+	}
+}
