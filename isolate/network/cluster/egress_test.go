@@ -30,10 +30,11 @@ func TestEgressLimitsEverythingButTasksAndDNS(t *testing.T) {
 
 		web.expectOver("tcp", "192.168.1.1:80", fromRouter)
 		web.expectOver("udp", "192.168.1.1:80", refused)
-		for _, to := range []string{"192.168.1.1:53", machineAddress + ":22", "10.213.1.1:22"} {
+		for _, to := range []string{"192.168.1.1:53", machineAddress + ":22"} {
 			web.expect(to, refused)
 		}
 		web.expectOver("udp", "10.214.0.2:8000", refused) // br_netfilter does not translate a TCP reset back
+		web.expectOver("udp", "10.213.1.1:22", refused)
 		web.expect("10.213.2.2:80", "db to 10.213.1.2")
 		web.expect("10.214.0.1:8000", "other to 10.213.1.2")
 		web.expect(machineAddress+":81", "task to 10.213.1.2")

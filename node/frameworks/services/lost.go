@@ -197,7 +197,7 @@ func (p placer) holdReplacement(i *Instance, o *placement.Offer) {
 	text := p.describeLoss(i)
 	if !i.Lost {
 		text = fmt.Sprintf("instance %d has its volume on an earlier node of this name: if that is lost, run "+
-			"`muster gone %s`", i.Index, i.Agent)
+			"`muster node gone %s`", i.Index, i.Agent)
 		p.track(i, i.TaskIDs()) // the task of a spare instance is not polled otherwise
 	}
 	p.refuse(p.now, o.Node.Agent, o.Node.Host, text)
