@@ -24,7 +24,7 @@ type Sources struct {
 	MachineAddress func(netmap.NodeID) netip.Addr
 	RemoteIP       func(netmap.NodeID) netip.Addr // the source address of a direct connection, if there is one
 	Voters         func() []netmap.NodeID
-	IsOutdated     func(netmap.NodeID) bool // see backends.Host; may be nil
+	IgnoresEgress  func(netmap.NodeID) bool // see backends.Host; may be nil
 }
 
 // Builder maintains the network map during one leadership term. Events mark the tasks, nodes and definitions that they

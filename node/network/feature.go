@@ -103,7 +103,7 @@ func New(cfg Config) (*Feature, error) {
 		return nil, err
 	}
 	f.leader = NewLeader(Cluster{
-		Terms: cfg.Terms, Views: cfg.Views, Voters: f.voters, IsOutdated: f.predatesEgressRules,
+		Terms: cfg.Terms, Views: cfg.Views, Voters: f.voters, IgnoresEgress: f.predatesEgressRules,
 		MachineAddress: func(id netmap.NodeID) netip.Addr {
 			d, _ := f.cfg.Mesh.Directory().Node(identity.PeerID(id))
 			return peers.MachineAddress(d)

@@ -41,7 +41,7 @@ type Cluster struct {
 	MachineAddress func(netmap.NodeID) netip.Addr
 	RemoteIP       func(netmap.NodeID) netip.Addr // the source address of a direct connection, if there is one
 	Voters         func() []netmap.NodeID
-	IsOutdated     func(netmap.NodeID) bool // see backends.Host; may be nil
+	IgnoresEgress  func(netmap.NodeID) bool // see backends.Host; may be nil
 }
 
 // Views provides the leader's view of the tasks.
@@ -131,7 +131,7 @@ func (l *Leader) Lead(ctx context.Context, previous *netmap.Map) {
 	l.mu.Unlock()
 	c := l.cluster
 	sources := Sources{
-		Read: c.Terms.Read, MachineAddress: c.MachineAddress, RemoteIP: c.RemoteIP, Voters: c.Voters, IsOutdated: c.IsOutdated,
+		Read: c.Terms.Read, MachineAddress: c.MachineAddress, RemoteIP: c.RemoteIP, Voters: c.Voters, IgnoresEgress: c.IgnoresEgress,
 	}
 	retry := backoff.Backoff{Min: 100 * time.Millisecond, Max: 10 * time.Second}
 	for {

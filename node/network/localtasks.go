@@ -15,6 +15,7 @@ import (
 	"muster/node/netmap"
 	"muster/node/network/dns/nameserver"
 	"muster/node/network/rules"
+	"muster/offers/acl"
 	"muster/offers/composelabel"
 	"muster/offers/mesos"
 	"muster/offers/tenant"
@@ -122,8 +123,9 @@ func (f *Feature) localTask(t *state.Task) (rules.LocalTask, bool) {
 	if local.Path == "" || t.ContainerID == "" || t.Task.GetState().Terminal() {
 		return local, false
 	}
-	if t.Executor == nil && taskLabel(t, composelabel.NetworkOf) != "" { // the rules of the network's owner apply
-		return local, false
+	if t.Executor == nil && t.Framework.GetPrincipal() == acl.BuiltInPrincipal &&
+		composelabel.OfTask(t.Info.GetLabels().GetLabels()).NetworkOf != "" {
+		return local, false // the rules of the network's owner apply
 	}
 	if t.Executor != nil && !local.Job {
 		local.Backend = placement.InstanceOfTask(id)

@@ -52,9 +52,15 @@ func (p Policy) RequiredAgentFormat(a *app.App) gate.Requirement {
 	return need
 }
 
+// LimitsEgress reports whether the group of a service or job has egress rules.
+func (p Policy) LimitsEgress(path string) bool {
+	group, _ := p.Directory().Settings.Find(path)
+	return group.LimitsEgress()
+}
+
 // groupRequirement returns the format that an agent needs to enforce the settings of a service's or job's group.
 func (p Policy) groupRequirement(path string) gate.Requirement {
-	if group, _ := p.Directory().Settings.Find(path); group.LimitsEgress() {
+	if p.LimitsEgress(path) {
 		return gate.Requirement{Format: gate.V5, Field: "egress rules"}
 	}
 	return gate.Requirement{}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
 )
 
 // admit validates a change and returns an error if the change must be rejected. Both Deploy and Plan call admit, so it
@@ -51,7 +52,7 @@ func (s *Scheduler) admitService(sv *Service, next *app.App, u Update) error {
 			return nil
 		}
 	}
-	if err := s.policy.RequireFields(next); err != nil {
+	if err := cmp.Or(s.policy.RequireFields(next), s.checkEgress(next)); err != nil {
 		return err
 	}
 	if err := s.policy.Validate(next); err != nil || sv == nil {
@@ -61,6 +62,14 @@ func (s *Scheduler) admitService(sv *Service, next *app.App, u Update) error {
 		return err
 	}
 	return cmp.Or(sv.checkVolumeChange(next, u.Force), sv.checkWavesApply(next, u), s.quotas.checkQuotaGrowth(sv, next))
+}
+
+// checkEgress rejects a service that could not start, whoever deploys it.
+func (s *Scheduler) checkEgress(a *app.App) error {
+	if s.policy.LimitsEgress(a.ID) && !placement.UsesOnlyBridge(a) {
+		return invalid("/networks", "the group has egress rules, which require the mode container/bridge")
+	}
+	return nil
 }
 
 // checkWavesApply rejects an update that asks for waves, but would restart the instances on all nodes. A rollback
@@ -107,7 +116,8 @@ func (ns *namespace) withGroupRole(next *app.App) (*app.App, error) {
 // would stop that instance, and could not start it again.
 func (sv *Service) checkAgentFormats(next *app.App) error {
 	need := sv.policy.RequiredAgentFormat(next)
-	if sv.App == nil || need.Format <= sv.policy.RequiredAgentFormat(sv.App).Format {
+	// Unlike a field, egress rules can be newer than the running instances.
+	if sv.App == nil || need.Format <= sv.policy.RequiredAgentFormat(sv.App).Format && !sv.policy.LimitsEgress(next.ID) {
 		return nil
 	}
 	var hosts []string

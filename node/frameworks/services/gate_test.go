@@ -117,11 +117,21 @@ func TestGlobalUpdateThatANodeCannotRunIsRejected(t *testing.T) {
 	}
 }
 
-func TestEgressRulesAvoidAgentsOfEarlierReleases(t *testing.T) {
-	w := mixedWorld(t)
+func TestEgressRulesNeedTheBridgeAndAnUpgradedAgent(t *testing.T) {
+	const bridge = `"networks":[{"mode":"container/bridge"}]`
+	w, database := mixedWorld(t), strings.Replace(gatedDatabase, "/db", "/shop/db", 1)+","+bridge
+	w.play("> run :: {" + database + "}\n> offer old" + moveResources)
 	directory := tenant.NewDirectory(tenant.Groups{"/shop": {ID: "/shop", Egress: []string{"none"}}}, nil)
 	w.s.policy.Tenants = func() tenant.Directory { return directory }
-	got := w.play(`> run :: {"id":"/shop/a","cmd":"x"}
+	for definition, want := range map[string]string{
+		`{` + database + `,"env":{"A":"b"}}`:                      "must stay on old",
+		`{"id":"/shop/b","cmd":"x","networks":[{"mode":"host"}]}`: "require the mode container/bridge",
+	} {
+		if err := applyDefinitions(t, w, definition); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", definition, err, want)
+		}
+	}
+	got := w.play(`> run :: {"id":"/shop/a","cmd":"x",` + bridge + `}
 > offer old cpus:4;mem:4096;ports:[31000-32000]
 > show`)
 	if !strings.Contains(got, "lacks egress rules: upgrade it") {

@@ -90,7 +90,7 @@ func (t *Tracker) checkEgress(o *output, task *mesos.Task, framework *mesos.Fram
 	if group, _ := t.groups.Find(path); !group.LimitsEgress() {
 		return
 	}
-	if e, known := endpointOf(task, host); host.Outdated || known && !e.backend.Own {
+	if e, known := endpointOf(task, host); host.IgnoresEgress || known && !e.backend.Own {
 		o.addProblem("%s has no egress rules, because it runs outside the cluster network or on an earlier release: "+
 			"restart it on an upgraded node that has cluster_network on", path)
 	}

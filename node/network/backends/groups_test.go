@@ -81,7 +81,7 @@ func TestTasksWithoutTheirEgressRulesAreReported(t *testing.T) {
 	}{{bridged, false, 0}, {bridged, true, 1}, {onHost, false, 1}} {
 		in := input(t, acl.BuiltInPrincipal, running("inside", c.network, hostPort))
 		host := in.Hosts["inside"]
-		host.Outdated = c.outdated
+		host.IgnoresEgress = c.outdated
 		in.Hosts["inside"], in.Groups = host, tenant.Groups{"/shop": {ID: "/shop", Egress: []string{"none"}}}
 		if _, problems := build(in); len(problems) != c.problems {
 			t.Errorf("%+v: got %v", c, problems)

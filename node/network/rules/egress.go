@@ -22,27 +22,31 @@ func EgressList(g netmap.Group) allowlist.List {
 	return list
 }
 
-// limitedContainers holds the path of the service or job of each container that has egress rules, by container ID.
-type limitedContainers map[string]string
+// limitedContainers holds the IDs of the containers that have egress rules, by group. A group stays after its last
+// container, so that short jobs change only the elements of a set in the kernel.
+type limitedContainers map[string]map[string]bool
 
 // update keeps a container for as long as it has an address, because a sidecar can use that after the task has exited.
 func (l limitedContainers) update(m *netmap.Map, tasks []LocalTask, hasAddress func(container string) bool) {
-	maps.DeleteFunc(l, func(container, path string) bool { return !LimitsEgress(m, path) || !hasAddress(container) })
+	for id, containers := range l {
+		if g := m.Groups[id]; g == nil || len(g.Egress) == 0 {
+			delete(l, id)
+		}
+		maps.DeleteFunc(containers, func(container string, _ bool) bool { return !hasAddress(container) })
+	}
 	for _, t := range tasks {
-		if LimitsEgress(m, t.Path) {
-			l[t.Container] = t.Path
+		if id, group := m.GroupOf(t.Path); len(group.Egress) > 0 {
+			if l[id] == nil {
+				l[id] = map[string]bool{}
+			}
+			l[id][t.Container] = true
 		}
 	}
 }
 
 func (c converter) egress() (out []cluster.Egress) {
-	byGroup := map[string][]string{}
-	for _, container := range slices.Sorted(maps.Keys(c.limited)) {
-		id, _ := c.GroupOf(c.limited[container])
-		byGroup[id] = append(byGroup[id], container)
-	}
-	for _, id := range slices.Sorted(maps.Keys(byGroup)) {
-		out = append(out, cluster.Egress{Containers: byGroup[id], Allowed: EgressList(*c.Groups[id])})
+	for _, id := range slices.Sorted(maps.Keys(c.limited)) {
+		out = append(out, cluster.Egress{Containers: slices.Sorted(maps.Keys(c.limited[id])), Allowed: EgressList(*c.Groups[id])})
 	}
 	return out
 }

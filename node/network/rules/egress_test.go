@@ -35,7 +35,10 @@ func TestEgressRulesLastAsLongAsTheAddress(t *testing.T) {
 	expect(err, "[recovered] 0[new] 1")
 	attached = false
 	_, err = u.apply()
-	expect(err, "[recovered] 0")
+	expect(err, "[recovered] 0[] 1")
+	delete(m.Groups, "/later")
+	_, err = u.apply()
+	expect(err, "[] 1")
 
 	f.failure.set(errors.New("the node has left the cluster network"))
 	if u.Protect(task) == nil {

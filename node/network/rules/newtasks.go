@@ -73,7 +73,7 @@ func (u *Updater) Protect(t LocalTask) error {
 	case u.protected <- struct{}{}:
 	default:
 	}
-	if errors.Is(err, cluster.ErrStaleRules) || LimitsEgress(m, t.Path) {
+	if errors.Is(err, cluster.ErrStaleRules) || LimitsEgress(m, t.Path) && !u.Status().Address.IsValid() {
 		return err
 	}
 	return nil // the rules are installed, or the node is outside the cluster network; Run reports other failures
