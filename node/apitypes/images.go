@@ -48,8 +48,8 @@ func (i PushedImage) Lost() bool { return len(i.Nodes) == 0 }
 // ReleaseRepository holds the pushed images in which `muster upgrade` stores releases.
 const ReleaseRepository = "muster.invalid/release"
 
-// ExpireImagesPath is the route that deletes old, unused tags. It takes the parameter keep, and either name for one
-// repository or group for all repositories of a group.
+// ExpireImagesPath is the route that deletes old, unused tags. It takes the parameters tags and keep, and either
+// name for one repository or group for all repositories of a group.
 const ExpireImagesPath = "/muster/v1/images/pushed/expire"
 
 // ExpiredImages is the response of POST ExpireImagesPath.

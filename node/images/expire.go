@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,11 +17,17 @@ import (
 	"muster/offers/view"
 )
 
-// serveExpire deletes the unused tags that are not among the newest of their repository.
+const maxTagPattern = 512 // bytes
+
+// serveExpire deletes the unused tags that match a pattern, except the newest matching ones of each repository.
 func (f *Feature) serveExpire(r *http.Request) (any, error) {
 	keep, err := strconv.Atoi(r.URL.Query().Get("keep"))
 	if err != nil || keep < 1 {
 		return nil, fmt.Errorf("%w: keep: got %.40q, expected 1 or more", leader.ErrRefused, r.URL.Query().Get("keep"))
+	}
+	pattern := r.URL.Query().Get("tags")
+	if _, err := path.Match(pattern, ""); err != nil || pattern == "" || len(pattern) > maxTagPattern {
+		return nil, fmt.Errorf("%w: tags: got %.40q, expected a pattern such as ci-*", leader.ErrRefused, pattern)
 	}
 	selected, err := f.parseSelection(r)
 	if err != nil {
@@ -39,6 +46,11 @@ func (f *Feature) serveExpire(r *http.Request) (any, error) {
 		slices.SortStableFunc(all, func(a, b Image) int { return b.Pushed.Compare(a.Pushed) })
 		seen := map[string]int{}
 		for _, img := range all {
+			if matches, err := path.Match(pattern, strings.TrimPrefix(img.Name, img.Repository()+":")); err != nil {
+				return nil, err
+			} else if !matches {
+				continue
+			}
 			switch seen[img.Repository()]++; {
 			case !selected(img) || seen[img.Repository()] <= keep:
 			case used.allowImage(img): // includes all releases

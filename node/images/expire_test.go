@@ -47,7 +47,7 @@ func TestExpiryNeedsForceWhileKubernetesExists(t *testing.T) {
 		UsedImages:    func(context.Context) ([]string, error) { return nil, admitted },
 	}}
 	for _, force := range []bool{false, true} {
-		_, err := f.serveExpire(httptest.NewRequest("POST", fmt.Sprint("/?name=shop/web&keep=1&force=", force), nil))
+		_, err := f.serveExpire(httptest.NewRequest("POST", fmt.Sprint("/?name=shop/web&keep=1&tags=*&force=", force), nil))
 		if errors.Is(err, admitted) != force {
 			t.Errorf("force=%v: got %v", force, err)
 		}

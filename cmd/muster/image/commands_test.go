@@ -48,7 +48,7 @@ func TestExpiringAGroupNeedsConfirmation(t *testing.T) {
 		c := expireCommand()
 		c.SetOut(&out)
 		c.SetErr(&out)
-		c.SetArgs(strings.Fields(args + " --api " + s.URL))
+		c.SetArgs(strings.Fields(args + " --tags ci-* --api " + s.URL))
 		if err := c.ExecuteContext(t.Context()); (err == nil) != deletes || strings.Contains(out.String(), "dryRun") == deletes {
 			t.Errorf("%s: got %q, %v", args, out.String(), err)
 		}

@@ -17,6 +17,7 @@ import (
 )
 
 type expireOptions struct {
+	tags          string
 	keep          int
 	dryRun, force bool
 }
@@ -52,7 +53,8 @@ func expireCommand() *cobra.Command {
 		})
 	c.Long = "A tag is in use if a task runs it, or if any stored version of a service or job names it. " +
 		"The group / selects the repositories outside all deployers' groups."
-	c.Flags().IntVar(&o.keep, "keep", 50, "number of each repository's newest tags to keep, even if they are unused")
+	c.Flags().StringVar(&o.tags, "tags", "", "pattern of the tags that may be deleted, such as 'ci-*' (required)")
+	c.Flags().IntVar(&o.keep, "keep", 50, "number of each repository's newest matching tags to keep, even if they are unused")
 	c.Flags().BoolVar(&o.dryRun, "dry-run", false, "list the tags without deleting them")
 	c.Flags().BoolVar(&o.force, "force", false, "delete tags although Kubernetes may need them")
 	c.Flags().BoolVar(&yes, "yes", false, "confirm the deletion for a group")
@@ -60,7 +62,10 @@ func expireCommand() *cobra.Command {
 }
 
 func expire(c *cobra.Command, nodes *client.Client, target string, o expireOptions) (r apitypes.ExpiredImages, _ error) {
-	query := url.Values{"keep": {strconv.Itoa(o.keep)}}
+	if o.tags == "" {
+		return r, errors.New("deleted tags cannot be restored, so name those that may expire, as in --tags 'ci-*'")
+	}
+	query := url.Values{"tags": {o.tags}, "keep": {strconv.Itoa(o.keep)}}
 	if strings.HasPrefix(target, "/") {
 		query.Set("group", target)
 	} else {
@@ -80,8 +85,8 @@ func expire(c *cobra.Command, nodes *client.Client, target string, o expireOptio
 }
 
 // expireBeforePush frees names for a push. The push continues if the leader cannot determine which tags are in use.
-func expireBeforePush(c *cobra.Command, nodes *client.Client, name string, keep int) error {
-	result, err := expire(c, nodes, name, expireOptions{keep: keep})
+func expireBeforePush(c *cobra.Command, nodes *client.Client, name string, o expireOptions) error {
+	result, err := expire(c, nodes, name, o)
 	if hasStatus(err, http.StatusServiceUnavailable) || hasStatus(err, http.StatusConflict) {
 		output.Notef(c, "muster: warning: no tags have expired: %v", err)
 		return nil

@@ -38,7 +38,7 @@ type pushResult struct {
 func pushCommand() *cobra.Command {
 	var name, platform string
 	var timeout time.Duration
-	var keep int
+	var expiry expireOptions
 	c := cli.Command("push FILE|IMAGE", "Store an image in the cluster, so that tasks need no image registry",
 		cobra.ExactArgs(1), func(c *cobra.Command, nodes *client.Client, args []string) (err error) {
 			scratch, err := os.MkdirTemp("", "muster-push-")
@@ -55,7 +55,7 @@ func pushCommand() *cobra.Command {
 				err = choice.check(c, img)
 			}
 			if err == nil && c.Flags().Changed("keep") {
-				err = expireBeforePush(c, nodes, canonical, keep)
+				err = expireBeforePush(c, nodes, canonical, expiry)
 			}
 			if err != nil {
 				return err
@@ -75,7 +75,9 @@ func pushCommand() *cobra.Command {
 		"The cluster keeps the image on three nodes, and any task can use it by name."
 	c.Flags().StringVar(&name, "name", "", "name for the image, such as shop/web:1.4 (default: its name in the archive)")
 	c.Flags().StringVar(&platform, "platform", "", "platform to push, such as linux/arm64 (default: that of most nodes)")
-	c.Flags().IntVar(&keep, "keep", 0, "first delete the repository's unused tags, except this many of the newest")
+	c.Flags().IntVar(&expiry.keep, "keep", 0, "first delete the unused tags that match --tags, except this many of the newest")
+	c.Flags().StringVar(&expiry.tags, "tags", "", "pattern of the repository's tags that --keep may delete, such as 'ci-*'")
+	c.MarkFlagsRequiredTogether("keep", "tags")
 	c.Flags().DurationVar(&timeout, "timeout", 10*time.Minute, "how long to wait for the copies on other nodes")
 	return c
 }
