@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/cipher"
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -115,6 +116,18 @@ func (tx *Tx[T]) Locked() error {
 		return nil
 	}
 	return tx.cipher.locked
+}
+
+// NewSalt returns a random text to encrypt with a confidential value, so that a stored hash of both confirms no guess.
+// It returns "" if the cluster does not encrypt records, because a leader of an earlier release must get the same hash.
+func (tx *Tx[T]) NewSalt(ctx context.Context) (string, error) {
+	if !tx.isEncrypted() || tx.cipher.keys == nil {
+		return "", nil
+	}
+	if aead, err := tx.cipher.keys.EnsureRecordKey(ctx, tx.cipher.importance); aead == nil {
+		return "", err
+	}
+	return rand.Text(), nil
 }
 
 // stored needs no format of its own, because creating the key has required gate.V5.

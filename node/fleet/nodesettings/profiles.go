@@ -17,9 +17,7 @@ import (
 
 func (f *Feature) serveList(*http.Request) (any, error) {
 	profiles, err := f.profiles.List()
-	for _, p := range profiles {
-		redactProfile(&p)
-	}
+	redactProfiles(profiles)
 	return append([]profile.Profile{}, profile.Sorted(profiles)...), err
 }
 
@@ -71,6 +69,9 @@ func (f *Feature) editProfile(r *http.Request, edit func(p *profile.Profile, exi
 			return fmt.Errorf("%w: %w", leader.ErrRefused, err)
 		}
 		if !leader.IsDryRun(r) {
+			if err := addSalts(r.Context(), tx, &p, old); err != nil {
+				return err
+			}
 			keys := strings.Join(slices.Sorted(maps.Keys(p.Values)), ",")
 			leader.ReportChanged(r.Context(), fmt.Sprintf("%s (%s): %s", p.Name, p.Selector, keys))
 			tx.Put(p.Name, p)

@@ -1,39 +1,19 @@
 package nodesettings
 
 import (
-	"bytes"
-	"context"
-	"crypto/aes"
-	"crypto/cipher"
-	"errors"
+	"fmt"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
 	"muster/node/fleet/profile"
 	"muster/node/fleet/waves"
-	"muster/node/leader"
+	"muster/node/leader/leadertest"
+	"muster/offers/registry"
 )
 
-// fixedKey is a key whose bytes are all the same. The key 0 is locked.
-type fixedKey byte
-
-func (k fixedKey) RecordKey() (cipher.AEAD, error) {
-	if k == 0 {
-		return nil, errors.New("locked")
-	}
-	block, err := aes.NewCipher(bytes.Repeat([]byte{byte(k)}, 32))
-	if err != nil {
-		return nil, err
-	}
-	return cipher.NewGCMWithRandomNonce(block)
-}
-
-func (k fixedKey) EnsureRecordKey(context.Context, leader.Importance) (cipher.AEAD, error) {
-	return k.RecordKey()
-}
-
-func (w *world) useKey(k fixedKey) {
+func (w *world) useKey(k leadertest.Key) {
 	w.endTerm()
 	w.feature.cfg.Terms.SetKeys(k)
 	w.failOver()
@@ -73,6 +53,40 @@ func TestNodesKeepTheirSettingsWhenTheKeyIsLost(t *testing.T) {
 		w.useKey(2)
 		w.expect(0, "a:diverged b:diverged c:diverged d:diverged e:diverged")
 		w.call("PUT", "/profiles/p", body)
-		w.expect(0, "")
+		w.expect(5, "") // the salt was lost too
+	})
+}
+
+func TestStoredDigestsConfirmNoGuessOfAPassword(t *testing.T) {
+	simulate(t, func(w *world) {
+		const key = "executor_environment_variables"
+		set := func(text string, restarts int) {
+			w.call("PUT", "/profiles/p", fmt.Sprintf(`{"values": {%q: %q}}`, key, text))
+			w.expect(restarts, "")
+		}
+		revealed := func(text string) (found bool) {
+			w.feature.cfg.Terms.Read(func(s *registry.State) {
+				snapshot, err := s.Encode()
+				w.check(err)
+				digest := profile.Values{key: {Text: text, Profile: "p"}}.Digest()
+				found = strings.Contains(string(snapshot), digest) || strings.Contains(string(snapshot), "salts")
+			})
+			return found
+		}
+		const earlier = `{"PASSWORD":"0"}`
+		set(earlier, 5)
+		w.useKey(1)
+		if set(earlier, 0); !revealed(earlier) {
+			w.Error("the digest differs from that of earlier releases")
+		}
+		for _, text := range []string{`{"PASSWORD":"1"}`, `{"PASSWORD":"2"}`} {
+			set(text, 5)
+			if set(text, 0); revealed(text) {
+				w.Errorf("a snapshot confirms %s", text)
+			}
+		}
+		if list, err := w.feature.serveList(nil); err != nil || list.([]profile.Profile)[0].Salts != nil {
+			w.Errorf("the API returns %v, %v", list, err)
+		}
 	})
 }

@@ -19,6 +19,9 @@ type Profile struct {
 	Name     string            `json:"name"`
 	Selector selector.Selector `json:"selector,omitzero"`
 	Values   map[string]string `json:"values"` // by key, in the syntax of the daemon's flags
+
+	// Salts are hashed with the confidential values that have the same keys. The API neither accepts nor returns them.
+	Salts map[string]string `json:"salts,omitempty"`
 }
 
 var validName = regexp.MustCompile(`^[a-z0-9][-_.a-z0-9]*$`)
@@ -54,6 +57,7 @@ func Sorted(byName map[string]Profile) []Profile {
 type Value struct {
 	Text    string `json:"text"`
 	Profile string `json:"profile"`
+	salt    string
 }
 
 // Values holds one node's stored settings by key.
@@ -65,21 +69,22 @@ func Merge(sorted []Profile, n selector.Node) Values {
 	for _, p := range sorted {
 		if p.Selector.Matches(n) {
 			for key, text := range p.Values {
-				values[key] = Value{text, p.Name}
+				values[key] = Value{text, p.Name, p.Salts[key]}
 			}
 		}
 	}
 	return values
 }
 
-// Digest identifies the values, and is "" if there are none. It allows guessing passwords, so it stays in the quorum.
+// Digest identifies the values, and is "" if there are none. It stays in the quorum, because it allows guessing
+// the passwords that have no salt.
 func (v Values) Digest() string {
 	if len(v) == 0 {
 		return ""
 	}
 	hash := sha256.New()
 	for _, key := range slices.Sorted(maps.Keys(v)) {
-		fmt.Fprintf(hash, "%q%q%q", key, v[key].Text, v[key].Profile)
+		fmt.Fprintf(hash, "%q%q%q", key, v[key].salt+v[key].Text, v[key].Profile)
 	}
 	return fmt.Sprintf("%.16x", hash.Sum(nil))
 }

@@ -19,7 +19,10 @@ func TestNameHasAtMost63Characters(t *testing.T) {
 func TestMoreSpecificProfilesTakePrecedence(t *testing.T) {
 	n := selector.Node{Name: "shop1", Pool: "shops", Labels: map[string]string{"size": "big"}}
 	profiles := map[string]Profile{
-		"other": {"other", selector.Selector{Nodes: []string{"shop2"}}, map[string]string{"zone": "z", "site": "s"}},
+		"other": {
+			Name: "other", Selector: selector.Selector{Nodes: []string{"shop2"}},
+			Values: map[string]string{"zone": "z", "site": "s"},
+		},
 	}
 	for _, p := range []Profile{
 		{Name: "y"}, {Name: "z"},
@@ -29,7 +32,7 @@ func TestMoreSpecificProfilesTakePrecedence(t *testing.T) {
 	} {
 		p.Values = map[string]string{"zone": "z"}
 		profiles[p.Name] = p
-		if got := Merge(Sorted(profiles), n); !maps.Equal(got, Values{"zone": {"z", p.Name}}) {
+		if got := Merge(Sorted(profiles), n); !maps.Equal(got, Values{"zone": {Text: "z", Profile: p.Name}}) {
 			t.Errorf("after adding %s: got %v", p.Name, got)
 		}
 	}

@@ -55,7 +55,7 @@ func New(cfg Config) *Feature {
 	}
 }
 
-func redactURL(h *Hook) { h.URL = "" }
+func redactURL(h *Hook) { h.URL, h.Salt = "", "" }
 
 // Gauges implements leader.Feature. Failures are problems, which have their own metrics.
 func (*Feature) Gauges(func(string, float64)) {}

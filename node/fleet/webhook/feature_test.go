@@ -17,6 +17,7 @@ import (
 
 	"muster/node/leader/leadertest"
 	"muster/node/problems"
+	"muster/offers/registry"
 )
 
 // rig is a leader with a receiver in memory.
@@ -219,5 +220,24 @@ func TestDeliveriesAreKeptWhileAURLIsRedacted(t *testing.T) {
 		if left, err := r.delivered.List(); len(left) == 0 || loadErr != nil {
 			t.Errorf("got the records %v, %v, %v", left, loadErr, err)
 		}
+	})
+}
+
+func TestDeliveriesConfirmNoGuessOfAnEncryptedURL(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.endTerm()
+		r.cfg.Terms.SetKeys(leadertest.Key(1))
+		r.cfg.Terms.Begin(t.Context(), 2, r)
+		guess := Hook{Name: "ops", URL: "https://receiver.invalid/weak", Severity: problems.Warning}
+		for _, sent := range []string{"+", ""} {
+			r.call("PUT", "/ops", `{"url":"`+guess.URL+`"}`)
+			r.expect(true, time.Hour, sent)
+		}
+		r.cfg.Terms.Read(func(s *registry.State) {
+			if snapshot, err := s.Encode(); err != nil || regexp.MustCompile(`"salt"|`+guess.id()).Match(snapshot) {
+				t.Errorf("got the snapshot %q, %v", snapshot, err)
+			}
+		})
 	})
 }

@@ -40,6 +40,8 @@ type Hook struct {
 	// A request that omits these fields keeps their values, or gets the defaults of a new webhook.
 	Format Format `json:"format,omitempty" since:"5"`
 	Delay  string `json:"delay,omitempty" since:"5"` // how long a problem must last, such as 2m
+
+	Salt string `json:"salt,omitempty" since:"5"` // of id; ignored in requests
 }
 
 func (h Hook) delay() time.Duration {
@@ -47,9 +49,10 @@ func (h Hook) delay() time.Duration {
 	return d
 }
 
-// id changes with the URL and severity, so that the webhook then receives all current problems. All releases agree on it.
+// id changes with the URL and severity, so that the webhook then receives all current problems.
+// Without a salt, all releases agree on it.
 func (h Hook) id() string {
-	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendln(nil, h.Name, h.URL, h.Severity)))
+	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendln(nil, h.Name, h.Salt+h.URL, h.Severity)))
 }
 
 // Status describes a Hook without the secret parts of its URL.
@@ -124,6 +127,13 @@ func (f *Feature) servePut(r *http.Request, h Hook) (any, error) {
 	_, err = f.updateHooks(r, func(tx *leader.Tx[Hook]) error {
 		if cmp.Or(h.Format, Generic) != Generic || delay > 0 { // an earlier leader may ignore a default, but not a choice
 			tx.RequireFormat(gate.V5)
+		}
+		old, _, err := tx.Get(h.Name)
+		if stored.Salt = old.Salt; err == nil && old.URL != h.URL {
+			stored.Salt, err = tx.NewSalt(r.Context())
+		}
+		if err != nil {
+			return err
 		}
 		if tx.Put(h.Name, stored); len(tx.Encoded()) > int(limits.Webhooks.Total) {
 			return leader.Errorf(http.StatusConflict, "the cluster already has %d webhooks: remove one", limits.Webhooks.Total)
