@@ -3,6 +3,7 @@ package daemon
 import (
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"strings"
 
@@ -77,6 +78,14 @@ joins as a new member.
 			if err != nil {
 				return err
 			}
+			edition, err := identity.LoadEdition(cfg.IdentityDir())
+			if err != nil {
+				return err
+			}
+			if needsTLSNameLabel(cfg.Name, member.Role, edition) {
+				output.Notef(c, "In a secured cluster, HTTPS clients can reach this node by its name only if it has a label. "+
+					"Before you start it, run as an admin:\n  muster node set %s --label tls-name=%[1]s", cfg.Name)
+			}
 			return output.Show(c, map[string]string{"dir": cfg.Dir, "name": cfg.Name, "role": member.Role}, func(out *output.Printer) {
 				out.Line("%s has joined. Start it:  %s", cfg.Name, settings.DaemonCommandLine(c))
 				if registry.MayVote(member.Role) {
@@ -91,6 +100,12 @@ joins as a new member.
 		"give up another cluster: stop its tasks and delete its state and keys, but keep the volumes")
 	output.AddFlag(c)
 	return c
+}
+
+// needsTLSNameLabel reports whether a secured cluster omits a member's own name from its certificate by default.
+func needsTLSNameLabel(name, role string, edition int) bool {
+	return config.ProtectsPublicNames(edition) && !registry.MayVote(role) && strings.Contains(name, ".") &&
+		net.ParseIP(name) == nil
 }
 
 // joinAndSave joins a cluster and saves the settings for the daemon. If the token is for a replacement, it changes cfg to
