@@ -9,6 +9,8 @@ import (
 	"muster/node/apitypes"
 	"muster/node/leader"
 	"muster/node/limits"
+	"muster/node/peers"
+	"muster/offers/registry"
 )
 
 // filler consumes a limit through the API.
@@ -46,6 +48,9 @@ func jobBody(id, image, description string) string {
 		id, description, image)
 }
 
+var subscribing = sending(`POST /api/v1/scheduler {"type":"SUBSCRIBE","subscribe":{"framework_info":` +
+	`{"name":"f#","user":"nobody","failover_timeout":3600}}}`)
+
 var fillers = map[*limits.Limit]filler{
 	limits.ImageNames: {share: 10, add: func(m team, n int) error { return m.push(fmt.Sprint("TEAM/web:", n), "layer") }},
 	limits.ImageData: {share: 100_000, add: func(m team, n int) error {
@@ -68,14 +73,18 @@ var fillers = map[*limits.Limit]filler{
 	limits.VirtualIPs: {
 		share: 60, add: sending(serviceRequest("vips#", "web", `{"containerPort":80,"labels":{`+tenOf(`"VIP_?":"/TEAM/v#-?:80"`)+`}}`, "")),
 	},
-	limits.Variables: {share: 10_000, add: sending(`POST /muster/v1/variables {"name":"v#","value":"` + zeros(1500) + `"}`)},
-	limits.Frameworks: {add: sending(`POST /api/v1/scheduler {"type":"SUBSCRIBE","subscribe":{"framework_info":` +
-		`{"name":"f#","user":"nobody","failover_timeout":3600}}}`)},
-	limits.Silences: {share: 5, add: sending(`POST /muster/v1/silences {"duration":"1h","service":"/TEAM/web"}`)},
+	limits.ExposedHosts: {share: 50, add: sending(serviceRequest("hosts#", "web", `{"containerPort":80}`,
+		`,"expose":[`+tenOf(`{"host":"h#-?.TEAM.test"}`)+`]`))},
+	limits.Variables:  {share: 10_000, add: sending(`POST /muster/v1/variables {"name":"v#","value":"` + zeros(1500) + `"}`)},
+	limits.Frameworks: {add: subscribing},
+	limits.Silences:   {share: 5, add: sending(`POST /muster/v1/silences {"duration":"1h","service":"/TEAM/web"}`)},
 	limits.Tokens: {add: func(m team, _ int) error {
 		m.token = m.adminToken
 		return m.send("POST /muster/v1/users/TEAM/tokens {}")
 	}},
+
+	limits.FrameworkData:   {share: 200_000, add: subscribing},
+	limits.ReplicatedState: {share: 500_000, add: sending("PUT /muster/v1/configs/TEAM/state# " + fileOfSize(1))},
 
 	limits.AuditRecords: {
 		share: 10, add: sending("PUT /muster/v1/secrets/TEAM/audited " + fileOfSize(1)),
@@ -87,6 +96,10 @@ var fillers = map[*limits.Limit]filler{
 			m.mustFail(m.send("DELETE /muster/v1/secrets/TEAM/missing"), "404")
 			return nil
 		},
+	},
+	limits.WorkerAuditRecords: {
+		share: 3, add: team.reportAuditRecord,
+		count: func(m team) int { return m.countIn("GET /muster/v1/audit?user=TEAM", `"unverified":true`) },
 	},
 	limits.TaskFailures: {
 		share: 4 << 10, add: team.reportFailure,
@@ -121,4 +134,17 @@ func (m team) reportFailure(n int) error {
 	report := leader.Request{Method: http.MethodPost, Path: apitypes.FailuresPath + "/report"}
 	_, err := leader.Call[struct{}](m.t.Context(), m.forwarder, report, failure)
 	return err
+}
+
+// reportAuditRecord sends the record of a request that the team has sent to a worker, which all teams share.
+func (m team) reportAuditRecord(n int) error {
+	if m.thief == nil {
+		m.thief = map[string]*attacker{registry.RoleWorker: m.joinAttacker(registry.RoleWorker)}
+	}
+	at := m.thief[registry.RoleWorker].endpoint(m.mesh.ID(), peers.HTTPProtocol)
+	request := fmt.Sprintf(`POST /muster/v1/audit [{"id":"%d","user":%q,"status":200}]`, n, m.name)
+	if status, body := at.send(m.t, request, http.Header{}); status != http.StatusOK {
+		return fmt.Errorf("%s: %d %s", request, status, body)
+	}
+	return nil
 }

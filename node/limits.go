@@ -15,6 +15,7 @@ import (
 	"muster/node/users/sso"
 	"muster/node/volumes/csi"
 	"muster/offers/acl"
+	"muster/offers/cluster"
 	"muster/offers/registry"
 	"muster/offers/tenant"
 	"muster/p2p/identity"
@@ -46,7 +47,9 @@ func (n *Node) measureLimits(ctx context.Context) (map[*limits.Limit]limits.Usag
 		n.users.Store().MeasureLimits(measured), n.silences.MeasureLimits(measured))
 	n.images.Catalog.MeasureLimits(measured)
 	n.terms.Read(func(s *registry.State) {
+		frameworkBytes := 0
 		for _, f := range s.Frameworks() {
+			frameworkBytes += cluster.EstimateSize(f.GetInfo())
 			if group := acl.GroupOf(f.GetInfo()); group != "" {
 				measured[limits.Frameworks][group+"/"]++
 			}
@@ -54,10 +57,16 @@ func (n *Node) measureLimits(ctx context.Context) (map[*limits.Limit]limits.Usag
 		for l, count := range map[*limits.Limit]int{
 			limits.Groups: len(s.Entries(tenant.Store)), limits.JoinTokens: len(s.Tokens()),
 			limits.Webhooks: len(s.Entries(webhook.Store)), limits.CSIVolumes: len(s.Entries(csi.StoreName)),
-			limits.SSOProviders: len(s.Entries(sso.Store)),
+			limits.SSOProviders: len(s.Entries(sso.Store)), limits.FrameworkData: frameworkBytes,
 		} {
 			measured[l] = limits.Usage{"": int64(count)}
 		}
+		sizes := s.StoreBytes()
+		sizes[""] = int64(frameworkBytes)
+		for _, size := range s.VariableBytes() {
+			sizes[""] += size
+		}
+		measured[limits.ReplicatedState] = sizes
 	})
 	return measured, err
 }

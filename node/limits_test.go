@@ -1,6 +1,7 @@
 package node
 
 import (
+	"compress/gzip"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -12,10 +13,12 @@ import (
 	"muster/node/apitypes"
 	"muster/node/config"
 	"muster/node/fleet/release"
+	"muster/node/images"
 	"muster/node/limits"
 	"muster/node/problems"
 	"muster/node/users"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 // team is a user of a test cluster. In its requests, TEAM stands for its name, which is also that of its group.
@@ -136,6 +139,9 @@ func TestOneTeamCannotExhaustAnyLimit_Long(t *testing.T) {
 		case limits.AdminOnly:
 			admin.mustFail(f.add(greedy, 0), ": 403 ")
 			continue
+		case limits.Aggregate: // the teams of the earlier rows have filled it
+			eventually(t, "a problem for the "+l.Name, func() bool { return admin.seesProblem(l.Name) })
+			admin.must(f.add(other, 1))
 		case limits.Evicts:
 			admin.must(f.add(other, 0))
 			before := f.count(other)
@@ -154,11 +160,33 @@ func TestOneTeamCannotExhaustAnyLimit_Long(t *testing.T) {
 		admin.must(other.push("TEAM/app:1", fmt.Sprint(i)))
 		admin.must(other.send(serviceRequest("app", "TEAM/app:1", `{"containerPort":80}`, fmt.Sprintf(`,"cmd":"v%d"`, i))))
 		admin.must(admin.send("PUT /muster/v1/secrets/password " + fileOfSize(1+i)))
+		admin.checkUpgrade(i)
 	}
 	admin.checkReserves()
 	admin.must(admin.send("PUT /muster/v1/secrets/password " + fileOfSize(100)))
 	admin.mustFail(admin.fill(limits.ImageNames), "the cluster would use")
-	admin.startUpgrade()
+	admin.checkUpgrade(len(limits.Table))
+}
+
+func TestThousandImageNamesBlockOnlyTheirTeam(t *testing.T) {
+	admin := startTeamCluster(t)
+	shop, other := admin.addTeam("shop"), admin.addTeam("other")
+	shop.must(shop.push("shop/web:stable", "layer"))
+	img := *admin.images.Catalog.Lookup("index.docker.io/shop/web:stable")
+	var entries []*registry.Entry
+	for i := range 998 { // one write is much faster than as many pushes
+		img.Name = fmt.Sprint(img.Repository(), ":ci-", i)
+		value, err := json.Marshal(img)
+		admin.must(err)
+		entries = append(entries, &registry.Entry{Store: new(images.StoreName), Key: new(img.Name), Value: value})
+	}
+	admin.must(admin.terms.Current().Commit(t.Context(), registry.UpdateEntriesOp(gate.V0, entries...)))
+	shop.must(shop.push("shop/web:ci-last", "layer"))
+	shop.mustFail(shop.push("shop/web:ci-next", "layer"), "1,001 of 1,000")
+	other.must(other.push("other/web:1", "layer"))
+	admin.checkUpgrade(0)
+	shop.must(shop.send("POST " + apitypes.ExpireImagesPath + "?name=shop/web&tags=ci-*&keep=50"))
+	shop.must(shop.push("shop/web:ci-next", "layer"))
 }
 
 // checkReserves lets further teams fill each total that has a reserve.
@@ -183,11 +211,12 @@ func (m team) checkReserves() {
 	}
 }
 
-// startUpgrade sends the requests of `muster upgrade`.
-func (m team) startUpgrade() {
-	const data = "release"
+// checkUpgrade sends the requests of `muster upgrade`, and waits until the node has read the stored release. The release
+// is not an archive, so the node does not replace the test's binary.
+func (m team) checkUpgrade(n int) {
+	data := fmt.Sprint("the release number ", n)
 	tarball := release.Tarball{
-		Manifest: release.Manifest{Version: "99.0.0", Architecture: runtime.GOARCH, Operations: registry.NewestKind()},
+		Manifest: release.Manifest{Version: fmt.Sprint("99.0.", n), Architecture: runtime.GOARCH, Operations: registry.NewestKind()},
 		Digest:   digestOf(data), Size: int64(len(data)),
 	}
 	body, err := json.Marshal(release.Request{Tarballs: []release.Tarball{tarball}})
@@ -195,6 +224,15 @@ func (m team) startUpgrade() {
 	m.asAdmin(fmt.Sprintf("PUT %s?dryRun=true %s", release.Path, body))
 	m.must(m.push(tarball.ImageName(), data))
 	m.asAdmin(fmt.Sprintf("PUT %s %s", release.Path, body))
+	var status release.Status
+	eventually(m.t, "the node to examine the release", func() bool {
+		status = release.Status{}
+		m.must(json.Unmarshal([]byte(m.asAdmin("GET "+release.Path)), &status))
+		return status.Count(release.Failed) > 0
+	})
+	if status.Version != tarball.Version || !strings.Contains(fmt.Sprint(status.Nodes), gzip.ErrHeader.Error()) {
+		m.t.Fatalf("upgrade to %s: got %+v", tarball.Version, status)
+	}
 }
 
 func TestTeamOverItsShareUpdatesAndDeletes(t *testing.T) {
@@ -219,10 +257,11 @@ func TestTeamOverItsShareUpdatesAndDeletes(t *testing.T) {
 	}
 }
 
-func TestOnlyOldUnusedTagsExpire(t *testing.T) {
+func TestOnlyOldUnusedMatchingTagsExpire(t *testing.T) {
 	admin := startTeamCluster(t)
 	shop := admin.addTeam("shop")
-	names := strings.Fields("shopping/web:1 shopping/web:2 shop/db:1 shop/db:2 shop/web:unused shop/web:old-service " +
+	names := strings.Fields("shopping/web:1 shopping/web:2 shop/db:LTS shop/db:1 shop/db:2 shop/db:RC " +
+		"shop/web:unused shop/web:old-service " +
 		"shop/web:service shop/web:old-job shop/web:job shop/web:digest shop/web:newest")
 	for _, name := range names {
 		admin.must(admin.push(name, name))
@@ -236,7 +275,10 @@ func TestOnlyOldUnusedTagsExpire(t *testing.T) {
 		shop.must(shop.send(request))
 	}
 	const expire = "POST " + apitypes.ExpireImagesPath
-	for _, query := range []string{"?keep=1", "?name=shop/web", "?name=shop/web&keep=0", "?name=shop/web&group=/shop&keep=1"} {
+	for _, query := range []string{
+		"?tags=*&keep=1", "?tags=*&name=shop/web", "?tags=*&name=shop/web&keep=0", "?tags=*&name=shop/web&group=/shop&keep=1",
+		"?name=shop/web&keep=1", "?tags=[&name=shop/web&keep=1",
+	} {
 		shop.mustFail(shop.send(expire+query), ": 400 ")
 	}
 	for _, step := range []struct {
@@ -246,7 +288,7 @@ func TestOnlyOldUnusedTagsExpire(t *testing.T) {
 		{shop, "group=/shop&dryRun=true", ""}, {shop, "name=shop/web", "shop/web:unused"},
 		{admin, "group=/", "shopping/web:1"}, {shop, "group=/shop", "shop/db:1"},
 	} {
-		admin.must(step.caller.send(expire + "?keep=1&" + step.query))
+		admin.must(step.caller.send(expire + "?tags=[0-9a-z]*&keep=1&" + step.query))
 		if removed := slices.DeleteFunc(slices.Clone(names), admin.images.Has); strings.Join(removed, " ") != step.removed {
 			t.Fatalf("%s: removed %v, want %q", step.query, removed, step.removed)
 		}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"regexp"
@@ -16,7 +17,7 @@ import (
 	"muster/p2p/join"
 )
 
-// TestStolenCredentials has a case for each of muster's own credentials in the manual. TestAccessMatrix_Long and
+// TestStolenCredentials has a case for each credential in the manual. TestAccessMatrix_Long and
 // TestStolenWorkerObtainsNothingOfOtherNodes cover the remaining requests.
 func TestStolenCredentials(t *testing.T) {
 	c := startMatrixCluster(t)
@@ -138,12 +139,13 @@ func TestStolenCredentials(t *testing.T) {
 			}
 		},
 	}
+	maps.Copy(cases, foreignCredentialCases(t, c))
 	manual, err := os.ReadFile("../deploy/docs/trust.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	manual, _, _ = bytes.Cut(manual, []byte("| stolen credential of another system"))
-	rows := regexp.MustCompile(`(?m)^\| (.+?) \|`).FindAllStringSubmatch(string(manual), -1)[1:]
+	manual = bytes.ReplaceAll(manual, []byte("| stolen credential"), nil) // the headers
+	rows := regexp.MustCompile(`(?m)^\| (.+?) \|`).FindAllStringSubmatch(string(manual), -1)
 	for _, row := range rows {
 		if cases[row[1]] == nil || len(rows) != len(cases) {
 			t.Fatalf("the cases do not match the %d rows of trust.md, such as %q", len(rows), row[1])

@@ -22,6 +22,8 @@ type Change struct {
 	Growth   Usage // may be negative
 	Deployer bool  // the caller is a deployer, and therefore cannot use the reserve
 	Update   bool  // the request only changes existing objects
+
+	UsedAtMost int64 // an upper bound of the cluster's usage that is cheaper than measuring it; 0 if there is none
 }
 
 // Owners returns the groups that have a share.
@@ -63,8 +65,15 @@ func (c Checker) Check(row *Limit, change Change, measure func() Usage) error {
 	if err != nil {
 		return err
 	}
+	if change.UsedAtMost > 0 && l.fitsOneShare(change.UsedAtMost, change.Growth) {
+		return nil
+	}
+	usage := measure()
+	if l.fitsOneShare(usage.sum(), change.Growth) {
+		return nil
+	}
 	owners := c.Owners()
-	used, growth := owners.sumByOwner(l, measure()), owners.sumByOwner(l, change.Growth)
+	used, growth := owners.sumByOwner(l, usage), owners.sumByOwner(l, change.Growth)
 	total := used.sum() + growth.sum()
 	if !change.Deployer {
 		l.Share, l.Total = 0, l.Total+l.Reserve
@@ -80,6 +89,14 @@ func (c Checker) Check(row *Limit, change Change, measure func() Usage) error {
 		return l.errFull("the cluster", total, l.Total, "`muster status` shows admins the largest consumer")
 	}
 	return nil
+}
+
+// fitsOneShare reports whether a change is within the limit even if all usage has one owner.
+func (l Limit) fitsOneShare(used int64, growth Usage) bool {
+	for _, amount := range growth {
+		used += max(amount, 0)
+	}
+	return used <= l.Share
 }
 
 func (l Limit) errFull(who string, amount, limit int64, remedy string) error {
@@ -112,7 +129,7 @@ func (c Checker) Warnings(measured map[*Limit]Usage) (all []Warning, _ error) {
 		}
 		if nearlyReaches(used.sum(), l.Total) {
 			cause := fmt.Sprintf("the cluster uses %s of %s", l.Unit.format(used.sum()), l.Unit.format(l.Total))
-			if l.Kind != AdminOnly {
+			if l.Kind != AdminOnly && l.Kind != Aggregate {
 				cause += fmt.Sprintf("; %s uses the most, %s", l.describeOwner(largest), l.Unit.format(used[largest]))
 			}
 			all = append(all, Warning{Name: l.Name, Cause: cause, Remedy: l.remedyFor(largest)})

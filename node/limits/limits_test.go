@@ -30,7 +30,7 @@ func newChecker(t *testing.T) Checker {
 
 func TestCheckAppliesShareTotalAndReserve(t *testing.T) {
 	c, l, one := newChecker(t), &Limit{Share: 10, Total: 30, Reserve: 5}, Usage{"/a/x": 1}
-	create, update, admin := Change{one, true, false}, Change{one, true, true}, Change{Growth: one}
+	create, update, admin := Change{one, true, false, 0}, Change{one, true, true, 0}, Change{Growth: one}
 	for name, test := range map[string]struct {
 		used   Usage
 		change Change
@@ -42,7 +42,7 @@ func TestCheckAppliesShareTotalAndReserve(t *testing.T) {
 		"an update over the share":    {Usage{"/a/x": 22}, update, false},
 		"an update in the last fifth": {Usage{"/a/x": 23}, update, true},
 		"an update within the share":  {Usage{"/b/x": 29}, update, false},
-		"no growth over every limit":  {Usage{"/a/x": 99}, Change{Usage{"/a/x": -1, "/a/y": 1}, true, false}, false},
+		"no growth over every limit":  {Usage{"/a/x": 99}, Change{Usage{"/a/x": -1, "/a/y": 1}, true, false, 0}, false},
 		"the last of the reserve":     {Usage{"/a/x": 34}, admin, false},
 		"beyond the reserve":          {Usage{"/a/x": 35}, admin, true},
 	} {
@@ -52,12 +52,35 @@ func TestCheckAppliesShareTotalAndReserve(t *testing.T) {
 	}
 }
 
+func TestCheckMeasuresOnlyIfAShareCouldBeExceeded(t *testing.T) {
+	c := newChecker(t)
+	for used, full := range map[int64]bool{9: false, 10: true} {
+		measured, change := false, Change{Growth: Usage{"/a/x": 1, "/b/x": -1}, Deployer: true, UsedAtMost: used}
+		err := c.Check(&Limit{Share: 10}, change, func() Usage { measured = true; return Usage{"/a/x": used} })
+		if measured != full || errors.Is(err, registry.ErrFull) != full {
+			t.Errorf("%d used: measured %v, got %v", used, measured, err)
+		}
+	}
+}
+
+func TestTotalsFitIntoTheReplicatedState(t *testing.T) {
+	var sum int64
+	for _, l := range Table {
+		if l.Unit == Bytes && l != ReplicatedState {
+			sum += l.Total + l.Reserve
+		}
+	}
+	if nearlyReaches(sum, ReplicatedState.Total) {
+		t.Errorf("the limits allow %s", Bytes.format(sum))
+	}
+}
+
 func TestEarlierClustersAcceptWhatOneTeamCouldStore(t *testing.T) {
 	const unlimited = 1 << 40
 	c := newChecker(t)
 	for l, amount := range map[*Limit]int64{
 		ImageNames: 1000, Secrets: 10_000, Configs: 10_000, SecretData: 128 << 20, Variables: 64 << 20, ServicePorts: 10_001,
-		ImageData: unlimited, Definitions: unlimited, NodePorts: unlimited, VirtualIPs: unlimited,
+		ImageData: unlimited, Definitions: unlimited, NodePorts: unlimited, VirtualIPs: unlimited, ExposedHosts: unlimited,
 	} {
 		if err := c.Check(l, Change{Growth: Usage{"/a/x": amount}, Deployer: true}, func() Usage { return nil }); err != nil {
 			t.Error(err)
@@ -79,11 +102,12 @@ func TestWarningsBeginAtEightyPercent(t *testing.T) {
 }
 
 func TestManualHasTheTable(t *testing.T) {
+	notes := map[Kind]string{RejectsInNewClusters: "new ", Evicts: "history ", AdminOnly: "admins ", Aggregate: "sum "}
 	table := "| limit | share | total | reserve | note |\n|---|---|---|---|---|\n"
 	for _, l := range Table {
 		cell := func(amount int64) string { return map[bool]string{true: l.Unit.format(amount) + " "}[amount > 0] }
 		table += fmt.Sprintf("| %s | %s%s| %s| %s| %s|\n", l.Name, cell(l.Share), map[bool]string{true: "per user "}[l.PerUser],
-			cell(l.Total), cell(l.Reserve), map[Kind]string{RejectsInNewClusters: "new ", Evicts: "history ", AdminOnly: "admins "}[l.Kind])
+			cell(l.Total), cell(l.Reserve), notes[l.Kind])
 	}
 	if page, err := os.ReadFile("../../deploy/docs/retention.md"); err != nil || !strings.Contains(string(page), table+"\n") {
 		t.Errorf("retention.md lacks this table (%v):\n%s", err, table)

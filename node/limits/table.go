@@ -42,6 +42,7 @@ const (
 	RejectsInNewClusters      // earlier releases had no share, so their clusters only report a problem
 	Evicts                    // the largest consumer loses its oldest record; being full is not a problem
 	AdminOnly                 // only admins create the objects, up to Total
+	Aggregate                 // has no shares, because other rows limit what a group adds to it
 )
 
 // MaxUserData is the size of the table of users that nodes of all releases accept, in bytes.
@@ -49,7 +50,8 @@ const MaxUserData = 2 << 20
 
 const removeServices = "see `muster service list`, and remove unused services with `muster service rm SERVICE`"
 
-const expireImages = "list old tags with `muster image expire $ --keep 10`, delete them with --yes, and push with --keep"
+const expireImages = "list old tags with `muster image expire $ --tags '*' --keep 10`, narrow the pattern to those " +
+	"that you no longer need, and delete them with --yes"
 
 // The limits. A share that earlier clusters enforce must never be lowered.
 var (
@@ -69,8 +71,7 @@ var (
 		Name: "secret and config data", Unit: Bytes, Share: 128 << 20, Total: 288 << 20, Reserve: 32 << 20,
 		Remedy: "see `muster config list`, and remove large items with `muster config rm NAME` or `muster secret rm NAME`",
 	}
-	// Definitions includes versions and runs. With the other limits, it keeps the replicated state below the 1 GiB
-	// that a Raft snapshot can have.
+	// Definitions includes versions and runs.
 	Definitions = &Limit{
 		Name: "service and job data", Unit: Bytes, Kind: RejectsInNewClusters, Share: 96 << 20, Total: 320 << 20,
 		Remedy: "remove unused services and jobs with `muster service rm SERVICE` and `muster job rm JOB`",
@@ -83,6 +84,10 @@ var (
 	}
 	VirtualIPs = &Limit{
 		Name: "virtual IPs", Kind: RejectsInNewClusters, Share: 20_000, Total: 60_000, Remedy: removeServices,
+	}
+	// ExposedHosts limits the ingress's certificates.
+	ExposedHosts = &Limit{
+		Name: "exposed hosts", Kind: RejectsInNewClusters, Share: 5000, Total: 15_000, Remedy: removeServices,
 	}
 	Variables = &Limit{
 		Name: "framework variables", Unit: Bytes, Kind: RejectsInNewClusters,
@@ -102,8 +107,17 @@ var (
 		Remedy: "see `muster user token list`, and revoke unused ones with `muster user token rm ID`",
 	}
 
+	FrameworkData = &Limit{
+		Name: "framework data", Unit: Bytes, Kind: Aggregate, Total: registry.MaxFrameworkBytes, Remedy: Frameworks.Remedy,
+	}
+	// ReplicatedState is the largest Raft snapshot that a node accepts. Its usage omits the lists of members and agents.
+	ReplicatedState = &Limit{
+		Name: "replicated state", Unit: Bytes, Kind: Aggregate, Total: 1 << 30, Remedy: Definitions.Remedy,
+	}
+
 	AuditRecords       = &Limit{Name: "audit records", Kind: Evicts, Share: 5000, PerUser: true, Total: 15_000}
 	FailedAuditRecords = &Limit{Name: "audit records of failures", Kind: Evicts, Share: 1000, PerUser: true, Total: 3000}
+	WorkerAuditRecords = &Limit{Name: "unverified audit records", Kind: Evicts, Total: 2000}
 	TaskFailures       = &Limit{Name: "output of failed tasks", Unit: Bytes, Kind: Evicts, Total: 4 << 20}
 
 	Users = &Limit{
@@ -134,8 +148,9 @@ var (
 
 // Table lists all limits, in the order of the manual.
 var Table = []*Limit{
-	ImageNames, ImageData, Secrets, Configs, SecretData, Definitions, ServicePorts, NodePorts, VirtualIPs, Variables,
-	Frameworks, Silences, Tokens, AuditRecords, FailedAuditRecords, TaskFailures,
+	ImageNames, ImageData, Secrets, Configs, SecretData, Definitions, ServicePorts, NodePorts, VirtualIPs, ExposedHosts,
+	Variables, Frameworks, Silences, Tokens, FrameworkData, ReplicatedState,
+	AuditRecords, FailedAuditRecords, WorkerAuditRecords, TaskFailures,
 	Users, UserData, Groups, JoinTokens, Webhooks, SSOUsers, SSOProviders, CSIVolumes,
 }
 

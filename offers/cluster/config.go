@@ -104,7 +104,7 @@ func (c Config) WithDefaults() Config {
 	c.RegistryGCInterval = cmp.Or(c.RegistryGCInterval, 15*time.Minute)
 	c.FrameworkRate = cmp.Or(c.FrameworkRate, ratelimit.Default)
 	c.AgentCount = cmp.Or(c.AgentCount, registry.MaxDepartedAgents)
-	c.FrameworkMemory = cmp.Or(c.FrameworkMemory, 64<<20)
+	c.FrameworkMemory = cmp.Or(c.FrameworkMemory, registry.MaxFrameworkBytes)
 	c.MaxOutbox = cmp.Or(c.MaxOutbox, 1000)
 	c.MaxCompletedFrameworks = cmp.Or(c.MaxCompletedFrameworks, 50)
 	c.MaxCompletedTasks = cmp.Or(c.MaxCompletedTasks, 1000)

@@ -36,6 +36,16 @@ func (s *State) EntriesWithPrefix(store, prefix string) map[string][]byte {
 // Entry returns the value of one key in a store, or nil if there is none.
 func (s *State) Entry(store, key string) []byte { return s.entries[store][key].value }
 
+// StoreBytes returns the size of each store's keys and values. It does not read them.
+func (s *State) StoreBytes() map[string]int64 { return maps.Clone(s.storeBytes) }
+
+func (s *State) entryBytes(store, key string) int64 {
+	if e, found := s.entries[store][key]; found {
+		return int64(len(key) + len(e.value))
+	}
+	return 0
+}
+
 func (s *State) sortedEntries() (out []*Entry) {
 	for _, store := range slices.Sorted(maps.Keys(s.entries)) {
 		for _, key := range slices.Sorted(maps.Keys(s.entries[store])) {
@@ -50,12 +60,15 @@ func (s *State) putEntry(e *Entry) {
 	if s.entries[e.GetStore()] == nil {
 		s.entries[e.GetStore()] = map[string]storedEntry{}
 	}
+	s.storeBytes[e.GetStore()] += int64(len(e.GetKey())+len(e.Value)) - s.entryBytes(e.GetStore(), e.GetKey())
 	s.entries[e.GetStore()][e.GetKey()] = storedEntry{e.Value, e.Format}
 }
 
 func (s *State) deleteEntry(store, key string) {
+	s.storeBytes[store] -= s.entryBytes(store, key)
 	if delete(s.entries[store], key); len(s.entries[store]) == 0 {
 		delete(s.entries, store)
+		delete(s.storeBytes, store)
 	}
 }
 

@@ -38,3 +38,18 @@ func TestCloneDoesNotShareStores(t *testing.T) {
 		t.Errorf("after a deletion, the state has %v and its clone has %v", s.entries, clone.entries)
 	}
 }
+
+func TestStoreBytesFollowsChanges(t *testing.T) {
+	s := NewState()
+	for _, step := range []struct {
+		key   string
+		value []byte
+		want  int64
+	}{{"a", []byte("123"), 4}, {"b", []byte{}, 5}, {"a", []byte("1"), 3}, {"c", nil, 3}, {"a", nil, 1}, {"b", nil, 0}} {
+		clone, before := s.Clone(), s.StoreBytes()["s"]
+		s.replaceEntries([]*Entry{{Store: new("s"), Key: &step.key, Value: step.value}})
+		if s.StoreBytes()["s"] != step.want || clone.StoreBytes()["s"] != before {
+			t.Errorf("%v: the state has %v and its clone has %v", step, s.StoreBytes(), clone.StoreBytes())
+		}
+	}
+}

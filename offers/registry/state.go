@@ -14,6 +14,9 @@ import (
 	"muster/offers/mesos/quota"
 )
 
+// MaxFrameworkBytes is the default limit on the size of all FrameworkInfos.
+const MaxFrameworkBytes = 64 << 20
+
 // These constants limit the history that the State retains.
 const (
 	MaxDepartedAgents      = 102400 // maximum number of unreachable and gone agents combined
@@ -55,6 +58,7 @@ type State struct {
 	schedule          *maintenance.Schedule             // never nil
 	down              map[MachineKey]bool               // scheduled machines that are down
 	entries           map[string]map[string]storedEntry // by store and key; no store is empty
+	storeBytes        map[string]int64                  // see StoreBytes
 	staged            map[string][]*StageEntries        // incomplete multi-part updates, by store; see stageEntries
 	variables         map[VariableKey]*Variable
 	usageByPrincipal  map[string]variableUsage // number and size of variables, by principal
@@ -76,6 +80,7 @@ func NewState() *State {
 		weights:           map[string]*mesos.WeightInfo{},
 		schedule:          &maintenance.Schedule{},
 		down:              map[MachineKey]bool{},
+		storeBytes:        map[string]int64{},
 		entries:           map[string]map[string]storedEntry{},
 		staged:            map[string][]*StageEntries{},
 		variables:         map[VariableKey]*Variable{},
@@ -101,6 +106,7 @@ func (s *State) Clone() *State {
 	for store, entries := range s.entries {
 		c.entries[store] = maps.Clone(entries)
 	}
+	c.storeBytes = maps.Clone(s.storeBytes)
 	c.staged = maps.Clone(s.staged)
 	c.variables = maps.Clone(s.variables)
 	c.usageByPrincipal = maps.Clone(s.usageByPrincipal)

@@ -150,7 +150,7 @@ func checkBrowserLogins(c ssoClient, idp *mockoidc.MockOIDC, ui string) {
 
 func checkJobLogins(c ssoClient, idp *mockoidc.MockOIDC) {
 	token, err := idp.Keypair.SignJWT(jwt.MapClaims{
-		"iss": idp.Issuer(), "aud": "muster-test", "exp": time.Now().Add(time.Hour).Unix(),
+		"iss": idp.Issuer(), "aud": "muster-test", "iat": time.Now().Unix(), "exp": time.Now().Add(time.Hour).Unix(),
 		"sub": "repo:acme/shop:ref:refs/heads/main", "repository": "acme/shop",
 	})
 	e2e.NoError(c.T, err)

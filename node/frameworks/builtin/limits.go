@@ -24,6 +24,7 @@ var serviceMeters = []serviceMeter{
 	{limits.ServicePorts, countServicePorts},
 	{limits.NodePorts, countNodePorts},
 	{limits.VirtualIPs, func(a *app.App) int { return 1 + len(a.VIPLabels()) }},
+	{limits.ExposedHosts, countExposedHosts},
 }
 
 // countServicePorts counts the ports that are, or will be, in the range for automatic assignment.
@@ -42,6 +43,16 @@ func countNodePorts(a *app.App) int {
 		n += min(e.Listen, 1)
 	}
 	return n
+}
+
+func countExposedHosts(a *app.App) int {
+	hosts := map[string]bool{}
+	for _, e := range a.Expose {
+		if e.Host != "" {
+			hosts[e.Host] = true
+		}
+	}
+	return len(hosts)
 }
 
 // measure skips nil definitions.
@@ -108,10 +119,18 @@ func (b *Schedulers) checkServiceLimits(s *services.Scheduler, u services.Update
 			change.Growth[id+"/"], change.Update = int64(len(id)), false
 		}
 	}
-	return b.cfg.Limits.Check(limits.Definitions, change, b.measureDefinitions)
+	return b.checkDefinitions(change)
 }
 
 func (b *Schedulers) checkJobLimits(id string, growth int, exists bool) error {
 	change := limits.Change{Growth: limits.Usage{tenant.PathOfJob(id): int64(growth)}, Deployer: true, Update: exists}
+	return b.checkDefinitions(change)
+}
+
+func (b *Schedulers) checkDefinitions(change limits.Change) error {
+	b.cfg.Terms.Read(func(s *registry.State) {
+		sizes := s.StoreBytes()
+		change.UsedAtMost = sizes[services.Store] + sizes[jobs.Store]
+	})
 	return b.cfg.Limits.Check(limits.Definitions, change, b.measureDefinitions)
 }

@@ -13,6 +13,7 @@ import (
 
 	"muster/node/leader"
 	"muster/node/leader/leadertest"
+	"muster/node/limits"
 )
 
 func TestFullLogEvictsFromTheLargestUsers(t *testing.T) {
@@ -26,7 +27,7 @@ func TestUserCannotDisplaceOthersOnAWorkerOrInTheQueue(t *testing.T) {
 	log := NewLog(leadertest.Leading(t, leadertest.NewLog()))
 	q := NewQueue(filepath.Join(t.TempDir(), "queue"), nil, slog.New(slog.DiscardHandler))
 	records := []Record{{ID: "first", User: "bob"}}
-	for i := range maxUnverified {
+	for i := range maxUnverified() {
 		records = append(records, Record{ID: fmt.Sprint(i), User: `bob"`})
 	}
 	for batch := range slices.Chunk(records, MaxBatch) {
@@ -64,4 +65,27 @@ func TestSessionHasOneRecord(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestDeniedLoginsDisplaceOnlyEachOther(t *testing.T) {
+	log, want := NewLog(leadertest.Leading(t, leadertest.NewLog())), int(limits.FailedAuditRecords.Total)+maxAnonymous
+	var records []Record
+	for i := range want + 1 {
+		r := Record{ID: fmt.Sprint(i), User: Anonymous, Status: http.StatusForbidden}
+		if i < want-maxAnonymous {
+			r.User = fmt.Sprint("user", i%10)
+		}
+		records = append(records, r)
+	}
+	if err := log.table.Update(t.Context(), func(tx *leader.Tx[Record]) error {
+		appendRecords(tx, records, time.Now())
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	for user, want := range map[string]int{"": want, Anonymous: maxAnonymous} {
+		if kept, err := log.List(Query{User: user}); err != nil || len(kept) != want {
+			t.Errorf("user %q: got %d records (%v), want %d", user, len(kept), err, want)
+		}
+	}
 }

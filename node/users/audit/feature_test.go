@@ -36,7 +36,7 @@ func TestConfinedMemberCannotDisplaceRecords(t *testing.T) {
 	for _, node := range []string{"quiet", "quiet", "voter"} {
 		report(node, Record{ID: "a"})
 	}
-	for i := range maxUnverified/MaxBatch + 1 {
+	for i := range maxUnverified()/MaxBatch + 1 {
 		batch := make([]Record, MaxBatch)
 		for j := range batch {
 			batch[j] = Record{ID: fmt.Sprintf("%d/%d", i, j), Time: time.Now().Add(time.Hour)}
@@ -50,7 +50,7 @@ func TestConfinedMemberCannotDisplaceRecords(t *testing.T) {
 			t.Fatalf("stored %+v", r)
 		}
 	}
-	if err != nil || count["voter"] != 1 || count["quiet"] != 1 || count["noisy"] != maxUnverified-1 {
+	if err != nil || count["voter"] != 1 || count["quiet"] != 1 || count["noisy"] != maxUnverified()-1 {
 		t.Errorf("records by node: %v, %v", count, err)
 	}
 }

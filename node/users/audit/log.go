@@ -20,6 +20,10 @@ const Store = "audit"
 const (
 	failedPrefix = "failed/"
 
+	// Anonymous is the user in the records of denied logins. Anyone can cause them, so they have their own limit.
+	Anonymous    = "(anonymous)"
+	maxAnonymous = 1000
+
 	// MaxBatch is the maximum number of records in one call to Append.
 	MaxBatch = 100
 )
@@ -65,6 +69,11 @@ func appendRecords(tx *leader.Tx[Record], records []Record, now time.Time) {
 		}
 		tx.Put(key, r)
 		byFailure[r.Failed()].add(r.User, key)
+	}
+	anonymous := keysByUser{Anonymous: byFailure[true][Anonymous]}
+	delete(byFailure[true], Anonymous)
+	for _, key := range anonymous.evict(maxAnonymous, maxAnonymous) {
+		tx.Delete(key)
 	}
 	for failed, l := range map[bool]*limits.Limit{false: limits.AuditRecords, true: limits.FailedAuditRecords} {
 		for _, key := range byFailure[failed].evict(int(l.Share), int(l.Total)) {

@@ -11,16 +11,16 @@ import (
 	"time"
 
 	"muster/node/leader"
+	"muster/node/limits"
 )
 
 // The records of confined members have their own limit. Each member has one list of successful requests and one of
 // failed requests, and the longest list loses a record. A member therefore cannot flood the others out.
 //
 // A key is unverifiedPrefix, the list, "/", the time of arrival with a sequence number, "-" and the record's ID.
-const (
-	unverifiedPrefix = "unverified/"
-	maxUnverified    = 2000
-)
+const unverifiedPrefix = "unverified/"
+
+func maxUnverified() int { return int(limits.WorkerAuditRecords.Total) }
 
 // appendUnverified is Append for the records of a confined member.
 func (l *Log) appendUnverified(ctx context.Context, peer string, records []Record) error {
@@ -63,7 +63,7 @@ func trimLists(tx *leader.Tx[Record], lists map[string][]string) {
 		for _, key := range lists[list] {
 			byUser.add(userOf(stored[key]), key)
 		}
-		for _, key := range byUser.evict(maxUnverified, len(lists[list])-count) {
+		for _, key := range byUser.evict(maxUnverified(), len(lists[list])-count) {
 			tx.Delete(key)
 		}
 	}
@@ -80,5 +80,5 @@ func excessKeys(lists map[string][]string) []string {
 	all := slices.SortedFunc(maps.Keys(successors), func(a, b string) int {
 		return cmp.Or(successors[b]-successors[a], cmp.Compare(path.Base(a), path.Base(b)))
 	})
-	return all[:max(0, len(all)-maxUnverified)]
+	return all[:max(0, len(all)-maxUnverified())]
 }

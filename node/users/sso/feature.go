@@ -45,6 +45,7 @@ type Feature struct {
 
 	seed                       maphash.Seed
 	bySource, byMember, byUser leader.MemberLimit
+	denials                    leader.MemberLimit // of their audit records, by route
 
 	mu         sync.Mutex
 	transports map[string]*transport // by provider
@@ -68,11 +69,11 @@ func (f *Feature) Routes() []leader.Route {
 		return leader.Route{
 			Pattern: pattern, Handle: f.byMember.WrapConfined(handle), Receive: f.receiveAnonymous, Timeout: loginTimeout,
 			Audience: leader.Everyone, Forwarders: leader.AnyMember, AllowConfined: true,
-			Audit: leader.AuditNever, // signIn writes the record, once the user is known
+			Audit: leader.AuditNever, // signIn and auditDenials write the records
 		}
 	}
 	issue := func(pattern string, handle leader.Handler) leader.Route {
-		rt := public(pattern, handle)
+		rt := public(pattern, f.auditDenials(handle))
 		rt.Receive = func(next leader.Handler) leader.Handler { return f.receiveAnonymous(f.cfg.SyncAfter(next)) }
 		return rt
 	}

@@ -183,14 +183,30 @@ func (f *Feature) signIn(r *http.Request, verified Provider, c claims) (any, err
 		return nil, err
 	}
 	f.scheduleExpiry()
-	record := audit.Record{
-		ID: rand.Text(), Time: f.now().UTC(), User: issued.User, Token: issued.ID, From: r.URL.Query().Get("from"),
-		Node: f.cfg.Node, Action: r.Method + " " + r.URL.Path, Status: http.StatusOK,
+	f.audit(r, audit.Record{
+		User: issued.User, Token: issued.ID, Status: http.StatusOK,
 		Target: fmt.Sprintf("rule=%s role=%s sub=%q", s.Origin.Rule, s.Role, c.value("sub")),
+	})
+	return issued, nil
+}
+
+// auditDenials records denied logins at a limited rate, because each record is a write to the replicated state.
+func (f *Feature) auditDenials(next leader.Handler) leader.Handler {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		err := next(w, r)
+		if err != nil && leader.Status(err) == http.StatusForbidden && f.denials.Allow(r.URL.Path) == nil {
+			f.audit(r, audit.Record{User: audit.Anonymous, Status: http.StatusForbidden, Target: strconv.Quote(err.Error())})
+		}
+		return err
 	}
+}
+
+// audit completes and queues the record of a login.
+func (f *Feature) audit(r *http.Request, record audit.Record) {
+	record.ID, record.Time, record.Node = rand.Text(), f.now().UTC(), f.cfg.Node
+	record.From, record.Action = r.URL.Query().Get("from"), r.Method+" "+r.URL.Path
 	if sender := leader.SenderOf(r); sender.Confined {
 		record.Target = "via=" + sender.Name + " " + record.Target
 	}
 	f.cfg.Audit(record)
-	return issued, nil
 }

@@ -5,12 +5,16 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
 
 	"muster/node/leader"
 )
+
+// maxIDTokenAge limits how long a CI job's ID token can be exchanged, because a job may choose when its token expires.
+const maxIDTokenAge = 24 * time.Hour
 
 // relyingParty is the cluster as the client of one provider. It serves one request.
 type relyingParty struct {
@@ -73,6 +77,9 @@ func (rp relyingParty) verify(ctx context.Context, text string) (c claims, err e
 	}
 	if err != nil {
 		return nil, denied("%.400s", err.Error())
+	}
+	if rp.CI && rp.transport.now().Sub(token.IssuedAt) > maxIDTokenAge {
+		return nil, denied("the ID token is more than %v hours old, or lacks the claim iat", maxIDTokenAge.Hours())
 	}
 	if party := c.value("azp"); !rp.CI && party != "" && party != rp.ClientID {
 		return nil, denied("the ID token was issued to another client, %.80q", party)

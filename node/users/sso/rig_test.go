@@ -156,7 +156,7 @@ func (r *rig) call(request string, body any, reason string) []byte {
 // claims returns valid claims with some changes.
 func (r *rig) claims(changes object) jwt.MapClaims {
 	c := jwt.MapClaims{
-		"iss": r.idp.Issuer(), "aud": r.idp.ClientID, "exp": r.now.Add(time.Minute).Unix(), "sub": "1",
+		"iss": r.idp.Issuer(), "aud": r.idp.ClientID, "exp": r.now.Add(time.Minute).Unix(), "iat": r.now.Unix(), "sub": "1",
 		"email": "ann@example.com", "email_verified": true, "repository": "acme/shop", "ref_protected": "true",
 	}
 	maps.Copy(c, changes)

@@ -13,6 +13,8 @@ import (
 	"github.com/oauth2-proxy/mockoidc"
 
 	"muster/node/leader"
+	"muster/node/limits"
+	"muster/node/users/audit"
 	"muster/offers/acl"
 )
 
@@ -236,4 +238,36 @@ func TestLockedKeyBlocksOnlyProvidersWithASecret(t *testing.T) {
 	if review := r.call("DELETE /sso/corp", nil, ""); !bytes.Contains(review, []byte("wasAdmin")) {
 		t.Errorf("got %s, want the review of the admin, who was still logged in", review)
 	}
+}
+
+func TestDeniedLoginsAreAuditedAtALimitedRate(t *testing.T) {
+	r := newRig(t)
+	r.feature.denials = leader.MemberLimit{Interval: time.Hour, Burst: 1}
+	for range 2 {
+		r.login(object{"email": "eve@other.test"}, "no rule")
+		r.call("POST /login/exchange", r.job(object{"repository": "eve/shop"}), "no rule")
+	}
+	if len(r.records) != 2 {
+		t.Errorf("got %+v, want one record for each route", r.records)
+	}
+	for _, got := range r.records {
+		if got.User != audit.Anonymous || !got.Failed() || !strings.Contains(got.Target, "no rule") {
+			t.Errorf("got %+v", got)
+		}
+	}
+}
+
+func TestRepeatedExchangeIsLimitedInTokensAndTime(t *testing.T) {
+	r := newRig(t)
+	person, job := r.login(nil, ""), r.job(object{"exp": r.now.AddDate(1, 0, 0).Unix()})
+	var issued [][]byte
+	for range limits.Tokens.Share + 1 {
+		issued = append(issued, r.call("POST /login/exchange", job, ""))
+	}
+	r.wantUser(issued[0], "")
+	r.wantUser(issued[1], "ci+shop deployer")
+	r.wantUser(person, "corp+ann@example.com viewer")
+	r.now = r.now.Add(maxIDTokenAge + time.Second)
+	r.wantUser(issued[1], "")
+	r.call("POST /login/exchange", job, "hours old")
 }
