@@ -55,7 +55,11 @@ func TestAutoscalerGrowsAndShrinksAPool(t *testing.T) {
 			return regexp.MustCompile(pattern).MatchString(admin.run(admin.command(args...)))
 		})
 	}
-	scaleUntil(`cloud +5 +0 +0 `, "node", "pools")
+	// The machines are busy only briefly, so do not wait for the autoscaler to finish.
+	office.CLI("job", "start", "cloud.autoscaler")
+	e2e.AwaitFor(t, 3*e2e.Timeout, "five busy machines", func() bool {
+		return regexp.MustCompile(`cloud +5 +0 +0 `).Match(office.CLI("node", "pools"))
+	})
 	cloud.killOne()
 	scaleUntil(`SUCCESS.*60 of 60`, "job", "show", "queue")
 	scaleUntil(`cloud +0 +0 +0 +0 `, "node", "pools")
