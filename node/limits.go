@@ -87,7 +87,7 @@ func (n *Node) observeLimits(ctx context.Context, s *problems.Snapshot) error {
 	return nil
 }
 
-// usedImages returns the images of all tasks, and of all stored versions of services and jobs.
+// usedImages returns the images of all tasks, and of the recent versions of services and jobs.
 func (n *Node) usedImages(ctx context.Context) ([]string, error) {
 	v, err := n.views.Snapshot(ctx)
 	if err != nil {

@@ -295,3 +295,19 @@ func TestOnlyOldUnusedMatchingTagsExpire(t *testing.T) {
 		names = slices.DeleteFunc(names, func(name string) bool { return name == step.removed })
 	}
 }
+
+func TestRollbackDoesNotPullExpiredTagFromImageRegistry(t *testing.T) {
+	admin := startTeamCluster(t)
+	shop := admin.addTeam("shop")
+	for n := range 12 {
+		name := fmt.Sprint("shop/web:ci-", n+1)
+		admin.must(admin.push(name, name))
+		shop.must(shop.send(serviceRequest("a", name, "", "")))
+	}
+	shop.must(shop.send("POST " + apitypes.ExpireImagesPath + "?name=shop/web&tags=ci-*&keep=10"))
+	shop.mustFail(shop.send(`PUT /v2/apps/shop/a?force=true {"version":"2"}`), "no longer stores image shop/web:ci-2")
+	shop.must(shop.send(`PUT /v2/apps/shop/a?force=true {"version":"3"}`))
+	if admin.images.MayHaveExpired("shop/we:ci-2") {
+		t.Error("a repository without pushed tags has an expired one")
+	}
+}

@@ -14,6 +14,7 @@ import (
 	"muster/node/apitypes"
 	"muster/node/leader"
 	"muster/node/limits"
+	"muster/offers/registry"
 	"muster/offers/view"
 )
 
@@ -66,6 +67,21 @@ func (f *Feature) serveExpire(r *http.Request) (any, error) {
 	})
 	leader.ReportChanged(r.Context(), fmt.Sprint("removed=", len(result.Removed)))
 	return result, err
+}
+
+// MayHaveExpired reports whether a tag is missing from a repository that has pushed tags. Expiry always leaves one.
+func (f *Feature) MayHaveExpired(name string) (found bool) {
+	canonical, err := format.PushedName(name)
+	if err != nil || f.Has(name) {
+		return false
+	}
+	prefix := Image{Name: canonical}.Repository() + ":"
+	f.Catalog.terms.Read(func(s *registry.State) {
+		for other := range s.Entries(StoreName) {
+			found = found || strings.HasPrefix(other, prefix)
+		}
+	})
+	return found
 }
 
 func (f *Feature) authorizeExpire(r *http.Request, principal string) error {

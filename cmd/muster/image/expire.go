@@ -44,17 +44,17 @@ func expireCommand() *cobra.Command {
 				for _, name := range result.Removed {
 					out.Line("%s %s", verb, shortName(name))
 				}
-				out.Line("old tags: %d unused, %d in use", len(result.Removed), len(result.InUse))
+				out.Line("old tags: %d unused, %d in use by tasks or recent versions", len(result.Removed), len(result.InUse))
 			})
 			if err == nil && unconfirmed && len(result.Removed) > 0 {
 				return errors.New("nothing was deleted: check the list, and pass --yes to delete these tags permanently")
 			}
 			return err
 		})
-	c.Long = "A tag is in use if a task runs it, or if any stored version of a service or job names it. " +
+	c.Long = "A tag is in use if a task runs it, or if a job's version or one of a service's last 10 names it. " +
 		"The group / selects the repositories outside all deployers' groups."
 	c.Flags().StringVar(&o.tags, "tags", "", "pattern of the tags that may be deleted, such as 'ci-*' (required)")
-	c.Flags().IntVar(&o.keep, "keep", 50, "number of each repository's newest matching tags to keep, even if they are unused")
+	c.Flags().IntVar(&o.keep, "keep", 10, "number of each repository's newest matching tags to keep, even if they are unused")
 	c.Flags().BoolVar(&o.dryRun, "dry-run", false, "list the tags without deleting them")
 	c.Flags().BoolVar(&o.force, "force", false, "delete tags although Kubernetes may need them")
 	c.Flags().BoolVar(&yes, "yes", false, "confirm the deletion for a group")

@@ -35,7 +35,7 @@ func (b *Schedulers) CheckImageChange(ctx context.Context, group, name string) e
 	return nil
 }
 
-// KeptImages returns the images of all stored versions of the services and jobs. Names may be repeated or empty.
+// KeptImages returns the images of services and jobs that must not expire. Names may be repeated or empty.
 func (b *Schedulers) KeptImages(ctx context.Context) ([]string, error) {
 	var names []string
 	if err := b.Services.Do(ctx, func(s *services.Scheduler, _ time.Time) error {

@@ -106,6 +106,7 @@ type Images interface {
 	Has(name string) bool
 	List(context.Context) ([]images.ImageStatus, error)
 	LaterPushes() []string
+	MayHaveExpired(name string) bool
 	ResolveTag(ctx context.Context, t *mesos.TaskInfo, peers []string, preferCached bool) imagepin.Pin
 	ResolveCachedTag(ctx context.Context, t *mesos.TaskInfo, peers []string) imagepin.Pin
 	PrefetchOn(ctx context.Context, agent string, tasks []*mesos.TaskInfo) error
@@ -197,7 +198,7 @@ func (b *Schedulers) policy() placement.Policy {
 	if mode := b.cfg.Settings.LostVolumes; mode != "" {
 		p.WaitForLostVolumes = new(mode == config.WaitForLostVolumes)
 	}
-	p.IsPushed, p.CheckVolume = b.cfg.Images.Has, b.checkCSIVolume
+	p.IsPushed, p.MayHaveExpired, p.CheckVolume = b.cfg.Images.Has, b.cfg.Images.MayHaveExpired, b.checkCSIVolume
 	b.cfg.Terms.Read(func(s *registry.State) { p.HomeRegion = cmp.Or(p.HomeRegion, s.Cluster().GetHomeRegion()) })
 	return p
 }

@@ -62,6 +62,8 @@ type Policy struct {
 	AgentFormat  func(agent string) gate.Format
 	// IsPushed reports whether an image was pushed to the cluster. It must do no I/O. It may be nil.
 	IsPushed func(image string) bool
+	// MayHaveExpired reports whether a tag is missing from a repository that has pushed tags. It may be nil.
+	MayHaveExpired func(image string) bool
 	// ProtectPublicNames makes CheckImageOwners reject definitions.
 	ProtectPublicNames bool
 	// CheckTask returns an error if no agent could start the task, for example because of an unsupported Docker

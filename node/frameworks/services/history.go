@@ -27,6 +27,13 @@ func (ns *namespace) recordHistory(d *Deployment) {
 	}
 }
 
+// inHistory reports whether a rollback of a group could restore a definition.
+func (ns *namespace) inHistory(a *app.App) bool {
+	return slices.ContainsFunc(ns.past, func(p past) bool {
+		return p.Previous[a.ID] != nil && p.Previous[a.ID].Version == a.Version
+	})
+}
+
 func anyWithin[V any](m map[string]V, group string) bool {
 	for id := range m {
 		if Within(id, group) {

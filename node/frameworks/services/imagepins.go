@@ -235,6 +235,31 @@ func (im *images) restoreImages(c Change, u Update, version string) {
 	}
 }
 
+// checkExpiredImages rejects a rollback to a pushed tag that has expired. A version without a pin would otherwise pull
+// an unrelated image of that name from an image registry.
+func (s *Scheduler) checkExpiredImages(u Update) error {
+	if s.policy.MayHaveExpired == nil || u.reverts != nil { // a running deployment protects the tags that it replaces
+		return nil
+	}
+	for _, id := range slices.Sorted(maps.Keys(u.Services)) {
+		var pins imagepin.Pins
+		var inUse []string
+		old, current := u.Services[id], s.App(id)
+		if u.rollsBack(current) {
+			pins, inUse = s.services[id].pinsOf(old), placement.ImagesOf(current)
+		} else if current != nil || old == nil || !s.namespace.inHistory(old) {
+			continue
+		}
+		for _, name := range placement.ImagesOf(old) {
+			if pins.Find(name).Repository == "" && !slices.Contains(inUse, name) && s.policy.MayHaveExpired(name) {
+				return invalid("/version", "%s: the cluster no longer stores image %s: push it again, or choose a newer version",
+					id, name)
+			}
+		}
+	}
+	return nil
+}
+
 func (sv *Service) hasInstanceOf(a *app.App, alsoDormant bool) bool {
 	for _, i := range sv.Instances {
 		if i.Config == a.VersionInfo.LastConfigChange && (alsoDormant || !i.Dormant) {

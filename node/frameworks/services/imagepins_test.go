@@ -301,3 +301,41 @@ func TestStatusMarksInstancesThatRunByTag(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyNewestVersionsKeepTheirImages(t *testing.T) {
+	w := newPinWorld(t)
+	w.step(runTagged, "one")
+	for n := range 2 * versionsWithImages {
+		w.step(fmt.Sprintf(`change /web :: {"mem": %d}`, 64+n), "one")
+	}
+	kept := map[string]bool{}
+	for _, a := range w.s.KeptDefinitions() {
+		kept[a.Version] = true
+	}
+	for age, v := range w.s.History("/web") {
+		if kept[v.App.Version] != (age < versionsWithImages) {
+			t.Errorf("version %d: kept = %v", v.Number, kept[v.App.Version])
+		}
+	}
+}
+
+func TestRollbackToExpiredTagIsRejected(t *testing.T) {
+	for _, c := range []struct {
+		repository, digest string
+		deleted            bool
+	}{{digest: "pushed"}, {}, {deleted: true}, {repository: "hub/web", digest: "public"}} {
+		w := newPinWorld(t)
+		w.current.Repository, w.current.Digest = c.repository, c.digest
+		w.step(runTagged, c.digest)
+		old := w.s.App("/web")
+		w.do(`change /web :: {"container": {"docker": {"image": "web:next"}}}`)
+		if c.deleted {
+			w.deploy(Update{Services: Change{"/web": nil}, Force: true})
+		}
+		w.s.policy.MayHaveExpired = func(name string) bool { return name == "web:prod" }
+		_, err := w.s.Deploy(w.now, Update{Services: Change{"/web": old}, Force: true})
+		if strings.Contains(fmt.Sprint(err), "no longer stores image web:prod") != (c.repository == "") {
+			t.Errorf("%+v: got %v", c, err)
+		}
+	}
+}

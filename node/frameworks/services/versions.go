@@ -2,7 +2,6 @@ package services
 
 import (
 	"encoding/json"
-	"maps"
 	"slices"
 	"time"
 
@@ -57,16 +56,17 @@ func (s *Scheduler) History(id string) (out []Version) {
 	return out
 }
 
-// KeptDefinitions returns all definitions that are in use, or that a rollback of a service or group could restore.
+// versionsWithImages is how many of a service's newest versions keep their pushed tags from expiring. With maxVersions,
+// 20 services could use a group's whole share of image names.
+const versionsWithImages = 10
+
+// KeptDefinitions returns the definitions whose images must not expire: those in use, and each service's newest ones.
 func (s *Scheduler) KeptDefinitions() []*app.App {
 	all := s.Definitions(true)
 	for _, sv := range s.services {
-		all = append(all, sv.versions...)
+		all = append(all, sv.versions[max(0, len(sv.versions)-versionsWithImages):]...)
 	}
-	for _, p := range s.namespace.past {
-		all = slices.AppendSeq(all, maps.Values(p.Previous))
-	}
-	return slices.DeleteFunc(all, func(a *app.App) bool { return a == nil })
+	return all
 }
 
 // VersionNumber returns the number of a service's latest version, or 0 if it has none.
