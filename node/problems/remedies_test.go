@@ -21,6 +21,8 @@ var remedyTests = []string{
 	`'nodes': [{'agent': 'up', 'name': 'n'}, {'agent': 'down', 'state': 'silent'}], 'services': [{'id': 'global;', 'shortfall': 'x'}]`,
 	`'lostVolumes': [{'service': '/g;/a', 'groupVolume': 'v', 'host': 'h'}]`,
 	`'rolloutFailures': [{'node': 'a', 'command': 'muster node reboot'}]`,
+	`'upgrade': {'unverified': true, 'failed': [{'name': 'a'}], 'withoutKeys': [{'name': 'b'}]}`,
+	`'security': {'notSecured': true, 'noAdmin': true}`,
 	`'tasks': [{'id': '-t', 'framework': 'f', 'state': 'unhealthy'}]`,
 	`'backups': [{'serviceId': 'a', 'due': true}]`,
 	`'standbys': [{'service': 'a'}, {'service': 'b', 'time': PAST, 'sourceDown': true},

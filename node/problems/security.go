@@ -5,6 +5,7 @@ import "strings"
 // Security holds the facts about what a stolen machine or join token would allow.
 type Security struct {
 	NotSecured      bool
+	NoAdmin         bool
 	Anonymous       bool     // the leader requires no credentials
 	Unencrypted     bool     // passwords or webhook URLs are stored in plain text
 	KeyNotExported  bool     // a restore would need a key that only the quorum has
@@ -25,6 +26,10 @@ func (f *findings) checkSecurity(s *Snapshot) {
 		p := f.add(NotSecured, s.Name, "root on any node, including a worker, can run tasks anywhere and read all secrets")
 		if s.Security.Anonymous {
 			p.Cause = "every local user of a node can become root on every node, and read all secrets"
+		}
+		if s.Security.NoAdmin {
+			p.Remedy = "see `muster cluster secure --admin NAME --dry-run`, and then run " +
+				"`muster cluster secure --admin NAME --yes` as root on a voter"
 		}
 	}
 	if s.Security.Unencrypted {

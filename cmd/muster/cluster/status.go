@@ -53,7 +53,7 @@ func printProblems(out *output.Printer, list problems.List) {
 	if list.Counts[problems.Critical]+list.Counts[problems.Warning] == 0 {
 		out.Line("\nNo problems.")
 		if list.Counts[problems.Info] > 0 {
-			out.Line("The following notices may need no action.")
+			out.Line("Review the following notices.")
 		}
 	}
 	groups, hidden := list.Grouped()

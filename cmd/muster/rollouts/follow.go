@@ -15,6 +15,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/client"
+	"muster/node/fleet/release"
 	"muster/node/fleet/waves"
 )
 
@@ -160,7 +161,10 @@ func explain(r waves.Rollout) (lines []string) {
 	if r.Waves > 0 && !r.State.IsFinished() {
 		add("wave %d of %d", r.Wave, r.Waves)
 	}
+	unverified := func(n waves.NodeStatus) bool { return release.IsUnverified(n.Reason) }
 	switch command, w := r.Kind.Command(), r.Policy.Window; {
+	case r.State == waves.Stopped && slices.ContainsFunc(r.Nodes, unverified):
+		add("run `%s FILE` with a correctly signed release, or `%[1]s cancel`", command)
 	case r.State == waves.Stopped && (r.Kind == waves.Upgrade || r.Kind == waves.Settings):
 		add("run `%s resume`, `%[1]s skip NODE`, `%[1]s rollback` or `%[1]s cancel`", command)
 	case r.State == waves.Stopped:

@@ -12,6 +12,7 @@ import (
 
 	"muster/cmd/muster/output"
 	"muster/node/client"
+	"muster/node/fleet/release"
 	"muster/node/fleet/waves"
 )
 
@@ -63,5 +64,13 @@ func TestPauseSucceedsAndVanishedNodeFails(t *testing.T) {
 	}
 	if r.State = waves.AwaitingOffline; !isStuck(&cobra.Command{Use: "upgrade"}, r) {
 		t.Error("the command succeeds although its only node has vanished")
+	}
+}
+
+func TestRejectedSignatureNeedsANewUpgrade(t *testing.T) {
+	r := waves.Rollout{Kind: waves.Upgrade, State: waves.Stopped}
+	r.Nodes = []waves.NodeStatus{{State: waves.Failed, Reason: release.ErrUnverified.Error() + ": wrong key"}}
+	if got := fmt.Sprint(explain(r)); !strings.Contains(got, "muster upgrade FILE") || strings.Contains(got, "resume") {
+		t.Errorf("got %s", got)
 	}
 }

@@ -130,6 +130,9 @@ func (f *Feature) Observe(_ context.Context, into *problems.Snapshot) error {
 	found.LoopbackOnly = !slices.ContainsFunc(f.Directory.SharedNodes(), func(d directory.Node) bool {
 		return !address.Machine(d).IsLoopback()
 	})
+	if found.NotSecured && err == nil {
+		found.NoAdmin, err = f.Users.Store().NeedsAdmin("")
+	}
 	var risks []apitypes.SecurityRisk
 	switch {
 	case !found.NotSecured:

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"aead.dev/minisign"
 )
@@ -18,6 +19,12 @@ const (
 
 // ErrUnsigned is the reason why a node with release keys rejects a tarball without a signature.
 var ErrUnsigned = errors.New("its setting release_keys requires a signature: put FILE" + SignatureSuffix + " next to the tarball")
+
+// ErrUnverified means that a node with release keys has rejected a tarball. Resuming would send the same signature.
+var ErrUnverified = errors.New("failed to verify the release")
+
+// IsUnverified reports whether the stored reason of a node's failure is ErrUnverified.
+func IsUnverified(reason string) bool { return strings.HasPrefix(reason, ErrUnverified.Error()) }
 
 func (t Tarball) validateSignature() (err error) {
 	if t.Signature != "" {

@@ -151,3 +151,6 @@ func describeMember(n selector.Node, d directory.Node, quorum consensus.Status, 
 
 // Members returns the members as selectors see them.
 func (c *Coordinator) Members() []selector.Node { return ListMembers(c.cfg.Terms) }
+
+// Facts returns the current state of the members.
+func (c *Coordinator) Facts() Facts { return c.cfg.Cluster.Facts() }

@@ -197,7 +197,7 @@ func (i *Installer) install(ctx context.Context, in instruction) (release.State,
 	}
 	defer tarball.Close()
 	if err := i.verifyRelease(in.Tarball, tarball); err != nil {
-		return "", err
+		return "", fmt.Errorf("%w: %w", release.ErrUnverified, err)
 	}
 	binary, err := release.OpenFile(tarball, release.BinaryFile)
 	if err != nil {

@@ -2,9 +2,11 @@ package upgrade
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"muster/node/fleet/release"
+	"muster/node/fleet/rollout"
 	"muster/node/fleet/waves"
 	"muster/node/problems"
 )
@@ -15,7 +17,7 @@ func (f *Feature) Observe(_ context.Context, s *problems.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	s.Upgrade = problems.Upgrade{Version: status.Version}
+	s.Upgrade = problems.Upgrade{Version: status.Version, WithoutKeys: nodesWithoutKeys(f.cfg.Rollouts.Facts().Members)}
 	stopped := status.State == waves.Stopped
 	if stopped {
 		s.Upgrade.Blocked = status.Reason
@@ -26,7 +28,21 @@ func (f *Feature) Observe(_ context.Context, s *problems.Snapshot) error {
 		if stopped && (n.Overdue || n.State == release.Failed) || n.Overdue && n.State != release.Restarting {
 			cause, _, _ := strings.Cut(n.Reason, "\n") // the rest quotes the daemon's log, which only admins may read
 			s.Upgrade.Failed = append(s.Upgrade.Failed, problems.Node{Peer: n.Peer, Name: n.Name, Fault: cause})
+			s.Upgrade.Unverified = s.Upgrade.Unverified || release.IsUnverified(cause)
 		}
 	}
 	return nil
+}
+
+// nodesWithoutKeys returns the nodes that accept unsigned releases, if any other node requires a signature.
+func nodesWithoutKeys(members []rollout.Member) (nodes []problems.Node) {
+	if !slices.ContainsFunc(members, func(m rollout.Member) bool { return m.Consent == signedOnly }) {
+		return nil
+	}
+	for _, m := range members {
+		if m.Consent == accepting {
+			nodes = append(nodes, problems.Node{Peer: m.Peer, Name: m.Name})
+		}
+	}
+	return nodes
 }

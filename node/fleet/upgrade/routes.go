@@ -82,6 +82,11 @@ func (f *Feature) start(tx *rollout.Tx, request release.Request, before rollout.
 	if err != nil {
 		return err
 	}
+	for _, m := range selected {
+		if t, ok := p.plan.tarballFor(m.Architecture); ok && m.Consent == signedOnly && t.Signature == "" {
+			return fmt.Errorf("%w: %s: %w", leader.ErrRefused, m.Name, release.ErrUnsigned)
+		}
+	}
 	if !slices.ContainsFunc(selected, func(m rollout.Member) bool { return p.initialStep(m).State != release.Skipped }) {
 		first := selected[0]
 		return fmt.Errorf("%w: all nodes would be skipped; %s: %s", leader.ErrRefused, first.Name, p.initialStep(first).Reason)

@@ -11,6 +11,7 @@ import (
 	"muster/node/fleet/release"
 	"muster/node/fleet/release/releasetest"
 	"muster/node/fleet/waves"
+	"muster/node/problems"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
@@ -51,6 +52,9 @@ func TestNodeWithKeysStagesOnlySignedRelease(t *testing.T) {
 			start(edit)
 			if got := f.expect(waves.Stopped, "").Nodes[0].Reason; !strings.Contains(got, want) {
 				f.t.Errorf("got the reason %q, want %q", got, want)
+			}
+			if !f.observeUpgrade().Unverified {
+				f.t.Errorf("%s: the problem would suggest resuming", want)
 			}
 		}
 		start(func(*release.Tarball) {})
@@ -96,4 +100,25 @@ func TestRollbackDoesNotLiftSignatureRequirement(t *testing.T) {
 			t.Errorf("with %d keys: got %v", keys, err)
 		}
 	}
+}
+
+func (f *fakeFleet) observeUpgrade() problems.Upgrade {
+	var s problems.Snapshot
+	if err := f.feature.Observe(f.t.Context(), &s); err != nil {
+		f.t.Fatal(err)
+	}
+	return s.Upgrade
+}
+
+func TestUnsignedReleaseIsRejectedIfAnySelectedNodeHasKeys(t *testing.T) {
+	simulate(t, "a b", func(f *fakeFleet) {
+		n, r, before := f.node("b"), validRequest(), f.observeUpgrade().WithoutKeys
+		f.change(func() { n.Consent = signedOnly })
+		if got := f.observeUpgrade().WithoutKeys; before != nil || len(got) != 1 || got[0].Name != "a" {
+			f.t.Errorf("nodes without keys: got %v and then %v, want none and then a", before, got)
+		}
+		f.request(http.MethodPut, "", r, "b: its setting release_keys")
+		r.Selector.Nodes = []string{"a"}
+		f.request(http.MethodPut, "?dryRun=true", r, "")
+	})
 }
