@@ -155,7 +155,7 @@ func (n *Node) assembleAdministration() (err error) {
 	}
 	n.sso = sso.New(sso.Config{
 		Node: n.cfg.Name, Terms: n.terms, Users: n.users.Store(), SyncAfter: n.users.SyncAfter, Audit: n.audit.Add,
-		EnableEncryption: n.secrets.EnableEncryption, Log: n.log,
+		EnableEncryption: n.secrets.EnableEncryption, Caller: n.users.Caller, Log: n.log,
 	})
 	n.admin = admin.New(admin.Config{
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Quorum: n.quorum, Peers: n.peers, Master: n.master,
@@ -298,7 +298,7 @@ func (n *Node) assembleReports() error {
 		Violations: n.services.PolicyViolations, Agents: n.agentGuard, HasUsers: n.auth.Users.HasUsers,
 	}
 	n.webhooks = webhook.New(webhook.Config{
-		Cluster: n.mesh.ClusterName(), Terms: n.terms, Log: n.log, Node: n.cfg.Name,
+		Cluster: n.mesh.ClusterName(), Terms: n.terms, Log: n.log, Node: n.cfg.Name, Caller: n.users.Caller,
 		LostLeader: n.peers.LostLeader, HasLeader: func() bool { return n.peers.Leadership().Leader != "" },
 		Problems: func(ctx context.Context) (_, _ []problems.Problem, _ error) { return n.problems.Current(ctx) },
 		DefaultDelay: func() (time.Duration, error) {
@@ -306,6 +306,7 @@ func (n *Node) assembleReports() error {
 			return config.DefaultAlertDelay(edition), err
 		},
 	})
+	n.users.Store().AddCredentialSource(n.webhooks.Credentials)
 	n.silences = silence.New(silence.Config{Terms: n.terms, ACLs: n.acls, Members: n.rollouts.Members, Log: n.log})
 	n.problems = problemsource.NewMonitor(problemsource.Daemon{
 		Mesh: n.mesh, Peers: n.peers, Agent: n.agent, ACLs: n.acls, Client: n.forwarder, Webhooks: n.webhooks.Observe,

@@ -224,7 +224,7 @@ var mayImport = map[string][]string{
 	"node/fleet/diagnosis": {"node/apitypes", "node/client", "node/duplex", "node/fleet/daemonlog", "offers/acl"},
 	"node/fleet/silence":   {"node/config/setting", "node/fleet/selector", "node/frameworks/app", "node/problems", "offers/acl", "offers/registry"},
 	"node/fleet/failures":  {"node/frameworks/services", "node/agent/state", "node/api", "node/apitypes", "node/frameworks/placement", "offers"},
-	"node/fleet/webhook":   {"node/problems", "offers/registry"},
+	"node/fleet/webhook":   {"node/problems", "node/users", "offers/registry"},
 
 	"node/statuslimit": {"offers/mesos", "offers/resource"},
 	"node/replacement": {"offers/mesos", "offers/registry"},

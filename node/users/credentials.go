@@ -21,6 +21,10 @@ const (
 	JoinToken  CredentialKind = "join-token"
 	Kubeconfig CredentialKind = "kubeconfig" // the ID is the name of the Kubernetes cluster
 	Node       CredentialKind = "node"       // the issuer is that of its join token
+
+	SSOProvider CredentialKind = "sso-provider"
+	SSORule     CredentialKind = "sso-rule" // the ID is PROVIDER/RULE
+	Webhook     CredentialKind = "webhook"
 )
 
 // Credential describes valid access to the cluster. It holds no secret.
@@ -28,10 +32,14 @@ type Credential struct {
 	Kind    CredentialKind `json:"kind"`
 	ID      string         `json:"id"`
 	Issuer  string         `json:"issuer,omitempty"` // empty if it is unknown
-	Holder  string         `json:"holder,omitempty"` // a user or a node role
+	Holder  string         `json:"holder,omitempty"` // a user, a role or a remote server
 	Expires time.Time      `json:"expires,omitzero"`
 	Command string         `json:"command,omitempty"` // ends the access
 }
+
+// AddCredentialSource makes Credentials include those of another feature. It must be called before the Store is used.
+// A source cannot fail, because that would prevent the removal of users.
+func (s *Store) AddCredentialSource(list func() []Credential) { s.sources = append(s.sources, list) }
 
 // Credentials returns all valid credentials, sorted by kind and ID.
 func (s *Store) Credentials() ([]Credential, error) {
@@ -53,6 +61,9 @@ func (s *Store) Credentials() ([]Credential, error) {
 		}
 	}
 	s.terms.Current().Read(func(state *registry.State) { list = append(list, nodeCredentials(state, issued)...) })
+	for _, source := range s.sources {
+		list = append(list, source()...)
+	}
 	slices.SortFunc(list, func(a, b Credential) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Issuer, b.Issuer))
 	})
@@ -82,9 +93,9 @@ func nodeCredentials(state *registry.State, issued map[string]Credential) (list 
 // Review reports what has happened to the credentials that a removed or demoted user may have seen. Those that admit new
 // members are revoked. Those on which other users or nodes depend are kept.
 type Review struct {
-	WasAdmin bool         `json:"wasAdmin,omitempty"`
-	Revoked  []Credential `json:"revoked,omitempty"`
-	Kept     []Credential `json:"kept,omitempty"` // for an admin, also those whose issuer is unknown or anonymous
+	FormerAdmins []string     `json:"formerAdmins,omitempty"`
+	Revoked      []Credential `json:"revoked,omitempty"`
+	Kept         []Credential `json:"kept,omitempty"` // for an admin, also those whose issuer is unknown or anonymous
 }
 
 // Audit adds the revoked credentials to the audit record of a request.
@@ -114,15 +125,17 @@ func (s *Store) reviewUsers(change func() ([]string, error)) (r Review, _ error)
 	if err != nil || slices.ContainsFunc(after, isAdmin) {
 		return r, err
 	}
-	r.WasAdmin = slices.ContainsFunc(before, isAdmin)
 	for _, c := range before {
+		if isAdmin(c) {
+			r.FormerAdmins = append(r.FormerAdmins, c.ID)
+		}
 		if c.Kind == JoinToken && slices.Contains(names, c.Issuer) && !slices.Contains(after, c) {
 			r.Revoked = append(r.Revoked, c)
 		}
 	}
 	for _, c := range after {
 		own := c.Kind == APIToken && slices.Contains(names, c.Holder) // it has the user's new role
-		if !own && (slices.Contains(names, c.Issuer) || r.WasAdmin && (c.Issuer == "" || c.Issuer == Anonymous)) {
+		if !own && (slices.Contains(names, c.Issuer) || r.FormerAdmins != nil && (c.Issuer == "" || c.Issuer == Anonymous)) {
 			r.Kept = append(r.Kept, c)
 		}
 	}

@@ -74,6 +74,7 @@ func TestExternalUserFollowsItsAccount(t *testing.T) {
 	if got := mustSignIn(t, s, renamed); got.User != asViewer.User || c.acceptsToken(t, asViewer) {
 		t.Errorf("got user %s, want %s without its viewer's token", got.User, asViewer.User)
 	}
+	wantRejection(t, s.Remove(t.Context(), "corp+anne", false), "name of its first login")
 }
 
 func TestExternalUsersExpire(t *testing.T) {

@@ -55,3 +55,6 @@ func ReadRootToken(path string, address netip.AddrPort) (string, error) {
 	}
 	return "", fmt.Errorf("%s does not belong to the node at %s", path, address)
 }
+
+// SudoAdvice ends the text of a 401 response to a request for which only the root token is accepted.
+const SudoAdvice = "use sudo"

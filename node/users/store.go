@@ -42,6 +42,7 @@ type Store struct {
 	terms       leader.TermSource
 	issued      *leader.Table[Credential] // join tokens and kubeconfigs; changed only within an update of table
 	tokenPolicy *leader.Table[TokenPolicy]
+	sources     []func() []Credential
 
 	replacements leader.MemberLimit // by user; every node fetches all users after each one
 }
@@ -187,7 +188,9 @@ func (s *Store) Remove(ctx context.Context, name string, force bool) error {
 			a.removeExternal(u, now)
 			return s.revokeJoinTokens(ctx, name)
 		}
-		if _, err := a.find(name); err != nil {
+		if _, err := a.find(name); err != nil && IsExternal(name) {
+			return notFound("%v: an account keeps the name of its first login, so check `muster user list`", err)
+		} else if err != nil {
 			return err
 		}
 		if len(a.sorted(false)) == 1 && !force {

@@ -21,6 +21,7 @@ import (
 	"muster/cmd/muster/output"
 	"muster/node/apitypes"
 	"muster/node/client"
+	"muster/node/users"
 	"muster/offers/mesos"
 )
 
@@ -204,9 +205,9 @@ func DescribeError(err error, nodes *client.Client) error {
 	}
 	_, rest, _ := strings.Cut(err.Error(), status.Error())
 	switch {
-	case status.Code == http.StatusUnauthorized:
-		return fmt.Errorf("%w: run `muster login ADDRESS`, set $MUSTER_TOKEN, or set credentials with --principal "+
-			"(or $MUSTER_PRINCIPAL) and $MUSTER_SECRET", err)
+	case status.Code == http.StatusUnauthorized && !strings.HasSuffix(status.Text, users.SudoAdvice):
+		return fmt.Errorf("%w: run `muster login ADDRESS%s`, set $MUSTER_TOKEN, or set credentials with --principal "+
+			"(or $MUSTER_PRINCIPAL) and $MUSTER_SECRET", err, ssoFlagFor(nodes.Address()))
 	case status.Text == "404 page not found":
 		return fmt.Errorf("%w; if the address is correct, the node or the leader runs an earlier release that lacks "+
 			"this feature", notTheAPI(nodes))

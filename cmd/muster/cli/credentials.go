@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/netip"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 
@@ -72,6 +74,42 @@ func clientConfig(c *cobra.Command, address string, saved contexts.Context) clie
 		return guard
 	}
 	return cfg
+}
+
+// TokenID returns the ID of the API token that a command sends, or "" if there is none.
+func TokenID(c *cobra.Command) string {
+	address, saved, err := selectCluster(c)
+	if err != nil { // Connect reports it
+		return ""
+	}
+	cfg := clientConfig(c, address, saved)
+	return users.TokenID(cmp.Or(cfg.Token, cfg.Secret))
+}
+
+// ReconnectWithToken returns a client like a result of Connect, but with another of the caller's tokens.
+func ReconnectWithToken(c *cobra.Command, nodes *client.Client, token string) (*client.Client, error) {
+	_, saved, err := selectCluster(c)
+	if err != nil {
+		return nil, err
+	}
+	cfg := clientConfig(c, nodes.Address(), saved)
+	cfg.Principal, cfg.Secret, cfg.Token = "", "", token
+	return client.New(cfg)
+}
+
+// ssoFlagFor returns " --sso PROVIDER" if the context with a node's address comes from single sign-on, or "".
+func ssoFlagFor(address string) string {
+	file, err := contexts.Load()
+	if err != nil { // the command has used no context
+		return ""
+	}
+	for _, name := range append([]string{file.Current}, slices.Sorted(maps.Keys(file.Contexts))...) {
+		saved := file.Contexts[name]
+		if saved.Provider != "" && slices.Contains(append(strings.Split(saved.API, ","), saved.Fallbacks...), address) {
+			return " --sso " + saved.Provider
+		}
+	}
+	return ""
 }
 
 // InsecureHTTP reports whether the user has allowed sending a token over plain HTTP.

@@ -17,6 +17,7 @@ type Context struct {
 	API          string `json:"api"` // URL of a node, or a comma-separated list
 	User         string `json:"user,omitempty"`
 	Token        string `json:"token,omitempty"`
+	Provider     string `json:"provider,omitempty"`     // of single sign-on
 	CA           string `json:"ca,omitempty"`           // PEM; if empty, the system's CAs are trusted
 	InsecureHTTP bool   `json:"insecureHttp,omitempty"` // the token may be sent over plain HTTP
 

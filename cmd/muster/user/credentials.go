@@ -18,7 +18,7 @@ import (
 )
 
 func credentialsCommand() *cobra.Command {
-	return cli.Command("credentials [ISSUER]", "List who issued each token and kubeconfig, and who added each admin and node",
+	return cli.Command("credentials [ISSUER]", "List who issued each token, kubeconfig and other form of access",
 		cobra.MaximumNArgs(1), func(c *cobra.Command, nodes *client.Client, args []string) error {
 			var list []users.Credential
 			if err := nodes.GetJSON(c.Context(), users.CredentialsPath, &list); err != nil {
@@ -27,13 +27,20 @@ func credentialsCommand() *cobra.Command {
 			list = slices.DeleteFunc(list, func(c users.Credential) bool {
 				return len(args) > 0 && cmp.Or(c.Issuer, "unknown") != args[0]
 			})
-			return output.Show(c, list, func(out *output.Printer) { printCredentials(out, list) })
+			return output.Show(c, list, func(out *output.Printer) { printCredentials(c, out, list) })
 		})
 }
 
-func printCredentials(out *output.Printer, list []users.Credential) {
+func printCredentials(cmd *cobra.Command, out *output.Printer, list []users.Credential) {
 	var rows [][]string
-	for _, c := range list {
+	ownID := cli.TokenID(cmd)
+	own := slices.IndexFunc(list, func(c users.Credential) bool { return c.Kind == users.APIToken && c.ID == ownID })
+	for n, c := range list {
+		if n == own { // the usual commands would lock the caller out
+			c.Command = "muster user token replace"
+		} else if own >= 0 && c.Kind == users.AdminUser && c.ID == list[own].Holder {
+			c.Command = "(your own user)"
+		}
 		rows = append(rows, []string{
 			string(c.Kind), c.ID, cmp.Or(c.Holder, "-"), cmp.Or(c.Issuer, "unknown"), expiry(c.Expires), c.Command,
 		})
@@ -53,17 +60,21 @@ func warnIfNoReview(c *cobra.Command, nodes *client.Client) {
 	}
 }
 
-func printReview(out *output.Printer, name string, r users.Review) {
+func printReview(c *cobra.Command, out *output.Printer, r users.Review) {
 	for _, c := range r.Revoked {
 		out.Line("Revoked join token %s.", c.ID)
 	}
 	if len(r.Kept) > 0 {
 		out.Line("\nThese stay valid, and their issuer may have a copy. Users can run `muster user token replace`.")
-		printCredentials(out, r.Kept)
+		printCredentials(c, out, r.Kept)
 	}
-	if r.WasAdmin {
-		out.Line("\nLook for saved snapshots, exported keys and older kubeconfigs:  muster cluster audit --user %s", name)
+	if len(r.FormerAdmins) > 0 {
+		out.Line("\nLook for saved snapshots, exported keys and older kubeconfigs:")
+		for _, name := range r.FormerAdmins {
+			out.Line("  muster cluster audit --user %s", name)
+		}
 		out.Line("A snapshot gives full access until you run:  muster cluster ca rotate --overlap 0s")
+		out.Line("Warning: all clients then need the new CA certificate, and nodes that are offline must join again.")
 	}
 }
 
@@ -85,7 +96,7 @@ func tokenReplaceCommand() *cobra.Command {
 			}), replaceSavedToken(saved, issued)); err != nil {
 				return err
 			}
-			if err := nodes.SendJSON(c.Context(), http.MethodDelete, users.OwnTokensPath+"/"+issued.Replaces, nil, nil); err != nil {
+			if err := revokeReplaced(c, nodes, issued); err != nil {
 				output.Notef(c, "muster: warning: the old token may stay valid for 10 minutes: %v", err)
 			}
 			return nil
@@ -93,6 +104,16 @@ func tokenReplaceCommand() *cobra.Command {
 	c.Long = `Revokes the token that this command uses, prints a new one, and saves it in the contexts that had the old one.
 The new token expires no later than the old one. If the command fails, repeat it within 10 minutes.`
 	return c
+}
+
+// revokeReplaced authenticates with the new token, because the revocation aborts all requests with the old one.
+func revokeReplaced(c *cobra.Command, nodes *client.Client, issued users.IssuedToken) error {
+	renewed, err := cli.ReconnectWithToken(c, nodes, issued.Token)
+	if err != nil {
+		return err
+	}
+	defer renewed.Close()
+	return renewed.SendJSON(c.Context(), http.MethodDelete, users.OwnTokensPath+"/"+issued.Replaces, nil, nil)
 }
 
 func replaceSavedToken(saved contexts.File, issued users.IssuedToken) error {
@@ -124,24 +145,25 @@ func tokenPolicyCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return output.Show(c, p, func(out *output.Printer) { printTokenPolicy(out, p.MaxTTL(), list) })
+			return output.Show(c, p, func(out *output.Printer) { printTokenPolicy(c, out, p.MaxTTL(), list) })
 		})
 	c.Example = `  muster user token policy --max-ttl 90d`
 	c.Flags().Var((*seconds)(&p.MaxTTLSeconds), "max-ttl", "longest lifetime, such as 90d; 0 means no limit")
 	return c
 }
 
-func printTokenPolicy(out *output.Printer, longest time.Duration, list []users.Credential) {
+func printTokenPolicy(c *cobra.Command, out *output.Printer, longest time.Duration, list []users.Credential) {
 	if longest == 0 {
 		out.Line("There is no maximum lifetime.")
 		return
 	}
 	out.Line("New API tokens, join tokens and kubeconfigs last at most %v.", longest)
 	list = slices.DeleteFunc(list, func(c users.Credential) bool {
-		return c.Kind == users.AdminUser || c.Kind == users.Node || !c.Expires.IsZero() && time.Until(c.Expires) <= longest
+		limited := c.Kind == users.APIToken || c.Kind == users.JoinToken || c.Kind == users.Kubeconfig
+		return !limited || !c.Expires.IsZero() && time.Until(c.Expires) <= longest
 	})
 	if len(list) > 0 {
 		out.Line("\nThese existing ones last longer:")
-		printCredentials(out, list)
+		printCredentials(c, out, list)
 	}
 }

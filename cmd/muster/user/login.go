@@ -87,7 +87,7 @@ func (l *login) run(c *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	saved := contexts.Context{InsecureHTTP: l.insecureHTTP}
+	saved := contexts.Context{InsecureHTTP: l.insecureHTTP, Provider: l.provider}
 	for _, u := range urls {
 		saved.API = strings.TrimPrefix(saved.API+","+u.String(), ",")
 	}

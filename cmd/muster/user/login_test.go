@@ -14,6 +14,8 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/contexts"
+	"muster/node/client"
+	"muster/node/users"
 )
 
 // isolate gives the test an empty configuration directory and environment.
@@ -151,4 +153,56 @@ func TestCommandsWarnAboutTokensThatStayValid(t *testing.T) {
 	})
 	expect(t, "user rm ann --api "+node, "does not revoke")
 	expect(t, "user token replace --api "+node, "old token may stay valid")
+}
+
+func TestReviewSuggestsCommandsThatAreSafeToRun(t *testing.T) {
+	isolate(t)
+	t.Setenv("MUSTER_TOKEN", users.TokenPrefix+"abcdefgh_"+strings.Repeat("a", 52))
+	node := serveResponses(t, map[string]string{
+		"DELETE /muster/v1/sso/corp/rules/ops": `{"formerAdmins":["corp+bob"],"kept":[{"kind":"admin","id":"ann"},
+			{"kind":"api-token","id":"abcdefgh","holder":"ann"},{"kind":"api-token","id":"x","command":"token rm x"}]}`,
+	})
+	for _, want := range []string{
+		"(your own user)", "  muster user token replace", "token rm x", "audit --user corp+bob", "need the new CA",
+	} {
+		expect(t, "user sso rule rm corp ops --api "+node, want)
+	}
+}
+
+func TestReplacedTokenIsRevokedWithTheNewOne(t *testing.T) {
+	isolate(t)
+	t.Setenv("MUSTER_TOKEN", "old")
+	var last atomic.Value
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		last.Store(r.Method + " " + r.Header.Get("Authorization"))
+		fmt.Fprint(w, `{"token":"new","replaces":"old"}`)
+	}))
+	defer node.Close()
+	if expect(t, "user token replace --api "+node.URL, "new"); last.Load() != "DELETE Bearer new" {
+		t.Errorf("the last request was %v", last.Load())
+	}
+}
+
+func TestAdviceFitsTheKindOfLogin(t *testing.T) {
+	isolate(t)
+	t.Setenv("MUSTER_ID_TOKEN", "id")
+	node := serveResponses(t, map[string]string{
+		"GET /muster/v1/login":           `[{"name":"corp"},{"name":"ci","audience":"a"}]`,
+		"POST /muster/v1/login/exchange": `{"token":"t"}`,
+		"GET /muster/v1/whoami":          `{}`,
+		"PATCH /muster/v1/sso/corp":      `{"rules":{"ops":{}}}`,
+	})
+	expect(t, "login --sso corp "+node, "not for CI jobs")
+	expect(t, "login --sso ci "+node, "Logged in")
+	expect(t, "user sso set corp --name-claim email --api "+node, "keep their names")
+	nodes, err := client.New(client.Config{Address: node})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for text, want := range map[string]bool{"revoked": true, users.SudoAdvice: false} {
+		got := cli.DescribeError(&client.StatusError{Code: http.StatusUnauthorized, Text: text}, nodes)
+		if strings.Contains(got.Error(), "muster login ADDRESS --sso ci") != want {
+			t.Errorf("%s: got %v", text, got)
+		}
+	}
 }

@@ -54,6 +54,8 @@ func providerSetCommand() *cobra.Command {
 				out.Line("Saved provider %s.", p.Name)
 				if len(p.Rules) == 0 {
 					out.Line("Logins need a rule: add one with `muster user sso rule set`.")
+				} else if c.Flags().Changed("name-claim") {
+					out.Line("Users who have already logged in keep their names: see `muster user list`.")
 				}
 			})
 		})
@@ -167,7 +169,7 @@ func ssoRemoveCommand(use, noun string, args cobra.PositionalArgs) *cobra.Comman
 			}
 			return output.Show(c, result, func(out *output.Printer) {
 				out.Line("Removed %s %s, its users and their tokens.", noun, result.Removed)
-				printReview(out, args[0]+"+NAME", result.Review)
+				printReview(c, out, result.Review)
 			})
 		})
 }

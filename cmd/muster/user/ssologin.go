@@ -44,9 +44,14 @@ func (l *login) singleSignOn(c *cobra.Command, node *url.URL, saved contexts.Con
 	defer nodes.Close()
 	var issued users.IssuedToken
 	provider, err := findProvider(ctx, nodes, l.provider)
-	if err == nil && provider.Audience != "" {
+	switch {
+	case err != nil:
+	case provider.Audience != "":
 		issued, err = l.loginAsJob(ctx, nodes, provider)
-	} else if err == nil {
+	case l.audience != "" || os.Getenv("MUSTER_ID_TOKEN") != "":
+		err = fmt.Errorf("provider %s is not for CI jobs: choose one that an admin has added with --ci, "+
+			"or omit $MUSTER_ID_TOKEN and --audience to use a browser", provider.Name)
+	default:
 		issued, err = l.loginWithBrowser(ctx, c, nodes)
 	}
 	if err != nil {

@@ -145,7 +145,7 @@ func setCommand() *cobra.Command {
 			}
 			return output.Show(c, result, func(out *output.Printer) {
 				out.Line("User %s is now %s.", u.Name, g)
-				printReview(out, u.Name, result.Review)
+				printReview(c, out, result.Review)
 			})
 		})
 	c.Example = `  muster user set bob --role viewer
@@ -175,7 +175,7 @@ func removeCommand() *cobra.Command {
 			}
 			return output.Show(c, result, func(out *output.Printer) {
 				out.Line("Removed user %s and its tokens. Its services, jobs and tasks keep running.", args[0])
-				printReview(out, args[0], result.Review)
+				printReview(c, out, result.Review)
 			})
 		})
 	c.Aliases = []string{"remove"}

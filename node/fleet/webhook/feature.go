@@ -11,6 +11,7 @@ import (
 
 	"muster/node/leader"
 	"muster/node/problems"
+	"muster/node/users"
 	"muster/offers/registry/gate"
 )
 
@@ -30,6 +31,7 @@ type Config struct {
 	Transport http.RoundTripper // [http.DefaultTransport]
 	Log       *slog.Logger
 
+	Caller       func(*http.Request) (users.Caller, error)
 	DefaultDelay func() (time.Duration, error) // of a new webhook that is not generic
 
 	Node       string                                      // this node's name

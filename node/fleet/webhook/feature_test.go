@@ -17,6 +17,7 @@ import (
 
 	"muster/node/leader/leadertest"
 	"muster/node/problems"
+	"muster/node/users"
 	"muster/offers/registry"
 )
 
@@ -34,7 +35,8 @@ func newRig(t *testing.T) *rig {
 	r := &rig{t: t, accepted: make(chan string, 100)}
 	r.status.Store(http.StatusOK)
 	r.Feature = New(Config{
-		Terms: leadertest.Terms(leadertest.NewLog()), Transport: r, Log: slog.New(slog.DiscardHandler),
+		Caller: callerInQuery,
+		Terms:  leadertest.Terms(leadertest.NewLog()), Transport: r, Log: slog.New(slog.DiscardHandler),
 		Problems: func(context.Context) (_, _ []problems.Problem, _ error) {
 			list := []problems.Problem{{Kind: problems.SingleVoter, Severity: problems.Info}}
 			if r.reads.Add(1); r.down.Load() {
@@ -239,5 +241,21 @@ func TestDeliveriesConfirmNoGuessOfAnEncryptedURL(t *testing.T) {
 				t.Errorf("got the snapshot %q, %v", snapshot, err)
 			}
 		})
+	})
+}
+
+func callerInQuery(r *http.Request) (users.Caller, error) {
+	return users.Caller{Name: r.URL.Query().Get("caller")}, nil
+}
+
+func TestIssuerIsTheAdminWhoSetTheURL(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		for _, c := range []struct{ caller, path, want string }{{"bob", "a", "bob"}, {"ann", "a", "bob"}, {"ann", "b", "ann"}} {
+			r.call("PUT", "/ops?caller="+c.caller, `{"addedBy":"eve","url":"https://receiver.invalid/`+c.path+`"}`)
+			if got := r.Credentials(); len(got) != 1 || got[0].Issuer != c.want || got[0].Holder != "receiver.invalid" {
+				t.Errorf("%+v: got %+v", c, got)
+			}
+		}
 	})
 }

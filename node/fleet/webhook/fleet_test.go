@@ -46,7 +46,8 @@ func testFleet(t *testing.T, format Format, delay string, size int, test func(*f
 			f.till.Faults = append(f.till.Faults, problems.Instance{Agent: id, Ready: true})
 		}
 		f.Feature = New(Config{
-			Terms: leadertest.Terms(f.log), Transport: f, Log: slog.New(slog.DiscardHandler), Problems: f.evaluate,
+			Caller: callerInQuery,
+			Terms:  leadertest.Terms(f.log), Transport: f, Log: slog.New(slog.DiscardHandler), Problems: f.evaluate,
 			DefaultDelay: func() (time.Duration, error) { return 2 * time.Minute, nil },
 		})
 		_, f.endTerm = f.cfg.Terms.Begin(t.Context(), 1, f)

@@ -16,6 +16,8 @@ import (
 	"muster/node/leader"
 	"muster/node/limits"
 	"muster/node/problems"
+	"muster/node/users"
+	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
 
@@ -41,7 +43,8 @@ type Hook struct {
 	Format Format `json:"format,omitempty" since:"5"`
 	Delay  string `json:"delay,omitempty" since:"5"` // how long a problem must last, such as 2m
 
-	Salt string `json:"salt,omitempty" since:"5"` // of id; ignored in requests
+	Salt    string `json:"salt,omitempty" since:"5"`    // of id; ignored in requests
+	AddedBy string `json:"addedBy,omitempty" since:"0"` // the admin who set the URL; ignored in requests
 }
 
 func (h Hook) delay() time.Duration {
@@ -97,6 +100,20 @@ func (f *Feature) serveList(*http.Request) (any, error) {
 	return list, err
 }
 
+// Credentials lists the webhooks for a users.Review. The issuer of an unreadable one is unknown.
+func (f *Feature) Credentials() (list []users.Credential) {
+	var stored map[string][]byte
+	f.cfg.Terms.Read(func(s *registry.State) { stored = s.Entries(Store) })
+	for name := range stored {
+		c := users.Credential{Kind: users.Webhook, ID: name, Command: "muster cluster webhook rm " + name}
+		if h, _, err := f.hooks.Get(name); err == nil {
+			c.Issuer, c.Holder = h.AddedBy, hostOf(h.URL)
+		}
+		list = append(list, c)
+	}
+	return list
+}
+
 // hostOf returns "" unless address is an HTTP URL.
 func hostOf(address string) string {
 	if u, err := url.Parse(address); err == nil && u.Hostname() != "" && (u.Scheme == "http" || u.Scheme == "https") {
@@ -124,12 +141,17 @@ func (f *Feature) servePut(r *http.Request, h Hook) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	caller, err := f.cfg.Caller(r)
+	if err != nil {
+		return nil, err
+	}
 	_, err = f.updateHooks(r, func(tx *leader.Tx[Hook]) error {
 		if cmp.Or(h.Format, Generic) != Generic || delay > 0 { // an earlier leader may ignore a default, but not a choice
 			tx.RequireFormat(gate.V5)
 		}
 		old, _, err := tx.Get(h.Name)
-		if stored.Salt = old.Salt; err == nil && old.URL != h.URL {
+		if stored.Salt, stored.AddedBy = old.Salt, old.AddedBy; err == nil && old.URL != h.URL {
+			stored.AddedBy = caller.Name
 			stored.Salt, err = tx.NewSalt(r.Context())
 		}
 		if err != nil {

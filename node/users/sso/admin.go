@@ -4,14 +4,17 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 
 	"muster/node/leader"
 	"muster/node/limits"
 	"muster/node/users"
 	"muster/offers/acl"
+	"muster/offers/registry"
 )
 
 func (f *Feature) find(name string) (Provider, error) {
@@ -36,15 +39,43 @@ func (f *Feature) list() ([]Provider, error) {
 
 func (f *Feature) listProviders(*http.Request) (any, error) { return f.list() }
 
+// listCredentials lists the providers and rules for a users.Review. The issuer of an unreadable provider is unknown.
+func (f *Feature) listCredentials() (list []users.Credential) {
+	var stored map[string][]byte
+	f.cfg.Terms.Read(func(s *registry.State) { stored = s.Entries(Store) })
+	for name := range stored {
+		c := users.Credential{Kind: users.SSOProvider, ID: name, Command: "muster user sso rm " + name}
+		if p, err := f.find(name); err == nil {
+			c.Issuer, c.Holder = p.AddedBy, p.Issuer
+			for ruleName, r := range p.Rules {
+				list = append(list, users.Credential{
+					Kind: users.SSORule, ID: name + "/" + ruleName, Issuer: r.SetBy, Holder: string(r.Role),
+					Command: "muster user sso rule rm " + name + " " + ruleName,
+				})
+			}
+		}
+		list = append(list, c)
+	}
+	return list
+}
+
+// withoutRemoved omits a provider or rule from the review of its own removal, during which it was still stored.
+func withoutRemoved(r users.Review, id string) users.Review {
+	r.Kept = slices.DeleteFunc(r.Kept, func(c users.Credential) bool {
+		return (c.Kind == users.SSOProvider || c.Kind == users.SSORule) && strings.HasPrefix(c.ID+"/", id+"/")
+	})
+	return r
+}
+
 // patched returns a provider, which may be new, with the settings in a request's body.
-func (f *Feature) patched(name string, patch json.RawMessage) (Provider, error) {
+func (f *Feature) patched(name, caller string, patch json.RawMessage) (Provider, error) {
 	old, found, err := f.providers.Get(name)
 	if err != nil {
 		return old, err
 	}
 	p := old
 	if !found {
-		p = Provider{Name: name, Rules: map[string]Rule{}}
+		p = Provider{Name: name, Rules: map[string]Rule{}, AddedBy: caller}
 	}
 	d := json.NewDecoder(bytes.NewReader(patch))
 	d.DisallowUnknownFields()
@@ -61,17 +92,28 @@ func (f *Feature) patched(name string, patch json.RawMessage) (Provider, error) 
 }
 
 func (f *Feature) setProvider(r *http.Request, patch json.RawMessage) (any, error) {
-	p, err := f.patched(r.PathValue("name"), patch)
+	caller, err := f.cfg.Caller(r)
 	if err != nil {
 		return nil, err
 	}
-	leader.ReportChanged(r.Context(), "issuer="+p.Issuer, "client="+p.ClientID)
+	p, err := f.patched(r.PathValue("name"), caller.Name, patch)
+	if err != nil {
+		return nil, err
+	}
+	leader.ReportChanged(r.Context(), "issuer="+p.Issuer, "client="+p.ClientID, fmt.Sprint("ci=", p.CI), fmt.Sprint("ttl=", p.TTL()))
+	if !p.CI {
+		leader.ReportChanged(r.Context(), "name-claim="+cmp.Or(p.NameClaim, "email"))
+	}
 	if missing, err := f.cfg.Users.NeedsAdmin(""); err != nil {
 		return nil, err
 	} else if missing {
 		return nil, invalid("single sign-on needs a local admin: add one with `muster user add NAME --role admin`")
 	}
-	if _, err := discover(r.Context(), p, newTransport(p.Settings, f.now)); err != nil {
+	old, found, err := f.providers.Get(p.Name)
+	if err == nil && (!found || p.CA != old.CA) { // no other change affects the discovery
+		_, err = discover(r.Context(), p, newTransport(p.Settings, f.now))
+	}
+	if err != nil {
 		return nil, err
 	}
 	if p.ClientSecret != "" {
@@ -80,7 +122,7 @@ func (f *Feature) setProvider(r *http.Request, patch json.RawMessage) (any, erro
 		}
 	}
 	err = f.update(r, func(tx *leader.Tx[Provider]) (err error) {
-		if p, err = f.patched(p.Name, patch); err != nil { // it may have changed during the discovery
+		if p, err = f.patched(p.Name, caller.Name, patch); err != nil { // it may have changed during the discovery
 			return err
 		}
 		if tx.Put(p.Name, p); len(tx.Encoded()) > int(limits.SSOProviders.Total) {
@@ -110,7 +152,7 @@ func (f *Feature) removeProvider(r *http.Request) (any, error) {
 		return err
 	})
 	review.Audit(r.Context())
-	return review, err
+	return withoutRemoved(review, name), err
 }
 
 func (f *Feature) setRule(r *http.Request, rule Rule) (any, error) {
@@ -119,7 +161,12 @@ func (f *Feature) setRule(r *http.Request, rule Rule) (any, error) {
 		leader.ReportChanged(r.Context(), "group="+rule.Group)
 	}
 	leader.ReportChanged(r.Context(), rule.Conditions()...)
-	_, err := f.changeRule(r, func(p Provider, name string) error {
+	caller, err := f.cfg.Caller(r)
+	if err != nil {
+		return nil, err
+	}
+	rule.SetBy = caller.Name
+	_, err = f.changeRule(r, func(p Provider, name string) error {
 		if p.Rules[name] = rule; len(p.Rules) > maxRules {
 			return invalid("provider %s already has the maximum of %d rules", p.Name, maxRules)
 		}
@@ -164,5 +211,5 @@ func (f *Feature) changeRule(r *http.Request, edit func(p Provider, rule string)
 		return err
 	})
 	review.Audit(r.Context())
-	return review, err
+	return withoutRemoved(review, r.PathValue("name")+"/"+name), err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"hash/maphash"
 	"log/slog"
+	"net/http"
 	"sync"
 	"time"
 
@@ -29,6 +30,7 @@ type Config struct {
 	Terms     *leader.Terms
 	Users     *users.Store
 	SyncAfter func(leader.Handler) leader.Handler // updates this node's copy of the users before the response
+	Caller    func(*http.Request) (users.Caller, error)
 	Audit     func(audit.Record)
 	Log       *slog.Logger
 
@@ -51,16 +53,18 @@ type Feature struct {
 	transports map[string]*transport // by provider
 }
 
-// New returns a Feature.
+// New returns a Feature, and adds its providers and rules to the credentials that cfg.Users lists.
 func New(cfg Config) *Feature {
 	providers := leader.NewTable[Provider](cfg.Terms, Store, gate.V5).Encrypted(leader.Essential, (*Provider).redact)
-	return &Feature{
+	f := &Feature{
 		cfg: cfg, providers: providers, now: time.Now,
 		signedIn: make(chan struct{}, 1), seed: maphash.MakeSeed(), transports: map[string]*transport{},
 		bySource: leader.MemberLimit{Interval: time.Second / 5, Burst: 200},
 		byMember: leader.MemberLimit{Interval: time.Second / 50, Burst: 1000},
 		byUser:   leader.MemberLimit{Interval: 2 * time.Second, Burst: 60},
 	}
+	cfg.Users.AddCredentialSource(f.listCredentials)
+	return f
 }
 
 // Routes implements leader.Feature.

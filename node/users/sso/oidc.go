@@ -2,9 +2,12 @@ package sso
 
 import (
 	"context"
+	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
@@ -76,6 +79,9 @@ func (rp relyingParty) verify(ctx context.Context, text string) (c claims, err e
 		err = token.Claims(&c)
 	}
 	if err != nil {
+		if issuer := claimedIssuer(text); issuer != "" && issuer != rp.Issuer { // Verify checks the signature first
+			return nil, denied("the ID token's issuer (iss) is %.200q, not %q: %.400s", issuer, rp.Issuer, err.Error())
+		}
 		return nil, denied("%.400s", err.Error())
 	}
 	if rp.CI && rp.transport.now().Sub(token.IssuedAt) > maxIDTokenAge {
@@ -85,4 +91,15 @@ func (rp relyingParty) verify(ctx context.Context, text string) (c claims, err e
 		return nil, denied("the ID token was issued to another client, %.80q", party)
 	}
 	return c, nil
+}
+
+// claimedIssuer returns the unverified issuer of an ID token, or "" if the token is malformed.
+func claimedIssuer(token string) string {
+	_, rest, _ := strings.Cut(token, ".")
+	encoded, _, _ := strings.Cut(rest, ".")
+	var c claims
+	if payload, err := base64.RawURLEncoding.DecodeString(encoded); err != nil || json.Unmarshal(payload, &c) != nil {
+		return ""
+	}
+	return c.value("iss")
 }

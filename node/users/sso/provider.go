@@ -27,7 +27,8 @@ const (
 type Provider struct {
 	Name string `json:"name"`
 	Settings
-	Rules map[string]Rule `json:"rules"` // by name
+	Rules   map[string]Rule `json:"rules"` // by name
+	AddedBy string          `json:"addedBy,omitempty"`
 }
 
 // redactedSecret is the client secret that the leader reads while it lacks the cluster's key for secrets.

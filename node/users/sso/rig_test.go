@@ -64,6 +64,7 @@ type rig struct {
 	keys    upgradedKeys
 	log     *leadertest.Log
 	now     time.Time
+	caller  string
 	records []audit.Record
 
 	mu       sync.Mutex // held while idp serves a request
@@ -80,12 +81,13 @@ func must(t *testing.T, err error) {
 
 // newLeader returns a rig without providers.
 func newLeader(t *testing.T) *rig {
-	r := &rig{T: t, log: leadertest.NewLog(), now: time.Now()}
+	r := &rig{T: t, log: leadertest.NewLog(), now: time.Now(), caller: "ann"}
 	terms := leadertest.Terms(r.log)
 	terms.SetKeys(&r.keys)
 	r.feature = New(Config{
 		Terms: terms, Users: users.NewStore(terms, openPolicy{}), Log: slog.New(slog.DiscardHandler),
 		EnableEncryption: func(context.Context) error { r.keys.enabled = true; return nil },
+		Caller:           func(*http.Request) (users.Caller, error) { return users.Caller{Name: r.caller}, nil },
 		Audit:            func(record audit.Record) { r.records = append(r.records, record) },
 	})
 	r.feature.now = func() time.Time { return r.now }
@@ -131,7 +133,7 @@ func newRig(t *testing.T) *rig {
 }
 
 func rule(role acl.Role, conditions string) Rule {
-	r := Rule{map[string]string{}, acl.Grant{Role: role}}
+	r := Rule{Claims: map[string]string{}, Grant: acl.Grant{Role: role}}
 	for condition := range strings.FieldsSeq(conditions) {
 		name, value, _ := strings.Cut(condition, "=")
 		r.Claims[name] = value

@@ -21,6 +21,7 @@ type Rule struct {
 	// Claims maps a claim to its required value, in which one * matches any text. A list must contain such a value.
 	Claims map[string]string `json:"claims"`
 	acl.Grant
+	SetBy string `json:"setBy,omitempty"` // the admin who last changed it; ignored in requests
 }
 
 // Conditions returns the conditions in the form CLAIM=VALUE, sorted.
@@ -119,7 +120,12 @@ func (p Provider) RuleNames() []string {
 func (p Provider) mapClaims(c claims) (s users.SignIn, err error) {
 	subject, nameClaim, hint := c.value("sub"), cmp.Or(p.NameClaim, "email"), ""
 	if c["email"] != nil && c.value("email") == "" {
-		hint = "; the provider has not verified the email address"
+		hint = "; the provider has not verified the email address (email_verified is not true)"
+	}
+	account := fmt.Sprintf("the subject %.200q", subject)
+	anyEmail := strings.Trim(string(c["email"]), `"`) // may be unverified
+	if name := cmp.Or(c.value(nameClaim), anyEmail, c.value("preferred_username")); name != "" {
+		account = fmt.Sprintf("%.80q with %s", name, account)
 	}
 	names := p.RuleNames()
 	at := slices.IndexFunc(names, func(name string) bool { return p.Rules[name].matches(c) })
@@ -127,8 +133,8 @@ func (p Provider) mapClaims(c claims) (s users.SignIn, err error) {
 	case subject == "":
 		return s, denied("the ID token has no subject")
 	case at < 0:
-		return s, denied("no rule of provider %s matches the subject %.200q, whose ID token has the claims %.600s%s",
-			p.Name, subject, strings.Join(slices.Sorted(maps.Keys(c)), ", "), hint)
+		return s, denied("no rule of provider %s matches %s, whose ID token has the claims %.600s%s",
+			p.Name, account, strings.Join(slices.Sorted(maps.Keys(c)), ", "), hint)
 	}
 	s = users.SignIn{Name: names[at], Grant: p.Rules[names[at]].Grant, TTL: p.TTL()}
 	s.Origin = users.Origin{Provider: p.Name, Rule: names[at]}
@@ -136,7 +142,8 @@ func (p Provider) mapClaims(c claims) (s users.SignIn, err error) {
 		return s, nil
 	}
 	if s.Name, s.Origin.Subject = userName(c.value(nameClaim)), subject; s.Name == "" {
-		return s, denied("the ID token lacks the claim %q, which names the user (see --name-claim)%s", nameClaim, hint)
+		return s, denied("the claim %q gives no user name%s: an admin can choose another with "+
+			"`muster user sso set %s --name-claim CLAIM`", nameClaim, hint, p.Name)
 	}
 	return s, nil
 }

@@ -3,6 +3,7 @@ package sso
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -14,6 +15,7 @@ import (
 
 	"muster/node/leader"
 	"muster/node/limits"
+	"muster/node/users"
 	"muster/node/users/audit"
 	"muster/offers/acl"
 )
@@ -53,7 +55,12 @@ func TestInvalidIDTokensAreDeniedWithTheReason(t *testing.T) {
 	r.login(object{"nonce": "other"}, "nonce does not match")
 	r.login(object{"azp": "other"}, "another client")
 	r.login(object{"email_verified": false}, "not verified the email")
-	r.login(object{"email_verified": nil, "groups": "ops"}, "not verified the email")
+	r.login(object{"email_verified": nil, "groups": "ops"}, "email_verified is not true")
+	r.login(object{"email_verified": nil, "groups": "ops"}, "muster user sso set corp --name-claim")
+	r.login(object{"email_verified": nil}, `matches "ann@example.com"`)
+	foreign := r.job(object{"iss": "https://other.test"})
+	foreign.IDToken += "AAAA" // the provider's keys do not verify it
+	r.call("POST /login/exchange", foreign, `(iss) is "https://other.test"`)
 	r.call("POST /login/exchange", ExchangeRequest{"corp", r.job(nil).IDToken}, "only logins with a browser")
 	r.call("POST /login/begin", BeginRequest{"ci", "https://node.test/"}, "only the ID tokens")
 	r.call("POST /login/begin", BeginRequest{"corp", "http://node.test/"}, "redirectUri")
@@ -195,7 +202,8 @@ func TestFrequentLoginsAreLimitedAndExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newLeader(t).feature
 		synctest.Wait()
-		p := Provider{"ci", Settings{CI: true}, map[string]Rule{"a": rule(acl.Viewer, "sub=1"), "b": rule(acl.Viewer, "sub=2")}}
+		p := Provider{Name: "ci", Settings: Settings{CI: true}}
+		p.Rules = map[string]Rule{"a": rule(acl.Viewer, "sub=1"), "b": rule(acl.Viewer, "sub=2")}
 		must(t, f.providers.UpdateRecord(t.Context(), p.Name, func(stored *Provider) { *stored = p }))
 		signIn := func(subject string) error {
 			_, err := f.signIn(httptest.NewRequest(http.MethodPost, "/", nil), p, claims{"sub": []byte(subject)})
@@ -235,7 +243,7 @@ func TestLockedKeyBlocksOnlyProvidersWithASecret(t *testing.T) {
 	r.keys.locked = errors.New("locked")
 	r.call("DELETE /sso/ci/rules/shop", nil, "")
 	r.call("DELETE /sso/corp/rules/ops", nil, "locked")
-	if review := r.call("DELETE /sso/corp", nil, ""); !bytes.Contains(review, []byte("wasAdmin")) {
+	if review := r.call("DELETE /sso/corp", nil, ""); !bytes.Contains(review, []byte(`"formerAdmins":["corp+ann@example.com"]`)) {
 		t.Errorf("got %s, want the review of the admin, who was still logged in", review)
 	}
 }
@@ -270,4 +278,42 @@ func TestRepeatedExchangeIsLimitedInTokensAndTime(t *testing.T) {
 	r.now = r.now.Add(maxIDTokenAge + time.Second)
 	r.wantUser(issued[1], "")
 	r.call("POST /login/exchange", job, "hours old")
+}
+
+func TestFormerAdminsProvidersAndRulesAreListed(t *testing.T) {
+	r := newRig(t)
+	store, forged := r.feature.cfg.Users, rule(acl.Admin, "sub=1")
+	_, err := store.Add(t.Context(), users.AddRequest{Name: "bob", Grant: acl.Grant{Role: acl.Admin}})
+	must(t, err)
+	p, err := r.feature.find("ci")
+	must(t, err)
+	r.caller, forged.SetBy = "bob", "ann"
+	r.call("PATCH /sso/bobs", p.Settings, "")
+	r.call("PUT /sso/corp/rules/mine", forged, "")
+	review, err := store.Review("bob", func() error { return store.Remove(t.Context(), "bob", false) })
+	must(t, err)
+	if got := fmt.Sprint(review.Kept); !strings.Contains(got, "sso rm bobs") ||
+		!strings.Contains(got, "sso rule rm corp mine") || strings.Count(got, "muster user sso") != 2 {
+		t.Errorf("got %s, want bob's provider and rule", got)
+	}
+
+	r.caller = "corp+ann@example.com"
+	r.login(nil, "")
+	r.call("PUT /sso/corp/rules/second", forged, "")
+	if got := r.call("DELETE /sso/corp", nil, ""); bytes.Contains(got, []byte("corp/second")) {
+		t.Errorf("got %s, which lists a removed rule", got)
+	}
+}
+
+func TestSettingsChangeIsAuditedAndNeedsNoProvider(t *testing.T) {
+	r := newRig(t)
+	must(t, r.idp.Shutdown())
+	ctx, outcome := leader.WithOutcome(t.Context())
+	request := httptest.NewRequestWithContext(ctx, http.MethodPatch, "/", nil)
+	request.SetPathValue("name", "corp")
+	_, err := r.feature.setProvider(request, []byte(`{"ttlSeconds":3600,"nameClaim":"sub"}`))
+	must(t, err)
+	if got, _ := outcome.Result(); !strings.Contains(fmt.Sprint(got), "ci=false ttl=1h0m0s name-claim=sub") {
+		t.Errorf("got the audit targets %q", got)
+	}
 }

@@ -11,7 +11,7 @@ import (
 
 var errAnonymous = leader.Errorf(http.StatusUnauthorized,
 	"in a cluster without users, only root on this node may add the first user, "+
-		"or change the binaries and settings of nodes: use sudo")
+		"or change the binaries and settings of nodes: %s", users.SudoAdvice)
 
 // RejectAnonymous returns a Route.Receive that requires the root token from clients that have not authenticated. The
 // CLI responds to the rejection by reading tokenFile.
