@@ -28,8 +28,8 @@ func (f *findings) checkSecurity(s *Snapshot) {
 			p.Cause = "every local user of a node can become root on every node, and read all secrets"
 		}
 		if s.Security.NoAdmin {
-			p.Remedy = "see `muster cluster secure --admin NAME --dry-run`, and then run " +
-				"`muster cluster secure --admin NAME --yes` as root on a voter"
+			p.Remedy = "see `muster cluster secure --admin admin --dry-run`, and then run " +
+				"`muster cluster secure --admin admin --yes` as root on a voter"
 		}
 	}
 	if s.Security.Unencrypted {
