@@ -68,6 +68,18 @@ func TestFormerAdminsCredentialsAreRevokedOrListed(t *testing.T) {
 	}
 }
 
+func TestRemovingAnAdminRevokesAllTheirJoinTokens(t *testing.T) {
+	s, c := newStore(t)
+	ann, bob := addAdmin(t, s, "ann", TokenRequest{}), addAdmin(t, s, "bob", TokenRequest{})
+	for i, issuer := range []Caller{ann, bob, ann} {
+		must(t, s.Issue(t.Context(), issuer, joinToken(c, byte(i))))
+	}
+	must(t, s.Remove(t.Context(), "ann", false))
+	if left := c.Tokens(); len(left) != 1 || left[0].GetId() != "01" {
+		t.Errorf("got the join tokens %v, want only bob's", left)
+	}
+}
+
 func TestTokensCannotOutliveTheirLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, c := newStore(t)

@@ -155,6 +155,14 @@ func (r *rig) call(request string, body any, reason string) []byte {
 	return w.Body.Bytes()
 }
 
+// omitted is the value of a change that removes a claim. In contrast, nil sets the claim to null.
+type omitted struct{}
+
+func withoutOmitted(c jwt.MapClaims) jwt.MapClaims {
+	maps.DeleteFunc(c, func(_ string, value any) bool { return value == omitted{} })
+	return c
+}
+
 // claims returns valid claims with some changes.
 func (r *rig) claims(changes object) jwt.MapClaims {
 	c := jwt.MapClaims{
@@ -173,7 +181,7 @@ type account struct {
 func (a *account) Claims(_ []string, base *mockoidc.IDTokenClaims) (jwt.Claims, error) {
 	c := jwt.MapClaims{"nonce": base.Nonce}
 	maps.Copy(c, a.claims)
-	return c, nil
+	return withoutOmitted(c), nil
 }
 
 // authorize begins a login, and visits the provider's page.
@@ -197,7 +205,7 @@ func (r *rig) login(changes object, reason string) []byte {
 func (r *rig) job(changes object) ExchangeRequest {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	token, err := r.idp.Keypair.SignJWT(r.claims(changes))
+	token, err := r.idp.Keypair.SignJWT(withoutOmitted(r.claims(changes)))
 	must(r.T, err)
 	return ExchangeRequest{"ci", token}
 }

@@ -66,6 +66,16 @@ func TestInvalidIDTokensAreDeniedWithTheReason(t *testing.T) {
 	r.call("POST /login/begin", BeginRequest{"corp", "http://node.test/"}, "redirectUri")
 }
 
+func TestOmittedValueDoesNotSkipItsCheck(t *testing.T) {
+	r := newRig(t)
+	r.login(object{"nonce": omitted{}}, "nonce does not match")
+	r.login(object{"email_verified": omitted{}}, "not verified the email")
+	r.call("POST /login/exchange", r.job(object{"iat": omitted{}}), "lacks the claim iat")
+	response := r.authorize(nil)
+	response.Query = strings.Replace(response.Query, "state="+response.Attempt.State(), "", 1)
+	r.call("POST /login/finish", response, "state does not match")
+}
+
 func TestResponseMustBelongToTheAttempt(t *testing.T) {
 	r := newRig(t)
 	own, other := r.authorize(nil), r.authorize(nil)
