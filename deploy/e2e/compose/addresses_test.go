@@ -100,13 +100,15 @@ func TestComposeContainerStaysReachableAtItsAddress(t *testing.T) {
 	expect("once/server", app)
 	c.AwaitLeader()
 	up("stop-first", "!= cloud")
-	host, last := till, get("once/server", "")
+	host, spare, last := till, store, get("once/server", "")
 	if block := regexp.MustCompile(`.*\.`); block.FindString(last) == block.FindString(app) {
-		host = store
+		host, spare = store, till
 	}
+	c.Cloud.CLI("node", "deactivate", spare.Name) // a replacement would end the refusals
 	host.Node.Kill()
 	e2e.NoError(t, host.PowerOff())
 	awaitRefusal(last)
+	c.Cloud.CLI("node", "reactivate", spare.Name)
 	c.Cloud.Node.Kill() // a new leader marks the node unreachable sooner
 	c.Cloud.StartDaemon(c.Cloud.Args...)
 	get("once/server", last)
