@@ -26,6 +26,7 @@ import (
 	"muster/node/peers"
 	"muster/offers/mesos"
 	"muster/offers/registry"
+	"muster/offers/tenant"
 	"muster/telemetry"
 )
 
@@ -108,6 +109,9 @@ func (n *Node) agentConfig() agent.Config {
 	c.WrapJournal = n.machine.WrapJournal
 	c.IsClone = func() bool { return n.mesh.IsClone() }
 	c.Egress = func(f *mesos.FrameworkInfo, task string) *egress.Policy { return n.network.EgressOfTask(f, task) }
+	c.AwaitEgress = func(ctx context.Context, f *mesos.FrameworkInfo, task string) error {
+		return n.network.AwaitEgress(ctx, tenant.PathOfTask(f, task), n.services.Groups.FetchDirectory)
+	}
 	c.ProtectTask = func(t *state.Task) error { return n.network.ProtectTask(t) }
 	c.TaskIP, c.TLSOnly = n.taskIP, n.tls.Required
 	if n.machine.CSI != nil {

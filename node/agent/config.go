@@ -2,6 +2,7 @@ package agent
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net"
 	"os"
@@ -40,6 +41,8 @@ type Config struct {
 
 	// Egress returns the limits of the connections that are made for a task. It may be nil.
 	Egress func(framework *mesos.FrameworkInfo, task string) *egress.Policy
+	// AwaitEgress returns once Egress knows the rules for a task. It runs in a job. It may be nil.
+	AwaitEgress func(ctx context.Context, framework *mesos.FrameworkInfo, task string) error
 	// ProtectTask installs a task's packet filter before its command starts. It runs in a job. It may be nil.
 	// An error prevents the start.
 	ProtectTask func(*state.Task) error

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"errors"
 	"sync/atomic"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"muster/isolate"
 	"muster/isolate/isolatetest"
 	"muster/node/agent/state"
+	"muster/offers/mesos"
 )
 
 func TestTaskIsProtectedBeforeItsContainerStarts(t *testing.T) {
@@ -39,4 +41,14 @@ func TestFailedProtectionPreventsTheStart(t *testing.T) {
 			t.Errorf("got %v, want %v", err, errFlaky)
 		}
 	}
+}
+
+func TestUnknownEgressRulesPreventTheStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, func(isolate.Spec) isolatetest.Behavior { return isolatetest.Behavior{} })
+		r.cfg.AwaitEgress = func(context.Context, *mesos.FrameworkInfo, string) error { return errFlaky }
+		defer r.ready().end()
+		r.launch(builtInFramework(), service("t1"))
+		r.wantStates("t1", tSTARTING, tFAILED)
+	})
 }

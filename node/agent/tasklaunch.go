@@ -181,6 +181,11 @@ func (a *Agent) start(t *workload.Task) {
 	prepare := a.prepare(t.User(), a.volumesToChown(t), t)
 	policy, view := a.egressOf(t), a.work.View(t)
 	t.Cancel = a.supervisor.Start(t.Framework.ID, container, func(spec *isolate.Spec) error {
+		if a.cfg.AwaitEgress != nil {
+			if err := a.cfg.AwaitEgress(a.ctx, view.Framework, t.Key.Task); err != nil {
+				return err
+			}
+		}
 		spec.Egress, spec.Boot = policy(), a.boot
 		a.protectBeforeStart(spec, view)
 		if err := prepare(spec); err != nil || spec.Parent == "" {

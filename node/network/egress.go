@@ -2,6 +2,8 @@ package network
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"path"
@@ -9,6 +11,7 @@ import (
 
 	"muster/isolate/egress"
 	"muster/node/netmap"
+	"muster/node/netmap/mapdelay"
 	"muster/node/network/rules"
 	"muster/offers/acl"
 	"muster/offers/mesos"
@@ -16,6 +19,37 @@ import (
 	"muster/offers/registry/gate"
 	"muster/offers/tenant"
 )
+
+var errNoEgressFilter = errors.New("the group's egress rules require an address in the cluster network, but the " +
+	"container has none: use the network mode container/bridge, on a node that has cluster_network on")
+
+// AwaitEgress returns once this node has the egress rules of a service or job. A node that has no map yet, as after a
+// restore, uses fetch to ask the leader whether there are any.
+func (f *Feature) AwaitEgress(
+	ctx context.Context, workload string, fetch func(context.Context, tenant.Directory) tenant.Directory,
+) error {
+	isReceived := func(m *netmap.Map) bool { return len(m.Nodes)+len(m.Groups) > 0 }
+	if len(path.Dir(workload)) <= 1 || isReceived(f.Map()) {
+		return nil
+	}
+	if group, _ := fetch(ctx, tenant.Directory{}).Settings.Find(workload); !group.LimitsEgress() {
+		return nil
+	}
+	if f.rules == nil {
+		return errNoEgressFilter
+	}
+	ctx, cancel := context.WithTimeout(ctx, mapdelay.MaxFailoverLag+taskFetchTimeout)
+	defer cancel()
+	notify(f.follower.needed)
+	for m, changed := f.Local.Map(); !isReceived(m); m, changed = f.Local.Map() {
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return fmt.Errorf("wait for the network map, which has the group's egress rules: %w", ctx.Err())
+		}
+	}
+	return nil
+}
 
 // Egress returns the limits of the connections that this node makes for the service or job with the given path. It
 // returns nil unless the path belongs to a tenant.

@@ -1,13 +1,19 @@
 package network
 
 import (
+	"context"
+	"errors"
 	"net/netip"
 	"reflect"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"muster/isolate/egress"
 	"muster/node/netmap"
+	"muster/node/network/rules"
 	"muster/offers/acl"
+	"muster/offers/tenant"
 )
 
 func TestEgressPolicyAppliesToTenants(t *testing.T) {
@@ -40,4 +46,25 @@ func TestEgressRulesLetDownloadsReachTasksButNotTheNode(t *testing.T) {
 			t.Errorf("%s: got %t", to, !want)
 		}
 	}
+}
+
+func TestTaskWithEgressRulesWaitsForTheFirstMap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &Feature{Local: NewLocalMap(&netmap.Map{}), follower: &Follower{}}
+		fetch := func(context.Context, tenant.Directory) tenant.Directory {
+			return tenant.Directory{Settings: tenant.Groups{"/shop": {Egress: []string{"none"}}}}
+		}
+		expect := func(workload string, want error) {
+			t.Helper()
+			if err := f.AwaitEgress(t.Context(), workload, fetch); !errors.Is(err, want) {
+				t.Errorf("%s: got %v, want %v", workload, err, want)
+			}
+		}
+		expect("/other/web", nil)
+		expect("/shop/web", errNoEgressFilter)
+		f.rules = &rules.Updater{}
+		expect("/shop/web", context.DeadlineExceeded)
+		time.AfterFunc(30*time.Second, func() { f.Local.Set(&netmap.Map{Groups: map[string]*netmap.Group{"/shop": {}}}) })
+		expect("/shop/web", nil)
+	})
 }

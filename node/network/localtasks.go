@@ -37,8 +37,7 @@ func (f *Feature) ProtectTask(t *state.Task) error {
 			"but the container has none: run `muster doctor` on this node")
 	}
 	if ok && rules.LimitsEgress(f.Map(), local.Path) && !f.hasClusterAddress(local.Container) {
-		return errors.New("the group's egress rules require an address in the cluster network, but the container has none: " +
-			"use the network mode container/bridge, on a node that has cluster_network on")
+		return errNoEgressFilter
 	}
 	if !ok || f.rules == nil {
 		return nil

@@ -58,7 +58,8 @@ func explain(n profile.Node) string {
 	case state == profile.Unsupported:
 		return "its release is too old"
 	case n.Wanted.Unreadable() != "":
-		return "its " + n.Wanted.Unreadable() + " cannot be decrypted; run `muster secret key import FILE`, or set it again"
+		return "its " + n.Wanted.Unreadable() + " cannot be decrypted; run `muster secret key import FILE`, " +
+			"or rotate a lost key and set it again"
 	case state == profile.Diverged:
 		return "it runs settings that the leader has no record of"
 	case state == profile.Current && len(n.Overridden) > 0:

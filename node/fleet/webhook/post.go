@@ -35,7 +35,8 @@ func (r rejection) Error() string {
 // post sends a message once. Its error does not contain the URL, which is often a secret.
 func (f *Feature) post(ctx context.Context, h Hook, m Message) (retryAfter time.Duration, err error) {
 	if h.URL == "" {
-		return 0, errors.New("its URL cannot be decrypted: run `muster secret key import FILE`, or set the webhook again")
+		return 0, errors.New("its URL cannot be decrypted: run `muster secret key import FILE`; if the key is lost, " +
+			"run `muster secret key rotate --force` and set the webhook again")
 	}
 	m.Cluster = f.cfg.Cluster
 	var body bytes.Buffer

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"muster/node/netmap"
+	"muster/node/network/diagnose"
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/tenant"
@@ -91,7 +92,6 @@ func (t *Tracker) checkEgress(o *output, task *mesos.Task, framework *mesos.Fram
 		return
 	}
 	if e, known := endpointOf(task, host); host.IgnoresEgress || known && !e.backend.Own {
-		o.addProblem("%s has no egress rules, because it runs outside the cluster network or on an earlier release: "+
-			"restart it on an upgraded node that has cluster_network on", path)
+		o.addProblem("%s%s on %.80s", diagnose.EgressNotEnforced, path, host.Name)
 	}
 }

@@ -21,6 +21,7 @@ const (
 // Host is the node that an agent runs on.
 type Host struct {
 	Node    netmap.NodeID
+	Name    string         // the agent's host name, for messages
 	Address netip.Addr     // the node's cluster address, or its machine address if it is outside the network
 	Blocks  []netip.Prefix // the node's address blocks; empty if the node is outside the cluster network
 

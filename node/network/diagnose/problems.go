@@ -52,6 +52,9 @@ const (
 	FixNotJoined = "remove the cause and restart the daemon; until then, its tasks cannot use .muster names or other sites"
 )
 
+// EgressNotEnforced begins the leader's message about a task that runs without its egress rules.
+const EgressNotEnforced = "the group's egress rules are not enforced for "
+
 // findProblems returns the problems that are evident from a single node's status. s.Peers must include all active
 // peers.
 func (s *Status) findProblems() []Problem {
@@ -60,6 +63,11 @@ func (s *Status) findProblems() []Problem {
 		found = append(found, s.mapProblems()...)
 	}
 	for _, text := range s.Map.Omitted {
+		if strings.HasPrefix(text, EgressNotEnforced) {
+			found = append(found, Problem{"egress", Failed, text,
+				"upgrade that node, or turn on its cluster_network and restart the task"})
+			continue
+		}
 		found = append(found, Problem{
 			"vips", Warning, "the network map is incomplete: " + text,
 			"correct the VIP label or task that this names; otherwise see the leader's log",

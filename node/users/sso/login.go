@@ -96,7 +96,7 @@ func (f *Feature) connect(r *http.Request, name string, ci bool) (relyingParty, 
 		return relyingParty{}, err
 	case p.ClientSecret == redactedSecret:
 		return relyingParty{}, leader.Errorf(http.StatusFailedDependency, "the leader cannot decrypt the client secret of "+
-			"provider %s: an admin must import the key for secrets, or set the client secret again", name)
+			"provider %s: an admin must import the key for secrets, or rotate it and set the client secret again", name)
 	case p.CI && !ci:
 		return relyingParty{}, invalid("provider %s accepts only the ID tokens of CI jobs", name)
 	case !p.CI && ci:
