@@ -12,7 +12,7 @@ import (
 // /tmp is copied elsewhere first.
 func VisibleToTasks(t *testing.T, dir string) string {
 	t.Helper()
-	if !strings.HasPrefix(dir, os.TempDir()+"/") {
+	if !strings.HasPrefix(dir, "/tmp/") {
 		return dir
 	}
 	to, err := os.MkdirTemp("/var/tmp", "muster-test-")
