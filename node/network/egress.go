@@ -23,16 +23,16 @@ import (
 var errNoEgressFilter = errors.New("the group's egress rules require an address in the cluster network, but the " +
 	"container has none: use the network mode container/bridge, on a node that has cluster_network on")
 
-// AwaitEgress returns once this node has the egress rules of a service or job. A node that has no map yet, as after a
-// restore, uses fetch to ask the leader whether there are any.
+// AwaitEgress returns once this node has the egress rules of a service or job. While its map may be outdated, as after
+// a restore, it uses fetch to ask the leader for them. Without a response, the map applies.
 func (f *Feature) AwaitEgress(
 	ctx context.Context, workload string, fetch func(context.Context, tenant.Directory) tenant.Directory,
 ) error {
-	isReceived := func(m *netmap.Map) bool { return len(m.Nodes)+len(m.Groups) > 0 }
-	if len(path.Dir(workload)) <= 1 || isReceived(f.Map()) {
+	if len(path.Dir(workload)) <= 1 || f.follower.Status().Current {
 		return nil
 	}
-	if group, _ := fetch(ctx, tenant.Directory{}).Settings.Find(workload); !group.LimitsEgress() {
+	want, _ := fetch(ctx, tenant.Directory{}).Settings.Find(workload)
+	if !want.LimitsEgress() {
 		return nil
 	}
 	if f.rules == nil {
@@ -40,15 +40,18 @@ func (f *Feature) AwaitEgress(
 	}
 	ctx, cancel := context.WithTimeout(ctx, mapdelay.MaxFailoverLag+taskFetchTimeout)
 	defer cancel()
-	notify(f.follower.needed)
-	for m, changed := f.Local.Map(); !isReceived(m); m, changed = f.Local.Map() {
+	for {
+		m, changed := f.Local.Map()
+		if _, group := m.GroupOf(workload); slices.Equal(group.Egress, want.Egress) {
+			return nil
+		}
+		notify(f.follower.needed)
 		select {
 		case <-changed:
 		case <-ctx.Done():
 			return fmt.Errorf("wait for the network map, which has the group's egress rules: %w", ctx.Err())
 		}
 	}
-	return nil
 }
 
 // Egress returns the limits of the connections that this node makes for the service or job with the given path. It

@@ -48,9 +48,12 @@ func TestEgressRulesLetDownloadsReachTasksButNotTheNode(t *testing.T) {
 	}
 }
 
-func TestTaskWithEgressRulesWaitsForTheFirstMap(t *testing.T) {
+func TestTaskWithEgressRulesWaitsForAMapThatHasThem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &Feature{Local: NewLocalMap(&netmap.Map{}), follower: &Follower{}}
+		allowing := func(to string) *netmap.Map {
+			return &netmap.Map{Groups: map[string]*netmap.Group{"/shop": {Egress: []string{to}}}}
+		}
+		f := &Feature{Local: NewLocalMap(allowing("internet")), follower: &Follower{}}
 		fetch := func(context.Context, tenant.Directory) tenant.Directory {
 			return tenant.Directory{Settings: tenant.Groups{"/shop": {Egress: []string{"none"}}}}
 		}
@@ -64,7 +67,7 @@ func TestTaskWithEgressRulesWaitsForTheFirstMap(t *testing.T) {
 		expect("/shop/web", errNoEgressFilter)
 		f.rules = &rules.Updater{}
 		expect("/shop/web", context.DeadlineExceeded)
-		time.AfterFunc(30*time.Second, func() { f.Local.Set(&netmap.Map{Groups: map[string]*netmap.Group{"/shop": {}}}) })
+		time.AfterFunc(30*time.Second, func() { f.Local.Set(allowing("none")) })
 		expect("/shop/web", nil)
 	})
 }

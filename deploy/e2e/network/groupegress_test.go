@@ -73,6 +73,15 @@ func TestGroupReachesOnlyItsEgressDestinations_Long(t *testing.T) {
 		t.Error("a restart of the daemon has lifted the rules")
 	}
 
+	office.StopDaemon()
+	shop.StopDaemon()
+	e2e.NoError(t, os.Remove(filepath.Join(shop.Node.Dir, "cluster-network", "map.json")))
+	if shop.Start(); !refused() {
+		t.Error("the loss of the network map has lifted the rules")
+	}
+	office.Start()
+	office.AwaitOutput("group list", e2e.Succeeds, "Egress of /shop: "+listed)
+
 	dir := t.TempDir()
 	e2e.NoError(t, os.Mkdir(filepath.Join(dir, "groups"), 0o755))
 	e2e.NoError(t, os.WriteFile(filepath.Join(dir, "groups", "shop.yaml"), []byte("id: /shop\n"), 0o644))

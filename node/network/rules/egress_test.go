@@ -45,3 +45,17 @@ func TestEgressRulesLastAsLongAsTheAddress(t *testing.T) {
 		t.Error("the task may start without its rules")
 	}
 }
+
+func TestLostMapLeavesTheFiltersOfRunningContainers(t *testing.T) {
+	for attached, want := range map[bool]int{true: 0, false: 1} {
+		f := &fakeNode{}
+		f.maps.set(&netmap.Map{})
+		_, err := New(Config{
+			Kernel: f, Maps: f, Unreachable: f.unreachable.get, Containers: f.containers.load,
+			HasAddress: func(string) bool { return attached }, Tasks: func() []LocalTask { return make([]LocalTask, 1) },
+		}).apply()
+		if got := len(f.applied.load()); err != nil || got != want {
+			t.Errorf("attached %t: got %d changes of the kernel, want %d; error: %v", attached, got, want, err)
+		}
+	}
+}

@@ -119,6 +119,9 @@ func (u *Updater) apply(starting ...LocalTask) (provisional bool, _ error) {
 	unreachable, _ := u.cfg.Unreachable()
 	needs, _ := u.cfg.Kernel.Requirements()
 	c := Conditions{Unreachable: unreachable, Routed: needs.Local, Containers: u.cfg.Containers(), Tasks: u.cfg.Tasks()}
+	if len(m.Nodes) == 0 && slices.ContainsFunc(c.Tasks, func(t LocalTask) bool { return u.cfg.HasAddress(t.Container) }) {
+		return false, nil // the saved map is lost, and these containers need their filters until the next one arrives
+	}
 	u.limited.update(m, slices.Concat(c.Tasks, starting), u.cfg.HasAddress)
 	c.history, c.limited = u.history.observe(m, c.Tasks), u.limited
 	spec := Convert(m, c)
