@@ -44,7 +44,8 @@ func (s groupStore) list() ([]object, error) {
 func (s groupStore) plan(defs []definition) ([]change, error) {
 	changes, err := s.recordStore.plan(defs)
 	for i, c := range changes {
-		if next, ok := c.request.(tenant.Settings); ok && next.Egress == nil && s.current[c.ID] != nil && s.current[c.ID].LimitsEgress() {
+		next, ok := c.request.(tenant.Settings)
+		if old := s.current[c.ID]; ok && next.Egress == nil && old != nil && old.LimitsEgress() {
 			next.Egress = []string{allowlist.All}
 			changes[i].request = next
 		}
