@@ -45,9 +45,8 @@ for arch in "$@"; do
 	install -m 644 -t "$dir" README.md LICENSE
 	install -D -m 644 -t "$dir/deploy/systemd" deploy/systemd/*
 	install -D -m 644 -t "$dir/deploy/packaging" deploy/packaging/muster.yaml
-	install -D -m 644 -t "$dir/deploy/docs" deploy/docs/*
 	install -D -m 644 -t "$dir/deploy/observability" deploy/observability/muster.rules.yaml deploy/observability/muster.dashboard.json
-	cp -r --no-preserve=mode deploy/examples "$dir/deploy"
+	cp -r --no-preserve=mode deploy/docs deploy/examples "$dir/deploy"
 	CGO_ENABLED=0 go run -trimpath ./deploy/release/manifest "$release+$commit" "$arch" >"$dir/release.json"
 	GOARCH=$arch deploy/licenses.sh >"$dir/third-party-licenses"
 	glibc=$(echo __GLIBC__ __GLIBC_MINOR__ | $compiler -E -P -include features.h - | sed -n 's/^\([0-9][0-9]*\) /\1./p')

@@ -43,9 +43,9 @@ install -D -m 644 -t "$root/lib/udev/rules.d" deploy/systemd/*.rules
 doc=$root/share/doc/muster
 install -D -m 644 -t "$doc" README.md LICENSE
 [ ! -e third-party-licenses ] || install -m 644 -t "$doc" third-party-licenses
-install -D -m 644 -t "$doc/deploy/docs" deploy/docs/*
 install -D -m 644 -t "$doc/deploy/observability" deploy/observability/muster.rules.yaml deploy/observability/muster.dashboard.json
-cp -r --no-preserve=mode deploy/examples "$doc/deploy"
+rm -rf "$doc/deploy/docs" # pages that this release has renamed must not remain
+cp -r --no-preserve=mode deploy/docs deploy/examples "$doc/deploy"
 settings=$stage/etc/muster/muster.yaml # the daemon reads this path with any prefix
 if [ ! -e "$settings" ] && [ ! -L "$settings" ]; then
 	sed "s|/usr/share/doc/|$prefix/share/doc/|" deploy/packaging/muster.yaml | install -D -m 644 /dev/stdin "$settings" ||

@@ -23,8 +23,8 @@ install -D -m 644 -t "$root/lib/systemd/system" deploy/systemd/*.service
 install -D -m 644 -t "$root/lib/systemd/network" deploy/systemd/*.network
 install -D -m 644 -t "$root/lib/udev/rules.d" deploy/systemd/*.rules
 install -D -m 644 -t "$root/usr/share/doc/muster" README.md
-install -D -m 644 -t "$root/usr/share/doc/muster/deploy/docs" deploy/docs/*
-mkdir -p "$root/usr/share/doc/muster/deploy/examples" && cp -r --no-preserve=mode deploy/examples/* "$root/usr/share/doc/muster/deploy/examples"
+mkdir "$root/usr/share/doc/muster/deploy"
+cp -r --no-preserve=mode deploy/docs deploy/examples "$root/usr/share/doc/muster/deploy"
 install -D -m 644 -t "$root/usr/share/doc/muster/deploy/observability" deploy/observability/muster.rules.yaml deploy/observability/muster.dashboard.json
 $muster manual "$root/usr/share/man/man1"
 chmod 644 "$root"/usr/share/man/man1/*
@@ -51,7 +51,7 @@ cat >"$doc/changelog" <<CHANGELOG
 muster ($version) unstable; urgency=medium
 
   * Build of $described.
-  * Upgrade notes: /usr/share/doc/muster/deploy/docs/upgrade-notes.md
+  * Upgrade notes: /usr/share/doc/muster/deploy/docs/operations/upgrade-notes.md
 
  -- $maintainer  $(date -u -R -d "@$SOURCE_DATE_EPOCH")
 CHANGELOG

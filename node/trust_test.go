@@ -140,7 +140,7 @@ func TestStolenCredentials(t *testing.T) {
 		},
 	}
 	maps.Copy(cases, foreignCredentialCases(t, c))
-	manual, err := os.ReadFile("../deploy/docs/trust.md")
+	manual, err := os.ReadFile("../deploy/docs/operations/trust.md")
 	if err != nil {
 		t.Fatal(err)
 	}

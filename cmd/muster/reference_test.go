@@ -17,7 +17,7 @@ import (
 	"muster/cmd/muster/settings"
 )
 
-var update = flag.Bool("update", false, "regenerate deploy/docs/cli.md")
+var update = flag.Bool("update", false, "regenerate deploy/docs/reference/cli.md")
 
 const referenceIntro = `# CLI
 
@@ -30,7 +30,7 @@ Commands that call the cluster accept these flags:
 `
 
 func TestCLIReferenceIsUpToDate(t *testing.T) {
-	const page = "../../deploy/docs/cli.md"
+	const page = "../../deploy/docs/reference/cli.md"
 	want := cliReference(root())
 	if *update {
 		if err := os.WriteFile(page, []byte(want), 0o644); err != nil {

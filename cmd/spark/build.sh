@@ -11,7 +11,7 @@ fail() {
 home=${SPARK_HOME:-$(python3 -c 'import pyspark; print(pyspark.__path__[0])' 2>/dev/null)} ||
 	fail "Spark not found: set SPARK_HOME, or run: pip install pyspark"
 ls "$home"/jars/spark-core_2.13-4.*.jar >/dev/null 2>&1 ||
-	fail "SPARK_HOME=$home does not contain Spark 4; for Spark 3, see deploy/docs/java.md"
+	fail "SPARK_HOME=$home does not contain Spark 4; for Spark 3, see deploy/docs/mesos/java.md"
 command -v jar >/dev/null || fail "jar not found: install a JDK, such as Debian's default-jdk-headless"
 
 classes=$(mktemp -d)

@@ -47,7 +47,7 @@ func TestDocumentedBenchCommandsSelectRows(t *testing.T) {
 
 // The measurements in the README must be copies of rows in the manual's benchmark table.
 func TestReadmeMeasurementsMatchManual(t *testing.T) {
-	manual := readPage(t, repository+"/deploy/docs/benchmarks.md")
+	manual := readPage(t, repository+"/deploy/docs/reference/benchmarks.md")
 	_, section, _ := strings.Cut(readPage(t, repository+"/README.md"), "\n## Measurements\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	table := regexp.MustCompile(`(?m)^\| .*\d.* \|$`).FindAllString(section, -1)

@@ -33,7 +33,7 @@ func versusRows() []row {
 func nomadBinary() (string, error) {
 	binary, err := exec.LookPath("nomad")
 	if err != nil {
-		return "", cannot("nomad is not on the PATH: see deploy/docs/benchmarks.md")
+		return "", cannot("nomad is not on the PATH: see deploy/docs/reference/benchmarks.md")
 	}
 	return binary, nil
 }

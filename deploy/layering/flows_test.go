@@ -14,7 +14,7 @@ import (
 
 // flowsPage is the manual page that documents call paths through the code. The page names functions by folder, receiver
 // and name.
-const flowsPage = root + "/deploy/docs/flows.md"
+const flowsPage = root + "/deploy/docs/reference/flows.md"
 
 var function = regexp.MustCompile(`\b((?:offers|consensus|p2p|isolate|telemetry|node|cmd)[a-z0-9/]*)\.((?:[A-Za-z][A-Za-z0-9]*\.)?[A-Za-z][A-Za-z0-9]*)\b`)
 

@@ -1,5 +1,5 @@
-# Prometheus alerts for muster. Each cluster is a Prometheus job whose name starts with "muster". See docs/monitoring.md
-# for how to collect the metrics. muster.rules.test.yaml tests each rule.
+# Prometheus alerts for muster. Each cluster is a Prometheus job whose name starts with "muster".
+# docs/operations/monitoring.md explains how to collect the metrics. muster.rules.test.yaml tests each rule.
 groups:
   - name: muster
     rules:

@@ -159,7 +159,7 @@ func TestBlockedCheckDoesNotStopOtherRepairs(t *testing.T) {
 }
 
 func TestManualListsEveryEntry(t *testing.T) {
-	page, err := os.ReadFile("../../deploy/docs/machine-changes.md")
+	page, err := os.ReadFile("../../deploy/docs/networking/machine-changes.md")
 	if err != nil {
 		t.Fatal(err)
 	}

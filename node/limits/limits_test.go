@@ -109,7 +109,7 @@ func TestManualHasTheTable(t *testing.T) {
 		table += fmt.Sprintf("| %s | %s%s| %s| %s| %s|\n", l.Name, cell(l.Share), map[bool]string{true: "per user "}[l.PerUser],
 			cell(l.Total), cell(l.Reserve), notes[l.Kind])
 	}
-	if page, err := os.ReadFile("../../deploy/docs/retention.md"); err != nil || !strings.Contains(string(page), table+"\n") {
-		t.Errorf("retention.md lacks this table (%v):\n%s", err, table)
+	if page, err := os.ReadFile("../../deploy/docs/operations/shared-limits.md"); err != nil || !strings.Contains(string(page), table+"\n") {
+		t.Errorf("shared-limits.md lacks this table (%v):\n%s", err, table)
 	}
 }

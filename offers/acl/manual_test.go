@@ -8,7 +8,7 @@ import (
 )
 
 func TestManualListsEveryAction(t *testing.T) {
-	text, err := os.ReadFile("../../deploy/docs/acls.md")
+	text, err := os.ReadFile("../../deploy/docs/mesos/acls.md")
 	if err != nil {
 		t.Fatal(err)
 	}

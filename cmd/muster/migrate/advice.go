@@ -84,7 +84,7 @@ var advice = []struct {
 	},
 	{"default_role", "Name the role of each resource in `resources`, as in `cpus(web):4`."},
 	{"agent_features", "Not configurable: all agents have the same capabilities."},
-	{"isolation launcher", "Not configurable: all of muster's isolation is built in. See [Isolation](isolation.md)."},
+	{"isolation launcher", "Not configurable: all of muster's isolation is built in. See [Isolation](../operations/isolation.md)."},
 	{"containerizers", "Not needed: one runtime runs containers of both types, MESOS and DOCKER."},
 	{"launcher_dir", "Not needed: muster is a single binary."},
 	{"image_providers", "Not needed: Docker and OCI images are always supported."},
@@ -136,7 +136,7 @@ var advice = []struct {
 			"network_enable_socket_statistics_summary network_enable_socket_statistics_details " +
 			"network_enable_snmp_statistics",
 		"Not supported: muster has no port mapping isolator. To give a container its own network, see " +
-			"[Networks](networks.md).",
+			"[Networks](../networking/networks.md).",
 	},
 	{"volume_gid_range docker_volume_chown", "Not needed: a task's volumes are owned by the task's user."},
 	{"memory_profiling", "Not supported: this flag controls Mesos's jemalloc profiler."},

@@ -13,7 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-var update = flag.Bool("update", false, "regenerate deploy/docs/from-mesos.md")
+var update = flag.Bool("update", false, "regenerate deploy/docs/mesos/from-mesos.md")
 
 func printed(t *testing.T, all []mesosFlag) (settings map[string]string, text string) {
 	t.Helper()
@@ -95,7 +95,7 @@ func TestFlagsOfTheSameNameAreSettings(t *testing.T) {
 
 // The manual page is generated from the rules and must be up to date.
 func TestManualListsAllFlags(t *testing.T) {
-	const page = "../../../deploy/docs/from-mesos.md"
+	const page = "../../../deploy/docs/mesos/from-mesos.md"
 	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)

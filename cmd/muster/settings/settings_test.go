@@ -10,11 +10,11 @@ import (
 	"muster/node/config"
 )
 
-var update = flag.Bool("update", false, "regenerate deploy/docs/settings.md")
+var update = flag.Bool("update", false, "regenerate deploy/docs/reference/settings.md")
 
 // The manual page is generated from the settings and must be up to date.
 func TestManualListsAllSettings(t *testing.T) {
-	const page = "../../../deploy/docs/settings.md"
+	const page = "../../../deploy/docs/reference/settings.md"
 	old, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)

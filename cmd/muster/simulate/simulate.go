@@ -47,7 +47,7 @@ estimators.
 
 A trace is a published Azure V1, Bitbrains or PlanetLab file, or a CSV file with the columns
 task,[node,]time,cpu_used,cpu_limit[,mem_used,mem_limit], optionally gzipped. "muster task usage export"
-writes such a file for your nodes. See deploy/docs/oversubscription.md.
+writes such a file for your nodes. See deploy/docs/operations/oversubscription.md.
 
 Unless the trace names the node of each task, the machines, placement, arrivals and lifetimes are
 generated from --seed.`,

@@ -87,7 +87,7 @@ var (
 
 func tutorialSteps(t *testing.T) (steps []tutorialStep) {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/get-started.md")
+	page, err := os.ReadFile("../../docs/start/get-started.md")
 	if err != nil {
 		t.Fatal(err)
 	}

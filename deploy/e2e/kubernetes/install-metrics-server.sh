@@ -4,7 +4,7 @@ set -eu
 cd "$(dirname "$0")/../../.."
 deploy/e2e/kubernetes/install.sh
 to=$PWD/bin/metrics-server
-version=$(sed -n 's|.*/metrics-server/releases/download/\(.*\)/components.yaml|\1|p' deploy/docs/kubernetes.md | grep .)
+version=$(sed -n 's|.*/metrics-server/releases/download/\(.*\)/components.yaml|\1|p' deploy/docs/platforms/kubernetes.md | grep .)
 ! grep -sq "metrics-server:$version\$" "$to/components.yaml" || exit 0
 echo "building metrics-server $version, about 4 CPU-minutes"
 part=$(mktemp -d "$to.XXXXXX")

@@ -15,7 +15,7 @@ func TestManualCurlExamples(t *testing.T) {
 	t.Parallel()
 	c := e2e.StartCluster(t, 1)
 	c.TLSClient(c.Nodes[0])
-	text, err := os.ReadFile("../../docs/curl.md")
+	text, err := os.ReadFile("../../docs/mesos/curl.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -40,7 +40,7 @@ func TestMetricsPageListsEveryExportedMetric(t *testing.T) {
 	var patterns []string
 	placeholder := regexp.MustCompile(`[A-Z]+`)
 	syntax := strings.NewReplacer("RESOURCE", "(cpus|mem|disk|gpus)", "{", "(", ",", "|", "}", ")")
-	for name, kind := range referenceRows(t, "metrics.md") {
+	for name, kind := range referenceRows(t, "reference/metrics.md") {
 		patterns = append(patterns, placeholder.ReplaceAllString(syntax.Replace(name), `\w+`)+" "+kind)
 	}
 	documented := regexp.MustCompile("^(" + strings.Join(patterns, "|") + ")$")
@@ -62,7 +62,7 @@ func TestMetricsPageListsEveryExportedMetric(t *testing.T) {
 func TestAPIPageMatchesRoutes(t *testing.T) {
 	t.Parallel()
 	d := e2e.StartCluster(t, 1).AwaitLeader()
-	rows := referenceRows(t, "api.md")
+	rows := referenceRows(t, "reference/api.md")
 	for _, address := range []string{d.URL(), d.AgentURL()} {
 		_, help := e2e.Get(t, address+"/help")
 		endpoints := regexp.MustCompile("(?m)^> `(?:/master|/slave\\(1\\))?(/[^`]+)`").FindAllStringSubmatch(help, -1)

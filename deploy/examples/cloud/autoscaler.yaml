@@ -1,4 +1,4 @@
-# Adds machines to the pool "cloud" while tasks wait for it, and removes idle ones. See deploy/docs/cloud.md.
+# Adds machines to the pool "cloud" while tasks wait for it, and removes idle ones. See deploy/docs/applications/cloud.md.
 id: cloud.autoscaler
 run:
   cmd: sh autoscale.sh

@@ -1,4 +1,4 @@
-# Sends the output of all tasks to a syslog server. See "Shipping logs" in deploy/docs/tasks.md.
+# Sends the output of all tasks to a syslog server. See "Shipping logs" in deploy/docs/applications/tasks.md.
 id: /logs/shipper
 mode: global
 selfReplicating: true  # its state is useless without the logs of the same machine

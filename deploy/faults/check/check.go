@@ -8,7 +8,7 @@ import (
 	"muster/deploy/faults/history"
 )
 
-// Violation describes a broken invariant. The names I1 to I10 refer to the list in deploy/docs/contributing.md.
+// Violation describes a broken invariant. The names I1 to I10 are defined in deploy/docs/reference/contributing.md.
 type Violation struct {
 	Invariant   string
 	Description string

@@ -15,7 +15,7 @@ kind=$(CGO_ENABLED=0 go run -trimpath ./deploy/release/manifest 0.0.0 amd64 | se
 sed -i "s/registry.NewestKind()/max(&, $kind)/" "$dir/sources/node/fleet/release/releasetest/tarball.go"
 tar -c --exclude=./.git --exclude=./bin --exclude=./deploy --exclude=node_modules . | tar -x -C "$dir/run"
 cp -r "$dir/sources/deploy" "$dir/sources/README.md" "$dir/run"
-cp deploy/docs/metrics.md "$dir/run/deploy/docs" # a test requires the manual to list every metric, including new ones
+cp deploy/docs/reference/metrics.md "$dir/run/deploy/docs" # a test compares it with the current metrics
 cp -r bin/muster bin/libmesos.so bin/clients "$dir/run/bin"
 
 # The upgrade tests start from the release before COMMIT.

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-const referencePage = "../../../deploy/docs/service-fields.md"
+const referencePage = "../../../deploy/docs/reference/service-fields.md"
 
 // documentedFields returns the field paths that the reference page describes. It reads the paths from the first column
 // of each table. The paths are relative to the objects that the line above the table names, as in "Fields of `a` and
