@@ -1,2 +1,2 @@
-// Package packaging holds the template of a node's configuration file, and tests how the installers treat that file.
+// Package packaging holds the template of a node's configuration file, and tests the shipped scripts against stubs.
 package packaging

@@ -1,6 +1,7 @@
 package packaging
 
 import (
+	"cmp"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,10 +17,12 @@ echo 9.0.0 >cmd/muster/VERSION
 printf '#!/bin/sh\n[ "$1" != manual ] || install -D /dev/null "$2/muster.1"\n' >bin/muster
 chmod +x bin/muster
 cp bin/muster deploy/licenses.sh
+cp bin/muster deploy/checktoolchain.sh
 settings=root/etc/muster/muster.yaml
 `
 
-// runScript runs a script in such a tree, and fails the test if any of its commands fails.
+// runScript runs a script in such a tree, and fails the test if any of its commands fails. The script finds the
+// real tree in $SOURCE, and a Go binary in $TEST_BINARY.
 func runScript(t *testing.T, script string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -35,8 +38,13 @@ func runScript(t *testing.T, script string) {
 			t.Fatal(err)
 		}
 	}
+	source, sourceErr := filepath.Abs("../..")
+	binary, err := os.Executable()
+	if err := cmp.Or(sourceErr, err); err != nil {
+		t.Fatal(err)
+	}
 	cmd := exec.CommandContext(t.Context(), "bash", "-euxc", stubs+script)
-	cmd.Dir = dir
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), "SOURCE="+source, "TEST_BINARY="+binary)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v:\n%s", err, out)
 	}
