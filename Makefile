@@ -28,6 +28,9 @@ matching = $(shell grep -lE '$(1)' /dev/null $(2:=/*.go) | xargs -r dirname | un
 
 all: build
 
+# Releases are built and scanned with the toolchain of go.mod, which Go downloads unless the installed one is newer.
+dist package vulncheck: export GOTOOLCHAIN = auto
+
 # Builds bin/muster, which embeds the shim and muster-net.
 muster: deps
 	CGO_ENABLED=1 go build $(SHIM_FLAGS) -o $(SHIM) ./cmd/muster-shim

@@ -2,6 +2,8 @@ module muster
 
 go 1.26.6
 
+toolchain go1.26.12
+
 ignore node_modules
 
 tool (

@@ -37,6 +37,7 @@ for arch in "$@"; do
 	esac
 	[ "$arch" = "$native" ] || deploy/deps.sh "$arch"
 	GOARCH=$arch CC=$compiler make -s build COMMIT="$commit"
+	deploy/checktoolchain.sh bin/muster bin/libmesos.so
 	name=muster_${release}_linux_$arch
 	dir=$stage/$name
 	install -D -m 755 -t "$dir/bin" bin/muster
@@ -63,6 +64,7 @@ for system in ${CLI_SYSTEMS-darwin windows}; do
 		name=muster_${release}_${system}_$arch
 		install -D -m 644 -t "$stage/$name" README.md LICENSE "$dir/third-party-licenses"
 		GOOS=$system GOARCH=$arch make -s cli CLI_DIR="$stage/$name"
+		deploy/checktoolchain.sh "$stage/$name"/muster*
 		bill "$name" "$stage/$name"/muster*
 		archive "$name"
 	done

@@ -4,6 +4,7 @@
 set -eu
 umask 022
 cd "$(dirname "$0")/.."
+deploy/checktoolchain.sh bin/muster bin/libmesos.so
 described=$(git describe --always --dirty --exclude '*' 2>/dev/null || echo unknown)
 # The commit time orders the builds of one release. A tilde sorts 1.2.0-rc1 before 1.2.0 (Debian Policy 5.6.12).
 built=$(git log -1 --format=%cd --date=format:%Y%m%d%H%M 2>/dev/null || date +%Y%m%d%H%M)
