@@ -129,7 +129,7 @@ func setIdleMode(idle bool) {
 // The Go runtime's monitor thread (sysmon) polls every 20 µs after any activity, so it gets more slack. It is assumed
 // to be the second thread, because runtime.main starts it first. If a later Go release changes that, another thread
 // gets the larger slack while idle, and the daemon only uses more CPU. The same happens if the process may not write to
-// /proc. deploy/docs/reference/benchmarks.md compares the CPU usage with and without each slack.
+// /proc. deploy/bench/DESIGN.md compares the CPU usage with and without each slack.
 func setTimerSlack(all, sysmon time.Duration) {
 	entries, err := os.ReadDir("/proc/self/task")
 	if err != nil {
