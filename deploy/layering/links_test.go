@@ -66,7 +66,9 @@ func TestParseMarkdownFindsLinksAndAnchors(t *testing.T) {
 	}
 }
 
-func TestMarkdownLinksResolve(t *testing.T) {
+// markdownPages parses the module's Markdown files, and returns them by path.
+func markdownPages(t *testing.T) map[string]markdownPage {
+	t.Helper()
 	pages := map[string]markdownPage{}
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -86,6 +88,11 @@ func TestMarkdownLinksResolve(t *testing.T) {
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("failed to find Markdown files (got %d): %v", len(pages), err)
 	}
+	return pages
+}
+
+func TestMarkdownLinksResolve(t *testing.T) {
+	pages := markdownPages(t)
 	for path, page := range pages {
 		for _, link := range page.links {
 			file, anchor, _ := strings.Cut(link, "#")
@@ -98,6 +105,53 @@ func TestMarkdownLinksResolve(t *testing.T) {
 			} else if linked, ok := pages[target]; ok && anchor != "" && !slices.Contains(linked.anchors, anchor) {
 				t.Errorf("%s: link %s points to a heading that does not exist", path, link)
 			}
+		}
+	}
+}
+
+// linkedFiles returns the paths of the files that the page at path links to.
+func (p markdownPage) linkedFiles(path string) (files []string) {
+	for _, link := range p.links {
+		if file, _, _ := strings.Cut(link, "#"); file != "" {
+			files = append(files, filepath.Join(filepath.Dir(path), file))
+		}
+	}
+	return files
+}
+
+func TestEveryDesignIsReachableFromTheReadme(t *testing.T) {
+	pages, reached := markdownPages(t), map[string]bool{}
+	var visit func(path string)
+	visit = func(path string) {
+		if reached[path] {
+			return
+		}
+		reached[path] = true
+		for _, file := range pages[path].linkedFiles(path) {
+			visit(file)
+		}
+	}
+	visit(filepath.Join(root, "README.md"))
+	for path := range pages {
+		if filepath.Base(path) == "DESIGN.md" && !reached[path] {
+			t.Errorf("no chain of links leads from README.md to %s: link it from its parent's design", path)
+		}
+	}
+}
+
+func TestManualIndexLinksEveryPage(t *testing.T) {
+	pages, manual := markdownPages(t), filepath.Join(root, "deploy", "docs")
+	index := filepath.Join(manual, "README.md")
+	linked := pages[index].linkedFiles(index)
+	for path := range pages {
+		if path == index || !strings.HasPrefix(path, manual+string(filepath.Separator)) {
+			continue
+		}
+		if !slices.Contains(linked, path) {
+			t.Errorf("%s does not link to %s", index, path)
+		}
+		if filepath.Dir(path) == manual {
+			t.Errorf("%s: move the page into the folder of its section", path)
 		}
 	}
 }

@@ -1,2 +1,2 @@
-// Package output prints command results as tables or WantsJSON.
+// Package output prints command results as tables or JSON.
 package output
