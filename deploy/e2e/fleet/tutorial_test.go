@@ -80,7 +80,7 @@ var (
 	// copiedPattern matches the values that a reader copies into later commands: tokens and the CA's fingerprint.
 	copiedPattern = regexp.MustCompile(`(muster2-|muster_|sha256:)[\w-]+`)
 	// pollablePattern matches the commands that the test may safely repeat while it waits for the cluster to converge.
-	pollablePattern = regexp.MustCompile(`^(curl|muster (status|node status|service (list|logs)))\b`)
+	pollablePattern = regexp.MustCompile(`^(curl|muster (status|node status|service list|compose logs))\b`)
 	// variablePattern matches text that differs between runs: IDs, versions, placement, addresses and durations.
 	variablePattern = regexp.MustCompile(`\(\w{16}\)|(\S+\s+)?…\w+$|host\d|192\.0\.2\.\d+|\b([\d.]+(ms|m|s))+\b`)
 )
@@ -253,7 +253,7 @@ func busyboxImageDir(t *testing.T) string {
 		t.Fatal(err)
 	}
 	files := []registry.File{{Name: "bin/busybox", Body: string(program)}}
-	for _, applet := range []string{"sh", "echo", "mkdir", "cat", "chmod", "rm", "httpd", "wget"} {
+	for _, applet := range []string{"sh", "echo", "cat", "rm", "httpd", "nc", "wget"} {
 		files = append(files, registry.File{Name: "bin/" + applet, Link: "busybox", Type: tar.TypeSymlink})
 	}
 	image := registry.Image(t, v1.Config{Env: []string{"PATH=/bin"}, Cmd: []string{"sh"}}, registry.Layer(t, files...))
