@@ -52,6 +52,7 @@ func cliReference(root *cobra.Command) string {
 	cli.AddFlags(common)
 	output.AddFlag(common)
 	var index, sections strings.Builder
+	page := referenceWriter{common.Flags(), map[string]*cobra.Command{}, map[string]*cobra.Command{}}
 	index.WriteString(strings.ReplaceAll(referenceIntro, `"`, "`"))
 	fmt.Fprintf(&index, "```text\n%s```\n\n", flagUsages(common.Flags()))
 	for _, group := range slices.Concat(root.Groups(), []*cobra.Group{{Title: "Other:"}}) {
@@ -59,7 +60,7 @@ func cliReference(root *cobra.Command) string {
 		for _, c := range root.Commands() {
 			if c.GroupID == group.ID && c.IsAvailableCommand() {
 				links = append(links, fmt.Sprintf("[%s](#muster-%[1]s)", c.Name()))
-				sections.WriteString(referenceSection(c, common.Flags()))
+				sections.WriteString(page.section(c))
 			}
 		}
 		fmt.Fprintf(&index, "- **%s**\n  %s\n", group.Title, strings.Join(links, ",\n  "))
@@ -91,45 +92,71 @@ func containsFlag(set *pflag.FlagSet, f *pflag.Flag) bool {
 	return same != nil && same.Usage == f.Usage
 }
 
-// referenceSection describes a top-level command and its subcommands. It omits the common flags, only names those
-// that are settings, and describes every other flag only once.
-func referenceSection(top *cobra.Command, common *pflag.FlagSet) string {
-	daemon := &cobra.Command{}
-	settings.AddAllFlags(daemon)
+// referenceWriter describes each flag and subcommand once, and refers to that description wherever it is repeated.
+type referenceWriter struct {
+	common       *pflag.FlagSet            // flags that the introduction describes
+	flagSections map[string]*cobra.Command // the top-level command whose section describes a flag
+	firstParents map[string]*cobra.Command // the first command that has a subcommand, such as "pause"
+}
+
+// section describes a top-level command and its subcommands.
+func (w referenceWriter) section(top *cobra.Command) string {
 	var entries []string
-	described := map[string]bool{}
+	repeatedAt := map[[2]*cobra.Command]int{} // index in entries, by parent and first parent
 	for _, c := range visibleCommands(top) {
 		if !c.Runnable() && !c.HasAvailablePersistentFlags() {
 			continue
 		}
-		own := pflag.NewFlagSet(c.Name(), pflag.ContinueOnError)
-		var repeated, settingFlags []string
-		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
-			key := f.Name + f.Usage + f.DefValue
-			switch {
-			case f.Hidden, containsFlag(common, f):
-			case containsFlag(daemon.Flags(), f):
-				settingFlags = append(settingFlags, "--"+f.Name)
-			case described[key]:
-				repeated = append(repeated, "--"+f.Name)
-			default:
-				described[key] = true
-				own.AddFlag(f)
-			}
-		})
-		flags := flagUsages(own)
-		if c.CommandPath() == "muster daemon" {
-			settingFlags = []string{"all"}
+		key := c.Use + c.Short + c.LocalFlags().FlagUsages()
+		first, repeated := w.firstParents[key]
+		parents := [2]*cobra.Command{c.Parent(), first}
+		if i, ok := repeatedAt[parents]; ok {
+			entries[i] = strings.Replace(entries[i], "\n", "|"+c.Name()+"\n", 1)
+		} else if repeated {
+			repeatedAt[parents] = len(entries)
+			entries = append(entries, fmt.Sprintf("%s\n  As for %s.\n", c.CommandPath(), first.CommandPath()))
+		} else {
+			w.firstParents[key] = c.Parent()
+			usage := strings.TrimSuffix(c.UseLine(), " [flags]")
+			entries = append(entries, fmt.Sprintf("%s\n  %s.\n%s", usage, c.Short, w.flags(top, c)))
 		}
-		if len(settingFlags) > 0 {
-			flags += "      settings: " + strings.Join(settingFlags, ", ") + "\n"
-		}
-		if len(repeated) > 0 {
-			flags += "      as above: " + strings.Join(repeated, ", ") + "\n"
-		}
-		entries = append(entries, fmt.Sprintf("%s\n  %s.\n%s", strings.TrimSuffix(c.UseLine(), " [flags]"), c.Short, flags))
 	}
 	return fmt.Sprintf("\n## %s\n\n```text\n%s```\n", top.CommandPath(), strings.Join(entries, "\n"))
+}
+
+// flags describes the flags of c. It omits the common ones, and only names settings and those that it described before.
+func (w referenceWriter) flags(top, c *cobra.Command) string {
+	daemon := &cobra.Command{}
+	settings.AddAllFlags(daemon)
+	own := pflag.NewFlagSet(c.Name(), pflag.ContinueOnError)
+	named := map[string][]string{} // by the label of their line
+	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		key := f.Name + f.Shorthand + f.Usage + f.DefValue
+		var label string
+		switch section := w.flagSections[key]; {
+		case f.Hidden, containsFlag(w.common, f):
+			return
+		case containsFlag(daemon.Flags(), f):
+			label = "settings"
+		case section == nil:
+			w.flagSections[key] = top
+			own.AddFlag(f)
+			return
+		case section == top:
+			label = "as above"
+		default:
+			label = "as in " + section.Name()
+		}
+		named[label] = append(named[label], "--"+f.Name)
+	})
+	if c.CommandPath() == "muster daemon" {
+		named["settings"] = []string{"all"}
+	}
+	text := flagUsages(own)
+	for _, label := range slices.Sorted(maps.Keys(named)) {
+		text += "      " + label + ": " + strings.Join(named[label], ", ") + "\n"
+	}
+	return text
 }
 
 func flagUsages(flags *pflag.FlagSet) string { return flags.FlagUsagesWrapped(118) }
