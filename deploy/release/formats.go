@@ -5,4 +5,5 @@ const (
 	Format2 = "d138ef12"
 	Format3 = "44a71f83"
 	Format4 = "c3882d6d"
+	Format5 = "7ddad815"
 )

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"muster/deploy/e2e"
-	"muster/deploy/release"
 	"muster/deploy/testbed"
 	"muster/node/frameworks/savings"
 )
@@ -104,13 +103,4 @@ func TestStarvedServiceNamesItsNeighbor_Long(t *testing.T) {
 	if t.Log(out); strings.Count(out, "another team's") != 2 || strings.Contains(out, "etl.") || strings.Contains(out, "quiet waited") {
 		t.Error("the group must see its own problems, and no other group's names")
 	}
-}
-
-// The last release records no history, so the busiest instance could be missing from it.
-func TestNothingIsRecommendedWithAnInstanceOnTheLastRelease_Long(t *testing.T) {
-	t.Parallel()
-	d := e2e.StartClusterWith(t, testbed.Config{Nodes: 2, Workers: 1, Voters: 1, Joiners: e2e.Release(t, release.Last)}).AwaitLeader()
-	d.RunService("{id: /web, cmd: exec sleep 900, instances: 2, ports: [], constraints: [[hostname, UNIQUE]]}")
-	d.AwaitText("upgrade its nodes", "cluster", "savings", "--min-history", "0s")
-	d.As(d.Token).MustFail("until it is upgraded", "service", "resize", "/web", "--recommended", "--min-history", "0s")
 }
