@@ -12,6 +12,7 @@ import (
 	"muster/node/fleet/rollout"
 	"muster/node/fleet/waves"
 	"muster/node/leader"
+	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
 
@@ -63,7 +64,7 @@ type Feature struct {
 
 // New returns the Feature for waves.Restart or waves.Reboot.
 func New(kind waves.Kind, cfg Config) *Feature {
-	return &Feature{cfg, kind, leader.NewTable[entry](cfg.Terms, "node-"+string(kind), gate.V5)}
+	return &Feature{cfg, kind, leader.NewTable[entry](cfg.Terms, "node-"+string(kind), gate.V4)}
 }
 
 // Kind implements rollout.Change.
@@ -119,6 +120,12 @@ func (f *Feature) start(tx *rollout.Tx, request waves.RestartRequest, old waves.
 	}
 	if !slices.ContainsFunc(selected, func(m rollout.Member) bool { return f.exemption(m).State == "" }) {
 		return fmt.Errorf("%w: %s: %s", leader.ErrRefused, selected[0].Name, f.exemption(selected[0]).Reason)
+	}
+	// The records keep the format of a leader that ignores them, so that a restart does not rule out a rollback.
+	for _, m := range tx.Facts().Members {
+		if m.Role != waves.Worker && m.Version != "" && m.Format < gate.V5 {
+			return fmt.Errorf("%w: %s", registry.ErrTooNew, m.Name)
+		}
 	}
 	table := f.table.In(tx.Batch)
 	finished := table.Encoded()

@@ -22,6 +22,7 @@ import (
 	"muster/node/leader"
 	"muster/node/leader/leadertest"
 	"muster/node/problems"
+	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
 
@@ -137,7 +138,7 @@ func (w *world) Facts() rollout.Facts {
 		if w.nodes[name].optedOut {
 			m.Consent = rollout.OptedOut
 		}
-		if !w.nodes[name].old {
+		if m.Version = "known"; !w.nodes[name].old {
 			m.Format = gate.V5
 		}
 		f.Members = append(f.Members, m)
@@ -348,5 +349,21 @@ func TestRetryDoesNotRepeatRebootThatHasHappened(t *testing.T) {
 		w.edit("a", func(n *fakeNode) { n.Methods[waves.Reboot] = w.method("a", waves.Reboot) })
 		w.request("reboot/resume", "", http.StatusOK)
 		w.expect(waves.Complete, "a")
+	})
+}
+
+func TestRestartNeedsCurrentQuorumButKeepsFormat(t *testing.T) {
+	simulate(t, func(w *world) {
+		const paced = `{"all": true, "rollout": {"maxFailures": 1}}`
+		w.edit("x", func(n *fakeNode) { n.old = true })
+		w.request("reboot", paced, http.StatusServiceUnavailable)
+		w.edit("x", func(n *fakeNode) { n.old = false })
+		w.request("reboot", paced, http.StatusOK)
+		w.expect(waves.Complete, "abxyz")
+		w.terms.Read(func(s *registry.State) {
+			if got := registry.FormatOfKind(s.NewestAppliedKind()); got != gate.V4 {
+				w.Errorf("the cluster needs format %d, which rules out a rollback", got)
+			}
+		})
 	})
 }

@@ -106,7 +106,7 @@ func (tx *Tx) AfterCommit(f func(context.Context)) { tx.committed = append(tx.co
 func (tx *Tx) commit(ctx context.Context) error {
 	table := tx.c.table.In(tx.Batch)
 	for kind, r := range tx.records {
-		if r.IsPaced() && kind != waves.Upgrade { // a paced upgrade hides its plan from older leaders instead
+		if r.IsPaced() && kind == waves.Settings { // older leaders see neither a paced upgrade nor any restart
 			table.RequireFormat(gate.V5)
 		}
 		if table.Put(string(kind), *r); r.ID == "" && !r.IsPaced() && len(r.Abandoned) == 0 {
