@@ -11,6 +11,7 @@ import (
 
 	"muster/consensus/elect"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 var (
@@ -66,6 +67,8 @@ type Config struct {
 	// kind. If SupportedKind is nil, every member is assumed to support every kind.
 	SupportedKind func(node string) int
 	CommonKind    int // newest operation kind that every version supports [registry.CommonKind]
+	// InitialFormat is the newest format that may be proposed before an operation has finished an upgrade [gate.Current].
+	InitialFormat gate.Format
 
 	// OnLead runs in its own goroutine each time this node becomes the leader, after all previously committed entries
 	// have been applied. The state argument is a private copy.
@@ -108,6 +111,7 @@ func (c Config) withDefaults() (Config, error) {
 	c.Standbys = max(0, cmp.Or(c.Standbys, 2))
 	c.MaxPending = cmp.Or(c.MaxPending, 1<<15) // two for each node of the largest cluster
 	c.CommonKind = cmp.Or(c.CommonKind, registry.CommonKind)
+	c.InitialFormat = cmp.Or(c.InitialFormat, gate.Current)
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
 	}

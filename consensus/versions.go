@@ -11,7 +11,8 @@ import (
 // This file keeps a node from losing operations that its release does not know. Such a node would skip them, and lose
 // them permanently with its next snapshot. See "Mixed versions" in DESIGN.md.
 
-// checkSupported rejects the first operation of a kind while some member does not support that kind.
+// checkSupported rejects the first operation of a kind while some member does not support that kind, or while an upgrade
+// to its format can still be rolled back.
 func (q *Quorum) checkSupported(op *registry.Op) error {
 	if op.Kind() <= q.cfg.CommonKind {
 		return nil
@@ -19,13 +20,21 @@ func (q *Quorum) checkSupported(op *registry.Op) error {
 	if kind, oldest := q.commonKind(q.replica.members()); kind < op.Kind() {
 		return fmt.Errorf("%w: %s", registry.ErrTooNew, oldest)
 	}
+	if op.Kind() > q.permittedKind() && !op.FinishesUpgrade() {
+		return registry.WhyUnavailable(registry.FormatOfKind(op.Kind()))
+	}
 	return nil
 }
 
 // AcceptedKind returns the newest operation kind that Propose accepts.
 func (q *Quorum) AcceptedKind() int {
 	kind, _ := q.commonKind(q.replica.members())
-	return kind
+	return min(kind, q.permittedKind())
+}
+
+// permittedKind returns the newest operation kind of the cluster's format.
+func (q *Quorum) permittedKind() int {
+	return registry.NewestKindOf(max(q.cfg.InitialFormat, registry.FormatOfKind(q.usedKind())))
 }
 
 // commonKind returns the newest operation kind that the log may contain, and the member that limits it, if any.

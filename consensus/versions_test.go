@@ -36,6 +36,29 @@ func clusterUsing(t *testing.T, format gate.Format) (*cluster, *sync.Map) {
 	return c, downgraded
 }
 
+func TestNewFormatWaitsUntilUpgradeIsFinished(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, func(cfg *Config) { cfg.InitialFormat = gate.OnDemand })
+		c.grow(3, 3, 0)
+		l := c.leader(time.Second)
+		if err := propose(l, registry.UpdateEntriesOp(gate.OnDemand)); err != nil {
+			t.Fatal(err)
+		}
+		err := propose(l, registry.UpdateEntriesOp(gate.Current))
+		if !errors.Is(err, registry.ErrTooNew) || registry.FormatOfKind(l.AcceptedKind()) != gate.OnDemand {
+			t.Fatalf("got %v and the accepted kind %d before the upgrade was finished", err, l.AcceptedKind())
+		}
+		finish := &registry.Entry{Store: new(registry.VersionStore), Key: new("format"), Value: []byte("6")}
+		if err := propose(l, registry.UpdateEntriesOp(gate.Current, finish)); err != nil {
+			t.Fatal(err)
+		}
+		c.kill(l.cfg.Node)
+		if err := propose(c.leader(time.Minute), registry.UpdateEntriesOp(gate.Current)); err != nil {
+			t.Errorf("after the upgrade was finished: %v", err)
+		}
+	})
+}
+
 func TestDowngradedVoterIsRemovedAndBlocksNoWrites(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c, downgraded := clusterUsing(t, gate.V3)

@@ -25,6 +25,7 @@ import (
 	"muster/node/frameworks/services"
 	"muster/node/gateway"
 	"muster/node/images"
+	"muster/node/limits"
 	"muster/node/link"
 	"muster/node/master"
 	"muster/node/master/recording"
@@ -42,6 +43,7 @@ import (
 	"muster/node/users/audit"
 	"muster/node/users/sso"
 	"muster/node/users/userapi"
+	"muster/node/versions"
 	"muster/node/volumes/csi/csinode"
 	"muster/node/volumes/volumeapi"
 	"muster/node/volumes/volumenode"
@@ -64,6 +66,9 @@ func (n *Node) assembleCluster() (err error) {
 	if n.epoch, err = identity.Epoch(n.cfg.IdentityDir()); err != nil {
 		return err
 	}
+	if n.version, err = n.loadVersion(); err != nil {
+		return err
+	}
 	// The quorum replicates over the mesh; its leader runs the master.
 	if n.quorum, err = n.newQuorum(); err != nil {
 		return err
@@ -77,9 +82,7 @@ func (n *Node) assembleCluster() (err error) {
 	n.peers = peers.New(n.cfg.Name, n.mesh, n.quorum, n.auth, n.log)
 	n.policy.Cluster, n.acls = n.mesh.ClusterName(), n.policy.ACLs.WithUsers(n.auth.Users)
 	n.terms = newTerms(n.quorum, n.metrics)
-	if n.limits, err = n.newLimitChecker(); err != nil {
-		return err
-	}
+	n.limits = limits.Checker{Terms: n.terms, Version: n.version, DiskSize: n.diskSize}
 	n.access = &access.Control{
 		Node: n.cfg.Name, Callers: n.auth, Rules: n.acls, Audit: func(r audit.Record) { n.audit.Add(r) },
 		NameOf: func(peer string) string { return n.peers.NameOf(identity.PeerID(peer)) },
@@ -112,17 +115,12 @@ func (n *Node) assembleMaster() (err error) {
 			Dir: n.cfg.Record, Effects: n.cfg.RecordEffects, Limit: int64(n.cfg.RecordLimit) << 20, Version: n.cfg.Version,
 		},
 	}, currentTerm{n.terms}, n.log)
-	edition, err := identity.LoadEdition(n.cfg.IdentityDir())
-	if err != nil {
-		return err
-	}
 	if n.secrets, err = secrets.New(secrets.Config{
 		IdentityDir: n.cfg.IdentityDir(), Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Quorum: n.quorum, ACLs: n.acls,
 		Cache: n.machine.Secrets, Consumers: func() secrets.Consumers { return n.services }, Log: n.log,
 		SnapshotSecret: func() (string, error) { return n.offsite.SecretName() },
 		Placement:      func(ctx context.Context, peer string) agentguard.Placement { return n.agentGuard.Placement(ctx, peer) },
-
-		EncryptByDefault: config.EncryptsRecords(edition),
+		Version:        n.version,
 	}); err != nil {
 		return err
 	}
@@ -150,9 +148,6 @@ func (n *Node) assembleAdministration() (err error) {
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Callers: n.auth, ACLs: n.acls, Views: n.views,
 		Master: n.master, Log: n.log, RootTokenFile: userapi.RootTokenFile(n.cfg),
 	})
-	if n.edition, err = identity.LoadEdition(n.cfg.IdentityDir()); err != nil {
-		return err
-	}
 	n.sso = sso.New(sso.Config{
 		Node: n.cfg.Name, Terms: n.terms, Users: n.users.Store(), SyncAfter: n.users.SyncAfter, Audit: n.audit.Add,
 		EnableEncryption: n.secrets.EnableEncryption, Caller: n.users.Caller, Log: n.log,
@@ -160,7 +155,7 @@ func (n *Node) assembleAdministration() (err error) {
 	n.admin = admin.New(admin.Config{
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Quorum: n.quorum, Peers: n.peers, Master: n.master,
 		Users: n.users, Log: n.log, WithoutExposedHosts: certapi.WithoutExposedHosts, CheckDemotion: n.checkDemotion,
-		ProtectPublicNames: config.ProtectsPublicNames(n.edition),
+		Version: n.version,
 	})
 	if n.tls, err = apitls.New(&n.cfg, n.mesh, n.admin, n.auth.Secured, n.log); err != nil {
 		return err
@@ -253,7 +248,7 @@ func (n *Node) assembleApplications() (err error) {
 	taskPolicy := placement.Policy{
 		Roles: n.policy.Roles, NoRoot: n.policy.NoRootSubmissions, NamedUsers: n.policy.ACLs.Restricts(acl.RunTasks),
 		DefaultNetwork: n.cfg.DefaultNetworkName, HomeRegion: n.policy.HomeRegion, CheckTask: precheck.Task,
-		ProtectPublicNames: config.ProtectsPublicNames(n.edition),
+		PrivateGroupImages: n.hasDefault(versions.PrivateGroupImages),
 	}
 	n.usage = usage.New(usage.Config{
 		Recorder: n.usageRecorder, Client: n.forwarder, ACLs: n.acls, View: n.views.Snapshot, Log: n.log,
@@ -301,10 +296,7 @@ func (n *Node) assembleReports() error {
 		Cluster: n.mesh.ClusterName(), Terms: n.terms, Log: n.log, Node: n.cfg.Name, Caller: n.users.Caller,
 		LostLeader: n.peers.LostLeader, HasLeader: func() bool { return n.peers.Leadership().Leader != "" },
 		Problems: func(ctx context.Context) (_, _ []problems.Problem, _ error) { return n.problems.Current(ctx) },
-		DefaultDelay: func() (time.Duration, error) {
-			edition, err := identity.LoadEdition(n.cfg.IdentityDir())
-			return config.DefaultAlertDelay(edition), err
-		},
+		Version:  n.version,
 	})
 	n.users.Store().AddCredentialSource(n.webhooks.Credentials)
 	n.silences = silence.New(silence.Config{Terms: n.terms, ACLs: n.acls, Members: n.rollouts.Members, Log: n.log})

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"syscall"
 
-	"muster/node/config"
 	"muster/node/fleet/webhook"
 	"muster/node/frameworks/kubernetes/clusters"
 	"muster/node/frameworks/variables"
@@ -18,13 +17,7 @@ import (
 	"muster/offers/cluster"
 	"muster/offers/registry"
 	"muster/offers/tenant"
-	"muster/p2p/identity"
 )
-
-func (n *Node) newLimitChecker() (limits.Checker, error) {
-	edition, err := identity.LoadEdition(n.cfg.IdentityDir())
-	return limits.Checker{Terms: n.terms, NewCluster: config.EnforcesAllLimits(edition), DiskSize: n.diskSize}, err
-}
 
 func (n *Node) diskSize() (int64, error) {
 	var fs syscall.Statfs_t

@@ -19,6 +19,7 @@ import (
 	"muster/node/replacement"
 	"muster/node/tlscert"
 	"muster/node/users"
+	"muster/node/versions"
 	"muster/offers/registry"
 	"muster/p2p/identity"
 	"muster/p2p/join"
@@ -29,7 +30,7 @@ var ErrLeftCluster = admin.ErrLeft
 
 // Init creates a cluster whose first member is the node in cfg.Dir, and returns the join token for other nodes.
 func Init(cfg config.Config, cluster string) (identity.Token, error) {
-	f, err := identity.Init(cfg.IdentityDir(), identity.InitConfig{Cluster: cluster, Name: cfg.Name, Edition: config.Edition})
+	f, err := identity.Init(cfg.IdentityDir(), identity.InitConfig{Cluster: cluster, Name: cfg.Name, Edition: int(versions.Current().Edition)})
 	if err != nil {
 		return identity.Token{}, err
 	}
@@ -51,7 +52,7 @@ func InitSecured(cfg config.Config, cluster, adminName string) (c SecuredCluster
 		return c, fmt.Errorf("admin %w", err)
 	}
 	f, err := identity.Init(cfg.IdentityDir(), identity.InitConfig{
-		Cluster: cluster, Name: cfg.Name, Secured: true, Edition: config.Edition,
+		Cluster: cluster, Name: cfg.Name, Secured: true, Edition: int(versions.Current().Edition),
 	})
 	if err != nil {
 		return c, err

@@ -18,6 +18,7 @@ import (
 	"muster/node/admin/secure"
 	"muster/node/agent"
 	"muster/node/fleet/nodesettings"
+	"muster/node/fleet/rollout"
 	"muster/node/fleet/upgrade"
 	"muster/node/frameworks/builtin"
 	"muster/node/images"
@@ -130,6 +131,9 @@ func (n *Node) record() directory.Record {
 		Labels: map[string]string{peers.RoleLabel: n.role(), peers.VotersLabel: strconv.Itoa(n.cfg.Voters)},
 	}
 	r.Labels[peers.KindsLabel] = strconv.Itoa(n.machine.Trial.LimitOperationKind(registry.NewestKind()))
+	if kind := n.machine.Trial.PreviousOperationKind(); kind > 0 {
+		r.Labels[rollout.PreviousKindsLabel] = strconv.Itoa(kind)
+	}
 	r.Labels[peers.ArchitectureLabel] = runtime.GOARCH
 	r.Labels[upgrade.Label] = n.installer.Consent()
 	r.Labels[peers.RankedLabel] = "yes"

@@ -47,6 +47,7 @@ import (
 	"muster/node/users/auth"
 	"muster/node/users/sso"
 	"muster/node/users/userapi"
+	"muster/node/versions"
 	"muster/node/volumes/csi/csinode"
 	"muster/node/volumes/volumeapi"
 	"muster/node/volumes/volumenode"
@@ -63,7 +64,7 @@ import (
 type Node struct {
 	cfg     config.Config
 	policy  offers.Config
-	edition int // see config.Edition
+	version versions.Cluster
 	log     *slog.Logger
 	started time.Time
 	metrics *metrics.Set

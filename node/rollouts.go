@@ -39,12 +39,12 @@ func (n *Node) assembleRollouts() error {
 	})
 	n.upgrades = upgrade.New(upgrade.Config{
 		Terms: n.terms, Rollouts: n.rollouts, Client: n.forwarder, RejectAnonymous: rejectAnonymous, Log: n.log,
-		Catalog: n.images.Catalog, Sign: n.signRelease,
+		Catalog: n.images.Catalog, Sign: n.signRelease, Version: n.version, Affected: n.affectedByDefault,
 	})
 	n.settings = nodesettings.New(nodesettings.Config{
 		Terms: n.terms, Rollouts: n.rollouts, Client: n.forwarder, RejectAnonymous: rejectAnonymous, Log: n.log,
 		UnreachableAfter: n.cfg.UnreachableAfter(), AssignMembers: n.admin.AssignMembers,
-		CheckNewLabelKeys: n.admin.CheckNewLabelKeys, Definitions: n.services.Definitions,
+		CheckNewLabelKeys: n.admin.CheckNewLabelKeys, Definitions: n.services.Definitions, Version: n.version,
 	})
 	cfg := restart.Config{Terms: n.terms, Rollouts: n.rollouts, Client: n.forwarder, RejectAnonymous: rejectAnonymous}
 	restarts, reboots := restart.New(waves.Restart, cfg), restart.New(waves.Reboot, cfg)

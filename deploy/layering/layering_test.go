@@ -137,6 +137,7 @@ var mayImport = map[string][]string{
 	"node/users/sso":        {"node/users", "isolate/backoff", "offers/acl", "offers/registry"},
 	"node/users/auth":       {"node/users", "offers/acl", "offers/mesos"},
 	"node/limits":           {"offers/acl", "offers/registry", "offers/tenant"},
+	"node/versions":         {"offers/registry"},
 	"node/leader":           {"offers/registry"},
 	"node/peers":            {"node/elements", "node/link", "offers/protocol", "offers/pool", "node/api/access", "node/users", "offers/acl", "offers/mesos", "node/apitypes", "node/api", "node/gateway", "node/config", "consensus", "p2p", "offers/registry"},
 	"node/admin":            {"node/users", "node/problems", "node/replacement", "offers/pool", "node/agent", "node/apitypes", "node/config", "node/network/ingress/certs", "node/peers", "node/secrets", "node/snapshot", "node/tlscert", "consensus", "p2p", "offers/registry", "telemetry/metrics", "offers/mesos"},
@@ -428,7 +429,7 @@ func TestImportsFollowLayeringRules(t *testing.T) {
 			if ours == "isolate/backoff" {
 				continue // every layer waits
 			}
-			if below(s.dir, "node") && (below(ours, "node/leader") || ours == "node/limits") {
+			if below(s.dir, "node") && (below(ours, "node/leader") || ours == "node/limits" || ours == "node/versions") {
 				continue // every feature builds on them
 			}
 			if !slices.ContainsFunc(mayImport[rule], func(f string) bool { return below(ours, f) }) {

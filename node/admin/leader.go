@@ -15,6 +15,7 @@ import (
 	"muster/node/replacement"
 	"muster/node/tlscert"
 	"muster/node/users"
+	"muster/node/versions"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 	"muster/p2p"
@@ -31,8 +32,8 @@ type Config struct {
 	Users  Users
 	Log    *slog.Logger
 
-	// ProtectPublicNames makes a confined member need a label to get a certificate for its own name, if that has a dot.
-	ProtectPublicNames bool
+	// Version decides whether a confined member needs a label to get a certificate for its own name, if that has a dot.
+	Version versions.Cluster
 	// CheckDemotion returns an error if an agent has work that must stay on a node that may vote.
 	CheckDemotion func(ctx context.Context, agent string) error
 	// WithoutExposedHosts removes the hosts of services from the names for a member's API certificate.
@@ -87,7 +88,7 @@ func New(cfg Config) *Leader {
 	return &Leader{
 		terms: cfg.Terms, client: cfg.Client, mesh: cfg.Mesh, quorum: cfg.Quorum, peers: cfg.Peers,
 		master: cfg.Master, users: cfg.Users, log: cfg.Log,
-		tlsNames:            tlsNames{directory: cfg.Mesh.Directory(), protectPublicNames: cfg.ProtectPublicNames},
+		tlsNames:            tlsNames{directory: cfg.Mesh.Directory(), version: cfg.Version},
 		withoutExposedHosts: cfg.WithoutExposedHosts, checkDemotion: cfg.CheckDemotion,
 		replacements: leader.NewTable[replacement.Record](cfg.Terms, replacement.Store, gate.V4),
 	}

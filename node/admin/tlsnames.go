@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"muster/node/leader"
+	"muster/node/versions"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 	"muster/p2p/directory"
@@ -19,8 +20,8 @@ const tlsNamesStore = "tls-names"
 
 // tlsNames keeps the confined members of a secured cluster from getting certificates for the names of other nodes.
 type tlsNames struct {
-	directory          *directory.Directory
-	protectPublicNames bool // see Config
+	directory *directory.Directory
+	version   versions.Cluster // see Config
 
 	mu      sync.Mutex
 	term    *leader.Term               // the term in which the maps were loaded
@@ -84,7 +85,7 @@ const (
 
 // isApprovedName reports whether a folded name is an address, the member's name or in its labels. Any other name could
 // later be given to a service or a load balancer. Addresses change without an admin, and NAT hides them from the leader.
-func (t *tlsNames) isApprovedName(m *registry.AdmitMember, name string) bool {
+func isApprovedName(m *registry.AdmitMember, name string, edition versions.Edition) bool {
 	own := name == foldTLSName(m.GetName())
 	for key, value := range m.GetAssignment().GetLabels() {
 		kind, _, _ := strings.Cut(key, ".")
@@ -95,7 +96,20 @@ func (t *tlsNames) isApprovedName(m *registry.AdmitMember, name string) bool {
 		}
 	}
 	_, err := netip.ParseAddr(name)
-	return err == nil || own && !(t.protectPublicNames && strings.Contains(name, "."))
+	return err == nil || own && !(edition.Has(versions.ApprovedHostNames) && strings.Contains(name, "."))
+}
+
+// MembersWithUnapprovedNames returns the members whose certificates lack their own name with the current defaults.
+func (l *Leader) MembersWithUnapprovedNames() (names []string) {
+	l.terms.Read(func(s *registry.State) {
+		for _, m := range s.Members() {
+			if !registry.MayVote(m.GetRole()) && !isApprovedName(m, foldTLSName(m.GetName()), versions.Current().Edition) {
+				names = append(names, m.GetName())
+			}
+		}
+	})
+	slices.Sort(names)
+	return names
 }
 
 func (t *tlsNames) mayClaim(s *registry.State, peer, name string) bool {
@@ -105,7 +119,7 @@ func (t *tlsNames) mayClaim(s *registry.State, peer, name string) bool {
 		return false
 	case registry.MayVote(self.GetRole()): // it can obtain the CA key anyway
 		return true
-	case strings.HasSuffix(name, ".mesos"), !t.isApprovedName(self, name):
+	case strings.HasSuffix(name, ".mesos"), !isApprovedName(self, name, t.version.EditionIn(s)):
 		return false
 	}
 	ownName := foldTLSName(self.GetName()) == name

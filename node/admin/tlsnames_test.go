@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/node/leader/leadertest"
+	"muster/node/versions"
 	"muster/offers/registry"
 	"muster/p2p/directory"
 	"muster/p2p/identity"
@@ -75,16 +76,17 @@ func TestDottedMemberNameNeedsApprovalInNewCluster(t *testing.T) {
 	const name = "mail.corp.example"
 	for _, c := range []struct {
 		role, label, value string
-		protect, want      bool
+		edition            versions.Edition
+		want               bool
 	}{
-		{"worker", "", "", false, true}, {"worker", "", "", true, false}, {"any", "", "", true, true},
-		{"worker", tlsNameLabel, name, true, true}, {"worker", tlsDomainLabel, "corp.example", true, true},
-		{"worker", tlsDomainLabel, "orp.example", true, false},
+		{"worker", "", "", 0, true}, {"worker", "", "", 1, false}, {"any", "", "", 1, true},
+		{"worker", tlsNameLabel, name, 1, true}, {"worker", tlsDomainLabel, "corp.example", 1, true},
+		{"worker", tlsDomainLabel, "orp.example", 1, false},
 	} {
 		log, m := leadertest.NewLog(), AdmitMember("peer", name, nil).GetAdmitMember()
 		m.Role, m.Assignment = &c.role, &registry.Assignment{Labels: map[string]string{c.label: c.value}}
 		log.State.PutMember(m)
-		names := &tlsNames{directory: directory.New("self", time.Second), protectPublicNames: c.protect}
+		names := &tlsNames{directory: directory.New("self", time.Second), version: versions.Cluster{Created: c.edition}}
 		got, err := names.claim(t.Context(), leadertest.Leading(t, log).Current(), "peer", []string{name})
 		if err != nil || (len(got) == 1) != c.want {
 			t.Errorf("%+v: got %q, %v", c, got, err)

@@ -6,15 +6,16 @@ import (
 	"slices"
 
 	"muster/node/leader"
+	"muster/node/versions"
 	"muster/offers/acl"
 	"muster/offers/registry"
 )
 
 // Checker applies the limits on the leader. The zero value describes an earlier cluster without users.
 type Checker struct {
-	Terms      *leader.Terms
-	NewCluster bool                  // see RejectsInNewClusters
-	DiskSize   func() (int64, error) // in bytes; if it is nil, limits in DiskPercent are not enforced
+	Terms    *leader.Terms
+	Version  versions.Cluster      // see RejectsInNewClusters
+	DiskSize func() (int64, error) // in bytes; if it is nil, limits in DiskPercent are not enforced
 }
 
 // Change is the effect of a request on one limit.
@@ -35,7 +36,9 @@ func (c Checker) Owners() Owners {
 	return ownersOf(acl.Grants{}.With(users))
 }
 
-func (c Checker) enforces(l *Limit) bool { return l.Kind != RejectsInNewClusters || c.NewCluster }
+func (c Checker) enforces(l *Limit) bool {
+	return l.Kind != RejectsInNewClusters || c.Version.Has(versions.SharedLimits)
+}
 
 // resolve returns a limit in the unit of its usage.
 func (c Checker) resolve(row *Limit) (l Limit, err error) {

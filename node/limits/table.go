@@ -39,7 +39,7 @@ type Kind int
 // The kinds.
 const (
 	Rejects              Kind = iota
-	RejectsInNewClusters      // earlier releases had no share, so their clusters only report a problem
+	RejectsInNewClusters      // clusters without versions.SharedLimits only report a problem
 	Evicts                    // the largest consumer loses its oldest record; being full is not a problem
 	AdminOnly                 // only admins create the objects, up to Total
 	Aggregate                 // has no shares, because other rows limit what a group adds to it

@@ -87,6 +87,8 @@ const (
 	NoIngressNode      Kind = "no_ingress_node"
 	WebhookFailing     Kind = "webhook_failing"
 	UpgradeBlocked     Kind = "upgrade_blocked"
+	UpgradeNotFinished Kind = "upgrade_not_finished"
+	DefaultsOutdated   Kind = "defaults_outdated"
 	LeaderNotAnnounced Kind = "leader_not_announced"
 	CheckFailed        Kind = "check_failed"
 )
@@ -191,7 +193,7 @@ var kinds = map[Kind]struct {
 	NodeOutdated: {Critical, "node", "versions", "Node $ cannot vote or lead",
 		"upgrade it with `muster upgrade FILE --node $`, or start it with `--role worker`"},
 	NodeVersionDiffers: {Info, "node", "versions", "Node $ runs another version",
-		"finish the upgrade with `muster upgrade FILE`: new features are rejected until all nodes run the new version"},
+		"upgrade it with `muster upgrade FILE`: new features are rejected until all nodes run the new version"},
 	ReplacementRejected: {Warning, "node", "nodes", "The machine that replaces $ cannot join", ""},
 	NodeRolloutFailed: {Warning, "node", "nodes", "A rollout has failed on $",
 		"see `muster node reboot status`, then run `muster node reboot resume` or `muster node reboot skip $`"},
@@ -234,6 +236,10 @@ var kinds = map[Kind]struct {
 		"check that the leader can reach the receiver, with `muster cluster webhook test $`; " +
 			"change its address with `muster cluster webhook set $ URL`"},
 	UpgradeBlocked: {Warning, "cluster", "versions", "The upgrade cannot continue", "see `muster upgrade status`"},
+	UpgradeNotFinished: {Info, "cluster", "versions", "The upgrade is not finished",
+		"once you no longer need a rollback, upgrade the CLI and run `muster upgrade finish`"},
+	DefaultsOutdated: {Info, "cluster", "versions", "The cluster lacks the current defaults",
+		"see `muster upgrade finish --adopt-defaults --dry-run`, and then run `muster upgrade finish --adopt-defaults`"},
 	LeaderNotAnnounced: {Warning, "cluster", "announce", "The leader is not announced in ZooKeeper",
 		"start ZooKeeper or restore the connection to it; only clients that use zk:// are affected"},
 	CheckFailed: {Warning, "check", "problems", "Failed to check the $",

@@ -10,6 +10,10 @@ type Upgrade struct {
 
 	Unverified  bool   // a node has rejected the release's signature
 	WithoutKeys []Node // they accept unsigned releases, unlike other nodes
+
+	Unfinished      string // the release of all voters and standbys, if an admin has yet to finish the upgrade to it
+	DefaultsOf      string // the release whose defaults the cluster has
+	MissingDefaults int    // how many defaults have changed since
 }
 
 // RolloutFailure is a node at which a rollout has failed. Command controls that rollout.
@@ -28,6 +32,14 @@ func (f *findings) checkUpgrade(s *Snapshot) {
 	for _, n := range s.Upgrade.WithoutKeys {
 		p := f.addNode(NodeInsecure, n, "it accepts unsigned releases, although other nodes require a signature")
 		p.Remedy, p.part = "set release_keys in its configuration file, and restart its daemon", "release_keys"
+	}
+	if u := s.Upgrade; u.Unfinished != "" {
+		f.addf(UpgradeNotFinished, s.Name, "the cluster keeps its earlier data format, so it rejects features that need %s",
+			u.Unfinished)
+	}
+	if u := s.Upgrade; u.MissingDefaults > 0 {
+		f.addf(DefaultsOutdated, s.Name, "it has those of release %s; a new cluster differs in %d of them",
+			u.DefaultsOf, u.MissingDefaults)
 	}
 	if s.Upgrade.Blocked != "" {
 		f.add(UpgradeBlocked, s.Name, s.Upgrade.Blocked)

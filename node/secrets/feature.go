@@ -10,6 +10,7 @@ import (
 	"muster/node/agentguard"
 	"muster/node/leader"
 	"muster/node/secrets/catalog"
+	"muster/node/versions"
 	"muster/offers/acl"
 	"muster/offers/registry"
 	"muster/p2p"
@@ -37,8 +38,8 @@ type Config struct {
 	// Placement returns the work that leaders have placed on a node.
 	Placement func(ctx context.Context, peer string) agentguard.Placement
 	Log       *slog.Logger
-	// EncryptByDefault is set if the cluster was created by a release with encrypted tables.
-	EncryptByDefault bool
+	// Version decides whether tables are encrypted by default.
+	Version versions.Cluster
 }
 
 // Quorum reports the voters and standbys. consensus.Quorum implements it.
@@ -62,7 +63,7 @@ func New(cfg Config) (*Feature, error) {
 	f := &Feature{node: cfg, Store: newStore(storeConfig{
 		Self: string(cfg.Mesh.ID()), NodeKey: nodeKey, Terms: cfg.Terms,
 		Members: meshMembers{cfg.Quorum, cfg.Client, cfg.Mesh.Directory()}, Consumers: cfg.Consumers, Log: cfg.Log,
-		SnapshotSecret: cfg.SnapshotSecret, EncryptByDefault: cfg.EncryptByDefault,
+		SnapshotSecret: cfg.SnapshotSecret, Version: cfg.Version,
 	})}
 	cfg.Terms.SetKeys(f.Store)
 	if cfg.Cache != nil {

@@ -10,6 +10,7 @@ import (
 
 	"muster/isolate/backoff"
 	"muster/node/leader"
+	"muster/node/versions"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
@@ -38,7 +39,7 @@ func (s *Store) RecordKey() (cipher.AEAD, error) {
 
 // encryptsRecords is false in an upgraded cluster until EnableEncryption, because its restores may have needed no key.
 func (s *Store) encryptsRecords() bool {
-	return s.cfg.EncryptByDefault || s.entry(versionKeys+recordsID) != nil
+	return s.cfg.Version.Has(versions.EncryptedRecords) || s.entry(versionKeys+recordsID) != nil
 }
 
 // EnableEncryption encrypts the existing and all future records.

@@ -85,7 +85,7 @@ func TestUpgradedClusterEncryptsOnlyOnRequest(t *testing.T) {
 
 func TestRecordsStayReadableForAnOlderVoter(t *testing.T) {
 	withLogins(t, leader.Essential, func(l *logins) {
-		l.store.cfg.EncryptByDefault, l.oldVoter = true, true
+		l.store.cfg.Version.Created, l.oldVoter = 1, true
 		l.check(l.put("hunter2"))
 		l.expect("hunter2", true)
 	})
@@ -94,7 +94,7 @@ func TestRecordsStayReadableForAnOlderVoter(t *testing.T) {
 func TestRecordsSurviveRotationAndRestore(t *testing.T) {
 	withLogins(t, leader.Essential, func(l *logins) {
 		ctx := l.t.Context()
-		l.store.cfg.EncryptByDefault, l.quorum = true, []string{"standby"}
+		l.store.cfg.Version.Created, l.quorum = 1, []string{"standby"}
 		l.check(l.put("hunter2"))
 		l.set(l.store, "/s", "collects garbage")
 		l.check(l.store.RotateKey(ctx, false))
@@ -133,7 +133,7 @@ func TestOnlyAnExpendableKeyIsReplacedWhenMissing(t *testing.T) {
 		"record": func(l *logins) { _, err := l.store.EnsureRecordKey(l.t.Context(), leader.Essential); l.check(err) },
 	} {
 		withLogins(t, leader.Expendable, func(l *logins) {
-			l.store.cfg.EncryptByDefault = true
+			l.store.cfg.Version.Created = 1
 			l.check(l.put("hunter2"))
 			do(l)
 			l.lead("restored")

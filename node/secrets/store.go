@@ -14,6 +14,7 @@ import (
 
 	"muster/node/leader"
 	"muster/node/secrets/catalog"
+	"muster/node/versions"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
@@ -48,8 +49,8 @@ type storeConfig struct {
 	Consumers func() Consumers
 	Log       *slog.Logger
 
-	SnapshotSecret   func() (string, error) // see Config
-	EncryptByDefault bool
+	SnapshotSecret func() (string, error) // see Config
+	Version        versions.Cluster
 }
 
 // members gives access to the nodes that hold the cluster key.

@@ -97,6 +97,8 @@ func (s *State) apply(op *Op) error {
 		return s.updateEntries(o.UpdateFormat4Entries)
 	case *Op_UpdateFormat5Entries:
 		return s.updateEntries(o.UpdateFormat5Entries)
+	case *Op_UpdateFormat6Entries:
+		return s.updateEntries(o.UpdateFormat6Entries)
 	case *Op_StageEntries:
 		return s.stageEntries(o.StageEntries)
 	case *Op_StoreVariable:

@@ -3,6 +3,7 @@ package registry
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"muster/offers/registry/gate"
 )
@@ -24,6 +25,8 @@ func UpdateEntriesOp(format gate.Format, entries ...*Entry) *Op {
 		return &Op{Op: &Op_UpdateFormat4Entries{update}}
 	case gate.V5:
 		return &Op{Op: &Op_UpdateFormat5Entries{update}}
+	case gate.V6:
+		return &Op{Op: &Op_UpdateFormat6Entries{update}}
 	}
 	panic(fmt.Sprintf("format %d has no operation kind", format))
 }
@@ -31,7 +34,8 @@ func UpdateEntriesOp(format gate.Format, entries ...*Entry) *Op {
 // UpdatedEntries returns the entries of an UpdateEntriesOp of any format, and nil for other operations.
 func (x *Op) UpdatedEntries() []*Entry {
 	return cmp.Or(x.GetUpdateEntries(), x.GetUpdateNewerEntries(), x.GetUpdateNetworkEntries(),
-		x.GetUpdateApplicationEntries(), x.GetUpdateFormat4Entries(), x.GetUpdateFormat5Entries()).GetEntries()
+		x.GetUpdateApplicationEntries(), x.GetUpdateFormat4Entries(), x.GetUpdateFormat5Entries(),
+		x.GetUpdateFormat6Entries()).GetEntries()
 }
 
 // FormatOfKind returns the format of a release whose newest operation kind is kind.
@@ -42,6 +46,38 @@ func FormatOfKind(kind int) gate.Format {
 	}
 	return format
 }
+
+// NewestKindOf returns the newest operation kind of a format.
+func NewestKindOf(format gate.Format) int {
+	if format >= gate.Current {
+		return NewestKind()
+	}
+	return UpdateEntriesOp(format+1).Kind() - 1
+}
+
+// VersionStore holds the format and the edition that an admin has chosen. Package node/versions reads it.
+const VersionStore = "version"
+
+// FinishesUpgrade reports whether x may raise the cluster's format beyond gate.OnDemand.
+func (x *Op) FinishesUpgrade() bool {
+	return slices.ContainsFunc(x.UpdatedEntries(), func(e *Entry) bool { return e.GetStore() == VersionStore })
+}
+
+// WhyUnavailable returns the reason why a quorum does not accept a format. It matches ErrTooNew.
+func WhyUnavailable(format gate.Format) error {
+	if format > gate.OnDemand {
+		return unfinishedError{}
+	}
+	return ErrTooNew
+}
+
+type unfinishedError struct{}
+
+func (unfinishedError) Error() string {
+	return "the cluster's upgrade is not finished: upgrade all voters and standbys, and run `muster upgrade finish`"
+}
+
+func (unfinishedError) Is(target error) bool { return target == ErrTooNew }
 
 // FormatOfEntries returns the newest format among entries.
 func FormatOfEntries(entries ...*Entry) (format gate.Format) {

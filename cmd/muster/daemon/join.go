@@ -15,6 +15,7 @@ import (
 	"muster/cmd/muster/settings"
 	"muster/node"
 	"muster/node/config"
+	"muster/node/versions"
 	"muster/offers/registry"
 	"muster/p2p/host"
 	"muster/p2p/identity"
@@ -104,8 +105,8 @@ joins as a new member.
 
 // needsTLSNameLabel reports whether a secured cluster omits a member's own name from its certificate by default.
 func needsTLSNameLabel(name, role string, edition int) bool {
-	return config.ProtectsPublicNames(edition) && !registry.MayVote(role) && strings.Contains(name, ".") &&
-		net.ParseIP(name) == nil
+	return versions.Edition(edition).Has(versions.ApprovedHostNames) && !registry.MayVote(role) &&
+		strings.Contains(name, ".") && net.ParseIP(name) == nil
 }
 
 // joinAndSave joins a cluster and saves the settings for the daemon. If the token is for a replacement, it changes cfg to

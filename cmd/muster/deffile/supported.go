@@ -11,6 +11,7 @@ import (
 	"muster/node/client"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/jobs"
+	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
 
@@ -29,11 +30,14 @@ func CheckSupported(ctx context.Context, nodes *client.Client, definitions ...an
 		return nil
 	}
 	format, err := QuorumFormat(ctx, nodes)
-	if err == nil && format < need.Format {
-		err = fmt.Errorf("a voter or standby runs an earlier release, which may ignore the field %q: upgrade all "+
-			"voters and standbys first", need.Field)
+	switch {
+	case err != nil || format >= need.Format:
+		return err
+	case need.Format > gate.OnDemand:
+		return fmt.Errorf("the field %q is not available: %w", need.Field, registry.WhyUnavailable(need.Format))
 	}
-	return err
+	return fmt.Errorf("a voter or standby runs an earlier release, which may ignore the field %q: upgrade all "+
+		"voters and standbys first", need.Field)
 }
 
 func needOf(text []byte) (need gate.Requirement) {

@@ -165,7 +165,7 @@ func explain(r waves.Rollout) (lines []string) {
 	switch command, w := r.Kind.Command(), r.Policy.Window; {
 	case r.State == waves.Stopped && slices.ContainsFunc(r.Nodes, unverified):
 		add("run `%s FILE` with a correctly signed release, or `%[1]s cancel`", command)
-	case r.State == waves.Stopped && (r.Kind == waves.Upgrade || r.Kind == waves.Settings):
+	case r.State == waves.Stopped && (slices.Contains(r.Actions, waves.Rollback) || r.Kind == waves.Settings):
 		add("run `%s resume`, `%[1]s skip NODE`, `%[1]s rollback` or `%[1]s cancel`", command)
 	case r.State == waves.Stopped:
 		add("run `%s resume`, `%[1]s skip NODE` or `%[1]s cancel`", command)

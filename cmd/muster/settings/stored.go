@@ -12,6 +12,7 @@ import (
 	"muster/node/config"
 	"muster/node/fleet/nodesettings"
 	"muster/node/fleet/profile"
+	"muster/node/versions"
 	"muster/p2p/identity"
 )
 
@@ -74,13 +75,17 @@ func resolve(c *cobra.Command, file source, stored profile.Values) (cfg config.C
 	}
 	// Without a readable membership no daemon starts, and the commands that create or repair one need the settings.
 	edition, _ := identity.LoadEdition(cfg.IdentityDir())
-	defaults := source{"the cluster's defaults", config.EditionDefaults(edition)}
+	defaults := source{"the cluster's defaults", versions.Edition(edition).SettingsSince(0)}
 	if cfg, err = merge(c, saved, file, []string{"locked_settings", "no_upgrades", "release_keys"}); err != nil {
 		return cfg, nil, err
 	}
 	sources := []source{defaults, saved}
 	for key, v := range stored {
-		if config.IsStorable(key) && !cfg.IsLocked(key) {
+		switch {
+		case !config.IsStorable(key) || cfg.IsLocked(key):
+		case v.Profile == profile.Defaults:
+			defaults.values[key] = v.Text
+		default:
 			sources = append(sources, source{"profile " + v.Profile, map[string]string{key: v.Text}})
 		}
 	}
@@ -95,7 +100,7 @@ func resolve(c *cobra.Command, file source, stored profile.Values) (cfg config.C
 			Key: s.Key, Value: cmp.Or(text, s.Default), Source: cmp.Or(kinds[from], from),
 			Locked: config.IsStorable(s.Key) && cfg.IsLocked(s.Key),
 		}
-		if kinds[from] != "" {
+		if kinds[from] != "" && stored[s.Key].Profile != profile.Defaults {
 			entry.Overrides = stored[s.Key].Profile
 		}
 		if config.IsSecret(s.Key, text) {

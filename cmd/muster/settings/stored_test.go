@@ -14,6 +14,7 @@ import (
 	"muster/node/config"
 	"muster/node/fleet/nodesettings"
 	"muster/node/fleet/profile"
+	"muster/node/versions"
 	"muster/p2p/identity"
 )
 
@@ -99,8 +100,8 @@ func TestOnlyNewClustersOversubscribeByDefault(t *testing.T) {
 		want    string
 	}{
 		{0, nil, "off"},
-		{config.Edition, nil, "auto"},
-		{config.Edition, profile.Values{"oversubscription": {Text: "off"}}, "off"},
+		{1, nil, "auto"},
+		{1, profile.Values{"oversubscription": {Text: "off"}}, "off"},
 	} {
 		node, c := config.Config{Dir: t.TempDir()}, &cobra.Command{}
 		AddAllFlags(c)
@@ -111,6 +112,27 @@ func TestOnlyNewClustersOversubscribeByDefault(t *testing.T) {
 		cfg, _, err := ReadWithStored(c, func(string) ([]byte, error) { return json.Marshal(nodesettings.Stored{Values: tc.stored}) })
 		if err != nil || cfg.Oversubscription != tc.want || cfg.SeparateRevocable != (tc.edition > 0) {
 			t.Errorf("%+v: got %q and %v, %v", tc, cfg.Oversubscription, cfg.SeparateRevocable, err)
+		}
+	}
+}
+
+func TestSavedFlagsOverrideAdoptedDefaults(t *testing.T) {
+	node, c := config.Config{Dir: t.TempDir()}, &cobra.Command{}
+	AddAllFlags(c)
+	_, err := identity.Init(node.IdentityDir(), identity.InitConfig{Name: "a"})
+	err = errors.Join(err, os.WriteFile(savedFile(node), []byte(`{"oversubscription": "off"}`), 0o600))
+	if err := errors.Join(err, c.ParseFlags([]string{"--dir", node.Dir})); err != nil {
+		t.Fatal(err)
+	}
+	stored := nodesettings.Stored{Values: profile.Values{}}
+	stored.Values.AddDefaults(versions.Current().Edition.SettingsSince(0))
+	cfg, sources, err := ReadWithStored(c, func(string) ([]byte, error) { return json.Marshal(stored) })
+	if err != nil || cfg.Oversubscription != "off" || !cfg.SeparateRevocable {
+		t.Errorf("got %q and %v, %v", cfg.Oversubscription, cfg.SeparateRevocable, err)
+	}
+	for _, s := range sources.Settings {
+		if s.Overrides != "" {
+			t.Errorf("%s is reported as overriding a profile", s.Key)
 		}
 	}
 }

@@ -53,8 +53,19 @@ func sendAction(c *cobra.Command, nodes *client.Client, action waves.Action, s s
 	})
 }
 
+// firstWithFinish is earlier than all versions that have `muster upgrade finish`, and later than the others.
+const firstWithFinish = "0.6.0-0"
+
+func needsFinish(s release.Status) bool {
+	return s.State.IsFinished() && s.Count(release.Upgraded) > 0 && s.Selector.IsZero() && !s.Rollback && !s.Finished &&
+		release.IsNewer(s.Version, firstWithFinish)
+}
+
 func reportOf(s release.Status) rollouts.Report {
 	r := waves.Rollout{Kind: waves.Upgrade, Target: s.Target(), State: s.State, Reason: s.Reason, Started: s.Started, Pace: s.Pace}
+	if !s.Rollback && !s.Finished {
+		r.Actions = []waves.Action{waves.Rollback}
+	}
 	var rows [][]string
 	for _, n := range s.Nodes {
 		shared := waves.NodeStatus{Peer: n.Peer, Name: n.Name, State: n.State.Shared(), Reason: n.Reason}
@@ -76,6 +87,9 @@ func reportOf(s release.Status) rollouts.Report {
 	return rollouts.Report{Rollout: r, JSON: s, Print: func(out *output.Printer, brief bool) {
 		if out.Line("%s", rollouts.Summarize(r)); !brief && rows != nil {
 			out.Table([]string{"NODE", "VERSION", "STATE", "REASON"}, rows)
+		}
+		if needsFinish(s) {
+			out.Line("`muster upgrade rollback` undoes it, until you run `muster upgrade finish` with the new release's CLI")
 		}
 	}}
 }

@@ -51,7 +51,7 @@ func Command() *cobra.Command {
 	f.BoolVar(&o.request.AllowDowngrade, "allow-downgrade", false, "also replace newer releases")
 	rollouts.AddPolicyFlags(c, waves.DefaultSize)
 	rollouts.AddRequestFlags(c)
-	c.AddCommand(subject().Commands()...)
+	c.AddCommand(append(subject().Commands(), finishCommand())...)
 	return c
 }
 

@@ -89,10 +89,15 @@ func newUpgradeCluster(t *testing.T) *upgradeCluster {
 	if err != nil || size < 5 || size > 90 {
 		t.Fatal("UPGRADE_NODES must be a number from 5 to 90")
 	}
+	return newUpgradeClusterOf(t, size, e2e.Binary)
+}
+
+func newUpgradeClusterOf(t *testing.T, size int, program string) *upgradeCluster {
 	c, dir := &upgradeCluster{t: t, size: size}, t.TempDir()
 	e2e.NoError(t, hosts.Bridge("wan", e2e.InternetGateway+"/24"))
 	for i := range size {
 		m := e2e.NewUnpluggedMachine(t, dir, fmt.Sprintf("node%02d", i), fmt.Sprint("198.18.0.", i+1))
+		m.Node.Muster = program
 		l := &e2e.Site{Machine: m, Gateway: e2e.InternetGateway}
 		c.nodes, l.Args = append(c.nodes, l), []string{"--no-mdns"}
 		c.boot(l)

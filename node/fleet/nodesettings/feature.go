@@ -13,6 +13,7 @@ import (
 	"muster/node/fleet/waves"
 	"muster/node/frameworks/app"
 	"muster/node/leader"
+	"muster/node/versions"
 	"muster/offers/registry/gate"
 )
 
@@ -24,6 +25,7 @@ type Config struct {
 	Terms    *leader.Terms
 	Client   leader.Client
 	Rollouts *rollout.Coordinator
+	Version  versions.Cluster // supplies the adopted defaults
 	// AssignMembers is the method of admin.Leader.
 	AssignMembers func(context.Context, map[string]bool, apitypes.AssignmentChange) ([]apitypes.MemberInfo, error)
 	// CheckNewLabelKeys is the method of admin.Leader.

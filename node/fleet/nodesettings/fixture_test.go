@@ -20,7 +20,9 @@ import (
 	"muster/node/fleet/waves"
 	"muster/node/leader"
 	"muster/node/leader/leadertest"
+	"muster/node/versions"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 // world is a leader "a" and the workers "b" to "e", in virtual time.
@@ -45,6 +47,7 @@ type fakeNode struct {
 	dropsOrders, losesContact          bool
 	status                             trial.Status
 	values                             profile.Values
+	format                             gate.Format // 0 if the leader has no record
 }
 
 func simulate(t *testing.T, test func(*world)) {
@@ -61,7 +64,7 @@ func simulate(t *testing.T, test func(*world)) {
 		}
 		terms, discard := leadertest.Terms(log), slog.New(slog.DiscardHandler)
 		c := rollout.New(rollout.Config{Terms: terms, Cluster: w, Log: discard})
-		w.feature = New(Config{Terms: terms, Client: w, Rollouts: c, Log: discard})
+		w.feature = New(Config{Terms: terms, Client: w, Rollouts: c, Version: versions.Cluster{Read: terms.Read}, Log: discard})
 		c.Register(w.feature)
 		w.endTerm = func() {}
 		w.failOver()
@@ -126,6 +129,9 @@ func (w *world) Facts() (f rollout.Facts) {
 			m.Role = waves.Leader
 		} else if n.votes {
 			m.Role = waves.Voter
+		}
+		if n.format != 0 {
+			m.Version, m.Format = "known", n.format
 		}
 		if !n.old {
 			m.Revision = n.Revision()

@@ -36,8 +36,13 @@ func (p *progress) rolloutID() string {
 	return p.id
 }
 
-func digestOf(profiles *leader.Tx[profile.Profile]) string {
-	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%q", profiles.Encoded()))) // fmt sorts the keys
+// digestOf covers the adopted defaults too, so that an adoption starts a rollout that cannot be rolled back.
+func (f *Feature) digestOf(profiles *leader.Tx[profile.Profile]) string {
+	text := fmt.Appendf(nil, "%q", profiles.Encoded()) // fmt sorts the keys
+	if defaults := f.cfg.Version.AdoptedSettings(); len(defaults) > 0 {
+		text = fmt.Appendf(text, "%q", defaults)
+	}
+	return fmt.Sprintf("%.8x", sha256.Sum256(text))
 }
 
 // parsePolicy returns the policy in a request's query, or nil.
@@ -85,7 +90,7 @@ func (f *Feature) updateProfiles(r *http.Request, edit func(*leader.Tx[profile.P
 		if err != nil {
 			return err
 		}
-		if id := digestOf(profiles); id != old.id {
+		if id := f.digestOf(profiles); id != old.id {
 			h := history{old.byName, id, rand.Text()}
 			if r := before.Rollout; r.IsFinished() || r.Names(waves.Pending, waves.Changing, waves.Lost, waves.Failed) == nil {
 				control.Supersede(r, waves.Policy{})

@@ -15,6 +15,7 @@ import (
 	"muster/node/fleet/trial"
 	"muster/node/fleet/waves"
 	"muster/node/leader"
+	"muster/offers/registry/gate"
 )
 
 // progress implements rollout.Progress.
@@ -44,12 +45,15 @@ func (f *Feature) load(tx *rollout.Tx) (*progress, error) {
 	}
 	// Redacted profiles would look like a new change, and an edit or a rollback would copy them between the tables.
 	tx.Freeze(waves.Settings, cmp.Or(f.profiles.In(tx.Batch).Locked(), f.history.In(tx.Batch).Locked()))
-	p := &progress{f, tx, byName, digestOf(f.profiles.In(tx.Batch)), previous, map[string]profile.Node{}, false}
-	p.used = len(byName)+len(records) > 0 || previous.Successor != ""
-	sorted := profile.Sorted(byName)
+	p := &progress{f, tx, byName, f.digestOf(f.profiles.In(tx.Batch)), previous, map[string]profile.Node{}, false}
+	sorted, defaults := profile.Sorted(byName), f.cfg.Version.AdoptedSettings()
+	p.used = len(byName)+len(records)+len(defaults) > 0 || previous.Successor != ""
 	for _, m := range tx.Facts().Members {
 		n := profile.Node{
 			Node: m.Node, Record: records[m.Peer], Wanted: profile.Merge(sorted, m.Node), Online: m.Alive, Running: m.Revision,
+		}
+		if m.Version == "" || m.Format >= gate.V6 { // earlier releases would let them override the node's saved flags
+			n.Wanted.AddDefaults(defaults)
 		}
 		if p.nodes[m.Peer] = n; n.ClearObsoleteFailure() {
 			p.put(n)

@@ -9,9 +9,11 @@ import (
 	"time"
 
 	"muster/node/agent/state"
+	"muster/node/config"
 	"muster/node/fleet/profile"
 	"muster/node/fleet/waves"
 	"muster/node/problems"
+	"muster/node/versions"
 	"muster/offers/mesos"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
@@ -320,4 +322,35 @@ func TestAdminStoresTaskPrivileges(t *testing.T) {
 			w.Errorf("got %+v", a)
 		}
 	})
+}
+
+func TestAdoptedDefaultsReachOnlyNodesThatRankThemLast(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.call("PUT", "/profiles/p", `{"selector": {"nodes": ["c"]}, "values": {"oversubscription": "off"}}`)
+		w.edit("b", func(n *fakeNode) { n.format = gate.V5 })
+		w.edit("c", func(n *fakeNode) { n.format = gate.V6 })
+		advance(10 * time.Minute)
+		edition := &registry.Entry{Store: new(registry.VersionStore), Key: new(versions.EditionKey), Value: []byte("1")}
+		w.check(w.feature.cfg.Terms.Current().Commit(w.Context(), registry.UpdateEntriesOp(gate.V6, edition)))
+		w.failOver()
+		advance(10 * time.Minute)
+		for name, want := range map[string]profile.Value{
+			"b": {}, "c": {Text: "off", Profile: "p"}, "d": {Text: "auto", Profile: profile.Defaults},
+		} {
+			w.edit(name, func(n *fakeNode) {
+				if got := n.values["oversubscription"]; got != want {
+					w.Errorf("%s has %+v, want %+v", name, got, want)
+				}
+			})
+		}
+		if w.act(waves.Rollback) == nil {
+			w.Error("a rollback of the adoption would undo the earlier edit of a profile")
+		}
+	})
+}
+
+func TestAdoptableDefaultsAreStorable(t *testing.T) {
+	if err := config.ValidateStored(versions.Current().Edition.SettingsSince(0)); err != nil {
+		t.Error(err)
+	}
 }

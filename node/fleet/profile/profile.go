@@ -14,6 +14,10 @@ import (
 // Redacted replaces a secret value in responses. In a request, it keeps the stored value.
 const Redacted = "<redacted>"
 
+// Defaults is the Value.Profile of the defaults that the cluster has adopted. It is not a valid name. On a node, every
+// other source of a setting takes precedence over them.
+const Defaults = "(defaults)"
+
 // Profile is a named group of settings for the nodes that its selector matches.
 type Profile struct {
 	Name     string            `json:"name"`
@@ -74,6 +78,15 @@ func Merge(sorted []Profile, n selector.Node) Values {
 		}
 	}
 	return values
+}
+
+// AddDefaults adds the adopted defaults of the settings that no profile sets.
+func (v Values) AddDefaults(defaults map[string]string) {
+	for key, text := range defaults {
+		if _, set := v[key]; !set {
+			v[key] = Value{Text: text, Profile: Defaults}
+		}
+	}
 }
 
 // Digest identifies the values, and is "" if there are none. It stays in the quorum, because it allows guessing

@@ -90,6 +90,7 @@ type Status struct {
 	Selector selector.Selector `json:"selector,omitzero"`
 	Nodes    []NodeStatus      `json:"nodes,omitempty"`    // the selected nodes, by name
 	Rollback bool              `json:"rollback,omitempty"` // the nodes return from Version to their previous binaries
+	Finished bool              `json:"finished,omitempty"` // see FinishRequest
 	waves.Pace
 }
 

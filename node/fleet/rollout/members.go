@@ -26,6 +26,9 @@ const (
 	OnTrial       = "trial"
 )
 
+// PreviousKindsLabel is like peers.KindsLabel, for the binary to which a rollback would return the node.
+const PreviousKindsLabel = "previous_operations"
+
 // OptedOut is the Consent of a node with the setting no_upgrades.
 const OptedOut = "no"
 
@@ -47,6 +50,7 @@ type Member struct {
 	Version, Architecture string
 	Consent, Revision     string
 	Format                gate.Format // the newest that it supports
+	PreviousOperations    int         // see PreviousKindsLabel; 0 if unknown
 }
 
 // Facts is the state of the cluster on which rollouts depend.
@@ -136,6 +140,7 @@ func describeMember(n selector.Node, d directory.Node, quorum consensus.Status, 
 	if kind, err := strconv.Atoi(d.Labels[peers.KindsLabel]); err == nil {
 		m.Format = registry.FormatOfKind(kind)
 	}
+	m.PreviousOperations, _ = strconv.Atoi(d.Labels[PreviousKindsLabel]) // 0 if the label is missing
 	isNode := func(other consensus.Member) bool { return other.ID == n.Peer }
 	switch i := slices.IndexFunc(quorum.Voters, isNode); {
 	case n.Peer == quorum.Node:

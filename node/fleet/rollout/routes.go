@@ -52,6 +52,8 @@ func (c *Coordinator) Act(r *http.Request, kind waves.Kind, a waves.Action, requ
 	return c.Edit(r, kind, func(tx *Tx, v View) error {
 		switch {
 		case a == waves.Rollback && v.spec.Reversible: // also after a cancellation
+		case a == waves.Rollback && v.spec.WhyIrreversible != "":
+			return leader.Errorf(http.StatusConflict, "cannot roll back: %s; no node was changed", v.spec.WhyIrreversible)
 		case v.spec.ID == "" && kind == waves.Upgrade:
 			return leader.Errorf(http.StatusConflict, "there is no upgrade: start one with `muster upgrade FILE`")
 		case v.spec.ID == "":

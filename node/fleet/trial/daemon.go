@@ -26,6 +26,9 @@ type Daemon struct {
 	state      state     // constant once Open has returned
 	supervisor io.Writer // receives health reports; nil unless on trial
 
+	previousOnce sync.Once
+	previous     predecessor // of the running binary
+
 	staging atomic.Bool // set while Stage runs, and after it has succeeded
 	change  atomic.Pointer[staged]
 	restart chan struct{} // closed when a change has been staged

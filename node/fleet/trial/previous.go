@@ -39,6 +39,16 @@ func (d *Daemon) KeepPrevious() error {
 	return errors.Join(err, d.store.write(previousFile, all))
 }
 
+// PreviousOperationKind returns the newest kind of operation that the result of OpenPrevious supports, or 0 if that is
+// unknown. OpenPrevious reports the reason.
+func (d *Daemon) PreviousOperationKind() int {
+	if d == nil || d.OnTrial() {
+		return 0
+	}
+	d.previousOnce.Do(func() { d.previous, _ = d.store.predecessorOf(d.state.Binary) })
+	return d.previous.OperationKind
+}
+
 // OpenPrevious opens the binary that the last upgrade replaced. It must support the given kind of operation.
 func (d *Daemon) OpenPrevious(operationKind int) (io.ReadCloser, error) {
 	if d == nil {

@@ -12,6 +12,8 @@ import (
 	"muster/node/fleet/rollout"
 	"muster/node/fleet/waves"
 	"muster/node/leader"
+	"muster/node/versions"
+	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
 
@@ -40,6 +42,9 @@ type Config struct {
 	Rollouts *rollout.Coordinator
 	Catalog  Catalog
 	Client   leader.Client
+	Version  versions.Cluster
+	// Affected names the existing objects that would need attention if the cluster adopted a default.
+	Affected func(context.Context, *versions.Default) ([]string, error)
 	// Sign signs a document with the cluster's CA.
 	Sign func(document any) ([]byte, error)
 	// RejectAnonymous is the Route.Receive for changes.
@@ -49,13 +54,17 @@ type Config struct {
 
 // Feature is the leader's part, a rollout.Change.
 type Feature struct {
-	cfg   Config
-	table *leader.Table[entry]
+	cfg     Config
+	table   *leader.Table[entry]
+	version *leader.Table[int] // see versions.FormatKey
 }
 
 // New returns the leader's part.
 func New(cfg Config) *Feature {
-	return &Feature{cfg, leader.NewTable[entry](cfg.Terms, "upgrade", gate.V4)}
+	return &Feature{
+		cfg: cfg, table: leader.NewTable[entry](cfg.Terms, "upgrade", gate.V4),
+		version: leader.NewTable[int](cfg.Terms, registry.VersionStore, gate.Current),
+	}
 }
 
 // Kind implements rollout.Change.
@@ -132,6 +141,7 @@ func statusOf(v rollout.View, err error) (release.Status, error) {
 	out := release.Status{
 		State: v.Rollout.State, Reason: v.Rollout.Reason, Pace: v.Rollout.Pace,
 		Version: p.plan.Version(), Started: p.plan.Started, Selector: p.plan.Selector, Rollback: p.plan.isRollback(),
+		Finished: p.plan.Finished,
 	}
 	members := map[string]rollout.Member{}
 	for _, m := range p.tx.Facts().Members {

@@ -26,6 +26,7 @@ import (
 	"muster/node/fleet/waves"
 	"muster/node/leader"
 	"muster/node/leader/leadertest"
+	"muster/node/versions"
 	"muster/offers/registry/gate"
 )
 
@@ -79,7 +80,10 @@ func (f *fakeFleet) elect() {
 	f.endTerm()
 	log := slog.New(slog.DiscardHandler)
 	c := rollout.New(rollout.Config{Terms: f.terms, Cluster: f, Log: log})
-	f.feature = New(Config{Terms: f.terms, Rollouts: c, Catalog: f, Client: f, Sign: f.Sign, Log: log})
+	f.feature = New(Config{
+		Terms: f.terms, Rollouts: c, Catalog: f, Client: f, Sign: f.Sign, Log: log,
+		Version: versions.Cluster{Read: f.terms.Read}, Affected: noneAffected,
+	})
 	c.Register(f.feature)
 	_, f.endTerm = f.terms.Begin(f.t.Context(), 1, c)
 	synctest.Wait()

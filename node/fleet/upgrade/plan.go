@@ -16,7 +16,6 @@ import (
 	"muster/node/fleet/trial"
 	"muster/node/fleet/waves"
 	"muster/node/leader"
-	"muster/offers/registry/gate"
 )
 
 // plan is the stored request of an admin.
@@ -29,6 +28,7 @@ type plan struct {
 	// Earlier lists the peers that preceding plans for the same version may have upgraded. A rollback includes them.
 	Earlier  []string `json:"earlier,omitempty"`
 	Canceled bool     `json:"canceled,omitempty"` // the plan is kept only for a rollback
+	Finished bool     `json:"finished,omitempty"` // an admin has ruled out its rollback; offline nodes still catch up
 }
 
 func (p *plan) installs() bool { return !p.Canceled && !p.isRollback() }
@@ -71,12 +71,16 @@ type progress struct {
 
 func (p *progress) Spec() waves.Spec {
 	status := release.Status{Version: p.plan.Version(), Rollback: p.plan.isRollback()}
+	irreversible := p.whyIrreversible()
 	if status.Selector = p.tx.Facts().WithNames(p.plan.Selector); p.plan.Canceled {
-		return waves.Spec{Target: status.Target(), Reversible: len(p.plan.Earlier) > 0}
+		return waves.Spec{
+			Target: status.Target(), Reversible: len(p.plan.Earlier) > 0 && irreversible == "", WhyIrreversible: irreversible,
+		}
 	}
 	return waves.Spec{
 		ID: p.plan.Started.Format(time.RFC3339Nano), Target: status.Target(), Started: p.plan.Started, Blocker: p.blocker(),
-		Timeout: p.plan.healthTimeout(), WaveSize: p.plan.WaveSize, Prepares: true, Reversible: !p.plan.isRollback(),
+		Timeout: p.plan.healthTimeout(), WaveSize: p.plan.WaveSize, Prepares: true,
+		Reversible: !p.plan.isRollback() && irreversible == "", WhyIrreversible: irreversible,
 	}
 }
 
@@ -85,9 +89,12 @@ func (p *progress) blocker() string {
 	if p.plan.Epoch != p.tx.Facts().Epoch {
 		return "the cluster was recovered after this upgrade began: start it again, or cancel it"
 	}
-	if !p.plan.isRollback() && !p.plan.supports(p.tx.Facts().Operations) {
-		return fmt.Sprintf("release %s cannot read the cluster's data, because the cluster has used newer features: "+
-			"choose a later release", p.plan.Version())
+	if p.plan.isRollback() {
+		return p.rollbackBlocker(p.plan.Undo)
+	}
+	if !p.plan.supports(p.tx.Facts().Operations) {
+		return fmt.Sprintf("release %s cannot read the cluster's data, because the cluster has used newer features or "+
+			"finished an upgrade: choose %s or later", p.plan.Version(), oldestReadingRelease(p.tx.Facts()))
 	}
 	return ""
 }
@@ -124,23 +131,6 @@ func (p *progress) initialStep(m rollout.Member) step {
 		return skip(newerReason)
 	case m.Consent == signedOnly && tarball.Signature == "":
 		return skip(release.ErrUnsigned.Error())
-	}
-	return step{State: release.Waiting}
-}
-
-func (p *progress) initialRollbackStep(m rollout.Member) step {
-	switch reached := p.plan.Undo[m.Peer]; {
-	case reached == "" && m.Version == p.plan.Version():
-		return step{State: release.Skipped, Reason: "it keeps this release, which the upgrade did not install"}
-	case reached == "":
-		return step{}
-	case !m.Alive:
-		return step{State: release.Offline}
-	case m.OnTrial, reached == release.Restarting && p.tx.IsAbandoned(waves.Upgrade, m.Peer):
-	case reached == release.Restarting && m.Version != p.plan.Version():
-		return step{State: release.Current}
-	case m.Format < gate.V5:
-		return step{State: release.Skipped, Reason: "its release cannot roll back: run `muster upgrade FILE` with the other one"}
 	}
 	return step{State: release.Waiting}
 }
@@ -260,7 +250,9 @@ func (p *progress) Act(action waves.Action, members []rollout.Member) error {
 		p.storePlan(p.tx, p.plan)
 	case waves.Cancel:
 		earlier := slices.Sorted(maps.Keys(p.affectedPeers()))
-		p.replacePlan(p.tx, &plan{Request: p.plan.Request, Epoch: p.plan.Epoch, Earlier: earlier, Canceled: true})
+		p.replacePlan(p.tx, &plan{
+			Request: p.plan.Request, Epoch: p.plan.Epoch, Earlier: earlier, Canceled: true, Finished: p.plan.Finished,
+		})
 	case waves.Rollback:
 		p.replacePlan(p.tx, &plan{Request: p.plan.Request, Started: p.tx.Now, Epoch: p.plan.Epoch, Undo: p.affectedPeers()})
 	case waves.Resume:
@@ -278,20 +270,4 @@ func (p *progress) Act(action waves.Action, members []rollout.Member) error {
 		}
 	}
 	return nil
-}
-
-// affectedPeers returns a value for plan.Undo. Restarting stands for any node whose version must be checked first.
-func (p *progress) affectedPeers() map[string]release.State {
-	peers := map[string]release.State{}
-	for _, peer := range slices.AppendSeq(slices.Clone(p.plan.Earlier), maps.Keys(p.plan.Undo)) {
-		peers[peer] = release.Restarting
-	}
-	for peer, s := range p.steps {
-		if s.State == release.Restarting || s.State == release.Upgraded {
-			peers[peer] = s.State
-		} else if s.State == release.Skipped && s.Attempt != "" {
-			peers[peer] = release.Restarting
-		}
-	}
-	return peers
 }

@@ -9,6 +9,8 @@ import (
 	"muster/node/fleet/rollout"
 	"muster/node/fleet/waves"
 	"muster/node/problems"
+	"muster/node/versions"
+	"muster/offers/registry/gate"
 )
 
 // Observe adds the upgrade to the facts from which problems are found.
@@ -17,7 +19,12 @@ func (f *Feature) Observe(_ context.Context, s *problems.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	s.Upgrade = problems.Upgrade{Version: status.Version, WithoutKeys: nodesWithoutKeys(f.cfg.Rollouts.Facts().Members)}
+	facts := f.cfg.Rollouts.Facts()
+	s.Upgrade = problems.Upgrade{Version: status.Version, WithoutKeys: nodesWithoutKeys(facts.Members)}
+	if f.permittedFormat(facts) < gate.Current && checkQuorumIsCurrent(facts) == nil {
+		s.Upgrade.Unfinished = versions.Current().Name
+	}
+	s.Upgrade.DefaultsOf, s.Upgrade.MissingDefaults = f.cfg.Version.Edition().Release().Name, len(f.cfg.Version.Missing())
 	stopped := status.State == waves.Stopped
 	if stopped {
 		s.Upgrade.Blocked = status.Reason

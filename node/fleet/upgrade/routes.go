@@ -22,6 +22,7 @@ func (f *Feature) Routes() []leader.Route {
 		{Pattern: "PUT " + release.Path, Handle: leader.JSONBody(f.serveStart), DryRun: true, Receive: checked},
 		{Pattern: "DELETE " + release.Path, Handle: f.serveAction(waves.Cancel), Receive: checked},
 		{Pattern: "POST " + release.Path + "/resume", Handle: f.serveAction(waves.Resume), Receive: checked},
+		{Pattern: "POST " + release.FinishPath, Handle: leader.JSONBody(f.serveFinish), DryRun: true, Receive: checked},
 		{Pattern: "POST " + release.Path + "/skip", Handle: leader.JSONBody(f.serveSkip), Receive: checked},
 	}
 }
@@ -51,11 +52,15 @@ func (f *Feature) serveStart(r *http.Request, request release.Request) (any, err
 	}
 	return statusOf(f.cfg.Rollouts.Edit(r, waves.Upgrade, func(tx *rollout.Tx, before rollout.View) error {
 		if isChangingNodes(before) {
-			return leader.Errorf(http.StatusConflict,
-				"the %s is still running: see `muster upgrade status`, or run `muster upgrade cancel`", before.Rollout.Target)
+			return errStillRunning(before)
 		}
 		return f.start(tx, request, before)
 	}))
+}
+
+func errStillRunning(v rollout.View) error {
+	return leader.Errorf(http.StatusConflict,
+		"the %s is still running: see `muster upgrade status`, or run `muster upgrade cancel`", v.Rollout.Target)
 }
 
 // isChangingNodes reports whether a batch is running or about to begin. Steps from before a recovery never finish, and
@@ -76,7 +81,7 @@ func (f *Feature) start(tx *rollout.Tx, request release.Request, before rollout.
 		return fmt.Errorf("%w: %s", leader.ErrRefused, reason)
 	}
 	if old, ok := before.Progress.(*progress); ok && old.plan.Version() == request.Version() {
-		p.plan.Earlier = slices.Sorted(maps.Keys(old.affectedPeers()))
+		p.plan.Earlier, p.plan.Finished = slices.Sorted(maps.Keys(old.affectedPeers())), old.plan.Finished
 	}
 	selected, err := tx.Facts().Select(request.Selector)
 	if err != nil {

@@ -91,6 +91,8 @@ type Spec struct {
 	Prepares   bool          // nodes pass through Preparing and Prepared
 	MustReturn bool          // a node that is still offline after Timeout has failed
 	Reversible bool          // Rollback is possible
+	// WhyIrreversible is set if the change would be Reversible, but the cluster can no longer return.
+	WhyIrreversible string
 }
 
 // Control is the stored state that all kinds of rollouts share.

@@ -12,6 +12,7 @@ import (
 	"muster/node/leader"
 	"muster/node/problems"
 	"muster/node/users"
+	"muster/node/versions"
 	"muster/offers/registry/gate"
 )
 
@@ -31,8 +32,8 @@ type Config struct {
 	Transport http.RoundTripper // [http.DefaultTransport]
 	Log       *slog.Logger
 
-	Caller       func(*http.Request) (users.Caller, error)
-	DefaultDelay func() (time.Duration, error) // of a new webhook that is not generic
+	Caller  func(*http.Request) (users.Caller, error)
+	Version versions.Cluster // decides the delay of a new webhook
 
 	Node       string                                      // this node's name
 	LostLeader func() (lost bool, changed <-chan struct{}) // whether this voter or standby has no Raft leader

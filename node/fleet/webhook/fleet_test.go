@@ -16,6 +16,7 @@ import (
 
 	"muster/node/leader/leadertest"
 	"muster/node/problems"
+	"muster/node/versions"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
@@ -48,7 +49,7 @@ func testFleet(t *testing.T, format Format, delay string, size int, test func(*f
 		f.Feature = New(Config{
 			Caller: callerInQuery,
 			Terms:  leadertest.Terms(f.log), Transport: f, Log: slog.New(slog.DiscardHandler), Problems: f.evaluate,
-			DefaultDelay: func() (time.Duration, error) { return 2 * time.Minute, nil },
+			Version: versions.Cluster{Created: 1},
 		})
 		_, f.endTerm = f.cfg.Terms.Begin(t.Context(), 1, f)
 		f.call("PUT", "/ops", fmt.Sprintf(`{"url":"https://receiver.invalid","format":%q,"delay":%q}`, format, delay))

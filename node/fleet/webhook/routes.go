@@ -17,6 +17,7 @@ import (
 	"muster/node/limits"
 	"muster/node/problems"
 	"muster/node/users"
+	"muster/node/versions"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
@@ -24,7 +25,10 @@ import (
 // Path is the route of the webhooks.
 const Path = "/muster/v1/webhooks"
 
-const maxDelay = 24 * time.Hour
+const (
+	defaultDelay = 2 * time.Minute // outlasts a reboot; see versions.DelayedAlerts
+	maxDelay     = 24 * time.Hour
+)
 
 var (
 	validName = sync.OnceValue(func() *regexp.Regexp {
@@ -181,12 +185,9 @@ func (f *Feature) applyDefaults(h Hook) (Hook, error) {
 	if h.Format = cmp.Or(h.Format, inferFormat(u)); h.Format == Generic {
 		h.Format = ""
 	}
-	if h.Delay = cmp.Or(h.Delay, old.Delay); h.Delay == "" && !exists && h.Format != "" {
-		delay, err := f.cfg.DefaultDelay()
-		if err != nil {
-			return h, err
-		}
-		h.Delay = delay.String()
+	h.Delay = cmp.Or(h.Delay, old.Delay)
+	if h.Delay == "" && !exists && h.Format != "" && f.cfg.Version.Has(versions.DelayedAlerts) {
+		h.Delay = defaultDelay.String()
 	}
 	if h.delay() == 0 {
 		h.Delay = ""

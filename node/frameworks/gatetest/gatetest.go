@@ -8,7 +8,8 @@ import (
 	"muster/offers/registry/gate"
 )
 
-// untagged lists the fields that are older than the tags. Each line has a type and then some of its fields.
+// untagged lists the released fields that have no tag, because they are older than the tags or their parent has one. Each
+// line has a type and then some of its fields.
 //
 //go:embed untagged.txt
 var untagged string

@@ -21,7 +21,8 @@ func (p Policy) RequireFormat(format gate.Format, feature string) error {
 	if p.SupportsFormat(format) {
 		return nil
 	}
-	return fmt.Errorf("%s is not available: %w (`muster node status` shows their versions)", feature, registry.ErrTooNew)
+	return fmt.Errorf("%s is not available: %w (`muster node status` shows their versions)", feature,
+		registry.WhyUnavailable(format))
 }
 
 // RequireFields is like RequireFormat, for all fields that a definition uses.

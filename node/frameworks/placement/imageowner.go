@@ -26,7 +26,7 @@ func ImagesOf(a *app.App) []string {
 }
 
 // CheckImageOwners returns a warning for each image that a definition takes from a tenant that it is not part of. The
-// author may have meant the public image with that name. With ProtectPublicNames, it is an error if the change gives
+// author may have meant the public image with that name. With PrivateGroupImages, it is an error if the change gives
 // such an image more access than its tenant has. Either definition may be nil.
 func (p Policy) CheckImageOwners(path string, previous, next *app.App) (warnings []string, _ error) {
 	if next == nil || p.IsPushed == nil {
@@ -44,7 +44,7 @@ func (p Policy) CheckImageOwners(path string, previous, next *app.App) (warnings
 		}
 		text := fmt.Sprintf("%s is a pushed image of group %s; for the public image, write registry-1.docker.io/%s",
 			image, owner, name)
-		if p.ProtectPublicNames && exceedsOwner(next) && !exceedsOwner(previous) {
+		if p.PrivateGroupImages != nil && p.PrivateGroupImages() && exceedsOwner(next) && !exceedsOwner(previous) {
 			return nil, fmt.Errorf("image: %s; to give the group's image access beyond that group, push it under another name", text)
 		}
 		warnings = append(warnings, text)

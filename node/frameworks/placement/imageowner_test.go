@@ -35,8 +35,9 @@ func TestImageOfTenantGetsNoOutsideAccessUnderPublicName(t *testing.T) {
 		"deleted":        {"/infra/x", privileged, nil, true, false, false},
 	} {
 		warnings, err := Policy{
-			ProtectPublicNames: c.protect, IsPushed: func(image string) bool { return strings.Contains(image, "loki") },
-			Tenants: func() tenant.Directory { return tenant.Directory{Tenants: []string{"/grafana"}} },
+			PrivateGroupImages: func() bool { return c.protect },
+			IsPushed:           func(image string) bool { return strings.Contains(image, "loki") },
+			Tenants:            func() tenant.Directory { return tenant.Directory{Tenants: []string{"/grafana"}} },
 		}.CheckImageOwners(c.path, c.previous, c.next)
 		if (len(warnings) > 0) != c.warns || (err != nil) != c.rejected {
 			t.Errorf("%s: got %q, %v", name, warnings, err)

@@ -64,8 +64,8 @@ type Policy struct {
 	IsPushed func(image string) bool
 	// MayHaveExpired reports whether a tag is missing from a repository that has pushed tags. It may be nil.
 	MayHaveExpired func(image string) bool
-	// ProtectPublicNames makes CheckImageOwners reject definitions.
-	ProtectPublicNames bool
+	// PrivateGroupImages reports whether CheckImageOwners rejects definitions. It may be nil.
+	PrivateGroupImages func() bool
 	// CheckTask returns an error if no agent could start the task, for example because of an unsupported Docker
 	// parameter. It must do no I/O. It may be nil.
 	CheckTask func(*mesos.TaskInfo) error

@@ -11,16 +11,19 @@ import (
 // Format numbers the sets of features that releases support. Each format includes the earlier ones.
 type Format int
 
-// The formats. A released format never gains a feature.
+// The formats. Package node/versions lists their releases and features. A released format never gains a feature.
 const (
-	V0 Format = iota // services and jobs
-	V1               // pods, custom executors and external volumes; release 0.2.0
-	V2               // the cluster network
-	V3               // service modes, secrets, group volumes, moves, backups and pushed images; release 0.3.0
-	V4               // volume generations
-	V5               // frameworks of groups, independent job items and temporary nodes
+	V0 Format = iota
+	V1
+	V2
+	V3
+	V4
+	V5
+	V6
 
-	Current = V5 // the format of this release
+	Current = V6 // the format of this release
+	// OnDemand is the newest format that a cluster may use without finishing an upgrade. Its release had no such step.
+	OnDemand = V5
 )
 
 // Requirement is the format that a value needs. The zero value means that every release can handle the value.

@@ -11,11 +11,21 @@ import (
 
 	"muster/node/fleet/release"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 // Tarball returns a release for this machine's architecture that claims the given version.
 func Tarball(version string, binary []byte) ([]byte, error) {
-	m := release.Manifest{Version: version, Architecture: runtime.GOARCH, Operations: registry.NewestKind()}
+	return pack(version, binary, registry.NewestKind())
+}
+
+// TarballOfPreviousFormat is like Tarball, for a release that lacks the current format.
+func TarballOfPreviousFormat(version string, binary []byte) ([]byte, error) {
+	return pack(version, binary, registry.NewestKindOf(gate.Current-1))
+}
+
+func pack(version string, binary []byte, kind int) ([]byte, error) {
+	m := release.Manifest{Version: version, Architecture: runtime.GOARCH, Operations: kind}
 	manifest, err := json.Marshal(m)
 	if err != nil {
 		return nil, err

@@ -1,0 +1,160 @@
+//go:build release
+
+package fleet
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/deploy/e2e"
+	releases "muster/deploy/release"
+	"muster/deploy/testbed"
+	"muster/isolate/isolatetest"
+	"muster/node/fleet/release/releasetest"
+)
+
+func TestUpgradeCanBeRolledBackUntilItIsFinished(t *testing.T) {
+	last := e2e.Release(t, releases.Last)
+	if isolatetest.RerunInNetworkNamespace(t) {
+		return
+	}
+	c := newUpgradeClusterOf(t, 4, last)
+	admin := c.nodes[0]
+	admin.Node.Muster = e2e.Binary // only the CLI; the daemon restarts itself
+	tarball, version := releaseOf(t, e2e.Binary)
+	c.underTraffic(func() {
+		c.runRollout("upgrade", tarball)
+		c.awaitHealthy(version)
+		admin.Node.AwaitText("The upgrade is not finished", "status")
+		c.doDailyOperations()
+		stored := c.listStoredObjects()
+
+		c.runRollout("upgrade", "rollback")
+		c.awaitHealthy(releases.Last)
+		if got := c.listStoredObjects(); got != stored {
+			t.Errorf("the last release lists\n%s\ninstead of\n%s", got, stored)
+		}
+		admin.AsRoot("job", "start", "report", "--wait")
+
+		c.runRollout("upgrade", tarball)
+		c.awaitHealthy(version)
+		t.Logf("%s", admin.AsRoot("upgrade", "finish", "--dry-run"))
+		admin.AsRoot("upgrade", "rollback", "--dry-run")
+		admin.AsRoot("upgrade", "finish")
+		c.expectRejected("has finished the upgrade", "upgrade", "rollback")
+		c.expectRejected("cannot read the cluster's data", "upgrade", "--allow-downgrade", writeLastRelease(t, last))
+		c.awaitHealthy(version)
+	})
+}
+
+func writeLastRelease(t *testing.T, program string) string {
+	binary, err := os.ReadFile(program)
+	e2e.NoError(t, err)
+	tarball, err := releasetest.TarballOfPreviousFormat("0.5.0", binary)
+	e2e.NoError(t, err)
+	return writeFile(t, "last.tar.gz", string(tarball))
+}
+
+func writeFile(t *testing.T, name, text string) string {
+	path := filepath.Join(t.TempDir(), name)
+	e2e.NoError(t, os.WriteFile(path, []byte(text), 0o644))
+	return path
+}
+
+// doDailyOperations leaves no task running, because withServices compares the tasks.
+func (c *upgradeCluster) doDailyOperations() {
+	t, admin := c.t, c.nodes[0]
+	service := func(v int) string {
+		return writeFile(t, "db.yaml", fmt.Sprintf(`{id: /db, cpus: 0.1, mem: 32, cmd: "date >>data/starts; exec tail -f /dev/null",
+  env: {V: v%d}, container: {volumes: [{containerPath: data, mode: RW, persistent: {size: 8}}]}}`, v))
+	}
+	for _, command := range [][]string{
+		{"user", "add", "dana", "--role", "deployer", "--group", "/shop"},
+		{"group", "set", "/shop", "--egress", "none"},
+		{"secret", "set", "password", "--from-file", writeFile(t, "password", "first")},
+		{"service", "run", service(1)},
+		{"service", "run", service(2)},
+		{"volume", "backup", "/db", filepath.Join(t.TempDir(), "db.tar.zst")},
+		{"service", "scale", "/db", "0"},
+		{"job", "run", writeFile(t, "job.yaml", `{id: report, run: {cpus: 0.1, mem: 32, cmd: "true"}}`)},
+		{"job", "start", "report", "--wait"},
+		{"node", "set", c.nodes[3].Name, "--label", "country=no"},
+		{"node", "settings", "set", "shops", "--with-label", "country=no", "gc_delay=1h"},
+		{"node", "restart", "--all"},
+		{"cluster", "snapshot", "save", filepath.Join(t.TempDir(), "snapshot")},
+	} {
+		c.runRollout(command...)
+	}
+	c.awaitHealthy("")
+}
+
+// listStoredObjects returns the first column of the lists that doDailyOperations adds to.
+func (c *upgradeCluster) listStoredObjects() string {
+	var names []string
+	for _, noun := range []string{"user", "group", "secret", "service", "job", "volume", "node settings"} {
+		for line := range strings.Lines(string(c.nodes[0].AsRoot(append(strings.Fields(noun), "list")...))) {
+			name, _, _ := strings.Cut(line, " ")
+			names = append(names, noun+" "+name)
+		}
+	}
+	return strings.Join(names, "\n")
+}
+
+// expectRejected runs a command as a dry run and for real.
+func (c *upgradeCluster) expectRejected(reason string, args ...string) {
+	c.t.Helper()
+	for _, command := range [][]string{slices.Concat(args, []string{"--dry-run"}), args} {
+		if _, err := c.nodes[0].TryAsRoot(command...); !strings.Contains(fmt.Sprint(err), reason) {
+			c.t.Errorf("%q: got %v, want %q", command, err, reason)
+		}
+	}
+}
+
+func TestClusterOfFormat4RollsBackAfterRestartAndAdoptsDefaults(t *testing.T) {
+	c := e2e.StartClusterWith(t, testbed.Config{
+		Muster: e2e.Release(t, releases.Format4), Nodes: 2, Voters: 1, Workers: 1, Secured: true,
+	})
+	d := c.AwaitLeader()
+	d.Muster = e2e.Binary
+	run := func(args ...string) string {
+		t.Helper()
+		out, err := tryRollout(t, d, append(args, "--api", d.API())...)
+		e2e.NoError(t, err)
+		return string(out)
+	}
+	tarball, version := releaseOf(t, e2e.Binary)
+	awaitVersion := func(want string) {
+		t.Helper()
+		for _, n := range c.Nodes {
+			e2e.AwaitFor(t, 5*time.Minute, n.Name+" to run "+want, func() bool {
+				var v map[string]any
+				return n.GetJSON(t.Context(), "/version", &v) == nil && strings.Contains(fmt.Sprint(v), want)
+			})
+		}
+		c.AwaitLeader()
+	}
+	run("upgrade", tarball)
+	run("node", "restart", c.Nodes[1].Name)
+	run("upgrade", "rollback")
+	awaitVersion(releases.Format4)
+
+	run("upgrade", tarball)
+	run("secret", "key", "encrypt")
+	d.As(d.Token).MustFail("need release 0.5.0", "upgrade", "rollback", "--dry-run")
+	d.As(d.Token).MustFail("need release 0.5.0", "upgrade", "rollback")
+	awaitVersion(version)
+
+	d.AwaitText("The cluster lacks the current defaults", "status")
+	t.Log(run("upgrade", "finish", "--adopt-defaults", "--dry-run"))
+	run("upgrade", "finish", "--adopt-defaults")
+	run("node", "settings", "status", "--wait")
+	if shown := run("node", "show", c.Nodes[1].Name); !strings.Contains(shown, "oversubscription") {
+		t.Errorf("the worker lacks the adopted settings:\n%s", shown)
+	}
+	e2e.Await(t, "the notices to end", func() bool { return !strings.Contains(run("status"), "muster upgrade finish") })
+}

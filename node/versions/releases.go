@@ -1,0 +1,115 @@
+package versions
+
+import (
+	"maps"
+	"slices"
+
+	"muster/offers/registry/gate"
+)
+
+// Release is one row of the table.
+type Release struct {
+	Name    string
+	Format  gate.Format
+	Edition Edition // of the clusters that it creates
+
+	Features []string   // those that need Format
+	Defaults []*Default // those that Edition changes
+}
+
+// Edition numbers the sets of defaults. Each edition includes the earlier ones.
+type Edition int
+
+// Default is a behavior that only new clusters have, and those that adopt it.
+type Default struct {
+	Summary  string            // describes the new behavior to an admin who considers adopting it
+	Settings map[string]string // values that replace those in the tags of config.Config; they must be storable
+}
+
+// The defaults of edition 1.
+var (
+	Oversubscription = &Default{
+		Summary:  "Nodes offer their idle capacity to revocable tasks, which run in a separate cgroup",
+		Settings: map[string]string{"oversubscription": "auto", "cgroups_separate_revocable": "true"},
+	}
+	WaitForLostVolumes = &Default{
+		Summary:  "An instance whose volume is lost waits for a restore or a wipe, instead of starting empty",
+		Settings: map[string]string{"lost_volumes": "wait"},
+	}
+	SharedLimits     = &Default{Summary: "Groups cannot exceed their shares of image data, definitions, ports and hosts"}
+	EncryptedRecords = &Default{
+		Summary: "Stored passwords are encrypted, so a restore elsewhere needs the key from `muster secret key export`",
+	}
+	PrivateGroupImages = &Default{Summary: "A group's pushed image cannot be deployed with more access than the group has"}
+	ApprovedHostNames  = &Default{Summary: "A worker with a dot in its name needs the label tls-name for its certificate"}
+	DelayedAlerts      = &Default{Summary: "New webhooks for chat services and Alertmanager have a delay of two minutes"}
+)
+
+// Releases lists the releases that changed the format or the defaults, oldest first. Only the last row may be edited.
+var Releases = []Release{
+	{Name: "0.1.0", Format: gate.V0, Features: []string{"services and jobs"}},
+	{Name: "0.2.0", Format: gate.V1, Features: []string{"pods, custom executors and external volumes"}},
+	{Name: "0.3.0", Format: gate.V3, Features: []string{
+		"the cluster network", "service modes", "secrets", "group volumes, moves and backups", "pushed images",
+	}},
+	{Name: "0.4.0", Format: gate.V4, Features: []string{
+		"secured clusters", "node pools and stored settings", "upgrades", "volume generations",
+	}},
+	{
+		Name: "0.5.0", Format: gate.V5, Edition: 1,
+		Features: []string{
+			"single sign-on", "encrypted values", "standby copies", "groups' frameworks and egress rules", "temporary nodes",
+			"parallel jobs", "paced settings", "Compose projects of edition 2",
+		},
+		Defaults: []*Default{
+			Oversubscription, WaitForLostVolumes, SharedLimits, EncryptedRecords, PrivateGroupImages, ApprovedHostNames,
+			DelayedAlerts,
+		},
+	},
+	{Name: "0.6.0", Format: gate.V6, Edition: 2, Features: []string{"adopting the defaults of a later release"}},
+}
+
+// Current returns the release that this binary is, or is a development version of.
+func Current() Release { return Releases[len(Releases)-1] }
+
+// OldestWithFormat returns the oldest release that can read the data of a format.
+func OldestWithFormat(format gate.Format) Release {
+	return oldest(func(r Release) bool { return r.Format >= format })
+}
+
+// Release returns the release that introduced e, or Current for the edition of a later one. The releases before the
+// editions count as 0.4.0, the last of them.
+func (e Edition) Release() Release {
+	return oldest(func(r Release) bool { return r.Edition >= e && r.Format >= gate.V4 })
+}
+
+func oldest(matches func(Release) bool) Release {
+	if i := slices.IndexFunc(Releases, matches); i >= 0 {
+		return Releases[i]
+	}
+	return Current()
+}
+
+// Has reports whether e includes a default.
+func (e Edition) Has(d *Default) bool {
+	return slices.ContainsFunc(Releases, func(r Release) bool { return r.Edition <= e && slices.Contains(r.Defaults, d) })
+}
+
+// DefaultsSince returns the defaults that e has and an earlier edition lacks, oldest first.
+func (e Edition) DefaultsSince(earlier Edition) (all []*Default) {
+	for _, r := range Releases {
+		if earlier < r.Edition && r.Edition <= e {
+			all = append(all, r.Defaults...)
+		}
+	}
+	return all
+}
+
+// SettingsSince returns the settings of DefaultsSince.
+func (e Edition) SettingsSince(earlier Edition) map[string]string {
+	settings := map[string]string{}
+	for _, d := range e.DefaultsSince(earlier) {
+		maps.Copy(settings, d.Settings)
+	}
+	return settings
+}
