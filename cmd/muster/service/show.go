@@ -46,7 +46,7 @@ func listCommand() *cobra.Command {
 			for _, a := range all.Apps {
 				ready := 0
 				for _, t := range *a.Tasks {
-					if t.Ready(a.App) {
+					if t.Ready(a.App) && !t.Unresponsive {
 						ready++
 					}
 				}

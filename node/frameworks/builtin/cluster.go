@@ -58,12 +58,11 @@ func (b *Schedulers) unofferedMachines() (out []placement.Machine) {
 	return out
 }
 
-// unresponsiveAgents returns the IDs of the agents on nodes that do not respond. It omits temporary nodes, whose
-// disappearance is no problem.
+// unresponsiveAgents returns the IDs of the agents on nodes that do not respond.
 func (b *Schedulers) unresponsiveAgents() map[string]bool {
 	out := map[string]bool{}
 	for _, d := range b.cfg.Mesh.Directory().DownNodes() {
-		if agent := d.Labels[peers.AgentLabel]; agent != "" && !b.cfg.Peers.IsTemporary(string(d.Peer)) {
+		if agent := d.Labels[peers.AgentLabel]; agent != "" {
 			out[agent] = true
 		}
 	}

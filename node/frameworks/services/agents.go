@@ -2,6 +2,8 @@ package services
 
 import (
 	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"muster/node/frameworks/app"
@@ -36,6 +38,9 @@ type agentTable struct {
 
 	machines     []placement.Machine // see recentMachines
 	machinesRead time.Time
+
+	unresponsive map[string]bool // see unresponsiveAgents
+	livenessRead bool
 
 	evictAbove int // size of Scheduler.agents that triggers evictGoneAgents
 }
@@ -117,19 +122,21 @@ func (s *state) evictGoneAgents() {
 	s.agentTable.evictAbove = 2 * len(s.agents)
 }
 
-// unresponsiveAgents returns the agents that a service's update avoids although they are not yet marked unreachable.
-func (sv *Service) unresponsiveAgents() map[string]bool {
-	if sv.policy.Unresponsive == nil || sv.deployment == nil || !sv.globals[sv.id] && !sv.inCanary() {
-		return nil
-	}
-	return sv.policy.Unresponsive()
+// isTemporary reports whether an agent belongs to a temporary node.
+func (s *state) isTemporary(agent string) bool {
+	s.refreshAgents()
+	all := s.agentTable.source
+	at, found := slices.BinarySearchFunc(all, agent, func(a *registry.Agent, id string) int {
+		return strings.Compare(a.GetInfo().GetId().GetValue(), id)
+	})
+	return found && placement.NodeOf(all[at].GetInfo()).Temporary()
 }
 
 // pollAgents marks the global services for reconciliation if their nodes have changed.
 func (s *Scheduler) pollAgents() {
 	s.refreshAgents()
 	for id := range s.globals {
-		if sv := s.services[id]; !maps.Equal(sv.unresponsive, sv.unresponsiveAgents()) {
+		if !maps.Equal(s.services[id].skippedAgents, s.unresponsiveAgents()) {
 			s.changed[id] = true
 		}
 	}
@@ -183,11 +190,8 @@ func (s *state) goneAgents() map[string]bool {
 
 // downMatcher returns a function that reports whether an instance's node is gone or does not respond.
 func (s *state) downMatcher() func(*Instance) bool {
-	var unresponsive map[string]bool
-	if s.policy.Unresponsive != nil {
-		unresponsive = s.policy.Unresponsive()
-	}
-	return func(i *Instance) bool { return i.Lost || i.CutOff() || unresponsive[i.Agent] }
+	s.resetLiveness()
+	return func(i *Instance) bool { return i.Lost || i.CutOff() || !s.responds(i.Agent) }
 }
 
 // currentAgent returns the agent that has the volumes of a record without a task. A machine gets a new agent ID after

@@ -50,13 +50,10 @@ func (bs *backupSchedule) retryNow(r *backupRecord) {
 
 // offlineCheck returns a function that reports whether an instance's node is offline.
 func (bs *backupSchedule) offlineCheck() func(*Instance) bool {
-	var unresponsive map[string]bool
-	if bs.policy.Unresponsive != nil {
-		unresponsive = bs.policy.Unresponsive()
-	}
+	bs.resetLiveness()
 	bs.refreshAgents()
 	return func(i *Instance) bool {
-		return unresponsive[i.Agent] || bs.agentTable.byID[i.Agent].state == agentUnreachable
+		return !bs.responds(i.Agent) || bs.agentTable.byID[i.Agent].state == agentUnreachable
 	}
 }
 

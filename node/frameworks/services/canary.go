@@ -77,7 +77,7 @@ func (sv *Service) chooseCanaries(candidates []*Instance) {
 	runs := func(i *Instance) bool { return sv.isCanary(i) && i.Phase() == instance.Active }
 	slices.SortStableFunc(candidates, func(a, b *Instance) int {
 		return cmp.Or(compareBool(runs(b), runs(a)), compareBool(sv.isCanary(b), sv.isCanary(a)),
-			compareBool(a.CutOff(), b.CutOff()), compareBool(sv.unresponsive[a.Agent], sv.unresponsive[b.Agent]),
+			compareBool(a.CutOff(), b.CutOff()), compareBool(sv.responds(b.Agent), sv.responds(a.Agent)),
 			cmp.Compare(a.Index, b.Index))
 	})
 	sv.canaryIndexes = map[int]bool{}
@@ -178,7 +178,7 @@ func (sv *Service) opensCanary() bool {
 // readyCanaries returns the number of ready canaries, and when the last one became ready.
 func (sv *Service) readyCanaries() (n int, since time.Time) {
 	for _, i := range sv.Instances {
-		if sv.isCanary(i) && (sv.ready(i) || sv.completed(i)) {
+		if sv.isCanary(i) && (sv.available(i) || sv.completed(i)) {
 			n, since = n+1, slices.MaxFunc([]time.Time{since, i.Started, i.Since}, time.Time.Compare)
 		}
 	}
@@ -264,7 +264,7 @@ func (sv *Service) canaryStatus() *CanaryStatus {
 	}
 	st.Ready, _ = sv.readyCanaries()
 	for _, i := range sv.Instances {
-		if !sv.isCanary(i) && sv.ready(i) {
+		if !sv.isCanary(i) && sv.available(i) {
 			st.StableReady++
 		}
 	}

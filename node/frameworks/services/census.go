@@ -130,8 +130,12 @@ func (sv *Service) availability(i *Instance) int {
 		return 2
 	case !sv.ready(i):
 		return 3
+	case !sv.available(i):
+		return 4
+	case !sv.coversStop(i):
+		return 5
 	}
-	return 4
+	return 6
 }
 
 // compareValue sorts instances so that the best instance to kill comes first. It compares, in order: availability,
@@ -156,7 +160,7 @@ func (c *census) firstToKill(sv *Service, from []*Instance) []*Instance {
 	}
 	cover := func(i *Instance) int {
 		switch sl := c.byIndex[i.Index]; {
-		case sl.current != nil && sv.ready(sl.current):
+		case sl.current != nil && sv.coversStop(sl.current):
 			return 2
 		case sl.alive > 1:
 			return 1

@@ -24,7 +24,7 @@ func (s *Scheduler) updater(now time.Time, sv *Service) updater { return updater
 func (u updater) converge() {
 	defer u.quarantineOnPanic()
 	u.open, u.missing, u.steady, u.deferred = nil, 0, false, 0
-	u.recheck, u.global, u.canaryIndexes = time.Time{}, nil, nil
+	u.recheck, u.global, u.canaryIndexes, u.awaitsNodes = time.Time{}, nil, nil, false
 	u.recoverer.adoptSightings(u.now, u.Service)
 	u.checkDefinition()
 	u.recordTenant()
@@ -36,10 +36,6 @@ func (u updater) converge() {
 	u.pruneLayers()
 	u.trackModes()
 	u.syncRollout()
-	u.unresponsive = u.unresponsiveAgents()
-	for agent := range u.unresponsive {
-		u.scope.add(agent)
-	}
 	u.backups.advance(u.now, u.Service)
 	u.releaseIfDeleted()
 	if u.App == nil && len(u.Instances) == 0 {
@@ -64,6 +60,10 @@ func (u updater) converge() {
 		return
 	}
 	u.holdMovingSlots()
+	if u.Active != nil && u.global == nil && !u.steady && slices.ContainsFunc(inScope(scope{}, u.placed), u.inDoubt) {
+		// No event announces that a node responds again.
+		u.awaitsNodes, u.recheck = true, driver.Earliest(u.recheck, u.now.Add(agentPollInterval))
+	}
 	if u.starts() > 0 || u.Rebalancing {
 		u.openPorts = u.countOpenPorts()
 	}
@@ -100,8 +100,9 @@ func (u updater) convergeReplicated() bool {
 			u.bypassBackoff(u.now)
 		}
 	}
-	u.steady = len(c.outdated)+len(c.failing)+len(c.leaving)+len(c.stopping) == 0 && !u.inCanary()
-	u.unready = u.Active.Instances - u.countReady(c.current) - c.countCutOff() - len(c.exited)
+	u.steady = len(c.outdated)+len(c.failing)+len(c.leaving)+len(c.stopping) == 0 && !u.inCanary() &&
+		len(c.slots) <= u.Active.Instances
+	u.unready = u.Active.Instances - countInstances(u.ready, c.current) - c.countCutOff() - len(c.exited)
 	if u.Rebalancing {
 		u.advanceRebalance(c)
 	}

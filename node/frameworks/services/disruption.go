@@ -13,7 +13,7 @@ import (
 )
 
 // This file decides when the scheduler may stop an instance that the service still needs. These stops are exempt:
-//   - a kill, scale-down or deletion by a user;
+//   - a kill or deletion by a user, and a scale-down once it is known which instances to keep;
 //   - a global instance whose node is drained or no longer matches;
 //   - an extra canary, and an unhealthy instance that a canary replaces;
 //   - an instance whose replacement has run to its end.
@@ -21,9 +21,9 @@ import (
 // budget tells how many more instances may stop, according to minimumHealthCapacity.
 type budget struct {
 	sv       *Service
-	spare    int      // ready instances that may stop; negative if too few are ready
+	spare    int      // instances that may stop; negative if too few count toward the floor
 	excused  int      // the part of spare that only an update may use; see excusedFromRollout
-	starting int      // outdated instances that are not ready
+	starting int      // outdated instances that do not count toward the floor
 	floor    int      // of a replicated service
 	down     []string // the hosts of a global service's instances that are downForUpdate
 	spent    bool
@@ -31,9 +31,9 @@ type budget struct {
 
 func (sv *Service) newBudget(c *census) *budget {
 	if !sv.Active.IsGlobal() {
-		floor, ready := c.floor(sv), sv.countReady(c.outdated)
-		spare := ready + sv.countReady(c.current, c.leaving) - floor
-		return &budget{sv: sv, floor: floor, spare: spare, starting: len(c.outdated) - ready}
+		floor, covering := c.floor(sv), countInstances(sv.coversStop, c.outdated)
+		spare := covering + countInstances(sv.coversStop, c.current, c.leaving) - floor
+		return &budget{sv: sv, floor: floor, spare: spare, starting: len(c.outdated) - covering}
 	}
 	b := &budget{sv: sv}
 	for _, sl := range c.slots {
@@ -52,6 +52,8 @@ func (sv *Service) newBudget(c *census) *budget {
 // allows reports whether an instance may stop. For unhealthy ones, see unhealthyToKill.
 func (b *budget) allows(i *Instance, why reason) bool {
 	switch ready := b.sv.ready(i); {
+	case !b.sv.Active.IsGlobal() && b.sv.inDoubt(i): // it may be serving, but spare does not include it
+		return b.spare >= 0
 	case ready && why == outdated:
 		return b.spare > 0
 	case ready:
@@ -65,7 +67,7 @@ func (b *budget) allows(i *Instance, why reason) bool {
 // spend must be called before an instance is killed.
 func (b *budget) spend(i *Instance) {
 	b.spent = true
-	if b.sv.ready(i) || b.sv.Active.IsGlobal() {
+	if b.sv.Active.IsGlobal() || b.sv.coversStop(i) {
 		b.spare--
 	} else {
 		b.starting--
@@ -147,11 +149,11 @@ func (u updater) awaitsImages(c *census, i *Instance) bool {
 // together with the replacement, or if its agent is being drained and there is no capacity for the replacement.
 func (c *census) mayLeave(now time.Time, sv *Service, i *Instance) bool {
 	if replacement := c.replacementOf(i); replacement != nil {
-		return sv.ready(replacement) || !sv.ready(i)
+		return sv.coversStop(replacement) || !sv.ready(i)
 	}
 	// If the replacement is also on a draining node, kill one of the two instances. Otherwise a third instance could
 	// not be started.
-	if slices.ContainsFunc(c.byIndex[i.Index].all, func(other *Instance) bool { return other != i && sv.ready(other) }) {
+	if slices.ContainsFunc(c.byIndex[i.Index].all, func(o *Instance) bool { return o != i && sv.coversStop(o) }) {
 		return true
 	}
 	_, ceiling := bounds(sv.Active)
@@ -161,7 +163,7 @@ func (c *census) mayLeave(now time.Time, sv *Service, i *Instance) bool {
 // delaysDrain reports whether an instance without a ready replacement must keep running on its draining agent, because
 // other tasks need it to leave. The drain's deadline still applies.
 func (u updater) delaysDrain(c *census, i *Instance) bool {
-	if replacement := c.replacementOf(i); replacement != nil && u.ready(replacement) ||
+	if replacement := c.replacementOf(i); replacement != nil && u.coversStop(replacement) ||
 		i.Evacuation != driver.Drain || u.policy.DelaysDrain == nil || !u.policy.DelaysDrain(u.id, i.Agent) {
 		return false
 	}
@@ -189,7 +191,7 @@ func (c *census) unhealthyToKill(now time.Time, sv *Service) int {
 		return max(0, limit-underway)
 	}
 	for _, i := range c.failing {
-		if replacement := c.replacementOf(i); replacement != nil && sv.ready(replacement) {
+		if replacement := c.replacementOf(i); replacement != nil && sv.coversStop(replacement) {
 			replaced++
 		}
 	}

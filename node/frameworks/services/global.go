@@ -47,6 +47,10 @@ func (sl *slot) instance() *Instance {
 // convergeGlobal is the part of converge for a global service.
 func (u updater) convergeGlobal() {
 	u.refreshAgents()
+	u.skippedAgents = u.unresponsiveAgents()
+	for agent := range u.skippedAgents {
+		u.scope.add(agent)
+	}
 	g := &globalState{waiting: map[string]*slot{}, skipped: map[string][]string{}}
 	u.global, g.held, g.unresolved = g, map[int]*app.App{}, map[string]string{}
 	nodes, instances := u.nodesInScope(), u.instancesInScope()
@@ -185,7 +189,7 @@ func (sv *Service) globalCensus(now time.Time, slots []*slot) *census {
 		case i == nil || i.Dormant:
 		case i.Phase() == instance.Stopping:
 			c.stopping = append(c.stopping, i)
-		case sv.unresponsive[i.Agent]:
+		case !sv.responds(i.Agent):
 			sv.global.skipped["not responding"] = append(sv.global.skipped["not responding"], i.Host)
 		default:
 			c.classify(now, sv, sl, i)

@@ -55,17 +55,6 @@ func (sv *Service) checksHavePassed(i *Instance) bool {
 	return a != nil && (!HasHealthChecks(a) || i.Healthy != nil && *i.Healthy) && (len(a.ReadinessChecks) == 0 || i.Ready)
 }
 
-func (sv *Service) countReady(lists ...[]*Instance) (n int) {
-	for _, list := range lists {
-		for _, i := range list {
-			if sv.ready(i) {
-				n++
-			}
-		}
-	}
-	return n
-}
-
 // index adds an instance to the lookup tables by task ID, and starts reconciling its tasks.
 func (sv *Service) index(i *Instance) {
 	sv.tasks[i.Task], sv.Instances[i.Task] = i, i

@@ -58,7 +58,9 @@ func TestUnhealthyVersionDoesNotReplaceWorkingReplicas(t *testing.T) {
 		"healthy":       {inheritedCheck, "healthy", nil},
 		"healthy once":  {inheritedCheck, "healthy", []string{"is w#1 w#2 RUNNING unhealthy", "lead"}},
 		"without check": {`"failOpen":true`, "", nil},
-		"older leader":  {inheritedCheck, "healthy", []string{`rewrite service/w :: wasHealthy => dropped`, "lead"}},
+		"older leader": {inheritedCheck, "healthy", []string{
+			`rewrite service/w :: wasHealthy => dropped`, "lead", "is w#1 w#2 RUNNING reconciled",
+		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorkers(t, c.fields, c.health)

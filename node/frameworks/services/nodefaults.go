@@ -22,16 +22,17 @@ type NodeFault struct {
 	Backoff     instance.Backoff
 }
 
-// NodeFaults returns a service's faults, sorted by agent ID. The instances on the unresponsive agents are not ready.
-func (s *Scheduler) NodeFaults(now time.Time, id string, unresponsive map[string]bool) (out []NodeFault) {
+// NodeFaults returns a service's faults, sorted by agent ID. The instances on unresponsive nodes are not ready.
+func (s *Scheduler) NodeFaults(now time.Time, id string) (out []NodeFault) {
 	sv := s.services[id]
 	obstacles := sv.launchObstacles(now)
 	for _, i := range sv.Instances {
-		if i.Spare || i.Agent == "" || i.Vacant() && sv.global == nil || sv.exited(i) && !i.Exit.Failed {
+		if i.Spare || i.Agent == "" || i.Vacant() && sv.global == nil || sv.exited(i) && !i.Exit.Failed ||
+			sv.vanished(i) {
 			continue
 		}
 		f := NodeFault{
-			Agent: i.Agent, Host: i.Host, Ready: sv.passesChecks(i) && !unresponsive[i.Agent], Cause: obstacles[i.Agent],
+			Agent: i.Agent, Host: i.Host, Ready: sv.passesChecks(i) && sv.responds(i.Agent), Cause: obstacles[i.Agent],
 			Failure: sv.lastFailureOf(i), Backoff: i.Backoff, Unplaced: obstacles[i.Agent] != "", WasBroken: sv.wasBroken(i.Agent),
 		}
 		delete(obstacles, i.Agent)

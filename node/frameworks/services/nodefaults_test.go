@@ -13,7 +13,7 @@ func TestEachNodeKeepsItsFaultAcrossFailover(t *testing.T) {
 	expect := func(want string) {
 		t.Helper()
 		var got []string
-		for _, f := range w.s.NodeFaults(w.now, "/till", nil) {
+		for _, f := range w.s.NodeFaults(w.now, "/till") {
 			if f.Failure != nil {
 				f.Cause = fmt.Sprintf("failed, with details: %t", f.Failure.Host == f.Host)
 			}

@@ -126,7 +126,7 @@ func (sv *Service) pullFailures() (most int) {
 }
 
 func (sv *Service) awaits(p *pullState) bool {
-	return sv.needs(p) && !p.retryDue && !sv.unresponsive[p.agent] && (p.running != nil || p.failure != "")
+	return sv.needs(p) && !p.retryDue && sv.responds(p.agent) && (p.running != nil || p.failure != "")
 }
 
 // describePulls explains which pulls a service is waiting for. It returns "" if there are none.

@@ -83,6 +83,7 @@ type Status struct {
 
 // Services returns the services whose IDs match the filter, sorted by ID.
 func (s *Scheduler) Services(now time.Time, keep func(id string) bool) []Status {
+	s.resetLiveness()
 	var out []Status
 	for _, id := range slices.Sorted(maps.Keys(s.services)) {
 		if sv := s.services[id]; sv.App != nil && keep(id) {
@@ -98,6 +99,7 @@ func (s *Scheduler) Service(now time.Time, id string) (Status, Summary, bool) {
 	if sv == nil || sv.App == nil {
 		return Status{}, Summary{}, false
 	}
+	s.resetLiveness()
 	return sv.status(now), sv.summary(now), true
 }
 
@@ -165,7 +167,7 @@ func (s *Scheduler) UnconfirmedCount() (n int) {
 // map.
 type Summary struct {
 	App         *app.App
-	Ready       int       // ready instances of any version
+	Ready       int       // available instances of any version
 	Fresh, Old  int       // Fresh counts ready instances of the latest version, and Old all instances of earlier versions
 	Ill         int       // number of instances that are failing health checks
 	Cause       string    // why one of the unhealthy instances fails
@@ -184,12 +186,17 @@ type Summary struct {
 	Retry       time.Time // the latest end of a backoff, which may have passed
 	NoNode      string    // why a global service has no node to run on, or ""
 	Unresolved  string    // as in GlobalStatus
+
+	Unresponsive     int    // instances on unresponsive nodes that are not temporary
+	UnresponsiveHost string // the alphabetically first of those nodes
+	Vanished         int    // instances that would be ready, but whose temporary nodes are unresponsive
 }
 
 // Summaries iterates over the summaries of all services, in order of ID. A summary is valid only until the Scheduler
 // changes.
 func (s *Scheduler) Summaries(now time.Time) iter.Seq[Summary] {
 	return func(yield func(Summary) bool) {
+		s.resetLiveness()
 		for _, id := range slices.Sorted(maps.Keys(s.services)) {
 			if sv := s.services[id]; sv.App != nil && !yield(sv.summary(now)) {
 				return
@@ -218,10 +225,17 @@ func (sv *Service) summary(now time.Time) Summary {
 		if i.Backoff.Until.After(out.Retry) {
 			out.Retry, out.Backoff = i.Backoff.Until, i.Backoff.Delay
 		}
-		old, ready := i.Config != sv.App.VersionInfo.LastConfigChange, sv.passesChecks(i)
-		switch {
-		case i.Phase() == instance.Dormant:
+		old, ready := i.Config != sv.App.VersionInfo.LastConfigChange, sv.passesChecks(i) && sv.responds(i.Agent)
+		if i.Phase() == instance.Dormant {
 			continue
+		}
+		if sv.vanished(i) {
+			out.Vanished++
+		} else if !sv.responds(i.Agent) && !sv.isTemporary(i.Agent) {
+			out.Unresponsive++
+			out.UnresponsiveHost = min(cmp.Or(out.UnresponsiveHost, i.Host), i.Host)
+		}
+		switch {
 		case old:
 			out.Old++
 		case ready:
@@ -256,24 +270,6 @@ func (sv *Service) groupVolumeRestored(f *Failure) bool {
 // AddRefusals adds a refusal to the service's status for each of the given machines that can never run the service.
 func (st *Status) AddRefusals(machines []placement.Machine) {
 	st.Refusals = placement.Explain(st.App, st.Refusals, machines, st.WaitingSince)
-}
-
-// InstancesOn counts a service's instances on the given agents, and the ready ones among them. It also returns the
-// alphabetically first of their hosts.
-func (s *Scheduler) InstancesOn(id string, agents map[string]bool) (n, ready int, host string) {
-	sv := s.services[id]
-	if sv == nil || len(agents) == 0 {
-		return 0, 0, ""
-	}
-	for _, i := range sv.Instances {
-		if agents[i.Agent] && !i.Dormant {
-			n, host = n+1, min(cmp.Or(host, i.Host), i.Host)
-			if sv.passesChecks(i) {
-				ready++
-			}
-		}
-	}
-	return n, ready, host
 }
 
 // Definitions returns the latest definition of each service, in no particular order. With running, it adds the earlier

@@ -121,11 +121,11 @@ type candidate struct {
 	height int
 }
 
-// moveCandidates returns the ready instances in the order in which they leave the fullest nodes.
+// moveCandidates returns the available instances in the order in which they leave the fullest nodes.
 func (sv *Service) moveCandidates(c *census) (out []candidate) {
 	heights := countByAgent(c.current)
 	for _, i := range slices.SortedFunc(slices.Values(c.current), sv.compareValue) {
-		if sv.ready(i) {
+		if sv.coversStop(i) {
 			out = append(out, candidate{i, heights[i.Agent]})
 			heights[i.Agent]--
 		}

@@ -14,12 +14,18 @@ import (
 func (u updater) scale(c *census) (changed bool) {
 	extra := len(c.slots) - u.Active.Instances
 	if extra > 0 {
+		// While the floor is not met, an instance that is in doubt may be one of the last that serve.
+		wait := !u.Active.IsResident() && u.newBudget(c).spare < 0
 		for _, sl := range u.leastValuable(c.slots)[:extra] {
+			if wait && slices.ContainsFunc(sl.all, u.inDoubt) {
+				continue
+			}
 			for _, i := range sl.all {
 				u.retire(u.now, i)
 			}
+			changed = true
 		}
-		return true
+		return changed
 	}
 	if len(c.spare) == 0 {
 		return false

@@ -143,6 +143,7 @@ func (s *Scheduler) settle(now time.Time) {
 		s.tookOver = now
 	}
 	s.lastSettled = now
+	s.resetLiveness()
 	s.timers.FireDue(now)
 	s.advanceRecovery(now)
 	s.applyEvacuations(now)

@@ -111,7 +111,8 @@ type convergence struct {
 
 	global        *globalState    // nil unless the service is global
 	canaryIndexes map[int]bool    // indexes whose instances are replaced by canaries
-	unresponsive  map[string]bool // see unresponsiveAgents
+	skippedAgents map[string]bool // the unresponsive agents, if the service is global
+	awaitsNodes   bool            // a stop may be waiting for an instance that is inDoubt
 	neverHealthy  bool            // see updateNeverHealthy
 
 	since    time.Time                    // when the service began to wait for offers

@@ -82,6 +82,8 @@ func (u updater) updateInstance(i *Instance, status *mesos.TaskStatus) {
 	if len(i.Members) > 0 || !i.SameAs(&before) {
 		u.storeInstance(i)
 		u.noteProgress(&before, i)
+	} else if u.awaitsNodes { // the status confirms the stored state
+		u.convergeSoon(u.now)
 	}
 }
 

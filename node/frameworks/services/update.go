@@ -65,6 +65,9 @@ func (sv *Service) target() *app.App {
 
 // replace kills the instances that are to be replaced and may stop. It reports whether there were any.
 func (u updater) replace(c *census) (killed bool) {
+	if len(c.outdated)+len(c.leaving)+len(c.failing) == 0 {
+		return false
+	}
 	b := u.newBudget(c)
 	u.replaceOutdated(c, b)
 	for _, i := range c.firstToKill(u.Service, c.leaving) {

@@ -143,7 +143,7 @@ func (u updater) planRollout(byAgent map[string]*Instance, slots []*slot) {
 func (u updater) planWave(byAgent map[string]*Instance, slots []*slot) (due []*Instance) {
 	available := map[string]bool{}
 	for _, sl := range slots {
-		available[sl.agent] = !u.unresponsive[sl.agent] && u.global.unresolved[sl.agent] == "" &&
+		available[sl.agent] = u.responds(sl.agent) && u.global.unresolved[sl.agent] == "" &&
 			!u.rolloutSkips(sl.agent)
 	}
 	candidates, waves := u.waveCandidates(byAgent), u.App.UpgradeStrategy.Rollout.AllWaves()
@@ -160,7 +160,7 @@ func (u updater) planWave(byAgent map[string]*Instance, slots []*slot) (due []*I
 			if chosen[i] {
 				missing--
 			}
-			if isReady(i) && !u.unresponsive[i.Agent] {
+			if isReady(i) && u.responds(i.Agent) {
 				p.ready = min(p.ready+1, p.size)
 			}
 		}

@@ -74,6 +74,8 @@ type batch struct {
 	writes  []*registry.Entry
 	calls   []*scheduler.Call
 	stored  []func() // callbacks that update the model once the batch is stored
+
+	unresponsive map[string]bool // the agents that the scheduler has seen as unresponsive
 }
 
 // restart loads the scheduler from the registry, as a new leader does.
@@ -105,7 +107,7 @@ func (f *framework) wake() {
 }
 
 func (f *framework) step() {
-	b := &batch{now: f.w.wallClock()}
+	b := &batch{now: f.w.wallClock(), unresponsive: f.w.unresponsive()}
 	inbox := f.inbox
 	f.inbox = nil
 	for _, input := range inbox {

@@ -55,6 +55,7 @@ type attempt struct {
 	process *process // nil until an agent has received the task
 
 	reports     []report // latest status that the scheduler received for each task
+	reportedIn  uint64   // the last term in which the scheduler received a status
 	wasLost     bool     // the task was reported as unreachable or unknown at some point
 	cutOff      bool     // the latest status says that its agent is unreachable or unknown
 	killed      bool     // the scheduler has decided to kill the task
@@ -96,6 +97,7 @@ func (w *world) recordUpdates(b *batch, each func(*attempt)) {
 		if s.Healthy != nil {
 			r.healthy = s.GetHealthy()
 		}
+		a.reportedIn = w.term
 		r.ready = r.ready || s.GetCheckStatus().GetHttp().GetStatusCode() != 0
 		a.wasLost = a.wasLost || r.state == mesos.TaskState_TASK_UNREACHABLE || r.state == mesos.TaskState_TASK_UNKNOWN
 		a.cutOff = s.GetState() == mesos.TaskState_TASK_UNREACHABLE || s.GetState() == mesos.TaskState_TASK_UNKNOWN

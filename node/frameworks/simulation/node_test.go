@@ -55,10 +55,11 @@ type node struct {
 	connections int
 
 	partitioned bool
-	broken      bool // if set, every task fails during startup
-	rejecting   bool // the agent rejects every task
-	unmounted   bool // the disk with the volumes is missing
-	full        bool // the disk is full
+	lostInTerm  uint64 // the term whose leader has noticed the partition, or 0
+	broken      bool   // if set, every task fails during startup
+	rejecting   bool   // the agent rejects every task
+	unmounted   bool   // the disk with the volumes is missing
+	full        bool   // the disk is full
 	lag         time.Duration
 }
 
@@ -341,6 +342,9 @@ func (n *node) partition() {
 	link := n.link
 	n.w.after(3*time.Second, func() {
 		if n.link == link {
+			if n.partitioned && link != 0 {
+				n.lostInTerm = n.w.term
+			}
 			n.disconnect()
 		}
 	})
@@ -349,7 +353,7 @@ func (n *node) partition() {
 func (n *node) heal() {
 	n.broken, n.rejecting, n.unmounted, n.lag = false, false, false, 0
 	if n.partitioned || n.full {
-		n.partitioned, n.full = false, false
+		n.partitioned, n.full, n.lostInTerm = false, false, 0
 		n.disconnect()
 	}
 }

@@ -98,7 +98,9 @@ func (w *world) observeServices(b *batch) {
 	})
 	w.checkLayers(b)
 	for _, a := range victims {
-		w.checkFloor(a, wereReady)
+		w.checkFloor(a, wereReady, func(other *attempt) bool {
+			return !b.unresponsive[other.agent] && other.reportedIn == w.term
+		})
 		a.killed = true
 	}
 	for _, c := range b.calls {
@@ -156,8 +158,9 @@ func (w *world) countReady(service string, wereReady map[*attempt]bool, match fu
 	return n
 }
 
-// checkFloor checks that enough instances stay ready when a scheduler or a draining agent kills an instance.
-func (w *world) checkFloor(victim *attempt, wereReady map[*attempt]bool) {
+// checkFloor checks that enough instances stay ready when a scheduler or a draining agent kills an instance. Only
+// those for which responds is true count.
+func (w *world) checkFloor(victim *attempt, wereReady map[*attempt]bool, responds func(*attempt) bool) {
 	m := w.serviceModels[victim.owner]
 	if m == nil || victim.killed || victim.killAllowed || victim.wasLost || !victim.process.ready() ||
 		!victim.reportedReady() {
@@ -177,7 +180,7 @@ func (w *world) checkFloor(victim *attempt, wereReady map[*attempt]bool) {
 	for _, a := range m.inForce {
 		least = min(least, floor(a))
 	}
-	left := w.countReady(victim.owner, wereReady, func(a *attempt) bool { return a != victim && !a.killed })
+	left := w.countReady(victim.owner, wereReady, func(a *attempt) bool { return a != victim && !a.killed && responds(a) })
 	if left < least {
 		w.fail("floor", "killing %s leaves %d ready instances of %s; the floor is %d",
 			victim.id, left, victim.owner, least)
@@ -208,7 +211,7 @@ func (w *world) checkDrainKill(p *process) {
 			return
 		}
 	}
-	w.checkFloor(p.attempt, nil)
+	w.checkFloor(p.attempt, nil, func(*attempt) bool { return true })
 }
 
 // checkQuarantine checks that the schedulers never quarantine a definition that passed their own validation.

@@ -187,9 +187,24 @@ func (w *world) policy() placement.Policy {
 	return placement.Policy{
 		Roles: cfg.Roles, NoRoot: cfg.NoRootSubmissions, NamedUsers: cfg.ACLs.Restricts(acl.RunTasks),
 		Agents: w.registry.Agents, Unoffered: w.unoffered, TrustedLabels: w.trustedLabels,
+		Unresponsive:       w.unresponsive,
 		WaitForLostVolumes: new(w.waitsForLostVolumes()),
 		Inventories:        func() []placement.Inventory { return w.inventories },
 	}
+}
+
+// unresponsive returns the agents whose nodes the leader has lost contact with. A new leader does not know which nodes
+// had failed before its election.
+func (w *world) unresponsive() map[string]bool {
+	out := map[string]bool{}
+	for _, n := range w.nodes {
+		for _, id := range n.ids {
+			if n.partitioned && n.lostInTerm == w.term {
+				out[id] = true
+			}
+		}
+	}
+	return out
 }
 
 func (w *world) unoffered() (out []placement.Machine) {

@@ -152,13 +152,11 @@ func componentStatus(s *services.Scheduler, now time.Time, id string, agents []A
 		return out
 	}
 	var machines []placement.Machine
-	unresponsive := map[string]bool{}
 	for _, a := range agents {
 		machines = append(machines, a.Machine)
-		unresponsive[a.Info.GetId().GetValue()] = a.Unresponsive
 	}
-	_, cutOff, host := s.InstancesOn(id, unresponsive)
-	out.Image, out.Instances, out.Ready = service.App.Image(), service.App.Instances, service.Ready-cutOff
+	host := summary.UnresponsiveHost
+	out.Image, out.Instances, out.Ready = service.App.Image(), service.App.Instances, summary.Ready
 	out.Deploying = summary.Changing
 	out.Failing = service.PullFailures >= maxPullFailures ||
 		summary.Failing && summary.Fresh < out.Instances && summary.LastFailure.Version >= service.App.Version

@@ -25,13 +25,10 @@ var conditions = []string{conditionDown, conditionDegraded, conditionDeploying, 
 // placementGrace is how long a deployment may wait for offers before that is reported as a problem.
 const placementGrace = 15 * time.Second
 
-// assessment is a service's summary with its condition. Ready excludes the instances on unresponsive nodes, which the
-// scheduler counts as ready until the leader marks those nodes unreachable.
+// assessment is a service's summary with its condition.
 type assessment struct {
 	services.Summary
 	condition string
-	cutOff    int    // instances on unresponsive nodes
-	host      string // one of those nodes
 }
 
 func (a *API) unresponsive() map[string]bool {
@@ -41,11 +38,10 @@ func (a *API) unresponsive() map[string]bool {
 	return a.info.Unresponsive()
 }
 
-func assess(s *services.Scheduler, now time.Time, summary services.Summary, unresponsive map[string]bool) assessment {
+func assess(now time.Time, summary services.Summary) assessment {
 	a := assessment{Summary: summary}
-	if n, ready, host := s.InstancesOn(a.App.ID, unresponsive); a.Ready-ready < a.App.Instances { // not yet replaced
-		a.cutOff, a.host, a.Ready = n, host, a.Ready-ready
-		a.Fresh = min(a.Fresh, a.Ready)
+	if a.Ready+a.Vanished >= a.App.Instances { // the instances on unresponsive nodes have been replaced
+		a.Unresponsive = 0
 	}
 	a.condition = conditionOf(a, now)
 	return a
@@ -66,15 +62,15 @@ func conditionOf(a assessment, now time.Time) string {
 	}
 	unplaced := a.Waiting && !a.Since.IsZero() && now.Sub(a.Since) > placementGrace
 	stuck := unplaced || a.Changing && failed && a.Fresh < a.App.Instances
-	troubled := stuck || a.Problem != "" || a.Failing || a.Ill > 0 || a.cutOff > 0
+	troubled := stuck || a.Problem != "" || a.Failing || a.Ill > 0 || a.Unresponsive > 0
 	switch wanted := a.wanted(); {
 	case a.Changing && !troubled && (a.Fresh != wanted || a.Old > 0): // otherwise it waits for other services
 		return conditionDeploying
 	case wanted == 0 && a.Problem == "" && a.NoNode == "":
 		return conditionStopped
-	case a.Ready == 0:
+	case a.Ready+a.Vanished == 0: // temporary nodes are expected to vanish
 		return conditionDown
-	case troubled || a.Ready < wanted:
+	case troubled || a.Ready+a.Vanished < wanted:
 		return conditionDegraded
 	}
 	return conditionRunning
@@ -89,10 +85,11 @@ func (a assessment) explain(reason string) string {
 		reason = "instances keep failing; last failure on " + f.Host + ": " + f.Message
 	}
 	switch {
-	case a.cutOff == 1:
-		reason = fmt.Sprintf("an instance is on unresponsive node %s; %s", a.host, reason)
-	case a.cutOff > 1:
-		reason = fmt.Sprintf("%d instances are on unresponsive nodes, such as %s; %s", a.cutOff, a.host, reason)
+	case a.Unresponsive == 1:
+		reason = fmt.Sprintf("an instance is on unresponsive node %s; %s", a.UnresponsiveHost, reason)
+	case a.Unresponsive > 1:
+		reason = fmt.Sprintf("%d instances are on unresponsive nodes, such as %s; %s",
+			a.Unresponsive, a.UnresponsiveHost, reason)
 	}
 	return strings.TrimSuffix(reason, "; ")
 }

@@ -21,11 +21,11 @@ func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
 	var seen problems.Data // the scheduler may still write to it after ctx is canceled
 	var assessed []assessment
 	faults, repairs := map[string][]services.NodeFault{}, map[string]problems.Repair{}
-	shortfalls, machines, away := map[string]string{}, a.machines(ctx), a.unresponsive()
+	shortfalls, machines := map[string]string{}, a.machines(ctx)
 	if err := a.run.Do(ctx, func(s *services.Scheduler, now time.Time) error {
 		for summary := range s.Summaries(now) {
 			summary.Refusals = maps.Clone(summary.Refusals)
-			assessed = append(assessed, assess(s, now, summary, away))
+			assessed = append(assessed, assess(now, summary))
 		}
 		for _, d := range s.Degraded() {
 			shortfalls[d.ID] = d.Reason
@@ -36,8 +36,8 @@ func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
 			if one.App.IsGlobal() {
 				shortfalls[id] = s.RolloutProblem(id) // the other reasons belong to nodes
 			}
-			if one.App.IsGlobal() || one.Ready < one.wanted() {
-				faults[id] = s.NodeFaults(now, id, away)
+			if one.App.IsGlobal() || one.Ready+one.Vanished < one.wanted() {
+				faults[id] = s.NodeFaults(now, id)
 			}
 		}
 		seen = a.observeVolumes(s, machines)

@@ -46,7 +46,7 @@ func (a *API) summaries(w http.ResponseWriter, r *http.Request) error {
 	if errors.Is(err, listing.ErrQuery) {
 		return refuse(http.StatusBadRequest, "%v", err)
 	}
-	machines, away := a.machines(r.Context()), a.unresponsive()
+	machines := a.machines(r.Context())
 	l, ids, states, rows := &listing.List{States: map[string]int{}}, q.Filter("id"), q.Filter("state"), []summary{}
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
 		for one := range s.Summaries(now) {
@@ -57,7 +57,7 @@ func (a *API) summaries(w http.ResponseWriter, r *http.Request) error {
 			if !ids.Matches(one.App.ID) || !q.Matches(one.App.ID) {
 				continue
 			}
-			assessed, state := assess(s, now, one, away), standing(one)
+			assessed, state := assess(now, one), standing(one)
 			if q.Get("by") == "condition" {
 				state = assessed.condition
 			}
@@ -96,13 +96,13 @@ func (a *API) overview(w http.ResponseWriter, r *http.Request) error {
 		MayChange bool      `json:"mayChange"` // the caller is authorized to change the service
 		Addresses Addresses `json:"addresses,omitzero"`
 	}
-	machines, away := a.machines(r.Context()), a.unresponsive()
+	machines := a.machines(r.Context())
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
 		st, about, ok := s.Service(now, r.URL.Query().Get("id"))
 		if !ok {
 			return unknown(r.URL.Query().Get("id"))
 		}
-		answer.summary = summaryOf(s, assess(s, now, about, away), machines)
+		answer.summary = summaryOf(s, assess(now, about), machines)
 		answer.App = viewOf(st, embeds{failure: true})
 		answer.MayChange = a.authorizeUpdate(r, s, updateOf(st.App.ID, st.App)) == nil
 		return nil

@@ -98,9 +98,11 @@ func TestConditionOfService(t *testing.T) {
 		"node replaced":     {canaryAfter("TASK_GONE_BY_OPERATOR"), 0, conditionDeploying},
 		"crash loop":        {s{App: two, Ready: 2, Failing: true}, 0, conditionDegraded},
 		"node unresponsive": {s{App: two, Ready: 1}, 1, conditionDegraded},
+		"temporary node":    {s{App: two, Ready: 1, Vanished: 1}, 0, conditionRunning},
 		"all nodes":         {s{App: two}, 2, conditionDown},
 	} {
-		if got := conditionOf(assessment{Summary: c.summary, cutOff: c.cutOff}, now); got != c.want {
+		c.summary.Unresponsive = c.cutOff
+		if got := conditionOf(assessment{Summary: c.summary}, now); got != c.want {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)
 		}
 	}

@@ -1,0 +1,50 @@
+package services
+
+import "slices"
+
+// An instance stays ready until the leader marks its node unreachable, which takes more than a minute. This file
+// defines which ready instances can be relied on in the meantime.
+
+// available reports whether an instance is ready and its node responds. Status reports count the same instances.
+func (sv *Service) available(i *Instance) bool { return sv.ready(i) && sv.responds(i.Agent) }
+
+// coversStop reports whether an instance counts toward the floor when another one is to stop. It must be available,
+// and its node must have reported it to this leader. A new leader has only stored states, and may never have had
+// contact with a failed node.
+func (sv *Service) coversStop(i *Instance) bool {
+	return sv.available(i) && !slices.ContainsFunc(i.LiveTasks(), sv.driver.Unconfirmed)
+}
+
+// inDoubt reports whether an instance may or may not be serving requests.
+func (sv *Service) inDoubt(i *Instance) bool { return sv.ready(i) && !sv.coversStop(i) }
+
+// vanished reports whether an instance passed its checks until its temporary node stopped responding, which is no fault.
+func (sv *Service) vanished(i *Instance) bool {
+	return sv.passesChecks(i) && !sv.responds(i.Agent) && sv.isTemporary(i.Agent)
+}
+
+func (s *state) responds(agent string) bool { return !s.unresponsiveAgents()[agent] }
+
+// unresponsiveAgents returns the agents whose nodes do not respond. It reads them on first use after resetLiveness, so
+// an event that stops no instance does not pay for the offline nodes. The caller must not modify the result.
+func (s *state) unresponsiveAgents() map[string]bool {
+	if t := &s.agentTable; !t.livenessRead && s.policy.Unresponsive != nil {
+		t.unresponsive, t.livenessRead = s.policy.Unresponsive(), true
+	}
+	return s.agentTable.unresponsive
+}
+
+// resetLiveness must be called before each round of decisions or status reports.
+func (s *state) resetLiveness() { s.agentTable.livenessRead = false }
+
+// countInstances returns how many instances in the lists satisfy match.
+func countInstances(match func(*Instance) bool, lists ...[]*Instance) (n int) {
+	for _, list := range lists {
+		for _, i := range list {
+			if match(i) {
+				n++
+			}
+		}
+	}
+	return n
+}
