@@ -141,3 +141,14 @@ func TestWorkerSpeaksOnlyOfItsOwnWorkloads(t *testing.T) {
 		}
 	})
 }
+
+func TestRepeatedReportIsCountedOnce(t *testing.T) {
+	runLeader(t, func(t *testing.T, l *testLeader) {
+		l.report("other", "/web", workload.Day{Seconds: 5})
+		for _, seconds := range []float64{10, 10, 30} { // each report has the node's total for the day
+			if got := l.report("node", "/web", workload.Day{Seconds: seconds})["/web"].Seconds; got != seconds+5 {
+				t.Errorf("got a total of %v seconds after a report of %v, want %v", got, seconds, seconds+5)
+			}
+		}
+	})
+}

@@ -171,3 +171,20 @@ func TestRepeatedRetryStartsTheItemsOnce(t *testing.T) {
 		t.Errorf("got the runs %s (%v) and %s (%v)", first.ID, err, second.ID, again)
 	}
 }
+
+func TestLostItemStaysFailedWhileItsReturnedTaskIsKilled(t *testing.T) {
+	w := newWorld(t, definition("a", `"restart":{"policy":"ON_FAILURE","attempts":2}`))
+	run := w.start("a")
+	w.agents = nil // no replacement starts
+	id := w.end("a", unreachable)[0]
+	w.check(w.s.Stop(w.now, "a", run.ID))
+	w.settle()
+	w.report(id, mesos.TaskState_TASK_RUNNING)
+	r := w.s.tasks[id]
+	if task := r.tasks.byID[id]; !task.Lost || task.Killed.IsZero() {
+		t.Fatalf("got %+v, want a task that is lost and killed", task)
+	}
+	if got := r.items().Failed; !slices.Equal(got, []int{0}) {
+		t.Errorf("got the failed items %v, want [0]", got)
+	}
+}

@@ -177,3 +177,28 @@ func TestRestoreOfTheLatestBackupWaitsForTheCopysNode(t *testing.T) {
 		t.Errorf("got the reader %+v and the error %v, want a retry", reader, err)
 	}
 }
+
+func TestPassThatOverrunsIsFollowedByAPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newStandbyRig()
+		pass, do := r.s.Passes()[0], r.cfg.Do
+		var calls []time.Time // a pass calls the scheduler when it begins and when it has finished
+		r.cfg.Do = func(ctx context.Context, f func(*services.Scheduler, time.Time) error) error {
+			if len(calls) == 1 {
+				<-time.After(2 * pass.Interval)
+			}
+			calls = append(calls, time.Now())
+			return do(ctx, f)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 3*pass.Interval+pass.Interval/2)
+		defer cancel()
+		pass.Last = time.Now()
+		r.runStandby(ctx, &job{}, pass)
+		if len(calls) != 4 {
+			t.Fatalf("got %d calls, want two for each of two passes", len(calls))
+		}
+		if pause := calls[2].Sub(calls[1]); pause != pass.Interval/10 {
+			t.Errorf("the next pass began after %v, want a tenth of the interval of %v", pause, pass.Interval)
+		}
+	})
+}
