@@ -23,6 +23,9 @@ func (m *Master) reconcile(f *cluster.Framework, tasks []*scheduler.Call_Reconci
 		return
 	}
 	for _, t := range tasks {
+		if agent := t.GetAgentId().GetValue(); f.BuiltIn() && m.Agents[agent] == nil {
+			m.RecordReference(agent)
+		}
 		m.Sessions.Enqueue(f.Session, outbox.Item{Requested: t})
 	}
 }

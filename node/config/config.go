@@ -82,8 +82,8 @@ type Config struct {
 	ReregisterTimeout time.Duration `key:"agent_reregister_timeout" unset:"agent_ping_timeout times max_agent_ping_timeouts, 75s" help:"time an agent has to re-register after a lost connection or a leader change"`
 	RemovalRateLimit  string        `key:"agent_removal_rate_limit" unset:"no limit" example:"1/10m" help:"maximum rate at which unresponsive or disconnected agents are marked unreachable, such as {}"`
 	RegistryGC        time.Duration `key:"registry_gc_interval" default:"15m" help:"how often old records of unreachable and gone agents are deleted"`
-	RegistryAge       time.Duration `key:"registry_max_agent_age" default:"336h" help:"how long records of unreachable and gone agents are kept"`
-	RegistryCount     int           `key:"registry_max_agent_count" default:"102400" help:"maximum number of records of unreachable and gone agents"`
+	RegistryAge       time.Duration `key:"registry_max_agent_age" default:"336h" help:"how long agent records of removed nodes are kept"`
+	RegistryCount     int           `key:"registry_max_agent_count" default:"102400" help:"number of absent agents at which removed nodes' records expire early"`
 	HomeRegion        string        `key:"home_region" unset:"the region of the node that founded the cluster" help:"home region of the cluster; agents in other regions are offered only to region-aware frameworks"`
 
 	_                      struct{} `section:"Frameworks"`

@@ -17,7 +17,7 @@ func (m *Lifecycle) MarkAgentGone(l cluster.Link, id uint64, call *master.Call_M
 	}
 	agent := call.GetAgentId().GetValue()
 	switch was := m.Registry.Agent(agent); {
-	case was == nil:
+	case was == nil && !m.isReferenced(agent):
 		m.Reply(l, id, cluster.StatusNotFound, "Agent '"+agent+"' not found")
 		return
 	case was.GetStatus() == registry.Agent_GONE:
@@ -25,6 +25,9 @@ func (m *Lifecycle) MarkAgentGone(l cluster.Link, id uint64, call *master.Call_M
 		return
 	case m.HasPendingChange(agent):
 		m.Reply(l, id, cluster.StatusUnavailable, "Agent "+agent+" is currently being admitted or removed")
+		return
+	case was == nil:
+		m.markUnknownAgentGone(l, id, agent)
 		return
 	}
 	m.markLeaving(agent)
@@ -37,6 +40,26 @@ func (m *Lifecycle) MarkAgentGone(l cluster.Link, id uint64, call *master.Call_M
 			m.Reply(l, id, cluster.StatusOK, "")
 		}
 		m.resumeWaiting(agent)
+	})
+}
+
+// markUnknownAgentGone stores a gone record for an agent whose record was deleted while a built-in scheduler still had
+// volumes on it. If the leader fails between the two operations, the agent becomes unreachable.
+func (m *Lifecycle) markUnknownAgentGone(l cluster.Link, id uint64, agent string) {
+	admit := &registry.AdmitAgent{Agent: &mesos.AgentInfo{Id: cluster.AgentID(agent), Hostname: new("")}}
+	m.PendingChanges[agent] = cluster.AgentLeaving
+	m.Propose(&registry.Op{Op: &registry.Op_AdmitAgent{AdmitAgent: admit}}, func(err error) {
+		if err != nil {
+			m.cancelRemoval(agent)
+			m.Reply(l, id, cluster.StatusUnavailable, "mark agent gone: "+err.Error())
+			m.resumeWaiting(agent)
+			return
+		}
+		m.commitRemoval(agent, markGone(agent, m.Now), func() {
+			delete(m.PendingChanges, agent)
+			m.agentGone(agent)
+			m.Reply(l, id, cluster.StatusOK, "")
+		})
 	})
 }
 

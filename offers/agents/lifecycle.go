@@ -1,6 +1,8 @@
 package agents
 
 import (
+	"time"
+
 	"google.golang.org/protobuf/proto"
 
 	"muster/offers/allocator"
@@ -17,6 +19,7 @@ type Lifecycle struct {
 	peers         map[string]string              // agent IDs by peer ID
 	waiting       map[string]*cluster.Connection // registrations deferred until a commit completes, by agent ID
 	removedPeers  map[string]bool                // nodes removed during this term, until evictRemovedMembers
+	references    map[string]time.Time           // by agent ID; see RecordReference
 	Windows       registry.Windows               // the windows of the maintenance schedule
 	hostnames     hostnames
 	removals      removalLimiter
@@ -33,6 +36,7 @@ func New(c *cluster.Cluster) *Lifecycle {
 		peers:        map[string]string{},
 		waiting:      map[string]*cluster.Connection{},
 		removedPeers: map[string]bool{},
+		references:   map[string]time.Time{},
 		Windows:      registry.WindowsOf(c.Registry.MaintenanceSchedule()),
 		hostnames:    indexHostnames(c.Registry),
 		removals:     removalLimiter{every: c.Config.AgentRemovalInterval},

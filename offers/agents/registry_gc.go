@@ -2,6 +2,7 @@ package agents
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -19,6 +20,7 @@ func (m *Lifecycle) ScheduleGC() {
 func (m *Lifecycle) scheduleRegistryGC(wait time.Duration) {
 	m.After(wait, func() {
 		m.evictRemovedMembers()
+		maps.DeleteFunc(m.references, func(agent string, _ time.Time) bool { return !m.isReferenced(agent) })
 		for _, id := range m.expiredAgents() {
 			m.Propose(removeAgentOp(id),
 				func(err error) {
@@ -57,8 +59,37 @@ func (m *Lifecycle) isRemoved(peer string) bool {
 	return m.removedPeers[peer] || m.Registry.MemberRemoved(peer)
 }
 
+// referenceTimeout is how long a built-in scheduler's query keeps an agent's record. It covers three of the periodic
+// reconciliations, in which such a scheduler names the agent of each of its tasks and volumes.
+const referenceTimeout = 30 * time.Minute
+
+// maxAgentCount leaves a margin below the replicated state's own limit, which would also delete records of members.
+const maxAgentCount = registry.MaxDepartedAgents * 9 / 10
+
+// RecordReference records that a built-in scheduler has a task or a volume on an agent that is not registered.
+func (m *Lifecycle) RecordReference(agent string) { m.references[agent] = m.Now }
+
+func (m *Lifecycle) isReferenced(agent string) bool {
+	at, found := m.references[agent]
+	return found && m.Now.Sub(at) < referenceTimeout
+}
+
+// isMembersAgent reports whether an unreachable or gone agent is the latest agent of a member.
+func (m *Lifecycle) isMembersAgent(a *registry.Agent) bool {
+	peer := a.GetPeerId()
+	if m.Registry.Member(peer) == nil || m.isRemoved(peer) {
+		return false
+	}
+	return !slices.ContainsFunc(m.Registry.AgentsOfPeer(peer), func(other *registry.Agent) bool {
+		// An admin may mark an earlier agent as gone at any time, so only times of the same status are comparable.
+		return other.GetStatus() == registry.Agent_ADMITTED ||
+			other.GetStatus() == a.GetStatus() && other.GetSince() > a.GetSince()
+	})
+}
+
 // expiredAgents returns the unreachable and gone agents that should be deleted. These are all agents older than
-// AgentAge, plus the oldest remaining agents if there are more than AgentCount.
+// AgentAge, plus the oldest remaining agents if there are more than AgentCount. It omits the agents of members, and
+// those that a built-in scheduler still refers to.
 func (m *Lifecycle) expiredAgents() []string {
 	var departed []*registry.Agent
 	for _, a := range m.Registry.Agents() {
@@ -67,11 +98,12 @@ func (m *Lifecycle) expiredAgents() []string {
 		}
 	}
 	slices.SortStableFunc(departed, func(a, b *registry.Agent) int { return cmp.Compare(a.GetSince(), b.GetSince()) })
-	before, over := m.Now.Add(-m.Config.AgentAge).UnixNano(), len(departed)-m.Config.AgentCount
+	before, over := m.Now.Add(-m.Config.AgentAge).UnixNano(), len(departed)-min(m.Config.AgentCount, maxAgentCount)
 	var out []string
-	for i, a := range departed {
+	for _, a := range departed {
 		id := a.GetInfo().GetId().GetValue()
-		if (i < over || a.GetSince() < before) && !m.HasPendingChange(id) {
+		due := len(out) < over || a.GetSince() < before
+		if due && !m.HasPendingChange(id) && !m.isMembersAgent(a) && !m.isReferenced(id) {
 			out = append(out, id)
 		}
 	}

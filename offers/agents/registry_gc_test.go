@@ -1,7 +1,10 @@
 package agents
 
 import (
+	"errors"
+	"slices"
 	"testing"
+	"time"
 
 	"muster/offers/cluster"
 	"muster/offers/mesos"
@@ -32,5 +35,41 @@ func TestRemovedMemberIsEvictedWithItsLastAgent(t *testing.T) {
 	}
 	if !m.isRemoved("peer") {
 		t.Error("the evicted member may register again")
+	}
+}
+
+func TestOnlyUnusedRecordsOfRemovedMembersExpire(t *testing.T) {
+	for name, config := range map[string]cluster.Config{
+		"age":   {AgentAge: time.Hour, AgentCount: 100},
+		"count": {AgentAge: 1000 * time.Hour, AgentCount: 1},
+	} {
+		state, now := registry.NewState(), time.Unix(1e9, 0)
+		for _, peer := range []string{"shop", "failed", "removed"} {
+			state.PutMember(&registry.AdmitMember{PeerId: &peer})
+		}
+		for _, a := range []struct {
+			id, peer string
+			depart   func(string, time.Time) *registry.Op
+		}{
+			{"superseded", "shop", markUnreachable}, {"offline", "shop", markUnreachable}, {"gone", "failed", markGone},
+			{"removed", "removed", markGone}, {"with-volume", "removed-earlier", markGone},
+		} {
+			now = now.Add(time.Minute)
+			admit := &registry.AdmitAgent{PeerId: &a.peer, Agent: &mesos.AgentInfo{Id: cluster.AgentID(a.id)}}
+			err := state.Apply(&registry.Op{Op: &registry.Op_AdmitAgent{AdmitAgent: admit}})
+			if err := errors.Join(err, state.Apply(a.depart(a.id, now))); err != nil {
+				t.Fatal(err)
+			}
+		}
+		m := New(&cluster.Cluster{Registry: state, Config: config, Now: now.Add(2 * time.Hour)})
+		m.MemberRemoved("removed")
+		m.RecordReference("with-volume")
+		if got, want := m.expiredAgents(), []string{"superseded", "removed"}; !slices.Equal(got, want) {
+			t.Errorf("%s: %v expire, want %v", name, got, want)
+		}
+		m.Now = m.Now.Add(referenceTimeout)
+		if got := m.expiredAgents(); !slices.Contains(got, "with-volume") {
+			t.Errorf("%s: %v expire, want also the agent that is no longer referred to", name, got)
+		}
 	}
 }

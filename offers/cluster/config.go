@@ -67,7 +67,7 @@ type Config struct {
 	// Weights holds the initial role weights. It applies only if the replicated state has no weights yet.
 	Weights map[string]float64
 
-	AgentAge  time.Duration // age at which an unreachable or gone agent is deleted [2 weeks]
+	AgentAge  time.Duration // age at which the unused record of a non-member is deleted [2 weeks]
 	MaxOutbox int           // maximum number of events queued for a session whose gateway is disconnected [1000]
 
 	FrameworkMemory int // limit in bytes on all FrameworkInfos in the replicated state; each counts 512 extra bytes per role level, and at least 4 KB [64 MB]

@@ -54,11 +54,7 @@ func agentCommand(use, short, state string, call func(*mesos.AgentID) *master.Ca
 		if err != nil {
 			return err
 		}
-		request := call(&mesos.AgentID{Value: proto.String(t.ID)})
-		if request.GetType() == master.Call_MARK_AGENT_GONE {
-			warnAboutVolumes(c, nodes, t, true)
-		}
-		if _, err := nodes.Master(c.Context(), request); err != nil {
+		if _, err := nodes.Master(c.Context(), call(t.AgentID())); err != nil {
 			return err
 		}
 		return showAgentResult(c, newAgentResult(state, t))
@@ -78,9 +74,26 @@ func reactivateCommand() *cobra.Command {
 }
 
 func goneCommand() *cobra.Command {
-	return agentCommand("gone", "Permanently mark a node's agent and its tasks as gone", "gone", func(id *mesos.AgentID) *master.Call {
-		return &master.Call{Type: master.Call_MARK_AGENT_GONE.Enum(), MarkAgentGone: &master.Call_MarkAgentGone{AgentId: id}}
+	const short = "Permanently mark a node's agent and its tasks as gone"
+	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
+		t, err := agentToMarkGone(c.Context(), nodes, args[0])
+		if err != nil {
+			return err
+		}
+		if err := markGone(c, nodes, t); err != nil {
+			return err
+		}
+		return showAgentResult(c, newAgentResult("gone", t))
+	}
+	return cli.Command("gone NODE", short, cli.ExactlyOneArg("NODE"), run)
+}
+
+func markGone(c *cobra.Command, nodes *client.Client, t resolve.Target) error {
+	warnAboutVolumes(c, nodes, t, true)
+	_, err := nodes.Master(c.Context(), &master.Call{
+		Type: master.Call_MARK_AGENT_GONE.Enum(), MarkAgentGone: &master.Call_MarkAgentGone{AgentId: t.AgentID()},
 	})
+	return err
 }
 
 func drainCommand() *cobra.Command {

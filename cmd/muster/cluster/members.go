@@ -68,8 +68,14 @@ func nodeRemoveCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if t, err := resolve.Agent(c.Context(), nodes, m.Peer); err == nil { // a member need not have an agent
-			warnAboutVolumes(c, nodes, t, true)
+		unrecorded, lookupErr := agentWithoutRecord(c.Context(), nodes, list, m)
+		if lookupErr != nil {
+			output.Notef(c, "warning: %v", lookupErr)
+		}
+		if unrecorded.ID == "" {
+			if t, err := resolve.Agent(c.Context(), nodes, m.Peer); err == nil { // a member need not have an agent
+				warnAboutVolumes(c, nodes, t, true)
+			}
 		}
 		path := membersPath + "/" + url.PathEscape(m.Peer)
 		if force {
@@ -78,9 +84,17 @@ func nodeRemoveCommand() *cobra.Command {
 		if err := nodes.SendJSON(c.Context(), http.MethodDelete, path, nil, nil); err != nil {
 			return err
 		}
+		if unrecorded.ID != "" { // the leader cannot tell that it was the member's agent
+			if err := markGone(c, nodes, unrecorded); err != nil {
+				return fmt.Errorf("%s was removed, but its agent was not: run `muster node gone %s`: %w",
+					m.Name, unrecorded.ID, err)
+			}
+		}
 		return output.Show(c, map[string]string{"removed": m.Peer, "name": m.Name}, func(out *output.Printer) {
 			out.Line("%s (%s%s) was removed, and its certificate is no longer accepted.", m.Name, output.ShortID(m.Peer), withPrefix(" at ", m.Address))
-			out.Line("Its agent and tasks are marked as gone.")
+			if m.AgentID != "" || unrecorded.ID != "" {
+				out.Line("Its agent and tasks are marked as gone.")
+			}
 		})
 	})
 	c.Long = `Permanently removes a member, for example after its machine was lost or stolen. All other members

@@ -76,6 +76,9 @@ func Agent(ctx context.Context, nodes *client.Client, text string) (Target, erro
 		switch n, other := apitypes.ResolveNode(bare, apitypes.NodeView.Identifiers, text); {
 		case other != nil:
 			return findAbsentAgent(ctx, nodes, text, err)
+		case n.Hostname == "" && !n.Alive:
+			return Target{}, fmt.Errorf("node %s is unresponsive and has no agent: if it is lost, run `muster node rm %s`",
+				n.Name, n.Peer)
 		case n.Hostname == "":
 			return Target{}, fmt.Errorf("cannot find the agent of node %s because the queried node runs an older version: use the agent's host name or ID from `muster node agents`", n.Name)
 		case n.Role == "gateway" || time.Now().After(deadline):

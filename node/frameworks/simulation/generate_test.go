@@ -41,7 +41,7 @@ var serviceMoves = []move{
 	template(2, "restart $service; wait $short; rollback $service"),
 	template(2, "wait 3s; slow $start; restart $service; wait $short; rollback $service"),
 	template(2, "scale $service 0; wait $short"),
-	template(1, "wait 3s; partition $service; wait 2m; elect; wait $short; heal $service"),
+	template(1, "wait 3s; partition $service; wait 2m; expire $service; wait $short; heal $service"),
 	template(1, "wait 3s; partition $service; restart $service; wait $long; heal $service"),
 	template(2, "wait 3s; partition $service; crash $service $n; wait $long; "+
 		"reboot $service; wait $short; heal $service"),
@@ -90,7 +90,7 @@ var faultMoves = []move{
 	template(1, "lag $node $short"),
 	template(2, "partition $node"),
 	template(2, "partition $node; wait $long; heal $node"),
-	template(1, "partition $node; wait 2m; elect; wait $short; heal $node"),
+	template(1, "partition $node; wait 2m; expire $node; elect; wait $short; heal $node"),
 	template(2, "heal $node"),
 	template(1, "reboot $node"),
 	template(1, "replace $node"),

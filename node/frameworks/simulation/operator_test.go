@@ -62,6 +62,18 @@ func (n *node) interruptReactivation(step) {
 	n.w.elect()
 }
 
+// expireRecord deletes the record of an unreachable agent as a leader of release 0.5.0 would, and replaces that leader.
+func (n *node) expireRecord(step) {
+	if n.w.registry.Agent(n.id).GetStatus() != registry.Agent_UNREACHABLE {
+		return
+	}
+	remove := &registry.Op_RemoveAgent{RemoveAgent: &registry.RemoveAgent{AgentId: n.agentID()}}
+	if err := n.w.registry.Apply(&registry.Op{Op: remove}); err != nil {
+		n.w.fail("expect", "%v", err)
+	}
+	n.w.elect()
+}
+
 // markGone marks the agents of replaced machines as gone. If there are none, it marks the current agent as gone.
 func (n *node) markGone() {
 	n.replaced = slices.DeleteFunc(n.replaced, func(id string) bool { return !n.w.master.MayReregister(id) })

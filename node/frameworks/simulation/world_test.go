@@ -26,7 +26,7 @@ var epoch = time.Date(2026, time.March, 28, 23, 58, 0, 0, time.UTC) // an hour b
 // These master timeouts are shorter than the defaults, so that they expire during short simulations.
 const (
 	unreachableAfter = 20 * time.Second // time until a disconnected agent is marked unreachable
-	prunedAfter      = time.Minute      // time until an unreachable or gone agent is deleted
+	prunedAfter      = time.Minute      // time until the unused record of an agent is deleted
 	never            = 1000 * time.Hour // disables heartbeats: the simulation reports broken links itself
 )
 
