@@ -30,7 +30,7 @@ var storable = strings.Fields(`
 	oversubscribed_resources_interval oversubscription_system_cpus qos qos_correction_interval_min qos_memory_high
 	executor_environment_variables executor_registration_timeout executor_shutdown_grace_period
 	default_container_shm_size cgroups_limit_swap cgroups_enable_cfs cgroups_separate_revocable
-	pids_limit default_container_dns no_published_ports
+	pids_limit dns default_container_dns no_published_ports
 	ingress ingress_listen ingress_http_port ingress_https_port ingress_trusted_proxies ingress_proxy_protocol
 	acme_email acme_directory cluster_network_map
 	docker_registry insecure_registries docker_config image_gc_config image_download_rate
@@ -68,6 +68,8 @@ func CheckStorable(key, text string) error {
 		return fmt.Errorf("%s: this setting can be changed only on the node", key)
 	case text != "" && namesPath(s, text):
 		return fmt.Errorf("%s: a stored value cannot refer to a file or directory: give the value itself", key)
+	case key == "dns" && (text == "off" || strings.HasPrefix(text, "127.")):
+		return fmt.Errorf("dns: %.80q can be set only on the node: a stored value must be a LAN address", text)
 	}
 	return nil
 }

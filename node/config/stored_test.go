@@ -19,6 +19,7 @@ func TestInvalidStoredValuesAreRejected(t *testing.T) {
 	for pair, want := range map[string]string{
 		"zoen=a": "unknown setting", "gc_delay=soon": `"soon"`, "attributes=rack": "name:value", "voters=2": "odd",
 		"dir=/d": "only on the node", "locked_settings=": "only on the node", "no_upgrades=false": "only on the node",
+		"dns=off": "only on the node", "dns=127.0.0.2": "only on the node", "dns=lan": "IPv4 address",
 		"release_keys=":      "only on the node",
 		"allowed_devices=/f": "cannot refer", "privileged_roles=a//b": "privileged_roles",
 		"zone= file:///f": "cannot refer", "rate_limits=f": "cannot refer", "docker_config=/f": "cannot refer",

@@ -117,6 +117,7 @@ var Kinds = []Kind{
 	{Pattern: "containers/*/exit.json", Protection: Checksum},
 	{Pattern: "containers/"},
 	{Pattern: "networks/"},
+	{Pattern: "networks.dns.json"},
 	{Pattern: "cluster-network/muster-*"},
 	{Pattern: "cluster-network/containers/"},
 	{Pattern: "cluster-network/peers.json"},

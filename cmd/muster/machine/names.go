@@ -1,8 +1,11 @@
 package machine
 
 import (
+	"errors"
+	"io/fs"
 	"log/slog"
 	"net/netip"
+	"os"
 	"strings"
 
 	"muster/isolate/network"
@@ -15,8 +18,12 @@ import (
 // returns nil.
 func openNames(cfg config.Config, clusterNetwork bool, log *slog.Logger) *nameserver.Server {
 	if at, err := cfg.NameServer(); err == nil && at.IsValid() { // cfg.Defaults has already reported an error
+		if cfg.DNS == "" {
+			at = netip.Addr{}
+		}
 		server, err := nameserver.NewServer(nameserver.Config{
-			Address: at, Explicit: cfg.DNS != "", ResolvConf: "/etc/resolv.conf",
+			Address: cfg.DefaultNameServer(), Explicit: at, ResolvConf: "/etc/resolv.conf",
+			AddressFile: cfg.NetworkDir() + ".dns.json", Containers: listContainers(cfg, log),
 			SharesNetwork:    !clusterNetwork && hasSharedNetwork(cfg, log),
 			LegacyResolvConf: network.LegacyResolvConf(cfg.NetworkDir()),
 			Dir:              cfg.ClusterNetworkDir(), ClusterNetwork: clusterNetwork, API: listenAddress(cfg.API),
@@ -31,6 +38,20 @@ func openNames(cfg config.Config, clusterNetwork bool, log *slog.Logger) *namese
 		log.Warn("failed to stop the DNS server of muster-net", "err", err)
 	}
 	return nil
+}
+
+// listContainers returns the IDs of the containers that earlier daemons have started and not yet removed.
+func listContainers(cfg config.Config, log *slog.Logger) (ids []string) {
+	entries, err := os.ReadDir(cfg.ContainerDir())
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		log.Warn("failed to list the containers that may use a former DNS address", "err", err)
+	}
+	for _, e := range entries {
+		if e.IsDir() && !strings.HasPrefix(e.Name(), ".") {
+			ids = append(ids, e.Name())
+		}
+	}
+	return ids
 }
 
 // listenAddress parses an address such as 10.0.0.1:5050 or :5050. It returns the zero value for a host name.

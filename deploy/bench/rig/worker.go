@@ -101,7 +101,7 @@ func (w *worker) runNode(ctx context.Context) error {
 		return err
 	}
 	w.names, err = nameserver.NewServer(nameserver.Config{
-		Address: netip.MustParseAddr(w.ip), Explicit: true, ResolvConf: w.resolvConf, Dir: cfg.ClusterNetworkDir(),
+		Explicit: netip.MustParseAddr(w.ip), ResolvConf: w.resolvConf, Dir: cfg.ClusterNetworkDir(),
 		ClusterNetwork: true, API: netip.MustParseAddrPort(cfg.API),
 	}, w.log)
 	if err != nil {

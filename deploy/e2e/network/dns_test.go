@@ -1,9 +1,12 @@
 package network
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -32,6 +35,20 @@ func TestTasksFindEachOtherByName(t *testing.T) {
 	f.LaunchAt("koeln", "own", look, e2e.InNetworks(&mesos.NetworkInfo{Name: proto.String("muster")}))
 	for _, task := range []string{"host", "own"} {
 		e2e.Await(t, task+" to find the web", func() bool { return strings.Contains(all[0].RunWithInput("", "logs", task), all[1].Address) })
+	}
+
+	// The setting dns serves other machines, and running tasks keep their name server.
+	all[0].CLI("node", "settings", "set", "lan", "--node", "koeln", "dns="+all[0].Address)
+	lan := &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return all[1].Node.Dial(ctx, network, all[0].Address+":53")
+	}}
+	e2e.Await(t, "the LAN address to serve DNS", func() bool {
+		found, _ := lan.LookupHost(t.Context(), "web.shop.mesos.")
+		return slices.Contains(found, all[1].Address)
+	})
+	e2e.AwaitLeader(t, all)
+	for _, task := range []string{"host", "own"} {
+		all[0].CLI("exec", task, "--", "getent", "ahostsv4", "web.shop.mesos")
 	}
 }
 

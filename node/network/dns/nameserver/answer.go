@@ -21,7 +21,8 @@ const maxQuerySize = 1232 // maximum UDP query size in bytes, as advertised by E
 // settings is the DNS configuration that the daemon sends to the muster-net process.
 type settings struct {
 	ResolvConf string         `json:"resolv_conf"`
-	Primary    netip.Addr     `json:"primary"` // name server address for tasks in the host's network
+	Primary    netip.Addr     `json:"primary"`          // the only address that serves other machines
+	Former     []netip.Addr   `json:"former,omitempty"` // addresses that remain open only for running tasks
 	API        netip.AddrPort `json:"api"`
 }
 
@@ -128,6 +129,9 @@ func (h *handler) reply(w dns.ResponseWriter, q *dns.Msg) *dns.Msg {
 		return failure(q, dns.RcodeNotImplemented)
 	}
 	s, name, network := h.currentSources(), strings.ToLower(q.Question[0].Name), w.RemoteAddr().Network()
+	if s.isRetired(w) {
+		return failure(q, dns.RcodeRefused)
+	}
 	x := h.indexOf(s)
 	inside := x != nil && s.isInside(w, x.Map)
 	if inside {
@@ -196,6 +200,15 @@ func checkQuery(q *dns.Msg) int {
 func (s settings) isInside(w dns.ResponseWriter, m *netmap.Map) bool {
 	client, server := addressOf(w.RemoteAddr()), addressOf(w.LocalAddr())
 	return server != s.Primary || client == server || client.IsLoopback() || m.Ranges.Contains(client)
+}
+
+// isRetired reports whether another machine has queried an address that the settings no longer contain.
+func (s settings) isRetired(w dns.ResponseWriter) bool {
+	if len(s.Former) == 0 {
+		return false
+	}
+	client, server := addressOf(w.RemoteAddr()), addressOf(w.LocalAddr())
+	return server != s.Primary && slices.Contains(s.Former, server) && client != server && !client.IsLoopback()
 }
 
 // addressOf returns the IP address of a UDP or TCP endpoint.

@@ -15,12 +15,15 @@ var (
 
 // Config configures a Server.
 type Config struct {
-	Address    netip.Addr // listen address on this machine
-	Explicit   bool       // the operator set Address; if false, a local resolver takes priority
+	Address    netip.Addr // default listen address, for which a local resolver takes priority; may be invalid
+	Explicit   netip.Addr // the address that the operator has set; may be invalid
 	ResolvConf string     // the machine's resolv.conf
 	// LegacyResolvConf is the resolv.conf that earlier releases gave to tasks. It lists muster's own address, followed
 	// by a copy of ResolvConf.
 	LegacyResolvConf string
+
+	AddressFile string   // stores the addresses that tasks were given; "" stores nothing
+	Containers  []string // IDs of the containers that earlier daemons have started
 
 	Dir            string         // the directory of the cluster network; it need not exist if ClusterNetwork is false
 	ClusterNetwork bool           // the node takes part in the cluster network
@@ -30,17 +33,15 @@ type Config struct {
 	Steer func(port uint16) (Steering, error) // for SharePort; may be nil
 }
 
-// addresses returns the addresses to listen on. The first is the name server address for new tasks. The optional second
-// address serves the machine's own programs and tasks started by an earlier release.
-func (c Config) addresses() (primary, secondary netip.Addr) {
+// defaultAddresses returns the addresses to listen on without Explicit. The first is the name server address for tasks.
+// The optional second address serves the machine's own programs and tasks started by an earlier release.
+func (c Config) defaultAddresses() (primary, secondary netip.Addr) {
 	legacy := nameServers(c.LegacyResolvConf)
 	// An address in the machine's resolv.conf normally belongs to another resolver. The exception is an address that
 	// was listed there while muster was listening on it, which means that the operator has pointed the machine at
 	// muster.
 	pointsAtUs := len(legacy) > 0 && legacy[0] == c.Address && slices.Contains(legacy[1:], c.Address)
 	switch {
-	case c.Explicit:
-		return c.Address, netip.Addr{}
 	case slices.Contains(nameServers(c.ResolvConf), c.Address) && !pointsAtUs:
 		return defaultAddress, netip.Addr{}
 	case c.Address == localhost:

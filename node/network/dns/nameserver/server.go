@@ -44,31 +44,22 @@ type Server struct {
 // muster-net keep answering. Otherwise the server answers queries itself, with SERVFAIL for .mesos names until
 // SetRecords is called.
 func NewServer(cfg Config, log *slog.Logger) (*Server, error) {
-	primary, secondary := cfg.addresses()
 	s := &Server{
-		cfg: cfg, address: primary, handler: newHandler(cfg.Dir, log), log: log, sockets: sockets{},
+		cfg: cfg, handler: newHandler(cfg.Dir, log), log: log, sockets: sockets{},
 		changed: make(chan struct{}, 1), launched: make(chan struct{}, 1),
 	}
 	s.listeners = listeners{log: log, handler: dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) {
 		s.retryTCP()
 		s.handler.ServeDNS(w, q)
 	})}
-	s.handler.sources.settings = settings{ResolvConf: cfg.ResolvConf, Primary: primary, API: cfg.API}
+	s.handler.sources.settings = settings{ResolvConf: cfg.ResolvConf, API: cfg.API}
 	s.inherit()
 	if s.wasShared() {
 		if err := s.SharePort(); err != nil {
 			log.Warn("failed to share port 53 with containers in the host network", "err", err)
 		}
 	}
-	if secondary.IsValid() {
-		if err := s.listen(secondary); err != nil {
-			log.Info("DNS is not served on an optional address", "address", secondary, "err", err)
-		}
-	} else if primary != cfg.Address {
-		log.Info("not serving DNS on an address that resolv.conf lists as a resolver; "+
-			"set dns to that address if muster should serve it", "address", cfg.Address, "dns", primary)
-	}
-	if err := s.listen(primary); err != nil {
+	if err := s.openAddresses(); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	s.retryTCP()

@@ -263,22 +263,20 @@ func TestMachineResolverCanStartLater(t *testing.T) {
 func TestAddressesYieldToTheMachineResolver(t *testing.T) {
 	for name, c := range map[string]struct {
 		address, machine, legacy string
-		explicit                 bool
 		want                     string
 	}{
-		"default":            {"127.0.0.1", "10.0.0.1", "", false, "127.0.0.153 127.0.0.1"},
-		"local resolver":     {"127.0.0.1", "127.0.0.1 10.0.0.1", "", false, "127.0.0.153 invalid IP"},
-		"resolver added":     {"127.0.0.1", "127.0.0.1", "127.0.0.1 10.0.0.1", false, "127.0.0.153 invalid IP"},
-		"pointed at muster":  {"127.0.0.1", "127.0.0.1", "127.0.0.1 127.0.0.1", false, "127.0.0.153 127.0.0.1"},
-		"address of the API": {"127.0.0.2", "127.0.0.1", "", false, "127.0.0.2 invalid IP"},
-		"API on a resolver":  {"127.0.1.1", "127.0.1.1", "", false, "127.0.0.153 invalid IP"},
-		"explicit":           {"127.0.0.1", "127.0.0.1", "", true, "127.0.0.1 invalid IP"},
+		"default":            {"127.0.0.1", "10.0.0.1", "", "127.0.0.153 127.0.0.1"},
+		"local resolver":     {"127.0.0.1", "127.0.0.1 10.0.0.1", "", "127.0.0.153 invalid IP"},
+		"resolver added":     {"127.0.0.1", "127.0.0.1", "127.0.0.1 10.0.0.1", "127.0.0.153 invalid IP"},
+		"pointed at muster":  {"127.0.0.1", "127.0.0.1", "127.0.0.1 127.0.0.1", "127.0.0.153 127.0.0.1"},
+		"address of the API": {"127.0.0.2", "127.0.0.1", "", "127.0.0.2 invalid IP"},
+		"API on a resolver":  {"127.0.1.1", "127.0.1.1", "", "127.0.0.153 invalid IP"},
 	} {
 		cfg := Config{
-			Address: ip(c.address), Explicit: c.explicit,
+			Address:    ip(c.address),
 			ResolvConf: resolvConf(t, c.machine), LegacyResolvConf: resolvConf(t, c.legacy),
 		}
-		if got := fmt.Sprint(cfg.addresses()); got != c.want {
+		if got := fmt.Sprint(cfg.defaultAddresses()); got != c.want {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)
 		}
 	}
