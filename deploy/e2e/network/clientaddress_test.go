@@ -88,6 +88,26 @@ func TestPublishedPortsPassOnTheClientAddress_Long(t *testing.T) {
 	awaitPeer(t, remote.Address+":26", ".1 query", "tcp", "udp")
 	awaitPeer(t, remote.Address+":27", "PROXY TCP4 "+e2e.InternetGateway+" "+remote.Address, "tcp")
 
+	// A mail port refuses the clients that its server would see with a private address.
+	local.CLI("service", "run", peerService(t, `id: /mail, networks: [{mode: container, name: muster}],
+  container: {portMappings: [{name: peer, containerPort: 587}]}, expose: [{listen: 2587, port: peer}],
+  publish: [{port: 587}, {port: 1587, targetPort: 587, clientAddress: hide}]`))
+	e2e.NoError(t, errors.Join(hosts.SetLinkUp("wan", "2001:db8::254/64"),
+		local.Do(func() error { return hosts.SetLinkUp("eth0", "2001:db8::1/64") })))
+	awaitPeer(t, local.Address+":587", preserved, "tcp")
+	awaitPeer(t, remote.Address+":1587", ".1 query", "tcp")
+	awaitPeer(t, "[2001:db8::1]:1587", ".1 query", "tcp")
+	e2e.Await(t, "the problem of the ingress", func() bool {
+		return strings.Contains(string(local.CLI("status")), "cannot expose TCP port 2587")
+	})
+	for _, address := range []string{
+		"[2001:db8::1]:25", "[2001:db8::1]:587", remote.Address + ":587", local.Address + ":2587",
+	} {
+		if got := queryPeer("tcp", address); strings.Contains(got, "query") {
+			t.Errorf("%s is not refused: the server saw %q", address, got)
+		}
+	}
+
 	// Clients in a second network of the machine also get responses.
 	if err := errors.Join(hosts.SetLinkUp("wan", "198.19.0.254/24"),
 		local.Do(func() error { return hosts.SetLinkUp("eth0", "198.19.0.1/24") })); err != nil {

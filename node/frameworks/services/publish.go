@@ -20,7 +20,7 @@ func publishedPorts(a *app.App) (out []route.Published) {
 		}
 		switch p.ClientAddress {
 		case "": // a container in several networks may route its replies through another one
-			port.PreserveClient = len(a.Networks) <= 1
+			port.PreserveClient = len(a.Networks) <= 1 || port.IsMail()
 		case app.PreserveClientAddress:
 			port.PreserveClient = true
 		case app.ProxyProtocolV1:

@@ -21,6 +21,11 @@ type Route struct {
 	Certificate  CertificateSource `json:"certificate,omitempty"`
 }
 
+// IsMail reports whether the route forwards TCP connections to a mail server. See IsMailPort.
+func (r Route) IsMail() bool {
+	return r.Listen != 0 && (IsMailPort(int(r.Listen)) || IsMailPort(int(r.Port)))
+}
+
 // Only Kubernetes Ingresses have these routes. The proxies of earlier releases never match them.
 const (
 	AnyHost   = "*" // as Route.Host, matches the hosts that have no other route
@@ -55,6 +60,15 @@ type Published struct {
 
 	PreserveClient bool `json:"preserve_client,omitempty"` // prefer local instances, which see the client's address
 	ProxyProtocol  byte `json:"proxy_protocol,omitempty"`  // version of the header for the service; 0 for none
+}
+
+// IsMailPort reports whether a TCP port belongs to SMTP. A mail server usually relays for private addresses, so no
+// outside client may appear to it with the address of a node.
+func IsMailPort(port int) bool { return port == 25 || port == 465 || port == 587 }
+
+// IsMail reports whether the port leads to a mail server.
+func (p Published) IsMail() bool {
+	return !p.UDP && (IsMailPort(int(p.Port)) || IsMailPort(int(p.Target)))
 }
 
 type publishedFields Published // without the methods

@@ -88,6 +88,10 @@ func (t target) plan(client netip.Addr) (attempts []attempt) {
 	if t.preserves(client) {
 		source = client
 	}
+	mustIdentify := t.mustIdentify(client)
+	if mustIdentify && !source.IsValid() {
+		return nil
+	}
 	if source.IsValid() || t.port.Local {
 		for _, i := range rand.Perm(len(t.usable))[:min(len(t.usable), dialAttempts)] {
 			attempts = append(attempts, attempt{t.usable[i], source})
@@ -95,10 +99,16 @@ func (t target) plan(client netip.Addr) (attempts []attempt) {
 	}
 	// The virtual IP can learn of a local instance before the forwarder does. A UDP flow through it would then hide the
 	// client for as long as the client keeps sending.
-	if t.vip.IsValid() && (t.remote || !t.port.UDP || !source.IsValid()) {
+	if t.vip.IsValid() && !mustIdentify && (t.remote || !t.port.UDP || !source.IsValid()) {
 		attempts = append(attempts, slices.Repeat([]attempt{{to: t.vip}}, dialAttempts)...)
 	}
 	return attempts
+}
+
+// mustIdentify reports whether a client has to be refused unless the instance sees its address. The clients on this
+// machine and in the cluster network have private addresses anyway.
+func (t target) mustIdentify(client netip.Addr) bool {
+	return t.port.PreserveClient && t.port.IsMail() && !client.IsLoopback() && !t.ranges.Contains(client)
 }
 
 // preserves reports whether local instances should see a client's address. That requires their replies to return to

@@ -40,6 +40,48 @@ func TestLocalInstanceIsPreferredIfItCanSeeTheClient(t *testing.T) {
 	}
 }
 
+func TestMailPortRefusesClientsThatItCannotIdentify(t *testing.T) {
+	ip := netip.MustParseAddr
+	port := func(public, target uint16) route.Published {
+		return route.Published{Port: public, Target: target, PreserveClient: true}
+	}
+	mail := port(25, 25)
+	local := route.Published{Port: 25, Target: 25, PreserveClient: true, Local: true}
+	const refused, identified, hidden = "", "identified", "hidden"
+	for name, c := range map[string]struct {
+		port         route.Published
+		node         netmap.NodeID
+		client, want string
+	}{
+		"IPv4":                   {mail, "self", "192.0.2.1", identified},
+		"IPv6":                   {mail, "self", "2001:db8::1", refused},
+		"IPv6 in mode host":      {local, "self", "2001:db8::1", refused},
+		"link-local":             {local, "self", "169.254.0.1", refused},
+		"other node":             {mail, "other", "192.0.2.1", refused},
+		"other target port":      {port(587, 2587), "other", "192.0.2.1", refused},
+		"other public port":      {port(2465, 465), "other", "192.0.2.1", refused},
+		"loopback":               {local, "self", "::1", hidden},
+		"container":              {mail, "other", "10.213.0.2", hidden},
+		"clientAddress hide":     {route.Published{Port: 25, Target: 25}, "other", "2001:db8::1", hidden},
+		"server of another kind": {port(80, 80), "self", "2001:db8::1", hidden},
+	} {
+		s := &netmap.Service{VIP: ip("10.214.0.1"), Backends: []netmap.Backend{
+			{Node: c.node, Address: ip("10.213.0.3"), Own: true, State: netmap.Ready},
+		}}
+		m := mapWith(s)
+		m.Ranges.Tasks = []netip.Prefix{netip.MustParsePrefix("10.213.0.0/16")}
+		got := refused
+		for _, a := range newTarget(m, s, c.port).plan(ip(c.client)) { // the last attempt is the fallback
+			if got = hidden; a.source == ip(c.client) {
+				got = identified
+			}
+		}
+		if got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
 func TestUDPFlowUsesVIPOnlyForOtherNodes(t *testing.T) {
 	for node, want := range map[netmap.NodeID]int{"self": 0, "other": dialAttempts} {
 		s := &netmap.Service{

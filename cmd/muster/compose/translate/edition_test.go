@@ -51,3 +51,20 @@ func TestMailServerSeesItsClientsInEdition2(t *testing.T) {
 		expect(t, file, describe(t, file, nil), []string{want, "!error"})
 	}
 }
+
+func TestMailPortsHaveAWarningInEveryEdition(t *testing.T) {
+	const refuses = "warning services.mail.ports: port 25 refuses other machines unless they connect over IPv4"
+	for keys, want := range map[string]string{
+		`ports: ["25:25"]`:   refuses,
+		`ports: ["25:2525"]`: refuses,
+		`ports: [{published: "25", target: 25, mode: host}]`:     refuses,
+		`x-muster: {publish: [{port: 25}]}`:                      refuses,
+		`x-muster: {publish: [{port: 25, clientAddress: hide}]}`: "!warning",
+		`x-muster: {expose: [{listen: 2525, port: 25}]}`:         "the ingress does not open port 2525",
+	} {
+		for _, edition := range []string{"1", "2"} {
+			file := "{services: {mail: {image: a, " + keys + "}}, x-muster: {edition: " + edition + "}}"
+			expect(t, file, describe(t, file, nil), []string{want, "!error"})
+		}
+	}
+}

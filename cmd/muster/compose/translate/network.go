@@ -11,6 +11,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/netmap"
+	"muster/node/netmap/route"
 	"muster/offers/composelabel"
 )
 
@@ -147,8 +148,6 @@ const sshPort = 22
 
 const dnsPort = 53
 
-var smtpPorts = []int{25, 465, 587}
-
 // reservedPorts holds the ports that a node with default settings does not publish.
 var reservedPorts = map[int]string{sshPort: "SSH", 5050: "API", 5051: "agent API"}
 
@@ -192,8 +191,8 @@ func (s *service) takePorts(container map[string]any) {
 		}
 	}
 	routes, _ := s.extra["expose"].([]any)
-	for _, route := range routes {
-		fields, _ := route.(map[string]any)
+	for _, entry := range routes {
+		fields, _ := entry.(map[string]any)
 		if port, ok := fields["port"].(int); ok {
 			declare(port, "tcp")
 		}
@@ -213,10 +212,8 @@ func (s *service) takePort(p *types.ServicePortConfig, mapping map[string]any) {
 	}
 	if out.Address = take(&p.HostIP); take(&p.Mode) == "host" || s.extra["allowFrom"] != nil {
 		out.Nodes = app.InstanceNodes
-	} else if s.Edition >= Edition2 && port != 0 && slices.Contains(smtpPorts, out.TargetPort) {
+	} else if s.Edition >= Edition2 && port != 0 && route.IsMailPort(out.TargetPort) {
 		out.Nodes = app.InstanceNodes
-		s.warnAt("ports", "port %d opens only on the nodes that run the service, as with `mode: host`: through other "+
-			"nodes, a mail server would see a private address and might relay for anyone", port)
 	}
 	switch {
 	case err != nil:
@@ -242,6 +239,24 @@ func (s *service) takePort(p *types.ServicePortConfig, mapping map[string]any) {
 			}
 		}
 		s.published = append(s.published, out)
+	}
+}
+
+// warnOfMailPorts explains which clients of a mail server the nodes refuse.
+func (s *service) warnOfMailPorts(a *app.App) {
+	const reason = "a mail server would see a private address and might relay for anyone"
+	for _, p := range a.Publish {
+		preserves := p.ClientAddress == "" || p.ClientAddress == app.PreserveClientAddress
+		if preserves && p.Protocol != "udp" && (route.IsMailPort(p.Port) || route.IsMailPort(p.TargetPort)) {
+			s.warnAt("ports", "port %d refuses other machines unless they connect over IPv4 to a node that runs the "+
+				"service: otherwise %s", p.Port, reason)
+		}
+	}
+	for _, e := range a.Expose {
+		if port, _ := a.TCPPort(e.Port); (route.Route{Listen: uint16(e.Listen), Port: uint16(port.Number)}).IsMail() {
+			s.warnAt(extensionKey+".expose", "the ingress does not open port %d, because %s: use ports",
+				e.Listen, reason)
+		}
 	}
 }
 

@@ -27,11 +27,14 @@ type Status struct {
 // Established connections are not affected.
 func (p *Proxy) updateListeners(ctx context.Context) (problems []string) {
 	wanted := map[uint16]bool{p.cfg.HTTPPort: true, p.cfg.HTTPSPort: true}
-	for key := range p.table.Load().pools {
+	for key, pool := range p.table.Load().pools {
 		switch {
 		case key.listen == 0:
 		case wanted[key.listen] || slices.Contains(p.cfg.Reserved, key.listen):
 			problems = append(problems, fmt.Sprintf("cannot expose TCP port %d: the node itself uses it", key.listen))
+		case pool.IsMail():
+			problems = append(problems, fmt.Sprintf("cannot expose TCP port %d: a mail server would see a private "+
+				"address and might relay for anyone; use publish instead of expose", key.listen))
 		default:
 			wanted[key.listen] = true
 		}

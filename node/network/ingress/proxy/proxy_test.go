@@ -304,6 +304,15 @@ func TestPlainTCP(t *testing.T) {
 	await(t, "the port to close", func() bool { return r.status() == `{"ports":[80,443]}` })
 }
 
+func TestMailPortIsNotExposed(t *testing.T) {
+	for _, route := range []netmap.Route{{Listen: 25}, {Listen: 2587, Port: 587}} {
+		r := newRig(t)
+		r.setMap(service(route, refusingBackend(t)))
+		want := fmt.Sprintf(`{"ports":[80,443],"problems":["cannot expose TCP port %d: a mail server`, route.Listen)
+		await(t, want, func() bool { return strings.HasPrefix(r.status(), want) })
+	}
+}
+
 func TestACMEChallenge(t *testing.T) {
 	b := namedBackend(t, "backend")
 	r := newRig(t, service(netmap.Route{Host: "a.test", Certificate: "acme", RedirectHTTP: true}, b),
