@@ -12,6 +12,7 @@ const (
 	ServiceStarved        Kind = "service_starved"
 	ServiceThrottled      Kind = "service_throttled"
 	ServiceMatchesNoNode  Kind = "service_matches_no_node"
+	ServiceMixesData      Kind = "service_mixes_data"
 	ServiceQuarantined    Kind = "service_quarantined"
 	ServiceExceedsPolicy  Kind = "service_exceeds_policy"
 	JobExceedsPolicy      Kind = "job_exceeds_policy"
@@ -110,6 +111,9 @@ var kinds = map[Kind]struct {
 	ServiceMatchesNoNode: {Critical, "service", "services", "Service $ has no node to run on",
 		"correct its constraints or pools and run `muster service run FILE`, or start a node that matches them; " +
 			"`muster node list` shows the pools and labels"},
+	ServiceMixesData: {Warning, "service", "services", "Clients of $ can reach another node's data",
+		"add `locality: node` to its definition and run `muster service run FILE`, which restarts nothing; " +
+			"if any node's data will do, add `locality: cluster`"},
 	ServiceQuarantined: {Critical, "service", "services", "Service $ is quarantined",
 		"correct its definition and run `muster service run FILE`, or delete it with `muster service rm $`"},
 	ServiceExceedsPolicy: {Info, "service", "groups", "Service $ exceeds the policy of its group", ""},

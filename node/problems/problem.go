@@ -150,7 +150,7 @@ func applyRules(s *Snapshot, crashes map[crashKey]crashHistory) (f findings) {
 	f.checkServices(s, crashes)
 	for _, rule := range []func(*Snapshot){
 		f.checkJobs, f.checkSchedulers, f.checkViolations, f.checkTasks, f.checkFrameworks, f.checkContention,
-		f.checkBackups, f.checkStandbys, f.checkMoves, f.checkDifferences, f.checkImages, f.checkCSI,
+		f.checkLocality, f.checkBackups, f.checkStandbys, f.checkMoves, f.checkDifferences, f.checkImages, f.checkCSI,
 		f.checkNodes, f.checkVersions, f.checkReports, f.checkClocks, f.checkNetwork, f.checkQuorum, f.checkCluster,
 		f.checkSecurity, f.checkSettings, f.checkUpgrade, f.checkReplacements, f.checkLimits,
 	} {

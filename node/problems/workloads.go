@@ -38,6 +38,21 @@ func (f *findings) checkService(s Service, crashes crashHistory) {
 	}
 }
 
+// checkLocality never reports a critical problem, which would change the exit code of `muster doctor`.
+func (f *findings) checkLocality(s *Snapshot) {
+	for _, service := range s.Services {
+		if !service.MixesData || len(s.Nodes) < 2 {
+			continue
+		}
+		p := f.add(ServiceMixesData, service.ID,
+			"each node has its own volume, but clients also reach other nodes, as when their own instance is down")
+		if service.ComposeName != "" {
+			p.Remedy = Remedyf("add `x-muster: {locality: node}` to the service %s and run `muster compose up`, which "+
+				"restarts nothing; if any node's data will do, add `x-muster: {locality: cluster}`", service.ComposeName)
+		}
+	}
+}
+
 func (f *findings) checkJobs(s *Snapshot) {
 	for _, j := range s.Jobs {
 		if j.Failing != "" {

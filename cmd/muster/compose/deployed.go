@@ -102,6 +102,7 @@ func (d *deployed) summary() map[string]translate.Deployed {
 	all := map[string]translate.Deployed{}
 	for _, a := range d.services {
 		one := translate.Deployed{Labels: a.Labels, Restarts: a.RestartsAfterExit(true)}
+		one.Routing = translate.RoutingOf(a.App)
 		for i := 0; a.Container != nil && i < len(a.Container.Volumes); i++ {
 			if v := a.Container.Volumes[i]; v.Persistent != nil && v.ContainerPath == translate.PersistentPath {
 				one.VolumeSize = v.Persistent.Size

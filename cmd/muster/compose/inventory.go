@@ -32,6 +32,8 @@ type inventory struct {
 	active   []target
 	confined map[string]bool // by node name
 	outdated []string        // names of the nodes that are not known to support edition 2
+
+	noLocality bool // a node runs a release without the field locality
 }
 
 func fetchInventory(ctx context.Context, nodes *client.Client, project string) (i *inventory, err error) {
@@ -50,6 +52,7 @@ func fetchInventory(ctx context.Context, nodes *client.Client, project string) (
 		i.confined[n.Name] = n.Confined
 		if n.Version != "" && gate.Format(n.Format) < gate.V5 {
 			i.outdated = append(i.outdated, n.Name)
+			i.noLocality = i.noLocality || gate.Format(n.Format) < gate.V4
 		}
 	}
 	return i, i.refresh(ctx, nodes)

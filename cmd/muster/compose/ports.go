@@ -102,11 +102,17 @@ func (u *update) awaitPorts(t target, a *marathon.App) (ports []portstatus.Port)
 		if err == nil {
 			ports, err = status.Published, u.nodes.GetJSON(ctx, servicePath, &list)
 		}
-		pending := slices.ContainsFunc(a.Publish, func(p app.Published) bool {
-			everywhere := p.Nodes != app.InstanceNodes && (p.Address == "" || strings.HasPrefix(p.Address, "127."))
-			return everywhere && portIndex(ports, a, p) < 0
+		if len(list.Services) == 0 {
+			return false, err
+		}
+		hasInstance := slices.ContainsFunc(list.Services[0].Backends, func(b diagnose.Backend) bool {
+			return string(b.Node) == string(t.Peer)
 		})
-		return !pending && len(list.Services) > 0 && list.Services[0].Ready > 0, err
+		pending := slices.ContainsFunc(a.Publish, func(p app.Published) bool {
+			hasAddress := p.Address == "" || strings.HasPrefix(p.Address, "127.")
+			return hasAddress && (p.Nodes != app.InstanceNodes || hasInstance) && portIndex(ports, a, p) < 0
+		})
+		return !pending && list.Services[0].Ready > 0, err
 	})
 	return ports
 }

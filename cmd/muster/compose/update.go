@@ -100,7 +100,7 @@ func prepareUpdate(
 	}
 	in.Legacy, in.Images = u.current.legacyUnits(), map[string]translate.Image{}
 	u.input, u.deferredImages = in, map[string]translate.Image{}
-	u.input.ChecksSettings = true
+	u.input.ChecksSettings, u.input.NoLocality = true, u.inventory.noLocality
 	if err := u.selectNodes(u.inventory.active); err != nil {
 		return nil, err
 	}

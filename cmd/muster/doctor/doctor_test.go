@@ -99,3 +99,12 @@ func TestRejectedNodeDoesNotReportValidMembership(t *testing.T) {
 		t.Errorf("got %+v, want only the rejection", got)
 	}
 }
+
+func TestMixedNodeDataDoesNotChangeTheExitCode(t *testing.T) {
+	s := &problems.Snapshot{}
+	s.Nodes = []problems.Node{{Peer: "me"}, {Peer: "other"}}
+	s.Services = []problems.Service{{ID: "/till", MixesData: true}}
+	if found := problems.Find(s); len(found) != 1 || verdictOf(found[0], "me") != warning {
+		t.Errorf("got %+v, want one warning", found)
+	}
+}

@@ -73,7 +73,7 @@ type App struct {
 
 	// These fields are muster extensions. NodeLabels lists the labels that Env, Secrets and Configs can refer to.
 	NodeLabels []string `json:"nodeLabels,omitempty" since:"4"`
-	Locality   string   `json:"locality,omitempty" enum:"site node" since:"4,agent"` // see netmap.Locality
+	Locality   string   `json:"locality,omitempty" enum:"site node cluster" since:"4,agent"` // see netmap.Locality
 
 	// SelfReplicating lets an instance start empty if its volumes are lost, because it rebuilds their data.
 	SelfReplicating bool `json:"selfReplicating,omitempty" since:"5"`

@@ -50,6 +50,7 @@ func (a *App) complete() {
 	if a.Labels == nil {
 		a.Labels = map[string]string{}
 	}
+	a.completeLocality()
 	if len(a.Networks) == 0 {
 		a.Networks = []Network{{Mode: HostNetwork}}
 	}
@@ -120,11 +121,13 @@ func (a *App) completeContainer() {
 	}
 }
 
+const defaultPortName = "default"
+
 // completePorts makes the app use port definitions on the host network, and port mappings on other networks.
 func (a *App) completePorts() {
 	if a.NetworkMode() == HostNetwork {
 		if a.PortDefinitions == nil {
-			a.PortDefinitions = []Port{{Protocol: "tcp", Name: "default"}}
+			a.PortDefinitions = []Port{{Protocol: "tcp", Name: defaultPortName}}
 		}
 		if a.Container != nil && len(a.Container.PortMappings) > 0 {
 			a.Container.PortMappings = nil
@@ -136,7 +139,7 @@ func (a *App) completePorts() {
 	}
 	c := a.Container
 	if c.PortMappings == nil {
-		c.PortMappings = []PortMapping{{Protocol: "tcp", Name: "default"}}
+		c.PortMappings = []PortMapping{{Protocol: "tcp", Name: defaultPortName}}
 	}
 	for i := len(c.PortMappings); i < len(a.PortDefinitions) && len(c.PortMappings) > 0; i++ {
 		p := a.PortDefinitions[i]

@@ -220,7 +220,7 @@ func TestImageVolumes(t *testing.T) {
 		`a: {image: i, tmpfs: [/v/db]}`: {"!anonymous", "!warning"},
 		`a: {image: i, scale: 2}`:       {kept[0], "!error"},
 
-		`a: {image: i, deploy: {mode: global}}`:                            kept,
+		`a: {image: i, deploy: {mode: global}}`:                            {kept[0], "locality:node", "!error"},
 		`a: {image: i, x-muster: {autoscale: {min: 1, max: 2, cpu: 0.5}}}`: {kept[0], "!error"},
 		`a: {image: i, deploy: {update_config: {order: start-first}}}`:     {kept[0], "start-first is not possible"},
 

@@ -34,6 +34,7 @@ type Input struct {
 	// InDocker reports whether this machine's Docker has a volume. It may be nil.
 	InDocker       func(storage.Source) bool
 	NoImports      bool // no available node can import local data
+	NoLocality     bool // a node runs a release without the field locality
 	ChecksSettings bool // the caller compares Unit.Settings with the nodes, so they need no warnings
 
 	Deployed map[string]Deployed                       // the project's existing services and jobs, by ID
@@ -56,6 +57,7 @@ type Deployed struct {
 	Labels     map[string]string
 	VolumeSize float64 // of its persistent volume, in MiB; 0 if it has none
 	Restarts   bool    // it is a service that restarts after a failure
+	Routing    Routing
 }
 
 // Project is the result of a translation.
@@ -130,6 +132,7 @@ func Translate(in Input) (*Project, error) {
 	for _, s := range t.services {
 		s.translate()
 	}
+	t.keepClientsLocal()
 	t.shareBuiltImages()
 	t.takeNetworks()
 	t.reportUnused()

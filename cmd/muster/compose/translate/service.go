@@ -33,6 +33,7 @@ type service struct {
 	schedule  map[string]any
 
 	networkOwner *service // whose network it joins; may be nil
+	hasNodeData  bool     // it is global, and its clients would see different data on each node
 
 	fields       map[string]any // the definition, in the form of a service
 	labels       map[string]string

@@ -77,6 +77,7 @@ func (a assessment) observe(machines []placement.Machine) problems.Service {
 	s := problems.Service{
 		ID: a.App.ID, Condition: a.condition, Why: a.why(machines), Ready: a.Ready, Wanted: a.wanted(),
 		Quarantined: a.Problem != "", NoNode: a.NoNode != "", Global: a.App.IsGlobal(), Changing: a.Changing,
+		MixesData: a.App.MixesNodeData(), ComposeName: a.App.ComposeName(),
 	}
 	if a.Waiting {
 		s.WaitingSince = a.Since
