@@ -108,17 +108,28 @@ func (f *fetcher) fetchItem(all *sandboxes, t task) error {
 		return err
 	}
 	d := download{agent, sandbox, filepath.Join(f.dir, strconv.Itoa(t.Item))}
-	matches, err := d.copyMatches(f.cmd.Context(), path.Dir(f.pattern), path.Base(f.pattern))
-	if err == nil && matches == 0 || hasStatus(err, http.StatusNotFound) {
-		return fmt.Errorf("%s is not in its sandbox on %s: write results to $MESOS_SANDBOX", f.pattern, t.Host)
-	}
-	return err
+	return d.copyResults(f.cmd.Context(), t, f.pattern)
 }
 
 // download copies files from one sandbox to a local directory.
 type download struct {
 	agent          *client.Client
 	sandbox, local string
+}
+
+// copyResults copies the files of a task that match a pattern. If there are none, the error says why.
+func (d download) copyResults(ctx context.Context, t task, pattern string) error {
+	matches, err := d.copyMatches(ctx, path.Dir(pattern), path.Base(pattern))
+	if hasStatus(err, http.StatusNotFound) {
+		matches, err = 0, d.agent.GetJSON(ctx, "/files/browse?path="+url.QueryEscape(d.sandbox), new([]struct{}))
+	}
+	switch {
+	case hasStatus(err, http.StatusNotFound):
+		return fmt.Errorf("%w: run the job again, and fetch its results with --follow", sandboxDeleted(t))
+	case err == nil && matches == 0:
+		return fmt.Errorf("%s is not in its sandbox on %s: write results to $MESOS_SANDBOX", pattern, t.Host)
+	}
+	return err
 }
 
 // copyMatches copies the files and directories in dir whose names match a pattern, and returns their number.

@@ -93,7 +93,7 @@ func (p *logPrinter) printTask(all *sandboxes, t task, live, explain bool) error
 		return tasks.PrintLog(p.cmd, all.nodes, "", t.ID, p.file, live)
 	}
 	if hasStatus(err, http.StatusNotFound) {
-		return fmt.Errorf("%s has deleted its sandbox, after gc_delay or because the disk was filling up", t.Host)
+		return sandboxDeleted(t)
 	}
 	return err
 }

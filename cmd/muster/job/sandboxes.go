@@ -57,6 +57,10 @@ func (s *sandboxes) locate(t task) (agent *client.Client, dir string, err error)
 	return agent, fmt.Sprintf("/frameworks/%s/executors/%s/runs/latest", framework, t.ID), nil
 }
 
+func sandboxDeleted(t task) error {
+	return fmt.Errorf("%s has deleted its sandbox, after gc_delay or because the disk was filling up", t.Host)
+}
+
 // itemErrors holds why items could not be read, by their numbers. One item's error does not hide the other items.
 type itemErrors map[int]error
 
