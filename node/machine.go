@@ -15,6 +15,7 @@ import (
 	"muster/isolate/volume/csi"
 	"muster/node/agent"
 	"muster/node/agent/checkpoint"
+	"muster/node/agent/diskspace"
 	"muster/node/agent/oversubscribe"
 	"muster/node/agent/state"
 	"muster/node/config"
@@ -75,13 +76,8 @@ type Machine struct {
 	// OpenHostDirectory opens a directory that tasks would be allowed to mount. It may be nil.
 	OpenHostDirectory func(dir string, write bool) (*os.Root, error)
 
-	// EvictCaches frees disk space by evicting data that is cached for future tasks. If all is true, it evicts all
-	// unused data. Otherwise it stops once the disk has enough free space. EvictCaches is nil if the node caches
-	// nothing.
-	EvictCaches func(ctx context.Context, all bool) error
-	// EvictRetainedImages evicts the images of services and jobs until the disk has enough free space. Spare never
-	// evicts those images. EvictRetainedImages may be nil.
-	EvictRetainedImages func(ctx context.Context) error
+	// Caches are evicted in this order when the node needs disk space.
+	Caches []diskspace.Cache
 }
 
 // ImageStore caches container images.
@@ -129,7 +125,7 @@ func (n *Node) agentConfig() agent.Config {
 	c.GC, _ = n.cfg.SandboxGC()                   // validated by Defaults
 	c.Logs, _ = n.cfg.LogRules()                  // validated by Defaults
 	c.Ports, _ = n.cfg.PortRules()                // validated by Defaults
-	c.Disk.Spare, c.Disk.SpareRetained = n.machine.EvictCaches, n.machine.EvictRetainedImages
+	c.Disk.Caches = n.machine.Caches
 	return c
 }
 

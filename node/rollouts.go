@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"io"
 	"net"
 	"os"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/isolate/image/blob"
 	"muster/node/admin"
 	"muster/node/agent/machine"
 	"muster/node/fleet/nodesettings"
@@ -58,9 +60,22 @@ func (n *Node) assembleRollouts() error {
 	}
 	n.installer = upgrade.NewInstaller(upgrade.InstallerConfig{
 		Self: string(n.mesh.ID()), OptOut: n.cfg.NoUpgrades, Daemon: n.machine.Trial, Verify: n.mesh.VerifyRelease,
-		Open: n.images.OpenRelease, Keys: keys, Log: n.log,
+		Open: n.openRelease, Keys: keys, Log: n.log,
 	})
 	return nil
+}
+
+// releaseExpansion is an upper estimate for the size of a release's binary, as a multiple of its tarball.
+const releaseExpansion = 4
+
+// openRelease downloads a release, and evicts caches so that its binary can be unpacked.
+func (n *Node) openRelease(ctx context.Context, image string, tarball blob.Ref) (io.ReadSeekCloser, error) {
+	file, err := n.images.OpenRelease(ctx, image, tarball)
+	if err != nil {
+		return nil, err
+	}
+	n.agent.EvictCachesFor(n.cfg.Dir, releaseExpansion*tarball.Size)
+	return file, nil
 }
 
 func (n *Node) restartMethods() map[waves.Kind]restart.Method {

@@ -105,7 +105,8 @@ var mayImport = map[string][]string{
 	"node/agent/executorstream": {"offers/mesos"},
 	"node/agent/inventory":      {"node/agent/volume", "isolate", "offers/mesos", "offers/resource"},
 	"node/agent/leader":         {"node/agent/loop", "node/agent/state", "offers/protocol"},
-	"node/agent/limitation":     {"node/agent/loop", "node/agent/volume", "isolate", "offers/mesos", "offers/resource"},
+	"node/agent/diskspace":      {},
+	"node/agent/limitation":     {"node/agent/diskspace", "node/agent/loop", "node/agent/volume", "isolate", "offers/mesos", "offers/resource"},
 	"node/agent/loop":           {"isolate/fair"},
 	"node/agent/machine":        {"offers/mesos", "offers/resource"},
 	"node/agent/operations":     {"node/agent/trash", "node/agent/checkpoint", "node/agent/inventory", "node/agent/leader", "node/agent/loop", "node/agent/state", "node/agent/volume", "offers/mesos", "offers/protocol", "offers/resource"},
@@ -188,7 +189,7 @@ var mayImport = map[string][]string{
 	"node/network/ingress/certs":         {"node/netmap", "node/tlscert", "isolate/durable", "offers/registry"},
 	"node/network/ingress/proxy":         {"node/network/ingress/certs", "node/network/companion", "node/netmap", "isolate/durable"},
 
-	"node/volumes":                   {"node/agent/volume", "isolate", "offers/mesos", "offers/generation"},
+	"node/volumes":                   {"node/agent/diskspace", "node/agent/volume", "isolate", "offers/mesos", "offers/generation"},
 	"node/volumes/tree":              {},
 	"node/volumes/backups":           {},
 	"node/volumes/encryption":        {},

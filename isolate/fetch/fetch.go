@@ -97,6 +97,9 @@ func (f *Fetcher) Stats() Stats {
 	return s
 }
 
+// CacheDir returns the directory of the cache.
+func (f *Fetcher) CacheDir() string { return f.cfg.Dir }
+
 // EvictAll evicts all cache entries that are not being read.
 func (f *Fetcher) EvictAll() {
 	if f.cache != nil {

@@ -148,28 +148,20 @@ func (s *Store) CachedPushed() (digests []string) {
 // abandonedAfter is how long an interrupted download or upload can be resumed, unless the disk is short of space.
 const abandonedAfter = 24 * time.Hour
 
-// recentlyWritten is the age up to which a blob survives garbage collection on a nearly full disk, because an upload or
-// another node is probably still using it.
+// recentlyWritten is the age up to which a blob of no cached image survives an eviction, because an upload or a
+// download is probably still using it.
 const recentlyWritten = 10 * time.Minute
 
-// sweepBlobs deletes the blobs that are not held and were written at least age ago. If keepCached is set, it keeps the
-// blobs of cached images for other nodes.
-func (s *Store) sweepBlobs(keepCached bool, age time.Duration) error {
+// sweepBlobs deletes the blobs that are not held, and are either evicted or were written at least age ago. If
+// keepCached is set, it keeps the blobs of cached images for other nodes.
+func (s *Store) sweepBlobs(keepCached bool, age time.Duration, evicted map[blob.Key]bool) error {
 	s.mu.Lock() // throughout, so that a blob cannot be held or cataloged and then unpinned during the sweep
 	defer s.mu.Unlock()
-	keep := map[blob.Key]bool{}
+	keep := s.blobsOf(func(string) bool { return keepCached })
 	for _, r := range s.catalog.Held {
 		keep[r.Key()] = true
 	}
-	for _, n := range s.catalog.Names {
-		if n.Source != nil && keepCached {
-			keep[n.Source.Index.Key()] = true
-		}
-		for _, k := range n.Blobs {
-			keep[k] = keep[k] || keepCached
-		}
-	}
 	return s.blobs.Sweep(func(k blob.Key, written time.Time) bool {
-		return keep[k] || age > 0 && time.Since(written) < age
+		return keep[k] || !evicted[k] && age > 0 && time.Since(written) < age
 	})
 }

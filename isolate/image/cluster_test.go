@@ -216,7 +216,7 @@ func TestOnlyHeldBlobsSurviveEviction(t *testing.T) {
 		t.Errorf("removing an image that is in use: %v", err)
 	}
 	want(s.Prune(t.Context(), nil), 6)
-	want(s.PruneUnretained(t.Context()), 3)
+	want(s.Evict(t.Context(), never), 3)
 	want(errors.Join(s.SetHeldBlobs(nil), s.Prune(t.Context(), nil)), 0)
 }
 

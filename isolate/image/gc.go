@@ -63,13 +63,6 @@ func (s *Store) List() []Summary {
 // that are listed in excluded or in the settings. Mesos: src/slave/containerizer/mesos/provisioner/docker/store.cpp,
 // prune.
 func (s *Store) Prune(ctx context.Context, excluded []string) error {
-	return s.prune(ctx, excluded, true)
-}
-
-// PruneUnretained is like Prune, but also keeps the most recently used images of each service and job.
-func (s *Store) PruneUnretained(ctx context.Context) error { return s.prune(ctx, nil, false) }
-
-func (s *Store) prune(ctx context.Context, excluded []string, alsoRetained bool) error {
 	stay, err := s.canonicalNames(append(slices.Clone(excluded), s.cfg.GC.Excluded...))
 	if err != nil {
 		return err
@@ -79,7 +72,7 @@ func (s *Store) prune(ctx context.Context, excluded []string, alsoRetained bool)
 		return err
 	}
 	defer unlock()
-	return errors.Join(s.remove(ctx, s.unused(stay, alsoRetained)), s.sweepBlobs(alsoRetained, 0))
+	return errors.Join(s.remove(ctx, s.unused(stay, true)), s.sweepBlobs(true, 0, nil))
 }
 
 // ErrInUse means that an image cannot be removed because a container uses it.
@@ -117,7 +110,7 @@ func (s *Store) Remove(ctx context.Context, text string) (found bool, err error)
 		unnamed = slices.Collect(maps.Values(removed))
 	})
 	if err == nil && len(unnamed) > 0 {
-		err = errors.Join(s.remove(ctx, unnamed), s.sweepBlobs(true, 0))
+		err = errors.Join(s.remove(ctx, unnamed), s.sweepBlobs(true, 0, nil))
 	}
 	if err == nil && busy {
 		err = fmt.Errorf("image %s: %w", text, ErrInUse)
@@ -150,9 +143,11 @@ func (s *Store) unused(stay []string, alsoRetained bool) []*Image {
 		}
 	}
 	retained := map[string]int{} // 1 for retained images, so that they sort last
-	for _, ids := range s.catalog.Retained {
-		for _, id := range ids {
-			retained[id] = 1
+	for _, byWorkload := range []map[string][]string{s.catalog.Retained, s.prefetched} {
+		for _, ids := range byWorkload {
+			for _, id := range ids {
+				retained[id] = 1
+			}
 		}
 	}
 	var out []*Image
@@ -257,38 +252,38 @@ func (s *Store) trashLayer(dir string) (string, error) {
 	return aside, os.Rename(s.path("layers", dir), aside)
 }
 
-// Run periodically removes unused images until ctx is done. Each round removes the images that are too old, and then
-// further images until the disk has enough free space. Images that are retained for services and jobs are removed only
-// if the previous round could not free enough space.
+// Run periodically calls CollectGarbage until ctx is done.
 func (s *Store) Run(ctx context.Context) error {
 	tick := time.NewTicker(s.cfg.GC.Interval)
 	defer tick.Stop()
-	stillFull := false
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-tick.C:
-			err := s.collect(ctx, stillFull)
-			if err == nil {
-				stillFull, err = s.diskFull()
-			}
-			if err != nil && ctx.Err() == nil {
+			if err := s.CollectGarbage(ctx); err != nil && ctx.Err() == nil {
 				s.log.Warn("failed to remove unused images", "err", err)
 			}
 		}
 	}
 }
 
-// CollectGarbage removes images that are too old. While the disk is too full, it then removes the compressed layers and
-// the least recently used images. It keeps the images that services and jobs used last.
-func (s *Store) CollectGarbage(ctx context.Context) error { return s.collect(ctx, false) }
+// CollectGarbage applies Config.GC: it removes the images that are too old, and then evicts until the headroom is free.
+func (s *Store) CollectGarbage(ctx context.Context) error {
+	if err := s.removeExpired(ctx); err != nil {
+		return err
+	}
+	var measureErr error
+	err := s.Evict(ctx, func() bool {
+		var full bool
+		full, measureErr = s.diskFull()
+		return !full
+	})
+	return errors.Join(err, measureErr)
+}
 
-// CollectRetained is like CollectGarbage, but as a last resort also evicts the images that are retained for services
-// and jobs.
-func (s *Store) CollectRetained(ctx context.Context) error { return s.collect(ctx, true) }
-
-func (s *Store) collect(ctx context.Context, alsoRetained bool) error {
+// removeExpired removes the images that are older than GC.MaxAge, and abandoned blobs.
+func (s *Store) removeExpired(ctx context.Context) error {
 	stay, err := s.canonicalNames(s.cfg.GC.Excluded)
 	if err != nil {
 		return err
@@ -304,28 +299,7 @@ func (s *Store) collect(ctx context.Context, alsoRetained bool) error {
 			return err
 		}
 	}
-	full, err := s.diskFull()
-	if err != nil {
-		return err
-	}
-	if err := s.sweepBlobs(true, abandonedAfter); err != nil {
-		return err
-	}
-	if full {
-		if err := s.sweepBlobs(false, recentlyWritten); err != nil {
-			return err
-		}
-	}
-	for _, img := range s.unused(stay, alsoRetained) {
-		full, err := s.diskFull()
-		if err != nil || !full {
-			return err
-		}
-		if err := s.remove(ctx, []*Image{img}); err != nil {
-			return err
-		}
-	}
-	return nil
+	return s.sweepBlobs(true, abandonedAfter, nil)
 }
 
 // makeRoom frees size bytes of disk space by evicting unused images, least recently used first. If evicting all unused
@@ -347,7 +321,7 @@ func (s *Store) makeRoom(ctx context.Context, size int64) (diskSpace, error) {
 	if left, err = s.availableSpace(); err != nil || left.has(size) {
 		return left, err
 	}
-	if err := s.sweepBlobs(false, 0); err != nil { // only other nodes need the compressed layers
+	if err := s.sweepBlobs(false, 0, nil); err != nil { // only other nodes need the compressed layers
 		return left, err
 	}
 	if left, err = s.availableSpace(); err != nil || left.has(size) {
@@ -395,6 +369,9 @@ func (s *Store) recordUse(id isolate.ID, workload string, images []string) error
 	}
 	s.mu.Lock()
 	s.uses[id] = use{images, workload}
+	if slices.Equal(s.prefetched[workload], images) {
+		delete(s.prefetched, workload)
+	}
 	s.mu.Unlock()
 	return s.markUsed(workload, images, time.Now())
 }

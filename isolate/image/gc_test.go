@@ -185,11 +185,11 @@ func TestImagesOfServicesAndJobsAreEvictedLast(t *testing.T) {
 	if len(order) != 3 || order[0].ID != previous.ID || order[1].ID != other.ID {
 		t.Errorf("wrong eviction order: %v", order)
 	}
-	err := errors.Join(s.CollectGarbage(t.Context()), s.PruneUnretained(t.Context()))
+	err := errors.Join(s.CollectGarbage(t.Context()), s.Evict(t.Context(), never))
 	if err != nil || !slices.Equal(s.ids(t), ids(current)) {
 		t.Errorf("remaining images are %v (error %v), want only the job's current image", s.ids(t), err)
 	}
-	if err := s.CollectRetained(t.Context()); err != nil || len(s.ids(t))+len(s.catalog.Retained) != 0 {
+	if err := s.EvictRetained(t.Context(), never); err != nil || len(s.ids(t))+len(s.catalog.Retained) != 0 {
 		t.Errorf("images %v and retained entries %v remain (error %v), want none", s.ids(t), s.catalog.Retained, err)
 	}
 }
@@ -300,7 +300,7 @@ func TestFreeSpaceIsRecheckedDuringPull(t *testing.T) {
 		t.Errorf("download on a full disk: got %v, want ENOSPC", err)
 	}
 	more := make([]byte, 40<<20) // replaces the partial download, which could be evicted
-	if err := errors.Join(s.sweepBlobs(false, 0), os.WriteFile(filepath.Join(dir, "more"), more, 0o600)); err != nil {
+	if err := errors.Join(s.sweepBlobs(false, 0, nil), os.WriteFile(filepath.Join(dir, "more"), more, 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	if err := unpack(100); !errors.Is(err, unix.ENOSPC) {

@@ -62,7 +62,7 @@ func TestPinnedDigestComesFromTheSiteFirst(t *testing.T) {
 	r, first := registry.New(t), open(t, Config{})
 	request := first.pinnedRequest(t, pushIndexed(t, r, "1"))
 	first.mustPull(t, request)
-	if err := first.sweepBlobs(true, 0); err != nil {
+	if err := first.sweepBlobs(true, 0, nil); err != nil {
 		t.Fatal(err)
 	}
 	before := r.Requests("")

@@ -42,6 +42,16 @@ func (p *Step) Cleanup(_ context.Context, id isolate.ID) error { return p.store.
 // Prepare pulls the images that spec requires and applies their configuration to spec. A repeated call uses the same
 // images, even if their tags have moved.
 func (p *Step) Prepare(ctx context.Context, spec *isolate.Spec) error {
+	if err := p.prepareImages(ctx, spec); err != nil {
+		return err
+	}
+	if err := p.store.evictForAllocation(ctx, spec); err != nil { // the container may need less than its allocation
+		p.store.log.Warn("failed to remove unused images", "container_id", spec.ID, "err", err)
+	}
+	return nil
+}
+
+func (p *Step) prepareImages(ctx context.Context, spec *isolate.Spec) error {
 	if spec.Debug || spec.Container == nil && len(spec.StepImages) == 0 {
 		return nil
 	}
@@ -89,12 +99,14 @@ func (s *Store) Prefetch(ctx context.Context, spec *isolate.Spec) error {
 	if err != nil {
 		return err
 	}
-	for _, r := range w.requests {
+	ids := make([]string, len(w.requests))
+	for n, r := range w.requests {
 		r.Workload, r.Progress = spec.Workload, nil
-		if _, err := s.Pull(egress.NewContext(ctx, spec.Egress), r); err != nil {
+		if ids[n], err = s.Pull(egress.NewContext(ctx, spec.Egress), r); err != nil {
 			return err
 		}
 	}
+	s.markPrefetched(spec.Workload, ids)
 	return nil
 }
 

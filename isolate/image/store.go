@@ -111,6 +111,8 @@ type Store struct {
 	uses    map[isolate.ID]use
 	pinned  map[string]int // reference counts of image and chain IDs that are about to be used
 
+	prefetched map[string][]string // image IDs by workload, retained until it uses them; see markPrefetched
+
 	spaceNeeded map[string]spaceNeed // by the digest of each image that has filled the disk; see handleFullDisk
 
 	failures  map[string]failureCount // by image ID
@@ -131,7 +133,8 @@ func Open(cfg Config, log *slog.Logger) (*Store, error) {
 	cfg.StallTimeout = cmp.Or(cfg.StallTimeout, time.Minute)
 	s := &Store{cfg: cfg, log: log, uses: map[isolate.ID]use{}, pinned: map[string]int{},
 		spaceNeeded: map[string]spaceNeed{}, writable: writable.New(cfg.Dir), failures: map[string]failureCount{},
-		catalog: catalog{Images: map[string]*Image{}, Names: map[string]nameEntry{}, Retained: map[string][]string{}}}
+		prefetched: map[string][]string{},
+		catalog:    catalog{Images: map[string]*Image{}, Names: map[string]nameEntry{}, Retained: map[string][]string{}}}
 	var err error
 	if s.cfg.GC, err = cfg.GC.withDefaults(); err != nil {
 		return nil, err

@@ -134,11 +134,14 @@ func New(cfg Config, driver isolate.Driver, meter supervise.Meter, uplink leader
 		lookup = nil
 	}
 	a.sandboxes = sandbox.New(cfg.Dir, lookup, cfg.Disk, log)
+	if cfg.GC.Usage == nil {
+		cfg.GC.Usage = a.usedFraction
+	}
 	a.collector = sandbox.NewCollector(a.loop, a.sandboxes, cfg.GC, a.directories, log)
 	a.outputWatcher = outputs.NewWatcher(a.loop, a.outputs, log)
 	a.ctx, a.disks = a.loop.Context(), a.loop.NewPool(1, 0, nil)
 	a.link = leader.New(a.loop, uplink, cfg.RetryMin, cfg.RetryMax, &a.counts, log)
-	a.supervisor = supervise.New(a.loop, driver, meter, cfg.Concurrency, a.freeDiskSpace, &a.counts, log)
+	a.supervisor = supervise.New(a.loop, driver, meter, cfg.Concurrency, a.freeSpaceForStart, &a.counts, log)
 	a.taskCgroups = taskcgroup.NewTracker(meter, log)
 	a.prober = checks.NewProber(a.loop, cfg.Concurrency, &a.frozen, log)
 	own, err := machine.Resources(cfg.Resources, cfg.Dir, cfg.CPUs)

@@ -2,7 +2,6 @@ package agent
 
 import (
 	"cmp"
-	"context"
 
 	"muster/node/agent/outputs"
 	"muster/node/agent/spec"
@@ -49,15 +48,6 @@ func (a *Agent) directories() []string {
 // sandboxDir returns the sandbox path for an executor's top-level container.
 func (a *Agent) sandboxDir(e *workload.Executor, container string) string {
 	return a.sandboxes.ExecutorPath(a.work.AgentID, e.Framework.ID, e.ID, container)
-}
-
-// freeDiskSpace deletes all unused data, including finished sandboxes of any age. It runs in a job.
-func (a *Agent) freeDiskSpace(ctx context.Context) {
-	if err := a.cfg.Disk.Spare(ctx, true); err != nil {
-		a.log.Warn("disk is full and unused files could not be removed", "err", err)
-	}
-	a.collector.FreeSpace(ctx)
-	a.keepReserve(a.cfg.Dir)
 }
 
 func (a *Agent) executorOutputs(e *workload.Executor) []outputs.File {

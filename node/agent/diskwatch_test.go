@@ -17,6 +17,7 @@ import (
 
 	"muster/isolate"
 	"muster/isolate/isolatetest"
+	"muster/node/agent/diskspace"
 	"muster/node/agent/limitation"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
@@ -172,7 +173,11 @@ func TestRetainedImagesAreEvictedOnlyInLastingShortage(t *testing.T) {
 		r := newRig(t, nil)
 		var free, evictions atomic.Int64
 		r.cfg.Disk = limitation.DiskRules{
-			SpareRetained: func(context.Context) error { evictions.Add(1); return nil },
+			Caches: []diskspace.Cache{{
+				Dir: r.cfg.Dir, UnusedBytes: func() int64 { return 0 },
+				Evict:         func(context.Context, func() bool) error { return nil },
+				EvictRetained: func(context.Context, func() bool) error { evictions.Add(1); return nil },
+			}},
 			Space: func(string) (limitation.DiskSpace, error) {
 				return limitation.DiskSpace{Free: free.Load(), Size: 200 << 20}, nil
 			},
@@ -202,7 +207,7 @@ func TestUnusedDataIsDeletedBeforeKilling(t *testing.T) {
 		var old atomic.Pointer[string]
 		spared := false
 		r.cfg.Disk = limitation.DiskRules{
-			Spare: func(context.Context, bool) error { spared = true; return nil },
+			Caches: r.emptyCache(func() { spared = true }),
 			Space: func(string) (limitation.DiskSpace, error) {
 				if dir := old.Load(); dir != nil && exists(*dir) {
 					return limitation.DiskSpace{Size: 200 << 20}, nil
@@ -242,12 +247,7 @@ func TestStartIsRetriedAfterFreeingDiskSpace(t *testing.T) {
 		})
 		r.fakeGC(0).Store(int64(time.Hour))
 		spared := 0
-		r.cfg.Disk = limitation.DiskRules{Spare: func(_ context.Context, all bool) error {
-			if all {
-				spared++
-			}
-			return nil
-		}}
+		r.cfg.Disk = limitation.DiskRules{Caches: r.emptyCache(func() { spared++ })}
 		r.ready()
 		defer r.end()
 		r.launch(frameworkInfo(), command("done"))
@@ -257,8 +257,8 @@ func TestStartIsRetriedAfterFreeingDiskSpace(t *testing.T) {
 		old = done.Sandbox
 		r.launch(frameworkInfo(), command("large"))
 		r.wantStates("large", starting, runs)
-		if exists(old) || spared != 1 {
-			t.Errorf("old sandbox exists = %v, cache eviction was requested %d times; want false and once",
+		if exists(old) || spared == 0 {
+			t.Errorf("old sandbox exists = %v, cache eviction was requested %d times; want false and at least once",
 				exists(old), spared)
 		}
 	})

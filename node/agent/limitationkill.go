@@ -7,6 +7,7 @@ import (
 
 	"muster/isolate"
 	"muster/isolate/writable"
+	"muster/node/agent/diskspace"
 	"muster/node/agent/limitation"
 	"muster/node/agent/verdict"
 	"muster/node/agent/workload"
@@ -137,14 +138,10 @@ func (a limitedContainers) Ports(container string) ([]resource.Range, bool) {
 	return c.Executor.Ports(), true
 }
 
-// Sweep removes old sandboxes, and then as much of the trash as is still necessary.
-func (a limitedContainers) Sweep(then func()) {
-	a.collector.Sweep(func() {
-		a.loop.Spawn(func() {
-			a.keepReserve(a.cfg.Dir)
-			a.loop.Post(then)
-		})
-	})
+// KeepReserve frees space on the work directory's disk. It runs in a job.
+func (a limitedContainers) KeepReserve(upTo diskspace.Level) bool {
+	a.preventPodEvictions()
+	return a.keepFree(a.cfg.Dir, *a.cfg.Disk.Reserve, upTo)
 }
 
 // SetDiskFull tells the leader to stop or resume offering this agent's resources. An agent with a full disk cannot

@@ -8,13 +8,14 @@ import (
 	"syscall"
 
 	"muster/isolate/beneath"
+	"muster/node/agent/diskspace"
 	"muster/node/agent/limitation"
 	"muster/node/agent/volume"
 	"muster/node/agent/workload"
 )
 
 // The trash may occupy space that was promised to a volume. A task that fills its volume gradually gets that space from
-// keepReserve, but a preallocation fails immediately. The trash therefore yields at the last moment that the agent can
+// KeepReserve, but a preallocation fails immediately. The trash therefore yields at the last moment that the agent can
 // observe. See trash/DESIGN.md.
 
 // freeTrashForVolume erases trash if a framework's volume does not fit otherwise. In Mesos, DESTROY frees the space.
@@ -29,7 +30,7 @@ func (a *Agent) freeTrashForVolume(v volume.Volume) {
 // disk. Other failures erase nothing: after a mistaken wipe, a task is likely to fail because its data is missing.
 func (a *Agent) freeTrashAfterFailure(t *workload.Task) {
 	volumes := slices.Concat(t.Claim.Volumes, t.Executor.Claim.Volumes)
-	if len(volumes) == 0 || len(a.volumes.Trash.OccupiedBins()) == 0 {
+	if len(volumes) == 0 {
 		return
 	}
 	sandbox := t.Launch.GetDirectory()
@@ -47,8 +48,8 @@ func (a *Agent) freeTrashAfterFailure(t *workload.Task) {
 	})
 }
 
-// freePromisedSpace erases the oldest trash until a volume can reach its size. Unless a task has reported a full disk,
-// it spares a trash that is too small to help, and that of a whole disk, which always occupies promised space.
+// freePromisedSpace frees space until a volume can reach its size. Unless a task has reported a full disk, it spares
+// a trash that is too small to help, and that of a whole disk, which always occupies promised space.
 func (a *Agent) freePromisedSpace(v volume.Volume, full bool) {
 	shortage := func(used int64) int64 {
 		space, err := a.cfg.Disk.Space(v.Dir)
@@ -57,16 +58,14 @@ func (a *Agent) freePromisedSpace(v volume.Volume, full bool) {
 		}
 		return v.Size - used - space.Free
 	}
-	if v.ReadOnly || v.WholeDisk && !full || len(a.volumes.Trash.OccupiedBins()) == 0 || shortage(0) <= 0 {
+	if v.ReadOnly || !full && (v.WholeDisk || len(a.volumes.Trash.OccupiedBins()) == 0) || shortage(0) <= 0 {
 		return
 	}
 	used, err := limitation.Usage(a.ctx, v.DataDir())
-	if err == nil && full {
-		err = a.volumes.Trash.Reclaim(v.Dir, func() bool { return shortage(used) <= 0 })
-	} else if err == nil {
-		err = a.FreeTrash(v.Dir, shortage(used))
+	if a.warnTrash(err); err == nil {
+		missing := func() int64 { return shortage(used) }
+		a.freeSpaceOrWarn(diskspace.Request{Dir: v.Dir, Missing: missing, UpTo: diskspace.Trash, BestEffort: full})
 	}
-	a.warnTrash(err)
 }
 
 var fullDiskMessage = regexp.MustCompile(

@@ -99,7 +99,7 @@ func TestTrashIsErasedAfterADayOrForSpace(t *testing.T) {
 			}
 			defer r.ready().end()
 			e := r.trashVolume()
-			r.must(r.agent.FreeTrash(r.cfg.Dir, 1<<30)) // would not help
+			r.freeSpace(1 << 30) // would not help
 			if reason == "age" {
 				time.Sleep(trash.DefaultRetention - time.Hour)
 			}
@@ -112,7 +112,7 @@ func TestTrashIsErasedAfterADayOrForSpace(t *testing.T) {
 			case "reserve":
 				used.Store(97)
 			case "copy":
-				r.must(r.agent.FreeTrash(r.cfg.Dir, 1))
+				r.freeSpace(1)
 			}
 			if time.Sleep(time.Minute); exists(e.Data()) {
 				t.Errorf("%s: the entry was not erased", reason)

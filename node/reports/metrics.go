@@ -30,17 +30,20 @@ import (
 
 // DaemonMetrics is the feature that reports a daemon's core components under Mesos's metric names.
 type DaemonMetrics struct {
-	Settings       config.Config
-	Started        time.Time
-	Metrics        *metrics.Set
-	Mesh           *p2p.Mesh
-	Quorum         interface{ Status() consensus.Status }
-	Peers          *peers.Peers
-	Master         *master.Master
-	Client         leader.Client
-	ACLs           *acl.Rules
-	Views          *link.Views
-	Agent          interface{ State() *state.Agent }
+	Settings config.Config
+	Started  time.Time
+	Metrics  *metrics.Set
+	Mesh     *p2p.Mesh
+	Quorum   interface{ Status() consensus.Status }
+	Peers    *peers.Peers
+	Master   *master.Master
+	Client   leader.Client
+	ACLs     *acl.Rules
+	Views    *link.Views
+	Agent    interface {
+		State() *state.Agent
+		MaxSandboxAge() (time.Duration, error)
+	}
 	Oversubscriber *oversubscribe.Oversubscriber
 	Fetched        func() fetch.Stats // nil if there is no fetcher
 	Log            *slog.Logger
@@ -137,10 +140,8 @@ func (d *DaemonMetrics) fileGauges(emit metrics.Emit) {
 	emit("gc/path_removals_succeeded", float64(gc.Removed))
 	emit("gc/path_removals_failed", float64(gc.Failed))
 	emit("gc/path_removals_pending", float64(gc.Pending))
-	if rules, err := d.Settings.SandboxGC(); err == nil { // New has already rejected invalid rules
-		if age, err := rules.WithDefaults().MaxAge(d.Settings.AgentDir()); err == nil {
-			emit("slave/executor_directory_max_allowed_age_secs", age.Seconds())
-		}
+	if age, err := d.Agent.MaxSandboxAge(); err == nil {
+		emit("slave/executor_directory_max_allowed_age_secs", age.Seconds())
 	}
 	if d.Fetched == nil {
 		return

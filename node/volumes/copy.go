@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 
+	"muster/node/agent/diskspace"
 	"muster/node/agent/volume"
 	"muster/node/volumes/mirror"
 	"muster/node/volumes/wire"
@@ -165,7 +166,7 @@ func (s *Server) receiveVolume(
 		if v.WholeDisk { // no other task uses that disk
 			return nil
 		}
-		return s.checkReserve(v.Disk)
+		return s.checkReserve(v.Disk, 0)
 	}
 	conn.Reader = io.TeeReader(source, writerFunc(func(data []byte) (int, error) {
 		if err := r.CheckSpace(); err != nil {
@@ -174,9 +175,9 @@ func (s *Server) receiveVolume(
 		return len(data), nil
 	}))
 	if r.Total > v.Size {
-		return r, s.checkSpace(v.Disk, r.Total-r.Present)
+		return r, s.ensureSpace(v.Disk, r.Total-r.Present, diskspace.Sandboxes)
 	}
-	return r, s.ensureSpace(v.Disk, r.Total-r.Present)
+	return r, s.ensureSpace(v.Disk, r.Total-r.Present, diskspace.Trash)
 }
 
 func (s *Server) dialSource(ctx context.Context, c *call, source wire.Volume) (_ io.ReadWriter, done func(), _ error) {

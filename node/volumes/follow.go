@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"muster/isolate/durable"
+	"muster/node/agent/diskspace"
 	"muster/node/agent/volume"
 	"muster/node/volumes/mirror"
 	"muster/node/volumes/wire"
@@ -197,10 +198,10 @@ const headroom = 4 << 20
 
 var errNoHeadroom = errors.New("the node's disk has too little free space above disk_reserve")
 
-// checkHeadroom precedes each write for a standby copy. It never erases trash.
+// checkHeadroom precedes each write for a standby copy. It deletes only caches.
 func (s *Server) checkHeadroom(dir string, bytes int64) error {
 	s.beforeWrite()
-	spare, err := s.spareBytes(dir)
+	spare, err := s.freeSpace(dir, bytes+headroom, diskspace.Caches)
 	if err == nil && bytes > spare-headroom {
 		return fmt.Errorf("%w: the standby copy needs at least %d MiB more", errNoHeadroom, (bytes+headroom-spare)>>20+1)
 	}

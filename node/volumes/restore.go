@@ -145,7 +145,7 @@ func (s *Server) restoreLimit(v volume.Volume) (int64, error) {
 		return 2 * v.Size, nil
 	}
 	spare, err := s.spareBytes(v.Disk)
-	return max(2*v.Size, spare), err
+	return max(2*v.Size, spare+s.cfg.Agent.CachedBytes(v.Disk)), err
 }
 
 // lineagesIn returns the lineages that a call's volumes inherit from a backup.

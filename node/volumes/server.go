@@ -16,6 +16,7 @@ import (
 
 	"muster/isolate/backoff"
 	"muster/isolate/egress"
+	"muster/node/agent/diskspace"
 	"muster/node/agent/volume"
 	"muster/node/volumes/tree"
 	"muster/node/volumes/wire"
@@ -31,8 +32,10 @@ type Agent interface {
 	VolumeUsers(ctx context.Context, term uint64, volumes []volume.Volume) ([]volume.User, error)
 	// ApplyVolumeQuota puts an empty volume under its quota.
 	ApplyVolumeQuota(v volume.Volume)
-	// FreeTrash erases trash on the disk of dir, if that frees the given number of bytes.
-	FreeTrash(dir string, bytes int64) error
+	// FreeSpace deletes data that the node can do without, and reports whether that was enough.
+	FreeSpace(r diskspace.Request) (bool, error)
+	// CachedBytes returns how much FreeSpace can free on the disk of dir by evicting caches.
+	CachedBytes(dir string) int64
 	// SetVolumeLineage and AdvanceVolume change a volume's history. See volume.Store.
 	SetVolumeLineage(v volume.Volume, lineage string) error
 	AdvanceVolume(v volume.Volume, to uint64) error

@@ -1,7 +1,6 @@
 package volumes
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"muster/node/agent/diskspace"
 	"muster/node/volumes/wire"
 )
 
@@ -61,27 +61,33 @@ func (s *Server) spareBytes(dir string) (int64, error) {
 	return int64(float64(st.Bavail)-s.cfg.Reserve*float64(st.Blocks)) * int64(st.Bsize), nil
 }
 
-// ensureSpace returns an error unless the disk of a directory can take the given number of bytes. It erases trash if
-// that makes them fit.
-func (s *Server) ensureSpace(dir string, bytes int64) error {
-	spare, err := s.spareBytes(dir)
-	if err != nil || bytes <= max(spare, 0) {
-		return err
+// freeSpace returns spareBytes after the agent has deleted data up to the given level, if that makes bytes fit.
+func (s *Server) freeSpace(dir string, bytes int64, upTo diskspace.Level) (spare int64, err error) {
+	missing := func() int64 {
+		if spare, err = s.spareBytes(dir); err != nil {
+			return 0
+		}
+		return bytes - spare
 	}
-	if err := s.cfg.Agent.FreeTrash(dir, bytes-spare); err != nil {
-		return err
+	if missing() <= 0 || bytes <= 0 {
+		return spare, err
 	}
-	return s.checkSpace(dir, bytes)
+	// The caller needs the space that there is, because a backup can do without a snapshot.
+	if _, err := s.cfg.Agent.FreeSpace(diskspace.Request{Dir: dir, Missing: missing, UpTo: upTo}); err != nil {
+		s.cfg.Log.Warn("failed to free disk space", "directory", dir, "err", err)
+	}
+	return spare, err
 }
 
-// checkSpace is like ensureSpace, but erases nothing.
-func (s *Server) checkSpace(dir string, bytes int64) error {
-	spare, err := s.spareBytes(dir)
+// ensureSpace returns an error unless the disk of a directory can take the given number of bytes, after freeSpace.
+func (s *Server) ensureSpace(dir string, bytes int64, upTo diskspace.Level) error {
+	spare, err := s.freeSpace(dir, bytes, upTo)
 	if err != nil || bytes <= max(spare, 0) {
 		return err
 	}
 	return noSpaceError{permanent(fmt.Errorf("the copy needs %d MiB, but the node's disk has only %d MiB to spare: "+
-		"free some space, for example with `muster volume rm --erase`", bytes>>20+1, max(spare, 0)>>20))}
+		"free some space, for example with `muster volume rm --erase`", bytes>>20+1,
+		max(spare+s.cfg.Agent.CachedBytes(dir), 0)>>20))}
 }
 
 // noSpaceError means that a claim does not fit on its disk.
@@ -121,15 +127,12 @@ func (r *reservation) awaitSpace(ctx context.Context, device uint64, earlier []*
 	own := r.disks[device]
 	earlier = slices.DeleteFunc(slices.Clone(earlier), func(o *reservation) bool { return o.disks[device].dir == "" })
 	for ; len(earlier) > 0; earlier = earlier[1:] {
-		spare, err := r.server.spareBytes(own.dir)
-		if err != nil {
-			return err
-		}
+		total := own.most
 		for _, other := range earlier {
-			spare -= other.disks[device].most
+			total += other.disks[device].most
 		}
-		if own.most <= spare {
-			return nil
+		if spare, err := r.server.freeSpace(own.dir, total, diskspace.Caches); err != nil || total <= spare {
+			return err
 		}
 		select {
 		case <-ctx.Done():
@@ -137,7 +140,7 @@ func (r *reservation) awaitSpace(ctx context.Context, device uint64, earlier []*
 		case <-earlier[0].released:
 		}
 	}
-	return r.server.checkSpace(own.dir, own.least)
+	return r.server.ensureSpace(own.dir, own.least, diskspace.Sandboxes)
 }
 
 func (r *reservation) release() {
@@ -150,9 +153,10 @@ func (r *reservation) release() {
 
 var errReserveReached = permanent(errors.New("stopped, because the node's free disk space has fallen to disk_reserve"))
 
-func (s *Server) checkReserve(dir string) error {
-	spare, err := s.spareBytes(dir)
-	if err == nil && spare <= 0 {
+// checkReserve fails if writing the given number of bytes would reach the reserve, even without the node's caches.
+func (s *Server) checkReserve(dir string, bytes int64) error {
+	spare, err := s.freeSpace(dir, bytes+1, diskspace.Caches)
+	if err == nil && spare <= bytes {
 		return errReserveReached
 	}
 	return err
@@ -162,8 +166,8 @@ func (s *Server) checkReserve(dir string) error {
 // before the data is written, because the agent erases trash below the reserve.
 func (r *reservation) guard(data []byte) (int, error) {
 	for _, disk := range r.disks {
-		if spare, err := r.server.spareBytes(disk.dir); err != nil || spare <= int64(len(data)) {
-			return 0, cmp.Or(err, errReserveReached)
+		if err := r.server.checkReserve(disk.dir, int64(len(data))); err != nil {
+			return 0, err
 		}
 	}
 	return len(data), nil

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"muster/isolate/isolatetest"
+	"muster/node/agent/diskspace"
 	"muster/node/volumes/wire"
 )
 
@@ -22,7 +23,22 @@ func newCrampedNode(t *testing.T) *testNode {
 	return n
 }
 
-func (n *testNode) FreeTrash(dir string, _ int64) error { return os.RemoveAll(dir + "/trash") }
+// FreeSpace treats the file "image" as a cache.
+func (n *testNode) FreeSpace(r diskspace.Request) (bool, error) {
+	err := os.RemoveAll(r.Dir + "/image")
+	if r.UpTo >= diskspace.Trash && r.Missing() > 0 {
+		err = errors.Join(err, os.RemoveAll(r.Dir+"/trash"))
+	}
+	return r.Missing() <= 0, err
+}
+
+func (n *testNode) CachedBytes(dir string) int64 {
+	info, err := os.Stat(dir + "/image")
+	if err != nil {
+		return 0
+	}
+	return info.Size()
+}
 
 func (n *testNode) fill(name string, kib int) error {
 	data := make([]byte, kib<<10)
@@ -102,4 +118,28 @@ func TestRestoreErasesNoTrashForTheSizeInAManifest(t *testing.T) {
 	check(t, os.WriteFile(n.path("groups/trash/other"), []byte("deleted"), 0o600))
 	n.run(wire.Restore, n.current(), "to spare")
 	n.expectFile("trash/other", "deleted")
+}
+
+func TestUnusedImagesCountAsFreeSpace(t *testing.T) {
+	n := newCrampedNode(t)
+	dir := n.path("volumes")
+	restore := n.scheduled(wire.Restore)
+	for _, c := range []struct {
+		name string
+		run  func() error
+	}{
+		{"backup", func() error { _, err := n.call("old", n.scheduled(wire.Backup), nil); return err }},
+		{"restore", func() error { _, err := n.call("new", restore, nil); return err }},
+		{"move", func() error { return n.ensureSpace(dir, 700<<10, diskspace.Trash) }},
+		{"write", func() error { return n.checkReserve(dir, 700<<10) }},
+	} {
+		check(t, n.fill("volumes/image", 1000))
+		if err := c.run(); err != nil {
+			t.Errorf("%s: %v", c.name, err)
+		}
+	}
+	isolatetest.SmallDisk(t, dir, "size=8m")
+	n.cfg.Reserve = 0
+	check(t, n.fill("volumes/image", 6<<10))
+	check(t, n.checkHeadroom(dir, 1))
 }

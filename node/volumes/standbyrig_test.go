@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"muster/isolate/isolatetest"
+	"muster/node/agent/diskspace"
 	"muster/node/agent/volume"
 	"muster/node/volumes/wire"
 	"muster/offers/mesos"
@@ -91,10 +92,14 @@ func (n *copyNode) AdvanceVolume(v volume.Volume, to uint64) error {
 	return n.store.AdvanceGeneration(v, to)
 }
 
-func (n *copyNode) FreeTrash(string, int64) error {
-	n.t.Error("trash was erased")
-	return nil
+func (n *copyNode) FreeSpace(r diskspace.Request) (bool, error) {
+	if r.UpTo != diskspace.Caches {
+		n.t.Error("a standby copy may delete only caches")
+	}
+	return false, nil
 }
+
+func (n *copyNode) CachedBytes(string) int64 { return 0 }
 
 func (n *copyNode) VolumeUsers(context.Context, uint64, []volume.Volume) ([]volume.User, error) {
 	if pid := n.pid.Load(); pid != 0 {

@@ -21,6 +21,7 @@ import (
 	"muster/isolate/volume"
 	"muster/isolate/volume/csi"
 	"muster/node"
+	"muster/node/agent/diskspace"
 	"muster/node/config"
 	clusternetwork "muster/node/network"
 	"muster/node/network/dns/nameserver"
@@ -155,17 +156,17 @@ func Open(cfg config.Config, allowMissingGPUs bool, log *slog.Logger) (node.Mach
 	secrets := secret.Step{Dir: secret.Dir(cfg.SecretDir), Cache: secret.NewCache(filepath.Join(cfg.Dir, "secrets"))}
 	first := []isolate.Step{secrets, images.Step(), gpu.Step{Driver: gpus}, fetcher, csiStep}
 	steps = slices.Concat(first, steps)
-	spare := func(ctx context.Context, all bool) error {
-		fetcher.EvictAll()
-		if all {
-			return images.PruneUnretained(ctx)
-		}
-		return images.CollectGarbage(ctx)
+	caches := []diskspace.Cache{
+		{Dir: cfg.ImageDir(), UnusedBytes: images.UnusedBytes, Evict: images.Evict, EvictRetained: images.EvictRetained},
+		{
+			Dir: fetcher.CacheDir(), UnusedBytes: func() int64 { return fetcher.Stats().CacheUsed },
+			Evict: func(context.Context, func() bool) error { fetcher.EvictAll(); return nil },
+		},
 	}
 	return node.Machine{
 		Driver:  hookedDriver{isolate.WithSteps(failureReporter{driver, images.RecordFailure}, steps...), source, kernel},
-		Control: driver, Attacher: driver, Source: source, FetchStats: fetcher.Stats, Images: images, EvictCaches: spare,
-		EvictRetainedImages: images.CollectRetained, ShareFetches: fetcher.EnableSharing, Secrets: secrets.Cache,
+		Control: driver, Attacher: driver, Source: source, FetchStats: fetcher.Stats, Images: images, Caches: caches,
+		ShareFetches: fetcher.EnableSharing, Secrets: secrets.Cache,
 		OpenHostDirectory: cfg.VolumeConfig().OpenHostDirectory,
 		CSI:               csiStep,
 		MissingFeatures:   unsupported,

@@ -106,6 +106,15 @@ func (s *Store) Has(k Key) bool {
 	return err == nil
 }
 
+// Size returns the size of a complete blob, or 0 if the store does not have it.
+func (s *Store) Size(k Key) int64 {
+	info, err := os.Stat(s.Path(k))
+	if err != nil {
+		return 0
+	}
+	return info.Size()
+}
+
 // StoredBytes returns the number of bytes of a complete or partial blob that are on disk.
 func (s *Store) StoredBytes(r Ref) int64 {
 	path := s.Path(r.Key())

@@ -16,11 +16,11 @@ type DiskSpace struct{ Free, Size int64 }
 const minFreeBytes = 16 << 20
 
 // Full reports whether the disk has too little free space to start a task.
-func (r DiskSpace) Full() bool { return r.Free < min(minFreeBytes, r.Size/100) }
+func (r DiskSpace) Full() bool { return r.Missing(0) > 0 }
 
-// FreeBelow reports whether less than the given fraction of the disk is free, or the disk is Full.
-func (r DiskSpace) FreeBelow(share float64) bool {
-	return r.Full() || float64(r.Free) < share*float64(r.Size)
+// Missing returns how many bytes must be freed so that the given fraction of the disk is free and it is not Full.
+func (r DiskSpace) Missing(fraction float64) int64 {
+	return max(min(minFreeBytes, r.Size/100), int64(fraction*float64(r.Size))) - r.Free
 }
 
 // DiskSpaceOf returns the free space and the size of the file system that contains dir. A shortage of inodes also
@@ -34,15 +34,6 @@ func DiskSpaceOf(dir string) (DiskSpace, error) {
 		r.Free = min(r.Free, int64(float64(st.Ffree)/float64(st.Files)*float64(r.Size)))
 	}
 	return r, err
-}
-
-// UsedFraction returns the fraction of dir's file system that is unavailable to unprivileged users.
-func UsedFraction(dir string) (float64, error) {
-	r, err := DiskSpaceOf(dir)
-	if err != nil || r.Size == 0 {
-		return 0, err
-	}
-	return 1 - float64(r.Free)/float64(r.Size), nil
 }
 
 // BytesPerInode returns how many bytes each file should count as when inodes are scarce. If at most a tenth of the

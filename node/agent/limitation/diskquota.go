@@ -11,6 +11,7 @@ import (
 
 	"muster/isolate"
 	"muster/isolate/quota"
+	"muster/node/agent/diskspace"
 	"muster/node/agent/volume"
 	"muster/offers/mesos"
 )
@@ -28,12 +29,8 @@ type DiskRules struct {
 	// Scratch returns the host directories outside the sandbox that a container writes to: its /tmp and the writable
 	// layer of its image. [none]
 	Scratch func(isolate.ID) []string
-	// Spare deletes cached data to free disk space. If all is true, it deletes everything. Otherwise it deletes only as
-	// much as necessary. [no-op]
-	Spare func(ctx context.Context, all bool) error
-	// SpareRetained evicts the images of services and jobs until the disk has enough free space. Spare never evicts
-	// those images. [no-op]
-	SpareRetained func(ctx context.Context) error
+	// Caches are evicted in this order before any other data is deleted. [none]
+	Caches []diskspace.Cache
 
 	Space func(dir string) (DiskSpace, error) // returns the free space on dir's disk; for tests [DiskSpaceOf]
 }
@@ -43,12 +40,6 @@ func (r DiskRules) WithDefaults() DiskRules {
 	r.Reserve = cmp.Or(r.Reserve, new(.05))
 	if r.Scratch == nil {
 		r.Scratch = func(isolate.ID) []string { return nil }
-	}
-	if r.Spare == nil {
-		r.Spare = func(context.Context, bool) error { return nil }
-	}
-	if r.SpareRetained == nil {
-		r.SpareRetained = func(context.Context) error { return nil }
 	}
 	if r.Space == nil {
 		r.Space = DiskSpaceOf

@@ -8,19 +8,21 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/node/agent/diskspace"
 	"muster/node/agent/loop"
 	"muster/offers/mesos"
 	"muster/offers/resource"
 )
 
-// Containers gives the Watcher access to the agent's containers. All methods are called on the agent's event loop.
+// Containers gives the Watcher access to the agent's containers. All methods except KeepReserve are called on the
+// agent's event loop.
 type Containers interface {
 	DiskAllocations() []*DiskAllocation                            // disk allocations of all running containers
 	InHostNetwork() map[string]string                              // cgroup v2 directories of running containers, by ID
 	Ports(container string) (allocated []resource.Range, has bool) // the second result is false if the container is gone
 	Terminate(x Violation)
-	Sweep(then func())     // deletes unused sandboxes and invokes the callback when done
-	SetDiskFull(full bool) // reports whether the disk is too full to start tasks
+	KeepReserve(upTo diskspace.Level) bool // frees space, and reports whether the disk has its reserve
+	SetDiskFull(full bool)                 // reports whether the disk is too full to start tasks
 }
 
 // Watcher periodically finds containers that exceed their allocation, and asks the agent to kill them.
@@ -149,30 +151,25 @@ const reserveInterval = 5 * time.Second
 const retainedGrace = time.Minute
 
 // watchReserve keeps containers that exceed their disk allocation from filling the work directory's disk. That disk
-// also holds the journal and the data of other processes. Before killing a container, watchReserve deletes caches (see
-// Spare) and old sandboxes. The argument next is the earliest time at which it may kill a container.
+// also holds the journal and the data of other processes. Before killing a container, watchReserve deletes the data
+// that it can. The argument next is the earliest time at which it may kill a container.
 func (w *Watcher) watchReserve(next time.Time) {
 	w.Loop.After(reserveInterval, func() {
-		lasting := !w.evictRetainedAt.IsZero() && time.Now().After(w.evictRetainedAt)
+		upTo := diskspace.Trash
+		if !w.evictRetainedAt.IsZero() && time.Now().After(w.evictRetainedAt) {
+			upTo = diskspace.RetainedImages
+		}
 		w.Loop.Spawn(func() {
-			disk, err := w.Disk.Space(w.Dir)
-			if err != nil || !disk.FreeBelow(*w.Disk.Reserve) {
-				w.Loop.Post(func() {
-					w.evictRetainedAt = time.Time{}
-					w.lowSpace.Store(0)
-					w.Containers.SetDiskFull(false)
-					w.watchReserve(next)
-				})
+			if !w.Containers.KeepReserve(upTo) {
+				w.Loop.Post(func() { w.killIfStillFull(next) })
 				return
 			}
-			err = w.Disk.Spare(w.Loop.Context(), false)
-			if err == nil && lasting {
-				err = w.Disk.SpareRetained(w.Loop.Context())
-			}
-			if err != nil && w.Loop.Context().Err() == nil {
-				w.Log.Warn("disk is nearly full and unused files could not be removed", "err", err)
-			}
-			w.Loop.Post(func() { w.Containers.Sweep(func() { w.killIfStillFull(next) }) })
+			w.Loop.Post(func() {
+				w.evictRetainedAt = time.Time{}
+				w.lowSpace.Store(0)
+				w.Containers.SetDiskFull(false)
+				w.watchReserve(next)
+			})
 		})
 	})
 }
@@ -187,11 +184,12 @@ func (w *Watcher) killIfStillFull(next time.Time) {
 	all := w.Containers.DiskAllocations()
 	w.Loop.Spawn(func() {
 		disk, err := w.Disk.Space(w.Dir)
-		if err == nil && disk.FreeBelow(*w.Disk.Reserve) {
+		short := err == nil && disk.Missing(*w.Disk.Reserve) > 0
+		if short {
 			w.lowSpace.Store(100 - 100*disk.Free/disk.Size)
 		}
 		measured, fileShare := false, int64(0)
-		if err == nil && disk.FreeBelow(*w.Disk.Reserve) && *w.Disk.Reserve > 0 && !time.Now().Before(next) {
+		if short && *w.Disk.Reserve > 0 && !time.Now().Before(next) {
 			fileShare = BytesPerInode(w.Dir)
 			measured = w.measure(all, fileShare)
 		}

@@ -2,11 +2,9 @@ package sandbox
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"os"
 	"path"
 	"path/filepath"
@@ -18,7 +16,6 @@ import (
 
 	"muster/isolate/beneath"
 	"muster/isolate/quota"
-	"muster/node/agent/limitation"
 	"muster/node/agent/volume"
 )
 
@@ -31,7 +28,7 @@ type GCConfig struct {
 	Interval time.Duration // time between collections [1m]
 
 	Now   func() time.Time                  // replaces the clock in tests [time.Now]
-	Usage func(dir string) (float64, error) // fraction of dir's disk that is in use; for tests [limitation.UsedFraction]
+	Usage func(dir string) (float64, error) // fraction of dir's disk that is in use; the agent provides it
 }
 
 // WithDefaults returns a copy of the settings in which unset fields have their default values.
@@ -42,19 +39,7 @@ func (c GCConfig) WithDefaults() GCConfig {
 	if c.Now == nil {
 		c.Now = time.Now
 	}
-	if c.Usage == nil {
-		c.Usage = limitation.UsedFraction
-	}
 	return c
-}
-
-// MaxAge returns the age at which sandboxes under dir are deleted, given the current disk usage.
-func (c GCConfig) MaxAge(dir string) (time.Duration, error) {
-	usage, err := c.Usage(dir)
-	if err != nil {
-		return 0, fmt.Errorf("read disk usage of %s: %w", dir, err)
-	}
-	return time.Duration(float64(c.Delay) * max(0, 1-*c.Headroom-usage)), nil
 }
 
 // GCStats counts the outcomes of sandbox garbage collection.
@@ -136,38 +121,12 @@ func descend(root *os.Root, dir string, rest []string, visit func(string, fs.Fil
 	return err
 }
 
-// Collect deletes those of the given sandboxes that are old enough and not in use. It computes the maximum age again
-// for each sandbox, because the maximum age drops if the disk fills up or space is needed during the collection.
-func (s *Sandboxes) Collect(ctx context.Context, found []GCCandidate, inUse func(path string) bool, now time.Time, age func() (time.Duration, error), log *slog.Logger) (c GCStats, err error) {
+func (s *Sandboxes) remove(inside string) error {
 	root, err := os.OpenRoot(s.work)
 	if err != nil {
-		return c, err
+		return err
 	}
 	defer root.Close()
-	for _, old := range found {
-		if inUse(old.Path) {
-			continue
-		}
-		most, err := age()
-		if err = cmp.Or(err, context.Cause(ctx)); err != nil {
-			return c, err
-		}
-		if now.Sub(old.Since) < most {
-			c.Pending++
-			continue
-		}
-		if err := s.remove(root, old.Path); err != nil {
-			c.Failed++
-			log.Warn("failed to remove old sandbox", "directory", filepath.Join(s.work, old.Path), "err", err)
-			continue
-		}
-		c.Removed++
-		log.Info("old sandbox removed", "directory", filepath.Join(s.work, old.Path))
-	}
-	return c, nil
-}
-
-func (s *Sandboxes) remove(root *os.Root, inside string) error {
 	dir := filepath.Join(s.work, inside)
 	if err := checkUnmounted(dir); err != nil {
 		return err

@@ -1,11 +1,18 @@
 package sandbox
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"io/fs"
 	"log/slog"
+	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"time"
 
+	"muster/node/agent/limitation"
 	"muster/node/agent/loop"
 )
 
@@ -17,19 +24,21 @@ type Collector struct {
 	inUse     func() []string // returns the sandboxes of containers that are running or whose exit is unacknowledged
 	log       *slog.Logger
 
-	touchPool    *loop.Pool
-	retiring     map[string]bool // sandboxes whose age is about to be reset
-	sweepWaiters []func()        // callbacks to run when the current sweep ends; nil if no sweep is running
-	needRoom     atomic.Int32    // number of FreeSpace calls in progress
+	touchPool *loop.Pool
+	retiring  map[string]bool // sandboxes whose age is about to be reset
+	sweeping  chan struct{}   // has an element while a job deletes sandboxes
 	// oldest is a time before which no remaining sandbox became unused. It is zero if the last scan is outdated.
 	oldest time.Time
 
 	removed, failed, pending atomic.Uint64
 }
 
-// NewCollector returns a Collector that is idle until Schedule or Sweep is called.
+// NewCollector returns a Collector that is idle until Schedule or FreeSpace is called.
 func NewCollector(l *loop.Loop, s *Sandboxes, rules GCConfig, inUse func() []string, log *slog.Logger) *Collector {
-	return &Collector{loop: l, sandboxes: s, rules: rules, inUse: inUse, log: log, touchPool: l.NewPool(8, 5*time.Second, nil), retiring: make(map[string]bool)}
+	return &Collector{
+		loop: l, sandboxes: s, rules: rules, inUse: inUse, log: log, touchPool: l.NewPool(8, 5*time.Second, nil),
+		retiring: make(map[string]bool), sweeping: make(chan struct{}, 1),
+	}
 }
 
 // Stats returns the collection counters since the agent started. It is safe for concurrent use.
@@ -43,87 +52,107 @@ func (c *Collector) Schedule() {
 	c.loop.After(c.rules.Interval, func() {
 		oldest := c.oldest
 		c.loop.Spawn(func() {
-			if age, err := c.maxAge(); err == nil && c.rules.Now().Sub(oldest) < age {
-				c.loop.Post(c.Schedule)
-			} else { // the sweep reports a persistent error
-				c.loop.Post(func() { c.Sweep(c.Schedule) })
-			}
-		})
-	})
-}
-
-// Sweep deletes old sandboxes and then calls done. If a sweep is already running, the call waits for that sweep
-// instead. A sandbox is kept if it is in use either before or after the directory scan. This protects the sandboxes of
-// containers that start or exit during the scan.
-func (c *Collector) Sweep(done func()) {
-	c.sweepWaiters = append(c.sweepWaiters, done)
-	if len(c.sweepWaiters) > 1 {
-		return
-	}
-	before := c.used()
-	c.oldest = c.rules.Now()
-	c.loop.Spawn(func() {
-		found, err := c.sandboxes.List()
-		if err != nil {
-			c.log.Warn("failed to list all old sandboxes", "err", err)
-		}
-		c.loop.Post(func() {
-			after := c.used()
-			inUse := func(path string) bool { return before[path] || after[path] }
-			if err != nil {
-				c.oldest = time.Time{}
-			}
-			for _, s := range found {
-				if s.Since.Before(c.oldest) && !inUse(s.Path) {
-					c.oldest = s.Since
+			ctx := c.loop.Context()
+			if age, err := c.MaxAge(); err != nil || c.rules.Now().Sub(oldest) >= age {
+				if err := c.sweep(ctx, c.hasExpired); err != nil && ctx.Err() == nil {
+					c.log.Warn("failed to remove old sandboxes", "err", err)
 				}
 			}
-			c.loop.Spawn(func() {
-				c.remove(found, inUse)
-				c.loop.Post(func() {
-					all := c.sweepWaiters
-					c.sweepWaiters = nil
-					for _, done := range all {
-						done()
-					}
-				})
-			})
+			c.loop.Post(c.Schedule)
 		})
 	})
 }
 
-// remove deletes those of the given sandboxes that have expired, and updates the counters. It runs in a background job.
-func (c *Collector) remove(found []GCCandidate, inUse func(path string) bool) {
-	ctx := c.loop.Context()
-	all, err := c.sandboxes.Collect(ctx, found, inUse, c.rules.Now(), c.maxAge, c.log)
-	c.removed.Add(all.Removed)
-	c.failed.Add(all.Failed)
-	switch {
-	case err == nil:
-		c.pending.Store(all.Pending)
-	case ctx.Err() == nil:
-		c.log.Warn("failed to remove old sandboxes", "err", err)
+// MaxAge returns the age at which sandboxes are deleted, given the current disk usage. It is safe for concurrent use.
+func (c *Collector) MaxAge() (time.Duration, error) {
+	usage, err := c.rules.Usage(c.sandboxes.work)
+	if err != nil {
+		return 0, fmt.Errorf("read disk usage of %s: %w", c.sandboxes.work, err)
 	}
+	return time.Duration(float64(c.rules.Delay) * max(0, 1-*c.rules.Headroom-usage)), nil
 }
 
-// maxAge returns the age at which sandboxes are deleted. It is zero while FreeSpace is running.
-func (c *Collector) maxAge() (time.Duration, error) {
-	if c.needRoom.Load() > 0 {
-		return 0, nil
-	}
-	return c.rules.MaxAge(c.sandboxes.work)
+func (c *Collector) hasExpired(s GCCandidate) (bool, error) {
+	age, err := c.MaxAge()
+	return c.rules.Now().Sub(s.Since) >= age, err
 }
 
-// FreeSpace deletes all unused sandboxes, regardless of age. It blocks, so it must be called from a job.
-func (c *Collector) FreeSpace(ctx context.Context) {
-	c.needRoom.Add(1)
-	defer c.needRoom.Add(-1)
-	done := make(chan struct{})
-	c.loop.Post(func() { c.Sweep(func() { close(done) }) })
+// FreeSpace deletes unused sandboxes, oldest first, until enough returns true. It must be called from a job.
+func (c *Collector) FreeSpace(ctx context.Context, enough func() bool) error {
+	return c.sweep(ctx, func(GCCandidate) (bool, error) { return !enough(), nil })
+}
+
+// UnusedBytes returns the size of the unused sandboxes. It stops measuring at limit. It must be called from a job.
+func (c *Collector) UnusedBytes(ctx context.Context, limit int64) (bytes int64, err error) {
+	unused, err := c.listUnused(ctx)
+	for ; len(unused) > 0 && bytes < limit && err == nil; unused = unused[1:] {
+		var size int64
+		size, err = limitation.Usage(ctx, filepath.Join(c.sandboxes.work, unused[0].Path))
+		if bytes += size; errors.Is(err, fs.ErrNotExist) { // a sweep has deleted it
+			err = nil
+		}
+	}
+	return bytes, err
+}
+
+// sweep deletes unused sandboxes, oldest first, until one is not due. It runs in a job.
+func (c *Collector) sweep(ctx context.Context, isDue func(GCCandidate) (bool, error)) error {
 	select {
-	case <-done:
+	case c.sweeping <- struct{}{}:
+		defer func() { <-c.sweeping }()
 	case <-ctx.Done():
+		return context.Cause(ctx)
 	}
+	unused, err := c.listUnused(ctx)
+	if err != nil {
+		return err
+	}
+	for ; len(unused) > 0; unused = unused[1:] {
+		due, err := isDue(unused[0])
+		if err = cmp.Or(err, context.Cause(ctx)); err != nil {
+			return err
+		}
+		if !due {
+			break
+		}
+		dir := filepath.Join(c.sandboxes.work, unused[0].Path)
+		if err := c.sandboxes.remove(unused[0].Path); err != nil {
+			c.failed.Add(1)
+			c.log.Warn("failed to remove old sandbox", "directory", dir, "err", err)
+			continue
+		}
+		c.removed.Add(1)
+		c.log.Info("old sandbox removed", "directory", dir)
+	}
+	c.pending.Store(uint64(len(unused)))
+	return nil
+}
+
+// listUnused returns the sandboxes that are in use neither before nor after a directory scan, oldest first. This
+// protects the sandboxes of containers that start or exit during the scan. It runs in a job.
+func (c *Collector) listUnused(ctx context.Context) ([]GCCandidate, error) {
+	before, err := loop.Query(ctx, c.loop, func(answer func(map[string]bool, error)) {
+		c.oldest = c.rules.Now()
+		answer(c.used(), nil)
+	})
+	if err != nil {
+		return nil, err
+	}
+	found, listErr := c.sandboxes.List()
+	if listErr != nil {
+		c.log.Warn("failed to list all old sandboxes", "err", listErr)
+	}
+	slices.SortFunc(found, func(a, b GCCandidate) int { return a.Since.Compare(b.Since) })
+	return loop.Query(ctx, c.loop, func(answer func([]GCCandidate, error)) {
+		after := c.used()
+		unused := slices.DeleteFunc(found, func(s GCCandidate) bool { return before[s.Path] || after[s.Path] })
+		if listErr != nil {
+			c.oldest = time.Time{}
+		} else if len(unused) > 0 && unused[0].Since.Before(c.oldest) {
+			c.oldest = unused[0].Since
+		}
+		answer(unused, nil)
+	})
 }
 
 func (c *Collector) used() map[string]bool {

@@ -56,11 +56,12 @@ func TestSandboxThatIsUsedAtEitherEndOfAScanIsKept(t *testing.T) {
 			}
 		}
 		full := GCConfig{Now: func() time.Time { return now }, Usage: func(string) (float64, error) { return 1, nil }}
-		queries, done := 0, make(chan struct{})
+		queries := 0
 		c := NewCollector(l, s, full.WithDefaults(), func() []string { queries++; return paths[queries-1 : queries] }, log)
 		go l.Run(t.Context())
-		l.Post(func() { c.Sweep(func() { close(done) }) })
-		<-done
+		if err := c.sweep(t.Context(), c.hasExpired); err != nil {
+			t.Fatal(err)
+		}
 		for i, path := range paths {
 			if _, err := os.Stat(path); (err == nil) != (i < 2) {
 				t.Errorf("stat %s: %v", path, err)

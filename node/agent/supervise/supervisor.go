@@ -46,7 +46,7 @@ type Supervisor struct {
 	driver      isolate.Driver
 	meter       Meter // if nil, containers are not measured
 	concurrency int
-	makeRoom    func(context.Context)
+	freeSpace   func(retry func() (full bool))
 	counts      *state.Counters
 	log         *slog.Logger
 
@@ -62,11 +62,12 @@ type Supervisor struct {
 	retries  *loop.Pool            // pool for retrying failed destroys, which may never succeed
 }
 
-// New returns a Supervisor. Each of its pools runs at most the given number of jobs concurrently. The function makeRoom
-// must delete unused data when the disk is full; it is called from a background job.
-func New(l *loop.Loop, d isolate.Driver, m Meter, concurrency int, makeRoom func(context.Context), counts *state.Counters, log *slog.Logger) *Supervisor {
-	s := &Supervisor{loop: l, driver: d, meter: m, concurrency: concurrency, makeRoom: makeRoom, counts: counts, log: log,
-		exits: make(map[isolate.ID]*Exit), fetches: make(map[string]*loop.Pool),
+// New returns a Supervisor. Each of its pools runs at most the given number of jobs concurrently. If a start finds
+// the disk full, its job calls freeSpace, which must delete unused data and call retry.
+func New(l *loop.Loop, d isolate.Driver, m Meter, concurrency int, freeSpace func(retry func() (full bool)),
+	counts *state.Counters, log *slog.Logger) *Supervisor {
+	s := &Supervisor{loop: l, driver: d, meter: m, concurrency: concurrency, freeSpace: freeSpace, counts: counts,
+		log: log, exits: make(map[isolate.ID]*Exit), fetches: make(map[string]*loop.Pool),
 		recovering: make(map[isolate.ID][]func())}
 	for _, p := range []**loop.Pool{&s.starts, &s.calls, &s.controls, &s.destroys, &s.retries} {
 		*p = l.NewPool(concurrency, 5*time.Second, nil)
@@ -83,8 +84,10 @@ func (s *Supervisor) Start(owner string, spec isolate.Spec, prepare func(*isolat
 		status, measured, err := s.start(ctx, spec, prepare)
 		if errors.Is(err, unix.ENOSPC) {
 			s.log.Info("not enough disk space for container, removing old files", "container_id", spec.ID, "err", err)
-			s.makeRoom(ctx)
-			return s.start(ctx, spec, prepare)
+			s.freeSpace(func() bool {
+				status, measured, err = s.start(ctx, spec, prepare)
+				return errors.Is(err, unix.ENOSPC)
+			})
 		}
 		return status, measured, err
 	})
