@@ -4,6 +4,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"muster/node/api/access"
 	"muster/node/leader"
@@ -109,6 +110,9 @@ func forwarded(rt *leader.Route, peer string, r *http.Request) *http.Request {
 // serveOnNamedNode runs a request on the node in its parameter "node", which is this node by default.
 func (p *Peers) serveOnNamedNode(rt *leader.Route, w http.ResponseWriter, r *http.Request) error {
 	query := r.URL.Query()
+	if names := slices.Compact(query["node"]); len(names) > 1 {
+		return leader.Errorf(http.StatusBadRequest, "node has %d values: send one request for each node", len(names))
+	}
 	if query.Get("node") == everyNode && rt.At == leader.OnAllNodes {
 		if p.SelfConfined() {
 			return p.gatherConfined(rt, w, r)

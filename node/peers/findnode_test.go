@@ -2,6 +2,7 @@ package peers
 
 import (
 	"errors"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -42,5 +43,12 @@ func TestPickMatchesNamesAndIDs(t *testing.T) {
 	many := make([]NodeIdentifiers, apitypes.MaxChoices+5)
 	if _, err := apitypes.ResolveNode(many, self, "nobody"); !strings.HasSuffix(err.Error(), "and 5 more: `muster node status` lists them") {
 		t.Error(err)
+	}
+}
+
+func TestRequestForTwoNodesIsRejected(t *testing.T) {
+	r := httptest.NewRequest("POST", "/?node=a&node=b", nil)
+	if err := new(Peers).serveOnNamedNode(nil, nil, r); err == nil || !strings.Contains(err.Error(), "node has 2 values") {
+		t.Errorf("got error %v, want one about the repeated parameter", err)
 	}
 }

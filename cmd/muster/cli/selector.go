@@ -2,6 +2,7 @@ package cli
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -15,7 +16,8 @@ func AddSelectorFlags(c *cobra.Command, s *selector.Selector) {
 	f := c.Flags()
 	f.Var((*nameList)(&s.Nodes), "node", "select the node with this `NAME` or peer ID (repeatable)")
 	f.Var((*nameList)(&s.Pools), "in-pool", "select the nodes in this `POOL` (repeatable)")
-	f.StringToStringVar(&s.Labels, "with-label", nil, "select the nodes with the trusted label `KEY=VALUE` (repeatable)")
+	f.Var((*labelSelection)(&s.Labels), "with-label",
+		"select the nodes with the trusted label `KEY=VALUE` (repeatable for other keys)")
 }
 
 // AddAllNodesFlag adds the flag --all, which excludes the flags that AddSelectorFlags has added.
@@ -43,5 +45,59 @@ func (l *nameList) Set(text string) error {
 		return errors.New("a name is missing")
 	}
 	*l = append(*l, names...)
+	return nil
+}
+
+// labelSelection is a flag for labels that a node must all have.
+type labelSelection map[string]string
+
+func (l *labelSelection) String() string { return "" }
+func (l *labelSelection) Type() string   { return "stringToString" }
+
+func (l *labelSelection) Set(text string) error {
+	for label := range strings.SplitSeq(text, ",") {
+		if err := SelectLabel((*map[string]string)(l), strings.Trim(label, `"`)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// SelectLabel adds KEY=VALUE to the labels that a node must all have.
+func SelectLabel(labels *map[string]string, label string) error {
+	key, value, _ := strings.Cut(label, "=")
+	if key == "" || value == "" {
+		return fmt.Errorf("got %q, expected KEY=VALUE", label)
+	}
+	if old, repeated := (*labels)[key]; repeated && old != value {
+		return fmt.Errorf("a node must have all of the labels, and none has both %q and %q: select one at a time",
+			key+"="+old, label)
+	}
+	if *labels == nil {
+		*labels = map[string]string{}
+	}
+	(*labels)[key] = value
+	return nil
+}
+
+// AddConditionFlag adds a flag that narrows a selection to one value. It rejects an empty value, which would select
+// everything, and a second value, which would replace the first.
+func AddConditionFlag(c *cobra.Command, value *string, flag, usage string) {
+	c.Flags().Var((*condition)(value), flag, usage)
+}
+
+type condition string
+
+func (c *condition) String() string { return string(*c) }
+func (c *condition) Type() string   { return "string" }
+
+func (c *condition) Set(text string) error {
+	switch old := string(*c); {
+	case text == "":
+		return errors.New("the value is empty: give one, or omit the flag")
+	case old != "" && old != text:
+		return fmt.Errorf("the flag already selects %q: run the command once for each value", old)
+	}
+	*c = condition(text)
 	return nil
 }

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"errors"
-	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
@@ -30,11 +29,6 @@ func addSilenceCommand() *cobra.Command {
 		if q.Duration == "" {
 			return errors.New("a silence needs an end: add --for, as in --for 2h")
 		}
-		for _, name := range []string{"kind", "service"} {
-			if flag := c.Flag(name); flag.Changed && flag.Value.String() == "" {
-				return fmt.Errorf("--%s is empty: give it a value, or omit it to match any %[1]s", name)
-			}
-		}
 		var s silence.Silence
 		if err := nodes.SendJSON(c.Context(), http.MethodPost, silence.Path, q, &s); err != nil {
 			return err
@@ -48,8 +42,8 @@ func addSilenceCommand() *cobra.Command {
 	})
 	f := c.Flags()
 	f.StringVar(&q.Duration, "for", "", "end the silence after this `DURATION`, such as 30m or 48h (required)")
-	f.StringVar((*string)(&q.Kind), "kind", "", "match problems of this `KIND`, such as node_down")
-	f.StringVar(&q.Service, "service", "", "match problems of the service or group with this `ID`")
+	cli.AddConditionFlag(c, (*string)(&q.Kind), "kind", "match problems of this `KIND`, such as node_down")
+	cli.AddConditionFlag(c, &q.Service, "service", "match problems of the service or group with this `ID`")
 	f.StringVar(&q.Comment, "comment", "", "reason for the silence")
 	cli.AddSelectorFlags(c, &q.Selector)
 	return c

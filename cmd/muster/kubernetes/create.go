@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/frameworks/kubernetes/spec"
 )
@@ -55,8 +56,8 @@ func createCommand() *cobra.Command {
 	f.StringVar(&def.Role, "role", def.Role, "resource role of the Kubernetes nodes and pods")
 	f.IntVar(&def.Members, "members", def.Members, "instances of each control plane service: 1 or 3")
 	f.StringVar(&def.ServiceCIDR, "service-cidr", def.ServiceCIDR, "range of the ClusterIP addresses")
-	f.StringSliceVar(&def.Pools, "pool", nil, "node pools that run pods, or all (default: the pool default)")
-	f.StringSliceVar(&def.ControlPlane.Pools, "control-plane-pool", nil,
+	cli.AddNamesFlag(c, &def.Pools, "pool", "node pools that run pods, or all (default: the pool default)")
+	cli.AddNamesFlag(c, &def.ControlPlane.Pools, "control-plane-pool",
 		"node pools that run the control plane (default: the pool default)")
 	f.StringArrayVar(&constraints, "control-plane-constraint", nil,
 		"`FIELD:OPERATOR[:VALUE]` for the control plane's services, such as disk:IS:ssd (repeatable)")

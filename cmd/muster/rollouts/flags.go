@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"muster/cmd/muster/cli"
 	"muster/node/fleet/waves"
 	"muster/node/frameworks/app"
 )
@@ -47,17 +48,21 @@ func PolicyOf(c *cobra.Command) (p waves.Policy, given bool, err error) {
 }
 
 func parseWave(text string) (app.Wave, error) {
-	w := app.Wave{Percent: 100, Labels: map[string]string{}}
+	w, hasPercent := app.Wave{Percent: 100}, false
 	for part := range strings.SplitSeq(text, ",") {
-		key, value, isLabel := strings.Cut(part, "=")
 		percent, err := strconv.Atoi(strings.TrimSuffix(part, "%"))
 		switch {
-		case isLabel:
-			w.Labels[key] = value
+		case strings.Contains(part, "="):
+			if err := cli.SelectLabel(&w.Labels, part); err != nil {
+				return w, fmt.Errorf("--wave: %w", err)
+			}
 		case part == "manual":
 			w.Manual = true
 		case err == nil && strings.HasSuffix(part, "%"):
-			w.Percent = percent
+			if hasPercent {
+				return w, fmt.Errorf("--wave: %q has two percentages: repeat the flag for each wave", text)
+			}
+			w.Percent, hasPercent = percent, true
 		default:
 			return w, fmt.Errorf("--wave: got %q, expected KEY=VALUE, a percentage such as 25%%, or manual", part)
 		}

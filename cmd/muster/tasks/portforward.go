@@ -44,7 +44,7 @@ free port.`,
 			return cli.DescribeError(f.run(args[1:]), f.nodes)
 		},
 	}
-	c.Flags().StringVar(&f.node, "node", "", "use the instance on this node")
+	cli.AddConditionFlag(c, &f.node, "node", "use the instance on this node")
 	c.Flags().StringVar(&f.address, "address", "127.0.0.1", "local address to listen on; its clients need no credentials")
 	cli.AddFlags(c)
 	return c

@@ -60,9 +60,9 @@ func (q Query) Matches(texts ...string) bool {
 // Filter is a set of values to show. A nil Filter matches everything.
 type Filter []string
 
-// Filter parses the named query parameter as a comma-separated list.
+// Filter parses the named query parameter as a comma-separated list. The parameter may be repeated.
 func (q Query) Filter(name string) Filter {
-	if text := q.Get(name); text != "" {
+	if text := strings.Join(q.Values[name], ","); text != "" {
 		return strings.Split(text, ",")
 	}
 	return nil

@@ -50,7 +50,8 @@ func (n Node) IsCalled(text string) bool {
 	return text == n.Peer || text == n.Name && !strings.HasPrefix(text, peerIDPrefix)
 }
 
-// UnmarshalJSON rejects null, unknown fields, and fields that are all empty. Ignoring them would select more nodes.
+// UnmarshalJSON rejects null, and fields that are unknown or repeated. Unless the selector names its nodes, it also
+// rejects empty fields. Ignoring any of these would select other nodes.
 func (s *Selector) UnmarshalJSON(text []byte) error {
 	type selector Selector // without this method
 	var fields map[string]json.RawMessage
@@ -62,8 +63,33 @@ func (s *Selector) UnmarshalJSON(text []byte) error {
 	if fields == nil {
 		return errors.New("selector is null: name nodes, pools or labels, or write {} to select all nodes")
 	}
-	if len(fields) > 0 && s.IsZero() {
-		return emptyFieldError(slices.Sorted(maps.Keys(fields))[0])
+	sizes := map[string]int{"nodes": len(s.Nodes), "pools": len(s.Pools), "labels": len(s.Labels)}
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		if sizes[strings.ToLower(name)] == 0 && len(s.Nodes) == 0 {
+			return emptyFieldError(name)
+		}
+		if err := checkUniqueKeys("selector."+name, fields[name]); err != nil {
+			return err
+		}
+	}
+	return checkUniqueKeys("selector", text)
+}
+
+// checkUniqueKeys fails if a JSON value is an object that repeats a key.
+func checkUniqueKeys(path string, text []byte) error {
+	d := json.NewDecoder(bytes.NewReader(text))
+	if first, err := d.Token(); err != nil || first != json.Delim('{') {
+		return err
+	}
+	for seen := map[json.Token]bool{}; d.More(); {
+		key, err := d.Token()
+		if err = cmp.Or(err, d.Decode(new(json.RawMessage))); err != nil {
+			return err
+		}
+		if seen[key] {
+			return fmt.Errorf("%s has the key %.80q twice: give each key one value", path, key)
+		}
+		seen[key] = true
 	}
 	return nil
 }

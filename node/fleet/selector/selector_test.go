@@ -43,10 +43,15 @@ func TestPeerIDSelectsReplacement(t *testing.T) {
 
 func TestEmptyFieldNeverWidensSelection(t *testing.T) {
 	for text, valid := range map[string]bool{
-		`{}`: true, `{"pools": ["a"], "nodes": null}`: true, `{"nodes": ["a"], "pools": [], "labels": {}}`: true,
+		`{}`: true, `{"pools": ["a"], "nodes": null}`: false, `{"nodes": ["a"], "pools": [], "labels": {}}`: true,
 		`{"nodes": []}`: false, `{"pools": []}`: false, `{"labels": {}}`: false, `{"nodes": null}`: false, `null`: false,
-		`{"pools": ["a"], "nodes": []}`: false, `{"pools": ["a"], "labels": {}}`: true,
-		`{"pools": [], "labels": {"a": "b"}}`: false, `{"pools": ["a"], "node": ["b"]}`: false,
+		`{"pools": ["a"], "nodes": []}`: false, `{"pools": ["a"], "labels": {}}`: false,
+		`{"pools": ["a"], "labels": null}`: false, `{"pools": null, "labels": {"a": "b"}}`: false,
+		`{"labels": ""}`:          false,
+		`{"labels": {"a": null}}`: false, `{"labels": {"a": "b", "a": "c"}}`: false,
+		`{"pools": ["a"], "pools": ["b"]}`:                 false,
+		`{"Pools": ["a"], "labels": {"a": "b", "b": "b"}}`: true,
+		`{"pools": [], "labels": {"a": "b"}}`:              false, `{"pools": ["a"], "node": ["b"]}`: false,
 	} {
 		var s Selector
 		err := json.Unmarshal([]byte(text), &s)

@@ -1,8 +1,10 @@
 package silence
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -34,6 +36,23 @@ type Request struct {
 	Comment  string    `json:"comment,omitempty"`
 	Duration string    `json:"duration,omitempty"` // such as 2h
 	Until    time.Time `json:"until,omitzero"`
+}
+
+// UnmarshalJSON rejects unknown fields and empty conditions, which would silence more than was intended.
+func (q *Request) UnmarshalJSON(text []byte) error {
+	type request Request // without this method
+	var given struct{ Kind, Service json.RawMessage }
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.DisallowUnknownFields()
+	switch err := cmp.Or(d.Decode((*request)(q)), json.Unmarshal(text, &given)); {
+	case err != nil:
+		return err
+	case given.Kind != nil && q.Kind == "":
+		return errors.New("kind is empty: give it a value, or omit it to match any kind")
+	case given.Service != nil && q.Service == "":
+		return errors.New("service is empty: give it a value, or omit it to match any service")
+	}
+	return nil
 }
 
 // String describes the scope, as in "service_down, /retail, pool shops".

@@ -315,3 +315,15 @@ func TestWorkerThatAnotherRolloutRestartsIsAwaited(t *testing.T) {
 		}
 	}
 }
+
+func TestPolicyRejectsEmptySelections(t *testing.T) {
+	for _, text := range []string{
+		`{"waves": [{"labels": null, "manual": true}]}`, `{"waves": [{"labels": {}, "percent": 10}]}`,
+		`{"window": {"start": "02:00", "end": "03:00", "days": null}}`, `{"waves": [{"label": {"a": "b"}}]}`,
+	} {
+		var p Policy
+		if json.Unmarshal([]byte(text), &p) == nil && p.Validate() == nil {
+			t.Errorf("%s was accepted", text)
+		}
+	}
+}

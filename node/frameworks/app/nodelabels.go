@@ -1,6 +1,7 @@
 package app
 
 import (
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -68,6 +69,17 @@ func (a *App) ForNode(v NodeValues) *App {
 
 // NodeValues returns the argument of the ForNode call that returned the App, or nil.
 func (a *App) NodeValues() *NodeValues { return a.nodeValues }
+
+// rejectEmptyNodeLabels rejects a request whose nodeLabels is present but empty although it refers to labels. Every
+// node would get the reference as text.
+func (f Fields) rejectEmptyNodeLabels(raw map[string]any, v *violations) {
+	if _, given := raw["nodeLabels"]; !given || nonEmpty(f["nodeLabels"]) {
+		return
+	}
+	if match := labelReference.FindStringSubmatch(fmt.Sprint(f["env"], f["secrets"], f["configs"])); match != nil {
+		v.add("/nodeLabels", "is empty, but the definition uses the label %s: add it", quote(match[1]))
+	}
+}
 
 func (a *App) validateNodeLabels(v *violations) {
 	if len(a.NodeLabels) == 0 || !v.atMost("/nodeLabels", len(a.NodeLabels), maxNodeLabels) {

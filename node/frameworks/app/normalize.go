@@ -10,8 +10,8 @@ import (
 )
 
 // normalizeObject returns a deep copy of raw that conforms to the schema. In the copy, field names and enum values have
-// their canonical case. Null values, unknown fields and read-only fields are omitted. If a value has the wrong type,
-// normalizeObject returns Errors.
+// their canonical case. Unknown fields, read-only fields and null values other than selections are omitted. If a value
+// has the wrong type, normalizeObject returns Errors.
 func (s *schema) normalizeObject(raw map[string]any) (Fields, error) {
 	object := map[string]any{}
 	if err := convert(raw, &object); err != nil {
@@ -53,7 +53,13 @@ func (s *schema) normalizeFields(object map[string]any, path string, v *violatio
 			name = s.fieldName(key, object)
 			field = s.fields[name]
 		}
-		if field == nil || field == opaque || object[key] == nil {
+		if field == nil || field == opaque {
+			continue
+		}
+		if object[key] == nil {
+			if field.selects { // validation rejects it
+				out[name] = nil
+			}
 			continue
 		}
 		if value := field.normalize(object[key], path+"/"+displayKey(name), v); value != nil {

@@ -89,6 +89,7 @@ func FieldsOf(raw map[string]any) (Fields, error) {
 	}
 	var v violations
 	f.rejectGlobalCount(&v)
+	f.rejectEmptyNodeLabels(raw, &v)
 	delete(f, "version") // ignore the version, because users send back the definition that they received
 	f.translatePorts(&v)
 	f.translateURIs(&v)

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"slices"
@@ -20,7 +21,7 @@ type Rollout struct {
 
 // Wave selects a percentage of the nodes that have all of its labels. Nodes of earlier waves count towards it.
 type Wave struct {
-	Labels  map[string]string `json:"labels,omitempty" since:"4"`
+	Labels  map[string]string `json:"labels,omitempty" since:"4" selection:"true"`
 	Percent int               `json:"percent" since:"4"`
 	Manual  bool              `json:"manual,omitempty" since:"4"` // the next wave waits for a promotion
 }
@@ -29,7 +30,7 @@ type Wave struct {
 type Window struct {
 	Start    string   `json:"start" since:"4"`
 	End      string   `json:"end" since:"4"`
-	Days     []string `json:"days,omitempty" since:"4"` // on which the window opens; empty means every day
+	Days     []string `json:"days,omitempty" since:"4" selection:"true"` // on which it opens; nil for all
 	TimeZone string   `json:"timeZone,omitempty" since:"4"`
 }
 
@@ -48,11 +49,34 @@ func (r *Rollout) UnmarshalJSON(b []byte) error {
 	return json.Unmarshal(b, (*plain)(r))
 }
 
-// UnmarshalJSON decodes a Wave, using defaults for missing fields.
+// UnmarshalJSON decodes a Wave, using defaults for missing fields. Null labels become empty, which is invalid.
 func (w *Wave) UnmarshalJSON(b []byte) error {
 	type plain Wave
+	var given struct{ Labels json.RawMessage }
 	*w = Wave{Percent: 100}
-	return json.Unmarshal(b, (*plain)(w))
+	err := cmp.Or(decodeStrictly(b, (*plain)(w)), json.Unmarshal(b, &given))
+	if given.Labels != nil && w.Labels == nil {
+		w.Labels = map[string]string{}
+	}
+	return err
+}
+
+// UnmarshalJSON decodes a Window. Null days become empty, which is invalid.
+func (w *Window) UnmarshalJSON(b []byte) error {
+	type plain Window
+	var given struct{ Days json.RawMessage }
+	err := cmp.Or(decodeStrictly(b, (*plain)(w)), json.Unmarshal(b, &given))
+	if given.Days != nil && w.Days == nil {
+		w.Days = []string{}
+	}
+	return err
+}
+
+// decodeStrictly rejects unknown fields, because a misspelled selection would select everything.
+func decodeStrictly(b []byte, into any) error {
+	d := json.NewDecoder(bytes.NewReader(b))
+	d.DisallowUnknownFields()
+	return d.Decode(into)
 }
 
 // UpdatesInWaves reports whether the definition has a Rollout. a may be nil.
@@ -116,7 +140,7 @@ func (v *violations) rollout(path string, r *Rollout) {
 	if v.atMost(path+"/waves", len(r.Waves), maxWaves) {
 		for n, w := range r.Waves {
 			v.between(item(path+"/waves", n)+"/percent", float64(w.Percent), 1, 100)
-			if w.Labels != nil && len(w.Labels) == 0 && w.Percent == 100 {
+			if w.Labels != nil && len(w.Labels) == 0 {
 				v.add(item(path+"/waves", n)+"/labels", "is empty: add a label, or remove the field to select all nodes")
 			}
 			if err := pool.ValidateAssignment("", w.Labels); err != nil {
@@ -134,6 +158,9 @@ func (v *violations) window(path string, w *Window) {
 		if t, err := time.Parse(clockLayout, field[1]); err != nil || t.Format(clockLayout) != field[1] {
 			v.add(path+field[0], `got %s, expected a time from "00:00" to "23:59"`, quote(field[1]))
 		}
+	}
+	if w.Days != nil && len(w.Days) == 0 {
+		v.add(path+"/days", "is empty: add a day, or remove the field to select every day")
 	}
 	if v.atMost(path+"/days", len(w.Days), len(weekdays)) {
 		for n, day := range w.Days {

@@ -27,6 +27,15 @@ func TestInvalidRolloutsAndNodeLabelsAreRejected(t *testing.T) {
 		rollout + `{"window":{"timeZone":"Oslo"}}}`:                           "unknown time zone",
 		`"locality":"zone"`:                                                   "/locality",
 		rollout + `{"waves":[{"labels":{}}]}}`:                                "is empty",
+		rollout + `{"waves":[{"labels":null,"manual":true}]}}`:                "labels: is empty",
+		rollout + `{"waves":[{"labels":{},"percent":25}]}}`:                   "labels: is empty",
+		rollout + `{"waves":[{"labels":[]}]}}`:                                "expected an object",
+		rollout + `{"waves":[{"labels":""}]}}`:                                "expected an object",
+		rollout + `{"waves":[{"labels":{"a":"b","ring":null}}]}}`:             `invalid label "ring="`,
+		rollout + `{"window":{"start":"02:00","end":"03:00","days":null}}}`:   "days: is empty",
+		rollout + `{"window":{"start":"02:00","end":"03:00","days":[]}}}`:     "days: is empty",
+		`"mode":"global","nodeLabels":null,"env":{"A":"${node.labels.a}"}`:    "nodeLabels: is empty",
+		`"nodeLabels":[],"secrets":{"s":{"source":"/${node.labels.a}"}}`:      "nodeLabels: is empty",
 		`"nodeLabels":["a"]`:                                                  "mode: global",
 		`"mode":"global","nodeLabels":["@zone"]`:                              "the key of a label", // its value has a slash
 		labels + `"env":{"A":"${node.labels.b}"}`:                             "add it to nodeLabels",
@@ -40,5 +49,16 @@ func TestInvalidRolloutsAndNodeLabelsAreRejected(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", fields, err, want)
 		}
+	}
+}
+
+func TestStoredDefinitionWithEmptySelectionsLoads(t *testing.T) {
+	f, err := Decode([]byte(`{"id":"/a","cmd":"serve","mode":"global","nodeLabels":[],"env":{"A":"${node.labels.a}"},
+		"upgradeStrategy":{"rollout":{"waves":[{"labels":null},{"labels":{}}],"window":{"days":[]}}}}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if a, err := Fields(f).DecodeStored(); err != nil || !a.UpgradeStrategy.Rollout.Waves[0].Matches(nil) {
+		t.Errorf("got %+v, %v, want waves that select all nodes", a, err)
 	}
 }

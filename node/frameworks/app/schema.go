@@ -33,6 +33,9 @@ type schema struct {
 	fields map[string]*schema // field schemas of an object with fixed keys
 	elem   *schema            // schema of the elements of an array, or of the keys that are not in fields
 	hidden bool               // the field is deprecated or read-only, and is never suggested as a correction
+	// selects means that null is not the same as an absent field, because that selects everything. It is set by the
+	// struct tag "selection".
+	selects bool
 }
 
 // opaque is the schema of a read-only field whose content is not checked.
@@ -157,6 +160,9 @@ func fieldSchemas(t reflect.Type) map[string]*schema {
 			fields[name] = schemaOf(f.Type)
 			if enum := f.Tag.Get("enum"); enum != "" {
 				fields[name].enum = strings.Fields(enum)
+			}
+			if field := fields[name]; f.Tag.Get("selection") == "true" {
+				field.selects, field.elem.selects = true, true
 			}
 		}
 	}

@@ -110,6 +110,13 @@ func (s *service) applyExtension(definition map[string]any) {
 		s.failAt(extensionKey+".id", "cannot be set: the ID is %s", s.ID)
 	}
 	merge(definition, s.extra)
+	// A null in a selection must reach the validation. Only x-muster sets these fields, so it would delete nothing.
+	if labels, given := s.extra["nodeLabels"]; given {
+		definition["nodeLabels"] = labels
+	}
+	if strategy, _ := s.extra["upgradeStrategy"].(map[string]any); strategy["rollout"] != nil {
+		object(definition, "upgradeStrategy")["rollout"] = strategy["rollout"]
+	}
 	for name, value := range object(definition, "labels") {
 		object(definition, "labels")[name] = fmt.Sprint(value)
 	}

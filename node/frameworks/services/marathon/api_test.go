@@ -140,6 +140,7 @@ func TestResponses(t *testing.T) {
 		{"GET /v2/apps/shop/*", "", 200, `{"*":[{"id":"/shop/web"`},
 		{"GET /v2/apps/none", "", 404, `"message":"App '/none' does not exist"`},
 		{"GET /v2/apps?label=a%3D%3Db", "", 200, `"id":"/shop/web"`},
+		{"GET /v2/apps?label=a%3D%3Db&label=other", "", 200, `{"apps":[]}`},
 		{"GET /v2/apps?label=a+notin+(b,c)", "", 200, `{"apps":[]}`},
 		{"GET /v2/apps?label=a%3D%3D%3D", "", 200, `{"apps":[]}`},
 		{"GET /v2/apps?label=(", "", 400, `label`},

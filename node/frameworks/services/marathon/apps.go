@@ -99,7 +99,7 @@ func subResource(path string, resources ...string) (owner, resource, name string
 // listApps serves GET /v2/apps.
 func (a *API) listApps(w http.ResponseWriter, r *http.Request) error {
 	q := r.URL.Query()
-	selects, err := parseSelector(q.Get("label"))
+	selects, err := parseSelector(strings.Join(q["label"], ","))
 	if err != nil {
 		return refuse(http.StatusBadRequest, "label: %v", err)
 	}

@@ -1,0 +1,38 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"muster/cmd/muster/rollouts"
+)
+
+func TestRepeatedAndEmptySelectionsAreRejected(t *testing.T) {
+	for line, want := range map[string]string{
+		"node restart --with-label=a=1 --with-label=b=2,a=1 --wave=25% --wave=a=1,b=2,manual": "",
+
+		"node restart --with-label=a=1 --with-label=a=2":        `none has both "a=1" and "a=2"`,
+		"cluster silence add --with-label=a=1,a=2":              "none has both",
+		"node restart --wave=a=1,a=2":                           "none has both",
+		"node restart --wave=10%,20%":                           "two percentages",
+		"node restart --with-label=":                            "expected KEY=VALUE",
+		"node set --with-label=a=":                              "expected KEY=VALUE",
+		"cluster silence add --kind=node_down --kind=disk_full": "already selects",
+		"cluster silence add --service=":                        "is empty",
+		"run --node=":                                           "is empty",
+		"run --pool=":                                           "a name is missing",
+		"task stop --framework=":                                "is empty",
+		"volume rm --node=":                                     "is empty",
+	} {
+		c, flags, err := root().Find(strings.Fields(line))
+		if err == nil {
+			err = c.ParseFlags(flags)
+		}
+		if err == nil {
+			_, _, err = rollouts.PolicyOf(c)
+		}
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got error %v, want %q", line, err, want)
+		}
+	}
+}
