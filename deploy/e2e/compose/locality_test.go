@@ -47,7 +47,8 @@ func TestComposeKeepsClientsInTheirShop_Long(t *testing.T) {
 	}
 	awaitResponse := func(m *e2e.Machine, port int, want string) {
 		t.Helper()
-		e2e.Await(t, fmt.Sprintf("%s to get %q from port %d", m.Name, want, port), func() bool { return get(m, port) == want })
+		what := fmt.Sprintf("%s to get %q from port %d", m.Name, want, port)
+		e2e.Await(t, what, func() bool { return get(m, port) == want })
 	}
 	awaitProblem := func(want bool) {
 		t.Helper()
