@@ -24,7 +24,7 @@ packages = $(patsubst muster/%,./%,$(or $(shell CGO_ENABLED=1 go list -e -find -
 matching = $(shell grep -lE '$(1)' /dev/null $(2:=/*.go) | xargs -r dirname | uniq -c | sort -srn | awk '{print $$2}')
 
 .PHONY: all build muster install dist cli package package-arm64 clients java spark \
-	test test-long e2e lint vulncheck demo up down bench generate deps clean
+	test test-long test-flaky e2e lint vulncheck demo up down bench generate deps clean
 
 all: build
 
@@ -78,21 +78,23 @@ spark:
 # linker yield to them.
 TEST_FLAGS := -vet=off -count=1 -timeout=30m
 UNIT_FLAGS := $(TEST_FLAGS) -p=$$((2 * $$(nproc))) -toolexec='nice env GOGC=400'
+E2E        := ./deploy/e2e ./deploy/e2e/%
 E2E_TEST   := CGO_ENABLED=0 go run -trimpath ./deploy/e2e/leakcheck go test -trimpath $(TEST_FLAGS)
 
-# $(call run-tests,FLAGS,PACKAGES) tests each package once, and the end-to-end suites last. The usage suite needs idle
-# CPUs. GORACE disables the race detector's one-second wait at process exit.
+# $(call run-tests,FLAGS,PACKAGES[,LOAD]) tests each package in one of four phases, and the end-to-end suites last.
+# GORACE disables the race detector's one-second wait at process exit.
 define run-tests
-$(eval e2e   := $(filter ./deploy/e2e ./deploy/e2e/%,$(2)))
+$(eval e2e   := $(filter $(E2E),$(2)))
 $(eval race  := $(if $(RACE),$(call matching,$(STARTS_GOROUTINE),$(filter-out $(e2e),$(2)))))
 $(eval cgo   := $(call matching,$(USES_CGO),$(filter-out $(e2e) $(race),$(2))))
 $(eval plain := $(filter-out $(e2e) $(race) $(cgo),$(2)))
-$(if $(plain),@CGO_ENABLED=0 go test -trimpath $(UNIT_FLAGS) $(1) $(plain))
-$(if $(cgo),@CGO_ENABLED=1 go test $(SHIM_FLAGS) $(UNIT_FLAGS) $(1) $(cgo))
-$(if $(race),@CGO_ENABLED=0 GORACE=atexit_sleep_ms=0 go run -trimpath ./deploy/racetest \
-	-trimpath -gcflags=all=-dwarf=false $(UNIT_FLAGS) $(1) $(race))
-$(if $(filter-out %/usage,$(e2e)),@$(E2E_TEST) -p=3 -parallel=3 $(1) $(filter-out %/usage,$(e2e)))
-$(if $(filter %/usage,$(e2e)),@$(E2E_TEST) $(1) ./deploy/e2e/usage)
+@CGO_ENABLED=0 go build -trimpath -o bin/runtests ./deploy/runtests
+@exec bin/runtests -load=$(or $(3),0) \
+	$(if $(plain),-- env CGO_ENABLED=0 go test -trimpath $(UNIT_FLAGS) $(1) $(plain)) \
+	$(if $(cgo),-- env CGO_ENABLED=1 go test $(SHIM_FLAGS) $(UNIT_FLAGS) $(1) $(cgo)) \
+	$(if $(race),-- env CGO_ENABLED=0 GORACE=atexit_sleep_ms=0 go run -trimpath ./deploy/racetest \
+		-trimpath -gcflags=all=-dwarf=false $(UNIT_FLAGS) $(1) $(race)) \
+	$(if $(e2e),-- env $(E2E_TEST) -p=3 -parallel=3 $(1) $(e2e))
 endef
 
 # Runs all tests except those whose names end in _Long. LONG=1 adds those, and RACE=1 enables the race detector for the
@@ -106,6 +108,16 @@ test: $(if $(LONG),build,muster) clients
 test-long: build clients
 	@deploy/deps.sh test-long
 	$(call run-tests,-run='_Long$$',$(call matching,$(HAS_LONG_TEST),$(PACKAGES)))
+
+# Repeats the tests of make test outside deploy/e2e COUNT times, in shuffled order, next to LOAD busy loops. A failed
+# package prints its seed, which reproduces the order: make test-flaky PACKAGES=./p2p SEED=1234.
+COUNT = 5
+LOAD  = $$(nproc)
+SEED  = on
+test-flaky: muster clients
+	@deploy/deps.sh test
+	$(call run-tests,-skip='_Long$$' -shuffle=$(SEED) -count=$(COUNT) -timeout=$$((30 * $(COUNT)))m,\
+		$(call matching,$(HAS_TEST),$(filter-out $(E2E),$(PACKAGES))),$(LOAD))
 
 # Runs one directory of deploy/e2e, including its _Long tests: make e2e SUITE=compose [RUN=regexp].
 e2e: build clients
