@@ -78,11 +78,11 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { return n.services.Serve(ctx, n.gateway) })
 	g.Go(func() error { return n.tls.Run(ctx) })
 	g.Go(func() error {
-		return api.Serve(ctx, n.tls.Listener(apiListener), n.tls.RequireTLS(masterHandler, n.caller), files*5/8,
+		return api.Serve(ctx, n.tls.Listener(ctx, apiListener), n.tls.RequireTLS(masterHandler, n.caller), files*5/8,
 			n.caller, n.log)
 	})
 	g.Go(func() error {
-		return api.Serve(ctx, n.tls.Listener(agentListener), n.tls.RequireTLS(agentHandler, n.caller), files/8,
+		return api.Serve(ctx, n.tls.Listener(ctx, agentListener), n.tls.RequireTLS(agentHandler, n.caller), files/8,
 			n.caller, n.log)
 	})
 	err = g.Wait()

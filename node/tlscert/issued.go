@@ -26,7 +26,8 @@ var ErrNotIssued = errors.New("this node has no TLS certificate yet: the leader 
 // NodeCertificate holds the certificate that the cluster has issued to a node. It is stored on disk, because there may
 // be no leader when the daemon restarts.
 type NodeCertificate struct {
-	dir string
+	dir    string
+	issued chan struct{} // closed once current is set
 
 	mu      sync.Mutex
 	current *tls.Certificate
@@ -52,7 +53,7 @@ const (
 
 // LoadStored loads the certificate that is stored in dir, if there is one.
 func LoadStored(dir string) (*NodeCertificate, error) {
-	i := &NodeCertificate{dir: dir}
+	i := &NodeCertificate{dir: dir, issued: make(chan struct{})}
 	own, err := os.ReadFile(filepath.Join(dir, ownFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return i, nil
@@ -64,13 +65,23 @@ func LoadStored(dir string) (*NodeCertificate, error) {
 		return nil, err
 	}
 	if pair, err := tls.X509KeyPair(own, own); err == nil { // a damaged certificate is requested again
-		i.current = &pair
+		i.setCurrent(&pair)
 		if first, _ := pem.Decode(own); first.Type == requestBlock { // earlier releases do not store the request
 			i.request = first.Bytes
 		}
 	}
 	return i, nil
 }
+
+func (i *NodeCertificate) setCurrent(c *tls.Certificate) {
+	if i.current == nil {
+		close(i.issued)
+	}
+	i.current = c
+}
+
+// Issued returns a channel that is closed once the node has a certificate.
+func (i *NodeCertificate) Issued() <-chan struct{} { return i.issued }
 
 // Certificate returns the node's certificate, or ErrNotIssued.
 func (i *NodeCertificate) Certificate() (*tls.Certificate, error) {
@@ -154,6 +165,7 @@ func (i *NodeCertificate) Install(certificate, roots, request []byte) error {
 	if err := errors.Join(durable.WriteFile(filepath.Join(i.dir, rootsFile), roots, 0o644), durable.WriteFile(filepath.Join(i.dir, ownFile), own, 0o600)); err != nil {
 		return err
 	}
-	i.current, i.roots, i.request, i.installed = &pair, roots, request, time.Now()
+	i.setCurrent(&pair)
+	i.roots, i.request, i.installed = roots, request, time.Now()
 	return nil
 }

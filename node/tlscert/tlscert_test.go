@@ -252,7 +252,7 @@ func TestStoredCertificateRemembersItsRequest(t *testing.T) {
 
 func TestCertificateFromTheFutureIsRenewed(t *testing.T) {
 	a, now := authority(t, 0), time.Now()
-	c := &NodeCertificate{dir: t.TempDir()}
+	c := &NodeCertificate{dir: t.TempDir(), issued: make(chan struct{})}
 	key, err := c.GenerateKey()
 	if err != nil {
 		t.Fatal(err)

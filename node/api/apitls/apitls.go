@@ -37,6 +37,9 @@ const (
 	certifySpreadEach = 20 * time.Millisecond
 	// maxCertifyPostponement is how long a new node waits for a leader that is busy.
 	maxCertifyPostponement = 5 * time.Minute
+	// maxCertificateWait is how long a client waits for a new node's first certificate. It is shorter than the timeout
+	// of a handshake.
+	maxCertificateWait = 9 * time.Second
 )
 
 // certificates provides the TLS certificate that the API ports present.
@@ -58,13 +61,14 @@ type Feature struct {
 	log         *slog.Logger
 	certificate certificates
 	issued      *tlscert.NodeCertificate // nil if the operator supplies the certificate
+	wanted      chan struct{}            // signals that a client is waiting for the first certificate; capacity 1
 }
 
 // New loads the node's TLS certificate.
 func New(
 	cfg *config.Config, mesh *p2p.Mesh, issuer Issuer, secured func() bool, log *slog.Logger,
 ) (f *Feature, err error) {
-	f = &Feature{cfg: cfg, mesh: mesh, issuer: issuer, secured: secured, log: log}
+	f = &Feature{cfg: cfg, mesh: mesh, issuer: issuer, secured: secured, log: log, wanted: make(chan struct{}, 1)}
 	if cfg.TLSCert == "" {
 		f.issued, err = tlscert.LoadStored(cfg.TLSDir())
 		f.certificate = f.issued
@@ -86,12 +90,30 @@ func (f *Feature) Routes() []leader.Route {
 // Lead implements leader.Feature.
 func (*Feature) Lead(*leader.Term) {}
 
-// Listener wraps l so that it serves TLS to clients that start a TLS handshake, and plain HTTP to the others.
-func (f *Feature) Listener(l net.Listener) net.Listener {
+// Listener wraps l so that it serves TLS to clients that start a TLS handshake, and plain HTTP to the others. When ctx
+// is done, handshakes stop waiting for the node's first certificate.
+func (f *Feature) Listener(ctx context.Context, l net.Listener) net.Listener {
 	return tlscert.Listener(l, &tls.Config{
 		MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"},
-		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return f.certificate.Certificate() },
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+			f.awaitFirstCertificate(ctx)
+			return f.certificate.Certificate()
+		},
 	})
+}
+
+// awaitFirstCertificate waits until the node has a certificate, for at most maxCertificateWait. A new node listens before
+// it has one, because plain HTTP must work without a leader.
+func (f *Feature) awaitFirstCertificate(ctx context.Context) {
+	if _, err := f.certificate.Certificate(); err == nil || f.issued == nil {
+		return
+	}
+	backoff.Wake(f.wanted)
+	select {
+	case <-f.issued.Issued():
+	case <-time.After(maxCertificateWait):
+	case <-ctx.Done():
+	}
 }
 
 // Required reports whether other machines must use TLS.
@@ -137,10 +159,14 @@ func (f *Feature) Run(ctx context.Context) error {
 	}
 	fullName, warned, first := "", false, true
 	retries := backoff.Backoff{Min: certifyRetry, Max: certifyCheckInterval / 4}
-	started, wait := time.Now(), f.certificateDelay()
+	started, wait, wanted := time.Now(), f.certificateDelay(), f.wanted
 	for {
-		if !backoff.Sleep(ctx, wait) {
+		select {
+		case <-ctx.Done():
 			return nil
+		case <-time.After(wait):
+		case <-wanted:
+			wanted, wait = nil, certifyRetry/4 // only once, so that clients cannot cause more requests to the leader
 		}
 		changed := f.mesh.Directory().Changed()
 		l, _ := f.mesh.Directory().Leadership()
@@ -261,11 +287,12 @@ func (f *Feature) HostNames() func() []string {
 }
 
 // serveRoots serves the CA certificates that clients need to verify this cluster's nodes.
-func (f *Feature) serveRoots(w http.ResponseWriter, _ *http.Request) error {
+func (f *Feature) serveRoots(w http.ResponseWriter, r *http.Request) error {
 	if f.issued == nil {
 		return leader.Errorf(http.StatusNotFound,
 			"this node uses a certificate provided by its operator (tls_cert): trust the CA that signed it")
 	}
+	f.awaitFirstCertificate(r.Context())
 	pem := f.issued.Roots()
 	if pem == nil {
 		return leader.WithDefaultStatus(tlscert.ErrNotIssued, http.StatusServiceUnavailable)
