@@ -1,6 +1,9 @@
 package task
 
 import (
+	"bytes"
+	"slices"
+
 	"google.golang.org/protobuf/proto"
 
 	"muster/offers/mesos"
@@ -107,7 +110,13 @@ func (t *Task) Update(s *mesos.TaskStatus, latest mesos.TaskState) *mesos.TaskSt
 		kept = CopyStatus(s)
 		kept.Data = nil
 	}
+	// An agent lists all statuses when it registers, and then resends the oldest unacknowledged one.
+	isResent := func(old *mesos.TaskStatus) bool { return len(s.Uuid) > 0 && bytes.Equal(old.Uuid, s.Uuid) }
 	n := len(msg.Statuses)
+	if n > 0 && slices.ContainsFunc(msg.Statuses[:n-1], isResent) {
+		t.Msg = msg
+		return kept
+	}
 	if n > 0 && msg.Statuses[n-1].GetState() == s.GetState() {
 		n--
 	}
