@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"errors"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -107,5 +108,10 @@ func TestClusterRoutesWinOverASummaryRoute(t *testing.T) {
 	}
 	if needs, _ := a.needs(); needs.Routed[0] != prefix("10.0.0.0/8") {
 		t.Errorf("new ranges avoid only %v", needs.Routed)
+	}
+	before, _ := a.needs()
+	a.restart()
+	if after, _ := a.needs(); !slices.Equal(after.Local, before.Local) {
+		t.Errorf("after a restart, the networks %v hide virtual IPs, want only %v", after.Local, before.Local)
 	}
 }

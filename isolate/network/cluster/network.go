@@ -88,8 +88,10 @@ func (n *Network) Requirements() (AddressRequirements, <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.needs.Blocks == 0 {
-		routed, _ := RoutedNetworks() // Apply makes the same call and reports any error
-		n.needs = AddressRequirements{Blocks: 1, Routed: routed, Local: routed}
+		// The ranges are not known yet. If a summary route counted as local, the first Spec after a restart would lack
+		// the virtual IPs that it covers.
+		m, _ := inspectMachine() // Apply makes the same call and reports any error
+		n.needs = AddressRequirements{Blocks: 1, Routed: m.routed, Local: outermost(m.specific)}
 	}
 	return n.needs, n.needsChanged
 }
