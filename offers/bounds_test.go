@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/isolate/cputime"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/protocol"
@@ -165,12 +166,10 @@ func TestLargeInvalidCallsAreRejectedQuickly(t *testing.T) {
 	for _, call := range []*scheduler.Call{groupOf(ports), groupOf(volumes), one} {
 		s := scenarioWithOffer(t)
 		s.w.onEffect = func(cluster.Effect) {}
-		began := time.Now()
-		s.send(parse("call 1 s1 m1-0000"), call)
-		took += time.Since(began)
+		took += cputime.Of(func() { s.send(parse("call 1 s1 m1-0000"), call) })
 	}
 	if took > 10*time.Second {
-		t.Errorf("rejecting the invalid calls took %v, want at most 10s", took)
+		t.Errorf("rejecting the invalid calls took %v of CPU time, want at most 10s", took)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/isolate/cputime"
 	"muster/offers/mesos"
 	"muster/offers/mesos/maintenance"
 	"muster/offers/mesos/master"
@@ -25,9 +26,12 @@ import (
 func TestClusterWideOperatorCallsScale(t *testing.T) {
 	const agents, frameworks = 3000, 3000
 	m := New(cluster.Config{MasterID: "m"}, nil)
+	var used time.Duration
 	do := func(in Input) {
 		for inputs := []Input{in}; len(inputs) > 0; inputs = inputs[1:] {
-			for _, e := range m.Step(epoch, inputs[0]) {
+			var effects []cluster.Effect
+			used += cputime.Of(func() { effects = m.Step(epoch, inputs[0]) })
+			for _, e := range effects {
 				switch e := e.(type) {
 				case cluster.Propose:
 					inputs = append(inputs, Committed{Op: e.Op})
@@ -39,7 +43,6 @@ func TestClusterWideOperatorCallsScale(t *testing.T) {
 			}
 		}
 	}
-	began := time.Now()
 	do(Start{})
 	do(GatewayConnected{Link: 0})
 	for i := range frameworks {
@@ -69,7 +72,7 @@ func TestClusterWideOperatorCallsScale(t *testing.T) {
 	}
 	schedule := &master.Call_UpdateMaintenanceSchedule{Schedule: &maintenance.Schedule{Windows: []*maintenance.Window{window}}}
 
-	enter := time.Since(began)
+	enter := used
 	for _, call := range []*master.Call{
 		{Type: master.Call_UPDATE_WEIGHTS.Enum(), UpdateWeights: weights},
 		{Type: master.Call_UPDATE_QUOTA.Enum(), UpdateQuota: quotas},
@@ -82,7 +85,7 @@ func TestClusterWideOperatorCallsScale(t *testing.T) {
 		t.Errorf("got %d inverse offers, want one per agent", len(m.InverseOffers.Open))
 	}
 	do(GatewayDisconnected{Link: 0})
-	took := time.Since(began) - enter
+	took := used - enter
 	t.Logf("setup took %v, and the operator calls took %v", enter, took)
 	if took > 10*enter {
 		t.Errorf("setup took %v and the operator calls %v, want the calls to take at most 10 times as long",

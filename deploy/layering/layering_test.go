@@ -26,7 +26,7 @@ var topLevel = []string{
 // mayImport maps each folder to the folders of this module that it and its tests may import. A folder may always import
 // itself and its subfolders. The longest matching key applies.
 var mayImport = map[string][]string{
-	"offers":             {"offers/pool", "offers/acl", "offers/agents", "offers/allocator", "offers/capability", "offers/cgrouplabel", "offers/cluster", "offers/constraints", "offers/explain", "offers/mesos", "offers/operation", "offers/outbox", "offers/protocol", "offers/ratelimit", "offers/reclaim", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/view"},
+	"offers":             {"isolate/cputime", "offers/pool", "offers/acl", "offers/agents", "offers/allocator", "offers/capability", "offers/cgrouplabel", "offers/cluster", "offers/constraints", "offers/explain", "offers/mesos", "offers/operation", "offers/outbox", "offers/protocol", "offers/ratelimit", "offers/reclaim", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/view"},
 	"offers/agents":      {"offers/device", "offers/pool", "offers/allocator", "offers/cluster", "offers/mesos", "offers/protocol", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/view"},
 	"offers/cluster":     {"offers/tenant", "offers/nodestate", "offers/pool", "offers/acl", "offers/allocator", "offers/capability", "offers/constraints", "offers/mesos", "offers/operation", "offers/outbox", "offers/protocol", "offers/ratelimit", "offers/recent", "offers/registry", "offers/resource", "offers/task", "offers/timers", "offers/validate", "offers/view"},
 	"offers/allowlist":   {},
@@ -57,7 +57,7 @@ var mayImport = map[string][]string{
 	"offers/describe":    {"offers/mesos", "offers/protocol", "offers/registry", "offers/resource"},
 	"offers/allocator":   {"offers/pool", "offers/capability", "offers/constraints", "offers/mesos", "offers/resource"},
 	"offers/capability":  {"offers/mesos", "offers/resource", "offers/task"},
-	"offers/constraints": {"offers/mesos"},
+	"offers/constraints": {"offers/mesos", "isolate/cputime"},
 	"offers/task":        {"offers/listening", "offers/mesos", "offers/resource"},
 	"offers/validate":    {"offers/cgrouplabel", "offers/capability", "offers/mesos", "offers/operation", "offers/resource", "offers/task"},
 	"offers/timers":      {},
@@ -65,6 +65,7 @@ var mayImport = map[string][]string{
 
 	"p2p":             {"isolate/durable"},
 	"isolate/backoff": {},
+	"isolate/cputime": {},
 	"p2p/lag":         {},
 	// The last two imports are needed only by tests.
 	"p2p/tunnel/engine":  {"p2p/tunnel", "isolate/durable", "isolate/isolatetest", "deploy/testbed/hosts"},
@@ -163,7 +164,7 @@ var mayImport = map[string][]string{
 	"node/network/dns":     {"offers/generation", "offers/tenant", "offers/listening", "node/gateway/guard", "node/netmap", "offers/mesos", "offers/protocol", "offers/resource", "offers/view"},
 	"node/link":            {"node/elements", "p2p", "offers/protocol", "offers/view", "offers/mesos"},
 	"node/gateway/guard":   {"node/link", "node/users", "offers"},
-	"node/gateway":         {"node/link", "offers", "telemetry/metrics"},
+	"node/gateway":         {"isolate/cputime", "node/link", "offers", "telemetry/metrics"},
 
 	"node/api":           {"node/elements", "node/users/audit", "node/users", "node/agent", "node/users/auth", "node/gateway", "node/link", "node/recordio", "node/config/setting", "isolate", "offers", "telemetry"},
 	"node/api/agentapi":  {"node/apitypes", "node/duplex", "node/users/audit", "node/api/encode", "node/api/files", "node/agent", "node/users/auth", "node/recordio", "isolate", "offers", "telemetry"},

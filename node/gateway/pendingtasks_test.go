@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"muster/isolate/cputime"
 	"muster/node/link"
 )
 
@@ -151,15 +152,15 @@ func TestTasksConfirmedElsewhereAreNotReported(t *testing.T) {
 // tracked tasks for each additional task, which would block its clients for 45 seconds per 10,000 tasks.
 func TestTasksBeyondLimitDoNotBlockGateway(t *testing.T) {
 	g := New(&uplink{}, func(link.Position) {}, nil)
-	began := time.Now()
+	var took time.Duration
 	for i := range pendingMax/10_000 + 1 {
 		var tasks []string
 		for j := range 10_000 {
 			tasks = append(tasks, fmt.Sprint(i, "/", j))
 		}
-		g.trackTasks(uint64(i), &inflight{call: acceptCall("F1", nil, tasks)})
+		took += cputime.Of(func() { g.trackTasks(uint64(i), &inflight{call: acceptCall("F1", nil, tasks)}) })
 	}
-	if took := time.Since(began); took > 10*time.Second || len(g.pending) != pendingMax {
+	if took > 10*time.Second || len(g.pending) != pendingMax {
 		t.Errorf("tracking the tasks took %v and stored %d of them, want at most 10s and %d tasks",
 			took, len(g.pending), pendingMax)
 	}

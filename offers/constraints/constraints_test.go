@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
+	"muster/isolate/cputime"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 )
@@ -156,16 +157,16 @@ func TestPatternLimits(t *testing.T) {
 		{`\pL`, "pattern too large - compile failed", PatternLimits{}},
 		{`rack-[0-9]{1,3}(\.(east|west)\.example\.com)?`, "", PatternLimits{}},
 	} {
-		begin := time.Now()
-		_, err := test.limits.compile(test.pattern)
+		var err error
+		took := cputime.Of(func() { _, err = test.limits.compile(test.pattern) })
 		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%.40s: %v", test.pattern, err)
 		}
 		if err != nil && len(err.Error()) > 6000 {
 			t.Errorf("%.40s: the error has %d bytes, want at most 6000", test.pattern, len(err.Error()))
 		}
-		if d := time.Since(begin); d > time.Second {
-			t.Errorf("%.40s: took %v", test.pattern, d)
+		if took > time.Second {
+			t.Errorf("%.40s: took %v of CPU time", test.pattern, took)
 		}
 	}
 }
