@@ -23,7 +23,10 @@ func startJob(d *e2e.Node, id, run string) {
 }
 
 func TestRevocableJobFillsANewClusterAndYields_Long(t *testing.T) {
-	d := e2e.StartClusterWith(t, testbed.Config{Resources: "cpus:2;mem:512;disk:100"}).AwaitLeader()
+	d := e2e.StartClusterWith(t, testbed.Config{
+		Resources: "cpus:2;mem:512;disk:100",
+		Args:      []string{"--oversubscription-system-cpus", "0"}, // otherwise a busy machine has no CPUs to offer
+	}).AwaitLeader()
 	awaitRunning := func(want int) {
 		t.Helper()
 		e2e.Await(t, fmt.Sprint(want, " tasks"), func() bool { return strings.Count(d.AsAdmin("task", "list"), "RUNNING") == want })

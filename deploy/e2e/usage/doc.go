@@ -1,3 +1,3 @@
-// Package usage tests usage measurement, oversubscription and reclaiming, end to end. Revocable tasks get only idle CPU
-// time, so this suite must not run alongside another.
+// Package usage tests usage measurement, oversubscription and reclaiming, end to end. Its tests must pass on a busy
+// machine. How nodes react to contention for CPUs is measured in deploy/bench.
 package usage

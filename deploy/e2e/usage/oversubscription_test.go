@@ -26,32 +26,17 @@ import (
 var revocableCgroup = fmt.Sprintf("muster/test-lending-%d", os.Getpid())
 
 // lender starts a node with oversubscription enabled. The role "web" reserves 1.8 of the node's 2 CPUs, and six
-// sevenths of its memory. unit is one seventh of the memory, in MB. The node is pinned to two CPUs on which muster's
-// tasks have priority, so that other load on the machine does not affect the results.
+// sevenths of its memory. unit is one seventh of the memory, in MB.
 func lender(t *testing.T, unit uint64, settings ...string) *e2e.Node {
 	t.Helper()
-	isolatetest.SkipUnless(t, runtime.NumCPU() >= 2, "two CPUs: one for non-revocable tasks and one for revocable tasks")
+	isolatetest.SkipUnless(t, runtime.NumCPU() >= 2, "two CPUs")
 	t.Setenv("MUSTER_CGROUPS_ROOT", revocableCgroup) // also inherited by `muster purge`
 	resources := fmt.Sprintf("cpus(web):1.8;cpus:0.2;mem(web):%d;mem:%d;disk:4096", 6*unit, unit)
 	c := e2e.StartClusterWith(t, testbed.Config{Resources: resources, Args: append([]string{
 		"--oversubscription", "on", "--oversubscription-estimator", "share", "--oversubscription-step", "1s", "--oversubscription-horizon", "10s",
 		"--oversubscription-warm", "2s", "--oversubscribed-resources-interval", "1s",
-		"--oversubscription-system-cpus", strconv.Itoa(runtime.NumCPU() - 2)}, settings...)})
+		"--oversubscription-system-cpus", "0"}, settings...)})
 	return c.AwaitLeader()
-}
-
-// outweigh gives muster's tasks CPU priority over everything else on this machine.
-func outweigh(t *testing.T) {
-	t.Helper()
-	restore, err := testbed.PrioritizeCPU(revocableCgroup)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := restore(); err != nil {
-			t.Error(err)
-		}
-	})
 }
 
 // part returns the given amount of a revocable or non-revocable resource from an offer.
@@ -101,11 +86,10 @@ type oversubscriptionReport struct {
 		RevocableUsed amounts `json:"revocable_used"`
 	}
 	Corrections []struct {
-		Time                  time.Time
-		Action, Cause, Reason string
-		Task                  string `json:"task_id"`
+		Time           time.Time
+		Action, Reason string
+		Task           string `json:"task_id"`
 	}
-	Totals struct{ Violations uint64 }
 }
 
 type amounts struct {
@@ -203,95 +187,30 @@ func expectEvicted(f *e2e.Framework, id, why string) {
 }
 
 // Resources that the role "web" has reserved but does not use are offered as revocable, and revocable tasks run on idle
-// CPU time. When web's tasks have to wait for a CPU, revocable offers stop immediately. Revocable tasks are then
-// throttled, frozen and evicted, youngest first. The role keeps its reservation and all of its tasks.
-func TestRevocableCPUIsReclaimedUnderContention_Long(t *testing.T) {
+// CPU time. The benchmark measure/cpu-reclaim checks what happens when web's tasks have to wait for a CPU.
+func TestRevocableCPUIsOfferedAtTheLowestPriority_Long(t *testing.T) {
 	d := lender(t, 1024)
 	web := owner(t, d)
 	o := web.AwaitOfferWith(1.8, 6144, false)
 	if part(o, "cpus", 0.001, true) != nil {
 		t.Fatalf("a framework without the capability was offered revocable resources: %v", o.GetResources())
 	}
-	// Give the busy tasks a low CPU weight. The kernel splits the weight of the containers' parent cgroup among the
-	// CPUs, in proportion to the weight of the tasks on each CPU. If the busy tasks had a high weight, the revocable
-	// tasks would get no time on the second CPU.
-	web.RunTasks(o, job(o, "server", waiting+fmt.Sprintf(spinning, 0), part(o, "cpus", 0.02, false), part(o, "mem", 64, false)),
-		job(o, "rival", waiting+fmt.Sprintf(spinning, 0), part(o, "cpus", 0.02, false), part(o, "mem", 64, false)),
-		job(o, "spare", "sleep 100000", part(o, "cpus", 1.76, false), part(o, "mem", 3072, false)))
-	outweigh(t)
+	web.RunTasks(o, job(o, "server", "sleep 100000", part(o, "cpus", 1.78, false), part(o, "mem", 3072, false)))
 
 	b := batch(t, d)
 	o = b.AwaitOfferWith(0.9, 128, true)
 	if got := e2e.ScalarOf(o, "cpus", false); got > 0.2 {
 		t.Errorf("the offer contains %v non-revocable CPUs, want at most 0.2 because other tasks hold the rest", got)
 	}
-	b.RunTasks(o, job(o, "old", fmt.Sprintf(spinning, 1), part(o, "cpus", 0.1, true), part(o, "mem", 64, true)),
-		job(o, "young", fmt.Sprintf(spinning, 1), part(o, "cpus", 0.8, true), part(o, "mem", 64, true)))
-	for _, id := range []string{"old", "young"} {
-		if how := awaitIdle(d, id); how == "" {
-			t.Errorf("revocable task %s runs at normal CPU priority, want the lowest", id)
-		} else {
-			t.Logf("revocable task %s runs with the lowest %s, as expected", id, how)
-		}
+	b.RunTasks(o, job(o, "extra", "sleep 100000", part(o, "cpus", 0.9, true), part(o, "mem", 64, true)))
+	if awaitIdle(d, "extra") == "" {
+		t.Error("the revocable task runs at normal CPU priority, want the lowest")
 	}
 	if how := awaitIdle(d, "server"); how != "" {
 		t.Errorf("the non-revocable task runs with the lowest %s, want normal CPU priority", how)
 	}
-	b.AwaitOfferWith(0.01, 0, true) // removes the offer from the list without declining it
-	rescinded := b.Count(func() int { return b.Rescinded })
-
-	// Wait until the revocable tasks are busy. Throttling limits a task to a fraction of its current usage. A task that
-	// is throttled while its usage is low would become nearly idle, and would stop interfering with the server.
-	e2e.Await(t, "the revocable tasks to keep a CPU busy", func() bool { return oversubscriptionOf(d).Now.RevocableUsed.CPUs > 0.8 })
-	for _, pid := range []int{d.PID(), os.Getpid()} { // the tasks are about to saturate both CPUs
-		restore, err := testbed.PrioritizeProcess(pid)
-		e2e.NoError(t, err)
-		defer func() { e2e.NoError(t, restore()) }()
-	}
-	burst := time.Now()
-	unblockTask(d, web, "server")
-	unblockTask(d, web, "rival")
-	// Wait only for the younger task. The older one may never be frozen, because the agent may conclude that the
-	// throttled tasks are not what delays the server.
-	e2e.Await(t, "the younger revocable task to be frozen",
-		func() bool { return oversubscriptionOf(d).indexOf("freeze", "young") >= 0 })
-	// Stop the contention. If the server were still delayed after the freeze, the agent would conclude that the
-	// revocable tasks are not the cause, and would not evict them.
-	if err := web.Session.Kill(t.Context(), &mesos.TaskID{Value: proto.String("rival")}, nil); err != nil {
-		t.Fatal(err)
-	}
-	expectEvicted(b, "young", "Preempted: frozen; revocable tasks request ")
-	var l oversubscriptionReport
-	e2e.Await(t, "the correction to be recorded", func() bool { l = oversubscriptionOf(d); return l.indexOf("evict", "young") >= 0 })
-	for i, action := range []string{"withhold", "limit", "freeze", "evict"} {
-		task := ""
-		if i >= 2 {
-			task = "young"
-		}
-		at := l.indexOf(action, task)
-		if at < 0 || l.Corrections[at].Reason == "" {
-			t.Fatalf("expected a QoS correction %s for task %s, got %+v", action, task, l.Corrections)
-		}
-		c := l.Corrections[at]
-		if i < 3 && c.Cause != "server" && c.Cause != "rival" {
-			t.Errorf("QoS correction %s has cause %q, want server or rival", action, c.Cause)
-		}
-		t.Logf("%s %s after %v: %s", action, c.Task, c.Time.Sub(burst).Round(10*time.Millisecond), c.Reason)
-	}
-	if old, young := l.indexOf("freeze", "old"), l.indexOf("freeze", "young"); old >= 0 && old < young {
-		t.Error("expected the younger task to be frozen before the older one")
-	}
-	if old := l.indexOf("evict", "old"); old >= 0 && old < l.indexOf("evict", "young") {
-		t.Error("expected the younger task to be evicted before the older one")
-	}
-	if l.Totals.Violations == 0 {
-		t.Error("the QoS violation count is 0, want at least 1")
-	}
-	if n := b.Count(func() int { return b.Rescinded }); n == rescinded {
-		t.Error("an offer of withdrawn revocable resources was not rescinded")
-	}
 	web.AwaitOfferWith(0.02, 0, false) // the reservation is still offered to its role
-	web.CheckUndisturbed("server", "spare")
+	web.CheckUndisturbed("server")
 }
 
 // Memory cannot be taken back from a running task. So when a role starts to use its reserved memory and memory runs
@@ -309,7 +228,6 @@ func TestRevocableMemoryIsReclaimedByEviction_Long(t *testing.T) {
 	web := owner(t, d)
 	o := web.AwaitOfferWith(1, 5*mb, false)
 	web.RunTasks(o, job(o, "server", waiting+hold(wanted), part(o, "cpus", 1, false), part(o, "mem", 5*mb, false)))
-	outweigh(t)
 	limitMemory(t, limit)
 	e2e.Await(t, "the node to notice the memory limit", func() bool { return oversubscriptionOf(d).Now.Machine.Mem == limit })
 

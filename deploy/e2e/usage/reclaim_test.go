@@ -53,7 +53,7 @@ func TestGuaranteeIsReclaimedFromAJob_Long(t *testing.T) {
 }
 
 // A revocable job and service run on an idle guarantee without oversubscription. A new leader evicts the job's task when
-// the guaranteed role starts work. The test is not parallel, because revocable tasks get only idle CPU time.
+// the guaranteed role starts work. The test is not parallel, because revocable tasks yield to those of other tests.
 func TestIdleGuaranteeIsOfferedAsRevocable_Long(t *testing.T) {
 	c := e2e.StartClusterWith(t, testbed.Config{Resources: "cpus:2;mem:512", Args: []string{"--reclaim"}})
 	leader := c.AwaitLeader()
@@ -89,12 +89,13 @@ func TestIdleGuaranteeIsOfferedAsRevocable_Long(t *testing.T) {
 }
 
 // A revocable job and service run on a node whose CPUs are all allocated. The test is not parallel, because revocable
-// tasks get only idle CPU time.
+// tasks yield to those of other tests.
 func TestJobsAndServicesUseRevocableCPUs_Long(t *testing.T) {
 	leader := e2e.StartClusterWith(t, testbed.Config{Resources: "cpus:1;mem:512;ports:[31000-31009]", Args: []string{
 		"--oversubscription", "on", "--oversubscription-estimator", "fixed", "--oversubscription-fixed", "cpus:0.5",
 		"--oversubscription-step", "1s", "--oversubscription-horizon", "10s", "--oversubscription-warm", "2s",
 		"--oversubscribed-resources-interval", "1s", "--oversubscription-system-cpus", "0",
+		"--cgroups-separate-revocable=false", // the job must finish even if other processes keep the CPUs busy
 	}}).AwaitLeader()
 	muster := func(args ...string) string { return string(leader.CLI(append(args, "--api", leader.API())...)) }
 	apply := func(kind, definition string) {
