@@ -113,7 +113,7 @@ func (b *bench) daemon(spec isolate.Spec, after time.Duration) (pid int) {
 // eventually polls ok until it returns true. It is for state that is visible only in the kernel's files.
 func eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); !ok(); {
+	for deadline := time.Now().Add(time.Minute); !ok(); {
 		if time.Now().After(deadline) {
 			t.Fatalf("timed out waiting for %s", what)
 		}

@@ -1,11 +1,9 @@
 package runc_test
 
 import (
-	"context"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"muster/offers/mesos"
 )
@@ -37,10 +35,8 @@ func TestSignalReachesCommandThatChangedItsUser(t *testing.T) {
 			if err := b.Signal(spec.ID, int(syscall.SIGTERM), c.all); err != nil {
 				t.Fatal(err)
 			}
-			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-			defer cancel()
-			if exit, err := b.Wait(ctx, spec.ID); err != nil || exit.Code != 5 {
-				t.Errorf("got %+v, %v, want the handler's exit code 5", exit, err)
+			if exit := b.wait(spec); exit.Code != 5 {
+				t.Errorf("got %+v, want the handler's exit code 5", exit)
 			}
 		})
 	}

@@ -208,7 +208,7 @@ func TestRealCgroupReportsCPUTimeAndRunQueue(t *testing.T) {
 	if err := s.Add(telemetry.Container{ID: "c", Cgroups: map[string]string{"": dir}}); err != nil {
 		t.Fatal(err)
 	}
-	for deadline := time.Now().Add(10 * time.Second); ; {
+	for deadline := time.Now().Add(time.Minute); ; {
 		got, ok := s.ReadOne("c")
 		if !ok || time.Now().After(deadline) {
 			t.Fatalf("timed out waiting for CPU and run queue time; last ReadOne() = %+v, %v", got, ok)

@@ -47,7 +47,7 @@ func queryPeer(network, address string) string {
 		return err.Error()
 	}
 	defer c.Close()
-	defer time.AfterFunc(10*time.Second, func() { c.Close() }).Stop()
+	defer time.AfterFunc(e2e.Timeout, func() { c.Close() }).Stop()
 	fmt.Fprintln(c, "query")
 	response := make([]byte, 200)
 	n, err := c.Read(response)

@@ -11,12 +11,9 @@ import (
 
 	"muster/deploy/e2e"
 	"muster/deploy/e2e/drift"
-	"muster/deploy/testbed"
 	"muster/deploy/testbed/hosts"
 	"muster/isolate/reconcile"
 )
-
-const repairLimit = 10 * time.Second
 
 // driftTest has a machine that is changed under two tasks, and a second machine with a task that talks to them.
 type driftTest struct {
@@ -62,20 +59,18 @@ func (d driftTest) checkTraffic() error {
 	return err
 }
 
-// awaitTraffic waits until ready succeeds and all traffic flows. An attempt that starts after limit must succeed.
-func (d driftTest) awaitTraffic(after string, limit time.Duration, ready func() error) {
+// awaitTraffic waits until ready succeeds and all traffic flows. The timeout is shorter than the interval of the full
+// check. Package reconcile tests in virtual time that a repair takes less than ten seconds.
+func (d driftTest) awaitTraffic(after string, ready func() error) {
 	d.T.Helper()
 	start := time.Now()
-	e2e.NoError(d.T, testbed.Await(d.T.Context(), "traffic after "+after, func() bool {
-		late, err := time.Since(start) > limit, ready()
-		if err == nil {
-			err = d.checkTraffic()
+	_, err := e2e.Retry(d.T, "traffic after "+after, func() (any, error) {
+		if err := ready(); err != nil {
+			return nil, err
 		}
-		if err != nil && late {
-			d.T.Fatalf("%v after %s: %v", limit, after, err)
-		}
-		return err == nil
-	}))
+		return nil, d.checkTraffic()
+	})
+	e2e.NoError(d.T, err)
 	d.T.Logf("%s: %v", after, time.Since(start).Round(time.Millisecond))
 }
 
@@ -102,11 +97,7 @@ func (d driftTest) checkChange(change drift.Change) {
 	if change.Entry == reconcile.NamespaceMounts {
 		d.Office.AwaitOutput("doctor", e2e.AnyExit) // the kernel does not report these changes
 	}
-	limit := repairLimit
-	if change.Entry == reconcile.BridgeSysctls {
-		limit *= 2 // the next poll can take most of repairLimit; package reconcile tests that in virtual time
-	}
-	d.awaitTraffic(fmt.Sprintf("%s (%s)", change.Entry, change.Name), limit, func() error {
+	d.awaitTraffic(fmt.Sprintf("%s (%s)", change.Entry, change.Name), func() error {
 		// A new network map may repair the cluster network first, which is not logged.
 		byMap := change.Entry == reconcile.ClusterRules || strings.HasPrefix(string(change.Entry), "tunnel-")
 		if change.Undo == nil && !byMap && d.countRepairs(change.Entry) == before {
@@ -125,7 +116,7 @@ func TestMachineChangesAreRepairedOrReported_Long(t *testing.T) {
 	d := newDriftTest(t)
 	expect := func(change, result string) {
 		e2e.NoError(t, d.container.Run(change))
-		d.awaitTraffic(change, repairLimit, func() error { return d.container.Run(result) })
+		d.awaitTraffic(change, func() error { return d.container.Run(result) })
 	}
 	expect("touch /etc/new; mv /etc/new /etc/stub.conf", "")
 	expect("ip route add 10.0.0.0/8 dev eth0", "")

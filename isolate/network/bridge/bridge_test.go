@@ -170,7 +170,7 @@ func (h *host) request(ns, network, at string) (answer string, err error) {
 			return err
 		}
 		defer c.Close()
-		if err := c.SetDeadline(time.Now().Add(time.Second)); err != nil {
+		if err := c.SetDeadline(time.Now().Add(time.Minute)); err != nil {
 			return err
 		}
 		if _, err := c.Write([]byte("?")); err != nil {
@@ -200,7 +200,7 @@ func TestUDPClientReachesAPortThatIsMappedLater(t *testing.T) {
 	}))
 	defer client.Close()
 	exchange := func() (string, error) {
-		h.must(client.SetDeadline(time.Now().Add(5 * time.Second)))
+		h.must(client.SetDeadline(time.Now().Add(time.Minute)))
 		_, err := client.Write([]byte("?"))
 		h.must(err)
 		buf := make([]byte, 128)

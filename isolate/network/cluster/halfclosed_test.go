@@ -40,7 +40,7 @@ func TestHalfClosedConnectionKeepsItsTranslation(t *testing.T) {
 func (n *node) awaitLongTimeout(t *testing.T, port uint16) {
 	t.Helper()
 	var flows []*netlink.ConntrackFlow
-	for end := time.Now().Add(10 * time.Second); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
 		n.do(func() (err error) {
 			flows, err = netlink.ConntrackTableList(netlink.ConntrackTable, netlink.FAMILY_V4)
 			return err

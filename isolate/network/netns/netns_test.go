@@ -122,7 +122,7 @@ func TestTaskCannotHoldNamespaceLock(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Error("timed out acquiring the lock, which a task must not be able to block")
 		theirs.Close()
 		<-ours

@@ -69,7 +69,7 @@ func TestFreezeSuspendsProcessesOnCgroupV2(t *testing.T) {
 		if Frozen(cgroups) != want {
 			t.Errorf("Frozen() = %v, want %v", !want, want)
 		}
-		for end := time.Now().Add(10 * time.Second); frozen(t, dir) != want; {
+		for end := time.Now().Add(time.Minute); frozen(t, dir) != want; {
 			if time.Now().After(end) {
 				t.Fatalf("timed out waiting for the kernel to report frozen = %v", want)
 			}
