@@ -30,7 +30,7 @@ func TestUpgradeCanBeRolledBackUntilItIsFinished(t *testing.T) {
 	c.underTraffic(func() {
 		c.runRollout("upgrade", tarball)
 		c.awaitHealthy(version)
-		admin.Node.AwaitText("The upgrade is not finished", "status")
+		e2e.Await(t, "the notice", func() bool { return strings.Contains(string(admin.AsRoot("status")), "is not finished") })
 		c.doDailyOperations()
 		stored := c.listStoredObjects()
 
@@ -68,7 +68,7 @@ func writeFile(t *testing.T, name, text string) string {
 
 // doDailyOperations leaves no task running, because withServices compares the tasks.
 func (c *upgradeCluster) doDailyOperations() {
-	t, admin := c.t, c.nodes[0]
+	t := c.t
 	service := func(v int) string {
 		return writeFile(t, "db.yaml", fmt.Sprintf(`{id: /db, cpus: 0.1, mem: 32, cmd: "date >>data/starts; exec tail -f /dev/null",
   env: {V: v%d}, container: {volumes: [{containerPath: data, mode: RW, persistent: {size: 8}}]}}`, v))
@@ -149,7 +149,7 @@ func TestClusterOfFormat4RollsBackAfterRestartAndAdoptsDefaults(t *testing.T) {
 	d.As(d.Token).MustFail("need release 0.5.0", "upgrade", "rollback")
 	awaitVersion(version)
 
-	d.AwaitText("The cluster lacks the current defaults", "status")
+	e2e.Await(t, "the notice", func() bool { return strings.Contains(run("status"), "lacks the current defaults") })
 	t.Log(run("upgrade", "finish", "--adopt-defaults", "--dry-run"))
 	run("upgrade", "finish", "--adopt-defaults")
 	run("node", "settings", "status", "--wait")

@@ -191,12 +191,14 @@ func (c *upgradeCluster) withServices(do func(map[string]*http.Client)) {
 	}
 }
 
-// tasks returns the IDs of all tasks, and the PIDs of the global service.
+// tasks returns the IDs of the running tasks, and the PIDs of the global service.
 func (c *upgradeCluster) tasks() (ids []string) {
-	var list struct{ Tasks []struct{ ID string } }
+	var list struct{ Tasks []struct{ ID, State string } }
 	e2e.ParseJSON(c.t, []byte(c.nodes[0].HTTPGet("/tasks?limit=1000")), &list)
 	for _, task := range list.Tasks {
-		ids = append(ids, task.ID)
+		if task.State == "TASK_RUNNING" {
+			ids = append(ids, task.ID)
+		}
 	}
 	for _, l := range c.nodes {
 		for _, pid := range l.PIDsOf("sleep") {
