@@ -23,6 +23,11 @@ type Cluster struct {
 // InitialFormat returns the newest format that the cluster may use before it has finished an upgrade.
 func (c Cluster) InitialFormat() gate.Format { return max(gate.OnDemand, c.Created.Release().Format) }
 
+// Format returns the newest format that the cluster may use, given the newest kind of operation that it has applied.
+func (c Cluster) Format(appliedKind int) gate.Format {
+	return max(c.InitialFormat(), registry.FormatOfKind(appliedKind))
+}
+
 // Edition returns the cluster's edition. It must not be called within Read.
 func (c Cluster) Edition() Edition {
 	edition := c.Created

@@ -13,8 +13,9 @@ type Release struct {
 	Format  gate.Format
 	Edition Edition // of the clusters that it creates
 
-	Features []string   // those that need Format
-	Defaults []*Default // those that Edition changes
+	Features       []string   // those that need Format
+	StoredSettings []string   // the keys that a profile may set only with Format
+	Defaults       []*Default // those that Edition changes
 }
 
 // Edition numbers the sets of defaults. Each edition includes the earlier ones.
@@ -66,7 +67,11 @@ var Releases = []Release{
 			DelayedAlerts,
 		},
 	},
-	{Name: "0.6.0", Format: gate.V6, Edition: 2, Features: []string{"adopting the defaults of a later release"}},
+	{
+		Name: "0.6.0", Format: gate.V6, Edition: 2,
+		Features:       []string{"adopting the defaults of a later release", "the setting dns in profiles"},
+		StoredSettings: []string{"dns"},
+	},
 }
 
 // Current returns the release that this binary is, or is a development version of.
@@ -75,6 +80,16 @@ func Current() Release { return Releases[len(Releases)-1] }
 // OldestWithFormat returns the oldest release that can read the data of a format.
 func OldestWithFormat(format gate.Format) Release {
 	return oldest(func(r Release) bool { return r.Format >= format })
+}
+
+// FormatOfSetting returns the format that a profile needs to set a key. An earlier leader would reject the profile.
+func FormatOfSetting(key string) gate.Format {
+	for _, r := range Releases {
+		if slices.Contains(r.StoredSettings, key) {
+			return r.Format
+		}
+	}
+	return gate.V0
 }
 
 // Release returns the release that introduced e, or Current for the edition of a later one. The releases before the

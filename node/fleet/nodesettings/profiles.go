@@ -13,6 +13,9 @@ import (
 	"muster/node/fleet/profile"
 	"muster/node/fleet/selector"
 	"muster/node/leader"
+	"muster/node/versions"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 func (f *Feature) serveList(*http.Request) (any, error) {
@@ -68,6 +71,9 @@ func (f *Feature) editProfile(r *http.Request, edit func(p *profile.Profile, exi
 		if err := cmp.Or(p.Validate(), config.ValidateStored(p.Values)); err != nil {
 			return fmt.Errorf("%w: %w", leader.ErrRefused, err)
 		}
+		if err := f.requireFormat(tx, p); err != nil {
+			return err
+		}
 		if !leader.IsDryRun(r) {
 			if err := addSalts(r.Context(), tx, &p, old); err != nil {
 				return err
@@ -79,6 +85,19 @@ func (f *Feature) editProfile(r *http.Request, edit func(p *profile.Profile, exi
 		return nil
 	})
 	return f.selection(p.Selector), err
+}
+
+// requireFormat checks the format itself, so that a dry run fails too.
+func (f *Feature) requireFormat(tx *leader.Tx[profile.Profile], p profile.Profile) error {
+	var permitted gate.Format
+	f.cfg.Terms.Read(func(s *registry.State) { permitted = f.cfg.Version.Format(s.NewestAppliedKind()) })
+	for key := range p.Values {
+		format := versions.FormatOfSetting(key)
+		if tx.RequireFormat(format); format > permitted {
+			return leader.Errorf(http.StatusConflict, "%s: a profile cannot set this yet: %v", key, registry.WhyUnavailable(format))
+		}
+	}
+	return nil
 }
 
 func restoreSecrets(p *profile.Profile, old profile.Profile) error {

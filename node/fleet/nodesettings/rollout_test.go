@@ -354,3 +354,24 @@ func TestAdoptableDefaultsAreStorable(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestNewSettingIsStoredOnlyOnceUpgradeIsFinished(t *testing.T) {
+	simulate(t, func(w *world) {
+		const path, body = profile.ProfilesPath + "/p", `{"values": {"dns": "192.168.1.2"}}`
+		for _, query := range []string{"?dryRun=true", ""} {
+			_, err := serve(w.feature.Routes(), "PUT", path+query, body)
+			if err == nil || !strings.Contains(err.Error(), "muster upgrade finish") {
+				w.Errorf("PUT %s: got %v", query, err)
+			}
+		}
+		w.endTerm()
+		w.feature.cfg.Version.Created = versions.Current().Edition
+		w.failOver()
+		w.call("PUT", "/profiles/p", body)
+		w.feature.cfg.Terms.Read(func(s *registry.State) {
+			if got := registry.FormatOfKind(s.NewestAppliedKind()); got != gate.V6 {
+				w.Errorf("a leader of format %d could take over", got)
+			}
+		})
+	})
+}

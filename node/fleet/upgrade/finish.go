@@ -77,11 +77,6 @@ func checkQuorumIsCurrent(facts rollout.Facts) error {
 	return nil
 }
 
-// permittedFormat returns the newest format that the cluster may use.
-func (f *Feature) permittedFormat(facts rollout.Facts) gate.Format {
-	return max(f.cfg.Version.InitialFormat(), registry.FormatOfKind(facts.Operations))
-}
-
 func oldestReadingRelease(facts rollout.Facts) string {
 	return versions.OldestWithFormat(registry.FormatOfKind(facts.Operations)).Name
 }
@@ -90,7 +85,7 @@ func (f *Feature) describeFormat(facts rollout.Facts, into *release.FinishPlan) 
 	into.Release, into.RaisesFormat = versions.Current().Name, registry.FormatOfKind(facts.Operations) < gate.Current
 	into.Features, into.OlderNodes = []string{}, []string{}
 	for _, r := range versions.Releases {
-		if r.Format > f.permittedFormat(facts) {
+		if r.Format > f.cfg.Version.Format(facts.Operations) {
 			into.Features = append(into.Features, r.Features...)
 		}
 	}

@@ -21,7 +21,7 @@ func (f *Feature) Observe(_ context.Context, s *problems.Snapshot) error {
 	}
 	facts := f.cfg.Rollouts.Facts()
 	s.Upgrade = problems.Upgrade{Version: status.Version, WithoutKeys: nodesWithoutKeys(facts.Members)}
-	if f.permittedFormat(facts) < gate.Current && checkQuorumIsCurrent(facts) == nil {
+	if f.cfg.Version.Format(facts.Operations) < gate.Current && checkQuorumIsCurrent(facts) == nil {
 		s.Upgrade.Unfinished = versions.Current().Name
 	}
 	s.Upgrade.DefaultsOf, s.Upgrade.MissingDefaults = f.cfg.Version.Edition().Release().Name, len(f.cfg.Version.Missing())
