@@ -18,7 +18,7 @@ func (sv *Service) coversStop(i *Instance) bool {
 // inDoubt reports whether an instance may or may not be serving requests.
 func (sv *Service) inDoubt(i *Instance) bool { return sv.ready(i) && !sv.coversStop(i) }
 
-// vanished reports whether an instance passed its checks until its temporary node stopped responding, which is no fault.
+// vanished reports whether a healthy instance is on a temporary node that has stopped responding. That is no fault.
 func (sv *Service) vanished(i *Instance) bool {
 	return sv.passesChecks(i) && !sv.responds(i.Agent) && sv.isTemporary(i.Agent)
 }
