@@ -24,8 +24,7 @@ func startJob(d *e2e.Node, id, run string) {
 
 func TestRevocableJobFillsANewClusterAndYields_Long(t *testing.T) {
 	d := e2e.StartClusterWith(t, testbed.Config{
-		Resources: "cpus:2;mem:512;disk:100",
-		Args:      []string{"--oversubscription-system-cpus", "0"}, // otherwise a busy machine has no CPUs to offer
+		Resources: "cpus:2;mem:512;disk:100", Args: []string{yieldOnlyToTasks},
 	}).AwaitLeader()
 	awaitRunning := func(want int) {
 		t.Helper()
@@ -89,14 +88,26 @@ func TestRecommendationsRememberEarlierInstances_Long(t *testing.T) {
 	})
 }
 
+// weighTasks gives the tasks in a top-level cgroup the CPU weight of 16 processes. They then wait mostly for each other,
+// even on a busy machine, and other tests still get their turns.
+func weighTasks(t *testing.T, cgroup string) {
+	file, weight := filepath.Join("/sys/fs/cgroup/cpu", cgroup, "cpu.shares"), "16384"
+	if _, err := os.Stat("/sys/fs/cgroup/cgroup.controllers"); err == nil {
+		file, weight = filepath.Join("/sys/fs/cgroup", cgroup, "cpu.weight"), "1600"
+	}
+	e2e.NoError(t, os.WriteFile(file, []byte(weight), 0))
+}
+
 func TestStarvedServiceNamesItsNeighbor_Long(t *testing.T) {
-	t.Parallel()
+	cgroup := fmt.Sprint("muster-test-starved-", os.Getpid())
+	t.Setenv("MUSTER_CGROUPS_ROOT", cgroup) // also inherited by `muster purge`
 	d := e2e.StartCluster(t, 1).AwaitLeader()
 	busy := fmt.Sprintf(spinning, 0)
-	d.RunService(fmt.Sprintf("{id: /shop/web, cmd: %q, cpus: 0.2, ports: []}", busy))
+	d.RunService(fmt.Sprintf("{id: /shop/web, cmd: %q, cpus: 0.02, ports: []}", busy))
+	weighTasks(t, cgroup)
 	d.RunService("{id: /shop/quiet, cmd: exec sleep 900, cpus: 0.1, ports: []}")
 	d.RunService(fmt.Sprintf("{id: /shop/capped, cmd: %q, cpus: 0.05, resourceLimits: {cpus: 0.05}, ports: []}", fmt.Sprintf(spinning, 1)))
-	startJob(d, "etl.load", fmt.Sprintf("cmd: %q, cpus: 0.5, mem: 32, count: 3", busy))
+	startJob(d, "etl.load", fmt.Sprintf("cmd: %q, cpus: 0.05, mem: 32, count: 3", busy))
 	team := d.As(d.As(d.Token).Must("user", "add", "shop", "--role", "viewer", "--group", "/shop"))
 	e2e.AwaitFor(t, 3*time.Minute, "both problems", func() bool {
 		_, text := e2e.Get(t, d.URL()+"/muster/v1/problems")

@@ -11,6 +11,9 @@ import (
 	"muster/deploy/testbed"
 )
 
+// yieldOnlyToTasks lets revocable tasks start on a busy machine. By default, they yield to all other processes.
+const yieldOnlyToTasks = "--cgroups-separate-revocable=false"
+
 // A guarantee that arrives on a full cluster is reported, and is met once its role has work. The evicted task runs
 // again afterwards, although its job allows no restarts.
 func TestGuaranteeIsReclaimedFromAJob_Long(t *testing.T) {
@@ -55,7 +58,7 @@ func TestGuaranteeIsReclaimedFromAJob_Long(t *testing.T) {
 // A revocable job and service run on an idle guarantee without oversubscription. A new leader evicts the job's task when
 // the guaranteed role starts work. The test is not parallel, because revocable tasks yield to those of other tests.
 func TestIdleGuaranteeIsOfferedAsRevocable_Long(t *testing.T) {
-	c := e2e.StartClusterWith(t, testbed.Config{Resources: "cpus:2;mem:512", Args: []string{"--reclaim"}})
+	c := e2e.StartClusterWith(t, testbed.Config{Resources: "cpus:2;mem:512", Args: []string{"--reclaim", yieldOnlyToTasks}})
 	leader := c.AwaitLeader()
 	muster := func(args ...string) string { return string(leader.CLI(append(args, "--api", leader.API())...)) }
 	shows := func(job, want string) {
@@ -95,7 +98,7 @@ func TestJobsAndServicesUseRevocableCPUs_Long(t *testing.T) {
 		"--oversubscription", "on", "--oversubscription-estimator", "fixed", "--oversubscription-fixed", "cpus:0.5",
 		"--oversubscription-step", "1s", "--oversubscription-horizon", "10s", "--oversubscription-warm", "2s",
 		"--oversubscribed-resources-interval", "1s", "--oversubscription-system-cpus", "0",
-		"--cgroups-separate-revocable=false", // the job must finish even if other processes keep the CPUs busy
+		yieldOnlyToTasks,
 	}}).AwaitLeader()
 	muster := func(args ...string) string { return string(leader.CLI(append(args, "--api", leader.API())...)) }
 	apply := func(kind, definition string) {
