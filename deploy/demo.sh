@@ -8,9 +8,17 @@ muster=$PWD/bin/muster
 dir=$(mktemp -d /tmp/muster-demo-XXXXXX)
 dev="" framework="" subscriber="" again=""
 
-say() { printf '\n\033[1m== %s\033[0m\n' "$*"; }
+bold="" dim="" plain=""
+[ ! -t 1 ] || bold=$'\e[1m' dim=$'\e[2m' plain=$'\e[0m'
+
+say() { printf '\n%s\n' "$bold== $*$plain"; }
 show() { # show COMMAND…: prints the command and runs it
-	printf '\033[2m$ %s\033[0m\n' "${*/#$muster/muster}"
+	local word line=""
+	for word in "${@/#$muster/muster}"; do
+		[[ $word != *" "* ]] || word="'$word'"
+		line+=" $word"
+	done
+	echo "$dim\$$line$plain"
 	"$@"
 }
 stop() {
@@ -42,14 +50,17 @@ await() {
 		sleep 0.1
 	done
 }
-# These helpers parse the output of `muster nodes` from the node at $asked.
+# These helpers parse the output of `muster node status` from the node at $asked.
 asked=127.0.0.1:5050
-role() { "$muster" nodes --api "$asked" | awk -v r="$1" '$2 == r { print $1 }'; }
-address() { "$muster" nodes --api "$asked" | awk -v n="$1" '$1 == n { for (i = 1; i <= NF; i++) if ($i ~ /:5050$/) print $i }'; }
-voters() { [ "$("$muster" nodes --api "$asked" | awk '$2 == "leader" || $2 == "voter"' | wc -l)" = 3 ]; }
-running() { [ "$("$muster" tasks --api "$asked" | awk '$2 == "RUNNING"' | wc -l)" = "$1" ]; }
-measured() { "$muster" usage --api "$asked" | awk -F '  +' 'NR == 1 { while ($++c != "CPU TIME" && c < NF); next } $1 ~ /^count/ && $c + 0 >= 0.3' | grep -q .; }
-offered() { "$muster" offers --api "$asked" | grep -q by-hand; }
+role() { "$muster" node status --api "$asked" | awk -v r="$1" '$2 == r { print $1 }'; }
+address() { "$muster" node status --api "$asked" | awk -v n="$1" '$1 == n { for (i = 1; i <= NF; i++) if ($i ~ /:5050$/) print $i }'; }
+voters() { [ "$("$muster" node status --api "$asked" | awk '$2 == "leader" || $2 == "voter"' | wc -l)" = 3 ]; }
+running() { [ "$("$muster" task list --api "$asked" | awk '$2 == "RUNNING"' | wc -l)" = "$1" ]; }
+measured() {
+	"$muster" task usage --wide --api "$asked" |
+		awk -F '  +' 'NR == 1 { while ($++c != "CPU TIME" && c < NF); next } $1 ~ /^count/ && $c + 0 >= 0.3' | grep -q .
+}
+offered() { "$muster" framework offers --api "$asked" | grep -q by-hand; }
 
 say "Three nodes form a cluster and elect a leader"
 "$muster" dev --nodes 3 --dir "$dir" >"$dir/dev.out" 2>&1 &
@@ -57,7 +68,7 @@ dev=$!
 up() { grep -q '^node3' "$dir/dev.out"; }
 await 60 "the cluster" up
 await 30 "three voters" voters
-show "$muster" nodes
+show "$muster" node status
 leader=$(role leader)
 peer=$(address "$(role voter | head -1)")
 
@@ -66,7 +77,7 @@ say "A framework runs tasks through a peer that is not the leader ($peer)"
 	'n=0; while :; do n=$((n+1)); [ $((n % 100000)) = 0 ] && echo $n && sleep 0.2; done' >"$dir/run.out" 2>&1 &
 framework=$!
 await 60 "four running tasks" running 4
-show "$muster" tasks --api "$peer"
+show "$muster" task list --api "$peer"
 show "$muster" run --api "$peer" --follow -- echo "hello from a container"
 
 say "A third-party Mesos framework does the same: msh from mesos-go"
@@ -78,33 +89,33 @@ curl -sN -H 'Content-Type: application/json' -d '{"type":"SUBSCRIBE","subscribe"
 	"http://$peer/api/v1/scheduler" >"$dir/offers.out" &
 subscriber=$!
 await 30 "offers" offered
-show "$muster" offers --api "$peer"
+show "$muster" framework offers --api "$peer"
 kill "$subscriber"
 wait "$subscriber" 2>/dev/null || true
 subscriber=""
 
 say "Allocated resources, and the tasks' actual usage as measured in the kernel"
-show "$muster" agents --api "$peer"
+show "$muster" node agents --api "$peer"
 await 30 "measurements" measured
-show "$muster" usage --api "$peer"
+show "$muster" task usage --api "$peer"
 
 say "The leader, $leader, is killed with -9"
-before=$("$muster" tasks --api "$peer" | awk '$2 == "RUNNING" { print $1 }' | sort)
+before=$("$muster" task list --api "$peer" | awk '$2 == "RUNNING" { print $1 }' | sort)
 kill -9 "$(awk -v n="$leader" '$1 == n { print $4 }' "$dir/dev.out")"
 asked=$peer
 other() { l=$(role leader); [ -n "$l" ] && [ "$l" != "$leader" ]; }
 await 30 "a new leader" other
-show "$muster" nodes --api "$peer"
+show "$muster" node status --api "$peer"
 
 say "Its daemon is restarted, as an init system would do. Its tasks kept running, and it recovers them"
-printf '\033[2m$ muster daemon --config %s &\033[0m\n' "$dir/$leader/muster.yaml"
+echo "$dim\$ muster daemon --config $dir/$leader/muster.yaml &$plain"
 "$muster" daemon --config "$dir/$leader/muster.yaml" &
 again=$!
 
 say "The same tasks still run, and a new one finishes"
-same() { [ "$("$muster" tasks --api "$peer" | awk '$2 == "RUNNING" { print $1 }' | sort)" = "$before" ]; }
+same() { [ "$("$muster" task list --api "$peer" | awk '$2 == "RUNNING" { print $1 }' | sort)" = "$before" ]; }
 await 30 "the same tasks" same
-show "$muster" tasks --api "$peer"
+show "$muster" task list --api "$peer"
 show "$muster" run --api "$peer" --follow -- echo "hello after the change of leader"
 kill -0 "$framework" || { echo "the framework lost its stream" >&2; exit 1; }
 
@@ -134,7 +145,7 @@ END
 dev=$! asked=127.0.0.1:5050
 await 30 "the cluster" "$muster" service list
 show "$muster" run --detach --name shop --cpus 1 --mem 512 --shell -- \
-	'until [ -e busy ]; do sleep 1; done; while :; do :; done'
+	'until [ -e busy ]; do sleep 1; done; yes >/dev/null'
 
 say "The service is nearly idle, so a revocable job gets its CPU"
 echo '{id: batch, run: {cmd: "while :; do :; done", cpus: 0.3, mem: 64, revocable: true}}' | tee "$dir/batch.yaml"

@@ -100,6 +100,32 @@ func TestManualAndMessagesNameOnlyExistingCommands(t *testing.T) {
 	}
 }
 
+func TestScriptsRunOnlyRecommendedCommands(t *testing.T) {
+	call := regexp.MustCompile(`\bmuster"?((?: [a-z][a-z-]*)+)`)
+	top, count := fullRoot(), 0
+	for _, pattern := range []string{"*.sh", "*/*.sh", "examples/*/*.sh", "systemd/*.service"} {
+		paths, err := filepath.Glob("../../deploy/" + pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, path := range paths {
+			text, err := os.ReadFile(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, m := range call.FindAllStringSubmatch(string(text), -1) {
+				count++
+				if hidden, _ := checkMention(top, m[1]); hidden && m[1] != " manual" { // other errors are from prose
+					t.Errorf("%s: muster%s is an older spelling", path, m[1])
+				}
+			}
+		}
+	}
+	if count < 100 {
+		t.Errorf("found %d commands, want at least 100", count)
+	}
+}
+
 // isNotACommand recognizes quoted text that only looks like a command: the last line of the ingress's error pages, and
 // the first sentence of the help.
 func isNotACommand(words string) bool {

@@ -1,5 +1,5 @@
 # The checks that are too slow for CI. The Makefile includes this file.
-.PHONY: catalogue test-vm test-csi test-service test-host test-spark test-yarn test-sharing \
+.PHONY: catalogue test-vm test-csi test-demo test-service test-host test-spark test-yarn test-sharing \
 	test-kubernetes test-kubernetes-policy test-kubernetes-everyday test-kubernetes-scenarios test-kubernetes-vm \
 	faults faults-cluster faults-volumes faults-standby simulate faults-data test-compat check-inputs release-check soak
 
@@ -73,6 +73,11 @@ test-sharing: muster bin/spark-$(PYSPARK)
 bin/spark-%:
 	@deploy/deps.sh java
 	python3 -m pip install -q --no-compile --upgrade --target $@.part pyspark==$* && mv $@.part $@
+
+# Runs the demo, and fails if it prints a line that is wider than 120 columns.
+test-demo: muster clients
+	deploy/demo.sh >bin/demo.log 2>&1 || { cat bin/demo.log; exit 1; }
+	! LC_ALL=C.UTF-8 grep -nE '.{121}' bin/demo.log
 
 # Tests the Debian package with systemd in qemu, from installation to removal.
 test-service:

@@ -21,7 +21,7 @@ holds() { # holds FILE TEXT
 }
 cgroup() { dirname "$(grep -l '^50331648$' $(find /sys/fs/cgroup/muster -name memory.max) | head -n 1)"; }
 running() { [ "$(cgroup)" != . ]; }
-measured() { muster usage -o json | grep -q '"mem_working_set_bytes": *[1-9]'; }
+measured() { muster task usage -o json | grep -q '"mem_working_set_bytes": *[1-9]'; }
 
 mkdir -p /root/dev
 muster dev --nodes 1 --dir /root/dev >dev.out 2>&1 &
@@ -44,7 +44,7 @@ for controller in cpu memory pids; do
 	grep -qw $controller /sys/fs/cgroup/muster/cgroup.subtree_control || fail "$controller is not delegated"
 done
 echo "--- PASS: limits"
-await 60 measured || fail "usage: $(muster usage -o json 2>&1)"
+await 60 measured || fail "usage: $(muster task usage -o json 2>&1)"
 echo "--- PASS: usage"
 
 kill -INT $run

@@ -7,7 +7,7 @@ protected="lan $machine:2222 web $machine:2222 lan cache.muster:2222 lan $machin
 step_systemd() {
 	survives systemctl daemon-reload
 	survives systemctl daemon-reexec
-	survives muster exec /web -- sh -c 'head -c 1 /dev/urandom >/dev/null && : </dev/ptmx'
+	survives muster task exec /web -- sh -c 'head -c 1 /dev/urandom >/dev/null && : </dev/ptmx'
 	survives systemctl restart systemd-sysctl systemd-udevd
 	survives udevadm trigger --settle --action add --subsystem-match net
 }

@@ -92,11 +92,11 @@ fill_memory() {
 }
 await "the eviction" fill_memory
 umount /tmp/neighbour
-await "the reason of the eviction" prints 'Evicted: the machine' muster tasks --all
+await "the reason of the eviction" prints 'Evicted: the machine' muster task list --all
 [ "$(pidof httpd)" = "$web" ] || fail "a pod within its request was killed"
 pass "memory pressure from other tasks evicts the pod that exceeds its request"
 
-muster kubernetes delete --yes | cat
+muster kubernetes rm --yes | cat
 await "the cgroups to be removed" not prints kubepods find /sys/fs/cgroup -name kubepods
 [ "$(sysctls)" = "$before" ] || fail "the sysctls changed from $before to $(sysctls)"
 pass "deleting the cluster leaves no cgroup and no changed sysctl"

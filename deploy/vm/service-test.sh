@@ -19,9 +19,9 @@ limited() { # checks that the task's limits are still in place
 }
 
 dpkg -i /muster.deb
-muster init >/dev/null
-systemctl enable -q --now muster
-await 90 "a leader" sh -c 'muster nodes | grep -q leader'
+muster init --start >/dev/null
+systemctl is-enabled -q muster
+await 90 "a leader" sh -c 'muster node status | grep -q leader'
 passed "the package is installed, and the service leads"
 
 muster run --cpus 0.2 --mem 48 -- sleep 10000 >/dev/null 2>&1 &
@@ -40,10 +40,10 @@ limited
 passed "systemd leaves it its cgroups"
 
 systemctl restart muster
-await 60 "the task after a restart" sh -c 'muster tasks | grep -q RUNNING'
+await 60 "the task after a restart" sh -c 'muster task list | grep -q RUNNING'
 [ "$(pid)" = "$task" ]
 dpkg -i /muster.deb
-await 60 "the task after an upgrade" sh -c 'muster tasks | grep -q RUNNING'
+await 60 "the task after an upgrade" sh -c 'muster task list | grep -q RUNNING'
 [ "$(pid)" = "$task" ]
 muster run --follow -- echo again | grep -q again
 passed "the task outlives restart and upgrade of the service"
@@ -64,7 +64,7 @@ muster upgrade cancel
 passed "a broken release is rolled back, and its output is reported"
 
 systemctl restart muster
-await 90 "the task after a restart" sh -c 'muster tasks | grep -q RUNNING'
+await 90 "the task after a restart" sh -c 'muster task list | grep -q RUNNING'
 upgraded
 passed "the upgrade survives a restart of the service"
 
@@ -75,7 +75,7 @@ systemctl stop muster-tasks
 passed "when the machine stops, the daemon ends first, and then its tasks"
 
 systemctl start muster
-await 90 "a leader again" sh -c 'muster nodes | grep -q leader'
+await 90 "a leader again" sh -c 'muster node status | grep -q leader'
 muster run --cpus 0.2 --mem 48 -- sleep 10000 >/dev/null 2>&1 &
 await 60 "another task" pid
 dpkg -r muster

@@ -15,7 +15,7 @@ import (
 )
 
 func agentsCommand() *cobra.Command {
-	return cli.QueryCommand("agents", "List agents and their resources", func(c *cobra.Command, nodes *client.Client) error {
+	c := cli.QueryCommand("agents", "List agents and their resources", func(c *cobra.Command, nodes *client.Client) error {
 		r, err := nodes.Get(c.Context(), master.Call_GET_AGENTS)
 		if err != nil {
 			return err
@@ -34,10 +34,11 @@ func agentsCommand() *cobra.Command {
 			for _, a := range r.GetGetAgents().GetRecoveredAgents() {
 				rows = append(rows, []string{a.GetId().GetValue(), a.GetHostname(), resolve.AwaitedLabel})
 			}
+			out.FitUnlessWide(c)
 			out.SetOptionalColumns("API", "OFFERED")
 			out.Table([]string{"AGENT", "HOST", "STATE", "CPUS", "MEM MB", "DISK MB", "OFFERED", "API"}, rows)
 			if names := unresponsiveNodes(c, nodes, rows); len(names) > 0 {
-				out.Line("\nUnresponsive nodes whose agents are unreachable or gone: %s. See `muster nodes`.", output.JoinTruncated(names, ", "))
+				out.Line("\nUnresponsive nodes whose agents are unreachable or gone: %s. See `muster node status`.", output.JoinTruncated(names, ", "))
 			}
 			for _, a := range r.GetGetAgents().GetAgents() {
 				for _, why := range a.GetWithheld() {
@@ -46,6 +47,8 @@ func agentsCommand() *cobra.Command {
 			}
 		})
 	})
+	output.AddWideFlag(c)
+	return c
 }
 
 // unusableAgents returns, by agent ID, why the disk or kernel of an agent cannot run tasks.

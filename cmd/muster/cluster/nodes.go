@@ -44,7 +44,7 @@ func printLeaderNote(out *output.Printer, view apitypes.NodesView) {
 	if view.Rejected() {
 		out.Line("\nOther members reject this node: run `muster doctor` on it to see why.")
 	} else if cli.LeaderName(view) == "" {
-		out.Line("\nNo leader is known, so the cluster cannot make changes; tasks keep running. See `muster quorum`.")
+		out.Line("\nNo leader is known, so the cluster cannot make changes; tasks keep running. See `muster cluster quorum`.")
 	}
 }
 

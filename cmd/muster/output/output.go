@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 
@@ -60,7 +61,7 @@ type Printer struct {
 	Err   error
 	spare []string // columns to omit when a table is too wide
 
-	WidenHint string // how to see the omitted columns [pipe the output]
+	widenHint string // how to see the omitted columns [pipe the output]
 }
 
 // Line prints a line with its arguments escaped.
@@ -87,7 +88,34 @@ func (p *Printer) Columns(rows [][]string) {
 	rows, leftOut := fit(rows, cmp.Or(p.Width, Width(p.W)), p.spare)
 	_, p.Err = io.WriteString(p.W, align(rows))
 	if len(leftOut) > 0 && p.Width == 0 {
-		p.Line("\ncolumns not shown: %s; widen the terminal or %s to see them",
-			strings.Join(slices.Compact(leftOut), ", "), cmp.Or(p.WidenHint, "pipe the output"))
+		p.Line("")
+		p.Paragraph(fmt.Sprintf("columns not shown: %s; widen the terminal or %s to see them",
+			strings.Join(slices.Compact(leftOut), ", "), cmp.Or(p.widenHint, "pipe the output")))
+	}
+}
+
+// Paragraph prints escaped text, wrapped at standardWidth.
+func (p *Printer) Paragraph(text string) {
+	for _, line := range wrap(Escape(text), standardWidth) {
+		p.Line("%s", line)
+	}
+}
+
+// standardWidth is the width of output that has no terminal to fit, such as a log.
+const standardWidth = 120
+
+// AddWideFlag adds --wide to a command that calls FitUnlessWide.
+func AddWideFlag(c *cobra.Command) {
+	c.Flags().Bool("wide", false, fmt.Sprintf("show all columns, instead of fitting the terminal or %d characters", standardWidth))
+}
+
+// FitUnlessWide fits later tables to the terminal or else to standardWidth, unless c has --wide set. A hidden, older
+// spelling of a command still writes all columns to a pipe, because scripts rely on them.
+func (p *Printer) FitUnlessWide(c *cobra.Command) {
+	p.widenHint = "use --wide"
+	if c.Flag("wide").Value.String() == "true" {
+		p.Width = math.MaxInt32
+	} else if Width(p.W) == 0 && !c.Hidden {
+		p.Width = standardWidth
 	}
 }

@@ -32,7 +32,10 @@ func oversubscriptionCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return output.Show(c, views, func(out *output.Printer) { printOversubscription(out, views, back) })
+			return output.Show(c, views, func(out *output.Printer) {
+				out.FitUnlessWide(c)
+				printOversubscription(out, views, back)
+			})
 		})
 	c.Long = `Shows how each node oversubscribes its CPUs and memory, and the latest QoS corrections applied to
 revocable tasks.
@@ -48,6 +51,7 @@ revocable tasks.
 Use --since to show the history.`
 	c.Example = "  muster node oversubscription --since 1h\n  muster node oversubscription rack1-a --since 24h -o json"
 	c.Flags().Var((*setting.DurationFlag)(&back), "since", "also show the history for this period, up to 24h")
+	output.AddWideFlag(c)
 	return c
 }
 
@@ -61,7 +65,7 @@ func printOversubscription(out *output.Printer, views []apitypes.Oversubscriptio
 	for _, v := range views {
 		for _, why := range []string{cpuHint(v), memoryHint(v)} {
 			if v.On && why != "" {
-				out.Line("%s", why)
+				out.Paragraph(why)
 			}
 		}
 	}

@@ -39,7 +39,7 @@ func frameworksCommand() *cobra.Command {
 			out.SetOptionalColumns("OFFERED", "ROLES")
 			out.Table([]string{"FRAMEWORK", "NAME", "STATE", "ROLES", "ALLOCATED", "OFFERED"}, rows)
 			if len(done) > 0 && !all {
-				out.Line("\n%d completed: muster frameworks --all", len(done))
+				out.Line("\n%d completed: muster framework list --all", len(done))
 			}
 		})
 	})

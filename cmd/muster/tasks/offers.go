@@ -13,7 +13,7 @@ import (
 )
 
 func offersCommand() *cobra.Command {
-	return cli.QueryCommand("offers", "List outstanding resource offers", func(c *cobra.Command, nodes *client.Client) error {
+	c := cli.QueryCommand("offers", "List outstanding resource offers", func(c *cobra.Command, nodes *client.Client) error {
 		r, err := nodes.Get(c.Context(), master.Call_GET_FRAMEWORKS)
 		if err != nil {
 			return err
@@ -27,9 +27,12 @@ func offersCommand() *cobra.Command {
 			}
 		}
 		return output.Show(c, rawList(list), func(out *output.Printer) {
+			out.FitUnlessWide(c)
 			out.Table([]string{"OFFER", "FRAMEWORK", "ROLE", "HOST", "RESOURCES"}, rows)
 		})
 	})
+	output.AddWideFlag(c)
+	return c
 }
 
 func rawList(list []*mesos.Offer) []json.RawMessage {

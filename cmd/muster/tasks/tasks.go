@@ -65,10 +65,10 @@ func tasksCommand() *cobra.Command {
 			out.SetOptionalColumns("FRAMEWORK", "RESOURCES")
 			out.Table([]string{"TASK", "STATE", "HOST", "RESOURCES", "SINCE", "FRAMEWORK", "REASON"}, rows)
 			if n := len(r.GetGetTasks().GetCompletedTasks()); n > 0 && !all {
-				out.Line("\n%d completed: muster tasks --all", n)
+				out.Line("\n%d completed: muster task list --all", n)
 			}
 			if n := len(awaited); n > 0 {
-				out.Line("\nThe new leader is still waiting for the tasks of %s: see muster agents", output.Count(n, "agent"))
+				out.Line("\nThe new leader is still waiting for the tasks of %s: see muster node agents", output.Count(n, "agent"))
 			}
 		})
 	})

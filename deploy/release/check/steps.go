@@ -52,6 +52,7 @@ func releaseSteps(sources fs.FS) ([]step, error) {
 		{"test-spark", limit, "make test-spark RUN='(Scales|InSecuredCluster)'", []requirement{root}},
 		{"test-csi", limit, "make test-csi RUN=Mock", []requirement{root}},
 		{"test-vm/cgroup2", limit, "deploy/vm/run.sh bpf cgroup daemon disks limits quota", nil},
+		{"test-demo", limit, "make test-demo", []requirement{root}},
 		{"test-service", 2 * limit, "deploy/vm/service.sh", []requirement{root}},
 		{"bench", limit, "make -s muster && export CGO_ENABLED=0 && go run -trimpath ./deploy/bench " +
 			`-against "$(go run -trimpath ./deploy/release/build)" ` + release.ShortBenchmarks, []requirement{root}},
