@@ -61,5 +61,5 @@ fi
 if [ -d /var/lib/muster ]; then
 	echo "restart the daemon to use it: systemctl restart muster"
 else
-	echo "create a cluster with \`muster init --admin NAME\`, or join one with \`muster join TOKEN\`; then: systemctl enable --now muster"
+	echo "create a cluster with \`muster init --admin NAME --start\`, or join one with \`muster join --start TOKEN\`"
 fi

@@ -49,8 +49,8 @@ runs the same daemon, and the nodes elect a leader among themselves. Frameworks 
 HTTP API of any node.
 
 Try it on this machine:   muster dev --nodes 3
-Create a cluster:         muster init --admin NAME && muster daemon
-Add a node:               muster join TOKEN && muster daemon
+Create a cluster:         muster init --admin NAME --start
+Add a node:               muster join --start TOKEN
 Run a command:            muster run -- echo hello`,
 		Version:       version(),
 		SilenceUsage:  true,

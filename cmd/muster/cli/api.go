@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -9,6 +10,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"strings"
 	"sync"
@@ -193,7 +195,12 @@ func DescribeError(err error, nodes *client.Client) error {
 		return fmt.Errorf("the node at %s accepts connections but has not responded for %v; the request may still take effect. Run `muster doctor` on that machine, or choose another node with --api", nodes.Address(), 2*livenessCheckAfter)
 	}
 	if errors.Is(err, client.ErrDisconnected) {
-		return fmt.Errorf("cannot connect to a node at %s: check that its daemon is running, or choose another node with --api (%w)", nodes.Address(), err)
+		check := "its daemon is running"
+		if u, parseErr := url.Parse(nodes.Address()); parseErr == nil && !IsLoopback(u) {
+			check += " with `api: 0.0.0.0:" + cmp.Or(u.Port(), "5050") + "` and that no firewall blocks the port"
+		}
+		return fmt.Errorf("cannot connect to a node at %s: check that %s, or choose another node with --api (%w)",
+			nodes.Address(), check, err)
 	}
 	status := (*client.StatusError)(nil)
 	if !errors.As(err, &status) {

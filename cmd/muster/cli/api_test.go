@@ -36,6 +36,9 @@ func TestExplainStartsWithNodeMessage(t *testing.T) {
 		{answer(404, "404 page not found"), other + "; if the address is correct, the node or the leader runs an " +
 			"earlier release that lacks this feature"},
 		{fmt.Errorf("GET_AGENTS: %w: a, b, c", mesos.ErrMissingRequired), other},
+		{client.ErrDisconnected, "cannot connect to a node at http://10.0.0.1:5050: check that its daemon is running with " +
+			"`api: 0.0.0.0:5050` and that no firewall blocks the port, or choose another node with --api (" +
+			client.ErrDisconnected.Error() + ")"},
 		{errors.New("of this program"), "of this program"},
 	} {
 		if got := DescribeError(c.err, nodes); got.Error() != c.want {

@@ -57,7 +57,7 @@ func tokenCreateCommand() *cobra.Command {
 		return output.Show(c, t, func(out *output.Printer) {
 			out.Line("%s", t.Token)
 			out.Line("")
-			out.Line("The token is shown only once. To add a node, run:  muster join TOKEN")
+			out.Line("The token is shown only once. To add a node, run there as root:  muster join --start TOKEN")
 			out.Line("Token %s, for nodes that may %s; usable %s.", t.ID, roleWords[t.Role], tokenBounds(t))
 			if temporary {
 				out.Line("They get no volumes, and are removed %v after they disappear.", removeAfter)

@@ -67,7 +67,8 @@ func runDaemon(c *cobra.Command, trials *trial.Daemon) error {
 		return err
 	}
 	defer closeLog()
-	if _, err := node.Membership(cfg); errors.Is(err, identity.ErrNoIdentity) {
+	member, err := node.Membership(cfg)
+	if errors.Is(err, identity.ErrNoIdentity) {
 		return fmt.Errorf("%s does not belong to a cluster yet: create one with `muster init%[2]s`, or join one with `muster join%[2]s TOKEN`", cfg.Dir, settings.NodeSelectionFlags(c))
 	}
 	if trials == nil { // otherwise runRestartable has done it
@@ -78,7 +79,8 @@ func runDaemon(c *cobra.Command, trials *trial.Daemon) error {
 		return err
 	}
 	defer unlock()
-	if _, err := os.Stat(cfg.UsersFile()); err != nil && cfg.RequireAuth && cfg.Secrets == "" {
+	// A secured cluster always has an admin.
+	if _, err := os.Stat(cfg.UsersFile()); err != nil && cfg.RequireAuth && cfg.Secrets == "" && !member.Secured {
 		log.Warn("the API requires credentials, but this node knows no users yet; " +
 			"if the cluster has none, run `muster user add NAME --role admin` as root")
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -25,21 +24,14 @@ import (
 	"muster/cmd/muster/machine"
 	"muster/cmd/muster/output"
 	"muster/node"
-	"muster/node/client"
 	"muster/node/config"
 	"muster/node/peers"
-	"muster/node/users"
 	"muster/p2p/identity"
 )
 
-// fetchNodes reads /muster/v1/nodes with the node's root token, because the cluster may have users.
 func (n *devNode) fetchNodes(ctx context.Context) (peers.NodesView, error) {
 	var view peers.NodesView
-	token, err := users.ReadRootToken(filepath.Join(n.cfg.Dir, users.RootTokenFile), netip.MustParseAddrPort(n.cfg.API))
-	if err != nil {
-		return view, err
-	}
-	c, err := client.New(client.Config{Address: n.cfg.API, Token: token})
+	c, err := connectAsRoot(n.cfg)
 	if err != nil {
 		return view, err
 	}

@@ -1,8 +1,10 @@
 package daemon
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"net"
 
 	"github.com/spf13/cobra"
 
@@ -29,8 +31,12 @@ type createdCluster struct {
 	Fingerprint string `json:"fingerprint,omitempty"`
 }
 
+// publicAPI is the listen address that lets other machines reach the API.
+const publicAPI = "0.0.0.0:5050"
+
 func initCommand() *cobra.Command {
 	var created createdCluster
+	var start bool
 	c := &cobra.Command{
 		Use: "init", Short: "Create a cluster with this node as its first member", Args: cobra.NoArgs,
 		Long: `Creates a cluster with this node as its first member, and prints a join token.
@@ -38,39 +44,65 @@ func initCommand() *cobra.Command {
 With --admin the cluster is secured: clients need a user's token, other machines must use TLS, and a
 worker has access only to its own tasks. The join token then admits only workers, and expires.
 
+With --admin and --start, the API listens on ` + publicAPI + `, unless the setting api has another address.
+Without systemd, omit --start and run "muster daemon".
+
 ` + savedSettingsHelp,
-		Example: `  muster init --cluster production --admin alice
-  muster daemon`,
-		RunE: func(c *cobra.Command, _ []string) error {
-			if _, err := output.WantsJSON(c); err != nil { // the tokens cannot be shown again
-				return err
-			}
-			cfg, err := settings.Read(c)
-			if err != nil {
-				return err
-			}
-			saved, err := settings.ToSave(c, cfg)
-			if err != nil {
-				return err
-			}
-			err = created.create(cfg, c.Flags().Changed("admin"))
-			if errors.Is(err, identity.ErrHasIdentity) {
-				return fmt.Errorf("%s is already a member of a cluster: start it with `%s`", cfg.Dir, settings.DaemonCommandLine(c))
-			}
-			if err != nil {
-				return err
-			}
-			if err := saved.Write(cfg); err != nil {
-				return err
-			}
-			return output.Show(c, created, func(out *output.Printer) { created.print(out, settings.DaemonCommandLine(c)) })
-		},
+		Example: `  muster init --admin alice --start
+  muster init --admin alice --start --cluster production --advertise-ip 203.0.113.10`,
+		RunE: func(c *cobra.Command, _ []string) error { return created.run(c, start) },
 	}
 	c.Flags().StringVar(&created.Cluster, "cluster", "muster", "display name of the cluster")
 	c.Flags().StringVar(&created.Admin, "admin", "", "secure the cluster, and create an admin with this name")
-	settings.AddFlags(c, "dir", "name", "listen", "mesh_port", "advertise_ip", "advertise_name", "advertise_port", "region")
+	addStartFlag(c, &start)
+	settings.AddFlags(c, "dir", "name", "listen", "mesh_port", "advertise_ip", "advertise_name", "advertise_port",
+		"region", "api")
 	output.AddFlag(c)
 	return c
+}
+
+func (v *createdCluster) run(c *cobra.Command, start bool) error {
+	if _, err := output.WantsJSON(c); err != nil { // the tokens cannot be shown again
+		return err
+	}
+	cfg, err := settings.Read(c)
+	if err != nil {
+		return err
+	}
+	saved, err := settings.ToSave(c, cfg)
+	if err != nil {
+		return err
+	}
+	hasAPI, err := settings.IsSet(c, "api")
+	if err != nil {
+		return err
+	}
+	secured, withoutStart := c.Flags().Changed("admin"), "without --start"
+	if start && secured && !hasAPI {
+		// tls_only keeps the API protected if the node later switches to a cluster that is not secured.
+		cfg.API, saved["api"], saved["tls_only"] = publicAPI, publicAPI, "true"
+		withoutStart = "with --api " + publicAPI + " instead of --start"
+	}
+	if start {
+		if err := checkService(c, withoutStart); err != nil {
+			return err
+		}
+	}
+	err = v.create(cfg, secured)
+	if errors.Is(err, identity.ErrHasIdentity) {
+		return fmt.Errorf("%s is already a member of a cluster: start it with `%s`", cfg.Dir, startCommandLine(c, start))
+	}
+	if err != nil {
+		return err
+	}
+	if err := saved.Write(cfg); err != nil {
+		return err
+	}
+	// Print the tokens first, so that they are not lost if the daemon fails to start.
+	if err := output.Show(c, v, func(out *output.Printer) { v.print(c, out, cfg, start) }); err != nil || !start {
+		return err
+	}
+	return startService(c, cfg)
 }
 
 func (v *createdCluster) create(cfg config.Config, secured bool) error {
@@ -89,27 +121,75 @@ func (v *createdCluster) create(cfg config.Config, secured bool) error {
 	return nil
 }
 
-func (v *createdCluster) print(out *output.Printer, daemonCommand string) {
+func (v *createdCluster) print(c *cobra.Command, out *output.Printer, cfg config.Config, start bool) {
 	out.Line("Created cluster %q (%s) in %s.", v.Cluster, v.ClusterID, v.Dir)
 	out.Line("")
-	out.Line("Start this node:      %s", daemonCommand)
+	join := sudoPrefix() + "muster join "
+	if start {
+		join += "--start "
+	} else {
+		out.Line("Start this node:      %s", startCommandLine(c, false))
+	}
 	if v.Admin == "" {
-		out.Line("Add another node:     muster join %s", v.Token)
+		out.Line("Add another node:     %s%s", join, v.Token)
 		out.Line("")
 		out.Line("Anyone who has the token can join the cluster. Keep it secret.")
 		out.Line("It never expires, and a node that joins with it may receive all of the cluster's keys and secrets.")
 		out.Line("The cluster is not secured: every local user of a node can become root on every node.")
-		out.Line("To secure it, run:  muster cluster secure --admin NAME")
+		out.Line("To secure it, run:  %smuster cluster secure --admin NAME", sudoPrefix())
 		return
 	}
-	out.Line("Add a worker:         muster join %s", v.Token)
-	out.Line("Add a voter:          muster token create")
-	out.Line("Log in:               muster login https://HOST:5050 --fingerprint %s", v.Fingerprint)
+	login, notes := loginCommandLine(cfg, v.Fingerprint)
+	out.Line("Add a worker:         %s%s", join, v.Token)
+	out.Line("Add a voter:          %smuster token create", sudoPrefix())
+	out.Line("Log in:               %s", login)
 	out.Line("%-21s %s", "Token of "+v.Admin+":", v.AdminToken)
 	out.Line("")
+	for _, note := range notes {
+		out.Line("%s", note)
+	}
 	out.Line("The cluster is secured. Both tokens are shown only once. Root on this machine needs no login.")
 	out.Line("Three voters survive the loss of one. Each receives all of the cluster's keys and secrets.")
 	out.Line("The join token admits %d workers within %.0f hours. They may run any service, and then get its secrets.",
 		admin.FirstTokenUses, admin.FirstTokenTTL.Hours())
-	out.Line("To keep machines apart, run:  muster token create --role worker --pool shops")
+	out.Line("To keep machines apart, run:  %smuster token create --role worker --pool shops", sudoPrefix())
+}
+
+// loginCommandLine returns a command that logs in at the node, and notes on the machines from which it works.
+func loginCommandLine(cfg config.Config, fingerprint string) (line string, notes []string) {
+	host, port := apiHostPort(cfg)
+	switch ip := net.ParseIP(host); {
+	case ip.IsLoopback():
+		notes = []string{
+			"The login works only on this machine. For other machines, first add `api: " + publicAPI + "` to " + cfg.File + ",",
+			"restart the daemon if it runs, and use this machine's address in the command.",
+		}
+	case ip.IsPrivate() && cfg.AdvertiseIP == "":
+		notes = []string{
+			host + " is a private address. If other machines reach this one at a public address, set advertise_ip in",
+			cfg.File + ", restart the daemon, create a new join token, and log in at that address.",
+		}
+	default:
+		notes = []string{fmt.Sprintf("Allow port %d (TCP and UDP) for the other nodes, and port %s (TCP) for logins.",
+			cfg.AdvertisePort, port)}
+	}
+	trust := " --fingerprint " + fingerprint
+	if cfg.TLSCert != "" { // the cluster's CA has not signed it, and it usually covers only names
+		host, trust = cmp.Or(cfg.AdvertiseName, cfg.Hostname), ""
+		notes = append(notes, "Log in at a name that tls_cert covers. Add --ca if a private CA has signed it.")
+	}
+	return "muster login " + settings.ShellQuote("https://"+net.JoinHostPort(host, port)) + trust, notes
+}
+
+// apiHostPort returns the address at which clients reach the API. The node's own TLS certificate covers it.
+func apiHostPort(cfg config.Config) (host, port string) {
+	host, port, _ = net.SplitHostPort(cmp.Or(cfg.AdvertiseAPI, cfg.API)) // both are validated
+	switch ip, mesh := net.ParseIP(host), cfg.MeshAddresses(); {
+	case cfg.AdvertiseAPI != "" || ip.IsLoopback():
+	case cfg.AdvertiseIP != "":
+		host = cfg.AdvertiseIP
+	case ip.IsUnspecified() && len(mesh) > 0:
+		host, _ = config.HostPort(mesh[0])
+	}
+	return host, port
 }

@@ -26,14 +26,13 @@ const savedSettingsHelp = `A new member saves the settings given as flags, excep
 directory. The daemon uses them unless its flags, environment or configuration file override them.`
 
 func joinCommand() *cobra.Command {
-	var switching bool
+	var switching, start bool
 	c := &cobra.Command{
 		Use: "join TOKEN", Short: "Join this node to an existing cluster", Args: cli.AtLeastOneArg("TOKEN"),
-		Example: `  muster join TOKEN
-  muster daemon`,
+		Example: `  muster join --start TOKEN`,
 		Long: `Joins this node to a cluster, using a token from "muster init" or "muster token create". It contacts
 the members listed in the token and those found on the local network. At least one member must be
-running.
+running. Without systemd, omit --start and run "muster daemon".
 
 --role limits the node's certificate, whatever the token allows. To lift the limit later, remove the node
 and join it again.
@@ -44,63 +43,85 @@ joins as a new member.
 
 ` + savedSettingsHelp,
 		RunE: func(c *cobra.Command, args []string) error {
+			if start {
+				if err := checkService(c, "without --start"); err != nil {
+					return err
+				}
+			}
 			cfg, err := settings.Read(c)
 			if err != nil {
 				return err
 			}
-			saved, err := settings.ToSave(c, cfg)
-			if err != nil {
-				return err
-			}
 			token := strings.Join(strings.Fields(strings.Join(args, "")), "") // a pasted token may contain line breaks
-			fmt.Fprintln(os.Stderr, "joining the cluster …")
-			joined, err := joinAndSave(c, &cfg, token, saved)
-			if errors.Is(err, identity.ErrHasIdentity) {
-				switch err = refreshAddresses(c, cfg, token); {
-				case errors.Is(err, identity.ErrOtherCluster) && switching:
-					joined, err = switchCluster(c, &cfg, token, saved)
-				case errors.Is(err, identity.ErrOtherCluster):
-					return fmt.Errorf("%w; if that cluster is lost for good, add --switch-cluster", err)
-				case !errors.Is(err, host.ErrRemoved):
-					return err
-				}
-			}
-			if errors.Is(err, host.ErrRemoved) {
-				joined, err = joinWithNewIdentity(c, &cfg, token, saved)
-			}
-			if errors.Is(err, identity.ErrTokenRefused) {
-				return fmt.Errorf("%w; if you need a new token, run `muster token create` on a member", err)
-			}
-			if err != nil {
+			if err := joinOrRefresh(c, &cfg, token, switching); err != nil || !start {
 				return err
 			}
-			warnAboutNamesakes(c, cfg.Name, joined.Namesakes)
-			member, err := node.Membership(cfg)
-			if err != nil {
-				return err
-			}
-			edition, err := identity.LoadEdition(cfg.IdentityDir())
-			if err != nil {
-				return err
-			}
-			if needsTLSNameLabel(cfg.Name, member.Role, edition) {
-				output.Notef(c, "In a secured cluster, HTTPS clients can reach this node by its name only if it has a label. "+
-					"Before you start it, run as an admin:\n  muster node set %s --label tls-name=%[1]s", cfg.Name)
-			}
-			return output.Show(c, map[string]string{"dir": cfg.Dir, "name": cfg.Name, "role": member.Role}, func(out *output.Printer) {
-				out.Line("%s has joined. Start it:  %s", cfg.Name, settings.DaemonCommandLine(c))
-				if registry.MayVote(member.Role) {
-					out.Line("This node may vote, so it may receive all of the cluster's keys and secrets. " +
-						"Join less trusted machines with --role worker.")
-				}
-			})
+			return startService(c, cfg)
 		},
 	}
 	settings.AddFlags(c, "dir", "name", "hostname", "no_mdns", "region", "zone", "attributes", "role", "http_proxy")
 	c.Flags().BoolVar(&switching, "switch-cluster", false,
 		"give up another cluster: stop its tasks and delete its state and keys, but keep the volumes")
+	addStartFlag(c, &start)
 	output.AddFlag(c)
 	return c
+}
+
+// joinOrRefresh joins a cluster, or updates the peer addresses of a member, and prints the result.
+func joinOrRefresh(c *cobra.Command, cfg *config.Config, token string, switching bool) error {
+	saved, err := settings.ToSave(c, *cfg)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(os.Stderr, "joining the cluster …")
+	joined, err := joinAndSave(c, cfg, token, saved)
+	if errors.Is(err, identity.ErrHasIdentity) {
+		switch err = refreshAddresses(c, *cfg, token); {
+		case errors.Is(err, identity.ErrOtherCluster) && switching:
+			joined, err = switchCluster(c, cfg, token, saved)
+		case errors.Is(err, identity.ErrOtherCluster):
+			return fmt.Errorf("%w; if that cluster is lost for good, add --switch-cluster", err)
+		case !errors.Is(err, host.ErrRemoved):
+			return err
+		}
+	}
+	if errors.Is(err, host.ErrRemoved) {
+		joined, err = joinWithNewIdentity(c, cfg, token, saved)
+	}
+	if errors.Is(err, identity.ErrTokenRefused) {
+		return fmt.Errorf("%w; if you need a new token, run `muster token create` on a member", err)
+	}
+	if err != nil {
+		return err
+	}
+	warnAboutNamesakes(c, cfg.Name, joined.Namesakes)
+	member, err := node.Membership(*cfg)
+	if err != nil {
+		return err
+	}
+	edition, err := identity.LoadEdition(cfg.IdentityDir())
+	if err != nil {
+		return err
+	}
+	if needsTLSNameLabel(cfg.Name, member.Role, edition) {
+		output.Notef(c, "In a secured cluster, HTTPS clients can reach this node by its name only if it has a label. "+
+			"Run this as an admin, and then start or restart its daemon:\n  muster node set %s --label tls-name=%[1]s", cfg.Name)
+	}
+	return output.Show(c, map[string]string{"dir": cfg.Dir, "name": cfg.Name, "role": member.Role}, func(out *output.Printer) {
+		out.Line("%s has joined.%s", cfg.Name, startAdvice(c))
+		if registry.MayVote(member.Role) {
+			out.Line("This node may vote, so it may receive all of the cluster's keys and secrets. " +
+				"Join less trusted machines with --role worker.")
+		}
+	})
+}
+
+// startAdvice returns a sentence on how to start the daemon, or "" if the command starts it.
+func startAdvice(c *cobra.Command) string {
+	if c.Flag("start").Value.String() == "true" {
+		return ""
+	}
+	return " Start it:  " + startCommandLine(c, false)
 }
 
 // needsTLSNameLabel reports whether a secured cluster omits a member's own name from its certificate by default.
@@ -181,7 +202,7 @@ func refreshAddresses(c *cobra.Command, cfg config.Config, token string) error {
 			"vote: start it, and run `muster node demote %s`", cfg.Role, member.Peer)
 	}
 	return output.Show(c, map[string]any{"dir": cfg.Dir, "name": cfg.Name, "met": found}, func(out *output.Printer) {
-		out.Line("%s is already a member, and reached %s at the token's addresses. Start it:  %s",
-			cfg.Name, output.Count(found, "other member"), settings.DaemonCommandLine(c))
+		out.Line("%s is already a member, and reached %s at the token's addresses.%s",
+			cfg.Name, output.Count(found, "other member"), startAdvice(c))
 	})
 }

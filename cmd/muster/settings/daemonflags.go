@@ -26,7 +26,7 @@ func NodeSelectionFlags(c *cobra.Command) string {
 func formatGivenFlags(c *cobra.Command, which func(*pflag.Flag) bool) (line string) {
 	c.Flags().Visit(func(f *pflag.Flag) {
 		if which(f) {
-			line += " --" + f.Name + "=" + shellQuote(f.Value.String())
+			line += " --" + f.Name + "=" + ShellQuote(f.Value.String())
 		}
 	})
 	return line
@@ -34,8 +34,8 @@ func formatGivenFlags(c *cobra.Command, which func(*pflag.Flag) bool) (line stri
 
 var shellSafe = regexp.MustCompile(`^[\w@%+=:,./-]*$`)
 
-// shellQuote quotes a value so that a printed command can be pasted into a shell.
-func shellQuote(value string) string {
+// ShellQuote quotes a value so that a printed command can be pasted into a shell.
+func ShellQuote(value string) string {
 	if shellSafe.MatchString(value) {
 		return value
 	}

@@ -77,6 +77,36 @@ func (s Saved) Require(c *cobra.Command, key, value string) error {
 	return nil
 }
 
+// IsSet reports whether a flag, the environment or the configuration file has a setting.
+func IsSet(c *cobra.Command, key string) (bool, error) {
+	name, values, err := load(c, readFile)
+	_, from := pick(c, []source{{name, values}}, key)
+	return from != "", err
+}
+
+// CheckServiceSettings returns an error if the settings for which c has flags would differ in a daemon that a service
+// manager starts. That daemon has only the default configuration file and the saved settings.
+func CheckServiceSettings(c *cobra.Command) error {
+	for _, name := range []string{"config", "dir"} {
+		if c.Flags().Changed(name) {
+			return fmt.Errorf("the service does not get --%s: put the settings in %s instead", name, defaultFile)
+		}
+	}
+	for _, s := range config.Settings() {
+		switch f := c.Flags().Lookup(FlagName(s.Key)); {
+		case f == nil:
+		case f.Changed:
+			if err := (Saved{}).Require(c, s.Key, f.Value.String()); err != nil {
+				return err
+			}
+		case os.Getenv(variable(s.Key)) != "":
+			return fmt.Errorf("the service does not get $%s: unset it, and set %s in %s if the daemon needs it",
+				variable(s.Key), s.Key, defaultFile)
+		}
+	}
+	return nil
+}
+
 // AddProxy adds the proxy that this process uses, because a service manager starts the daemon in another environment.
 func (s Saved) AddProxy() {
 	env := httpproxy.FromEnvironment()

@@ -4,7 +4,6 @@ import (
 	"archive/tar"
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -21,7 +20,6 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 
 	"muster/deploy/e2e"
-	"muster/deploy/testbed"
 	"muster/isolate/isolatetest/registry"
 )
 
@@ -35,9 +33,10 @@ func TestTutorial(t *testing.T) {
 	dir, images := t.TempDir(), busyboxImageDir(t)
 	var all []*tutorialHost
 	for i := 1; i <= 3; i++ {
-		all = append(all, newTutorialHost(t, dir, fmt.Sprint("host", i), fmt.Sprint("192.0.2.1", i), images))
+		m := e2e.NewMachine(t, dir, fmt.Sprint("host", i), fmt.Sprint("192.0.2.1", i))
+		all = append(all, newTutorialHost(m, images))
 	}
-	laptop := newTutorialHost(t, dir, "laptop", "192.0.2.99", images)
+	laptop := newTutorialHost(e2e.NewMachine(t, dir, "laptop", "192.0.2.99"), images)
 	printed := map[string]string{} // by the placeholder that the page uses
 	for _, step := range tutorialSteps(t) {
 		for placeholder, value := range printed {
@@ -141,12 +140,14 @@ type tutorialHost struct {
 	env    []string
 }
 
-func newTutorialHost(t *testing.T, dir, name, address, images string) *tutorialHost {
+func newTutorialHost(m *e2e.Machine, images string) *tutorialHost {
+	t, h := m.T, &tutorialHost{Machine: m}
 	t.Helper()
-	h := &tutorialHost{Machine: e2e.NewMachine(t, dir, name, address)}
+	here, err := os.Getwd()
+	e2e.NoError(t, err)
 	h.env = []string{
-		"PATH=" + filepath.Dir(e2e.Binary) + ":" + os.Getenv("PATH"), "MUSTER_DOCKER_REGISTRY=" + images,
-		"HOME=/var/lib/home",
+		"PATH=" + filepath.Dir(e2e.Binary) + ":" + here + "/testdata/systemd:" + os.Getenv("PATH"), "HOME=/var/lib/home",
+		"MUSTER_DOCKER_REGISTRY=" + images, "UNITS=" + here + "/../../systemd", "JOURNAL=" + m.Node.Log,
 	}
 	const setup = `mkdir /var/lib/etc /var/lib/work /var/lib/home &&
 		mount -t overlay -o lowerdir=/etc,upperdir=/var/lib/etc,workdir=/var/lib/work overlay /etc &&
@@ -174,9 +175,10 @@ func newTutorialHost(t *testing.T, dir, name, address, images string) *tutorialH
 		t.Fatalf("set up %s: %v", h.Name, err)
 	}
 	t.Cleanup(func() {
-		h.stopDaemon()
-		if out, err := h.shell("muster node purge"); err != nil {
-			t.Errorf("%s: muster node purge: %v\n%s", h.Name, err, out)
+		for _, command := range []string{"systemctl stop muster", "muster node purge"} {
+			if out, err := h.shell(command); err != nil {
+				t.Errorf("%s: %s: %v\n%s", h.Name, command, err, out)
+			}
 		}
 		if t.Failed() {
 			t.Logf("log of %s:\n%s", h.Name, h.LogTail())
@@ -202,10 +204,6 @@ func (h *tutorialHost) shell(script string) (string, error) {
 
 func (h *tutorialHost) runStep(s tutorialStep) (out string) {
 	h.T.Helper()
-	if s.command == "systemctl enable --now muster" {
-		h.startDaemon()
-		return ""
-	}
 	for deadline := time.Now().Add(e2e.Timeout); ; time.Sleep(200 * time.Millisecond) {
 		out, err := h.shell(s.command)
 		if s.matches(out, err) {
@@ -218,31 +216,12 @@ func (h *tutorialHost) runStep(s tutorialStep) (out string) {
 	}
 }
 
-// startDaemon starts the daemon and waits until it knows a leader.
-func (h *tutorialHost) startDaemon() {
-	h.T.Helper()
-	daemon, err := testbed.StartProcess(nil, h.command(context.Background(), "exec muster daemon"), h.Node.Log)
-	e2e.NoError(h.T, err)
-	h.Node.Process = daemon
-	e2e.Await(h.T, "a leader at "+h.Name, func() bool {
-		_, err := h.shell("curl -sf 127.0.0.1:5050/redirect")
-		return err == nil
-	})
-}
-
-func (h *tutorialHost) stopDaemon() {
-	if h.Node.Process == nil {
-		return
-	}
-	if err := errors.Join(h.Node.Stop(), h.Node.Wait()); err != nil {
-		h.T.Errorf("daemon of %s: %v", h.Name, err)
-	}
-	h.Node.Process = nil
-}
-
 // busyboxImageDir returns a directory for the docker_registry setting. It holds the image "busybox", built from this
 // machine's static BusyBox.
-func busyboxImageDir(t *testing.T) string {
+func busyboxImageDir(t *testing.T) string { return imageDir(t, "busybox", "sh") }
+
+// imageDir is like busyboxImageDir, for an image with any name and command.
+func imageDir(t *testing.T, repository string, command ...string) string {
 	t.Helper()
 	path, err := exec.LookPath("busybox")
 	if err != nil {
@@ -256,11 +235,11 @@ func busyboxImageDir(t *testing.T) string {
 	for _, applet := range []string{"sh", "echo", "cat", "rm", "httpd", "nc", "wget"} {
 		files = append(files, registry.File{Name: "bin/" + applet, Link: "busybox", Type: tar.TypeSymlink})
 	}
-	image := registry.Image(t, v1.Config{Env: []string{"PATH=/bin"}, Cmd: []string{"sh"}}, registry.Layer(t, files...))
+	image := registry.Image(t, v1.Config{Env: []string{"PATH=/bin"}, Cmd: command}, registry.Layer(t, files...))
 	dir := t.TempDir()
-	archive := filepath.Join(dir, "busybox:latest.tar")
-	if err := tarball.WriteToFile(archive, name.MustParseReference("busybox"), image); err != nil {
-		t.Fatal(err)
-	}
+	archive := filepath.Join(dir, repository+":latest.tar")
+	reference, err := name.ParseReference(repository)
+	e2e.NoError(t, err)
+	e2e.NoError(t, tarball.WriteToFile(archive, reference, image))
 	return dir
 }

@@ -1,0 +1,76 @@
+package daemon
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"muster/node/config"
+)
+
+func TestLoginCommandNamesAReachableAddress(t *testing.T) {
+	const pinned = " --fingerprint sha256:00"
+	for _, test := range []struct {
+		cfg        config.Config
+		line, note string
+	}{
+		{config.Config{API: "127.0.0.1:5050", AdvertiseIP: "203.0.113.1"}, "https://127.0.0.1:5050" + pinned, "`api: 0.0.0.0"},
+		{config.Config{API: publicAPI, Listen: "203.0.113.1"}, "https://203.0.113.1:5050" + pinned, "port 5050"},
+		{config.Config{API: publicAPI, Listen: "10.0.0.1"}, "https://10.0.0.1:5050" + pinned, "set advertise_ip"},
+		{config.Config{API: publicAPI, Listen: "2001:db8::1"}, "'https://[2001:db8::1]:5050'" + pinned, "port 5050"},
+		{config.Config{API: "10.0.0.1:6000", AdvertiseIP: "203.0.113.1"}, "https://203.0.113.1:6000" + pinned, "port 6000"},
+		{config.Config{API: publicAPI, AdvertiseAPI: "203.0.113.2:443"}, "https://203.0.113.2:443" + pinned, "port 443"},
+		{config.Config{API: publicAPI, Listen: "203.0.113.1", TLSCert: "a.pem", Hostname: "hq"}, "https://hq:5050", "tls_cert"},
+	} {
+		line, notes := loginCommandLine(test.cfg, "sha256:00")
+		if line != "muster login "+test.line || !strings.Contains(strings.Join(notes, " "), test.note) {
+			t.Errorf("got %q and %q, want %q and a note with %q", line, notes, test.line, test.note)
+		}
+	}
+}
+
+func TestStartIsRejectedIfTheServiceCannotRunTheNode(t *testing.T) {
+	for _, test := range []struct{ systemctl, variable, args, want string }{
+		{"", "", "", "Repeat the command without --start, and then run `muster daemon`"},
+		{"echo not booted >&2; exit 1", "", "", "not booted\nNothing was changed"},
+		{"echo not-found", "", "", `"not-found"`},
+		{"echo loaded", "", "--dir data", "does not get --dir"},
+		{"echo loaded", "MUSTER_NAME", "", "does not get $MUSTER_NAME"},
+	} {
+		t.Run(test.want, func(t *testing.T) {
+			dir := t.TempDir()
+			t.Chdir(dir)
+			t.Setenv("PATH", dir)
+			if test.variable != "" {
+				t.Setenv(test.variable, "value")
+			}
+			if test.systemctl != "" {
+				if err := os.WriteFile(filepath.Join(dir, "systemctl"), []byte("#!/bin/sh\n"+test.systemctl), 0o755); err != nil {
+					t.Fatal(err)
+				}
+			}
+			c := joinCommand()
+			c.SilenceErrors, c.SilenceUsage = true, true
+			c.SetArgs(strings.Fields("--start token " + test.args))
+			if err := c.ExecuteContext(t.Context()); err == nil || !strings.Contains(err.Error(), test.want) {
+				t.Errorf("got %v", err)
+			}
+		})
+	}
+}
+
+func TestInitWithoutStartPrintsCommandsForSudo(t *testing.T) {
+	t.Setenv("SUDO_USER", "alice")
+	dir, out, c := t.TempDir(), &strings.Builder{}, initCommand()
+	c.SetOut(out)
+	c.SetArgs([]string{"--admin", "alice", "--dir", dir})
+	if err := c.ExecuteContext(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"sudo muster daemon --dir=", "sudo muster join muster2-", "  muster login https://127.0.0.1:"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("%q is not in:\n%s", want, out)
+		}
+	}
+}
