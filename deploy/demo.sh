@@ -19,7 +19,7 @@ show() { # show COMMAND…: prints the command and runs it
 		line+=" $word"
 	done
 	echo "$dim\$$line$plain"
-	"$@"
+	MUSTER_TABLE_WIDTH=120 "$@"
 }
 stop() {
 	[ -z "$subscriber" ] || { kill "$subscriber" 2>/dev/null && wait "$subscriber" || true; }
@@ -57,7 +57,7 @@ address() { "$muster" node status --api "$asked" | awk -v n="$1" '$1 == n { for 
 voters() { [ "$("$muster" node status --api "$asked" | awk '$2 == "leader" || $2 == "voter"' | wc -l)" = 3 ]; }
 running() { [ "$("$muster" task list --api "$asked" | awk '$2 == "RUNNING"' | wc -l)" = "$1" ]; }
 measured() {
-	"$muster" task usage --wide --api "$asked" |
+	"$muster" task usage --api "$asked" |
 		awk -F '  +' 'NR == 1 { while ($++c != "CPU TIME" && c < NF); next } $1 ~ /^count/ && $c + 0 >= 0.3' | grep -q .
 }
 offered() { "$muster" framework offers --api "$asked" | grep -q by-hand; }

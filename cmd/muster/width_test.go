@@ -13,7 +13,7 @@ import (
 )
 
 // The demo's two widest tables stand for the others. `make test-demo` checks all of its output.
-func TestWideTablesFit120ColumnsInAPipe(t *testing.T) {
+func TestTablesInPipeAreLimitedOnlyOnRequest(t *testing.T) {
 	const task = "shop.instance-0c55d0b9-633b-436c-8dec-a3899f034dc7._app.1"
 	responses := map[string]any{
 		"/muster/v1/usage": apitypes.UsageView{Node: "single", Tasks: []apitypes.TaskUsage{{TaskID: task, Revocable: true}}},
@@ -29,10 +29,11 @@ func TestWideTablesFit120ColumnsInAPipe(t *testing.T) {
 		}
 	}))
 	defer node.Close()
-	for line, wantFit := range map[string]bool{
-		"task usage": true, "task usage --wide": false, "usage": false,
-		"node oversubscription": true, "node oversubscription --wide": false, "oversubscription": false,
+	for _, test := range []struct{ line, limit string }{
+		{"task usage", "120"}, {"task usage", ""}, {"node oversubscription", "120"}, {"node oversubscription", ""},
 	} {
+		line, wantFit := test.line, test.limit != ""
+		t.Setenv("MUSTER_TABLE_WIDTH", test.limit)
 		c, out, width := root(), &strings.Builder{}, 0
 		c.SetOut(out)
 		c.SetArgs(append(strings.Fields(line), "--api", node.URL))

@@ -15,7 +15,7 @@ import (
 )
 
 func agentsCommand() *cobra.Command {
-	c := cli.QueryCommand("agents", "List agents and their resources", func(c *cobra.Command, nodes *client.Client) error {
+	return cli.QueryCommand("agents", "List agents and their resources", func(c *cobra.Command, nodes *client.Client) error {
 		r, err := nodes.Get(c.Context(), master.Call_GET_AGENTS)
 		if err != nil {
 			return err
@@ -34,7 +34,6 @@ func agentsCommand() *cobra.Command {
 			for _, a := range r.GetGetAgents().GetRecoveredAgents() {
 				rows = append(rows, []string{a.GetId().GetValue(), a.GetHostname(), resolve.AwaitedLabel})
 			}
-			out.FitUnlessWide(c)
 			out.SetOptionalColumns("API", "OFFERED")
 			out.Table([]string{"AGENT", "HOST", "STATE", "CPUS", "MEM MB", "DISK MB", "OFFERED", "API"}, rows)
 			if names := unresponsiveNodes(c, nodes, rows); len(names) > 0 {
@@ -47,8 +46,6 @@ func agentsCommand() *cobra.Command {
 			}
 		})
 	})
-	output.AddWideFlag(c)
-	return c
 }
 
 // unusableAgents returns, by agent ID, why the disk or kernel of an agent cannot run tasks.

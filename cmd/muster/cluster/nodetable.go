@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"net/url"
 	"slices"
 	"strings"
@@ -57,12 +58,12 @@ func nodesCommand() *cobra.Command {
 			Nodes []nodeStatus `json:"nodes"`
 		}{view, joinNodes(view, rows, filter.IsZero())}
 		return output.Show(c, result, func(out *output.Printer) {
-			if wide || filter.IsZero() || output.Width(out.W) > 0 { // a pipe gets all columns of a filtered table
-				out.FitUnlessWide(c)
-			}
 			if len(rows) == 0 && filter.IsZero() {
 				printNodes(out, view, states)
 				return
+			}
+			if wide {
+				out.Width = math.MaxInt32
 			}
 			printNodeTable(out, result.Nodes, states)
 			printLeaderNote(out, view)
@@ -70,7 +71,7 @@ func nodesCommand() *cobra.Command {
 	}
 	c := cli.QueryCommand("nodes", "List and filter nodes, with their state, labels, disk usage and service health", run)
 	c.Example = `  muster node status --with-label country=no --health unhealthy`
-	c.Flags().BoolVar(&wide, "wide", false, "show all columns; a pipe otherwise gets at most the first eight, unless you filter")
+	c.Flags().BoolVar(&wide, "wide", false, "show all columns; a pipe otherwise gets the first eight, unless you filter")
 	cli.AddNodeFilterFlags(c, &filter)
 	filter.AddFlag(c, "offline-for", "offline_for", "select the nodes whose last contact was at least `DURATION` ago")
 	filter.AddFlag(c, "service", "service", "select the nodes of this `SERVICE`, and show only its health")
@@ -157,6 +158,7 @@ func printNodeTable(out *output.Printer, list []nodeStatus, states func(apitypes
 		rows = append(rows, append(nodeCells(n.NodeView, states),
 			n.SiteName, n.Pool, strings.Join(n.Labels, ","), n.OS, disk, contact, describeHealth(n.Row)))
 	}
+	out.WidenHint = "use --wide"
 	out.SetOptionalColumns("PEER", "AGENT", "API", "ZONE", "OS", "CONTACT", "POOL", "VERSION", "SITE", "LABELS")
 	out.Table(slices.Concat(nodeHeads, []string{"SITE", "POOL", "LABELS", "OS", "DISK", "CONTACT", "SERVICES"}), rows)
 }

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"os"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -40,6 +42,9 @@ func WantsJSON(c *cobra.Command) (bool, error) {
 	return format == "json", err
 }
 
+// widthVariable limits the width of tables also in a pipe, where scripts otherwise get all columns.
+const widthVariable = "MUSTER_TABLE_WIDTH"
+
 // Show prints v as WantsJSON if -o json is set, and otherwise calls table.
 func Show(c *cobra.Command, v any, table func(*Printer)) error {
 	asJSON, err := WantsJSON(c)
@@ -50,6 +55,11 @@ func Show(c *cobra.Command, v any, table func(*Printer)) error {
 		return WriteJSON(c.OutOrStdout(), v, "  ")
 	}
 	p := &Printer{W: c.OutOrStdout()}
+	if text := os.Getenv(widthVariable); text != "" {
+		if p.Width, err = strconv.Atoi(text); err != nil || p.Width < 1 {
+			return fmt.Errorf("$%s: got %q, expected a number of columns, such as 120", widthVariable, text)
+		}
+	}
 	table(p)
 	return p.Err
 }
@@ -61,13 +71,20 @@ type Printer struct {
 	Err   error
 	spare []string // columns to omit when a table is too wide
 
-	widenHint string // how to see the omitted columns [pipe the output]
+	WidenHint string // how to see the omitted columns [pipe the output]
 }
 
 // Line prints a line with its arguments escaped.
 func (p *Printer) Line(format string, args ...any) {
 	if p.Err == nil {
 		_, p.Err = Fprintf(p.W, format+"\n", args...)
+	}
+}
+
+// Paragraph prints escaped text, wrapped at the width of tables.
+func (p *Printer) Paragraph(text string) {
+	for _, line := range wrap(Escape(text), cmp.Or(p.Width, Width(p.W), math.MaxInt32)) {
+		p.Line("%s", line)
 	}
 }
 
@@ -88,34 +105,7 @@ func (p *Printer) Columns(rows [][]string) {
 	rows, leftOut := fit(rows, cmp.Or(p.Width, Width(p.W)), p.spare)
 	_, p.Err = io.WriteString(p.W, align(rows))
 	if len(leftOut) > 0 && p.Width == 0 {
-		p.Line("")
-		p.Paragraph(fmt.Sprintf("columns not shown: %s; widen the terminal or %s to see them",
-			strings.Join(slices.Compact(leftOut), ", "), cmp.Or(p.widenHint, "pipe the output")))
-	}
-}
-
-// Paragraph prints escaped text, wrapped at standardWidth.
-func (p *Printer) Paragraph(text string) {
-	for _, line := range wrap(Escape(text), standardWidth) {
-		p.Line("%s", line)
-	}
-}
-
-// standardWidth is the width of output that has no terminal to fit, such as a log.
-const standardWidth = 120
-
-// AddWideFlag adds --wide to a command that calls FitUnlessWide.
-func AddWideFlag(c *cobra.Command) {
-	c.Flags().Bool("wide", false, fmt.Sprintf("show all columns, instead of fitting the terminal or %d characters", standardWidth))
-}
-
-// FitUnlessWide fits later tables to the terminal or else to standardWidth, unless c has --wide set. A hidden, older
-// spelling of a command still writes all columns to a pipe, because scripts rely on them.
-func (p *Printer) FitUnlessWide(c *cobra.Command) {
-	p.widenHint = "use --wide"
-	if c.Flag("wide").Value.String() == "true" {
-		p.Width = math.MaxInt32
-	} else if Width(p.W) == 0 && !c.Hidden {
-		p.Width = standardWidth
+		p.Line("\ncolumns not shown: %s; widen the terminal or %s to see them",
+			strings.Join(slices.Compact(leftOut), ", "), cmp.Or(p.WidenHint, "pipe the output"))
 	}
 }

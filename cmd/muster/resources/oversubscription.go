@@ -32,10 +32,7 @@ func oversubscriptionCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return output.Show(c, views, func(out *output.Printer) {
-				out.FitUnlessWide(c)
-				printOversubscription(out, views, back)
-			})
+			return output.Show(c, views, func(out *output.Printer) { printOversubscription(out, views, back) })
 		})
 	c.Long = `Shows how each node oversubscribes its CPUs and memory, and the latest QoS corrections applied to
 revocable tasks.
@@ -51,7 +48,6 @@ revocable tasks.
 Use --since to show the history.`
 	c.Example = "  muster node oversubscription --since 1h\n  muster node oversubscription rack1-a --since 24h -o json"
 	c.Flags().Var((*setting.DurationFlag)(&back), "since", "also show the history for this period, up to 24h")
-	output.AddWideFlag(c)
 	return c
 }
 

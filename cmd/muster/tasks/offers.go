@@ -13,7 +13,7 @@ import (
 )
 
 func offersCommand() *cobra.Command {
-	c := cli.QueryCommand("offers", "List outstanding resource offers", func(c *cobra.Command, nodes *client.Client) error {
+	return cli.QueryCommand("offers", "List outstanding resource offers", func(c *cobra.Command, nodes *client.Client) error {
 		r, err := nodes.Get(c.Context(), master.Call_GET_FRAMEWORKS)
 		if err != nil {
 			return err
@@ -27,12 +27,9 @@ func offersCommand() *cobra.Command {
 			}
 		}
 		return output.Show(c, rawList(list), func(out *output.Printer) {
-			out.FitUnlessWide(c)
 			out.Table([]string{"OFFER", "FRAMEWORK", "ROLE", "HOST", "RESOURCES"}, rows)
 		})
 	})
-	output.AddWideFlag(c)
-	return c
 }
 
 func rawList(list []*mesos.Offer) []json.RawMessage {

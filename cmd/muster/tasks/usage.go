@@ -26,14 +26,12 @@ func usageCommand() *cobra.Command {
 			}
 		}
 		return output.Show(c, views, func(out *output.Printer) {
-			out.FitUnlessWide(c)
 			out.SetOptionalColumns("BY", "SWITCHES", "P99 WAIT", "PREEMPTED", "WAITED", "DAY P99", "MAX", "THROTTLED", "CPU TIME", "WRITTEN", "READ", "NET RX/TX", "MINUTE")
 			out.Table([]string{"TASK", "NODE", "CPUS", "MINUTE", "MAX", "DAY P99", "CPU TIME", "THROTTLED", "WAITED", "PREEMPTED", "P99 WAIT", "SWITCHES", "MEM", "READ", "WRITTEN", "NET RX/TX", "BY"}, rows)
 		})
 	})
 	c.Long = `Shows the measured resource usage of running tasks. A pod's row is the total of its tasks, which are
 listed below it, indented.`
-	output.AddWideFlag(c)
 	c.AddCommand(usageExportCommand())
 	return c
 }
