@@ -24,6 +24,7 @@ const referenceIntro = `# CLI
 This generated page lists every command and its flags. "muster COMMAND --help" adds details and examples.
 Most commands are a noun and a verb, such as "list", "show" or "rm". [Older spellings](#older-spellings) work too.
 Flags listed after "settings:" set the [settings](settings.md) of the same name, and "--config" names their file.
+Tables fit the terminal. A pipe gets all columns, unless "MUSTER_TABLE_WIDTH" sets a limit.
 
 Commands that call the cluster accept these flags:
 

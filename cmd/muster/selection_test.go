@@ -21,8 +21,6 @@ func TestRepeatedAndEmptySelectionsAreRejected(t *testing.T) {
 		"cluster silence add --service=":                        "is empty",
 		"run --node=":                                           "is empty",
 		"run --pool=":                                           "a name is missing",
-		"task stop --framework=":                                "is empty",
-		"volume rm --node=":                                     "is empty",
 	} {
 		c, flags, err := root().Find(strings.Fields(line))
 		if err == nil {

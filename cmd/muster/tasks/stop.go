@@ -81,8 +81,7 @@ The task's framework is notified and may start a replacement. To stop a service 
 
 Stopping one task of a pod stops the whole pod. A task on an unreachable agent is stopped when the
 agent reconnects.`
-	cli.AddConditionFlag(c, &framework, "framework",
-		"framework of the tasks: an ID, ID prefix or suffix, or name (default: any)")
+	c.Flags().StringVar(&framework, "framework", "", "framework of the tasks: an ID, ID prefix or suffix, or name (default: any)")
 	c.Flags().BoolVar(&noWait, "no-wait", false, "do not wait for the tasks to stop")
 	return c
 }
