@@ -24,6 +24,7 @@ func TestAllRemovedMembersAreRejected(t *testing.T) {
 	}
 	c.Stop(2)
 	c.Announce(0, l)
+	at := c.Mesh(3).Token().Addresses // the other nodes delete them, and could then not even try
 	refused := func(by int) {
 		t.Helper()
 		var err error
@@ -31,7 +32,7 @@ func TestAllRemovedMembersAreRejected(t *testing.T) {
 			if time.Now().After(until) {
 				t.Fatalf("timed out waiting for node %d to reject the removed member; last error: %v", by, err)
 			}
-			_, err = c.Mesh(by).Dial(t.Context(), gone, "echo")
+			_, err = c.Mesh(by).DialAt(t.Context(), gone, at, "echo")
 		}
 	}
 	refused(0)
