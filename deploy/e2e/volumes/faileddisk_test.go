@@ -136,24 +136,20 @@ func (c *diskCluster) addWebhook(text string) *atomic.Bool {
 	return &received
 }
 
-// expectRecovery sends requests for at least 15 seconds, and until 50 in a row have succeeded. That must happen before the
-// leader would mark the node unreachable.
+// expectRecovery sends requests for 15 seconds. Only those of the first 10 may fail.
 func expectRecovery(t *testing.T, client *http.Client, url string) {
-	var failed, inARow int
+	var sent, failed int
 	var last time.Duration
-	client.Timeout = e2e.AttemptTimeout
-	began := time.Now()
-	for tick := time.Tick(time.Second / 10); time.Since(began) < 15*time.Second || inARow < 50; <-tick {
-		inARow++
+	client.Timeout = time.Second
+	for began, tick := time.Now(), time.Tick(time.Second/10); time.Since(began) < 15*time.Second; <-tick {
+		sent++
 		if at := time.Since(began); e2e.BodyOrError(client.Get(url)) != "ok" {
-			failed, last, inARow = failed+1, at, 0
-		}
-		if last > e2e.Timeout {
-			t.Fail()
-			break
+			failed, last = failed+1, at
 		}
 	}
-	t.Logf("%s: %d requests failed, the last after %v", url, failed, last)
+	if t.Logf("%s: %d of %d requests failed, the last after %v", url, failed, sent, last); last > 10*time.Second {
+		t.Fail()
+	}
 }
 
 func TestClusterOutlivesReadOnlyDisk(t *testing.T) {
