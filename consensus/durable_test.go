@@ -174,9 +174,8 @@ func TestSnapshotReplacesLog(t *testing.T) {
 		}
 		n = c.leader(5 * time.Second)
 		c.requireOps(n, acked)
-		if got := n.replica.configIndex(); got < index {
-			t.Errorf("the log index of the Raft configuration is %d, want at least %d", got, index)
-		}
+		// A leader starts as soon as it has applied all operations, which can be before a later change of members.
+		c.until(time.Second, "the latest Raft configuration", func() bool { return n.replica.configIndex() >= index })
 		c.run("n5")
 		c.settled(5*time.Second, 3, 2)
 		for _, e := range n.Status().Events {
