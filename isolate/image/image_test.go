@@ -201,11 +201,17 @@ func TestLayerWithWrongDigestIsRejected(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	img := registry.Image(t, v1.Config{}, text(t, "a", "good"), text(t, "b", "good"))
 	full := r.Push("bad:1", img)
+	good, _ := layerDigest(t, img, 0)
 	digest, size := layerDigest(t, img, 1)
+	goodRequested := make(chan struct{})
 	r.Intercept = func(w http.ResponseWriter, q *http.Request) bool {
+		if strings.HasSuffix(q.URL.Path, good) {
+			close(goodRequested)
+		}
 		if !strings.HasSuffix(q.URL.Path, digest) {
 			return false
 		}
+		<-goodRequested // otherwise that request could arrive after the pull has failed, and count toward the next one
 		fmt.Fprint(w, strings.Repeat("x", size))
 		return true
 	}
