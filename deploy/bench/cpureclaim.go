@@ -22,12 +22,19 @@ func cpuReclaim(ctx context.Context, m *machine) (o outcome, err error) {
 	args := append(slices.Clone(quickOversubscription), "--oversubscription-system-cpus", fmt.Sprint(runtime.NumCPU()-2))
 	err = withClusterOf(ctx, m, testbed.Config{Resources: "cpus:2;mem:2048;disk:1024", Args: args}, func(c *testbed.Cluster) error {
 		return withFramework(ctx, c.Machines[0], func(owner *framework) (err error) {
-			r := reclaimRun{node: c.Machines[0], owner: owner}
+			r := reclaimRun{node: c.Machines[0], owner: owner, ids: map[string]string{}}
+			if err := r.startOwnerTasks(ctx); err != nil {
+				return err
+			}
 			if r.batch, err = subscribe(ctx, r.node.API(), mesos.FrameworkInfo_Capability_REVOCABLE_RESOURCES); err != nil {
 				return err
 			}
 			defer func() { err = errors.Join(err, r.batch.close()) }()
-			if err := r.startTasks(ctx); err != nil {
+			busy := shellArgs(fmt.Sprintf(spinOnCPU, 1))
+			err = r.start(ctx, r.batch,
+				tasks{prefix: "old", cpus: .1, revocable: true, argv: busy},
+				tasks{prefix: "young", cpus: .8, revocable: true, argv: busy})
+			if err != nil {
 				return err
 			}
 			o, err = r.contend(ctx)
@@ -43,24 +50,33 @@ type reclaimRun struct {
 	ids          map[string]string // the task IDs by name
 }
 
-// startTasks starts a server and its rival, which will share the first CPU, and two busy revocable tasks on the second.
-func (r *reclaimRun) startTasks(ctx context.Context) error {
-	const waiting, spinning = "until [ -e go ]; do sleep 0.05; done; ", "exec taskset -c %d sh -c 'while :; do :; done'"
-	shell := func(command string) []string { return []string{"/bin/sh", "-c", command} }
-	r.ids = map[string]string{}
+const spinOnCPU = "exec taskset -c %d sh -c 'while :; do :; done'"
+
+func shellArgs(command string) []string { return []string{"/bin/sh", "-c", command} }
+
+// startOwnerTasks starts a server and its rival, which will share the first CPU. It leaves later offers to others.
+func (r *reclaimRun) startOwnerTasks(ctx context.Context) error {
+	waiting := shellArgs("until [ -e go ]; do sleep 0.05; done; " + fmt.Sprintf(spinOnCPU, 0))
 	// The kernel splits the weight of the containers' parent cgroup among the CPUs, in proportion to the weight of the
 	// tasks on each. If the server had a high weight, the revocable tasks would get no time on the second CPU.
-	for _, t := range []tasks{
-		{prefix: "server", cpus: .02, argv: shell(waiting + fmt.Sprintf(spinning, 0))},
-		{prefix: "rival", cpus: .02, argv: shell(waiting + fmt.Sprintf(spinning, 0))},
-		{prefix: "spare", cpus: 1.76, argv: shell("exec sleep 9000")},
-		{prefix: "old", cpus: .1, revocable: true, argv: shell(fmt.Sprintf(spinning, 1))},
-		{prefix: "young", cpus: .8, revocable: true, argv: shell(fmt.Sprintf(spinning, 1))},
-	} {
-		f := r.owner
-		if t.n = 1; t.revocable {
-			f = r.batch
-		}
+	err := r.start(ctx, r.owner,
+		tasks{prefix: "server", cpus: .02, argv: waiting},
+		tasks{prefix: "rival", cpus: .02, argv: waiting},
+		tasks{prefix: "spare", cpus: 1.76, argv: shellArgs("exec sleep 9000")})
+	if err != nil {
+		return err
+	}
+	rest, err := r.owner.take(ctx, "", 0, false)
+	if err != nil {
+		return err
+	}
+	return errors.Join(r.owner.session.Suppress(ctx), r.owner.session.Decline(ctx, 0, rest[0].GetId()))
+}
+
+// start runs one task of each kind, in order.
+func (r *reclaimRun) start(ctx context.Context, f *framework, kinds ...tasks) error {
+	for _, t := range kinds {
+		t.n = 1
 		ids, _, err := f.launch(ctx, t)
 		if err != nil {
 			return err
