@@ -1,8 +1,11 @@
 package main
 
 import (
+	"errors"
 	"strings"
 	"testing"
+
+	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/rollouts"
 )
@@ -32,5 +35,31 @@ func TestRepeatedAndEmptySelectionsAreRejected(t *testing.T) {
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got error %v, want %q", line, err, want)
 		}
+	}
+}
+
+func TestNoCommandDropsOrWidensSelection(t *testing.T) {
+	checked := 0
+	var visit func(c *cobra.Command)
+	visit = func(c *cobra.Command) {
+		for _, name := range []string{"node", "pool", "group"} {
+			f := c.Flags().Lookup(name)
+			if f == nil || f.Value.String() != "" && f.Value.String() != "[]" { // an older spelling shares the value
+				continue
+			}
+			if checked++; name == "node" && f.Value.Set("") == nil {
+				t.Errorf("%s accepts an empty --node", c.CommandPath())
+			}
+			if f.Value.Type() == "string" && errors.Join(f.Value.Set("a"), f.Value.Set("b")) == nil &&
+				!strings.Contains(f.Value.String(), "a") {
+				t.Errorf("%s drops the first of two --%s flags", c.CommandPath(), name)
+			}
+		}
+		for _, sub := range c.Commands() {
+			visit(sub)
+		}
+	}
+	if visit(root()); checked < 30 {
+		t.Errorf("found only %d flags", checked)
 	}
 }

@@ -80,24 +80,32 @@ func SelectLabel(labels *map[string]string, label string) error {
 	return nil
 }
 
-// AddConditionFlag adds a flag that narrows a selection to one value. It rejects an empty value, which would select
-// everything, and a second value, which would replace the first.
-func AddConditionFlag(c *cobra.Command, value *string, flag, usage string) {
-	c.Flags().Var((*condition)(value), flag, usage)
+// AddSingleFlag adds a flag that names one object. It rejects a second value, which would replace the first.
+func AddSingleFlag(c *cobra.Command, value *string, flag, usage string) {
+	c.Flags().Var(&single{value: value}, flag, usage)
 }
 
-type condition string
+// AddConditionFlag is like AddSingleFlag, for a flag that narrows a selection. It also rejects an empty value, which
+// would select everything.
+func AddConditionFlag(c *cobra.Command, value *string, flag, usage string) {
+	c.Flags().Var(&single{value: value, required: true}, flag, usage)
+}
 
-func (c *condition) String() string { return string(*c) }
-func (c *condition) Type() string   { return "string" }
+type single struct {
+	value    *string
+	required bool
+}
 
-func (c *condition) Set(text string) error {
-	switch old := string(*c); {
-	case text == "":
+func (s *single) String() string { return *s.value }
+func (s *single) Type() string   { return "string" }
+
+func (s *single) Set(text string) error {
+	switch old := *s.value; {
+	case text == "" && s.required:
 		return errors.New("the value is empty: give one, or omit the flag")
 	case old != "" && old != text:
 		return fmt.Errorf("the flag already selects %q: run the command once for each value", old)
 	}
-	*c = condition(text)
+	*s.value = text
 	return nil
 }

@@ -66,7 +66,7 @@ attributes, but a node cannot set them itself. The change needs no restart.`
 	cli.AddSelectorFlags(c, &selected)
 	cli.AddAllNodesFlag(c, &all)
 	f := c.Flags()
-	f.StringVar(&change.Pool, "pool", "", "node pool to move the member to")
+	cli.AddSingleFlag(c, &change.Pool, "pool", "node pool to move the member to")
 	f.StringToStringVar(&change.Labels, "label", nil, "trusted label to set, as `KEY=VALUE` (repeatable)")
 	f.StringSliceVar(&change.RemoveLabels, "remove-label", nil, "`KEY` of a trusted label to remove (repeatable)")
 	f.BoolVar(&change.Force, "force", false, "use a new key even though other workers report it as an attribute")

@@ -76,7 +76,7 @@ Anyone who has the token can join, so keep --ttl and --uses small.`
 	c.Flags().Var((*setting.DurationFlag)(&ttl), "ttl", "how long the token is valid; 0 means no expiry")
 	c.Flags().Uint32Var(&uses, "uses", 1, "number of nodes that can join with the token; 0 means unlimited")
 	c.Flags().StringVar(&role, "role", "any", "role of the joining nodes: any, voter (runs no tasks), worker (never votes) or gateway (neither)")
-	c.Flags().StringVar(&nodePool, "pool", "", "node pool of the joining nodes (default: the pool default)")
+	cli.AddSingleFlag(c, &nodePool, "pool", "node pool of the joining nodes (default: the pool default)")
 	c.Flags().StringToStringVar(&labels, "label", nil, "trusted label of the joining nodes, as `KEY=VALUE` (repeatable)")
 	c.Flags().BoolVar(&temporary, "temporary", false, "the nodes are workers without volumes, and are removed after they disappear")
 	c.Flags().Var((*setting.DurationFlag)(&removeAfter), "remove-after", "how long a temporary node may be unresponsive")

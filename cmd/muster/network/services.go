@@ -43,7 +43,7 @@ func servicesCommand() *cobra.Command {
 		})
 	c.Long = `Lists the services and the VIP labels in a node's network map, with their ready backends and ingress routes.
 With SERVICE_NAME, such as db.shop.muster or /shop/db, it also lists the backends of that service.`
-	c.Flags().StringVar(&node, "node", "", "node whose map to read (default: the node that --api selects)")
+	cli.AddConditionFlag(c, &node, "node", "node whose map to read (default: the node that --api selects)")
 	return c
 }
 

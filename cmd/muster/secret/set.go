@@ -52,7 +52,8 @@ func (f *changeFlags) addNoRestart(c *cobra.Command) {
 }
 
 func (f *changeFlags) addScope(c *cobra.Command) {
-	c.Flags().StringVar(&f.scope.Group, "group", "", "allow the services and jobs in this group; / allows the whole cluster")
+	cli.AddSingleFlag(c, &f.scope.Group, "group",
+		"allow the services and jobs in this group; / allows the whole cluster")
 	c.Flags().StringVar(&f.scope.Role, "role", "", "allow the tasks of any framework in this resource role")
 }
 

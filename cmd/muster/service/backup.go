@@ -22,6 +22,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
@@ -181,7 +182,8 @@ func postForFrames(
 }
 
 func addNodeFlag(c *cobra.Command) {
-	c.Flags().String("node", "", "node of the group volume, or of the instance, as for a global service")
+	cli.AddConditionFlag(c, new(string), "node",
+		"node of the group volume, or of the instance, as for a global service")
 	c.MarkFlagsMutuallyExclusive("node", "index")
 }
 

@@ -26,7 +26,8 @@ import (
 
 // addGroupFlag adds --group to a command for backups, after its other flags.
 func addGroupFlag(c *cobra.Command) *cobra.Command {
-	c.Flags().String("group", "", "work on a group volume of this group; give the volume's name instead of SERVICE")
+	cli.AddSingleFlag(c, new(string), "group",
+		"work on a group volume of this group; give the volume's name instead of SERVICE")
 	for _, name := range []string{"index", "to", "confirm", "cancel", "revert", "yes", "detach"} {
 		if c.Flags().Lookup(name) != nil {
 			c.MarkFlagsMutuallyExclusive("group", name)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
@@ -35,7 +36,7 @@ func argumentFor(location string) string {
 
 func addReadFlags(c *cobra.Command) {
 	c.Flags().String("secret", "", secretHelp)
-	c.Flags().String("node", "", "read the backups only on this node")
+	cli.AddConditionFlag(c, new(string), "node", "read the backups only on this node")
 }
 
 // newReadRequest applies the flags of addReadFlags.

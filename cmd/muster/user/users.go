@@ -33,7 +33,7 @@ func userPath(name string) string { return users.Path + "/" + url.PathEscape(nam
 
 func addGrantFlags(c *cobra.Command, g *acl.Grant) {
 	c.Flags().StringVar((*string)(&g.Role), "role", "", "admin, deployer or viewer")
-	c.Flags().StringVar(&g.Group, "group", "", "limit a deployer or viewer to this service group, such as /shop")
+	cli.AddSingleFlag(c, &g.Group, "group", "limit a deployer or viewer to this service group, such as /shop")
 	roles := cobra.FixedCompletions([]string{"admin", "deployer", "viewer"}, cobra.ShellCompDirectiveNoFileComp)
 	_ = c.RegisterFlagCompletionFunc("role", roles) // cannot fail: the flag is defined above
 }

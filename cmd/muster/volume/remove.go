@@ -44,7 +44,7 @@ an entry in the trash. Delete a service's volume with "muster service wipe", and
 "muster volume destroy".`
 	c.Example = `  muster volume rm /shop/uploads --node node1
   muster volume rm 9c41d07be2a5 --erase`
-	c.Flags().StringVar(&node, "node", "", "node of the volume, if several nodes have one with this name")
+	cli.AddConditionFlag(c, &node, "node", "node of the volume, if several nodes have one with this name")
 	AddEraseFlag(c)
 	return c
 }
