@@ -48,8 +48,9 @@ func (e *Enforcer) updateQuarantine() {
 
 // checkQuarantine returns an error if a pod could inherit the access of another pod that had its address.
 func (e *Enforcer) checkQuarantine(address netip.Addr, s *sandbox) error {
+	policies := e.policies.Snapshot() // may be newer than the last sync
 	switch r := e.released[address]; {
-	case !e.policies.Snapshot().Listed, e.peers != nil && e.released == nil:
+	case !policies.Listed, (e.peers != nil || len(policies.Objects) > 0) && e.released == nil:
 		return errors.New("the node has not received the addresses that policies allow yet")
 	case r == nil, r.pod == s.ref:
 		return nil

@@ -72,3 +72,17 @@ func TestPodWaitsUntilTheQuarantinedAddressesAreKnown(t *testing.T) {
 		}
 	})
 }
+
+func TestPodWaitsIfTheFirstPoliciesArriveDuringItsAdmission(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		api := kubeapitest.New()
+		api.Put("networkpolicies", policyJSON("p", "far", "Ingress", ""))
+		e := newEnforcer("node1", api)
+		e.policies = kubeapi.StartCache[networkpolicy.Policy](t.Context(), e.cfg.API, networkpolicy.PoliciesPath, e.changed)
+		defer e.policies.Stop()
+		synctest.Wait()
+		if err := e.checkQuarantine(netip.MustParseAddr(addresses["web"]), &sandbox{id: "successor"}); err == nil {
+			t.Error("the pod was admitted before the node had read the quarantined addresses")
+		}
+	})
+}

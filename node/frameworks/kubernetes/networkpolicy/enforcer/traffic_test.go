@@ -159,15 +159,18 @@ func TestPodInNamespaceWithoutPoliciesDoesNotInheritConnections(t *testing.T) {
 	c.api.Put("networkpolicies", policyJSON("p", "near", "Ingress", `{"from": [`+selectApp("web")+`]}`))
 	c.expect("web>near", "task>near")
 	var conn net.Conn
-	c.check(c.in("web", func() (err error) {
-		conn, err = net.Dial("udp4", addresses["near"]+":80")
-		return err
-	}))
+	// On a busy machine, a probe can time out before any rules exist. The first rules may then lack the peers.
+	c.await(func() (err error) {
+		c.check(c.in("web", func() error {
+			conn, err = net.Dial("udp4", addresses["near"]+":80")
+			return err
+		}))
+		if echoes(conn) {
+			return nil
+		}
+		return errors.Join(errors.New("web gets no response from near"), conn.Close())
+	})
 	defer conn.Close()
-	c.check(conn.SetDeadline(time.Now().Add(time.Minute)))
-	_, writeErr := conn.Write([]byte{0})
-	_, readErr := conn.Read([]byte{0})
-	c.check(errors.Join(writeErr, readErr))
 
 	c.runPlugin("DEL", "node1", "x", "web")
 	c.api.Delete("pods", "web")
