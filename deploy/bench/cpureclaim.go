@@ -19,7 +19,8 @@ func cpuReclaim(ctx context.Context, m *machine) (o outcome, err error) {
 	if runtime.NumCPU() < 2 {
 		return o, cannot("needs two CPUs: one for non-revocable tasks and one for revocable tasks")
 	}
-	args := append(slices.Clone(quickOversubscription), "--oversubscription-system-cpus", fmt.Sprint(runtime.NumCPU()-2))
+	args := append(slices.Clone(quickOversubscription), "--oversubscription-system-cpus", fmt.Sprint(runtime.NumCPU()-2),
+		"--cgroups-separate-revocable=false") // so that PrioritizeCPU covers the revocable tasks
 	err = withClusterOf(ctx, m, testbed.Config{Resources: "cpus:2;mem:2048;disk:1024", Args: args}, func(c *testbed.Cluster) error {
 		return withFramework(ctx, c.Machines[0], func(owner *framework) (err error) {
 			r := reclaimRun{node: c.Machines[0], owner: owner, ids: map[string]string{}}
