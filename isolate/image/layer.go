@@ -206,7 +206,7 @@ func spaceFilter(ctx context.Context, findSpace spaceFinder) archive.Filter {
 			left.bytes = min(left.bytes, size+spaceCheckInterval)
 		}
 		if all += size; all > 4*left.disk { // the factor of 4 allows for overestimating small files
-			return false, fmt.Errorf("%w: a layer is too large for this disk: %w", isolate.ErrStart, unix.ENOSPC)
+			return false, fmt.Errorf("%w: a layer is too large for this disk: %w", isolate.ErrStart, noSpaceError{all, left})
 		}
 		left.bytes, left.files = left.bytes-size, left.files-1
 		return true, nil

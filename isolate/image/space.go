@@ -19,6 +19,15 @@ type noSpaceError struct {
 
 func (e noSpaceError) Unwrap() error { return unix.ENOSPC }
 
+// MissingBytes returns how much more space is needed at least, or 0 if inodes are missing. The agent deletes no other
+// data for an image that would still not fit.
+func (e noSpaceError) MissingBytes() int64 {
+	if e.left.files <= 0 {
+		return 0
+	}
+	return e.size - e.left.bytes
+}
+
 func (e noSpaceError) Error() string {
 	if e.left.files <= 0 {
 		return "not enough disk space for the image: too few inodes are free"

@@ -183,15 +183,44 @@ func (a *Agent) preventPodEvictions() {
 	}
 }
 
-// freeSpaceForStart handles a container start that has found the disk full. The space that it needs is unknown, so a
-// whole level is deleted before each retry. retry returns true if the disk is still too full.
-func (a *Agent) freeSpaceForStart(retry func() (full bool)) {
+// maxStartRetries limits the retries for an image whose size turns out to be larger each time.
+const maxStartRetries = 4
+
+// freeSpaceForStart handles a container start that has found the disk full. It evicts all caches, and deletes sandboxes
+// only if that does not help.
+func (a *Agent) freeSpaceForStart(retry func() error) {
 	all := diskspace.Request{Dir: a.cfg.Dir, BestEffort: true, Missing: func() int64 { return math.MaxInt64 }}
-	if a.freeSpaceOrWarn(all); !retry() {
-		return
-	}
-	all.UpTo = diskspace.Sandboxes
 	a.freeSpaceOrWarn(all)
-	a.keepFree(a.cfg.Dir, *a.cfg.Disk.Reserve, diskspace.Trash)
-	retry()
+	for range maxStartRetries {
+		cause := retry()
+		if !errors.Is(cause, unix.ENOSPC) {
+			return
+		}
+		shortage, known := errors.AsType[spaceShortage](cause)
+		if !known || shortage.MissingBytes() <= 0 {
+			all.UpTo = diskspace.Sandboxes
+			a.freeSpaceOrWarn(all)
+			a.keepFree(a.cfg.Dir, *a.cfg.Disk.Reserve, diskspace.Trash)
+			_ = retry() // the supervisor reports the result
+			return
+		}
+		if !a.freeSandboxBytes(shortage.MissingBytes()) {
+			return
+		}
+	}
+	_ = retry() // likewise
+}
+
+// spaceShortage is an error that knows how much space is missing at least.
+type spaceShortage interface {
+	error
+	MissingBytes() int64
+}
+
+// freeSandboxBytes frees the given number of bytes on the work directory's disk, or nothing if the sandboxes hold less.
+func (a *Agent) freeSandboxBytes(bytes int64) bool {
+	untilFull := a.missingBytes(a.cfg.Dir, 0, 0)
+	before := untilFull()
+	missing := func() int64 { return untilFull() - before + bytes }
+	return a.freeSpaceOrWarn(diskspace.Request{Dir: a.cfg.Dir, UpTo: diskspace.Sandboxes, Missing: missing})
 }

@@ -156,6 +156,30 @@ func TestStartOnFullDiskKeepsResultsIfImagesSuffice(t *testing.T) {
 	})
 }
 
+type oversizedImageError struct{ error }
+
+func (e oversizedImageError) Unwrap() error     { return e.error }
+func (oversizedImageError) MissingBytes() int64 { return 1 << 40 }
+
+func TestImageThatCannotFitDeletesNoResults(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var sandbox string
+		r := newRig(t, func(isolate.Spec) (b isolatetest.Behavior) {
+			if sandbox != "" {
+				b.StartErr = oversizedImageError{unix.ENOSPC}
+			}
+			return b
+		})
+		r.useImageDisk(50, 0)
+		defer r.ready().end()
+		sandbox = r.finishTask("done")
+		r.launch(frameworkInfo(), command("large"))
+		if r.pass(10 * time.Second); !exists(sandbox) {
+			t.Error("the sandbox of a finished task was deleted in vain")
+		}
+	})
+}
+
 func TestUnusedImagesAreEvictedBeforePods(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)

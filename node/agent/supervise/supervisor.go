@@ -46,7 +46,7 @@ type Supervisor struct {
 	driver      isolate.Driver
 	meter       Meter // if nil, containers are not measured
 	concurrency int
-	freeSpace   func(retry func() (full bool))
+	freeSpace   FreeSpace
 	counts      *state.Counters
 	log         *slog.Logger
 
@@ -62,9 +62,11 @@ type Supervisor struct {
 	retries  *loop.Pool            // pool for retrying failed destroys, which may never succeed
 }
 
-// New returns a Supervisor. Each of its pools runs at most the given number of jobs concurrently. If a start finds
-// the disk full, its job calls freeSpace, which must delete unused data and call retry.
-func New(l *loop.Loop, d isolate.Driver, m Meter, concurrency int, freeSpace func(retry func() (full bool)),
+// FreeSpace is called in the job of a start that has found the disk full. It may delete unused data and call retry.
+type FreeSpace func(retry func() error)
+
+// New returns a Supervisor. Each of its pools runs at most the given number of jobs concurrently.
+func New(l *loop.Loop, d isolate.Driver, m Meter, concurrency int, freeSpace FreeSpace,
 	counts *state.Counters, log *slog.Logger) *Supervisor {
 	s := &Supervisor{loop: l, driver: d, meter: m, concurrency: concurrency, freeSpace: freeSpace, counts: counts,
 		log: log, exits: make(map[isolate.ID]*Exit), fetches: make(map[string]*loop.Pool),
@@ -84,9 +86,9 @@ func (s *Supervisor) Start(owner string, spec isolate.Spec, prepare func(*isolat
 		status, measured, err := s.start(ctx, spec, prepare)
 		if errors.Is(err, unix.ENOSPC) {
 			s.log.Info("not enough disk space for container, removing old files", "container_id", spec.ID, "err", err)
-			s.freeSpace(func() bool {
+			s.freeSpace(func() error {
 				status, measured, err = s.start(ctx, spec, prepare)
-				return errors.Is(err, unix.ENOSPC)
+				return err
 			})
 		}
 		return status, measured, err
