@@ -27,6 +27,8 @@ func (n *Node) affectedByDefault(ctx context.Context, d *versions.Default) ([]st
 	switch d {
 	case versions.ApprovedHostNames:
 		return n.admin.MembersWithUnapprovedNames(), nil
+	case versions.PrivateGroupImages:
+		return n.services.WorkloadsExceedingImageOwners(ctx)
 	case versions.SharedLimits:
 		return n.sharesNearNewLimits(ctx)
 	}

@@ -241,7 +241,7 @@ var kinds = map[Kind]struct {
 			"change its address with `muster cluster webhook set $ URL`"},
 	UpgradeBlocked: {Warning, "cluster", "versions", "The upgrade cannot continue", "see `muster upgrade status`"},
 	UpgradeNotFinished: {Info, "cluster", "versions", "The upgrade is not finished",
-		"once you no longer need a rollback, upgrade the CLI and run `muster upgrade finish`"},
+		"upgrade the CLI, and run `muster upgrade finish`, which rules out any rollback"},
 	DefaultsOutdated: {Info, "cluster", "versions", "The cluster lacks the current defaults",
 		"see `muster upgrade finish --adopt-defaults --dry-run`, and then run `muster upgrade finish --adopt-defaults`"},
 	LeaderNotAnnounced: {Warning, "cluster", "announce", "The leader is not announced in ZooKeeper",

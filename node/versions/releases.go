@@ -41,9 +41,13 @@ var (
 	EncryptedRecords = &Default{
 		Summary: "Stored passwords are encrypted, so a restore elsewhere needs the key from `muster secret key export`",
 	}
-	PrivateGroupImages = &Default{Summary: "A group's pushed image cannot be deployed with more access than the group has"}
-	ApprovedHostNames  = &Default{Summary: "A worker with a dot in its name needs the label tls-name for its certificate"}
-	DelayedAlerts      = &Default{Summary: "New webhooks for chat services and Alertmanager have a delay of two minutes"}
+	PrivateGroupImages = &Default{
+		Summary: "Only the services and jobs that already do so may give a group's pushed image more access than the group has",
+	}
+	ApprovedHostNames = &Default{
+		Summary: "A worker with a dot in its name loses it at its certificate's next renewal, unless it has the label tls-name",
+	}
+	DelayedAlerts = &Default{Summary: "New webhooks for chat services and Alertmanager have a delay of two minutes"}
 )
 
 // Releases lists the releases that changed the format or the defaults, oldest first. Only the last row may be edited.

@@ -218,6 +218,9 @@ func progress(s services.Summary) string {
 	if s.Old > 0 {
 		text += fmt.Sprintf(", %d on an older version", s.Old)
 	}
+	if s.Old > 0 && s.Unresponsive > 0 && !s.App.IsGlobal() {
+		text += "; the update may wait, because minimumHealthCapacity counts only instances on responding nodes"
+	}
 	if s.Canary != nil {
 		text = s.Canary.Message
 	}
