@@ -144,7 +144,7 @@ func Touch(t *testing.T, file string) {
 func FillDisk(t *testing.T, dir string) (room func()) {
 	t.Helper()
 	name := filepath.Join(dir, "fill")
-	f, err := os.Create(name)
+	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o666)
 	if err != nil {
 		t.Fatal(err)
 	}

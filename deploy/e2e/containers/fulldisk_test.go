@@ -51,7 +51,7 @@ func TestNodeWithAFullDisk_Long(t *testing.T) {
 		}
 	}
 	expectExits(f, "plain", "nested")
-	isFull(d)
+	keepFull(d, dir)
 	out, err := e2e.TryCLI("doctor", "--dir", d.Dir, "--api", d.API(), "-o", "json")
 	if err == nil || !strings.Contains(err.Error(), "1 check failed") {
 		t.Errorf("muster doctor should report one failed check: %s, %v", out, err)
@@ -61,7 +61,7 @@ func TestNodeWithAFullDisk_Long(t *testing.T) {
 	d.Kill()
 	d.Touch(f.ID(), "later", "go")
 	d.MustStart()
-	isFull(d)
+	keepFull(d, dir)
 	again := e2e.Subscribe(t, d, client.JSON, func(info *mesos.FrameworkInfo) { info.Id = f.Session.FrameworkID() })
 	expectExits(again, "later")
 	room()
@@ -69,10 +69,12 @@ func TestNodeWithAFullDisk_Long(t *testing.T) {
 	again.AwaitState(mesos.TaskState_TASK_FINISHED, "next")
 }
 
-// isFull waits until the agent's resources are no longer offered because its disk is full.
-func isFull(d *e2e.Node) {
+// keepFull waits until the agent's resources are no longer offered because its disk is full. It fills the space that
+// the agent frees in the meantime, as by deleting the custom executor's sandbox.
+func keepFull(d *e2e.Node, dir string) {
 	d.T.Helper()
 	e2e.Await(d.T, "the agent to be inactive", func() bool {
+		e2e.FillDisk(d.T, dir)
 		r, err := d.ClientAt(d.API(), client.JSON).Get(d.T.Context(), master.Call_GET_AGENTS)
 		all := r.GetGetAgents().GetAgents()
 		return err == nil && len(all) == 1 && !all[0].GetActive() && strings.Contains(strings.Join(all[0].GetWithheld(), ""), "is full, and no task can start")
