@@ -46,52 +46,41 @@ func TestRestartedNodeFindsMovedPeersThroughOneSavedPeer(t *testing.T) {
 
 // A dial must succeed even if the peer's old address now belongs to a listener that never responds.
 func TestDialReturnsWhenPeerConnectsFirst(t *testing.T) {
-	c := p2ptest.New(t, 2, withDebugLog)
-	// Retry, because a slow machine may need longer to start a node than the 3 s dial timeout.
-	for range 10 {
-		c.WaitConnected()
-		at, id := c.Mesh(1).Token().Addresses[0], c.Mesh(1).ID()
-		c.Stop(1)
-		silent, err := net.Listen("tcp", at)
+	const peer = voters
+	var moved bool
+	inFleet(t, voters+1, func(i int, cfg *p2p.Config) {
+		if i == peer && moved {
+			cfg.Listen = []string{addressOf(peer).String() + ":5056"}
+		}
+	}, func(t *testing.T, f fleet) {
+		id := f.Mesh(peer).ID()
+		f.Stop(peer)
+		silent, err := f.machine(peer).Listen(addressOf(peer).String() + ":5055")
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer silent.Close()
-		accepted, dialled := make(chan struct{}), make(chan error, 1)
+		elapse(10 * time.Millisecond) // the other nodes notice that the connections have closed
+		dialed := make(chan error, 1)
 		go func() {
-			for t.Context().Err() == nil {
-				s, err := c.Mesh(0).Dial(t.Context(), id, "echo")
-				if err == nil {
-					s.Close()
-				}
-				select {
-				case <-accepted:
-					dialled <- err
-					return
-				default: // the dial started before the silent listener existed
-				}
+			s, err := f.Mesh(1).Dial(t.Context(), id, "echo")
+			if err == nil {
+				err = s.Close()
 			}
+			dialed <- err
 		}()
-		err = silent.(*net.TCPListener).SetDeadline(time.Now().Add(2 * host.DialTimeout))
-		if err != nil {
-			t.Fatal(err)
+		if elapse(host.DialTimeout / 3); len(dialed) > 0 {
+			t.Fatalf("Dial() = %v before the peer has started, want it to wait for the silent listener", <-dialed)
 		}
-		conn, err := silent.Accept()
-		if err == nil {
-			defer conn.Close()
+		moved = true
+		f.Start(peer).Handle("echo", func(_ context.Context, s host.Stream) { s.Close() })
+		if elapse(host.DialTimeout / 3); len(dialed) == 0 {
+			t.Fatal("Dial() is still pending, want the peer's incoming connection to complete it")
 		}
-		close(accepted)
-		began := time.Now()
-		c.Start(1).Handle("echo", func(_ context.Context, s host.Stream) { s.Close() })
-		came := <-dialled
-		// The peer may connect before its handler is registered.
-		if err != nil || came != nil && !errors.Is(came, host.ErrNoProtocol) {
-			t.Log(err, came)
-		} else if time.Since(began) < 2*time.Second {
-			return
+		if err := <-dialed; err != nil {
+			t.Errorf("Dial() = %v, want a stream on the peer's incoming connection", err)
 		}
-	}
-	t.Error("expected an incoming connection to cancel a pending dial, but that happened in none of the attempts")
+	})
 }
 
 // Two sites must reconnect after a partition in which nodes 0 and 1 restarted at new addresses. These two nodes then
