@@ -230,6 +230,7 @@ func (d *Directory) FeedState(now time.Time) (live, complete bool) {
 	if d.leader() == d.self {
 		return true, true
 	}
+	d.updateLed(now)
 	live = d.reporter != "" && d.aliveNow(d.reporter, now)
 	return live, live && d.complete
 }

@@ -168,16 +168,17 @@ func (d *Directory) ConfirmLeader(p identity.PeerID, now time.Time) {
 func (d *Directory) HasLiveLeader(now time.Time) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.isLed(now)
+	d.updateLed(now)
+	return d.led
 }
 
-func (d *Directory) isLed(now time.Time) bool {
-	return d.leader() == d.self || d.aliveNow(d.leader(), now) && now.Before(d.leadsUntil)
-}
-
-// updateLed notifies the watchers if the result of Led has changed. The caller must hold d.mu.
+// updateLed notifies the watchers if the result of HasLiveLeader has changed. The caller must hold d.mu.
+//
+// Readers call it too. The result depends on the time, so a reader can see a brief lapse that UpdateLiveness misses. If
+// that lapse were not recorded, its end would be no change, and the reader would wait forever.
 func (d *Directory) updateLed(now time.Time) {
-	if led := d.isLed(now); led != d.led {
+	led := d.leader() == d.self || d.aliveNow(d.leader(), now) && now.Before(d.leadsUntil)
+	if led != d.led {
 		d.led = led
 		d.notifyChanged(d.leader())
 	}
