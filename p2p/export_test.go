@@ -1,6 +1,14 @@
 package p2p
 
-import "muster/p2p/host"
+import (
+	"context"
+
+	"muster/p2p/host"
+)
+
+const FeedProtocol = feedProtocol
+
+func (m *Mesh) ServeFeed(ctx context.Context, s host.Stream) { m.serveFeed(ctx, s) }
 
 func (m *Mesh) AnnounceRecord() error { return m.announceRecord() }
 

@@ -1,9 +1,11 @@
 package p2p
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
@@ -29,6 +31,11 @@ const (
 	// surgeFeedPause is the minimum pause while many members are connecting. A starting node announces several records
 	// in quick succession, and the follower then has to verify only the last one.
 	surgeFeedPause = time.Second
+
+	// A follower reopens a faulty feed after feedRepairDelay, or after feedRepairEach times the cluster size if that is
+	// longer.
+	feedRepairDelay = 10 * time.Second
+	feedRepairEach  = 30 * time.Millisecond
 )
 
 var errFeedChanged = errors.New("the leader or the scope of the feed has changed")
@@ -139,6 +146,9 @@ func (m *Mesh) wantsAll(now time.Time) bool {
 	return m.directory.IsVoter(m.id.Peer) || now.Before(m.watch.ends()) && m.directory.Size() > directory.SmallCluster
 }
 
+// receiveFeed opens a feed and applies its updates until it fails. The leader sends each change only once, so a feed
+// also fails if it does not start, or if it has left this node without the record of a live member. The next feed then
+// begins with everything that this node lacks.
 func (m *Mesh) receiveFeed(ctx context.Context, leader identity.PeerID, all bool) error {
 	s, err := m.host.DialEarly(ctx, leader, feedProtocol)
 	if err != nil {
@@ -150,9 +160,17 @@ func (m *Mesh) receiveFeed(ctx context.Context, leader identity.PeerID, all bool
 	if err := host.WriteFrame(s, maxFeedRequest, request); err != nil {
 		return err
 	}
+	// Only the first byte has a deadline, because the first update can take long on a slow link.
+	r := bufio.NewReaderSize(s, 64)
+	if err = s.SetReadDeadline(m.feedRepairDeadline()); err == nil {
+		_, err = r.Peek(1)
+	}
+	if err = errors.Join(err, s.SetReadDeadline(time.Time{})); err != nil {
+		return err
+	}
 	var codec feedCodec
-	for {
-		u, err := codec.readUpdate(s)
+	for faulty := false; ; {
+		u, err := codec.readUpdate(r)
 		if err != nil {
 			return err
 		}
@@ -163,5 +181,20 @@ func (m *Mesh) receiveFeed(ctx context.Context, leader identity.PeerID, all bool
 			m.remember(p, addrs[:min(len(addrs), directory.MaxAddresses)])
 		}
 		m.directory.ApplyReports(leader, u, time.Now())
+		if !faulty && slices.ContainsFunc(u.Members, m.lacksLiveMember) {
+			faulty = true
+			if err := s.SetReadDeadline(m.feedRepairDeadline()); err != nil {
+				return err
+			}
+		}
 	}
+}
+
+// lacksLiveMember reports whether a status is about a live member whose record this node has rejected or deleted.
+func (m *Mesh) lacksLiveMember(s directory.Status) bool {
+	return s.Alive && m.directory.RecordOf(s.Peer) == nil
+}
+
+func (m *Mesh) feedRepairDeadline() time.Time {
+	return time.Now().Add(m.directory.ExtendTimeout(m.scaled(feedRepairDelay, feedRepairEach)))
 }
