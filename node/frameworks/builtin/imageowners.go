@@ -6,14 +6,20 @@ import (
 	"slices"
 	"strings"
 
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
 	"muster/offers/tenant"
 )
 
 // WorkloadsExceedingImageOwners returns the services and jobs that give a group's pushed image more access than the
 // group has.
-func (b *Schedulers) WorkloadsExceedingImageOwners(ctx context.Context) (ids []string, _ error) {
+func (b *Schedulers) WorkloadsExceedingImageOwners(ctx context.Context) ([]string, error) {
 	all, err := b.Definitions(ctx)
-	policy := b.policy()
+	return exceedingImageOwners(b.policy(), all), err
+}
+
+// exceedingImageOwners returns the sorted IDs of the definitions that PrivateGroupImages would reject if they were new.
+func exceedingImageOwners(policy placement.Policy, all map[string]*app.App) (ids []string) {
 	policy.PrivateGroupImages = func() bool { return true }
 	for _, id := range slices.Sorted(maps.Keys(all)) {
 		path := id
@@ -24,5 +30,5 @@ func (b *Schedulers) WorkloadsExceedingImageOwners(ctx context.Context) (ids []s
 			ids = append(ids, id)
 		}
 	}
-	return ids, err
+	return ids
 }
