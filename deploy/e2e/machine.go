@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net/netip"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"muster/deploy/testbed"
 	"muster/deploy/testbed/hosts"
@@ -217,22 +219,66 @@ func (m *Machine) HTTPGet(path string) string {
 }
 
 // Members returns the host's view of the membership, which is empty if the daemon does not respond.
-func (h *Machine) Members(args ...string) (m testbed.Members) {
-	if out, err := h.TryCLI(append([]string{"nodes", "-o", "json"}, args...)...); err != nil || json.Unmarshal(out, &m) != nil {
+func (h *Machine) Members(args ...string) testbed.Members {
+	m, err := h.tryMembers(args...)
+	if err != nil {
 		return testbed.Members{}
 	}
 	return m
 }
 
-// Sees reports whether the host knows a leader and considers exactly the named nodes alive.
-func (h *Machine) Sees(names []string, args ...string) bool {
-	m := h.Members(args...)
+func (h *Machine) tryMembers(args ...string) (m testbed.Members, _ error) {
+	out, err := h.TryCLI(append([]string{"nodes", "-o", "json"}, args...)...)
+	if err == nil {
+		err = json.Unmarshal(out, &m)
+	}
+	return m, err
+}
+
+// AwaitMembers waits until the host knows a leader and considers exactly the named nodes alive.
+func (h *Machine) AwaitMembers(names []string, args ...string) {
+	h.T.Helper()
+	var last error
+	var polls int
+	var took time.Duration
+	err := testbed.Await(h.T.Context(), h.Name+" to see "+strings.Join(names, " "), func() bool {
+		began := time.Now()
+		last = h.checkMembers(names, args...)
+		polls, took = polls+1, time.Since(began)
+		return last == nil
+	})
+	if err != nil {
+		h.T.Fatalf("%v; the last of %d polls took %v:\n%v", err, polls, took.Round(time.Millisecond), last)
+	}
+}
+
+// checkMembers returns an error for each way in which the host's view differs from what AwaitMembers waits for.
+func (h *Machine) checkMembers(names []string, args ...string) error {
+	m, err := h.tryMembers(args...)
+	if err != nil {
+		return fmt.Errorf("muster nodes: %w", err)
+	}
+	var errs []error
 	var alive []string
 	for _, n := range m.Nodes {
 		if n.Alive {
 			alive = append(alive, n.Name)
 		}
 	}
-	slices.Sort(alive)
-	return slices.Contains(alive, m.LeaderName()) && slices.Equal(alive, names)
+	for _, name := range names {
+		if i := slices.Index(alive, name); i >= 0 {
+			alive = slices.Delete(alive, i, i+1)
+		} else if slices.ContainsFunc(m.Nodes, func(n testbed.Member) bool { return n.Name == name }) {
+			errs = append(errs, fmt.Errorf("%s is not alive", name))
+		} else {
+			errs = append(errs, fmt.Errorf("%s is missing", name))
+		}
+	}
+	if len(alive) > 0 {
+		errs = append(errs, fmt.Errorf("unexpectedly alive: %s", strings.Join(alive, " ")))
+	}
+	if !slices.Contains(names, m.LeaderName()) {
+		errs = append(errs, fmt.Errorf("the leader is %q", m.LeaderName()))
+	}
+	return errors.Join(errs...)
 }

@@ -11,9 +11,10 @@ import (
 const Timeout = 60 * time.Second
 
 // pollInterval depends on how long a poll took. Cheap polls stay frequent, so that they see brief states. Costly ones,
-// such as CLI commands, become less frequent during a long wait.
+// such as CLI commands, become less frequent during a long wait. The pause is limited, so that one slow poll does not
+// use up the timeout.
 func pollInterval(took, waited time.Duration) time.Duration {
-	return max(5*time.Millisecond, 3*took, min(waited/10, 20*took, time.Second))
+	return max(5*time.Millisecond, min(3*took, 5*time.Second), min(waited/10, 20*took, time.Second))
 }
 
 // Await polls the function ok until it returns true. Polling is the only way to observe the state of another process.

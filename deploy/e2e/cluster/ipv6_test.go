@@ -33,7 +33,7 @@ func TestClusterOverIPv6(t *testing.T) {
 	formWithoutMDNS(all, "--api", "[::1]:5050", "--agent-api", "[::1]:5051")
 	api := []string{"--api", "[::1]:5050"}
 	for _, h := range all {
-		e2e.Await(t, h.Name+" to see all", func() bool { return h.Sees([]string{"six1", "six2", "six3"}, api...) })
+		h.AwaitMembers([]string{"six1", "six2", "six3"}, api...)
 	}
 	var reported struct {
 		Nodes []struct {
@@ -64,6 +64,6 @@ func TestClusterOverIPv6(t *testing.T) {
 	e2e.Await(t, "enough voters to tolerate one failure", func() bool { return len(first.Members(api...).Voters()) == 3 })
 	first.Node.Kill()
 	for _, h := range all[1:] {
-		e2e.Await(t, h.Name+" to see the rest", func() bool { return h.Sees([]string{"six2", "six3"}, api...) })
+		h.AwaitMembers([]string{"six2", "six3"}, api...)
 	}
 }

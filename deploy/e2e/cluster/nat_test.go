@@ -227,7 +227,7 @@ func connectionTo(h *e2e.Machine, name string) string {
 func awaitMembers(t *testing.T, all []*e2e.Machine, names ...string) {
 	t.Helper()
 	for _, h := range all {
-		e2e.Await(t, h.Name+" to see "+strings.Join(names, " "), func() bool { return h.Sees(names) })
+		h.AwaitMembers(names)
 	}
 }
 

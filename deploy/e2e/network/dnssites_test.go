@@ -124,7 +124,7 @@ func resolveAcrossSites(t *testing.T, largeCluster bool) {
 	})
 
 	all[1].Node.Kill()
-	e2e.Await(t, "the leader to miss the database's node", func() bool { return office.Sees([]string{"office", "shop2"}) })
+	office.AwaitMembers([]string{"office", "shop2"})
 	expectLookups("without the daemon of the database's node")
 	office.Node.Kill()
 	shop.Node.Kill()
