@@ -92,7 +92,7 @@ $(eval plain := $(filter-out $(e2e) $(race) $(cgo),$(2)))
 @exec bin/runtests -load=$(or $(3),0) \
 	$(if $(plain),-- env CGO_ENABLED=0 go test -trimpath $(UNIT_FLAGS) $(1) $(plain)) \
 	$(if $(cgo),-- env CGO_ENABLED=1 go test $(SHIM_FLAGS) $(UNIT_FLAGS) $(1) $(cgo)) \
-	$(if $(race),-- env CGO_ENABLED=0 GORACE=atexit_sleep_ms=0 go run -trimpath ./deploy/racetest \
+	$(if $(race),-- env CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 go test -race \
 		-trimpath -gcflags=all=-dwarf=false $(UNIT_FLAGS) $(1) $(race)) \
 	$(if $(e2e),-- env $(E2E_TEST) -p=3 -parallel=3 $(1) $(e2e))
 endef

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -19,6 +18,7 @@ import (
 
 	"muster/consensus/elect"
 	"muster/isolate/isolatetest"
+	"muster/isolate/isolatetest/bubble"
 	"muster/offers/registry"
 )
 
@@ -470,7 +470,7 @@ func removeOp(id string) *registry.Op {
 
 // virtual runs a test in virtual time.
 func virtual(t *testing.T, f func(t *testing.T)) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		// This cleanup runs last, and drains data that is still in flight on a slow link.
 		t.Cleanup(func() { time.Sleep(time.Minute) })
 		f(t)

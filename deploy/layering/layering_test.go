@@ -268,7 +268,7 @@ var mayImport = map[string][]string{
 
 	"deploy/bench/leadersim": {"offers", "node"},
 
-	"deploy/bench/sim": {"offers", "node", "p2p", "consensus", "telemetry/metrics", "telemetry/estimate"},
+	"deploy/bench/sim": {"offers", "node", "p2p", "consensus", "telemetry/metrics", "telemetry/estimate", "isolate/isolatetest/bubble"},
 	"deploy/bench/rig": {"node", "p2p/identity", "p2p/tunnel", "consensus", "telemetry", "offers/registry", "isolate", "deploy/testbed", "deploy/e2e/browser"},
 	"cmd":              {"node", "p2p", "consensus", "isolate", "telemetry", "offers"},
 	"cmd/muster-shim":  {"isolate"},

@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -19,6 +18,7 @@ import (
 
 	"muster/isolate"
 	"muster/isolate/isolatetest"
+	"muster/isolate/isolatetest/bubble"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
 	"muster/offers/registry"
@@ -140,7 +140,7 @@ type history struct {
 // play creates a cluster with a framework, runs the given scenario, and waits for the cluster to converge.
 func play(t *testing.T, seed uint64, live func(*history)) (c *cluster) {
 	dir := isolatetest.MemoryDir(t)
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c = newCluster(dir, 3, seed)
 		h := &history{cluster: c, random: rand.New(rand.NewPCG(seed, 1)), framework: &framework{
 			c: c, random: rand.New(rand.NewPCG(seed, 2)), aware: seed%2 == 0, tasks: map[string]*launched{}, offers: map[string]*mesos.Offer{},

@@ -12,9 +12,9 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"muster/isolate/isolatetest/bubble"
 	"muster/p2p"
 	"muster/p2p/directory"
 	"muster/p2p/host"
@@ -33,7 +33,7 @@ func TestOverlay(t *testing.T) {
 		w = Overlay{Nodes: *nodes, For: *rest, Dir: w.Dir}
 	}
 	timeout := 6*time.Second + time.Duration(w.Nodes)*5*time.Millisecond // voters send heartbeats less often in larger clusters
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		r, err := w.Run(t.Context())
 		if err != nil {
 			t.Fatal(err)
