@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"time"
@@ -102,6 +103,9 @@ type Spec struct {
 	// HighLimits raises the default limits on open files, processes and threads, as Docker images expect.
 	HighLimits bool
 
+	// Inputs, if set, supplies files that the fetcher stores in the sandbox.
+	Inputs Inputs
+
 	// BeforeStart, if set, is called by StepDriver after the last step. An error prevents the start.
 	BeforeStart func() error
 
@@ -128,6 +132,9 @@ type Spec struct {
 	SecretFiles map[string]*Files
 	Mounter     *Mounter // set for a Privileged container that mounts file systems for other containers
 }
+
+// Inputs calls unpack with each tar archive that must be extracted into a directory of the sandbox.
+type Inputs func(ctx context.Context, unpack func(dir string, archive io.Reader) error) error
 
 // InitStep describes how an init step differs from the container's own command.
 type InitStep struct {

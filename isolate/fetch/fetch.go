@@ -110,11 +110,14 @@ func (f *Fetcher) EvictAll() {
 	}
 }
 
-// Prepare fetches the URIs of spec's command in order. A repeated call fetches them again. Errors name the URI, and
-// wrap isolate.ErrStart unless ctx was canceled.
+// Prepare fetches spec's inputs, and then the URIs of its command in order. A repeated call fetches them again. Errors
+// name the URI, and wrap isolate.ErrStart unless ctx was canceled.
 func (f *Fetcher) Prepare(ctx context.Context, spec *isolate.Spec) error {
-	if len(spec.Command.GetUris()) == 0 || spec.Restart { // a restarted container finds the files in its sandbox
+	if spec.Restart { // a restarted container finds the files in its sandbox
 		return nil
+	}
+	if err := f.fetchInputs(ctx, spec); err != nil || len(spec.Command.GetUris()) == 0 {
+		return err
 	}
 	err := f.fetch(egress.NewContext(ctx, spec.Egress), spec)
 	if err == nil {
