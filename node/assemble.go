@@ -249,6 +249,7 @@ func (n *Node) assembleApplications() (err error) {
 		Roles: n.policy.Roles, NoRoot: n.policy.NoRootSubmissions, NamedUsers: n.policy.ACLs.Restricts(acl.RunTasks),
 		DefaultNetwork: n.cfg.DefaultNetworkName, HomeRegion: n.policy.HomeRegion, CheckTask: precheck.Task,
 		PrivateGroupImages: n.hasDefault(versions.PrivateGroupImages),
+		RelatedTasks:       n.hasDefault(versions.RelatedTasks),
 	}
 	n.usage = usage.New(usage.Config{
 		Recorder: n.usageRecorder, Client: n.forwarder, ACLs: n.acls, View: n.views.Snapshot, Log: n.log,

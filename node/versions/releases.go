@@ -50,6 +50,11 @@ var (
 	DelayedAlerts = &Default{Summary: "New webhooks for chat services and Alertmanager have a delay of two minutes"}
 )
 
+// RelatedTasks is a default of edition 2.
+var RelatedTasks = &Default{
+	Summary: "Tasks with startTogether restart together, and each successful run starts its dependents with its parameters",
+}
+
 // Releases lists the releases that changed the format or the defaults, oldest first. Only the last row may be edited.
 var Releases = []Release{
 	{Name: "0.1.0", Format: gate.V0, Features: []string{"services and jobs"}},
@@ -73,8 +78,9 @@ var Releases = []Release{
 	},
 	{
 		Name: "0.6.0", Format: gate.V6, Edition: 2,
-		Features:       []string{"adopting the defaults of a later release", "the setting dns in profiles"},
+		Features:       []string{"adopting the defaults of a later release", "the setting dns in profiles", "results of dependencies"},
 		StoredSettings: []string{"dns"},
+		Defaults:       []*Default{RelatedTasks},
 	},
 }
 

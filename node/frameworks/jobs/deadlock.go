@@ -8,7 +8,8 @@ import (
 )
 
 // A run with startTogether is incomplete if it has lost some of its tasks and waits to replace them. Its other tasks
-// are probably waiting for the missing ones, so they hold their resources without ever finishing.
+// are probably waiting for the missing ones, so they hold their resources without ever finishing. That happens
+// only in clusters without the default versions.RelatedTasks. In the others, such a run stops its tasks (together.go).
 
 // deadlockTimeout is how long an incomplete run may block another run with startTogether.
 const deadlockTimeout = time.Minute

@@ -60,6 +60,8 @@ func (r *run) missingTasks(now time.Time) int {
 	switch spec := r.spec(); {
 	case spec.StartTogether && r.tasks.count(slotDelayed) > 0:
 		return 0
+	case r.restartsTogether:
+		return r.tasksOfNextAttempt(missing)
 	case spec.Parallelism > 0:
 		return max(0, min(r.tasks.count(missing), spec.Parallelism-len(r.tasks.active)))
 	}

@@ -133,11 +133,7 @@ func (s *Scheduler) launchMissingTasks(r *run, batch *placement.Batch, claimed *
 	defer s.trimTasks(r)
 	request := s.newRequest(r, claimed)
 	exclude := request.Exclude
-	missing, _ := r.classifySlots(s.now)
-	for number := range r.tasks.numbers(missing) {
-		if r.missingTasks(s.now) == 0 {
-			break
-		}
+	for number := range s.itemsToLaunch(r) {
 		if !together && r.tasks.slots[number].failures > 0 {
 			request.Exclude = r.excludeBrokenAgents(exclude)
 		}
@@ -151,8 +147,7 @@ func (s *Scheduler) launchMissingTasks(r *run, batch *placement.Batch, claimed *
 			}
 			return false
 		}
-		instance := newInstance(r.Job, r.ID, number, s.driver.UUID())
-		maps.Copy(instance.Env, r.Parameters)
+		instance := r.newInstance(number, s.driver.UUID(), offer.Node.Agent)
 		if err := batch.Launch(request, offer, instance); err != nil {
 			s.quarantine(r, err)
 			return true

@@ -82,6 +82,8 @@ type run struct {
 	timer    *timers.Timer
 	fatal    slotState // the last result of classifySlots
 
+	restartsTogether bool // set by advanceActiveRun; see together.go
+
 	queue      *queue // the queue that the run waits in, or nil
 	position   *list.Element
 	claim      claim
@@ -179,6 +181,7 @@ func (s *Scheduler) advanceActiveRun(r *run) {
 		r.RunUntil = limit
 	}
 	r.tasks.delays.FireDue(s.now)
+	r.restartsTogether = spec.StartTogether && s.relatesTasks()
 	_, r.fatal = r.classifySlots(s.now)
 	failed, unfinished := r.tasks.count(r.fatal), r.tasks.count(^slotSucceeded)
 	switch needsTasks := r.missingTasks(s.now) > 0; {
@@ -195,6 +198,7 @@ func (s *Scheduler) advanceActiveRun(r *run) {
 	case r.tasks.len() == 0 && reached(s.now, r.StartUntil):
 		s.abortRun(r, "did not start within its starting deadline: "+r.waitReason())
 	default:
+		s.stopBrokenAttempt(r)
 		s.setWaiting(r, needsTasks && r.tasks.count(slotKilling) == 0)
 		s.armRunTimer(r)
 	}

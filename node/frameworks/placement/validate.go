@@ -66,6 +66,8 @@ type Policy struct {
 	MayHaveExpired func(image string) bool
 	// PrivateGroupImages reports whether CheckImageOwners rejects definitions. It may be nil.
 	PrivateGroupImages func() bool
+	// RelatedTasks reports whether the cluster has the default versions.RelatedTasks. It may be nil.
+	RelatedTasks func() bool
 	// CheckTask returns an error if no agent could start the task, for example because of an unsupported Docker
 	// parameter. It must do no I/O. It may be nil.
 	CheckTask func(*mesos.TaskInfo) error

@@ -184,14 +184,15 @@ func (a *attempt) run() string { return a.env["METRONOME_RUN_ID"] }
 func (a *attempt) number() string { return a.env["MUSTER_TASK_NUMBER"] }
 
 // checkRetry checks that a run's task is restarted only after the scheduler was notified that the task failed or was
-// lost.
+// lost. A successful task may run again only if its run restarts together.
 func (w *world) checkRetry(next *attempt, justFinished map[*attempt]bool) {
+	together := w.relatesTasks() && next.env["MUSTER_FIRST_TASK_HOST"] != ""
 	for _, a := range w.byOwner[next.owner] {
 		if a.run() != next.run() || a.number() != next.number() {
 			continue
 		}
 		switch {
-		case a.finished && !a.superseded && !(a.wasLost && justFinished[a]):
+		case a.finished && !together && !a.superseded && !(a.wasLost && justFinished[a]):
 			w.fail("job-once", "run %s of %s starts again although task %s has succeeded", a.run(), a.owner, a.id)
 		case !a.wasLost && !a.reports[0].state.Terminal():
 			w.fail("job-once", "run %s of %s starts again although task %s may be running", a.run(), a.owner, a.id)

@@ -181,6 +181,9 @@ func (w *world) settings() (cfg offers.Config) {
 // waitsForLostVolumes gives half of the random scenarios the default of a new cluster.
 func (w *world) waitsForLostVolumes() bool { return w.scenario.seed%2 == 1 }
 
+// relatesTasks does the same for versions.RelatedTasks.
+func (w *world) relatesTasks() bool { return w.scenario.seed%4 >= 2 }
+
 // policy derives the schedulers' policy from the settings, as package node does.
 func (w *world) policy() placement.Policy {
 	cfg := w.settings()
@@ -189,6 +192,7 @@ func (w *world) policy() placement.Policy {
 		Agents: w.registry.Agents, Unoffered: w.unoffered, TrustedLabels: w.trustedLabels,
 		Unresponsive:       w.unresponsive,
 		WaitForLostVolumes: new(w.waitsForLostVolumes()),
+		RelatedTasks:       w.relatesTasks,
 		Inventories:        func() []placement.Inventory { return w.inventories },
 	}
 }

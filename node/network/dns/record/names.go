@@ -1,8 +1,6 @@
 package record
 
 import (
-	"crypto/sha1" //nolint:gosec // Mesos-DNS derives names from it
-	"encoding/base32"
 	"strings"
 
 	"muster/node/netmap/dnsname"
@@ -36,23 +34,13 @@ func IsValidName(name string) bool {
 // MinUniquePrefix is the minimum length to which UniqueName truncates the last label of a task's name.
 const MinUniquePrefix = MaxLabel - len("-jhy6r-") - MaxLabel/2
 
-// UniqueName returns a DNS name that distinguishes a task from other tasks with the same name. For example, a task
-// named "web" on an agent whose ID ends in S12 may be called web-jhy6r-s12. If necessary, the last label is truncated
-// so that the suffix fits.
+// UniqueName is dnsname.UniqueName.
 func UniqueName(name, taskID, agentID string) string {
-	agent := dnsname.SanitizeLabel(agentID[strings.LastIndexByte(agentID, '-')+1:])
-	suffix := "-" + Hash(taskID) + "-" + agent[:min(len(agent), MaxLabel/2)]
-	last := strings.LastIndexByte(name, '.') + 1
-	return name[:min(len(name), last+MaxLabel-len(suffix))] + suffix
+	return dnsname.UniqueName(name, taskID, agentID)
 }
 
-var zbase32 = base32.NewEncoding("ybndrfg8ejkmcpqxot1uwisza345h769").WithPadding(base32.NoPadding)
-
-// Hash returns the five-character hash that UniqueName appends to a task's name.
-func Hash(taskID string) string {
-	sum := sha1.Sum([]byte(taskID)) //nolint:gosec // as above
-	return zbase32.EncodeToString(sum[:])[:5]
-}
+// Hash is dnsname.Hash.
+func Hash(taskID string) string { return dnsname.Hash(taskID) }
 
 // Canonical normalizes a queried name for lookup. As in Mesos-DNS, a "*" label is dropped unless it is the first label.
 func Canonical(name string) string {
