@@ -80,7 +80,7 @@ func (s *Sample) times() []*time.Duration {
 
 func (s *Sample) counts() []*uint64 {
 	return []*uint64{&s.Switches, &s.MinorFlt, &s.MajorFlt, &s.ReadBytes, &s.WriteBytes,
-		&s.RxBytes, &s.TxBytes, &s.RxPackets, &s.TxPackets, &s.OOMKills}
+		&s.RxBytes, &s.TxBytes, &s.RxPackets, &s.TxPackets, &s.OOMKills, &s.MemRefaulted}
 }
 
 func (s *Sample) gauges() []*uint64 {

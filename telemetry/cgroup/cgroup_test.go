@@ -2,6 +2,7 @@ package cgroup
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -45,7 +46,7 @@ var unifiedFiles = map[string]string{
 	"/memory.current":      "10000\n",
 	"/memory.max":          "max\n",
 	"/memory.swap.current": "77\n",
-	"/memory.stat":         "anon 4000\nfile 5000\nfile_mapped 600\nunevictable 8\ninactive_file 2500\npgfault 120\npgmajfault 20\n",
+	"/memory.stat":         "anon 4000\nfile 5000\nfile_mapped 600\nunevictable 8\ninactive_file 2500\npgfault 120\npgmajfault 20\nworkingset_refault_file 3\n",
 	"/memory.events":       "low 0\noom 3\noom_kill 2\n",
 	"/io.stat":             "8:0 rbytes=100 wbytes=200 rios=1 wios=2 dbytes=0 dios=0\n253:0 rbytes=11 wbytes=22\n7:0 \n",
 	"/pids.current":        "4\n",
@@ -59,7 +60,7 @@ var hybridFiles = map[string]string{
 	"cpuacct/cpuacct.usage":                           "99\n",
 	"memory/memory.usage_in_bytes":                    "10000\n",
 	"memory/memory.limit_in_bytes":                    "9223372036854771712\n",
-	"memory/memory.stat":                              "cache 1\nrss 1\ntotal_cache 5000\ntotal_rss 4000\ntotal_swap 77\ntotal_pgfault 120\ntotal_pgmajfault 20\ntotal_inactive_file 2500\ntotal_mapped_file 600\ntotal_unevictable 8\n",
+	"memory/memory.stat":                              "cache 1\nrss 1\ntotal_cache 5000\ntotal_rss 4000\ntotal_swap 77\ntotal_pgfault 120\ntotal_pgmajfault 20\ntotal_inactive_file 2500\ntotal_mapped_file 600\ntotal_unevictable 8\ntotal_workingset_refault_file 3\n",
 	"memory/memory.oom_control":                       "oom_kill_disable 0\nunder_oom 0\noom_kill 2\n",
 	"blkio/blkio.throttle.io_service_bytes_recursive": "8:0 Read 100\n8:0 Write 200\n8:0 Sync 0\n8:0 Total 300\n253:0 Read 11\n253:0 Write 22\nTotal 333\n",
 	"pids/pids.current":                               "4\n",
@@ -71,7 +72,7 @@ func TestUnifiedAndHybridGiveSameSample(t *testing.T) {
 		Throttled: 700 * time.Microsecond, Periods: 50, ThrottledPeriods: 5,
 		MemFaults: 120, MinorFlt: 100, MajorFlt: 20, ReadBytes: 111, WriteBytes: 222, OOMKills: 2,
 		MemTotal: 10000, MemRSS: 4000, MemCache: 5000, MemWorkingSet: 7500, MemSwap: 77, MemMapped: 600, MemUnevictable: 8,
-		Processes: 4,
+		Processes: 4, MemRefaulted: 3 * pageSize,
 	}
 	for name, files := range map[string]map[string]string{"unified": unifiedFiles, "hybrid": hybridFiles} {
 		t.Run(name, func(t *testing.T) {
@@ -87,6 +88,24 @@ func TestUnifiedAndHybridGiveSameSample(t *testing.T) {
 				t.Errorf("got\n%+v, expected\n%+v", got, want)
 			}
 		})
+	}
+}
+
+func TestRefaultsAreBytesOnAllKernels(t *testing.T) {
+	for name, files := range map[string]map[string]string{
+		"v2 before 5.9": {"/memory.current": "1", "/memory.stat": "workingset_refault 33"},
+		"v1 in bytes": {
+			"memory/memory.usage_in_bytes": "1", "memory/memory.stat": fmt.Sprint("total_workingset_refault_file ", 33*pageSize),
+		},
+	} {
+		g, err := Open(tree(t, files))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got telemetry.Sample
+		if err := g.Read(&got); err != nil || got.MemRefaulted != 33*pageSize {
+			t.Errorf("%s: got %d bytes and %v, want 33 pages", name, got.MemRefaulted, err)
+		}
 	}
 }
 

@@ -1,6 +1,10 @@
 package cgroup
 
-import "muster/telemetry"
+import (
+	"os"
+
+	"muster/telemetry"
+)
 
 // The working set is the memory that cannot be reclaimed immediately: total usage minus the inactive file cache.
 
@@ -18,6 +22,8 @@ func (g *Group) readMemory2(f *fileReader, s *telemetry.Sample) {
 	s.MemLimit, _ = f.number(g.memory, "memory.max") // "max" parses as 0, which means no limit
 	s.MajorFlt, s.MinorFlt = kv["pgmajfault"], saturatingSub(kv["pgfault"], kv["pgmajfault"])
 	s.MemFaults, s.MemHugeFaults = kv["pgfault"], kv["thp_fault_alloc"]
+	// Before Linux 5.9, only file pages refault, and the name has no suffix.
+	s.MemRefaulted = (kv["workingset_refault_file"] + kv["workingset_refault"]) * pageSize
 	s.OOMKills = f.keyed(g.memory, "memory.events")["oom_kill"]
 }
 
@@ -39,7 +45,20 @@ func (g *Group) readMemory1(f *fileReader, s *telemetry.Sample) {
 	if s.MemFaults = kv["total_pgfault"]; s.MemTotalPeak > s.MemWorkingSet+minHiddenSpike {
 		s.MemHugeFaults = f.keyed("/proc", "vmstat")["thp_fault_alloc"]
 	}
+	s.MemRefaulted = refaultedBytes1(kv["total_workingset_refault_file"])
 	s.OOMKills = f.keyed(g.memory, "memory.oom_control")["oom_kill"]
+}
+
+var pageSize = uint64(os.Getpagesize())
+
+// refaultedBytes1 converts the refault counter of cgroup v1, which some kernels print in pages and others in bytes.
+// A number of pages that happens to be a multiple of the page size makes one sample too low, but none is too high.
+// Linux: mm/memcontrol.c, memcg_page_state_output_unit.
+func refaultedBytes1(n uint64) uint64 {
+	if n%pageSize == 0 {
+		return n
+	}
+	return n * pageSize
 }
 
 // minHiddenSpike saves reading /proc/vmstat for containers whose peak leaves no room for a spike that matters.

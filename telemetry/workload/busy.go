@@ -18,7 +18,7 @@ type BusySteps struct {
 	Highest []float64 `json:"highest"` // of the day's earlier steps, in ascending order
 }
 
-// Observe records an instance's CPU time so far in the current step, divided by Step. It returns Day.BusyCPUs.
+// Observe records an instance's CPU demand so far in the current step, divided by Step. It returns Day.BusyCPUs.
 func (b *BusySteps) Observe(now time.Time, cpus float64) float64 {
 	if start := now.Truncate(Step).Unix(); start/secondsPerDay != b.Start/secondsPerDay {
 		*b = BusySteps{Start: start}

@@ -20,10 +20,17 @@ type Day struct {
 	OOMKills            float64 `json:"oomKills,omitempty"`
 
 	// Highest values of any one instance.
-	BusyCPUs float64 `json:"busyCpus,omitempty"` // reached for an hour in total; see BusySteps
+	BusyCPUs float64 `json:"busyCpus,omitempty"` // reached for an hour in total, with the time lost in Contention
 	PeakCPUs float64 `json:"peakCpus,omitempty"` // mean over one Step
 	PeakMem  float64 `json:"peakMem,omitempty"`  // since the instance started, so the need at startup never expires
 	OOMLimit float64 `json:"oomLimit,omitempty"` // the memory limit that caused an OOM kill
+
+	// Also highest values. A node of 0.5.0 records none of them, and a leader of 0.5.0 drops them.
+	StarvedCPUs float64 `json:"starvedCpus,omitempty" since:"0"` // the request with which it had Contention
+	CappedCPUs  float64 `json:"cappedCpus,omitempty" since:"0"`  // the request, if the node also made it the limit
+	RereadMem   float64 `json:"rereadMem,omitempty" since:"0"`   // the memory with which it kept rereading files
+	NodeCPUs    float64 `json:"nodeCpus,omitempty" since:"0"`    // the capacity of its node
+	NodeMem     float64 `json:"nodeMem,omitempty" since:"0"`
 }
 
 func (d *Day) number() int64 { return d.From / secondsPerDay }
@@ -35,8 +42,11 @@ func (d *Day) sums() [7]*float64 {
 	}
 }
 
-func (d *Day) peaks() [4]*float64 {
-	return [...]*float64{&d.BusyCPUs, &d.PeakCPUs, &d.PeakMem, &d.OOMLimit}
+func (d *Day) peaks() [9]*float64 {
+	return [...]*float64{
+		&d.BusyCPUs, &d.PeakCPUs, &d.PeakMem, &d.OOMLimit, &d.StarvedCPUs, &d.CappedCPUs, &d.RereadMem, &d.NodeCPUs,
+		&d.NodeMem,
+	}
 }
 
 func (d *Day) add(o Day) {

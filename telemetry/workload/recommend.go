@@ -27,5 +27,5 @@ func (d Day) Recommend(target Resources) Resources {
 // NeedsMoreMemory reports whether a recommendation from known is outdated by d. It does so long before d's peak has
 // used up that recommendation's headroom.
 func (d Day) NeedsMoreMemory(known Day) bool {
-	return d.PeakMem > 1.05*known.PeakMem+1 || d.OOMLimit > known.OOMLimit
+	return d.PeakMem > 1.05*known.PeakMem+1 || d.OOMLimit > known.OOMLimit || d.RereadMem > 1.05*known.RereadMem
 }

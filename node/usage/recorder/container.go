@@ -10,7 +10,6 @@ import (
 	"muster/isolate"
 	"muster/node/agent/state"
 	"muster/node/frameworks/savings"
-	"muster/offers/resource"
 	"muster/telemetry"
 	"muster/telemetry/workload"
 )
@@ -32,6 +31,7 @@ type container struct {
 	step     time.Time // start of the current workload.Step
 	stepCPU  float64   // CPU seconds in that step
 	detector workload.ContentionDetector
+	demand   demand
 }
 
 func (r *Recorder) trackContainers(agent *state.Agent) {
@@ -59,7 +59,7 @@ func (r *Recorder) trackContainers(agent *state.Agent) {
 func (r *Recorder) newContainer(t *state.Task) *container {
 	c := &container{
 		workload:  savings.WorkloadOf(t.Framework, t.Task.GetTaskId().GetValue()),
-		revocable: t.Revocable, recovered: t.Launched.Before(r.started),
+		revocable: t.Revocable, recovered: t.Launched.Before(r.started), demand: newDemand(t),
 	}
 	if c.name = c.workload; c.workload == savings.OtherFrameworks {
 		c.name = "framework " + t.Framework.GetName()
@@ -83,7 +83,14 @@ func (r *Recorder) measure(now time.Time, id string, c *container) (usage worklo
 	}
 	if savings.IsService(c.workload) && !c.revocable { // batch work is meant to wait
 		c.detector.Add(usage, r.waitCauses(id, usage))
+		if _, contended := c.detector.Current(); contended {
+			c.demand.recordContention(&usage)
+		}
+		if u.Periods > 0 && !c.demand.hasCPULimit {
+			usage.CappedCPUs = c.demand.request.CPUs
+		}
 	}
+	usage.NodeCPUs, usage.NodeMem = r.capacity.CPUs, r.capacity.Mem
 	return usage, true
 }
 
@@ -91,13 +98,13 @@ func (r *Recorder) measure(now time.Time, id string, c *container) (usage worklo
 func (c *container) advance(now time.Time, u telemetry.Usage) workload.Day {
 	before := c.last.Sample
 	if c.recovered {
-		before, c.oomKills = u.Sample, u.OOMKills
+		before, c.oomKills, c.demand.refaulted = u.Sample, u.OOMKills, u.MemRefaulted
 	} else if !u.Added.Equal(c.last.Added) { // the container is new or has restarted
 		before = telemetry.Sample{At: u.Added}
 		if u.At.Sub(u.Added) < time.Second {
 			before.At = u.At.Add(-time.Second) // its CPU time includes its set-up, which precedes Added
 		}
-		c.oomKills, c.recordedExit = 0, state.FinalMemory{}
+		c.oomKills, c.recordedExit, c.demand.refaulted = 0, state.FinalMemory{}, 0
 	}
 	c.last, c.recovered = u, false
 	since := func(before, after time.Duration) float64 { return max(0, after-before).Seconds() }
@@ -115,8 +122,9 @@ func (c *container) advance(now time.Time, u telemetry.Usage) workload.Day {
 		d.RevocableCPUSeconds = d.CPUSeconds
 	}
 	if step := now.Truncate(workload.Step); !step.Equal(c.step) {
-		c.step, c.stepCPU = step, 0
+		c.step, c.stepCPU, c.demand.lostCPU, c.demand.reread = step, 0, 0, 0
 	}
+	c.demand.recordRereads(&d, before, u.Sample)
 	c.stepCPU += d.CPUSeconds
 	d.PeakCPUs = c.stepCPU / workload.Step.Seconds()
 	return d
@@ -129,8 +137,7 @@ func (c *container) measureExit(now time.Time) (d workload.Day, ok bool) {
 	}
 	final := c.exit.FinalMemory
 	c.recordedExit, d.From, d.To = final, now.Unix(), now.Unix()
-	request := float64(resource.Of(c.exit.Task.GetResources()...).Scalar("mem")) / resource.Milli
-	limit := cmp.Or(c.exit.Task.GetLimits()["mem"].GetValue(), request)
+	limit := cmp.Or(c.exit.Task.GetLimits()["mem"].GetValue(), sizeOf(c.exit.Task.GetResources()).Mem)
 	if final.Peak > c.last.MemTotalPeak {
 		cache := float64(c.last.MemTotal) - float64(c.last.MemWorkingSet)
 		if isolate.ReachedMemoryLimit(final.Peak, limit) {

@@ -35,6 +35,7 @@ type Recorder struct {
 	log        *slog.Logger
 	started    time.Time
 	containers map[string]*container // by top-level container ID; owned by Observe
+	capacity   workload.Resources    // of the node; owned by Observe
 	due        chan struct{}         // wakes Upload
 
 	mu         sync.Mutex
@@ -65,15 +66,16 @@ func New(meter Meter, log *slog.Logger) *Recorder {
 // Observe records the usage since the last call, including the last moments of the tasks that have exited.
 func (r *Recorder) Observe(now time.Time, agent *state.Agent) (recorded bool) {
 	r.trackContainers(agent)
+	r.capacity = sizeOf(agent.Agent.GetResources())
 	contention := map[string]workload.Contention{}
 	for id, c := range r.containers {
 		isNew := c.last.At.IsZero()
 		if usage, ok := r.measure(now, id, c); ok {
-			r.record(now, c.workload, usage, isNew)
+			r.record(now, c, usage, isNew)
 			recorded = true
 		}
 		if usage, ok := c.measureExit(now); ok {
-			r.record(now, c.workload, usage, false)
+			r.record(now, c, usage, false)
 			recorded = true
 		}
 		if found, ok := c.detector.Current(); ok && !c.exited && found.Share > contention[c.workload].Share {
@@ -90,20 +92,24 @@ func (r *Recorder) Observe(now time.Time, agent *state.Agent) (recorded bool) {
 	return recorded
 }
 
-func (r *Recorder) record(now time.Time, id string, usage workload.Day, isNew bool) {
+func (r *Recorder) record(now time.Time, c *container, usage workload.Day, isNew bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	w := r.workloads[id]
+	w := r.workloads[c.workload]
 	if w == nil {
 		r.makeRoom(now)
 		w = &record{}
-		r.workloads[id] = w
+		r.workloads[c.workload] = w
 	}
 	if n := len(w.Days); n > 0 && w.Days[n-1].To < now.Truncate(24*time.Hour).Unix() { // an old peak may have expired
 		w.Days = w.Days.Retained(now)
 		w.reported = w.Days.Summary().Day
 	}
-	usage.BusyCPUs = w.Busy.Observe(now, usage.PeakCPUs)
+	wanted := usage.PeakCPUs
+	if usage.StarvedCPUs > 0 {
+		wanted += c.demand.lostCPU / workload.Step.Seconds()
+	}
+	usage.BusyCPUs = w.Busy.Observe(now, wanted)
 	w.Days.Add(usage)
 	r.schedule.changed = true
 	if usage.NeedsMoreMemory(w.reported) {
