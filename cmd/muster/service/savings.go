@@ -2,9 +2,11 @@ package service
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,7 +23,7 @@ func SavingsCommand() *cobra.Command {
 	var minHistory time.Duration
 	run := func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		var r savings.Report
-		if err := nodes.GetJSON(c.Context(), savings.Path+"?minHistory="+url.QueryEscape(minHistory.String()), &r); err != nil {
+		if err := nodes.GetJSON(c.Context(), savings.Path+"?"+minHistoryQuery(c, minHistory).Encode(), &r); err != nil {
 			return err
 		}
 		return output.Show(c, r, func(out *output.Printer) { printSavings(out, r, minHistory) })
@@ -33,14 +35,23 @@ func SavingsCommand() *cobra.Command {
   USED         mean per running instance
   PEAK MEM     highest memory usage of any instance
   RECOMMENDED  per instance; "muster service resize SERVICE --recommended" applies it
-  WASTE        requested and not used, by all instances together`
+  WASTE        requested and not used, by all instances together; "short" if the request is too small`
 	addMinHistoryFlag(s, &minHistory)
 	return s
 }
 
 func addMinHistoryFlag(c *cobra.Command, d *time.Duration) {
 	*d = savings.DefaultMinHistory
-	c.Flags().Var((*setting.DurationFlag)(d), "min-history", "recommend nothing with less history than this")
+	c.Flags().Var((*setting.DurationFlag)(d), "min-history",
+		"recommend nothing with less history than this; unless it is set, lowering mem needs a week")
+}
+
+// minHistoryQuery omits the flag's default, so that the leader can require more history for lowering memory.
+func minHistoryQuery(c *cobra.Command, d time.Duration) url.Values {
+	if !c.Flags().Changed("min-history") {
+		return url.Values{}
+	}
+	return url.Values{"minHistory": {d.String()}}
 }
 
 func printSavings(out *output.Printer, r savings.Report, minHistory time.Duration) {
@@ -53,8 +64,9 @@ func printSavings(out *output.Printer, r savings.Report, minHistory time.Duratio
 	} else {
 		out.SetOptionalColumns("INSTANCES", "HISTORY", "WASTE")
 		out.Table([]string{"WORKLOAD", "INSTANCES", "REQUESTED", "USED", "PEAK MEM", "RECOMMENDED", "WASTE", "HISTORY"}, rows)
-		out.Line("\nAmounts are CPUs / MiB.")
+		out.Line("\nAmounts are CPUs / MiB. When you lower mem by hand, keep its old value as resourceLimits.mem.")
 	}
+	printNotes(out, r.Workloads)
 	if slices.ContainsFunc(r.Workloads, func(w savings.Row) bool { return w.Recommended == nil }) {
 		out.Line("Workloads with less than %s of history get no recommendation (--min-history).",
 			formatSeconds(minHistory.Seconds()))
@@ -66,6 +78,34 @@ func printSavings(out *output.Printer, r savings.Report, minHistory time.Duratio
 	}
 }
 
+// printNotes prints each note once, with the first workloads to which it applies.
+func printNotes(out *output.Printer, rows []savings.Row) {
+	const maxNames = 3
+	ids := map[string][]string{}
+	for _, w := range rows {
+		for _, note := range w.Notes {
+			ids[note] = append(ids[note], w.ID)
+		}
+	}
+	for _, note := range slices.Sorted(maps.Keys(ids)) {
+		names := strings.Join(ids[note][:min(len(ids[note]), maxNames)], ", ")
+		if more := len(ids[note]) - maxNames; more > 0 {
+			names += fmt.Sprintf(" and %d more", more)
+		}
+		out.Line("%s: %s", names, note)
+	}
+}
+
+func formatWaste(w savings.Row) string {
+	format := func(name, layout string, amount float64) string {
+		if slices.Contains(w.ShortOf, name) {
+			return "short"
+		}
+		return fmt.Sprintf(layout, amount)
+	}
+	return format("cpus", "%.2f", w.Waste.CPUs) + " / " + format("mem", "%.0f", w.Waste.Mem)
+}
+
 func savingsRow(w savings.Row) []string {
 	format := func(r workload.Resources) string { return fmt.Sprintf("%.2f / %.0f", r.CPUs, r.Mem) }
 	name, used, peak, recommended, waste := w.ID, "-", "-", "-", "-"
@@ -73,7 +113,7 @@ func savingsRow(w savings.Row) []string {
 		name = "job " + name
 	}
 	if w.PeakMem > 0 {
-		used, peak, waste = format(w.Used), fmt.Sprintf("%.0f", w.PeakMem), format(w.Waste)
+		used, peak, waste = format(w.Used), fmt.Sprintf("%.0f", w.PeakMem), formatWaste(w)
 	}
 	if w.OOMKills > 0 {
 		peak += " (OOM)"

@@ -116,7 +116,7 @@ func showCommand() *cobra.Command {
 			Usage       *marathon.Usage         `json:"usage,omitempty"`
 			Moves       []marathon.Move         `json:"moves,omitempty"`
 			Backups     []marathon.BackupStatus `json:"backupStatus,omitempty"`
-		}{a, name, volumes, known.History, getUsage(c, nodes, a.ID), moves, backups}
+		}{a, name, volumes, known.History, getUsage(c, nodes, a), moves, backups}
 		return output.Show(c, shown, func(out *output.Printer) {
 			out.Columns(slices.Concat([][]string{{"service", a.ID}}, commandRows(a), unpinnedRows(a), [][]string{
 				{"state", state(a) + why}, {"dns", dnsNames(a, name)}, {"resources", fmt.Sprintf("cpus:%g mem:%g", a.CPUs, a.Mem)},

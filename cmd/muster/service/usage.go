@@ -10,6 +10,7 @@ import (
 
 	"muster/cmd/muster/output"
 	"muster/node/client"
+	"muster/node/frameworks/app"
 	"muster/node/frameworks/savings"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/problems"
@@ -17,13 +18,30 @@ import (
 
 // getUsage returns a service's measured usage, or nil if it is not available. Earlier releases lack the endpoint, and
 // the rest of "service show" is useful without it.
-func getUsage(c *cobra.Command, nodes *client.Client, id string) *marathon.Usage {
-	var u marathon.Usage
-	if nodes.GetJSON(c.Context(), marathon.UsagePath+"?id="+url.QueryEscape(id), &u) != nil {
+func getUsage(c *cobra.Command, nodes *client.Client, a *marathon.App) *marathon.Usage {
+	u, err := queryUsage(c, nodes, a, url.Values{})
+	if err != nil {
 		return nil
 	}
 	u.History, u.Days = nil, nil // they are meant for charts
-	return &u
+	return u
+}
+
+// queryUsage replaces the advice of a 0.5.0 leader, which lowers limits and ignores waiting.
+func queryUsage(c *cobra.Command, nodes *client.Client, a *marathon.App, query url.Values) (*marathon.Usage, error) {
+	required, err := savings.ParseMinHistory(query)
+	if err != nil {
+		return nil, err
+	}
+	var u marathon.Usage
+	query.Set("id", a.ID)
+	if err := nodes.GetJSON(c.Context(), marathon.UsagePath+"?"+query.Encode(), &u); err != nil {
+		return nil, err
+	}
+	if len(u.Days) > 0 && u.Recommended != nil && u.Recommended.Limits == nil {
+		u.Advice = savings.Advise(a.ID, a.App, u.Days.Summary(), required)
+	}
+	return &u, nil
 }
 
 func usageRows(a *marathon.App, u *marathon.Usage) (rows [][]string) {
@@ -48,12 +66,38 @@ func usageRows(a *marathon.App, u *marathon.Usage) (rows [][]string) {
 	} else if r := u.Recommended; r != nil && r.Seconds < savings.DefaultMinHistory.Seconds() { // from an earlier release
 		advice = "nothing yet: " + describeShortHistory(r.Seconds, savings.DefaultMinHistory)
 	} else if r != nil {
-		advice = fmt.Sprintf("cpus:%g mem:%g, from %s of usage", r.CPUs, r.Mem, formatSeconds(r.Seconds))
+		values := strings.TrimSpace(fmt.Sprintf("cpus:%g mem:%g %s", r.CPUs, r.Mem, formatLimits(r.Limits)))
+		advice = fmt.Sprintf("%s, from %s of usage", values, formatSeconds(r.Seconds))
 		if a.Pod != nil {
 			advice += " of the whole pod"
 		}
 	}
-	return append(rows, []string{"recommended", advice})
+	if len(u.ShortOf) > 0 {
+		rows = append(rows, []string{"shortage", strings.Join(u.ShortOf, ", ")})
+	}
+	rows = append(rows, []string{"recommended", advice})
+	for _, note := range u.Notes {
+		rows = append(rows, []string{"", note})
+	}
+	return rows
+}
+
+// formatLimits returns limits as they are written in a definition, or "" if there are none.
+func formatLimits(l *app.Limits) string {
+	if l == nil || *l == (app.Limits{}) {
+		return ""
+	}
+	var fields []string
+	add := func(name string, limit *app.Limit) {
+		if limit != nil && *limit == app.Unlimited {
+			fields = append(fields, name+": unlimited")
+		} else if limit != nil {
+			fields = append(fields, fmt.Sprintf("%s: %g", name, *limit))
+		}
+	}
+	add("cpus", l.CPUs)
+	add("mem", l.Mem)
+	return "resourceLimits: {" + strings.Join(fields, ", ") + "}"
 }
 
 const incompleteHistory = "an instance runs on a node that records no history until it is upgraded"

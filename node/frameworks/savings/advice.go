@@ -1,30 +1,13 @@
 package savings
 
 import (
-	"fmt"
-	"net/url"
-	"time"
+	"cmp"
+	"slices"
+	"strings"
 
 	"muster/node/frameworks/app"
 	"muster/telemetry/workload"
 )
-
-// DefaultMinHistory is the history that a recommendation needs. Less than a day can miss the daily peak.
-const DefaultMinHistory = 24 * time.Hour
-
-// ParseMinHistory reads the query parameter "minHistory".
-func ParseMinHistory(query url.Values) (time.Duration, error) {
-	const longest = workload.RetainedDays * 24 * time.Hour
-	text := query.Get("minHistory")
-	if text == "" {
-		return DefaultMinHistory, nil
-	}
-	d, err := time.ParseDuration(text)
-	if err != nil || d < 0 || d > longest {
-		return 0, fmt.Errorf("minHistory: %.40q must be a duration of up to %gh, such as 1h", text, longest.Hours())
-	}
-	return d, nil
-}
 
 // Advice is what follows from a workload's history.
 type Advice struct {
@@ -33,6 +16,9 @@ type Advice struct {
 	OOMKills       float64         `json:"oomKills"`
 	Recommended    *Recommendation `json:"recommended,omitempty"` // nil until there is enough history
 	Incomplete     bool            `json:"incomplete,omitempty"`  // see MarkIncomplete
+
+	ShortOf []string `json:"shortOf,omitempty"` // the requests that are too small: "cpus", "mem"
+	Notes   []string `json:"notes,omitempty"`   // sentences that explain where the advice differs from the usage
 }
 
 // MarkIncomplete withdraws the recommendation, because an instance runs on a node whose release records no history.
@@ -41,25 +27,87 @@ func (a *Advice) MarkIncomplete() { a.Incomplete, a.Recommended = true, nil }
 // Recommendation holds values for a definition's cpus and mem that fit the measured usage.
 type Recommendation struct {
 	workload.Resources
-	Seconds float64 `json:"basedOnSeconds"`
+	// Limits holds the values for resourceLimits. It is empty for a pod, and nil if the leader runs an earlier release.
+	Limits  *app.Limits `json:"resourceLimits,omitempty"`
+	Seconds float64     `json:"basedOnSeconds"`
 }
 
 // Advise evaluates the history of the workload with the given ID and definition.
-func Advise(id string, def *app.App, s workload.Summary, minHistory time.Duration) Advice {
+func Advise(id string, def *app.App, s workload.Summary, required MinHistory) Advice {
 	a := Advice{HistorySeconds: s.ObservedSeconds, PeakMem: s.PeakMem, OOMKills: s.OOMKills}
 	if !IsService(id) { // a nightly job would need months to run for a day
 		a.HistorySeconds = float64(s.To - s.From)
 	}
-	if s.PeakMem == 0 || a.HistorySeconds < minHistory.Seconds() {
+	a.reportShortages(def, s.Day)
+	if s.PeakMem == 0 || a.HistorySeconds < required.Any.Seconds() {
 		return a
 	}
 	var target workload.Resources
 	if def.Autoscale != nil {
 		target = workload.Resources{CPUs: def.Autoscale.CPU, Mem: def.Autoscale.Mem}
 	}
-	a.Recommended = &Recommendation{s.Recommend(target), a.HistorySeconds}
-	if s.ThrottledSeconds > s.CPUSeconds/100 || s.WaitedSeconds > max(s.CPUSeconds/4, s.Seconds/20) {
-		a.Recommended.CPUs = max(a.Recommended.CPUs, def.CPUs) // it wanted more than it has used
+	r := s.Resize(workload.Resources{CPUs: def.CPUs, Mem: def.Mem}, target)
+	if def.Revocable && s.WaitedForCPUs() { // it is meant to wait, and a larger request would not change that
+		r.CPUs = max(def.CPUs, s.Recommend(target).CPUs)
 	}
+	if r.CPUs < def.CPUs && usesVariable(def, "MARATHON_APP_RESOURCE_CPUS") {
+		r.CPUs = def.CPUs
+		a.note("cpus is not lowered, because the command uses MARATHON_APP_RESOURCE_CPUS.")
+	}
+	if r.Mem < def.Mem && usesVariable(def, "MARATHON_APP_RESOURCE_MEM") {
+		r.Mem = def.Mem
+		a.note("mem is not lowered, because the command uses MARATHON_APP_RESOURCE_MEM.")
+	}
+	if r.Mem < def.Mem && a.HistorySeconds < required.ToLowerMem.Seconds() {
+		r.Mem = def.Mem
+		a.note("mem is lowered only after a week of history, unless a minimum is specified.")
+	}
+	a.Recommended = &Recommendation{Resources: r, Limits: limitsFor(def, s.Day, r), Seconds: a.HistorySeconds}
 	return a
+}
+
+func (a *Advice) note(sentence string) { a.Notes = append(a.Notes, sentence) }
+
+func (a *Advice) reportShortages(def *app.App, d workload.Day) {
+	if d.WaitedForCPUs() && !def.Revocable {
+		a.note("It has waited for CPUs, which counts as demand, so cpus is not lowered.")
+		if d.ShortOfCPUs(def.CPUs) {
+			a.ShortOf = append(a.ShortOf, "cpus")
+		}
+	}
+	if d.RereadMem > 0 {
+		a.note("It has reread files from disk for lack of memory, which counts as demand, so mem is not lowered.")
+	}
+	if d.ShortOfMem(def.Mem) {
+		a.ShortOf = append(a.ShortOf, "mem")
+	}
+}
+
+// usesVariable reports whether a command refers to an environment variable. It cannot see into scripts.
+func usesVariable(def *app.App, name string) bool {
+	mentions := func(text string) bool { return strings.Contains(text, name) }
+	return mentions(def.Cmd) || slices.ContainsFunc(def.Args, mentions)
+}
+
+// limitsFor returns limits that allow the new requests, and that are never lower than those in effect. Runtimes such as
+// the JVM size their heap and their thread pools by the limits, so a lower one can break a service that fits in it.
+func limitsFor(def *app.App, d workload.Day, to workload.Resources) *app.Limits {
+	if def.Pod != nil { // its limits are those of its containers
+		return &app.Limits{}
+	}
+	limits := *cmp.Or(def.ResourceLimits, &app.Limits{})
+	if limits.CPUs == nil && to.CPUs < def.CPUs && d.CappedCPUs > 0 {
+		limits.CPUs = new(app.Limit(def.CPUs))
+	}
+	if limits.Mem == nil && to.Mem < def.Mem {
+		limits.Mem = new(app.Limit(def.Mem))
+	}
+	return &app.Limits{CPUs: atLeast(limits.CPUs, to.CPUs), Mem: atLeast(limits.Mem, to.Mem)}
+}
+
+func atLeast(limit *app.Limit, request float64) *app.Limit {
+	if limit == nil || *limit == app.Unlimited {
+		return limit
+	}
+	return new(max(*limit, app.Limit(request)))
 }

@@ -29,7 +29,7 @@ type Row struct {
 	Instances float64            `json:"instances"` // running now; for a job, the mean since its first recorded run
 	Requested workload.Resources `json:"requested"`
 	Used      workload.Resources `json:"used"`  // mean
-	Waste     workload.Resources `json:"waste"` // what all instances reserve and do not use
+	Waste     workload.Resources `json:"waste"` // what all instances reserve and neither use nor wait for
 	Advice
 	RevocableCPUHours float64 `json:"revocableCpuHours,omitempty"`
 }
@@ -43,8 +43,8 @@ type Cluster struct {
 }
 
 // Report returns the report for a user with the given grant.
-func (c Cluster) Report(grant acl.Grant, minHistory time.Duration) Report {
-	r := Report{Workloads: []Row{}, MinHistorySeconds: minHistory.Seconds()}
+func (c Cluster) Report(grant acl.Grant, minHistory MinHistory) Report {
+	r := Report{Workloads: []Row{}, MinHistorySeconds: minHistory.Any.Seconds()}
 	running, capacity := map[string]int{}, workload.Resources{CPUs: 1, Mem: 1} // never zero
 	incomplete := map[string]bool{}
 	for _, n := range c.Nodes {
@@ -78,7 +78,7 @@ func (c Cluster) Report(grant acl.Grant, minHistory time.Duration) Report {
 	return r
 }
 
-func (c Cluster) row(id string, running int, minHistory time.Duration) Row {
+func (c Cluster) row(id string, running int, minHistory MinHistory) Row {
 	def, s := c.Definitions[id], c.Histories[id]
 	r := Row{
 		ID: id, Kind: "service", Revocable: def.Revocable, Instances: float64(running),
@@ -93,6 +93,12 @@ func (c Cluster) row(id string, running int, minHistory time.Duration) Row {
 	}
 	if s.Seconds > 0 && !r.Revocable {
 		unused := minus(r.Requested, r.Used)
+		if s.WaitedForCPUs() {
+			unused.CPUs = 0
+		}
+		if s.RereadMem > 0 || s.ShortOfMem(def.Mem) {
+			unused.Mem = 0
+		}
 		r.Waste = workload.Resources{CPUs: r.Instances * max(0, unused.CPUs), Mem: r.Instances * max(0, unused.Mem)}
 	}
 	return r

@@ -33,7 +33,7 @@ func fullCluster() Cluster {
 }
 
 func TestReportSortsByWasteAndNeedsHistory(t *testing.T) {
-	r := fullCluster().Report(acl.Grant{}, DefaultMinHistory)
+	r := fullCluster().Report(acl.Grant{}, MinHistory{DefaultMinHistory, DefaultMinHistory})
 	web, young, job := r.Workloads[0], r.Workloads[1], r.Workloads[2]
 	if web.Waste.CPUs != 8 || web.Recommended.Mem != 1264 || young.Recommended != nil || job.Recommended == nil || r.RevocableCPUHours != 3 {
 		t.Errorf("got %+v", r)
@@ -41,7 +41,7 @@ func TestReportSortsByWasteAndNeedsHistory(t *testing.T) {
 }
 
 func TestGroupSeesOnlyItsOwnRows(t *testing.T) {
-	r := fullCluster().Report(acl.Grant{Group: "/etl"}, DefaultMinHistory)
+	r := fullCluster().Report(acl.Grant{Group: "/etl"}, MinHistory{DefaultMinHistory, DefaultMinHistory})
 	if len(r.Workloads) != 2 || r.Workloads[0].ID != "/etl/new" || r.RevocableCPUHours != 1 || r.Machines != nil {
 		t.Errorf("got %+v", r)
 	}
@@ -60,7 +60,7 @@ func TestSpareMachines(t *testing.T) {
 	} {
 		c := fullCluster()
 		tc.change(c)
-		if got := *c.Report(acl.Grant{}, DefaultMinHistory).Machines; got != (Machines{Total: 4, SpareIfResized: tc.want}) {
+		if got := *c.Report(acl.Grant{}, MinHistory{DefaultMinHistory, DefaultMinHistory}).Machines; got != (Machines{Total: 4, SpareIfResized: tc.want}) {
 			t.Errorf("%s: got %+v, want %d spare after resizing", name, got, tc.want)
 		}
 	}
@@ -76,7 +76,7 @@ func TestOtherFrameworksCannotWriteAWorkloadsHistory(t *testing.T) {
 
 func TestThrottledServiceKeepsItsCPUs(t *testing.T) {
 	s := workload.Summary{Day: workload.Day{Seconds: 1000, CPUSeconds: 20, ThrottledSeconds: 5, PeakMem: 1}}
-	if got := Advise("/web", &app.App{CPUs: 2}, s, 0).Recommended.CPUs; got != 2 {
+	if got := Advise("/web", &app.App{CPUs: 2}, s, MinHistory{}).Recommended.CPUs; got != 2 {
 		t.Errorf("got %v CPUs, want 2", got)
 	}
 }

@@ -3,7 +3,7 @@ import { useState } from "preact/hooks";
 import { url, usePoll } from "./api";
 import { megabytes, number, span } from "./format";
 import { Choice, Fact, Facts, JobLink, Pending, Section, ServiceLink } from "./parts";
-import type { Advice, Resources } from "./workloads/history";
+import { type Advice, recommendedLimits, type Resources } from "./workloads/history";
 
 interface Row extends Advice {
   id: string;
@@ -21,10 +21,16 @@ interface Report {
   machines?: { total: number; spare: number; spareIfResized: number };
 }
 
-const minimums = { "1 hour": "1h", "1 day": "24h", "1 week": "168h" };
+const minimums = { default: "", "1 hour": "1h", "1 day": "24h", "1 week": "168h" };
 type Minimum = keyof typeof minimums;
 
 const amounts = (r: Resources) => `${number(r.cpus)} CPUs, ${megabytes(r.mem)}`;
+
+const waste = (r: Row) =>
+  [
+    r.shortOf?.includes("cpus") ? "short of CPUs" : `${number(r.waste.cpus)} CPUs`,
+    r.shortOf?.includes("mem") ? "short of memory" : megabytes(r.waste.mem),
+  ].join(", ");
 
 const columns: [string, (r: Row) => string][] = [
   ["Instances", r => number(r.instances)],
@@ -32,12 +38,12 @@ const columns: [string, (r: Row) => string][] = [
   ["Used", r => (r.peakMem ? amounts(r.used) : "–")],
   ["Memory peak", r => (r.peakMem ? megabytes(r.peakMem) + (r.oomKills ? " (OOM)" : "") : "–")],
   ["Recommended", r => (r.recommended ? amounts(r.recommended) : "too little history")],
-  ["Total waste", r => (r.revocable ? "revocable" : amounts(r.waste))],
+  ["Total waste", r => (r.revocable ? "revocable" : waste(r))],
   ["History", r => span(r.historySeconds)],
 ];
 
 export function Savings() {
-  const [minimum, setMinimum] = useState<Minimum>("1 day");
+  const [minimum, setMinimum] = useState<Minimum>("default");
   const { value: r, failure } = usePoll<Report>(url("muster/v1/savings", { minHistory: minimums[minimum] }), 60_000);
   if (!r) return <Pending failure={failure} />;
   return (
@@ -45,7 +51,8 @@ export function Savings() {
       <h1>Savings</h1>
       <p class="intro">
         Requests and usage per instance in the last 14 days. To apply a recommendation, run{" "}
-        <code>muster service resize SERVICE --recommended</code>.
+        <code>muster service resize SERVICE --recommended</code>. By default, a recommendation needs a day of history,
+        and a week to lower memory.
       </p>
       <Facts>
         <Fact name="Revocable work">{number(r.revocableCpuHours)} CPU-hours</Fact>
@@ -88,7 +95,11 @@ function Workloads({ rows }: { rows: Row[] }) {
         <tbody>
           {rows.map(row => (
             <tr key={row.id}>
-              <td class="main">{row.kind === "job" ? <JobLink id={row.id} /> : <ServiceLink id={row.id} />}</td>
+              <td class="main">
+                {row.kind === "job" ? <JobLink id={row.id} /> : <ServiceLink id={row.id} />}
+                {recommendedLimits(row) && <div class="dim">Recommended with {recommendedLimits(row)}</div>}
+                {row.notes && <div class="dim">{row.notes.join(" ")}</div>}
+              </td>
               {columns.map(([title, text]) => (
                 <td class="figures" data-title={title}>
                   {text(row)}

@@ -14,7 +14,15 @@ export interface Advice {
   historySeconds: number;
   peakMem: number;
   oomKills: number;
-  recommended?: Resources;
+  recommended?: Resources & { resourceLimits?: Partial<Record<keyof Resources, number | string>> };
+  shortOf?: (keyof Resources)[];
+  notes?: string[];
+}
+
+/** recommendedLimits returns the recommended resourceLimits as they are written in a definition, or "". */
+export function recommendedLimits(a: Advice) {
+  const fields = Object.entries(a.recommended?.resourceLimits ?? {}).map(([name, limit]) => `${name}: ${limit}`);
+  return fields.length ? `resourceLimits: {${fields.join(", ")}}` : "";
 }
 
 interface Day {
@@ -44,6 +52,7 @@ export function UsageHistory({ id }: { id: string }) {
   const { value: u } = usePoll<Advice & { days?: Day[] }>(url("muster/v1/browse/service-usage", { id }), 60_000);
   const days = u?.days;
   if (!days) return null;
+  const limits = recommendedLimits(u);
   const times = days.map(d => d.from);
   const values = (sum: keyof Day, peak: keyof Day, unit: number) => [
     days.map(d => (unit * (d[sum] ?? 0)) / (d.seconds ?? 1)),
@@ -54,15 +63,22 @@ export function UsageHistory({ id }: { id: string }) {
       <p>
         The memory peak was {megabytes(u.peakMem)}
         {u.oomKills > 0 && `, with ${plural(u.oomKills, "OOM kill")}`}.{" "}
+        {u.shortOf && `The service is short of ${u.shortOf.join(" and ")}. `}
         {u.recommended ? (
           <>
             Recommended: <code>cpus: {u.recommended.cpus}</code> and <code>mem: {u.recommended.mem}</code>
+            {limits && (
+              <>
+                , with <code>{limits}</code>
+              </>
+            )}
           </>
         ) : (
           "A recommendation needs a day of history"
         )}{" "}
         <span class="dim">({span(u.historySeconds)} of measurements)</span>
       </p>
+      {u.notes && <p class="dim">{u.notes.join(" ")}</p>}
       {days.length > 1 && (
         <div class="charts">
           <Chart title="CPUs" times={times} lines={lines} values={values("cpuSeconds", "peakCpus", 1)} unit={v => number(v)} />
