@@ -46,7 +46,7 @@ var mayImport = map[string][]string{
 	"offers/acl":         {"offers/mesos"},
 	"offers/operation":   {"offers/mesos", "offers/resource"},
 	"offers/protocol":    {"offers/mesos"},
-	"offers/registry":    {"offers/mesos", "offers/resource"},
+	"offers/registry":    {"offers/acl", "offers/recent", "offers/mesos", "offers/resource"},
 	"offers/explain":     {"offers/allocator", "offers/describe", "offers/protocol"},
 	"offers/outbox":      {"offers/mesos", "offers/task"},
 	"offers/ratelimit":   {"offers/mesos"},
@@ -61,7 +61,7 @@ var mayImport = map[string][]string{
 	"offers/task":        {"offers/listening", "offers/mesos", "offers/resource"},
 	"offers/validate":    {"offers/cgrouplabel", "offers/capability", "offers/mesos", "offers/operation", "offers/resource", "offers/task"},
 	"offers/timers":      {},
-	"offers/view":        {"offers/capability", "offers/mesos", "offers/resource", "offers/protocol"},
+	"offers/view":        {"offers/acl", "offers/recent", "offers/capability", "offers/mesos", "offers/resource", "offers/protocol"},
 
 	"p2p":             {"isolate/durable"},
 	"isolate/backoff": {},
@@ -86,13 +86,13 @@ var mayImport = map[string][]string{
 	"telemetry/workload": {},
 
 	"node":       {"offers", "consensus", "p2p", "isolate", "telemetry", "node"},
-	"node/agent": {"offers/device", "offers/tenant", "offers/layerid", "offers/nodestate", "offers/listening", "node/statuslimit", "node/elements", "offers/claim", "isolate", "telemetry", "offers/acl", "offers/mesos", "offers/offline", "offers/privilege", "offers/protocol", "offers/resource", "offers/generation"},
+	"node/agent": {"offers/recent", "offers/device", "offers/tenant", "offers/layerid", "offers/nodestate", "offers/listening", "node/statuslimit", "node/elements", "offers/claim", "isolate", "telemetry", "offers/acl", "offers/mesos", "offers/offline", "offers/privilege", "offers/protocol", "offers/resource", "offers/generation"},
 
 	"node/volumes/volumenode": {"node/agent", "node/config", "node/volumes", "isolate", "offers/registry", "p2p"},
 	"node/volumes/volumeapi":  {"node/agent", "node/apitypes", "node/frameworks/placement", "isolate", "offers"},
 
 	"node/usage":              {"node/api/browse", "node/frameworks/app", "node/frameworks/savings", "node/problems", "offers", "telemetry/workload"},
-	"node/usage/recorder":     {"node/frameworks/savings", "node/agent/state", "offers/acl", "offers/mesos", "offers/resource", "isolate", "telemetry"},
+	"node/usage/recorder":     {"offers/recent", "node/frameworks/savings", "node/agent/state", "offers/acl", "offers/mesos", "offers/resource", "isolate", "telemetry"},
 	"node/frameworks/savings": {"node/frameworks/app", "node/frameworks/placement", "offers/acl", "offers/mesos", "telemetry/workload"},
 
 	"node/problems":              {"offers/acl", "telemetry/workload"},
@@ -116,7 +116,7 @@ var mayImport = map[string][]string{
 	"node/agent/precheck":       {"node/agent/spec", "isolate", "offers/mesos", "offers/offline", "node/frameworks/app", "node/frameworks/placement"}, // the last two imports are only for tests
 	"node/agent/sandbox":        {"offers/protocol", "node/agent/limitation", "node/agent/loop", "node/agent/volume", "isolate", "offers/mesos"},
 	"node/agent/spec":           {"node/agent/outputs", "isolate", "offers/mesos", "offers/resource"},
-	"node/agent/state":          {"node/agent/checkpoint", "node/agent/limitation", "node/agent/sandbox", "offers/mesos"},
+	"node/agent/state":          {"offers/acl", "offers/recent", "node/agent/checkpoint", "node/agent/limitation", "node/agent/sandbox", "offers/mesos"},
 	"node/agent/supervise":      {"node/agent/loop", "node/agent/state", "isolate", "telemetry", "offers/mesos"},
 	"node/agent/taskcgroup":     {"node/agent/supervise", "isolate", "telemetry"},
 	"node/agent/verdict":        {"node/agent/spec", "isolate", "offers/mesos", "offers/resource"},
@@ -130,7 +130,7 @@ var mayImport = map[string][]string{
 	"node/config":           {"node/config/setting", "node/snapshot", "node/tlscert", "node/agent", "p2p/hostaddr", "isolate", "telemetry", "offers"},
 	"node/apitypes":         {"node/apitypes/address", "consensus/elect", "isolate/image/blob", "isolate/image/format", "p2p/directory", "p2p/identity"},
 	"node/users":            {"isolate/durable", "offers/acl", "offers/registry"},
-	"node/users/audit":      {"isolate/durable", "offers/mesos", "offers/registry"},
+	"node/users/audit":      {"offers/recent", "isolate/durable", "offers/mesos", "offers/registry"},
 	"node/api/access":       {"node/api", "node/users/audit", "node/users/auth", "node/users", "offers/acl", "offers/registry"},
 	"node/admin/offsite":    {"node/apitypes", "node/frameworks/app", "node/problems", "node/snapshot", "node/volumes/s3", "offers/registry"},
 	"node/admin/secure":     {"node/admin", "node/apitypes", "node/config", "offers/tenant", "node/peers", "node/problems", "node/users", "offers", "p2p"},

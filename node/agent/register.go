@@ -236,8 +236,8 @@ func (a *Agent) history(limit int) *protocol.AgentToMaster {
 	h := &protocol.History{}
 	m := &protocol.AgentToMaster{Message: &protocol.AgentToMaster_History{History: h}}
 	size := 0
-	for _, t := range slices.Backward(a.published.Completed()) {
-		if size += proto.Size(t.Task); len(h.Tasks) == limit || size > maxHistory {
+	for _, t := range slices.Backward(a.published.CompletedUpTo(limit)) {
+		if size += proto.Size(t.Task); size > maxHistory {
 			break
 		}
 		h.Tasks, m.Proofs = append(h.Tasks, t.Task), appendProof(m.Proofs, t.Proof)

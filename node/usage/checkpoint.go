@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"muster/node/leader"
+	"muster/offers/acl"
+	"muster/offers/recent"
 	"muster/offers/registry"
 	"muster/telemetry/workload"
 )
@@ -138,16 +140,23 @@ func (c *collector) needsCheckpoint(id string, age time.Duration) bool {
 		age >= min(max(time.Duration(stored.To-stored.From)*time.Second, minCheckpointAge), maxCheckpointAge)
 }
 
-// trim deletes the expired checkpoints, and those of the least recently active workloads beyond the given number.
+// trim deletes the expired checkpoints. Beyond the given number, the group that has the most loses those of its least
+// recently active workloads.
 func (c *collector) trim(tx *leader.Tx[checkpoint], keep int) {
 	ids, lastActive := c.storedIDs(), map[string]int64{}
 	for _, id := range ids {
 		lastActive[id] = c.stored(id).Summary().To
 	}
-	slices.SortFunc(ids, func(a, b string) int { return cmp.Compare(lastActive[b], lastActive[a]) })
+	slices.SortFunc(ids, func(a, b string) int { return cmp.Compare(lastActive[a], lastActive[b]) })
+	current := recent.ByConsumer[int]{}
 	for i, id := range ids {
-		if i >= keep || lastActive[id] == 0 {
+		if lastActive[id] == 0 {
 			tx.Delete(keyPrefix + id)
+		} else {
+			current.Add(acl.ConsumerOfID(id), i)
 		}
+	}
+	for _, i := range current.Evict(keep, keep) {
+		tx.Delete(keyPrefix + ids[i])
 	}
 }

@@ -2,9 +2,11 @@ package registry
 
 import (
 	"fmt"
-	"slices"
 
 	"google.golang.org/protobuf/proto"
+
+	"muster/offers/acl"
+	"muster/offers/recent"
 )
 
 // Apply applies one operation. If the operation is invalid in the current state, Apply changes nothing and returns an
@@ -276,8 +278,9 @@ func (s *State) removeFramework(o *RemoveFramework) error {
 	delete(s.frameworks, id)
 	s.removedFrameworks.add(id)
 	s.endedFrameworks = append(s.endedFrameworks, &EndedFramework{Info: f.Info, Time: o.Time})
-	if drop := len(s.endedFrameworks) - MaxCompletedFrameworks; drop > 0 {
-		s.endedFrameworks = slices.Delete(s.endedFrameworks, 0, drop)
-	}
+	// A voter of 0.5.0 drops the oldest instead. The lists may differ, because no operation depends on them.
+	s.endedFrameworks = recent.Trim(s.endedFrameworks, MaxCompletedFrameworks, func(f *EndedFramework) string {
+		return acl.ConsumerOfFramework(f.GetInfo())
+	})
 	return nil
 }

@@ -14,12 +14,12 @@ type Visibility interface {
 	Executor(*mesos.FrameworkInfo, *mesos.ExecutorInfo) bool
 }
 
-// Filter returns a copy of the view that contains only the objects that r may see. If a framework is hidden, all
-// objects that belong to the framework are hidden too. Filter does not modify v.
+// Filter returns a read-only copy of the view that contains only the objects that r may see. If a framework is hidden,
+// all objects that belong to the framework are hidden too. Filter does not modify v.
 func (v *View) Filter(r Visibility) *View {
 	out := *v
 	out.owner = new(owner)
-	out.frameworks, out.completed = table[string, *framework]{}, history[*framework]{}
+	out.frameworks, out.completed = table[string, *framework]{}, frameworkHistory{}
 	for _, f := range v.frameworks.values() {
 		if f = f.seenBy(r, out.owner); f != nil {
 			out.frameworks.set(out.owner, f.id, f)
@@ -50,7 +50,7 @@ func (f *framework) seenBy(r Visibility, o *owner) *framework {
 	out := &framework{id: f.id, state: f.state, owner: o}
 	filterTable(&out.tasks, f.tasks, o, sees)
 	filterTable(&out.unreachable, f.unreachable, o, sees)
-	filterTable(&out.completed, f.completed, o, sees)
+	filterTable(&out.completed.table, f.completed.table, o, sees)
 	return out
 }
 
@@ -59,9 +59,9 @@ func (f *framework) seenBy(r Visibility, o *owner) *framework {
 func (v *View) WithoutCompletedTasks() *View {
 	out := *v
 	out.owner = new(owner)
-	out.frameworks, out.completed = table[string, *framework]{}, history[*framework]{}
+	out.frameworks, out.completed = table[string, *framework]{}, frameworkHistory{}
 	strip := func(f framework) *framework {
-		f.completed = table[string, *mesos.Task]{}
+		f.completed = history[*mesos.Task]{}
 		return &f
 	}
 	for _, f := range v.frameworks.values() {
@@ -74,8 +74,8 @@ func (v *View) WithoutCompletedTasks() *View {
 }
 
 // filterTable copies the entries that match a predicate from one table to another.
-func filterTable[K string | uint64, V any](to *table[K, V], from table[K, V], o *owner, wanted func(V) bool) {
-	*to = table[K, V]{}
+func filterTable[V any](to *table[string, V], from table[string, V], o *owner, wanted func(V) bool) {
+	*to = table[string, V]{}
 	for _, r := range from.runs {
 		for i, v := range r.values {
 			if wanted(v) {

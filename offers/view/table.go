@@ -176,17 +176,3 @@ func (t *table[K, V]) last(fits func(V) bool) (k K, v V, ok bool) {
 	}
 	return k, v, false
 }
-
-// history holds the most recent items of an append-only list.
-type history[V any] struct {
-	table[uint64, V]
-	next uint64
-}
-
-// add appends v and evicts the oldest items if there are more than max.
-func (h *history[V]) add(o *owner, v V, max int) {
-	h.set(o, h.next, v)
-	for h.next++; h.size > max; {
-		h.delete(o, h.runs[0].keys[0])
-	}
-}

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
 	"muster/offers/mesos/quota"
@@ -25,7 +26,7 @@ type View struct {
 	recovered   table[string, *mesos.AgentInfo]
 	unreachable table[string, *mesos.TimeInfo] // time at which each unreachable agent became unreachable, by agent ID
 	frameworks  table[string, *framework]
-	completed   history[*framework]
+	completed   frameworkHistory
 	ended       map[mesos.TaskState]uint64 // number of completed tasks by state, including evicted tasks
 	ends        map[Termination]uint64     // number of completed tasks by state, source and reason
 	moves       AgentTransitions
@@ -48,7 +49,7 @@ type framework struct {
 	tasks            table[string, *mesos.Task]
 	unreachable      table[string, *mesos.Task]
 	unreachableOrder []string                   // IDs of the unreachable tasks, oldest first
-	completed        table[string, *mesos.Task] // completed tasks by endKey
+	completed        history[*mesos.Task]       // completed tasks by endKey
 	ended            map[mesos.TaskState]uint64 // number of completed tasks by state, including evicted tasks
 	owner            *owner
 }
@@ -263,14 +264,11 @@ func (v *View) applyTaskRemoved(r *protocol.ViewEvent_TaskRemoved) {
 	}
 }
 
-// addCompleted adds a task to the framework's history, and evicts the oldest tasks if the history is full. A task can
-// be reported twice: once when it terminates, and once in its agent's list of completed tasks. Both reports have the
-// same key, so the task is stored only once.
+// addCompleted adds a task to the framework's history. A task can be reported twice: once when it terminates, and once
+// in its agent's list of completed tasks. Both reports have the same key, so the task is stored only once.
 func (v *View) addCompleted(f *framework, t *mesos.Task) {
-	f.completed.set(f.owner, endKey(t), t)
-	for f.completed.size > int(v.master.GetMaxCompletedTasksPerFramework()) {
-		f.completed.delete(f.owner, f.completed.runs[0].keys[0])
-	}
+	consumer := acl.ConsumerOfTask(f.state.GetFrameworkInfo(), t.GetTaskId().GetValue())
+	f.completed.add(f.owner, consumer, endKey(t), t, int(v.master.GetMaxCompletedTasksPerFramework()))
 }
 
 // endKey returns a unique key for a completed task. Keys sort by the timestamp of the task's last status.

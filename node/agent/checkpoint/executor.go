@@ -7,7 +7,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/offers/acl"
 	"muster/offers/mesos"
+	"muster/offers/recent"
 )
 
 // Executor is the checkpointed state of a custom or default executor. Command tasks have no Executor.
@@ -51,7 +53,9 @@ func (s *State) forgetExecutor(f *ExecutorForgotten) {
 	}
 	delete(s.Executors, key)
 	s.CompletedExecutors = append(s.CompletedExecutors, e)
-	s.CompletedExecutors = slices.Delete(s.CompletedExecutors, 0, max(0, len(s.CompletedExecutors)-s.keep))
+	s.CompletedExecutors = recent.Trim(s.CompletedExecutors, s.keep, func(e *Executor) string {
+		return acl.ConsumerOfExecutor(s.frameworkInfo(e.Launch.Key().Framework), e.Launch.Key().Executor)
+	})
 	s.dropFrameworks()
 }
 

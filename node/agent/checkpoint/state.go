@@ -6,7 +6,9 @@ import (
 	"maps"
 	"slices"
 
+	"muster/offers/acl"
 	"muster/offers/mesos"
+	"muster/offers/recent"
 )
 
 // Key identifies a task. Task IDs are unique only within their framework.
@@ -186,8 +188,17 @@ func (s *State) complete(key Key) {
 	}
 	delete(s.Tasks, key)
 	s.Completed = append(s.Completed, t)
-	s.Completed = slices.Delete(s.Completed, 0, max(0, len(s.Completed)-s.keep))
+	s.Completed = recent.Trim(s.Completed, s.keep, func(t *Task) string {
+		return acl.ConsumerOfTask(s.frameworkInfo(t.Launch.Key().Framework), t.Launch.Key().Task)
+	})
 	s.dropFrameworks()
+}
+
+func (s *State) frameworkInfo(id string) *mesos.FrameworkInfo {
+	if f := s.Frameworks[id]; f != nil {
+		return f.Info
+	}
+	return nil
 }
 
 // dropFrameworks deletes the frameworks that have no running or completed task or executor left.

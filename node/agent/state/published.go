@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"muster/node/agent/checkpoint"
+	"muster/offers/acl"
 	"muster/offers/mesos"
+	"muster/offers/recent"
 )
 
 // Published holds the agent's state for concurrent readers. The event loop updates one entry at a time. The lock is
@@ -90,9 +92,12 @@ func (b *Published) RemoveTask(key checkpoint.Key, t *Task, completed bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if delete(b.tasks, key); completed {
-		b.completed = append(b.completed, t)
-		b.completed = slices.Delete(b.completed, 0, max(0, len(b.completed)-b.keep))
+		b.completed = recent.Trim(append(b.completed, t), b.keep, consumerOfTask)
 	}
+}
+
+func consumerOfTask(t *Task) string {
+	return acl.ConsumerOfTask(t.Framework, t.Task.GetTaskId().GetValue())
 }
 
 // PutExecutor publishes the current state of an executor.
@@ -105,8 +110,9 @@ func (b *Published) RemoveExecutor(key checkpoint.ExecutorKey, e *Executor) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.executors, key)
-	b.gone = append(b.gone, e)
-	b.gone = slices.Delete(b.gone, 0, max(0, len(b.gone)-b.keep))
+	b.gone = recent.Trim(append(b.gone, e), b.keep, func(e *Executor) string {
+		return acl.ConsumerOfExecutor(e.Framework, e.Info.GetExecutorId().GetValue())
+	})
 }
 
 // SetToken makes an executor's token valid or invalid.
@@ -148,6 +154,11 @@ func (b *Published) Completed() []*Task {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	return slices.Clone(b.completed)
+}
+
+// CompletedUpTo is like Completed, but returns only the tasks that a shorter history would retain.
+func (b *Published) CompletedUpTo(limit int) []*Task {
+	return recent.Trim(b.Completed(), limit, consumerOfTask)
 }
 
 // Sandbox returns the sandbox of an executor's run, or "" if it is unknown. run is a container ID or "latest".

@@ -12,12 +12,15 @@ import (
 	"muster/isolate/backoff"
 	"muster/node/agent/state"
 	"muster/node/frameworks/savings"
+	"muster/offers/acl"
+	"muster/offers/recent"
 	"muster/telemetry"
 	"muster/telemetry/estimate"
 	"muster/telemetry/workload"
 )
 
-// MaxWorkloads limits the histories on one node. A new one replaces the one that has been inactive for longest.
+// MaxWorkloads limits the histories on one node. A new one replaces the least recently active one of the group
+// that has the most.
 const MaxWorkloads = 1000
 
 const mib = 1 << 20
@@ -125,9 +128,14 @@ func (r *Recorder) makeRoom(now time.Time) {
 	expiry := now.AddDate(0, 0, -workload.RetainedDays-1).Unix()
 	maps.DeleteFunc(r.workloads, func(id string, _ *record) bool { return lastActive(id) < expiry })
 	if len(r.workloads) >= MaxWorkloads {
-		delete(r.workloads, slices.MinFunc(slices.Collect(maps.Keys(r.workloads)), func(a, b string) int {
+		ids := slices.SortedFunc(maps.Keys(r.workloads), func(a, b string) int {
 			return cmp.Compare(lastActive(a), lastActive(b))
-		}))
+		})
+		kept := make(map[string]*record, MaxWorkloads)
+		for _, id := range recent.Trim(ids, MaxWorkloads-1, acl.ConsumerOfID) {
+			kept[id] = r.workloads[id]
+		}
+		r.workloads = kept
 	}
 }
 

@@ -160,15 +160,17 @@ func TestNodeReportsHourlyAndWhenItMatters(t *testing.T) {
 	})
 }
 
-func TestLeastRecentlyActiveWorkloadIsDropped(t *testing.T) {
+func TestLargestGroupLosesItsLeastRecentlyActiveWorkload(t *testing.T) {
 	runNode(t, func(t *testing.T, n *node) {
 		n.agent.Registered = false
-		for i := range MaxWorkloads + 1 {
-			n.replace(fmt.Sprint("job", i), 1)
+		n.replace("bank.job", 1)
+		n.pass(time.Minute)
+		for i := range MaxWorkloads {
+			n.replace(fmt.Sprint("shop.job", i), 1)
 			n.pass(time.Minute)
 		}
-		if all := n.Report(0).Days; len(all) != MaxWorkloads || all["job0"] != nil {
-			t.Errorf("got %d histories, and %v for the first", len(all), all["job0"])
+		if all := n.Report(0).Days; len(all) != MaxWorkloads || all["shop.job0"] != nil || all["bank.job"] == nil {
+			t.Errorf("got %d histories, and %v for the first of /shop", len(all), all["shop.job0"])
 		}
 	})
 }

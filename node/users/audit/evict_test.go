@@ -14,11 +14,12 @@ import (
 	"muster/node/leader"
 	"muster/node/leader/leadertest"
 	"muster/node/limits"
+	"muster/offers/recent"
 )
 
 func TestFullLogEvictsFromTheLargestUsers(t *testing.T) {
-	keys := keysByUser{"admin": {"1"}, "ann": {"7", "4", "5", "6"}, "bob": {"2", "3", "8"}}
-	if got := keys.evict(10, 5); !slices.Equal(got, []string{"4", "2", "5"}) {
+	keys := recent.ByConsumer[string]{"admin": {"1"}, "ann": {"7", "4", "5", "6"}, "bob": {"2", "3", "8"}}
+	if got := keys.Evict(10, 5); !slices.Equal(got, []string{"4", "2", "5"}) {
 		t.Errorf("evicted %v", got)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"muster/node/leader"
 	"muster/node/limits"
+	"muster/offers/recent"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
@@ -52,10 +53,10 @@ func (l *Log) Append(ctx context.Context, records []Record) error {
 // appendRecords keeps failed requests under their own limit, so that they cannot push changes out of the log.
 func appendRecords(tx *leader.Tx[Record], records []Record, now time.Time) {
 	stored, known := tx.Encoded(), map[string]bool{}
-	byFailure := map[bool]keysByUser{false: {}, true: {}}
+	byFailure := map[bool]recent.ByConsumer[string]{false: {}, true: {}}
 	for key, value := range stored {
 		if !strings.HasPrefix(key, unverifiedPrefix) {
-			byFailure[strings.HasPrefix(key, failedPrefix)].add(userOf(value), key)
+			byFailure[strings.HasPrefix(key, failedPrefix)].Add(userOf(value), key)
 			known[key[strings.LastIndex(key, "/")+1:]] = true
 		}
 	}
@@ -68,15 +69,15 @@ func appendRecords(tx *leader.Tx[Record], records []Record, now time.Time) {
 			key = failedPrefix + key
 		}
 		tx.Put(key, r)
-		byFailure[r.Failed()].add(r.User, key)
+		byFailure[r.Failed()].Add(r.User, key)
 	}
-	anonymous := keysByUser{Anonymous: byFailure[true][Anonymous]}
+	anonymous := recent.ByConsumer[string]{Anonymous: byFailure[true][Anonymous]}
 	delete(byFailure[true], Anonymous)
-	for _, key := range anonymous.evict(maxAnonymous, maxAnonymous) {
+	for _, key := range anonymous.Evict(maxAnonymous, maxAnonymous) {
 		tx.Delete(key)
 	}
 	for failed, l := range map[bool]*limits.Limit{false: limits.AuditRecords, true: limits.FailedAuditRecords} {
-		for _, key := range byFailure[failed].evict(int(l.Share), int(l.Total)) {
+		for _, key := range byFailure[failed].Evict(int(l.Share), int(l.Total)) {
 			tx.Delete(key)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"muster/node/leader"
 	"muster/node/limits"
+	"muster/offers/recent"
 )
 
 // The records of confined members have their own limit. Each member has one list of successful requests and one of
@@ -59,11 +60,11 @@ func trimLists(tx *leader.Tx[Record], lists map[string][]string) {
 		excess[path.Dir(key)]++
 	}
 	for list, count := range excess {
-		byUser := keysByUser{}
+		byUser := recent.ByConsumer[string]{}
 		for _, key := range lists[list] {
-			byUser.add(userOf(stored[key]), key)
+			byUser.Add(userOf(stored[key]), key)
 		}
-		for _, key := range byUser.evict(maxUnverified(), len(lists[list])-count) {
+		for _, key := range byUser.Evict(maxUnverified(), len(lists[list])-count) {
 			tx.Delete(key)
 		}
 	}
