@@ -111,6 +111,7 @@ func (n *Node) assembleMaster() (err error) {
 		CompletedTasks: func() []*mesos.Task { return n.views.CompletedTasks() },
 		OnRegister:     func(peer string, r *protocol.Register) { n.services.RecordRegistration(peer, r) },
 		Ledger:         func() *tenant.Ledger { return n.services.Groups.Ledger() },
+		SharesByGroup:  n.hasDefault(versions.GroupShares),
 		Record: recording.Config{
 			Dir: n.cfg.Record, Effects: n.cfg.RecordEffects, Limit: int64(n.cfg.RecordLimit) << 20, Version: n.cfg.Version,
 		},
@@ -258,6 +259,7 @@ func (n *Node) assembleApplications() (err error) {
 		Definitions:  func(ctx context.Context) (map[string]*app.App, error) { return n.services.Definitions(ctx) },
 	})
 	if n.services, err = builtin.New(builtin.Config{
+		SharesByGroup: n.hasDefault(versions.GroupShares), Shares: n.master.Shares,
 		Settings: n.cfg, Policy: taskPolicy, ACLs: n.acls, Mesh: n.mesh, Peers: n.peers, Client: n.forwarder,
 		ReservedPorts: network.ReservedPorts(n.cfg), IngressLabel: certapi.TrustedLabel, Limits: n.limits,
 		Terms: n.terms, Quorum: n.quorum, Views: n.views, Network: n.network.Local, Secrets: n.secrets,

@@ -60,7 +60,7 @@ func (m *Master) accept(f *cluster.Framework, call *scheduler.Call_Accept, reply
 	}
 	made, declined := x.left.Remaining()
 	m.RecoverResources(f.ID, x.agent.ID, made, nil) // no filter, so converted resources can be offered again immediately
-	m.RecoverResources(f.ID, x.agent.ID, declined, cluster.FilterDuration(call.GetFilters()))
+	m.RecoverOffered(offers[0], declined, cluster.FilterDuration(call.GetFilters()))
 }
 
 // validateOffers looks up the offers of an ACCEPT. They must all belong to the framework, and have the same agent and

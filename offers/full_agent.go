@@ -30,7 +30,7 @@ func (m *Master) offerVolumeOfFullAgent(f *cluster.Framework, a *cluster.Agent, 
 	if a.Link == nil || set.Empty() || !m.Allocator.GrantReserved(m.Now, wanted) {
 		return
 	}
-	o := m.addOffer(f, a, role, set.Allocate(role))
+	o := m.addOffer(&cluster.Offer{Framework: f, Agent: a, Role: role, Resources: set.Allocate(role)})
 	m.Publish(view.OfferEvent(o.Message()))
 	m.SendEvent(f, &scheduler.Event{Type: scheduler.Event_OFFERS.Enum(), Offers: &scheduler.Event_Offers{
 		Offers: []*mesos.Offer{f.Caps.Offer(o.Message(), o.Resources)},

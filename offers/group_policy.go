@@ -10,7 +10,7 @@ import (
 
 // rulesOf returns the policy for a group's frameworks.
 func (m *Master) rulesOf(group string) tenant.Rules {
-	d := m.tenants
+	d := m.Tenants
 	d.Secured = m.Registry.Secured()
 	return d.Rules(group, tenant.PathOfFrameworks(group))
 }

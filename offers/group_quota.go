@@ -30,7 +30,7 @@ func (m *Master) groupAccounts() map[string]groupAccount {
 	}
 	all := map[string]groupAccount{}
 	for group, frameworks := range m.GroupFrameworks {
-		settings, _ := m.tenants.Settings.Find(tenant.PathOfFrameworks(group))
+		settings, _ := m.Tenants.Settings.Find(tenant.PathOfFrameworks(group))
 		a := all[settings.ID]
 		a.settings = settings
 		for f := range frameworks {
@@ -90,7 +90,7 @@ func (x *acceptance) dropOverQuota(executor resource.Set, tasks ...*task.Prepare
 	for _, t := range tasks {
 		more = more.Add(tenant.UsageOf(t.Resources)).Add(tenant.Burst(t.Resources, t.Info.GetLimits(), 1))
 	}
-	settings, _ := x.m.tenants.Settings.Find(tenant.PathOfFrameworks(x.rules.Group))
+	settings, _ := x.m.Tenants.Settings.Find(tenant.PathOfFrameworks(x.rules.Group))
 	err := settings.CheckUsage(x.m.totalUsage(x.m.groupAccounts()[settings.ID]), more)
 	if err == nil {
 		return false

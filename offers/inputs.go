@@ -52,6 +52,9 @@ type (
 		tenant.Usage
 	}
 
+	// ShareByGroup makes groups the unit of fair sharing for the rest of the term.
+	ShareByGroup struct{}
+
 	// Tick reports that the time returned by Deadline has been reached. Extra Ticks are harmless.
 	Tick struct{}
 )
@@ -75,5 +78,7 @@ func (Committed) input() {}
 func (BuiltInUsage) input() {}
 
 func (NodeShutDown) input() {}
+
+func (ShareByGroup) input() {}
 
 func (Tick) input() {}

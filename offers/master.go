@@ -27,9 +27,9 @@ type Master struct {
 	roles        *roles
 	rates        *ratelimit.Limiter // rate limits for scheduler calls
 	explains     explain.ScanLimiter
-	hoarding     *timers.Timer // offer expiry timer; runs while offers are outstanding
-	grants       acl.Grants    // the roles of the cluster's users
-	tenants      tenant.Directory
+	hoarding     *timers.Timer           // offer expiry timer; runs while offers are outstanding
+	grants       acl.Grants              // the roles of the cluster's users
+	groupOffers  *timers.Timer           // runs while groups' frameworks have offers; see watchGroupOffers
 	builtInUsage map[string]tenant.Usage // by the ID of a group with settings
 }
 
@@ -115,6 +115,10 @@ func (m *Master) Step(now time.Time, in Input) []cluster.Effect {
 	case BuiltInUsage:
 		m.builtInUsage[in.Group] = in.Usage
 		m.updateBudgets()
+	case ShareByGroup:
+		next := m.Tenants
+		next.SharesByGroup = true
+		m.setTenants(next)
 	case Tick:
 		m.tick()
 	}

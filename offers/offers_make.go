@@ -7,7 +7,6 @@ import (
 	"muster/offers/cluster"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
-	"muster/offers/resource"
 	"muster/offers/view"
 )
 
@@ -33,7 +32,7 @@ func (m *Master) sendOffers(granted []allocator.Offer) {
 			m.RecoverResources(g.Framework, g.Agent, res, nil)
 			continue
 		}
-		o := m.addOffer(f, a, g.Role, res)
+		o := m.addOffer(&cluster.Offer{Framework: f, Agent: a, Role: g.Role, Group: g.Group, Resources: res})
 		full := o.Message()
 		m.Publish(view.OfferEvent(full))
 		if made[f.ID] == nil {
@@ -51,8 +50,9 @@ func (m *Master) sendOffers(granted []allocator.Offer) {
 	}
 }
 
-func (m *Master) addOffer(f *cluster.Framework, a *cluster.Agent, role string, res resource.Set) *cluster.Offer {
-	o := &cluster.Offer{Framework: f, Agent: a, Role: role, Resources: res, Created: m.Now}
+func (m *Master) addOffer(o *cluster.Offer) *cluster.Offer {
+	f, a, res := o.Framework, o.Agent, o.Resources
+	o.Created = m.Now
 	o.ID, o.Number = m.IDs.Offer()
 	m.Offers[o.ID] = o
 	// Start measuring how long the framework leaves its offers unanswered. If it has been ignoring offers recently,
@@ -69,6 +69,9 @@ func (m *Master) addOffer(f *cluster.Framework, a *cluster.Agent, role string, r
 	f.Offered = f.Offered.Add(res.Totals())
 	m.Dirty.MarkUsage(f, a)
 	m.InverseOffers.Schedule(a)
+	if m.CountOffer(o); f.Share != "" {
+		m.watchGroupOffers()
+	}
 	if m.Config.OfferTimeout > 0 {
 		o.Expiry = m.After(m.Config.OfferTimeout, func() { m.expireOffer(o) })
 		m.watchHoarding()

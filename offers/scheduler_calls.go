@@ -105,7 +105,9 @@ func (m *Master) dispatchCall(l cluster.Link, id uint64, f *cluster.Framework, c
 			return
 		}
 	case scheduler.Call_REQUEST:
-		m.setRequests(f, call.GetRequest().GetRequests())
+		if m.setRequests(f, call.GetRequest().GetRequests()); f.BuiltIn() {
+			m.setNeeds(f, call.GetRequest().GetNeeds())
+		}
 	case scheduler.Call_UPDATE_FRAMEWORK:
 		m.updateCall(l, id, f, call)
 		return

@@ -30,6 +30,8 @@ func (m *Master) applyAccess(users, groups map[string][]byte) {
 		m.grants = m.grants.With(users)
 		m.Config.ACLs = m.Config.ACLs.WithUsers(m.grants)
 	}
-	m.tenants = tenant.NewDirectory(m.tenants.Settings.With(groups), m.grants)
+	next := tenant.NewDirectory(m.Tenants.Settings.With(groups), m.grants)
+	next.SharesByGroup = m.Tenants.SharesByGroup
+	m.setTenants(next)
 	m.updateBudgets()
 }

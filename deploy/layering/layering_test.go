@@ -55,7 +55,7 @@ var mayImport = map[string][]string{
 	"offers/record":      {"offers/acl", "offers/mesos", "offers/protocol", "offers/registry"},
 	"offers/replay":      {"offers"},
 	"offers/describe":    {"offers/mesos", "offers/protocol", "offers/registry", "offers/resource"},
-	"offers/allocator":   {"offers/pool", "offers/capability", "offers/constraints", "offers/mesos", "offers/resource"},
+	"offers/allocator":   {"offers/tenant", "offers/pool", "offers/capability", "offers/constraints", "offers/mesos", "offers/resource"},
 	"offers/capability":  {"offers/mesos", "offers/resource", "offers/task"},
 	"offers/constraints": {"offers/mesos", "isolate/cputime"},
 	"offers/task":        {"offers/listening", "offers/mesos", "offers/resource"},
@@ -237,7 +237,7 @@ var mayImport = map[string][]string{
 
 	"node/frameworks/apierror":              {"node/frameworks/app", "node/frameworks/jobs", "node/frameworks/services"},
 	"node/frameworks/builtin":               {"node/users", "node/apitypes", "node/replacement", "offers/imagepin", "isolate/image/format", "node/netmap", "isolate/volume/csi/protocol", "node/agent", "node/api", "node/client", "node/config", "node/network/dns", "node/frameworks", "node/gateway", "node/link", "node/network", "node/peers", "node/images", "node/secrets", "node/volumes/csi", "node/volumes", "consensus", "offers", "p2p", "telemetry"},
-	"node/frameworks/app":                   {"offers/composelabel", "offers/pool", "node/frameworks/jobs/cron", "offers/registry/gate", "offers/resource"},
+	"node/frameworks/app":                   {"offers/tenant", "offers/composelabel", "offers/pool", "node/frameworks/jobs/cron", "offers/registry/gate", "offers/resource"},
 	"node/frameworks/reach":                 {"node/frameworks/app", "node/frameworks/placement", "offers/mesos", "offers/pool"},
 	"node/frameworks/gatetest":              {"offers/registry/gate"},
 	"node/frameworks/document":              {"node/elements", "node/frameworks/app", "offers/mesos"},
@@ -259,7 +259,8 @@ var mayImport = map[string][]string{
 	"node/client":               {"node/duplex", "node/recordio", "offers/mesos"},
 	"node/frameworks/variables": {"offers/acl", "offers/registry", "node/users/auth"},
 	"node/frameworks/claims":    {"node/frameworks/app", "node/frameworks/placement", "offers/tenant", "node/netmap", "node/network/dns", "node/frameworks/jobs", "node/volumes/backups", "offers/mesos", "offers/resource"},
-	"node/frameworks/groups":    {"offers/mesos", "offers/pool", "node/agent/state", "node/frameworks/app", "offers/tenant", "offers/acl", "offers/registry"},
+	"node/frameworks/holders":   {"node/frameworks/placement", "offers/acl", "offers/allocator", "offers/mesos", "offers/resource", "offers/tenant", "offers/view"},
+	"node/frameworks/groups":    {"node/frameworks/placement", "offers/allocator", "offers/resource", "offers/mesos", "offers/pool", "node/agent/state", "node/frameworks/app", "offers/tenant", "offers/acl", "offers/registry"},
 	"offers/tenant":             {"offers/allowlist", "offers/capability", "offers/resource", "offers/pool", "offers/acl", "offers/mesos"},
 
 	"deploy/bench/regress":  {"deploy/release"},

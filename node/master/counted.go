@@ -5,6 +5,7 @@ import (
 
 	"muster/node/master/tally"
 	"muster/offers"
+	"muster/offers/allocator"
 )
 
 // QueuedInputs returns the number of queued inputs from agents and from gateways.
@@ -30,15 +31,23 @@ const queryTimeout = time.Second
 // because only frameworks and roles are visited. ok is false if this node is not the leader or the master is too busy
 // to respond.
 func (m *Master) AllocatorStats() (a offers.AllocatorStats, ok bool) {
+	return query(m, (*offers.Master).AllocatorStats)
+}
+
+// Shares is like AllocatorStats for the fair shares of the groups.
+func (m *Master) Shares() (allocator.Competitors, bool) { return query(m, (*offers.Master).Shares) }
+
+// query calls read in the core's goroutine.
+func query[T any](m *Master, read func(*offers.Master) T) (a T, ok bool) {
 	r := m.current.Load()
 	if r == nil {
 		return a, false
 	}
 	core, _ := r.core.(*offers.Master)
-	answer, late := make(chan offers.AllocatorStats, 1), time.NewTimer(queryTimeout)
+	answer, late := make(chan T, 1), time.NewTimer(queryTimeout)
 	defer late.Stop()
 	select {
-	case r.queries <- func() { answer <- core.AllocatorStats() }:
+	case r.queries <- func() { answer <- read(core) }:
 		return <-answer, core != nil
 	case <-r.ctx.Done():
 	case <-late.C:

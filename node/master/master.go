@@ -45,6 +45,8 @@ type Config struct {
 	OnRegister func(peer string, m *protocol.Register)
 	// Ledger returns the current term's usage of the groups' quotas. It may be nil.
 	Ledger func() *tenant.Ledger
+	// SharesByGroup reports whether groups are the unit of fair sharing, which they then remain [no].
+	SharesByGroup func() bool
 	// Record configures the recording of each leadership term's inputs [disabled].
 	Record recording.Config
 	// WallClock is the system clock, which may be stepped at any time [time.Now].
@@ -175,6 +177,7 @@ type leaderTerm struct {
 	before    []*mesos.Task                 // tasks completed under the previous leader; nil once run has published them
 	inherited inherited                     // owned by run
 	quotas    quotaExchange                 // owned by run
+	byGroup   bool                          // the core shares by group; owned by run
 	position  uint64                        // number of view events published; owned by run
 	committed *mailbox[offers.Input]        // results of Raft proposals; limited by the number of pending proposals
 	published *mailbox[*protocol.ViewEvent] // view events to apply; unbounded, but drained faster than it fills
@@ -212,6 +215,7 @@ func (r *leaderTerm) run() {
 	// busy process.
 	close(due)
 	r.quotas.run(offers.Start{})
+	r.checkSharing()
 	r.inherit(r.before)
 	r.before = nil
 	r.position++
@@ -236,9 +240,18 @@ func (r *leaderTerm) run() {
 		case <-running.C:
 			r.clock.now()
 			r.quotas.run()
+			r.checkSharing()
 		case <-tick:
 			r.quotas.run(offers.Tick{})
 		}
+	}
+}
+
+// checkSharing notifies the core once the cluster shares by group.
+func (r *leaderTerm) checkSharing() {
+	if enabled := r.m.cfg.SharesByGroup; !r.byGroup && enabled != nil && enabled() {
+		r.byGroup = true
+		r.step(offers.ShareByGroup{})
 	}
 }
 

@@ -50,6 +50,11 @@ var (
 	DelayedAlerts = &Default{Summary: "New webhooks for chat services and Alertmanager have a delay of two minutes"}
 )
 
+// GroupShares is a default of edition 2.
+var GroupShares = &Default{
+	Summary: "Groups share the nodes by weight, nodes are held for their waiting tasks, and job priorities apply within a group",
+}
+
 // RelatedTasks is a default of edition 2.
 var RelatedTasks = &Default{
 	Summary: "Tasks with startTogether restart together, and each successful run starts its dependents with its parameters",
@@ -78,9 +83,12 @@ var Releases = []Release{
 	},
 	{
 		Name: "0.6.0", Format: gate.V6, Edition: 2,
-		Features:       []string{"adopting the defaults of a later release", "the setting dns in profiles", "results of dependencies"},
+		Features: []string{
+			"adopting the defaults of a later release", "the setting dns in profiles", "weights of groups",
+			"results of dependencies",
+		},
 		StoredSettings: []string{"dns"},
-		Defaults:       []*Default{RelatedTasks},
+		Defaults:       []*Default{GroupShares, RelatedTasks},
 	},
 }
 

@@ -13,8 +13,13 @@ import (
 // If refuse is not nil, the framework is not offered r or any subset of r for that duration. A duration of zero lasts
 // until the next periodic allocation, and a negative duration selects the default.
 func (a *Allocator) RecoverResources(now time.Time, frameworkID, agentID string, r resource.Set, refuse *time.Duration) {
+	a.RecoverOffer(now, Offer{Framework: frameworkID, Agent: agentID, Resources: r}, refuse)
+}
+
+// RecoverOffer is like RecoverResources. If the offer was for a group's queue, only that queue refuses the resources.
+func (a *Allocator) RecoverOffer(now time.Time, o Offer, refuse *time.Duration) {
 	a.advanceClock(now)
-	f, ag := a.frameworks[frameworkID], a.agents[agentID]
+	f, ag, r := a.frameworks[o.Framework], a.agents[o.Agent], o.Resources
 	if f == nil || ag == nil {
 		return
 	}
@@ -24,8 +29,8 @@ func (a *Allocator) RecoverResources(now time.Time, frameworkID, agentID string,
 			continue
 		}
 		freed := a.reclaim(c, ag, r.AllocatedTo(role))
-		if refuse != nil && f.known && f.active && c.subscribed && !freed.Empty() {
-			a.refuse(c, ag, freed.Unallocate(), *refuse)
+		if by := c.queue(o.Group); by.group == o.Group && refuse != nil && f.known && f.active && c.subscribed && !freed.Empty() {
+			a.refuse(by, ag, freed.Unallocate(), *refuse)
 		}
 		a.updateClient(c)
 	}
@@ -108,9 +113,13 @@ func (a *Allocator) grant(c *client, ag *agent, r resource.Set) {
 // countAllocation increments the allocation counts of the client and its roles, which break ties between equal shares.
 func (c *client) countAllocation() {
 	c.count++
-	c.role.self.count++
-	for r := c.role; r.parent != nil; r = r.parent {
+	c.under.self.count++
+	for r := c.under; r.parent != nil; r = r.parent {
 		r.below.count++
+	}
+	if c.under != c.role { // updateHolding has touched only the role
+		c.under.self.touch()
+		c.under.below.touch()
 	}
 }
 

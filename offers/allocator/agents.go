@@ -17,14 +17,15 @@ type agent struct {
 	available       resource.Set // resources that are neither offered nor used, plus all shared volumes
 	holdings        []holding
 	refusals        []*refusal
-	open            int  // index in Allocator.open plus 1, or 0 if the agent is not in that list
-	active          bool // the agent's resources may be offered
-	quiet           bool // no framework wanted the available resources at the last check
-	postponed       bool // the last allocation run stopped before it reached this agent
-	withheld        bool // the last allocation withheld resources for quota guarantees
-	restricted      bool // some frameworks cannot use this agent; see incompatibility
-	overcommitted   bool // more resources are allocated than the agent has
-	touched         bool // the agent is in Allocator.touched
+	hold            *hold // nil unless resources are kept free for a waiting task
+	open            int   // index in Allocator.open plus 1, or 0 if the agent is not in that list
+	active          bool  // the agent's resources may be offered
+	quiet           bool  // no framework wanted the available resources at the last check
+	postponed       bool  // the last allocation run stopped before it reached this agent
+	withheld        bool  // the last allocation withheld resources for quota guarantees
+	restricted      bool  // some frameworks cannot use this agent; see incompatibility
+	overcommitted   bool  // more resources are allocated than the agent has
+	touched         bool  // the agent is in Allocator.touched
 	id              string
 	headroom        resource.Quantities // this agent's contribution to Allocator.headroom
 	constraintCache []uint64            // cached results of offer constraints; see constraintSet
@@ -126,6 +127,10 @@ func (a *Allocator) RemoveAgent(now time.Time, id string) {
 		a.updateClient(h.client)
 	}
 	a.clearAgentFilters(ag)
+	if ag.hold != nil {
+		a.releaseHolds(ag.hold.client)
+	}
+	a.ordinary = a.ordinary.Sub(ag.options.Total.NonRevocable().Quantities())
 	ag.active = false
 	a.revision++
 	a.setOpen(ag)
@@ -178,6 +183,7 @@ func (a *Allocator) DeactivateAgent(now time.Time, id string) {
 func (a *Allocator) setAgentOptions(ag *agent, o AgentOptions) {
 	o.Total = o.Total.Unallocate()
 	a.chargeReservations(ag.options.Total, o.Total)
+	a.ordinary = a.ordinary.Add(o.Total.NonRevocable().Quantities()).Sub(ag.options.Total.NonRevocable().Quantities())
 	ag.options = o
 	a.revision++
 	ag.gpu = o.Total.Scalar("gpus") > 0

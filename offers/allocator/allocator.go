@@ -34,8 +34,20 @@ type FrameworkOptions struct {
 	Constraints    constraints.ByRole               // offer constraints, by role
 	Pools          pool.Selector                    // the node pools that may be offered
 	Confined       bool                             // the framework belongs to a group; see SetBudget
-	Active         bool                             // the framework is connected
+	Group          string                           // the group whose share the framework counts toward, if any
+	Kind           TaskKind
+	Active         bool // the framework is connected
 }
+
+// TaskKind says how long a framework's tasks run. Only the built-in schedulers are known to have one kind.
+type TaskKind int8
+
+// The kinds of tasks.
+const (
+	OtherTasks TaskKind = iota
+	FiniteTasks
+	LongRunningTasks
+)
 
 // AgentOptions describes an agent to the allocator.
 type AgentOptions struct {
@@ -58,6 +70,7 @@ func (o *AgentOptions) forShares() resource.Quantities { return o.Total.Quantiti
 type Offer struct {
 	Framework, Role, Agent string
 	Resources              resource.Set // allocated to Role
+	Group                  string       // the group whose queue gets the offer, if any; see SetNeeds
 }
 
 // Allocator tracks allocations and decides which resources to offer. Use New to create one.
@@ -82,6 +95,9 @@ type Allocator struct {
 	mutedCount     int // number of frameworks that get offers only after all others; see SetLowPriority
 	constraintSets constraintSets
 
+	waiting        []*client // clients that have needs
+	nextHoldUpdate moment
+
 	demanding       []*client      // clients that have resource requests
 	requestedAgents map[string]int // number of requests that name each agent, by agent ID
 	revision        uint64         // incremented when the set of satisfiable requests may have changed
@@ -90,6 +106,7 @@ type Allocator struct {
 	viewCount       uint64         // source of unique IDs for the computed views of agents
 
 	total     resource.Quantities // sum of the resources of all agents
+	ordinary  resource.Quantities // non-revocable part of total
 	shareBase resource.Quantities // value of total when the shares were last recomputed
 	shares    resource.Quantities // denominator of DRF shares: shareBase without ExcludeFromFairness
 	version   uint64              // incremented whenever the shares field changes
@@ -195,10 +212,13 @@ func (a *Allocator) NextRun() time.Time {
 	if len(a.touched) > 0 || a.all {
 		return a.origin.Add(time.Duration(a.now))
 	}
-	if len(a.open) == 0 || len(a.frameworks) == 0 {
+	if (len(a.open) == 0 || len(a.frameworks) == 0) && len(a.waiting) == 0 {
 		return time.Time{}
 	}
 	next := a.lastBatch + moment(a.cfg.AllocationInterval)
+	if len(a.waiting) > 0 {
+		next = min(next, a.nextHoldUpdate)
+	}
 	if at, some := a.expiries.first(); some {
 		next = min(next, at)
 	}

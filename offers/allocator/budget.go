@@ -64,6 +64,22 @@ func (b *Budget) trim(set resource.Set) (out resource.Set) {
 	return out
 }
 
+// limitPorts removes host ports from an offer to one of a group's frameworks, so that these never have more of an
+// agent's ports than remain free.
+func (ag *agent) limitPorts(group string, set resource.Set) resource.Set {
+	if !isGroup(group) {
+		return set
+	}
+	var own uint64
+	for i := range ag.holdings {
+		if h := &ag.holdings[i]; h.client.framework.group == group {
+			own += h.set.Unreserved().Count("ports")
+		}
+	}
+	free := ag.available.Unreserved().Count("ports")
+	return set.ChopPorts((free - min(own, free)) / 2)
+}
+
 // fitsTask reports whether limits leave both CPUs and memory. Offering only one would just use it up.
 func fitsTask(l resource.Limits) bool {
 	for name, milli := range l.All {

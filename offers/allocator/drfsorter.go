@@ -111,7 +111,11 @@ func (o *order) refresh(a *Allocator) {
 }
 
 func (it *item) fairness(a *Allocator) key {
-	k := key{share: it.allocated.DominantShare(&a.shares) / it.weight, count: it.count}
+	allocated := &it.allocated
+	if it.role != nil && !it.role.usage.inGroups.Empty() {
+		allocated = new(allocated.Sub(it.role.usage.inGroups))
+	}
+	k := key{share: allocated.DominantShare(&a.shares) / it.weight, count: it.count}
 	if it.role != nil && !it.self {
 		k.rank = a.rank(it.role)
 	}

@@ -61,6 +61,9 @@ func (a *Allocator) lifetime(refuse time.Duration) moment {
 // refuse installs an offer filter for the refused resources, which must not have allocation info. Mesos:
 // src/master/allocator/mesos/hierarchical.cpp, recoverResources.
 func (a *Allocator) refuse(c *client, ag *agent, refused resource.Set, refuse time.Duration) {
+	if c.waiting != nil {
+		a.recordRefusal(c, ag, refused)
+	}
 	lifetime := a.lifetime(refuse)
 	if lifetime <= 0 {
 		return

@@ -19,6 +19,8 @@ type framework struct {
 	mute       bool // the framework is offered only resources that no other framework takes
 	rationed   bool // the framework is offered only one agent at a time
 	rationUsed bool // the framework is limited to one offer and has received it
+	kind       TaskKind
+	group      string // see FrameworkOptions.Group
 	caps       capability.Set
 	pools      pool.Selector
 	budget     *Budget   // nil unless the framework belongs to a group
@@ -32,6 +34,7 @@ type client struct {
 	item
 	framework     *framework
 	role          *role
+	under         *role  // the node in whose DRF order the client competes: its role, or a group
 	slot          uint32 // the client's bit index in refusals; clearFilters assigns a new one
 	subscribed    bool
 	suppressed    bool
@@ -41,6 +44,11 @@ type client struct {
 	demand        *demand               // resource requests; nil if the client accepts any offer
 	selection     map[string]bool       // IDs of the only agents to offer, or nil for all; see ReviveAgents
 	holds         int                   // number of agents on which the client holds resources
+
+	waiting *waiting  // nil unless the client has needs
+	queues  []*client // of a built-in scheduler, sorted by group
+	base    *client   // set only in a queue
+	group   string    // likewise
 }
 
 // slots assigns small consecutive numbers to clients (frameworks in a role), for use as bit indexes. A released number
@@ -119,6 +127,7 @@ func (a *Allocator) RemoveFramework(id string) {
 	}
 	for _, c := range slices.Clone(f.clients) {
 		c.subscribed = false
+		a.setQueues(c, nil)
 		a.updateClient(c)
 	}
 	delete(a.frameworks, id) // the loop above does not delete a framework that has no roles
@@ -149,10 +158,11 @@ func (a *Allocator) setActive(id string, active bool) {
 	f.active = active
 	a.SetLowPriority(id, false)
 	a.SetSingleOffer(id, false)
-	for _, c := range f.clients {
+	for _, c := range slices.Clone(f.clients) {
 		if !active {
 			a.clearFilters(c)
 			a.clearDemand(c)
+			a.setQueues(c, nil)
 		}
 		a.updateClient(c)
 	}
@@ -203,9 +213,11 @@ func (a *Allocator) Revive(now time.Time, id string, roles []string) {
 	a.advanceClock(now)
 	for _, c := range a.subscribedClients(id, roles) {
 		c.suppressed, c.selection = false, nil
-		a.clearFilters(c)
 		a.updateClient(c)
-		a.markFresh(c)
+		for _, revived := range append([]*client{c}, c.queues...) {
+			a.clearFilters(revived)
+			a.markFresh(revived)
+		}
 	}
 }
 
@@ -231,6 +243,7 @@ func (a *Allocator) subscribedClients(id string, roles []string) []*client {
 func (a *Allocator) configure(f *framework, o FrameworkOptions) {
 	a.revision++
 	f.caps, f.pools, f.active = o.Capabilities, o.Pools, o.Active
+	f.group, f.kind = o.Group, o.Kind
 	if o.Confined && f.budget == nil {
 		f.budget = &Budget{Paused: true}
 	}
@@ -250,6 +263,11 @@ func (a *Allocator) configure(f *framework, o FrameworkOptions) {
 			a.clearFilters(c)
 			a.clearDemand(c)
 		}
+		if !f.active {
+			a.setQueues(c, nil)
+		}
+		a.competeAs(c, f.group)
+		a.updateRequestedNeed(c)
 		a.setMinimum(c, o.MinAllocatable)
 		a.setConstraints(c, o.Constraints[c.role.name])
 		a.updateClient(c)
@@ -284,16 +302,14 @@ func (a *Allocator) updateClient(c *client) {
 	if !entitled {
 		c.selection = nil
 	}
-	switch {
-	case entitled && c.in == nil:
-		c.role.addCompetitor(c)
-		a.markFresh(c)
-	case !entitled && c.in != nil:
-		c.role.removeCompetitor(c)
+	a.setEntitled(c, entitled)
+	for _, q := range c.queues {
+		a.setEntitled(q, entitled)
 	}
-	if c.subscribed || c.holds > 0 {
+	if c.subscribed || c.holds > 0 || len(c.queues) > 0 {
 		return
 	}
+	a.competeAs(c, "")
 	a.clearFilters(c)
 	a.setMinimum(c, nil)
 	a.setConstraints(c, nil)
@@ -302,6 +318,19 @@ func (a *Allocator) updateClient(c *client) {
 	c.framework.clients = slices.DeleteFunc(c.framework.clients, func(o *client) bool { return o == c })
 	a.releaseRole(c.role)
 	a.removeIfUnused(c.framework)
+}
+
+func (a *Allocator) setEntitled(c *client, entitled bool) {
+	switch {
+	case entitled && c.in == nil:
+		c.under.addCompetitor(c)
+		a.markFresh(c)
+	case !entitled && c.in != nil:
+		c.under.removeCompetitor(c)
+		if c.waiting != nil {
+			a.releaseHolds(c)
+		}
+	}
 }
 
 // removeIfUnused deletes a framework that has no clients left and for which AddFramework was never called.
@@ -366,7 +395,7 @@ func (f *framework) client(a *Allocator, role string) *client {
 	}
 	r := a.role(role)
 	r.users++
-	c := &client{framework: f, role: r}
+	c := &client{framework: f, role: r, under: r}
 	c.item = item{name: f.id, client: c, weight: 1}
 	a.slots.add(c)
 	f.clients = slices.Insert(f.clients, i, c)

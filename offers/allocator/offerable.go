@@ -15,6 +15,7 @@ type agentVisit struct {
 	cut            bool                // quotas allow less than the agent's unreserved resources, so offers must be trimmed
 	views          [8]view             // offerable resources, cached by capability class; see classOf
 	plain          bool                // offerable resources depend on neither role nor capabilities, unless cut is set
+	revisit        bool                // a client was skipped for its queue, and may want what the others leave
 	general        bool                // offerable resources do not depend on the role, unless cut is set
 }
 
@@ -30,7 +31,7 @@ type view struct {
 
 // beginAgent makes ag the current agent.
 func (r *run) beginAgent(ag *agent) {
-	r.agent, r.under, r.cut, r.parts = ag, nil, false, 0
+	r.agent, r.under, r.cut, r.parts, r.revisit = ag, nil, false, 0, false
 	r.availableChanged()
 }
 

@@ -27,7 +27,7 @@ func (a *Allocator) overlooked() error {
 		}
 		for _, f := range a.frameworks {
 			for _, c := range f.clients {
-				if set := a.entitlement(c, ag); !set.Empty() {
+				if set := a.entitlement(c, ag); !set.Empty() && ag.hold == nil {
 					return fmt.Errorf("resources %s on agent %s were not offered to framework %s in role %s",
 						set, ag.id, f.id, c.role.name)
 				}

@@ -19,6 +19,7 @@ const (
 	OfferLimitReached                  // the framework is limited to one offer at a time and already has an offer
 	OtherPool                          // the framework does not select the agent's node pool
 	GroupQuotaLimited                  // the quota of the framework's group is in use or offered
+	HeldForWaitingTask                 // the available resources are kept free for another waiting task
 )
 
 // String returns the reason's name in muster's API.
@@ -26,5 +27,6 @@ func (r Reason) String() string {
 	return [...]string{
 		"due", "taken", "inactive", "reserved_to_others", "unsuited", "capability_missing", "quota_limit", "kept_for_guarantees",
 		"below_minimum", "refused", "constraint", "not_requested", "unanswered_offer", "pool", "group_quota",
+		"held",
 	}[r]
 }

@@ -42,9 +42,10 @@ type demand struct {
 const maxSearchBudget = 1 << 16
 
 type request struct {
-	agent string
-	least resource.Quantities // the requested scalars
-	rest  resource.Set        // the requested non-scalar resources
+	agent     string
+	revocable bool
+	least     resource.Quantities // the requested scalars
+	rest      resource.Set        // the requested non-scalar resources
 }
 
 // Request replaces a framework's resource requests, for all roles that the framework currently subscribes to. An empty
@@ -55,7 +56,7 @@ func (a *Allocator) Request(now time.Time, id string, requests []Request) {
 	compiled := make([]request, len(requests))
 	for i, r := range requests {
 		set := r.Resources.Unallocate().StripReservations()
-		compiled[i] = request{agent: r.Agent, least: set.Quantities()}
+		compiled[i] = request{agent: r.Agent, revocable: !set.Revocable().Empty(), least: set.Quantities()}
 		var scalars []string
 		for name := range compiled[i].least.All {
 			scalars = append(scalars, name)
@@ -64,21 +65,28 @@ func (a *Allocator) Request(now time.Time, id string, requests []Request) {
 	}
 	w := &requestList{requests: compiled}
 	for _, c := range a.subscribedClients(id, nil) {
-		a.clearDemand(c)
 		if len(compiled) == 0 {
+			a.clearDemand(c)
 			continue
 		}
+		a.removeDemand(c) // the client keeps its holds if its need stays the same
 		if w.users++; w.users == 1 {
 			a.countNamed(w, 1)
 		}
 		c.demand = &demand{requestList: w, place: len(a.demanding)}
 		a.demanding = append(a.demanding, c)
+		a.updateRequestedNeed(c)
 		a.markFresh(c)
 	}
 }
 
-// clearDemand removes a client's demand.
+// clearDemand removes a client's demand, and the need that follows from it.
 func (a *Allocator) clearDemand(c *client) {
+	a.removeDemand(c)
+	a.updateRequestedNeed(c)
+}
+
+func (a *Allocator) removeDemand(c *client) {
 	d := c.demand
 	if d == nil {
 		return

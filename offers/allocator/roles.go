@@ -17,6 +17,7 @@ type role struct {
 	children order  // DRF order of the child roles and the role's own frameworks
 	clients  order  // DRF order of the role's own frameworks
 	quota    quota
+	usage    groupUsage
 
 	overrides int // number of clients in the subtree that have their own minimum offer size
 	users     int // reference count: clients, child roles, reservations, a quota and a weight
@@ -24,9 +25,17 @@ type role struct {
 
 func newRole(name string, parent *role) *role {
 	r := &role{name: name, parent: parent}
-	r.below = item{name: name[strings.LastIndexByte(name, '/')+1:], role: r, weight: 1}
+	r.below = item{name: strings.TrimPrefix(name, parent.prefix()), role: r, weight: 1}
 	r.self = item{name: ".", role: r, self: true, weight: 1}
 	return r
+}
+
+// prefix returns the beginning of the names of a role's children. r may be nil.
+func (r *role) prefix() string {
+	if r == nil || r.parent == nil {
+		return ""
+	}
+	return r.name + "/"
 }
 
 // role returns the role with the given name, and creates it and its ancestors if necessary.
@@ -35,8 +44,8 @@ func (a *Allocator) role(name string) *role {
 		return r
 	}
 	parent := a.root
-	if i := strings.LastIndexByte(name, '/'); i >= 0 {
-		parent = a.role(name[:i])
+	if above := parentName(name); above != "" {
+		parent = a.role(above)
 	}
 	parent.users++
 	r := newRole(name, parent)
@@ -120,21 +129,23 @@ func (r *role) each(do func(*client)) {
 	}
 }
 
-// path returns the role tree items from the top-level role down to this framework.
-func (c *client) path() []*item {
+// path returns the role tree items from the top-level role or group down to this framework.
+func (c *client) path() []*item { return c.pathThrough(c.under) }
+
+func (c *client) pathThrough(parent *role) []*item {
 	depth := 2
-	for r := c.role; r.parent != nil; r = r.parent {
+	for r := parent; r.parent != nil; r = r.parent {
 		depth++
 	}
 	path := make([]*item, depth)
-	path[depth-1], path[depth-2] = &c.item, &c.role.self
-	for r, i := c.role, depth-3; r.parent != nil; r, i = r.parent, i-1 {
+	path[depth-1], path[depth-2] = &c.item, &parent.self
+	for r, i := parent, depth-3; r.parent != nil; r, i = r.parent, i-1 {
 		path[i] = &r.below
 	}
 	return path
 }
 
-// SetWeight sets a role's weight. When the role is compared with its siblings, its share is divided by the weight. The
+// SetWeight sets the weight of a role or group. When it is compared with its siblings, its share is divided by the weight. The
 // default weight is 1. Weights that are not positive are ignored.
 func (a *Allocator) SetWeight(now time.Time, name string, weight float64) {
 	a.advanceClock(now)

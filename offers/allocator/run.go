@@ -26,6 +26,9 @@ func (a *Allocator) Allocate(now time.Time) []Offer {
 		a.reconsiderQuotas()
 	}
 	a.recheckDemands(batch)
+	if len(a.waiting) > 0 && a.now >= a.nextHoldUpdate {
+		a.updateHolds()
+	}
 	fresh := a.takeFresh()
 	candidates := a.candidates()
 	if len(candidates) == 0 {
@@ -39,6 +42,9 @@ func (a *Allocator) Allocate(now time.Time) []Offer {
 		r.guarantees = false
 	}
 	r.visitAll(candidates)
+	for _, o := range r.counted {
+		a.CountUsage(o.Framework, o.Group, o.Resources, -1)
+	}
 	r.byFramework()
 	clear(candidates)
 	if a.scratch.candidates = candidates[:0]; cap(r.out) <= maxScratch {
@@ -99,6 +105,7 @@ type run struct {
 	freshTree     *freshTree // role tree of the newly eligible frameworks; built on first use
 	out           []Offer    // offers, in the order in which they were made
 	to            []*framework
+	counted       []Offer                 // offers that count toward a group until the caller takes over after the run
 	guarantees    bool                    // the run is in its first stage, which serves quota guarantees
 	offeredShared map[*agent]resource.Set // shared volumes offered in this run
 	prefetchSink  int
@@ -201,6 +208,10 @@ func prefetch(agents []*agent) (n int) {
 // visit offers an agent's available resources to the clients that accept them, in DRF order.
 func (r *run) visit(ag *agent) {
 	r.beginAgent(ag)
+	if ag.hold != nil {
+		ag.hold.recordProgress(ag)
+	}
+	offers := len(r.out)
 	wasQuiet := ag.quiet // for a quiet agent, only newly eligible frameworks need to be checked
 	if !wasQuiet {
 		ag.withheld = false
@@ -229,6 +240,9 @@ func (r *run) visit(ag *agent) {
 	if ag.withheld {
 		r.minSurplus = r.minSurplus.Min(r.spare)
 	}
+	if r.revisit && len(r.out) > offers {
+		r.touch(ag)
+	}
 }
 
 // offerInOrder tries to offer the current agent to frameworks in DRF order. It considers either all frameworks or only
@@ -249,6 +263,9 @@ func (r *run) offerInOrder(fresh bool) {
 func (r *run) visitRole(role *role) bool {
 	if r.agent.available.Empty() {
 		return false
+	}
+	if isGroup(role.name) {
+		return r.visitGroup(role)
 	}
 	r.selectRole(role)
 	if r.guarantees && !r.advancesGuarantee() {
@@ -290,6 +307,12 @@ func (r *run) consider(c *client) bool {
 		set = r.part(c, set)
 	}
 	r.offer(c, set)
+	if c.under != c.role {
+		o := r.out[len(r.out)-1]
+		o.Group = c.under.name
+		r.CountUsage(o.Framework, o.Group, o.Resources, 1)
+		r.counted = append(r.counted, o)
+	}
 	return true
 }
 
@@ -308,9 +331,15 @@ func (r *run) evaluate(c *client) (*view, Reason) {
 		return v, BelowMinimum
 	}
 	if budget != nil {
-		v = r.fillView(&view{}, budget.trim(v.set))
+		v = r.fillView(&view{}, r.agent.limitPorts(c.framework.group, budget.trim(v.set)))
 		if !enough(v.set, r.minimum(c)) {
 			return v, GroupQuotaLimited
+		}
+	}
+	if r.agent.hold != nil || c.base != nil || len(c.queues) > 0 {
+		var why Reason
+		if v, why = r.applyNeeds(c, v); why != OfferDue {
+			return v, why
 		}
 	}
 	for _, refusal := range v.refusals {
@@ -333,8 +362,13 @@ func (r *run) evaluate(c *client) (*view, Reason) {
 func (r *run) offer(c *client, set resource.Set) {
 	ag := r.agent
 	allocated := set.Allocate(c.role.name)
-	r.out, r.to = append(r.out, Offer{c.framework.id, c.role.name, ag.id, allocated}), append(r.to, c.framework)
-	r.grant(c, ag, allocated)
+	r.out, r.to = append(r.out, Offer{c.framework.id, c.role.name, ag.id, allocated, c.group}), append(r.to, c.framework)
+	if c.base == nil {
+		r.grant(c, ag, allocated)
+	} else {
+		r.grant(c.base, ag, allocated)
+		c.adjust(allocated.Quantities(), resource.Quantities{})
+	}
 	if c.framework.budget != nil {
 		c.framework.budget.subtract(set)
 	}
@@ -350,6 +384,9 @@ func (r *run) offer(c *client, set resource.Set) {
 		if shared := set.Shared(); !shared.Empty() {
 			r.recordSharedOffer(shared)
 		}
+	}
+	if ag.hold != nil {
+		r.recordHeldOffer(c, ag)
 	}
 	// Without quotas, updating the headroom once at the end of the agent's visit is sufficient.
 	if r.quotas > 0 {

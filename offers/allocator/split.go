@@ -55,13 +55,13 @@ func (r *run) divide() {
 	}
 	size, takers := whole.Share(most), map[*framework]bool{}
 	r.root.walk(r.Allocator, r.lastRank(), func(role *role) bool {
-		r.selectRole(role)
 		role.clients.refresh(r.Allocator)
 		for it := range role.clients.all {
 			c := it.client
 			if !c.framework.isStarving() || takers[c.framework] {
 				continue
 			}
+			r.selectRole(c.role)
 			if v, why := r.evaluate(c); why == OfferDue && r.acceptsPart(c, v.set.Chop(whole.Bound(size))) {
 				takers[c.framework] = true
 			}

@@ -66,7 +66,7 @@ func (a *Allocator) verifyTree() error {
 	for _, ag := range a.list {
 		held := map[*item]resource.Set{}
 		for _, h := range ag.holdings {
-			for _, it := range h.client.path() {
+			for _, it := range h.client.pathThrough(h.client.role) {
 				held[it] = held[it].Add(h.set.Unallocate())
 			}
 		}
@@ -77,17 +77,20 @@ func (a *Allocator) verifyTree() error {
 	clients := map[*role]int{}
 	for _, f := range a.frameworks {
 		for _, c := range f.clients {
-			for _, it := range c.path() {
+			for _, it := range c.pathThrough(c.role) {
 				if !it.allocated.Equal(want[it]) {
 					return fmt.Errorf("role %s: %s should have %s allocated, but has %s",
 						c.role.name, it.name, want[it], it.allocated)
 				}
 			}
-			if entitled := f.active && c.subscribed && !c.suppressed; entitled != (c.in == &c.role.clients) {
+			if entitled := f.active && c.subscribed && !c.suppressed; entitled != (c.in == &c.under.clients) {
 				return fmt.Errorf("framework %s in role %s has the wrong membership in the DRF order, want %v",
 					f.id, c.role.name, entitled)
 			} else if entitled {
-				clients[c.role]++
+				clients[c.under]++
+				for _, q := range c.queues {
+					clients[q.under]++
+				}
 			}
 		}
 	}

@@ -89,7 +89,7 @@ func (c Set) Offer(o *mesos.Offer, offered resource.Set) *mesos.Offer {
 	read := &mesos.Offer{
 		Id: o.Id, FrameworkId: o.FrameworkId, AgentId: o.AgentId, Hostname: o.Hostname, Url: o.Url,
 		Domain: o.Domain, Resources: c.Resources(offered), Attributes: o.Attributes, ExecutorIds: o.ExecutorIds,
-		AllocationInfo: o.AllocationInfo, Unavailability: o.Unavailability,
+		AllocationInfo: o.AllocationInfo, Unavailability: o.Unavailability, Group: o.Group,
 	}
 	if !c.MultiRole {
 		read.AllocationInfo = nil

@@ -18,7 +18,19 @@ func (f *Framework) Options() allocator.FrameworkOptions {
 		Constraints:    f.Compiled,
 		Pools:          pool.OfFramework(f.Info),
 		Confined:       f.Group != "",
+		Group:          f.Share,
+		Kind:           f.taskKind(),
 	}
+}
+
+func (f *Framework) taskKind() allocator.TaskKind {
+	switch {
+	case f.BuiltIn() && f.Info.GetName() == "metronome":
+		return allocator.FiniteTasks
+	case f.BuiltIn() && f.Info.GetName() == "marathon":
+		return allocator.LongRunningTasks
+	}
+	return allocator.OtherTasks
 }
 
 // minAllocatable returns the framework's minimum offer sizes, by role.

@@ -13,6 +13,7 @@ import (
 	"muster/offers/registry"
 	"muster/offers/resource"
 	"muster/offers/task"
+	"muster/offers/tenant"
 	"muster/offers/timers"
 )
 
@@ -45,6 +46,7 @@ type Cluster struct {
 	AwaitingTaskStatus  Index[string, string]      // IDs of frameworks that have a PendingTask, by agent ID
 	OnWorkRemoved       func(*Agent)               // called after a task or operation is removed from an agent
 	CloseAgentLink      func(a *Agent, why string) // closes an agent's link, if it has one
+	Tenants             tenant.Directory
 	Allocator           *allocator.Allocator
 	Dirty               dirty
 }
@@ -110,6 +112,13 @@ func OfferID(id string) *mesos.OfferID { return &mesos.OfferID{Value: proto.Stri
 // After schedules fire to run after d.
 func (c *Cluster) After(d time.Duration, fire func()) *timers.Timer {
 	return c.Timers.Schedule(c.Now.Add(d), fire)
+}
+
+// RecoverOffered is like RecoverResources for the unused resources of an offer.
+func (c *Cluster) RecoverOffered(o *Offer, r resource.Set, refuse *time.Duration) {
+	if !r.Empty() {
+		c.Allocator.RecoverOffer(c.Now, allocator.Offer{Framework: o.Framework.ID, Agent: o.Agent.ID, Resources: r, Group: o.Group}, refuse)
+	}
 }
 
 // RecoverResources returns a framework's offered or used resources on an agent to the allocator. If refuse is not nil,

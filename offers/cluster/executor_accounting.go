@@ -20,6 +20,7 @@ func (c *Cluster) AddExecutor(a *Agent, f *Framework, info *mesos.ExecutorInfo, 
 	}
 	a.Executors[f.ID][id] = &task.Executor{Info: info, Resources: res}
 	c.addUsage(a, f, res)
+	c.countExecutor(f.ID, a.Executors[f.ID][id])
 	c.Publish(view.ExecutorEvent(&master.Response_GetExecutors_Executor{ExecutorInfo: info.Told(), AgentId: a.Info.GetId()}))
 }
 
@@ -34,6 +35,7 @@ func (c *Cluster) RemoveExecutor(a *Agent, framework, id string) bool {
 		c.ExecutorAgents.Remove(framework, a)
 	}
 	c.subtractUsage(a, c.Frameworks[framework], e.Resources)
+	c.countToward(&e.Share, "", framework, e.Resources)
 	c.RecoverResources(framework, a.ID, e.Resources, nil)
 	c.Publish(view.ExecutorRemovedEvent(framework, a.ID, id))
 	return true

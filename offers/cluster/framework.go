@@ -27,6 +27,7 @@ type Framework struct {
 	ID                string
 	Info              *mesos.FrameworkInfo // includes the framework ID
 	Group             string               // see acl.GroupOf
+	Share             string               // the group whose fair share the whole framework counts toward, if any
 	Caps              capability.Set
 	Roles             []string
 	State             frameworkState // changed only by SetFrameworkState
@@ -92,13 +93,16 @@ func (c *Cluster) AddFramework(info *mesos.FrameworkInfo) *Framework {
 		Unanswered:  map[string]map[string]*PendingTask{},
 	}
 	f.SetInfo(info)
-	c.Frameworks[f.ID] = f
+	f.Share, c.Frameworks[f.ID] = c.frameworkShare(f), f
 	if f.Group != "" {
 		c.GroupFrameworks.Add(f.Group, f)
 	}
 	c.Operations.attachToFramework(f)
 	return f
 }
+
+// CompareFrameworks orders frameworks by ID.
+func CompareFrameworks(a, b *Framework) int { return strings.Compare(a.ID, b.ID) }
 
 // UnlistFramework reverses AddFramework.
 func (c *Cluster) UnlistFramework(f *Framework) {

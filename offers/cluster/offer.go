@@ -19,6 +19,8 @@ type Offer struct {
 	Framework *Framework
 	Agent     *Agent
 	Role      string
+	Group     string       // the group for whose needs a built-in scheduler gets the offer, if any
+	share     string       // the group whose fair share the offer counts toward, if any
 	Resources resource.Set // allocated to Role
 	Created   time.Time
 	Expiry    *timers.Timer
@@ -55,6 +57,9 @@ func (o *Offer) Message() *mesos.Offer {
 	}
 	for _, e := range SortedValues(a.Executors[o.Framework.ID]) {
 		msg.ExecutorIds = append(msg.ExecutorIds, e.Info.GetExecutorId())
+	}
+	if o.Group != "" {
+		msg.Group = new(o.Group)
 	}
 	if msg.Hostname == nil {
 		msg.Hostname = proto.String("")

@@ -10,6 +10,7 @@ import (
 // TakeOffer removes an offer. The caller must either use the offer's resources or return them to the allocator.
 func (c *Cluster) TakeOffer(o *Offer) {
 	c.Timers.Stop(o.Expiry)
+	c.countToward(&o.share, "", o.Framework.ID, o.Resources)
 	delete(c.Offers, o.ID)
 	delete(o.Framework.Offers, o.ID)
 	o.Framework.LastHeld = c.Now
@@ -26,7 +27,7 @@ func (c *Cluster) TakeOffer(o *Offer) {
 // DiscardOffer removes an offer and returns its resources to the allocator, without notifying the framework.
 func (c *Cluster) DiscardOffer(o *Offer, refuse *time.Duration) {
 	c.TakeOffer(o)
-	c.RecoverResources(o.Framework.ID, o.Agent.ID, o.Resources, refuse)
+	c.RecoverOffered(o, o.Resources, refuse)
 }
 
 // RescindOffer discards an offer and sends its framework a RESCIND event.

@@ -18,6 +18,7 @@ func (c *Cluster) AddTask(a *Agent, t *task.Task) {
 		t.Freed = true
 	} else {
 		c.addUsage(a, f, *t.Resources)
+		c.countTask(t)
 		f.countBurst(t, 1)
 	}
 	if !t.Duplicate {
@@ -55,6 +56,7 @@ func (c *Cluster) ReleaseTask(a *Agent, t *task.Task) {
 	}
 	t.Freed = true
 	c.subtractUsage(a, c.Frameworks[t.Framework], *t.Resources)
+	c.countToward(&t.Share, "", t.Framework, *t.Resources)
 	c.Frameworks[t.Framework].countBurst(t, -1)
 	c.RecoverResources(t.Framework, a.ID, *t.Resources, nil)
 	c.ReleaseExecutor(a, t.Framework, t.ExecutorID)

@@ -203,8 +203,10 @@ type Offer struct {
 	Unavailability *Unavailability `protobuf:"bytes,9,opt,name=unavailability" json:"unavailability,omitempty"`
 	// The role to which the offer is allocated. Set only for frameworks with MULTI_ROLE.
 	AllocationInfo *Resource_AllocationInfo `protobuf:"bytes,10,opt,name=allocation_info,json=allocationInfo" json:"allocation_info,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Set only for muster's own schedulers, if the offer is for the needs of one group. Mesos has no such field.
+	Group         *string `protobuf:"bytes,1000,opt,name=group" json:"group,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Offer) Reset() {
@@ -312,6 +314,13 @@ func (x *Offer) GetAllocationInfo() *Resource_AllocationInfo {
 		return x.AllocationInfo
 	}
 	return nil
+}
+
+func (x *Offer) GetGroup() string {
+	if x != nil && x.Group != nil {
+		return *x.Group
+	}
+	return ""
 }
 
 // InverseOffer asks a framework to vacate an agent by a given time. Responding is optional.
@@ -1203,7 +1212,7 @@ var File_mesos_offer_proto protoreflect.FileDescriptor
 
 const file_mesos_offer_proto_rawDesc = "" +
 	"\n" +
-	"\x11mesos/offer.proto\x12\bmesos.v1\x1a\x13mesos/address.proto\x1a\x0fmesos/ids.proto\x1a\x14mesos/resource.proto\x1a\x10mesos/task.proto\"\xf6\x12\n" +
+	"\x11mesos/offer.proto\x12\bmesos.v1\x1a\x13mesos/address.proto\x1a\x0fmesos/ids.proto\x1a\x14mesos/resource.proto\x1a\x10mesos/task.proto\"\x8d\x13\n" +
 	"\x05Offer\x12!\n" +
 	"\x02id\x18\x01 \x02(\v2\x11.mesos.v1.OfferIDR\x02id\x128\n" +
 	"\fframework_id\x18\x02 \x02(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x12,\n" +
@@ -1218,7 +1227,8 @@ const file_mesos_offer_proto_rawDesc = "" +
 	"\fexecutor_ids\x18\x06 \x03(\v2\x14.mesos.v1.ExecutorIDR\vexecutorIds\x12@\n" +
 	"\x0eunavailability\x18\t \x01(\v2\x18.mesos.v1.UnavailabilityR\x0eunavailability\x12J\n" +
 	"\x0fallocation_info\x18\n" +
-	" \x01(\v2!.mesos.v1.Resource.AllocationInfoR\x0eallocationInfo\x1a\xc8\x0e\n" +
+	" \x01(\v2!.mesos.v1.Resource.AllocationInfoR\x0eallocationInfo\x12\x15\n" +
+	"\x05group\x18\xe8\a \x01(\tR\x05group\x1a\xc8\x0e\n" +
 	"\tOperation\x122\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x1e.mesos.v1.Offer.Operation.TypeR\x04type\x12%\n" +
 	"\x02id\x18\f \x01(\v2\x15.mesos.v1.OperationIDR\x02id\x128\n" +

@@ -311,6 +311,7 @@ type Step struct {
 	//	*Step_Tick
 	//	*Step_BuiltInUsage
 	//	*Step_NodeShutDown
+	//	*Step_ShareByGroup
 	Input isStep_Input `protobuf_oneof:"input"`
 	// The number of effects. effects_hash is the hash of their encoded bytes. Both are unset if the recorder had no
 	// time to compute them.
@@ -474,6 +475,15 @@ func (x *Step) GetNodeShutDown() string {
 	return ""
 }
 
+func (x *Step) GetShareByGroup() *Nothing {
+	if x != nil {
+		if x, ok := x.Input.(*Step_ShareByGroup); ok {
+			return x.ShareByGroup
+		}
+	}
+	return nil
+}
+
 func (x *Step) GetEffectCount() uint32 {
 	if x != nil && x.EffectCount != nil {
 		return *x.EffectCount
@@ -551,6 +561,10 @@ type Step_NodeShutDown struct {
 	NodeShutDown string `protobuf:"bytes,17,opt,name=node_shut_down,json=nodeShutDown,oneof"`
 }
 
+type Step_ShareByGroup struct {
+	ShareByGroup *Nothing `protobuf:"bytes,18,opt,name=share_by_group,json=shareByGroup,oneof"`
+}
+
 func (*Step_Start) isStep_Input() {}
 
 func (*Step_AgentConnected) isStep_Input() {}
@@ -572,6 +586,8 @@ func (*Step_Tick) isStep_Input() {}
 func (*Step_BuiltInUsage) isStep_Input() {}
 
 func (*Step_NodeShutDown) isStep_Input() {}
+
+func (*Step_ShareByGroup) isStep_Input() {}
 
 type Nothing struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1287,7 +1303,7 @@ const file_record_record_proto_rawDesc = "" +
 	"\x04part\x18\x04 \x01(\rR\x04part\x12\x16\n" +
 	"\x06config\x18\x05 \x01(\fR\x06config\x12(\n" +
 	"\x04info\x18\x06 \x01(\v2\x14.mesos.v1.MasterInfoR\x04info\x128\n" +
-	"\bregistry\x18\a \x01(\v2\x1c.muster.registry.v1.SnapshotR\bregistry\"\x98\a\n" +
+	"\bregistry\x18\a \x01(\v2\x1c.muster.registry.v1.SnapshotR\bregistry\"\xdb\a\n" +
 	"\x04Step\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x10\n" +
 	"\x03now\x18\x02 \x01(\x10R\x03now\x121\n" +
@@ -1303,7 +1319,8 @@ const file_record_record_proto_rawDesc = "" +
 	" \x01(\v2\x1b.muster.record.v1.CommittedH\x00R\tcommitted\x12/\n" +
 	"\x04tick\x18\v \x01(\v2\x19.muster.record.v1.NothingH\x00R\x04tick\x12F\n" +
 	"\x0ebuilt_in_usage\x18\x10 \x01(\v2\x1e.muster.record.v1.BuiltInUsageH\x00R\fbuiltInUsage\x12&\n" +
-	"\x0enode_shut_down\x18\x11 \x01(\tH\x00R\fnodeShutDown\x12!\n" +
+	"\x0enode_shut_down\x18\x11 \x01(\tH\x00R\fnodeShutDown\x12A\n" +
+	"\x0eshare_by_group\x18\x12 \x01(\v2\x19.muster.record.v1.NothingH\x00R\fshareByGroup\x12!\n" +
 	"\feffect_count\x18\f \x01(\rR\veffectCount\x12!\n" +
 	"\feffects_hash\x18\r \x01(\x06R\veffectsHash\x122\n" +
 	"\aeffects\x18\x0e \x03(\v2\x18.muster.record.v1.EffectR\aeffects\x12\x16\n" +
@@ -1419,23 +1436,24 @@ var file_record_record_proto_depIdxs = []int32{
 	9,  // 12: muster.record.v1.Step.committed:type_name -> muster.record.v1.Committed
 	4,  // 13: muster.record.v1.Step.tick:type_name -> muster.record.v1.Nothing
 	15, // 14: muster.record.v1.Step.built_in_usage:type_name -> muster.record.v1.BuiltInUsage
-	10, // 15: muster.record.v1.Step.effects:type_name -> muster.record.v1.Effect
-	18, // 16: muster.record.v1.FromAgent.message:type_name -> muster.protocol.v1.AgentToMaster
-	19, // 17: muster.record.v1.FromGateway.message:type_name -> muster.protocol.v1.GatewayToMaster
-	20, // 18: muster.record.v1.Committed.op:type_name -> muster.registry.v1.Op
-	0,  // 19: muster.record.v1.Committed.cause:type_name -> muster.record.v1.Committed.Cause
-	11, // 20: muster.record.v1.Effect.to_agent:type_name -> muster.record.v1.ToAgent
-	12, // 21: muster.record.v1.Effect.to_gateway:type_name -> muster.record.v1.ToGateway
-	13, // 22: muster.record.v1.Effect.disconnect:type_name -> muster.record.v1.Disconnect
-	20, // 23: muster.record.v1.Effect.propose:type_name -> muster.registry.v1.Op
-	21, // 24: muster.record.v1.Effect.publish:type_name -> muster.protocol.v1.ViewEvent
-	22, // 25: muster.record.v1.ToAgent.message:type_name -> muster.protocol.v1.MasterToAgent
-	23, // 26: muster.record.v1.ToGateway.message:type_name -> muster.protocol.v1.MasterToGateway
-	27, // [27:27] is the sub-list for method output_type
-	27, // [27:27] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	4,  // 15: muster.record.v1.Step.share_by_group:type_name -> muster.record.v1.Nothing
+	10, // 16: muster.record.v1.Step.effects:type_name -> muster.record.v1.Effect
+	18, // 17: muster.record.v1.FromAgent.message:type_name -> muster.protocol.v1.AgentToMaster
+	19, // 18: muster.record.v1.FromGateway.message:type_name -> muster.protocol.v1.GatewayToMaster
+	20, // 19: muster.record.v1.Committed.op:type_name -> muster.registry.v1.Op
+	0,  // 20: muster.record.v1.Committed.cause:type_name -> muster.record.v1.Committed.Cause
+	11, // 21: muster.record.v1.Effect.to_agent:type_name -> muster.record.v1.ToAgent
+	12, // 22: muster.record.v1.Effect.to_gateway:type_name -> muster.record.v1.ToGateway
+	13, // 23: muster.record.v1.Effect.disconnect:type_name -> muster.record.v1.Disconnect
+	20, // 24: muster.record.v1.Effect.propose:type_name -> muster.registry.v1.Op
+	21, // 25: muster.record.v1.Effect.publish:type_name -> muster.protocol.v1.ViewEvent
+	22, // 26: muster.record.v1.ToAgent.message:type_name -> muster.protocol.v1.MasterToAgent
+	23, // 27: muster.record.v1.ToGateway.message:type_name -> muster.protocol.v1.MasterToGateway
+	28, // [28:28] is the sub-list for method output_type
+	28, // [28:28] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_record_record_proto_init() }
@@ -1460,6 +1478,7 @@ func file_record_record_proto_init() {
 		(*Step_Tick)(nil),
 		(*Step_BuiltInUsage)(nil),
 		(*Step_NodeShutDown)(nil),
+		(*Step_ShareByGroup)(nil),
 	}
 	file_record_record_proto_msgTypes[9].OneofWrappers = []any{
 		(*Effect_ToAgent)(nil),

@@ -43,6 +43,8 @@ func RecordStep(now time.Time, in offers.Input) *record.Step {
 		}}
 	case offers.NodeShutDown:
 		s.Input = &record.Step_NodeShutDown{NodeShutDown: in.Peer}
+	case offers.ShareByGroup:
+		s.Input = &record.Step_ShareByGroup{ShareByGroup: &record.Nothing{}}
 	case offers.Tick:
 		s.Input = &record.Step_Tick{Tick: &record.Nothing{}}
 	}
@@ -78,6 +80,8 @@ func fromStep(s *record.Step) (time.Time, offers.Input, error) {
 		in = u
 	case *record.Step_NodeShutDown:
 		in = offers.NodeShutDown{Peer: i.NodeShutDown}
+	case *record.Step_ShareByGroup:
+		in = offers.ShareByGroup{}
 	case *record.Step_Tick:
 		in = offers.Tick{}
 	default:

@@ -23,6 +23,20 @@ func (s Set) Chop(most Limits) Set {
 	return s.Sub(loose).Add(chopped.proportion(whole))
 }
 
+// ChopPorts reduces the set's unreserved ports to the given number.
+func (s Set) ChopPorts(most uint64) Set {
+	ports := s.Unreserved().NonRevocable().Named("ports")
+	if ports.Empty() {
+		return s
+	}
+	kept := ports.head
+	kept.ports = takeRanges(kept.ports, min(most, countRanges(kept.ports)))
+	return s.Sub(ports).Add(Set{head: kept})
+}
+
+// Count returns the number of values in the ranges of a resource, such as ports.
+func (s Set) Count(name string) uint64 { return countRanges(s.Ranges(name)) }
+
 // chop reduces the part's scalars to fit the limits.
 func (p *part) chop(most Limits) part {
 	out := *p

@@ -17,3 +17,15 @@ func (q Quantities) Share(n int) Quantities {
 	}
 	return out
 }
+
+// Times returns q multiplied by n, which must be positive.
+func (q Quantities) Times(n int) Quantities {
+	out := Quantities{}
+	for i, v := range q.base {
+		out.base[i] = v * int64(n)
+	}
+	for _, m := range q.more {
+		out.more = append(out.more, quantity{m.name, m.milli * int64(n)})
+	}
+	return out
+}

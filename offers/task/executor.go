@@ -9,5 +9,6 @@ import (
 type Executor struct {
 	Info      *mesos.ExecutorInfo // includes the framework ID
 	Resources resource.Set
-	Started   bool // a task of the executor has left TASK_STAGING, or the agent listed the executor when registering
+	Share     string // as in Task
+	Started   bool   // a task of the executor has left TASK_STAGING, or the agent listed the executor when registering
 }

@@ -23,6 +23,7 @@ type Kill struct {
 // Task is a task that the leader tracks until its terminal status has been acknowledged.
 type Task struct {
 	ID, Framework, Agent, ExecutorID string
+	Share                            string // the group whose fair share the task counts toward, if any
 
 	Msg       *mesos.Task   // immutable; replaced when the task changes
 	Resources *resource.Set // immutable; shared between tasks with identical resources

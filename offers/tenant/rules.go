@@ -16,6 +16,8 @@ type Directory struct {
 	Settings Groups   `json:"settings"`
 	Tenants  []string `json:"tenants"` // sorted
 	Secured  bool     `json:"-"`       // the cluster is secured, so groups without settings are restricted too
+
+	SharesByGroup bool `json:"-"` // groups are the unit of fair sharing; see ShareOf
 }
 
 // NewDirectory returns the Directory of an unsecured cluster.

@@ -1,6 +1,7 @@
 package tenant
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"iter"
@@ -32,6 +33,8 @@ type Settings struct {
 	// Egress lists the destinations outside the cluster network that the group's tasks may connect to; see
 	// allowlist.Parse. A request without it keeps the stored list, because earlier clients drop the field.
 	Egress []string `json:"egress,omitempty" since:"5"`
+	// Weight scales the group's fair share. A request without it keeps the stored one, and 1 is not stored.
+	Weight *float64 `json:"weight,omitempty" since:"6"`
 }
 
 // Allowance lifts one restriction of a group.
@@ -61,7 +64,7 @@ func (s Settings) Validate() error {
 	if err := s.validateEgress(); err != nil {
 		return fmt.Errorf("egress: %w", err)
 	}
-	return s.Quota.validate()
+	return cmp.Or(s.validateWeight(), s.Quota.validate())
 }
 
 func (s Settings) validateEgress() error {
@@ -89,6 +92,9 @@ func (s Settings) LimitsEgress() bool {
 func (s Settings) Normalized() Settings {
 	if !s.LimitsEgress() {
 		s.Egress = nil
+	}
+	if s.ShareWeight() == 1 {
+		s.Weight = nil
 	}
 	return s
 }
@@ -122,6 +128,10 @@ func (s Settings) LimitClients(service string, own []string) []string {
 type Status struct {
 	Settings
 	Used map[string]float64 `json:"used"`
+
+	// These fields are set only on request, and only in a cluster that shares by group.
+	Share    *Share `json:"share,omitempty"`
+	Implicit bool   `json:"implicit,omitempty"` // the group has no settings
 }
 
 // Violation is a stored definition that the deployers of its group could not deploy.

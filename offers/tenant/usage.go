@@ -21,8 +21,10 @@ func UsageOf(s resource.Set) Usage {
 	return Usage{Ordinary: ordinary, Revocable: amountsOf(s).Sub(ordinary)}
 }
 
-func amountsOf(s resource.Set) (a Amounts) {
-	q := s.Quantities()
+func amountsOf(s resource.Set) Amounts { return AmountsOf(s.Quantities()) }
+
+// AmountsOf returns the quantities of the Resources.
+func AmountsOf(q resource.Quantities) (a Amounts) {
 	for n, name := range Resources {
 		a[n] = q.Get(name)
 	}

@@ -2,6 +2,7 @@ package validate
 
 import (
 	"google.golang.org/protobuf/proto"
+	"strings"
 
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
@@ -18,8 +19,15 @@ const (
 // validateRequests validates the size and contents of a REQUEST call. Mesos has no such validation, because it ignores
 // requests.
 func validateRequests(call *scheduler.Call_Request) error {
-	if n := proto.Size(call); n > maxRequestBytes {
+	if n := proto.Size(&scheduler.Call_Request{Requests: call.GetRequests()}); n > maxRequestBytes {
 		return mesos.Errorf("'request' has %d bytes; the limit is %d", n, maxRequestBytes)
+	}
+	for i, n := range call.GetNeeds() {
+		set, err := resource.FromProto(n.GetResources())
+		if err != nil || set.Quantities().Empty() || n.GetTasks() < 1 || resource.ValidateRole(n.GetRole()) != nil ||
+			!strings.HasPrefix(n.GetGroup(), "/") {
+			return mesos.Errorf("'request.needs[%d]': Expecting a role, a group, scalar resources and a number of tasks", i)
+		}
 	}
 	return Requests(call.GetRequests())
 }

@@ -10,7 +10,7 @@ import (
 type groupStore struct{ *recordStore[tenant.Settings] }
 
 func (s *session) groupKind() kind {
-	schema := stringsExcept("quota", "isolated")
+	schema := stringsExcept("quota", "isolated", "weight")
 	return kind{
 		noun: "group", dir: "groups", schema: schema, idField: "id", rooted: true,
 		store: groupStore{&recordStore[tenant.Settings]{
@@ -40,15 +40,22 @@ func (s groupStore) list() ([]object, error) {
 	return all, cmp.Or(err, appsErr, jobsErr)
 }
 
-// plan lifts the egress rules of a group whose file has none, because the API keeps them by default.
+// plan resets the egress rules and the weight of a group whose file has none, because the API keeps them by default.
 func (s groupStore) plan(defs []definition) ([]change, error) {
 	changes, err := s.recordStore.plan(defs)
 	for i, c := range changes {
 		next, ok := c.request.(tenant.Settings)
-		if old := s.current[c.ID]; ok && next.Egress == nil && old != nil && old.LimitsEgress() {
-			next.Egress = []string{allowlist.All}
-			changes[i].request = next
+		old := s.current[c.ID]
+		if !ok || old == nil {
+			continue
 		}
+		if next.Egress == nil && old.LimitsEgress() {
+			next.Egress = []string{allowlist.All}
+		}
+		if next.Weight == nil && old.Weight != nil {
+			next.Weight = new(1.0)
+		}
+		changes[i].request = next
 	}
 	return changes, err
 }

@@ -49,6 +49,9 @@ func describeWait(q marathon.QueueItem) string {
 	case marathon.WaitBackoff:
 		return "the next start is delayed after failures"
 	case marathon.WaitNoOffers:
+		if q.Holders != "" {
+			return "no offers received yet; " + q.Holders
+		}
 		return "no offers received yet: see `muster framework explain marathon`"
 	case marathon.WaitOffersDeclined:
 		return "no suitable offer on " + describeOffers(q.Unused)

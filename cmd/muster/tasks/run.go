@@ -126,12 +126,13 @@ func (o runOptions) runAsService(c *cobra.Command) error {
 
 // run is the framework that `muster run` registers. Only the goroutine that handles events may access its fields.
 type run struct {
-	o       runOptions
-	command *mesos.CommandInfo
-	need    resource.Set
-	out     *events
-	cmd     *cobra.Command
-	nodes   *client.Client
+	requested bool // the leader knows the size of the waiting tasks
+	o         runOptions
+	command   *mesos.CommandInfo
+	need      resource.Set
+	out       *events
+	cmd       *cobra.Command
+	nodes     *client.Client
 
 	id                 string    // framework ID
 	disconnectedAt     time.Time // when the session was lost; zero while connected
@@ -305,6 +306,7 @@ func (r *run) handle(ctx context.Context, s *client.Session, e *scheduler.Event)
 			r.out.note("reconnected")
 		}
 		r.id, r.disconnectedAt, r.disconnectReported = s.FrameworkID().GetValue(), time.Time{}, false
+		r.requested = false
 	case scheduler.Event_OFFERS:
 		return r.handleOffers(ctx, s, e.GetOffers().GetOffers())
 	case scheduler.Event_UPDATE:
@@ -338,9 +340,25 @@ func (r *run) handleOffers(ctx context.Context, s *client.Session, offers []*mes
 		}
 	}
 	if len(r.waiting) == 0 {
+		r.requested = false
 		return s.Suppress(ctx)
 	}
-	return nil
+	return r.requestResources(ctx, s)
+}
+
+// requestResources names the size of the waiting tasks once, so that a node can be held for them.
+func (r *run) requestResources(ctx context.Context, s *client.Session) error {
+	if r.requested || r.need.NonRevocable().Empty() {
+		return nil
+	}
+	r.requested = true
+	request := &mesos.Request{Resources: r.need.Proto()}
+	if r.o.node != "" {
+		request.AgentId = &mesos.AgentID{Value: &r.o.target.ID}
+	}
+	return s.Call(ctx, &scheduler.Call{
+		Type: scheduler.Call_REQUEST.Enum(), Request: &scheduler.Call_Request{Requests: []*mesos.Request{request}},
+	})
 }
 
 // offerPlan is an offer with the tasks to launch on it.

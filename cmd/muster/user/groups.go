@@ -8,7 +8,6 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -19,20 +18,23 @@ import (
 )
 
 func groupCommand() *cobra.Command {
-	c := &cobra.Command{Use: "group", Short: "Manage the quotas, pools and isolation of groups"}
+	c := &cobra.Command{Use: "group", Short: "Manage the weights, quotas, pools and isolation of groups"}
 	c.AddCommand(setGroupCommand(), listGroupsCommand(), showGroupCommand(), removeGroupCommand())
 	return c
 }
 
 func groupPath(id string) string { return (&url.URL{Path: tenant.Path + id}).EscapedPath() }
 
-// fetchGroup returns the settings of the group that an argument names. If it has none, they hold only its ID.
-func fetchGroup(c *cobra.Command, nodes *client.Client, arg string) (g tenant.Status, found bool, err error) {
+// withShares is the query that adds fair shares to the list of groups, and the active groups without settings.
+const withShares = "?shares=true"
+
+// fetchGroup returns the status of the group that an argument names. If it is not listed, that holds only its ID.
+func fetchGroup(c *cobra.Command, nodes *client.Client, arg, query string) (g tenant.Status, found bool, err error) {
 	if g.ID = canonicalGroup(arg); g.ID == "" {
 		return g, false, errors.New("the root group cannot have settings: name a group such as /shop")
 	}
 	var list []tenant.Status
-	err = nodes.GetJSON(c.Context(), tenant.Path, &list)
+	err = nodes.GetJSON(c.Context(), tenant.Path+query, &list)
 	if at := slices.IndexFunc(list, func(s tenant.Status) bool { return s.ID == g.ID }); at >= 0 {
 		return list[at], true, err
 	}
@@ -44,6 +46,7 @@ type groupFlags struct {
 	quota                [len(tenant.Resources)]string
 	pools, allow, egress []string
 	isolated             bool
+	weight               float64
 }
 
 // apply changes the settings whose flags were given.
@@ -59,6 +62,9 @@ func (f *groupFlags) apply(changed func(flag string) bool, s *tenant.Settings) (
 				return fmt.Errorf("--%s: got %q, expected a number without a unit, or unlimited", name, text)
 			}
 		}
+	}
+	if changed("weight") {
+		s.Weight = &f.weight
 	}
 	if changed("pools") {
 		s.Pools = f.pools
@@ -82,12 +88,15 @@ func setGroupCommand() *cobra.Command {
 	var flags groupFlags
 	c := cli.Command("set GROUP", "Create or change the settings of a group", cli.ExactlyOneArg("GROUP"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
-			g, _, err := fetchGroup(c, nodes, args[0])
+			g, _, err := fetchGroup(c, nodes, args[0], "")
 			if err := cmp.Or(err, flags.apply(c.Flags().Changed, &g.Settings)); err != nil {
 				return err
 			}
-			if err := nodes.SendJSON(c.Context(), http.MethodPut, groupPath(g.ID), g.Settings, &g); err != nil {
+			if err := nodes.SendJSON(c.Context(), http.MethodPut, groupPath(g.ID), g.Settings, nil); err != nil {
 				return err
+			}
+			if g, _, err = fetchGroup(c, nodes, g.ID, withShares); err != nil {
+				return fmt.Errorf("the settings are stored, but cannot be shown: %w", err)
 			}
 			for _, name := range tenant.Resources {
 				if limit, limited := g.Quota[name]; limited && g.Used[name] > limit {
@@ -101,11 +110,13 @@ func setGroupCommand() *cobra.Command {
 The quota covers the services, pods and jobs of the group and its subgroups. The deployers of a group with
 settings must use images and the bridge network, unless --allow permits more. No task is stopped or restarted.`
 	c.Example = `  muster group set /shop --cpus 8 --mem 16384 --isolated
+  muster group set /lab --weight 2
   muster group set /shop --egress internet:443,10.1.2.3:5432
   muster group set /tools --cpus unlimited --allow host-network`
 	for n, unit := range []string{"CPUs", "memory in MiB", "disk space in MiB", "GPUs"} {
 		c.Flags().StringVar(&flags.quota[n], tenant.Resources[n], "", "quota of "+unit+", or unlimited")
 	}
+	c.Flags().Float64Var(&flags.weight, "weight", 1, "size of the group's fair share, relative to other groups")
 	c.Flags().StringSliceVar(&flags.pools, "pools", nil, "the node pools that the group's deployers may use, or all")
 	c.Flags().BoolVar(&flags.isolated, "isolated", false, "block connections from the tasks of other groups")
 	c.Flags().StringSliceVar(&flags.egress, "egress", nil,
@@ -115,41 +126,11 @@ settings must use images and the bridge network, unless --allow permits more. No
 	return c
 }
 
-func printGroups(out *output.Printer, groups ...tenant.Status) {
-	var rows [][]string
-	for _, g := range groups {
-		row := []string{g.ID}
-		for _, name := range tenant.Resources {
-			text := fmt.Sprintf("%.12g", g.Used[name])
-			if limit, limited := g.Quota[name]; limited {
-				text += fmt.Sprintf(" of %.12g", limit)
-			}
-			row = append(row, text)
-		}
-		var allowed []string
-		for _, a := range g.Allow {
-			allowed = append(allowed, string(a))
-		}
-		network := "open"
-		if g.Isolated {
-			network = "isolated"
-		}
-		pools := cmp.Or(strings.Join(g.Pools, ","), "default")
-		rows = append(rows, append(row, pools, network, cmp.Or(strings.Join(allowed, ","), "-")))
-	}
-	out.Table([]string{"GROUP", "CPUS", "MEM", "DISK", "GPUS", "POOLS", "NETWORK", "ALLOWED"}, rows)
-	for _, g := range groups {
-		if g.LimitsEgress() {
-			out.Line("Egress of %s: %s", g.ID, strings.Join(g.Egress, ","))
-		}
-	}
-}
-
 func listGroupsCommand() *cobra.Command {
-	c := cli.Command("list", "List the groups that have settings, with their usage", cobra.NoArgs,
+	c := cli.Command("list", "List the groups with their usage, fair shares and waiting tasks", cobra.NoArgs,
 		func(c *cobra.Command, nodes *client.Client, _ []string) error {
 			var list []tenant.Status
-			if err := nodes.GetJSON(c.Context(), tenant.Path, &list); err != nil {
+			if err := nodes.GetJSON(c.Context(), tenant.Path+withShares, &list); err != nil {
 				return err
 			}
 			return output.Show(c, list, func(out *output.Printer) { printGroups(out, list...) })
@@ -158,11 +139,11 @@ func listGroupsCommand() *cobra.Command {
 	return c
 }
 
-// existingGroupCommand returns a command whose argument is a group that has settings.
-func existingGroupCommand(verb, short string, run func(*cobra.Command, *client.Client, tenant.Status) error) *cobra.Command {
+// existingGroupCommand returns a command whose argument is a group that the given query lists.
+func existingGroupCommand(verb, short, query string, run func(*cobra.Command, *client.Client, tenant.Status) error) *cobra.Command {
 	return cli.Command(verb+" GROUP", short, cli.ExactlyOneArg("GROUP"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
-			g, found, err := fetchGroup(c, nodes, args[0])
+			g, found, err := fetchGroup(c, nodes, args[0], query)
 			if err != nil || !found {
 				return cmp.Or(err, fmt.Errorf("group %q has no settings: see `muster group list`", g.ID))
 			}
@@ -171,14 +152,14 @@ func existingGroupCommand(verb, short string, run func(*cobra.Command, *client.C
 }
 
 func showGroupCommand() *cobra.Command {
-	return existingGroupCommand("show", "Show the settings and usage of a group",
+	return existingGroupCommand("show", "Show the settings and usage of a group", withShares,
 		func(c *cobra.Command, _ *client.Client, g tenant.Status) error {
 			return output.Show(c, g, func(out *output.Printer) { printGroups(out, g) })
 		})
 }
 
 func removeGroupCommand() *cobra.Command {
-	return existingGroupCommand("rm", "Remove the settings of a group, but not its services or jobs",
+	return existingGroupCommand("rm", "Remove the settings of a group, but not its services or jobs", "",
 		func(c *cobra.Command, nodes *client.Client, g tenant.Status) error {
 			if err := nodes.SendJSON(c.Context(), http.MethodDelete, groupPath(g.ID), nil, nil); err != nil {
 				return err

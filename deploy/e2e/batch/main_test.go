@@ -84,10 +84,12 @@ func (u user) await(pattern string, args ...string) {
 }
 
 // start runs a muster command in the background, and waits until it has printed a text.
-func (u user) start(text string, args ...string) {
-	t := u.laptop.T
+func (u user) start(text string, args ...string) { u.startProgram(text, u.command(args...)) }
+
+func (u user) startProgram(text string, cmd *exec.Cmd) {
+	t, args := u.laptop.T, cmd.Args
 	log := filepath.Join(t.TempDir(), "log")
-	p, err := testbed.StartProcess(u.laptop.Host, u.command(args...), log)
+	p, err := testbed.StartProcess(u.laptop.Host, cmd, log)
 	e2e.NoError(t, err)
 	t.Cleanup(p.Kill)
 	e2e.Await(t, fmt.Sprint(args, " to print ", text), func() bool {

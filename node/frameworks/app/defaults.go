@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"muster/offers/tenant"
 )
 
 const (
@@ -12,7 +14,7 @@ const (
 	defaultMem  = 128
 	// ResidentRole is the default role of services with persistent volumes. Such services cannot use the role "*",
 	// because resources cannot be reserved for it.
-	ResidentRole = "services"
+	ResidentRole = tenant.ResidentRole
 	// singleInstanceLabel marks an app that must never have two instances running at once, not even during an update.
 	singleInstanceLabel = "MARATHON_SINGLE_INSTANCE_APP"
 )

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"muster/node/apitypes"
-	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/leader"
@@ -23,21 +22,17 @@ import (
 
 // listPools returns the demand and the nodes of each pool. It works only on the leader.
 func (b *Schedulers) listPools(ctx context.Context) ([]apitypes.Pool, error) {
-	var demand []placement.Demand
+	demand, err := b.demand(ctx)
+	if err != nil {
+		return nil, err
+	}
 	global := map[string]bool{}
-	err := b.Services.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
-		demand = s.Demand()
+	err = b.Services.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
 		for _, a := range s.Definitions(false) {
 			global[a.ID] = a.IsGlobal()
 		}
 		return nil
 	})
-	if err == nil {
-		err = b.Jobs.Do(ctx, func(s *jobs.Scheduler, _ time.Time) error {
-			demand = append(demand, s.Demand()...)
-			return nil
-		})
-	}
 	if err != nil {
 		return nil, asUnavailable(err)
 	}

@@ -39,6 +39,7 @@ import (
 	"muster/node/volumes/csi/csinode"
 	"muster/node/volumes/volumenode"
 	"muster/offers/acl"
+	"muster/offers/allocator"
 	"muster/offers/imagepin"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
@@ -57,6 +58,9 @@ type Config struct {
 	ACLs     *acl.Rules
 	Secured  func() bool
 	Limits   limits.Checker
+
+	SharesByGroup func() bool                          // see versions.GroupShares
+	Shares        func() (allocator.Competitors, bool) // false if the master has not responded
 
 	OnServiceChange func(services.Change) // receives the changes that users request; may be nil
 
@@ -129,6 +133,7 @@ type Schedulers struct {
 	exposed       *leader.Table[exposed.Service]
 	openingPorts  portReservation
 	idleTimes     idleTimes
+	holders       holderCache
 	reboots       sync.Map // the time.Time of ExpectReboot, by peer ID
 }
 
@@ -141,6 +146,7 @@ func New(cfg Config) (b *Schedulers, err error) {
 		return nil, err
 	}
 	b.Groups = groups.New(groups.Config{
+		SharesByGroup: cfg.SharesByGroup, Shares: cfg.Shares, Demand: b.demand, Hostname: b.hostname,
 		Terms: cfg.Terms, Client: cfg.Client, ACLs: cfg.ACLs, Secured: cfg.Secured, Log: cfg.Log,
 		HasLeader:  func() bool { return cfg.Peers.Leadership().Leader != "" },
 		Schedulers: []string{services.Store, jobs.Store, tenant.Master}, RequireBridge: b.requireBridge,
@@ -265,6 +271,7 @@ func (b *Schedulers) Routes() []leader.Route {
 	})
 	ofJobs := metronome.Routes(b.Jobs, metronome.Config{
 		Leader: b.cfg.Settings.AdvertisedAPI(), ACLs: b.cfg.ACLs, Services: b.serviceWorkloads, HasTenants: b.hasTenants,
+		Holders:     b.holdersFor,
 		CheckLimits: b.checkJobLimits,
 	})
 	return slices.Concat(own, b.Marathon.Routes(), ofJobs, b.Kubernetes.Routes(), b.Groups.Routes())

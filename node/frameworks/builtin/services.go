@@ -86,7 +86,7 @@ func (b *Schedulers) newMarathonAPI() *marathon.API {
 	tlsOnly := func() bool { return b.cfg.Settings.TLSOnly || b.cfg.Secured() }
 	return marathon.New(b.Services, marathon.Config{
 		Leader: address, Port: port, TLSOnly: tlsOnly, ACLs: b.cfg.ACLs, Volumes: b.Mover,
-		Machines: b.Machines, OfflineMachines: b.offlineMachines,
+		Machines: b.Machines, OfflineMachines: b.offlineMachines, Holders: b.holdersFor,
 		Unresponsive: b.unresponsiveAgents, Addresses: b.cfg.Addresses,
 		Usage:        b.measureTasks,
 		UsageHistory: b.cfg.UsageHistory, RecordsUsage: b.RecordsUsage,

@@ -6,8 +6,10 @@ import (
 	"slices"
 	"sync"
 
+	"muster/node/frameworks/placement"
 	"muster/node/leader"
 	"muster/offers/acl"
+	"muster/offers/allocator"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 	"muster/offers/tenant"
@@ -22,6 +24,11 @@ type Config struct {
 	HasLeader  func() bool
 	Schedulers []string // the schedulers that share the quotas
 	Log        *slog.Logger
+
+	SharesByGroup func() bool                          // see versions.GroupShares
+	Shares        func() (allocator.Competitors, bool) // false if the master has not responded
+	Demand        func(context.Context) ([]placement.Demand, error)
+	Hostname      func(agent string) string
 
 	// RequireBridge returns an error if a service or job of a group uses another network than the bridge.
 	RequireBridge func(ctx context.Context, group string) error
@@ -75,7 +82,7 @@ func (f *Feature) Directory() tenant.Directory {
 	read := f.directory
 	f.mu.Unlock()
 	d := read()
-	d.Secured = f.cfg.Secured()
+	d.Secured, d.SharesByGroup = f.cfg.Secured(), f.cfg.SharesByGroup()
 	return d
 }
 

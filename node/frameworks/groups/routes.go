@@ -1,7 +1,9 @@
 package groups
 
 import (
+	"cmp"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"net/http"
 	"slices"
@@ -34,10 +36,14 @@ func (f *Feature) Routes() []leader.Route {
 func (f *Feature) serveList(r *http.Request) (any, error) {
 	grant, _ := f.cfg.ACLs.Grant(leader.Principal(r)) // other principals have no group
 	all, list := f.Directory().Settings, []tenant.Status{}
+	visible := func(id string) bool { return grant.CoversGroup(id) || tenant.Contains(id, grant.Group) }
 	for _, id := range slices.Sorted(maps.Keys(all)) {
-		if grant.CoversGroup(id) || tenant.Contains(id, grant.Group) {
+		if visible(id) {
 			list = append(list, f.statusOf(all[id]))
 		}
+	}
+	if r.URL.Query().Get("shares") == "true" && f.cfg.SharesByGroup() {
+		return f.withShares(r.Context(), list, visible)
 	}
 	return list, nil
 }
@@ -52,14 +58,19 @@ func (f *Feature) servePut(r *http.Request) (any, error) {
 		return nil, leader.WithDefaultStatus(err, http.StatusBadRequest)
 	}
 	auditSettings(r, s)
+	if s.ShareWeight() != 1 && !f.cfg.SharesByGroup() {
+		return nil, leader.Errorf(http.StatusConflict, "weight: got %v, but this cluster still shares by resource role: "+
+			"preview the change with `muster upgrade finish --adopt-defaults --dry-run`", s.ShareWeight())
+	}
 	if s.LimitsEgress() && !f.Directory().Settings[s.ID].LimitsEgress() {
 		if err := f.cfg.RequireBridge(r.Context(), s.ID); err != nil {
 			return nil, err
 		}
 	}
 	err = f.table.Update(r.Context(), func(tx *leader.Tx[tenant.Settings]) error {
-		if s.Egress == nil {
-			s.Egress = tenant.Decode(tx.Encoded())[s.ID].Egress
+		stored := tenant.Decode(tx.Encoded())[s.ID]
+		if s.Weight = cmp.Or(s.Weight, stored.Weight); s.Egress == nil {
+			s.Egress = stored.Egress
 		}
 		s = s.Normalized()
 		if err := s.Validate(); err != nil {
@@ -85,6 +96,9 @@ func (f *Feature) servePut(r *http.Request) (any, error) {
 // auditSettings reports what the settings grant.
 func auditSettings(r *http.Request, s tenant.Settings) {
 	leader.ReportChanged(r.Context(), "isolated="+strconv.FormatBool(s.Isolated))
+	if s.Weight != nil {
+		leader.ReportChanged(r.Context(), fmt.Sprint("weight=", *s.Weight))
+	}
 	for _, a := range s.Allow {
 		leader.ReportChanged(r.Context(), "allow="+string(a))
 	}

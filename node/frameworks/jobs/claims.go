@@ -59,7 +59,7 @@ func (c *claims) exclusion(r *run) func(agent string) string {
 
 // outranks reports whether the claim of r applies to a run that is behind it. r may be nil.
 func (r *run) outranks(later *run) bool {
-	return r != nil && (r.spec().StartTogether || r.spec().Priority > later.spec().Priority)
+	return r != nil && r.sharesQueues(later) && (r.spec().StartTogether || r.spec().Priority > later.spec().Priority)
 }
 
 // claimAgents updates the claim of a run that did not fit the batch.
@@ -89,6 +89,10 @@ func (s *Scheduler) claimAgents(r *run, batch *placement.Batch, c *claims) {
 			c.byAgent[agent] = r
 		}
 	}
+}
+
+func (r *run) sharesQueues(other *run) bool {
+	return r.queue == nil || other.queue == nil || r.queue.group == other.queue.group
 }
 
 func (r *run) sharesRole(other *run) bool { return r.spec().role() == other.spec().role() }

@@ -64,32 +64,39 @@ func (r *run) excludeBrokenAgents(exclude func(agent string) string) func(agent 
 }
 
 // placeRuns launches the tasks of waiting runs in the order of their queues, and declines the rest of the offers.
-// roundRole is the role whose round has collected the batch, or "" for offers outside a round.
-func (s *Scheduler) placeRuns(batch *placement.Batch, roundRole string) {
+// round is the owner whose round has collected the batch, or nil.
+func (s *Scheduler) placeRuns(batch *placement.Batch, round *owner) {
 	batch.ExcludeOutdated(s.policy)
 	offered, roles := make(map[string]bool, len(batch.Offers())), map[string]bool{}
 	for _, o := range batch.Offers() {
 		s.waiting.nodes[o.Node.Agent], offered[o.Node.Agent], roles[o.Role] = o.Node, true, true
 	}
-	queues := make(queueHeap, 0, len(s.waiting.queues))
-	for _, q := range s.waiting.queues {
-		if q.role == roundRole || roles[q.role] && !s.waiting.roles[q.role].needsRounds() {
-			queues = append(queues, q) // map order is irrelevant: queues sort by unique tickets
-		}
-	}
-	claimed, mayDeadlock := &claims{byAgent: map[string]*run{}}, roundRole != "" && s.hasIncompleteRuns()
+	queues := s.eligibleQueues(batch.Group(), roles, round)
+	claimed, mayDeadlock := &claims{byAgent: map[string]*run{}}, round != nil && s.hasIncompleteRuns()
 	for heap.Init(&queues); len(queues) > 0; {
 		q := heap.Pop(&queues).(*queue)
 		r := q.first()
 		if r.lostTaskMayReport(offered) {
 			s.awaitLostTasks(r)
 		}
-		if !s.launchMissingTasks(r, batch, claimed) {
+		demand, active := s.waiting.owners[q.owner], len(r.tasks.active)
+		complete := s.launchMissingTasks(r, batch, claimed)
+		if len(r.tasks.active) > active && q.group != "" {
+			s.waiting.tickets++
+			demand.lastServed = s.waiting.tickets
+		}
+		if !complete {
 			if r.template.spreads && r.hasActiveTasks() && q.runs.Len() > 1 { // the next run may still fit these offers
 				s.setWaiting(r, true)
 				heap.Push(&queues, q)
 			}
-			if roundRole == "" || q.overQuota { // free nodes would not help a run that lacks quota
+			if q.overQuota { // free nodes would not help
+				continue
+			}
+			if round == nil || *round != q.owner {
+				if batch.Group() != "" && demand.needsRounds() {
+					s.claimAgents(r, batch, claimed)
+				}
 				continue
 			}
 			if s.exchangeOffers(r, batch, claimed) {
@@ -106,6 +113,21 @@ func (s *Scheduler) placeRuns(batch *placement.Batch, roundRole string) {
 		}
 	}
 	s.driver.Call(batch.Calls()...)
+}
+
+// eligibleQueues returns the queues that may use offers to the given roles. Offers for a group are only for its queues.
+// Others are for the owner of the round, which may be nil, and for the owners that need no rounds.
+func (s *Scheduler) eligibleQueues(group string, roles map[string]bool, round *owner) (queues queueHeap) {
+	for _, q := range s.waiting.queues { // map order is irrelevant: queues sort by unique tickets
+		demand := s.waiting.owners[q.owner]
+		if group != "" && (q.group != group || !roles[q.role]) {
+			continue
+		}
+		if group != "" || round != nil && *round == q.owner || roles[q.role] && !demand.needsRounds() {
+			q.turn, queues = demand.lastServed, append(queues, q)
+		}
+	}
+	return queues
 }
 
 // lostTaskMayReport reports whether a status update for a lost task is expected because the task's agent has
@@ -142,7 +164,7 @@ func (s *Scheduler) launchMissingTasks(r *run, batch *placement.Batch, claimed *
 		}
 		offer := batch.Choose(request)
 		if offer == nil {
-			if why := firstRefusal(request); why != "" {
+			if why := r.queue.recordRefusal(request); why != "" {
 				r.queue.refusal = "waiting for a suitable node; " + why
 			}
 			return false
@@ -175,7 +197,7 @@ func (s *Scheduler) allTasksFit(r *run, batch *placement.Batch, claimed *claims)
 	fit := batch.Plan(request, missing).Instances
 	if fit < missing {
 		r.queue.refusal = fmt.Sprintf("waiting until all tasks fit, now %d of %d; %s", fit, missing,
-			cmp.Or(firstRefusal(request), "nothing is offered to the role "+r.queue.role))
+			cmp.Or(r.queue.recordRefusal(request), "nothing is offered to the role "+r.queue.role))
 	}
 	return fit == missing
 }
@@ -198,14 +220,15 @@ func (s *Scheduler) newRequest(r *run, claimed *claims) *placement.Request {
 	return request
 }
 
-// firstRefusal describes why one of the agents was skipped, or returns "" if none was.
-func firstRefusal(request *placement.Request) string {
+// recordRefusal notes and describes why one of the agents was skipped, or returns "" if none was.
+func (q *queue) recordRefusal(request *placement.Request) string {
 	if len(request.Refusals) == 0 {
 		return ""
 	}
 	r := slices.MinFunc(slices.Collect(maps.Values(request.Refusals)), func(a, b placement.Refusal) int {
 		return cmp.Or(oneIf(b.IsShortage())-oneIf(a.IsShortage()), cmp.Compare(a.Agent, b.Agent))
 	})
+	q.shortage = r
 	return fmt.Sprintf("%s: %s", cmp.Or(r.Host, r.Agent), r.Text)
 }
 

@@ -13,26 +13,43 @@ import (
 type waitingRuns struct {
 	revocable int                        // number of queues of revocable runs
 	queues    map[string]*queue          // queues by key; empty queues are removed
-	roles     map[string]*roleDemand     // roles that have queues
+	owners    map[owner]*ownerDemand     // those that have queues
 	tickets   int64                      // last sequence number assigned to a waiting run
 	nodes     map[string]*placement.Node // all agents that have been offered, by ID
 }
 
-// roleDemand counts the queues of one role.
-type roleDemand struct {
+// owner identifies the runs that priorities order: those of one group in one role. The group is "" if the cluster
+// shares only by role.
+type owner struct{ role, group string }
+
+func compareOwners(a, b owner) int {
+	return cmp.Or(cmp.Compare(a.role, b.role), cmp.Compare(a.group, b.group))
+}
+
+// roles returns the roles that have queues, with repetitions.
+func (w *waitingRuns) roles() (all []string) {
+	for o := range w.owners {
+		all = append(all, o.role)
+	}
+	return all
+}
+
+// ownerDemand counts the queues of one owner.
+type ownerDemand struct {
+	lastServed int64 // a ticket from the last time that one of the queues got resources
 	byPriority map[int]int
 	together   int // queues of runs whose tasks start together
 }
 
-// needsRounds reports whether the role's offers must be collected in rounds.
-func (d *roleDemand) needsRounds() bool { return d.together > 0 || len(d.byPriority) > 1 }
+// needsRounds reports whether the owner's offers must be collected in rounds.
+func (d *ownerDemand) needsRounds() bool { return d.together > 0 || len(d.byPriority) > 1 }
 
 // countQueue adds change, which is 1 or -1, to the counts for a queue.
 func (w *waitingRuns) countQueue(q *queue, change int) {
-	d := w.roles[q.role]
+	d := w.owners[q.owner]
 	if d == nil {
-		d = &roleDemand{byPriority: map[int]int{}}
-		w.roles[q.role] = d
+		d = &ownerDemand{byPriority: map[int]int{}}
+		w.owners[q.owner] = d
 	}
 	w.revocable += change * oneIf(q.revocable)
 	d.together += change * oneIf(q.together)
@@ -40,7 +57,7 @@ func (w *waitingRuns) countQueue(q *queue, change int) {
 		delete(d.byPriority, q.priority)
 	}
 	if len(d.byPriority) == 0 {
-		delete(w.roles, q.role)
+		delete(w.owners, q.owner)
 	}
 }
 
@@ -48,19 +65,29 @@ func (w *waitingRuns) countQueue(q *queue, change int) {
 // the first run does not fit an offer, the other runs are not tried. A long backlog therefore does not slow down offer
 // handling.
 type queue struct {
-	key       string
-	role      string
+	key string
+	owner
+	turn      int64 // ownerDemand.lastServed at the start of a batch
 	priority  int
 	together  bool
 	revocable bool
-	runs      list.List // elements are *run
-	refusal   string    // why the last offers were unsuitable
-	overQuota bool      // the first run waits for its group's quota
+	runs      list.List         // elements are *run
+	refusal   string            // why the last offers were unsuitable
+	shortage  placement.Refusal // the one that refusal describes, if any
+	overQuota bool              // the first run waits for its group's quota
 }
 
 func (q *queue) first() *run { return q.runs.Front().Value.(*run) }
 
-// queueHeap orders queues by priority, and then by their longest-waiting run.
+func (q *queue) explain(holders placement.Holders) string {
+	if q.overQuota || q.shortage.Agent == "" {
+		return q.refusal
+	}
+	return q.refusal + holders.Of(q.shortage)
+}
+
+// queueHeap orders an owner's queues by priority, and then by their longest-waiting run. Owners take turns at the
+// offers that are for no particular group.
 type queueHeap []*queue
 
 func (h queueHeap) Len() int      { return len(h) }
@@ -71,6 +98,7 @@ func (h queueHeap) Less(i, j int) bool { return compareQueues(h[i], h[j]) < 0 }
 
 func compareQueues(a, b *queue) int {
 	return cmp.Or(oneIf(a.revocable)-oneIf(b.revocable), // a revocable run must not claim nodes ahead of others (I13)
+		cmp.Compare(a.turn, b.turn), cmp.Compare(a.group, b.group),
 		cmp.Compare(b.priority, a.priority), cmp.Compare(a.first().ticket, b.first().ticket))
 }
 
@@ -100,8 +128,8 @@ func (s *Scheduler) setWaiting(r *run, waiting bool) {
 	}
 	s.dequeue(r)
 	if s.waiting.queues[key] == nil {
-		q := &queue{key: key, role: r.spec().role(), priority: r.spec().Priority, together: r.spec().StartTogether,
-			revocable: r.spec().Revocable}
+		q := &queue{key: key, owner: owner{r.spec().role(), s.groupOf(r)}, priority: r.spec().Priority,
+			together: r.spec().StartTogether, revocable: r.spec().Revocable}
 		s.waiting.queues[key] = q
 		s.waiting.countQueue(q, 1)
 		// Revive offers only when a queue is created. If the queue already existed, the offers that were declined for
@@ -143,15 +171,17 @@ func (s *Scheduler) dequeue(r *run) {
 }
 
 // waitReason explains why a run's missing tasks have not been launched, or returns "" if none are missing.
-func (r *run) waitReason() string {
+func (r *run) waitReason(holders placement.Holders) string {
 	switch {
 	case r.queue != nil && r.queue.refusal != "" && r.rejection != "":
-		return r.queue.refusal + "; earlier, " + r.rejection
+		return r.queue.explain(holders) + "; earlier, " + r.rejection
 	case r.queue != nil && r.queue.refusal != "":
-		return r.queue.refusal
+		return r.queue.explain(holders)
 	case r.rejection != "":
 		return "waiting to try again; " + r.rejection
-	case r.queue != nil || r.tasks.len() == 0:
+	case r.queue != nil:
+		return "waiting for an offer" + holders.Of(placement.Refusal{})
+	case r.tasks.len() == 0:
 		return "waiting for an offer"
 	case r.tasks.count(slotDelayed&^r.fatal) > 0:
 		return "waiting to restart after a failure"

@@ -1,7 +1,6 @@
 package jobs
 
 import (
-	"maps"
 	"slices"
 	"time"
 
@@ -10,8 +9,8 @@ import (
 )
 
 // Offers normally arrive one agent at a time. That is not enough to start all tasks of a run together, or to decide
-// which agents to keep free for a run. While a role has such runs waiting, its offers are collected and used in rounds.
-// Only one role collects at a time, so that two roles never each hold a part of what they need.
+// which agents to keep free for a run. While an owner has such runs waiting, its offers are collected and used in rounds.
+// Only one owner collects at a time, so that two never each hold a part of what they need.
 
 const (
 	roundLength = time.Second // how long offers are collected
@@ -20,10 +19,10 @@ const (
 
 // rounds is the state of the current round, or of the pause after it.
 type rounds struct {
-	role       string
+	owner      owner
 	collecting bool
 	extended   bool      // the round's first offers were exchanged
-	until      time.Time // end of the round or the pause; zero if no role needs a round
+	until      time.Time // end of the round or the pause; zero if no owner needs a round
 	offers     []*mesos.Offer
 }
 
@@ -31,15 +30,16 @@ type rounds struct {
 func (s *Scheduler) handleOffers() {
 	var immediate []*mesos.Offer
 	for _, o := range s.offers {
-		if s.rounds.collecting && o.GetAllocationInfo().GetRole() == s.rounds.role {
+		if s.rounds.collecting && o.Group == nil && o.GetAllocationInfo().GetRole() == s.rounds.owner.role {
 			s.rounds.offers = append(s.rounds.offers, o)
 		} else {
 			immediate = append(immediate, o)
 		}
 	}
 	s.offers = nil
-	if len(immediate) > 0 {
-		s.placeRuns(placement.NewBatch(s.now, immediate, s.driver.Rand()), "")
+	for _, offers := range placement.SplitByGroup(immediate) {
+		s.placeRuns(placement.NewBatch(s.now, offers, s.driver.Rand()), nil)
+		s.advanceDirtyRuns()
 	}
 }
 
@@ -59,15 +59,19 @@ func (s *Scheduler) advanceRounds() {
 		s.finishRound()
 		return
 	}
-	roles := slices.DeleteFunc(slices.Sorted(maps.Keys(s.waiting.roles)), func(role string) bool {
-		return !s.waiting.roles[role].needsRounds()
-	})
-	if len(roles) == 0 || !s.driver.Subscribed() {
+	var owners []owner
+	for o, demand := range s.waiting.owners {
+		if demand.needsRounds() {
+			owners = append(owners, o)
+		}
+	}
+	if len(owners) == 0 || !s.driver.Subscribed() {
 		r.until = time.Time{}
 		return
 	}
-	next := max(0, slices.IndexFunc(roles, func(role string) bool { return role > r.role }))
-	r.role, r.collecting, r.until = roles[next], true, s.now.Add(roundLength)
+	slices.SortFunc(owners, compareOwners)
+	next := max(0, slices.IndexFunc(owners, func(o owner) bool { return compareOwners(o, r.owner) > 0 }))
+	r.owner, r.collecting, r.until = owners[next], true, s.now.Add(roundLength)
 	s.driver.Revive()
 }
 
@@ -76,13 +80,13 @@ func (s *Scheduler) finishRound() {
 	s.handleOffers()
 	s.advanceDirtyRuns()
 	r, wasExtended := &s.rounds, s.rounds.extended
-	s.placeRuns(placement.NewMergedBatch(s.now, r.offers, s.driver.Rand()), r.role)
+	s.placeRuns(placement.NewMergedBatch(s.now, r.offers, s.driver.Rand()), &r.owner)
 	s.advanceDirtyRuns()
 	if r.extended && !wasExtended {
 		r.offers, r.until = nil, s.now.Add(roundLength)
 		return
 	}
-	*r = rounds{role: r.role, until: s.now.Add(roundPause)}
+	*r = rounds{owner: r.owner, until: s.now.Add(roundPause)}
 	s.breakDeadlock()
 	s.advanceDirtyRuns()
 }

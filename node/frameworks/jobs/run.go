@@ -196,7 +196,7 @@ func (s *Scheduler) advanceActiveRun(r *run) {
 	case needsTasks && r.template.problem != "":
 		s.abortRun(r, "the job is quarantined: "+r.template.problem)
 	case r.tasks.len() == 0 && reached(s.now, r.StartUntil):
-		s.abortRun(r, "did not start within its starting deadline: "+r.waitReason())
+		s.abortRun(r, "did not start within its starting deadline: "+r.waitReason(nil))
 	default:
 		s.stopBrokenAttempt(r)
 		s.setWaiting(r, needsTasks && r.tasks.count(slotKilling) == 0)

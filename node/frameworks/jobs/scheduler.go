@@ -32,6 +32,8 @@ type Scheduler struct {
 	waiting      waitingRuns
 	offers       []*mesos.Offer // received since the last Tick
 	rounds       rounds
+	holders      placement.Holders // see SetHolders
+	needs        placement.Needs
 	lastDeadlock time.Time // when breakDeadlock last stopped a run
 	recovery     recovery
 
@@ -94,7 +96,7 @@ func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Sc
 		jobs: map[string]*job{}, dependents: map[string]map[string]bool{}, quarantined: map[string]*job{},
 		runs: map[string]*run{}, tasks: map[string]*run{},
 		waiting: waitingRuns{
-			queues: map[string]*queue{}, roles: map[string]*roleDemand{}, nodes: map[string]*placement.Node{},
+			queues: map[string]*queue{}, owners: map[owner]*ownerDemand{}, nodes: map[string]*placement.Node{},
 		},
 	}
 	s.load(entries)
@@ -114,6 +116,7 @@ func (s *Scheduler) Idle() bool {
 func (s *Scheduler) Handle(now time.Time, e *scheduler.Event) {
 	s.advanceTo(now)
 	s.driver.Handle(s.now, e)
+	s.needs.Handle(e)
 	switch e.GetType() {
 	case scheduler.Event_OFFERS:
 		s.offers = append(s.offers, e.GetOffers().GetOffers()...)
@@ -160,7 +163,7 @@ func (s *Scheduler) Tick(now time.Time) {
 
 // Deadline returns when Tick must be called next, or the zero time if nothing is scheduled.
 func (s *Scheduler) Deadline() time.Time {
-	return driver.Earliest(s.timers.Next(), s.rounds.until, s.driver.Deadline())
+	return driver.Earliest(s.timers.Next(), s.rounds.until, s.needs.Deadline(), s.driver.Deadline())
 }
 
 // TakeOutput returns and clears the pending effects. The entries must be committed before the calls are sent.
@@ -229,7 +232,8 @@ func (s *Scheduler) settle() {
 	// node until they finish or are killed.
 	s.driver.EvacuationChanges(s.now)
 	s.driver.WantRevocable(s.now, s.waiting.revocable > 0)
-	s.driver.Tick(s.now, slices.Collect(maps.Keys(s.waiting.roles)))
+	s.driver.Tick(s.now, s.waiting.roles())
+	s.needs.Update(s.now, s.driver, s.policy, len(s.waiting.queues) > 0, s.waitingTasks)
 }
 
 func (s *Scheduler) markDirty(r *run) {

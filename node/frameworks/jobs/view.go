@@ -58,6 +58,10 @@ func (s *Scheduler) Definition(id string) *Job {
 	return nil
 }
 
+// SetHolders makes the messages of waiting runs name the holders of the missing resources. They depend on the reader,
+// so the caller must reset them to nil after its request.
+func (s *Scheduler) SetHolders(h placement.Holders) { s.holders = h }
+
 // Run returns an active or finished run of a job.
 func (s *Scheduler) Run(job, id string) (Run, error) {
 	j := s.jobs[job]
@@ -77,7 +81,7 @@ func (s *Scheduler) Run(job, id string) (Run, error) {
 func (s *Scheduler) Progress(job, id string) (Run, error) {
 	if r := s.runs[id]; r != nil && r.Job == job && r.Result == "" {
 		v := r.Run
-		v.Items, v.Message = r.items(), r.waitReason()
+		v.Items, v.Message = r.items(), r.waitReason(s.holders)
 		return v, nil
 	}
 	v, err := s.Run(job, id)
@@ -123,7 +127,7 @@ func (s *Scheduler) view(j *job) View {
 func (s *Scheduler) viewRun(r *run) Run {
 	v := *r.snapshot()
 	if r.Result == "" {
-		v.Message = r.waitReason()
+		v.Message = r.waitReason(s.holders)
 	}
 	return v
 }

@@ -46,6 +46,14 @@ func NewBatch(now time.Time, offers []*mesos.Offer, random *rand.Rand) *Batch {
 // Offers returns the offers in the order in which they were received.
 func (b *Batch) Offers() []*Offer { return b.offers }
 
+// Group returns the group whose needs a part of SplitByGroup is for, or "" if it is for all.
+func (b *Batch) Group() string {
+	if len(b.offers) == 0 {
+		return ""
+	}
+	return b.offers[0].group
+}
+
 func compareRoom(o, p *Offer) int {
 	return cmp.Or(cmp.Compare(p.free.Scalar("cpus"), o.free.Scalar("cpus")), cmp.Compare(o.position, p.position))
 }

@@ -35,6 +35,7 @@ type Offer struct {
 	Node *Node
 	Role string
 
+	group       string // see Batch.Group
 	id          *mesos.OfferID
 	mergedIDs   []*mesos.OfferID // other offers of the same agent, whose resources are included
 	position    int              // index of the offer in its OFFERS event
@@ -63,7 +64,7 @@ func newOffer(o *mesos.Offer) *Offer {
 	return &Offer{
 		Node: newNode(o.GetAgentId().GetValue(), o.GetHostname(), o.GetDomain(), o.GetAttributes()),
 		Role: o.GetAllocationInfo().GetRole(), id: o.GetId(), maintenance: driver.MaintenanceWindow(o.GetUnavailability()),
-		free: set.NonRevocable(), revocable: set.Revocable(), reserved: reserved,
+		free: set.NonRevocable(), revocable: set.Revocable(), reserved: reserved, group: o.GetGroup(),
 	}
 }
 

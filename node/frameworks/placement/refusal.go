@@ -21,6 +21,18 @@ type Refusal struct {
 // IsShortage reports whether the agent suits the instance, but lacks resources. That explains a wait best.
 func (r Refusal) IsShortage() bool { return strings.HasPrefix(r.Reason, "Insufficient") }
 
+// Holders returns the text that says who has the resource which a refusal lacks, or "". The text begins with a
+// semicolon. The zero Refusal stands for a wait without any offer.
+type Holders func(Refusal) string
+
+// Of calls h, which may be nil.
+func (h Holders) Of(r Refusal) string {
+	if h == nil || r.Agent != "" && (!r.IsShortage() || r.Never) {
+		return ""
+	}
+	return h(r)
+}
+
 // Reasons for a Refusal, as Marathon names them.
 const (
 	UnfulfilledRole       = "UnfulfilledRole"

@@ -35,7 +35,7 @@ func (s *Scheduler) placer(now time.Time, sv *Service, b *placement.Batch) place
 	return placer{sv, &s.parts, now, b}
 }
 
-// place starts tasks on offers, the longest-waiting service first, and declines the remaining offers.
+// place starts tasks on the offers for one group or for all, the longest-waiting service first, and declines the remaining offers.
 func (s *Scheduler) place(now time.Time, offers []*mesos.Offer) {
 	b := placement.NewBatch(now, offers, s.driver.Rand())
 	b.ExcludeOutdated(s.policy)
@@ -50,7 +50,7 @@ func (s *Scheduler) place(now time.Time, offers []*mesos.Offer) {
 		// Services with moves may need the resources that placeSecondaries has just unreserved.
 		return cmp.Or(
 			compareBool(a.global == nil, b.global == nil), cmp.Compare(len(b.moves), len(a.moves)),
-			a.since.Compare(b.since), cmp.Compare(a.id, b.id),
+			compareWaiting(a, b),
 		)
 	})
 	for _, sv := range waiting {
@@ -93,6 +93,9 @@ func (p placer) place(maxRefusals int) error {
 		default:
 			occupied = append(occupied, sl)
 		}
+	}
+	if !p.mayAddInstances() {
+		return nil
 	}
 	if len(cutOff) > 0 {
 		r := p.request(p.Active, maxRefusals, true)

@@ -22,6 +22,7 @@ type Scheduler struct {
 	*state
 	parts
 	offers  []*mesos.Offer // received since the last Tick
+	needs   placement.Needs
 	recount recount
 	// secretsRolled is false until the first RollSecrets. The previous leader may have stored a secret and then failed.
 	secretsRolled bool
@@ -77,6 +78,7 @@ func (s *Scheduler) Idle() bool { return len(s.services)+len(s.releases.byID) ==
 func (s *Scheduler) Handle(now time.Time, e *scheduler.Event) {
 	s.advanceRecovery(now)
 	s.driver.Handle(now, e)
+	s.needs.Handle(e)
 	switch e.GetType() {
 	case scheduler.Event_OFFERS:
 		s.offers = append(s.offers, e.GetOffers().GetOffers()...)
@@ -110,18 +112,19 @@ func (s *Scheduler) Tick(now time.Time) {
 		s.RollSecrets(now) // the request that changed the secret has reported the warnings, or has failed
 	}
 	s.settle(now)
-	if offers := s.offers; len(offers) > 0 {
-		s.offers = nil
+	for _, offers := range placement.SplitByGroup(s.offers) {
 		s.place(now, offers)
 		s.settle(now)
 	}
+	s.offers = nil
 	s.driver.WantRevocable(now, len(s.revocableDemand) > 0)
 	s.driver.Tick(now, s.wantedRoles())
+	s.needs.Update(now, s.driver, s.policy, len(s.starting) > 0, s.waitingTasks)
 }
 
 // Deadline returns when Tick must be called next, or the zero time if nothing is scheduled.
 func (s *Scheduler) Deadline() time.Time {
-	return driver.Earliest(s.timers.Next(), s.driver.Deadline())
+	return driver.Earliest(s.timers.Next(), s.needs.Deadline(), s.driver.Deadline())
 }
 
 // TakeOutput returns and clears the pending output. The entries must be stored before the calls are sent.

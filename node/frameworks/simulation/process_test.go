@@ -22,6 +22,7 @@ import (
 //	unhealthy   runs, but fails its health checks
 //	linger      runs, and needs 40 seconds to stop
 //	succeed:5s  exits with status 0 after that time
+//	succeed:<5s likewise after a random time, from a quarter of that
 //	fail:5s     exits with status 1 after that time
 type process struct {
 	*attempt
@@ -142,7 +143,12 @@ func (p *process) behave() {
 		if outcome == "fail" {
 			state = mesos.TaskState_TASK_FAILED
 		}
-		p.then(must(time.ParseDuration(after)), func() { p.stop(state) })
+		after, varies := strings.CutPrefix(after, "<")
+		duration := must(time.ParseDuration(after))
+		if varies {
+			duration -= time.Duration(p.node.w.random.Int64N(int64(duration * 3 / 4)))
+		}
+		p.then(duration, func() { p.stop(state) })
 	}
 }
 

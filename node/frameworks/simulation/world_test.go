@@ -19,6 +19,7 @@ import (
 	"muster/offers/describe"
 	"muster/offers/protocol"
 	"muster/offers/registry"
+	"muster/offers/tenant"
 )
 
 var epoch = time.Date(2026, time.March, 28, 23, 58, 0, 0, time.UTC) // an hour before Europe changes to summer time
@@ -137,7 +138,9 @@ func newWorld(sc scenario, trace io.Writer) *world {
 	w.jobs = &framework{w: w, store: jobs.Store, load: loader(newJobScheduler), observe: w.observeJobs}
 	w.frameworks = []*framework{w.services, w.jobs}
 	for i := range nodeNames {
-		w.nodes = append(w.nodes, newNode(w, i))
+		if !sc.has("no-nodes") {
+			w.nodes = append(w.nodes, newNode(w, i))
+		}
 	}
 	w.elect()
 	w.advance(time.Second)
@@ -181,8 +184,11 @@ func (w *world) settings() (cfg offers.Config) {
 // waitsForLostVolumes gives half of the random scenarios the default of a new cluster.
 func (w *world) waitsForLostVolumes() bool { return w.scenario.seed%2 == 1 }
 
-// relatesTasks does the same for versions.RelatedTasks.
-func (w *world) relatesTasks() bool { return w.scenario.seed%4 >= 2 }
+// sharesByGroup does the same for versions.GroupShares.
+func (w *world) sharesByGroup() bool { return w.scenario.has("groups") || w.scenario.seed%4 >= 2 }
+
+// relatesTasks does the same for versions.RelatedTasks, which has the same edition.
+func (w *world) relatesTasks() bool { return w.sharesByGroup() }
 
 // policy derives the schedulers' policy from the settings, as package node does.
 func (w *world) policy() placement.Policy {
@@ -190,6 +196,7 @@ func (w *world) policy() placement.Policy {
 	return placement.Policy{
 		Roles: cfg.Roles, NoRoot: cfg.NoRootSubmissions, NamedUsers: cfg.ACLs.Restricts(acl.RunTasks),
 		Agents: w.registry.Agents, Unoffered: w.unoffered, TrustedLabels: w.trustedLabels,
+		Tenants:            func() tenant.Directory { return tenant.Directory{SharesByGroup: w.sharesByGroup()} },
 		Unresponsive:       w.unresponsive,
 		WaitForLostVolumes: new(w.waitsForLostVolumes()),
 		RelatedTasks:       w.relatesTasks,
@@ -235,6 +242,9 @@ func (w *world) elect() {
 	w.replies = map[uint64]func(*protocol.Reply){}
 	w.gateway = offers.Link(w.nextSerial())
 	w.input(offers.Start{})
+	if w.sharesByGroup() {
+		w.input(offers.ShareByGroup{})
+	}
 	w.input(offers.GatewayConnected{Link: w.gateway})
 	for _, n := range w.nodes {
 		n.disconnected()

@@ -2701,8 +2701,11 @@ func (x *Call_Message) GetData() []byte {
 }
 
 type Call_Request struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Requests      []*mesos.Request       `protobuf:"bytes,1,rep,name=requests" json:"requests,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Requests []*mesos.Request       `protobuf:"bytes,1,rep,name=requests" json:"requests,omitempty"`
+	// The waiting tasks of muster's own schedulers, most urgent first. They replace the earlier ones, and are ignored
+	// for other frameworks. Mesos has no such field.
+	Needs         []*Call_Request_Need `protobuf:"bytes,1000,rep,name=needs" json:"needs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2740,6 +2743,13 @@ func (*Call_Request) Descriptor() ([]byte, []int) {
 func (x *Call_Request) GetRequests() []*mesos.Request {
 	if x != nil {
 		return x.Requests
+	}
+	return nil
+}
+
+func (x *Call_Request) GetNeeds() []*Call_Request_Need {
+	if x != nil {
+		return x.Needs
 	}
 	return nil
 }
@@ -2961,6 +2971,103 @@ func (x *Call_ReconcileOperations_Operation) GetResourceProviderId() *mesos.Reso
 	return nil
 }
 
+// Need describes tasks that can start only together.
+type Call_Request_Need struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Role  *string                `protobuf:"bytes,1,opt,name=role" json:"role,omitempty"`
+	// The group whose share the tasks count toward, or "/" for the role's own share.
+	Group *string `protobuf:"bytes,2,opt,name=group" json:"group,omitempty"`
+	// The resources of one task.
+	Resources   []*mesos.Resource `protobuf:"bytes,3,rep,name=resources" json:"resources,omitempty"`
+	Tasks       *int32            `protobuf:"varint,4,opt,name=tasks" json:"tasks,omitempty"`
+	OnePerAgent *bool             `protobuf:"varint,5,opt,name=one_per_agent,json=onePerAgent" json:"one_per_agent,omitempty"`
+	// The agents that suit the tasks. An empty list stands for all.
+	AgentIds []string `protobuf:"bytes,6,rep,name=agent_ids,json=agentIds" json:"agent_ids,omitempty"`
+	// A lower bound on the number of such needs that are waiting.
+	Backlog       *int32 `protobuf:"varint,7,opt,name=backlog" json:"backlog,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Call_Request_Need) Reset() {
+	*x = Call_Request_Need{}
+	mi := &file_mesos_scheduler_scheduler_proto_msgTypes[46]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Call_Request_Need) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Call_Request_Need) ProtoMessage() {}
+
+func (x *Call_Request_Need) ProtoReflect() protoreflect.Message {
+	mi := &file_mesos_scheduler_scheduler_proto_msgTypes[46]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Call_Request_Need.ProtoReflect.Descriptor instead.
+func (*Call_Request_Need) Descriptor() ([]byte, []int) {
+	return file_mesos_scheduler_scheduler_proto_rawDescGZIP(), []int{4, 13, 0}
+}
+
+func (x *Call_Request_Need) GetRole() string {
+	if x != nil && x.Role != nil {
+		return *x.Role
+	}
+	return ""
+}
+
+func (x *Call_Request_Need) GetGroup() string {
+	if x != nil && x.Group != nil {
+		return *x.Group
+	}
+	return ""
+}
+
+func (x *Call_Request_Need) GetResources() []*mesos.Resource {
+	if x != nil {
+		return x.Resources
+	}
+	return nil
+}
+
+func (x *Call_Request_Need) GetTasks() int32 {
+	if x != nil && x.Tasks != nil {
+		return *x.Tasks
+	}
+	return 0
+}
+
+func (x *Call_Request_Need) GetOnePerAgent() bool {
+	if x != nil && x.OnePerAgent != nil {
+		return *x.OnePerAgent
+	}
+	return false
+}
+
+func (x *Call_Request_Need) GetAgentIds() []string {
+	if x != nil {
+		return x.AgentIds
+	}
+	return nil
+}
+
+func (x *Call_Request_Need) GetBacklog() int32 {
+	if x != nil && x.Backlog != nil {
+		return *x.Backlog
+	}
+	return 0
+}
+
 var File_mesos_scheduler_scheduler_proto protoreflect.FileDescriptor
 
 const file_mesos_scheduler_scheduler_proto_rawDesc = "" +
@@ -3079,7 +3186,7 @@ const file_mesos_scheduler_scheduler_proto_rawDesc = "" +
 	"\x15attribute_constraints\x18\x01 \x03(\v2'.mesos.v1.scheduler.AttributeConstraintR\x14attributeConstraints\x1ax\n" +
 	"\x14RoleConstraintsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12J\n" +
-	"\x05value\x18\x02 \x01(\v24.mesos.v1.scheduler.OfferConstraints.RoleConstraintsR\x05value:\x028\x01\"\xf6\x1f\n" +
+	"\x05value\x18\x02 \x01(\v24.mesos.v1.scheduler.OfferConstraints.RoleConstraintsR\x05value:\x028\x01\"\x8b\"\n" +
 	"\x04Call\x128\n" +
 	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x121\n" +
 	"\x04type\x18\x02 \x01(\x0e2\x1d.mesos.v1.scheduler.Call.TypeR\x04type\x12@\n" +
@@ -3159,9 +3266,18 @@ const file_mesos_scheduler_scheduler_proto_rawDesc = "" +
 	"\bagent_id\x18\x01 \x02(\v2\x11.mesos.v1.AgentIDR\aagentId\x125\n" +
 	"\vexecutor_id\x18\x02 \x02(\v2\x14.mesos.v1.ExecutorIDR\n" +
 	"executorId\x12\x12\n" +
-	"\x04data\x18\x03 \x02(\fR\x04data\x1a8\n" +
+	"\x04data\x18\x03 \x02(\fR\x04data\x1a\xcc\x02\n" +
 	"\aRequest\x12-\n" +
-	"\brequests\x18\x01 \x03(\v2\x11.mesos.v1.RequestR\brequests\x1a \n" +
+	"\brequests\x18\x01 \x03(\v2\x11.mesos.v1.RequestR\brequests\x12<\n" +
+	"\x05needs\x18\xe8\a \x03(\v2%.mesos.v1.scheduler.Call.Request.NeedR\x05needs\x1a\xd3\x01\n" +
+	"\x04Need\x12\x12\n" +
+	"\x04role\x18\x01 \x01(\tR\x04role\x12\x14\n" +
+	"\x05group\x18\x02 \x01(\tR\x05group\x120\n" +
+	"\tresources\x18\x03 \x03(\v2\x12.mesos.v1.ResourceR\tresources\x12\x14\n" +
+	"\x05tasks\x18\x04 \x01(\x05R\x05tasks\x12\"\n" +
+	"\rone_per_agent\x18\x05 \x01(\bR\vonePerAgent\x12\x1b\n" +
+	"\tagent_ids\x18\x06 \x03(\tR\bagentIds\x12\x18\n" +
+	"\abacklog\x18\a \x01(\x05R\abacklog\x1a \n" +
 	"\bSuppress\x12\x14\n" +
 	"\x05roles\x18\x01 \x03(\tR\x05roles\x1a\xcf\x01\n" +
 	"\x0fUpdateFramework\x12>\n" +
@@ -3209,7 +3325,7 @@ func file_mesos_scheduler_scheduler_proto_rawDescGZIP() []byte {
 }
 
 var file_mesos_scheduler_scheduler_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_mesos_scheduler_scheduler_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
+var file_mesos_scheduler_scheduler_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
 var file_mesos_scheduler_scheduler_proto_goTypes = []any{
 	(Event_Type)(0),    // 0: mesos.v1.scheduler.Event.Type
 	(Response_Type)(0), // 1: mesos.v1.scheduler.Response.Type
@@ -3261,23 +3377,25 @@ var file_mesos_scheduler_scheduler_proto_goTypes = []any{
 	(*Call_UpdateFramework)(nil),                         // 47: mesos.v1.scheduler.Call.UpdateFramework
 	(*Call_Reconcile_Task)(nil),                          // 48: mesos.v1.scheduler.Call.Reconcile.Task
 	(*Call_ReconcileOperations_Operation)(nil),           // 49: mesos.v1.scheduler.Call.ReconcileOperations.Operation
-	(*mesos.FrameworkID)(nil),                            // 50: mesos.v1.FrameworkID
-	(*mesos.MasterInfo)(nil),                             // 51: mesos.v1.MasterInfo
-	(*mesos.Offer)(nil),                                  // 52: mesos.v1.Offer
-	(*mesos.InverseOffer)(nil),                           // 53: mesos.v1.InverseOffer
-	(*mesos.OfferID)(nil),                                // 54: mesos.v1.OfferID
-	(*mesos.TaskStatus)(nil),                             // 55: mesos.v1.TaskStatus
-	(*mesos.OperationStatus)(nil),                        // 56: mesos.v1.OperationStatus
-	(*mesos.AgentID)(nil),                                // 57: mesos.v1.AgentID
-	(*mesos.ExecutorID)(nil),                             // 58: mesos.v1.ExecutorID
-	(*mesos.FrameworkInfo)(nil),                          // 59: mesos.v1.FrameworkInfo
-	(*mesos.Offer_Operation)(nil),                        // 60: mesos.v1.Offer.Operation
-	(*mesos.Filters)(nil),                                // 61: mesos.v1.Filters
-	(*mesos.Request)(nil),                                // 62: mesos.v1.Request
-	(*mesos.TaskID)(nil),                                 // 63: mesos.v1.TaskID
-	(*mesos.KillPolicy)(nil),                             // 64: mesos.v1.KillPolicy
-	(*mesos.ResourceProviderID)(nil),                     // 65: mesos.v1.ResourceProviderID
-	(*mesos.OperationID)(nil),                            // 66: mesos.v1.OperationID
+	(*Call_Request_Need)(nil),                            // 50: mesos.v1.scheduler.Call.Request.Need
+	(*mesos.FrameworkID)(nil),                            // 51: mesos.v1.FrameworkID
+	(*mesos.MasterInfo)(nil),                             // 52: mesos.v1.MasterInfo
+	(*mesos.Offer)(nil),                                  // 53: mesos.v1.Offer
+	(*mesos.InverseOffer)(nil),                           // 54: mesos.v1.InverseOffer
+	(*mesos.OfferID)(nil),                                // 55: mesos.v1.OfferID
+	(*mesos.TaskStatus)(nil),                             // 56: mesos.v1.TaskStatus
+	(*mesos.OperationStatus)(nil),                        // 57: mesos.v1.OperationStatus
+	(*mesos.AgentID)(nil),                                // 58: mesos.v1.AgentID
+	(*mesos.ExecutorID)(nil),                             // 59: mesos.v1.ExecutorID
+	(*mesos.FrameworkInfo)(nil),                          // 60: mesos.v1.FrameworkInfo
+	(*mesos.Offer_Operation)(nil),                        // 61: mesos.v1.Offer.Operation
+	(*mesos.Filters)(nil),                                // 62: mesos.v1.Filters
+	(*mesos.Request)(nil),                                // 63: mesos.v1.Request
+	(*mesos.TaskID)(nil),                                 // 64: mesos.v1.TaskID
+	(*mesos.KillPolicy)(nil),                             // 65: mesos.v1.KillPolicy
+	(*mesos.ResourceProviderID)(nil),                     // 66: mesos.v1.ResourceProviderID
+	(*mesos.OperationID)(nil),                            // 67: mesos.v1.OperationID
+	(*mesos.Resource)(nil),                               // 68: mesos.v1.Resource
 }
 var file_mesos_scheduler_scheduler_proto_depIdxs = []int32{
 	0,  // 0: mesos.v1.scheduler.Event.type:type_name -> mesos.v1.scheduler.Event.Type
@@ -3296,7 +3414,7 @@ var file_mesos_scheduler_scheduler_proto_depIdxs = []int32{
 	21, // 13: mesos.v1.scheduler.AttributeConstraint.selector:type_name -> mesos.v1.scheduler.AttributeConstraint.Selector
 	22, // 14: mesos.v1.scheduler.AttributeConstraint.predicate:type_name -> mesos.v1.scheduler.AttributeConstraint.Predicate
 	30, // 15: mesos.v1.scheduler.OfferConstraints.role_constraints:type_name -> mesos.v1.scheduler.OfferConstraints.RoleConstraintsEntry
-	50, // 16: mesos.v1.scheduler.Call.framework_id:type_name -> mesos.v1.FrameworkID
+	51, // 16: mesos.v1.scheduler.Call.framework_id:type_name -> mesos.v1.FrameworkID
 	3,  // 17: mesos.v1.scheduler.Call.type:type_name -> mesos.v1.scheduler.Call.Type
 	32, // 18: mesos.v1.scheduler.Call.subscribe:type_name -> mesos.v1.scheduler.Call.Subscribe
 	33, // 19: mesos.v1.scheduler.Call.accept:type_name -> mesos.v1.scheduler.Call.Accept
@@ -3315,19 +3433,19 @@ var file_mesos_scheduler_scheduler_proto_depIdxs = []int32{
 	46, // 32: mesos.v1.scheduler.Call.suppress:type_name -> mesos.v1.scheduler.Call.Suppress
 	47, // 33: mesos.v1.scheduler.Call.update_framework:type_name -> mesos.v1.scheduler.Call.UpdateFramework
 	5,  // 34: mesos.v1.scheduler.APIResult.response:type_name -> mesos.v1.scheduler.Response
-	50, // 35: mesos.v1.scheduler.Event.Subscribed.framework_id:type_name -> mesos.v1.FrameworkID
-	51, // 36: mesos.v1.scheduler.Event.Subscribed.master_info:type_name -> mesos.v1.MasterInfo
-	52, // 37: mesos.v1.scheduler.Event.Offers.offers:type_name -> mesos.v1.Offer
-	53, // 38: mesos.v1.scheduler.Event.InverseOffers.inverse_offers:type_name -> mesos.v1.InverseOffer
-	54, // 39: mesos.v1.scheduler.Event.Rescind.offer_id:type_name -> mesos.v1.OfferID
-	54, // 40: mesos.v1.scheduler.Event.RescindInverseOffer.inverse_offer_id:type_name -> mesos.v1.OfferID
-	55, // 41: mesos.v1.scheduler.Event.Update.status:type_name -> mesos.v1.TaskStatus
-	56, // 42: mesos.v1.scheduler.Event.UpdateOperationStatus.status:type_name -> mesos.v1.OperationStatus
-	57, // 43: mesos.v1.scheduler.Event.Message.agent_id:type_name -> mesos.v1.AgentID
-	58, // 44: mesos.v1.scheduler.Event.Message.executor_id:type_name -> mesos.v1.ExecutorID
-	57, // 45: mesos.v1.scheduler.Event.Failure.agent_id:type_name -> mesos.v1.AgentID
-	58, // 46: mesos.v1.scheduler.Event.Failure.executor_id:type_name -> mesos.v1.ExecutorID
-	56, // 47: mesos.v1.scheduler.Response.ReconcileOperations.operation_statuses:type_name -> mesos.v1.OperationStatus
+	51, // 35: mesos.v1.scheduler.Event.Subscribed.framework_id:type_name -> mesos.v1.FrameworkID
+	52, // 36: mesos.v1.scheduler.Event.Subscribed.master_info:type_name -> mesos.v1.MasterInfo
+	53, // 37: mesos.v1.scheduler.Event.Offers.offers:type_name -> mesos.v1.Offer
+	54, // 38: mesos.v1.scheduler.Event.InverseOffers.inverse_offers:type_name -> mesos.v1.InverseOffer
+	55, // 39: mesos.v1.scheduler.Event.Rescind.offer_id:type_name -> mesos.v1.OfferID
+	55, // 40: mesos.v1.scheduler.Event.RescindInverseOffer.inverse_offer_id:type_name -> mesos.v1.OfferID
+	56, // 41: mesos.v1.scheduler.Event.Update.status:type_name -> mesos.v1.TaskStatus
+	57, // 42: mesos.v1.scheduler.Event.UpdateOperationStatus.status:type_name -> mesos.v1.OperationStatus
+	58, // 43: mesos.v1.scheduler.Event.Message.agent_id:type_name -> mesos.v1.AgentID
+	59, // 44: mesos.v1.scheduler.Event.Message.executor_id:type_name -> mesos.v1.ExecutorID
+	58, // 45: mesos.v1.scheduler.Event.Failure.agent_id:type_name -> mesos.v1.AgentID
+	59, // 46: mesos.v1.scheduler.Event.Failure.executor_id:type_name -> mesos.v1.ExecutorID
+	57, // 47: mesos.v1.scheduler.Response.ReconcileOperations.operation_statuses:type_name -> mesos.v1.OperationStatus
 	2,  // 48: mesos.v1.scheduler.AttributeConstraint.Selector.pseudoattribute_type:type_name -> mesos.v1.scheduler.AttributeConstraint.Selector.PseudoattributeType
 	23, // 49: mesos.v1.scheduler.AttributeConstraint.Predicate.exists:type_name -> mesos.v1.scheduler.AttributeConstraint.Predicate.Exists
 	24, // 50: mesos.v1.scheduler.AttributeConstraint.Predicate.not_exists:type_name -> mesos.v1.scheduler.AttributeConstraint.Predicate.NotExists
@@ -3338,47 +3456,49 @@ var file_mesos_scheduler_scheduler_proto_depIdxs = []int32{
 	31, // 55: mesos.v1.scheduler.OfferConstraints.RoleConstraints.groups:type_name -> mesos.v1.scheduler.OfferConstraints.RoleConstraints.Group
 	29, // 56: mesos.v1.scheduler.OfferConstraints.RoleConstraintsEntry.value:type_name -> mesos.v1.scheduler.OfferConstraints.RoleConstraints
 	6,  // 57: mesos.v1.scheduler.OfferConstraints.RoleConstraints.Group.attribute_constraints:type_name -> mesos.v1.scheduler.AttributeConstraint
-	59, // 58: mesos.v1.scheduler.Call.Subscribe.framework_info:type_name -> mesos.v1.FrameworkInfo
+	60, // 58: mesos.v1.scheduler.Call.Subscribe.framework_info:type_name -> mesos.v1.FrameworkInfo
 	7,  // 59: mesos.v1.scheduler.Call.Subscribe.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
-	54, // 60: mesos.v1.scheduler.Call.Accept.offer_ids:type_name -> mesos.v1.OfferID
-	60, // 61: mesos.v1.scheduler.Call.Accept.operations:type_name -> mesos.v1.Offer.Operation
-	61, // 62: mesos.v1.scheduler.Call.Accept.filters:type_name -> mesos.v1.Filters
-	54, // 63: mesos.v1.scheduler.Call.Decline.offer_ids:type_name -> mesos.v1.OfferID
-	61, // 64: mesos.v1.scheduler.Call.Decline.filters:type_name -> mesos.v1.Filters
-	62, // 65: mesos.v1.scheduler.Call.Decline.exchange:type_name -> mesos.v1.Request
-	54, // 66: mesos.v1.scheduler.Call.AcceptInverseOffers.inverse_offer_ids:type_name -> mesos.v1.OfferID
-	61, // 67: mesos.v1.scheduler.Call.AcceptInverseOffers.filters:type_name -> mesos.v1.Filters
-	54, // 68: mesos.v1.scheduler.Call.DeclineInverseOffers.inverse_offer_ids:type_name -> mesos.v1.OfferID
-	61, // 69: mesos.v1.scheduler.Call.DeclineInverseOffers.filters:type_name -> mesos.v1.Filters
-	57, // 70: mesos.v1.scheduler.Call.Revive.agent_ids:type_name -> mesos.v1.AgentID
-	57, // 71: mesos.v1.scheduler.Call.Revive.dropped_agent_ids:type_name -> mesos.v1.AgentID
-	63, // 72: mesos.v1.scheduler.Call.Kill.task_id:type_name -> mesos.v1.TaskID
-	57, // 73: mesos.v1.scheduler.Call.Kill.agent_id:type_name -> mesos.v1.AgentID
-	64, // 74: mesos.v1.scheduler.Call.Kill.kill_policy:type_name -> mesos.v1.KillPolicy
-	58, // 75: mesos.v1.scheduler.Call.Shutdown.executor_id:type_name -> mesos.v1.ExecutorID
-	57, // 76: mesos.v1.scheduler.Call.Shutdown.agent_id:type_name -> mesos.v1.AgentID
-	57, // 77: mesos.v1.scheduler.Call.Acknowledge.agent_id:type_name -> mesos.v1.AgentID
-	63, // 78: mesos.v1.scheduler.Call.Acknowledge.task_id:type_name -> mesos.v1.TaskID
-	57, // 79: mesos.v1.scheduler.Call.AcknowledgeOperationStatus.agent_id:type_name -> mesos.v1.AgentID
-	65, // 80: mesos.v1.scheduler.Call.AcknowledgeOperationStatus.resource_provider_id:type_name -> mesos.v1.ResourceProviderID
-	66, // 81: mesos.v1.scheduler.Call.AcknowledgeOperationStatus.operation_id:type_name -> mesos.v1.OperationID
+	55, // 60: mesos.v1.scheduler.Call.Accept.offer_ids:type_name -> mesos.v1.OfferID
+	61, // 61: mesos.v1.scheduler.Call.Accept.operations:type_name -> mesos.v1.Offer.Operation
+	62, // 62: mesos.v1.scheduler.Call.Accept.filters:type_name -> mesos.v1.Filters
+	55, // 63: mesos.v1.scheduler.Call.Decline.offer_ids:type_name -> mesos.v1.OfferID
+	62, // 64: mesos.v1.scheduler.Call.Decline.filters:type_name -> mesos.v1.Filters
+	63, // 65: mesos.v1.scheduler.Call.Decline.exchange:type_name -> mesos.v1.Request
+	55, // 66: mesos.v1.scheduler.Call.AcceptInverseOffers.inverse_offer_ids:type_name -> mesos.v1.OfferID
+	62, // 67: mesos.v1.scheduler.Call.AcceptInverseOffers.filters:type_name -> mesos.v1.Filters
+	55, // 68: mesos.v1.scheduler.Call.DeclineInverseOffers.inverse_offer_ids:type_name -> mesos.v1.OfferID
+	62, // 69: mesos.v1.scheduler.Call.DeclineInverseOffers.filters:type_name -> mesos.v1.Filters
+	58, // 70: mesos.v1.scheduler.Call.Revive.agent_ids:type_name -> mesos.v1.AgentID
+	58, // 71: mesos.v1.scheduler.Call.Revive.dropped_agent_ids:type_name -> mesos.v1.AgentID
+	64, // 72: mesos.v1.scheduler.Call.Kill.task_id:type_name -> mesos.v1.TaskID
+	58, // 73: mesos.v1.scheduler.Call.Kill.agent_id:type_name -> mesos.v1.AgentID
+	65, // 74: mesos.v1.scheduler.Call.Kill.kill_policy:type_name -> mesos.v1.KillPolicy
+	59, // 75: mesos.v1.scheduler.Call.Shutdown.executor_id:type_name -> mesos.v1.ExecutorID
+	58, // 76: mesos.v1.scheduler.Call.Shutdown.agent_id:type_name -> mesos.v1.AgentID
+	58, // 77: mesos.v1.scheduler.Call.Acknowledge.agent_id:type_name -> mesos.v1.AgentID
+	64, // 78: mesos.v1.scheduler.Call.Acknowledge.task_id:type_name -> mesos.v1.TaskID
+	58, // 79: mesos.v1.scheduler.Call.AcknowledgeOperationStatus.agent_id:type_name -> mesos.v1.AgentID
+	66, // 80: mesos.v1.scheduler.Call.AcknowledgeOperationStatus.resource_provider_id:type_name -> mesos.v1.ResourceProviderID
+	67, // 81: mesos.v1.scheduler.Call.AcknowledgeOperationStatus.operation_id:type_name -> mesos.v1.OperationID
 	48, // 82: mesos.v1.scheduler.Call.Reconcile.tasks:type_name -> mesos.v1.scheduler.Call.Reconcile.Task
 	49, // 83: mesos.v1.scheduler.Call.ReconcileOperations.operations:type_name -> mesos.v1.scheduler.Call.ReconcileOperations.Operation
-	57, // 84: mesos.v1.scheduler.Call.Message.agent_id:type_name -> mesos.v1.AgentID
-	58, // 85: mesos.v1.scheduler.Call.Message.executor_id:type_name -> mesos.v1.ExecutorID
-	62, // 86: mesos.v1.scheduler.Call.Request.requests:type_name -> mesos.v1.Request
-	59, // 87: mesos.v1.scheduler.Call.UpdateFramework.framework_info:type_name -> mesos.v1.FrameworkInfo
-	7,  // 88: mesos.v1.scheduler.Call.UpdateFramework.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
-	63, // 89: mesos.v1.scheduler.Call.Reconcile.Task.task_id:type_name -> mesos.v1.TaskID
-	57, // 90: mesos.v1.scheduler.Call.Reconcile.Task.agent_id:type_name -> mesos.v1.AgentID
-	66, // 91: mesos.v1.scheduler.Call.ReconcileOperations.Operation.operation_id:type_name -> mesos.v1.OperationID
-	57, // 92: mesos.v1.scheduler.Call.ReconcileOperations.Operation.agent_id:type_name -> mesos.v1.AgentID
-	65, // 93: mesos.v1.scheduler.Call.ReconcileOperations.Operation.resource_provider_id:type_name -> mesos.v1.ResourceProviderID
-	94, // [94:94] is the sub-list for method output_type
-	94, // [94:94] is the sub-list for method input_type
-	94, // [94:94] is the sub-list for extension type_name
-	94, // [94:94] is the sub-list for extension extendee
-	0,  // [0:94] is the sub-list for field type_name
+	58, // 84: mesos.v1.scheduler.Call.Message.agent_id:type_name -> mesos.v1.AgentID
+	59, // 85: mesos.v1.scheduler.Call.Message.executor_id:type_name -> mesos.v1.ExecutorID
+	63, // 86: mesos.v1.scheduler.Call.Request.requests:type_name -> mesos.v1.Request
+	50, // 87: mesos.v1.scheduler.Call.Request.needs:type_name -> mesos.v1.scheduler.Call.Request.Need
+	60, // 88: mesos.v1.scheduler.Call.UpdateFramework.framework_info:type_name -> mesos.v1.FrameworkInfo
+	7,  // 89: mesos.v1.scheduler.Call.UpdateFramework.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
+	64, // 90: mesos.v1.scheduler.Call.Reconcile.Task.task_id:type_name -> mesos.v1.TaskID
+	58, // 91: mesos.v1.scheduler.Call.Reconcile.Task.agent_id:type_name -> mesos.v1.AgentID
+	67, // 92: mesos.v1.scheduler.Call.ReconcileOperations.Operation.operation_id:type_name -> mesos.v1.OperationID
+	58, // 93: mesos.v1.scheduler.Call.ReconcileOperations.Operation.agent_id:type_name -> mesos.v1.AgentID
+	66, // 94: mesos.v1.scheduler.Call.ReconcileOperations.Operation.resource_provider_id:type_name -> mesos.v1.ResourceProviderID
+	68, // 95: mesos.v1.scheduler.Call.Request.Need.resources:type_name -> mesos.v1.Resource
+	96, // [96:96] is the sub-list for method output_type
+	96, // [96:96] is the sub-list for method input_type
+	96, // [96:96] is the sub-list for extension type_name
+	96, // [96:96] is the sub-list for extension extendee
+	0,  // [0:96] is the sub-list for field type_name
 }
 
 func init() { file_mesos_scheduler_scheduler_proto_init() }
@@ -3404,7 +3524,7 @@ func file_mesos_scheduler_scheduler_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_mesos_scheduler_scheduler_proto_rawDesc), len(file_mesos_scheduler_scheduler_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   46,
+			NumMessages:   47,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -39,6 +39,8 @@ type Config struct {
 	ACLs   ACLs   // if nil, everything is allowed
 	// Services returns the services, which share group volumes with the jobs. It may be nil.
 	Services func(context.Context) (placement.Workloads, error)
+	// Holders returns the holders of resources that the sender of a request may know. It may be nil.
+	Holders func(*http.Request) placement.Holders
 	// HasTenants reports whether any group is a tenant. It may be nil.
 	HasTenants func() bool
 	// CheckLimits returns an error if a deployer may not add a number of bytes to a job. It may be nil.
@@ -187,6 +189,10 @@ func serve(scheduler Scheduler, handle handler, w http.ResponseWriter, r *reques
 	var response any
 	err = scheduler.Do(ctx, func(s *jobs.Scheduler, now time.Time) (err error) {
 		r.scheduler, r.now = s, now
+		if r.cfg.Holders != nil {
+			s.SetHolders(r.cfg.Holders(r.Request))
+			defer s.SetHolders(nil)
+		}
 		// In the list of jobs, the parameter id is only a filter.
 		if id := cmp.Or(r.jobID(), r.URL.Query().Get("id")); id != "" && r.URL.Path != "/muster/v1/browse/jobs" {
 			if err := r.checkGroup(id); err != nil {

@@ -32,6 +32,8 @@ type Config struct {
 	TransferLeadership func(ctx context.Context) error
 	// Machines returns the nodes that run tasks, or nil if they are not known.
 	Machines func(ctx context.Context) []placement.Machine
+	// Holders returns the holders of resources that the sender of a request may know.
+	Holders func(*http.Request) placement.Holders
 	// Addresses returns the names and addresses of a service.
 	Addresses func(id string) Addresses
 	// OfflineMachines returns the nodes that are missing from a result of Machines, but may return. It may be nil.

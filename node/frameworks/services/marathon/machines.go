@@ -2,6 +2,7 @@ package marathon
 
 import (
 	"context"
+	"net/http"
 	"sync"
 	"time"
 
@@ -43,4 +44,11 @@ func (m *machines) known() []placement.Machine {
 		return nil
 	}
 	return m.list
+}
+
+func (a *API) holders(r *http.Request) placement.Holders {
+	if a.info.Holders == nil {
+		return nil
+	}
+	return a.info.Holders(r)
 }

@@ -75,7 +75,7 @@ var crashStates = []string{"TASK_FAILED", "TASK_FINISHED", "TASK_KILLED", "TASK_
 
 func (a assessment) observe(machines []placement.Machine) problems.Service {
 	s := problems.Service{
-		ID: a.App.ID, Condition: a.condition, Why: a.why(machines), Ready: a.Ready, Wanted: a.wanted(),
+		ID: a.App.ID, Condition: a.condition, Why: a.why(machines, nil), Ready: a.Ready, Wanted: a.wanted(),
 		Quarantined: a.Problem != "", NoNode: a.NoNode != "", Global: a.App.IsGlobal(), Changing: a.Changing,
 		MixesData: a.App.MixesNodeData(), ComposeName: a.App.ComposeName(),
 	}

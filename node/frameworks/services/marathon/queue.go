@@ -27,6 +27,8 @@ type QueueItem struct {
 
 	// WaitReason is set with embed=lastUnusedOffers. It is not in Marathon. Read it with Reason.
 	WaitReason WaitReason `json:"waitReason,omitempty"`
+	// Holders says who uses the cluster if WaitReason is WaitNoOffers. It is not in Marathon.
+	Holders string `json:"holders,omitempty"`
 }
 
 // WaitReason is a code for why a service is in the queue.
@@ -112,7 +114,7 @@ func (a *API) queue(w http.ResponseWriter, r *http.Request) error {
 	if unused && len(list) > 0 {
 		machines = a.machines(r.Context())
 	}
-	out := []QueueItem{}
+	out, holders := []QueueItem{}, a.holders(r)
 	for _, st := range list {
 		st.AddRefusals(machines)
 		q := queueItemOf(st, now, unused)
@@ -120,10 +122,22 @@ func (a *API) queue(w http.ResponseWriter, r *http.Request) error {
 			q.Role = ""
 		} else if unused {
 			q.WaitReason = q.Reason()
+			q.addHolders(st.Refusals, holders)
 		}
 		out = append(out, q)
 	}
 	return write(w, http.StatusOK, map[string]any{"queue": out})
+}
+
+// addHolders names the holders of the missing resources, for the few nodes that a message shows.
+func (q *QueueItem) addHolders(refusals []placement.Refusal, holders placement.Holders) {
+	const maxNodes = 100
+	if q.WaitReason == WaitNoOffers {
+		q.Holders = strings.TrimPrefix(holders.Of(placement.Refusal{}), "; ")
+	}
+	for i, r := range refusals[:min(len(refusals), maxNodes)] {
+		q.Unused[i].Message += holders.Of(r)
+	}
 }
 
 func queueItemOf(st services.Status, now time.Time, unused bool) QueueItem {

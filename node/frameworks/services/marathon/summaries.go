@@ -46,7 +46,7 @@ func (a *API) summaries(w http.ResponseWriter, r *http.Request) error {
 	if errors.Is(err, listing.ErrQuery) {
 		return refuse(http.StatusBadRequest, "%v", err)
 	}
-	machines := a.machines(r.Context())
+	machines, holders := a.machines(r.Context()), a.holders(r)
 	l, ids, states, rows := &listing.List{States: map[string]int{}}, q.Filter("id"), q.Filter("state"), []summary{}
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
 		for one := range s.Summaries(now) {
@@ -68,7 +68,7 @@ func (a *API) summaries(w http.ResponseWriter, r *http.Request) error {
 			}
 		}
 		for _, one := range chosen.Page(q) {
-			rows = append(rows, summaryOf(s, one, machines))
+			rows = append(rows, summaryOf(s, one, machines, holders))
 		}
 		return nil
 	}); err != nil {
@@ -102,7 +102,7 @@ func (a *API) overview(w http.ResponseWriter, r *http.Request) error {
 		if !ok {
 			return unknown(r.URL.Query().Get("id"))
 		}
-		answer.summary = summaryOf(s, assess(now, about), machines)
+		answer.summary = summaryOf(s, assess(now, about), machines, a.holders(r))
 		answer.App = viewOf(st, embeds{failure: true})
 		answer.MayChange = a.authorizeUpdate(r, s, updateOf(st.App.ID, st.App)) == nil
 		return nil
@@ -189,23 +189,23 @@ func standing(s services.Summary) string {
 	return "runs"
 }
 
-func summaryOf(scheduler *services.Scheduler, s assessment, machines []placement.Machine) summary {
+func summaryOf(scheduler *services.Scheduler, s assessment, machines []placement.Machine, h placement.Holders) summary {
 	// Parsing cannot fail, because the scheduler wrote the timestamp.
 	changed, _ := time.Parse(time.RFC3339Nano, s.App.VersionInfo.LastConfigChange)
 	return summary{
 		ID: s.App.ID, State: standing(s.Summary), Ready: s.Ready, Instances: s.App.Instances,
 		Changed: float64(changed.UnixMilli()) / 1e3, Condition: s.condition, Image: s.App.Image(),
-		Version: scheduler.VersionNumber(s.App.ID), Why: s.why(machines),
+		Version: scheduler.VersionNumber(s.App.ID), Why: s.why(machines, h),
 	}
 }
 
 // why explains a service's condition.
-func (a assessment) why(machines []placement.Machine) string {
+func (a assessment) why(machines []placement.Machine, holders placement.Holders) string {
 	switch standing(a.Summary) {
 	case "quarantined":
 		return a.explain(a.Problem)
 	case "waits":
-		return a.explain(whyWaiting(a.Summary, machines))
+		return a.explain(whyWaiting(a.Summary, machines, holders))
 	case "is changed", "not all ready", "exited":
 		return a.explain(cmp.Or(a.NoNode, progress(a.Summary)))
 	}
@@ -244,7 +244,7 @@ func progress(s services.Summary) string {
 
 // whyWaiting explains why a service's instances are not launched. It names the nodes whose offers were declined most
 // recently.
-func whyWaiting(s services.Summary, machines []placement.Machine) string {
+func whyWaiting(s services.Summary, machines []placement.Machine, holders placement.Holders) string {
 	const named = 5
 	if s.Pulling != "" && s.Since.IsZero() && !s.Delayed {
 		return s.Pulling
@@ -256,14 +256,14 @@ func whyWaiting(s services.Summary, machines []placement.Machine) string {
 	}
 	all := placement.Explain(s.App, slices.Collect(maps.Values(s.Refusals)), machines, time.Time{})
 	if len(all) == 0 {
-		return "no offers received yet: waiting for a node with free resources"
+		return "no offers received yet: waiting for a node with free resources" + holders.Of(placement.Refusal{})
 	}
 	slices.SortFunc(all, func(a, b placement.Refusal) int {
 		return cmp.Or(b.Time.Compare(a.Time), strings.Compare(a.Host, b.Host))
 	})
 	var parts []string
 	for _, no := range all[:min(named, len(all))] {
-		parts = append(parts, no.Host+" ("+no.Text+")")
+		parts = append(parts, no.Host+" ("+no.Text+holders.Of(no)+")")
 	}
 	text := "no suitable offer on "
 	if all[0].Never {

@@ -19,6 +19,7 @@ import { Overview } from "./overview";
 import { Clock, Pending } from "./parts";
 import { useHealth, type Health } from "./problems";
 import { Quorum } from "./quorum";
+import { Groups } from "./groups";
 import { OneRole, Roles } from "./roles";
 import { useRoute } from "./route";
 import { Savings } from "./savings";
@@ -53,6 +54,8 @@ function view([page = "", ...rest]: string[], health: Health): ComponentChildren
       return <OneJob id={a} />;
     case "new-job":
       return <Create kind={job} />;
+    case "groups":
+      return <Groups />;
     case "savings":
       return <Savings />;
     case "volumes":

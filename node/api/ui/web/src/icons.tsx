@@ -3,6 +3,7 @@ const paths = {
   overview: "M2 2h5v6H2zM9 2h5v3H9zM9 7h5v7H9zM2 10h5v4H2z",
   services: "M8 1.5l6 3v7l-6 3-6-3v-7zM2 4.5l6 3 6-3M8 7.5v7",
   jobs: "M8 2a6 6 0 100 12A6 6 0 008 2zM8 4.5V8l2.5 1.5",
+  groups: "M8 2a6 6 0 100 12A6 6 0 008 2zM8 2v6h6M8 8l-4.2 4.2",
   savings: "M1.5 4l4.5 4.5 2.5-2.5 6 6M14.5 8v4h-4",
   volumes: "M3 4c0-2.7 10-2.7 10 0v8c0 2.7-10 2.7-10 0zM3 4c0 2.7 10 2.7 10 0M3 8c0 2.7 10 2.7 10 0",
   secrets: "M3.5 7h9v7h-9zM5.5 7V4.5a2.5 2.5 0 015 0V7",

@@ -82,6 +82,7 @@ export function Navigation({
           { title: "Overview", pages: [""], icon: "overview", badge: problems },
           { title: "Services", pages: ["services", "service", "new-service"], icon: "services" },
           { title: "Jobs", pages: ["jobs", "job", "new-job"], icon: "jobs" },
+          { title: "Groups", pages: ["groups"], icon: "groups" },
           { title: "Savings", pages: ["savings"], icon: "savings" },
           { title: "Volumes", pages: ["volumes"], icon: "volumes" },
           { title: "Secrets and configs", pages: ["secrets"], icon: "secrets" },

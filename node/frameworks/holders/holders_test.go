@@ -1,0 +1,66 @@
+package holders
+
+import (
+	"testing"
+
+	"muster/node/frameworks/placement"
+	"muster/offers/acl"
+	"muster/offers/allocator"
+	"muster/offers/mesos"
+	"muster/offers/mesos/master"
+	"muster/offers/resource"
+	"muster/offers/view"
+)
+
+type grantVisibility struct{ acl.Grant }
+
+func (g grantVisibility) Framework(f *mesos.FrameworkInfo) bool {
+	return f.GetPrincipal() == acl.BuiltInPrincipal || g.CoversFramework(f)
+}
+
+func (g grantVisibility) Task(f *mesos.FrameworkInfo, t *mesos.Task) bool {
+	return g.CoversTask(f, t.GetTaskId().GetValue())
+}
+
+func (grantVisibility) Executor(*mesos.FrameworkInfo, *mesos.ExecutorInfo) bool { return false }
+
+func TestHoldersAreNamedOnlyToReadersWhoMaySeeThem(t *testing.T) {
+	resources := func(text string) []*mesos.Resource {
+		set, err := resource.Parse(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return set.Proto()
+	}
+	v, agent := view.New(), &mesos.AgentID{Value: new("a")}
+	jobs := &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: new("1")}, Name: new("metronome"), Principal: new(acl.BuiltInPrincipal)}
+	cache := &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: new("2")}, Name: new("cache\x1b[2J"), Labels: &mesos.Labels{
+		Labels: []*mesos.Label{{Key: new(acl.GroupLabel), Value: new("/shop")}},
+	}}
+	for _, f := range []*mesos.FrameworkInfo{jobs, cache} {
+		v.Apply(view.FrameworkEvent(&master.Response_GetFrameworks_Framework{FrameworkInfo: f}))
+	}
+	for _, id := range []string{"lab.sweep_1", "lab.sweep_2", "etl.load_1"} {
+		v.Apply(view.TaskEvent(&mesos.Task{
+			TaskId: &mesos.TaskID{Value: &id}, FrameworkId: jobs.Id, AgentId: agent, Resources: resources("cpus:1"),
+			State: mesos.TaskState_TASK_RUNNING.Enum(),
+		}, nil, false))
+	}
+	v.Apply(view.OfferEvent(&mesos.Offer{
+		Id: &mesos.OfferID{Value: new("o")}, FrameworkId: cache.Id, AgentId: agent, Resources: resources("ports:[1-500]"),
+	}))
+	x := NewIndex(v, allocator.Competitors{{Name: "/lab", Share: 0.5, Held: []string{"a"}}, {Name: "/etl", Share: 0.25}})
+	for _, c := range []struct{ group, agent, reason, want string }{
+		{"", "a", placement.InsufficientCPUs, "; in use by job lab.sweep (2), job etl.load (1); held for the next task of group /lab"},
+		{"/etl", "a", placement.InsufficientCPUs, "; in use by other groups (2), job etl.load (1); held for the next task of another group"},
+		{"", "a", placement.InsufficientPorts, `; offered to framework "cache\x1b[2J" of /shop (500)`},
+		{"/etl", "a", placement.InsufficientPorts, "; offered to other groups (500)"},
+		{"", "", "", "; the cluster is used by group /lab (50%), group /etl (25%)"},
+		{"/etl", "", "", "; the cluster is used by other groups (50%), group /etl (25%)"},
+	} {
+		grant := acl.Grant{Group: c.group}
+		if got := x.Describe(placement.Refusal{Agent: c.agent, Reason: c.reason}, Reader{grantVisibility{grant}, grant}); got != c.want {
+			t.Errorf("reader %q: got %q, want %q", c.group, got, c.want)
+		}
+	}
+}

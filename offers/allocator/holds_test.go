@@ -1,0 +1,149 @@
+package allocator
+
+import (
+	"math"
+	"testing"
+	"time"
+
+	"muster/offers/resource"
+)
+
+// fullAgent is an agent with four CPUs, which the group /lab uses for jobs.
+type fullAgent struct {
+	*Allocator
+	t   *testing.T
+	now time.Time
+	cpu resource.Set
+}
+
+func mustParse(t *testing.T, text string) resource.Set {
+	set, err := resource.Parse(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return set
+}
+
+func newFullAgent(t *testing.T, kindOfTasks TaskKind) *fullAgent {
+	a := &fullAgent{New(Config{}), t, time.Unix(1e9, 0), mustParse(t, "cpus:1").Allocate("*")}
+	a.AddFramework(a.now, "jobs", FrameworkOptions{Roles: []string{"*"}, Active: true, Kind: kindOfTasks})
+	a.AddAgent(a.now, "a", AgentOptions{Total: mustParse(t, "cpus:4")}, []Usage{{"jobs", mustParse(t, "cpus:4").Allocate("*")}})
+	for range 4 {
+		a.CountUsage("jobs", "/lab", a.cpu, 1)
+	}
+	return a
+}
+
+func (a *fullAgent) need(group string, cpus int) Need {
+	return Need{Role: "*", Group: group, Resources: a.cpu.Quantities().Times(cpus), Tasks: 1}
+}
+
+func (a *fullAgent) tick() []Offer {
+	a.now = a.now.Add(time.Second)
+	offers := a.Allocate(a.now)
+	if err := a.Verify(); err != nil {
+		a.t.Fatal(err)
+	}
+	return offers
+}
+
+func (a *fullAgent) finishTask() []Offer {
+	a.CountUsage("jobs", "/lab", a.cpu, -1)
+	a.RecoverResources(a.now, "jobs", "a", a.cpu, nil)
+	return a.tick()
+}
+
+func (a *fullAgent) expectHeldFor(group string) {
+	a.t.Helper()
+	got := ""
+	if h := a.agents["a"].hold; h != nil {
+		got = h.client.under.name
+	}
+	if got != group {
+		a.t.Fatalf("the agent is held for %q, want %q", got, group)
+	}
+}
+
+func TestDeclinedHoldIsNotRenewedImmediately(t *testing.T) {
+	a := newFullAgent(t, FiniteTasks)
+	a.SetNeeds(a.now, "jobs", []Need{a.need("/lab", 1), a.need("/etl", 2)})
+	if offers := append(a.tick(), a.finishTask()...); len(offers) > 0 {
+		t.Fatalf("got %v, want the CPU to be held", offers)
+	}
+	offers := a.finishTask()
+	if len(offers) != 1 || offers[0].Group != "/etl" {
+		t.Fatalf("got %v, want one offer for /etl", offers)
+	}
+	a.RecoverOffer(a.now, offers[0], new(time.Second))
+	if offers = a.tick(); len(offers) != 1 {
+		t.Fatalf("got %v, want the CPUs to be offered again", offers)
+	}
+	a.tick()
+	a.expectHeldFor("")
+}
+
+func TestNoHoldWaitsForServices(t *testing.T) {
+	a := newFullAgent(t, LongRunningTasks)
+	a.SetNeeds(a.now, "jobs", []Need{a.need("/etl", 2)})
+	a.tick()
+	a.expectHeldFor("")
+}
+
+func TestNoHoldAtTheFairShare(t *testing.T) {
+	a := newFullAgent(t, FiniteTasks)
+	a.SetNeeds(a.now, "jobs", []Need{a.need("/lab", 2)})
+	a.tick()
+	a.expectHeldFor("")
+}
+
+func TestHoldEndsWithItsNeedOrAgent(t *testing.T) {
+	a := newFullAgent(t, FiniteTasks)
+	for _, end := range []func(){
+		func() { a.SetNeeds(a.now, "jobs", nil) },
+		func() { a.DeactivateAgent(a.now, "a"); a.tick(); a.ActivateAgent(a.now, "a") },
+		func() { a.DeactivateFramework(a.now, "jobs") },
+	} {
+		a.SetNeeds(a.now, "jobs", []Need{a.need("/etl", 2)})
+		a.tick()
+		a.expectHeldFor("/etl")
+		end()
+		a.expectHeldFor("")
+	}
+}
+
+func TestRequestOfAGroupsFrameworkGetsAHoldWithinItsQuota(t *testing.T) {
+	a := newFullAgent(t, FiniteTasks)
+	a.AddFramework(a.now, "spark", FrameworkOptions{Roles: []string{"*"}, Active: true, Confined: true, Group: "/etl"})
+	a.Request(a.now, "spark", []Request{{Resources: mustParse(t, "cpus:2")}})
+	for _, c := range []struct{ quota, want string }{{"cpus:1", ""}, {"cpus:2", "/etl"}} {
+		q := mustParse(t, c.quota).Quantities()
+		a.SetBudget([]string{"spark"}, Budget{Ordinary: q.Bound(q)})
+		a.tick()
+		a.expectHeldFor(c.want)
+	}
+	if offers := append(a.finishTask(), a.finishTask()...); len(offers) != 1 || offers[0].Framework != "spark" {
+		t.Errorf("got %v, want one offer to the framework", offers)
+	}
+}
+
+func TestHoldDoesNotStarveAFrameworkWithASmallerShare(t *testing.T) {
+	a := newFullAgent(t, FiniteTasks)
+	a.SetWeight(a.now, "/lab", 100)
+	a.AddFramework(a.now, "f", FrameworkOptions{Roles: []string{"other"}, Active: true})
+	a.SetNeeds(a.now, "jobs", []Need{a.need("/lab", 2)})
+	if offers := a.finishTask(); len(offers) != 1 || offers[0].Framework != "f" {
+		t.Errorf("got %v, want one offer to the framework", offers)
+	}
+}
+
+func TestFairShareDividesWhatOthersDoNotWaitFor(t *testing.T) {
+	all := Competitors{
+		{Name: "/idle", Weight: 1}, {Name: "/small", Weight: 1, counted: 0.1},
+		{Name: "/lab", Weight: 2, counted: 0.6, Waiting: true}, {Name: "/etl", Weight: 1, counted: 0.3, Waiting: true},
+	}
+	for i, want := range []float64{0.225, 0.25, 0.6, 0.3} {
+		if got := all.FairShare(all[i]); math.Abs(got-want) > 1e-9 {
+			t.Errorf("%s: got %v, want %v", all[i].Name, got, want)
+		}
+	}
+}
