@@ -131,6 +131,9 @@ func (s *Sandboxes) remove(inside string) error {
 	if err := checkUnmounted(dir); err != nil {
 		return err
 	}
+	if err := s.unlinkLatest(root, inside); err != nil {
+		return err
+	}
 	if err := errors.Join(quota.Release(dir), beneath.Remove(s.work, dir)); err != nil {
 		return err
 	}
@@ -138,6 +141,18 @@ func (s *Sandboxes) remove(inside string) error {
 		return nil
 	}
 	return s.removeEmpty(root, path.Dir(inside))
+}
+
+// unlinkLatest removes the link "latest" if it points to a sandbox. That precedes the sandbox's deletion, so a reader
+// that still finds the link after reading has seen all files.
+func (s *Sandboxes) unlinkLatest(root *os.Root, inside string) error {
+	s.layout.Lock()
+	defer s.layout.Unlock()
+	latest := path.Join(path.Dir(inside), "latest")
+	if to, err := root.Readlink(latest); err == nil && path.Base(to) == path.Base(inside) {
+		return root.Remove(latest)
+	}
+	return nil
 }
 
 // checkUnmounted returns an error if a file system is mounted at or below dir.
