@@ -21,6 +21,7 @@ import (
 	"muster/node/fleet/webhook"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/builtin"
+	"muster/node/frameworks/jobs/results"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/gateway"
@@ -269,6 +270,11 @@ func (n *Node) assembleApplications() (err error) {
 	}); err != nil {
 		return err
 	}
+	n.results = results.New(results.Config{
+		Self: string(n.mesh.ID()), Client: n.forwarder, Jobs: n.services.Jobs, PeerOf: n.peerOfAgent, Dial: n.dialResults,
+		Pace: n.images.Pace, Sandbox: n.agent.Sandbox,
+		Entry: n.services.Groups.EntryGuard(n.agent.SandboxTasks, n.network.Tenants),
+	})
 	n.names = clusterdns.New(clusterdns.Config{
 		Version: n.cfg.Version, Off: n.cfg.DNS == "off", Server: n.machine.Network.Names, Mesh: n.mesh, Peers: n.peers,
 		Client: n.forwarder, Terms: n.terms, Views: n.views, Map: n.network.Map, Log: n.log,

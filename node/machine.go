@@ -109,6 +109,7 @@ func (n *Node) agentConfig() agent.Config {
 		return n.network.AwaitEgress(ctx, tenant.PathOfTask(f, task), n.services.Groups.FetchDirectory)
 	}
 	c.ProtectTask = func(t *state.Task) error { return n.network.ProtectTask(t) }
+	c.Inputs = func(t *state.Task) isolate.Inputs { return n.results.InputsOf(t) }
 	c.TaskIP, c.TLSOnly = n.taskIP, n.tls.Required
 	if n.machine.CSI != nil {
 		c.StopsLast = n.machine.CSI.IsPluginInUse

@@ -21,6 +21,7 @@ import (
 	"muster/node/fleet/rollout"
 	"muster/node/fleet/upgrade"
 	"muster/node/frameworks/builtin"
+	"muster/node/frameworks/jobs/results"
 	"muster/node/images"
 	"muster/node/link"
 	"muster/node/network"
@@ -89,6 +90,8 @@ func (n *Node) registerProtocols() error {
 	if n.suspended == nil {
 		n.mesh.Handle(wire.Protocol, n.volumes.ServeStream)
 		n.mesh.DrainOnReplace(wire.Protocol)
+		n.mesh.Handle(results.Protocol, peers.LimitLinks(n.peers.IsConfined, n.serveResults))
+		n.mesh.DrainOnReplace(results.Protocol)
 	}
 	n.mesh.Handle(link.ViewProtocol, peers.LimitLinks(n.peers.IsConfined, func(ctx context.Context, s host.Stream) {
 		peer := string(s.RemotePeer())

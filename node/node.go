@@ -26,6 +26,7 @@ import (
 	"muster/node/fleet/upgrade"
 	"muster/node/fleet/webhook"
 	"muster/node/frameworks/builtin"
+	"muster/node/frameworks/jobs/results"
 	"muster/node/frameworks/variables"
 	"muster/node/gateway"
 	"muster/node/images"
@@ -121,6 +122,7 @@ type Node struct {
 	restartRoutes     []leader.Route
 	installer         *upgrade.Installer
 	services          *builtin.Schedulers
+	results           *results.Service
 	volumes           *volumenode.Server
 	volumeAPI         volumeapi.API
 	secrets           *secrets.Feature
@@ -200,7 +202,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		n.tls,
 		n.csi,
 		leader.Routes(n.agentProxyRoutes),
-		n.services,
+		n.services, leader.Routes(n.results.Routes),
 		leader.Routes(builtin.UsageReporter{Agent: n.agent, Monitor: n.monitor, Oversubscriber: n.oversubscriber}.Routes),
 	}
 	for _, f := range n.features {

@@ -46,6 +46,8 @@ type Config struct {
 	// ProtectTask installs a task's packet filter before its command starts. It runs in a job. It may be nil.
 	// An error prevents the start.
 	ProtectTask func(*state.Task) error
+	// Inputs returns the files that a task gets from other tasks, or nil. It must not block. It may be nil.
+	Inputs func(*state.Task) isolate.Inputs
 	// OnTaskTerminated receives the terminal status of each launched task. It must not block. It may be nil.
 	OnTaskTerminated func(*state.Task, *mesos.TaskStatus)
 

@@ -180,6 +180,9 @@ func (a *Agent) start(t *workload.Task) {
 	}
 	prepare := a.prepare(t.User(), a.volumesToChown(t), t)
 	policy, view := a.egressOf(t), a.work.View(t)
+	if a.cfg.Inputs != nil {
+		container.Inputs = a.cfg.Inputs(view)
+	}
 	t.Cancel = a.supervisor.Start(t.Framework.ID, container, func(spec *isolate.Spec) error {
 		if a.cfg.AwaitEgress != nil {
 			if err := a.cfg.AwaitEgress(a.ctx, view.Framework, t.Key.Task); err != nil {

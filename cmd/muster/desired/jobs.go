@@ -61,7 +61,7 @@ func (s jobStore) list() (all []object, err error) {
 			o.keep = "it is running"
 		}
 		for _, other := range list {
-			if slices.Contains(other.Dependencies, jobs.Dependency{ID: j.ID}) {
+			if slices.ContainsFunc(other.Dependencies, func(d jobs.Dependency) bool { return d.ID == j.ID }) {
 				o.usedBy = append(o.usedBy, "job "+other.ID)
 			}
 		}

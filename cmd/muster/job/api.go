@@ -33,6 +33,8 @@ type (
 		ActiveRuns []run      `json:"activeRuns"`
 		Schedules  []schedule `json:"schedules"`
 		History    history    `json:"history"`
+
+		Pending []jobs.RunRef `json:"pending,omitempty"`
 	}
 	schedule struct {
 		jobs.Schedule
@@ -57,6 +59,7 @@ type (
 		Message string `json:"message,omitempty"`
 
 		Parameters map[string]string `json:"parameters,omitempty"`
+		After      []jobs.RunRef     `json:"after,omitempty"`
 		Items      jobs.Items        `json:"items,omitzero"` // zero if the leader runs an earlier release
 	}
 	task struct {
@@ -75,6 +78,7 @@ type (
 		Message  string   `json:"message,omitempty"`
 
 		Parameters map[string]string `json:"parameters,omitempty"`
+		After      []jobs.RunRef     `json:"after,omitempty"`
 		Items      jobs.Items        `json:"items,omitzero"` // zero if the leader runs an earlier release
 	}
 )

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"maps"
 	"net/http"
 	"net/url"
@@ -35,7 +34,7 @@ func fetchCommand() *cobra.Command {
 	var follow bool
 	fetch := func(c *cobra.Command, nodes *client.Client, args []string) error {
 		f := &fetcher{cmd: c, pattern: path.Clean(args[1]), dir: args[2], fetched: map[int]bool{}, errs: itemErrors{}}
-		if _, err := path.Match(f.pattern, ""); err != nil || !fs.ValidPath(f.pattern) || f.pattern == "." {
+		if !jobs.IsResultPattern(f.pattern) {
 			return fmt.Errorf("FILE: %q is not a relative path or pattern within the sandbox", args[1])
 		}
 		path, err := runPath(c, nodes, args[0], id, false)

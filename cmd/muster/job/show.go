@@ -107,7 +107,13 @@ func (j job) facts() [][]string {
 		add("schedule", fmt.Sprintf("%s (%s)", s.Cron, state))
 	}
 	for _, d := range j.Dependencies {
+		if d.Results != "" {
+			d.ID += fmt.Sprintf(" (results %q)", d.Results)
+		}
 		add("after", d.ID)
+	}
+	for _, r := range j.Pending {
+		add("pending", fmt.Sprintf("run %s of %s waits for matching runs of the other dependencies", r.Run, r.Job))
 	}
 	add("next", j.nextRun())
 	if h := j.History; h.Skipped > 0 {
@@ -144,7 +150,7 @@ func (j job) runRows() (rows, notes [][]string) {
 			note(r.ID, fmt.Sprintf("task failed on %s: %s", r.Tasks[n-1].Host, r.Tasks[n-1].Message))
 		}
 		note(r.ID, r.Message)
-		note(r.ID, describeParameters(r.Parameters))
+		note(r.ID, describeInputs(r.Parameters, r.After))
 	}
 	addFinished := func(status string, runs []finishedRun) {
 		for _, r := range runs {
@@ -155,7 +161,7 @@ func (j job) runRows() (rows, notes [][]string) {
 			}
 			rows = append(rows, []string{r.ID, status, output.Since(r.Created.Time), took, tasks})
 			note(r.ID, r.Message)
-			note(r.ID, describeParameters(r.Parameters))
+			note(r.ID, describeInputs(r.Parameters, r.After))
 		}
 	}
 	addFinished(jobs.Success, j.History.Successful)
@@ -166,10 +172,14 @@ func (j job) runRows() (rows, notes [][]string) {
 	return rows, notes
 }
 
-func describeParameters(values map[string]string) string {
+// describeInputs returns a run's parameters, and the runs of its dependencies.
+func describeInputs(values map[string]string, after []jobs.RunRef) string {
 	var pairs []string
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		pairs = append(pairs, fmt.Sprintf("%s=%q", name, values[name]))
+	}
+	for _, r := range after {
+		pairs = append(pairs, fmt.Sprintf("(after run %s of %s)", r.Run, r.Job))
 	}
 	return strings.Join(pairs, " ")
 }

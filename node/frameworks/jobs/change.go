@@ -197,7 +197,12 @@ func (s *Scheduler) Start(now time.Time, id string, parameters map[string]string
 	if err := j.Run.checkValues(parameters); err != nil {
 		return Run{}, err
 	}
+	after, err := s.chooseInputs(j, parameters, nil)
+	if err != nil {
+		return Run{}, err
+	}
 	r := s.createRun(j, s.now)
+	r.After = after
 	maps.Copy(r.Parameters, parameters)
 	s.advanceDirtyRuns()
 	return s.viewRun(r), nil

@@ -8,6 +8,9 @@ import (
 
 // checkDependencies returns an error if a job depends on an unknown job or is part of a dependency cycle.
 func (s *Scheduler) checkDependencies(def *Job) error {
+	if err := s.checkResults(def); err != nil {
+		return err
+	}
 	if old := s.jobs[def.ID]; old != nil && slices.Equal(old.Dependencies, def.Dependencies) {
 		return nil
 	}
@@ -57,7 +60,8 @@ func (s *Scheduler) unlinkDependencies(def *Job) {
 	}
 }
 
-// triggerDependents is called when a job has succeeded. It creates runs of the jobs that were waiting for that job.
+// triggerDependents is called when a job has succeeded in a cluster without the default versions.RelatedTasks. It
+// creates runs of the jobs that were waiting for that job.
 func (s *Scheduler) triggerDependents(parent *job) {
 	ready := map[string]bool{}
 	for id := range s.dependents[parent.ID] {
@@ -66,8 +70,11 @@ func (s *Scheduler) triggerDependents(parent *job) {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(ready)) {
-		if j := s.jobs[id]; !s.awaitsOtherBranch(j, parent, ready) {
-			s.createRun(j, s.now)
+		if j := s.jobs[id]; !s.awaitsOtherBranch(j, parent, ready, nil) {
+			r := s.createRun(j, s.now)
+			for _, d := range j.Dependencies {
+				r.After = append(r.After, s.jobs[d.ID].history.Last().ref())
+			}
 		}
 	}
 }
@@ -89,8 +96,8 @@ func (s *Scheduler) dependenciesMet(j *job) bool {
 
 // awaitsOtherBranch reports whether job j must wait for another branch of a diamond-shaped dependency graph. After one
 // parent of j has finished, a job on another branch may still be running or starting. The last success on that branch
-// is then out of date, so j has to wait.
-func (s *Scheduler) awaitsOtherBranch(j, finished *job, starting map[string]bool) (busy bool) {
+// is then out of date, so j has to wait. Runs whose parameters contradict values do not count.
+func (s *Scheduler) awaitsOtherBranch(j, finished *job, starting map[string]bool, values parameters) (busy bool) {
 	if len(j.Dependencies) < 2 {
 		return false
 	}
@@ -107,7 +114,7 @@ func (s *Scheduler) awaitsOtherBranch(j, finished *job, starting map[string]bool
 				onBranch[id] = true
 			}
 		}
-		busy = busy || onBranch[id] && (len(s.jobs[id].active) > 0 || starting[id])
+		busy = busy || onBranch[id] && (s.jobs[id].isRunningWith(values) || starting[id])
 		return onBranch[id]
 	}
 	for _, d := range j.Dependencies {

@@ -42,9 +42,12 @@ func TestInvalidDependenciesAreRejected(t *testing.T) {
 }
 
 func TestJoinWaitsForTheCurrentRoundAfterAFailure(t *testing.T) {
-	for name, branch := range map[string][]string{"direct": {"slow"}, "deep": {"first", "second", "slow"}} {
+	direct, deep := []string{"slow"}, []string{"first", "second", "slow"}
+	for name, branch := range map[string][]string{"direct": direct, "deep": deep, "new direct": direct, "new deep": deep} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, definition("parent", ""), dependent("quick", "parent"))
+			w.policy.RelatedTasks = func() bool { return strings.HasPrefix(name, "new") }
+			w.failOver()
 			previous := "parent"
 			for _, id := range branch {
 				w.create(dependent(id, previous))

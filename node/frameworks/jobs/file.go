@@ -8,7 +8,7 @@ import (
 
 // ResponseFields are the top-level fields that the API adds to a definition. They are ignored when a client sends
 // them back.
-var ResponseFields = []string{"activeRuns", "history", "historySummary", "problem"}
+var ResponseFields = []string{"activeRuns", "history", "historySummary", "pending", "problem"}
 
 // scheduleForm is a schedule as the API returns it, and as clients send it back.
 type scheduleForm struct {

@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -36,6 +37,7 @@ func (h *History) index(run string) int {
 }
 
 // addToHistory records a finished run, and evicts the oldest run with the same result if there are too many.
+// Runs that a dependent job still needs are kept.
 func (s *Scheduler) addToHistory(r *run) {
 	j, h := r.job, &r.job.history
 	if r.Result == Success {
@@ -47,12 +49,13 @@ func (s *Scheduler) addToHistory(r *run) {
 	s.storeCounts(j)
 	h.Runs = append(h.Runs, r.snapshot())
 	count, items := 0, 0
+	needed := sync.OnceValue(func() map[RunRef]bool { return s.runsNeededByDependents(j) })
 	for i := len(h.Runs) - 1; i >= 0; i-- {
 		if h.Runs[i].Result != r.Result {
 			continue
 		}
 		count, items = count+1, items+h.Runs[i].Count
-		if count > historyLimit || items > maxHistoryItems {
+		if (count > historyLimit || items > maxHistoryItems) && !needed()[h.Runs[i].ref()] {
 			s.evictFromHistory(j, i)
 		}
 	}

@@ -26,6 +26,8 @@ type Job struct {
 // Dependency names another job that must succeed before this job runs.
 type Dependency struct {
 	ID string `json:"id"`
+	// Results selects the files that this job's tasks get from the sandboxes of the other job. It is a muster extension.
+	Results string `json:"results,omitempty" since:"6"`
 }
 
 // Spec describes the tasks of a run. Memory and disk are in MiB, times in seconds.

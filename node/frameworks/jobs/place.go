@@ -208,6 +208,7 @@ func (s *Scheduler) newRequest(r *run, claimed *claims) *placement.Request {
 		MaxRefusals: 1, HomeRegion: s.policy.HomeRegion,
 		Exclude: s.policy.ExcludeOutdatedForGroup(tenant.PathOfJob(r.Job), claimed.exclusion(r)),
 	}
+	request.Exclude = s.excludeAgentsWithoutInputs(r, request.Exclude)
 	if s.now.Before(r.avoidUntil) {
 		request.Since = r.since
 	}

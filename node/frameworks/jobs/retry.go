@@ -9,7 +9,7 @@ import (
 )
 
 // Retry creates a run for the items of a failed run that have not succeeded. It has the job's current definition and
-// the failed run's parameters. It also lists the earlier run's successful tasks, so that it leads to all results.
+// the failed run's parameters and inputs. It also lists that run's successful tasks, so that it leads to all results.
 func (s *Scheduler) Retry(now time.Time, id, run string) (Run, error) {
 	s.advanceTo(now)
 	defer s.settle()
@@ -26,12 +26,16 @@ func (s *Scheduler) Retry(now time.Time, id, run string) (Run, error) {
 			return s.viewRun(r), nil
 		}
 	}
+	after, err := s.chooseInputs(j, past.Parameters, past.After)
+	if err != nil {
+		return Run{}, err
+	}
 	if old := j.finished[run]; old != nil { // a lost task that returns must not reopen it
 		old.Stopped = true
 		s.markChanged(old)
 	}
 	r := s.createRun(j, s.now)
-	r.RetryOf = run
+	r.RetryOf, r.After = run, after
 	maps.Copy(r.Parameters, past.Parameters)
 	for _, t := range past.Tasks {
 		if t.Status == Success && t.Number < r.Count && !j.Run.StartTogether {

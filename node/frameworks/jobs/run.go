@@ -31,7 +31,8 @@ type Run struct {
 	RetryOf   string    `json:"retryOf,omitempty" since:"0"` // the ID of the run whose items this one repeats
 	Items     Items     `json:"-"`
 
-	Parameters map[string]string `json:"parameters,omitempty"` // includes the defaults; never modified
+	Parameters map[string]string `json:"parameters,omitempty"`      // includes the defaults; never modified
+	After      []RunRef          `json:"after,omitempty" since:"0"` // the runs of the dependencies; never modified
 
 	StartUntil   time.Time `json:"startUntil,omitzero"`   // the run fails if no task is launched by this time
 	RestartUntil time.Time `json:"restartUntil,omitzero"` // deadline for restarting failed tasks
@@ -258,7 +259,9 @@ func (s *Scheduler) finishRun(r *run, result, reason string) {
 		delete(j.active, r.ID)
 		j.finished[r.ID] = r
 		s.addToHistory(r)
-		if result == Success {
+		if s.relatesTasks() {
+			s.notifyDependents(r)
+		} else if result == Success {
 			s.triggerDependents(j)
 		}
 	}

@@ -96,6 +96,9 @@ type clock struct {
 	Due   time.Time `json:"due"` // the schedule has been evaluated up to this time
 	Last  time.Time `json:"last,omitzero"`
 	Order int64     `json:"order,omitempty"` // sequence number of the last run's creation; see Scheduler.nextOrder
+
+	// Pending lists the successful runs of dependencies that wait for the job's other dependencies, oldest first.
+	Pending []RunRef `json:"pending,omitempty" since:"0"`
 }
 
 // clockCorrection is the threshold for backward jumps of the wall clock. A jump of at least this size is treated as the

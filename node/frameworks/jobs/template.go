@@ -39,8 +39,8 @@ func (s *Scheduler) newTemplate(def *Job) (*template, error) {
 	}
 	return &template{
 		def: def, app: a, cost: placement.QuotaCost(a), quotaKey: quotaKey(def),
-		shape: fmt.Sprintf("%s %t %g %g %g %g %q %q",
-			a.Role, a.Revocable, a.CPUs, a.Mem, a.Disk, a.GPUs, a.Constraints, a.Pools),
+		shape: fmt.Sprintf("%s %t %g %g %g %g %q %q %t",
+			a.Role, a.Revocable, a.CPUs, a.Mem, a.Disk, a.GPUs, a.Constraints, a.Pools, def.readsResults()),
 		spreads: slices.ContainsFunc(a.Constraints, func(c app.Constraint) bool { return !comparesValue(c[1]) }),
 	}, nil
 }

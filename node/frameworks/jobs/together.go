@@ -79,6 +79,9 @@ func (r *run) newInstance(number int, uuid, agent string) *placement.Instance {
 		name := dnsname.UniqueName(dnsname.SanitizeLabel(r.Job), first.ID, first.Agent)
 		i.Env["MUSTER_FIRST_TASK_HOST"] = name + ".metronome.mesos"
 	}
+	if r.template.def.readsResults() {
+		i.Labels = map[string]string{InputsLabel: "true"}
+	}
 	maps.Copy(i.Env, r.Parameters)
 	return i
 }

@@ -16,8 +16,9 @@ type View struct {
 	Next      []time.Time // next due time of each schedule; zero if it is never due
 	Runs      []Run       // active runs, oldest first
 	History   History
-	Failing   string // which items of an active run keep failing, or ""; set only by LastResults
-	Problem   string // why the job is quarantined, or ""
+	Pending   []RunRef // successful runs of dependencies that wait for the other dependencies
+	Failing   string   // which items of an active run keep failing, or ""; set only by LastResults
+	Problem   string   // why the job is quarantined, or ""
 }
 
 // Jobs returns all jobs, sorted by ID.
@@ -118,6 +119,9 @@ func (j *job) viewWithHistory(runs int) View {
 
 func (s *Scheduler) view(j *job) View {
 	v := j.viewWithHistory(len(j.history.Runs))
+	for _, past := range s.pendingRuns(j) {
+		v.Pending = append(v.Pending, past.ref())
+	}
 	for _, r := range sortedRuns(j.active) {
 		v.Runs = append(v.Runs, s.viewRun(r))
 	}

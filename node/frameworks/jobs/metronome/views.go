@@ -24,6 +24,7 @@ type jobView struct {
 	ActiveRuns *[]runView     `json:"activeRuns,omitempty"`
 	Schedules  []scheduleView `json:"schedules"`
 	Problem    string         `json:"problem,omitempty"` // why the job is quarantined
+	Pending    []jobs.RunRef  `json:"pending,omitempty"`
 	History    *historyView   `json:"history,omitempty"`
 	Summary    *summaryView   `json:"historySummary,omitempty"`
 }
@@ -60,6 +61,7 @@ type finishedView struct {
 	ExitCode int      `json:"exitCode,omitempty"` // of the task that Message describes
 
 	Parameters map[string]string `json:"parameters,omitempty"`
+	After      []jobs.RunRef     `json:"after,omitempty"`
 	Items      jobs.Items        `json:"items"`
 }
 
@@ -73,6 +75,7 @@ type runView struct {
 	Message   string     `json:"message,omitempty"` // why the run is waiting or has failed
 
 	Parameters map[string]string `json:"parameters,omitempty"`
+	After      []jobs.RunRef     `json:"after,omitempty"`
 	Items      jobs.Items        `json:"items"`
 }
 
@@ -88,7 +91,7 @@ type taskView struct {
 }
 
 func newJobView(v jobs.View, embeds []string) jobView {
-	out := jobView{Job: v.Job, Schedules: newScheduleViews(v), Problem: v.Problem}
+	out := jobView{Job: v.Job, Schedules: newScheduleViews(v), Problem: v.Problem, Pending: v.Pending}
 	if slices.Contains(embeds, "activeRuns") {
 		all := newRunViews(v.Runs)
 		out.ActiveRuns = &all
@@ -114,7 +117,8 @@ func newFinishedViews(all []*jobs.Run, result string) []finishedView {
 		if r := all[i]; r.Result == result {
 			v := finishedView{
 				ID: r.ID, Created: stamp(r.Created), Finished: stamp(r.Completed), Tasks: []string{},
-				Message: r.Message, ExitCode: app.ExitCode(r.Message), Parameters: r.Parameters, Items: r.Items,
+				Message: r.Message, ExitCode: app.ExitCode(r.Message), Parameters: r.Parameters, After: r.After,
+				Items: r.Items,
 			}
 			for _, t := range r.Tasks {
 				v.Tasks = append(v.Tasks, t.ID)
@@ -143,7 +147,8 @@ func newRunViews(all []jobs.Run) []runView {
 
 func newRunView(r jobs.Run) runView {
 	v := runView{
-		r.ID, r.Job, r.Status(), stamp(r.Created), stamp(r.Completed), []taskView{}, r.Message, r.Parameters, r.Items,
+		r.ID, r.Job, r.Status(), stamp(r.Created), stamp(r.Completed), []taskView{}, r.Message, r.Parameters,
+		r.After, r.Items,
 	}
 	for _, t := range r.Tasks {
 		v.Tasks = append(v.Tasks, taskView{
