@@ -246,7 +246,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/runner/driver":         {"offers/acl", "offers/mesos", "offers/registry"},
 	"node/frameworks/services":              {"offers/device", "offers/composelabel", "offers/layerid", "offers/listening", "offers/imagepin", "offers/pool", "node/frameworks/gatetest", "node/volumes/backups", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "node/netmap", "offers/acl", "offers/mesos", "offers/offline", "offers/registry", "offers/resource", "offers/timers", "offers/generation", "offers/tenant"},
 	"node/frameworks/services/marathon":     {"node/api/nodetable", "node/frameworks/reach", "node/volumes/encryption", "node/frameworks/savings", "telemetry/workload", "offers/imagepin", "node/elements", "node/problems", "node/frameworks/apierror", "node/volumes/backups", "node/secrets/catalog", "node/volumes/wire", "node/frameworks/services/mover", "node/frameworks/app", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/services", "node/client", "node/api/listing", "node/netmap", "offers/registry", "offers/resource", "offers/mesos", "offers/acl", "offers/tenant", "node/frameworks/claims"},
-	"node/frameworks/jobs":                  {"node/frameworks/gatetest", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/mesos", "offers/registry", "offers/resource", "offers/timers", "offers/tenant"},
+	"node/frameworks/jobs":                  {"node/netmap/dnsname", "node/frameworks/gatetest", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/mesos", "offers/registry", "offers/resource", "offers/timers", "offers/tenant"},
 	"node/frameworks/kubernetes":            {"offers/claim", "offers/pool", "node/frameworks/runner/driver", "offers/acl", "offers/generation", "offers/mesos", "offers/privilege", "offers/registry", "offers/resource"},
 	"node/frameworks/kubernetes/simulation": {"node/frameworks/kubernetes", "offers"},
 	"node/frameworks/kubernetes/controller": {"node/netmap/exposed", "node/frameworks/kubernetes", "node/frameworks/runner", "node/client", "offers/mesos", "offers/registry"},
@@ -254,6 +254,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/kubernetes/object":     {},
 	"node/frameworks/simulation":            {"node/secrets/catalog", "node/frameworks", "node/volumes/backups", "offers"},
 	"node/frameworks/jobs/cron":             {},
+	"node/frameworks/jobs/results":          {"node/agent/sandbox", "node/agent/state", "node/frameworks/groups", "node/frameworks/placement", "isolate", "offers/acl", "offers/mesos", "offers/tenant", "p2p/host"},
 	"node/frameworks/jobs/metronome":        {"node/elements", "offers/tenant", "node/frameworks/claims", "node/problems", "node/frameworks/apierror", "node/secrets/catalog", "offers/acl", "node/frameworks/app", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/jobs", "node/api/listing", "offers/registry"},
 
 	"node/client":               {"node/duplex", "node/recordio", "offers/mesos"},
@@ -298,7 +299,7 @@ var pureFolders = []string{
 	"node/frameworks/kubernetes/networkpolicy", "node/fleet/selector", "node/fleet/waves", "node/fleet/profile", "node/frameworks/reach", "node/netmap/mapdelay",
 	"node/frameworks/kubernetes/protocol", "node/frameworks/kubernetes/spec", "node/volumes/backups", "node/problems",
 	"telemetry/workload", "node/frameworks/services/instance", "node/frameworks/services/recovery",
-	"node/frameworks/services/volumeops",
+	"node/frameworks/services/volumeops", "node/netmap/dnsname",
 }
 
 // pure lists the packages that pureFolders may import. None of them does I/O, reads a clock or starts a goroutine.
@@ -307,6 +308,7 @@ var pure = []string{
 	"bytes", "cmp", "container/heap", "container/list", "embed", "encoding", "encoding/base64", "encoding/binary", "encoding/hex", "encoding/json", "errors", "fmt",
 	"hash/crc32", "hash/fnv", "hash/maphash", "iter", "maps", "math", "math/bits", "math/rand/v2", "net/netip", "net/url", "path", "reflect", "regexp", "regexp/syntax", "slices",
 	"sort", "strconv", "strings", "time", "time/tzdata", "unicode", "unicode/utf8", "unicode/utf16", "crypto/sha256", "crypto/subtle",
+	"crypto/sha1", "encoding/base32",
 }
 
 type source struct {

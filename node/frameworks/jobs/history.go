@@ -2,7 +2,6 @@ package jobs
 
 import (
 	"slices"
-	"sync"
 	"time"
 )
 
@@ -49,13 +48,13 @@ func (s *Scheduler) addToHistory(r *run) {
 	s.storeCounts(j)
 	h.Runs = append(h.Runs, r.snapshot())
 	count, items := 0, 0
-	needed := sync.OnceValue(func() map[RunRef]bool { return s.runsNeededByDependents(j) })
+	needed := s.runsNeededByDependents(j)
 	for i := len(h.Runs) - 1; i >= 0; i-- {
 		if h.Runs[i].Result != r.Result {
 			continue
 		}
 		count, items = count+1, items+h.Runs[i].Count
-		if (count > historyLimit || items > maxHistoryItems) && !needed()[h.Runs[i].ref()] {
+		if (count > historyLimit || items > maxHistoryItems) && !needed[h.Runs[i].ref()] {
 			s.evictFromHistory(j, i)
 		}
 	}

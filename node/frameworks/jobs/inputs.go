@@ -2,7 +2,6 @@ package jobs
 
 import (
 	"fmt"
-	"io/fs"
 	"maps"
 	"path"
 	"slices"
@@ -39,7 +38,7 @@ func (j *Job) readsResults() bool {
 // IsResultPattern reports whether a text is a clean relative path. Its last element may have wildcards.
 func IsResultPattern(text string) bool {
 	_, err := path.Match(text, "")
-	return err == nil && fs.ValidPath(text) && text != "."
+	return err == nil && text != "" && path.Clean("/"+text) == "/"+text
 }
 
 // checkResults validates the field results of a job's dependencies.
