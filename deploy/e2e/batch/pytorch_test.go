@@ -1,0 +1,57 @@
+//go:build release
+
+package batch
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"muster/deploy/e2e"
+)
+
+// installPyTorch returns a directory with Python and PyTorch's CPU build. Call it before the test loses the network.
+func installPyTorch(t *testing.T) string {
+	dir := e2e.SourcePath("bin/pytorch")
+	if _, err := os.Stat(dir + "/bin/torchrun"); err != nil {
+		install := exec.Command("micromamba", "create", "-y", "-q", "-p", dir, "--override-channels", "-c", "conda-forge",
+			"pytorch=2.*=cpu_generic*", "python=3.12")
+		if out, err := install.CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+	}
+	return dir
+}
+
+// The example runs from the machine's file system, because an image with PyTorch would take minutes to push.
+func TestPyTorchFinishesAlthoughARankIsKilled(t *testing.T) {
+	dir := installPyTorch(t)
+	if e2e.RerunIsolated(t) {
+		return
+	}
+	nodes, laptop := startCluster(t, "a", "b", "c")
+	lab := addDeployer(laptop, nodes[0], "lab", "--allow", "no-image", "--allow", "host-network")
+	for killed, network := range []string{"container/bridge", "host"} {
+		id := fmt.Sprint("lab.train", killed)
+		lab.await(succeeds, "job", "run", writeFile(t, "train.yaml", strings.NewReplacer(
+			"lab.train", id, "container/bridge", network,
+			`docker: {image: "lab/train:1"}`, "user: nobody\n  env: {GLOO_SOCKET_IFNAME: eth0}",
+			"python3 /app", dir+"/bin/python3 "+e2e.SourcePath("deploy/examples/pytorch"),
+		).Replace(readExample(t, "pytorch/train.yaml"))))
+		lab.expect(succeeds, "job", "start", id)
+		e2e.AwaitFor(t, 4*e2e.Timeout, "all ranks to train", func() bool {
+			return strings.Count(lab.run(lab.command("job", "logs", id)), "of 3: step 0") == 3
+		})
+		var job struct {
+			ActiveRuns []struct{ Tasks []struct{ ID string } }
+		}
+		e2e.ParseJSON(t, nodes[0].CLI("job", "show", id, "-o", "json"), &job)
+		nodes[0].CLI("task", "stop", job.ActiveRuns[0].Tasks[killed].ID)
+		lab.expect(succeeds, "job", "logs", id, "--follow")
+		t.Log(lab.expect(`.*(rank . of 3: y = 3.00x \+ 1.00.*){3}`, "job", "logs", id)[0])
+		t.Log(lab.expect(".*", "job", "logs", id, "--stderr")[0])
+		t.Log(lab.expect(".*SUCCESS.*", "job", "show", id)[0])
+	}
+}
