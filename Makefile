@@ -166,7 +166,8 @@ down:
 
 # Runs the benchmarks that match BENCH. AGAINST compares them with a commit, a binary, or the last release: AGAINST=last.
 bench: build
-	go run ./deploy/bench -against '$(AGAINST)' '$(BENCH)'
+	CGO_ENABLED=0 go build -trimpath -o bin/bench ./deploy/bench
+	$(TRIMPATH) bin/bench -against '$(AGAINST)' '$(BENCH)'
 
 generate:
 	deploy/deps.sh generate

@@ -48,6 +48,7 @@ func (c *cluster) elect(restore func(*leader) core) {
 		}, c.state.Clone())
 	})
 	l.input(offers.Start{})
+	l.input(offers.ShareByGroup{})
 	c.charge(&c.cost.Scheduler, func() { l.runner = &runner{leader: l, core: restore(l)} })
 	if c.err != nil {
 		return

@@ -26,6 +26,7 @@ func (l *leader) policy(store string) placement.Policy {
 	s := l.state
 	p := placement.Policy{
 		Agents: s.SharedAgents, Unoffered: l.unofferedMachines,
+		Tenants:      func() tenant.Directory { return tenant.Directory{SharesByGroup: true} },
 		Unresponsive: func() map[string]bool { return maps.Clone(l.offline) },
 		CheckTask:    precheck.Task, IsRemoved: s.MemberRemoved, Ledger: tenant.NewLedger(&sync.Mutex{}, store),
 		Replacement: func(agent, host string) (string, bool) { return replacement.Find(s, agent, host) },
