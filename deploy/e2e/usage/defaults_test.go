@@ -11,6 +11,7 @@ import (
 
 	"muster/deploy/e2e"
 	"muster/deploy/testbed"
+	"muster/node/frameworks/app"
 	"muster/node/frameworks/savings"
 )
 
@@ -81,6 +82,11 @@ func TestRecommendationsRememberEarlierInstances_Long(t *testing.T) {
 	d.AsAdmin("service", "resize", "/shop/web", "--recommended", "--min-history", "0s")
 	if out := d.AsAdmin("service", "show", "/shop/web"); strings.Contains(out, "mem:1024") || strings.Contains(out, "OOM") {
 		t.Errorf("after the resize:\n%s", out)
+	}
+	var resized app.App
+	e2e.ParseJSON(t, []byte(d.AsAdmin("service", "show", "/shop/web", "-o", "json")), &resized)
+	if l := resized.ResourceLimits; l == nil || l.Mem == nil || *l.Mem != 1024 {
+		t.Errorf("the limits after the resize are %+v, want the earlier mem", l)
 	}
 	e2e.Await(t, "the metrics of a workload", func() bool {
 		_, text := e2e.Get(t, worker.URL()+"/metrics")
