@@ -72,9 +72,18 @@ export function Savings() {
       </Facts>
       <Section title="Workloads">
         {r.workloads.length ? <Workloads rows={r.workloads} /> : <p class="none">There are no services or jobs.</p>}
+        {r.workloads.map(row => (
+          <Notes key={row.id} row={row} />
+        ))}
       </Section>
     </>
   );
+}
+
+function Notes({ row }: { row: Row }) {
+  const limits = recommendedLimits(row);
+  const notes = [...(limits ? [`The recommendation includes ${limits}.`] : []), ...(row.notes ?? [])];
+  return notes.length ? <p class="dim">{`${row.id}: ${notes.join(" ")}`}</p> : null;
 }
 
 function Workloads({ rows }: { rows: Row[] }) {
@@ -95,11 +104,7 @@ function Workloads({ rows }: { rows: Row[] }) {
         <tbody>
           {rows.map(row => (
             <tr key={row.id}>
-              <td class="main">
-                {row.kind === "job" ? <JobLink id={row.id} /> : <ServiceLink id={row.id} />}
-                {recommendedLimits(row) && <div class="dim">Recommended with {recommendedLimits(row)}</div>}
-                {row.notes && <div class="dim">{row.notes.join(" ")}</div>}
-              </td>
+              <td class="main">{row.kind === "job" ? <JobLink id={row.id} /> : <ServiceLink id={row.id} />}</td>
               {columns.map(([title, text]) => (
                 <td class="figures" data-title={title}>
                   {text(row)}
