@@ -57,7 +57,7 @@ func (f *Feature) Lead(term *leader.Term) {
 func (*Feature) Gauges(func(string, float64)) {}
 
 // maxReport is the size in bytes of a full history of recorder.MaxWorkloads.
-const maxReport = 10 << 20
+const maxReport = 12 << 20
 
 // Routes implements leader.Feature.
 func (f *Feature) Routes() []leader.Route {

@@ -18,6 +18,8 @@ type Day struct {
 	ThrottledSeconds    float64 `json:"throttledSeconds,omitempty"`
 	RevocableCPUSeconds float64 `json:"revocableCpuSeconds,omitempty"`
 	OOMKills            float64 `json:"oomKills,omitempty"`
+	Evictions           float64 `json:"evictions,omitempty"`
+	LostCPUSeconds      float64 `json:"lostCpuSeconds,omitempty"` // all CPU time of evicted batch tasks
 
 	// Highest values of any one instance.
 	BusyCPUs float64 `json:"busyCpus,omitempty"` // reached for an hour in total, with the time lost in Contention
@@ -35,10 +37,10 @@ type Day struct {
 
 func (d *Day) number() int64 { return d.From / secondsPerDay }
 
-func (d *Day) sums() [7]*float64 {
+func (d *Day) sums() [9]*float64 {
 	return [...]*float64{
 		&d.Seconds, &d.CPUSeconds, &d.MemSeconds, &d.WaitedSeconds, &d.ThrottledSeconds, &d.RevocableCPUSeconds,
-		&d.OOMKills,
+		&d.OOMKills, &d.Evictions, &d.LostCPUSeconds,
 	}
 }
 

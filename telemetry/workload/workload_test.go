@@ -43,7 +43,7 @@ func TestHistoryIsBounded(t *testing.T) {
 		}
 		h.Add(d)
 	}
-	if text, err := json.Marshal(h); err != nil || len(h) != 15 || len(text) > 10_000 {
+	if text, err := json.Marshal(h); err != nil || len(h) != 15 || len(text) > 12_000 {
 		t.Errorf("got %d days in %d bytes, %v", len(h), len(text), err)
 	}
 	h[14].Seconds = -1

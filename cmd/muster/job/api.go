@@ -12,6 +12,7 @@ import (
 
 	"muster/node/client"
 	"muster/node/frameworks/jobs"
+	"muster/node/frameworks/savings"
 )
 
 // stamp is a time in the API's format.
@@ -34,7 +35,8 @@ type (
 		Schedules  []schedule `json:"schedules"`
 		History    history    `json:"history"`
 
-		Pending []jobs.RunRef `json:"pending,omitempty"`
+		Pending   []jobs.RunRef     `json:"pending,omitempty"`
+		Evictions savings.Evictions `json:"evictions,omitzero"` // set by addEvictions
 	}
 	schedule struct {
 		jobs.Schedule

@@ -53,6 +53,7 @@ func showJob(c *cobra.Command, nodes *client.Client, args []string) error {
 	if err != nil {
 		return err
 	}
+	j.addEvictions(c, nodes)
 	return output.Show(c, j, func(out *output.Printer) {
 		out.Columns(j.facts())
 		out.Line("")
@@ -116,6 +117,7 @@ func (j job) facts() [][]string {
 		add("pending", fmt.Sprintf("run %s of %s waits for matching runs of the other dependencies", r.Run, r.Job))
 	}
 	add("next", j.nextRun())
+	add("evictions", describeEvictions(j.Evictions))
 	if h := j.History; h.Skipped > 0 {
 		add("skipped", fmt.Sprintf("%d, last %s ago: %s", h.Skipped, output.Since(h.LastSkip.Time), h.SkipReason))
 	}

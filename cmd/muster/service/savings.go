@@ -72,6 +72,9 @@ func printSavings(out *output.Printer, r savings.Report, minHistory time.Duratio
 			formatSeconds(minHistory.Seconds()))
 	}
 	out.Line("Revocable work got %s CPU-hours in the last %d days.", formatHours(r.RevocableCPUHours), workload.RetainedDays)
+	if e := r.Evictions; e.Count > 0 {
+		out.Line("%s lost up to %s CPU-hours.", output.Count(e.Count, "eviction"), formatHours(e.LostCPUHours))
+	}
 	if m := r.Machines; m != nil {
 		out.Line("%d of %s could go now, and %d with the recommended resources.",
 			m.Spare, output.Count(m.Total, "machine"), m.SpareIfResized)

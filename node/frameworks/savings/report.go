@@ -17,6 +17,7 @@ const Path = "/muster/v1/savings"
 type Report struct {
 	Workloads         []Row     `json:"workloads"`         // most waste first
 	RevocableCPUHours float64   `json:"revocableCpuHours"` // includes deleted workloads and other frameworks
+	Evictions         Evictions `json:"evictions"`         // likewise
 	MinHistorySeconds float64   `json:"minHistorySeconds"`
 	Machines          *Machines `json:"machines,omitempty"`
 }
@@ -31,7 +32,8 @@ type Row struct {
 	Used      workload.Resources `json:"used"`  // mean
 	Waste     workload.Resources `json:"waste"` // what all instances reserve and neither use nor wait for
 	Advice
-	RevocableCPUHours float64 `json:"revocableCpuHours,omitempty"`
+	RevocableCPUHours float64   `json:"revocableCpuHours,omitempty"`
+	Evictions         Evictions `json:"evictions,omitzero"`
 }
 
 // Cluster holds the facts for a Report. Its maps are keyed by workload ID.
@@ -57,6 +59,7 @@ func (c Cluster) Report(grant acl.Grant, minHistory MinHistory) Report {
 	for id, s := range c.Histories {
 		if Visible(grant, id) {
 			r.RevocableCPUHours += s.RevocableCPUSeconds / 3600
+			r.Evictions = r.Evictions.plus(s)
 		}
 	}
 	for id := range c.Definitions {
@@ -86,6 +89,7 @@ func (c Cluster) row(id string, running int, minHistory MinHistory) Row {
 		Used:      workload.Resources{CPUs: s.MeanCPUs(), Mem: s.MeanMem()},
 		Advice:    Advise(id, def, s, minHistory), RevocableCPUHours: s.RevocableCPUSeconds / 3600,
 	}
+	r.Evictions = r.Evictions.plus(s)
 	if !IsService(id) {
 		r.Kind, r.Instances = "job", s.Seconds/max(1, float64(c.Now.Unix()-s.From+1))
 	} else if def.Pod != nil {

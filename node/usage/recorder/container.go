@@ -27,6 +27,8 @@ type container struct {
 	recordedExit state.FinalMemory
 	oomKills     uint64 // recorded so far
 
+	evicted, recordedEviction bool
+
 	last     telemetry.Usage
 	step     time.Time // start of the current workload.Step
 	stepCPU  float64   // CPU seconds in that step
@@ -47,6 +49,7 @@ func (r *Recorder) trackContainers(agent *state.Agent) {
 				}
 				c := r.containers[id]
 				c.listed, c.exited = true, c.exited && !t.Running
+				c.evicted = c.evicted || endedByEviction(t)
 				if t.FinalMemory.OOM || c.exit == nil && t.FinalMemory.Peak > 0 {
 					c.exit = t
 				}
@@ -61,6 +64,7 @@ func (r *Recorder) newContainer(t *state.Task) *container {
 		workload:  savings.WorkloadOf(t.Framework, t.Task.GetTaskId().GetValue()),
 		revocable: t.Revocable, recovered: t.Launched.Before(r.started), demand: newDemand(t),
 	}
+	c.recordedEviction = c.recovered && endedByEviction(t) // by an earlier daemon
 	if c.name = c.workload; c.workload == savings.OtherFrameworks {
 		c.name = "framework " + t.Framework.GetName()
 	} else if !savings.IsService(c.workload) {

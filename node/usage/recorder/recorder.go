@@ -81,6 +81,10 @@ func (r *Recorder) Observe(now time.Time, agent *state.Agent) (recorded bool) {
 			r.record(now, c, usage, false)
 			recorded = true
 		}
+		if usage, ok := c.measureEviction(now); ok {
+			r.record(now, c, usage, false)
+			recorded = true
+		}
 		if found, ok := c.detector.Current(); ok && !c.exited && found.Share > contention[c.workload].Share {
 			contention[c.workload] = found
 		}
