@@ -124,6 +124,7 @@ func measureRows() []row {
 			measure: benchmark{dir: "./telemetry/bpf", name: "BenchmarkCounters/1000", unit: "ns/op", scale: 1e-6, count: 5}.measure},
 		{name: "measure/p99-ratio", unit: "×", goal: 1.2, better: lower, reference: reference{"unmanaged", 3.4}, root: true, measure: p99Ratio},
 		{name: "measure/cpu-reclaim", unit: "s", noGoal: true, better: lower, root: true, measure: cpuReclaim},
+		{name: "measure/upload-latency", unit: "×", goal: 2, better: lower, root: true, worst: true, measure: uploadLatency},
 		{name: "measure/recommendations", unit: "share", goal: 1, better: higher, measure: recommendations},
 		{name: "measure/savings", unit: "share", goal: 0.76, better: higher, timeout: 6 * time.Hour, measure: savings}, // months of traces
 	}

@@ -19,6 +19,7 @@ import (
 	"muster/isolate/network/bridge"
 	"muster/isolate/network/cni"
 	"muster/isolate/network/netns"
+	"muster/isolate/network/priority"
 )
 
 // pluginTimeout limits how long CNI plugins may take to attach or detach a container. Without it, a plugin whose
@@ -138,6 +139,11 @@ func (s *Step) setUp(ctx context.Context, spec *isolate.Spec, r *record, h conta
 	}
 	if err := netns.Create(h.namespace(), initNamespace); err != nil {
 		return err
+	}
+	if spec.Revocable {
+		if err := netns.Do(h.namespace(), priority.LowerNamespace); err != nil {
+			s.log.Warn("failed to lower the network priority of a revocable container", "container_id", spec.ID, "err", err)
+		}
 	}
 	for i := range r.Joined {
 		j := &r.Joined[i]

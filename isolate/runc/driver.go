@@ -238,6 +238,7 @@ func (d *Driver) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, 
 	if report.Started == nil {
 		return isolate.Status{}, fmt.Errorf("container %s: %w: %s", spec.ID, isolate.ErrStart, report.Failed)
 	}
+	d.lowerIOPriority(task, report.Started)
 	return status(task, report.Started)
 }
 

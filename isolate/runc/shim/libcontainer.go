@@ -37,6 +37,9 @@ func config(task *state.Task, root string) *configs.Config {
 		Mounts:          mounts(task, root),
 		OomScoreAdj:     oomScore(task.Limits.Lent),
 	}
+	if task.Limits.CPUIdle {
+		c.IOPriority = &configs.IOPriority{Class: "IOPRIO_CLASS_IDLE"}
+	}
 	if task.Rights.Privileged {
 		c.NoNewPrivileges, c.MaskPaths, c.ReadonlyPaths = false, nil, nil
 	}
