@@ -166,9 +166,6 @@ func (c *customExecutor) terminate(v verdict.Verdict) {
 	c.stop(0, &v)
 }
 
-// Preempt kills the executor to reclaim its revocable resources.
-func (c *customExecutor) Preempt(why string) { c.terminate(verdict.Preempted(c.e.Framework.Info, why)) }
-
 // Shutdown asks the executor to exit, and kills it when its grace period expires.
 func (c *customExecutor) Shutdown() { c.stop(c.a.work.ShutdownGracePeriod(c.e), nil) }
 

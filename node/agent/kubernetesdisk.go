@@ -2,6 +2,7 @@ package agent
 
 import (
 	"slices"
+	"time"
 
 	"muster/node/agent/workload"
 	"muster/offers/acl"
@@ -23,7 +24,7 @@ func (a *Agent) evictVolumeUsers(e *workload.Executor, volume, why string) {
 		}
 		used := labels["muster.uses-volume"]
 		if slices.Contains(used, volume) || used == nil && slices.Contains(labels["muster.stateful"], "true") {
-			a.evictFromExecutor(t, why)
+			a.evict(t, why, time.Second) // it goes on filling the disk
 		}
 	}
 }

@@ -190,13 +190,6 @@ func (p *pod) Shutdown() {
 	p.stopIfIdle()
 }
 
-// Preempt kills all tasks of the pod. The executor exits when the last task has terminated.
-func (p *pod) Preempt(why string) {
-	for _, t := range p.e.SortedTasks() {
-		p.a.kill(t, workload.Kill{Preempted: why})
-	}
-}
-
 // Message drops the message, because a default executor has no process that could receive it.
 func (p *pod) Message([]byte) {
 	p.a.log.Debug("dropping message to default executor", "framework_id", p.e.Framework.ID, "executor_id", p.e.ID)

@@ -5,7 +5,6 @@ import (
 
 	"muster/node/agent/checks"
 	"muster/node/agent/loop"
-	"muster/node/agent/workload"
 	"muster/offers/protocol"
 	"muster/offers/resource"
 )
@@ -64,27 +63,4 @@ func (a *Agent) reportRevocable() {
 	} else {
 		a.link.Stale = true
 	}
-}
-
-// Evict kills the revocable task or executor in the given container to reclaim its resources. containerID may also be
-// the CgroupID of a task.
-func (a *Agent) Evict(containerID, why string) {
-	a.loop.Post(func() {
-		for _, e := range a.work.Executors() {
-			if e.Launch.GetContainerId() == containerID {
-				e.Control.Preempt(why)
-				return
-			}
-		}
-		for _, t := range a.work.Tasks {
-			if t.Cgroup() != "" && t.CgroupID() == containerID {
-				a.evictFromExecutor(t, why)
-				return
-			}
-			if t.Launch.GetContainerId() == containerID && !t.Claim.Revocable.Empty() {
-				a.kill(t, workload.Kill{Preempted: why})
-				return
-			}
-		}
-	})
 }

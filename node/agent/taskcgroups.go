@@ -7,15 +7,12 @@ import (
 	"muster/node/agent/taskcgroup"
 	"muster/node/agent/verdict"
 	"muster/node/agent/workload"
-	"muster/offers/mesos"
 )
 
 const (
 	// taskCgroupInterval is the time between checks of the cgroups that tasks name.
 	taskCgroupInterval = time.Second
-	// evictionGrace is the grace period of an evicted task that has its own cgroup in a custom executor.
-	evictionGrace = time.Second
-	// executorKillTime is how long after the grace period an executor may take to report that such a task was killed.
+	// executorKillTime is how long after the grace period an executor may take to report that it has killed a task.
 	executorKillTime = time.Second
 )
 
@@ -62,16 +59,7 @@ func cgroupTaskOf(t *workload.Task) taskcgroup.Task {
 	}
 }
 
-// evictFromExecutor preempts a task that has its own cgroup. Its executor and the executor's other tasks keep running.
-func (a *Agent) evictFromExecutor(t *workload.Task, why string) {
-	grace := min(evictionGrace, a.gracePeriod(t, nil))
-	policy := &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: new(int64(grace))}}
-	a.kill(t, workload.Kill{Grace: grace, Policy: policy, Preempted: why})
-}
-
-func preemptedFromExecutor(t *workload.Task) bool {
-	return t.Kill != nil && t.Kill.Preempted != "" && t.Cgroup() != ""
-}
+func preemptedFromExecutor(t *workload.Task) bool { return t.Evicted() && t.Cgroup() != "" }
 
 // enforcePreemption kills the cgroup of a preempted task, unless the executor terminates the task in time. After
 // repeated calls, the earliest deadline applies.
@@ -91,12 +79,4 @@ func (a *Agent) enforcePreemption(t *workload.Task) {
 			a.loop.Post(func() { a.finishTask(t, verdict.Preempted(t.Framework.Info, t.Kill.Preempted)) })
 		})
 	})
-}
-
-// markPreempted rewrites an executor's TASK_KILLED for a preempted task, because the executor does not know the cause.
-func markPreempted(t *workload.Task, s *mesos.TaskStatus) {
-	if s.GetState() == mesos.TaskState_TASK_KILLED && preemptedFromExecutor(t) {
-		v := verdict.Preempted(t.Framework.Info, t.Kill.Preempted)
-		s.State, s.Source, s.Reason, s.Message = &v.State, &v.Source, v.Reason, &v.Message
-	}
 }

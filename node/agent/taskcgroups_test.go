@@ -57,7 +57,7 @@ func TestEvictionOfTaskWithCgroupSparesExecutor(t *testing.T) {
 				r.agent.Evict(r.agent.State().Tasks[1].CgroupID, "contention")
 				p.wantReceived("KILL pod")
 				react(r, p)
-				time.Sleep(evictionGrace + executorKillTime)
+				time.Sleep(r.agent.cfg.KillGrace + executorKillTime)
 				r.settle()
 				r.wantStates("node", runs)
 				r.wantStates("pod", runs, taskGone)

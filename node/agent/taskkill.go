@@ -84,6 +84,9 @@ func (a *Agent) kill(t *workload.Task, k workload.Kill) {
 // persistKill checkpoints a task's kill request with the given write function, and then carries out the kill.
 func (a *Agent) persistKill(t *workload.Task, write func(func(error), ...*checkpoint.Record)) {
 	k := t.Kill
+	if t.Evicted() && t.Phase == workload.Running {
+		a.published.PutTask(t.Key, a.work.View(t)) // so that QoS lets it run
+	}
 	record := &checkpoint.Record{Record: &checkpoint.Record_Kill{Kill: &checkpoint.Kill{
 		FrameworkId: t.Launch.GetFrameworkId(), TaskId: t.Info().GetTaskId(),
 		TimeNanoseconds: proto.Int64(k.At.UnixNano()), GraceNanoseconds: proto.Int64(int64(k.Grace)),

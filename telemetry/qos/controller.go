@@ -27,7 +27,7 @@ type Controller struct {
 	quota    float64
 	limits   map[string]float64
 	frozen   map[string]bool
-	evicted  map[string]bool // tasks that were evicted but are still present
+	evicted  map[string]time.Duration // time of eviction of the tasks that are still in their grace period
 
 	violationStart   time.Duration // start of the current QoS violation; not reset while tasks are frozen
 	lastAction       time.Duration // time of the last action against a QoS violation
@@ -54,7 +54,7 @@ func New(cfg Config) *Controller {
 	return &Controller{
 		cfg: cfg, detector: violationDetector{cfg: cfg, tasks: map[string]*taskWaits{}}, memory: memoryDetector{cfg: cfg},
 		quota: math.Inf(1), ceiling: math.Inf(1), recoveryDelay: cfg.RecoverAfter, lastEviction: -cfg.Cooldown,
-		limits: map[string]float64{}, frozen: map[string]bool{}, evicted: map[string]bool{},
+		limits: map[string]float64{}, frozen: map[string]bool{}, evicted: map[string]time.Duration{},
 	}
 }
 
@@ -64,6 +64,7 @@ func (c *Controller) Step(l Sample) Decision {
 	c.ingest(&l)
 	var d Decision
 	c.prune(&l)
+	c.noteEvictions(&l)
 	worst, bad := c.detector.observe(&l)
 	d.Violated = worst != nil
 	if bad {
@@ -192,9 +193,12 @@ func (c *Controller) assignTargets(l *Sample, d *Decision) {
 		sum += max(r.Request, minTaskQuota)
 	}
 	for _, r := range l.Revocable {
-		t := Target{ID: r.ID, CPUs: math.Inf(1), Frozen: c.frozen[r.ID], Evict: c.evicted[r.ID]}
-		if r.MemOnly && !t.Evict {
-			continue // memory-only tasks are never throttled or frozen
+		t := Target{ID: r.ID, CPUs: math.Inf(1), Frozen: c.frozen[r.ID], Evict: c.isEvicted(r)}
+		if r.MemOnly || c.isExiting(r, l) { // neither is throttled or frozen
+			if t.Expedite = !r.MemOnly; t.Evict {
+				d.Targets = append(d.Targets, t)
+			}
+			continue
 		}
 		if !math.IsInf(c.quota, 1) && sum > 0 {
 			t.CPUs = max(c.quota*max(r.Request, minTaskQuota)/sum, minTaskQuota)
@@ -210,21 +214,24 @@ func (c *Controller) assignTargets(l *Sample, d *Decision) {
 	d.Level, d.Quota, d.Withhold = c.level, c.quota, c.withhold
 }
 
-// notEvicted returns the revocable tasks that are not being evicted, oldest first.
-func (c *Controller) notEvicted(l *Sample) []Revocable {
-	var out []Revocable
-	for _, r := range l.Revocable {
-		if !c.evicted[r.ID] {
-			out = append(out, r)
-		}
-	}
+// oldestFirst returns the revocable tasks, except those for which omit returns true.
+func oldestFirst(l *Sample, omit func(Revocable) bool) []Revocable {
+	out := slices.DeleteFunc(slices.Clone(l.Revocable), omit)
 	slices.SortFunc(out, func(a, b Revocable) int { return cmp.Or(cmp.Compare(a.Order, b.Order), cmp.Compare(a.ID, b.ID)) })
 	return out
 }
 
-// running returns the tasks that use revocable CPUs and are neither frozen nor being evicted, oldest first.
+// notEvicted returns the revocable tasks that are not being evicted, oldest first.
+func (c *Controller) notEvicted(l *Sample) []Revocable { return oldestFirst(l, c.isEvicted) }
+
+// frozenTasks returns the frozen tasks, oldest first.
+func (c *Controller) frozenTasks(l *Sample) []Revocable {
+	return oldestFirst(l, func(r Revocable) bool { return !c.frozen[r.ID] })
+}
+
+// running returns the tasks that use revocable CPUs and are neither frozen nor exiting, oldest first.
 func (c *Controller) running(l *Sample) []Revocable {
-	return slices.DeleteFunc(c.notEvicted(l), func(r Revocable) bool { return c.frozen[r.ID] || r.MemOnly })
+	return oldestFirst(l, func(r Revocable) bool { return c.frozen[r.ID] || r.MemOnly || c.isExiting(r, l) })
 }
 
 func (d *Decision) addAction(a Action) { d.Actions = append(d.Actions, a) }

@@ -15,8 +15,7 @@ type memoryDetector struct {
 }
 
 // observe returns the number of bytes by which memory usage exceeds the threshold. It reports an excess only after the
-// threshold has been exceeded for Config.Bad consecutive windows. The result critical is true if usage is more than
-// halfway from the threshold to the total memory.
+// threshold has been exceeded for Config.Bad consecutive windows. The result critical is that of Config.MemoryCritical.
 func (m *memoryDetector) observe(l *Sample) (excess uint64, critical bool) {
 	if l.MemTotal == 0 {
 		return 0, false
@@ -29,7 +28,13 @@ func (m *memoryDetector) observe(l *Sample) (excess uint64, critical bool) {
 	if m.count++; m.count < m.cfg.Bad {
 		return 0, false
 	}
-	return l.MemUsed - uint64(m.cfg.MemoryHigh*float64(l.MemTotal)), used > (1+m.cfg.MemoryHigh)/2
+	return l.MemUsed - uint64(m.cfg.MemoryHigh*float64(l.MemTotal)), m.cfg.MemoryCritical(l.MemUsed, l.MemTotal)
+}
+
+// MemoryCritical reports whether memory usage is more than halfway from MemoryHigh to the total. Evicted tasks must
+// then free their memory immediately.
+func (c Config) MemoryCritical(used, total uint64) bool {
+	return float64(used) > float64(total)*(1+c.withDefaults().MemoryHigh)/2
 }
 
 // memoryPressure evicts the youngest revocable tasks if memory usage is too high. It does not try freezing first,
@@ -45,6 +50,11 @@ func (c *Controller) memoryPressure(l *Sample, d *Decision) {
 	}
 	reason := fmt.Sprintf("%d of the machine's %d MB are in use, more than %.0f %%", l.MemUsed>>20, l.MemTotal>>20, 100*c.cfg.MemoryHigh)
 	freed := uint64(0)
+	for _, r := range l.Revocable {
+		if c.isEvicted(r) {
+			freed += r.Mem // by the end of its grace period
+		}
+	}
 	for _, r := range slices.Backward(c.notEvicted(l)) {
 		if freed >= excess {
 			break

@@ -55,10 +55,8 @@ func (c *Controller) resume(d *Decision, why string) {
 // releaseAll lifts all restrictions immediately. It is called when no non-revocable task is left to protect.
 func (c *Controller) releaseAll(l *Sample, d *Decision) {
 	const why = "no non-revocable tasks remain"
-	for _, r := range c.notEvicted(l) {
-		if c.frozen[r.ID] {
-			d.addAction(Action{Kind: Thaw, Task: r.ID, Reason: why})
-		}
+	for _, r := range c.frozenTasks(l) {
+		d.addAction(Action{Kind: Thaw, Task: r.ID, Reason: why})
 	}
 	clear(c.frozen)
 	if !math.IsInf(c.quota, 1) {
@@ -84,10 +82,7 @@ func (c *Controller) thaw(l *Sample, d *Decision, why string) {
 		why, room = "freezing it did not help the delayed tasks", math.Inf(1)
 	}
 	more := len(running) + 1
-	for _, r := range c.notEvicted(l) {
-		if !c.frozen[r.ID] {
-			continue
-		}
+	for _, r := range c.frozenTasks(l) {
 		if asked += r.Request; more == 0 || asked > room {
 			return
 		}

@@ -34,6 +34,7 @@ type Revocable struct {
 	CPUs    float64 // CPUs used during the window
 	Mem     uint64  // bytes in use that are not guaranteed to the task
 	MemOnly bool    // only the task's memory is revocable, so it is never throttled or frozen
+	Evicted bool    // the task is in the grace period of an eviction, which need not be the Controller's
 }
 
 // Level is the controller's escalation level.
@@ -64,10 +65,11 @@ type Decision struct {
 
 // Target is the desired state of one revocable task.
 type Target struct {
-	ID     string
-	CPUs   float64 // CPU limit; +Inf means no limit
-	Frozen bool
-	Evict  bool
+	ID       string
+	CPUs     float64 // CPU limit; +Inf means no limit
+	Frozen   bool
+	Evict    bool
+	Expedite bool // the task needs more than the lowest CPU priority, to save its work before it exits
 }
 
 // Kind is the type of an Action.

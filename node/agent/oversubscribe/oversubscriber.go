@@ -174,6 +174,7 @@ func (o *Oversubscriber) tick() time.Duration {
 	}
 	if !o.protect.on {
 		o.unrestrainAll()
+		o.endGraceIfMemoryIsCritical(o.now.machine)
 	}
 	if !o.protecting() {
 		if o.protect.on && o.now.Revocable.CPUs > 0 && o.now.Allocated.CPUs > 0 && !o.slowed {

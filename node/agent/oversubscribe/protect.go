@@ -67,6 +67,7 @@ func (o *Oversubscriber) protectNonRevocable() {
 		return
 	}
 	delete(o.warned, "pulse")
+	o.endGraceIfMemoryIsCritical(machine) // before new evictions, which get at least one window
 	w := &o.protect
 	seen, ok := o.window(tasks, pulses, machine)
 	w.counters, w.machine = pulses, machine
@@ -163,7 +164,19 @@ func (o *Oversubscriber) revocable(t *state.Task, cpus float64) qos.Revocable {
 		use.Mem = nonRevocable.Mem + revocable.Mem
 	}
 	others := uint64(max(0, use.Mem-nonRevocable.Mem)) // only memory above the non-revocable allocation counts
-	return qos.Revocable{ID: t.ContainerID, Order: t.Order, Request: revocable.CPUs, CPUs: cpus, Mem: others, MemOnly: !t.Revocable && revocable.Mem > 0 && nonRevocable.Mem == 0}
+	return qos.Revocable{
+		ID: t.ContainerID, Order: t.Order, Request: revocable.CPUs, CPUs: cpus, Mem: others,
+		MemOnly: !t.Revocable && revocable.Mem > 0 && nonRevocable.Mem == 0, Evicted: t.Evicted,
+	}
+}
+
+// endGraceIfMemoryIsCritical kills the stopping revocable tasks if the machine is about to run out of memory. It is
+// needed even without QoS, because the leader also evicts tasks.
+func (o *Oversubscriber) endGraceIfMemoryIsCritical(m telemetry.Machine) {
+	used := m.MemTotal - min(m.MemAvailable, m.MemTotal)
+	if o.now.RevocableAllocated.Mem > 0 && o.cfg.QoS.MemoryCritical(used, m.MemTotal) {
+		o.agent.EndGracePeriods()
+	}
 }
 
 // recordDecision stores a decision of the QoS controller and updates the violation counters.

@@ -43,13 +43,13 @@ func (o *Oversubscriber) restrainAll(d qos.Decision, tasks []*state.Task) {
 	for i, t := range d.Targets {
 		was, known := o.protect.done[t.ID]
 		if !known {
-			was = qos.Target{ID: t.ID, CPUs: math.NaN(), Frozen: !t.Frozen}
+			was = qos.Target{ID: t.ID, CPUs: math.NaN(), Frozen: !t.Frozen, Expedite: !t.Expedite}
 		}
 		if t.Evict && !was.Evict {
 			o.agent.Evict(t.ID, reasonFor(d, t.ID))
 		}
 		switch {
-		case t.Evict || t == was:
+		case t == was && !t.Expedite:
 		case inExecutor[t.ID]:
 			failed[i] = o.restrainInExecutor(t)
 		case o.control != nil:
@@ -68,17 +68,33 @@ func (o *Oversubscriber) restrainAll(d qos.Decision, tasks []*state.Task) {
 			o.warn("control", "failed to restrict revocable task", "container_id", t.ID, "err", err)
 		}
 	}
-	for id := range o.protect.done {
+	for id, was := range o.protect.done {
 		if _, there := done[id]; !there && !slices.ContainsFunc(d.Targets, func(t qos.Target) bool { return t.ID == id }) {
 			o.agent.FreezeTracker().Set(id, false) // the container is gone
+			if err := o.expedite(was, qos.Target{ID: id}); err != nil {
+				o.warn("control", "failed to restrict revocable task", "container_id", id, "err", err)
+			}
 		}
 	}
 	o.protect.done = done
 }
 
-// restrain changes one task's CPU limit and frozen state from the current values to the desired values.
+// expediter is the optional part of isolate.Control that changes the CPU priority of a revocable container.
+type expediter interface {
+	Expedite(id isolate.ID, on bool) error
+}
+
+// expedite raises or restores a task's CPU priority. A raise must be repeated, because other starts and exits undo it.
+func (o *Oversubscriber) expedite(was, to qos.Target) error {
+	if control, ok := o.control.(expediter); ok && (was.Expedite || to.Expedite) {
+		return control.Expedite(isolate.ID(to.ID), to.Expedite)
+	}
+	return nil
+}
+
+// restrain changes one task's CPU limit, priority and frozen state from the current values to the desired values.
 func (o *Oversubscriber) restrain(was, to qos.Target) error {
-	var errs []error
+	errs := []error{o.expedite(was, to)}
 	if was.CPUs != to.CPUs {
 		if err := o.control.LimitCPU(isolate.ID(to.ID), to.CPUs); err != nil {
 			errs = append(errs, fmt.Errorf("limit: %w", err))

@@ -66,6 +66,7 @@ type Task struct {
 	Running     bool                // the executor or task has started and is not known to have terminated
 	Ready       bool                // the task runs and passes the checks that the agent runs; current also while updates are withheld
 	Revocable   bool                // the task uses revocable CPUs
+	Evicted     bool                // the task has been told to stop, to reclaim its resources
 	Executor    *mesos.ExecutorInfo // the task's executor; nil for a command task
 	Order       uint64
 	Proof       []byte      // see package offers/claim
@@ -103,11 +104,13 @@ func (s *Agent) TopLevelContainers() []*Task {
 		inside[e.ContainerID] = nil
 	}
 	var units []*Task
+	spared := map[string]bool{} // the executors with tasks, except for pods whose tasks are all evicted
 	for _, t := range s.Tasks {
 		outermost, _, within := strings.Cut(t.ContainerID, ".")
 		tasks, shared := inside[outermost]
 		if shared && !t.Task.GetState().Terminal() {
 			inside[outermost] = append(tasks, t.Task.GetResources()...)
+			spared[outermost] = spared[outermost] || !within || !t.Evicted
 		}
 		if !within && !shared {
 			units = append(units, t)
@@ -115,7 +118,9 @@ func (s *Agent) TopLevelContainers() []*Task {
 	}
 	for _, e := range s.Executors {
 		if !e.Exited {
-			units = append(units, e.unit(inside[e.ContainerID]))
+			unit := e.unit(inside[e.ContainerID])
+			unit.Evicted = len(inside[e.ContainerID]) > 0 && !spared[e.ContainerID]
+			units = append(units, unit)
 		}
 	}
 	slices.SortFunc(units, func(x, y *Task) int { return cmp.Compare(x.Order, y.Order) })

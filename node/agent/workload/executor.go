@@ -38,8 +38,8 @@ type Controller interface {
 	RecoverExecutor(rebooted bool)
 	// Shutdown gracefully stops the executor and all its tasks.
 	Shutdown()
-	// Preempt kills the executor to reclaim its revocable resources.
-	Preempt(why string)
+	// Preempt stops the executor to reclaim its revocable resources. Grace periods are shortened to limit.
+	Preempt(why string, limit time.Duration)
 	// Message forwards a framework message to the executor. Delivery is best effort.
 	Message(data []byte)
 	// Exited is called when the executor has exited, before its tasks get their terminal status.

@@ -103,6 +103,9 @@ func (t *Task) pid() int {
 
 func (t *Task) revocable() bool { return t.Claim.Revocable.Scalar("cpus") > 0 }
 
+// Evicted reports whether the task is being killed, or was killed, to reclaim its resources.
+func (t *Task) Evicted() bool { return t.Kill != nil && t.Kill.Preempted != "" }
+
 // State returns the task's latest state that has been checkpointed, or acknowledged despite a dead disk.
 func (t *Task) State() mesos.TaskState {
 	for i, u := range slices.Backward(t.Updates) {

@@ -128,8 +128,8 @@ func (w *Workload) View(t *Task) *state.Task {
 		Task: w.TaskProto(t), Info: t.Info(), Framework: t.Framework.Info, ExecutorID: t.Executor.ID,
 		ContainerID: t.Launch.GetContainerId(), Directory: t.Launch.GetDirectory(), PID: t.pid(),
 		Running: t.Phase == Running, Revocable: t.revocable(), Executor: t.Executor.Info(), Order: t.order,
-		FinalMemory: t.FinalMemory,
-		CgroupID:    t.CgroupID(), Proof: t.Launch.GetProof(),
+		FinalMemory: t.FinalMemory, Evicted: t.Evicted(),
+		CgroupID: t.CgroupID(), Proof: t.Launch.GetProof(),
 		Ready: t.Phase == Running && t.Kill == nil && t.Checks.Passing(t.Info()),
 	}
 	if ns := t.Launch.GetTimeNanoseconds(); ns != 0 {
