@@ -252,6 +252,7 @@ func (n *Node) assembleApplications() (err error) {
 		DefaultNetwork: n.cfg.DefaultNetworkName, HomeRegion: n.policy.HomeRegion, CheckTask: precheck.Task,
 		PrivateGroupImages: n.hasDefault(versions.PrivateGroupImages),
 		RelatedTasks:       n.hasDefault(versions.RelatedTasks),
+		RevocableWork:      n.hasDefault(versions.RevocableWork),
 	}
 	n.usage = usage.New(usage.Config{
 		Recorder: n.usageRecorder, Client: n.forwarder, ACLs: n.acls, View: n.views.Snapshot, Log: n.log,

@@ -212,6 +212,10 @@ func (s *scenario) launch(a args) {
 			Name: proto.String(id), TaskId: cluster.TaskID(id), AgentId: cluster.AgentID(a.word(5)), Resources: s.resources(res).Proto(),
 			Command: &mesos.CommandInfo{Value: proto.String("sleep 1")},
 		})
+		if grace, err := time.ParseDuration(a.named["grace"]); err == nil {
+			period := &mesos.DurationInfo{Nanoseconds: new(int64(grace))}
+			op.Launch.TaskInfos[len(op.Launch.TaskInfos)-1].KillPolicy = &mesos.KillPolicy{GracePeriod: period}
+		}
 		if pools := a.list("pools"); pools != nil {
 			op.Launch.TaskInfos[len(op.Launch.TaskInfos)-1].Labels = pool.Selector(pools).Labels()
 		}

@@ -19,10 +19,6 @@ import (
 // demandTimeout is how long revocable resources stay in demand after their last user has gone.
 const demandTimeout = time.Minute
 
-// overcommitGrace limits the grace period of a task that uses unallocated memory, because a non-revocable task
-// can start on the same memory at any time.
-const overcommitGrace = 3 * time.Second
-
 // noteRevocableDemand starts or prolongs the lending. Without demand, it costs the leader nothing.
 func (r *roles) noteRevocableDemand() {
 	r.lastDemand, r.RevocableInDemand = r.Now, true
@@ -151,12 +147,40 @@ func (r *roles) evictDisplaced(a *cluster.Agent) {
 	}
 	candidates, inUse := tasksOnUnallocated(a)
 	victims := slices.Concat(reclaim.SelectNewest(candidates, inUse.Sub(unallocatedOn(a)).Min(taken))...)
-	r.evict(victims, "it ran on "+source+", which non-revocable tasks now need")
+	r.evictRevocable(victims, "it ran on "+source+", which non-revocable tasks now need")
+}
+
+// evictRevocable evicts tasks with their own grace period. Non-revocable tasks start without waiting for them, and the
+// agent ends the grace period if memory runs short. Others do wait for GPUs and for non-revocable resources such as
+// ports, so Config.ReclaimGrace is the limit for tasks that hold those. For the latter it is also the default.
+func (r *roles) evictRevocable(victims []*task.Task, why string) {
+	for _, t := range victims {
+		kill, own := &task.Kill{Preempted: &why}, t.Msg.GetKillPolicy().GetGracePeriod()
+		long := time.Duration(own.GetNanoseconds()) > r.Config.ReclaimGrace
+		if long && t.Resources.Scalar("gpus") > 0 || (long || own == nil) && !t.Resources.NonRevocable().Empty() {
+			kill.Policy = r.reclaimPolicy()
+		}
+		r.killTask(t, kill)
+	}
 }
 
 // beyondEstimate returns the revocable resources in use that exceed the agent's oversubscribed resources.
 func beyondEstimate(a *cluster.Agent) resource.Quantities {
 	return a.Allocated.Revocable().Quantities().Sub(a.Revocable.Quantities())
+}
+
+// withSpare returns the message of an offer. A built-in scheduler also learns what it can launch without an eviction.
+func withSpare(o *cluster.Offer, msg *mesos.Offer) *mesos.Offer {
+	if !o.Framework.BuiltIn() || o.Agent.Allocated.Revocable().Empty() {
+		return msg
+	}
+	lent := beyondEstimate(o.Agent)
+	if lent.Empty() {
+		return msg
+	}
+	msg = o.Message() // the view has the first one
+	msg.Attributes = reclaim.AppendSpare(msg.Attributes, lent.Bound(unallocatedOn(o.Agent).Sub(lent)))
+	return msg
 }
 
 // tasksOnUnallocated returns the agent's tasks that run on unallocated resources, and how much of these they use.

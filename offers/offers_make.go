@@ -38,7 +38,7 @@ func (m *Master) sendOffers(granted []allocator.Offer) {
 		if made[f.ID] == nil {
 			order = append(order, f)
 		}
-		made[f.ID] = append(made[f.ID], f.Caps.Offer(full, o.Resources))
+		made[f.ID] = append(made[f.ID], f.Caps.Offer(withSpare(o, full), o.Resources))
 	}
 	for _, f := range order {
 		for some := range slices.Chunk(made[f.ID], offersPerEvent) {

@@ -45,7 +45,7 @@ func (r *roles) evictBeyondIdle(agents []*cluster.Agent, idle resource.Quantitie
 	}
 	excess := total.Sub(idle).Without("mem", "disk", "gpus") // these come with the CPUs; see lendable
 	victims := slices.Concat(reclaim.SelectNewest(all, excess)...)
-	r.evict(victims, "it ran on an idle guarantee, whose role now has waiting work")
+	r.evictRevocable(victims, "it ran on an idle guarantee, whose role now has waiting work")
 }
 
 // isWaiting reports whether a role waits for the guarantee that applies to it: its own, or else its closest ancestor's.

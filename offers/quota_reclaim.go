@@ -80,20 +80,16 @@ func (r *roles) checkGuarantees(agents []*cluster.Agent) {
 		} else {
 			victims = plan.SelectVictims(name, reclaimParts(checks))
 		}
-		r.evict(victims, "its resources were reclaimed for the guarantee of role "+name)
+		why := "its resources were reclaimed for the guarantee of role " + name
+		for _, t := range victims {
+			r.killTask(t, &task.Kill{Policy: r.reclaimPolicy(), Preempted: &why})
+		}
 	}
 	r.rescindExcess() // the plan counts offered resources as free
 }
 
-func (r *roles) evict(victims []*task.Task, why string) {
-	for _, t := range victims {
-		grace := r.Config.ReclaimGrace
-		if usesUnallocated(t) && t.Resources.Revocable().Scalar("mem") > 0 {
-			grace = min(grace, overcommitGrace)
-		}
-		policy := &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: new(int64(grace))}}
-		r.killTask(t, &task.Kill{Policy: policy, Preempted: &why})
-	}
+func (r *roles) reclaimPolicy() *mesos.KillPolicy {
+	return &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: new(int64(r.Config.ReclaimGrace))}}
 }
 
 // rolesWantingOffers returns the roles that an active framework has not suppressed, and their ancestors.

@@ -51,7 +51,7 @@ var mayImport = map[string][]string{
 	"offers/outbox":      {"offers/mesos", "offers/task"},
 	"offers/ratelimit":   {"offers/mesos"},
 	"offers/recent":      {},
-	"offers/reclaim":     {"offers/resource"},
+	"offers/reclaim":     {"offers/mesos", "offers/resource"},
 	"offers/record":      {"offers/acl", "offers/mesos", "offers/protocol", "offers/registry"},
 	"offers/replay":      {"offers"},
 	"offers/describe":    {"offers/mesos", "offers/protocol", "offers/registry", "offers/resource"},
@@ -241,7 +241,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/reach":                 {"node/frameworks/app", "node/frameworks/placement", "offers/mesos", "offers/pool"},
 	"node/frameworks/gatetest":              {"offers/registry/gate"},
 	"node/frameworks/document":              {"node/elements", "node/frameworks/app", "offers/mesos"},
-	"node/frameworks/placement":             {"offers/composelabel", "offers/device", "offers/layerid", "offers/nodestate", "node/netmap/exposed", "offers/imagepin", "offers/pool", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/operation", "offers/protocol", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/generation", "offers/tenant"},
+	"node/frameworks/placement":             {"offers/reclaim", "offers/composelabel", "offers/device", "offers/layerid", "offers/nodestate", "node/netmap/exposed", "offers/imagepin", "offers/pool", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/operation", "offers/protocol", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/generation", "offers/tenant"},
 	"node/frameworks/runner":                {"node/client", "node/recordio", "offers/mesos", "offers/registry"},
 	"node/frameworks/runner/driver":         {"offers/acl", "offers/mesos", "offers/registry"},
 	"node/frameworks/services":              {"offers/device", "offers/composelabel", "offers/layerid", "offers/listening", "offers/imagepin", "offers/pool", "node/frameworks/gatetest", "node/volumes/backups", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "node/netmap", "offers/acl", "offers/mesos", "offers/offline", "offers/registry", "offers/resource", "offers/timers", "offers/generation", "offers/tenant"},
@@ -284,7 +284,7 @@ var mayImport = map[string][]string{
 // onlyIn maps a library to the only folders that may import it.
 var onlyIn = map[string]string{
 	"github.com/opencontainers/runc":    "isolate/runc",
-	"github.com/cilium/ebpf":            "telemetry/bpf isolate/network/steer",
+	"github.com/cilium/ebpf":            "telemetry/bpf isolate/network/steer isolate/network/priority",
 	"github.com/hashicorp/raft":         "consensus",
 	"github.com/tailscale/wireguard-go": "p2p/tunnel/engine",
 	"github.com/libp2p":                 "p2p",

@@ -60,6 +60,12 @@ var RelatedTasks = &Default{
 	Summary: "Tasks with startTogether restart together, and each successful run starts its dependents with its parameters",
 }
 
+// RevocableWork is a default of edition 2.
+var RevocableWork = &Default{
+	Summary: "Revocable jobs do not count toward their group's quota, and other tasks avoid the nodes where they would " +
+		"evict a task, even if that spreads a service less",
+}
+
 // Releases lists the releases that changed the format or the defaults, oldest first. Only the last row may be edited.
 var Releases = []Release{
 	{Name: "0.1.0", Format: gate.V0, Features: []string{"services and jobs"}},
@@ -88,7 +94,7 @@ var Releases = []Release{
 			"results of dependencies",
 		},
 		StoredSettings: []string{"dns"},
-		Defaults:       []*Default{GroupShares, RelatedTasks},
+		Defaults:       []*Default{GroupShares, RelatedTasks, RevocableWork},
 	},
 }
 

@@ -22,31 +22,34 @@ func (r *run) quotaAccount() tenant.Account {
 	return tenant.Account{Scheduler: Store, Path: tenant.PathOfJob(r.Job), Run: r.ID, Revocable: revocable}
 }
 
-func (r *run) quotaUsage() tenant.Amounts {
-	if r.template == nil {
+// quotaCost returns how much of its group's quota the given number of a run's tasks use.
+func (s *Scheduler) quotaCost(r *run, tasks int) tenant.Amounts {
+	if r.template == nil || s.policy.IsExemptFromQuota(r.template.app) {
 		return tenant.Amounts{}
 	}
-	return r.template.cost.Times(len(r.tasks.active))
+	return r.template.cost.Times(tasks)
 }
 
 // loadUsage enters all stored runs in the ledger.
 func (s *Scheduler) loadUsage() {
 	usage := map[tenant.Account]tenant.Amounts{}
 	for _, r := range s.runs {
-		usage[r.quotaAccount()] = r.quotaUsage()
+		usage[r.quotaAccount()] = s.quotaCost(r, len(r.tasks.active))
 	}
 	s.policy.Ledger.Load(Store, usage)
 }
 
 // recordUsage updates the ledger after a run has changed. It refunds charges for tasks that were not launched.
-func (s *Scheduler) recordUsage(r *run) { s.policy.Ledger.Set(r.quotaAccount(), r.quotaUsage()) }
+func (s *Scheduler) recordUsage(r *run) {
+	s.policy.Ledger.Set(r.quotaAccount(), s.quotaCost(r, len(r.tasks.active)))
+}
 
 // chargeQuota pays for more tasks of a waiting run. If the group's quota does not allow them, it records the reason.
 // A job without limits predates the quota or is an admin's. It counts with its requests, which are never zero.
 func (s *Scheduler) chargeQuota(r *run, tasks int) bool {
 	account := r.quotaAccount()
 	group, _ := s.policy.QuotaOf(account.Path)
-	err := s.policy.Ledger.Charge(group, account, r.template.cost.Times(tasks))
+	err := s.policy.Ledger.Charge(group, account, s.quotaCost(r, tasks))
 	if r.queue.overQuota = err != nil; err != nil {
 		r.queue.refusal = "waiting: " + err.Error()
 	}

@@ -1,29 +1,49 @@
 package jobs
 
 import (
+	"sync"
 	"testing"
 	"time"
 
 	"muster/offers/mesos"
 	"muster/offers/resource"
+	"muster/offers/tenant"
 )
+
+func (w *world) offerRevocable() {
+	extra, err := resource.Parse("cpus:3;mem:70")
+	w.check(err)
+	o := offerOf(w.t, "a", 0)
+	for _, r := range extra.Allocate("*").Proto() {
+		r.Revocable = &mesos.Resource_RevocableInfo{}
+		o.Resources = append(o.Resources, r)
+	}
+	w.sendOffers(o)
+	w.applyEffects()
+}
+
+func TestGroupAtItsQuotaRunsRevocableJobs(t *testing.T) {
+	for adopted, want := range map[bool]int{true: 2, false: 0} {
+		w := newWorld(t, definition("shop.a", `"revocable":true,"count":2`))
+		directory := tenant.NewDirectory(tenant.Groups{"/shop": {ID: "/shop", Quota: tenant.Quota{"cpus": 1}}}, nil)
+		w.policy.Tenants = func() tenant.Directory { return directory }
+		w.policy.Ledger, w.policy.RevocableWork = tenant.NewLedger(new(sync.Mutex), Store), func() bool { return adopted }
+		w.policy.Ledger.Set(tenant.Account{Path: "/shop/web"}, tenant.NewAmounts(1, 0, 0, 0))
+		w.failOver()
+		w.start("shop.a")
+		w.settle()
+		w.offerRevocable()
+		if used := w.policy.Ledger.Used("/shop").ByName()["cpus"]; len(w.launched) != want || used != 1 {
+			t.Errorf("adopted = %v: got %d launches and %v CPUs in use, want %d and 1", adopted, len(w.launched), used, want)
+		}
+	}
+}
 
 func TestRevocableTasksUseRevocableCPUsAndAreRetriedAfterEviction(t *testing.T) {
 	w := newWorld(t, definition("a", `"revocable":true,"count":3`))
 	w.start("a")
 	w.expect("a", counts{runs: 1}) // only ordinary CPUs were offered
-	offerRevocable := func() {
-		extra, err := resource.Parse("cpus:3;mem:70")
-		w.check(err)
-		o := offerOf(t, "a", 0)
-		for _, r := range extra.Allocate("*").Proto() {
-			r.Revocable = &mesos.Resource_RevocableInfo{}
-			o.Resources = append(o.Resources, r)
-		}
-		w.sendOffers(o)
-		w.applyEffects()
-	}
-	offerRevocable()
+	w.offerRevocable()
 	w.expect("a", counts{runs: 1, tasks: 2}) // the third must not take ordinary memory
 	for i, want := range []string{"cpus:1;mem:32", "cpus:1;mem:32"} {
 		if got := resource.Of(w.launched[i].GetResources()...).Revocable().Quantities().String(); got != want {
@@ -37,6 +57,6 @@ func TestRevocableTasksUseRevocableCPUsAndAreRetriedAfterEviction(t *testing.T) 
 	})
 	w.pass(2 * time.Second)
 	w.expect("a", counts{runs: 1, tasks: 1})
-	offerRevocable()
+	w.offerRevocable()
 	w.expect("a", counts{runs: 1, tasks: 3})
 }

@@ -59,8 +59,8 @@ func compareRoom(o, p *Offer) int {
 }
 
 // Choose returns the best offer for a new instance, or nil if no offer is suitable. It ranks agents by these criteria,
-// in order: fewest recent failures, fewest instances of the same definition, location in the home region, and most free
-// CPUs.
+// in order: fewest recent failures, no eviction, fewest instances of the same definition, location in the home region,
+// and most free CPUs.
 func (b *Batch) Choose(r *Request) *Offer {
 	needed := needs(r.App, true)
 	cpus, mem := needed[0].milli, needed[1].milli
@@ -75,6 +75,9 @@ func (b *Batch) Choose(r *Request) *Offer {
 			break // the remaining offers have even fewer free CPUs
 		}
 		rank := r.rank(b.now, o.Node)
+		if !r.App.Revocable && o.wouldEvict(needed) {
+			rank.evicts = 1
+		}
 		if best != nil && rank.compare(bestRank) >= 0 || budget <= 0 && explained && o.free.Scalar("mem") < mem {
 			continue
 		}

@@ -7,6 +7,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
+	"muster/offers/resource"
 )
 
 // SupportsFormat reports whether all voters and standbys support a format. A scheduler must check this before it sets a
@@ -85,10 +86,13 @@ func (p Policy) ExcludeOutdatedForGroup(path string, exclude func(agent string) 
 }
 
 // ExcludeOutdated keeps each definition off the agents that lack one of its features or devices. It also lets
-// refusals name an agent whose oversubscription is off.
+// refusals name an agent whose oversubscription is off, and applies Policy.RevocableWork.
 func (b *Batch) ExcludeOutdated(p Policy) {
 	for _, o := range b.offers {
 		o.oversubscriptionOff = p.OversubscriptionOff
+		if !o.spare.Empty() && !p.hasRevocableWork() {
+			o.spare = resource.Limits{}
+		}
 	}
 	needs := map[*app.App]gate.Requirement{}
 	b.setMissingFeature(func(n *Node, a *app.App) string {

@@ -10,6 +10,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/runner/driver"
 	"muster/offers/mesos"
+	"muster/offers/reclaim"
 	"muster/offers/resource"
 )
 
@@ -43,6 +44,7 @@ type Offer struct {
 	lastPort    uint64                       // the dynamic port that was assigned last; 0 if none was
 	free        resource.Set                 // resources that are neither used nor reserved for an instance
 	revocable   resource.Set                 // unused revocable resources, which are not part of free
+	spare       resource.Limits              // what can be taken from free without evicting a revocable task
 	reserved    map[string][]*mesos.Resource // reserved resources by instance ID
 	operations  []*mesos.Offer_Operation     // applied before the tasks are launched
 	tasks       []*mesos.TaskInfo
@@ -61,8 +63,9 @@ func newOffer(o *mesos.Offer) *Offer {
 	if err != nil {
 		set = resource.Set{} // the leader offers only valid resources; an empty offer is declined
 	}
+	attributes, spare := reclaim.CutSpare(o.GetAttributes())
 	return &Offer{
-		Node: newNode(o.GetAgentId().GetValue(), o.GetHostname(), o.GetDomain(), o.GetAttributes()),
+		Node: newNode(o.GetAgentId().GetValue(), o.GetHostname(), o.GetDomain(), attributes), spare: spare,
 		Role: o.GetAllocationInfo().GetRole(), id: o.GetId(), maintenance: driver.MaintenanceWindow(o.GetUnavailability()),
 		free: set.NonRevocable(), revocable: set.Revocable(), reserved: reserved, group: o.GetGroup(),
 	}
@@ -136,6 +139,9 @@ func (o *Offer) takeResources(
 	}
 	ports = portsOf(o.free, i.Ports)
 	o.free, o.revocable = o.free.Sub(used.NonRevocable()).Sub(ports), o.revocable.Sub(used.Revocable())
+	if !o.spare.Empty() {
+		o.spare = o.spare.Sub(used.NonRevocable().Unreserved().Quantities())
+	}
 	return used, ports
 }
 

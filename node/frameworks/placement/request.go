@@ -73,12 +73,14 @@ func (r *Request) refuse(now time.Time, n *Node, refusal Refusal) bool {
 // rank orders suitable agents; lower is better.
 type rank struct {
 	failures, instances int
+	evicts              int // 1 if the instance would displace a revocable task, otherwise 0
 	remote              int // 1 if the agent is outside the home region, otherwise 0
 }
 
 func (a rank) compare(b rank) int {
 	return cmp.Or(
-		cmp.Compare(a.failures, b.failures), cmp.Compare(a.instances, b.instances), cmp.Compare(a.remote, b.remote),
+		cmp.Compare(a.failures, b.failures), cmp.Compare(a.evicts, b.evicts),
+		cmp.Compare(a.instances, b.instances), cmp.Compare(a.remote, b.remote),
 	)
 }
 

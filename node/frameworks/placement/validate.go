@@ -68,6 +68,8 @@ type Policy struct {
 	PrivateGroupImages func() bool
 	// RelatedTasks reports whether the cluster has the default versions.RelatedTasks. It may be nil.
 	RelatedTasks func() bool
+	// RevocableWork reports whether the cluster has the default versions.RevocableWork. It may be nil.
+	RevocableWork func() bool
 	// CheckTask returns an error if no agent could start the task, for example because of an unsupported Docker
 	// parameter. It must do no I/O. It may be nil.
 	CheckTask func(*mesos.TaskInfo) error

@@ -197,6 +197,7 @@ func (w *world) policy() placement.Policy {
 		Roles: cfg.Roles, NoRoot: cfg.NoRootSubmissions, NamedUsers: cfg.ACLs.Restricts(acl.RunTasks),
 		Agents: w.registry.Agents, Unoffered: w.unoffered, TrustedLabels: w.trustedLabels,
 		Tenants:            func() tenant.Directory { return tenant.Directory{SharesByGroup: w.sharesByGroup()} },
+		RevocableWork:      func() bool { return true },
 		Unresponsive:       w.unresponsive,
 		WaitForLostVolumes: new(w.waitsForLostVolumes()),
 		RelatedTasks:       w.relatesTasks,

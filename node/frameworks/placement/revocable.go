@@ -1,0 +1,20 @@
+package placement
+
+import "muster/node/frameworks/app"
+
+func (p Policy) hasRevocableWork() bool { return p.RevocableWork != nil && p.RevocableWork() }
+
+// IsExemptFromQuota reports whether the tasks of a job, whose definition may be nil, use none of their group's quota.
+func (p Policy) IsExemptFromQuota(a *app.App) bool {
+	return a != nil && a.Revocable && p.hasRevocableWork()
+}
+
+// wouldEvict reports whether a new instance with the given needs would displace a revocable task.
+func (o *Offer) wouldEvict(needed []need) bool {
+	for _, n := range needed {
+		if spare, limited := o.spare.Get(n.name); limited && n.milli > spare {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,43 @@
+package placement
+
+import (
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/offers/mesos"
+	"muster/offers/reclaim"
+	"muster/offers/resource"
+)
+
+func TestOrdinaryTasksAvoidEvictions(t *testing.T) {
+	offer := func(agent, free, spare string) *mesos.Offer {
+		set, err := resource.Parse(free)
+		limits, limitsErr := resource.ParseLimits(spare)
+		if err != nil || limitsErr != nil {
+			t.Fatal(err, limitsErr)
+		}
+		return &mesos.Offer{
+			AgentId: &mesos.AgentID{Value: &agent}, AllocationInfo: &mesos.Resource_AllocationInfo{Role: new("*")},
+			Resources: set.Allocate("*").Proto(), Attributes: reclaim.AppendSpare(nil, limits),
+		}
+	}
+	for adopted, want := range map[bool]string{true: "lent free free lent", false: "lent free lent free"} {
+		offers := []*mesos.Offer{offer("lent", "cpus:8;mem:1024", "cpus:1.5"), offer("free", "cpus:2;mem:1024", "")}
+		b := NewBatch(time.Time{}, offers, rand.New(rand.NewPCG(1, 0)))
+		b.ExcludeOutdated(Policy{RevocableWork: func() bool { return adopted }})
+		r := &Request{App: &app.App{ID: "/web", CPUs: 1, Mem: 32, Role: "*"}}
+		var got []string
+		for range 4 {
+			o := b.Choose(r)
+			b.use(o, func() { o.takeResources(r.App, new(Instance), nil, b.random) })
+			r.Add(o.Node.Agent, nil)
+			got = append(got, o.Node.Agent)
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("with the default adopted = %v: got %v, want %s", adopted, got, want)
+		}
+	}
+}
