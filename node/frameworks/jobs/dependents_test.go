@@ -171,7 +171,8 @@ func TestResultsAndParametersStayInTheirGroup(t *testing.T) {
 	w.create(daily("lab.a", image))
 	w.create(daily("lab.b", image, "lab.a"))
 	w.create(daily("admin", "", "lab.a"))
-	for _, text := range []string{daily("etl.b", image, "lab.a"), strings.Replace(daily("b", "", "lab.a"), "part", "../", 1)} {
+	outsideSandbox := strings.Replace(daily("b", "", "lab.a"), "part", "../", 1)
+	for _, text := range []string{daily("etl.b", image, "lab.a"), outsideSandbox} {
 		j, _ := w.parse(text)
 		expectInvalid(t, w.s.Create(w.now, j), "/dependencies(0)/results")
 	}

@@ -46,7 +46,8 @@ func newCluster(t *testing.T) *cluster {
 	c.wrap = func(conn net.Conn) net.Conn { return conn }
 	var items []string
 	for n, agent := range []string{"a", "b", "b"} {
-		items = append(items, fmt.Sprintf(`{"id":"lab.up_%d","number":%[1]d,"agent":%q,"host":%[2]q,"status":"SUCCESS"}`, n, agent))
+		const task = `{"id":"lab.up_%d","number":%[1]d,"agent":%q,"host":%[2]q,"status":"SUCCESS"}`
+		items = append(items, fmt.Sprintf(task, n, agent))
 		c.write(fmt.Sprintf("lab.up_%d/out/sub/part", n), strings.Repeat(fmt.Sprint(n), 100_000))
 		c.write(fmt.Sprintf("lab.up_%d/stdout", n), "log")
 	}
