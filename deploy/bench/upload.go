@@ -133,7 +133,8 @@ func (u *uploadRun) measure(ctx context.Context) (o outcome, err error) {
 		if err != nil {
 			return o, err
 		}
-		busy, rate, err := u.measureUpload(ctx, fmt.Sprintf("revocable: %t\nnetworks: [{mode: %s}]", c.revocable, c.network))
+		fields := fmt.Sprintf("revocable: %t\nnetworks: [{mode: %s}]", c.revocable, c.network)
+		busy, rate, err := u.measureUpload(ctx, fields)
 		if err != nil {
 			return o, err
 		}

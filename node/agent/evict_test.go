@@ -16,7 +16,8 @@ func TestEvictedTaskGetsItsGracePeriodUnlessMemoryIsNeeded(t *testing.T) {
 		defer r.end()
 		r.agent.SetRevocable(revocable("cpus{REV}:3;mem{REV}:200"))
 		cpu := revocableTask("cpu", "1")
-		mem, spared := needs(command("mem"), "cpus{REV}:1;mem{REV}:100"), needs(command("spared"), "cpus{REV}:1;mem{REV}:100")
+		const withMemory = "cpus{REV}:1;mem{REV}:100"
+		mem, spared := needs(command("mem"), withMemory), needs(command("spared"), withMemory)
 		cpu.KillPolicy, mem.KillPolicy = policy(time.Minute), policy(time.Minute)
 		r.launch(frameworkInfo(partitionAware), cpu, mem, spared)
 		for _, id := range []string{"cpu", "mem"} {

@@ -54,7 +54,9 @@ run: {cmd: exec /usr/bin/python3 data/train.py data, cpus: 0.5, mem: 64, revocab
 	for n := 1; n <= evictions; n++ {
 		awaitStart(n)
 		muster("job", "start", "urgent")
-		e2e.Await(t, "the eviction", func() bool { return strings.Contains(string(muster("job", "show", "train")), "INITIAL") })
+		e2e.Await(t, "the eviction", func() bool {
+			return strings.Contains(string(muster("job", "show", "train")), "INITIAL")
+		})
 		muster("job", "stop", "urgent")
 	}
 	for i, step := range strings.Fields(strings.ReplaceAll(awaitStart(evictions+1), "start", "")) {

@@ -12,7 +12,7 @@ func TestReportCountsTheEvictionsOfVisibleWorkloads(t *testing.T) {
 	for _, id := range []string{"etl.nightly", OtherFrameworks} {
 		c.Histories[id] = workload.Summary{Day: workload.Day{Evictions: 2, LostCPUSeconds: 1800}}
 	}
-	all, own := c.Report(acl.Grant{}, MinHistory{DefaultMinHistory, DefaultMinHistory}), c.Report(acl.Grant{Group: "/etl"}, MinHistory{DefaultMinHistory, DefaultMinHistory})
+	all, own := c.Report(acl.Grant{}, MinHistory{}), c.Report(acl.Grant{Group: "/etl"}, MinHistory{})
 	want := Evictions{Count: 2, LostCPUHours: 0.5}
 	if all.Evictions != (Evictions{4, 1}) || own.Evictions != want || own.Workloads[1].Evictions != want {
 		t.Errorf("got %+v for an admin, and %+v for a group", all.Evictions, own)
