@@ -67,6 +67,9 @@ func TestKeptOfferIsRescindedOnlyWhenOtherWorkWaits(t *testing.T) {
 
 func TestGroupHasTimeToAnswerANeededOffer(t *testing.T) {
 	c := newSharingCluster(t)
+	if share, _ := c.shareOf("/shop"); share != 0 {
+		t.Errorf("an offer counts as a use of %v", share)
+	}
 	c.waitForService()
 	if c.wait(1500 * time.Millisecond); strings.Contains(c.events, "RESCIND") {
 		t.Errorf("the offer was rescinded too early: %s", c.events)

@@ -69,7 +69,7 @@ func (m *Master) addOffer(o *cluster.Offer) *cluster.Offer {
 	f.Offered = f.Offered.Add(res.Totals())
 	m.Dirty.MarkUsage(f, a)
 	m.InverseOffers.Schedule(a)
-	if m.CountOffer(o); f.Share != "" {
+	if m.CountOffer(o); f.Group != "" {
 		m.watchGroupOffers()
 	}
 	if m.Config.OfferTimeout > 0 {

@@ -34,7 +34,7 @@ type FrameworkOptions struct {
 	Constraints    constraints.ByRole               // offer constraints, by role
 	Pools          pool.Selector                    // the node pools that may be offered
 	Confined       bool                             // the framework belongs to a group; see SetBudget
-	Group          string                           // the group whose share the framework counts toward, if any
+	Group          string                           // see tenant.Directory.ShareOf
 	Kind           TaskKind
 	Active         bool // the framework is connected
 }

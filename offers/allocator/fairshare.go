@@ -16,7 +16,7 @@ type Competitor struct {
 	Waiting bool // it has needs, or a framework that has not suppressed its offers
 
 	// Only Shares sets these fields.
-	Requests []resource.Quantities // the next task of each of a group's frameworks that has made a request
+	Requests []resource.Quantities // the next task of each framework that has made a request
 	Held     []string              // IDs of the agents that are held for its waiting tasks
 
 	counted float64 // Share without the part that a role's share already contains
@@ -71,7 +71,7 @@ func (a *Allocator) competitors() (all Competitors) {
 		if r.parent != a.root {
 			continue
 		}
-		used := r.below.allocated.Sub(r.usage.inGroups)
+		used := r.below.allocated.Sub(r.usage.inGroups).Sub(r.usage.offered)
 		c, counted := Competitor{Name: r.name, Weight: r.below.weight, Used: used}, used.Sub(r.usage.inRoles)
 		c.Share, c.counted = used.DominantShare(&total), counted.DominantShare(&total)
 		r.each(func(client *client) {

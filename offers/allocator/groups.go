@@ -17,9 +17,10 @@ type groupUsage struct {
 	byFramework map[string]resource.Quantities
 	inGroups    resource.Quantities // of a default role: the part of its allocation that belongs to groups
 	inRoles     resource.Quantities // of a group: the part of its allocation that is in other than the default roles
+	offered     resource.Quantities // of a group: the part of its allocation that is only offered
 }
 
-// CountUsage adds the resources of a framework's task or offer to a group's share, or subtracts them if sign is -1.
+// CountUsage adds the resources of a framework's task to a group's share, or subtracts them if sign is -1.
 // Work in a named role counts too, or a team could get two shares. Revocable resources count toward no share.
 func (a *Allocator) CountUsage(framework, group string, used resource.Set, sign int) {
 	if !isGroup(group) {
@@ -39,6 +40,16 @@ func (a *Allocator) CountUsage(framework, group string, used resource.Set, sign 
 		}
 		a.countFramework(g, framework, ordinary, sign)
 	}
+}
+
+// CountOffer is like CountUsage for an offer, which moves a group back in the DRF order but does not count as its use.
+func (a *Allocator) CountOffer(framework, group string, offered resource.Set, sign int) {
+	if !isGroup(group) || offered.Empty() {
+		return
+	}
+	usage := &a.role(group).usage
+	usage.offered = addOrSub(usage.offered, offered.NonRevocable().Quantities(), sign)
+	a.CountUsage(framework, group, offered, sign)
 }
 
 // countFramework updates a framework's part of a node's groupUsage. Each counted task or offer keeps the node alive.

@@ -1,6 +1,7 @@
 package allocator
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -47,6 +48,15 @@ func (h *hold) ready(ag *agent) bool {
 	return chargeable(&ag.available).Contains(h.amount) && (w.needs[0].Tasks == 1 || w.complete)
 }
 
+// leaves returns the part of an agent's available resources that other clients may have. Needs name no ports, so all
+// of them are held, except for jobs, which use none.
+func (h *hold) leaves(ag *agent, set resource.Set) resource.Set {
+	if h.client.framework.kind != FiniteTasks {
+		set = set.ChopPorts(0)
+	}
+	return set.Chop(h.amount.Bound(chargeable(&ag.available).Sub(h.amount)))
+}
+
 // recordProgress notes whether the hold has begun to collect resources.
 func (h *hold) recordProgress(ag *agent) {
 	missing := h.amount.Sub(chargeable(&ag.available))
@@ -70,7 +80,8 @@ func (r *run) overridesHold(c *client, h *hold, backlog bool) bool {
 	return r.isAhead(c, h.client)
 }
 
-// updateHolds gives holds to the waiting clients whose groups or roles are below their fair share, in DRF order.
+// updateHolds gives holds to the waiting clients whose groups or roles are below their fair share. They
+// take turns, or a client with small tasks could keep taking the only agent that suits another.
 func (a *Allocator) updateHolds() {
 	a.nextHoldUpdate = a.now + holdInterval
 	deficits := a.deficits()
@@ -99,6 +110,7 @@ func (a *Allocator) updateHolds() {
 		}
 		return true
 	})
+	slices.SortStableFunc(order, func(x, y *client) int { return cmp.Compare(x.waiting.servedAt, y.waiting.servedAt) })
 	extra := detachExtraHolds(order)
 	for _, c := range order {
 		a.setHolds(c, a.planHolds(c))
@@ -213,7 +225,7 @@ func (a *Allocator) recordHeldOffer(c *client, ag *agent) {
 	if w.offered == nil {
 		w.offered = map[string]resource.Quantities{}
 	}
-	w.offered[ag.id], ag.hold = h.amount, nil
+	w.offered[ag.id], w.servedAt, ag.hold = h.amount, a.now, nil
 	isOffered := func(other *agent) bool { return other == ag }
 	w.held, w.extra = slices.DeleteFunc(w.held, isOffered), slices.DeleteFunc(w.extra, isOffered)
 }

@@ -2,6 +2,7 @@ package allocator
 
 import (
 	"math"
+	"slices"
 	"testing"
 	"time"
 
@@ -80,6 +81,29 @@ func TestDeclinedHoldIsNotRenewedImmediately(t *testing.T) {
 	}
 	a.tick()
 	a.expectHeldFor("")
+}
+
+func TestClientsTakeTurnsAtHoldingTheOnlyAgent(t *testing.T) {
+	a := newFullAgent(t, FiniteTasks)
+	a.SetWeight(a.now, "/etl", 10)
+	a.CountUsage("jobs", "/etl", a.cpu, 1)
+	a.SetNeeds(a.now, "jobs", []Need{a.need("/small", 1), a.need("/etl", 2)})
+	a.tick()
+	a.expectHeldFor("/small")
+	a.finishTask()
+	a.tick()
+	a.expectHeldFor("/etl")
+}
+
+func TestHoldKeepsThePortsForItsClient(t *testing.T) {
+	a := newFullAgent(t, FiniteTasks)
+	a.UpdateAgent(a.now, "a", AgentOptions{Total: mustParse(t, "cpus:4;mem:64;ports:[1-10]")})
+	a.AddFramework(a.now, "f", FrameworkOptions{Roles: []string{"other"}, Active: true, Group: "/"})
+	a.Request(a.now, "f", []Request{{Resources: mustParse(t, "cpus:2")}})
+	offers := slices.Concat(a.tick(), a.finishTask(), a.finishTask())
+	if last := offers[len(offers)-1]; last.Framework != "f" || last.Resources.Count("ports") != 10 {
+		t.Errorf("got %v, want the last offer to be for the framework, with all ports", offers)
+	}
 }
 
 func TestNoHoldWaitsForServices(t *testing.T) {

@@ -40,9 +40,10 @@ func (n *Need) slots(free resource.Quantities) int {
 	return int(most)
 }
 
-// waiting is the state of a queue, or of a group's framework that has made a request.
+// waiting is the state of a queue, or of a framework that has made a request.
 type waiting struct {
-	needs []Need // agents are held only for the first
+	needs    []Need // agents are held only for the first
+	servedAt moment // when the client began to wait, or was last offered what was held for it
 	holdState
 }
 
@@ -122,7 +123,7 @@ func (a *Allocator) setWaiting(c *client, needs []Need) (changed bool) {
 	case w == nil && len(needs) == 0 || w != nil && slices.EqualFunc(w.needs, needs, sameNeed):
 		return false
 	case w == nil:
-		w = &waiting{}
+		w = &waiting{servedAt: a.now}
 		c.waiting, a.waiting = w, append(a.waiting, c)
 	case len(needs) == 0:
 		a.releaseHolds(c)
@@ -140,10 +141,10 @@ func sameNeed(x, y Need) bool {
 		slices.Equal(x.Agents, y.Agents)
 }
 
-// updateRequestedNeed makes the first request of a group's framework its need.
+// updateRequestedNeed makes a framework's first request its need, if the cluster shares by group.
 func (a *Allocator) updateRequestedNeed(c *client) {
 	var needs []Need
-	if d := c.demand; d != nil && isGroup(c.framework.group) && !d.requests[0].least.Empty() && !d.requests[0].revocable {
+	if d := c.demand; d != nil && c.framework.group != "" && !d.requests[0].least.Empty() && !d.requests[0].revocable {
 		needs = []Need{{Resources: d.requests[0].least, Tasks: 1}}
 		if agent := d.requests[0].agent; agent != "" {
 			needs[0].Agents = []string{agent}
@@ -189,7 +190,11 @@ func (r *run) applyNeeds(c *client, v *view) (*view, Reason) {
 		backlog = true
 	}
 	if h := ag.hold; h != nil && !r.overridesHold(c, h, backlog) {
-		v = r.fillView(&view{}, v.set.Chop(h.amount.Bound(chargeable(&ag.available).Sub(h.amount))))
+		if h.ready(ag) { // its client gets the whole agent later in this visit
+			r.revisit = true
+			return v, HeldForWaitingTask
+		}
+		v = r.fillView(&view{}, h.leaves(ag, v.set))
 		if free = v.set.NonRevocable().Quantities(); !enough(v.set, r.minimum(c)) {
 			return v, HeldForWaitingTask
 		}

@@ -19,10 +19,10 @@ func (c *Cluster) shareOf(f *Framework, id string) string {
 	return f.Share
 }
 
-// frameworkShare returns the group whose fair share a whole framework counts toward, or "".
+// frameworkShare returns the group whose fair share a whole framework counts toward; see Directory.ShareOf.
 func (c *Cluster) frameworkShare(f *Framework) string {
 	if f.Group == "" {
-		return ""
+		return c.Tenants.ShareOf("")
 	}
 	return c.Tenants.ShareOf(tenant.PathOfFrameworks(f.Group))
 }
@@ -38,7 +38,8 @@ func (c *Cluster) countToward(current *string, group, framework string, r resour
 
 // CountOffer counts a new offer toward the share of its group, if it has one.
 func (c *Cluster) CountOffer(o *Offer) {
-	c.countToward(&o.share, cmp.Or(o.Group, o.Framework.Share), o.Framework.ID, o.Resources)
+	o.share = cmp.Or(o.Group, o.Framework.Share)
+	c.Allocator.CountOffer(o.Framework.ID, o.share, o.Resources, 1)
 }
 
 func (c *Cluster) countTask(t *task.Task) {

@@ -10,7 +10,7 @@ import (
 // TakeOffer removes an offer. The caller must either use the offer's resources or return them to the allocator.
 func (c *Cluster) TakeOffer(o *Offer) {
 	c.Timers.Stop(o.Expiry)
-	c.countToward(&o.share, "", o.Framework.ID, o.Resources)
+	c.Allocator.CountOffer(o.Framework.ID, o.share, o.Resources, -1)
 	delete(c.Offers, o.ID)
 	delete(o.Framework.Offers, o.ID)
 	o.Framework.LastHeld = c.Now

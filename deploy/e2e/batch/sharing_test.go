@@ -38,8 +38,8 @@ func TestTeamsShareAFullCluster_Long(t *testing.T) {
 
 	startJob(etl, "etl.load", "cpus: 2")
 	etl.await(`Waiting in /etl: 1 task \(cpus:2,mem:32\); held for the next: a`, "group", "list")
-	etl.await(`in use by other groups \(3.25\).*held for the next task of group /etl`, "job", "show", "etl.load")
-	if out := string(node.CLI("job", "show", "etl.load")); !strings.Contains(out, "job lab.sweep (3), service /bank/db (0.25)") {
+	etl.await(`in use by other groups.*held for the next task of group /etl`, "job", "show", "etl.load")
+	if out := string(node.CLI("job", "show", "etl.load")); !strings.Contains(out, "job lab.sweep, service /bank/db") {
 		t.Errorf("an admin is not told who has the CPUs: %s", out)
 	}
 	stopItem := func(cpusLeft string) {

@@ -13,8 +13,8 @@ import (
 	"muster/offers/tenant"
 )
 
-// withShares adds the fair shares to a list of groups, and the visible groups without settings that use resources or
-// wait for some.
+// withShares adds the fair shares to a list of groups, and the visible groups without settings that have deployers or
+// tasks.
 func (f *Feature) withShares(ctx context.Context, list []tenant.Status, visible func(string) bool) ([]tenant.Status, error) {
 	demand, err := f.cfg.Demand(ctx)
 	if err != nil {
@@ -29,6 +29,10 @@ func (f *Feature) withShares(ctx context.Context, list []tenant.Status, visible 
 		if group := tenants.ShareOf(d.Path); d.App != nil && d.Tasks > 0 {
 			waiting[group], byName[group] = append(waiting[group], d), allocator.Competitor{Name: group, Weight: 1}
 		}
+	}
+	for _, id := range tenants.Tenants {
+		group := tenants.ShareOf(tenant.PathOfFrameworks(id))
+		byName[group] = allocator.Competitor{Name: group, Weight: 1}
 	}
 	for _, c := range competitors {
 		byName[c.Name] = c

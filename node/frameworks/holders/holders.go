@@ -71,6 +71,9 @@ func (x *Index) Describe(r placement.Refusal, reader Reader) string {
 	if name == "" {
 		return ""
 	}
+	if total := amountOf(x.view.Agent(r.Agent).GetTotalResources(), name); total > 0 && total < r.Needed {
+		return fmt.Sprintf("; the node has only %g in total", total)
+	}
 	used, offered := map[string]float64{}, map[string]float64{}
 	for _, t := range x.tasks[r.Agent] {
 		f, holder := x.view.Framework(t.GetFrameworkId().GetValue()).GetFrameworkInfo(), others
@@ -88,19 +91,19 @@ func (x *Index) Describe(r placement.Refusal, reader Reader) string {
 			offered[others] += amountOf(o.GetResources(), name)
 		}
 	}
-	text := list("; in use by ", used, "%s (%.6g)") + list("; offered to ", offered, "%s (%.6g)")
-	if competitor := x.heldFor[r.Agent]; competitor != "" && name != "ports" {
+	text := list("; in use by ", used) + list("; offered to ", offered)
+	if competitor := x.heldFor[r.Agent]; competitor != "" {
 		text += "; held for the next task of " + cmp.Or(nameOfCompetitor(competitor, reader), "another group")
 	}
 	return text
 }
 
 func (x *Index) describeCluster(reader Reader) string {
-	percent := map[string]float64{}
+	shares := map[string]float64{}
 	for _, c := range x.shares {
-		percent[cmp.Or(nameOfCompetitor(c.Name, reader), others)] += 100 * c.Share
+		shares[cmp.Or(nameOfCompetitor(c.Name, reader), others)] += c.Share
 	}
-	return list("; the cluster is used by ", percent, "%s (%.0f%%)")
+	return list("; the cluster is used by ", shares)
 }
 
 // nameOfCompetitor returns "" if the reader may not know the name.
@@ -139,16 +142,14 @@ func amountOf(resources []*mesos.Resource, name string) float64 {
 	return float64(set.Scalar(name))/resource.Milli + float64(set.Count(name))
 }
 
-// list formats the largest holders with their amounts, or returns "" if there are none.
-func list(prefix string, amounts map[string]float64, format string) string {
+// list names the largest holders, or returns "" if there are none. It omits the amounts, which are newer than the
+// refusal's and could contradict it.
+func list(prefix string, amounts map[string]float64) string {
 	maps.DeleteFunc(amounts, func(_ string, amount float64) bool { return amount == 0 })
 	names := slices.SortedFunc(maps.Keys(amounts), func(a, b string) int {
 		return cmp.Or(cmp.Compare(amounts[b], amounts[a]), cmp.Compare(a, b))
 	})
-	var parts []string
-	for _, name := range names[:min(len(names), maxNamed)] {
-		parts = append(parts, fmt.Sprintf(format, name, amounts[name]))
-	}
+	parts := names[:min(len(names), maxNamed)]
 	if len(parts) == 0 {
 		return ""
 	}

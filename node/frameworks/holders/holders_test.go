@@ -51,12 +51,12 @@ func TestHoldersAreNamedOnlyToReadersWhoMaySeeThem(t *testing.T) {
 	}))
 	x := NewIndex(v, allocator.Competitors{{Name: "/lab", Share: 0.5, Held: []string{"a"}}, {Name: "/etl", Share: 0.25}})
 	for _, c := range []struct{ group, agent, reason, want string }{
-		{"", "a", placement.InsufficientCPUs, "; in use by job lab.sweep (2), job etl.load (1); held for the next task of group /lab"},
-		{"/etl", "a", placement.InsufficientCPUs, "; in use by other groups (2), job etl.load (1); held for the next task of another group"},
-		{"", "a", placement.InsufficientPorts, `; offered to framework "cache\x1b[2J" of /shop (500)`},
-		{"/etl", "a", placement.InsufficientPorts, "; offered to other groups (500)"},
-		{"", "", "", "; the cluster is used by group /lab (50%), group /etl (25%)"},
-		{"/etl", "", "", "; the cluster is used by other groups (50%), group /etl (25%)"},
+		{"", "a", placement.InsufficientCPUs, "; in use by job lab.sweep, job etl.load; held for the next task of group /lab"},
+		{"/etl", "a", placement.InsufficientCPUs, "; in use by other groups, job etl.load; held for the next task of another group"},
+		{"", "a", placement.InsufficientPorts, `; offered to framework "cache\x1b[2J" of /shop; held for the next task of group /lab`},
+		{"/etl", "a", placement.InsufficientPorts, "; offered to other groups; held for the next task of another group"},
+		{"", "", "", "; the cluster is used by group /lab, group /etl"},
+		{"/etl", "", "", "; the cluster is used by other groups, group /etl"},
 	} {
 		grant := acl.Grant{Group: c.group}
 		if got := x.Describe(placement.Refusal{Agent: c.agent, Reason: c.reason}, Reader{grantVisibility{grant}, grant}); got != c.want {

@@ -96,7 +96,7 @@ func (o *Offer) check(now time.Time, r *Request) Refusal {
 	}
 	for _, n := range needs(a, true) {
 		if _, short := o.take(a, n); short != "" {
-			return Refusal{Reason: n.reason, Text: short}
+			return Refusal{Reason: n.reason, Text: short, Needed: units(n.milli)}
 		}
 	}
 	if _, _, short := disks(o.free, a); short != "" {

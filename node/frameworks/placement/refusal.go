@@ -11,6 +11,7 @@ type Refusal struct {
 	Host   string
 	Reason string // one of Reasons
 	Text   string
+	Needed float64 // the amount of the missing resource that an instance needs; 0 if unknown
 	Time   time.Time
 	Never  bool // no agent in the cluster could run the instance, even if it were idle
 

@@ -82,9 +82,25 @@ func TestLargeTasksStartWithinTheLongestItem(t *testing.T) {
 func TestServiceStartsWithinTheLongestItem(t *testing.T) {
 	for seed := range uint64(10) {
 		w := newFullWorld(seed, "")
-		w.runServices(step{body: `{"id":"/bank/db","cmd":"serve","cpus":2,"mem":64,"container":{"volumes":[
+		w.runServices(step{body: `{"id":"/bank/db","cmd":"serve","cpus":1.5,"mem":64,"portDefinitions":[{"port":0}],"container":{"volumes":[
 			{"containerPath":"data","persistent":{"size":16}}]}}`})
 		w.awaitRunning(t, "/bank/db", 1, itemTime+startLatency)
+	}
+}
+
+// Both groups stay below their shares, and only one node has room next to the old instances.
+func TestRollingUpdateFinishesNextToASweep(t *testing.T) {
+	const web = `{"id":"/etl/web","cmd":%q,"cpus":2.5,"mem":64,"instances":2,"portDefinitions":[{"port":0}]}`
+	for seed := range uint64(10) {
+		w := newSharedWorld(seed, 3, 4)
+		w.runServices(step{body: fmt.Sprintf(web, "old")})
+		w.awaitRunning(t, "/etl/web", 2, startLatency)
+		w.startSweep("lab.sweep", 10_000, 1, itemTime, "")
+		w.advance(2 * itemTime)
+		w.runServices(step{body: fmt.Sprintf(web, "new")})
+		if w.advance(3 * itemTime); len(w.byOwner["/etl/web"]) != 4 {
+			t.Errorf("seed %d: got %d launches, want two of each version", seed, len(w.byOwner["/etl/web"]))
+		}
 	}
 }
 

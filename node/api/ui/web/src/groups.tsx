@@ -81,7 +81,9 @@ function Table({ groups }: { groups: Group[] }) {
               <td data-title="Fair share">{g.share ? percent(g.share.fair) : "–"}</td>
               <td data-title="In use">{amounts(g.used)}</td>
               <td data-title="Quota">{amounts(g.quota, true)}</td>
-              <td data-title="Waiting">{waiting(g)}</td>
+              <td data-title="Waiting">
+                <span class="why">{waiting(g)}</span>
+              </td>
             </tr>
           ))}
         </tbody>
