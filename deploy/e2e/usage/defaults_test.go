@@ -11,7 +11,6 @@ import (
 
 	"muster/deploy/e2e"
 	"muster/deploy/testbed"
-	"muster/node/frameworks/app"
 	"muster/node/frameworks/savings"
 )
 
@@ -83,7 +82,7 @@ func TestRecommendationsRememberEarlierInstances_Long(t *testing.T) {
 	if out := d.AsAdmin("service", "show", "/shop/web"); strings.Contains(out, "mem:1024") || strings.Contains(out, "OOM") {
 		t.Errorf("after the resize:\n%s", out)
 	}
-	var resized app.App
+	var resized struct{ ResourceLimits *struct{ Mem *float64 } }
 	e2e.ParseJSON(t, []byte(d.AsAdmin("service", "show", "/shop/web", "-o", "json")), &resized)
 	if l := resized.ResourceLimits; l == nil || l.Mem == nil || *l.Mem != 1024 {
 		t.Errorf("the limits after the resize are %+v, want the earlier mem", l)
