@@ -171,3 +171,26 @@ func TestFairShareDividesWhatOthersDoNotWaitFor(t *testing.T) {
 		}
 	}
 }
+
+func TestNoHoldForANeedAboveTheRoleLimit(t *testing.T) {
+	a := newFullAgent(t, FiniteTasks)
+	a.AddFramework(a.now, "f", FrameworkOptions{Roles: []string{"other"}, Active: true, Group: "/"})
+	a.Request(a.now, "f", []Request{{Resources: mustParse(t, "cpus:2")}})
+	for _, c := range []struct{ limit, want string }{{"cpus:2", "other"}, {"cpus:1", ""}} {
+		q := mustParse(t, c.limit).Quantities()
+		a.SetQuota(a.now, "other", resource.Quantities{}, q.Bound(q))
+		a.tick()
+		a.expectHeldFor(c.want)
+	}
+}
+
+func TestUnresponsiveFrameworkLosesItsHold(t *testing.T) {
+	a := newFullAgent(t, FiniteTasks)
+	a.AddFramework(a.now, "f", FrameworkOptions{Roles: []string{"*"}, Active: true, Group: "/etl"})
+	a.Request(a.now, "f", []Request{{Resources: mustParse(t, "cpus:2")}})
+	a.tick()
+	a.expectHeldFor("/etl")
+	a.SetLowPriority("f", true)
+	a.tick()
+	a.expectHeldFor("")
+}
