@@ -187,3 +187,18 @@ func TestResultsAndParametersStayInTheirGroup(t *testing.T) {
 	w.finishDay("lab.a", "today")
 	w.expectDays("admin", "today")
 }
+
+func TestResultsAreDeniedOnceTheReaderIsInAnotherGroup(t *testing.T) {
+	const image = `,"docker":{"image":"box"}`
+	w := newRelatedWorld(t, daily("lab.a", image), daily("etl.b", image, "lab.a"))
+	w.start("lab.a")
+	w.finishDay("lab.a", "today")
+	task := w.view("etl.b").Runs[0].Tasks[0].ID
+	if in, err := w.s.Inputs(task); err != nil || len(in.Items) != 1 {
+		t.Fatalf("got %+v, %v; want one input while there are no groups", in, err)
+	}
+	w.policy.Tenants = func() tenant.Directory { return tenant.Directory{Tenants: []string{"/etl"}} }
+	w.failOver()
+	_, err := w.s.Inputs(task)
+	expectInvalid(t, err, "/dependencies(0)/results")
+}
