@@ -202,7 +202,7 @@ func (s *Scheduler) Start(now time.Time, id string, parameters map[string]string
 		return Run{}, err
 	}
 	r := s.createRun(j, s.now)
-	r.After = after
+	s.setAfter(r, after)
 	maps.Copy(r.Parameters, parameters)
 	s.advanceDirtyRuns()
 	return s.viewRun(r), nil

@@ -27,21 +27,62 @@ func (s *Scheduler) finishedRun(ref RunRef) *Run {
 // parameters holds values by name.
 type parameters map[string]string
 
+// values returns a run's own parameters, and those that it only passes on to its dependents.
+func (r *Run) values() parameters {
+	if len(r.Inherited) == 0 {
+		return r.Parameters
+	}
+	all := maps.Clone(r.Inherited)
+	maps.Copy(all, r.Parameters)
+	return all
+}
+
+// setAfter records the runs of a new run's dependencies. The run inherits their parameters, unless that would let a
+// group choose the input of a job that it does not control.
+func (s *Scheduler) setAfter(r *run, after []RunRef) {
+	r.After = after
+	inherited := parameters{}
+	for _, ref := range after {
+		if past := s.finishedRun(ref); past != nil && s.excludedGroup(s.jobs[ref.Job].Job, r.job.Job) == "" {
+			maps.Copy(inherited, past.values())
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(inherited))[min(len(inherited), maxParameters):] {
+		delete(inherited, name)
+	}
+	if len(inherited) > 0 {
+		r.Inherited = inherited
+	}
+}
+
+// excludedGroup returns a group that controls the job from but not the job to, or "".
+func (s *Scheduler) excludedGroup(from, to *Job) string {
+	for _, group := range s.controllingGroups(from) {
+		if !slices.Contains(s.controllingGroups(to), group) {
+			return group
+		}
+	}
+	return ""
+}
+
 // agreesWith reports whether a run has the same value for each parameter that it shares with p.
 func (p parameters) agreesWith(r *Run) bool {
+	values := r.values()
 	for name, value := range p {
-		if own, ok := r.Parameters[name]; ok && own != value {
+		if own, ok := values[name]; ok && own != value {
 			return false
 		}
 	}
 	return true
 }
 
-// parametersFrom returns those parameters of a dependency's run that j declares.
+// parametersFrom returns the parameters by which j matches a dependency's run: those that j declares, and those that
+// come from further upstream.
 func (j *job) parametersFrom(r *Run) parameters {
 	values := parameters{}
-	for name, value := range r.Parameters {
-		if _, declared := j.Run.Parameters[name]; declared {
+	for name, value := range r.values() {
+		_, inherited := r.Inherited[name]
+		if _, declared := j.Run.Parameters[name]; declared || inherited {
 			values[name] = value
 		}
 	}
@@ -88,8 +129,12 @@ func (s *Scheduler) notifyDependents(r *run) {
 		if j, m := s.jobs[id], matches[id]; starting[id] && !s.awaitsOtherBranch(j, r.job, starting, m.values) {
 			s.setPending(j, s.pendingRuns(j), m.runs)
 			next := s.createRun(j, s.now)
-			next.After = m.runs
-			maps.Copy(next.Parameters, m.values)
+			s.setAfter(next, m.runs)
+			for _, name := range j.Run.parameterNames() {
+				if value, given := m.values[name]; given {
+					next.Parameters[name] = value
+				}
+			}
 		}
 	}
 }
@@ -159,22 +204,19 @@ func newestSuccess(runs []*Run, job string, values parameters) *Run {
 // whyParametersCannotPass returns why a dependent job must not run with the parameters of r, or "". A group's deployers
 // may choose the input only of jobs that they could have defined themselves.
 func (s *Scheduler) whyParametersCannotPass(r *run, j *job) string {
-	defaults := j.Run.defaults()
+	defaults, values := j.Run.defaults(), r.values()
 	for _, name := range j.Run.parameterNames() {
 		_, declared := r.spec().Parameters[name]
-		switch value, known := r.Parameters[name]; {
+		switch value, known := values[name]; {
 		case declared && !known:
 			return fmt.Sprintf("the parameter %s of run %s of %s was lost in the cluster's recovery: start a new run",
 				name, r.ID, r.Job)
-		case !declared || value == defaults[name]:
+		case !known || value == defaults[name]:
 			continue
 		}
-		allowed := s.controllingGroups(j.Job)
-		for _, group := range s.controllingGroups(r.template.def) {
-			if !slices.Contains(allowed, group) {
-				return fmt.Sprintf("run %s of %s may not set the parameter %s, because this job has access beyond the "+
-					"group %s: start a run with that value yourself", r.ID, r.Job, name, group)
-			}
+		if group := s.excludedGroup(r.template.def, j.Job); group != "" {
+			return fmt.Sprintf("run %s of %s may not set the parameter %s, because this job has access beyond the "+
+				"group %s: start a run with that value yourself", r.ID, r.Job, name, group)
 		}
 	}
 	return ""

@@ -135,7 +135,7 @@ func TestInputsListEveryItemAlsoAfterRetries(t *testing.T) {
 	w.settle()
 	w.report(w.running[2], finished)
 	w.settle()
-	want := []Input{{"a", 0, w.running[0], "a", "a", "part-*"}, {"a", 1, w.running[2], "a", "a", "part-*"}}
+	want := []Input{{"a", 0, w.running[0], "a", "a", "part-*", false}, {"a", 1, w.running[2], "a", "a", "part-*", false}}
 	expectInputs := func() {
 		t.Helper()
 		w.settle()
@@ -201,4 +201,62 @@ func TestResultsAreDeniedOnceTheReaderIsInAnotherGroup(t *testing.T) {
 	w.failOver()
 	_, err := w.s.Inputs(task)
 	expectInvalid(t, err, "/dependencies(0)/results")
+}
+
+func TestParametersPassThroughAJobThatDoesNotDeclareThem(t *testing.T) {
+	w := newRelatedWorld(t, daily("a", ""), dependent("middle", "a"), daily("join", "", "a", "middle"))
+	for _, day := range []string{"1", "2"} {
+		w.startDay("a", day)
+		w.finishDay("a", day)
+	}
+	w.failOver()
+	w.finishDay("middle", "")
+	var days []string
+	for _, r := range w.view("join").Runs {
+		days = append(days, r.Parameters["DAY"])
+		for _, ref := range r.After {
+			if got := w.s.finishedRun(ref).values()["DAY"]; got != r.Parameters["DAY"] {
+				t.Errorf("the run for day %s reads day %s of %s", r.Parameters["DAY"], got, ref.Job)
+			}
+		}
+	}
+	if slices.Sort(days); !slices.Equal(days, []string{"1", "2"}) {
+		t.Errorf("got runs for the days %v, want 1 and 2", days)
+	}
+}
+
+func TestGroupCannotPassAParameterThroughAnAdminsJob(t *testing.T) {
+	w := newRelatedWorld(t)
+	w.policy.Tenants = func() tenant.Directory { return tenant.Directory{Tenants: []string{"/lab"}} }
+	w.failOver()
+	w.create(daily("lab.a", `,"docker":{"image":"box"}`))
+	w.create(dependent("middle", "lab.a"))
+	w.create(daily("admin", "", "middle"))
+	w.startDay("lab.a", "1")
+	w.finishDay("lab.a", "1")
+	w.finishDay("middle", "")
+	if runs := w.view("admin").Runs; len(runs) != 1 || runs[0].Parameters["DAY"] != "today" {
+		t.Errorf("got %+v, want one run with the default", runs)
+	}
+}
+
+func TestOnlyTheFirstOfTasksThatStartTogetherMustHaveResults(t *testing.T) {
+	w := newRelatedWorld(t, daily("a", `,"count":2,"startTogether":true`), daily("b", "", "a"))
+	w.s.jobs["a"].history.Runs = []*Run{{ID: "1", Job: "a", Result: Success, Tasks: []Task{{Status: Success}, {Number: 1, Status: Success}}}}
+	w.start("b")
+	if in, err := w.s.Inputs(w.view("b").Runs[0].Tasks[0].ID); err != nil || in.Items[0].Optional || !in.Items[1].Optional {
+		t.Errorf("got %+v, %v", in, err)
+	}
+}
+
+func TestSharingAGroupVolumeWithADependencyGetsAWarning(t *testing.T) {
+	const volume = `"volumes":[{"containerPath":"/data","groupVolume":"work","mode":"RW"}],"docker":{"image":"box"}`
+	const pinned = `,"placement":{"constraints":[{"attribute":"hostname","operator":"IS","value":"a"}]}`
+	w := newRelatedWorld(t, definition("lab.a", volume))
+	for fields, want := range map[string]bool{volume: true, volume + pinned: false, withDay: false} {
+		j, _ := w.parse(definition("lab.b", fields+` / "dependencies":[{"id":"lab.a"}]`))
+		if got := w.s.SharedVolumeWarning(j); (got != "") != want {
+			t.Errorf("%s: got the warning %q", fields, got)
+		}
+	}
 }

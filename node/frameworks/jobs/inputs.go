@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/node/frameworks/app"
 	"muster/offers/registry/gate"
 	"muster/offers/tenant"
 )
@@ -29,6 +30,9 @@ type Input struct {
 	Agent   string `json:"agent"`
 	Host    string `json:"host"`
 	Pattern string `json:"pattern"` // see Dependency.Results
+
+	// Optional is set for tasks that have started together, except the first, which often writes the only result.
+	Optional bool `json:"optional,omitempty"`
 }
 
 func (j *Job) readsResults() bool {
@@ -58,6 +62,24 @@ func (s *Scheduler) checkResults(def *Job) error {
 		}
 	}
 	return nil
+}
+
+// SharedVolumeWarning returns a warning if a job probably expects a dependency's files in a group volume, or "".
+func (s *Scheduler) SharedVolumeWarning(def *Job) string {
+	namesNode := func(c Constraint) bool { return c.Attribute == "hostname" && c.Value != "" }
+	if p := def.Run.Placement; p != nil && slices.ContainsFunc(p.Constraints, namesNode) {
+		return ""
+	}
+	for _, d := range def.Dependencies {
+		for _, v := range def.Run.Volumes {
+			same := func(other app.Volume) bool { return v.GroupVolume != "" && other.GroupVolume == v.GroupVolume }
+			if parent := s.jobs[d.ID]; parent != nil && d.Results == "" && slices.ContainsFunc(parent.Run.Volumes, same) {
+				return fmt.Sprintf("each node has its own group volume %s, so this job can miss files of %s: "+
+					"write them to $MESOS_SANDBOX, and select them with the dependency's field results", v.GroupVolume, d.ID)
+			}
+		}
+	}
+	return ""
 }
 
 // groupsOf returns the tenants that contain a job.
@@ -127,7 +149,8 @@ func (s *Scheduler) Inputs(task string) (Inputs, error) {
 		}
 		for _, number := range slices.Sorted(maps.Keys(latest)) {
 			t := latest[number]
-			all.Items = append(all.Items, Input{d.ID, number, t.ID, t.Agent, t.Host, d.Results})
+			optional := number > 0 && s.jobs[d.ID].Run.StartTogether
+			all.Items = append(all.Items, Input{d.ID, number, t.ID, t.Agent, t.Host, d.Results, optional})
 		}
 	}
 	return all, nil

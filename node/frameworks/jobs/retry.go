@@ -35,7 +35,8 @@ func (s *Scheduler) Retry(now time.Time, id, run string) (Run, error) {
 		s.markChanged(old)
 	}
 	r := s.createRun(j, s.now)
-	r.RetryOf, r.After = run, after
+	r.RetryOf = run
+	s.setAfter(r, after)
 	maps.Copy(r.Parameters, past.Parameters)
 	for _, t := range past.Tasks {
 		if t.Status == Success && t.Number < r.Count && !j.Run.StartTogether {

@@ -31,8 +31,9 @@ type Run struct {
 	RetryOf   string    `json:"retryOf,omitempty" since:"0"` // the ID of the run whose items this one repeats
 	Items     Items     `json:"-"`
 
-	Parameters map[string]string `json:"parameters,omitempty"`      // includes the defaults; never modified
-	After      []RunRef          `json:"after,omitempty" since:"0"` // the runs of the dependencies; never modified
+	Parameters map[string]string `json:"parameters,omitempty"`          // includes the defaults; never modified
+	After      []RunRef          `json:"after,omitempty" since:"0"`     // the runs of the dependencies; never modified
+	Inherited  map[string]string `json:"inherited,omitempty" since:"0"` // their parameters, declared or not; never modified
 
 	StartUntil   time.Time `json:"startUntil,omitzero"`   // the run fails if no task is launched by this time
 	RestartUntil time.Time `json:"restartUntil,omitzero"` // deadline for restarting failed tasks

@@ -70,13 +70,13 @@ func (a *Advice) note(sentence string) { a.Notes = append(a.Notes, sentence) }
 
 func (a *Advice) reportShortages(def *app.App, d workload.Day) {
 	if d.WaitedForCPUs() && !def.Revocable {
-		a.note("It has waited for CPUs, which counts as demand, so cpus is not lowered.")
+		a.note("It has waited for CPUs, which counts as demand.")
 		if d.ShortOfCPUs(def.CPUs) {
 			a.ShortOf = append(a.ShortOf, "cpus")
 		}
 	}
 	if d.RereadMem > 0 {
-		a.note("It has reread files from disk for lack of memory, which counts as demand, so mem is not lowered.")
+		a.note("It has reread files from disk for lack of memory, which counts as demand.")
 	}
 	if d.ShortOfMem(def.Mem) {
 		a.ShortOf = append(a.ShortOf, "mem")

@@ -49,6 +49,9 @@ func (r *request) parseJob() (*jobs.Job, []jobs.Schedule, error) {
 	if job.Run.IgnoresCmd() {
 		r.warnings = append(r.warnings, "run.cmd is ignored: without an image, run.args takes precedence")
 	}
+	if warning := r.scheduler.SharedVolumeWarning(job); warning != "" {
+		r.warnings = append(r.warnings, warning)
+	}
 	if sent == nil {
 		return job, nil, nil
 	}

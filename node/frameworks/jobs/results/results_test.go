@@ -199,6 +199,12 @@ func TestFetchFailsIfAnyItemIsMissing(t *testing.T) {
 	}
 }
 
+func TestOptionalInputMayBeMissing(t *testing.T) {
+	if err := pack(io.Discard, t.TempDir(), input{Pattern: "out/model.pt", Optional: true}); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestOnlyTheTasksNodeGetsItsInputs(t *testing.T) {
 	c := newCluster(t)
 	if l, err := c.nodes["b"].requestList(t.Context(), "reader", "a"); err != nil || len(l.ByPeer) != 1 {

@@ -85,26 +85,26 @@ func (s *Service) sendInput(ctx context.Context, out io.Writer, in input, entry 
 			return err
 		}
 	}
-	err = pack(out, dir, in.Pattern)
+	err = pack(out, dir, in)
 	if _, gone := find(); gone != nil { // files may have vanished before they were listed
 		return errDeleted
 	}
 	return err
 }
 
-// pack writes a tar archive of the files and directories in a sandbox that match a pattern.
-func pack(w io.Writer, sandbox, pattern string) error {
+// pack writes a tar archive of the files and directories in a sandbox that match an input's pattern.
+func pack(w io.Writer, sandbox string, in input) error {
 	root, err := os.OpenRoot(sandbox)
 	if err != nil {
 		return err
 	}
 	defer root.Close()
 	archive := tar.NewWriter(w)
-	matches, err := packMatches(archive, root, path.Dir(pattern), path.Base(pattern))
-	if matches == 0 && (err == nil || errors.Is(err, os.ErrNotExist)) {
-		return fmt.Errorf("%q is not in its sandbox: write results to $MESOS_SANDBOX", pattern)
-	}
-	if err != nil {
+	matches, err := packMatches(archive, root, path.Dir(in.Pattern), path.Base(in.Pattern))
+	switch missing := matches == 0 && (err == nil || errors.Is(err, os.ErrNotExist)); {
+	case missing && !in.Optional:
+		return fmt.Errorf("%q is not in its sandbox: write results to $MESOS_SANDBOX", in.Pattern)
+	case !missing && err != nil:
 		return err
 	}
 	return archive.Close()
