@@ -41,7 +41,7 @@ type Sample struct {
 	MemTotal, MemRSS, MemCache       uint64 // bytes, from cgroup files
 	MemWorkingSet, MemLimit, MemSwap uint64
 	MemMapped, MemUnevictable        uint64 // bytes of memory-mapped files; bytes that cannot be reclaimed
-	MemRefaulted                     uint64 // bytes of files read again after their eviction from the cache; 0 on older kernels
+	MemRefaulted                     uint64 // bytes of files reread after leaving the cache; 0 on older kernels
 	MemTotalPeak                     uint64 // the kernel's record of the highest MemTotal; 0 on cgroup v2 before Linux 5.19
 	// Page faults as of the memory values. On cgroup v1, those of huge pages are counted for the whole machine.
 	MemFaults, MemHugeFaults uint64

@@ -52,7 +52,8 @@ var (
 
 // GroupShares is a default of edition 2.
 var GroupShares = &Default{
-	Summary: "Groups share the nodes by weight, nodes are held for their waiting tasks, and job priorities apply within a group",
+	Summary: "Groups share the nodes by weight, nodes are held for their waiting tasks, and job priorities apply " +
+		"within a group",
 }
 
 // RelatedTasks is a default of edition 2.

@@ -29,7 +29,8 @@ func (a *Allocator) RecoverOffer(now time.Time, o Offer, refuse *time.Duration) 
 			continue
 		}
 		freed := a.reclaim(c, ag, r.AllocatedTo(role))
-		if by := c.queue(o.Group); by.group == o.Group && refuse != nil && f.known && f.active && c.subscribed && !freed.Empty() {
+		by := c.queue(o.Group) // a queue that has been removed needs no filter
+		if by.group == o.Group && refuse != nil && f.known && f.active && c.subscribed && !freed.Empty() {
 			a.refuse(by, ag, freed.Unallocate(), *refuse)
 		}
 		a.updateClient(c)

@@ -74,7 +74,7 @@ func (a *Allocator) holdCandidates(c *client) (all []holdCandidate) {
 	return append(all, a.sampleCandidates(c, missing)...)
 }
 
-// sampleCandidates returns random agents that are not held: holdSample of them, or more to have room for a number of tasks.
+// sampleCandidates returns random agents that are not held: holdSample, or more to have room for the tasks.
 func (a *Allocator) sampleCandidates(c *client, tasks int) (all []holdCandidate) {
 	first := a.rand.IntN(len(a.list) + 1)
 	for i := range a.list {

@@ -120,7 +120,7 @@ func (a *Allocator) updateHolds() {
 	}
 }
 
-// detachExtraHolds removes the extra holds from their agents, because they must not keep a client from getting its first.
+// detachExtraHolds removes the extra holds from their agents, so that they keep no client from getting its first.
 func detachExtraHolds(clients []*client) map[*agent]*hold {
 	all := map[*agent]*hold{}
 	for _, c := range clients {

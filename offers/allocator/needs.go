@@ -137,8 +137,8 @@ func (a *Allocator) setWaiting(c *client, needs []Need) (changed bool) {
 }
 
 func sameNeed(x, y Need) bool {
-	return x.Resources.Equal(y.Resources) && x.Tasks == y.Tasks && x.Backlog == y.Backlog && x.OnePerAgent == y.OnePerAgent &&
-		slices.Equal(x.Agents, y.Agents)
+	return x.Resources.Equal(y.Resources) && x.Tasks == y.Tasks && x.Backlog == y.Backlog &&
+		x.OnePerAgent == y.OnePerAgent && slices.Equal(x.Agents, y.Agents)
 }
 
 // updateRequestedNeed makes a framework's first request its need, if the cluster shares by group.

@@ -145,8 +145,8 @@ func (c *client) pathThrough(parent *role) []*item {
 	return path
 }
 
-// SetWeight sets the weight of a role or group. When it is compared with its siblings, its share is divided by the weight. The
-// default weight is 1. Weights that are not positive are ignored.
+// SetWeight sets the weight of a role or group. When it is compared with its siblings, its share is divided by the
+// weight. The default weight is 1. Weights that are not positive are ignored.
 func (a *Allocator) SetWeight(now time.Time, name string, weight float64) {
 	a.advanceClock(now)
 	if !(weight > 0) {

@@ -117,7 +117,8 @@ func (c *Cluster) After(d time.Duration, fire func()) *timers.Timer {
 // RecoverOffered is like RecoverResources for the unused resources of an offer.
 func (c *Cluster) RecoverOffered(o *Offer, r resource.Set, refuse *time.Duration) {
 	if !r.Empty() {
-		c.Allocator.RecoverOffer(c.Now, allocator.Offer{Framework: o.Framework.ID, Agent: o.Agent.ID, Resources: r, Group: o.Group}, refuse)
+		unused := allocator.Offer{Framework: o.Framework.ID, Agent: o.Agent.ID, Resources: r, Group: o.Group}
+		c.Allocator.RecoverOffer(c.Now, unused, refuse)
 	}
 }
 

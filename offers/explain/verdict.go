@@ -26,7 +26,7 @@ var reasonPhrases = map[string]string{
 	allocator.NotRequested.String():         "skipped for not matching its REQUEST call",
 	allocator.OfferLimitReached.String():    "withheld until it responds to an offer, because it let one expire",
 	allocator.OtherPool.String():            "in a node pool that it does not select",
-	allocator.HeldForWaitingTask.String():   "held for a waiting task of a team below its fair share (see `muster group list`)",
+	allocator.HeldForWaitingTask.String():   "held for another waiting task (see `muster group list`)",
 	allocator.GroupQuotaLimited.String():    "withheld by the quota of its group (see `muster group list`)",
 }
 

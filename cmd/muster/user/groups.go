@@ -140,7 +140,9 @@ func listGroupsCommand() *cobra.Command {
 }
 
 // existingGroupCommand returns a command whose argument is a group that the given query lists.
-func existingGroupCommand(verb, short, query string, run func(*cobra.Command, *client.Client, tenant.Status) error) *cobra.Command {
+func existingGroupCommand(
+	verb, short, query string, run func(*cobra.Command, *client.Client, tenant.Status) error,
+) *cobra.Command {
 	return cli.Command(verb+" GROUP", short, cli.ExactlyOneArg("GROUP"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			g, found, err := fetchGroup(c, nodes, args[0], query)

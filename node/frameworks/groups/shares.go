@@ -15,7 +15,9 @@ import (
 
 // withShares adds the fair shares to a list of groups, and the visible groups without settings that have deployers or
 // tasks.
-func (f *Feature) withShares(ctx context.Context, list []tenant.Status, visible func(string) bool) ([]tenant.Status, error) {
+func (f *Feature) withShares(
+	ctx context.Context, list []tenant.Status, visible func(string) bool,
+) ([]tenant.Status, error) {
 	demand, err := f.cfg.Demand(ctx)
 	if err != nil {
 		return nil, err
@@ -39,13 +41,15 @@ func (f *Feature) withShares(ctx context.Context, list []tenant.Status, visible 
 	}
 	for id, c := range byName {
 		if _, listed := tenants.Settings[id]; !listed && id != tenant.Ungrouped && strings.HasPrefix(id, "/") && visible(id) {
-			list = append(list, tenant.Status{Settings: tenant.Settings{ID: id}, Used: tenant.AmountsOf(c.Used).ByName(), Implicit: true})
+			used := tenant.AmountsOf(c.Used).ByName()
+			list = append(list, tenant.Status{Settings: tenant.Settings{ID: id}, Used: used, Implicit: true})
 		}
 	}
 	for i, g := range list {
 		c := byName[g.ID]
 		c.Name, c.Weight = g.ID, g.ShareWeight()
-		list[i].Share = &tenant.Share{Used: c.Share, Fair: competitors.FairShare(c), Waiting: f.waitOf(g.Settings, c, waiting[g.ID])}
+		wait := f.waitOf(g.Settings, c, waiting[g.ID])
+		list[i].Share = &tenant.Share{Used: c.Share, Fair: competitors.FairShare(c), Waiting: wait}
 	}
 	slices.SortFunc(list, func(a, b tenant.Status) int { return cmp.Compare(a.ID, b.ID) })
 	return list, nil

@@ -9,7 +9,7 @@ import (
 )
 
 // Offers normally arrive one agent at a time. That is not enough to start all tasks of a run together, or to decide
-// which agents to keep free for a run. While an owner has such runs waiting, its offers are collected and used in rounds.
+// which agents to keep free for a run. While an owner has such runs waiting, its offers are used in rounds.
 // Only one owner collects at a time, so that two never each hold a part of what they need.
 
 const (

@@ -35,7 +35,7 @@ func (s *Scheduler) placer(now time.Time, sv *Service, b *placement.Batch) place
 	return placer{sv, &s.parts, now, b}
 }
 
-// place starts tasks on the offers for one group or for all, the longest-waiting service first, and declines the remaining offers.
+// place starts tasks on the offers for one group or for all, the longest-waiting service first, and declines the rest.
 func (s *Scheduler) place(now time.Time, offers []*mesos.Offer) {
 	b := placement.NewBatch(now, offers, s.driver.Rand())
 	b.ExcludeOutdated(s.policy)
