@@ -38,6 +38,7 @@ type holdState struct {
 	complete bool                           // at the last update, all held resources were free
 	offered  map[string]resource.Quantities // by agent ID, the holds that became offers since the last update
 	avoided  map[string]bool                // IDs of the agents whose held resources the client did not use
+	progress *progress
 	backoff  moment
 	retryAt  moment
 }
@@ -112,11 +113,21 @@ func (a *Allocator) updateHolds() {
 	})
 	slices.SortStableFunc(order, func(x, y *client) int { return cmp.Compare(x.waiting.servedAt, y.waiting.servedAt) })
 	extra := detachExtraHolds(order)
+	accounts := map[*role]*holdAccount{}
 	for _, c := range order {
-		a.setHolds(c, a.planHolds(c))
+		top := c.under.top()
+		if accounts[top] == nil {
+			accounts[top] = &holdAccount{deficit: deficits[top.name]}
+		}
+		var plan []holdCandidate
+		if accounts[top].admits(a, c) {
+			plan = a.planHolds(c)
+		}
+		a.setHolds(c, plan)
+		accounts[top].count(a, c)
 	}
 	for _, c := range order {
-		a.renewExtraHolds(c, deficits[c.under.top().name], extra)
+		a.renewExtraHolds(c, accounts[c.under.top()], extra)
 	}
 }
 
@@ -133,14 +144,17 @@ func detachExtraHolds(clients []*client) map[*agent]*hold {
 
 // renewExtraHolds holds agents for further single tasks, in proportion to the deficit. With one hold at a time, a group
 // with large tasks would not start them as fast as they finish.
-func (a *Allocator) renewExtraHolds(c *client, deficit float64, detached map[*agent]*hold) {
+func (a *Allocator) renewExtraHolds(c *client, acc *holdAccount, detached map[*agent]*hold) {
 	w, count := c.waiting, 0
 	if n := &w.needs[0]; len(w.held) > 0 && n.Tasks == 1 {
-		count = int(min(float64(n.Backlog-1), holdsPerMissingTask*deficit/n.Resources.DominantShare(&a.ordinary)))
+		count = int(min(float64(n.Backlog-1), holdsPerMissingTask*acc.deficit/n.Resources.DominantShare(&a.ordinary)))
 	}
 	earlier := w.extra
 	w.extra = nil
 	for _, p := range a.planExtraHolds(c, max(count, 0), earlier) {
+		if !acc.addExtra(a, p.agent, w.needs[0].Resources) {
+			continue
+		}
 		h := detached[p.agent]
 		if h == nil || h.client != c {
 			h = newHold(c, p.agent, 1)
@@ -159,11 +173,10 @@ func newHold(c *client, ag *agent, tasks int) *hold {
 	return &hold{client: c, tasks: tasks, amount: amount, missing: amount.Sub(chargeable(&ag.available))}
 }
 
-// mayHold reports whether the quotas allow a client's first need, and whether the client responds to offers.
+// mayHold reports whether a client's role has the quota for its first need, and whether the client can get offers.
 func (c *client) mayHold() bool {
 	n, b := &c.waiting.needs[0], c.framework.budget
-	all := n.Resources.Times(n.Tasks)
-	return !c.framework.mute && c.role.quotaRemaining().Contains(all) && (b == nil || !b.Paused && b.Ordinary.Contains(all))
+	return !c.framework.mute && (b == nil || !b.Paused) && c.role.quotaRemaining().Contains(n.Resources.Times(n.Tasks))
 }
 
 // setHolds makes a client hold the planned agents, and no others.
@@ -193,7 +206,9 @@ func (a *Allocator) setHolds(c *client, plan []holdCandidate) {
 
 func (a *Allocator) releaseHolds(c *client) {
 	for _, ag := range c.waiting.extra {
-		ag.hold = nil
+		if ag.hold != nil && ag.hold.client == c { // during an update, extra holds are detached
+			ag.hold = nil
+		}
 		a.touch(ag)
 	}
 	c.waiting.extra = nil

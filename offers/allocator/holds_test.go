@@ -106,6 +106,27 @@ func TestHoldKeepsThePortsForItsClient(t *testing.T) {
 	}
 }
 
+func TestRequestsOfAGroupHoldOneAgentBeyondItsDeficitOrQuota(t *testing.T) {
+	for _, c := range []struct {
+		weight float64
+		quota  string
+	}{{1, "cpus:100"}, {100, "cpus:4"}} {
+		a := newFullAgent(t, FiniteTasks)
+		a.AddAgent(a.now, "b", AgentOptions{Total: mustParse(t, "cpus:4")}, []Usage{{"jobs", mustParse(t, "cpus:4").Allocate("*")}})
+		a.SetNeeds(a.now, "jobs", []Need{a.need("/lab", 5)})
+		a.SetWeight(a.now, "/etl", c.weight)
+		for _, id := range []string{"f", "g"} {
+			a.AddFramework(a.now, id, FrameworkOptions{Roles: []string{"*"}, Active: true, Confined: true, Group: "/etl"})
+			a.Request(a.now, id, []Request{{Resources: mustParse(t, "cpus:3")}})
+		}
+		q := mustParse(t, c.quota).Quantities()
+		a.SetBudget([]string{"f", "g"}, Budget{Ordinary: q.Bound(q)})
+		if a.tick(); (a.agents["a"].hold == nil) == (a.agents["b"].hold == nil) {
+			t.Errorf("%+v: got %+v, want one held agent", c, a.Shares())
+		}
+	}
+}
+
 func TestNoHoldWaitsForServices(t *testing.T) {
 	a := newFullAgent(t, LongRunningTasks)
 	a.SetNeeds(a.now, "jobs", []Need{a.need("/etl", 2)})

@@ -130,7 +130,9 @@ func (a *Allocator) setWaiting(c *client, needs []Need) (changed bool) {
 		c.waiting, a.waiting = nil, slices.DeleteFunc(a.waiting, func(other *client) bool { return other == c })
 	case !w.needs[0].Resources.Equal(needs[0].Resources) || w.needs[0].Tasks != needs[0].Tasks:
 		a.releaseHolds(c)
-		w.holdState = holdState{}
+		if w.avoided, w.progress = nil, nil; c.base != nil { // a framework must not escape its backoff in this way
+			w.holdState = holdState{}
+		}
 	}
 	w.needs = needs
 	return true

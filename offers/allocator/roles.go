@@ -19,6 +19,8 @@ type role struct {
 	quota    quota
 	usage    groupUsage
 
+	overdraftUntil moment // of a top-level node: until when it gets no new holds beyond its deficit
+
 	overrides int // number of clients in the subtree that have their own minimum offer size
 	users     int // reference count: clients, child roles, reservations, a quota and a weight
 }

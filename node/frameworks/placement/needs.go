@@ -3,6 +3,7 @@ package placement
 import (
 	"math/bits"
 	"slices"
+	"sort"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -108,7 +109,7 @@ func (n *Needs) describe(p Policy, all []Waiting) (needs []*reportedNeed) {
 		} else {
 			needs, byQueue[q] = append(needs, need), append(byQueue[q], need)
 		}
-		backlog[need] += w.Backlog
+		backlog[need] += p.backlogWithinQuota(w)
 	}
 	for _, need := range needs {
 		// Round down to a power of two, so that most launches do not change the report.
@@ -131,6 +132,12 @@ func (p Policy) lacksOnlyResources(w Waiting) bool {
 	group, _ := p.QuotaOf(w.Path)
 	return p.CheckRole(w.App.Role) == nil && checkBounded(group, w.App) == nil &&
 		group.CheckQuota(p.Ledger.UsedWithoutRevocable(group.ID), QuotaCost(w.App).Times(w.Tasks)) == nil
+}
+
+func (p Policy) backlogWithinQuota(w Waiting) int {
+	group, _ := p.QuotaOf(w.Path)
+	used := p.Ledger.UsedWithoutRevocable(group.ID)
+	return sort.Search(w.Backlog, func(n int) bool { return group.CheckQuota(used, QuotaCost(w.App).Times(n+1)) != nil })
 }
 
 // newNeed returns nil if the tasks request nothing, or if none of the nodes suits them.

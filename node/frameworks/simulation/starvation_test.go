@@ -115,6 +115,27 @@ func TestServicesWithManyInstancesStopAtTheirShare(t *testing.T) {
 	}
 }
 
+func TestHoldsBehindEndlessTasksLeaveOtherGroupsTheirShare(t *testing.T) {
+	const spread = `,"placement":{"constraints":[{"attribute":"hostname","operator":"UNIQUE"}]}`
+	for more, want := range map[string]float64{`,"startTogether":true`: 0.88, "": 0.5} {
+		w := newSharedWorld(1, 6, 4)
+		w.startSweep("etl.endless", 6, 1, 1000*time.Hour, spread)
+		w.startSweep("lab.sweep", 10_000, 1, itemTime/2, "")
+		w.advance(itemTime)
+		w.startSweep("etl.large", 6, 4, itemTime, more)
+		const seconds, capacity = 1500, 18
+		used := 0.0
+		for range seconds {
+			w.advance(time.Second)
+			cpus, _ := w.runningByGroup()
+			used += cpus["lab"]
+		}
+		if got := used / seconds / capacity; got < want {
+			t.Errorf("%q: the sweep has used %.2f of the remaining CPUs, want %v", more, got, want)
+		}
+	}
+}
+
 func TestTaskThatFitsNowhereHoldsNoNode(t *testing.T) {
 	w := newFullWorld(1, "")
 	w.startSweep("etl.huge", 1, 3, itemTime, "")
