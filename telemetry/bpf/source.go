@@ -9,18 +9,20 @@ import (
 	"maps"
 	"math"
 	"os"
+	"runtime"
 	"slices"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/cilium/ebpf"
+	"golang.org/x/sys/unix"
 
 	"muster/telemetry"
 	"muster/telemetry/cgroup"
 )
 
-// filesBudget limits the time that one Read spends on cgroup files. At one Read per second, the limit keeps the total
+// filesBudget limits the CPU time that one Read spends on cgroup files. At one Read per second, it keeps the total
 // cost of measuring at about 1 % of a CPU. Each Read starts with the containers whose files were read longest ago.
 const filesBudget = 8 * time.Millisecond
 
@@ -419,16 +421,25 @@ func (n *container) hasFileSample() bool { return !n.files.At.IsZero() }
 // refreshFiles reads the containers' cgroup files, least recently read first, until filesBudget is used up.
 func (s *Source) refreshFiles() {
 	queue := slices.SortedFunc(maps.Values(s.all), func(a, b *container) int { return a.readAt.Compare(b.readAt) })
-	began := time.Now()
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	began := threadCPUTime()
 	for _, n := range queue {
 		if n.gone {
 			continue
 		}
 		s.readFiles(n)
-		if n.readAt.Sub(began) > filesBudget {
+		if threadCPUTime()-began > filesBudget {
 			return
 		}
 	}
+}
+
+// threadCPUTime does not advance while the thread waits for a CPU, so a busy machine gets fresh readings too.
+func threadCPUTime() time.Duration {
+	var t unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t) // fails only for an invalid clock or address
+	return time.Duration(t.Nano())
 }
 
 func (s *Source) readFiles(n *container) {
