@@ -58,6 +58,12 @@ func (w *waiting) fits(ag *agent, free resource.Quantities) bool {
 	return false
 }
 
+// wants reports whether a queue takes the given resources of an agent without a hold. In a named role it never does,
+// because its base has the same place in the DRF order, and must see all that the role's quota has left.
+func (q *client) wants(ag *agent, free resource.Quantities) bool {
+	return tenant.IsDefaultRole(q.role.name) && q.waiting.fits(ag, free)
+}
+
 // SetNeeds replaces the needs of a built-in scheduler. Those of each group and role are in order of urgency.
 func (a *Allocator) SetNeeds(now time.Time, id string, needs []Need) {
 	a.advanceClock(now)
@@ -182,7 +188,7 @@ func (r *run) applyNeeds(c *client, v *view) (*view, Reason) {
 	}
 	free := v.set.NonRevocable().Quantities()
 	for _, q := range c.queues {
-		if q.in == nil || !q.waiting.fits(ag, free) && (ag.hold == nil || ag.hold.client != q) {
+		if q.in == nil || !q.wants(ag, free) && (ag.hold == nil || ag.hold.client != q) {
 			continue
 		}
 		if _, why := r.evaluate(q); why == OfferDue {
@@ -201,7 +207,7 @@ func (r *run) applyNeeds(c *client, v *view) (*view, Reason) {
 			return v, HeldForWaitingTask
 		}
 	}
-	if c.base != nil && !c.waiting.fits(ag, free) {
+	if c.base != nil && !c.wants(ag, free) {
 		return v, NotRequested
 	}
 	return v, OfferDue

@@ -136,7 +136,8 @@ func (g *generator) job(id string) body {
 	b := body{"id": raw("%q", id), "run": must(json.Marshal(run))}
 	parents := slices.DeleteFunc(slices.Clone(g.jobs), func(other string) bool { return other == id || g.oneIn(3) })
 	if len(parents) > 0 && (id != "job1" || g.oneIn(2)) {
-		b["dependencies"] = raw(`[{"id":"%s"}]`, strings.Join(parents, `"},{"id":"`))
+		results := pick(g, "", "", `,"results":"out"`)
+		b["dependencies"] = raw(`[{"id":"%s"%s}]`, strings.Join(parents, `"},{"id":"`), results)
 	} else if g.oneIn(3) {
 		schedule := body{"id": raw(`"s"`), "cron": raw(`"* * * * *"`)}
 		g.addOptions(schedule, scheduleOptions, scheduleMistakes)
