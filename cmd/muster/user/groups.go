@@ -28,7 +28,7 @@ func groupPath(id string) string { return (&url.URL{Path: tenant.Path + id}).Esc
 // withShares is the query that adds fair shares to the list of groups, and the active groups without settings.
 const withShares = "?shares=true"
 
-// fetchGroup returns the status of the group that an argument names. If it is not listed, that holds only its ID.
+// fetchGroup returns the status of the group that an argument names, and whether it has settings.
 func fetchGroup(c *cobra.Command, nodes *client.Client, arg, query string) (g tenant.Status, found bool, err error) {
 	if g.ID = canonicalGroup(arg); g.ID == "" {
 		return g, false, errors.New("the root group cannot have settings: name a group such as /shop")
@@ -36,7 +36,7 @@ func fetchGroup(c *cobra.Command, nodes *client.Client, arg, query string) (g te
 	var list []tenant.Status
 	err = nodes.GetJSON(c.Context(), tenant.Path+query, &list)
 	if at := slices.IndexFunc(list, func(s tenant.Status) bool { return s.ID == g.ID }); at >= 0 {
-		return list[at], true, err
+		return list[at], !list[at].Implicit, err
 	}
 	return g, false, err
 }
@@ -139,7 +139,7 @@ func listGroupsCommand() *cobra.Command {
 	return c
 }
 
-// existingGroupCommand returns a command whose argument is a group that the given query lists.
+// existingGroupCommand returns a command whose argument is a group that has settings.
 func existingGroupCommand(
 	verb, short, query string, run func(*cobra.Command, *client.Client, tenant.Status) error,
 ) *cobra.Command {
