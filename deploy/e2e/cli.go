@@ -3,12 +3,14 @@ package e2e
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -18,6 +20,15 @@ import (
 // TryCLI runs a muster command. A returned error includes its standard error.
 func TryCLI(args ...string) ([]byte, error) {
 	return testbed.Run(context.Background(), Binary, args...)
+}
+
+// UnlessKilled returns the error of a `muster exec` whose command ends the task that it runs in. As in Docker, the
+// command is killed with the task unless it exits first, so SIGKILL is not an error.
+func UnlessKilled(err error) error {
+	if exit := new(exec.ExitError); errors.As(err, &exit) && exit.ExitCode() == 128+int(syscall.SIGKILL) {
+		return nil
+	}
+	return err
 }
 
 // CLI runs a muster command that must succeed, and returns its output.

@@ -30,13 +30,14 @@ func TestRecoveryAdoptsJobRunAndHoldsOneTimeService(t *testing.T) {
 			return err == nil && strings.Contains(string(out), want)
 		})
 	}
-	define("service", `{"id": "/seed", "restartPolicy": "on-failure", "cmd": "until rm stop; do sleep 1; done; sleep 1"}`)
+	define("service", `{"id": "/seed", "restartPolicy": "on-failure", "cmd": "until rm stop; do sleep 1; done"}`)
 	define("job", `[{"id": "first", "run": {"cpus": 0.1, "mem": 32, "cmd": "true"}},
 		{"id": "later", "run": {"cpus": 0.1, "mem": 32, "cmd": "echo began; sleep 20"}}]`)
 	e2e.CLI(t, "job", "start", "first") // the snapshot must have the framework
 	awaitOutput("succeeded", "job", "list")
 	e2e.CLI(t, "cluster", "snapshot", "save", snapshot)
-	e2e.CLI(t, "task", "exec", "seed", "--", "touch", "stop")
+	_, err := e2e.TryCLI("task", "exec", "seed", "--", "touch", "stop")
+	e2e.NoError(t, e2e.UnlessKilled(err))
 	awaitOutput("exited", "service", "list")
 	e2e.CLI(t, "job", "start", "later")
 	awaitOutput("began", "job", "logs", "later")

@@ -55,7 +55,7 @@ schedules: [{id: nightly, cron: "30 2 * * *", timezone: Europe/Berlin}]
 	for _, task := range run.ActiveRuns[0].Tasks {
 		e2e.Await(t, "the daemons to restart", func() bool {
 			_, err := e2e.TryCLI("exec", "--api", other.API(), task.ID, "--", "touch", "go")
-			return err == nil
+			return e2e.UnlessKilled(err) == nil
 		})
 	}
 	var done struct {

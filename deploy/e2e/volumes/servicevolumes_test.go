@@ -141,7 +141,8 @@ run:
 		t.Errorf("the old instance must serve until its replacement is healthy: %+v", s)
 	}
 	openGate(d.Service("web").Tasks[1].ID)
-	openGate(runs[0].Tasks[0].ID)
+	_, err := e2e.TryCLI("exec", "--api", d.API(), runs[0].Tasks[0].ID, "--", "touch", "gate")
+	e2e.NoError(t, e2e.UnlessKilled(err))
 	run("drain", old.Host, "--wait")
 	if s := d.Service("web"); len(s.Tasks) != 1 || s.Tasks[0].Host == old.Host || s.Healthy != 1 {
 		t.Errorf("wrong service status after the drain: %+v", s)
