@@ -29,17 +29,19 @@ func (m *Map) GroupOf(workload string) (id string, settings Group) {
 	return "", Group{}
 }
 
-// JobTask is a task of a job in an isolated group or in Compose networks. It has no name and no virtual IP.
+// JobTask is a task of a job or framework that access rules or Compose networks concern. It has no name and no virtual
+// IP.
 type JobTask struct {
 	Backend
 	Path  string `json:"path"`  // /shop/backup for the job shop.backup
 	Group string `json:"group"` // the isolated group, if any
 
+	Allowed bool     `json:"allowed,omitempty"` // as in Service
 	Compose *Compose `json:"compose,omitempty"`
 }
 
 // Workloads returns everything that access rules apply to, in a stable order: the services, and an unnamed Service for
-// each job of an isolated group.
+// each job that is isolated or allowed.
 func (m *Map) Workloads() []*Service {
 	all := make([]*Service, 0, len(m.Services))
 	for _, name := range slices.Sorted(maps.Keys(m.Services)) {
@@ -48,12 +50,15 @@ func (m *Map) Workloads() []*Service {
 	jobs := map[string]*Service{}
 	for _, id := range slices.Sorted(maps.Keys(m.JobTasks)) {
 		t := m.JobTasks[id]
-		if t.Group == "" {
+		if t.Group == "" && !t.Allowed {
 			continue
 		}
 		if jobs[t.Path] == nil {
-			jobs[t.Path] = &Service{ID: t.Path, AllowFrom: []string{t.Group}}
+			jobs[t.Path] = &Service{ID: t.Path}
 			all = append(all, jobs[t.Path])
+		}
+		if t.Group != "" {
+			jobs[t.Path].AllowFrom = []string{t.Group}
 		}
 		jobs[t.Path].Backends = append(jobs[t.Path].Backends, t.Backend)
 	}

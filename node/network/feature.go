@@ -45,6 +45,8 @@ type Config struct {
 	Users   *users.Replica
 	Locator link.LeaderLocator
 	Agent   interface{ State() *state.Agent }
+	// AllowsJobs reports whether the cluster has the default versions.AllowedJobs.
+	AllowsJobs func() bool
 	// SyncCertificates exchanges an ingress node's certificates with the leader.
 	SyncCertificates func(context.Context, certs.Request) (certs.Response, error)
 	Log              *slog.Logger
@@ -104,6 +106,7 @@ func New(cfg Config) (*Feature, error) {
 	}
 	f.leader = NewLeader(Cluster{
 		Terms: cfg.Terms, Views: cfg.Views, Voters: f.voters, IgnoresEgress: f.predatesEgressRules,
+		AllowsJobs: cfg.AllowsJobs,
 		MachineAddress: func(id netmap.NodeID) netip.Addr {
 			d, _ := f.cfg.Mesh.Directory().Node(identity.PeerID(id))
 			return peers.MachineAddress(d)

@@ -42,6 +42,7 @@ type Cluster struct {
 	RemoteIP       func(netmap.NodeID) netip.Addr // the source address of a direct connection, if there is one
 	Voters         func() []netmap.NodeID
 	IgnoresEgress  func(netmap.NodeID) bool // see backends.Host; may be nil
+	AllowsJobs     func() bool              // see backends.Catalog; may be nil
 }
 
 // Views provides the leader's view of the tasks.
@@ -131,7 +132,8 @@ func (l *Leader) Lead(ctx context.Context, previous *netmap.Map) {
 	l.mu.Unlock()
 	c := l.cluster
 	sources := Sources{
-		Read: c.Terms.Read, MachineAddress: c.MachineAddress, RemoteIP: c.RemoteIP, Voters: c.Voters, IgnoresEgress: c.IgnoresEgress,
+		Read: c.Terms.Read, MachineAddress: c.MachineAddress, RemoteIP: c.RemoteIP, Voters: c.Voters,
+		IgnoresEgress: c.IgnoresEgress, AllowsJobs: c.AllowsJobs,
 	}
 	retry := backoff.Backoff{Min: 100 * time.Millisecond, Max: 10 * time.Second}
 	for {

@@ -67,6 +67,9 @@ var RevocableWork = &Default{
 		"evict a task, even if that spreads a service less",
 }
 
+// AllowedJobs is a default of edition 2.
+var AllowedJobs = &Default{Summary: "A group in allowFrom includes its jobs and frameworks, even if it is not isolated"}
+
 // Releases lists the releases that changed the format or the defaults, oldest first. Only the last row may be edited.
 var Releases = []Release{
 	{Name: "0.1.0", Format: gate.V0, Features: []string{"services and jobs"}},
@@ -92,10 +95,10 @@ var Releases = []Release{
 		Name: "0.6.0", Format: gate.V6, Edition: 2,
 		Features: []string{
 			"adopting the defaults of a later release", "the setting dns in profiles", "weights of groups",
-			"results of dependencies",
+			"results of dependencies", "readiness checks with a command",
 		},
 		StoredSettings: []string{"dns"},
-		Defaults:       []*Default{GroupShares, RelatedTasks, RevocableWork},
+		Defaults:       []*Default{GroupShares, RelatedTasks, RevocableWork, AllowedJobs},
 	},
 }
 

@@ -22,6 +22,7 @@ type Catalog struct {
 	Kubernetes  []exposed.Service
 	Groups      tenant.Groups
 	Grants      acl.Grants
+	AllowsJobs  bool // allowFrom admits the jobs and frameworks of a group that is not isolated
 }
 
 // declaredServices returns the services that exist even without tasks, by name. They have no VIPs and no backends.
@@ -40,23 +41,35 @@ func (in Catalog) declaredServices() map[string]*netmap.Service {
 			s.AllowFrom = group.LimitClients(d.ID, d.AllowFrom)
 		}
 	}
-	markAllowedClients(all)
+	allowed := allowedBy(all)
+	for _, s := range all {
+		s.Allowed = allowed.covers(s.ID)
+	}
 	addKubernetes(all, in.Kubernetes)
 	return all
 }
 
-func markAllowedClients(all map[string]*netmap.Service) {
-	allowed := map[string]bool{}
+// allowedPaths holds the entries of all allowFrom lists, without a final slash.
+type allowedPaths map[string]bool
+
+func allowedBy(all map[string]*netmap.Service) allowedPaths {
+	allowed := allowedPaths{}
 	for _, s := range all {
 		for _, path := range s.AllowFrom {
 			allowed[strings.TrimSuffix(path, "/")] = true
 		}
 	}
-	for _, s := range all {
-		for i, c := range s.ID + "/" {
-			s.Allowed = s.Allowed || c == '/' && s.ID != "" && allowed[s.ID[:i]]
+	return allowed
+}
+
+// covers reports whether some service admits the workload with the given path.
+func (allowed allowedPaths) covers(path string) bool {
+	for i, c := range path + "/" {
+		if c == '/' && path != "" && allowed[path[:i]] {
+			return true
 		}
 	}
+	return false
 }
 
 // output is the contribution of one source to the map.

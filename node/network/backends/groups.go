@@ -27,24 +27,30 @@ func Groups(in Catalog) map[string]*netmap.Group {
 	return out
 }
 
-// jobTask returns the entry for a task of a job or framework in an isolated group or in Compose networks. It returns nil
-// for any other task, and for one without an address.
-func jobTask(t *mesos.Task, framework *mesos.FrameworkInfo, host Host, groups tenant.Groups) *netmap.JobTask {
-	if framework.GetName() != jobsFramework && acl.GroupOf(framework) == "" {
+// runsJobs reports whether a framework's tasks can be a netmap.JobTask.
+func runsJobs(f *mesos.FrameworkInfo) bool {
+	return f.GetName() == jobsFramework || acl.GroupOf(f) != ""
+}
+
+// jobTask returns the entry for a task of a job or framework that is isolated, allowed or in Compose networks. It
+// returns nil for any other task, and for one without an address.
+func (t *Tracker) jobTask(task *mesos.Task, framework *mesos.FrameworkInfo, host Host) *netmap.JobTask {
+	if !runsJobs(framework) {
 		return nil
 	}
-	path := tenant.PathOfTask(framework, t.GetTaskId().GetValue())
-	group, _ := groups.Find(path)
-	compose := netmap.ParseCompose(path, func(key string) string { return labelOf(t.GetLabels(), key) })
-	if !group.Isolated && !compose.HasNetworks() && !compose.IsDirect() {
+	path := tenant.PathOfTask(framework, task.GetTaskId().GetValue())
+	group, _ := t.groups.Find(path)
+	compose := netmap.ParseCompose(path, func(key string) string { return labelOf(task.GetLabels(), key) })
+	allowed := t.allowedJobs.covers(path)
+	if !group.Isolated && !allowed && !compose.HasNetworks() && !compose.IsDirect() {
 		return nil
 	}
-	e, reachable := endpointOf(t, host)
+	e, reachable := endpointOf(task, host)
 	if !reachable {
 		return nil
 	}
 	e.backend.Task = tenant.BackendID(framework, e.backend.Task)
-	ports := t.GetDiscovery().GetPorts().GetPorts()
+	ports := task.GetDiscovery().GetPorts().GetPorts()
 	if acl.GroupOf(framework) != "" { // a framework can omit its ports, or list those of others
 		ports = nil
 		for _, m := range e.mappings {
@@ -56,7 +62,7 @@ func jobTask(t *mesos.Task, framework *mesos.FrameworkInfo, host Host, groups te
 			e.backend.Ports = append(e.backend.Ports, port)
 		}
 	}
-	entry := &netmap.JobTask{Backend: e.backend, Path: path, Compose: compose}
+	entry := &netmap.JobTask{Backend: e.backend, Path: path, Allowed: allowed, Compose: compose}
 	if group.Isolated {
 		entry.Group = group.ID
 	}

@@ -28,6 +28,7 @@ type Tracker struct {
 	declared    map[string]*netmap.Service             // see Catalog.declaredServices
 	endpoints   map[string]*[]exposed.Endpoint         // by the name of the Kubernetes Service
 	groups      tenant.Groups
+	allowedJobs allowedPaths
 	ranges      netmap.Ranges
 	sharedNode  netmap.NodeID
 }
@@ -76,10 +77,21 @@ func (t *Tracker) SetCatalog(c Catalog) {
 	same := func(a, b tenant.Settings) bool {
 		return a.Isolated == b.Isolated && a.LimitsEgress() == b.LimitsEgress()
 	}
+	declared := c.declaredServices()
+	var allowedJobs allowedPaths
+	if c.AllowsJobs {
+		allowedJobs = allowedBy(declared)
+	}
 	if !maps.EqualFunc(t.groups, c.Groups, same) {
 		t.markAllStale()
+	} else if !maps.Equal(t.allowedJobs, allowedJobs) {
+		for id, f := range t.frameworks {
+			if runsJobs(f) {
+				t.markOwnerStale(owner{taskSource, id})
+			}
+		}
 	}
-	t.definitions, t.groups, t.declared = definitions, c.Groups, c.declaredServices()
+	t.definitions, t.groups, t.declared, t.allowedJobs = definitions, c.Groups, declared, allowedJobs
 	t.setPods(c.Kubernetes)
 	t.changes.Services = true
 }
@@ -147,7 +159,7 @@ func (t *Tracker) deriveTask(s *source) (o output) {
 	if s.task.Discovery != nil {
 		o.addTask(s.task, framework, host, t.definitions[s.service])
 	}
-	o.job = jobTask(s.task, framework, host, t.groups)
+	o.job = t.jobTask(s.task, framework, host)
 	t.checkEgress(&o, s.task, framework, host)
 	return o
 }

@@ -179,7 +179,7 @@ func (x *Index) Map() *netmap.Map {
 	byService := map[*workload][]netmap.Backend{}
 	for _, t := range x.tasks {
 		if w := t.workload; w.isJob {
-			m.JobTasks[t.Task] = &netmap.JobTask{Backend: *t.Backend, Path: w.name, Group: w.group, Compose: t.jobCompose}
+			m.JobTasks[t.Task] = new(*t.job)
 		} else {
 			byService[w] = append(byService[w], *t.Backend)
 		}

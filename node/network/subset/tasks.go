@@ -1,7 +1,6 @@
 package subset
 
 import (
-	"cmp"
 	"slices"
 
 	"muster/node/netmap"
@@ -10,9 +9,9 @@ import (
 
 type task struct {
 	*netmap.Backend
-	workload   *workload
-	jobCompose *netmap.Compose
-	entry      entry
+	workload *workload
+	job      *netmap.JobTask // nil for a service's task
+	entry    entry
 
 	// Set by listTask.
 	host   *node // nil outside the cluster network
@@ -21,7 +20,12 @@ type task struct {
 	pools  []*pool
 }
 
-func (t *task) compose() *netmap.Compose { return cmp.Or(t.jobCompose, t.workload.Compose) }
+func (t *task) compose() *netmap.Compose {
+	if t.job != nil {
+		return t.job.Compose
+	}
+	return t.workload.Compose
+}
 
 // usesHostPorts reports whether the task accepts connections to its machine's address.
 func (t *task) usesHostPorts() bool {
@@ -41,7 +45,7 @@ func (x *Index) applyTasks(d replica.Delta) {
 		x.deleteTask(key)
 		if t != nil {
 			w := x.editWorkload(workloadID{name: t.Path, group: t.Group, isJob: true})
-			x.putTask(&task{Backend: &t.Backend, workload: w, jobCompose: t.Compose, entry: x.readEntry(key)})
+			x.putTask(&task{Backend: &t.Backend, workload: w, job: t, entry: x.readEntry(key)})
 		}
 	}
 }
