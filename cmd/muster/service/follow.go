@@ -285,6 +285,8 @@ func state(a *marathon.App) string {
 			unhealthy, cause = unhealthy+1, check.LastFailureCause
 		} else if len(t.Health) > 0 && !t.Healthy() {
 			starting = max(starting, t.Health[0].LastFailureCause)
+		} else if t.Unready {
+			starting = cmp.Or(starting, "its readiness check has not passed")
 		}
 		starting = max(starting, t.Progress)
 		switch {

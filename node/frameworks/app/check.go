@@ -39,16 +39,18 @@ type Command struct {
 	Argv  []string `json:"argv,omitempty" since:"3"` // a muster extension
 }
 
-// ReadinessCheck decides when a new instance counts as ready during a deployment.
+// ReadinessCheck decides when an instance can take over from another. A request must succeed once, as in Marathon. A
+// command must keep succeeding.
 type ReadinessCheck struct {
-	Name         string  `json:"name"`
-	Protocol     string  `json:"protocol" enum:"HTTP HTTPS"`
-	Path         string  `json:"path"`
-	PortName     string  `json:"portName"`
-	Interval     float64 `json:"intervalSeconds"`
-	Timeout      float64 `json:"timeoutSeconds"`
-	Statuses     []int   `json:"httpStatusCodesForReady"`
-	PreserveLast bool    `json:"preserveLastResponse"`
+	Name         string   `json:"name"`
+	Protocol     string   `json:"protocol" enum:"HTTP HTTPS COMMAND"`
+	Command      *Command `json:"command,omitempty" since:"6"` // a muster extension
+	Path         string   `json:"path"`
+	PortName     string   `json:"portName"`
+	Interval     float64  `json:"intervalSeconds"`
+	Timeout      float64  `json:"timeoutSeconds"`
+	Statuses     []int    `json:"httpStatusCodesForReady"`
+	PreserveLast bool     `json:"preserveLastResponse"`
 }
 
 // TaskCheck is an informational check. Its result is reported, but has no effect on the instance.

@@ -170,7 +170,7 @@ func (a *App) completeChecks() {
 		}
 	}
 	for i, r := range a.ReadinessChecks {
-		if len(r.Statuses) == 0 {
+		if len(r.Statuses) == 0 && r.Protocol != "COMMAND" {
 			a.ReadinessChecks[i].Statuses = []int{200}
 		}
 	}

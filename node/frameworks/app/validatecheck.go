@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"math"
 	"net/url"
 )
@@ -30,24 +31,8 @@ func (a *App) validateHealthCheck(path string, h HealthCheck, v *violations) {
 	v.timing(path, h.Interval, h.Timeout, h.Delay)
 	v.tolerance(path, h.GracePeriod, h.MaxFailures)
 	v.seconds(path+"/startIntervalSeconds", h.StartInterval)
-	var command Command
-	if h.Command != nil {
-		command = *h.Command
-	}
-	forms := count(command.Value != "", len(command.Argv) > 0)
-	if h.Protocol == "COMMAND" {
-		switch forms {
-		case 0:
-			v.add(path+"/command/value", "is required for the protocol COMMAND")
-		case 2:
-			v.add(path+"/command", "must have exactly one of value and argv")
-		}
-		v.argument(path+"/command/value", command.Value)
-		v.arguments(path+"/command/argv", command.Argv, true)
+	if v.checkCommand(path, h.Protocol, h.Command); h.Protocol == "COMMAND" {
 		return
-	}
-	if forms > 0 {
-		v.add(path+"/command", "requires the protocol COMMAND, not %s", h.Protocol)
 	}
 	index := 0
 	if h.PortIndex != nil {
@@ -57,8 +42,27 @@ func (a *App) validateHealthCheck(path string, h HealthCheck, v *violations) {
 	v.requestPath(path+"/path", h.Path)
 }
 
+// checkCommand validates the command of a check, which may be nil.
+func (v *violations) checkCommand(path, protocol string, c *Command) {
+	command := cmp.Or(c, &Command{})
+	switch forms := count(command.Value != "", len(command.Argv) > 0); {
+	case protocol != "COMMAND" && forms > 0:
+		v.add(path+"/command", "requires the protocol COMMAND, not %s", protocol)
+	case protocol == "COMMAND" && forms == 0:
+		v.add(path+"/command/value", "is required for the protocol COMMAND")
+	case forms == 2:
+		v.add(path+"/command", "must have exactly one of value and argv")
+	}
+	v.argument(path+"/command/value", command.Value)
+	v.arguments(path+"/command/argv", command.Argv, true)
+}
+
 func (a *App) validateReadinessCheck(path string, r ReadinessCheck, v *violations) {
-	if a.PortIndex(r.PortName) < 0 {
+	v.checkCommand(path, r.Protocol, r.Command)
+	switch {
+	case r.Protocol == "COMMAND" && (r.Path != "" || r.PortName != "" || len(r.Statuses) > 0):
+		v.add(path+"/protocol", "COMMAND cannot be combined with path, portName or httpStatusCodesForReady")
+	case r.Protocol != "COMMAND" && a.PortIndex(r.PortName) < 0:
 		v.add(path+"/portName", "no port is named %s", quote(r.PortName))
 	}
 	v.between(path+"/intervalSeconds", r.Interval, minInterval, MaxSeconds)

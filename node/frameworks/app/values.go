@@ -152,9 +152,13 @@ func (h *HealthCheck) UnmarshalJSON(b []byte) error {
 // UnmarshalJSON decodes a readiness check, using defaults for missing fields.
 func (r *ReadinessCheck) UnmarshalJSON(b []byte) error {
 	type plain ReadinessCheck
-	*r = ReadinessCheck{
-		Name: "readinessCheck", Protocol: "HTTP", Path: "/", PortName: "http-api", Interval: 30, Timeout: 10,
+	defaults := plain{Name: "readinessCheck", Protocol: "HTTP", Interval: 30, Timeout: 10}
+	*r = ReadinessCheck(defaults)
+	if err := json.Unmarshal(b, (*plain)(r)); err != nil || r.Protocol == "COMMAND" {
+		return err
 	}
+	defaults.Path, defaults.PortName = "/", "http-api"
+	*r = ReadinessCheck(defaults)
 	return json.Unmarshal(b, (*plain)(r))
 }
 

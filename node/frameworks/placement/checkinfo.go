@@ -53,10 +53,7 @@ func healthCheck(h app.HealthCheck, ports []taskPort) *mesos.HealthCheck {
 	}
 	c.ConsecutiveFailures = &failures
 	if protocol == "COMMAND" {
-		c.Type, c.Command = mesos.HealthCheck_COMMAND.Enum(), &mesos.CommandInfo{Value: &h.Command.Value}
-		if argv := h.Command.Argv; len(argv) > 0 {
-			c.Command = &mesos.CommandInfo{Shell: proto.Bool(false), Value: &argv[0], Arguments: argv}
-		}
+		c.Type, c.Command = mesos.HealthCheck_COMMAND.Enum(), checkCommand(h.Command)
 		return c
 	}
 	var family *mesos.NetworkInfo_Protocol
@@ -71,6 +68,13 @@ func healthCheck(h app.HealthCheck, ports []taskPort) *mesos.HealthCheck {
 	c.Type, c.Http = mesos.HealthCheck_HTTP.Enum(), httpHealthCheck(protocol, port, h.Path)
 	c.Http.Protocol = family
 	return c
+}
+
+func checkCommand(c *app.Command) *mesos.CommandInfo {
+	if len(c.Argv) > 0 {
+		return &mesos.CommandInfo{Shell: proto.Bool(false), Value: &c.Argv[0], Arguments: c.Argv}
+	}
+	return &mesos.CommandInfo{Value: &c.Value}
 }
 
 // healthCheckPort returns the port to probe in the task's network. Marathon runs some checks from outside the
@@ -101,7 +105,11 @@ func checks(a *app.App, ports []taskPort) *mesos.CheckInfo {
 	}
 	r := a.ReadinessChecks[0]
 	c := newCheck(r.Interval, r.Timeout, 0)
-	c.Type, c.Http = mesos.CheckInfo_HTTP.Enum(), httpCheck(r.Protocol, listenPort(ports, r.PortName), r.Path)
+	if r.Protocol == "COMMAND" {
+		c.Type, c.Command = mesos.CheckInfo_COMMAND.Enum(), &mesos.CheckInfo_Command{Command: checkCommand(r.Command)}
+	} else {
+		c.Type, c.Http = mesos.CheckInfo_HTTP.Enum(), httpCheck(r.Protocol, listenPort(ports, r.PortName), r.Path)
+	}
 	c.Second = plain
 	return c
 }

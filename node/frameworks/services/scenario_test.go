@@ -188,6 +188,8 @@ func (w *world) do(line string) {
 		w.offer(words)
 	case "is": // is TASK… STATE [healthy|unhealthy|failing|reconciled] [:: MESSAGE]
 		w.status(words[1:], rest)
+	case "check": // check TASK… EXIT_CODE|timeout: the result of a readiness command
+		w.checked(words[1:len(words)-1], words[len(words)-1])
 	case "report": // report TASK STATE: like "is", but the task keeps its resources
 		uses := maps.Clone(w.uses)
 		clear(w.uses)

@@ -1,7 +1,6 @@
 package services
 
 import (
-	"slices"
 	"time"
 
 	"muster/node/frameworks/services/instance"
@@ -147,11 +146,10 @@ func (u updater) applyStatus(i *Instance, status *mesos.TaskStatus) {
 	}
 	i.ApplyListening(status)
 	u.applyHealth(i, status)
-	code, a := int(status.GetCheckStatus().GetHttp().GetStatusCode()), u.definitionOf(i)
+	a := u.definitionOf(i)
 	i.Addresses, i.Checked = addresses(status), instance.CheckResultOf(a, status)
-	if code != 0 && a != nil && len(a.ReadinessChecks) > 0 {
-		i.Answered = code
-		i.Ready = i.Ready || slices.Contains(a.ReadinessChecks[0].Statuses, code)
+	if a != nil && len(a.ReadinessChecks) > 0 {
+		i.RecordReadiness(a.ReadinessChecks[0], status.GetCheckStatus())
 	}
 }
 

@@ -79,6 +79,8 @@ var appOptions = []option{
 	{`"portDefinitions":[{"port":0,"name":"api"}],"readinessChecks":[{"name":"r","protocol":"HTTP","path":"/ready",
 			"portName":"api","intervalSeconds":5,"timeoutSeconds":1,"httpStatusCodesForReady":[200],
 			"preserveLastResponse":true}]`,
+		`"readinessChecks":[{"protocol":"COMMAND","command":{"value":"/ready"}}]`,
+		`"readinessChecks":[{"protocol":"COMMAND","command":{"argv":["/ready"]}}]`,
 		`"check":{"http":{"portIndex":0,"path":"/"},"intervalSeconds":5}`, `"check":{"tcp":{"port":80}}`,
 		`"check":{"exec":{"command":{"shell":"true"}}}`},
 	{`"dependencies":["/db"]`, `"dependencies":["/shop"]`, `"dependencies":["/missing"]`},

@@ -156,7 +156,7 @@ func (w *world) checkBackoff(next *attempt) {
 	}
 }
 
-// readinessPath is the path of every generated readiness check. The simulation uses it to tell readiness checks from
+// readinessPath is the path or the command of every generated readiness check. The simulation uses it to tell readiness checks from
 // other checks.
 const readinessPath = "/ready"
 
@@ -171,7 +171,8 @@ func newAttempt(executor *mesos.ExecutorInfo, tasks []*mesos.TaskInfo) *attempt 
 	}
 	a.does = a.env["DOES"]
 	for _, t := range tasks {
-		health, readiness := t.HealthCheck != nil, t.GetCheck().GetHttp().GetPath() == readinessPath
+		health, readiness := t.HealthCheck != nil, t.GetCheck().GetHttp().GetPath() == readinessPath ||
+			t.GetCheck().GetCommand().GetCommand().GetValue() == readinessPath
 		a.hasHealthCheck, a.hasReadinessCheck = a.hasHealthCheck || health, a.hasReadinessCheck || readiness
 		a.reports = append(a.reports, report{
 			task: t.GetTaskId().GetValue(), state: mesos.TaskState_TASK_STAGING, healthy: !health, ready: !readiness,

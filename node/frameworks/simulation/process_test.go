@@ -241,6 +241,8 @@ func (t *task) status() *mesos.TaskStatus {
 	if c := t.info.Check; c != nil {
 		if s.CheckStatus = (&mesos.CheckStatusInfo{Type: c.Type}); c.Http != nil {
 			s.CheckStatus.Http = &mesos.CheckStatusInfo_Http{StatusCode: proto.Uint32(200)}
+		} else if c.Command != nil {
+			s.CheckStatus.Command = &mesos.CheckStatusInfo_Command{ExitCode: proto.Int32(0)}
 		}
 	}
 	return s

@@ -81,6 +81,15 @@ func jointFailures(status *mesos.TaskStatus) int {
 	return 1
 }
 
+// RecordReadiness applies the result of a readiness check. A command without an exit code has timed out or not run yet.
+func (i *Instance) RecordReadiness(check app.ReadinessCheck, result *mesos.CheckStatusInfo) {
+	if command := result.GetCommand(); command != nil {
+		i.Ready = command.ExitCode != nil && command.GetExitCode() == 0
+	} else if code := int(result.GetHttp().GetStatusCode()); code != 0 {
+		i.Answered, i.Ready = code, i.Ready || slices.Contains(check.Statuses, code)
+	}
+}
+
 // CheckResult is the latest result of an instance's check.
 type CheckResult struct {
 	Kind  string `json:"kind"` // http, tcp or command

@@ -53,7 +53,7 @@ type Instance struct {
 	Failures int         `json:"-"`                  // consecutive health check failures
 	Cause    string      `json:"-"`                  // cause of the last health check failure
 	Answered int         `json:"answered,omitempty"` // the last HTTP status of the readiness check
-	Ready    bool        `json:"ready,omitempty"`    // the readiness check has succeeded once
+	Ready    bool        `json:"ready,omitempty"`    // the readiness check has passed
 	Checked  CheckResult `json:"checked,omitzero"`
 
 	OpenPorts   int  `json:"openPorts,omitempty" since:"0"`   // reported only without health checks
@@ -112,7 +112,7 @@ func (i *Instance) SameAs(before *Instance) bool {
 	starts := before.State == mesos.TaskState_TASK_STAGING.String() && i.State == mesos.TaskState_TASK_STARTING.String()
 	return (before.State == i.State || starts) && before.Healthy == i.Healthy && before.Failing == i.Failing &&
 		before.Checked == i.Checked && before.Answered == i.Answered && before.Unreachable.Equal(i.Unreachable) &&
-		before.OpenPorts == i.OpenPorts && before.AwaitsPorts == i.AwaitsPorts &&
+		before.Ready == i.Ready && before.OpenPorts == i.OpenPorts && before.AwaitsPorts == i.AwaitsPorts &&
 		slices.Equal(before.Addresses, i.Addresses)
 }
 

@@ -119,7 +119,7 @@ func (a *API) listApps(w http.ResponseWriter, r *http.Request) error {
 	}); err != nil {
 		return err
 	}
-	return write(w, http.StatusOK, map[string]any{"apps": a.markUnresponsive(r, viewsOf(list, embedsOf(r)))})
+	return write(w, http.StatusOK, map[string]any{"apps": a.markUnavailable(r, viewsOf(list, embedsOf(r)))})
 }
 
 // visibleAsApp returns a predicate that reports whether a definition is listed under /v2/apps. Pods are listed only
@@ -159,7 +159,7 @@ func (a *API) showApp(w http.ResponseWriter, r *http.Request, id string) error {
 		return err
 	}
 	views := viewsOf(list, embeds{tasks: true, failure: true, readiness: true, stats: embedsOf(r).stats})
-	views = a.markUnresponsive(r, views)
+	views = a.markUnavailable(r, views)
 	if strings.HasSuffix(id, "/*") {
 		return write(w, http.StatusOK, map[string]any{"*": views})
 	}

@@ -155,6 +155,7 @@ func TestTaskViews(t *testing.T) {
 	expect(t, api, []exchange{
 		{"GET /v2/apps?embed=tasks", "", 200, `"ports":[31005]`},
 		{"GET /v2/apps?embed=apps.failures", "", 200, task},
+		{"GET /v2/apps?embed=tasks&pods=true", "", 200, `"unready":true`},
 		{"GET /v2/apps/a?embed=app.taskStats", "", 200,
 			`"totalSummary":{"stats":{"counts":{"staged":0,"running":1,"healthy":0,"unhealthy":0},"lifeTime":{`},
 		{"GET /v2/deployments", "", 200, `[{"name":"readinessCheck","taskId":"` + task + `","ready":false}]`},

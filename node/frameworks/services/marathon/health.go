@@ -36,7 +36,7 @@ func (t Task) FailingCheck() *HealthResult {
 
 // Ready reports whether the task is running. If the app has health checks, the task must also be healthy.
 func (t Task) Ready(a *app.App) bool {
-	return t.State == "TASK_RUNNING" && (!services.HasHealthChecks(a) || t.Healthy())
+	return t.State == "TASK_RUNNING" && !t.Unready && (!services.HasHealthChecks(a) || t.Healthy())
 }
 
 // healthOf returns the results of an instance's health checks. a may be nil.

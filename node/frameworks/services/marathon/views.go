@@ -74,8 +74,12 @@ type Task struct {
 	Progress string `json:"progress,omitempty"`
 	// Unpinned means that the instance runs by tag, whatever App.Images lists. It is not in Marathon.
 	Unpinned bool `json:"unpinned,omitempty"`
+	// Unready means that the running instance has not passed its readiness check. It is not in Marathon.
+	Unready bool `json:"unready,omitempty"`
 	// Unresponsive means that the task's node does not respond, so State may be outdated. It is not in Marathon.
 	Unresponsive bool `json:"unresponsive,omitempty"`
+
+	unready bool // see markUnavailable
 }
 
 // Container is one container of a pod's instance.
@@ -147,8 +151,9 @@ func viewsOf(list []services.Status, e embeds) []App {
 	return out
 }
 
-// markUnresponsive sets Task.Unresponsive. Only muster's own clients, which list pods as apps, get that field.
-func (a *API) markUnresponsive(r *http.Request, views []App) []App {
+// markUnavailable sets Task.Unresponsive and Task.Unready. Only muster's own clients, which list pods as apps, get
+// those fields.
+func (a *API) markUnavailable(r *http.Request, views []App) []App {
 	if !flag(r, "pods", false) {
 		return views
 	}
@@ -156,7 +161,7 @@ func (a *API) markUnresponsive(r *http.Request, views []App) []App {
 	for _, v := range views {
 		if v.Tasks != nil {
 			for n, t := range *v.Tasks {
-				(*v.Tasks)[n].Unresponsive = away[t.SlaveID]
+				(*v.Tasks)[n].Unresponsive, (*v.Tasks)[n].Unready = away[t.SlaveID], t.unready
 			}
 		}
 	}
@@ -252,6 +257,9 @@ func tasksOf(st services.Status) []Task {
 			t.IPAddresses = append(t.IPAddresses, Address{ip, protocol})
 		}
 		t.Health = healthOf(st.App, &i, now)
+		if a := st.App; a != nil && len(a.ReadinessChecks) > 0 && i.Config == a.VersionInfo.LastConfigChange {
+			t.unready = i.Running() && !i.Ready
+		}
 		out = append(out, t)
 	}
 	return out
