@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/deploy/e2e"
+	"muster/deploy/e2e/recipe"
 	"muster/deploy/testbed/hosts"
 )
 
@@ -22,7 +23,7 @@ const (
 // engine runs Compose projects: a muster cluster, or Docker.
 type engine interface {
 	environment() []string      // for the scripts of the set-ups
-	loadImage(dir string) error // dir is a result of imageBuilder.build
+	loadImage(dir string) error // dir is a result of recipe.Builder.Build
 	crashDaemons()              // sends SIGKILL to all daemons, and starts them again
 	reboot()                    // simulates a power failure of all machines
 }
@@ -45,7 +46,7 @@ func runCatalogue(t *testing.T, pattern string, start startFunc) {
 	e2e.NoError(t, err)
 	entries, err := os.ReadDir(setupsDir)
 	e2e.NoError(t, err)
-	builder, batches := newImageBuilder(t), map[string][]*setup{}
+	builder, batches := recipe.NewBuilder(t), map[string][]*setup{}
 	for _, entry := range entries {
 		if selected.MatchString(entry.Name()) {
 			s := &setup{name: entry.Name(), batch: "main"}

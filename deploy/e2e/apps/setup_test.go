@@ -16,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"muster/deploy/e2e"
+	"muster/deploy/e2e/recipe"
 	"muster/deploy/testbed"
 )
 
@@ -49,7 +50,7 @@ type setup struct {
 }
 
 // load reads the set-up's files and builds its images.
-func (s *setup) load(builder *imageBuilder) error {
+func (s *setup) load(builder *recipe.Builder) error {
 	script, err := os.ReadFile(filepath.Join(setupsDir, s.name, "test.sh"))
 	if err != nil {
 		return err
@@ -72,7 +73,7 @@ func (s *setup) load(builder *imageBuilder) error {
 		return fmt.Errorf("compose.yaml: %w", err)
 	}
 	for name, service := range project.Services {
-		image, err := builder.build(strings.TrimPrefix(service.Image, imagePrefix))
+		image, err := builder.Build(strings.TrimPrefix(service.Image, recipe.Prefix))
 		if err != nil {
 			return fmt.Errorf("build the image of %s: %w", name, err)
 		}

@@ -1,16 +1,14 @@
-package apps
+package recipe
 
 import (
 	"bytes"
 	"cmp"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -27,19 +25,25 @@ import (
 	"muster/isolate/isolatetest"
 )
 
+// Prefix and the name of a recipe form the default name of its image.
+const Prefix = "catalogue/"
+
+var sourceDir = e2e.SourcePath("deploy/e2e/recipe")
+
 const (
-	imagePrefix = "catalogue/"
 	baseImage   = "debian"
 	summaryFile = "summary.json"
 )
 
-// recipe is a file in testdata/images. It adds one layer to another image.
+// recipe is a file in the directory images. It adds one layer to another image.
 type recipe struct {
+	Name     string            // of the image, with a tag
 	From     string            // [debian]
 	Packages []string          // from Debian, unpacked with their dependencies but without running their scripts
 	Omit     []string          // patterns of dependencies to leave out, also in derived images
 	Conda    []string          // from conda-forge, installed in /opt/conda
 	Files    map[string]string // by path, with mode 755
+	Fetch    string            // a shell script that adds files to its working directory, on this machine and with its network
 	Run      string            // a shell script that runs in the image, without a network
 	Config   map[string]any    // OCI image configuration, of which nothing is inherited
 }
@@ -50,29 +54,30 @@ type imageSummary struct {
 	Omit   []string // includes the installed packages
 }
 
-// imageBuilder builds images in the user's cache directory, which all clones share.
-type imageBuilder struct {
+// Builder builds images in the user's cache directory, which all clones share.
+type Builder struct {
 	t        *testing.T
 	cache    string
 	script   []byte
 	packages func() (packageIndex, error)
 }
 
-func newImageBuilder(t *testing.T) *imageBuilder {
+// NewBuilder returns a Builder for a test, which needs root.
+func NewBuilder(t *testing.T) *Builder {
 	isolatetest.NeedRoot(t)
 	cache, err := os.UserCacheDir()
 	e2e.NoError(t, err)
-	b := &imageBuilder{t: t, cache: filepath.Join(cache, "muster-apps")}
+	b := &Builder{t: t, cache: filepath.Join(cache, "muster-apps")}
 	e2e.NoError(t, os.MkdirAll(b.cache, 0o755))
-	b.script, err = os.ReadFile(filepath.Join(testdataDir, "build-layer.sh"))
+	b.script, err = os.ReadFile(filepath.Join(sourceDir, "build-layer.sh"))
 	e2e.NoError(t, err)
 	b.packages = sync.OnceValues(func() (packageIndex, error) { return readPackageIndex(t.Context()) })
 	return b
 }
 
-// build returns a directory that is both an OCI layout and an unpacked Docker archive. Its layers are not compressed.
-func (b *imageBuilder) build(name string) (dir string, err error) {
-	text, err := os.ReadFile(filepath.Join(testdataDir, "images", name+".yaml"))
+// Build returns a directory that is both an OCI layout and an unpacked Docker archive. Its layers are not compressed.
+func (b *Builder) Build(name string) (dir string, err error) {
+	text, err := os.ReadFile(filepath.Join(sourceDir, "images", name+".yaml"))
 	if err != nil {
 		return "", err
 	}
@@ -84,7 +89,7 @@ func (b *imageBuilder) build(name string) (dir string, err error) {
 	}
 	var parent string
 	if name != baseImage {
-		if parent, err = b.build(cmp.Or(r.From, baseImage)); err != nil {
+		if parent, err = b.Build(cmp.Or(r.From, baseImage)); err != nil {
 			return "", err
 		}
 	}
@@ -112,12 +117,12 @@ func (b *imageBuilder) build(name string) (dir string, err error) {
 	if err := b.addLayer(partial, r, &summary); err != nil {
 		return "", err
 	}
-	partial.writeMetadata(imagePrefix+name+":latest", r.Config, summary)
+	partial.writeMetadata(cmp.Or(r.Name, Prefix+name+":latest"), r.Config, summary)
 	b.t.Logf("built %s in %v: %d MiB", name, time.Since(start).Round(time.Second), summary.Layers[len(summary.Layers)-1].Size>>20)
 	return dir, os.Rename(partial.dir, dir)
 }
 
-func (b *imageBuilder) addLayer(layout imageLayout, r recipe, summary *imageSummary) error {
+func (b *Builder) addLayer(layout imageLayout, r recipe, summary *imageSummary) error {
 	index, err := b.packages()
 	if err != nil {
 		return err
@@ -137,6 +142,11 @@ func (b *imageBuilder) addLayer(layout imageLayout, r recipe, summary *imageSumm
 			return err
 		}
 	}
+	fetch := exec.Command("bash", "-ec", "umask 022\n"+r.Fetch)
+	fetch.Dir, fetch.Env = files, append(os.Environ(), "RECIPES="+sourceDir)
+	if out, err := testbed.Output(b.t.Context(), nil, fetch); err != nil {
+		return fmt.Errorf("fetch: %w\n%s", err, out)
+	}
 	cmd := exec.Command("unshare", "--mount", "bash", "-c", string(b.script), "build-layer.sh")
 	for _, layer := range summary.Layers {
 		cmd.Args = append(cmd.Args, filepath.Join(layout.dir, blobPath(layer)))
@@ -149,66 +159,4 @@ func (b *imageBuilder) addLayer(layout imageLayout, r recipe, summary *imageSumm
 	summary.Layers = append(summary.Layers, layout.moveToBlobs("layer", types.OCIUncompressedLayer))
 	summary.Omit = slices.Concat(summary.Omit, r.Omit, names)
 	return nil
-}
-
-// imageLayout writes the directory of an image.
-type imageLayout struct {
-	t   *testing.T
-	dir string
-}
-
-func blobPath(d v1.Descriptor) string { return "blobs/sha256/" + d.Digest.Hex }
-
-// linkLayers adds the layers of the image in the directory parent, unless that is empty.
-func (l imageLayout) linkLayers(parent string) (summary imageSummary) {
-	if parent == "" {
-		return summary
-	}
-	text, err := os.ReadFile(filepath.Join(parent, summaryFile))
-	e2e.NoError(l.t, err)
-	e2e.ParseJSON(l.t, text, &summary)
-	for _, layer := range summary.Layers {
-		e2e.NoError(l.t, os.Link(filepath.Join(parent, blobPath(layer)), filepath.Join(l.dir, blobPath(layer))))
-	}
-	return summary
-}
-
-func (l imageLayout) writeMetadata(tag string, settings map[string]any, summary imageSummary) {
-	file := v1.ConfigFile{OS: "linux", Architecture: runtime.GOARCH, RootFS: v1.RootFS{Type: "layers"}}
-	text, err := json.Marshal(settings)
-	e2e.NoError(l.t, err)
-	e2e.ParseJSON(l.t, text, &file.Config)
-	file.Config.Env = append(file.Config.Env, "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/opt/conda/bin")
-	var paths []string
-	for _, layer := range summary.Layers {
-		file.RootFS.DiffIDs, paths = append(file.RootFS.DiffIDs, layer.Digest), append(paths, blobPath(layer))
-	}
-	l.writeJSON("config", file)
-	config := l.moveToBlobs("config", types.OCIConfigJSON)
-	l.writeJSON("manifest", v1.Manifest{
-		SchemaVersion: 2, MediaType: types.OCIManifestSchema1, Config: config, Layers: summary.Layers,
-	})
-	manifest := l.moveToBlobs("manifest", types.OCIManifestSchema1)
-	manifest.Annotations = map[string]string{"org.opencontainers.image.ref.name": tag}
-	l.writeJSON("index.json", v1.IndexManifest{SchemaVersion: 2, Manifests: []v1.Descriptor{manifest}})
-	l.writeJSON("oci-layout", e2e.Object{"imageLayoutVersion": "1.0.0"})
-	l.writeJSON("manifest.json", []e2e.Object{{"Config": blobPath(config), "RepoTags": []string{tag}, "Layers": paths}})
-	l.writeJSON(summaryFile, summary)
-}
-
-func (l imageLayout) writeJSON(name string, value any) {
-	text, err := json.Marshal(value)
-	e2e.NoError(l.t, err)
-	e2e.NoError(l.t, os.WriteFile(filepath.Join(l.dir, name), text, 0o644))
-}
-
-func (l imageLayout) moveToBlobs(name string, kind types.MediaType) v1.Descriptor {
-	f, err := os.Open(filepath.Join(l.dir, name))
-	e2e.NoError(l.t, err)
-	defer f.Close()
-	d := v1.Descriptor{MediaType: kind}
-	d.Digest, d.Size, err = v1.SHA256(f)
-	e2e.NoError(l.t, err)
-	e2e.NoError(l.t, os.Rename(f.Name(), filepath.Join(l.dir, blobPath(d))))
-	return d
 }
