@@ -12,6 +12,7 @@ import (
 	"muster/cmd/muster/complete"
 	"muster/cmd/muster/compose"
 	"muster/cmd/muster/desired"
+	"muster/cmd/muster/example"
 	"muster/cmd/muster/image"
 	"muster/cmd/muster/instances"
 	"muster/cmd/muster/job"
@@ -76,7 +77,7 @@ func root() *cobra.Command {
 	}
 	c.AddCommand(user.Commands()...)
 	c.AddCommand(desired.Commands()...)
-	c.AddCommand(upgrade.Command())
+	c.AddCommand(example.Command(), upgrade.Command())
 	c.AddCommand(compose.Commands()...)
 	c.AddCommand(kubernetes.Command())
 	findCommand(c, []string{"node"}).AddCommand(remote.Commands()...)

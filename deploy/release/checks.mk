@@ -1,5 +1,5 @@
 # The checks that are too slow for CI. The Makefile includes this file.
-.PHONY: catalogue test-vm test-csi test-demo test-service test-host test-spark test-yarn test-sharing \
+.PHONY: catalogue test-vm test-csi test-demo test-service test-host test-spark test-yarn test-sharing test-pages \
 	test-kubernetes test-kubernetes-policy test-kubernetes-everyday test-kubernetes-scenarios test-kubernetes-vm \
 	faults faults-cluster faults-volumes faults-standby simulate faults-data test-compat check-inputs release-check soak
 
@@ -52,6 +52,11 @@ test-kubernetes-scenarios: muster
 # Runs Kubernetes pods in a qemu VM that has only cgroup v2.
 test-kubernetes-vm: muster
 	deploy/vm/kubernetes.sh
+
+# Runs the manual's pages for the platforms as written, or one of them: make test-pages RUN=Kafka.
+test-pages: muster
+	@deploy/deps.sh java && deploy/deps.sh data
+	$(CHECK_TEST) -timeout=45m -v -tags pages -run '^Test$(or $(RUN),.*)Page$$' ./deploy/e2e/platforms
 
 # Runs the YARN example on three simulated machines, and scales it up and down during a MapReduce job.
 test-yarn: muster

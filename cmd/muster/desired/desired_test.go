@@ -3,6 +3,7 @@ package desired
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -16,6 +17,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
+	"muster/node/client"
 	"muster/node/secrets/catalog"
 )
 
@@ -265,5 +268,26 @@ func TestPruneKeepsConfigsThatNodeLabelsCanSelect(t *testing.T) {
 		if got := updated.willUse(change{Kind: "config", ID: name}); got != want {
 			t.Errorf("willUse(%s) = %v, want %v", name, got, want)
 		}
+	}
+}
+
+func TestCreateChangesNothingIfAnObjectDiffers(t *testing.T) {
+	var writes []string
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Has("dryRun") {
+			io.WriteString(w, `{"changes":[{"id":"/new","after":{}}, {"id":"/web","before":{"mem":1},"after":{"mem":2}}]}`)
+		} else if _, err := io.WriteString(w, responses[r.URL.Path]); err != nil || r.Method != http.MethodGet {
+			writes = append(writes, r.URL.Path)
+		}
+	}))
+	defer server.Close()
+	c := cli.Command("create", "", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
+		return Create(c, nodes, writeTree(t, tree{"services/all.yaml": "[{id: /new}, {id: /web, mem: 2}]"}))
+	})
+	c.SetArgs([]string{"--api", server.URL})
+	c.SetOut(io.Discard)
+	c.SetErr(io.Discard)
+	if err := c.ExecuteContext(t.Context()); !errors.Is(err, ErrDiffers) || len(writes) > 0 {
+		t.Errorf("got %v and the requests %q", err, writes)
 	}
 }

@@ -48,6 +48,7 @@ func releaseSteps(sources fs.FS) ([]step, error) {
 		{"faults-standby", limit, "make faults-standby STANDBY='--losses 5 --interval 5s'", []requirement{root}},
 		{"faults-data/kafka", limit, "make faults-data DATA='--duration 1m kafka'", []requirement{root}},
 		{"faults-data/hadoop", limit, "make faults-data DATA='--duration 1m hadoop'", []requirement{root}},
+		{"test-pages", 2 * limit, "make test-pages", []requirement{root}},
 		{"test-yarn", limit, "make test-yarn", []requirement{root}},
 		{"test-spark", limit, "make test-spark RUN='(Scales|InSecuredCluster)'", []requirement{root}},
 		{"test-csi", limit, "make test-csi RUN=Mock", []requirement{root}},

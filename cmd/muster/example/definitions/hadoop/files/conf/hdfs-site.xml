@@ -1,0 +1,13 @@
+<configuration>
+  <property><name>dfs.namenode.name.dir</name><value>file://${env.MESOS_SANDBOX}/data/names</value></property>
+  <property><name>dfs.namenode.rpc-bind-host</name><value>0.0.0.0</value></property>
+  <property><name>dfs.namenode.http-address</name><value>namenode:9870</value></property>
+  <property><name>dfs.namenode.http-bind-host</name><value>0.0.0.0</value></property>
+  <property><name>dfs.namenode.datanode.registration.ip-hostname-check</name><value>false</value></property>
+  <property><name>dfs.datanode.data.dir</name><value>file://${env.MESOS_SANDBOX}/data/blocks</value></property>
+
+  <!-- With three DataNodes, a writer finds no replacement for one that restarts. It continues with the other two. -->
+  <property><name>dfs.client.block.write.replace-datanode-on-failure.best-effort</name><value>true</value></property>
+  <property><name>dfs.namenode.avoid.write.stale.datanode</name><value>true</value></property>
+  <property><name>dfs.namenode.avoid.read.stale.datanode</name><value>true</value></property>
+</configuration>

@@ -1,0 +1,93 @@
+package example
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestAdaptReplacesOnlyTheGroupAndTheImage(t *testing.T) {
+	v, err := newVariant(example{Image: "apache/kafka:1"}, "data/etl/", "mirror/data/kafka:2")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for text, want := range map[string]string{
+		"id: /data/kafka":                          "id: /data/etl/kafka",
+		"allowFrom: [/data]":                       "allowFrom: [/data/etl]",
+		"id: data.client":                          "id: data.etl.client",
+		"$N.kafka.data.muster:9092":                "$N.kafka.etl.data.muster:9092",
+		"image: apache/kafka:1":                    "image: mirror/data/kafka:2",
+		"$MESOS_SANDBOX/data /database metadata.x": "$MESOS_SANDBOX/data /database metadata.x",
+		"{containerPath: data} keeps its data. It": "{containerPath: data} keeps its data. It",
+	} {
+		if got := v.adapt(text); got != want {
+			t.Errorf("adapt(%q) = %q, want %q", text, got, want)
+		}
+	}
+}
+
+func TestEveryFileNamesTheImageAtMostOnce(t *testing.T) {
+	dirs, err := definitions.ReadDir("definitions")
+	if err != nil || len(dirs) != len(catalog) {
+		t.Fatalf("found %d directories (%v) for %d examples", len(dirs), err, len(catalog))
+	}
+	for _, e := range catalog {
+		files, err := variant{e, "/etl", "other:1"}.files()
+		if err != nil {
+			t.Fatal(err)
+		}
+		total := 0
+		for _, f := range files {
+			n := strings.Count(string(f.data), "other:1")
+			if total += n; n > 1 || strings.Contains(string(f.data), e.Image) {
+				t.Errorf("%s/%s: the image is not one value", e.Name, f.path)
+			}
+		}
+		if total == 0 {
+			t.Errorf("%s does not use %s", e.Name, e.Image)
+		}
+	}
+}
+
+// execute runs a subcommand as a deployer of /etl.
+func execute(t *testing.T, args ...string) error {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		io.WriteString(w, `{"group": "/etl"}`)
+	}))
+	defer server.Close()
+	c := Command()
+	c.SetOut(io.Discard)
+	c.SetErr(io.Discard)
+	c.SetArgs(append(args, "--api", strings.TrimPrefix(server.URL, "http://")))
+	return c.ExecuteContext(t.Context())
+}
+
+func TestSaveUsesTheCallersGroupAndKeepsExistingFiles(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "kafka")
+	if err := execute(t, "save", "kafka", dir); err != nil {
+		t.Fatal(err)
+	}
+	err := execute(t, "save", "kafka", dir, "--group", "/other")
+	text, readErr := os.ReadFile(filepath.Join(dir, "services/kafka.yaml"))
+	if err == nil || readErr != nil || !strings.Contains(string(text), "id: /etl/kafka\n") {
+		t.Errorf("the second save returned %v, and left %q (%v)", err, text, readErr)
+	}
+}
+
+func TestBadArgumentsAreNamed(t *testing.T) {
+	for want, args := range map[string][]string{
+		`unknown example "../kafka"`: {"../kafka"},
+		`--group "/"`:                {"kafka", "--group", "/"},
+		`--group "/a.b"`:             {"kafka", "--group", "/a.b"},
+		`--group "/A b"`:             {"kafka", "--group", "/A b"},
+		`--image "x}\nuser: root"`:   {"kafka", "--image", "x}\nuser: root"},
+	} {
+		if err := execute(t, append([]string{"show"}, args...)...); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %s", args, err, want)
+		}
+	}
+}

@@ -1,0 +1,108 @@
+package example
+
+import (
+	"cmp"
+	"embed"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"muster/node/frameworks/app"
+	"muster/node/netmap"
+)
+
+//go:embed definitions
+var definitions embed.FS
+
+// sampleGroup is the group for which the definitions are written.
+const sampleGroup = "/data"
+
+// variant is an example for one group and image.
+type variant struct {
+	example
+	group, image string
+}
+
+// newVariant validates the flags. Empty ones leave the definitions as they are.
+func newVariant(e example, group, image string) (variant, error) {
+	v := variant{e, "/" + strings.Trim(cmp.Or(group, sampleGroup), "/"), cmp.Or(image, e.Image)}
+	if reason := app.CheckGroupID(v.group); reason != "" {
+		return v, fmt.Errorf("--group %q: %s", group, reason)
+	}
+	if v.group == "/" || strings.Contains(v.group, ".") { // a dot separates the groups in a job's ID
+		return v, fmt.Errorf("--group %q: expected a group without dots, such as /etl", group)
+	}
+	if !regexp.MustCompile(`^\w([\w./:@-]*\w)?$`).MatchString(v.image) { // anything else would need quotes in YAML
+		return v, fmt.Errorf("--image %q: expected a name such as %s", image, e.Image)
+	}
+	return v, nil
+}
+
+// adapt replaces the default image, and the sample group in paths, job IDs and DNS names. It makes one pass, because
+// the new values may contain the old ones.
+func (v variant) adapt(text string) string {
+	pattern := regexp.MustCompile(regexp.QuoteMeta(v.Image) + `|\.data\.muster\b|\B/data\b|[ "'\[]data\.\b`)
+	return pattern.ReplaceAllStringFunc(text, func(match string) string {
+		switch match {
+		case v.Image:
+			return v.image
+		case ".data.muster":
+			return "." + netmap.ServiceName(v.group)
+		case sampleGroup:
+			return v.group
+		}
+		return match[:1] + strings.ReplaceAll(v.group[1:], "/", ".") + "."
+	})
+}
+
+// file is one file of an example.
+type file struct {
+	path string // relative to the example's directory
+	data []byte
+}
+
+func (f file) isDefinition() bool { return path.Ext(f.path) == ".yaml" }
+
+func (v variant) files() (all []file, err error) {
+	dir := "definitions/" + v.Name
+	err = fs.WalkDir(definitions, dir, func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		f := file{path: strings.TrimPrefix(name, dir+"/")}
+		if f.data, err = definitions.ReadFile(name); f.isDefinition() {
+			f.data = []byte(v.adapt(string(f.data)))
+		}
+		all = append(all, f)
+		return err
+	})
+	return all, err
+}
+
+// save writes the files to a directory, which must be new or empty.
+func (v variant) save(dir string) error {
+	if entries, err := os.ReadDir(dir); len(entries) > 0 {
+		return fmt.Errorf("%s is not empty: name a new directory", dir)
+	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	files, err := v.files()
+	if err != nil {
+		return err
+	}
+	for _, f := range files {
+		name := filepath.Join(dir, filepath.FromSlash(f.path))
+		if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
+			return err
+		}
+		if err := os.WriteFile(name, f.data, 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
+}
