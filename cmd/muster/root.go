@@ -77,7 +77,8 @@ func root() *cobra.Command {
 	}
 	c.AddCommand(user.Commands()...)
 	c.AddCommand(desired.Commands()...)
-	c.AddCommand(example.Command(), upgrade.Command())
+	example.AddFlags(findCommand(c, []string{"export"}), findCommand(c, []string{"apply"}))
+	c.AddCommand(upgrade.Command())
 	c.AddCommand(compose.Commands()...)
 	c.AddCommand(kubernetes.Command())
 	findCommand(c, []string{"node"}).AddCommand(remote.Commands()...)

@@ -11,7 +11,7 @@ import (
 
 // helpGroups lists the top-level commands that `muster --help` shows. Prefer a new subcommand to a new entry.
 var helpGroups = []struct{ title, commands string }{
-	{"Run workloads:", "compose example framework job kubernetes run service task"},
+	{"Run workloads:", "compose framework job kubernetes run service task"},
 	{"Store data:", "config image secret volume"},
 	{"Operate a cluster:", "cluster doctor network node role status"},
 	{"Keep definitions in Git:", "apply diff export"},

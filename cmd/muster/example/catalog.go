@@ -7,9 +7,9 @@ import (
 
 // example describes a subdirectory of definitions.
 type example struct {
-	Name    string `json:"name"`
-	Summary string `json:"summary"`
-	Image   string `json:"image"`
+	Name    string
+	Summary string
+	Image   string
 
 	next []string // commands that give a first result
 	// expires is the date until which the project is expected to support the image's version. The release check fails

@@ -8,6 +8,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/desired"
 )
 
 func TestAdaptReplacesOnlyTheGroupAndTheImage(t *testing.T) {
@@ -59,34 +63,38 @@ func execute(t *testing.T, args ...string) error {
 		io.WriteString(w, `{"group": "/etl"}`)
 	}))
 	defer server.Close()
-	c := Command()
+	c, commands := &cobra.Command{}, desired.Commands()
+	c.AddCommand(commands...)
+	AddFlags(commands[0], commands[2])
 	c.SetOut(io.Discard)
 	c.SetErr(io.Discard)
 	c.SetArgs(append(args, "--api", strings.TrimPrefix(server.URL, "http://")))
 	return c.ExecuteContext(t.Context())
 }
 
-func TestSaveUsesTheCallersGroupAndKeepsExistingFiles(t *testing.T) {
+func TestExportUsesTheCallersGroupAndKeepsExistingFiles(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "kafka")
-	if err := execute(t, "save", "kafka", dir); err != nil {
+	if err := execute(t, "export", "--example", "kafka", dir); err != nil {
 		t.Fatal(err)
 	}
-	err := execute(t, "save", "kafka", dir, "--group", "/other")
+	err := execute(t, "export", "--example", "kafka", dir, "--group", "/other")
 	text, readErr := os.ReadFile(filepath.Join(dir, "services/kafka.yaml"))
 	if err == nil || readErr != nil || !strings.Contains(string(text), "id: /etl/kafka\n") {
-		t.Errorf("the second save returned %v, and left %q (%v)", err, text, readErr)
+		t.Errorf("the second export returned %v, and left %q (%v)", err, text, readErr)
 	}
 }
 
 func TestBadArgumentsAreNamed(t *testing.T) {
 	for want, args := range map[string][]string{
 		`unknown example "../kafka"`: {"../kafka"},
+		`unexpected argument "dir"`:  {"kafka", "dir"},
+		"[example prune]":            {"kafka", "--prune"},
 		`--group "/"`:                {"kafka", "--group", "/"},
 		`--group "/a.b"`:             {"kafka", "--group", "/a.b"},
 		`--group "/A b"`:             {"kafka", "--group", "/A b"},
 		`--image "x}\nuser: root"`:   {"kafka", "--image", "x}\nuser: root"},
 	} {
-		if err := execute(t, append([]string{"show"}, args...)...); err == nil || !strings.Contains(err.Error(), want) {
+		if err := execute(t, append([]string{"apply", "--example"}, args...)...); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %s", args, err, want)
 		}
 	}

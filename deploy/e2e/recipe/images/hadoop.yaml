@@ -6,7 +6,8 @@ omit: [libldap-common]
 fetch: |
   share=opt/hadoop/share/hadoop
   "$RECIPES/maven.sh" $share/common/lib org.apache.hadoop:hadoop-{common,hdfs}:3.5.0 \
-    org.apache.hadoop:hadoop-mapreduce-{examples,client-jobclient,client-app,client-shuffle}:3.5.0 \
+    org.apache.hadoop:hadoop-mapreduce-client-{jobclient,app,shuffle}:3.5.0 \
+    org.apache.hadoop:hadoop-mapreduce-examples:3.4.2 \
     org.apache.hadoop:hadoop-yarn-server-{web-proxy,resourcemanager,nodemanager,timelineservice}:3.5.0
   mkdir -p $share/hdfs/webapps/{hdfs,datanode} $share/mapreduce $share/yarn
   for part in hdfs mapreduce yarn; do mv $share/common/lib/hadoop-$part-*.jar $share/$part; done
