@@ -76,6 +76,7 @@ func serveUntilDone(ctx context.Context, server *dns.Server) error {
 		defer close(stopped)
 		err = server.ActivateAndServe()
 	}()
+	defer func() { <-stopped }() // Shutdown can return while that goroutine is still closing the socket
 	for _, next := range []<-chan struct{}{started, ctx.Done()} {
 		select {
 		case <-stopped:
