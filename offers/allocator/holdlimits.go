@@ -1,6 +1,7 @@
 package allocator
 
 import (
+	"slices"
 	"time"
 
 	"muster/offers/resource"
@@ -8,7 +9,7 @@ import (
 
 // A hold may wait for a task that never finishes. A group or role may therefore keep only its own deficit idle for good,
 // or one task's resources. Tasks that start together may exceed that while their holds make progress, and for at most
-// a tenth of the time.
+// a tenth of the time. A hold that has stalled also counts as usage, so that it starves no group with a smaller share.
 
 const (
 	// Holds beyond the deficit end when nothing has been freed for as long as they had made progress, within these limits.
@@ -27,7 +28,30 @@ type holdAccount struct {
 // progress tracks the holds of one client.
 type progress struct {
 	began, last moment
-	idle        float64 // the largest share that has been free
+	idle        float64 // the largest share that has been free beyond the deficit
+
+	peak     float64 // the largest share that has been free
+	peakTime moment
+}
+
+// stalled reports whether a client's holds have collected nothing more for minStall. p may be nil.
+func (p *progress) stalled(now moment) bool { return p != nil && now-p.peakTime >= minStall }
+
+// yieldsTo reports whether a hold has stalled, and keeps so much idle that its group is behind the client's in the DRF
+// order. The base of a built-in scheduler does not count, because it serves all groups.
+func (h *hold) yieldsTo(a *Allocator, c *client) bool {
+	mine, theirs := h.client.under.top(), c.under.top()
+	if mine == theirs || c.base == nil && c.framework.kind != OtherTasks || !h.client.waiting.progress.stalled(a.now) {
+		return false
+	}
+	share := func(r *role) float64 {
+		used := r.below.allocated.Sub(r.usage.inGroups)
+		if r == mine {
+			used = used.Add(r.heldIdle)
+		}
+		return used.DominantShare(&a.ordinary) / r.below.weight
+	}
+	return share(theirs) < share(mine)
 }
 
 // admits reports whether a client may have holds for its first need, in addition to those that the account has counted.
@@ -51,12 +75,19 @@ func (acc *holdAccount) count(a *Allocator, c *client) {
 		held, idle = held.Add(ag.hold.amount), idle.Add(ag.hold.amount.Min(chargeable(&ag.available)))
 	}
 	if len(w.held) == 0 || w.progress == nil {
-		w.progress = &progress{began: a.now, last: a.now}
+		w.progress = &progress{began: a.now, last: a.now, peakTime: a.now}
 	}
 	p, share := w.progress, idleShare(a, idle, held)
-	if w.needs[0].Tasks == 1 || share <= acc.deficit {
+	if share > p.peak {
+		p.peak, p.peakTime = share, a.now
+	} else if share > 0 && p.stalled(a.now) {
+		for _, ag := range slices.Concat(w.held, w.extra) {
+			a.touch(ag)
+		}
+	}
+	if w.needs[0].Tasks == 1 || share <= acc.deficit && p.idle == 0 { // yielding does not renew an overdraft
 		p.last = a.now
-	} else {
+	} else if share > acc.deficit {
 		top := c.under.top()
 		top.overdraftUntil = max(top.overdraftUntil, a.now) + (overdraftPause+1)*holdInterval
 		if share > p.idle {

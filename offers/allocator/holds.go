@@ -68,7 +68,7 @@ func (h *hold) recordProgress(ag *agent) {
 // the client's queues has a task that fits.
 func (r *run) overridesHold(c *client, h *hold, backlog bool) bool {
 	switch kind := c.framework.kind; {
-	case r.guarantees && c.under.top() != h.client.under.top():
+	case r.guarantees && c.under.top() != h.client.under.top(), h.yieldsTo(r.Allocator, c):
 		return true
 	case kind == LongRunningTasks && c.base == nil: // new services, and replacements of failed instances
 		return !backlog
@@ -128,6 +128,7 @@ func (a *Allocator) updateHolds() {
 	}
 	for _, c := range order {
 		a.renewExtraHolds(c, accounts[c.under.top()], extra)
+		c.under.top().heldIdle = accounts[c.under.top()].idle
 	}
 }
 
@@ -241,6 +242,9 @@ func (a *Allocator) recordHeldOffer(c *client, ag *agent) {
 		w.offered = map[string]resource.Quantities{}
 	}
 	w.offered[ag.id], w.servedAt, ag.hold = h.amount, a.now, nil
+	if w.progress != nil { // the next task's hold starts from nothing
+		w.progress.peak, w.progress.peakTime = 0, a.now
+	}
 	isOffered := func(other *agent) bool { return other == ag }
 	w.held, w.extra = slices.DeleteFunc(w.held, isOffered), slices.DeleteFunc(w.extra, isOffered)
 }

@@ -215,3 +215,26 @@ func TestUnresponsiveFrameworkLosesItsHold(t *testing.T) {
 	a.tick()
 	a.expectHeldFor("")
 }
+
+func TestStalledHoldYieldsToAGroupWithASmallerShare(t *testing.T) {
+	for weight, want := range map[float64]bool{1: true, 100: false} {
+		a := newFullAgent(t, FiniteTasks)
+		a.SetWeight(a.now, "/big", weight)
+		a.SetWeight(a.now, "/lab", 0.01)
+		a.SetNeeds(a.now, "jobs", []Need{a.need("/big", 4)})
+		a.tick()
+		a.finishTask()
+		a.finishTask()
+		a.CountUsage("jobs", "/lab", a.cpu, -1) // one of the two tasks that hang belongs to /etl
+		a.CountUsage("jobs", "/etl", a.cpu, 1)
+		a.SetNeeds(a.now, "jobs", []Need{a.need("/big", 4), a.need("/etl", 1)})
+		var offers []Offer
+		seconds := 0
+		for ; len(offers) == 0 && seconds < 120; seconds++ {
+			offers = a.tick()
+		}
+		if got := len(offers) == 1 && offers[0].Group == "/etl"; got != want || seconds < 55 {
+			t.Errorf("with the weight %v: got %v after %d s", weight, offers, seconds)
+		}
+	}
+}

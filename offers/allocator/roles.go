@@ -3,6 +3,8 @@ package allocator
 import (
 	"strings"
 	"time"
+
+	"muster/offers/resource"
 )
 
 // role is a node of the role tree. The root's children are the roles without a slash in their name.
@@ -19,7 +21,8 @@ type role struct {
 	quota    quota
 	usage    groupUsage
 
-	overdraftUntil moment // of a top-level node: until when it gets no new holds beyond its deficit
+	overdraftUntil moment              // of a top-level node: until when it gets no new holds beyond its deficit
+	heldIdle       resource.Quantities // of a top-level node with holds: their free part at the last update
 
 	overrides int // number of clients in the subtree that have their own minimum offer size
 	users     int // reference count: clients, child roles, reservations, a quota and a weight
