@@ -92,15 +92,21 @@ func (n *Needs) describe(p Policy, all []Waiting) (needs []*reportedNeed) {
 		return nil
 	}
 	type queue struct{ role, group string }
-	tenants, nodes, byQueue, tried := p.Directory(), n.admittedNodes(p), map[queue][]*reportedNeed{}, 0
-	backlog := map[*reportedNeed]int{}
-	for _, w := range all {
-		q := queue{w.App.Role, tenants.QueueOf(w.Path, w.App.Role)}
-		if len(byQueue[q]) == maxNeedsPerQueue || tried == maxNeeds || !p.lacksOnlyResources(w) {
+	tenants, nodes, byQueue := p.Directory(), n.admittedNodes(p), map[queue][]*reportedNeed{}
+	queues, tried, backlog := make([]queue, len(all)), map[queue]int{}, map[*reportedNeed]int{}
+	for i, w := range all {
+		queues[i] = queue{w.App.Role, tenants.QueueOf(w.Path, w.App.Role)}
+		tried[queues[i]] = 0
+	}
+	// Divide the limit, or one group's long queue would keep the others from being reported.
+	left, perQueue := maxNeeds, max(maxNeeds/len(tried), 1)
+	for i, w := range all {
+		q := queues[i]
+		if len(byQueue[q]) == maxNeedsPerQueue || left == 0 || tried[q] == perQueue || !p.lacksOnlyResources(w) {
 			continue
 		}
 		need := newNeed(w, q.group, nodes)
-		n.checks, tried = n.checks+len(nodes), tried+1
+		n.checks, left, tried[q] = n.checks+len(nodes), left-1, tried[q]+1
 		if need == nil {
 			continue
 		}
