@@ -20,8 +20,9 @@ const numberJobs = `
   run: &run
     docker: {image: "` + kafkaImage + `"}
     cmd: |
+      echo retries=2147483647 >/tmp/defaults # the tool turns the client's retries off
       /opt/kafka/bin/kafka-verifiable-producer.sh --bootstrap-server kafka:9092 --topic numbers --acks -1 \
-        --throughput 30 --repeating-keys 30 |
+        --throughput 30 --repeating-keys 30 --command-config /tmp/defaults |
         awk -F '[:,}]' '/send_success|send_error/ {
           gsub(/"/, ""); for (i = 1; i < NF; i++) field[$i] = $(i + 1)
           print field["name"], field["{timestamp"], field["value"], field["partition"]; fflush() }'
@@ -33,7 +34,7 @@ const numberJobs = `
   run:
     <<: *run
     cmd: /opt/kafka/bin/kafka-console-consumer.sh --bootstrap-server kafka:9092 --topic numbers --from-beginning
-      --timeout-ms 15000
+      --timeout-ms 45000
 `
 
 func TestKafkaPage(t *testing.T) {
