@@ -1,6 +1,7 @@
 package job
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -31,7 +32,7 @@ func startCommand() *cobra.Command {
 		return reportStart(c, nodes, args[0], r)
 	}
 	const short = "Run a job now, with values for its parameters"
-	return withWaitFlag(service.Command("start JOB [NAME=VALUE…]", short, cli.AtLeastOneArg("JOB"), start))
+	return withWaitFlags(service.Command("start JOB [NAME=VALUE…]", short, cli.AtLeastOneArg("JOB"), start))
 }
 
 func retryCommand() *cobra.Command {
@@ -47,23 +48,29 @@ func retryCommand() *cobra.Command {
 		return reportStart(c, nodes, args[0], r)
 	}
 	const short = "Repeat the items of a run that have not succeeded (default: the latest run)"
-	c := withWaitFlag(service.Command("retry JOB [RUN]", short, cobra.RangeArgs(1, 2), retry))
+	c := withWaitFlags(service.Command("retry JOB [RUN]", short, cobra.RangeArgs(1, 2), retry))
 	c.Long = `Starts a new run with the job's current definition and the failed run's parameters. It takes over the
 successful items with their logs and files, and runs only the others.`
 	return c
 }
 
-func withWaitFlag(c *cobra.Command) *cobra.Command {
+func withWaitFlags(c *cobra.Command) *cobra.Command {
 	c.Flags().BoolP("wait", "w", false, "show the progress until the run ends, and exit with status 1 if it fails")
+	c.Flags().BoolP("follow", "f", false, "like --wait, and print the run's standard output and standard error")
 	return c
 }
 
 func reportStart(c *cobra.Command, nodes *client.Client, job string, r run) error {
-	switch wait, err := c.Flags().GetBool("wait"); {
+	wait, waitErr := c.Flags().GetBool("wait")
+	follow, followErr := c.Flags().GetBool("follow")
+	switch err := errors.Join(waitErr, followErr); {
 	case err != nil:
 		return err
 	case r.Status == jobs.Failed:
 		return fmt.Errorf("run %s failed: %s", r.ID, r.Message)
+	case follow:
+		output.Notef(c, "run %s started", r.ID)
+		return followRun(c, nodes, job, r.ID)
 	case wait:
 		output.Notef(c, "run %s started", r.ID)
 		return awaitRun(c, nodes, job, r.ID)

@@ -1,8 +1,10 @@
 package job
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -53,8 +55,35 @@ func pollRun(
 
 // awaitRun shows the progress of a run, and returns an error unless it succeeds.
 func awaitRun(c *cobra.Command, nodes *client.Client, job, id string) error {
+	r, err := showProgress(c, nodes, job, id)
+	return reportEnd(c, job, id, r, err)
+}
+
+// followRun is like awaitRun, but also prints the run's output. Standard output gets only that of the tasks.
+func followRun(c *cobra.Command, nodes *client.Client, job, id string) error {
+	toStderr := *c
+	toStderr.SetOut(c.ErrOrStderr())
+	path := jobPath(job, "runs", id)
+	var stdoutErr, stderrErr error
+	var printers sync.WaitGroup
+	printers.Go(func() { stdoutErr = followLog(c, nodes, path, "stdout") })
+	printers.Go(func() { stderrErr = followLog(&toStderr, nodes, path, "stderr") })
+	r, err := showProgress(c, nodes, job, id)
+	printers.Wait()
+	return cmp.Or(reportEnd(&toStderr, job, id, r, err), stdoutErr, stderrErr)
+}
+
+// followLog prints a file of each of a run's tasks, until the run has ended.
+func followLog(c *cobra.Command, nodes *client.Client, path, file string) error {
+	p := logPrinter{cmd: c, file: file, follow: true, printed: map[string]bool{}, errs: itemErrors{}}
+	_, err := pollRun(c, nodes, path, true, p.printNew)
+	return cmp.Or(err, p.errs.summary("output", nodes))
+}
+
+// showProgress prints the progress of a run to standard error, and returns the run when it has ended.
+func showProgress(c *cobra.Command, nodes *client.Client, job, id string) (run, error) {
 	shown, shownAt := "", time.Now()
-	r, err := pollRun(c, nodes, jobPath(job, "runs", id)+"?tasks=false", true, func(_ *client.Client, r run) error {
+	return pollRun(c, nodes, jobPath(job, "runs", id)+"?tasks=false", true, func(_ *client.Client, r run) error {
 		progress := describeItems(r.Items)
 		if r.Items.Running == 0 && r.Message != "" {
 			progress += "; " + r.Message
@@ -65,6 +94,10 @@ func awaitRun(c *cobra.Command, nodes *client.Client, job, id string) error {
 		}
 		return nil
 	})
+}
+
+// reportEnd reports the results of showProgress, and returns an error unless the run has succeeded.
+func reportEnd(c *cobra.Command, job, id string, r run, err error) error {
 	if c.Context().Err() != nil {
 		return fmt.Errorf("interrupted: the run continues; `muster job stop %s %s` stops it", job, id)
 	}
