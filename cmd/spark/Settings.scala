@@ -45,8 +45,8 @@ private class Settings(master: String, conf: SparkConf) {
   val memoryMiB: Long = {
     val proportional = (heapMiB * conf.get(EXECUTOR_MEMORY_OVERHEAD_FACTOR)).toLong
     val overhead = conf.get(EXECUTOR_MEMORY_OVERHEAD).getOrElse(proportional max conf.get(EXECUTOR_MIN_MEMORY_OVERHEAD))
-    heapMiB + overhead + Utils.executorOffHeapMemorySizeAsMb(conf) +
-      conf.get(Python.PYSPARK_EXECUTOR_MEMORY).getOrElse(0L)
+    val offHeap = if (conf.get(MEMORY_OFFHEAP_ENABLED)) conf.get(MEMORY_OFFHEAP_SIZE) >> 20 else 0L
+    heapMiB + overhead + offHeap + conf.get(Python.PYSPARK_EXECUTOR_MEMORY).getOrElse(0L)
   }
 
   val maxExecutors: Int = conf.get(CORES_MAX).fold(Int.MaxValue) { total =>

@@ -20,6 +20,7 @@ private class Subscription(client: Client, seeds: Seq[Node], framework: JObject)
     Settings.reject("spark.master", node.toString, "MUSTER_TOKEN would be sent unencrypted; set MUSTER_CA to use TLS")
 
   private var nodes = seeds // in the order in which to try them; owned by the thread that calls run
+  @volatile private var tearingDown = false // TEARDOWN ends the event stream, possibly before the call returns
   @volatile private var closed = false
   @volatile private var session = connect(framework, Some(StartTimeout.fromNow))
 
@@ -29,7 +30,7 @@ private class Subscription(client: Client, seeds: Seq[Node], framework: JObject)
   def run(onSession: Session => Unit, onEvent: JValue => Unit): Unit = while (!closed) {
     onSession(session)
     try while (!closed) onEvent(session.nextEvent())
-    catch { case e: IOException => if (!closed) logWarning(s"Lost the connection to muster: $e") }
+    catch { case e: IOException => if (!tearingDown) logWarning(s"Lost the connection to muster: $e") }
     finally session.close()
     Thread.sleep(RetryInterval.toMillis)
     if (!closed) session = connect(framework ~ ("id" -> ("value" -> frameworkId)), deadline = None)
@@ -37,6 +38,7 @@ private class Subscription(client: Client, seeds: Seq[Node], framework: JObject)
 
   /** Removes the framework and its tasks. If there is no session, it waits briefly for run to open one. */
   def tearDown(): Unit = {
+    tearingDown = true
     val deadline = TeardownTimeout.fromNow
     while (!session.call("TEARDOWN") && deadline.hasTimeLeft()) Thread.sleep(RetryInterval.toMillis)
     if (deadline.isOverdue()) logWarning(s"Framework $frameworkId may remain until its failover timeout expires")

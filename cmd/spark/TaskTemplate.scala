@@ -58,7 +58,9 @@ private class TaskTemplate(sc: SparkContext, settings: Settings, appId: String) 
   private def variables(executorId: String): List[JValue] = {
     val extraOptions = conf.get(EXECUTOR_JAVA_OPTIONS).toSeq
       .flatMap(options => Utils.splitCommandString(Utils.substituteAppNExecIds(options, appId, executorId)))
-    val options = Utils.sparkJavaOpts(conf, SparkConf.isExecutorStartupConf) ++ extraOptions
+    val startupOptions = for ((name, value) <- conf.getAll.toSeq if SparkConf.isExecutorStartupConf(name))
+      yield s"-D$name=$value"
+    val options = startupOptions ++ extraOptions
     val all = Map(
       "SPARK_EXECUTOR_MEMORY" -> s"${settings.heapMiB}m",
       "SPARK_EXECUTOR_OPTS" -> options.map(quoteForLauncher).mkString(" ")) ++

@@ -10,15 +10,20 @@ fail() {
 }
 home=${SPARK_HOME:-$(python3 -c 'import pyspark; print(pyspark.__path__[0])' 2>/dev/null)} ||
 	fail "Spark not found: set SPARK_HOME, or run: pip install pyspark"
-ls "$home"/jars/spark-core_2.13-4.*.jar >/dev/null 2>&1 ||
+core=$(ls "$home"/jars/spark-core_2.13-4.*.jar 2>/dev/null) ||
 	fail "SPARK_HOME=$home does not contain Spark 4; for Spark 3, see deploy/docs/mesos/java.md"
 command -v jar >/dev/null || fail "jar not found: install a JDK, such as Debian's default-jdk-headless"
 
-classes=$(mktemp -d)
-trap 'rm -rf "$classes"' EXIT
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+classes=$work/classes
+mkdir "$classes"
 java -XX:TieredStopAtLevel=1 -cp "$home/jars/*" scala.tools.nsc.Main -usejavacp -release 17 \
 	-Werror -Xlint -deprecation -feature -unchecked -d "$classes" "$(dirname "$0")"/*.scala
 mkdir -p "$classes/META-INF/services" "$(dirname "$output")"
 echo org.apache.spark.scheduler.cluster.muster.ClusterManager \
 	>"$classes/META-INF/services/org.apache.spark.scheduler.ExternalClusterManager"
-jar --create --file "$output" -C "$classes" .
+# A test compares these checksums with the sources, because the jar of the Spark example is committed.
+(cd "$(dirname "$0")" && sha256sum -- *.scala build.sh) >"$classes/META-INF/sources.sha256"
+echo "Implementation-Version: $(basename "${core##*spark-core_2.13-}" .jar)" >"$work/manifest"
+jar --create --file "$output" --manifest "$work/manifest" -C "$classes" .

@@ -1,7 +1,8 @@
 # The checks that are too slow for CI. The Makefile includes this file.
 .PHONY: catalogue test-vm test-csi test-demo test-service test-host test-spark test-yarn test-sharing test-pages \
 	test-kubernetes test-kubernetes-policy test-kubernetes-everyday test-kubernetes-scenarios test-kubernetes-vm \
-	faults faults-cluster faults-volumes faults-standby simulate faults-data test-compat check-inputs release-check soak
+	spark-jar faults faults-cluster faults-volumes faults-standby simulate faults-data test-compat check-inputs \
+	release-check soak
 
 # These flags share the build cache with make muster.
 CHECK_RUN  := CGO_ENABLED=0 go run -trimpath
@@ -65,15 +66,19 @@ test-yarn: muster
 
 # Tests the cluster manager with a release of pyspark (500 MB): make test-spark PYSPARK=4.0.1.
 PYSPARK ?= 4.3.0
-test-spark test-sharing: export SPARK_HOME = $(CURDIR)/bin/spark-$(PYSPARK)/pyspark
+test-spark test-sharing test-pages: export SPARK_HOME = $(CURDIR)/bin/spark-$(PYSPARK)/pyspark
+test-pages: bin/spark-$(PYSPARK)
 test-spark: build java bin/spark-$(PYSPARK)
-	$(MAKE) spark
 	$(CHECK_TEST) -timeout=30m -tags spark -run '^TestSpark4$(RUN)' ./deploy/e2e/platforms
 
 # Runs Kubernetes, Spark and YARN together on three simulated machines: weights, a late guarantee and a killed leader.
 test-sharing: muster bin/spark-$(PYSPARK)
-	@deploy/e2e/kubernetes/install.sh && deploy/deps.sh data && deploy/faults/data/install.sh hadoop && $(MAKE) spark
+	@deploy/e2e/kubernetes/install.sh && deploy/deps.sh data && deploy/faults/data/install.sh hadoop
 	$(CHECK_TEST) -timeout=45m -v -tags sharing -run TestSharingBetween ./deploy/e2e/platforms
+
+# Regenerates the committed jar of the Spark example, against the oldest release that it supports.
+spark-jar: bin/spark-4.0.0
+	SPARK_HOME=$</pyspark cmd/spark/build.sh cmd/muster/example/definitions/spark/files/conf/muster-spark.jar
 
 bin/spark-%:
 	@deploy/deps.sh java

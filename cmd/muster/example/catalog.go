@@ -15,6 +15,7 @@ type example struct {
 	// expires is the date until which the project is expected to support the image's version. The release check fails
 	// after it.
 	expires string
+	caFile  string // where to add the cluster's CA certificate, if the example's tasks call the API
 }
 
 var catalog = []example{
@@ -29,6 +30,12 @@ var catalog = []example{
 		next: []string{"muster job start data.kafka-client --follow"},
 		// Kafka supports its last three minor releases, and plans three a year.
 		expires: "2027-09-01",
+	},
+	{
+		Name: "spark", Summary: "A job that runs spark-submit", Image: "apache/spark:4.3.0",
+		next: []string{"muster job start data.spark --follow"}, caFile: "files/conf/ca.pem",
+		// Spark maintains a feature release for six months.
+		expires: "2027-04-30",
 	},
 }
 

@@ -78,11 +78,11 @@ func addFlags(c *cobra.Command, usage string, maxArgs int, run action) {
 	}
 }
 
-func export(c *cobra.Command, _ *client.Client, v variant, args []string) error {
+func export(c *cobra.Command, nodes *client.Client, v variant, args []string) error {
 	if len(args) == 0 {
 		return show(c, v)
 	}
-	if err := v.save(args[0]); err != nil {
+	if err := saveForCluster(c, nodes, v, args[0]); err != nil {
 		return err
 	}
 	output.Notef(c, "Saved %s for the group %s. Edit the files, and deploy them with `muster apply`.", v.Name, v.group)
@@ -115,7 +115,7 @@ func apply(c *cobra.Command, nodes *client.Client, v variant, _ []string) (err e
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	if err := v.save(dir); err != nil {
+	if err := saveForCluster(c, nodes, v, dir); err != nil {
 		return err
 	}
 	if err := desired.Create(c, nodes, dir); errors.Is(err, desired.ErrDiffers) {

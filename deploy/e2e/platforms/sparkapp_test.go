@@ -17,6 +17,7 @@ import (
 
 const (
 	sparkTimeout = 4 * e2e.Timeout
+	sparkJar     = "cmd/muster/example/definitions/spark/files/conf/muster-spark.jar"
 	smallJVM     = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC" // reduces the CPU time that a JVM needs to start
 )
 
@@ -53,7 +54,7 @@ func submitSpark(t *testing.T, a *sparkApp) *sparkApp {
 	a.t, a.dir, a.exited = t, t.TempDir(), make(chan struct{})
 	home := sparkHome(t)
 	args := []string{"--master", "spark+muster://" + a.master, "--driver-java-options", smallJVM,
-		"--driver-class-path", e2e.MustExist(t, e2e.SourcePath("bin/muster-spark.jar"))}
+		"--driver-class-path", e2e.MustExist(t, e2e.SourcePath(sparkJar))}
 	if a.spark3 != "" {
 		home, args = a.spark3, []string{"--master", "mesos://" + a.master, "--driver-java-options", smallJVM}
 		a.env = append(a.env, "MESOS_NATIVE_JAVA_LIBRARY="+e2e.MustExist(t, e2e.SourcePath("bin/libmesos.so")))
