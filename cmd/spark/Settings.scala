@@ -65,7 +65,7 @@ private class Settings(master: String, conf: SparkConf) {
 
 private object Settings {
   /** spark-submit rejects unknown master URLs, but accepts any that starts with "spark". */
-  val Scheme = "spark+muster://"
+  final val Scheme = "spark+muster://" // inlined, because Spark 3 cannot initialize this object
 
   private val Prefix = "spark.muster."
   private val Names = Seq("role", "pools", "user", "failoverTimeout",

@@ -80,7 +80,7 @@ func checkSparkJar(c *pageCluster, sparkHome string) {
 	})
 	c.etl.run(`muster task port-forward ` + driver[1] + ` 4040 & trap "kill $!" EXIT
 		curl -fsS --retry 5 --retry-connrefused http://127.0.0.1:4040/api/v1/applications | grep Report`)
-	c.etl.run(fmt.Sprintf(`muster task exec %s -- bash -c ': </dev/tcp/%s/4040' 2>&1 | grep refused`, driver[1], driver[2]))
+	c.etl.run(`muster task exec ` + driver[1] + ` -- bash -c ': </dev/tcp/` + driver[2] + `/4040' 2>&1 | grep refused`)
 
 	c.etl.run("muster job stop etl.spark")
 	e2e.Await(c.t, "Spark to remove its framework", func() bool {
