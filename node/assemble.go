@@ -262,6 +262,8 @@ func (n *Node) assembleApplications() (err error) {
 	})
 	if n.services, err = builtin.New(builtin.Config{
 		SharesByGroup: n.hasDefault(versions.GroupShares), Shares: n.master.Shares,
+		KubernetesBaseline: n.hasDefault(versions.KubernetesBaseline),
+
 		Settings: n.cfg, Policy: taskPolicy, ACLs: n.acls, Mesh: n.mesh, Peers: n.peers, Client: n.forwarder,
 		ReservedPorts: network.ReservedPorts(n.cfg), IngressLabel: certapi.TrustedLabel, Limits: n.limits,
 		Terms: n.terms, Quorum: n.quorum, Views: n.views, Network: n.network.Local, Secrets: n.secrets,

@@ -213,6 +213,9 @@ var mayImport = map[string][]string{
 
 	"node/frameworks/kubernetes/exposure": {"node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object", "node/frameworks/kubernetes/spec", "node/netmap", "offers/registry"},
 
+	"node/frameworks/kubernetes/spec":    {"node/frameworks/app", "offers/pool", "offers/resource"},
+	"node/frameworks/kubernetes/tenancy": {"node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/networkpolicy", "node/frameworks/kubernetes/object", "node/frameworks/kubernetes/spec", "node/netmap", "offers/allowlist", "offers/tenant"},
+
 	"node/frameworks/kubernetes/pki":          {"node/frameworks/kubernetes/protocol"},
 	"node/frameworks/kubernetes/extenderlink": {"node/frameworks/kubernetes/pki"},
 	"node/frameworks/kubernetes/revocation":   {"node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object"},
@@ -247,9 +250,9 @@ var mayImport = map[string][]string{
 	"node/frameworks/services":              {"offers/device", "offers/composelabel", "offers/layerid", "offers/listening", "offers/imagepin", "offers/pool", "node/frameworks/gatetest", "node/volumes/backups", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "node/netmap", "offers/acl", "offers/mesos", "offers/offline", "offers/registry", "offers/resource", "offers/timers", "offers/generation", "offers/tenant"},
 	"node/frameworks/services/marathon":     {"node/api/nodetable", "node/frameworks/reach", "node/volumes/encryption", "node/frameworks/savings", "telemetry/workload", "offers/imagepin", "node/elements", "node/problems", "node/frameworks/apierror", "node/volumes/backups", "node/secrets/catalog", "node/volumes/wire", "node/frameworks/services/mover", "node/frameworks/app", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/services", "node/client", "node/api/listing", "node/netmap", "offers/registry", "offers/resource", "offers/mesos", "offers/acl", "offers/tenant", "node/frameworks/claims"},
 	"node/frameworks/jobs":                  {"node/netmap/dnsname", "node/frameworks/gatetest", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/mesos", "offers/registry", "offers/resource", "offers/timers", "offers/tenant"},
-	"node/frameworks/kubernetes":            {"offers/claim", "offers/pool", "node/frameworks/runner/driver", "offers/acl", "offers/generation", "offers/mesos", "offers/privilege", "offers/registry", "offers/resource"},
+	"node/frameworks/kubernetes":            {"offers/tenant", "offers/claim", "offers/pool", "node/frameworks/runner/driver", "offers/acl", "offers/generation", "offers/mesos", "offers/privilege", "offers/registry", "offers/resource"},
 	"node/frameworks/kubernetes/simulation": {"node/frameworks/kubernetes", "offers"},
-	"node/frameworks/kubernetes/controller": {"node/netmap/exposed", "node/frameworks/kubernetes", "node/frameworks/runner", "node/client", "offers/mesos", "offers/registry"},
+	"node/frameworks/kubernetes/controller": {"node/netmap", "offers/resource", "offers/tenant", "node/frameworks/kubernetes", "node/frameworks/runner", "node/client", "offers/mesos", "offers/registry"},
 	"node/frameworks/kubernetes/kubeapi":    {"node/frameworks/kubernetes/object"},
 	"node/frameworks/kubernetes/object":     {},
 	"node/frameworks/simulation":            {"node/secrets/catalog", "node/frameworks", "node/volumes/backups", "offers"},

@@ -70,6 +70,12 @@ var RevocableWork = &Default{
 // AllowedJobs is a default of edition 2.
 var AllowedJobs = &Default{Summary: "A group in allowFrom includes its jobs and frameworks, even if it is not isolated"}
 
+// KubernetesBaseline is a default of edition 2.
+var KubernetesBaseline = &Default{
+	Summary: "New Kubernetes clusters enforce Pod Security's baseline, keep groups' images from other namespaces, and " +
+		"give pods default requests under a quota",
+}
+
 // Releases lists the releases that changed the format or the defaults, oldest first. Only the last row may be edited.
 var Releases = []Release{
 	{Name: "0.1.0", Format: gate.V0, Features: []string{"services and jobs"}},
@@ -95,10 +101,10 @@ var Releases = []Release{
 		Name: "0.6.0", Format: gate.V6, Edition: 2,
 		Features: []string{
 			"adopting the defaults of a later release", "the setting dns in profiles", "weights of groups",
-			"results of dependencies", "readiness checks with a command",
+			"results of dependencies", "readiness checks with a command", "groups of Kubernetes namespaces",
 		},
 		StoredSettings: []string{"dns"},
-		Defaults:       []*Default{GroupShares, RelatedTasks, RevocableWork, AllowedJobs},
+		Defaults:       []*Default{GroupShares, RelatedTasks, RevocableWork, AllowedJobs, KubernetesBaseline},
 	},
 }
 

@@ -39,6 +39,7 @@ func componentCommand(k controlplane.Component, log *slog.Logger) *cobra.Command
 		Use: string(k) + " [-- FLAG...]", Short: "Run a component of the control plane",
 		RunE: func(c *cobra.Command, args []string) (err error) {
 			cfg.Sandbox, cfg.ExtraArgs = os.Getenv("MESOS_SANDBOX"), args
+			cfg.PodSecurity = os.Getenv(controlplane.PodSecurityVariable)
 			if cfg.Index, err = strconv.Atoi(os.Getenv("MUSTER_INSTANCE")); err != nil || cfg.Sandbox == "" {
 				return errors.New("this command runs only in the services of `muster kubernetes create`")
 			}

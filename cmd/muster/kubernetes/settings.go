@@ -19,6 +19,7 @@ type settings struct {
 	nodeIdle time.Duration
 	mirrors  map[string]string
 	expose   []string
+	groups   map[string]string
 }
 
 func (s *settings) addFlags(c *cobra.Command, defaults spec.Cluster) {
@@ -34,6 +35,8 @@ func (s *settings) addFlags(c *cobra.Command, defaults spec.Cluster) {
 		"`HOST=URL`: pods pull the images of the registry HOST, or * for all, from URL (repeatable)")
 	f.StringSliceVar(&s.expose, "expose", nil, "`KINDS` that are reachable from outside the cluster: all, none, "+
 		"or any of load-balancers, node-ports and ingresses (a new cluster has all)")
+	f.StringToStringVar(&s.groups, "namespace", nil,
+		"`NAME=GROUP`: create the namespace NAME, and put it under the rules of a muster group (repeatable)")
 }
 
 // change returns the values of the flags that were given.
@@ -41,7 +44,7 @@ func (s *settings) change(c *cobra.Command) spec.Change {
 	return spec.Change{
 		Image: ifGiven(c, "image", s.image), MinNodes: s.minNodes.count, AllMachines: s.minNodes.all,
 		NodeIdleSeconds: ifGiven(c, "node-idle", s.nodeIdle.Seconds()), PublishedPort: ifGiven(c, "publish", s.port),
-		RegistryMirrors: s.mirrors, Expose: s.expose,
+		RegistryMirrors: s.mirrors, Expose: s.expose, Namespaces: s.groups,
 	}
 }
 

@@ -3,6 +3,8 @@ package kubernetes
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -59,6 +61,9 @@ func printSummary(out *output.Printer, st spec.Status) {
 		{"Pods:", summarizePods(st)},
 		{"Volumes:", fmt.Sprint(st.Workload.Volumes)},
 		{"Exposed:", cmp.Or(strings.Join(st.Cluster.Expose, ", "), spec.ExposeNone)},
+	}
+	for _, name := range slices.Sorted(maps.Keys(st.Cluster.Namespaces)) {
+		rows = append(rows, []string{"Namespace:", name + " in group " + st.Cluster.Namespaces[name]})
 	}
 	for _, k := range st.ControlPlane {
 		if k.Warning != "" {

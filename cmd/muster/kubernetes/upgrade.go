@@ -39,7 +39,8 @@ func upgradeCommand() *cobra.Command {
 			return wait.followAndReport(c, t)
 		})
 	c.Long = "Replaces etcd, the API server, the controller manager, the scheduler and the nodes, in this order. " +
-		"Settings that are not given keep their values. `--registry-mirror HOST=` removes a mirror."
+		"Settings that are not given keep their values. `--registry-mirror HOST=` removes a mirror, and " +
+		"`--namespace NAME=` removes a namespace from its group."
 	c.Example = "  muster kubernetes upgrade --version 1.34.3\n  muster kubernetes upgrade prod --min-nodes 3"
 	flags.addFlags(c, spec.Cluster{})
 	wait.addFlags(c)

@@ -27,6 +27,7 @@ func (b *Schedulers) kubernetesClaims() exposed.Claims {
 func (b *Schedulers) exposureEnvironment() exposure.Environment {
 	env := exposure.Environment{
 		Claims: exposed.Claims{}, IsOffered: b.policy().OfferedPortMatcher(), ReservePorts: b.reserveNodePorts,
+		CheckGroup:   b.policy().CheckExposure,
 		IngressPorts: []uint16{uint16(b.cfg.Settings.IngressHTTPPort), uint16(b.cfg.Settings.IngressHTTPSPort)},
 	}
 	entries, tenants := b.storedEntries(services.Store), b.policy().Directory()

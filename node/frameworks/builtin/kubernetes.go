@@ -2,6 +2,7 @@ package builtin
 
 import (
 	"context"
+	"encoding/json"
 	"net"
 
 	"muster/node/frameworks/kubernetes"
@@ -18,6 +19,7 @@ func (b *Schedulers) newKubernetes() *clusters.Feature {
 		Services: b.Services, Secrets: b.cfg.Secrets, NewController: b.newController,
 		Agents: b.kubernetesAgents, CheckRole: b.cfg.Policy.CheckRole, QuorumFormat: b.quorumFormat,
 		Network: b.cfg.Network.Map, Dial: new(net.Dialer).DialContext, Log: b.cfg.Log, Issue: b.cfg.Issue,
+		Baseline: b.cfg.KubernetesBaseline,
 	})
 }
 
@@ -29,7 +31,22 @@ func (b *Schedulers) newController(term *leader.Term, def spec.Cluster, access c
 		Revocable: b.cfg.Settings.Oversubscription != "auto" || b.cfg.Settings.Reclaim,
 		Exposed:   b.exposed, Environment: b.exposureEnvironment,
 		AgentResources: b.agentResources, SearchVolume: b.searchKubernetesVolume, CloseWatches: access.CloseWatches,
+		Directory: b.Groups.Directory, Ledger: b.Groups.Ledger(), Network: b.cfg.Network.Map,
 	})
+}
+
+// loadKubernetesUsage enters the pods of groups in the ledger, before another scheduler can use their part of a quota.
+func (b *Schedulers) loadKubernetesUsage() {
+	for name, value := range b.storedEntries(clusters.Store) {
+		var def spec.Cluster
+		if json.Unmarshal(value, &def) != nil || len(def.Namespaces) == 0 { // the supervisor logs an unreadable definition
+			continue
+		}
+		store := clusters.Store + "/" + name
+		if s, err := kubernetes.New(def, store, [32]byte{}, b.storedEntries(store)); err == nil { // the controller reports it
+			s.SetGroups(b.Groups.Directory, b.Groups.Ledger())
+		}
+	}
 }
 
 func (b *Schedulers) kubernetesAgents(ctx context.Context) (out []clusters.Agent, err error) {

@@ -62,6 +62,8 @@ type Config struct {
 	SharesByGroup func() bool                          // see versions.GroupShares
 	Shares        func() (allocator.Competitors, bool) // false if the master has not responded
 
+	KubernetesBaseline func() bool // see versions.KubernetesBaseline
+
 	OnServiceChange func(services.Change) // receives the changes that users request; may be nil
 
 	Mesh   *p2p.Mesh
@@ -240,6 +242,7 @@ func (b *Schedulers) Lead(term *leader.Term) {
 	b.registrations.reset(recovering)
 	term.OnCommit(b.registrations.observeCommit)
 	b.Groups.Lead(term)
+	b.loadKubernetesUsage()
 	b.Mover.Lead(term)
 	b.Services.Lead(term)
 	b.Jobs.Lead(term)

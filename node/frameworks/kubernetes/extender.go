@@ -79,6 +79,8 @@ func (s *Scheduler) filterNodes(p *pod, r *request, blocked string) {
 			reply.Rejected[name] = "node(s) were not available in muster"
 		} else if !p.matchesVerifiedLabels(n) {
 			reply.Rejected[name] = "node(s) had labels that muster has not assigned"
+		} else if !p.allowsPool(n) {
+			reply.Rejected[name] = "node(s) were in a pool that the namespace's group may not use"
 		} else if _, fits := s.agent(n.Agent).spare.choose(needs); fits && blocked == "" || p.hasTaskOn(n) {
 			reply.Nodes = append(reply.Nodes, name)
 		} else {
@@ -102,14 +104,18 @@ func (p *pod) hasTaskOn(n *node) bool { return p.task != nil && p.task.Node == n
 // bindPod launches the task for a bind request, and replies when the task runs.
 func (s *Scheduler) bindPod(p *pod, r *request) {
 	switch n := s.nodes[r.node]; {
-	case n == nil || !n.schedulable():
+	case n == nil || !n.schedulable() || !p.allowsPool(n):
 		s.reply(r, Reply{Error: "node " + r.node + " is not available in muster"})
 	case p.hasTaskOn(n):
 		if p.task.running {
 			s.reply(r, Reply{})
 			s.lasted("unbound", p.task.ID, bindingTimeout)
 		}
-	case !s.launchPod(p, n) && s.reached(r.received.Add(lookupTimeout)):
-		s.reply(r, Reply{Error: cmp.Or(p.failure.message, s.shortage(p.request()))})
+	default:
+		if err := s.chargeQuota(p.Namespace, p.quotaCost()); err != nil {
+			s.reply(r, Reply{Error: err.Error()})
+		} else if !s.launchPod(p, n) && s.reached(r.received.Add(lookupTimeout)) {
+			s.reply(r, Reply{Error: cmp.Or(p.failure.message, s.shortage(p.request()))})
+		}
 	}
 }

@@ -71,7 +71,7 @@ func (p *pod) selects(n *node) bool {
 		"beta.kubernetes.io/os": "linux", "beta.kubernetes.io/arch": object.AnyValue,
 	}
 	maps.Copy(labels, n.Labels)
-	return p.MatchesNode(n.Name, labels)
+	return p.allowsPool(n) && p.MatchesNode(n.Name, labels)
 }
 
 // matchesVerifiedLabels checks a pod's requirements on muster's labels against a confined node's latest offer.

@@ -25,6 +25,8 @@ func (s *Scheduler) pendingPods() (count int, listed []spec.PendingPod) {
 func (s *Scheduler) pendingReason(p *pod) string {
 	nodes, needs := s.candidateNodes(p), s.needs(p)
 	switch {
+	case p.overQuota != nil:
+		return p.overQuota.Error()
 	case p.preemption != nil:
 		return "waiting for preempted pods to exit"
 	case len(nodes) == 0 || !p.passedAt.IsZero() || s.now.Before(p.ignoreUntil):

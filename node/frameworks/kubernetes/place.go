@@ -27,7 +27,9 @@ func (s *Scheduler) placePods(waiting []*pod) {
 	blockedPriority := int64(math.MinInt64)
 	for _, p := range waiting {
 		blocked := ""
-		if int64(p.Spec.Priority) <= blockedPriority {
+		if p.overQuota = s.checkQuota(p); p.overQuota != nil {
+			blocked = p.overQuota.Error()
+		} else if int64(p.Spec.Priority) <= blockedPriority {
 			blocked = "muster is freeing resources for a pod of higher priority"
 		} else if p.queuedAt.Before(restart) || inherited && !s.appearedAfter(p, s.syncedAt) {
 			blocked = "muster is keeping resources for the pods of a restarting node"
@@ -95,7 +97,7 @@ func (s *Scheduler) placeRejectedPod(p *pod, g *growth) {
 
 func (s *Scheduler) candidateNodes(p *pod) (nodes []*node) {
 	for _, name := range p.candidates {
-		if n := s.nodes[name]; n != nil && n.schedulable() && p.matchesVerifiedLabels(n) {
+		if n := s.nodes[name]; n != nil && n.schedulable() && p.matchesVerifiedLabels(n) && p.allowsPool(n) {
 			nodes = append(nodes, n)
 		}
 	}

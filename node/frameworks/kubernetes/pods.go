@@ -8,6 +8,7 @@ import (
 
 	"muster/node/frameworks/kubernetes/object"
 	"muster/node/frameworks/kubernetes/protocol"
+	"muster/offers/tenant"
 )
 
 const (
@@ -45,6 +46,8 @@ type pod struct {
 	passedAt    time.Time // when that proposal passed the filter; zero if it did not
 	ignoreUntil time.Time // the candidates seem outdated, so no offers are held for them until this time
 	preemption  *preemption
+	group       *tenant.Settings // nil if the namespace has no group
+	overQuota   error            // why the group's quota does not admit the pod
 
 	preempted string // why the pod must be deleted for lack of resources; empty otherwise
 	rejected  string // the same for a pod that must fail instead
@@ -88,7 +91,7 @@ func (s *Scheduler) syncPods() (waiting []*pod) {
 			delete(s.unsettled, uid)
 			continue
 		}
-		p.queuedAt = cmp.Or(p.queuedAt, s.now)
+		p.queuedAt, p.group = cmp.Or(p.queuedAt, s.now), s.settingsOf(p.Namespace)
 		queue = append(queue, p)
 	}
 	slices.SortFunc(queue, func(a, b *pod) int {

@@ -15,6 +15,7 @@ import (
 	"muster/offers/mesos/scheduler"
 	"muster/offers/pool"
 	"muster/offers/registry"
+	"muster/offers/tenant"
 )
 
 // Scheduler is the framework of one Kubernetes cluster. It implements runner.Core. Inputs only update its state; Tick
@@ -27,6 +28,7 @@ type Scheduler struct {
 	effects []Effect
 
 	storedAgents func() []*registry.Agent
+	groups       groups
 
 	// These fields are stored.
 	nodes     map[string]*node   // by name
@@ -59,6 +61,7 @@ func New(cluster spec.Cluster, store string, seed [32]byte, entries map[string][
 		releasing: map[string]*task{}, agents: map[string]*agent{}, failures: map[string]*failure{},
 		requests: map[string]*request{}, searches: map[string]bool{},
 		storedAgents: func() []*registry.Agent { return nil },
+		groups:       groups{store: store, directory: func() tenant.Directory { return tenant.Directory{} }},
 	}
 	s.driver.SetLabels(pool.Selector(cluster.Pools).Labels())
 	if s.nodes, err = load[node](entries, nodeKey); err != nil {
@@ -197,6 +200,7 @@ func (s *Scheduler) Tick(now time.Time) {
 		s.releaseTasks()
 		s.syncMirrors()
 	}
+	s.recordUsage()
 	s.reportOccupancy()
 	s.expireRequests()
 	s.answerOffers()

@@ -9,6 +9,7 @@ import (
 	"muster/node/frameworks/kubernetes/protocol"
 	"muster/offers/generation"
 	"muster/offers/mesos"
+	"muster/offers/tenant"
 )
 
 const (
@@ -36,6 +37,8 @@ type volume struct {
 	Created   bool       `json:"created,omitempty"`   // the volume has been mounted
 	Published bool       `json:"published,omitempty"` // its PersistentVolume has been observed, so the volume may hold data
 	Deleting  bool       `json:"deleting,omitempty"`
+
+	Size float64 `json:"size,omitempty" since:"0"` // in MiB; set only if the volume counts toward a group's quota
 
 	task    *task
 	failure failure
@@ -140,6 +143,10 @@ func (s *Scheduler) provision(c *object.Claim) {
 		problem = fmt.Sprintf("muster has not offered %d MiB of disk on node %s to role %s",
 			need[disk]/mib, c.Annotations.SelectedNode, s.cluster.Role)
 	case n != nil && n.schedulable() && s.agent(n.Agent).available.contains(need):
+		if err := s.chargeQuota(c.Namespace, tenant.NewAmounts(0, 0, units(need[disk]), 0)); err != nil {
+			problem = err.Error()
+			break
+		}
 		v := &volume{Name: volumeName(c), Claim: c.Ref(), Node: n.Name, Agent: n.Agent}
 		s.volumes[v.Name] = v
 		s.driver.Write(volumeKey+v.Name, v)

@@ -72,8 +72,7 @@ func (p Policy) CheckConfined(group, path string, a *app.App, previousRole strin
 		r.DenyIf(settings.BlocksClient(client), "allowFrom: %.80q, which the group's isolation blocks (ask an admin for "+
 			"`muster group set GROUP --allow %s`)", client, tenant.OutsideClients)
 	}
-	r.DenyIf(settings.BlocksOutsideClients() && len(a.Expose)+len(a.Publish) > 0, "expose or publish: a port that other "+
-		"groups can reach, in an isolated group (ask an admin for `muster group set GROUP --allow %s`)", tenant.OutsideClients)
+	reviewOpenPorts(r, settings, a)
 	reviewPatterns(r, a)
 	err := checkBounded(settings, a)
 	r.DenyIf(err != nil, "%v", err)

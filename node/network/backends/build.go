@@ -41,11 +41,11 @@ func (in Catalog) declaredServices() map[string]*netmap.Service {
 			s.AllowFrom = group.LimitClients(d.ID, d.AllowFrom)
 		}
 	}
+	addKubernetes(all, in.Kubernetes)
 	allowed := allowedBy(all)
 	for _, s := range all {
 		s.Allowed = allowed.covers(s.ID)
 	}
-	addKubernetes(all, in.Kubernetes)
 	return all
 }
 

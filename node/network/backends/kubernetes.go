@@ -23,7 +23,7 @@ func addKubernetes(all map[string]*netmap.Service, kubernetes []exposed.Service)
 	}
 	for _, k := range kubernetes {
 		all[k.Name] = &netmap.Service{
-			Name: k.Name, Kubernetes: true,
+			Name: k.Name, ID: k.Path, Kubernetes: true,
 			Published: slices.DeleteFunc(slices.Clone(k.Published), func(p route.Published) bool { return claims.PortOwner(p) != "" }),
 			Routes:    slices.DeleteFunc(slices.Clone(k.Routes), claims.HasRoute),
 		}

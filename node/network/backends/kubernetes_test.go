@@ -39,3 +39,14 @@ func TestKubernetesServiceGetsOnlyItsOwnPodsPortsAndHosts(t *testing.T) {
 		t.Errorf("got %+v", s)
 	}
 }
+
+func TestPodsOfAGroupCountAsItsClients(t *testing.T) {
+	in := input(t, acl.BuiltInPrincipal)
+	in.Definitions[0].AllowFrom = []string{"/team"}
+	in.Kubernetes = []exposed.Service{{Name: "pods", Path: "/team/_kubernetes/k/ns"}, {Name: "other"}}
+	all, _ := build(in)
+	db := all[netmap.ServiceName(in.Definitions[0].ID)]
+	if !db.Admits(all["pods"].ID) || !all["pods"].Allowed || db.Admits(all["other"].ID) {
+		t.Errorf("got %+v and %+v", all["pods"], all["other"])
+	}
+}

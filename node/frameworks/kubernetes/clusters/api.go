@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
+	"slices"
 	"sync"
 
 	"muster/node/frameworks/kubernetes/spec"
@@ -83,7 +85,8 @@ func (s *Supervisor) serveCreate(r *http.Request) (any, error) {
 	if def.NodeImage != "" || def.Deleting {
 		return nil, fmt.Errorf("%w: nodeImage and deleting are read-only", errInvalid)
 	}
-	def.Expose = s.initialExposure(def.Expose)
+	def.Expose, def.Baseline = s.initialExposure(def.Expose), def.Baseline || s.cfg.Baseline()
+	auditNamespaces(r, def.Namespaces)
 	if def.NodeImage = def.Image; leader.IsDryRun(r) {
 		return def, s.checkNew(r.Context(), def)
 	}
@@ -100,6 +103,7 @@ func (s *Supervisor) serveChange(r *http.Request) (any, error) {
 	if err := decode(r, &change); err != nil {
 		return nil, err
 	}
+	auditNamespaces(r, change.Namespaces)
 	return s.update(r.PathValue("name"), func(ctx context.Context, def *spec.Cluster) error {
 		if def.Deleting {
 			return fmt.Errorf("%w: the Kubernetes cluster %q is being deleted", errConflict, def.Name)
@@ -107,6 +111,12 @@ func (s *Supervisor) serveChange(r *http.Request) (any, error) {
 		*def = change.Apply(*def)
 		return s.checkDefinition(ctx, *def)
 	})
+}
+
+func auditNamespaces(r *http.Request, groups map[string]string) {
+	for _, name := range slices.Sorted(maps.Keys(groups)) {
+		leader.ReportChanged(r.Context(), name+"="+groups[name])
+	}
 }
 
 func (s *Supervisor) serveDelete(r *http.Request) (any, error) {

@@ -36,6 +36,7 @@ type Config struct {
 
 	QuorumFormat func() gate.Format
 	Issue        users.IssueFunc
+	Baseline     func() bool // see versions.KubernetesBaseline
 }
 
 // Agent is a muster node that runs tasks.

@@ -39,6 +39,7 @@ type harness struct {
 	leader          *Feature
 	resign          func()
 	access          Access // of the latest controller
+	baseline        bool   // see Config.Baseline
 }
 
 func runTest(t *testing.T, test func(h *harness)) {
@@ -79,6 +80,7 @@ func (h *harness) electLeader() {
 		},
 		Network:      func() (*netmap.Map, <-chan struct{}) { return network, nil },
 		QuorumFormat: func() gate.Format { return gate.Current },
+		Baseline:     func() bool { return h.baseline },
 		Issue:        func(_ *http.Request, r users.IssueRequest) error { return r.Create(r.TTLSeconds) },
 		CheckRole:    placement.Policy{}.CheckRole, Log: slog.New(slog.DiscardHandler),
 	})

@@ -18,12 +18,16 @@ import (
 	"muster/node/frameworks/kubernetes/networkpolicy/publisher"
 	"muster/node/frameworks/kubernetes/protocol"
 	"muster/node/frameworks/kubernetes/spec"
+	"muster/node/frameworks/kubernetes/tenancy"
 	"muster/node/frameworks/runner"
 	"muster/node/leader"
+	"muster/node/netmap"
 	"muster/node/netmap/exposed"
 	"muster/offers/mesos"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
+	"muster/offers/resource"
+	"muster/offers/tenant"
 )
 
 // Config configures a Controller. All fields are required.
@@ -40,6 +44,11 @@ type Config struct {
 	// Exposed and Environment are passed to package exposure.
 	Exposed     *leader.Table[exposed.Service]
 	Environment func() exposure.Environment
+
+	// These fields connect namespaces to their groups.
+	Directory func() tenant.Directory
+	Ledger    *tenant.Ledger
+	Network   func() (m *netmap.Map, changed <-chan struct{})
 
 	// AgentResources returns the total resources of an agent, or nil if the agent is not connected.
 	AgentResources func(ctx context.Context, id string) ([]*mesos.Resource, error)
@@ -65,6 +74,7 @@ type Controller struct {
 	rejections rejections
 	policies   *publisher.Publisher
 	exposure   *exposure.Controller
+	tenancy    *tenancy.Controller
 
 	restored, updated, deleted chan struct{} // signals to Run
 
@@ -84,6 +94,7 @@ func New(cfg Config) *Controller {
 	c.exposure = exposure.New(exposure.Config{
 		API: c.api, Cluster: c.definition, Table: cfg.Exposed, Environment: cfg.Environment, PodAgents: c.podAgents,
 	})
+	c.tenancy = tenancy.New(tenancy.Config{API: c.api, Cluster: c.definition, Environment: c.tenancyEnvironment})
 	c.runner = runner.New(runner.Config[*kubernetes.Scheduler, kubernetes.Effect]{
 		Store: cfg.Store, Node: cfg.Node, Log: cfg.Log, New: c.restore, Publish: c.publish,
 	})
@@ -103,6 +114,20 @@ func (c *Controller) Update(cluster spec.Cluster) {
 	c.cluster = cluster
 	backoff.Wake(c.updated)
 	c.exposure.Invalidate()
+	c.tenancy.Invalidate()
+}
+
+func (c *Controller) tenancyEnvironment() (env tenancy.Environment, changed <-chan struct{}) {
+	env.Directory = c.cfg.Directory()
+	env.Network, changed = c.cfg.Network()
+	role := c.definition().Role
+	c.cfg.Term.Read(func(s *registry.State) {
+		for ; role != ""; role = resource.ParentRole(role) {
+			limits := s.Quota(role).GetLimits()
+			env.RoleQuota = env.RoleQuota || limits["cpus"] != nil || limits["mem"] != nil
+		}
+	})
+	return env, changed
 }
 
 func (c *Controller) restore(entries map[string][]byte) (*kubernetes.Scheduler, error) {
@@ -116,6 +141,7 @@ func (c *Controller) restore(entries map[string][]byte) (*kubernetes.Scheduler, 
 	if c.cfg.Revocable {
 		s.UseRevocableResources()
 	}
+	s.SetGroups(c.cfg.Directory, c.cfg.Ledger)
 	s.SetStoredAgents(func() (agents []*registry.Agent) {
 		c.cfg.Term.Read(func(state *registry.State) { agents = state.Agents() })
 		return agents
@@ -175,6 +201,7 @@ func (c *Controller) runUntilDeleted(ctx context.Context) error {
 	running.Go(func() { c.maintainDefaults(ctx) })
 	running.Go(func() { c.policies.Run(ctx) })
 	running.Go(func() { c.exposure.Run(ctx) })
+	running.Go(func() { c.tenancy.Run(ctx) })
 	for range effectWorkers {
 		running.Go(func() { c.applyEffects(ctx) })
 	}
@@ -212,6 +239,8 @@ func (c *Controller) Workload(ctx context.Context) (spec.Workload, error) {
 		w.Problems, w.Warnings = append(w.Problems, problems...), append(w.Warnings, warnings...)
 		problems, warnings = c.exposure.Status()
 		w.Problems, w.Warnings = append(w.Problems, problems...), append(w.Warnings, warnings...)
+		applied, problems := c.tenancy.Status()
+		w.Problems, w.Upgrading = append(w.Problems, problems...), w.Upgrading || !applied
 	}
 	if err := c.rejections.persistent(); err != nil {
 		w.Problems = append(w.Problems, "the API server keeps rejecting a request: "+err.Error())

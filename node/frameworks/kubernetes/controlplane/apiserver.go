@@ -41,7 +41,7 @@ func (i *instance) prepareAPIServer(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return append([]string{
+	return slices.Concat([]string{
 		"kube-apiserver", "--advertise-address=" + i.address, fmt.Sprint("--secure-port=", APIPort),
 		"--tls-cert-file=" + server, "--tls-private-key-file=" + server, "--client-ca-file=" + ca,
 		"--enable-admission-plugins=NodeRestriction", "--allow-privileged",
@@ -64,7 +64,7 @@ func (i *instance) prepareAPIServer(ctx context.Context) ([]string, error) {
 		"--requestheader-client-ca-file=" + f.caCertificate(frontProxyCA),
 		"--requestheader-allowed-names=front-proxy-client", "--requestheader-username-headers=X-Remote-User",
 		"--requestheader-group-headers=X-Remote-Group", "--requestheader-extra-headers-prefix=X-Remote-Extra-",
-	}, authorization...), nil
+	}, authorization, i.podSecurityFlags()), nil
 }
 
 // startAuthorizer starts the webhook that denies removed members, and returns the API server's flags for authorization.

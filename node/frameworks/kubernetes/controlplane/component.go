@@ -115,6 +115,9 @@ func (k Component) Service(c spec.Cluster) (*app.App, error) {
 			{"key": "sysctl", "value": "net.ipv4.tcp_keepalive_time=5"},
 			{"key": "sysctl", "value": "net.ipv4.tcp_keepalive_intvl=2"},
 		}
+		if c.Baseline {
+			service["env"] = object{PodSecurityVariable: "baseline"}
+		}
 		if c.PublishedPort != 0 {
 			service["publish"] = []object{{"port": c.PublishedPort, "targetPort": APIPort}}
 		}

@@ -24,6 +24,8 @@ type Config struct {
 	Lifetime  time.Duration // of the certificates
 	ExtraArgs []string      // appended to the program's command line
 	Log       *slog.Logger
+
+	PodSecurity string // the level of Pod Security for namespaces without a label [privileged]
 }
 
 // instance is a running component.

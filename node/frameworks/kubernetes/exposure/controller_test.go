@@ -2,6 +2,7 @@ package exposure
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"strings"
@@ -36,6 +37,12 @@ func testEnvironment() Environment {
 	claims := exposed.Claims{}
 	claims.Add("/shop", []route.Published{{Port: 5432}}, []route.Route{{Host: "shop.test"}, {Host: "*.preview.test"}})
 	return Environment{
+		CheckGroup: func(_, host string, port uint16) error {
+			if port == 80 || strings.Contains(host, "*") {
+				return errors.New("denied by the group")
+			}
+			return nil
+		},
 		Claims: claims, IsOffered: func(port uint16) bool { return port == 31000 }, IngressPorts: []uint16{443},
 		Machines: []Machine{
 			{"gateway", netip.MustParseAddr("192.0.2.1"), true, true},

@@ -162,7 +162,7 @@ func (r router) addDefaultBackend(i *ingress) {
 			r.addRoute(i, route.Route{Host: rule.Host}, *i.Spec.DefaultBackend)
 		}
 	}
-	if at := (route.Route{Host: route.AnyHost}); r.ownerOf(at) == "" {
+	if at := (route.Route{Host: route.AnyHost}); r.ownerOf(at) == "" && r.cluster.Namespaces[i.Namespace] == "" {
 		r.addRoute(i, at, *i.Spec.DefaultBackend)
 	}
 }
@@ -180,6 +180,10 @@ func (r router) ownerOf(at route.Route) string {
 func (r router) addRoute(i *ingress, at route.Route, backend ingressBackend) {
 	name := at.Host + cmp.Or(strings.TrimPrefix(at.Path, route.ExactPath), "/")
 	key := [2]string{at.Host, at.Path}
+	if err := r.checkHost(i, at.Host); err != nil {
+		r.reject(i.subject(), "%.300s is not routed: %v", name, err)
+		return
+	}
 	// Traefik's users repeat a route in two Ingresses, for HTTP and for HTTPS. The later one may have the certificate.
 	if first := r.owners[key]; first != nil && !r.restricted[first] && first.Namespace == i.Namespace && r.backends[key] == backend {
 		r.hosts[i] = append(r.hosts[i], at.Host)
@@ -206,7 +210,7 @@ func (r router) addRoute(i *ingress, at route.Route, backend ingressBackend) {
 		r.warn(i.subject(), "%.300s has no backend: the Service %s or its TCP port does not exist", name, backend.Service.Name)
 	}
 	record := r.record(i.Namespace, backend.Service.Name)
-	record.Routes = append(record.Routes, at)
+	record.Routes, r.hostGroups.chosen[at.Host] = append(record.Routes, at), r.cluster.Namespaces[i.Namespace]
 	r.owners[key], r.backends[key], r.hosts[i] = i, backend, append(r.hosts[i], at.Host)
 }
 

@@ -21,12 +21,12 @@ func (m *meta) Ref() object.Ref { return object.Ref{Namespace: m.Namespace, Name
 
 // subject is an object that gets a status and events.
 type subject struct {
-	kind string // Service or Ingress
+	kind string // Service, Ingress or Pod
 	object.Ref
 }
 
 func (s subject) apiVersion() string {
-	if s.kind == "Service" {
+	if s.kind != "Ingress" {
 		return "v1"
 	}
 	return strings.TrimPrefix(networkingAPI, "/apis/")

@@ -25,6 +25,8 @@ type Environment struct {
 	IngressPorts []uint16
 	Machines     []Machine
 
+	CheckGroup func(group, host string, port uint16) error // see placement.Policy.CheckExposure
+
 	// ReservePorts keeps tenants from getting the ports until release is called. It returns the host ports that they
 	// have got before. Calls must not overlap.
 	ReservePorts func(context.Context, []route.Published) (tenantPorts map[uint64]bool, release func(), err error)
@@ -47,6 +49,7 @@ type objects struct {
 	retained  []*ingress // served only because they were before another controller was installed
 	slices    []*endpointSlice
 	secrets   []*secret
+	pods      []*pod // only if a namespace belongs to a group
 	podAgents map[string]string
 }
 
@@ -71,6 +74,7 @@ type plan struct {
 	newNodePorts []route.Published // those that are not stored yet
 	findings     []finding
 	ingressBytes map[string]int // by namespace
+	hostGroups   hostGroups
 }
 
 // newPlan computes a plan. stored holds the records of all clusters.
@@ -80,7 +84,9 @@ func newPlan(cluster spec.Cluster, o objects, env Environment, stored []exposed.
 		Environment: env, objects: o, cluster: cluster, byName: map[string]*service{},
 		records: map[string]*exposed.Service{}, statuses: map[subject]statusChange{}, ingressBytes: map[string]int{},
 	}
+	p.hostGroups = p.newHostGroups(stored)
 	if len(cluster.Expose) == 0 {
+		p.addGroupPods()
 		p.explainDisabled()
 		return p
 	}
@@ -102,6 +108,7 @@ func newPlan(cluster spec.Cluster, o objects, env Environment, stored []exposed.
 		p.addIngresses(held)
 	}
 	p.addEndpoints()
+	p.addGroupPods()
 	if cluster.Exposes(spec.LoadBalancers) {
 		p.addLoadBalancerStatuses()
 	}

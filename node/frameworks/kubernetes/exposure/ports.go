@@ -99,7 +99,9 @@ func (p *plan) publish(r portRequest) {
 	}
 	isNodePort := exposed.IsNodePort(r.Port) &&
 		slices.ContainsFunc(s.Spec.Ports, func(port servicePort) bool { return port.NodePort == r.Port })
-	switch owner := p.Claims.PortOwner(r.Published); {
+	switch owner, denied := p.Claims.PortOwner(r.Published), p.checkGroup(s.Namespace, "", r.Port); {
+	case denied != nil:
+		report(s.subject(), "port %d is closed: %v", r.Port, denied)
 	case owner != "":
 		report(s.subject(), "port %d is closed, because %s uses it: choose another port", r.Port, owner)
 	case p.IsOffered(r.Port) && !isNodePort:

@@ -87,10 +87,12 @@ func (all blockers) add(i *ingress, foreign bool) {
 }
 
 // find returns an Ingress whose rules may apply to a route of i. Paths do not matter: controllers differ in how they
-// match them, and some rules apply to a whole host. A namespace cannot close another's older routes.
-func (all blockers) find(i *ingress, host, service string) (blocker, bool) {
+// match them, and some rules apply to a whole host. A namespace cannot close another's older routes, nor any route of
+// another group. groups maps namespaces to their groups.
+func (all blockers) find(i *ingress, host, service string, groups map[string]string) (blocker, bool) {
 	for _, b := range all[host] {
-		if b.Namespace == i.Namespace || !b.foreign && b.CreationTimestamp <= i.CreationTimestamp {
+		sameGroup := groups[b.Namespace] == groups[i.Namespace]
+		if b.Namespace == i.Namespace || sameGroup && !b.foreign && b.CreationTimestamp <= i.CreationTimestamp {
 			return b, true
 		}
 	}
@@ -120,7 +122,7 @@ func (r router) closeBlockedRoutes() map[*ingress]bool {
 	for _, record := range r.records {
 		for n, at := range record.Routes {
 			i := r.owners[[2]string{at.Host, at.Path}]
-			if b, found := all.find(i, at.Host, record.Object); found && !r.restricted[i] {
+			if b, found := all.find(i, at.Host, record.Object, r.cluster.Namespaces); found && !r.restricted[i] {
 				record.Routes[n] = route.Route{Host: at.Host, Path: at.Path, PortIndex: -1}
 				r.reject(i.subject(), "%s is not served, because the Ingress %s %s", at.Host, b.Ref(), b.reason())
 				blocked[i] = blocked[i] || !b.foreign

@@ -26,6 +26,7 @@ type watches struct {
 	classes   watch[ingressClass, *ingressClass]
 	slices    watch[endpointSlice, *endpointSlice]
 	secrets   watch[secret, *secret]
+	pods      watch[pod, *pod]
 }
 
 type watch[T any, P interface {
@@ -62,7 +63,8 @@ func (w *watches) read(ctx context.Context, cluster spec.Cluster) (o objects, in
 	o.slices = w.slices.list(ctx, w, "/apis/discovery.k8s.io/v1/endpointslices", inUse)
 	hasTLS := slices.ContainsFunc(o.ingresses, func(i *ingress) bool { return len(i.Spec.TLS) > 0 })
 	o.secrets = w.secrets.list(ctx, w, "/api/v1/secrets?fieldSelector=type%3Dkubernetes.io%2Ftls", inUse && hasTLS)
-	return o, inUse, w.err
+	o.pods = w.pods.list(ctx, w, "/api/v1/pods", len(cluster.Namespaces) > 0)
+	return o, inUse || len(cluster.Namespaces) > 0, w.err
 }
 
 func (w *watches) stop() {
@@ -71,4 +73,5 @@ func (w *watches) stop() {
 	w.classes.Stop()
 	w.slices.Stop()
 	w.secrets.Stop()
+	w.pods.Stop()
 }

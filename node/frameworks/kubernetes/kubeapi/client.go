@@ -10,6 +10,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -17,6 +18,8 @@ const requestTimeout = 30 * time.Second
 
 // UserAgent is also the manager that the API server records for the fields that a Client sets.
 const UserAgent = "muster"
+
+const applyQuery = "?force=true&fieldManager=" + UserAgent
 
 // Client sends requests to an API server.
 type Client struct {
@@ -56,6 +59,14 @@ func (c Client) Patch(ctx context.Context, path string, patch Object) error {
 	return c.do(ctx, http.MethodPatch, path, patch, &struct{}{})
 }
 
+// Apply creates or updates an object with server-side apply, and overrides the changes of other clients to its fields.
+// It returns the object's resource version.
+func (c Client) Apply(ctx context.Context, path string, o Object) (version string, err error) {
+	var result position
+	err = c.do(ctx, http.MethodPatch, path+applyQuery, o, &result)
+	return result.Metadata.ResourceVersion, err
+}
+
 // Delete deletes an object with the given DeleteOptions.
 func (c Client) Delete(ctx context.Context, path string, options Object) error {
 	return c.do(ctx, http.MethodDelete, path, options, &struct{}{})
@@ -89,7 +100,9 @@ func (c Client) open(ctx context.Context, method, path string, body Object) (io.
 	}
 	request.Header.Set("User-Agent", UserAgent)
 	request.Header.Set("Content-Type", "application/json")
-	if method == http.MethodPatch {
+	if strings.HasSuffix(path, applyQuery) && method == http.MethodPatch {
+		request.Header.Set("Content-Type", "application/apply-patch+yaml") // JSON is YAML
+	} else if method == http.MethodPatch {
 		request.Header.Set("Content-Type", "application/strategic-merge-patch+json")
 	}
 	response, err := c.Transport.RoundTrip(request)

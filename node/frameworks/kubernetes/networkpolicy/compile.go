@@ -15,9 +15,10 @@ type Endpoint struct {
 
 // Ruleset is the packet filter of one node.
 type Ruleset struct {
-	Ingress, Egress Filter
-	PodSets         map[string][]netip.AddrPort // the ports are unused
-	PortSets        map[string][]netip.AddrPort
+	Ingress, Egress           Filter
+	GroupIngress, GroupEgress Filter                      // see GroupPolicy
+	PodSets                   map[string][]netip.AddrPort // the ports are unused
+	PortSets                  map[string][]netip.AddrPort
 }
 
 // Filter holds the rules of one direction.
@@ -33,7 +34,8 @@ func Compile(node netip.Addr, pods []Endpoint, policies []*Policy, peers []*Peer
 	for _, set := range peers {
 		c.peers[set.Name] = set.Data.Members
 	}
-	out.Ingress, out.Egress = c.compileFilter(ingress, policies), c.compileFilter(egress, policies)
+	out.Ingress, out.GroupIngress = c.compileFilters(ingress, policies)
+	out.Egress, out.GroupEgress = c.compileFilters(egress, policies)
 	return out
 }
 
@@ -44,13 +46,14 @@ type compiler struct {
 	out   *Ruleset
 }
 
-func (c compiler) compileFilter(direction string, policies []*Policy) Filter {
+// compileFilter does not apply a GroupDefaultPolicy to the pods in overridden.
+func (c compiler) compileFilter(direction string, policies []*Policy, overridden map[netip.Addr][]int) Filter {
 	f := Filter{Isolated: map[netip.Addr][]int{}}
 	for _, p := range policies {
 		rules, isolates := p.rules(direction)
 		used := false
 		for _, e := range c.pods {
-			if isolates && p.Selects(e.Pod) {
+			if isolates && p.Selects(e.Pod) && (p.Name != GroupDefaultPolicy || overridden[e.Address] == nil) {
 				f.Isolated[e.Address], used = append(f.Isolated[e.Address], len(f.Policies)), true
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"muster/offers/mesos/scheduler"
 	"muster/offers/protocol"
 	"muster/offers/registry"
+	"muster/offers/tenant"
 )
 
 const store, frameworkKey = "kubernetes/test", "framework"
@@ -31,6 +32,7 @@ func newFramework(w *world) *framework {
 	entries := w.registry.Entries(store)
 	f := &framework{Scheduler: must(kubernetes.New(w.cluster, store, seed, entries)), w: w}
 	f.SetStoredAgents(w.registry.Agents)
+	f.SetGroups(func() tenant.Directory { return tenant.NewDirectory(w.groups, nil) }, w.ledger)
 	f.UseRevocableResources()
 	if id := string(entries[frameworkKey]); id != "" {
 		f.id = &mesos.FrameworkID{Value: &id}

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 	"muster/offers/mesos/quota"
 	"muster/offers/protocol"
 	"muster/offers/registry"
+	"muster/offers/tenant"
 )
 
 var trace = flag.Bool("messages", false, "log every message")
@@ -47,6 +49,9 @@ type world struct {
 	cluster   spec.Cluster
 	framework *framework
 	kube      *kube
+
+	groups tenant.Groups
+	ledger *tenant.Ledger // of the current leader
 
 	volumesCreated int
 }
@@ -107,6 +112,7 @@ func (w *world) elect() {
 	for _, m := range w.machines {
 		m.link, m.registered = 0, false
 	}
+	w.ledger = tenant.NewLedger(new(sync.Mutex))
 	w.framework = newFramework(w)
 	w.kube.disconnect()
 }

@@ -27,7 +27,8 @@ type Change struct {
 	PublishedPort   *int              `json:"publishedPort,omitempty"`
 	RegistryMirrors map[string]string `json:"registryMirrors,omitempty"` // an empty URL removes the mirror
 
-	Expose []string `json:"expose,omitempty"`
+	Expose     []string          `json:"expose,omitempty"`
+	Namespaces map[string]string `json:"namespaces,omitempty"` // an empty group removes the namespace from its group
 }
 
 // Apply returns c with the change. It does not validate the result.
@@ -39,15 +40,23 @@ func (change Change) Apply(c Cluster) Cluster {
 	assign(&c.AllMachines, change.AllMachines)
 	assign(&c.NodeIdleSeconds, change.NodeIdleSeconds)
 	assign(&c.PublishedPort, change.PublishedPort)
-	mirrors := map[string]string{}
-	maps.Copy(mirrors, c.RegistryMirrors)
-	maps.Copy(mirrors, change.RegistryMirrors)
-	maps.DeleteFunc(mirrors, func(_, url string) bool { return url == "" })
-	c.RegistryMirrors = mirrors
+	c.RegistryMirrors = merge(c.RegistryMirrors, change.RegistryMirrors)
+	if len(change.Namespaces) > 0 {
+		c.Namespaces = merge(c.Namespaces, change.Namespaces)
+	}
 	if len(change.Expose) > 0 {
 		c.Expose = change.Expose
 	}
 	return c
+}
+
+// merge returns a copy of old with the changed entries. An empty value deletes its key.
+func merge(old, changed map[string]string) map[string]string {
+	all := map[string]string{}
+	maps.Copy(all, old)
+	maps.Copy(all, changed)
+	maps.DeleteFunc(all, func(_, value string) bool { return value == "" })
+	return all
 }
 
 func assign[T any](field, value *T) {

@@ -68,7 +68,8 @@ func (c Cluster) Validate() error {
 		p.Bits() < 12 || p.Bits() > 27 {
 		return fmt.Errorf("serviceCIDR: got %.80q, expected an IPv4 network of size /12 to /27", c.ServiceCIDR)
 	}
-	return cmp.Or(validateUpgrade(c.NodeImage, c.Image), validateMirrors(c.RegistryMirrors), validateExpose(c.Expose))
+	return cmp.Or(validateUpgrade(c.NodeImage, c.Image), validateMirrors(c.RegistryMirrors), validateExpose(c.Expose),
+		validateNamespaces(c.Namespaces))
 }
 
 // validateUpgrade enforces Kubernetes's version skew policy if the tags of both images begin with a version.

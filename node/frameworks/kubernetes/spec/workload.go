@@ -6,7 +6,7 @@ type Workload struct {
 	Nodes       []Node   `json:"nodes"`
 	PendingPods int      `json:"pendingPods"`
 	Volumes     int      `json:"volumes"`
-	Upgrading   bool     `json:"upgrading,omitempty"` // a node is being replaced, and its successor is not ready yet
+	Upgrading   bool     `json:"upgrading,omitempty"` // a node is being replaced, or a namespace is changing its group
 	Growing     bool     `json:"growing,omitempty"`   // with AllMachines, the node of a machine is starting
 	Problems    []string `json:"problems,omitempty"`
 	Warnings    []string `json:"warnings,omitempty"` // unlike problems, these do not degrade the cluster

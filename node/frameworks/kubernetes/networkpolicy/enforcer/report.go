@@ -30,7 +30,7 @@ func (e *Enforcer) reportLoop(ctx context.Context) {
 	var logged, reported string
 	var reportedAt time.Time
 	for {
-		status, reason, message := "False", "Enforced", "network policies are enforced"
+		status, reason, message := "False", networkpolicy.EnforcedReason, "network policies are enforced"
 		select {
 		case <-ctx.Done():
 			return

@@ -26,7 +26,7 @@ func (r revokedFlows) addDeparted(old, next *networkpolicy.Ruleset) {
 			if _, stays := slices.BinarySearchFunc(members, peer, netip.AddrPort.Compare); stays {
 				continue
 			}
-			for _, pod := range podsAllowing(old.Ingress, set) {
+			for _, pod := range slices.Concat(podsAllowing(old.Ingress, set), podsAllowing(old.GroupIngress, set)) {
 				r[flowEnds{client: peer.Addr(), server: pod}] = true
 			}
 			for _, pod := range podsAllowing(old.Egress, set) {
@@ -46,7 +46,8 @@ func (e *Enforcer) revokeDeletedPods(current []netip.AddrPort) {
 		if _, stays := slices.BinarySearchFunc(current, peer, netip.AddrPort.Compare); stays || e.installed == nil {
 			continue
 		}
-		for _, f := range []networkpolicy.Filter{e.installed.Ingress, e.installed.Egress} {
+		r := e.installed
+		for _, f := range []networkpolicy.Filter{r.Ingress, r.Egress, r.GroupIngress, r.GroupEgress} {
 			for pod := range f.Isolated {
 				e.revoked[flowEnds{client: peer.Addr(), server: pod}] = true
 				e.revoked[flowEnds{client: pod, server: peer.Addr()}] = true

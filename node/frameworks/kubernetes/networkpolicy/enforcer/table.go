@@ -30,6 +30,8 @@ func writeTable(r *networkpolicy.Ruleset) error {
 		nftables.TypeIPAddr, nftables.TypeInetService)
 	direction{"egress", nft.Source, nft.Destination}.addChains(tx, r.Egress)
 	direction{"ingress", nft.Destination, nft.Source}.addChains(tx, r.Ingress)
+	direction{"group-egress", nft.Source, nft.Destination}.addChains(tx, r.GroupEgress)
+	direction{"group-ingress", nft.Destination, nft.Source}.addChains(tx, r.GroupIngress)
 
 	var dns []nft.Rule
 	for _, protocol := range []byte{unix.IPPROTO_UDP, unix.IPPROTO_TCP} {

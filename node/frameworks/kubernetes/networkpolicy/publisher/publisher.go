@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -52,7 +53,7 @@ func (p *Publisher) publishWhileInUse(ctx context.Context, policyCache *kubeapi.
 	defer serviceCache.Stop()
 	setCache := kubeapi.StartCache[networkpolicy.PeerSet](ctx, p.api, networkpolicy.PeersQuery, p.changed)
 	defer setCache.Stop()
-	defer p.recordStatus(nil, nil, nil)
+	defer p.recordStatus(nil, nil, false, nil)
 
 	for err := error(nil); p.awaitChange(ctx, err); {
 		policies, namespaces, pods := policyCache.Snapshot(), namespaceCache.Snapshot(), podCache.Snapshot()
@@ -65,6 +66,7 @@ func (p *Publisher) publishWhileInUse(ctx context.Context, policyCache *kubeapi.
 			err = p.writeSets(ctx, networkpolicy.Resolve(policies.Objects, namespaces.Objects, pods.Objects), sets.Objects)
 		}
 		p.recordStatus(cmp.Or(err, nodes.Err, services.Err), nodes.Objects,
+			slices.ContainsFunc(policies.Objects, (*networkpolicy.Policy).IsOfGroup),
 			networkpolicy.Exceptions(policies.Objects, namespaces.Objects, pods.Objects, services.Objects))
 	}
 }

@@ -25,26 +25,29 @@ type failure struct {
 type node struct {
 	object.Meta `json:"metadata"`
 	Status      struct {
-		Conditions []struct{ Type, Status, Message string }
+		Conditions []struct{ Type, Status, Reason, Message string }
 	}
 }
 
-// problem returns "" if the node reports that it enforces policies.
-func (n *node) problem() string {
+// problem returns "" if the node reports that it enforces policies, including those of groups if there are any.
+func (n *node) problem(hasGroups bool) string {
+	const remedy = "give it the current node image with `muster kubernetes upgrade --version VERSION`"
 	for _, c := range n.Status.Conditions {
 		switch {
 		case c.Type != networkpolicy.UnavailableCondition:
+		case c.Status == "False" && hasGroups && c.Reason != networkpolicy.EnforcedReason:
+			return "node " + n.Name + " lets a NetworkPolicy override the isolation and egress rules of groups: " + remedy
 		case c.Status == "False":
 			return ""
 		default:
 			return fmt.Sprintf("node %s cannot update its NetworkPolicy rules: %.300q", n.Name, c.Message)
 		}
 	}
-	return "node " + n.Name + " does not enforce NetworkPolicy: give it the current node image with " +
-		"`muster kubernetes upgrade --version VERSION`; if it has that image, restart it with `muster task stop`"
+	return "node " + n.Name + " does not enforce NetworkPolicy: " + remedy +
+		"; if it has that image, restart it with `muster task stop`"
 }
 
-func (p *Publisher) recordStatus(err error, nodes []*node, warnings []string) {
+func (p *Publisher) recordStatus(err error, nodes []*node, hasGroups bool, warnings []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	previous := p.failures
@@ -54,7 +57,7 @@ func (p *Publisher) recordStatus(err error, nodes []*node, warnings []string) {
 		record("", "the leader cannot update the peers of NetworkPolicies: "+err.Error())
 	}
 	for _, n := range nodes {
-		if problem := n.problem(); problem != "" {
+		if problem := n.problem(hasGroups); problem != "" {
 			record(n.Name, problem)
 		}
 	}

@@ -1,0 +1,46 @@
+package spec
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"muster/node/frameworks/app"
+)
+
+var namespacePattern = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+
+// IsNamespaceName reports whether Kubernetes accepts a name for a namespace.
+func IsNamespaceName(name string) bool { return namespacePattern.MatchString(name) }
+
+// PathOf returns the path under which a namespace's pods belong to its group, or "" if it has none; see package tenant.
+// No service or job has an underscore in its ID.
+func (c Cluster) PathOf(namespace string) string {
+	if group := c.Namespaces[namespace]; group != "" {
+		return group + c.pathInfix() + namespace
+	}
+	return ""
+}
+
+// OwnsPath reports whether a path is that of one of the cluster's present or former namespaces.
+func (c Cluster) OwnsPath(path string) bool { return strings.Contains(path, c.pathInfix()) }
+
+func (c Cluster) pathInfix() string { return "/_kubernetes/" + c.Name + "/" }
+
+func validateNamespaces(groups map[string]string) error {
+	for _, name := range slices.Sorted(maps.Keys(groups)) {
+		switch group := groups[name]; {
+		case !IsNamespaceName(name):
+			return fmt.Errorf("namespaces: got %.80q, expected up to 63 lower case letters, digits and inner hyphens", name)
+		case strings.HasPrefix(name, "kube-") || strings.HasPrefix(name, "muster-"):
+			return fmt.Errorf("namespaces: got %q, but the prefixes kube- and muster- are reserved for the system", name)
+		case !strings.HasPrefix(group, "/"):
+			return fmt.Errorf("namespaces[%s]: got %.80q, expected the ID of a group, such as /shop", name, group)
+		case app.CheckID(group) != "":
+			return fmt.Errorf("namespaces[%s]: group ID %.80q: %s", name, group, app.CheckID(group))
+		}
+	}
+	return nil
+}
