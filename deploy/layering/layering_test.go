@@ -213,13 +213,14 @@ var mayImport = map[string][]string{
 
 	"node/frameworks/kubernetes/exposure": {"node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object", "node/frameworks/kubernetes/spec", "node/netmap", "offers/registry"},
 
-	"node/frameworks/kubernetes/spec":    {"node/frameworks/app", "offers/pool", "offers/resource"},
-	"node/frameworks/kubernetes/tenancy": {"node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/networkpolicy", "node/frameworks/kubernetes/object", "node/frameworks/kubernetes/spec", "node/netmap", "offers/allowlist", "offers/tenant"},
+	"node/frameworks/kubernetes/metricsapi": {"node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object", "node/frameworks/kubernetes/spec"},
+	"node/frameworks/kubernetes/spec":       {"node/frameworks/app", "offers/pool", "offers/resource"},
+	"node/frameworks/kubernetes/tenancy":    {"node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/networkpolicy", "node/frameworks/kubernetes/object", "node/frameworks/kubernetes/spec", "node/netmap", "offers/allowlist", "offers/tenant"},
 
 	"node/frameworks/kubernetes/pki":          {"node/frameworks/kubernetes/protocol"},
 	"node/frameworks/kubernetes/extenderlink": {"node/frameworks/kubernetes/pki"},
 	"node/frameworks/kubernetes/revocation":   {"node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object"},
-	"node/frameworks/kubernetes/controlplane": {"node/frameworks/kubernetes/revocation", "offers/pool", "node/frameworks/kubernetes/extenderlink", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/pki", "node/frameworks/kubernetes/spec", "node/frameworks/app", "node/netmap"},
+	"node/frameworks/kubernetes/controlplane": {"node/frameworks/kubernetes/metricsapi", "node/frameworks/kubernetes/revocation", "offers/pool", "node/frameworks/kubernetes/extenderlink", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/pki", "node/frameworks/kubernetes/spec", "node/frameworks/app", "node/netmap"},
 	"node/frameworks/kubernetes/clusters":     {"node/users", "node/frameworks", "node/netmap", "node/secrets/catalog", "offers"},
 
 	"node/elements": {},
@@ -252,7 +253,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/jobs":                  {"node/netmap/dnsname", "node/frameworks/gatetest", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/mesos", "offers/registry", "offers/resource", "offers/timers", "offers/tenant"},
 	"node/frameworks/kubernetes":            {"offers/tenant", "offers/claim", "offers/pool", "node/frameworks/runner/driver", "offers/acl", "offers/generation", "offers/mesos", "offers/privilege", "offers/registry", "offers/resource"},
 	"node/frameworks/kubernetes/simulation": {"node/frameworks/kubernetes", "offers"},
-	"node/frameworks/kubernetes/controller": {"node/netmap", "offers/resource", "offers/tenant", "node/frameworks/kubernetes", "node/frameworks/runner", "node/client", "offers/mesos", "offers/registry"},
+	"node/frameworks/kubernetes/controller": {"node/apitypes", "node/netmap", "offers/resource", "offers/tenant", "node/frameworks/kubernetes", "node/frameworks/runner", "node/client", "offers/mesos", "offers/registry"},
 	"node/frameworks/kubernetes/kubeapi":    {"node/frameworks/kubernetes/object"},
 	"node/frameworks/kubernetes/object":     {},
 	"node/frameworks/simulation":            {"node/secrets/catalog", "node/frameworks", "node/volumes/backups", "offers"},

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"net"
 
+	"muster/node/apitypes"
 	"muster/node/frameworks/kubernetes"
 	"muster/node/frameworks/kubernetes/clusters"
 	"muster/node/frameworks/kubernetes/controller"
@@ -32,6 +33,9 @@ func (b *Schedulers) newController(term *leader.Term, def spec.Cluster, access c
 		Exposed:   b.exposed, Environment: b.exposureEnvironment,
 		AgentResources: b.agentResources, SearchVolume: b.searchKubernetesVolume, CloseWatches: access.CloseWatches,
 		Directory: b.Groups.Directory, Ledger: b.Groups.Ledger(), Network: b.cfg.Network.Map,
+		AgentUsage: func(ctx context.Context, id string) (apitypes.UsageView, error) {
+			return getFromAgent[apitypes.UsageView](ctx, b, id, "/muster/v1/usage")
+		},
 	})
 }
 

@@ -42,7 +42,7 @@ func (b *Schedulers) measureTasks(
 	for agent, ids := range byAgent {
 		g.Go(func() error {
 			query := url.Values{"service": ids, "history": {strconv.FormatBool(history)}}
-			rows, err := b.measureAgent(ctx, agent, query)
+			rows, err := getFromAgent[[]marathon.TaskUsage](ctx, b, agent, serviceUsagePath+"?"+query.Encode())
 			if err != nil {
 				b.cfg.Log.Debug("failed to get the usage of services", "agent_id", agent, "err", err)
 			}
@@ -72,13 +72,12 @@ func ownRows(v *view.View, agent string, rows []marathon.TaskUsage) []marathon.T
 	})
 }
 
-func (b *Schedulers) measureAgent(ctx context.Context, agent string, query url.Values) ([]marathon.TaskUsage, error) {
+func getFromAgent[T any](ctx context.Context, b *Schedulers, agent, path string) (none T, _ error) {
 	peer := b.peerOfAgent(agent)
 	if _, known := b.cfg.Mesh.Directory().Node(peer); !known && peer != b.cfg.Mesh.ID() {
-		return nil, errors.New("the node is not in the directory")
+		return none, errors.New("the node is not in the directory")
 	}
-	request := leader.Request{Method: http.MethodGet, Path: serviceUsagePath + "?" + query.Encode(), Peer: string(peer)}
-	return leader.Call[[]marathon.TaskUsage](ctx, b.cfg.Client, request, nil)
+	return leader.Call[T](ctx, b.cfg.Client, leader.Request{Method: http.MethodGet, Path: path, Peer: string(peer)}, nil)
 }
 
 // autoscale measures the autoscaled services, and passes the result to the scheduler.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/isolate/backoff"
+	"muster/node/frameworks/kubernetes/controlplane"
 	"muster/node/frameworks/kubernetes/spec"
 	"muster/node/frameworks/runner"
 )
@@ -28,6 +29,7 @@ type cluster struct {
 	apiServer  *http.Transport
 	wake       chan struct{}
 	started    time.Time
+	metrics    metricsLinks
 
 	def             atomic.Pointer[spec.Cluster]
 	reconcileError  lastError
@@ -58,6 +60,7 @@ func (l *lastError) String() string {
 func (s *Supervisor) newCluster(def spec.Cluster) *cluster {
 	c := &cluster{Config: s.cfg, supervisor: s, wake: make(chan struct{}, 1), started: time.Now()}
 	c.Log = c.Log.With("cluster", def.Name)
+	c.metrics.connected = make(chan struct{}, 1)
 	c.def.Store(&def)
 	c.hadNodes.Store(new(time.Now()))
 	c.apiServer = &http.Transport{
@@ -85,7 +88,9 @@ func (c *cluster) run(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	background.Go(func() { c.runController(ctx) })
-	background.Go(func() { c.connectSchedulers(ctx) })
+	background.Go(func() { c.connect(ctx, controlplane.Scheduler, c.serveExtender) })
+	background.Go(func() { c.connect(ctx, controlplane.API, c.serveMetrics) })
+	background.Go(func() { c.registerMetrics(ctx) })
 	background.Go(func() {
 		for backoff.Sleep(ctx, idleInterval) {
 			c.problems.Store(c.status(ctx).Problems)

@@ -65,6 +65,7 @@ type Controller interface {
 	// Run returns nil once it has removed a cluster that is being deleted. Otherwise it runs until ctx is canceled.
 	Run(ctx context.Context) error
 	Update(spec.Cluster)
+	Metrics() http.Handler // see metricsapi.Backend
 	DelaysDrain(agent string) bool
 	ObserveMachines(ctx context.Context, hosts map[string]string) error
 	DeleteVolume(ctx context.Context, name string) error

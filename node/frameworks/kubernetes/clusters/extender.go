@@ -10,15 +10,15 @@ import (
 	"muster/node/frameworks/kubernetes/extenderlink"
 )
 
-// connectSchedulers serves the extender to every instance of kube-scheduler, until ctx is canceled.
-func (c *cluster) connectSchedulers(ctx context.Context) {
+// connect calls serve for every instance of a component, until the instance is gone or ctx is canceled.
+func (c *cluster) connect(ctx context.Context, k controlplane.Component, serve func(context.Context, netip.Addr)) {
 	var serving sync.WaitGroup
 	defer serving.Wait()
 	links := map[netip.Addr]context.CancelFunc{}
 	for {
 		network, changed := c.Network()
 		wanted := map[netip.Addr]bool{}
-		if s := network.Services[controlplane.Scheduler.Host(c.definition())]; s != nil {
+		if s := network.Services[k.Host(c.definition())]; s != nil {
 			for _, b := range s.Backends {
 				wanted[b.Address] = true
 			}
@@ -33,7 +33,7 @@ func (c *cluster) connectSchedulers(ctx context.Context) {
 			if links[address] == nil {
 				ctx, cancel := context.WithCancel(ctx)
 				links[address] = cancel
-				serving.Go(func() { c.serveExtender(ctx, address) })
+				serving.Go(func() { serve(ctx, address) })
 			}
 		}
 		select {

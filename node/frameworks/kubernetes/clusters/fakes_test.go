@@ -175,3 +175,5 @@ func (fakeController) DeleteVolume(context.Context, string) error { return nil }
 func (fakeController) ImagesOn(context.Context, string) ([]string, error) { return nil, nil }
 
 func (fakeController) ObserveMachines(context.Context, map[string]string) error { return nil }
+
+func (fakeController) Metrics() http.Handler { return http.NotFoundHandler() }

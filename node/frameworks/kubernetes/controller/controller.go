@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/isolate/backoff"
+	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/kubernetes"
 	"muster/node/frameworks/kubernetes/exposure"
@@ -52,6 +53,8 @@ type Config struct {
 
 	// AgentResources returns the total resources of an agent, or nil if the agent is not connected.
 	AgentResources func(ctx context.Context, id string) ([]*mesos.Resource, error)
+	// AgentUsage returns an agent's measurements of its tasks.
+	AgentUsage func(ctx context.Context, id string) (apitypes.UsageView, error)
 	// CloseWatches is a revocation.RestartFunc.
 	CloseWatches func(context.Context) (done bool, err error)
 	// SearchVolume reports whether an agent has the volume with the given name, and no cluster owns it.
@@ -75,6 +78,7 @@ type Controller struct {
 	policies   *publisher.Publisher
 	exposure   *exposure.Controller
 	tenancy    *tenancy.Controller
+	usage      usageCache
 
 	restored, updated, deleted chan struct{} // signals to Run
 
@@ -90,6 +94,7 @@ func New(cfg Config) *Controller {
 		effects:  make(chan kubernetes.Effect, maxEffects),
 		restored: make(chan struct{}, 1), updated: make(chan struct{}, 1), deleted: make(chan struct{}, 1),
 	}
+	c.usage.byAgent = map[string]usageReport{}
 	c.policies = publisher.New(c.api)
 	c.exposure = exposure.New(exposure.Config{
 		API: c.api, Cluster: c.definition, Table: cfg.Exposed, Environment: cfg.Environment, PodAgents: c.podAgents,

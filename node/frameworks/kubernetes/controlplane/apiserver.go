@@ -41,6 +41,9 @@ func (i *instance) prepareAPIServer(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := i.startMetricsProxy(ctx); err != nil {
+		return nil, fmt.Errorf("start the metrics proxy: %w", err)
+	}
 	return slices.Concat([]string{
 		"kube-apiserver", "--advertise-address=" + i.address, fmt.Sprint("--secure-port=", APIPort),
 		"--tls-cert-file=" + server, "--tls-private-key-file=" + server, "--client-ca-file=" + ca,

@@ -3,9 +3,7 @@ package controlplane
 import (
 	"context"
 	"fmt"
-	"net"
 
-	"muster/node/frameworks/kubernetes/extenderlink"
 	"muster/node/frameworks/kubernetes/pki"
 )
 
@@ -50,29 +48,6 @@ func (i *instance) prepareScheduler(ctx context.Context) ([]string, error) {
 	}
 	config := fmt.Appendf(nil, schedulerFormat, kubeconfig, clientQPS, clientBurst, extender)
 	return append(args, "--config="+i.files.write("scheduler.yaml", config)), nil
-}
-
-// startExtenderProxy returns the loopback address at which kube-scheduler reaches the extender.
-func (i *instance) startExtenderProxy(ctx context.Context) (net.Addr, error) {
-	ca, err := i.files.loadCA(ClusterCA)
-	if err != nil {
-		return nil, err
-	}
-	proxy, err := extenderlink.NewProxy(ca, i.Log)
-	if err != nil {
-		return nil, err
-	}
-	leaders, err := net.Listen("tcp", net.JoinHostPort(i.address, fmt.Sprint(extenderlink.Port)))
-	if err != nil {
-		return nil, err
-	}
-	scheduler, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		leaders.Close()
-		return nil, err
-	}
-	i.background.Go(func() error { return proxy.Run(ctx, leaders, scheduler) })
-	return scheduler.Addr(), nil
 }
 
 // prepareAPIClient waits for the API server. It returns the part of the command line that kube-controller-manager and

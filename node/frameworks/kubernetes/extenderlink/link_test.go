@@ -30,7 +30,7 @@ func TestRequestsReachTheLatestAuthorizedLeader(t *testing.T) {
 	ca := must(pki.ParseCA(must(pki.GenerateCA("test"))))
 	leaders, scheduler := must(net.Listen("tcp", "127.0.0.1:0")), must(net.Listen("tcp", "127.0.0.1:0"))
 	proxy := must(NewProxy(ca, slog.New(slog.DiscardHandler)))
-	running.Go(func() { _ = proxy.Run(ctx, leaders, scheduler) })
+	running.Go(func() { _ = proxy.Run(ctx, leaders, scheduler, proxy.Handler()) })
 
 	connect := func(name, group string) (closed chan struct{}) {
 		config := must(ca.TLSConfig(pki.Identity{User: name, Groups: []string{group}}))

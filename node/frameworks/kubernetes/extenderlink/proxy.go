@@ -49,19 +49,25 @@ func NewProxy(ca *pki.CA, log *slog.Logger) (*Proxy, error) {
 	return &Proxy{tls: config, log: log, replaced: make(chan struct{})}, nil
 }
 
-// Run accepts the connections of leaders and of kube-scheduler until ctx is canceled. It closes both listeners.
-func (p *Proxy) Run(ctx context.Context, leaders, scheduler net.Listener) error {
-	defer p.setLeader(nil)
-	server := http.Server{Handler: &httputil.ReverseProxy{
+// Handler returns a handler that forwards all requests to the leader.
+func (p *Proxy) Handler() http.Handler {
+	return &httputil.ReverseProxy{
 		Rewrite:   func(r *httputil.ProxyRequest) { r.SetURL(&url.URL{Scheme: "http", Host: "leader"}) },
 		Transport: p, ErrorLog: slog.NewLogLogger(p.log.Handler(), slog.LevelWarn),
-	}}
+	}
+}
+
+// Run accepts the connections of leaders, and serves clients with a handler, until ctx is canceled. It closes both
+// listeners.
+func (p *Proxy) Run(ctx context.Context, leaders, clients net.Listener, handler http.Handler) error {
+	defer p.setLeader(nil)
+	server := http.Server{Handler: handler, ReadHeaderTimeout: handshakeTimeout}
 	g, ctx := errgroup.WithContext(ctx)
 	context.AfterFunc(ctx, func() {
 		leaders.Close()
 		server.Close()
 	})
-	g.Go(func() error { return server.Serve(scheduler) })
+	g.Go(func() error { return server.Serve(clients) })
 	g.Go(func() error {
 		for {
 			conn, err := leaders.Accept()
