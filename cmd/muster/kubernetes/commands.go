@@ -29,6 +29,7 @@ func Command() *cobra.Command {
 type target struct {
 	nodes *client.Client
 	name  string
+	flags string // those of this command that select the muster cluster and the credentials, each after a space
 }
 
 func (t target) path() string { return spec.Path + "/" + t.name }
@@ -41,16 +42,25 @@ func (t target) status(c *cobra.Command) (st spec.Status, err error) {
 // commandLine returns the command that applies a verb to the cluster.
 func (t target) commandLine(verb string) string {
 	if t.name == spec.Default().Name {
-		return "muster kubernetes " + verb
+		return "muster kubernetes " + verb + t.flags
 	}
-	return fmt.Sprintf("muster kubernetes %s %s", verb, t.name)
+	return fmt.Sprintf("muster kubernetes %s %s%s", verb, t.name, t.flags)
+}
+
+func connectionFlags(c *cobra.Command) (text string) {
+	for _, name := range []string{"api", "context", "ca", "principal", "insecure-http"} {
+		if f := c.Flags().Lookup(name); f != nil && f.Changed {
+			text += " --" + name + "=" + shellQuote(f.Value.String())
+		}
+	}
+	return text
 }
 
 // clusterCommand returns a command whose optional argument is the name of a cluster.
 func clusterCommand(verb, short string, run func(*cobra.Command, target) error) *cobra.Command {
 	return cli.Command(verb+" [NAME]", short, cobra.MaximumNArgs(1),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
-			t := target{nodes, spec.Default().Name}
+			t := target{nodes, spec.Default().Name, connectionFlags(c)}
 			if len(args) > 0 {
 				t.name = args[0]
 			}

@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 
@@ -16,8 +17,14 @@ func createCommand() *cobra.Command {
 	var flags settings
 	var wait waiter
 	var constraints []string
+	var kubeconfig string
 	def := spec.CreateRequest{Cluster: spec.Default()}
 	c := clusterCommand("create", "Create a Kubernetes cluster", func(c *cobra.Command, t target) (err error) {
+		if kubeconfig != "" {
+			if err := checkNewFile(kubeconfig); err != nil {
+				return fmt.Errorf("--kubeconfig: %w", err)
+			}
+		}
 		change := flags.change(c)
 		def.Cluster, def.MinNodes, def.AllMachines = change.Apply(def.Cluster), change.MinNodes, change.AllMachines
 		def.Name = t.name
@@ -44,14 +51,23 @@ func createCommand() *cobra.Command {
 			output.Notef(c, "Nodes start only when pods need them. For a node on every machine, run `%s --min-nodes all` "+
 				"once all voters run this release.", t.commandLine("upgrade"))
 		}
+		steps := []string{"To see its progress:", "  " + t.commandLine("show")}
+		if !wait.detach {
+			if steps, err = setUpAccess(c, t, st, kubeconfig); err != nil {
+				return err
+			}
+		}
 		return output.Show(c, st, func(out *output.Printer) {
-			out.Line("Kubernetes cluster %s is %s. To use it:", t.name, st.State)
-			out.Line("  %s --file kubeconfig && export KUBECONFIG=$PWD/kubeconfig", t.commandLine("kubeconfig"))
+			out.Line("Kubernetes cluster %s is %s. %s", t.name, st.State, steps[0])
+			for _, line := range steps[1:] {
+				out.Line("%s", line)
+			}
 		})
 	})
 	c.Long = "Builds the node image, starts the control plane as services, and waits until the cluster is ready. " +
 		"Pods run only on nodes whose setting privileged_roles lists the cluster's role."
-	c.Example = "  muster kubernetes create\n  muster kubernetes create prod --members 3 --publish 6443"
+	c.Example = "  muster kubernetes create --publish 6443 --kubeconfig kubeconfig\n" +
+		"  muster kubernetes create prod --members 3"
 	f := c.Flags()
 	f.StringVar(&def.Role, "role", def.Role, "resource role of the Kubernetes nodes and pods")
 	f.IntVar(&def.Members, "members", def.Members, "instances of each control plane service: 1 or 3")
@@ -63,9 +79,12 @@ func createCommand() *cobra.Command {
 		"`FIELD:OPERATOR[:VALUE]` for the control plane's services, such as disk:IS:ssd (repeatable)")
 	f.BoolVar(&def.ControlPlane.OnWorkers, "control-plane-on-workers", false,
 		"let nodes that may not vote run the control plane, and hold its keys and data")
+	f.StringVar(&kubeconfig, "kubeconfig", "",
+		"write a kubeconfig for this machine to the new `FILE`; needs --publish except on a node")
 	flags.addFlags(c, def.Cluster)
 	f.Lookup("min-nodes").Usage += " (default: all for up to 10 machines, otherwise 1)"
 	wait.addFlags(c)
+	c.MarkFlagsMutuallyExclusive("kubeconfig", "detach")
 	return c
 }
 

@@ -26,13 +26,15 @@ func kubeconfigCommand() *cobra.Command {
 			if c.Flags().Changed("ttl") { // the cluster may shorten the default
 				request.TTLSeconds = ttl.Seconds()
 			}
-			var config spec.Kubeconfig
-			err := t.nodes.SendJSON(c.Context(), http.MethodPost, t.path()+"/kubeconfig", request, &config)
+			config, err := t.requestKubeconfig(c, request)
 			if err != nil {
 				return err
 			}
 			if file != "" {
-				return createPrivateFile(file, config.YAML)
+				if err := createPrivateFile(file, config.YAML); err != nil {
+					return fmt.Errorf("--file: %w", err)
+				}
+				return nil
 			}
 			return output.Show(c, config, func(out *output.Printer) { _, out.Err = io.WriteString(out.W, config.YAML) })
 		})
@@ -48,11 +50,16 @@ func kubeconfigCommand() *cobra.Command {
 	return c
 }
 
+func (t target) requestKubeconfig(c *cobra.Command, r spec.KubeconfigRequest) (config spec.Kubeconfig, err error) {
+	err = t.nodes.SendJSON(c.Context(), http.MethodPost, t.path()+"/kubeconfig", r, &config)
+	return config, err
+}
+
 // createPrivateFile fails if the file exists, because it may hold the credentials of other clusters.
 func createPrivateFile(name, content string) error {
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
-		return fmt.Errorf("--file: %w", err)
+		return err
 	}
 	_, err = f.WriteString(content)
 	return errors.Join(err, f.Close())

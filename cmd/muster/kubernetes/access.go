@@ -1,0 +1,150 @@
+package kubernetes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
+	"muster/node/frameworks/kubernetes/spec"
+)
+
+const (
+	probeTimeout = 2 * time.Second
+	firstAPIPort = 6443
+)
+
+// access describes how this machine reaches an API server.
+type access struct {
+	server  string // empty for the virtual IP
+	publish int    // a port that must be published first, or 0
+}
+
+// findAccess prefers the virtual IP, which works only on nodes and in tasks. Other machines use a published port of the
+// node that they already reach.
+func findAccess(c *cobra.Command, t target, st spec.Status) (a access, _ error) {
+	if acceptsConnections(c.Context(), st.Server) {
+		return a, nil
+	}
+	port := st.Cluster.PublishedPort
+	if port == 0 {
+		var list spec.List
+		if err := t.nodes.GetJSON(c.Context(), spec.Path, &list); err != nil {
+			return a, err
+		}
+		port = unusedPort(list)
+		a.publish = port
+	}
+	node, err := url.Parse(t.nodes.Address())
+	if err != nil {
+		return a, err
+	}
+	host := node.Hostname()
+	if cli.IsLoopback(node) && len(st.ControlPlane) > 0 && len(st.ControlPlane[0].Hosts) > 0 { // a tunnel for only the API
+		host = st.ControlPlane[0].Hosts[0]
+	}
+	a.server = "https://" + net.JoinHostPort(host, strconv.Itoa(port))
+	return a, nil
+}
+
+func acceptsConnections(ctx context.Context, server string) bool {
+	conn, err := (&net.Dialer{Timeout: probeTimeout}).DialContext(ctx, "tcp", strings.TrimPrefix(server, "https://"))
+	if err == nil {
+		conn.Close()
+	}
+	return err == nil
+}
+
+func unusedPort(list spec.List) int {
+	port := firstAPIPort
+	for slices.ContainsFunc(list.Clusters, func(st spec.Status) bool { return st.Cluster.PublishedPort == port }) {
+		port++
+	}
+	return port
+}
+
+// unusedFileName returns a name for a kubeconfig in the current directory.
+func unusedFileName() string {
+	name := "kubeconfig"
+	for n := 2; fileExists(name); n++ {
+		name = fmt.Sprint("kubeconfig-", n)
+	}
+	return name
+}
+
+func fileExists(name string) bool {
+	_, err := os.Lstat(name)
+	return err == nil
+}
+
+// checkNewFile returns an error if createPrivateFile is certain to fail.
+func checkNewFile(name string) error {
+	if fileExists(name) {
+		return fmt.Errorf("%q: %w: choose another name", name, fs.ErrExist)
+	}
+	_, err := os.Stat(filepath.Dir(name))
+	return err
+}
+
+var plainWord = regexp.MustCompile(`^[\w=:,./-]+$`)
+
+func shellQuote(word string) string {
+	if plainWord.MatchString(word) {
+		return word
+	}
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+}
+
+// instructions returns the lines that tell the user how to get a working kubeconfig.
+func (a access) instructions(t target, file string) (lines []string) {
+	if a.publish != 0 {
+		lines = append(lines, "This machine is outside the cluster network. Open a port on all addresses of all nodes:",
+			fmt.Sprintf("  %s --publish %d", t.commandLine("upgrade"), a.publish))
+	}
+	command := t.commandLine("kubeconfig")
+	if a.server != "" {
+		command += " --server " + shellQuote(a.server)
+	}
+	return append(lines, "To use the cluster:",
+		fmt.Sprintf(`  %s --file %s && export KUBECONFIG="$PWD/%[2]s"`, command, file))
+}
+
+// setUpAccess writes a kubeconfig for this machine to file, unless that is empty. It returns the user's next steps.
+func setUpAccess(c *cobra.Command, t target, st spec.Status, file string) ([]string, error) {
+	a, err := findAccess(c, t, st)
+	switch {
+	case err != nil:
+		return nil, err
+	case file == "":
+		return a.instructions(t, unusedFileName()), nil
+	case a.publish != 0:
+		for _, line := range a.instructions(t, unusedFileName()) {
+			output.Notef(c, "%s", line)
+		}
+		return nil, errors.New("--kubeconfig: the cluster is ready, but this machine cannot reach it without --publish")
+	}
+	config, err := t.requestKubeconfig(c, spec.KubeconfigRequest{Server: a.server})
+	if err == nil {
+		err = createPrivateFile(file, config.YAML)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("--kubeconfig: %w; the cluster is ready, so use `%s`", err, t.commandLine("kubeconfig"))
+	}
+	if a.server != "" && !acceptsConnections(c.Context(), a.server) {
+		output.Notef(c, "%s does not accept connections from this machine: check the firewall.", a.server)
+	}
+	return []string{"To use the cluster:", "  kubectl --kubeconfig " + shellQuote(file) + " get nodes"}, nil
+}
