@@ -70,6 +70,7 @@ const statusAddresses = "-o=jsonpath=<{.status.loadBalancer.ingress[*].ip}>"
 
 func (k kubernetesTest) checkPublishedPorts() {
 	worker := k.run(k.Kubectl, "get", "nodes", "-o", "jsonpath={.items[1].metadata.name}")
+	k.allowPrivilegedPods()
 	// The pod "dns" shares its address with the node's CoreDNS, which serves as a UDP server.
 	k.apply(webPod("two", worker, "10m") + strings.Replace(webPod("dns", worker, "10m"), "spec:\n", "spec:\n  hostNetwork: true\n", 1) + `---
 {apiVersion: v1, kind: Service, metadata: {name: lb}, spec: {type: LoadBalancer, selector: {app: two},

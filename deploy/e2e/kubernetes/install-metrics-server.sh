@@ -1,10 +1,10 @@
 #!/bin/sh
-# Builds the version of metrics-server that the manual names, and its release manifest, into bin/metrics-server.
+# Builds metrics-server and its release manifest into bin/metrics-server.
 set -eu
 cd "$(dirname "$0")/../../.."
 deploy/e2e/kubernetes/install.sh
 to=$PWD/bin/metrics-server
-version=$(sed -n 's|.*/metrics-server/releases/download/\(.*\)/components.yaml|\1|p' deploy/docs/platforms/kubernetes.md | grep .)
+version=v0.8.1
 ! grep -sq "metrics-server:$version\$" "$to/components.yaml" || exit 0
 echo "building metrics-server $version, about 4 CPU-minutes"
 part=$(mktemp -d "$to.XXXXXX")

@@ -15,7 +15,7 @@ import (
 	"muster/isolate/isolatetest"
 )
 
-func TestKubernetesMetricsAndAutoscaling(t *testing.T) {
+func TestKubernetesMetricsServerReplacesMustersMetrics(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	k := startKubernetesFixture(t, fixture.Config{Machines: 2, Workers: true})
 	k.check(k.Create(t.Context()))
@@ -25,6 +25,8 @@ func TestKubernetesMetricsAndAutoscaling(t *testing.T) {
 		{"autoscaler", kubernetesTest.checkAutoscaler},
 	})
 }
+
+const metricsAPI = "apiservice/v1beta1.metrics.k8s.io"
 
 // installMetricsServer applies the unchanged release manifest that install-metrics-server.sh has built.
 func (k kubernetesTest) installMetricsServer() {
@@ -36,9 +38,12 @@ func (k kubernetesTest) installMetricsServer() {
 	image := regexp.MustCompile(`registry\.k8s\.io/\S+`).FindString(string(manifest))
 	k.check(testimage.WriteBinary(archive, image, filepath.Join(dir, "metrics-server")))
 	k.run(k.Muster, "image", "push", archive)
+	k.awaitField("muster-metrics", metricsAPI, ".spec.service.name")
 	k.run(k.Kubectl, "apply", "-f", file)
+	k.run(k.Kubectl, "rollout", "status", "--namespace=kube-system", "deployment/metrics-server")
 	k.apply(autoscaledDeployment)
-	k.awaitField("True", "apiservice/v1beta1.metrics.k8s.io", ".status.conditions[0].status")
+	k.awaitField("True", metricsAPI, ".status.conditions[0].status")
+	k.awaitField("metrics-server", metricsAPI, ".spec.service.name")
 }
 
 // Each pod uses ten times its request until the file /tmp/idle exists.

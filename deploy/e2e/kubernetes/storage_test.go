@@ -19,6 +19,7 @@ func TestKubernetesStorage(t *testing.T) {
 }
 
 func (k kubernetesTest) checkHostPaths() {
+	k.allowPrivilegedPods()
 	k.apply(startCounter)
 	k.awaitOutput("1 /data/starts", k.Kubectl, "logs", "db-0")
 	const (
