@@ -76,6 +76,10 @@ func (s *imageSource) binaryDir(c *cobra.Command) (string, error) {
 	if err := nodeimage.CheckSystem(""); err != nil { // fail before a long download
 		return "", err
 	}
+	if s.version == "" && nodeimage.DefaultHasExpired(time.Now()) {
+		output.Notef(c, "Kubernetes %s, which muster is tested with, reached its end of life on %s. "+
+			"--version selects another.", version, nodeimage.DefaultEndOfLife)
+	}
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return "", fmt.Errorf("find a directory for the downloads: %w", err)

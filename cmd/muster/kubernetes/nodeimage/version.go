@@ -8,10 +8,19 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"time"
 )
 
-// DefaultVersion is the Kubernetes version that muster is tested with.
-const DefaultVersion = "v1.34.3"
+const (
+	// DefaultVersion is the Kubernetes version that muster is tested with.
+	DefaultVersion = "v1.34.3"
+	// DefaultEndOfLife is the date after which the minor release of DefaultVersion gets no fixes; see
+	// https://kubernetes.io/releases/.
+	DefaultEndOfLife = "2026-10-27"
+)
+
+// DefaultHasExpired reports whether DefaultEndOfLife has passed.
+func DefaultHasExpired(now time.Time) bool { return now.UTC().Format(time.DateOnly) > DefaultEndOfLife }
 
 // oldestMinor is the first Kubernetes release in which the nftables mode of kube-proxy is stable.
 const oldestMinor = 33
