@@ -99,7 +99,7 @@ func tail(text string) string { return text[max(len(text)-4000, 0):] }
 func (c *pageCluster) logIfFailed() {
 	if c.t.Failed() {
 		out, err := c.etl.try(`muster service list; muster task list --all
-			for task in $(muster task list --all -o json | grep -Eo '"etl[_.][^"#]{36,}"' | tr -d '"' | sort -u); do
+			for task in $(muster task list --all | awk 'NR > 1 {print $1}'); do
 				echo "== $task"; muster task logs $task | tail -n 15; muster task logs --stderr $task | tail -n 30
 			done | cut -c 1-300`)
 		c.t.Logf("%s%v", out, err)

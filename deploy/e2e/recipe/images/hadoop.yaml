@@ -7,8 +7,9 @@ fetch: |
   share=opt/hadoop/share/hadoop
   "$RECIPES/maven.sh" $share/common/lib org.apache.hadoop:hadoop-{common,hdfs}:3.5.0 \
     org.apache.hadoop:hadoop-mapreduce-client-{jobclient,app,shuffle}:3.5.0 \
-    org.apache.hadoop:hadoop-mapreduce-examples:3.4.2 \
     org.apache.hadoop:hadoop-yarn-server-{web-proxy,resourcemanager,nodemanager,timelineservice}:3.5.0
+  # Maven Central has no later version of the examples. Their dependencies would replace those of 3.5.0.
+  mvn -q -B dependency:copy -Dartifact=org.apache.hadoop:hadoop-mapreduce-examples:3.4.2 -DoutputDirectory=$share/common/lib
   mkdir -p $share/hdfs/webapps/{hdfs,datanode} $share/mapreduce $share/yarn
   for part in hdfs mapreduce yarn; do mv $share/common/lib/hadoop-$part-*.jar $share/$part; done
   mv $share/common/lib/hadoop-common-*.jar $share/common
