@@ -100,7 +100,7 @@ func (c *pageCluster) logIfFailed() {
 	if c.t.Failed() {
 		out, err := c.etl.try(`muster service list; muster task list --all
 			for task in $(muster task list --all | awk 'NR > 1 {print $1}'); do
-				echo "== $task"; muster task logs $task | tail -n 15; muster task logs --stderr $task | tail -n 30
+				echo "== $task"; muster task logs $task | tail -n 10; muster task logs --stderr $task | tail -n 20
 			done | cut -c 1-300`)
 		c.t.Logf("%s%v", out, err)
 	}

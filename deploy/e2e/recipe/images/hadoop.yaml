@@ -1,7 +1,7 @@
 # The layout and the user of the official image. Maven Central lacks the scripts in bin, so these only start the classes.
 name: apache/hadoop:3.5.0
 from: java
-packages: [curl]
+packages: [curl, findutils, procps]
 omit: [libldap-common]
 fetch: |
   share=opt/hadoop/share/hadoop

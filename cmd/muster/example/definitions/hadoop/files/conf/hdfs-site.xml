@@ -8,6 +8,8 @@
 
   <!-- With three DataNodes, a writer finds no replacement for one that restarts. It continues with the other two. -->
   <property><name>dfs.client.block.write.replace-datanode-on-failure.best-effort</name><value>true</value></property>
+  <!-- Skipping a busy one of three DataNodes would leave new blocks with two replicas. -->
+  <property><name>dfs.namenode.redundancy.considerLoad</name><value>false</value></property>
   <property><name>dfs.namenode.avoid.write.stale.datanode</name><value>true</value></property>
   <property><name>dfs.namenode.avoid.read.stale.datanode</name><value>true</value></property>
 </configuration>
