@@ -17,7 +17,7 @@ import (
 
 const yarnTimeout = 8 * time.Minute // many JVMs start at the same time
 
-// yarnCluster runs testdata/hostjars/hadoop, with a single datanode.
+// yarnCluster is the example in deploy/examples/hadoop, with a single datanode.
 type yarnCluster struct {
 	t        *testing.T
 	client   *e2e.Machine // runs the CLI
@@ -73,7 +73,7 @@ func startGatedYARN(t *testing.T, all []*e2e.Machine, changes ...string) (y *yar
 
 func (y *yarnCluster) copyExample(changes *strings.Replacer) {
 	y.t.Helper()
-	e2e.NoError(y.t, os.CopyFS(y.dir, os.DirFS("testdata/hostjars/hadoop")))
+	e2e.NoError(y.t, os.CopyFS(y.dir, os.DirFS("../../examples/hadoop")))
 	e2e.NoError(y.t, filepath.WalkDir(y.dir, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err

@@ -1,5 +1,5 @@
 // Data runs Kafka, or HDFS with MapReduce, as services with volumes while it kills daemons, machines and processes. It
-// uses the definitions in deploy/e2e/platforms/testdata/hostjars:
+// uses the definitions in deploy/examples:
 //
 //	make faults-data DATA='--duration 10m kafka'
 //	make faults-data DATA='--duration 10m hadoop'

@@ -40,7 +40,7 @@ var blocks = regexp.MustCompile(`(?m)^.*(Total blocks|Missing blocks|Corrupt blo
 // hadoop stores files and counts their words while machines fail, and checks that no block is lost.
 func hadoop(ctx context.Context, s *site, duration time.Duration) error {
 	small := []string{"-Xmx512m", "-Xmx128m", "[hostname, UNIQUE]", "[hostname, UNIQUE], [hostname, UNLIKE, " + client + "]"}
-	if err := s.start(ctx, "deploy/e2e/platforms/testdata/hostjars/hadoop/hdfs.yaml", small...); err != nil {
+	if err := s.start(ctx, "deploy/examples/hadoop/hdfs.yaml", small...); err != nil {
 		return err
 	}
 	if err := s.begin(ctx, "count", count); err != nil {
@@ -58,7 +58,7 @@ func hadoop(ctx context.Context, s *site, duration time.Duration) error {
 	}
 	right, wrong := strings.Count(string(counted), "right\n"), strings.Count(string(counted), "wrong\n")
 	// Also run the example's own job definition.
-	if _, err := s.muster(ctx, "job", "run", "deploy/e2e/platforms/testdata/hostjars/hadoop/wordcount.yaml"); err != nil {
+	if _, err := s.muster(ctx, "job", "run", "deploy/examples/hadoop/wordcount.yaml"); err != nil {
 		return err
 	}
 	if _, err := s.muster(ctx, "job", "start", "wordcount"); err != nil {

@@ -15,7 +15,7 @@ const (
 
 // kafka writes numbers to a topic while brokers fail, and checks that every acknowledged number can be read back.
 func kafka(ctx context.Context, s *site, duration time.Duration) error {
-	if err := s.start(ctx, "deploy/e2e/platforms/testdata/hostjars/kafka/kafka.yaml"); err != nil {
+	if err := s.start(ctx, "deploy/examples/kafka/kafka.yaml"); err != nil {
 		return err
 	}
 	// The producer runs until the faults end, and prints the values that all in-sync replicas acknowledged.

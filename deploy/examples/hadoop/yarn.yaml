@@ -1,3 +1,4 @@
+# Needs jars on the nodes. For a new installation, use: muster apply --example hadoop
 # Runs YARN on the file system in hdfs.yaml. Each machine needs Java, curl, and Hadoop's jars in /opt/hadoop/libs.
 #   muster config set /yarn --from-file yarn
 #   muster service run yarn.yaml

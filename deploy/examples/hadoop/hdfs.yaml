@@ -1,3 +1,4 @@
+# Needs jars on the nodes. For a new installation, use: muster apply --example hadoop
 # Runs HDFS on three machines. Each needs Java, and Hadoop's jars in /opt/hadoop/libs.
 #   muster service run hdfs.yaml
 # Tasks in the cluster reach the file system at hdfs://namenode.marathon.mesos:31020/

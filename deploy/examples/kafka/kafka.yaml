@@ -1,3 +1,4 @@
+# Needs jars on the nodes. For a new installation, use: muster apply --example kafka
 # Runs three Kafka brokers on three machines. Each needs Java, and Kafka's jars in /opt/kafka/libs.
 #   muster service run kafka.yaml
 # Clients in the cluster use bootstrap.servers=kafka.marathon.mesos:31092
