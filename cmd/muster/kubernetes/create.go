@@ -51,7 +51,7 @@ func createCommand() *cobra.Command {
 			output.Notef(c, "Nodes start only when pods need them. For a node on every machine, run `%s --min-nodes all` "+
 				"once all voters run this release.", t.commandLine("upgrade"))
 		}
-		steps := []string{"To see its progress:", "  " + t.commandLine("show")}
+		steps := access{}.instructions(t, "kubeconfig") // the API server cannot be probed yet
 		if !wait.detach {
 			if steps, err = setUpAccess(c, t, st, kubeconfig); err != nil {
 				return err
