@@ -72,8 +72,8 @@ var AllowedJobs = &Default{Summary: "A group in allowFrom includes its jobs and 
 
 // KubernetesBaseline is a default of edition 2.
 var KubernetesBaseline = &Default{
-	Summary: "New Kubernetes clusters enforce Pod Security's baseline, keep groups' images from other namespaces, and " +
-		"give pods default requests under a quota",
+	Summary: "New Kubernetes clusters enforce Pod Security's baseline, keep groups' images from other namespaces, " +
+		"give pods default requests under a quota, and serve metrics without metrics-server",
 }
 
 // Releases lists the releases that changed the format or the defaults, oldest first. Only the last row may be edited.

@@ -89,8 +89,10 @@ func (c *cluster) run(ctx context.Context) {
 	defer cancel()
 	background.Go(func() { c.runController(ctx) })
 	background.Go(func() { c.connect(ctx, controlplane.Scheduler, c.serveExtender) })
-	background.Go(func() { c.connect(ctx, controlplane.API, c.serveMetrics) })
-	background.Go(func() { c.registerMetrics(ctx) })
+	if c.definition().Baseline { // in an earlier cluster, the registration would make Helm's metrics-server chart fail
+		background.Go(func() { c.connect(ctx, controlplane.API, c.serveMetrics) })
+		background.Go(func() { c.registerMetrics(ctx) })
+	}
 	background.Go(func() {
 		for backoff.Sleep(ctx, idleInterval) {
 			c.problems.Store(c.status(ctx).Problems)

@@ -32,7 +32,7 @@ type Cluster struct {
 	// Namespaces maps the name of a namespace to the ID of the muster group whose rules apply to it.
 	Namespaces map[string]string `json:"namespaces,omitempty" since:"6"`
 	// Baseline restricts the other namespaces, except kube-system: Pod Security's baseline is their default, and they
-	// cannot use the images of groups. It cannot be changed.
+	// cannot use the images of groups. It also makes muster serve the metrics API. It cannot be changed.
 	Baseline bool `json:"baseline,omitempty" since:"6"`
 
 	Deleting bool `json:"deleting,omitempty"` // the nodes and volumes are being removed

@@ -43,7 +43,7 @@ func (p planner) ingressRules(group string) []fields {
 			continue
 		}
 		for _, b := range s.Backends {
-			if b.Address.Is4() {
+			if b.Own { // any other task shares its address with those of other groups
 				tasks = append(tasks, netip.PrefixFrom(b.Address, 32))
 			}
 		}

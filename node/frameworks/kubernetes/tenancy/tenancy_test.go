@@ -20,7 +20,10 @@ import (
 func newPlanner(settings tenant.Settings) planner {
 	settings.ID = "/shop"
 	service := func(id, address string) *netmap.Service {
-		return &netmap.Service{ID: id, Backends: []netmap.Backend{{Address: netip.MustParseAddr(address)}}}
+		return &netmap.Service{ID: id, Backends: []netmap.Backend{
+			{Address: netip.MustParseAddr(address), Own: true},
+			{Address: netip.MustParseAddr("10.213.9.1")}, // in the host's network
+		}}
 	}
 	p := planner{
 		cluster: spec.Cluster{Name: "k", Namespaces: map[string]string{"shop": "/shop", "eu": "/shop/eu", "bank": "/bank"}},
