@@ -96,15 +96,16 @@ func (s *fastFailover) observeCandidate(lastIndex uint64) {
 // leadership transfer, so other voters grant their votes even if the old leader has not timed out for them.
 func (s *fastFailover) startElection() {
 	_, leader := s.raft.LeaderWithID()
+	next := s.next
+	s.next = false // if it outlived this election, two voters could campaign at the same time in a later one
 	votes := slices.Contains(votersOf(s.raft), raft.ServerID(s.q.cfg.Node))
 	if s.raft.State() != raft.Follower || leader != "" && leader != s.dead || !votes || s.q.running.Load().store.lost.Load() {
 		return
 	}
 	// If this node has voted for another candidate, wait for that candidate's first heartbeat.
-	if s.raft.CurrentTerm() > s.term && !s.next {
+	if s.raft.CurrentTerm() > s.term && !next {
 		return
 	}
 	s.q.cfg.Log.Debug("leader process exited", "peer", string(s.dead))
-	s.next = false
 	s.q.standForElection(s.raft, s.trans)
 }

@@ -106,7 +106,9 @@ func TestKilledLeaderIsReplacedWithinASecond(t *testing.T) {
 			c.run(id)
 			c.settled(5*time.Second, 3, 0)
 		}
-		t.Log("worst", worst)
+		if worst >= 500*time.Millisecond { // no failover may wait for a timeout
+			t.Errorf("the slowest failover took %v", worst)
+		}
 	})
 }
 
