@@ -234,7 +234,12 @@ func statusMB(file, key string) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
-	for line := range strings.Lines(string(text)) {
+	return parseMB(file, string(text), key)
+}
+
+// parseMB is like statusMB, given the file's text.
+func parseMB(file, text, key string) (float64, error) {
+	for line := range strings.Lines(text) {
 		f := strings.Fields(line)
 		if len(f) >= 2 && f[0] == key+":" {
 			kib, err := strconv.ParseFloat(f[1], 64)

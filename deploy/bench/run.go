@@ -142,9 +142,13 @@ func helperPIDs(d *testbed.Machine, first int) ([]int, error) {
 func memory(pids []int) (private, share float64, err error) {
 	for _, pid := range pids {
 		file := fmt.Sprintf("/proc/%d/smaps_rollup", pid)
+		text, err := os.ReadFile(file) // only once, so that the values are consistent
+		if err != nil {
+			return 0, 0, err
+		}
 		var figures [3]float64
 		for i, key := range []string{"Private_Clean", "Private_Dirty", "Pss"} {
-			if figures[i], err = statusMB(file, key); err != nil {
+			if figures[i], err = parseMB(file, string(text), key); err != nil {
 				return 0, 0, err
 			}
 		}
