@@ -16,14 +16,7 @@ for file in bin/kubernetes-default/*; do
 done
 cd "$part"
 
-# The module k8s.io/kubernetes lacks the staging directories that its go.mod refers to. They are separate modules.
-echo "module suite" >go.mod
-go mod download "k8s.io/kubernetes@$version"
-source=$(go env GOMODCACHE)/k8s.io/kubernetes@$version
-sed -E -e 's|^module .*|module suite|' -e "s|(k8s.io/[a-z-]+) => ./staging.*|\1 => \1 v0${version#v1}|" \
-	"$source/go.mod" >go.mod
-go mod edit -require "k8s.io/kubernetes@$version"
-cat "$source/go.sum" >go.sum
+source=$(../../deploy/e2e/kubernetes/module.sh "$version")
 
 export CGO_ENABLED=0 GOFLAGS="-mod=mod -buildvcs=false -trimpath"
 # Optimization would lengthen the build by more than it would shorten the run.
