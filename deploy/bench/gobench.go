@@ -22,18 +22,32 @@ type benchmark struct {
 	time      string  // -benchtime [1s]
 	count     int
 	oneCore   bool
+	tags      string
+	timeout   time.Duration // [rowTimeout]
+
+	handlesInterrupt bool // it cleans up on SIGINT
 }
 
 func (b benchmark) measure(ctx context.Context, m *machine) (outcome, error) {
+	out, err := b.run(ctx)
+	if err != nil {
+		return outcome{}, err
+	}
+	samples, err := b.parseResults(out)
+	return outcome{samples: samples}, err
+}
+
+// run returns the output of `go test -bench`.
+func (b benchmark) run(ctx context.Context) (string, error) {
 	var patterns []string
 	for part := range strings.SplitSeq(b.name, "/") {
 		patterns = append(patterns, "^"+regexp.QuoteMeta(part)+"$")
 	}
-	// Let the benchmark finish after an interrupt, because it cleans up only when it completes.
-	whole, cancel := context.WithTimeout(context.WithoutCancel(ctx), rowTimeout)
+	// Most benchmarks have to finish after an interrupt, because they clean up only when they complete.
+	whole, cancel := context.WithTimeout(context.WithoutCancel(ctx), cmp.Or(b.timeout, rowTimeout))
 	defer cancel()
 	cmd := exec.CommandContext(whole, "go", "test", "-run", "^$", "-bench", strings.Join(patterns, "/"), "-benchtime", cmp.Or(b.time, "1s"),
-		"-count", strconv.Itoa(b.count), b.dir)
+		"-count", strconv.Itoa(b.count), "-tags", b.tags, "-timeout", "0", b.dir)
 	cmd.Env = os.Environ()
 	if b.oneCore {
 		cmd.Env = append(cmd.Env, "GOMAXPROCS=1") // also slows the build, which is not measured
@@ -44,18 +58,21 @@ func (b benchmark) measure(ctx context.Context, m *machine) (outcome, error) {
 	cmd.WaitDelay = 10 * time.Second
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
-	err := cmd.Run()
+	if err := cmd.Start(); err != nil {
+		return "", err
+	}
+	if b.handlesInterrupt {
+		// Kill fails only if the benchmark has already exited.
+		defer context.AfterFunc(ctx, func() { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGINT) })()
+	}
+	err := cmd.Wait()
 	if ctx.Err() != nil {
-		return outcome{}, context.Cause(ctx)
+		return "", context.Cause(ctx)
 	}
 	if err != nil {
-		return outcome{}, fmt.Errorf("%s: %w:\n%s", b.name, err, strings.TrimSpace(out.String()))
+		return "", fmt.Errorf("%s: %w:\n%s", b.name, err, strings.TrimSpace(out.String()))
 	}
-	samples, err := b.parseResults(out.String())
-	if err != nil {
-		return outcome{}, err
-	}
-	return outcome{samples: samples}, nil
+	return out.String(), nil
 }
 
 // parseResults parses the output of `go test -bench`.

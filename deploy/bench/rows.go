@@ -10,8 +10,8 @@ func rows() []row {
 	var out []row
 	for _, group := range [][]row{
 		decideRows(), growRows(), growFleetRows(), runRows(), networkRows(), serviceRows(), surviveRows(), javaRows(), meshRows(),
-		fleetRows(), rigRows(), kubernetesRows(), colocationRows(), measureRows(), pageRows(), churnRows(),
-		versusRows(),
+		fleetRows(), rigRows(), kubernetesRows(), colocationRows(), sharingRows(), measureRows(), pageRows(),
+		churnRows(), versusRows(),
 	} {
 		out = append(out, group...)
 	}

@@ -52,7 +52,7 @@ func RerunIsolated(t *testing.T) bool {
 }
 
 // NoError stops the test if err is not nil.
-func NoError(t *testing.T, err error) {
+func NoError(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -60,7 +60,7 @@ func NoError(t *testing.T, err error) {
 }
 
 // ParseJSON decodes text, which must be valid.
-func ParseJSON(t *testing.T, text []byte, into any) {
+func ParseJSON(t testing.TB, text []byte, into any) {
 	t.Helper()
 	if err := json.Unmarshal(text, into); err != nil {
 		t.Fatalf("%v in %s", err, text)

@@ -270,6 +270,7 @@ var mayImport = map[string][]string{
 
 	"deploy/bench/regress":  {"deploy/release"},
 	"deploy/bench/versus":   {"deploy/e2e", "deploy/testbed", "deploy/bench/fleet"},
+	"deploy/bench/sharing":  {"deploy/e2e", "deploy/testbed"},
 	"deploy/bench/podstart": {"deploy/e2e", "deploy/testbed", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object"},
 
 	"deploy/bench/leadersim": {"offers", "node"},

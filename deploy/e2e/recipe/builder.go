@@ -56,14 +56,14 @@ type imageSummary struct {
 
 // Builder builds images in the user's cache directory, which all clones share.
 type Builder struct {
-	t        *testing.T
+	t        testing.TB
 	cache    string
 	script   []byte
 	packages func() (packageIndex, error)
 }
 
 // NewBuilder returns a Builder for a test, which needs root.
-func NewBuilder(t *testing.T) *Builder {
+func NewBuilder(t testing.TB) *Builder {
 	isolatetest.NeedRoot(t)
 	cache, err := os.UserCacheDir()
 	e2e.NoError(t, err)

@@ -17,7 +17,7 @@ import (
 
 // imageLayout writes the directory of an image.
 type imageLayout struct {
-	t   *testing.T
+	t   testing.TB
 	dir string
 }
 
