@@ -13,9 +13,9 @@ import (
 	"muster/isolate/beneath"
 	"muster/isolate/egress"
 	"muster/isolate/starterr"
-	"muster/offers/imagepin"
 	"muster/offers/mesos"
 	"muster/offers/resource"
+	"muster/offers/tasklabel"
 )
 
 // ID identifies a container. It is never reused for another task, and is also used as a file name.
@@ -93,7 +93,7 @@ type Spec struct {
 	// pulled and retained together with the container's own images. Step is set if Command is such a step.
 	StepImages []string
 	// ImagePins holds the digests to use for image tags.
-	ImagePins imagepin.Pins
+	ImagePins tasklabel.ImagePins
 	Step      *InitStep
 
 	// SecretGrants holds the leader's grants for the cluster secrets and configs that the container references. Only

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"muster/offers/cgrouplabel"
 	"muster/offers/cluster"
 	"muster/offers/mesos"
 	"muster/offers/task"
+	"muster/offers/tasklabel"
 )
 
 // statefulLabel is "true" on a task with its own cgroup that uses a persistent volume of its executor, such as a
@@ -41,7 +41,7 @@ func tasksByExecutor(a *cluster.Agent) (sets []*taskSet) {
 // independent reports whether killing one task leaves the executor's other tasks running.
 func (s *taskSet) independent() bool {
 	return s.executor != nil && s.executor.Info.GetType() != mesos.ExecutorInfo_DEFAULT &&
-		slices.ContainsFunc(s.tasks, func(t *task.Task) bool { return labelValue(t, cgrouplabel.Key) != "" })
+		slices.ContainsFunc(s.tasks, func(t *task.Task) bool { return labelValue(t, tasklabel.Cgroup) != "" })
 }
 
 // evictable returns the tasks that can be evicted without stopping a task that has state.
@@ -56,18 +56,12 @@ func (s *taskSet) evictable() []*task.Task {
 		slices.ContainsFunc(s.tasks, func(t *task.Task) bool { return !t.Resources.PersistentVolumes().Empty() })
 	return slices.DeleteFunc(slices.Clone(s.tasks), func(t *task.Task) bool {
 		// A task without its own cgroup stands for the whole executor, or holds a volume.
-		return labelValue(t, cgrouplabel.Key) == "" || hasState(t) || hasVolume && labelValue(t, statefulLabel) == "true"
+		return labelValue(t, tasklabel.Cgroup) == "" || hasState(t) ||
+			hasVolume && labelValue(t, statefulLabel) == "true"
 	})
 }
 
-func labelValue(t *task.Task, key string) string {
-	for _, l := range t.Msg.GetLabels().GetLabels() {
-		if l.GetKey() == key {
-			return l.GetValue()
-		}
-	}
-	return ""
-}
+func labelValue(t *task.Task, key string) string { return tasklabel.Value(t.Msg.GetLabels(), key) }
 
 // exitsWithin reports whether a task has been evicted, or is being killed with at most the given grace period. A custom
 // executor can ignore the grace period of an ordinary kill.

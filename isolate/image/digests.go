@@ -13,7 +13,7 @@ import (
 	"muster/isolate"
 	"muster/isolate/egress"
 	"muster/isolate/image/format"
-	"muster/offers/imagepin"
+	"muster/offers/tasklabel"
 )
 
 // ResolveTimeout is how long ResolveTag waits for an image registry.
@@ -84,7 +84,7 @@ func isKeyOf(key, name string) bool { return key == name || strings.HasPrefix(ke
 
 // adoptCachedTag records a cached tag under its pinned digest if it has that digest. It then needs no pull, and is
 // still found after the tag has been pulled again.
-func (s *Store) adoptCachedTag(ref name.Reference, pin imagepin.Pin) error {
+func (s *Store) adoptCachedTag(ref name.Reference, pin tasklabel.ImagePin) error {
 	key := cacheKey(ref.Name(), pin.Digest)
 	img, entry, unpin := s.cached(ref.Name())
 	defer unpin()

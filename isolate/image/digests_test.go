@@ -13,8 +13,8 @@ import (
 	"muster/isolate"
 	"muster/isolate/image/format"
 	"muster/isolate/isolatetest/registry"
-	"muster/offers/imagepin"
 	"muster/offers/mesos"
+	"muster/offers/tasklabel"
 )
 
 func (s *Store) mustResolve(t *testing.T, name string) TagDigests {
@@ -30,7 +30,7 @@ func (s *Store) mustResolve(t *testing.T, name string) TagDigests {
 
 func (s *Store) pinnedRequest(t *testing.T, name string) Request {
 	d := s.mustResolve(t, name)
-	return Request{Name: name, Pin: imagepin.Pin{Name: name, Digest: d.Current, Repository: d.Repository}}
+	return Request{Name: name, Pin: tasklabel.ImagePin{Name: name, Digest: d.Current, Repository: d.Repository}}
 }
 
 func imageVersion(t *testing.T, v string) v1.Image {

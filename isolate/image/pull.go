@@ -16,14 +16,14 @@ import (
 	"muster/isolate"
 	"muster/isolate/image/blob"
 	"muster/isolate/image/format"
-	"muster/offers/imagepin"
+	"muster/offers/tasklabel"
 )
 
 // pull holds the state of one image pull.
 type pull struct {
 	store      *Store
 	name       string
-	pin        imagepin.Pin
+	pin        tasklabel.ImagePin
 	progress   func(string)
 	onTransfer func(done, total int64) // may be nil
 	cancel     context.CancelCauseFunc

@@ -11,17 +11,17 @@ import (
 
 	"muster/isolate"
 	"muster/isolate/egress"
-	"muster/offers/imagepin"
+	"muster/offers/tasklabel"
 )
 
 // Request is a request for an image.
 type Request struct {
 	Name         string
-	ForceResolve bool              // resolve the name again even if the image is cached
-	Auth         []byte            // Docker config with the task's credentials; if nil, the node's config is used
-	Progress     func(line string) // receives progress messages during a long pull; may be nil
-	Workload     string            // the service or job that needs the image, as in isolate.Spec; may be empty
-	Pin          imagepin.Pin      // if it has a digest, the image to use instead of the tag's current one
+	ForceResolve bool               // resolve the name again even if the image is cached
+	Auth         []byte             // Docker config with the task's credentials; if nil, the node's config is used
+	Progress     func(line string)  // receives progress messages during a long pull; may be nil
+	Workload     string             // the service or job that needs the image, as in isolate.Spec; may be empty
+	Pin          tasklabel.ImagePin // if it has a digest, the image to use instead of the tag's current one
 
 	// OnTransfer receives the bytes downloaded so far and in total, several times per second. It may be nil. A request
 	// that has it does not share its pull with other requests, but still shares the downloads.
@@ -45,7 +45,7 @@ func (s *Store) get(ctx context.Context, r Request) (img *Image, unpin func(), e
 		return nil, nil, err
 	}
 	if s.origin.isLocal(r.Name) && !r.Pin.IsPushed() {
-		r.Pin = imagepin.Pin{} // archives do not preserve the digests of an image registry
+		r.Pin = tasklabel.ImagePin{} // archives do not preserve the digests of an image registry
 	}
 	if err := s.adoptCachedTag(ref, r.Pin); err != nil {
 		return nil, nil, err

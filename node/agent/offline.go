@@ -9,8 +9,8 @@ import (
 
 	"muster/node/agent/workload"
 	"muster/offers/mesos"
-	"muster/offers/offline"
 	"muster/offers/protocol"
+	"muster/offers/tasklabel"
 )
 
 const (
@@ -31,7 +31,7 @@ type offlineState struct {
 
 // checkOfflinePolicy parses t's offline labels, and returns a rejection if the agent cannot follow them.
 func checkOfflinePolicy(t *workload.Task) *rejection {
-	policy, err := offline.PolicyOf(t.Info())
+	policy, err := tasklabel.OfflinePolicyOf(t.Info())
 	switch {
 	case err != nil:
 		return invalidTask(mesos.TaskStatus_REASON_TASK_INVALID, "%v", err)
@@ -39,7 +39,7 @@ func checkOfflinePolicy(t *workload.Task) *rejection {
 		t.Info().GetMaxCompletionTime().GetNanoseconds() > 0):
 		return invalidTask(mesos.TaskStatus_REASON_TASK_INVALID,
 			"labels %s and %s cannot be used with a custom executor, revocable resources or max_completion_time",
-			offline.RestartLabel, offline.RebootLabel)
+			tasklabel.OfflineRestart, tasklabel.OfflineRestartAfterReboot)
 	}
 	t.Offline = policy
 	return nil

@@ -14,7 +14,7 @@ import (
 	"muster/isolate"
 	"muster/isolate/isolatetest"
 	"muster/offers/mesos"
-	"muster/offers/offline"
+	"muster/offers/tasklabel"
 )
 
 // offlineRig is a rig whose driver supports restarts.
@@ -55,7 +55,7 @@ func labeled(info *mesos.TaskInfo, pairs ...string) *mesos.TaskInfo {
 }
 
 func service(id string) *mesos.TaskInfo {
-	return labeled(command(id), offline.RestartLabel, offline.RestartAlways)
+	return labeled(command(id), tasklabel.OfflineRestart, tasklabel.RestartAlways)
 }
 
 // elapse advances time without delivering any response of the leader.
@@ -97,7 +97,7 @@ func (r *offlineRig) wantRunning(n int) {
 
 func (r *offlineRig) wantRestarts(task string, n int, cause string) {
 	r.t.Helper()
-	if got := offline.RestartsOf(r.last(task)); got.Count != n || !strings.Contains(got.Cause, cause) {
+	if got := tasklabel.OfflineRestartsOf(r.last(task)); got.Count != n || !strings.Contains(got.Cause, cause) {
 		r.t.Errorf("task %s reports %+v, want %d restarts, the last because of %q", task, got, n, cause)
 	}
 }
@@ -176,7 +176,8 @@ func TestKilledOrFinishedTaskIsNotRestarted(t *testing.T) {
 	withOfflineRig(t, func(t *testing.T, r *offlineRig) {
 		lingering := service("killed")
 		lingering.KillPolicy = &mesos.KillPolicy{ShutdownDelay: &mesos.DurationInfo{Nanoseconds: new(int64(time.Hour))}}
-		r.launch(frameworkInfo(), lingering, labeled(command("done"), offline.RestartLabel, offline.RestartOnFailure))
+		r.launch(frameworkInfo(), lingering,
+			labeled(command("done"), tasklabel.OfflineRestart, tasklabel.RestartOnFailure))
 		r.killTask("killed", nil)
 		r.cutOff()
 		r.stopContainer(r.container("done"), isolate.Exit{})
@@ -191,7 +192,9 @@ func TestKilledOrFinishedTaskIsNotRestarted(t *testing.T) {
 
 func TestTaskIsRestartedOnlyAfterAReboot(t *testing.T) {
 	withOfflineRig(t, func(t *testing.T, r *offlineRig) {
-		once := func(id string) *mesos.TaskInfo { return labeled(command(id), offline.RebootLabel, "true") }
+		once := func(id string) *mesos.TaskInfo {
+			return labeled(command(id), tasklabel.OfflineRestartAfterReboot, "true")
+		}
 		r.launch(frameworkInfo(), once("before"), once("after"), once("stays"))
 		after := r.container("after")
 		r.cutOff()
@@ -250,7 +253,7 @@ func TestFailedRestartIsRetried(t *testing.T) {
 func TestUnhealthyTaskIsRestartedWithoutReportingStaleFailures(t *testing.T) {
 	withOfflineRig(t, func(t *testing.T, r *offlineRig) {
 		info := withHealthCheck("t1", func(h *mesos.HealthCheck) { h.LeaveRunning = new(true) })
-		r.launch(frameworkInfo(), labeled(info, offline.RestartLabel, offline.RestartAlways))
+		r.launch(frameworkInfo(), labeled(info, tasklabel.OfflineRestart, tasklabel.RestartAlways))
 		r.pass(2 * time.Second)
 		r.checkCode.Store(1)
 		r.agent.Disconnected()
@@ -306,7 +309,7 @@ func TestPodIsRestartedOffline(t *testing.T) {
 func TestTaskStopsAfterItsTimeOffline(t *testing.T) {
 	withOfflineRig(t, func(t *testing.T, r *offlineRig) {
 		limited := func(id string) *mesos.TaskInfo {
-			return labeled(command(id), offline.RestartLabel, offline.RestartAlways, offline.StopLabel, "60")
+			return labeled(command(id), tasklabel.OfflineRestart, tasklabel.RestartAlways, tasklabel.OfflineStop, "60")
 		}
 		r.launch(frameworkInfo(), limited("t1"))
 		r.agent.Disconnected()
@@ -361,8 +364,8 @@ func TestInvalidOfflineLabelsAreRejected(t *testing.T) {
 		timed := service("timed")
 		timed.MaxCompletionTime = &mesos.DurationInfo{Nanoseconds: new(int64(time.Hour))}
 		for _, info := range []*mesos.TaskInfo{
-			timed, of(executorInfo("e"), service("custom")), labeled(command("word"), offline.RestartLabel, "yes"),
-			labeled(command("zero"), offline.StopLabel, "0"), labeled(command("nan"), offline.StopLabel, "NaN"),
+			timed, of(executorInfo("e"), service("custom")), labeled(command("word"), tasklabel.OfflineRestart, "yes"),
+			labeled(command("zero"), tasklabel.OfflineStop, "0"), labeled(command("nan"), tasklabel.OfflineStop, "NaN"),
 		} {
 			r.launch(frameworkInfo(), info)
 			s := r.last(info.GetName())

@@ -14,7 +14,7 @@ import (
 	"muster/node/agent/verdict"
 	"muster/node/agent/workload"
 	"muster/offers/mesos"
-	"muster/offers/offline"
+	"muster/offers/tasklabel"
 )
 
 // recover resumes from the journal. It reattaches to running tasks and destroys containers that belong to no task.
@@ -115,7 +115,7 @@ func (a *Agent) restoredTask(saved *checkpoint.Task, known map[string]*workload.
 	}
 	if r := saved.Restarts; r != nil {
 		t.Restart.Pending = r.GetPending()
-		t.Restart.History = offline.Restarts{
+		t.Restart.History = tasklabel.OfflineRestarts{
 			Count: int(r.GetCount()), Time: time.Unix(0, r.GetTimeNanoseconds()), Cause: r.GetCause(),
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"muster/node/agent/verdict"
 	"muster/node/agent/workload"
 	"muster/offers/mesos"
-	"muster/offers/offline"
+	"muster/offers/tasklabel"
 )
 
 // The delay before a restart doubles from minRestartDelay to maxRestartDelay. It is reset when the task has run for
@@ -48,7 +48,7 @@ func (a *Agent) finishOrRestart(t *workload.Task, v verdict.Verdict) {
 			Message: v.Message + "; it was killed because its " + r.Unhealthy,
 		}
 	}
-	if !a.restartable(t) || v.State == mesos.TaskState_TASK_FINISHED && t.Offline.Restart != offline.RestartAlways {
+	if !a.restartable(t) || v.State == mesos.TaskState_TASK_FINISHED && t.Offline.Restart != tasklabel.RestartAlways {
 		a.finishTask(t, v)
 		return
 	}
@@ -104,7 +104,7 @@ func (a *Agent) restartFailed(t *workload.Task, err error) {
 // recordRestart counts a restart that has succeeded. The task's next status update reports it.
 func (a *Agent) recordRestart(t *workload.Task) {
 	r := &t.Restart
-	r.History = offline.Restarts{Count: r.History.Count + 1, Time: r.ExitTime, Cause: r.Exit.Message}
+	r.History = tasklabel.OfflineRestarts{Count: r.History.Count + 1, Time: r.ExitTime, Cause: r.Exit.Message}
 	r.Exit, r.Pending = nil, false
 	a.journal.TryAppend(func(err error) { // a crash loop must not use up the journal's reserved space
 		if err != nil {
@@ -124,7 +124,7 @@ func restartsRecord(t *workload.Task) *checkpoint.Record {
 
 // reportRestarts arranges a status update if a running task has restarts that no update has reported.
 func (a *Agent) reportRestarts(t *workload.Task) {
-	if t.Restart.History.Count > offline.RestartsOf(t.Updates[len(t.Updates)-1].Status).Count {
+	if t.Restart.History.Count > tasklabel.OfflineRestartsOf(t.Updates[len(t.Updates)-1].Status).Count {
 		t.Checks.PendingReason = mesos.TaskStatus_REASON_AGENT_DISCONNECTED.Enum()
 		a.awaitLeader(t)
 	}
@@ -158,7 +158,7 @@ func (a *Agent) recoverAfterReboot(t *workload.Task) {
 		return
 	}
 	a.claimResources(t)
-	if t.Offline.Restart != offline.RestartAlways { // the next daemon could mistake the shutdown for a final exit
+	if t.Offline.Restart != tasklabel.RestartAlways { // the next daemon could mistake the shutdown for a final exit
 		t.Restart.Pending = true
 		a.journal.Append(nil, restartsRecord(t))
 	}

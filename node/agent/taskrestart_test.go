@@ -8,12 +8,14 @@ import (
 
 	"muster/isolate"
 	"muster/offers/mesos"
-	"muster/offers/offline"
+	"muster/offers/tasklabel"
 )
 
 // withFinalExits runs a test for each policy under which exit status 0 is final.
 func withFinalExits(t *testing.T, test func(r *offlineRig, task func(id string) *mesos.TaskInfo)) {
-	for label, value := range map[string]string{offline.RestartLabel: offline.RestartOnFailure, offline.RebootLabel: "true"} {
+	for label, value := range map[string]string{
+		tasklabel.OfflineRestart: tasklabel.RestartOnFailure, tasklabel.OfflineRestartAfterReboot: "true",
+	} {
 		withOfflineRig(t, func(_ *testing.T, r *offlineRig) {
 			test(r, func(id string) *mesos.TaskInfo { return labeled(command(id), label, value) })
 		})
@@ -132,7 +134,8 @@ func TestLostRestartRecordDoesNotAffectTheNextReboot(t *testing.T) {
 
 func TestInterruptedInitStepStartsOverWithoutAReboot(t *testing.T) {
 	withOfflineRig(t, func(_ *testing.T, r *offlineRig) {
-		r.launch(builtInFramework(), withSteps(labeled(command("t1"), offline.RestartLabel, offline.RestartOnFailure), "a"))
+		r.launch(builtInFramework(),
+			withSteps(labeled(command("t1"), tasklabel.OfflineRestart, tasklabel.RestartOnFailure), "a"))
 		r.exit("t1", isolate.Exit{})
 		id := r.container("t1")
 		r.cutOff()
@@ -234,7 +237,7 @@ func (r *offlineRig) restartWithUnreadableStatus() (repair func()) {
 // withRestartingTask runs a test while an offline restart, without a reboot, runs the task's init step.
 func withRestartingTask(t *testing.T, test func(r *offlineRig, id isolate.ID)) {
 	withOfflineRig(t, func(_ *testing.T, r *offlineRig) {
-		task := labeled(command("t1"), offline.RestartLabel, offline.RestartOnFailure)
+		task := labeled(command("t1"), tasklabel.OfflineRestart, tasklabel.RestartOnFailure)
 		r.launch(builtInFramework(), withSteps(task, "a"))
 		r.exit("t1", isolate.Exit{})
 		id := r.container("t1")
@@ -315,7 +318,7 @@ func TestOneFailedStatusNeitherRepeatsNorSkipsTheCommand(t *testing.T) {
 
 func TestUnreadableTaskWithoutRestartedStepsFinishes(t *testing.T) {
 	for _, task := range []*mesos.TaskInfo{
-		labeled(command("t1"), offline.RestartLabel, offline.RestartOnFailure), withSteps(command("t1"), "a"),
+		labeled(command("t1"), tasklabel.OfflineRestart, tasklabel.RestartOnFailure), withSteps(command("t1"), "a"),
 	} {
 		withOfflineRig(t, func(t *testing.T, r *offlineRig) {
 			if r.launch(builtInFramework(), task); len(task.GetInitSteps()) > 0 {

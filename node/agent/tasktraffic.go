@@ -12,8 +12,8 @@ import (
 	"muster/isolate/network/ports"
 	"muster/node/agent/traffic"
 	"muster/node/agent/workload"
-	"muster/offers/listening"
 	"muster/offers/mesos"
+	"muster/offers/tasklabel"
 )
 
 const (
@@ -65,9 +65,9 @@ func processExited(err error) bool {
 }
 
 // watchPorts reports how many ports a task has opened, until all are open or listenTimeout has passed. It does so only
-// for a task with listening.Label. It must be called before the task's first TASK_RUNNING.
+// for a task with tasklabel.AwaitPorts. It must be called before the task's first TASK_RUNNING.
 func (a *Agent) watchPorts(t *workload.Task, resumed bool) {
-	required, requested := listening.Required(t.Info().GetLabels())
+	required, requested := tasklabel.RequiredPorts(t.Info().GetLabels())
 	if !requested {
 		return
 	}

@@ -11,8 +11,8 @@ import (
 
 	"muster/isolate/network/ports"
 	"muster/node/agent/traffic"
-	"muster/offers/listening"
 	"muster/offers/mesos"
+	"muster/offers/tasklabel"
 )
 
 func TestSIGTERMWaitsForRequests(t *testing.T) {
@@ -59,7 +59,7 @@ func TestSIGTERMWaitsForRequests(t *testing.T) {
 }
 
 func TestTaskAwaitsItsPorts(t *testing.T) {
-	for opens, want := range map[time.Duration]listening.Status{time.Minute: {Open: 1}, time.Hour: {}} {
+	for opens, want := range map[time.Duration]tasklabel.PortStatus{time.Minute: {Open: 1}, time.Hour: {}} {
 		synctest.Test(t, func(t *testing.T) {
 			r, began := newRig(t, ignoreTerm), time.Now()
 			r.cfg.sockets = func(traffic.Target, ports.States) ([]ports.Socket, error) {
@@ -73,12 +73,12 @@ func TestTaskAwaitsItsPorts(t *testing.T) {
 			time.Sleep(min(opens, listenTimeout) - time.Second)
 			r.kill()
 			r.ready()
-			if got := listening.StatusOf(r.last("t1")); !got.Waiting {
+			if got := tasklabel.PortStatusOf(r.last("t1")); !got.Waiting {
 				t.Errorf("before the port is open: got %+v", got)
 			}
 			time.Sleep(time.Second)
 			r.settle()
-			if got := listening.StatusOf(r.last("t1")); got != want {
+			if got := tasklabel.PortStatusOf(r.last("t1")); got != want {
 				t.Errorf("with a port that opens after %v: got %+v, want %+v", opens, got, want)
 			}
 		})
@@ -87,7 +87,7 @@ func TestTaskAwaitsItsPorts(t *testing.T) {
 
 func taskAwaitingPorts() *mesos.TaskInfo {
 	info := command("t1")
-	info.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(listening.Label), Value: new("2")}}}
+	info.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(tasklabel.AwaitPorts), Value: new("2")}}}
 	info.Discovery = &mesos.DiscoveryInfo{
 		Visibility: mesos.DiscoveryInfo_FRAMEWORK.Enum(),
 		Ports:      &mesos.Ports{Ports: []*mesos.Port{{Number: new(uint32(80))}}},
@@ -107,7 +107,7 @@ func TestTaskBecomesReadyIfSocketsCannotBeListed(t *testing.T) {
 			r.launch(frameworkInfo(), taskAwaitingPorts())
 			for _, want := range []bool{waits, false} {
 				r.settle()
-				if got := listening.StatusOf(r.last("t1")); got.Waiting != want {
+				if got := tasklabel.PortStatusOf(r.last("t1")); got.Waiting != want {
 					t.Errorf("with the error %q: got %+v, want Waiting to be %t", err, got, want)
 				}
 				time.Sleep(listenTimeout)

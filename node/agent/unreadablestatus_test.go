@@ -13,8 +13,8 @@ import (
 	"muster/isolate/isolatetest"
 	"muster/isolate/network/ports"
 	"muster/node/agent/traffic"
-	"muster/offers/listening"
 	"muster/offers/mesos"
+	"muster/offers/tasklabel"
 )
 
 func TestRecoveryCompletesOnceTheStatusIsReadable(t *testing.T) {
@@ -120,7 +120,7 @@ func TestPortsAreWatchedAcrossAnUnreadableStatus(t *testing.T) {
 		for _, listens := range []bool{false, true} {
 			open.Store(listens)
 			elapse(20 * time.Second)
-			if r.settle(); listening.StatusOf(r.last("t1")).Waiting == listens {
+			if r.settle(); tasklabel.PortStatusOf(r.last("t1")).Waiting == listens {
 				t.Errorf("listening: %v, but the status is %v", listens, r.last("t1"))
 			}
 		}

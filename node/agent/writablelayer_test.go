@@ -10,8 +10,8 @@ import (
 	"muster/isolate"
 	"muster/node/agent/limitation"
 	"muster/offers/acl"
-	"muster/offers/layerid"
 	"muster/offers/mesos"
+	"muster/offers/tasklabel"
 )
 
 func TestOnlyBuiltInTaskSelectsLayerAndLosesItOverDiskLimit(t *testing.T) {
@@ -23,7 +23,7 @@ func TestOnlyBuiltInTaskSelectsLayerAndLosesItOverDiskLimit(t *testing.T) {
 			defer r.end()
 			f, task := frameworkInfo(), needs(command("t"), "cpus:1;mem:32;disk:3")
 			f.Principal = &principal
-			task.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(layerid.Label), Value: new("x")}}}
+			task.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(tasklabel.WritableLayer), Value: new("x")}}}
 			r.launch(f, task)
 			spec, _ := r.driver.Spec(r.container("t"))
 			fill(t, filepath.Join(scratch, "layer-x"), 4)
@@ -62,7 +62,7 @@ func TestLayerIsDiscardedOnlyIfItCausesTheDiskShortage(t *testing.T) {
 			defer r.end()
 			f, task := frameworkInfo(), needs(command("t"), "cpus:1;mem:32;disk:2")
 			f.Principal = new(acl.BuiltInPrincipal)
-			task.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(layerid.Label), Value: new("x")}}}
+			task.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(tasklabel.WritableLayer), Value: new("x")}}}
 			r.launch(f, task)
 			fill(t, filepath.Join(scratch, "layer-x"), c.layer)
 			fill(t, filepath.Join(scratch, "other"), c.other)

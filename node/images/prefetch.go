@@ -12,9 +12,9 @@ import (
 
 	"muster/isolate"
 	"muster/node/leader"
-	"muster/offers/imagepin"
 	"muster/offers/mesos"
 	"muster/offers/registry"
+	"muster/offers/tasklabel"
 	"muster/p2p/identity"
 )
 
@@ -82,7 +82,7 @@ func (f *Feature) specOf(t *mesos.TaskInfo) *isolate.Spec {
 	return &isolate.Spec{
 		Container: t.GetContainer(), Command: t.GetCommand(), User: t.GetCommand().GetUser(),
 		Workload: isolate.WorkloadName("marathon", t), Egress: f.cfg.Egress(t.GetTaskId().GetValue()),
-		ImagePins: imagepin.FromLabels(t.GetLabels()),
+		ImagePins: tasklabel.ImagePinsOf(t.GetLabels()),
 	}
 }
 

@@ -16,8 +16,8 @@ import (
 	"muster/isolate/image"
 	"muster/isolate/image/format"
 	"muster/node/leader"
-	"muster/offers/imagepin"
 	"muster/offers/mesos"
+	"muster/offers/tasklabel"
 )
 
 const tagLookupTimeout = image.ResolveTimeout + 5*time.Second
@@ -25,11 +25,13 @@ const tagLookupTimeout = image.ResolveTimeout + 5*time.Second
 // ResolveTag resolves the image of a result of placement.ImageTasks. peers are trusted nodes that could run the task,
 // best first. With preferCached, their cached copies take precedence over the image registry. It must be called on the
 // leader, which also queries the image registry itself.
-func (f *Feature) ResolveTag(ctx context.Context, t *mesos.TaskInfo, peers []string, preferCached bool) imagepin.Pin {
+func (f *Feature) ResolveTag(
+	ctx context.Context, t *mesos.TaskInfo, peers []string, preferCached bool,
+) tasklabel.ImagePin {
 	name := cmp.Or(imagesOf(t.GetContainer())...)
 	if canonical, err := format.PushedName(name); err == nil {
 		if img := f.Catalog.Lookup(canonical); img != nil {
-			return imagepin.Pin{Name: name, Digest: img.Digest()}
+			return tasklabel.ImagePin{Name: name, Digest: img.Digest()}
 		}
 	}
 	var queries sync.WaitGroup
@@ -58,8 +60,8 @@ func (f *Feature) ResolveTag(ctx context.Context, t *mesos.TaskInfo, peers []str
 }
 
 // choosePin returns the first digest from an image registry, or else the first cached one, or else the first error.
-func choosePin(name string, results []chan image.TagDigests, preferCached bool) imagepin.Pin {
-	var cached, failed imagepin.Pin
+func choosePin(name string, results []chan image.TagDigests, preferCached bool) tasklabel.ImagePin {
+	var cached, failed tasklabel.ImagePin
 	for _, result := range results {
 		d := <-result
 		if preferCached {
@@ -67,18 +69,19 @@ func choosePin(name string, results []chan image.TagDigests, preferCached bool) 
 		}
 		switch reason := fmt.Sprintf("%.300s", trimStartError(d.Error)); {
 		case d.Current != "":
-			return imagepin.Pin{Name: name, Digest: d.Current, Repository: d.Repository}
+			return tasklabel.ImagePin{Name: name, Digest: d.Current, Repository: d.Repository}
 		case d.Cached != "":
-			cached = cmp.Or(cached, imagepin.Pin{Name: name, Digest: d.Cached, Repository: d.Repository, Reason: reason})
+			cached = cmp.Or(cached,
+				tasklabel.ImagePin{Name: name, Digest: d.Cached, Repository: d.Repository, Reason: reason})
 		default:
-			failed = cmp.Or(failed, imagepin.Pin{Name: name, Reason: reason})
+			failed = cmp.Or(failed, tasklabel.ImagePin{Name: name, Reason: reason})
 		}
 	}
 	return cmp.Or(cached, failed)
 }
 
 // ResolveCachedTag is like ResolveTag, but returns a digest only if all peers have cached it for the tag.
-func (f *Feature) ResolveCachedTag(ctx context.Context, t *mesos.TaskInfo, peers []string) imagepin.Pin {
+func (f *Feature) ResolveCachedTag(ctx context.Context, t *mesos.TaskInfo, peers []string) tasklabel.ImagePin {
 	ctx, cancel := context.WithTimeout(ctx, tagLookupTimeout)
 	defer cancel()
 	name, results := cmp.Or(imagesOf(t.GetContainer())...), make([]image.TagDigests, len(peers))
@@ -95,12 +98,12 @@ func (f *Feature) ResolveCachedTag(ctx context.Context, t *mesos.TaskInfo, peers
 	return commonCachedPin(name, results)
 }
 
-func commonCachedPin(name string, results []image.TagDigests) imagepin.Pin {
+func commonCachedPin(name string, results []image.TagDigests) tasklabel.ImagePin {
 	differs := func(d image.TagDigests) bool { return d.Cached == "" || d.Cached != results[0].Cached }
 	if len(results) == 0 || slices.ContainsFunc(results, differs) {
-		return imagepin.Pin{Name: name}
+		return tasklabel.ImagePin{Name: name}
 	}
-	return imagepin.Pin{Name: name, Digest: results[0].Cached, Repository: results[0].Repository}
+	return tasklabel.ImagePin{Name: name, Digest: results[0].Cached, Repository: results[0].Repository}
 }
 
 func (f *Feature) resolveOn(ctx context.Context, peer string, t *mesos.TaskInfo) (d image.TagDigests, err error) {

@@ -18,6 +18,7 @@ import (
 	"muster/offers/acl"
 	"muster/offers/composelabel"
 	"muster/offers/mesos"
+	"muster/offers/tasklabel"
 	"muster/offers/tenant"
 )
 
@@ -53,7 +54,7 @@ func (f *Feature) ProtectTask(t *state.Task) error {
 	if err := f.rules.Protect(local); err != nil {
 		return fmt.Errorf("apply allowFrom or the group's network settings (see `muster doctor`): %w", err)
 	}
-	if err := f.serveComposeNames(local, taskLabel(t, "MUSTER_INSTANCE")); err != nil {
+	if err := f.serveComposeNames(local, tasklabel.Value(t.Info.GetLabels(), tasklabel.Instance)); err != nil {
 		return fmt.Errorf("set up the name server %s: %w", nameserver.DockerAddress, err)
 	}
 	return nil
@@ -94,15 +95,6 @@ func (f *Feature) serveComposeNames(t rules.LocalTask, instance string) error {
 	return network.RedirectDNS(c.Namespace, nameserver.DockerAddress, gateway)
 }
 
-func taskLabel(t *state.Task, key string) string {
-	for _, l := range t.Info.GetLabels().GetLabels() {
-		if l.GetKey() == key {
-			return l.GetValue()
-		}
-	}
-	return ""
-}
-
 func (f *Feature) localTasks() (all []rules.LocalTask) {
 	for _, t := range f.cfg.Agent.State().Tasks {
 		if local, ok := f.localTask(t); ok {
@@ -133,7 +125,9 @@ func (f *Feature) localTask(t *state.Task) (rules.LocalTask, bool) {
 	local.Restricted = slices.ContainsFunc(t.Info.GetLabels().GetLabels(), func(l *mesos.Label) bool {
 		return l.GetKey() == placement.RestrictedLabel
 	})
-	local.Compose = netmap.ParseCompose(local.Path, func(key string) string { return taskLabel(t, key) })
+	local.Compose = netmap.ParseCompose(local.Path, func(key string) string {
+		return tasklabel.Value(t.Info.GetLabels(), key)
+	})
 	if local.Compose != nil && f.rules != nil {
 		local.Address, _ = f.cfg.Machine.Kernel.ContainerAddress(local.Container)
 	}

@@ -4,17 +4,15 @@ import (
 	"slices"
 
 	"muster/offers/mesos"
+	"muster/offers/tasklabel"
 )
-
-// TaskIndexLabel is the task label that holds an instance's index.
-const TaskIndexLabel = "MUSTER_INSTANCE"
 
 type slot struct{ framework, name, index string }
 
 // slotOf returns the generation 0 for a task without volumes.
 func slotOf(t *mesos.Task) (slot, uint64) {
 	labels := t.GetLabels().GetLabels()
-	at := slices.IndexFunc(labels, func(l *mesos.Label) bool { return l.GetKey() == TaskIndexLabel })
+	at := slices.IndexFunc(labels, func(l *mesos.Label) bool { return l.GetKey() == tasklabel.Instance })
 	expected, err := find(labels)
 	if at < 0 || err != nil {
 		return slot{}, 0

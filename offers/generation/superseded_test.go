@@ -5,12 +5,13 @@ import (
 	"testing"
 
 	"muster/offers/mesos"
+	"muster/offers/tasklabel"
 )
 
 func TestOnlyAnInstancesOwnNewerTaskSupersedesIt(t *testing.T) {
 	task := func(name, index, generation string) *mesos.Task {
 		return &mesos.Task{Name: &name, Labels: &mesos.Labels{Labels: []*mesos.Label{
-			{Key: new(TaskIndexLabel), Value: &index}, {Key: new(Label), Value: &generation},
+			{Key: new(tasklabel.Instance), Value: &index}, {Key: new(Label), Value: &generation},
 		}}}
 	}
 	all := []*mesos.Task{task("db", "0", "1"), task("db", "0", "3"), task("db", "1", "1"), task("web", "0", "1"), {Name: new("db")}}

@@ -7,11 +7,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/offers/mesos"
+	"muster/offers/tasklabel"
 )
 
 // indexOption holds the index of the instance that had a destroyed volume. It stays with the volume in the trash, and
 // after an undelete.
-const indexOption = "MUSTER_INSTANCE"
+const indexOption = tasklabel.Instance
 
 func optionsOf(r *mesos.Resource) *mesos.Parameters {
 	return r.GetDisk().GetVolume().GetSource().GetDockerVolume().GetDriverOptions()

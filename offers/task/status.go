@@ -1,8 +1,8 @@
 package task
 
 import (
-	"muster/offers/listening"
 	"muster/offers/mesos"
+	"muster/offers/tasklabel"
 )
 
 // CopyStatus returns a shallow copy of s.
@@ -20,7 +20,7 @@ func (t *Task) AddHealth(s *mesos.TaskStatus) {
 	if n := len(t.Msg.GetStatuses()); n > 0 {
 		last := t.Msg.GetStatuses()[n-1]
 		s.Healthy, s.CheckStatus, s.ContainerStatus = last.Healthy, last.CheckStatus, last.ContainerStatus
-		listening.StatusOf(last).AddTo(s)
+		tasklabel.PortStatusOf(last).AddTo(s)
 	}
 }
 

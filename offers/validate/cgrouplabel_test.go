@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	"muster/offers/cgrouplabel"
 	"muster/offers/mesos"
 	"muster/offers/resource"
 	"muster/offers/task"
+	"muster/offers/tasklabel"
 )
 
 func TestOnlyTaskWithCgroupMayBeRevocableInNonRevocableExecutor(t *testing.T) {
@@ -35,7 +35,7 @@ func TestOnlyTaskWithCgroupMayBeRevocableInNonRevocableExecutor(t *testing.T) {
 			},
 		}
 		if c.cgroup != "" {
-			w.Info.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(cgrouplabel.Key), Value: &c.cgroup}}}
+			w.Info.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(tasklabel.Cgroup), Value: &c.cgroup}}}
 		}
 		if err := p.ValidateTask(w); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%+v: got %v", c, err)

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"muster/offers/cgrouplabel"
 	"muster/offers/mesos"
 	"muster/offers/resource"
 	"muster/offers/task"
+	"muster/offers/tasklabel"
 )
 
 // LaunchContext holds the framework and agent state against which the tasks of an ACCEPT are validated.
@@ -59,14 +59,14 @@ func (p *LaunchContext) validateTask(w *task.Prepared) error {
 }
 
 func validateCgroupLabel(t *mesos.TaskInfo) error {
-	_, err := cgrouplabel.Parse(t)
+	_, err := tasklabel.ParseCgroup(t)
 	return prefixed("Task is invalid: ", err)
 }
 
 // sharedWithExecutor returns the resources of a task that must be compatible with those of its executor. A task with
 // its own cgroup can be evicted separately, so it may use revocable resources even if its executor does not.
 func sharedWithExecutor(w *task.Prepared) resource.Set {
-	if cgrouplabel.Path(w.Info) != "" {
+	if tasklabel.CgroupPath(w.Info) != "" {
 		return w.Resources.NonRevocable()
 	}
 	return w.Resources

@@ -15,8 +15,8 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/marathon"
-	"muster/offers/layerid"
 	"muster/offers/mesos"
+	"muster/offers/tasklabel"
 )
 
 // logSource is a task whose output belongs to a replica.
@@ -99,7 +99,7 @@ func (p *logPrinter) findSources(d *deployed) (sources []logSource, err error) {
 
 func replicaOf(t *mesos.Task) int {
 	for _, l := range t.GetLabels().GetLabels() {
-		if index, err := strconv.Atoi(l.GetValue()); l.GetKey() == placement.IndexLabel && err == nil {
+		if index, err := strconv.Atoi(l.GetValue()); l.GetKey() == tasklabel.Instance && err == nil {
 			return index + 1
 		}
 	}
@@ -110,7 +110,7 @@ func replicaOf(t *mesos.Task) int {
 func omitRemoved(ctx context.Context, nodes *client.Client, a *marathon.App, list []*mesos.Task) ([]*mesos.Task, error) {
 	// The tasks with one writable layer are runs of the same container.
 	containerOf := func(t *mesos.Task) string {
-		return cmp.Or(layerid.FromLabels(t.GetLabels()), t.GetTaskId().GetValue())
+		return cmp.Or(tasklabel.Value(t.GetLabels(), tasklabel.WritableLayer), t.GetTaskId().GetValue())
 	}
 	current := map[string]bool{}
 	for _, c := range serviceContainers(a) {

@@ -14,6 +14,7 @@ import (
 	"muster/node/frameworks/kubernetes/executor"
 	"muster/node/frameworks/kubernetes/pki"
 	"muster/node/frameworks/kubernetes/spec"
+	"muster/offers/tasklabel"
 )
 
 // containerCommands returns the hidden commands that run in the node image.
@@ -40,7 +41,7 @@ func componentCommand(k controlplane.Component, log *slog.Logger) *cobra.Command
 		RunE: func(c *cobra.Command, args []string) (err error) {
 			cfg.Sandbox, cfg.ExtraArgs = os.Getenv("MESOS_SANDBOX"), args
 			cfg.PodSecurity = os.Getenv(controlplane.PodSecurityVariable)
-			if cfg.Index, err = strconv.Atoi(os.Getenv("MUSTER_INSTANCE")); err != nil || cfg.Sandbox == "" {
+			if cfg.Index, err = strconv.Atoi(os.Getenv(tasklabel.Instance)); err != nil || cfg.Sandbox == "" {
 				return errors.New("this command runs only in the services of `muster kubernetes create`")
 			}
 			if cfg.Lifetime < time.Second {

@@ -14,7 +14,7 @@ import (
 	"muster/node/client"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
-	"muster/offers/imagepin"
+	"muster/offers/tasklabel"
 )
 
 func restartCommand() *cobra.Command {
@@ -45,7 +45,7 @@ To check the image registry at every start, set container.docker.forcePullImage.
 }
 
 // checkPinsAreCurrent returns an error if a tag has an earlier digest because its lookup has failed.
-func checkPinsAreCurrent(pins imagepin.Pins) error {
+func checkPinsAreCurrent(pins tasklabel.ImagePins) error {
 	for _, p := range pins {
 		if p.Digest != "" && p.Reason != "" {
 			return fmt.Errorf("--pull: failed to resolve %s, so the restart used its last known digest: %s", p.Name, p.Reason)

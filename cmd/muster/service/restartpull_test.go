@@ -6,14 +6,14 @@ import (
 	"strings"
 	"testing"
 
-	"muster/offers/imagepin"
+	"muster/offers/tasklabel"
 )
 
 func TestRestartWithPullFailsForAnEarlierDigest(t *testing.T) {
-	for pin, wantError := range map[imagepin.Pin]bool{
+	for pin, wantError := range map[tasklabel.ImagePin]bool{
 		{Digest: "new"}: false, {Reason: "only workers reach the image registry"}: false, {Digest: "old", Reason: "down"}: true,
 	} {
-		if err := checkPinsAreCurrent(imagepin.Pins{pin}); (err != nil) != wantError {
+		if err := checkPinsAreCurrent(tasklabel.ImagePins{pin}); (err != nil) != wantError {
 			t.Errorf("%+v: error = %v", pin, err)
 		}
 	}

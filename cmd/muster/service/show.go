@@ -20,7 +20,7 @@ import (
 	"muster/node/network/dns"
 	"muster/node/problems"
 	"muster/node/reports/problemclient"
-	"muster/offers/imagepin"
+	"muster/offers/tasklabel"
 )
 
 func listCommand() *cobra.Command {
@@ -241,7 +241,7 @@ func commandRows(a *marathon.App) (rows [][]string) {
 }
 
 // describeImage returns an image's name with its digest, or with the reason why it has none.
-func describeImage(name string, pins imagepin.Pins) string {
+func describeImage(name string, pins tasklabel.ImagePins) string {
 	switch pin := pins.Find(name); {
 	case pin.Digest != "" && pin.Reason != "":
 		return name + "@" + pin.Digest + " (the last known digest, because the lookup failed: " + pin.Reason + ")"

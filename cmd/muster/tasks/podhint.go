@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/output"
-	"muster/offers/cgrouplabel"
 	"muster/offers/mesos"
+	"muster/offers/tasklabel"
 )
 
 // noteKubernetesPod warns that the container and the sandbox of a pod's task are those of its Kubernetes node.
@@ -21,5 +21,5 @@ func noteKubernetesPod(c *cobra.Command, t *mesos.Task) {
 }
 
 func namesPodCgroup(l *mesos.Label) bool {
-	return l.GetKey() == cgrouplabel.Key && strings.HasPrefix(l.GetValue(), "kubepods/")
+	return l.GetKey() == tasklabel.Cgroup && strings.HasPrefix(l.GetValue(), "kubepods/")
 }

@@ -8,9 +8,9 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/volumeops"
-	"muster/offers/imagepin"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/registry"
+	"muster/offers/tasklabel"
 )
 
 // serviceCore is the service scheduler, with the calls that the packages builtin and mover make to it.
@@ -39,7 +39,8 @@ func (s *serviceCore) finishStep() ([]*registry.Entry, []*scheduler.Call) {
 			l.runner.doAfter(l.between(time.Second, 5*time.Second), func() { s.FinishPull(l.now, pull, nil) })
 		}
 		if lookup := e.TagLookup; lookup != nil {
-			pin := imagepin.Pin{Name: s.image, Repository: repository, Digest: fmt.Sprintf("sha256:%064x", l.nextSerial())}
+			digest := fmt.Sprintf("sha256:%064x", l.nextSerial())
+			pin := tasklabel.ImagePin{Name: s.image, Repository: repository, Digest: digest}
 			l.runner.doAfter(time.Second, func() { s.FinishTagLookup(lookup, pin) })
 		}
 		volumeWork = volumeWork || e.VolumeWork

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/isolate/check"
-	"muster/offers/listening"
 	"muster/offers/mesos"
+	"muster/offers/tasklabel"
 )
 
 // Checks holds the results of a task's checks and health checks. Only the agent's event loop may use it. Each change is
@@ -19,7 +19,7 @@ import (
 type Checks struct {
 	UnhealthyReason string                   // why the task is unhealthy or not yet healthy
 	PendingReason   *mesos.TaskStatus_Reason // reason for a postponed status update; nil if none is pending
-	Ports           listening.Status         // the ports that the task has opened, if its framework requested that
+	Ports           tasklabel.PortStatus     // the ports that the task has opened, if its framework requested that
 
 	healthy *bool                     // last reported health; nil if none was reported
 	passed  []bool                    // per health check, whether its most recent counted run passed
@@ -45,7 +45,7 @@ func (c *Checks) Restore(s *mesos.TaskStatus) {
 		// If the task has a second check, its result is not restored. That check reports a new result when it next
 		// runs.
 		c.healthy, c.status[0] = s.Healthy, s.CheckStatus
-		c.Ports = listening.StatusOf(s)
+		c.Ports = tasklabel.PortStatusOf(s)
 	}
 }
 

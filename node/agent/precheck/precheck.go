@@ -12,7 +12,7 @@ import (
 	"muster/isolate/volume/csi"
 	"muster/node/agent/spec"
 	"muster/offers/mesos"
-	"muster/offers/offline"
+	"muster/offers/tasklabel"
 )
 
 // Task returns an error if no agent could start the task or its custom executor.
@@ -24,7 +24,7 @@ func Task(t *mesos.TaskInfo) error {
 	if reason := spec.InvalidEnvReason(command); reason != "" {
 		return errors.New(reason)
 	}
-	if _, err := offline.PolicyOf(t); err != nil {
+	if _, err := tasklabel.OfflinePolicyOf(t); err != nil {
 		return err
 	}
 	for _, uri := range command.GetUris() {

@@ -1,5 +1,5 @@
 // Package taskcgroup measures, throttles and kills the cgroups that custom executors create for their tasks. See
-// package cgrouplabel.
+// tasklabel.Cgroup.
 //
 // The executor owns these cgroups. It may create one at any time after the launch, create it again, or never create it.
 // The package therefore polls, never creates or removes a cgroup, and stores nothing on disk.

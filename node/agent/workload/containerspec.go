@@ -7,8 +7,7 @@ import (
 	"muster/node/agent/volume"
 	"muster/offers/acl"
 	"muster/offers/composelabel"
-	"muster/offers/imagepin"
-	"muster/offers/layerid"
+	"muster/offers/tasklabel"
 )
 
 // Spec returns the specification of a task's container.
@@ -36,7 +35,7 @@ func (w *Workload) Spec(t *Task) isolate.Spec {
 		WritableLayer: t.WritableLayer(),
 	}
 	if s.BuiltIn { // other frameworks must not decide what a cached tag stands for, or raise their limits
-		s.ImagePins = imagepin.FromLabels(info.GetLabels())
+		s.ImagePins = tasklabel.ImagePinsOf(info.GetLabels())
 		w.applyProjectAddresses(t, &s)
 		options := composelabel.OfTask(info.GetLabels().GetLabels())
 		s.RunAsInit, s.HighLimits = options.CommandIsPID1, options.HighLimits
@@ -62,7 +61,7 @@ func (t *Task) WritableLayer() string {
 	if t.Framework.Info.GetPrincipal() != acl.BuiltInPrincipal || !t.Executor.IsCommandTask() {
 		return ""
 	}
-	return layerid.FromLabels(t.Info().GetLabels())
+	return tasklabel.Value(t.Info().GetLabels(), tasklabel.WritableLayer)
 }
 
 // ExecutorSpec returns the specification of an executor's container.

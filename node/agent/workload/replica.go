@@ -3,10 +3,9 @@ package workload
 import (
 	"muster/isolate"
 	"muster/offers/composelabel"
+	"muster/offers/tasklabel"
 	"muster/offers/tenant"
 )
-
-const instanceLabel = "MUSTER_INSTANCE"
 
 // applyProjectAddresses sets the fields of s that give a Compose container its address and its project's names. t must
 // belong to a built-in scheduler, because other frameworks could claim the address of any service.
@@ -18,7 +17,7 @@ func (w *Workload) applyProjectAddresses(t *Task, s *isolate.Spec) {
 	}
 	s.Replica = &isolate.Replica{Service: tenant.PathOfTask(t.Framework.Info, t.Key.Task)}
 	for _, l := range labels {
-		if l.GetKey() == instanceLabel {
+		if l.GetKey() == tasklabel.Instance {
 			s.Replica.Index = l.GetValue()
 		}
 	}

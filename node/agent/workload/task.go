@@ -22,8 +22,8 @@ import (
 	"muster/node/agent/volume"
 	"muster/offers/composelabel"
 	"muster/offers/mesos"
-	"muster/offers/offline"
 	"muster/offers/protocol"
+	"muster/offers/tasklabel"
 )
 
 // Phase is a stage in a task's life cycle on the agent.
@@ -56,7 +56,7 @@ type Task struct {
 	Kill            *Kill
 	CompletionTimer *time.Timer // timer that kills the task after max_completion_time
 	Checks          checks.Checks
-	Offline         offline.Policy
+	Offline         tasklabel.OfflinePolicy
 	Restart         Restart
 	StepsDone       int // init steps that have succeeded since the task last started; not checkpointed
 
@@ -198,7 +198,7 @@ const (
 
 // Restart is the state of a task's restarts while the agent has no leader.
 type Restart struct {
-	History   offline.Restarts
+	History   tasklabel.OfflineRestarts
 	Exit      *verdict.Verdict // the withheld verdict of the last run; nil unless a restart is due or in progress
 	ExitTime  time.Time
 	Pending   bool          // a reboot has made a restart necessary

@@ -4,12 +4,12 @@ import (
 	"crypto/sha256"
 	"fmt"
 
-	"muster/offers/cgrouplabel"
 	"muster/offers/resource"
+	"muster/offers/tasklabel"
 )
 
 // Cgroup returns the path of the task's own cgroup inside its custom executor's cgroup, or "" if it names none.
-func (t *Task) Cgroup() string { return cgrouplabel.Path(t.Info()) }
+func (t *Task) Cgroup() string { return tasklabel.CgroupPath(t.Info()) }
 
 // CgroupID returns the ID under which the task's own cgroup is measured, or "" if it names none. The ID is the same
 // after a daemon restart.

@@ -6,12 +6,12 @@ import (
 
 	"muster/isolate/image/format"
 	"muster/node/frameworks/services"
-	"muster/offers/imagepin"
+	"muster/offers/tasklabel"
 )
 
 // runTagLookup resolves a tag and reports the result to the scheduler.
 func (b *Schedulers) runTagLookup(ctx context.Context, l *services.TagLookup) {
-	var pin imagepin.Pin
+	var pin tasklabel.ImagePin
 	if l.CachedOnly {
 		pin = b.cfg.Images.ResolveCachedTag(ctx, l.Task, l.Peers)
 	} else {

@@ -40,11 +40,11 @@ import (
 	"muster/node/volumes/volumenode"
 	"muster/offers/acl"
 	"muster/offers/allocator"
-	"muster/offers/imagepin"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
+	"muster/offers/tasklabel"
 	"muster/offers/tenant"
 	"muster/p2p"
 	"muster/telemetry/metrics"
@@ -113,8 +113,8 @@ type Images interface {
 	List(context.Context) ([]images.ImageStatus, error)
 	LaterPushes() []string
 	MayHaveExpired(name string) bool
-	ResolveTag(ctx context.Context, t *mesos.TaskInfo, peers []string, preferCached bool) imagepin.Pin
-	ResolveCachedTag(ctx context.Context, t *mesos.TaskInfo, peers []string) imagepin.Pin
+	ResolveTag(ctx context.Context, t *mesos.TaskInfo, peers []string, preferCached bool) tasklabel.ImagePin
+	ResolveCachedTag(ctx context.Context, t *mesos.TaskInfo, peers []string) tasklabel.ImagePin
 	PrefetchOn(ctx context.Context, agent string, tasks []*mesos.TaskInfo) error
 }
 

@@ -9,15 +9,11 @@ import (
 
 	"muster/offers/acl"
 	"muster/offers/generation"
-	"muster/offers/imagepin"
-	"muster/offers/layerid"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
 	"muster/offers/resource"
+	"muster/offers/tasklabel"
 )
-
-// IndexLabel is the task label that holds an instance's index.
-const IndexLabel = generation.TaskIndexLabel
 
 // Inventory lists the instances of services and the tasks of jobs that a node had when it registered.
 type Inventory struct {
@@ -38,8 +34,8 @@ type ReportedInstance struct {
 	Running     bool // one of the tasks has not terminated
 	Index       int  // -1 if no task names it
 
-	Images imagepin.Pins // of the latest task
-	Layer  string        // ID of the latest task's persistent writable layer, or ""
+	Images tasklabel.ImagePins // of the latest task
+	Layer  string              // ID of the latest task's persistent writable layer, or ""
 }
 
 // Histories holds the histories that an agent has reported, by name.
@@ -115,8 +111,8 @@ func (i *ReportedInstance) addTask(t *mesos.Task) {
 	}
 	i.Tasks, i.Framework = append(i.Tasks, id), t.GetFrameworkId().GetValue()
 	i.Ports, i.Running = append(i.Ports, portsOfTask(t)...), i.Running || !t.GetState().Terminal()
-	i.Images = imagepin.FromLabels(t.GetLabels()).Resolved()
-	i.Layer = layerid.FromLabels(t.GetLabels())
+	i.Images = tasklabel.ImagePinsOf(t.GetLabels()).Resolved()
+	i.Layer = tasklabel.Value(t.GetLabels(), tasklabel.WritableLayer)
 	if expected, err := generation.OfTask(&mesos.TaskInfo{Labels: t.GetLabels()}); err == nil {
 		i.Generation = max(i.Generation, expected) // the volumes get it when the task starts
 	}
@@ -124,7 +120,7 @@ func (i *ReportedInstance) addTask(t *mesos.Task) {
 		i.Role = cmp.Or(i.Role, r.GetAllocationInfo().GetRole())
 	}
 	for _, l := range t.GetLabels().GetLabels() {
-		if index, err := strconv.ParseUint(l.GetValue(), 10, 31); l.GetKey() == IndexLabel && err == nil {
+		if index, err := strconv.ParseUint(l.GetValue(), 10, 31); l.GetKey() == tasklabel.Instance && err == nil {
 			i.Index = int(index)
 		}
 	}

@@ -6,9 +6,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/offers/acl"
-	"muster/offers/layerid"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
+	"muster/offers/tasklabel"
 )
 
 const reportedInstance = "db.instance-00000000-0000-4000-8000-000000000000"
@@ -21,7 +21,9 @@ func registrationWith(principal string, incarnations ...int) *protocol.Register 
 	for _, n := range incarnations {
 		r.Tasks = append(r.Tasks, &mesos.Task{
 			TaskId: &mesos.TaskID{Value: new(TaskID(reportedInstance, n))}, FrameworkId: framework.Id,
-			Labels: labels(map[string]string{IndexLabel: "2", "MUSTER_VOLUME_GENERATION": "3", layerid.Label: "x"}),
+			Labels: labels(map[string]string{
+				tasklabel.Instance: "2", "MUSTER_VOLUME_GENERATION": "3", tasklabel.WritableLayer: "x",
+			}),
 		})
 	}
 	return r

@@ -9,11 +9,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/node/frameworks/app"
-	"muster/offers/imagepin"
-	"muster/offers/layerid"
 	"muster/offers/mesos"
 	"muster/offers/pool"
 	"muster/offers/resource"
+	"muster/offers/tasklabel"
 )
 
 // taskName converts a service ID to a host name by reversing its segments: /shop/api becomes api.shop.
@@ -138,8 +137,8 @@ const RestrictedLabel = "MUSTER_RESTRICTED"
 func taskLabels(a *app.App, own map[string]string, i *Instance) *mesos.Labels {
 	all := make(map[string]string, len(own)+len(i.Labels))
 	maps.Copy(all, own)
-	delete(all, imagepin.Label)
-	delete(all, layerid.Label)
+	delete(all, tasklabel.ImageDigests)
+	delete(all, tasklabel.WritableLayer)
 	maps.Copy(all, i.Labels)
 	if delete(all, pool.Label); len(a.Pools) > 0 {
 		all[pool.Label] = pool.Selector(a.Pools).String()

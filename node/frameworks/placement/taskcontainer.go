@@ -11,6 +11,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/offers/mesos"
+	"muster/offers/tasklabel"
 )
 
 // container returns the ContainerInfo of an app's task, or nil if the task needs no container. The ContainerInfo omits
@@ -66,7 +67,7 @@ func setDockerInfo(c *mesos.ContainerInfo, a *app.App, i *Instance, ports []task
 	c.Docker = &mesos.ContainerInfo_DockerInfo{Image: &d.Image, Privileged: &d.Privileged, ForcePullImage: &d.ForcePull}
 	for _, p := range d.Parameters {
 		if p.Key == "hostname" {
-			index, _ := strconv.Atoi(i.Labels[IndexLabel]) // 0 for a job
+			index, _ := strconv.Atoi(i.Labels[tasklabel.Instance]) // 0 for a job
 			p.Value = strings.ReplaceAll(p.Value, app.SlotTemplate, strconv.Itoa(index+1))
 		}
 		c.Docker.Parameters = append(c.Docker.Parameters, &mesos.Parameter{Key: &p.Key, Value: &p.Value})

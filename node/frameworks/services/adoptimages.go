@@ -9,7 +9,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services/instance"
 	"muster/node/frameworks/services/recovery"
-	"muster/offers/imagepin"
+	"muster/offers/tasklabel"
 )
 
 // A newer image may have migrated an instance's data since the recovered state was saved. Such an instance must not
@@ -41,7 +41,7 @@ func (rec *recoverer) imageConflicts(sv *Service) (out []*recovery.Sighting) {
 
 // mayDowngrade reports whether an index would get an image that it has not reported, and that has not been resolved
 // since the recovery.
-func (rec *recoverer) mayDowngrade(sv *Service, index int, reported imagepin.Pins) bool {
+func (rec *recoverer) mayDowngrade(sv *Service, index int, reported tasklabel.ImagePins) bool {
 	a := sv.definitionFor(index)
 	for name := range pinnableTags(a) {
 		digest := sv.pinsOf(a).Find(name).Digest
@@ -53,9 +53,9 @@ func (rec *recoverer) mayDowngrade(sv *Service, index int, reported imagepin.Pin
 }
 
 // ranOtherImage reports whether a known task lacks the pins of its version. An earlier recovery has adopted such a task.
-func (sv *Service) ranOtherImage(i *Instance, reported imagepin.Pins) bool {
+func (sv *Service) ranOtherImage(i *Instance, reported tasklabel.ImagePins) bool {
 	n := slices.IndexFunc(sv.versions, func(v *app.App) bool { return v.VersionInfo.LastConfigChange == i.Config })
-	return n >= 0 && slices.ContainsFunc(reported, func(p imagepin.Pin) bool {
+	return n >= 0 && slices.ContainsFunc(reported, func(p tasklabel.ImagePin) bool {
 		return sv.marks[n].Images.Find(p.Name).Digest != p.Digest
 	})
 }
@@ -76,7 +76,7 @@ func (rec *recoverer) hasImageConflict(sv *Service, index int) bool {
 }
 
 // commonImages returns the pins on which all sightings with pins agree, provided that they are for a definition's tags.
-func commonImages(a *app.App, sightings []*recovery.Sighting) (pins imagepin.Pins) {
+func commonImages(a *app.App, sightings []*recovery.Sighting) (pins tasklabel.ImagePins) {
 	for _, f := range sightings {
 		if len(pins) == 0 {
 			pins = f.Images
@@ -85,7 +85,7 @@ func commonImages(a *app.App, sightings []*recovery.Sighting) (pins imagepin.Pin
 		}
 	}
 	tags := pinnableTags(a)
-	if slices.ContainsFunc(pins, func(p imagepin.Pin) bool { return tags[p.Name] == nil }) {
+	if slices.ContainsFunc(pins, func(p tasklabel.ImagePin) bool { return tags[p.Name] == nil }) {
 		return nil
 	}
 	return pins

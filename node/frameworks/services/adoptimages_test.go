@@ -7,17 +7,17 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
 	"muster/node/frameworks/services/recovery"
-	"muster/offers/imagepin"
+	"muster/offers/tasklabel"
 )
 
 // recoverWithImage recovers a state in which /web has the digest "one". Its node reports a later task with pin.
-func recoverWithImage(t *testing.T, pin imagepin.Pin, confined bool) *pinWorld {
+func recoverWithImage(t *testing.T, pin tasklabel.ImagePin, confined bool) *pinWorld {
 	w := newPinWorld(t)
 	w.step(runWithVolume, "one")
 	return w.recoverAgain(pin, confined)
 }
 
-func (w *pinWorld) recoverAgain(pin imagepin.Pin, confined bool) *pinWorld {
+func (w *pinWorld) recoverAgain(pin tasklabel.ImagePin, confined bool) *pinWorld {
 	id := w.s.services["/web"].sortedInstances()[0].ID()
 	moveWorld{world: w.world}.recoverState()
 	w.s.EnablePins()
@@ -26,7 +26,7 @@ func (w *pinWorld) recoverAgain(pin imagepin.Pin, confined bool) *pinWorld {
 		Peer: "a", Node: placement.Node{Agent: "agent-a", Host: "a"},
 		Instances: []*placement.ReportedInstance{{
 			Reservation: placement.Reservation{Instance: id}, Tasks: []string{placement.TaskID(id, 2)}, Incarnation: 2,
-			Framework: w.s.recoverer.current.Framework, Running: true, Images: imagepin.Pins{pin}.Resolved(),
+			Framework: w.s.recoverer.current.Framework, Running: true, Images: tasklabel.ImagePins{pin}.Resolved(),
 		}},
 	})
 	w.s.Tick(w.now)
@@ -59,14 +59,15 @@ func TestRecoveryDoesNotDowngradeAnImage(t *testing.T) {
 		"unknown":          {"web:prod", "", false, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := recoverWithImage(t, imagepin.Pin{Name: c.tag, Digest: c.digest, Repository: "hub/web"}, c.confined)
+			pin := tasklabel.ImagePin{Name: c.tag, Digest: c.digest, Repository: "hub/web"}
+			w := recoverWithImage(t, pin, c.confined)
 			w.failOver()
 			w.expectNext(c.want)
 		})
 	}
 }
 
-var newerPin = imagepin.Pin{Name: "web:prod", Digest: "two", Repository: "hub/web"}
+var newerPin = tasklabel.ImagePin{Name: "web:prod", Digest: "two", Repository: "hub/web"}
 
 func TestWorkersDigestNeedsAConfirmation(t *testing.T) {
 	for confirm, want := range map[bool]string{true: "two", false: "one"} {
@@ -82,7 +83,7 @@ func TestWorkersDigestNeedsAConfirmation(t *testing.T) {
 }
 
 func TestOnlyASuccessfulPullResolvesAnImageConflict(t *testing.T) {
-	for want, pin := range map[string]imagepin.Pin{
+	for want, pin := range map[string]tasklabel.ImagePin{
 		"three": {Name: "web:prod", Digest: "three", Repository: "hub/web"},
 		"":      {Name: "web:prod", Reason: "the image registry is down"},
 	} {
@@ -124,7 +125,7 @@ func TestDigestIsAdoptedOnlyIfAllInstancesReportIt(t *testing.T) {
 		moveWorld{world: w.world}.recoverState()
 		w.s.EnablePins()
 		for n, i := range w.s.services["/web"].sortedInstances() {
-			pins := imagepin.Pins{{Name: "web:prod", Digest: []string{"two", other}[n]}}
+			pins := tasklabel.ImagePins{{Name: "web:prod", Digest: []string{"two", other}[n]}}
 			w.s.recoverer.storeSighting(&recovery.Sighting{Instance: i, Verdict: recovery.Decided, Images: pins.Resolved(), CheckImages: true})
 		}
 		w.s.Tick(w.now)

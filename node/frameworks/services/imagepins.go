@@ -9,12 +9,12 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
-	"muster/offers/imagepin"
 	"muster/offers/mesos"
+	"muster/offers/tasklabel"
 )
 
 // pinsOf returns the pins of a definition, which may be nil. All versions of a configuration have the same pins.
-func (sv *Service) pinsOf(a *app.App) imagepin.Pins {
+func (sv *Service) pinsOf(a *app.App) tasklabel.ImagePins {
 	if n := sv.firstVersionOf(a); n >= 0 {
 		return sv.marks[n].Images
 	}
@@ -31,10 +31,10 @@ func sameConfig(a, b *app.App) bool {
 }
 
 // storePin adds or replaces a pin in all versions of a configuration.
-func (sv *Service) storePin(a *app.App, pin imagepin.Pin) {
-	pins := slices.DeleteFunc(slices.Clone(sv.pinsOf(a)), func(p imagepin.Pin) bool { return p.Name == pin.Name })
+func (sv *Service) storePin(a *app.App, pin tasklabel.ImagePin) {
+	pins := slices.DeleteFunc(slices.Clone(sv.pinsOf(a)), func(p tasklabel.ImagePin) bool { return p.Name == pin.Name })
 	pins = append(pins, pin)
-	slices.SortFunc(pins, func(a, b imagepin.Pin) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(pins, func(a, b tasklabel.ImagePin) int { return cmp.Compare(a.Name, b.Name) })
 	for n, v := range sv.versions {
 		if sameConfig(a, v) && !slices.Equal(sv.marks[n].Images, pins) {
 			sv.marks[n].Images = pins
@@ -56,7 +56,7 @@ func pinnableTags(a *app.App) map[string]*mesos.TaskInfo {
 
 // imageChoice is the part of a stored version that selects its images.
 type imageChoice struct {
-	Images imagepin.Pins `json:"images,omitempty" since:"4"`
+	Images tasklabel.ImagePins `json:"images,omitempty" since:"4"`
 	// CachedTags are tags that the previous version ran without a pin. They resolve to the nodes' cached copies.
 	CachedTags []string `json:"cachedTags,omitempty" since:"4"`
 }
@@ -143,7 +143,7 @@ func (im *images) resumesWithNewImage(before, next *app.App) bool {
 		return false
 	}
 	sv := im.services[before.ID]
-	return slices.ContainsFunc(sv.pinsOf(before), func(pin imagepin.Pin) bool {
+	return slices.ContainsFunc(sv.pinsOf(before), func(pin tasklabel.ImagePin) bool {
 		return sv.wasPulled(pin.Name, next.Version) || im.isPushedName(pin.Name)
 	})
 }
@@ -242,7 +242,7 @@ func (s *Scheduler) checkExpiredImages(u Update) error {
 		return nil
 	}
 	for _, id := range slices.Sorted(maps.Keys(u.Services)) {
-		var pins imagepin.Pins
+		var pins tasklabel.ImagePins
 		var inUse []string
 		old, current := u.Services[id], s.App(id)
 		if u.rollsBack(current) {
@@ -270,7 +270,7 @@ func (sv *Service) hasInstanceOf(a *app.App, alsoDormant bool) bool {
 }
 
 // PinsInUse returns the pins of the definitions that Definitions(true) returns.
-func (s *Scheduler) PinsInUse() (all []imagepin.Pin) {
+func (s *Scheduler) PinsInUse() (all []tasklabel.ImagePin) {
 	for _, a := range s.Definitions(true) {
 		all = append(all, s.services[a.ID].pinsOf(a)...)
 	}
@@ -282,7 +282,7 @@ func (sv *Service) pinnedImageTasks(a *app.App) []*mesos.TaskInfo {
 	tasks := placement.ImageTasks(a)
 	if pins := sv.pinsOf(a).Encode(); pins != "" {
 		for _, t := range tasks {
-			t.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(imagepin.Label), Value: &pins}}}
+			t.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(tasklabel.ImageDigests), Value: &pins}}}
 		}
 	}
 	return tasks

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"muster/offers/imagepin"
 	"muster/offers/mesos"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
+	"muster/offers/tasklabel"
 )
 
 const runTagged = `run :: {"id": "web", "cpus": 0.1, "mem": 32, "container": {"docker": {"image": "web:prod"}}}`
@@ -17,12 +17,13 @@ const runTagged = `run :: {"id": "web", "cpus": 0.1, "mem": 32, "container": {"d
 // pinWorld is a world in which the tag of /web resolves to current.
 type pinWorld struct {
 	*world
-	current imagepin.Pin
+	current tasklabel.ImagePin
 	last    *TagLookup
 }
 
 func newPinWorld(t *testing.T) *pinWorld {
-	w := &pinWorld{world: newWorld(t), current: imagepin.Pin{Name: "web:prod", Repository: "hub/web", Digest: "one"}}
+	w := &pinWorld{world: newWorld(t)}
+	w.current = tasklabel.ImagePin{Name: "web:prod", Repository: "hub/web", Digest: "one"}
 	w.s.EnablePins()
 	return w
 }
@@ -59,7 +60,7 @@ func (w *pinWorld) expect(after string, want ...string) {
 	for _, i := range w.s.services["/web"].sortedInstances() {
 		for _, info := range w.infos {
 			if t, ok := info.(*mesos.TaskInfo); ok && t.GetTaskId().GetValue() == i.Task {
-				got = append(got, imagepin.FromLabels(t.GetLabels()).Find("web:prod").Digest)
+				got = append(got, tasklabel.ImagePinsOf(t.GetLabels()).Find("web:prod").Digest)
 			}
 		}
 	}
@@ -164,7 +165,7 @@ func TestServiceOfAnEarlierReleaseIsPinnedByItsNextUpdate(t *testing.T) {
 func TestFailedLookupIsRepeatedAfterAFailedLaunch(t *testing.T) {
 	w := newPinWorld(t)
 	found := w.current
-	w.current = imagepin.Pin{Name: "web:prod", Reason: "not found"}
+	w.current = tasklabel.ImagePin{Name: "web:prod", Reason: "not found"}
 	w.do(runTagged)
 	w.launch()
 	w.current = found
@@ -174,10 +175,10 @@ func TestFailedLookupIsRepeatedAfterAFailedLaunch(t *testing.T) {
 
 func TestDefinitionCannotSetThePinLabel(t *testing.T) {
 	w := newPinWorld(t)
-	forged := imagepin.Pins{w.current}.Encode()
+	forged := tasklabel.ImagePins{w.current}.Encode()
 	w.current.Digest = ""
 	w.step(runTagged, "")
-	w.step(fmt.Sprintf(`change /web :: {"mem": 64, "labels": {%q: %q}}`, imagepin.Label, forged), "")
+	w.step(fmt.Sprintf(`change /web :: {"mem": 64, "labels": {%q: %q}}`, tasklabel.ImageDigests, forged), "")
 }
 
 func TestOnlyTrustedNodesThatMatchResolveTags(t *testing.T) {
@@ -204,7 +205,7 @@ func TestUpdateResolvesTheTagOfAStatelessService(t *testing.T) {
 		w.current.Digest = "two"
 		w.step(`change /web :: {"backoffSeconds": 2}`, "one")
 		w.step(`change /web :: {"mem": 64}`, want)
-		w.current = imagepin.Pin{Name: "web:prod", Reason: "the image registry is down"}
+		w.current = tasklabel.ImagePin{Name: "web:prod", Reason: "the image registry is down"}
 		w.step(`change /web :: {"mem": 48}`, want)
 	}
 }

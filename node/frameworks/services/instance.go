@@ -8,10 +8,11 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
 	"muster/offers/mesos"
+	"muster/offers/tasklabel"
 )
 
 // IndexVariable is the environment variable, and the task label, that holds an instance's index.
-const IndexVariable = placement.IndexLabel
+const IndexVariable = tasklabel.Instance
 
 // The records that a Status holds.
 type (

@@ -9,8 +9,8 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
-	"muster/offers/layerid"
 	"muster/offers/registry/gate"
+	"muster/offers/tasklabel"
 )
 
 const (
@@ -74,9 +74,9 @@ func (p placer) addLayerLabel(labels map[string]string, a *app.App, index int, a
 		return
 	}
 	if l := p.freeLayer(a, location{index, agent}); l != nil && l.Agent == agent {
-		labels[layerid.Label] = l.ID
+		labels[tasklabel.WritableLayer] = l.ID
 	} else {
-		labels[layerid.Label] = p.driver.UUID()
+		labels[tasklabel.WritableLayer] = p.driver.UUID()
 	}
 }
 

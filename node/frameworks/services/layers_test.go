@@ -7,8 +7,8 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/recovery"
-	"muster/offers/layerid"
 	"muster/offers/mesos"
+	"muster/offers/tasklabel"
 )
 
 const (
@@ -23,7 +23,7 @@ func (w *world) layerOf(n int) string {
 	if !ok {
 		w.t.Fatalf("task %d was not launched", n)
 	}
-	return layerid.FromLabels(task.GetLabels())
+	return tasklabel.Value(task.GetLabels(), tasklabel.WritableLayer)
 }
 
 // playOffers plays the steps in a comma-separated list. A host's name stands for its offer.
@@ -90,7 +90,8 @@ func TestGlobalServiceFindsItsLayersAfterStop(t *testing.T) {
 
 func TestDefinitionCannotSelectLayer(t *testing.T) {
 	w := newWorld(t)
-	if w.playOffers("run :: " + dockerService + `"labels":{"` + layerid.Label + `":"x"}}, a`); w.layerOf(1) != "" {
+	w.playOffers("run :: " + dockerService + `"labels":{"` + tasklabel.WritableLayer + `":"x"}}, a`)
+	if w.layerOf(1) != "" {
 		t.Errorf("got the layer %q", w.layerOf(1))
 	}
 }

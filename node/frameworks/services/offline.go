@@ -9,7 +9,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/offers/mesos"
-	"muster/offers/offline"
+	"muster/offers/tasklabel"
 )
 
 // addOfflineLabels adds the task labels that tell an agent what to do with an instance while it has no leader.
@@ -17,14 +17,14 @@ func addOfflineLabels(labels map[string]string, a *app.App) {
 	switch {
 	case !a.RestartsOffline():
 	case a.RestartPolicy == app.RestartNever: // the policy applies only when the command exits
-		labels[offline.RebootLabel] = "true"
+		labels[tasklabel.OfflineRestartAfterReboot] = "true"
 	case a.Pod != nil, a.RestartPolicy == app.RestartOnFailure: // a container that finishes does not end its pod
-		labels[offline.RestartLabel] = offline.RestartOnFailure
+		labels[tasklabel.OfflineRestart] = tasklabel.RestartOnFailure
 	default:
-		labels[offline.RestartLabel] = offline.RestartAlways
+		labels[tasklabel.OfflineRestart] = tasklabel.RestartAlways
 	}
 	if limit := a.Offline.StopAfter; limit > 0 {
-		labels[offline.StopLabel] = strconv.FormatFloat(limit, 'f', -1, 64)
+		labels[tasklabel.OfflineStop] = strconv.FormatFloat(limit, 'f', -1, 64)
 	}
 }
 
@@ -40,7 +40,7 @@ func rebootWait(now time.Time, p placement.Policy, i *Instance, a *app.App) time
 // recordRestarts records the restarts that an agent made while it had no leader. They do not delay launches or count
 // against the agent, because the agent has already dealt with them.
 func (u updater) recordRestarts(i *Instance, status *mesos.TaskStatus) {
-	r, known := offline.RestartsOf(status), &i.Restarts
+	r, known := tasklabel.OfflineRestartsOf(status), &i.Restarts
 	if r.Count == 0 {
 		return
 	}

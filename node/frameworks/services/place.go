@@ -11,10 +11,9 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
 	"muster/node/frameworks/services/instance"
-	"muster/offers/imagepin"
-	"muster/offers/layerid"
 	"muster/offers/mesos"
 	"muster/offers/registry/gate"
+	"muster/offers/tasklabel"
 )
 
 // Limits on how many refusals are recorded for one batch of offers.
@@ -269,7 +268,7 @@ func (p placer) nextLaunch(a *app.App, index int, previous *Instance) *placement
 	}
 	addOfflineLabels(launch.Labels, a)
 	if pins := p.pinsOf(a).Encode(); pins != "" {
-		launch.Labels[imagepin.Label] = pins
+		launch.Labels[tasklabel.ImageDigests] = pins
 	}
 	p.addListeningLabel(launch.Labels, a)
 	return launch
@@ -290,9 +289,10 @@ func (p placer) addInstance(
 		At: o.Node.ConstraintValues(a.Constraints), Ports: launch.Ports, Volumes: launch.Volumes, State: staging, Staged: p.now,
 	}
 	i.Shrink, i.Generation, i.Cost = launch.Shrink, previous.ResumedGeneration(), placement.QuotaCost(a)
-	i.Unpinned = launch.Labels[imagepin.Label] != "" && p.images.pinsImages() && !p.policy.AgentSupports(i.Agent, gate.V4)
+	i.Unpinned = launch.Labels[tasklabel.ImageDigests] != "" && p.images.pinsImages() &&
+		!p.policy.AgentSupports(i.Agent, gate.V4)
 	i.NodeValues = a.NodeValues()
-	i.Layer = launch.Labels[layerid.Label]
+	i.Layer = launch.Labels[tasklabel.WritableLayer]
 	if i.Layer != "" {
 		p.storeLayer(a, i)
 	}

@@ -6,8 +6,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/node/frameworks/app"
-	"muster/offers/listening"
 	"muster/offers/mesos"
+	"muster/offers/tasklabel"
 )
 
 // An instance of a pod has one task per container. The rest of the package treats the instance as if it had a single
@@ -24,7 +24,7 @@ func (u updater) mergeMemberStatus(i *Instance, status *mesos.TaskStatus) *mesos
 		c.Task, c.State = m.Task, m.State
 		u.emit(statusUpdate(&c, status))
 	}
-	m.Message, m.AwaitsPorts = status.GetMessage(), listening.StatusOf(status).Waiting
+	m.Message, m.AwaitsPorts = status.GetMessage(), tasklabel.PortStatusOf(status).Waiting
 	m.Healthy = status.Healthy
 	if m.Terminated() {
 		m.Healthy = nil

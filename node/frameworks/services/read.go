@@ -11,7 +11,7 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
 	"muster/offers/generation"
-	"muster/offers/imagepin"
+	"muster/offers/tasklabel"
 )
 
 // App returns a service's latest definition, or nil.
@@ -76,7 +76,7 @@ type Status struct {
 	WaitingSince time.Time           // when the instances began to wait for offers
 	BackoffUntil time.Time           // the end of the backoff, or the zero time
 	Refusals     []placement.Refusal // why each agent's offer was declined, newest first
-	Images       imagepin.Pins       // of App
+	Images       tasklabel.ImagePins // of App
 	PulledTags   []string            // see RecordPull
 	ModeStatus
 }

@@ -8,8 +8,8 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/netmap/mapdelay"
-	"muster/offers/listening"
 	"muster/offers/mesos"
+	"muster/offers/tasklabel"
 )
 
 // This file decides how instances enter and leave rotation. The agents carry it out; see node/agent/traffic.
@@ -103,7 +103,7 @@ func (sv *Service) countOpenPorts() (n int) {
 // addListeningLabel keeps a task without health checks out of rotation until it listens like the serving instances.
 func (sv *Service) addListeningLabel(labels map[string]string, a *app.App) {
 	if !HasHealthChecks(a) && !a.HasCustomExecutor() {
-		labels[listening.Label] = strconv.Itoa(sv.openPorts)
+		labels[tasklabel.AwaitPorts] = strconv.Itoa(sv.openPorts)
 	}
 }
 

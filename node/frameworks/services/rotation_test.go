@@ -7,8 +7,8 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/netmap/mapdelay"
-	"muster/offers/listening"
 	"muster/offers/registry"
+	"muster/offers/tasklabel"
 )
 
 const rotationOffer = "offer a cpus:4;mem:4096;ports:[31000-32000]"
@@ -22,7 +22,8 @@ func (w *world) playLines(lines ...string) string {
 func TestOldInstanceServesUntilItsReplacementListens(t *testing.T) {
 	w := newWorld(t)
 	w.playLines(`run :: {"id":"/web","cmd":"a"}`, rotationOffer, "is web#1 RUNNING listening", `change /web :: {"cmd":"b"}`)
-	if got := w.s.placer(w.now, w.s.services["/web"], nil).nextLaunch(w.s.App("/web"), 0, nil).Labels[listening.Label]; got != "1" {
+	launch := w.s.placer(w.now, w.s.services["/web"], nil).nextLaunch(w.s.App("/web"), 0, nil)
+	if got := launch.Labels[tasklabel.AwaitPorts]; got != "1" {
 		t.Errorf("the replacement must open %q ports, want 1", got)
 	}
 	if out := w.playLines(rotationOffer, "is web#2 RUNNING waiting"); strings.Contains(out, "kill") {

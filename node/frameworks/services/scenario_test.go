@@ -20,11 +20,11 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
-	"muster/offers/listening"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/registry"
 	"muster/offers/resource"
+	"muster/offers/tasklabel"
 )
 
 var rewrite = flag.Bool("update", false, "rewrite the outcomes in testdata")
@@ -389,7 +389,7 @@ func (w *world) status(words []string, message string) {
 		reason, words = mesos.TaskStatus_REASON_RECONCILIATION.Enum(), words[:len(words)-1]
 	case "listening", "waiting":
 		s := &mesos.TaskStatus{}
-		listening.Status{Open: 1, Waiting: words[len(words)-1] == "waiting"}.AddTo(s)
+		tasklabel.PortStatus{Open: 1, Waiting: words[len(words)-1] == "waiting"}.AddTo(s)
 		reported, words = s.Labels, words[:len(words)-1]
 	case "unlaunched":
 		reason, words = mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED.Enum(), words[:len(words)-1]

@@ -6,9 +6,9 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
-	"muster/offers/imagepin"
 	"muster/offers/mesos"
 	"muster/offers/registry/gate"
+	"muster/offers/tasklabel"
 )
 
 // maxResolvers is the number of nodes that are asked to resolve a tag, in addition to the leader.
@@ -67,7 +67,7 @@ func (im *images) startTagLookups(sv *Service, a *app.App) {
 			hostsOnly := preferCached && keepsImages(a) && !im.isPushedName(name)
 			l := &TagLookup{tags[name], im.chooseResolvers(sv, a, hostsOnly), preferCached, hostsOnly, a}
 			if hostsOnly && len(l.Peers) < max(1, len(sv.placed.onAgent)) { // any digest could change a node's image
-				sv.storePin(a, imagepin.Pin{Name: name, Reason: unknownDigest})
+				sv.storePin(a, tasklabel.ImagePin{Name: name, Reason: unknownDigest})
 				continue
 			}
 			sv.lookups = append(sv.lookups, l)
@@ -100,7 +100,7 @@ func (im *images) chooseResolvers(sv *Service, a *app.App, hostsOnly bool) []str
 }
 
 // FinishTagLookup records the result of a lookup. If it has no digest, each node resolves the tag.
-func (s *Scheduler) FinishTagLookup(l *TagLookup, pin imagepin.Pin) {
+func (s *Scheduler) FinishTagLookup(l *TagLookup, pin tasklabel.ImagePin) {
 	sv := s.services[l.app.ID]
 	if sv == nil || !slices.Contains(sv.lookups, l) {
 		return

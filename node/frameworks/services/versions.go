@@ -7,7 +7,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/offers/composelabel"
-	"muster/offers/imagepin"
+	"muster/offers/tasklabel"
 )
 
 // maxVersions is how many definitions are kept for each service.
@@ -22,7 +22,7 @@ type Version struct {
 	App    *app.App
 	Number int  // counts from 1, and does not change when older versions are deleted
 	Stable bool // all instances of this version became ready
-	Images imagepin.Pins
+	Images tasklabel.ImagePins
 }
 
 // mark holds what is stored about a version in addition to its definition.

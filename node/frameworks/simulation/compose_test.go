@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"muster/offers/layerid"
+	"muster/offers/tasklabel"
 )
 
 func TestComposeHistories(t *testing.T) { playHistories(t, *histories/4, generateCompose) }
@@ -55,7 +55,7 @@ func (w *world) checkLayers(b *batch) {
 		for _, op := range c.GetAccept().GetOperations() {
 			for _, task := range op.GetLaunch().GetTaskInfos() {
 				for _, l := range task.GetLabels().GetLabels() {
-					if l.GetKey() == layerid.Label {
+					if l.GetKey() == tasklabel.WritableLayer {
 						w.checkLayer(w.attempts[task.GetTaskId().GetValue()], l.GetValue())
 					}
 				}

@@ -6,20 +6,22 @@ import (
 
 	"muster/node/frameworks/services/volumeops"
 	"muster/offers/mesos"
-	"muster/offers/offline"
+	"muster/offers/tasklabel"
 )
 
 // restartTime is how long an agent without a leader waits before it restarts a process.
 const restartTime = 4 * time.Second
 
-func (p *process) policy() offline.Policy { return must(offline.PolicyOf(p.tasks[0].info)) }
+func (p *process) policy() tasklabel.OfflinePolicy {
+	return must(tasklabel.OfflinePolicyOf(p.tasks[0].info))
+}
 
 // stop handles a process that stops without a kill request. A node that cannot reach the leader restarts it if its
 // labels ask for that.
 func (p *process) stop(state mesos.TaskState) {
 	restart := p.policy().Restart
 	if !p.node.partitioned || p.state != mesos.TaskState_TASK_RUNNING || restart == "" ||
-		state == mesos.TaskState_TASK_FINISHED && restart != offline.RestartAlways {
+		state == mesos.TaskState_TASK_FINISHED && restart != tasklabel.RestartAlways {
 		p.exit(state)
 		return
 	}

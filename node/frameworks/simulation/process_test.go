@@ -9,9 +9,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/offers/mesos"
-	"muster/offers/offline"
 	"muster/offers/protocol"
 	"muster/offers/resource"
+	"muster/offers/tasklabel"
 )
 
 // A process is a task or a task group on a node. The tasks of a group start and stop together.
@@ -225,7 +225,7 @@ func (t *task) status() *mesos.TaskStatus {
 		ExecutorId: p.executor.GetExecutorId(), Timestamp: proto.Float64(float64(p.node.w.now.UnixMilli()) / 1000),
 		Source: mesos.TaskStatus_SOURCE_AGENT.Enum(),
 	}
-	offline.Restarts{Count: p.restarts, Time: epoch}.AddTo(s)
+	tasklabel.OfflineRestarts{Count: p.restarts, Time: epoch}.AddTo(s)
 	if p.node.draining != nil && (p.state.Terminal() || p.state == mesos.TaskState_TASK_KILLING) {
 		s.Reason = mesos.TaskStatus_REASON_AGENT_DRAINING.Enum()
 	}

@@ -8,12 +8,10 @@ import (
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
 	"muster/offers/protocol"
+	"muster/offers/tasklabel"
 	"muster/offers/tenant"
 	"muster/offers/view"
 )
-
-// instanceLabel is the only task label from which DNS names are built.
-const instanceLabel = "MUSTER_INSTANCE"
 
 // Redact returns the part of an event that a confined member may see: its own agents with their tasks, and the names,
 // addresses, ports and health from which it builds DNS records. Fields are copied by name, so new ones stay hidden.
@@ -76,7 +74,7 @@ func redactTask(t *mesos.Task) *mesos.Task {
 		out.HealthCheck = &mesos.HealthCheck{}
 	}
 	for _, l := range t.GetLabels().GetLabels() {
-		if l.GetKey() == instanceLabel {
+		if l.GetKey() == tasklabel.Instance { // the only label from which DNS names are built
 			out.Labels = &mesos.Labels{Labels: []*mesos.Label{l}}
 		}
 	}

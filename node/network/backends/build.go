@@ -11,8 +11,8 @@ import (
 	"muster/node/netmap"
 	"muster/node/netmap/exposed"
 	"muster/offers/acl"
-	"muster/offers/listening"
 	"muster/offers/mesos"
+	"muster/offers/tasklabel"
 	"muster/offers/tenant"
 )
 
@@ -130,7 +130,7 @@ func (o *output) addToService(t *mesos.Task, d *services.NetworkDefinition, e en
 			backend.Ports = append(backend.Ports, port)
 		}
 	}
-	serving := max(len(t.GetDiscovery().GetPorts().GetPorts()), listening.StatusOf(lastStatus(t, isRunning)).Open)
+	serving := max(len(t.GetDiscovery().GetPorts().GetPorts()), tasklabel.PortStatusOf(lastStatus(t, isRunning)).Open)
 	if e.private && len(backend.Ports) < serving && backend.State != netmap.Draining {
 		o.addProblem("task %q has no cluster address, so other nodes reach only its "+
 			"host ports: fix its node's cluster network, then run `muster service restart %s`", backend.Task, d.ID)

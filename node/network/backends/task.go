@@ -8,13 +8,12 @@ import (
 
 	"muster/isolate"
 	"muster/node/netmap"
-	"muster/offers/listening"
 	"muster/offers/mesos"
+	"muster/offers/tasklabel"
 )
 
 const (
-	instanceLabel = "MUSTER_INSTANCE" // the task label that holds an instance's index
-	scopeLabel    = "network-scope"   // port label; "container" means that the port is not published on the host
+	scopeLabel    = "network-scope" // port label; "container" means that the port is not published on the host
 	bridgeNetwork = "muster"
 )
 
@@ -112,8 +111,8 @@ func stateOf(t *mesos.Task) netmap.State {
 	case mesos.TaskState_TASK_RUNNING:
 		status := lastStatus(t, isRunning)
 		// A task's state can be ahead of its statuses, which are delivered one at a time.
-		required, _ := listening.Required(t.GetLabels())
-		waiting := required > 0 && (status == nil || listening.StatusOf(status).Waiting)
+		required, _ := tasklabel.RequiredPorts(t.GetLabels())
+		waiting := required > 0 && (status == nil || tasklabel.PortStatusOf(status).Waiting)
 		if !waiting && (t.HealthCheck == nil || status.GetHealthy()) {
 			return netmap.Ready
 		}
@@ -136,7 +135,7 @@ func lastStatus(t *mesos.Task, matches func(*mesos.TaskStatus) bool) (last *meso
 }
 
 func indexOf(t *mesos.Task) *int {
-	index, err := strconv.Atoi(labelOf(t.GetLabels(), instanceLabel))
+	index, err := strconv.Atoi(labelOf(t.GetLabels(), tasklabel.Instance))
 	if err != nil || index < 0 {
 		return nil
 	}

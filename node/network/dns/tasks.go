@@ -9,15 +9,14 @@ import (
 	"muster/node/netmap/dnsname"
 	"muster/node/network/dns/record"
 	"muster/offers/generation"
-	"muster/offers/listening"
 	"muster/offers/mesos"
 	"muster/offers/resource"
+	"muster/offers/tasklabel"
 )
 
 const (
-	instanceLabel = "MUSTER_INSTANCE" // the task label that holds an instance's stable index
-	bridgeNetwork = "muster"          // the bridge network; machine-local unless the cluster network is on
-	maxPorts      = 100               // maximum number of ports per task that get SRV records
+	bridgeNetwork = "muster" // the bridge network; machine-local unless the cluster network is on
+	maxPorts      = 100      // maximum number of ports per task that get SRV records
 )
 
 // fitness ranks a task's suitability for DNS responses. A name that several tasks share resolves only to the tasks with
@@ -38,8 +37,8 @@ func fitnessOf(t *mesos.Task) fitness {
 	switch t.GetState() {
 	case mesos.TaskState_TASK_RUNNING:
 		status := lastRunning(t)
-		required, _ := listening.Required(t.GetLabels())
-		waiting := required > 0 && (status == nil || listening.StatusOf(status).Waiting)
+		required, _ := tasklabel.RequiredPorts(t.GetLabels())
+		waiting := required > 0 && (status == nil || tasklabel.PortStatusOf(status).Waiting)
 		if !waiting && (t.HealthCheck == nil || status.GetHealthy()) {
 			return healthy
 		}
@@ -86,7 +85,7 @@ func lastRunning(t *mesos.Task) (last *mesos.TaskStatus) {
 // labelledIndex returns the instance index in a task's labels.
 func labelledIndex(t *mesos.Task) (index int, ok bool) {
 	for _, l := range slices.Backward(t.GetLabels().GetLabels()) {
-		if l.GetKey() == instanceLabel {
+		if l.GetKey() == tasklabel.Instance {
 			index, err := strconv.Atoi(l.GetValue())
 			return index, err == nil && index >= 0
 		}

@@ -7,8 +7,8 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
-	"muster/offers/listening"
 	"muster/offers/mesos"
+	"muster/offers/tasklabel"
 	"muster/offers/tenant"
 )
 
@@ -118,7 +118,7 @@ func (i *Instance) SameAs(before *Instance) bool {
 
 // ApplyListening copies the state of a running instance's ports from a status.
 func (i *Instance) ApplyListening(status *mesos.TaskStatus) {
-	ports := listening.StatusOf(status)
+	ports := tasklabel.PortStatusOf(status)
 	i.OpenPorts = max(i.OpenPorts, ports.Open)
 	i.AwaitsPorts = ports.Waiting || slices.ContainsFunc(i.Members, func(m Member) bool { return m.AwaitsPorts })
 }

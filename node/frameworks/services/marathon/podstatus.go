@@ -7,21 +7,21 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services"
-	"muster/offers/imagepin"
+	"muster/offers/tasklabel"
 )
 
 // PodStatus is a pod's definition with its status.
 type PodStatus struct {
-	ID           string        `json:"id"`
-	Spec         app.PodForm   `json:"spec"`
-	Status       string        `json:"status"` // STABLE, DEGRADED, TERMINAL
-	StatusSince  string        `json:"statusSince"`
-	Message      string        `json:"message,omitempty"`
-	Instances    []PodInstance `json:"instances"`
-	Images       imagepin.Pins `json:"images,omitempty"` // not in Marathon
-	Terminations []Termination `json:"terminationHistory"`
-	LastUpdated  string        `json:"lastUpdated"`
-	LastChanged  string        `json:"lastChanged"`
+	ID           string              `json:"id"`
+	Spec         app.PodForm         `json:"spec"`
+	Status       string              `json:"status"` // STABLE, DEGRADED, TERMINAL
+	StatusSince  string              `json:"statusSince"`
+	Message      string              `json:"message,omitempty"`
+	Instances    []PodInstance       `json:"instances"`
+	Images       tasklabel.ImagePins `json:"images,omitempty"` // not in Marathon
+	Terminations []Termination       `json:"terminationHistory"`
+	LastUpdated  string              `json:"lastUpdated"`
+	LastChanged  string              `json:"lastChanged"`
 }
 
 // Termination describes an instance that failed.

@@ -11,7 +11,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/document"
 	"muster/node/frameworks/services"
-	"muster/offers/imagepin"
+	"muster/offers/tasklabel"
 )
 
 // Version is an entry in the response to GET /v2/apps/ID/versions?embed=history, a muster extension.
@@ -21,7 +21,7 @@ type Version struct {
 	Stable  bool     `json:"stable"`
 	Changed []string `json:"changed"` // top-level fields that differ from the previous version; null for the oldest
 
-	Images imagepin.Pins `json:"images,omitempty"`
+	Images tasklabel.ImagePins `json:"images,omitempty"`
 }
 
 // findVersion returns the version of a service that has the given number or timestamp.

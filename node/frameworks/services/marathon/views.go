@@ -8,7 +8,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services"
-	"muster/offers/imagepin"
+	"muster/offers/tasklabel"
 )
 
 // DeploymentRef identifies a deployment.
@@ -31,7 +31,7 @@ type App struct {
 	Stats      map[string]TaskStats `json:"taskStats,omitzero"`
 	Quarantine string               `json:"quarantine,omitempty"` // why the app cannot be launched; not in Marathon
 	Pulling    string               `json:"pulling,omitempty"`    // image pulls that an update waits for; not in Marathon
-	Images     imagepin.Pins        `json:"images,omitempty"`     // the digests of the image tags; not in Marathon
+	Images     tasklabel.ImagePins  `json:"images,omitempty"`     // the digests of the image tags; not in Marathon
 	PulledTags []string             `json:"pulledTags,omitempty"` // the next restart resolves them; not in Marathon
 	Residency  *Residency           `json:"residency,omitempty"`
 

@@ -9,8 +9,8 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
 	"muster/node/volumes/backups"
-	"muster/offers/imagepin"
 	"muster/offers/mesos"
+	"muster/offers/tasklabel"
 )
 
 // A Sighting is the stored record of an instance as its node has reported it after a recovery. An instance with volumes
@@ -28,8 +28,8 @@ type Sighting struct {
 	Unmatched bool `json:"unmatched,omitempty" since:"4"` // see RunsUnmatched
 	InPool    bool `json:"inPool,omitempty" since:"4"`    // the pool of its unmatched node has been selected once
 
-	Images      imagepin.Pins `json:"images,omitempty" since:"4"`      // of the latest task, if the node has reported one
-	CheckImages bool          `json:"checkImages,omitempty" since:"4"` // its next launch must not downgrade Images
+	Images      tasklabel.ImagePins `json:"images,omitempty" since:"4"`      // of the latest reported task
+	CheckImages bool                `json:"checkImages,omitempty" since:"4"` // its next launch must not downgrade Images
 }
 
 // Verdict tells whether a sighting has been accounted for.

@@ -1,4 +1,4 @@
-package offline
+package tasklabel
 
 import (
 	"fmt"
@@ -9,46 +9,45 @@ import (
 	"muster/offers/mesos"
 )
 
-// These task labels tell an agent what to do with a task while the agent has no leader. They are labels, so that a
-// framework that uses Mesos's own message definitions can set them.
+// These task labels tell an agent what to do with a task while the agent has no leader.
 const (
-	// RestartLabel is RestartAlways or RestartOnFailure.
-	RestartLabel = "MUSTER_OFFLINE_RESTART"
-	// RebootLabel is "true" to restart a task without RestartLabel after a reboot. It is a separate label because
-	// earlier releases reject other values of RestartLabel.
-	RebootLabel = "MUSTER_OFFLINE_RESTART_AFTER_REBOOT"
-	// StopLabel is the number of seconds without a leader after which the task is killed.
-	StopLabel = "MUSTER_OFFLINE_STOP_SECONDS"
+	// OfflineRestart is RestartAlways or RestartOnFailure.
+	OfflineRestart = "MUSTER_OFFLINE_RESTART"
+	// OfflineRestartAfterReboot is "true" to restart a task without OfflineRestart after a reboot. It is a separate
+	// label because earlier releases reject other values of OfflineRestart.
+	OfflineRestartAfterReboot = "MUSTER_OFFLINE_RESTART_AFTER_REBOOT"
+	// OfflineStop is the number of seconds without a leader after which the task is killed.
+	OfflineStop = "MUSTER_OFFLINE_STOP_SECONDS"
 
 	RestartAlways    = "always"
 	RestartOnFailure = "on-failure" // a task that exits with status 0 is not restarted
 )
 
-// Policy is the parsed form of a task's offline labels. With the zero value the agent leaves the task alone.
-type Policy struct {
+// OfflinePolicy is the parsed form of a task's offline labels. With the zero value the agent leaves the task alone.
+type OfflinePolicy struct {
 	Restart     string // RestartAlways, RestartOnFailure or ""
 	AfterReboot bool
 	StopAfter   time.Duration
 }
 
-// PolicyOf returns the policy in the task's labels. If a value is invalid, it returns the zero policy and an error.
-func PolicyOf(t *mesos.TaskInfo) (Policy, error) {
-	var p Policy
+// OfflinePolicyOf returns the policy in the task's labels, or the zero policy and an error if a value is invalid.
+func OfflinePolicyOf(t *mesos.TaskInfo) (OfflinePolicy, error) {
+	var p OfflinePolicy
 	for _, l := range t.GetLabels().GetLabels() {
 		switch key, value := l.GetKey(), l.GetValue(); key {
 		case RestartLabel:
 			if p.Restart = value; value != RestartAlways && value != RestartOnFailure {
-				return Policy{}, fmt.Errorf("label %s: got %q, expected %q or %q",
+				return OfflinePolicy{}, fmt.Errorf("label %s: got %q, expected %q or %q",
 					key, value, RestartAlways, RestartOnFailure)
 			}
 		case RebootLabel:
 			if p.AfterReboot = value == "true"; !p.AfterReboot {
-				return Policy{}, fmt.Errorf(`label %s: got %q, expected "true"`, key, value)
+				return OfflinePolicy{}, fmt.Errorf(`label %s: got %q, expected "true"`, key, value)
 			}
 		case StopLabel:
 			seconds, err := strconv.ParseFloat(value, 64)
 			if err != nil || !(seconds > 0) { // the negated comparison also catches NaN
-				return Policy{}, fmt.Errorf("label %s: got %q, expected a positive number", key, value)
+				return OfflinePolicy{}, fmt.Errorf("label %s: got %q, expected a positive number", key, value)
 			}
 			p.StopAfter = max(time.Duration(min(seconds, math.MaxInt32)*float64(time.Second)), 1)
 		}
@@ -56,14 +55,14 @@ func PolicyOf(t *mesos.TaskInfo) (Policy, error) {
 	return p, nil
 }
 
-// Restarts summarizes how often an agent has restarted a task while it had no leader.
-type Restarts struct {
+// OfflineRestarts summarizes how often an agent has restarted a task while it had no leader.
+type OfflineRestarts struct {
 	Count int
 	Time  time.Time // when the task last stopped
 	Cause string    // why the task last stopped
 }
 
-// Status labels that carry Restarts.
+// Status labels that carry OfflineRestarts.
 const (
 	restartCountLabel = "offline_restarts"
 	restartTimeLabel  = "offline_restart_time"
@@ -71,7 +70,7 @@ const (
 )
 
 // AddTo adds r to a status, unless the task was never restarted.
-func (r Restarts) AddTo(s *mesos.TaskStatus) {
+func (r OfflineRestarts) AddTo(s *mesos.TaskStatus) {
 	if r.Count == 0 {
 		return
 	}
@@ -82,9 +81,9 @@ func (r Restarts) AddTo(s *mesos.TaskStatus) {
 	)}
 }
 
-// RestartsOf returns the restarts that a status reports. A custom executor can send any labels, so an invalid one
-// leaves its field zero.
-func RestartsOf(s *mesos.TaskStatus) (r Restarts) {
+// OfflineRestartsOf returns the restarts that a status reports. A custom executor can send any labels, so an invalid
+// one leaves its field zero.
+func OfflineRestartsOf(s *mesos.TaskStatus) (r OfflineRestarts) {
 	for _, l := range s.GetLabels().GetLabels() {
 		switch l.GetKey() {
 		case restartCountLabel:

@@ -1,4 +1,4 @@
-package listening
+package tasklabel
 
 import (
 	"strconv"
@@ -6,26 +6,26 @@ import (
 	"muster/offers/mesos"
 )
 
-// Label is the task label that makes the agent report a Status. Its value is the number of ports that the task must
-// open before it gets traffic, and may be 0.
-const Label = "MUSTER_AWAIT_PORTS"
+// AwaitPorts makes the agent report a PortStatus, which takes the place of a health check while a service that has none
+// is updated. Its value is the number of TCP ports that the task must open before it gets traffic, and may be 0.
+const AwaitPorts = "MUSTER_AWAIT_PORTS"
 
 const (
 	openLabel    = "listening_ports"
 	waitingLabel = "awaiting_ports"
 )
 
-// Required returns the value of a task's Label, and whether it has a valid one.
-func Required(task *mesos.Labels) (ports int, ok bool) { return count(task, Label) }
+// RequiredPorts returns the value of a task's AwaitPorts, and whether it has a valid one.
+func RequiredPorts(task *mesos.Labels) (ports int, ok bool) { return count(task, AwaitPorts) }
 
-// Status describes the ports of a running task. For a task of a pod, it covers the whole pod.
-type Status struct {
+// PortStatus describes the ports of a running task. For a task of a pod, it covers the whole pod.
+type PortStatus struct {
 	Open    int  // number of ports that the task has opened
 	Waiting bool // the task has opened fewer ports than required, and still has time to open the others
 }
 
 // AddTo adds the status to an update.
-func (s Status) AddTo(update *mesos.TaskStatus) {
+func (s PortStatus) AddTo(update *mesos.TaskStatus) {
 	add := func(key string, n int) {
 		label := &mesos.Label{Key: &key, Value: new(strconv.Itoa(n))}
 		update.Labels = &mesos.Labels{Labels: append(update.GetLabels().GetLabels(), label)}
@@ -38,8 +38,8 @@ func (s Status) AddTo(update *mesos.TaskStatus) {
 	}
 }
 
-// StatusOf returns the status in an update. It is zero if the agent reports none.
-func StatusOf(update *mesos.TaskStatus) (s Status) {
+// PortStatusOf returns the status in an update. It is zero if the agent reports none.
+func PortStatusOf(update *mesos.TaskStatus) (s PortStatus) {
 	s.Open, _ = count(update.GetLabels(), openLabel)
 	_, s.Waiting = count(update.GetLabels(), waitingLabel)
 	return s
