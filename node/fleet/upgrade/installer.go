@@ -206,15 +206,15 @@ func (i *Installer) install(ctx context.Context, in instruction) (release.State,
 	return i.stage(in, binary)
 }
 
-// firstKindWithKeys is a kind of operation that only the releases with the setting release_keys support. Installing an
+// firstKindWithKeys returns a kind of operation that only releases with the setting release_keys support. Installing an
 // earlier release would lift the requirement.
-var firstKindWithKeys = registry.UpdateEntriesOp(gate.V5).Kind()
+func firstKindWithKeys() int { return registry.UpdateEntriesOp(gate.V5).Kind() }
 
 func (i *Installer) verifyRelease(t release.Tarball, content io.ReadSeeker) error {
 	switch {
 	case len(i.cfg.Keys) == 0:
 		return nil
-	case t.Operations < firstKindWithKeys:
+	case t.Operations < firstKindWithKeys():
 		return fmt.Errorf("release %s cannot enforce this node's setting release_keys", t.Version)
 	}
 	return t.Verify(content, i.cfg.Keys)
@@ -224,7 +224,7 @@ func (i *Installer) openPrevious(operationKind int) (io.ReadCloser, error) {
 	if len(i.cfg.Keys) == 0 {
 		return i.cfg.Daemon.OpenPrevious(operationKind)
 	}
-	binary, err := i.cfg.Daemon.OpenPrevious(max(operationKind, firstKindWithKeys))
+	binary, err := i.cfg.Daemon.OpenPrevious(max(operationKind, firstKindWithKeys()))
 	if err != nil {
 		return nil, fmt.Errorf("roll back to a release that enforces release_keys: %w", err)
 	}
