@@ -35,16 +35,16 @@ func OfflinePolicyOf(t *mesos.TaskInfo) (OfflinePolicy, error) {
 	var p OfflinePolicy
 	for _, l := range t.GetLabels().GetLabels() {
 		switch key, value := l.GetKey(), l.GetValue(); key {
-		case RestartLabel:
+		case OfflineRestart:
 			if p.Restart = value; value != RestartAlways && value != RestartOnFailure {
 				return OfflinePolicy{}, fmt.Errorf("label %s: got %q, expected %q or %q",
 					key, value, RestartAlways, RestartOnFailure)
 			}
-		case RebootLabel:
+		case OfflineRestartAfterReboot:
 			if p.AfterReboot = value == "true"; !p.AfterReboot {
 				return OfflinePolicy{}, fmt.Errorf(`label %s: got %q, expected "true"`, key, value)
 			}
-		case StopLabel:
+		case OfflineStop:
 			seconds, err := strconv.ParseFloat(value, 64)
 			if err != nil || !(seconds > 0) { // the negated comparison also catches NaN
 				return OfflinePolicy{}, fmt.Errorf("label %s: got %q, expected a positive number", key, value)
