@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -42,13 +43,22 @@ func AddCredentialFlags(c *cobra.Command) {
 	c.Flags().Bool("insecure-http", false, "allow sending the token in $MUSTER_TOKEN over plain HTTP to another machine")
 }
 
-// Connect returns a client for the node that the flags select. If they list several nodes, it uses the first one that
-// responds. If none of a context's own addresses responds, it uses one of the context's fallbacks.
+// Connect returns a client for the cluster that the flags select. Once a node has responded, the client outlasts a
+// restart of that node or a change of the leader: see connection.
 func Connect(c *cobra.Command) (*client.Client, error) {
-	each, fallbacks, err := selectedNodes(c)
+	each, fallbacks, cfg, err := selectedNodes(c)
 	if err != nil {
 		return nil, err
 	}
+	first, err := chooseNode(c, each, fallbacks)
+	if err != nil {
+		return nil, err
+	}
+	return newConnection(c, first, slices.Concat(each, fallbacks), cfg)
+}
+
+// chooseNode returns the first node that responds. If none of a context's own addresses does, it returns a fallback.
+func chooseNode(c *cobra.Command, each, fallbacks []*client.Client) (*client.Client, error) {
 	if len(each)+len(fallbacks) == 1 { // skip the health probe if there is only one node
 		return each[0], nil
 	}
@@ -56,7 +66,7 @@ func Connect(c *cobra.Command) (*client.Client, error) {
 	if err == nil {
 		return nodes, nil
 	}
-	if other := fastestResponsive(c.Context(), fallbacks); other != nil {
+	if other := fastestResponsive(c.Context(), fallbacks, probe); other != nil {
 		output.Notef(c, "muster: %s does not respond; using %s", each[0].Address(), other.Address())
 		return other, nil
 	}
@@ -66,29 +76,31 @@ func Connect(c *cobra.Command) (*client.Client, error) {
 	return nil, err
 }
 
-func selectedNodes(c *cobra.Command) (each, fallbacks []*client.Client, err error) {
+func selectedNodes(c *cobra.Command) (each, fallbacks []*client.Client, cfg client.Config, err error) {
 	text, saved, err := selectCluster(c)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, cfg, err
 	}
 	for _, a := range append(strings.Split(text, ","), saved.Fallbacks...) {
 		a = strings.TrimSpace(a)
 		if strings.Contains(strings.ToLower(text), "https://") && !strings.Contains(a, "://") {
 			a = "https://" + withDefaultPort(a) // falling back to the next node must not drop TLS
 		}
-		nodes, err := connect(c, a, saved)
+		nodes, err := client.New(clientConfig(c, a, saved))
 		if err != nil {
-			return nil, nil, err
+			return nil, nil, cfg, err
 		}
 		each = append(each, nodes)
 	}
 	own := len(each) - len(saved.Fallbacks)
-	return each[:own], each[own:], nil
+	return each[:own], each[own:], clientConfig(c, "", saved), nil
 }
 
 // fastestResponsive probes the nodes concurrently, and returns the first one that responds, or nil.
-func fastestResponsive(ctx context.Context, each []*client.Client) *client.Client {
-	ctx, cancel := context.WithCancel(ctx)
+func fastestResponsive(
+	ctx context.Context, each []*client.Client, probe func(context.Context, *client.Client) error,
+) *client.Client {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	var fastest atomic.Pointer[client.Client]
 	var probes sync.WaitGroup
@@ -134,7 +146,7 @@ func probe(ctx context.Context, nodes *client.Client) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, probeTimeout, fmt.Errorf("no response within %v", probeTimeout))
 	defer cancel()
 	body, err := nodes.Download(ctx, "/health")
-	if status, ok := errors.AsType[*client.StatusError](err); ok && (status.Code == http.StatusUnauthorized || status.Code == http.StatusForbidden) {
+	if HasStatus(err, http.StatusUnauthorized, http.StatusForbidden) {
 		return nil
 	}
 	if err != nil {
@@ -146,20 +158,15 @@ func probe(ctx context.Context, nodes *client.Client) error {
 // livenessCheckAfter is how long a call may be pending before the client checks that the node is still responsive.
 const livenessCheckAfter = 5 * time.Second
 
-// ConnectTo returns a client for the node at address. It does not use a context.
+// ConnectTo returns a client for only the node at address. It does not use a context.
 func ConnectTo(c *cobra.Command, address string) (*client.Client, error) {
-	return connect(c, address, contexts.Context{})
+	return client.New(clientConfig(c, address, contexts.Context{}))
 }
 
-func connect(c *cobra.Command, address string, saved contexts.Context) (*client.Client, error) {
-	cfg := clientConfig(c, address, saved)
-	cfg.OnWarning = func(text string) {
-		// If the command was given --allow-unknown-fields, package deffile has already warned about each unknown field.
-		if !c.Flags().Changed("allow-unknown-fields") || !strings.HasPrefix(text, "ignored unknown field") {
-			output.Notef(c, "muster: warning: %s", text)
-		}
-	}
-	return client.New(cfg)
+// HasStatus reports whether err is a response with one of the given HTTP statuses.
+func HasStatus(err error, codes ...int) bool {
+	status, ok := errors.AsType[*client.StatusError](err)
+	return ok && slices.Contains(codes, status.Code)
 }
 
 func FlagOrEnv(c *cobra.Command, flag, env, unset string) (string, error) {

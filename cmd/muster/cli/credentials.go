@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/contexts"
+	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/users"
 )
@@ -66,6 +67,12 @@ func clientConfig(c *cobra.Command, address string, saved contexts.Context) clie
 	} else {
 		cfg.Token = strings.TrimSpace(cmp.Or(os.Getenv("MUSTER_TOKEN"), saved.Token))
 	}
+	cfg.OnWarning = func(text string) {
+		// If the command was given --allow-unknown-fields, package deffile has already warned about each unknown field.
+		if !c.Flags().Changed("allow-unknown-fields") || !strings.HasPrefix(text, "ignored unknown field") {
+			output.Notef(c, "muster: warning: %s", text)
+		}
+	}
 	guard := &credentialsTransport{
 		needsTLS: (cfg.Token != "" || users.IsToken(cfg.Secret)) && !saved.InsecureHTTP && !InsecureHTTP(c),
 	}
@@ -92,7 +99,7 @@ func ReconnectWithToken(c *cobra.Command, nodes *client.Client, token string) (*
 	if err != nil {
 		return nil, err
 	}
-	cfg := clientConfig(c, nodes.Address(), saved)
+	cfg := clientConfig(c, CurrentAddress(c, nodes), saved)
 	cfg.Principal, cfg.Secret, cfg.Token = "", "", token
 	return client.New(cfg)
 }
@@ -127,6 +134,7 @@ func Principal(c *cobra.Command) (string, error) {
 	if name := cmp.Or(flagValue(c, "principal"), os.Getenv("MUSTER_PRINCIPAL")); name != "" {
 		return name, nil
 	}
+	defer c.SetContext(c.Context()) // keep the command's own connection
 	nodes, err := Connect(c)
 	if err != nil {
 		return "", err
@@ -134,7 +142,7 @@ func Principal(c *cobra.Command) (string, error) {
 	defer nodes.Close()
 	var who users.Identity
 	err = nodes.GetJSON(c.Context(), users.WhoamiPath, &who)
-	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusNotFound {
+	if HasStatus(err, http.StatusNotFound) {
 		return "", nil // the node runs an earlier release
 	}
 	return who.Name, err

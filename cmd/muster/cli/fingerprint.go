@@ -30,18 +30,16 @@ func ClusterCAs(ctx context.Context, nodes *client.Client) (out [][]byte, err er
 const certificateTimeout = 5 * time.Second
 
 // DownloadCAs returns the cluster's CA certificates in PEM format.
-func DownloadCAs(ctx context.Context, nodes *client.Client) ([]byte, error) {
-	for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
+func DownloadCAs(ctx context.Context, nodes *client.Client) (text []byte, err error) {
+	err = Retry(ctx, certificateTimeout, func() (bool, error) {
 		body, err := nodes.Download(ctx, "/muster/v1/ca.pem")
-		if err == nil {
-			text, err := io.ReadAll(io.LimitReader(body, 1<<20))
-			return text, errors.Join(err, body.Close())
+		if err != nil {
+			return HasStatus(err, http.StatusServiceUnavailable), err
 		}
-		status, ok := errors.AsType[*client.StatusError](err)
-		if !ok || status.Code != http.StatusServiceUnavailable || time.Since(began) > certificateTimeout {
-			return nil, err
-		}
-	}
+		text, err = io.ReadAll(io.LimitReader(body, 1<<20))
+		return false, errors.Join(err, body.Close())
+	})
+	return text, err
 }
 
 // Fingerprints returns the fingerprints of certificates as a comma-separated list.

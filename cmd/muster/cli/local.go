@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/contexts"
 	"muster/node/client"
 )
 
@@ -29,19 +30,23 @@ func connectLocal(c *cobra.Command) (*client.Client, error) {
 	if c.Flags().Changed("api") && flagValue(c, "api") == "" || strings.Contains(address, ",") {
 		return nil, errors.New("this command changes the node that it calls: pass exactly one address with --api")
 	}
-	selected, _, err := selectedNodes(c)
+	selected, _, cfg, err := selectedNodes(c)
 	if err != nil {
 		return nil, err
 	}
 	for _, nodes := range selected {
 		if address != "" || isOnThisMachine(c.Context(), nodes) {
-			return nodes, nil
+			return newConnection(c, nodes, nil, cfg)
 		}
 	}
 	if name != "" {
 		return nil, fmt.Errorf("context %s points to another machine: name the node with --context %[1]s --api ADDRESS", name)
 	}
-	return ConnectTo(c, defaultAddress)
+	nodes, err := ConnectTo(c, defaultAddress)
+	if err != nil {
+		return nil, err
+	}
+	return newConnection(c, nodes, nil, clientConfig(c, "", contexts.Context{}))
 }
 
 // isOnThisMachine reports whether a client's host is known to have only addresses of this machine.

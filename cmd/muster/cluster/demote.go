@@ -23,7 +23,7 @@ func nodeDemoteCommand() *cobra.Command {
 	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
 		var m apitypes.MemberInfo
 		err := nodes.SendJSON(c.Context(), http.MethodPost, membersPath+"/"+url.PathEscape(args[0])+"/demote", nil, &m)
-		if e, ok := errors.AsType[*client.StatusError](err); ok && e.Code == http.StatusNotFound {
+		if cli.HasStatus(err, http.StatusNotFound) {
 			return errors.New("this node or the leader runs a release of muster without demotion: upgrade all nodes")
 		} else if err != nil {
 			return err

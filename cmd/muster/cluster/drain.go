@@ -3,6 +3,8 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"net/url"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -25,7 +27,6 @@ type agentResult struct {
 	Node     string `json:"node,omitempty"`
 	Address  string `json:"address,omitempty"` // an IP address of the agent's machine
 	State    string `json:"state"`
-	Tasks    int    `json:"tasks,omitempty"` // number of non-terminal tasks
 
 	machine string
 }
@@ -117,9 +118,7 @@ func drainCommand() *cobra.Command {
 			}
 		}
 		warnAboutVolumes(c, nodes, t, gone)
-		if _, err := retryDuringHandover(c.Context(), func() (*master.Response, error) {
-			return nodes.Master(c.Context(), &master.Call{Type: master.Call_DRAIN_AGENT.Enum(), DrainAgent: call})
-		}); err != nil {
+		if err := requestDrain(c, nodes, call); err != nil {
 			return err
 		}
 		if !wait {
@@ -145,67 +144,59 @@ An instance with persistent volumes is down until the node is reactivated, unles
 	return c
 }
 
+// requestDrain repeats the request if its outcome is unknown, which is harmless. Draining the leader changes the leader.
+func requestDrain(c *cobra.Command, nodes *client.Client, call *master.Call_DrainAgent) error {
+	return cli.Retry(c.Context(), 5*time.Second, func() (bool, error) {
+		_, err := nodes.Master(c.Context(), &master.Call{Type: master.Call_DRAIN_AGENT.Enum(), DrainAgent: call})
+		return cli.IsOutage(err), err
+	})
+}
+
 // drainHintAfter is how long a drain may take before the command explains what it may be waiting for.
 const drainHintAfter = 15 * time.Second
 
 // waitDrained prints progress until the agent is drained or gone.
-func waitDrained(c *cobra.Command, nodes *client.Client, t resolve.Target, gone bool) (agentResult, error) {
+func waitDrained(c *cobra.Command, nodes *client.Client, t resolve.Target, gone bool) (s agentResult, err error) {
 	last, began, hinted := "", time.Now(), false
-	for {
-		s, err := drainState(c.Context(), nodes, t, gone)
-		if err != nil {
-			return s, err
+	err = cli.Await(c.Context(), func() (done bool, err error) {
+		if s, err = drainState(c.Context(), nodes, t, gone); err != nil || s.State == "drained" || s.State == "gone" {
+			return true, err
 		}
-		if s.State == "drained" || s.State == "gone" {
-			return s, nil
-		}
-		if text := fmt.Sprintf("%s, %s left", s.State, output.Count(s.Tasks, "task")); text != last {
+		var tasks struct{ Matched int }
+		err = nodes.GetJSON(c.Context(), "/muster/v1/browse/tasks?limit=1&agent="+url.QueryEscape(t.ID), &tasks)
+		if text := fmt.Sprintf("%s, %s left", s.State, output.Count(tasks.Matched, "task")); text != last && err == nil {
 			output.Notef(c, "%s %s%s", t.ID, text, withPrefix(": ", t.Machine()))
 			last = text
 		}
-		if !hinted && s.Tasks > 0 && time.Since(began) > drainHintAfter {
+		if !hinted && tasks.Matched > 0 && time.Since(began) > drainHintAfter {
 			output.Notef(c, "still draining: services wait for their replacements (see `muster service list`), and job runs "+
 				"may finish. To stop them now: muster drain %s --deadline 0s", t.ID)
 			hinted = true
 		}
-		select {
-		case <-c.Context().Done():
-			return s, context.Cause(c.Context())
-		case <-time.After(500 * time.Millisecond):
-		}
-	}
+		return false, err
+	})
+	return s, err
 }
 
-// drainState returns the agent's drain state and its number of remaining tasks.
+// drainState reads the drain state of one agent.
 func drainState(ctx context.Context, nodes *client.Client, t resolve.Target, gone bool) (agentResult, error) {
+	var found struct {
+		Registered []struct {
+			Drain *struct{ State string } `json:"drain_info"`
+		} `json:"slaves"`
+		Recovered []struct{} `json:"recovered_slaves"`
+	}
 	s := newAgentResult(resolve.Unreachable, t)
-	r, err := retryDuringHandover(ctx, func() (*master.Response, error) { return nodes.Get(ctx, master.Call_GET_STATE) })
-	if err != nil {
+	switch err := nodes.GetJSON(ctx, "/slaves?slave_id="+url.QueryEscape(t.ID), &found); {
+	case err != nil:
 		return s, err
-	}
-	state := r.GetGetState()
-	for _, task := range state.GetGetTasks().GetTasks() {
-		if task.GetAgentId().GetValue() == t.ID {
-			s.Tasks++
-		}
-	}
-	for _, a := range state.GetGetAgents().GetAgents() {
-		if a.GetAgentInfo().GetId().GetValue() != t.ID {
-			continue
-		}
-		s.State = resolve.AgentState(a)
-		if a.GetDrainInfo() == nil {
-			return s, fmt.Errorf("agent %s is no longer draining: it was reactivated", t.ID)
-		}
-		return s, nil
-	}
-	for _, a := range state.GetGetAgents().GetRecoveredAgents() {
-		if a.GetId().GetValue() == t.ID {
-			s.State = resolve.Awaited
-			return s, nil
-		}
-	}
-	if gone && t.Hostname != "" { // the agent was registered earlier and has since been removed
+	case len(found.Registered) > 0 && found.Registered[0].Drain == nil:
+		return s, fmt.Errorf("agent %s is no longer draining: it was reactivated", t.ID)
+	case len(found.Registered) > 0:
+		s.State = strings.ToLower(found.Registered[0].Drain.State)
+	case len(found.Recovered) > 0:
+		s.State = resolve.Awaited
+	case gone && t.Hostname != "": // the agent was registered earlier and has since been removed
 		s.State = "gone"
 	}
 	return s, nil

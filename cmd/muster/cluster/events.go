@@ -3,9 +3,7 @@ package cluster
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"net/http"
 	"sync"
 	"time"
 
@@ -32,8 +30,6 @@ AUTHORITY_CHANGED.
 If the connection breaks, the command reconnects. Events that occur in between are not shown.`
 	return c
 }
-
-const reopenAfter = time.Second
 
 func printEvents(c *cobra.Command, nodes *client.Client) error {
 	asJSON, err := output.WantsJSON(c)
@@ -73,26 +69,23 @@ func printEvents(c *cobra.Command, nodes *client.Client) error {
 	watching.Go(func() {
 		following("the CA", watch(ctx, readJSON[apitypes.CAView](nodes, authorityPath), authorityEvents, emit))
 	})
-	for opened := false; ; opened = true {
-		err := readEvents(ctx, nodes, func(e *master.Event) error { return emit(describeEvent(e), e) })
-		status, rejected := errors.AsType[*client.StatusError](err)
-		switch {
-		case c.Context().Err() != nil:
-			return nil // the user interrupted the command
-		case rejected && (status.Code == http.StatusUnauthorized || status.Code == http.StatusForbidden):
-			return err
-		case errors.Is(err, errNeverOpen) && !opened:
-			return err
-		case !errors.Is(err, errNeverOpen) && !errors.Is(err, client.ErrDisconnected) && !errors.Is(err, client.ErrSilent):
-			return err // not a connection error, so do not reconnect
+	opened, wait := false, cli.Wait{Interval: time.Second}
+	if wait.Await(ctx, func() (bool, error) {
+		var stream *client.Events
+		if stream, err = nodes.Events(ctx); err != nil {
+			err = fmt.Errorf("failed to open the event stream: %w", err)
+		} else {
+			opened, err = true, readEvents(stream, func(e *master.Event) error { return emit(describeEvent(e), e) })
 		}
-		output.Notef(c, "event stream interrupted, reconnecting: %v", err)
-		select {
-		case <-time.After(reopenAfter):
-		case <-c.Context().Done():
-			return nil
+		reconnect := opened && cli.IsOutage(err) && ctx.Err() == nil
+		if reconnect {
+			output.Notef(c, "event stream interrupted, reconnecting: %v", err)
 		}
+		return !reconnect, nil
+	}) != nil || ctx.Err() != nil {
+		return nil // the user interrupted the command
 	}
+	return err
 }
 
 func eventJSON(e any) ([]byte, error) {
@@ -102,14 +95,8 @@ func eventJSON(e any) ([]byte, error) {
 	return json.Marshal(e)
 }
 
-var errNeverOpen = errors.New("failed to open the event stream")
-
 // readEvents calls handle for each event until the stream ends or handle fails.
-func readEvents(ctx context.Context, nodes *client.Client, handle func(*master.Event) error) error {
-	stream, err := nodes.Events(ctx)
-	if err != nil {
-		return fmt.Errorf("%w: %w", errNeverOpen, err)
-	}
+func readEvents(stream *client.Events, handle func(*master.Event) error) error {
 	defer stream.Close()
 	for {
 		e, err := stream.Next()

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -12,7 +11,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/proto"
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
@@ -20,7 +18,6 @@ import (
 	"muster/cmd/muster/service"
 	"muster/node/apitypes"
 	"muster/node/client"
-	"muster/offers/mesos"
 	"muster/offers/mesos/master"
 )
 
@@ -98,18 +95,10 @@ func confirmOtherMachine(c *cobra.Command, self apitypes.NodeView) error {
 // requestLeave asks the node to leave. After a drain it retries, because the leader sees the tasks as terminated
 // slightly before the node has removed them.
 func requestLeave(c *cobra.Command, nodes *client.Client, drained bool) error {
-	for deadline := time.Now().Add(resolve.ReconnectTimeout); ; {
+	return cli.Retry(c.Context(), resolve.ReconnectTimeout, func() (bool, error) {
 		err := nodes.SendJSON(c.Context(), http.MethodPost, "/muster/v1/leave", nil, nil)
-		status := (*client.StatusError)(nil)
-		if err == nil || !drained || !errors.As(err, &status) || status.Code != http.StatusBadRequest || time.Now().After(deadline) {
-			return err
-		}
-		select {
-		case <-c.Context().Done():
-			return context.Cause(c.Context())
-		case <-time.After(200 * time.Millisecond):
-		}
-	}
+		return drained && cli.HasStatus(err, http.StatusBadRequest), err
+	})
 }
 
 // drainSelf stops the tasks of the node that is about to leave. It does not mark the agent as gone, because the node
@@ -130,8 +119,7 @@ func drainSelf(c *cobra.Command, nodes *client.Client, self apitypes.NodeView) (
 		return false, nil
 	}
 	service.WarnAboutFilesOn(c, nodes, t.ID)
-	call := &master.Call_DrainAgent{AgentId: &mesos.AgentID{Value: proto.String(t.ID)}}
-	if _, err := nodes.Master(c.Context(), &master.Call{Type: master.Call_DRAIN_AGENT.Enum(), DrainAgent: call}); err != nil {
+	if err := requestDrain(c, nodes, &master.Call_DrainAgent{AgentId: t.AgentID()}); err != nil {
 		return false, err
 	}
 	_, err = waitDrained(c, nodes, t, false)
@@ -141,23 +129,16 @@ func drainSelf(c *cobra.Command, nodes *client.Client, self apitypes.NodeView) (
 // waitLeft waits until the node has left the cluster and stopped responding. It returns an error if the node reports
 // that it cannot leave.
 func waitLeft(c *cobra.Command, nodes *client.Client) error {
-	tick := time.NewTicker(300 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		select {
-		case <-c.Context().Done():
-			return errors.New("interrupted: the node is still leaving")
-		case <-tick.C:
-		}
-		err := nodes.SendJSON(c.Context(), http.MethodPost, "/muster/v1/leave", nil, nil) // repeating the request only returns the status
-		status := (*client.StatusError)(nil)
-		switch {
-		case errors.Is(err, client.ErrFrozen):
-			return err
-		case errors.Is(err, client.ErrDisconnected):
-			return nil
-		case errors.As(err, &status) && status.Code == http.StatusBadRequest:
-			return err
-		}
+	wait := cli.Wait{Interval: 300 * time.Millisecond}
+	var last error
+	if wait.Await(c.Context(), func() (bool, error) {
+		last = requestLeave(c, nodes, false) // repeating the request only returns the status
+		return errors.Is(last, client.ErrDisconnected) || cli.HasStatus(last, http.StatusBadRequest), nil
+	}) != nil || c.Context().Err() != nil {
+		return errors.New("interrupted: the node is still leaving")
 	}
+	if errors.Is(last, client.ErrDisconnected) && !errors.Is(last, client.ErrFrozen) {
+		return nil
+	}
+	return last
 }

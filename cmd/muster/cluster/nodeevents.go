@@ -2,12 +2,12 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
 	"time"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/apitypes"
 	"muster/node/client"
@@ -29,32 +29,29 @@ type clusterEvent struct {
 // watch calls read every second and emits an event for each change, until ctx is done or emit fails. A failed read is
 // ignored, unless it is an authorization error, which watch returns.
 func watch[V any](ctx context.Context, read func(context.Context) (V, error), diff func(before, now V) []clusterEvent, emit func(text string, e any) error) error {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
-	for before := (*V)(nil); ; {
-		ask, cancel := context.WithTimeout(ctx, 10*time.Second) // the node may have become unreachable
-		now, err := read(ask)
-		cancel()
-		var status *client.StatusError
-		switch {
-		case errors.As(err, &status) && status.Code == http.StatusForbidden:
-			return err
-		case err == nil && before != nil:
+	var before *V
+	wait := cli.Wait{Interval: time.Second}
+	err := wait.Await(ctx, func() (bool, error) {
+		now, err := read(ctx)
+		if cli.HasStatus(err, http.StatusForbidden) {
+			return true, err
+		} else if err != nil {
+			return false, nil
+		}
+		if before != nil {
 			for _, e := range diff(*before, now) {
 				if emit(e.text, e) != nil {
-					return nil // the main event stream gets the same write error and reports it
+					return true, nil // the main event stream gets the same write error and reports it
 				}
 			}
 		}
-		if err == nil {
-			before = &now
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return nil
-		}
+		before = &now
+		return false, nil
+	})
+	if ctx.Err() != nil {
+		return nil
 	}
+	return err
 }
 
 // readJSON returns a function that fetches and decodes the JSON at path.

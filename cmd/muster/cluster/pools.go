@@ -90,8 +90,7 @@ func previewAssignment(c *cobra.Command, nodes *client.Client, a reachapi.Assign
 func assignMember(c *cobra.Command, nodes *client.Client, name string, change apitypes.AssignmentChange) error {
 	var m apitypes.MemberInfo
 	err := nodes.SendJSON(c.Context(), http.MethodPatch, membersPath+"/"+url.PathEscape(name), change, &m)
-	if e, ok := errors.AsType[*client.StatusError](err); ok &&
-		(e.Code == http.StatusNotFound || e.Code == http.StatusMethodNotAllowed) {
+	if cli.HasStatus(err, http.StatusNotFound, http.StatusMethodNotAllowed) {
 		return errNoPools
 	} else if err != nil {
 		return err

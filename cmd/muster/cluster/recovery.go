@@ -31,7 +31,7 @@ To rebuild a lost quorum, use "muster cluster recover" instead.`
 func listDifferences(c *cobra.Command, nodes *client.Client) error {
 	var report services.RecoveryReport
 	err := nodes.GetJSON(c.Context(), services.RecoveryPath, &report)
-	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusNotFound {
+	if cli.HasStatus(err, http.StatusNotFound) {
 		return errors.New("this node or the leader runs an earlier release: upgrade it first")
 	}
 	if err != nil {

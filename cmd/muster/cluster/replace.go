@@ -28,7 +28,7 @@ func nodeReplaceCommand() *cobra.Command {
 		var t apitypes.TokenView
 		path := membersPath + "/" + url.PathEscape(args[0]) + "/replace"
 		err := nodes.SendJSON(c.Context(), http.MethodPost, path, apitypes.ReplaceRequest{TTL: ttl.Seconds(), Force: force}, &t)
-		if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusNotFound {
+		if cli.HasStatus(err, http.StatusNotFound) {
 			return errors.New("the leader or the contacted node runs a release that cannot replace nodes: upgrade it first")
 		}
 		if err != nil {

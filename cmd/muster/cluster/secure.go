@@ -44,7 +44,7 @@ func (f *secureFlags) run(c *cobra.Command, nodes *client.Client, _ []string) er
 	}
 	var plan apitypes.SecurePlan
 	err := nodes.SendJSON(c.Context(), http.MethodPost, path, f.SecureRequest, &plan)
-	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusNotFound {
+	if cli.HasStatus(err, http.StatusNotFound) {
 		return fmt.Errorf("upgrade all nodes before you secure the cluster: %w", err)
 	}
 	if err != nil {

@@ -135,7 +135,7 @@ func tokenListCommand() *cobra.Command {
 func tokenRevokeCommand() *cobra.Command {
 	return cli.Command("revoke ID", "Revoke a join token; nodes that joined with it remain members", cli.ExactlyOneArg("ID"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		err := nodes.SendJSON(c.Context(), http.MethodDelete, tokensPath+"/"+url.PathEscape(args[0]), nil, nil)
-		if status := (*client.StatusError)(nil); errors.As(err, &status) && status.Code == http.StatusNotFound {
+		if cli.HasStatus(err, http.StatusNotFound) {
 			return fmt.Errorf("token %q not found or no longer valid: see `muster token list`", args[0])
 		}
 		if err != nil {

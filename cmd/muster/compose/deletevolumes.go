@@ -12,6 +12,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/storage"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
@@ -221,17 +222,9 @@ const releaseTimeout = time.Minute
 
 // whenUnused repeats a request while a node rejects it because of a container that has not exited yet.
 func whenUnused(ctx context.Context, request func() error) error {
-	deadline := time.Now().Add(releaseTimeout)
-	for {
+	return cli.Retry(ctx, releaseTimeout, func() (bool, error) {
 		err := request()
 		failure, ok := errors.AsType[*wire.Error](err)
-		if inUse := ok && failure.InUse || hasStatus(err, http.StatusConflict); !inUse || time.Now().After(deadline) {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(pollInterval):
-		}
-	}
+		return ok && failure.InUse || cli.HasStatus(err, http.StatusConflict), err
+	})
 }

@@ -4,26 +4,20 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
 	"muster/offers/tenant"
-)
-
-const (
-	minPollInterval = 20 * time.Millisecond
-	pollInterval    = 300 * time.Millisecond
 )
 
 // deployed holds the services and jobs that a project has in the cluster.
@@ -75,7 +69,7 @@ func fetchDeployed(ctx context.Context, nodes *client.Client, project string) (*
 		switch detailed, err := fetchJob(ctx, nodes, j.ID); {
 		case err == nil:
 			d.jobs = append(d.jobs, detailed)
-		case !hasStatus(err, http.StatusNotFound):
+		case !cli.HasStatus(err, http.StatusNotFound):
 			return nil, err
 		}
 	}
@@ -147,29 +141,6 @@ func putAndPull(ctx context.Context, nodes *client.Client, pull bool, definition
 // updateService changes some fields of a service.
 func updateService(ctx context.Context, nodes *client.Client, id string, fields map[string]any) error {
 	return nodes.SendJSON(ctx, http.MethodPut, "/v2/apps"+id+"?force=true&partialUpdate=true", fields, nil)
-}
-
-// poll calls check until it returns true or an error. It retries errors that a leader change can cause.
-// The interval grows with the elapsed time, so that polling adds little to a short wait. It is longer after a slow check,
-// which indicates a large project or a busy leader.
-func poll(ctx context.Context, check func() (done bool, err error)) error {
-	for began := time.Now(); ; {
-		checkBegan := time.Now()
-		done, err := check()
-		if ctx.Err() == nil && (done || err != nil) && !client.Temporary(err) {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(min(max(minPollInterval, time.Since(began)/16, 2*time.Since(checkBegan)), pollInterval)):
-		}
-	}
-}
-
-func hasStatus(err error, code int) bool {
-	status, ok := errors.AsType[*client.StatusError](err)
-	return ok && status.Code == code
 }
 
 // convert converts between two types that have the same JSON form.

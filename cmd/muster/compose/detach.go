@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/service"
 	"muster/node/frameworks/services/marathon"
@@ -19,7 +20,7 @@ func (u *update) awaitContainers(ctx context.Context, state *deployed) (*deploye
 	began, waiting := time.Now(), slices.Clone(u.units)
 	ctx, cancel := context.WithTimeout(ctx, detachedStartTimeout)
 	defer cancel()
-	err := poll(ctx, func() (bool, error) {
+	err := cli.Await(ctx, func() (bool, error) {
 		latest, err := fetchDeployed(ctx, u.nodes, u.project.Name)
 		if err != nil {
 			return false, err

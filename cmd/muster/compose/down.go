@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/storage"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
@@ -244,7 +245,7 @@ func suspendJob(ctx context.Context, nodes *client.Client, j *job) error {
 func stopRuns(ctx context.Context, nodes *client.Client, j *job) error {
 	for _, run := range j.ActiveRuns {
 		err := nodes.SendJSON(ctx, http.MethodPost, "/v1/jobs/"+j.ID+"/runs/"+run.ID+"/actions/stop", nil, nil)
-		if err != nil && !hasStatus(err, http.StatusNotFound) {
+		if err != nil && !cli.HasStatus(err, http.StatusNotFound) {
 			return err
 		}
 	}
@@ -254,7 +255,7 @@ func stopRuns(ctx context.Context, nodes *client.Client, j *job) error {
 // awaitStopped waits until no deployment is stopping the services.
 func awaitStopped(c *cobra.Command, nodes *client.Client, d *deployed) error {
 	announced := false
-	return poll(c.Context(), func() (bool, error) {
+	return cli.Await(c.Context(), func() (bool, error) {
 		var deployments []marathon.Deployment
 		err := nodes.GetJSON(c.Context(), "/v2/deployments", &deployments)
 		busy := false

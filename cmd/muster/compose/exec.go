@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/service"
 	"muster/cmd/muster/tasks"
@@ -114,7 +115,7 @@ func findRunning(c *cobra.Command, nodes *client.Client, files *projectFiles, na
 	if slices.ContainsFunc(d.services, starting) {
 		output.Notef(c, "waiting for %s to start", name)
 		project, deadline := d.project(), time.Now().Add(startTimeout)
-		err := poll(c.Context(), func() (done bool, err error) {
+		err := cli.Await(c.Context(), func() (done bool, err error) {
 			if d, err = fetchDeployed(c.Context(), nodes, project); err != nil {
 				return false, err
 			}

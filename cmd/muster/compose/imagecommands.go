@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/image"
 	"muster/cmd/muster/output"
@@ -75,7 +76,7 @@ func (u *update) pullImages() (failures error) {
 			output.Notef(u.cmd, "%s: skipped, because its image is built", unit.Name)
 		} else if !slices.Contains(pulled, unit.Image()) {
 			pulled = append(pulled, unit.Image())
-			if err := image.Pull(u.cmd, u.nodes, unit.Image()); hasStatus(err, http.StatusForbidden) {
+			if err := image.Pull(u.cmd, u.nodes, unit.Image()); cli.HasStatus(err, http.StatusForbidden) {
 				return fmt.Errorf("you may not pull images on nodes, so use `up --pull always`: %v", err)
 			} else if err != nil {
 				failures = errors.Join(failures, fmt.Errorf("%s: %v", unit.Name, err))

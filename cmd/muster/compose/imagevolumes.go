@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
 	"muster/isolate/image/format"
 	"muster/node/frameworks/app"
@@ -157,7 +158,7 @@ func (u *update) deployedImageVolumes(unit *translate.Unit, failure error) ([]st
 		paths, failure, known = found.Volumes, err, err == nil
 	}
 	// Services on the nodes of earlier releases, which inspect no images, must remain updatable.
-	unsupported := hasStatus(failure, http.StatusNotFound) || hasStatus(failure, http.StatusMethodNotAllowed)
+	unsupported := cli.HasStatus(failure, http.StatusNotFound, http.StatusMethodNotAllowed)
 	switch {
 	case known && changed:
 		return append(paths, translate.UnknownImageVolumes), nil

@@ -129,7 +129,7 @@ func inspectionSupported(failure error) bool {
 	return !slices.ContainsFunc([]int{
 		http.StatusUnauthorized, http.StatusForbidden,
 		http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented,
-	}, func(code int) bool { return hasStatus(failure, code) })
+	}, func(code int) bool { return cli.HasStatus(failure, code) })
 }
 
 // checkUninspected rejects a new service or a new image whose inspection has failed. A later pull could succeed, and

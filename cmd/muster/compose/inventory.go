@@ -66,7 +66,7 @@ func (i *inventory) refresh(ctx context.Context, nodes *client.Client) error {
 	i.sets, i.listed = sets.Volumes, apitypes.NodeResponses[apitypes.NodeVolumes]{}
 	query := url.Values{"group": {i.group}, "directories": {"true"}}
 	err := nodes.GetJSON(ctx, cli.NodePath(apitypes.VolumesPath, "*", query), &i.listed)
-	if hasStatus(err, http.StatusNotFound) || hasStatus(err, http.StatusForbidden) {
+	if cli.HasStatus(err, http.StatusNotFound, http.StatusForbidden) {
 		return nil // an earlier release: all disks count as unlisted
 	}
 	return err

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
 	"muster/node/client"
 	"muster/node/frameworks/jobs"
@@ -126,7 +127,7 @@ func startJob(ctx context.Context, nodes *client.Client, id string) error {
 // deleteJob deletes a job, if it exists, and stops its runs.
 func deleteJob(ctx context.Context, nodes *client.Client, id string) error {
 	err := nodes.SendJSON(ctx, http.MethodDelete, "/v1/jobs/"+id+"?stopCurrentJobRuns=true", nil, nil)
-	if hasStatus(err, http.StatusNotFound) {
+	if cli.HasStatus(err, http.StatusNotFound) {
 		return nil
 	}
 	return err

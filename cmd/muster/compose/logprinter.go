@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/logmerge"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
@@ -91,7 +92,8 @@ func (p *logPrinter) followAll(project string, names []string) error {
 	var replicas [][]logSource
 	var known map[string]string
 	var busy sync.Map // of replicas that are being read; an unresponsive node must not delay the others
-	return poll(p.cmd.Context(), func() (bool, error) {
+	wait := cli.Wait{MaxOutage: cli.Forever}
+	return wait.Await(p.cmd.Context(), func() (bool, error) {
 		d, err := fetchDeployed(p.cmd.Context(), p.nodes, project)
 		if err != nil {
 			return false, err
@@ -158,7 +160,7 @@ func (p *logPrinter) read(s logSource, tail int, emit func(logmerge.Line) error)
 	if err != nil && s.log.done { // its sandbox has been deleted, or its node is lost
 		err = p.readKeptOutput(s, emit, err)
 	}
-	if err == nil || hasStatus(err, http.StatusNotFound) { // a task that is starting has no files yet
+	if err == nil || cli.HasStatus(err, http.StatusNotFound) { // a task that is starting has no files yet
 		return nil
 	}
 	return fmt.Errorf("%s: %w", s.prefix, err)

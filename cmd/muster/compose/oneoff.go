@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/node/client"
 	"muster/offers/composelabel"
 )
@@ -40,7 +41,7 @@ func removeOneOffs(c *cobra.Command, nodes *client.Client, d *deployed) error {
 	for id := range d.oneOffs.summary() {
 		one := d.oneOffs.where(func(other string, _ map[string]string) bool { return other == id })
 		err := remove(redirected(c, c.OutOrStdout()), nodes, one, false)
-		if err != nil && !hasStatus(err, http.StatusNotFound) { // its own client may have deleted it
+		if err != nil && !cli.HasStatus(err, http.StatusNotFound) { // its own client may have deleted it
 			return err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/storage"
 	"muster/cmd/muster/compose/translate"
 	"muster/node/frameworks/services/marathon"
@@ -116,7 +117,7 @@ func (u *update) fetchOtherProjects() (map[string]*otherProject, error) {
 				p := project(cmp.Or(v.Project, owners[group], group[1:]))
 				p.record.Volumes, p.record.Vacated = append(p.record.Volumes, v), record.Vacated
 			}
-		} else if group != u.project.Group && !hasStatus(err, http.StatusForbidden) {
+		} else if group != u.project.Group && !cli.HasStatus(err, http.StatusForbidden) {
 			warnf(u.cmd, "cannot check whether the project %s has volumes of this one: %v", group[1:], err)
 		}
 	}

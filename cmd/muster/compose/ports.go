@@ -96,14 +96,15 @@ func (u *update) awaitPorts(t target, a *marathon.App) (ports []portstatus.Port)
 	ctx, cancel := context.WithTimeout(u.cmd.Context(), nodeTimeout)
 	defer cancel()
 	servicePath := cli.NodePath(diagnose.ServicesPath, string(t.Peer), url.Values{"name": {netmap.ServiceName(a.ID)}})
-	_ = poll(ctx, func() (bool, error) { // the check is best effort: `muster network` reports the same problems
+	// The check is best effort: `muster network` reports the same problems.
+	_ = cli.Retry(ctx, nodeTimeout, func() (bool, error) {
 		status, err := networkStatus(ctx, u.nodes, t)
 		var list diagnose.ServiceList
 		if err == nil {
 			ports, err = status.Published, u.nodes.GetJSON(ctx, servicePath, &list)
 		}
 		if len(list.Services) == 0 {
-			return false, err
+			return err == nil || cli.IsOutage(err), err
 		}
 		hasInstance := slices.ContainsFunc(list.Services[0].Backends, func(b diagnose.Backend) bool {
 			return string(b.Node) == string(t.Peer)
@@ -112,7 +113,7 @@ func (u *update) awaitPorts(t target, a *marathon.App) (ports []portstatus.Port)
 			hasAddress := p.Address == "" || strings.HasPrefix(p.Address, "127.")
 			return hasAddress && (p.Nodes != app.InstanceNodes || hasInstance) && portIndex(ports, a, p) < 0
 		})
-		return !pending && list.Services[0].Ready > 0, err
+		return pending || list.Services[0].Ready == 0, err
 	})
 	return ports
 }

@@ -7,6 +7,7 @@ import (
 	"path"
 	"strings"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
 	"muster/node/apitypes"
 	"muster/node/client"
@@ -29,7 +30,7 @@ func (p *projectFiles) splitName() (parent, name string) {
 // projects of a user who is limited to a group are below that group.
 func (p *projectFiles) qualify(ctx context.Context, nodes *client.Client, name string) (string, error) {
 	var who users.Identity
-	if err := nodes.GetJSON(ctx, users.WhoamiPath, &who); err != nil && !hasStatus(err, http.StatusNotFound) {
+	if err := nodes.GetJSON(ctx, users.WhoamiPath, &who); err != nil && !cli.HasStatus(err, http.StatusNotFound) {
 		return "", err
 	}
 	parent, _ := p.splitName()

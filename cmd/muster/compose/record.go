@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/storage"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/secret"
@@ -45,7 +46,7 @@ func OwnsConfig(name string, labels []map[string]string) bool {
 func fetchRecord(ctx context.Context, nodes *client.Client, name string) (*recordConfig, error) {
 	var status catalog.Status
 	switch err := nodes.GetJSON(ctx, catalog.Config.Path()+name, &status); {
-	case hasStatus(err, http.StatusNotFound), hasStatus(err, http.StatusForbidden), hasStatus(err, http.StatusLocked):
+	case cli.HasStatus(err, http.StatusNotFound), cli.HasStatus(err, http.StatusForbidden), cli.HasStatus(err, http.StatusLocked):
 		return missingRecord(ctx, nodes, name, err)
 	case err != nil:
 		return nil, fmt.Errorf("read the list of the project's volumes from config %s: %w\nIf it is lost, "+
@@ -59,12 +60,12 @@ func fetchRecord(ctx context.Context, nodes *client.Client, name string) (*recor
 // missingRecord describes a record whose request has failed with the given cause.
 func missingRecord(ctx context.Context, nodes *client.Client, name string, cause error) (*recordConfig, error) {
 	var list catalog.List
-	if err := nodes.GetJSON(ctx, catalog.Config.Path(), &list); err != nil && !hasStatus(err, http.StatusNotFound) {
+	if err := nodes.GetJSON(ctx, catalog.Config.Path(), &list); err != nil && !cli.HasStatus(err, http.StatusNotFound) {
 		return nil, fmt.Errorf("read the list of the project's volumes: %w", err)
 	}
 	c := &recordConfig{name: name}
 	switch {
-	case !hasStatus(cause, http.StatusNotFound):
+	case !cli.HasStatus(cause, http.StatusNotFound):
 		c.unavailable = cause
 		c.hidden = slices.ContainsFunc(list.Items, func(item catalog.Status) bool { return item.Name == name })
 	case list.Locked:

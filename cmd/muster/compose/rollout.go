@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/service"
@@ -49,7 +50,7 @@ func (r *rollout) run(ctx context.Context) (state *deployed, err error) {
 	if err := r.createServices(ctx); err != nil {
 		return nil, err
 	}
-	err = poll(ctx, func() (done bool, err error) {
+	err = cli.Await(ctx, func() (done bool, err error) {
 		if state, err = fetchDeployed(ctx, r.nodes, r.project.Name); err != nil {
 			return false, err
 		}
@@ -253,7 +254,7 @@ func (r *rollout) handleFailure(ctx context.Context, s *step, a *marathon.App) e
 	err := fmt.Errorf("%s failed: %s", s.Name, s.reason)
 	if s.RollBack && s.deployment != "" && r.current.service(s.ID) != nil {
 		undo := r.nodes.SendJSON(ctx, http.MethodDelete, "/v2/deployments/"+s.deployment, nil, nil)
-		if hasStatus(undo, http.StatusNotFound) { // the instances failed after the deployment had finished
+		if cli.HasStatus(undo, http.StatusNotFound) { // the instances failed after the deployment had finished
 			undo = updateService(ctx, r.nodes, s.ID, map[string]any{"version": r.current.service(s.ID).Version})
 		}
 		if undo != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/deffile"
 	"muster/cmd/muster/output"
@@ -92,7 +93,7 @@ func (r *oneOffRun) cleanUp(undo func(*cobra.Command, *deployed) error) {
 	defer cancel()
 	c := redirected(r.cmd, r.cmd.OutOrStdout())
 	c.SetContext(ctx)
-	err := poll(ctx, func() (bool, error) {
+	err := cli.Await(ctx, func() (bool, error) {
 		d, err := fetchDeployed(ctx, r.nodes, r.project.Name)
 		if err != nil {
 			return false, err
@@ -180,7 +181,7 @@ func stillRuns(a *marathon.App, unit *translate.Unit) bool {
 // awaitContainer returns the first container of a unit when it has started.
 func (r *oneOffRun) awaitContainer(unit *translate.Unit) (found container, err error) {
 	progress, since := &step{Unit: &translate.Unit{Kind: unit.Kind}}, time.Now()
-	err = poll(r.cmd.Context(), func() (bool, error) {
+	err = cli.Await(r.cmd.Context(), func() (bool, error) {
 		d, err := fetchDeployed(r.cmd.Context(), r.nodes, r.project.Name)
 		if err != nil {
 			return false, err

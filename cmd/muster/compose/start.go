@@ -10,6 +10,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/service"
@@ -128,7 +129,7 @@ func startMissing(ctx context.Context, nodes *client.Client, a *marathon.App) er
 		return nil
 	}
 	err := nodes.SendJSON(ctx, http.MethodDelete, fmt.Sprintf("/v2/queue%s/delay?exited=%t", a.ID, len(a.Exited) > 0), nil, nil)
-	if hasStatus(err, http.StatusNotFound) { // none is missing
+	if cli.HasStatus(err, http.StatusNotFound) { // none is missing
 		return nil
 	}
 	return err
@@ -156,7 +157,7 @@ func (s *selection) awaitStarted(before *marathon.App, replaced bool) error {
 		}
 	}
 	progress, reported := newStartStep(before, condition), false
-	return poll(s.cmd.Context(), func() (bool, error) {
+	return cli.Await(s.cmd.Context(), func() (bool, error) {
 		if err := s.refresh(); err != nil {
 			return false, err
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/allow"
 	"muster/cmd/muster/compose/localdata"
 	"muster/cmd/muster/compose/storage"
@@ -93,7 +94,7 @@ func prepareUpdate(
 	}
 	in.Deployed, in.Undisturbed, in.ImageVolumes = u.current.summary(), u.current.mayLackVolumes(), map[string][]string{}
 	in.Stored = func(kind catalog.Kind, name string) bool { // later requests report any other error
-		return !hasStatus(nodes.GetJSON(c.Context(), kind.Path()+(&url.URL{Path: name}).String(), nil), http.StatusNotFound)
+		return !cli.HasStatus(nodes.GetJSON(c.Context(), kind.Path()+(&url.URL{Path: name}).String(), nil), http.StatusNotFound)
 	}
 	if len(u.inventory.outdated) > 0 {
 		in.Edition = translate.Edition1

@@ -18,7 +18,6 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/settings"
-	"muster/isolate/backoff"
 	"muster/node"
 	"muster/node/apitypes"
 	"muster/node/client"
@@ -30,7 +29,6 @@ import (
 const (
 	serviceUnit  = "muster.service"
 	readyTimeout = 2 * time.Minute
-	readyPoll    = 100 * time.Millisecond
 )
 
 func addStartFlag(c *cobra.Command, start *bool) {
@@ -83,17 +81,16 @@ func startService(c *cobra.Command, cfg config.Config) error {
 	// systemctl returns as soon as the process exists, even if it then fails.
 	ctx, cancel := context.WithTimeout(c.Context(), readyTimeout)
 	defer cancel()
-	for {
-		err := checkReady(ctx, cfg)
-		if err == nil {
-			output.Notef(c, "The daemon is running, and starts at every boot.")
-			return nil
-		}
-		if !backoff.Sleep(ctx, readyPoll) {
-			return fmt.Errorf("%s is a member, but its daemon is not ready: %w\nsystemd keeps trying: see "+
-				"`journalctl -u muster` and `muster doctor`", cfg.Name, err)
-		}
+	var notReady error
+	if cli.Retry(ctx, readyTimeout, func() (bool, error) {
+		notReady = checkReady(ctx, cfg)
+		return notReady != nil, notReady
+	}) != nil {
+		return fmt.Errorf("%s is a member, but its daemon is not ready: %w\nsystemd keeps trying: see "+
+			"`journalctl -u muster` and `muster doctor`", cfg.Name, notReady)
 	}
+	output.Notef(c, "The daemon is running, and starts at every boot.")
+	return nil
 }
 
 // checkReady returns nil if the node's daemon knows a leader and has a TLS certificate.
@@ -118,7 +115,7 @@ func checkReady(ctx context.Context, cfg config.Config) error {
 		return errors.New("it knows no leader")
 	}
 	_, err = cli.DownloadCAs(ctx, nodes)
-	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusNotFound {
+	if cli.HasStatus(err, http.StatusNotFound) {
 		return nil // the certificate is from the setting tls_cert
 	}
 	return err

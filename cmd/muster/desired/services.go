@@ -150,14 +150,13 @@ func (s serviceStore) deploy(method string, query url.Values, body any) error {
 	if err := s.send(method, "/v2/apps", query, body, &d); err != nil || s.detach {
 		return err
 	}
-	return service.NewWatcher(s.cmd, s.nodes).Follow(d.DeploymentID, d.Version, query["id"], s.pruned)
+	return service.Follow(s.cmd, s.nodes, d.DeploymentID, d.Version, query["id"], s.pruned)
 }
 
 // awaitDeployments waits for the deployments of the directory's services that a config or an earlier command has
 // started. It reports whether one remains, as it does while canaries await their promotion.
 func (s *session) awaitDeployments(p *plan) (unfinished bool, err error) {
-	w := service.NewWatcher(s.cmd, s.nodes)
-	initial, err := s.listDeployments(w, p)
+	initial, err := s.listDeployments(p)
 	if err != nil {
 		return false, err
 	}
@@ -166,21 +165,21 @@ func (s *session) awaitDeployments(p *plan) (unfinished bool, err error) {
 		if !slices.ContainsFunc(running, func(other marathon.Deployment) bool { return other.ID == d.ID }) {
 			continue
 		}
-		if err := w.Follow(d.ID, d.Version, nil, s.pruned); err != nil {
+		if err := service.Follow(s.cmd, s.nodes, d.ID, d.Version, nil, s.pruned); err != nil {
 			return true, err
 		}
-		if running, err = s.listDeployments(w, p); err != nil {
+		if running, err = s.listDeployments(p); err != nil {
 			return true, err
 		}
 	}
 	return len(running) > 0, nil
 }
 
-func (s *session) listDeployments(w *service.Watcher, p *plan) ([]marathon.Deployment, error) {
-	list, err := w.Deployments()
+func (s *session) listDeployments(p *plan) ([]marathon.Deployment, error) {
+	list, err := service.Deployments(s.cmd, s.nodes, s.pruned)
 	defined := func(id string) bool { return p.defined["service "+id] }
 	return slices.DeleteFunc(list, func(d marathon.Deployment) bool {
-		return !slices.ContainsFunc(slices.Concat(d.AffectedApps, d.AffectedPods), defined) || w.WaitsOnlyFor(d, s.pruned)
+		return !slices.ContainsFunc(slices.Concat(d.AffectedApps, d.AffectedPods), defined)
 	}), err
 }
 

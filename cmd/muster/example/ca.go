@@ -1,7 +1,6 @@
 package example
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -20,7 +19,7 @@ func saveForCluster(c *cobra.Command, nodes *client.Client, v variant, dir strin
 		return v.save(dir)
 	}
 	ca, err := cli.DownloadCAs(c.Context(), nodes)
-	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusNotFound {
+	if cli.HasStatus(err, http.StatusNotFound) {
 		output.Notef(c, "muster: warning: the node has its own certificate (tls_cert): export the example, add the "+
 			"certificate's CA as %s, and set MUSTER_API in the job's env to a name that it covers", v.caFile)
 		return v.save(dir)

@@ -78,7 +78,7 @@ func expire(c *cobra.Command, nodes *client.Client, target string, o expireOptio
 		query.Set("dryRun", "true")
 	}
 	err := nodes.SendJSON(c.Context(), http.MethodPost, apitypes.ExpireImagesPath+"?"+query.Encode(), nil, &r)
-	if hasStatus(err, http.StatusNotFound) {
+	if cli.HasStatus(err, http.StatusNotFound) {
 		err = errors.New("the cluster runs an earlier release that cannot expire tags: upgrade it")
 	}
 	return r, err
@@ -87,7 +87,7 @@ func expire(c *cobra.Command, nodes *client.Client, target string, o expireOptio
 // expireBeforePush frees names for a push. The push continues if the leader cannot determine which tags are in use.
 func expireBeforePush(c *cobra.Command, nodes *client.Client, name string, o expireOptions) error {
 	result, err := expire(c, nodes, name, o)
-	if hasStatus(err, http.StatusServiceUnavailable) || hasStatus(err, http.StatusConflict) {
+	if cli.HasStatus(err, http.StatusServiceUnavailable, http.StatusConflict) {
 		output.Notef(c, "muster: warning: no tags have expired: %v", err)
 		return nil
 	}
@@ -95,9 +95,4 @@ func expireBeforePush(c *cobra.Command, nodes *client.Client, name string, o exp
 		output.Notef(c, "removed %s", shortName(name))
 	}
 	return err
-}
-
-func hasStatus(err error, code int) bool {
-	status, ok := errors.AsType[*client.StatusError](err)
-	return ok && status.Code == code
 }

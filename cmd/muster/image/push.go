@@ -157,31 +157,29 @@ func push(
 	if _, err := followEvents(ctx, nodes, imagesPath+"/push?"+query.Encode(), bar); err != nil {
 		return r, err
 	}
-	for began := time.Now(); ; {
+	began := time.Now()
+	err = cli.Await(ctx, func() (bool, error) {
 		var all []apitypes.PushedImage
 		if err := nodes.GetJSON(ctx, pushedPath, &all); err != nil {
-			return r, err
+			return false, err
 		}
 		i := slices.IndexFunc(all, func(l apitypes.PushedImage) bool { return l.Name == name })
 		if i < 0 {
-			return r, fmt.Errorf("image %s was removed during the push", shortName(name))
+			return false, fmt.Errorf("image %s was removed during the push", shortName(name))
 		}
 		if r.PushedImage = all[i]; len(r.Nodes) >= r.Wanted {
-			return r, nil
+			return true, nil
 		}
 		if time.Since(began) >= timeout {
 			bar.clear()
 			output.Notef(c, "muster: warning: the image has %d of %d copies; copying continues", len(r.Nodes), r.Wanted)
-			return r, nil
+			return true, nil
 		}
 		bar.label = fmt.Sprintf("copying %s: %d of %d nodes", shortName(name), len(r.Nodes), r.Wanted)
 		bar.show(0, 0)
-		select {
-		case <-ctx.Done():
-			return r, context.Cause(ctx)
-		case <-time.After(min(100*time.Millisecond+time.Since(began)/10, 2*time.Second)):
-		}
-	}
+		return false, nil
+	})
+	return r, err
 }
 
 func blobQuery(r blob.Ref) url.Values {

@@ -1,7 +1,6 @@
 package job
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -99,19 +98,14 @@ func applyJob(c *cobra.Command, nodes *client.Client, def deffile.Definition) (a
 		return j, err
 	}
 	conflict := nodes.SendJSON(c.Context(), http.MethodPost, path, def.Fields, &j)
-	if !hasStatus(conflict, http.StatusConflict) {
+	if !cli.HasStatus(conflict, http.StatusConflict) {
 		return j, conflict
 	}
 	j.verb = "updated"
 	id := def.Fields["id"].(string) // checked by readDefinitions
 	err := nodes.SendJSON(c.Context(), http.MethodPut, path+"/"+url.PathEscape(id), def.Fields, &j)
-	if hasStatus(err, http.StatusNotFound) {
+	if cli.HasStatus(err, http.StatusNotFound) {
 		return j, conflict // the conflict was not about the job's ID
 	}
 	return j, err
-}
-
-func hasStatus(err error, code int) bool {
-	status, ok := errors.AsType[*client.StatusError](err)
-	return ok && status.Code == code
 }

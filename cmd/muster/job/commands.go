@@ -48,7 +48,7 @@ func stopRuns(c *cobra.Command, nodes *client.Client, args []string) error {
 	stopped := []string{}
 	for _, run := range runs {
 		err := nodes.SendJSON(c.Context(), http.MethodPost, jobPath(id, "runs", run, "actions", "stop"), nil, nil)
-		if all && hasStatus(err, http.StatusNotFound) {
+		if all && cli.HasStatus(err, http.StatusNotFound) {
 			continue // the run has finished in the meantime
 		}
 		if err != nil {

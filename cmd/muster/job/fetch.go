@@ -21,6 +21,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/service"
 	"muster/node/client"
@@ -41,7 +42,7 @@ func fetchCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		r, err := pollRun(c, nodes, path, follow, f.fetchNew)
+		r, err := watchRun(c, nodes, path, follow, f.fetchNew)
 		if err != nil {
 			return err
 		}
@@ -119,11 +120,11 @@ type download struct {
 // copyResults copies the files of a task that match a pattern. If there are none, the error says why.
 func (d download) copyResults(ctx context.Context, t task, pattern string) error {
 	matches, err := d.copyMatches(ctx, path.Dir(pattern), path.Base(pattern))
-	if hasStatus(err, http.StatusNotFound) {
+	if cli.HasStatus(err, http.StatusNotFound) {
 		matches, err = 0, d.agent.GetJSON(ctx, "/files/browse?path="+url.QueryEscape(d.sandbox), new([]struct{}))
 	}
 	switch {
-	case hasStatus(err, http.StatusNotFound):
+	case cli.HasStatus(err, http.StatusNotFound):
 		return fmt.Errorf("%w: run the job again, and fetch its results with --follow", sandboxDeleted(t))
 	case err == nil && matches == 0:
 		return fmt.Errorf("%s is not in its sandbox on %s: write results to $MESOS_SANDBOX", pattern, t.Host)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -28,7 +29,7 @@ func logsCommand() *cobra.Command {
 		if stderr {
 			p.file = "stderr"
 		}
-		r, err := pollRun(c, nodes, path, p.follow, p.printNew)
+		r, err := watchRun(c, nodes, path, p.follow, p.printNew)
 		if err == nil && len(p.printed) == 0 {
 			return fmt.Errorf("run %s has no such tasks (%s); `muster job show %s` lists the runs",
 				r.ID, cmp.Or(r.Message, describeItems(r.Items)), args[0])
@@ -87,12 +88,12 @@ func (p *logPrinter) printTask(all *sandboxes, t task, live, explain bool) error
 	if err == nil && !live {
 		done := make(chan struct{})
 		close(done)
-		size, err = cli.FollowOutput(p.cmd, agent, dir+"/"+p.file, p.cmd.OutOrStdout(), pollInterval, done)
+		size, err = cli.FollowOutput(p.cmd, agent, dir+"/"+p.file, p.cmd.OutOrStdout(), time.Second, done)
 	}
 	if live || explain && size == 0 && (err != nil || t.Status != jobs.Success) {
 		return tasks.PrintLog(p.cmd, all.nodes, "", t.ID, p.file, live)
 	}
-	if hasStatus(err, http.StatusNotFound) {
+	if cli.HasStatus(err, http.StatusNotFound) {
 		return sandboxDeleted(t)
 	}
 	return err

@@ -2,7 +2,6 @@ package job
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"sync"
 	"time"
@@ -15,42 +14,27 @@ import (
 	"muster/node/frameworks/jobs"
 )
 
-const (
-	pollInterval     = 250 * time.Millisecond
-	progressInterval = 2 * time.Second
-	outageLimit      = 5 * time.Minute // how long a waiting command tolerates an unavailable cluster
-)
+const progressInterval = 2 * time.Second
 
-// pollRun passes a run to handle, and with follow repeats that until the run has ended. It outlasts the failure of the
-// leader or of the connected node.
-func pollRun(
+// watchRun passes a run to handle, and with follow repeats that until the run has ended.
+func watchRun(
 	c *cobra.Command, nodes *client.Client, path string, follow bool, handle func(*client.Client, run) error,
-) (run, error) {
-	peers, answered, reported := cli.NewFailover(c, nodes), time.Now(), false
-	for {
-		var r run
-		node := peers.Current(c.Context())
-		switch err := node.GetJSON(c.Context(), path, &r); {
-		case err == nil:
-			if err := handle(node, r); err != nil || hasEnded(r.Status) || !follow {
-				return r, err
-			}
-			answered, reported = time.Now(), false
-		case !follow || !client.Temporary(err) || time.Since(answered) > outageLimit:
-			return r, err
-		default:
-			peers.Skip(node)
-			if !reported {
-				output.Notef(c, "muster: %v; retrying", cli.DescribeError(err, node))
-			}
-			reported = true
+) (r run, err error) {
+	check := func() (bool, error) {
+		r = run{}
+		err := nodes.GetJSON(c.Context(), path, &r)
+		if err == nil {
+			err = handle(nodes, r)
 		}
-		select {
-		case <-c.Context().Done():
-			return r, context.Cause(c.Context())
-		case <-time.After(pollInterval + time.Duration(len(r.Tasks))*time.Millisecond): // long lists burden the leader
-		}
+		return hasEnded(r.Status), err
 	}
+	if follow {
+		cli.UseAnyNode(c)
+		err = cli.Await(c.Context(), check)
+	} else {
+		_, err = check()
+	}
+	return r, err
 }
 
 // awaitRun shows the progress of a run, and returns an error unless it succeeds.
@@ -76,14 +60,14 @@ func followRun(c *cobra.Command, nodes *client.Client, job, id string) error {
 // followLog prints a file of each of a run's tasks, until the run has ended.
 func followLog(c *cobra.Command, nodes *client.Client, path, file string) error {
 	p := logPrinter{cmd: c, file: file, follow: true, printed: map[string]bool{}, errs: itemErrors{}}
-	_, err := pollRun(c, nodes, path, true, p.printNew)
+	_, err := watchRun(c, nodes, path, true, p.printNew)
 	return cmp.Or(err, p.errs.summary("output", nodes))
 }
 
 // showProgress prints the progress of a run to standard error, and returns the run when it has ended.
 func showProgress(c *cobra.Command, nodes *client.Client, job, id string) (run, error) {
 	shown, shownAt := "", time.Now()
-	return pollRun(c, nodes, jobPath(job, "runs", id)+"?tasks=false", true, func(_ *client.Client, r run) error {
+	return watchRun(c, nodes, jobPath(job, "runs", id)+"?tasks=false", true, func(_ *client.Client, r run) error {
 		progress := describeItems(r.Items)
 		if r.Items.Running == 0 && r.Message != "" {
 			progress += "; " + r.Message

@@ -48,7 +48,7 @@ func findAccess(c *cobra.Command, t target, st spec.Status) (a access, _ error) 
 		port = unusedPort(list)
 		a.publish = port
 	}
-	node, err := url.Parse(t.nodes.Address())
+	node, err := url.Parse(cli.CurrentAddress(c, t.nodes))
 	if err != nil {
 		return a, err
 	}

@@ -1,9 +1,7 @@
 package kubernetes
 
 import (
-	"errors"
 	"fmt"
-	"net/http"
 
 	"github.com/spf13/cobra"
 
@@ -69,9 +67,4 @@ func clusterCommand(verb, short string, run func(*cobra.Command, target) error) 
 			}
 			return run(c, t)
 		})
-}
-
-func isNotFound(err error) bool {
-	status, ok := errors.AsType[*client.StatusError](err)
-	return ok && status.Code == http.StatusNotFound
 }

@@ -90,7 +90,7 @@ func createCommand() *cobra.Command {
 
 func postCluster(c *cobra.Command, t target, def spec.CreateRequest, query string) error {
 	err := t.nodes.SendJSON(c.Context(), http.MethodPost, spec.Path+query, def, nil)
-	if isNotFound(err) {
+	if cli.HasStatus(err, http.StatusNotFound) {
 		return errors.New("this node or the leader runs a release of muster without Kubernetes: upgrade all nodes")
 	}
 	return err

@@ -3,17 +3,16 @@ package kubernetes
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
-	"muster/node/client"
 	"muster/node/frameworks/kubernetes/spec"
 )
-
-const pollInterval = 250 * time.Millisecond
 
 // deleted is the state that the CLI reports for a cluster that no longer exists.
 const deleted spec.State = "deleted"
@@ -39,36 +38,31 @@ func (w *waiter) followAndReport(c *cobra.Command, t target) error {
 }
 
 // follow prints the progress until the change is complete. It continues through a leader election.
-func (w *waiter) follow(c *cobra.Command, t target) (spec.Status, error) {
+func (w *waiter) follow(c *cobra.Command, t target) (st spec.Status, err error) {
 	ctx, cancel := context.WithTimeoutCause(c.Context(), w.timeout, fmt.Errorf("timed out after %v", w.timeout))
 	defer cancel()
 	var shown []string
-	for began := time.Now(); ; {
-		st, err := t.status(c)
-		lines := progress(st)
-		switch {
-		case w.deleting && isNotFound(err):
-			return spec.Status{Cluster: spec.Cluster{Name: t.name}, State: deleted}, nil
-		case client.Temporary(err):
-			lines = []string{err.Error()}
-		case err != nil || w.detach:
-			return st, err
+	began := time.Now()
+	err = cli.Await(ctx, func() (done bool, err error) {
+		if st, err = t.status(c); w.deleting && cli.HasStatus(err, http.StatusNotFound) {
+			st = spec.Status{Cluster: spec.Cluster{Name: t.name}, State: deleted}
+			return true, nil
+		} else if err != nil || w.detach {
+			return true, err
 		}
+		lines := progress(st)
 		for _, line := range lines {
 			if !slices.Contains(shown, line) {
 				output.Fprintf(c.ErrOrStderr(), "%4.0fs  %s\n", time.Since(began).Seconds(), line)
 			}
 		}
 		shown = lines
-		if err := crashLoop(t, st); err != nil || st.State == spec.Ready || st.Deployed {
-			return st, err
-		}
-		select {
-		case <-time.After(pollInterval):
-		case <-ctx.Done():
-			return st, fmt.Errorf("%w; the change continues: see `%s`", context.Cause(ctx), t.commandLine("status"))
-		}
+		return st.State == spec.Ready || st.Deployed, crashLoop(t, st)
+	})
+	if err != nil && ctx.Err() != nil {
+		return st, fmt.Errorf("%w; the change continues: see `%s`", err, t.commandLine("status"))
 	}
+	return st, err
 }
 
 // crashLoop returns an error if a component cannot start with the requested image.

@@ -24,6 +24,7 @@ func Command() *cobra.Command {
 		if runtime.GOOS == "windows" {
 			return errors.New("the proxy cannot identify its clients on Windows: run it and the framework in WSL")
 		}
+		cli.UseAnyNode(c)
 		if _, err := nodes.Get(c.Context(), master.Call_GET_VERSION); err != nil {
 			return err
 		}
@@ -32,7 +33,7 @@ func Command() *cobra.Command {
 			return fmt.Errorf("%w: choose another port with --port", err)
 		}
 		report := func(err error) { output.Notef(c, "muster: %v", err) }
-		server := &http.Server{Handler: guard(newForwarder(cli.NewFailover(c, nodes), report), report)}
+		server := &http.Server{Handler: guard(newForwarder(c, nodes, report), report)}
 		server.ReadHeaderTimeout, server.ErrorLog = time.Minute, silentLog
 		defer context.AfterFunc(c.Context(), func() { _ = server.Close() })() // Serve reports the listener's errors
 		output.Fprintf(c.OutOrStdout(), "Serving the Mesos API at %s, for your programs only\n", l.Addr())

@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/cmd/muster/cli"
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/offers/mesos"
@@ -57,40 +58,36 @@ const (
 	ReconnectTimeout = 10 * time.Second
 	// gossipTimeout is how long to wait for other nodes to learn a node's agent ID.
 	gossipTimeout = 5 * time.Second
-	pollInterval  = 200 * time.Millisecond
 )
 
 // Agent returns the agent that text selects, using the rules of apitypes.ResolveNode. An unknown full agent ID is
 // accepted unchanged, because the agent's node may no longer be known.
-func Agent(ctx context.Context, nodes *client.Client, text string) (Target, error) {
-	for deadline := time.Now().Add(gossipTimeout); ; {
+func Agent(ctx context.Context, nodes *client.Client, text string) (t Target, err error) {
+	err = cli.Retry(ctx, gossipTimeout, func() (bool, error) {
 		list, bare, err := agents(ctx, nodes)
 		if err != nil {
-			return Target{}, err
+			return false, err
 		}
-		t, err := apitypes.ResolveNode(list, Target.Identifiers, text)
+		t, err = apitypes.ResolveNode(list, Target.Identifiers, text)
 		var none *apitypes.NameError
 		if !errors.As(err, &none) || none.Several {
-			return t, err
+			return false, err
 		}
-		switch n, other := apitypes.ResolveNode(bare, apitypes.NodeView.Identifiers, text); {
+		n, other := apitypes.ResolveNode(bare, apitypes.NodeView.Identifiers, text)
+		switch {
 		case other != nil:
-			return findAbsentAgent(ctx, nodes, text, err)
+			t, err = findAbsentAgent(ctx, nodes, text, err)
+			return false, err
 		case n.Hostname == "" && !n.Alive:
-			return Target{}, fmt.Errorf("node %s is unresponsive and has no agent: if it is lost, run `muster node rm %s`",
+			return false, fmt.Errorf("node %s is unresponsive and has no agent: if it is lost, run `muster node rm %s`",
 				n.Name, n.Peer)
 		case n.Hostname == "":
-			return Target{}, fmt.Errorf("cannot find the agent of node %s because the queried node runs an older version: use the agent's host name or ID from `muster node agents`", n.Name)
-		case n.Role == "gateway" || time.Now().After(deadline):
-			return Target{}, fmt.Errorf("node %s has no agent: it does not run tasks, or has not registered yet",
-				n.Identifiers())
+			return false, fmt.Errorf("cannot find the agent of node %s because the queried node runs an older version: use the agent's host name or ID from `muster node agents`", n.Name)
 		}
-		select {
-		case <-time.After(pollInterval):
-		case <-ctx.Done():
-			return Target{}, context.Cause(ctx)
-		}
-	}
+		return n.Role != "gateway", fmt.Errorf("node %s has no agent: it does not run tasks, or has not registered yet",
+			n.Identifiers())
+	})
+	return t, err
 }
 
 // findAbsentAgent looks up an agent in the replicated state, which still lists agents whose nodes have been
@@ -158,7 +155,7 @@ func agents(ctx context.Context, nodes *client.Client) (out []Target, bare []api
 // Nodes returns the members of the cluster. It returns an empty view if the server does not have this endpoint.
 func Nodes(ctx context.Context, nodes *client.Client) (view apitypes.NodesView, err error) {
 	err = nodes.GetJSON(ctx, "/muster/v1/nodes", &view)
-	if status := (*client.StatusError)(nil); errors.As(err, &status) && status.Code == http.StatusNotFound {
+	if cli.HasStatus(err, http.StatusNotFound) {
 		err = nil
 	}
 	return view, err

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -19,21 +18,14 @@ import (
 
 // AgentClient returns a client for the AgentClient of the agent with the given ID. Requests are proxied through the
 // connected node. If an older version does not support proxying, the client connects to the agent's address directly.
-func AgentClient(c *cobra.Command, nodes *client.Client, id string) (*client.Client, error) {
-	for deadline := time.Now().Add(gossipTimeout); ; {
-		agent, err := tryAgentAPI(c, nodes, id)
-		if err != nil || agent != nil {
-			return agent, err
+func AgentClient(c *cobra.Command, nodes *client.Client, id string) (agent *client.Client, err error) {
+	err = cli.Retry(c.Context(), gossipTimeout, func() (again bool, err error) {
+		if agent, err = tryAgentAPI(c, nodes, id); err != nil || agent != nil {
+			return false, err
 		}
-		if time.Now().After(deadline) {
-			return nil, fmt.Errorf("cannot reach agent %s: it is not registered, and no known node runs it", id)
-		}
-		select {
-		case <-time.After(pollInterval):
-		case <-c.Context().Done():
-			return nil, context.Cause(c.Context())
-		}
-	}
+		return true, fmt.Errorf("cannot reach agent %s: it is not registered, and no known node runs it", id)
+	})
+	return agent, err
 }
 
 // AgentClientIn is like AgentClient, but lists the nodes again only if view does not lead to the agent.
@@ -106,8 +98,7 @@ func CheckResponsive(ctx context.Context, agent *client.Client) error {
 // proxyUnsupported reports whether err means that agent calls cannot be proxied, because one of the two nodes involved
 // runs an older version.
 func proxyUnsupported(err error) bool {
-	status, ok := errors.AsType[*client.StatusError](err)
-	return ok && (status.Code == http.StatusNotFound || status.Code == http.StatusNotImplemented)
+	return cli.HasStatus(err, http.StatusNotFound, http.StatusNotImplemented)
 }
 
 // ExplainMissingRoute replaces the error of a node that does not have the requested route of the agent API.

@@ -1,7 +1,6 @@
 package resolve
 
 import (
-	"errors"
 	"net"
 	"net/http"
 	"strings"
@@ -55,16 +54,14 @@ func AgentStates(c *cobra.Command, nodes *client.Client, view apitypes.NodesView
 		return unknown, nil
 	}
 	r, err := nodes.Get(c.Context(), master.Call_GET_AGENTS)
-	var status *client.StatusError
-	if errors.As(err, &status) && status.Code == http.StatusServiceUnavailable {
+	if cli.HasStatus(err, http.StatusServiceUnavailable) {
 		return unknown, nil
 	}
 	if err != nil {
 		return nil, err
 	}
 	m, err := nodes.Get(c.Context(), master.Call_GET_MAINTENANCE_STATUS)
-	forbidden := errors.As(err, &status) && status.Code == http.StatusForbidden // to users that are limited to a group
-	if err != nil && !forbidden {
+	if err != nil && !cli.HasStatus(err, http.StatusForbidden) { // as for users that are limited to a group
 		return nil, err
 	}
 	states := map[string]string{}

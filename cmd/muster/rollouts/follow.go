@@ -2,7 +2,6 @@ package rollouts
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -20,7 +19,6 @@ import (
 )
 
 const (
-	pollInterval = 500 * time.Millisecond
 	// maxOutage is how long the contacted node may be unavailable, because the rollout restarts it too.
 	maxOutage = 15 * time.Minute
 	// maxFollowedPause is the longest pause between waves that a command waits for.
@@ -36,7 +34,7 @@ func (s Subject) Follow(c *cobra.Command, nodes *client.Client) error {
 func (s Subject) showOrFollow(c *cobra.Command, nodes *client.Client, wait bool) error {
 	r, err := s.Load(c, nodes)
 	if err != nil && c.Name() != "status" {
-		r, nodes, err = s.poll(c, nodes)
+		r, err = s.awaitReport(c, nodes, func(Report) bool { return true })
 	}
 	if err != nil {
 		return err
@@ -45,9 +43,16 @@ func (s Subject) showOrFollow(c *cobra.Command, nodes *client.Client, wait bool)
 		return r.Show(c)
 	}
 	printed := map[string]string{}
-	for printChanges(c, r.Rollout, printed); isWorthWaiting(r.Rollout); printChanges(c, r.Rollout, printed) {
-		var next Report
-		if next, nodes, err = s.poll(c, nodes); err != nil {
+	if printChanges(c, r.Rollout, printed); isWorthWaiting(r.Rollout) {
+		next, err := s.awaitReport(c, nodes, func(next Report) bool {
+			if !next.Started.Equal(r.Started) {
+				return true
+			}
+			r = next
+			printChanges(c, r.Rollout, printed)
+			return !isWorthWaiting(r.Rollout)
+		})
+		if err != nil {
 			return err
 		}
 		if next.State == waves.None && c.Name() == string(waves.Rollback) {
@@ -60,7 +65,6 @@ func (s Subject) showOrFollow(c *cobra.Command, nodes *client.Client, wait bool)
 		if !next.Started.Equal(r.Started) {
 			return fmt.Errorf("the %s was canceled or replaced", s.Kind)
 		}
-		r = next
 	}
 	if err := r.show(c, true); err != nil || !isStuck(c, r.Rollout) {
 		return err
@@ -86,22 +90,19 @@ func isWorthWaiting(r waves.Rollout) bool {
 		r.State == waves.BetweenWaves && r.Policy.Pause <= maxFollowedPause.Seconds()
 }
 
-// poll returns the next report, and the node that has sent it.
-func (s Subject) poll(c *cobra.Command, nodes *client.Client) (r Report, _ *client.Client, err error) {
-	for began := time.Now(); time.Since(began) < maxOutage && c.Context().Err() == nil; {
-		select {
-		case <-c.Context().Done():
-		case <-time.After(pollInterval):
-		}
-		if r, err = s.Load(c, nodes); err == nil {
-			return r, nodes, nil
-		}
-		if e, ok := errors.AsType[*client.StatusError](err); ok && (e.Code == http.StatusUnauthorized || e.Code == http.StatusForbidden) {
-			break
-		}
-		nodes = cli.Reconnect(c, nodes)
+// awaitReport returns the first report that is final. It tolerates most errors, because the rollout may replace the
+// leader with another release.
+func (s Subject) awaitReport(c *cobra.Command, nodes *client.Client, isFinal func(Report) bool) (r Report, err error) {
+	wait := cli.Wait{Interval: 500 * time.Millisecond, MaxOutage: maxOutage, Tolerate: func(err error) bool {
+		return !cli.HasStatus(err, http.StatusUnauthorized, http.StatusForbidden)
+	}}
+	if err := wait.Await(c.Context(), func() (done bool, err error) {
+		r, err = s.Load(c, nodes)
+		return err == nil && isFinal(r), err
+	}); err != nil {
+		return r, fmt.Errorf("%w; the rollout continues: see `%s status`", err, s.Kind.Command())
 	}
-	return r, nodes, fmt.Errorf("%w; the rollout continues: see `%s status`", cmp.Or(context.Cause(c.Context()), err), s.Kind.Command())
+	return r, nil
 }
 
 // printChanges prints the lines that differ from those in printed, which it updates.

@@ -355,8 +355,7 @@ func (a *archiveFile) upload(nodes *client.Client, m marathon.Move) error {
 	if readErr := body.finish(); readErr != nil {
 		return readErr
 	}
-	if status, ok := errors.AsType[*client.StatusError](err); ok &&
-		(status.Code == http.StatusUnauthorized || status.Code == http.StatusForbidden) {
+	if cli.HasStatus(err, http.StatusUnauthorized, http.StatusForbidden) {
 		return err
 	}
 	return nil // after any other error, the state of the restore shows whether to try again

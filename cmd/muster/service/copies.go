@@ -70,7 +70,7 @@ func getCopies(c *cobra.Command, nodes *client.Client, service string) ([]volume
 	}
 	var stored []mover.StoredBackup
 	switch a, err := getApp(c, nodes, service); {
-	case err != nil && (len(sets)+len(onNodes) == 0 || isOutage(err)):
+	case err != nil && (len(sets)+len(onNodes) == 0 || cli.IsOutage(err)):
 		return nil, err
 	case err == nil && !a.IsResident() && len(sets)+len(onNodes) == 0:
 		return nil, fmt.Errorf("%s has no persistent volumes: `muster volume list` shows the other kinds", service)

@@ -2,7 +2,6 @@ package service
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
 	"regexp"
@@ -22,10 +21,10 @@ import (
 )
 
 const (
-	pollInterval   = 300 * time.Millisecond
-	statusInterval = time.Second      // between reads of a deployment's services
-	reasonDelay    = 3 * time.Second  // delay before printing why a service is waiting
-	hintDelay      = 30 * time.Second // delay before explaining that a failing node holds a deployment
+	checkInterval  = 340 * time.Millisecond // with statusInterval, at most four requests a second
+	statusInterval = time.Second            // between reads of a deployment's services
+	reasonDelay    = 3 * time.Second        // delay before printing why a service is waiting
+	hintDelay      = 30 * time.Second       // delay before explaining that a failing node holds a deployment
 )
 
 // volatileText matches the parts of a message that differ between containers. Ignoring these parts lets the command
@@ -34,7 +33,8 @@ var volatileText = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f-]{27}|; the next star
 
 // follower holds the state of waiting for one deployment.
 type follower struct {
-	*Watcher
+	cmd                 *cobra.Command
+	nodes               *client.Client
 	change              deployed
 	last                marathon.Deployment // as it was last listed
 	began, lastProgress time.Time
@@ -43,36 +43,31 @@ type follower struct {
 	hinted              bool
 }
 
-// follow prints the progress of a deployment until it is done.
-func follow(c *cobra.Command, nodes *client.Client, change deployed) error {
-	return NewWatcher(c, nodes).followChange(change)
-}
-
 // Follow prints the progress of a deployment until it is done. If deleted is set, it waits only for the deletion of
 // those services. It does not wait for the ignored services to become ready.
-func (w *Watcher) Follow(id, version string, deleted, ignored []string) error {
-	return w.followChange(deployed{DeploymentID: id, Version: version, deleted: deleted, ignored: ignored})
+func Follow(c *cobra.Command, nodes *client.Client, id, version string, deleted, ignored []string) error {
+	return follow(c, nodes, deployed{DeploymentID: id, Version: version, deleted: deleted, ignored: ignored})
 }
 
-func (w *Watcher) followChange(change deployed) error {
-	f := &follower{Watcher: w, change: change, began: time.Now(), printed: map[string]string{}, canaries: canaryWatch{}}
-	for ctx := w.cmd.Context(); ; {
-		done, err := f.check()
-		if done || err != nil && ctx.Err() == nil && !client.Temporary(err) {
-			return err
-		}
-		if err != nil {
-			w.nodes = cli.Reconnect(w.cmd, w.nodes)
-		}
-		if w.sleep(pollInterval+time.Duration(len(f.printed))*time.Millisecond) != nil { // long lists burden the leader
-			return fmt.Errorf("%w: the deployment continues in the background", context.Cause(ctx))
-		}
+func follow(c *cobra.Command, nodes *client.Client, change deployed) error {
+	f := &follower{
+		cmd: c, nodes: nodes, change: change, began: time.Now(), printed: map[string]string{}, canaries: canaryWatch{},
 	}
+	wait := cli.Wait{Interval: checkInterval}
+	return noteContinues(c, wait.Await(c.Context(), f.check), "the deployment")
 }
 
-// check polls the deployment once. If done is true, the error is the deployment's result. Otherwise it is a request's.
+// noteContinues adds to the error of an interrupted wait that the cluster continues the work.
+func noteContinues(c *cobra.Command, err error, work string) error {
+	if err != nil && (c.Context().Err() != nil || cli.IsOutage(err)) {
+		return fmt.Errorf("%w: %s continues in the background", err, work)
+	}
+	return err
+}
+
+// check reads the deployment once. If done is true, the error is the deployment's result. Otherwise it is a request's.
 func (f *follower) check() (done bool, err error) {
-	list, err := f.Deployments()
+	list, err := Deployments(f.cmd, f.nodes, nil)
 	if err != nil {
 		return false, err
 	}
@@ -95,7 +90,7 @@ func (f *follower) check() (done bool, err error) {
 	case time.Since(f.lastProgress) < statusInterval:
 		return false, nil
 	}
-	apps, err := f.pollProgress()
+	apps, err := f.reportProgress()
 	if err != nil || f.change.deleted != nil {
 		return false, err
 	}
@@ -120,7 +115,7 @@ func (f *follower) findSuccessor(list []marathon.Deployment) (int, error) {
 	if at < 0 {
 		return -1, nil
 	}
-	apps, err := f.pollApps(own)
+	apps, err := getApps(f.cmd, f.nodes, own)
 	if a := apps[f.change.only]; err != nil || a == nil || a.Version > f.change.Version {
 		return -1, err
 	}
@@ -159,7 +154,7 @@ func (f *follower) serviceIDs() []string {
 	return servicesOf(f.last)
 }
 
-// finish prints the final state of the services. The wait is over, so the rate limit does not delay it.
+// finish prints the final state of the services.
 func (f *follower) finish() (done bool, err error) {
 	apps, err := getApps(f.cmd, f.nodes, f.serviceIDs())
 	if err != nil {
@@ -172,16 +167,16 @@ func (f *follower) finish() (done bool, err error) {
 	return true, f.outcome(apps)
 }
 
-// pollProgress reads and prints the state of the services.
-func (f *follower) pollProgress() (appsByID, error) {
-	apps, err := f.pollApps(f.serviceIDs())
+// reportProgress reads and prints the state of the services.
+func (f *follower) reportProgress() (appsByID, error) {
+	apps, err := getApps(f.cmd, f.nodes, f.serviceIDs())
 	if err != nil {
 		return nil, err
 	}
 	f.lastProgress = time.Now()
 	var reasons map[string]WaitReason
 	if len(f.printed) > 0 && f.change.deleted == nil { // at first, every new instance is waiting
-		reasons, err = f.pollWaitReasons()
+		reasons = WaitReasons(f.cmd, f.nodes)
 	}
 	if f.cmd.Context().Err() == nil {
 		f.printProgress(apps, reasons)

@@ -85,7 +85,7 @@ func TestLongWaitNamesTheFailingNodeOnce(t *testing.T) {
 	if err := json.Unmarshal([]byte(`{"/a":{"mode":"global","tasks":[],"lastTaskFailure":{"host":"n4"}}}`), &apps); err != nil {
 		t.Fatal(err)
 	}
-	f, out := follower{Watcher: NewWatcher(&cobra.Command{}, nil)}, &strings.Builder{}
+	f, out := follower{cmd: &cobra.Command{}}, &strings.Builder{}
 	f.cmd.SetErr(out)
 	f.noteFailingNode(apps)
 	if f.noteFailingNode(apps); strings.Count(out.String(), "/a is failing on n4") != 1 {

@@ -1,7 +1,6 @@
 package service
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"net/http"
@@ -9,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -173,17 +171,14 @@ func rebalance(c *cobra.Command, nodes *client.Client, args []string) error {
 	})
 }
 
-func awaitRebalance(c *cobra.Command, nodes *client.Client, id string) (*marathon.App, error) {
-	for {
-		if a, err := getApp(c, nodes, id); err == nil && !a.Rebalancing || err != nil && !client.Temporary(err) {
-			return a, err
-		}
-		select {
-		case <-c.Context().Done():
-			return nil, fmt.Errorf("%w: rebalancing continues in the background", context.Cause(c.Context()))
-		case <-time.After(pollInterval):
-		}
+func awaitRebalance(c *cobra.Command, nodes *client.Client, id string) (a *marathon.App, err error) {
+	if err := cli.Await(c.Context(), func() (done bool, err error) {
+		a, err = getApp(c, nodes, id)
+		return err == nil && !a.Rebalancing, err
+	}); err != nil {
+		return nil, noteContinues(c, err, "rebalancing")
 	}
+	return a, nil
 }
 
 func instancesByNode(a *marathon.App) map[string]int {

@@ -1,10 +1,8 @@
 package service
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -13,6 +11,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/frameworks/services"
@@ -21,12 +20,7 @@ import (
 	"muster/node/volumes/wire"
 )
 
-const (
-	movePollInterval = 200 * time.Millisecond
-	progressInterval = 2 * time.Second // between two lines about the same step
-	// maxOutage is how long a command keeps trying while its node or the leader is unavailable.
-	maxOutage = 2 * time.Minute
-)
+const progressInterval = 2 * time.Second // between two lines about the same step
 
 func describeProgress(p wire.Progress) string {
 	switch done := humanize.IBytes(uint64(p.Done)); {
@@ -55,37 +49,13 @@ func (p *progressPrinter) print(step, text string) {
 // An uploader sends the archive for a restore. It returns an error only if another attempt is pointless.
 type uploader func(m marathon.Move) error
 
-// isOutage reports whether an error means that a node or the leader is temporarily unavailable.
-func isOutage(err error) bool {
-	status, ok := errors.AsType[*client.StatusError](err)
-	return !errors.Is(err, errNoMoveAPI) && (!ok || status.Code >= http.StatusInternalServerError)
-}
-
-// poll calls check until it is done. It tolerates outages, because a move continues through them.
-func poll(ctx context.Context, check func() (done bool, err error)) error {
-	for lastSuccess := time.Now(); ; {
-		done, err := check()
-		if err == nil {
-			lastSuccess = time.Now()
-		}
-		if done || err != nil && (!isOutage(err) || time.Since(lastSuccess) > maxOutage) {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(movePollInterval):
-		}
-	}
-}
-
 // followMove prints a move's progress until the instance runs on its new volumes. With untilCopied, it returns as soon
 // as the data has arrived.
 func followMove(
 	c *cobra.Command, nodes *client.Client, m marathon.Move, upload uploader, untilCopied bool,
 ) (marathon.Move, error) {
 	printer := progressPrinter{c: c}
-	err := poll(c.Context(), func() (bool, error) {
+	err := cli.Await(c.Context(), func() (bool, error) {
 		moves, err := getMoves(c, nodes, m.Service)
 		if err != nil {
 			return false, err
@@ -119,7 +89,7 @@ func followMove(
 // awaitInstance waits until the instance of a finished move is ready, unless the service does not need it.
 func awaitInstance(c *cobra.Command, nodes *client.Client, m marathon.Move, printer *progressPrinter) error {
 	failures := map[string]bool{}
-	return poll(c.Context(), func() (bool, error) {
+	return cli.Await(c.Context(), func() (bool, error) {
 		sets, err := getVolumes(c, nodes, m.Service)
 		if err != nil {
 			return false, err

@@ -2,7 +2,6 @@ package service
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -10,39 +9,33 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/frameworks/services/volumeops"
 )
 
-const maxStartAttempts = 4 // each one waits for an election
+const startTimeout = 30 * time.Second // a few elections
 
 // startMove retries if the leader is lost. The leader recognizes a repeated request only while its move is in progress,
 // so each retry first checks whether the lost request has taken effect.
-func startMove(c *cobra.Command, nodes *client.Client, r marathon.MoveRequest) (marathon.Move, error) {
+func startMove(c *cobra.Command, nodes *client.Client, r marathon.MoveRequest) (m marathon.Move, err error) {
 	var before []marathon.Move
 	sent := false
-	try := func() (m marathon.Move, err error) {
+	err = cli.Retry(c.Context(), startTimeout, func() (bool, error) {
 		moves, err := getMoves(c, nodes, r.Service)
 		if err != nil {
-			return m, err
+			return sent && cli.IsOutage(err), err
 		}
 		if !sent {
 			before, sent = moves, true
 		} else if m, err = findRequestedMove(r, before, moves); m.ID != "" || err != nil {
-			return m, err
+			return false, err
 		}
 		err = nodes.SendJSON(c.Context(), http.MethodPost, "/v2/moves", r, &m)
-		return m, err
-	}
-	for attempt := 1; ; attempt++ {
-		m, err := try()
-		status, ok := errors.AsType[*client.StatusError](err)
-		if !ok || status.Code != http.StatusServiceUnavailable || attempt == maxStartAttempts {
-			return m, explainMissingAPI(err)
-		}
-		time.Sleep(movePollInterval)
-	}
+		return cli.IsOutage(err), err
+	})
+	return m, explainMissingAPI(err)
 }
 
 // findRequestedMove returns the move that a request with a lost response has started or joined. It returns a zero Move

@@ -27,7 +27,7 @@ const shortIDLength = 8
 func getVolumes(c *cobra.Command, nodes *client.Client, id string) ([]marathon.VolumeSet, error) {
 	var response struct{ Volumes []marathon.VolumeSet }
 	err := nodes.GetJSON(c.Context(), "/v2/volumes?"+url.Values{"service": {id}}.Encode(), &response)
-	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusNotFound {
+	if cli.HasStatus(err, http.StatusNotFound) {
 		return nil, errNoVolumeAPI
 	}
 	return response.Volumes, err

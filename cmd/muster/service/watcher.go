@@ -1,85 +1,30 @@
 package service
 
 import (
-	"context"
-	"errors"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
 )
 
-const (
-	maxPollsPerSecond = 4
-	maxQueryLength    = 4000 // bytes; proxies reject much longer URLs
-)
+const maxQueryLength = 4000 // bytes; proxies reject much longer URLs
 
-// Watcher polls deployments and their services. Its request rate does not depend on their number.
-type Watcher struct {
-	cmd   *cobra.Command
-	nodes *client.Client
-	polls [maxPollsPerSecond]time.Time // when the latest requests ended, oldest first
-}
-
-// NewWatcher returns a Watcher that prints to the command's standard error.
-func NewWatcher(c *cobra.Command, nodes *client.Client) *Watcher {
-	return &Watcher{cmd: c, nodes: nodes}
-}
-
-// poll makes one request as soon as the rate limit allows.
-func (w *Watcher) poll(request func() error) error {
-	if err := w.sleep(time.Until(w.polls[0].Add(time.Second))); err != nil {
-		return err
-	}
-	err := request()
-	copy(w.polls[:], append(w.polls[1:], time.Now()))
-	return err
-}
-
-func (w *Watcher) sleep(d time.Duration) error {
-	select {
-	case <-w.cmd.Context().Done():
-		return context.Cause(w.cmd.Context())
-	case <-time.After(d):
-		return nil
-	}
-}
-
-// Deployments returns the running deployments.
-func (w *Watcher) Deployments() (list []marathon.Deployment, err error) {
-	err = w.poll(func() error { return w.nodes.GetJSON(w.cmd.Context(), "/v2/deployments", &list) })
-	return list, err
-}
-
-func (w *Watcher) pollApps(ids []string) (apps appsByID, err error) {
-	err = w.poll(func() error {
-		apps, err = getApps(w.cmd, w.nodes, ids)
-		return err
-	})
-	return apps, err
-}
-
-func (w *Watcher) pollWaitReasons() (reasons map[string]WaitReason, err error) {
-	err = w.poll(func() error {
-		reasons = WaitReasons(w.cmd, w.nodes)
-		return nil
-	})
-	return reasons, err
-}
-
-// WaitsOnlyFor reports whether a deployment includes one of the given services, and all its other services are ready.
-func (w *Watcher) WaitsOnlyFor(d marathon.Deployment, ids []string) bool {
-	if !includesAny(d, ids) {
-		return false
-	}
-	apps, err := w.pollApps(servicesOf(d))
-	return err == nil && waitsOnlyFor(d, apps, ids)
+// Deployments returns the running deployments, except those that wait only for the ignored services.
+func Deployments(c *cobra.Command, nodes *client.Client, ignored []string) (list []marathon.Deployment, err error) {
+	err = nodes.GetJSON(c.Context(), "/v2/deployments", &list)
+	return slices.DeleteFunc(list, func(d marathon.Deployment) bool {
+		if !includesAny(d, ignored) {
+			return false
+		}
+		apps, err := getApps(c, nodes, servicesOf(d))
+		return err == nil && waitsOnlyFor(d, apps, ignored)
+	}), err
 }
 
 func servicesOf(d marathon.Deployment) []string { return slices.Concat(d.AffectedApps, d.AffectedPods) }
@@ -103,7 +48,7 @@ func getApps(c *cobra.Command, nodes *client.Client, ids []string) (appsByID, er
 		return nil, nil
 	case 1:
 		a, err := getApp(c, nodes, ids[0])
-		if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusNotFound {
+		if cli.HasStatus(err, http.StatusNotFound) {
 			err = nil
 		}
 		return appsByID{ids[0]: a}, err

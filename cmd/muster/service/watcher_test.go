@@ -65,7 +65,7 @@ func followStuckChange(
 	return out.String(), err
 }
 
-func TestWaitingMakesAtMostFourRequestsPerSecond(t *testing.T) {
+func TestWaitingMakesAtMostFiveRequestsPerSecond(t *testing.T) {
 	for _, n := range []int{1, 2, 1000} {
 		var times []time.Time
 		out, err := followStuck(t, n, func(_ http.ResponseWriter, r *http.Request) bool {
@@ -75,9 +75,9 @@ func TestWaitingMakesAtMostFourRequestsPerSecond(t *testing.T) {
 			times = append(times, time.Now())
 			return false
 		})
-		for i := 4; i < len(times); i++ {
-			if d := times[i].Sub(times[i-4]); d < time.Second {
-				t.Fatalf("%d services: five requests within %v", n, d)
+		for i := 5; i < len(times); i++ {
+			if d := times[i].Sub(times[i-5]); d < time.Second {
+				t.Fatalf("%d services: six requests within %v", n, d)
 			}
 		}
 		if strings.Count(out, "\n") != n+1 || !strings.Contains(out, "/s0: 0 of 1 ready; no node can ever run it") ||

@@ -61,7 +61,7 @@ func scheduleCommand() *cobra.Command {
 				err = nodes.SendJSON(c.Context(), http.MethodPut, apitypes.SnapshotSchedulePath, s, &status)
 			}
 		}
-		if failure, ok := errors.AsType[*client.StatusError](err); ok && failure.Code == http.StatusNotFound {
+		if cli.HasStatus(err, http.StatusNotFound) {
 			return errors.New("the leader or the contacted node runs a release that cannot schedule snapshots: upgrade it")
 		}
 		if err != nil {

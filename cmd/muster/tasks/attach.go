@@ -108,7 +108,7 @@ func (a attachment) newInput(c *cobra.Command, cancel context.CancelCauseFunc, a
 		f.from = &detacher{from: os.Stdin, keys: a.keys, detach: func() { cancel(errDetached) }}
 	}
 	f.onClose = func(err error) {
-		if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusConflict {
+		if cli.HasStatus(err, http.StatusConflict) {
 			cancel(err)
 		}
 	}
@@ -117,7 +117,7 @@ func (a attachment) newInput(c *cobra.Command, cancel context.CancelCauseFunc, a
 
 // explainError adds advice to an error from attaching to the task.
 func (a attachment) explainError(err error, agent *client.Client) error {
-	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusBadRequest {
+	if cli.HasStatus(err, http.StatusBadRequest) {
 		return fmt.Errorf("task %s: %w (use `muster task logs -f` to follow its output, or `muster task exec` to run a command in it)", a.task, err)
 	}
 	return cli.DescribeError(err, agent)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/cmd/muster/cli"
 	"muster/node/client"
 	"muster/node/frameworks/placement"
 	"muster/offers/acl"
@@ -40,7 +41,7 @@ func rejectNameCollision(ctx context.Context, nodes *client.Client, text string,
 			return fmt.Errorf("%q names a service or job, but also matches the unrelated task %s: "+
 				"use a task's ID, which `muster task list` shows", text, id)
 		}
-		if (isUnavailable(err) || ctx.Err() != nil) && !matchesTenantName(text, t) && placement.ServiceOf(id) != "" {
+		if (cli.HasStatus(err, http.StatusServiceUnavailable) || ctx.Err() != nil) && !matchesTenantName(text, t) && placement.ServiceOf(id) != "" {
 			return nil // a service's task name must work at a site that is offline
 		}
 		if !isHidden(err) {
@@ -102,7 +103,7 @@ func namedByTenant(ctx context.Context, nodes *client.Client, t *mesos.Task) (bo
 		return false, nil
 	}
 	r, err := nodes.Get(ctx, master.Call_GET_FRAMEWORKS)
-	if err != nil && !isHidden(err) && !isUnavailable(err) && ctx.Err() == nil { // it must work at a site that is offline
+	if err != nil && !isHidden(err) && !cli.HasStatus(err, http.StatusServiceUnavailable) && ctx.Err() == nil { // it must work at a site that is offline
 		return false, err
 	}
 	for _, f := range slices.Concat(r.GetGetFrameworks().GetFrameworks(), r.GetGetFrameworks().GetCompletedFrameworks()) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/node/apitypes"
@@ -57,11 +58,6 @@ func listLocalTasks(c *cobra.Command, nodes *client.Client, all bool) error {
 	})
 }
 
-func isUnavailable(err error) bool {
-	status, ok := errors.AsType[*client.StatusError](err)
-	return ok && status.Code == http.StatusServiceUnavailable
-}
-
 // findNamedOrLocal is findNamed, but searches the tasks of the connected node if there is no leader.
 func findNamedOrLocal(c *cobra.Command, nodes *client.Client, framework, text string) (t *mesos.Task, err error) {
 	defer func() {
@@ -71,7 +67,7 @@ func findNamedOrLocal(c *cobra.Command, nodes *client.Client, framework, text st
 	}()
 	t, clusterErr := findNamed(c.Context(), nodes, framework, text)
 	addHosts(c.Context(), nodes, clusterErr)
-	if !isUnavailable(clusterErr) {
+	if !cli.HasStatus(clusterErr, http.StatusServiceUnavailable) {
 		return t, clusterErr
 	}
 	tasks, err := localTasks(c.Context(), nodes)

@@ -142,27 +142,17 @@ func sandboxFile(t *mesos.Task, name string) string {
 // elected leader does not know about tasks that terminated before the election.
 func waitTerminated(ctx context.Context, nodes, agent *client.Client, t *mesos.Task, done chan struct{}) {
 	defer close(done)
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	wait := cli.Wait{Interval: time.Second}
+	_ = wait.Await(ctx, func() (bool, error) { // it fails only if ctx is done
 		now, err := findTask(ctx, nodes, t.GetFrameworkId().GetValue(), t.GetTaskId().GetValue())
-		if err == nil && now.GetState().Terminal() {
-			return
+		if !errors.Is(err, errNoTask) && !cli.HasStatus(err, http.StatusServiceUnavailable) {
+			return err == nil && now.GetState().Terminal(), nil
 		}
-		if !errors.Is(err, errNoTask) && !isUnavailable(err) {
-			continue
-		}
-		if ended, err := terminatedTasks(ctx, agent); err == nil && slices.ContainsFunc(ended, func(o *mesos.Task) bool {
+		ended, err := terminatedTasks(ctx, agent)
+		return err == nil && slices.ContainsFunc(ended, func(o *mesos.Task) bool {
 			return o.GetTaskId().GetValue() == t.GetTaskId().GetValue() && o.GetFrameworkId().GetValue() == t.GetFrameworkId().GetValue()
-		}) {
-			return
-		}
-	}
+		}), nil
+	})
 }
 
 // terminatedTasks returns the terminated tasks that an agent still knows.

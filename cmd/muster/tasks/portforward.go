@@ -133,7 +133,7 @@ func (f *portForwarder) acceptLoop(l net.Listener, port string) error {
 func (f *portForwarder) forward(conn *net.TCPConn, port string) error {
 	ctx, t := f.cmd.Context(), f.target.Load()
 	s, err := t.agent.OpenDuplex(ctx, t.path(port))
-	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusGone || isUnavailable(err) {
+	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusGone || cli.HasStatus(err, http.StatusServiceUnavailable) {
 		if t, err = f.selectTarget(); err == nil {
 			output.Notef(f.cmd, "muster: now forwarding to %s", t.task.GetTaskId().GetValue())
 			s, err = t.agent.OpenDuplex(ctx, t.path(port))
@@ -179,7 +179,7 @@ func (f *portForwarder) selectTarget() (_ *forwardTarget, err error) {
 
 func (f *portForwarder) findCandidates() ([]*mesos.Task, error) {
 	live, err := liveTasks(f.cmd.Context(), f.nodes)
-	if err != nil && !isUnavailable(err) {
+	if err != nil && !cli.HasStatus(err, http.StatusServiceUnavailable) {
 		return nil, err
 	}
 	if live = slices.DeleteFunc(live, func(t *mesos.Task) bool {

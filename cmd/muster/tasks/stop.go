@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
@@ -181,22 +180,20 @@ func (s *stopped) requestKill(ctx context.Context, nodes *client.Client) error {
 	type id struct {
 		Value string `json:"value"`
 	}
-	for deadline := time.Now().Add(resolve.ReconnectTimeout); ; {
+	return cli.Retry(ctx, resolve.ReconnectTimeout, func() (bool, error) {
 		err := nodes.SendJSON(ctx, http.MethodPost, "/muster/v1/kill", map[string]id{"framework_id": {s.Framework}, "task_id": {s.Task}}, nil)
 		status, ok := errors.AsType[*client.StatusError](err)
-		if !ok || status.Code != http.StatusNotFound || time.Now().After(deadline) {
-			return err
+		if !ok || status.Code != http.StatusNotFound {
+			return false, err
 		}
 		if status.Text == "404 page not found" {
-			return errors.New("this node runs an older version that cannot stop individual tasks: upgrade it, or choose another node with --api")
+			return false, errors.New("this node runs an older version that cannot stop individual tasks: upgrade it, or choose another node with --api")
 		}
 		if live, err := liveTasks(ctx, nodes); err == nil && !s.isActive(live) {
-			return nil // the task has already terminated
+			return false, nil // the task has already terminated
 		}
-		if err := pause(ctx); err != nil {
-			return err
-		}
-	}
+		return true, err
+	})
 }
 
 // containerID returns the ID of a task's container, or "" if no status has reported one.
@@ -219,20 +216,23 @@ func (s *stopped) mayBe(t *mesos.Task) bool {
 
 // wait blocks until the task has terminated, and records its final state.
 func (s *stopped) wait(c *cobra.Command, nodes *client.Client) error {
-	for reported := false; ; {
+	reported := false
+	err := cli.Await(c.Context(), func() (bool, error) {
 		t, away := s.findFinalState(c, nodes)
 		if t != nil {
 			s.State, s.Message = taskState(t), statusMessage(t)
-			return nil
-		}
-		if away != nil && !reported && c.Context().Err() == nil {
+		} else if errors.Is(away, client.ErrDisconnected) { // the connected node is at fault, not the agent
+			return false, away
+		} else if away != nil && !reported && c.Context().Err() == nil {
 			output.Notef(c, "%s will be stopped when its agent reconnects: %v", s.Task, away)
 			reported = true
 		}
-		if pause(c.Context()) != nil {
-			return fmt.Errorf("interrupted: task %s has not stopped yet, but the request stays in effect", s.Task)
-		}
+		return t != nil, nil
+	})
+	if err != nil && c.Context().Err() != nil {
+		return fmt.Errorf("interrupted: task %s has not stopped yet, but the request stays in effect", s.Task)
 	}
+	return err
 }
 
 // findFinalState returns the task if it has terminated. It queries the agent first, which works without a leader, and
@@ -290,14 +290,4 @@ func (s *stopped) findTerminated(list []*mesos.Task) (latest *mesos.Task) {
 		}
 	}
 	return latest
-}
-
-// pause sleeps between polls, or until ctx is done.
-func pause(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(200 * time.Millisecond):
-		return nil
-	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -26,7 +27,7 @@ func tasksCommand() *cobra.Command {
 			return listLocalTasks(c, nodes, all)
 		}
 		r, err := nodes.Get(c.Context(), master.Call_GET_TASKS)
-		if isUnavailable(err) {
+		if cli.HasStatus(err, http.StatusServiceUnavailable) {
 			return fmt.Errorf("%w; --local lists this node's tasks without a leader", err)
 		}
 		if err != nil {

@@ -112,22 +112,18 @@ const intervalPerNode = 3 * time.Millisecond
 func pollUsage(ctx context.Context, nodes *client.Client, every time.Duration) <-chan usageResult {
 	looks := make(chan usageResult)
 	go func() {
-		for {
+		wait := cli.Wait{Interval: every}
+		_ = wait.Await(ctx, func() (bool, error) { // it fails only if ctx is done
 			u, err := fetchUsage(ctx, nodes)
 			if err == nil {
-				every = max(every, time.Duration(len(u.Nodes))*intervalPerNode)
+				wait.Interval = max(every, time.Duration(len(u.Nodes))*intervalPerNode)
 			}
 			select {
 			case looks <- usageResult{u, err}:
 			case <-ctx.Done():
-				return
 			}
-			select {
-			case <-time.After(every):
-			case <-ctx.Done():
-				return
-			}
-		}
+			return false, nil
+		})
 	}()
 	return looks
 }

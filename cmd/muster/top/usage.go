@@ -3,7 +3,6 @@ package top
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -58,7 +57,7 @@ func fetchUsage(ctx context.Context, nodes *client.Client) (*ClusterUsage, error
 		return nil, err
 	}
 	agents, err := nodes.Get(ctx, master.Call_GET_AGENTS)
-	if status, ok := errors.AsType[*client.StatusError](err); err != nil && !(ok && status.Code == http.StatusServiceUnavailable) {
+	if err != nil && !cli.HasStatus(err, http.StatusServiceUnavailable) {
 		return nil, err
 	}
 	return aggregateUsage(members, usage, agents.GetGetAgents()), nil

@@ -64,7 +64,7 @@ func (l *login) singleSignOn(c *cobra.Command, node *url.URL, saved contexts.Con
 func findProvider(ctx context.Context, nodes *client.Client, name string) (sso.Choice, error) {
 	var choices []sso.Choice
 	err := nodes.GetJSON(ctx, users.LoginPath, &choices)
-	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusUnauthorized {
+	if cli.HasStatus(err, http.StatusUnauthorized) {
 		err = fmt.Errorf("%s runs an earlier release that lacks single sign-on", nodes.Address())
 	}
 	if err != nil {

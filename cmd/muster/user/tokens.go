@@ -2,7 +2,6 @@ package user
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -89,7 +88,7 @@ type listedToken struct {
 func listTokens(c *cobra.Command, nodes *client.Client, names []string) ([]listedToken, error) {
 	list, err := listUsers(c, nodes)
 	tokensPath := func(user string) string { return userPath(user) + "/tokens" }
-	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusForbidden {
+	if cli.HasStatus(err, http.StatusForbidden) {
 		var own users.User
 		if nodes.GetJSON(c.Context(), users.OwnTokensPath, &own) == nil && (len(names) == 0 || names[0] == own.Name) {
 			list, err, tokensPath = []users.User{own}, nil, func(string) string { return users.OwnTokensPath }

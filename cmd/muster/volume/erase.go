@@ -1,8 +1,6 @@
 package volume
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -103,7 +101,7 @@ func (v item) sameVolume(o item) bool {
 // erase succeeds also if the node has erased the entry first.
 func erase(c *cobra.Command, nodes *client.Client, v item) error {
 	err := nodes.SendJSON(c.Context(), http.MethodDelete, v.entryPath(""), nil, nil)
-	if hasStatus(err, http.StatusNotFound) {
+	if cli.HasStatus(err, http.StatusNotFound) {
 		return nil
 	}
 	return err
@@ -113,24 +111,15 @@ func (v item) entryPath(suffix string) string {
 	return cli.NodePath(apitypes.TrashPath+"/"+v.Entry+suffix, v.Node, nil)
 }
 
-const (
-	awaitTimeout  = 2 * time.Minute
-	awaitInterval = 500 * time.Millisecond
-)
-
-// await calls check until it no longer returns something to wait for.
+// await calls check until it no longer returns something to wait for, but at most for two minutes.
 func await(c *cobra.Command, check func() (pending string, err error)) error {
-	ctx, cancel := context.WithTimeoutCause(c.Context(), awaitTimeout, errors.New("timed out"))
-	defer cancel()
-	for {
+	began := time.Now()
+	wait := cli.Wait{Interval: 500 * time.Millisecond}
+	return wait.Await(c.Context(), func() (bool, error) {
 		pending, err := check()
-		if pending == "" || err != nil {
-			return err
+		if pending != "" && err == nil && time.Since(began) > 2*time.Minute {
+			err = fmt.Errorf("waiting for %s: timed out", pending)
 		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("waiting for %s: %w", pending, context.Cause(ctx))
-		case <-time.After(awaitInterval):
-		}
-	}
+		return pending == "", err
+	})
 }

@@ -62,7 +62,7 @@ type inventory struct {
 func fetchInventory(c *cobra.Command, nodes *client.Client) (inventory, error) {
 	var all apitypes.NodeResponses[apitypes.NodeVolumes]
 	err := nodes.GetJSON(c.Context(), cli.NodePath(apitypes.VolumesPath, "*", nil), &all)
-	if hasStatus(err, http.StatusNotFound) {
+	if cli.HasStatus(err, http.StatusNotFound) {
 		err = errors.New("this node runs an earlier release, which has no trash and cannot list volumes: upgrade it")
 	}
 	out := inventory{Volumes: []item{}, Unreachable: all.Unreachable}
@@ -113,9 +113,4 @@ func volumesOf(set marathon.VolumeSet) (all []item) {
 		}}})
 	}
 	return all
-}
-
-func hasStatus(err error, code int) bool {
-	status, ok := errors.AsType[*client.StatusError](err)
-	return ok && status.Code == code
 }

@@ -34,7 +34,7 @@ func list(c *cobra.Command, nodes *client.Client, _ []string) error {
 		all.omitTrashedDuplicates(sets)
 		err = nodes.GetJSON(c.Context(), csi.Path, &external)
 	}
-	if err != nil && !hasStatus(err, http.StatusForbidden) { // users in a group have no CSI volumes
+	if err != nil && !cli.HasStatus(err, http.StatusForbidden) { // users in a group have no CSI volumes
 		output.Notef(c, "muster: CSI volumes and the states of services' volumes may be missing: %v", err)
 	}
 	all.addStates(sets)

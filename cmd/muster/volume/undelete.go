@@ -127,7 +127,7 @@ func (v item) competesWith(o item) bool {
 func undeleteOne(c *cobra.Command, nodes *client.Client, v item) (step string, _ error) {
 	if v.isInstanceVolume() { // or the scheduler would destroy the volume again
 		err := notifyScheduler(c, nodes, v)
-		if hasStatus(err, http.StatusNotFound) {
+		if cli.HasStatus(err, http.StatusNotFound) {
 			return "", fmt.Errorf("the leader runs an earlier release: upgrade it first (%w)", err)
 		} else if err != nil {
 			return "", err
@@ -172,7 +172,7 @@ func serviceStep(c *cobra.Command, nodes *client.Client, v item) (string, error)
 	switch err := nodes.GetJSON(c.Context(), "/v2/apps"+v.Owner+"?pods=true", &struct{}{}); {
 	case v.Generation == 0:
 		return fmt.Sprintf("No task has used %s, so it may be an incomplete copy.", v.name()), nil
-	case !hasStatus(err, http.StatusNotFound):
+	case !cli.HasStatus(err, http.StatusNotFound):
 		return fmt.Sprintf("To use the volume, run %s. The instance's current volume is kept as a spare.", attach), err
 	case v.Index == nil:
 		return fmt.Sprintf("To use the volume, create %s with `instances: 0`, and run %s.", v.Owner, attach), nil

@@ -77,7 +77,7 @@ func undoNote(absent []apitypes.UnreachableNode, err error) string {
 		lost = "Nodes older than 0.4.0 delete volumes permanently."
 	)
 	switch {
-	case hasStatus(err, http.StatusNotFound):
+	case cli.HasStatus(err, http.StatusNotFound):
 		return "Warning: this node has no trash. " + lost
 	case err != nil:
 		return fmt.Sprintf("Warning: failed to check that the nodes have a trash: %s. %s",

@@ -1,4 +1,4 @@
-package compose
+package cli
 
 import (
 	"testing"
@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestPollRespondsQuicklyAndBacksOff(t *testing.T) {
+func TestAwaitRespondsQuicklyAndBacksOff(t *testing.T) {
 	const ms = time.Millisecond
 	for _, c := range []struct {
 		readyAfter, checkTakes, maxDelay time.Duration
@@ -19,7 +19,7 @@ func TestPollRespondsQuicklyAndBacksOff(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			ready, checks := time.Now().Add(c.readyAfter), 0
-			err := poll(t.Context(), func() (bool, error) {
+			err := Await(t.Context(), func() (bool, error) {
 				checks++
 				time.Sleep(c.checkTakes)
 				return time.Since(ready) >= 0, nil

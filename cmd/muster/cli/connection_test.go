@@ -1,0 +1,195 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"muster/consensus"
+	"muster/node/client"
+	"muster/node/frameworks/runner"
+	"muster/node/gateway"
+	"muster/node/leader"
+	"muster/offers/mesos/master"
+)
+
+// fakeNode serves the list of nodes and the health check itself, and counts all other requests.
+type fakeNode struct {
+	*httptest.Server
+	requests atomic.Int64
+	other    string // the address that it reports for another node
+}
+
+func startNode(t *testing.T, other string, serve http.HandlerFunc) *fakeNode {
+	n := &fakeNode{other: other}
+	n.Server = httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/health":
+		case "/muster/v1/nodes":
+			fmt.Fprintf(w, `{"leader":"p","nodes":[{"alive":true,"api":%q}]}`, n.other)
+		default:
+			n.requests.Add(1)
+			serve(w, r)
+		}
+	}))
+	n.Config.SetKeepAlivesEnabled(false)
+	n.Start()
+	t.Cleanup(n.Close)
+	return n
+}
+
+func succeed(http.ResponseWriter, *http.Request) {}
+
+// connected returns a command whose node has responded once.
+func connected(t *testing.T, connect func(*cobra.Command) (*client.Client, error), api string) (*cobra.Command, *client.Client) {
+	t.Helper()
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	t.Setenv("MUSTER_API", api)
+	c := &cobra.Command{}
+	c.SetContext(t.Context())
+	c.SetErr(io.Discard)
+	AddFlags(c)
+	nodes, err := connect(c)
+	if err == nil {
+		err = nodes.GetJSON(c.Context(), "/muster/v1/nodes", &struct{}{})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c, nodes
+}
+
+// send makes a request such as "GET /v2/apps", or the operator call with that name.
+func send(ctx context.Context, nodes *client.Client, request string) error {
+	if method, path, ok := strings.Cut(request, " "); ok {
+		return nodes.SendJSON(ctx, method, path, nil, nil)
+	}
+	_, err := nodes.Get(ctx, master.Call_Type(master.Call_Type_value[request]))
+	return err
+}
+
+func TestOnlyRequestsWithoutEffectAreRepeated(t *testing.T) {
+	notStored := fmt.Errorf("%w: %w", runner.ErrNotStored, leader.ErrNotLeading)
+	for _, test := range []struct {
+		request  string
+		failure  error // nil for a lost connection
+		repeated bool
+	}{
+		{"PUT /v2/apps", leader.ErrNotLeading, true},
+		{"PUT /v2/apps", runner.ErrNotLeader, true},
+		{"PUT /v2/apps", notStored, true},
+		{"PUT /v2/apps", fmt.Errorf("%w: %w", gateway.ErrLeaderLost, leader.ErrNotLeading), false},
+		{"PUT /v2/apps", consensus.ErrOutcomeUnknown, false},
+		{"PUT /v2/apps", nil, false},
+		{"GET /v2/apps", nil, true},
+		{"GET /v2/apps", consensus.ErrOutcomeUnknown, true},
+		{"GET /v2/apps", leader.ErrNoLeader, false},
+		{"GET_STATE", gateway.ErrLeaderLost, true},
+		{"GET_STATE", gateway.ErrNoLeader, false},
+		{"GET_STATE", nil, true},
+		{"TEARDOWN", gateway.ErrStopping, false},
+		{"TEARDOWN", nil, false},
+	} {
+		var failed atomic.Bool
+		node := startNode(t, "", func(w http.ResponseWriter, _ *http.Request) {
+			switch {
+			case failed.Swap(true):
+			case test.failure == nil:
+				panic(http.ErrAbortHandler)
+			default:
+				leader.JSONErrors.Write(w, &leader.Error{Status: http.StatusServiceUnavailable, Err: test.failure})
+			}
+		})
+		c, nodes := connected(t, Connect, node.URL)
+		if err := send(c.Context(), nodes, test.request); (err == nil) != test.repeated {
+			t.Errorf("%+v: got %v after %d requests", test, err, node.requests.Load())
+		}
+	}
+}
+
+func TestRequestAboutTheReceiverStaysWithItsNode(t *testing.T) {
+	for request, moves := range map[string]bool{
+		"PUT /v2/apps": true, "GET /muster/v1/network?node=n1": true, "GET /muster/v1/agents/n1/flags": true,
+		"GET /muster/v1/images/pushed": true, "GET /muster/v1/settings/rollout": true,
+		"GET /muster/v1/network": false, "POST /muster/v1/images/pull?node=": false, "POST /muster/v1/leave": false,
+		"POST /muster/v1/images/prune": false, "GET /flags": false,
+	} {
+		first, second := startNode(t, "", succeed), startNode(t, "", succeed)
+		c, nodes := connected(t, Connect, first.URL+","+second.URL)
+		first.Close()
+		for range 2 { // before and after the switch
+			if err := send(c.Context(), nodes, request); (err == nil) != moves {
+				t.Errorf("%s: got %v", request, err)
+			}
+			if err := send(c.Context(), nodes, "GET /v2/apps"); err != nil || CurrentAddress(c, nodes) != second.URL {
+				t.Errorf("%s: the next request went to %s: %v", request, CurrentAddress(c, nodes), err)
+			}
+		}
+	}
+}
+
+func TestWhichWaitsUseDiscoveredNodes(t *testing.T) {
+	for name, test := range map[string]struct {
+		connect func(*cobra.Command) (*client.Client, error)
+		token   string
+		want    bool
+	}{
+		"anonymous":           {Connect, "", true},
+		"a token without TLS": {Connect, "secret", false},
+		"a local command":     {connectLocal, "", false},
+	} {
+		t.Setenv("MUSTER_TOKEN", test.token)
+		second := startNode(t, "", succeed)
+		first := startNode(t, second.Listener.Addr().String(), succeed)
+		c, nodes := connected(t, test.connect, first.URL)
+		if err := Await(c.Context(), func() (bool, error) { return true, send(c.Context(), nodes, "GET /v2/apps") }); err != nil {
+			t.Fatal(err)
+		}
+		conn := connectionOf(c.Context())
+		if got := conn.replace(c.Context(), conn.first, false); got != test.want {
+			t.Errorf("%s: switched to the discovered node: %v", name, got)
+		}
+	}
+}
+
+func TestNodeThatRejectsTheCredentialsIsNoReplacement(t *testing.T) {
+	second := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusUnauthorized)
+	}))
+	defer second.Close()
+	c, _ := connected(t, Connect, startNode(t, "", succeed).URL+","+second.URL)
+	if conn := connectionOf(c.Context()); conn.replace(c.Context(), conn.first, false) {
+		t.Error("the connection has switched")
+	}
+}
+
+func TestAwaitReportsAndLimitsAnOutage(t *testing.T) {
+	for established, want := range map[bool]time.Duration{false: 0, true: 5 * time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			first, err := client.New(client.Config{Address: "127.0.0.1"})
+			if err != nil {
+				t.Fatal(err)
+			}
+			conn, out, began := &connection{cmd: &cobra.Command{}, first: first}, &strings.Builder{}, time.Now()
+			conn.cmd.SetErr(out)
+			conn.established.Store(established)
+			err = Await(context.WithValue(t.Context(), connectionKey{}, conn), func() (bool, error) {
+				return true, client.ErrDisconnected
+			})
+			if !errors.Is(err, client.ErrDisconnected) || time.Since(began).Truncate(time.Second) != want ||
+				(strings.Count(out.String(), "; retrying\n") == 1) != established {
+				t.Errorf("established %v: got %v after %v, and the output %q", established, err, time.Since(began), out)
+			}
+		})
+	}
+}
