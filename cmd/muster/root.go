@@ -32,7 +32,10 @@ import (
 // rootFor returns a root command that can run args. Building all commands would delay each task by milliseconds,
 // and cost each daemon a megabyte for as long as it runs.
 func rootFor(args []string) *cobra.Command {
-	groups := map[string]func() []*cobra.Command{"run": tasks.Commands, "daemon": nodeCommands}
+	groups := map[string]func() []*cobra.Command{
+		"run": tasks.Commands, "daemon": nodeCommands,
+		"version": func() []*cobra.Command { return []*cobra.Command{versionCommand()} },
+	}
 	if len(args) == 0 || groups[args[0]] == nil {
 		return root()
 	}

@@ -2,8 +2,8 @@ package main
 
 import "testing"
 
-func TestRunAndDaemonAreTheSameWithoutTheOtherCommands(t *testing.T) {
-	for _, path := range [][]string{{"run"}, {"daemon"}} {
+func TestCommandsThatAreBuiltAloneAreTheSame(t *testing.T) {
+	for _, path := range [][]string{{"run"}, {"daemon"}, {"version"}} {
 		alone := rootFor(path)
 		got, want := findCommand(alone, path), findCommand(root(), path)
 		if got.Long+got.UsageString() != want.Long+want.UsageString() {
