@@ -65,6 +65,7 @@ func runRows() []row {
 		{name: "run/idle-rss", unit: "MB", noGoal: true, better: lower, reference: reference{"Nomad server", 91}, worst: true, measure: idleRSS},
 		{name: "run/idle-cpu", unit: "%", goal: 0.8, better: lower, reference: reference{"Nomad server", 1.5}, worst: true, measure: idleCPU},
 		{name: "run/cli", unit: "ms", goal: 15, better: lower, reference: reference{"Nomad", 155}, measure: commandLine},
+		{name: "run/cli-start", unit: "faults", goal: 2700, better: lower, measure: commandStart},
 		{name: "run/start-to-first-task", unit: "s", goal: 1, better: lower, reference: reference{"Nomad dev", 2.8}, root: true, measure: startToFirstTask},
 		{name: "run/ingress", unit: "×", goal: 0.8, better: higher, root: true, measure: ingressThroughput},
 		{name: "run/image-ten-nodes", unit: "×", goal: 1.3, better: lower, root: true, measure: imageToSite},

@@ -5,7 +5,7 @@ package release
 const Benchmarks = `decide/decline-* decide/quota-* decide/multiframework decide/freed-to-offer-10k
 	decide/reregister-40k decide/register-10k decide/state-40k
 	run/accept-to-running run/tasks-1000 run/cpu-per-container run/memory-per-task
-	run/idle-private run/idle-cpu run/cli run/start-to-first-task service/replace service/memory-1000
+	run/idle-private run/idle-cpu run/cli* run/start-to-first-task service/replace service/memory-1000
 	nomad/submit-to-running nomad/short-tasks swarm/* network/throughput network/first-packet
 	survive/leader-killed survive/voter-lost survive/daemon-killed-100 mesh/heartbeats-10k measure/poll-1000`
 
