@@ -26,18 +26,11 @@ const maxSummaryBits = 12
 
 // machine is a snapshot of the machine's IPv4 addresses and routes.
 type machine struct {
-	routed    []netip.Prefix  // networks in which the machine has an address or a route, sorted; see Routed
+	routed    []netip.Prefix  // networks in which the machine has an address or a route, sorted
 	summaries []netip.Prefix  // the summary routes in the main table
 	specific  []netip.Prefix  // the networks of all addresses and of all other routes
 	addresses []netlink.Addr  // all IPv4 addresses of the machine
 	routes    []netlink.Route // the routes that this package has added
-}
-
-// RoutedNetworks returns the IPv4 networks in which the machine has an address or a route, sorted. It omits default
-// routes and the cluster network itself.
-func RoutedNetworks() ([]netip.Prefix, error) {
-	m, err := inspectMachine()
-	return m.routed, err
 }
 
 func inspectMachine() (machine, error) {

@@ -38,9 +38,6 @@ func isPlugin(v *mesos.Volume) bool {
 func isVolume(v *mesos.Volume) bool { return v.GetSource().GetType() == mesos.Volume_Source_CSI_VOLUME }
 func isCSI(v *mesos.Volume) bool    { return isPlugin(v) || isVolume(v) }
 
-// IsPlugin reports whether a container runs a plugin.
-func IsPlugin(c *mesos.ContainerInfo) bool { return slices.ContainsFunc(c.GetVolumes(), isPlugin) }
-
 // HasVolumes reports whether a container uses CSI volumes.
 func HasVolumes(c *mesos.ContainerInfo) bool { return slices.ContainsFunc(c.GetVolumes(), isVolume) }
 

@@ -58,11 +58,6 @@ type Endpoint struct {
 	NetworkNames  []string          `json:"networkNames,omitempty"`
 }
 
-// InNetwork reports whether the endpoint belongs to a network. An empty name selects the pod's only network.
-func (e Endpoint) InNetwork(network string) bool {
-	return network == "" || len(e.NetworkNames) == 0 || slices.Contains(e.NetworkNames, network)
-}
-
 // PodImage is the image of a pod's container.
 type PodImage struct {
 	Kind       string            `json:"kind" enum:"DOCKER"`
