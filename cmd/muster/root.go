@@ -86,7 +86,6 @@ func root() *cobra.Command {
 	c.AddCommand(kubernetes.Command())
 	findCommand(c, []string{"node"}).AddCommand(remote.Commands()...)
 	findCommand(c, []string{"node"}).AddCommand(rollouts.Commands()...)
-	rollouts.AddNoWaitFlags(c)
 	findCommand(c, []string{"service"}).AddCommand(instances.Commands()...)
 	complete.Add(c)
 	arrangeCommands(c)

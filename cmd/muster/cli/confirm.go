@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bufio"
+	"errors"
 	"os"
 	"strings"
 
@@ -11,24 +12,49 @@ import (
 	"muster/cmd/muster/output"
 )
 
-// Confirm asks a user at a terminal a question, and reports whether the answer is yes. It returns true without asking
-// if the flag --yes is set, and in scripts, which expect no question. A reader from SetIn counts as a terminal.
-func Confirm(c *cobra.Command, question string) bool {
+// IsInteractive reports whether a user at a terminal can answer questions. A reader from SetIn counts as a terminal.
+func IsInteractive(c *cobra.Command) bool {
 	in, isFile := c.InOrStdin().(*os.File)
-	interactive := !isFile || term.IsTerminal(int(in.Fd())) && term.IsTerminal(int(os.Stderr.Fd()))
-	if !interactive || flagValue(c, "yes") == "true" {
-		return true
+	return !isFile || term.IsTerminal(int(in.Fd())) && term.IsTerminal(int(os.Stderr.Fd()))
+}
+
+// Confirm asks a user at a terminal a question, and returns an error unless the answer is yes. It does not ask if
+// --yes is set, or in scripts, which expect no question.
+func Confirm(c *cobra.Command, question string) error {
+	if !IsInteractive(c) || IsConfirmed(c) {
+		return nil
 	}
-	output.Fprintf(c.ErrOrStderr(), "%s [y/N] ", question)
+	return expectAnswer(c, question+" [y/N]", "y", "yes")
+}
+
+// ConfirmByTyping guards a change that loses data. Unless --yes is set, a user at a terminal must type word after
+// reading the warning, and a script gets the error inScripts.
+func ConfirmByTyping(c *cobra.Command, warning, word string, inScripts error) error {
+	switch {
+	case IsConfirmed(c):
+		return nil
+	case !IsInteractive(c):
+		return inScripts
+	}
+	output.Notef(c, "%s", warning)
+	return expectAnswer(c, "Type "+word+" to confirm:", word)
+}
+
+func expectAnswer(c *cobra.Command, prompt string, accepted ...string) error {
+	output.Fprintf(c.ErrOrStderr(), "%s ", prompt)
 	answers := make(chan string, 1)
 	go func() { // reading cannot be interrupted
 		line, _ := bufio.NewReader(c.InOrStdin()).ReadString('\n') // a failure means no
-		answers <- strings.ToLower(strings.TrimSpace(line))
+		answers <- strings.TrimSpace(line)
 	}()
 	select {
 	case answer := <-answers:
-		return answer == "y" || answer == "yes"
+		for _, word := range accepted {
+			if strings.EqualFold(answer, word) {
+				return nil
+			}
+		}
 	case <-c.Context().Done():
-		return false
 	}
+	return errors.New("nothing was changed")
 }

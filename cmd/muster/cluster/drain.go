@@ -99,7 +99,7 @@ func markGone(c *cobra.Command, nodes *client.Client, t resolve.Target) error {
 
 func drainCommand() *cobra.Command {
 	var grace, deadline time.Duration
-	var gone, wait, moveVolumes bool
+	var gone, moveVolumes bool
 	c := cli.Command("drain NODE", "Move services off a node, stop its other tasks, and stop scheduling on it", cli.ExactlyOneArg("NODE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		t, err := resolve.Agent(c.Context(), nodes, args[0])
 		if err != nil {
@@ -121,7 +121,7 @@ func drainCommand() *cobra.Command {
 		if err := requestDrain(c, nodes, call); err != nil {
 			return err
 		}
-		if !wait {
+		if !cli.Waits(c) {
 			return showAgentResult(c, newAgentResult("draining", t))
 		}
 		s, err := waitDrained(c, nodes, t, gone)
@@ -140,8 +140,7 @@ An instance with persistent volumes is down until the node is reactivated, unles
 		"how long services and jobs may keep running on the node (default: 10m, or --max-grace if shorter)")
 	c.Flags().BoolVar(&gone, "mark-gone", false, "permanently mark the agent as gone once it is drained")
 	c.Flags().BoolVar(&moveVolumes, "move-volumes", false, "first move instances with persistent volumes to other nodes")
-	c.Flags().BoolVar(&wait, "wait", false, "wait until the node is drained")
-	return c
+	return cli.AddWaitFlag(c, false)
 }
 
 // requestDrain repeats the request if its outcome is unknown, which is harmless. Draining the leader changes the leader.

@@ -69,7 +69,7 @@ hands over that role. Its membership is then removed, and its daemon exits. A co
 
 The node must have no running tasks. Use --drain to stop them first.`
 	c.Flags().BoolVar(&drain, "drain", false, "drain the node first")
-	c.Flags().Bool("yes", false, "do not ask for confirmation")
+	cli.AddYesFlag(c)
 	c.Flag("api").Usage = "API address of the node that leaves (default $MUSTER_API, or the node on this machine)"
 	return c
 }
@@ -89,7 +89,7 @@ func confirmOtherMachine(c *cobra.Command, self apitypes.NodeView) error {
 		return err
 	}
 	output.Notef(c, "warning: this removes node %s, but this machine is named %s", self.Name, here)
-	return askToLeave(c)
+	return cli.Confirm(c, "Leave anyway?")
 }
 
 // requestLeave asks the node to leave. After a drain it retries, because the leader sees the tasks as terminated

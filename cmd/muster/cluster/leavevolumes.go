@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"errors"
 	"path"
 	"slices"
 	"strings"
@@ -28,7 +27,7 @@ func confirmLeavingVolumes(c *cobra.Command, nodes *client.Client) error {
 	} else {
 		return nil
 	}
-	return askToLeave(c)
+	return cli.Confirm(c, "Leave anyway?")
 }
 
 func liveVolumes(all []apitypes.Volume) (names []string) {
@@ -42,11 +41,4 @@ func liveVolumes(all []apitypes.Volume) (names []string) {
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
-}
-
-func askToLeave(c *cobra.Command) error {
-	if !cli.Confirm(c, "Leave anyway?") {
-		return errors.New("the node has not left the cluster")
-	}
-	return nil
 }

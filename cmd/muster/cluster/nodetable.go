@@ -158,7 +158,6 @@ func printNodeTable(out *output.Printer, list []nodeStatus, states func(apitypes
 		rows = append(rows, append(nodeCells(n.NodeView, states),
 			n.SiteName, n.Pool, strings.Join(n.Labels, ","), n.OS, disk, contact, describeHealth(n.Row)))
 	}
-	out.WidenHint = "use --wide"
 	out.SetOptionalColumns("PEER", "AGENT", "API", "ZONE", "OS", "CONTACT", "POOL", "VERSION", "SITE", "LABELS")
 	out.Table(slices.Concat(nodeHeads, []string{"SITE", "POOL", "LABELS", "OS", "DISK", "CONTACT", "SERVICES"}), rows)
 }

@@ -29,7 +29,7 @@ var errNoPools = errors.New("this node or the leader runs a release of muster wi
 func nodeSetCommand() *cobra.Command {
 	var change apitypes.AssignmentChange
 	var selected selector.Selector
-	var all, dryRun bool
+	var all bool
 	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
 		a := reachapi.Assignment{AssignmentChange: change}
 		if hasSelector := all || !selected.IsZero(); hasSelector && len(args) == 0 {
@@ -40,9 +40,9 @@ func nodeSetCommand() *cobra.Command {
 		effects, previewErr := previewAssignment(c, nodes, a, args)
 		var err error
 		switch {
-		case dryRun && previewErr != nil:
+		case cli.IsDryRun(c) && previewErr != nil:
 			return fmt.Errorf("dry run: %w", previewErr)
-		case dryRun:
+		case cli.IsDryRun(c):
 			return output.Show(c, reachapi.Report{Reach: effects}, func(out *output.Printer) { preview.Print(out, effects) })
 		case a.Selector != nil:
 			err = assignSelected(c, nodes, a)
@@ -70,7 +70,7 @@ attributes, but a node cannot set them itself. The change needs no restart.`
 	f.StringToStringVar(&change.Labels, "label", nil, "trusted label to set, as `KEY=VALUE` (repeatable)")
 	f.StringSliceVar(&change.RemoveLabels, "remove-label", nil, "`KEY` of a trusted label to remove (repeatable)")
 	f.BoolVar(&change.Force, "force", false, "use a new key even though other workers report it as an attribute")
-	f.BoolVar(&dryRun, "dry-run", false, "only validate the change and show what each node would gain or lose")
+	cli.AddDryRunFlag(c)
 	c.MarkFlagsOneRequired("pool", "label", "remove-label")
 	return c
 }

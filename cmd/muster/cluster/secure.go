@@ -13,10 +13,7 @@ import (
 	"muster/node/client"
 )
 
-type secureFlags struct {
-	apitypes.SecureRequest
-	dryRun, yes bool
-}
+type secureFlags struct{ apitypes.SecureRequest }
 
 func secureCommand() *cobra.Command {
 	var f secureFlags
@@ -29,17 +26,14 @@ Without --yes, the command only lists what would stop working, and the nodes tha
   muster cluster secure --admin alice --yes`
 	c.Flags().StringVar(&f.Admin, "admin", "", "create an admin with this name; required if there is none")
 	c.Flags().BoolVar(&f.Force, "force", false, "secure the cluster despite the listed risks")
-	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "only list the changes and risks")
-	c.Flags().BoolVar(&f.yes, "yes", false, "make the changes")
+	cli.AddDryRunFlag(c)
+	cli.AddYesFlag(c)
 	return c
 }
 
 func (f *secureFlags) run(c *cobra.Command, nodes *client.Client, _ []string) error {
-	if _, err := output.WantsJSON(c); err != nil { // the admin's token cannot be shown again
-		return err
-	}
 	path := apitypes.SecurePath
-	if f.dryRun || !f.yes {
+	if cli.IsDryRun(c) || !cli.IsConfirmed(c) {
 		path += "?dryRun=true"
 	}
 	var plan apitypes.SecurePlan
@@ -53,7 +47,7 @@ func (f *secureFlags) run(c *cobra.Command, nodes *client.Client, _ []string) er
 	if err := output.Show(c, plan, func(out *output.Printer) { f.print(out, plan) }); err != nil {
 		return err
 	}
-	if !f.dryRun && !f.yes {
+	if !cli.IsDryRun(c) && !cli.IsConfirmed(c) {
 		return errors.New("nothing was changed: add --yes to confirm; securing a cluster cannot be undone")
 	}
 	return nil

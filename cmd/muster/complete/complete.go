@@ -25,7 +25,7 @@ var arguments = map[string]lister{
 }
 
 // flags maps each flag name to the function that lists the flag's possible values.
-var flags = map[string]lister{"node": listNodes, "agent": listNodes, "framework": listFrameworks, "role": listRoles}
+var flags = map[string]lister{"node": listNodes, "framework": listFrameworks, "role": listRoles}
 
 // Add registers completion for c and its subcommands, based on the placeholders in their usage strings. It skips
 // commands that do not call a node.

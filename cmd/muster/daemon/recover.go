@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/lock"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/settings"
@@ -17,7 +18,6 @@ import (
 
 func recoverCommand() *cobra.Command {
 	var confirm string
-	var gone bool
 	c := &cobra.Command{
 		Use: "recover", Short: "Recover the cluster from this node after a permanent loss of quorum", Args: cobra.NoArgs,
 		Long: `A cluster needs a majority of its voters. If a majority can come back, wait for it: no recovery is
@@ -37,7 +37,7 @@ voters that come back. Changes that only those old voters had are lost.
 The command first contacts the other members, and refuses to recover if they have a leader or could
 elect one together with this node. If the machines of most voters do not respond, they may still be
 running behind a network partition. Check them, and then confirm that they are gone, at the prompt
-or with --gone.
+or with --yes.
 
 Afterwards, "muster cluster recovery" lists what is left to resolve.`,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -67,7 +67,7 @@ Afterwards, "muster cluster recovery" lists what is left to resolve.`,
 			if confirm == "" {
 				return showKept(c, kept, others, verdict)
 			}
-			if err := confirmGone(c, kept.Cluster, verdict, gone); err != nil {
+			if err := confirmGone(c, kept.Cluster, verdict); err != nil {
 				return err
 			}
 			epoch, err := recovery.Recover(cfg, kept)
@@ -78,28 +78,22 @@ Afterwards, "muster cluster recovery" lists what is left to resolve.`,
 		},
 	}
 	c.Flags().StringVar(&confirm, "confirm", "", "cluster name, to confirm that a majority of its voters is permanently lost")
-	c.Flags().BoolVar(&gone, "gone", false, "confirm that you have checked the unresponsive voters and they are permanently gone")
+	cli.AddYesFlag(c)
+	cli.AddOlderFlag(c, "gone", "yes")
 	settings.AddFlags(c, "dir")
 	output.AddFlag(c)
 	return c
 }
 
-// confirmGone asks the operator to confirm that the unresponsive voters are gone for good, with --gone or at a prompt.
+// confirmGone asks the operator to confirm that the unresponsive voters are gone for good, with --yes or at a prompt.
 // It does so only if those voters are the sole obstacle to recovery. Otherwise it returns verdict unchanged.
-func confirmGone(c *cobra.Command, cluster string, verdict error, gone bool) error {
-	switch {
-	case !errors.Is(verdict, recovery.ErrMaybeAlive):
+func confirmGone(c *cobra.Command, cluster string, verdict error) error {
+	if !errors.Is(verdict, recovery.ErrMaybeAlive) {
 		return verdict
-	case gone:
-		return nil
-	case !isInteractive():
-		return fmt.Errorf("%w. If you have checked that they are permanently gone, run: muster cluster recover%s --confirm %s --gone", verdict, settings.NodeSelectionFlags(c), cluster)
 	}
-	answer, err := prompt(fmt.Sprintf("%v.\nIf you have checked that they are permanently gone, type gone: ", verdict))
-	if err == nil && answer != "gone" {
-		err = errors.New("aborted: nothing was changed")
-	}
-	return err
+	return cli.ConfirmByTyping(c, verdict.Error()+". Check that they are permanently gone.", "gone",
+		fmt.Errorf("%w. If you have checked that they are permanently gone, add --yes (formerly --gone): "+
+			"muster cluster recover%s --confirm %s --yes", verdict, settings.NodeSelectionFlags(c), cluster))
 }
 
 // lockStoppedNode reads the settings and locks the node directory. It fails if the daemon is running.
@@ -132,12 +126,12 @@ func showKept(c *cobra.Command, k *recovery.StoredState, others recovery.PeerSur
 		}
 		out.Line("")
 		out.Line("Nothing has been changed. If a majority of these voters can still come back, wait for them.")
-		how := fmt.Sprintf("muster recover%s --confirm %s", settings.NodeSelectionFlags(c), k.Cluster)
+		how := fmt.Sprintf("muster cluster recover%s --confirm %s", settings.NodeSelectionFlags(c), k.Cluster)
 		switch {
 		case errors.Is(verdict, recovery.ErrMaybeAlive):
 			out.Line("%s.", capital(verdict.Error()))
 			out.Line("Check those machines. If they are running, restore the network to them, and nothing is lost.")
-			out.Line("If they are permanently gone and no other node has a higher term or index, run:  %s --gone", how)
+			out.Line("If they are permanently gone and no other node has a higher term or index, run:  %s --yes", how)
 		case verdict != nil:
 			out.Line("%s.", capital(verdict.Error()))
 		case len(k.Voters) == 1 && k.Voters[0] == k.Node:

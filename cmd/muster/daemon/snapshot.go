@@ -120,7 +120,7 @@ func checkNotKeyFile(c *cobra.Command, file string) error {
 // sealingKey returns the key to encrypt a snapshot with, and false if it is to be saved unencrypted.
 func sealingKey(c *cobra.Command) (snapshot.Key, bool, error) {
 	key, given, err := givenKey(c)
-	if given || err != nil || !isInteractive() {
+	if given || err != nil || !cli.IsInteractive(c) {
 		return key, given, err
 	}
 	text, err := promptSecret("Encryption passphrase (if empty, anyone who reads the file can join and lead the cluster): ")
@@ -164,7 +164,7 @@ func openSnapshot(c *cobra.Command, file string) (*registry.State, error) {
 	if err != nil {
 		return nil, err
 	}
-	if sealed, passphrase := snapshot.IsEncrypted(raw); sealed && passphrase && !given && isInteractive() {
+	if sealed, passphrase := snapshot.IsEncrypted(raw); sealed && passphrase && !given && cli.IsInteractive(c) {
 		text, err := promptSecret("Passphrase for " + file + ": ")
 		if err == nil {
 			key, err = snapshot.Passphrase(text)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/node/client"
 )
 
@@ -40,7 +41,7 @@ func (s *session) execute(kinds []kind, p *plan) error {
 			}
 		}
 	}
-	if s.detach {
+	if !cli.Waits(s.cmd) {
 		return nodeStore{s}.removeLabels(p, len(p.filter(s.serviceKind(), update)) > 0)
 	}
 	unfinished, err := s.awaitDeployments(p)

@@ -7,7 +7,6 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/preview"
 	"muster/node/client"
 )
 
@@ -114,9 +113,9 @@ removes a service with persistent volumes, or the objects of Compose projects an
   muster apply cluster --prune --undo-after 5m`
 	c.Flags().BoolVar(&prune, "prune", false, "remove the objects that no file defines")
 	c.Flags().BoolVar(&massRemoval, "allow-mass-removal", false, "let --prune remove more than half of the objects of a kind")
-	c.Flags().BoolVarP(&s.detach, "detach", "d", false, "do not wait for the services")
+	cli.AddWaitFlag(c, true)
 	c.Flags().DurationVar(&s.undoAfter, "undo-after", 0, "roll back changed services that are not ready within this time, such as 5m (default: never)")
-	preview.AddYesFlag(c)
-	c.MarkFlagsMutuallyExclusive("prune", "detach")
+	cli.AddYesFlag(c)
+	cli.RequireWait(c, "prune")
 	return c
 }

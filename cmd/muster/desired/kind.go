@@ -26,7 +26,6 @@ type session struct {
 	nodes     *client.Client
 	dir       string
 	undoAfter time.Duration
-	detach    bool
 
 	files   map[string][]definition    // by kind.dir
 	members map[string]reachapi.Member // by object ID

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/deffile"
 	"muster/cmd/muster/service"
@@ -147,7 +148,7 @@ func (s serviceStore) deploy(method string, query url.Values, body any) error {
 	query.Set("force", "true")
 	query.Set("pods", "true")
 	var d struct{ DeploymentID, Version string }
-	if err := s.send(method, "/v2/apps", query, body, &d); err != nil || s.detach {
+	if err := s.send(method, "/v2/apps", query, body, &d); err != nil || !cli.Waits(s.cmd) {
 		return err
 	}
 	return service.Follow(s.cmd, s.nodes, d.DeploymentID, d.Version, query["id"], s.pruned)

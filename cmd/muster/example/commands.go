@@ -20,7 +20,8 @@ import (
 func AddFlags(exportCommand, applyCommand *cobra.Command) {
 	addFlags(exportCommand, "write these included definitions instead, or print them if DIR is omitted", 1, export)
 	addFlags(applyCommand, "create these included definitions instead of a directory's", 0, apply)
-	for _, flag := range []string{"prune", "detach", "undo-after"} {
+	cli.RequireWait(applyCommand, "example")
+	for _, flag := range []string{"prune", "undo-after"} {
 		applyCommand.MarkFlagsMutuallyExclusive("example", flag)
 	}
 	applyCommand.Long += "\n\n--example changes nothing if one of its objects already exists with another definition:"

@@ -24,14 +24,13 @@ type expireOptions struct {
 
 func expireCommand() *cobra.Command {
 	var o expireOptions
-	var yes bool
 	c := cli.Command("expire REPOSITORY|/GROUP", "Delete old tags of pushed images that nothing uses", cobra.ExactArgs(1),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			if strings.LastIndex(args[0], ":") > strings.LastIndex(args[0], "/") {
 				return fmt.Errorf("%q has a tag: name only its repository, or use `muster image rm IMAGE`", args[0])
 			}
-			unconfirmed := strings.HasPrefix(args[0], "/") && !yes && !o.dryRun
-			o.dryRun = o.dryRun || unconfirmed
+			unconfirmed := strings.HasPrefix(args[0], "/") && !cli.IsConfirmed(c) && !cli.IsDryRun(c)
+			o.dryRun = cli.IsDryRun(c) || unconfirmed
 			result, err := expire(c, nodes, args[0], o)
 			if err != nil {
 				return err
@@ -52,12 +51,12 @@ func expireCommand() *cobra.Command {
 			return err
 		})
 	c.Long = "A tag is in use if a task runs it, or if a job's version or one of a service's last 10 names it. " +
-		"The group / selects the repositories outside all deployers' groups."
+		"The group / selects the repositories outside all deployers' groups. Deleting a group's tags needs --yes."
 	c.Flags().StringVar(&o.tags, "tags", "", "pattern of the tags that may be deleted, such as 'ci-*' (required)")
 	c.Flags().IntVar(&o.keep, "keep", 10, "number of each repository's newest matching tags to keep, even if they are unused")
-	c.Flags().BoolVar(&o.dryRun, "dry-run", false, "list the tags without deleting them")
+	cli.AddDryRunFlag(c)
 	c.Flags().BoolVar(&o.force, "force", false, "delete tags although Kubernetes may need them")
-	c.Flags().BoolVar(&yes, "yes", false, "confirm the deletion for a group")
+	cli.AddYesFlag(c)
 	return c
 }
 

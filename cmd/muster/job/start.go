@@ -1,7 +1,6 @@
 package job
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -55,15 +54,13 @@ successful items with their logs and files, and runs only the others.`
 }
 
 func withWaitFlags(c *cobra.Command) *cobra.Command {
-	c.Flags().BoolP("wait", "w", false, "show the progress until the run ends, and exit with status 1 if it fails")
-	c.Flags().BoolP("follow", "f", false, "like --wait, and print the run's standard output and standard error")
+	cli.AddWaitFlag(c, false)
+	c.Flags().BoolP("follow", "f", false, "wait, print the run's output, and exit with status 1 if it fails")
 	return c
 }
 
 func reportStart(c *cobra.Command, nodes *client.Client, job string, r run) error {
-	wait, waitErr := c.Flags().GetBool("wait")
-	follow, followErr := c.Flags().GetBool("follow")
-	switch err := errors.Join(waitErr, followErr); {
+	switch follow, err := c.Flags().GetBool("follow"); {
 	case err != nil:
 		return err
 	case r.Status == jobs.Failed:
@@ -71,7 +68,7 @@ func reportStart(c *cobra.Command, nodes *client.Client, job string, r run) erro
 	case follow:
 		output.Notef(c, "run %s started", r.ID)
 		return followRun(c, nodes, job, r.ID)
-	case wait:
+	case cli.Waits(c):
 		output.Notef(c, "run %s started", r.ID)
 		return awaitRun(c, nodes, job, r.ID)
 	}

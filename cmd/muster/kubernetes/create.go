@@ -52,7 +52,7 @@ func createCommand() *cobra.Command {
 				"once all voters run this release.", t.commandLine("upgrade"))
 		}
 		steps := access{}.instructions(t, "kubeconfig") // the API server cannot be probed yet
-		if !wait.detach {
+		if cli.Waits(c) {
 			if steps, err = setUpAccess(c, t, st, kubeconfig); err != nil {
 				return err
 			}
@@ -84,7 +84,7 @@ func createCommand() *cobra.Command {
 	flags.addFlags(c, def.Cluster)
 	f.Lookup("min-nodes").Usage += " (default: all for up to 10 machines, otherwise 1)"
 	wait.addFlags(c)
-	c.MarkFlagsMutuallyExclusive("kubeconfig", "detach")
+	cli.RequireWait(c, "kubeconfig")
 	return c
 }
 

@@ -3,21 +3,19 @@ package kubernetes
 import (
 	"fmt"
 	"net/http"
-	"os"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/volume"
 )
 
 func deleteCommand() *cobra.Command {
 	var wait waiter
-	var confirmed bool
 	c := clusterCommand("delete", "Delete a Kubernetes cluster with its pods and volumes",
 		func(c *cobra.Command, t target) error {
-			if !confirmed {
+			if !cli.IsConfirmed(c) {
 				if err := confirmDeletion(c, t); err != nil {
 					return err
 				}
@@ -28,7 +26,7 @@ func deleteCommand() *cobra.Command {
 			volume.PrintUndoNote(c, t.nodes)
 			return wait.followAndReport(c, t)
 		})
-	c.Flags().BoolVar(&confirmed, "yes", false, "do not ask for confirmation")
+	cli.AddYesFlag(c)
 	wait.deleting = true
 	wait.addFlags(c)
 	return c
@@ -41,22 +39,5 @@ func confirmDeletion(c *cobra.Command, t target) error {
 	}
 	effect := fmt.Sprintf("deletes the Kubernetes cluster %s with all its objects, %s and %s", t.name,
 		output.Count(countPods(st), "pod"), output.Count(st.Workload.Volumes, "persistent volume"))
-	if !term.IsTerminal(int(os.Stdin.Fd())) {
-		return fmt.Errorf("this %s: add --yes to confirm", effect)
-	}
-	output.Fprintf(c.ErrOrStderr(), "This %s.\nType the cluster's name to confirm: ", effect)
-	answers := make(chan string, 1)
-	go func() { // reading cannot be interrupted
-		var answer string
-		_, _ = fmt.Scanln(&answer) // a failure leaves the answer empty
-		answers <- answer
-	}()
-	select {
-	case answer := <-answers:
-		if answer == t.name {
-			return nil
-		}
-	case <-c.Context().Done():
-	}
-	return fmt.Errorf("the Kubernetes cluster %s was not deleted", t.name)
+	return cli.ConfirmByTyping(c, "This "+effect+".", t.name, fmt.Errorf("this %s: add --yes to confirm", effect))
 }

@@ -20,12 +20,11 @@ const deleted spec.State = "deleted"
 // waiter waits for a change that the leader carries out.
 type waiter struct {
 	deleting bool
-	detach   bool
 	timeout  time.Duration
 }
 
 func (w *waiter) addFlags(c *cobra.Command) {
-	c.Flags().BoolVar(&w.detach, "detach", false, "do not wait for the change to finish")
+	cli.AddWaitFlag(c, true)
 	c.Flags().DurationVar(&w.timeout, "timeout", 30*time.Minute, "how long to wait; the change continues afterwards")
 }
 
@@ -47,7 +46,7 @@ func (w *waiter) follow(c *cobra.Command, t target) (st spec.Status, err error) 
 		if st, err = t.status(c); w.deleting && cli.HasStatus(err, http.StatusNotFound) {
 			st = spec.Status{Cluster: spec.Cluster{Name: t.name}, State: deleted}
 			return true, nil
-		} else if err != nil || w.detach {
+		} else if err != nil || !cli.Waits(c) {
 			return true, err
 		}
 		lines := progress(st)

@@ -82,7 +82,7 @@ func Notef(c *cobra.Command, format string, args ...any) {
 	_, _ = Fprintf(c.ErrOrStderr(), format+"\n", args...) // there is nowhere else to report a failure
 }
 
-// WriteJSON writes v as WantsJSON followed by a newline. The WantsJSON is indented unless indent is "". WriteJSON also
+// WriteJSON writes v as JSON followed by a newline. The JSON is indented unless indent is "". WriteJSON also
 // escapes DEL, C1 and bidi control characters, which encoding/json does not escape. The decoded value stays the same.
 func WriteJSON(w io.Writer, v any, indent string) error {
 	var text, safe bytes.Buffer

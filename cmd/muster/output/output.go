@@ -17,8 +17,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// ShowMessage is like Show, but takes a response of the operator API. With -o json, it prints Mesos's WantsJSON
-// encoding.
+// ShowMessage is like Show, but takes a response of the operator API. With -o json, it prints Mesos's JSON encoding.
 func ShowMessage(c *cobra.Command, m proto.Message, table func(*Printer)) error {
 	text, err := mesos.MarshalJSON(m)
 	if err != nil {
@@ -27,25 +26,31 @@ func ShowMessage(c *cobra.Command, m proto.Message, table func(*Printer)) error 
 	return Show(c, json.RawMessage(text), table)
 }
 
+var formats = []string{"table", "wide", "json"}
+
 // AddFlag adds -o to a command.
 func AddFlag(c *cobra.Command) {
-	c.Flags().StringP("output", "o", "table", "output format: table or json")
-	_ = c.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp)) // cannot fail: the flag is defined above
+	c.Flags().StringP("output", "o", "table", "output format: table, wide (all columns) or json")
+	complete := cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp)
+	_ = c.RegisterFlagCompletionFunc("output", complete) // cannot fail: the flag is defined above
 }
 
-// WantsJSON reports whether -o selects WantsJSON. It returns an error for an unknown format.
+// WantsJSON reports whether -o selects JSON. It returns an error for an unknown format.
 func WantsJSON(c *cobra.Command) (bool, error) {
 	format, err := c.Flags().GetString("output")
-	if err == nil && format != "json" && format != "table" {
-		err = fmt.Errorf("invalid --output %q: must be table or json", format)
+	if err == nil && !slices.Contains(formats, format) {
+		err = fmt.Errorf("invalid --output %q: must be table, wide or json", format)
 	}
 	return format == "json", err
 }
 
+// IsWide reports whether -o asks for all columns.
+func IsWide(c *cobra.Command) bool { return c.Flag("output").Value.String() == "wide" }
+
 // widthVariable limits the width of tables also in a pipe, where scripts otherwise get all columns.
 const widthVariable = "MUSTER_TABLE_WIDTH"
 
-// Show prints v as WantsJSON if -o json is set, and otherwise calls table.
+// Show prints v as JSON if -o json is set, and otherwise calls table.
 func Show(c *cobra.Command, v any, table func(*Printer)) error {
 	asJSON, err := WantsJSON(c)
 	if err != nil {
@@ -55,7 +60,9 @@ func Show(c *cobra.Command, v any, table func(*Printer)) error {
 		return WriteJSON(c.OutOrStdout(), v, "  ")
 	}
 	p := &Printer{W: c.OutOrStdout()}
-	if text := os.Getenv(widthVariable); text != "" {
+	if IsWide(c) {
+		p.Width = math.MaxInt32
+	} else if text := os.Getenv(widthVariable); text != "" {
 		if p.Width, err = strconv.Atoi(text); err != nil || p.Width < 1 {
 			return fmt.Errorf("$%s: got %q, expected a number of columns, such as 120", widthVariable, text)
 		}
@@ -70,8 +77,6 @@ type Printer struct {
 	Width int // maximum table width; defaults to the width of W if it is a terminal
 	Err   error
 	spare []string // columns to omit when a table is too wide
-
-	WidenHint string // how to see the omitted columns [pipe the output]
 }
 
 // Line prints a line with its arguments escaped.
@@ -105,7 +110,6 @@ func (p *Printer) Columns(rows [][]string) {
 	rows, leftOut := fit(rows, cmp.Or(p.Width, Width(p.W)), p.spare)
 	_, p.Err = io.WriteString(p.W, align(rows))
 	if len(leftOut) > 0 && p.Width == 0 {
-		p.Line("\ncolumns not shown: %s; widen the terminal or %s to see them",
-			strings.Join(slices.Compact(leftOut), ", "), cmp.Or(p.WidenHint, "pipe the output"))
+		p.Line("\ncolumns not shown: %s; add -o wide to see them", strings.Join(slices.Compact(leftOut), ", "))
 	}
 }

@@ -11,11 +11,8 @@ import (
 )
 
 const (
-	gap               = 3  // spaces between columns
-	minTruncatedWidth = 9  // minimum width of a truncated column, enough to show both ends of a word
-	minLastWidth      = 24 // minimum width of a wrapped last column
-
-	longestName = 24 // longer words are treated as IDs
+	gap          = 3  // spaces between columns
+	minTextWidth = 20 // minimum width of a wrapped column
 )
 
 // Width returns the width of w in columns, or 0 if w is not a terminal. Tables have no width limit in that case.
@@ -35,63 +32,73 @@ func Width(w io.Writer) int {
 // terminal is too narrow.
 func (p *Printer) SetOptionalColumns(heads ...string) { p.spare = heads }
 
-// fit narrows a table to the given width. The first column identifies the row and is never shortened. The last column
-// usually gives a reason and is wrapped.
+// fit narrows a table to the given width. It truncates nothing, because the next command may need a name or ID.
 //
-// In the other columns, fit first shortens IDs. It cuts out their middle, because IDs differ at their ends. If that is
-// not enough, it omits the optional columns, and finally truncates the widest ones.
+// It wraps the columns that hold text or lists. If that is not enough, it omits the optional columns, and then others
+// from the right. The first column identifies the row and the last one usually gives a reason, so both of them stay.
 func fit(rows [][]string, width int, spare []string) (fitting [][]string, leftOut []string) {
 	rows = padRows(rows)
 	if width <= 0 || len(rows) == 0 || len(rows[0]) < 2 {
 		return rows, nil
 	}
 	for {
-		widths := widthsOf(rows)
-		last := len(widths) - 1
-		shrink(widths, width, idColumns(rows))
-		if last > 1 && excess(widths, width) > 0 && len(spare) > 0 {
-			if i := slices.Index(rows[0], spare[0]); i > 0 {
-				leftOut = append(leftOut, spare[0])
-				for r := range rows {
-					rows[r] = slices.Delete(rows[r], i, i+1)
-				}
-			}
-			spare = spare[1:]
-			continue
+		widths, omit := widthsOf(rows), -1
+		if shrink(widths, width, minWidths(rows, false)) {
+			return wrapCells(rows, widths), leftOut
 		}
-		shrink(widths, width, nil)
-		widths[0] = max(min(widths[0], minTruncatedWidth), widths[0]-max(0, excess(widths, width)))
-		widths[last] = max(min(widths[last], minTruncatedWidth), min(widths[last], width-sum(widths[:last])-gap*last))
-		return applyWidths(rows, widths), leftOut
+		for ; len(spare) > 0 && omit < 1; spare = spare[1:] {
+			omit = slices.Index(rows[0], spare[0])
+		}
+		if omit < 1 {
+			if shrink(widths, width, minWidths(rows, true)) || len(widths) <= 2 {
+				return wrapCells(rows, widths), leftOut
+			}
+			omit = len(widths) - 2
+		}
+		leftOut = append(leftOut, rows[0][omit])
+		for r := range rows {
+			rows[r] = slices.Delete(rows[r], omit, omit+1)
+		}
 	}
 }
 
-// shrink repeatedly narrows the widest column until the table fits. The first and last columns are never narrowed. If
-// the argument some is not nil, it selects the columns that may be narrowed.
-func shrink(widths []int, width int, some []bool) {
-	last := len(widths) - 1
-	for excess(widths, width) > 0 {
+// minWidths returns how narrow each column can be. A cell that is a single word is never split. A long word within a
+// text is split only if splitWords is true.
+func minWidths(rows [][]string, splitWords bool) []int {
+	widths := make([]int, len(rows[0]))
+	for _, row := range rows {
+		for i, cell := range row {
+			words := splitAtBreaks(cell)
+			widths[i] = max(widths[i], min(length(cell), minTextWidth))
+			for _, word := range words {
+				if len(words) == 1 || !splitWords {
+					widths[i] = max(widths[i], length(strings.TrimSuffix(word, " ")))
+				}
+			}
+		}
+	}
+	return widths
+}
+
+// shrink repeatedly narrows the widest column that is above its minimum. It reports whether the table then fits.
+func shrink(widths []int, width int, minimum []int) bool {
+	excess := -gap - width
+	for _, w := range widths {
+		excess += w + gap
+	}
+	for ; excess > 0; excess-- {
 		widest := -1
-		for i := 1; i < last; i++ {
-			if widths[i] > minTruncatedWidth && (widest < 0 || widths[i] > widths[widest]) && (some == nil || some[i]) {
+		for i, w := range widths {
+			if w > minimum[i] && (widest < 0 || w > widths[widest]) {
 				widest = i
 			}
 		}
 		if widest < 0 {
-			return
+			return false
 		}
 		widths[widest]--
 	}
-}
-
-// idColumns reports for each column whether it holds IDs: long values without spaces.
-func idColumns(rows [][]string) []bool {
-	ids := make([]bool, len(rows[0]))
-	for i := range ids {
-		ids[i] = slices.ContainsFunc(rows[1:], func(row []string) bool { return length(row[i]) > longestName }) &&
-			!slices.ContainsFunc(rows[1:], func(row []string) bool { return strings.Contains(row[i], " ") })
-	}
-	return ids
+	return true
 }
 
 // padRows returns a copy of rows in which all rows have the same number of cells.
@@ -117,68 +124,48 @@ func widthsOf(rows [][]string) []int {
 	return widths
 }
 
-// excess returns the number of characters by which a table is too wide, assuming that its last column is wrapped.
-func excess(widths []int, width int) int {
-	last := len(widths) - 1
-	return sum(widths[:last]) + gap*last + min(widths[last], minLastWidth) - width
-}
-
-func sum(list []int) (all int) {
-	for _, v := range list {
-		all += v
-	}
-	return all
-}
-
 func length(s string) int { return utf8.RuneCountInString(s) }
 
-// applyWidths truncates cells to their column's width, and wraps the last column.
-func applyWidths(rows [][]string, widths []int) (out [][]string) {
-	last := len(widths) - 1
+// wrapCells continues each cell that is wider than its column in further rows.
+func wrapCells(rows [][]string, widths []int) (out [][]string) {
 	for _, row := range rows {
-		for i := range last {
-			row[i] = truncateMiddle(row[i], widths[i])
-		}
-		lines := wrap(row[last], widths[last])
-		row[last] = lines[0]
-		out = append(out, row)
-		for _, line := range lines[1:] {
-			below := make([]string, len(row))
-			below[last] = line
-			out = append(out, below)
+		first := len(out)
+		for i, cell := range row {
+			for n, line := range wrap(cell, widths[i]) {
+				if first+n == len(out) {
+					out = append(out, make([]string, len(row)))
+				}
+				out[first+n][i] = line
+			}
 		}
 	}
 	return out
 }
 
-// truncateMiddle shortens s to width by replacing its middle with an ellipsis.
-func truncateMiddle(s string, width int) string {
-	runes := []rune(s)
-	if len(runes) <= width || width < 1 {
-		return s
-	}
-	head := (width - 1) / 2
-	return string(runes[:head]) + "…" + string(runes[len(runes)-(width-1-head):])
-}
-
-// wrap splits s into lines at word boundaries.
-func wrap(s string, width int) (lines []string) {
-	if length(s) <= width {
-		return []string{s}
-	}
-	line := ""
-	for word := range strings.FieldsSeq(s) {
-		word = truncateMiddle(word, width)
-		switch {
-		case line == "":
-			line = word
-		case length(line)+1+length(word) <= width:
-			line += " " + word
-		default:
-			lines, line = append(lines, line), word
+// splitAtBreaks splits s after each space, and after each comma that no space follows.
+func splitAtBreaks(s string) (words []string) {
+	start := 0
+	for i := range len(s) - 1 {
+		if (s[i] == ' ' || s[i] == ',') && s[i+1] != ' ' {
+			words, start = append(words, s[start:i+1]), i+1
 		}
 	}
-	return append(lines, line)
+	return append(words, s[start:])
+}
+
+// wrap splits s into lines between words. It splits a word only if that is longer than a line.
+func wrap(s string, width int) (lines []string) {
+	var line []rune
+	for _, word := range splitAtBreaks(s) {
+		visible := strings.TrimRight(word, " ")
+		if len(line) > 0 && len(line)+length(visible) > width {
+			lines, line = append(lines, strings.TrimRight(string(line), " ")), nil
+		}
+		for line = append(line, []rune(word)...); len(line)-(len(word)-len(visible)) > width; line = line[width:] {
+			lines = append(lines, string(line[:width]))
+		}
+	}
+	return append(lines, strings.TrimRight(string(line), " "))
 }
 
 // align pads the cells of each column.

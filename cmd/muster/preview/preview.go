@@ -70,11 +70,6 @@ func describeNodes(names []string) string {
 	return output.Count(len(names), "node") + " (" + output.JoinTruncated(names, ", ") + ")"
 }
 
-// AddYesFlag adds the flag that ConfirmSelector respects.
-func AddYesFlag(c *cobra.Command) {
-	c.Flags().Bool("yes", false, "do not ask for confirmation if a new selector takes a profile away from nodes")
-}
-
 // ConfirmSelector warns if a new selector takes a profile away from nodes, and asks a user at a terminal to confirm.
 func ConfirmSelector(c *cobra.Command, old, next profile.Profile, effects []reach.Effect) error {
 	at := slices.IndexFunc(effects, func(e reach.Effect) bool {
@@ -90,8 +85,5 @@ func ConfirmSelector(c *cobra.Command, old, next profile.Profile, effects []reac
 	output.Notef(c, "muster: warning: profile %s will select %s instead of %s, so %s will lose its settings. "+
 		"To try a change on some nodes, create a separate profile.",
 		old.Name, next.Selector.String(), old.Selector.String(), affected)
-	if !cli.Confirm(c, "Change the selector?") {
-		return errors.New("nothing was changed")
-	}
-	return nil
+	return cli.Confirm(c, "Change the selector?")
 }

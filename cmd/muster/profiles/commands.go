@@ -14,7 +14,6 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/preview"
 	"muster/cmd/muster/rollouts"
 	"muster/node/client"
 	"muster/node/fleet/profile"
@@ -55,7 +54,7 @@ and nodes that no longer match lose its settings. The value - is read from stand
 	c.Example = "  muster node settings set shops --in-pool shops image_download_rate=2MB gc_delay=2d"
 	cli.AddSelectorFlags(c, &selected)
 	cli.AddAllNodesFlag(c, &all)
-	preview.AddYesFlag(c)
+	cli.AddYesFlag(c)
 	return withEditFlags(c)
 }
 
@@ -120,10 +119,9 @@ func listCommand() *cobra.Command {
 func profilePath(name string) string { return profile.ProfilesPath + "/" + url.PathEscape(name) }
 
 func withEditFlags(c *cobra.Command) *cobra.Command {
-	c.Flags().Bool("dry-run", false, "only validate the change and show what each node would gain or lose")
+	cli.AddDryRunFlag(c)
 	rollouts.AddPolicyFlags(c, waves.DefaultSize)
-	c.Flags().BoolP("detach", "d", false, "do not wait for the rollout")
-	return c
+	return cli.AddWaitFlag(c, true)
 }
 
 func explainMissingRoute(err error) error {

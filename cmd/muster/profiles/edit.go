@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/preview"
 	"muster/node/client"
@@ -46,7 +47,7 @@ func editProfile(c *cobra.Command, nodes *client.Client, name string, patch *pro
 	if plan.Reach, err = preview.Fetch(c, nodes, proposal); err != nil {
 		preview.WarnUnknown(c, err)
 	}
-	if c.Flag("dry-run").Value.String() == "true" {
+	if cli.IsDryRun(c) {
 		return output.Show(c, plan, func(out *output.Printer) {
 			out.Line("%s", summarizeSelection(plan.Selection))
 			preview.Print(out, plan.Reach)

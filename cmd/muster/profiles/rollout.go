@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/rollouts"
 	"muster/node/client"
@@ -30,7 +31,7 @@ func sendAction(c *cobra.Command, nodes *client.Client, action waves.Action, s s
 	if err := nodes.SendJSON(c.Context(), http.MethodPost, profile.RolloutPath+suffix, s, &selected); err != nil {
 		return true, explainMissingRoute(err)
 	}
-	if rollouts.IsSet(c, "detach") {
+	if !cli.Waits(c) {
 		return true, output.Show(c, selected, func(out *output.Printer) {
 			out.Line("The rollout continues: see `muster node settings status`.")
 		})
@@ -83,7 +84,7 @@ func sendChange(c *cobra.Command, nodes *client.Client, method, path string, bod
 		return explainMissingRoute(err)
 	}
 	summary := summarizeSelection(s)
-	if rollouts.IsSet(c, "detach") {
+	if !cli.Waits(c) {
 		return output.Show(c, s, func(out *output.Printer) { out.Line("%s", summary) })
 	}
 	output.Notef(c, "%s", summary)

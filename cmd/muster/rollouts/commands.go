@@ -36,9 +36,9 @@ type Report struct {
 // Commands returns the subcommands that control the rollout.
 func (s Subject) Commands() []*cobra.Command {
 	status := cli.QueryCommand("status", "Show the progress of each node", func(c *cobra.Command, nodes *client.Client) error {
-		return s.showOrFollow(c, nodes, IsSet(c, "wait"))
+		return s.showOrFollow(c, nodes, cli.Waits(c))
 	})
-	status.Flags().Bool("wait", false, "wait for the rollout to finish, and fail if it stops")
+	cli.AddWaitFlag(status, false)
 	all := []*cobra.Command{
 		status,
 		s.actionCommand(waves.Pause, "Restart no further nodes for now"),
@@ -60,7 +60,7 @@ func (s Subject) actionCommand(action waves.Action, short string) *cobra.Command
 	var request waves.ActionRequest
 	c := cli.Command(string(action), short, cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, names []string) error {
 		request.Selector.Nodes = append(request.Selector.Nodes, names...)
-		if s.Send != nil && !IsSet(c, "dry-run") {
+		if s.Send != nil && !cli.IsDryRun(c) {
 			if handled, err := s.Send(c, nodes, action, request.Selector); handled {
 				return err
 			}
@@ -69,14 +69,15 @@ func (s Subject) actionCommand(action waves.Action, short string) *cobra.Command
 		switch {
 		case err != nil:
 			return err
-		case IsSet(c, "dry-run"):
+		case cli.IsDryRun(c):
 			return showDryRun(c, r)
 		case r.State == waves.None:
 			return output.Show(c, r, func(out *output.Printer) { out.Line("canceled the %s; restarting nodes finish", s.Kind) })
 		}
 		return s.Follow(c, nodes)
 	})
-	switch AddRequestFlags(c); action {
+	cli.AddDryRunFlag(cli.AddWaitFlag(c, true))
+	switch action {
 	case waves.Resume:
 		c.Aliases = []string{"retry"}
 		fallthrough
@@ -102,7 +103,7 @@ func post(c *cobra.Command, nodes *client.Client, path string, body any) (r wave
 	if _, err := List(c, nodes); err != nil { // an earlier release would reject a dry run with a misleading message
 		return r, err
 	}
-	if IsSet(c, "dry-run") {
+	if cli.IsDryRun(c) {
 		path += "?dryRun=true"
 	}
 	err = nodes.SendJSON(c.Context(), http.MethodPost, waves.Path+"/"+path, body, &r)

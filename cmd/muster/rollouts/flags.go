@@ -85,27 +85,3 @@ func parseWindow(text string) (*app.Window, error) {
 	w.Start, w.End, _ = strings.Cut(parts[0], "-")
 	return &w, nil
 }
-
-// AddRequestFlags adds --dry-run and --detach.
-func AddRequestFlags(c *cobra.Command) {
-	c.Flags().Bool("dry-run", false, "check the request and list the nodes, without changing anything")
-	c.Flags().BoolP("detach", "d", false, "do not wait for the rollout")
-}
-
-// IsSet reports whether a command has a boolean flag, and it is true.
-func IsSet(c *cobra.Command, name string) bool {
-	f := c.Flags().Lookup(name)
-	return f != nil && f.Value.String() == "true"
-}
-
-// AddNoWaitFlags adds the hidden spelling --no-wait to all commands below c whose --detach only skips a wait.
-func AddNoWaitFlags(c *cobra.Command) {
-	f := c.Flags()
-	if detach := f.Lookup("detach"); detach != nil && strings.HasPrefix(detach.Usage, "do not wait") && f.Lookup("no-wait") == nil {
-		f.BoolFunc("no-wait", detach.Usage, func(value string) error { return f.Set("detach", value) })
-		f.Lookup("no-wait").Hidden = true
-	}
-	for _, sub := range c.Commands() {
-		AddNoWaitFlags(sub)
-	}
-}

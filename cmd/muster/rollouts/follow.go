@@ -26,9 +26,9 @@ const (
 )
 
 // Follow waits until the rollout has finished, needs an admin or waits long. It fails if the rollout is stuck. With
-// --detach, it only shows the progress.
+// --wait=false, it only shows the progress.
 func (s Subject) Follow(c *cobra.Command, nodes *client.Client) error {
-	return s.showOrFollow(c, nodes, !IsSet(c, "detach"))
+	return s.showOrFollow(c, nodes, cli.Waits(c))
 }
 
 func (s Subject) showOrFollow(c *cobra.Command, nodes *client.Client, wait bool) error {

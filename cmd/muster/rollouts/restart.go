@@ -42,7 +42,7 @@ func restartCommand(kind waves.Kind, short string, waveSize int, timeout time.Du
 		switch {
 		case err != nil:
 			return err
-		case IsSet(c, "dry-run"):
+		case cli.IsDryRun(c):
 			return showDryRun(c, r)
 		}
 		return s.Follow(c, nodes)
@@ -53,7 +53,7 @@ func restartCommand(kind waves.Kind, short string, waveSize int, timeout time.Du
 	cli.AddAllNodesFlag(c, &request.All)
 	c.Flags().DurationVar(&timeout, "health-timeout", timeout, "how long a node may take to be back and healthy")
 	AddPolicyFlags(c, waveSize)
-	AddRequestFlags(c)
+	cli.AddDryRunFlag(cli.AddWaitFlag(c, true))
 	c.AddCommand(s.Commands()...)
 	return c
 }

@@ -39,12 +39,8 @@ func Set(
 
 // changeFlags holds the flags of the commands that change an item.
 type changeFlags struct {
-	scope             catalog.Scope
-	dryRun, noRestart bool
-}
-
-func (f *changeFlags) add(c *cobra.Command) {
-	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show which services would restart, and change nothing")
+	scope     catalog.Scope
+	noRestart bool
 }
 
 func (f *changeFlags) addNoRestart(c *cobra.Command) {
@@ -62,14 +58,14 @@ func (f *changeFlags) send(c *cobra.Command, nodes *client.Client, kind catalog.
 	if r.NoRestart = f.noRestart; c.Flags().Changed("group") || c.Flags().Changed("role") {
 		r.Scope = &f.scope
 	}
-	result, err := Set(c.Context(), nodes, kind, name, r, f.dryRun)
+	result, err := Set(c.Context(), nodes, kind, name, r, cli.IsDryRun(c))
 	if err != nil {
 		return err
 	}
 	for _, warning := range result.Warnings {
 		output.Notef(c, "muster: warning: %s", warning)
 	}
-	return output.Show(c, result, func(out *output.Printer) { printResult(out, result, f.dryRun) })
+	return output.Show(c, result, func(out *output.Printer) { printResult(out, result, cli.IsDryRun(c)) })
 }
 
 func printResult(out *output.Printer, r catalog.SetResult, dryRun bool) {
@@ -135,7 +131,7 @@ nothing.
 Without --group and --role, the %[1]s keeps its scope. A new one is for the group that NAME begins with.`, kind)
 	c.Flags().StringVarP(&file, "from-file", "f", "", from)
 	_ = c.MarkFlagFilename("from-file") // cannot fail: the flag is defined above
-	flags.add(c)
+	cli.AddDryRunFlag(c)
 	flags.addNoRestart(c)
 	flags.addScope(c)
 	return c
@@ -147,7 +143,7 @@ func scopeCommand(kind catalog.Kind) *cobra.Command {
 	c := cli.Command("scope NAME", short, cli.ExactlyOneArg("NAME"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		return flags.send(c, nodes, kind, args[0], catalog.SetRequest{})
 	})
-	flags.add(c)
+	cli.AddDryRunFlag(c)
 	flags.addScope(c)
 	c.MarkFlagsOneRequired("group", "role")
 	return c
@@ -169,7 +165,7 @@ func rollbackCommand(kind catalog.Kind) *cobra.Command {
 	}
 	short := fmt.Sprintf("Make an earlier version of a %s current again", kind)
 	c := cli.Command("rollback NAME [VERSION]", short, cobra.RangeArgs(1, 2), run)
-	flags.add(c)
+	cli.AddDryRunFlag(c)
 	flags.addNoRestart(c)
 	return c
 }

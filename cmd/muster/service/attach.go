@@ -42,7 +42,7 @@ volume is retained.`
 	addIndexFlag(c)
 	addNodeFlag(c)
 	c.Flags().StringVar(&f.to, "to", "", "node that runs the instance (default: that of the copy, if it can)")
-	c.Flags().BoolVarP(&f.detach, "detach", "d", false, "do not wait for the recovery to finish")
+	cli.AddWaitFlag(c, true)
 	return c
 }
 

@@ -262,9 +262,9 @@ func restoreCommand() *cobra.Command {
 			if err := resolveNodeFlag(c, nodes, args[0]); err != nil {
 				return err
 			}
-			if f.confirm || f.cancel || f.revert {
+			if f.commit || f.cancel || f.revert {
 				if len(args) > 1 {
-					return fmt.Errorf("--confirm, --cancel and --revert take no backup, but got %q", args[1])
+					return fmt.Errorf("--commit, --cancel and --revert take no backup, but got %q", args[1])
 				}
 				return f.manageMoves(c, nodes, args[0])
 			}
@@ -291,7 +291,7 @@ func restoreCommand() *cobra.Command {
 			return f.finish(c, nodes, m, upload)
 		})
 	c.Long = `Extracts a backup into new volumes and verifies it, while the instance keeps running. The instance then
-restarts on the new volumes. Its previous volumes are kept until you confirm the restore.
+restarts on the new volumes. Its previous volumes are kept until you commit the restore.
 
 The backup may come from another service or cluster. FILE is a file on this machine, or - for standard input.
 It may also be a tar or tar.gz file with the contents of one volume.
@@ -301,7 +301,7 @@ Without a second argument, that is the place in the service's backup field.`
   muster volume restore db s3://backups/shop/db-0-20260102T030000Z.tar.zst --secret s3
   muster volume restore till --node shop2
   muster volume restore uploads uploads.tar.zst --group /shop
-  muster volume restore db --confirm`
+  muster volume restore db --commit`
 	f.add(c, "restore")
 	addNodeFlag(c)
 	c.Flags().StringVar(&secret, "secret", "", secretHelp)

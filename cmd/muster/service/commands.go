@@ -85,7 +85,7 @@ func getApp(c *cobra.Command, nodes *client.Client, id string) (*marathon.App, e
 }
 
 func scaleCommand() *cobra.Command {
-	return withDetachFlag(command("scale SERVICE N", "Change the number of instances of a service", cli.ExactArgs("SERVICE", "N"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	return withWaitFlag(command("scale SERVICE N", "Change the number of instances of a service", cli.ExactArgs("SERVICE", "N"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		n, err := strconv.Atoi(args[1])
 		if err != nil || n < 0 {
 			return fmt.Errorf("invalid number of instances %q: must be an integer of 0 or more", args[1])
@@ -97,11 +97,8 @@ func scaleCommand() *cobra.Command {
 	}))
 }
 
-// withDetachFlag adds --detach to a command that changes services.
-func withDetachFlag(c *cobra.Command) *cobra.Command {
-	c.Flags().BoolP("detach", "d", false, "do not wait for the deployment to finish")
-	return c
-}
+// withWaitFlag adds --wait to a command that changes services.
+func withWaitFlag(c *cobra.Command) *cobra.Command { return cli.AddWaitFlag(c, true) }
 
 // deployed is the API's response to a change.
 type deployed struct {
@@ -118,7 +115,7 @@ func (d deployed) printDetached(out *output.Printer) {
 }
 
 // change submits a change to a service, overriding any deployment in progress. It waits for the new deployment to
-// finish, unless --detach is set.
+// finish, unless --wait is false.
 func change(c *cobra.Command, nodes *client.Client, method, path string, body any, more ...url.Values) error {
 	return changeRequest{method: method, path: path, body: body}.run(c, nodes, more...)
 }
@@ -136,11 +133,7 @@ type changeRequest struct {
 }
 
 func (r changeRequest) run(c *cobra.Command, nodes *client.Client, more ...url.Values) error {
-	detach, err := c.Flags().GetBool("detach")
-	if err != nil {
-		return err
-	}
-	return r.submit(c, nodes, detach, more...)
+	return r.submit(c, nodes, !cli.Waits(c), more...)
 }
 
 func (r changeRequest) submit(c *cobra.Command, nodes *client.Client, detach bool, more ...url.Values) error {

@@ -28,11 +28,12 @@ import (
 func addGroupFlag(c *cobra.Command) *cobra.Command {
 	cli.AddSingleFlag(c, new(string), "group",
 		"work on a group volume of this group; give the volume's name instead of SERVICE")
-	for _, name := range []string{"index", "to", "confirm", "cancel", "revert", "yes", "detach"} {
+	for _, name := range []string{"index", "to", "commit", "cancel", "revert", "yes"} {
 		if c.Flags().Lookup(name) != nil {
 			c.MarkFlagsMutuallyExclusive("group", name)
 		}
 	}
+	cli.RequireWait(c, "group")
 	c.PreRunE = func(c *cobra.Command, args []string) error {
 		if c.Flags().Changed("group") && len(args) < 2 {
 			return errors.New("--group needs the place of the backup as a second argument")

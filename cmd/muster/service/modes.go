@@ -23,7 +23,7 @@ func promoteCommand() *cobra.Command {
 		query := url.Values{"force": {strconv.FormatBool(force)}}
 		return change(c, nodes, http.MethodPost, appPath(args[0])+"/promote", nil, query)
 	}
-	c := withDetachFlag(command("promote SERVICE", "Roll a canary update out to all instances, or start the next wave",
+	c := withWaitFlag(command("promote SERVICE", "Roll a canary update out to all instances, or start the next wave",
 		cli.ExactlyOneArg("SERVICE"), run))
 	c.Flags().BoolVar(&force, "force", false, "promote the update even if its canaries are not ready")
 	c.Long = `Promotes an update whose canaries are ready, and waits until all instances run the new version.
@@ -115,9 +115,8 @@ func explainPromotion(c *cobra.Command, d marathon.Deployment, waiting []*marath
 }
 
 func rebalanceCommand() *cobra.Command {
-	c := withDetachFlag(command("rebalance SERVICE", "Spread a service's instances evenly over the nodes",
+	c := withWaitFlag(command("rebalance SERVICE", "Spread a service's instances evenly over the nodes",
 		cli.ExactlyOneArg("SERVICE"), rebalance))
-	c.Flags().Lookup("detach").Usage = "do not wait for the instances to move"
 	c.Long = `Moves instances from the fullest nodes to nodes that have at least two instances fewer, for example after
 a node has joined or returned. The moves respect the service's constraints and its upgradeStrategy.
 Services with persistent volumes are never moved.`
@@ -125,10 +124,7 @@ Services with persistent volumes are never moved.`
 }
 
 func rebalance(c *cobra.Command, nodes *client.Client, args []string) error {
-	detach, err := c.Flags().GetBool("detach")
-	if err != nil {
-		return err
-	}
+	detach := !cli.Waits(c)
 	a, err := getApp(c, nodes, args[0])
 	if err != nil {
 		return err

@@ -25,22 +25,22 @@ import (
 
 // moveFlags are the flags that `service move` and `volume restore` share.
 type moveFlags struct {
-	to                           string
-	confirm, cancel, revert, yes bool
-	detach                       bool
+	to                     string
+	commit, cancel, revert bool
 }
 
 func (f *moveFlags) add(c *cobra.Command, noun string) {
 	addIndexFlag(c)
 	c.Flags().StringVar(&f.to, "to", "", "node that gets the new volumes")
-	c.Flags().BoolVar(&f.confirm, "confirm", false, "delete the previous volumes, which are kept after a "+noun)
+	c.Flags().BoolVar(&f.commit, "commit", false, "delete the previous volumes, which are kept after a "+noun)
+	cli.AddOlderFlag(c, "confirm", "commit")
 	c.Flags().BoolVar(&f.cancel, "cancel", false, "cancel a "+noun+" that has not switched to the new volumes yet")
 	c.Flags().BoolVar(&f.revert, "revert", false, "go back to the previous volumes, without the changes since the "+noun)
-	c.Flags().BoolVar(&f.yes, "yes", false, "with --revert: go back instead of only describing what would be lost")
-	c.Flags().BoolVarP(&f.detach, "detach", "d", false, "do not wait for the "+noun+" to finish")
+	cli.AddYesFlag(c)
+	cli.AddWaitFlag(c, true)
 	volume.AddEraseFlag(c)
-	c.PreRunE = func(c *cobra.Command, _ []string) error { return volume.CheckErase(c, f.confirm, "--confirm") }
-	c.MarkFlagsMutuallyExclusive("to", "confirm", "cancel", "revert")
+	c.PreRunE = func(c *cobra.Command, _ []string) error { return volume.CheckErase(c, f.commit, "--commit") }
+	c.MarkFlagsMutuallyExclusive("to", "commit", "cancel", "revert")
 }
 
 func addIndexFlag(c *cobra.Command) {
@@ -72,9 +72,9 @@ func moveCommand() *cobra.Command {
 	c.Long = `Copies the volumes of an instance to another node while the instance runs. The instance then stops, the last
 changes are copied and verified, and it starts on the new node. The move continues if this command is interrupted.
 
-The original volumes are kept until you confirm the move. Without flags, the command lists the service's moves.`
+The original volumes are kept until you commit the move. Without flags, the command lists the service's moves.`
 	c.Example = `  muster service move db --to node2
-  muster service move db --confirm
+  muster service move db --commit
   muster service move kafka --index 2 --to node5`
 	f.add(c, "move")
 	return c
@@ -114,10 +114,10 @@ func (f *moveFlags) start(c *cobra.Command, nodes *client.Client, r marathon.Mov
 	return startMove(c, nodes, r)
 }
 
-// finish follows a move, unless --detach is set, and prints the result. upload may be nil.
+// finish follows a move, unless --wait is false, and prints the result. upload may be nil.
 func (f *moveFlags) finish(c *cobra.Command, nodes *client.Client, m marathon.Move, upload uploader) (err error) {
-	if !f.detach || upload != nil {
-		if m, err = followMove(c, nodes, m, upload, f.detach); err != nil {
+	if cli.Waits(c) || upload != nil {
+		if m, err = followMove(c, nodes, m, upload, !cli.Waits(c)); err != nil {
 			return err
 		}
 	}
@@ -127,7 +127,7 @@ func (f *moveFlags) finish(c *cobra.Command, nodes *client.Client, m marathon.Mo
 		case m.Active():
 			out.Line("Follow it with `muster service show %s`.", m.Service)
 		case m.Retained != "":
-			out.Line("Delete the previous volumes with %s, or go back with --revert.", suggestForMove(m, "--confirm"))
+			out.Line("Delete the previous volumes with %s, or go back with --revert.", suggestForMove(m, "--commit"))
 		}
 	})
 }
@@ -150,7 +150,7 @@ func MoveAway(c *cobra.Command, nodes *client.Client, service string, index int)
 		output.Notef(c, "warning: %s", m.Warning)
 		m.Warning = ""
 	}
-	output.Notef(c, "%s until you run %s", describeMove(m), suggestForMove(m, "--confirm"))
+	output.Notef(c, "%s until you run %s", describeMove(m), suggestForMove(m, "--commit"))
 	return nil
 }
 
@@ -170,9 +170,9 @@ func (f *moveFlags) manageMoves(c *cobra.Command, nodes *client.Client, service 
 		moves = slices.DeleteFunc(moves, func(m marathon.Move) bool { return m.Index != *index })
 	}
 	switch {
-	case len(moves) == 0 && (f.confirm || f.cancel || f.revert):
+	case len(moves) == 0 && (f.commit || f.cancel || f.revert):
 		return fmt.Errorf("%s has no move or restore in progress, and no retained volumes", service)
-	case f.confirm:
+	case f.commit:
 		retained := func(v apitypes.Volume) bool {
 			return v.Instance != "" && slices.ContainsFunc(moves, func(m marathon.Move) bool { return m.Retained == v.Instance })
 		}
@@ -240,9 +240,9 @@ func (f *moveFlags) revertMove(c *cobra.Command, nodes *client.Client, moves []m
 	if slices.ContainsFunc(moves, func(other marathon.Move) bool { return other.Index != m.Index }) {
 		return fmt.Errorf("several instances of %s have retained volumes: choose one with --index", m.Service)
 	}
-	if !f.yes {
+	if !cli.IsConfirmed(c) {
 		return fmt.Errorf("%s would go back to its volumes on %s as they were at %s (%s ago), and lose every write since "+
-			"then. Its current volumes would be kept until you confirm. To go back, add --yes. "+
+			"then. Its current volumes would be kept until you commit. To go back, add --yes. "+
 			"`muster volume show %s` lists the other copies",
 			instanceName(m), m.FromHost, m.Finished.Local().Format(time.DateTime), output.Since(m.Finished), m.Service)
 	}

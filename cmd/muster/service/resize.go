@@ -47,7 +47,7 @@ func resizeCommand() *cobra.Command {
 undoes. Limits are never lowered, and are raised if they would be below the new values.`
 	r.Flags().BoolVar(&recommended, "recommended", false, "use the values that follow from the service's usage history")
 	addMinHistoryFlag(r, &minHistory)
-	return withDetachFlag(r)
+	return withWaitFlag(r)
 }
 
 func getAdvice(

@@ -41,7 +41,7 @@ func restartCommand() *cobra.Command {
 	r.Long = `Replaces every instance. Without --pull or "image pull", an image from an image registry keeps its digest.
 To check the image registry at every start, set container.docker.forcePullImage.`
 	r.Flags().BoolVar(&pull, "pull", false, "resolve the image tags again, and run their current images")
-	return withDetachFlag(r)
+	return withWaitFlag(r)
 }
 
 // checkPinsAreCurrent returns an error if a tag has an earlier digest because its lookup has failed.

@@ -38,7 +38,7 @@ func resumeCommand() *cobra.Command {
 	c := command("resume SERVICE", "Continue an update in waves that was paused or has stopped",
 		cli.ExactlyOneArg("SERVICE"), run)
 	c.Aliases = []string{"retry"}
-	return withDetachFlag(c)
+	return withWaitFlag(c)
 }
 
 // checkRolloutContinues returns an error if a rollout has stopped, and the cluster will not roll it back.

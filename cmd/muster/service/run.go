@@ -17,7 +17,7 @@ import (
 
 func runCommand() *cobra.Command {
 	var inTurn bool
-	c := withDetachFlag(command("run FILE…", "Create or update services from files and wait until they are ready", cli.AtLeastOneArg("FILE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	c := withWaitFlag(command("run FILE…", "Create or update services from files and wait until they are ready", cli.AtLeastOneArg("FILE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		list, err := readDefinitions(c, args)
 		if err != nil {
 			return err
@@ -43,7 +43,7 @@ func runCommand() *cobra.Command {
 	}))
 	deffile.AddFlags(c)
 	c.Flags().BoolVar(&inTurn, "in-turn", false, "deploy the services one at a time in file order, waiting for each to become ready")
-	c.MarkFlagsMutuallyExclusive("in-turn", "detach")
+	cli.RequireWait(c, "in-turn")
 	c.Flags().Duration("undo-after", 0, "roll back if the deployment has not finished within this time, such as 5m (default: never)")
 	c.Long = `Creates or updates the services that the files define. Only services whose definition has changed are deployed.
 

@@ -19,11 +19,11 @@ import (
 )
 
 func stopCommand() *cobra.Command {
-	c := withDetachFlag(command("stop SERVICE…", "Stop and delete services", cli.AtLeastOneArg("SERVICE"), stop))
+	c := withWaitFlag(command("stop SERVICE…", "Stop and delete services", cli.AtLeastOneArg("SERVICE"), stop))
 	c.Long = `Stops and deletes services in one deployment. If any of them cannot be deleted, nothing changes.`
 	c.Flags().Bool("wipe", false, "also delete the data in persistent volumes")
 	volume.AddEraseFlag(c)
-	c.MarkFlagsMutuallyExclusive("erase", "detach")
+	cli.RequireWait(c, "erase")
 	return c
 }
 
@@ -32,10 +32,7 @@ func stop(c *cobra.Command, nodes *client.Client, args []string) error {
 	if err != nil {
 		return err
 	}
-	detach, err := c.Flags().GetBool("detach")
-	if err != nil {
-		return err
-	}
+	detach := !cli.Waits(c)
 	if err := volume.CheckErase(c, wipe, "--wipe"); err != nil {
 		return err
 	}

@@ -121,7 +121,7 @@ func rollbackCommand() *cobra.Command {
 		return updateService(c, nodes, args[0], map[string]string{"version": version})
 	}
 	const use, short = "rollback SERVICE [VERSION]", "Roll a service back to an earlier version"
-	c := withDetachFlag(command(use, short, cobra.RangeArgs(1, 2), run))
+	c := withWaitFlag(command(use, short, cobra.RangeArgs(1, 2), run))
 	c.Long = `Rolls a service back to its previous version, or to VERSION, which is a number or a timestamp.
 During a canary update, it abandons the update.
 The rollback creates a new version. ` + "`muster service versions` lists the versions."

@@ -45,13 +45,14 @@ func explainCommand() *cobra.Command {
 			return showExplanation(c, nodes, query)
 		})
 	c.Example = `  muster framework explain spark
-  muster framework explain spark --role batch --agent node2`
+  muster framework explain spark --role batch --node node2`
 	c.Long = `Explains why a framework is not being offered more resources. For each of the framework's roles, it
 shows the allocator's current decision about each agent.
 
 FRAMEWORK is a framework ID, a unique ID prefix or suffix, or a unique name.`
 	c.Flags().StringVar(&role, "role", "", "show only this role of the framework (default: all)")
-	c.Flags().StringVar(&agent, "agent", "", "show only this agent: an ID, ID suffix, host name or node name (default: all)")
+	cli.AddConditionFlag(c, &agent, "node", "show only this node (default: all)")
+	cli.AddOlderFlag(c, "agent", "node")
 	return c
 }
 

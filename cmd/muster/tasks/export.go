@@ -39,7 +39,7 @@ five-minute samples. Revocable tasks are not included.
 To estimate how much oversubscription would have freed on these nodes, pass the file to:
 
     muster cluster simulate oversubscription --trace FILE`,
-		Example: `  muster task usage export -o usage.csv.gz
+		Example: `  muster task usage export --file usage.csv.gz
   muster task usage export --node rack1-a --node rack1-b > usage.csv`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			nodes, err := cli.Connect(c)
@@ -50,8 +50,9 @@ To estimate how much oversubscription would have freed on these nodes, pass the 
 		},
 	}
 	cli.AddNamesFlag(c, &e.nodes, "node", "node to export, by name or peer ID; may be repeated (default: all reachable nodes)")
-	c.Flags().StringVarP(&e.file, "output", "o", "-", "file to write, compressed if its name ends with .gz; - is standard output")
-	_ = c.MarkFlagFilename("output") // cannot fail: the flag is defined above
+	c.Flags().StringVar(&e.file, "file", "-", "file to write, compressed if its name ends with .gz; - is standard output")
+	_ = c.MarkFlagFilename("file") // cannot fail: the flag is defined above
+	cli.AddOlderFlag(c, "output,o", "file")
 	cli.AddFlags(c)
 	return c
 }

@@ -45,7 +45,6 @@ const stopping = "stopping"
 
 func stopCommand() *cobra.Command {
 	var framework string
-	var noWait bool
 	c := cli.Command("stop TASK…", "Stop tasks of any framework", cli.AtLeastOneArg("TASK"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		list, err := tasksToStop(c.Context(), nodes, framework, args)
 		if err != nil {
@@ -57,7 +56,7 @@ func stopCommand() *cobra.Command {
 			}
 			output.Notef(c, "stopping %s", s)
 		}
-		if !noWait {
+		if cli.Waits(c) {
 			for _, s := range list {
 				if err := s.wait(c, nodes); err != nil {
 					return err
@@ -81,7 +80,7 @@ The task's framework is notified and may start a replacement. To stop a service 
 Stopping one task of a pod stops the whole pod. A task on an unreachable agent is stopped when the
 agent reconnects.`
 	c.Flags().StringVar(&framework, "framework", "", "framework of the tasks: an ID, ID prefix or suffix, or name (default: any)")
-	c.Flags().BoolVar(&noWait, "no-wait", false, "do not wait for the tasks to stop")
+	cli.AddWaitFlag(c, true)
 	return c
 }
 

@@ -19,10 +19,7 @@ import (
 // shownNames limits the nodes or other objects in one line of a preview.
 const shownNames = 20
 
-type finishOptions struct {
-	request     release.FinishRequest
-	dryRun, yes bool
-}
+type finishOptions struct{ request release.FinishRequest }
 
 func finishCommand() *cobra.Command {
 	var o finishOptions
@@ -34,15 +31,12 @@ A cluster keeps the defaults of the release that created it, unless you pass --a
 	c.Example = `  muster upgrade finish
   muster upgrade finish --adopt-defaults --dry-run`
 	c.Flags().BoolVar(&o.request.AdoptDefaults, "adopt-defaults", false, "also adopt the defaults that a new cluster has")
-	c.Flags().BoolVar(&o.dryRun, "dry-run", false, "only list the effects")
-	c.Flags().BoolVar(&o.yes, "yes", false, "do not ask for confirmation")
+	cli.AddDryRunFlag(c)
+	cli.AddYesFlag(c)
 	return c
 }
 
 func (o *finishOptions) finish(c *cobra.Command, nodes *client.Client, _ []string) error {
-	if _, err := output.WantsJSON(c); err != nil {
-		return err
-	}
 	var plan release.FinishPlan
 	err := nodes.SendJSON(c.Context(), http.MethodPost, release.FinishPath+"?dryRun=true", o.request, &plan)
 	// An earlier release rejects the dry run of an unknown route as a bad request.
@@ -52,7 +46,7 @@ func (o *finishOptions) finish(c *cobra.Command, nodes *client.Client, _ []strin
 		return err
 	}
 	preview := o.describe(plan)
-	if o.dryRun || !plan.Changes {
+	if cli.IsDryRun(c) || !plan.Changes {
 		return output.Show(c, plan, func(out *output.Printer) {
 			for _, line := range preview {
 				out.Line("%s", line)
@@ -62,8 +56,8 @@ func (o *finishOptions) finish(c *cobra.Command, nodes *client.Client, _ []strin
 	for _, line := range preview {
 		output.Notef(c, "%s", line)
 	}
-	if !cli.Confirm(c, "This cannot be undone. Continue?") {
-		return errors.New("nothing was changed")
+	if err := cli.Confirm(c, "This cannot be undone. Continue?"); err != nil {
+		return err
 	}
 	if err := nodes.SendJSON(c.Context(), http.MethodPost, release.FinishPath, o.request, &plan); err != nil {
 		return err

@@ -50,7 +50,7 @@ func Command() *cobra.Command {
 		"how long a node may take to become healthy before it rolls back")
 	f.BoolVar(&o.request.AllowDowngrade, "allow-downgrade", false, "also replace newer releases")
 	rollouts.AddPolicyFlags(c, waves.DefaultSize)
-	rollouts.AddRequestFlags(c)
+	cli.AddDryRunFlag(cli.AddWaitFlag(c, true))
 	c.AddCommand(append(subject().Commands(), finishCommand())...)
 	return c
 }
@@ -87,7 +87,7 @@ func (o *startOptions) start(c *cobra.Command, nodes *client.Client, files []str
 		output.Notef(c, "warning: this replaces the unfinished upgrade to %s, so these nodes will not catch up: %s",
 			previous.Version, strings.Join(dropped, ", "))
 	}
-	if rollouts.IsSet(c, "dry-run") {
+	if cli.IsDryRun(c) {
 		status.State = "not started"
 		return reportOf(status).Show(c)
 	}
