@@ -14,6 +14,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/settings"
 )
 
@@ -56,6 +57,7 @@ func cliReference(root *cobra.Command) string {
 	page := referenceWriter{common.Flags(), map[string]*cobra.Command{}, map[string]*cobra.Command{}}
 	index.WriteString(strings.ReplaceAll(referenceIntro, `"`, "`"))
 	fmt.Fprintf(&index, "```text\n%s```\n\n", flagUsages(common.Flags()))
+	fmt.Fprintf(&index, "The selectors are:\n\n```text\n%s```\n\n", flagUsages(selectorFlags()))
 	for _, group := range slices.Concat(root.Groups(), []*cobra.Group{{Title: "Other:"}}) {
 		var links []string
 		for _, c := range root.Commands() {
@@ -85,6 +87,12 @@ func olderSpellingsSection() string {
 	}
 	return "\n## Older spellings\n\nThese subcommands also work without their noun:\n\n" + list.String() +
 		"\nThese spellings are equivalent too:\n\n| older | recommended |\n|---|---|\n" + table.String()
+}
+
+func selectorFlags() *pflag.FlagSet {
+	c := &cobra.Command{}
+	resolve.AddSelectors(c)
+	return c.Flags()
 }
 
 // containsFlag reports whether set has a flag with the name and description of f.
@@ -131,11 +139,16 @@ func (w referenceWriter) flags(top, c *cobra.Command) string {
 	settings.AddAllFlags(daemon)
 	own := pflag.NewFlagSet(c.Name(), pflag.ContinueOnError)
 	named := map[string][]string{} // by the label of their line
+	selectors, hasSelectors := selectorFlags(), true
+	selectors.VisitAll(func(f *pflag.Flag) { hasSelectors = hasSelectors && containsFlag(c.LocalFlags(), f) })
+	if hasSelectors {
+		named["selectors"] = []string{"all"}
+	}
 	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		key := f.Name + f.Shorthand + f.Usage + f.DefValue
 		var label string
 		switch section := w.flagSections[key]; {
-		case f.Hidden, containsFlag(w.common, f):
+		case f.Hidden, containsFlag(w.common, f), hasSelectors && containsFlag(selectors, f):
 			return
 		case containsFlag(daemon.Flags(), f):
 			label = "settings"

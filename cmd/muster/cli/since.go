@@ -1,67 +1,48 @@
 package cli
 
 import (
-	"cmp"
 	"errors"
-	"io"
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/output"
-	"muster/node/client"
 	"muster/node/config/setting"
 )
 
-// sinceValue is the value of --since.
-type sinceValue struct{ time time.Time }
+// TimeValue is a flag for an age, or for a prefix of an RFC 3339 time.
+type TimeValue struct {
+	Time    time.Time
+	Lenient bool // also accept a Unix time and the future, as Docker does
+}
 
-func (*sinceValue) Type() string   { return "time" }
-func (*sinceValue) String() string { return "" }
+func (*TimeValue) Type() string   { return "time" }
+func (*TimeValue) String() string { return "" }
 
-func (s *sinceValue) Set(text string) (err error) {
-	if age, invalid := setting.ParseDuration(text); invalid == nil {
-		s.time = time.Now().Add(-age)
-	} else {
-		s.time, err = time.Parse(time.RFC3339, text)
-	}
-	if err != nil || s.time.After(time.Now()) {
+// Set parses the flag's argument.
+func (v *TimeValue) Set(text string) error {
+	if v.Time = v.parse(text); v.Time.IsZero() || !v.Lenient && v.Time.After(time.Now()) {
 		return errors.New("use a duration such as 10m, or a past time such as 2026-01-31T08:00:00Z")
 	}
 	return nil
 }
 
-// AddSinceFlag adds --since to a command that prints logs.
-func AddSinceFlag(c *cobra.Command) {
-	c.Flags().Var(&sinceValue{}, "since", "skip output older than a duration such as 10m, or than an RFC 3339 time")
-}
-
-// Since returns the time in --since, or the zero time.
-func Since(c *cobra.Command) time.Time {
-	if f := c.Flags().Lookup("since"); f != nil {
-		if s, ok := f.Value.(*sinceValue); ok {
-			return s.time
+func (v *TimeValue) parse(text string) time.Time {
+	if seconds, err := strconv.ParseFloat(text, 64); err == nil && v.Lenient {
+		return time.UnixMilli(int64(seconds * 1000))
+	}
+	if age, err := setting.ParseDuration(text); err == nil {
+		return time.Now().Add(-age)
+	}
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {
+		if t, err := time.ParseInLocation(layout, text, time.Local); err == nil {
+			return t
 		}
 	}
 	return time.Time{}
 }
 
-// StartPosition returns the position in a task's output that --since selects.
-func StartPosition(c *cobra.Command, agent *client.Client, file string) (uint64, error) {
-	if since := Since(c); !since.IsZero() {
-		return agent.OutputPosition(c.Context(), file, time.Since(since))
-	}
-	return 0, nil
-}
-
-// FollowOutput is client.Follow with --since, --grep and output.EscapeLog applied.
-func FollowOutput(
-	c *cobra.Command, agent *client.Client, file string, out io.Writer, every time.Duration, done <-chan struct{},
-) (position uint64, err error) {
-	if position, err = StartPosition(c, agent, file); err != nil {
-		return 0, err
-	}
-	w := &output.LogWriter{To: out, Pattern: Grep(c)}
-	position, err = agent.WithOutputFilter(w.Pattern).Follow(c.Context(), file, position, w, every, done)
-	return position, cmp.Or(err, w.Flush())
+// AddSinceFlag adds --since to a command that prints logs.
+func AddSinceFlag(c *cobra.Command, since *TimeValue) {
+	c.Flags().Var(since, "since", "skip output older than a duration such as 10m, or than an RFC 3339 time")
 }

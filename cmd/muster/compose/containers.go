@@ -7,7 +7,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"muster/cmd/muster/compose/translate"
+	"muster/cmd/muster/resolve"
+	"muster/node/client"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/services"
@@ -35,8 +39,9 @@ type container struct {
 	Publishers            []publisher
 	Node                  string
 
-	number     int  // the replica's index plus one
-	addsGroups bool // the service has group_add
+	agent      string // empty if unknown
+	number     int    // the replica's index plus one
+	addsGroups bool   // the service has group_add
 }
 
 type publisher struct {
@@ -95,7 +100,8 @@ func serviceContainers(a *marathon.App) (list []container) {
 		}
 	}
 	for _, e := range a.Exited {
-		add(container{ID: e.Task, Node: e.Host, State: stateExited, ExitCode: exitCode(e.Failed, e.Code, e.Message)})
+		code := exitCode(e.Failed, e.Code, e.Message)
+		add(container{ID: e.Task, Node: e.Host, agent: e.Agent, State: stateExited, ExitCode: code})
 	}
 	wanted, state := a.Instances, stateCreated
 	if s, ok := suspensionOf(a); ok {
@@ -110,7 +116,7 @@ func serviceContainers(a *marathon.App) (list []container) {
 }
 
 func taskContainer(a *marathon.App, t marathon.Task) container {
-	c := container{ID: t.ID, Node: t.Host, State: stateCreated, Ports: formatPorts(a)}
+	c := container{ID: t.ID, Node: t.Host, agent: t.SlaveID, State: stateCreated, Ports: formatPorts(a)}
 	if a.Container != nil && a.Container.Docker != nil {
 		for _, p := range a.Container.Docker.Parameters {
 			c.addsGroups = c.addsGroups || p.Key == "group-add"
@@ -148,8 +154,14 @@ func (j *job) containers() (list []container) {
 	if j.Run.Docker != nil {
 		c.Image = j.Run.Docker.Image
 	}
+	agents := map[string]string{}
+	for _, r := range j.ActiveRuns {
+		for _, t := range r.Tasks {
+			agents[t.ID] = t.AgentID
+		}
+	}
 	for _, c.ID = range j.tasks() {
-		c.number++
+		c.number, c.agent = c.number+1, agents[c.ID]
 		list = append(list, c)
 	}
 	return list
@@ -176,4 +188,17 @@ func (d *deployed) running(name string, number int) ([]container, error) {
 		return nil, fmt.Errorf("--index: service %q has no running container %d", name, number)
 	}
 	return nil, fmt.Errorf("service %q is not running: see `muster compose ps`", name)
+}
+
+// selectByNode applies a command's selectors to the containers of subject. It fails if they match none.
+func selectByNode(c *cobra.Command, nodes *client.Client, subject string, list []container) ([]container, error) {
+	on, err := resolve.Select(c, nodes)
+	if err != nil {
+		return nil, err
+	}
+	var agents []string
+	for _, one := range list {
+		agents = append(agents, one.agent)
+	}
+	return slices.DeleteFunc(list, func(one container) bool { return !on.Includes(one.agent) }), on.Check(subject, agents)
 }

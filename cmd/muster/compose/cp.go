@@ -12,6 +12,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/localdata"
+	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/service"
 	"muster/cmd/muster/tasks"
 	"muster/isolate/filecopy"
@@ -43,6 +44,7 @@ A SOURCE that ends in /. stands for the entries of that directory. The image nee
 	c.Flags().BoolVarP(&p.owners, "archive", "a", false, "keep the owners of the files that are copied to a container")
 	c.Flags().BoolVarP(&p.follow, "follow-link", "L", false, "if SOURCE is a symbolic link, copy its target")
 	c.Flags().IntVar(&p.number, "index", 0, "number of the replica, from 1 (default: from the first, or to all)")
+	resolve.AddSelectors(c)
 	return c
 }
 
@@ -69,7 +71,7 @@ func (p *copier) run(files *projectFiles, args []string) error {
 	case from != "":
 		return p.download(list[0])
 	case p.source == "-" && len(list) > 1:
-		return errors.New("standard input can be copied to only one replica: use --index")
+		return errors.New("standard input can be copied to only one replica: use --index or --node")
 	}
 	for _, c := range list {
 		if err := p.upload(c); err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/service"
 	"muster/cmd/muster/tasks"
 	"muster/isolate/session"
@@ -96,6 +97,7 @@ func execCommand(files *projectFiles) *cobra.Command {
   muster compose exec -T db pg_dump -U postgres shop > shop.sql`
 	f.add(c)
 	c.Flags().IntVar(&number, "index", 0, "number of the replica, from 1 (default: the first that is running)")
+	resolve.AddSelectors(c)
 	return c
 }
 
@@ -125,7 +127,11 @@ func findRunning(c *cobra.Command, nodes *client.Client, files *projectFiles, na
 			return nil, err
 		}
 	}
-	return d.running(name, n)
+	list, err := d.running(name, n)
+	if err != nil {
+		return nil, err
+	}
+	return selectByNode(c, nodes, name, list)
 }
 
 func (c container) run(cmd *cobra.Command, nodes *client.Client, s tasks.Session) error {

@@ -26,7 +26,7 @@ type job struct {
 	Schedules  []jobs.Schedule
 	ActiveRuns []struct {
 		ID, Status, Message string
-		Tasks               []struct{ ID string }
+		Tasks               []struct{ ID, AgentID string }
 	}
 	History struct{ SuccessfulFinishedRuns, FailedFinishedRuns []finishedRun }
 }

@@ -1,76 +1,79 @@
 package compose
 
 import (
-	"bytes"
-	"errors"
-	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/compose/dockercli"
 	"muster/cmd/muster/compose/translate"
+	"muster/cmd/muster/logs"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/service"
 	"muster/cmd/muster/tasks"
 	"muster/node/client"
 )
 
-var streams = []string{"stdout", "stderr"}
-
-type logFlags struct {
-	follow, timestamps, noPrefix bool
-	tail                         int // negative for all lines
-	number                       int // of the replica; 0 for all
-	since, until                 time.Time
-}
-
 func logsCommand(files *projectFiles) *cobra.Command {
-	f := logFlags{tail: -1}
+	o, number := logs.Options{Layout: logs.Merged}, 0
 	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
 		d, err := selectDeployed(c, nodes, files, args)
 		if err != nil {
 			return err
 		}
-		p := &logPrinter{logFlags: f, cmd: c, nodes: nodes, logs: map[string]*taskLog{}}
-		if err = p.print(d); !f.follow || d.project() == "" {
+		on, err := resolve.Select(c, nodes)
+		if err != nil {
 			return err
 		}
-		// Following retries and reports what has failed so far.
-		if err = p.followAll(d.project(), args); c.Context().Err() != nil {
-			return nil
+		var sources []logs.Source
+		var known map[string]string // the tasks that sources was built for
+		p, project := logs.NewPrinter(c, nodes, o), d.project()
+		err = p.Run(func() (_ []logs.Source, more bool, err error) {
+			if known != nil {
+				if d, err = fetchDeployed(c.Context(), nodes, project); err != nil {
+					return nil, false, err
+				} else if len(args) > 0 {
+					d = d.named(args)
+				}
+			}
+			if more = d.mayRun(); known != nil && more && maps.Equal(known, d.logTasks()) {
+				return sources, true, nil
+			}
+			all, err := d.findSources(c, nodes)
+			if err != nil {
+				return nil, false, err
+			}
+			if sources, err = selectSources(all, on, number); err != nil && known == nil && !(o.Follow && more) {
+				return nil, false, err
+			}
+			known = d.logTasks()
+			return sources, more, nil
+		})
+		if err != nil || o.Follow { // following has reported each failure
+			return err
 		}
-		return err
+		return p.Incomplete()
 	}
 	c := service.Command("logs [SERVICE…]", "Print the output of a project's containers", cobra.ArbitraryArgs, run)
 	c.Long = `Prints the standard output and standard error of services, including containers that have crashed, and of the
 latest run of jobs. Times, and the order between the two streams, are accurate to about a second for recent output.
 As in Docker Compose, -f after "logs" means --follow.`
-	f.add(c)
+	o.AddFlags(c)
+	resolve.AddSelectors(c)
+	c.Flags().IntVar(&number, "index", 0, "number of the replica, from 1 (default: all)")
 	acceptShortFollow(c)
 	return c
 }
 
-func (f *logFlags) add(c *cobra.Command) {
-	flags := c.Flags()
-	flags.BoolVar(&f.follow, "follow", false, "keep printing new output until all containers have stopped")
-	flags.FuncP("tail", "n", "start with the last `N` lines of each replica (default all)", func(text string) (err error) {
-		if f.tail = -1; text != "all" {
-			f.tail, err = strconv.Atoi(text)
-		}
-		return err
-	})
-	flags.BoolVarP(&f.timestamps, "timestamps", "t", false, "print the approximate time of each line")
-	flags.BoolVar(&f.noPrefix, "no-log-prefix", false, "omit the names of the services")
-	flags.IntVar(&f.number, "index", 0, "number of the replica, from 1 (default: all)")
-	flags.Func("since", "skip output before a `time`, such as 10m or 2026-01-31T08:00:00Z", dockercli.SetTime(&f.since))
-	flags.Func("until", "skip output after a `time`", dockercli.SetTime(&f.until))
+// mayRun reports whether any container runs or is going to.
+func (d *deployed) mayRun() bool {
+	return slices.ContainsFunc(d.containers(), func(c container) bool { return c.State != stateExited }) ||
+		slices.ContainsFunc(d.jobs, func(j *job) bool { return len(j.ActiveRuns)+len(j.Schedules) > 0 })
 }
 
 // project returns the project's name, or "" if it is not deployed.
@@ -120,13 +123,17 @@ func isComposeFile(arg string) bool {
 
 // printLogTail prints the end of a failed task's output.
 func printLogTail(c *cobra.Command, nodes *client.Client, name, task string) {
-	const lines = 15
-	for i := 0; task != "" && i < len(streams); i++ {
-		w := &prefixWriter{to: c.ErrOrStderr(), prefix: output.Escape(name) + " | ", tail: lines}
-		if err := errors.Join(tasks.PrintLog(redirected(c, w), nodes, "", task, streams[i], false), w.Close()); err != nil {
-			output.Notef(c, "%s: no log is available: %v", name, err)
-			return
-		}
+	if task == "" {
+		return
+	}
+	toStderr := *c
+	toStderr.SetOut(c.ErrOrStderr())
+	s, err := tasks.FindOutput(c, nodes, task)
+	if s.Name, s.Prefix, s.Both = name, name+" | ", true; err == nil {
+		err = logs.NewPrinter(&toStderr, nodes, logs.Options{Tail: new(15)}).Print(s)
+	}
+	if err != nil {
+		output.Notef(c, "%s: no log is available: %v", name, err)
 	}
 }
 
@@ -136,37 +143,4 @@ func redirected(c *cobra.Command, w io.Writer) *cobra.Command {
 	other.SetOut(w)
 	other.SetErr(io.Discard)
 	return &other
-}
-
-// prefixWriter writes the last lines of its input with a prefix, on Close.
-type prefixWriter struct {
-	to     io.Writer
-	prefix string
-	tail   int
-
-	lines [][]byte
-	rest  []byte
-}
-
-func (w *prefixWriter) Write(b []byte) (int, error) {
-	w.rest = append(w.rest, b...)
-	end := bytes.LastIndexByte(w.rest, '\n') + 1
-	w.lines, w.rest = slices.AppendSeq(w.lines, bytes.Lines(w.rest[:end])), bytes.Clone(w.rest[end:])
-	w.lines = w.lines[max(len(w.lines)-w.tail, 0):]
-	return len(b), nil
-}
-
-// Close writes the remaining lines.
-func (w *prefixWriter) Close() error {
-	if len(w.rest) > 0 {
-		if _, err := w.Write([]byte("\n")); err != nil {
-			return err
-		}
-	}
-	for ; len(w.lines) > 0; w.lines = w.lines[1:] {
-		if _, err := fmt.Fprintf(w.to, "%s%s", w.prefix, output.EscapeLog(w.to, string(w.lines[0]))); err != nil {
-			return err
-		}
-	}
-	return nil
 }

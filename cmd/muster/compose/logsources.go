@@ -9,8 +9,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"muster/cmd/muster/compose/translate"
+	"muster/cmd/muster/logs"
+	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/tasks"
+	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
@@ -24,9 +29,11 @@ type logSource struct {
 	*mesos.Task
 	service string
 	number  int
-	prefix  string
-	log     *taskLog
+	node    string // identifies the replica of a global service; otherwise empty
 }
+
+// name returns the name of the replica. Its suffix is a value for --node or --index.
+func (s logSource) name() string { return s.service + "-" + cmp.Or(s.node, strconv.Itoa(s.number)) }
 
 func startTime(t *mesos.Task) time.Time {
 	if len(t.GetStatuses()) == 0 {
@@ -58,12 +65,16 @@ func (d *deployed) logTasks() map[string]string {
 }
 
 // findSources returns the current and earlier tasks of the replicas, sorted by replica and age.
-func (p *logPrinter) findSources(d *deployed) (sources []logSource, err error) {
+func (d *deployed) findSources(c *cobra.Command, nodes *client.Client) (sources []logSource, err error) {
 	var info struct{ FrameworkID string }
-	if err := p.nodes.GetJSON(p.cmd.Context(), "/v2/info", &info); err != nil {
+	if err := nodes.GetJSON(c.Context(), "/v2/info", &info); err != nil {
 		return nil, err
 	}
-	all, err := tasks.History(p.cmd, p.nodes, info.FrameworkID, d.logTasks())
+	all, err := tasks.History(c, nodes, info.FrameworkID, d.logTasks())
+	if err != nil {
+		return nil, err
+	}
+	view, err := resolve.Nodes(c.Context(), nodes)
 	if err != nil {
 		return nil, err
 	}
@@ -71,30 +82,66 @@ func (p *logPrinter) findSources(d *deployed) (sources []logSource, err error) {
 		own := slices.DeleteFunc(slices.Clone(all), func(t *mesos.Task) bool {
 			return t.GetFrameworkId().GetValue() != info.FrameworkID || placement.ServiceOf(t.GetTaskId().GetValue()) != a.ID
 		})
-		if own, err = omitRemoved(p.cmd.Context(), p.nodes, a, own); err != nil {
+		if own, err = omitRemoved(c.Context(), nodes, a, own); err != nil {
 			return nil, err
 		}
 		for _, t := range own {
-			sources = append(sources, logSource{Task: t, service: a.Labels[translate.ServiceLabel], number: replicaOf(t)})
+			s := logSource{Task: t, service: a.Labels[translate.ServiceLabel], number: replicaOf(t)}
+			if at := slices.IndexFunc(view.Nodes, func(n apitypes.NodeView) bool {
+				return n.AgentID == t.GetAgentId().GetValue()
+			}); at >= 0 && runsOnEveryNode(a) {
+				s.node = view.Nodes[at].Name
+			}
+			sources = append(sources, s)
 		}
 	}
-	for _, c := range (&deployed{jobs: d.jobs}).containers() {
-		if at := slices.IndexFunc(all, func(t *mesos.Task) bool { return t.GetTaskId().GetValue() == c.ID }); at >= 0 {
-			sources = append(sources, logSource{Task: all[at], service: c.Service, number: c.number})
+	for _, one := range (&deployed{jobs: d.jobs}).containers() {
+		if at := slices.IndexFunc(all, func(t *mesos.Task) bool { return t.GetTaskId().GetValue() == one.ID }); at >= 0 {
+			sources = append(sources, logSource{Task: all[at], service: one.Service, number: one.number})
 		} else {
-			warnf(p.cmd, "%s: no available node has the output of task %s", c.Service, c.ID)
-		}
-	}
-	for i, s := range sources {
-		sources[i].prefix = s.service
-		if slices.ContainsFunc(sources, func(o logSource) bool { return o.service == s.service && o.number > 1 }) {
-			sources[i].prefix += fmt.Sprint("-", s.number)
+			warnf(c, "%s: no available node has the output of task %s", one.Service, one.ID)
 		}
 	}
 	slices.SortFunc(sources, func(a, b logSource) int {
-		return cmp.Or(strings.Compare(a.service, b.service), a.number-b.number, startTime(a.Task).Compare(startTime(b.Task)))
+		return cmp.Or(strings.Compare(a.service, b.service), strings.Compare(a.node, b.node), a.number-b.number,
+			startTime(a.Task).Compare(startTime(b.Task)))
 	})
-	return slices.DeleteFunc(sources, func(s logSource) bool { return p.number != 0 && s.number != p.number }), nil
+	return sources, nil
+}
+
+// runsOnEveryNode reports whether a service is global, or was before `stop`.
+func runsOnEveryNode(a *marathon.App) bool {
+	s, stopped := suspensionOf(a)
+	return a.IsGlobal() || stopped && s.resume(a).IsGlobal()
+}
+
+// selectSources returns the tasks on the selected nodes. Unless number is 0, it returns only that replica.
+func selectSources(all []logSource, on *resolve.Selection, number int) (selected []logs.Source, err error) {
+	var agents []string
+	several, width := map[string]bool{}, 0
+	for i, s := range all {
+		differs := i > 0 && all[i-1].service == s.service && all[i-1].node != s.node
+		several[s.service] = several[s.service] || differs || s.node == "" && s.number > 1
+	}
+	for _, s := range all {
+		source := tasks.SourceOf(s.Task)
+		if source.Name, source.Prefix, source.Optional = s.name(), s.service, true; several[s.service] {
+			source.Prefix = s.name()
+		}
+		if number != 0 && s.number != number {
+			continue
+		}
+		if agents = append(agents, source.Agent); on.Includes(source.Agent) {
+			selected, width = append(selected, source), max(width, len(source.Prefix))
+		}
+	}
+	for i, s := range selected {
+		selected[i].Prefix = fmt.Sprintf("%-*s | ", width, s.Prefix)
+	}
+	if number != 0 && agents == nil {
+		return nil, fmt.Errorf("--index: no container has the number %d: see `muster compose ps --format {{.Name}}`", number)
+	}
+	return selected, on.Check("the project", agents)
 }
 
 func replicaOf(t *mesos.Task) int {

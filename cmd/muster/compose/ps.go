@@ -8,6 +8,7 @@ import (
 
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/service"
 	"muster/node/client"
 )
@@ -33,6 +34,9 @@ func psCommand(files *projectFiles) *cobra.Command {
 			d = d.withOneOffs()
 		}
 		list, err := f.selectContainers(d)
+		if err == nil {
+			list, err = selectByNode(c, nodes, "the project", list)
+		}
 		if err != nil {
 			return err
 		}
@@ -40,12 +44,13 @@ func psCommand(files *projectFiles) *cobra.Command {
 			return f.print(c, list)
 		}
 		return showStatus(c, nodes, d.where(func(_ string, labels map[string]string) bool {
-			return f.states == nil ||
+			return f.states == nil && resolve.Selectors(c).IsZero() ||
 				slices.ContainsFunc(list, func(one container) bool { return one.Service == labels[translate.ServiceLabel] })
 		}))
 	}
 	c := service.Command("ps [SERVICE…]", "List a project's services and jobs", cobra.ArbitraryArgs, run)
 	f.add(c)
+	resolve.AddSelectors(c)
 	return c
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"muster/cmd/muster/compose/dockercli"
 	"muster/cmd/muster/compose/translate"
+	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/service"
 	"muster/isolate/session"
 	"muster/node/client"
@@ -37,12 +38,18 @@ func runCommand(files *projectFiles) *cobra.Command {
 		if f.spec.Command = commandOf(args); f.spec.Entrypoint != nil && len(f.spec.Entrypoint)+len(f.spec.Command) == 0 {
 			return errors.New("an empty --entrypoint needs a COMMAND")
 		}
+		on, err := resolve.Select(c, nodes)
+		if err != nil {
+			return err
+		} else if len(on.Rows) > 1 {
+			return fmt.Errorf("the selectors match %d nodes: choose one with --node", len(on.Rows))
+		}
 		f.up.oneOff, f.up.detach = args[0], true
 		u, err := prepareUpdate(c, nodes, files, args[:1], f.up.updateFlags)
 		if err != nil {
 			return err
 		}
-		return (&oneOffRun{update: u, flags: f, suffix: "run-" + uuid.NewString()[:8]}).run()
+		return (&oneOffRun{update: u, flags: f, on: on, suffix: "run-" + uuid.NewString()[:8]}).run()
 	}
 	c := service.Command("run [flags] SERVICE [COMMAND [ARG…]]", "Run a one-off command with a service's definition",
 		cobra.MinimumNArgs(1), run)
@@ -55,6 +62,7 @@ existing container.`
 	f.sessionFlags.add(c)
 	f.up.updateFlags.add(c)
 	f.up.addStartFlags(c)
+	resolve.AddSelectors(c)
 	c.Flags().Bool("rm", true, "has no effect, because it is the default")
 	c.Flags().BoolVar(&f.up.noBuild, "no-build", false, "use the deployed images instead of building them")
 	c.Flags().BoolVarP(&f.detach, "detach", "d", false, "print the container's task ID, and leave it running")
@@ -77,6 +85,7 @@ func looksLikePort(name string) bool {
 type oneOffRun struct {
 	*update
 	flags  runFlags
+	on     *resolve.Selection // at most one node
 	suffix string
 }
 
@@ -128,6 +137,9 @@ func (r *oneOffRun) runInExistingContainer() error {
 		return err
 	} else if slices.Contains(changed, r.unit().ID) {
 		return r.volumeInUse("differs from the file")
+	}
+	if err := r.on.Check(r.oneOff, resolve.AgentsOf(r.current.service(r.unit().ID))); err != nil {
+		return err
 	}
 	warnf(r.cmd, "running the command in the existing container of %s, because only that can mount its volumes; "+
 		"for a new container, stop the service or %s", r.oneOff, sharedScopeAdvice)

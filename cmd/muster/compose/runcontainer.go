@@ -116,6 +116,11 @@ func (r *oneOffRun) runContainer(id, label string) error {
 	}
 	f.spec.Env = append(f.spec.Env, "MUSTER_COMPOSE_RUN="+r.suffix) // an unchanged definition would stay exited
 	unit := r.unit().OneOff(f.spec)
+	for _, n := range r.on.View.Nodes {
+		if r.on.Includes(n.AgentID) {
+			unit.PinToNode(n.Hostname)
+		}
+	}
 	if err := r.pinItems(unit.Definition); err != nil {
 		return err
 	}
@@ -197,7 +202,7 @@ func (r *oneOffRun) awaitContainer(unit *translate.Unit) (found container, err e
 			return false, fmt.Errorf("another command has stopped or replaced %s", unit.ID)
 		}
 		for _, found = range d.containers() {
-			if found.State == stateRunning || found.State == stateExited && r.flags.detach {
+			if found.State == stateRunning && r.on.Includes(found.agent) || found.State == stateExited && r.flags.detach {
 				return true, nil
 			}
 		}

@@ -1,10 +1,13 @@
 package compose
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/compose-spec/compose-go/v2/types"
@@ -13,6 +16,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/service"
 	"muster/node/client"
 	"muster/node/frameworks/app"
@@ -52,6 +56,9 @@ func restartCommand(files *projectFiles) *cobra.Command {
 		if err := checkReplaceable(c, nodes, s.deployed()); err != nil {
 			return err
 		}
+		if !resolve.Selectors(c).IsZero() {
+			return s.restartSelected(args, timeout)
+		}
 		first := &deployed{jobs: s.deployed().named(args).jobs}
 		if timeout != "" { // only a service without instances can have another grace period
 			first.services = s.deployed().services
@@ -63,12 +70,35 @@ func restartCommand(files *projectFiles) *cobra.Command {
 	}
 	c := service.Command("restart [SERVICE…]", "Restart services as they were deployed", cobra.ArbitraryArgs, run)
 	c.Long = `Restarts all containers of each service together, in the order of depends_on. A job runs only if it is named.
-The containers of services keep their files.
+The containers of services keep their files. With a selector such as --node, they restart one at a time.
 
 To apply changes to the file, use "muster compose up". For a rolling restart, use "muster service restart".`
 	timeout.add(c, "timeout")
 	c.Flags().BoolVar(&noDeps, "no-deps", false, "do not restart the services whose depends_on has restart: true")
+	resolve.AddSelectors(c)
 	return c
+}
+
+// restartSelected restarts the containers on the nodes that the selectors match.
+func (s *selection) restartSelected(names []string, timeout stopTimeout) error {
+	if timeout != "" || len(s.deployed().named(names).jobs) > 0 {
+		return errors.New("a selector applies only to services, and cannot be combined with --timeout")
+	}
+	r := service.InstanceRestart{
+		Stopping: func(a *marathon.App, task string) {
+			if err := runHooks(s.cmd, s.nodes, a, translate.PreStop, task); err != nil {
+				warnf(s.cmd, "%v", err)
+			}
+		},
+		Started: func(a *marathon.App, task string) error {
+			return runHooks(s.cmd, s.nodes, a, translate.PostStart, task)
+		},
+	}
+	var ordered []*marathon.App
+	for _, group := range slices.Backward((&deployed{services: s.deployed().services}).stopOrder()) {
+		ordered = append(ordered, group.services...)
+	}
+	return r.Run(s.cmd, s.nodes, cmp.Or(strings.Join(names, ", "), "the project"), ordered...)
 }
 
 // start starts the selected services, and then the named jobs. If replace is set, it also replaces running containers.

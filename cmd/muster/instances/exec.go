@@ -16,6 +16,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/service"
 	"muster/cmd/muster/tasks"
 	"muster/node/client"
@@ -23,7 +24,6 @@ import (
 )
 
 type execFlags struct {
-	filter               cli.NodeFilter
 	all, input, terminal bool
 	container            string
 	parallel             int
@@ -53,7 +53,7 @@ CMD fails anywhere, or if a selected node is offline. A service with several ins
 With a single instance, or one --node that has one, the output and the exit code are those of CMD.`
 	c.Example = `  muster service exec retail/till --in-pool shops -- df -h /data
   muster service exec retail/till --node shop1 -it -- sh`
-	cli.AddNodeFilterFlags(c, &f.filter)
+	resolve.AddSelectors(c)
 	cli.AddAllNodesFlag(c, &f.all)
 	flags := c.Flags()
 	flags.BoolVarP(&f.input, "stdin", "i", false, "forward standard input to CMD")
@@ -68,7 +68,7 @@ func (f *execFlags) validate(c *cobra.Command, args []string) error {
 	switch {
 	case c.ArgsLenAtDash() != 1 || len(args) < 2:
 		return fmt.Errorf("expecting a SERVICE, then -- and a command: see `%s --help`", c.CommandPath())
-	case f.all && !f.filter.IsZero():
+	case f.all && !resolve.Selectors(c).IsZero():
 		return errors.New("--all cannot be combined with a selector")
 	case f.parallel < 1:
 		return fmt.Errorf("--parallel is %d: use 1 or more", f.parallel)
@@ -79,7 +79,7 @@ func (f *execFlags) validate(c *cobra.Command, args []string) error {
 }
 
 func (f *execFlags) run(c *cobra.Command, nodes *client.Client, args []string) error {
-	s, err := selectNodes(c, nodes, args[0], &f.filter)
+	s, err := selectNodes(c, nodes, args[0])
 	if err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (f *execFlags) run(c *cobra.Command, nodes *client.Client, args []string) e
 		return err
 	case len(targets) == 0:
 		return fmt.Errorf("%s has no instances: `muster service show %[1]s` shows why", s.app.ID)
-	case len(targets) > 1 && !s.filtered && !f.all:
+	case len(targets) > 1 && !s.Filtered && !f.all:
 		return fmt.Errorf("%s has %d instances: use a selector such as --node, or --all", s.app.ID, len(targets))
 	case interactive && (len(targets) > 1 || asJSON):
 		return fmt.Errorf("--stdin and --tty need plain output and a single instance; %d selected", len(targets))
@@ -100,7 +100,7 @@ func (f *execFlags) run(c *cobra.Command, nodes *client.Client, args []string) e
 	if err != nil {
 		return err
 	}
-	if len(targets) == 1 && !asJSON && (interactive || f.filter.NamesOneNode() || !s.filtered && !f.all) {
+	if len(targets) == 1 && !asJSON && (interactive || resolve.Selectors(c).NamesOneNode() || !s.Filtered && !f.all) {
 		session := tasks.Session{Terminal: f.terminal, Stdout: c.OutOrStdout(), Stderr: c.ErrOrStderr()}
 		if f.input {
 			session.Stdin = c.InOrStdin()
@@ -110,17 +110,17 @@ func (f *execFlags) run(c *cobra.Command, nodes *client.Client, args []string) e
 	return f.runOnAll(c, targets, exec, asJSON)
 }
 
-func (f *execFlags) listTargets(s *selection) (targets []*execTarget, err error) {
+func (f *execFlags) listTargets(s selection) (targets []*execTarget, err error) {
 	hasInstance := map[string]bool{}
 	for _, t := range s.tasks() {
 		task, err := f.chooseTask(t)
 		if err != nil {
 			return nil, err
 		}
-		t.Host, hasInstance[t.SlaveID] = s.nodeName(t), true
+		t.Host, hasInstance[t.SlaveID] = s.NodeName(t.SlaveID, t.Host), true
 		targets = append(targets, &execTarget{Node: t.Host, Task: task, agent: t.SlaveID, label: label(t)})
 	}
-	for _, r := range s.table.Rows {
+	for _, r := range s.Rows {
 		if !hasInstance[r.Agent] {
 			targets = append(targets, &execTarget{Node: r.Name, agent: r.Agent, label: r.Name})
 		}
@@ -146,14 +146,14 @@ func (f *execFlags) chooseTask(t marathon.Task) (string, error) {
 	return t.ID, nil
 }
 
-func (f *execFlags) prepare(c *cobra.Command, nodes *client.Client, s *selection, argv []string) (execFunc, error) {
+func (f *execFlags) prepare(c *cobra.Command, nodes *client.Client, s selection, argv []string) (execFunc, error) {
 	var info struct{ FrameworkID string }
 	if err := nodes.GetJSON(c.Context(), "/v2/info", &info); err != nil {
 		return nil, err
 	}
-	find, err := tasks.ContainerFinder(c, nodes, s.view, info.FrameworkID)
+	find, err := tasks.ContainerFinder(c, nodes, info.FrameworkID)
 	return func(t *execTarget, session tasks.Session) error {
-		if s.byAgent[t.agent].offline {
+		if s.IsOffline(t.agent) {
 			return errOffline
 		}
 		container, err := find(t.Task)

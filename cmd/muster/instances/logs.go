@@ -2,239 +2,228 @@ package instances
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
-	"sync"
-	"sync/atomic"
+	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
+	"muster/cmd/muster/logs"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/service"
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services/marathon"
 )
 
-// concurrentReads limits the requests for output that are in progress.
-const concurrentReads = 32
-
 func logsCommand() *cobra.Command {
-	var follow, stderr bool
-	var filter cli.NodeFilter
-	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
-		s, err := selectNodes(c, nodes, args[0], &filter)
-		if err != nil {
+	o := logs.Options{Layout: logs.Interleaved}
+	run := func(c *cobra.Command, nodes *client.Client, args []string) (err error) {
+		l := serviceLogs{Printer: logs.NewPrinter(c, nodes, o)}
+		if l.selection, err = selectNodes(c, nodes, args[0]); err != nil {
 			return err
 		}
-		var info struct{ FrameworkID string }
-		if err := cmp.Or(s.check(c), nodes.GetJSON(c.Context(), "/v2/info", &info)); err != nil {
+		if err := cmp.Or(l.check(c), nodes.GetJSON(c.Context(), "/v2/info", &l.info)); err != nil {
 			return err
 		}
-		p := &logPrinter{
-			cmd: c, nodes: nodes, framework: info.FrameworkID, stream: "stdout", follow: follow,
-			slots: make(chan struct{}, concurrentReads),
+		if o.Follow {
+			return l.follow(c, nodes)
 		}
-		if stderr {
-			p.stream = "stderr"
-		}
-		if follow {
-			return p.followAll(s, &filter)
-		}
-		return p.printOnce(s)
+		return l.printOnce()
 	}
 	c := service.Command("logs SERVICE", "Print or search a service's output", cli.ExactlyOneArg("SERVICE"), run)
 	c.Long = `Prints the output of a service's instances. Where the service is failing, it adds the instance that failed last,
 whose standard error goes to standard error. It exits with 1 if a task or a selected node is offline.`
 	c.Example = `  muster service logs retail/till --in-pool shops --grep 'printer|scanner'`
-	c.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new output, including that of new instances")
-	c.Flags().BoolVar(&stderr, "stderr", false, "print standard error instead of standard output")
-	cli.AddSinceFlag(c)
-	cli.AddGrepFlag(c)
-	cli.AddNodeFilterFlags(c, &filter)
+	o.AddFlags(c)
+	resolve.AddSelectors(c)
 	return c
 }
 
-// logPrinter copies the log files of a service's instances to the command's output.
-type logPrinter struct {
-	cmd               *cobra.Command
-	nodes             *client.Client
-	framework, stream string
-	follow            bool
-
-	slots     chan struct{} // holds a value for each read in progress
-	mu        sync.Mutex    // serializes output
-	hasOutput atomic.Bool   // some file is not empty
+// serviceLogs finds the sources of a service's output.
+type serviceLogs struct {
+	*logs.Printer
+	selection
+	info struct{ FrameworkID string }
 }
 
 // printOnce prints the output that the selected instances have written so far.
-func (p *logPrinter) printOnce(s *selection) error {
-	files, byNode := p.listFiles(s), map[string][]logFile{}
-	for _, f := range files {
-		byNode[f.node] = append(byNode[f.node], f)
-	}
-	var all sync.WaitGroup
-	failures := make(chan string, len(byNode)+1)
-	for node, files := range byNode {
-		all.Go(func() {
-			if err := p.printFiles(s, files); err != nil {
-				failures <- fmt.Sprintf("%s: %v", node, err)
-			}
-		})
-	}
-	all.Wait()
-	close(failures)
+func (l *serviceLogs) printOnce() error {
+	sources := l.sources()
 	var missing []string
-	if offline := s.offlineNodes(); len(offline) > 0 && (s.filtered || s.hasOfflineTask()) {
+	offline := l.offlineNodes()
+	if len(offline) > 0 && (l.Filtered || slices.ContainsFunc(resolve.AgentsOf(l.app), l.IsOffline)) {
 		missing = append(missing, describeOffline(offline))
 	} else if len(offline) > 0 {
-		p.notef("warning: %s", describeOffline(offline))
+		l.Notef("warning: %s", describeOffline(offline))
 	}
-	for text := range failures {
-		missing = append(missing, text)
-	}
-	var err error
-	if len(missing) > 0 {
-		err = fmt.Errorf("the output is incomplete: %s", output.JoinTruncated(missing, "; "))
-	}
-	switch last := p.lastFailureFiles(s); {
-	case p.hasOutput.Load() || slices.ContainsFunc(files, func(f logFile) bool { return f.failure != "" }):
+	failed := l.Print(sources...) != nil || missing != nil
+	switch last := l.lastFailure(); {
+	case l.HasOutput() || slices.ContainsFunc(sources, func(s logs.Source) bool { return s.Note != "" }):
 	case len(last) > 0:
-		return cmp.Or(p.printLastFailure(s, last), err)
-	case err != nil:
-	case len(files) == 0 && s.filtered:
-		p.notef("no instance has started on these nodes: `muster service show %s` shows why", s.app.ID)
-	case len(files) == 0:
-		p.notef("%s has no instances", s.app.ID)
+		_ = l.Print(last...) // Incomplete includes its failures
+	case failed:
+	case len(sources) == 0 && l.Filtered:
+		l.Notef("no instance has started on these nodes: `muster service show %s` shows why", l.app.ID)
+	case len(sources) == 0:
+		l.Notef("%s has no instances", l.app.ID)
 	default:
-		p.notef("the instances of %s have written nothing to %s", s.app.ID, p.stream)
+		l.Notef("the instances of %s have written nothing to %s", l.app.ID, l.Stream())
 	}
-	return err
+	return l.Incomplete(missing...)
+}
+
+// follow prints the output of current and future instances until the user interrupts it or the service is deleted.
+func (l *serviceLogs) follow(c *cobra.Command, nodes *client.Client) error {
+	var known []string // offline nodes
+	recovered := l.app.LastFailure
+	if len(*l.app.Tasks) < l.app.Instances {
+		recovered = nil
+	}
+	return l.Run(func() ([]logs.Source, bool, error) {
+		next, err := selectNodes(c, nodes, l.app.ID)
+		if cli.HasStatus(err, http.StatusNotFound) {
+			return nil, false, nil
+		} else if err != nil {
+			return nil, false, err
+		}
+		l.selection = next
+		added := slices.DeleteFunc(l.offlineNodes(), func(name string) bool { return slices.Contains(known, name) })
+		if known = l.offlineNodes(); len(added) > 0 {
+			l.Notef("warning: %s", describeOffline(added))
+		}
+		if last := l.app.LastFailure; last == nil || recovered != nil && recovered.TaskID == last.TaskID {
+			return l.sources(), true, nil
+		}
+		return append(l.sources(), l.lastFailure()...), true, nil // that task may have run too briefly to be listed
+	})
+}
+
+// offlineNodes returns the sorted names of the selected nodes that are offline.
+func (l *serviceLogs) offlineNodes() (names []string) {
+	agents := resolve.AgentsOf(l.app)
+	for _, r := range l.Rows {
+		agents = append(agents, r.Agent)
+	}
+	for _, agent := range agents {
+		if l.Includes(agent) && l.IsOffline(agent) {
+			names = append(names, l.NodeName(agent, agent))
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 func describeOffline(names []string) string {
 	return fmt.Sprintf("skipped %s (%s)", output.Count(len(names), "offline node"), output.JoinTruncated(names, ", "))
 }
 
-// printFiles prints the files of one node.
-func (p *logPrinter) printFiles(s *selection, files []logFile) error {
-	for _, f := range files {
-		p.noteFailure(f)
-		err := p.printFile(s, f)
-		if err != nil && f.failure != "" && f.stream == p.stream && !p.printKeptOutput(f, true) && isNotFound(err) {
-			p.notef("%s: %s", f.node, noOutput)
-		}
-		if ignoreNotFound(err) != nil && !errors.Is(err, errOffline) {
-			return err
+// sources returns the selected instances: those that run, those that the restart policy keeps stopped, and the last one
+// that has failed on each unhealthy node.
+func (l *serviceLogs) sources() (all []logs.Source) {
+	tasks, failures := l.tasks(), map[string]string{}
+	running := len(tasks)
+	for _, e := range l.app.Exited {
+		if l.Includes(e.Agent) {
+			tasks = append(tasks, l.describeTask(e.Task, e.Agent, e.Host))
 		}
 	}
-	return nil
-}
-
-const noOutput = "no output is available: the task never started, or its sandbox has been deleted"
-
-// printLastFailure prints the result of lastFailureFiles.
-func (p *logPrinter) printLastFailure(s *selection, files []logFile) error {
-	last := s.app.LastFailure
-	p.notef("output of the instance that failed on %s at %s (%s):", last.Host, last.Timestamp, files[0].failure)
-	for _, f := range files {
-		switch err := p.printFile(s, f); {
-		case err == nil:
-		case p.printKeptOutput(f, s.filtered):
-			return nil
-		case !isNotFound(err):
-			return err
-		case f.stream == p.stream:
-			p.notef(noOutput)
+	instances := len(tasks)
+	for _, r := range l.Rows {
+		for _, u := range r.Unhealthy {
+			if u.Task != "" { // otherwise it cannot start there
+				t := l.describeTask(u.Task, r.Agent, r.Name)
+				failures[resolve.TaskOf(t)], tasks = u.Reason, append(tasks, t)
+			}
 		}
 	}
-	return nil
-}
-
-// printKeptOutput prints the latest output that the cluster has kept for the service of a file.
-func (p *logPrinter) printKeptOutput(file logFile, sameNode bool) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return cli.PrintKeptOutput(p.cmd, p.nodes, p.stream, func(f apitypes.TaskFailure) bool {
-		return f.Framework == p.framework && placement.ServiceOf(f.Task) == placement.ServiceOf(file.task) &&
-			(!sameNode || f.Node == file.node || f.Task == file.task)
-	})
-}
-
-var errOffline = errors.New("the node is offline")
-
-func (p *logPrinter) printFile(s *selection, f logFile) error {
-	if s.byAgent[f.agent].offline {
-		return errOffline
+	if l.Follow || len(failures) > 0 {
+		instances = l.app.Instances
 	}
-	r := p.newReader(s, f)
-	return cmp.Or(p.readToEnd(r), r.out.Flush())
-}
-
-// logReader is the progress in one file.
-type logReader struct {
-	logFile
-	view     apitypes.NodesView
-	out      output.LogWriter
-	client   *client.Client // nil until the file's first position is known
-	position uint64
-}
-
-func (p *logPrinter) newReader(s *selection, f logFile) *logReader {
-	out := output.LogWriter{To: p.cmd.OutOrStdout(), Lock: &p.mu, Prefix: f.prefix, Pattern: cli.Grep(p.cmd)}
-	if f.stream != p.stream && out.Pattern == nil { // all matches belong to the result
-		out.To = p.cmd.ErrOrStderr()
-	}
-	return &logReader{logFile: f, view: s.view, out: out}
-}
-
-// readToEnd prints the output that a file has received since the previous call.
-func (p *logPrinter) readToEnd(r *logReader) (err error) {
-	p.slots <- struct{}{}
-	defer func() { <-p.slots }()
-	if r.client == nil {
-		agent, err := resolve.AgentClientIn(p.cmd, p.nodes, r.view, r.agent)
-		if err != nil {
-			return err
+	for i, t := range tasks {
+		node, note := l.NodeName(t.SlaveID, t.Host), ""
+		if l.Filtered || len(failures) > 0 { // scripts rely on the host names in a healthy service's output
+			t.Host = node
 		}
-		if r.position, err = cli.StartPosition(p.cmd, agent, r.path); err != nil {
-			return err
+		if reason, failing := failures[resolve.TaskOf(t)]; failing {
+			note = fmt.Sprintf("%s is failing on %s: %s", l.app.ID, node, reason)
 		}
-		r.client, r.view = agent.WithOutputFilter(r.out.Pattern), apitypes.NodesView{}
+		if offline := l.IsOffline(t.SlaveID); note != "" || !offline {
+			all = append(all, l.sourcesOf(t, l.Filtered || instances > 1, i >= running || offline, note)...)
+		}
 	}
-	done := make(chan struct{})
-	close(done)
-	if r.position, err = r.client.Follow(p.cmd.Context(), r.path, r.position, &r.out, readInterval, done); r.position > 0 {
-		p.hasOutput.Store(true)
-	}
-	return err
+	return all
 }
 
-// noteFailure names a failing task, once for both of its streams.
-func (p *logPrinter) noteFailure(f logFile) {
-	if f.failure != "" && f.stream == "stderr" {
-		p.notef("%s is failing on %s: %s", placement.ServiceOf(f.task), f.node, f.failure)
-	}
-}
-
-func (p *logPrinter) notef(format string, args ...any) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	output.Notef(p.cmd, "muster: "+format, args...)
-}
-
-func isNotFound(err error) bool {
-	status, ok := errors.AsType[*client.StatusError](err)
-	return ok && status.Code == http.StatusNotFound
-}
-
-func ignoreNotFound(err error) error {
-	if isNotFound(err) {
+// lastFailure returns the service's last failed instance, if that ran on a selected node.
+func (l *serviceLogs) lastFailure() []logs.Source {
+	last := l.app.LastFailure
+	if last == nil || !l.Includes(last.SlaveID) {
 		return nil
 	}
-	return err
+	note := fmt.Sprintf("output of the instance that failed on %s at %s (%s):", last.Host, last.Timestamp,
+		cmp.Or(last.Message, last.State, "unknown reason"))
+	return l.sourcesOf(l.describeTask(last.TaskID, last.SlaveID, last.Host), l.Filtered || l.app.Pod != nil, true, note)
+}
+
+// describeTask describes the instance of a task that may no longer exist.
+func (l *serviceLogs) describeTask(id, agent, host string) marathon.Task {
+	t := marathon.Task{ID: id, SlaveID: agent, Host: host}
+	if l.app.Pod != nil {
+		instance := placement.NewInstance(l.app.App, placement.InstanceOfTask(id), incarnationOf(id))
+		t.ID = instance.Task
+		for n, task := range instance.Members {
+			t.Containers = append(t.Containers, marathon.Container{Name: l.app.Pod.Containers[n].Name, Task: task})
+		}
+	}
+	return t
+}
+
+// incarnationOf returns the number at the end of a task ID, or 0.
+func incarnationOf(task string) int {
+	incarnation, _ := strconv.Atoi(task[strings.LastIndexByte(task, '.')+1:]) // 0 if the ID has another form
+	return incarnation
+}
+
+// sourcesOf returns a source for each container of an instance. A failing instance has a note, and adds its standard
+// error, which usually has the reason. A search covers both streams of every instance.
+func (l *serviceLogs) sourcesOf(t marathon.Task, needsPrefix, done bool, note string) (all []logs.Source) {
+	executor, node := t.ID, l.NodeName(t.SlaveID, t.Host)
+	switch {
+	case len(t.Containers) > 0:
+		instance, _ := placement.SplitTaskID(t.ID)
+		executor = placement.NewInstance(l.app.App, instance, incarnationOf(t.Containers[0].Task)).Executor
+	case l.app.HasCustomExecutor():
+		executor = placement.ExecutorOf(t.ID)
+	}
+	framework, id, filtered := l.info.FrameworkID, l.app.ID, l.Filtered
+	add := func(task, dir, name string) {
+		s := logs.Source{
+			Task: task, Agent: t.SlaveID, Sandbox: logs.SandboxPath(framework, executor) + dir, Name: node,
+			Note: note, Both: note != "" || l.Grep != nil, Done: done, Optional: true,
+			Kept: func(f apitypes.TaskFailure) bool { // the cluster does not keep every failure
+				return f.Framework == framework && placement.ServiceOf(f.Task) == id &&
+					(f.Task == task || note != "" && (f.Node == node || !filtered && !needsPrefix))
+			},
+		}
+		if needsPrefix || len(t.Containers) > 1 {
+			s.Prefix = name + "  "
+		}
+		if l.IsOffline(t.SlaveID) {
+			s.Err = errOffline
+		}
+		all = append(all, s)
+	}
+	if len(t.Containers) == 0 {
+		add(t.ID, "", label(t))
+	}
+	for _, c := range t.Containers {
+		add(c.Task, "/tasks/"+c.Task, label(t)+" "+c.Name)
+	}
+	return all
 }

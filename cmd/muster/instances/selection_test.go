@@ -102,3 +102,20 @@ func TestOfflineNodeWithoutATaskFailsLogsOnlyIfSelected(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeSelectorAcceptsHostNames(t *testing.T) {
+	shops := shopsAPI(t, 3, `{"rows": [{"agent": "A1", "name": "shop1"}]}`, new(atomic.Int64))
+	api := func(w http.ResponseWriter, r *http.Request) {
+		switch name := r.URL.Query().Get("name"); {
+		case r.URL.Path == "/muster/v1/nodes":
+			io.WriteString(w, `{"nodes": [{"peer": "P1", "agent_id": "A1", "name": "shop1", "hostname": "h1"}]}`)
+		case r.URL.Path == nodetable.Path && name != "shop1":
+			fmt.Fprintf(w, `{"unmatched": [%q]}`, name)
+		default:
+			shops(w, r)
+		}
+	}
+	if got, err := execute(t, api, "logs", "till", "--node", "h1"); err != nil || got != "shop1  ok\nshop1  jam\n" {
+		t.Errorf("got %q, %v", got, err)
+	}
+}

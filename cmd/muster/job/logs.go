@@ -4,97 +4,96 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
-	"time"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
+	"muster/cmd/muster/logs"
+	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/service"
-	"muster/cmd/muster/tasks"
 	"muster/node/client"
 	"muster/node/frameworks/jobs"
 )
 
 func logsCommand() *cobra.Command {
-	var p logPrinter
-	var stderr bool
+	var l runLogs
 	printLogs := func(c *cobra.Command, nodes *client.Client, args []string) error {
-		path, err := runPath(c, nodes, args[0], optionalArg(args, 1), !p.follow)
+		path, err := runPath(c, nodes, args[0], optionalArg(args, 1), !l.Follow)
 		if err != nil {
 			return err
 		}
-		p.cmd, p.file, p.printed, p.errs = c, "stdout", map[string]bool{}, itemErrors{}
-		if stderr {
-			p.file = "stderr"
+		if l.on, err = resolve.Select(c, nodes); err != nil {
+			return err
 		}
-		r, err := watchRun(c, nodes, path, p.follow, p.printNew)
-		if err == nil && len(p.printed) == 0 {
-			return fmt.Errorf("run %s has no such tasks (%s); `muster job show %s` lists the runs",
-				r.ID, cmp.Or(r.Message, describeItems(r.Items)), args[0])
+		if err := l.print(c, nodes, path); err != nil || len(l.selected) > 0 {
+			return err
 		}
-		return cmp.Or(err, p.errs.summary("output", nodes))
+		var agents []string
+		for _, t := range l.run.Tasks {
+			agents = append(agents, t.Agent)
+		}
+		return cmp.Or(l.on.Check("run "+l.run.ID, agents),
+			fmt.Errorf("run %s has no such tasks (%s); `muster job show %s` lists the runs",
+				l.run.ID, cmp.Or(l.run.Message, describeItems(l.run.Items)), args[0]))
 	}
 	const short = "Print the output of a job run (default: the latest)"
 	c := service.Command("logs JOB [RUN]", short, cobra.RangeArgs(1, 2), printLogs)
-	c.Flags().BoolVarP(&p.follow, "follow", "f", false, "keep printing until the run ends")
-	c.Flags().IntSliceVar(&p.items, "item", nil, "print only the items with these numbers")
-	cli.AddSinceFlag(c)
-	c.Flags().BoolVar(&stderr, "stderr", false, "print standard error instead of standard output")
+	c.Flags().IntSliceVar(&l.items, "item", nil, "print only the items with these numbers")
+	l.AddFlags(c)
+	resolve.AddSelectors(c)
 	return c
 }
 
-// logPrinter prints the output of a run's tasks, one after another in the order of their launches.
-type logPrinter struct {
-	cmd     *cobra.Command
-	file    string
-	follow  bool
-	items   []int
-	printed map[string]bool // by task ID; false after a failure
-	errs    itemErrors
+// runLogs prints the output of a run's tasks, one after another in the order of their launches.
+type runLogs struct {
+	logs.Options
+	on          *resolve.Selection
+	items       []int
+	bothStreams bool
+
+	run      run // its latest state
+	selected []task
 }
 
-func (p *logPrinter) printNew(nodes *client.Client, r run) error {
-	all := newSandboxes(p.cmd, nodes)
-	for _, t := range r.Tasks {
-		retry := p.errs[t.Item] != nil && hasEnded(r.Status) && !p.printed[t.ID] // its node may be back
-		if _, tried := p.printed[t.ID]; tried && !retry || len(p.items) > 0 && !slices.Contains(p.items, t.Item) {
-			continue
+func (l *runLogs) print(c *cobra.Command, nodes *client.Client, path string) error {
+	p, all := logs.NewPrinter(c, nodes, l.Options), newSandboxes(c, nodes)
+	if l.Follow {
+		cli.UseAnyNode(c)
+	}
+	err := p.Run(func() ([]logs.Source, bool, error) {
+		var r run
+		if err := nodes.GetJSON(c.Context(), path, &r); err != nil {
+			return nil, false, err
 		}
-		if p.follow && t.Status == jobs.Starting && !hasEnded(r.Status) {
-			break // it may have no sandbox yet
+		l.run, l.selected = r, slices.DeleteFunc(slices.Clone(r.Tasks), func(t task) bool {
+			return len(l.items) > 0 && !slices.Contains(l.items, t.Item) || !l.on.Includes(t.Agent)
+		})
+		return l.sources(all), !hasEnded(r.Status), nil
+	})
+	if err = cmp.Or(err, context.Cause(c.Context())); err != nil {
+		return err
+	}
+	errs, failures := itemErrors{}, p.Failures()
+	for _, t := range l.selected {
+		if errs[t.Item] = failures[t.ID]; errs[t.Item] == nil || t.Status == jobs.Starting {
+			delete(errs, t.Item) // the node of an earlier attempt may be lost
 		}
-		p.printed[t.ID] = false
-		live := p.follow && !hasEnded(t.Status)
-		if err := p.printTask(all, t, live, r.Items.Total <= 1 || len(p.items) > 0); err == nil {
-			p.printed[t.ID] = true
-			delete(p.errs, t.Item) // the node of an earlier attempt may be lost
-		} else if t.Status != jobs.Starting {
-			p.errs[t.Item] = err
-		}
-		if live && !hasEnded(r.Status) {
-			break // the states of the following tasks are outdated
+		if !p.HasOutput() && !l.bothStreams && t.Status != jobs.Success && (l.run.Items.Total <= 1 || len(l.items) > 0) {
+			p.Notef("%s is empty; the task is %s", l.Stream(), strings.TrimSuffix(t.Status+": "+t.Message, ": "))
 		}
 	}
-	return context.Cause(p.cmd.Context())
+	return errs.summary("output", nodes)
 }
 
-// printTask prints one task's output. With explain, it also searches the cluster if the output is missing or empty.
-// That is too slow for thousands of tasks.
-func (p *logPrinter) printTask(all *sandboxes, t task, live, explain bool) error {
-	agent, dir, err := all.locate(t)
-	var size uint64
-	if err == nil && !live {
-		done := make(chan struct{})
-		close(done)
-		size, err = cli.FollowOutput(p.cmd, agent, dir+"/"+p.file, p.cmd.OutOrStdout(), time.Second, done)
+func (l *runLogs) sources(all *sandboxes) (list []logs.Source) {
+	for _, t := range l.selected {
+		s := all.source(t)
+		s.Both, s.Done = l.bothStreams, hasEnded(t.Status) || hasEnded(l.run.Status)
+		if list = append(list, s); l.Follow && !s.Done {
+			break // the following tasks wait for their turn
+		}
 	}
-	if live || explain && size == 0 && (err != nil || t.Status != jobs.Success) {
-		return tasks.PrintLog(p.cmd, all.nodes, "", t.ID, p.file, live)
-	}
-	if cli.HasStatus(err, http.StatusNotFound) {
-		return sandboxDeleted(t)
-	}
-	return err
+	return list
 }

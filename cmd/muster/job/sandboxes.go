@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
+	"muster/cmd/muster/logs"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
@@ -21,14 +22,14 @@ import (
 // sandboxes finds the sandboxes of job tasks without the cluster's list of tasks, which has only the latest ones. It
 // is safe for concurrent use.
 type sandboxes struct {
-	cmd       *cobra.Command
 	nodes     *client.Client
 	framework func() (string, error)
-	agents    sync.Map // func() (*client.Client, error) by agent ID
+	agents    *resolve.AgentClients
 }
 
 func newSandboxes(c *cobra.Command, nodes *client.Client) *sandboxes {
-	return &sandboxes{cmd: c, nodes: nodes, framework: sync.OnceValues(func() (string, error) {
+	agents := resolve.NewAgentClients(c, nodes)
+	return &sandboxes{nodes: nodes, agents: agents, framework: sync.OnceValues(func() (string, error) {
 		r, err := nodes.Get(c.Context(), master.Call_GET_FRAMEWORKS)
 		for _, f := range r.GetGetFrameworks().GetFrameworks() {
 			if info := f.GetFrameworkInfo(); info.GetPrincipal() == acl.BuiltInPrincipal && info.GetName() == "metronome" {
@@ -39,22 +40,25 @@ func newSandboxes(c *cobra.Command, nodes *client.Client) *sandboxes {
 	})}
 }
 
+// source returns the location of a task's output.
+func (s *sandboxes) source(t task) logs.Source {
+	framework, err := s.framework()
+	if t.Agent == "" {
+		err = errors.New("the leader runs an earlier release, which does not report items: upgrade it")
+	}
+	return logs.Source{Task: t.ID, Name: t.Host, Agent: t.Agent, Sandbox: logs.SandboxPath(framework, t.ID), Err: err}
+}
+
 // locate returns a client for a task's agent, and the path of its sandbox there.
 func (s *sandboxes) locate(t task) (agent *client.Client, dir string, err error) {
-	if t.Agent == "" {
-		return nil, "", errors.New("the leader runs an earlier release, which does not report items: upgrade it")
+	at := s.source(t)
+	if at.Err != nil {
+		return nil, "", at.Err
 	}
-	framework, err := s.framework()
-	if err != nil {
-		return nil, "", err
-	}
-	connect, _ := s.agents.LoadOrStore(t.Agent, sync.OnceValues(func() (*client.Client, error) {
-		return resolve.AgentClient(s.cmd, s.nodes, t.Agent)
-	}))
-	if agent, err = connect.(func() (*client.Client, error))(); err != nil {
+	if agent, err = s.agents.Get(t.Agent); err != nil {
 		return nil, "", fmt.Errorf("node %s is unavailable: %w", t.Host, cli.DescribeError(err, s.nodes))
 	}
-	return agent, fmt.Sprintf("/frameworks/%s/executors/%s/runs/latest", framework, t.ID), nil
+	return agent, at.Sandbox, nil
 }
 
 func sandboxDeleted(t task) error {

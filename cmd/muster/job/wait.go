@@ -3,13 +3,14 @@ package job
 import (
 	"cmp"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
+	"muster/cmd/muster/logs"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/resolve"
 	"muster/node/client"
 	"muster/node/frameworks/jobs"
 )
@@ -47,21 +48,12 @@ func awaitRun(c *cobra.Command, nodes *client.Client, job, id string) error {
 func followRun(c *cobra.Command, nodes *client.Client, job, id string) error {
 	toStderr := *c
 	toStderr.SetOut(c.ErrOrStderr())
-	path := jobPath(job, "runs", id)
-	var stdoutErr, stderrErr error
-	var printers sync.WaitGroup
-	printers.Go(func() { stdoutErr = followLog(c, nodes, path, "stdout") })
-	printers.Go(func() { stderrErr = followLog(&toStderr, nodes, path, "stderr") })
+	l := runLogs{Options: logs.Options{Follow: true}, on: &resolve.Selection{}, bothStreams: true}
+	printed := make(chan error)
+	go func() { printed <- l.print(c, nodes, jobPath(job, "runs", id)) }()
 	r, err := showProgress(c, nodes, job, id)
-	printers.Wait()
-	return cmp.Or(reportEnd(&toStderr, job, id, r, err), stdoutErr, stderrErr)
-}
-
-// followLog prints a file of each of a run's tasks, until the run has ended.
-func followLog(c *cobra.Command, nodes *client.Client, path, file string) error {
-	p := logPrinter{cmd: c, file: file, follow: true, printed: map[string]bool{}, errs: itemErrors{}}
-	_, err := watchRun(c, nodes, path, true, p.printNew)
-	return cmp.Or(err, p.errs.summary("output", nodes))
+	printErr := <-printed
+	return cmp.Or(reportEnd(&toStderr, job, id, r, err), printErr)
 }
 
 // showProgress prints the progress of a run to standard error, and returns the run when it has ended.

@@ -116,13 +116,14 @@ If the journal is damaged, the node's tasks are killed. Services then restart wi
 func logsCommand() *cobra.Command {
 	var follow bool
 	var tail int
+	var since cli.TimeValue
 	run := func(c *cobra.Command, node *client.Client, _ []string) error {
 		q := url.Values{"follow": {strconv.FormatBool(follow)}}
 		if c.Flags().Changed("tail") {
 			q.Set("tail", strconv.Itoa(tail))
 		}
-		if since := cli.Since(c); !since.IsZero() {
-			q.Set("since", time.Since(since).String())
+		if !since.Time.IsZero() {
+			q.Set("since", time.Since(since.Time).String())
 		}
 		body, err := node.Download(c.Context(), apitypes.DaemonLogPath+"?"+q.Encode())
 		if err != nil {
@@ -141,6 +142,6 @@ func logsCommand() *cobra.Command {
 	c := nodeCommand("logs NODE", "Print the log of a node's daemon", run)
 	c.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new lines")
 	c.Flags().IntVarP(&tail, "tail", "n", 0, "print only the last N lines (default: all)")
-	cli.AddSinceFlag(c)
+	cli.AddSinceFlag(c, &since)
 	return c
 }

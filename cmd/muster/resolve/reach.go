@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -28,12 +30,36 @@ func AgentClient(c *cobra.Command, nodes *client.Client, id string) (agent *clie
 	return agent, err
 }
 
-// AgentClientIn is like AgentClient, but lists the nodes again only if view does not lead to the agent.
-func AgentClientIn(c *cobra.Command, nodes *client.Client, view apitypes.NodesView, id string) (*client.Client, error) {
-	if agent, err := tryProxy(c, nodes, view, id); agent != nil {
+// AgentClients is AgentClient for many tasks. It lists the nodes once, connects to each agent once, and caches a
+// failure for a few seconds. It is safe for concurrent use.
+type AgentClients struct {
+	cmd    *cobra.Command
+	nodes  *client.Client
+	view   func() (apitypes.NodesView, error)
+	agents sync.Map // func() (*client.Client, error) by agent ID
+}
+
+// NewAgentClients returns an AgentClients that has no connections.
+func NewAgentClients(c *cobra.Command, nodes *client.Client) *AgentClients {
+	view := sync.OnceValues(func() (apitypes.NodesView, error) { return Nodes(c.Context(), nodes) })
+	return &AgentClients{cmd: c, nodes: nodes, view: view}
+}
+
+// Get returns a client for the agent with an ID.
+func (a *AgentClients) Get(id string) (*client.Client, error) {
+	connect, _ := a.agents.LoadOrStore(id, sync.OnceValues(func() (agent *client.Client, err error) {
+		if view, failed := a.view(); failed == nil { // otherwise AgentClient lists the nodes again
+			agent, err = tryProxy(a.cmd, a.nodes, view, id)
+		}
+		if agent == nil {
+			agent, err = AgentClient(a.cmd, a.nodes, id)
+		}
+		if err != nil {
+			time.AfterFunc(gossipTimeout, func() { a.agents.Delete(id) })
+		}
 		return agent, err
-	}
-	return AgentClient(c, nodes, id)
+	}))
+	return connect.(func() (*client.Client, error))()
 }
 
 // tryProxy returns a client that reaches an agent through the connected node, or nil.

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -11,6 +12,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/image"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/resolve"
 	"muster/node/client"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
@@ -20,6 +22,15 @@ import (
 func restartCommand() *cobra.Command {
 	var pull bool
 	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
+		if !resolve.Selectors(c).IsZero() {
+			a, err := getApp(c, nodes, args[0])
+			if err != nil {
+				return err
+			} else if pull || !cli.Waits(c) {
+				return errors.New("--pull and --wait=false cannot be combined with a selector")
+			}
+			return InstanceRestart{}.Run(c, nodes, a.ID, a)
+		}
 		query := url.Values{}
 		if pull {
 			query.Set("pull", "true")
@@ -39,7 +50,11 @@ func restartCommand() *cobra.Command {
 	}
 	r := command("restart SERVICE", "Perform a rolling restart of a service", cli.ExactlyOneArg("SERVICE"), run)
 	r.Long = `Replaces every instance. Without --pull or "image pull", an image from an image registry keeps its digest.
-To check the image registry at every start, set container.docker.forcePullImage.`
+To check the image registry at every start, set container.docker.forcePullImage.
+
+With a selector, it restarts only the instances on those nodes, one at a time. Ctrl-C skips the remaining ones.`
+	r.Example = "  muster service restart retail/till --node shop1"
+	resolve.AddSelectors(r)
 	r.Flags().BoolVar(&pull, "pull", false, "resolve the image tags again, and run their current images")
 	return withWaitFlag(r)
 }

@@ -25,7 +25,8 @@ type attachment struct {
 
 func attachCommand() *cobra.Command {
 	var a attachment
-	var framework, keys string
+	var f finder
+	var keys string
 	c := &cobra.Command{
 		Use: "attach [-i] [-t] TASK", Short: "Attach to the terminal of a running task", Args: cli.ExactlyOneArg("TASK"),
 		Long: `Streams a task's output from now until the task exits, and exits with the task's exit code. With -i,
@@ -35,32 +36,24 @@ in its ContainerInfo).
 To detach and leave the task running, press Ctrl-C. With -it, press the --detach-keys sequence
 instead.`,
 		Example: `  muster task attach -it shell.5c0878e6`,
-		RunE: func(c *cobra.Command, args []string) error {
-			var err error
-			a.task = args[0]
-			if a.keys, err = parseKeys(keys); err != nil {
-				return err
-			}
-			if a.terminal && !a.input {
+		PreRunE: func(*cobra.Command, []string) (err error) {
+			if a.keys, err = parseKeys(keys); err == nil && a.terminal && !a.input {
 				return errors.New("-t requires -i")
 			}
-			nodes, err := cli.Connect(c)
-			if err != nil {
-				return err
-			}
-			agent, id, err := containerOf(c, nodes, framework, a.task)
-			if err != nil {
-				return cli.DescribeError(err, nodes)
-			}
-			return a.run(c, agent, id)
+			return err
 		},
 	}
 	c.Flags().BoolVarP(&a.input, "stdin", "i", false, "forward standard input to the task")
 	c.Flags().BoolVarP(&a.terminal, "tty", "t", false, "forward all keys and the terminal size to the task (requires -i)")
 	c.Flags().StringVar(&keys, "detach-keys", "ctrl-p,ctrl-q", "key sequence that detaches when -t is set; \"\" disables it")
-	c.Flags().StringVar(&framework, "framework", "", "framework of the task: an ID, ID prefix or suffix, or name (default: any)")
-	cli.AddFlags(c)
-	return c
+	f.addFrameworkFlag(c)
+	return f.command(c, func(args []string) error {
+		agent, id, err := f.container(args[0])
+		if a.task = args[0]; err != nil {
+			return cli.DescribeError(err, f.nodes)
+		}
+		return a.run(f.cmd, agent, id)
+	})
 }
 
 func (a attachment) run(c *cobra.Command, agent *client.Client, id *mesos.ContainerID) error {

@@ -18,7 +18,7 @@ import (
 
 func execCommand() *cobra.Command {
 	var input, terminal bool
-	var framework string
+	var f finder
 	c := &cobra.Command{
 		Use: "exec [-i] [-t] TASK -- CMD [ARG…]", Short: "Run a command in the container of a task", Args: func(c *cobra.Command, args []string) error {
 			if len(args) < 2 {
@@ -32,42 +32,37 @@ files, processes, network, privileges and resource limits. It is killed when thi
 TASK is a task ID, a unique ID suffix, a unique task name, or a service with one instance.`,
 		Example: `  muster task exec web.5c0878e6 -- ps
   muster task exec -it web.5c0878e6 -- sh`,
-		RunE: func(c *cobra.Command, args []string) error {
-			nodes, err := cli.Connect(c)
-			if err != nil {
-				return err
-			}
-			agent, id, err := containerOf(c, nodes, framework, args[0])
-			if err != nil {
-				return cli.DescribeError(err, nodes)
-			}
-			argv := args[1:]
-			if argv[0] == "--" && len(argv) > 1 {
-				argv = argv[1:]
-			}
-			s := Session{Args: argv, Terminal: terminal, Stdout: c.OutOrStdout(), Stderr: c.ErrOrStderr()}
-			if input {
-				s.Stdin = c.InOrStdin()
-			}
-			return Container{agent, id}.Run(c.Context(), s)
-		},
 	}
 	c.Flags().SetInterspersed(false) // flags after TASK belong to CMD
 	c.Flags().BoolVarP(&input, "stdin", "i", false, "forward standard input to CMD")
 	c.Flags().BoolVarP(&terminal, "tty", "t", false, "allocate a terminal for CMD")
-	c.Flags().StringVar(&framework, "framework", "", "framework of the task: an ID, ID prefix or suffix, or name (default: any)")
-	cli.AddFlags(c)
-	return c
+	f.addFrameworkFlag(c)
+	return f.command(c, func(args []string) error {
+		agent, id, err := f.container(args[0])
+		if err != nil {
+			return cli.DescribeError(err, f.nodes)
+		}
+		argv := args[1:]
+		if argv[0] == "--" && len(argv) > 1 {
+			argv = argv[1:]
+		}
+		s := Session{Args: argv, Terminal: terminal, Stdout: f.cmd.OutOrStdout(), Stderr: f.cmd.ErrOrStderr()}
+		if input {
+			s.Stdin = f.cmd.InOrStdin()
+		}
+		return Container{agent, id}.Run(f.cmd.Context(), s)
+	})
 }
 
-// containerOf returns a client for the agent of a running task, and the task's container ID.
-func containerOf(c *cobra.Command, nodes *client.Client, framework, id string) (*client.Client, *mesos.ContainerID, error) {
-	t, err := findNamedOrLocal(c, nodes, framework, id)
+// container returns a client for the agent of a running task, and the task's container ID.
+func (f *finder) container(id string) (*client.Client, *mesos.ContainerID, error) {
+	c, nodes := f.cmd, f.nodes
+	t, err := f.find(id)
 	if err == nil && t.GetState() != mesos.TaskState_TASK_RUNNING {
 		err = fmt.Errorf("task %s is in state %s: %s requires a running task", id, t.GetState(), c.Name())
 	}
 	if err != nil {
-		if framework == "" {
+		if f.framework == "" && !f.on.Filtered {
 			err = explainServiceName(c.Context(), nodes, id, err)
 		}
 		return nil, nil, err

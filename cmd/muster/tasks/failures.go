@@ -1,10 +1,14 @@
 package tasks
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/resolve"
 	"muster/node/apitypes"
 	"muster/node/client"
 )
@@ -12,12 +16,14 @@ import (
 // FailuresCommand returns the command "task failures".
 func FailuresCommand() *cobra.Command {
 	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
-		list, err := cli.ListFailures(c, nodes, func(f apitypes.TaskFailure) bool {
-			return len(args) == 0 || abbreviates(args[0], f.Task)
-		})
-		if err != nil {
+		var list []apitypes.TaskFailure
+		on, err := resolve.Select(c, nodes)
+		if err = cmp.Or(err, nodes.GetJSON(c.Context(), apitypes.FailuresPath, &list)); err != nil {
 			return err
 		}
+		list = slices.DeleteFunc(list, func(f apitypes.TaskFailure) bool {
+			return len(args) > 0 && !abbreviates(args[0], f.Task) || !on.IncludesNode(f.Node)
+		})
 		return output.Show(c, list, func(out *output.Printer) {
 			var rows [][]string
 			for _, f := range list {
@@ -29,5 +35,6 @@ func FailuresCommand() *cobra.Command {
 	c := cli.Command("failures [SERVICE]", "List the failed tasks whose output the cluster has kept", cobra.MaximumNArgs(1), run)
 	c.Long = `Lists the failed tasks whose last output is stored in the cluster. "muster task logs" prints that
 output if the task's node or sandbox is gone.`
+	resolve.AddSelectors(c)
 	return c
 }

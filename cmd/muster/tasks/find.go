@@ -5,9 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/resolve"
 	"muster/node/client"
 	"muster/node/frameworks/placement"
 	"muster/offers/generation"
@@ -15,48 +20,110 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// findNamed resolves a TASK argument. It first looks for a task with that ID or name, and then for a task whose ID the
-// argument abbreviates. The framework argument, if not empty, is resolved with findFramework.
-func findNamed(ctx context.Context, nodes *client.Client, framework, text string) (*mesos.Task, error) {
+// finder resolves TASK arguments.
+type finder struct {
+	cmd       *cobra.Command
+	nodes     *client.Client
+	on        *resolve.Selection
+	framework string // as the user has named it; empty for any
+}
+
+// newFinder returns a finder for all tasks.
+func newFinder(c *cobra.Command, nodes *client.Client) *finder {
+	return &finder{cmd: c, nodes: nodes, on: &resolve.Selection{}}
+}
+
+func (f *finder) addFrameworkFlag(c *cobra.Command) {
+	cli.AddConditionFlag(c, &f.framework, "framework",
+		"framework of the task: an ID, ID prefix or suffix, or name (default: any)")
+}
+
+// command completes a command that has no -o: it adds the selectors, and runs do with a connected finder.
+func (f *finder) command(c *cobra.Command, do func(args []string) error) *cobra.Command {
+	c.RunE = func(c *cobra.Command, args []string) (err error) {
+		if f.nodes, err = cli.Connect(c); err != nil {
+			return err
+		}
+		f.cmd = c
+		if f.on, err = resolve.Select(c, f.nodes); err != nil {
+			return cli.DescribeError(err, f.nodes)
+		}
+		return do(args)
+	}
+	cli.AddFlags(c)
+	resolve.AddSelectors(c)
+	return c
+}
+
+// findInCluster resolves a TASK argument with the leader's tasks.
+func (f *finder) findInCluster(text string) (*mesos.Task, error) {
+	ctx, framework := f.cmd.Context(), f.framework
 	if framework != "" {
-		frameworks, err := nodes.Get(ctx, master.Call_GET_FRAMEWORKS)
+		frameworks, err := f.nodes.Get(ctx, master.Call_GET_FRAMEWORKS)
 		if err != nil {
 			return nil, err
 		}
-		if f, err := findFramework(frameworks.GetGetFrameworks(), framework, true); err == nil {
-			framework = f.GetFrameworkInfo().GetId().GetValue()
+		if found, err := findFramework(frameworks.GetGetFrameworks(), framework, true); err == nil {
+			framework = found.GetFrameworkInfo().GetId().GetValue()
 		} // otherwise treat the argument as a framework ID, which agents may still know
 	}
-	t, err := findTask(ctx, nodes, framework, text)
-	if !errors.Is(err, errNoTask) {
-		return t, err
-	}
-	live, err := liveTasks(ctx, nodes)
+	r, err := f.nodes.Get(ctx, master.Call_GET_TASKS)
 	if err != nil {
 		return nil, err
 	}
-	if t, err = pickByAbbreviation(live, framework, text); !errors.Is(err, errNoTask) {
-		return t, err
+	if _, err := pickTask(r.GetGetTasks(), framework, text); errors.Is(err, errNoTask) {
+		addAwaited(ctx, f.nodes, r.GetGetTasks())
 	}
-	r, err := nodes.Get(ctx, master.Call_GET_TASKS)
-	if err != nil {
-		return nil, err
-	}
-	return pickByAbbreviation(r.GetGetTasks().GetCompletedTasks(), framework, text)
+	return pickSelected(r.GetGetTasks(), f.on, framework, text)
 }
 
-// findTask looks up a task by its ID or by a unique name. Several frameworks may use the same task ID.
-func findTask(ctx context.Context, nodes *client.Client, framework, id string) (*mesos.Task, error) {
-	r, err := nodes.Get(ctx, master.Call_GET_TASKS)
-	if err != nil {
-		return nil, err
+// pickSelected is pickNamed for the tasks on the selected nodes. If it finds none, it names the nodes that have one.
+func pickSelected(all *master.Response_GetTasks, on *resolve.Selection, framework, text string) (*mesos.Task, error) {
+	t, err := pickNamed(selectTasks(all, on), framework, text)
+	if !errors.Is(err, errNoTask) || !on.Filtered {
+		return t, err
 	}
-	t, err := pickTask(r.GetGetTasks(), framework, id)
-	if errors.Is(err, errNoTask) {
-		addAwaited(ctx, nodes, r.GetGetTasks())
-		return pickTask(r.GetGetTasks(), framework, id)
+	t, other := pickNamed(all, framework, text)
+	if several, ok := errors.AsType[*ambiguousTaskError](other); ok {
+		return nil, fmt.Errorf("no task %q %w on %s", text, errNoTask, on.DescribeMiss(agentsOf(several.tasks...)))
+	} else if other == nil {
+		return nil, fmt.Errorf("no task %q %w on %s", text, errNoTask, on.DescribeMiss(agentsOf(t)))
+	}
+	return nil, err
+}
+
+// pickNamed first looks for a task with an ID or name, and then for a task whose ID text abbreviates.
+func pickNamed(all *master.Response_GetTasks, framework, text string) (*mesos.Task, error) {
+	t, err := pickTask(all, framework, text)
+	known := slices.Concat(all.GetTasks(), all.GetUnreachableTasks(), all.GetCompletedTasks())
+	live := slices.DeleteFunc(slices.Clone(known), func(t *mesos.Task) bool { return t.GetState().Terminal() })
+	for _, list := range [][]*mesos.Task{live, known} {
+		if errors.Is(err, errNoTask) {
+			t, err = pickByAbbreviation(list, framework, text)
+		}
 	}
 	return t, err
+}
+
+// selectTasks returns all without the tasks on other nodes.
+func selectTasks(all *master.Response_GetTasks, on *resolve.Selection) *master.Response_GetTasks {
+	if !on.Filtered {
+		return all
+	}
+	keep := func(list []*mesos.Task) []*mesos.Task {
+		return slices.DeleteFunc(slices.Clone(list), func(t *mesos.Task) bool { return !on.Includes(agentsOf(t)[0]) })
+	}
+	return &master.Response_GetTasks{
+		Tasks: keep(all.GetTasks()), UnreachableTasks: keep(all.GetUnreachableTasks()),
+		CompletedTasks: keep(all.GetCompletedTasks()),
+	}
+}
+
+func agentsOf(list ...*mesos.Task) (agents []string) {
+	for _, t := range list {
+		agents = append(agents, t.GetAgentId().GetValue())
+	}
+	return agents
 }
 
 var errNoTask = errors.New("is known")

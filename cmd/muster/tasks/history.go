@@ -15,9 +15,6 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// SandboxPath returns the path of a task's sandbox for the agent's files API. It ends in a slash.
-func SandboxPath(t *mesos.Task) string { return sandboxFile(t, "") }
-
 // History returns the running and terminated tasks that the leader knows. A new leader does not know the earlier ones,
 // so History adds those of the agents in wanted, which maps task IDs to agent IDs. It searches all agents for a task
 // whose agent ID is empty, and assumes the given framework for any other that is no longer known.
@@ -36,7 +33,7 @@ func History(c *cobra.Command, nodes *client.Client, framework string, wanted ma
 				FrameworkId: &mesos.FrameworkID{Value: &framework}, Statuses: []*mesos.TaskStatus{{}},
 			}
 		} else if _, err := pickTask(known, "", id); errors.Is(err, errNoTask) {
-			if t, err := findOnAgents(c, nodes, "", id); err == nil { // the caller reports a missing task
+			if t, err := newFinder(c, nodes).findOnAgents(id); err == nil { // the caller reports a missing task
 				fromAgents = append(fromAgents, t)
 			}
 		}

@@ -58,31 +58,28 @@ func listLocalTasks(c *cobra.Command, nodes *client.Client, all bool) error {
 	})
 }
 
-// findNamedOrLocal is findNamed, but searches the tasks of the connected node if there is no leader.
-func findNamedOrLocal(c *cobra.Command, nodes *client.Client, framework, text string) (t *mesos.Task, err error) {
-	defer func() {
-		if err == nil {
-			err = rejectNameCollision(c.Context(), nodes, text, t)
+func isUnavailable(err error) bool {
+	status, ok := errors.AsType[*client.StatusError](err)
+	return ok && status.Code == http.StatusServiceUnavailable
+}
+
+// find resolves a TASK argument. It searches the tasks of the connected node if there is no leader.
+func (f *finder) find(text string) (*mesos.Task, error) {
+	ctx := f.cmd.Context()
+	t, err := f.findInCluster(text)
+	if addHosts(ctx, f.nodes, err); cli.HasStatus(err, http.StatusServiceUnavailable) {
+		clusterErr := err
+		tasks, localErr := localTasks(ctx, f.nodes)
+		if localErr != nil {
+			return nil, errors.Join(clusterErr, localErr)
 		}
-	}()
-	t, clusterErr := findNamed(c.Context(), nodes, framework, text)
-	addHosts(c.Context(), nodes, clusterErr)
-	if !cli.HasStatus(clusterErr, http.StatusServiceUnavailable) {
-		return t, clusterErr
+		if t, err = pickSelected(tasks, f.on, f.framework, text); errors.Is(err, errNoTask) {
+			return nil, clusterErr
+		}
+		output.Notef(f.cmd, "no leader is reachable: searched only this node's tasks")
 	}
-	tasks, err := localTasks(c.Context(), nodes)
 	if err != nil {
-		return nil, errors.Join(clusterErr, err)
+		return nil, err
 	}
-	t, err = pickTask(tasks, framework, text)
-	for _, list := range [][]*mesos.Task{tasks.GetTasks(), tasks.GetCompletedTasks()} {
-		if errors.Is(err, errNoTask) {
-			t, err = pickByAbbreviation(list, framework, text)
-		}
-	}
-	if errors.Is(err, errNoTask) {
-		return nil, clusterErr
-	}
-	output.Notef(c, "no leader is reachable: searched only this node's tasks")
-	return t, err
+	return t, rejectNameCollision(ctx, f.nodes, text, t)
 }

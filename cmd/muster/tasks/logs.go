@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -13,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
+	"muster/cmd/muster/logs"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/resolve"
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/offers/mesos"
@@ -22,14 +21,9 @@ import (
 	"muster/offers/mesos/master"
 )
 
-const (
-	followEvery = 200 * time.Millisecond // polling interval for a followed file
-	wholeFile   = 0
-)
-
 func logsCommand() *cobra.Command {
-	var follow, stderr bool
-	var framework string
+	var f finder
+	var o logs.Options
 	c := &cobra.Command{
 		Use: "logs TASK", Short: "Print the output of a task", Args: cli.ExactlyOneArg("TASK"),
 		Example: `  muster task logs web.5c0878e6
@@ -39,78 +33,61 @@ output of a finished task is available until its sandbox is deleted. After that,
 lost, the cluster still has the end of a failed task's output; see "muster task failures".
 
 TASK is a task ID, a unique ID suffix, or a unique task name.`,
-		RunE: func(c *cobra.Command, args []string) error {
-			nodes, err := cli.Connect(c)
-			if err != nil {
-				return err
-			}
-			name := "stdout"
-			if stderr {
-				name = "stderr"
-			}
-			err = PrintLog(c, nodes, framework, args[0], name, follow)
-			if follow && c.Context().Err() != nil { // Ctrl-C is the normal way to stop following
-				return nil
-			}
-			return cli.DescribeError(err, nodes)
-		},
 	}
-	c.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new output until the task exits")
-	cli.AddSinceFlag(c)
-	cli.AddGrepFlag(c)
-	c.Flags().BoolVar(&stderr, "stderr", false, "print standard error instead of standard output")
-	c.Flags().StringVar(&framework, "framework", "", "framework of the task: an ID, ID prefix or suffix, or name (default: any)")
-	cli.AddFlags(c)
-	return c
+	o.AddFlags(c)
+	f.addFrameworkFlag(c)
+	return f.command(c, func(args []string) error { return cli.DescribeError(f.printLog(o, args[0]), f.nodes) })
 }
 
-// PrintLog prints a file from a task's sandbox. If follow is set, it keeps printing until the task terminates.
-func PrintLog(c *cobra.Command, nodes *client.Client, framework, id, name string, follow bool) error {
-	t, err := findNamedOrLocal(c, nodes, framework, id)
-	if errors.Is(err, errNoTask) {
-		if t, err = findOnAgents(c, nodes, framework, id); err == nil {
-			err = rejectNameCollision(c.Context(), nodes, id, t)
-		}
-	}
-	orKeptOutput := func(cause error) error {
-		if cli.PrintKeptOutput(c, nodes, name, func(f apitypes.TaskFailure) bool {
-			if t != nil {
-				return f.Task == t.GetTaskId().GetValue() && f.Framework == t.GetFrameworkId().GetValue()
-			}
-			return abbreviates(id, f.Task) && strings.Contains(f.Framework, framework)
-		}) {
-			return nil
-		}
-		return cause
-	}
-	if errors.Is(err, errNoTask) {
-		return orKeptOutput(err)
-	}
+// printLog prints a task's output. With Follow, it keeps printing until the task terminates.
+func (f *finder) printLog(o logs.Options, text string) error {
+	t, s, err := f.findOutput(text)
 	if err != nil {
 		return err
 	}
-	agent, err := resolve.AgentClient(c, nodes, t.GetAgentId().GetValue())
-	if err != nil {
-		return orKeptOutput(err)
-	}
-	noteKubernetesPod(c, t)
-	done := make(chan struct{})
-	if !follow || t.GetState().Terminal() {
-		close(done)
-	} else {
-		go waitTerminated(c.Context(), nodes, agent, t, done)
-	}
-	n, err := cli.FollowOutput(c, agent, sandboxFile(t, name), c.OutOrStdout(), followEvery, done)
-	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusNotFound && t.GetState().Terminal() {
-		return orKeptOutput(fmt.Errorf("the output of task %s has been deleted: agents remove the sandboxes of finished tasks after gc_delay, or sooner when the disk fills up", t.GetTaskId().GetValue()))
-	}
-	if err != nil || n > 0 {
+	noteKubernetesPod(f.cmd, t)
+	p, first := logs.NewPrinter(f.cmd, f.nodes, o), true
+	err = p.Run(func() ([]logs.Source, bool, error) {
+		if !first {
+			t = f.refresh(t)
+			s.Done = t.GetState().Terminal()
+		}
+		first = false
+		return []logs.Source{s}, !s.Done, nil
+	})
+	if err != nil || f.cmd.Context().Err() != nil {
 		return err
 	}
-	if now, err := findTask(c.Context(), nodes, t.GetFrameworkId().GetValue(), t.GetTaskId().GetValue()); err == nil && now.GetState() != mesos.TaskState_TASK_FINISHED {
-		output.Notef(c, "%s", describeEmptyLog(now, name))
+	switch err := p.Failures()[s.Task]; {
+	case err != nil || p.HasOutput() || t.GetState() == mesos.TaskState_TASK_FINISHED:
+		return err
+	case t.GetState() == mesos.TaskState_TASK_STAGING:
+		return errors.New(describeEmptyLog(t, o.Stream()))
 	}
+	output.Notef(f.cmd, "%s", describeEmptyLog(t, o.Stream()))
 	return nil
+}
+
+// FindOutput returns the source of a task's output.
+func FindOutput(c *cobra.Command, nodes *client.Client, task string) (logs.Source, error) {
+	_, s, err := newFinder(c, nodes).findOutput(task)
+	return s, err
+}
+
+// findOutput also searches the agents. The task is nil if they do not know it either, but its output may be kept.
+func (f *finder) findOutput(text string) (*mesos.Task, logs.Source, error) {
+	t, err := f.find(text)
+	if errors.Is(err, errNoTask) {
+		unknown := logs.Source{Task: text, Name: text, Done: true, Err: err, Kept: func(k apitypes.TaskFailure) bool {
+			return abbreviates(text, k.Task) && strings.Contains(k.Framework, f.framework) && f.on.IncludesNode(k.Node)
+		}}
+		if t, err = f.findOnAgents(text); errors.Is(err, errNoTask) {
+			return nil, unknown, nil
+		} else if err == nil {
+			err = rejectNameCollision(f.cmd.Context(), f.nodes, text, t)
+		}
+	}
+	return t, SourceOf(t), err
 }
 
 // describeEmptyLog returns a note with the state of a task whose log is empty.
@@ -125,34 +102,32 @@ func describeEmptyLog(t *mesos.Task, name string) string {
 	return text
 }
 
-// sandboxFile returns the path of a file in a task's sandbox for the agent's files API. A task without its own sandbox
-// uses that of its executor.
-func sandboxFile(t *mesos.Task, name string) string {
-	executor := cmp.Or(t.GetExecutorId().GetValue(), t.GetTaskId().GetValue())
-	run := "latest"
-	for _, s := range t.GetStatuses() {
-		if id := s.GetContainerStatus().GetContainerId(); id.GetParent() != nil { // the task is part of a pod
-			run = id.GetParent().GetValue() + "/containers/" + id.GetValue()
-		}
+// SourceOf locates a task's output. A task without its own sandbox uses that of its executor.
+func SourceOf(t *mesos.Task) logs.Source {
+	id, framework := t.GetTaskId().GetValue(), t.GetFrameworkId().GetValue()
+	s := logs.Source{
+		Task: id, Name: id, Agent: t.GetAgentId().GetValue(), Done: t.GetState().Terminal(),
+		Sandbox: logs.SandboxPath(framework, cmp.Or(t.GetExecutorId().GetValue(), id)),
+		Kept:    func(k apitypes.TaskFailure) bool { return k.Task == id && k.Framework == framework },
 	}
-	return fmt.Sprintf("/frameworks/%s/executors/%s/runs/%s/%s", t.GetFrameworkId().GetValue(), executor, run, name)
+	if id := reportedContainer(t); id.GetParent() != nil { // the task is part of a pod
+		s.Sandbox = strings.TrimSuffix(s.Sandbox, "latest") + id.GetParent().GetValue() + "/containers/" + id.GetValue()
+	}
+	return s
 }
 
-// waitTerminated closes done when the task has terminated. It asks the agent as well as the leader, because a newly
-// elected leader does not know about tasks that terminated before the election.
-func waitTerminated(ctx context.Context, nodes, agent *client.Client, t *mesos.Task, done chan struct{}) {
-	defer close(done)
-	wait := cli.Wait{Interval: time.Second}
-	_ = wait.Await(ctx, func() (bool, error) { // it fails only if ctx is done
-		now, err := findTask(ctx, nodes, t.GetFrameworkId().GetValue(), t.GetTaskId().GetValue())
-		if !errors.Is(err, errNoTask) && !cli.HasStatus(err, http.StatusServiceUnavailable) {
-			return err == nil && now.GetState().Terminal(), nil
+// refresh returns the latest known state of a task. It asks the agent as well as the leader, because a newly elected
+// leader does not know about tasks that terminated before the election.
+func (f *finder) refresh(t *mesos.Task) *mesos.Task {
+	framework, id := t.GetFrameworkId().GetValue(), t.GetTaskId().GetValue()
+	if r, err := f.nodes.Get(f.cmd.Context(), master.Call_GET_TASKS); err == nil {
+		if now, err := pickTask(r.GetGetTasks(), framework, id); err == nil {
+			return now
 		}
-		ended, err := terminatedTasks(ctx, agent)
-		return err == nil && slices.ContainsFunc(ended, func(o *mesos.Task) bool {
-			return o.GetTaskId().GetValue() == t.GetTaskId().GetValue() && o.GetFrameworkId().GetValue() == t.GetFrameworkId().GetValue()
-		}), nil
-	})
+	}
+	ended := &master.Response_GetTasks{CompletedTasks: terminatedOn(f.cmd, f.nodes, agentsOf(t))}
+	now, _ := pickTask(ended, framework, id) // nil while it runs
+	return cmp.Or(now, t)
 }
 
 // terminatedTasks returns the terminated tasks that an agent still knows.
@@ -164,14 +139,17 @@ func terminatedTasks(ctx context.Context, a *client.Client) ([]*mesos.Task, erro
 }
 
 // findOnAgents asks all agents for a task that terminated before the current leader was elected.
-func findOnAgents(c *cobra.Command, nodes *client.Client, framework, id string) (*mesos.Task, error) {
+func (f *finder) findOnAgents(id string) (*mesos.Task, error) {
+	c, nodes, framework := f.cmd, f.nodes, f.framework
 	r, err := nodes.Get(c.Context(), master.Call_GET_AGENTS)
 	if err != nil {
 		return nil, err
 	}
 	var agents []string
 	for _, a := range r.GetGetAgents().GetAgents() {
-		agents = append(agents, a.GetAgentInfo().GetId().GetValue())
+		if agent := a.GetAgentInfo().GetId().GetValue(); f.on.Includes(agent) {
+			agents = append(agents, agent)
+		}
 	}
 	t, err := pickTask(&master.Response_GetTasks{CompletedTasks: terminatedOn(c, nodes, agents)}, framework, id)
 	if !errors.Is(err, errNoTask) {
@@ -183,7 +161,7 @@ func findOnAgents(c *cobra.Command, nodes *client.Client, framework, id string) 
 			TaskId: &mesos.TaskID{Value: &id}, AgentId: &mesos.AgentID{Value: &agentID},
 			FrameworkId: &mesos.FrameworkID{Value: new(cmp.Or(framework, "*"))}, State: mesos.TaskState_TASK_GONE.Enum(),
 		}
-		if _, _, err := agent.ReadFile(c.Context(), sandboxFile(t, "stdout"), 0, 0); err != nil {
+		if _, _, err := agent.ReadFile(c.Context(), SourceOf(t).Sandbox+"/stdout", 0, 0); err != nil {
 			return nil, err
 		}
 		return []*mesos.Task{t}, nil

@@ -36,25 +36,18 @@ port's name, or the number on which the task listens. LOCAL defaults to that num
 free port.`,
 		Example: `  muster task port-forward retail/db 5432
   muster task port-forward retail/till 8080:http --node shop1`,
-		RunE: func(c *cobra.Command, args []string) (err error) {
-			if f.nodes, err = cli.Connect(c); err != nil {
-				return err
-			}
-			f.cmd, f.name = c, args[0]
-			return cli.DescribeError(f.run(args[1:]), f.nodes)
-		},
 	}
-	cli.AddConditionFlag(c, &f.node, "node", "use the instance on this node")
 	c.Flags().StringVar(&f.address, "address", "127.0.0.1", "local address to listen on; its clients need no credentials")
-	cli.AddFlags(c)
-	return c
+	return f.command(c, func(args []string) error {
+		f.name = args[0]
+		return cli.DescribeError(f.run(args[1:]), f.nodes)
+	})
 }
 
 type portForwarder struct {
-	cmd                 *cobra.Command
-	nodes               *client.Client
-	name, node, address string
-	target              atomic.Pointer[forwardTarget]
+	finder
+	name, address string
+	target        atomic.Pointer[forwardTarget]
 }
 
 type forwardTarget struct {
@@ -150,21 +143,17 @@ func (f *portForwarder) forward(conn *net.TCPConn, port string) error {
 }
 
 // selectTarget finds the named task, or a running instance of the named service on a responsive node.
-func (f *portForwarder) selectTarget() (_ *forwardTarget, err error) {
-	var only resolve.Target
-	if f.node != "" {
-		if only, err = resolve.Agent(f.cmd.Context(), f.nodes, f.node); err != nil {
-			return nil, err
-		}
-	}
+func (f *portForwarder) selectTarget() (*forwardTarget, error) {
 	candidates, err := f.findCandidates()
 	if err != nil {
 		return nil, err
 	}
-	err = fmt.Errorf("%s is not running on %s: see `muster task list`", f.name, cmp.Or(f.node, "any node"))
+	if err = fmt.Errorf("%s is not running on any node: see `muster task list`", f.name); f.on.Filtered {
+		err = fmt.Errorf("%s is not running on %s", f.name, f.on.DescribeMiss(agentsOf(candidates...)))
+	}
 	for _, task := range candidates {
 		agent := task.GetAgentId().GetValue()
-		if task.GetState() != mesos.TaskState_TASK_RUNNING || f.node != "" && agent != only.ID ||
+		if task.GetState() != mesos.TaskState_TASK_RUNNING || !f.on.Includes(agent) ||
 			!f.target.Load().acceptsReplacement(task) {
 			continue
 		}
@@ -187,6 +176,6 @@ func (f *portForwarder) findCandidates() ([]*mesos.Task, error) {
 	}); len(live) > 0 {
 		return live, nil
 	}
-	t, err := findNamedOrLocal(f.cmd, f.nodes, "", f.name)
+	t, err := f.find(f.name)
 	return []*mesos.Task{t}, err
 }

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/cmd/muster/cli"
+	"muster/cmd/muster/logs"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/service"
@@ -435,9 +436,11 @@ func (t *runTask) markDone() {
 	}
 }
 
-// follow copies the task's output until the task has terminated.
+const followEvery = 200 * time.Millisecond
+
+// follow copies the task's output until the task has terminated. It is the user's own command, so nothing is escaped.
 func (r *run) follow(ctx context.Context, s *client.Session, t *runTask, id string) {
-	path := fmt.Sprintf("/frameworks/%s/executors/%s/runs/latest/", s.FrameworkID().GetValue(), id)
+	path := logs.SandboxPath(s.FrameworkID().GetValue(), id) + "/"
 	stdout := r.cmd.OutOrStdout()
 	if r.out.json { // keep standard output valid JSON
 		stdout = r.cmd.ErrOrStderr()
@@ -450,7 +453,7 @@ func (r *run) follow(ctx context.Context, s *client.Session, t *runTask, id stri
 		}
 		for name, out := range map[string]io.Writer{"stdout": stdout, "stderr": r.cmd.ErrOrStderr()} {
 			r.logs.Go(func() {
-				if _, err := agent.Follow(ctx, path+name, wholeFile, out, followEvery, t.done); err != nil && ctx.Err() == nil {
+				if _, err := agent.Follow(ctx, path+name, 0, out, followEvery, t.done); err != nil && ctx.Err() == nil {
 					r.out.note("%s: failed to follow its %s: %v", t.name, name, cli.DescribeError(err, agent))
 				}
 			})

@@ -16,7 +16,6 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/resolve"
 	"muster/isolate/session"
-	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/offers/mesos"
 	agentv1 "muster/offers/mesos/agent"
@@ -31,19 +30,19 @@ type Container struct {
 
 // FindContainer returns the container of a running task.
 func FindContainer(c *cobra.Command, nodes *client.Client, task string) (Container, error) {
-	agent, id, err := containerOf(c, nodes, "", task)
+	agent, id, err := newFinder(c, nodes).container(task)
 	return Container{agent, id}, err
 }
 
 // ContainerFinder returns a FindContainer for the task IDs of one framework. It lists the tasks only once.
 func ContainerFinder(
-	c *cobra.Command, nodes *client.Client, view apitypes.NodesView, framework string,
+	c *cobra.Command, nodes *client.Client, framework string,
 ) (func(task string) (Container, error), error) {
 	r, err := nodes.Get(c.Context(), master.Call_GET_TASKS)
 	if err != nil {
 		return nil, err
 	}
-	running := map[string]*mesos.Task{}
+	running, agents := map[string]*mesos.Task{}, resolve.NewAgentClients(c, nodes)
 	for _, t := range r.GetGetTasks().GetTasks() {
 		if t.GetFrameworkId().GetValue() == framework && t.GetState() == mesos.TaskState_TASK_RUNNING {
 			running[t.GetTaskId().GetValue()] = t
@@ -54,7 +53,7 @@ func ContainerFinder(
 		if id == nil {
 			return Container{}, errors.New("the instance is not running")
 		}
-		agent, err := resolve.AgentClientIn(c, nodes, view, running[task].GetAgentId().GetValue())
+		agent, err := agents.Get(running[task].GetAgentId().GetValue())
 		return Container{agent, id}, err
 	}, nil
 }

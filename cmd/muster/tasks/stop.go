@@ -44,9 +44,13 @@ type stopped struct {
 const stopping = "stopping"
 
 func stopCommand() *cobra.Command {
-	var framework string
+	var f finder
 	c := cli.Command("stop TASK…", "Stop tasks of any framework", cli.AtLeastOneArg("TASK"), func(c *cobra.Command, nodes *client.Client, args []string) error {
-		list, err := tasksToStop(c.Context(), nodes, framework, args)
+		on, err := resolve.Select(c, nodes)
+		if err != nil {
+			return err
+		}
+		list, err := tasksToStop(c.Context(), nodes, on, f.framework, args)
 		if err != nil {
 			return err
 		}
@@ -70,6 +74,7 @@ func stopCommand() *cobra.Command {
 		})
 	})
 	c.Example = `  muster task stop web.5c0878e6
+  muster task stop retail/till --node shop1
   muster task stop --framework spark --no-wait 17 18`
 	c.Long = `Stops tasks of any framework, on any node, and prints their final states. TASK is a task ID, a
 unique ID suffix, or a unique task name. If any TASK is not found, no task is stopped.
@@ -79,13 +84,16 @@ The task's framework is notified and may start a replacement. To stop a service 
 
 Stopping one task of a pod stops the whole pod. A task on an unreachable agent is stopped when the
 agent reconnects.`
-	c.Flags().StringVar(&framework, "framework", "", "framework of the tasks: an ID, ID prefix or suffix, or name (default: any)")
+	f.addFrameworkFlag(c)
+	resolve.AddSelectors(c)
 	cli.AddWaitFlag(c, true)
 	return c
 }
 
 // tasksToStop resolves the task arguments and removes duplicates.
-func tasksToStop(ctx context.Context, nodes *client.Client, framework string, names []string) ([]*stopped, error) {
+func tasksToStop(
+	ctx context.Context, nodes *client.Client, on *resolve.Selection, framework string, names []string,
+) ([]*stopped, error) {
 	frameworks, err := nodes.Get(ctx, master.Call_GET_FRAMEWORKS)
 	if err != nil {
 		return nil, err
@@ -107,10 +115,7 @@ func tasksToStop(ctx context.Context, nodes *client.Client, framework string, na
 	}
 	var out []*stopped
 	for _, name := range names {
-		t, err := pickTask(&master.Response_GetTasks{Tasks: live}, framework, name)
-		if errors.Is(err, errNoTask) {
-			t, err = pickByAbbreviation(live, framework, name)
-		}
+		t, err := pickSelected(&master.Response_GetTasks{Tasks: live}, on, framework, name)
 		if err == nil {
 			err = rejectNameCollision(ctx, nodes, name, t)
 		}

@@ -3,6 +3,7 @@ package tasks
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -23,8 +24,14 @@ import (
 func tasksCommand() *cobra.Command {
 	var all, local bool
 	c := cli.QueryCommand("tasks", "List tasks", func(c *cobra.Command, nodes *client.Client) error {
-		if local {
+		if local && !resolve.Selectors(c).IsZero() {
+			return errors.New("--local cannot be combined with a selector")
+		} else if local {
 			return listLocalTasks(c, nodes, all)
+		}
+		on, err := resolve.Select(c, nodes)
+		if err != nil {
+			return err
 		}
 		r, err := nodes.Get(c.Context(), master.Call_GET_TASKS)
 		if cli.HasStatus(err, http.StatusServiceUnavailable) {
@@ -46,6 +53,7 @@ func tasksCommand() *cobra.Command {
 			return err
 		}
 		names := frameworkNames(frameworks.GetGetFrameworks())
+		r.GetTasks = selectTasks(r.GetGetTasks(), on)
 		return output.ShowMessage(c, r.GetGetTasks(), func(out *output.Printer) {
 			list := slices.Concat(r.GetGetTasks().GetTasks(), r.GetGetTasks().GetUnreachableTasks())
 			if all {
@@ -75,6 +83,7 @@ func tasksCommand() *cobra.Command {
 	})
 	c.Flags().BoolVarP(&all, "all", "a", false, "include completed tasks")
 	c.Flags().BoolVar(&local, "local", false, "list only the tasks of the connected node; needs no leader")
+	resolve.AddSelectors(c)
 	return c
 }
 

@@ -2,6 +2,7 @@ package tasks
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/dustin/go-humanize"
@@ -9,16 +10,22 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/resolve"
 	"muster/node/apitypes"
 	"muster/node/client"
 )
 
 func usageCommand() *cobra.Command {
 	c := cli.QueryCommand("usage", "Show the resource usage of running tasks", func(c *cobra.Command, nodes *client.Client) error {
+		on, err := resolve.Select(c, nodes)
+		if err != nil {
+			return err
+		}
 		views, err := cli.GetFromAllNodes[apitypes.UsageView](c, nodes, "", "/muster/v1/usage", nil)
 		if err != nil {
 			return err
 		}
+		views = slices.DeleteFunc(views, func(v apitypes.UsageView) bool { return !on.IncludesNode(v.Node) })
 		var rows [][]string
 		for _, v := range views {
 			for _, t := range v.Tasks {
@@ -32,6 +39,7 @@ func usageCommand() *cobra.Command {
 	})
 	c.Long = `Shows the measured resource usage of running tasks. A pod's row is the total of its tasks, which are
 listed below it, indented.`
+	resolve.AddSelectors(c)
 	c.AddCommand(usageExportCommand())
 	return c
 }
