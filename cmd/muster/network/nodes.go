@@ -2,6 +2,7 @@ package network
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
@@ -73,7 +75,13 @@ func listNodes(c *cobra.Command, nodes *client.Client) error {
 	if err != nil {
 		return err
 	}
-	return output.Show(c, all, func(out *output.Printer) { printNodes(out, all) })
+	return output.Show(c, all, func(out *output.Printer) {
+		name := siteNames(c, nodes)
+		for i, s := range all.Nodes {
+			all.Nodes[i].Site = name(s.Site)
+		}
+		printNodes(out, all)
+	})
 }
 
 func printNodes(out *output.Printer, all apitypes.NodeResponses[diagnose.Status]) {
@@ -129,7 +137,28 @@ func showNode(c *cobra.Command, nodes *client.Client, name string) error {
 	if err := nodes.GetJSON(c.Context(), path, &s); err != nil {
 		return err
 	}
-	return output.Show(c, s, func(out *output.Printer) { printNode(out, &s) })
+	return output.Show(c, s, func(out *output.Printer) {
+		name := siteNames(c, nodes)
+		s.Site = name(s.Site)
+		for i, p := range s.Peers {
+			s.Peers[i].Site = name(p.Site)
+		}
+		printNode(out, &s)
+	})
+}
+
+// siteNames returns a function that maps the ID of a site to its name in the node table. It falls back to the ID, which
+// --in-site also accepts, because the network must be shown without a leader.
+func siteNames(c *cobra.Command, nodes *client.Client) func(id string) string {
+	ctx, cancel := context.WithTimeout(c.Context(), 2*time.Second)
+	defer cancel()
+	table, _ := cli.GetNodeTable(ctx, nodes, nil) // empty after a failure
+	names := map[string]string{}
+	for _, r := range table.Rows {
+		names[r.Site] = r.SiteName
+	}
+	delete(names, "")
+	return func(id string) string { return cmp.Or(names[id], id) }
 }
 
 func printNode(out *output.Printer, s *diagnose.Status) {

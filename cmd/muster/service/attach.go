@@ -20,7 +20,7 @@ import (
 
 func recoverCommand() *cobra.Command {
 	var f moveFlags
-	c := command("recover SERVICE", "Continue from the newest copy after a node or its disk has failed",
+	c := volumeCommand("recover SERVICE", "Continue from the newest copy after a node or its disk has failed",
 		cli.ExactlyOneArg("SERVICE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 			if err := resolveNodeFlag(c, nodes, args[0]); err != nil {
 				return err

@@ -76,7 +76,8 @@ func splitLocation(args []string) (file, remote string, err error) {
 
 func backupCommand() *cobra.Command {
 	var secret string
-	c := command("backup SERVICE [FILE | s3://BUCKET/PREFIX]", "Back up the persistent volumes of a service's instance",
+	c := volumeCommand("backup SERVICE [FILE | s3://BUCKET/PREFIX]",
+		"Back up the persistent volumes of a service's instance",
 		cobra.RangeArgs(1, 2), func(c *cobra.Command, nodes *client.Client, args []string) error {
 			if c.Flags().Changed("group") {
 				return backUpGroupVolume(c, nodes, args)
@@ -99,9 +100,11 @@ func backupCommand() *cobra.Command {
 while the last changes are copied. The archive holds the data as a power failure at that moment would have left it.
 
 FILE is a file on this machine, or - for standard output. node:/PATH is a directory on the instance's node.
-Without a second argument, the backup goes to the place in the service's backup field.`
+Without a second argument, the backup goes to the place in the service's backup field.
+
+SERVICE may also be a name from "muster volume list".`
 	c.Example = `  muster volume backup db db.tar.zst
-  muster volume backup uploads uploads.tar.zst --group /shop
+  muster volume backup /shop/uploads uploads.tar.zst --node shop1
   muster volume backup db s3://backups/shop --secret s3 --key-secret backup-key`
 	addIndexFlag(c)
 	addNodeFlag(c)
@@ -254,7 +257,8 @@ func verifyDownload(in io.Reader, checksum string) error {
 func restoreCommand() *cobra.Command {
 	var f moveFlags
 	var secret string
-	c := command("restore SERVICE [FILE | s3://BUCKET/KEY]", "Replace the volumes of a service's instance with a backup",
+	c := volumeCommand("restore SERVICE [FILE | s3://BUCKET/KEY]",
+		"Replace the volumes of a service's instance with a backup",
 		cobra.RangeArgs(1, 2), func(c *cobra.Command, nodes *client.Client, args []string) error {
 			if c.Flags().Changed("group") {
 				return restoreGroupVolume(c, nodes, args)

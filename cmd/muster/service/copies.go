@@ -3,6 +3,7 @@ package service
 import (
 	"cmp"
 	"fmt"
+	"path"
 	"slices"
 	"strconv"
 	"time"
@@ -34,8 +35,12 @@ type volumeCopy struct {
 const liveCopy = "live"
 
 func showCopiesCommand() *cobra.Command {
-	c := command("show SERVICE", "List every copy of a service's persistent volumes", cli.ExactlyOneArg("SERVICE"),
+	c := volumeCommand("show SERVICE", "List every copy of a service's persistent volumes", cli.ExactlyOneArg("SERVICE"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
+			if c.Flags().Changed("group") {
+				v := groupVolumeOf(c, args[0])
+				return volume.ShowNamed(c, nodes, path.Join(v.Group, v.Name), c.Flag("node").Value.String())
+			}
 			service := app.Path(args[0], "/")
 			if err := resolveNodeFlag(c, nodes, service); err != nil {
 				return err
@@ -55,7 +60,7 @@ Copies with the same lineage are states of the same data. "muster service attach
   muster volume show till --node shop2`
 	addIndexFlag(c)
 	addNodeFlag(c)
-	return c
+	return addGroupFlag(c)
 }
 
 // getCopies asks the leader, the nodes and the backup store. It also works for a deleted service.

@@ -2,7 +2,6 @@ package service
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"net/url"
@@ -27,19 +26,13 @@ import (
 // addGroupFlag adds --group to a command for backups, after its other flags.
 func addGroupFlag(c *cobra.Command) *cobra.Command {
 	cli.AddSingleFlag(c, new(string), "group",
-		"work on a group volume of this group; give the volume's name instead of SERVICE")
+		"group of a group volume that is named instead of SERVICE, and may not exist yet")
 	for _, name := range []string{"index", "to", "commit", "cancel", "revert", "yes"} {
 		if c.Flags().Lookup(name) != nil {
 			c.MarkFlagsMutuallyExclusive("group", name)
 		}
 	}
 	cli.RequireWait(c, "group")
-	c.PreRunE = func(c *cobra.Command, args []string) error {
-		if c.Flags().Changed("group") && len(args) < 2 {
-			return errors.New("--group needs the place of the backup as a second argument")
-		}
-		return nil
-	}
 	return c
 }
 

@@ -61,7 +61,7 @@ func getStoredBackups(c *cobra.Command, nodes *client.Client, r marathon.VerifyR
 }
 
 func backupsCommand() *cobra.Command {
-	c := command("backups SERVICE [s3://BUCKET/PREFIX]", "List the backups of a service", cobra.RangeArgs(1, 2),
+	c := volumeCommand("backups SERVICE [s3://BUCKET/PREFIX]", "List the backups of a service", cobra.RangeArgs(1, 2),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			file, remote, err := splitLocation(args)
 			if err != nil || file != "" {
@@ -114,7 +114,7 @@ func verdictOf(location string, taken time.Time, err error) verdict {
 
 func verifyCommand() *cobra.Command {
 	var all bool
-	c := command("verify SERVICE [FILE | s3://BUCKET/KEY]", "Read backups completely and check them",
+	c := volumeCommand("verify SERVICE [FILE | s3://BUCKET/KEY]", "Read backups completely and check them",
 		cobra.RangeArgs(1, 2), func(c *cobra.Command, nodes *client.Client, args []string) error {
 			file, remote, err := splitLocation(args)
 			if err != nil {

@@ -86,6 +86,7 @@ func volumesCommand() *cobra.Command {
 // instance ID.
 func findVolume(list []marathon.VolumeSet, service, name string) (marathon.VolumeSet, error) {
 	var found []marathon.VolumeSet
+	name, _, _ = strings.Cut(name, "/") // `volume list` appends the mount point
 	for _, v := range list {
 		hasIndex := v.Index != nil && strconv.Itoa(*v.Index) == name
 		if hasIndex || v.InstanceID == name || len(name) >= shortIDLength && strings.HasPrefix(uuidOf(v), name) {

@@ -24,6 +24,11 @@ func listCommand() *cobra.Command {
 }
 
 func list(c *cobra.Command, nodes *client.Client, _ []string) error {
+	return ShowNamed(c, nodes, "", "")
+}
+
+// ShowNamed lists the volumes with a name on a node. An empty argument matches all.
+func ShowNamed(c *cobra.Command, nodes *client.Client, name, node string) error {
 	all, err := fetchInventory(c, nodes)
 	if err != nil {
 		return err
@@ -40,6 +45,12 @@ func list(c *cobra.Command, nodes *client.Client, _ []string) error {
 	all.addStates(sets)
 	for _, v := range external.Volumes {
 		all.Volumes = append(all.Volumes, csiItem(v))
+	}
+	if name != "" {
+		all.Volumes = all.where(func(v item) bool { return v.hasName(name) && cmp.Or(node, v.Node) == v.Node })
+		if len(all.Volumes) == 0 {
+			return fmt.Errorf("there is no volume %q on %s: see `muster volume list`", name, cmp.Or(node, "any node"))
+		}
 	}
 	slices.SortStableFunc(all.Volumes, func(a, b item) int {
 		return cmp.Or(cmp.Compare(a.Owner, b.Owner), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Node, b.Node))

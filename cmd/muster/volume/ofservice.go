@@ -27,3 +27,12 @@ func (v Stored) Undelete(c *cobra.Command, nodes *client.Client) error {
 	_, err := undeleteOne(c, nodes, item{TrashEntry: v.TrashEntry, Node: v.Node})
 	return err
 }
+
+// Named returns the volumes that are not in the trash and have a name from `muster volume list`.
+func Named(c *cobra.Command, nodes *client.Client, name string) (found []Stored, _ error) {
+	all, err := fetchInventory(c, nodes)
+	for _, v := range all.where(func(v item) bool { return !v.trashed() && (v.hasName(name) || v.hasName("/"+name)) }) {
+		found = append(found, Stored{v.TrashEntry, v.Node})
+	}
+	return found, err
+}

@@ -1,0 +1,99 @@
+package service
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/volume"
+	"muster/node/apitypes"
+	"muster/node/client"
+	"muster/node/frameworks/services/marathon"
+	"muster/offers/generation"
+)
+
+// volumeCommand is like command, but the first argument may also be a name from `muster volume list`, or a service
+// whose data is in a group volume. do gets that as a service with --index, or as a group volume with --group.
+func volumeCommand(
+	use, short string, args cobra.PositionalArgs, do func(*cobra.Command, *client.Client, []string) error,
+) *cobra.Command {
+	return command(use, short, args, func(c *cobra.Command, nodes *client.Client, args []string) (err error) {
+		if !c.Flags().Changed("group") {
+			if args[0], err = resolveVolume(c, nodes, args[0]); err != nil {
+				return err
+			}
+		}
+		if c.Flags().Changed("group") && len(args) < 2 && c.Name() != "show" {
+			return errors.New("a group volume needs the place of the backup as a second argument")
+		}
+		return do(c, nodes, args)
+	})
+}
+
+// resolveVolume returns a name that it does not know unchanged, because a deleted service still has backups. The
+// request that follows reports such a name, and any outage.
+func resolveVolume(c *cobra.Command, nodes *client.Client, name string) (string, error) {
+	a, err := getApp(c, nodes, name)
+	if err == nil && !a.IsResident() && c.Flags().Lookup("group") != nil {
+		if earlier, err := getVolumes(c, nodes, name); err != nil || len(earlier) > 0 {
+			return name, nil
+		}
+		switch names := groupVolumesOf(a); len(names) {
+		case 0:
+		case 1:
+			return names[0], setVolumeFlag(c, "group", path.Dir(a.ID))
+		default:
+			return "", fmt.Errorf("%s has several group volumes: name one of %s, with --group %s",
+				a.ID, strings.Join(names, ", "), path.Dir(a.ID))
+		}
+	}
+	if !cli.HasStatus(err, http.StatusNotFound, http.StatusBadRequest, http.StatusUnprocessableEntity) {
+		return name, nil
+	}
+	if sets, err := getVolumes(c, nodes, ""); err == nil {
+		if v, err := findVolume(sets, "", name); err == nil && strings.Index(name+"/", "/") >= shortIDLength { // not an index
+			return v.ServiceID, selectIndex(c, name, v)
+		}
+	}
+	found, _ := volume.Named(c, nodes, name) // empty after a failure
+	if len(found) > 0 && found[0].Kind == apitypes.GroupVolume && c.Flags().Lookup("group") != nil {
+		return found[0].ID, setVolumeFlag(c, "group", found[0].Owner)
+	}
+	return name, nil
+}
+
+// groupVolumesOf returns the names of the group volumes to which a service writes.
+func groupVolumesOf(a *marathon.App) (names []string) {
+	for i := 0; a.Container != nil && i < len(a.Container.Volumes); i++ {
+		if v := a.Container.Volumes[i]; v.GroupVolume != "" && v.Mode != "RO" {
+			name, _ := generation.SplitGroupPath(v.GroupVolume)
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// selectIndex makes a command apply to the instance that uses a volume.
+func selectIndex(c *cobra.Command, name string, v marathon.VolumeSet) error {
+	switch {
+	case c.Flags().Lookup("index") == nil || v.Index == nil && c.Name() == "show":
+		return nil
+	case v.Index == nil:
+		return fmt.Errorf("no instance uses the volume %s: see `muster volume show %s`", name, v.ServiceID)
+	case c.Flags().Changed("index") || c.Flags().Changed("node"):
+		return fmt.Errorf("%s names one instance's volume: omit --index and --node", name)
+	}
+	return setVolumeFlag(c, "index", strconv.Itoa(*v.Index))
+}
+
+func setVolumeFlag(c *cobra.Command, name, value string) error {
+	return errors.Join(c.Flags().Set(name, value), c.ValidateFlagGroups(), c.ValidateArgs(c.Flags().Args()))
+}

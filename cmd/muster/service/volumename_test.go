@@ -1,0 +1,52 @@
+package service
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"muster/node/client"
+)
+
+func TestVolumeNamesSelectAnInstanceOrAGroupVolume(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path + "?" + r.URL.Query().Get("service") {
+		case "/v2/apps/shop/web?":
+			io.WriteString(w, `{"app": {"id": "/shop/web", "container": {"volumes": [
+				{"groupVolume": "uploads/a"}, {"groupVolume": "uploads/b"}, {"groupVolume": "menu", "mode": "RO"}]}}}`)
+		case "/v2/volumes?shop/web":
+			io.WriteString(w, `{}`)
+		case "/v2/volumes?":
+			io.WriteString(w, `{"volumes": [{"instanceId": "db.instance-4f1c09ab-1", "serviceId": "/db", "index": 2}]}`)
+		default:
+			http.NotFound(w, r)
+		}
+	}))
+	defer server.Close()
+	nodes, err := client.New(client.Config{Address: server.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for args, want := range map[string]string{
+		"4f1c09ab/data":      "/db index=2 group= <nil>",
+		"shop/web":           "uploads index=0 group=/shop <nil>",
+		"deleted":            "deleted index=0 group= <nil>",
+		"2":                  "2 index=0 group= <nil>",
+		"4f1c09ab --index 1": "omit --index",
+		"shop/web --index 1": "[group index]",
+	} {
+		c := backupCommand()
+		c.SetContext(t.Context())
+		if err := c.ParseFlags(strings.Fields(args)); err != nil {
+			t.Fatal(err)
+		}
+		name, err := resolveVolume(c, nodes, c.Flags().Arg(0))
+		got := fmt.Sprintf("%s index=%s group=%s %v", name, c.Flag("index").Value, c.Flag("group").Value, err)
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", args, got, want)
+		}
+	}
+}
