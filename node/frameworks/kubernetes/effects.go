@@ -19,7 +19,7 @@ type (
 	}
 	// RetryPod makes kube-scheduler try a pod again, because resources have been offered for it.
 	RetryPod struct{ Pod object.Ref }
-	// RevertResize gives a pod's containers the resources that they have in Spec.
+	// RevertResize gives a pod and its containers the resources that they have in Spec.
 	RevertResize struct {
 		Pod    object.Ref
 		Spec   object.PodSpec

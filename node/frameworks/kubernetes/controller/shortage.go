@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -32,41 +33,65 @@ func (c *Controller) revertResize(ctx context.Context, e kubernetes.RevertResize
 	if err := c.api.Get(ctx, path, &current); err != nil || current.UID != e.Pod.UID {
 		return err
 	}
-	if err := c.api.Patch(ctx, path+"/resize", fields{"metadata": fields{"uid": e.Pod.UID}, "spec": fields{
+	spec := fields{
 		"initContainers": resizePatch(current.Spec.InitContainers, e.Spec.InitContainers),
 		"containers":     resizePatch(current.Spec.Containers, e.Spec.Containers),
-	}}); err != nil {
+	}
+	if has := current.Spec.Resources; has != (object.Resources{}) {
+		spec["resources"] = resourcesPatch(has, podLevelResources(has, e.Spec))
+	}
+	if err := c.api.Patch(ctx, path+"/resize", fields{"metadata": fields{"uid": e.Pod.UID}, "spec": spec}); err != nil {
 		return err
 	}
 	return c.warn(ctx, "Pod", e.Pod, "ResizeReverted", e.Reason)
 }
 
-// resizePatch returns the changes that give containers their wanted resources. Kubernetes does not let a resize remove
-// a value, so an added request becomes zero, and an added limit stays.
+// podLevelResources returns the totals of the wanted specification, for those pod-level values that a pod has. A resize
+// can add such values, and they must cover those of the containers.
+func podLevelResources(has object.Resources, wanted object.PodSpec) object.Resources {
+	wanted.Overhead = object.ResourceList{}
+	p := object.Pod{Spec: wanted}
+	replace := func(value *object.Quantity, total object.Quantity) {
+		if *value > 0 && !math.IsInf(float64(total), 1) {
+			*value = total
+		}
+	}
+	replace(&has.Requests.CPU, p.Requests().CPU)
+	replace(&has.Requests.Memory, p.Requests().Memory)
+	replace(&has.Limits.CPU, p.Limits().CPU)
+	replace(&has.Limits.Memory, p.Limits().Memory)
+	return has
+}
+
+// resizePatch returns the changes that give containers their wanted resources.
 func resizePatch(current, wanted []object.Container) []fields {
 	patch := []fields{}
 	for _, c := range current {
-		i := slices.IndexFunc(wanted, func(w object.Container) bool { return w.Name == c.Name })
-		if i < 0 {
-			continue
-		}
-		requests, limits, has, want := fields{}, fields{}, c.Resources, wanted[i].Resources
-		if has.Requests.CPU.Milli() != want.Requests.CPU.Milli() {
-			requests["cpu"] = fmt.Sprint(want.Requests.CPU.Milli(), "m")
-		}
-		if has.Requests.Memory != want.Requests.Memory {
-			requests["memory"] = formatBytes(want.Requests.Memory)
-		}
-		if want.Limits.CPU > 0 && has.Limits.CPU.Milli() != want.Limits.CPU.Milli() {
-			limits["cpu"] = fmt.Sprint(want.Limits.CPU.Milli(), "m")
-		}
-		if want.Limits.Memory > 0 && has.Limits.Memory != want.Limits.Memory {
-			limits["memory"] = formatBytes(want.Limits.Memory)
-		}
 		// Unchanged containers are listed too, because a strategic merge could otherwise reorder them.
-		patch = append(patch, fields{"name": c.Name, "resources": fields{"requests": requests, "limits": limits}})
+		if i := slices.IndexFunc(wanted, func(w object.Container) bool { return w.Name == c.Name }); i >= 0 {
+			patch = append(patch, fields{"name": c.Name, "resources": resourcesPatch(c.Resources, wanted[i].Resources)})
+		}
 	}
 	return patch
+}
+
+// resourcesPatch returns the values that differ. Kubernetes does not let a resize remove a value, so an added request
+// becomes zero, and an added limit stays.
+func resourcesPatch(has, want object.Resources) fields {
+	requests, limits := fields{}, fields{}
+	if has.Requests.CPU.Milli() != want.Requests.CPU.Milli() {
+		requests["cpu"] = fmt.Sprint(want.Requests.CPU.Milli(), "m")
+	}
+	if has.Requests.Memory != want.Requests.Memory {
+		requests["memory"] = formatBytes(want.Requests.Memory)
+	}
+	if want.Limits.CPU > 0 && has.Limits.CPU.Milli() != want.Limits.CPU.Milli() {
+		limits["cpu"] = fmt.Sprint(want.Limits.CPU.Milli(), "m")
+	}
+	if want.Limits.Memory > 0 && has.Limits.Memory != want.Limits.Memory {
+		limits["memory"] = formatBytes(want.Limits.Memory)
+	}
+	return fields{"requests": requests, "limits": limits}
 }
 
 func formatBytes(q object.Quantity) string {

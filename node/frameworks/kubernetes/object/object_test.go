@@ -75,6 +75,21 @@ func TestClaimsIncludeEphemeralVolumes(t *testing.T) {
 	}
 }
 
+func TestImagesIncludeImageVolumes(t *testing.T) {
+	p := podWith(t, `"containers":[{"image":"web"}],"volumes":[{"image":{"reference":"data"}},{"emptyDir":{}}]`)
+	if got, want := p.Images(), []string{"web", "data"}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestAllocatedRequestsIgnoreAPendingPodLevelResize(t *testing.T) {
+	p := podWith(t, `"resources":{"requests":{"cpu":"64"}}`)
+	err := json.Unmarshal([]byte(`{"allocatedResources":{"cpu":"1"}}`), &p.Status)
+	if got := p.AllocatedRequests().CPU; err != nil || got != 1 {
+		t.Errorf("got %v, %v, want 1", got, err)
+	}
+}
+
 func TestSelectsAppliesNodeAffinity(t *testing.T) {
 	labels := map[string]string{"zone": "a", "rack": "7", "arch": AnyValue}
 	for terms, want := range map[string]bool{

@@ -16,6 +16,7 @@ type Pod struct {
 		QOSClass   string      `json:"qosClass"`
 		Conditions []Condition `json:"conditions"`
 
+		Allocated      ResourceList      `json:"allocatedResources"` // the pod's total; since Kubernetes 1.36
 		InitContainers []ContainerStatus `json:"initContainerStatuses"`
 		Containers     []ContainerStatus `json:"containerStatuses"`
 	} `json:"status"`
@@ -83,6 +84,9 @@ type PodVolume struct {
 	} `json:"persistentVolumeClaim"`
 	Ephemeral *struct{} `json:"ephemeral"`
 	HostPath  Directory `json:"hostPath"`
+	Image     struct {
+		Reference string `json:"reference"`
+	} `json:"image"`
 }
 
 // Images returns the images that the pod's node may download. There are none for a mirror pod, because the node has
@@ -93,6 +97,11 @@ func (p *Pod) Images() (images []string) {
 	}
 	for _, c := range slices.Concat(p.Spec.InitContainers, p.Spec.Containers, p.Spec.EphemeralContainers) {
 		images = append(images, c.Image)
+	}
+	for _, v := range p.Spec.Volumes {
+		if v.Image.Reference != "" {
+			images = append(images, v.Image.Reference)
+		}
 	}
 	return images
 }

@@ -18,6 +18,9 @@ func (p *Pod) ResizePending() bool {
 
 // AllocatedRequests is like Requests, but returns the values that the kubelet has accepted.
 func (p *Pod) AllocatedRequests() ResourceList {
+	if p.Status.Allocated != (ResourceList{}) {
+		return p.Status.Allocated
+	}
 	statuses := slices.Concat(p.Status.InitContainers, p.Status.Containers)
 	return p.resized(func(c *Container) {
 		if i := slices.IndexFunc(statuses, func(s ContainerStatus) bool { return s.Name == c.Name }); i >= 0 {
@@ -29,8 +32,8 @@ func (p *Pod) AllocatedRequests() ResourceList {
 // ShrunkTo returns the pod's specification. If its requests exceed the limit, they are reduced proportionally.
 func (p *Pod) ShrunkTo(limit ResourceList) PodSpec {
 	total, overhead := p.Requests(), p.Spec.Overhead
-	return p.resized(func(c *Container) {
-		r := &c.Resources.Requests
+	shrink := func(resources *Resources) {
+		r := &resources.Requests
 		if total.CPU.Milli() > limit.CPU.Milli() {
 			r.CPU = scale(r.CPU*1000, limit.CPU-overhead.CPU, total.CPU-overhead.CPU) / 1000
 		}
@@ -38,9 +41,18 @@ func (p *Pod) ShrunkTo(limit ResourceList) PodSpec {
 			r.Memory = scale(r.Memory, limit.Memory-overhead.Memory, total.Memory-overhead.Memory)
 		}
 		if p.Status.QOSClass == "Guaranteed" { // a resize must not change the class
-			c.Resources.Limits = *r
+			resources.Limits = *r
 		}
-	}).Spec
+	}
+	spec := p.resized(func(c *Container) { shrink(&c.Resources) }).Spec
+	// Only Kubernetes 1.36 and later can resize the rest. Before that, it cannot have outgrown the limit.
+	shrink(&spec.Resources)
+	for i, c := range spec.InitContainers {
+		if r := c.Resources.Requests; r.CPU.Milli() > limit.CPU.Milli() || r.Memory > limit.Memory {
+			shrink(&spec.InitContainers[i].Resources)
+		}
+	}
+	return spec
 }
 
 // scale returns q*part/whole, rounded down. A positive quantity stays positive.
@@ -51,7 +63,7 @@ func scale(q, part, whole Quantity) Quantity {
 	return max(Quantity(math.Floor(float64(q*part/whole)+1e-6)), 1)
 }
 
-// resized returns a copy of the pod in which change was applied to the containers that Kubernetes can resize.
+// resized returns a copy of the pod in which change was applied to the containers and sidecars.
 func (p *Pod) resized(change func(*Container)) *Pod {
 	next := *p
 	next.Spec.InitContainers, next.Spec.Containers = slices.Clone(p.Spec.InitContainers), slices.Clone(p.Spec.Containers)
