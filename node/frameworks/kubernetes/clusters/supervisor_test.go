@@ -3,7 +3,9 @@ package clusters
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -40,13 +42,16 @@ type harness struct {
 	resign          func()
 	access          Access // of the latest controller
 	baseline        bool   // see Config.Baseline
+
+	services map[string]*netmap.Service // in the network of the next leader
+	dials    *table                     // has a key for each dialed address
 }
 
 func runTest(t *testing.T, test func(h *harness)) {
 	synctest.Test(t, func(t *testing.T) {
 		h := &harness{
 			T: t, log: leadertest.NewLog(), secrets: newTable(), workloadRemoved: make(chan struct{}),
-			resign: func() {},
+			resign: func() {}, dials: newTable(),
 		}
 		s, err := services.New([32]byte{}, nil, placement.Policy{Secrets: fakeSecrets{h.secrets}.Lookup})
 		if err != nil {
@@ -65,7 +70,7 @@ func runTest(t *testing.T, test func(h *harness)) {
 func (h *harness) electLeader() {
 	h.resign()
 	network := &netmap.Map{
-		Self: "self", Nodes: map[netmap.NodeID]*netmap.Node{"self": {Hostname: "host"}},
+		Self: "self", Nodes: map[netmap.NodeID]*netmap.Node{"self": {Hostname: "host"}}, Services: h.services,
 		Ranges: netmap.Ranges{Tasks: []netip.Prefix{netip.MustParsePrefix("10.213.0.0/16")}},
 	}
 	agent := &mesos.AgentInfo{Id: agentID, Hostname: new("host"), Attributes: privilege.Roles{"kubernetes"}.Attributes()}
@@ -74,6 +79,10 @@ func (h *harness) electLeader() {
 		NewController: func(_ *leader.Term, _ spec.Cluster, access Access) Controller {
 			h.access = access
 			return fakeController{removed: h.workloadRemoved}
+		},
+		Dial: func(_ context.Context, _, address string) (net.Conn, error) {
+			h.dials.put(address, []byte{})
+			return nil, errors.New("connection refused")
 		},
 		Agents: func(context.Context) ([]Agent, error) {
 			return []Agent{{Info: agent, Machine: placement.MachineOf(agent)}}, nil
