@@ -60,6 +60,16 @@ func findAccess(c *cobra.Command, t target, st spec.Status) (a access, _ error) 
 	return a, nil
 }
 
+// assumeAccess replaces findAccess while the API server cannot be probed yet. It prefers a published port, which also
+// works on nodes.
+func assumeAccess(nodeURL string, st spec.Status) (a access) {
+	port := st.Cluster.PublishedPort
+	if node, err := url.Parse(nodeURL); err == nil && port != 0 && !cli.IsLoopback(node) {
+		a.server = "https://" + net.JoinHostPort(node.Hostname(), strconv.Itoa(port))
+	}
+	return a
+}
+
 func acceptsConnections(ctx context.Context, server string) bool {
 	conn, err := (&net.Dialer{Timeout: probeTimeout}).DialContext(ctx, "tcp", strings.TrimPrefix(server, "https://"))
 	if err == nil {

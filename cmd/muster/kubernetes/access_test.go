@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
@@ -14,7 +15,7 @@ import (
 // runCreate runs the command against a node whose new cluster has the given status. Another cluster has port 6443.
 func runCreate(t *testing.T, st spec.Status, onNode bool, flags ...string) (string, error) {
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
-	st.State, st.ControlPlane = spec.Ready, []spec.ComponentStatus{{Hosts: []string{"node1"}}}
+	st.State, st.ControlPlane = cmp.Or(st.State, spec.Ready), []spec.ComponentStatus{{Hosts: []string{"node1"}}}
 	node := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var response any = st
 		var request spec.KubeconfigRequest
@@ -61,6 +62,28 @@ func TestCreatePrintsCommandsForThisMachine(t *testing.T) {
 		out, err := runCreate(t, spec.Status{Cluster: spec.Cluster{PublishedPort: test.port}}, test.onNode)
 		if err != nil || !strings.Contains(out, test.want) {
 			t.Errorf("got %q, %v, want %q", out, err, test.want)
+		}
+	}
+}
+
+func TestDetachedCreatePrintsTheKubeconfigCommand(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("kubeconfig", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	// The API server does not accept connections yet, which is no reason to publish a port.
+	const want = "Kubernetes cluster default is starting. To use the cluster:\n" +
+		`  muster kubernetes kubeconfig --api=API --file kubeconfig-2 && export KUBECONFIG="$PWD/kubeconfig-2"` + "\n"
+	if out, err := runCreate(t, spec.Status{State: spec.Starting}, false, "--detach"); err != nil || out != want {
+		t.Errorf("got %q, %v, want %q", out, err, want)
+	}
+}
+
+func TestDetachedCreatePrefersAPublishedPort(t *testing.T) {
+	st := spec.Status{Cluster: spec.Cluster{PublishedPort: 7000}}
+	for address, want := range map[string]string{"https://node1:5050": "https://node1:7000", "http://localhost:5050": ""} {
+		if got := assumeAccess(address, st); got.server != want {
+			t.Errorf("%s: got %q, want %q", address, got.server, want)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
+	"muster/cmd/muster/kubernetes/nodeimage"
 	"muster/cmd/muster/output"
 	"muster/node/frameworks/kubernetes/spec"
 )
@@ -51,11 +52,11 @@ func createCommand() *cobra.Command {
 			output.Notef(c, "Nodes start only when pods need them. For a node on every machine, run `%s --min-nodes all` "+
 				"once all voters run this release.", t.commandLine("upgrade"))
 		}
-		steps := access{}.instructions(t, "kubeconfig") // the API server cannot be probed yet
-		if cli.Waits(c) {
-			if steps, err = setUpAccess(c, t, st, kubeconfig); err != nil {
-				return err
-			}
+		var steps []string
+		if !cli.Waits(c) {
+			steps = assumeAccess(cli.CurrentAddress(c, t.nodes), st).instructions(t, unusedFileName())
+		} else if steps, err = setUpAccess(c, t, st, kubeconfig); err != nil {
+			return err
 		}
 		return output.Show(c, st, func(out *output.Printer) {
 			out.Line("Kubernetes cluster %s is %s. %s", t.name, st.State, steps[0])
@@ -82,6 +83,7 @@ func createCommand() *cobra.Command {
 	f.StringVar(&kubeconfig, "kubeconfig", "",
 		"write a kubeconfig for this machine to the new `FILE`; needs --publish except on a node")
 	flags.addFlags(c, def.Cluster)
+	f.Lookup("version").Usage += " (default " + nodeimage.DefaultVersion + ")"
 	f.Lookup("min-nodes").Usage += " (default: all for up to 10 machines, otherwise 1)"
 	wait.addFlags(c)
 	cli.RequireWait(c, "kubeconfig")

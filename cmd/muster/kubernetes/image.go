@@ -15,12 +15,18 @@ import (
 	"muster/cmd/muster/kubernetes/nodeimage"
 	"muster/cmd/muster/output"
 	"muster/node/client"
+	"muster/node/frameworks/kubernetes/spec"
 )
 
 func imageCommand() *cobra.Command {
 	var source imageSource
 	c := cli.Command("image", "Build the Kubernetes node image and push it to the cluster", cobra.NoArgs,
 		func(c *cobra.Command, nodes *client.Client, _ []string) error {
+			if source == (imageSource{}) {
+				if err := source.keepEarlierDefault(c, nodes); err != nil {
+					return err
+				}
+			}
 			name, err := source.push(c, nodes)
 			if err != nil {
 				return err
@@ -31,6 +37,8 @@ func imageCommand() *cobra.Command {
 		"binary, and prints its name. It needs Linux, but neither Docker nor root. " +
 		"The commands create and upgrade do the same unless they are given an image."
 	source.addFlags(c)
+	c.Flags().Lookup("version").Usage += fmt.Sprintf(" (default %s, or %s while a cluster has that or an older release)",
+		nodeimage.DefaultVersion, nodeimage.EarlierDefault)
 	return c
 }
 
@@ -38,10 +46,28 @@ func imageCommand() *cobra.Command {
 type imageSource struct{ from, version string }
 
 func (s *imageSource) addFlags(c *cobra.Command) {
-	c.Flags().StringVar(&s.version, "version", "",
-		"Kubernetes release to download (default "+nodeimage.DefaultVersion+")")
+	c.Flags().StringVar(&s.version, "version", "", "Kubernetes release to download")
 	c.Flags().StringVar(&s.from, "from", "", "directory with the release binaries, instead of downloading them")
 	c.MarkFlagsMutuallyExclusive("from", "version")
+}
+
+// keepEarlierDefault selects nodeimage.EarlierDefault unless all clusters are known to have a later minor version.
+// Scripts pass the image to `upgrade --image`, which cannot skip a minor version.
+func (s *imageSource) keepEarlierDefault(c *cobra.Command, nodes *client.Client) error {
+	var list spec.List
+	if err := nodes.GetJSON(c.Context(), spec.Path, &list); err != nil && !cli.HasStatus(err, http.StatusNotFound) {
+		return err
+	}
+	for _, st := range list.Clusters {
+		minor := cmp.Or(spec.MinorVersion(st.Cluster.Image), spec.MinorVersion(st.Version))
+		if minor <= spec.MinorVersion(nodeimage.EarlierDefault) {
+			s.version = nodeimage.EarlierDefault
+			output.Notef(c, "Building Kubernetes %s, because the cluster %s may be too old for %s. "+
+				"--version selects another.", s.version, st.Cluster.Name, nodeimage.DefaultVersion)
+			break
+		}
+	}
+	return nil
 }
 
 // push builds the node image, pushes it unless the cluster has it, and returns its name.

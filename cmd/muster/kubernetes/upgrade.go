@@ -2,11 +2,13 @@ package kubernetes
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"reflect"
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/kubernetes/nodeimage"
 	"muster/node/frameworks/kubernetes/spec"
 )
 
@@ -26,6 +28,9 @@ func upgradeCommand() *cobra.Command {
 			if err := change.Apply(st.Cluster).Validate(); err != nil { // before the slow build
 				return err
 			}
+			if err := spec.ValidateUpgrade(st.Cluster.NodeImage, flags.source.version); err != nil {
+				return fmt.Errorf("--version: %w", err)
+			}
 			if build {
 				image, err := flags.source.push(c, t.nodes)
 				if err != nil {
@@ -41,7 +46,8 @@ func upgradeCommand() *cobra.Command {
 	c.Long = "Replaces etcd, the API server, the controller manager, the scheduler and the nodes, in this order. " +
 		"Settings that are not given keep their values. `--registry-mirror HOST=` removes a mirror, and " +
 		"`--namespace NAME=` removes a namespace from its group."
-	c.Example = "  muster kubernetes upgrade --version 1.34.3\n  muster kubernetes upgrade prod --min-nodes 3"
+	c.Example = "  muster kubernetes upgrade --version " + nodeimage.DefaultVersion[1:] +
+		"\n  muster kubernetes upgrade prod --min-nodes 3"
 	flags.addFlags(c, spec.Cluster{})
 	wait.addFlags(c)
 	return c

@@ -25,17 +25,21 @@ type Downloader struct {
 	Started  func(url string) // called before each download
 }
 
+// CacheName returns the name of a version's directory in the cache. It includes a hash, because another release of
+// muster may combine the same Kubernetes with other dependencies.
+func CacheName(version string) string {
+	key := sha256.Sum256(fmt.Append(nil, releaseArtifacts(version, runtime.GOARCH)))
+	return fmt.Sprintf("%s-%x", version, key[:4])
+}
+
 // Download returns a directory with the release binaries for a version that ParseVersion has returned. It downloads and
 // verifies those that are not cached. Concurrent processes may share the cache.
 func (d Downloader) Download(ctx context.Context, version string) (dir string, err error) {
-	artifacts := releaseArtifacts(version, runtime.GOARCH)
-	// Another release of muster may combine the same Kubernetes with other dependencies.
-	key := sha256.Sum256(fmt.Append(nil, artifacts))
-	dir = filepath.Join(d.CacheDir, fmt.Sprintf("%s-%x", version, key[:4]))
+	dir = filepath.Join(d.CacheDir, CacheName(version))
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}
-	for _, a := range artifacts {
+	for _, a := range releaseArtifacts(version, runtime.GOARCH) {
 		if len(missingBinaries(dir, a.binaries)) == 0 {
 			continue
 		}

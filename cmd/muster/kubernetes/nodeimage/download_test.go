@@ -116,10 +116,10 @@ func TestDownloadCachesOnlyVerifiedBinaries(t *testing.T) {
 }
 
 func TestDefaultDownloadsHaveEmbeddedChecksums(t *testing.T) {
-	const want = "containerd"
+	const want = "containerd containerd"
 	for _, arch := range []string{"amd64", "arm64"} {
 		var missing []string
-		for _, a := range releaseArtifacts(DefaultVersion, arch) {
+		for _, a := range append(releaseArtifacts(DefaultVersion, arch), releaseArtifacts(EarlierDefault, arch)...) {
 			if sum, _ := embeddedChecksum(a.baseURL + a.file); len(sum) != 2*sha256.Size {
 				missing = append(missing, a.binaries[0])
 			}

@@ -19,8 +19,10 @@ func embeddedChecksum(url string) (sum string, ok bool) {
 	return "", false
 }
 
-// Versions of the dependencies. etcd, CoreDNS and the CNI plugins follow build/dependencies.yaml of DefaultVersion.
-// containerd is its current long-term release, and runc follows its script/setup/runc-version.
+// Versions of the dependencies. etcd, CoreDNS and the CNI plugins follow build/dependencies.yaml of EarlierDefault, and
+// work up to DefaultVersion. A new minor version of etcd would reach existing clusters with any new image, and prevent
+// a return to the previous image. containerd is its current long-term release, and runc follows its
+// script/setup/runc-version.
 const (
 	etcdVersion       = "3.6.5"
 	corednsVersion    = "1.12.1"

@@ -13,10 +13,12 @@ import (
 
 const (
 	// DefaultVersion is the Kubernetes version that muster is tested with.
-	DefaultVersion = "v1.34.3"
+	DefaultVersion = "v1.37.3"
 	// DefaultEndOfLife is the date after which the minor release of DefaultVersion gets no fixes; see
 	// https://kubernetes.io/releases/.
-	DefaultEndOfLife = "2026-10-27"
+	DefaultEndOfLife = "2027-10-28"
+	// EarlierDefault was the default up to muster 0.5.0. A cluster cannot upgrade from it directly to DefaultVersion.
+	EarlierDefault = "v1.34.3"
 )
 
 // DefaultHasExpired reports whether DefaultEndOfLife has passed.

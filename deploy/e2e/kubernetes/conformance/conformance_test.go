@@ -29,13 +29,13 @@ var (
 
 func TestConformance(t *testing.T) {
 	s := suite{labels: "Conformance", focus: *focus}
-	s.run(t, startMuster(t, fixture.Config{}), "conformance-report").requirePassed(t, 424)
+	s.run(t, startMuster(t, fixture.Config{}), "conformance-report").requirePassed(t, 462)
 }
 
 // The SCTP tests need a kernel module that many machines lack.
 func TestNetworkPolicy(t *testing.T) {
 	s := suite{labels: "Feature: containsAny NetworkPolicy && !(Feature: containsAny SCTPConnectivity)", focus: *focus}
-	s.run(t, startMuster(t, fixture.Config{Workers: true}), "network-policy-report").requirePassed(t, 45)
+	s.run(t, startMuster(t, fixture.Config{Workers: true}), "network-policy-report").requirePassed(t, 46)
 }
 
 // everydayAreas select the tests of TestEveryday by name.

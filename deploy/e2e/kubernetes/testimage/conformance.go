@@ -31,6 +31,9 @@ func Conformance(dir string) (map[string]v1.Image, error) {
 	setuid := &rootfs.Layer{}
 	setuid.CopyFile("/bin/nnp", filepath.Join(dir, "nonewprivs"), 0o6755)
 	agnhost, nginx := agnhostLayer(dir), nginxLayer()
+	kitten := &rootfs.Layer{} // mounted as a volume
+	kitten.WriteFile("/data.json", `{"image": "kitten.jpg"}`, 0o644)
+	kitten.WriteFile("/etc/os-release", "NAME=\"Alpine Linux\"\n", 0o644)
 
 	const e2e = "e2e-test-images/"
 	images := map[string]v1.Image{}
@@ -38,17 +41,17 @@ func Conformance(dir string) (map[string]v1.Image, error) {
 		layer           *rootfs.Layer
 		entrypoint, cmd []string
 	}{
-		"pause:3.10.1":                  {binary("/pause", "catatonit"), []string{"/pause", "-P"}, nil},
-		"etcd:3.6.4-0":                  {binary("/usr/local/bin/etcd", "etcd"), nil, []string{"etcd"}},
-		e2e + "agnhost:2.56":            {agnhost, []string{"/agnhost"}, []string{"pause"}},
-		e2e + "nautilus:1.7":            {agnhost, []string{"/agnhost"}, []string{"test-webserver"}},
-		e2e + "jessie-dnsutils:1.7":     {agnhost, nil, []string{"bash"}},
-		e2e + "busybox:1.37.0-1":        {busybox, nil, []string{"sh"}},
-		e2e + "httpd:2.4.38-4":          {nginx, nil, []string{"nginx"}},
-		e2e + "httpd:2.4.39-4":          {nginx, nil, []string{"nginx"}},
-		e2e + "nginx:1.14-4":            {nginx, nil, []string{"nginx"}},
-		e2e + "nginx:1.15-4":            {nginx, nil, []string{"nginx"}},
-		e2e + "nonewprivs:1.3":          {setuid, nil, []string{"nnp"}},
+		"pause:3.10.2":                  {binary("/pause", "catatonit"), []string{"/pause", "-P"}, nil},
+		"etcd:3.7.0-0":                  {binary("/usr/local/bin/etcd", "etcd"), nil, []string{"etcd"}},
+		e2e + "agnhost:2.55":            {agnhost, []string{"/agnhost"}, []string{"pause"}},
+		e2e + "agnhost:2.66.1":          {agnhost, []string{"/agnhost"}, []string{"pause"}},
+		e2e + "nautilus:1.8":            {agnhost, []string{"/agnhost"}, []string{"test-webserver"}},
+		e2e + "kitten:1.8":              {kitten, nil, []string{"sh"}},
+		e2e + "glibc-dns-testing:2.1.1": {agnhost, nil, []string{"bash"}},
+		e2e + "busybox:1.37.0-2":        {busybox, nil, []string{"sh"}},
+		e2e + "nginx:1.27.0-2":          {nginx, nil, []string{"nginx"}},
+		e2e + "nginx:1.28.0-2":          {nginx, nil, []string{"nginx"}},
+		e2e + "nonewprivs:1.4":          {setuid, nil, []string{"nnp"}},
 		e2e + "sample-apiserver:1.29.2": {binary("/server", "sample-apiserver"), []string{"/server"}, nil},
 	} {
 		// The label gives each image its own ID, so that a pod's status names the image that the pod requested.
@@ -76,20 +79,19 @@ func agnhostLayer(dir string) *rootfs.Layer {
 	return l
 }
 
-// nginxLayer also stands in for Apache httpd, whose document root some tests modify.
 func nginxLayer() *rootfs.Layer {
 	l := &rootfs.Layer{}
 	l.AddBinaries("/bin", "nginx")
 	l.Mkdir("/var/lib/nginx", 0o777)
 	l.Mkdir("/var/log/nginx", 0o777)
-	l.WriteFile("/usr/local/apache2/htdocs/index.html", "It works!\n", 0o644)
+	l.WriteFile("/usr/share/nginx/html/index.html", "It works!\n", 0o644)
 	l.WriteFile("/etc/nginx/nginx.conf", `daemon off;
 pid /tmp/nginx.pid;
 events {}
 http {
 	server {
 		listen 80;
-		root /usr/local/apache2/htdocs;
+		root /usr/share/nginx/html;
 	}
 }
 `, 0o644)

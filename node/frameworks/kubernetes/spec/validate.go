@@ -21,7 +21,7 @@ const (
 
 var (
 	namePattern     = regexp.MustCompile(`^[a-z]([a-z0-9-]*[a-z0-9])?$`)
-	versionPattern  = regexp.MustCompile(`:v1\.([0-9]{2,3})\.`)
+	versionPattern  = regexp.MustCompile(`(?::v|^v?)1\.([0-9]{2,3})\.[^/]*$`)
 	registryPattern = regexp.MustCompile(`^(\*|[a-z0-9][a-z0-9.-]*(:[0-9]+)?)$`)
 )
 
@@ -68,23 +68,31 @@ func (c Cluster) Validate() error {
 		p.Bits() < 12 || p.Bits() > 27 {
 		return fmt.Errorf("serviceCIDR: got %.80q, expected an IPv4 network of size /12 to /27", c.ServiceCIDR)
 	}
-	return cmp.Or(validateUpgrade(c.NodeImage, c.Image), validateMirrors(c.RegistryMirrors), validateExpose(c.Expose),
-		validateNamespaces(c.Namespaces))
+	if err := ValidateUpgrade(c.NodeImage, c.Image); err != nil {
+		return fmt.Errorf("image: %w", err)
+	}
+	return cmp.Or(validateMirrors(c.RegistryMirrors), validateExpose(c.Expose), validateNamespaces(c.Namespaces))
 }
 
-// validateUpgrade enforces Kubernetes's version skew policy if the tags of both images begin with a version.
-func validateUpgrade(running, next string) error {
-	from, to := minorVersion(running), minorVersion(next)
-	if from != 0 && to != 0 && to != from && to != from+1 {
-		return fmt.Errorf("image: got Kubernetes 1.%d, expected 1.%d or 1.%d: Kubernetes can neither skip a minor "+
-			"version nor return to an earlier one", to, from, from+1)
+// ValidateUpgrade enforces Kubernetes's version skew policy if both arguments have a MinorVersion.
+func ValidateUpgrade(running, next string) error {
+	from, to := MinorVersion(running), MinorVersion(next)
+	switch {
+	case from == 0 || to == 0:
+	case to < from:
+		return fmt.Errorf("got Kubernetes 1.%d, expected 1.%d or 1.%d: Kubernetes cannot return to an earlier minor "+
+			"version", to, from, from+1)
+	case to > from+1:
+		return fmt.Errorf("got Kubernetes 1.%d, expected 1.%d or 1.%d: Kubernetes cannot skip a minor version: "+
+			"upgrade to each one in turn, starting with --version 1.%[3]d.PATCH", to, from, from+1)
 	}
 	return nil
 }
 
-// minorVersion returns 34 for an image with the tag v1.34.3, or 0 if the tag is not a version.
-func minorVersion(image string) (minor int) {
-	if match := versionPattern.FindStringSubmatch(image); match != nil {
+// MinorVersion returns 34 for the version 1.34.3 or v1.34.3, or for an image whose tag begins with the latter. It
+// returns 0 for any other text.
+func MinorVersion(text string) (minor int) {
+	if match := versionPattern.FindStringSubmatch(text); match != nil {
 		minor, _ = strconv.Atoi(match[1]) // the pattern admits only small numbers
 	}
 	return minor
