@@ -198,6 +198,7 @@ var mayImport = map[string][]string{
 	"node/volumes/csi/csinode":       {"node/agentguard", "offers/mesos", "node/frameworks/app", "node/peers", "node/secrets", "isolate", "offers/registry", "p2p", "offers/pool"},
 	"node/volumes/csi":               {"isolate", "offers/mesos", "offers/registry", "offers/pool"},
 
+	"deploy/e2e/kubernetes":             {"cmd/muster/kubernetes/nodeimage", "deploy/release", "deploy/testbed", "isolate/isolatetest", "node/client"},
 	"deploy/e2e/kubernetes/testimage":   {"cmd/muster/kubernetes/nodeimage/rootfs"},
 	"deploy/e2e/kubernetes/conformance": {"cmd/muster/kubernetes/nodeimage", "node/frameworks/kubernetes/pki", "deploy/e2e", "deploy/testbed", "isolate/isolatetest"},
 

@@ -1,8 +1,8 @@
 # The checks that are too slow for CI. The Makefile includes this file.
 .PHONY: catalogue test-vm test-csi test-demo test-service test-host test-spark test-yarn test-sharing test-pages \
 	test-kubernetes test-kubernetes-policy test-kubernetes-everyday test-kubernetes-scenarios test-kubernetes-vm \
-	spark-jar faults faults-cluster faults-volumes faults-standby simulate faults-data test-compat check-inputs \
-	release-check soak
+	test-kubernetes-page spark-jar faults faults-cluster faults-volumes faults-standby simulate faults-data \
+	test-compat check-inputs release-check soak
 
 # These flags share the build cache with make muster.
 CHECK_RUN  := CGO_ENABLED=0 go run -trimpath
@@ -49,6 +49,11 @@ test-kubernetes test-kubernetes-policy test-kubernetes-everyday: muster
 test-kubernetes-scenarios: muster
 	@deploy/e2e/kubernetes/install-metrics-server.sh
 	$(CHECK_TEST) -timeout 3h -v -tags kubernetes -run '^TestKubernetes$(RUN)' ./deploy/e2e/kubernetes
+
+# Runs the scenario that follows the manual's Kubernetes page from a machine that is not a node.
+test-kubernetes-page: muster
+	@deploy/e2e/kubernetes/install.sh
+	$(CHECK_TEST) -timeout=30m -v -tags kubernetes -run '^TestKubernetesForTeams$$' ./deploy/e2e/kubernetes
 
 # Runs Kubernetes pods in a qemu VM that has only cgroup v2.
 test-kubernetes-vm: muster

@@ -6,24 +6,37 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
+	"muster/cmd/muster/kubernetes/nodeimage"
 	"muster/deploy/e2e"
 	"muster/deploy/e2e/kubernetes/fixture"
 	"muster/deploy/testbed"
 	"muster/isolate/isolatetest"
 )
 
-// The admin's laptop is the switch, outside the cluster. node2 is a confined worker.
+// TestKubernetesForTeams runs the manual's page, and then uses the cluster. The admin's laptop is the switch, outside
+// the cluster. node2 is a confined worker.
 func TestKubernetesForTeams(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	k := startKubernetesFixture(t, fixture.Config{
 		Machines: 2, Workers: true, Unprivileged: true, DaemonArgs: []string{"--api", "0.0.0.0:5050"},
 	})
-	k.createFromLaptop()
+	laptop := k.newLaptop()
+	page := e2e.OpenPage(t, "platforms/kubernetes.md", func(script string) string {
+		out := k.run(laptop, script)
+		t.Logf("$ %s\n%s", script, out)
+		return out
+	})
+	page.RunUntil("Status")
+	k.checkWebDeployment(laptop)
+	k.run(k.Muster, "group", "set", "/shop", "--cpus", "1", "--mem", "1024", "--isolated")
+	page.RunUntil("")
 	k.startTeams()
 	for _, step := range []kubernetesStep{ // each works even if an earlier one has failed
 		{"admission", kubernetesTest.checkGroupAdmission},
@@ -42,24 +55,41 @@ func (k kubernetesTest) allowPrivilegedPods() {
 	k.run(k.Kubectl, "label", "namespace", "default", "pod-security.kubernetes.io/enforce=privileged")
 }
 
-func (k kubernetesTest) createFromLaptop() {
-	bin, err := filepath.Abs(filepath.Dir(e2e.Binary))
-	k.check(err)
-	ca := filepath.Join(k.t.TempDir(), "ca.pem")
+// newLaptop returns a function that runs a shell script as an admin outside the cluster. The installed binaries stand
+// in for the downloads and the system tools.
+func (k kubernetesTest) newLaptop() commandRunner {
+	home, tools := filepath.Dir(k.Kubeconfig), e2e.SourcePath("bin/kubernetes")
+	ca, cache := filepath.Join(home, "ca.pem"), filepath.Join(home, ".cache/muster/kubernetes")
 	k.check(os.WriteFile(ca, []byte(k.run(k.Muster, "cluster", "ca", "export")), 0o644))
-	laptop := func(ctx context.Context, script ...string) (string, error) {
-		cmd := k.Command("/bin/sh", "-c", "unset KUBECONFIG; PATH=$0:$PATH; "+script[0], bin)
-		cmd.Dir = filepath.Dir(k.Kubeconfig)
-		cmd.Env = append(cmd.Env,
-			"MUSTER_API="+k.Machines[0].Address+":5050", "MUSTER_CA="+ca, "MUSTER_TOKEN="+k.Machines[0].Daemon.Token)
+	k.check(os.MkdirAll(cache, 0o755))
+	k.check(os.Symlink(tools, filepath.Join(cache, nodeimage.CacheName(nodeimage.DefaultVersion))))
+	return func(ctx context.Context, script ...string) (string, error) {
+		cmd := exec.Command("sh", "-ec", "exec 2>&1\n"+strings.Join(script, " "))
+		cmd.Dir, cmd.WaitDelay, cmd.Env = home, time.Second, []string{
+			"HOME=" + home, "PATH=" + filepath.Dir(e2e.Binary) + ":" + tools + ":/usr/bin:/bin",
+			"LD_LIBRARY_PATH=" + tools + "/lib",
+			"MUSTER_API=" + k.Machines[0].Address + ":5050", "MUSTER_CA=" + ca, "MUSTER_TOKEN=" + k.Machines[0].Daemon.Token,
+		}
 		out, err := testbed.Output(ctx, k.Switch, cmd)
-		return strings.TrimSpace(string(out)), err
+		if err != nil {
+			err = fmt.Errorf("%s: %w\n%s", script, err, out)
+		}
+		return string(out), err
 	}
-	k.run(laptop, "muster node settings set kubernetes --in-pool default privileged_roles=kubernetes")
-	out := k.run(laptop, `muster kubernetes create --publish 6443 --kubeconfig kubeconfig --from "$0/kubernetes"`)
-	if nodes := k.run(laptop, out[strings.LastIndex(out, "\n"):]); strings.Count(nodes, " Ready ") != 2 {
-		k.t.Fatalf("the printed command in %q printed %q", out, nodes)
+}
+
+// checkWebDeployment uses the cluster from the laptop.
+func (k kubernetesTest) checkWebDeployment(laptop commandRunner) {
+	const kubectl = "kubectl --kubeconfig kubeconfig"
+	k.awaitOutput("Server Version: "+nodeimage.DefaultVersion, laptop, kubectl, "version")
+	k.run(laptop, kubectl, "create deployment web --replicas=2 --image", fixture.Busybox,
+		"-- sh -c 'echo this is web >/tmp/index.html; exec httpd -f -p 8080 -h /tmp'")
+	k.run(laptop, kubectl, "expose deployment web --type=LoadBalancer --port=8087 --target-port=8080")
+	k.run(laptop, kubectl, "rollout status deployment/web")
+	for _, m := range k.Machines {
+		k.awaitOutput("this is web", laptop, "curl -sS -m3 http://"+m.Address+":8087")
 	}
+	k.awaitOutput("web-", laptop, kubectl, "top pods")
 }
 
 // asTeam returns kubectl for a user who has every right within a namespace.
@@ -71,9 +101,8 @@ func (k kubernetesTest) asTeam(namespace string) commandRunner {
 
 // startTeams starts a pod and a service in the isolated group /shop and in /bank. The pods share a node.
 func (k kubernetesTest) startTeams() {
-	k.run(k.Muster, "group", "set", "/shop", "--cpus", "1", "--mem", "1024", "--isolated")
 	k.run(k.Muster, "group", "set", "/bank", "--cpus", "1")
-	k.run(k.Muster, "kubernetes", "upgrade", "--namespace", "shop=/shop", "--namespace", "bank=/bank")
+	k.run(k.Muster, "kubernetes", "upgrade", "--namespace", "bank=/bank")
 	for _, name := range []string{"shop", "bank"} {
 		k.run(k.Kubectl, "create", "rolebinding", "team", "-n", name, "--clusterrole=cluster-admin", "--user="+name+"-team")
 		k.awaitOutput("", k.asTeam(name), "apply", "-f", k.file(webPod(name, "node1", "10m")))

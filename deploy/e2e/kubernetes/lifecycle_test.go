@@ -18,7 +18,7 @@ import (
 	"muster/isolate/isolatetest"
 )
 
-// This is the only test of real Kubernetes binaries in the release check. The others are part of make soak.
+// The release check runs this test and TestKubernetesForTeams. The other scenarios are part of make soak.
 func TestKubernetesLifecycle_Long(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	sysctls := readKubeletSysctls(t)
@@ -28,6 +28,7 @@ func TestKubernetesLifecycle_Long(t *testing.T) {
 		{"muster service by name", kubernetesTest.checkMusterService},
 		{"resized limit", kubernetesTest.checkResizedLimit},
 		{"quota", kubernetesTest.checkQuota},
+		{"pod-level resize", kubernetesTest.checkPodLevelResize},
 		{"killed daemons", kubernetesTest.checkKilledDaemons},
 		{"network policy", kubernetesTest.checkNetworkPolicy},
 		{"removal", kubernetesTest.checkRemoval},
@@ -129,6 +130,15 @@ func (k kubernetesTest) checkQuota() {
 	k.awaitOutput("quota limit of role kubernetes", k.Muster, "explain", "kubernetes-default")
 	k.run(k.Muster, "quota", "set", "kubernetes", "--limit", "cpus:1", "--force")
 	k.awaitOutput("this is large", k.Kubectl, "logs", "large")
+}
+
+// checkPodLevelResize exceeds the quota that checkQuota has set.
+func (k kubernetesTest) checkPodLevelResize() {
+	k.apply(strings.Replace(webPod("whole", "node1", "10m"), "    resources:", "  resources:", 1))
+	k.awaitOutput("this is whole", k.Kubectl, "logs", "whole")
+	k.run(k.Kubectl, "patch", "pod/whole", "--subresource=resize", "-p",
+		`{"spec": {"resources": {"requests": {"cpu": "900m"}}}}`)
+	k.awaitOutput("10m", k.Kubectl, "get", "pod/whole", "-o", "jsonpath={.spec.resources.requests.cpu}")
 }
 
 func (k kubernetesTest) checkKilledDaemons() {

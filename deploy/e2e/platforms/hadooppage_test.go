@@ -12,7 +12,7 @@ func TestHadoopPage(t *testing.T) {
 	if c == nil {
 		return
 	}
-	c.etl.openPage("hadoop.md").runUntil("")
+	c.etl.openPage("hadoop.md").RunUntil("")
 	c.checkOnlyGroupConnects("apache/hadoop:3.5.0", "namenode.etl.muster:8020", "0.datanode.etl.muster:9866",
 		"resourcemanager.etl.muster:8088", "0.nodemanager.etl.muster:8042")
 	if out := c.etl.run("muster task exec /etl/resourcemanager -- id -un"); out != "hadoop\n" {

@@ -43,7 +43,7 @@ func TestKafkaPage(t *testing.T) {
 		return
 	}
 	page := c.etl.openPage("kafka.md")
-	page.runUntil("Changing the definition")
+	page.RunUntil("Changing the definition")
 	c.checkOnlyGroupConnects(kafkaImage, "kafka.etl.muster:9092", "0.kafka.etl.muster:9092", "1.kafka.etl.muster:9093")
 
 	c.etl.run("muster job run - <<'END'" + numberJobs + "END\nmuster job start etl.produce")
@@ -59,7 +59,7 @@ func TestKafkaPage(t *testing.T) {
 		})
 	}
 	awaitMoreMessages()
-	page.runUntil("")
+	page.RunUntil("")
 	c.nodes[0].CLI("node", "drain", "node3", "--wait")
 	awaitMoreMessages()
 	c.etl.run("muster job stop etl.produce")

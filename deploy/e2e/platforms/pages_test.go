@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -106,39 +105,8 @@ func (c *pageCluster) logIfFailed() {
 	}
 }
 
-// page holds the sections of a manual page that have not run yet.
-type page struct {
-	*deployer
-	rest string
-}
-
-func (d *deployer) openPage(name string) *page {
-	text, err := os.ReadFile(e2e.SourcePath("deploy/docs/platforms/" + name))
-	e2e.NoError(d.t, err)
-	return &page{d, string(text)}
-}
-
-// runUntil runs the console blocks before a heading, or all that remain if it is empty. A command must print the lines
-// that follow it on the page, in which an ellipsis stands for any text.
-func (p *page) runUntil(heading string) {
-	p.t.Helper()
-	text, rest, found := strings.Cut(p.rest+"\n## \n", "\n## "+heading+"\n")
-	blocks := regexp.MustCompile("(?s)```console(\n.*?)\n```").FindAllStringSubmatch(text, -1)
-	if p.rest = rest; !found || len(blocks) == 0 {
-		p.t.Fatalf("the page has no commands before the heading %q", heading)
-	}
-	for _, block := range blocks {
-		for _, step := range strings.Split(strings.ReplaceAll(block[1], "\\\n", ""), "\n$ ")[1:] {
-			command, shown, _ := strings.Cut(step, "\n")
-			out := p.run(command)
-			for line := range strings.Lines(shown) {
-				pattern := strings.ReplaceAll(regexp.QuoteMeta(strings.Join(strings.Fields(line), " ")), "…", ".*")
-				if !regexp.MustCompile(`(?m)^\s*` + strings.ReplaceAll(pattern, " ", `\s+`) + `\s*$`).MatchString(out) {
-					p.t.Errorf("%s did not print %q", command, line)
-				}
-			}
-		}
-	}
+func (d *deployer) openPage(name string) *e2e.Page {
+	return e2e.OpenPage(d.t, "platforms/"+name, d.run)
 }
 
 // checkOnlyGroupConnects connects to addresses from a task of each group. The image must have Bash.

@@ -53,13 +53,13 @@ func TestSparkPage(t *testing.T) {
 		e2e.NoError(t, os.WriteFile(filepath.Join(c.etl.home, name), []byte(text), 0o644))
 	}
 	page := c.etl.openPage("spark.md")
-	page.rest = strings.NewReplacer(
+	page.Rest = strings.NewReplacer(
 		"$ muster secret set", "$ echo "+c.etl.token+" | muster secret set", // instead of the prompt
 		"192.0.2.11", c.nodes[0].Address,
 		"$ MUSTER_CA=", fmt.Sprintf("$ PATH=$PATH:%s/bin SPARK_HOME=%[1]s SPARK_LOCAL_IP=%s MUSTER_TOKEN=%s MUSTER_CA=",
 			home, c.laptop.Address, c.etl.token),
-	).Replace(page.rest)
-	page.runUntil("")
+	).Replace(page.Rest)
+	page.RunUntil("")
 	checkSparkJar(c, home)
 }
 

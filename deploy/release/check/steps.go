@@ -49,6 +49,7 @@ func releaseSteps(sources fs.FS) ([]step, error) {
 		{"faults-data/kafka", limit, "make faults-data DATA='--duration 1m kafka'", []requirement{root}},
 		{"faults-data/hadoop", limit, "make faults-data DATA='--duration 1m hadoop'", []requirement{root}},
 		{"test-pages", 2 * limit, "make test-pages", []requirement{root}},
+		{"test-kubernetes-page", limit, "make test-kubernetes-page", []requirement{root, micromamba}},
 		{"test-yarn", limit, "make test-yarn", []requirement{root}},
 		{"test-spark", limit, "make test-spark RUN='(Scales|InSecuredCluster)'", []requirement{root}},
 		{"test-csi", limit, "make test-csi RUN=Mock", []requirement{root}},
