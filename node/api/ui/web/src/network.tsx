@@ -1,6 +1,6 @@
 // Network views: the nodes and services of the cluster network, and one node's paths to its peers.
 import type { ComponentChildren } from "preact";
-import { usePoll } from "./api";
+import { usePoll, useRows } from "./api";
 import { bytes, number, plural } from "./format";
 import { Fact, Facts, Loading, NodeLink, Problem, Section, ServiceLink, State } from "./parts";
 import { to } from "./route";
@@ -70,7 +70,14 @@ export function Network() {
   return <SmallNetwork />;
 }
 
+/** useSiteNames maps the ID of a site to the name that the other pages show. */
+function useSiteNames(): (id?: string) => string | undefined {
+  const { value } = useRows<{ id: string; name: string; mark?: string }>("sites", { limit: "1000" }, 30_000);
+  return id => (id && value?.rows.find(s => s.id === id)?.name) || id;
+}
+
 function SmallNetwork() {
+  const siteName = useSiteNames();
   const { value: all, failure } = usePoll<AllStatuses>("muster/v1/network?node=*&peers=none", 5000);
   if (!all) return failure ? <Problem failure={failure} /> : <Loading />;
   const joined = all.nodes.filter(s => s.address);
@@ -98,7 +105,7 @@ function SmallNetwork() {
                 <State of={stateOf(s)} />
               </td>
               <td>{s.address}</td>
-              <td>{s.site}</td>
+              <td>{siteName(s.site)}</td>
               <Figure title="Direct">{s.address && s.tunnel.direct}</Figure>
               <Figure title="Relayed">{s.address && s.tunnel.relayed}</Figure>
               <TrafficCells of={s.address ? s.tunnel : undefined} />
@@ -134,6 +141,7 @@ function stateOf(s: NetworkStatus): string {
 }
 
 export function NodeNetwork({ id }: { id: string }) {
+  const siteName = useSiteNames();
   const { value: s, failure } = usePoll<NetworkStatus>(
     `muster/v1/network?peers=all&node=${encodeURIComponent(id)}`,
     5000,
@@ -157,7 +165,7 @@ export function NodeNetwork({ id }: { id: string }) {
       <Facts>
         <Fact name="Address">{s.address}</Fact>
         <Fact name="Blocks">{s.blocks?.join(", ")}</Fact>
-        <Fact name="Site">{s.site}</Fact>
+        <Fact name="Site">{siteName(s.site)}</Fact>
         <Fact name="Map">
           {s.enabled &&
             `${s.map.current ? "current" : "not current"}: ${plural(s.map.nodes, "node")}, ${plural(s.map.services, "service")}`}
@@ -181,7 +189,7 @@ export function NodeNetwork({ id }: { id: string }) {
                   <State of={p.path} />
                 </td>
                 <td>{p.address}</td>
-                <td>{p.site}</td>
+                <td>{siteName(p.site)}</td>
                 <td>{p.endpoint}</td>
                 <Figure title="Round trip">{p.round_trip_ms && `${number(p.round_trip_ms, 1)} ms`}</Figure>
                 <TrafficCells of={p.path === "idle" ? undefined : p} />
