@@ -183,6 +183,8 @@ func componentStatus(s *services.Scheduler, now time.Time, id string, agents []A
 func explain(service services.Status, failing bool, now time.Time) string {
 	deployed, err := time.Parse(time.RFC3339Nano, service.App.Version)
 	volume := slices.IndexFunc(service.Refusals, func(r placement.Refusal) bool { return r.Reason == placement.NoReservation })
+	// WaitingSince is zero while the instances wait for their image instead of offers.
+	unplaced := service.Waiting > 0 && !service.WaitingSince.IsZero() && now.Sub(service.WaitingSince) > placementGrace
 	switch {
 	case service.Problem != "":
 		return service.Problem
@@ -193,7 +195,7 @@ func explain(service services.Status, failing bool, now time.Time) string {
 		return fmt.Sprintf("instances keep failing, last on %s: %s", last.Host, last.Message)
 	case service.Waiting > 0 && volume >= 0 && now.Sub(service.WaitingSince) > placementGrace:
 		return fmt.Sprintf("waiting for node %s: %s", service.Refusals[volume].Host, service.Refusals[volume].Text)
-	case service.Waiting > 0 && len(service.Refusals) > 0 && now.Sub(service.WaitingSince) > placementGrace:
+	case unplaced && len(service.Refusals) > 0:
 		return fmt.Sprintf("an instance fits on no node (%s: %s)", service.Refusals[0].Host, service.Refusals[0].Text)
 	case service.Deployment == "":
 		return fmt.Sprintf("%d of %d instances are ready", service.Ready, service.App.Instances)
