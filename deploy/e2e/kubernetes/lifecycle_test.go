@@ -134,11 +134,12 @@ func (k kubernetesTest) checkQuota() {
 
 // checkPodLevelResize exceeds the quota that checkQuota has set.
 func (k kubernetesTest) checkPodLevelResize() {
-	k.apply(strings.Replace(webPod("whole", "node1", "10m"), "    resources:", "  resources:", 1))
+	const podLevel = "  resources: {requests: {cpu: 20m}}\n"
+	k.apply(strings.Replace(webPod("whole", "node1", "10m"), "  containers:", podLevel+"  containers:", 1))
 	k.awaitOutput("this is whole", k.Kubectl, "logs", "whole")
 	k.run(k.Kubectl, "patch", "pod/whole", "--subresource=resize", "-p",
 		`{"spec": {"resources": {"requests": {"cpu": "900m"}}}}`)
-	k.awaitOutput("10m", k.Kubectl, "get", "pod/whole", "-o", "jsonpath={.spec.resources.requests.cpu}")
+	k.awaitOutput("20m", k.Kubectl, "get", "pod/whole", "-o", "jsonpath={.spec.resources.requests.cpu}")
 }
 
 func (k kubernetesTest) checkKilledDaemons() {
