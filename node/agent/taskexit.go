@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"slices"
 	"syscall"
 
 	"google.golang.org/protobuf/proto"
@@ -32,6 +33,9 @@ func (a *Agent) finishTask(t *workload.Task, v verdict.Verdict) {
 	a.releaseClaim(t.Claim)
 	s := a.work.Status(t, v.State, v.Source)
 	s.Reason, s.Message, s.Healthy = v.Reason, proto.String(v.Message), v.Healthy
+	if len(v.Labels) > 0 {
+		s.Labels = &mesos.Labels{Labels: slices.Concat(s.GetLabels().GetLabels(), v.Labels)}
+	}
 	if len(v.Limitation) > 0 {
 		s.Limitation = &mesos.TaskResourceLimitation{Resources: v.Limitation}
 	}

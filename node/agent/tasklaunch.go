@@ -19,6 +19,7 @@ import (
 	"muster/node/agent/verdict"
 	"muster/node/agent/volume"
 	"muster/node/agent/workload"
+	"muster/offers/generation"
 	"muster/offers/mesos"
 )
 
@@ -277,7 +278,7 @@ func (a *Agent) startDone(t *workload.Task, s isolate.Status, measured bool, err
 		}
 		v := verdict.ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED,
 			"Failed to launch container: "+isolate.StartFailureReason(err))
-		if t.RanStep() {
+		if v.Labels = generation.FailureLabels(err); t.RanStep() {
 			a.startFailed(t, v)
 		} else {
 			a.finishTask(t, v)

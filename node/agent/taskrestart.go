@@ -9,6 +9,7 @@ import (
 	"muster/node/agent/checks"
 	"muster/node/agent/verdict"
 	"muster/node/agent/workload"
+	"muster/offers/generation"
 	"muster/offers/mesos"
 	"muster/offers/tasklabel"
 )
@@ -97,8 +98,10 @@ func (a *Agent) restartLocally(t *workload.Task) {
 // restartFailed schedules another attempt. The reason is not a launch failure, from which a framework may conclude that
 // the task has never written to its volumes.
 func (a *Agent) restartFailed(t *workload.Task, err error) {
-	a.finishOrRestart(t, verdict.ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_EXECUTOR_TERMINATED,
-		"Failed to restart container: "+isolate.StartFailureReason(err)))
+	v := verdict.ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_EXECUTOR_TERMINATED,
+		"Failed to restart container: "+isolate.StartFailureReason(err))
+	v.Labels = generation.FailureLabels(err)
+	a.finishOrRestart(t, v)
 }
 
 // recordRestart counts a restart that has succeeded. The task's next status update reports it.

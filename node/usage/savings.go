@@ -46,6 +46,7 @@ func (f *Feature) listNodes(v *view.View) (nodes []savings.Node) {
 	for _, a := range v.Agents() {
 		id, total := a.GetAgentInfo().GetId().GetValue(), resource.Of(a.GetTotalResources()...)
 		n := savings.Node{
+			Info: a.GetAgentInfo(),
 			Pool: pool.Of(a.GetAgentInfo().GetAttributes()), Capacity: sizeOf(total), Instances: instances[id],
 			Needed: needed[id] || !total.Reserved().Empty(), Outdated: !f.cfg.RecordsUsage(id),
 		}

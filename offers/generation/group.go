@@ -1,6 +1,7 @@
 package generation
 
 import (
+	"errors"
 	"path"
 	"slices"
 	"strings"
@@ -31,9 +32,53 @@ func SplitGroupPath(p string) (name, inside string) {
 	return name, inside
 }
 
-// ReportsMissingGroupVolume reports whether a task's status message says that its node lacks the data of a group volume.
-// The status has no reason code for that.
-func ReportsMissingGroupVolume(message string) bool {
+// GroupVolumeError means that a node lacks the data of a group volume.
+type GroupVolumeError struct {
+	Name string // the volume's path, including its group
+	Err  error
+}
+
+// Error has the form that schedulers of 0.5.0 and earlier releases recognize.
+func (e *GroupVolumeError) Error() string {
+	return "group volume " + e.Name + " is unavailable: " + e.Err.Error()
+}
+func (e *GroupVolumeError) Unwrap() error { return e.Err }
+
+// Status labels for a failure for which Mesos has no reason code.
+const (
+	failureCodeLabel       = "failure_code"
+	failureSubjectLabel    = "failure_subject"
+	groupVolumeUnavailable = "GROUP_VOLUME_UNAVAILABLE"
+)
+
+// FailureLabels returns the labels for the status of a task that err has kept from starting.
+func FailureLabels(err error) []*mesos.Label {
+	e, ok := errors.AsType[*GroupVolumeError](err)
+	if !ok {
+		return nil
+	}
+	return []*mesos.Label{
+		{Key: new(failureCodeLabel), Value: new(groupVolumeUnavailable)}, {Key: new(failureSubjectLabel), Value: &e.Name},
+	}
+}
+
+// UnavailableGroupVolume returns the name in a status that has the FailureLabels of a GroupVolumeError, or "".
+func UnavailableGroupVolume(s *mesos.TaskStatus) string {
+	values := map[string]string{}
+	for _, l := range s.GetLabels().GetLabels() {
+		values[l.GetKey()] = l.GetValue()
+	}
+	if values[failureCodeLabel] != groupVolumeUnavailable {
+		return ""
+	}
+	return values[failureSubjectLabel]
+}
+
+// GroupVolumeInMessage is UnavailableGroupVolume for agents of 0.5.0 and earlier releases, which send only a message.
+func GroupVolumeInMessage(message string) string {
 	_, rest, _ := strings.Cut(message, "group volume ")
-	return strings.Contains(rest, " is unavailable: ")
+	if name, _, found := strings.Cut(rest, " is unavailable: "); found {
+		return name
+	}
+	return ""
 }

@@ -15,6 +15,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/service"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
 	"muster/offers/tenant"
@@ -34,9 +35,10 @@ type deployed struct {
 func fetchDeployed(ctx context.Context, nodes *client.Client, project string) (*deployed, error) {
 	group := translate.Group(project)
 	var list struct{ Apps []*marathon.App }
-	if err := nodes.GetJSON(ctx, "/v2/apps?embed=apps.failures&pods=true&id="+group+"/", &list); err != nil {
+	if err := nodes.GetJSON(ctx, "/v2/apps?embed=apps.failures&embed=apps.assessment&pods=true&id="+group+"/", &list); err != nil {
 		return nil, err
 	}
+	service.FillAssessments(ctx, nodes, list.Apps...)
 	var allJobs []*job
 	if err := nodes.GetJSON(ctx, "/v1/jobs", &allJobs); err != nil {
 		return nil, err

@@ -7,7 +7,6 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
-	"muster/cmd/muster/service"
 	"muster/node/frameworks/services/marathon"
 )
 
@@ -26,15 +25,13 @@ func (u *update) awaitContainers(ctx context.Context, state *deployed) (*deploye
 			return false, err
 		}
 		state = latest
-		reasons := service.WaitReasons(u.cmd, u.nodes)
 		waiting = slices.DeleteFunc(waiting, func(unit *translate.Unit) bool {
-			a, reason := state.service(unit.ID), reasons[unit.ID]
-			switch {
+			switch a := state.service(unit.ID); {
 			case a == nil || hasStarted(a):
 			case keepsFailing(u.current.service(unit.ID), a):
 				warnf(u.cmd, "%s is not running: %s", unit.Name, a.LastFailure.Message)
-			case time.Since(began) >= placementGrace && reason.LacksNode():
-				warnf(u.cmd, "%s has not started%s", unit.Name, reason.Suffix())
+			case time.Since(began) >= placementGrace && a.Assessment.LacksNode():
+				warnf(u.cmd, "%s has not started; %s", unit.Name, a.Assessment.WaitMessage)
 			default:
 				return false
 			}
@@ -57,7 +54,7 @@ func hasStarted(a *marathon.App) bool {
 	if a.IsGlobal() || a.CanaryStatus != nil { // the others may wait for an offline node or a promotion
 		wanted = min(wanted, 1)
 	}
-	return len(currentTasks(a))+len(a.Exited) >= wanted
+	return a.Assessment.Started+len(a.Exited) >= wanted
 }
 
 // keepsFailing reports whether a service has failed during this command, or was already waiting to restart. before is

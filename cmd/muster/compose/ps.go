@@ -43,7 +43,7 @@ func psCommand(files *projectFiles) *cobra.Command {
 		if f.quiet || f.services || f.format != "table" {
 			return f.print(c, list)
 		}
-		return showStatus(c, nodes, d.where(func(_ string, labels map[string]string) bool {
+		return showStatus(c, d.where(func(_ string, labels map[string]string) bool {
 			return f.states == nil && resolve.Selectors(c).IsZero() ||
 				slices.ContainsFunc(list, func(one container) bool { return one.Service == labels[translate.ServiceLabel] })
 		}))
@@ -54,12 +54,12 @@ func psCommand(files *projectFiles) *cobra.Command {
 	return c
 }
 
-func showStatus(c *cobra.Command, nodes *client.Client, d *deployed) error {
-	rows, waiting := []status{}, service.WaitReasons(c, nodes)
+func showStatus(c *cobra.Command, d *deployed) error {
+	rows := []status{}
 	for _, a := range d.services {
 		row := status{
 			Name: a.Labels[translate.ServiceLabel], ID: a.ID, Image: a.Image(),
-			Status: service.State(a) + waiting[a.ID].Suffix(), Nodes: []string{}, Ports: formatPorts(a),
+			Status: a.Assessment.Details(), Nodes: []string{}, Ports: formatPorts(a),
 		}
 		for _, t := range *a.Tasks {
 			row.Nodes = append(row.Nodes, t.Host)

@@ -55,10 +55,9 @@ func (r *rollout) run(ctx context.Context) (state *deployed, err error) {
 			return false, err
 		}
 		done = true
-		waiting := service.WaitReasons(r.cmd, r.nodes)
 		for _, s := range r.steps {
 			observed := s.submitted // state predates a submission in this round
-			if err := r.advance(ctx, s, state, waiting[s.ID]); err != nil {
+			if err := r.advance(ctx, s, state); err != nil {
 				return false, err
 			}
 			detached := r.detach && (s.phase >= started || !s.HasHooks(translate.PostStart))
@@ -99,7 +98,7 @@ func (r *rollout) createServices(ctx context.Context) error {
 }
 
 // advance submits a unit whose dependencies are met, or checks on one that has been submitted.
-func (r *rollout) advance(ctx context.Context, s *step, state *deployed, waitReason service.WaitReason) error {
+func (r *rollout) advance(ctx context.Context, s *step, state *deployed) error {
 	if !s.submitted {
 		if blocker := r.unmetNeed(s); blocker != "" {
 			if s.changed || s.Kind != translate.Service {
@@ -139,7 +138,7 @@ func (r *rollout) advance(ctx context.Context, s *step, state *deployed, waitRea
 			clear(s.unhealthySince)
 		}
 		s.heldByCanary = state.heldByCanary(a)
-		status = s.observeService(time.Now(), a, waitReason)
+		status = s.observeService(time.Now(), a)
 	} else if j != nil {
 		status = s.observeJob(j)
 	} else {

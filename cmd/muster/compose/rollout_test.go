@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"muster/cmd/muster/compose/translate"
-	"muster/cmd/muster/service"
 	"muster/node/client"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services/marathon"
@@ -31,11 +30,11 @@ func TestUpRetriesCrashingServiceOnce(t *testing.T) {
 	if err := r.submit(t.Context(), s, r.current); err != nil || !reset.Load() {
 		t.Fatalf("the restart delay was not reset: %v", err)
 	}
-	if s.observeService(time.Now(), a, service.WaitReason{}); s.phase != pending {
+	if s.observeService(time.Now(), assessed(a)); s.phase != pending {
 		t.Errorf("got phase %d before the new attempt", s.phase)
 	}
 	a.LastFailure.TaskID = "new"
-	if s.observeService(time.Now(), a, service.WaitReason{}); s.phase != failed {
+	if s.observeService(time.Now(), assessed(a)); s.phase != failed {
 		t.Errorf("got phase %d after the new attempt has failed", s.phase)
 	}
 }

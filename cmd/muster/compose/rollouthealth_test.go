@@ -7,7 +7,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/compose/translate"
-	"muster/cmd/muster/service"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services/marathon"
 )
@@ -19,6 +18,7 @@ func TestUnhealthyServiceDoesNotAbortUnrelatedUnits(t *testing.T) {
 		App:   &app.App{ID: proxy.ID, Instances: 1, HealthChecks: []app.HealthCheck{{Protocol: "COMMAND"}}},
 		Tasks: &[]marathon.Task{{State: "TASK_RUNNING", Health: []marathon.HealthResult{{LastFailureCause: "exit 1"}}}},
 	}}}
+	assessed(state.services[0])
 	for name, c := range map[string]struct {
 		awaited          *translate.Unit
 		submitted, fails bool
@@ -31,7 +31,7 @@ func TestUnhealthyServiceDoesNotAbortUnrelatedUnits(t *testing.T) {
 			update: &update{cmd: &cobra.Command{}, current: state, units: []*translate.Unit{proxy, db, web}},
 			steps:  []*step{s, {Unit: db, submitted: true}, {Unit: web, submitted: c.submitted}},
 		}
-		if err := r.advance(t.Context(), s, state, service.WaitReason{}); (err != nil) != c.fails {
+		if err := r.advance(t.Context(), s, state); (err != nil) != c.fails {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}
@@ -44,7 +44,7 @@ func TestStartStopsWaitingForUnhealthyDependency(t *testing.T) {
 	}
 	s := newStartStep(a, "service_healthy")
 	for _, elapsed := range []int64{0, 89, 90} {
-		if s.observeService(time.Unix(elapsed, 0), a, service.WaitReason{}); (s.phase == failed) != (elapsed == 90) {
+		if s.observeService(time.Unix(elapsed, 0), assessed(a)); (s.phase == failed) != (elapsed == 90) {
 			t.Errorf("after %d s, the phase is %d", elapsed, s.phase)
 		}
 	}

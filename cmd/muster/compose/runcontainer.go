@@ -16,7 +16,6 @@ import (
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/deffile"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/service"
 	"muster/cmd/muster/tasks"
 	"muster/isolate/session"
 	"muster/node/frameworks/services/marathon"
@@ -195,7 +194,7 @@ func (r *oneOffRun) awaitContainer(unit *translate.Unit) (found container, err e
 		var status string
 		if a, j := d.service(unit.ID), d.job(unit.ID); a != nil && stillRuns(a, unit) {
 			*a.Tasks = currentTasks(a)
-			status = progress.observeService(time.Now(), a, service.WaitReasons(r.cmd, r.nodes)[a.ID])
+			status = progress.observeService(time.Now(), a)
 		} else if j != nil {
 			status = progress.observeJob(j)
 		} else {

@@ -198,10 +198,14 @@ func (s *selection) awaitStarted(before *marathon.App, replaced bool) error {
 		*a.Tasks = slices.DeleteFunc(*a.Tasks, func(t marathon.Task) bool {
 			return replaced && slices.ContainsFunc(*before.Tasks, func(old marathon.Task) bool { return old.ID == t.ID })
 		})
+		if replaced { // the leader still counts the containers that are about to stop
+			fresh := a.AssessTasks()
+			a.Assessment.Started, a.Assessment.UpToDate = fresh.Started, min(fresh.UpToDate, a.Assessment.UpToDate)
+		}
 		if err := progress.runPostStart(s.cmd, s.nodes, before, a); err != nil {
 			return false, err
 		}
-		progress.observeService(time.Now(), a, service.WaitReasons(s.cmd, s.nodes)[a.ID])
+		progress.observeService(time.Now(), a)
 		if progress.phase == failed && s.file == nil && a.Running >= a.Instances { // its dependents may not need it healthy
 			warnf(s.cmd, "%s: %s", name, progress.reason)
 			return true, nil
@@ -210,7 +214,7 @@ func (s *selection) awaitStarted(before *marathon.App, replaced bool) error {
 			printLogTail(s.cmd, s.nodes, name, progress.failedTask)
 			return false, fmt.Errorf("%s failed: %s", name, progress.reason)
 		}
-		done, missing := progress.satisfies(condition), a.Instances-len(a.Exited)-len(currentTasks(a))
+		done, missing := progress.satisfies(condition), a.Instances-len(a.Exited)-a.Assessment.Started
 		if missing > 0 && done && a.IsGlobal() {
 			warnf(s.cmd, "%s: %d of %d containers have not started yet, and will run no post_start hooks",
 				name, missing, a.Instances)

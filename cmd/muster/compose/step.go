@@ -9,7 +9,6 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"muster/cmd/muster/compose/translate"
-	"muster/cmd/muster/service"
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/services/marathon"
 	"muster/offers/mesos"
@@ -100,10 +99,10 @@ func (s *step) observeJob(j *job) string {
 }
 
 // observeService updates the phase, and returns the status to print.
-func (s *step) observeService(now time.Time, a *marathon.App, waitReason service.WaitReason) string {
+func (s *step) observeService(now time.Time, a *marathon.App) string {
 	if e := a.Exited.Failure(); e != nil {
 		s.fail(fmt.Sprintf("%s (on %s)", e.Message, e.Host), e.Task)
-		return service.State(a)
+		return a.Assessment.Progress
 	}
 	if len(a.Exited) >= max(a.Instances, 1) && len(a.Deployments) == 0 {
 		s.phase = exited
@@ -119,22 +118,19 @@ func (s *step) observeService(now time.Time, a *marathon.App, waitReason service
 		s.firstFailure = cmp.Or(s.firstFailure, now)
 	}
 	s.updatePhase(now, a)
-	status := service.State(a)
 	if s.awaitsPromotion {
 		return fmt.Sprintf("the canary is ready: run `muster service promote %s`, or `muster service rollback %[1]s`", a.ID)
 	}
-	if waitReason.Code != marathon.WaitUnplaceable {
+	if s.unplaceableSince = cmp.Or(s.unplaceableSince, now); a.Assessment.WaitReason != marathon.WaitUnplaceable {
 		s.unplaceableSince = time.Time{}
-	} else {
-		s.unplaceableSince = cmp.Or(s.unplaceableSince, now)
 	}
 	if s.phase < ready {
-		s.detectFailure(now, a, waitReason)
+		s.detectFailure(now, a)
 	}
-	if s.phase < started && waitReason.LacksNode() {
-		status += waitReason.Suffix()
+	if s.phase < started && a.Assessment.LacksNode() {
+		return a.Assessment.Details()
 	}
-	return status
+	return a.Assessment.Progress
 }
 
 // currentTasks returns the running tasks that have the service's current configuration.
@@ -160,16 +156,9 @@ func (d *deployed) heldByCanary(a *marathon.App) bool {
 }
 
 func (s *step) updatePhase(now time.Time, a *marathon.App) {
-	tasks, passing := currentTasks(a), 0
-	for _, t := range tasks {
-		if t.Ready(a.App) {
-			passing++
-		}
-	}
-	if len(tasks) == 0 {
+	running, passing := a.Assessment.Started, a.Assessment.UpToDate
+	if s.runningSince = cmp.Or(s.runningSince, now); running == 0 {
 		s.runningSince = time.Time{}
-	} else {
-		s.runningSince = cmp.Or(s.runningSince, now)
 	}
 	wanted := a.Instances - len(a.Exited)
 	if a.IsGlobal() && now.After(s.needsAllUntil) { // nodes may be offline, so rely on the deployment
@@ -177,27 +166,27 @@ func (s *step) updatePhase(now time.Time, a *marathon.App) {
 	}
 	settled := wanted == 0 || len(a.HealthChecks) > 0 || !s.changed && s.failures == 0 ||
 		now.Sub(s.runningSince) >= settleTime
-	deployed := len(a.Deployments) == 0 || s.heldByCanary && len(tasks) == len(*a.Tasks)
+	deployed := len(a.Deployments) == 0 || s.heldByCanary && running == len(*a.Tasks)
 	s.awaitsPromotion = awaitsPromotion(a)
 	switch {
 	case s.awaitsPromotion, passing >= wanted && deployed && settled:
 		s.phase = ready
 	case passing >= wanted:
 		s.phase = healthy
-	case len(tasks) >= wanted:
+	case running >= wanted:
 		s.phase = started
 	default:
 		s.phase = pending
 	}
 }
 
-func (s *step) detectFailure(now time.Time, a *marathon.App, waitReason service.WaitReason) {
+func (s *step) detectFailure(now time.Time, a *marathon.App) {
 	since := func(t time.Time) time.Duration { return now.Sub(cmp.Or(t, now)) }
 	switch {
 	case a.Quarantine != "":
 		s.fail(a.Quarantine, "")
 	case since(s.unplaceableSince) >= placementGrace:
-		s.fail(waitReason.Message, "")
+		s.fail(a.Assessment.WaitMessage, "")
 	case s.failures >= maxFailures && s.runningSince.IsZero() &&
 		(len(s.Needs) == 0 || since(s.firstFailure) >= dependencyGrace):
 		f := a.LastFailure

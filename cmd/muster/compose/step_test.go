@@ -6,10 +6,14 @@ import (
 	"time"
 
 	"muster/cmd/muster/compose/translate"
-	"muster/cmd/muster/service"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services/marathon"
 )
+
+func assessed(a *marathon.App) *marathon.App {
+	a.Assessment = a.AssessTasks()
+	return a
+}
 
 // observe shows a step one state of a service per second, and returns the second at which it has a final result.
 func observe(unit translate.Unit, checked bool, state func(second int, a *marathon.App)) (phase, int) {
@@ -20,7 +24,7 @@ func observe(unit translate.Unit, checked bool, state func(second int, a *marath
 			a.HealthChecks = []app.HealthCheck{{Protocol: "COMMAND"}}
 		}
 		state(second, a)
-		if s.observeService(time.Unix(int64(second), 0), a, service.WaitReason{}); s.phase >= ready {
+		if s.observeService(time.Unix(int64(second), 0), assessed(a)); s.phase >= ready {
 			return s.phase, second
 		}
 	}
@@ -70,10 +74,10 @@ func TestStartWaitsForAllContainersOfGlobalService(t *testing.T) {
 	}
 	begin := time.Now()
 	s := newStartStep(a, "")
-	if s.observeService(begin, a, service.WaitReason{}); s.phase != pending {
+	if s.observeService(begin, assessed(a)); s.phase != pending {
 		t.Errorf("got phase %d with one of two containers", s.phase)
 	}
-	if s.observeService(time.Now().Add(2*startGrace), a, service.WaitReason{}); s.phase != ready {
+	if s.observeService(time.Now().Add(2*startGrace), assessed(a)); s.phase != ready {
 		t.Errorf("got phase %d: an offline node blocks the command", s.phase)
 	}
 }
@@ -83,9 +87,10 @@ func TestOnlyTheUnplaceableCodeFailsAWaitingService(t *testing.T) {
 		marathon.WaitUnplaceable: failed, marathon.WaitOffersDeclined: pending, marathon.WaitBackoff: pending,
 	} {
 		s, a := &step{Unit: &translate.Unit{}}, decodeApp(t, `{"instances":1,"tasks":[]}`)
-		reason, begin := service.WaitReason{Code: code, Message: "any text"}, time.Now()
-		s.observeService(begin, a, reason)
-		s.observeService(begin.Add(placementGrace), a, reason)
+		begin := time.Now()
+		a.Assessment = &marathon.Assessment{WaitReason: code, WaitMessage: "any text"}
+		s.observeService(begin, a)
+		s.observeService(begin.Add(placementGrace), a)
 		if s.phase != want {
 			t.Errorf("%s: got the phase %d, want %d", code, s.phase, want)
 		}

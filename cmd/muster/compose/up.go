@@ -114,7 +114,7 @@ func (u *update) up(f upFlags) error {
 	if err != nil || u.oneOff != "" {
 		return err
 	}
-	return showStatus(u.cmd, u.nodes, state)
+	return showStatus(u.cmd, state)
 }
 
 func (u *update) warnOfReadOnlySecret(name string) {

@@ -80,7 +80,7 @@ const withPods = "?pods=true"
 
 func getApp(c *cobra.Command, nodes *client.Client, id string) (*marathon.App, error) {
 	var answer struct{ App *marathon.App }
-	err := nodes.GetJSON(c.Context(), appPath(id)+withPods, &answer)
+	err := nodes.GetJSON(c.Context(), appPath(id)+withPods+"&embed=assessment", &answer)
 	return answer.App, err
 }
 

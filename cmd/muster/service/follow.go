@@ -14,10 +14,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/client"
-	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
-	"muster/offers/mesos"
 )
 
 const (
@@ -97,7 +94,7 @@ func (f *follower) check() (done bool, err error) {
 	if waitsOnlyFor(f.last, apps, f.change.ignored) {
 		return true, f.outcome(apps)
 	}
-	if a := apps[f.change.only]; shared && a != nil && a.CanaryStatus == nil && rolledOut(a) && countReachable(a) <= a.Instances {
+	if a := apps[f.change.only]; shared && a != nil && a.CanaryStatus == nil && a.Assessment.RolledOut && countReachable(a) <= a.Instances {
 		output.Notef(f.cmd, "an earlier update of other services continues: see `muster service list`")
 		return true, f.outcome(apps)
 	}
@@ -163,7 +160,7 @@ func (f *follower) finish() (done bool, err error) {
 	if len(apps) == 0 {
 		output.Notef(f.cmd, "up to date: no instance is waiting to be started or stopped")
 	}
-	f.printProgress(apps, nil)
+	f.printProgress(apps)
 	return true, f.outcome(apps)
 }
 
@@ -174,15 +171,9 @@ func (f *follower) reportProgress() (appsByID, error) {
 		return nil, err
 	}
 	f.lastProgress = time.Now()
-	var reasons map[string]WaitReason
-	if len(f.printed) > 0 && f.change.deleted == nil { // at first, every new instance is waiting
-		reasons = WaitReasons(f.cmd, f.nodes)
-	}
-	if f.cmd.Context().Err() == nil {
-		f.printProgress(apps, reasons)
-		f.noteFailingNode(apps)
-	}
-	return apps, err
+	f.printProgress(apps)
+	f.noteFailingNode(apps)
+	return apps, nil
 }
 
 // noteFailingNode explains, once, why the deployment of a global service may never finish.
@@ -191,7 +182,7 @@ func (f *follower) noteFailingNode(apps appsByID) {
 		return
 	}
 	for _, id := range slices.Sorted(maps.Keys(apps)) {
-		if a := apps[id]; a != nil && a.IsGlobal() && a.LastFailure != nil && !failureIsResolved(a) {
+		if a := apps[id]; a != nil && a.IsGlobal() && a.Assessment.Failing {
 			f.hinted = true
 			output.Notef(f.cmd, "%s is failing on %s: see `muster service logs %[1]s --health unhealthy`. "+
 				"Press Ctrl-C to stop waiting; the deployment continues.", id, a.LastFailure.Host)
@@ -202,7 +193,7 @@ func (f *follower) noteFailingNode(apps appsByID) {
 // fullyReady reports whether all of a service's instances are known to be ready and up to date.
 func fullyReady(a *marathon.App) bool {
 	unreachable := slices.ContainsFunc(*a.Tasks, func(t marathon.Task) bool { return t.State == "TASK_UNREACHABLE" })
-	return a.CanaryStatus == nil && rolledOut(a) && !unreachable && (!a.IsGlobal() || len(*a.Tasks) >= max(a.Instances, 1))
+	return a.CanaryStatus == nil && a.Assessment.RolledOut && !unreachable && (!a.IsGlobal() || len(*a.Tasks) >= max(a.Instances, 1))
 }
 
 // outcome returns an error if a finished deployment did not succeed, for example because another one superseded it.
@@ -234,105 +225,18 @@ func leavesRunning(d marathon.Deployment, id string) bool {
 }
 
 // printProgress prints the state of each service if it has changed since it was last printed.
-func (f *follower) printProgress(apps appsByID, reasons map[string]WaitReason) {
+func (f *follower) printProgress(apps appsByID) {
 	for _, id := range slices.Sorted(maps.Keys(apps)) {
-		var line string
-		switch a, reason := apps[id], reasons[id]; {
-		case a == nil:
-			line = "gone"
-		case len(a.Deployments) == 0 && a.GlobalStatus != nil:
-			line = globalState(a)
-		case len(a.Deployments) > 0 && (reason.Code == marathon.WaitUnplaceable || time.Since(f.began) > reasonDelay):
-			line = state(a) + reason.Suffix()
-		default:
-			line = state(a)
+		line := "gone"
+		if a := apps[id]; a != nil {
+			line = a.Assessment.Progress // at first, every new instance is waiting
+			if len(a.Deployments) > 0 && (a.Assessment.WaitReason == marathon.WaitUnplaceable || time.Since(f.began) > reasonDelay) {
+				line = a.Assessment.Details()
+			}
 		}
 		if same := NormalizeStatus(line); f.printed[id] != same {
 			f.printed[id] = same
 			output.Notef(f.cmd, "%s: %s", id, line)
 		}
 	}
-}
-
-// globalState adds the state of a global service's nodes to that of its instances. Each fact appears once.
-func globalState(a *marathon.App) string {
-	own, nodes := strings.Split(state(a), "; "), strings.Split(a.GlobalStatus.Message, "; ")
-	if len(nodes) > 1 && a.Instances > 0 {
-		nodes = nodes[1:] // the first clause claims an instance on each node, and the others are the exceptions
-	}
-	own = slices.DeleteFunc(own, func(clause string) bool {
-		label, _, _ := strings.Cut(clause, ": ")
-		return slices.ContainsFunc(nodes, func(other string) bool { return strings.HasPrefix(other, label+": ") })
-	})
-	return strings.Join(append(own, nodes...), "; ")
-}
-
-// state summarizes a service's ready instances and any problems.
-func state(a *marathon.App) string {
-	ready, old, unhealthy, cause := 0, 0, 0, ""
-	var silent []string
-	starting := "" // why a new instance is not ready yet
-	for _, t := range *a.Tasks {
-		if (t.Unresponsive || t.State == mesos.TaskState_TASK_UNREACHABLE.String()) && !slices.Contains(silent, t.Host) {
-			silent = append(silent, t.Host)
-		}
-		if check := t.FailingCheck(); check != nil {
-			unhealthy, cause = unhealthy+1, check.LastFailureCause
-		} else if len(t.Health) > 0 && !t.Healthy() {
-			starting = max(starting, t.Health[0].LastFailureCause)
-		} else if t.Unready {
-			starting = cmp.Or(starting, "its readiness check has not passed")
-		}
-		starting = max(starting, t.Progress)
-		switch {
-		case t.Version < a.VersionInfo.LastConfigChange:
-			old++
-		case t.Ready(a.App):
-			ready++
-		}
-	}
-	text := fmt.Sprintf("%d of %d ready", ready, a.Instances)
-	if old > 0 {
-		text += fmt.Sprintf(", %d on an older version", old)
-	}
-	if len(a.Exited) > 0 {
-		text += ", " + a.Exited.String()
-	}
-	if canary := a.CanaryStatus; canary != nil {
-		text = fmt.Sprintf("%s; %d ready on the stable version", canary.Message, canary.StableReady)
-		if canary.Promotable {
-			ready = a.Instances // earlier failures no longer matter
-		}
-	}
-	if a.Quarantine != "" {
-		return text + "; quarantined: " + a.Quarantine
-	}
-	if g := a.GlobalStatus; g != nil && g.Unresolved != "" && len(a.Deployments) > 0 {
-		text += "; " + g.Unresolved
-	}
-	if len(silent) > 0 {
-		text += "; unreachable: " + output.JoinTruncated(silent, ", ")
-	}
-	if a.Pulling != "" {
-		return text + "; " + a.Pulling
-	}
-	if why := services.DescribeUnhealthy(unhealthy, a.App, cause); why != "" {
-		return text + "; " + why
-	}
-	if starting != "" {
-		text += "; " + starting
-	}
-	if f := a.LastFailure; f != nil && ready+len(a.Exited) < a.Instances && !failureIsResolved(a) {
-		text += "; last failure on " + f.Host + ": " + f.Message
-	}
-	return text
-}
-
-// failureIsResolved reports whether a service's last failure is out of date. That is the case if the configuration has
-// changed since, or if the failed instance is ready again.
-func failureIsResolved(a *marathon.App) bool {
-	f := a.LastFailure
-	return f.Version < a.VersionInfo.LastConfigChange || slices.ContainsFunc(*a.Tasks, func(t marathon.Task) bool {
-		return placement.InstanceOfTask(t.ID) == placement.InstanceOfTask(f.TaskID) && t.Ready(a.App)
-	})
 }

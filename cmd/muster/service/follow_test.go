@@ -6,30 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-
-	"muster/node/frameworks/app"
-	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/marathon"
 )
-
-func TestStateOmitsFailureOfRecoveredInstance(t *testing.T) {
-	first := placement.InstanceID("/db", "00000000-0000-4000-8000-000000000001")
-	second := placement.InstanceID("/db", "00000000-0000-4000-8000-000000000002")
-	for _, c := range []struct{ instance, state, want string }{
-		{first, "TASK_RUNNING", "1 of 2 ready"},
-		{first, "TASK_STAGING", "0 of 2 ready; last failure on n1: disk missing"},
-		{second, "TASK_RUNNING", "1 of 2 ready; last failure on n1: disk missing"},
-	} {
-		a := &marathon.App{
-			App:         &app.App{Instances: 2},
-			Tasks:       &[]marathon.Task{{ID: placement.TaskID(c.instance, 2), State: c.state}},
-			LastFailure: &marathon.Failure{TaskID: placement.TaskID(first, 1), Host: "n1", Message: "disk missing"},
-		}
-		if got := state(a); got != c.want {
-			t.Errorf("displayed state of instance %s in state %s = %q, want %q", c.instance, c.state, got, c.want)
-		}
-	}
-}
 
 func TestRunFailsIfNewServiceIsRolledBack(t *testing.T) {
 	for action, want := range map[string]string{"ScaleApplication": "rolled back", "StopApplication": "<nil>"} {

@@ -9,22 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/node/frameworks/app"
-	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/frameworks/services/volumeops"
 )
-
-func TestGlobalStateReportsEachFactOnce(t *testing.T) {
-	a := &marathon.App{
-		App:   &app.App{Instances: 2},
-		Tasks: &[]marathon.Task{{State: "TASK_RUNNING"}, {State: "TASK_UNREACHABLE", Host: "shop2"}},
-	}
-	a.GlobalStatus = &services.GlobalStatus{Message: "one instance on each of 2 matching nodes; unreachable: shop2"}
-	if got, want := globalState(a), "1 of 2 ready; unreachable: shop2"; got != want {
-		t.Errorf("got %q, want %q", got, want)
-	}
-}
 
 func TestSuggestionNamesTheOperationAndItsInstance(t *testing.T) {
 	for kind, command := range map[string]string{volumeops.Restore: "volume restore", volumeops.Relocation: "service move"} {
@@ -82,7 +69,8 @@ func TestChangeOfOneServiceShowsTheStepsThatItWaitsFor(t *testing.T) {
 
 func TestLongWaitNamesTheFailingNodeOnce(t *testing.T) {
 	var apps appsByID
-	if err := json.Unmarshal([]byte(`{"/a":{"mode":"global","tasks":[],"lastTaskFailure":{"host":"n4"}}}`), &apps); err != nil {
+	if err := json.Unmarshal([]byte(`{"/a":{"mode":"global","tasks":[],"assessment":{"failing":true},
+		"lastTaskFailure":{"host":"n4"}}}`), &apps); err != nil {
 		t.Fatal(err)
 	}
 	f, out := follower{cmd: &cobra.Command{}}, &strings.Builder{}

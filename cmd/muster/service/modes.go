@@ -54,7 +54,7 @@ func (w canaryWatch) awaitingPromotion(c *cobra.Command, apps appsByID, d marath
 		case a == nil: // the service was deleted; the caller polls again
 			busy = true
 		case a.CanaryStatus == nil:
-			busy = busy || !rolledOut(a)
+			busy = busy || !a.Assessment.RolledOut
 		case a.CanaryStatus.Rollout != nil:
 			if err := checkRolloutContinues(c, a); err != nil {
 				return nil, err
@@ -89,14 +89,6 @@ func (w canaryWatch) checkFailures(c *cobra.Command, a *marathon.App) error {
 	}
 	return fmt.Errorf("%s: the canary keeps failing: %s\nThe other instances run the stable version. "+
 		"Deploy a fix, or run `muster service rollback %[1]s`", a.ID, f.Message)
-}
-
-// rolledOut reports whether all of a service's reachable instances are ready and up to date.
-func rolledOut(a *marathon.App) bool {
-	launched := len(*a.Tasks)+len(a.Exited) >= a.Instances || a.IsGlobal()
-	return launched && !slices.ContainsFunc(*a.Tasks, func(t marathon.Task) bool {
-		return t.State != "TASK_UNREACHABLE" && (t.Version < a.VersionInfo.LastConfigChange || !t.Ready(a.App))
-	})
 }
 
 func explainPromotion(c *cobra.Command, d marathon.Deployment, waiting []*marathon.App) {

@@ -4,7 +4,6 @@ package service
 var (
 	Command = command // the job API reports errors in the same format as the service API
 	GetApp  = getApp
-	State   = state
 )
 
 // The commands diff and apply share these.

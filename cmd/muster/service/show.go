@@ -18,65 +18,23 @@ import (
 	"muster/node/netmap"
 	"muster/node/network/diagnose"
 	"muster/node/network/dns"
-	"muster/node/problems"
-	"muster/node/reports/problemclient"
 	"muster/offers/tasklabel"
 )
 
 func listCommand() *cobra.Command {
 	return command("list", "List services", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
-		var all struct {
-			Apps []marathon.App `json:"apps"`
-		}
-		if err := nodes.GetJSON(c.Context(), "/v2/apps"+withPods+"&embed=apps.tasks&embed=apps.lastTaskFailure", &all); err != nil {
+		var all struct{ Apps []*marathon.App }
+		if err := nodes.GetJSON(c.Context(), "/v2/apps"+withPods+"&embed=apps.failures&embed=apps.assessment", &all); err != nil {
 			return err
 		}
-		var assessed []problems.Service
-		if err := problemclient.ReadRows(c.Context(), problemclient.GetThroughNode(nodes), "services", &assessed); err != nil {
-			output.Notef(c, "failed to read which services are down or degraded: %v", err)
-		}
-		why, ailing := WaitReasons(c, nodes), map[string]problems.Service{}
-		for _, s := range assessed {
-			if s.Condition == "down" || s.Condition == "degraded" {
-				ailing[s.ID] = s
-			}
-		}
+		FillAssessments(c.Context(), nodes, all.Apps...)
 		return output.Show(c, all.Apps, func(out *output.Printer) {
 			var rows [][]string
 			for _, a := range all.Apps {
-				ready := 0
-				for _, t := range *a.Tasks {
-					if t.Ready(a.App) && !t.Unresponsive {
-						ready++
-					}
-				}
-				if canary := a.CanaryStatus; canary != nil { // the stable version may have other health checks
-					ready = canary.Ready + canary.StableReady
-				}
-				status := "running"
-				switch reason, waits := why[a.ID]; {
-				case a.Quarantine != "":
-					status = "quarantined: " + a.Quarantine
-				case ailing[a.ID].ID != "":
-					s := ailing[a.ID]
-					ready, status = s.Ready, s.Condition+": "+s.Why
-				case waits:
-					status = "waiting: " + reason.Message
-					if f := a.LastFailure; f != nil && reason.Code == marathon.WaitBackoff {
-						status += "; last failure on " + f.Host + ": " + f.Message
-					}
-				case len(a.Deployments) > 0:
-					status = "deploying: " + state(&a)
-				case a.Instances == 0:
-					status = "-"
-				case len(a.Exited) == a.Instances:
-					status = a.Exited.String()
-				case slices.ContainsFunc(*a.Tasks, func(t marathon.Task) bool { return t.FailingCheck() != nil }):
-					status = "unhealthy: " + state(&a)
-				case ready < a.Instances:
-					status = "running: " + state(&a)
-				}
-				rows = append(rows, []string{a.ID, fmt.Sprintf("%d/%d", ready, a.Instances), output.Since(parseTime(a.VersionInfo.LastConfigChange)), status})
+				rows = append(rows, []string{
+					a.ID, fmt.Sprintf("%d/%d", a.Assessment.Ready, a.Instances),
+					output.Since(parseTime(a.VersionInfo.LastConfigChange)), a.Assessment.Status(),
+				})
 			}
 			out.Table([]string{"SERVICE", "READY", "CHANGED", "STATUS"}, rows)
 		})
@@ -106,7 +64,7 @@ func showCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		why := WaitReasons(c, nodes)[a.ID].Suffix()
+		FillAssessments(c.Context(), nodes, a)
 		name := networkName(c, nodes, a.ID)
 		shown := struct {
 			*marathon.App
@@ -119,12 +77,14 @@ func showCommand() *cobra.Command {
 		}{a, name, volumes, known.History, getUsage(c, nodes, a), moves, backups}
 		return output.Show(c, shown, func(out *output.Printer) {
 			out.Columns(slices.Concat([][]string{{"service", a.ID}}, commandRows(a), unpinnedRows(a), [][]string{
-				{"state", state(a) + why}, {"dns", dnsNames(a, name)}, {"resources", fmt.Sprintf("cpus:%g mem:%g", a.CPUs, a.Mem)},
+				{"state", a.Assessment.Details()}, {"condition", string(a.Assessment.Condition)},
+				{"dns", dnsNames(a, name)}, {"resources", fmt.Sprintf("cpus:%g mem:%g", a.CPUs, a.Mem)},
 				{"versions", known.summary()},
 			}, modeRows(a), usageRows(a, shown.Usage), contentionRows(c, nodes, a.ID),
 				networkRows(a), offlineRows(a), moveRows(moves, backups)))
 			out.Line("")
 			printTasks(out, *a.Tasks, known)
+			printMissing(out, a.Assessment.Nodes)
 			if len(volumes) > 0 {
 				out.Line("")
 				printVolumes(out, volumes)
@@ -212,6 +172,20 @@ func printTasks(out *output.Printer, tasks []marathon.Task, known versions) {
 		})
 	}
 	out.Table([]string{"TASK", "STATE", "HEALTH", "AGE", "AT", "INDEX", "VERSION"}, rows)
+}
+
+// printMissing lists the nodes that should have an instance, and have none.
+func printMissing(out *output.Printer, nodes []marathon.NodeAssessment) {
+	var rows [][]string
+	for _, n := range nodes {
+		if n.Missing {
+			rows = append(rows, []string{n.Host, n.Reason})
+		}
+	}
+	if rows != nil {
+		out.Line("")
+		out.Table([]string{"NO INSTANCE ON", "REASON"}, rows)
+	}
 }
 
 // commandRows describes what a service runs: an app's image and command, or the containers of a pod.

@@ -24,14 +24,17 @@ func TestShowPrintsImageAndCommand(t *testing.T) {
 	}
 }
 
-func TestListCountsStableInstancesWhenCanaryAddsHealthCheck(t *testing.T) {
-	out, err := execute(t, func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprint(w, `{"apps": [{"id": "/web", "instances": 3, "healthChecks": [{"protocol": "HTTP"}],
-			"canaryStatus": {"wanted": 1, "ready": 1, "stableReady": 2},
-			"tasks": [{"state": "TASK_RUNNING"}, {"state": "TASK_RUNNING"},
-				{"state": "TASK_RUNNING", "healthCheckResults": [{"alive": true}]}]}]}`)
-	}, "", "list")
-	if err != nil || !strings.Contains(out, " 3/3 ") {
-		t.Errorf("got %v, want 3/3 ready:\n%s", err, out)
+func TestListMakesOneRequestUnlessTheLeaderIsOlder(t *testing.T) {
+	const assessment = `, "assessment": {"condition": "down", "reason": "it exits", "ready": 2}`
+	for fields, want := range map[string]int{assessment: 1, "": 2} {
+		requests := 0
+		out, err := execute(t, func(w http.ResponseWriter, _ *http.Request) {
+			requests++
+			fmt.Fprintf(w, `{"apps": [{"id": "/web", "instances": 3, "tasks": []%s}],
+				"rows": [{"id": "/web", "condition": "down", "why": "it exits", "ready": 2}]}`, fields)
+		}, "", "list")
+		if err != nil || !strings.Contains(out, " 2/3 ") || !strings.Contains(out, "down: it exits") || requests != want {
+			t.Errorf("got %v after %d requests, want %d:\n%s", err, requests, want, out)
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -41,7 +42,7 @@ func waitsOnlyFor(d marathon.Deployment, apps appsByID, ids []string) bool {
 // appsByID has an entry for each requested service. It is nil if the leader has reported that the service does not exist.
 type appsByID map[string]*marathon.App
 
-// getApps reads services with their tasks, in at most one request. The IDs must be absolute.
+// getApps reads services with their tasks and assessments. The IDs must be absolute.
 func getApps(c *cobra.Command, nodes *client.Client, ids []string) (appsByID, error) {
 	switch len(ids) {
 	case 0:
@@ -51,6 +52,7 @@ func getApps(c *cobra.Command, nodes *client.Client, ids []string) (appsByID, er
 		if cli.HasStatus(err, http.StatusNotFound) {
 			err = nil
 		}
+		FillAssessments(c.Context(), nodes, a)
 		return appsByID{ids[0]: a}, err
 	}
 	apps, prefix := appsByID{}, ids[0]
@@ -61,7 +63,7 @@ func getApps(c *cobra.Command, nodes *client.Client, ids []string) (appsByID, er
 		}
 	}
 	// The filters only shorten the response. Earlier releases ignore exactId.
-	query := url.Values{"pods": {"true"}, "embed": {"apps.failures"}, "id": {prefix}, "exactId": ids}
+	query := url.Values{"pods": {"true"}, "embed": {"apps.failures", "apps.assessment"}, "id": {prefix}, "exactId": ids}
 	if len(query.Encode()) > maxQueryLength {
 		query.Del("exactId")
 	}
@@ -74,5 +76,6 @@ func getApps(c *cobra.Command, nodes *client.Client, ids []string) (appsByID, er
 			apps[a.ID] = a
 		}
 	}
+	FillAssessments(c.Context(), nodes, slices.Collect(maps.Values(apps))...)
 	return apps, nil
 }

@@ -36,13 +36,13 @@ func followStuckChange(
 	var ids, apps []string
 	for i := range n {
 		ids = append(ids, fmt.Sprintf(`"/s%d"`, i))
-		apps = append(apps, `{"id":`+ids[i]+`,"instances":1,"tasks":[],"deployments":[{"id":"d"}]}`)
+		apps = append(apps, `{"id":`+ids[i]+`,"instances":1,"tasks":[],"deployments":[{"id":"d"}],"assessment":
+			{"progress":"0 of 1 ready","waitReason":"Unplaceable","waitMessage":"no node can ever run it"}}`)
 	}
 	responses := map[string]string{
 		"/v2/deployments": `[{"id":"d","affectedApps":[` + strings.Join(ids, ",") + `]}]`,
 		"/v2/apps":        `{"apps":[{"id":"/unrelated"},` + strings.Join(apps, ",") + `]}`,
 		"/v2/apps/s0":     `{"app":` + apps[0] + `}`,
-		"/v2/queue":       `{"queue":[{"app":{"id":"/s0"},"lastUnusedOffers":[{"never":true}]}]}`,
 	}
 	serve := func(w http.ResponseWriter, r *http.Request) {
 		if !intercept(w, r) {
@@ -65,7 +65,7 @@ func followStuckChange(
 	return out.String(), err
 }
 
-func TestWaitingMakesAtMostFiveRequestsPerSecond(t *testing.T) {
+func TestWaitingMakesAtMostFourRequestsPerSecond(t *testing.T) {
 	for _, n := range []int{1, 2, 1000} {
 		var times []time.Time
 		out, err := followStuck(t, n, func(_ http.ResponseWriter, r *http.Request) bool {
@@ -75,14 +75,14 @@ func TestWaitingMakesAtMostFiveRequestsPerSecond(t *testing.T) {
 			times = append(times, time.Now())
 			return false
 		})
-		for i := 5; i < len(times); i++ {
-			if d := times[i].Sub(times[i-5]); d < time.Second {
-				t.Fatalf("%d services: six requests within %v", n, d)
+		for i := 4; i < len(times); i++ {
+			if d := times[i].Sub(times[i-4]); d < time.Second {
+				t.Fatalf("%d services: five requests within %v", n, d)
 			}
 		}
-		if strings.Count(out, "\n") != n+1 || !strings.Contains(out, "/s0: 0 of 1 ready; no node can ever run it") ||
+		if strings.Count(out, "\n") != n || !strings.Contains(out, "/s0: 0 of 1 ready; no node can ever run it") ||
 			!strings.Contains(fmt.Sprint(err), "continues in the background") {
-			t.Errorf("%d services: got %.200q and %v, want one line for each and one with the reason", n, out, err)
+			t.Errorf("%d services: got %.200q and %v, want one line for each, with the reason", n, out, err)
 		}
 	}
 }

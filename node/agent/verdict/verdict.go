@@ -13,6 +13,7 @@ type Verdict struct {
 	Reason     *mesos.TaskStatus_Reason
 	Message    string
 	Limitation []*mesos.Resource // the resources that were exceeded
+	Labels     []*mesos.Label    // added to those of the status
 	Healthy    *bool             // false if the task was killed for being unhealthy
 }
 

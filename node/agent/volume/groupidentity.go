@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"muster/isolate/history"
+	"muster/offers/generation"
 )
 
 // The Store records the history of each group volume that a task has mounted. A zero record means that a user has
@@ -58,10 +59,10 @@ func (s *Store) prepareGroupVolume(mount string, used, visit bool) error {
 		err = nil
 	}
 	if err != nil {
-		name := path.Join(at.Group, at.Path)
-		return fmt.Errorf("group volume %s is unavailable: %w. Mount its disk, or restore a backup with `muster volume restore`. To start "+
-			"without its data, run `muster volume accept %s %s`", name, err, shellQuote(s.cfg.Node),
-			shellQuote(filepath.Join(s.cfg.GroupDir, s.groupKey(at))))
+		return &generation.GroupVolumeError{Name: path.Join(at.Group, at.Path), Err: fmt.Errorf(
+			"%w. Mount its disk, or restore a backup with `muster volume restore`. To start without its data, run "+
+				"`muster volume accept %s %s`", err, shellQuote(s.cfg.Node),
+			shellQuote(filepath.Join(s.cfg.GroupDir, s.groupKey(at))))}
 	}
 	if !visit {
 		s.setPlaceholder(at, false)

@@ -5,6 +5,9 @@ import (
 	"math"
 	"slices"
 
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
+	"muster/offers/mesos"
 	"muster/telemetry/workload"
 )
 
@@ -17,6 +20,7 @@ type Machines struct {
 
 // Node is an agent that accepts tasks.
 type Node struct {
+	Info      *mesos.AgentInfo
 	Pool      string
 	Capacity  workload.Resources
 	Needed    bool // regardless of its tasks, as a voter or for its volumes
@@ -45,18 +49,25 @@ func (c Cluster) spareNodes(resized []Row) (spare int) {
 			sizes[r.ID] = r.Recommended.Resources
 		}
 	}
+	var keepers []func(*placement.Node) bool // a matching node is needed even while its instance is not running
+	for _, def := range c.Definitions {
+		if def.IsGlobal() && needsItsNode(def) {
+			keepers = append(keepers, placement.Matcher(def))
+		}
+	}
 	pools := map[string][]*bin{}
 	for _, n := range c.Nodes {
-		b := &bin{free: n.Capacity, needed: n.Needed}
+		b, node := &bin{free: n.Capacity, needed: n.Needed}, placement.NodeOf(n.Info)
+		for _, matches := range keepers {
+			b.needed = b.needed || matches(node)
+		}
 		for _, i := range n.Instances {
 			size := cmp.Or(sizes[i.Workload], c.occupied(i))
 			b.free = minus(b.free, size)
 			switch def := c.Definitions[i.Workload]; {
-			case def == nil || len(def.Constraints) > 0 || def.GPUs > 0 || def.RequirePorts:
-				b.needed = true // CPUs and memory do not decide where it can run
-			case def.IsGlobal(): // it goes with its node, unless the pool exists for it
-				b.needed = b.needed || len(def.Pools) > 0 && !slices.Contains(def.Pools, "all")
-			default:
+			case def == nil || needsItsNode(def):
+				b.needed = true
+			case !def.IsGlobal(): // a global instance goes with its node
 				b.movable = append(b.movable, size)
 			}
 		}
@@ -66,6 +77,12 @@ func (c Cluster) spareNodes(resized []Row) (spare int) {
 		spare += countSpare(bins)
 	}
 	return spare
+}
+
+// needsItsNode reports whether CPUs and memory do not decide where a workload can run, or a pool exists for it.
+func needsItsNode(def *app.App) bool {
+	return len(def.Constraints) > 0 || def.GPUs > 0 || def.RequirePorts ||
+		def.IsGlobal() && len(def.Pools) > 0 && !slices.Contains(def.Pools, "all")
 }
 
 // occupied returns an instance's request, or its usage if that is more. Compose services request almost nothing.

@@ -56,7 +56,13 @@ func TestSpareMachines(t *testing.T) {
 		"three voters":   {func(c Cluster) { c.Nodes[1].Needed, c.Nodes[2].Needed, c.Nodes[3].Needed = true, true, true }, 1},
 		"another pool":   {func(c Cluster) { c.Nodes[0].Pool = "shops" }, 1},
 		"pinned":         {func(c Cluster) { c.Definitions["/shop/web"].RequirePorts = true }, 0},
-		"no history":     {func(c Cluster) { clear(c.Histories) }, 0},
+		"failing global": {func(c Cluster) {
+			c.Definitions["/till"] = &app.App{Replication: app.Global, Constraints: []app.Constraint{{"hostname", "LIKE", "shop"}}}
+			for n := range 3 {
+				c.Nodes[n].Info = &mesos.AgentInfo{Hostname: new("shop")}
+			}
+		}, 1},
+		"no history": {func(c Cluster) { clear(c.Histories) }, 0},
 	} {
 		c := fullCluster()
 		tc.change(c)

@@ -145,7 +145,7 @@ func (rec *recoverer) describeImageConflicts(sv *Service) []Difference {
 		for _, pin := range pins {
 			names = append(names, fmt.Sprintf("%s@%.80s", pin.Name, pin.Digest))
 		}
-		d.Confirm, d.confirm = "use the reported "+listNames(names)+" for all instances", func(time.Time) error {
+		d.Confirm, d.confirm = "use the reported "+ListNames(names)+" for all instances", func(time.Time) error {
 			for _, pin := range pins {
 				stored := sv.pinsOf(sv.Active).Find(pin.Name)
 				sv.storePin(sv.Active, pin)

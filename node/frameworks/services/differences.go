@@ -218,7 +218,7 @@ func hostsOf(sightings []*recovery.Sighting) string {
 	for _, f := range sightings {
 		hosts[f.Host] = true
 	}
-	return listNames(slices.Sorted(maps.Keys(hosts)))
+	return ListNames(slices.Sorted(maps.Keys(hosts)))
 }
 
 func (s *Scheduler) compareService(id string, machines []placement.Machine) (out []Difference) {

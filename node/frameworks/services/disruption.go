@@ -80,7 +80,7 @@ func (b *budget) obstacle(i *Instance, why reason) string {
 	case b.allows(i, why):
 		return ""
 	case b.sv.Active.IsGlobal():
-		return "minimumHealthCapacity needs the instances on " + listNames(b.down) + " to be ready"
+		return "minimumHealthCapacity needs the instances on " + ListNames(b.down) + " to be ready"
 	}
 	return fmt.Sprintf("minimumHealthCapacity needs %d other ready instances", b.floor)
 }

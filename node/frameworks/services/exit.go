@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/services/instance"
+	"muster/offers/generation"
 	"muster/offers/mesos"
 )
 
@@ -35,7 +36,7 @@ func (u updater) recordExit(i *Instance, status *mesos.TaskStatus) bool {
 	i.Exit = &Exit{Task: i.Task, Agent: i.Agent, Host: i.Host, Config: i.Config, Failed: failed, KeepsFiles: i.Layer != ""}
 	if failed {
 		i.Exit.Message = status.GetMessage()
-		u.recordFailure(i, i.State, status.GetMessage())
+		u.recordFailure(i, i.State, status.GetMessage(), generation.UnavailableGroupVolume(status))
 		u.recordWaveFailure(i, status.GetMessage())
 	}
 	u.emit(statusUpdate(i, status))

@@ -14,6 +14,8 @@ type GlobalStatus struct {
 	Message string `json:"message"`
 	// Unresolved explains which nodes lack a label, secret or config. It is also part of Message.
 	Unresolved string `json:"unresolved,omitempty"`
+	// Exceptions is the part of Message about the nodes that have no instance.
+	Exceptions string `json:"-"`
 }
 
 func (sv *Service) globalStatus(now time.Time) *GlobalStatus {
@@ -31,7 +33,7 @@ func (sv *Service) globalStatus(now time.Time) *GlobalStatus {
 		parts[0] = "no matching node is in service"
 	}
 	for _, reason := range slices.Sorted(maps.Keys(g.skipped)) {
-		parts = append(parts, reason+": "+listNames(g.skipped[reason]))
+		parts = append(parts, reason+": "+ListNames(g.skipped[reason]))
 	}
 	var waiting, failing, lost []string
 	for agent := range g.waiting {
@@ -48,14 +50,14 @@ func (sv *Service) globalStatus(now time.Time) *GlobalStatus {
 		}
 	}
 	if len(lost) > 0 {
-		parts = append(parts, "volume lost: "+listNames(lost))
+		parts = append(parts, "volume lost: "+ListNames(lost))
 		waiting = slices.DeleteFunc(waiting, func(host string) bool { return slices.Contains(lost, host) })
 	}
 	if len(waiting) > 0 {
-		parts = append(parts, "waiting for room: "+listNames(waiting))
+		parts = append(parts, "waiting for room: "+ListNames(waiting))
 	}
 	if len(failing) > 0 {
-		parts = append(parts, "delayed after failures: "+listNames(failing))
+		parts = append(parts, "delayed after failures: "+ListNames(failing))
 	}
 	if len(g.unresolved) > 0 {
 		parts = append(parts, g.describeUnresolved())
@@ -66,5 +68,8 @@ func (sv *Service) globalStatus(now time.Time) *GlobalStatus {
 	if g.blocked {
 		parts = append(parts, "the update continues when the restarted instances are ready")
 	}
-	return &GlobalStatus{Waiting: len(g.waiting), Message: strings.Join(parts, "; "), Unresolved: g.describeUnresolved()}
+	return &GlobalStatus{
+		Waiting: len(g.waiting), Message: strings.Join(parts, "; "), Unresolved: g.describeUnresolved(),
+		Exceptions: strings.Join(parts[min(sv.Active.Instances, 1):], "; "),
+	}
 }

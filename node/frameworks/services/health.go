@@ -93,7 +93,7 @@ func (sv *Service) outOfCapacity(now time.Time) bool {
 // killUnhealthy kills an instance that fails its health checks, and records that as the service's last failure.
 func (u updater) killUnhealthy(i *Instance) {
 	u.madeRoom = u.now
-	u.recordFailure(i, mesos.TaskState_TASK_KILLED.String(), i.Cause)
+	u.recordFailure(i, mesos.TaskState_TASK_KILLED.String(), i.Cause, "")
 	c := *i
 	u.emit(Event{Type: "unhealthy_instance_kill_event", Instance: &c, Message: i.Cause})
 	u.kill(u.now, i)

@@ -89,14 +89,12 @@ func (sv *Service) replacesLostCopy(a *app.App, dir string) bool {
 }
 
 func (sv *Service) failedForGroupVolume() bool {
-	return sv.LastFailure != nil && generation.ReportsMissingGroupVolume(sv.LastFailure.Message)
+	return sv.LastFailure != nil && sv.LastFailure.groupVolume() != ""
 }
 
 // missingGroupVolume returns the name of the group volume for which the service has last failed.
 func (sv *Service) missingGroupVolume() string {
-	_, rest, _ := strings.Cut(sv.LastFailure.Message, "group volume ")
-	dir, _, _ := strings.Cut(rest, " is unavailable: ")
-	group := path.Dir(sv.id)
+	group, dir := path.Dir(sv.id), sv.LastFailure.groupVolume()
 	volume, _ := generation.SplitGroupPath(strings.TrimPrefix(strings.TrimPrefix(path.Join("/", dir), group), "/"))
 	return path.Join(group, volume)
 }

@@ -170,8 +170,8 @@ func (sv *Service) backsOffAlone(i *Instance) bool {
 	return sv.Active != nil && sv.Active.IsGlobal() || sv.isCanary(i)
 }
 
-// listNames joins the first few names for a message.
-func listNames(names []string) string {
+// ListNames joins the first few names for a message.
+func ListNames(names []string) string {
 	const shown = 5
 	names = slices.Sorted(slices.Values(names))
 	if len(names) > shown {

@@ -1,9 +1,13 @@
 package services
 
 import (
+	"errors"
+	"fmt"
 	"testing"
 
 	"muster/node/frameworks/services/volumeops"
+	"muster/offers/generation"
+	"muster/offers/mesos"
 	"muster/offers/registry/gate"
 )
 
@@ -36,6 +40,12 @@ func TestMissingGroupVolumeIsNamed(t *testing.T) {
 		sv := &Service{id: "/shop/web", LastFailure: &Failure{Message: "group volume " + dir + " is unavailable: x"}}
 		if got := sv.missingGroupVolume(); got != want {
 			t.Errorf("%s: got %q, want %q", dir, got, want)
+		}
+		err := fmt.Errorf("launch: %w", &generation.GroupVolumeError{Name: dir, Err: errors.New("any words")})
+		status := &mesos.TaskStatus{Message: new("any words"), Labels: &mesos.Labels{Labels: generation.FailureLabels(err)}}
+		sv.LastFailure = &Failure{Message: status.GetMessage(), GroupVolume: generation.UnavailableGroupVolume(status)}
+		if got := sv.missingGroupVolume(); got != want {
+			t.Errorf("%s, from the status labels: got %q, want %q", dir, got, want)
 		}
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
-	"muster/offers/generation"
 	"muster/offers/tasklabel"
 )
 
@@ -78,6 +77,7 @@ type Status struct {
 	Refusals     []placement.Refusal // why each agent's offer was declined, newest first
 	Images       tasklabel.ImagePins // of App
 	PulledTags   []string            // see RecordPull
+	Skipped      map[string][]string // a global service's matching nodes that cannot start it: host names by reason
 	ModeStatus
 }
 
@@ -132,6 +132,9 @@ func (sv *Service) status(now time.Time) Status {
 		return cmp.Or(a.Staged.Compare(b.Staged), cmp.Compare(a.Index, b.Index), cmp.Compare(a.Task, b.Task))
 	})
 	slices.SortFunc(out.Suspended, func(a, b Instance) int { return cmp.Compare(a.Index, b.Index) })
+	if sv.global != nil {
+		out.Skipped = maps.Clone(sv.global.skipped)
+	}
 	if sv.deployment != nil {
 		out.Deployment = sv.deployment.ID
 	}
@@ -205,6 +208,9 @@ func (s *Scheduler) Summaries(now time.Time) iter.Seq[Summary] {
 	}
 }
 
+// Summary returns the summary of a service that Services or Service has just returned.
+func (s *Scheduler) Summary(now time.Time, id string) Summary { return s.services[id].summary(now) }
+
 func (sv *Service) summary(now time.Time) Summary {
 	out := Summary{
 		App: sv.App, Problem: sv.problem, LastFailure: sv.LastFailure, Changing: sv.deployment != nil,
@@ -257,7 +263,7 @@ func (sv *Service) summary(now time.Time) Summary {
 
 // groupVolumeRestored reports whether a failure was for a missing group volume, which a later task has mounted.
 func (sv *Service) groupVolumeRestored(f *Failure) bool {
-	if generation.ReportsMissingGroupVolume(f.Message) {
+	if f.groupVolume() != "" {
 		for _, i := range sv.placed.onAgent[f.Agent] {
 			if i.Running() && !i.Staged.Before(f.Time) {
 				return true

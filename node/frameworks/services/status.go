@@ -1,9 +1,11 @@
 package services
 
 import (
+	"cmp"
 	"time"
 
 	"muster/node/frameworks/services/instance"
+	"muster/offers/generation"
 	"muster/offers/mesos"
 )
 
@@ -17,6 +19,13 @@ type Failure struct {
 	Version string    `json:"version"`
 	Started time.Time `json:"started,omitzero"` // when the task was launched
 	Time    time.Time `json:"time"`
+
+	GroupVolume string `json:"groupVolume,omitempty" since:"0"` // the unavailable volume that caused it; see groupVolume
+}
+
+// groupVolume returns the path of the group volume whose absence has caused the failure, or "".
+func (f *Failure) groupVolume() string {
+	return cmp.Or(f.GroupVolume, generation.GroupVolumeInMessage(f.Message))
 }
 
 // alive reports whether a task in this state is known to exist on its agent.
@@ -198,7 +207,7 @@ func (u updater) handleTaskEnd(i *Instance, status *mesos.TaskStatus) {
 	}
 	failed := false
 	if !intended && !offerWasGone && !launchWasLost(i, status) && u.Active != nil {
-		u.recordFailure(i, i.State, status.GetMessage())
+		u.recordFailure(i, i.State, status.GetMessage(), generation.UnavailableGroupVolume(status))
 		if !lostWithNode(status) {
 			u.recordWaveFailure(i, status.GetMessage())
 		}
@@ -242,11 +251,11 @@ func launchWasLost(i *Instance, status *mesos.TaskStatus) bool {
 
 // recordFailure stores a service's last failure. It also counts the failure against the agent, so that placement avoids
 // broken nodes.
-func (u updater) recordFailure(i *Instance, state, message string) {
+func (u updater) recordFailure(i *Instance, state, message, groupVolume string) {
 	u.clearBrokenIfRecovered(i)
 	u.LastFailure = &Failure{
 		Task: i.Task, Agent: i.Agent, Host: i.Host, State: state, Message: message, Version: i.Version, Time: u.now,
-		Started: i.Staged,
+		Started: i.Staged, GroupVolume: groupVolume,
 	}
 	u.store()
 	u.recordNodeFailure()

@@ -96,7 +96,7 @@ func (sv *Service) rolloutState() (_ RolloutState, detail string) {
 	r, spec, p := sv.rollout, sv.App.UpgradeStrategy.Rollout, sv.global.wave
 	switch {
 	case sv.rolloutStopped():
-		return RolloutStopped, fmt.Sprintf("stopped after a failure on %s (%s)", listNames(r.Failed), r.Cause)
+		return RolloutStopped, fmt.Sprintf("stopped after a failure on %s (%s)", ListNames(r.Failed), r.Cause)
 	case r.Paused:
 		return RolloutPaused, "paused"
 	case p.closed:
@@ -106,7 +106,7 @@ func (sv *Service) rolloutState() (_ RolloutState, detail string) {
 		for _, i := range p.pending {
 			hosts = append(hosts, i.Host)
 		}
-		return RolloutUpdating, "updating " + listNames(hosts)
+		return RolloutUpdating, "updating " + ListNames(hosts)
 	case p.size == 0:
 		return RolloutBlocked, "no node matches the wave"
 	case !p.complete:

@@ -105,9 +105,10 @@ func (a *API) listApps(w http.ResponseWriter, r *http.Request) error {
 	}
 	visible, cmd := a.visibleAsApp(r), strings.ToLower(q.Get("cmd"))
 	exactIDs := slices.Sorted(slices.Values(q["exactId"])) // a muster extension
-	var list []services.Status
+	var list []serviceFacts
+	e := embedsOf(r)
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
-		list = s.Services(now, func(id string) bool {
+		matches := s.Services(now, func(id string) bool {
 			if _, named := slices.BinarySearch(exactIDs, id); !named && len(exactIDs) > 0 {
 				return false
 			}
@@ -115,11 +116,14 @@ func (a *API) listApps(w http.ResponseWriter, r *http.Request) error {
 			return visible(d) && strings.Contains(id, q.Get("id")) && strings.Contains(strings.ToLower(d.Cmd), cmd) &&
 				selects(d.Labels)
 		})
+		for _, st := range matches {
+			list = append(list, factsOf(s, now, st, e))
+		}
 		return nil
 	}); err != nil {
 		return err
 	}
-	return write(w, http.StatusOK, map[string]any{"apps": a.markUnavailable(r, viewsOf(list, embedsOf(r)))})
+	return write(w, http.StatusOK, map[string]any{"apps": a.assessedViews(r, list, e)})
 }
 
 // visibleAsApp returns a predicate that reports whether a definition is listed under /v2/apps. Pods are listed only
@@ -130,8 +134,8 @@ func (a *API) visibleAsApp(r *http.Request) func(*app.App) bool {
 }
 
 // status returns one app, or for an ID of the form GROUP/* all apps below the group.
-func (a *API) status(r *http.Request, id string) (list []services.Status, err error) {
-	visible := a.visibleAsApp(r)
+func (a *API) status(r *http.Request, id string) (list []serviceFacts, err error) {
+	visible, e := a.visibleAsApp(r), embedsOf(r)
 	err = a.do(r, func(s *services.Scheduler, now time.Time) error {
 		ids := []string{id}
 		if group, ok := strings.CutSuffix(id, "/*"); ok {
@@ -141,7 +145,7 @@ func (a *API) status(r *http.Request, id string) (list []services.Status, err er
 		}
 		for _, id := range ids {
 			if st, _, _ := s.Service(now, id); visible(st.App) {
-				list = append(list, st)
+				list = append(list, factsOf(s, now, st, e))
 			}
 		}
 		return nil
@@ -158,8 +162,9 @@ func (a *API) showApp(w http.ResponseWriter, r *http.Request, id string) error {
 	if err != nil {
 		return err
 	}
-	views := viewsOf(list, embeds{tasks: true, failure: true, readiness: true, stats: embedsOf(r).stats})
-	views = a.markUnavailable(r, views)
+	e := embedsOf(r)
+	e.tasks, e.failure, e.readiness = true, true, true
+	views := a.assessedViews(r, list, e)
 	if strings.HasSuffix(id, "/*") {
 		return write(w, http.StatusOK, map[string]any{"*": views})
 	}

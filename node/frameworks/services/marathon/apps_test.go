@@ -184,7 +184,7 @@ func TestHealthResultsArePerCheck(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	view := tasksOf(list[0])[0]
+	view := tasksOf(list[0].Status)[0]
 	passing, failing := view.Health[0], view.Health[1]
 	if !passing.Alive || passing.LastSuccess < timestamp(time.Now().Add(-2*time.Minute)) || passing.LastFailure != "" {
 		t.Errorf("wrong result for the passing check: %+v", passing)

@@ -9,18 +9,20 @@ import (
 	"muster/node/frameworks/services"
 )
 
-// The conditions of a service. Unlike its state, which describes what the scheduler is doing, the condition tells users
-// whether the service needs attention.
+// ServiceCondition tells users whether a service needs attention. Its state describes what the scheduler is doing instead.
+type ServiceCondition string
+
+// The conditions of a service.
 const (
-	conditionDown      = "down"      // no instance is ready
-	conditionDegraded  = "degraded"  // some instances are not ready, keep failing, or cannot be updated
-	conditionDeploying = "deploying" // a deployment is in progress, and nothing has gone wrong
-	conditionRunning   = "running"
-	conditionStopped   = "stopped" // scaled to 0, or all instances have exited with status 0
+	ConditionDown      ServiceCondition = "down"      // no instance is ready
+	ConditionDegraded  ServiceCondition = "degraded"  // some instances are not ready, keep failing, or cannot be updated
+	ConditionDeploying ServiceCondition = "deploying" // a deployment is in progress, and nothing has gone wrong
+	ConditionRunning   ServiceCondition = "running"
+	ConditionStopped   ServiceCondition = "stopped" // scaled to 0, or all instances have exited with status 0
 )
 
 // conditions is sorted by severity.
-var conditions = []string{conditionDown, conditionDegraded, conditionDeploying, conditionRunning, conditionStopped}
+var conditions = []ServiceCondition{ConditionDown, ConditionDegraded, ConditionDeploying, ConditionRunning, ConditionStopped}
 
 // placementGrace is how long a deployment may wait for offers before that is reported as a problem.
 const placementGrace = 15 * time.Second
@@ -28,7 +30,7 @@ const placementGrace = 15 * time.Second
 // assessment is a service's summary with its condition.
 type assessment struct {
 	services.Summary
-	condition string
+	condition ServiceCondition
 }
 
 func (a *API) unresponsive() map[string]bool {
@@ -55,7 +57,7 @@ func (a assessment) wanted() int {
 	return a.App.Instances
 }
 
-func conditionOf(a assessment, now time.Time) string {
+func conditionOf(a assessment, now time.Time) ServiceCondition {
 	failed := a.LastFailure != nil && a.LastFailure.Version >= a.App.Version
 	if failed && a.Canary != nil && !slices.Contains(crashStates, a.LastFailure.State) {
 		failed = false // the loss of a node is not the update's fault, and waves can take days
@@ -65,20 +67,20 @@ func conditionOf(a assessment, now time.Time) string {
 	troubled := stuck || a.Problem != "" || a.Failing || a.Ill > 0 || a.Unresponsive > 0
 	switch wanted := a.wanted(); {
 	case a.Changing && !troubled && (a.Fresh != wanted || a.Old > 0): // otherwise it waits for other services
-		return conditionDeploying
+		return ConditionDeploying
 	case wanted == 0 && a.Problem == "" && a.NoNode == "":
-		return conditionStopped
+		return ConditionStopped
 	case a.Ready+a.Vanished == 0: // temporary nodes are expected to vanish
-		return conditionDown
+		return ConditionDown
 	case troubled || a.Ready+a.Vanished < wanted:
-		return conditionDegraded
+		return ConditionDegraded
 	}
-	return conditionRunning
+	return ConditionRunning
 }
 
 // explain adds the causes of a service's condition that the scheduler's own reason does not cover.
 func (a assessment) explain(reason string) string {
-	if a.condition == conditionRunning {
+	if a.condition == ConditionRunning {
 		return ""
 	}
 	if f := a.LastFailure; reason == "" && a.Failing {

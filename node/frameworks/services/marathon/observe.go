@@ -75,7 +75,7 @@ var crashStates = []string{"TASK_FAILED", "TASK_FINISHED", "TASK_KILLED", "TASK_
 
 func (a assessment) observe(machines []placement.Machine) problems.Service {
 	s := problems.Service{
-		ID: a.App.ID, Condition: a.condition, Why: a.why(machines, nil), Ready: a.Ready, Wanted: a.wanted(),
+		ID: a.App.ID, Condition: string(a.condition), Why: a.why(machines, nil), Ready: a.Ready, Wanted: a.wanted(),
 		Quarantined: a.Problem != "", NoNode: a.NoNode != "", Global: a.App.IsGlobal(), Changing: a.Changing,
 		MixesData: a.App.MixesNodeData(), ComposeName: a.App.ComposeName(),
 	}
@@ -83,7 +83,7 @@ func (a assessment) observe(machines []placement.Machine) problems.Service {
 		s.WaitingSince = a.Since
 	}
 	// A global service also deploys while some of its nodes make it degraded.
-	deploying := a.condition == conditionDeploying || s.Global && a.Changing && a.Old > 0
+	deploying := a.condition == ConditionDeploying || s.Global && a.Changing && a.Old > 0
 	if deploying && (a.Canary == nil || a.Canary.ShouldAdvance()) {
 		s.Progress = fmt.Sprint(a.App.Version, a.Fresh, a.Old)
 	}

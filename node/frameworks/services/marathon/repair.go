@@ -14,7 +14,7 @@ func (a assessment) repair(s *services.Scheduler) problems.Repair {
 		Unplaced: a.Waiting && !a.Delayed && !a.Failing,
 		Failed:   a.Ill > 0 || f != nil && f.Version >= config && slices.Contains(crashStates, f.State),
 	}
-	if a.condition == conditionRunning && !r.Failed {
+	if a.condition == ConditionRunning && !r.Failed {
 		return r
 	}
 	for n, v := range s.History(a.App.ID) {

@@ -24,9 +24,9 @@ type summary struct {
 	Instances int     `json:"instances"`
 	Changed   float64 `json:"changed"` // time of the last configuration change, in Unix seconds
 
-	Condition string `json:"condition"`       // see conditionOf
-	Image     string `json:"image,omitempty"` // empty for a pod, and for a service without an image
-	Version   int    `json:"version"`         // the number of the current version
+	Condition ServiceCondition `json:"condition"`       // see conditionOf
+	Image     string           `json:"image,omitempty"` // empty for a pod, and for a service without an image
+	Version   int              `json:"version"`         // the number of the current version
 }
 
 // summaries handles GET /muster/v1/browse/services. With by=condition, it counts and filters the services by their
@@ -59,7 +59,7 @@ func (a *API) summaries(w http.ResponseWriter, r *http.Request) error {
 			}
 			assessed, state := assess(now, one), standing(one)
 			if q.Get("by") == "condition" {
-				state = assessed.condition
+				state = string(assessed.condition)
 			}
 			l.States[state]++
 			if states.Matches(state) {
@@ -90,11 +90,14 @@ type Addresses struct {
 
 // overview handles GET /muster/v1/browse/service?id=ID. It omits the instances, because there may be thousands.
 func (a *API) overview(w http.ResponseWriter, r *http.Request) error {
+	const maxMissing = 100
 	var answer struct {
 		summary
 		App       App       `json:"app"`
 		MayChange bool      `json:"mayChange"` // the caller is authorized to change the service
 		Addresses Addresses `json:"addresses,omitzero"`
+
+		Missing []NodeAssessment `json:"missing,omitempty"` // the first nodes that should have an instance, and have none
 	}
 	machines := a.machines(r.Context())
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
@@ -104,6 +107,11 @@ func (a *API) overview(w http.ResponseWriter, r *http.Request) error {
 		}
 		answer.summary = summaryOf(s, assess(now, about), machines, a.holders(r))
 		answer.App = viewOf(st, embeds{failure: true})
+		for _, n := range (serviceFacts{Status: st, faults: s.NodeFaults(now, st.App.ID)}).nodes(tasksOf(st)) {
+			if n.Missing && len(answer.Missing) < maxMissing {
+				answer.Missing = append(answer.Missing, n)
+			}
+		}
 		answer.MayChange = a.authorizeUpdate(r, s, updateOf(st.App.ID, st.App)) == nil
 		return nil
 	}); err != nil {
@@ -201,12 +209,12 @@ func summaryOf(scheduler *services.Scheduler, s assessment, machines []placement
 
 // why explains a service's condition.
 func (a assessment) why(machines []placement.Machine, holders placement.Holders) string {
-	switch standing(a.Summary) {
-	case "quarantined":
+	switch {
+	case a.Problem != "":
 		return a.explain(a.Problem)
-	case "waits":
+	case a.Waiting:
 		return a.explain(whyWaiting(a.Summary, machines, holders))
-	case "is changed", "not all ready", "exited":
+	case a.Changing, a.App.Instances > 0 && (len(a.Exited) == a.App.Instances || a.Ready < a.App.Instances):
 		return a.explain(cmp.Or(a.NoNode, progress(a.Summary)))
 	}
 	return a.explain(a.NoNode)
@@ -242,36 +250,40 @@ func progress(s services.Summary) string {
 	return text
 }
 
-// whyWaiting explains why a service's instances are not launched. It names the nodes whose offers were declined most
-// recently.
+const delayedText = "the next start is delayed after failures"
+
+// whyWaiting explains why a service's instances are not launched.
 func whyWaiting(s services.Summary, machines []placement.Machine, holders placement.Holders) string {
-	const named = 5
-	if s.Pulling != "" && s.Since.IsZero() && !s.Delayed {
+	switch f := s.LastFailure; {
+	case s.Delayed && f != nil:
+		return delayedText + "; last failure on " + f.Host + ": " + f.Message
+	case s.Delayed:
+		return delayedText
+	case s.Pulling != "" && s.Since.IsZero():
 		return s.Pulling
 	}
-	if f := s.LastFailure; s.Delayed && f != nil {
-		return "the next start is delayed after failures; last failure on " + f.Host + ": " + f.Message
-	} else if s.Delayed {
-		return "the next start is delayed after failures"
-	}
+	_, text := whyUnplaced(s, machines, holders)
+	return text
+}
+
+// whyUnplaced explains why no offer is accepted. The text does not depend on the order of the offers, because commands
+// print it again whenever it changes.
+func whyUnplaced(s services.Summary, machines []placement.Machine, holders placement.Holders) (WaitReason, string) {
+	const named = 5
 	all := placement.Explain(s.App, slices.Collect(maps.Values(s.Refusals)), machines, time.Time{})
 	if len(all) == 0 {
-		return "no offers received yet: waiting for a node with free resources" + holders.Of(placement.Refusal{})
+		return WaitNoOffers, "no offers received yet: waiting for a node with free resources" + holders.Of(placement.Refusal{})
 	}
-	slices.SortFunc(all, func(a, b placement.Refusal) int {
-		return cmp.Or(b.Time.Compare(a.Time), strings.Compare(a.Host, b.Host))
-	})
+	slices.SortFunc(all, func(a, b placement.Refusal) int { return strings.Compare(a.Host, b.Host) })
 	var parts []string
 	for _, no := range all[:min(named, len(all))] {
 		parts = append(parts, no.Host+" ("+no.Text+holders.Of(no)+")")
 	}
-	text := "no suitable offer on "
-	if all[0].Never {
-		text = "no node can ever run it: "
-	}
-	text += strings.Join(parts, ", ")
 	if more := len(all) - named; more > 0 {
-		text += fmt.Sprintf(", and %d more", more)
+		parts = append(parts, fmt.Sprintf("and %d more", more))
 	}
-	return text
+	if slices.ContainsFunc(all, func(no placement.Refusal) bool { return !no.Never }) {
+		return WaitOffersDeclined, "no suitable offer on " + strings.Join(parts, ", ")
+	}
+	return WaitUnplaceable, "no node can ever run it: " + strings.Join(parts, ", ")
 }

@@ -83,7 +83,11 @@ func (a *API) appTasks(w http.ResponseWriter, r *http.Request, id, task string) 
 		return err
 	}
 	if r.Method == http.MethodGet && task == "" && wantsText(r) {
-		return taskTable(w, list)
+		var statuses []services.Status
+		for _, f := range list {
+			statuses = append(statuses, f.Status)
+		}
+		return taskTable(w, statuses)
 	}
 	host := r.URL.Query().Get("host")
 	anyHost := r.Method == http.MethodGet || host == "" || host == "*"
@@ -91,7 +95,7 @@ func (a *API) appTasks(w http.ResponseWriter, r *http.Request, id, task string) 
 	for _, st := range list {
 		// Include suspended instances, because users need their IDs to wipe their volumes.
 		st.Instances = append(st.Instances, st.Suspended...)
-		for _, t := range tasksOf(st) {
+		for _, t := range tasksOf(st.Status) {
 			if (task == "" || instanceID(t.ID) == task || t.ID == task) && (anyHost || host == t.Host) {
 				ids, out = append(ids, t.ID), append(out, t)
 			}

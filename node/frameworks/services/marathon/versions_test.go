@@ -85,21 +85,21 @@ func TestConditionOfService(t *testing.T) {
 	for name, c := range map[string]struct {
 		summary s
 		cutOff  int
-		want    string
+		want    ServiceCondition
 	}{
-		"ready":             {s{App: two, Ready: 2}, 0, conditionRunning},
-		"scaled to 0":       {s{App: &app.App{}}, 0, conditionStopped},
-		"starting":          {s{App: two, Changing: true, Waiting: true, Since: now}, 0, conditionDeploying},
-		"does not fit":      {s{App: two, Changing: true, Waiting: true, Since: now.Add(-time.Hour)}, 0, conditionDown},
-		"failed update":     {s{App: two, Ready: 2, Changing: true, LastFailure: current}, 0, conditionDegraded},
-		"earlier failure":   {s{App: two, Ready: 2, Changing: true, LastFailure: old}, 0, conditionDeploying},
-		"waits for others":  {s{App: two, Ready: 2, Fresh: 2, Changing: true}, 0, conditionRunning},
-		"canary crashed":    {canaryAfter("TASK_FAILED"), 0, conditionDegraded},
-		"node replaced":     {canaryAfter("TASK_GONE_BY_OPERATOR"), 0, conditionDeploying},
-		"crash loop":        {s{App: two, Ready: 2, Failing: true}, 0, conditionDegraded},
-		"node unresponsive": {s{App: two, Ready: 1}, 1, conditionDegraded},
-		"temporary node":    {s{App: two, Ready: 1, Vanished: 1}, 0, conditionRunning},
-		"all nodes":         {s{App: two}, 2, conditionDown},
+		"ready":             {s{App: two, Ready: 2}, 0, ConditionRunning},
+		"scaled to 0":       {s{App: &app.App{}}, 0, ConditionStopped},
+		"starting":          {s{App: two, Changing: true, Waiting: true, Since: now}, 0, ConditionDeploying},
+		"does not fit":      {s{App: two, Changing: true, Waiting: true, Since: now.Add(-time.Hour)}, 0, ConditionDown},
+		"failed update":     {s{App: two, Ready: 2, Changing: true, LastFailure: current}, 0, ConditionDegraded},
+		"earlier failure":   {s{App: two, Ready: 2, Changing: true, LastFailure: old}, 0, ConditionDeploying},
+		"waits for others":  {s{App: two, Ready: 2, Fresh: 2, Changing: true}, 0, ConditionRunning},
+		"canary crashed":    {canaryAfter("TASK_FAILED"), 0, ConditionDegraded},
+		"node replaced":     {canaryAfter("TASK_GONE_BY_OPERATOR"), 0, ConditionDeploying},
+		"crash loop":        {s{App: two, Ready: 2, Failing: true}, 0, ConditionDegraded},
+		"node unresponsive": {s{App: two, Ready: 1}, 1, ConditionDegraded},
+		"temporary node":    {s{App: two, Ready: 1, Vanished: 1}, 0, ConditionRunning},
+		"all nodes":         {s{App: two}, 2, ConditionDown},
 	} {
 		c.summary.Unresponsive = c.cutOff
 		if got := conditionOf(assessment{Summary: c.summary}, now); got != c.want {

@@ -35,6 +35,8 @@ type App struct {
 	PulledTags []string             `json:"pulledTags,omitempty"` // the next restart resolves them; not in Marathon
 	Residency  *Residency           `json:"residency,omitempty"`
 
+	Assessment *Assessment `json:"assessment,omitempty"` // with embed=assessment; not in Marathon
+
 	services.ModeStatus // not in Marathon
 }
 
@@ -121,7 +123,7 @@ type Failure struct {
 }
 
 // embeds selects the optional parts of an app's view.
-type embeds struct{ tasks, failure, readiness, stats bool }
+type embeds struct{ tasks, failure, readiness, stats, assessment bool }
 
 // embedsOf parses the request's embed parameters, which may have a prefix such as "apps.". It ignores unknown values.
 // Marathon: api/v2/InfoEmbedResolver.scala.
@@ -138,17 +140,11 @@ func embedsOf(r *http.Request) (e embeds) {
 			e.readiness = true
 		case "taskStats":
 			e.stats = true
+		case "assessment":
+			e.assessment = true
 		}
 	}
 	return e
-}
-
-func viewsOf(list []services.Status, e embeds) []App {
-	out := make([]App, 0, len(list))
-	for _, st := range list {
-		out = append(out, viewOf(st, e))
-	}
-	return out
 }
 
 // markUnavailable sets Task.Unresponsive and Task.Unready. Only muster's own clients, which list pods as apps, get

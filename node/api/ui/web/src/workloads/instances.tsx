@@ -2,12 +2,12 @@
 import { useMemo } from "preact/hooks";
 import { useRows } from "../api";
 import { number, ownerOf, secondsOf } from "../format";
-import { List, type Column } from "../list";
+import { List, Table, type Column } from "../list";
 import { Ago, NodeLink, State, stateLabel, tone } from "../parts";
 import { to } from "../route";
 import type { TaskRow } from "../types";
 import { service } from "./kinds";
-import type { Instance } from "./types";
+import type { Instance, MissingInstance } from "./types";
 
 /** stateOf reports the node's state if the node does not respond, because the task's state may then be outdated. */
 function stateOf(i: Instance): string {
@@ -66,6 +66,15 @@ export function Instances({ id, tasks }: { id: string; tasks: TaskRow[] | undefi
     />
   );
 }
+
+const missingColumns: Column<MissingInstance>[] = [
+  { title: "Node without an instance", cell: n => (n.agentId ? <NodeLink id={n.agentId} name={n.host} /> : n.host) },
+  { title: "Reason", cell: n => <span class="why">{n.reason}</span> },
+];
+
+export const MissingInstances = ({ rows }: { rows: MissingInstance[] }) => (
+  <Table caption="Nodes without an instance" columns={missingColumns} keyOf={n => n.agentId ?? n.host} rows={rows} />
+);
 
 const maxSquares = 200;
 

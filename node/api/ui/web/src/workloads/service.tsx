@@ -9,7 +9,7 @@ import { UsageCard } from "../usage";
 import { Addresses } from "./addresses";
 import { DefinitionTab, EditTab } from "./editor";
 import { Contention, UsageHistory } from "./history";
-import { Instances } from "./instances";
+import { Instances, MissingInstances } from "./instances";
 import { appURL, service } from "./kinds";
 import { Logs, useTasks } from "./logs";
 import { LastFailure, Status } from "./status";
@@ -135,6 +135,7 @@ function Summary({ view }: { view: ServiceView }) {
       <Contention id={a.id} />
       <Section title="Instances">
         <Instances id={a.id} tasks={tasks} />
+        {view.missing && <MissingInstances rows={view.missing} />}
       </Section>
       {reachable.length > 0 && (
         <UsageCard

@@ -15,7 +15,16 @@ export interface ServiceRow {
 export interface ServiceView extends ServiceRow {
   app: App;
   mayChange?: boolean;
+  missing?: MissingInstance[];
   addresses?: { name?: string; vip?: string; ports?: string[]; mesos: string };
+}
+
+/** A node that should have an instance, and has none. */
+export interface MissingInstance {
+  mark?: string;
+  host: string;
+  agentId?: string;
+  reason: string;
 }
 
 export interface Mount {
