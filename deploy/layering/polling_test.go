@@ -18,7 +18,6 @@ var ownTimers = map[string]string{
 	"lock/":                  "waits for a local file lock",
 	"doctor/disk.go":         "a timeout for the local disk",
 	"compose/memorylimit.go": "samples the heap",
-	"instances/logfollow.go": "paces the readers of log files",
 }
 
 var pausingCalls = []string{"time.After", "time.Sleep", "time.Tick", "time.NewTicker", "time.NewTimer", "backoff.Sleep"}

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 
@@ -23,8 +22,7 @@ func warnAboutVolumes(c *cobra.Command, nodes *client.Client, t resolve.Target, 
 	service.WarnAboutFilesOn(c, nodes, t.ID)
 	var response struct{ Volumes []marathon.VolumeSet }
 	err := nodes.GetJSON(c.Context(), "/v2/volumes", &response)
-	status, _ := errors.AsType[*client.StatusError](err)
-	if err != nil && (status == nil || status.Code != http.StatusNotFound) { // an earlier release has no such route
+	if err != nil && !cli.HasStatus(err, http.StatusNotFound) { // an earlier release has no such route
 		output.Notef(c, "warning: failed to check for services with volumes on this node: %v", cli.DescribeError(err, nodes))
 	}
 	for _, v := range response.Volumes {

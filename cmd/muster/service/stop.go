@@ -1,7 +1,6 @@
 package service
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -83,7 +82,7 @@ func deleteServices(c *cobra.Command, nodes *client.Client, ids []string) ([]dep
 	var d deployed
 	if len(ids) > 1 {
 		err := nodes.SendJSON(c.Context(), http.MethodDelete, "/v2/apps"+query+"&"+url.Values{"id": ids}.Encode(), nil, &d)
-		if status, ok := errors.AsType[*client.StatusError](err); !ok || status.Code != http.StatusMethodNotAllowed {
+		if !cli.HasStatus(err, http.StatusMethodNotAllowed) {
 			return []deployed{d}, err
 		}
 	}

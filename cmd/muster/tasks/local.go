@@ -58,11 +58,6 @@ func listLocalTasks(c *cobra.Command, nodes *client.Client, all bool) error {
 	})
 }
 
-func isUnavailable(err error) bool {
-	status, ok := errors.AsType[*client.StatusError](err)
-	return ok && status.Code == http.StatusServiceUnavailable
-}
-
 // find resolves a TASK argument. It searches the tasks of the connected node if there is no leader.
 func (f *finder) find(text string) (*mesos.Task, error) {
 	ctx := f.cmd.Context()

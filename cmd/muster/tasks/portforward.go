@@ -2,7 +2,6 @@ package tasks
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -126,7 +125,7 @@ func (f *portForwarder) acceptLoop(l net.Listener, port string) error {
 func (f *portForwarder) forward(conn *net.TCPConn, port string) error {
 	ctx, t := f.cmd.Context(), f.target.Load()
 	s, err := t.agent.OpenDuplex(ctx, t.path(port))
-	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusGone || cli.HasStatus(err, http.StatusServiceUnavailable) {
+	if cli.HasStatus(err, http.StatusGone, http.StatusServiceUnavailable) {
 		if t, err = f.selectTarget(); err == nil {
 			output.Notef(f.cmd, "muster: now forwarding to %s", t.task.GetTaskId().GetValue())
 			s, err = t.agent.OpenDuplex(ctx, t.path(port))
