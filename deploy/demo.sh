@@ -50,17 +50,17 @@ await() {
 		sleep 0.1
 	done
 }
-# These helpers parse the output of `muster node status` from the node at $asked.
+# These helpers parse the output of `muster node list` from the node at $asked.
 asked=127.0.0.1:5050
-role() { "$muster" node status --api "$asked" | awk -v r="$1" '$2 == r { print $1 }'; }
-address() { "$muster" node status --api "$asked" | awk -v n="$1" '$1 == n { for (i = 1; i <= NF; i++) if ($i ~ /:5050$/) print $i }'; }
-voters() { [ "$("$muster" node status --api "$asked" | awk '$2 == "leader" || $2 == "voter"' | wc -l)" = 3 ]; }
+role() { "$muster" node list --api "$asked" | awk -v r="$1" '$2 == r { print $1 }'; }
+address() { "$muster" node list -o wide --api "$asked" | awk -v n="$1" '$1 == n { for (i = 1; i <= NF; i++) if ($i ~ /:5050$/) print $i }'; }
+voters() { [ "$("$muster" node list --api "$asked" | awk '$2 == "leader" || $2 == "voter"' | wc -l)" = 3 ]; }
 running() { [ "$("$muster" task list --api "$asked" | awk '$2 == "RUNNING"' | wc -l)" = "$1" ]; }
 measured() {
 	"$muster" task usage --api "$asked" |
 		awk -F '  +' 'NR == 1 { while ($++c != "CPU TIME" && c < NF); next } $1 ~ /^count/ && $c + 0 >= 0.3' | grep -q .
 }
-offered() { "$muster" framework offers --api "$asked" | grep -q by-hand; }
+offered() { "$muster" framework list --offers --api "$asked" | grep -q by-hand; }
 
 say "Three nodes form a cluster and elect a leader"
 "$muster" dev --nodes 3 --dir "$dir" >"$dir/dev.out" 2>&1 &
@@ -68,7 +68,7 @@ dev=$!
 up() { grep -q '^node3' "$dir/dev.out"; }
 await 60 "the cluster" up
 await 30 "three voters" voters
-show "$muster" node status
+show "$muster" node list
 leader=$(role leader)
 peer=$(address "$(role voter | head -1)")
 
@@ -89,13 +89,13 @@ curl -sN -H 'Content-Type: application/json' -d '{"type":"SUBSCRIBE","subscribe"
 	"http://$peer/api/v1/scheduler" >"$dir/offers.out" &
 subscriber=$!
 await 30 "offers" offered
-show "$muster" framework offers --api "$peer"
+show "$muster" framework list --offers --api "$peer"
 kill "$subscriber"
 wait "$subscriber" 2>/dev/null || true
 subscriber=""
 
 say "Allocated resources, and the tasks' actual usage as measured in the kernel"
-show "$muster" node agents --api "$peer"
+show "$muster" node list --api "$peer"
 await 30 "measurements" measured
 show "$muster" task usage --api "$peer"
 
@@ -105,7 +105,7 @@ kill -9 "$(awk -v n="$leader" '$1 == n { print $4 }' "$dir/dev.out")"
 asked=$peer
 other() { l=$(role leader); [ -n "$l" ] && [ "$l" != "$leader" ]; }
 await 30 "a new leader" other
-show "$muster" node status --api "$peer"
+show "$muster" node list --api "$peer"
 
 say "Its daemon is restarted, as an init system would do. Its tasks kept running, and it recovers them"
 echo "$dim\$ muster daemon --config $dir/$leader/muster.yaml &$plain"
@@ -159,7 +159,7 @@ uses() {
 }
 await 60 "the job to run" running 2
 await 10 "the job to get half of the CPU" uses batch '> 0.5' || echo "It also yields to the machine's other processes."
-show "$muster" node oversubscription
+show "$muster" node list --oversubscription
 show "$muster" task usage
 
 say "The service gets busy, and the job yields"

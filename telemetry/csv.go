@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// CSVHeader is the header row that WriteCSV writes. `muster simulate oversubscription` reads this format.
+// CSVHeader is the header row that WriteCSV writes. `muster cluster simulate` reads this format.
 var CSVHeader = []string{"task", "node", "time", "cpu_used", "cpu_limit", "mem_used", "mem_limit"}
 
 // WriteCSV writes one row for each task and five-minute step, including the current step. Times are in seconds since

@@ -36,7 +36,7 @@ func TestCommandsForTasksShareTheirFlags(t *testing.T) {
 		}
 		checked++
 		require := func(want *pflag.Flag) {
-			if got := c.Flags().Lookup(want.Name); got == nil || got.Usage != want.Usage {
+			if got := c.Flags().Lookup(want.Name); got == nil || !strings.HasPrefix(got.Usage, want.Usage) {
 				t.Errorf("%s lacks the shared flag --%s", c.CommandPath(), want.Name)
 			}
 		}
@@ -48,11 +48,12 @@ func TestCommandsForTasksShareTheirFlags(t *testing.T) {
 				t.Errorf("%s accepts an empty --%s", c.CommandPath(), f.Name)
 			}
 		})
-		if c.Flags().Set("node", "a") != nil || resolve.Selectors(c).IsZero() {
+		isMerged := c.Annotations[formsAnnotation] != "" // only its forms can read the selectors
+		if c.Flags().Set("node", "a") != nil || resolve.Selectors(c).IsZero() && !isMerged {
 			t.Errorf("%s does not use resolve.AddSelectors", c.CommandPath())
 		}
 	}
-	if checked < 18 {
+	if checked < 17 {
 		t.Errorf("found only %d commands", checked)
 	}
 }

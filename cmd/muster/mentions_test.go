@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
 )
 
 // commandLine matches the subcommands of a command line, and its remaining arguments.
@@ -20,6 +22,7 @@ const commandLine = `muster((?: [a-z][a-z-]*)+)((?: [\w./:=,…%-]+)*)`
 var (
 	helpMention   = regexp.MustCompile("(?:[`\"]|  |[&|] |printed by )" + commandLine)
 	manualMention = regexp.MustCompile("(?:(?:^|[ (\\[*])`|^    |(?:[$&]|\\w#|sudo) |\\$\\()" + commandLine)
+	shortMention  = regexp.MustCompile("(?:^|[ (])`([a-z]+(?: [a-z]+){1,3})[ `]") // without the word muster
 	sourceMention = regexp.MustCompile("(?:[ (\"]`|#   )" + commandLine + "(?m:`|$)")
 )
 
@@ -32,7 +35,7 @@ func checkMention(c *cobra.Command, line string) (hidden bool, err error) {
 		if sub == nil {
 			break
 		}
-		c, hidden = sub, hidden || sub.Hidden
+		c, hidden = sub, hidden || !sub.IsAvailableCommand() && c.Name() != "completion"
 	}
 	if !c.Runnable() && len(words) > 0 {
 		if first := words[0][0]; 'a' <= first && first <= 'z' {
@@ -47,6 +50,8 @@ func checkMention(c *cobra.Command, line string) (hidden bool, err error) {
 		name, isFlag := strings.CutPrefix(strings.TrimRight(word, ".,:"), "--")
 		if name, _, _ = strings.Cut(name, "="); isFlag && name != "help" && c.Flag(name) == nil {
 			return hidden, fmt.Errorf("%s has no flag --%s", c.CommandPath(), name)
+		} else if isFlag && name != "help" && c.Flag(name).Annotations[cli.ReplacedBy] != nil {
+			hidden = true
 		}
 	}
 	return hidden, nil
@@ -67,9 +72,10 @@ func TestHelpNamesOnlyRecommendedCommands(t *testing.T) {
 	}
 }
 
-func TestManualAndMessagesNameOnlyExistingCommands(t *testing.T) {
+func TestManualAndMessagesNameOnlyCurrentCommands(t *testing.T) {
 	top, count := fullRoot(), 0
 	patterns := map[string]*regexp.Regexp{".md": manualMention, ".go": sourceMention, ".yaml": sourceMention}
+	patterns[".tsx"] = regexp.MustCompile("<code>" + commandLine)
 	err := filepath.WalkDir("../..", func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -83,13 +89,24 @@ func TestManualAndMessagesNameOnlyExistingCommands(t *testing.T) {
 		}
 		text, err := os.ReadFile(path)
 		for i, line := range strings.Split(string(text), "\n") {
+			if pattern == manualMention && !mayNameOlderSpellings(path) {
+				for _, m := range shortMention.FindAllStringSubmatch(line, -1) {
+					if c := findCommand(top, strings.Fields(m[1])); c != nil && c.Annotations[cli.ReplacedBy] != "" {
+						t.Errorf("%s:%d: %s is an older spelling", path, i+1, m[1])
+					}
+				}
+			}
 			if !strings.Contains(line, "muster ") {
 				continue
 			}
 			for _, m := range pattern.FindAllStringSubmatch(line, -1) {
 				count++
-				if _, err := checkMention(top, m[1]+m[2]); err != nil && !isNotACommand(m[1]+m[2]) {
+				switch hidden, err := checkMention(top, m[1]+m[2]); {
+				case isNotACommand(m[1] + m[2]):
+				case err != nil:
 					t.Errorf("%s:%d: %v", path, i+1, err)
+				case hidden && !mayNameOlderSpellings(path) && !isInternal(m[1]):
+					t.Errorf("%s:%d: muster%s is an older spelling", path, i+1, m[1]+m[2])
 				}
 			}
 		}
@@ -115,7 +132,7 @@ func TestScriptsRunOnlyRecommendedCommands(t *testing.T) {
 			}
 			for _, m := range call.FindAllStringSubmatch(string(text), -1) {
 				count++
-				if hidden, _ := checkMention(top, m[1]); hidden && m[1] != " manual" { // other errors are from prose
+				if hidden, _ := checkMention(top, m[1]); hidden && !isInternal(m[1]) { // other errors are from prose
 					t.Errorf("%s: muster%s is an older spelling", path, m[1])
 				}
 			}
@@ -124,6 +141,17 @@ func TestScriptsRunOnlyRecommendedCommands(t *testing.T) {
 	if count < 100 {
 		t.Errorf("found %d commands, want at least 100", count)
 	}
+}
+
+// mayNameOlderSpellings selects the list of older spellings, and the pages that also address an earlier release's CLI.
+func mayNameOlderSpellings(path string) bool {
+	return slices.Contains([]string{"cli.md", "upgrading.md", "upgrade-notes.md"}, filepath.Base(path))
+}
+
+// isInternal recognizes the commands that are hidden because only muster and its build run them.
+func isInternal(words string) bool {
+	return slices.ContainsFunc([]string{" manual", " ingress-proxy", " port-forwarder", " kubernetes run"},
+		func(command string) bool { return strings.HasPrefix(words, command) })
 }
 
 // isNotACommand recognizes quoted text that only looks like a command: the last line of the ingress's error pages, and

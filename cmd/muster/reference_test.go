@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"maps"
@@ -25,7 +26,7 @@ const referenceIntro = `# CLI
 This generated page lists every command and its flags. "muster COMMAND --help" adds details and examples.
 Most commands are a noun and a verb, such as "list", "show" or "rm". [Older spellings](#older-spellings) work too.
 Flags listed after "settings:" set the [settings](settings.md) of the same name, and "--config" names their file.
-Tables fit the terminal. A pipe gets all columns, unless "MUSTER_TABLE_WIDTH" sets a limit.
+Tables fit the terminal. "-o wide" and pipes get all columns; "MUSTER_TABLE_WIDTH" limits a pipe.
 
 Commands that call the cluster accept these flags:
 
@@ -54,9 +55,10 @@ func cliReference(root *cobra.Command) string {
 	cli.AddFlags(common)
 	output.AddFlag(common)
 	var index, sections strings.Builder
-	page := referenceWriter{common.Flags(), map[string]*cobra.Command{}, map[string]*cobra.Command{}}
+	page := referenceWriter{common.Flags(), map[string]*cobra.Command{}}
 	index.WriteString(strings.ReplaceAll(referenceIntro, `"`, "`"))
 	fmt.Fprintf(&index, "```text\n%s```\n\n", flagUsages(common.Flags()))
+	fmt.Fprintf(&index, "Some also have these:\n\n```text\n%s```\n\n", flagUsages(changeFlags()))
 	fmt.Fprintf(&index, "The selectors are:\n\n```text\n%s```\n\n", flagUsages(selectorFlags()))
 	for _, group := range slices.Concat(root.Groups(), []*cobra.Group{{Title: "Other:"}}) {
 		var links []string
@@ -68,25 +70,43 @@ func cliReference(root *cobra.Command) string {
 		}
 		fmt.Fprintf(&index, "- **%s**\n  %s\n", group.Title, strings.Join(links, ",\n  "))
 	}
-	return index.String() + sections.String() + olderSpellingsSection()
+	return index.String() + sections.String() + olderSpellingsSection(root)
 }
 
-// olderSpellingsSection groups the older spellings that only omit a noun, and lists the others in a table.
-func olderSpellingsSection() string {
-	var list, table strings.Builder
-	byNoun := map[string][]string{}
-	for _, s := range spellings {
-		if noun, ok := strings.CutSuffix(s.recommended, " "+s.older); ok {
-			byNoun[noun] = append(byNoun[noun], s.older)
-		} else {
-			fmt.Fprintf(&table, "| `%s` | `%s` |\n", s.older, s.recommended)
-		}
+// olderSpellingsSection lists the commands and flags that the help does not show.
+func olderSpellingsSection(root *cobra.Command) string {
+	var text strings.Builder
+	text.WriteString("\n## Older spellings\n\nThese subcommands also work without their noun:\n\n")
+	for _, n := range nouns {
+		fmt.Fprintf(&text, "- `%s`: `%s`\n", n.noun, strings.ReplaceAll(n.commands, " ", "`, `"))
 	}
-	for _, noun := range slices.Sorted(maps.Keys(byNoun)) {
-		fmt.Fprintf(&list, "- `%s`: `%s`\n", noun, strings.Join(byNoun[noun], "`, `"))
+	text.WriteString("\nThese were replaced too. An arrow leads to the flag to add, and an ellipsis is the current command.\n\n")
+	text.WriteString("|current|older|\n|---|---|\n")
+	row := func(current string, older ...string) {
+		fmt.Fprintf(&text, "|`%s`|`%s`|\n", current, strings.Join(older, "`, `"))
 	}
-	return "\n## Older spellings\n\nThese subcommands also work without their noun:\n\n" + list.String() +
-		"\nThese spellings are equivalent too:\n\n| older | recommended |\n|---|---|\n" + table.String()
+	for _, s := range renames {
+		row(s.current, s.older)
+	}
+	row("node list", nodeTables...)
+	for _, kind := range slices.Sorted(maps.Keys(rolloutParents)) {
+		row("rollout VERB "+kind, rolloutParents[kind]+" VERB")
+	}
+	for _, m := range merges {
+		row(m.command, strings.Split(strings.NewReplacer("~ ", "…", " --", "`→`--").Replace(m.forms), ", ")...)
+	}
+	flags := map[string]string{}
+	for _, c := range visibleCommands(root) {
+		c.Flags().VisitAll(func(f *pflag.Flag) {
+			if current := f.Annotations[cli.ReplacedBy]; current != nil {
+				flags[f.Name] = current[0]
+			}
+		})
+	}
+	for _, name := range slices.Sorted(maps.Keys(flags)) {
+		row("--"+flags[name], "--"+name)
+	}
+	return text.String()
 }
 
 func selectorFlags() *pflag.FlagSet {
@@ -101,34 +121,22 @@ func containsFlag(set *pflag.FlagSet, f *pflag.Flag) bool {
 	return same != nil && same.Usage == f.Usage
 }
 
-// referenceWriter describes each flag and subcommand once, and refers to that description wherever it is repeated.
+// referenceWriter describes each flag once, and refers to that description wherever it is repeated.
 type referenceWriter struct {
 	common       *pflag.FlagSet            // flags that the introduction describes
 	flagSections map[string]*cobra.Command // the top-level command whose section describes a flag
-	firstParents map[string]*cobra.Command // the first command that has a subcommand, such as "pause"
 }
 
 // section describes a top-level command and its subcommands.
 func (w referenceWriter) section(top *cobra.Command) string {
 	var entries []string
-	repeatedAt := map[[2]*cobra.Command]int{} // index in entries, by parent and first parent
 	for _, c := range visibleCommands(top) {
 		if !c.Runnable() && !c.HasAvailablePersistentFlags() {
 			continue
 		}
-		key := c.Use + c.Short + c.LocalFlags().FlagUsages()
-		first, repeated := w.firstParents[key]
-		parents := [2]*cobra.Command{c.Parent(), first}
-		if i, ok := repeatedAt[parents]; ok {
-			entries[i] = strings.Replace(entries[i], "\n", "|"+c.Name()+"\n", 1)
-		} else if repeated {
-			repeatedAt[parents] = len(entries)
-			entries = append(entries, fmt.Sprintf("%s\n  As for %s.\n", c.CommandPath(), first.CommandPath()))
-		} else {
-			w.firstParents[key] = c.Parent()
-			usage := strings.TrimSuffix(c.UseLine(), " [flags]")
-			entries = append(entries, fmt.Sprintf("%s\n  %s.\n%s", usage, c.Short, w.flags(top, c)))
-		}
+		usage := fmt.Sprintf("%s\n  %s.\n", strings.TrimSuffix(c.UseLine(), " [flags]"), c.Short)
+		usage = strings.ReplaceAll("\n"+cmp.Or(c.Annotations[formsAnnotation], usage), "\nmuster ", "\n")[1:]
+		entries = append(entries, usage+w.flags(top, c))
 	}
 	return fmt.Sprintf("\n## %s\n\n```text\n%s```\n", top.CommandPath(), strings.Join(entries, "\n"))
 }
@@ -148,8 +156,11 @@ func (w referenceWriter) flags(top, c *cobra.Command) string {
 		key := f.Name + f.Shorthand + f.Usage + f.DefValue
 		var label string
 		switch section := w.flagSections[key]; {
-		case f.Hidden, containsFlag(w.common, f), hasSelectors && containsFlag(selectors, f):
+		case f.Hidden, containsFlag(w.common, f), hasSelectors && containsFlag(selectors, f),
+			slices.Contains(strings.Fields(c.Annotations[formsAnnotation]), "--"+f.Name):
 			return
+		case containsFlag(changeFlags(), f):
+			label = "also"
 		case containsFlag(daemon.Flags(), f):
 			label = "settings"
 		case section == nil:
@@ -171,6 +182,14 @@ func (w referenceWriter) flags(top, c *cobra.Command) string {
 		text += "      " + label + ": " + strings.Join(named[label], ", ") + "\n"
 	}
 	return text
+}
+
+// changeFlags returns the flags that confirm and preview a change. The default of --wait depends on the command.
+func changeFlags() *pflag.FlagSet {
+	c := &cobra.Command{}
+	cli.AddYesFlag(c)
+	cli.AddDryRunFlag(c)
+	return c.Flags()
 }
 
 func flagUsages(flags *pflag.FlagSet) string { return flags.FlagUsagesWrapped(118) }

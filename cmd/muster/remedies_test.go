@@ -46,6 +46,9 @@ func parseCommand(top *cobra.Command, line string) error {
 	if !c.Runnable() {
 		return fmt.Errorf("%s needs a subcommand", c.CommandPath())
 	}
+	if c.Annotations[formsAnnotation] != "" { // its selectors and forms keep the values of an earlier line
+		c, _, _ = rootFor(words).Find(words)
+	}
 	c.Flags().VisitAll(func(f *pflag.Flag) { f.Changed = false })
 	c.Flags().Init(c.Name(), pflag.ContinueOnError) // forgets the position of "--" in an earlier line
 	if err := c.ParseFlags(args); err != nil {
@@ -58,7 +61,7 @@ func TestParseCommandRejectsWhatWouldFail(t *testing.T) {
 	top := fullRoot()
 	for _, line := range []string{
 		"framework explain", "node rm a b", "node rm a;b", "node rm 'a", "node rm a --typo", "node typo", "typo",
-		"service move a --index x", "service move a --confirm --cancel", "volume restore a --group",
+		"service move a --index x", "service move a --commit --cancel", "volume restore a --group",
 	} {
 		if parseCommand(top, line) == nil {
 			t.Errorf("%q is accepted", line)
@@ -114,6 +117,8 @@ func TestSuggestedCommandsParse(t *testing.T) {
 	top, count := fullRoot(), 0
 	examples := strings.NewReplacer( // for the parts that are not single words of text
 		" PORT`", " 80`", " </dev/null &", "", "--stderr1", "--stderr --item 1", "recover 1 1", "recover 1 --index 1",
+		"rollout status 1", "rollout status upgrade", "rollout skip 1", "rollout skip upgrade",
+		"rollout cancel 1", "rollout cancel upgrade", "rollout rollback 1", "rollout rollback upgrade",
 		"run `muster volume destroy`", "run `muster volume destroy NODE ID`", // the last release's tests match this text
 	)
 	for _, dir := range []string{"cmd", "consensus", "isolate", "node", "offers", "p2p"} {

@@ -18,6 +18,8 @@ import (
 	"muster/cmd/muster/job"
 	"muster/cmd/muster/kubernetes"
 	"muster/cmd/muster/network"
+	"muster/cmd/muster/profiles"
+	"muster/cmd/muster/proxy"
 	"muster/cmd/muster/remote"
 	"muster/cmd/muster/resources"
 	"muster/cmd/muster/rollouts"
@@ -37,7 +39,9 @@ func rootFor(args []string) *cobra.Command {
 		"version": func() []*cobra.Command { return []*cobra.Command{versionCommand()} },
 	}
 	if len(args) == 0 || groups[args[0]] == nil {
-		return root()
+		c := root()
+		preferForms(c, args)
+		return c
 	}
 	c := emptyRoot()
 	c.AddCommand(slices.DeleteFunc(groups[args[0]](), func(sub *cobra.Command) bool { return sub.Name() != args[0] })...)
@@ -55,7 +59,8 @@ HTTP API of any node.
 Try it on this machine:   muster dev --nodes 3
 Create a cluster:         muster init --admin NAME --start
 Add a node:               muster join --start TOKEN
-Run a command:            muster run -- echo hello`,
+Run a command:            muster run -- echo hello
+See what is wrong:        muster status`,
 		Version:       version(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
@@ -74,24 +79,41 @@ Run a command:            muster run -- echo hello`,
 // root returns the root command with all subcommands, grouped by purpose.
 func root() *cobra.Command {
 	c := emptyRoot()
-	c.AddCommand(versionCommand(), manualCommand())
-	for _, commands := range [][]*cobra.Command{nodeCommands(), cluster.Commands(), resources.Commands(), tasks.Commands(), service.Commands(), job.Commands(), image.Commands(), secret.Commands(), {network.Command(), top.Command()}} {
-		c.AddCommand(commands...)
+	c.AddCommand(slices.Concat(
+		nodeCommands(), cluster.Commands(), resources.Commands(), tasks.Commands(), service.Commands(), job.Commands(),
+		image.Commands(), secret.Commands(), user.Commands(), desired.Commands(), compose.Commands(),
+	)...)
+	c.AddCommand(versionCommand(), manualCommand(), network.Command(), top.Command(), upgrade.Command(),
+		kubernetes.Command(), rollouts.Command(upgrade.Subject(), profiles.Subject()))
+	addNoun := func(name, short string, commands ...*cobra.Command) {
+		noun := &cobra.Command{Use: name, Short: short}
+		noun.AddCommand(commands...)
+		c.AddCommand(noun)
 	}
-	c.AddCommand(user.Commands()...)
-	c.AddCommand(desired.Commands()...)
+	addNoun("cluster", "Inspect, monitor, back up and recover the cluster",
+		cluster.WebhookCommand(), cluster.SilenceCommand(), service.SavingsCommand())
+	addNoun("framework", "Connect, inspect and remove Mesos frameworks", proxy.Command())
+	addNoun("role", "Share resources with quotas, weights and reservations")
+	addNoun("task", "List and stop tasks, read their logs and run commands in them", tasks.FailuresCommand())
 	example.AddFlags(findCommand(c, []string{"export"}), findCommand(c, []string{"apply"}))
-	c.AddCommand(upgrade.Command())
-	c.AddCommand(compose.Commands()...)
-	c.AddCommand(kubernetes.Command())
-	findCommand(c, []string{"node"}).AddCommand(remote.Commands()...)
-	findCommand(c, []string{"node"}).AddCommand(rollouts.Commands()...)
+	findCommand(c, []string{"node"}).AddCommand(append(remote.Commands(), rollouts.RestartCommands()...)...)
 	findCommand(c, []string{"service"}).AddCommand(instances.Commands()...)
 	complete.Add(c)
 	arrangeCommands(c)
-	findCommand(c, []string{"cluster"}).AddCommand(cluster.WebhookCommand(), cluster.SilenceCommand(), service.SavingsCommand())
-	findCommand(c, []string{"task"}).AddCommand(tasks.FailuresCommand())
+	addCompletionCommand(c)
 	return c
+}
+
+// addCompletionCommand adds cobra's command, and presents its subcommands as the argument that they are.
+func addCompletionCommand(root *cobra.Command) {
+	root.InitDefaultCompletionCmd()
+	c := findCommand(root, []string{"completion"})
+	c.Use, c.Short = "completion bash|fish|powershell|zsh", "Print the completion script for a shell"
+	c.Long = "Prints the completion script for a shell. Add --help after the shell's name to see how to install it."
+	c.RunE = func(c *cobra.Command, _ []string) error { return c.Help() }
+	for _, shell := range c.Commands() {
+		shell.Hidden = true
+	}
 }
 
 // checkSubcommand returns an error for an unknown subcommand of a command group. Without it, cobra prints the help and

@@ -45,7 +45,10 @@ func TestCommandsPrintJSON(t *testing.T) {
 	for _, command := range []string{"logs", "exec", "attach", "usage export"} {
 		raw["muster task "+command] = true
 	}
-	for _, command := range []string{"node bundle", "node logs", "node shell", "port-forward", "task port-forward"} {
+	for _, command := range []string{
+		"completion", "completion bash", "completion fish", "completion powershell", "completion zsh",
+		"node bundle", "node logs", "node shell", "port-forward", "task port-forward",
+	} {
 		raw["muster "+command] = true
 	}
 	for _, component := range []string{"node", "cni", "etcd", "api", "controller-manager", "scheduler"} {

@@ -6,92 +6,50 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/proxy"
+	"muster/cmd/muster/cli"
 )
 
 // helpGroups lists the top-level commands that `muster --help` shows. Prefer a new subcommand to a new entry.
 var helpGroups = []struct{ title, commands string }{
 	{"Run workloads:", "compose framework job kubernetes run service task"},
 	{"Store data:", "config image secret volume"},
-	{"Operate a cluster:", "cluster doctor network node role status"},
-	{"Keep definitions in Git:", "apply diff export"},
+	{"Operate a cluster:", "cluster doctor network node role rollout status"},
+	{"Keep definitions in Git:", "apply export"},
 	{"Manage access:", "context group login user"},
 	{"Set up nodes:", "daemon dev init join token upgrade"},
 }
 
-// spellings maps the path under which a package defines a command to its recommended path. Both run the same code,
-// but help and completion show only the recommended one. Subcommands follow their parent, unless they have an entry.
-var spellings = []struct{ older, recommended string }{
-	{"agents", "node agents"},
-	{"attach", "task attach"},
-	{"audit", "cluster audit"},
-	{"ca", "cluster ca"},
-	{"deactivate", "node deactivate"},
-	{"drain", "node drain"},
-	{"events", "cluster events"},
-	{"exec", "task exec"},
-	{"explain", "framework explain"},
-	{"frameworks", "framework list"},
-	{"frameworks show", "framework show"},
-	{"frameworks teardown", "framework rm"},
-	{"gone", "node gone"},
-	{"images", "image cached"},
-	{"images prune", "image prune"},
-	{"job remove", "job rm"},
-	{"kubernetes delete", "kubernetes rm"},
-	{"kubernetes status", "kubernetes show"},
-	{"leave", "node leave"},
-	{"logs", "task logs"},
-	{"maintenance", "node maintenance"},
-	{"migrate", "node migrate"},
-	{"node remove", "node rm"},
-	{"nodes", "node status"},
-	{"offers", "framework offers"},
-	{"oversubscription", "node oversubscription"},
-	{"port-forward", "task port-forward"},
-	{"purge", "node purge"},
-	{"quorum", "cluster quorum"},
-	{"quota", "role quota"},
-	{"quota remove", "role quota rm"},
-	{"reactivate", "node reactivate"},
-	{"recover", "cluster recover"},
-	{"recovery", "cluster recovery"},
-	{"replay", "cluster replay"},
-	{"reserve", "role reserve"},
-	{"resources", "node resources"},
-	{"roles", "role list"},
-	{"secure", "cluster secure"},
-	{"service stop", "service rm"},
-	{"simulate", "cluster simulate"},
-	{"snapshot", "cluster snapshot"},
-	{"stop", "task stop"},
-	{"tasks", "task list"},
-	{"token revoke", "token rm"},
-	{"top", "cluster top"},
-	{"unreserve", "role unreserve"},
-	{"usage", "task usage"},
-	{"user token revoke", "user token rm"},
-	{"volume csi delete", "volume csi rm"},
-	{"weight", "role weight"},
-	{"whoami", "user whoami"},
-}
-
-// arrangeCommands adds the recommended spellings to root, hides the older ones, and groups the top-level commands.
+// arrangeCommands applies the tables of older spellings to root, and groups the top-level commands.
 func arrangeCommands(root *cobra.Command) {
-	root.AddCommand(
-		&cobra.Command{Use: "cluster", Short: "Inspect, back up and recover the cluster"},
-		&cobra.Command{Use: "framework", Short: "Connect, inspect and remove Mesos frameworks"},
-		&cobra.Command{Use: "role", Short: "Share resources with quotas, weights and reservations"},
-		&cobra.Command{Use: "task", Short: "List and stop tasks, read their logs and run commands in them"},
-	)
-	findCommand(root, []string{"framework"}).AddCommand(proxy.Command())
-	for _, s := range spellings {
-		findCommand(root, strings.Fields(s.older)).Hidden = true
-	}
-	for _, s := range spellings {
-		older, path := findCommand(root, strings.Fields(s.older)), strings.Fields(s.recommended)
+	find := func(path string) *cobra.Command { return findCommand(root, strings.Fields(path)) }
+	for _, s := range renamedCommands() {
+		older, path := find(s.older), strings.Fields(s.current)
 		last := len(path) - 1
 		findCommand(root, path[:last]).AddCommand(copyCommand(older, path[last]))
+		markReplaced(older, s.current)
+	}
+	for kind, parent := range rolloutParents {
+		for _, verb := range find("rollout").Commands() {
+			if verb.Name() != "rollback" || kind == "upgrade" || kind == "settings" {
+				find(parent).AddCommand(withFirstArgument(verb, kind))
+			}
+		}
+	}
+	for _, path := range nodeTables {
+		markReplaced(find(path), "node list")
+	}
+	for _, m := range merges {
+		var forms []form
+		for entry := range strings.SplitSeq(strings.ReplaceAll(m.forms, "~", m.command), ", ") {
+			path, selector, _ := strings.Cut(entry, " --")
+			if older := find(path); older != nil { // some exist only on Linux
+				forms = append(forms, form{older, selector})
+				markReplaced(older, m.command+entry[len(path):])
+			}
+		}
+		if forms != nil {
+			mergeForms(find(m.command), m.summary, forms)
+		}
 	}
 	for _, group := range helpGroups {
 		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})
@@ -101,6 +59,25 @@ func arrangeCommands(root *cobra.Command) {
 			}
 		}
 	}
+}
+
+func markReplaced(c *cobra.Command, current string) {
+	c.Hidden, c.Annotations = true, map[string]string{cli.ReplacedBy: current}
+}
+
+// withFirstArgument returns an older spelling of c that implies its first argument.
+func withFirstArgument(c *cobra.Command, first string) *cobra.Command {
+	current, older := *c, copyCommand(c, c.Name())
+	older.Use = strings.Join(slices.Delete(strings.Fields(c.Use), 1, 2), " ")
+	older.Aliases = c.Aliases
+	all := func(args []string) []string { return append([]string{first}, args...) }
+	older.Args = func(c *cobra.Command, args []string) error { return current.Args(c, all(args)) }
+	older.RunE = func(c *cobra.Command, args []string) error { return current.RunE(c, all(args)) }
+	older.ValidArgsFunction = func(c *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
+		return current.ValidArgsFunction(c, all(args), begun)
+	}
+	markReplaced(older, c.Parent().Name()+" "+c.Name()+" "+first)
+	return older
 }
 
 // findCommand returns the command at a path of names or aliases below c, or nil.

@@ -26,7 +26,7 @@ func versionCommand() *cobra.Command {
 		Use: "version", Short: "Print the version and commit of this binary", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			fields := map[string]string{"version": version(), "release": release(), "commit": commit}
-			return output.Show(c, fields, func(out *output.Printer) { out.Line("muster %s", version()) })
+			return output.Result(c, fields, "muster %s", version())
 		},
 	}
 	output.AddFlag(c)

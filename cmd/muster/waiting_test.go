@@ -9,17 +9,15 @@ import (
 
 // notInWaitingTable says why the end-to-end test of waiting commands omits a command, or all commands below it.
 var notInWaitingTable = map[string]string{
-	"compose run":       "its session ends with its connection, and the node then kills the command",
-	"kubernetes":        "it needs a Kubernetes cluster",
-	"node logs":         "it is one stream from one node",
-	"node reboot":       "it restarts voters, which waits for the killed one",
-	"node restart":      "as for node reboot",
-	"node settings":     "as for node reboot",
-	"upgrade":           "as for node reboot",
-	"service resize":    "it needs a usage history, and then waits as service scale does",
-	"service rebalance": "it needs a fourth node, which is neither killed nor drained",
-	"service resume":    "it needs waves over several nodes, and waits as service promote does",
-	"volume":            "it needs a backup or a lost volume, and waits as service move or service run does",
+	"compose run":   "its session ends with its connection, and the node then kills the command",
+	"kubernetes":    "it needs a Kubernetes cluster",
+	"node logs":     "it is one stream from one node",
+	"node reboot":   "it restarts voters, which waits for the killed one",
+	"node restart":  "as for node reboot",
+	"node settings": "as for node reboot",
+	"upgrade":       "as for node reboot",
+	"rollout":       "as for node reboot; the table has the promotion of a service",
+	"volume":        "it needs a backup or a lost volume, and waits as service move or service run does",
 }
 
 func TestEveryWaitingCommandIsTestedWithAKilledNode(t *testing.T) {

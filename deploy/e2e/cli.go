@@ -22,7 +22,7 @@ func TryCLI(args ...string) ([]byte, error) {
 	return testbed.Run(context.Background(), Binary, args...)
 }
 
-// UnlessKilled returns the error of a `muster exec` whose command ends the task that it runs in. As in Docker, the
+// UnlessKilled returns the error of a `muster task exec` whose command ends the task that it runs in. As in Docker, the
 // command is killed with the task unless it exits first, so SIGKILL is not an error.
 func UnlessKilled(err error) error {
 	if exit := new(exec.ExitError); errors.As(err, &exit) && exit.ExitCode() == 128+int(syscall.SIGKILL) {
@@ -79,7 +79,7 @@ func (d *Node) AwaitText(want string, args ...string) {
 	})
 }
 
-// Exec runs `muster exec` and returns its output and exit code.
+// Exec runs `muster task exec` and returns its output and exit code.
 func (d *Node) Exec(stdin string, args ...string) (stdout, stderr string, code int) {
 	d.T.Helper()
 	c := exec.Command(Binary, append([]string{"exec", "--api", d.API()}, args...)...)

@@ -109,7 +109,7 @@ type QuorumReport struct {
 	Events []struct{ By, What, Reason string }
 }
 
-// Quorum returns the output of `muster quorum`.
+// Quorum returns the output of `muster cluster quorum`.
 func (d *Node) Quorum() (q QuorumReport) {
 	d.T.Helper()
 	ParseJSON(d.T, d.CLI("quorum", "-o", "json", "--api", d.API()), &q)

@@ -43,7 +43,7 @@ func (l *Site) PowerOn() {
 	NoError(l.T, l.Boot(l.Node.Dir))
 }
 
-// ShutDown powers off a machine on which `muster purge` has run. It fails the test if one of muster's network processes
+// ShutDown powers off a machine on which `muster node purge` has run. It fails the test if one of muster's network processes
 // is still running.
 func (l *Site) ShutDown() {
 	if l.T.Failed() {

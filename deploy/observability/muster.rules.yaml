@@ -94,7 +94,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is not responding"
-          description: "The daemon is down or Prometheus cannot reach it. Run `muster node status` on another node to see when it was last seen."
+          description: "The daemon is down or Prometheus cannot reach it. Run `muster node list` on another node to see when it was last seen."
 
       - alert: MusterNoLeader
         expr: sum by (job) (muster_master_elected) == 0
@@ -132,7 +132,7 @@ groups:
         labels: {severity: info}
         annotations:
           summary: "agents waiting to re-register in {{ $labels.job }}: {{ $value }}"
-          description: "The agents have not re-registered with the new leader and will be marked unreachable after 75 seconds. Run `muster node agents` to list them."
+          description: "The agents have not re-registered with the new leader and will be marked unreachable after 75 seconds. Run `muster node list` to list them."
 
       - alert: MusterDiskUnusable
         expr: muster_slave_disk_unusable > 0

@@ -66,7 +66,7 @@ start_services() {
 		'publish: [{port: 8080, targetPort: 8000}]'
 	define db 8001 "$bridged" 'container: {portMappings: [{containerPort: 8001}]}'
 	define cache 31002 'portDefinitions: [{port: 31002}]' 'requirePorts: true'
-	muster service run --detach /tmp/{web,db,cache}.yaml
+	muster service run --wait=false /tmp/{web,db,cache}.yaml
 	await 300 "the services" all_paths
 	tasks >/tmp/tasks
 	[ "$(grep -c ' 50331648 4096 ' /tmp/tasks)" = 3 ] || fail "the tasks lack their limits: $(</tmp/tasks)"

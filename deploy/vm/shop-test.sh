@@ -117,7 +117,7 @@ install() {
 	for service in db web; do
 		printf 'cpus: 0.5\nmem: 64\nnetworks: [{mode: container, name: muster}]\n' >>/tmp/$service.yaml
 	done
-	on cloud muster service run --detach /tmp/db.yaml /tmp/web.yaml || fail "failed to create the services"
+	on cloud muster service run --wait=false /tmp/db.yaml /tmp/web.yaml || fail "failed to create the services"
 	for service in db web; do
 		await "$service" running $service
 		api /v2/apps/shop/$service/tasks | grep -o "shop_$service[^\"]*_app\.[0-9]*" | head -n 1 >/disk/$service.task

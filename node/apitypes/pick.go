@@ -117,7 +117,7 @@ func (e *NameError) List() string {
 	var out strings.Builder
 	for i, c := range e.Choices {
 		if i == MaxChoices {
-			fmt.Fprintf(&out, "\n  and %d more: `muster node status` lists them", len(e.Choices)-i)
+			fmt.Fprintf(&out, "\n  and %d more: `muster node list` lists them", len(e.Choices)-i)
 			break
 		}
 		fmt.Fprintf(&out, "\n  %s", c)

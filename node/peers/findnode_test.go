@@ -41,7 +41,7 @@ func TestPickMatchesNamesAndIDs(t *testing.T) {
 		}
 	}
 	many := make([]NodeIdentifiers, apitypes.MaxChoices+5)
-	if _, err := apitypes.ResolveNode(many, self, "nobody"); !strings.HasSuffix(err.Error(), "and 5 more: `muster node status` lists them") {
+	if _, err := apitypes.ResolveNode(many, self, "nobody"); !strings.HasSuffix(err.Error(), "and 5 more: `muster node list` lists them") {
 		t.Error(err)
 	}
 }

@@ -62,21 +62,21 @@ func (f *findings) checkMoves(s *Snapshot) {
 		case m.Warning != "":
 			p := f.addf(MoveFailed, m.Service, "instance %d: %s", m.Index, m.Warning)
 			p.part, p.Remedy = index, fmt.Sprintf("repair the disk, boot %s with its network connected, and then run %s",
-				m.FromHost, m.finishCommand("--confirm"))
+				m.FromHost, m.finishCommand("--commit"))
 		case m.Retained != "" && m.Kind == "recovery":
 			p := f.addf(MoveUnconfirmed, m.Service, "the previous volumes of instance %d on %s have the writes that its "+
 				"copy lacked", m.Index, m.FromHost)
 			p.part, p.Remedy = index, Remedyf("if you need them, save them on that machine with "+
-				"`muster volume export VOLUME FILE` (see `muster volume show %s`); then run ", m.Service)+m.finishCommand("--confirm")
+				"`muster volume backup --offline VOLUME FILE` (see `muster volume show %s`); then run ", m.Service)+m.finishCommand("--commit")
 		case m.Retained != "" && (m.Phase == "switched" || m.Phase == "failed"):
 			p := f.addf(MoveUnconfirmed, m.Service, "the previous volumes of instance %d still take space on %s",
 				m.Index, m.FromHost)
-			p.part, p.Remedy = index, "if the service works, run "+m.finishCommand("--confirm")
+			p.part, p.Remedy = index, "if the service works, run "+m.finishCommand("--commit")
 		case m.Error != "":
 			p := f.addf(MoveFailed, m.Service, "the %s of instance %d (%s): %s", m.Kind, m.Index, m.Phase, m.Error)
 			p.part, p.Remedy = index, "fix the cause, or give up with "+m.finishCommand("--cancel")
 			if m.Phase == "switched" { // it can no longer be canceled
-				p.Remedy = "if the service works, run " + m.finishCommand("--confirm")
+				p.Remedy = "if the service works, run " + m.finishCommand("--commit")
 			}
 		}
 	}

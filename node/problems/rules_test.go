@@ -87,7 +87,7 @@ var ruleTests = [][2]string{
 		"node_outdated:b node_version_differs:a"},
 	{`NODES, 'reports': {'a': {'disk_failure': 'x'}, 'b': {'low_disk_space': 97}}`, "disk_failed:a disk_nearly_full:b"},
 	{`'returnedNodes': [{'name': 'a'}]`, "replacement_rejected:a"},
-	{`'rolloutFailures': [{'node': 'a', 'cause': 'x', 'command': 'muster node restart'}]`, "node_rollout_failed:a"},
+	{`'rolloutFailures': [{'node': 'a', 'cause': 'x', 'kind': 'restart'}]`, "node_rollout_failed:a"},
 	{`'upgrade': {'unfinished': '0.6.0', 'missingDefaults': 1}`, "defaults_outdated:c upgrade_not_finished:c"},
 	{`'upgrade': {'blocked': 'x', 'failed': [{'name': 'a'}]}`, "upgrade_blocked:c upgrade_failed:a"},
 	{`'nodes': [{'peer': 'a', 'role': 'leader'}]`, "single_voter:c"},

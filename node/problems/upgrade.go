@@ -16,17 +16,17 @@ type Upgrade struct {
 	MissingDefaults int    // how many defaults have changed since
 }
 
-// RolloutFailure is a node at which a rollout has failed. Command controls that rollout.
-type RolloutFailure struct{ Node, Peer, Command, Cause string }
+// RolloutFailure is a node at which a rollout has failed. Kind is that of the rollout.
+type RolloutFailure struct{ Node, Peer, Kind, Cause string }
 
 func (f *findings) checkUpgrade(s *Snapshot) {
 	for _, r := range s.RolloutFailures {
 		p := f.add(NodeRolloutFailed, r.Node, r.Cause)
-		p.Subject.ID, p.Remedy = r.Peer, strings.ReplaceAll(p.Remedy, "muster node reboot", r.Command)
+		p.Subject.ID, p.Remedy = r.Peer, strings.Replace(p.Remedy, " reboot", " "+r.Kind, 3) // not in the node's name
 	}
 	for _, n := range s.Upgrade.Failed {
 		if p := f.addNode(UpgradeFailed, n, "release %s: %s", s.Upgrade.Version, n.Fault); s.Upgrade.Unverified {
-			p.Remedy = "run `muster upgrade FILE` with a correctly signed release, or `muster upgrade cancel`"
+			p.Remedy = "run `muster upgrade FILE` with a correctly signed release, or `muster rollout cancel upgrade`"
 		}
 	}
 	for _, n := range s.Upgrade.WithoutKeys {

@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"fmt"
 	"maps"
+	"net/http"
 	"net/url"
 
 	"github.com/spf13/cobra"
@@ -43,6 +45,30 @@ func newCommand(
 	AddFlags(c)
 	output.AddFlag(c)
 	return c
+}
+
+// Show gets the value at path, and prints it as JSON or with print.
+func Show[T any](c *cobra.Command, nodes *client.Client, path string, print func(*output.Printer, T)) error {
+	return Send(c, nodes, http.MethodGet, path, nil, print)
+}
+
+// Send is like Show for any request.
+func Send[T any](
+	c *cobra.Command, nodes *client.Client, method, path string, body any, print func(*output.Printer, T),
+) error {
+	var v T
+	if err := nodes.SendJSON(c.Context(), method, path, body, &v); err != nil {
+		return err
+	}
+	return output.Show(c, v, func(out *output.Printer) { print(out, v) })
+}
+
+// ExplainOlderRelease replaces status 404 from a route that earlier releases lack. It returns other errors unchanged.
+func ExplainOlderRelease(err error, feature string) error {
+	if HasStatus(err, http.StatusNotFound) {
+		return fmt.Errorf("the leader or the contacted node runs an earlier release without %s: upgrade it first", feature)
+	}
+	return err
 }
 
 // NodePath returns the URL path of an endpoint on the named node. Any node that receives a request for this path

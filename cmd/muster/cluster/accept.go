@@ -33,9 +33,7 @@ func nodeAcceptCommand() *cobra.Command {
 		if err := nodes.SendJSON(c.Context(), http.MethodPost, membersPath+"/"+m.Peer+action, nil, nil); err != nil {
 			return err
 		}
-		return output.Show(c, m, func(out *output.Printer) {
-			out.Line("The leader accepts the %s that %s reports next.", what, m.Name)
-		})
+		return output.Result(c, m, "The leader accepts the %s that %s reports next.", what, m.Name)
 	}
 	c := cli.Command("accept NODE", "Accept a worker's unproven work or changed resources", cli.ExactlyOneArg("NODE"), run)
 	c.Long = `In a secured cluster, the leader ignores the tasks and volumes of a worker that cannot prove that they were
@@ -75,9 +73,8 @@ func acceptMachine(c *cobra.Command, nodes *client.Client, name, machine string)
 			errs = append(errs, fmt.Errorf("%s: %w", n.Name, err))
 			continue
 		}
-		return output.Show(c, member, func(out *output.Printer) {
-			out.Line("The machine %s becomes %s within a minute. Turn the other machine off.", machine, member.Name)
-		})
+		return output.Result(c, member,
+			"The machine %s becomes %s within a minute. Turn the other machine off.", machine, member.Name)
 	}
 	return errors.Join(errs...)
 }

@@ -3,7 +3,6 @@ package cluster
 import (
 	"cmp"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -14,6 +13,7 @@ import (
 	"muster/offers/mesos/master"
 )
 
+// agentsCommand returns the older command `agents`, whose rows are agents instead of nodes.
 func agentsCommand() *cobra.Command {
 	return cli.QueryCommand("agents", "List agents and their resources", func(c *cobra.Command, nodes *client.Client) error {
 		r, err := nodes.Get(c.Context(), master.Call_GET_AGENTS)
@@ -37,28 +37,13 @@ func agentsCommand() *cobra.Command {
 			out.SetOptionalColumns("API", "OFFERED")
 			out.Table([]string{"AGENT", "HOST", "STATE", "CPUS", "MEM MB", "DISK MB", "OFFERED", "API"}, rows)
 			if names := unresponsiveNodes(c, nodes, rows); len(names) > 0 {
-				out.Line("\nUnresponsive nodes whose agents are unreachable or gone: %s. See `muster node status`.", output.JoinTruncated(names, ", "))
+				out.Line("\nUnresponsive nodes whose agents are unreachable or gone: %s. See `muster node list`.", output.JoinTruncated(names, ", "))
 			}
 			for _, a := range r.GetGetAgents().GetAgents() {
-				for _, why := range a.GetWithheld() {
-					out.Line("\n%s is withholding resources: %s", a.GetAgentInfo().GetHostname(), why)
-				}
+				printWithheld(out, a)
 			}
 		})
 	})
-}
-
-// unusableAgents returns, by agent ID, why the disk or kernel of an agent cannot run tasks.
-func unusableAgents(c *cobra.Command, nodes *client.Client) map[string]string {
-	// Ignore the error: listing members must work without permission to list agents.
-	r, _ := nodes.Get(c.Context(), master.Call_GET_AGENTS)
-	reasons := map[string]string{}
-	for _, a := range r.GetGetAgents().GetAgents() {
-		if !a.GetActive() {
-			reasons[a.GetAgentInfo().GetId().GetValue()] = strings.Join(a.GetWithheld(), "; ")
-		}
-	}
-	return reasons
 }
 
 // unresponsiveNodes returns the names of the unresponsive nodes whose agents are missing from rows. They are missing

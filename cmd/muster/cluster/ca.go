@@ -25,11 +25,7 @@ func caCommand() *cobra.Command {
 
 func caShowCommand() *cobra.Command {
 	return cli.Command("show", "Show the cluster CA and the progress of a rotation", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
-		var v apitypes.CAView
-		if err := nodes.GetJSON(c.Context(), authorityPath, &v); err != nil {
-			return err
-		}
-		return showAuthority(c, v)
+		return cli.Show(c, nodes, authorityPath, printAuthority)
 	})
 }
 
@@ -43,7 +39,7 @@ func caExportCommand() *cobra.Command {
 		return err
 	})
 	c.Example = `  muster cluster ca export > ca.pem       # on a node; then anywhere
-  muster node status --api https://node1:5050 --ca ca.pem
+  muster node list --api https://node1:5050 --ca ca.pem
   curl --cacert ca.pem https://node1:5050/state`
 	return c
 }
@@ -56,19 +52,15 @@ func caFingerprintCommand() *cobra.Command {
 				return err
 			}
 			text := cli.Fingerprints(cas)
-			return output.Show(c, map[string]string{"fingerprint": text}, func(out *output.Printer) { out.Line("%s", text) })
+			return output.Result(c, map[string]string{"fingerprint": text}, "%s", text)
 		})
 }
 
 func caRotateCommand() *cobra.Command {
 	overlap := apitypes.DefaultOverlap
 	c := cli.Command("rotate", "Rotate the CA key that signs member certificates", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
-		var v apitypes.CAView
-		seconds := overlap.Seconds()
-		if err := nodes.SendJSON(c.Context(), http.MethodPost, authorityPath+"/rotate", apitypes.RotateRequest{Overlap: &seconds}, &v); err != nil {
-			return err
-		}
-		return showAuthority(c, v)
+		request := apitypes.RotateRequest{Overlap: new(overlap.Seconds())}
+		return cli.Send(c, nodes, http.MethodPost, authorityPath+"/rotate", request, printAuthority)
 	})
 	c.Example = `  muster cluster ca rotate
   muster cluster ca rotate --overlap 0s`
@@ -87,45 +79,39 @@ retired as soon as all live members have new certificates.`
 
 func caRetireCommand() *cobra.Command {
 	c := cli.Command("retire", "End the overlap of a CA rotation early", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
-		var v apitypes.CAView
-		if err := nodes.SendJSON(c.Context(), http.MethodPost, authorityPath+"/retire", nil, &v); err != nil {
-			return err
-		}
-		return showAuthority(c, v)
+		return cli.Send(c, nodes, http.MethodPost, authorityPath+"/retire", nil, printAuthority)
 	})
 	c.Long = `Retires the old CA key as soon as all live members have certificates signed by the new key. Members
 that are offline at that time must join again with a new token.`
 	return c
 }
 
-func showAuthority(c *cobra.Command, v apitypes.CAView) error {
-	return output.Show(c, v, func(out *output.Printer) {
-		since := "since the cluster was created"
-		if !v.Since.IsZero() {
-			since = "since " + v.Since.Local().Format(time.DateTime)
+func printAuthority(out *output.Printer, v apitypes.CAView) {
+	since := "since the cluster was created"
+	if !v.Since.IsZero() {
+		since = "since " + v.Since.Local().Format(time.DateTime)
+	}
+	out.Line("CA %d (%s), %s.", v.Number, v.Fingerprint, since)
+	r := v.Rotation
+	if r == nil {
+		return
+	}
+	out.Line("CA %s.", describeRotation(v))
+	var awaited, away []string
+	for _, m := range r.Behind {
+		if m.Alive {
+			awaited = append(awaited, m.Name)
+		} else {
+			away = append(away, m.Name)
 		}
-		out.Line("CA %d (%s), %s.", v.Number, v.Fingerprint, since)
-		r := v.Rotation
-		if r == nil {
-			return
-		}
-		out.Line("CA %s.", describeRotation(v))
-		var awaited, away []string
-		for _, m := range r.Behind {
-			if m.Alive {
-				awaited = append(awaited, m.Name)
-			} else {
-				away = append(away, m.Name)
-			}
-		}
-		if len(awaited) > 0 {
-			out.Line("Waiting for: %s.", strings.Join(awaited, ", "))
-		}
-		if len(away) > 0 {
-			out.Line("Unresponsive members: %s. If they do not reconnect before the old key expires, "+
-				"they must join again with `muster token create` and `muster join`.", strings.Join(away, ", "))
-		}
-	})
+	}
+	if len(awaited) > 0 {
+		out.Line("Waiting for: %s.", strings.Join(awaited, ", "))
+	}
+	if len(away) > 0 {
+		out.Line("Unresponsive members: %s. If they do not reconnect before the old key expires, "+
+			"they must join again with `muster token create` and `muster join`.", strings.Join(away, ", "))
+	}
 }
 
 // describeRotation describes the progress of a CA rotation, or returns "" if none is in progress.

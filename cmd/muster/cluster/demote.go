@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"errors"
 	"net/http"
 	"net/url"
 
@@ -23,10 +22,8 @@ func nodeDemoteCommand() *cobra.Command {
 	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
 		var m apitypes.MemberInfo
 		err := nodes.SendJSON(c.Context(), http.MethodPost, membersPath+"/"+url.PathEscape(args[0])+"/demote", nil, &m)
-		if cli.HasStatus(err, http.StatusNotFound) {
-			return errors.New("this node or the leader runs a release of muster without demotion: upgrade all nodes")
-		} else if err != nil {
-			return err
+		if err != nil {
+			return cli.ExplainOlderRelease(err, "demotion")
 		}
 		return output.Show(c, m, func(out *output.Printer) {
 			out.Line("%s is now a %s, and is deleting its copy of the replicated state. Its tasks keep running.", m.Name, m.Role)

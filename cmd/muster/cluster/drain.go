@@ -38,7 +38,7 @@ func newAgentResult(state string, t resolve.Target) agentResult {
 // showAgentResult prints the result of a command and the machine that the agent runs on. The machine lets the user
 // notice if the argument matched the wrong node.
 func showAgentResult(c *cobra.Command, s agentResult) error {
-	return output.Show(c, s, func(out *output.Printer) { out.Line("%s %s%s", s.Agent, s.State, withPrefix(": ", s.machine)) })
+	return output.Result(c, s, "%s %s%s", s.Agent, s.State, withPrefix(": ", s.machine))
 }
 
 func withPrefix(mark, text string) string {
@@ -169,7 +169,7 @@ func waitDrained(c *cobra.Command, nodes *client.Client, t resolve.Target, gone 
 		}
 		if !hinted && tasks.Matched > 0 && time.Since(began) > drainHintAfter {
 			output.Notef(c, "still draining: services wait for their replacements (see `muster service list`), and job runs "+
-				"may finish. To stop them now: muster drain %s --deadline 0s", t.ID)
+				"may finish. To stop them now: muster node drain %s --deadline 0s", t.ID)
 			hinted = true
 		}
 		return false, err

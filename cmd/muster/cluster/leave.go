@@ -59,9 +59,8 @@ func leaveCommand() *cobra.Command {
 		if err := waitLeft(c, nodes); err != nil {
 			return err
 		}
-		return output.Show(c, map[string]string{"left": string(self.Peer), "name": self.Name}, func(out *output.Printer) {
-			out.Line("%s has left the cluster, and its daemon has exited. It needs a token to join again.", self.Name)
-		})
+		return output.Result(c, map[string]string{"left": string(self.Peer), "name": self.Name},
+			"%s has left the cluster, and its daemon has exited. It needs a token to join again.", self.Name)
 	})
 	c.Long = `Makes this node, or the node that --api selects, leave the cluster. If the node is a voter, it first
 hands over that role. Its membership is then removed, and its daemon exits. A context from

@@ -13,7 +13,7 @@ func TestLeaveChecksBeforeItDrains(t *testing.T) {
 	for other, want := range map[string]string{
 		`{"role":"worker","alive":true}`: "was not drained",
 		`{"role":"standby"}`:             "was not drained",
-		`{"role":"voter","alive":true}`:  "has not left", // the user declines to remove another machine
+		`{"role":"voter","alive":true}`:  "nothing was changed", // the user declines to remove another machine
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path != "/muster/v1/nodes" {

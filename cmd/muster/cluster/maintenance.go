@@ -24,14 +24,15 @@ import (
 func maintenanceCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "maintenance", Short: "Take machines out of service and bring them back",
-		Example: `  muster node maintenance schedule node2 --at 2h --for 30m
-  muster node maintenance start node2
-  muster node maintenance stop node2`,
-		Long: `Maintenance has three steps. "schedule" announces when a machine will be unavailable, and asks
-frameworks to move off it. "start" removes the machine's agents and prevents new ones from
-registering. "stop" puts the machine back in service.
+		Example: `  muster node maintenance --schedule node2 --at 2h --for 30m
+  muster node maintenance --start node2
+  muster node maintenance --stop node2`,
+		Long: `Maintenance has three steps. --schedule announces when a machine will be unavailable, and asks
+frameworks to move off it. --start removes the machine's agents and prevents new ones from
+registering. --stop puts the machine back in service.
 
-MACHINE is a node on the machine (its name, host name or ID), HOST/IP, or /IP.`,
+MACHINE is a node on the machine (its name, host name or ID), HOST/IP, or /IP.
+To only move the work off a node, use "muster node drain".`,
 	}
 	commands := []*cobra.Command{scheduleCommand(), maintenanceStatusCommand(), startCommand(), stopCommand()}
 	c.AddCommand(commands...)
@@ -185,7 +186,7 @@ func machineCommand(use, short, state string, call func([]*mesos.MachineID) *mas
 		}
 		if _, err := nodes.Master(c.Context(), call(announceMachines(c, machines))); err != nil {
 			if strings.Contains(err.Error(), "is not part of a maintenance schedule") || strings.Contains(err.Error(), "is not in DOWN mode") {
-				return fmt.Errorf("%w: check `muster node maintenance status`, or schedule it with `muster node maintenance schedule`", err)
+				return fmt.Errorf("%w: check `muster node maintenance`, or schedule it with `muster node maintenance --schedule`", err)
 			}
 			return err
 		}

@@ -1,13 +1,11 @@
 package cluster
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -17,44 +15,13 @@ import (
 	"muster/cmd/muster/resolve"
 	"muster/node/apitypes"
 	"muster/node/client"
-	"muster/offers/pool"
 )
 
 func nodeCommand() *cobra.Command {
-	c := &cobra.Command{Use: "node", Short: "Inspect, drain and remove nodes"}
+	c := &cobra.Command{Use: "node", Short: "List, drain, configure, restart and remove nodes"}
 	c.AddCommand(nodeListCommand(), nodeShowCommand(), profiles.Command(), nodeSetCommand(), nodeAcceptCommand())
 	c.AddCommand(nodeDemoteCommand(), nodeReplaceCommand(), nodeRemoveCommand(), nodePoolsCommand())
 	return c
-}
-
-func nodeListCommand() *cobra.Command {
-	return cli.Command("list", "List all members, including unresponsive ones, with their roles and join tokens", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
-		var list []apitypes.MemberInfo
-		if err := nodes.GetJSON(c.Context(), membersPath, &list); err != nil {
-			return err
-		}
-		return output.Show(c, list, func(out *output.Printer) {
-			var rows [][]string
-			var notes []string
-			unusable := unusableAgents(c, nodes)
-			for _, m := range list {
-				state := "up"
-				if !m.Alive {
-					state = "unresponsive"
-				} else if why := unusable[m.AgentID]; why != "" {
-					state, notes = "up, cannot run tasks", append(notes, m.Name+": "+why)
-				}
-				rows = append(rows, []string{
-					m.Name, m.Role, state, m.Joined.Local().Format(time.DateTime), m.Token, m.Peer,
-					cmp.Or(m.Pool, pool.Default), formatLabels(m.Labels),
-				})
-			}
-			out.Table([]string{"NAME", "ROLE", "STATE", "JOINED", "TOKEN", "PEER", "POOL", "LABELS"}, rows)
-			for _, note := range notes {
-				out.Line("\n%s", note)
-			}
-		})
-	})
 }
 
 func nodeRemoveCommand() *cobra.Command {
@@ -86,7 +53,7 @@ func nodeRemoveCommand() *cobra.Command {
 		}
 		if unrecorded.ID != "" { // the leader cannot tell that it was the member's agent
 			if err := markGone(c, nodes, unrecorded); err != nil {
-				return fmt.Errorf("%s was removed, but its agent was not: run `muster node gone %s`: %w",
+				return fmt.Errorf("%s was removed, but its agent was not: run `muster node rm --agent-only %s`: %w",
 					m.Name, unrecorded.ID, err)
 			}
 		}

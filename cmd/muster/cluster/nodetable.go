@@ -2,164 +2,133 @@ package cluster
 
 import (
 	"cmp"
-	"context"
 	"fmt"
-	"math"
-	"net/url"
-	"slices"
 	"strings"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/resolve"
 	"muster/node/api/nodetable"
 	"muster/node/apitypes"
-	"muster/node/client"
-	"muster/p2p/identity"
+	"muster/offers/mesos/master"
 )
 
-// optionalTableTimeout limits the wait for the node table if the nodes can be listed without it.
-const optionalTableTimeout = 10 * time.Second
+// nodeList is the one table of nodes.
+type nodeList struct {
+	apitypes.NodesView
+	Nodes []nodeStatus `json:"nodes"`
 
-// nodeStatus combines what the contacted node knows about a member with the member's row in the node table.
+	hasLeader bool   // the leader has responded
+	warning   string // why columns are empty
+}
+
+// nodeStatus combines what the contacted node and the leader know about a member.
 type nodeStatus struct {
 	apitypes.NodeView
 	tableColumns
+
+	agent      *master.Response_GetAgents_Agent // nil unless it is registered
+	agentState string
+	member     apitypes.MemberInfo // set by addMembers
 }
 
 // tableColumns adds a level of embedding, so that NodeView takes precedence for the fields that both types have.
 type tableColumns struct{ nodetable.Row }
 
-func nodesCommand() *cobra.Command {
-	var filter cli.NodeFilter
-	var wide bool
-	run := func(c *cobra.Command, nodes *client.Client) error {
-		var view apitypes.NodesView
-		if err := nodes.GetJSON(c.Context(), "/muster/v1/nodes", &view); err != nil {
-			return err
-		}
-		states, err := resolve.AgentStates(c, nodes, view)
-		if err != nil {
-			return err
-		}
-		var rows []nodetable.Row
-		asJSON, err := output.WantsJSON(c)
-		if wide || asJSON || !filter.IsZero() || output.Width(c.OutOrStdout()) > 0 { // scripts parse the plain columns
-			rows, err = fetchNodeRows(c, nodes, view, &filter)
-		}
-		if err != nil {
-			return err
-		}
-		result := struct {
-			apitypes.NodesView
-			Nodes []nodeStatus `json:"nodes"`
-		}{view, joinNodes(view, rows, filter.IsZero())}
-		return output.Show(c, result, func(out *output.Printer) {
-			if len(rows) == 0 && filter.IsZero() {
-				printNodes(out, view, states)
-				return
-			}
-			if wide {
-				out.Width = math.MaxInt32
-			}
-			printNodeTable(out, result.Nodes, states)
-			printLeaderNote(out, view)
-		})
-	}
-	c := cli.QueryCommand("nodes", "List and filter nodes, with their state, labels, disk usage and service health", run)
-	c.Example = `  muster node status --with-label country=no --health unhealthy`
-	c.Flags().BoolVar(&wide, "wide", false, "show all columns; a pipe otherwise gets the first eight, unless you filter")
-	cli.AddNodeFilterFlags(c, &filter)
-	filter.AddFlag(c, "offline-for", "offline_for", "select the nodes whose last contact was at least `DURATION` ago")
-	filter.AddFlag(c, "service", "service", "select the nodes of this `SERVICE`, and show only its health")
-	return c
-}
+var (
+	defaultColumns = []string{"NAME", "ROLE", "STATE", "VERSION", "CPUS", "MEM", "DISK", "POOL", "LABELS", "SERVICES"}
+	statusColumns  = []string{"NAME", "ROLE", "STATE", "VERSION", "CPUS", "MEM", "DISK", "SERVICES"}
+	wideColumns    = strings.Split("SITE,ZONE,OS,CONTACT,API,HOST,AGENT ID,OFFERED,JOINED,TOKEN,PEER ID", ",")
+	olderColumns   = strings.Fields("NAME ROLE STATE API AGENT ZONE VERSION PEER SITE POOL LABELS OS DISK CONTACT SERVICES")
+)
 
-// fetchNodeRows reads the node table. A failure is an error only if there is a filter to apply.
-func fetchNodeRows(
-	c *cobra.Command, nodes *client.Client, view apitypes.NodesView, filter *cli.NodeFilter,
-) ([]nodetable.Row, error) {
-	ctx := c.Context()
-	if filter.IsZero() {
-		if cli.LeaderName(view) == "" {
-			return nil, nil // do not wait for an election
+func (l nodeList) print(out *output.Printer, columns []string) {
+	rows := make([][]string, len(l.Nodes))
+	for i, n := range l.Nodes {
+		cells := n.cells()
+		for _, head := range columns {
+			rows[i] = append(rows[i], cells[head])
 		}
-		limited, cancel := context.WithTimeout(ctx, optionalTableTimeout)
-		defer cancel()
-		ctx = limited
 	}
-	query := filter.Query()
-	query.Set("values", "true")
-	table, err := cli.GetNodeTable(ctx, nodes, query)
-	if err == nil && len(table.Rows) == 0 {
-		noteKnownValues(c, query, table.Values)
+	out.SetOptionalColumns("PEER", "AGENT", "API", "ZONE", "OS", "CONTACT", "LABELS", "POOL", "SITE", "DISK")
+	out.Table(columns, rows)
+	for _, n := range l.Nodes {
+		printWithheld(out, n.agent)
 	}
-	if err != nil && filter.IsZero() {
-		table.Warning, err = err.Error(), nil
-	}
-	if table.Warning != "" {
-		output.Notef(c, "muster: warning: %s", table.Warning)
-	}
-	if len(table.Unmatched) > 0 {
-		return nil, fmt.Errorf("no matching node is named %s", output.JoinTruncated(table.Unmatched, " or "))
-	}
-	return table.Rows, err
-}
-
-// noteKnownValues explains an empty table, whose cause is often a misspelled value.
-func noteKnownValues(c *cobra.Command, query url.Values, known map[string][]string) {
-	for _, name := range []string{"pool", "site", "label", "version", "service"} {
-		if slices.ContainsFunc(query[name], func(value string) bool { return !slices.Contains(known[name], value) }) {
-			output.Notef(c, "muster: no node matches; the %ss in use are: %s", name, cmp.Or(output.JoinTruncated(known[name], ", "), "none"))
-		}
+	if l.Rejected() {
+		out.Line("\nOther members reject this node: run `muster doctor` on it to see why.")
+	} else if cli.LeaderName(l.NodesView) == "" {
+		out.Line("\nNo leader is known, so the cluster cannot make changes; tasks keep running. See `muster cluster quorum`.")
 	}
 }
 
-// joinNodes returns the members that have a row. With all, it also returns the other members in view.
-func joinNodes(view apitypes.NodesView, rows []nodetable.Row, all bool) []nodeStatus {
-	byPeer, list := map[identity.PeerID]nodetable.Row{}, []nodeStatus{}
-	for _, r := range rows {
-		byPeer[identity.PeerID(r.Peer)] = r
+func printWithheld(out *output.Printer, a *master.Response_GetAgents_Agent) {
+	for _, why := range a.GetWithheld() {
+		out.Line("\n%s is withholding resources: %s", a.GetAgentInfo().GetHostname(), why)
 	}
-	for _, n := range view.Nodes {
-		if r, listed := byPeer[n.Peer]; listed || all {
-			n.Version = cmp.Or(n.Version, r.Version)
-			list = append(list, nodeStatus{n, tableColumns{r}})
-		}
-		delete(byPeer, n.Peer)
-	}
-	for peer, r := range byPeer {
-		if peer != "" && r.Offline() { // only the quorum knows the nodes that have been offline for long
-			n := apitypes.NodeView{Peer: peer, Name: r.Name, AgentID: r.Agent, Role: r.Role, Version: r.Version}
-			list = append(list, nodeStatus{n, tableColumns{r}})
-		}
-	}
-	slices.SortFunc(list, func(a, b nodeStatus) int {
-		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Peer, b.Peer))
-	})
-	return list
 }
 
-func printNodeTable(out *output.Printer, list []nodeStatus, states func(apitypes.NodeView) string) {
-	var rows [][]string
-	for _, n := range list {
-		var disk, contact string
-		if n.Disk.Size > 0 {
-			disk = fmt.Sprintf("%d%%", int(n.Disk.Percent()))
-		}
-		if n.LastContact > 0 {
-			contact = output.Since(time.Unix(n.LastContact, 0)) + " ago"
-		} else if n.Alive {
-			contact = "now"
-		}
-		rows = append(rows, append(nodeCells(n.NodeView, states),
-			n.SiteName, n.Pool, strings.Join(n.Labels, ","), n.OS, disk, contact, describeHealth(n.Row)))
+// cells returns the text of each column. An unknown value is empty.
+func (n nodeStatus) cells() map[string]string {
+	cells := map[string]string{
+		"NAME": n.Name, "ROLE": n.Role, "STATE": n.describeState(), "VERSION": n.Version, "SERVICES": describeHealth(n.Row),
+		"POOL": cmp.Or(n.member.Pool, n.Pool), "LABELS": cmp.Or(formatLabels(n.member.Labels), strings.Join(n.Labels, ",")),
+		"SITE": n.SiteName, "ZONE": apitypes.FormatZone(n.Zone),
+		"OS": n.OS, "API": n.API, "AGENT": n.AgentAPI, "HOST": n.Hostname, "AGENT ID": n.AgentID,
+		"PEER": output.ShortID(string(n.Peer)), "PEER ID": string(n.Peer), "TOKEN": n.member.Token,
 	}
-	out.SetOptionalColumns("PEER", "AGENT", "API", "ZONE", "OS", "CONTACT", "POOL", "VERSION", "SITE", "LABELS")
-	out.Table(slices.Concat(nodeHeads, []string{"SITE", "POOL", "LABELS", "OS", "DISK", "CONTACT", "SERVICES"}), rows)
+	if n.agent != nil {
+		cells["CPUS"], cells["MEM"] = describeAllocation(n.agent)
+		cells["OFFERED"] = output.FormatResources(n.agent.GetOfferedResources())
+	}
+	if n.Disk.Size > 0 {
+		cells["DISK"] = fmt.Sprintf("%d%%", int(n.Disk.Percent()))
+	}
+	if n.LastContact > 0 {
+		cells["CONTACT"] = output.Since(time.Unix(n.LastContact, 0)) + " ago"
+	} else if n.Alive {
+		cells["CONTACT"] = "now"
+	}
+	if !n.member.Joined.IsZero() {
+		cells["JOINED"] = n.member.Joined.Local().Format(time.DateTime)
+	}
+	return cells
+}
+
+// describeAllocation returns the allocated and total amounts of some agents, such as 1.5/4 and 2.0/15.6G.
+func describeAllocation(agents ...*master.Response_GetAgents_Agent) (cpus, mem string) {
+	var usedCPUs, totalCPUs, usedMem, totalMem float64
+	for _, a := range agents {
+		used, total := output.SumScalars(a.GetAllocatedResources()), output.SumScalars(a.GetTotalResources())
+		usedCPUs, totalCPUs = usedCPUs+used["cpus"], totalCPUs+total["cpus"]
+		usedMem, totalMem = usedMem+used["mem"], totalMem+total["mem"]
+	}
+	return fmt.Sprintf("%g/%g", output.Round(usedCPUs), output.Round(totalCPUs)),
+		fmt.Sprintf("%.1f/%.1fG", usedMem/1024, totalMem/1024)
+}
+
+func (n nodeStatus) describeState() string {
+	state := "up " + output.Since(n.Started)
+	if n.Refuses != "" {
+		state = "rejects this node"
+	} else if !n.Alive {
+		state = unresponsiveState(n.NodeView)
+	}
+	if n.Suspended != "" {
+		state += ", suspended"
+	}
+	if n.Role == "gateway" {
+		n.agentState = ""
+	}
+	return state + withPrefix(", out of the quorum: ", n.Fault) + withPrefix(", ", n.agentState)
+}
+
+// unresponsiveState omits the duration if the queried node has not heard from the node since starting.
+func unresponsiveState(n apitypes.NodeView) string {
+	if n.LastSeen.IsZero() {
+		return "unresponsive"
+	}
+	return "unresponsive for " + output.Since(n.LastSeen)
 }
 
 func describeHealth(r nodetable.Row) string {

@@ -17,11 +17,7 @@ import (
 
 func nodePoolsCommand() *cobra.Command {
 	list := func(c *cobra.Command, nodes *client.Client) error {
-		var pools []apitypes.Pool
-		if err := nodes.GetJSON(c.Context(), apitypes.PoolsPath, &pools); err != nil {
-			return err
-		}
-		return output.Show(c, pools, func(out *output.Printer) {
+		return cli.Show(c, nodes, apitypes.PoolsPath, func(out *output.Printer, pools []apitypes.Pool) {
 			var rows [][]string
 			for _, p := range pools {
 				row := []string{p.Name}

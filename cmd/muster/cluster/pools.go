@@ -104,11 +104,7 @@ func assignMember(c *cobra.Command, nodes *client.Client, name string, change ap
 }
 
 func assignSelected(c *cobra.Command, nodes *client.Client, change reachapi.Assignment) error {
-	var changed []apitypes.MemberInfo
-	if err := nodes.SendJSON(c.Context(), http.MethodPatch, membersPath, change, &changed); err != nil {
-		return err
-	}
-	return output.Show(c, changed, func(out *output.Printer) {
+	return cli.Send(c, nodes, http.MethodPatch, membersPath, change, func(out *output.Printer, changed []apitypes.MemberInfo) {
 		var rows [][]string
 		for _, m := range changed {
 			rows = append(rows, []string{m.Name, m.Pool, formatLabels(m.Labels)})

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"errors"
 	"net/http"
 	"net/url"
 
@@ -31,11 +30,8 @@ To rebuild a lost quorum, use "muster cluster recover" instead.`
 func listDifferences(c *cobra.Command, nodes *client.Client) error {
 	var report services.RecoveryReport
 	err := nodes.GetJSON(c.Context(), services.RecoveryPath, &report)
-	if cli.HasStatus(err, http.StatusNotFound) {
-		return errors.New("this node or the leader runs an earlier release: upgrade it first")
-	}
 	if err != nil {
-		return err
+		return cli.ExplainOlderRelease(err, "this command")
 	}
 	return output.Show(c, report, func(out *output.Printer) {
 		if len(report.Differences) == 0 {
@@ -60,6 +56,6 @@ func resolveCommand(verb, short string) *cobra.Command {
 			if err := nodes.SendJSON(c.Context(), http.MethodPost, path, nil, &d); err != nil {
 				return err
 			}
-			return output.Show(c, d, func(out *output.Printer) { out.Line("%sed %s", verb, d.ID) })
+			return output.Result(c, d, "%sed %s", verb, d.ID)
 		})
 }

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -28,11 +27,8 @@ func nodeReplaceCommand() *cobra.Command {
 		var t apitypes.TokenView
 		path := membersPath + "/" + url.PathEscape(args[0]) + "/replace"
 		err := nodes.SendJSON(c.Context(), http.MethodPost, path, apitypes.ReplaceRequest{TTL: ttl.Seconds(), Force: force}, &t)
-		if cli.HasStatus(err, http.StatusNotFound) {
-			return errors.New("the leader or the contacted node runs a release that cannot replace nodes: upgrade it first")
-		}
 		if err != nil {
-			return err
+			return cli.ExplainOlderRelease(err, "node replacement")
 		}
 		if err := noteRestores(c, nodes, args[0]); err != nil {
 			output.Notef(c, "warning: failed to list the node's volumes: %v", cli.DescribeError(err, nodes))

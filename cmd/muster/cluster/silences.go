@@ -36,9 +36,7 @@ func addSilenceCommand() *cobra.Command {
 		if s.Service != "" {
 			warnIfNoService(c, nodes, s.Service)
 		}
-		return output.Show(c, s, func(out *output.Printer) {
-			out.Line("Added silence %s for %s, until %s.", s.ID, s.Scope, s.Until.Format(time.RFC3339))
-		})
+		return output.Result(c, s, "Added silence %s for %s, until %s.", s.ID, s.Scope, s.Until.Format(time.RFC3339))
 	})
 	f := c.Flags()
 	f.StringVar(&q.Duration, "for", "", "end the silence after this `DURATION`, such as 30m or 48h (required)")
@@ -65,11 +63,7 @@ func warnIfNoService(c *cobra.Command, nodes *client.Client, id string) {
 }
 
 func listSilences(c *cobra.Command, nodes *client.Client) error {
-	var list []silence.Silence
-	if err := nodes.GetJSON(c.Context(), silence.Path, &list); err != nil {
-		return err
-	}
-	return output.Show(c, list, func(out *output.Printer) {
+	return cli.Show(c, nodes, silence.Path, func(out *output.Printer, list []silence.Silence) {
 		var rows [][]string
 		for _, s := range list {
 			rows = append(rows, []string{s.ID, s.Scope.String(), output.Duration(time.Until(s.Until)), s.Author, s.Comment})
@@ -82,5 +76,5 @@ func removeSilence(c *cobra.Command, nodes *client.Client, args []string) error 
 	if err := nodes.SendJSON(c.Context(), http.MethodDelete, silence.Path+"/"+url.PathEscape(args[0]), nil, nil); err != nil {
 		return err
 	}
-	return output.Show(c, struct{}{}, func(out *output.Printer) { out.Line("Removed silence %s.", args[0]) })
+	return output.Result(c, struct{}{}, "Removed silence %s.", args[0])
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -8,33 +9,29 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/resolve"
-	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/problems"
 	"muster/node/reports/problemclient"
+	"muster/offers/mesos/master"
 )
 
-// How many groups of one kind, and how many nodes of one group, the table shows.
+// How many groups of one kind are shown, and how many nodes of one group or of the cluster.
 const shownPerKind, shownNodes = 10, 20
 
 func statusCommand() *cobra.Command {
-	c := cli.QueryCommand("status", "Show the nodes and the problems of the cluster", showStatus)
-	c.Long = `Lists the nodes, and then each problem with its cause and remedy, most severe first. Without a leader,
-it shows what the queried node can see. Problems do not affect the exit code.`
+	c := cli.QueryCommand("status", "Show what is wrong and why, the leader, capacity and service health", showStatus)
+	c.Long = `Lists each problem with its cause and remedy, most severe first. Then it shows the leader, the allocated
+resources, and the nodes with the health of their services. Without a leader, it shows what the queried node can see.
+Problems do not affect the exit code.`
 	return c
 }
 
-func showStatus(c *cobra.Command, nodes *client.Client) error {
+func showStatus(c *cobra.Command, nodes *client.Client) (err error) {
 	var status struct {
-		apitypes.NodesView
+		nodeList
 		problems.List
 	}
-	if err := nodes.GetJSON(c.Context(), "/muster/v1/nodes", &status.NodesView); err != nil {
-		return err
-	}
-	states, err := resolve.AgentStates(c, nodes, status.NodesView)
-	if err != nil {
+	if status.nodeList, err = fetchNodes(c, nodes, &cli.NodeFilter{}); err != nil {
 		return err
 	}
 	if status.List, err = problemclient.GetThroughNode(nodes).List(c.Context(), status.NodesView, false); err != nil {
@@ -44,16 +41,44 @@ func showStatus(c *cobra.Command, nodes *client.Client) error {
 		status.Partial = true
 	}
 	return output.Show(c, status, func(out *output.Printer) {
-		printNodes(out, status.NodesView, states)
+		if len(status.Problems) == 0 && !status.Partial { // scripts expect this verdict on the last line
+			printOverview(out, status.nodeList)
+			out.Line("\nNo problems.")
+			return
+		}
 		printProblems(out, status.List)
+		printOverview(out, status.nodeList)
 	})
 }
 
+// printOverview omits a long table at a terminal, where it would push the problems off the screen.
+func printOverview(out *output.Printer, list nodeList) {
+	var agents []*master.Response_GetAgents_Agent
+	up := 0
+	for _, n := range list.Nodes {
+		if agents = append(agents, n.agent); n.Alive {
+			up++
+		}
+	}
+	summary := fmt.Sprintf("Nodes: %d of %d up.", up, len(list.Nodes))
+	if leader := cli.LeaderName(list.NodesView); leader != "" {
+		cpus, mem := describeAllocation(agents...)
+		summary += fmt.Sprintf(" Leader: %s. Allocated: %s CPUs, %s memory.", leader, cpus, mem)
+	}
+	if out.Line("%s\n", summary); len(list.Nodes) > shownNodes && output.Width(out.W) > 0 {
+		out.Line("`muster node list` shows each node.")
+	} else {
+		list.print(out, statusColumns)
+	}
+}
+
+// printProblems ends each paragraph with an empty line.
 func printProblems(out *output.Printer, list problems.List) {
 	if list.Counts[problems.Critical]+list.Counts[problems.Warning] == 0 {
-		out.Line("\nNo problems.")
 		if list.Counts[problems.Info] > 0 {
-			out.Line("Review the following notices.")
+			out.Line("No problems.\nReview the following notices.\n")
+		} else {
+			out.Line("No problems.\n")
 		}
 	}
 	groups, hidden := list.Grouped()
@@ -66,11 +91,11 @@ func printProblems(out *output.Printer, list problems.List) {
 		}
 	}
 	if hidden > 0 {
-		out.Line("\n%d more are not shown; -o json lists up to %d of each kind.", hidden, problems.DefaultLimit)
+		out.Line("%d more are not shown; -o json lists up to %d of each kind.\n", hidden, problems.DefaultLimit)
 	}
 	needsLogin := func(p problems.Problem) bool { return p.Cause == problems.LoginRequired }
 	if list.Partial && !slices.ContainsFunc(list.Problems, needsLogin) {
-		out.Line("\nThis list may be incomplete: the leader does not respond, or a node runs an earlier release.")
+		out.Line("This list may be incomplete: the leader does not respond, or a node runs an earlier release.\n")
 	}
 }
 
@@ -81,10 +106,10 @@ func printGroup(out *output.Printer, g problems.Group) {
 	if g.Silence.ID != "" {
 		g.Summary += " [silenced for " + output.Duration(time.Until(g.Silence.Until)) + " by " + g.Silence.ID + "]"
 	}
-	out.Line("\n%-9s %s", string(g.Severity), g.Summary)
+	out.Line("%-9s %s", string(g.Severity), g.Summary)
 	if g.Count > 1 {
 		out.Line("          %s", problems.JoinNames(g.Nodes, shownNodes))
 		g.Cause = "for example, " + g.Node + ": " + g.Cause
 	}
-	out.Line("          %s\n          → %s", g.Cause, g.Remedy)
+	out.Line("          %s\n          → %s\n", g.Cause, g.Remedy)
 }

@@ -32,8 +32,8 @@ func TestStatusListsNodesWhenProblemsAreUnavailable(t *testing.T) {
 	err = showStatus(c, nodes)
 	got := out.String()
 	if err != nil || !strings.Contains(got, "shop1") || !strings.Contains(got, "overloaded") ||
-		strings.Contains(got, "No problems") {
-		t.Errorf("got %q and %v, want the node and the failed check", got, err)
+		strings.Contains(got, "No problems") || strings.Index(got, "shop1") < strings.Index(got, "overloaded") {
+		t.Errorf("got %q and %v, want the failed check and then the node", got, err)
 	}
 }
 

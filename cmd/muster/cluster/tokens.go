@@ -105,11 +105,7 @@ func tokenBounds(t apitypes.TokenView) string {
 
 func tokenListCommand() *cobra.Command {
 	return cli.Command("list", "List valid join tokens, without their secrets", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
-		var list []apitypes.TokenView
-		if err := nodes.GetJSON(c.Context(), tokensPath, &list); err != nil {
-			return err
-		}
-		return output.Show(c, list, func(out *output.Printer) {
+		return cli.Show(c, nodes, tokensPath, func(out *output.Printer, list []apitypes.TokenView) {
 			var rows [][]string
 			for _, t := range list {
 				made := "with the cluster"
@@ -141,8 +137,7 @@ func tokenRevokeCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return output.Show(c, map[string]string{"revoked": args[0]}, func(out *output.Printer) {
-			out.Line("Token %s is revoked and can no longer be used to join.", args[0])
-		})
+		return output.Result(c, map[string]string{"revoked": args[0]},
+			"Token %s is revoked and can no longer be used to join.", args[0])
 	})
 }

@@ -21,7 +21,7 @@ func WebhookCommand() *cobra.Command {
 			if err := nodes.SendJSON(c.Context(), method, webhookPath(args[0])+suffix, nil, nil); err != nil {
 				return err
 			}
-			return output.Show(c, struct{}{}, func(out *output.Printer) { out.Line(done, args[0]) })
+			return output.Result(c, struct{}{}, done, args[0])
 		})
 	}
 	c.AddCommand(setWebhookCommand(), cli.QueryCommand("list", "List the webhooks and their errors", listWebhooks),
@@ -40,11 +40,7 @@ func setWebhookCommand() *cobra.Command {
 				return fmt.Errorf("read the URL from standard input: %w", err)
 			}
 		}
-		var saved webhook.Status
-		if err := nodes.SendJSON(c.Context(), http.MethodPut, webhookPath(h.Name), h, &saved); err != nil {
-			return err
-		}
-		return output.Show(c, saved, func(out *output.Printer) {
+		return cli.Send(c, nodes, http.MethodPut, webhookPath(h.Name), h, func(out *output.Printer, saved webhook.Status) {
 			out.Line("Saved webhook %s.", h.Name)
 			if saved.Format != "" { // an earlier release reports none
 				out.Line("Its format is %s, and its delay is %s.", saved.Format, saved.Delay)
@@ -63,11 +59,7 @@ its delay, and its format unless the host changes.`
 }
 
 func listWebhooks(c *cobra.Command, nodes *client.Client) error {
-	var list []webhook.Status
-	if err := nodes.GetJSON(c.Context(), webhook.Path, &list); err != nil {
-		return err
-	}
-	return output.Show(c, list, func(out *output.Printer) {
+	return cli.Show(c, nodes, webhook.Path, func(out *output.Printer, list []webhook.Status) {
 		var rows [][]string
 		for _, s := range list {
 			rows = append(rows, []string{s.Name, s.Host, string(s.Severity), string(s.Format), s.Delay, s.Error})

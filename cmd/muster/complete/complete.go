@@ -66,8 +66,11 @@ func listers(use string) func(position int) lister {
 		word = strings.Trim(word, "[]")
 		name := strings.TrimRight(word, ".…")
 		repeated = name != word
-		each = append(each, arguments[name])
-		known = known || arguments[name] != nil
+		list := arguments[name]
+		if choices := strings.Split(strings.Trim(name, "|"), "|"); len(choices) > 1 && name == strings.ToLower(name) {
+			list = func(context.Context, *client.Client) ([]cobra.Completion, error) { return choices, nil }
+		}
+		each, known = append(each, list), known || list != nil
 	}
 	if !known {
 		return nil

@@ -13,7 +13,7 @@ func Commands() []*cobra.Command {
 	c := &cobra.Command{
 		Use: "compose", Short: "Run the services of a Compose file",
 		Example: `  muster compose up
-  muster compose -f compose.yaml -f production.yaml plan
+  muster compose -f compose.yaml -f production.yaml up --dry-run
   muster compose logs --follow web`,
 		Long: `Runs a Compose project on the cluster. The project NAME becomes the group /NAME, and its services reach
 each other by their Compose names. Every key that muster does not support causes a warning or an error.`,

@@ -89,7 +89,7 @@ func (u *update) checkSettings() error {
 	text := "the nodes do not allow the host paths or privileges of " + strings.Join(names, ", ")
 	var profiles []profile.Profile
 	if err := u.nodes.GetJSON(u.cmd.Context(), profile.ProfilesPath, &profiles); err != nil {
-		text += fmt.Sprintf(": ask an admin to run `muster compose plan`, which prints the command for that (%v)", err)
+		text += fmt.Sprintf(": ask an admin to run `muster compose up --dry-run`, which prints the command for that (%v)", err)
 	} else {
 		text += ". These can give containers root access to a node. To allow them, run this as an admin:\n  " +
 			strings.Join(allow.Instructions(nodes, profiles), "\n  ")

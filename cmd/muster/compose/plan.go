@@ -19,7 +19,7 @@ import (
 	"muster/node/secrets/catalog"
 )
 
-// plan is the output of `muster compose plan`.
+// plan is the output of `muster compose up --dry-run`.
 type plan struct {
 	Items   []catalog.SetResult         `json:"items"`   // the secrets and configs that change
 	Changes []marathon.DefinitionChange `json:"changes"` // of services and jobs

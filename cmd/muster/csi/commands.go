@@ -19,16 +19,15 @@ import (
 	"muster/node/volumes/csi"
 )
 
-// Command returns `muster volume csi`.
+// Command returns the older command `volume csi`, whose subcommands are forms of those of `muster volume`.
 func Command() *cobra.Command {
 	c := &cobra.Command{
 		Use: "csi", Short: "Create, register, list and delete the volumes of CSI plugins",
-		Long: "A CSI volume lives in a storage system, and is attached to whichever node runs the task that uses it.",
 	}
 	c.AddCommand(
 		createCommand(), registerCommand(), listCommand(), pluginsCommand(),
-		removeCommand("delete", "Delete a volume and its data", "deleted", ""),
-		removeCommand("deregister", "Remove a volume from the cluster, but keep its data", "deregistered",
+		removeCommand("delete", "Delete a CSI volume and its data", "deleted", ""),
+		removeCommand("deregister", "Remove a CSI volume from the cluster, but keep its data", "deregistered",
 			"?keepData=true"),
 	)
 	return c
@@ -37,14 +36,15 @@ func Command() *cobra.Command {
 func createCommand() *cobra.Command {
 	var d csi.Definition
 	var size string
-	c := cli.Command("create NAME", "Ask a plugin to create a volume", cli.ExactlyOneArg("NAME"),
+	c := cli.Command("create NAME", "Create a CSI volume with a plugin", cli.ExactlyOneArg("NAME"),
 		func(c *cobra.Command, nodes *client.Client, args []string) (err error) {
 			if d.Size, err = parseSize(size); err != nil {
 				return err
 			}
 			return put(c, nodes, args[0], d, "created")
 		})
-	c.Example = "  muster volume csi create db-data --plugin ebs --size 10GiB --parameter type=gp3"
+	c.Long = "A CSI volume lives in a storage system, and is attached to whichever node runs the task that uses it."
+	c.Example = "  muster volume create --csi db-data --plugin ebs --size 10GiB --parameter type=gp3"
 	addDefinitionFlags(c, &d)
 	c.Flags().StringVar(&size, "size", "", "minimum size, such as 10GiB; a plain number is in MiB (default: the plugin's choice)")
 	c.Flags().Var(pairs{&d.Parameters}, "parameter", "a parameter of the plugin (repeatable)")
@@ -53,7 +53,7 @@ func createCommand() *cobra.Command {
 
 func registerCommand() *cobra.Command {
 	var d csi.Definition
-	c := cli.Command("register NAME ID", "Give a name to a volume that already exists", cobra.ExactArgs(2),
+	c := cli.Command("register NAME ID", "Give a name to an existing CSI volume", cobra.ExactArgs(2),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			d.ID = args[1]
 			if err := protocol.CheckID("ID", d.ID); err != nil { // without an ID, the request would create a volume
@@ -61,7 +61,7 @@ func registerCommand() *cobra.Command {
 			}
 			return put(c, nodes, args[0], d, "registered")
 		})
-	c.Example = "  muster volume csi register media nas#/media --plugin nfs --access-mode MULTI_NODE_MULTI_WRITER \\\n" +
+	c.Example = "  muster volume create --csi media nas#/media --plugin nfs --access-mode MULTI_NODE_MULTI_WRITER \\\n" +
 		"    --volume-context server=nas --volume-context share=/media"
 	addDefinitionFlags(c, &d)
 	c.Flags().Var(pairs{&d.Context}, "volume-context",
@@ -116,16 +116,12 @@ func parseSize(text string) (int64, error) {
 
 func put(c *cobra.Command, nodes *client.Client, name string, d csi.Definition, done string) error {
 	if d.Plugin == "" {
-		return errors.New("--plugin is required; `muster volume csi plugins` lists the plugins")
+		return errors.New("--plugin is required; `muster volume list --plugins` lists the plugins")
 	}
 	d.Name = name
 	d.Capability.AccessMode = protocol.AccessMode(strings.ToUpper(strings.ReplaceAll(string(d.Capability.AccessMode),
 		"-", "_")))
-	var v csi.Registration
-	if err := nodes.SendJSON(c.Context(), http.MethodPost, csi.VolumesPath, d, &v); err != nil {
-		return err
-	}
-	return output.Show(c, v, func(out *output.Printer) {
+	return cli.Send(c, nodes, http.MethodPost, csi.VolumesPath, d, func(out *output.Printer, v csi.Registration) {
 		if v.Existed && d.ID == "" {
 			out.Line("volume %s already existed with ID %s; it keeps its data and parameters", v.Name, v.ID)
 		} else {
@@ -145,6 +141,6 @@ func removeCommand(verb, short, done, query string) *cobra.Command {
 				return err
 			}
 			result := map[string]string{"name": args[0], "result": done}
-			return output.Show(c, result, func(out *output.Printer) { out.Line("%s volume %s", done, args[0]) })
+			return output.Result(c, result, "%s volume %s", done, args[0])
 		})
 }

@@ -1,2 +1,2 @@
-// Package csi implements `muster volume csi`.
+// Package csi implements the forms of `muster volume` for CSI volumes.
 package csi

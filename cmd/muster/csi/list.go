@@ -13,7 +13,7 @@ import (
 )
 
 func listCommand() *cobra.Command {
-	c := cli.Command("list", "List the volumes that are registered or in use", cobra.NoArgs,
+	c := cli.Command("list", "List the CSI volumes that are registered or in use", cobra.NoArgs,
 		func(c *cobra.Command, nodes *client.Client, _ []string) error {
 			var all csi.Listing
 			if err := nodes.GetJSON(c.Context(), csi.Path, &all); err != nil {
@@ -61,7 +61,7 @@ func volumeRow(v csi.VolumeStatus) []string {
 }
 
 func pluginsCommand() *cobra.Command {
-	return cli.Command("plugins", "List the running plugins and their health", cobra.NoArgs,
+	return cli.Command("plugins", "List the running CSI plugins and their health", cobra.NoArgs,
 		func(c *cobra.Command, nodes *client.Client, _ []string) error {
 			var all csi.Listing
 			if err := nodes.GetJSON(c.Context(), csi.Path, &all); err != nil {

@@ -199,7 +199,7 @@ func refreshAddresses(c *cobra.Command, cfg config.Config, token string) error {
 	}
 	if c.Flags().Changed("role") && registry.MayVote(member.Role) && !registry.MayVote(cfg.Role) {
 		output.Notef(c, "muster: warning: --role %s was not applied, because this node already has a certificate that may "+
-			"vote: start it, and run `muster node demote %s`", cfg.Role, member.Peer)
+			"vote: start it, and run `muster node set --demote %s`", cfg.Role, member.Peer)
 	}
 	return output.Show(c, map[string]any{"dir": cfg.Dir, "name": cfg.Name, "met": found}, func(out *output.Printer) {
 		out.Line("%s is already a member, and reached %s at the token's addresses.%s",

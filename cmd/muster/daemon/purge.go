@@ -59,9 +59,7 @@ node's stateless instances immediately.`,
 			if err != nil {
 				return err
 			}
-			return output.Show(c, map[string]int{"containers": n}, func(out *output.Printer) {
-				out.Line("Removed %s.", output.Count(n, "container"))
-			})
+			return output.Result(c, map[string]int{"containers": n}, "Removed %s.", output.Count(n, "container"))
 		},
 	}
 	settings.AddFlags(c, "dir")

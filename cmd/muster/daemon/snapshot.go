@@ -25,7 +25,7 @@ import (
 func snapshotCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "snapshot", Short: "Save and restore snapshots of the replicated state",
-		Example: `  muster cluster snapshot key snapshot.key
+		Example: `  muster cluster snapshot --new-key snapshot.key
   muster cluster snapshot save backup.snap --key snapshot.key
   muster cluster snapshot restore backup.snap --key snapshot.key --confirm CLUSTER`,
 		Long: `A snapshot is enough to restore the cluster after all machines are lost. It contains the replicated
@@ -79,7 +79,7 @@ func snapshotSaveCommand() *cobra.Command {
 	})
 	c.Long = `Saves the replicated state, the cluster's keys and the addresses of its members to FILE.
 
---key encrypts the snapshot. It takes a public key from "muster cluster snapshot key" or age-keygen, or a
+--key encrypts the snapshot. It takes a public key from "muster cluster snapshot --new-key" or age-keygen, or a
 file that contains a key or has a passphrase as its only line. Without a key, the command prompts
 for a passphrase in a terminal, and otherwise saves the snapshot unencrypted.`
 	addKeyFlag(c, "encryption key: a public key, or a file that contains a key or a passphrase")

@@ -38,7 +38,7 @@ func exportCommand() *cobra.Command {
 		})
 	})
 	c.Long = `Writes services, jobs, configs, quotas, group settings, and the settings, pools and labels of nodes as
-YAML files for "muster diff" and "muster apply". It omits secrets, and the objects of Compose projects
+YAML files for "muster apply". It omits secrets, and the objects of Compose projects
 and Kubernetes clusters.`
 	return c
 }
@@ -109,7 +109,7 @@ layout that "muster export" writes.
 --prune then removes the objects that no file defines, for each kind that has a subdirectory. It never
 removes a service with persistent volumes, or the objects of Compose projects and Kubernetes clusters.`
 	c.Example = `  muster export cluster
-  muster diff cluster --prune
+  muster apply --dry-run cluster --prune
   muster apply cluster --prune --undo-after 5m`
 	c.Flags().BoolVar(&prune, "prune", false, "remove the objects that no file defines")
 	c.Flags().BoolVar(&massRemoval, "allow-mass-removal", false, "let --prune remove more than half of the objects of a kind")

@@ -319,9 +319,9 @@ func examineAgent(c *cobra.Command, nodes *client.Client, view peers.NodesView, 
 		f.Verdict, f.What = trouble, err.Error()
 	default:
 		f.What = "registered"
-		if s := states(self); s != "" {
+		if s := states.StateOf(self); s != "" {
 			f.Verdict, f.What = warning, s
-			f.Do = "see `muster node agents`; if the node was drained or deactivated, run `muster node reactivate " + string(self.Peer) + "`"
+			f.Do = "see `muster node list`; if the node was drained or deactivated, run `muster node reactivate " + string(self.Peer) + "`"
 		}
 	}
 	return f

@@ -24,7 +24,7 @@ const (
 	pushedPath = imagesPath + "/pushed"
 )
 
-// Commands returns `muster image` and `muster image cached`.
+// Commands returns `muster image` and the older `images`.
 func Commands() []*cobra.Command {
 	c := &cobra.Command{Use: "image", Short: "Push, pull, list and remove container images"}
 	c.AddCommand(pushCommand(), saveCommand(), listCommand(), pullCommand(), removeCommand(), expireCommand())

@@ -77,10 +77,7 @@ func expire(c *cobra.Command, nodes *client.Client, target string, o expireOptio
 		query.Set("dryRun", "true")
 	}
 	err := nodes.SendJSON(c.Context(), http.MethodPost, apitypes.ExpireImagesPath+"?"+query.Encode(), nil, &r)
-	if cli.HasStatus(err, http.StatusNotFound) {
-		err = errors.New("the cluster runs an earlier release that cannot expire tags: upgrade it")
-	}
-	return r, err
+	return r, cli.ExplainOlderRelease(err, "expiring tags")
 }
 
 // expireBeforePush frees names for a push. The push continues if the leader cannot determine which tags are in use.

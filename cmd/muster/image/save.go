@@ -29,9 +29,8 @@ func saveCommand() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("save %s: %w", args[0], err)
 			}
-			return output.Show(c, map[string]any{"name": args[0], "file": args[1], "size": size}, func(out *output.Printer) {
-				out.Line("saved %s to %s (%s)", args[0], args[1], humanize.IBytes(uint64(size)))
-			})
+			return output.Result(c, map[string]any{"name": args[0], "file": args[1], "size": size},
+				"saved %s to %s (%s)", args[0], args[1], humanize.IBytes(uint64(size)))
 		})
 	c.Long = "Writes a verified OCI archive, which `muster image push` accepts. Snapshots do not contain images."
 	c.Example = "  muster image save shop/web:1.4 web.tar"

@@ -47,9 +47,9 @@ func fetchCommand() *cobra.Command {
 			return err
 		}
 		items := append([]int{}, slices.Sorted(maps.Keys(f.fetched))...)
-		return cmp.Or(output.Show(c, map[string]any{"run": r.ID, "fetched": items}, func(out *output.Printer) {
-			out.Line("fetched %s to %s (run %s: %s)", output.Count(len(items), "result"), f.dir, r.ID, describeItems(r.Items))
-		}), f.errs.summary("files", nodes))
+		err = output.Result(c, map[string]any{"run": r.ID, "fetched": items},
+			"fetched %s to %s (run %s: %s)", output.Count(len(items), "result"), f.dir, r.ID, describeItems(r.Items))
+		return cmp.Or(err, f.errs.summary("files", nodes))
 	}
 	c := service.Command("fetch JOB FILE DIR", "Download the result files of a run's items", cobra.ExactArgs(3), fetch)
 	c.Long = `Copies FILE from the sandbox ($MESOS_SANDBOX) of each successful item to DIR/ITEM/FILE. FILE can be a

@@ -10,17 +10,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/frameworks/jobs"
 )
 
 func listJobs(c *cobra.Command, nodes *client.Client, _ []string) error {
-	var list []job
-	if err := nodes.GetJSON(c.Context(), "/v1/jobs"+embedAll, &list); err != nil {
-		return err
-	}
-	return output.Show(c, list, func(out *output.Printer) {
+	return cli.Show(c, nodes, "/v1/jobs"+embedAll, func(out *output.Printer, list []job) {
 		var rows [][]string
 		for _, j := range list {
 			h := j.History

@@ -72,9 +72,7 @@ func reportStart(c *cobra.Command, nodes *client.Client, job string, r run) erro
 		output.Notef(c, "run %s started", r.ID)
 		return awaitRun(c, nodes, job, r.ID)
 	}
-	return output.Show(c, r, func(out *output.Printer) {
-		out.Line("run %s started; `muster job logs %s` prints its output", r.ID, job)
-	})
+	return output.Result(c, r, "run %s started; `muster job logs %s` prints its output", r.ID, job)
 }
 
 func parseParameters(args []string) (map[string]string, error) {

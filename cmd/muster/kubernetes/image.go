@@ -31,7 +31,7 @@ func imageCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return output.Show(c, map[string]string{"image": name}, func(out *output.Printer) { out.Line("%s", name) })
+			return output.Result(c, map[string]string{"image": name}, "%s", name)
 		})
 	c.Long = "Builds the image from upstream release binaries, a few system tools of this machine and this muster " +
 		"binary, and prints its name. It needs Linux, but neither Docker nor root. " +

@@ -33,7 +33,7 @@ func (w *waiter) followAndReport(c *cobra.Command, t target) error {
 	if err != nil {
 		return err
 	}
-	return output.Show(c, st, func(out *output.Printer) { out.Line("Kubernetes cluster %s is %s", t.name, st.State) })
+	return output.Result(c, st, "Kubernetes cluster %s is %s", t.name, st.State)
 }
 
 // follow prints the progress until the change is complete. It continues through a leader election.

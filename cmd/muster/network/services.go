@@ -31,7 +31,7 @@ func servicesCommand() *cobra.Command {
 				return explain(err)
 			}
 			if name != "" && len(list.Services) == 0 {
-				return fmt.Errorf("no service is called %q in the network map: see `muster network services`", name)
+				return fmt.Errorf("no service is called %q in the network map: see `muster network --services`", name)
 			}
 			return output.Show(c, list.Services, func(out *output.Printer) {
 				printServices(out, list.Services)

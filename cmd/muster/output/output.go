@@ -71,6 +71,11 @@ func Show(c *cobra.Command, v any, table func(*Printer)) error {
 	return p.Err
 }
 
+// Result is Show for a result that is one line of text.
+func Result(c *cobra.Command, v any, format string, args ...any) error {
+	return Show(c, v, func(out *Printer) { out.Line(format, args...) })
+}
+
 // Printer writes human-readable output. It records the first write error in Err.
 type Printer struct {
 	W     io.Writer

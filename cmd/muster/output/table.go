@@ -13,6 +13,7 @@ import (
 const (
 	gap          = 3  // spaces between columns
 	minTextWidth = 20 // minimum width of a wrapped column
+	longestName  = 32 // a longer word within a text may be split
 )
 
 // Width returns the width of w in columns, or 0 if w is not a terminal. Tables have no width limit in that case.
@@ -71,9 +72,11 @@ func minWidths(rows [][]string, splitWords bool) []int {
 			words := splitAtBreaks(cell)
 			widths[i] = max(widths[i], min(length(cell), minTextWidth))
 			for _, word := range words {
-				if len(words) == 1 || !splitWords {
-					widths[i] = max(widths[i], length(strings.TrimSuffix(word, " ")))
+				n := length(strings.TrimSuffix(word, " "))
+				if len(words) > 1 && splitWords {
+					n = min(n, longestName)
 				}
+				widths[i] = max(widths[i], n)
 			}
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -27,10 +26,9 @@ func Command() *cobra.Command {
 		Use: "settings", Short: "Store node settings in the cluster and roll them out",
 		Long: `A profile is a named group of settings for all nodes or for selected ones. After a change, the daemons
 restart in waves while their tasks keep running. A node that is not healthy with its new
-settings returns to the previous ones, and the rollout stops.`,
+settings returns to the previous ones, and the rollout stops: see "muster rollout --help".`,
 	}
 	c.AddCommand(setCommand(), unsetCommand(), removeCommand(), listCommand())
-	c.AddCommand(subject().Commands()...)
 	return c
 }
 
@@ -100,7 +98,7 @@ func listCommand() *cobra.Command {
 	return cli.QueryCommand("list", "List the profiles; later ones take precedence", func(c *cobra.Command, nodes *client.Client) error {
 		var list []profile.Profile
 		if err := nodes.GetJSON(c.Context(), profile.ProfilesPath, &list); err != nil {
-			return explainMissingRoute(err)
+			return cli.ExplainOlderRelease(err, "stored settings")
 		}
 		return output.Show(c, list, func(out *output.Printer) {
 			if len(list) == 0 {
@@ -122,11 +120,4 @@ func withEditFlags(c *cobra.Command) *cobra.Command {
 	cli.AddDryRunFlag(c)
 	rollouts.AddPolicyFlags(c, waves.DefaultSize)
 	return cli.AddWaitFlag(c, true)
-}
-
-func explainMissingRoute(err error) error {
-	if e, ok := errors.AsType[*client.StatusError](err); ok && e.Code == http.StatusNotFound {
-		return errors.New("this node or the leader runs a release of muster without stored settings: upgrade all nodes")
-	}
-	return err
 }

@@ -20,7 +20,7 @@ func editProfile(c *cobra.Command, nodes *client.Client, name string, patch *pro
 	var stored []profile.Profile
 	err := nodes.GetJSON(c.Context(), profile.ProfilesPath, &stored)
 	if err != nil {
-		return explainMissingRoute(err)
+		return cli.ExplainOlderRelease(err, "stored settings")
 	}
 	query, err := policyQuery(c, nodes)
 	if err != nil {

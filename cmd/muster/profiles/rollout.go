@@ -18,7 +18,8 @@ import (
 	"muster/node/fleet/waves"
 )
 
-func subject() rollouts.Subject {
+// Subject returns the rollout of settings.
+func Subject() rollouts.Subject {
 	return rollouts.Subject{Kind: waves.Settings, Load: loadRollout, Send: sendAction}
 }
 
@@ -29,14 +30,12 @@ func sendAction(c *cobra.Command, nodes *client.Client, action waves.Action, s s
 	}
 	var selected profile.Selection
 	if err := nodes.SendJSON(c.Context(), http.MethodPost, profile.RolloutPath+suffix, s, &selected); err != nil {
-		return true, explainMissingRoute(err)
+		return true, cli.ExplainOlderRelease(err, "stored settings")
 	}
 	if !cli.Waits(c) {
-		return true, output.Show(c, selected, func(out *output.Printer) {
-			out.Line("The rollout continues: see `muster node settings status`.")
-		})
+		return true, output.Result(c, selected, "The rollout continues: see `muster rollout status settings`.")
 	}
-	return true, subject().Follow(c, nodes)
+	return true, Subject().Follow(c, nodes)
 }
 
 func loadRollout(c *cobra.Command, nodes *client.Client) (rollouts.Report, error) {
@@ -54,7 +53,7 @@ func loadRollout(c *cobra.Command, nodes *client.Client) (rollouts.Report, error
 			out.Table([]string{"NODE", "STATE", "MESSAGE"}, rows)
 		}
 		out.Line("%s", summarizeRollout(r))
-	}}, explainMissingRoute(err)
+	}}, cli.ExplainOlderRelease(err, "stored settings")
 }
 
 func summarizeRollout(r profile.Rollout) string {
@@ -65,7 +64,7 @@ func summarizeRollout(r profile.Rollout) string {
 			omitted = append(omitted, n.Node)
 		}
 		if n.State == profile.Diverged {
-			remedy = " Check the profiles, then run `muster node settings retry` to replace the settings of diverged nodes."
+			remedy = " Check the profiles, then run `muster rollout resume settings` to replace the settings of diverged nodes."
 		}
 	}
 	if r.Status == waves.Complete && omitted != nil {
@@ -81,14 +80,14 @@ func sendChange(c *cobra.Command, nodes *client.Client, method, path string, bod
 		if method == http.MethodDelete { // status 404 refers to the profile
 			return err
 		}
-		return explainMissingRoute(err)
+		return cli.ExplainOlderRelease(err, "stored settings")
 	}
 	summary := summarizeSelection(s)
 	if !cli.Waits(c) {
-		return output.Show(c, s, func(out *output.Printer) { out.Line("%s", summary) })
+		return output.Result(c, s, "%s", summary)
 	}
 	output.Notef(c, "%s", summary)
-	return subject().Follow(c, nodes)
+	return Subject().Follow(c, nodes)
 }
 
 // policyQuery returns the query, with its question mark, for a command's rollout flags.

@@ -12,7 +12,7 @@ func TestSummaryNamesNodesThatWereLeftOut(t *testing.T) {
 		profile.Current: "The rollout is complete.",
 		profile.Skipped: "The rollout has left out a.",
 		profile.Diverged: "The rollout has left out a. " +
-			"Check the profiles, then run `muster node settings retry` to replace the settings of diverged nodes.",
+			"Check the profiles, then run `muster rollout resume settings` to replace the settings of diverged nodes.",
 	} {
 		r := profile.Rollout{Status: waves.Complete, Nodes: []profile.Progress{{Node: "a", State: state}}}
 		if got := summarizeRollout(r); got != want {

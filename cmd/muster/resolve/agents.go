@@ -82,7 +82,7 @@ func Agent(ctx context.Context, nodes *client.Client, text string) (t Target, er
 			return false, fmt.Errorf("node %s is unresponsive and has no agent: if it is lost, run `muster node rm %s`",
 				n.Name, n.Peer)
 		case n.Hostname == "":
-			return false, fmt.Errorf("cannot find the agent of node %s because the queried node runs an older version: use the agent's host name or ID from `muster node agents`", n.Name)
+			return false, fmt.Errorf("cannot find the agent of node %s because the queried node runs an older version: use the agent's host name or ID from `muster node list -o wide`", n.Name)
 		}
 		return n.Role != "gateway", fmt.Errorf("node %s has no agent: it does not run tasks, or has not registered yet",
 			n.Identifiers())

@@ -46,10 +46,16 @@ func AgentState(a *master.Response_GetAgents_Agent) string {
 	return ""
 }
 
-// AgentStates returns a function that gives the state of a node's agent. Without a leader, all states are "" instead of
-// an error, so that the nodes can still be listed.
-func AgentStates(c *cobra.Command, nodes *client.Client, view apitypes.NodesView) (func(apitypes.NodeView) string, error) {
-	unknown := func(apitypes.NodeView) string { return "" }
+// AgentList holds what the leader knows about the agents.
+type AgentList struct {
+	ByID    map[string]*master.Response_GetAgents_Agent // the registered ones; nil without a leader
+	StateOf func(apitypes.NodeView) string
+}
+
+// AgentStates returns the agents. Without a leader, all states are "" instead of an error, so that the nodes
+// can still be listed.
+func AgentStates(c *cobra.Command, nodes *client.Client, view apitypes.NodesView) (AgentList, error) {
+	unknown := AgentList{StateOf: func(apitypes.NodeView) string { return "" }}
 	if cli.LeaderName(view) == "" {
 		return unknown, nil
 	}
@@ -58,21 +64,22 @@ func AgentStates(c *cobra.Command, nodes *client.Client, view apitypes.NodesView
 		return unknown, nil
 	}
 	if err != nil {
-		return nil, err
+		return unknown, err
 	}
 	m, err := nodes.Get(c.Context(), master.Call_GET_MAINTENANCE_STATUS)
 	if err != nil && !cli.HasStatus(err, http.StatusForbidden) { // as for users that are limited to a group
-		return nil, err
+		return unknown, err
 	}
-	states := map[string]string{}
+	states, byID := map[string]string{}, map[string]*master.Response_GetAgents_Agent{}
 	for _, a := range r.GetGetAgents().GetRecoveredAgents() {
 		states[a.GetId().GetValue()] = AwaitedLabel
 	}
 	for _, a := range r.GetGetAgents().GetAgents() {
-		states[a.GetAgentInfo().GetId().GetValue()] = AgentState(a)
+		id := a.GetAgentInfo().GetId().GetValue()
+		states[id], byID[id] = AgentState(a), a
 	}
 	down := m.GetGetMaintenanceStatus().GetStatus().GetDownMachines()
-	return func(n apitypes.NodeView) string {
+	return AgentList{byID, func(n apitypes.NodeView) string {
 		s, known := states[n.AgentID]
 		switch {
 		case known:
@@ -85,7 +92,7 @@ func AgentStates(c *cobra.Command, nodes *client.Client, view apitypes.NodesView
 			return ""
 		}
 		return Unreachable
-	}, nil
+	}}, nil
 }
 
 // isDown reports whether a node's machine is down for maintenance. Machines are matched by the agent's host name and

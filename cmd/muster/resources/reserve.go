@@ -15,7 +15,7 @@ import (
 	"muster/offers/resource"
 )
 
-// reservationView is the output of `muster role reserve` and `muster role unreserve`.
+// reservationView is the output of `muster role reserve`.
 type reservationView struct {
 	Agent   string             `json:"agent_id"`
 	Role    string             `json:"role"`
@@ -44,9 +44,7 @@ func reservationCommand(use, short, state, done string, call func(c *cobra.Comma
 				return err
 			}
 			v := reservationView{h.ID, args[1], state, output.SumScalars(want.Proto()), ports(want.Proto())}
-			return output.Show(c, v, func(out *output.Printer) {
-				out.Line("%s: %s %s %s", h.label(), formatResources(v.Amounts, v.Ports), done, v.Role)
-			})
+			return output.Result(c, v, "%s: %s %s %s", h.label(), formatResources(v.Amounts, v.Ports), done, v.Role)
 		})
 }
 
@@ -54,7 +52,7 @@ func reserveCommand() *cobra.Command {
 	c := reservationCommand("reserve", "Reserve resources on a node for a role", "reserved", "reserved for",
 		func(c *cobra.Command, h agentResources, role string, want resource.Set) (*master.Call, error) {
 			if what := describeShortage(want, h.unused().Unreserved(), "unreserved and not in use"); what != "" {
-				return nil, fmt.Errorf("%s has %s: see `muster node resources %s` for what is reserved or in use", h.label(), what, h.label())
+				return nil, fmt.Errorf("%s has %s: see `muster node list --resources %s` for what is reserved or in use", h.label(), what, h.label())
 			}
 			principal, err := cli.Principal(c)
 			if err != nil {
@@ -121,7 +119,7 @@ func reservations(h agentResources, role string, want resource.Set) ([]*mesos.Re
 		}
 	}
 	if what := describeShortage(want, want.Sub(left), fmt.Sprintf("reserved for %s and not in use", role)); what != "" {
-		return nil, fmt.Errorf("%s has %s: see `muster node resources %s` for its reservations; stop the tasks that use them, or run `muster volume destroy`", h.label(), what, h.label())
+		return nil, fmt.Errorf("%s has %s: see `muster node list --resources %s` for its reservations; stop the tasks that use them, or run `muster volume destroy`", h.label(), what, h.label())
 	}
 	return out, nil
 }

@@ -85,12 +85,12 @@ func getAgentResources(c *cobra.Command, nodes *client.Client, text string) (age
 	case err != nil:
 		return agentResources{}, err
 	case len(list) == 0:
-		return agentResources{}, fmt.Errorf("the agent of %s is not registered: check `muster node status` and try again", text)
+		return agentResources{}, fmt.Errorf("the agent of %s is not registered: check `muster node list` and try again", text)
 	}
 	return list[0], nil
 }
 
-// resourcesView is the output of `muster node resources` for one agent. Memory and disk are in MB.
+// resourcesView is the output of `muster node list --resources` for one agent. Memory and disk are in MB.
 type resourcesView struct {
 	Agent    string             `json:"agent_id"`
 	Hostname string             `json:"hostname"`

@@ -105,7 +105,7 @@ func quotaShowCommand() *cobra.Command {
 				}
 			}
 			if len(args) > 0 && len(quotas) == 0 {
-				return fmt.Errorf("role %q has no quota: `muster role quota set %s --limit cpus:4` sets one", args[0], args[0])
+				return fmt.Errorf("role %q has no quota: `muster role quota %s --limit cpus:4` sets one", args[0], args[0])
 			}
 			return output.Show(c, quotas, func(out *output.Printer) {
 				var rows [][]string
@@ -123,7 +123,7 @@ func quotaSetCommand() *cobra.Command {
 	c := cli.Command("set ROLE", "Set the quota of a role, including its sub-roles", cli.ExactlyOneArg("ROLE"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			if guarantee == "" && limit == "" {
-				return fmt.Errorf("specify --guarantee, --limit or both, such as --limit cpus:4,mem:4096; to remove the quota, run `muster role quota rm %s`", args[0])
+				return fmt.Errorf("specify --guarantee, --limit or both, such as --limit cpus:4,mem:4096; to remove the quota, run `muster role quota --remove %s`", args[0])
 			}
 			config := &quota.QuotaConfig{Role: proto.String(args[0])}
 			var err error
@@ -144,7 +144,7 @@ func quotaSetCommand() *cobra.Command {
 			}
 			return output.ShowMessage(c, config, func(out *output.Printer) { out.Line("The quota of %s is set.", args[0]) })
 		})
-	c.Example = `  muster role quota set batch --guarantee cpus:4,mem:4096 --limit cpus:16,mem:32768`
+	c.Example = `  muster role quota batch --guarantee cpus:4,mem:4096 --limit cpus:16,mem:32768`
 	c.Flags().StringVar(&guarantee, "guarantee", "", "resources guaranteed to the role, such as cpus:4,mem:4096")
 	c.Flags().StringVar(&limit, "limit", "", "maximum resources of the role, such as cpus:4,mem:4096")
 	c.Flags().BoolVar(&force, "force", false, "set the quota even if it exceeds the cluster's capacity, is below current usage, or names unknown resources")
@@ -215,7 +215,7 @@ func quotaRemoveCommand() *cobra.Command {
 			}); err != nil {
 				return err
 			}
-			return output.Show(c, map[string]string{"role": args[0]}, func(out *output.Printer) { out.Line("The quota of %s is removed.", args[0]) })
+			return output.Result(c, map[string]string{"role": args[0]}, "The quota of %s is removed.", args[0])
 		})
 }
 

@@ -53,9 +53,8 @@ func changeVolume(c *cobra.Command, nodes *client.Client, h agentResources, volu
 		return err
 	}
 	done := volumeResult{h.ID, volume.GetDisk().GetPersistence().GetId(), volume.LastReservation().GetRole(), volume.GetScalar().GetValue(), state}
-	return output.Show(c, done, func(out *output.Printer) {
-		out.Line("%s: volume %s of %s, %g MB, %s", h.label(), done.ID, done.Role, done.SizeMB, done.State)
-	})
+	return output.Result(c, done,
+		"%s: volume %s of %s, %g MB, %s", h.label(), done.ID, done.Role, done.SizeMB, done.State)
 }
 
 func volumeCreateCommand() *cobra.Command {
@@ -207,7 +206,7 @@ func volumeOf(h agentResources, id, role string) (*mesos.Resource, error) {
 		}
 	}
 	if found == nil {
-		return nil, fmt.Errorf("%s has no volume %q: see `muster node resources %s`", h.label(), id, h.label())
+		return nil, fmt.Errorf("%s has no volume %q: see `muster node list --resources %s`", h.label(), id, h.label())
 	}
 	return found, nil
 }

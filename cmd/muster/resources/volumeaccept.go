@@ -21,9 +21,8 @@ func volumeAcceptCommand() *cobra.Command {
 			if err := nodes.SendJSON(c.Context(), http.MethodPost, path, nil, &accepted); err != nil {
 				return err
 			}
-			return output.Show(c, accepted, func(out *output.Printer) {
-				out.Line("%s: accepted %s with its present contents", accepted.Node, accepted.Directory)
-			})
+			return output.Result(c, accepted,
+				"%s: accepted %s with its present contents", accepted.Node, accepted.Directory)
 		})
 	c.Long = `A node does not start a task on a volume whose directory is missing or has been replaced, for example
 because its disk is not mounted. This command accepts the current directory at that path as the volume.

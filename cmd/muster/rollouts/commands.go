@@ -1,7 +1,6 @@
 package rollouts
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -33,56 +32,84 @@ type Report struct {
 	Print func(out *output.Printer, brief bool)
 }
 
-// Commands returns the subcommands that control the rollout.
-func (s Subject) Commands() []*cobra.Command {
-	status := cli.QueryCommand("status", "Show the progress of each node", func(c *cobra.Command, nodes *client.Client) error {
-		return s.showOrFollow(c, nodes, cli.Waits(c))
-	})
-	cli.AddWaitFlag(status, false)
-	all := []*cobra.Command{
-		status,
-		s.actionCommand(waves.Pause, "Restart no further nodes for now"),
-		s.actionCommand(waves.Resume, "Continue the rollout, and retry failed nodes or selected skipped ones"),
-		s.actionCommand(waves.Promote, "Start the next wave"),
-		s.actionCommand(waves.Skip, "Continue the rollout without some nodes"),
-		s.actionCommand(waves.Cancel, "Stop the rollout, and leave all nodes as they are"),
+// kinds is the first argument of the subcommands.
+const kinds = "upgrade|settings|restart|reboot"
+
+// subjects holds each kind of rollout.
+type subjects map[string]Subject
+
+// Command returns `muster rollout`, given the subjects of upgrades and settings.
+func Command(upgrade, settings Subject) *cobra.Command {
+	all := subjects{}
+	for _, s := range []Subject{upgrade, settings, restartSubject(waves.Restart), restartSubject(waves.Reboot)} {
+		all[string(s.Kind)] = s
 	}
-	switch s.Kind {
-	case waves.Upgrade:
-		all = append(all, s.actionCommand(waves.Rollback, "Return the upgraded nodes to their previous binaries"))
-	case waves.Settings:
-		all = append(all, s.actionCommand(waves.Rollback, "Restore the profiles from before the last rollout"))
+	c := &cobra.Command{
+		Use: "rollout", Short: "Follow, pause, resume and undo upgrades and other changes in waves",
+		Long: `Controls the rollouts that "muster upgrade", "muster node settings set", "muster node restart" and
+"muster node reboot" start. A cluster has at most one of each kind.
+
+pause, resume and promote also apply to the update of a service. For its progress, see "muster service show".
+To undo it, use "muster service rollback".`,
+		Example: `  muster rollout status
+  muster rollout skip upgrade shop7
+  muster rollout promote /shop/web`,
 	}
-	return all
+	status := cli.Command("status ["+kinds+"]", "List the rollouts, or show the progress of each node",
+		cobra.MatchAll(cobra.MaximumNArgs(1), all.checkKind), all.showStatus)
+	c.AddCommand(cli.AddWaitFlag(status, false),
+		all.actionCommand(waves.Pause, "Restart no further nodes for now"),
+		all.actionCommand(waves.Resume, "Continue the rollout, and retry failed nodes or selected skipped ones"),
+		all.actionCommand(waves.Promote, "Start the next wave"),
+		all.actionCommand(waves.Skip, "Continue the rollout without some nodes"),
+		all.actionCommand(waves.Cancel, "Stop the rollout, and leave all nodes as they are"),
+		all.actionCommand(waves.Rollback, "Return the nodes to their previous binaries or settings"))
+	return c
 }
 
-func (s Subject) actionCommand(action waves.Action, short string) *cobra.Command {
+func (all subjects) checkKind(c *cobra.Command, args []string) error {
+	if len(args) == 0 && c.Name() == "status" && !cli.Waits(c) || len(args) > 0 && all[args[0]].Load != nil {
+		return nil
+	}
+	return fmt.Errorf("expecting one of %s: see `muster rollout --help`", kinds)
+}
+
+func (all subjects) showStatus(c *cobra.Command, nodes *client.Client, args []string) error {
+	if len(args) > 0 {
+		return all[args[0]].showOrFollow(c, nodes, cli.Waits(c))
+	}
+	list, err := List(c, nodes)
+	if err != nil {
+		return err
+	}
+	return output.Show(c, list, func(out *output.Printer) {
+		var rows [][]string
+		for _, r := range list {
+			rows = append(rows, []string{string(r.Kind), Summarize(r)})
+		}
+		out.Table([]string{"KIND", "PROGRESS"}, rows)
+	})
+}
+
+func (all subjects) actionCommand(action waves.Action, short string) *cobra.Command {
 	var request waves.ActionRequest
-	c := cli.Command(string(action), short, cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, names []string) error {
-		request.Selector.Nodes = append(request.Selector.Nodes, names...)
+	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
+		s := all[args[0]]
+		request.Selector.Nodes = append(request.Selector.Nodes, args[1:]...)
 		if s.Send != nil && !cli.IsDryRun(c) {
 			if handled, err := s.Send(c, nodes, action, request.Selector); handled {
 				return err
 			}
 		}
-		r, err := post(c, nodes, string(s.Kind)+"/"+string(action), request)
-		switch {
-		case err != nil:
-			return err
-		case cli.IsDryRun(c):
-			return showDryRun(c, r)
-		case r.State == waves.None:
-			return output.Show(c, r, func(out *output.Printer) { out.Line("canceled the %s; restarting nodes finish", s.Kind) })
-		}
-		return s.Follow(c, nodes)
-	})
-	cli.AddDryRunFlag(cli.AddWaitFlag(c, true))
-	switch action {
+		return s.post(c, nodes, "/"+string(action), request)
+	}
+	c := cli.Command(string(action)+" "+kinds, short, cobra.MatchAll(all.checkKind, cobra.ExactArgs(1)), run)
+	switch cli.AddDryRunFlag(cli.AddWaitFlag(c, true)); action {
 	case waves.Resume:
 		c.Aliases = []string{"retry"}
 		fallthrough
 	case waves.Skip:
-		c.Use, c.Args = c.Use+" [NODE...]", cobra.ArbitraryArgs
+		c.Use, c.Args = c.Use+" [NODE...]", all.checkKind
 		cli.AddSelectorFlags(c, &request.Selector)
 	case waves.Promote:
 		c.Flags().BoolVar(&request.Force, "force", false, "do so even if the current wave has not finished")
@@ -93,26 +120,28 @@ func (s Subject) actionCommand(action waves.Action, short string) *cobra.Command
 // List returns the rollouts of all kinds.
 func List(c *cobra.Command, nodes *client.Client) (all []waves.Rollout, err error) {
 	err = nodes.GetJSON(c.Context(), waves.Path, &all)
-	if e, ok := errors.AsType[*client.StatusError](err); ok && e.Code == http.StatusNotFound {
-		err = errors.New("the leader or the contacted node runs a release without this command or flag: upgrade it first")
-	}
-	return all, err
+	return all, cli.ExplainOlderRelease(err, "this command or flag")
 }
 
-func post(c *cobra.Command, nodes *client.Client, path string, body any) (r waves.Rollout, err error) {
+// post starts or controls the rollout, and follows it.
+func (s Subject) post(c *cobra.Command, nodes *client.Client, path string, body any) error {
 	if _, err := List(c, nodes); err != nil { // an earlier release would reject a dry run with a misleading message
-		return r, err
+		return err
 	}
 	if cli.IsDryRun(c) {
 		path += "?dryRun=true"
 	}
-	err = nodes.SendJSON(c.Context(), http.MethodPost, waves.Path+"/"+path, body, &r)
-	return r, err
-}
-
-func showDryRun(c *cobra.Command, r waves.Rollout) error {
-	output.Notef(c, "This is a dry run. The result would be:")
-	return reportOf(r).Show(c)
+	var r waves.Rollout
+	switch err := nodes.SendJSON(c.Context(), http.MethodPost, waves.Path+"/"+string(s.Kind)+path, body, &r); {
+	case err != nil:
+		return err
+	case cli.IsDryRun(c):
+		output.Notef(c, "This is a dry run. The result would be:")
+		return reportOf(r).Show(c)
+	case r.State == waves.None:
+		return output.Result(c, r, "canceled the %s; restarting nodes finish", s.Kind)
+	}
+	return s.Follow(c, nodes)
 }
 
 func reportOf(r waves.Rollout) Report {

@@ -58,7 +58,7 @@ func (s Subject) showOrFollow(c *cobra.Command, nodes *client.Client, wait bool)
 		if next.State == waves.None && c.Name() == string(waves.Rollback) {
 			if _, err := List(c, nodes); err != nil {
 				output.Notef(c, "The leader now runs the earlier release, which does not continue the rollback. "+
-					"Check the versions with `muster node status`.")
+					"Check the versions with `muster node list`.")
 				return r.show(c, true)
 			}
 		}
@@ -100,7 +100,7 @@ func (s Subject) awaitReport(c *cobra.Command, nodes *client.Client, isFinal fun
 		r, err = s.Load(c, nodes)
 		return err == nil && isFinal(r), err
 	}); err != nil {
-		return r, fmt.Errorf("%w; the rollout continues: see `%s status`", err, s.Kind.Command())
+		return r, fmt.Errorf("%w; the rollout continues: see `muster rollout status %s`", err, s.Kind)
 	}
 	return r, nil
 }
@@ -163,21 +163,23 @@ func explain(r waves.Rollout) (lines []string) {
 		add("wave %d of %d", r.Wave, r.Waves)
 	}
 	unverified := func(n waves.NodeStatus) bool { return release.IsUnverified(n.Reason) }
-	switch command, w := r.Kind.Command(), r.Policy.Window; {
+	switch kind, w := r.Kind, r.Policy.Window; {
 	case r.State == waves.Stopped && slices.ContainsFunc(r.Nodes, unverified):
-		add("run `%s FILE` with a correctly signed release, or `%[1]s cancel`", command)
-	case r.State == waves.Stopped && (slices.Contains(r.Actions, waves.Rollback) || r.Kind == waves.Settings):
-		add("run `%s resume`, `%[1]s skip NODE`, `%[1]s rollback` or `%[1]s cancel`", command)
+		add("run `muster upgrade FILE` with a correctly signed release, or `muster rollout cancel upgrade`")
 	case r.State == waves.Stopped:
-		add("run `%s resume`, `%[1]s skip NODE` or `%[1]s cancel`", command)
+		add("run `muster rollout resume %s`, `muster rollout skip %[1]s NODE` or `muster rollout cancel %[1]s`", kind)
+		if slices.Contains(r.Actions, waves.Rollback) || kind == waves.Settings {
+			add("`muster rollout rollback %s` undoes the change", kind)
+		}
 	case r.State == waves.Paused:
-		add("the rollout is paused: `%s resume` continues it", command)
+		add("the rollout is paused: `muster rollout resume %s` continues it", kind)
 	case r.State == waves.Canceled:
-		add("the profiles keep their new values: `%s rollback` restores them, and any other edit rolls them out", command)
+		add("the profiles keep their new values: `muster rollout rollback settings` restores them, " +
+			"and any other edit rolls them out")
 	case r.State == waves.AwaitingPromotion && r.Reason != "":
-		add("`%s promote --force` starts the next wave anyway", command)
+		add("`muster rollout promote %s --force` starts the next wave anyway", kind)
 	case r.State == waves.AwaitingPromotion:
-		add("`%s promote` starts the next wave", command)
+		add("`muster rollout promote %s` starts the next wave", kind)
 	case r.State == waves.AwaitingWindow && w != nil && !r.IsFinished():
 		add("the window opens at %s %s %s", w.Start, cmp.Or(w.TimeZone, "UTC"), strings.Join(w.Days, ","))
 	}

@@ -11,8 +11,8 @@ import (
 	"muster/node/fleet/waves"
 )
 
-// Commands returns `muster node restart` and `muster node reboot`.
-func Commands() []*cobra.Command {
+// RestartCommands returns `muster node restart` and `muster node reboot`.
+func RestartCommands() []*cobra.Command {
 	return []*cobra.Command{
 		restartCommand(waves.Restart, "Restart daemons in waves; their tasks keep running",
 			waves.DefaultSize, waves.DefaultRestartTimeout),
@@ -21,8 +21,8 @@ func Commands() []*cobra.Command {
 	}
 }
 
-func restartCommand(kind waves.Kind, short string, waveSize int, timeout time.Duration) *cobra.Command {
-	s := Subject{Kind: kind, Load: func(c *cobra.Command, nodes *client.Client) (Report, error) {
+func restartSubject(kind waves.Kind) Subject {
+	return Subject{Kind: kind, Load: func(c *cobra.Command, nodes *client.Client) (Report, error) {
 		all, err := List(c, nodes)
 		for _, r := range all {
 			if r.Kind == kind {
@@ -31,6 +31,9 @@ func restartCommand(kind waves.Kind, short string, waveSize int, timeout time.Du
 		}
 		return reportOf(waves.Rollout{Kind: kind, State: waves.None}), err
 	}}
+}
+
+func restartCommand(kind waves.Kind, short string, waveSize int, timeout time.Duration) *cobra.Command {
 	var request waves.RestartRequest
 	run := func(c *cobra.Command, nodes *client.Client, names []string) (err error) {
 		request.Selector.Nodes = append(request.Selector.Nodes, names...)
@@ -38,22 +41,15 @@ func restartCommand(kind waves.Kind, short string, waveSize int, timeout time.Du
 		if request.Rollout, _, err = PolicyOf(c); err != nil {
 			return err
 		}
-		r, err := post(c, nodes, string(kind), request)
-		switch {
-		case err != nil:
-			return err
-		case cli.IsDryRun(c):
-			return showDryRun(c, r)
-		}
-		return s.Follow(c, nodes)
+		return restartSubject(kind).post(c, nodes, "", request)
 	}
 	c := cli.Command(string(kind)+" [NODE...]", short, cobra.ArbitraryArgs, run)
-	c.Long = short + ". Name the nodes, select them, or pass --all. Offline nodes follow when they return."
+	c.Long = short + ". Name the nodes, select them, or pass --all. Offline nodes follow when they return.\n" +
+		"To follow, pause or cancel the rollout, see `muster rollout --help`."
 	cli.AddSelectorFlags(c, &request.Selector)
 	cli.AddAllNodesFlag(c, &request.All)
 	c.Flags().DurationVar(&timeout, "health-timeout", timeout, "how long a node may take to be back and healthy")
 	AddPolicyFlags(c, waveSize)
 	cli.AddDryRunFlag(cli.AddWaitFlag(c, true))
-	c.AddCommand(s.Commands()...)
 	return c
 }

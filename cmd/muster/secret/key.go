@@ -43,9 +43,8 @@ func exportKey(c *cobra.Command, nodes *client.Client, args []string) error {
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return errors.Join(err, os.Remove(args[0]))
 	}
-	return output.Show(c, map[string]string{"file": args[0]}, func(out *output.Printer) {
-		out.Line("Wrote the key to %s. Store it outside the cluster, apart from the snapshots.", args[0])
-	})
+	return output.Result(c, map[string]string{"file": args[0]},
+		"Wrote the key to %s. Store it outside the cluster, apart from the snapshots.", args[0])
 }
 
 func importKey(c *cobra.Command, nodes *client.Client, args []string) error {
@@ -57,7 +56,7 @@ func importKey(c *cobra.Command, nodes *client.Client, args []string) error {
 	if err != nil {
 		return err
 	}
-	return output.Show(c, struct{}{}, func(out *output.Printer) { out.Line("Secrets and configs are unlocked.") })
+	return output.Result(c, struct{}{}, "Secrets and configs are unlocked.")
 }
 
 func rotateCommand() *cobra.Command {
@@ -66,9 +65,8 @@ func rotateCommand() *cobra.Command {
 		if err := nodes.SendJSON(c.Context(), http.MethodPost, catalog.KeyPath+"/rotate", r, &struct{}{}); err != nil {
 			return err
 		}
-		return output.Show(c, struct{}{}, func(out *output.Printer) {
-			out.Line("The key was replaced. Export the new key for future snapshots, and keep the old one for earlier snapshots.")
-		})
+		return output.Result(c, struct{}{},
+			"The key was replaced. Export the new key for future snapshots, and keep the old one for earlier snapshots.")
 	})
 	c.Flags().BoolVar(&r.Force, "force", false, "replace a key that is lost; all secrets and configs must then be set again")
 	return c

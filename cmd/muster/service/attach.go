@@ -50,7 +50,7 @@ func attachCommand() *cobra.Command {
 	c := command("attach SERVICE VOLUME INDEX", "Give an instance another copy of its volumes",
 		cli.ExactArgs("SERVICE", "VOLUME", "INDEX"), attach)
 	c.Long = `Restarts instance INDEX on any copy that "muster volume show" lists. Its current volume is kept.`
-	c.Example = "  muster service attach db 4f1c09ab 0"
+	c.Example = "  muster volume recover --attach db 4f1c09ab 0"
 	return c
 }
 

@@ -23,7 +23,7 @@ import (
 
 // volumeCopy is one copy of an instance's volumes.
 type volumeCopy struct {
-	Name    string    `json:"name"` // as `service attach` takes it
+	Name    string    `json:"name"` // as `volume recover --attach` takes it
 	Index   *int      `json:"index,omitempty"`
 	State   string    `json:"state"` // live, spare, standby, retained, trashed, backup, incoming or lost
 	Node    string    `json:"node,omitempty"`
@@ -55,7 +55,7 @@ func showCopiesCommand() *cobra.Command {
 			return output.Show(c, all, func(out *output.Printer) { printCopies(out, service, all) })
 		})
 	c.Long = `Lists the live, standby, retained, trashed and backed-up copies of each instance's volumes, newest first.
-Copies with the same lineage are states of the same data. "muster service attach" gives an instance any of them.`
+Copies with the same lineage are states of the same data. "muster volume recover --attach" gives an instance any of them.`
 	c.Example = `  muster volume show db
   muster volume show till --node shop2`
 	addIndexFlag(c)
@@ -190,6 +190,6 @@ func printCopies(out *output.Printer, service string, all []volumeCopy) {
 	out.Table([]string{"INDEX", "STATE", "NODE", "LINEAGE", "AGE", "COPY"}, rows)
 	if slices.ContainsFunc(all, func(v volumeCopy) bool { return v.State != liveCopy }) {
 		out.Line("")
-		out.Line("To use a copy, run `muster service attach %s COPY INDEX`.", service)
+		out.Line("To use a copy, run `muster volume recover --attach %s COPY INDEX`.", service)
 	}
 }

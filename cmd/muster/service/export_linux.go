@@ -65,9 +65,7 @@ func export(c *cobra.Command, args []string) error {
 	if err := writeAtomically(args[1], write, &wire.Result{}); err != nil {
 		return err
 	}
-	return output.Show(c, map[string]string{"location": args[1]}, func(out *output.Printer) {
-		out.Line("exported %s to %s", args[0], args[1])
-	})
+	return output.Result(c, map[string]string{"location": args[1]}, "exported %s to %s", args[0], args[1])
 }
 
 // findLocalVolumes returns the volumes of the one instance that name selects.

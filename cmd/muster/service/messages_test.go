@@ -15,8 +15,8 @@ import (
 
 func TestSuggestionNamesTheOperationAndItsInstance(t *testing.T) {
 	for kind, command := range map[string]string{volumeops.Restore: "volume restore", volumeops.Relocation: "service move"} {
-		got := suggestForMove(marathon.Move{Kind: kind, Service: "/till", Index: 7}, "--confirm")
-		if want := "`muster " + command + " /till --index 7 --confirm`"; got != want {
+		got := suggestForMove(marathon.Move{Kind: kind, Service: "/till", Index: 7}, "--commit")
+		if want := "`muster " + command + " /till --index 7 --commit`"; got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}

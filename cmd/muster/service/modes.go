@@ -98,7 +98,7 @@ func explainPromotion(c *cobra.Command, d marathon.Deployment, waiting []*marath
 			output.Notef(c, "%s: %s", a.ID, rolloutAdvice(a))
 			continue
 		}
-		output.Notef(c, "%s: run `muster service promote %[1]s` to update all instances, "+
+		output.Notef(c, "%s: run `muster rollout promote %[1]s` to update all instances, "+
 			"or `muster service rollback %[1]s` to abandon the update", a.ID)
 	}
 	if d.CurrentStep < d.TotalSteps {
@@ -193,7 +193,7 @@ func modeRows(a *marathon.App) (rows [][]string) {
 		rows = append(rows, []string{"rollout", rolloutAdvice(a)})
 	} else if a.CanaryStatus != nil {
 		rows = append(rows, []string{"canary", fmt.Sprintf(
-			"`muster service promote %s` updates all instances; `muster service rollback %[1]s` abandons the update",
+			"`muster rollout promote %s` updates all instances; `muster service rollback %[1]s` abandons the update",
 			a.ID)})
 	}
 	if s := a.AutoscaleStatus; s != nil && a.Autoscale != nil {

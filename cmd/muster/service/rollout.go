@@ -24,9 +24,7 @@ func pauseCommand() *cobra.Command {
 		if err := nodes.SendJSON(c.Context(), http.MethodPost, appPath(args[0])+"/pause", nil, &d); err != nil {
 			return err
 		}
-		return output.Show(c, d, func(out *output.Printer) {
-			out.Line("paused the update of %s: run `muster service resume %[1]s` to continue", args[0])
-		})
+		return output.Result(c, d, "paused the update of %s: run `muster rollout resume %[1]s` to continue", args[0])
 	}
 	return command("pause SERVICE", "Pause an update in waves", cli.ExactlyOneArg("SERVICE"), run)
 }
@@ -61,15 +59,15 @@ func rolloutAdvice(a *marathon.App) string {
 	var next string
 	switch a.CanaryStatus.Rollout.State {
 	case services.RolloutManual:
-		next = "`muster service promote %s` starts the next wave"
+		next = "`muster rollout promote %s` starts the next wave"
 	case services.RolloutPaused:
-		next = "`muster service resume %s` continues the update"
+		next = "`muster rollout resume %s` continues the update"
 	case services.RolloutStopped:
-		next = "`muster service resume %s` continues without the failed nodes"
+		next = "`muster rollout resume %s` continues without the failed nodes"
 	case services.RolloutBlocked:
-		next = "`muster service promote --force %s` skips the wave"
+		next = "`muster rollout promote --force %s` skips the wave"
 	default:
-		next = "the update continues by itself; `muster service pause %s` pauses it"
+		next = "the update continues by itself; `muster rollout pause %s` pauses it"
 	}
 	return fmt.Sprintf(next+"; `muster service rollback %[1]s` abandons the update", a.ID)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/config/setting"
@@ -22,11 +23,8 @@ import (
 func SavingsCommand() *cobra.Command {
 	var minHistory time.Duration
 	run := func(c *cobra.Command, nodes *client.Client, _ []string) error {
-		var r savings.Report
-		if err := nodes.GetJSON(c.Context(), savings.Path+"?"+minHistoryQuery(c, minHistory).Encode(), &r); err != nil {
-			return err
-		}
-		return output.Show(c, r, func(out *output.Printer) { printSavings(out, r, minHistory) })
+		path := savings.Path + "?" + minHistoryQuery(c, minHistory).Encode()
+		return cli.Show(c, nodes, path, func(out *output.Printer, r savings.Report) { printSavings(out, r, minHistory) })
 	}
 	s := command("savings", "Compare what services and jobs request with what they use", cobra.NoArgs, run)
 	s.Long = `Lists services and jobs with their usage in the last 14 days, most wasteful first. Amounts are CPUs / MiB.
@@ -34,7 +32,7 @@ func SavingsCommand() *cobra.Command {
   REQUESTED    per instance
   USED         mean per running instance
   PEAK MEM     highest memory usage of any instance
-  RECOMMENDED  per instance; "muster service resize SERVICE --recommended" applies it
+  RECOMMENDED  per instance; "muster service scale SERVICE --recommended" applies it
   WASTE        requested and not used, by all instances together; "short" if the request is too small`
 	addMinHistoryFlag(s, &minHistory)
 	return s

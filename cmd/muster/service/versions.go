@@ -108,7 +108,7 @@ func rollbackCommand() *cobra.Command {
 				args = append(args, a.CanaryStatus.StableVersion)
 			} else if h := known.History; a.UpdatesInWaves() && len(h) > 1 && !h[1].Stable {
 				return fmt.Errorf("version %d never became ready on all nodes: "+
-					"name a version from `muster service versions %s`", h[1].Number, a.ID)
+					"name a version from `muster service show --versions %s`", h[1].Number, a.ID)
 			}
 		}
 		version, err := known.choose(args[1:])
@@ -124,7 +124,7 @@ func rollbackCommand() *cobra.Command {
 	c := withWaitFlag(command(use, short, cobra.RangeArgs(1, 2), run))
 	c.Long = `Rolls a service back to its previous version, or to VERSION, which is a number or a timestamp.
 During a canary update, it abandons the update.
-The rollback creates a new version. ` + "`muster service versions` lists the versions."
+The rollback creates a new version. ` + "`muster service show --versions` lists the versions."
 	return c
 }
 

@@ -67,7 +67,7 @@ func printVolumes(out *output.Printer, list []marathon.VolumeSet) {
 	if orphans {
 		out.Line("")
 		out.Line("An orphaned volume belongs to no instance. " +
-			"Reuse it with `muster service attach`, or delete it with `muster service wipe`.")
+			"Reuse it with `muster volume recover --attach`, or delete it with `muster service wipe`.")
 	}
 }
 
@@ -82,7 +82,7 @@ func volumesCommand() *cobra.Command {
 		})
 }
 
-// findVolume returns the volume of a service that name identifies: an index, the ID from `service volumes`, or an
+// findVolume returns the volume of a service that name identifies: an index, the ID from `volume list --services`, or an
 // instance ID.
 func findVolume(list []marathon.VolumeSet, service, name string) (marathon.VolumeSet, error) {
 	var found []marathon.VolumeSet
@@ -94,7 +94,7 @@ func findVolume(list []marathon.VolumeSet, service, name string) (marathon.Volum
 		}
 	}
 	if service = app.Path(service, "/"); len(found) == 0 {
-		return marathon.VolumeSet{}, fmt.Errorf("%s has no volume %q: `muster service volumes %[1]s` lists them", service, name)
+		return marathon.VolumeSet{}, fmt.Errorf("%s has no volume %q: `muster volume list --services %[1]s` lists them", service, name)
 	}
 	if len(found) > 1 {
 		return marathon.VolumeSet{}, fmt.Errorf("%q matches %d volumes of %s: use the instance ID", name, len(found), service)
@@ -112,9 +112,7 @@ func changeVolume(
 	if err != nil || response["moveId"] != "" {
 		return response["moveId"], err
 	}
-	return "", output.Show(c, response, func(out *output.Printer) {
-		out.Line("volume %s of %s on %s %s", shortID(v), v.ServiceID, v.Host, done)
-	})
+	return "", output.Result(c, response, "volume %s of %s on %s %s", shortID(v), v.ServiceID, v.Host, done)
 }
 
 func getVolume(c *cobra.Command, nodes *client.Client, service, name string) (marathon.VolumeSet, error) {
@@ -141,7 +139,7 @@ func wipeCommand() *cobra.Command {
 			})
 		})
 	c.Long = `Moves the persistent volumes of one instance to the trash. See "muster volume undelete".
-VOLUME is an ID from ` + "`muster service volumes`" + `, or an instance's index.
+VOLUME is an ID from ` + "`muster volume list --services`" + `, or an instance's index.
 If the service needs the instance, it starts immediately on a new, empty volume, even while the old node is unreachable.`
 	c.Example = "  muster service wipe db 4f1c09ab"
 	volume.AddEraseFlag(c)

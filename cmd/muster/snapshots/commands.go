@@ -21,7 +21,7 @@ func Commands() []*cobra.Command { return []*cobra.Command{keyCommand(), schedul
 
 func keyCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "key FILE", Short: "Create a key pair for encrypting snapshots or backups, and write the secret key to FILE", Args: cli.ExactlyOneArg("FILE"),
+		Use: "key FILE", Short: "Create a key for encrypting snapshots or backups", Args: cli.ExactlyOneArg("FILE"),
 		RunE: func(c *cobra.Command, args []string) error {
 			public, err := snapshot.NewKey(args[0])
 			if err != nil {
@@ -53,7 +53,7 @@ func scheduleCommand() *cobra.Command {
 		case len(args) == 0:
 			err = nodes.GetJSON(c.Context(), apitypes.SnapshotSchedulePath, &status)
 		case s.Secret == "" || s.Key == "":
-			return errors.New("a schedule needs --secret and --key: create the key with `muster cluster snapshot key FILE`")
+			return errors.New("a schedule needs --secret and --key: create the key with `muster cluster snapshot --new-key FILE`")
 		default:
 			var key snapshot.Key
 			if key, err = snapshot.ReadKey(s.Key); err == nil {
@@ -61,11 +61,8 @@ func scheduleCommand() *cobra.Command {
 				err = nodes.SendJSON(c.Context(), http.MethodPut, apitypes.SnapshotSchedulePath, s, &status)
 			}
 		}
-		if cli.HasStatus(err, http.StatusNotFound) {
-			return errors.New("the leader or the contacted node runs a release that cannot schedule snapshots: upgrade it")
-		}
 		if err != nil {
-			return err
+			return cli.ExplainOlderRelease(err, "scheduled snapshots")
 		}
 		return output.Show(c, status, func(out *output.Printer) { printStatus(out, status) })
 	}

@@ -97,7 +97,7 @@ func printFramework(out *output.Printer, f *master.Response_GetFrameworks_Framew
 	rows = slices.DeleteFunc(rows, func(r []string) bool { return r[1] == "" })
 	out.Columns(rows)
 	if f.GetUnregisteredTime() == nil && !f.GetConnected() {
-		out.Line("\nThe scheduler is disconnected. Its tasks keep running until the failover timeout expires. To kill them now, run `muster frameworks teardown %s`.", info.GetId().GetValue())
+		out.Line("\nThe scheduler is disconnected. Its tasks keep running until the failover timeout expires. To kill them now, run `muster framework rm %s`.", info.GetId().GetValue())
 	}
 	rows = nil
 	list := slices.Concat(tasks.GetTasks(), tasks.GetUnreachableTasks())
@@ -140,9 +140,8 @@ func frameworkTeardownCommand() *cobra.Command {
 			}); err != nil {
 				return err
 			}
-			return output.Show(c, map[string]string{"framework_id": id.GetValue()}, func(out *output.Printer) {
-				out.Line("Framework %s (%s) was torn down.", id.GetValue(), f.GetFrameworkInfo().GetName())
-			})
+			return output.Result(c, map[string]string{"framework_id": id.GetValue()},
+				"Framework %s (%s) was torn down.", id.GetValue(), f.GetFrameworkInfo().GetName())
 		})
 }
 

@@ -277,12 +277,12 @@ func (r *run) whyWaiting(ctx context.Context) string {
 		return "no leader is known, so no resources are offered: see `muster cluster quorum`"
 	}
 	if r.o.node != "" {
-		return fmt.Sprintf("still waiting for an offer with %s from %s: see `muster node agents`", r.need, r.o.node)
+		return fmt.Sprintf("still waiting for an offer with %s from %s: see `muster node list`", r.need, r.o.node)
 	}
 	if r.o.revocable {
-		return fmt.Sprintf("still waiting for a revocable offer with %s: see `muster node oversubscription`", r.need)
+		return fmt.Sprintf("still waiting for a revocable offer with %s: see `muster node list --oversubscription`", r.need)
 	}
-	return fmt.Sprintf("still waiting for an offer with %s (--pool %s): see `muster node agents` and "+
+	return fmt.Sprintf("still waiting for an offer with %s (--pool %s): see `muster node list` and "+
 		"`muster framework explain %s`", r.need, pool.Selector(r.o.pools), r.o.frameworkName())
 }
 

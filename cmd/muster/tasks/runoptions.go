@@ -51,7 +51,7 @@ func (o *runOptions) resolveNode(ctx context.Context, nodes *client.Client) (err
 		o.pools = []string{pool.All}
 	}
 	if o.target, err = resolve.Agent(ctx, nodes, o.node); err == nil && o.target.Hostname == "" {
-		err = fmt.Errorf("--node %s has no registered agent: see `muster node agents`", o.node)
+		err = fmt.Errorf("--node %s has no registered agent: see `muster node list`", o.node)
 	}
 	return cli.DescribeError(err, nodes)
 }

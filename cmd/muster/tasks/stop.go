@@ -40,7 +40,7 @@ type stopped struct {
 	earlier   float64 // last status timestamp of the previous task with the same ID
 }
 
-// stopping is the state that is shown with --no-wait.
+// stopping is the state that is shown with --wait=false.
 const stopping = "stopping"
 
 func stopCommand() *cobra.Command {
@@ -75,7 +75,7 @@ func stopCommand() *cobra.Command {
 	})
 	c.Example = `  muster task stop web.5c0878e6
   muster task stop retail/till --node shop1
-  muster task stop --framework spark --no-wait 17 18`
+  muster task stop --framework spark --wait=false 17 18`
 	c.Long = `Stops tasks of any framework, on any node, and prints their final states. TASK is a task ID, a
 unique ID suffix, or a unique task name. If any TASK is not found, no task is stopped.
 

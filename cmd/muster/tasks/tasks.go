@@ -77,7 +77,7 @@ func tasksCommand() *cobra.Command {
 				out.Line("\n%d completed: muster task list --all", n)
 			}
 			if n := len(awaited); n > 0 {
-				out.Line("\nThe new leader is still waiting for the tasks of %s: see muster node agents", output.Count(n, "agent"))
+				out.Line("\nThe new leader is still waiting for the tasks of %s: see `muster node list`", output.Count(n, "agent"))
 			}
 		})
 	})

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/rollouts"
 	"muster/node/client"
@@ -16,13 +17,14 @@ import (
 
 func send(c *cobra.Command, nodes *client.Client, method, suffix string, body any) (s release.Status, err error) {
 	err = nodes.SendJSON(c.Context(), method, release.Path+suffix, body, &s)
-	if e, ok := errors.AsType[*client.StatusError](err); ok && e.Code == http.StatusNotFound {
+	if cli.HasStatus(err, http.StatusNotFound) {
 		err = errors.New("the leader or the contacted node runs a release without `muster upgrade`: upgrade it by hand")
 	}
 	return s, err
 }
 
-func subject() rollouts.Subject {
+// Subject returns the rollout of upgrades.
+func Subject() rollouts.Subject {
 	load := func(c *cobra.Command, nodes *client.Client) (rollouts.Report, error) {
 		s, err := send(c, nodes, http.MethodGet, "", nil)
 		return reportOf(s), err
@@ -46,11 +48,10 @@ func sendAction(c *cobra.Command, nodes *client.Client, action waves.Action, s s
 		return true, err
 	}
 	if action != waves.Cancel {
-		return true, subject().Follow(c, nodes)
+		return true, Subject().Follow(c, nodes)
 	}
-	return true, output.Show(c, status, func(out *output.Printer) {
-		out.Line("canceled the upgrade; upgraded nodes keep the release, and restarting nodes finish")
-	})
+	return true, output.Result(c, status,
+		"canceled the upgrade; upgraded nodes keep the release, and restarting nodes finish")
 }
 
 // firstWithFinish is earlier than all versions that have `muster upgrade finish`, and later than the others.
@@ -89,7 +90,7 @@ func reportOf(s release.Status) rollouts.Report {
 			out.Table([]string{"NODE", "VERSION", "STATE", "REASON"}, rows)
 		}
 		if needsFinish(s) {
-			out.Line("`muster upgrade rollback` undoes it, until you run `muster upgrade finish` with the new release's CLI")
+			out.Line("`muster rollout rollback upgrade` undoes it, until you run `muster upgrade finish` with the new release's CLI")
 		}
 	}}
 }

@@ -67,7 +67,7 @@ func (o *finishOptions) finish(c *cobra.Command, nodes *client.Client, _ []strin
 			out.Line("the cluster has the defaults of %s", plan.Release)
 		}
 		if plan.RestartsNodes {
-			out.Line("follow the restarts with `muster node settings status --wait`")
+			out.Line("follow the restarts with `muster rollout status settings --wait`")
 		}
 	})
 }

@@ -42,7 +42,8 @@ func Command() *cobra.Command {
 	c.Long = "Each FILE is a release tarball for one architecture. Nodes with the setting release_keys also need its " +
 		"signature, FILE.minisig. Tasks keep running. " +
 		"A node that does not become healthy returns to its previous binary, and the upgrade stops. " +
-		"The upgrade continues if this command is interrupted, and offline nodes catch up when they return."
+		"The upgrade continues if this command is interrupted, and offline nodes catch up when they return. " +
+		"To follow, pause or undo it, see `muster rollout --help`."
 	c.ValidArgsFunction = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)
 	cli.AddSelectorFlags(c, &o.request.Selector)
 	f := c.Flags()
@@ -51,7 +52,7 @@ func Command() *cobra.Command {
 	f.BoolVar(&o.request.AllowDowngrade, "allow-downgrade", false, "also replace newer releases")
 	rollouts.AddPolicyFlags(c, waves.DefaultSize)
 	cli.AddDryRunFlag(cli.AddWaitFlag(c, true))
-	c.AddCommand(append(subject().Commands(), finishCommand())...)
+	c.AddCommand(finishCommand())
 	return c
 }
 
@@ -99,7 +100,7 @@ func (o *startOptions) start(c *cobra.Command, nodes *client.Client, files []str
 	if _, err := send(c, nodes, http.MethodPut, "", request); err != nil {
 		return err
 	}
-	return subject().Follow(c, nodes)
+	return Subject().Follow(c, nodes)
 }
 
 // dryRun checks a request. It removes the signatures if the leader's release does not know them.

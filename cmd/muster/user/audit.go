@@ -27,11 +27,7 @@ func auditCommand() *cobra.Command {
 		if since > 0 {
 			q.Set("since", time.Now().Add(-since).UTC().Format(time.RFC3339))
 		}
-		var records []audit.Record
-		if err := nodes.GetJSON(c.Context(), audit.Path+"?"+q.Encode(), &records); err != nil {
-			return err
-		}
-		return output.Show(c, records, func(out *output.Printer) {
+		return cli.Show(c, nodes, audit.Path+"?"+q.Encode(), func(out *output.Printer, records []audit.Record) {
 			var rows [][]string
 			for _, r := range records {
 				if r.Unverified {

@@ -43,7 +43,7 @@ func changeContexts(use, short, done string, change func(f *contexts.File, name 
 			return err
 		}
 		result := map[string]string{"context": args[0], "current": f.Current}
-		return output.Show(c, result, func(out *output.Printer) { out.Line(done, args[0]) })
+		return output.Result(c, result, done, args[0])
 	}
 	output.AddFlag(c)
 	return c

@@ -37,7 +37,7 @@ func printCredentials(cmd *cobra.Command, out *output.Printer, list []users.Cred
 	own := slices.IndexFunc(list, func(c users.Credential) bool { return c.Kind == users.APIToken && c.ID == ownID })
 	for n, c := range list {
 		if n == own { // the usual commands would lock the caller out
-			c.Command = "muster user token replace"
+			c.Command = "muster user token create --replace"
 		} else if own >= 0 && c.Kind == users.AdminUser && c.ID == list[own].Holder {
 			c.Command = "(your own user)"
 		}
@@ -65,7 +65,7 @@ func printReview(c *cobra.Command, out *output.Printer, r users.Review) {
 		out.Line("Revoked join token %s.", c.ID)
 	}
 	if len(r.Kept) > 0 {
-		out.Line("\nThese stay valid, and their issuer may have a copy. Users can run `muster user token replace`.")
+		out.Line("\nThese stay valid, and their issuer may have a copy. Users can run `muster user token create --replace`.")
 		printCredentials(c, out, r.Kept)
 	}
 	if len(r.FormerAdmins) > 0 {
@@ -147,7 +147,7 @@ func tokenPolicyCommand() *cobra.Command {
 			}
 			return output.Show(c, p, func(out *output.Printer) { printTokenPolicy(c, out, p.MaxTTL(), list) })
 		})
-	c.Example = `  muster user token policy --max-ttl 90d`
+	c.Example = `  muster user token --policy --max-ttl 90d`
 	c.Flags().Var((*seconds)(&p.MaxTTLSeconds), "max-ttl", "longest lifetime, such as 90d; 0 means no limit")
 	return c
 }

@@ -103,7 +103,7 @@ func setGroupCommand() *cobra.Command {
 					output.Notef(c, "The group already exceeds its quota of %s. Its tasks keep running; new ones wait.", name)
 				}
 			}
-			return output.Show(c, g, func(out *output.Printer) { printGroups(out, g) })
+			return output.Show(c, g, func(out *output.Printer) { printGroups(out, []tenant.Status{g}) })
 		})
 	c.Long = `Creates or changes the settings of a group. Settings whose flags you omit stay as they are.
 
@@ -129,11 +129,7 @@ settings must use images and the bridge network, unless --allow permits more. No
 func listGroupsCommand() *cobra.Command {
 	c := cli.Command("list", "List the groups with their usage, fair shares and waiting tasks", cobra.NoArgs,
 		func(c *cobra.Command, nodes *client.Client, _ []string) error {
-			var list []tenant.Status
-			if err := nodes.GetJSON(c.Context(), tenant.Path+withShares, &list); err != nil {
-				return err
-			}
-			return output.Show(c, list, func(out *output.Printer) { printGroups(out, list...) })
+			return cli.Show(c, nodes, tenant.Path+withShares, printGroups)
 		})
 	c.Aliases = []string{"ls"}
 	return c
@@ -156,7 +152,7 @@ func existingGroupCommand(
 func showGroupCommand() *cobra.Command {
 	return existingGroupCommand("show", "Show the settings and usage of a group", withShares,
 		func(c *cobra.Command, _ *client.Client, g tenant.Status) error {
-			return output.Show(c, g, func(out *output.Printer) { printGroups(out, g) })
+			return output.Show(c, g, func(out *output.Printer) { printGroups(out, []tenant.Status{g}) })
 		})
 }
 
@@ -166,6 +162,6 @@ func removeGroupCommand() *cobra.Command {
 			if err := nodes.SendJSON(c.Context(), http.MethodDelete, groupPath(g.ID), nil, nil); err != nil {
 				return err
 			}
-			return output.Show(c, g, func(out *output.Printer) { out.Line("Removed the settings of group %s.", g.ID) })
+			return output.Result(c, g, "Removed the settings of group %s.", g.ID)
 		})
 }

@@ -9,7 +9,7 @@ import (
 	"muster/offers/tenant"
 )
 
-func printGroups(out *output.Printer, groups ...tenant.Status) {
+func printGroups(out *output.Printer, groups []tenant.Status) {
 	var rows [][]string
 	for _, g := range groups {
 		row := []string{g.ID}

@@ -62,7 +62,7 @@ $MUSTER_ID_TOKEN or from GitHub Actions.`,
 	c.Flags().StringVar(&l.caFile, "ca", "",
 		"CA certificate file, as printed by muster cluster ca export (default $MUSTER_CA)")
 	c.Flags().StringVar(&l.fingerprint, "fingerprint", "",
-		"fingerprint of the CA, as printed by muster cluster ca fingerprint")
+		"fingerprint of the CA, as printed by muster cluster ca --fingerprint")
 	c.Flags().BoolVar(&l.insecureHTTP, "insecure-http", false, "allow sending the token over plain HTTP to another machine")
 	c.Flags().StringVar(&l.provider, "sso", "", "log in through this single sign-on provider")
 	c.Flags().StringVar(&l.audience, "audience", "", "the provider's client ID, in GitHub Actions")
@@ -115,9 +115,8 @@ func (l *login) run(c *cobra.Command, args []string) error {
 	if err := file.Save(); err != nil {
 		return err
 	}
-	return output.Show(c, listedContext{name, true, saved.API, saved.User}, func(out *output.Printer) {
-		out.Line("Logged in as %s. Commands now use context %s.", describe(who), name)
-	})
+	return output.Result(c, listedContext{name, true, saved.API, saved.User},
+		"Logged in as %s. Commands now use context %s.", describe(who), name)
 }
 
 // findFallbacks returns the addresses of the other live nodes that may receive the token. There are none without TLS,
@@ -260,7 +259,7 @@ func whoami(ctx context.Context, node *url.URL, saved contexts.Context) (who use
 	err = nodes.GetJSON(ctx, users.WhoamiPath, &who)
 	if _, untrusted := errors.AsType[x509.UnknownAuthorityError](err); untrusted {
 		return who, fmt.Errorf("the certificate of %s is signed by an unknown CA; the token was not sent: "+
-			"run `muster cluster ca fingerprint` on a node, and pass its output with --fingerprint", node)
+			"run `muster cluster ca --fingerprint` on a node, and pass its output with --fingerprint", node)
 	}
 	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusUnauthorized &&
 		!status.IsErrorPage() {

@@ -163,7 +163,7 @@ func TestReviewSuggestsCommandsThatAreSafeToRun(t *testing.T) {
 			{"kind":"api-token","id":"abcdefgh","holder":"ann"},{"kind":"api-token","id":"x","command":"token rm x"}]}`,
 	})
 	for _, want := range []string{
-		"(your own user)", "  muster user token replace", "token rm x", "audit --user corp+bob", "need the new CA",
+		"(your own user)", "  muster user token create --replace", "token rm x", "audit --user corp+bob", "need the new CA",
 	} {
 		expect(t, "user sso rule rm corp ops --api "+node, want)
 	}

@@ -46,21 +46,17 @@ func providerSetCommand() *cobra.Command {
 			if s.CA, err = readText(c, caFile); err != nil {
 				return err
 			}
-			var p sso.Provider
-			if err := nodes.SendJSON(c.Context(), http.MethodPatch, ssoPath(args), changedSettings(c, s), &p); err != nil {
-				return err
-			}
-			return output.Show(c, p, func(out *output.Printer) {
+			return cli.Send(c, nodes, http.MethodPatch, ssoPath(args), changedSettings(c, s), func(out *output.Printer, p sso.Provider) {
 				out.Line("Saved provider %s.", p.Name)
 				if len(p.Rules) == 0 {
-					out.Line("Logins need a rule: add one with `muster user sso rule set`.")
+					out.Line("Logins need a rule: add one with `muster user sso PROVIDER RULE`.")
 				} else if c.Flags().Changed("name-claim") {
 					out.Line("Users who have already logged in keep their names: see `muster user list`.")
 				}
 			})
 		})
-	c.Example = `  muster user sso set corp --issuer https://id.example.com --client-id muster --client-secret-file secret.txt
-  muster user sso set github --ci --issuer https://token.actions.githubusercontent.com --client-id muster-prod`
+	c.Example = `  muster user sso corp --issuer https://id.example.com --client-id muster --client-secret-file secret.txt
+  muster user sso github --ci --issuer https://token.actions.githubusercontent.com --client-id muster-prod`
 	f := c.Flags()
 	f.StringVar(&s.Issuer, "issuer", "", "the provider's issuer URL")
 	f.StringVar(&s.ClientID, "client-id", "", "the cluster's client ID; with --ci, the audience that jobs request")
@@ -105,11 +101,7 @@ func readText(c *cobra.Command, file string) (_ string, err error) {
 
 func providerListCommand() *cobra.Command {
 	return cli.QueryCommand("list", "List the providers and their rules", func(c *cobra.Command, nodes *client.Client) error {
-		var list []sso.Provider
-		if err := nodes.GetJSON(c.Context(), sso.Path, &list); err != nil {
-			return err
-		}
-		return output.Show(c, list, func(out *output.Printer) {
+		return cli.Show(c, nodes, sso.Path, func(out *output.Printer, list []sso.Provider) {
 			var providers, rules [][]string
 			for _, p := range list {
 				kind := "browser"
@@ -151,10 +143,10 @@ func ruleSetCommand() *cobra.Command {
 			if err := nodes.SendJSON(c.Context(), http.MethodPut, ssoPath(args), r, nil); err != nil {
 				return err
 			}
-			return output.Show(c, r, func(out *output.Printer) { out.Line("Saved rule %s (%s).", args[1], r.Grant) })
+			return output.Result(c, r, "Saved rule %s (%s).", args[1], r.Grant)
 		})
-	c.Example = `  muster user sso rule set corp ops --claim groups=ops --role admin
-  muster user sso rule set github shop --claim repository=acme/shop --role deployer --group /shop`
+	c.Example = `  muster user sso corp ops --claim groups=ops --role admin
+  muster user sso github shop --claim repository=acme/shop --role deployer --group /shop`
 	c.Flags().StringArrayVar(&conditions, "claim", nil, "required CLAIM=VALUE, in which one * matches any text; repeatable")
 	addGrantFlags(c, &r.Grant)
 	return c

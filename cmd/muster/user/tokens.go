@@ -138,14 +138,12 @@ func tokenRevokeCommand() *cobra.Command {
 			id := cmp.Or(users.TokenID(args[0]), args[0])
 			at := slices.IndexFunc(tokens, func(t listedToken) bool { return t.ID == id })
 			if at < 0 {
-				return fmt.Errorf("token %.12q does not exist: see `muster user token list`", id)
+				return fmt.Errorf("token %.12q does not exist: see `muster user token`", id)
 			}
 			if err := nodes.SendJSON(c.Context(), http.MethodDelete, tokens[at].path, nil, nil); err != nil {
 				return err
 			}
-			return output.Show(c, map[string]string{"revoked": id}, func(out *output.Printer) {
-				out.Line("Revoked token %s of %s.", id, tokens[at].User)
-			})
+			return output.Result(c, map[string]string{"revoked": id}, "Revoked token %s of %s.", id, tokens[at].User)
 		})
 	c.Long = "Revokes an API token on all nodes. The argument is the token's ID, or the token itself."
 	return c

@@ -189,7 +189,7 @@ func whoamiCommand() *cobra.Command {
 		if err := nodes.GetJSON(c.Context(), users.WhoamiPath, &who); err != nil {
 			return err
 		}
-		return output.Show(c, who, func(out *output.Printer) { out.Line("%s at %s", describe(who), nodes.Address()) })
+		return output.Result(c, who, "%s at %s", describe(who), nodes.Address())
 	})
 }
 

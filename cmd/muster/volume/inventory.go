@@ -43,7 +43,7 @@ func (v item) name() string {
 	return path.Join(v.ID, v.Directory)
 }
 
-// shortID returns the ID that `muster service volumes` shows.
+// shortID returns the ID that `muster volume list --services` shows.
 func (v item) shortID() string { return fmt.Sprintf("%.8s", v.ID[strings.LastIndex(v.ID, "#")+1:]) }
 
 func (v item) hasName(name string) bool {

@@ -168,7 +168,7 @@ func serviceStep(c *cobra.Command, nodes *client.Client, v item) (string, error)
 	if v.Index != nil {
 		index = fmt.Sprint(*v.Index)
 	}
-	attach := fmt.Sprintf("`muster service attach %s %s %s`", v.Owner, v.shortID(), index)
+	attach := fmt.Sprintf("`muster volume recover --attach %s %s %s`", v.Owner, v.shortID(), index)
 	switch err := nodes.GetJSON(c.Context(), "/v2/apps"+v.Owner+"?pods=true", &struct{}{}); {
 	case v.Generation == 0:
 		return fmt.Sprintf("No task has used %s, so it may be an incomplete copy.", v.name()), nil

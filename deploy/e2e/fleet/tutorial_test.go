@@ -79,7 +79,7 @@ var (
 	// copiedPattern matches the values that a reader copies into later commands: tokens and the CA's fingerprint.
 	copiedPattern = regexp.MustCompile(`(muster2-|muster_|sha256:)[\w-]+`)
 	// pollablePattern matches the commands that the test may safely repeat while it waits for the cluster to converge.
-	pollablePattern = regexp.MustCompile(`^(curl|muster (status|node status|service list|compose logs))\b`)
+	pollablePattern = regexp.MustCompile(`^(curl|muster (status|node list|service list|compose logs))\b`)
 	// variablePattern matches text that differs between runs: IDs, versions, placement, addresses and durations.
 	variablePattern = regexp.MustCompile(`\(\w{16}\)|(\S+\s+)?…\w+$|host\d|192\.0\.2\.\d+|\b([\d.]+(ms|m|s))+\b`)
 )

@@ -138,7 +138,7 @@ var namesWriter = regexp.MustCompile(`instance (0 of /|1 of /files)`)
 // onlyCandidate matches a missing volume whose remedy names a single volume to attach.
 var onlyCandidate = regexp.MustCompile(`instance (\d+) of (\S+) no longer exists.* which may be (\S+) on \S+$`)
 
-// resolveDifferences acts on the report of `muster recovery`, and returns nil if nothing was left to do. It never
+// resolveDifferences acts on the report of `muster cluster recovery`, and returns nil if nothing was left to do. It never
 // accepts older or empty data.
 func (t *trial) resolveDifferences(ctx context.Context) (open error) {
 	if !t.hasCommand(ctx, "", "recovery") {

@@ -38,7 +38,7 @@ func (a Calls) LaunchContainer(ctx context.Context, call *agentv1.Call_LaunchCon
 	return a.launchContainer(ctx, call, false)
 }
 
-// LaunchSession launches a debug container, as for `muster exec`. The container shares its parent's files, processes
+// LaunchSession launches a debug container, as for `muster task exec`. The container shares its parent's files, processes
 // and limits, and a client can attach to its input and output. It does not survive a daemon restart.
 func (a Calls) LaunchSession(ctx context.Context, call *agentv1.Call_LaunchContainer) (known bool, err error) {
 	return a.launchContainer(ctx, call, true)

@@ -54,7 +54,7 @@ func explain(n profile.Node) string {
 	case state == profile.Skipped:
 		return "an admin has excluded it from changes"
 	case state == profile.Changing && !n.Online:
-		return "it is not responding; `muster node settings skip --node " + n.Name + "` continues without it"
+		return "it is not responding; `muster rollout skip settings --node " + n.Name + "` continues without it"
 	case state == profile.Unsupported:
 		return "its release is too old"
 	case n.Wanted.Unreadable() != "":

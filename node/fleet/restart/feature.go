@@ -95,8 +95,9 @@ func (f *Feature) serveStart(r *http.Request, request waves.RestartRequest) (any
 	leader.ReportChanged(r.Context(), request.Selector.String())
 	v, err := f.cfg.Rollouts.Edit(r, f.kind, func(tx *rollout.Tx, before rollout.View) error {
 		if !mayReplace(before.Rollout, request.Rollout) {
-			return leader.Errorf(http.StatusConflict, "the %s is %s: see `%s status`, or run `%[3]s cancel`",
-				before.Rollout.Target, before.Rollout.State, f.kind.Command())
+			return leader.Errorf(http.StatusConflict,
+				"the %s is %s: see `muster rollout status %s`, or run `muster rollout cancel %[3]s`",
+				before.Rollout.Target, before.Rollout.State, f.kind)
 		}
 		return f.start(tx, request, before.Rollout)
 	})

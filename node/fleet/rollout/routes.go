@@ -154,7 +154,7 @@ func (c *Coordinator) Observe(_ context.Context, s *problems.Snapshot) error {
 			if n.State == waves.Failed && r.Kind != waves.Settings || isMissing(n) || i == next {
 				cause, _, _ := strings.Cut(n.Reason, "\n") // the rest quotes the daemon's log
 				s.RolloutFailures = append(s.RolloutFailures, problems.RolloutFailure{
-					Node: n.Name, Peer: n.Peer, Command: r.Kind.Command(), Cause: r.Target + ": " + cause,
+					Node: n.Name, Peer: n.Peer, Kind: string(r.Kind), Cause: r.Target + ": " + cause,
 				})
 			}
 		}

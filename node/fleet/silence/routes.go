@@ -189,7 +189,7 @@ func (f *Feature) serveDelete(r *http.Request) (any, error) {
 			return err
 		}
 		if !found || !grant.Covers(s.Service) {
-			return leader.Errorf(http.StatusNotFound, "no silence %.40q: see `muster cluster silence list`", id)
+			return leader.Errorf(http.StatusNotFound, "no silence %.40q: see `muster cluster silence`", id)
 		}
 		if grant.Role == acl.Deployer && s.Author != leader.Principal(r) {
 			return leader.Errorf(http.StatusForbidden, "you may remove only your own silences")

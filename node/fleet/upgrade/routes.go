@@ -60,7 +60,7 @@ func (f *Feature) serveStart(r *http.Request, request release.Request) (any, err
 
 func errStillRunning(v rollout.View) error {
 	return leader.Errorf(http.StatusConflict,
-		"the %s is still running: see `muster upgrade status`, or run `muster upgrade cancel`", v.Rollout.Target)
+		"the %s is still running: see `muster rollout status upgrade`, or run `muster rollout cancel upgrade`", v.Rollout.Target)
 }
 
 // isChangingNodes reports whether a batch is running or about to begin. Steps from before a recovery never finish, and

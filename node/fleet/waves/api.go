@@ -22,7 +22,7 @@ const (
 	Reboot   Kind = "reboot"
 )
 
-// Command returns the CLI command whose subcommands control the rollout.
+// Command returns the CLI command that starts the rollout.
 func (k Kind) Command() string {
 	if k == Upgrade {
 		return "muster upgrade"

@@ -22,7 +22,7 @@ func (p Policy) RequireFormat(format gate.Format, feature string) error {
 	if p.SupportsFormat(format) {
 		return nil
 	}
-	return fmt.Errorf("%s is not available: %w (`muster node status` shows their versions)", feature,
+	return fmt.Errorf("%s is not available: %w (`muster node list` shows their versions)", feature,
 		registry.WhyUnavailable(format))
 }
 

@@ -124,7 +124,7 @@ func (rec *recoverer) recoveryHold(sv *Service, index int) string {
 		return ""
 	}
 	if why := rec.current.DoubtAbout(sv.recoveryView(), index); why != "" {
-		return why + ": see `muster recovery`"
+		return why + ": see `muster cluster recovery`"
 	}
 	return ""
 }
@@ -133,10 +133,10 @@ func (rec *recoverer) recoveryHold(sv *Service, index int) string {
 func (rec *recoverer) refuseForRecovery(now time.Time, sv *Service, index int, agent, host string) bool {
 	why := rec.recoveryHold(sv, index)
 	if why == "" && rec.mayHaveCompleted(sv, index) {
-		why = fmt.Sprintf("instance %d may have completed before the recovery: see `muster recovery`", index)
+		why = fmt.Sprintf("instance %d may have completed before the recovery: see `muster cluster recovery`", index)
 	}
 	if why == "" && rec.hasImageConflict(sv, index) {
-		why = fmt.Sprintf("instance %d may have run a newer image before the recovery: see `muster recovery`", index)
+		why = fmt.Sprintf("instance %d may have run a newer image before the recovery: see `muster cluster recovery`", index)
 	}
 	return sv.refuse(now, agent, host, why)
 }
@@ -147,7 +147,7 @@ func (rec *recoverer) refuseBesideConflict(now time.Time, sv *Service, n *placem
 	onNode := func(f *recovery.Sighting) bool { return f.Resident() && f.Host == n.Host }
 	return rec.current != nil && sv.Active.IsResident() &&
 		slices.ContainsFunc(rec.current.SightingsOf(sv.id, recovery.Undecided), onNode) &&
-		sv.refuse(now, n.Agent, n.Host, "it has volumes of this service that may be current: see `muster recovery`")
+		sv.refuse(now, n.Agent, n.Host, "it has volumes of this service that may be current: see `muster cluster recovery`")
 }
 
 // markLaunched records that an instance's volumes may get new writes, so that no sighting replaces them by itself.

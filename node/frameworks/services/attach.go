@@ -11,7 +11,7 @@ import (
 )
 
 // ErrNeedsMove means that only StartMove can attach a copy.
-var ErrNeedsMove error = &StateError{"these volumes must be attached with `muster service attach`"}
+var ErrNeedsMove error = &StateError{"these volumes must be attached with `muster volume recover --attach`"}
 
 // needsMove reports whether a copy has to be checked or transferred before an instance can start on it.
 func (s *Scheduler) needsMove(v VolumeSet) bool {

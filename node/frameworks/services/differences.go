@@ -95,7 +95,7 @@ func (s *Scheduler) Differences(machines []placement.Machine) (out []Difference)
 }
 
 func attachCommand(instance, index string) string {
-	return fmt.Sprintf("`muster service attach %s %s %s`", placement.ServiceOf(instance), instance, index)
+	return fmt.Sprintf("`muster volume recover --attach %s %s %s`", placement.ServiceOf(instance), instance, index)
 }
 
 // ResolveDifference confirms or discards a difference. For an operation outside this scheduler, both only remove it.
@@ -165,8 +165,8 @@ func (s *Scheduler) describeHeld(h recovery.HeldOperation, machines []placement.
 	}
 	switch why := s.obsolete(h); {
 	case h.Kind == recovery.HeldMaintenance:
-		d.Remedy = fmt.Sprintf("if that is still needed, run `muster node maintenance schedule --force %s` and "+
-			"`muster node maintenance start %[1]s`; then discard this", h.Target)
+		d.Remedy = fmt.Sprintf("if that is still needed, run `muster node maintenance --schedule --force %s` and "+
+			"`muster node maintenance --start %[1]s`; then discard this", h.Target)
 	case h.Kind == recovery.HeldDrain:
 		d.Remedy = "if that is still needed, run `muster node drain " + h.Target + "`; then discard this"
 	case h.Kind == recovery.LaterPushes:
@@ -277,7 +277,7 @@ func (s *Scheduler) describeConflict(sv *Service, f *recovery.Sighting, machines
 	d := NewDifference(Conflict, f.ID(), "%s on %s (generation %d) ", f.ID(), f.Host, f.ExpectedGeneration())
 	if own := s.instance(f.ID()); own != nil && !(own.Spare && f.InUse) {
 		d.What += fmt.Sprintf("belonged to instance %d, which has switched volumes since", own.Index)
-		d.Remedy = "start the node that has the newer data, or attach that data with `muster service attach`"
+		d.Remedy = "start the node that has the newer data, or attach that data with `muster volume recover --attach`"
 		d.Confirm = fmt.Sprintf("use these volumes for instance %d, although they may be outdated", own.Index)
 		d.confirm = func(now time.Time) error {
 			s.recoverer.acceptVolumes(now, own)

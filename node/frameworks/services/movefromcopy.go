@@ -46,7 +46,7 @@ func (s *Scheduler) chooseRecovery(sv *Service, index int, r MoveRequest) (MoveR
 			"backups: `muster volume show %[2]s` lists any other copies", index, sv.id)
 	case chosen.Kind == volumeops.Restore && !i.Lost:
 		return r, invalid("/service", "the newest copy of instance %d of %s is a backup: if %s is lost, run "+
-			"`muster node gone %[3]s`, and then this command again", index, sv.id, i.Host)
+			"`muster node rm --agent-only %[3]s`, and then this command again", index, sv.id, i.Host)
 	}
 	chosen.Agent, chosen.Unavailable = r.Agent, r.Unavailable
 	return chosen, nil

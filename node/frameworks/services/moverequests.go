@@ -250,7 +250,7 @@ func (mv *mover) chooseTarget(
 		why = "there is no other node"
 	}
 	if slices.ContainsFunc(sv.moves, func(m *volumeops.Move) bool { return m.Secondary != nil && !m.Active() }) {
-		why += ". Retained volumes take space until you run `muster service move " + sv.id + " --confirm`"
+		why += ". Retained volumes take space until you run `muster service move " + sv.id + " --commit`"
 	}
 	return best, invalid("/to", "cannot place the new volumes of instance %d of %s: %s", index, sv.id, why)
 }
@@ -343,7 +343,7 @@ func (s *Scheduler) RevertMove(now time.Time, id string, machines []placement.Ma
 	}
 	if i := s.instance(m.Successor); i != nil && i.Index != m.Index && !i.Spare {
 		return invalid("/service", "the moved volumes now belong to instance %d of %s, so a revert would replace other "+
-			"data: first give them back to instance %d with `muster service attach`", i.Index, m.Service, m.Index)
+			"data: first give them back to instance %d with `muster volume recover --attach`", i.Index, m.Service, m.Index)
 	}
 	if err := s.mover.checkUnread(m.Secondary.ID()); err != nil {
 		return err

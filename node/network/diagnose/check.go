@@ -71,7 +71,7 @@ func (c *checker) adopt(check string, nodes ...*Status) bool {
 	return true
 }
 
-const fixDaemon = "start its daemon, or restore the connection to it; `muster nodes` shows when it was last seen"
+const fixDaemon = "start its daemon, or restore the connection to it; `muster node list` shows when it was last seen"
 
 // CheckNodes checks the connectivity from one node to another.
 func CheckNodes(ctx context.Context, cluster Cluster, from, to Node) Result {

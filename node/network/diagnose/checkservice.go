@@ -75,7 +75,7 @@ func (c *serviceChecker) find(ctx context.Context) bool {
 	}
 	i := slices.IndexFunc(c.all, func(s Service) bool { return s.Name == c.Service })
 	if i < 0 {
-		return c.fail(checkName, "see `muster network services` and `muster nodes`; `muster doctor` lists ignored VIP labels",
+		return c.fail(checkName, "see `muster network --services` and `muster node list`; `muster doctor` lists ignored VIP labels",
 			"%s is not in the map of %s", c.Service, c.From.Name)
 	}
 	c.service = &c.all[i]
@@ -95,7 +95,7 @@ func (c *serviceChecker) name(probe *Probe) bool {
 
 func (c *serviceChecker) backends() bool {
 	s := c.service
-	fix := "start a task that has this VIP label, and check its health with `muster tasks`"
+	fix := "start a task that has this VIP label, and check its health with `muster task list`"
 	if s.ID != "" {
 		fix = "`muster service show " + s.ID + "` shows the state and the health of the instances"
 	}
@@ -205,7 +205,7 @@ func (c *serviceChecker) connect(probe *Probe) bool {
 		return c.warn(checkConnect, "name a port, as in "+c.Service+":80, or see `muster doctor`",
 			"not tried: the service declares no TCP port, or its instances have no cluster address")
 	case probe.VIP == nil:
-		return c.warn(checkConnect, "connect from the client with `muster exec`",
+		return c.warn(checkConnect, "connect from the client with `muster task exec`",
 			"not tried: allowFrom admits the client's containers, but not the daemon of %s", c.From.Name)
 	}
 	for _, b := range probe.Backends {

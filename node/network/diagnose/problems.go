@@ -43,11 +43,11 @@ const (
 )
 
 const (
-	fixMap   = "run `muster quorum` and restore the connection to the leader; addresses in the map keep working"
+	fixMap   = "run `muster cluster quorum` and restore the connection to the leader; addresses in the map keep working"
 	fixClash = "renumber or narrow that route; a new cluster avoids such networks with cluster_network_range"
 	fixRelay = "allow UDP on the mesh port (default 5055) between the nodes; a relayed path is slower, " +
 		"and pauses while a daemon restarts"
-	fixNoPath = "check with `muster nodes` that the peer is up, and allow the mesh port (default 5055) between the nodes"
+	fixNoPath = "check with `muster node list` that the peer is up, and allow the mesh port (default 5055) between the nodes"
 	// FixNotJoined is the suggested fix for a node that has not joined the cluster network although other nodes have.
 	FixNotJoined = "remove the cause and restart the daemon; until then, its tasks cannot use .muster names or other sites"
 )
@@ -103,7 +103,7 @@ func (s *Status) mapProblems() []Problem {
 		}}
 	case s.Enabled && !s.Joined():
 		reason := cmp.Or(s.Map.Error, "waiting for the leader")
-		return []Problem{{checkMap, Warning, "the node has no cluster address yet: " + reason, "run `muster quorum`"}}
+		return []Problem{{checkMap, Warning, "the node has no cluster address yet: " + reason, "run `muster cluster quorum`"}}
 	case !s.Map.Current:
 		return []Problem{{checkMap, Warning, "the network map is not being updated: " + s.Map.Error, fixMap}}
 	}

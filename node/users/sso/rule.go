@@ -143,7 +143,7 @@ func (p Provider) mapClaims(c claims) (s users.SignIn, err error) {
 	}
 	if s.Name, s.Origin.Subject = userName(c.value(nameClaim)), subject; s.Name == "" {
 		return s, denied("the claim %q gives no user name%s: an admin can choose another with "+
-			"`muster user sso set %s --name-claim CLAIM`", nameClaim, hint, p.Name)
+			"`muster user sso %s --name-claim CLAIM`", nameClaim, hint, p.Name)
 	}
 	return s, nil
 }

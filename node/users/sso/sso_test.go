@@ -56,7 +56,7 @@ func TestInvalidIDTokensAreDeniedWithTheReason(t *testing.T) {
 	r.login(object{"azp": "other"}, "another client")
 	r.login(object{"email_verified": false}, "not verified the email")
 	r.login(object{"email_verified": nil, "groups": "ops"}, "email_verified is not true")
-	r.login(object{"email_verified": nil, "groups": "ops"}, "muster user sso set corp --name-claim")
+	r.login(object{"email_verified": nil, "groups": "ops"}, "muster user sso corp --name-claim")
 	r.login(object{"email_verified": nil}, `matches "ann@example.com"`)
 	foreign := r.job(object{"iss": "https://other.test"})
 	foreign.IDToken += "AAAA" // the provider's keys do not verify it

@@ -17,7 +17,7 @@ var otherCommands = map[string]string{
 	"attach":  "use `muster task attach PROJECT/SERVICE`, or `muster compose logs --follow`",
 	"bridge":  "use `muster compose config` to print muster's definitions",
 	"commit":  "copy the files out with `muster compose cp`, and add them with `muster compose build`",
-	"create":  "use `muster compose plan` to validate the project, and `muster compose up` to deploy it",
+	"create":  "use `muster compose up --dry-run` to validate the project, and `muster compose up` to deploy it",
 	"events":  "use `muster cluster events`",
 	"export":  "use `muster compose cp SERVICE:PATH -`",
 	"images":  "use `muster compose ps` or `muster image list`",
@@ -39,7 +39,7 @@ var otherCommands = map[string]string{
 
 // otherFlags holds the advice for the flags that muster does not have. An empty command stands for all commands.
 var otherFlags = []struct{ command, flags, advice string }{
-	{"", "dry-run", "use `muster compose plan`"},
+	{"", "dry-run", "use `muster compose up --dry-run`"},
 	{"", "all-resources compatibility parallel", "omit it"},
 	{"up", "abort-on-container-exit abort-on-container-failure exit-code-from",
 		"use `muster compose run SERVICE`, which exits with the container's exit code, and then `muster compose down`"},

@@ -88,7 +88,7 @@ func (a *API) groupTransfer(r *http.Request, verb, place string) (t mover.GroupT
 			return t, a.confineNode(r, owner.ID, m.Node())
 		}
 	}
-	return t, invalid("/agentId", "%.100q is not a registered agent: see `muster node status`", q.Get("agentId"))
+	return t, invalid("/agentId", "%.100q is not a registered agent: see `muster node list`", q.Get("agentId"))
 }
 
 func parseGroupVolume(q url.Values) (v wire.GroupVolume, err error) {
