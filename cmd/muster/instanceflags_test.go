@@ -36,7 +36,7 @@ func TestCommandsForTasksShareTheirFlags(t *testing.T) {
 		}
 		checked++
 		require := func(want *pflag.Flag) {
-			if got := c.Flags().Lookup(want.Name); got == nil || !strings.HasPrefix(got.Usage, want.Usage) {
+			if got := c.Flags().Lookup(want.Name); got == nil || got.Usage != want.Usage {
 				t.Errorf("%s lacks the shared flag --%s", c.CommandPath(), want.Name)
 			}
 		}

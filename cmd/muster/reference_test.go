@@ -168,9 +168,9 @@ func (w referenceWriter) flags(top, c *cobra.Command) string {
 			own.AddFlag(f)
 			return
 		case section == top:
-			label = "as above"
+			label = "above"
 		default:
-			label = "as in " + section.Name()
+			label = "in " + section.Name()
 		}
 		named[label] = append(named[label], "--"+f.Name)
 	})

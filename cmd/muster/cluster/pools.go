@@ -104,9 +104,9 @@ func assignMember(c *cobra.Command, nodes *client.Client, name string, change ap
 }
 
 func assignSelected(c *cobra.Command, nodes *client.Client, change reachapi.Assignment) error {
-	return cli.Send(c, nodes, http.MethodPatch, membersPath, change, func(out *output.Printer, changed []apitypes.MemberInfo) {
+	return cli.Send(c, nodes, http.MethodPatch, membersPath, change, func(out *output.Printer, all []apitypes.MemberInfo) {
 		var rows [][]string
-		for _, m := range changed {
+		for _, m := range all {
 			rows = append(rows, []string{m.Name, m.Pool, formatLabels(m.Labels)})
 		}
 		out.Table([]string{"NAME", "POOL", "LABELS"}, rows)

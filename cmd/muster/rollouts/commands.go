@@ -85,7 +85,11 @@ func (all subjects) showStatus(c *cobra.Command, nodes *client.Client, args []st
 	return output.Show(c, list, func(out *output.Printer) {
 		var rows [][]string
 		for _, r := range list {
-			rows = append(rows, []string{string(r.Kind), Summarize(r)})
+			progress := Summarize(r)
+			if r.State == waves.None {
+				progress = "none"
+			}
+			rows = append(rows, []string{string(r.Kind), progress})
 		}
 		out.Table([]string{"KIND", "PROGRESS"}, rows)
 	})

@@ -49,7 +49,7 @@ To estimate how much oversubscription would have freed on these nodes, pass the 
 			return cli.DescribeError(e.write(c, nodes), nodes)
 		},
 	}
-	cli.AddNamesFlag(c, &e.nodes, "node", "node to export, by name or peer ID; may be repeated (default: all reachable nodes)")
+	cli.AddNamesFlag(c, &e.nodes, "node", "select the node with this `NAME` or peer ID (repeatable)")
 	c.Flags().StringVar(&e.file, "file", "-", "file to write, compressed if its name ends with .gz; - is standard output")
 	_ = c.MarkFlagFilename("file") // cannot fail: the flag is defined above
 	cli.AddOlderFlag(c, "output,o", "file")

@@ -302,8 +302,8 @@ func TestFormerAdminsProvidersAndRulesAreListed(t *testing.T) {
 	r.call("PUT /sso/corp/rules/mine", forged, "")
 	review, err := store.Review("bob", func() error { return store.Remove(t.Context(), "bob", false) })
 	must(t, err)
-	if got := fmt.Sprint(review.Kept); !strings.Contains(got, "sso rm bobs") ||
-		!strings.Contains(got, "sso rule rm corp mine") || strings.Count(got, "muster user sso") != 2 {
+	if got := fmt.Sprint(review.Kept); !strings.Contains(got, "sso --remove bobs") ||
+		!strings.Contains(got, "sso --remove corp mine") || strings.Count(got, "muster user sso") != 2 {
 		t.Errorf("got %s, want bob's provider and rule", got)
 	}
 
