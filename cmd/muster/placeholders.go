@@ -27,8 +27,10 @@ func linuxOnlyPlaceholders() (out []*cobra.Command) {
 			},
 		})
 		if name == "snapshot" {
-			out[len(out)-1].Short = "Schedule snapshots; saving and restoring them needs Linux"
-			out[len(out)-1].AddCommand(snapshots.Commands()...)
+			c := out[len(out)-1]
+			c.Short = "Schedule snapshots; saving and restoring them needs Linux"
+			c.DisableFlagParsing, c.FParseErrWhitelist.UnknownFlags = false, true // --new-key works on every system
+			c.AddCommand(snapshots.Commands()...)
 		}
 	}
 	return out

@@ -44,7 +44,7 @@ func TestDisconnectedFrameworkShowsFailoverHint(t *testing.T) {
 		printFramework(&output.Printer{W: out}, &master.Response_GetFrameworks_Framework{
 			FrameworkInfo: &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: proto.String("ab-0000")}}, Connected: &connected,
 		}, nil)
-		if got := strings.Contains(out.String(), "muster frameworks teardown ab-0000"); got != want {
+		if got := strings.Contains(out.String(), "muster framework rm ab-0000"); got != want {
 			t.Errorf("connected %v:\n%s", connected, out)
 		}
 	}
