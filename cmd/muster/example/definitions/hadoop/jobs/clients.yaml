@@ -11,7 +11,7 @@
       HADOOP_OPTS: -XX:TieredStopAtLevel=1 -XX:+UseSerialGC
     configs: {conf: {source: /data/hadoop}}
     volumes: [{containerPath: /etc/hadoop, config: conf}]
-    cpus: 0.1
+    cpus: 0.5
     mem: 384
 
 # Runs one of Hadoop's example programs on YARN. Copy this job for your own jar.

@@ -3,7 +3,10 @@
   <property><name>mapreduce.application.classpath</name><value>${yarn.application.classpath}</value></property>
   <property><name>mapreduce.client.submit.file.replication</name><value>3</value></property>
   <property><name>yarn.app.mapreduce.am.resource.mb</name><value>512</value></property>
-  <property><name>yarn.app.mapreduce.am.command-opts</name><value>-Xmx256m -XX:+UseSerialGC</value></property>
+  <property>
+    <name>yarn.app.mapreduce.am.command-opts</name>
+    <value>-Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1</value>
+  </property>
   <property><name>mapreduce.map.memory.mb</name><value>512</value></property>
   <property><name>mapreduce.reduce.memory.mb</name><value>512</value></property>
   <property><name>mapreduce.job.heap.memory-mb.ratio</name><value>0.6</value></property>
