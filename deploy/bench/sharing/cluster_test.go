@@ -74,6 +74,9 @@ func startCluster(b *testing.B) cluster {
 	c.startHadoop()
 	c.defineSpark()
 	c.startWebService(nginx)
+	for _, image := range []string{"apache/hadoop:3.5.0", "apache/spark:4.3.0"} { // or only the first run would pull them
+		c.muster("image", "pull", image, "node1", "node2", "node3")
+	}
 	for _, service := range []string{"/shop/kafka", "/etl/datanode", "/etl/nodemanager"} {
 		c.awaitOneInstance(service)
 	}
@@ -146,21 +149,22 @@ func (c cluster) startHadoop() {
 		"services/hadoop.yaml": {
 			"  id: /etl/namenode\n", "  id: /etl/namenode\n  pools: [default, hadoop]\n",
 			"instances: 3", "instances: 1",
-			"mem: 1344", "mem: 1856",
+			"  mem: 1344", "  revocable: true\n  mem: 1856",
 			"mem: 1536", "mem: 2048",
 			"scaleDownDelaySeconds: 120", "scaleDownDelaySeconds: 10",
 		},
-		"jobs/clients.yaml": {"    cpus:", "    placement: {pools: [default, hadoop]}\n    cpus:"},
+		"jobs/clients.yaml": {"    cpus:", "    placement: {pools: [default, hadoop]}\n    revocable: true\n    cpus:"},
 	})
 }
 
 func (c cluster) defineSpark() {
 	token := filepath.Join(c.b.TempDir(), "token")
-	c.applyExample("spark", "/lab", map[string][]string{
-		"jobs/spark.yaml": {"  cpus:", "  placement: {pools: [default, spark]}\n  cpus:"},
-	})
 	c.check(os.WriteFile(token, []byte(c.muster("user", "add", "lab", "--role", "deployer", "--group", "/lab")), 0o600))
 	c.muster("secret", "set", "/lab/spark-token", "--from-file", token)
+	c.applyExample("spark", "/lab", map[string][]string{
+		"jobs/spark.yaml":      {"  cpus:", "  placement: {pools: [default, spark]}\n  revocable: true\n  cpus:"},
+		"files/conf/submit.sh": {"spark.driver.host", "spark.muster.executor.revocable true\nspark.driver.host"},
+	})
 	c.muster("config", "set", "/lab/spark-app", "--from-file", e2e.SourcePath("deploy/bench/sharing/testdata"))
 }
 

@@ -21,13 +21,13 @@ func mapReduce(after time.Duration) submission {
 	return submission{after, "etl.mapreduce", "pi 10 30000000", "Estimated value of Pi is 3.14159"}
 }
 
-// schedules have the same jobs. Each job keeps its team's own machine busy for two to three minutes.
+// schedules have the same jobs. Each job keeps its team's own machine busy for three to four minutes.
 var schedules = []struct {
 	name string
 	jobs []submission
 }{
-	{"differing", []submission{spark(0), mapReduce(70 * time.Second)}},
-	{"busy", []submission{spark(0), mapReduce(0)}},
+	{"differing", []submission{mapReduce(0), spark(150 * time.Second)}},
+	{"busy", []submission{mapReduce(0), spark(0)}},
 }
 
 // Kafka and the web service each get a request at this interval, whether or not they have answered the earlier ones.
