@@ -102,7 +102,8 @@ func chooseForm(c *cobra.Command, forms []form, args []string) (_ *cobra.Command
 				err = fmt.Errorf("`%s` has no flag --%s: see `%s --help`", f.usage(c), given.Name, c.CommandPath())
 			}
 		})
-		switch err = cmp.Or(err, chosen.ValidateArgs(args)); {
+		parseErr := chosen.Flags().Parse(append([]string{"--"}, args...)) // so that Flags().Args returns them
+		switch err = cmp.Or(err, parseErr, chosen.ValidateArgs(args)); {
 		case err == nil:
 			return &chosen, cmp.Or(chosen.ValidateRequiredFlags(), chosen.ValidateFlagGroups())
 		case mismatch == nil:

@@ -7,6 +7,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/spf13/cobra"
 )
 
 // Each line runs against a node that records the first change, or else the last request.
@@ -38,6 +40,19 @@ func TestOlderAndCurrentSpellingsSendTheSameRequest(t *testing.T) {
 		if got[0] != got[1] || !strings.Contains(got[0], test.want) {
 			t.Errorf("%s: got %q, want two requests with %s", test.current, got, test.want)
 		}
+	}
+}
+
+func TestFormGetsItsArgumentsFromItsFlagSet(t *testing.T) {
+	var got []string
+	c := &cobra.Command{Use: "backup", Short: "Back up", RunE: func(c *cobra.Command, _ []string) error {
+		got = c.Flags().Args()
+		return nil
+	}}
+	mergeForms(c, c.Short, nil)
+	c.SetArgs([]string{"db", "--", "-file"})
+	if err := c.ExecuteContext(t.Context()); err != nil || strings.Join(got, " ") != "db -file" {
+		t.Errorf("got %q and %v", got, err)
 	}
 }
 
