@@ -31,6 +31,11 @@ func Await(ctx context.Context, check func() (done bool, err error)) error {
 	return new(Wait).Await(ctx, check)
 }
 
+// AwaitForever is like Await, but outlasts an outage of any length.
+func AwaitForever(ctx context.Context, check func() (done bool, err error)) error {
+	return (&Wait{MaxOutage: Forever}).Await(ctx, check)
+}
+
 // Await calls check until it returns true or an error, or ctx is done. If the error is an outage of a node or of the
 // leader, Await prints a notice and continues, whatever else check has returned.
 func (w *Wait) Await(ctx context.Context, check func() (done bool, err error)) error {

@@ -255,7 +255,7 @@ func stopRuns(ctx context.Context, nodes *client.Client, j *job) error {
 // awaitStopped waits until no deployment is stopping the services.
 func awaitStopped(c *cobra.Command, nodes *client.Client, d *deployed) error {
 	announced := false
-	return cli.Await(c.Context(), func() (bool, error) {
+	return cli.AwaitForever(c.Context(), func() (bool, error) {
 		var deployments []marathon.Deployment
 		err := nodes.GetJSON(c.Context(), "/v2/deployments", &deployments)
 		busy := false

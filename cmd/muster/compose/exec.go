@@ -117,7 +117,7 @@ func findRunning(c *cobra.Command, nodes *client.Client, files *projectFiles, na
 	if slices.ContainsFunc(d.services, starting) {
 		output.Notef(c, "waiting for %s to start", name)
 		project, deadline := d.project(), time.Now().Add(startTimeout)
-		err := cli.Await(c.Context(), func() (done bool, err error) {
+		err := cli.AwaitForever(c.Context(), func() (done bool, err error) {
 			if d, err = fetchDeployed(c.Context(), nodes, project); err != nil {
 				return false, err
 			}

@@ -50,7 +50,7 @@ func (r *rollout) run(ctx context.Context) (state *deployed, err error) {
 	if err := r.createServices(ctx); err != nil {
 		return nil, err
 	}
-	err = cli.Await(ctx, func() (done bool, err error) {
+	err = cli.AwaitForever(ctx, func() (done bool, err error) {
 		if state, err = fetchDeployed(ctx, r.nodes, r.project.Name); err != nil {
 			return false, err
 		}

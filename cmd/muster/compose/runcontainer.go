@@ -185,7 +185,7 @@ func stillRuns(a *marathon.App, unit *translate.Unit) bool {
 // awaitContainer returns the first container of a unit when it has started.
 func (r *oneOffRun) awaitContainer(unit *translate.Unit) (found container, err error) {
 	progress, since := &step{Unit: &translate.Unit{Kind: unit.Kind}}, time.Now()
-	err = cli.Await(r.cmd.Context(), func() (bool, error) {
+	err = cli.AwaitForever(r.cmd.Context(), func() (bool, error) {
 		d, err := fetchDeployed(r.cmd.Context(), r.nodes, r.project.Name)
 		if err != nil {
 			return false, err

@@ -187,7 +187,7 @@ func (s *selection) awaitStarted(before *marathon.App, replaced bool) error {
 		}
 	}
 	progress, reported := newStartStep(before, condition), false
-	return cli.Await(s.cmd.Context(), func() (bool, error) {
+	return cli.AwaitForever(s.cmd.Context(), func() (bool, error) {
 		if err := s.refresh(); err != nil {
 			return false, err
 		}

@@ -43,7 +43,7 @@ func awaitJobsStopped(ctx context.Context, nodes *client.Client, jobs []*job) er
 	if ids == nil {
 		return nil
 	}
-	return cli.Await(ctx, func() (bool, error) {
+	return cli.AwaitForever(ctx, func() (bool, error) {
 		r, err := nodes.Get(ctx, master.Call_GET_TASKS)
 		return !slices.ContainsFunc(r.GetGetTasks().GetTasks(), func(t *mesos.Task) bool {
 			return !t.GetState().Terminal() && slices.Contains(ids, t.GetTaskId().GetValue())

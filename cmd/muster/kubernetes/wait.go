@@ -42,7 +42,7 @@ func (w *waiter) follow(c *cobra.Command, t target) (st spec.Status, err error) 
 	defer cancel()
 	var shown []string
 	began := time.Now()
-	err = cli.Await(ctx, func() (done bool, err error) {
+	err = cli.AwaitForever(ctx, func() (done bool, err error) {
 		if st, err = t.status(c); w.deleting && cli.HasStatus(err, http.StatusNotFound) {
 			st = spec.Status{Cluster: spec.Cluster{Name: t.name}, State: deleted}
 			return true, nil

@@ -50,7 +50,7 @@ func follow(c *cobra.Command, nodes *client.Client, change deployed) error {
 	f := &follower{
 		cmd: c, nodes: nodes, change: change, began: time.Now(), printed: map[string]string{}, canaries: canaryWatch{},
 	}
-	wait := cli.Wait{Interval: checkInterval}
+	wait := cli.Wait{Interval: checkInterval, MaxOutage: cli.Forever}
 	return noteContinues(c, wait.Await(c.Context(), f.check), "the deployment")
 }
 

@@ -160,7 +160,7 @@ func rebalance(c *cobra.Command, nodes *client.Client, args []string) error {
 }
 
 func awaitRebalance(c *cobra.Command, nodes *client.Client, id string) (a *marathon.App, err error) {
-	if err := cli.Await(c.Context(), func() (done bool, err error) {
+	if err := cli.AwaitForever(c.Context(), func() (done bool, err error) {
 		a, err = getApp(c, nodes, id)
 		return err == nil && !a.Rebalancing, err
 	}); err != nil {

@@ -221,7 +221,7 @@ func (s *stopped) mayBe(t *mesos.Task) bool {
 // wait blocks until the task has terminated, and records its final state.
 func (s *stopped) wait(c *cobra.Command, nodes *client.Client) error {
 	reported := false
-	err := cli.Await(c.Context(), func() (bool, error) {
+	err := cli.AwaitForever(c.Context(), func() (bool, error) {
 		t, away := s.findFinalState(c, nodes)
 		if t != nil {
 			s.State, s.Message = taskState(t), statusMessage(t)
