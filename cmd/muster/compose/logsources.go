@@ -138,9 +138,6 @@ func selectSources(all []logSource, on *resolve.Selection, number int) (selected
 	for i, s := range selected {
 		selected[i].Prefix = fmt.Sprintf("%-*s | ", width, s.Prefix)
 	}
-	if number != 0 && agents == nil {
-		return nil, fmt.Errorf("--index: no container has the number %d: see `muster compose ps --format {{.Name}}`", number)
-	}
 	return selected, on.Check("the project", agents)
 }
 

@@ -34,7 +34,7 @@ func newFinder(c *cobra.Command, nodes *client.Client) *finder {
 }
 
 func (f *finder) addFrameworkFlag(c *cobra.Command) {
-	cli.AddConditionFlag(c, &f.framework, "framework",
+	c.Flags().StringVar(&f.framework, "framework", "",
 		"framework of the task: an ID, ID prefix or suffix, or name (default: any)")
 }
 

@@ -14,6 +14,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/logs"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/resolve"
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/offers/mesos"
@@ -52,17 +53,18 @@ func (f *finder) printLog(o logs.Options, text string) error {
 			t = f.refresh(t)
 			s.Done = t.GetState().Terminal()
 		}
+		if o.Follow && !s.Done && (first || t.GetState() == mesos.TaskState_TASK_UNREACHABLE) {
+			_, s.Err = resolve.AgentClient(f.cmd, f.nodes, s.Agent)
+			s.Done = s.Err != nil // a task on a lost node may never terminate
+		}
 		first = false
 		return []logs.Source{s}, !s.Done, nil
 	})
 	if err != nil || f.cmd.Context().Err() != nil {
 		return err
 	}
-	switch err := p.Failures()[s.Task]; {
-	case err != nil || p.HasOutput() || t.GetState() == mesos.TaskState_TASK_FINISHED:
+	if err := p.Failures()[s.Task]; err != nil || p.HasOutput() || t.GetState() == mesos.TaskState_TASK_FINISHED {
 		return err
-	case t.GetState() == mesos.TaskState_TASK_STAGING:
-		return errors.New(describeEmptyLog(t, o.Stream()))
 	}
 	output.Notef(f.cmd, "%s", describeEmptyLog(t, o.Stream()))
 	return nil
