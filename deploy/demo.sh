@@ -52,9 +52,9 @@ await() {
 }
 # These helpers parse the output of `muster node list` from the node at $asked.
 asked=127.0.0.1:5050
-role() { "$muster" node list --api "$asked" | awk -v r="$1" '$2 == r { print $1 }'; }
+role() { "$muster" node list -o wide --api "$asked" | awk -v r="$1" '$2 == r { print $1 }'; }
 address() { "$muster" node list -o wide --api "$asked" | awk -v n="$1" '$1 == n { for (i = 1; i <= NF; i++) if ($i ~ /:5050$/) print $i }'; }
-voters() { [ "$("$muster" node list --api "$asked" | awk '$2 == "leader" || $2 == "voter"' | wc -l)" = 3 ]; }
+voters() { [ "$("$muster" node list -o wide --api "$asked" | awk '$2 == "leader" || $2 == "voter"' | wc -l)" = 3 ]; }
 running() { [ "$("$muster" task list --api "$asked" | awk '$2 == "RUNNING"' | wc -l)" = "$1" ]; }
 measured() {
 	"$muster" task usage --api "$asked" |

@@ -26,7 +26,7 @@ const referenceIntro = `# CLI
 This generated page lists every command and its flags. "muster COMMAND --help" adds details and examples.
 Most commands are a noun and a verb, such as "list", "show" or "rm". [Older spellings](#older-spellings) work too.
 Flags listed after "settings:" set the [settings](settings.md) of the same name, and "--config" names their file.
-Tables fit the terminal. "-o wide" and pipes get all columns; "MUSTER_TABLE_WIDTH" limits a pipe.
+Tables fit the terminal. "-o wide" shows every column; "MUSTER_TABLE_WIDTH" limits a pipe.
 
 Commands that call the cluster accept these flags:
 

@@ -21,7 +21,7 @@ limited() { # checks that the task's limits are still in place
 dpkg -i /muster.deb
 muster init --start >/dev/null
 systemctl is-enabled -q muster
-await 90 "a leader" sh -c 'muster node list | grep -q leader'
+await 90 "a leader" sh -c 'muster node list -o wide | grep -q leader'
 passed "the package is installed, and the service leads"
 
 muster run --cpus 0.2 --mem 48 -- sleep 10000 >/dev/null 2>&1 &
@@ -75,7 +75,7 @@ systemctl stop muster-tasks
 passed "when the machine stops, the daemon ends first, and then its tasks"
 
 systemctl start muster
-await 90 "a leader again" sh -c 'muster node list | grep -q leader'
+await 90 "a leader again" sh -c 'muster node list -o wide | grep -q leader'
 muster run --cpus 0.2 --mem 48 -- sleep 10000 >/dev/null 2>&1 &
 await 60 "another task" pid
 dpkg -r muster

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,6 +21,8 @@ import (
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/offers/mesos"
+	"muster/offers/mesos/master"
+	"muster/offers/pool"
 	"muster/p2p/identity"
 )
 
@@ -29,6 +32,11 @@ const optionalTableTimeout = 10 * time.Second
 func nodeListCommand() *cobra.Command {
 	var filter cli.NodeFilter
 	c := cli.QueryCommand("list", "List and filter nodes", func(c *cobra.Command, nodes *client.Client) error {
+		if filter.IsZero() && output.IsForScript(c) {
+			if err := showMembers(c, nodes); !cli.HasStatus(err, http.StatusForbidden) { // only admins may read them
+				return err
+			}
+		}
 		list, err := fetchNodes(c, nodes, &filter)
 		if err != nil {
 			return err
@@ -46,9 +54,41 @@ func nodeListCommand() *cobra.Command {
 		return output.Show(c, members, func(out *output.Printer) { list.print(out, columns) })
 	})
 	c.Long = `CPUS and MEM are allocated of the total, and DISK is the usage of the data directory's file system.
--o wide adds sites, addresses, IDs and join tokens. Without a leader, it shows what the queried node can see.`
+-o wide adds sites, addresses, IDs and join tokens. Without a leader, it shows what the queried node can see.
+A pipe gets only the membership records, unless you filter or pass -o wide.`
 	c.Example = `  muster node list --with-label country=no --health unhealthy`
 	return withFilterFlags(c, &filter)
+}
+
+// showMembers prints the table that scripts expect from `node list`. Its ROLE is the configured one.
+func showMembers(c *cobra.Command, nodes *client.Client) error {
+	return cli.Show(c, nodes, membersPath, func(out *output.Printer, members []apitypes.MemberInfo) {
+		r, _ := nodes.Get(c.Context(), master.Call_GET_AGENTS) // this table needs no permission to list agents
+		unusable := map[string]string{}
+		for _, a := range r.GetGetAgents().GetAgents() {
+			if !a.GetActive() {
+				unusable[a.GetAgentInfo().GetId().GetValue()] = strings.Join(a.GetWithheld(), "; ")
+			}
+		}
+		var rows [][]string
+		var notes []string
+		for _, m := range members {
+			state := "up"
+			if !m.Alive {
+				state = "unresponsive"
+			} else if why := unusable[m.AgentID]; why != "" {
+				state, notes = "up, cannot run tasks", append(notes, m.Name+": "+why)
+			}
+			rows = append(rows, []string{
+				m.Name, m.Role, state, m.Joined.Local().Format(time.DateTime), m.Token, m.Peer,
+				cmp.Or(m.Pool, pool.Default), formatLabels(m.Labels),
+			})
+		}
+		out.Table([]string{"NAME", "ROLE", "STATE", "JOINED", "TOKEN", "PEER", "POOL", "LABELS"}, rows)
+		for _, note := range notes {
+			out.Line("\n%s", note)
+		}
+	})
 }
 
 // nodesCommand returns the older command `nodes`.
@@ -58,8 +98,8 @@ func nodesCommand() *cobra.Command {
 	c := cli.QueryCommand("nodes", "List and filter nodes", func(c *cobra.Command, nodes *client.Client) error {
 		columns, selection := olderColumns, &filter
 		asJSON, _ := output.WantsJSON(c) // cli.Command has validated the format
-		if !wide && !asJSON && filter.IsZero() && output.Width(c.OutOrStdout()) == 0 {
-			columns, selection = olderColumns[:8], nil
+		if !wide && !output.IsWide(c) && !asJSON && filter.IsZero() && output.Width(c.OutOrStdout()) == 0 {
+			columns, selection = scriptColumns, nil
 		}
 		list, err := fetchNodes(c, nodes, selection)
 		if err != nil {

@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -40,6 +41,7 @@ var (
 	statusColumns  = []string{"NAME", "ROLE", "STATE", "VERSION", "CPUS", "MEM", "DISK", "SERVICES"}
 	wideColumns    = strings.Split("SITE,ZONE,OS,CONTACT,API,HOST,AGENT ID,OFFERED,JOINED,TOKEN,PEER ID", ",")
 	olderColumns   = strings.Fields("NAME ROLE STATE API AGENT ZONE VERSION PEER SITE POOL LABELS OS DISK CONTACT SERVICES")
+	scriptColumns  = olderColumns[:8]
 )
 
 func (l nodeList) print(out *output.Printer, columns []string) {
@@ -52,8 +54,10 @@ func (l nodeList) print(out *output.Printer, columns []string) {
 	}
 	out.SetOptionalColumns("PEER", "AGENT", "API", "ZONE", "OS", "CONTACT", "LABELS", "POOL", "SITE", "DISK")
 	out.Table(columns, rows)
-	for _, n := range l.Nodes {
-		printWithheld(out, n.agent)
+	if slices.Contains(columns, "CPUS") {
+		for _, n := range l.Nodes {
+			printWithheld(out, n.agent)
+		}
 	}
 	if l.Rejected() {
 		out.Line("\nOther members reject this node: run `muster doctor` on it to see why.")

@@ -22,7 +22,7 @@ func statusCommand() *cobra.Command {
 	c := cli.QueryCommand("status", "Show what is wrong and why, the leader, capacity and service health", showStatus)
 	c.Long = `Lists each problem with its cause and remedy, most severe first. Then it shows the leader, the allocated
 resources, and the nodes with the health of their services. Without a leader, it shows what the queried node can see.
-Problems do not affect the exit code.`
+Problems do not affect the exit code. A pipe gets addresses instead of usage and health, unless you pass -o wide.`
 	return c
 }
 
@@ -31,7 +31,11 @@ func showStatus(c *cobra.Command, nodes *client.Client) (err error) {
 		nodeList
 		problems.List
 	}
-	if status.nodeList, err = fetchNodes(c, nodes, &cli.NodeFilter{}); err != nil {
+	filter, forScript := &cli.NodeFilter{}, output.IsForScript(c)
+	if forScript {
+		filter = nil
+	}
+	if status.nodeList, err = fetchNodes(c, nodes, filter); err != nil {
 		return err
 	}
 	if status.List, err = problemclient.GetThroughNode(nodes).List(c.Context(), status.NodesView, false); err != nil {
@@ -42,17 +46,17 @@ func showStatus(c *cobra.Command, nodes *client.Client) (err error) {
 	}
 	return output.Show(c, status, func(out *output.Printer) {
 		if len(status.Problems) == 0 && !status.Partial { // scripts expect this verdict on the last line
-			printOverview(out, status.nodeList)
+			printOverview(out, status.nodeList, forScript)
 			out.Line("\nNo problems.")
 			return
 		}
 		printProblems(out, status.List)
-		printOverview(out, status.nodeList)
+		printOverview(out, status.nodeList, forScript)
 	})
 }
 
 // printOverview omits a long table at a terminal, where it would push the problems off the screen.
-func printOverview(out *output.Printer, list nodeList) {
+func printOverview(out *output.Printer, list nodeList, forScript bool) {
 	var agents []*master.Response_GetAgents_Agent
 	up := 0
 	for _, n := range list.Nodes {
@@ -65,7 +69,10 @@ func printOverview(out *output.Printer, list nodeList) {
 		cpus, mem := describeAllocation(agents...)
 		summary += fmt.Sprintf(" Leader: %s. Allocated: %s CPUs, %s memory.", leader, cpus, mem)
 	}
-	if out.Line("%s\n", summary); len(list.Nodes) > shownNodes && output.Width(out.W) > 0 {
+	if forScript { // the header stays on the first line if there are no problems
+		list.print(out, scriptColumns)
+		out.Line("\n%s", summary)
+	} else if out.Line("%s\n", summary); len(list.Nodes) > shownNodes && output.Width(out.W) > 0 {
 		out.Line("`muster node list` shows each node.")
 	} else {
 		list.print(out, statusColumns)

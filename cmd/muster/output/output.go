@@ -50,6 +50,12 @@ func IsWide(c *cobra.Command) bool { return c.Flag("output").Value.String() == "
 // widthVariable limits the width of tables also in a pipe, where scripts otherwise get all columns.
 const widthVariable = "MUSTER_TABLE_WIDTH"
 
+// IsForScript reports whether a table goes to a pipe with the default format. Such a table must keep the columns and
+// words of earlier releases.
+func IsForScript(c *cobra.Command) bool {
+	return c.Flag("output").Value.String() == "table" && os.Getenv(widthVariable) == "" && Width(c.OutOrStdout()) == 0
+}
+
 // Show prints v as JSON if -o json is set, and otherwise calls table.
 func Show(c *cobra.Command, v any, table func(*Printer)) error {
 	asJSON, err := WantsJSON(c)

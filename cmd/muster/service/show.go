@@ -31,14 +31,34 @@ func listCommand() *cobra.Command {
 		return output.Show(c, all.Apps, func(out *output.Printer) {
 			var rows [][]string
 			for _, a := range all.Apps {
+				status := a.Assessment.Status()
+				if output.IsForScript(c) {
+					status = statusForScript(a)
+				}
 				rows = append(rows, []string{
 					a.ID, fmt.Sprintf("%d/%d", a.Assessment.Ready, a.Instances),
-					output.Since(parseTime(a.VersionInfo.LastConfigChange)), a.Assessment.Status(),
+					output.Since(parseTime(a.VersionInfo.LastConfigChange)), status,
 				})
 			}
 			out.Table([]string{"SERVICE", "READY", "CHANGED", "STATUS"}, rows)
 		})
 	})
+}
+
+// statusForScript is Assessment.Status with the words that scripts expect.
+func statusForScript(a *marathon.App) string {
+	switch s := a.Assessment; {
+	case a.Quarantine != "":
+		return "quarantined: " + a.Quarantine
+	case s.Condition == marathon.ConditionDown, s.Condition == marathon.ConditionDegraded:
+	case s.WaitReason != "":
+		return "waiting: " + cmp.Or(s.Reason, s.WaitMessage)
+	case s.Condition == marathon.ConditionStopped && a.Instances == 0:
+		return "-"
+	case s.Condition == marathon.ConditionStopped:
+		return a.Exited.String()
+	}
+	return a.Assessment.Status()
 }
 
 func parseTime(stamp string) time.Time {

@@ -24,6 +24,21 @@ func TestShowPrintsImageAndCommand(t *testing.T) {
 	}
 }
 
+func TestListInPipeKeepsTheOlderStatusWords(t *testing.T) {
+	for fields, want := range map[string]string{
+		`"instances": 0, "assessment": {"condition": "stopped"}`:                                    "-",
+		`"quarantine": "bad", "assessment": {"condition": "down"}`:                                  "quarantined: bad",
+		`"assessment": {"condition": "deploying", "waitReason": "other", "waitMessage": "no node"}`: "waiting: no node",
+	} {
+		out, err := execute(t, func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, `{"apps": [{"id": "/web", "tasks": [], %s}]}`, fields)
+		}, "", "list")
+		if err != nil || !strings.HasSuffix(strings.TrimSpace(out), " "+want) {
+			t.Errorf("got %v, want the status %q:\n%s", err, want, out)
+		}
+	}
+}
+
 func TestListMakesOneRequestUnlessTheLeaderIsOlder(t *testing.T) {
 	const assessment = `, "assessment": {"condition": "down", "reason": "it exits", "ready": 2}`
 	for fields, want := range map[string]int{assessment: 1, "": 2} {

@@ -148,6 +148,7 @@ func newTutorialHost(m *e2e.Machine, images string) *tutorialHost {
 	h.env = []string{
 		"PATH=" + filepath.Dir(e2e.Binary) + ":" + here + "/testdata/systemd:" + os.Getenv("PATH"), "HOME=/var/lib/home",
 		"MUSTER_DOCKER_REGISTRY=" + images, "UNITS=" + here + "/../../systemd", "JOURNAL=" + m.Node.Log,
+		"MUSTER_TABLE_WIDTH=1000", // the page shows the tables of a terminal
 	}
 	const setup = `mkdir /var/lib/etc /var/lib/work /var/lib/home &&
 		mount -t overlay -o lowerdir=/etc,upperdir=/var/lib/etc,workdir=/var/lib/work overlay /etc &&

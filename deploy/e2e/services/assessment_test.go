@@ -43,7 +43,7 @@ func TestTableJSONAndWebUIAgreeOnEachCondition(t *testing.T) {
 		}
 		e2e.ParseJSON(t, []byte(d.ServiceCLI("list", "-o", "json")), &listed)
 		e2e.NoError(t, d.GetJSON(t.Context(), "/muster/v1/browse/services", &page))
-		table := strings.Split(d.ServiceCLI("list"), "\n")[1:]
+		table := strings.Split(d.ServiceCLI("list", "-o", "wide"), "\n")[1:]
 		seen = fmt.Sprintf("%+v\n%+v\n%s", listed, page, strings.Join(table, "\n"))
 		agree := len(listed) == len(definitions)
 		for n, s := range listed {
