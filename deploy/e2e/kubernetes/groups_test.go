@@ -139,6 +139,7 @@ func (k kubernetesTest) checkGroupAdmission() {
 		{shop, pod("shop/web", ""), ""},
 		{shop, pod("bank/web", ""), foreign},
 		{shop, pod("docker.io/bank/web:1", ""), foreign},
+		{shop, pod("sha256:a", ""), "is an ID"},
 		{shop, pod("i", `"initContainers": [{"name": "i", "image": "bank/web"}]`), foreign},
 		{shop, words("set image pod/shop web=bank/web"), foreign},
 		{shop, words("debug shop --profile=baseline --image=bank/web"), foreign},

@@ -84,19 +84,28 @@ func deniedPrefixes(rules tenant.Rules) (denied []string) {
 	return denied
 }
 
-func imageCheck(rules tenant.Rules) check {
+// imageChecks denies the images of other groups. containerd also finds any image in a node's cache by a prefix of its
+// ID, even one of a single digit.
+func imageChecks(rules tenant.Rules) []check {
+	return []check{
+		denyImages(deniedPrefixes(rules),
+			"belongs to another group; for a public image, add the prefix registry-1.docker.io/"),
+		denyImages([]string{"sha256:"}, "is an ID, which can select the image of another group: use NAME@DIGEST"),
+	}
+}
+
+func denyImages(prefixes []string, reason string) check {
 	const images = `((%[1]s.spec.containers + %[1]s.spec.?initContainers.orValue([]) +
 		%[1]s.spec.?ephemeralContainers.orValue([])).map(c, c.?image.orValue('')) +
 		%[1]s.spec.?volumes.orValue([]).map(v, v.?image.?reference.orValue('')))`
 	denied := fmt.Sprintf(`%s.filter(i, %s.exists(p, i.startsWith(p)) && (oldObject == null || !(i in %s)))`,
-		fmt.Sprintf(images, "object"), celList(deniedPrefixes(rules)), fmt.Sprintf(images, "oldObject"))
-	return check{"pods", "size(" + denied + ") == 0", `'image: ' + string(` + denied + `[0]) +
-		' belongs to another group; for a public image, add the prefix registry-1.docker.io/'`}
+		fmt.Sprintf(images, "object"), celList(prefixes), fmt.Sprintf(images, "oldObject"))
+	return check{"pods", "size(" + denied + ") == 0", `'image: ' + string(` + denied + `[0]) + ' ` + reason + `'`}
 }
 
 func (p planner) admissionOfGroup(namespace string) []manifest {
 	rules := p.Directory.Rules(p.cluster.Namespaces[namespace], p.cluster.PathOf(namespace))
-	checks := append(slices.Clone(groupChecks), imageCheck(rules))
+	checks := slices.Concat(groupChecks, imageChecks(rules))
 	if len(rules.Quota) > 0 {
 		checks = append(checks, resizeCheck)
 	}
@@ -110,7 +119,7 @@ func (p planner) admissionOfGroup(namespace string) []manifest {
 // admissionWithoutGroup treats the other namespaces like a group that owns no images.
 func (p planner) admissionWithoutGroup() []manifest {
 	exempt := append(slices.Sorted(maps.Keys(p.cluster.Namespaces)), systemNamespace)
-	checks := []check{externalIPsCheck, imageCheck(p.Directory.Rules(p.cluster.Group(), ""))}
+	checks := append(imageChecks(p.Directory.Rules(p.cluster.Group(), "")), externalIPsCheck)
 	return admissionPolicy("muster-other-namespaces", selectNamespaces("NotIn", exempt...), checks)
 }
 
