@@ -80,3 +80,14 @@ func TestPodsOfGroupsAreRecorded(t *testing.T) {
 		})
 	}
 }
+
+func TestPodWithTheAddressOfItsNodeIsNotRecorded(t *testing.T) {
+	runTest(t, func(h *harness) {
+		h.restart(withGroups())
+		h.Put("pods", `{"metadata": {"namespace": "ns", "name": "a", "uid": "a"}, "spec": {"hostNetwork": true},
+			"status": {"podIP": "10.0.0.2"}}`)
+		advance(time.Second)
+		all, err := h.table.List()
+		h.expect("records", []any{len(all), err}, "[0 <nil>]")
+	})
+}

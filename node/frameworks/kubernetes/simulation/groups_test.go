@@ -98,3 +98,26 @@ func TestPodsRunOnlyInTheGroupsPools(t *testing.T) {
 		})
 	}
 }
+
+// The settings or the usage of a group can change after a pod has passed the filter.
+func TestBindChecksTheGroupsQuotaAndPools(t *testing.T) {
+	for _, test := range []struct {
+		settings tenant.Settings
+		running  int
+	}{
+		{tenant.Settings{}, 1},
+		{tenant.Settings{Quota: tenant.Quota{"cpus": 1}}, 0},
+		{tenant.Settings{Pools: []string{"shops"}}, 0},
+	} {
+		scenario(t, func(w *world) {
+			node := w.run(1, 1).pods()[0].Spec.NodeName
+			w.joinGroup(test.settings)
+			d := w.deploy(1, 0.5)
+			d.template.Labels["impossible"] = "true"
+			w.advance(5 * time.Second)
+			w.kube.queue.bind(d.pods()[0], node)
+			w.advance(10 * time.Second)
+			expect(w, "running pods", len(d.tasks()), test.running)
+		})
+	}
+}
