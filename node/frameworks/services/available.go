@@ -1,6 +1,10 @@
 package services
 
-import "slices"
+import (
+	"slices"
+
+	"muster/node/frameworks/services/instance"
+)
 
 // An instance stays ready until the leader marks its node unreachable, which takes more than a minute. This file
 // defines which ready instances can be relied on in the meantime.
@@ -17,6 +21,16 @@ func (sv *Service) coversStop(i *Instance) bool {
 
 // inDoubt reports whether an instance may or may not be serving requests.
 func (sv *Service) inDoubt(i *Instance) bool { return sv.ready(i) && !sv.coversStop(i) }
+
+// isBehind reports whether a running instance fails its readiness command. It cannot take over from another instance,
+// but it may still serve requests or vote.
+func (sv *Service) isBehind(i *Instance) bool {
+	if i.Ready || !i.Running() || i.Phase() != instance.Active {
+		return false
+	}
+	a := sv.definitionOf(i)
+	return a != nil && len(a.ReadinessChecks) > 0 && a.ReadinessChecks[0].Protocol == "COMMAND" && sv.responds(i.Agent)
+}
 
 // vanished reports whether a healthy instance is on a temporary node that has stopped responding. That is no fault.
 func (sv *Service) vanished(i *Instance) bool {

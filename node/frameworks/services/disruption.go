@@ -24,6 +24,7 @@ type budget struct {
 	spare    int      // instances that may stop; negative if too few count toward the floor
 	excused  int      // the part of spare that only an update may use; see excusedFromRollout
 	starting int      // outdated instances that do not count toward the floor
+	behind   int      // see isBehind
 	floor    int      // of a replicated service
 	down     []string // the hosts of a global service's instances that are downForUpdate
 	spent    bool
@@ -33,7 +34,8 @@ func (sv *Service) newBudget(c *census) *budget {
 	if !sv.Active.IsGlobal() {
 		floor, covering := c.floor(sv), countInstances(sv.coversStop, c.outdated)
 		spare := covering + countInstances(sv.coversStop, c.current, c.leaving) - floor
-		return &budget{sv: sv, floor: floor, spare: spare, starting: len(c.outdated) - covering}
+		behind := countInstances(sv.isBehind, c.outdated, c.current, c.leaving)
+		return &budget{sv: sv, floor: floor, spare: spare, starting: len(c.outdated) - covering, behind: behind}
 	}
 	b := &budget{sv: sv}
 	for _, sl := range c.slots {
@@ -60,6 +62,8 @@ func (b *budget) allows(i *Instance, why reason) bool {
 		return b.spare > b.excused
 	case why == outdated && !b.sv.Active.IsGlobal(): // keep those that may yet fill the floor
 		return b.spare+b.starting > 0
+	case b.sv.isBehind(i) && !b.sv.Active.IsGlobal(): // the same for a drain or a move
+		return b.spare+b.behind > 0
 	}
 	return true
 }
@@ -67,6 +71,9 @@ func (b *budget) allows(i *Instance, why reason) bool {
 // spend must be called before an instance is killed.
 func (b *budget) spend(i *Instance) {
 	b.spent = true
+	if b.sv.isBehind(i) {
+		b.behind--
+	}
 	if b.sv.Active.IsGlobal() || b.sv.coversStop(i) {
 		b.spare--
 	} else {

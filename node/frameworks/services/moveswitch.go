@@ -46,7 +46,7 @@ func (mv *mover) obstacleToStop(now time.Time, sv *Service, m *volumeops.Move, i
 		mv.recheckSoon(now, m)
 		return why
 	}
-	if i == nil || !sv.ready(i) || m.SourceDown {
+	if i == nil || !sv.ready(i) && !sv.isBehind(i) || m.SourceDown {
 		return ""
 	}
 	// In a rollout, the instance restarts with the image that it already has.
