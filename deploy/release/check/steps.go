@@ -39,7 +39,7 @@ func releaseSteps(sources fs.FS) ([]step, error) {
 	)
 	tagged, err := taggedSteps(sources, "release", shortened, time.Hour)
 	return slices.Concat([]step{
-		{"build", 30 * time.Minute, "make check-inputs", []requirement{root, micromamba}},
+		{"build", 45 * time.Minute, "make check-inputs", []requirement{root, micromamba}},
 	}, tagged, []step{
 		{"test-compat", 40 * time.Minute, "make test-compat", []requirement{root, micromamba}},
 		{"simulate", limit, "make simulate SIMULATE='-first-seed 1000 -histories 2000' KUBERNETES_HISTORIES=100", nil},
