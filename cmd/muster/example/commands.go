@@ -120,7 +120,7 @@ func apply(c *cobra.Command, nodes *client.Client, v variant, _ []string) (err e
 		return err
 	}
 	if err := desired.Create(c, nodes, dir); errors.Is(err, desired.ErrDiffers) {
-		return fmt.Errorf("%w; to update it, run `muster export --example %s DIR` and `muster apply DIR`", err, v.Name)
+		return fmt.Errorf("%w; to update it, run `%s` and `muster apply DIR`", err, v.exportCommand())
 	} else if err != nil {
 		return err
 	}

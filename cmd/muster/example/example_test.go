@@ -99,3 +99,15 @@ func TestBadArgumentsAreNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestExportCommandKeepsTheGroupAndTheImage(t *testing.T) {
+	for image, want := range map[string]string{
+		"":        "muster export --example kafka --group /etl DIR",
+		"kafka:5": "muster export --example kafka --group /etl --image kafka:5 DIR",
+	} {
+		v, err := newVariant(example{Name: "kafka", Image: "kafka:4"}, "etl", image)
+		if got := v.exportCommand(); err != nil || got != want {
+			t.Errorf("got %q, %v, want %q", got, err, want)
+		}
+	}
+}

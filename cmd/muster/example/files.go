@@ -106,3 +106,12 @@ func (v variant) save(dir string) error {
 	}
 	return nil
 }
+
+// exportCommand returns the command that writes this variant to a directory.
+func (v variant) exportCommand() string {
+	command := fmt.Sprintf("muster export --example %s --group %s", v.Name, v.group)
+	if v.image != v.Image {
+		command += " --image " + v.image
+	}
+	return command + " DIR"
+}

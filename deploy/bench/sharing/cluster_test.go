@@ -147,7 +147,8 @@ func (c cluster) startKafka() {
 func (c cluster) startHadoop() {
 	c.applyExample("hadoop", "/etl", map[string][]string{
 		"services/hadoop.yaml": {
-			"  id: /etl/namenode\n", "  id: /etl/namenode\n  pools: [default, hadoop]\n",
+			"    networks:", "    pools: [default, hadoop]\n    networks:",
+			"standby:", "#",
 			"instances: 3", "instances: 1",
 			"  mem: 1344", "  revocable: true\n  mem: 1856",
 			"mem: 1536", "mem: 2048",
@@ -162,8 +163,14 @@ func (c cluster) defineSpark() {
 	c.check(os.WriteFile(token, []byte(c.muster("user", "add", "lab", "--role", "deployer", "--group", "/lab")), 0o600))
 	c.muster("secret", "set", "/lab/spark-token", "--from-file", token)
 	c.applyExample("spark", "/lab", map[string][]string{
-		"jobs/spark.yaml":      {"  cpus:", "  placement: {pools: [default, spark]}\n  revocable: true\n  cpus:"},
-		"files/conf/submit.sh": {"spark.driver.host", "spark.muster.executor.revocable true\nspark.driver.host"},
+		"jobs/spark.yaml": {
+			"  cpus:", "  placement: {pools: [default, spark]}\n  revocable: true\n  cpus:",
+			"mem: 1024", "mem: 1536",
+		},
+		"files/conf/submit.sh": {
+			"spark.driver.host", "spark.muster.executor.revocable true\nspark.driver.host",
+			"512m", "1g",
+		},
 	})
 	c.muster("config", "set", "/lab/spark-app", "--from-file", e2e.SourcePath("deploy/bench/sharing/testdata"))
 }

@@ -18,6 +18,7 @@ func TestHadoopPage(t *testing.T) {
 	if out := c.etl.run("muster task exec /etl/resourcemanager -- id -un"); out != "hadoop\n" {
 		t.Errorf("the ResourceManager runs as %q", out)
 	}
+	c.etl.run("muster task exec /etl/resourcemanager -- env HADOOP_USER_NAME=spark hdfs dfs -mkdir /by-another-user")
 
 	// Every DataNode gets a new address, and is ready only when the NameNode knows its blocks there.
 	c.etl.run("muster service restart etl/datanode")
@@ -26,5 +27,8 @@ func TestHadoopPage(t *testing.T) {
 		if !strings.Contains(strings.Join(strings.Fields(out), " "), want) {
 			t.Errorf("the check of the file system lacks %q", want)
 		}
+	}
+	if out := c.etl.run("muster volume show etl/namenode"); !strings.Contains(out, " standby ") {
+		t.Error("the NameNode has no standby copy")
 	}
 }

@@ -1,26 +1,27 @@
 # HDFS and YARN. The group's tasks use hdfs://namenode.data.muster:8020. For only HDFS, delete the last two services.
-- &hadoop
+- <<: &hadoop # the fields that all four share
+    cpus: 0.1
+    mem: 384
+    resourceLimits: {mem: 768}
+    env:
+      HADOOP_CONF_DIR: /etc/hadoop
+      HADOOP_HEAPSIZE_MAX: 256m
+      HADOOP_OPTS: -XX:+UseSerialGC --add-opens=java.base/java.lang=ALL-UNNAMED
+    networks: [{mode: container, name: muster}]
+    allowFrom: [/data] # the only access control
+    configs: {conf: {source: /data/hadoop}}
+    healthChecks: [{protocol: TCP, gracePeriodSeconds: 600, intervalSeconds: 10, startIntervalSeconds: 1}]
   id: /data/namenode
   cmd: |
     if ! [ -e "$MESOS_SANDBOX/data/formatted" ]; then # first start, or initialization was interrupted
       hdfs namenode -format -force && touch "$MESOS_SANDBOX/data/formatted" || exit
     fi
     exec hdfs namenode
-  cpus: 0.1
-  mem: 384
-  resourceLimits: {mem: 768}
-  env:
-    HADOOP_CONF_DIR: /etc/hadoop
-    HADOOP_HEAPSIZE_MAX: 256m
-    HADOOP_OPTS: -XX:+UseSerialGC --add-opens=java.base/java.lang=ALL-UNNAMED
-  networks: [{mode: container, name: muster}]
-  allowFrom: [/data] # the only access control
-  configs: {conf: {source: /data/hadoop}}
   container:
     docker: &image {image: "apache/hadoop:3.5.0"}
     portMappings: [{name: rpc, containerPort: 8020}, {name: http, containerPort: 9870}]
     volumes: [&conf {containerPath: /etc/hadoop, config: conf}, {containerPath: data, persistent: {size: 1024}}]
-  healthChecks: [{protocol: TCP, gracePeriodSeconds: 600, intervalSeconds: 10, startIntervalSeconds: 1}]
+  standby: {intervalSeconds: 60} # the DataNodes' blocks are useless without this volume
 
 - <<: *hadoop
   id: /data/datanode

@@ -7,7 +7,7 @@ run:
   args: [bash, /opt/spark/conf/submit.sh]
   user: spark
   cpus: 0.5
-  mem: 1536 # the default spark.driver.memory of 1 GiB, plus the JVM's overhead and Python
+  mem: 1024 # spark.driver.memory, plus the JVM's overhead and Python
   taskKillGracePeriodSeconds: 20 # time for the driver to remove its framework
   networks: [{mode: container, name: muster}]
   parameters:

@@ -6,6 +6,9 @@
   <property><name>dfs.namenode.datanode.registration.ip-hostname-check</name><value>false</value></property>
   <property><name>dfs.datanode.data.dir</name><value>file://${env.MESOS_SANDBOX}/data/blocks</value></property>
 
+  <!-- Only the group can connect, and its images have different users. HDFS would trust any name that they send. -->
+  <property><name>dfs.permissions.enabled</name><value>false</value></property>
+
   <!-- With three DataNodes, a writer finds no replacement for one that restarts. It continues with the other two. -->
   <property><name>dfs.client.block.write.replace-datanode-on-failure.best-effort</name><value>true</value></property>
   <!-- Skipping a busy one of three DataNodes would leave new blocks with two replicas. -->

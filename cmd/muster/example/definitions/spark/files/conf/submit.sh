@@ -32,6 +32,9 @@ spark.master spark+muster://$MUSTER_API
 spark.muster.executor.image $EXECUTOR_IMAGE
 spark.muster.executor.home $SPARK_HOME
 spark.driver.host $own
+# Half of Spark's defaults, so that a first job fits on small nodes.
+spark.driver.memory 512m
+spark.executor.memory 512m
 # Other groups' tasks must not be able to use the driver or its executors.
 spark.authenticate true
 spark.authenticate.secret $(head -c 32 /dev/urandom | base64)
