@@ -17,6 +17,7 @@ shutdownDelaySeconds: 20     # so that Java clients' DNS caches have the address
 taskKillGracePeriodSeconds: 60
 cmd: |
   cd "$MESOS_SANDBOX"
+  rm -f in-sync # of the readiness check, in case the sandbox is reused
   domain=kafka.data.muster roles=broker listeners=PLAINTEXT://:9092
   if [ "$MUSTER_INSTANCE" -lt 3 ]; then # the first three brokers are also the controllers
     roles=$roles,controller listeners=$listeners,CONTROLLER://:9093
