@@ -11,6 +11,7 @@ import (
 	"muster/cmd/muster/embedded"
 	"muster/cmd/muster/migrate"
 	"muster/cmd/muster/simulate"
+	"muster/cmd/muster/snapshots"
 	"muster/node/network/ingress"
 	"muster/node/network/publish"
 )
@@ -20,7 +21,10 @@ func runEmbedded() { embedded.Main() }
 
 // nodeCommands returns the commands that work with a node's own files or share code with the daemon.
 func nodeCommands() []*cobra.Command {
-	return slices.Concat(daemon.Commands(), simulate.Commands(),
+	own := daemon.Commands()
+	snapshot := own[slices.IndexFunc(own, func(c *cobra.Command) bool { return c.Name() == "snapshot" })]
+	snapshot.AddCommand(snapshots.Commands()...)
+	return slices.Concat(own, simulate.Commands(),
 		[]*cobra.Command{doctor.Command(), migrate.Command(), ingressProxyCommand(), portForwarderCommand()})
 }
 

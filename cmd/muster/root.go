@@ -11,6 +11,7 @@ import (
 	"muster/cmd/muster/cluster"
 	"muster/cmd/muster/complete"
 	"muster/cmd/muster/compose"
+	"muster/cmd/muster/csi"
 	"muster/cmd/muster/desired"
 	"muster/cmd/muster/example"
 	"muster/cmd/muster/image"
@@ -29,6 +30,7 @@ import (
 	"muster/cmd/muster/top"
 	"muster/cmd/muster/upgrade"
 	"muster/cmd/muster/user"
+	"muster/cmd/muster/volume"
 )
 
 // rootFor returns a root command that can run args. Building all commands would delay each task by milliseconds,
@@ -95,8 +97,11 @@ func root() *cobra.Command {
 	addNoun("framework", "Connect, inspect and remove Mesos frameworks", proxy.Command())
 	addNoun("role", "Share resources with quotas, weights and reservations")
 	addNoun("task", "List and stop tasks, read their logs and run commands in them", tasks.FailuresCommand())
-	example.AddFlags(findCommand(c, []string{"export"}), findCommand(c, []string{"apply"}))
+	example.AddFlags(findCommand(c, []string{"export"}), findCommand(c, []string{"apply"}), desired.Create)
 	findCommand(c, []string{"node"}).AddCommand(append(remote.Commands(), rollouts.RestartCommands()...)...)
+	findCommand(c, []string{"node"}).AddCommand(profiles.Command())
+	findCommand(c, []string{"volume"}).AddCommand(csi.Command())
+	findCommand(c, []string{"volume"}).AddCommand(append(volume.Commands(), service.VolumeCommands()...)...)
 	findCommand(c, []string{"service"}).AddCommand(instances.Commands()...)
 	complete.Add(c)
 	arrangeCommands(c)

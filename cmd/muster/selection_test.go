@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/rollouts"
+	"muster/cmd/muster/rolloutclient"
 )
 
 func TestRepeatedAndEmptySelectionsAreRejected(t *testing.T) {
@@ -30,7 +30,7 @@ func TestRepeatedAndEmptySelectionsAreRejected(t *testing.T) {
 			err = c.ParseFlags(flags)
 		}
 		if err == nil {
-			_, _, err = rollouts.PolicyOf(c)
+			_, _, err = rolloutclient.PolicyOf(c)
 		}
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got error %v, want %q", line, err, want)

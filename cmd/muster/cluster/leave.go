@@ -15,7 +15,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
-	"muster/cmd/muster/service"
+	"muster/cmd/muster/serviceclient"
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/offers/mesos/master"
@@ -117,7 +117,7 @@ func drainSelf(c *cobra.Command, nodes *client.Client, self apitypes.NodeView) (
 		output.Notef(c, "not drained: %v", err)
 		return false, nil
 	}
-	service.WarnAboutFilesOn(c, nodes, t.ID)
+	serviceclient.WarnAboutFilesOn(c, nodes, t.ID)
 	if err := requestDrain(c, nodes, &master.Call_DrainAgent{AgentId: t.AgentID()}); err != nil {
 		return false, err
 	}

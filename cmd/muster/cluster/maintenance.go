@@ -12,7 +12,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
-	"muster/cmd/muster/service"
+	"muster/cmd/muster/serviceclient"
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/config/setting"
@@ -72,7 +72,7 @@ func scheduleCommand() *cobra.Command {
 			}
 			for _, m := range machines {
 				for _, t := range m.Nodes {
-					service.WarnAboutFilesOn(c, nodes, t.ID)
+					serviceclient.WarnAboutFilesOn(c, nodes, t.ID)
 				}
 			}
 			next.Windows = append(next.Windows, &maintenance.Window{MachineIds: ids, Unavailability: u})

@@ -11,7 +11,6 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/profiles"
 	"muster/cmd/muster/resolve"
 	"muster/node/apitypes"
 	"muster/node/client"
@@ -19,7 +18,7 @@ import (
 
 func nodeCommand() *cobra.Command {
 	c := &cobra.Command{Use: "node", Short: "List, drain, configure, restart and remove nodes"}
-	c.AddCommand(nodeListCommand(), nodeShowCommand(), profiles.Command(), nodeSetCommand(), nodeAcceptCommand())
+	c.AddCommand(nodeListCommand(), nodeShowCommand(), nodeSetCommand(), nodeAcceptCommand())
 	c.AddCommand(nodeDemoteCommand(), nodeReplaceCommand(), nodeRemoveCommand(), nodePoolsCommand())
 	return c
 }

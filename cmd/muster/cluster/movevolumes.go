@@ -6,7 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/resolve"
-	"muster/cmd/muster/service"
+	"muster/cmd/muster/serviceclient"
+	"muster/cmd/muster/volumeclient"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
 )
@@ -18,12 +19,12 @@ func moveVolumesOff(c *cobra.Command, nodes *client.Client, t resolve.Target) er
 	if err := nodes.GetJSON(c.Context(), "/v2/volumes", &response); err != nil {
 		return fmt.Errorf("list the volumes of services: %w", err)
 	}
-	service.WarnAboutFilesOn(c, nodes, t.ID)
+	serviceclient.WarnAboutFilesOn(c, nodes, t.ID)
 	for _, v := range response.Volumes {
 		if v.AgentID != t.ID || v.Index == nil {
 			continue
 		}
-		if err := service.MoveAway(c, nodes, v.ServiceID, *v.Index); err != nil {
+		if err := volumeclient.MoveAway(c, nodes, v.ServiceID, *v.Index); err != nil {
 			return fmt.Errorf("%s was not drained: %v", v.Host, err)
 		}
 	}

@@ -2,22 +2,19 @@ package cluster
 
 import (
 	"cmp"
-	"context"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/resolve"
 	"muster/consensus/elect"
 	"muster/node/apitypes"
 	"muster/node/client"
-	"muster/p2p/identity"
 )
 
 // eventsShown is the number of recent events in the table.
@@ -25,7 +22,7 @@ const eventsShown = 20
 
 func quorumCommand() *cobra.Command {
 	c := cli.QueryCommand("quorum", "Show the state of the Raft quorum", func(c *cobra.Command, nodes *client.Client) error {
-		view, err := fetchQuorumReport(c.Context(), nodes)
+		view, err := resolve.Quorum(c.Context(), nodes)
 		if err != nil {
 			return err
 		}
@@ -39,99 +36,7 @@ If there is no leader, it shows the view of the queried node.`
 	return c
 }
 
-// quorumReport is the output of `muster cluster quorum`: the leader's view, with the events that all members
-// have recorded.
-type quorumReport struct {
-	apitypes.QuorumView
-	Events []quorumEvent `json:"events"`
-
-	names map[string]string // node names by peer ID
-}
-
-// quorumEvent is an event with the name of the node that recorded it.
-type quorumEvent struct {
-	By string `json:"by"`
-	apitypes.QuorumEvent
-}
-
-// fetchQuorumReport queries all members of the quorum. It skips those that do not respond in time.
-func fetchQuorumReport(ctx context.Context, nodes *client.Client) (quorumReport, error) {
-	var members apitypes.NodesView
-	if err := nodes.GetJSON(ctx, "/muster/v1/nodes", &members); err != nil {
-		return quorumReport{}, err
-	}
-	views, err := quorumViews(ctx, nodes, members)
-	if err != nil {
-		return quorumReport{}, err
-	}
-	report := quorumReport{Events: []quorumEvent{}, names: map[string]string{}}
-	why := map[string]quorumEvent{}
-	for _, n := range members.Nodes {
-		report.names[string(n.Peer)] = n.Name
-		v, ok := views[n.Peer]
-		if !ok {
-			continue
-		}
-		if n.Peer == members.Leader || n.Self && report.Node == "" {
-			report.QuorumView = v
-		}
-		for _, e := range v.Events {
-			report.Events = append(report.Events, quorumEvent{n.Name, e})
-		}
-	}
-	slices.SortStableFunc(report.Events, func(a, b quorumEvent) int { return a.Time.Compare(b.Time) })
-	for _, e := range report.Events {
-		if e.Node != "" && e.Error == "" {
-			why[e.Node] = e
-		}
-	}
-	for _, list := range [][]apitypes.MemberView{report.Voters, report.Standbys} {
-		for i := range list {
-			list[i].Why = why[list[i].Peer].Reason
-		}
-	}
-	return report, nil
-}
-
-// quorumViews concurrently queries the members of the quorum and the connected node.
-func quorumViews(ctx context.Context, nodes *client.Client, members apitypes.NodesView) (map[identity.PeerID]apitypes.QuorumView, error) {
-	var (
-		mu    sync.Mutex
-		wg    sync.WaitGroup
-		fault error
-		views = map[identity.PeerID]apitypes.QuorumView{}
-	)
-	for _, n := range members.Nodes {
-		if !n.Self && (!n.Alive || !slices.Contains([]string{"leader", "voter", "standby"}, n.Role)) {
-			continue
-		}
-		wg.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
-			defer cancel()
-			var v apitypes.QuorumView
-			err := nodes.GetJSON(ctx, cli.NodePath("/muster/v1/quorum", string(n.Peer), nil), &v)
-			mu.Lock()
-			defer mu.Unlock()
-			switch {
-			case err == nil:
-				views[n.Peer] = v
-			case n.Self:
-				fault = err
-			}
-		})
-	}
-	wg.Wait()
-	return views, fault
-}
-
-// LeaderQuorum returns the quorum status from the leader, because only the leader knows how far each member's log lags
-// behind. If the leader does not respond, it returns the status from the node that the CLI is connected to.
-func LeaderQuorum(c *cobra.Command, nodes *client.Client) (apitypes.QuorumView, error) {
-	report, err := fetchQuorumReport(c.Context(), nodes)
-	return report.QuorumView, err
-}
-
-func printQuorum(out *output.Printer, view quorumReport) {
+func printQuorum(out *output.Printer, view resolve.QuorumReport) {
 	if view.Fault != "" {
 		out.Line("This node is not participating in the quorum: %s\n", view.Fault)
 	}
@@ -171,7 +76,7 @@ func printQuorum(out *output.Printer, view quorumReport) {
 }
 
 // printLeaderless explains how many voters are needed to elect a leader.
-func printLeaderless(out *output.Printer, view quorumReport) {
+func printLeaderless(out *output.Printer, view resolve.QuorumReport) {
 	alive := 0
 	for _, v := range view.Voters {
 		if v.Alive {
@@ -200,11 +105,11 @@ func changeLabel(what string) string {
 	return what
 }
 
-func printQuorumEvents(out *output.Printer, view quorumReport) {
+func printQuorumEvents(out *output.Printer, view resolve.QuorumReport) {
 	var rows [][]string
 	for _, e := range view.Events[max(0, len(view.Events)-eventsShown):] {
 		text := strings.TrimSpace(e.Reason + " " + e.Error)
-		rows = append(rows, []string{e.Time.Local().Format(time.DateTime), fmt.Sprint(e.Term), e.By, changeLabel(e.What), cmp.Or(view.names[e.Node], output.ShortID(e.Node)), text})
+		rows = append(rows, []string{e.Time.Local().Format(time.DateTime), fmt.Sprint(e.Term), e.By, changeLabel(e.What), cmp.Or(view.Names[e.Node], output.ShortID(e.Node)), text})
 	}
 	if len(rows) > 0 {
 		out.Line("")

@@ -9,7 +9,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
-	"muster/cmd/muster/service"
+	"muster/cmd/muster/serviceclient"
 	"muster/node/client"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
@@ -19,7 +19,7 @@ import (
 // before the agent is drained or, if permanent is set, removed. A failure to list the volumes does not stop the drain
 // or removal. It also warns about the files of Compose containers.
 func warnAboutVolumes(c *cobra.Command, nodes *client.Client, t resolve.Target, permanent bool) {
-	service.WarnAboutFilesOn(c, nodes, t.ID)
+	serviceclient.WarnAboutFilesOn(c, nodes, t.ID)
 	var response struct{ Volumes []marathon.VolumeSet }
 	err := nodes.GetJSON(c.Context(), "/v2/volumes", &response)
 	if err != nil && !cli.HasStatus(err, http.StatusNotFound) { // an earlier release has no such route

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"muster/cmd/muster/compose/translate"
-	"muster/cmd/muster/image"
+	"muster/cmd/muster/imageclient"
 	"muster/cmd/muster/output"
 )
 
@@ -64,12 +64,12 @@ func (u *update) buildImages(skip bool) error {
 	if tool == "" {
 		for _, b := range builds {
 			var err error
-			if u.built[b.Image], err = image.LastBuilt(u.cmd.Context(), u.nodes, b.Image); err != nil {
+			if u.built[b.Image], err = imageclient.LastBuilt(u.cmd.Context(), u.nodes, b.Image); err != nil {
 				return err
 			}
 		}
 		for _, b := range u.useExistingImages() {
-			if pushed, err := image.IsPushed(u.cmd.Context(), u.nodes, b.Image); err != nil {
+			if pushed, err := imageclient.IsPushed(u.cmd.Context(), u.nodes, b.Image); err != nil {
 				return err
 			} else if !pushed {
 				return fmt.Errorf("%s: cannot build the image: %w; to use an image from elsewhere, "+
@@ -91,7 +91,7 @@ func (u *update) buildAndPush(tool string, record bool) error {
 		if err := u.build(tool, b); err != nil {
 			return fmt.Errorf("%s: %w", b.Key, err)
 		}
-		name, err := image.PushBuilt(u.cmd, u.nodes, tool, b.Image, record)
+		name, err := imageclient.PushBuilt(u.cmd, u.nodes, tool, b.Image, record)
 		if err != nil {
 			return fmt.Errorf("%s: push the image: %w", b.Key, err)
 		}

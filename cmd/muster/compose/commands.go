@@ -1,6 +1,8 @@
 package compose
 
 import (
+	"fmt"
+
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/compose/dockercli"
@@ -25,7 +27,22 @@ each other by their Compose names. Every key that muster does not support causes
 		stopCommand(files), startCommand(files), restartCommand(files))
 	c.AddCommand(runCommand(files), pullCommand(files), buildCommand(files))
 	dockercli.AddEquivalents(c)
+	addUnsupportedCommands(c)
 	return []*cobra.Command{c}
+}
+
+// addUnsupportedCommands adds the other commands of Docker Compose, each of which names its equivalent.
+func addUnsupportedCommands(compose *cobra.Command) {
+	for name, advice := range dockercli.OtherCommands {
+		c := &cobra.Command{
+			Use: name, Short: "Not supported", Long: "Not supported: " + advice, Hidden: true, DisableFlagParsing: true,
+			RunE: func(*cobra.Command, []string) error {
+				return fmt.Errorf("compose %s is not supported: %s", name, advice)
+			},
+		}
+		output.AddFlag(c)
+		compose.AddCommand(c)
+	}
 }
 
 func warnf(c *cobra.Command, format string, args ...any) {

@@ -13,8 +13,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/localdata"
 	"muster/cmd/muster/resolve"
-	"muster/cmd/muster/service"
-	"muster/cmd/muster/tasks"
+	"muster/cmd/muster/taskclient"
 	"muster/isolate/filecopy"
 	"muster/isolate/session"
 	"muster/node/client"
@@ -35,7 +34,7 @@ func cpCommand(files *projectFiles) *cobra.Command {
 		p.cmd, p.nodes = c, nodes
 		return p.run(files, args)
 	}
-	c := service.Command("cp SOURCE DESTINATION", "Copy files to or from a service's running containers",
+	c := cli.ServiceCommand("cp SOURCE DESTINATION", "Copy files to or from a service's running containers",
 		cli.ExactArgs("SOURCE", "DESTINATION"), run)
 	c.Long = `One argument is SERVICE:PATH. The other is a local path, or - for a tar archive on standard input or output.
 A SOURCE that ends in /. stands for the entries of that directory. The image needs neither a shell nor tar.`
@@ -105,7 +104,7 @@ func (p *copier) upload(c container) error {
 
 func (p *copier) runHelper(c container, in io.Reader, out io.Writer, args ...string) error {
 	var message strings.Builder
-	s := tasks.Session{BuiltIn: session.Helper, Args: args, User: "root", Stdin: in, Stdout: out, Stderr: &message}
+	s := taskclient.Session{BuiltIn: session.Helper, Args: args, User: "root", Stdin: in, Stdout: out, Stderr: &message}
 	err := c.run(p.cmd, p.nodes, s)
 	if _, exited := errors.AsType[cli.ExitStatus](err); exited {
 		return fmt.Errorf("%s: %.1000s", c.Name, strings.TrimSpace(strings.TrimPrefix(message.String(), "muster-shim:")))

@@ -15,7 +15,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/service"
+	"muster/cmd/muster/serviceclient"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
 	"muster/offers/tenant"
@@ -38,7 +38,7 @@ func fetchDeployed(ctx context.Context, nodes *client.Client, project string) (*
 	if err := nodes.GetJSON(ctx, "/v2/apps?embed=apps.failures&embed=apps.assessment&pods=true&id="+group+"/", &list); err != nil {
 		return nil, err
 	}
-	service.FillAssessments(ctx, nodes, list.Apps...)
+	serviceclient.FillAssessments(ctx, nodes, list.Apps...)
 	var allJobs []*job
 	if err := nodes.GetJSON(ctx, "/v1/jobs", &allJobs); err != nil {
 		return nil, err

@@ -16,8 +16,7 @@ import (
 	"muster/cmd/muster/compose/storage"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/service"
-	"muster/cmd/muster/volume"
+	"muster/cmd/muster/volumeclient"
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/app"
@@ -30,7 +29,7 @@ func downCommand(files *projectFiles) *cobra.Command {
 	var volumes, allVolumes bool
 	var timeout stopTimeout
 	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
-		if err := volume.CheckErase(c, volumes || allVolumes, "--volumes"); err != nil {
+		if err := volumeclient.CheckErase(c, volumes || allVolumes, "--volumes"); err != nil {
 			return err
 		}
 		if len(args) > 0 && (volumes || allVolumes) {
@@ -50,9 +49,9 @@ func downCommand(files *projectFiles) *cobra.Command {
 			return err
 		}
 		scope := func(v apitypes.Volume) bool { return ownsVolume(project, v) }
-		return volume.Delete(c, nodes, scope, func() error { return files.down(c, nodes, project, deletion, timeout) })
+		return volumeclient.Delete(c, nodes, scope, func() error { return files.down(c, nodes, project, deletion, timeout) })
 	}
-	c := service.Command("down [SERVICE…]", "Stop and remove a project, or some of its services",
+	c := cli.ServiceCommand("down [SERVICE…]", "Stop and remove a project, or some of its services",
 		cobra.ArbitraryArgs, run)
 	c.Long = `Removes the project's services, jobs, secrets and configs. A service or job that has volumes is only stopped,
 so that "up" finds its data again. External volumes are never deleted.`
@@ -60,7 +59,7 @@ so that "up" finds its data again. External volumes are never deleted.`
 	c.Flags().BoolVar(&allVolumes, "all-volumes", false,
 		"like --volumes, but also delete bind mounts and the volumes that the file no longer uses")
 	timeout.add(c, "timeout")
-	volume.AddEraseFlag(c)
+	volumeclient.AddEraseFlag(c)
 	c.Flags().Bool("remove-orphans", true, "has no effect, because it is the default")
 	_ = c.Flags().MarkHidden("remove-orphans") // cannot fail: the flag is defined above
 	return c

@@ -12,8 +12,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
-	"muster/cmd/muster/service"
-	"muster/cmd/muster/tasks"
+	"muster/cmd/muster/taskclient"
 	"muster/isolate/session"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
@@ -52,8 +51,8 @@ func (f *sessionFlags) variables() (env []string) {
 }
 
 // session returns a session that runs session.Exec or session.Run with this process's input and output.
-func (f *sessionFlags) session(c *cobra.Command, builtIn string, args []string) tasks.Session {
-	s := tasks.Session{
+func (f *sessionFlags) session(c *cobra.Command, builtIn string, args []string) taskclient.Session {
+	s := taskclient.Session{
 		BuiltIn: builtIn, Args: slices.Concat([]string{f.dir}, args), User: f.user, Env: f.variables(),
 		Terminal: f.interactive && f.tty && !f.noTTY && isTerminal(os.Stdin) && isTerminal(os.Stdout),
 		Stdout:   c.OutOrStdout(), Stderr: c.ErrOrStderr(),
@@ -90,7 +89,7 @@ func execCommand(files *projectFiles) *cobra.Command {
 		}
 		return list[0].run(c, nodes, f.session(c, session.Exec, commandOf(args)))
 	}
-	c := service.Command("exec [flags] SERVICE COMMAND [ARG…]", "Run a command in a service's running container",
+	c := cli.ServiceCommand("exec [flags] SERVICE COMMAND [ARG…]", "Run a command in a service's running container",
 		cobra.MinimumNArgs(2), run)
 	c.Long = "Exits with the exit code of COMMAND, which is killed if this command is interrupted."
 	c.Example = `  muster compose exec db psql -U postgres
@@ -134,10 +133,10 @@ func findRunning(c *cobra.Command, nodes *client.Client, files *projectFiles, na
 	return selectByNode(c, nodes, name, list)
 }
 
-func (c container) run(cmd *cobra.Command, nodes *client.Client, s tasks.Session) error {
-	target, err := tasks.FindContainer(cmd, nodes, c.ID)
+func (c container) run(cmd *cobra.Command, nodes *client.Client, s taskclient.Session) error {
+	target, err := taskclient.FindContainer(cmd, nodes, c.ID)
 	if err != nil {
 		return err
 	}
-	return tasks.ExitStatus(target.Run(cmd.Context(), s))
+	return taskclient.ExitStatus(target.Run(cmd.Context(), s))
 }

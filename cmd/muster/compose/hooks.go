@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/compose/translate"
-	"muster/cmd/muster/tasks"
+	"muster/cmd/muster/taskclient"
 	"muster/isolate/session"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
@@ -27,7 +27,7 @@ func runHooks(c *cobra.Command, nodes *client.Client, a *marathon.App, kind, tas
 }
 
 func runHook(c *cobra.Command, nodes *client.Client, h translate.Hook, task string) error {
-	target, err := tasks.FindContainer(c, nodes, task)
+	target, err := taskclient.FindContainer(c, nodes, task)
 	if err != nil {
 		return err
 	}

@@ -11,9 +11,8 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
-	"muster/cmd/muster/image"
+	"muster/cmd/muster/imageclient"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/service"
 	"muster/node/client"
 )
 
@@ -59,7 +58,7 @@ func pullCommand(files *projectFiles) *cobra.Command {
 		}
 		return err
 	}
-	c := service.Command("pull [SERVICE…]", "Pull the current images of a project", cobra.ArbitraryArgs, run)
+	c := cli.ServiceCommand("pull [SERVICE…]", "Pull the current images of a project", cobra.ArbitraryArgs, run)
 	c.Long = `Pulls each image on the nodes that have cached its tag, or else on one node. It restarts nothing.
 Images that the project builds, or that have been pushed to the cluster, are skipped.`
 	c.Flags().BoolVarP(&f.quiet, "quiet", "q", false, "print no progress")
@@ -76,7 +75,7 @@ func (u *update) pullImages() (failures error) {
 			output.Notef(u.cmd, "%s: skipped, because its image is built", unit.Name)
 		} else if !slices.Contains(pulled, unit.Image()) {
 			pulled = append(pulled, unit.Image())
-			if err := image.Pull(u.cmd, u.nodes, unit.Image()); cli.HasStatus(err, http.StatusForbidden) {
+			if err := imageclient.Pull(u.cmd, u.nodes, unit.Image()); cli.HasStatus(err, http.StatusForbidden) {
 				return fmt.Errorf("you may not pull images on nodes, so use `up --pull always`: %v", err)
 			} else if err != nil {
 				failures = errors.Join(failures, fmt.Errorf("%s: %v", unit.Name, err))
@@ -107,7 +106,7 @@ func buildCommand(files *projectFiles) *cobra.Command {
 		}
 		return u.buildAndPush(tool, true)
 	}
-	c := service.Command("build [SERVICE…]", "Build a project's images and push them to the cluster",
+	c := cli.ServiceCommand("build [SERVICE…]", "Build a project's images and push them to the cluster",
 		cobra.ArbitraryArgs, run)
 	c.Long = `Runs the local Docker or Podman, and restarts nothing. "muster compose up --no-build" deploys exactly these
 images. Without that flag, "up" builds them again from the builder's cache.`

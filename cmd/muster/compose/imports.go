@@ -14,7 +14,7 @@ import (
 	"muster/cmd/muster/compose/storage"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/service"
+	"muster/cmd/muster/volumeclient"
 	"muster/node/apitypes"
 	"muster/node/volumes/archive"
 	"muster/node/volumes/wire"
@@ -146,7 +146,7 @@ func (i volumeImport) String() string {
 func (u *update) runImports(imports []volumeImport) error {
 	for _, i := range imports {
 		output.Notef(u.cmd, "importing %v", i)
-		if _, err := u.upload(i.volume, service.GroupUpload{}, i.size, i.entries); err != nil {
+		if _, err := u.upload(i.volume, volumeclient.GroupUpload{}, i.size, i.entries); err != nil {
 			return fmt.Errorf("%w\nIts services have not started: run the command again", importError(i.volume, err))
 		}
 		i.volume.Import.Pending = false
@@ -158,7 +158,7 @@ func (u *update) runImports(imports []volumeImport) error {
 }
 
 func (u *update) upload(
-	v *storage.Volume, to service.GroupUpload, size int64, entries func(archive.AddFunc) error,
+	v *storage.Volume, to volumeclient.GroupUpload, size int64, entries func(archive.AddFunc) error,
 ) (result wire.Result, err error) {
 	at := slices.IndexFunc(u.targets, func(t target) bool { return t.properties.Host == v.Node })
 	if at < 0 || !u.inventory.canImport(u.targets[at]) {

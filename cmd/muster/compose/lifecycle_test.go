@@ -9,8 +9,8 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
-	"muster/cmd/muster/service"
 	"muster/node/client"
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/services/marathon"
@@ -52,7 +52,7 @@ func TestNoRecreateRetriesOnlyFailedJobs(t *testing.T) {
 		} else {
 			j.History.SuccessfulFinishedRuns = []finishedRun{{}}
 		}
-		c := service.Command("up", "", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
+		c := cli.ServiceCommand("up", "", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
 			r := &rollout{update: &update{cmd: c, nodes: nodes, current: &deployed{jobs: []*job{j}}}}
 			r.noRecreate = true
 			return r.submit(c.Context(), &step{Unit: &translate.Unit{ID: j.ID, Kind: translate.OneTime}}, r.current)

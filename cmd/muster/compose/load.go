@@ -21,7 +21,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/compose/translate"
-	"muster/cmd/muster/secret"
+	"muster/cmd/muster/secretclient"
 	"muster/node/client"
 	"muster/node/frameworks/document"
 	"muster/node/secrets/catalog"
@@ -229,7 +229,7 @@ func readLocal(path string) (catalog.Content, error) {
 	if _, err := os.Stat(path); err != nil {
 		return nil, err
 	}
-	content, err := secret.ReadContent(path)
+	content, err := secretclient.ReadContent(path)
 	if errors.Is(err, fs.ErrNotExist) { // a dangling symbolic link
 		err = errors.New(err.Error())
 	}

@@ -12,7 +12,7 @@ import (
 	"muster/cmd/muster/compose/storage"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/service"
+	"muster/cmd/muster/volumeclient"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/volumes/archive"
 	"muster/node/volumes/merge"
@@ -138,7 +138,7 @@ func (u *update) mountsEdit(id string, e *localEdits) bool {
 
 func (u *update) sendEdits(e *localEdits, write func(archive.AddFunc, []merge.Change) error) error {
 	_, listed := u.inventory.find(storage.Disk{Node: e.volume.Node}, e.volume.Path)
-	to := service.GroupUpload{Merge: true}
+	to := volumeclient.GroupUpload{Merge: true}
 	to.Lineage, to.Generation = listed.Lineage, listed.Generation
 	result, err := u.upload(e.volume, to, 0, func(add archive.AddFunc) error { return write(add, e.changes) })
 	if err == nil && result.Conflicts != nil {

@@ -10,12 +10,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/logs"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
-	"muster/cmd/muster/service"
-	"muster/cmd/muster/tasks"
+	"muster/cmd/muster/taskclient"
 	"muster/node/client"
 )
 
@@ -59,7 +59,7 @@ func logsCommand(files *projectFiles) *cobra.Command {
 		}
 		return p.Incomplete()
 	}
-	c := service.Command("logs [SERVICE…]", "Print the output of a project's containers", cobra.ArbitraryArgs, run)
+	c := cli.ServiceCommand("logs [SERVICE…]", "Print the output of a project's containers", cobra.ArbitraryArgs, run)
 	c.Long = `Prints the standard output and standard error of services, including containers that have crashed, and of the
 latest run of jobs. Times, and the order between the two streams, are accurate to about a second for recent output.
 As in Docker Compose, -f after "logs" means --follow.`
@@ -128,7 +128,7 @@ func printLogTail(c *cobra.Command, nodes *client.Client, name, task string) {
 	}
 	toStderr := *c
 	toStderr.SetOut(c.ErrOrStderr())
-	s, err := tasks.FindOutput(c, nodes, task)
+	s, err := taskclient.FindOutput(c, nodes, task)
 	if s.Name, s.Prefix, s.Both = name, name+" | ", true; err == nil {
 		err = logs.NewPrinter(&toStderr, nodes, logs.Options{Tail: new(15)}).Print(s)
 	}

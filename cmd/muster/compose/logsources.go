@@ -14,7 +14,7 @@ import (
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/logs"
 	"muster/cmd/muster/resolve"
-	"muster/cmd/muster/tasks"
+	"muster/cmd/muster/taskclient"
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/app"
@@ -70,7 +70,7 @@ func (d *deployed) findSources(c *cobra.Command, nodes *client.Client) (sources 
 	if err := nodes.GetJSON(c.Context(), "/v2/info", &info); err != nil {
 		return nil, err
 	}
-	all, err := tasks.History(c, nodes, info.FrameworkID, d.logTasks())
+	all, err := taskclient.History(c, nodes, info.FrameworkID, d.logTasks())
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +124,7 @@ func selectSources(all []logSource, on *resolve.Selection, number int) (selected
 		several[s.service] = several[s.service] || differs || s.node == "" && s.number > 1
 	}
 	for _, s := range all {
-		source := tasks.SourceOf(s.Task)
+		source := taskclient.SourceOf(s.Task)
 		if source.Name, source.Prefix, source.Optional = s.name(), s.service, true; several[s.service] {
 			source.Prefix = s.name()
 		}

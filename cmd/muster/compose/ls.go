@@ -6,9 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/service"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
 )
@@ -35,7 +35,7 @@ func lsCommand() *cobra.Command {
 			}
 		})
 	}
-	c := service.Command("ls", "List the running projects", cobra.NoArgs, run)
+	c := cli.ServiceCommand("ls", "List the running projects", cobra.NoArgs, run)
 	c.Aliases = []string{"list"}
 	c.Flags().BoolVarP(&all, "all", "a", false, "also list stopped projects")
 	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "print only the names")

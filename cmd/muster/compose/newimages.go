@@ -10,7 +10,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"muster/cmd/muster/compose/translate"
-	"muster/cmd/muster/image"
+	"muster/cmd/muster/imageclient"
 	"muster/isolate/image/format"
 	"muster/node/frameworks/services/marathon"
 )
@@ -111,7 +111,7 @@ func (u *update) refreshJobImage(unit *translate.Unit) {
 	if u.pull != types.PullPolicyAlways || unit.AlwaysPulls() || slices.Contains(u.builtUnits(), unit) {
 		return
 	}
-	if err := image.Refresh(u.cmd, u.nodes, unit.Image()); err != nil {
+	if err := imageclient.Refresh(u.cmd, u.nodes, unit.Image()); err != nil {
 		warnf(u.cmd, "services.%s.image: the job may run an earlier image unless you set `pull_policy: always`: %v",
 			unit.Name, err)
 	}

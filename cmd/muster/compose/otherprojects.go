@@ -102,7 +102,7 @@ func (u *update) fetchOtherProjects() (map[string]*otherProject, error) {
 		return nil, err
 	}
 	for _, item := range configs.Items {
-		group, isRecord := strings.CutSuffix(item.Name, recordSuffix)
+		group, isRecord := strings.CutSuffix(item.Name, translate.RecordSuffix)
 		if !isRecord || path.Dir(group) != path.Dir(u.project.Group) {
 			continue
 		}

@@ -9,10 +9,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/storage"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/service"
+	"muster/cmd/muster/preview"
 	"muster/node/client"
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/services/marathon"
@@ -48,7 +49,7 @@ func planCommand(files *projectFiles) *cobra.Command {
 		}
 		return output.Show(c, p, p.print)
 	}
-	c := service.Command("plan [SERVICE…]", "Show what `muster compose up` would change", cobra.ArbitraryArgs, run)
+	c := cli.ServiceCommand("plan [SERVICE…]", "Show what `muster compose up` would change", cobra.ArbitraryArgs, run)
 	c.Long = "Has the cluster validate the project, and shows the changes. It builds no images and changes nothing."
 	flags.add(c)
 	return c
@@ -159,7 +160,7 @@ func (p plan) print(out *output.Printer) {
 	for _, line := range p.Copies {
 		out.Line("%s", line)
 	}
-	service.PrintChanges(out, p.Changes)
+	preview.PrintChanges(out, p.Changes)
 	for _, id := range p.Dependents {
 		out.Line("restart %s with its dependency", id)
 	}

@@ -6,10 +6,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
-	"muster/cmd/muster/service"
 	"muster/node/client"
 )
 
@@ -48,7 +48,7 @@ func psCommand(files *projectFiles) *cobra.Command {
 				slices.ContainsFunc(list, func(one container) bool { return one.Service == labels[translate.ServiceLabel] })
 		}))
 	}
-	c := service.Command("ps [SERVICE…]", "List a project's services and jobs", cobra.ArbitraryArgs, run)
+	c := cli.ServiceCommand("ps [SERVICE…]", "List a project's services and jobs", cobra.ArbitraryArgs, run)
 	f.add(c)
 	resolve.AddSelectors(c)
 	return c

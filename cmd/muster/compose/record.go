@@ -7,19 +7,14 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/storage"
 	"muster/cmd/muster/compose/translate"
-	"muster/cmd/muster/secret"
+	"muster/cmd/muster/secretclient"
 	"muster/node/client"
 	"muster/node/secrets/catalog"
 )
-
-// recordSuffix follows a project's group in the name of the config that holds its storage.Record. The names of the
-// project's own configs have no further slash.
-const recordSuffix = "/compose/volumes"
 
 // recordConfig is the stored form of a project's storage.Record.
 type recordConfig struct {
@@ -32,16 +27,7 @@ type recordConfig struct {
 	hidden      bool // it is unavailable, but exists
 }
 
-func recordName(project string) string { return translate.Group(project) + recordSuffix }
-
-// OwnsConfig reports whether a project has stored a config, given the labels of all services and jobs.
-func OwnsConfig(name string, labels []map[string]string) bool {
-	return strings.HasSuffix(name, recordSuffix) || slices.ContainsFunc(labels, func(l map[string]string) bool {
-		project := l[translate.ProjectLabel]
-		return project != "" && (strings.HasPrefix(name, translate.Group(project)+"/"+translate.BindPrefix) ||
-			slices.Contains(translate.SplitLabel(l[translate.ItemsLabel]), string(catalog.Config)+":"+name))
-	})
-}
+func recordName(project string) string { return translate.Group(project) + translate.RecordSuffix }
 
 func fetchRecord(ctx context.Context, nodes *client.Client, name string) (*recordConfig, error) {
 	var status catalog.Status
@@ -127,7 +113,7 @@ func (c *recordConfig) store(ctx context.Context, nodes *client.Client, r storag
 	case text == nil:
 		err = nodes.SendJSON(ctx, http.MethodDelete, catalog.Config.Path()+c.name, nil, nil)
 	default:
-		_, err = secret.Set(ctx, nodes, catalog.Config, c.name, catalog.SetRequest{Files: catalog.Value(text)}, false)
+		_, err = secretclient.Set(ctx, nodes, catalog.Config, c.name, catalog.SetRequest{Files: catalog.Value(text)}, false)
 	}
 	if err != nil {
 		return fmt.Errorf("store the list of the project's volumes in config %s: %w", c.name, err)

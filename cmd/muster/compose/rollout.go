@@ -13,7 +13,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/service"
+	"muster/cmd/muster/serviceclient"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/secrets/catalog"
@@ -238,10 +238,10 @@ func (r *rollout) startIfDue(ctx context.Context, s *step, j *job) (err error) {
 // report prints a unit's status if it has changed.
 func (r *rollout) report(s *step, status string) {
 	if !s.changed && s.reported == "" && s.phase >= ready && s.phase != failed && !s.awaitsPromotion {
-		s.reported = service.NormalizeStatus(status)
+		s.reported = serviceclient.NormalizeStatus(status)
 		output.Notef(r.cmd, "%s: unchanged", s.Name)
-	} else if service.NormalizeStatus(status) != s.reported {
-		s.reported = service.NormalizeStatus(status)
+	} else if serviceclient.NormalizeStatus(status) != s.reported {
+		s.reported = serviceclient.NormalizeStatus(status)
 		output.Notef(r.cmd, "%s: %s", s.Name, status)
 	}
 }

@@ -11,10 +11,10 @@ import (
 	"github.com/mattn/go-shellwords"
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/dockercli"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/resolve"
-	"muster/cmd/muster/service"
 	"muster/isolate/session"
 	"muster/node/client"
 )
@@ -51,7 +51,7 @@ func runCommand(files *projectFiles) *cobra.Command {
 		}
 		return (&oneOffRun{update: u, flags: f, on: on, suffix: "run-" + uuid.NewString()[:8]}).run()
 	}
-	c := service.Command("run [flags] SERVICE [COMMAND [ARG…]]", "Run a one-off command with a service's definition",
+	c := cli.ServiceCommand("run [flags] SERVICE [COMMAND [ARG…]]", "Run a one-off command with a service's definition",
 		cobra.MinimumNArgs(1), run)
 	c.Long = `Deploys the dependencies of SERVICE, and runs COMMAND in a new container with the service's image, entrypoint,
 environment, volumes and networks. Exits with the exit code of COMMAND. The container is always removed afterwards.

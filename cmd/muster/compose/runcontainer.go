@@ -16,7 +16,7 @@ import (
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/deffile"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/tasks"
+	"muster/cmd/muster/taskclient"
 	"muster/isolate/session"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/secrets/catalog"
@@ -137,7 +137,7 @@ func (r *oneOffRun) runContainer(id, label string) error {
 	if f.detach {
 		return output.Show(r.cmd, started, func(out *output.Printer) { out.Line("%s", started.ID) })
 	}
-	target, err := tasks.FindContainer(r.cmd, r.nodes, started.ID)
+	target, err := taskclient.FindContainer(r.cmd, r.nodes, started.ID)
 	if err != nil {
 		return err
 	}
@@ -149,7 +149,7 @@ func (r *oneOffRun) runContainer(id, label string) error {
 	f.user, f.dir = "", ""
 	s := f.session(r.cmd, session.Run, nil)
 	s.GracePeriod = interruptGrace
-	return tasks.ExitStatus(target.Run(ctx, s))
+	return taskclient.ExitStatus(target.Run(ctx, s))
 }
 
 // pinItems selects the current versions of a service's secrets and configs. Otherwise a new version would replace the

@@ -17,7 +17,7 @@ import (
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
-	"muster/cmd/muster/service"
+	"muster/cmd/muster/serviceclient"
 	"muster/node/client"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services/marathon"
@@ -35,7 +35,7 @@ func startCommand(files *projectFiles) *cobra.Command {
 		s.extend(func(selected, other string) bool { return s.dependencies(selected)[other].Condition != "" })
 		return s.start(args, false)
 	}
-	c := service.Command("start [SERVICE…]", "Start services that are stopped or have exited", cobra.ArbitraryArgs, run)
+	c := cli.ServiceCommand("start [SERVICE…]", "Start services that are stopped or have exited", cobra.ArbitraryArgs, run)
 	c.Long = `Starts the services and their dependencies in the order of depends_on, as they were deployed. A job runs only
 if it is named.`
 	return c
@@ -68,7 +68,7 @@ func restartCommand(files *projectFiles) *cobra.Command {
 		}
 		return s.start(args, true)
 	}
-	c := service.Command("restart [SERVICE…]", "Restart services as they were deployed", cobra.ArbitraryArgs, run)
+	c := cli.ServiceCommand("restart [SERVICE…]", "Restart services as they were deployed", cobra.ArbitraryArgs, run)
 	c.Long = `Restarts all containers of each service together, in the order of depends_on. A job runs only if it is named.
 The containers of services keep their files. With a selector such as --node, they restart one at a time.
 
@@ -84,7 +84,7 @@ func (s *selection) restartSelected(names []string, timeout stopTimeout) error {
 	if timeout != "" || len(s.deployed().named(names).jobs) > 0 {
 		return errors.New("a selector applies only to services, and cannot be combined with --timeout")
 	}
-	r := service.InstanceRestart{
+	r := serviceclient.InstanceRestart{
 		Stopping: func(a *marathon.App, task string) {
 			if err := runHooks(s.cmd, s.nodes, a, translate.PreStop, task); err != nil {
 				warnf(s.cmd, "%v", err)

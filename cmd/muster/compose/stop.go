@@ -19,7 +19,7 @@ import (
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/deffile"
 	"muster/cmd/muster/resolve"
-	"muster/cmd/muster/service"
+	"muster/cmd/muster/serviceclient"
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/app"
@@ -52,7 +52,7 @@ func suspended(a *marathon.App) *app.App {
 	next := a.Stopped()
 	next.Labels = maps.Clone(a.Labels)
 	if _, ok := suspensionOf(a); !ok {
-		s := suspension{a.Instances, a.Replication, a.Autoscale, a.UpgradeStrategy.Rollout, service.FileAgents(a)}
+		s := suspension{a.Instances, a.Replication, a.Autoscale, a.UpgradeStrategy.Rollout, serviceclient.FileAgents(a)}
 		text, _ := json.Marshal(s) // from JSON
 		next.Labels[suspendedLabel] = string(text)
 	}
@@ -101,7 +101,7 @@ func stopCommand(files *projectFiles) *cobra.Command {
 		}
 		return err
 	}
-	c := service.Command("stop [SERVICE…]", "Stop services without removing them", cobra.ArbitraryArgs, run)
+	c := cli.ServiceCommand("stop [SERVICE…]", "Stop services without removing them", cobra.ArbitraryArgs, run)
 	c.Long = `Stops the active runs of jobs, and then the services in reverse order of depends_on. Volumes, published ports
 and schedules are kept, and so are the files in the containers of services.`
 	timeout.add(c, "timeout")

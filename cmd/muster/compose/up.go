@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/service"
 	"muster/node/client"
 	"muster/node/secrets/catalog"
 )
@@ -30,7 +30,7 @@ func upCommand(files *projectFiles) *cobra.Command {
 		}
 		return u.up(f)
 	}
-	c := service.Command("up [SERVICE…]", "Create or update a project and wait until it is ready",
+	c := cli.ServiceCommand("up [SERVICE…]", "Create or update a project and wait until it is ready",
 		cobra.ArbitraryArgs, run)
 	c.Long = `Builds the images, stores the secrets and configs, and starts the services in the order of depends_on.
 Only services that have changed are restarted. If a service fails, the command prints the reason and the end of its log.

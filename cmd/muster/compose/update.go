@@ -15,7 +15,7 @@ import (
 	"muster/cmd/muster/compose/storage"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/deffile"
-	"muster/cmd/muster/secret"
+	"muster/cmd/muster/secretclient"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/secrets/catalog"
@@ -211,7 +211,7 @@ func (u *update) storeItems(dryRun bool) (changed []catalog.SetResult, err error
 		})
 		// For run, the rollout updates only the dependencies. Other services keep their version until the next up.
 		request := catalog.SetRequest{Files: item.Content, NoRestart: u.oneOff != ""}
-		result, err := secret.Set(u.cmd.Context(), u.nodes, item.Kind, item.Name, request, dryRun || kept)
+		result, err := secretclient.Set(u.cmd.Context(), u.nodes, item.Kind, item.Name, request, dryRun || kept)
 		if err != nil {
 			return nil, fmt.Errorf("%s %s: %w", item.Kind, item.Name, err)
 		}

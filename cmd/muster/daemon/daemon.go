@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/doctor"
+	"muster/cmd/muster/doctor/subprocess"
 	"muster/cmd/muster/lock"
 	"muster/cmd/muster/machine"
 	"muster/cmd/muster/settings"
@@ -105,7 +105,7 @@ func runDaemon(c *cobra.Command, trials *trial.Daemon) error {
 	}
 	machine.Reboot = restart.RunReboot
 	machine.DaemonLog = logCopy
-	machine.Doctor = func(ctx context.Context) ([]byte, error) { return doctor.RunSubprocess(ctx, cfg) }
+	machine.Doctor = func(ctx context.Context) ([]byte, error) { return subprocess.Run(ctx, cfg) }
 	machine.TestContainers = newContainerTest(cfg, sources)
 	systemd := newWatchdog(trials.OnTrial(), log)
 	work := make(chan struct{}, 1)

@@ -12,7 +12,6 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/settings"
-	"muster/cmd/muster/snapshots"
 	"muster/consensus"
 	"muster/isolate/durable"
 	"muster/node/admin/offsite"
@@ -34,7 +33,6 @@ state, the cluster's keys and the addresses of its members.
 Store snapshots and their decryption key outside the cluster.`,
 	}
 	c.AddCommand(snapshotSaveCommand(), snapshotRestoreCommand())
-	c.AddCommand(snapshots.Commands()...)
 	return c
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/doctor"
+	"muster/cmd/muster/doctor/subprocess"
 	"muster/cmd/muster/lock"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/settings"
@@ -56,13 +56,13 @@ func newContainerTest(running config.Config, sources nodesettings.Sources) trial
 			return err
 		}
 		if stored.ID == sources.Revision {
-			return doctor.RunTestContainers(ctx, binary, running)
+			return subprocess.RunTestContainers(ctx, binary, running)
 		}
 		cfg, err := sources.Preview(stored.Values)
 		if err != nil {
 			return err
 		}
-		return doctor.RunTestContainers(ctx, binary, cfg)
+		return subprocess.RunTestContainers(ctx, binary, cfg)
 	}
 }
 

@@ -12,7 +12,8 @@ import (
 )
 
 // Create applies a directory, unless that would change an existing object. It waits until the services are ready.
-func Create(c *cobra.Command, nodes *client.Client, dir string) error {
+// remedy is the advice in the error about such an object.
+func Create(c *cobra.Command, nodes *client.Client, dir, remedy string) error {
 	s := &session{cmd: c, nodes: nodes, dir: dir}
 	kinds := s.kinds()
 	p, err := s.showPlan(kinds, false)
@@ -20,13 +21,10 @@ func Create(c *cobra.Command, nodes *client.Client, dir string) error {
 		return err
 	}
 	if at := slices.IndexFunc(p.Changes, func(c change) bool { return c.Action == update }); at >= 0 {
-		return fmt.Errorf("nothing was changed: the %v %w", p.Changes[at], ErrDiffers)
+		return fmt.Errorf("nothing was changed: the %v already exists with another definition; %s", p.Changes[at], remedy)
 	}
 	return s.execute(kinds, p)
 }
-
-// ErrDiffers is the reason why Create rejects an object.
-var ErrDiffers = errors.New("already exists with another definition")
 
 // execute makes the changes of a plan. It prunes only after everything else has succeeded, because a new service may
 // be about to take the place of a removed one.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"muster/cmd/muster/secret"
+	"muster/cmd/muster/secretclient"
 	"muster/node/secrets/catalog"
 )
 
@@ -126,5 +126,5 @@ func readInside(dir, name string) (catalog.Content, error) {
 	if relative, err := filepath.Rel(filepath.Join(root, filesDir), target); err != nil || !filepath.IsLocal(relative) {
 		return nil, fmt.Errorf("%q is outside %s", name, filepath.Join(dir, filesDir))
 	}
-	return secret.ReadContent(target)
+	return secretclient.ReadContent(target)
 }

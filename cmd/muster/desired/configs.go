@@ -6,9 +6,9 @@ import (
 	"path"
 	"strings"
 
-	"muster/cmd/muster/compose"
+	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/secret"
+	"muster/cmd/muster/secretclient"
 	"muster/node/secrets/catalog"
 	"muster/offers/tenant"
 )
@@ -42,7 +42,7 @@ func (s *configStore) list() (all []object, err error) {
 	for _, item := range list.Items {
 		o := object{id: item.Name, owner: ownerOf(item.Name, nil)}
 		project, _, inGroup := strings.Cut(strings.TrimPrefix(item.Name, "/"), "/")
-		if inGroup && compose.OwnsConfig(item.Name, labels["/"+project]) {
+		if inGroup && translate.OwnsConfig(item.Name, labels["/"+project]) {
 			o.owner = composeOwner
 		}
 		for _, user := range item.UsedBy {
@@ -96,7 +96,7 @@ func (s *configStore) compare(def definition) (c change, err error) {
 		c.Before = newConfigFile(def.id, old.Scope, old.Files, nil)
 	}
 	request := catalog.SetRequest{Files: content, Scope: file.Scope}
-	result, err := secret.Set(s.cmd.Context(), s.nodes, catalog.Config, def.id, request, true)
+	result, err := secretclient.Set(s.cmd.Context(), s.nodes, catalog.Config, def.id, request, true)
 	c.After, c.request = newConfigFile(def.id, result.Scope, content, nil), request
 	if old, existed := c.Before.(configFile); !existed || *old.Scope != result.Scope {
 		s.assumed = append(s.assumed, "config:"+def.id)
@@ -106,7 +106,7 @@ func (s *configStore) compare(def definition) (c change, err error) {
 
 func (s *configStore) apply(changes []change) error {
 	return inDependencyOrder(changes, func(c change) error {
-		result, err := secret.Set(s.cmd.Context(), s.nodes, catalog.Config, c.ID, c.request.(catalog.SetRequest), false)
+		result, err := secretclient.Set(s.cmd.Context(), s.nodes, catalog.Config, c.ID, c.request.(catalog.SetRequest), false)
 		for _, warning := range result.Warnings {
 			output.Notef(s.cmd, "muster: warning: %s", warning)
 		}

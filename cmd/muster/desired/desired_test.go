@@ -3,7 +3,6 @@ package desired
 import (
 	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -282,12 +281,12 @@ func TestCreateChangesNothingIfAnObjectDiffers(t *testing.T) {
 	}))
 	defer server.Close()
 	c := cli.Command("create", "", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
-		return Create(c, nodes, writeTree(t, tree{"services/all.yaml": "[{id: /new}, {id: /web, mem: 2}]"}))
+		return Create(c, nodes, writeTree(t, tree{"services/all.yaml": "[{id: /new}, {id: /web, mem: 2}]"}), "edit it")
 	})
 	c.SetArgs([]string{"--api", server.URL})
 	c.SetOut(io.Discard)
 	c.SetErr(io.Discard)
-	if err := c.ExecuteContext(t.Context()); !errors.Is(err, ErrDiffers) || len(writes) > 0 {
+	if err := c.ExecuteContext(t.Context()); !strings.HasSuffix(fmt.Sprint(err), "definition; edit it") || len(writes) > 0 {
 		t.Errorf("got %v and the requests %q", err, writes)
 	}
 }

@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/deffile"
-	"muster/cmd/muster/service"
 	"muster/node/client"
 	"muster/node/fleet/reachapi"
 	"muster/node/frameworks/document"
@@ -158,7 +158,7 @@ func (s *session) definitionText(noun, id string) (string, error) {
 
 // describe reduces an API error to its message. cli.Command would otherwise drop the file or object that precedes it.
 func describe(err error) error {
-	status, ok := errors.AsType[*client.StatusError](service.FormatError(err))
+	status, ok := errors.AsType[*client.StatusError](cli.FormatAPIError(err))
 	if !ok || status.Text == "" || status.IsErrorPage() || status.Code == http.StatusUnauthorized {
 		return err
 	}

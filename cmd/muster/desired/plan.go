@@ -8,7 +8,6 @@ import (
 
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/preview"
-	"muster/cmd/muster/service"
 	"muster/node/frameworks/reach"
 )
 
@@ -161,7 +160,7 @@ func (p *plan) print(out *output.Printer) {
 			out.Line("+ %s", c.String())
 		case update:
 			out.Line("~ %s", c.String())
-			service.PrintDiff(out, "", c.Before, c.After)
+			preview.PrintDiff(out, "", c.Before, c.After)
 		case remove:
 			out.Line("- %s", c.String())
 		case keep:

@@ -6,7 +6,7 @@ import (
 	"math"
 	"strings"
 
-	"muster/cmd/muster/resources"
+	"muster/cmd/muster/resolve"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
 	"muster/offers/mesos/quota"
@@ -53,7 +53,7 @@ func (s *session) checkQuota(q roleQuota) (roleQuota, error) {
 		}
 	}
 	agents, err := s.nodes.Get(s.cmd.Context(), master.Call_GET_AGENTS)
-	if names := resources.UnknownNames(q.config(), agents.GetGetAgents().GetAgents()); err == nil && len(names) > 0 {
+	if names := resolve.UnknownResources(q.config(), agents.GetGetAgents().GetAgents()); err == nil && len(names) > 0 {
 		err = fmt.Errorf("no agent has the resource %s: use cpus, mem, disk or gpus", strings.Join(names, ", "))
 	}
 	return q, err

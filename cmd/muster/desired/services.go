@@ -11,7 +11,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/deffile"
-	"muster/cmd/muster/service"
+	"muster/cmd/muster/serviceclient"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/document"
 	"muster/node/frameworks/kubernetes/spec"
@@ -134,7 +134,7 @@ func (s serviceStore) apply(changes []change) error {
 	for _, c := range changes {
 		list = append(list, c.request)
 	}
-	service.NoteEmptyStarts(s.cmd, s.nodes, list)
+	serviceclient.NoteEmptyStarts(s.cmd, s.nodes, list)
 	query := url.Values{"partialUpdate": {"false"}, "undoAfterSeconds": {fmt.Sprint(s.undoAfter.Seconds())}}
 	return s.deploy(http.MethodPut, query, list)
 }
@@ -147,11 +147,12 @@ func (s serviceStore) remove(o object) error {
 func (s serviceStore) deploy(method string, query url.Values, body any) error {
 	query.Set("force", "true")
 	query.Set("pods", "true")
-	var d struct{ DeploymentID, Version string }
+	var d serviceclient.Deployment
 	if err := s.send(method, "/v2/apps", query, body, &d); err != nil || !cli.Waits(s.cmd) {
 		return err
 	}
-	return service.Follow(s.cmd, s.nodes, d.DeploymentID, d.Version, query["id"], s.pruned)
+	d.Deleted, d.Ignored = query["id"], s.pruned
+	return serviceclient.Follow(s.cmd, s.nodes, d)
 }
 
 // awaitDeployments waits for the deployments of the directory's services that a config or an earlier command has
@@ -166,7 +167,8 @@ func (s *session) awaitDeployments(p *plan) (unfinished bool, err error) {
 		if !slices.ContainsFunc(running, func(other marathon.Deployment) bool { return other.ID == d.ID }) {
 			continue
 		}
-		if err := service.Follow(s.cmd, s.nodes, d.ID, d.Version, nil, s.pruned); err != nil {
+		followed := serviceclient.Deployment{DeploymentID: d.ID, Version: d.Version, Ignored: s.pruned}
+		if err := serviceclient.Follow(s.cmd, s.nodes, followed); err != nil {
 			return true, err
 		}
 		if running, err = s.listDeployments(p); err != nil {
@@ -177,7 +179,7 @@ func (s *session) awaitDeployments(p *plan) (unfinished bool, err error) {
 }
 
 func (s *session) listDeployments(p *plan) ([]marathon.Deployment, error) {
-	list, err := service.Deployments(s.cmd, s.nodes, s.pruned)
+	list, err := serviceclient.Deployments(s.cmd, s.nodes, s.pruned)
 	defined := func(id string) bool { return p.defined["service "+id] }
 	return slices.DeleteFunc(list, func(d marathon.Deployment) bool {
 		return !slices.ContainsFunc(slices.Concat(d.AffectedApps, d.AffectedPods), defined)

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
+	"muster/cmd/muster/doctor/subprocess"
 	"muster/node"
 	"muster/node/apitypes"
 	"muster/node/config"
@@ -18,7 +19,8 @@ func checksContext(c *cobra.Command, cfg config.Config) bool {
 	if c.Flags().Changed("context") {
 		return true
 	}
-	if c.Flags().Changed("dir") || c.Flags().Changed("config") || c.Flags().Changed(stdinFlag) || !cli.UsesContext(c) {
+	if c.Flags().Changed("dir") || c.Flags().Changed("config") || c.Flags().Changed(subprocess.StdinFlag) ||
+		!cli.UsesContext(c) {
 		return false
 	}
 	_, err := node.Membership(cfg)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"muster/cmd/muster/contexts"
+	"muster/cmd/muster/doctor/subprocess"
 	"muster/node/config"
 )
 
@@ -20,7 +21,7 @@ func TestLoggedInMachineWithoutNodeChecksItsContext(t *testing.T) {
 	if err := file.Save(); err != nil {
 		t.Fatal(err)
 	}
-	for flags, want := range map[string]bool{"": true, "--dir /d": false, "--api 127.0.0.1:1": false, "--" + stdinFlag: false} {
+	for flags, want := range map[string]bool{"": true, "--dir /d": false, "--api 127.0.0.1:1": false, "--" + subprocess.StdinFlag: false} {
 		c := Command()
 		if err := c.ParseFlags(strings.Fields(flags)); err != nil || checksContext(c, cfg) != want {
 			t.Errorf("%q: want %v; error: %v", flags, want, err)

@@ -3,17 +3,20 @@ package doctor
 import (
 	"cmp"
 	"context"
+	"encoding/gob"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
-	"muster/cmd/muster/cluster"
 	"muster/cmd/muster/doctor/findings"
+	"muster/cmd/muster/doctor/subprocess"
 	"muster/cmd/muster/lock"
 	"muster/cmd/muster/machine"
 	"muster/cmd/muster/output"
@@ -57,8 +60,8 @@ To check another node, use "muster node doctor".`,
 	cli.AddCredentialFlags(c)
 	c.Flags().String("context", "", "check the cluster of this context instead of this machine")
 	c.Flags().StringVar(&write, writeFlag, "", "")
-	c.Flags().Bool(stdinFlag, false, "")
-	if err := errors.Join(c.Flags().MarkHidden(writeFlag), c.Flags().MarkHidden(stdinFlag)); err != nil {
+	c.Flags().Bool(subprocess.StdinFlag, false, "")
+	if err := errors.Join(c.Flags().MarkHidden(writeFlag), c.Flags().MarkHidden(subprocess.StdinFlag)); err != nil {
 		panic(err) // unreachable: the flags are defined above
 	}
 	output.AddFlag(c)
@@ -66,7 +69,7 @@ To check another node, use "muster node doctor".`,
 }
 
 func examine(c *cobra.Command, cfg config.Config) []finding {
-	if checksOnlyContainers() {
+	if subprocess.ChecksOnlyContainers() {
 		return []finding{examineContainers(c.Context(), cfg)}
 	}
 	disk := tryDisk(cfg.Dir)
@@ -268,7 +271,7 @@ func examineQuorum(c *cobra.Command, nodes *client.Client, view peers.NodesView)
 		return leaderless(view)
 	}
 	f := finding{Check: "quorum", Verdict: trouble}
-	q, err := cluster.LeaderQuorum(c, nodes)
+	q, err := resolve.Quorum(c.Context(), nodes)
 	if err != nil {
 		f.What = err.Error()
 		return f
@@ -325,4 +328,18 @@ func examineAgent(c *cobra.Command, nodes *client.Client, view peers.NodesView, 
 		}
 	}
 	return f
+}
+
+func readSettings(c *cobra.Command) (cfg config.Config, err error) {
+	if c.Flags().Changed(subprocess.StdinFlag) {
+		err = gob.NewDecoder(c.InOrStdin()).Decode(&cfg)
+		return cfg, err
+	}
+	// A list is meant for the commands that call any node. It cannot be this node's setting.
+	if strings.Contains(os.Getenv("MUSTER_API"), ",") {
+		if err := os.Unsetenv("MUSTER_API"); err != nil {
+			return cfg, err
+		}
+	}
+	return settings.Read(c)
 }

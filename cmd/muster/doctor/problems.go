@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/doctor/subprocess"
 	"muster/cmd/muster/output"
 	"muster/node/apitypes"
 	"muster/node/client"
@@ -42,7 +43,7 @@ func examineCluster(c *cobra.Command, nodes *client.Client, view apitypes.NodesV
 	}
 	// A confined node cannot check the whole cluster. Its advice to log in does not apply to a remote admin.
 	return slices.DeleteFunc(mergeProblems(local, list, self), func(f finding) bool {
-		return confined && f.Check == "problems" && c.Flags().Changed(stdinFlag)
+		return confined && f.Check == "problems" && c.Flags().Changed(subprocess.StdinFlag)
 	})
 }
 

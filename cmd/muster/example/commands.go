@@ -10,16 +10,18 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
-	"muster/cmd/muster/desired"
 	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/users"
 )
 
+// CreateFunc creates the objects that a directory defines. If one of them differs, its error ends with remedy.
+type CreateFunc func(c *cobra.Command, nodes *client.Client, dir, remedy string) error
+
 // AddFlags adds --example to the commands export and apply.
-func AddFlags(exportCommand, applyCommand *cobra.Command) {
+func AddFlags(exportCommand, applyCommand *cobra.Command, create CreateFunc) {
 	addFlags(exportCommand, "write these included definitions instead, or print them if DIR is omitted", 1, export)
-	addFlags(applyCommand, "create these included definitions instead of a directory's", 0, apply)
+	addFlags(applyCommand, "create these included definitions instead of a directory's", 0, create.apply)
 	cli.RequireWait(applyCommand, "example")
 	for _, flag := range []string{"prune", "undo-after"} {
 		applyCommand.MarkFlagsMutuallyExclusive("example", flag)
@@ -110,7 +112,7 @@ func show(c *cobra.Command, v variant) error {
 	})
 }
 
-func apply(c *cobra.Command, nodes *client.Client, v variant, _ []string) (err error) {
+func (create CreateFunc) apply(c *cobra.Command, nodes *client.Client, v variant, _ []string) (err error) {
 	dir, err := os.MkdirTemp("", "muster-"+v.Name+"-")
 	if err != nil {
 		return err
@@ -119,9 +121,8 @@ func apply(c *cobra.Command, nodes *client.Client, v variant, _ []string) (err e
 	if err := saveForCluster(c, nodes, v, dir); err != nil {
 		return err
 	}
-	if err := desired.Create(c, nodes, dir); errors.Is(err, desired.ErrDiffers) {
-		return fmt.Errorf("%w; to update it, run `%s` and `muster apply DIR`", err, v.exportCommand())
-	} else if err != nil {
+	remedy := fmt.Sprintf("to update it, run `%s` and `muster apply DIR`", v.exportCommand())
+	if err := create(c, nodes, dir, remedy); err != nil {
 		return err
 	}
 	output.Notef(c, "For a first result, run:")

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
+	"muster/cmd/muster/imageclient"
 	"muster/cmd/muster/output"
 	"muster/node/apitypes"
 	"muster/node/client"
@@ -35,18 +36,13 @@ func imageRows(views ...apitypes.ImagesView) (rows [][]string) {
 	for _, v := range views {
 		for _, i := range v.Images {
 			rows = append(rows, []string{
-				strings.Join(i.Names, ", "), shortID(i.ID), v.Node, humanize.IBytes(uint64(i.Size)), humanize.IBytes(uint64(i.Shared)),
+				strings.Join(i.Names, ", "), imageclient.ShortID(i.ID), v.Node,
+				humanize.IBytes(uint64(i.Size)), humanize.IBytes(uint64(i.Shared)),
 				fmt.Sprint(i.Layers), humanize.Time(i.Used), fmt.Sprint(len(i.Containers)),
 			})
 		}
 	}
 	return rows
-}
-
-// shortID returns the first 12 hex digits of an image's digest, as Docker shows it.
-func shortID(id string) string {
-	_, hex, _ := strings.Cut(id, ":")
-	return hex[:min(12, len(hex))]
 }
 
 func imagesPruneCommand() *cobra.Command {

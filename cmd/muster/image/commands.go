@@ -13,15 +13,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
+	"muster/cmd/muster/imageclient"
 	"muster/cmd/muster/output"
 	"muster/isolate/image/format"
 	"muster/node/apitypes"
 	"muster/node/client"
-)
-
-const (
-	imagesPath = "/muster/v1/images"
-	pushedPath = imagesPath + "/pushed"
 )
 
 // Commands returns `muster image` and the older `images`.
@@ -44,7 +40,7 @@ func listCommand() *cobra.Command {
 			if l.Cached, err = cachedImages(c, nodes); err != nil {
 				return err
 			}
-			if err := nodes.GetJSON(c.Context(), pushedPath, &l.Pushed); err != nil {
+			if err := nodes.GetJSON(c.Context(), imageclient.PushedPath, &l.Pushed); err != nil {
 				if len(l.Cached) == 0 {
 					return err
 				}
@@ -63,7 +59,7 @@ func listCommand() *cobra.Command {
 
 // cachedImages returns the images of all nodes. It returns none to a user in a group, who may see only pushed images.
 func cachedImages(c *cobra.Command, nodes *client.Client) ([]apitypes.ImagesView, error) {
-	views, err := cli.GetFromAllNodes[apitypes.ImagesView](c, nodes, "", imagesPath, nil)
+	views, err := cli.GetFromAllNodes[apitypes.ImagesView](c, nodes, "", imageclient.ImagesPath, nil)
 	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusForbidden {
 		output.Notef(c, "muster: skipping the images that nodes have cached: %s", status.Text)
 		return []apitypes.ImagesView{}, nil
@@ -86,7 +82,7 @@ func (l listing) rows() (rows [][]string) {
 		} else if len(p.Nodes) < p.Wanted {
 			stored = strings.TrimSpace(fmt.Sprintf("%s (%d of %d copies)", stored, len(p.Nodes), p.Wanted))
 		}
-		all[[2]string{shortName(p.Name), p.ID}] = summary{size: p.Size, stored: stored}
+		all[[2]string{imageclient.ShortName(p.Name), p.ID}] = summary{size: p.Size, stored: stored}
 	}
 	for _, v := range l.Cached {
 		for _, i := range v.Images {
@@ -94,7 +90,7 @@ func (l listing) rows() (rows [][]string) {
 				i.Names = []string{"<none>"}
 			}
 			for _, name := range i.Names {
-				key := [2]string{shortName(name), i.ID}
+				key := [2]string{imageclient.ShortName(name), i.ID}
 				s := all[key]
 				s.size, s.cached = i.Size, append(s.cached, v.Node)
 				all[key] = s
@@ -104,17 +100,10 @@ func (l listing) rows() (rows [][]string) {
 	for _, key := range slices.SortedFunc(maps.Keys(all), func(a, b [2]string) int { return slices.Compare(a[:], b[:]) }) {
 		s := all[key]
 		size := humanize.IBytes(uint64(s.size))
-		rows = append(rows, []string{key[0], shortID(key[1]), size, s.stored, output.JoinTruncated(s.cached, ", ")})
+		rows = append(rows, []string{key[0], imageclient.ShortID(key[1]), size, s.stored,
+			output.JoinTruncated(s.cached, ", ")})
 	}
 	return rows
-}
-
-// shortName omits the default registry, as Docker does.
-func shortName(name string) string {
-	if rest, ok := strings.CutPrefix(name, "index.docker.io/"); ok {
-		return strings.TrimPrefix(rest, "library/")
-	}
-	return name
 }
 
 // pulled is the JSON output of `muster image pull` for one node.
@@ -132,9 +121,7 @@ func pullCommand() *cobra.Command {
 			}
 			var all []pulled
 			for _, target := range targets {
-				bar := newProgressBar(c, strings.TrimSpace("pulling "+args[0]+" "+target))
-				path := cli.NodePath(imagesPath+"/pull", target, url.Values{"name": {args[0]}})
-				id, err := followEvents(c.Context(), nodes, path, bar)
+				id, err := imageclient.PullOn(c, nodes, target, args[0], strings.TrimSpace("pulling "+args[0]+" "+target))
 				if err != nil {
 					return err
 				}
@@ -142,7 +129,8 @@ func pullCommand() *cobra.Command {
 			}
 			return output.Show(c, all, func(out *output.Printer) {
 				for _, p := range all {
-					out.Line("%s", strings.TrimPrefix(fmt.Sprintf("%s: pulled %s (%s)", p.Node, args[0], shortID(p.ID)), ": "))
+					out.Line("%s", strings.TrimPrefix(fmt.Sprintf("%s: pulled %s (%s)",
+						p.Node, args[0], imageclient.ShortID(p.ID)), ": "))
 				}
 			})
 		})
@@ -211,13 +199,13 @@ func remove(c *cobra.Command, nodes *client.Client, name string) (removal, error
 	}
 	var all []apitypes.PushedImage
 	if canonical, err := format.PushedName(name); err == nil {
-		if err := nodes.GetJSON(c.Context(), pushedPath, &all); err != nil {
+		if err := nodes.GetJSON(c.Context(), imageclient.PushedPath, &all); err != nil {
 			return r, err
 		}
 		r.Pushed = slices.ContainsFunc(all, func(p apitypes.PushedImage) bool { return p.Name == canonical })
 	}
 	if r.Pushed {
-		if _, err := send(pushedPath + "?" + query.Encode()); err != nil {
+		if _, err := send(imageclient.PushedPath + "?" + query.Encode()); err != nil {
 			return r, err
 		}
 	}
@@ -227,7 +215,7 @@ func remove(c *cobra.Command, nodes *client.Client, name string) (removal, error
 			continue
 		}
 		// Only the node knows the full name, because that depends on its docker_registry.
-		switch code, err := send(cli.NodePath(imagesPath, v.Node, query)); {
+		switch code, err := send(cli.NodePath(imageclient.ImagesPath, v.Node, query)); {
 		case err != nil:
 			output.Notef(c, "muster: node %s: %v", v.Node, cli.DescribeError(err, nodes))
 		case code == http.StatusOK:

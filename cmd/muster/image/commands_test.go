@@ -7,13 +7,14 @@ import (
 	"strings"
 	"testing"
 
+	"muster/cmd/muster/imageclient"
 	"muster/node/client"
 )
 
 func TestRemoveSucceedsWithoutAccessToCaches(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
-		case r.URL.Path != pushedPath:
+		case r.URL.Path != imageclient.PushedPath:
 			w.WriteHeader(http.StatusForbidden)
 		case r.Method == http.MethodGet:
 			fmt.Fprint(w, `[{"name":"index.docker.io/shop/web:1"}]`)

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
+	"muster/cmd/muster/imageclient"
 	"muster/cmd/muster/output"
 	"muster/node/apitypes"
 	"muster/node/client"
@@ -41,7 +42,7 @@ func expireCommand() *cobra.Command {
 			}
 			err = output.Show(c, result, func(out *output.Printer) {
 				for _, name := range result.Removed {
-					out.Line("%s %s", verb, shortName(name))
+					out.Line("%s %s", verb, imageclient.ShortName(name))
 				}
 				out.Line("old tags: %d unused, %d in use by tasks or recent versions", len(result.Removed), len(result.InUse))
 			})
@@ -88,7 +89,7 @@ func expireBeforePush(c *cobra.Command, nodes *client.Client, name string, o exp
 		return nil
 	}
 	for _, name := range result.Removed {
-		output.Notef(c, "removed %s", shortName(name))
+		output.Notef(c, "removed %s", imageclient.ShortName(name))
 	}
 	return err
 }

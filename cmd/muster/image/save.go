@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
+	"muster/cmd/muster/imageclient"
 	"muster/cmd/muster/output"
 	"muster/isolate/image/format"
 	"muster/node/client"
@@ -20,7 +21,7 @@ import (
 func saveCommand() *cobra.Command {
 	c := cli.Command("save IMAGE FILE", "Save a pushed image to an archive", cli.ExactArgs("IMAGE", "FILE"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
-			archive, err := nodes.Download(c.Context(), imagesPath+"/archive?"+url.Values{"name": {args[0]}}.Encode())
+			archive, err := nodes.Download(c.Context(), imageclient.ImagesPath+"/archive?name="+url.QueryEscape(args[0]))
 			if err != nil {
 				return err
 			}

@@ -17,8 +17,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
-	"muster/cmd/muster/service"
-	"muster/cmd/muster/tasks"
+	"muster/cmd/muster/taskclient"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
 )
@@ -42,11 +41,11 @@ type execTarget struct {
 }
 
 // execFunc runs the command for one target, with the input and output in session.
-type execFunc func(t *execTarget, session tasks.Session) error
+type execFunc func(t *execTarget, session taskclient.Session) error
 
 func execCommand() *cobra.Command {
 	var f execFlags
-	c := service.Command("exec SERVICE -- CMD [ARG…]", "Run a command in a service's instances", f.validate, f.run)
+	c := cli.ServiceCommand("exec SERVICE -- CMD [ARG…]", "Run a command in a service's instances", f.validate, f.run)
 	c.Long = `Runs CMD in each instance on the selected nodes, and prefixes each line with the node's name. It exits with 1 if
 CMD fails anywhere, or if a selected node is offline. A service with several instances needs a selector or --all.
 
@@ -101,7 +100,7 @@ func (f *execFlags) run(c *cobra.Command, nodes *client.Client, args []string) e
 		return err
 	}
 	if len(targets) == 1 && !asJSON && (interactive || resolve.Selectors(c).NamesOneNode() || !s.Filtered && !f.all) {
-		session := tasks.Session{Terminal: f.terminal, Stdout: c.OutOrStdout(), Stderr: c.ErrOrStderr()}
+		session := taskclient.Session{Terminal: f.terminal, Stdout: c.OutOrStdout(), Stderr: c.ErrOrStderr()}
 		if f.input {
 			session.Stdin = c.InOrStdin()
 		}
@@ -151,8 +150,8 @@ func (f *execFlags) prepare(c *cobra.Command, nodes *client.Client, s selection,
 	if err := nodes.GetJSON(c.Context(), "/v2/info", &info); err != nil {
 		return nil, err
 	}
-	find, err := tasks.ContainerFinder(c, nodes, info.FrameworkID)
-	return func(t *execTarget, session tasks.Session) error {
+	find, err := taskclient.ContainerFinder(c, nodes, info.FrameworkID)
+	return func(t *execTarget, session taskclient.Session) error {
 		if s.IsOffline(t.agent) {
 			return errOffline
 		}
@@ -183,12 +182,12 @@ func (f *execFlags) runOnAll(c *cobra.Command, targets []*execTarget, exec execF
 				err = errors.New("interrupted before the command was started")
 			case asJSON:
 				var stdout, stderr strings.Builder
-				err = exec(t, tasks.Session{Stdout: &stdout, Stderr: &stderr})
+				err = exec(t, taskclient.Session{Stdout: &stdout, Stderr: &stderr})
 				t.Stdout, t.Stderr = stdout.String(), stderr.String()
 			default:
 				stdout := &output.LogWriter{To: c.OutOrStdout(), Lock: &mu, Prefix: t.label + "  "}
 				stderr := &output.LogWriter{To: c.ErrOrStderr(), Lock: &mu, Prefix: t.label + "  "}
-				err = cmp.Or(exec(t, tasks.Session{Stdout: stdout, Stderr: stderr}), stdout.Flush(), stderr.Flush())
+				err = cmp.Or(exec(t, taskclient.Session{Stdout: stdout, Stderr: stderr}), stdout.Flush(), stderr.Flush())
 			}
 			if err != nil {
 				t.Error = err.Error()

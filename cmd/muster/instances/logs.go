@@ -14,7 +14,6 @@ import (
 	"muster/cmd/muster/logs"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
-	"muster/cmd/muster/service"
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/placement"
@@ -36,7 +35,7 @@ func logsCommand() *cobra.Command {
 		}
 		return l.printOnce()
 	}
-	c := service.Command("logs SERVICE", "Print or search a service's output", cli.ExactlyOneArg("SERVICE"), run)
+	c := cli.ServiceCommand("logs SERVICE", "Print or search a service's output", cli.ExactlyOneArg("SERVICE"), run)
 	c.Long = `Prints the output of a service's instances. Where the service is failing, it adds the instance that failed last,
 whose standard error goes to standard error. It exits with 1 if a task or a selected node is offline.`
 	c.Example = `  muster service logs retail/till --in-pool shops --grep 'printer|scanner'`

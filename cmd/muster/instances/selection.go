@@ -9,7 +9,7 @@ import (
 
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
-	"muster/cmd/muster/service"
+	"muster/cmd/muster/serviceclient"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
 )
@@ -27,7 +27,7 @@ type selection struct {
 
 // selectNodes reads a service and its nodes. The number of requests does not depend on the number of instances.
 func selectNodes(c *cobra.Command, nodes *client.Client, id string) (s selection, err error) {
-	if s.app, err = service.GetApp(c, nodes, id); err == nil {
+	if s.app, err = serviceclient.GetApp(c, nodes, id); err == nil {
 		s.Selection, err = resolve.SelectOfService(c, nodes, s.app.ID)
 	}
 	return s, err

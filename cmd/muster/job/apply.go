@@ -10,14 +10,13 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/deffile"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/service"
 	"muster/node/client"
 	"muster/node/frameworks/document"
 	"muster/node/frameworks/jobs"
 )
 
 func runCommand() *cobra.Command {
-	c := service.Command("run FILE…", "Create or update jobs from files", cli.AtLeastOneArg("FILE"), applyFiles)
+	c := cli.ServiceCommand("run FILE…", "Create or update jobs from files", cli.AtLeastOneArg("FILE"), applyFiles)
 	deffile.AddFlags(c)
 	c.Long = `Creates the jobs that the files define, or updates them to match the files. A schedule that is no
 longer in a job's file is removed. This command does not start a job. A job runs when its schedule is due,

@@ -8,7 +8,6 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/service"
 	"muster/node/client"
 )
 
@@ -21,11 +20,11 @@ that has the fields of a Metronome job.`,
 	}
 	c.AddCommand(
 		runCommand(),
-		service.Command("list", "List jobs", cobra.NoArgs, listJobs),
-		service.Command("show JOB", "Show a job and its runs", cli.ExactlyOneArg("JOB"), showJob),
+		cli.ServiceCommand("list", "List jobs", cobra.NoArgs, listJobs),
+		cli.ServiceCommand("show JOB", "Show a job and its runs", cli.ExactlyOneArg("JOB"), showJob),
 		startCommand(),
 		retryCommand(),
-		service.Command("stop JOB [RUN…]", "Stop all or some runs of a job", cobra.MinimumNArgs(1), stopRuns),
+		cli.ServiceCommand("stop JOB [RUN…]", "Stop all or some runs of a job", cobra.MinimumNArgs(1), stopRuns),
 		removeCommand(),
 		logsCommand(),
 		fetchCommand(),
@@ -81,7 +80,7 @@ func removeCommand() *cobra.Command {
 			}
 		})
 	}
-	c := service.Command("remove JOB…", "Delete jobs and their history", cli.AtLeastOneArg("JOB"), remove)
+	c := cli.ServiceCommand("remove JOB…", "Delete jobs and their history", cli.AtLeastOneArg("JOB"), remove)
 	c.Flags().BoolVar(&stop, "stop", false, "also stop the active runs of the jobs")
 	return c
 }

@@ -23,7 +23,6 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/service"
 	"muster/node/client"
 	"muster/node/frameworks/jobs"
 )
@@ -51,7 +50,7 @@ func fetchCommand() *cobra.Command {
 			"fetched %s to %s (run %s: %s)", output.Count(len(items), "result"), f.dir, r.ID, describeItems(r.Items))
 		return cmp.Or(err, f.errs.summary("files", nodes))
 	}
-	c := service.Command("fetch JOB FILE DIR", "Download the result files of a run's items", cobra.ExactArgs(3), fetch)
+	c := cli.ServiceCommand("fetch JOB FILE DIR", "Download the result files of a run's items", cobra.ExactArgs(3), fetch)
 	c.Long = `Copies FILE from the sandbox ($MESOS_SANDBOX) of each successful item to DIR/ITEM/FILE. FILE can be a
 directory, and its last element can have wildcards. Existing files are replaced.`
 	c.Example = `  muster job fetch sweep result.csv results

@@ -12,7 +12,6 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/logs"
 	"muster/cmd/muster/resolve"
-	"muster/cmd/muster/service"
 	"muster/node/client"
 	"muster/node/frameworks/jobs"
 )
@@ -39,7 +38,7 @@ func logsCommand() *cobra.Command {
 				l.run.ID, cmp.Or(l.run.Message, describeItems(l.run.Items)), args[0]))
 	}
 	const short = "Print the output of a job run (default: the latest)"
-	c := service.Command("logs JOB [RUN]", short, cobra.RangeArgs(1, 2), printLogs)
+	c := cli.ServiceCommand("logs JOB [RUN]", short, cobra.RangeArgs(1, 2), printLogs)
 	c.Flags().IntSliceVar(&l.items, "item", nil, "print only the items with these numbers")
 	l.AddFlags(c)
 	resolve.AddSelectors(c)

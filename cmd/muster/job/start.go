@@ -9,7 +9,6 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/service"
 	"muster/node/client"
 	"muster/node/frameworks/jobs"
 )
@@ -31,7 +30,7 @@ func startCommand() *cobra.Command {
 		return reportStart(c, nodes, args[0], r)
 	}
 	const short = "Run a job now, with values for its parameters"
-	return withWaitFlags(service.Command("start JOB [NAME=VALUE…]", short, cli.AtLeastOneArg("JOB"), start))
+	return withWaitFlags(cli.ServiceCommand("start JOB [NAME=VALUE…]", short, cli.AtLeastOneArg("JOB"), start))
 }
 
 func retryCommand() *cobra.Command {
@@ -47,7 +46,7 @@ func retryCommand() *cobra.Command {
 		return reportStart(c, nodes, args[0], r)
 	}
 	const short = "Repeat the items of a run that have not succeeded (default: the latest run)"
-	c := withWaitFlags(service.Command("retry JOB [RUN]", short, cobra.RangeArgs(1, 2), retry))
+	c := withWaitFlags(cli.ServiceCommand("retry JOB [RUN]", short, cobra.RangeArgs(1, 2), retry))
 	c.Long = `Starts a new run with the job's current definition and the failed run's parameters. It takes over the
 successful items with their logs and files, and runs only the others.`
 	return c

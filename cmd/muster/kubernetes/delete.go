@@ -8,7 +8,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/volume"
+	"muster/cmd/muster/volumeclient"
 )
 
 func deleteCommand() *cobra.Command {
@@ -23,7 +23,7 @@ func deleteCommand() *cobra.Command {
 			if err := t.nodes.SendJSON(c.Context(), http.MethodDelete, t.path(), nil, nil); err != nil {
 				return err
 			}
-			volume.PrintUndoNote(c, t.nodes)
+			volumeclient.PrintUndoNote(c, t.nodes)
 			return wait.followAndReport(c, t)
 		})
 	cli.AddYesFlag(c)

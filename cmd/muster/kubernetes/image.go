@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
-	"muster/cmd/muster/image"
+	"muster/cmd/muster/imageclient"
 	"muster/cmd/muster/kubernetes/nodeimage"
 	"muster/cmd/muster/output"
 	"muster/node/client"
@@ -84,7 +84,7 @@ func (s *imageSource) push(c *cobra.Command, nodes *client.Client) (name string,
 	if err != nil {
 		return "", err
 	}
-	return name, image.PushIfMissing(c, nodes, img, name)
+	return name, imageclient.PushIfMissing(c, nodes, img, name)
 }
 
 // binaryDir returns the directory with the release binaries, and downloads them if necessary.

@@ -1,2 +1,3 @@
-// Package preview requests and prints the nodes that a change affects, in the same way for all commands.
+// Package preview shows the effects of a change in the same way for all commands: the fields that differ, and the
+// nodes that are affected.
 package preview

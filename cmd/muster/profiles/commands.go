@@ -13,7 +13,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/rollouts"
+	"muster/cmd/muster/rolloutclient"
 	"muster/node/client"
 	"muster/node/fleet/profile"
 	"muster/node/fleet/selector"
@@ -118,6 +118,6 @@ func profilePath(name string) string { return profile.ProfilesPath + "/" + url.P
 
 func withEditFlags(c *cobra.Command) *cobra.Command {
 	cli.AddDryRunFlag(c)
-	rollouts.AddPolicyFlags(c, waves.DefaultSize)
+	rolloutclient.AddPolicyFlags(c, waves.DefaultSize)
 	return cli.AddWaitFlag(c, true)
 }

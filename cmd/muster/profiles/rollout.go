@@ -11,7 +11,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/rollouts"
+	"muster/cmd/muster/rolloutclient"
 	"muster/node/client"
 	"muster/node/fleet/profile"
 	"muster/node/fleet/selector"
@@ -19,8 +19,8 @@ import (
 )
 
 // Subject returns the rollout of settings.
-func Subject() rollouts.Subject {
-	return rollouts.Subject{Kind: waves.Settings, Load: loadRollout, Send: sendAction}
+func Subject() rolloutclient.Subject {
+	return rolloutclient.Subject{Kind: waves.Settings, Load: loadRollout, Send: sendAction}
 }
 
 func sendAction(c *cobra.Command, nodes *client.Client, action waves.Action, s selector.Selector) (handled bool, _ error) {
@@ -38,7 +38,7 @@ func sendAction(c *cobra.Command, nodes *client.Client, action waves.Action, s s
 	return true, Subject().Follow(c, nodes)
 }
 
-func loadRollout(c *cobra.Command, nodes *client.Client) (rollouts.Report, error) {
+func loadRollout(c *cobra.Command, nodes *client.Client) (rolloutclient.Report, error) {
 	var r profile.Rollout
 	err := nodes.GetJSON(c.Context(), profile.RolloutPath, &r)
 	shared := waves.Rollout{Kind: waves.Settings, State: r.Status, Reason: r.Reason, Pace: r.Pace}
@@ -48,7 +48,7 @@ func loadRollout(c *cobra.Command, nodes *client.Client) (rollouts.Report, error
 		rows = append(rows, []string{n.Node, string(n.State), summary})
 		shared.Nodes = append(shared.Nodes, waves.NodeStatus{Peer: n.Peer, Name: n.Node, State: n.State.Shared(), Reason: n.Message})
 	}
-	return rollouts.Report{Rollout: shared, JSON: r, Print: func(out *output.Printer, _ bool) {
+	return rolloutclient.Report{Rollout: shared, JSON: r, Print: func(out *output.Printer, _ bool) {
 		if len(rows) > 0 {
 			out.Table([]string{"NODE", "STATE", "MESSAGE"}, rows)
 		}
@@ -92,11 +92,11 @@ func sendChange(c *cobra.Command, nodes *client.Client, method, path string, bod
 
 // policyQuery returns the query, with its question mark, for a command's rollout flags.
 func policyQuery(c *cobra.Command, nodes *client.Client) (string, error) {
-	policy, given, err := rollouts.PolicyOf(c)
+	policy, given, err := rolloutclient.PolicyOf(c)
 	if err != nil || !given {
 		return "", err
 	}
-	if _, err := rollouts.List(c, nodes); err != nil { // an earlier release would ignore the parameter
+	if _, err := rolloutclient.List(c, nodes); err != nil { // an earlier release would ignore the parameter
 		return "", err
 	}
 	text, err := json.Marshal(policy)

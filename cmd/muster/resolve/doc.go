@@ -1,2 +1,2 @@
-// Package resolve finds the agent or machine that a command-line argument refers to.
+// Package resolve finds the nodes, agents and machines that command-line arguments refer to, and reads their state.
 package resolve

@@ -13,6 +13,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/resolve"
 	"muster/node/client"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
@@ -154,7 +155,7 @@ func quotaSetCommand() *cobra.Command {
 // checkNames rejects resource names that no agent has, which are probably typos. A limit on "cpu", for example, would
 // have no effect.
 func checkNames(c *cobra.Command, nodes *client.Client, force bool, q *quota.QuotaConfig) error {
-	unusual := UnknownNames(q, nil)
+	unusual := resolve.UnknownResources(q, nil)
 	if force || len(unusual) == 0 {
 		return nil
 	}
@@ -162,33 +163,11 @@ func checkNames(c *cobra.Command, nodes *client.Client, force bool, q *quota.Quo
 	if err != nil {
 		return err
 	}
-	if unusual = UnknownNames(q, r.GetGetAgents().GetAgents()); len(unusual) > 0 {
+	if unusual = resolve.UnknownResources(q, r.GetGetAgents().GetAgents()); len(unusual) > 0 {
 		return fmt.Errorf("no agent has the resource %s; the standard names are %s; use --force to set the quota anyway",
-			strings.Join(unusual, ", "), strings.Join(usualNames, ", "))
+			strings.Join(unusual, ", "), strings.Join(resolve.UsualResources, ", "))
 	}
 	return nil
-}
-
-var usualNames = []string{"cpus", "mem", "disk", "gpus"}
-
-// UnknownNames returns the sorted names of the custom resources that a quota guarantees or limits, but that no agent
-// has.
-func UnknownNames(q *quota.QuotaConfig, agents []*master.Response_GetAgents_Agent) []string {
-	names := map[string]bool{}
-	for _, amounts := range []map[string]*mesos.Value_Scalar{q.GetGuarantees(), q.GetLimits()} {
-		for name := range amounts {
-			names[name] = true
-		}
-	}
-	for _, name := range usualNames {
-		delete(names, name)
-	}
-	for _, a := range agents {
-		for _, r := range a.GetTotalResources() {
-			delete(names, r.GetName())
-		}
-	}
-	return slices.Sorted(maps.Keys(names))
 }
 
 // parseAmounts parses "cpus:4,mem:4096". It returns nil for an empty string.

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/cmd/muster/resolve"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
 	"muster/offers/mesos/quota"
@@ -36,7 +37,7 @@ func TestMisspeltResourcesOfAQuotaAreFound(t *testing.T) {
 		Limits:     map[string]*mesos.Value_Scalar{"cpu": one, "mem": one, "disk": one, "gpus": one},
 	}
 	agents := []*master.Response_GetAgents_Agent{{TotalResources: []*mesos.Resource{{Name: proto.String("licences")}, {Name: proto.String("cpus")}}}}
-	if got, want := UnknownNames(q, agents), []string{"bandwith", "cpu"}; !slices.Equal(got, want) {
+	if got, want := resolve.UnknownResources(q, agents), []string{"bandwith", "cpu"}; !slices.Equal(got, want) {
 		t.Errorf("found %v, want %v", got, want)
 	}
 }

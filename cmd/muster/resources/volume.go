@@ -9,10 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/cmd/muster/cli"
-	"muster/cmd/muster/csi"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/service"
-	volumes "muster/cmd/muster/volume"
+	"muster/cmd/muster/volumeclient"
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/offers/mesos"
@@ -28,13 +26,7 @@ func volumeCommand() *cobra.Command {
 		Long: `A persistent volume is created on one node from disk space that is reserved for a role. It is
 offered to that role's frameworks until it is destroyed. "muster volume list" lists the volumes.`,
 	}
-	commands := []*cobra.Command{
-		volumeCreateCommand(), volumeDestroyCommand(), volumeResizeCommand(), volumeAcceptCommand(),
-	}
-	commands = append(commands, service.VolumeCommands()...)
-	commands = append(commands, volumes.Commands()...)
-	c.AddCommand(commands...)
-	c.AddCommand(csi.Command())
+	c.AddCommand(volumeCreateCommand(), volumeDestroyCommand(), volumeResizeCommand(), volumeAcceptCommand())
 	return c
 }
 
@@ -119,14 +111,14 @@ func volumeDestroyCommand() *cobra.Command {
 				return v.Agent == h.ID && v.ID == volume.GetDisk().GetPersistence().GetId() &&
 					v.Role == volume.LastReservation().GetRole()
 			}
-			return volumes.Delete(c, nodes, scope, func() error {
+			return volumeclient.Delete(c, nodes, scope, func() error {
 				return changeVolume(c, nodes, h, volume, "destroyed", &master.Call{
 					Type:           master.Call_DESTROY_VOLUMES.Enum(),
 					DestroyVolumes: &master.Call_DestroyVolumes{AgentId: h.AgentID(), Volumes: []*mesos.Resource{volume}},
 				})
 			})
 		})
-	volumes.AddEraseFlag(c)
+	volumeclient.AddEraseFlag(c)
 	return c
 }
 

@@ -2,46 +2,27 @@ package rollouts
 
 import (
 	"fmt"
-	"net/http"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/rolloutclient"
 	"muster/node/client"
-	"muster/node/fleet/selector"
 	"muster/node/fleet/waves"
 )
-
-// Subject adapts one kind of rollout to the shared commands. Upgrades and settings have their own routes and JSON
-// output, which earlier releases also serve.
-type Subject struct {
-	Kind waves.Kind
-	// Load returns the current progress.
-	Load func(*cobra.Command, *client.Client) (Report, error)
-	// Send carries out an action over the kind's own route, if it has one for the request. It may be nil.
-	Send func(*cobra.Command, *client.Client, waves.Action, selector.Selector) (handled bool, _ error)
-}
-
-// Report is the progress of a rollout.
-type Report struct {
-	waves.Rollout
-	JSON any
-	// Print writes the summary. If brief is true, it may leave out the nodes.
-	Print func(out *output.Printer, brief bool)
-}
 
 // kinds is the first argument of the subcommands.
 const kinds = "upgrade|settings|restart|reboot"
 
 // subjects holds each kind of rollout.
-type subjects map[string]Subject
+type subjects map[string]rolloutclient.Subject
 
 // Command returns `muster rollout`, given the subjects of upgrades and settings.
-func Command(upgrade, settings Subject) *cobra.Command {
+func Command(upgrade, settings rolloutclient.Subject) *cobra.Command {
 	all := subjects{}
-	for _, s := range []Subject{upgrade, settings, restartSubject(waves.Restart), restartSubject(waves.Reboot)} {
+	restart, reboot := restartSubject(waves.Restart), restartSubject(waves.Reboot)
+	for _, s := range []rolloutclient.Subject{upgrade, settings, restart, reboot} {
 		all[string(s.Kind)] = s
 	}
 	c := &cobra.Command{
@@ -76,16 +57,16 @@ func (all subjects) checkKind(c *cobra.Command, args []string) error {
 
 func (all subjects) showStatus(c *cobra.Command, nodes *client.Client, args []string) error {
 	if len(args) > 0 {
-		return all[args[0]].showOrFollow(c, nodes, cli.Waits(c))
+		return all[args[0]].ShowOrFollow(c, nodes, cli.Waits(c))
 	}
-	list, err := List(c, nodes)
+	list, err := rolloutclient.List(c, nodes)
 	if err != nil {
 		return err
 	}
 	return output.Show(c, list, func(out *output.Printer) {
 		var rows [][]string
 		for _, r := range list {
-			progress := Summarize(r)
+			progress := rolloutclient.Summarize(r)
 			if r.State == waves.None {
 				progress = "none"
 			}
@@ -105,7 +86,7 @@ func (all subjects) actionCommand(action waves.Action, short string) *cobra.Comm
 				return err
 			}
 		}
-		return s.post(c, nodes, "/"+string(action), request)
+		return s.Post(c, nodes, "/"+string(action), request)
 	}
 	c := cli.Command(string(action)+" "+kinds, short, cobra.MatchAll(all.checkKind, cobra.ExactArgs(1)), run)
 	switch cli.AddDryRunFlag(cli.AddWaitFlag(c, true)); action {
@@ -119,59 +100,4 @@ func (all subjects) actionCommand(action waves.Action, short string) *cobra.Comm
 		c.Flags().BoolVar(&request.Force, "force", false, "do so even if the current wave has not finished")
 	}
 	return c
-}
-
-// List returns the rollouts of all kinds.
-func List(c *cobra.Command, nodes *client.Client) (all []waves.Rollout, err error) {
-	err = nodes.GetJSON(c.Context(), waves.Path, &all)
-	return all, cli.ExplainOlderRelease(err, "this command or flag")
-}
-
-// post starts or controls the rollout, and follows it.
-func (s Subject) post(c *cobra.Command, nodes *client.Client, path string, body any) error {
-	if _, err := List(c, nodes); err != nil { // an earlier release would reject a dry run with a misleading message
-		return err
-	}
-	if cli.IsDryRun(c) {
-		path += "?dryRun=true"
-	}
-	var r waves.Rollout
-	switch err := nodes.SendJSON(c.Context(), http.MethodPost, waves.Path+"/"+string(s.Kind)+path, body, &r); {
-	case err != nil:
-		return err
-	case cli.IsDryRun(c):
-		output.Notef(c, "This is a dry run. The result would be:")
-		return reportOf(r).Show(c)
-	case r.State == waves.None:
-		return output.Result(c, r, "canceled the %s; restarting nodes finish", s.Kind)
-	}
-	return s.Follow(c, nodes)
-}
-
-func reportOf(r waves.Rollout) Report {
-	return Report{r, r, func(out *output.Printer, brief bool) {
-		if out.Line("%s", Summarize(r)); brief || len(r.Nodes) == 0 {
-			return
-		}
-		var rows [][]string
-		for _, n := range r.Nodes {
-			reason, _, _ := strings.Cut(n.Reason, "\n")
-			rows = append(rows, []string{n.Name, string(n.State), reason})
-		}
-		out.Table([]string{"NODE", "STATE", "REASON"}, rows)
-	}}
-}
-
-// Summarize describes a rollout in one line.
-func Summarize(r waves.Rollout) string {
-	if r.State == waves.None {
-		return "there is no " + string(r.Kind)
-	}
-	text := fmt.Sprintf("%s: %s (%d of %d done", r.Target, r.State, len(r.Names(waves.Done, waves.Current)), len(r.Nodes))
-	for _, state := range []waves.State{waves.Failed, waves.Skipped, waves.Unsupported, waves.Offline} {
-		if n := len(r.Names(state)); n > 0 {
-			text += fmt.Sprintf(", %d %s", n, state)
-		}
-	}
-	return text + ")"
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
+	"muster/cmd/muster/rolloutclient"
 	"muster/node/client"
 	"muster/node/fleet/waves"
 )
@@ -21,16 +22,17 @@ func RestartCommands() []*cobra.Command {
 	}
 }
 
-func restartSubject(kind waves.Kind) Subject {
-	return Subject{Kind: kind, Load: func(c *cobra.Command, nodes *client.Client) (Report, error) {
-		all, err := List(c, nodes)
+func restartSubject(kind waves.Kind) rolloutclient.Subject {
+	load := func(c *cobra.Command, nodes *client.Client) (rolloutclient.Report, error) {
+		all, err := rolloutclient.List(c, nodes)
 		for _, r := range all {
 			if r.Kind == kind {
-				return reportOf(r), nil
+				return rolloutclient.ReportOf(r), nil
 			}
 		}
-		return reportOf(waves.Rollout{Kind: kind, State: waves.None}), err
-	}}
+		return rolloutclient.ReportOf(waves.Rollout{Kind: kind, State: waves.None}), err
+	}
+	return rolloutclient.Subject{Kind: kind, Load: load}
 }
 
 func restartCommand(kind waves.Kind, short string, waveSize int, timeout time.Duration) *cobra.Command {
@@ -38,10 +40,10 @@ func restartCommand(kind waves.Kind, short string, waveSize int, timeout time.Du
 	run := func(c *cobra.Command, nodes *client.Client, names []string) (err error) {
 		request.Selector.Nodes = append(request.Selector.Nodes, names...)
 		request.HealthTimeout = int(math.Ceil(timeout.Seconds()))
-		if request.Rollout, _, err = PolicyOf(c); err != nil {
+		if request.Rollout, _, err = rolloutclient.PolicyOf(c); err != nil {
 			return err
 		}
-		return restartSubject(kind).post(c, nodes, "", request)
+		return restartSubject(kind).Post(c, nodes, "", request)
 	}
 	c := cli.Command(string(kind)+" [NODE...]", short, cobra.ArbitraryArgs, run)
 	c.Long = short + ". Name the nodes, select them, or pass --all. Offline nodes follow when they return.\n" +
@@ -49,7 +51,7 @@ func restartCommand(kind waves.Kind, short string, waveSize int, timeout time.Du
 	cli.AddSelectorFlags(c, &request.Selector)
 	cli.AddAllNodesFlag(c, &request.All)
 	c.Flags().DurationVar(&timeout, "health-timeout", timeout, "how long a node may take to be back and healthy")
-	AddPolicyFlags(c, waveSize)
+	rolloutclient.AddPolicyFlags(c, waveSize)
 	cli.AddDryRunFlag(cli.AddWaitFlag(c, true))
 	return c
 }

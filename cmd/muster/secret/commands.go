@@ -10,6 +10,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/secretclient"
 	"muster/node/client"
 	"muster/node/secrets/catalog"
 )
@@ -39,12 +40,6 @@ begins with may use it.`,
 	secrets.AddCommand(keyCommand())
 	configs.AddCommand(showCommand())
 	return []*cobra.Command{secrets, configs}
-}
-
-// pathOf returns the API path of an item.
-func pathOf(kind catalog.Kind, name string) (string, error) {
-	name, err := catalog.CleanName(name)
-	return kind.Path() + name, err
 }
 
 func listCommand(kind catalog.Kind) *cobra.Command {
@@ -91,7 +86,7 @@ func removeCommand(kind catalog.Kind) *cobra.Command {
 	short := fmt.Sprintf("Remove %ss that no service or job uses, with all their versions", kind)
 	c := cli.Command("rm NAME…", short, cli.AtLeastOneArg("NAME"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		for _, name := range args {
-			path, err := pathOf(kind, name)
+			path, err := secretclient.PathOf(kind, name)
 			if err == nil {
 				err = nodes.SendJSON(c.Context(), http.MethodDelete, path, nil, &struct{}{})
 			}

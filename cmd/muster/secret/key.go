@@ -9,6 +9,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/secretclient"
 	"muster/node/client"
 	"muster/node/secrets/catalog"
 )
@@ -48,7 +49,7 @@ func exportKey(c *cobra.Command, nodes *client.Client, args []string) error {
 }
 
 func importKey(c *cobra.Command, nodes *client.Client, args []string) error {
-	text, err := readFile(args[0], catalog.Secret)
+	text, err := secretclient.ReadFile(args[0], catalog.Secret)
 	if err == nil {
 		k := catalog.Key{Key: string(text)}
 		err = nodes.SendJSON(c.Context(), http.MethodPost, catalog.KeyPath+"/import", k, &struct{}{})

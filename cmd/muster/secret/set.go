@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,29 +12,10 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/secretclient"
 	"muster/node/client"
 	"muster/node/secrets/catalog"
 )
-
-// Set sends a request to change an item. If dryRun is true, the result describes what would happen.
-func Set(
-	ctx context.Context, nodes *client.Client, kind catalog.Kind, name string, r catalog.SetRequest, dryRun bool,
-) (result catalog.SetResult, err error) {
-	path, err := pathOf(kind, name)
-	if err != nil {
-		return result, err
-	}
-	if r.Files != nil {
-		if err := r.Files.Validate(kind); err != nil {
-			return result, fmt.Errorf("%s %s: %w", kind, name, err)
-		}
-	}
-	if dryRun {
-		path += "?dryRun=true"
-	}
-	err = nodes.SendJSON(ctx, http.MethodPut, path, r, &result)
-	return result, err
-}
 
 // changeFlags holds the flags of the commands that change an item.
 type changeFlags struct {
@@ -58,7 +38,7 @@ func (f *changeFlags) send(c *cobra.Command, nodes *client.Client, kind catalog.
 	if r.NoRestart = f.noRestart; c.Flags().Changed("group") || c.Flags().Changed("role") {
 		r.Scope = &f.scope
 	}
-	result, err := Set(c.Context(), nodes, kind, name, r, cli.IsDryRun(c))
+	result, err := secretclient.Set(c.Context(), nodes, kind, name, r, cli.IsDryRun(c))
 	if err != nil {
 		return err
 	}
@@ -114,7 +94,7 @@ func setCommand(kind catalog.Kind) *cobra.Command {
 		if c.Flags().Changed("from-file") && file == "" { // can come from an unset shell variable
 			return errors.New("--from-file is empty")
 		}
-		content, err := readInput(c, kind, file)
+		content, err := secretclient.ReadInput(c, kind, file)
 		if err != nil {
 			return err
 		}
@@ -171,7 +151,7 @@ func rollbackCommand(kind catalog.Kind) *cobra.Command {
 }
 
 func previousVersion(ctx context.Context, nodes *client.Client, kind catalog.Kind, name string) (int, error) {
-	path, err := pathOf(kind, name)
+	path, err := secretclient.PathOf(kind, name)
 	if err != nil {
 		return 0, err
 	}

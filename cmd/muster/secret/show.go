@@ -11,6 +11,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/secretclient"
 	"muster/node/client"
 	"muster/node/secrets/catalog"
 )
@@ -18,7 +19,7 @@ import (
 func showCommand() *cobra.Command {
 	var version int
 	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
-		path, err := pathOf(catalog.Config, args[0])
+		path, err := secretclient.PathOf(catalog.Config, args[0])
 		if err != nil {
 			return err
 		}

@@ -10,7 +10,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/volume"
+	"muster/cmd/muster/volumeclient"
 	"muster/node/client"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services"
@@ -47,7 +47,7 @@ volume is retained.`
 }
 
 func attachCommand() *cobra.Command {
-	c := command("attach SERVICE VOLUME INDEX", "Give an instance another copy of its volumes",
+	c := cli.ServiceCommand("attach SERVICE VOLUME INDEX", "Give an instance another copy of its volumes",
 		cli.ExactArgs("SERVICE", "VOLUME", "INDEX"), attach)
 	c.Long = `Restarts instance INDEX on any copy that "muster volume show" lists. Its current volume is kept.`
 	c.Example = "  muster volume recover --attach db 4f1c09ab 0"
@@ -64,7 +64,8 @@ func attach(c *cobra.Command, nodes *client.Client, args []string) error {
 	switch {
 	case err != nil:
 	case backup != "":
-		m, err = startMove(c, nodes, marathon.MoveRequest{Kind: volumeops.Restore, Service: m.Service, Index: &index, From: backup})
+		m, err = volumeclient.StartMove(c, nodes,
+			marathon.MoveRequest{Kind: volumeops.Restore, Service: m.Service, Index: &index, From: backup})
 	default:
 		var v marathon.VolumeSet
 		if v, err = getOrUndelete(c, nodes, m.Service, name); err == nil {
@@ -84,11 +85,11 @@ func getOrUndelete(c *cobra.Command, nodes *client.Client, service, name string)
 	if notFound == nil && v.State != services.Wiping {
 		return v, nil
 	}
-	all, err := volume.OfService(c, nodes, service)
+	all, err := volumeclient.OfService(c, nodes, service)
 	if err != nil {
 		output.Notef(c, "warning: failed to look in the trash: %v", err)
 	}
-	at := slices.IndexFunc(all, func(e volume.Stored) bool {
+	at := slices.IndexFunc(all, func(e volumeclient.Stored) bool {
 		return e.Entry != "" && slices.Contains([]string{e.Entry, e.Instance, shortID(marathon.VolumeSet{InstanceID: e.Instance})}, name)
 	})
 	if at < 0 {

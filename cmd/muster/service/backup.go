@@ -16,7 +16,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -25,6 +24,8 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
+	"muster/cmd/muster/serviceclient"
+	"muster/cmd/muster/volumeclient"
 	"muster/node/client"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services/marathon"
@@ -114,7 +115,7 @@ SERVICE may also be a name from "muster volume list".`
 
 // warnOfGroupVolumes names the writable volumes that a backup or restore of a service omits.
 func warnOfGroupVolumes(c *cobra.Command, nodes *client.Client, service string) {
-	a, err := getApp(c, nodes, service)
+	a, err := serviceclient.GetApp(c, nodes, service)
 	if err != nil || a.Container == nil { // the request that follows reports the error
 		return
 	}
@@ -133,7 +134,7 @@ func saveBackup(
 	var result wire.Result
 	backUp := func(data io.Writer) (err error) {
 		if result, err = request(data); err != nil {
-			return fmt.Errorf("the backup failed: %w", formatAPIError(err))
+			return fmt.Errorf("the backup failed: %w", cli.FormatAPIError(err))
 		}
 		return nil
 	}
@@ -162,26 +163,13 @@ func saveBackup(
 	})
 }
 
-// awaitFrames posts a request whose response consists of the frames of package wire, and prints its progress.
+// awaitFrames is volumeclient.PostForFrames for a JSON request.
 func awaitFrames(c *cobra.Command, nodes *client.Client, path string, r any, data io.Writer) (wire.Result, error) {
 	body, err := json.Marshal(r)
 	if err != nil {
 		return wire.Result{}, err
 	}
-	return postForFrames(c, nodes, path, bytes.NewReader(body), data)
-}
-
-func postForFrames(
-	c *cobra.Command, nodes *client.Client, path string, body io.Reader, data io.Writer,
-) (wire.Result, error) {
-	response, err := nodes.SendStream(c.Context(), http.MethodPost, path, body)
-	if err != nil {
-		return wire.Result{}, explainMissingAPI(err)
-	}
-	defer response.Close()
-	printer := progressPrinter{c: c}
-	progress := func(p wire.Progress) { printer.print(p.Step, describeProgress(p)) }
-	return wire.NewReader(response).Await(progress, data)
+	return volumeclient.PostForFrames(c, nodes, path, bytes.NewReader(body), data)
 }
 
 func addNodeFlag(c *cobra.Command) {
@@ -196,7 +184,7 @@ func resolveNodeFlag(c *cobra.Command, nodes *client.Client, service string) err
 	if err != nil || !c.Flags().Changed("node") {
 		return err
 	}
-	all, err := getVolumes(c, nodes, service)
+	all, err := serviceclient.GetVolumes(c, nodes, service)
 	if err != nil {
 		return err
 	}
@@ -279,7 +267,7 @@ func restoreCommand() *cobra.Command {
 			warnOfGroupVolumes(c, nodes, args[0])
 			r := marathon.MoveRequest{Kind: volumeops.Restore, Service: args[0], From: remote, Secret: secret}
 			r.KeySecret = keySecretOf(c)
-			var upload uploader
+			var upload volumeclient.Uploader
 			if file != "" {
 				archive, err := openArchive(c, file)
 				if err != nil {
@@ -350,49 +338,15 @@ func (a *archiveFile) upload(nodes *client.Client, m marathon.Move) error {
 	}
 	if _, err := a.Seek(0, io.SeekStart); err != nil && a.attempts > 1 {
 		return fmt.Errorf("the upload was interrupted, and cannot be repeated from a pipe: "+
-			"run %s, and start again", suggestForMove(m, "--cancel"))
+			"run %s, and start again", volumeclient.SuggestForMove(m, "--cancel"))
 	}
-	body := &uploadBody{
-		file: a, printer: progressPrinter{c: a.c}, progress: wire.Progress{Step: "uploading", Total: a.size},
-	}
-	err := nodes.Upload(a.c.Context(), http.MethodPut, movePath(m)+"/archive", body)
-	if readErr := body.finish(); readErr != nil {
+	body := volumeclient.NewUploadBody(a.c, a, a.size)
+	err := nodes.Upload(a.c.Context(), http.MethodPut, volumeclient.MovePath(m)+"/archive", body)
+	if readErr := body.Finish(); readErr != nil {
 		return readErr
 	}
 	if cli.HasStatus(err, http.StatusUnauthorized, http.StatusForbidden) {
 		return err
 	}
 	return nil // after any other error, the state of the restore shows whether to try again
-}
-
-// uploadBody reads a file for one upload. The HTTP client may still be reading it after the response has arrived.
-type uploadBody struct {
-	mu       sync.Mutex
-	file     io.Reader // nil after finish
-	err      error
-	printer  progressPrinter
-	progress wire.Progress
-}
-
-func (b *uploadBody) Read(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.file == nil {
-		return 0, os.ErrClosed
-	}
-	n, err := b.file.Read(p)
-	if err != nil && err != io.EOF {
-		b.err = err
-	}
-	b.progress.Done += int64(n)
-	b.printer.print(b.progress.Step, describeProgress(b.progress))
-	return n, err
-}
-
-// finish ends the reading, and returns the error from the file, if there was one.
-func (b *uploadBody) finish() error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.file = nil
-	return b.err
 }

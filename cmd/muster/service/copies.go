@@ -12,7 +12,8 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/volume"
+	"muster/cmd/muster/serviceclient"
+	"muster/cmd/muster/volumeclient"
 	"muster/node/client"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services"
@@ -39,7 +40,7 @@ func showCopiesCommand() *cobra.Command {
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			if c.Flags().Changed("group") {
 				v := groupVolumeOf(c, args[0])
-				return volume.ShowNamed(c, nodes, path.Join(v.Group, v.Name), c.Flag("node").Value.String())
+				return volumeclient.ShowNamed(c, nodes, path.Join(v.Group, v.Name), c.Flag("node").Value.String())
 			}
 			service := app.Path(args[0], "/")
 			if err := resolveNodeFlag(c, nodes, service); err != nil {
@@ -65,30 +66,30 @@ Copies with the same lineage are states of the same data. "muster volume recover
 
 // getCopies asks the leader, the nodes and the backup store. It also works for a deleted service.
 func getCopies(c *cobra.Command, nodes *client.Client, service string) ([]volumeCopy, error) {
-	sets, err := getVolumes(c, nodes, service)
+	sets, err := serviceclient.GetVolumes(c, nodes, service)
 	if err != nil {
 		return nil, err
 	}
-	onNodes, err := volume.OfService(c, nodes, service)
+	onNodes, err := volumeclient.OfService(c, nodes, service)
 	if err != nil {
 		output.Notef(c, "warning: the trash and the lineages are missing: %v", err)
 	}
 	var stored []mover.StoredBackup
-	switch a, err := getApp(c, nodes, service); {
+	switch a, err := serviceclient.GetApp(c, nodes, service); {
 	case err != nil && (len(sets)+len(onNodes) == 0 || cli.IsOutage(err)):
 		return nil, err
 	case err == nil && !a.IsResident() && len(sets)+len(onNodes) == 0:
 		return nil, fmt.Errorf("%s has no persistent volumes: `muster volume list` shows the other kinds", service)
 	case err == nil && a.Backup != nil:
 		if stored, err = getStoredBackups(c, nodes, marathon.VerifyRequest{Service: service}); err != nil {
-			output.Notef(c, "warning: the backups are missing: %v", formatAPIError(err))
+			output.Notef(c, "warning: the backups are missing: %v", cli.FormatAPIError(err))
 		}
 	}
 	return mergeCopies(sets, onNodes, stored), nil
 }
 
-func mergeCopies(sets []marathon.VolumeSet, onNodes []volume.Stored, stored []mover.StoredBackup) []volumeCopy {
-	all, reported, indexOfHost := []volumeCopy{}, map[string][]volume.Stored{}, map[string]*int{}
+func mergeCopies(sets []marathon.VolumeSet, onNodes []volumeclient.Stored, stored []mover.StoredBackup) []volumeCopy {
+	all, reported, indexOfHost := []volumeCopy{}, map[string][]volumeclient.Stored{}, map[string]*int{}
 	for _, v := range onNodes {
 		reported[v.Instance] = append(reported[v.Instance], v)
 	}
@@ -101,7 +102,7 @@ func mergeCopies(sets []marathon.VolumeSet, onNodes []volume.Stored, stored []mo
 		}
 	}
 	for id, parts := range reported {
-		if parts = slices.DeleteFunc(parts, func(v volume.Stored) bool { return v.Entry == "" }); len(parts) > 0 {
+		if parts = slices.DeleteFunc(parts, func(v volumeclient.Stored) bool { return v.Entry == "" }); len(parts) > 0 {
 			v := parts[0]
 			all = append(all, volumeCopy{
 				Name: shortID(marathon.VolumeSet{InstanceID: id}), Index: v.Index, State: "trashed", Node: v.Node,
@@ -123,7 +124,7 @@ func mergeCopies(sets []marathon.VolumeSet, onNodes []volume.Stored, stored []mo
 	return all
 }
 
-func copyOfSet(set marathon.VolumeSet, reported []volume.Stored) volumeCopy {
+func copyOfSet(set marathon.VolumeSet, reported []volumeclient.Stored) volumeCopy {
 	v := volumeCopy{
 		Name: shortID(set), Index: cmp.Or(set.Index, set.CopyOf), State: set.State, Node: set.Host,
 		Lineage: cmp.Or(set.Lineage, lineageOf(reported)), Time: set.Time,
@@ -134,7 +135,7 @@ func copyOfSet(set marathon.VolumeSet, reported []volume.Stored) volumeCopy {
 	case services.Orphaned:
 		v.State, v.Note = services.Retained, set.State
 	case services.Standby:
-		if v.Note = describeProgress(set.Progress); set.Time.IsZero() {
+		if v.Note = volumeclient.DescribeProgress(set.Progress); set.Time.IsZero() {
 			v.Lineage, v.Note = "", "incomplete: "+cmp.Or(v.Note, "waiting for the first pass")
 		}
 	}
@@ -150,7 +151,7 @@ func copyOfSet(set marathon.VolumeSet, reported []volume.Stored) volumeCopy {
 	return v
 }
 
-func lineageOf(parts []volume.Stored) string {
+func lineageOf(parts []volumeclient.Stored) string {
 	var lineages []string
 	for _, v := range parts {
 		lineages = append(lineages, v.Lineage)

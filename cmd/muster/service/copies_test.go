@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/cmd/muster/volume"
+	"muster/cmd/muster/volumeclient"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
@@ -28,7 +28,7 @@ func TestMergeCopiesListsEachCopyOnceUnderItsInstance(t *testing.T) {
 		{InstanceID: id(4), State: services.Wiping},
 		{InstanceID: id(5), State: services.Waiting, Index: new(1), Host: "shop2"},
 	}
-	onNodes := make([]volume.Stored, 5)
+	onNodes := make([]volumeclient.Stored, 5)
 	for n := range onNodes {
 		onNodes[n].Instance = id(n)
 	}

@@ -1,3 +1,3 @@
-// Package service implements the "muster service" commands. They call the Marathon API and follow the resulting
-// deployments.
+// Package service implements the "muster service" commands, and those of "muster volume" that back up and restore the
+// volumes of services.
 package service

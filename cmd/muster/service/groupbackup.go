@@ -16,6 +16,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
+	"muster/cmd/muster/volumeclient"
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/app"
@@ -117,7 +118,7 @@ func backUpGroupVolume(c *cobra.Command, nodes *client.Client, args []string) er
 		return err
 	}
 	return saveBackup(c, file, g.String(), "each of its tasks", func(data io.Writer) (wire.Result, error) {
-		return postForFrames(c, nodes, g.url(c, marathon.GroupBackupPath, "to", remote), nil, data)
+		return volumeclient.PostForFrames(c, nodes, g.url(c, marathon.GroupBackupPath, "to", remote), nil, data)
 	})
 }
 
@@ -157,13 +158,11 @@ func restoreGroupVolume(c *cobra.Command, nodes *client.Client, args []string) e
 			return err
 		}
 		defer archive.Close()
-		upload = &uploadBody{
-			file: archive, printer: progressPrinter{c: c}, progress: wire.Progress{Step: "uploading", Total: archive.size},
-		}
+		upload = volumeclient.NewUploadBody(c, archive, archive.size)
 	}
-	result, err := postForFrames(c, nodes, g.url(c, marathon.GroupRestorePath, "from", remote), upload, nil)
+	result, err := volumeclient.PostForFrames(c, nodes, g.url(c, marathon.GroupRestorePath, "from", remote), upload, nil)
 	if err != nil {
-		return fmt.Errorf("restore %v: %w", g, formatAPIError(err))
+		return fmt.Errorf("restore %v: %w", g, cli.FormatAPIError(err))
 	}
 	result.Location = cmp.Or(result.Location, file)
 	return output.Show(c, result, func(out *output.Printer) {

@@ -13,6 +13,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/serviceclient"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
 )
@@ -21,10 +22,10 @@ func promoteCommand() *cobra.Command {
 	var force bool
 	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
 		query := url.Values{"force": {strconv.FormatBool(force)}}
-		return change(c, nodes, http.MethodPost, appPath(args[0])+"/promote", nil, query)
+		return change(c, nodes, http.MethodPost, serviceclient.AppPath(args[0])+"/promote", nil, query)
 	}
-	c := withWaitFlag(command("promote SERVICE", "Roll a canary update out to all instances, or start the next wave",
-		cli.ExactlyOneArg("SERVICE"), run))
+	c := withWaitFlag(cli.ServiceCommand("promote SERVICE",
+		"Roll a canary update out to all instances, or start the next wave", cli.ExactlyOneArg("SERVICE"), run))
 	c.Flags().BoolVar(&force, "force", false, "promote the update even if its canaries are not ready")
 	c.Long = `Promotes an update whose canaries are ready, and waits until all instances run the new version.
 
@@ -35,79 +36,8 @@ With upgradeStrategy.rollout, the command starts the next wave. --force skips th
 	return c
 }
 
-// maxCanaryFailures is the number of failed canaries after which a command stops waiting for them.
-const maxCanaryFailures = 3
-
-// canaryWatch holds the task IDs of the failed canaries of each service.
-type canaryWatch map[string][]string
-
-// awaitingPromotion returns the services that a user must promote, if nothing else in the deployment's current step is
-// still in progress. It returns an error if canaries keep failing.
-func (w canaryWatch) awaitingPromotion(c *cobra.Command, apps appsByID, d marathon.Deployment) ([]*marathon.App, error) {
-	if !slices.ContainsFunc(d.CurrentActions, func(a marathon.CurrentAction) bool { return a.Canary }) {
-		return nil, nil
-	}
-	var waiting []*marathon.App
-	busy := false
-	for _, action := range d.CurrentActions {
-		switch a := apps[action.App+action.Pod]; {
-		case a == nil: // the service was deleted; the caller polls again
-			busy = true
-		case a.CanaryStatus == nil:
-			busy = busy || !a.Assessment.RolledOut
-		case a.CanaryStatus.Rollout != nil:
-			if err := checkRolloutContinues(c, a); err != nil {
-				return nil, err
-			} else if rolloutWaitsLong(a) {
-				waiting = append(waiting, a)
-			} else {
-				busy = true
-			}
-		case a.CanaryStatus.Promotable && !a.UpgradeStrategy.AutoPromote:
-			waiting = append(waiting, a)
-		default:
-			if err := w.checkFailures(c, a); err != nil {
-				return nil, err
-			}
-			busy = true
-		}
-	}
-	if busy {
-		return nil, nil
-	}
-	return waiting, nil
-}
-
-func (w canaryWatch) checkFailures(c *cobra.Command, a *marathon.App) error {
-	f := a.LastFailure
-	if undo := c.Flags().Lookup("undo-after"); undo != nil && undo.Changed || // the cluster rolls back by itself
-		f == nil || f.Version < a.VersionInfo.LastConfigChange || slices.Contains(w[a.ID], f.TaskID) {
-		return nil
-	}
-	if w[a.ID] = append(w[a.ID], f.TaskID); len(w[a.ID]) < maxCanaryFailures {
-		return nil
-	}
-	return fmt.Errorf("%s: the canary keeps failing: %s\nThe other instances run the stable version. "+
-		"Deploy a fix, or run `muster service rollback %[1]s`", a.ID, f.Message)
-}
-
-func explainPromotion(c *cobra.Command, d marathon.Deployment, waiting []*marathon.App) {
-	var ids []string
-	for _, a := range waiting {
-		if ids = append(ids, a.ID); a.CanaryStatus.Rollout != nil {
-			output.Notef(c, "%s: %s", a.ID, rolloutAdvice(a))
-			continue
-		}
-		output.Notef(c, "%s: run `muster rollout promote %[1]s` to update all instances, "+
-			"or `muster service rollback %[1]s` to abandon the update", a.ID)
-	}
-	if d.CurrentStep < d.TotalSteps {
-		output.Notef(c, "the services that depend on %s are updated after the promotion", strings.Join(ids, ", "))
-	}
-}
-
 func rebalanceCommand() *cobra.Command {
-	c := withWaitFlag(command("rebalance SERVICE", "Spread a service's instances evenly over the nodes",
+	c := withWaitFlag(cli.ServiceCommand("rebalance SERVICE", "Spread a service's instances evenly over the nodes",
 		cli.ExactlyOneArg("SERVICE"), rebalance))
 	c.Long = `Moves instances from the fullest nodes to nodes that have at least two instances fewer, for example after
 a node has joined or returned. The moves respect the service's constraints and its upgradeStrategy.
@@ -117,7 +47,7 @@ Services with persistent volumes are never moved.`
 
 func rebalance(c *cobra.Command, nodes *client.Client, args []string) error {
 	detach := !cli.Waits(c)
-	a, err := getApp(c, nodes, args[0])
+	a, err := serviceclient.GetApp(c, nodes, args[0])
 	if err != nil {
 		return err
 	}
@@ -126,8 +56,8 @@ func rebalance(c *cobra.Command, nodes *client.Client, args []string) error {
 		Before map[string]int `json:"before"` // instances by node
 		After  map[string]int `json:"after,omitempty"`
 	}{Before: instancesByNode(a)}
-	warnAboutFiles(c, a)
-	path := appPath(a.ID) + "/rebalance" + withPods
+	serviceclient.WarnAboutFiles(c, a)
+	path := serviceclient.AppPath(a.ID) + "/rebalance" + serviceclient.WithPods
 	if err := nodes.SendJSON(c.Context(), http.MethodPost, path, nil, &result); err != nil {
 		return err
 	}
@@ -161,10 +91,10 @@ func rebalance(c *cobra.Command, nodes *client.Client, args []string) error {
 
 func awaitRebalance(c *cobra.Command, nodes *client.Client, id string) (a *marathon.App, err error) {
 	if err := cli.AwaitForever(c.Context(), func() (done bool, err error) {
-		a, err = getApp(c, nodes, id)
+		a, err = serviceclient.GetApp(c, nodes, id)
 		return err == nil && !a.Rebalancing, err
 	}); err != nil {
-		return nil, noteContinues(c, err, "rebalancing")
+		return nil, serviceclient.NoteContinues(c, err, "rebalancing")
 	}
 	return a, nil
 }
@@ -190,7 +120,7 @@ func modeRows(a *marathon.App) (rows [][]string) {
 		rows = append(rows, []string{"init steps", strings.Join(steps, ", ")})
 	}
 	if a.CanaryStatus != nil && a.CanaryStatus.Rollout != nil {
-		rows = append(rows, []string{"rollout", rolloutAdvice(a)})
+		rows = append(rows, []string{"rollout", serviceclient.RolloutAdvice(a)})
 	} else if a.CanaryStatus != nil {
 		rows = append(rows, []string{"canary", fmt.Sprintf(
 			"`muster rollout promote %s` updates all instances; `muster service rollback %[1]s` abandons the update",

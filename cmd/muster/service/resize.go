@@ -9,6 +9,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/serviceclient"
 	"muster/node/client"
 	"muster/node/frameworks/savings"
 	"muster/node/frameworks/services/marathon"
@@ -21,7 +22,7 @@ func resizeCommand() *cobra.Command {
 		if !recommended {
 			return errors.New("add --recommended; to choose other values, edit the definition and run it again")
 		}
-		a, err := getApp(c, nodes, args[0])
+		a, err := serviceclient.GetApp(c, nodes, args[0])
 		if err != nil {
 			return err
 		}
@@ -41,7 +42,7 @@ func resizeCommand() *cobra.Command {
 		}
 		return updateService(c, nodes, a.ID, update)
 	}
-	r := command("resize SERVICE --recommended", "Give a service the recommended CPUs and memory",
+	r := cli.ServiceCommand("resize SERVICE --recommended", "Give a service the recommended CPUs and memory",
 		cli.ExactlyOneArg("SERVICE"), run)
 	r.Long = `Applies the service's row of "muster cluster savings" as an ordinary update, which "muster service rollback"
 undoes. Limits are never lowered, and are raised if they would be below the new values.`

@@ -10,9 +10,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
-	"muster/cmd/muster/image"
+	"muster/cmd/muster/imageclient"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
+	"muster/cmd/muster/serviceclient"
 	"muster/node/client"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
@@ -23,13 +24,13 @@ func restartCommand() *cobra.Command {
 	var pull bool
 	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
 		if !resolve.Selectors(c).IsZero() {
-			a, err := getApp(c, nodes, args[0])
+			a, err := serviceclient.GetApp(c, nodes, args[0])
 			if err != nil {
 				return err
 			} else if pull || !cli.Waits(c) {
 				return errors.New("--pull and --wait=false cannot be combined with a selector")
 			}
-			return InstanceRestart{}.Run(c, nodes, a.ID, a)
+			return serviceclient.InstanceRestart{}.Run(c, nodes, a.ID, a)
 		}
 		query := url.Values{}
 		if pull {
@@ -38,17 +39,18 @@ func restartCommand() *cobra.Command {
 				return err
 			}
 		}
-		restart := changeRequest{method: http.MethodPost, path: appPath(args[0]) + "/restart", only: app.Path(args[0], "/")}
-		if err := restart.run(c, nodes, query); err != nil || !pull {
+		restart := serviceclient.Change{Method: http.MethodPost, Path: serviceclient.AppPath(args[0]) + "/restart"}
+		restart.Only = app.Path(args[0], "/")
+		if err := restart.Run(c, nodes, query); err != nil || !pull {
 			return err
 		}
-		a, err := getApp(c, nodes, args[0])
+		a, err := serviceclient.GetApp(c, nodes, args[0])
 		if err != nil {
 			return err
 		}
 		return checkPinsAreCurrent(a.Images)
 	}
-	r := command("restart SERVICE", "Perform a rolling restart of a service", cli.ExactlyOneArg("SERVICE"), run)
+	r := cli.ServiceCommand("restart SERVICE", "Perform a rolling restart of a service", cli.ExactlyOneArg("SERVICE"), run)
 	r.Long = `Replaces every instance. Without --pull or "image pull", an image from an image registry keeps its digest.
 To check the image registry at every start, set container.docker.forcePullImage.
 
@@ -71,7 +73,7 @@ func checkPinsAreCurrent(pins tasklabel.ImagePins) error {
 
 // refreshImage updates the cached tags, which are used by the instances that have no pinned digest.
 func refreshImage(c *cobra.Command, nodes *client.Client, id string) error {
-	a, err := getApp(c, nodes, id)
+	a, err := serviceclient.GetApp(c, nodes, id)
 	if err != nil {
 		return err
 	}
@@ -84,7 +86,7 @@ func refreshImage(c *cobra.Command, nodes *client.Client, id string) error {
 		if strings.Contains(name, "@") {
 			continue
 		}
-		err := image.Refresh(c, nodes, name)
+		err := imageclient.Refresh(c, nodes, name)
 		if err != nil && !forcePull && a.Images.Find(name).Digest == "" {
 			return fmt.Errorf("--pull: %s has no pinned digest, and its cached tag was not updated "+
 				"(write a digest into the definition, or set forcePullImage): %w", name, err)

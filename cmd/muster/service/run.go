@@ -9,7 +9,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/deffile"
-	"muster/cmd/muster/output"
+	"muster/cmd/muster/serviceclient"
 	"muster/node/client"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/document"
@@ -17,7 +17,7 @@ import (
 
 func runCommand() *cobra.Command {
 	var inTurn bool
-	c := withWaitFlag(command("run FILE…", "Create or update services from files and wait until they are ready", cli.AtLeastOneArg("FILE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	c := withWaitFlag(cli.ServiceCommand("run FILE…", "Create or update services from files and wait until they are ready", cli.AtLeastOneArg("FILE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		list, err := readDefinitions(c, args)
 		if err != nil {
 			return err
@@ -29,13 +29,13 @@ func runCommand() *cobra.Command {
 		if err := deffile.CheckSupported(c.Context(), nodes, list...); err != nil {
 			return err
 		}
-		noteEmptyStarts(c, nodes, list)
+		serviceclient.NoteEmptyStarts(c, nodes, list)
 		undo := url.Values{"undoAfterSeconds": {fmt.Sprint(limit.Seconds())}}
 		if !inTurn {
-			return runRequest(list).run(c, nodes, undo)
+			return runRequest(list).Run(c, nodes, undo)
 		}
 		for _, one := range list {
-			if err := runRequest([]any{one}).run(c, nodes, undo); err != nil {
+			if err := runRequest([]any{one}).Run(c, nodes, undo); err != nil {
 				return err
 			}
 		}
@@ -56,35 +56,15 @@ Unknown fields are rejected unless --allow-unknown-fields is given.`
 }
 
 // runRequest returns the request that deploys definitions. For a single service, it waits for no other.
-func runRequest(definitions []any) changeRequest {
-	r := changeRequest{method: http.MethodPut, path: "/v2/apps", body: definitions}
+func runRequest(definitions []any) serviceclient.Change {
+	r := serviceclient.Change{Method: http.MethodPut, Path: "/v2/apps", Body: definitions}
 	if len(definitions) == 1 {
 		fields, _ := definitions[0].(map[string]any)
 		if id, ok := fields["id"].(string); ok && fields["apps"] == nil && fields["groups"] == nil && fields["pods"] == nil {
-			r.only = app.Path(id, "/")
+			r.Only = app.Path(id, "/")
 		}
 	}
 	return r
-}
-
-// warnAboutUnmatched names the global services that match no node, because their deployment succeeds immediately.
-func warnAboutUnmatched(c *cobra.Command, nodes *client.Client, definitions []any) {
-	var ids []string
-	for _, definition := range definitions {
-		fields, _ := definition.(map[string]any)
-		if id, ok := fields["id"].(string); ok && fields["mode"] == app.Global {
-			ids = append(ids, app.Path(id, "/"))
-		}
-	}
-	apps, err := getApps(c, nodes, ids)
-	if err != nil {
-		output.Notef(c, "warning: failed to check that the global services match a node: %v", err)
-	}
-	for _, id := range ids {
-		if a := apps[id]; a != nil && a.GlobalStatus != nil && a.Instances == 0 {
-			output.Notef(c, "warning: %s runs on no node: check its constraints and pools", id)
-		}
-	}
 }
 
 var schema = document.SchemaOf(app.ExpectsString, app.UnknownFields)

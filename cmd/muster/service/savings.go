@@ -26,7 +26,7 @@ func SavingsCommand() *cobra.Command {
 		path := savings.Path + "?" + minHistoryQuery(c, minHistory).Encode()
 		return cli.Show(c, nodes, path, func(out *output.Printer, r savings.Report) { printSavings(out, r, minHistory) })
 	}
-	s := command("savings", "Compare what services and jobs request with what they use", cobra.NoArgs, run)
+	s := cli.ServiceCommand("savings", "Compare what services and jobs request with what they use", cobra.NoArgs, run)
 	s.Long = `Lists services and jobs with their usage in the last 14 days, most wasteful first. Amounts are CPUs / MiB.
 
   REQUESTED    per instance

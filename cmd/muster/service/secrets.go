@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/serviceclient"
 	"muster/node/client"
 	"muster/node/frameworks/app"
 	"muster/node/secrets/catalog"
@@ -45,7 +46,8 @@ func assumeParameters(c *cobra.Command) (query string, err error) {
 func checkRollbackHasEffect(ctx context.Context, nodes *client.Client, service, latest, previous string) error {
 	var now, before app.App
 	for version, into := range map[string]*app.App{latest: &now, previous: &before} {
-		if err := nodes.GetJSON(ctx, appPath(service)+"/versions/"+url.PathEscape(version)+withPods, into); err != nil {
+		path := serviceclient.AppPath(service) + "/versions/" + url.PathEscape(version) + serviceclient.WithPods
+		if err := nodes.GetJSON(ctx, path, into); err != nil {
 			return err
 		}
 	}

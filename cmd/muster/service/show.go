@@ -7,12 +7,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/serviceclient"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/netmap"
@@ -22,12 +22,12 @@ import (
 )
 
 func listCommand() *cobra.Command {
-	return command("list", "List services", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
+	return cli.ServiceCommand("list", "List services", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		var all struct{ Apps []*marathon.App }
-		if err := nodes.GetJSON(c.Context(), "/v2/apps"+withPods+"&embed=apps.failures&embed=apps.assessment", &all); err != nil {
+		if err := nodes.GetJSON(c.Context(), "/v2/apps"+serviceclient.WithPods+"&embed=apps.failures&embed=apps.assessment", &all); err != nil {
 			return err
 		}
-		FillAssessments(c.Context(), nodes, all.Apps...)
+		serviceclient.FillAssessments(c.Context(), nodes, all.Apps...)
 		return output.Show(c, all.Apps, func(out *output.Printer) {
 			var rows [][]string
 			for _, a := range all.Apps {
@@ -37,7 +37,7 @@ func listCommand() *cobra.Command {
 				}
 				rows = append(rows, []string{
 					a.ID, fmt.Sprintf("%d/%d", a.Assessment.Ready, a.Instances),
-					output.Since(parseTime(a.VersionInfo.LastConfigChange)), status,
+					output.Since(serviceclient.ParseTime(a.VersionInfo.LastConfigChange)), status,
 				})
 			}
 			out.Table([]string{"SERVICE", "READY", "CHANGED", "STATUS"}, rows)
@@ -61,14 +61,9 @@ func statusForScript(a *marathon.App) string {
 	return a.Assessment.Status()
 }
 
-func parseTime(stamp string) time.Time {
-	t, _ := time.Parse(time.RFC3339Nano, stamp) // the API always uses this format
-	return t
-}
-
 func showCommand() *cobra.Command {
-	return command("show SERVICE", "Show a service with its instances, volumes and versions", cli.ExactlyOneArg("SERVICE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
-		a, err := getApp(c, nodes, args[0])
+	return cli.ServiceCommand("show SERVICE", "Show a service with its instances, volumes and versions", cli.ExactlyOneArg("SERVICE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+		a, err := serviceclient.GetApp(c, nodes, args[0])
 		if err != nil {
 			return err
 		}
@@ -76,15 +71,15 @@ func showCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		volumes, err := getVolumes(c, nodes, a.ID)
-		if err != nil && !errors.Is(err, errNoVolumeAPI) {
+		volumes, err := serviceclient.GetVolumes(c, nodes, a.ID)
+		if err != nil && !errors.Is(err, serviceclient.ErrNoVolumeAPI) {
 			return err
 		}
 		moves, backups, err := getTransfers(c, nodes, a)
 		if err != nil {
 			return err
 		}
-		FillAssessments(c.Context(), nodes, a)
+		serviceclient.FillAssessments(c.Context(), nodes, a)
 		name := networkName(c, nodes, a.ID)
 		shown := struct {
 			*marathon.App
@@ -187,7 +182,7 @@ func printTasks(out *output.Printer, tasks []marathon.Task, known versions) {
 			state += ", node unresponsive"
 		}
 		rows = append(rows, []string{
-			t.ID, state, health, output.Since(parseTime(t.StagedAt)),
+			t.ID, state, health, output.Since(serviceclient.ParseTime(t.StagedAt)),
 			cmp.Or(strings.Join(at, " "), t.Host), index, known.numberOf(t),
 		})
 	}

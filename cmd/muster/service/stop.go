@@ -5,23 +5,22 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/volume"
+	"muster/cmd/muster/serviceclient"
+	"muster/cmd/muster/volumeclient"
 	"muster/node/apitypes"
 	"muster/node/client"
-	"muster/node/frameworks/services/marathon"
 )
 
 func stopCommand() *cobra.Command {
-	c := withWaitFlag(command("stop SERVICE…", "Stop and delete services", cli.AtLeastOneArg("SERVICE"), stop))
+	c := withWaitFlag(cli.ServiceCommand("stop SERVICE…", "Stop and delete services", cli.AtLeastOneArg("SERVICE"), stop))
 	c.Long = `Stops and deletes services in one deployment. If any of them cannot be deleted, nothing changes.`
 	c.Flags().Bool("wipe", false, "also delete the data in persistent volumes")
-	volume.AddEraseFlag(c)
+	volumeclient.AddEraseFlag(c)
 	cli.RequireWait(c, "erase")
 	return c
 }
@@ -32,14 +31,14 @@ func stop(c *cobra.Command, nodes *client.Client, args []string) error {
 		return err
 	}
 	detach := !cli.Waits(c)
-	if err := volume.CheckErase(c, wipe, "--wipe"); err != nil {
+	if err := volumeclient.CheckErase(c, wipe, "--wipe"); err != nil {
 		return err
 	}
 	var ids []string
 	for _, id := range args {
-		a, err := getApp(c, nodes, id)
+		a, err := serviceclient.GetApp(c, nodes, id)
 		if err != nil {
-			return fmt.Errorf("%s: %w", id, formatAPIError(err))
+			return fmt.Errorf("%s: %w", id, cli.FormatAPIError(err))
 		}
 		if a.IsResident() && !wipe {
 			return fmt.Errorf("%s has data in persistent volumes: use --wipe to delete the data too, or `muster service scale` to 0 to stop the service and keep the data", id)
@@ -52,7 +51,7 @@ func stop(c *cobra.Command, nodes *client.Client, args []string) error {
 		return deleteAndFollow(c, nodes, ids, detach)
 	}
 	scope := func(v apitypes.Volume) bool { return v.Kind == apitypes.ServiceVolume && slices.Contains(ids, v.Owner) }
-	return volume.Delete(c, nodes, scope, func() error { return deleteAndFollow(c, nodes, ids, detach) })
+	return volumeclient.Delete(c, nodes, scope, func() error { return deleteAndFollow(c, nodes, ids, detach) })
 }
 
 func deleteAndFollow(c *cobra.Command, nodes *client.Client, ids []string, detach bool) error {
@@ -61,8 +60,8 @@ func deleteAndFollow(c *cobra.Command, nodes *client.Client, ids []string, detac
 		return err
 	}
 	for _, d := range started {
-		if d.deleted = ids; !detach {
-			if err := follow(c, nodes, d); err != nil {
+		if d.Deleted = ids; !detach {
+			if err := serviceclient.Follow(c, nodes, d); err != nil {
 				return err
 			}
 		}
@@ -70,39 +69,28 @@ func deleteAndFollow(c *cobra.Command, nodes *client.Client, ids []string, detac
 	last := started[len(started)-1]
 	return output.Show(c, last, func(out *output.Printer) {
 		if detach {
-			last.printDetached(out)
+			last.PrintDetached(out)
 		}
 	})
 }
 
 // deleteServices deletes the services in a single deployment. If the node runs an older release, it starts a separate
 // deployment for each service.
-func deleteServices(c *cobra.Command, nodes *client.Client, ids []string) ([]deployed, error) {
+func deleteServices(c *cobra.Command, nodes *client.Client, ids []string) ([]serviceclient.Deployment, error) {
 	const query = "?force=true&pods=true"
-	var d deployed
+	var d serviceclient.Deployment
 	if len(ids) > 1 {
 		err := nodes.SendJSON(c.Context(), http.MethodDelete, "/v2/apps"+query+"&"+url.Values{"id": ids}.Encode(), nil, &d)
 		if !cli.HasStatus(err, http.StatusMethodNotAllowed) {
-			return []deployed{d}, err
+			return []serviceclient.Deployment{d}, err
 		}
 	}
-	var started []deployed
+	var started []serviceclient.Deployment
 	for _, id := range ids {
-		if err := nodes.SendJSON(c.Context(), http.MethodDelete, appPath(id)+query, nil, &d); err != nil {
-			return nil, fmt.Errorf("%s: %w", id, formatAPIError(err))
+		if err := nodes.SendJSON(c.Context(), http.MethodDelete, serviceclient.AppPath(id)+query, nil, &d); err != nil {
+			return nil, fmt.Errorf("%s: %w", id, cli.FormatAPIError(err))
 		}
 		started = append(started, d)
 	}
 	return started, nil
-}
-
-// stillDeletes reports whether a deployment is still stopping services. The deployment itself may run longer, because
-// it also takes over the unfinished work of any deployment that it overrides.
-func stillDeletes(d marathon.Deployment) bool {
-	for _, step := range d.Steps[min(max(d.CurrentStep-1, 0), len(d.Steps)):] {
-		if slices.ContainsFunc(step.Actions, func(a marathon.Action) bool { return strings.HasPrefix(a.Action, "Stop") }) {
-			return true
-		}
-	}
-	return false
 }

@@ -17,6 +17,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
+	"muster/cmd/muster/volumeclient"
 	"muster/node/client"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services/marathon"
@@ -57,7 +58,7 @@ func getStoredBackups(c *cobra.Command, nodes *client.Client, r marathon.VerifyR
 	for _, warning := range response.Warnings {
 		output.Notef(c, "the list may be incomplete: %s", warning)
 	}
-	return response.Backups, explainMissingAPI(err)
+	return response.Backups, volumeclient.ExplainMissingAPI(err)
 }
 
 func backupsCommand() *cobra.Command {
@@ -107,7 +108,7 @@ type verdict struct {
 
 func verdictOf(location string, taken time.Time, err error) verdict {
 	if err != nil {
-		return verdict{Location: location, Error: strings.ReplaceAll(formatAPIError(err).Error(), "\n", ": ")}
+		return verdict{Location: location, Error: strings.ReplaceAll(cli.FormatAPIError(err).Error(), "\n", ": ")}
 	}
 	return verdict{Location: location, Time: taken}
 }

@@ -10,6 +10,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/serviceclient"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
 )
@@ -21,7 +22,7 @@ type versions struct {
 }
 
 func getVersions(c *cobra.Command, nodes *client.Client, id string) (v versions, err error) {
-	err = nodes.GetJSON(c.Context(), appPath(id)+"/versions"+withPods+"&embed=history", &v)
+	err = nodes.GetJSON(c.Context(), serviceclient.AppPath(id)+"/versions"+serviceclient.WithPods+"&embed=history", &v)
 	return v, err
 }
 
@@ -86,7 +87,7 @@ func versionsCommand() *cobra.Command {
 		}
 		return output.Show(c, known, known.print)
 	}
-	c := command("versions SERVICE", "List the versions of a service", cli.ExactlyOneArg("SERVICE"), run)
+	c := cli.ServiceCommand("versions SERVICE", "List the versions of a service", cli.ExactlyOneArg("SERVICE"), run)
 	c.Long = `Lists the last 50 versions of a service, with the fields that each one changed.
 A version is stable if all of its instances became ready.`
 	return c
@@ -100,7 +101,7 @@ func rollbackCommand() *cobra.Command {
 		}
 		implicit := len(args) == 1
 		if implicit {
-			a, err := getApp(c, nodes, args[0])
+			a, err := serviceclient.GetApp(c, nodes, args[0])
 			if err != nil {
 				return err
 			}
@@ -121,7 +122,7 @@ func rollbackCommand() *cobra.Command {
 		return updateService(c, nodes, args[0], map[string]string{"version": version})
 	}
 	const use, short = "rollback SERVICE [VERSION]", "Roll a service back to an earlier version"
-	c := withWaitFlag(command(use, short, cobra.RangeArgs(1, 2), run))
+	c := withWaitFlag(cli.ServiceCommand(use, short, cobra.RangeArgs(1, 2), run))
 	c.Long = `Rolls a service back to its previous version, or to VERSION, which is a number or a timestamp.
 During a canary update, it abandons the update.
 The rollback creates a new version. ` + "`muster service show --versions` lists the versions."

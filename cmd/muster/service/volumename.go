@@ -12,19 +12,20 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
-	"muster/cmd/muster/volume"
+	"muster/cmd/muster/serviceclient"
+	"muster/cmd/muster/volumeclient"
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
 	"muster/offers/generation"
 )
 
-// volumeCommand is like command, but the first argument may also be a name from `muster volume list`, or a service
-// whose data is in a group volume. do gets that as a service with --index, or as a group volume with --group.
+// volumeCommand is like cli.ServiceCommand, but the first argument may also be a name from `muster volume list`, or a
+// service whose data is in a group volume. do gets that as a service with --index, or as a group volume with --group.
 func volumeCommand(
 	use, short string, args cobra.PositionalArgs, do func(*cobra.Command, *client.Client, []string) error,
 ) *cobra.Command {
-	return command(use, short, args, func(c *cobra.Command, nodes *client.Client, args []string) (err error) {
+	return cli.ServiceCommand(use, short, args, func(c *cobra.Command, nodes *client.Client, args []string) (err error) {
 		if !c.Flags().Changed("group") {
 			if args[0], err = resolveVolume(c, nodes, args[0]); err != nil {
 				return err
@@ -40,9 +41,9 @@ func volumeCommand(
 // resolveVolume returns a name that it does not know unchanged, because a deleted service still has backups. The
 // request that follows reports such a name, and any outage.
 func resolveVolume(c *cobra.Command, nodes *client.Client, name string) (string, error) {
-	a, err := getApp(c, nodes, name)
+	a, err := serviceclient.GetApp(c, nodes, name)
 	if err == nil && !a.IsResident() && c.Flags().Lookup("group") != nil {
-		if earlier, err := getVolumes(c, nodes, name); err != nil || len(earlier) > 0 {
+		if earlier, err := serviceclient.GetVolumes(c, nodes, name); err != nil || len(earlier) > 0 {
 			return name, nil
 		}
 		switch names := groupVolumesOf(a); len(names) {
@@ -57,12 +58,12 @@ func resolveVolume(c *cobra.Command, nodes *client.Client, name string) (string,
 	if !cli.HasStatus(err, http.StatusNotFound, http.StatusBadRequest, http.StatusUnprocessableEntity) {
 		return name, nil
 	}
-	if sets, err := getVolumes(c, nodes, ""); err == nil {
+	if sets, err := serviceclient.GetVolumes(c, nodes, ""); err == nil {
 		if v, err := findVolume(sets, "", name); err == nil && strings.Index(name+"/", "/") >= shortIDLength { // not an index
 			return v.ServiceID, selectIndex(c, name, v)
 		}
 	}
-	found, _ := volume.Named(c, nodes, name) // empty after a failure
+	found, _ := volumeclient.Named(c, nodes, name) // empty after a failure
 	if len(found) > 0 && found[0].Kind == apitypes.GroupVolume && c.Flags().Lookup("group") != nil {
 		return found[0].ID, setVolumeFlag(c, "group", found[0].Owner)
 	}

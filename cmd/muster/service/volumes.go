@@ -1,7 +1,6 @@
 package service
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -12,7 +11,8 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/volume"
+	"muster/cmd/muster/serviceclient"
+	"muster/cmd/muster/volumeclient"
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/app"
@@ -22,18 +22,6 @@ import (
 
 // shortIDLength is the number of characters of a volume's UUID that identify the volume in tables and arguments.
 const shortIDLength = 8
-
-// getVolumes returns the volumes of a service, or of all services if id is empty.
-func getVolumes(c *cobra.Command, nodes *client.Client, id string) ([]marathon.VolumeSet, error) {
-	var response struct{ Volumes []marathon.VolumeSet }
-	err := nodes.GetJSON(c.Context(), "/v2/volumes?"+url.Values{"service": {id}}.Encode(), &response)
-	if cli.HasStatus(err, http.StatusNotFound) {
-		return nil, errNoVolumeAPI
-	}
-	return response.Volumes, err
-}
-
-var errNoVolumeAPI = errors.New("the leader runs an earlier release, which cannot list the volumes of services")
 
 func uuidOf(v marathon.VolumeSet) string {
 	const infix = ".instance-"
@@ -72,9 +60,10 @@ func printVolumes(out *output.Printer, list []marathon.VolumeSet) {
 }
 
 func volumesCommand() *cobra.Command {
-	return command("volumes [SERVICE]", "List the persistent volumes of services, including spare and orphaned ones",
+	return cli.ServiceCommand("volumes [SERVICE]",
+		"List the persistent volumes of services, including spare and orphaned ones",
 		cobra.MaximumNArgs(1), func(c *cobra.Command, nodes *client.Client, args []string) error {
-			list, err := getVolumes(c, nodes, strings.Join(args, ""))
+			list, err := serviceclient.GetVolumes(c, nodes, strings.Join(args, ""))
 			if err != nil {
 				return err
 			}
@@ -119,7 +108,7 @@ func getVolume(c *cobra.Command, nodes *client.Client, service, name string) (ma
 	if app.Path(service, "/") == "/" {
 		return marathon.VolumeSet{}, fmt.Errorf("%q is not the ID of a service", service)
 	}
-	list, err := getVolumes(c, nodes, service)
+	list, err := serviceclient.GetVolumes(c, nodes, service)
 	if err != nil {
 		return marathon.VolumeSet{}, err
 	}
@@ -127,13 +116,14 @@ func getVolume(c *cobra.Command, nodes *client.Client, service, name string) (ma
 }
 
 func wipeCommand() *cobra.Command {
-	c := command("wipe SERVICE VOLUME", "Delete the persistent volumes of one instance, with their data",
+	c := cli.ServiceCommand("wipe SERVICE VOLUME", "Delete the persistent volumes of one instance, with their data",
 		cli.ExactArgs("SERVICE", "VOLUME"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 			v, err := getVolume(c, nodes, args[0], args[1])
 			if err != nil {
 				return err
 			}
-			return volume.Delete(c, nodes, func(one apitypes.Volume) bool { return one.Instance == v.InstanceID }, func() error {
+			scope := func(one apitypes.Volume) bool { return one.Instance == v.InstanceID }
+			return volumeclient.Delete(c, nodes, scope, func() error {
 				_, err := changeVolume(c, nodes, v, http.MethodDelete, "", "is being deleted")
 				return err
 			})
@@ -142,6 +132,6 @@ func wipeCommand() *cobra.Command {
 VOLUME is an ID from ` + "`muster volume list --services`" + `, or an instance's index.
 If the service needs the instance, it starts immediately on a new, empty volume, even while the old node is unreachable.`
 	c.Example = "  muster service wipe db 4f1c09ab"
-	volume.AddEraseFlag(c)
+	volumeclient.AddEraseFlag(c)
 	return c
 }

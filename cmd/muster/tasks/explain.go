@@ -13,6 +13,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
+	"muster/cmd/muster/taskclient"
 	"muster/node/client"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
@@ -27,7 +28,7 @@ func explainCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			f, err := findFramework(list.GetGetFrameworks(), args[0], false)
+			f, err := taskclient.FindFramework(list.GetGetFrameworks(), args[0], false)
 			if err != nil {
 				return err
 			}

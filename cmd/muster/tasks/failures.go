@@ -9,6 +9,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
+	"muster/cmd/muster/taskclient"
 	"muster/node/apitypes"
 	"muster/node/client"
 )
@@ -22,7 +23,7 @@ func FailuresCommand() *cobra.Command {
 			return err
 		}
 		list = slices.DeleteFunc(list, func(f apitypes.TaskFailure) bool {
-			return len(args) > 0 && !abbreviates(args[0], f.Task) || !on.IncludesNode(f.Node)
+			return len(args) > 0 && !taskclient.Abbreviates(args[0], f.Task) || !on.IncludesNode(f.Node)
 		})
 		return output.Show(c, list, func(out *output.Printer) {
 			var rows [][]string

@@ -1,7 +1,6 @@
 package tasks
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
+	"muster/cmd/muster/taskclient"
 	"muster/node/client"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
@@ -55,7 +55,7 @@ func frameworkShowCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			f, err := findFramework(frameworks.GetGetFrameworks(), args[0], true)
+			f, err := taskclient.FindFramework(frameworks.GetGetFrameworks(), args[0], true)
 			if err != nil {
 				return err
 			}
@@ -130,7 +130,7 @@ func frameworkTeardownCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			f, err := findFramework(r.GetGetFrameworks(), args[0], false)
+			f, err := taskclient.FindFramework(r.GetGetFrameworks(), args[0], false)
 			if err != nil {
 				return err
 			}
@@ -143,35 +143,6 @@ func frameworkTeardownCommand() *cobra.Command {
 			return output.Result(c, map[string]string{"framework_id": id.GetValue()},
 				"Framework %s (%s) was torn down.", id.GetValue(), f.GetFrameworkInfo().GetName())
 		})
-}
-
-// findFramework returns the only framework that text matches by ID, ID prefix, trailing sequence number, or name.
-func findFramework(r *master.Response_GetFrameworks, text string, completed bool) (*master.Response_GetFrameworks_Framework, error) {
-	list := r.GetFrameworks()
-	if completed {
-		list = slices.Concat(list, r.GetCompletedFrameworks())
-	}
-	var found []*master.Response_GetFrameworks_Framework
-	for _, f := range list {
-		id := f.GetFrameworkInfo().GetId().GetValue()
-		if id == text {
-			return f, nil
-		}
-		if text != "" && (strings.HasPrefix(id, text) || strings.HasSuffix(id, "-"+text)) || f.GetFrameworkInfo().GetName() == text {
-			found = append(found, f)
-		}
-	}
-	switch len(found) {
-	case 0:
-		return nil, fmt.Errorf("framework %q not found: see `muster framework list`", text)
-	case 1:
-		return found[0], nil
-	}
-	var ids []string
-	for _, f := range found {
-		ids = append(ids, f.GetFrameworkInfo().GetId().GetValue())
-	}
-	return nil, fmt.Errorf("%q matches %d frameworks: use one of %s", text, len(ids), strings.Join(ids, ", "))
 }
 
 func frameworkState(f *master.Response_GetFrameworks_Framework) string {

@@ -16,6 +16,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
+	"muster/cmd/muster/taskclient"
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/placement"
@@ -37,14 +38,14 @@ free port.`,
   muster task port-forward retail/till 8080:http --node shop1`,
 	}
 	c.Flags().StringVar(&f.address, "address", "127.0.0.1", "local address to listen on; its clients need no credentials")
-	return f.command(c, func(args []string) error {
+	return f.Bind(c, func(args []string) error {
 		f.name = args[0]
-		return cli.DescribeError(f.run(args[1:]), f.nodes)
+		return cli.DescribeError(f.run(args[1:]), f.Nodes)
 	})
 }
 
 type portForwarder struct {
-	finder
+	taskclient.Finder
 	name, address string
 	target        atomic.Pointer[forwardTarget]
 }
@@ -78,7 +79,7 @@ func (f *portForwarder) run(mappings []string) error {
 	failed := make(chan error, len(mappings))
 	for _, mapping := range mappings {
 		local, port := splitPortMapping(mapping)
-		if err := t.agent.SendJSON(f.cmd.Context(), http.MethodPost, t.path(port)+"&check=true", nil, nil); err != nil {
+		if err := t.agent.SendJSON(f.Cmd.Context(), http.MethodPost, t.path(port)+"&check=true", nil, nil); err != nil {
 			return resolve.ExplainMissingRoute(err, "the task's node")
 		}
 		l, err := net.Listen("tcp", net.JoinHostPort(f.address, local))
@@ -86,13 +87,13 @@ func (f *portForwarder) run(mappings []string) error {
 			return fmt.Errorf("%w: choose another local port, as in 0:%s", err, port)
 		}
 		defer l.Close()
-		output.Fprintf(f.cmd.OutOrStdout(), "Forwarding %s to port %s of %s\n", l.Addr(), port, t.task.GetTaskId().GetValue())
+		output.Fprintf(f.Cmd.OutOrStdout(), "Forwarding %s to port %s of %s\n", l.Addr(), port, t.task.GetTaskId().GetValue())
 		go func() { failed <- f.acceptLoop(l, port) }()
 	}
 	select {
 	case err := <-failed:
 		return err
-	case <-f.cmd.Context().Done():
+	case <-f.Cmd.Context().Done():
 		return nil
 	}
 }
@@ -115,19 +116,19 @@ func (f *portForwarder) acceptLoop(l net.Listener, port string) error {
 		}
 		go func() {
 			defer conn.Close()
-			if err := f.forward(conn.(*net.TCPConn), port); err != nil && f.cmd.Context().Err() == nil {
-				output.Notef(f.cmd, "muster: port %s: %v", port, cli.DescribeError(err, f.nodes))
+			if err := f.forward(conn.(*net.TCPConn), port); err != nil && f.Cmd.Context().Err() == nil {
+				output.Notef(f.Cmd, "muster: port %s: %v", port, cli.DescribeError(err, f.Nodes))
 			}
 		}()
 	}
 }
 
 func (f *portForwarder) forward(conn *net.TCPConn, port string) error {
-	ctx, t := f.cmd.Context(), f.target.Load()
+	ctx, t := f.Cmd.Context(), f.target.Load()
 	s, err := t.agent.OpenDuplex(ctx, t.path(port))
 	if cli.HasStatus(err, http.StatusGone, http.StatusServiceUnavailable) {
 		if t, err = f.selectTarget(); err == nil {
-			output.Notef(f.cmd, "muster: now forwarding to %s", t.task.GetTaskId().GetValue())
+			output.Notef(f.Cmd, "muster: now forwarding to %s", t.task.GetTaskId().GetValue())
 			s, err = t.agent.OpenDuplex(ctx, t.path(port))
 		}
 	}
@@ -147,17 +148,17 @@ func (f *portForwarder) selectTarget() (*forwardTarget, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err = fmt.Errorf("%s is not running on any node: see `muster task list`", f.name); f.on.Filtered {
-		err = fmt.Errorf("%s is not running on %s", f.name, f.on.DescribeMiss(agentsOf(candidates...)))
+	if err = fmt.Errorf("%s is not running on any node: see `muster task list`", f.name); f.On.Filtered {
+		err = fmt.Errorf("%s is not running on %s", f.name, f.On.DescribeMiss(taskclient.AgentsOf(candidates...)))
 	}
 	for _, task := range candidates {
 		agent := task.GetAgentId().GetValue()
-		if task.GetState() != mesos.TaskState_TASK_RUNNING || !f.on.Includes(agent) ||
+		if task.GetState() != mesos.TaskState_TASK_RUNNING || !f.On.Includes(agent) ||
 			!f.target.Load().acceptsReplacement(task) {
 			continue
 		}
 		t := &forwardTarget{task: task}
-		if t.agent, err = resolve.AgentClient(f.cmd, f.nodes, agent); err == nil {
+		if t.agent, err = resolve.AgentClient(f.Cmd, f.Nodes, agent); err == nil {
 			f.target.Store(t)
 			return t, nil
 		}
@@ -166,7 +167,7 @@ func (f *portForwarder) selectTarget() (*forwardTarget, error) {
 }
 
 func (f *portForwarder) findCandidates() ([]*mesos.Task, error) {
-	live, err := liveTasks(f.cmd.Context(), f.nodes)
+	live, err := taskclient.LiveTasks(f.Cmd.Context(), f.Nodes)
 	if err != nil && !cli.HasStatus(err, http.StatusServiceUnavailable) {
 		return nil, err
 	}
@@ -175,6 +176,6 @@ func (f *portForwarder) findCandidates() ([]*mesos.Task, error) {
 	}); len(live) > 0 {
 		return live, nil
 	}
-	t, err := f.find(f.name)
+	t, err := f.Find(f.name)
 	return []*mesos.Task{t}, err
 }

@@ -21,7 +21,7 @@ import (
 	"muster/cmd/muster/logs"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
-	"muster/cmd/muster/service"
+	"muster/cmd/muster/taskclient"
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/users"
@@ -118,7 +118,7 @@ func (o runOptions) runAsService(c *cobra.Command) error {
 	if err := o.resolveNode(c.Context(), nodes); err != nil {
 		return err
 	}
-	return cli.DescribeError(service.InlineDefinition{
+	return cli.DescribeError(InlineDefinition{
 		Name: o.taskName(), Argv: o.argv, Shell: o.shell, User: o.user, Role: o.role, Image: o.image, BridgeNetwork: o.network != "", Env: o.env,
 		Instances: o.instances, CPUs: o.cpus, Mem: o.mem, Disk: o.disk, Ports: o.ports, Check: o.check,
 		Revocable: o.revocable, Pools: o.pools, Hostname: o.target.Hostname,
@@ -246,11 +246,11 @@ func (r *run) run(ctx context.Context) error {
 	r.logs.Wait()
 	switch {
 	case errors.Is(err, client.ErrLeft):
-		return exitError{fmt.Errorf("interrupted, but the cluster is unreachable: the tasks keep running until the framework's failover timeout expires; to kill them sooner, run `muster framework rm %s`", r.id), 130}
+		return taskclient.Interrupted(fmt.Errorf("interrupted, but the cluster is unreachable: the tasks keep running until the framework's failover timeout expires; to kill them sooner, run `muster framework rm %s`", r.id))
 	case ctx.Err() != nil && len(r.tasks) == 0:
-		return exitError{errors.New("interrupted: no task was launched"), 130}
+		return taskclient.Interrupted(errors.New("interrupted: no task was launched"))
 	case ctx.Err() != nil:
-		return exitError{errors.New("interrupted: the tasks were killed"), 130}
+		return taskclient.Interrupted(errors.New("interrupted: the tasks were killed"))
 	case err != nil:
 		return cmp.Or(r.checkNode(ctx, err), err)
 	case r.failed > 0:

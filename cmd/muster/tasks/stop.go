@@ -14,6 +14,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
+	"muster/cmd/muster/taskclient"
 	"muster/node/client"
 	"muster/offers/mesos"
 	"muster/offers/mesos/agent"
@@ -44,13 +45,13 @@ type stopped struct {
 const stopping = "stopping"
 
 func stopCommand() *cobra.Command {
-	var f finder
+	var f taskclient.Finder
 	c := cli.Command("stop TASK…", "Stop tasks of any framework", cli.AtLeastOneArg("TASK"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		on, err := resolve.Select(c, nodes)
 		if err != nil {
 			return err
 		}
-		list, err := tasksToStop(c.Context(), nodes, on, f.framework, args)
+		list, err := tasksToStop(c.Context(), nodes, on, f.Framework, args)
 		if err != nil {
 			return err
 		}
@@ -84,7 +85,7 @@ The task's framework is notified and may start a replacement. To stop a service 
 
 Stopping one task of a pod stops the whole pod. A task on an unreachable agent is stopped when the
 agent reconnects.`
-	f.addFrameworkFlag(c)
+	f.AddFrameworkFlag(c)
 	resolve.AddSelectors(c)
 	cli.AddWaitFlag(c, true)
 	return c
@@ -99,13 +100,13 @@ func tasksToStop(
 		return nil, err
 	}
 	if framework != "" {
-		f, err := findFramework(frameworks.GetGetFrameworks(), framework, false)
+		f, err := taskclient.FindFramework(frameworks.GetGetFrameworks(), framework, false)
 		if err != nil {
 			return nil, err
 		}
 		framework = f.GetFrameworkInfo().GetId().GetValue()
 	}
-	live, err := liveTasks(ctx, nodes)
+	live, err := taskclient.LiveTasks(ctx, nodes)
 	if err != nil {
 		return nil, err
 	}
@@ -115,9 +116,9 @@ func tasksToStop(
 	}
 	var out []*stopped
 	for _, name := range names {
-		t, err := pickSelected(&master.Response_GetTasks{Tasks: live}, on, framework, name)
+		t, err := taskclient.PickSelected(&master.Response_GetTasks{Tasks: live}, on, framework, name)
 		if err == nil {
-			err = rejectNameCollision(ctx, nodes, name, t)
+			err = taskclient.RejectNameCollision(ctx, nodes, name, t)
 		}
 		if err != nil {
 			return nil, err
@@ -128,7 +129,7 @@ func tasksToStop(
 			if err != nil {
 				return nil, err
 			}
-			s.earlier = lastStatus(s.findTerminated(r.GetGetTasks().GetCompletedTasks())).GetTimestamp()
+			s.earlier = taskclient.LastStatus(s.findTerminated(r.GetGetTasks().GetCompletedTasks())).GetTimestamp()
 		}
 		if slices.ContainsFunc(out, func(o *stopped) bool { return o.Task == s.Task && o.Framework == s.Framework }) {
 			continue
@@ -146,23 +147,6 @@ func tasksToStop(
 		out = append(out, s)
 	}
 	return out, nil
-}
-
-// liveTasks returns all non-terminal tasks, including those on unreachable agents.
-func liveTasks(ctx context.Context, nodes *client.Client) ([]*mesos.Task, error) {
-	r, err := nodes.Get(ctx, master.Call_GET_TASKS)
-	if err != nil {
-		return nil, err
-	}
-	addAwaited(ctx, nodes, r.GetGetTasks())
-	type key struct{ framework, task string }
-	seen := map[key]bool{} // a task appears twice if its agent re-registers between the requests
-	return slices.DeleteFunc(slices.Concat(r.GetGetTasks().GetTasks(), r.GetGetTasks().GetUnreachableTasks()), func(t *mesos.Task) bool {
-		k := key{t.GetFrameworkId().GetValue(), t.GetTaskId().GetValue()}
-		again := seen[k]
-		seen[k] = true
-		return again || t.GetState().Terminal()
-	}), nil
 }
 
 // String describes the task, its framework and its machine.
@@ -193,7 +177,7 @@ func (s *stopped) requestKill(ctx context.Context, nodes *client.Client) error {
 		if status.Text == "404 page not found" {
 			return false, errors.New("this node runs an older version that cannot stop individual tasks: upgrade it, or choose another node with --api")
 		}
-		if live, err := liveTasks(ctx, nodes); err == nil && !s.isActive(live) {
+		if live, err := taskclient.LiveTasks(ctx, nodes); err == nil && !s.isActive(live) {
 			return false, nil // the task has already terminated
 		}
 		return true, err
@@ -269,7 +253,7 @@ func (s *stopped) findFinalState(c *cobra.Command, nodes *client.Client) (*mesos
 func (s *stopped) outcome(list []*mesos.Task) *mesos.Task {
 	t := s.findTerminated(list)
 	sameContainer := s.container != "" && containerID(t) == s.container
-	if sameContainer || !s.isActive(list) || s.container == "" && lastStatus(t).GetTimestamp() > s.earlier {
+	if sameContainer || !s.isActive(list) || s.container == "" && taskclient.LastStatus(t).GetTimestamp() > s.earlier {
 		return t
 	}
 	return nil
@@ -289,7 +273,7 @@ func (s *stopped) findTerminated(list []*mesos.Task) (latest *mesos.Task) {
 		if s.container != "" && containerID(t) == s.container {
 			return t
 		}
-		if latest == nil || lastStatus(t).GetTimestamp() >= lastStatus(latest).GetTimestamp() {
+		if latest == nil || taskclient.LastStatus(t).GetTimestamp() >= taskclient.LastStatus(latest).GetTimestamp() {
 			latest = t
 		}
 	}

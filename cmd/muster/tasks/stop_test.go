@@ -6,6 +6,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/cmd/muster/resolve"
+	"muster/cmd/muster/taskclient"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
 )
@@ -37,8 +39,8 @@ func TestStopReportsTheStoppedTaskWhenItsIDIsReused(t *testing.T) {
 		}
 	}
 	all := &master.Response_GetTasks{CompletedTasks: []*mesos.Task{finished, killed, neverStarted}}
-	if got, err := pickTask(all, "", "t"); got != killed {
-		t.Errorf("pickTask: got %v, %v, want the latest task", got, err)
+	if got, err := taskclient.PickSelected(all, &resolve.Selection{}, "", "t"); got != killed {
+		t.Errorf("PickSelected: got %v, %v, want the latest task", got, err)
 	}
 }
 

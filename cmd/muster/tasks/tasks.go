@@ -2,10 +2,8 @@ package tasks
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -16,6 +14,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
+	"muster/cmd/muster/taskclient"
 	"muster/node/client"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
@@ -46,20 +45,20 @@ func tasksCommand() *cobra.Command {
 		}
 		awaited, absent := agents.GetGetAgents().GetRecoveredAgents(), absentAgents(agents.GetGetAgents())
 		if len(awaited) > 0 {
-			addAwaited(c.Context(), nodes, r.GetGetTasks())
+			taskclient.AddAwaited(c.Context(), nodes, r.GetGetTasks())
 		}
 		frameworks, err := nodes.Get(c.Context(), master.Call_GET_FRAMEWORKS)
 		if err != nil {
 			return err
 		}
 		names := frameworkNames(frameworks.GetGetFrameworks())
-		r.GetTasks = selectTasks(r.GetGetTasks(), on)
+		r.GetTasks = taskclient.SelectTasks(r.GetGetTasks(), on)
 		return output.ShowMessage(c, r.GetGetTasks(), func(out *output.Printer) {
 			list := slices.Concat(r.GetGetTasks().GetTasks(), r.GetGetTasks().GetUnreachableTasks())
 			if all {
 				list = append(list, r.GetGetTasks().GetCompletedTasks()...)
 			}
-			host := hostnames(c.Context(), nodes, agents.GetGetAgents(), list)
+			host := taskclient.Hostnames(c.Context(), nodes, agents.GetGetAgents(), list)
 			var rows [][]string
 			for _, t := range list {
 				state, framework := taskState(t), t.GetFrameworkId().GetValue()
@@ -101,24 +100,6 @@ func absentAgents(agents *master.Response_GetAgents) map[string]string {
 	return absent
 }
 
-// hostnames maps agent IDs to hostnames. It includes the unreachable and removed agents of the given tasks.
-func hostnames(ctx context.Context, nodes *client.Client, agents *master.Response_GetAgents, tasks []*mesos.Task) map[string]string {
-	hosts := map[string]string{}
-	for _, a := range agents.GetAgents() {
-		hosts[a.GetAgentInfo().GetId().GetValue()] = a.GetAgentInfo().GetHostname()
-	}
-	for _, a := range agents.GetRecoveredAgents() {
-		hosts[a.GetId().GetValue()] = a.GetHostname()
-	}
-	if slices.ContainsFunc(tasks, func(t *mesos.Task) bool { return hosts[t.GetAgentId().GetValue()] == "" }) {
-		var former struct{ Hosts map[string]string }
-		if nodes.GetJSON(ctx, "/muster/v1/browse/tasks?former_hosts=1", &former) == nil { // the names are optional
-			maps.Copy(hosts, former.Hosts)
-		}
-	}
-	return hosts
-}
-
 // frameworkNames maps framework IDs to display names. If several frameworks have the same name, the end of each ID is
 // appended to the name. The --framework flag accepts that ID suffix.
 func frameworkNames(all *master.Response_GetFrameworks) map[string]string {
@@ -136,16 +117,9 @@ func frameworkNames(all *master.Response_GetFrameworks) map[string]string {
 	return names
 }
 
-func lastStatus(t *mesos.Task) *mesos.TaskStatus {
-	if n := len(t.GetStatuses()); n > 0 {
-		return t.GetStatuses()[n-1]
-	}
-	return nil
-}
-
 func taskState(t *mesos.Task) string {
 	state := strings.TrimPrefix(t.GetState().String(), "TASK_")
-	if s := lastStatus(t); s != nil && s.Healthy != nil && !s.GetHealthy() && !t.GetState().Terminal() {
+	if s := taskclient.LastStatus(t); s != nil && s.Healthy != nil && !s.GetHealthy() && !t.GetState().Terminal() {
 		state += ", unhealthy"
 	}
 	return state
@@ -156,13 +130,34 @@ func statusMessage(t *mesos.Task) string {
 	if t.GetState() == mesos.TaskState_TASK_FINISHED {
 		return ""
 	}
-	return strings.Join(strings.Fields(lastStatus(t).GetMessage()), " ")
+	return strings.Join(strings.Fields(taskclient.LastStatus(t).GetMessage()), " ")
 }
 
 func lastTime(t *mesos.Task) string {
-	s := lastStatus(t)
+	s := taskclient.LastStatus(t)
 	if s == nil {
 		return ""
 	}
 	return output.Since(time.UnixMilli(int64(s.GetTimestamp() * 1000)))
+}
+
+func listLocalTasks(c *cobra.Command, nodes *client.Client, all bool) error {
+	tasks, err := taskclient.LocalTasks(c.Context(), nodes)
+	if err != nil {
+		return err
+	}
+	return output.ShowMessage(c, tasks, func(out *output.Printer) {
+		list := tasks.GetTasks()
+		if all {
+			list = append(list, tasks.GetCompletedTasks()...)
+		}
+		var rows [][]string
+		for _, t := range list {
+			rows = append(rows, []string{
+				t.GetTaskId().GetValue(), taskState(t), output.FormatResources(t.GetResources()), lastTime(t), statusMessage(t),
+			})
+		}
+		out.SetOptionalColumns("RESOURCES")
+		out.Table([]string{"TASK", "STATE", "RESOURCES", "SINCE", "REASON"}, rows)
+	})
 }

@@ -8,7 +8,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/rollouts"
+	"muster/cmd/muster/rolloutclient"
 	"muster/node/client"
 	"muster/node/fleet/release"
 	"muster/node/fleet/selector"
@@ -24,12 +24,12 @@ func send(c *cobra.Command, nodes *client.Client, method, suffix string, body an
 }
 
 // Subject returns the rollout of upgrades.
-func Subject() rollouts.Subject {
-	load := func(c *cobra.Command, nodes *client.Client) (rollouts.Report, error) {
+func Subject() rolloutclient.Subject {
+	load := func(c *cobra.Command, nodes *client.Client) (rolloutclient.Report, error) {
 		s, err := send(c, nodes, http.MethodGet, "", nil)
 		return reportOf(s), err
 	}
-	return rollouts.Subject{Kind: waves.Upgrade, Load: load, Send: sendAction}
+	return rolloutclient.Subject{Kind: waves.Upgrade, Load: load, Send: sendAction}
 }
 
 func sendAction(c *cobra.Command, nodes *client.Client, action waves.Action, s selector.Selector) (handled bool, err error) {
@@ -62,7 +62,7 @@ func needsFinish(s release.Status) bool {
 		release.IsNewer(s.Version, firstWithFinish)
 }
 
-func reportOf(s release.Status) rollouts.Report {
+func reportOf(s release.Status) rolloutclient.Report {
 	r := waves.Rollout{Kind: waves.Upgrade, Target: s.Target(), State: s.State, Reason: s.Reason, Started: s.Started, Pace: s.Pace}
 	if !s.Rollback && !s.Finished {
 		r.Actions = []waves.Action{waves.Rollback}
@@ -85,8 +85,8 @@ func reportOf(s release.Status) rollouts.Report {
 	if r.State == waves.Running && len(r.Names(waves.Failed)) > r.Policy.MaxFailures {
 		r.State = waves.Stopped // a leader of an earlier release waits forever for an overdue node
 	}
-	return rollouts.Report{Rollout: r, JSON: s, Print: func(out *output.Printer, brief bool) {
-		if out.Line("%s", rollouts.Summarize(r)); !brief && rows != nil {
+	return rolloutclient.Report{Rollout: r, JSON: s, Print: func(out *output.Printer, brief bool) {
+		if out.Line("%s", rolloutclient.Summarize(r)); !brief && rows != nil {
 			out.Table([]string{"NODE", "VERSION", "STATE", "REASON"}, rows)
 		}
 		if needsFinish(s) {

@@ -18,9 +18,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
-	"muster/cmd/muster/image"
+	"muster/cmd/muster/imageclient"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/rollouts"
+	"muster/cmd/muster/rolloutclient"
 	"muster/node/client"
 	"muster/node/fleet/release"
 	"muster/node/fleet/trial"
@@ -50,7 +50,7 @@ func Command() *cobra.Command {
 	f.DurationVar(&o.healthTimeout, "health-timeout", trial.DefaultTimeout,
 		"how long a node may take to become healthy before it rolls back")
 	f.BoolVar(&o.request.AllowDowngrade, "allow-downgrade", false, "also replace newer releases")
-	rollouts.AddPolicyFlags(c, waves.DefaultSize)
+	rolloutclient.AddPolicyFlags(c, waves.DefaultSize)
 	cli.AddDryRunFlag(cli.AddWaitFlag(c, true))
 	c.AddCommand(finishCommand())
 	return c
@@ -58,10 +58,10 @@ func Command() *cobra.Command {
 
 func (o *startOptions) start(c *cobra.Command, nodes *client.Client, files []string) error {
 	request := o.request
-	policy, _, err := rollouts.PolicyOf(c)
+	policy, _, err := rolloutclient.PolicyOf(c)
 	request.WaveSize, policy.WaveSize = policy.WaveSize, 0 // earlier releases know this field
 	if request.Rollout = policy; err == nil && !policy.IsZero() {
-		_, err = rollouts.List(c, nodes)
+		_, err = rolloutclient.List(c, nodes)
 	}
 	if err != nil {
 		return err
@@ -93,7 +93,7 @@ func (o *startOptions) start(c *cobra.Command, nodes *client.Client, files []str
 		return reportOf(status).Show(c)
 	}
 	for i, t := range request.Tarballs {
-		if err := image.Push(c, nodes, images[i], t.ImageName(), copyTimeout); err != nil {
+		if _, err := imageclient.Push(c, nodes, images[i], t.ImageName(), copyTimeout); err != nil {
 			return fmt.Errorf("upload %s: %w", files[i], err)
 		}
 	}

@@ -1,3 +1,2 @@
-// Package volume has the commands that work on volumes of every kind and on the trash: list, rm and undelete. It also
-// provides the --erase flag of the other commands that delete volumes.
+// Package volume implements the commands that work on volumes of every kind and on the trash: list, rm and undelete.
 package volume

@@ -8,12 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-
-	"muster/cmd/muster/output"
 )
 
-// otherCommands holds the advice for the commands of Docker Compose 2.40 that muster does not have.
-var otherCommands = map[string]string{
+// OtherCommands holds the advice for the commands of Docker Compose 2.40 that muster does not have.
+var OtherCommands = map[string]string{
 	"attach":  "use `muster task attach PROJECT/SERVICE`, or `muster compose logs --follow`",
 	"bridge":  "use `muster compose config` to print muster's definitions",
 	"commit":  "copy the files out with `muster compose cp`, and add them with `muster compose build`",
@@ -44,9 +42,9 @@ var otherFlags = []struct{ command, flags, advice string }{
 	{"up", "abort-on-container-exit abort-on-container-failure exit-code-from",
 		"use `muster compose run SERVICE`, which exits with the container's exit code, and then `muster compose down`"},
 	{"up", "attach attach-dependencies no-attach no-log-prefix timestamps menu", "use `muster compose logs --follow`"},
-	{"up", "no-start", otherCommands["create"]},
+	{"up", "no-start", OtherCommands["create"]},
 	{"up", "renew-anon-volumes V", "delete volumes with `muster compose down --volumes`"},
-	{"up", "watch w", otherCommands["watch"]},
+	{"up", "watch w", OtherCommands["watch"]},
 	{"down", "rmi", "use `muster image rm`"},
 	{"ps", "orphans", "name the services to list"},
 	{"ls", "filter", "use `muster compose ps --project-name NAME`"},
@@ -78,7 +76,7 @@ var cosmeticFlags = map[string]string{
 	"logs": "no-color",
 }
 
-// AddEquivalents makes the command "compose" respond to the rest of Docker Compose's commands and flags.
+// AddEquivalents makes the command "compose" respond to the rest of Docker Compose's flags.
 func AddEquivalents(compose *cobra.Command) {
 	for _, name := range []string{"ansi", "progress"} {
 		compose.PersistentFlags().String(name, "", "has no effect")
@@ -90,16 +88,6 @@ func AddEquivalents(compose *cobra.Command) {
 			c.Flags().BoolP(name, short, false, "has no effect")
 			c.Flags().Lookup(name).Hidden = true
 		}
-	}
-	for name, advice := range otherCommands {
-		c := &cobra.Command{
-			Use: name, Short: "Not supported", Long: "Not supported: " + advice, Hidden: true, DisableFlagParsing: true,
-			RunE: func(*cobra.Command, []string) error {
-				return fmt.Errorf("compose %s is not supported: %s", name, advice)
-			},
-		}
-		output.AddFlag(c)
-		compose.AddCommand(c)
 	}
 	compose.SetFlagErrorFunc(explainFlag)
 }

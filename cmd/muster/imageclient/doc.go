@@ -1,0 +1,3 @@
+// Package imageclient is the CLI's client for container images. It pushes them to the cluster and pulls them on nodes,
+// with a progress bar.
+package imageclient

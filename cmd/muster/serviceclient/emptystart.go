@@ -1,0 +1,76 @@
+package serviceclient
+
+import (
+	"context"
+	"encoding/json"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/output"
+	"muster/node/client"
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/services/marathon"
+)
+
+// outline has the fields of a service or group that decide whether it may start without its data.
+type outline struct {
+	ID          string
+	Backup      *app.Backup
+	Mode        string
+	Constraints []any
+	Container   struct {
+		Volumes []struct{ GroupVolume string }
+	}
+	Apps, Pods, Groups []outline
+}
+
+// flattenOutlines returns all services and groups, with absolute IDs.
+func flattenOutlines(list []outline, group string) (found []outline) {
+	for _, o := range list {
+		o.ID = app.Path(o.ID, group)
+		found = append(found, o)
+		members := slices.Concat(o.Apps, o.Pods, o.Groups)
+		found = append(found, flattenOutlines(members, strings.TrimSuffix(o.ID, "/")+"/")...)
+	}
+	return found
+}
+
+const backupLookupTimeout = 5 * time.Second
+
+// NoteEmptyStarts warns about unpinned group volumes, and about services with backups but no volumes. It is best
+// effort: invalid definitions are reported by the deployment, and unreadable locations by the first backup.
+func NoteEmptyStarts(c *cobra.Command, nodes *client.Client, definitions []any) {
+	var list []outline
+	if text, err := json.Marshal(definitions); err != nil || json.Unmarshal(text, &list) != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), backupLookupTimeout)
+	defer cancel()
+	for _, s := range flattenOutlines(list, "/") {
+		if noteUnpinnedGroupVolumes(c, s); s.Backup == nil {
+			continue
+		}
+		if volumes, err := GetVolumes(c, nodes, s.ID); err != nil || len(volumes) > 0 {
+			continue
+		}
+		var stored marathon.StoredBackups
+		query := url.Values{"service": {s.ID}, "from": {s.Backup.To}, "secret": {s.Backup.Secret}}
+		if nodes.GetJSON(ctx, "/v2/backups/stored?"+query.Encode(), &stored) == nil && len(stored.Backups) > 0 {
+			output.Notef(c, "%s has no volumes, but %s has %s of it. To use that data, run "+
+				"`muster volume restore %[1]s`.", s.ID, s.Backup.To, output.Count(len(stored.Backups), "backup"))
+		}
+	}
+}
+
+func noteUnpinnedGroupVolumes(c *cobra.Command, s outline) {
+	for _, v := range s.Container.Volumes {
+		if v.GroupVolume != "" && len(s.Constraints) == 0 && s.Mode != "global" {
+			output.Notef(c, "warning: %s may restart on another node, which has its own copy of the group volume %s: "+
+				"add a hostname constraint to keep the data", s.ID, v.GroupVolume)
+		}
+	}
+}

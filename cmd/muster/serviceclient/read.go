@@ -1,0 +1,49 @@
+package serviceclient
+
+import (
+	"errors"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/node/client"
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/services/marathon"
+)
+
+// AppPath returns the API path of a service. "shop/web" and "/shop/web" are equivalent.
+func AppPath(id string) string {
+	return (&url.URL{Path: "/v2/apps" + app.Path(id, "/")}).String()
+}
+
+// WithPods is a query string that makes the API list pods as if they were apps, each with its pod definition attached.
+const WithPods = "?pods=true"
+
+// GetApp returns a service or pod with its tasks.
+func GetApp(c *cobra.Command, nodes *client.Client, id string) (*marathon.App, error) {
+	var answer struct{ App *marathon.App }
+	err := nodes.GetJSON(c.Context(), AppPath(id)+WithPods+"&embed=assessment", &answer)
+	return answer.App, err
+}
+
+// GetVolumes returns the volumes of a service, or of all services if id is empty.
+func GetVolumes(c *cobra.Command, nodes *client.Client, id string) ([]marathon.VolumeSet, error) {
+	var response struct{ Volumes []marathon.VolumeSet }
+	err := nodes.GetJSON(c.Context(), "/v2/volumes?"+url.Values{"service": {id}}.Encode(), &response)
+	if cli.HasStatus(err, http.StatusNotFound) {
+		return nil, ErrNoVolumeAPI
+	}
+	return response.Volumes, err
+}
+
+// ErrNoVolumeAPI is the error of GetVolumes for a leader that lacks the route.
+var ErrNoVolumeAPI = errors.New("the leader runs an earlier release, which cannot list the volumes of services")
+
+// ParseTime parses a timestamp of the service API.
+func ParseTime(stamp string) time.Time {
+	t, _ := time.Parse(time.RFC3339Nano, stamp) // the API always uses this format
+	return t
+}

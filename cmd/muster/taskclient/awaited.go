@@ -1,0 +1,49 @@
+package taskclient
+
+import (
+	"context"
+	"slices"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/resolve"
+	"muster/node/apitypes"
+	"muster/node/client"
+	"muster/offers/mesos"
+	"muster/offers/mesos/master"
+)
+
+// AddAwaited extends the list of unreachable tasks with the tasks of agents that have not re-registered. The leader
+// reports these tasks on a separate endpoint, and may not know all of them.
+func AddAwaited(ctx context.Context, nodes *client.Client, to *master.Response_GetTasks) {
+	view, err := resolve.Nodes(ctx, nodes)
+	if err != nil || view.Leader == "" {
+		return
+	}
+	var awaited apitypes.AwaitedAgentsView
+	if nodes.GetJSON(ctx, cli.NodePath("/muster/v1/awaited", string(view.Leader), nil), &awaited) != nil {
+		return // the leader runs an older version, or has just stepped down
+	}
+	for _, text := range awaited.Tasks {
+		var t mesos.Task
+		if mesos.UnmarshalJSON(text, &t) == nil {
+			to.UnreachableTasks = append(to.UnreachableTasks, &t)
+		}
+	}
+}
+
+// LiveTasks returns all non-terminal tasks, including those on unreachable agents.
+func LiveTasks(ctx context.Context, nodes *client.Client) ([]*mesos.Task, error) {
+	r, err := nodes.Get(ctx, master.Call_GET_TASKS)
+	if err != nil {
+		return nil, err
+	}
+	AddAwaited(ctx, nodes, r.GetGetTasks())
+	type key struct{ framework, task string }
+	seen := map[key]bool{} // a task appears twice if its agent re-registers between the requests
+	return slices.DeleteFunc(slices.Concat(r.GetGetTasks().GetTasks(), r.GetGetTasks().GetUnreachableTasks()), func(t *mesos.Task) bool {
+		k := key{t.GetFrameworkId().GetValue(), t.GetTaskId().GetValue()}
+		again := seen[k]
+		seen[k] = true
+		return again || t.GetState().Terminal()
+	}), nil
+}

@@ -1,0 +1,123 @@
+package taskclient
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"muster/cmd/muster/cli"
+	"muster/node/client"
+	"muster/node/frameworks/placement"
+	"muster/offers/acl"
+	"muster/offers/mesos"
+	"muster/offers/mesos/master"
+	"muster/offers/tenant"
+)
+
+// RejectNameCollision returns an error if text names a service or job, but has selected another tenant's task.
+// That task must not receive the user's input or connections.
+func RejectNameCollision(ctx context.Context, nodes *client.Client, text string, t *mesos.Task) error {
+	ctx, cancel := context.WithTimeout(ctx, serviceHintTimeout)
+	defer cancel()
+	id := t.GetTaskId().GetValue()
+	paths := collidingPaths(text, t)
+	if chosen, err := namedByTenant(ctx, nodes, t); err != nil {
+		return err
+	} else if chosen {
+		name := strings.TrimPrefix(text, "/")
+		paths = []string{appsPath + name, appsPath + serviceOfName(name), jobsPath + name}
+	}
+	for _, path := range paths {
+		target := url.URL{Path: path}
+		if strings.HasPrefix(path, appsPath) {
+			target.RawQuery = "pods=true"
+		}
+		err := nodes.GetJSON(ctx, target.String(), &struct{}{})
+		if err == nil {
+			return fmt.Errorf("%q names a service or job, but also matches the unrelated task %s: "+
+				"use a task's ID, which `muster task list` shows", text, id)
+		}
+		if (cli.HasStatus(err, http.StatusServiceUnavailable) || ctx.Err() != nil) && !matchesTenantName(text, t) && placement.ServiceOf(id) != "" {
+			return nil // a service's task name must work at a site that is offline
+		}
+		if !isHidden(err) {
+			return fmt.Errorf("failed to check whether %q is a service or job; to select task %s, use its ID: %w", text, id, err)
+		}
+	}
+	return nil
+}
+
+const (
+	appsPath = "/v2/apps/"
+	jobsPath = "/v1/jobs/"
+)
+
+// collidingPaths returns the API paths of the services and jobs that text could mean, other than the task's own. The job
+// db.retail and the services /retail/db and /db.retail are in different groups, but their tasks have the same name.
+func collidingPaths(text string, t *mesos.Task) []string {
+	if matchesTenantName(text, t) {
+		if strings.Contains(text, "/") {
+			return []string{appsPath + text}
+		}
+		return []string{appsPath + text, jobsPath + text}
+	}
+	id := t.GetTaskId().GetValue()
+	if text != t.GetName() || !strings.Contains(text, ".") {
+		return nil
+	}
+	switch {
+	case strings.Count(placement.ServiceOf(id), "/") > 1:
+		return []string{appsPath + text, jobsPath + text}
+	case strings.HasPrefix(id, text+"_"): // a job's task
+		return []string{appsPath + text, appsPath + serviceOfName(text)}
+	}
+	return nil
+}
+
+// matchesTenantName reports whether text matches only a name that a tenant can choose freely: that of a container in a
+// group's pod, or a Kubernetes pod's NAMESPACE/NAME.
+func matchesTenantName(text string, t *mesos.Task) bool {
+	id, name := t.GetTaskId().GetValue(), t.GetName()
+	if service := placement.ServiceOf(id); service != "" {
+		container := strings.TrimPrefix(id, placement.InstanceOfTask(id)) // .NAME.INCARNATION in a pod
+		return strings.Count(service, "/") > 1 && strings.HasPrefix(container, "."+name) &&
+			(text == name || strings.HasSuffix(container, text))
+	}
+	return text == name && strings.Index(text, "/") > 0
+}
+
+// serviceOfName returns the path of the service whose tasks have a name.
+func serviceOfName(name string) string {
+	segments := strings.Split(name, ".")
+	slices.Reverse(segments)
+	return strings.Join(segments, "/")
+}
+
+// namedByTenant reports whether a task belongs to a group's framework, which chooses its ID and name.
+func namedByTenant(ctx context.Context, nodes *client.Client, t *mesos.Task) (bool, error) {
+	if tenant.IsReservedTaskID(t.GetTaskId().GetValue()) {
+		return false, nil
+	}
+	r, err := nodes.Get(ctx, master.Call_GET_FRAMEWORKS)
+	if err != nil && !isHidden(err) && !cli.HasStatus(err, http.StatusServiceUnavailable) && ctx.Err() == nil { // it must work at a site that is offline
+		return false, err
+	}
+	for _, f := range slices.Concat(r.GetGetFrameworks().GetFrameworks(), r.GetGetFrameworks().GetCompletedFrameworks()) {
+		if info := f.GetFrameworkInfo(); info.GetId().GetValue() == t.GetFrameworkId().GetValue() {
+			return acl.GroupOf(info) != "", nil
+		}
+	}
+	return false, nil
+}
+
+// isHidden reports whether an error means that an object does not exist for the caller.
+func isHidden(err error) bool {
+	status, ok := errors.AsType[*client.StatusError](err)
+	return ok && slices.Contains([]int{
+		http.StatusBadRequest, http.StatusForbidden, http.StatusNotFound, http.StatusUnprocessableEntity,
+	}, status.Code)
+}

@@ -1,0 +1,163 @@
+package taskclient
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/resolve"
+	"muster/isolate/session"
+	"muster/node/client"
+	"muster/offers/mesos"
+	agentv1 "muster/offers/mesos/agent"
+	"muster/offers/mesos/master"
+)
+
+// Container is the container of a running task.
+type Container struct {
+	agent *client.Client
+	id    *mesos.ContainerID
+}
+
+// FindContainer returns the container of a running task.
+func FindContainer(c *cobra.Command, nodes *client.Client, task string) (Container, error) {
+	return newFinder(c, nodes).Container(task)
+}
+
+// ContainerFinder returns a FindContainer for the task IDs of one framework. It lists the tasks only once.
+func ContainerFinder(
+	c *cobra.Command, nodes *client.Client, framework string,
+) (func(task string) (Container, error), error) {
+	r, err := nodes.Get(c.Context(), master.Call_GET_TASKS)
+	if err != nil {
+		return nil, err
+	}
+	running, agents := map[string]*mesos.Task{}, resolve.NewAgentClients(c, nodes)
+	for _, t := range r.GetGetTasks().GetTasks() {
+		if t.GetFrameworkId().GetValue() == framework && t.GetState() == mesos.TaskState_TASK_RUNNING {
+			running[t.GetTaskId().GetValue()] = t
+		}
+	}
+	return func(task string) (Container, error) {
+		id := reportedContainer(running[task])
+		if id == nil {
+			return Container{}, errors.New("the instance is not running")
+		}
+		agent, err := agents.Get(running[task].GetAgentId().GetValue())
+		return Container{agent, id}, err
+	}, nil
+}
+
+// Session is a command to run in a Container.
+type Session struct {
+	BuiltIn  string // a command of package session; if empty, Args[0] is the executable
+	Args     []string
+	User     string
+	Env      []string // NAME=value
+	Terminal bool
+
+	Stdin          io.Reader // may be nil
+	Stdout, Stderr io.Writer
+
+	GracePeriod time.Duration // between SIGTERM and SIGKILL when the context is canceled [none]
+}
+
+func (s Session) command() *mesos.CommandInfo {
+	command := &mesos.CommandInfo{Shell: new(false), Value: &s.Args[0], Arguments: s.Args}
+	if s.BuiltIn != "" {
+		command.Value = &s.BuiltIn
+	}
+	if s.User != "" {
+		command.User = &s.User
+	}
+	if kind := os.Getenv("TERM"); kind != "" && s.Terminal {
+		s.Env = append([]string{"TERM=" + kind}, s.Env...)
+	}
+	for _, v := range s.Env {
+		name, value, _ := strings.Cut(v, "=")
+		variable := &mesos.Environment_Variable{Name: &name, Value: &value}
+		command.Environment = &mesos.Environment{Variables: append(command.Environment.GetVariables(), variable)}
+	}
+	return command
+}
+
+func (c Container) newSessionID() *mesos.ContainerID {
+	return &mesos.ContainerID{Value: new(uuid.NewString()), Parent: c.id}
+}
+
+// Lease keeps a container with session.InitMode running until the result is closed or this process exits.
+func (c Container) Lease(ctx context.Context) (io.Closer, error) {
+	s := Session{BuiltIn: session.Helper, Args: []string{session.Lease}}
+	return c.agent.Exec(ctx, c.newSessionID(), s.command(), nil)
+}
+
+// Run runs a session, and returns its exit status as an error. See ExitStatus.
+func (c Container) Run(interrupt context.Context, s Session) (err error) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(interrupt))
+	defer cancel()
+	id, name := c.newSessionID(), s.Args[0]
+	if s.BuiltIn != "" {
+		name = "the command"
+	}
+	defer context.AfterFunc(interrupt, func() {
+		if time.AfterFunc(s.GracePeriod, cancel); s.GracePeriod > 0 && c.terminate(ctx, id) != nil {
+			cancel()
+		}
+	})()
+	var info *mesos.ContainerInfo
+	if s.Terminal {
+		var restore func()
+		if info, restore, err = makeRawTerminal(); err != nil {
+			return err
+		}
+		defer restore()
+	} else if s.Stdin == nil {
+		s.Stdin = http.NoBody // a command that reads its input gets EOF instead of blocking
+	}
+	out, err := c.agent.Exec(ctx, id, s.command(), info)
+	if err != nil && strings.Contains(err.Error(), fmt.Sprintf("exec %q: no such file", s.BuiltIn)) {
+		return errors.New("the container's node runs an earlier release, which supports only a plain exec: upgrade it")
+	} else if err != nil {
+		return explainStartError(err, c.agent)
+	}
+	defer out.Close()
+	if err := (inputForwarder{agent: c.agent, id: id, terminal: s.Terminal, from: s.Stdin}).start(ctx); err != nil {
+		return err
+	}
+	err = out.Copy(s.Stdout, s.Stderr)
+	switch {
+	case interrupt.Err() != nil:
+		return Interrupted(fmt.Errorf("interrupted: %s was killed", name))
+	case err != nil:
+		return fmt.Errorf("failed to read the output of %s: %w", name, explainStreamError(interrupt, c.agent, err))
+	}
+	return waitSession(ctx, c.agent, id, name)
+}
+
+func (c Container) terminate(ctx context.Context, id *mesos.ContainerID) error {
+	const sigterm int32 = 15
+	_, err := c.agent.Agent(ctx, &agentv1.Call{
+		Type:                agentv1.Call_KILL_NESTED_CONTAINER.Enum(),
+		KillNestedContainer: &agentv1.Call_KillNestedContainer{ContainerId: id, Signal: new(sigterm)},
+	})
+	return err
+}
+
+var errExited = errors.New("exited with status")
+
+// ExitStatus converts the error of a command that has exited by itself to a cli.ExitStatus. It keeps other errors.
+func ExitStatus(err error) error {
+	if e, ok := errors.AsType[exitError](err); ok && errors.Is(e, errExited) {
+		return cli.ExitStatus(e.code)
+	}
+	return err
+}

@@ -1,0 +1,16 @@
+package tasks
+
+import (
+	"testing"
+
+	"muster/isolate/image/format"
+)
+
+func TestDetachedCommandReplacesTheCommandOfItsImage(t *testing.T) {
+	for first, want := range map[string]string{"sleep": "true", "-m": ""} {
+		out, err := InlineDefinition{Image: "python", Argv: []string{first, "9"}}.definition()
+		if err != nil || out["env"].(map[string]string)[format.ReplaceCmdVariable] != want {
+			t.Errorf("%s: got %v, %v", first, out, err)
+		}
+	}
+}

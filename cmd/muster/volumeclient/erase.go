@@ -1,0 +1,125 @@
+package volumeclient
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
+	"muster/node/apitypes"
+	"muster/node/client"
+	"muster/node/frameworks/services"
+)
+
+// AddEraseFlag adds --erase to a command that calls Delete.
+func AddEraseFlag(c *cobra.Command) {
+	c.Flags().Bool("erase", false, "delete the data permanently instead of keeping it in the trash")
+}
+
+func erases(c *cobra.Command) bool {
+	erase, err := c.Flags().GetBool("erase")
+	return err == nil && erase
+}
+
+// CheckErase returns an error if --erase is set without the flag that makes the command delete volumes.
+func CheckErase(c *cobra.Command, deletes bool, flag string) error {
+	if erases(c) && !deletes {
+		return fmt.Errorf("--erase requires %s", flag)
+	}
+	return nil
+}
+
+// Delete calls request, which deletes some or all of the volumes in scope. With --erase, it then waits until they are
+// in the trash, and erases them. Earlier entries of the trash are kept.
+func Delete(c *cobra.Command, nodes *client.Client, scope func(apitypes.Volume) bool, request func() error) error {
+	if !erases(c) {
+		affected := findAffectedNodes(c, nodes, scope)
+		err := request()
+		if err == nil {
+			printUndoNote(c, nodes, affected)
+		}
+		return err
+	}
+	before, err := fetchInventory(c, nodes)
+	if err != nil {
+		return err
+	}
+	sets, err := fetchSets(c, nodes)
+	if err != nil {
+		return err
+	}
+	before.addStates(sets)
+	known := before.where(func(v item) bool { return scope(v.Volume) })
+	if err := request(); err != nil {
+		return err
+	}
+	if err := await(c, func() (string, error) { return eraseDeleted(c, nodes, known) }); err != nil {
+		return fmt.Errorf("not all data was erased: %w. Run `muster volume rm --erase VOLUME` once it is in the trash", err)
+	}
+	return nil
+}
+
+// eraseDeleted erases the new entries of known volumes. It returns what it still has to wait for, or "".
+func eraseDeleted(c *cobra.Command, nodes *client.Client, known []item) (pending string, _ error) {
+	sets, err := fetchSets(c, nodes)
+	if err != nil {
+		return "", err
+	}
+	now, err := fetchInventory(c, nodes)
+	if err != nil {
+		return "", err
+	}
+	for _, was := range slices.DeleteFunc(slices.Clone(known), item.trashed) {
+		set, kept := sets[was.Instance]
+		absent := slices.ContainsFunc(now.Unreachable, func(a apitypes.UnreachableNode) bool { return a.Node == was.Node })
+		if set.State == services.Wiping || absent && was.Lineage != "" {
+			pending = was.String()
+		}
+		for _, v := range now.where(was.sameVolume) {
+			if !v.trashed() && !kept && v.Kind != apitypes.GroupVolume { // group volumes are deleted synchronously
+				pending = v.String()
+			}
+			if v.trashed() && !slices.ContainsFunc(known, func(old item) bool { return old.Entry == v.Entry }) {
+				if err := erase(c, nodes, v); err != nil {
+					return "", err
+				}
+				output.Notef(c, "%s was erased", v.String())
+			}
+		}
+	}
+	return pending, nil
+}
+
+func (v item) sameVolume(o item) bool {
+	return v.ID == o.ID && v.Owner == o.Owner && (v.Node == o.Node || v.Kind == apitypes.ServiceVolume)
+}
+
+// erase succeeds also if the node has erased the entry first.
+func erase(c *cobra.Command, nodes *client.Client, v item) error {
+	err := nodes.SendJSON(c.Context(), http.MethodDelete, v.entryPath(""), nil, nil)
+	if cli.HasStatus(err, http.StatusNotFound) {
+		return nil
+	}
+	return err
+}
+
+func (v item) entryPath(suffix string) string {
+	return cli.NodePath(apitypes.TrashPath+"/"+v.Entry+suffix, v.Node, nil)
+}
+
+// await calls check until it no longer returns something to wait for, but at most for two minutes.
+func await(c *cobra.Command, check func() (pending string, err error)) error {
+	began := time.Now()
+	wait := cli.Wait{Interval: 500 * time.Millisecond}
+	return wait.Await(c.Context(), func() (bool, error) {
+		pending, err := check()
+		if pending != "" && err == nil && time.Since(began) > 2*time.Minute {
+			err = fmt.Errorf("waiting for %s: timed out", pending)
+		}
+		return pending == "", err
+	})
+}

@@ -1,0 +1,111 @@
+package volumeclient
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"path"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
+	"muster/node/apitypes"
+	"muster/node/client"
+	"muster/node/frameworks/services/marathon"
+)
+
+// item is a volume or an entry in the trash.
+type item struct {
+	apitypes.TrashEntry
+	Node  string `json:"node"`
+	State string `json:"state,omitempty"`
+}
+
+func (v item) trashed() bool { return v.Entry != "" }
+
+// name returns the name by which other commands know the volume.
+func (v item) name() string {
+	switch v.Kind {
+	case apitypes.GroupVolume:
+		return path.Join(v.Owner, v.ID, v.Directory)
+	case apitypes.ServiceVolume:
+		_, rest, _ := strings.Cut(v.ID, "#")
+		mount, _, _ := strings.Cut(rest, "#")
+		return path.Join(v.shortID(), mount, v.Directory)
+	}
+	return path.Join(v.ID, v.Directory)
+}
+
+// shortID returns the ID that `muster volume list --services` shows.
+func (v item) shortID() string { return fmt.Sprintf("%.8s", v.ID[strings.LastIndex(v.ID, "#")+1:]) }
+
+func (v item) hasName(name string) bool {
+	return name != "" && (name == v.Entry || name == v.name() ||
+		v.Directory == "" && v.Kind == apitypes.ServiceVolume && (name == v.ID || name == v.shortID()))
+}
+
+func (v item) String() string { return fmt.Sprintf("volume %s of %s on %s", v.name(), v.Owner, v.Node) }
+
+// inventory is what the nodes hold. The trash of each node is sorted oldest first.
+type inventory struct {
+	Volumes     []item                     `json:"volumes"`
+	Unreachable []apitypes.UnreachableNode `json:"unreachable"`
+}
+
+func fetchInventory(c *cobra.Command, nodes *client.Client) (inventory, error) {
+	var all apitypes.NodeResponses[apitypes.NodeVolumes]
+	err := nodes.GetJSON(c.Context(), cli.NodePath(apitypes.VolumesPath, "*", nil), &all)
+	if cli.HasStatus(err, http.StatusNotFound) {
+		err = errors.New("this node runs an earlier release, which has no trash and cannot list volumes: upgrade it")
+	}
+	out := inventory{Volumes: []item{}, Unreachable: all.Unreachable}
+	for _, n := range all.Nodes {
+		for _, v := range n.Volumes {
+			out.Volumes = append(out.Volumes, item{TrashEntry: apitypes.TrashEntry{Volume: v}, Node: n.Node})
+		}
+		for _, e := range n.Trash {
+			out.Volumes = append(out.Volumes, item{TrashEntry: e, Node: n.Node})
+		}
+		for _, problem := range n.Problems {
+			out.Unreachable = append(out.Unreachable, apitypes.UnreachableNode{Node: n.Node, Reason: problem})
+		}
+	}
+	return out, err
+}
+
+func (all inventory) where(keep func(item) bool) (found []item) {
+	for _, v := range all.Volumes {
+		if keep(v) {
+			found = append(found, v)
+		}
+	}
+	return found
+}
+
+func (all inventory) warnUnreachable(c *cobra.Command) {
+	for _, a := range all.Unreachable {
+		output.Notef(c, "muster: volumes of %s may be missing: %s", a.Node, a.Reason)
+	}
+}
+
+// fetchSets returns the service scheduler's view of the volumes, by instance ID.
+func fetchSets(c *cobra.Command, nodes *client.Client) (map[string]marathon.VolumeSet, error) {
+	var response struct{ Volumes []marathon.VolumeSet }
+	err := nodes.GetJSON(c.Context(), "/v2/volumes", &response)
+	sets := map[string]marathon.VolumeSet{}
+	for _, set := range response.Volumes {
+		sets[set.InstanceID] = set
+	}
+	return sets, err
+}
+
+func volumesOf(set marathon.VolumeSet) (all []item) {
+	for _, v := range set.Volumes {
+		all = append(all, item{Node: set.Host, TrashEntry: apitypes.TrashEntry{Volume: apitypes.Volume{
+			Kind: apitypes.ServiceVolume, ID: v.ID, Owner: set.ServiceID, Role: set.Role, Instance: set.InstanceID,
+		}}})
+	}
+	return all
+}

@@ -1,0 +1,145 @@
+package volumeclient
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
+	"muster/cmd/muster/serviceclient"
+	"muster/node/client"
+	"muster/node/frameworks/services/marathon"
+	"muster/node/frameworks/services/volumeops"
+)
+
+// ErrNoMoveAPI means that the leader lacks a route for moves or backups.
+var ErrNoMoveAPI = errors.New("the leader runs an earlier release, which lacks this operation on volumes: upgrade it")
+
+// ExplainMissingAPI recognizes the response of an earlier release to the routes for moves and backups.
+func ExplainMissingAPI(err error) error {
+	status, ok := errors.AsType[*client.StatusError](cli.FormatAPIError(err))
+	if ok && slices.ContainsFunc([]string{"there is no such endpoint", "must be move or restore", "json: unknown field"},
+		func(text string) bool { return strings.Contains(status.Text, text) }) {
+		return ErrNoMoveAPI
+	}
+	return err
+}
+
+// GetMoves returns the moves and restores of a service.
+func GetMoves(c *cobra.Command, nodes *client.Client, service string) ([]marathon.Move, error) {
+	var response struct{ Moves []marathon.Move }
+	err := nodes.GetJSON(c.Context(), "/v2/moves?"+url.Values{"service": {service}}.Encode(), &response)
+	return response.Moves, ExplainMissingAPI(err)
+}
+
+// MovePath returns the API path of a move.
+func MovePath(m marathon.Move) string { return "/v2/moves/" + url.PathEscape(m.ID) }
+
+// MoveAway moves an instance to any other node and waits for it. It is for `muster node drain`.
+func MoveAway(c *cobra.Command, nodes *client.Client, service string, index int) error {
+	if a, err := serviceclient.GetApp(c, nodes, service); err == nil && a.IsGlobal() { // StartMove reports an error
+		output.Notef(c, "warning: %s is global, so its volume stays on the node: save it with "+
+			"`muster volume backup %[1]s FILE --index %d`", service, index)
+		return nil
+	}
+	m, err := StartMove(c, nodes, marathon.MoveRequest{Service: service, Index: &index})
+	if err == nil {
+		m, err = FollowMove(c, nodes, m, nil, false)
+	}
+	if err != nil {
+		return cli.FormatAPIError(err)
+	}
+	if m.Warning != "" {
+		output.Notef(c, "warning: %s", m.Warning)
+		m.Warning = ""
+	}
+	output.Notef(c, "%s until you run %s", DescribeMove(m), SuggestForMove(m, "--commit"))
+	return nil
+}
+
+// SuggestForMove returns the command that applies a flag to a move or restore. Without the index, it would also apply
+// to those of other instances.
+func SuggestForMove(m marathon.Move, flag string) string {
+	command := "service move"
+	if m.Kind == volumeops.Restore {
+		command = "volume restore"
+	}
+	return fmt.Sprintf("`muster %s %s --index %d %s`", command, m.Service, m.Index, flag)
+}
+
+// InstanceName names the instance of a move in messages.
+func InstanceName(m marathon.Move) string {
+	return fmt.Sprintf("instance %d of %s", m.Index, m.Service)
+}
+
+// DescribeMove describes the state of a move in one line.
+func DescribeMove(m marathon.Move) string {
+	name := InstanceName(m)
+	var text string
+	switch {
+	case m.Phase == volumeops.Failed:
+		return fmt.Sprintf("the %s of %s failed, and it keeps its volumes: %s", m.Kind, name, m.Error)
+	case m.Reverting:
+		return fmt.Sprintf("%s is going back to %s: %s", name, m.FromHost, describeStep(m))
+	case m.Active() && m.Kind != volumeops.Relocation:
+		return fmt.Sprintf("%s is being restored on %s: %s", name, m.Host, describeStep(m))
+	case m.Active():
+		return fmt.Sprintf("%s is moving from %s to %s: %s", name, m.FromHost, m.Host, describeStep(m))
+	case m.Kind == volumeops.Restore:
+		text = fmt.Sprintf("%s was restored on %s from %s, taken at %s", name, m.Host,
+			cmp.Or(m.Transfer.Archive, "a file"), m.Transfer.BackupTime.Local().Format(time.DateTime))
+	case m.Kind == volumeops.Recovery || m.Kind == volumeops.Attachment:
+		text = fmt.Sprintf("%s continues on %s from a copy", name, m.Host)
+		if taken := m.Transfer.BackupTime; !taken.IsZero() {
+			text += " taken at " + taken.Local().Format(time.DateTime)
+		}
+	case m.Kind == volumeops.Revert:
+		text = fmt.Sprintf("%s went back to %s", name, m.Host)
+	default:
+		text = fmt.Sprintf("%s moved to %s", name, m.Host)
+	}
+	if m.Error != "" {
+		text += "; going back failed (" + m.Error + ")"
+	}
+	if m.Retained != "" {
+		text += "; its previous volumes are kept on " + m.FromHost
+	}
+	if m.Warning != "" {
+		text += ". Warning: " + m.Warning
+	}
+	return text
+}
+
+func describeStep(m marathon.Move) string {
+	var text string
+	switch {
+	case m.Phase == volumeops.Reserving:
+		text = "waiting for resources"
+	case m.AwaitsUpload:
+		text = "waiting for `muster volume restore` to upload the file"
+	case m.Phase == volumeops.Copying:
+		text = cmp.Or(DescribeProgress(m.Progress), "connecting")
+	case m.Phase == volumeops.Ready:
+		text = "waiting to stop the instance"
+	case m.Phase == volumeops.Stopping:
+		text = "stopping the instance"
+	case m.Kind == volumeops.Relocation && !m.Reverting:
+		text = "copying and verifying the last changes"
+	default:
+		text = "checking that the instance has stopped"
+	}
+	if m.Waiting != "" {
+		text += " (" + m.Waiting + ")"
+	}
+	if m.Error != "" {
+		text += "; retrying after: " + m.Error
+	}
+	return text
+}

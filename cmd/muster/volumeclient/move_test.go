@@ -1,0 +1,17 @@
+package volumeclient
+
+import (
+	"testing"
+
+	"muster/node/frameworks/services/marathon"
+	"muster/node/frameworks/services/volumeops"
+)
+
+func TestSuggestionNamesTheOperationAndItsInstance(t *testing.T) {
+	for kind, command := range map[string]string{volumeops.Restore: "volume restore", volumeops.Relocation: "service move"} {
+		got := SuggestForMove(marathon.Move{Kind: kind, Service: "/till", Index: 7}, "--commit")
+		if want := "`muster " + command + " /till --index 7 --commit`"; got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
