@@ -1,10 +1,12 @@
 package taskclient
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
@@ -12,6 +14,7 @@ import (
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
 	"muster/offers/mesos"
+	agentv1 "muster/offers/mesos/agent"
 	"muster/offers/mesos/master"
 )
 
@@ -48,7 +51,10 @@ func History(c *cobra.Command, nodes *client.Client, framework string, wanted ma
 // terminatedOn returns the terminated tasks of agents.
 func terminatedOn(c *cobra.Command, nodes *client.Client, agents []string) []*mesos.Task {
 	return queryAgents(c, nodes, agents, func(_ string, agent *client.Client) ([]*mesos.Task, error) {
-		return terminatedTasks(c.Context(), agent)
+		ctx, cancel := context.WithTimeout(c.Context(), 5*time.Second)
+		defer cancel()
+		r, err := agent.Agent(ctx, &agentv1.Call{Type: agentv1.Call_GET_TASKS.Enum()})
+		return slices.Concat(r.GetGetTasks().GetTerminatedTasks(), r.GetGetTasks().GetCompletedTasks()), err
 	})
 }
 

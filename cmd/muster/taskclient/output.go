@@ -2,11 +2,8 @@ package taskclient
 
 import (
 	"cmp"
-	"context"
 	"errors"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -14,7 +11,6 @@ import (
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/offers/mesos"
-	"muster/offers/mesos/agent"
 	"muster/offers/mesos/master"
 )
 
@@ -66,14 +62,6 @@ func (f *Finder) Refresh(t *mesos.Task) *mesos.Task {
 	ended := &master.Response_GetTasks{CompletedTasks: terminatedOn(f.Cmd, f.Nodes, AgentsOf(t))}
 	now, _ := pickTask(ended, framework, id) // nil while it runs
 	return cmp.Or(now, t)
-}
-
-// terminatedTasks returns the terminated tasks that an agent still knows.
-func terminatedTasks(ctx context.Context, a *client.Client) ([]*mesos.Task, error) {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	r, err := a.Agent(ctx, &agent.Call{Type: agent.Call_GET_TASKS.Enum()})
-	return slices.Concat(r.GetGetTasks().GetTerminatedTasks(), r.GetGetTasks().GetCompletedTasks()), err
 }
 
 // findOnAgents asks all agents for a task that terminated before the current leader was elected.

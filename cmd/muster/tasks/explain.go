@@ -13,10 +13,8 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
-	"muster/cmd/muster/taskclient"
 	"muster/node/client"
 	"muster/offers/mesos"
-	"muster/offers/mesos/master"
 	"muster/offers/protocol"
 )
 
@@ -24,11 +22,7 @@ func explainCommand() *cobra.Command {
 	var role, agent string
 	c := cli.Command("explain FRAMEWORK", "Explain why a framework is not offered more resources", cli.ExactlyOneArg("FRAMEWORK"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
-			list, err := nodes.Get(c.Context(), master.Call_GET_FRAMEWORKS)
-			if err != nil {
-				return err
-			}
-			f, err := taskclient.FindFramework(list.GetGetFrameworks(), args[0], false)
+			f, err := getFramework(c, nodes, args[0], false)
 			if err != nil {
 				return err
 			}

@@ -51,11 +51,7 @@ func frameworksCommand() *cobra.Command {
 func frameworkShowCommand() *cobra.Command {
 	return cli.Command("show FRAMEWORK", "Show a framework by ID, ID prefix or suffix, or name", cli.ExactlyOneArg("FRAMEWORK"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
-			frameworks, err := nodes.Get(c.Context(), master.Call_GET_FRAMEWORKS)
-			if err != nil {
-				return err
-			}
-			f, err := taskclient.FindFramework(frameworks.GetGetFrameworks(), args[0], true)
+			f, err := getFramework(c, nodes, args[0], true)
 			if err != nil {
 				return err
 			}
@@ -126,11 +122,7 @@ func printFramework(out *output.Printer, f *master.Response_GetFrameworks_Framew
 func frameworkTeardownCommand() *cobra.Command {
 	return cli.Command("teardown FRAMEWORK", "Remove a framework and kill all its tasks; its ID cannot be reused", cli.ExactlyOneArg("FRAMEWORK"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
-			r, err := nodes.Get(c.Context(), master.Call_GET_FRAMEWORKS)
-			if err != nil {
-				return err
-			}
-			f, err := taskclient.FindFramework(r.GetGetFrameworks(), args[0], false)
+			f, err := getFramework(c, nodes, args[0], false)
 			if err != nil {
 				return err
 			}
@@ -164,4 +156,15 @@ func frameworkRoles(info *mesos.FrameworkInfo) []string {
 		return info.GetRoles()
 	}
 	return []string{info.GetRole()}
+}
+
+// getFramework reads the frameworks, and returns the one that text selects.
+func getFramework(
+	c *cobra.Command, nodes *client.Client, text string, completed bool,
+) (*master.Response_GetFrameworks_Framework, error) {
+	r, err := nodes.Get(c.Context(), master.Call_GET_FRAMEWORKS)
+	if err != nil {
+		return nil, err
+	}
+	return taskclient.FindFramework(r.GetGetFrameworks(), text, completed)
 }

@@ -54,10 +54,10 @@ has one.`,
 				return errors.New("no command given; for example: muster run -- echo hello")
 			}
 			o.argv = args
-			if o.detach {
-				return o.runAsService(c)
+			if o.detach && (o.follow || o.network != "" && o.network != "muster") {
+				return errors.New("--detach cannot be combined with --follow or a --network other than muster")
 			}
-			if len(o.ports) > 0 || o.check != "" {
+			if !o.detach && (len(o.ports) > 0 || o.check != "") {
 				return errors.New("--port and --check require --detach")
 			}
 			nodes, err := cli.Connect(c)
@@ -66,6 +66,9 @@ has one.`,
 			}
 			if err := o.resolveNode(c.Context(), nodes); err != nil {
 				return err
+			}
+			if o.detach {
+				return cli.DescribeError(o.runAsService(c, nodes), nodes)
 			}
 			r, err := newRun(c, nodes, o)
 			if err != nil {
@@ -104,25 +107,6 @@ has one.`,
 // such as timeout(1) deliver one interrupt twice: to the process and to its group.
 func exitOnNextInterrupt() {
 	time.AfterFunc(500*time.Millisecond, func() { signal.Reset(os.Interrupt) })
-}
-
-// runAsService runs the command as a service, for --detach.
-func (o runOptions) runAsService(c *cobra.Command) error {
-	if o.follow || o.network != "" && o.network != "muster" {
-		return errors.New("--detach cannot be combined with --follow or a --network other than muster")
-	}
-	nodes, err := cli.Connect(c)
-	if err != nil {
-		return err
-	}
-	if err := o.resolveNode(c.Context(), nodes); err != nil {
-		return err
-	}
-	return cli.DescribeError(InlineDefinition{
-		Name: o.taskName(), Argv: o.argv, Shell: o.shell, User: o.user, Role: o.role, Image: o.image, BridgeNetwork: o.network != "", Env: o.env,
-		Instances: o.instances, CPUs: o.cpus, Mem: o.mem, Disk: o.disk, Ports: o.ports, Check: o.check,
-		Revocable: o.revocable, Pools: o.pools, Hostname: o.target.Hostname,
-	}.Run(c, nodes), nodes)
 }
 
 // run is the framework that `muster run` registers. Only the goroutine that handles events may access its fields.

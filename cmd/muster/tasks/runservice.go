@@ -15,29 +15,9 @@ import (
 	"muster/node/client"
 )
 
-// InlineDefinition is a service that is defined on the command line of `muster run --detach`.
-type InlineDefinition struct {
-	Name          string
-	Argv          []string
-	Shell         bool // Argv is a shell command line
-	User          string
-	Role          string
-	Image         string
-	BridgeNetwork bool // use a bridge network instead of the host network
-	Env           []string
-	Instances     int
-	CPUs          float64
-	Mem, Disk     float64  // MiB
-	Ports         []string // NAME or NAME=NUMBER
-	Check         string   // an HTTP path or a command
-	Revocable     bool
-	Pools         []string
-	Hostname      string // if set, the only host to run on
-}
-
-// Run creates the service, or updates the one with the same name, and waits until it is ready.
-func (d InlineDefinition) Run(c *cobra.Command, nodes *client.Client) error {
-	definition, err := d.definition()
+// runAsService creates the service for --detach, or updates the one with the same name, and waits until it is ready.
+func (o runOptions) runAsService(c *cobra.Command, nodes *client.Client) error {
+	definition, err := o.serviceDefinition()
 	if err != nil {
 		return err
 	}
@@ -48,32 +28,33 @@ func (d InlineDefinition) Run(c *cobra.Command, nodes *client.Client) error {
 	return cli.FormatAPIError(put.Submit(c, nodes, false))
 }
 
-func (d InlineDefinition) definition() (map[string]any, error) {
+func (o runOptions) serviceDefinition() (map[string]any, error) {
 	out := map[string]any{
-		"id": "/" + strings.ToLower(strings.ReplaceAll(d.Name, "_", "-")), "instances": d.Instances, "cpus": d.CPUs, "mem": d.Mem, "disk": d.Disk, "role": d.Role,
+		"id":        "/" + strings.ToLower(strings.ReplaceAll(o.taskName(), "_", "-")),
+		"instances": o.instances, "cpus": o.cpus, "mem": o.mem, "disk": o.disk, "role": o.role,
 	}
-	if d.Shell {
-		out["cmd"] = strings.Join(d.Argv, " ")
-	} else if len(d.Argv) > 0 {
-		out["args"] = d.Argv
+	if o.shell {
+		out["cmd"] = strings.Join(o.argv, " ")
+	} else if len(o.argv) > 0 {
+		out["args"] = o.argv
 	}
-	if len(d.Pools) > 0 {
-		out["pools"] = d.Pools
+	if len(o.pools) > 0 {
+		out["pools"] = o.pools
 	}
-	if d.Hostname != "" {
-		out["constraints"] = [][]string{{"hostname", "IS", d.Hostname}}
+	if o.target.Hostname != "" {
+		out["constraints"] = [][]string{{"hostname", "IS", o.target.Hostname}}
 	}
-	if d.Revocable {
+	if o.revocable {
 		out["revocable"] = true
 	}
-	if d.User != "" {
-		out["user"] = d.User
+	if o.user != "" {
+		out["user"] = o.user
 	}
 	env := map[string]string{}
-	if d.Image != "" && out["args"] != nil && !strings.HasPrefix(d.Argv[0], "-") { // an option is for the image's program
+	if o.image != "" && out["args"] != nil && !strings.HasPrefix(o.argv[0], "-") { // an option is for the image's program
 		env[format.ReplaceCmdVariable] = "true"
 	}
-	for _, pair := range d.Env {
+	for _, pair := range o.env {
 		name, value, ok := strings.Cut(pair, "=")
 		if !ok || name == "" {
 			return nil, fmt.Errorf("invalid --env %q: expecting NAME=value", pair)
@@ -81,38 +62,38 @@ func (d InlineDefinition) definition() (map[string]any, error) {
 		env[name] = value
 	}
 	out["env"] = env
-	ports, fixed, err := d.ports()
+	ports, fixed, err := o.servicePorts()
 	if err != nil {
 		return nil, err
 	}
 	container := map[string]any{"type": "MESOS"}
-	if d.Image != "" {
-		container["docker"] = map[string]any{"image": d.Image}
+	if o.image != "" {
+		container["docker"] = map[string]any{"image": o.image}
 		out["container"] = container
 	}
-	if d.BridgeNetwork {
+	if o.network != "" {
 		container["portMappings"], out["container"] = ports, container
 		out["networks"] = []any{map[string]any{"mode": "container/bridge"}}
 	} else {
 		out["portDefinitions"], out["requirePorts"] = ports, fixed
 	}
-	if d.Check != "" {
+	if o.check != "" {
 		check := map[string]any{"intervalSeconds": 5, "timeoutSeconds": 5, "gracePeriodSeconds": 60}
-		if strings.HasPrefix(d.Check, "/") {
-			check["protocol"], check["path"] = "HTTP", d.Check
+		if strings.HasPrefix(o.check, "/") {
+			check["protocol"], check["path"] = "HTTP", o.check
 		} else {
-			check["protocol"], check["command"], check["delaySeconds"] = "COMMAND", map[string]string{"value": d.Check}, 0
+			check["protocol"], check["command"], check["delaySeconds"] = "COMMAND", map[string]string{"value": o.check}, 0
 		}
 		out["healthChecks"] = []any{check}
 	}
 	return out, nil
 }
 
-// ports returns the port definitions for the host network, or the port mappings for a bridge network. fixed reports
-// whether any port has an explicit number.
-func (d InlineDefinition) ports() (ports []any, fixed bool, err error) {
+// servicePorts returns the port definitions for the host network, or the port mappings for a bridge network. fixed
+// reports whether any port has an explicit number.
+func (o runOptions) servicePorts() (ports []any, fixed bool, err error) {
 	ports = []any{}
-	for _, text := range d.Ports {
+	for _, text := range o.ports {
 		name, number, numbered := strings.Cut(text, "=")
 		p := map[string]any{"name": name}
 		if numbered {
@@ -121,7 +102,7 @@ func (d InlineDefinition) ports() (ports []any, fixed bool, err error) {
 				return nil, false, fmt.Errorf("invalid --port %q: expecting NAME or NAME=NUMBER, with a number from 1 to 65535", text)
 			}
 			fixed = true
-			p[map[bool]string{true: "containerPort", false: "port"}[d.BridgeNetwork]] = n
+			p[map[bool]string{true: "containerPort", false: "port"}[o.network != ""]] = n
 		}
 		ports = append(ports, p)
 	}

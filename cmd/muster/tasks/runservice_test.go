@@ -8,7 +8,7 @@ import (
 
 func TestDetachedCommandReplacesTheCommandOfItsImage(t *testing.T) {
 	for first, want := range map[string]string{"sleep": "true", "-m": ""} {
-		out, err := InlineDefinition{Image: "python", Argv: []string{first, "9"}}.definition()
+		out, err := runOptions{image: "python", argv: []string{first, "9"}}.serviceDefinition()
 		if err != nil || out["env"].(map[string]string)[format.ReplaceCmdVariable] != want {
 			t.Errorf("%s: got %v, %v", first, out, err)
 		}

@@ -53,7 +53,7 @@ func Delete(c *cobra.Command, nodes *client.Client, scope func(apitypes.Volume) 
 		return err
 	}
 	before.addStates(sets)
-	known := before.where(func(v item) bool { return scope(v.Volume) })
+	known := before.where(func(v Stored) bool { return scope(v.Volume) })
 	if err := request(); err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func Delete(c *cobra.Command, nodes *client.Client, scope func(apitypes.Volume) 
 }
 
 // eraseDeleted erases the new entries of known volumes. It returns what it still has to wait for, or "".
-func eraseDeleted(c *cobra.Command, nodes *client.Client, known []item) (pending string, _ error) {
+func eraseDeleted(c *cobra.Command, nodes *client.Client, known []Stored) (pending string, _ error) {
 	sets, err := fetchSets(c, nodes)
 	if err != nil {
 		return "", err
@@ -73,7 +73,7 @@ func eraseDeleted(c *cobra.Command, nodes *client.Client, known []item) (pending
 	if err != nil {
 		return "", err
 	}
-	for _, was := range slices.DeleteFunc(slices.Clone(known), item.trashed) {
+	for _, was := range slices.DeleteFunc(slices.Clone(known), Stored.trashed) {
 		set, kept := sets[was.Instance]
 		absent := slices.ContainsFunc(now.Unreachable, func(a apitypes.UnreachableNode) bool { return a.Node == was.Node })
 		if set.State == services.Wiping || absent && was.Lineage != "" {
@@ -83,7 +83,7 @@ func eraseDeleted(c *cobra.Command, nodes *client.Client, known []item) (pending
 			if !v.trashed() && !kept && v.Kind != apitypes.GroupVolume { // group volumes are deleted synchronously
 				pending = v.String()
 			}
-			if v.trashed() && !slices.ContainsFunc(known, func(old item) bool { return old.Entry == v.Entry }) {
+			if v.trashed() && !slices.ContainsFunc(known, func(old Stored) bool { return old.Entry == v.Entry }) {
 				if err := erase(c, nodes, v); err != nil {
 					return "", err
 				}
@@ -94,12 +94,12 @@ func eraseDeleted(c *cobra.Command, nodes *client.Client, known []item) (pending
 	return pending, nil
 }
 
-func (v item) sameVolume(o item) bool {
+func (v Stored) sameVolume(o Stored) bool {
 	return v.ID == o.ID && v.Owner == o.Owner && (v.Node == o.Node || v.Kind == apitypes.ServiceVolume)
 }
 
 // erase succeeds also if the node has erased the entry first.
-func erase(c *cobra.Command, nodes *client.Client, v item) error {
+func erase(c *cobra.Command, nodes *client.Client, v Stored) error {
 	err := nodes.SendJSON(c.Context(), http.MethodDelete, v.entryPath(""), nil, nil)
 	if cli.HasStatus(err, http.StatusNotFound) {
 		return nil
@@ -107,7 +107,7 @@ func erase(c *cobra.Command, nodes *client.Client, v item) error {
 	return err
 }
 
-func (v item) entryPath(suffix string) string {
+func (v Stored) entryPath(suffix string) string {
 	return cli.NodePath(apitypes.TrashPath+"/"+v.Entry+suffix, v.Node, nil)
 }
 

@@ -16,17 +16,17 @@ import (
 	"muster/node/frameworks/services/marathon"
 )
 
-// item is a volume or an entry in the trash.
-type item struct {
+// Stored is a volume or an entry in the trash. Entry is empty unless it is in the trash.
+type Stored struct {
 	apitypes.TrashEntry
 	Node  string `json:"node"`
 	State string `json:"state,omitempty"`
 }
 
-func (v item) trashed() bool { return v.Entry != "" }
+func (v Stored) trashed() bool { return v.Entry != "" }
 
 // name returns the name by which other commands know the volume.
-func (v item) name() string {
+func (v Stored) name() string {
 	switch v.Kind {
 	case apitypes.GroupVolume:
 		return path.Join(v.Owner, v.ID, v.Directory)
@@ -39,18 +39,20 @@ func (v item) name() string {
 }
 
 // shortID returns the ID that `muster volume list --services` shows.
-func (v item) shortID() string { return fmt.Sprintf("%.8s", v.ID[strings.LastIndex(v.ID, "#")+1:]) }
+func (v Stored) shortID() string { return fmt.Sprintf("%.8s", v.ID[strings.LastIndex(v.ID, "#")+1:]) }
 
-func (v item) hasName(name string) bool {
+func (v Stored) hasName(name string) bool {
 	return name != "" && (name == v.Entry || name == v.name() ||
 		v.Directory == "" && v.Kind == apitypes.ServiceVolume && (name == v.ID || name == v.shortID()))
 }
 
-func (v item) String() string { return fmt.Sprintf("volume %s of %s on %s", v.name(), v.Owner, v.Node) }
+func (v Stored) String() string {
+	return fmt.Sprintf("volume %s of %s on %s", v.name(), v.Owner, v.Node)
+}
 
 // inventory is what the nodes hold. The trash of each node is sorted oldest first.
 type inventory struct {
-	Volumes     []item                     `json:"volumes"`
+	Volumes     []Stored                   `json:"volumes"`
 	Unreachable []apitypes.UnreachableNode `json:"unreachable"`
 }
 
@@ -60,13 +62,13 @@ func fetchInventory(c *cobra.Command, nodes *client.Client) (inventory, error) {
 	if cli.HasStatus(err, http.StatusNotFound) {
 		err = errors.New("this node runs an earlier release, which has no trash and cannot list volumes: upgrade it")
 	}
-	out := inventory{Volumes: []item{}, Unreachable: all.Unreachable}
+	out := inventory{Volumes: []Stored{}, Unreachable: all.Unreachable}
 	for _, n := range all.Nodes {
 		for _, v := range n.Volumes {
-			out.Volumes = append(out.Volumes, item{TrashEntry: apitypes.TrashEntry{Volume: v}, Node: n.Node})
+			out.Volumes = append(out.Volumes, Stored{TrashEntry: apitypes.TrashEntry{Volume: v}, Node: n.Node})
 		}
 		for _, e := range n.Trash {
-			out.Volumes = append(out.Volumes, item{TrashEntry: e, Node: n.Node})
+			out.Volumes = append(out.Volumes, Stored{TrashEntry: e, Node: n.Node})
 		}
 		for _, problem := range n.Problems {
 			out.Unreachable = append(out.Unreachable, apitypes.UnreachableNode{Node: n.Node, Reason: problem})
@@ -75,7 +77,7 @@ func fetchInventory(c *cobra.Command, nodes *client.Client) (inventory, error) {
 	return out, err
 }
 
-func (all inventory) where(keep func(item) bool) (found []item) {
+func (all inventory) where(keep func(Stored) bool) (found []Stored) {
 	for _, v := range all.Volumes {
 		if keep(v) {
 			found = append(found, v)
@@ -101,9 +103,9 @@ func fetchSets(c *cobra.Command, nodes *client.Client) (map[string]marathon.Volu
 	return sets, err
 }
 
-func volumesOf(set marathon.VolumeSet) (all []item) {
+func volumesOf(set marathon.VolumeSet) (all []Stored) {
 	for _, v := range set.Volumes {
-		all = append(all, item{Node: set.Host, TrashEntry: apitypes.TrashEntry{Volume: apitypes.Volume{
+		all = append(all, Stored{Node: set.Host, TrashEntry: apitypes.TrashEntry{Volume: apitypes.Volume{
 			Kind: apitypes.ServiceVolume, ID: v.ID, Owner: set.ServiceID, Role: set.Role, Instance: set.InstanceID,
 		}}})
 	}

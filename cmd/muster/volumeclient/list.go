@@ -37,12 +37,12 @@ func ShowNamed(c *cobra.Command, nodes *client.Client, name, node string) error 
 		all.Volumes = append(all.Volumes, csiItem(v))
 	}
 	if name != "" {
-		all.Volumes = all.where(func(v item) bool { return v.hasName(name) && cmp.Or(node, v.Node) == v.Node })
+		all.Volumes = all.where(func(v Stored) bool { return v.hasName(name) && cmp.Or(node, v.Node) == v.Node })
 		if len(all.Volumes) == 0 {
 			return fmt.Errorf("there is no volume %q on %s: see `muster volume list`", name, cmp.Or(node, "any node"))
 		}
 	}
-	slices.SortStableFunc(all.Volumes, func(a, b item) int {
+	slices.SortStableFunc(all.Volumes, func(a, b Stored) int {
 		return cmp.Or(cmp.Compare(a.Owner, b.Owner), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Node, b.Node))
 	})
 	defer all.warnUnreachable(c)
@@ -52,11 +52,11 @@ func ShowNamed(c *cobra.Command, nodes *client.Client, name, node string) error 
 // omitTrashedDuplicates removes the second row of a deleted volume. Until its node has completed the deletion, it lists
 // the volume both as missing and in the trash.
 func (all *inventory) omitTrashedDuplicates(sets map[string]marathon.VolumeSet) {
-	all.Volumes = slices.DeleteFunc(slices.Clone(all.Volumes), func(v item) bool {
+	all.Volumes = slices.DeleteFunc(slices.Clone(all.Volumes), func(v Stored) bool {
 		set, known := sets[v.Instance]
 		needed := known && set.State != services.Wiping && set.State != services.Orphaned
 		return v.Instance != "" && !needed && !v.trashed() && v.Problem != "" &&
-			slices.ContainsFunc(all.Volumes, func(e item) bool {
+			slices.ContainsFunc(all.Volumes, func(e Stored) bool {
 				return e.trashed() && e.Directory == "" && e.Node == v.Node && e.ID == v.ID
 			})
 	})
@@ -90,7 +90,7 @@ func (all *inventory) addStates(sets map[string]marathon.VolumeSet) {
 	}
 }
 
-func csiItem(from csi.VolumeStatus) (v item) {
+func csiItem(from csi.VolumeStatus) (v Stored) {
 	v.Kind, v.ID, v.Owner, v.Problem, v.State = "csi", from.DisplayName(), from.Plugin, from.Problem, "unused"
 	var nodes []string
 	for _, claim := range from.Claims {
@@ -115,7 +115,7 @@ func (all inventory) print(out *output.Printer) {
 		rows = append(rows, []string{v.name(), v.Kind, v.Owner, cmp.Or(v.Node, "-"), v.Lineage, generation, v.State})
 	}
 	out.Table([]string{"VOLUME", "KIND", "OWNER", "NODE", "LINEAGE", "GENERATION", "STATE"}, rows)
-	for _, v := range all.where(func(v item) bool { return v.Problem != "" }) {
+	for _, v := range all.where(func(v Stored) bool { return v.Problem != "" }) {
 		out.Line("%s: %s", v.name(), v.Problem)
 	}
 }

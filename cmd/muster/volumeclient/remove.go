@@ -38,27 +38,27 @@ func Remove(c *cobra.Command, nodes *client.Client, name, node string) error {
 }
 
 // findOne returns the volume with a name. If it is to be erased, a namesake in the trash makes the name ambiguous.
-func (all inventory) findOne(name, node string, erase bool) (item, error) {
-	found := all.where(func(v item) bool { return v.hasName(name) && cmp.Or(node, v.Node) == v.Node })
-	if live := slices.DeleteFunc(slices.Clone(found), item.trashed); len(live) > 0 && !erase {
+func (all inventory) findOne(name, node string, erase bool) (Stored, error) {
+	found := all.where(func(v Stored) bool { return v.hasName(name) && cmp.Or(node, v.Node) == v.Node })
+	if live := slices.DeleteFunc(slices.Clone(found), Stored.trashed); len(live) > 0 && !erase {
 		found = live
 	}
 	switch len(found) {
 	case 0:
-		return item{}, fmt.Errorf("there is no volume %q: see `muster volume list`", name)
+		return Stored{}, fmt.Errorf("there is no volume %q: see `muster volume list`", name)
 	case 1:
 		if v := found[0]; erase && node == "" && name != v.Entry && len(all.Unreachable) > 0 {
-			return item{}, fmt.Errorf("%s did not list its volumes, and may have %q too: add --node %s to erase "+
+			return Stored{}, fmt.Errorf("%s did not list its volumes, and may have %q too: add --node %s to erase "+
 				"the volume on %[3]s", all.Unreachable[0].Node, name, v.Node)
 		}
 		return found[0], nil
 	}
-	return item{}, fmt.Errorf("%q matches %d volumes: add --node, or name an entry in the trash by its ID; see "+
+	return Stored{}, fmt.Errorf("%q matches %d volumes: add --node, or name an entry in the trash by its ID; see "+
 		"`muster volume list`", name, len(found))
 }
 
 // remove deletes a volume or entry, and updates it with the result.
-func remove(c *cobra.Command, nodes *client.Client, v *item) error {
+func remove(c *cobra.Command, nodes *client.Client, v *Stored) error {
 	switch {
 	case v.trashed() && !erases(c):
 		return fmt.Errorf("%s is already in the trash: add --erase to delete it permanently", v)

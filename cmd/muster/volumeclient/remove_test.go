@@ -7,11 +7,11 @@ import (
 )
 
 func TestEraseDoesNotGuessTheNodeWhileOneIsUnreachable(t *testing.T) {
-	live := item{Node: "a"}
+	live := Stored{Node: "a"}
 	live.Kind, live.Owner, live.ID = apitypes.GroupVolume, "/shop", "files"
 	trashed := live
 	trashed.ID, trashed.Entry = "old", "entry"
-	all := inventory{Volumes: []item{live, trashed}, Unreachable: []apitypes.UnreachableNode{{Node: "b"}}}
+	all := inventory{Volumes: []Stored{live, trashed}, Unreachable: []apitypes.UnreachableNode{{Node: "b"}}}
 	for _, c := range []struct {
 		name, node   string
 		erase, found bool

@@ -42,7 +42,7 @@ func Undelete(c *cobra.Command, nodes *client.Client, name string) error {
 			steps = append(steps, step)
 		}
 	}
-	if slices.ContainsFunc(entries, item.isInstanceVolume) {
+	if slices.ContainsFunc(entries, Stored.isInstanceVolume) {
 		sets, err := fetchSets(c, nodes)
 		if err := cmp.Or(err, checkNoneLeftBehind(name, sets)); err != nil {
 			return err
@@ -76,14 +76,14 @@ func BelongsToGroup(v apitypes.Volume, id string) bool {
 }
 
 // selectEntries returns the entries that a name selects, with the other volumes of the same instances.
-func (all inventory) selectEntries(name string) ([]item, error) {
-	named := all.where(func(v item) bool { return v.trashed() && v.hasName(name) })
+func (all inventory) selectEntries(name string) ([]Stored, error) {
+	named := all.where(func(v Stored) bool { return v.trashed() && v.hasName(name) })
 	if len(named) == 0 {
-		named = all.where(func(v item) bool { return v.trashed() && BelongsToGroup(v.Volume, path.Join("/", name)) })
+		named = all.where(func(v Stored) bool { return v.trashed() && BelongsToGroup(v.Volume, path.Join("/", name)) })
 		// Standby copies have no index. They are needed only if their service has nothing else.
-		named = slices.DeleteFunc(slices.Clone(named), func(v item) bool {
+		named = slices.DeleteFunc(slices.Clone(named), func(v Stored) bool {
 			return v.isInstanceVolume() && v.Generation == 0 && v.Index == nil &&
-				slices.ContainsFunc(named, func(o item) bool { return o.Owner == v.Owner && o.Generation > 0 })
+				slices.ContainsFunc(named, func(o Stored) bool { return o.Owner == v.Owner && o.Generation > 0 })
 		})
 	}
 	if len(named) == 0 {
@@ -96,17 +96,17 @@ func (all inventory) selectEntries(name string) ([]item, error) {
 				output.Since(v.Deleted), v.Owner)
 		}
 	}
-	return all.where(func(v item) bool {
-		return v.trashed() && slices.ContainsFunc(named, func(o item) bool {
+	return all.where(func(v Stored) bool {
+		return v.trashed() && slices.ContainsFunc(named, func(o Stored) bool {
 			return o.Entry == v.Entry || o.isInstanceVolume() && v.isInstanceVolume() && o.Instance == v.Instance
 		})
 	}), nil
 }
 
-func (v item) isInstanceVolume() bool { return v.Kind == apitypes.ServiceVolume && v.Directory == "" }
+func (v Stored) isInstanceVolume() bool { return v.Kind == apitypes.ServiceVolume && v.Directory == "" }
 
 // competesWith reports whether two entries would go back to the same place.
-func (v item) competesWith(o item) bool {
+func (v Stored) competesWith(o Stored) bool {
 	if v.isInstanceVolume() && o.isInstanceVolume() && v.Index != nil && o.Index != nil {
 		return v.Owner == o.Owner && *v.Index == *o.Index && v.Instance != o.Instance
 	}
@@ -114,7 +114,7 @@ func (v item) competesWith(o item) bool {
 }
 
 // undeleteOne returns what the user has to do before the data is used again, or "".
-func undeleteOne(c *cobra.Command, nodes *client.Client, v item) (step string, _ error) {
+func undeleteOne(c *cobra.Command, nodes *client.Client, v Stored) (step string, _ error) {
 	if v.isInstanceVolume() { // or the scheduler would destroy the volume again
 		err := notifyScheduler(c, nodes, v)
 		if cli.HasStatus(err, http.StatusNotFound) {
@@ -135,12 +135,12 @@ func undeleteOne(c *cobra.Command, nodes *client.Client, v item) (step string, _
 }
 
 // notifyScheduler stops the wipe of a volume. Once the volume is back, it makes the scheduler store its location.
-func notifyScheduler(c *cobra.Command, nodes *client.Client, v item) error {
+func notifyScheduler(c *cobra.Command, nodes *client.Client, v Stored) error {
 	return nodes.SendJSON(c.Context(), http.MethodPost, "/v2/volumes/"+url.PathEscape(v.Instance)+"/undelete", nil, nil)
 }
 
 // serviceStep waits until the leader knows an undeleted volume, and returns how its service gets it.
-func serviceStep(c *cobra.Command, nodes *client.Client, v item) (string, error) {
+func serviceStep(c *cobra.Command, nodes *client.Client, v Stored) (string, error) {
 	var state string
 	if err := await(c, func() (string, error) {
 		sets, err := fetchSets(c, nodes)

@@ -13,7 +13,7 @@ import (
 func TestUndeleteSelectsWholeInstancesAndNeverGuesses(t *testing.T) {
 	var all inventory
 	add := func(entry, service, instance, path string, index int) {
-		v := item{Node: "n", TrashEntry: apitypes.TrashEntry{Entry: entry, Index: &index}}
+		v := Stored{Node: "n", TrashEntry: apitypes.TrashEntry{Entry: entry, Index: &index}}
 		v.Kind, v.Owner, v.Instance, v.ID = apitypes.ServiceVolume, service, instance, "s#"+path+"#"+instance
 		all.Volumes = append(all.Volumes, v)
 	}
@@ -48,12 +48,12 @@ func TestUndeleteFailsWhileAVolumeOfTheServiceAwaitsDeletion(t *testing.T) {
 }
 
 func TestUndeleteSelectsAStandbyCopyOnlyIfNamedOrTheLastCopy(t *testing.T) {
-	entry := func(name, service string, generation uint64, index *int) item {
-		v := item{TrashEntry: apitypes.TrashEntry{Entry: name, Index: index}}
+	entry := func(name, service string, generation uint64, index *int) Stored {
+		v := Stored{TrashEntry: apitypes.TrashEntry{Entry: name, Index: index}}
 		v.Kind, v.Owner, v.Instance, v.ID, v.Generation = apitypes.ServiceVolume, service, name, name, generation
 		return v
 	}
-	all := inventory{Volumes: []item{
+	all := inventory{Volumes: []Stored{
 		entry("a", "/shop/db", 1, new(0)), entry("b", "/shop/db", 0, nil), entry("c", "/shop/till", 0, nil),
 	}}
 	for name, want := range map[string]string{"/shop/db": "a", "/shop": "ac", "b": "b"} {

@@ -43,7 +43,7 @@ func nodesWithVolumes(
 ) (names []string) {
 	hosts := map[string]bool{}
 	for _, set := range sets {
-		if slices.ContainsFunc(volumesOf(set), func(v item) bool { return scope(v.Volume) }) {
+		if slices.ContainsFunc(volumesOf(set), func(v Stored) bool { return scope(v.Volume) }) {
 			hosts[set.Host] = true
 		}
 	}
