@@ -79,9 +79,9 @@ func GetNodeTable(ctx context.Context, nodes *client.Client, filter url.Values) 
 		var page NodeTable
 		err := nodes.GetJSON(ctx, nodetable.Path+"?"+q.Encode(), &page)
 		// Earlier releases reserve unknown lists for admins.
-		if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusForbidden {
+		if HasStatus(err, http.StatusForbidden) {
 			return NodeTable{}, fmt.Errorf("%w; perhaps %w", err, ErrNoNodeTable)
-		} else if ok && status.Code == http.StatusNotFound {
+		} else if HasStatus(err, http.StatusNotFound) {
 			return NodeTable{}, ErrNoNodeTable
 		} else if err != nil {
 			return NodeTable{}, err

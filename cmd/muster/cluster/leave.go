@@ -28,12 +28,7 @@ func leaveCommand() *cobra.Command {
 		if err := nodes.GetJSON(c.Context(), "/muster/v1/nodes", &view); err != nil {
 			return err
 		}
-		var self apitypes.NodeView
-		for _, n := range view.Nodes {
-			if n.Self {
-				self = n
-			}
-		}
+		self := resolve.Self(view)
 		if drain && isLastVoter(view, self) {
 			return fmt.Errorf("%s was not drained and cannot leave, because no other member that may vote is responding: "+
 				"start or add one first; to delete the cluster, stop its daemons and run `muster node purge`", self.Name)

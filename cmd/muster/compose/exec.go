@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
@@ -54,7 +53,7 @@ func (f *sessionFlags) variables() (env []string) {
 func (f *sessionFlags) session(c *cobra.Command, builtIn string, args []string) taskclient.Session {
 	s := taskclient.Session{
 		BuiltIn: builtIn, Args: slices.Concat([]string{f.dir}, args), User: f.user, Env: f.variables(),
-		Terminal: f.interactive && f.tty && !f.noTTY && isTerminal(os.Stdin) && isTerminal(os.Stdout),
+		Terminal: f.interactive && f.tty && !f.noTTY && output.IsTerminal(os.Stdin) && output.IsTerminal(os.Stdout),
 		Stdout:   c.OutOrStdout(), Stderr: c.ErrOrStderr(),
 	}
 	if builtIn == session.Exec && f.dir == "" && f.user == "" { // this form also works on nodes of earlier releases
@@ -65,8 +64,6 @@ func (f *sessionFlags) session(c *cobra.Command, builtIn string, args []string) 
 	}
 	return s
 }
-
-func isTerminal(f *os.File) bool { return term.IsTerminal(int(f.Fd())) }
 
 // commandOf returns the arguments after SERVICE and an optional "--".
 func commandOf(args []string) []string {

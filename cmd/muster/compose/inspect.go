@@ -126,10 +126,8 @@ func (u *update) canRun(unit *translate.Unit) func(target) bool {
 
 // inspectionSupported reports whether a failed inspection could have succeeded for this node and principal.
 func inspectionSupported(failure error) bool {
-	return !slices.ContainsFunc([]int{
-		http.StatusUnauthorized, http.StatusForbidden,
-		http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented,
-	}, func(code int) bool { return cli.HasStatus(failure, code) })
+	return !cli.HasStatus(failure, http.StatusUnauthorized, http.StatusForbidden,
+		http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented)
 }
 
 // checkUninspected rejects a new service or a new image whose inspection has failed. A later pull could succeed, and

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
-	"muster/node/client"
 )
 
 // exportAll writes the definitions of all objects, and returns their number by kind.dir. It reads everything first,
@@ -29,8 +29,7 @@ func (s *session) exportAll() (map[string]int, error) {
 	s.attachments = files
 	for _, k := range s.kinds() {
 		texts, n, err := k.exportAll()
-		status, ok := errors.AsType[*client.StatusError](err)
-		if ok && (status.Code == http.StatusForbidden || status.Code == http.StatusNotFound && texts == nil) {
+		if cli.HasStatus(err, http.StatusForbidden) || cli.HasStatus(err, http.StatusNotFound) && texts == nil {
 			output.Notef(s.cmd, "muster: warning: %s were not exported: %v", k.dir, describe(err))
 			continue
 		} else if err != nil {

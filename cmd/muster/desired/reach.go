@@ -2,12 +2,11 @@ package desired
 
 import (
 	"encoding/json"
-	"errors"
 	"net/http"
 	"slices"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/preview"
-	"muster/node/client"
 	"muster/node/fleet/profile"
 	"muster/node/fleet/reachapi"
 	"muster/node/frameworks/app"
@@ -20,10 +19,10 @@ func (s *session) addReach(p *plan) error {
 		return err
 	}
 	p.Reach, err = preview.Fetch(s.cmd, s.nodes, proposal)
-	switch status, ok := errors.AsType[*client.StatusError](err); {
+	switch {
 	case err == nil, len(proposal.Assignments) > 0: // the request also validates assignments
 		return describe(err)
-	case ok && status.Code == http.StatusForbidden && len(proposal.Profiles) == 0:
+	case cli.HasStatus(err, http.StatusForbidden) && len(proposal.Profiles) == 0:
 		for _, c := range p.Changes { // a deployer gets the effects from the dry run of the services
 			p.Reach = append(p.Reach, c.reach...)
 		}

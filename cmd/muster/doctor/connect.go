@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"errors"
 	"net"
 	"net/http"
 
@@ -32,15 +31,14 @@ func dialAddress(listen string) string {
 func checkAPIError(c *cobra.Command, nodes *client.Client, err error) finding {
 	const setCredentials = "run `muster login ADDRESS`, or set MUSTER_PRINCIPAL and MUSTER_SECRET; with sudo, add " +
 		"--preserve-env=MUSTER_PRINCIPAL,MUSTER_SECRET"
-	status, ok := errors.AsType[*client.StatusError](err)
 	principal, flagErr := cli.FlagOrEnv(c, "principal", "MUSTER_PRINCIPAL", "$MUSTER_TOKEN")
 	switch {
-	case ok && status.Code == http.StatusUnauthorized && flagErr == nil && !cli.HasCredentials(c):
+	case cli.HasStatus(err, http.StatusUnauthorized) && flagErr == nil && !cli.HasCredentials(c):
 		return finding{
 			Check: "api", Verdict: warning, Do: setCredentials,
 			What: "the daemon requires credentials, so the cluster checks were skipped",
 		}
-	case ok && status.Code == http.StatusUnauthorized:
+	case cli.HasStatus(err, http.StatusUnauthorized):
 		return finding{Check: "api", Verdict: trouble, What: "the daemon rejected the credentials of " + principal, Do: setCredentials}
 	}
 	return finding{Check: "api", Verdict: trouble, What: cli.DescribeError(err, nodes).Error(), Do: "specify the daemon's address with --api"}

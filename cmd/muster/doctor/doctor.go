@@ -298,12 +298,7 @@ func examineQuorum(c *cobra.Command, nodes *client.Client, view peers.NodesView)
 // examineAgent checks the registration of this node's agent with the leader.
 func examineAgent(c *cobra.Command, nodes *client.Client, view peers.NodesView, led bool) finding {
 	f := finding{Check: "agent", Verdict: fine}
-	var self peers.NodeView
-	for _, n := range view.Nodes {
-		if n.Self {
-			self = n
-		}
-	}
+	self := resolve.Self(view)
 	if self.Role == "gateway" {
 		f.What = "not needed: this node is a gateway"
 		return f

@@ -8,6 +8,7 @@ import (
 
 	"muster/cmd/muster/doctor/subprocess"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/resolve"
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/problems"
@@ -35,15 +36,10 @@ func examineCluster(c *cobra.Command, nodes *client.Client, view apitypes.NodesV
 	if err != nil {
 		return append(local, finding{Check: "problems", Verdict: warning, What: "not checked: " + err.Error()})
 	}
-	self, confined := "", false
-	for _, n := range view.Nodes {
-		if n.Self {
-			self, confined = string(n.Peer), n.Confined
-		}
-	}
+	self := resolve.Self(view)
 	// A confined node cannot check the whole cluster. Its advice to log in does not apply to a remote admin.
-	return slices.DeleteFunc(mergeProblems(local, list, self), func(f finding) bool {
-		return confined && f.Check == "problems" && c.Flags().Changed(subprocess.StdinFlag)
+	return slices.DeleteFunc(mergeProblems(local, list, string(self.Peer)), func(f finding) bool {
+		return self.Confined && f.Check == "problems" && c.Flags().Changed(subprocess.StdinFlag)
 	})
 }
 

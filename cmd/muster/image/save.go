@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/url"
 	"os"
-	"path/filepath"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
@@ -26,7 +25,13 @@ func saveCommand() *cobra.Command {
 				return err
 			}
 			defer archive.Close()
-			size, err := saveArchive(args[1], archive)
+			var size int64
+			err = output.ReplaceFile(args[1], "image.tar", func(f *os.File) (err error) {
+				if size, err = io.Copy(f, archive); err != nil {
+					return err
+				}
+				return errors.Join(f.Sync(), format.VerifyArchive(io.NewSectionReader(f, 0, size)))
+			})
 			if err != nil {
 				return fmt.Errorf("save %s: %w", args[0], err)
 			}
@@ -36,25 +41,4 @@ func saveCommand() *cobra.Command {
 	c.Long = "Writes a verified OCI archive, which `muster image push` accepts. Snapshots do not contain images."
 	c.Example = "  muster image save shop/web:1.4 web.tar"
 	return c
-}
-
-// saveArchive replaces a file only with a verified archive, so that a failure does not destroy an earlier one.
-func saveArchive(name string, archive io.Reader) (size int64, _ error) {
-	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
-		return 0, fmt.Errorf("%q is not a regular file: give a file name such as image.tar", name)
-	}
-	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*.partial")
-	if err != nil {
-		return 0, err
-	}
-	if size, err = io.Copy(f, archive); err == nil {
-		err = errors.Join(f.Sync(), format.VerifyArchive(io.NewSectionReader(f, 0, size)))
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), name)
-	}
-	if err != nil {
-		return 0, errors.Join(err, os.Remove(f.Name()))
-	}
-	return size, nil
 }

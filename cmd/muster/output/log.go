@@ -20,7 +20,8 @@ var (
 	unfinished = regexp.MustCompile(`(\x1b(\[[0-9;:]{0,64})?|\r)$`)
 )
 
-func isTerminal(w io.Writer) bool {
+// IsTerminal reports whether w is a terminal.
+func IsTerminal(w io.Writer) bool {
 	f, ok := w.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
@@ -28,7 +29,7 @@ func isTerminal(w io.Writer) bool {
 // EscapeLog prepares a task's output for w. For a terminal, it escapes all control sequences other than colors, and
 // resets the colors at the end. Files and pipes get the exact bytes.
 func EscapeLog(w io.Writer, text string) string {
-	if !isTerminal(w) {
+	if !IsTerminal(w) {
 		return text
 	}
 	return escapeLog(text)
@@ -68,7 +69,7 @@ func (l *LogWriter) Write(b []byte) (int, error) {
 	l.rest = append(l.rest, b...)
 	end := len(l.rest)
 	switch newline := bytes.LastIndexByte(b, '\n'); {
-	case !l.writesLines() && isTerminal(l.To):
+	case !l.writesLines() && IsTerminal(l.To):
 		end = completeLength(l.rest)
 	case !l.writesLines():
 	case newline >= 0:

@@ -23,7 +23,7 @@ var ErrUnsupported = errors.New("this node or the leader runs an earlier release
 func Fetch(c *cobra.Command, nodes *client.Client, p reachapi.Proposal) ([]reach.Effect, error) {
 	var report reachapi.Report
 	err := nodes.SendJSON(c.Context(), http.MethodPost, reachapi.Path, p, &report)
-	if e, ok := errors.AsType[*client.StatusError](err); ok && e.Code == http.StatusNotFound {
+	if cli.HasStatus(err, http.StatusNotFound) {
 		return nil, ErrUnsupported
 	}
 	return report.Reach, err

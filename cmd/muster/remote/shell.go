@@ -74,7 +74,7 @@ func copySession(s *duplex.Stream, outputs map[duplex.Kind]io.Writer) error {
 			if err != nil || code == 0 {
 				return err
 			}
-			return exitError(code)
+			return cli.ExitError{Err: fmt.Errorf("the command exited with status %d", code), Code: int(code)}
 		case outputs[kind] != nil:
 			if _, err := outputs[kind].Write(data); err != nil {
 				return err
@@ -82,11 +82,6 @@ func copySession(s *duplex.Stream, outputs map[duplex.Kind]io.Writer) error {
 		}
 	}
 }
-
-type exitError int
-
-func (e exitError) Error() string { return fmt.Sprint("the command exited with status ", int(e)) }
-func (e exitError) ExitCode() int { return int(e) }
 
 func terminalSize() string {
 	columns, rows, err := term.GetSize(int(os.Stdout.Fd()))
@@ -109,7 +104,7 @@ func forwardResizes(s *duplex.Stream) {
 
 // escapeForTerminal leaves redirected output unchanged, because it may be binary.
 func escapeForTerminal(w io.Writer) io.Writer {
-	if f, ok := w.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
+	if output.IsTerminal(w) {
 		return escapingWriter{w}
 	}
 	return w

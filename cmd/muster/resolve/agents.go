@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -159,4 +160,12 @@ func Nodes(ctx context.Context, nodes *client.Client) (view apitypes.NodesView, 
 		err = nil
 	}
 	return view, err
+}
+
+// Self returns the node that has sent a view, or the zero value if it does not list itself.
+func Self(view apitypes.NodesView) apitypes.NodeView {
+	if at := slices.IndexFunc(view.Nodes, func(n apitypes.NodeView) bool { return n.Self }); at >= 0 {
+		return view.Nodes[at]
+	}
+	return apitypes.NodeView{}
 }

@@ -2,12 +2,10 @@ package secret
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
@@ -68,7 +66,7 @@ func printTree(out *output.Printer, files catalog.Content) {
 
 // printFile writes the exact bytes to a pipe or a file, and escapes control characters for a terminal.
 func printFile(out *output.Printer, data []byte) {
-	if f, ok := out.W.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
+	if output.IsTerminal(out.W) {
 		data = []byte(output.EscapeLines(string(data)))
 	}
 	_, out.Err = out.W.Write(data)

@@ -12,7 +12,6 @@ import (
 	"math"
 	"net/http"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -210,23 +209,12 @@ func resolveNodeFlag(c *cobra.Command, nodes *client.Client, service string) err
 // writeAtomically replaces a file only with a verified backup, so that a failure does not destroy an earlier one.
 // write fills in result.
 func writeAtomically(name string, write func(io.Writer) error, result *wire.Result) error {
-	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
-		return fmt.Errorf("%q is not a regular file: give a file name such as backup%s", name, wire.Extension)
-	}
-	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*.partial")
-	if err != nil {
-		return err
-	}
-	if err = errors.Join(write(f), f.Sync()); err == nil {
-		err = verifyDownload(io.NewSectionReader(f, 0, math.MaxInt64), result.Checksum)
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), name)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return nil
+	return output.ReplaceFile(name, "backup"+wire.Extension, func(f *os.File) error {
+		if err := errors.Join(write(f), f.Sync()); err != nil {
+			return err
+		}
+		return verifyDownload(io.NewSectionReader(f, 0, math.MaxInt64), result.Checksum)
+	})
 }
 
 // verifyDownload checks an encrypted backup by its checksum, and any other by its content.

@@ -34,11 +34,7 @@ func planCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		var p plan
-		if err := nodes.SendJSON(c.Context(), http.MethodPut, path+assumed, list, &p); err != nil {
-			return err
-		}
-		return output.Show(c, p, p.print)
+		return cli.Send(c, nodes, http.MethodPut, path+assumed, list, printPlan)
 	}
 	c := cli.ServiceCommand("plan FILE…", "Show what `muster service run` would change", cli.AtLeastOneArg("FILE"), run)
 	deffile.AddFlags(c)
@@ -46,7 +42,7 @@ func planCommand() *cobra.Command {
 	return c
 }
 
-func (p plan) print(out *output.Printer) {
+func printPlan(out *output.Printer, p plan) {
 	if preview.PrintChanges(out, p.Changes); len(p.Changes) > 0 {
 		out.Line("")
 	}

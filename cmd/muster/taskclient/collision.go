@@ -2,7 +2,6 @@ package taskclient
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -116,8 +115,6 @@ func namedByTenant(ctx context.Context, nodes *client.Client, t *mesos.Task) (bo
 
 // isHidden reports whether an error means that an object does not exist for the caller.
 func isHidden(err error) bool {
-	status, ok := errors.AsType[*client.StatusError](err)
-	return ok && slices.Contains([]int{
-		http.StatusBadRequest, http.StatusForbidden, http.StatusNotFound, http.StatusUnprocessableEntity,
-	}, status.Code)
+	return cli.HasStatus(err,
+		http.StatusBadRequest, http.StatusForbidden, http.StatusNotFound, http.StatusUnprocessableEntity)
 }

@@ -19,7 +19,7 @@ import (
 func explainStartError(err error, agent *client.Client) error {
 	if status, ok := errors.AsType[*client.StatusError](err); ok {
 		if _, why, ok := strings.Cut(status.Text, starterr.Err.Error()+": "); ok {
-			return exitError{errors.New(why), 127}
+			return cli.ExitError{Err: errors.New(why), Code: 127}
 		}
 	}
 	return cli.DescribeError(err, agent)
@@ -55,9 +55,9 @@ func exitStatusError(exit *int32, message, name string) error {
 	// The status has Linux's encoding, whichever system the CLI runs on.
 	switch signal, code := int(*exit&0x7f), int(*exit>>8&0xff); {
 	case signal != 0:
-		return exitError{fmt.Errorf("%s was killed by %s", name, linuxSignalName(signal)), 128 + signal}
+		return cli.ExitError{Err: fmt.Errorf("%s was killed by %s", name, linuxSignalName(signal)), Code: 128 + signal}
 	case code != 0:
-		return exitError{fmt.Errorf("%s %w %d", name, errExited, code), code}
+		return cli.ExitError{Err: fmt.Errorf("%s %w %d", name, errExited, code), Code: code}
 	}
 	return nil
 }
@@ -71,15 +71,5 @@ func linuxSignalName(number int) string {
 	return "SIG" + names[number-1]
 }
 
-// exitError is an error that sets the exit code of the process.
-type exitError struct {
-	error
-	code int
-}
-
-func (e exitError) Unwrap() error { return e.error }
-
-func (e exitError) ExitCode() int { return e.code }
-
 // Interrupted gives an error the exit code of a process that Ctrl-C has stopped.
-func Interrupted(err error) error { return exitError{err, 130} }
+func Interrupted(err error) error { return cli.ExitError{Err: err, Code: 130} }

@@ -10,7 +10,6 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
-	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/offers/mesos"
 	"muster/offers/mesos/agent"
@@ -23,11 +22,11 @@ func LocalTasks(ctx context.Context, nodes *client.Client) (*master.Response_Get
 	if err != nil {
 		return nil, err
 	}
-	i := slices.IndexFunc(view.Nodes, func(n apitypes.NodeView) bool { return n.Self })
-	if i < 0 {
+	self := resolve.Self(view)
+	if !self.Self {
 		return nil, fmt.Errorf("%s does not list itself as a node", nodes.Address())
 	}
-	r, err := nodes.AgentOf(string(view.Nodes[i].Peer)).Agent(ctx, &agent.Call{Type: agent.Call_GET_TASKS.Enum()})
+	r, err := nodes.AgentOf(string(self.Peer)).Agent(ctx, &agent.Call{Type: agent.Call_GET_TASKS.Enum()})
 	own := r.GetGetTasks()
 	return &master.Response_GetTasks{
 		Tasks:          slices.Concat(own.GetLaunchedTasks(), own.GetQueuedTasks()),

@@ -156,8 +156,8 @@ var errExited = errors.New("exited with status")
 
 // ExitStatus converts the error of a command that has exited by itself to a cli.ExitStatus. It keeps other errors.
 func ExitStatus(err error) error {
-	if e, ok := errors.AsType[exitError](err); ok && errors.Is(e, errExited) {
-		return cli.ExitStatus(e.code)
+	if e, ok := errors.AsType[cli.ExitError](err); ok && errors.Is(e, errExited) {
+		return cli.ExitStatus(e.Code)
 	}
 	return err
 }

@@ -40,7 +40,7 @@ func (o *finishOptions) finish(c *cobra.Command, nodes *client.Client, _ []strin
 	var plan release.FinishPlan
 	err := nodes.SendJSON(c.Context(), http.MethodPost, release.FinishPath+"?dryRun=true", o.request, &plan)
 	// An earlier release rejects the dry run of an unknown route as a bad request.
-	if e, ok := errors.AsType[*client.StatusError](err); ok && (e.Code == http.StatusNotFound || e.Code == http.StatusBadRequest) {
+	if cli.HasStatus(err, http.StatusNotFound, http.StatusBadRequest) {
 		return errors.New("the leader or the contacted node runs a release before 0.6.0: upgrade it first")
 	} else if err != nil {
 		return err
