@@ -187,7 +187,7 @@ func describeForms(c *cobra.Command, forms []form) {
 		c.Example = strings.Trim(c.Example+"\n"+f.Example, "\n")
 	}
 	if c.HasSubCommands() && slices.ContainsFunc(forms, func(f form) bool {
-		return f.selector == "" && strings.Contains(f.Use, " ")
+		return f.selector == "" && strings.Contains(f.Use, " ") && !strings.Contains(f.Use, " --")
 	}) {
 		c.Long += "\n\nPut -- before an argument that is also a verb, such as list or set."
 	}

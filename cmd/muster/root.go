@@ -92,7 +92,7 @@ func root() *cobra.Command {
 		noun.AddCommand(commands...)
 		c.AddCommand(noun)
 	}
-	addNoun("cluster", "Inspect, monitor, back up and recover the cluster",
+	addNoun("cluster", "Set up alerts, read the audit log, and back up or recover the cluster",
 		cluster.WebhookCommand(), cluster.SilenceCommand(), service.SavingsCommand())
 	addNoun("framework", "Connect, inspect and remove Mesos frameworks", proxy.Command())
 	addNoun("role", "Share resources with quotas, weights and reservations")

@@ -53,7 +53,7 @@ var merges = []struct{ command, summary, forms string }{
 	{"apply", "Make the cluster match a directory of definitions, or show the differences", "diff --dry-run"},
 	{"cluster ca", "Show, export and rotate the certificate authority (CA)", "~ show, ~ fingerprint --fingerprint"},
 	{"cluster ca rotate", "Rotate the CA key, or end a rotation early", "cluster ca retire --finish"},
-	{"cluster silence", "List, add and remove silences, which keep problems from webhooks",
+	{"cluster silence", "List, add and remove silences, which suppress alerts",
 		"~ list, ~ add, ~ rm --remove"},
 	{"cluster simulate", "Simulate oversubscription, or replay a leader's decisions",
 		"~ oversubscription, cluster replay --replay"},

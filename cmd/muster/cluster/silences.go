@@ -25,7 +25,7 @@ func SilenceCommand() *cobra.Command {
 
 func addSilenceCommand() *cobra.Command {
 	var q silence.Request
-	c := cli.QueryCommand("add", "Silence the problems that match all given conditions", func(c *cobra.Command, nodes *client.Client) error {
+	c := cli.QueryCommand("add --for DURATION", "Silence the problems that match all given conditions", func(c *cobra.Command, nodes *client.Client) error {
 		if q.Duration == "" {
 			return errors.New("a silence needs an end: add --for, as in --for 2h")
 		}

@@ -32,7 +32,8 @@ func joinCommand() *cobra.Command {
 		Example: `  muster join --start TOKEN`,
 		Long: `Joins this node to a cluster, using a token from "muster init" or "muster token create". It contacts
 the members listed in the token and those found on the local network. At least one member must be
-running. Without systemd, omit --start and run "muster daemon".
+running, and reachable on port 5055. This node can be behind NAT, without port forwarding.
+Without systemd, omit --start and run "muster daemon".
 
 --role limits the node's certificate, whatever the token allows. To lift the limit later, remove the node
 and join it again.

@@ -27,10 +27,11 @@ func snapshotCommand() *cobra.Command {
 		Example: `  muster cluster snapshot --new-key snapshot.key
   muster cluster snapshot save backup.snap --key snapshot.key
   muster cluster snapshot restore backup.snap --key snapshot.key --confirm CLUSTER`,
-		Long: `A snapshot is enough to restore the cluster after all machines are lost. It contains the replicated
+		Long: `A snapshot restores the cluster after all machines are lost. It contains the replicated
 state, the cluster's keys and the addresses of its members.
 
-Store snapshots and their decryption key outside the cluster.`,
+Secrets and configs also need their own key: save it with "muster secret key export".
+Store snapshots and both keys outside the cluster.`,
 	}
 	c.AddCommand(snapshotSaveCommand(), snapshotRestoreCommand())
 	return c

@@ -48,7 +48,8 @@ func runCommand() *cobra.Command {
 	c.Long = `Creates or updates the services that the files define. Only services whose definition has changed are deployed.
 
 A file contains one service, pod or group, or a list of them, in JSON or YAML. Use - to read standard input.
-Unknown fields are rejected unless --allow-unknown-fields is given.`
+Unknown fields are rejected unless --allow-unknown-fields is given.
+To publish a service on the ingress nodes, with TLS, add: expose: [{host: shop.example.org, port: 8080}]`
 	c.Example = `  muster service run web.yaml
   muster service run --in-turn brokers.yaml
   muster service run - <<< '{"id": "/web", "cmd": "python3 -m http.server $PORT", "instances": 3}'`

@@ -43,7 +43,8 @@ func Command() *cobra.Command {
 		"signature, FILE.minisig. Tasks keep running. " +
 		"A node that does not become healthy returns to its previous binary, and the upgrade stops. " +
 		"The upgrade continues if this command is interrupted, and offline nodes catch up when they return. " +
-		"To follow, pause or undo it, see `muster rollout --help`."
+		"To follow, pause or undo it, see `muster rollout --help`. " +
+		"Once you trust the release, `muster upgrade finish` enables its new features and rules out a rollback."
 	c.ValidArgsFunction = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)
 	cli.AddSelectorFlags(c, &o.request.Selector)
 	f := c.Flags()
