@@ -105,6 +105,7 @@ func TestProxyForwardsOnlyPulls(t *testing.T) {
 	go servePushedImages(t.Context(), listener, env, discard)
 	for path, want := range map[string]string{
 		"/v2/app/manifests/1?ns=quay.io": "/v2/app/manifests/1?ns=quay.io Bearer secret",
+		"/v2/bank/web/manifests/1":       "404 page not found\n",
 		"/state":                         "404 page not found\n",
 	} {
 		response, err := http.Get("http://" + listener.Addr().String() + path)

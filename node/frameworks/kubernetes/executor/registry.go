@@ -18,13 +18,22 @@ func servePushedImages(ctx context.Context, listener net.Listener, env environme
 	transport := env.agentTransport()
 	defer transport.CloseIdleConnections()
 	mux := http.NewServeMux()
-	mux.Handle("GET /v2/", &httputil.ReverseProxy{
+	proxy := &httputil.ReverseProxy{
 		Transport: transport,
 		ErrorLog:  slog.NewLogLogger(log.Handler(), slog.LevelWarn),
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(&url.URL{Scheme: "http", Host: agentHost})
 			r.Out.Header.Set("Authorization", "Bearer "+env.token)
 		},
+	}
+	mux.HandleFunc("GET /v2/", func(w http.ResponseWriter, r *http.Request) {
+		// containerd names the image's registry in ns, unless that registry is this listener. A pod could use such a
+		// name to get another group's image past admission.
+		if r.URL.Query().Get("ns") == "" {
+			http.NotFound(w, r)
+			return
+		}
+		proxy.ServeHTTP(w, r)
 	})
 	server := &http.Server{Handler: mux, ReadHeaderTimeout: time.Minute}
 	defer context.AfterFunc(ctx, func() { server.Close() })()
