@@ -194,7 +194,7 @@ var mayImport = map[string][]string{
 	"node/volumes/s3":                {"isolate"},
 	"node/volumes/mirror":            {"isolate/isolatetest", "node/volumes/tree"},
 	"node/volumes/archive":           {"node/volumes/tree"},
-	"node/frameworks/services/mover": {"node/volumes/encryption", "node/frameworks/services/volumeops", "offers/generation", "node/volumes/backups", "node/volumes/wire", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/services", "offers/mesos", "offers/registry", "offers/pool", "node/elements"},
+	"node/frameworks/services/mover": {"node/volumes/encryption", "node/frameworks/services/protection", "offers/generation", "node/volumes/backups", "node/volumes/wire", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/services", "offers/mesos", "offers/registry", "offers/pool", "node/elements"},
 	"node/volumes/csi/csinode":       {"node/agentguard", "offers/mesos", "node/frameworks/app", "node/peers", "node/secrets", "isolate", "offers/registry", "p2p", "offers/pool"},
 	"node/volumes/csi":               {"isolate", "offers/mesos", "offers/registry", "offers/pool"},
 
@@ -301,7 +301,7 @@ var pureFolders = []string{
 	"node/frameworks/kubernetes/networkpolicy", "node/fleet/selector", "node/fleet/waves", "node/fleet/profile", "node/frameworks/reach", "node/netmap/mapdelay",
 	"node/frameworks/kubernetes/protocol", "node/frameworks/kubernetes/spec", "node/volumes/backups", "node/problems",
 	"telemetry/workload", "node/frameworks/services/instance", "node/frameworks/services/recovery",
-	"node/frameworks/services/volumeops", "node/netmap/dnsname",
+	"node/frameworks/services/protection", "node/netmap/dnsname",
 }
 
 // pure lists the packages that pureFolders may import. None of them does I/O, reads a clock or starts a goroutine.

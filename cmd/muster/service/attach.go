@@ -15,7 +15,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 )
 
 func recoverCommand() *cobra.Command {
@@ -26,7 +26,7 @@ func recoverCommand() *cobra.Command {
 				return err
 			}
 			output.Notef(c, "checking that the instance's volume is unavailable")
-			m, err := f.start(c, nodes, marathon.MoveRequest{Kind: volumeops.Recovery, Service: args[0]})
+			m, err := f.start(c, nodes, marathon.MoveRequest{Kind: protection.Recovery, Service: args[0]})
 			if err != nil {
 				return err
 			}
@@ -59,13 +59,13 @@ func attach(c *cobra.Command, nodes *client.Client, args []string) error {
 	if err != nil {
 		return fmt.Errorf("INDEX: %q is not an instance index", args[2])
 	}
-	m := marathon.Move{Kind: volumeops.Attachment, Service: app.Path(args[0], "/"), Index: index}
+	m := marathon.Move{Kind: protection.Attachment, Service: app.Path(args[0], "/"), Index: index}
 	name, backup, err := splitLocation(args)
 	switch {
 	case err != nil:
 	case backup != "":
 		m, err = volumeclient.StartMove(c, nodes,
-			marathon.MoveRequest{Kind: volumeops.Restore, Service: m.Service, Index: &index, From: backup})
+			marathon.MoveRequest{Kind: protection.Restore, Service: m.Service, Index: &index, From: backup})
 	default:
 		var v marathon.VolumeSet
 		if v, err = getOrUndelete(c, nodes, m.Service, name); err == nil {

@@ -28,7 +28,7 @@ import (
 	"muster/node/client"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services/marathon"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/archive"
 	"muster/node/volumes/wire"
 )
@@ -253,7 +253,7 @@ func restoreCommand() *cobra.Command {
 				return err
 			}
 			warnOfGroupVolumes(c, nodes, args[0])
-			r := marathon.MoveRequest{Kind: volumeops.Restore, Service: args[0], From: remote, Secret: secret}
+			r := marathon.MoveRequest{Kind: protection.Restore, Service: args[0], From: remote, Secret: secret}
 			r.KeySecret = keySecretOf(c)
 			var upload volumeclient.Uploader
 			if file != "" {

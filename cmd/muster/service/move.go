@@ -18,7 +18,7 @@ import (
 	"muster/node/client"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services/marathon"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 )
 
 // moveFlags are the flags that `service move` and `volume restore` share.
@@ -181,7 +181,7 @@ func confirmMoves(c *cobra.Command, nodes *client.Client, moves []marathon.Move)
 }
 
 func cancelMoves(c *cobra.Command, nodes *client.Client, moves []marathon.Move) error {
-	switched := func(m marathon.Move) bool { return m.Phase == volumeops.Switched }
+	switched := func(m marathon.Move) bool { return m.Phase == protection.Switched }
 	if open := slices.DeleteFunc(slices.Clone(moves), switched); len(open) > 0 {
 		moves = open
 	}
@@ -209,6 +209,6 @@ func (f *moveFlags) revertMove(c *cobra.Command, nodes *client.Client, moves []m
 	if err := nodes.SendJSON(c.Context(), http.MethodPost, volumeclient.MovePath(m)+"/revert", nil, nil); err != nil {
 		return err
 	}
-	m.Phase, m.Reverting = volumeops.Copying, true
+	m.Phase, m.Reverting = protection.Copying, true
 	return f.finish(c, nodes, m, nil)
 }

@@ -16,7 +16,7 @@ import (
 	"muster/cmd/muster/serviceclient"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 )
 
 // ErrNoMoveAPI means that the leader lacks a route for moves or backups.
@@ -68,7 +68,7 @@ func MoveAway(c *cobra.Command, nodes *client.Client, service string, index int)
 // to those of other instances.
 func SuggestForMove(m marathon.Move, flag string) string {
 	command := "service move"
-	if m.Kind == volumeops.Restore {
+	if m.Kind == protection.Restore {
 		command = "volume restore"
 	}
 	return fmt.Sprintf("`muster %s %s --index %d %s`", command, m.Service, m.Index, flag)
@@ -84,23 +84,23 @@ func DescribeMove(m marathon.Move) string {
 	name := InstanceName(m)
 	var text string
 	switch {
-	case m.Phase == volumeops.Failed:
+	case m.Phase == protection.Failed:
 		return fmt.Sprintf("the %s of %s failed, and it keeps its volumes: %s", m.Kind, name, m.Error)
 	case m.Reverting:
 		return fmt.Sprintf("%s is going back to %s: %s", name, m.FromHost, describeStep(m))
-	case m.Active() && m.Kind != volumeops.Relocation:
+	case m.Active() && m.Kind != protection.Relocation:
 		return fmt.Sprintf("%s is being restored on %s: %s", name, m.Host, describeStep(m))
 	case m.Active():
 		return fmt.Sprintf("%s is moving from %s to %s: %s", name, m.FromHost, m.Host, describeStep(m))
-	case m.Kind == volumeops.Restore:
+	case m.Kind == protection.Restore:
 		text = fmt.Sprintf("%s was restored on %s from %s, taken at %s", name, m.Host,
 			cmp.Or(m.Transfer.Archive, "a file"), m.Transfer.BackupTime.Local().Format(time.DateTime))
-	case m.Kind == volumeops.Recovery || m.Kind == volumeops.Attachment:
+	case m.Kind == protection.Recovery || m.Kind == protection.Attachment:
 		text = fmt.Sprintf("%s continues on %s from a copy", name, m.Host)
 		if taken := m.Transfer.BackupTime; !taken.IsZero() {
 			text += " taken at " + taken.Local().Format(time.DateTime)
 		}
-	case m.Kind == volumeops.Revert:
+	case m.Kind == protection.Revert:
 		text = fmt.Sprintf("%s went back to %s", name, m.Host)
 	default:
 		text = fmt.Sprintf("%s moved to %s", name, m.Host)
@@ -120,17 +120,17 @@ func DescribeMove(m marathon.Move) string {
 func describeStep(m marathon.Move) string {
 	var text string
 	switch {
-	case m.Phase == volumeops.Reserving:
+	case m.Phase == protection.Reserving:
 		text = "waiting for resources"
 	case m.AwaitsUpload:
 		text = "waiting for `muster volume restore` to upload the file"
-	case m.Phase == volumeops.Copying:
+	case m.Phase == protection.Copying:
 		text = cmp.Or(DescribeProgress(m.Progress), "connecting")
-	case m.Phase == volumeops.Ready:
+	case m.Phase == protection.Ready:
 		text = "waiting to stop the instance"
-	case m.Phase == volumeops.Stopping:
+	case m.Phase == protection.Stopping:
 		text = "stopping the instance"
-	case m.Kind == volumeops.Relocation && !m.Reverting:
+	case m.Kind == protection.Relocation && !m.Reverting:
 		text = "copying and verifying the last changes"
 	default:
 		text = "checking that the instance has stopped"

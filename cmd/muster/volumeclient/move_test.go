@@ -4,11 +4,11 @@ import (
 	"testing"
 
 	"muster/node/frameworks/services/marathon"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 )
 
 func TestSuggestionNamesTheOperationAndItsInstance(t *testing.T) {
-	for kind, command := range map[string]string{volumeops.Restore: "volume restore", volumeops.Relocation: "service move"} {
+	for kind, command := range map[string]string{protection.Restore: "volume restore", protection.Relocation: "service move"} {
 		got := SuggestForMove(marathon.Move{Kind: kind, Service: "/till", Index: 7}, "--commit")
 		if want := "`muster " + command + " /till --index 7 --commit`"; got != want {
 			t.Errorf("got %s, want %s", got, want)

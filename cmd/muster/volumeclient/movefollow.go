@@ -14,7 +14,7 @@ import (
 	"muster/node/client"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 )
 
 // An Uploader sends the archive for a restore. It returns an error only if another attempt is pointless.
@@ -37,9 +37,9 @@ func FollowMove(
 		}
 		wasReverting, switchedBefore := m.Reverting, m.Finished
 		switch m = moves[at]; {
-		case m.Phase == volumeops.Failed, !m.Active() && wasReverting && m.Finished.Equal(switchedBefore):
+		case m.Phase == protection.Failed, !m.Active() && wasReverting && m.Finished.Equal(switchedBefore):
 			return true, errors.New(DescribeMove(m))
-		case !m.Active(), untilCopied && m.Phase != volumeops.Reserving && m.Phase != volumeops.Copying:
+		case !m.Active(), untilCopied && m.Phase != protection.Reserving && m.Phase != protection.Copying:
 			return true, nil
 		case m.AwaitsUpload && upload != nil:
 			if m.Error != "" {

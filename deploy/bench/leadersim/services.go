@@ -7,7 +7,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/registry"
 	"muster/offers/tasklabel"
@@ -76,7 +76,7 @@ func (s *serviceCore) startBackup(b services.BackupStatus) {
 	l.runner.doAfter(l.between(time.Second, 5*time.Second), func() {
 		delete(s.backingUp, b.Instance)
 		s.backups++
-		s.FinishBackup(l.now, b.Service, b.Index, volumeops.BackupResult{
+		s.FinishBackup(l.now, b.Service, b.Index, protection.BackupResult{
 			Time: l.now, Bytes: 1 << 20, Source: volumes.Instance, Location: location, Lineage: strings.Repeat("a", 32),
 		})
 		l.runner.do(s.startVolumeWork)

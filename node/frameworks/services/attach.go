@@ -6,8 +6,8 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
+	"muster/node/frameworks/services/protection"
 	"muster/node/frameworks/services/recovery"
-	"muster/node/frameworks/services/volumeops"
 )
 
 // ErrNeedsMove means that only StartMove can attach a copy.
@@ -70,7 +70,7 @@ func checkAttach(sv *Service, i *Instance, orphaned bool, index int) error {
 	if sv == nil || sv.App == nil {
 		return invalid("/", "the service %s does not exist: create it with instances: 0, and attach the volume then", i.Service)
 	}
-	if at := slices.IndexFunc(sv.moves, (*volumeops.Move).Active); at >= 0 {
+	if at := slices.IndexFunc(sv.moves, (*protection.Move).Active); at >= 0 {
 		return inProgress(sv.moves[at])
 	}
 	if !orphaned && !i.Spare {

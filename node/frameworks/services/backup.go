@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/app"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/offers/timers"
 )
 
@@ -16,7 +16,7 @@ type backupSchedule struct {
 	*state
 	recoverer *recoverer
 	records   map[string]*backupRecord // by service ID
-	queue     volumeops.BackupQueue
+	queue     protection.BackupQueue
 	failing   map[string]bool // by resultKey
 	poll      *timers.Timer   // nil unless pollRetries is scheduled
 	nextPoll  time.Time
@@ -25,7 +25,7 @@ type backupSchedule struct {
 // BackupStatus describes the scheduled backups of one instance.
 type BackupStatus struct {
 	VolumeSet
-	volumeops.BackupResult
+	protection.BackupResult
 	Backup app.Backup
 	Next   time.Time
 
@@ -99,7 +99,7 @@ func (s *Scheduler) RunnableBackups() (runnable []BackupStatus, failing int) {
 		s.volumeWork = false
 		s.backups.refillQueue()
 	}
-	s.backups.queue.Advance(func(b volumeops.QueuedBackup) (due bool) {
+	s.backups.queue.Advance(func(b protection.QueuedBackup) (due bool) {
 		if status := s.backups.statusAt(b.Service, b.Index); status.runnable() {
 			runnable, due = append(runnable, status), true
 		}
@@ -109,7 +109,7 @@ func (s *Scheduler) RunnableBackups() (runnable []BackupStatus, failing int) {
 }
 
 func (bs *backupSchedule) refillQueue() {
-	var due []volumeops.QueuedBackup
+	var due []protection.QueuedBackup
 	var sites map[string]string
 	if bs.policy.Sites != nil {
 		sites = bs.policy.Sites()
@@ -132,7 +132,7 @@ func (bs *backupSchedule) refillQueue() {
 			setKey(&r.retries, b.Index, retry)
 			bs.pollAt(bs.lastSettled.Add(backupPollInterval))
 		default:
-			due = append(due, volumeops.QueuedBackup{
+			due = append(due, protection.QueuedBackup{
 				Service: b.Service, Index: b.Index, Store: b.Backup.To, Site: cmp.Or(sites[b.Agent], b.Agent),
 			})
 		}
@@ -174,7 +174,7 @@ func (bs *backupSchedule) advance(now time.Time, sv *Service) {
 			bs.replaceResults(sv.id, nil)
 			delete(bs.records, sv.id)
 			if wiped {
-				bs.records[sv.id] = &backupRecord{Backups: volumeops.Backups{Wiped: true}}
+				bs.records[sv.id] = &backupRecord{Backups: protection.Backups{Wiped: true}}
 			}
 			if r.Searching {
 				bs.driver.Revive()
@@ -184,7 +184,7 @@ func (bs *backupSchedule) advance(now time.Time, sv *Service) {
 		return
 	}
 	if r == nil || r.Wiped {
-		r = &backupRecord{Backups: volumeops.Backups{WasWiped: r != nil}}
+		r = &backupRecord{Backups: protection.Backups{WasWiped: r != nil}}
 		r.Searching = !r.WasWiped && !slices.ContainsFunc(sv.sortedInstances(), (*Instance).Resident)
 		bs.records[sv.id] = r
 	}
@@ -216,7 +216,7 @@ func (bs *backupSchedule) advance(now time.Time, sv *Service) {
 
 // FinishBackup records the result of a scheduled backup. If it has an Error, the other fields are ignored, and the
 // backup stays due. Only the first failure in a row is stored.
-func (s *Scheduler) FinishBackup(now time.Time, service string, index int, result volumeops.BackupResult) {
+func (s *Scheduler) FinishBackup(now time.Time, service string, index int, result protection.BackupResult) {
 	last := s.backups.result(service, index)
 	if last == nil {
 		return

@@ -9,7 +9,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/offers/registry/gate"
 )
 
@@ -59,14 +59,14 @@ func TestScheduledBackupSurvivesFailoversAndRunsOnce(t *testing.T) {
 	if !advance(time.Hour, false).Due || !advance(time.Minute, true).Due {
 		t.Fatal("the backup is not due at 3:00, or not after a failover")
 	}
-	s.FinishBackup(now, "/db", 0, volumeops.BackupResult{Time: now, Location: "first"})
+	s.FinishBackup(now, "/db", 0, protection.BackupResult{Time: now, Location: "first"})
 	if b := advance(-10*time.Minute, true); b.Due || advance(time.Hour, false).Due {
 		t.Fatal("the backup is repeated after the clock was set back")
 	}
 	if !advance(72*time.Hour, true).Due {
 		t.Fatal("no backup is due after three days without a leader")
 	}
-	s.FinishBackup(now, "/db", 0, volumeops.BackupResult{Error: "disk full"})
+	s.FinishBackup(now, "/db", 0, protection.BackupResult{Error: "disk full"})
 	if b := advance(time.Minute, true); !b.Due || b.Error != "disk full" || b.Location != "first" {
 		t.Errorf("after a failure: got %+v, want it due, with the error and the last successful backup", b)
 	}
@@ -85,7 +85,7 @@ func TestBackupResultsGetTheirOwnEntriesAfterAnUpgrade(t *testing.T) {
 		if due, _ := w.s.RunnableBackups(); len(due) != 1 || due[0].Location != last {
 			t.Fatalf("got the backups %+v, want one after %q", due, last)
 		}
-		w.s.FinishBackup(w.now, "/db", 0, volumeops.BackupResult{Location: key})
+		w.s.FinishBackup(w.now, "/db", 0, protection.BackupResult{Location: key})
 		if writes, _, _ := w.s.TakeOutput(); len(writes) != 1 || writes[0].GetKey() != key {
 			t.Errorf("format %d: got the writes %v, want only %s", quorum, writes, key)
 		}
@@ -96,9 +96,9 @@ func TestBackupResultsGetTheirOwnEntriesAfterAnUpgrade(t *testing.T) {
 func TestReplacedBackupResultsAreStored(t *testing.T) {
 	w := newWorld(t)
 	w.s.backups.records["/db"] = &backupRecord{
-		Backups: volumeops.Backups{Split: true, Instances: map[int]*volumeops.BackupResult{0: {}, 1: {}}},
+		Backups: protection.Backups{Split: true, Instances: map[int]*protection.BackupResult{0: {}, 1: {}}},
 	}
-	w.s.backups.replaceResults("/db", map[int]*volumeops.BackupResult{0: {Due: true}})
+	w.s.backups.replaceResults("/db", map[int]*protection.BackupResult{0: {Due: true}})
 	stored := map[string]string{"result/0/db": "{}", "result/1/db": "{}"}
 	writes, _, _ := w.s.TakeOutput()
 	for _, e := range writes {
@@ -128,7 +128,7 @@ func TestSlowRoundOfBackupsStarvesNoInstance(t *testing.T) {
 	for range hosts {
 		w.steps("wait 61s")
 		due, _ := w.s.RunnableBackups()
-		w.s.FinishBackup(w.now, "/db", due[0].Index, volumeops.BackupResult{Time: w.now})
+		w.s.FinishBackup(w.now, "/db", due[0].Index, protection.BackupResult{Time: w.now})
 		w.s.RunnableBackups()
 		done[due[0].Index] = true
 	}

@@ -3,7 +3,7 @@ package services
 import (
 	"testing"
 
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/backups"
 )
 
@@ -32,7 +32,7 @@ func TestLateHostThatSharesABackupNameWaitsForAUser(t *testing.T) {
 		w.createBackedUp("global", "restore")
 		w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], []backups.Backup{{Node: "shop-1"}})
 		w.wantStart(first, false)
-		w.report(volumeops.Copied)
+		w.report(protection.Copied)
 		w.wantStart(first, true)
 		w.steps("is db#1 RUNNING", "nodes shop_1 shop-1", "lead", "is db#1 RUNNING")
 		w.wantStart(second, false)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 )
 
 // newDueWorld has a backup of /db due, and no further one scheduled for months.
@@ -22,7 +22,7 @@ func (w moveWorld) backupRuns() bool {
 }
 
 func (w moveWorld) finishBackup(location string, sameDisk bool) {
-	w.s.FinishBackup(w.now, "/db", 0, volumeops.BackupResult{
+	w.s.FinishBackup(w.now, "/db", 0, protection.BackupResult{
 		Source: w.s.Backups()[0].Instance, Time: w.now, Location: location, Lineage: location, SameDisk: sameDisk,
 	})
 }
@@ -32,7 +32,7 @@ func TestFailedBackupIsRetriedWithBackoffAndOneWrite(t *testing.T) {
 	for end := w.now.Add(3 * time.Hour); w.now.Before(end); w.now = w.now.Add(time.Second) {
 		if w.s.Tick(w.now); w.backupRuns() {
 			attempts++
-			w.s.FinishBackup(w.now, "/db", 0, volumeops.BackupResult{Error: fmt.Sprint("failure ", attempts)})
+			w.s.FinishBackup(w.now, "/db", 0, protection.BackupResult{Error: fmt.Sprint("failure ", attempts)})
 		}
 		entries, _, _ := w.s.TakeOutput()
 		writes += len(entries)
@@ -87,29 +87,29 @@ func TestBackupsFollowRestoreAndRevert(t *testing.T) {
 	}
 	w.restore("a")
 	w.steps("offer a" + moveResources)
-	w.must(w.s.ReportMove(w.now, volumeops.MoveReport{
-		ID: w.move().ID, Attempt: w.move().Attempt, Outcome: volumeops.Copied,
-		Transfer: volumeops.Transfer{Archive: "monday", BackupTime: monday},
+	w.must(w.s.ReportMove(w.now, protection.MoveReport{
+		ID: w.move().ID, Attempt: w.move().Attempt, Outcome: protection.Copied,
+		Transfer: protection.Transfer{Archive: "monday", BackupTime: monday},
 	}))
 	w.steps("is db#1 KILLED")
-	w.report(volumeops.Finalized)
-	w.s.FinishBackup(w.now, "/db", 0, volumeops.BackupResult{Source: original, Location: "late"})
+	w.report(protection.Finalized)
+	w.s.FinishBackup(w.now, "/db", 0, protection.BackupResult{Source: original, Location: "late"})
 	want("monday", monday)
 
 	w.finishBackup("branch", false)
 	w.must(w.s.RevertMove(w.now, w.move().ID, []placement.Machine{w.machine("a", moveResources)}))
-	w.report(volumeops.Copied)
-	w.report(volumeops.Finalized)
+	w.report(protection.Copied)
+	w.report(protection.Finalized)
 	want("tuesday", tuesday)
 }
 
 func TestManualBackupRetriesTheFailedScheduledOne(t *testing.T) {
 	w := newDueWorld(t)
-	w.s.FinishBackup(w.now, "/db", 0, volumeops.BackupResult{Error: "disk full"})
+	w.s.FinishBackup(w.now, "/db", 0, protection.BackupResult{Error: "disk full"})
 	if w.steps("wait 1s"); w.backupRuns() {
 		t.Fatal("the failed backup has no backoff")
 	}
-	w.s.RecordManualBackup("/db", 0, volumeops.BackupResult{Source: w.s.Backups()[0].Instance, Time: w.now})
+	w.s.RecordManualBackup("/db", 0, protection.BackupResult{Source: w.s.Backups()[0].Instance, Time: w.now})
 	if w.steps("wait 1s"); !w.backupRuns() {
 		t.Error("the failure is reported until the backoff ends")
 	}

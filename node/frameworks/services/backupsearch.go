@@ -9,7 +9,7 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/backups"
 	"muster/offers/mesos"
 	"muster/offers/registry/gate"
@@ -22,13 +22,13 @@ import (
 const searchWarningPeriod = 24 * time.Hour
 
 // BackupSearches returns the searches that services are waiting for.
-func (s *Scheduler) BackupSearches() (out []volumeops.BackupSearch) {
+func (s *Scheduler) BackupSearches() (out []protection.BackupSearch) {
 	if s.recoverer.current != nil && s.recoverer.current.Incomplete() {
 		return nil // the volumes may be on a node that has not reported yet
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.backups.records)) {
 		if a := s.App(id); s.backups.records[id].Searching && a != nil && a.Backup != nil {
-			search := volumeops.BackupSearch{
+			search := protection.BackupSearch{
 				Service: id, Role: a.Role, Backup: *a.Backup, Global: a.IsGlobal(), Excluded: map[string]bool{},
 			}
 			matches := placement.Matcher(a)
@@ -46,7 +46,7 @@ func (s *Scheduler) BackupSearches() (out []volumeops.BackupSearch) {
 }
 
 // searchingRecord returns nil if a search has finished, or if the definition has changed since it began.
-func (bs *backupSchedule) searchingRecord(search volumeops.BackupSearch) *backupRecord {
+func (bs *backupSchedule) searchingRecord(search protection.BackupSearch) *backupRecord {
 	r, a := bs.records[search.Service], bs.App(search.Service)
 	if r == nil || !r.Searching || a == nil || a.Backup == nil || *a.Backup != search.Backup ||
 		a.IsGlobal() != search.Global {
@@ -56,7 +56,7 @@ func (bs *backupSchedule) searchingRecord(search volumeops.BackupSearch) *backup
 }
 
 // FailBackupSearch records why the worker is repeating a search.
-func (s *Scheduler) FailBackupSearch(search volumeops.BackupSearch, why string) {
+func (s *Scheduler) FailBackupSearch(search protection.BackupSearch, why string) {
 	if r := s.backups.searchingRecord(search); r != nil && r.searchError != why {
 		r.searchError = why
 		s.driver.Revive()
@@ -64,7 +64,7 @@ func (s *Scheduler) FailBackupSearch(search volumeops.BackupSearch, why string) 
 }
 
 // RecordBackupSearchTimeout adds a warning to the status of a service that is about to start without a complete search.
-func (s *Scheduler) RecordBackupSearchTimeout(now time.Time, search volumeops.BackupSearch) {
+func (s *Scheduler) RecordBackupSearchTimeout(now time.Time, search protection.BackupSearch) {
 	if r := s.backups.searchingRecord(search); r != nil {
 		r.SearchTimedOut = now
 		s.backups.store(search.Service)
@@ -76,7 +76,7 @@ func (bs *backupSchedule) expireSearchWarning(now time.Time, sv *Service, r *bac
 	if r.SearchTimedOut.IsZero() {
 		return
 	}
-	restores := func(m *volumeops.Move) bool { return m.Kind == volumeops.Restore }
+	restores := func(m *protection.Move) bool { return m.Kind == protection.Restore }
 	if now.Sub(r.SearchTimedOut) >= searchWarningPeriod || slices.ContainsFunc(sv.moves, restores) {
 		r.SearchTimedOut = time.Time{}
 		bs.store(sv.id)
@@ -87,7 +87,7 @@ func (bs *backupSchedule) expireSearchWarning(now time.Time, sv *Service, r *bac
 // in untrusted waits for a user, regardless of backup.onLoss. See BackupSearch.Trusts. The backups must have passed
 // BackupSearch.CheckHosts.
 func (s *Scheduler) FinishBackupSearch(
-	now time.Time, search volumeops.BackupSearch, found []backups.Backup, untrusted ...backups.Backup,
+	now time.Time, search protection.BackupSearch, found []backups.Backup, untrusted ...backups.Backup,
 ) {
 	s.settle(now)
 	r, sv := s.backups.searchingRecord(search), s.services[search.Service]
@@ -100,11 +100,11 @@ func (s *Scheduler) FinishBackupSearch(
 			volumeHosts[backups.SafeHost(i.Host)] = i.Host
 		}
 	}
-	for _, b := range volumeops.LatestPerInstance(sv.App.IsGlobal(), found, untrusted) {
+	for _, b := range protection.LatestPerInstance(sv.App.IsGlobal(), found, untrusted) {
 		switch {
 		case !sv.App.IsGlobal():
 			others := sv.instancesAt(b.Index)
-			if b.Index >= max(volumeops.MaxFoundInstances, sv.App.Instances) ||
+			if b.Index >= max(protection.MaxFoundInstances, sv.App.Instances) ||
 				slices.ContainsFunc(others, (*Instance).Resident) {
 				continue
 			}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/backups"
 	"muster/offers/generation"
 	"muster/offers/mesos"
@@ -167,7 +167,7 @@ func TestEmptyStartAfterSearchTimeoutIsReported(t *testing.T) {
 	w.s.RecordBackupSearchTimeout(w.now, w.s.BackupSearches()[0])
 	w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], nil)
 	w.steps("offer a"+moveResources, "is db#1 RUNNING", "lead", "is db#1 RUNNING", "wait 61s")
-	if w.s.FinishBackup(w.now, "/db", 0, volumeops.BackupResult{}); w.s.Backups()[0].Warning == "" {
+	if w.s.FinishBackup(w.now, "/db", 0, protection.BackupResult{}); w.s.Backups()[0].Warning == "" {
 		t.Error("there is no warning after a failover and a backup")
 	}
 	if w.steps("wait 25h"); w.s.Backups()[0].Warning != "" {
@@ -219,7 +219,7 @@ func TestUntrustedLatestBackupWaitsForAUser(t *testing.T) {
 					w.wantStart("b", false)
 					fallthrough
 				default:
-					w.report(volumeops.Copied)
+					w.report(protection.Copied)
 				}
 				if w.wantStart("b", true); w.s.services["/db"].residentAt(0).ManualRestore {
 					t.Error("onLoss is still disabled")
@@ -236,7 +236,7 @@ func TestGlobalServiceFindsBackupsOfAHostWithReplacedCharacters(t *testing.T) {
 	w.createBackedUp("global", "restore")
 	w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], []backups.Backup{{Node: "shop-1"}})
 	w.wantStart("b:shop_1", false)
-	w.report(volumeops.Copied)
+	w.report(protection.Copied)
 	w.wantStart("b:shop_1", true)
 }
 
@@ -245,7 +245,7 @@ func TestOnlyAbsentHostsCountTowardTheSearchLimit(t *testing.T) {
 	w.steps("nodes b")
 	w.createBackedUp("global", "")
 	search, listed := w.s.BackupSearches()[0], []backups.Backup{{Node: "b"}}
-	for n := range volumeops.MaxFoundInstances {
+	for n := range protection.MaxFoundInstances {
 		listed = append(listed, backups.Backup{Node: fmt.Sprint("x", n)})
 	}
 	w.must(search.CheckHosts(listed))
@@ -271,14 +271,14 @@ func TestEveryInstanceOfALargeServiceWaitsForItsBackup(t *testing.T) {
 
 func TestSearchLimitsTheIndexesOfAReplicatedService(t *testing.T) {
 	var listed []backups.Backup
-	for n := range volumeops.MaxFoundIndexes {
+	for n := range protection.MaxFoundIndexes {
 		listed = append(listed, backups.Backup{Index: n}, backups.Backup{Index: n})
 	}
-	var search volumeops.BackupSearch
+	var search protection.BackupSearch
 	if err := search.CheckHosts(listed); err != nil {
 		t.Errorf("at the limit: %v", err)
 	}
-	if err := search.CheckHosts(append(listed, backups.Backup{Index: volumeops.MaxFoundIndexes})); !errors.Is(err, volumeops.ErrTooManyHosts) {
+	if err := search.CheckHosts(append(listed, backups.Backup{Index: protection.MaxFoundIndexes})); !errors.Is(err, protection.ErrTooManyHosts) {
 		t.Errorf("above the limit: got %v", err)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/app"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/offers/registry/gate"
 	"muster/offers/timers"
 )
@@ -23,7 +23,7 @@ const maxJointResults = 4
 
 // backupRecord is a service's stored backups, with the state that a new leader computes again.
 type backupRecord struct {
-	volumeops.Backups
+	protection.Backups
 	searchError string
 	next        time.Time
 	timer       *timers.Timer       // nil until next has been computed
@@ -66,7 +66,7 @@ func resultKey(service string, index int) string { return resultKeys + strconv.I
 func (bs *backupSchedule) loadResult(key string, value []byte) error {
 	number, service, _ := strings.Cut(key[len(resultKeys):], "/")
 	index, err := strconv.Atoi(number)
-	r, result := bs.records["/"+service], &volumeops.BackupResult{}
+	r, result := bs.records["/"+service], &protection.BackupResult{}
 	if err := cmp.Or(err, json.Unmarshal(value, result)); err != nil || r == nil {
 		return err
 	}
@@ -83,7 +83,7 @@ func (bs *backupSchedule) storeResult(service string, index int) {
 }
 
 // result returns nil if an index has none.
-func (bs *backupSchedule) result(service string, index int) *volumeops.BackupResult {
+func (bs *backupSchedule) result(service string, index int) *protection.BackupResult {
 	if r := bs.records[service]; r != nil {
 		return r.Instances[index]
 	}
@@ -91,7 +91,7 @@ func (bs *backupSchedule) result(service string, index int) *volumeops.BackupRes
 }
 
 // editResult changes and stores the result of an index, if the service has scheduled backups. It ends a retry's delay.
-func (bs *backupSchedule) editResult(sv *Service, index int, edit func(*volumeops.BackupResult)) {
+func (bs *backupSchedule) editResult(sv *Service, index int, edit func(*protection.BackupResult)) {
 	r := bs.records[sv.id]
 	if r == nil || r.Wiped {
 		return
@@ -101,7 +101,7 @@ func (bs *backupSchedule) editResult(sv *Service, index int, edit func(*volumeop
 		bs.replaceResults(sv.id, r.Instances)
 		bs.store(sv.id)
 	}
-	setKey(&r.Instances, index, cmp.Or(r.Instances[index], &volumeops.BackupResult{}))
+	setKey(&r.Instances, index, cmp.Or(r.Instances[index], &protection.BackupResult{}))
 	edit(r.Instances[index])
 	delete(r.retries, index)
 	bs.storeResult(sv.id, index)
@@ -113,7 +113,7 @@ func (bs *backupSchedule) needsSplit(sv *Service) bool {
 }
 
 // replaceResults must be followed by store.
-func (bs *backupSchedule) replaceResults(service string, results map[int]*volumeops.BackupResult) {
+func (bs *backupSchedule) replaceResults(service string, results map[int]*protection.BackupResult) {
 	r := bs.records[service]
 	if r.Split {
 		for index := range r.Instances {

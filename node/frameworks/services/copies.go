@@ -9,7 +9,7 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/offers/mesos"
 )
 
@@ -77,7 +77,7 @@ func (sv *Service) unusedCopies() (out []VolumeSet) {
 	ancestors := map[string]bool{} // of the volumes in use
 	for _, m := range slices.Backward(sv.moves) {
 		i := sv.residentAt(m.Index)
-		live := m.Phase == volumeops.Switched && m.KeepsLineage() && (ancestors[m.Successor] || i != nil && i.ID() == m.Successor)
+		live := m.Phase == protection.Switched && m.KeepsLineage() && (ancestors[m.Successor] || i != nil && i.ID() == m.Successor)
 		ancestors[m.Source] = ancestors[m.Source] || live
 		switch {
 		case m.Secondary == nil || m.InPlace():

@@ -4,7 +4,7 @@ import (
 	"reflect"
 
 	"muster/node/frameworks/app"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/offers/mesos"
 )
 
@@ -17,10 +17,10 @@ type Event struct {
 	Service    string   // service ID, set for events about a whole service
 	App        *app.App // for health check events, the definition of the checked service
 
-	VolumeWork bool            // not for clients: moves, searches or due backups have changed
-	FailedMove *volumeops.Move // not for clients: the ID, kind and service of a move or restore that has failed
-	Pull       *Pull           // if set, the event is a request to the scheduler's caller and not for clients
-	TagLookup  *TagLookup      // like Pull
+	VolumeWork bool             // not for clients: moves, searches or due backups have changed
+	FailedMove *protection.Move // not for clients: the ID, kind and service of a move or restore that has failed
+	Pull       *Pull            // if set, the event is a request to the scheduler's caller and not for clients
+	TagLookup  *TagLookup       // like Pull
 }
 
 const deploymentFailed = "deployment_failed"

@@ -9,7 +9,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/gatetest"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 	"muster/offers/tenant"
@@ -18,7 +18,7 @@ import (
 func TestNewFieldsHaveAReleaseTag(t *testing.T) {
 	gatetest.CheckTags(t, app.PodForm{}, serviceRecord{}, versionRecord{}, backupRecord{},
 		emptyStart{}, groupVolumeCopy{},
-		Instance{}, volumeops.Move{}, Deployment{}, Group{}, past{})
+		Instance{}, protection.Move{}, Deployment{}, Group{}, past{})
 }
 
 func TestNewFieldIsRejectedBeforeItIsStored(t *testing.T) {
@@ -88,7 +88,7 @@ func TestLeaderWithoutIndexesDoesNotPermuteVolumes(t *testing.T) {
 func TestMoveNeedsAnUpgradedQuorum(t *testing.T) {
 	w := newMoveWorld(t, gate.V1)
 	targets := []placement.Machine{w.machine("b", moveResources)}
-	_, err := w.s.StartMove(w.now, MoveRequest{Kind: volumeops.Relocation, Service: "/db"}, targets)
+	_, err := w.s.StartMove(w.now, MoveRequest{Kind: protection.Relocation, Service: "/db"}, targets)
 	if !errors.Is(err, registry.ErrTooNew) {
 		t.Errorf("got %v, want ErrTooNew", err)
 	}
@@ -96,7 +96,7 @@ func TestMoveNeedsAnUpgradedQuorum(t *testing.T) {
 
 func TestRevertDoesNotReplaceAnotherInstance(t *testing.T) {
 	w := newMoveWorld(t, gate.V3).beginLastPass()
-	w.report(volumeops.Finalized)
+	w.report(protection.Finalized)
 	if writes, _, _ := w.s.TakeOutput(); registry.FormatOfEntries(writes...) != gate.V3 {
 		t.Error("the switch does not exclude leaders that lack moves")
 	}

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/offers/registry/gate"
 )
 
@@ -16,7 +16,7 @@ func (sv *Service) fitBesideInstance(
 	now time.Time, index int, r MoveRequest, machines []placement.Machine,
 ) (percent int, node placement.Node) {
 	i := sv.residentAt(index)
-	if r.Kind != volumeops.Restore || i == nil || r.Agent != "" && r.Agent != i.Agent || r.Unavailable != "" ||
+	if r.Kind != protection.Restore || i == nil || r.Agent != "" && r.Agent != i.Agent || r.Unavailable != "" ||
 		!sv.policy.SupportsFormat(gate.V5) {
 		return 0, node
 	}
@@ -31,7 +31,7 @@ func (sv *Service) fitBesideInstance(
 }
 
 // reservationRequest returns the request for a move's new volumes.
-func (sv *Service) reservationRequest(m *volumeops.Move) *placement.Request {
+func (sv *Service) reservationRequest(m *protection.Move) *placement.Request {
 	if m.SizePercent > 0 {
 		return &placement.Request{App: placement.ScaledVolumes(sv.definitionForMove(m.Index), m.SizePercent)}
 	}

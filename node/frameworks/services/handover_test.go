@@ -5,14 +5,14 @@ import (
 	"testing"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/offers/registry/gate"
 )
 
 func TestRestoreOnAFullNodeTakesOverTheReservationOnlyAfterTheSwitch(t *testing.T) {
 	const little, none = " cpus:4;mem:4096;disk:40 role=services", " cpus:4;mem:4096 role=services"
 	start := func(w moveWorld) error {
-		r := MoveRequest{Kind: volumeops.Restore, Service: "/db", Archive: "/backups"}
+		r := MoveRequest{Kind: protection.Restore, Service: "/db", Archive: "/backups"}
 		_, err := w.s.StartMove(w.now, r, []placement.Machine{w.machine("a", little)})
 		return err
 	}
@@ -24,9 +24,9 @@ func TestRestoreOnAFullNodeTakesOverTheReservationOnlyAfterTheSwitch(t *testing.
 	if got := w.steps("lead", "offer a"+little); strings.Contains(got, "shrink") || w.move().Secondary.Volumes[0].Size != 40 {
 		t.Fatalf("got %+v after\n%s", w.move().Secondary, got)
 	}
-	w.report(volumeops.Copied)
+	w.report(protection.Copied)
 	w.steps("is db#1 KILLED")
-	w.report(volumeops.Finalized)
+	w.report(protection.Finalized)
 	if got := w.steps("wait 5s", "offer a"+none); !strings.Contains(got, "shrink") || strings.Contains(got, "destroy") {
 		t.Errorf("got\n%swant the previous volume to shrink", got)
 	}

@@ -9,8 +9,8 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services/protection"
 	"muster/node/frameworks/services/recovery"
-	"muster/node/frameworks/services/volumeops"
 )
 
 // An operation in a recovered state may since have finished, or have been canceled or reverted. A recovery therefore
@@ -78,7 +78,7 @@ func (rec *recoverer) holdWipe(i *Instance) {
 }
 
 // holdMove also removes a finished move, whose retained volumes may be in use again. They become orphans.
-func (rec *recoverer) holdMove(sv *Service, m *volumeops.Move) {
+func (rec *recoverer) holdMove(sv *Service, m *protection.Move) {
 	rec.write(moveKeys+m.ID, nil)
 	if i := sv.residentAt(m.Index); i != nil {
 		m.Source = i.ID()
@@ -88,10 +88,10 @@ func (rec *recoverer) holdMove(sv *Service, m *volumeops.Move) {
 	case !m.Active():
 		return
 	case m.Reverting:
-		h.Kind, h.What = volumeops.Revert, fmt.Sprintf("return %s to its previous volumes on %s", which, m.Secondary.Host)
+		h.Kind, h.What = protection.Revert, fmt.Sprintf("return %s to its previous volumes on %s", which, m.Secondary.Host)
 	case m.From != nil:
 		h.What = fmt.Sprintf("replace the data of %s with its copy on %s", which, m.From.Host)
-	case m.Kind == volumeops.Restore:
+	case m.Kind == protection.Restore:
 		h.What = fmt.Sprintf("replace the data of %s with %s", which, cmp.Or(m.Archive, "an uploaded backup"))
 	default:
 		h.What = fmt.Sprintf("move %s from %s to %s", which, m.FromHost, m.Host)
@@ -136,7 +136,7 @@ func (s *Scheduler) obsolete(h recovery.HeldOperation) string {
 	case h.Move == nil:
 	case h.Move.From != nil:
 		return "the copy must be chosen again"
-	case h.Kind == volumeops.Restore && h.Move.Archive == "":
+	case h.Kind == protection.Restore && h.Move.Archive == "":
 		return "the upload must be repeated"
 	default:
 		if i := sv.residentAt(h.Move.Index); i != nil && i.ID() != h.Move.Source {
@@ -158,9 +158,9 @@ func (s *Scheduler) repeat(now time.Time, h recovery.HeldOperation, machines []p
 		}
 	case recovery.HeldDeletion:
 		_, err = s.Apply(now, Change{h.Target: nil}, true)
-	case volumeops.Revert:
+	case protection.Revert:
 		err = s.AttachVolumes(now, m.Secondary.ID(), m.Index, machines)
-	case volumeops.Relocation, volumeops.Restore:
+	case protection.Relocation, protection.Restore:
 		_, err = s.StartMove(now, MoveRequest{
 			Kind: m.Kind, Service: m.Service, Index: &m.Index, Agent: m.Agent, Archive: m.Archive, Secret: m.Secret,
 		}, machines)

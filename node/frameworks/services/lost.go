@@ -9,7 +9,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 )
 
 // An instance with scheduled backups does not start empty when its node is declared gone. It stays dormant and keeps
@@ -115,8 +115,8 @@ func (sv *Service) describeLoss(i *Instance) string {
 // failed is not repeated until a user has canceled it.
 func (sv *Service) restoresAutomatically(i *Instance, replaced bool) bool {
 	return i.Lost && (replaced || sv.restoresOnLoss()) &&
-		!sv.canariesBlockMoves(i) && !i.ManualRestore && !slices.ContainsFunc(sv.moves, func(m *volumeops.Move) bool {
-		failed := m.Kind != volumeops.Relocation && m.Phase == volumeops.Failed && m.Source == i.ID()
+		!sv.canariesBlockMoves(i) && !i.ManualRestore && !slices.ContainsFunc(sv.moves, func(m *protection.Move) bool {
+		failed := m.Kind != protection.Relocation && m.Phase == protection.Failed && m.Source == i.ID()
 		return m.Index == i.Index && (m.Active() || failed)
 	})
 }
@@ -139,9 +139,9 @@ const settingsWait = 15 * time.Minute
 
 // awaitsSettings reports whether a failed restore should be retried, because it reads a directory on a replacement.
 // The stored settings that allow access to the directory arrive only after the machine has joined.
-func (mv *mover) awaitsSettings(now time.Time, sv *Service, m *volumeops.Move) bool {
+func (mv *mover) awaitsSettings(now time.Time, sv *Service, m *protection.Move) bool {
 	i := sv.residentAt(m.Index)
-	return m.Kind == volumeops.Restore && i != nil && i.Lost && mv.successorOf(i) == m.Agent && sv.hasBackups() &&
+	return m.Kind == protection.Restore && i != nil && i.Lost && mv.successorOf(i) == m.Agent && sv.hasBackups() &&
 		m.Archive == sv.App.Backup.To && path.IsAbs(m.Archive) && now.Sub(m.Started) < settingsWait
 }
 
@@ -208,7 +208,7 @@ func (p placer) holdReplacement(i *Instance, o *placement.Offer) {
 func (mv *mover) restoreAgent(sv *Service, index int, r MoveRequest) (string, error) {
 	i := sv.residentAt(index)
 	switch {
-	case r.Kind == volumeops.Relocation:
+	case r.Kind == protection.Relocation:
 		return "", invalid("/service", "%s has the mode global, which does not support a %s", sv.id, r.Kind)
 	case i == nil:
 		return "", invalid("/index", "%s has no instance %d: choose a node with --node", sv.id, index)

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/backups"
 	"muster/offers/generation"
 )
@@ -19,7 +19,7 @@ func newBackedUpWorld(t *testing.T, mode, onLoss string) moveWorld {
 	w.createBackedUp(mode, onLoss)
 	w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], nil)
 	w.steps("offer a"+moveResources, "is db#1 RUNNING", "wait 61s")
-	w.s.FinishBackup(w.now, "/db", 0, volumeops.BackupResult{Source: w.s.Backups()[0].Instance, Lineage: "first"})
+	w.s.FinishBackup(w.now, "/db", 0, protection.BackupResult{Source: w.s.Backups()[0].Instance, Lineage: "first"})
 	return w
 }
 
@@ -40,7 +40,7 @@ func (w moveWorld) wantStart(offered string, want bool) {
 
 func (w moveWorld) restore(on string) {
 	w.t.Helper()
-	r := MoveRequest{Kind: volumeops.Restore, Service: "/db", Index: new(0), Archive: "/backups"}
+	r := MoveRequest{Kind: protection.Restore, Service: "/db", Index: new(0), Archive: "/backups"}
 	target := w.machine(on, moveResources)
 	_, err := w.s.StartMove(w.now, r, []placement.Machine{target})
 	w.must(err)
@@ -49,7 +49,7 @@ func (w moveWorld) restore(on string) {
 func (w moveWorld) finishRestoreOfLost() {
 	w.t.Helper()
 	restored := w.move().Secondary.ID()
-	w.report(volumeops.Copied)
+	w.report(protection.Copied)
 	w.wantStart("b:a", true)
 	all := slices.DeleteFunc(w.s.Volumes(nil), func(v VolumeSet) bool { return v.State == Wiping })
 	if len(all) != 1 || all[0].Instance != restored || all[0].State != InUse {
@@ -98,8 +98,8 @@ func TestLostVolumeOutlastsScalingAndTheBackupField(t *testing.T) {
 func TestLostVolumeIsRestoredAutomaticallyAndNeverStartsEmpty(t *testing.T) {
 	inBothModes(t, "restore", func(t *testing.T, w moveWorld) {
 		w.wantStart("b:a", false)
-		w.report(volumeops.FailedPermanently)
-		if w.wantStart("b:a", false); w.move().Phase != volumeops.Failed {
+		w.report(protection.FailedPermanently)
+		if w.wantStart("b:a", false); w.move().Phase != protection.Failed {
 			t.Fatalf("got %+v, want the failed restore to stay", w.move())
 		}
 		w.must(w.s.CancelMove(w.now, w.move().ID))
@@ -125,14 +125,14 @@ func TestGlobalInstanceIsRestoredOnItsNode(t *testing.T) {
 	}
 	w.restore("a")
 	w.steps("offer a" + moveResources)
-	w.report(volumeops.Copied)
+	w.report(protection.Copied)
 	w.steps("is db#1 KILLED")
 	w.wantStart("a", false)
 	w.steps("nodes a b") // the service now waits for offers
 	w.wantStart("a", false)
-	w.report(volumeops.Finalized)
+	w.report(protection.Finalized)
 	w.wantStart("a", true)
-	if m := w.move(); m.Phase != volumeops.Switched || m.Current.ID() == m.Source || m.Secondary.ID() != m.Source {
+	if m := w.move(); m.Phase != protection.Switched || m.Current.ID() == m.Source || m.Secondary.ID() != m.Source {
 		t.Errorf("got %+v, want new volumes, and the previous ones retained", m)
 	}
 }
@@ -142,10 +142,10 @@ func TestGlobalRestoreWaitsForRestartsButNotForUnreachableNodes(t *testing.T) {
 	w.steps("nodes a b", "wait 5s", "offer b"+moveResources)
 	w.restore("a")
 	w.steps("offer a" + moveResources)
-	if w.report(volumeops.Copied); w.move().Phase != volumeops.Ready {
+	if w.report(protection.Copied); w.move().Phase != protection.Ready {
 		t.Errorf("got the phase %s while another instance is starting", w.move().Phase)
 	}
-	if w.steps("is db#2 UNREACHABLE"); w.move().Phase != volumeops.Stopping {
+	if w.steps("is db#2 UNREACHABLE"); w.move().Phase != protection.Stopping {
 		t.Errorf("the restore waits for an unreachable node: %s", w.move().Waiting)
 	}
 }
@@ -203,11 +203,11 @@ func TestRestoreBeforeItsWaveDoesNotNeedTheNewImage(t *testing.T) {
 	w.startRollout(`{"labels":{"ring":"pilot"}}`, `"docker":{"image":"missing"},`)
 	w.restore("a")
 	w.steps("offer a" + moveResources)
-	if w.report(volumeops.Copied); w.move().Phase != volumeops.Stopping {
+	if w.report(protection.Copied); w.move().Phase != protection.Stopping {
 		t.Fatalf("the restore waits: %s", w.move().Waiting)
 	}
 	w.steps("is db#1 KILLED")
-	w.report(volumeops.Finalized)
+	w.report(protection.Finalized)
 	w.wantStart("a", true)
 	w.wantCommand("serve")
 }
@@ -294,8 +294,8 @@ func TestRestoreOnReplacementWaitsForItsSettings(t *testing.T) {
 	inBothModes(t, "wait", func(t *testing.T, w moveWorld) {
 		w.declareReplacement("agent-b")
 		w.wantStart("b:a", false)
-		for _, want := range []string{volumeops.Copying, volumeops.Failed} {
-			if w.report(volumeops.FailedPermanently); w.move().Phase != want {
+		for _, want := range []string{protection.Copying, protection.Failed} {
+			if w.report(protection.FailedPermanently); w.move().Phase != want {
 				t.Fatalf("got the phase %s, want %s", w.move().Phase, want)
 			}
 			w.steps("wait 20m")

@@ -10,7 +10,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/offers/mesos"
 )
 
@@ -23,7 +23,7 @@ const moveKeys = "move/" // followed by the ID of the move
 
 const trimTimeout = 2 * time.Minute
 
-// mover stores the moves, and applies the steps that package volumeops decides.
+// mover stores the moves, and applies the steps that package protection decides.
 type mover struct {
 	*state
 	images   *images
@@ -35,17 +35,17 @@ type mover struct {
 }
 
 // Moves returns all moves, oldest first.
-func (s *Scheduler) Moves() (out []volumeops.Move) {
+func (s *Scheduler) Moves() (out []protection.Move) {
 	for _, sv := range s.mover.moving {
 		for _, m := range sv.moves {
 			out = append(out, sv.copyOf(m))
 		}
 	}
-	slices.SortFunc(out, func(a, b volumeops.Move) int { return volumeops.ByStart(&a, &b) })
+	slices.SortFunc(out, func(a, b protection.Move) int { return protection.ByStart(&a, &b) })
 	return out
 }
 
-func (sv *Service) copyOf(m *volumeops.Move) volumeops.Move {
+func (sv *Service) copyOf(m *protection.Move) protection.Move {
 	out := *m
 	if m.Secondary != nil {
 		out.Secondary = new(*m.Secondary)
@@ -66,7 +66,7 @@ func (sv *Service) residentAt(index int) (found *Instance) {
 	return found
 }
 
-func (mv *mover) find(matches func(*volumeops.Move) bool) (*Service, *volumeops.Move) {
+func (mv *mover) find(matches func(*protection.Move) bool) (*Service, *protection.Move) {
 	for _, id := range slices.Sorted(maps.Keys(mv.moving)) {
 		if at := slices.IndexFunc(mv.moving[id].moves, matches); at >= 0 {
 			return mv.moving[id], mv.moving[id].moves[at]
@@ -76,28 +76,28 @@ func (mv *mover) find(matches func(*volumeops.Move) bool) (*Service, *volumeops.
 }
 
 // withSecondary returns the move that holds the volumes of the given instance ID, or nil.
-func (mv *mover) withSecondary(instance string) (*Service, *volumeops.Move) {
-	return mv.find(func(m *volumeops.Move) bool { return m.Secondary != nil && m.Secondary.ID() == instance })
+func (mv *mover) withSecondary(instance string) (*Service, *protection.Move) {
+	return mv.find(func(m *protection.Move) bool { return m.Secondary != nil && m.Secondary.ID() == instance })
 }
 
-func (mv *mover) store(m *volumeops.Move) {
+func (mv *mover) store(m *protection.Move) {
 	mv.write(moveKeys+m.ID, m)
 	mv.services[m.Service].usage.invalidate(m.Index)
 	mv.changed[m.Service] = true
 	mv.emit(Event{VolumeWork: true})
 }
 
-func (mv *mover) add(sv *Service, m *volumeops.Move) {
+func (mv *mover) add(sv *Service, m *protection.Move) {
 	sv.moves, mv.moving[sv.id] = append(sv.moves, m), sv
-	slices.SortFunc(sv.moves, volumeops.ByStart)
+	slices.SortFunc(sv.moves, protection.ByStart)
 	sv.usage.invalidate(m.Index)
 }
 
 // remove removes a move and destroys its secondary volumes.
-func (mv *mover) remove(sv *Service, m *volumeops.Move) {
+func (mv *mover) remove(sv *Service, m *protection.Move) {
 	mv.releaseSecondary(m)
 	sv.usage.invalidate(m.Index)
-	sv.moves = slices.DeleteFunc(slices.Clone(sv.moves), func(o *volumeops.Move) bool { return o == m })
+	sv.moves = slices.DeleteFunc(slices.Clone(sv.moves), func(o *protection.Move) bool { return o == m })
 	if len(sv.moves) == 0 {
 		delete(mv.moving, sv.id)
 	}
@@ -106,7 +106,7 @@ func (mv *mover) remove(sv *Service, m *volumeops.Move) {
 	mv.emit(Event{VolumeWork: true})
 }
 
-func (mv *mover) releaseSecondary(m *volumeops.Move) {
+func (mv *mover) releaseSecondary(m *protection.Move) {
 	if m.Secondary != nil && !m.InPlace() {
 		mv.releases.start(m.Secondary)
 	}
@@ -114,7 +114,7 @@ func (mv *mover) releaseSecondary(m *volumeops.Move) {
 }
 
 func (mv *mover) load(value []byte) error {
-	m := &volumeops.Move{}
+	m := &protection.Move{}
 	if err := json.Unmarshal(value, m); err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (mv *mover) load(value []byte) error {
 		mv.write(moveKeys+m.ID, nil)
 		return nil
 	}
-	if m.Active() && m.Phase != volumeops.Reserving && m.Secondary == nil {
+	if m.Active() && m.Phase != protection.Reserving && m.Secondary == nil {
 		return fmt.Errorf("the move of %s has no volumes", m.Service)
 	}
 	mv.add(sv, m)
@@ -132,32 +132,32 @@ func (mv *mover) load(value []byte) error {
 	if m.Secondary != nil && m.Secondary.KillPending {
 		mv.track(m.Secondary, m.Secondary.TaskIDs())
 	}
-	if m.CopiesInstance() && m.Active() && m.Phase != volumeops.Reserving {
-		mv.retry(m, volumeops.Copying) // the nodes must compare all data again, and the instance should run meanwhile
+	if m.CopiesInstance() && m.Active() && m.Phase != protection.Reserving {
+		mv.retry(m, protection.Copying) // the nodes must compare all data again, and the instance should run meanwhile
 	}
 	return nil
 }
 
 // retry returns a move to an earlier phase.
-func (mv *mover) retry(m *volumeops.Move, phase string) {
+func (mv *mover) retry(m *protection.Move, phase string) {
 	m.Phase, m.Attempt = phase, m.Attempt+1
 	mv.store(m)
 }
 
 // fail ends a move without changing the instance's volumes.
-func (mv *mover) fail(now time.Time, m *volumeops.Move, why string) {
+func (mv *mover) fail(now time.Time, m *protection.Move, why string) {
 	if why != "" { // otherwise it was canceled
-		mv.emit(Event{FailedMove: &volumeops.Move{ID: m.ID, Kind: m.Kind, Service: m.Service}})
+		mv.emit(Event{FailedMove: &protection.Move{ID: m.ID, Kind: m.Kind, Service: m.Service}})
 	}
 	m.Error, m.Waiting = why, ""
 	if m.Reverting {
 		m.Reverting = false
-		mv.retry(m, volumeops.Switched)
+		mv.retry(m, protection.Switched)
 		return
 	}
 	mv.releaseSecondary(m)
 	m.Finished, m.From = now, nil
-	mv.retry(m, volumeops.Failed)
+	mv.retry(m, protection.Failed)
 }
 
 // advance takes the next step of each move of a service.
@@ -167,7 +167,7 @@ func (mv *mover) advance(now time.Time, sv *Service) {
 		if sv.App == nil {
 			a = nil
 		}
-		if m.From != nil && m.Phase == volumeops.Copying && m.Error != "" {
+		if m.From != nil && m.Phase == protection.Copying && m.Error != "" {
 			if mv.recheckSoon(now, m); mv.goneAgents()[m.From.Agent] {
 				mv.fail(now, m, "the copy's node "+m.From.Host+" is gone")
 			}
@@ -177,45 +177,45 @@ func (mv *mover) advance(now time.Time, sv *Service) {
 	}
 }
 
-func (mv *mover) applyStep(now time.Time, sv *Service, m *volumeops.Move, step volumeops.Step) {
+func (mv *mover) applyStep(now time.Time, sv *Service, m *protection.Move, step protection.Step) {
 	switch i := sv.residentAt(m.Index); step.Action {
-	case volumeops.Trim:
+	case protection.Trim:
 		mv.startTrimming(now, m)
-	case volumeops.Pull:
+	case protection.Pull:
 		if !sv.inRollout() {
 			mv.images.hasImages(sv, m.Secondary.Agent, m.Secondary.Host)
 		}
-	case volumeops.RequestStop:
+	case protection.RequestStop:
 		m.Waiting = mv.obstacleToStop(now, sv, m, i)
 		if m.Waiting == "" {
-			m.Phase, m.Stopped = volumeops.Stopping, now
+			m.Phase, m.Stopped = protection.Stopping, now
 			mv.store(m)
 			mv.stop(now, sv, m, i)
 		}
-	case volumeops.Stop:
+	case protection.Stop:
 		mv.stop(now, sv, m, i)
-	case volumeops.Switch:
+	case protection.Switch:
 		mv.switchVolumes(now, sv, m, i)
-	case volumeops.Retry:
-		if step.Phase == volumeops.Reserving {
+	case protection.Retry:
+		if step.Phase == protection.Reserving {
 			mv.releaseSecondary(m)
 			mv.driver.Revive()
 		}
 		mv.retry(m, step.Phase)
-	case volumeops.Fail:
+	case protection.Fail:
 		mv.fail(now, m, step.Reason)
-	case volumeops.Store:
+	case protection.Store:
 		mv.store(m)
 	}
 }
 
-func (mv *mover) startTrimming(now time.Time, m *volumeops.Move) {
-	if m.Secondary == nil || m.Trimming != volumeops.TrimUnstarted {
+func (mv *mover) startTrimming(now time.Time, m *protection.Move) {
+	if m.Secondary == nil || m.Trimming != protection.TrimUnstarted {
 		return
 	}
-	m.Trimming = volumeops.TrimWantsOffers
+	m.Trimming = protection.TrimWantsOffers
 	mv.driver.Revive()
-	mv.timers.Schedule(now.Add(trimTimeout), func() { m.Trimming, mv.changed[m.Service] = volumeops.TrimPassive, true })
+	mv.timers.Schedule(now.Add(trimTimeout), func() { m.Trimming, mv.changed[m.Service] = protection.TrimPassive, true })
 }
 
 // moveRoles returns the roles whose offers a service's moves and standby copies need.
@@ -225,9 +225,9 @@ func (sv *Service) moveRoles() (roles []string) {
 	}
 	for _, m := range sv.moves {
 		switch {
-		case m.Phase == volumeops.Reserving && sv.Active != nil:
+		case m.Phase == protection.Reserving && sv.Active != nil:
 			roles = append(roles, sv.Active.Role)
-		case m.Phase == volumeops.Switched && m.Secondary != nil && m.Trimming == volumeops.TrimWantsOffers:
+		case m.Phase == protection.Switched && m.Secondary != nil && m.Trimming == protection.TrimWantsOffers:
 			roles = append(roles, m.Secondary.Role)
 		}
 	}
@@ -240,11 +240,11 @@ func (mv *mover) placeSecondaries(now time.Time, b *placement.Batch) {
 		sv := mv.moving[id]
 		for _, m := range sv.moves {
 			switch {
-			case m.Phase == volumeops.Reserving && sv.Active != nil && sv.problem == "":
+			case m.Phase == protection.Reserving && sv.Active != nil && sv.problem == "":
 				mv.reserveSecondary(now, sv, m, b)
-			case m.Phase == volumeops.Switched && m.Secondary != nil:
-				if b.TrimReservation(m.Secondary.ID(), m.Secondary.Agent) && m.Trimming != volumeops.TrimPassive {
-					m.Trimming, mv.changed[id] = volumeops.TrimPassive, true
+			case m.Phase == protection.Switched && m.Secondary != nil:
+				if b.TrimReservation(m.Secondary.ID(), m.Secondary.Agent) && m.Trimming != protection.TrimPassive {
+					m.Trimming, mv.changed[id] = protection.TrimPassive, true
 				}
 			}
 		}
@@ -281,7 +281,7 @@ func (sv *Service) moveRequest(index int, agent string) *placement.Request {
 }
 
 // reserveSecondary uses a new instance ID for each attempt, so an attempt that seemed lost cannot collide with the next.
-func (mv *mover) reserveSecondary(now time.Time, sv *Service, m *volumeops.Move, b *placement.Batch) {
+func (mv *mover) reserveSecondary(now time.Time, sv *Service, m *protection.Move, b *placement.Batch) {
 	launch := &placement.Instance{ID: placement.InstanceID(sv.id, mv.driver.UUID())}
 	cost := placement.QuotaCost(sv.Active)
 	if i := sv.residentAt(m.Index); i != nil {
@@ -301,7 +301,7 @@ func (mv *mover) reserveSecondary(now time.Time, sv *Service, m *volumeops.Move,
 	}
 	m.Secondary = sv.reservedInstance(now, m.Index, o, launch)
 	m.Secondary.Ports, m.Secondary.Cost = ports, cost
-	m.Phase, m.Waiting = volumeops.Copying, ""
+	m.Phase, m.Waiting = protection.Copying, ""
 	mv.store(m)
 }
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/offers/generation"
 	"muster/offers/mesos"
 	"muster/offers/registry/gate"
@@ -53,23 +53,23 @@ func (w moveWorld) machine(host, resources string) placement.Machine {
 
 func (w moveWorld) beginCopy() moveWorld {
 	targets := []placement.Machine{w.machine("b", moveResources)}
-	_, err := w.s.StartMove(w.now, MoveRequest{Kind: volumeops.Relocation, Service: "/db"}, targets)
+	_, err := w.s.StartMove(w.now, MoveRequest{Kind: protection.Relocation, Service: "/db"}, targets)
 	w.must(err)
 	w.steps("offer b" + moveResources)
 	return w
 }
 
 func (w moveWorld) beginLastPass() moveWorld {
-	w.beginCopy().report(volumeops.Copied)
+	w.beginCopy().report(protection.Copied)
 	w.steps("is db#1 KILLED")
 	return w
 }
 
-func (w moveWorld) move() volumeops.Move { return w.s.Moves()[0] }
+func (w moveWorld) move() protection.Move { return w.s.Moves()[0] }
 
-func (w moveWorld) report(o volumeops.MoveOutcome) {
+func (w moveWorld) report(o protection.MoveOutcome) {
 	w.t.Helper()
-	w.must(w.s.ReportMove(w.now, volumeops.MoveReport{ID: w.move().ID, Attempt: w.move().Attempt, Outcome: o}))
+	w.must(w.s.ReportMove(w.now, protection.MoveReport{ID: w.move().ID, Attempt: w.move().Attempt, Outcome: o}))
 }
 
 func (w moveWorld) wantLaunch(host string, want uint64) {
@@ -88,7 +88,7 @@ func TestSwitchRaisesGenerationsOnlyIfEveryLeaderKeepsThem(t *testing.T) {
 		if got := w.steps("wait 5s", "offer a,b"+moveResources); strings.Contains(got, "launch") {
 			t.Errorf("a task starts during the last pass:\n%s", got)
 		}
-		w.report(volumeops.Finalized)
+		w.report(protection.Finalized)
 		w.steps("lead")
 		w.wantLaunch("b", want[1])
 		w.must(w.s.ConfirmMove(w.now, w.move().ID))
@@ -110,12 +110,12 @@ func TestSwitchRaisesGenerationsOnlyIfEveryLeaderKeepsThem(t *testing.T) {
 
 func TestInstanceResumesOnFencedVolumesAndObsoletesTheLastPass(t *testing.T) {
 	w := newMoveWorld(t, gate.V4).beginLastPass()
-	late := volumeops.MoveReport{ID: w.move().ID, Attempt: w.move().Attempt, Outcome: volumeops.Finalized}
-	w.report(volumeops.Interrupted)
+	late := protection.MoveReport{ID: w.move().ID, Attempt: w.move().Attempt, Outcome: protection.Finalized}
+	w.report(protection.Interrupted)
 	w.wantLaunch("a", 3)
-	w.report(volumeops.Copied)
+	w.report(protection.Copied)
 	w.steps("is db#2 KILLED")
-	if err := w.s.ReportMove(w.now, late); w.move().Phase != volumeops.Finalizing || !errors.Is(err, ErrObsolete) {
+	if err := w.s.ReportMove(w.now, late); w.move().Phase != protection.Finalizing || !errors.Is(err, ErrObsolete) {
 		t.Errorf("a pass from before the restart gives the phase %s and the error %v", w.move().Phase, err)
 	}
 }
@@ -128,7 +128,7 @@ func TestMoveDoesNotStopTheInstanceForAnUnusableTarget(t *testing.T) {
 	} {
 		w := newMoveWorld(t, gate.V4).beginCopy()
 		w.steps(change[0])
-		w.report(volumeops.Copied)
+		w.report(protection.Copied)
 		if got := w.steps("wait 5s"); strings.Contains(got, "kill") || !strings.Contains(w.move().Waiting, why) {
 			t.Errorf("the move waits for %q, want %q and no kill:\n%s", w.move().Waiting, why, got)
 		}
@@ -141,13 +141,13 @@ func TestMoveDoesNotStopTheInstanceForAnUnusableTarget(t *testing.T) {
 func TestMoveDoesNotSwitchToATargetThatWasDrainedDuringTheLastPass(t *testing.T) {
 	w := newMoveWorld(t, gate.V4).beginLastPass()
 	w.steps("nodes a b=draining")
-	w.report(volumeops.Finalized)
+	w.report(protection.Finalized)
 	w.wantLaunch("a", 3)
 }
 
 func TestOutdatedMoveKeepsItsTarget(t *testing.T) {
 	w := newMoveWorld(t, gate.V4).beginCopy()
-	w.report(volumeops.Outdated)
+	w.report(protection.Outdated)
 	w.must(w.s.CancelMove(w.now, w.move().ID))
 	if got := w.steps("offer b"+moveResources, "volumes"); !strings.Contains(got, "on b: index -1, orphaned") {
 		t.Errorf("got\n%swant the target's volume to be kept", got)
@@ -158,7 +158,7 @@ func TestRestoreGivesTheReasonOfTheEligibleNode(t *testing.T) {
 	w := newMoveWorld(t, gate.V4)
 	w.steps(`change /db :: {"constraints":[["hostname","IS","a"]]}`)
 	machines := []placement.Machine{w.machine("a", "cpus:4;mem:4096;disk:10"), w.machine("b", moveResources)}
-	_, err := w.s.StartMove(w.now, MoveRequest{Kind: volumeops.Restore, Service: "/db"}, machines)
+	_, err := w.s.StartMove(w.now, MoveRequest{Kind: protection.Restore, Service: "/db"}, machines)
 	if err == nil || !strings.Contains(err.Error(), "a: disk") {
 		t.Errorf("got the error %v, want the lack of disk on a", err)
 	}

@@ -7,7 +7,7 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/offers/mesos"
 	"muster/offers/registry/gate"
 )
@@ -21,9 +21,9 @@ func (bs *backupSchedule) recoveryRequest(sv *Service, i *Instance) (r MoveReque
 	backedUp, _ := bs.latestOfLineage(sv, i)
 	switch {
 	case found && bs.policy.SupportsFormat(gate.V5) && !(sv.hasBackups() && backedUp.After(v.AsOf)):
-		return MoveRequest{Kind: volumeops.Recovery, from: v}, true
+		return MoveRequest{Kind: protection.Recovery, from: v}, true
 	case sv.hasBackups():
-		return MoveRequest{Kind: volumeops.Restore, Archive: sv.App.Backup.To, Secret: sv.App.Backup.Secret}, true
+		return MoveRequest{Kind: protection.Restore, Archive: sv.App.Backup.To, Secret: sv.App.Backup.Secret}, true
 	}
 	return r, false
 }
@@ -44,7 +44,7 @@ func (s *Scheduler) chooseRecovery(sv *Service, index int, r MoveRequest) (MoveR
 	case !possible:
 		return r, invalid("/service", "instance %d of %s has neither a complete copy of its current data nor scheduled "+
 			"backups: `muster volume show %[2]s` lists any other copies", index, sv.id)
-	case chosen.Kind == volumeops.Restore && !i.Lost:
+	case chosen.Kind == protection.Restore && !i.Lost:
 		return r, invalid("/service", "the newest copy of instance %d of %s is a backup: if %s is lost, run "+
 			"`muster node rm --agent-only %[3]s`, and then this command again", index, sv.id, i.Host)
 	}
@@ -66,7 +66,7 @@ func (s *Scheduler) chooseAttachment(sv *Service, index int, r MoveRequest, mach
 		return r, invalid("/index", "%s is the standby copy of instance %d, not of %d", r.Copy, v.CopyOf, index)
 	}
 	if newest, _ := sv.newestCopy(cmp.Or(sv.residentAt(index), &Instance{})); v.State == Standby && newest.Instance == r.Copy {
-		r.Kind = volumeops.Recovery
+		r.Kind = protection.Recovery
 	}
 	if m := sv.activeMove(v.CopyOf); m != nil {
 		return r, inProgress(m)
@@ -78,7 +78,7 @@ func (s *Scheduler) chooseAttachment(sv *Service, index int, r MoveRequest, mach
 
 // checkUnread returns an error if a move needs a copy.
 func (mv *mover) checkUnread(id string) error {
-	if _, m := mv.find(func(m *volumeops.Move) bool { return m.Reads(id) }); m != nil {
+	if _, m := mv.find(func(m *protection.Move) bool { return m.Reads(id) }); m != nil {
 		return inProgress(m)
 	}
 	return nil
@@ -118,20 +118,20 @@ func (sv *Service) obstacleToStart(index int, copyID string, on placement.Machin
 }
 
 // readFrom gives a new move its copy. i is the instance that has the index, or nil.
-func readFrom(m *volumeops.Move, r MoveRequest, i *Instance) {
+func readFrom(m *protection.Move, r MoveRequest, i *Instance) {
 	m.From, m.Transfer.BackupTime = new(*r.from.record), r.from.AsOf
 	m.From.Agent, m.FromLineage = r.from.Agent, r.from.CopyLineage
 	if i != nil {
 		m.From.Ports, m.From.Cost, m.SourceDown = i.Ports, i.Cost, r.Unavailable == i.ID()
 	}
 	if m.Agent == m.From.Agent {
-		m.Secondary, m.Phase = new(*m.From), volumeops.Copying
+		m.Secondary, m.Phase = new(*m.From), protection.Copying
 	}
 }
 
 // leaveBehind gives up on a task whose end cannot be confirmed. It is killed when its node returns. Clients can reach
 // it before that, so it leaves the network map now.
-func (mv *mover) leaveBehind(now time.Time, sv *Service, m *volumeops.Move, i *Instance) {
+func (mv *mover) leaveBehind(now time.Time, sv *Service, m *protection.Move, i *Instance) {
 	if !i.Dormant {
 		sv.leftBehind = append(sv.leftBehind, i.LiveTasks()...)
 	}

@@ -9,7 +9,7 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/offers/registry/gate"
 )
 
@@ -88,43 +88,43 @@ func (s *Scheduler) CurrentVolumes(service string, index *int) (VolumeSet, error
 }
 
 // StartMove starts a move. If the same one is in progress, it returns that instead.
-func (s *Scheduler) StartMove(now time.Time, r MoveRequest, machines []placement.Machine) (volumeops.Move, error) {
+func (s *Scheduler) StartMove(now time.Time, r MoveRequest, machines []placement.Machine) (protection.Move, error) {
 	s.settle(now)
 	if err := s.policy.RequireFormat(gate.V3, "a "+r.Kind); err != nil {
-		return volumeops.Move{}, err
+		return protection.Move{}, err
 	}
 	index, err := s.IndexOf(r.Service, r.Index)
-	if err == nil && r.Kind == volumeops.Relocation {
+	if err == nil && r.Kind == protection.Relocation {
 		_, err = s.VolumesAt(r.Service, &index)
 	}
 	if err != nil {
-		return volumeops.Move{}, err
+		return protection.Move{}, err
 	}
 	sv := s.services[r.Service]
 	if sv.Active == nil || !sv.Active.IsResident() || sv.problem != "" {
-		return volumeops.Move{}, invalid("/service", "%s has not been deployed yet: see `muster service show %[1]s`", sv.id)
+		return protection.Move{}, invalid("/service", "%s has not been deployed yet: see `muster service show %[1]s`", sv.id)
 	}
 	if sv.App.IsGlobal() {
 		if r.Agent, err = s.mover.restoreAgent(sv, index, r); err != nil {
-			return volumeops.Move{}, err
+			return protection.Move{}, err
 		}
 	}
 	if m := sv.activeMove(index); m != nil {
 		sameData := m.Kind == r.Kind && m.Archive == r.Archive && m.Upload == r.Upload
-		if r.Kind == volumeops.Attachment {
+		if r.Kind == protection.Attachment {
 			sameData = m.Reads(r.Copy)
 		}
 		if m.Reverting || !sameData || r.Agent != "" && r.Agent != m.Agent {
-			return volumeops.Move{}, inProgress(m)
+			return protection.Move{}, inProgress(m)
 		}
 		return sv.copyOf(m), nil
 	}
 	if sv.canariesBlockMoves(sv.residentAt(index)) {
-		return volumeops.Move{}, invalid("/service", "%s has canaries: promote or roll back the update first", sv.id)
+		return protection.Move{}, invalid("/service", "%s has canaries: promote or roll back the update first", sv.id)
 	}
 	r, target, err := s.planMove(now, sv, index, r, machines)
 	if err != nil {
-		return volumeops.Move{}, err
+		return protection.Move{}, err
 	}
 	m := s.mover.create(now, sv, index, r, target)
 	s.Tick(now)
@@ -136,9 +136,9 @@ func (s *Scheduler) planMove(
 	now time.Time, sv *Service, index int, r MoveRequest, machines []placement.Machine,
 ) (_ MoveRequest, target placement.Node, err error) {
 	switch r.Kind {
-	case volumeops.Recovery:
+	case protection.Recovery:
 		r, err = s.chooseRecovery(sv, index, r)
-	case volumeops.Attachment:
+	case protection.Attachment:
 		r, err = s.chooseAttachment(sv, index, r, machines)
 	}
 	if err != nil {
@@ -168,14 +168,14 @@ func (sv *Service) canariesBlockMoves(i *Instance) bool {
 }
 
 // create stores a new move, which replaces the finished ones of its index that have retained nothing.
-func (mv *mover) create(now time.Time, sv *Service, index int, r MoveRequest, target placement.Node) *volumeops.Move {
+func (mv *mover) create(now time.Time, sv *Service, index int, r MoveRequest, target placement.Node) *protection.Move {
 	for _, old := range sv.moves {
 		if old.Index == index && old.Secondary == nil {
 			mv.remove(sv, old)
 		}
 	}
-	m := &volumeops.Move{
-		ID: mv.driver.UUID(), Service: sv.id, Index: index, Kind: r.Kind, Phase: volumeops.Reserving, Started: now,
+	m := &protection.Move{
+		ID: mv.driver.UUID(), Service: sv.id, Index: index, Kind: r.Kind, Phase: protection.Reserving, Started: now,
 		Agent: target.Agent, Host: target.Host, Archive: r.Archive, Secret: r.Secret, Upload: r.Upload,
 		KeySecret: r.KeySecret,
 	}
@@ -195,13 +195,13 @@ func (mv *mover) create(now time.Time, sv *Service, index int, r MoveRequest, ta
 	return m
 }
 
-func inProgress(m *volumeops.Move) error {
+func inProgress(m *protection.Move) error {
 	return invalid("/service", "a %s of instance %d of %s is in progress: wait for it, or cancel it with "+
 		"`muster service move %[3]s --index %[2]d --cancel`", m.Kind, m.Index, m.Service)
 }
 
-func (sv *Service) activeMove(index int) *volumeops.Move {
-	if at := slices.IndexFunc(sv.moves, func(m *volumeops.Move) bool { return m.Index == index && m.Active() }); at >= 0 {
+func (sv *Service) activeMove(index int) *protection.Move {
+	if at := slices.IndexFunc(sv.moves, func(m *protection.Move) bool { return m.Index == index && m.Active() }); at >= 0 {
 		return sv.moves[at]
 	}
 	return nil
@@ -213,12 +213,12 @@ func (mv *mover) chooseTarget(
 	now time.Time, sv *Service, index int, r MoveRequest, machines []placement.Machine,
 ) (best placement.Node, err error) {
 	own := cmp.Or(sv.residentAt(index), &Instance{})
-	if r.Kind == volumeops.Relocation && r.Agent == own.Agent {
+	if r.Kind == protection.Relocation && r.Agent == own.Agent {
 		return best, invalid("/to", "instance %d of %s is already on %s", index, sv.id, own.Host)
 	}
 	elsewhere, mostFree := sv.moveRequest(index, "-"), -1.0
 	why, eligible := "no such node runs tasks", false
-	leaves := r.Kind == volumeops.Relocation || r.Unavailable != "" && r.Agent == ""
+	leaves := r.Kind == protection.Relocation || r.Unavailable != "" && r.Agent == ""
 	for _, m := range machines {
 		node, request := m.Node(), elsewhere
 		if r.Agent != "" && node.Agent != r.Agent || leaves && node.Agent == own.Agent {
@@ -241,7 +241,7 @@ func (mv *mover) chooseTarget(
 	switch {
 	case best.Agent != "":
 		return best, nil
-	case r.Kind == volumeops.Restore && own.Resident() && !own.Lost:
+	case r.Kind == protection.Restore && own.Resident() && !own.Lost:
 		why += ". A restore keeps the current volumes. To make room, lower persistent.size, or wipe another volume"
 		if !sv.App.IsGlobal() {
 			why += ", or scale the service to 0 and wipe its own"
@@ -249,23 +249,23 @@ func (mv *mover) chooseTarget(
 	case r.Agent == "" && len(machines) < 2:
 		why = "there is no other node"
 	}
-	if slices.ContainsFunc(sv.moves, func(m *volumeops.Move) bool { return m.Secondary != nil && !m.Active() }) {
+	if slices.ContainsFunc(sv.moves, func(m *protection.Move) bool { return m.Secondary != nil && !m.Active() }) {
 		why += ". Retained volumes take space until you run `muster service move " + sv.id + " --commit`"
 	}
 	return best, invalid("/to", "cannot place the new volumes of instance %d of %s: %s", index, sv.id, why)
 }
 
 // MoveByID returns a move.
-func (s *Scheduler) MoveByID(id string) (volumeops.Move, error) {
+func (s *Scheduler) MoveByID(id string) (protection.Move, error) {
 	sv, m, err := s.mover.byID(id)
 	if err != nil {
-		return volumeops.Move{}, err
+		return protection.Move{}, err
 	}
 	return sv.copyOf(m), nil
 }
 
-func (mv *mover) byID(id string) (*Service, *volumeops.Move, error) {
-	sv, m := mv.find(func(m *volumeops.Move) bool { return m.ID == id })
+func (mv *mover) byID(id string) (*Service, *protection.Move, error) {
+	sv, m := mv.find(func(m *protection.Move) bool { return m.ID == id })
 	if m == nil {
 		return nil, nil, fmt.Errorf("move '%s' %w", id, ErrUnknown)
 	}
@@ -292,12 +292,12 @@ func (s *Scheduler) VolumeIsDown(service string, index int) bool {
 }
 
 // deleteRetained removes a finished move, with its volumes and their standby copies.
-func (s *Scheduler) deleteRetained(now time.Time, sv *Service, m *volumeops.Move) error {
+func (s *Scheduler) deleteRetained(now time.Time, sv *Service, m *protection.Move) error {
 	if m.Active() {
 		return inProgress(m)
 	}
 	if m.Secondary != nil {
-		if _, reader := s.mover.find(func(o *volumeops.Move) bool { return o.Service == sv.id && o.From != nil }); reader != nil {
+		if _, reader := s.mover.find(func(o *protection.Move) bool { return o.Service == sv.id && o.From != nil }); reader != nil {
 			return inProgress(reader)
 		}
 		s.standbys.remove(sv, sv.copies.bySource()[m.Secondary.ID()]...)
@@ -313,7 +313,7 @@ func (s *Scheduler) CancelMove(now time.Time, id string) error {
 	switch {
 	case err != nil:
 		return err
-	case m.Phase == volumeops.Switched:
+	case m.Phase == protection.Switched:
 		return invalid("/service", "instance %d of %s already uses its new volumes on %s: to go back, run "+
 			"`muster service move %[2]s --index %[1]d --revert`", m.Index, m.Service, m.Host)
 	case m.Reverting:
@@ -356,7 +356,7 @@ func (s *Scheduler) RevertMove(now time.Time, id string, machines []placement.Ma
 		return invalid("/service", "instance %d of %s cannot go back to %s: %s", m.Index, m.Service, m.Secondary.Host, why)
 	}
 	m.Reverting, m.Error, m.Secondary.Agent = true, "", agent
-	s.mover.retry(m, volumeops.Copying)
+	s.mover.retry(m, protection.Copying)
 	s.Tick(now)
 	return nil
 }
@@ -365,16 +365,16 @@ func (s *Scheduler) RevertMove(now time.Time, id string, machines []placement.Ma
 var ErrObsolete = errors.New("the move has changed in the meantime")
 
 // ReportMove applies a report of the worker.
-func (s *Scheduler) ReportMove(now time.Time, r volumeops.MoveReport) error {
+func (s *Scheduler) ReportMove(now time.Time, r protection.MoveReport) error {
 	s.settle(now)
 	sv, m, err := s.mover.byID(r.ID)
 	if err != nil || !m.Expects(r) {
 		return ErrObsolete
 	}
-	if r.Outcome == volumeops.FailedPermanently && s.mover.awaitsSettings(now, sv, m) {
-		r.Outcome = volumeops.Interrupted
+	if r.Outcome == protection.FailedPermanently && s.mover.awaitsSettings(now, sv, m) {
+		r.Outcome = protection.Interrupted
 	}
-	obstructed := r.Outcome == volumeops.Finalized && s.mover.obstacleOnTarget(sv, m, sv.residentAt(m.Index)) != ""
+	obstructed := r.Outcome == protection.Finalized && s.mover.obstacleOnTarget(sv, m, sv.residentAt(m.Index)) != ""
 	s.mover.applyStep(now, sv, m, m.Record(r, obstructed))
 	s.Tick(now)
 	return nil

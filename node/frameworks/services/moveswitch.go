@@ -8,13 +8,13 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/offers/registry/gate"
 )
 
 // obstacleOnTarget returns why an instance, which may be nil, could not start on the target of its move, or "". The
 // target and the constraints may have changed while the data was being copied.
-func (mv *mover) obstacleOnTarget(sv *Service, m *volumeops.Move, i *Instance) string {
+func (mv *mover) obstacleOnTarget(sv *Service, m *protection.Move, i *Instance) string {
 	if i == nil || i.Agent == m.Secondary.Agent || mv.policy.Agents == nil {
 		return ""
 	}
@@ -33,7 +33,7 @@ func (mv *mover) obstacleOnTarget(sv *Service, m *volumeops.Move, i *Instance) s
 }
 
 // recheckSoon reconciles a waiting move again, because no event announces that its target is back.
-func (mv *mover) recheckSoon(now time.Time, m *volumeops.Move) {
+func (mv *mover) recheckSoon(now time.Time, m *protection.Move) {
 	if !m.Rechecking {
 		m.Rechecking = true
 		mv.timers.Schedule(now.Add(agentPollInterval), func() { m.Rechecking, mv.changed[m.Service] = false, true })
@@ -41,7 +41,7 @@ func (mv *mover) recheckSoon(now time.Time, m *volumeops.Move) {
 }
 
 // obstacleToStop returns why an instance, which may be nil, cannot stop for a move yet, or "".
-func (mv *mover) obstacleToStop(now time.Time, sv *Service, m *volumeops.Move, i *Instance) string {
+func (mv *mover) obstacleToStop(now time.Time, sv *Service, m *protection.Move, i *Instance) string {
 	if why := mv.obstacleOnTarget(sv, m, i); why != "" {
 		mv.recheckSoon(now, m)
 		return why
@@ -56,7 +56,7 @@ func (mv *mover) obstacleToStop(now time.Time, sv *Service, m *volumeops.Move, i
 	return sv.newBudget(sv.takeCensus(now)).obstacle(i, switching)
 }
 
-func (mv *mover) stop(now time.Time, sv *Service, m *volumeops.Move, i *Instance) {
+func (mv *mover) stop(now time.Time, sv *Service, m *protection.Move, i *Instance) {
 	switch {
 	case i == nil, i.Lost:
 		mv.switchVolumes(now, sv, m, nil)
@@ -64,7 +64,7 @@ func (mv *mover) stop(now time.Time, sv *Service, m *volumeops.Move, i *Instance
 		mv.leaveBehind(now, sv, m, i)
 	case i.Phase() == instance.Dormant:
 		mv.fenceVolumes(i)
-		m.Phase, m.Source = volumeops.Finalizing, i.ID()
+		m.Phase, m.Source = protection.Finalizing, i.ID()
 		mv.store(m)
 	case i.Phase() != instance.Stopping:
 		mv.kill(now, i)
@@ -73,21 +73,21 @@ func (mv *mover) stop(now time.Time, sv *Service, m *volumeops.Move, i *Instance
 
 // heldForMove reports whether a move forbids starting a task with the given index.
 func (sv *Service) heldForMove(index int) bool {
-	return slices.ContainsFunc(sv.moves, func(m *volumeops.Move) bool {
-		return m.Index == index && (m.Phase == volumeops.Stopping || m.Phase == volumeops.Finalizing)
+	return slices.ContainsFunc(sv.moves, func(m *protection.Move) bool {
+		return m.Index == index && (m.Phase == protection.Stopping || m.Phase == protection.Finalizing)
 	})
 }
 
 // holdMovingSlots keeps instances that are switching their volumes from starting.
 func (sv *Service) holdMovingSlots() {
-	if slices.ContainsFunc(sv.moves, (*volumeops.Move).Active) {
+	if slices.ContainsFunc(sv.moves, (*protection.Move).Active) {
 		sv.steady = false // each instance that becomes ready can unblock a move
 		sv.open = slices.DeleteFunc(sv.open, func(sl *slot) bool { return sv.heldForMove(sl.index) })
 	}
 }
 
 // switchVolumes gives the index to the secondary volumes. The old instance has no task, and may be nil.
-func (mv *mover) switchVolumes(now time.Time, sv *Service, m *volumeops.Move, old *Instance) {
+func (mv *mover) switchVolumes(now time.Time, sv *Service, m *protection.Move, old *Instance) {
 	mv.backups.followSwitch(now, sv, m)
 	next := m.Secondary
 	mv.standbys.handOver(sv, m, next)
@@ -114,17 +114,17 @@ func (mv *mover) switchVolumes(now time.Time, sv *Service, m *volumeops.Move, ol
 	sv.index(next)
 	mv.storeInstance(next)
 	if m.Reverting {
-		m.Kind, m.Reverting, m.Transfer = volumeops.Revert, false, volumeops.Transfer{}
+		m.Kind, m.Reverting, m.Transfer = protection.Revert, false, protection.Transfer{}
 	}
 	m.FromHost = ""
 	if old != nil {
 		m.FromHost = old.Host
 	}
-	m.Agent, m.Host, m.Secondary, m.Trimming = next.Agent, next.Host, old, volumeops.TrimUnstarted
+	m.Agent, m.Host, m.Secondary, m.Trimming = next.Agent, next.Host, old, protection.TrimUnstarted
 	if mv.policy.SupportsFormat(gate.V3) { // an earlier leader may have started the move without that check
 		m.Successor = next.ID()
 	}
-	m.Phase, m.Finished, m.Error = volumeops.Switched, now, ""
+	m.Phase, m.Finished, m.Error = protection.Switched, now, ""
 	mv.store(m)
 	sv.Delay, sv.BackoffUntil = 0, time.Time{} // the old data may have caused the failures
 	if f := sv.LastFailure; f != nil && old != nil && placement.InstanceOfTask(f.Task) == old.ID() {

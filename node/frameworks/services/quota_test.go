@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/offers/tenant"
 )
 
@@ -121,15 +121,15 @@ func TestQuotaLimitsRetainedVolumes(t *testing.T) {
 		`"container":{"volumes":[{"containerPath":"v","persistent":{"size":100}}]}}`)
 	moves.steps(w.all("/shop/db", "RUNNING"))
 	moveTo := func(host string, limited bool) error {
-		request := MoveRequest{Kind: volumeops.Relocation, Service: "/shop/db", WithinQuota: limited}
+		request := MoveRequest{Kind: protection.Relocation, Service: "/shop/db", WithinQuota: limited}
 		_, err := w.s.StartMove(w.now, request, []placement.Machine{moves.machine(host, moveResources)})
 		return err
 	}
 	moves.must(moveTo("b", true))
 	moves.steps("offer b" + moveResources)
-	moves.report(volumeops.Copied)
+	moves.report(protection.Copied)
 	moves.steps(w.all("/shop/db", "KILLED"))
-	moves.report(volumeops.Finalized)
+	moves.report(protection.Finalized)
 	w.expect(2, 1, "wait 5s", "offer b"+moveResources)
 	if err := moveTo("a", true); !strings.Contains(fmt.Sprint(err), "disk: 200 of 100 in use") {
 		t.Errorf("second move: got %v, want the quota to reject it", err)

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services/protection"
 	"muster/node/frameworks/services/recovery"
-	"muster/node/frameworks/services/volumeops"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
@@ -46,7 +46,7 @@ func TestRecoveryHoldsRetentionUntilConfirmed(t *testing.T) {
 
 func TestCanceledWipeKeepsTheGeneration(t *testing.T) {
 	w := newMoveWorld(t, gate.V4).beginLastPass()
-	w.report(volumeops.Finalized)
+	w.report(protection.Finalized)
 	w.wantLaunch("b", 3)
 	id := w.s.services["/db"].residentAt(0).ID()
 	w.must(w.s.WipeVolumes(w.now, id, nil))

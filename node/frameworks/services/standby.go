@@ -10,7 +10,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/offers/tenant"
 )
 
@@ -31,15 +31,15 @@ type standbys struct {
 
 // serviceStandbys holds the standby copies of one service.
 type serviceStandbys struct {
-	byID     map[string]*volumeops.Standby // by the copy's instance ID
-	cost     *tenant.Amounts               // caches standbyCost
-	settings *app.Standby                  // as last reconciled
-	lacking  []*Instance                   // those that need a new copy
-	waiting  string                        // why they have none
+	byID     map[string]*protection.Standby // by the copy's instance ID
+	cost     *tenant.Amounts                // caches standbyCost
+	settings *app.Standby                   // as last reconciled
+	lacking  []*Instance                    // those that need a new copy
+	waiting  string                         // why they have none
 }
 
-func (all serviceStandbys) bySource() map[string][]*volumeops.Standby {
-	found := map[string][]*volumeops.Standby{}
+func (all serviceStandbys) bySource() map[string][]*protection.Standby {
+	found := map[string][]*protection.Standby{}
 	for _, id := range slices.Sorted(maps.Keys(all.byID)) {
 		c := all.byID[id]
 		found[c.Source] = append(found[c.Source], c)
@@ -63,7 +63,7 @@ func (sv *Service) wantsStandby() bool {
 }
 
 // standbyByID returns nil if there is no such copy.
-func (s *state) standbyByID(id string) (*Service, *volumeops.Standby) {
+func (s *state) standbyByID(id string) (*Service, *protection.Standby) {
 	if sv := s.services[placement.ServiceOf(id)]; sv != nil {
 		return sv, sv.copies.byID[id]
 	}
@@ -71,7 +71,7 @@ func (s *state) standbyByID(id string) (*Service, *volumeops.Standby) {
 }
 
 func (sb *standbys) load(value []byte) error {
-	c := &volumeops.Standby{}
+	c := &protection.Standby{}
 	if err := json.Unmarshal(value, c); err != nil {
 		return err
 	}
@@ -82,15 +82,15 @@ func (sb *standbys) load(value []byte) error {
 	return nil
 }
 
-func (sb *standbys) add(sv *Service, c *volumeops.Standby) {
+func (sb *standbys) add(sv *Service, c *protection.Standby) {
 	setKey(&sv.copies.byID, c.Copy.ID(), c)
 	sv.copies.cost, sb.changed[sv.id] = nil, true
 }
 
-func (sb *standbys) store(c *volumeops.Standby) { sb.write(standbyKeys+c.Copy.ID(), c) }
+func (sb *standbys) store(c *protection.Standby) { sb.write(standbyKeys+c.Copy.ID(), c) }
 
 // forget deletes a copy's record, and leaves its volumes alone.
-func (sb *standbys) forget(sv *Service, c *volumeops.Standby) {
+func (sb *standbys) forget(sv *Service, c *protection.Standby) {
 	delete(sv.copies.byID, c.Copy.ID())
 	sv.copies.cost, sb.changed[sv.id] = nil, true
 	sb.write(standbyKeys+c.Copy.ID(), nil)
@@ -98,7 +98,7 @@ func (sb *standbys) forget(sv *Service, c *volumeops.Standby) {
 }
 
 // remove moves copies to the trash. They get no index there, so that they do not compete with their source.
-func (sb *standbys) remove(sv *Service, copies ...*volumeops.Standby) {
+func (sb *standbys) remove(sv *Service, copies ...*protection.Standby) {
 	for _, c := range copies {
 		sb.forget(sv, c)
 		c.Copy.Index = instance.NoIndex
@@ -116,14 +116,14 @@ func (sb *standbys) forgetIncomplete(sv *Service) {
 }
 
 // retain ends the passes of copies that may be newer than their source, which then gets another copy.
-func (sb *standbys) retain(copies ...*volumeops.Standby) {
+func (sb *standbys) retain(copies ...*protection.Standby) {
 	for _, c := range copies {
 		c.Source = ""
 		sb.store(c)
 	}
 }
 
-func (sb *standbys) setFollowing(copies, chosen []*volumeops.Standby) {
+func (sb *standbys) setFollowing(copies, chosen []*protection.Standby) {
 	for _, c := range copies {
 		if c.Following != slices.Contains(chosen, c) {
 			c.Following, c.Error = !c.Following, ""
@@ -159,17 +159,17 @@ func (sb *standbys) reconcile(sv *Service) {
 			sb.remove(sv, copies...)
 			continue
 		}
-		fit := func(c *volumeops.Standby) volumeops.Fit { return sv.fitOf(c.Copy, i, exclusion) }
-		following, obsolete := volumeops.ChooseStandbys(copies, fit)
+		fit := func(c *protection.Standby) protection.Fit { return sv.fitOf(c.Copy, i, exclusion) }
+		following, obsolete := protection.ChooseStandbys(copies, fit)
 		sb.setFollowing(copies, following)
 		sb.remove(sv, obsolete...)
-		if !i.Spare && (len(following) == 0 || fit(following[0]) < volumeops.Good) {
+		if !i.Spare && (len(following) == 0 || fit(following[0]) < protection.Good) {
 			lacking = append(lacking, i)
 		}
 	}
 	for _, source := range slices.Sorted(maps.Keys(bySource)) { // no instance has these volumes any more
 		sb.setFollowing(bySource[source], nil)
-		sb.remove(sv, slices.DeleteFunc(bySource[source], (*volumeops.Standby).Complete)...)
+		sb.remove(sv, slices.DeleteFunc(bySource[source], (*protection.Standby).Complete)...)
 	}
 	if len(lacking) > len(sv.copies.lacking) {
 		sb.driver.Revive()
@@ -187,7 +187,7 @@ func (sb *standbys) reconcile(sv *Service) {
 }
 
 // locate updates the index and the agent ID of copies, both of which can change.
-func (sb *standbys) locate(copies []*volumeops.Standby, index int) {
+func (sb *standbys) locate(copies []*protection.Standby, index int) {
 	for _, c := range copies {
 		if agent := sb.currentAgent(c.Copy); agent != c.Copy.Agent || index != c.Copy.Index {
 			c.Copy.Agent, c.Copy.Index = agent, index
@@ -208,7 +208,7 @@ func (sv *Service) standbyExclusion() func(agent string) string {
 	if !sv.wantsStandby() {
 		return nil
 	}
-	excluded := volumeops.StandbyExclusion(sv.App)
+	excluded := protection.StandbyExclusion(sv.App)
 	return func(agent string) string {
 		m, known := sv.agentTable.byID[agent]
 		if !known {
@@ -218,20 +218,20 @@ func (sv *Service) standbyExclusion() func(agent string) string {
 	}
 }
 
-func (sv *Service) fitOf(c, source *Instance, exclusion func(agent string) string) volumeops.Fit {
+func (sv *Service) fitOf(c, source *Instance, exclusion func(agent string) string) protection.Fit {
 	declared := placement.DeclaredVolumes(sv.App)
 	tooSmall := func(v placement.Volume) bool { return v.Size < declared[v.Path].Size }
 	switch {
 	case c.Agent == source.Agent || exclusion(c.Agent) != "":
-		return volumeops.Forbidden
+		return protection.Forbidden
 	case sv.agentTable.byID[c.Agent].state == agentDraining || slices.ContainsFunc(c.Volumes, tooSmall):
-		return volumeops.Poor
+		return protection.Poor
 	}
-	return volumeops.Good
+	return protection.Good
 }
 
 // handOver is called when a move has switched. The copies follow the new volumes only if those continue the same data.
-func (sb *standbys) handOver(sv *Service, m *volumeops.Move, next *Instance) {
+func (sb *standbys) handOver(sv *Service, m *protection.Move, next *Instance) {
 	if c := sv.copies.byID[next.ID()]; c != nil {
 		sb.forget(sv, c)
 	}

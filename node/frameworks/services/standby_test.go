@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/offers/mesos"
 	"muster/offers/pool"
 	"muster/offers/registry"
@@ -32,8 +32,8 @@ func (w moveWorld) placeCopy(offered string) {
 
 func (w moveWorld) finishPass() {
 	w.t.Helper()
-	oldest := slices.MinFunc(w.s.Passes(), func(a, b volumeops.Pass) int { return a.Last.Compare(b.Last) })
-	w.s.FinishPass(w.now, volumeops.PassReport{Copy: oldest.Copy.Instance, Time: w.now})
+	oldest := slices.MinFunc(w.s.Passes(), func(a, b protection.Pass) int { return a.Last.Compare(b.Last) })
+	w.s.FinishPass(w.now, protection.PassReport{Copy: oldest.Copy.Instance, Time: w.now})
 	w.steps("wait 4s", "wait 4s")
 }
 
@@ -71,15 +71,15 @@ func (w moveWorld) machines(hosts ...string) (all []placement.Machine) {
 }
 
 func (w moveWorld) recoverFromLossOf(host string, up ...string) error {
-	r := MoveRequest{Kind: volumeops.Recovery, Service: "/db", Unavailable: w.copyOn(host)}
+	r := MoveRequest{Kind: protection.Recovery, Service: "/db", Unavailable: w.copyOn(host)}
 	_, err := w.s.StartMove(w.now, r, w.machines(up...))
 	return err
 }
 
-func (w moveWorld) reportLast(o volumeops.MoveOutcome) {
+func (w moveWorld) reportLast(o protection.MoveOutcome) {
 	w.t.Helper()
 	m := w.s.Moves()[len(w.s.Moves())-1]
-	w.must(w.s.ReportMove(w.now, volumeops.MoveReport{ID: m.ID, Attempt: m.Attempt, Outcome: o}))
+	w.must(w.s.ReportMove(w.now, protection.MoveReport{ID: m.ID, Attempt: m.Attempt, Outcome: o}))
 }
 
 func (w moveWorld) wantRefusal(err error, want string) {
@@ -91,14 +91,14 @@ func (w moveWorld) wantRefusal(err error, want string) {
 
 func TestRecoveryStartsOnTheCopyAndStopsTheReturningTask(t *testing.T) {
 	w := newStandbyWorld(t)
-	_, err := w.s.StartMove(w.now, MoveRequest{Kind: volumeops.Recovery, Service: "/db"}, w.machines("b"))
+	_, err := w.s.StartMove(w.now, MoveRequest{Kind: protection.Recovery, Service: "/db"}, w.machines("b"))
 	w.wantRefusal(err, "is available on a")
 	w.wantRefusal(w.recoverFromLossOf("a", "c"), "on b, which is unreachable")
 	w.must(w.recoverFromLossOf("a", "b", "c"))
 	w.wantPasses(0)
 	w.wantRefusal(w.s.WipeVolumes(w.now, w.copyOn("b"), nil), "in progress")
 	w.steps("lead")
-	w.report(volumeops.Copied)
+	w.report(protection.Copied)
 	w.wantStart("b", true)
 	w.wantCopies("in use on b", "retained on a")
 	if got := w.steps("lead", "is db#1 UNREACHABLE", "is db#1 RUNNING"); !strings.Contains(got, "kill db#1") {
@@ -117,7 +117,7 @@ func TestRecoveryStartsOnTheCopyAndStopsTheReturningTask(t *testing.T) {
 
 func TestFailedOrCanceledRecoveryKeepsTheCopy(t *testing.T) {
 	w := newStandbyWorld(t)
-	for _, outcome := range []volumeops.MoveOutcome{volumeops.Interrupted, volumeops.FailedPermanently, volumeops.NotCreated} {
+	for _, outcome := range []protection.MoveOutcome{protection.Interrupted, protection.FailedPermanently, protection.NotCreated} {
 		w.must(w.recoverFromLossOf("a", "b"))
 		w.report(outcome)
 		w.must(w.s.CancelMove(w.now, w.move().ID))
@@ -141,7 +141,7 @@ func TestCopyIsTransferredToAReplacementAndThenFollowsIt(t *testing.T) {
 		w.wantStart("b:a", false)
 		w.declareReplacement("agent-b")
 		w.wantStart("b:a", false)
-		w.report(volumeops.Copied)
+		w.report(protection.Copied)
 		w.wantStart("b:a", true)
 		w.steps("is db#2 RUNNING", "wait 4s")
 		w.wantCopies("in use on a", "standby on c")
@@ -155,9 +155,9 @@ func TestOtherDataNeverOverwritesACopy(t *testing.T) {
 		"restore": func(w moveWorld) {
 			w.restore("c")
 			w.steps("offer c" + moveResources)
-			w.report(volumeops.Copied)
+			w.report(protection.Copied)
 			w.steps("is db#1 KILLED")
-			w.report(volumeops.Finalized)
+			w.report(protection.Finalized)
 		},
 	} {
 		w := newStandbyWorld(t)
@@ -182,7 +182,7 @@ func TestCopyIsDeletedOnlyAfterItsReplacementIsComplete(t *testing.T) {
 		w.steps(change)
 		w.placeCopy("c")
 		w.wantCopies("in use on a", "standby on b", "standby on c")
-		r := MoveRequest{Kind: volumeops.Attachment, Service: "/db", Copy: w.copyOn("c")}
+		r := MoveRequest{Kind: protection.Attachment, Service: "/db", Copy: w.copyOn("c")}
 		_, err := w.s.StartMove(w.now, r, w.machines("c"))
 		w.wantRefusal(err, "not complete")
 		w.finishPass()
@@ -195,10 +195,10 @@ func TestCopyOfAnotherLineageReplacesNoCopy(t *testing.T) {
 	w.steps("nodes a b=draining c")
 	w.placeCopy("c")
 	w.wantPasses(2)
-	w.s.FinishPass(w.now, volumeops.PassReport{Copy: w.copyOn("c"), Time: w.now, Lineage: "empty"})
+	w.s.FinishPass(w.now, protection.PassReport{Copy: w.copyOn("c"), Time: w.now, Lineage: "empty"})
 	w.steps("wait 4s", "wait 4s")
 	for _, host := range []string{"b", "c"} {
-		w.s.FinishPass(w.now, volumeops.PassReport{Copy: w.copyOn(host), Error: "another lineage", Diverged: true})
+		w.s.FinishPass(w.now, protection.PassReport{Copy: w.copyOn(host), Error: "another lineage", Diverged: true})
 		w.wantCopies("in use on a", "retained on b", "standby on c")
 	}
 }
@@ -206,7 +206,7 @@ func TestCopyOfAnotherLineageReplacesNoCopy(t *testing.T) {
 func TestRecoveryFailsWhenTheCopysNodeIsGone(t *testing.T) {
 	w := newStandbyWorld(t)
 	w.must(w.recoverFromLossOf("a", "b"))
-	w.must(w.s.ReportMove(w.now, volumeops.MoveReport{ID: w.move().ID, Outcome: volumeops.Interrupted, Error: "no route"}))
+	w.must(w.s.ReportMove(w.now, protection.MoveReport{ID: w.move().ID, Outcome: protection.Interrupted, Error: "no route"}))
 	w.members[1].Status = registry.Agent_GONE.Enum()
 	w.steps("wait 4s")
 	w.wantRefusal(errors.New(w.move().Error), "b is gone")
@@ -223,12 +223,12 @@ func TestRemovingTheFieldKeepsTheCopyWhileTheSourceIsDown(t *testing.T) {
 
 func TestRetainedVolumeSurvivesTheLossOfTheMovesTarget(t *testing.T) {
 	w := newMoveWorld(t, gate.V5).beginLastPass()
-	w.report(volumeops.Finalized)
+	w.report(protection.Finalized)
 	w.wantLaunch("b", 3)
 	w.steps("is db#2 RUNNING", "is db#2 UNREACHABLE")
 	w.wantRefusal(w.s.ConfirmMove(w.now, w.move().ID), "may be its only copy")
 	w.must(w.recoverFromLossOf("b", "a"))
-	w.reportLast(volumeops.Copied)
+	w.reportLast(protection.Copied)
 	w.wantStart("a", true)
 	w.wantCopies("in use on a", "retained on b")
 }
@@ -238,9 +238,9 @@ func TestAnyRetainedVolumeCanBeAttached(t *testing.T) {
 	w.steps("nodes a b c")
 	switchTo := func(host string, task int) {
 		w.steps("offer " + host + moveResources)
-		w.reportLast(volumeops.Copied)
+		w.reportLast(protection.Copied)
 		w.steps(fmt.Sprintf("is db#%d KILLED", task))
-		w.reportLast(volumeops.Finalized)
+		w.reportLast(protection.Finalized)
 		w.wantStart(host, true)
 		w.steps(fmt.Sprintf("is db#%d RUNNING", task+1))
 	}
@@ -248,7 +248,7 @@ func TestAnyRetainedVolumeCanBeAttached(t *testing.T) {
 		w.restore(host)
 		switchTo(host, n+1)
 	}
-	_, err := w.s.StartMove(w.now, MoveRequest{Kind: volumeops.Attachment, Service: "/db", Copy: w.copyOn("a")}, w.machines("a"))
+	_, err := w.s.StartMove(w.now, MoveRequest{Kind: protection.Attachment, Service: "/db", Copy: w.copyOn("a")}, w.machines("a"))
 	w.must(err)
 	switchTo("a", 3)
 	w.wantCopies("in use on a", "retained on b", "retained on c")
@@ -256,7 +256,7 @@ func TestAnyRetainedVolumeCanBeAttached(t *testing.T) {
 
 func TestRevertFindsItsVolumeUnderANewAgentID(t *testing.T) {
 	w := newMoveWorld(t, gate.V5).beginLastPass()
-	w.report(volumeops.Finalized)
+	w.report(protection.Finalized)
 	w.steps("nodes b c")
 	w.members[1].Info.Hostname, w.reserved["agent-c"] = new("a"), w.reserved["agent-a"]
 	w.s.policy.Unoffered = func() []placement.Machine { return w.machines("b", "c") }
@@ -305,7 +305,7 @@ func TestConfinedNodeGetsOnlyDataThatItMayRunOrThatSelectsIt(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if why := volumeops.StandbyExclusion(a)(worker); (why == "") != allowed {
+		if why := protection.StandbyExclusion(a)(worker); (why == "") != allowed {
 			t.Errorf("with %s, got the exclusion %q", fields, why)
 		}
 	}

@@ -8,12 +8,12 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/offers/registry/gate"
 )
 
 // Passes returns the next pass of each standby copy that follows its source, in no particular order.
-func (s *Scheduler) Passes() (all []volumeops.Pass) {
+func (s *Scheduler) Passes() (all []protection.Pass) {
 	for id := range s.standbys.watched {
 		if sv := s.services[id]; sv != nil {
 			for copyID := range sv.copies.byID {
@@ -27,22 +27,22 @@ func (s *Scheduler) Passes() (all []volumeops.Pass) {
 }
 
 // PassOf returns the next pass of a copy, or ErrObsolete if it must not be written to.
-func (s *Scheduler) PassOf(id string) (volumeops.Pass, error) {
+func (s *Scheduler) PassOf(id string) (protection.Pass, error) {
 	sv, c := s.standbyByID(id)
 	if c == nil || !c.Following || !sv.wantsStandby() {
-		return volumeops.Pass{}, ErrObsolete
+		return protection.Pass{}, ErrObsolete
 	}
 	i := sv.sourceOf(c)
 	if i == nil || !s.standbys.mayCopy(sv, i) {
-		return volumeops.Pass{}, ErrObsolete
+		return protection.Pass{}, ErrObsolete
 	}
-	return volumeops.Pass{
+	return protection.Pass{
 		Source: i.Reservation(), Copy: c.Copy.Reservation(), Last: c.Time, Interval: sv.App.Standby.Interval(),
 	}, nil
 }
 
 // sourceOf returns the instance that a copy follows, or nil if no instance has those volumes any more.
-func (sv *Service) sourceOf(c *volumeops.Standby) *Instance {
+func (sv *Service) sourceOf(c *protection.Standby) *Instance {
 	if i := sv.residentAt(c.Copy.Index); i != nil && i.ID() == c.Source {
 		return i
 	}
@@ -50,7 +50,7 @@ func (sv *Service) sourceOf(c *volumeops.Standby) *Instance {
 }
 
 // FinishPass records the result of a pass.
-func (s *Scheduler) FinishPass(now time.Time, r volumeops.PassReport) {
+func (s *Scheduler) FinishPass(now time.Time, r protection.PassReport) {
 	switch sv, c := s.standbyByID(r.Copy); {
 	case c == nil:
 	case r.NotCreated && !c.Complete():
@@ -73,11 +73,11 @@ func (s *Scheduler) FinishPass(now time.Time, r volumeops.PassReport) {
 
 // hasDivergedCopy limits the retained copies that a worker can cause by claiming new lineages.
 func (sv *Service) hasDivergedCopy(index int) bool {
-	return slices.ContainsFunc(sv.copies.bySource()[""], func(c *volumeops.Standby) bool { return c.Copy.Index == index })
+	return slices.ContainsFunc(sv.copies.bySource()[""], func(c *protection.Standby) bool { return c.Copy.Index == index })
 }
 
 // backdateCopies keeps an index's other copies older than the latest pass after the clock was set back.
-func (s *Scheduler) backdateCopies(now time.Time, sv *Service, latest *volumeops.Standby) {
+func (s *Scheduler) backdateCopies(now time.Time, sv *Service, latest *protection.Standby) {
 	before := latest.Time.Add(-time.Millisecond)
 	for _, c := range sv.copies.byID {
 		if c != latest && c.Source == latest.Source && c.Time.After(now) {
@@ -144,7 +144,7 @@ func (s *Scheduler) StandbyObstacle(v VolumeSet) (why string, wanted bool) {
 	return s.standbys.status(sv, v.record, sv.copies.bySource()[v.Instance], false).Obstacle, true
 }
 
-func (sb *standbys) status(sv *Service, i *Instance, copies []*volumeops.Standby, down bool) StandbyStatus {
+func (sb *standbys) status(sv *Service, i *Instance, copies []*protection.Standby, down bool) StandbyStatus {
 	st := StandbyStatus{
 		Service: sv.id, Instance: i.ID(), Index: i.Index, Interval: sv.App.Standby.Interval(), SourceDown: down,
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/offers/registry/gate"
 	"muster/offers/tenant"
 )
@@ -48,7 +48,7 @@ func (sb *standbys) reserve(now time.Time, sv *Service, source *Instance, b *pla
 	}
 	launch := &placement.Instance{ID: placement.InstanceID(sv.id, sb.driver.UUID())}
 	b.Reserve(r, o.Node.Agent, launch)
-	c := &volumeops.Standby{Copy: sv.reservedInstance(now, source.Index, o, launch), Source: source.ID()}
+	c := &protection.Standby{Copy: sv.reservedInstance(now, source.Index, o, launch), Source: source.ID()}
 	sb.add(sv, c)
 	sb.store(c)
 	return true

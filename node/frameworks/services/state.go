@@ -6,7 +6,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/offers/timers"
 )
 
@@ -84,7 +84,7 @@ type Service struct {
 	tagPulls map[string]map[string]time.Time // by tag and agent ID; see recordHostPull
 
 	pulls        map[string]*pullState // by agent ID
-	moves        []*volumeops.Move     // oldest first
+	moves        []*protection.Move    // oldest first
 	copies       serviceStandbys
 	usage        quotaUsage
 	layers       map[string]*layer // by ID

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/backups"
 )
 
@@ -46,7 +46,7 @@ func (w *world) startDueBackups() {
 			continue
 		}
 		w.backingUp[b.Instance] = w.term
-		w.backUp(b.VolumeSet, b.Backup.Keep, func(result volumeops.BackupResult) {
+		w.backUp(b.VolumeSet, b.Backup.Keep, func(result protection.BackupResult) {
 			w.services.enqueue(func(batch *batch) {
 				delete(w.backingUp, b.Instance)
 				w.scheduler().FinishBackup(batch.now, b.Service, b.Index, result)
@@ -59,15 +59,15 @@ func (w *world) backUpManually(st step) {
 	w.request(func(s *services.Scheduler, _ time.Time) error {
 		set, err := s.VolumesAt(st.args[0], new(st.number(1)))
 		if err == nil {
-			w.backUp(set, 0, func(volumeops.BackupResult) {})
+			w.backUp(set, 0, func(protection.BackupResult) {})
 		}
 		return err
 	})
 }
 
 // backUp imitates package volumes. keep is 0 for a manual backup.
-func (w *world) backUp(set services.VolumeSet, keep int, done func(volumeops.BackupResult)) {
-	failed := volumeops.BackupResult{Source: set.Instance, Error: "the volume is unavailable"}
+func (w *world) backUp(set services.VolumeSet, keep int, done func(protection.BackupResult)) {
+	failed := protection.BackupResult{Source: set.Instance, Error: "the volume is unavailable"}
 	n, list := w.directoriesOf(&services.Instance{Agent: set.Agent, Volumes: set.Volumes})
 	if list == nil || n.full || n.unmounted || w.outdated(list[0], set.Generation) {
 		done(failed)
@@ -90,7 +90,7 @@ func (w *world) backUp(set services.VolumeSet, keep int, done func(volumeops.Bac
 		for _, old := range backups.Expired(w.backupsOf(b.Service), b, keep) {
 			w.deleteArchive(old)
 		}
-		done(volumeops.BackupResult{Time: b.Time, Location: b.Name(), Source: set.Instance, Lineage: b.Lineage})
+		done(protection.BackupResult{Time: b.Time, Location: b.Name(), Source: set.Instance, Lineage: b.Lineage})
 	})
 }
 
@@ -113,12 +113,12 @@ func (w *world) deleteArchive(b backups.Backup) {
 
 // fill copies a move's source, or the latest backup if that is nil, to the standby volume. It returns Copied or why it
 // has failed.
-func (w *world) fill(m volumeops.Move, target, source *volume) volumeops.MoveOutcome {
+func (w *world) fill(m protection.Move, target, source *volume) protection.MoveOutcome {
 	switch {
 	case w.oracle == nil:
-		return volumeops.Copied
+		return protection.Copied
 	case target.generation > 0 && !w.scenario.has("old-agents"):
-		return volumeops.Outdated
+		return protection.Outdated
 	case source == nil:
 		q, live := w.scheduler().LiveBranch(m.Service, m.Index)
 		b, err := backups.Latest(w.backupsOf(m.Service), q)
@@ -127,11 +127,11 @@ func (w *world) fill(m volumeops.Move, target, source *volume) volumeops.MoveOut
 			b, err = w.archives[known].Backup, nil
 		}
 		if err != nil {
-			return volumeops.FailedPermanently
+			return protection.FailedPermanently
 		}
 		source = &volume{content: w.archives[w.findArchive(b)].content, lineage: backups.BranchLineage(b.Lineage, target.id)}
 	}
 	w.checkErasure(target, "overwritten")
 	target.content, target.lineage = source.content, source.lineage
-	return volumeops.Copied
+	return protection.Copied
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 )
 
 // moveModel is what the model knows about a move, from the stored state and from its own imitation of the worker.
@@ -20,9 +20,9 @@ type moveModel struct {
 const workerInterval = time.Second
 
 func (w *world) startMove(st step) {
-	r := services.MoveRequest{Kind: volumeops.Relocation, Service: st.args[0], Index: new(st.number(1))}
+	r := services.MoveRequest{Kind: protection.Relocation, Service: st.args[0], Index: new(st.number(1))}
 	if st.op == "restore" {
-		r.Kind, r.Archive = volumeops.Restore, "/backups"
+		r.Kind, r.Archive = protection.Restore, "/backups"
 	} else if n := w.hosts[st.args[2]]; n != nil {
 		r.Agent = n.id
 	}
@@ -87,7 +87,7 @@ func (w *world) observeMoves() {
 			known = &moveModel{}
 			w.moves[m.ID] = known
 		}
-		if known.secondary != nil && idOf(known.secondary) != idOf(m.Secondary) && (m.Phase == volumeops.Switched || m.Reverting) {
+		if known.secondary != nil && idOf(known.secondary) != idOf(m.Secondary) && (m.Phase == protection.Switched || m.Reverting) {
 			w.switchData(m, known)
 		}
 		if known.secondary = m.Secondary; m.Secondary != nil {
@@ -99,16 +99,16 @@ func (w *world) observeMoves() {
 			}
 		}
 	}
-	if w.workerTerm != w.term && slices.ContainsFunc(moves, func(m volumeops.Move) bool { return m.Active() }) {
+	if w.workerTerm != w.term && slices.ContainsFunc(moves, func(m protection.Move) bool { return m.Active() }) {
 		w.workerTerm = w.term
 		w.inTerm(workerInterval, func() { w.services.enqueue(w.work) })
 	}
 }
 
 // switchData checks that a move has copied the last write, and records that the index now has its data elsewhere.
-func (w *world) switchData(m volumeops.Move, known *moveModel) {
+func (w *world) switchData(m protection.Move, known *moveModel) {
 	if w.oracle != nil {
-		if m.Kind != volumeops.Relocation {
+		if m.Kind != protection.Relocation {
 			w.waiveIndex(m.Service, m.Index)
 			w.oracle.rewound[m.Service] = true
 		} else if l := w.oracle.lines[slot{m.Service, strconv.Itoa(m.Index), "data"}]; l != nil {
@@ -117,11 +117,11 @@ func (w *world) switchData(m volumeops.Move, known *moveModel) {
 		return
 	}
 	for v, writes := range known.writes {
-		if m.Kind == volumeops.Relocation && v.writes != writes {
+		if m.Kind == protection.Relocation && v.writes != writes {
 			w.fail("volume-lost", "%v was written to after its last copy", v.mark)
 		}
 	}
-	if m.Kind == volumeops.Relocation && len(known.writes) == 0 {
+	if m.Kind == protection.Relocation && len(known.writes) == 0 {
 		w.fail("volume-lost", "instance %d of %s has switched without a final copy", m.Index, m.Service)
 	}
 	for _, named := range known.secondary.Volumes {
@@ -140,11 +140,11 @@ func (w *world) switchData(m volumeops.Move, known *moveModel) {
 func (w *world) work(*batch) {
 	w.workerTerm = 0
 	for _, m := range w.scheduler().Moves() {
-		if m.Phase != volumeops.Copying && m.Phase != volumeops.Finalizing || w.moves[m.ID] == nil {
+		if m.Phase != protection.Copying && m.Phase != protection.Finalizing || w.moves[m.ID] == nil {
 			continue
 		}
-		r := volumeops.MoveReport{ID: m.ID, Attempt: m.Attempt, Outcome: w.transfer(m)}
-		if r.Outcome != volumeops.Copied && r.Outcome != volumeops.Finalized {
+		r := protection.MoveReport{ID: m.ID, Attempt: m.Attempt, Outcome: w.transfer(m)}
+		if r.Outcome != protection.Copied && r.Outcome != protection.Finalized {
 			r.Error = "a node is unavailable"
 		}
 		w.inTerm(workerInterval/2, func() {
@@ -153,47 +153,47 @@ func (w *world) work(*batch) {
 	}
 }
 
-func (w *world) transfer(m volumeops.Move) volumeops.MoveOutcome {
+func (w *world) transfer(m protection.Move) protection.MoveOutcome {
 	target, copies := w.directoriesOf(m.Secondary)
-	if m.Phase == volumeops.Copying || m.CopiesInstance() {
+	if m.Phase == protection.Copying || m.CopiesInstance() {
 		if target == nil || target.unmounted || target.full {
-			return volumeops.Interrupted
+			return protection.Interrupted
 		}
 		if copies == nil {
-			return volumeops.NotCreated
+			return protection.NotCreated
 		}
 	}
-	if m.Phase == volumeops.Copying && m.Reverting {
-		return volumeops.Copied
+	if m.Phase == protection.Copying && m.Reverting {
+		return protection.Copied
 	}
-	if m.Phase == volumeops.Copying && m.From != nil {
+	if m.Phase == protection.Copying && m.From != nil {
 		return w.useCopy(m, copies[0])
 	}
-	if m.Phase == volumeops.Copying && !m.CopiesInstance() {
+	if m.Phase == protection.Copying && !m.CopiesInstance() {
 		return w.fill(m, copies[0], nil)
 	}
 	if m.Current == nil {
-		return volumeops.Interrupted
+		return protection.Interrupted
 	}
 	source, originals := w.directoriesOf(m.Current)
 	switch {
 	case originals == nil || source.unmounted:
-		return volumeops.Interrupted
+		return protection.Interrupted
 	case w.outdated(originals[0], m.Current.Reservation().Generation):
-		return volumeops.Outdated
-	case m.Phase == volumeops.Copying:
+		return protection.Outdated
+	case m.Phase == protection.Copying:
 		return w.fill(m, copies[0], originals[0])
 	case source.uses(originals[0]):
-		return volumeops.Interrupted
+		return protection.Interrupted
 	}
 	w.moves[m.ID].writes = map[*volume]int{}
 	for _, v := range originals {
 		w.moves[m.ID].writes[v], v.generation = v.writes, m.Current.Reservation().Generation
 	}
-	if m.CopiesInstance() && w.fill(m, copies[0], originals[0]) != volumeops.Copied {
-		return volumeops.Outdated
+	if m.CopiesInstance() && w.fill(m, copies[0], originals[0]) != protection.Copied {
+		return protection.Outdated
 	}
-	return volumeops.Finalized
+	return protection.Finalized
 }
 
 // pendingMove describes a move that should have finished. It cancels the moves that cannot, as a user would.

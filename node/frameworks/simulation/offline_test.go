@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/offers/mesos"
 	"muster/offers/tasklabel"
 )
@@ -105,7 +105,7 @@ func (w *world) expect(s step) {
 		got = len(w.scheduler().Deployments())
 	case "moved":
 		for _, m := range w.scheduler().Moves() {
-			if m.Service == owner && m.Phase == volumeops.Switched {
+			if m.Service == owner && m.Phase == protection.Switched {
 				got++
 			}
 		}

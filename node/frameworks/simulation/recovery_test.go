@@ -8,8 +8,8 @@ import (
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/protection"
 	"muster/node/frameworks/services/recovery"
-	"muster/node/frameworks/services/volumeops"
 	"muster/offers/protocol"
 )
 
@@ -81,7 +81,7 @@ func (w *world) resolve(now time.Time, d services.Difference, confirm bool) {
 		for _, l := range w.oracle.lines {
 			l.hidden = l.writer != nil && w.reported[l.machine] == nil
 		}
-	case services.Conflict, services.MissingVolume, services.UnknownService, volumeops.Revert:
+	case services.Conflict, services.MissingVolume, services.UnknownService, protection.Revert:
 		for _, id := range slices.DeleteFunc(slices.Clone(w.serviceIDs), func(id string) bool { return !named(id) }) {
 			w.waiveIndex(id, -1)
 			w.oracle.rewound[id] = true

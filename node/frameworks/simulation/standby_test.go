@@ -9,7 +9,7 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 )
 
 // copyState describes a volume that has had a complete pass.
@@ -52,7 +52,7 @@ func (w *world) readable(r placement.Reservation) (*node, *volume) {
 // observeStandbys starts the passes of new copies, as package mover does.
 func (w *world) observeStandbys() {
 	passes := w.scheduler().Passes()
-	slices.SortFunc(passes, func(a, b volumeops.Pass) int { return cmp.Compare(a.Copy.Instance, b.Copy.Instance) })
+	slices.SortFunc(passes, func(a, b protection.Pass) int { return cmp.Compare(a.Copy.Instance, b.Copy.Instance) })
 	for _, p := range passes {
 		if id := p.Copy.Instance; w.following[id] != w.term {
 			w.following[id] = w.term
@@ -79,8 +79,8 @@ func (w *world) schedulePass(id string, delay time.Duration) {
 }
 
 // runPass is never canceled, so the scheduler also gets reports that it no longer expects.
-func (w *world) runPass(p volumeops.Pass) {
-	r := volumeops.PassReport{Copy: p.Copy.Instance, Time: w.wallClock()}
+func (w *world) runPass(p protection.Pass) {
+	r := protection.PassReport{Copy: p.Copy.Instance, Time: w.wallClock()}
 	var frozen *volume
 	if _, source := w.readable(p.Source); source != nil && !w.outdated(source, p.Source.Generation) {
 		frozen = new(*source)
@@ -160,8 +160,8 @@ func (w *world) startFromCopy(now time.Time, r services.MoveRequest) error {
 	}
 	earlier := w.scheduler().Moves()
 	m, err := w.scheduler().StartMove(now, r, w.machines())
-	repeated := slices.ContainsFunc(earlier, func(e volumeops.Move) bool { return e.ID == m.ID })
-	if r.Kind == volumeops.Recovery && m.From != nil && !repeated {
+	repeated := slices.ContainsFunc(earlier, func(e protection.Move) bool { return e.ID == m.ID })
+	if r.Kind == protection.Recovery && m.From != nil && !repeated {
 		w.checkRecoveryChoice(w.created[m.From.Volumes[0].ID], w.created[current.Volumes[0].ID])
 	}
 	return err
@@ -169,7 +169,7 @@ func (w *world) startFromCopy(now time.Time, r services.MoveRequest) error {
 
 func (w *world) recoverVolume(st step) {
 	w.request(func(_ *services.Scheduler, now time.Time) error {
-		return w.startFromCopy(now, services.MoveRequest{Kind: volumeops.Recovery, Service: st.args[0], Index: new(st.number(1))})
+		return w.startFromCopy(now, services.MoveRequest{Kind: protection.Recovery, Service: st.args[0], Index: new(st.number(1))})
 	})
 }
 
@@ -208,7 +208,7 @@ func (w *world) changeCopy(st step) {
 		err := s.AttachVolumes(now, v.Instance, st.number(2), w.machines())
 		if errors.Is(err, services.ErrNeedsMove) {
 			return w.startFromCopy(now, services.MoveRequest{
-				Kind: volumeops.Attachment, Service: v.Service, Index: new(st.number(2)), Copy: v.Instance,
+				Kind: protection.Attachment, Service: v.Service, Index: new(st.number(2)), Copy: v.Instance,
 			})
 		}
 		if err == nil {
@@ -220,20 +220,20 @@ func (w *world) changeCopy(st step) {
 }
 
 // useCopy imitates package mover for a recovery or an attachment.
-func (w *world) useCopy(m volumeops.Move, target *volume) volumeops.MoveOutcome {
+func (w *world) useCopy(m protection.Move, target *volume) protection.MoveOutcome {
 	n, from := w.readable(m.From.Reservation())
 	switch {
 	case from == nil || n.uses(from):
-		return volumeops.Interrupted
+		return protection.Interrupted
 	case w.outdated(from, m.From.Reservation().Generation):
-		return volumeops.Outdated
+		return protection.Outdated
 	case from.generation == 0 && from.standby == nil:
-		return volumeops.FailedPermanently
+		return protection.FailedPermanently
 	case from.generation > 0:
 		from.generation = m.From.Reservation().Generation
 	}
 	if m.InPlace() {
-		return volumeops.Copied
+		return protection.Copied
 	}
 	return w.fill(m, target, from)
 }

@@ -8,7 +8,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/mover"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/node/leader"
 	"muster/node/volumes/wire"
 )
@@ -29,7 +29,7 @@ type BackupStatus struct {
 	Service string    `json:"serviceId"`
 	Index   int       `json:"index"`
 	Next    time.Time `json:"next,omitzero"`
-	volumeops.BackupResult
+	protection.BackupResult
 	Lost bool `json:"lost,omitempty"` // the instance waits for a restore; Error has the details
 
 	Restorable time.Time `json:"restorable,omitzero"` // of the newest known backup of the live data on another disk

@@ -13,7 +13,7 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/mover"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/node/leader"
 	"muster/node/volumes/wire"
 )
@@ -50,13 +50,13 @@ type Move struct {
 	Host      string `json:"host"`
 	AgentID   string `json:"agentId"`
 
-	Progress     wire.Progress      `json:"progress,omitzero"`
-	AwaitsUpload bool               `json:"awaitsUpload,omitempty"`
-	Waiting      string             `json:"waiting,omitempty"`
-	Error        string             `json:"error,omitempty"`
-	Transfer     volumeops.Transfer `json:"transfer,omitzero"`
-	Retained     string             `json:"retainedInstanceId,omitempty"` // the volumes that are kept on FromHost
-	Warning      string             `json:"warning,omitempty"`
+	Progress     wire.Progress       `json:"progress,omitzero"`
+	AwaitsUpload bool                `json:"awaitsUpload,omitempty"`
+	Waiting      string              `json:"waiting,omitempty"`
+	Error        string              `json:"error,omitempty"`
+	Transfer     protection.Transfer `json:"transfer,omitzero"`
+	Retained     string              `json:"retainedInstanceId,omitempty"` // the volumes that are kept on FromHost
+	Warning      string              `json:"warning,omitempty"`
 
 	Started  time.Time `json:"startedAt"`
 	Stopped  time.Time `json:"stoppedAt,omitzero"`
@@ -64,15 +64,15 @@ type Move struct {
 }
 
 // Active reports whether the move is still in progress.
-func (m Move) Active() bool { return m.Phase != volumeops.Switched && m.Phase != volumeops.Failed }
+func (m Move) Active() bool { return m.Phase != protection.Switched && m.Phase != protection.Failed }
 
-func (a *API) moveOf(m volumeops.Move) Move {
+func (a *API) moveOf(m protection.Move) Move {
 	out := Move{
 		ID: m.ID, Kind: m.Kind, Service: m.Service, Index: m.Index, Phase: m.Phase, Reverting: m.Reverting,
 		FromHost: m.FromHost, Host: m.Host, AgentID: m.Agent, Waiting: m.Waiting, Error: m.Error, Transfer: m.Transfer,
 		Started: m.Started, Stopped: m.Stopped,
 	}
-	if m.Phase == volumeops.Switched || m.Reverting {
+	if m.Phase == protection.Switched || m.Reverting {
 		if out.Finished = m.Finished; m.Secondary != nil {
 			out.Retained = m.Secondary.ID()
 		}
@@ -95,7 +95,7 @@ func (a *API) selects(r *http.Request, service string) bool {
 
 // listMoves serves GET /v2/moves[?service=ID].
 func (a *API) listMoves(w http.ResponseWriter, r *http.Request) error {
-	var all []volumeops.Move
+	var all []protection.Move
 	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error { all = s.Moves(); return nil }); err != nil {
 		return err
 	}
@@ -156,18 +156,18 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 	}
 	leader.ReportChanged(r.Context(), body.Service)
 	request := services.MoveRequest{
-		Kind: cmp.Or(body.Kind, volumeops.Relocation), Service: app.Path(body.Service, "/"), Index: body.Index,
+		Kind: cmp.Or(body.Kind, protection.Relocation), Service: app.Path(body.Service, "/"), Index: body.Index,
 		Agent: body.AgentID, Upload: body.Upload, WithinQuota: a.grant(r).Group != "", KeySecret: body.KeySecret,
 	}
 	switch {
-	case request.Kind != volumeops.Relocation && request.Kind != volumeops.Restore && request.Kind != volumeops.Recovery:
+	case request.Kind != protection.Relocation && request.Kind != protection.Restore && request.Kind != protection.Recovery:
 		return invalid("/kind", "got %.40q, but must be move, restore or recovery", body.Kind)
-	case request.Kind != volumeops.Restore && body.From+body.Secret+body.KeySecret+body.Upload != "":
+	case request.Kind != protection.Restore && body.From+body.Secret+body.KeySecret+body.Upload != "":
 		return invalid("/kind", "from, secret, keySecret and upload apply only to a restore")
 	case body.Upload != "" && body.From+body.Secret != "":
 		return invalid("/upload", "from and secret do not apply to an uploaded file")
 	}
-	if request.Kind == volumeops.Recovery {
+	if request.Kind == protection.Recovery {
 		m, err := a.startFromCopy(r, request)
 		if err != nil {
 			return err
@@ -175,12 +175,12 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 		return write(w, http.StatusOK, a.moveOf(m))
 	}
 	machines := a.currentMachines(r)
-	var m volumeops.Move
+	var m protection.Move
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) (err error) {
 		if err := a.mayUseVolumes(r, s, request.Kind, request.Service); err != nil {
 			return err
 		}
-		if request.Kind == volumeops.Restore {
+		if request.Kind == protection.Restore {
 			if err := a.confineStored(r, s.App(request.Service), body.From, body.Secret); err != nil {
 				return err
 			}
@@ -188,7 +188,7 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 		if _, err := s.IndexOf(request.Service, request.Index); err != nil {
 			return err
 		}
-		if request.Kind == volumeops.Restore && body.Upload == "" {
+		if request.Kind == protection.Restore && body.Upload == "" {
 			request.Archive, request.Secret, err = backupLocation(s.App(request.Service), "/from", body.From, body.Secret)
 		}
 		if err == nil && request.Secret != "" {
@@ -197,7 +197,7 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 				return invalid("/secret", "%v", err)
 			}
 		}
-		if err == nil && request.Kind == volumeops.Restore {
+		if err == nil && request.Kind == protection.Restore {
 			err = a.checkRestoreKey(r, s, s.App(request.Service), body)
 		}
 		if err == nil {
@@ -212,7 +212,7 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 
 // startFromCopy starts a recovery or an attachment. It first asks the instance's node for the volumes, because the
 // scheduler notices a lost node late, and a failed disk never.
-func (a *API) startFromCopy(r *http.Request, request services.MoveRequest) (volumeops.Move, error) {
+func (a *API) startFromCopy(r *http.Request, request services.MoveRequest) (protection.Move, error) {
 	var current services.VolumeSet
 	authorize := func(s *services.Scheduler) error { return a.mayUseVolumes(r, s, "change", request.Service) }
 	if err := a.do(r, func(s *services.Scheduler, _ time.Time) (err error) {
@@ -221,23 +221,23 @@ func (a *API) startFromCopy(r *http.Request, request services.MoveRequest) (volu
 		}
 		return err
 	}); err != nil {
-		return volumeops.Move{}, err
+		return protection.Move{}, err
 	}
 	if current.Instance != "" && current.State != services.Lost && !a.info.Volumes.Available(r.Context(), current.Reservation) {
 		request.Unavailable = current.Instance
 	}
 	if err := r.Context().Err(); err != nil { // a canceled check says nothing about the node
-		return volumeops.Move{}, err
+		return protection.Move{}, err
 	}
 	machines := a.currentMachines(r)
-	var m volumeops.Move
+	var m protection.Move
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) (err error) {
 		if err = authorize(s); err == nil {
 			m, err = s.StartMove(now, request, machines)
 		}
 		return err
 	}); err != nil {
-		return volumeops.Move{}, err
+		return protection.Move{}, err
 	}
 	return m, nil
 }

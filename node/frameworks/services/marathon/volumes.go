@@ -10,7 +10,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/wire"
 )
 
@@ -118,7 +118,7 @@ func (a *API) attachVolumes(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	m, err := a.startFromCopy(r, services.MoveRequest{
-		Kind: volumeops.Attachment, Service: placement.ServiceOf(id), Index: &index, Copy: id,
+		Kind: protection.Attachment, Service: placement.ServiceOf(id), Index: &index, Copy: id,
 		WithinQuota: a.grant(r).Group != "",
 	})
 	if err != nil {

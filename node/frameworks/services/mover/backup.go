@@ -10,7 +10,7 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
 )
@@ -26,14 +26,14 @@ func (w *Worker) Store(location, secret, service, role string) (store *wire.Stor
 	return store, nil
 }
 
-func (w *Worker) liveBranch(ctx context.Context, service string, index int) (backups.Query, volumeops.Branch, error) {
+func (w *Worker) liveBranch(ctx context.Context, service string, index int) (backups.Query, protection.Branch, error) {
 	var q backups.Query
-	var live volumeops.Branch
+	var live protection.Branch
 	if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
 		q, live = s.LiveBranch(service, index)
 		return nil
 	}); err != nil {
-		return backups.Query{}, volumeops.Branch{}, err // the function may still be writing
+		return backups.Query{}, protection.Branch{}, err // the function may still be writing
 	}
 	return q, live, nil
 }
@@ -114,7 +114,7 @@ func (w *Worker) runBackup(ctx context.Context, b services.BackupStatus) {
 		report.Error = err.Error()
 	}
 	// A restarting daemon or an election causes no alert. A backup that is not due has only looked for another disk.
-	quiet := err != nil && (!b.Due || !b.Attempted && outcomeOf(err) == volumeops.Interrupted) || !b.Due && report.SameDisk
+	quiet := err != nil && (!b.Due || !b.Attempted && outcomeOf(err) == protection.Interrupted) || !b.Due && report.SameDisk
 	// If the report is not stored, the backup is still due and runs again.
 	_ = w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
 		if quiet || waits {
@@ -127,7 +127,7 @@ func (w *Worker) runBackup(ctx context.Context, b services.BackupStatus) {
 }
 
 // backUpCurrent looks the volumes up again, because the instance may have moved since the backup became due.
-func (w *Worker) backUpCurrent(ctx context.Context, b services.BackupStatus) (volumeops.BackupResult, error) {
+func (w *Worker) backUpCurrent(ctx context.Context, b services.BackupStatus) (protection.BackupResult, error) {
 	var v services.VolumeSet
 	var obstacle string
 	var hasStandby bool
@@ -137,20 +137,20 @@ func (w *Worker) backUpCurrent(ctx context.Context, b services.BackupStatus) (vo
 		}
 		return err
 	}); err != nil {
-		return volumeops.BackupResult{}, err
+		return protection.BackupResult{}, err
 	}
 	store, err := w.Store(b.Backup.To, b.Backup.Secret, b.Service, v.Role)
 	if err != nil {
-		return volumeops.BackupResult{}, err
+		return protection.BackupResult{}, err
 	}
 	keys, err := w.Keys(b.Backup.KeySecret, b.Service, v.Role)
 	if err != nil {
-		return volumeops.BackupResult{}, err
+		return protection.BackupResult{}, err
 	}
 	store.OtherDisk = !b.Due
 	current, err := w.knowsLineages(ctx, v.Reservation)
 	if err != nil {
-		return volumeops.BackupResult{}, err
+		return protection.BackupResult{}, err
 	}
 	if store.Scheduled = true; current { // an earlier release would also delete the backups of a lost volume
 		store.Keep = b.Backup.Keep
@@ -165,8 +165,8 @@ func (w *Worker) backUpCurrent(ctx context.Context, b services.BackupStatus) (vo
 	return resultOf(v, r), err
 }
 
-func resultOf(v services.VolumeSet, r wire.Result) volumeops.BackupResult {
-	return volumeops.BackupResult{
+func resultOf(v services.VolumeSet, r wire.Result) protection.BackupResult {
+	return protection.BackupResult{
 		Time: r.Time, Location: r.Location, Bytes: r.Bytes, Source: v.Instance, Lineage: r.Lineage, Warning: r.Warning,
 		SameDisk: r.SameDisk, Recipient: r.Recipient,
 	}

@@ -9,7 +9,7 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
 )
@@ -22,7 +22,7 @@ const (
 
 // copyInstance copies an instance's volumes, from the first pass to the switch. The streams stay open throughout, so
 // that both nodes keep the hashes of the earlier passes.
-func (v mover) copyInstance(ctx context.Context, m volumeops.Move) error {
+func (v mover) copyInstance(ctx context.Context, m protection.Move) error {
 	if m.Current == nil || m.Current.ID() != m.Source {
 		return services.ErrObsolete
 	}
@@ -35,7 +35,7 @@ func (v mover) copyInstance(ctx context.Context, m volumeops.Move) error {
 }
 
 // useCopy prepares the existing copy of a recovery or attachment, and transfers it if necessary.
-func (v mover) useCopy(ctx context.Context, m volumeops.Move) error {
+func (v mover) useCopy(ctx context.Context, m protection.Move) error {
 	began := time.Now()
 	state, err := v.settleCopy(ctx, m)
 	if failure, ok := errors.AsType[*wire.Error](err); ok && (failure.Missing || failure.Outdated) {
@@ -56,7 +56,7 @@ func (v mover) useCopy(ctx context.Context, m volumeops.Move) error {
 	if m.SourceDown && m.Current != nil && time.Since(m.Started) > sourceRecheckAge && v.Available(ctx, m.Current.Reservation()) {
 		return permanent(m.FromHost + " has returned with newer data")
 	}
-	return v.report(ctx, volumeops.MoveReport{Outcome: volumeops.Copied, Transfer: volumeops.Transfer{
+	return v.report(ctx, protection.MoveReport{Outcome: protection.Copied, Transfer: protection.Transfer{
 		Bytes: copied.Bytes, Seconds: time.Since(began).Seconds(), BackupTime: state.Time,
 	}})
 }
@@ -67,7 +67,7 @@ const sourceRecheckAge = 20 * time.Second
 func permanent(text string) error { return &wire.Error{Message: text, Permanent: true} }
 
 // settleCopy has a node confirm that a move's copy is complete, and that nothing writes to it.
-func (v mover) settleCopy(ctx context.Context, m volumeops.Move) (wire.Result, error) {
+func (v mover) settleCopy(ctx context.Context, m protection.Move) (wire.Result, error) {
 	state, err := v.call(ctx, m.From.Reservation(), wire.Request{Operation: wire.Check}, nil, nil)
 	operation := wire.Idle // a task that was left behind may still be running
 	switch {
@@ -95,7 +95,7 @@ func (v mover) mirror(ctx context.Context, from, to *services.Instance, run func
 			_, err = target.await(v.setProgress, nil)
 		}
 		if err == nil {
-			err = v.report(ctx, volumeops.MoveReport{Outcome: volumeops.Progressing})
+			err = v.report(ctx, protection.MoveReport{Outcome: protection.Progressing})
 		}
 		if err != nil {
 			return err
@@ -110,7 +110,7 @@ func (v mover) mirror(ctx context.Context, from, to *services.Instance, run func
 
 // copyUntilSmall repeats passes while they get shorter, and then lets the scheduler stop the instance.
 func (v mover) copyUntilSmall(ctx context.Context, pass copyPass) error {
-	var first volumeops.Transfer
+	var first protection.Transfer
 	for n, previous := 0, time.Duration(0); n < maxPasses; n++ {
 		began := time.Now()
 		result, err := pass()
@@ -119,14 +119,14 @@ func (v mover) copyUntilSmall(ctx context.Context, pass copyPass) error {
 		}
 		took := time.Since(began)
 		if n == 0 {
-			first = volumeops.Transfer{Bytes: result.Bytes, Seconds: took.Seconds()}
+			first = protection.Transfer{Bytes: result.Bytes, Seconds: took.Seconds()}
 		}
 		if took < shortPass || n > 0 && took > previous*7/10 {
 			break
 		}
 		previous = took
 	}
-	return v.report(ctx, volumeops.MoveReport{Outcome: volumeops.Copied, Transfer: first})
+	return v.report(ctx, protection.MoveReport{Outcome: protection.Copied, Transfer: first})
 }
 
 func (v mover) finishCopy(ctx context.Context, pass copyPass) error {
@@ -135,7 +135,7 @@ func (v mover) finishCopy(ctx context.Context, pass copyPass) error {
 		if err != nil {
 			return err
 		}
-		if m.Phase == volumeops.Finalizing {
+		if m.Phase == protection.Finalizing {
 			finalized, err := v.fenceSource(ctx, m)
 			if err != nil {
 				return err

@@ -15,7 +15,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/wire"
 )
 
@@ -42,15 +42,15 @@ func movingSchedulerAt(generation uint64) *services.Scheduler {
 	return must(services.New([32]byte{}, map[string][]byte{
 		"service/db":               must(json.Marshal(map[string]any{"app": a, "same": true})),
 		"instance/" + on("1").Task: must(json.Marshal(on("1"))),
-		"move/m": must(json.Marshal(volumeops.Move{
-			ID: "m", Service: "/db", Kind: volumeops.Relocation, Phase: volumeops.Copying, Source: on("1").ID(),
+		"move/m": must(json.Marshal(protection.Move{
+			ID: "m", Service: "/db", Kind: protection.Relocation, Phase: protection.Copying, Source: on("1").ID(),
 			Secondary: on("2"),
 		})),
 	}, placement.Policy{}))
 }
 
 // runCopy runs that move against nodes that respond to Idle with the given event. It returns their requests.
-func runCopy(t *testing.T, idle wire.Event) (requests []string, _ volumeops.Move, _ error) {
+func runCopy(t *testing.T, idle wire.Event) (requests []string, _ protection.Move, _ error) {
 	var serving sync.WaitGroup
 	serve := func(conn net.Conn, node string) {
 		in := wire.NewReader(conn)
@@ -86,7 +86,7 @@ func TestLastPassFollowsTheFencingOfTheSource(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		want := []string{"1: export 1 []", "2: copy 1 [lineage]", "2: copy 0 []", "1: idle 2 []", "2: copy 0 []"}
 		got, m, err := runCopy(t, wire.Event{Result: &wire.Result{Unfenced: true}})
-		if !slices.Equal(got, want) || m.Phase != volumeops.Switched || !m.Unfenced {
+		if !slices.Equal(got, want) || m.Phase != protection.Switched || !m.Unfenced {
 			t.Errorf("got the requests %q and the move %+v (%v), want %q and a switch with a warning", got, m, err, want)
 		}
 		if _, m, err := runCopy(t, wire.Event{Error: &wire.Error{Message: "in use"}}); err == nil || !m.Active() {

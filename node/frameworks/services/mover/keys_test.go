@@ -14,7 +14,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
 )
@@ -98,8 +98,8 @@ func TestRestoreNeverChoosesAbandonedData(t *testing.T) {
 			must(out.Write(must(json.Marshal(c.stored))))
 			return nil
 		})}
-		m := volumeops.Move{Service: "/db", Archive: "/b", Secondary: &services.Instance{}}
-		m, err := v.chooseOnBranch(t.Context(), m, Leader, q, volumeops.Branch{Location: c.restored})
+		m := protection.Move{Service: "/db", Archive: "/b", Secondary: &services.Instance{}}
+		m, err := v.chooseOnBranch(t.Context(), m, Leader, q, protection.Branch{Location: c.restored})
 		if (err != nil) != (c.want == "") || err == nil && m.Archive != c.want {
 			t.Errorf("got %s and error %v, want %q", m.Archive, err, c.want)
 		}

@@ -7,7 +7,7 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/wire"
 	"muster/offers/generation"
 )
@@ -38,12 +38,12 @@ func (w *Worker) runMove(ctx context.Context, j *job, id string) {
 		if ctx.Err() != nil || errors.Is(err, services.ErrObsolete) {
 			return
 		}
-		if err == nil || outcomeOf(err) == volumeops.Outdated && v.resumedSince(ctx, m) {
+		if err == nil || outcomeOf(err) == protection.Outdated && v.resumedSince(ctx, m) {
 			continue
 		}
 		w.cfg.Log.Warn("failed to transfer volumes", "service", m.Service, "index", m.Index, "kind", m.Kind, "err", err)
 		j.setProgress(wire.Progress{})
-		failure := volumeops.MoveReport{Outcome: outcomeOf(err), Error: err.Error()}
+		failure := protection.MoveReport{Outcome: outcomeOf(err), Error: err.Error()}
 		if errors.Is(v.report(ctx, failure), services.ErrObsolete) || sleep(ctx, delay) != nil {
 			return
 		}
@@ -53,7 +53,7 @@ func (w *Worker) runMove(ctx context.Context, j *job, id string) {
 
 // resumedSince reports whether the instance has restarted on its fenced volumes since m was read, as it does after an
 // interrupted switch. A request that is based on m then names an outdated generation, although the records are current.
-func (v mover) resumedSince(ctx context.Context, m volumeops.Move) bool {
+func (v mover) resumedSince(ctx context.Context, m protection.Move) bool {
 	now, err := v.read(ctx)
 	if err != nil || m.Current == nil || now.Current == nil {
 		return false
@@ -64,32 +64,32 @@ func (v mover) resumedSince(ctx context.Context, m volumeops.Move) bool {
 
 var errNotCreated = errors.New("the target node does not have the reserved volumes")
 
-func outcomeOf(err error) volumeops.MoveOutcome {
+func outcomeOf(err error) protection.MoveOutcome {
 	switch failure, ok := errors.AsType[*wire.Error](err); {
 	case errors.Is(err, errNotCreated):
-		return volumeops.NotCreated
+		return protection.NotCreated
 	case ok && failure.Outdated:
-		return volumeops.Outdated
+		return protection.Outdated
 	case ok && failure.Permanent:
-		return volumeops.FailedPermanently
+		return protection.FailedPermanently
 	}
-	return volumeops.Interrupted
+	return protection.Interrupted
 }
 
-func (v mover) read(ctx context.Context) (volumeops.Move, error) {
-	var m volumeops.Move
+func (v mover) read(ctx context.Context) (protection.Move, error) {
+	var m protection.Move
 	if err := v.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) (err error) {
 		if m, err = s.MoveByID(v.id); err != nil || m.Attempt != v.attempt || !m.Active() {
 			return services.ErrObsolete
 		}
 		return nil
 	}); err != nil {
-		return volumeops.Move{}, err // the function may still be writing to m
+		return protection.Move{}, err // the function may still be writing to m
 	}
 	return m, nil
 }
 
-func (v mover) report(ctx context.Context, r volumeops.MoveReport) error {
+func (v mover) report(ctx context.Context, r protection.MoveReport) error {
 	r.ID, r.Attempt = v.id, v.attempt
 	return v.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error { return s.ReportMove(now, r) })
 }
@@ -106,14 +106,14 @@ func (v mover) awaitChange(ctx context.Context, timeout time.Duration) (bool, er
 	}
 }
 
-func (v mover) step(ctx context.Context, m volumeops.Move) error {
+func (v mover) step(ctx context.Context, m protection.Move) error {
 	switch {
-	case m.Phase == volumeops.Copying:
+	case m.Phase == protection.Copying:
 		if err := v.awaitVolumes(ctx, m.Secondary.Reservation()); err != nil {
 			return err
 		}
 		if m.Reverting {
-			return v.report(ctx, volumeops.MoveReport{Outcome: volumeops.Copied})
+			return v.report(ctx, protection.MoveReport{Outcome: protection.Copied})
 		}
 		if m.CopiesInstance() {
 			return v.copyInstance(ctx, m)
@@ -124,7 +124,7 @@ func (v mover) step(ctx context.Context, m volumeops.Move) error {
 		return v.restore(ctx, m)
 	case m.CopiesInstance():
 		return errors.New("the copy was interrupted")
-	case m.Phase == volumeops.Finalizing:
+	case m.Phase == protection.Finalizing:
 		finalized, err := v.fenceSource(ctx, m)
 		if err != nil {
 			return err
@@ -154,10 +154,10 @@ func (w *Worker) awaitVolumes(ctx context.Context, at placement.Reservation) err
 // fenceSource has the instance's node confirm that its volumes are unused, and raise their generation. The scheduler's
 // view is not enough: a task that seems lost may still run, or be restarted, on a node that was cut off. It returns the
 // report that completes the move.
-func (v mover) fenceSource(ctx context.Context, m volumeops.Move) (volumeops.MoveReport, error) {
+func (v mover) fenceSource(ctx context.Context, m protection.Move) (protection.MoveReport, error) {
 	if m.Current == nil || m.Current.ID() != m.Source {
-		return volumeops.MoveReport{}, services.ErrObsolete
+		return protection.MoveReport{}, services.ErrObsolete
 	}
 	result, err := v.call(ctx, m.Current.Reservation(), wire.Request{Operation: wire.Idle}, nil, nil)
-	return volumeops.MoveReport{Outcome: volumeops.Finalized, Unfenced: result.Unfenced}, err
+	return protection.MoveReport{Outcome: protection.Finalized, Unfenced: result.Unfenced}, err
 }

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/wire"
 )
 
@@ -23,7 +23,7 @@ func TestOnlyTheNodeOfACopyReportsItMissingOrDiverged(t *testing.T) {
 					t.Error(err)
 				}
 			}
-			var r volumeops.PassReport
+			var r protection.PassReport
 			_, err := New(Config{
 				Peer: func(agent string) string { return agent },
 				Term: func() uint64 { return 1 },
@@ -32,7 +32,7 @@ func TestOnlyTheNodeOfACopyReportsItMissingOrDiverged(t *testing.T) {
 					go serve(far)
 					return near, nil
 				},
-			}).transferPass(t.Context(), &job{}, volumeops.Pass{Last: time.Now()}, &r)
+			}).transferPass(t.Context(), &job{}, protection.Pass{Last: time.Now()}, &r)
 			if err == nil || r.Missing != want || r.Diverged != want {
 				t.Errorf("after %s has failed, got the report %+v and the error %v", failing, r, err)
 			}

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
 )
@@ -19,7 +19,7 @@ import (
 // uploadTimeout is how long a restore waits for a user to start, or repeat, the upload of a file.
 const uploadTimeout = 15 * time.Minute
 
-func (v mover) restore(ctx context.Context, m volumeops.Move) error {
+func (v mover) restore(ctx context.Context, m protection.Move) error {
 	reader, err := v.chooseReader(ctx, m)
 	if err != nil {
 		return err
@@ -48,14 +48,14 @@ func (v mover) restore(ctx context.Context, m volumeops.Move) error {
 		return err
 	}
 	v.setProgress(wire.Progress{})
-	return v.report(ctx, volumeops.MoveReport{Outcome: volumeops.Copied, Transfer: volumeops.Transfer{
+	return v.report(ctx, protection.MoveReport{Outcome: protection.Copied, Transfer: protection.Transfer{
 		Bytes: result.Bytes, Seconds: time.Since(began).Seconds(), Archive: result.Location, BackupTime: result.Time,
 		Lineage: result.Lineage,
 	}})
 }
 
 // sendRestore sends a request to the target, followed by an archive, which it closes.
-func (v mover) sendRestore(ctx context.Context, m volumeops.Move, r wire.Request, archive io.ReadCloser) (wire.Result, error) {
+func (v mover) sendRestore(ctx context.Context, m protection.Move, r wire.Request, archive io.ReadCloser) (wire.Result, error) {
 	var sending sync.WaitGroup
 	defer sending.Wait()
 	defer archive.Close()
@@ -73,7 +73,7 @@ func (v mover) sendRestore(ctx context.Context, m volumeops.Move, r wire.Request
 }
 
 // restoreRequest chooses the backup and the keys for a restore.
-func (v mover) restoreRequest(ctx context.Context, m volumeops.Move, reader Node) (wire.Request, error) {
+func (v mover) restoreRequest(ctx context.Context, m protection.Move, reader Node) (wire.Request, error) {
 	r := wire.Request{Operation: wire.Restore, Service: m.Service, Index: m.Index, SizePercent: m.SizePercent}
 	definition, err := v.definition(ctx, m.Service)
 	if err != nil {
@@ -100,8 +100,8 @@ func (v mover) restoreRequest(ctx context.Context, m volumeops.Move, reader Node
 // chooseOnBranch returns m with the name of the newest backup of the live data. The leader chooses it, because a
 // target with an earlier release would not exclude abandoned data.
 func (v mover) chooseOnBranch(
-	ctx context.Context, m volumeops.Move, reader Node, q backups.Query, live volumeops.Branch,
-) (volumeops.Move, error) {
+	ctx context.Context, m protection.Move, reader Node, q backups.Query, live protection.Branch,
+) (protection.Move, error) {
 	store, err := v.Store(m.Archive, m.Secret, m.Service, m.Secondary.Role)
 	if err != nil {
 		return m, err
@@ -129,7 +129,7 @@ func (v mover) chooseOnBranch(
 }
 
 // restoreSource returns the store from which the target of a restore reads.
-func (v mover) restoreSource(ctx context.Context, m volumeops.Move, q backups.Query) (*wire.Store, error) {
+func (v mover) restoreSource(ctx context.Context, m protection.Move, q backups.Query) (*wire.Store, error) {
 	store, err := v.Store(m.Archive, m.Secret, m.Service, m.Secondary.Role)
 	if err != nil || strings.HasSuffix(m.Archive, wire.Extension) {
 		return store, err

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/backups"
 )
 
@@ -25,11 +25,11 @@ const (
 // runSearch lists the backups of a new service. If the store cannot be read, only a service with backup.onLoss keeps
 // waiting, because other definitions have never depended on their store for a start. Every service waits if the
 // store has too many hosts.
-func (w *Worker) runSearch(ctx context.Context, search volumeops.BackupSearch) {
+func (w *Worker) runSearch(ctx context.Context, search protection.BackupSearch) {
 	began := time.Now()
 	found, untrusted, err := w.searchBackups(ctx, search)
 	for err != nil && ctx.Err() == nil {
-		mustWait := search.Backup.OnLoss != "" || errors.Is(err, volumeops.ErrTooManyHosts)
+		mustWait := search.Backup.OnLoss != "" || errors.Is(err, protection.ErrTooManyHosts)
 		if !mustWait && time.Since(began) >= searchTimeout {
 			w.cfg.Log.Error("failed to check for existing backups; the service may start empty",
 				"service", search.Service, "err", err)
@@ -60,7 +60,7 @@ func (w *Worker) runSearch(ctx context.Context, search volumeops.BackupSearch) {
 // searchBackups lists a bucket on the leader, which has the credentials, and a directory on all nodes. On error, it
 // returns the backups that it has found.
 func (w *Worker) searchBackups(
-	ctx context.Context, search volumeops.BackupSearch,
+	ctx context.Context, search protection.BackupSearch,
 ) (found, untrusted []backups.Backup, err error) {
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
@@ -82,7 +82,7 @@ func (w *Worker) searchBackups(
 	for n, node := range nodes {
 		listing.Go(func() (err error) {
 			lists[n], err = w.listOn(ctx, node, search.Service, store)
-			if err != nil && (outcomeOf(err) == volumeops.FailedPermanently || errors.Is(err, errEarlierRelease)) {
+			if err != nil && (outcomeOf(err) == protection.FailedPermanently || errors.Is(err, errEarlierRelease)) {
 				return nil // the node has no such directory, or cannot ever list it
 			}
 			return err

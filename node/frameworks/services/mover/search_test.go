@@ -16,7 +16,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
 	"muster/offers/mesos"
@@ -81,7 +81,7 @@ func TestSearchValidatesAndClassifiesAWorkersBackups(t *testing.T) {
 		}},
 	})
 	for global, want := range map[bool]int{false: 2, true: 1} {
-		found, untrusted, err := w.searchBackups(t.Context(), volumeops.BackupSearch{
+		found, untrusted, err := w.searchBackups(t.Context(), protection.BackupSearch{
 			Service: "/db", Backup: app.Backup{To: "/backups"}, Global: global, Nodes: []placement.Node{*shop},
 		})
 		if err != nil || len(found) != want || len(untrusted) != 2-want {

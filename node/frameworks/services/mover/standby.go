@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
 )
@@ -26,7 +26,7 @@ type passQueue struct {
 }
 
 // runStandby updates a copy at its interval. Only this job writes to the copy, so stopping it ends all passes.
-func (w *Worker) runStandby(ctx context.Context, j *job, p volumeops.Pass) {
+func (w *Worker) runStandby(ctx context.Context, j *job, p protection.Pass) {
 	wait, retry := min(p.Interval, time.Until(p.Last.Add(p.Interval))), minPassRetryDelay
 	j.copyComplete.Store(!p.Last.IsZero())
 	for {
@@ -51,7 +51,7 @@ func (w *Worker) runStandby(ctx context.Context, j *job, p volumeops.Pass) {
 
 // runPass runs and reports one pass.
 func (w *Worker) runPass(ctx context.Context, j *job, id string) (began time.Time, _ error) {
-	var p volumeops.Pass
+	var p protection.Pass
 	if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) (err error) {
 		p, err = s.PassOf(id)
 		return err
@@ -71,7 +71,7 @@ func (w *Worker) runPass(ctx context.Context, j *job, id string) (began time.Tim
 			return began, context.Cause(ctx)
 		}
 	}
-	report := volumeops.PassReport{Copy: id, Time: time.Now()}
+	report := protection.PassReport{Copy: id, Time: time.Now()}
 	lineages, err := w.transferPass(ctx, j, p, &report)
 	if err != nil {
 		report.Error, report.NotCreated = err.Error(), errors.Is(err, errNotCreated)
@@ -86,7 +86,7 @@ func (w *Worker) runPass(ctx context.Context, j *job, id string) (began time.Tim
 }
 
 func (w *Worker) transferPass(
-	ctx context.Context, j *job, p volumeops.Pass, report *volumeops.PassReport,
+	ctx context.Context, j *job, p protection.Pass, report *protection.PassReport,
 ) (lineages []string, _ error) {
 	defer j.setProgress(wire.Progress{})
 	if p.Last.IsZero() {

@@ -17,7 +17,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
 	"muster/offers/mesos"
@@ -51,7 +51,7 @@ func newStandbyRig() *standbyRig {
 	r := &standbyRig{s: must(services.New([32]byte{}, map[string][]byte{
 		"service/db":              must(json.Marshal(map[string]any{"app": a, "same": true})),
 		"instance/" + live.Task:   must(json.Marshal(live)),
-		"standby/" + standby.ID(): must(json.Marshal(volumeops.Standby{Copy: standby, Source: live.ID(), Time: time.Now()})),
+		"standby/" + standby.ID(): must(json.Marshal(protection.Standby{Copy: standby, Source: live.ID(), Time: time.Now()})),
 	}, placement.Policy{Agents: func() []*registry.Agent { return agents }}))}
 	r.s.Tick(time.Now())
 	r.s.Tick(time.Now().Add(5 * time.Second))
@@ -118,7 +118,7 @@ func TestBackupIsTakenFromAFreshCopyIfPossible(t *testing.T) {
 func TestRestoreReadsTheDirectoryOfTheCopysNode(t *testing.T) {
 	for _, archive := range []string{"/b", "/b/" + officeBackup.Name()} {
 		r := newStandbyRig()
-		m := volumeops.Move{Service: "/db", Archive: archive, Secondary: &services.Instance{Agent: "shop"}}
+		m := protection.Move{Service: "/db", Archive: archive, Secondary: &services.Instance{Agent: "shop"}}
 		err := mover{Worker: r.Worker, job: &job{}}.restore(t.Context(), m)
 		if !slices.Contains(r.requests, "shop restore archive") {
 			t.Errorf("%s: got the requests %q (%v)", archive, r.requests, err)
@@ -130,21 +130,21 @@ func TestCopyIsSettledBeforeItIsUsed(t *testing.T) {
 	r := newStandbyRig()
 	r.failing = "office settle"
 	standby := &services.Instance{Agent: "office"}
-	err := mover{Worker: r.Worker, job: &job{}}.useCopy(t.Context(), volumeops.Move{From: standby, Secondary: standby})
-	if outcomeOf(err) != volumeops.FailedPermanently {
+	err := mover{Worker: r.Worker, job: &job{}}.useCopy(t.Context(), protection.Move{From: standby, Secondary: standby})
+	if outcomeOf(err) != protection.FailedPermanently {
 		t.Errorf("got the error %v after %q, want that of the incomplete copy", err, r.requests)
 	}
 }
 
 func TestRecoveryRejectsAReplacedCopyAndAReturnedSource(t *testing.T) {
 	standby := &services.Instance{Agent: "office"}
-	for want, m := range map[string]volumeops.Move{
+	for want, m := range map[string]protection.Move{
 		"other data":   {FromLineage: "1000000000bbbbbb"},
 		"has returned": {SourceDown: true, Current: &services.Instance{Agent: "shop"}},
 	} {
 		m.From, m.Secondary = standby, standby
 		err := mover{Worker: newStandbyRig().Worker, job: &job{}}.useCopy(t.Context(), m)
-		if outcomeOf(err) != volumeops.FailedPermanently || !strings.Contains(err.Error(), want) {
+		if outcomeOf(err) != protection.FailedPermanently || !strings.Contains(err.Error(), want) {
 			t.Errorf("got the error %v, want %q", err, want)
 		}
 	}
@@ -156,7 +156,7 @@ func TestScheduledBackupWaitsForTheCopyUnlessThatFails(t *testing.T) {
 	if _, err := r.backUpCurrent(t.Context(), due); !errors.Is(err, errAwaitsCopy) {
 		t.Errorf("got the error %v after %q, want a wait", err, r.requests)
 	}
-	r.s.FinishPass(time.Now(), volumeops.PassReport{Copy: r.s.Passes()[0].Copy.Instance, Error: "the disk is full"})
+	r.s.FinishPass(time.Now(), protection.PassReport{Copy: r.s.Passes()[0].Copy.Instance, Error: "the disk is full"})
 	if must(r.backUpCurrent(t.Context(), due)); !slices.Contains(r.requests, "shop backup") {
 		t.Errorf("got the requests %q, want a backup on the instance's node", r.requests)
 	}
@@ -171,9 +171,9 @@ func TestRestoreOfTheLatestBackupWaitsForTheCopysNode(t *testing.T) {
 		}
 		return dial(ctx, peer)
 	}
-	m := volumeops.Move{Service: "/db", Archive: "/b", Secondary: &services.Instance{Agent: "shop"}}
+	m := protection.Move{Service: "/db", Archive: "/b", Secondary: &services.Instance{Agent: "shop"}}
 	reader, err := mover{Worker: r.Worker}.chooseReader(t.Context(), m)
-	if !errors.Is(err, down) || outcomeOf(err) != volumeops.Interrupted {
+	if !errors.Is(err, down) || outcomeOf(err) != protection.Interrupted {
 		t.Errorf("got the reader %+v and the error %v, want a retry", reader, err)
 	}
 }

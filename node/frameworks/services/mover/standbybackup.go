@@ -11,7 +11,7 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
 )
@@ -34,7 +34,7 @@ func (w *Worker) backUpCopy(
 	}
 	if toDirectory {
 		if _, err := w.listOn(ctx, Node{standby.Agent, standby.Host}, r.Service, r.Store); err != nil {
-			return wire.Result{}, outcomeOf(err) != volumeops.FailedPermanently, err // that node lacks the directory
+			return wire.Result{}, outcomeOf(err) != protection.FailedPermanently, err // that node lacks the directory
 		}
 	}
 	r.FromCopy = true
@@ -49,7 +49,7 @@ func (w *Worker) updatedStandby(ctx context.Context, instance string) (_ placeme
 	passes := w.passes
 	w.mu.Unlock()
 	var j *job
-	at := slices.IndexFunc(passes, func(p volumeops.Pass) bool {
+	at := slices.IndexFunc(passes, func(p protection.Pass) bool {
 		if p.Source.Instance == instance {
 			j = w.job(p.Copy.Instance)
 			return j != nil && j.copyComplete.Load()
@@ -75,7 +75,7 @@ func (w *Worker) updatedStandby(ctx context.Context, instance string) (_ placeme
 
 // chooseReader returns the node that reads the backup for a restore. That is the target, unless a node with a standby
 // copy has a newer backup in its own directory.
-func (v mover) chooseReader(ctx context.Context, m volumeops.Move) (Node, error) {
+func (v mover) chooseReader(ctx context.Context, m protection.Move) (Node, error) {
 	target, holders, q := Node{m.Secondary.Agent, m.Secondary.Host}, []placement.Reservation{}, backups.Query{}
 	if !path.IsAbs(m.Archive) {
 		return target, nil
@@ -96,7 +96,7 @@ func (v mover) chooseReader(ctx context.Context, m volumeops.Move) (Node, error)
 	reader, newest := target, time.Time{}
 	for _, n := range nodes {
 		all, err := v.listOn(ctx, n, m.Service, store)
-		if err != nil && name == "" && outcomeOf(err) != volumeops.FailedPermanently {
+		if err != nil && name == "" && outcomeOf(err) != protection.FailedPermanently {
 			return target, err // the node may have the latest backup
 		}
 		for _, b := range all {
@@ -109,7 +109,7 @@ func (v mover) chooseReader(ctx context.Context, m volumeops.Move) (Node, error)
 }
 
 // relayRestore passes a backup from the reader's directory to the target. The keys go only to the target.
-func (v mover) relayRestore(ctx context.Context, m volumeops.Move, reader Node, r wire.Request) (wire.Result, error) {
+func (v mover) relayRestore(ctx context.Context, m protection.Move, reader Node, r wire.Request) (wire.Result, error) {
 	fetch := wire.Request{Operation: wire.Fetch, Service: r.Service, Index: r.Index, Store: r.Store}
 	archive, pipe := io.Pipe()
 	var fetched wire.Result
@@ -122,7 +122,7 @@ func (v mover) relayRestore(ctx context.Context, m volumeops.Move, reader Node, 
 	}()
 	r.Store = nil
 	result, err := v.sendRestore(ctx, m, r, archive)
-	if fetchErr := <-failure; fetchErr != nil && outcomeOf(err) == volumeops.Interrupted {
+	if fetchErr := <-failure; fetchErr != nil && outcomeOf(err) == protection.Interrupted {
 		err = fetchErr
 	}
 	result.Location = fetched.Location

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 	"muster/node/leader"
 	"muster/node/volumes/wire"
 )
@@ -40,8 +40,8 @@ type Worker struct {
 	mu      sync.Mutex
 	term    *leader.Term // the latest leadership
 	running bool
-	jobs    map[string]*job  // by move ID, by backupKey, or by a standby copy's instance ID
-	passes  []volumeops.Pass // as last read
+	jobs    map[string]*job   // by move ID, by backupKey, or by a standby copy's instance ID
+	passes  []protection.Pass // as last read
 	stats   Stats
 }
 
@@ -143,11 +143,11 @@ func (w *Worker) run(ctx context.Context) {
 }
 
 func (w *Worker) update(ctx context.Context) error {
-	var moves []volumeops.Move
+	var moves []protection.Move
 	var backups []services.BackupStatus
 	var failing int
-	var passes []volumeops.Pass
-	var searches []volumeops.BackupSearch
+	var passes []protection.Pass
+	var searches []protection.BackupSearch
 	w.stopJobs(func(_ string, j *job) bool { return j.finished() }) // before the read, which then includes their results
 	if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
 		moves, searches, passes = s.Moves(), s.BackupSearches(), s.Passes()
@@ -158,7 +158,7 @@ func (w *Worker) update(ctx context.Context) error {
 	}
 	attempts, work := map[string]int{}, map[string]func(context.Context, *job){}
 	for _, m := range moves {
-		if m.Active() && m.Phase != volumeops.Reserving {
+		if m.Active() && m.Phase != protection.Reserving {
 			attempts[m.ID], work[m.ID] = m.Attempt, func(ctx context.Context, j *job) { w.runMove(ctx, j, m.ID) }
 		}
 	}
@@ -187,7 +187,7 @@ func (w *Worker) update(ctx context.Context) error {
 
 func backupKey(b services.BackupStatus) string { return fmt.Sprint(b.Service, " ", b.Index) }
 
-func statsOf(moves []volumeops.Move, failingBackups int) Stats {
+func statsOf(moves []protection.Move, failingBackups int) Stats {
 	s := Stats{BackupsFailing: failingBackups}
 	for _, m := range moves {
 		if m.Active() {

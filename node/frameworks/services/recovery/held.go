@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"muster/node/frameworks/services/instance"
-	"muster/node/frameworks/services/volumeops"
+	"muster/node/frameworks/services/protection"
 )
 
 // Kinds of a HeldOperation, in addition to those of a Move.
@@ -26,7 +26,7 @@ type HeldOperation struct {
 	Target string `json:"target"` // a service ID, or the name of an object outside this scheduler
 	What   string `json:"what"`   // completes the sentence "muster was about to …"
 
-	Move  *volumeops.Move    `json:"move,omitempty"`
+	Move  *protection.Move   `json:"move,omitempty"`
 	Wiped *instance.Instance `json:"wiped,omitempty"`
 }
 

@@ -1,4 +1,4 @@
-package volumeops
+package protection
 
 import (
 	"fmt"
