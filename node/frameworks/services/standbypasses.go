@@ -62,8 +62,11 @@ func (s *Scheduler) FinishPass(now time.Time, r protection.PassReport) {
 		s.standbys.retain(c)
 	case r.Error != "":
 		c.Error = r.Error
+	case r.Deferred:
+		c.Spacing = r.Spacing
 	default:
 		c.Time, c.Lineage, c.Error = r.Time, r.Lineage, ""
+		c.Frozen, c.Verified, c.Spacing = r.Frozen, r.Verified, r.Spacing
 		s.standbys.store(c)
 		if c.Following {
 			s.backdateCopies(now, sv, c)

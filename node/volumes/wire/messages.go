@@ -34,6 +34,10 @@ const (
 	// Settle ends any pass, and reports the Time of the last complete one, which the volumes then contain. It fails
 	// permanently if there is none. The volumes can then be used or exported, until a Follow with a higher Sequence.
 	Settle = "settle"
+	// VerifyCopy reads all data of a copy, and compares it with the source's digest from the last pass. It needs no
+	// source. It reports Time and Verified, which is zero if a node of an earlier release took part in that pass. If the
+	// error is Damaged, the next pass repairs the copy. A Backup of a copy makes the same check.
+	VerifyCopy = "verify-copy"
 )
 
 // Request is a request to a node.
@@ -116,7 +120,7 @@ type Result struct {
 	Warning  string    `json:"warning,omitempty"`       // a problem that does not affect the new backup
 	Location string    `json:"location,omitempty"`      // where the archive is stored
 	Time     time.Time `json:"time,omitzero"`           // when the backup was taken, or the pass began
-	Frozen   float64   `json:"frozenSeconds,omitempty"` // how long the instance was frozen for the backup
+	Frozen   float64   `json:"frozenSeconds,omitempty"` // how long the backup or pass has frozen the instance
 
 	Lineages   []string `json:"lineages,omitempty"` // of each volume
 	Generation uint64   `json:"generation,omitempty"`
@@ -127,6 +131,22 @@ type Result struct {
 	Checksum  string `json:"sha256,omitempty"`    // of an encrypted backup, in hexadecimal
 
 	Conflicts []string `json:"conflicts,omitempty"` // some of the paths because of which Merge has changed nothing
+
+	// These describe a standby copy after Follow, Settle or VerifyCopy.
+	Verified time.Time `json:"verified,omitzero"`  // when all its content was last checked; zero if never, or if Damaged
+	Damaged  bool      `json:"damaged,omitempty"`  // it has failed a check since its last pass
+	Repaired bool      `json:"repaired,omitempty"` // it was damaged before this pass
+
+	Spacing Spacing `json:"spacing,omitzero"` // of Publish
+}
+
+// Spacing limits the share of the time for which passes freeze an instance. It follows from the source's last pass,
+// even if that has failed. It is zero if the passes need no limit. Only scheduled passes obey it.
+type Spacing struct {
+	Interval    time.Duration `json:"interval,omitempty"`    // the least time from the start of one pass to the next
+	Remaining   time.Duration `json:"remaining,omitempty"`   // until the next pass may start
+	Frozen      time.Duration `json:"frozen,omitempty"`      // by the last pass
+	CannotClone bool          `json:"cannotClone,omitempty"` // large files were read during that freeze
 }
 
 // Error is the failure of an operation.
@@ -134,7 +154,7 @@ type Error struct {
 	Message   string `json:"message"`
 	Missing   bool   `json:"missing,omitempty"`   // the node does not have a volume of the request
 	Permanent bool   `json:"permanent,omitempty"` // a retry cannot succeed
-	Damaged   bool   `json:"damaged,omitempty"`   // the backup was read, and has failed verification
+	Damaged   bool   `json:"damaged,omitempty"`   // the backup or copy was read, and has failed verification
 	Outdated  bool   `json:"outdated,omitempty"`  // a volume is newer than the request expects
 	InUse     bool   `json:"inUse,omitempty"`     // a task mounts a file that Merge would change
 }

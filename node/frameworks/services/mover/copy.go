@@ -88,9 +88,10 @@ type copyPass func() (wire.Result, error)
 func (v mover) mirror(ctx context.Context, from, to *services.Instance, run func(context.Context, copyPass) error) error {
 	var sending sync.WaitGroup
 	defer sending.Wait()
-	return v.whileExported(ctx, wire.Export, from.Reservation(), to.Reservation(), func(ctx context.Context, r wire.Request) error {
+	source := from.Reservation()
+	return v.whileExported(ctx, wire.Export, source, to.Reservation(), func(ctx context.Context, r exportTicket) error {
 		r.Operation = wire.Copy
-		target, err := v.open(ctx, to.Reservation(), r)
+		target, err := v.open(ctx, to.Reservation(), r.Request)
 		if err == nil {
 			_, err = target.await(v.setProgress, nil)
 		}
@@ -155,9 +156,15 @@ func (v mover) finishCopy(ctx context.Context, pass copyPass) error {
 	}
 }
 
-// whileExported lets the target's node read the source while read runs. read gets the request with the ticket.
+// exportTicket is the request with which a target reads its source.
+type exportTicket struct {
+	wire.Request
+	spacing wire.Spacing
+}
+
+// whileExported lets the target's node read the source while read runs.
 func (w *Worker) whileExported(
-	ctx context.Context, operation string, source, target placement.Reservation, read func(context.Context, wire.Request) error,
+	ctx context.Context, operation string, source, target placement.Reservation, read func(context.Context, exportTicket) error,
 ) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -177,9 +184,9 @@ func (w *Worker) whileExported(
 			cancel(err)
 		}
 	}()
-	err = read(ctx, wire.Request{
+	err = read(ctx, exportTicket{wire.Request{
 		Peer: w.cfg.Peer(source.Agent), Ticket: ticket, Sources: volumesOf(source), Lineages: exported.Lineages,
-	})
+	}, exported.Spacing})
 	if err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"muster/node/frameworks/app"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/backups"
@@ -37,11 +38,13 @@ func (w *Worker) runStandby(ctx context.Context, j *job, p protection.Pass) {
 		case requester = <-j.passRequests:
 		case <-time.After(wait):
 		}
-		began, err := w.runPass(ctx, j, p.Copy.Instance)
+		began, err := w.runPass(ctx, j, p.Copy.Instance, requester == nil)
 		if requester != nil {
 			requester <- err
 		}
-		if err == nil { // a pass that overruns is followed by a pause, so that the instance is not frozen continually
+		if deferred, ok := errors.AsType[deferredError](err); ok {
+			wait = deferred.remaining
+		} else if err == nil { // a pass that overruns is followed by a pause, so that the disks are not read continually
 			wait, retry = max(time.Until(began.Add(p.Interval)), p.Interval/10), minPassRetryDelay
 		} else {
 			wait, retry = retry, min(2*retry, p.Interval)
@@ -49,8 +52,13 @@ func (w *Worker) runStandby(ctx context.Context, j *job, p protection.Pass) {
 	}
 }
 
-// runPass runs and reports one pass.
-func (w *Worker) runPass(ctx context.Context, j *job, id string) (began time.Time, _ error) {
+// deferredError means that a scheduled pass must wait, because the previous one has frozen the instance for long.
+type deferredError struct{ remaining time.Duration }
+
+func (e deferredError) Error() string { return "the next pass is due in " + e.remaining.String() }
+
+// runPass runs and reports one pass. The source can defer a scheduled pass, except for the first.
+func (w *Worker) runPass(ctx context.Context, j *job, id string, scheduled bool) (began time.Time, _ error) {
 	var p protection.Pass
 	if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) (err error) {
 		p, err = s.PassOf(id)
@@ -72,10 +80,10 @@ func (w *Worker) runPass(ctx context.Context, j *job, id string) (began time.Tim
 		}
 	}
 	report := protection.PassReport{Copy: id, Time: time.Now()}
-	lineages, err := w.transferPass(ctx, j, p, &report)
-	if err != nil {
+	lineages, err := w.transferPass(ctx, j, p, scheduled && !p.Last.IsZero(), &report)
+	if _, report.Deferred = errors.AsType[deferredError](err); err != nil && !report.Deferred {
 		report.Error, report.NotCreated = err.Error(), errors.Is(err, errNotCreated)
-	} else {
+	} else if err == nil {
 		j.copyComplete.Store(true)
 		report.Lineage = backups.CombineLineages(lineages)
 	}
@@ -86,7 +94,7 @@ func (w *Worker) runPass(ctx context.Context, j *job, id string) (began time.Tim
 }
 
 func (w *Worker) transferPass(
-	ctx context.Context, j *job, p protection.Pass, report *protection.PassReport,
+	ctx context.Context, j *job, p protection.Pass, deferrable bool, report *protection.PassReport,
 ) (lineages []string, _ error) {
 	defer j.setProgress(wire.Progress{})
 	if p.Last.IsZero() {
@@ -94,9 +102,15 @@ func (w *Worker) transferPass(
 			return nil, err
 		}
 	}
-	err := w.whileExported(ctx, wire.Publish, p.Source, p.Copy, func(ctx context.Context, r wire.Request) error {
+	err := w.whileExported(ctx, wire.Publish, p.Source, p.Copy, func(ctx context.Context, r exportTicket) error {
+		s := r.spacing
+		report.Spacing = protection.Spacing{Interval: s.Interval, Frozen: s.Frozen, CannotClone: s.CannotClone}
+		if deferrable && s.Remaining > 0 {
+			return deferredError{s.Remaining}
+		}
 		r.Operation, r.Time, lineages = wire.Follow, report.Time, r.Lineages
-		_, err := w.call(ctx, p.Copy, r, j.setProgress, nil)
+		result, err := w.call(ctx, p.Copy, r.Request, j.setProgress, nil)
+		report.Frozen, report.Verified = app.Duration(result.Frozen), result.Verified
 		if failure, ok := errors.AsType[*wire.Error](err); ok {
 			report.Missing, report.Diverged = failure.Missing, failure.Outdated
 		}

@@ -30,7 +30,8 @@ type standbyRig struct {
 	mu       sync.Mutex
 	s        *services.Scheduler
 	requests []string
-	failing  string // a request that fails permanently
+	failing  string    // a request that fails permanently
+	nextPass time.Time // before which the source defers passes
 }
 
 var officeBackup = backups.Backup{Service: "/db", Time: time.Unix(1e9, 0).UTC(), Lineage: "1000000000aaaaaa", Verified: true}
@@ -79,6 +80,8 @@ func (r *standbyRig) serve(conn net.Conn, node string) {
 	switch text {
 	case r.failing, "shop list":
 		response = wire.Event{Error: &wire.Error{Message: "failed", Permanent: true}}
+	case "shop publish":
+		response.Result.Spacing = wire.Spacing{Interval: time.Hour, Remaining: time.Until(r.nextPass)}
 	case "office list":
 		must(out.Write(must(json.Marshal([]backups.Backup{officeBackup}))))
 	case "office fetch":
@@ -200,5 +203,30 @@ func TestPassThatOverrunsIsFollowedByAPause(t *testing.T) {
 		if pause := calls[2].Sub(calls[1]); pause != pass.Interval/10 {
 			t.Errorf("the next pass began after %v, want a tenth of the interval of %v", pause, pass.Interval)
 		}
+	})
+}
+
+func TestSourceDefersOnlyScheduledPasses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newStandbyRig()
+		r.nextPass = time.Now().Add(time.Hour)
+		if err := r.update(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		expect := func(want string) {
+			t.Helper()
+			synctest.Wait()
+			if got, st := fmt.Sprint(r.requests), r.s.Standbys()[0]; got != want || st.Obstacle != "" {
+				t.Errorf("got the requests %s and the status %+v, want %s and no obstacle", got, st, want)
+			}
+			r.requests = nil
+		}
+		<-time.After(time.Hour - time.Second)
+		expect("[shop publish]")
+		<-time.After(2 * time.Second)
+		expect("[shop publish office follow]")
+		r.nextPass = time.Now().Add(time.Hour)
+		must(r.Backup(t.Context(), must(r.s.VolumesAt("/db", nil)), Target{}, nil, nil))
+		expect("[shop publish office follow office backup]")
 	})
 }

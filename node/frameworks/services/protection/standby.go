@@ -20,6 +20,17 @@ type Standby struct {
 
 	Following bool   `json:"-"` // it gets passes; see ChooseStandbys
 	Error     string `json:"-"` // why the last pass failed
+
+	Frozen   time.Duration `json:"-"` // for how long the last pass froze the instance
+	Verified time.Time     `json:"-"` // see PassReport
+	Spacing  Spacing       `json:"-"`
+}
+
+// Spacing is the limit that a source puts on its passes, so that they rarely freeze the instance. See wire.Spacing.
+type Spacing struct {
+	Interval    time.Duration // the least time from the start of one pass to the next; 0 if there is no limit
+	Frozen      time.Duration // the freeze from which that follows
+	CannotClone bool          // large files were read during the freeze
 }
 
 // Complete reports whether the copy is known to have had a complete pass.
@@ -84,4 +95,9 @@ type PassReport struct {
 	NotCreated bool // the copy's agent does not have its volumes
 	Missing    bool // it no longer has them, although the source is available
 	Diverged   bool // the copy has newer or other data than the source
+
+	Frozen   time.Duration
+	Verified time.Time // when all content of the copy was last checked; zero if never, or with an earlier release
+	Spacing  Spacing
+	Deferred bool // the pass has not run, because of Spacing
 }
