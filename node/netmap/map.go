@@ -75,6 +75,8 @@ type Node struct {
 
 	// TasksUnknown means that the agent has not re-registered, and that the leader has no earlier map with its backends.
 	TasksUnknown bool `json:"tasks_unknown,omitempty"`
+	// Offline means that the leader has marked the agent unreachable. Other nodes may still reach its tasks.
+	Offline bool `json:"offline,omitempty"`
 }
 
 // Address returns the node's own address in the cluster network, which is the first address of its first block. Tasks
@@ -101,6 +103,9 @@ type Service struct {
 	Published []route.Published `json:"published,omitempty"`
 	Aliases   []string          `json:"aliases,omitempty"`   // further names, relative to the service's group
 	FailOpen  bool              `json:"fail_open,omitempty"` // use unready backends while no backend is ready
+
+	// LeftBehind lists the former backends that a recovery has replaced, and that may still run, by Backend.Task.
+	LeftBehind []string `json:"left_behind,omitempty"`
 
 	Compose *Compose `json:"compose,omitempty"` // nil unless the service belongs to a Compose project
 

@@ -149,6 +149,7 @@ func (f *Feature) Run(ctx context.Context) error {
 	}
 	if f.rules != nil {
 		components.Go(func() { f.rules.Run(ctx) })
+		components.Go(func() { f.resetLostConnections(ctx) })
 	}
 	select {
 	case <-ctx.Done():

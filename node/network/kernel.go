@@ -16,6 +16,7 @@ import (
 type Kernel interface {
 	rules.Kernel
 	Flows() ([]cluster.Flow, error)
+	ResetConnections(namespaces []string, match func(cluster.Flow) bool) error
 	ContainerAddress(container string) (address, gateway netip.Addr)
 }
 

@@ -272,7 +272,7 @@ func (t *nodeTable) deriveEntry(id netmap.NodeID, m *member) *netmap.Node {
 	}
 	agent := currentAgent(m.agents)
 	n, old, state := new(*reported), t.previous.Nodes[id], t.agentStates[agentID(agent)]
-	n.Agent = agentID(agent)
+	n.Agent, n.Offline = agentID(agent), !isAdmitted(agent)
 	// After a snapshot has been restored on a new machine, the backends are neither in the view nor in the previous map.
 	n.TasksUnknown = state == agentRecovered && (old == nil || old.TasksUnknown || t.previous.Scope != nil)
 	t.ports.closeOfferedPorts(id, n, agent.GetInfo().GetResources())

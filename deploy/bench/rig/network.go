@@ -41,6 +41,8 @@ func (*fakeKernel) Requirements() (cluster.AddressRequirements, <-chan struct{})
 
 func (*fakeKernel) Flows() ([]cluster.Flow, error) { return nil, nil }
 
+func (*fakeKernel) ResetConnections([]string, func(cluster.Flow) bool) error { return nil }
+
 // ContainerAddress returns no address, because the rig's tasks use the host's network.
 func (*fakeKernel) ContainerAddress(string) (address, gateway netip.Addr) { return address, gateway }
 

@@ -15,13 +15,14 @@ type Flow struct {
 	Client      netip.Addr
 	Destination netip.Addr // the address that the client has dialed
 	Server      netip.Addr // Destination after translation
+	ServerPort  uint16
 	UDP         bool
 }
 
 func flowOf(f conntrack.Flow) Flow {
 	return Flow{
 		Client: f.Client.Addr(), Destination: f.Destination.Addr(), Server: f.Server.Addr(),
-		UDP: f.Protocol == unix.IPPROTO_UDP,
+		ServerPort: f.Server.Port(), UDP: f.Protocol == unix.IPPROTO_UDP,
 	}
 }
 

@@ -33,6 +33,9 @@ func (in Catalog) declaredServices() map[string]*netmap.Service {
 		s := &netmap.Service{Name: netmap.ServiceName(d.ID), ID: d.ID, AllowFrom: d.AllowFrom, Routes: d.Routes}
 		all[s.Name] = s
 		s.Published, s.Aliases, s.FailOpen = d.Published, d.Aliases, d.FailOpen
+		for _, task := range d.LeftBehind { // a pod's backend has the ID of its instance
+			s.LeftBehind = append(s.LeftBehind, task, placement.InstanceOfTask(task))
+		}
 		s.Compose = netmap.ParseCompose(d.ID, func(key string) string { return d.ComposeLabels[key] })
 		if s.Compose != nil {
 			s.Compose.Single, s.Compose.Tenant = d.Single, d.WasTenant || tenants.Owner(d.ID) != ""

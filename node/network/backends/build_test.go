@@ -219,6 +219,9 @@ func TestTaskThatARecoveryLeftBehindIsNoBackend(t *testing.T) {
 	if got := after[old.Service].Backends; len(got) != 1 || got[0].Task == old.Task {
 		t.Errorf("got the backends %v, want only the other task", got)
 	}
+	if got := after[old.Service].LeftBehind; !slices.Contains(got, old.Task) {
+		t.Errorf("the map lists %q as left behind, want %q", got, old.Task)
+	}
 	next := NewTracker()
 	next.SetCatalog(in.Catalog)
 	next.KeepBackends(&netmap.Map{Services: before}, map[netmap.NodeID]bool{"a": true, "b": true})
