@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"muster/node/agent/loop"
+	"muster/node/agent/trash"
 	"muster/node/agent/volume"
 	"muster/node/agent/workload"
 	"muster/offers/mesos"
@@ -14,6 +15,11 @@ import (
 
 // Volume returns a persistent volume, after verifying its directory. See volume.Store.Lookup.
 func (a *Agent) Volume(role, id string) (volume.Volume, error) { return a.volumes.Lookup(role, id) }
+
+// DeletedVolumes returns the entries of the trash. On error, it returns those that it could read.
+func (a *Agent) DeletedVolumes() ([]trash.Entry, error) {
+	return a.volumes.Trash.List(a.volumes.TrashDirs()...)
+}
 
 // ApplyVolumeQuota puts a new volume under its quota. That is possible only while the volume is empty.
 func (a *Agent) ApplyVolumeQuota(v volume.Volume) { a.applyVolumeQuotas([]volume.Volume{v}) }

@@ -138,7 +138,7 @@ func (set *copySet) fill(ctx context.Context, c *call, target *mirror.Target, h 
 	if err := set.server.removeJournal(set.volumes[0]); err != nil {
 		return err
 	}
-	if err := target.Fill(ctx); err != nil {
+	if err := set.server.seedAndFill(ctx, c, target, target.Fill); err != nil {
 		return err
 	}
 	if err := set.server.inheritLineages(c, c.Lineages); err != nil {

@@ -79,10 +79,15 @@ func (s *Server) sendPass(ctx context.Context, c *call, conn io.ReadWriter) erro
 	if err != nil {
 		return err
 	}
+	key, release, err := s.lockIndex(ctx, c)
+	if err != nil {
+		return err
+	}
+	defer release()
 	h := c.describeHistory()
 	source := &mirror.Source{
 		Origin: mirror.Origin{Volumes: idsOf(c.Volumes), Lineages: h.Lineages, Generation: max(h.Generation, c.Generation)},
-		Roots:  c.roots, Index: s.indexFor(c.volumes[0].Key, mounts),
+		Roots:  c.roots, Index: s.indexFor(key, mounts),
 		Scratch: mirror.Scratch{Dir: s.cfg.Dir, CheckSpace: func(n int64) error { return s.checkHeadroom(s.cfg.Dir, n) }},
 	}
 	return source.Serve(ctx, conn, func() (time.Duration, error) {
@@ -98,6 +103,9 @@ const (
 
 // sendRounds sends rounds until one has captured all volumes at the same moment.
 func (s *Server) sendRounds(ctx context.Context, c *call, source *mirror.Source) (frozen time.Duration, _ error) {
+	if c.ForFill || c.Stopped {
+		return 0, s.sendUnfrozen(ctx, c, source)
+	}
 	for range maxFreezeAttempts {
 		for previous := int64(math.MaxInt64); ; {
 			bytes, idle, err := source.SendRound(ctx)

@@ -17,6 +17,7 @@ import (
 	"muster/isolate/backoff"
 	"muster/isolate/egress"
 	"muster/node/agent/diskspace"
+	"muster/node/agent/trash"
 	"muster/node/agent/volume"
 	"muster/node/volumes/tree"
 	"muster/node/volumes/wire"
@@ -27,6 +28,8 @@ import (
 type Agent interface {
 	// Volume returns a volume after verifying its directory. The error is volume.ErrUnknown if there is none.
 	Volume(role, id string) (volume.Volume, error)
+	// DeletedVolumes returns the entries of the trash. On error, it returns those that it could read.
+	DeletedVolumes() ([]trash.Entry, error)
 	// VolumeUsers returns the containers that have any of the volumes. It fails unless the agent is registered with the
 	// leader of the given term.
 	VolumeUsers(ctx context.Context, term uint64, volumes []volume.Volume) ([]volume.User, error)
@@ -71,6 +74,7 @@ type Server struct {
 	freezing sync.RWMutex // see guardFreeze
 	frozen   lockTable    // held while the users of volumes are frozen
 	standby  lockTable    // held while a standby copy is read or written, and while its source is published
+	seeded   sync.Map     // whether seedAndFill has copied data, by the key of the first volume, once it has tried
 
 	beforeWrite func() // lets tests crash a pass at each step
 
@@ -196,6 +200,8 @@ func (s *Server) serveLeader(ctx context.Context, c *call, peer string) (result 
 		return s.serveIdle(ctx, c)
 	case wire.Follow:
 		return s.serveFollow(ctx, c)
+	case wire.Fill:
+		return s.serveFill(ctx, c)
 	case wire.Settle:
 		return s.serveSettle(ctx, c)
 	case wire.Export, wire.Publish:

@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"muster/isolate/history"
+	"muster/node/agent/trash"
 	"muster/node/agent/volume"
 	"muster/node/volumes/wire"
 )
@@ -60,6 +61,8 @@ func (n *testNode) Volume(_, id string) (volume.Volume, error) {
 	h, err := history.Read(n.path(id))
 	return volume.Volume{Key: id, Dir: n.path(id), Disk: n.path("volumes"), Size: 1 << 20, History: h}, err
 }
+
+func (n *testNode) DeletedVolumes() ([]trash.Entry, error) { return nil, nil }
 
 func (n *testNode) SetVolumeLineage(v volume.Volume, lineage string) error {
 	v.History.Lineage = lineage

@@ -258,7 +258,7 @@ func (s *Server) serveSettle(ctx context.Context, c *call) (result wire.Result, 
 // writers from modifying it.
 func (s *Server) guardCopy(ctx context.Context, c *call) (release func(), err error) {
 	reads := c.Operation == wire.Export || c.Operation == wire.Publish || c.Operation == wire.Backup
-	writes := c.Operation == wire.Copy || c.Operation == wire.Restore
+	writes := c.Operation == wire.Fill || c.Operation == wire.Copy || c.Operation == wire.Restore
 	var state volume.Copy
 	if v := c.volumes[0]; v.History.Generation == 0 && (reads || writes) {
 		if state, err = volume.ReadCopy(v.Dir); err != nil {
@@ -272,7 +272,7 @@ func (s *Server) guardCopy(ctx context.Context, c *call) (release func(), err er
 		return nil, permanent(volume.ErrIncomplete)
 	case isCopy:
 		return s.holdCopy(ctx, c)
-	case c.Operation == wire.Publish:
+	case c.Operation == wire.Publish && !c.ForFill:
 		return s.standby.lock(ctx, lockRequest{keys: c.keys(), preempt: true, cancel: c.cancel})
 	}
 	return func() {}, nil

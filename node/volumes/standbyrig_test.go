@@ -17,6 +17,7 @@ import (
 
 	"muster/isolate/isolatetest"
 	"muster/node/agent/diskspace"
+	"muster/node/agent/trash"
 	"muster/node/agent/volume"
 	"muster/node/volumes/wire"
 	"muster/offers/mesos"
@@ -83,6 +84,10 @@ func (n *copyNode) restart() {
 
 func (n *copyNode) Volume(role, id string) (volume.Volume, error) { return n.store.Lookup(role, id) }
 func (n *copyNode) ApplyVolumeQuota(volume.Volume)                {}
+
+func (n *copyNode) DeletedVolumes() ([]trash.Entry, error) {
+	return n.store.Trash.List(n.store.TrashDirs()...)
+}
 
 func (n *copyNode) SetVolumeLineage(v volume.Volume, lineage string) error {
 	return n.store.SetLineage(v, lineage)

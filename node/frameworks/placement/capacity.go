@@ -35,6 +35,12 @@ func (m Machine) UnsuitableReason(now time.Time, r *Request) string {
 	return cmp.Or(m.UnavailableReason(), (&Offer{Node: m.node, Role: r.App.Role, free: m.free()}).check(now, r).Text)
 }
 
+// UnsuitableReasonWith is like UnsuitableReason for an instance that gets the volumes of a reservation on the machine.
+func (m Machine) UnsuitableReasonWith(now time.Time, r *Request, instance string) string {
+	_, shortage := m.Shortage(r.App, []string{instance})
+	return cmp.Or(m.UnavailableReason(), (&Offer{Node: m.node, Role: r.App.Role}).checkNode(now, r).Text, shortage)
+}
+
 // UnavailableReason returns why no task can start on the machine, or "".
 func (m Machine) UnavailableReason() string {
 	if m.closed {

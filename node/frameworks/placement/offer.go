@@ -73,6 +73,13 @@ func newOffer(o *mesos.Offer) *Offer {
 
 // check returns the reason why the offer is unsuitable for a new instance of the requested service, if there is one.
 func (o *Offer) check(now time.Time, r *Request) Refusal {
+	if refusal := o.checkNode(now, r); refusal.Reason != "" {
+		return refusal
+	}
+	return o.checkResources(r.App)
+}
+
+func (o *Offer) checkNode(now time.Time, r *Request) Refusal {
 	a := r.App
 	if o.Role != a.Role {
 		return Refusal{Reason: UnfulfilledRole, Text: "it is offered to the role " + o.Role}
@@ -94,6 +101,10 @@ func (o *Offer) check(now time.Time, r *Request) Refusal {
 	if o.maintenance.Contains(now) {
 		return Refusal{Reason: AgentMaintenance, Text: "it is scheduled for maintenance"}
 	}
+	return Refusal{}
+}
+
+func (o *Offer) checkResources(a *app.App) Refusal {
 	for _, n := range needs(a, true) {
 		if _, short := o.take(a, n); short != "" {
 			return Refusal{Reason: n.reason, Text: short, Needed: units(n.milli)}

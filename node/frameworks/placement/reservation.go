@@ -170,34 +170,45 @@ func (b *Batch) Relaunch(a *app.App, o *Offer, i *Instance) (refusal Refusal, er
 
 func (o *Offer) relaunch(a *app.App, i *Instance, random *rand.Rand) (_ Refusal, err error) {
 	defer o.undoOnPanic(&err)()
+	used, volumes, refusal := o.fitReservation(a, i, random)
+	if refusal.Reason == "" {
+		o.addTask(a, i, slices.Concat(used.Without("ports").Proto(), volumes), used.Named("ports"))
+		delete(o.reserved, i.ID)
+	}
+	return refusal, nil
+}
+
+// fitReservation plans to resize an instance's reservation to a definition. It returns the volumes apart from the rest.
+func (o *Offer) fitReservation(
+	a *app.App, i *Instance, random *rand.Rand,
+) (used resource.Set, volumes []*mesos.Resource, _ Refusal) {
 	held := resource.Of(o.reserved[i.ID]...)
-	volumes := held.PersistentVolumes().Proto()
+	volumes = held.PersistentVolumes().Proto()
 	for _, v := range i.Volumes {
 		if !slices.ContainsFunc(volumes, func(r *mesos.Resource) bool { return volumeOf(r).ID == v.ID }) {
-			return Refusal{Reason: NoReservation, Text: "its volume " + v.Path + " is not available yet"}, nil
+			return used, nil, Refusal{Reason: NoReservation, Text: "its volume " + v.Path + " is not available yet"}
 		}
 	}
 	if refusal := o.growVolume(a, i.ID, volumes); refusal.Reason != "" {
-		return refusal, nil
+		return used, nil, refusal
 	}
 	if refusal := o.shrinkVolume(a, i, volumes); refusal.Reason != "" {
-		return refusal, nil
+		return used, nil, refusal
 	}
 	held = held.Sub(held.PersistentVolumes())
 	parts := []resource.Set{held, o.free.Unreserved()}
-	var used resource.Set
 	for _, n := range needs(a, false) {
 		part, missing := takeFrom(parts, n.name, n.milli)
 		if missing > 0 {
 			text := fmt.Sprintf("%s: %g more must be free on the node that has its volume", n.name, units(missing))
-			return Refusal{Reason: n.reason, Text: text}, nil
+			return used, nil, Refusal{Reason: n.reason, Text: text}
 		}
 		used = used.Add(part)
 	}
 	free := slices.Concat(held.Ranges("ports"), o.free.Unreserved().Ranges("ports"))
 	ports, short := o.pickAllowedPorts(a, free, i.Ports, random)
 	if short != "" {
-		return Refusal{Reason: InsufficientPorts, Text: short}, nil
+		return used, nil, Refusal{Reason: InsufficientPorts, Text: short}
 	}
 	used = used.Add(portsOf(held.Add(o.free.Unreserved()), ports))
 	kept, added := used.Reserved(), used.Unreserved()
@@ -209,9 +220,7 @@ func (o *Offer) relaunch(a *app.App, i *Instance, random *rand.Rand) (_ Refusal,
 		i.Volumes = append(i.Volumes, volumeOf(v))
 	}
 	slices.SortFunc(i.Volumes, func(a, b Volume) int { return strings.Compare(a.Path, b.Path) })
-	o.addTask(a, i, slices.Concat(used.Without("ports").Proto(), volumes), used.Named("ports"))
-	delete(o.reserved, i.ID)
-	return Refusal{}, nil
+	return used, volumes, Refusal{}
 }
 
 // growVolume plans an operation that grows the first volume that is smaller than the definition requires. If there is

@@ -52,6 +52,44 @@ func (b *Batch) Reserve(r *Request, agent string, i *Instance) (_ *Offer, refusa
 	return nil, refusal
 }
 
+// ExtendReservation is like Reserve for an instance that already has its volumes on the agent, as i.Volumes.
+func (b *Batch) ExtendReservation(r *Request, agent string, i *Instance) (_ *Offer, refusal Refusal) {
+	o := b.OfferWithReservation(i.ID, agent)
+	if o == nil || o.Node.Agent != agent {
+		return nil, refusal
+	}
+	if refusal = o.checkNode(b.now, r); refusal.Reason == "" {
+		b.use(o, func() { _, _, refusal = o.fitReservation(r.App, i, b.random) })
+	}
+	if refusal.Reason != "" {
+		return nil, refusal
+	}
+	delete(o.reserved, i.ID)
+	return o, refusal
+}
+
+// OfferedVolumes returns the volumes of an instance that an agent offers, with their current sizes.
+func (b *Batch) OfferedVolumes(instance, agent string) (all []Volume) {
+	if o := b.OfferWithReservation(instance, agent); o != nil && o.Node.Agent == agent {
+		for _, r := range resource.Of(o.reserved[instance]...).PersistentVolumes().Proto() {
+			all = append(all, volumeOf(r))
+		}
+	}
+	return all
+}
+
+// GrowVolumes plans one step of growing the OfferedVolumes of an instance to a definition. See growVolume.
+func (b *Batch) GrowVolumes(a *app.App, instance, agent string) (refusal Refusal) {
+	o := b.OfferWithReservation(instance, agent)
+	b.use(o, func() {
+		refusal = o.growVolume(a, instance, resource.Of(o.reserved[instance]...).PersistentVolumes().Proto())
+	})
+	if refusal.Resizing {
+		delete(o.reserved, instance)
+	}
+	return refusal
+}
+
 // TrimReservation plans to unreserve everything in an instance's reservation except its volumes. Later launches in the
 // batch can use those resources. TrimReservation reports whether the reservation was offered with nothing left to
 // unreserve.

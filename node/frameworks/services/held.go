@@ -89,7 +89,7 @@ func (rec *recoverer) holdMove(sv *Service, m *protection.Move) {
 		return
 	case m.Reverting:
 		h.Kind, h.What = protection.Revert, fmt.Sprintf("return %s to its previous volumes on %s", which, m.Secondary.Host)
-	case m.From != nil:
+	case m.RestoresCopy():
 		h.What = fmt.Sprintf("replace the data of %s with its copy on %s", which, m.From.Host)
 	case m.Kind == protection.Restore:
 		h.What = fmt.Sprintf("replace the data of %s with %s", which, cmp.Or(m.Archive, "an uploaded backup"))
@@ -134,7 +134,7 @@ func (s *Scheduler) obsolete(h recovery.HeldOperation) string {
 	case sv == nil || sv.App == nil:
 		return "the service no longer exists"
 	case h.Move == nil:
-	case h.Move.From != nil:
+	case h.Move.RestoresCopy():
 		return "the copy must be chosen again"
 	case h.Kind == protection.Restore && h.Move.Archive == "":
 		return "the upload must be repeated"

@@ -108,9 +108,12 @@ func (mv *mover) remove(sv *Service, m *protection.Move) {
 
 func (mv *mover) releaseSecondary(m *protection.Move) {
 	if m.Secondary != nil && !m.InPlace() {
+		mv.services[m.Service].rememberDeleted(m.Index, m.Secondary, m.Stopped)
 		mv.releases.start(m.Secondary)
 	}
-	m.Secondary = nil
+	if m.Secondary = nil; m.UpdatesStandby() {
+		m.From = nil
+	}
 }
 
 func (mv *mover) load(value []byte) error {
@@ -223,6 +226,9 @@ func (sv *Service) moveRoles() (roles []string) {
 	if len(sv.copies.lacking) > 0 && sv.wantsStandby() {
 		roles = append(roles, sv.App.Role)
 	}
+	for _, c := range sv.copies.resizing {
+		roles = append(roles, c.Copy.Role)
+	}
 	for _, m := range sv.moves {
 		switch {
 		case m.Phase == protection.Reserving && sv.Active != nil:
@@ -282,6 +288,10 @@ func (sv *Service) moveRequest(index int, agent string) *placement.Request {
 
 // reserveSecondary uses a new instance ID for each attempt, so an attempt that seemed lost cannot collide with the next.
 func (mv *mover) reserveSecondary(now time.Time, sv *Service, m *protection.Move, b *placement.Batch) {
+	if c := sv.standbysForMove(sv.residentAt(m.Index))[m.Agent]; c != nil && m.CopiesInstance() && c.Source == m.Source {
+		mv.borrowStandby(now, sv, m, c, b)
+		return
+	}
 	launch := &placement.Instance{ID: placement.InstanceID(sv.id, mv.driver.UUID())}
 	cost := placement.QuotaCost(sv.Active)
 	if i := sv.residentAt(m.Index); i != nil {

@@ -208,7 +208,7 @@ func (sv *Service) activeMove(index int) *protection.Move {
 }
 
 // chooseTarget returns the requested node if it is suitable. Without a request, a restore prefers the instance's node.
-// The choice among other nodes is by free CPUs.
+// A move prefers the node of the standby copy. The choice among other nodes is by free CPUs.
 func (mv *mover) chooseTarget(
 	now time.Time, sv *Service, index int, r MoveRequest, machines []placement.Machine,
 ) (best placement.Node, err error) {
@@ -219,6 +219,10 @@ func (mv *mover) chooseTarget(
 	elsewhere, mostFree := sv.moveRequest(index, "-"), -1.0
 	why, eligible := "no such node runs tasks", false
 	leaves := r.Kind == protection.Relocation || r.Unavailable != "" && r.Agent == ""
+	var standbys map[string]*protection.Standby
+	if r.Kind == protection.Relocation {
+		standbys = sv.standbysForMove(sv.residentAt(index))
+	}
 	for _, m := range machines {
 		node, request := m.Node(), elsewhere
 		if r.Agent != "" && node.Agent != r.Agent || leaves && node.Agent == own.Agent {
@@ -227,12 +231,16 @@ func (mv *mover) chooseTarget(
 		if node.Agent == own.Agent {
 			request = sv.moveRequest(index, own.Agent)
 		}
-		switch problem := m.UnsuitableReason(now, request); {
+		problem, standby := m.UnsuitableReason(now, request), standbys[node.Agent]
+		if standby != nil {
+			problem = m.UnsuitableReasonWith(now, request, standby.Copy.ID())
+		}
+		switch {
 		case problem != "":
 			if allowed := m.UnmetConstraint(request) == ""; allowed || !eligible { // prefer a node that could be used
 				why, eligible = node.Host+": "+problem, allowed
 			}
-		case node.Agent == own.Agent:
+		case node.Agent == own.Agent, standby != nil:
 			return node, nil
 		case m.FreeCPUs() > mostFree:
 			best, mostFree = node, m.FreeCPUs()
@@ -261,7 +269,9 @@ func (s *Scheduler) MoveByID(id string) (protection.Move, error) {
 	if err != nil {
 		return protection.Move{}, err
 	}
-	return sv.copyOf(m), nil
+	out := sv.copyOf(m)
+	out.Copier = sv.copierFor(m)
+	return out, nil
 }
 
 func (mv *mover) byID(id string) (*Service, *protection.Move, error) {
@@ -297,7 +307,7 @@ func (s *Scheduler) deleteRetained(now time.Time, sv *Service, m *protection.Mov
 		return inProgress(m)
 	}
 	if m.Secondary != nil {
-		if _, reader := s.mover.find(func(o *protection.Move) bool { return o.Service == sv.id && o.From != nil }); reader != nil {
+		if _, reader := s.mover.find(func(o *protection.Move) bool { return o.Service == sv.id && o.RestoresCopy() }); reader != nil {
 			return inProgress(reader)
 		}
 		s.standbys.remove(sv, sv.copies.bySource()[m.Secondary.ID()]...)
@@ -318,7 +328,7 @@ func (s *Scheduler) CancelMove(now time.Time, id string) error {
 			"`muster service move %[2]s --index %[1]d --revert`", m.Index, m.Service, m.Host)
 	case m.Reverting:
 		s.mover.fail(now, m, "")
-	case m.From != nil: // the record keeps an automatic recovery from choosing the same copy again
+	case m.RestoresCopy(): // the record keeps an automatic recovery from choosing the same copy again
 		s.mover.fail(now, m, "it was canceled")
 	default:
 		s.mover.remove(sv, m)

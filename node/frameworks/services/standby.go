@@ -36,6 +36,9 @@ type serviceStandbys struct {
 	settings *app.Standby                   // as last reconciled
 	lacking  []*Instance                    // those that need a new copy
 	waiting  string                         // why they have none
+	resizing []*protection.Standby          // see findResizing
+
+	deleted map[int]protection.DeletedCopies // by index
 }
 
 func (all serviceStandbys) bySource() map[string][]*protection.Standby {
@@ -101,6 +104,9 @@ func (sb *standbys) forget(sv *Service, c *protection.Standby) {
 func (sb *standbys) remove(sv *Service, copies ...*protection.Standby) {
 	for _, c := range copies {
 		sb.forget(sv, c)
+		if c.Complete() {
+			sv.rememberDeleted(c.Copy.Index, c.Copy, c.Time)
+		}
 		c.Copy.Index = instance.NoIndex
 		sb.releases.start(c.Copy)
 	}
@@ -159,7 +165,7 @@ func (sb *standbys) reconcile(sv *Service) {
 			sb.remove(sv, copies...)
 			continue
 		}
-		fit := func(c *protection.Standby) protection.Fit { return sv.fitOf(c.Copy, i, exclusion) }
+		fit := func(c *protection.Standby) protection.Fit { return c.Fit(sv.App, sv.siteOf(c.Copy, i, exclusion)) }
 		following, obsolete := protection.ChooseStandbys(copies, fit)
 		sb.setFollowing(copies, following)
 		sb.remove(sv, obsolete...)
@@ -174,6 +180,7 @@ func (sb *standbys) reconcile(sv *Service) {
 	if len(lacking) > len(sv.copies.lacking) {
 		sb.driver.Revive()
 	}
+	sb.findResizing(sv)
 	sv.copies.cost = nil // nodes may have come or gone
 	sb.policy.Ledger.Set(quotaAccount(sv.id), sv.countUsage())
 	if len(lacking) == 0 {
@@ -196,7 +203,8 @@ func (sb *standbys) locate(copies []*protection.Standby, index int) {
 	}
 }
 
-// mayCopy reports whether an instance's volumes are known to have its current data. Otherwise its copies stay as they are.
+// mayCopy reports whether an instance's volumes are known to have its current data, and no move uses a copy.
+// Otherwise its copies stay as they are.
 func (sb *standbys) mayCopy(sv *Service, i *Instance) bool {
 	m := sv.activeMove(i.Index)
 	return sv.problem == "" && i.Resident() && i.VolumePhase() == instance.Confirmed &&
@@ -218,16 +226,12 @@ func (sv *Service) standbyExclusion() func(agent string) string {
 	}
 }
 
-func (sv *Service) fitOf(c, source *Instance, exclusion func(agent string) string) protection.Fit {
-	declared := placement.DeclaredVolumes(sv.App)
-	tooSmall := func(v placement.Volume) bool { return v.Size < declared[v.Path].Size }
-	switch {
-	case c.Agent == source.Agent || exclusion(c.Agent) != "":
-		return protection.Forbidden
-	case sv.agentTable.byID[c.Agent].state == agentDraining || slices.ContainsFunc(c.Volumes, tooSmall):
-		return protection.Poor
+func (sv *Service) siteOf(c, source *Instance, exclusion func(agent string) string) protection.Site {
+	state := sv.agentTable.byID[c.Agent].state
+	return protection.Site{
+		Excluded: c.Agent == source.Agent || exclusion(c.Agent) != "",
+		Draining: state == agentDraining, Active: state == agentActive,
 	}
-	return protection.Good
 }
 
 // handOver is called when a move has switched. The copies follow the new volumes only if those continue the same data.
@@ -236,7 +240,7 @@ func (sb *standbys) handOver(sv *Service, m *protection.Move, next *Instance) {
 		sb.forget(sv, c)
 	}
 	for _, c := range sv.copies.bySource()[m.Source] {
-		newer := m.From != nil && !m.Reads(c.Copy.ID()) && c.Time.After(m.Transfer.BackupTime)
+		newer := m.RestoresCopy() && !m.Reads(c.Copy.ID()) && c.Time.After(m.Transfer.BackupTime)
 		if m.KeepsLineage() && !newer {
 			c.Source, c.Following = next.ID(), false
 			sb.store(c)

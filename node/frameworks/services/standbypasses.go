@@ -17,7 +17,7 @@ func (s *Scheduler) Passes() (all []protection.Pass) {
 	for id := range s.standbys.watched {
 		if sv := s.services[id]; sv != nil {
 			for copyID := range sv.copies.byID {
-				if p, err := s.PassOf(copyID); err == nil {
+				if p, err := s.nextPass(copyID); err == nil {
 					all = append(all, p)
 				}
 			}
@@ -28,6 +28,14 @@ func (s *Scheduler) Passes() (all []protection.Pass) {
 
 // PassOf returns the next pass of a copy, or ErrObsolete if it must not be written to.
 func (s *Scheduler) PassOf(id string) (protection.Pass, error) {
+	p, err := s.nextPass(id)
+	if sv, c := s.standbyByID(id); err == nil && !c.Complete() {
+		p.Seeds = protection.ChooseSeeds(sv.relatedCopies(c.Copy.Index), p.Copy)
+	}
+	return p, err
+}
+
+func (s *Scheduler) nextPass(id string) (protection.Pass, error) {
 	sv, c := s.standbyByID(id)
 	if c == nil || !c.Following || !sv.wantsStandby() {
 		return protection.Pass{}, ErrObsolete
@@ -53,7 +61,7 @@ func (sv *Service) sourceOf(c *protection.Standby) *Instance {
 func (s *Scheduler) FinishPass(now time.Time, r protection.PassReport) {
 	switch sv, c := s.standbyByID(r.Copy); {
 	case c == nil:
-	case r.NotCreated && !c.Complete():
+	case r.NotCreated && !c.Complete() && s.mover.checkUnread(r.Copy) == nil:
 		s.standbys.remove(sv, c)
 		s.Tick(now)
 	case r.Missing && s.mover.checkUnread(r.Copy) == nil:
@@ -143,6 +151,9 @@ func (s *Scheduler) StandbyObstacle(v VolumeSet) (why string, wanted bool) {
 	sv := s.services[v.Service]
 	if !sv.wantsStandby() {
 		return "", false
+	}
+	if m := sv.activeMove(v.Index); m != nil && m.UpdatesStandby() {
+		return "a move is using it", true
 	}
 	return s.standbys.status(sv, v.record, sv.copies.bySource()[v.Instance], false).Obstacle, true
 }

@@ -9,14 +9,19 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/protection"
 	"muster/offers/registry/gate"
-	"muster/offers/tenant"
 )
 
-// place reserves the missing copies.
+// place resizes copies, and reserves the missing ones.
 func (sb *standbys) place(now time.Time, b *placement.Batch) {
 	for _, id := range slices.Sorted(maps.Keys(sb.watched)) {
 		sv := sb.services[id]
-		if sv == nil || len(sv.copies.lacking) == 0 || !sv.wantsStandby() {
+		if sv == nil {
+			continue
+		}
+		for _, c := range sv.copies.resizing {
+			sb.resize(sv, c, b)
+		}
+		if !sv.wantsStandby() {
 			continue
 		}
 		// Instances differ only in the node that their copy must avoid, so after failures for two nodes, all would fail.
@@ -36,15 +41,12 @@ func (sb *standbys) reserve(now time.Time, sv *Service, source *Instance, b *pla
 	if o == nil {
 		return false
 	}
-	var cost tenant.Amounts
+	var mib float64
 	for _, v := range placement.DeclaredVolumes(r.App) {
-		cost = cost.Add(tenant.NewAmounts(0, 0, v.Size, 0))
+		mib += v.Size
 	}
-	if _, limited := sb.policy.QuotaOf(sv.id); limited {
-		if err := sb.policy.ChargeQuota(quotaAccount(sv.id), sv.App, cost); err != nil {
-			sv.copies.waiting = err.Error()
-			return false
-		}
+	if !sb.chargeDisk(sv, mib) {
+		return false
 	}
 	launch := &placement.Instance{ID: placement.InstanceID(sv.id, sb.driver.UUID())}
 	b.Reserve(r, o.Node.Agent, launch)
@@ -54,7 +56,8 @@ func (sb *standbys) reserve(now time.Time, sv *Service, source *Instance, b *pla
 	return true
 }
 
-// chooseNode prefers a node on which the instance could continue, and then the one with the fewest copies.
+// chooseNode prefers a node on which the instance could continue, then one that has had its data, and then the one with
+// the fewest copies.
 func (sb *standbys) chooseNode(sv *Service, source *Instance, b *placement.Batch) (*placement.Request, *placement.Offer) {
 	exclusion, refusals := sv.standbyExclusion(), map[string]placement.Refusal{}
 	preferences := []*placement.Request{nil}
@@ -78,6 +81,9 @@ func (sb *standbys) chooseNode(sv *Service, source *Instance, b *placement.Batch
 				return why
 			}
 		}
+		if o := chooseSeeded(*r, sv.relatedCopies(source.Index), b); o != nil {
+			return r, o
+		}
 		if o := b.Choose(r); o != nil {
 			return r, o
 		}
@@ -90,6 +96,21 @@ func (sb *standbys) chooseNode(sv *Service, source *Instance, b *placement.Batch
 		}
 	}
 	return nil, nil
+}
+
+// chooseSeeded returns a suitable offer of a node with one of the copies, or nil.
+func chooseSeeded(r placement.Request, related []protection.RelatedCopy, b *placement.Batch) *placement.Offer {
+	if len(related) == 0 {
+		return nil
+	}
+	exclude := r.Exclude
+	r.Refusals, r.MaxRefusals, r.Exclude = nil, 0, func(agent string) string {
+		if !slices.ContainsFunc(related, func(c protection.RelatedCopy) bool { return c.Agent == agent }) {
+			return "it has no earlier copy"
+		}
+		return exclude(agent)
+	}
+	return b.Choose(&r)
 }
 
 func (sv *Service) whyNoStandby() string {

@@ -86,6 +86,9 @@ var standbyMoves = []move{
 	template(2, "wipe-copy $service $n"),
 	template(3, "drain $any; wait $long; reactivate $any"),
 	template(3, "wait 15s"),
+	template(4, "move $service 0 any; wait $short; cancel-move $service; wait 12s"),
+	template(4, "move $service 0 any; wait 2s; partition $any; wait $short; elect; heal $any; wait 15s"),
+	template(3, "move $service 0 any; wait 2s; replace $service; gone $service; wait 12s; recover-volume $service 0"),
 	{4, func(g *generator) {
 		b := body{}
 		b.merge(pick(g, `"standby":null`, pick(g, standbySettings...), pick(g, standbySettings...),

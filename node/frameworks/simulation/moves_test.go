@@ -166,7 +166,7 @@ func (w *world) transfer(m protection.Move) protection.MoveOutcome {
 	if m.Phase == protection.Copying && m.Reverting {
 		return protection.Copied
 	}
-	if m.Phase == protection.Copying && m.From != nil {
+	if m.Phase == protection.Copying && m.RestoresCopy() {
 		return w.useCopy(m, copies[0])
 	}
 	if m.Phase == protection.Copying && !m.CopiesInstance() {
@@ -182,7 +182,7 @@ func (w *world) transfer(m protection.Move) protection.MoveOutcome {
 	case w.outdated(originals[0], m.Current.Reservation().Generation):
 		return protection.Outdated
 	case m.Phase == protection.Copying:
-		return w.fill(m, copies[0], originals[0])
+		return w.copyInstance(m, copies[0], originals[0])
 	case source.uses(originals[0]):
 		return protection.Interrupted
 	}
@@ -190,10 +190,29 @@ func (w *world) transfer(m protection.Move) protection.MoveOutcome {
 	for _, v := range originals {
 		w.moves[m.ID].writes[v], v.generation = v.writes, m.Current.Reservation().Generation
 	}
-	if m.CopiesInstance() && w.fill(m, copies[0], originals[0]) != protection.Copied {
+	if m.CopiesInstance() && w.copyInstance(m, copies[0], originals[0]) != protection.Copied {
 		return protection.Outdated
 	}
 	return protection.Finalized
+}
+
+// copyInstance imitates one pass of a relocation.
+func (w *world) copyInstance(m protection.Move, target, source *volume) protection.MoveOutcome {
+	if !m.UpdatesStandby() {
+		if target.isStandby() {
+			w.fail("copy-overwritten", "a move writes to the standby copy %s in place", target.instance)
+		}
+		return w.fill(m, target, source)
+	}
+	r, outcome := protection.PassReport{Copy: m.From.ID(), Time: w.wallClock(), Lineage: source.lineage}, protection.Copied
+	if target.rejects(source) {
+		r.Error, r.Diverged, outcome = "the copy is newer than its source", true, protection.Outdated
+	} else {
+		w.overwriteCopy(target, source)
+		target.standby.sequence = w.nextSerial()
+	}
+	w.reportPass(r, target, source.lastWrite())
+	return outcome
 }
 
 // pendingMove describes a move that should have finished. It cancels the moves that cannot, as a user would.

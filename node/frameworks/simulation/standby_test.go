@@ -16,6 +16,7 @@ import (
 type copyState struct {
 	generation uint64 // of its source
 	reported   uint64 // the last write of the latest pass that a scheduler has stored
+	sequence   uint64 // of the last request of a move
 	expendable bool   // since its last pass, another copy has got its writes, or a user has given it up
 }
 
@@ -85,28 +86,39 @@ func (w *world) runPass(p protection.Pass) {
 	if _, source := w.readable(p.Source); source != nil && !w.outdated(source, p.Source.Generation) {
 		frozen = new(*source)
 	}
+	sequence := w.nextSerial()
 	w.inTerm(passTime, func() {
 		n, target := w.readable(p.Copy)
 		switch {
+		case target != nil && target.standby != nil && target.standby.sequence > sequence:
+			r.Error = "a later request writes to this volume"
 		case target == nil || frozen == nil || n.full:
 			r.Error, r.NotCreated = "a volume is unavailable", n != nil && target == nil && p.Last.IsZero()
 			r.Missing = n != nil && target == nil && frozen != nil
-		case target.generation > 0,
-			target.standby != nil && (target.lineage != frozen.lineage ||
-				frozen.generation > 0 && frozen.generation < target.standby.generation):
+		case target.rejects(frozen):
 			r.Error, r.Diverged = "the copy is newer than its source", true
 		default:
 			r.Lineage = frozen.lineage
 			w.overwriteCopy(target, frozen)
 		}
 		w.inTerm(passTime, func() {
-			w.services.enqueue(func(b *batch) {
-				if w.scheduler().FinishPass(b.now, r); r.Error == "" && w.isListed(target) {
-					b.stored = append(b.stored, func() { target.standby.reported = frozen.lastWrite() })
-				}
-				w.schedulePass(r.Copy, p.Interval)
-			})
+			w.reportPass(r, target, cmp.Or(frozen, &volume{}).lastWrite())
+			w.services.enqueue(func(*batch) { w.schedulePass(r.Copy, p.Interval) })
 		})
+	})
+}
+
+// rejects reports whether a node refuses to overwrite a standby copy from a source.
+func (v *volume) rejects(source *volume) bool {
+	return v.generation > 0 || v.standby != nil &&
+		(v.lineage != source.lineage || source.generation > 0 && source.generation < v.standby.generation)
+}
+
+func (w *world) reportPass(r protection.PassReport, target *volume, lastWrite uint64) {
+	w.services.enqueue(func(b *batch) {
+		if w.scheduler().FinishPass(b.now, r); r.Error == "" && w.isListed(target) {
+			b.stored = append(b.stored, func() { target.standby.reported = lastWrite })
+		}
 	})
 }
 
@@ -260,6 +272,9 @@ func (w *world) pendingStandby() string {
 		}
 		if a.Standby == nil || len(copies) != 1 {
 			return fmt.Sprintf("%s has %d standby copies: %+v", set.Instance, len(copies), w.scheduler().Standbys())
+		}
+		if _, r, _ := placement.FindReservation(w.machines(), copies[0].Instance); r.Cost.ByName()["cpus"] > 0 {
+			return fmt.Sprintf("the standby copy of %s has more than volumes: %+v", set.Instance, r)
 		}
 		own, source := w.readable(set.Reservation)
 		if n, v := w.readable(copies[0].Reservation); v == nil || source == nil || n == own || !v.continues(source) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"os"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -48,11 +49,17 @@ func (t *Target) Connect(c io.ReadWriter, has, pass string) (_ Origin, err error
 	if err == nil && (t.offer.Compare && len(t.offer.Usage) != len(t.Replicas) || !t.offer.Compare && has == "") {
 		err = errProtocol
 	}
+	if !t.offer.Compare {
+		t.offer.Usage = nil
+	}
 	return t.offer.Origin, err
 }
 
 // Frozen returns for how long the pass has frozen the source.
 func (t *Target) Frozen() time.Duration { return max(t.commit.Frozen, 0) }
+
+// SourceUsage returns the bytes in each tree of the source, or nil if the pass needs no comparison of all data.
+func (t *Target) SourceUsage() []int64 { return t.offer.Usage }
 
 // sendIndex hashes the replicas, if the source needs that.
 func (t *Target) sendIndex(ctx context.Context) error {
@@ -139,16 +146,28 @@ func (t *Target) Fill(ctx context.Context) (err error) {
 		if err := t.receiveRound(t.Replicas[n], a.apply); err != nil {
 			return err
 		}
-		return a.leave(tree.Root)
+		if err := a.leave(tree.Root); err != nil || t.offer.Compare {
+			return err
+		}
+		return a.Sync() // the pass before has synced the rest
 	}); err != nil {
 		return err
 	}
 	for _, r := range t.Replicas {
+		if !t.offer.Compare {
+			break
+		}
 		if err := (tree.Writer{Root: r.Root}).SyncAll(); err != nil {
 			return err
 		}
 	}
-	return t.commit.verify(ctx, t.Replicas)
+	if err := t.commit.verify(ctx, t.Replicas); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(t.Replicas, func(r *Replica) bool { return r.Cost > t.maxCost }) {
+		return ErrTreeSize
+	}
+	return nil
 }
 
 // Growth is the space that a replica needs for a journal to be applied, in bytes.

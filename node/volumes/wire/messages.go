@@ -10,9 +10,7 @@ const (
 	Check   = "check"   // verify that the volumes exist, and report their history
 	Measure = "measure" // report the volumes' disk usage
 	Idle    = "idle"    // verify that no task can write to the volumes, and raise them to Generation
-	Export  = "export"  // let Peer read the volumes with Ticket, as long as this stream is open
-	Read    = "read"    // sent by that peer; the stream then carries package mirror's protocol
-	Copy    = "copy"    // mirror Sources from Peer into the volumes; each further Request on the stream runs one pass
+	Read    = "read"    // sent by the Peer of a Publish; the stream then carries package mirror's protocol
 	Backup  = "backup"  // write an archive to Store, or as data frames
 	Restore = "restore" // fill the volumes from an archive in Store, or from data frames
 	Merge   = "merge"   // apply an archive of package merge to a group volume
@@ -27,7 +25,8 @@ const EncryptedBackup = "encrypted-backup"
 
 // Operations for standby copies. A copy always has the data of one complete pass, or has never had any.
 const (
-	// Publish is like Export, for one pass of Follow. It freezes the tasks briefly, to get a crash-consistent state.
+	// Publish lets Peer read one pass with Ticket, as long as this stream is open. It freezes the tasks briefly, to get a
+	// crash-consistent state.
 	Publish = "publish"
 	// Follow runs one pass from the Sources that Peer has published. Its result means that the pass is durable.
 	Follow = "follow"
@@ -39,6 +38,22 @@ const (
 	// error is Damaged, the next pass repairs the copy. A Backup of a copy makes the same check.
 	VerifyCopy = "verify-copy"
 )
+
+// Fill is like Follow for the new volumes of a move. They have no earlier pass to protect, so it writes in place.
+const Fill = "fill"
+
+// Operations of the older copier, with which releases before 0.6.0 move volumes.
+const (
+	Export = "export" // let Peer read the volumes with Ticket, as long as this stream is open
+	Copy   = "copy"   // mirror Sources from Peer into the volumes; each further Request on the stream runs one pass
+)
+
+// PassOptions modify a Publish. Releases before 0.6.0 ignore them.
+type PassOptions struct {
+	ForFill bool `json:"forFill,omitempty"` // freeze nothing, and leave the passes of the standby copy alone
+	Stopped bool `json:"stopped,omitempty"` // fail if a task has the volumes; one round then gives their exact state
+	Compare bool `json:"compare,omitempty"` // have the target hash all its data, which repairs any damage
+}
 
 // Request is a request to a node.
 type Request struct {
@@ -57,6 +72,11 @@ type Request struct {
 	Ticket   string   `json:"ticket,omitempty"`
 	Sources  []Volume `json:"sources,omitempty"`  // in the order of Volumes
 	Lineages []string `json:"lineages,omitempty"` // of Sources
+
+	PassOptions
+	// Seeds are volumes on the target of a first pass, or in its trash, that may have most of the data. They are only read.
+	Seeds    []Volume `json:"seeds,omitempty"`
+	Previous string   `json:"previous,omitempty"` // the Pass of the last Fill, if no other has begun since
 
 	Time     time.Time `json:"time,omitzero"`      // when the leader began this pass of Follow; stored with the copy
 	FromCopy bool      `json:"fromCopy,omitempty"` // the volumes of a Backup are a standby copy
@@ -125,6 +145,8 @@ type Result struct {
 	Lineages   []string `json:"lineages,omitempty"` // of each volume
 	Generation uint64   `json:"generation,omitempty"`
 	Unfenced   bool     `json:"unfenced,omitempty"` // Idle could not write the generation to disk
+
+	Pass string `json:"pass,omitempty"` // the ID of the pass of a Fill
 
 	SameDisk  bool   `json:"sameDisk,omitempty"`  // the backup would be lost together with the volumes
 	Recipient string `json:"recipient,omitempty"` // the public key for which the backup is encrypted

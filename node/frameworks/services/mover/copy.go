@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"sync"
 	"time"
 
 	"muster/node/frameworks/placement"
@@ -20,13 +19,12 @@ const (
 	catchUpPeriod = 10 * time.Second // between passes while the instance is not allowed to stop
 )
 
-// copyInstance copies an instance's volumes, from the first pass to the switch. The streams stay open throughout, so
-// that both nodes keep the hashes of the earlier passes.
+// copyInstance copies an instance's volumes, from the first pass to the switch.
 func (v mover) copyInstance(ctx context.Context, m protection.Move) error {
 	if m.Current == nil || m.Current.ID() != m.Source {
 		return services.ErrObsolete
 	}
-	return v.mirror(ctx, m.Current, m.Secondary, func(ctx context.Context, pass copyPass) error {
+	return v.withCopier(ctx, m, m.Current, func(ctx context.Context, pass copyPass) error {
 		if err := v.copyUntilSmall(ctx, pass); err != nil {
 			return err
 		}
@@ -45,8 +43,8 @@ func (v mover) useCopy(ctx context.Context, m protection.Move) error {
 	}
 	var copied wire.Result
 	if !m.InPlace() {
-		if err := v.mirror(ctx, m.From, m.Secondary, func(_ context.Context, pass copyPass) (err error) {
-			copied, err = pass()
+		if err := v.withCopier(ctx, m, m.From, func(_ context.Context, pass copyPass) (err error) {
+			copied, err = pass(m.From.Reservation(), stopped)
 			return err
 		}); err != nil {
 			return err
@@ -81,40 +79,71 @@ func (v mover) settleCopy(ctx context.Context, m protection.Move) (wire.Result, 
 	return v.call(ctx, m.From.Reservation(), wire.Request{Operation: operation}, v.setProgress, nil)
 }
 
-// A copyPass brings the target up to date, and makes it durable.
-type copyPass func() (wire.Result, error)
+// A copyPass brings the target up to date with a source, and makes it durable.
+type copyPass func(source placement.Reservation, stage passStage) (wire.Result, error)
 
-// mirror connects two sets of volumes for the passes that run makes.
-func (v mover) mirror(ctx context.Context, from, to *services.Instance, run func(context.Context, copyPass) error) error {
-	var sending sync.WaitGroup
-	defer sending.Wait()
-	source := from.Reservation()
-	return v.whileExported(ctx, wire.Export, source, to.Reservation(), func(ctx context.Context, r exportTicket) error {
-		r.Operation = wire.Copy
-		target, err := v.open(ctx, to.Reservation(), r.Request)
-		if err == nil {
-			_, err = target.await(v.setProgress, nil)
+type passStage int
+
+const (
+	catchingUp passStage = iota
+	waiting              // the instance may not stop yet
+	stopped              // no task has the source
+)
+
+// withCopier calls run with a function for the passes to a move's secondary volumes. The first of them compares all
+// data, so it continues from whatever the volumes have, and repairs a standby copy that has decayed.
+func (v mover) withCopier(
+	ctx context.Context, m protection.Move, from *services.Instance, run func(context.Context, copyPass) error,
+) error {
+	if m.Copier.Older {
+		return v.withOlderCopier(ctx, from, m.Secondary, run)
+	}
+	first, previous := true, ""
+	return run(ctx, func(source placement.Reservation, stage passStage) (result wire.Result, err error) {
+		p := protection.Pass{Source: source, Copy: m.Secondary.Reservation(), Seeds: m.Copier.Seeds}
+		options := wire.PassOptions{ForFill: !m.UpdatesStandby(), Stopped: stage == stopped, Compare: first}
+		if first && m.Error != "" && v.Available(ctx, source) {
+			if err := v.report(ctx, protection.MoveReport{Outcome: protection.Progressing}); err != nil {
+				return result, err
+			}
 		}
-		if err == nil {
-			err = v.report(ctx, protection.MoveReport{Outcome: protection.Progressing})
+		if first = false; m.UpdatesStandby() {
+			result, err = v.updateStandby(ctx, v.job, p, passMode{PassOptions: options, deferrable: stage == waiting})
+			if _, deferred := errors.AsType[deferredError](err); deferred {
+				err = nil
+			}
+			return result, err
 		}
-		if err != nil {
+		publish := wire.Request{Operation: wire.Publish, PassOptions: options}
+		err = v.whileExported(ctx, publish, p.Source, p.Copy, func(ctx context.Context, r exportTicket) (err error) {
+			r.Operation, r.Previous, r.Seeds = wire.Fill, previous, seedsOf(p)
+			result, err = v.call(ctx, p.Copy, r.Request, v.setProgress, nil)
 			return err
-		}
-		return run(ctx, func() (wire.Result, error) {
-			// Send concurrently, because a node that has failed reads nothing until its error has been read.
-			sending.Go(func() { _ = target.out.Send(wire.Request{Operation: wire.Copy}) }) // await reports a failure
-			return target.await(v.setProgress, nil)
 		})
+		previous = result.Pass
+		return result, err
 	})
+}
+
+// readSource returns the move with its source, whose generation can change between passes.
+func (v mover) readSource(ctx context.Context) (protection.Move, error) {
+	m, err := v.read(ctx)
+	if err == nil && (m.Current == nil || m.Current.ID() != m.Source) {
+		err = services.ErrObsolete
+	}
+	return m, err
 }
 
 // copyUntilSmall repeats passes while they get shorter, and then lets the scheduler stop the instance.
 func (v mover) copyUntilSmall(ctx context.Context, pass copyPass) error {
 	var first protection.Transfer
 	for n, previous := 0, time.Duration(0); n < maxPasses; n++ {
+		m, err := v.readSource(ctx)
+		if err != nil {
+			return err
+		}
 		began := time.Now()
-		result, err := pass()
+		result, err := pass(m.Current.Reservation(), catchingUp)
 		if err != nil {
 			return err
 		}
@@ -131,8 +160,8 @@ func (v mover) copyUntilSmall(ctx context.Context, pass copyPass) error {
 }
 
 func (v mover) finishCopy(ctx context.Context, pass copyPass) error {
-	for {
-		m, err := v.read(ctx)
+	for last := time.Now(); ; {
+		m, err := v.readSource(ctx)
 		if err != nil {
 			return err
 		}
@@ -141,14 +170,15 @@ func (v mover) finishCopy(ctx context.Context, pass copyPass) error {
 			if err != nil {
 				return err
 			}
-			if _, err := pass(); err != nil {
+			if _, err := pass(m.Current.Reservation(), stopped); err != nil {
 				return err
 			}
 			return v.report(ctx, finalized)
 		}
-		changed, err := v.awaitChange(ctx, catchUpPeriod)
+		changed, err := v.awaitChange(ctx, time.Until(last.Add(max(catchUpPeriod, m.Copier.Interval))))
 		if err == nil && !changed {
-			_, err = pass() // this also detects a dead target
+			_, err = pass(m.Current.Reservation(), waiting) // this also detects a dead target
+			last = time.Now()
 		}
 		if err != nil {
 			return err
@@ -164,12 +194,13 @@ type exportTicket struct {
 
 // whileExported lets the target's node read the source while read runs.
 func (w *Worker) whileExported(
-	ctx context.Context, operation string, source, target placement.Reservation, read func(context.Context, exportTicket) error,
+	ctx context.Context, r wire.Request, source, target placement.Reservation,
+	read func(context.Context, exportTicket) error,
 ) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	ticket := rand.Text()
-	export, err := w.open(ctx, source, wire.Request{Operation: operation, Peer: w.cfg.Peer(target.Agent), Ticket: ticket})
+	r.Peer, r.Ticket = w.cfg.Peer(target.Agent), rand.Text()
+	export, err := w.open(ctx, source, r)
 	if err != nil {
 		return err
 	}
@@ -185,7 +216,7 @@ func (w *Worker) whileExported(
 		}
 	}()
 	err = read(ctx, exportTicket{wire.Request{
-		Peer: w.cfg.Peer(source.Agent), Ticket: ticket, Sources: volumesOf(source), Lineages: exported.Lineages,
+		Peer: w.cfg.Peer(source.Agent), Ticket: r.Ticket, Sources: volumesOf(source), Lineages: exported.Lineages,
 	}, exported.Spacing})
 	if err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)

@@ -17,6 +17,7 @@ import (
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/wire"
+	"muster/offers/registry/gate"
 )
 
 func must[T any](value T, err error) T {
@@ -30,6 +31,10 @@ func must[T any](value T, err error) T {
 func movingScheduler() *services.Scheduler { return movingSchedulerAt(0) }
 
 func movingSchedulerAt(generation uint64) *services.Scheduler {
+	return movingSchedulerWith(generation, placement.Policy{}, false)
+}
+
+func movingSchedulerWith(generation uint64, policy placement.Policy, toStandby bool) *services.Scheduler {
 	a := must(must(app.Parse([]byte(`{"id":"/db","cmd":"serve",
 		"container":{"volumes":[{"containerPath":"data","persistent":{"size":8}}]}}`))).New())
 	on := func(agent string) *services.Instance {
@@ -39,24 +44,32 @@ func movingSchedulerAt(generation uint64) *services.Scheduler {
 			Volumes: []placement.Volume{{Path: "data", ID: agent}}, Generation: generation,
 		}
 	}
+	var from *services.Instance
+	if toStandby {
+		from = on("2")
+	}
 	return must(services.New([32]byte{}, map[string][]byte{
 		"service/db":               must(json.Marshal(map[string]any{"app": a, "same": true})),
 		"instance/" + on("1").Task: must(json.Marshal(on("1"))),
 		"move/m": must(json.Marshal(protection.Move{
 			ID: "m", Service: "/db", Kind: protection.Relocation, Phase: protection.Copying, Source: on("1").ID(),
-			Secondary: on("2"),
+			Secondary: on("2"), From: from,
 		})),
-	}, placement.Policy{}))
+	}, policy))
 }
 
 // runCopy runs that move against nodes that respond to Idle with the given event. It returns their requests.
-func runCopy(t *testing.T, idle wire.Event) (requests []string, _ protection.Move, _ error) {
+func runCopy(t *testing.T, s *services.Scheduler, idle wire.Event) (requests []string, _ protection.Move, _ error) {
 	var serving sync.WaitGroup
 	serve := func(conn net.Conn, node string) {
 		in := wire.NewReader(conn)
 		for r, err := in.Request(); err == nil; r, err = in.Request() {
-			requests = append(requests, fmt.Sprintf("%s: %s %d %v", node, r.Operation, r.Generation, r.Lineages))
-			response := wire.Event{Result: &wire.Result{Lineages: []string{"lineage"}}}
+			text := fmt.Sprintf("%s: %s %d %v", node, r.Operation, r.Generation, r.Lineages)
+			if r.Operation == wire.Publish {
+				text = fmt.Sprintf("%s: publish %d %+v", node, r.Generation, r.PassOptions)
+			}
+			requests = append(requests, text+r.Previous)
+			response := wire.Event{Result: &wire.Result{Lineages: []string{"lineage"}, Pass: " continued"}}
 			if r.Operation == wire.Idle {
 				response = idle
 			}
@@ -65,7 +78,6 @@ func runCopy(t *testing.T, idle wire.Event) (requests []string, _ protection.Mov
 			}
 		}
 	}
-	s := movingScheduler()
 	w := New(Config{
 		Do:   func(_ context.Context, f func(*services.Scheduler, time.Time) error) error { return f(s, time.Now()) },
 		Peer: func(agent string) string { return agent },
@@ -83,16 +95,35 @@ func runCopy(t *testing.T, idle wire.Event) (requests []string, _ protection.Mov
 }
 
 func TestLastPassFollowsTheFencingOfTheSource(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		want := []string{"1: export 1 []", "2: copy 1 [lineage]", "2: copy 0 []", "1: idle 2 []", "2: copy 0 []"}
-		got, m, err := runCopy(t, wire.Event{Result: &wire.Result{Unfenced: true}})
-		if !slices.Equal(got, want) || m.Phase != protection.Switched || !m.Unfenced {
-			t.Errorf("got the requests %q and the move %+v (%v), want %q and a switch with a warning", got, m, err, want)
-		}
-		if _, m, err := runCopy(t, wire.Event{Error: &wire.Error{Message: "in use"}}); err == nil || !m.Active() {
-			t.Errorf("a move whose source is in use has the phase %s and the error %v", m.Phase, err)
-		}
-	})
+	older := placement.Policy{AgentFormat: func(agent string) gate.Format {
+		return map[string]gate.Format{"1": gate.V6, "2": gate.V5}[agent]
+	}}
+	for _, c := range []struct {
+		policy    placement.Policy
+		toStandby bool
+		want      []string
+	}{
+		{want: []string{
+			"1: publish 1 {ForFill:true Stopped:false Compare:true}", "2: fill 1 [lineage]", "1: idle 2 []",
+			"1: publish 2 {ForFill:true Stopped:true Compare:false}", "2: fill 1 [lineage] continued",
+		}},
+		{toStandby: true, want: []string{
+			"1: publish 1 {ForFill:false Stopped:false Compare:true}", "2: follow 1 [lineage]", "1: idle 2 []",
+			"1: publish 2 {ForFill:false Stopped:true Compare:false}", "2: follow 1 [lineage]",
+		}},
+		{policy: older, want: []string{"1: export 1 []", "2: copy 1 [lineage]", "2: copy 0 []", "1: idle 2 []", "2: copy 0 []"}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			got, m, err := runCopy(t, movingSchedulerWith(0, c.policy, c.toStandby), wire.Event{Result: &wire.Result{Unfenced: true}})
+			if !slices.Equal(got, c.want) || m.Phase != protection.Switched || !m.Unfenced {
+				t.Errorf("got the requests %q and the move %+v (%v), want %q and a switch with a warning", got, m, err, c.want)
+			}
+			inUse := wire.Event{Error: &wire.Error{Message: "in use"}}
+			if _, m, err := runCopy(t, movingSchedulerWith(0, c.policy, c.toStandby), inUse); err == nil || !m.Active() {
+				t.Errorf("a move whose source is in use has the phase %s and the error %v", m.Phase, err)
+			}
+		})
+	}
 }
 
 func TestMoveContinuesIfItsInstanceResumesDuringARequest(t *testing.T) {
@@ -101,7 +132,7 @@ func TestMoveContinuesIfItsInstanceResumesDuringARequest(t *testing.T) {
 			s, exports := movingSchedulerAt(30), []uint64{}
 			serve := func(conn net.Conn) {
 				r, response := must(wire.NewReader(conn).Request()), wire.Event{Result: &wire.Result{}}
-				if r.Operation == wire.Export {
+				if r.Operation == wire.Publish {
 					s, exports = movingSchedulerAt(recorded), append(exports, r.Generation)
 					response = wire.Event{Error: &wire.Error{Permanent: true, Outdated: true}}
 				}

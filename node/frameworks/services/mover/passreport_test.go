@@ -32,7 +32,7 @@ func TestOnlyTheNodeOfACopyReportsItMissingOrDiverged(t *testing.T) {
 					go serve(far)
 					return near, nil
 				},
-			}).transferPass(t.Context(), &job{}, protection.Pass{Last: time.Now()}, true, &r)
+			}).transferPass(t.Context(), &job{}, protection.Pass{Last: time.Now()}, passMode{}, &r)
 			if err == nil || r.Missing != want || r.Diverged != want {
 				t.Errorf("after %s has failed, got the report %+v and the error %v", failing, r, err)
 			}

@@ -26,7 +26,7 @@ type passQueue struct {
 	limit int
 }
 
-// runStandby updates a copy at its interval. Only this job writes to the copy, so stopping it ends all passes.
+// runStandby updates a copy at its interval. Only this job writes to the copy, until it is stopped for a move.
 func (w *Worker) runStandby(ctx context.Context, j *job, p protection.Pass) {
 	wait, retry := min(p.Interval, time.Until(p.Last.Add(p.Interval))), minPassRetryDelay
 	j.copyComplete.Store(!p.Last.IsZero())
@@ -79,42 +79,63 @@ func (w *Worker) runPass(ctx context.Context, j *job, id string, scheduled bool)
 			return began, context.Cause(ctx)
 		}
 	}
-	report := protection.PassReport{Copy: id, Time: time.Now()}
-	lineages, err := w.transferPass(ctx, j, p, scheduled && !p.Last.IsZero(), &report)
+	began = time.Now()
+	_, err := w.updateStandby(ctx, j, p, passMode{deferrable: scheduled && !p.Last.IsZero(), maybeUncreated: p.Last.IsZero()})
+	return began, err
+}
+
+type passMode struct {
+	wire.PassOptions
+	deferrable     bool
+	maybeUncreated bool // the copy's agent may not have created its volumes yet
+}
+
+// updateStandby transfers and reports one pass.
+func (w *Worker) updateStandby(ctx context.Context, j *job, p protection.Pass, mode passMode) (wire.Result, error) {
+	report := protection.PassReport{Copy: p.Copy.Instance, Time: time.Now()}
+	result, err := w.transferPass(ctx, j, p, mode, &report)
 	if _, report.Deferred = errors.AsType[deferredError](err); err != nil && !report.Deferred {
 		report.Error, report.NotCreated = err.Error(), errors.Is(err, errNotCreated)
 	} else if err == nil {
 		j.copyComplete.Store(true)
-		report.Lineage = backups.CombineLineages(lineages)
 	}
-	return report.Time, cmp.Or(err, w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
+	return result, cmp.Or(err, w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
 		s.FinishPass(now, report)
 		return nil
 	}))
 }
 
 func (w *Worker) transferPass(
-	ctx context.Context, j *job, p protection.Pass, deferrable bool, report *protection.PassReport,
-) (lineages []string, _ error) {
+	ctx context.Context, j *job, p protection.Pass, mode passMode, report *protection.PassReport,
+) (result wire.Result, _ error) {
 	defer j.setProgress(wire.Progress{})
-	if p.Last.IsZero() {
+	if mode.maybeUncreated {
 		if err := w.awaitVolumes(ctx, p.Copy); err != nil {
-			return nil, err
+			return result, err
 		}
 	}
-	err := w.whileExported(ctx, wire.Publish, p.Source, p.Copy, func(ctx context.Context, r exportTicket) error {
+	publish := wire.Request{Operation: wire.Publish, PassOptions: mode.PassOptions}
+	err := w.whileExported(ctx, publish, p.Source, p.Copy, func(ctx context.Context, r exportTicket) (err error) {
 		s := r.spacing
 		report.Spacing = protection.Spacing{Interval: s.Interval, Frozen: s.Frozen, CannotClone: s.CannotClone}
-		if deferrable && s.Remaining > 0 {
+		if mode.deferrable && s.Remaining > 0 {
 			return deferredError{s.Remaining}
 		}
-		r.Operation, r.Time, lineages = wire.Follow, report.Time, r.Lineages
-		result, err := w.call(ctx, p.Copy, r.Request, j.setProgress, nil)
+		r.Operation, r.Time, r.Seeds = wire.Follow, report.Time, seedsOf(p)
+		report.Lineage = backups.CombineLineages(r.Lineages)
+		result, err = w.call(ctx, p.Copy, r.Request, j.setProgress, nil)
 		report.Frozen, report.Verified = app.Duration(result.Frozen), result.Verified
 		if failure, ok := errors.AsType[*wire.Error](err); ok {
 			report.Missing, report.Diverged = failure.Missing, failure.Outdated
 		}
 		return err
 	})
-	return lineages, err
+	return result, err
+}
+
+func seedsOf(p protection.Pass) (all []wire.Volume) {
+	for _, seed := range p.Seeds {
+		all = append(all, volumesOf(seed)...)
+	}
+	return all
 }

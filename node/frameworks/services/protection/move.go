@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
 )
 
@@ -48,7 +49,8 @@ type Move struct {
 	KeySecret string `json:"keySecret,omitempty" since:"5"` // replaces the service's backup.keySecret for a restore
 	// SizePercent is the part of their size that the new volumes get until the switch, or 0 for all of it.
 	SizePercent int `json:"sizePercent,omitempty" since:"5"`
-	// From is the copy that a recovery or attachment uses. The move does not own it.
+	// From is the copy that a recovery or attachment uses, or the standby copy that a relocation updates and switches to.
+	// The move does not own it.
 	From *instance.Instance `json:"from,omitempty" since:"5"`
 	// FromLineage is set if From is a standby copy, which must still have a complete pass of this lineage.
 	FromLineage string `json:"fromLineage,omitempty" since:"5"`
@@ -71,9 +73,17 @@ type Move struct {
 
 	Waiting string             `json:"-"` // why the move cannot leave the phase Reserving or Ready
 	Current *instance.Instance `json:"-"` // in a reader's copy: the instance that has the index now, or nil
+	Copier  Copier             `json:"-"` // in the worker's copy
 
 	Trimming   TrimState `json:"-"`
 	Rechecking bool      `json:"-"` // a timer will reconcile the service
+}
+
+// Copier tells the worker how to transfer the data of a move.
+type Copier struct {
+	Older    bool                    // one of the nodes runs a release before 0.6.0
+	Seeds    []placement.Reservation // see ChooseSeeds
+	Interval time.Duration           // of the standby copy that the move updates; 0 if it has none
 }
 
 // Transfer describes the data that a move has transferred.
@@ -101,10 +111,16 @@ func (m *Move) Active() bool { return m.Phase != Switched && m.Phase != Failed }
 // CopiesInstance reports whether the move copies the volumes of the running instance.
 func (m *Move) CopiesInstance() bool { return m.Kind == Relocation && !m.Reverting }
 
+// UpdatesStandby reports whether the move copies the instance into its standby copy.
+func (m *Move) UpdatesStandby() bool { return m.From != nil && m.CopiesInstance() }
+
+// RestoresCopy reports whether the move replaces the instance's data with that of a copy.
+func (m *Move) RestoresCopy() bool { return m.From != nil && !m.CopiesInstance() }
+
 // Reads reports whether the move still needs the copy with the given instance ID.
 func (m *Move) Reads(id string) bool { return m.From != nil && m.From.ID() == id }
 
-// InPlace reports whether the instance is about to start on From itself, so that no data is transferred.
+// InPlace reports whether the instance is about to start on From itself.
 func (m *Move) InPlace() bool { return m.Secondary != nil && m.Reads(m.Secondary.ID()) }
 
 // KeepsLineage reports whether the new volumes continue the data of the old ones.

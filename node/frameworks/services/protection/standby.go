@@ -17,7 +17,10 @@ type Standby struct {
 	Source  string             `json:"source" since:"5"`            // the ID of the instance whose volumes it follows, if any
 	Time    time.Time          `json:"time,omitzero" since:"5"`     // when the last complete pass began
 	Lineage string             `json:"lineage,omitempty" since:"5"` // of that pass
+	// Untrimmed means that a move has reserved more than the volumes, which must be freed unless it switches.
+	Untrimmed bool `json:"untrimmed,omitempty" since:"0"`
 
+	Cramped   bool   `json:"-"` // the last attempt to grow its volumes has failed
 	Following bool   `json:"-"` // it gets passes; see ChooseStandbys
 	Error     string `json:"-"` // why the last pass failed
 
@@ -36,6 +39,15 @@ type Spacing struct {
 // Complete reports whether the copy is known to have had a complete pass.
 func (c *Standby) Complete() bool { return !c.Time.IsZero() }
 
+// MissingSpace returns by how many MiB the copy's volumes are smaller than a definition declares.
+func (c *Standby) MissingSpace(a *app.App) (mib float64) {
+	declared := placement.DeclaredVolumes(a)
+	for _, v := range c.Copy.Volumes {
+		mib += max(0, declared[v.Path].Size-v.Size)
+	}
+	return mib
+}
+
 // Fit tells how well a node suits a standby copy.
 type Fit int
 
@@ -45,6 +57,24 @@ const (
 	Poor                 // the copy gets passes until it has been replaced
 	Good
 )
+
+// Site describes the node of a standby copy.
+type Site struct {
+	Excluded bool // it has the source, or StandbyExclusion rejects it
+	Draining bool
+	Active   bool // it makes offers
+}
+
+// Fit returns how well a copy of a's volumes is placed. A copy that is too small grows where it is, if it can.
+func (c *Standby) Fit(a *app.App, site Site) Fit {
+	switch {
+	case site.Excluded:
+		return Forbidden
+	case site.Draining, c.MissingSpace(a) > 0 && (c.Cramped || !site.Active):
+		return Poor
+	}
+	return Good
+}
 
 // ChooseStandbys returns which of one source's copies get passes, best first, and which can be deleted. A complete copy
 // gets passes until its replacement is complete, and is deleted only when that has a newer state of the same data.
@@ -84,6 +114,7 @@ type Pass struct {
 	Source, Copy placement.Reservation
 	Last         time.Time // see Standby.Time
 	Interval     time.Duration
+	Seeds        []placement.Reservation // for a first pass; see ChooseSeeds
 }
 
 // PassReport is the result of a Pass.

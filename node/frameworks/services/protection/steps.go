@@ -99,7 +99,8 @@ func (m *Move) Record(r MoveReport, obstructed bool) Step {
 	case r.Outcome == Outdated && !m.Reverting:
 		m.Secondary = nil // the volumes may have the latest data, so they become orphans instead of being destroyed
 		return fail(r.Error)
-	case r.Outcome == Outdated, r.Outcome == FailedPermanently, r.Outcome == NotCreated && (m.Reverting || m.InPlace()):
+	case r.Outcome == Outdated, r.Outcome == FailedPermanently,
+		r.Outcome == NotCreated && (m.Reverting || m.InPlace() && m.RestoresCopy()):
 		return fail(r.Error)
 	case r.Outcome == NotCreated:
 		return retry(Reserving)
