@@ -191,7 +191,9 @@ func (mv *mover) applyStep(now time.Time, sv *Service, m *protection.Move, step 
 	case protection.RequestStop:
 		m.Waiting = mv.obstacleToStop(now, sv, m, i)
 		if m.Waiting == "" {
-			m.Phase, m.Stopped = protection.Stopping, now
+			if m.Phase = protection.Stopping; !m.Reverting { // a revert can be canceled, and Stopped dates the retained data
+				m.Stopped = now
+			}
 			mv.store(m)
 			mv.stop(now, sv, m, i)
 		}

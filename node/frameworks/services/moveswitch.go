@@ -114,7 +114,7 @@ func (mv *mover) switchVolumes(now time.Time, sv *Service, m *protection.Move, o
 	sv.index(next)
 	mv.storeInstance(next)
 	if m.Reverting {
-		m.Kind, m.Reverting, m.Transfer = protection.Revert, false, protection.Transfer{}
+		m.Kind, m.Reverting, m.Transfer, m.Stopped = protection.Revert, false, protection.Transfer{}, now
 	}
 	m.FromHost = ""
 	if old != nil {
