@@ -78,6 +78,15 @@ func runRows() []row {
 		{name: "run/standby-freeze", unit: "s", goal: 1, better: lower, measure: benchmark{
 			dir: "./node/volumes", name: "BenchmarkStandbyPass", unit: "frozen-s", time: "5x", count: 1,
 		}.measure},
+		{name: "run/standby-frozen-share", unit: "%", goal: 2, better: lower, measure: benchmark{
+			dir: "./node/volumes", name: "BenchmarkBusyFile/read", unit: "frozen-%", time: "2x", count: 1,
+		}.measure},
+		{name: "run/standby-freeze-cloned", unit: "s", goal: 1, better: lower, root: true, measure: benchmark{
+			dir: "./node/volumes", name: "BenchmarkBusyFile/cloned", unit: "frozen-s", time: "2x", count: 1,
+		}.measure},
+		{name: "run/standby-resume", unit: "×", goal: 1.3, better: lower, measure: benchmark{
+			dir: "./node/volumes", name: "BenchmarkStandbyResume", unit: "sent/changed", time: "1x", count: 1,
+		}.measure},
 		{name: "run/standby-memory", unit: "×", goal: 1.25, better: lower, measure: benchmark{
 			dir: "./node/volumes", name: "BenchmarkStandbyMemory", unit: "large/small", time: "1x", count: 1,
 		}.measure},

@@ -126,7 +126,11 @@ func (s *Server) serveBackup(ctx context.Context, c *call) (result wire.Result, 
 func (c *call) archiver(ctx context.Context, p *snapshot) writeFunc {
 	return func(out io.Writer) error {
 		m := archive.Manifest{Service: c.Service, Index: c.Index, Time: p.time}
-		return archive.Write(ctx, out, m, c.trees(p.roots), c.reportArchive("writing the archive"))
+		trees := c.trees(p.roots)
+		for n, want := range c.digests {
+			trees[n].Checker = want.NewChecker()
+		}
+		return c.reportDamage(archive.Write(ctx, out, m, trees, c.reportArchive("writing the archive")))
 	}
 }
 

@@ -22,6 +22,10 @@ type export struct {
 
 // serveExport keeps an export open until the leader closes the stream.
 func (s *Server) serveExport(ctx context.Context, c *call) error {
+	result := c.describeHistory()
+	if c.Operation == wire.Publish && !c.ForFill {
+		result.Spacing = s.spacingOf(c)
+	}
 	ended := make(chan struct{})
 	var readers sync.WaitGroup
 	defer readers.Wait() // they rely on the call's directories and locks
@@ -34,7 +38,7 @@ func (s *Server) serveExport(ctx context.Context, c *call) error {
 		delete(s.exports, c.Ticket)
 		close(ended)
 	}()
-	if err := c.out.Send(wire.Event{Result: new(c.describeHistory())}); err != nil {
+	if err := c.out.Send(wire.Event{Result: &result}); err != nil {
 		return err
 	}
 	_, err := c.in.Request()

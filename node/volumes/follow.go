@@ -57,11 +57,19 @@ func (s *Server) serveFollow(ctx context.Context, c *call) (result wire.Result, 
 	c.report(func() wire.Progress {
 		return wire.Progress{Step: "copying", Done: target.Received.Load(), Total: target.Missing.Load()}
 	})
+	damaged := set.isDamaged()
 	if err = set.receive(ctx, c, target); errors.Is(err, mirror.ErrTreeSize) {
-		err = permanent(err)
+		return result, permanent(err)
+	} else if err != nil {
+		return result, err
 	}
+	if damaged = damaged || target.FoundDamage(); damaged {
+		s.cfg.Log.Warn("repaired a damaged standby copy", "volume_id", c.Volumes[0].ID)
+	}
+	state, err := volume.ReadCopy(set.volumes[0].Dir) // finishJournal does not update set
 	return wire.Result{
 		Time: c.Time, Bytes: target.Received.Load(), Frozen: target.Frozen().Seconds(), Lineages: c.Lineages,
+		Verified: state.Verified, Repaired: damaged,
 	}, err
 }
 
@@ -83,6 +91,9 @@ func (set *copySet) receive(ctx context.Context, c *call, target *mirror.Target)
 		return fmt.Errorf("connect to the source: %w", err)
 	}
 	defer done()
+	if set.interrupted, err = os.Open(s.journalPath(set.volumes[0])); err == nil { // otherwise the pass starts over
+		target.Interrupted = set.interrupted
+	}
 	h := journalHeader{Volumes: c.Volumes, Pass: rand.Text(), Time: c.Time}
 	origin, err := target.Connect(conn, set.pass(), h.Pass)
 	if err == nil {
@@ -91,15 +102,18 @@ func (set *copySet) receive(ctx context.Context, c *call, target *mirror.Target)
 	if err != nil {
 		return err
 	}
-	if h.Generation = origin.Generation; set.pass() == "" {
+	if h.Generation, h.Compared = origin.Generation, target.Compares() || set.isDamaged(); set.pass() == "" {
 		return set.fill(ctx, c, target, h)
 	}
 	changed, err := set.writeJournal(ctx, target, h)
-	if errors.Is(err, mirror.ErrMismatch) { // an ID that the source does not know makes the next pass compare all data
-		err = errors.Join(err, set.update(func(_ int, state *volume.Copy) { state.Pass = "modified" }))
+	if errors.Is(err, mirror.ErrMismatch) {
+		err = errors.Join(err, set.markDamaged())
+	}
+	if isTransient(err) || errors.Is(err, mirror.ErrDamaged) { // otherwise the next pass resumes from the journal
+		return errors.Join(err, s.removeJournal(set.volumes[0]))
 	}
 	if err = cmp.Or(err, s.checkUnused(ctx, c), context.Cause(ctx)); err != nil {
-		return errors.Join(err, s.removeJournal(set.volumes[0]))
+		return err
 	}
 	if !changed {
 		return errors.Join(set.complete(h), s.removeJournal(set.volumes[0])) // a crash can leave an unreadable one
@@ -158,13 +172,19 @@ func (set *copySet) writeJournal(ctx context.Context, t *mirror.Target, h journa
 	}()
 	growth, err := t.Record(ctx, writerFunc(func(data []byte) (_ int, err error) {
 		if err = set.server.checkHeadroom(filepath.Dir(name), int64(len(data))); err == nil && file == nil {
-			file, err = os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+			if err = os.RemoveAll(name); err == nil { // the interrupted journal stays readable
+				file, err = os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+			}
 		}
 		if err != nil {
 			return 0, err
 		}
 		return file.Write(data)
 	}), h)
+	if err != nil && !errors.Is(context.Cause(ctx), errPreempted) { // a recovery must not wait
+		err = errors.Join(err, t.SaveReceived())
+	}
+	set.closeInterrupted() // frees its space
 	if err != nil || growth == nil {
 		return false, err
 	}

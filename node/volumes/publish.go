@@ -16,6 +16,7 @@ import (
 
 	"muster/isolate/backoff"
 	"muster/node/volumes/mirror"
+	"muster/node/volumes/wire"
 )
 
 // indexLifetime is how long a source relies on its index. The next pass then reads all data on both nodes, which
@@ -25,8 +26,9 @@ const indexLifetime = 7 * 24 * time.Hour
 // cachedIndex is guarded by the lock of its first volume in Server.standby.
 type cachedIndex struct {
 	mirror.Index
-	mounts string // see describeMounts
-	expiry *time.Timer
+	mounts  string // see describeMounts
+	expiry  *time.Timer
+	spacing passSpacing
 }
 
 // describeMounts returns a text that changes when a volume is replaced or mounted again. Its files may then have lost
@@ -43,7 +45,7 @@ func describeMounts(c *call) (text string, err error) {
 	return text, nil
 }
 
-func (s *Server) indexFor(key, mounts string) *mirror.Index {
+func (s *Server) indexFor(key, mounts string) *cachedIndex {
 	s.mu.Lock()
 	x := s.indexes[key]
 	if x == nil {
@@ -59,7 +61,7 @@ func (s *Server) indexFor(key, mounts string) *mirror.Index {
 		x.mounts = mounts
 		x.Clear()
 	}
-	return &x.Index
+	return x
 }
 
 func (s *Server) dropIndex(key string) {
@@ -84,62 +86,85 @@ func (s *Server) sendPass(ctx context.Context, c *call, conn io.ReadWriter) erro
 		return err
 	}
 	defer release()
-	h := c.describeHistory()
-	source := &mirror.Source{
-		Origin: mirror.Origin{Volumes: idsOf(c.Volumes), Lineages: h.Lineages, Generation: max(h.Generation, c.Generation)},
-		Roots:  c.roots, Index: s.indexFor(key, mounts),
-		Scratch: mirror.Scratch{Dir: s.cfg.Dir, CheckSpace: func(n int64) error { return s.checkHeadroom(s.cfg.Dir, n) }},
+	h, index := c.describeHistory(), s.indexFor(key, mounts)
+	source := s.newSource(c, &index.Index, s.cfg.Dir)
+	source.Origin = mirror.Origin{
+		Volumes: idsOf(c.Volumes), Lineages: h.Lineages, Generation: max(h.Generation, c.Generation),
 	}
+	began := time.Now()
 	return source.Serve(ctx, conn, func() (time.Duration, error) {
-		frozen, err := s.sendRounds(ctx, c, source)
-		return frozen, cmp.Or(err, s.checkCurrent(c), context.Cause(ctx))
+		p := &snapshot{file: filepath.Join(s.recordsDir(), rand.Text()+".json")}
+		err := s.sendRounds(ctx, c, p, source)
+		if len(p.record.Frozen) > 0 { // thawing has failed, so try again
+			err = errors.Join(err, s.discard(p))
+		}
+		if err == nil || p.frozen > 0 {
+			index.spacing.record(began, p.frozen, source.FrozenWork())
+		}
+		return p.frozen, cmp.Or(err, s.checkCurrent(c), context.Cause(ctx))
 	})
 }
 
+// newSource returns a Source for a call's volumes, which keeps its temporary files in dir.
+func (s *Server) newSource(c *call, index *mirror.Index, dir string) *mirror.Source {
+	source := &mirror.Source{
+		Roots: c.roots, Index: index,
+		Scratch: mirror.Scratch{Dir: dir, CheckSpace: func(n int64) error { return s.checkHeadroom(dir, n) }},
+	}
+	for _, v := range c.volumes { // within the volume, a clone would count towards its quota
+		source.Clones = append(source.Clones, mirror.Scratch{Dir: v.Disk, CheckSpace: func(n int64) error {
+			spare, err := s.spareBytes(v.Disk) // deleting caches would prolong the freeze
+			if err == nil && spare < n {
+				return errNoHeadroom
+			}
+			return err
+		}})
+	}
+	return source
+}
+
+// Limits on the attempts to freeze an instance, which are a second apart. A failed pass is repeated sooner.
 const (
-	maxFreezeAttempts = 10
-	smallRound        = 32 << 20 // bytes; after a larger round, another one shortens the freeze
+	maxPassAttempts   = 10
+	maxBackupAttempts = 60
 )
 
-// sendRounds sends rounds until one has captured all volumes at the same moment.
-func (s *Server) sendRounds(ctx context.Context, c *call, source *mirror.Source) (frozen time.Duration, _ error) {
+const smallRound = 32 << 20 // bytes; after a larger round, another one shortens the freeze
+
+// sendRounds sends rounds until one has captured all volumes at the same moment. It sets p.time and p.frozen.
+func (s *Server) sendRounds(ctx context.Context, c *call, p *snapshot, source *mirror.Source) error {
 	if c.ForFill || c.Stopped {
-		return 0, s.sendUnfrozen(ctx, c, source)
+		return s.sendUnfrozen(ctx, c, source)
 	}
-	for range maxFreezeAttempts {
+	attempts := maxPassAttempts
+	if c.Operation == wire.Backup {
+		attempts = maxBackupAttempts
+	}
+	for range attempts {
 		for previous := int64(math.MaxInt64); ; {
+			p.time = time.Now().UTC()
 			bytes, idle, err := source.SendRound(ctx)
 			if err != nil || idle {
-				return frozen, err
+				return err
 			}
 			if bytes < smallRound || bytes > previous/2 {
 				break
 			}
 			previous = bytes
 		}
-		took, err := s.spoolFrozen(ctx, c, source)
-		if frozen += took; err != nil && !errors.Is(err, errRestarting) {
-			return frozen, err
+		before := p.frozen
+		err := s.whileFrozen(ctx, c, p, source.SpoolRound)
+		if err != nil && !errors.Is(err, errRestarting) {
+			return err
 		}
-		bytes, sendErr := source.SendSpool()
+		bytes, sendErr := source.SendSpool(ctx)
 		// If nothing was frozen, changes can come from a task that has both started and exited during the round.
-		if sendErr != nil || err == nil && (took > 0 || bytes == 0) {
-			return frozen, sendErr
+		if sendErr != nil || err == nil && (p.frozen > before || bytes == 0) {
+			return sendErr
 		}
 		if err != nil && !backoff.Sleep(ctx, time.Second) {
-			return frozen, context.Cause(ctx)
+			return context.Cause(ctx)
 		}
 	}
-	return frozen, errRestarting
-}
-
-func (s *Server) spoolFrozen(ctx context.Context, c *call, source *mirror.Source) (time.Duration, error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	p := &snapshot{cancel: cancel, file: filepath.Join(s.recordsDir(), rand.Text()+".json")}
-	err := s.whileFrozen(ctx, c, p, func() error { return source.SpoolRound(ctx) })
-	if len(p.record.Frozen) > 0 { // thawing has failed, so try again
-		err = errors.Join(err, s.discard(p))
-	}
-	return p.frozen, err
+	return errRestarting
 }

@@ -19,6 +19,7 @@ import (
 	"muster/node/agent/diskspace"
 	"muster/node/agent/trash"
 	"muster/node/agent/volume"
+	"muster/node/volumes/mirror"
 	"muster/node/volumes/tree"
 	"muster/node/volumes/wire"
 	"muster/offers/generation"
@@ -99,7 +100,9 @@ type call struct {
 	in       *wire.Reader
 	out      *wire.Writer
 	volumes  []volume.Volume
-	roots    []*os.File // the open directories of the volumes
+	roots    []*os.File       // the open directories of the volumes
+	held     *copySet         // the volumes, while holdCopy holds them
+	digests  []mirror.Digests // those that a backup of the volumes must have, if they are known
 	cancel   context.CancelCauseFunc
 	progress atomic.Pointer[func() wire.Progress]
 }
@@ -204,6 +207,8 @@ func (s *Server) serveLeader(ctx context.Context, c *call, peer string) (result 
 		return s.serveFill(ctx, c)
 	case wire.Settle:
 		return s.serveSettle(ctx, c)
+	case wire.VerifyCopy:
+		return c.serveVerifyCopy(ctx)
 	case wire.Export, wire.Publish:
 		return result, s.serveExport(ctx, c)
 	case wire.Copy:

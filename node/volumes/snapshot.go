@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net"
 	"os"
@@ -17,21 +16,21 @@ import (
 	"sync"
 	"time"
 
-	"muster/isolate/backoff"
 	"muster/isolate/beneath"
 	"muster/isolate/durable"
 	"muster/node/agent/volume"
 	"muster/node/volumes/mirror"
+	"muster/node/volumes/tree"
+	"muster/node/volumes/wire"
 )
 
 // A snapshot is a temporary copy of an instance's volumes at one moment, as a power failure would leave them. The
-// volumes are copied while the instance runs. The instance is frozen only while the last changes are copied.
+// volumes are copied while the instance runs. The instance is frozen only while the last changes are read or cloned.
 type snapshot struct {
 	roots  []*os.File
 	space  *reservation
 	time   time.Time
-	frozen time.Duration
-	cancel context.CancelCauseFunc // interrupts the copying
+	frozen time.Duration // in all attempts
 
 	file   string // holds record
 	record snapshotRecord
@@ -137,78 +136,60 @@ func (s *Server) takeSnapshot(ctx context.Context, c *call, p *snapshot) error {
 	if err := s.createDirectories(c, p); err != nil {
 		return err
 	}
-	var senders sync.WaitGroup
-	defer senders.Wait()
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	p.cancel = cancel
-	var all copies
-	for n, root := range c.roots {
-		near, far := net.Pipe()
-		context.AfterFunc(ctx, func() { near.Close() })
-		senders.Go(func() { _ = mirror.Send(ctx, far, root); far.Close() }) // the receiver gets the error
-		guarded := struct {
-			io.Reader
-			io.Writer
-		}{p.space.guardReads(near), near}
-		r, err := mirror.NewReceiver(ctx, guarded, p.roots[n])
-		if err != nil {
-			return err
-		}
-		r.Temporary, all = true, append(all, r)
+	target := &mirror.Target{Temporary: true}
+	for n, root := range p.roots {
+		target.Replicas = append(target.Replicas, &mirror.Replica{
+			Root: root, Admit: func(*tree.Entry) error { return nil },
+			CheckSpace: func(bytes int64) error { return s.checkReserve(p.record.Directories[n], bytes) },
+		})
 	}
-	for attempt := range maxSnapshotAttempts {
-		first := attempt == 0
-		c.report(all.progress("copying", first))
-		began := time.Now()
-		if err := all.pass(ctx); err != nil {
-			return err
-		}
-		if first && time.Since(began) > time.Second {
-			continue // catch up first, to keep the freeze short
-		}
-		err := s.finishSnapshot(ctx, c, p, all)
-		if !errors.Is(err, errRestarting) {
-			return err
-		}
-		if !backoff.Sleep(ctx, time.Second) {
-			return context.Cause(ctx)
-		}
-	}
-	return errRestarting
-}
-
-const maxSnapshotAttempts = 60
-
-var errRestarting = errors.New("the instance is starting or stopping, so it cannot be frozen")
-
-// finishSnapshot runs a pass while nothing can write to the volumes. It verifies the copies after thawing.
-func (s *Server) finishSnapshot(ctx context.Context, c *call, p *snapshot, all copies) error {
-	var unfinished []func(context.Context) error
-	err := s.whileFrozen(ctx, c, p, func() error {
-		for _, r := range all {
-			finish, err := r.ReceivePass()
-			if err != nil {
-				return err
-			}
-			unfinished = append(unfinished, finish)
-		}
-		return nil
+	c.report(func() wire.Progress {
+		total := target.Missing.Load()
+		return wire.Progress{Step: "copying", Done: min(target.Received.Load(), total), Total: total}
 	})
-	if err != nil && !errors.Is(err, errRestarting) {
+	if err := s.runLocalPass(ctx, c, p, target); err != nil {
 		return err
 	}
-	for _, finish := range unfinished {
-		if err := finish(ctx); err != nil {
-			return err
-		}
+	if c.digests == nil {
+		c.digests = digestsOf(target.Replicas)
 	}
+	return nil
+}
+
+// runLocalPass fills a target on this node, as the first pass of a standby copy does.
+func (s *Server) runLocalPass(ctx context.Context, c *call, p *snapshot, target *mirror.Target) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	near, far := net.Pipe()
+	context.AfterFunc(ctx, func() { near.Close() })
+	var index mirror.Index
+	defer index.Clear()
+	source := s.newSource(c, &index, filepath.Dir(p.record.Directories[0]))
+	var sending sync.WaitGroup
+	sending.Go(func() {
+		_ = source.Serve(ctx, far, func() (time.Duration, error) { // the target gets the error
+			err := cmp.Or(s.sendRounds(ctx, c, p, source), s.checkCurrent(c))
+			if err != nil {
+				cancel(err) // keeps the error's type
+			}
+			return p.frozen, err
+		})
+	})
+	_, err := target.Connect(near, "", "snapshot")
+	if err == nil {
+		err = target.Fill(ctx)
+	}
+	err = cmp.Or(context.Cause(ctx), err)
+	cancel(nil)
+	sending.Wait()
 	return err
 }
 
+var errRestarting = errors.New("the instance is starting or stopping, so it cannot be frozen")
+
 // whileFrozen calls read while the users of a call's volumes are frozen. A backup and a pass of a standby copy take
 // turns, so that neither thaws the instance for the other.
-func (s *Server) whileFrozen(ctx context.Context, c *call, p *snapshot, read func() error) error {
+func (s *Server) whileFrozen(ctx context.Context, c *call, p *snapshot, read func(context.Context) error) error {
 	unlock, err := s.frozen.lock(ctx, lockRequest{keys: c.keys()})
 	if err != nil {
 		return err
@@ -237,7 +218,7 @@ func (s *Server) recordFrozen(p *snapshot) error {
 	return nil
 }
 
-func (s *Server) freezeAndRead(ctx context.Context, c *call, p *snapshot, read func() error) (err error) {
+func (s *Server) freezeAndRead(ctx context.Context, c *call, p *snapshot, read func(context.Context) error) (err error) {
 	users, err := s.usersOf(ctx, c)
 	if err != nil {
 		return err
@@ -258,7 +239,7 @@ func (s *Server) freezeAndRead(ctx context.Context, c *call, p *snapshot, read f
 		if thawErr := s.setFrozen(p.record.Frozen, false); thawErr != nil {
 			err = errors.Join(err, thawErr)
 		} else if len(p.record.Frozen) > 0 {
-			p.frozen, p.record.Frozen = time.Since(began), nil
+			p.frozen, p.record.Frozen = p.frozen+time.Since(began), nil
 			err = errors.Join(err, s.recordFrozen(p))
 		}
 	}()
@@ -267,8 +248,9 @@ func (s *Server) freezeAndRead(ctx context.Context, c *call, p *snapshot, read f
 	}
 	p.time = time.Now().UTC()
 	tooLong := fmt.Errorf("the last changes were not copied after freezing the instance for %v", maxFreeze)
-	defer time.AfterFunc(maxFreeze, func() { p.cancel(tooLong) }).Stop()
-	if err := read(); err != nil {
+	ctx, cancel := context.WithTimeoutCause(ctx, maxFreeze, tooLong)
+	defer cancel()
+	if err := read(ctx); err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
 	after, err := s.usersOf(ctx, c)

@@ -23,6 +23,8 @@ type copySet struct {
 	volumes  []volume.Volume
 	states   []volume.Copy
 	replicas []*mirror.Replica
+
+	interrupted *os.File // the journal from which a pass resumes, if any
 }
 
 // openCopy fails if a task has had one of the volumes. If keepReserve is set, writes stop at the disk's reserve.
@@ -53,7 +55,8 @@ func (set *copySet) add(name wire.Volume, keepReserve bool) error {
 	if err != nil {
 		return err
 	}
-	r := &mirror.Replica{Root: root, Admit: guardHost(v), Cost: state.Cost, Digest: state.Digest}
+	r := &mirror.Replica{Root: root, Admit: guardHost(v), Cost: state.Cost}
+	r.Digests = mirror.Digests{Metadata: state.Digest, Content: state.Content}
 	r.CheckSpace = func(bytes int64) error {
 		if v.WholeDisk || !keepReserve { // no other task uses a whole disk
 			return nil
@@ -64,10 +67,25 @@ func (set *copySet) add(name wire.Volume, keepReserve bool) error {
 	return nil
 }
 
+func (set *copySet) closeInterrupted() {
+	if set.interrupted != nil {
+		set.interrupted.Close()
+		set.interrupted = nil
+	}
+}
+
 func (set *copySet) close() {
+	set.closeInterrupted()
 	for _, r := range set.replicas {
 		r.Root.Close()
 	}
+}
+
+func digestsOf(replicas []*mirror.Replica) (all []mirror.Digests) {
+	for _, r := range replicas {
+		all = append(all, r.Digests)
+	}
+	return all
 }
 
 // pass returns the ID of the pass that the volumes contain, or "". Their IDs differ only after an interrupted update
@@ -101,9 +119,16 @@ func (set *copySet) invalidate() error {
 
 func (set *copySet) complete(h journalHeader) error {
 	return set.update(func(n int, state *volume.Copy) {
+		r := set.replicas[n]
+		if h.Compared {
+			state.Verified = h.Time
+		}
+		if r.Content == 0 {
+			state.Verified = time.Time{}
+		}
 		*state = volume.Copy{
 			First: state.First, Pass: h.Pass, Time: h.Time, Generation: max(state.Generation, h.Generation),
-			Cost: set.replicas[n].Cost, Digest: set.replicas[n].Digest,
+			Cost: r.Cost, Digest: r.Metadata, Content: r.Content, Verified: state.Verified,
 		}
 	})
 }
@@ -113,7 +138,8 @@ type journalHeader struct {
 	Volumes    []wire.Volume `json:"volumes"`
 	Pass       string        `json:"pass"`
 	Time       time.Time     `json:"time"`
-	Generation uint64        `json:"generation"` // of the source
+	Generation uint64        `json:"generation"`         // of the source
+	Compared   bool          `json:"compared,omitempty"` // the pass has checked all content
 }
 
 // journalPath returns a path that tasks cannot see, if possible on the disk of a copy's first volume.
@@ -135,7 +161,10 @@ func (s *Server) removeJournal(first volume.Volume) error {
 
 // finishJournal applies a copy's journal if it is committed, and deletes it. A journal is committed once the states of
 // all volumes name its pass. After an error, the states still tell whether the copy is complete.
-func (s *Server) finishJournal(ctx context.Context, first volume.Volume, keepReserve bool) error {
+//
+// If the copy remains a standby, writes stop at the disk's reserve, and an uncommitted journal is kept for the next
+// pass to resume from.
+func (s *Server) finishJournal(ctx context.Context, first volume.Volume, remainsStandby bool) error {
 	file, err := os.Open(s.journalPath(first))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -148,13 +177,16 @@ func (s *Server) finishJournal(ctx context.Context, first volume.Volume, keepRes
 	if err != nil {
 		return fmt.Errorf("read %s: %w", file.Name(), err)
 	}
-	set, err := s.openCopy(h.Volumes, keepReserve)
+	set, err := s.openCopy(h.Volumes, remainsStandby)
 	if err != nil {
 		return err
 	}
 	defer set.close()
 	if err := set.resolve(ctx, journal, h); err != nil {
 		return fmt.Errorf("apply %s: %w", file.Name(), err)
+	}
+	if remainsStandby && set.pass() != h.Pass {
+		return nil
 	}
 	return s.removeJournal(first)
 }
@@ -197,11 +229,16 @@ func (set *copySet) resolve(ctx context.Context, journal mirror.Journal, h journ
 	return set.complete(h)
 }
 
-// lockCopy gives a call the only access to a standby copy. Passes and backups wait for each other. Any other operation
+// isRoutine reports whether a call leaves a copy in use as a standby.
+func (c *call) isRoutine() bool {
+	return c.Operation == wire.Follow || c.Operation == wire.Backup || c.Operation == wire.VerifyCopy
+}
+
+// lockCopy gives a call the only access to a standby copy. Routine operations wait for each other. Any other operation
 // cancels them.
 func (s *Server) lockCopy(ctx context.Context, c *call) (unlock func(), err error) {
 	c.report(func() wire.Progress { return wire.Progress{Step: "waiting for the standby copy"} })
-	waits := c.Operation == wire.Follow || c.Operation == wire.Backup
+	waits := c.isRoutine()
 	if unlock, err = s.standby.lock(ctx, lockRequest{keys: c.keys(), preempt: !waits, cancel: c.cancel}); err != nil {
 		return nil, err
 	}
@@ -212,19 +249,20 @@ func (s *Server) lockCopy(ctx context.Context, c *call) (unlock func(), err erro
 	return unlock, nil
 }
 
-// holdCopy makes a call's volumes contain their last complete pass until release is called. It sets c.Time to the time
-// of that pass.
+// holdCopy makes a call's volumes contain their last complete pass until release is called. It sets c.held, and c.Time
+// and c.digests to those of that pass.
 func (s *Server) holdCopy(ctx context.Context, c *call) (release func(), err error) {
 	if release, err = s.lockCopy(ctx, c); err != nil {
 		return nil, err
 	}
-	unfinished := s.finishJournal(ctx, c.volumes[0], c.Operation == wire.Backup)
+	unfinished := s.finishJournal(ctx, c.volumes[0], c.isRoutine())
 	set, err := s.openCopy(c.Volumes, false)
 	if err == nil {
-		defer set.close()
+		unlock := release
+		release = func() { set.close(); unlock() }
 		switch {
 		case set.pass() != "":
-			c.volumes, c.Time = set.volumes, set.states[0].Time
+			c.held, c.volumes, c.Time, c.digests = set, set.volumes, set.states[0].Time, digestsOf(set.replicas)
 			return release, nil
 		case unfinished == nil:
 			err = permanent(volume.ErrIncomplete)
@@ -249,15 +287,14 @@ func (s *Server) serveSettle(ctx context.Context, c *call) (result wire.Result, 
 		return result, err
 	}
 	defer release()
-	result = c.describeHistory()
-	result.Time = c.Time
-	return result, nil
+	return c.describeState(), nil
 }
 
 // guardCopy precedes every operation. It keeps the readers of a standby copy from seeing a part of a pass, and other
 // writers from modifying it.
 func (s *Server) guardCopy(ctx context.Context, c *call) (release func(), err error) {
-	reads := c.Operation == wire.Export || c.Operation == wire.Publish || c.Operation == wire.Backup
+	verifies := c.Operation == wire.VerifyCopy
+	reads := c.Operation == wire.Export || c.Operation == wire.Publish || c.Operation == wire.Backup || verifies
 	writes := c.Operation == wire.Fill || c.Operation == wire.Copy || c.Operation == wire.Restore
 	var state volume.Copy
 	if v := c.volumes[0]; v.History.Generation == 0 && (reads || writes) {
@@ -268,7 +305,7 @@ func (s *Server) guardCopy(ctx context.Context, c *call) (release func(), err er
 	switch isCopy := state.First.ID != ""; {
 	case isCopy && writes:
 		return nil, permanent(errors.New("the volume is a standby copy, so it is not overwritten"))
-	case (isCopy || c.FromCopy) && state.Pass == "": // do not wait for a first pass, or cancel it
+	case (isCopy || c.FromCopy || verifies) && state.Pass == "": // do not wait for a first pass, or cancel it
 		return nil, permanent(volume.ErrIncomplete)
 	case isCopy:
 		return s.holdCopy(ctx, c)

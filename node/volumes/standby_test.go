@@ -1,7 +1,6 @@
 package volumes
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -49,10 +48,10 @@ func (n *copyNode) freezeAt(version string) {
 }
 
 func (n *copyNode) addData(name string, mib int) error {
-	return os.WriteFile(n.path(name), bytes.Repeat([]byte{1}, mib<<20), 0o600)
+	return os.WriteFile(n.path(name), randomBytes(mib<<20), 0o600)
 }
 
-func expectError(t *testing.T, err error, text string) {
+func expectError(t testing.TB, err error, text string) {
 	t.Helper()
 	if err == nil || !strings.Contains(err.Error(), text) {
 		t.Fatalf("got error %v, want %q", err, text)
@@ -108,7 +107,7 @@ func TestNoUseSeesAPartialPassAfterACrashAtAnyStep(t *testing.T) {
 					if got := target.version(); got != "new" && (got != "old" || !crashed) {
 						t.Fatalf("step %d: the copy has %q", step, got)
 					}
-					if _, err := os.Stat(target.journalPath(target.own[0])); err == nil {
+					if _, err := os.Stat(target.journalPath(target.own[0])); err == nil && name != "backup" {
 						t.Fatalf("step %d: the journal remains", step)
 					}
 				}
@@ -369,6 +368,7 @@ func TestBackupAndPassDoNotThawEachOther(t *testing.T) {
 
 func TestBackupVerifiesItsSnapshotAfterThawing(t *testing.T) {
 	n := newSourceNode(t, "")
+	check(t, n.addData("b/big", 1)) // pushes the files before it out of the buffers
 	n.onFreeze = func(frozen bool) error {
 		copied, err := filepath.Glob(n.recordsDir() + "/*/2")
 		if frozen || len(copied) == 0 {

@@ -10,13 +10,15 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"muster/isolate/isolatetest"
 )
 
 const databasePage = 8 << 10
 
 // newDatabase returns a source with one large file and 1,000 small ones.
-func newDatabase(b *testing.B, mib int) (*copyNode, *os.File) {
-	source, data := newSourceNode(b, b.TempDir()), randomBytes(1<<20)
+func newDatabase(b *testing.B, dir string, mib int) (*copyNode, *os.File) {
+	source, data := newSourceNode(b, dir), randomBytes(1<<20)
 	for n := range 1000 {
 		check(b, os.WriteFile(source.path(fmt.Sprint("b/catalog", n)), data[:databasePage], 0o600))
 	}
@@ -33,7 +35,7 @@ func newDatabase(b *testing.B, mib int) (*copyNode, *os.File) {
 // frozen. It reports the longest freeze, and the traffic in both directions relative to the distinct changed pages.
 func BenchmarkStandbyPass(b *testing.B) {
 	const mib, pages = 300, 300 << 20 / databasePage
-	source, table := newDatabase(b, mib)
+	source, table := newDatabase(b, b.TempDir(), mib)
 	target := newCopyNode(b, b.TempDir())
 	target.mustFollow(source, 1)
 	var running sync.Mutex
@@ -82,7 +84,7 @@ func BenchmarkStandbyPass(b *testing.B) {
 // and a pass after the loss of the index.
 func BenchmarkStandbyMemory(b *testing.B) {
 	measure := func(mib int) (peak float64) {
-		source, _ := newDatabase(b, mib)
+		source, _ := newDatabase(b, b.TempDir(), mib)
 		target := newCopyNode(b, b.TempDir())
 		sample := func() {
 			var m runtime.MemStats
@@ -103,4 +105,51 @@ func BenchmarkStandbyMemory(b *testing.B) {
 		b.ReportMetric(large, "heap-MiB")
 		b.ReportMetric(large/small, "large/small")
 	}
+}
+
+// BenchmarkStandbyResume reports the traffic of a pass that is interrupted twice, relative to its changes.
+func BenchmarkStandbyResume(b *testing.B) {
+	for b.Loop() {
+		b.ReportMetric(interruptTwice(b), "sent/changed")
+	}
+}
+
+// BenchmarkBusyFile copies a file of 1 GiB as often as the source allows, at the shortest interval. It reports the
+// longest freeze and the frozen share of the time.
+func BenchmarkBusyFile(b *testing.B) {
+	b.Run("read", func(b *testing.B) { measureBusyFile(b, b.TempDir()) })
+	b.Run("cloned", func(b *testing.B) { measureBusyFile(b, isolatetest.CloningDisk(b, "2G")) })
+}
+
+func measureBusyFile(b *testing.B, dir string) {
+	const mib, interval = 1024, 5 * time.Second
+	source, table := newDatabase(b, dir, mib)
+	target := newCopyNode(b, b.TempDir())
+	var since time.Time
+	var total, longest time.Duration
+	writePages := func() (err error) {
+		for range 100 {
+			page := rand.Int64N(mib << 20 / databasePage)
+			_, writeErr := table.WriteAt(binary.BigEndian.AppendUint64(nil, rand.Uint64()), page*databasePage)
+			err = errors.Join(err, writeErr)
+		}
+		return err
+	}
+	source.onFreeze = func(frozen bool) (err error) {
+		if frozen {
+			err, since = writePages(), time.Now()
+			return err
+		}
+		total, longest = total+time.Since(since), max(longest, time.Since(since))
+		return writePages()
+	}
+	target.mustFollow(source, 1)
+	total, longest = 0, 0
+	for b.Loop() {
+		began := time.Now()
+		target.mustFollow(source, 2)
+		<-time.After(max(source.spacing().Remaining, time.Until(began.Add(interval))))
+	}
+	b.ReportMetric(longest.Seconds(), "frozen-s")
+	b.ReportMetric(100*total.Seconds()/b.Elapsed().Seconds(), "frozen-%")
 }

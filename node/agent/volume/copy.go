@@ -19,7 +19,9 @@ type Copy struct {
 	Time       time.Time `json:"time,omitzero"`        // of that pass
 	Generation uint64    `json:"generation,omitempty"` // of its source
 	Cost       int64     `json:"cost,omitempty"`       // see mirror.Replica
-	Digest     uint64    `json:"digest,omitempty"`     // see mirror.Replica
+	Digest     uint64    `json:"digest,omitempty"`     // of the metadata; see mirror.Digests
+	Content    uint64    `json:"content,omitempty"`    // see mirror.Digests; release 0.5.0 drops it with each update
+	Verified   time.Time `json:"verified,omitzero"`    // when all content was last checked against the source's hashes
 	Pending    string    `json:"pending,omitempty"`    // ID of a pass that may be partly applied
 	Offset     int64     `json:"offset,omitempty"`     // the applied part of its journal, in bytes; last volume only
 }

@@ -33,7 +33,21 @@ type Tree struct {
 	Limit   int64 // the most bytes of data that Extract may write
 	Lineage string
 	Admit   func(*tree.Entry) error // if set, Extract calls it before it creates an entry
+	Checker Checker                 // if set, it sees all that Write reads
 }
+
+// Checker verifies a tree. If Finish fails, the archive is left incomplete.
+type Checker interface {
+	AddEntry(*tree.Entry)
+	AddData(data []byte, offset int64)
+	Finish() error
+}
+
+type noChecker struct{}
+
+func (noChecker) AddEntry(*tree.Entry)  {}
+func (noChecker) AddData([]byte, int64) {}
+func (noChecker) Finish() error         { return nil }
 
 // Progress counts bytes of file content. It may be read concurrently.
 type Progress struct{ Done, Total atomic.Int64 }
@@ -73,6 +87,7 @@ type writer struct {
 	out      *renamer
 	progress *Progress
 	buffer   []byte
+	checker  Checker // of the current tree
 }
 
 func (w *writer) writeAll(ctx context.Context, m Manifest, trees []Tree) error {
@@ -81,7 +96,11 @@ func (w *writer) writeAll(ctx context.Context, m Manifest, trees []Tree) error {
 	}
 	for n, t := range trees {
 		omitted := map[string]bool{}
+		if w.checker = t.Checker; w.checker == nil {
+			w.checker = noChecker{}
+		}
 		err := tree.Walk(ctx, t.Root, func(f *tree.WalkEntry) error {
+			w.checker.AddEntry(&f.Entry)
 			h := headerOf(m.Volumes[n].Directory, &f.Entry)
 			switch {
 			case h == nil || omitted[f.Link]:
@@ -92,6 +111,9 @@ func (w *writer) writeAll(ctx context.Context, m Manifest, trees []Tree) error {
 			}
 			return w.tar.WriteHeader(h)
 		})
+		if err == nil {
+			err = w.checker.Finish()
+		}
 		if err != nil {
 			return err
 		}
@@ -149,6 +171,7 @@ func (w *writer) writeFile(ctx context.Context, h *tar.Header, f *tree.WalkEntry
 		for done := int64(0); done < x.length && err == nil; done += int64(len(w.buffer)) {
 			data := w.buffer[:min(int64(len(w.buffer)), x.length-done)]
 			if _, err = content.ReadAt(data, x.offset+done); err == nil {
+				w.checker.AddData(data, x.offset+done)
 				_, err = w.tar.Write(data)
 			}
 			w.progress.Done.Add(int64(len(data)))

@@ -4,6 +4,6 @@
 //
 // The copy itself is the only persistent state. A new connection starts by hashing what the copy already has.
 //
-// Send and Receiver serve moves and backups. They keep their indexes in memory, and write in place. Source and Target
-// serve standby copies. They use one connection for each pass, keep the index on disk, and write through a Journal.
+// Source and Target use one connection for each pass, keep the index on disk, and write through a Journal. Send and
+// Receiver are the older copier for moves. They keep their indexes in memory, and write in place.
 package mirror

@@ -19,10 +19,14 @@ import (
 // The stream, spool, journal and index of a standby copy all consist of frames. A frame is its kind, the length of its
 // payload in four bytes, the payload, and an eight-byte checksum that also covers the frame's position.
 //
-//	target: request          {record} end, for each tree if offer.Compare
-//	source:          offer                                                  {round {change} end} commit
+//	target: request
+//	source: offer
+//	target: {record} end, for each tree, if offer.Compare
+//	target: {keys} end, if offer.Resume
+//	source: {round {change} end} commit
 //
-// A journal is a header, followed by the rounds and the commit.
+// A journal is a header, followed by the rounds and the commit. That of an interrupted pass ends early, and may be
+// followed by spare blocks.
 const (
 	requestFrame = 'q' // JSON
 	offerFrame   = 'o' // JSON
@@ -38,7 +42,13 @@ const (
 	writeFrame  = 'w' // offset, data
 	zeroFrame   = 'z' // offset, length
 
-	frameOverhead = 13
+	packedFrame = 'p' // replaces a write on the network: its payload, compressed with zstd
+	reuseFrame  = 'u' // replaces a write on the network: offset, number of a block among the keys
+	keysFrame   = 'k' // blockKeys
+	spareFrame  = 's' // blockKey, data
+
+	checksumSize  = 8
+	frameOverhead = 5 + checksumSize
 )
 
 // ErrDamaged means that a frame is malformed or has the wrong checksum.
@@ -82,6 +92,8 @@ type frameReader struct {
 	in     *bufio.Reader
 	offset int64
 	buffer bytes.Buffer
+
+	expand func(kind byte, payload []byte) (byte, []byte, error) // if set, it translates each frame
 }
 
 func newFrameReader(in io.Reader) *frameReader {
@@ -111,6 +123,9 @@ func (r *frameReader) read() (kind byte, payload []byte, err error) {
 	}
 	if r.offset += size + frameOverhead; kind == errorFrame {
 		return 0, nil, fmt.Errorf("source: %.1000s", payload)
+	}
+	if r.expand != nil {
+		return r.expand(kind, payload)
 	}
 	return kind, payload, nil
 }

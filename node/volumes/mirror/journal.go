@@ -59,7 +59,8 @@ func (r *frameReader) readRounds(trees int, readRound func(tree int) error) (c c
 			return c, err
 		}
 		if kind == commitFrame {
-			if decodeJSON(payload, &c) != nil || len(c.Digests) != trees || len(c.Growth) != trees {
+			if decodeJSON(payload, &c) != nil || len(c.Digests) != trees || len(c.Growth) != trees ||
+				c.Contents != nil && len(c.Contents) != trees {
 				return c, ErrDamaged
 			}
 			return c, nil
@@ -75,13 +76,23 @@ func (r *frameReader) readRounds(trees int, readRound func(tree int) error) (c c
 	}
 }
 
+// verify checks the metadata of the replicas, and updates their digests.
 func (c commit) verify(ctx context.Context, replicas []*Replica) error {
 	for n, r := range replicas {
 		if err := r.verify(ctx, c.Digests[n]); err != nil {
 			return err
 		}
 	}
+	c.setContents(replicas)
 	return nil
+}
+
+func (c commit) setContents(replicas []*Replica) {
+	for n, r := range replicas {
+		if r.Content = 0; c.Contents != nil {
+			r.Content = c.Contents[n]
+		}
+	}
 }
 
 // applier applies the changes of one round. It is a pass without an index.

@@ -49,7 +49,7 @@ func connect(t *testing.T, from, to string, trusting bool) *Receiver {
 }
 
 // describe lists a tree without using the code under test.
-func describe(t *testing.T, root string) (lines []string) {
+func describe(t testing.TB, root string) (lines []string) {
 	t.Helper()
 	first := map[uint64]string{}
 	check(t, filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {

@@ -32,6 +32,10 @@ func (c *chunk) read(f *os.File, blockSize int64) {
 		c.err = err
 		return
 	}
+	c.hash(blockSize)
+}
+
+func (c *chunk) hash(blockSize int64) {
 	for at, end := int64(0), int64(len(c.data)); at < end; at += blockSize {
 		if data := c.data[at:min(at+blockSize, end)]; !tree.IsZero(data) {
 			c.blocks = append(c.blocks, block{(c.offset + at) / blockSize, xxh3.Hash128(data)})

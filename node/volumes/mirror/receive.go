@@ -68,17 +68,8 @@ var ErrMismatch = errors.New("verification failed: the copy differs from the sou
 
 // RunPass brings the copy up to date and verifies it.
 func (r *Receiver) RunPass(ctx context.Context) error {
-	finish, err := r.ReceivePass()
-	if err != nil {
-		return err
-	}
-	return finish(ctx)
-}
-
-// ReceivePass is the part of RunPass that reads the source. finish does the rest, and must precede the next pass.
-func (r *Receiver) ReceivePass() (finish func(context.Context) error, err error) {
 	if err := r.sendNow(message{Pass: true}); err != nil {
-		return nil, err
+		return err
 	}
 	p := &pass{
 		Receiver: r, written: map[string][]extent{}, directories: map[string]*tree.Entry{}, buffer: make([]byte, chunkSize),
@@ -101,12 +92,14 @@ func (r *Receiver) ReceivePass() (finish func(context.Context) error, err error)
 		case m.Remove != "":
 			err = p.remove(m.Remove)
 		case m.End != nil:
-			return func(ctx context.Context) error { return p.finish(ctx, m.End) }, p.closeFile()
+			if err = p.closeFile(); err == nil {
+				return p.finish(ctx, m.End)
+			}
 		default:
 			err = errProtocol
 		}
 		if err != nil {
-			return nil, err
+			return err
 		}
 	}
 }

@@ -21,10 +21,13 @@ type round struct {
 	number    int // of the tree
 	old       *cursor
 	layer     *frameWriter // gets the changes to the index
-	out       *frameWriter // gets the changes to the copy
+	out       frameSink    // gets the changes to the copy
 	stableAge time.Duration
+	cloner    *cloner // nil unless the tree is frozen
 
 	digest   metadataDigest
+	content  uint64 // the sum of record.digest, without cloned files
+	work     FrozenWork
 	growth   int64 // estimated bytes by which the copy grows
 	changed  bool  // something was written to out
 	unstable bool  // the stamps do not prove that the tree is unchanged
@@ -33,6 +36,10 @@ type round struct {
 	recreated map[string]bool // entries with several names that get a new inode in the copy
 	buffer    []byte
 	err       error // the first failure to write
+}
+
+type frameSink interface {
+	write(kind byte, payload []byte) error
 }
 
 type openEntry struct {
@@ -136,14 +143,13 @@ func (r *round) visit(ctx context.Context, found *tree.WalkEntry) error {
 		return err
 	}
 	r.digest.add(found.Entry)
+	r.work.Total += pageSize
 	r.moveTo(found.Path)
 	r.open = append(r.open, openEntry{Entry: found.Entry})
 	same := old != nil && old.Equal(&found.Entry) && !r.recreated[found.Link]
 	now := stamp{int64(found.Inode), found.Changed} // zero for a hard link, which its directory's stamp covers
 	if same && now == oldStamp {
-		for r.old.valid && r.old.path == found.Path {
-			r.old.next()
-		}
+		r.content += r.keepChunks(found.Path)
 		return nil
 	}
 	if r.unstable = true; !same {
@@ -170,7 +176,31 @@ func (r *round) visit(ctx context.Context, found *tree.WalkEntry) error {
 	if found.Type() != unix.S_IFREG {
 		return nil
 	}
-	return r.compareContent(ctx, &found.Entry, content)
+	return r.visitContent(ctx, found, content)
+}
+
+// keepChunks advances the index past the chunks of a file, and returns their digest.
+func (r *round) keepChunks(at string) (digest uint64) {
+	for ; r.old.valid && r.old.path == at; r.old.next() {
+		digest += r.old.digest()
+	}
+	return digest
+}
+
+func (r *round) visitContent(ctx context.Context, found *tree.WalkEntry, content *os.File) error {
+	size := min(found.Allocated, found.Size)
+	if r.work.Total += size; r.cloner != nil && r.cloner.add(found, content) {
+		r.keepChunks(found.Path)
+		return nil
+	}
+	if size >= minCloneSize {
+		r.work.NotCloned += size
+	}
+	err := r.compareContent(ctx, &found.Entry, content)
+	if r.cloner == nil && isCloneable(found) { // cloning writes the dirty pages back, so do most of that before the freeze
+		_ = unix.SyncFileRange(int(content.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE_AND_WAIT) // only an optimization
+	}
+	return err
 }
 
 func (r *round) compareContent(ctx context.Context, e *tree.Entry, content *os.File) error {
@@ -197,6 +227,7 @@ const (
 
 // compareChunk sends each run of changed blocks as one frame.
 func (r *round) compareChunk(e *tree.Entry, now record, data []byte) {
+	r.content += now.digest()
 	var old []byte
 	if r.old.valid && r.old.key == now.key {
 		old = r.old.value

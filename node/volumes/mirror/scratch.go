@@ -67,7 +67,7 @@ func (f *scratchFile) frames() *frameReader {
 }
 
 func (f *scratchFile) close() {
-	if f != nil && f.file != nil {
+	if f.file != nil {
 		f.file.Close()
 	}
 }

@@ -39,6 +39,9 @@ type standby struct {
 	passes   int
 	has      string
 
+	cutAfter    int64  // bytes after which the connection breaks; 0 for never
+	interrupted []byte // the journal that such a pass has left
+
 	idle, compared bool // of the last pass
 	traffic        int64
 }
@@ -49,6 +52,11 @@ func newStandby(t testing.TB, from, to string) *standby {
 		source:   Source{Roots: []*os.File{openDir(t, from)}, Index: &Index{}, Scratch: Scratch{t.TempDir(), unlimited}},
 		replicas: []*Replica{{Root: openDir(t, to), Admit: func(*tree.Entry) error { return nil }, CheckSpace: unlimited}},
 	}
+}
+
+type duplex struct {
+	io.Reader
+	io.Writer
 }
 
 // record returns the journal of a pass, and calls between after its first round.
@@ -65,7 +73,7 @@ func (s *standby) record(between func()) ([]byte, error) {
 				err = s.source.SpoolRound(ctx)
 			}
 			if err == nil {
-				_, err = s.source.SendSpool()
+				_, err = s.source.SendSpool(ctx)
 			}
 			return 0, err
 		})
@@ -73,9 +81,21 @@ func (s *standby) record(between func()) ([]byte, error) {
 	s.passes++
 	target := Target{Replicas: s.replicas}
 	var journal bytes.Buffer
-	_, err := target.Connect(near, s.has, fmt.Sprint(s.passes))
+	conn := duplex{near, near}
+	if s.cutAfter > 0 {
+		conn.Reader = io.LimitReader(near, s.cutAfter)
+	}
+	if s.interrupted != nil {
+		target.Interrupted = bytes.NewReader(s.interrupted)
+	}
+	_, err := target.Connect(conn, s.has, fmt.Sprint(s.passes))
 	if err == nil {
 		_, err = target.Record(ctx, &journal, 0)
+	}
+	if err == nil {
+		s.interrupted = nil
+	} else if check(s.t, target.SaveReceived()); journal.Len() > 0 {
+		s.interrupted = journal.Bytes()
 	}
 	s.compared, s.traffic = target.offer.Compare, target.in.offset+target.out.offset
 	return journal.Bytes(), err
@@ -99,10 +119,28 @@ func (s *standby) pass() []byte {
 	return journal
 }
 
+// expectEqual also checks the copy against the digests of the last pass.
+func (s *standby) expectEqual(from, to string) {
+	s.t.Helper()
+	if diff := cmp.Diff(describe(s.t, from), describe(s.t, to)); diff != "" {
+		s.t.Fatalf("the copy differs (-source +copy):\n%s", diff)
+	}
+	r := s.replicas[0]
+	if check(s.t, r.Verify(s.t.Context(), r.Root)); r.Content == 0 {
+		s.t.Fatal("the copy has no digest of its content")
+	}
+}
+
 func TestJournalOfRandomChangesSurvivesInterruptionAtEveryStep(t *testing.T) {
-	for seed := range uint64(3) {
+	for seed := range uint64(4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			from, to, outside := memoryDir(t), memoryDir(t), t.TempDir()
+			var clones []Scratch
+			if seed%2 == 1 {
+				disk := isolatetest.CloningDisk(t, "300M")
+				from, clones = disk+"/volume", []Scratch{{disk, unlimited}}
+				check(t, os.Mkdir(from, 0o755))
+			}
 			untouched, random := describe(t, outside), rand.New(rand.NewPCG(seed, 2))
 			root, err := os.OpenRoot(from)
 			check(t, err)
@@ -113,7 +151,14 @@ func TestJournalOfRandomChangesSurvivesInterruptionAtEveryStep(t *testing.T) {
 				}
 			}
 			s := newStandby(t, from, to)
+			s.source.Clones = clones
 			for range 20 {
+				for s.has != "" && random.IntN(3) == 0 {
+					change()
+					s.cutAfter = 1 + random.Int64N(1500)
+					_, _ = s.record(change) // fails unless there are few changes
+					s.cutAfter = 0
+				}
 				restarted := random.IntN(6) == 0
 				if change(); restarted {
 					s.source.Index.Clear()
@@ -122,7 +167,11 @@ func TestJournalOfRandomChangesSurvivesInterruptionAtEveryStep(t *testing.T) {
 				if check(t, err); s.compared != (restarted || s.has == "") {
 					t.Fatalf("compared=%v, but restarted=%v", s.compared, restarted)
 				}
+				if work := s.source.FrozenWork(); clones != nil && work.NotCloned > 0 {
+					t.Fatalf("got %+v, want only clones", work)
+				}
 				if random.IntN(5) == 0 {
+					s.interrupted = journal
 					continue // the target has crashed before the commit
 				}
 				var offset, steps, limit int64
@@ -142,9 +191,7 @@ func TestJournalOfRandomChangesSurvivesInterruptionAtEveryStep(t *testing.T) {
 					})
 				}
 				check(t, err)
-				if diff := cmp.Diff(describe(t, from), describe(t, to)); diff != "" {
-					t.Fatalf("the copy differs (-source +copy):\n%s", diff)
-				}
+				s.expectEqual(from, to)
 			}
 			if diff := cmp.Diff(untouched, describe(t, outside)); diff != "" {
 				t.Errorf("a symbolic link was followed:\n%s", diff)
@@ -172,14 +219,13 @@ func TestIdlePassWritesNothingAndMissesNoMappedWrite(t *testing.T) {
 	if journal := s.pass(); !s.idle || len(journal) > 0 || s.traffic > 300 || len(s.source.Index.trees[0]) != 1 {
 		t.Errorf("idle=%v, with %d bytes of traffic and %d of journal", s.idle, s.traffic, len(journal))
 	}
+	s.expectEqual(from, to)
 	waitForClockTick(t)
 	mapped[5] = 2
 	if s.pass(); s.idle || s.traffic > minBlockSize+600 {
 		t.Errorf("idle=%v, with %d bytes of traffic for one block", s.idle, s.traffic)
 	}
-	if diff := cmp.Diff(describe(t, from), describe(t, to)); diff != "" {
-		t.Errorf("the copy differs (-source +copy):\n%s", diff)
-	}
+	s.expectEqual(from, to)
 }
 
 func TestDamagedOrUnwritableIndexCostsOnlyAComparison(t *testing.T) {
@@ -232,7 +278,7 @@ func TestTargetChecksEntriesBeforeTheCommit(t *testing.T) {
 	for want, maxCost := range map[error]int64{ErrTreeSize: 1, errInjected: 1 << 20} {
 		target := Target{
 			Replicas: []*Replica{{Admit: func(*tree.Entry) error { return errInjected }}},
-			in:       newFrameReader(bytes.NewReader(journal)), maxCost: maxCost,
+			in:       newFrameReader(bytes.NewReader(journal)), out: newFrameWriter(io.Discard), maxCost: maxCost,
 		}
 		check(t, target.in.readJSON(headerFrame, new(int)))
 		if _, err := target.Record(t.Context(), io.Discard, 0); !errors.Is(err, want) {
