@@ -40,6 +40,7 @@ if [ "${1:-}" = test-long ] || [ "${1:-}" = bench ]; then
 fi
 if [ "${1:-}" = test-long ]; then
 	need nginx-light test -x /usr/sbin/nginx
+	need sqlite3 sh -c 'command -v sqlite3'
 	need rsyslog test -x /usr/sbin/rsyslogd
 	need postgresql sh -c 'ls /usr/lib/postgresql/*/bin/postgres'
 fi

@@ -2,7 +2,7 @@
 .PHONY: catalogue test-vm test-csi test-demo test-service test-host test-spark test-yarn test-sharing test-pages \
 	test-kubernetes test-kubernetes-policy test-kubernetes-everyday test-kubernetes-scenarios test-kubernetes-vm \
 	test-kubernetes-page spark-jar faults faults-cluster faults-volumes faults-standby simulate faults-data \
-	test-compat check-inputs release-check soak
+	test-matrix test-compat check-inputs release-check soak
 
 # These flags share the build cache with make muster.
 CHECK_RUN  := CGO_ENABLED=0 go run -trimpath
@@ -101,6 +101,13 @@ test-service:
 # Restarts network managers, firewalls and Docker under running services, in qemu. STEPS selects some steps.
 test-host:
 	deploy/vm/host.sh $(STEPS)
+
+# Crosses the operations on data with the kinds of workload, or runs some cells: make test-matrix RUN=drain/job.
+MUSTER ?= bin/muster
+test-matrix: $(if $(filter bin/muster,$(MUSTER)),muster)
+	@deploy/deps.sh test-long
+	$(CHECK_TEST) -timeout=25m -parallel=4 -v -tags matrix -run '^TestMatrix$$/$(value RUN)' ./deploy/e2e/matrix \
+		-muster '$(abspath $(MUSTER))'
 
 # Runs both fault runs, or only the one whose flags are given.
 faults: $(or $(if $(FAULTS),faults-cluster )$(if $(VOLUMES),faults-volumes),faults-cluster faults-volumes)

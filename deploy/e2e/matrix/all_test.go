@@ -1,0 +1,9 @@
+//go:build matrix
+
+package matrix
+
+import "testing"
+
+func TestMatrix(t *testing.T) {
+	runMatrix(t, func(operation) bool { return true })
+}

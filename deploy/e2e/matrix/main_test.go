@@ -1,0 +1,17 @@
+package matrix
+
+import (
+	"flag"
+	"testing"
+
+	"muster/deploy/e2e"
+)
+
+func TestMain(m *testing.M) {
+	flag.StringVar(&e2e.Binary, "muster", e2e.Binary, "absolute path of the binary under test")
+	e2e.Main(m)
+}
+
+func TestDataLoss_Long(t *testing.T) {
+	runMatrix(t, func(op operation) bool { return op.inCI })
+}
