@@ -36,6 +36,7 @@ const (
 	GroupVolumeSwitched  Kind = "group_volume_switched"
 	BackupFailed         Kind = "backup_failed"
 	StandbyStale         Kind = "standby_stale"
+	StandbyStretched     Kind = "standby_stretched"
 	BackupOverdue        Kind = "backup_overdue"
 	BackupWarning        Kind = "backup_warning"
 	BackupOnSameDisk     Kind = "backup_on_same_disk"
@@ -149,6 +150,7 @@ var kinds = map[Kind]struct {
 		"see `muster volume backup --list $`"},
 	StandbyStale: {Warning, "service", "volumes", "A standby copy of $ is stale",
 		"fix the cause; `muster volume show $` lists the copies"},
+	StandbyStretched: {Warning, "service", "volumes", "A standby copy of $ is updated less often than requested", ""},
 	BackupOnSameDisk: {Warning, "service", "backups", "The backups of $ are on the same disk as its data",
 		"set backup.to to s3://BUCKET/PREFIX, or mount another disk there"},
 	BackupKeyUnusable: {Critical, "service", "backups", "The backup key of $ is missing or wrong",

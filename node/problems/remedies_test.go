@@ -24,6 +24,7 @@ var remedyTests = []string{
 	`'upgrade': {'unverified': true, 'failed': [{'name': 'a'}], 'withoutKeys': [{'name': 'b'}]}`,
 	`'security': {'notSecured': true, 'noAdmin': true}`,
 	`'tasks': [{'id': '-t', 'framework': 'f', 'state': 'unhealthy'}]`,
+	`'standbys': [{'service': 'a', 'time': NOW, 'spacedInterval': 5400000000000, 'cannotClone': true}]`,
 	`'backups': [{'serviceId': 'a', 'due': true}]`,
 	`'standbys': [{'service': 'a'}, {'service': 'b', 'time': PAST, 'sourceDown': true},
 		{'service': 'c', 'time': PAST, 'sourceDown': true, 'globalHost': 'h'}]`,

@@ -124,7 +124,7 @@ var ruleTests = [][2]string{
 func TestEveryRuleFindsItsProblem(t *testing.T) {
 	tested := map[Kind]bool{ // by the other tests
 		ServiceCrashLooping: true, ServiceStalled: true, BackupOverdue: true, NodeAddressChanged: true, ClockSkewed: true,
-		StandbyStale: true, ImageUnderreplicated: true,
+		StandbyStale: true, StandbyStretched: true, ImageUnderreplicated: true,
 	}
 	for _, c := range ruleTests {
 		found := new(Tracker).Update(parse(t, c[0]))

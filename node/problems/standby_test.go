@@ -17,6 +17,12 @@ func TestStandbyIsStaleAfterTwoIntervalsOrWithoutItsSource(t *testing.T) {
 		{Standby{Time: start, Obstacle: "the disk is full"}, 151, "the disk is full"},
 		{Standby{Time: start, SourceDown: true}, 1, "muster volume recover /db --index 0"},
 		{Standby{Time: start, SourceDown: true, GlobalHost: "shop"}, 1, "muster node replace shop"},
+		{Standby{Time: start, SpacedInterval: time.Minute}, 150, ""},
+		{Standby{Time: start, SpacedInterval: time.Hour}, 3600, ""},
+		{Standby{Time: start, SpacedInterval: time.Hour}, 7000, "every 3600 s instead of 60 s"},
+		{Standby{Time: start, SpacedInterval: time.Hour, CannotClone: true}, 7000, "XFS or Btrfs"},
+		{Standby{Time: start, SpacedInterval: time.Hour, Obstacle: "the disk is full"}, 151, "the disk is full"},
+		{Standby{Time: start, SpacedInterval: time.Hour}, 7300, "a pass takes longer"},
 		{Standby{}, 149, ""},
 		{Standby{}, 151, "not complete"},
 		{Standby{Obstacle: "no node"}, 31, "no node"},
@@ -27,7 +33,7 @@ func TestStandbyIsStaleAfterTwoIntervalsOrWithoutItsSource(t *testing.T) {
 		tracker.Update(s)
 		s.Time = start.Add(c.seconds * time.Second)
 		for _, p := range tracker.Update(s) {
-			if p.Kind == StandbyStale {
+			if p.Kind == StandbyStale || p.Kind == StandbyStretched {
 				got = p.Cause + p.Remedy
 			}
 		}

@@ -95,7 +95,7 @@ func (set *copySet) receive(ctx context.Context, c *call, target *mirror.Target)
 		target.Interrupted = set.interrupted
 	}
 	h := journalHeader{Volumes: c.Volumes, Pass: rand.Text(), Time: c.Time}
-	origin, err := target.Connect(conn, set.pass(), h.Pass)
+	origin, err := target.Connect(conn, set.basePass(), h.Pass)
 	if err == nil {
 		err = set.checkOrigin(c, origin)
 	}

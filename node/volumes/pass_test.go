@@ -11,6 +11,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"muster/isolate/isolatetest"
+	"muster/node/agent/volume"
 	"muster/node/volumes/archive"
 	"muster/node/volumes/mirror"
 	"muster/node/volumes/wire"
@@ -125,6 +126,22 @@ func TestComparisonReportsTheDamageThatItRepairs(t *testing.T) {
 			t.Errorf("got %+v, want repaired=%v", result, damaged)
 		}
 		target.expectSettled(2, "second")
+	}
+}
+
+func TestCopyOfAnEarlierReleaseGetsVerified(t *testing.T) {
+	source, target := newCopyPair(t)
+	set, err := target.openCopy(copyVolumes, false)
+	check(t, err)
+	defer set.close()
+	check(t, set.update(func(_ int, state *volume.Copy) { state.Content, state.Verified = 0, time.Time{} }))
+	result, err := target.call(wire.Request{Operation: wire.VerifyCopy})
+	if check(t, err); !result.Verified.IsZero() {
+		t.Error("a copy without a digest counts as verified")
+	}
+	target.mustFollow(source, 2)
+	if result := target.mustFollow(source, 3); result.Verified.Unix() != 3 || result.Repaired {
+		t.Errorf("got %+v, want a verification", result)
 	}
 }
 

@@ -29,6 +29,15 @@ func (set *copySet) isDamaged() bool {
 	})
 }
 
+// basePass returns the pass from which the next one continues. If an earlier release has left the copy unverified, and
+// both nodes now have digests, it is one that makes the source compare all data.
+func (set *copySet) basePass() string {
+	if state := set.states[0]; set.pass() != "" && state.Content != 0 && state.Verified.IsZero() {
+		return "unverified-" + set.pass()
+	}
+	return set.pass()
+}
+
 // describeState adds the state of a held copy to the history of its volumes.
 func (c *call) describeState() wire.Result {
 	result := c.describeHistory()

@@ -127,6 +127,10 @@ type StandbyStatus struct {
 	Obstacle          string // why it is not being updated, or ""
 	SourceDown        bool
 	GlobalHost        string // the instance's node, if the service is global
+
+	// See protection.Spacing.
+	SpacedInterval, Frozen time.Duration
+	CannotClone            bool
 }
 
 // Standbys returns the status of each instance that should have a standby copy, by service and index.
@@ -171,6 +175,7 @@ func (sb *standbys) status(sv *Service, i *Instance, copies []*protection.Standb
 	for _, c := range copies {
 		if !c.Time.Before(st.Time) && c.Copy.Agent != i.Agent {
 			st.Host, st.Time = c.Copy.Host, c.Time
+			st.SpacedInterval, st.Frozen, st.CannotClone = c.Spacing.Interval, c.Spacing.Frozen, c.Spacing.CannotClone
 		}
 		st.Obstacle = cmp.Or(c.Error, st.Obstacle)
 	}

@@ -216,8 +216,9 @@ func TestSourceDefersOnlyScheduledPasses(t *testing.T) {
 		expect := func(want string) {
 			t.Helper()
 			synctest.Wait()
-			if got, st := fmt.Sprint(r.requests), r.s.Standbys()[0]; got != want || st.Obstacle != "" {
-				t.Errorf("got the requests %s and the status %+v, want %s and no obstacle", got, st, want)
+			if got, st := fmt.Sprint(r.requests), r.s.Standbys()[0]; got != want || st.Obstacle != "" ||
+				st.SpacedInterval != time.Hour {
+				t.Errorf("got the requests %s and the status %+v, want %s, an hour and no obstacle", got, st, want)
 			}
 			r.requests = nil
 		}
