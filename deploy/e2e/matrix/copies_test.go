@@ -79,7 +79,7 @@ func (c *cell) expectInCopies(copies []volumeCopy, writes []write) {
 // expectAfterAttach attaches copies as `muster volume show` advises, and checks that the application has the writes.
 func (c *cell) expectAfterAttach(copies []volumeCopy, writes []write) {
 	c.Helper()
-	commands := printedCommands(c.run("muster volume show "+c.target()), "--attach")
+	commands := printedCommands(c.run("muster volume show "+c.target()), "volume recover .*COPY")
 	if len(commands) != 1 {
 		c.Fatalf("got the commands %q, want one that attaches a copy", commands)
 	}
