@@ -129,13 +129,21 @@ func (s *Store) evictForAllocation(ctx context.Context, spec *isolate.Spec) erro
 	})
 }
 
-// markPrefetched retains the images of a workload's next version, whose update stops the old instance first.
-func (s *Store) markPrefetched(workload string, images []string) {
+// markPrefetched retains the images of a workload's next version, whose update stops the old instance first. If the
+// workload has no container here, as on the node of its standby copy, they replace its retained images durably.
+func (s *Store) markPrefetched(workload string, images []string) error {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	if workload != "" && !slices.Equal(s.catalog.Retained[workload], images) {
-		s.prefetched[workload] = images
-	} else {
-		delete(s.prefetched, workload)
+	delete(s.prefetched, workload)
+	changed, running := workload != "" && !slices.Equal(s.catalog.Retained[workload], images), false
+	for _, u := range s.uses {
+		running = running || u.Workload == workload
 	}
+	if changed && running {
+		s.prefetched[workload] = images
+	}
+	s.mu.Unlock()
+	if !changed || running {
+		return nil
+	}
+	return s.updateCatalog(func(c *catalog) { c.retain(workload, images, s.uses) })
 }

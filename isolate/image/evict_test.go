@@ -96,3 +96,18 @@ func TestUnusedImagesYieldToADiskAllocation(t *testing.T) {
 		}
 	}
 }
+
+func TestImageThatIsPulledInAdvanceIsRetainedAfterARestart(t *testing.T) {
+	r, cfg := registry.New(t), Config{Dir: filepath.Join(t.TempDir(), "images")}
+	s, name := open(t, cfg), r.Push("db:1", registry.Image(t, v1.Config{}, text(t, "db", "1")))
+	if err := s.Prefetch(t.Context(), &isolate.Spec{Workload: "db", Container: &mesos.ContainerInfo{
+		Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: &mesos.ContainerInfo_DockerInfo{Image: &name},
+	}}); err != nil {
+		t.Fatal(err)
+	}
+	s.Close()
+	s = open(t, cfg)
+	if err := s.Evict(t.Context(), never); err != nil || len(s.ids(t)) != 1 {
+		t.Errorf("remaining images are %v (error %v), want the prefetched one", s.ids(t), err)
+	}
+}

@@ -106,8 +106,7 @@ func (s *Store) Prefetch(ctx context.Context, spec *isolate.Spec) error {
 			return err
 		}
 	}
-	s.markPrefetched(spec.Workload, ids)
-	return nil
+	return s.markPrefetched(spec.Workload, ids)
 }
 
 // imageNeeds describes the images that a container requires.
