@@ -85,7 +85,7 @@ func olderSpellingsSection(root *cobra.Command) string {
 	row := func(current string, older ...string) {
 		fmt.Fprintf(&text, "|`%s`|`%s`|\n", current, strings.Join(older, "`, `"))
 	}
-	for _, s := range renames {
+	for _, s := range slices.Concat(renames, superseded) {
 		row(s.current, s.older)
 	}
 	row("node list", nodeTables...)
@@ -104,7 +104,11 @@ func olderSpellingsSection(root *cobra.Command) string {
 		})
 	}
 	for _, name := range slices.Sorted(maps.Keys(flags)) {
-		row("--"+flags[name], "--"+name)
+		if current := flags[name]; strings.Contains(current, " ") { // a command
+			row(current, "--"+name)
+		} else {
+			row("--"+current, "--"+name)
+		}
 	}
 	return text.String()
 }

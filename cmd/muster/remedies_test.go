@@ -81,7 +81,7 @@ func TestRemediesParse(t *testing.T) {
 	// Only the user knows these values, and the name of a FILE.
 	unknown := map[problems.Kind]string{
 		problems.BackupKeyUnusable: "NAME", problems.CheckFailed: "ADDRESS", problems.WebhookFailing: "URL",
-		problems.MoveUnconfirmed: "VOLUME", problems.NodeDown: "TOKEN",
+		problems.NodeDown: "TOKEN",
 	}
 	top := fullRoot()
 	for line := range strings.Lines(readRemedies(t)) {

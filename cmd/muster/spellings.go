@@ -47,6 +47,9 @@ var rolloutParents = map[string]string{
 // nodeTables print the nodes with the columns and JSON that scripts expect. `node list` replaces them.
 var nodeTables = []string{"node status", "node agents"}
 
+// superseded lists the commands whose replacements take other arguments.
+var superseded = []spelling{{"service attach", "volume recover"}}
+
 // merges lists the commands that have several forms. Each form is an older command, followed by the flag that selects
 // it, if it needs one. A tilde stands for the command itself.
 var merges = []struct{ command, summary, forms string }{
@@ -111,9 +114,7 @@ var merges = []struct{ command, summary, forms string }{
 		"volume csi create --csi, volume csi register --csi"},
 	{"volume list", "List volumes of every kind, including those in the trash, or CSI plugins",
 		"service volumes --services, volume csi list --csi, volume csi plugins --plugins"},
-	{"volume recover", "Continue from another copy of a service's volumes, as after a node has failed",
-		"service attach --attach"},
-	{"volume rm", "Delete a group volume, a CSI volume or an entry in the trash",
+	{"volume rm", "Delete a copy, a group volume, a CSI volume or an entry in the trash",
 		"volume csi rm --csi, volume csi deregister --deregister"},
 }
 

@@ -38,6 +38,9 @@ func arrangeCommands(root *cobra.Command) {
 	for _, path := range nodeTables {
 		markReplaced(find(path), "node list")
 	}
+	for _, s := range superseded {
+		markReplaced(find(s.older), s.current)
+	}
 	for _, m := range merges {
 		var forms []form
 		for entry := range strings.SplitSeq(strings.ReplaceAll(m.forms, "~", m.command), ", ") {

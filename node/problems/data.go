@@ -21,8 +21,8 @@ func (f *findings) checkBackups(s *Snapshot) {
 		}
 		if b.Lost {
 			p := f.add(VolumeLost, b.Service, b.Error).on(n)
-			p.part, p.Remedy = index, Remedyf("see `muster volume show %s`; unless it lists a newer copy, "+
-				"run `muster volume restore %[1]s --index %d`", b.Service, b.Index)
+			p.part = index
+			p.Remedy = cmp.Or(b.Remedy, Remedyf("run `muster volume restore %s --index %d`", b.Service, b.Index))
 			continue
 		}
 		if b.Error != "" {
@@ -62,22 +62,14 @@ func (f *findings) checkMoves(s *Snapshot) {
 		case m.Warning != "":
 			p := f.addf(MoveFailed, m.Service, "instance %d: %s", m.Index, m.Warning)
 			p.part, p.Remedy = index, fmt.Sprintf("repair the disk, boot %s with its network connected, and then run %s",
-				m.FromHost, m.finishCommand("--commit"))
-		case m.Retained != "" && m.Kind == "recovery":
-			p := f.addf(MoveUnconfirmed, m.Service, "the previous volumes of instance %d on %s have the writes that its "+
-				"copy lacked", m.Index, m.FromHost)
-			p.part, p.Remedy = index, Remedyf("if you need them, save them on that machine with "+
-				"`muster volume backup --offline VOLUME FILE` (see `muster volume show %s`); then run ", m.Service)+m.finishCommand("--commit")
+				m.FromHost, m.removeCommand())
 		case m.Retained != "" && (m.Phase == "switched" || m.Phase == "failed"):
 			p := f.addf(MoveUnconfirmed, m.Service, "the previous volumes of instance %d still take space on %s",
 				m.Index, m.FromHost)
-			p.part, p.Remedy = index, "if the service works, run "+m.finishCommand("--commit")
-		case m.Error != "":
+			p.part, p.Remedy = m.Retained, "if the service works, run "+m.removeCommand()
+		case m.Error != "" && m.Phase != "switched":
 			p := f.addf(MoveFailed, m.Service, "the %s of instance %d (%s): %s", m.Kind, m.Index, m.Phase, m.Error)
-			p.part, p.Remedy = index, "fix the cause, or give up with "+m.finishCommand("--cancel")
-			if m.Phase == "switched" { // it can no longer be canceled
-				p.Remedy = "if the service works, run " + m.finishCommand("--commit")
-			}
+			p.part, p.Remedy = index, "fix the cause, or give up with "+m.cancelCommand()
 		}
 	}
 }

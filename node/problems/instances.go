@@ -61,22 +61,27 @@ func (f *findings) addUnconfirmed(service string, n Node) {
 }
 
 func (f *findings) checkServices(s *Snapshot, crashes map[crashKey]crashHistory) {
-	nodes := s.indexNodes()
+	nodes, losses := s.indexNodes(), s.indexLosses()
 	for _, service := range s.Services {
 		var offline []string
-		first := len(*f)
+		first, lost := len(*f), losses[service.ID]
 		for _, i := range service.Faults {
 			if n := nodes.find(i.Agent, i.Host); n.offline() {
 				offline = append(offline, cmp.Or(n.Peer, n.Agent))
-			} else if service.Global && !service.Quarantined {
+			} else if service.Global && !service.Quarantined && !slices.Contains(lost, i.Host) {
 				f.checkInstance(service, i, n, crashes[crashKey{service.ID, i.Agent}])
 			}
 		}
 		history := crashes[crashKey{service: service.ID}]
 		failing := service.Condition == "down" || service.Condition == "degraded"
-		switch {
+		switch missing := service.Wanted - service.Ready; {
 		case service.Quarantined || service.NoNode:
 			f.checkService(service, history)
+		case missing > 0 && missing <= len(lost) && len(offline) == 0 && service.Shortfall == "":
+			if service.Ready == 0 { // only alerts need this
+				p := f.add(ServiceDown, service.ID, "it is waiting for a lost volume")
+				p.part, p.Secondary, p.Remedy = explainedByLoss, true, "see the problem of its lost volume"
+			}
 		case service.Global:
 			f.checkGlobalService(service, offline, (*f)[first:].criticalNodes())
 		case failing && len(offline) > 0 && len(offline) == len(service.Faults) && history.count == 0 &&
@@ -85,6 +90,8 @@ func (f *findings) checkServices(s *Snapshot, crashes map[crashKey]crashHistory)
 		default:
 			f.checkService(service, history)
 		}
+		service.Repair.offline = len(offline) > 0 && len(offline) == len(service.Faults) &&
+			service.Ready+len(offline) >= service.Wanted && !service.Repair.Failed
 		(*f)[first:].completeRemedies(service.Repair)
 		if !service.Global && (failing || service.Ready < service.Wanted) {
 			f.addUnconfirmed(service.ID, Node{})
@@ -93,6 +100,25 @@ func (f *findings) checkServices(s *Snapshot, crashes map[crashKey]crashHistory)
 	for key, h := range crashes {
 		f.addUnconfirmed(key.service, nodes.find(key.agent, h.host))
 	}
+}
+
+// explainedByLoss is the part of a problem that only repeats a VolumeLost.
+const explainedByLoss = "lost"
+
+// indexLosses returns the host of each lost volume that an instance is waiting for, by service.
+func (s *Snapshot) indexLosses() map[string][]string {
+	hosts := map[string][]string{}
+	for _, b := range s.Backups {
+		if b.Lost && !b.Spare {
+			hosts[b.Service] = append(hosts[b.Service], b.Host)
+		}
+	}
+	for _, v := range s.LostVolumes {
+		if !v.Spare {
+			hosts[v.Service] = append(hosts[v.Service], v.Host)
+		}
+	}
+	return hosts
 }
 
 // checkInstance reports at most one problem of a global service on a node that is online.
@@ -166,7 +192,7 @@ func (f *findings) addSecondary(s Service, offline []string) {
 	}
 	p := f.add(kind, s.ID, cmp.Or(s.Why, fmt.Sprintf("%d of its instances are on offline nodes", len(offline))))
 	p.part, p.Secondary, p.nodes = "offline", true, offline
-	p.Remedy = Remedyf("bring back or replace the offline nodes in `muster service show %s`", s.ID)
+	p.Remedy = offlineRemedy(s.ID)
 }
 
 // linkNodes sets the node of each node's own problem, and lists the services that are down with an offline node.

@@ -37,6 +37,8 @@ const (
 	BackupFailed         Kind = "backup_failed"
 	StandbyStale         Kind = "standby_stale"
 	StandbyStretched     Kind = "standby_stretched"
+	StandbyNotReady      Kind = "standby_not_ready"
+	CopyDiverged         Kind = "copy_diverged"
 	BackupOverdue        Kind = "backup_overdue"
 	BackupWarning        Kind = "backup_warning"
 	BackupOnSameDisk     Kind = "backup_on_same_disk"
@@ -151,12 +153,14 @@ var kinds = map[Kind]struct {
 	StandbyStale: {Warning, "service", "volumes", "A standby copy of $ is stale",
 		"fix the cause; `muster volume show $` lists the copies"},
 	StandbyStretched: {Warning, "service", "volumes", "A standby copy of $ is updated less often than requested", ""},
+	StandbyNotReady:  {Warning, "service", "volumes", "Service $ could not recover from its standby copy", ""},
+	CopyDiverged:     {Warning, "service", "volumes", "A copy of $ has writes that the live volume lacks", ""},
 	BackupOnSameDisk: {Warning, "service", "backups", "The backups of $ are on the same disk as its data",
 		"set backup.to to s3://BUCKET/PREFIX, or mount another disk there"},
 	BackupKeyUnusable: {Critical, "service", "backups", "The backup key of $ is missing or wrong",
 		"store the key file with `muster secret set NAME < FILE`, and set backup.keySecret to NAME"},
 	MoveFailed:      {Warning, "service", "moves", "A move or restore of $ has a problem", ""},
-	MoveUnconfirmed: {Info, "service", "moves", "A move or restore of $ is not confirmed", ""},
+	MoveUnconfirmed: {Info, "service", "moves", "A move or restore of $ has retained its previous volumes", ""},
 	RecoveryDifference: {Warning, "difference", "recovery", "The recovery has left the difference $",
 		"see $ in `muster cluster recovery`"},
 	ImageLost: {Critical, "image", "images", "Image $ is lost",

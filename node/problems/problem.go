@@ -117,7 +117,7 @@ func (f Filter) Select(s *Snapshot, all []Problem) List {
 		if !f.allows(p) {
 			continue
 		}
-		if p = f.hideNeighbor(p); !p.Secondary || f.Group != "" {
+		if p = f.hideNeighbor(p); !p.Secondary || f.Group != "" && p.part != explainedByLoss {
 			shown = append(shown, p)
 		} else {
 			list.Secondary[p.Severity]++
@@ -150,7 +150,8 @@ func applyRules(s *Snapshot, crashes map[crashKey]crashHistory) (f findings) {
 	f.checkServices(s, crashes)
 	for _, rule := range []func(*Snapshot){
 		f.checkJobs, f.checkSchedulers, f.checkViolations, f.checkTasks, f.checkFrameworks, f.checkContention,
-		f.checkLocality, f.checkBackups, f.checkStandbys, f.checkMoves, f.checkDifferences, f.checkImages, f.checkCSI,
+		f.checkLocality, f.checkBackups, f.checkStandbys, f.checkCopies, f.checkMoves, f.checkDifferences,
+		f.checkImages, f.checkCSI,
 		f.checkNodes, f.checkVersions, f.checkReports, f.checkClocks, f.checkNetwork, f.checkQuorum, f.checkCluster,
 		f.checkSecurity, f.checkSettings, f.checkUpgrade, f.checkReplacements, f.checkLimits,
 	} {

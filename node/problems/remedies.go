@@ -29,10 +29,14 @@ type Repair struct {
 
 	task       string // see Instance.Task
 	restarting bool   // the instance has crashed, and its restart policy starts it again
+	offline    bool   // all instances that are not ready are on offline nodes
 }
 
 // remedy returns the remedy for a service that lacks ready instances. node is set if the problem belongs to one.
 func (r Repair) remedy(service, node string) string {
+	if r.offline {
+		return offlineRemedy(service)
+	}
 	look := Remedyf("see `muster service show %s`", service)
 	fix := Remedyf("remove the cause, and restart all instances with `muster service restart %s`", service)
 	switch {
@@ -79,12 +83,18 @@ func (t Task) remedy(kind Kind) string {
 	return text
 }
 
-// finishCommand returns the command that applies a flag to this move or restore, and to no other.
-func (m Move) finishCommand(flag string) string {
+// cancelCommand returns the command that cancels this move or restore, and no other.
+func (m Move) cancelCommand() string {
 	if m.Kind == "restore" {
-		return Remedyf("`muster volume restore %s --index %d %s`", m.Service, m.Index, flag)
+		return Remedyf("`muster volume restore %s --index %d --cancel`", m.Service, m.Index)
 	}
-	return Remedyf("`muster service move %s --index %d %s`", m.Service, m.Index, flag)
+	return Remedyf("`muster service move %s --index %d --cancel`", m.Service, m.Index)
+}
+
+func (m Move) removeCommand() string { return Remedyf("`muster volume rm %s`", m.Retained) }
+
+func offlineRemedy(service string) string {
+	return Remedyf("bring back or replace the offline nodes in `muster service show %s`", service)
 }
 
 // ingressRemedy suggests a member of the quorum, because those are the most likely to accept connections.

@@ -68,6 +68,8 @@ var ruleTests = [][2]string{
 		"volume_lost:a volume_orphaned:c volume_started_empty:b"},
 	{`'backups': [{'serviceId': 'a', 'keyError': 'x', 'sameDisk': true}]`, "backup_key_unusable:a backup_on_same_disk:a"},
 	{`'name': 'c', 'snapshotError': 'x'`, "snapshot_failed:c"},
+	{`'unreadyCopies': [{'service': 'a', 'obstacle': 'x', 'remedy': 'x'}], 'divergedCopies': [{'service': 'b', 'id': 'c'}]`,
+		"copy_diverged:b standby_not_ready:a"},
 	{`'groupVolumeSwitches': [{'service': 'a'}]`, "group_volume_switched:a"},
 	{`'moves': [{'serviceId': 'a', 'error': 'x'}, {'serviceId': 'b', 'retainedInstanceId': 'x', 'phase': 'switched'}, {}]`,
 		"move_failed:a move_unconfirmed:b"},

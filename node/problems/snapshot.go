@@ -65,6 +65,8 @@ type Data struct {
 	CSI         CSI
 
 	GroupVolumeSwitches []GroupVolumeSwitch
+	UnreadyCopies       []UnreadyCopy
+	DivergedCopies      []DivergedCopy
 }
 
 // UnixTime is a time in seconds since the Unix epoch, or 0 if the time is unknown.
@@ -182,11 +184,13 @@ type Backup struct {
 	Index          int
 	Agent, Host    string `json:"-"`
 	Due, Lost      bool
+	Spare          bool
 	SameDisk       bool
 	Offline        bool
 	KeyError       string
 	Time, Failed   time.Time // of the last success and failure
 	Error, Warning string
+	Remedy         string // for a lost volume; "" from a leader of an earlier release
 }
 
 // Move is a move or a restore of an instance's volumes.
@@ -215,8 +219,9 @@ type Difference struct {
 type LostVolume struct {
 	Service           string
 	Index             int
+	Spare             bool
 	Cause, Remedy     string
-	GroupVolume, Host string // set instead of Remedy for a group volume
+	GroupVolume, Host string // GroupVolume is set instead of Remedy
 }
 
 // Image is a pushed image.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"slices"
+	"time"
 
 	"muster/isolate/beneath"
 	"muster/node/agent/volume"
@@ -123,9 +124,17 @@ func (s *Server) serveBackup(ctx context.Context, c *call) (result wire.Result, 
 	return c.storeArchive(ctx, to, p, c.archiver(ctx, p))
 }
 
+// timeOfData returns the time of a backup. The data of a copy that no task uses is as old as the leader says.
+func (c *call) timeOfData(p *snapshot) time.Time {
+	if !c.Time.IsZero() && p.frozen == 0 {
+		return c.Time.UTC()
+	}
+	return p.time
+}
+
 func (c *call) archiver(ctx context.Context, p *snapshot) writeFunc {
 	return func(out io.Writer) error {
-		m := archive.Manifest{Service: c.Service, Index: c.Index, Time: p.time}
+		m := archive.Manifest{Service: c.Service, Index: c.Index, Time: c.timeOfData(p)}
 		trees := c.trees(p.roots)
 		for n, want := range c.digests {
 			trees[n].Checker = want.NewChecker()
@@ -136,7 +145,7 @@ func (c *call) archiver(ctx context.Context, p *snapshot) writeFunc {
 
 // storeArchive writes the archive of a snapshot to a place, or to the leader if that is nil.
 func (c *call) storeArchive(ctx context.Context, to *place, p *snapshot, plain writeFunc) (wire.Result, error) {
-	result := wire.Result{Time: p.time, Frozen: p.frozen.Seconds(), Lineage: c.lineage(), SameDisk: c.sharesDisk(to)}
+	result := wire.Result{Time: c.timeOfData(p), Frozen: p.frozen.Seconds(), Lineage: c.lineage(), SameDisk: c.sharesDisk(to)}
 	write := func(out io.Writer) error {
 		return c.encrypt(plain, &result)(countingWriter{p.space.guardWrites(out), &result.Bytes})
 	}
@@ -145,7 +154,7 @@ func (c *call) storeArchive(ctx context.Context, to *place, p *snapshot, plain w
 		return result, err
 	}
 	b := backups.Backup{
-		Service: c.Service, Index: c.Index, Time: p.time, Lineage: result.Lineage, Node: to.Node, Manual: !to.Scheduled,
+		Service: c.Service, Index: c.Index, Time: result.Time, Lineage: result.Lineage, Node: to.Node, Manual: !to.Scheduled,
 	}
 	usage, err := measure(ctx, p.roots)
 	if err != nil {

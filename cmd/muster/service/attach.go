@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/serviceclient"
 	"muster/cmd/muster/volumeclient"
 	"muster/node/client"
 	"muster/node/frameworks/app"
@@ -20,8 +22,15 @@ import (
 
 func recoverCommand() *cobra.Command {
 	var f moveFlags
-	c := volumeCommand("recover SERVICE", "Continue from the newest copy after a node or its disk has failed",
-		cli.ExactlyOneArg("SERVICE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	c := copyCommand("recover SERVICE", "Continue from the newest copy after a failure, or from any other copy",
+		cli.ExactlyOneArg("SERVICE"), recoverCopy, func(c *cobra.Command, nodes *client.Client, args []string) error {
+			if service := volumeclient.FindTrashedCopy(c, nodes, args[0]); service != "" {
+				v, err := getOrUndelete(c, nodes, service, args[0])
+				if err != nil {
+					return err
+				}
+				return recoverCopy(c, nodes, v, args)
+			}
 			if err := resolveNodeFlag(c, nodes, args[0]); err != nil {
 				return err
 			}
@@ -36,8 +45,11 @@ func recoverCommand() *cobra.Command {
 backup. The instance lacks the writes since that copy. The command fails while the instance's volume is available.
 
 A node that is only disconnected keeps running the old instance. When it returns, that instance stops, and its
-volume is retained.`
+volume is retained.
+
+In place of SERVICE, name any copy from "muster volume show". The instance restarts on it, and its volume is kept.`
 	c.Example = `  muster volume recover db
+  muster volume recover 4f1c09ab
   muster volume recover kafka --index 2 --to node5`
 	addIndexFlag(c)
 	addNodeFlag(c)
@@ -46,11 +58,44 @@ volume is retained.`
 	return c
 }
 
+// recoverCopy gives a copy to the instance that the flags select. By default, that is the one whose data it has.
+func recoverCopy(c *cobra.Command, nodes *client.Client, v marathon.VolumeSet, args []string) error {
+	if err := cmp.Or(rejectFlags(c, args[0], "to"), resolveNodeFlag(c, nodes, v.ServiceID)); err != nil {
+		return err
+	}
+	index := indexOf(c)
+	if index == nil && v.State != services.Spare {
+		index = v.CopyOf
+	}
+	if index == nil {
+		a, err := serviceclient.GetApp(c, nodes, v.ServiceID)
+		switch {
+		case cli.HasStatus(err, http.StatusNotFound): // the next request explains what to do
+		case err != nil:
+			return err
+		case a.Instances > 1 || a.IsGlobal():
+			return fmt.Errorf("choose the instance of %s that gets %s with --index or --node", v.ServiceID, args[0])
+		}
+		index = new(0)
+	}
+	return attachCopy(c, nodes, v, *index)
+}
+
+func attachCopy(c *cobra.Command, nodes *client.Client, v marathon.VolumeSet, index int) (err error) {
+	m := marathon.Move{Kind: protection.Attachment, Service: v.ServiceID, Index: index}
+	m.ID, err = changeVolume(c, nodes, v, http.MethodPost, fmt.Sprint("/attach?index=", index),
+		fmt.Sprint("now belongs to instance ", index))
+	if err != nil || m.ID == "" {
+		return err
+	}
+	return new(moveFlags).finish(c, nodes, m, nil)
+}
+
 func attachCommand() *cobra.Command {
 	c := cli.ServiceCommand("attach SERVICE VOLUME INDEX", "Give an instance another copy of its volumes",
 		cli.ExactArgs("SERVICE", "VOLUME", "INDEX"), attach)
 	c.Long = `Restarts instance INDEX on any copy that "muster volume show" lists. Its current volume is kept.`
-	c.Example = "  muster volume recover --attach db 4f1c09ab 0"
+	c.Example = "  muster volume recover 4f1c09ab --index 0"
 	return c
 }
 
@@ -59,21 +104,21 @@ func attach(c *cobra.Command, nodes *client.Client, args []string) error {
 	if err != nil {
 		return fmt.Errorf("INDEX: %q is not an instance index", args[2])
 	}
-	m := marathon.Move{Kind: protection.Attachment, Service: app.Path(args[0], "/"), Index: index}
+	service := app.Path(args[0], "/")
 	name, backup, err := splitLocation(args)
-	switch {
-	case err != nil:
-	case backup != "":
-		m, err = volumeclient.StartMove(c, nodes,
-			marathon.MoveRequest{Kind: protection.Restore, Service: m.Service, Index: &index, From: backup})
-	default:
-		var v marathon.VolumeSet
-		if v, err = getOrUndelete(c, nodes, m.Service, name); err == nil {
-			m.ID, err = changeVolume(c, nodes, v, http.MethodPost, fmt.Sprint("/attach?index=", index),
-				fmt.Sprint("now belongs to instance ", index))
-		}
+	if err != nil {
+		return err
 	}
-	if err != nil || m.ID == "" {
+	if backup == "" {
+		v, err := getOrUndelete(c, nodes, service, name)
+		if err != nil {
+			return err
+		}
+		return attachCopy(c, nodes, v, index)
+	}
+	r := marathon.MoveRequest{Kind: protection.Restore, Service: service, Index: &index, From: backup}
+	m, err := volumeclient.StartMove(c, nodes, r)
+	if err != nil {
 		return err
 	}
 	return new(moveFlags).finish(c, nodes, m, nil)

@@ -76,9 +76,9 @@ func splitLocation(args []string) (file, remote string, err error) {
 
 func backupCommand() *cobra.Command {
 	var secret string
-	c := volumeCommand("backup SERVICE [FILE | s3://BUCKET/PREFIX]",
+	c := copyCommand("backup SERVICE [FILE | s3://BUCKET/PREFIX]",
 		"Back up the persistent volumes of a service's instance",
-		cobra.RangeArgs(1, 2), func(c *cobra.Command, nodes *client.Client, args []string) error {
+		cobra.RangeArgs(1, 2), backUpCopy, func(c *cobra.Command, nodes *client.Client, args []string) error {
 			if c.Flags().Changed("group") {
 				return backUpGroupVolume(c, nodes, args)
 			}
@@ -102,7 +102,8 @@ while the last changes are copied. The archive holds the data as a power failure
 FILE is a file on this machine, or - for standard output. node:/PATH is a directory on the instance's node.
 Without a second argument, the backup goes to the place in the service's backup field.
 
-SERVICE may also be a name from "muster volume list".`
+SERVICE may also be a name from "muster volume list", or a copy from "muster volume show". If the instance's
+node is down, its newest copy is read instead.`
 	c.Example = `  muster volume backup db db.tar.zst
   muster volume backup /shop/uploads uploads.tar.zst --node shop1
   muster volume backup db s3://backups/shop --secret s3 --key-secret backup-key`
@@ -157,6 +158,11 @@ func saveBackup(
 		size += ", encrypted"
 	}
 	return output.Show(c, result, func(out *output.Printer) {
+		if result.Copy != "" {
+			out.Line("backed up %s to %s (%s); the copy %s is from %s", subject, result.Location, size, result.Copy,
+				result.Time.Local().Format(time.DateTime))
+			return
+		}
 		out.Line("backed up %s to %s (%s); %s was frozen for %v", subject, result.Location,
 			size, frozen, app.Duration(result.Frozen).Round(time.Millisecond))
 	})
@@ -271,7 +277,7 @@ func restoreCommand() *cobra.Command {
 			return f.finish(c, nodes, m, upload)
 		})
 	c.Long = `Extracts a backup into new volumes and verifies it, while the instance keeps running. The instance then
-restarts on the new volumes. Its previous volumes are kept until you commit the restore.
+restarts on the new volumes. Its previous volumes are kept until you delete them.
 
 The backup may come from another service or cluster. FILE is a file on this machine, or - for standard input.
 It may also be a tar or tar.gz file with the contents of one volume.
@@ -280,8 +286,7 @@ Without a second argument, that is the place in the service's backup field.`
 	c.Example = `  muster volume restore db db.tar.zst
   muster volume restore db s3://backups/shop/db-0-20260102T030000Z.tar.zst --secret s3
   muster volume restore till --node shop2
-  muster volume restore uploads uploads.tar.zst --group /shop
-  muster volume restore db --commit`
+  muster volume restore uploads uploads.tar.zst --group /shop`
 	f.add(c, "restore")
 	addNodeFlag(c)
 	c.Flags().StringVar(&secret, "secret", "", secretHelp)

@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,13 +25,18 @@ import (
 
 // volumeCopy is one copy of an instance's volumes.
 type volumeCopy struct {
-	Name    string    `json:"name"` // as `volume recover --attach` takes it
+	Name    string    `json:"name"` // the ID of a copy, or the location of a backup
 	Index   *int      `json:"index,omitempty"`
 	State   string    `json:"state"` // live, spare, standby, retained, trashed, backup, incoming or lost
 	Node    string    `json:"node,omitempty"`
 	Lineage string    `json:"lineage,omitempty"`
 	Time    time.Time `json:"time,omitzero"` // of its data; for a trashed copy, of its deletion
 	Note    string    `json:"note,omitempty"`
+
+	// See marathon.VolumeSet.
+	Ready    bool   `json:"ready,omitempty"`
+	Diverged bool   `json:"diverged,omitempty"`
+	Remedy   string `json:"remedy,omitempty"`
 }
 
 const liveCopy = "live"
@@ -56,7 +62,7 @@ func showCopiesCommand() *cobra.Command {
 			return output.Show(c, all, func(out *output.Printer) { printCopies(out, service, all) })
 		})
 	c.Long = `Lists the live, standby, retained, trashed and backed-up copies of each instance's volumes, newest first.
-Copies with the same lineage are states of the same data. "muster volume recover --attach" gives an instance any of them.`
+Copies with the same lineage are states of the same data. "muster volume recover" gives an instance any of them.`
 	c.Example = `  muster volume show db
   muster volume show till --node shop2`
 	addIndexFlag(c)
@@ -128,6 +134,7 @@ func copyOfSet(set marathon.VolumeSet, reported []volumeclient.Stored) volumeCop
 	v := volumeCopy{
 		Name: shortID(set), Index: cmp.Or(set.Index, set.CopyOf), State: set.State, Node: set.Host,
 		Lineage: cmp.Or(set.Lineage, lineageOf(reported)), Time: set.Time,
+		Ready: set.Ready, Diverged: set.Diverged, Remedy: set.Remedy,
 	}
 	switch set.State {
 	case services.InUse, services.Waiting:
@@ -137,18 +144,42 @@ func copyOfSet(set marathon.VolumeSet, reported []volumeclient.Stored) volumeCop
 	case services.Standby:
 		if v.Note = volumeclient.DescribeProgress(set.Progress); set.Time.IsZero() {
 			v.Lineage, v.Note = "", "incomplete: "+cmp.Or(v.Note, "waiting for the first pass")
+		} else {
+			v.Note = joinNotes(describeReadiness(set), v.Note)
 		}
+	}
+	if set.Diverged {
+		v.Note = joinNotes(v.Note, "has writes that the live volume lacks")
 	}
 	if set.StandbyError != "" {
 		v.Note = "its standby copy is not being updated: " + set.StandbyError
 	}
 	if len(reported) == 0 && set.State != services.Lost {
-		v.Note = "its node has not reported it"
+		v.Note = joinNotes("its node has not reported it", v.Note)
 	}
 	for _, part := range reported {
 		v.Note = cmp.Or(part.Problem, v.Note)
 	}
 	return v
+}
+
+func describeReadiness(set marathon.VolumeSet) (text string) {
+	switch {
+	case set.NotReady != "":
+		text = "not ready: " + set.NotReady
+	case set.Ready && set.Replaces != "":
+		text = "ready for a replacement of " + set.Replaces
+	case set.Ready:
+		text = "ready"
+	}
+	if frozen := app.Duration(set.Frozen).Round(time.Millisecond); frozen > 0 {
+		text = joinNotes(text, fmt.Sprintf("the last pass froze the instance for %v", frozen))
+	}
+	return text
+}
+
+func joinNotes(notes ...string) string {
+	return strings.Join(slices.DeleteFunc(notes, func(note string) bool { return note == "" }), "; ")
 }
 
 func lineageOf(parts []volumeclient.Stored) string {
@@ -191,6 +222,11 @@ func printCopies(out *output.Printer, service string, all []volumeCopy) {
 	out.Table([]string{"INDEX", "STATE", "NODE", "LINEAGE", "AGE", "COPY"}, rows)
 	if slices.ContainsFunc(all, func(v volumeCopy) bool { return v.State != liveCopy }) {
 		out.Line("")
-		out.Line("To use a copy, run `muster volume recover --attach %s COPY INDEX`.", service)
+		out.Line("Use a copy with `muster volume recover COPY`, or a backup with `muster volume restore %s COPY`.", service)
+	}
+	for _, v := range all {
+		if v.Remedy != "" {
+			out.Line("To make %s ready, %s.", v.Name, v.Remedy)
+		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/frameworks/services/protection"
 )
@@ -39,6 +40,11 @@ func (f *moveFlags) add(c *cobra.Command, noun string) {
 	volumeclient.AddEraseFlag(c)
 	c.PreRunE = func(c *cobra.Command, _ []string) error { return volumeclient.CheckErase(c, f.commit, "--commit") }
 	c.MarkFlagsMutuallyExclusive("to", "commit", "cancel", "revert")
+	for older, current := range map[string]string{"commit": "volume rm", "confirm": "volume rm", "revert": "volume recover"} {
+		c.Flag(older).Hidden = true
+		_ = c.Flags().SetAnnotation(older, cli.ReplacedBy, []string{current}) // cannot fail: the flag exists
+	}
+	c.Flag("yes").Hidden, c.Flag("erase").Hidden = true, true // only those flags use them
 }
 
 func addIndexFlag(c *cobra.Command) {
@@ -70,9 +76,8 @@ func moveCommand() *cobra.Command {
 	c.Long = `Copies the volumes of an instance to another node while the instance runs. The instance then stops, the last
 changes are copied and verified, and it starts on the new node. The move continues if this command is interrupted.
 
-The original volumes are kept until you commit the move. Without flags, the command lists the service's moves.`
+The original volumes are kept until you delete them. Without flags, the command lists the service's moves.`
 	c.Example = `  muster service move db --to node2
-  muster service move db --commit
   muster service move kafka --index 2 --to node5`
 	f.add(c, "move")
 	return c
@@ -106,9 +111,12 @@ func (f *moveFlags) finish(
 		switch {
 		case m.Active():
 			out.Line("Follow it with `muster service show %s`.", m.Service)
+		case m.Retained != "" && (m.Kind == protection.Recovery || m.Kind == protection.Attachment):
+			out.Line("They may have later writes. Once their node is up, save them with `muster volume backup %s FILE`, "+
+				"or delete them with %s.", services.CopyID(m.Retained), volumeclient.SuggestRemoval(m))
 		case m.Retained != "":
-			out.Line("Delete the previous volumes with %s, or go back with --revert.",
-				volumeclient.SuggestForMove(m, "--commit"))
+			out.Line("Delete the previous volumes with %s, or go back with %s.",
+				volumeclient.SuggestRemoval(m), volumeclient.SuggestReturn(m))
 		}
 	})
 }
@@ -156,13 +164,18 @@ func changeMoves(
 	c *cobra.Command, nodes *client.Client, moves []marathon.Move, method, suffix string,
 	describe func(marathon.Move) string,
 ) error {
+	changed := []marathon.Move{}
 	for _, m := range moves {
-		if err := nodes.SendJSON(c.Context(), method, volumeclient.MovePath(m)+suffix, nil, nil); err != nil {
+		var response struct{ KeptInstanceID string } // the leader's warning explains it
+		if err := nodes.SendJSON(c.Context(), method, volumeclient.MovePath(m)+suffix, nil, &response); err != nil {
 			return err
 		}
+		if response.KeptInstanceID == "" {
+			changed = append(changed, m)
+		}
 	}
-	return output.Show(c, moves, func(out *output.Printer) {
-		for _, m := range moves {
+	return output.Show(c, changed, func(out *output.Printer) {
+		for _, m := range changed {
 			out.Line("%s", describe(m))
 		}
 	})
@@ -201,7 +214,7 @@ func (f *moveFlags) revertMove(c *cobra.Command, nodes *client.Client, moves []m
 	}
 	if !cli.IsConfirmed(c) {
 		return fmt.Errorf("%s would go back to its volumes on %s as they were at %s (%s ago), and lose every write since "+
-			"then. Its current volumes would be kept until you commit. To go back, add --yes. "+
+			"then. Its current volumes would be kept. To go back, add --yes. "+
 			"`muster volume show %s` lists the other copies",
 			volumeclient.InstanceName(m), m.FromHost, m.Finished.Local().Format(time.DateTime),
 			output.Since(m.Finished), m.Service)

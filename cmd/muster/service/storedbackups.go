@@ -115,8 +115,8 @@ func verdictOf(location string, taken time.Time, err error) verdict {
 
 func verifyCommand() *cobra.Command {
 	var all bool
-	c := volumeCommand("verify SERVICE [FILE | s3://BUCKET/KEY]", "Read backups completely and check them",
-		cobra.RangeArgs(1, 2), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	c := copyCommand("verify SERVICE [FILE | s3://BUCKET/KEY]", "Read backups or a copy completely and check them",
+		cobra.RangeArgs(1, 2), verifyCopy, func(c *cobra.Command, nodes *client.Client, args []string) error {
 			file, remote, err := splitLocation(args)
 			if err != nil {
 				return err
@@ -143,7 +143,8 @@ func verifyCommand() *cobra.Command {
 	c.Long = `Checks the structure and the checksums of backups. It changes nothing, and fails if a backup is damaged.
 
 An S3 prefix or a directory (node:/PATH) selects the newest backup of each instance and lineage there.
-Without a second argument, that is the place in the service's backup field. FILE is a file on this machine.`
+Without a second argument, that is the place in the service's backup field. FILE is a file on this machine.
+In place of SERVICE, name a copy from "muster volume show" to check that.`
 	c.Example = `  muster volume backup --verify db --all
   muster volume backup --verify db db.tar.zst`
 	addReadFlags(c)

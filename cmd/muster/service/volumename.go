@@ -16,6 +16,7 @@ import (
 	"muster/cmd/muster/volumeclient"
 	"muster/node/apitypes"
 	"muster/node/client"
+	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
 	"muster/offers/generation"
 )
@@ -25,7 +26,13 @@ import (
 func volumeCommand(
 	use, short string, args cobra.PositionalArgs, do func(*cobra.Command, *client.Client, []string) error,
 ) *cobra.Command {
-	return cli.ServiceCommand(use, short, args, func(c *cobra.Command, nodes *client.Client, args []string) (err error) {
+	return cli.ServiceCommand(use, short, args, resolvingVolume(do))
+}
+
+func resolvingVolume(
+	do func(*cobra.Command, *client.Client, []string) error,
+) func(*cobra.Command, *client.Client, []string) error {
+	return func(c *cobra.Command, nodes *client.Client, args []string) (err error) {
 		if !c.Flags().Changed("group") {
 			if args[0], err = resolveVolume(c, nodes, args[0]); err != nil {
 				return err
@@ -35,7 +42,7 @@ func volumeCommand(
 			return errors.New("a group volume needs the place of the backup as a second argument")
 		}
 		return do(c, nodes, args)
-	})
+	}
 }
 
 // resolveVolume returns a name that it does not know unchanged, because a deleted service still has backups. The
@@ -59,7 +66,7 @@ func resolveVolume(c *cobra.Command, nodes *client.Client, name string) (string,
 		return name, nil
 	}
 	if sets, err := serviceclient.GetVolumes(c, nodes, ""); err == nil {
-		if v, err := findVolume(sets, "", name); err == nil && strings.Index(name+"/", "/") >= shortIDLength { // not an index
+		if v, err := findVolume(sets, "", name); err == nil && strings.Index(name+"/", "/") >= services.ShortIDLength { // not an index
 			return v.ServiceID, selectIndex(c, name, v)
 		}
 	}

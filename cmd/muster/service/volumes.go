@@ -20,15 +20,12 @@ import (
 	"muster/node/frameworks/services/marathon"
 )
 
-// shortIDLength is the number of characters of a volume's UUID that identify the volume in tables and arguments.
-const shortIDLength = 8
-
 func uuidOf(v marathon.VolumeSet) string {
 	const infix = ".instance-"
 	return v.InstanceID[min(strings.LastIndex(v.InstanceID, infix)+len(infix), len(v.InstanceID)):]
 }
 
-func shortID(v marathon.VolumeSet) string { return fmt.Sprintf("%.*s", shortIDLength, uuidOf(v)) }
+func shortID(v marathon.VolumeSet) string { return services.CopyID(v.InstanceID) }
 
 func printVolumes(out *output.Printer, list []marathon.VolumeSet) {
 	var rows [][]string
@@ -55,7 +52,7 @@ func printVolumes(out *output.Printer, list []marathon.VolumeSet) {
 	if orphans {
 		out.Line("")
 		out.Line("An orphaned volume belongs to no instance. " +
-			"Reuse it with `muster volume recover --attach`, or delete it with `muster service wipe`.")
+			"Reuse it with `muster volume recover`, or delete it with `muster volume rm`.")
 	}
 }
 
@@ -78,7 +75,7 @@ func findVolume(list []marathon.VolumeSet, service, name string) (marathon.Volum
 	name, _, _ = strings.Cut(name, "/") // `volume list` appends the mount point
 	for _, v := range list {
 		hasIndex := v.Index != nil && strconv.Itoa(*v.Index) == name
-		if hasIndex || v.InstanceID == name || len(name) >= shortIDLength && strings.HasPrefix(uuidOf(v), name) {
+		if hasIndex || v.InstanceID == name || len(name) >= services.ShortIDLength && strings.HasPrefix(uuidOf(v), name) {
 			found = append(found, v)
 		}
 	}

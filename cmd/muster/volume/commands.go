@@ -22,14 +22,15 @@ func listCommand() *cobra.Command {
 
 func removeCommand() *cobra.Command {
 	var node string
-	c := cli.Command("rm VOLUME", "Delete a group volume, or erase an entry in the trash", cli.ExactlyOneArg("VOLUME"),
+	c := cli.Command("rm VOLUME", "Delete a copy or a group volume, or erase an entry in the trash", cli.ExactlyOneArg("VOLUME"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			return volumeclient.Remove(c, nodes, args[0], node)
 		})
-	c.Long = `Moves a group volume that no task uses to the trash. VOLUME is a name from "muster volume list", or the ID of
-an entry in the trash. Delete a service's volume with "muster service wipe", and a framework's with
+	c.Long = `Moves a copy from "muster volume show", or an unused group volume from "muster volume list", to the trash.
+VOLUME may also be an entry in the trash. Delete a live volume with "muster service wipe", and a framework's with
 "muster volume destroy".`
-	c.Example = `  muster volume rm /shop/uploads --node node1
+	c.Example = `  muster volume rm 4f1c09ab
+  muster volume rm /shop/uploads --node node1
   muster volume rm 9c41d07be2a5 --erase`
 	cli.AddConditionFlag(c, &node, "node", "node of the volume, if several nodes have one with this name")
 	volumeclient.AddEraseFlag(c)

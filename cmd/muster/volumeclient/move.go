@@ -60,7 +60,7 @@ func MoveAway(c *cobra.Command, nodes *client.Client, service string, index int)
 		output.Notef(c, "warning: %s", m.Warning)
 		m.Warning = ""
 	}
-	output.Notef(c, "%s until you run %s", DescribeMove(m), SuggestForMove(m, "--commit"))
+	output.Notef(c, "%s until you run %s", DescribeMove(m), SuggestRemoval(m))
 	return nil
 }
 

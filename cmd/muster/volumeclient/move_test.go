@@ -9,8 +9,8 @@ import (
 
 func TestSuggestionNamesTheOperationAndItsInstance(t *testing.T) {
 	for kind, command := range map[string]string{protection.Restore: "volume restore", protection.Relocation: "service move"} {
-		got := SuggestForMove(marathon.Move{Kind: kind, Service: "/till", Index: 7}, "--commit")
-		if want := "`muster " + command + " /till --index 7 --commit`"; got != want {
+		got := SuggestForMove(marathon.Move{Kind: kind, Service: "/till", Index: 7}, "--cancel")
+		if want := "`muster " + command + " /till --index 7 --cancel`"; got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}

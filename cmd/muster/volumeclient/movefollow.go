@@ -85,8 +85,8 @@ func awaitInstance(c *cobra.Command, nodes *client.Client, m marathon.Move, prin
 			failures[f.TaskID], text = true, text+"; last failure: "+f.Message
 		}
 		if len(failures) >= maxStartFailures {
-			return true, fmt.Errorf("%s keeps failing on its new volumes (%s): see `muster service logs %s`, or go back "+
-				"with %s", InstanceName(m), a.LastFailure.Message, m.Service, SuggestForMove(m, "--revert"))
+			return true, fmt.Errorf("%s keeps failing on its new volumes (%s): see `muster service logs %s`, or choose "+
+				"another copy from `muster volume show %[3]s`", InstanceName(m), a.LastFailure.Message, m.Service)
 		}
 		printer.print(text, text)
 		return false, nil

@@ -9,13 +9,22 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/apitypes"
 	"muster/node/client"
 )
 
-// Remove deletes the volume or trash entry with a name, and prints the result. node may be empty.
+// Remove deletes the copy, volume or trash entry with a name, and prints the result. node may be empty.
 func Remove(c *cobra.Command, nodes *client.Client, name, node string) error {
+	switch v, found, err := FindCopy(c, nodes, name); {
+	case err != nil:
+		return err
+	case found && node != "":
+		return fmt.Errorf("%s names one copy: omit --node", name)
+	case found:
+		return cli.FormatAPIError(removeCopy(c, nodes, v, name))
+	}
 	all, err := fetchInventory(c, nodes)
 	if err != nil {
 		return err
@@ -67,7 +76,7 @@ func remove(c *cobra.Command, nodes *client.Client, v *Stored) error {
 		v.Entry, v.Remaining = "", 0
 		return err
 	case v.Kind == apitypes.ServiceVolume:
-		return fmt.Errorf("%s belongs to a service: run `muster service wipe %s %s`", v, v.Owner, v.shortID())
+		return fmt.Errorf("%s belongs to a service: to start its instance empty, run `muster service wipe %s %s`", v, v.Owner, v.shortID())
 	case v.Kind == apitypes.ClaimVolume:
 		return fmt.Errorf("%s belongs to Kubernetes: delete its claim", v)
 	case v.Kind != apitypes.GroupVolume:

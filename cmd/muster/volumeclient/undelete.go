@@ -154,11 +154,10 @@ func serviceStep(c *cobra.Command, nodes *client.Client, v Stored) (string, erro
 	if v.Generation > 0 && v.Generation == generation.Fenced(v.Generation) {
 		output.Notef(c, "warning: %s is from before a move or restore, and lacks any later writes", v.name())
 	}
-	index := "INDEX"
+	attach := fmt.Sprintf("`muster volume recover %s`", services.CopyID(v.Instance))
 	if v.Index != nil {
-		index = fmt.Sprint(*v.Index)
+		attach = fmt.Sprintf("`muster volume recover %s --index %d`", services.CopyID(v.Instance), *v.Index)
 	}
-	attach := fmt.Sprintf("`muster volume recover --attach %s %s %s`", v.Owner, v.shortID(), index)
 	switch err := nodes.GetJSON(c.Context(), "/v2/apps"+v.Owner+"?pods=true", &struct{}{}); {
 	case v.Generation == 0:
 		return fmt.Sprintf("No task has used %s, so it may be an incomplete copy.", v.name()), nil

@@ -1,7 +1,6 @@
 package matrix
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"io/fs"
@@ -85,7 +84,7 @@ func (c *cell) expectAfterAttach(copies []volumeCopy, writes []write) {
 	}
 	clients := c.from(shop1)
 	for _, v := range copies {
-		c.run(strings.NewReplacer("COPY", v.Name, "INDEX", cmp.Or(clients[0].index, "0")).Replace(commands[0]))
+		c.run(strings.Replace(commands[0], "COPY", v.Name, 1))
 	}
 	var rows []string
 	for _, s := range clients {

@@ -29,6 +29,17 @@ func (t *trial) confirm(ctx context.Context, i instance) error {
 	if slices.ContainsFunc(moves, func(m item) bool { return m.instance() == i && m.Phase == "switched" }) {
 		t.try(ctx, "service move %s --confirm", i.args())
 	}
+	return errors.Join(err, t.removeDiverged(ctx, i))
+}
+
+// removeDiverged deletes the retained copies that a confirmation keeps.
+func (t *trial) removeDiverged(ctx context.Context, i instance) error {
+	volumes, err := t.list(ctx, "volumes")
+	for _, v := range volumes {
+		if v.Index = v.CopyOf; v.instance() == i && v.State == "retained" && v.Diverged {
+			t.try(ctx, "volume rm %s", v.InstanceID)
+		}
+	}
 	return err
 }
 

@@ -178,7 +178,11 @@ func (t *lossTrial) playLoss(ctx context.Context, l loss) error {
 	if err := t.checkReturn(ctx, source, lost); err != nil {
 		return err
 	}
-	return t.insist(ctx, "service move db --confirm")
+	retained, err := t.findCopy(ctx, "db-0", "retained")
+	if err != nil {
+		return err
+	}
+	return t.insist(ctx, "volume rm %s", retained.InstanceID)
 }
 
 func atRandomTime(f fault) injection {

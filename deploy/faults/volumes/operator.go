@@ -72,6 +72,7 @@ type item struct {
 	InstanceID, RetainedInstanceID string
 	Index, CopyOf                  int
 	Time, StartedAt                time.Time
+	Diverged                       bool
 	Transfer                       struct{ BackupTime time.Time }
 	Volumes                        []struct{ PersistenceID string }
 }

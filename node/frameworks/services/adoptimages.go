@@ -25,14 +25,15 @@ func (rec *recoverer) indexOfSighting(f *recovery.Sighting) int {
 	return instance.NoIndex
 }
 
-// imageConflicts returns the sightings whose next launch could downgrade their image.
+// imageConflicts returns the sightings whose next launch could downgrade their image. Volumes that no task has
+// used imply no image.
 func (rec *recoverer) imageConflicts(sv *Service) (out []*recovery.Sighting) {
 	if rec.current == nil || sv.Active == nil || !hasWritableVolume(sv.Active) {
 		return nil
 	}
 	for _, f := range rec.current.Sightings[sv.id] {
 		index := rec.indexOfSighting(f)
-		if f.CheckImages && index != instance.NoIndex && rec.mayDowngrade(sv, index, f.Images) {
+		if f.CheckImages && !f.Unused && index != instance.NoIndex && rec.mayDowngrade(sv, index, f.Images) {
 			out = append(out, f)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // ErrNeedsMove means that only StartMove can attach a copy.
-var ErrNeedsMove error = &StateError{"these volumes must be attached with `muster volume recover --attach`"}
+var ErrNeedsMove error = &StateError{"these volumes must be attached with `muster volume recover`"}
 
 // needsMove reports whether a copy has to be checked or transferred before an instance can start on it.
 func (s *Scheduler) needsMove(v VolumeSet) bool {
@@ -26,7 +26,7 @@ func (s *Scheduler) needsMove(v VolumeSet) bool {
 
 // AttachVolumes gives spare or orphaned volumes to the instance of a service that has the given index. The volumes are
 // identified by the ID of the instance that used to own them. The instance that currently has the index is stopped, and
-// its volumes become spare.
+// its volumes become spare, unless they are lost.
 func (s *Scheduler) AttachVolumes(now time.Time, id string, index int, machines []placement.Machine) error {
 	s.settle(now)
 	v, err := s.findCopy(id, machines)
@@ -52,7 +52,11 @@ func (s *Scheduler) AttachVolumes(now time.Time, id string, index int, machines 
 		displacedTo = sv.highestIndex(max(index, sv.App.Instances-1)) + 1
 	}
 	for _, other := range sv.instancesAt(index) {
-		spare, other.Index = spare && other.Spare, displacedTo
+		if spare = spare && other.Spare; other.Lost { // if its volumes return, they are orphans
+			sv.deleteInstance(other)
+			continue
+		}
+		other.Index = displacedTo
 		sv.retire(now, other)
 	}
 	i.Index, i.Spare = index, spare
@@ -101,7 +105,7 @@ func (sv *Service) highestIndex(atLeast int) int {
 	return atLeast
 }
 
-// WipeVolumes destroys any copy. An instance that uses it is killed and replaced.
+// WipeVolumes destroys any copy, and no other. An instance that uses it is killed and replaced.
 func (s *Scheduler) WipeVolumes(now time.Time, id string, machines []placement.Machine) error {
 	if s.releases.byID[id] != nil {
 		return nil
@@ -110,7 +114,7 @@ func (s *Scheduler) WipeVolumes(now time.Time, id string, machines []placement.M
 		return err
 	}
 	if sv, m := s.mover.withSecondary(id); m != nil {
-		return s.deleteRetained(now, sv, m)
+		return s.deleteRetained(now, sv, m, false)
 	}
 	v, err := s.findCopy(id, machines)
 	switch sv, c := s.standbyByID(id); {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/node/frameworks/placement"
@@ -22,7 +23,7 @@ const (
 	Orphaned = "orphaned" // the volume exists on an agent, but no instance owns it
 	Incoming = "incoming" // a move or restore is filling the volume
 	Lost     = "lost"     // the volume's node is gone; its instance waits for a restore or a wipe
-	Retained = "retained" // the instance has moved to other volumes; this one is kept until a user confirms that
+	Retained = "retained" // the instance has moved to other volumes; this one is kept until a user deletes it
 	Standby  = "standby"  // the volume is a copy that follows an instance on another node
 )
 
@@ -35,10 +36,20 @@ type VolumeSet struct {
 
 	CopyOf      int       // the index whose data it has or had; -1 if unknown
 	Live        bool      // it is of the live lineage: the data of that index, or an earlier state of it
+	Diverged    bool      // it may have writes that the live volumes lack, so it is deleted only by its name
 	AsOf        time.Time // of the data in a standby or retained copy; zero before the first complete pass
 	CopyLineage string    // of a standby copy; only the nodes know the others
 
 	record *Instance // nil for an orphan
+}
+
+// ShortIDLength is the length of the ID by which users name a copy.
+const ShortIDLength = 8
+
+// CopyID returns the ID by which users name the volumes of an instance ID: the beginning of its UUID.
+func CopyID(instance string) string {
+	const infix = ".instance-"
+	return fmt.Sprintf("%.*s", ShortIDLength, instance[min(strings.LastIndex(instance, infix)+len(infix), len(instance)):])
 }
 
 func volumeSetOf(i *Instance) VolumeSet {
@@ -65,15 +76,24 @@ func unusedSet(i *Instance, state string, index int) VolumeSet {
 
 // unusedCopies returns a service's standby, retained and incoming volumes.
 func (sv *Service) unusedCopies() (out []VolumeSet) {
+	ofMoves := sv.copiesOfMoves()
 	for _, id := range slices.Sorted(maps.Keys(sv.copies.byID)) {
 		c := sv.copies.byID[id]
 		set := unusedSet(c.Copy, Retained, c.Copy.Index)
 		set.AsOf, set.CopyLineage = c.Time, c.Lineage
 		if sv.sourceOf(c) != nil {
 			set.State, set.Live = Standby, true
+		} else { // it has no other writes than the volumes that it has followed
+			at := slices.IndexFunc(ofMoves, func(v VolumeSet) bool { return v.Instance == c.Source })
+			set.Diverged = c.Complete() && (at < 0 || ofMoves[at].Diverged)
 		}
 		out = append(out, set)
 	}
+	return append(out, ofMoves...)
+}
+
+// copiesOfMoves returns the volumes that a service's moves are filling or have retained.
+func (sv *Service) copiesOfMoves() (out []VolumeSet) {
 	ancestors := map[string]bool{} // of the volumes in use
 	for _, m := range slices.Backward(sv.moves) {
 		i := sv.residentAt(m.Index)
@@ -85,11 +105,78 @@ func (sv *Service) unusedCopies() (out []VolumeSet) {
 			out = append(out, unusedSet(m.Secondary, Incoming, m.Index))
 		default:
 			set := unusedSet(m.Secondary, Retained, m.Index)
-			set.AsOf, set.Live = m.Stopped, live
+			set.AsOf, set.Live, set.Diverged = m.Stopped, live, sv.retainsOtherWrites(m, live)
 			out = append(out, set)
 		}
 	}
 	return out
+}
+
+// retainsOtherWrites reports whether the volumes that a finished move has retained may have writes that no user has
+// chosen to give up. live tells whether the current volumes descend from them.
+func (sv *Service) retainsOtherWrites(m *protection.Move, live bool) bool {
+	switch i := sv.residentAt(m.Index); {
+	case m.Kind == protection.Recovery, m.Kind == protection.Attachment:
+		return true
+	case m.Successor == "": // an earlier release has stored the move
+		return false
+	case m.Kind == protection.Relocation: // its successor has all the writes, as long as that exists
+		return !live && sv.instance(m.Successor) == nil && !slices.ContainsFunc(sv.moves, func(later *protection.Move) bool {
+			return later.Secondary != nil && later.Secondary.ID() == m.Successor
+		})
+	default: // a user has replaced the data deliberately, but does not expect a later move to delete it
+		return i == nil || i.ID() != m.Successor
+	}
+}
+
+// IsDiverged reports whether an instance ID belongs to a retained copy with VolumeSet.Diverged.
+func (s *Scheduler) IsDiverged(id string) bool {
+	sv := s.services[placement.ServiceOf(id)]
+	return sv != nil && slices.ContainsFunc(sv.unusedCopies(), func(v VolumeSet) bool { return v.Instance == id && v.Diverged })
+}
+
+// DivergedCopies returns the retained copies with VolumeSet.Diverged, in no particular order.
+func (s *Scheduler) DivergedCopies() (out []VolumeSet) {
+	for _, sv := range s.services {
+		out = append(out, slices.DeleteFunc(sv.unusedCopies(), func(v VolumeSet) bool { return !v.Diverged })...)
+	}
+	return out
+}
+
+// DescribeDiverged explains why a copy was not deleted, in few enough bytes for a Warning header.
+func DescribeDiverged(id string) string {
+	return fmt.Sprintf("the copy %s is kept, because it may have writes that the live volume lacks: "+
+		"to delete it, run `muster volume rm %[1]s`", CopyID(id))
+}
+
+// CopyToRead returns a copy of a service's volumes whose data can be read, whether or not its source exists.
+func (s *Scheduler) CopyToRead(service, id string, machines []placement.Machine) (VolumeSet, error) {
+	if placement.ServiceOf(id) != service {
+		return VolumeSet{}, invalid("/copy", "%.200q is not a copy of %s: see `muster volume show %[2]s`", id, service)
+	}
+	v, err := s.findCopy(id, machines)
+	switch _, standby := s.standbyByID(id); {
+	case err != nil:
+		return v, err
+	case v.State == Incoming || standby != nil && !standby.Complete():
+		return v, invalid("/copy", "the copy %s on %s is not complete yet", CopyID(id), v.Host)
+	case v.State == Lost:
+		return v, invalid("/copy", "%s was lost with %s: `muster volume show %s` lists the other copies",
+			CopyID(id), v.Host, service)
+	}
+	return v, nil
+}
+
+// IsPassive reports whether the volumes were filled by passes, and no task has used them.
+func (v VolumeSet) IsPassive() bool { return v.CopyLineage != "" || v.State == Standby }
+
+// FallbackCopy returns an instance's volumes in any state, and the newest copy that can be read in their place. The
+// copy is the zero value if there is none.
+func (s *Scheduler) FallbackCopy(service string, index *int) (current, newest VolumeSet) {
+	if current, _ = s.CurrentVolumes(service, index); current.record != nil { // VolumesAt reports the error
+		newest, _ = s.services[service].newestCopy(current.record)
+	}
+	return current, newest
 }
 
 // newestCopy returns the newest copy of an instance's live lineage on another node of the cluster.
@@ -135,7 +222,7 @@ func (s *Scheduler) Volumes(machines []placement.Machine) (out []VolumeSet) {
 			case !known && s.releases.byID[r.Instance] != nil: // the attempt to destroy the reservation has failed
 				out = append(out, volumeSetOf(s.releases.byID[r.Instance].Instance))
 			case !known:
-				out = append(out, orphanedSet(r))
+				out = append(out, s.orphanedSet(r))
 			case len(r.Volumes) > 0:
 				out[at].Volumes = r.Volumes // report the volumes with their current sizes
 			}
@@ -150,11 +237,14 @@ func (s *Scheduler) Volumes(machines []placement.Machine) (out []VolumeSet) {
 	return out
 }
 
-func orphanedSet(r placement.Reservation) VolumeSet {
-	return VolumeSet{
+func (s *Scheduler) orphanedSet(r placement.Reservation) VolumeSet {
+	pass := s.orphanedCopies[r.Instance]
+	v := VolumeSet{
 		Reservation: r, Service: placement.ServiceOf(r.Instance), Index: instance.NoIndex, State: Orphaned,
-		CopyOf: *cmp.Or(r.UndeletedIndex, new(instance.NoIndex)),
+		CopyOf: *cmp.Or(r.UndeletedIndex, new(instance.NoIndex)), AsOf: pass.AsOf, CopyLineage: pass.CopyLineage,
 	}
+	v.Diverged = s.mayHaveNewerData(v)
+	return v
 }
 
 // findCopy returns the volumes with an instance ID. An orphan gets a new record, which has no task and belongs to no
@@ -179,7 +269,7 @@ func (s *Scheduler) findCopy(id string, machines []placement.Machine) (VolumeSet
 		return VolumeSet{}, fmt.Errorf("volume '%s' %w", id, ErrUnknown)
 	}
 	// The real incarnation is unknown, and task IDs must not repeat. See lastIncarnation.
-	v, unusedIncarnation := orphanedSet(r), int(max(s.lastSettled.Unix(), 0))
+	v, unusedIncarnation := s.orphanedSet(r), int(max(s.lastSettled.Unix(), 0))
 	v.record = &Instance{
 		Service: v.Service, Task: placement.TaskID(id, unusedIncarnation), Dormant: true,
 		Agent: r.Agent, Host: r.Host, Role: r.Role, Ports: r.Ports, Volumes: r.Volumes,

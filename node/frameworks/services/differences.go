@@ -83,10 +83,14 @@ func (s *Scheduler) Differences(machines []placement.Machine) (out []Difference)
 		f := s.recoverer.current.SightingOf(v.Instance)
 		if (v.State == Orphaned || s.outlivesSource(v)) && len(v.Volumes) > 0 && (f == nil || f.Verdict == recovery.Decided) {
 			d := NewDifference(Orphan, v.Instance, "no instance uses the volumes of %s on %s", v.Instance, v.Host)
-			d.Remedy = "check whether you need their data; to use it, run " + attachCommand(v.Instance, "INDEX")
+			if !v.AsOf.IsZero() {
+				d.What += ", which are a complete copy from " + v.AsOf.UTC().Format(time.RFC3339)
+			}
+			d.Remedy = fmt.Sprintf("to read their data, run `muster volume backup %s FILE`; to use it, run ",
+				CopyID(v.Instance)) + attachCommand(v.Instance, v.CopyOf)
 			if f == nil && s.mayHaveNewerData(v) {
 				d.Service = v.Service
-				d.Remedy += fmt.Sprintf("; to delete it, run `muster service wipe %s %s`", v.Service, v.Instance)
+				d.Remedy += fmt.Sprintf("; to delete it, run `muster volume rm %s`", CopyID(v.Instance))
 			}
 			out = append(out, d)
 		}
@@ -94,8 +98,12 @@ func (s *Scheduler) Differences(machines []placement.Machine) (out []Difference)
 	return append(out, s.describeEmptyStarts()...)
 }
 
-func attachCommand(instance, index string) string {
-	return fmt.Sprintf("`muster volume recover --attach %s %s %s`", placement.ServiceOf(instance), instance, index)
+// attachCommand returns the command that gives volumes to an index. For NoIndex, the CLI asks if the service has several.
+func attachCommand(id string, index int) string {
+	if index == instance.NoIndex {
+		return fmt.Sprintf("`muster volume recover %s`", CopyID(id))
+	}
+	return fmt.Sprintf("`muster volume recover %s --index %d`", CopyID(id), index)
 }
 
 // ResolveDifference confirms or discards a difference. For an operation outside this scheduler, both only remove it.
@@ -277,7 +285,7 @@ func (s *Scheduler) describeConflict(sv *Service, f *recovery.Sighting, machines
 	d := NewDifference(Conflict, f.ID(), "%s on %s (generation %d) ", f.ID(), f.Host, f.ExpectedGeneration())
 	if own := s.instance(f.ID()); own != nil && !(own.Spare && f.InUse) {
 		d.What += fmt.Sprintf("belonged to instance %d, which has switched volumes since", own.Index)
-		d.Remedy = "start the node that has the newer data, or attach that data with `muster volume recover --attach`"
+		d.Remedy = "start the node that has the newer data, or attach that data with `muster volume recover`"
 		d.Confirm = fmt.Sprintf("use these volumes for instance %d, although they may be outdated", own.Index)
 		d.confirm = func(now time.Time) error {
 			s.recoverer.acceptVolumes(now, own)
@@ -286,11 +294,10 @@ func (s *Scheduler) describeConflict(sv *Service, f *recovery.Sighting, machines
 		}
 		return d
 	}
-	index := "INDEX"
 	if f.Index == instance.NoIndex {
 		d.What += "may have the current data of an instance"
 	} else {
-		index = strconv.Itoa(f.Index)
+		index := strconv.Itoa(f.Index)
 		d.What += "has run as instance " + index
 		if holder := sv.residentAt(f.Index); holder != nil {
 			d.What += ", which also has volumes on " + holder.Host
@@ -298,12 +305,14 @@ func (s *Scheduler) describeConflict(sv *Service, f *recovery.Sighting, machines
 		d.Confirm = "restart instance " + index + " with these volumes, and keep its other ones as a spare"
 		d.confirm = func(now time.Time) error { return s.AttachVolumes(now, f.ID(), f.Index, machines) }
 	}
-	if f.Unused {
+	if pass := s.orphanedCopies[f.ID()].AsOf; !pass.IsZero() {
+		d.What += "; it is a complete standby copy from " + pass.UTC().Format(time.RFC3339)
+	} else if f.Unused {
 		d.What += "; no task has used it, so it may be empty or an unfinished copy"
 	} else if !f.Dormant {
 		d.What += "; its task is still running"
 	}
-	d.Remedy = "if it has the data that you want, run " + attachCommand(f.ID(), index)
+	d.Remedy = "if it has the data that you want, run " + attachCommand(f.ID(), f.Index)
 	if !recovery.DeclaresVolumes(sv.App, f.Volumes) {
 		d.Remedy = "its volumes are not those that the service declares: create the service again from its current file"
 		d.Confirm, d.confirm = "", nil

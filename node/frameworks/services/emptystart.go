@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"time"
 
 	"muster/node/frameworks/placement"
@@ -128,7 +127,7 @@ func (s *Scheduler) describeEmptyStarts() (out []Difference) {
 			e.Index, sv.id, e.NewHost, e.Time.UTC().Format(time.RFC3339), e.Host)
 		d.Remedy = fmt.Sprintf("if the old disk returns, run %s; otherwise restore any backup with "+
 			"`muster volume restore %s FILE --index %d`, and dismiss this with `muster cluster recovery discard %s`",
-			attachCommand(id, strconv.Itoa(e.Index)), sv.id, e.Index, d.ID)
+			attachCommand(id, e.Index), sv.id, e.Index, d.ID)
 		d.Service, d.Discard, d.discard = sv.id, "remove this notice", func(time.Time) { sv.deleteEmptyStart(id) }
 		out = append(out, d)
 	}
@@ -147,8 +146,9 @@ func (s *Scheduler) mayHaveNewerData(v VolumeSet) bool {
 type LostVolume struct {
 	Service           string
 	Index             int
+	Spare             bool // no instance is waiting for it
 	Cause, Remedy     string
-	GroupVolume, Host string // set instead of Remedy for a group volume
+	GroupVolume, Host string // GroupVolume is set instead of Remedy
 }
 
 // LostVolumes returns the lost volumes in no particular order, except those that Backups reports.
@@ -168,9 +168,7 @@ func (s *Scheduler) LostVolumes() (out []LostVolume) {
 		}
 		for _, i := range sv.Instances {
 			if i.Lost && !sv.displaced(i) {
-				remedy := fmt.Sprintf("if the disk is intact, join %s "+
-					"again; if the data is no longer needed, run `muster service wipe %s %d`", i.Host, sv.id, i.Index)
-				out = append(out, LostVolume{Service: sv.id, Index: i.Index, Cause: sv.describeLoss(i), Remedy: remedy})
+				out = append(out, s.explainLoss(sv, i))
 			}
 		}
 	}

@@ -85,15 +85,9 @@ func (sv *Service) displaced(i *Instance) bool {
 
 // describeLoss explains why an instance with lost volumes does not start, and what a user can do.
 func (sv *Service) describeLoss(i *Instance) string {
-	text, flag := fmt.Sprintf("instance %d has lost its volume on %s", i.Index, i.Host), fmt.Sprint("--index ", i.Index)
-	if i.Agent == instance.UnknownAgent {
-		text = fmt.Sprintf("instance %d has backups but no volume", i.Index)
-	}
+	text, flag := sv.lossCause(i), fmt.Sprint("--index ", i.Index)
 	if sv.activeMove(i.Index) != nil {
 		return text + ", and is being restored"
-	}
-	if i.ManualRestore {
-		text += " (only a worker that cannot run it lists the latest backup, or hosts share its backup name)"
 	}
 	if sv.global != nil {
 		text, flag = text+", and needs a node of that name", "--node "+i.Host
@@ -214,7 +208,8 @@ func (mv *mover) restoreAgent(sv *Service, index int, r MoveRequest) (string, er
 		return "", invalid("/index", "%s has no instance %d: choose a node with --node", sv.id, index)
 	case i.CutOff() && !i.Lost:
 		return "", invalid("/node", "%s is unreachable: if it is lost, run `muster node replace %[1]s`, or "+
-			"`muster node rm --agent-only %s` if its replacement has already joined", i.Host, i.Agent)
+			"`muster node rm --agent-only %s` if its replacement has already joined. To read the newest copy now, "+
+			"run `muster volume backup %s FILE --index %d`", i.Host, i.Agent, sv.id, index)
 	}
 	agent, nodes := i.Agent, mv.agentTable.list()
 	if i.Lost {
@@ -228,7 +223,8 @@ func (mv *mover) restoreAgent(sv *Service, index int, r MoveRequest) (string, er
 		agent = nodes[at].Agent
 	}
 	if r.Agent != "" && r.Agent != agent {
-		return "", invalid("/to", "%s has the mode global, so instance %d stays on %s", sv.id, index, i.Host)
+		return "", invalid("/to", "%s has the mode global, so instance %d stays on %s: to read its data elsewhere, "+
+			"run `muster volume backup %[1]s FILE --index %[2]d`", sv.id, index, i.Host)
 	}
 	return agent, nil
 }

@@ -91,7 +91,10 @@ func (t *ticker) update(q *timers.Queue, now time.Time, interval time.Duration, 
 // armPolls runs the periodic work of global services, autoscaled services and releases for as long as there are any.
 func (s *Scheduler) armPolls(now time.Time) {
 	s.agentPoll.update(&s.timers, now, agentPollInterval, len(s.globals) > 0, s.pollAgents)
-	s.standbys.poll.update(&s.timers, now, standbyPollInterval, len(s.standbys.watched) > 0, s.standbys.reconcileAll)
+	s.standbys.poll.update(&s.timers, now, standbyPollInterval, len(s.standbys.watched) > 0, func() {
+		s.standbys.reconcileAll()
+		s.pullInAdvance()
+	})
 	s.releasePoll.update(&s.timers, now, releasePollInterval, len(s.releases.byID) > 0, s.releases.requestVolumes)
 	s.quotas.orphans.poll.update(&s.timers, now, orphanPollInterval, s.quotas.orphans.exists, s.quotas.refreshOrphans)
 	s.usagePoll.update(&s.timers, now, UsageInterval, len(s.autoscaled) > 0, func() {

@@ -40,7 +40,10 @@ func (s *Scheduler) chooseRecovery(sv *Service, index int, r MoveRequest) (MoveR
 			index, sv.id, i.Host)
 	}
 	chosen, possible := s.backups.recoveryRequest(sv, i)
-	switch {
+	switch orphan, found := s.backups.newerOrphan(sv, i); {
+	case found:
+		return r, invalid("/service", "the newest copy of instance %d of %s is an orphan on %s, from %s: to use it, run %s",
+			index, sv.id, orphan.Host, orphan.AsOf.UTC().Format(time.RFC3339), attachCommand(orphan.Instance, index))
 	case !possible:
 		return r, invalid("/service", "instance %d of %s has neither a complete copy of its current data nor scheduled "+
 			"backups: `muster volume show %[2]s` lists any other copies", index, sv.id)
@@ -84,7 +87,7 @@ func (mv *mover) checkUnread(id string) error {
 	return nil
 }
 
-// chooseTargetForCopy prefers the node that has the copy.
+// chooseTargetForCopy prefers the node that has the copy, and then the one that has pulled the image in advance.
 func (mv *mover) chooseTargetForCopy(
 	now time.Time, sv *Service, index int, r MoveRequest, machines []placement.Machine,
 ) (placement.Node, error) {
@@ -95,6 +98,19 @@ func (mv *mover) chooseTargetForCopy(
 	}
 	if cmp.Or(r.Agent, r.from.Agent) == r.from.Agent && sv.obstacleToStart(index, r.from.Instance, holder) == "" {
 		return holder.Node(), nil
+	}
+	if i := sv.residentAt(index); i != nil && (i.Lost || r.Unavailable != "") && !sv.App.IsGlobal() {
+		prepared, permitted := sv.chooseRecoveryNode(i, r.from.Agent)
+		if !permitted {
+			return placement.Node{}, invalid("/to", "no node but %s may run instance %d of %s: %s; then run this command again. "+
+				"To continue on a new machine instead, see `muster node replace --help`", i.Host, index, sv.id, sv.allowAnotherNode())
+		}
+		if preferred := r; r.Agent == "" && prepared != nil {
+			preferred.Agent = prepared.Agent
+			if target, err := mv.chooseTarget(now, sv, index, preferred, machines); err == nil {
+				return target, nil
+			}
+		}
 	}
 	return mv.chooseTarget(now, sv, index, r, machines)
 }

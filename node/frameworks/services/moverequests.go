@@ -258,7 +258,7 @@ func (mv *mover) chooseTarget(
 		why = "there is no other node"
 	}
 	if slices.ContainsFunc(sv.moves, func(m *protection.Move) bool { return m.Secondary != nil && !m.Active() }) {
-		why += ". Retained volumes take space until you run `muster service move " + sv.id + " --commit`"
+		why += ". Retained volumes take space until you delete them: see `muster volume show " + sv.id + "`"
 	}
 	return best, invalid("/to", "cannot place the new volumes of instance %d of %s: %s", index, sv.id, why)
 }
@@ -282,7 +282,10 @@ func (mv *mover) byID(id string) (*Service, *protection.Move, error) {
 	return sv, m, nil
 }
 
-// ConfirmMove destroys the volumes that a finished move has retained.
+// ErrDiverged means that ConfirmMove has kept the volumes. See VolumeSet.Diverged.
+var ErrDiverged = errors.New("the retained volumes may have writes that the live volumes lack")
+
+// ConfirmMove destroys the volumes that a finished move has retained, with their standby copies.
 func (s *Scheduler) ConfirmMove(now time.Time, id string) error {
 	sv, m, err := s.mover.byID(id)
 	if err != nil {
@@ -292,7 +295,10 @@ func (s *Scheduler) ConfirmMove(now time.Time, id string) error {
 		return invalid("/service", "the node of instance %d of %s is down, so the volumes on %s may be its only copy: "+
 			"see `muster volume show %[2]s`", m.Index, m.Service, m.Secondary.Host)
 	}
-	return s.deleteRetained(now, sv, m)
+	if !m.Active() && m.Secondary != nil && s.IsDiverged(m.Secondary.ID()) {
+		return ErrDiverged
+	}
+	return s.deleteRetained(now, sv, m, true)
 }
 
 // VolumeIsDown reports whether the node with an instance's volumes is gone or does not respond.
@@ -301,8 +307,8 @@ func (s *Scheduler) VolumeIsDown(service string, index int) bool {
 	return i != nil && s.downMatcher()(i)
 }
 
-// deleteRetained removes a finished move, with its volumes and their standby copies.
-func (s *Scheduler) deleteRetained(now time.Time, sv *Service, m *protection.Move) error {
+// deleteRetained removes a finished move, with its volumes.
+func (s *Scheduler) deleteRetained(now time.Time, sv *Service, m *protection.Move, withStandbys bool) error {
 	if m.Active() {
 		return inProgress(m)
 	}
@@ -310,7 +316,9 @@ func (s *Scheduler) deleteRetained(now time.Time, sv *Service, m *protection.Mov
 		if _, reader := s.mover.find(func(o *protection.Move) bool { return o.Service == sv.id && o.RestoresCopy() }); reader != nil {
 			return inProgress(reader)
 		}
-		s.standbys.remove(sv, sv.copies.bySource()[m.Secondary.ID()]...)
+		if withStandbys {
+			s.standbys.remove(sv, sv.copies.bySource()[m.Secondary.ID()]...)
+		}
 	}
 	s.mover.remove(sv, m)
 	s.Tick(now)
@@ -324,8 +332,8 @@ func (s *Scheduler) CancelMove(now time.Time, id string) error {
 	case err != nil:
 		return err
 	case m.Phase == protection.Switched:
-		return invalid("/service", "instance %d of %s already uses its new volumes on %s: to go back, run "+
-			"`muster service move %[2]s --index %[1]d --revert`", m.Index, m.Service, m.Host)
+		return invalid("/service", "instance %d of %s already uses its new volumes on %s: to go back as with "+
+			"--revert, see `muster volume show %[2]s`", m.Index, m.Service, m.Host)
 	case m.Reverting:
 		s.mover.fail(now, m, "")
 	case m.RestoresCopy(): // the record keeps an automatic recovery from choosing the same copy again
@@ -353,7 +361,7 @@ func (s *Scheduler) RevertMove(now time.Time, id string, machines []placement.Ma
 	}
 	if i := s.instance(m.Successor); i != nil && i.Index != m.Index && !i.Spare {
 		return invalid("/service", "the moved volumes now belong to instance %d of %s, so a revert would replace other "+
-			"data: first give them back to instance %d with `muster volume recover --attach`", i.Index, m.Service, m.Index)
+			"data: first give them back to instance %d with `muster volume recover`", i.Index, m.Service, m.Index)
 	}
 	if err := s.mover.checkUnread(m.Secondary.ID()); err != nil {
 		return err

@@ -67,8 +67,8 @@ func (im *images) hasImages(sv *Service, agent, host string) bool {
 // WantsPull reports whether a pull is still needed.
 func (s *Scheduler) WantsPull(pull *Pull) bool {
 	sv := s.services[pull.Service]
-	if sv == nil {
-		return false
+	if sv == nil || s.advancePullOf(pull) != nil {
+		return sv != nil
 	}
 	p := sv.pulls[pull.Agent]
 	if p == nil || p.running != pull {
@@ -88,6 +88,10 @@ func (sv *Service) needs(p *pullState) bool {
 
 // FinishPull records the result of a pull. A failed pull is retried with backoff for as long as an instance waits.
 func (s *Scheduler) FinishPull(now time.Time, pull *Pull, err error) {
+	if p := s.advancePullOf(pull); p != nil {
+		p.finish(now, err)
+		return
+	}
 	if !s.WantsPull(pull) {
 		return
 	}

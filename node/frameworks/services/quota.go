@@ -141,7 +141,7 @@ func (q *quotas) checkRetainedQuota(sv *Service, index int) error {
 			continue
 		}
 		if err := group.CheckQuota(q.policy.Ledger.UsedWithoutRevocable(group.ID), m.Secondary.VolumeCost()); err != nil {
-			return invalid("/service", "%v: delete the retained volumes with `muster service move %s --commit`", err, sv.id)
+			return invalid("/service", "%v: delete a retained copy that `muster volume show %s` lists", err, sv.id)
 		}
 	}
 	return nil

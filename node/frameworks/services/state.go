@@ -32,6 +32,7 @@ type state struct {
 	agents          map[string]*placement.Node // agents seen in offers since the Scheduler was created, by ID
 	modes
 
+	orphanedCopies    map[string]VolumeSet     // by instance ID; see DateOrphan
 	storedWaitForLost bool                     // see waitsForLostVolumes
 	awaitedCopies     map[groupVolumeCopy]bool // see lostgroupvolumes.go
 }
@@ -83,8 +84,9 @@ type Service struct {
 
 	tagPulls map[string]map[string]time.Time // by tag and agent ID; see recordHostPull
 
-	pulls        map[string]*pullState // by agent ID
-	moves        []*protection.Move    // oldest first
+	pulls        map[string]*pullState   // by agent ID
+	advancePulls map[string]*advancePull // by agent ID
+	moves        []*protection.Move      // oldest first
 	copies       serviceStandbys
 	usage        quotaUsage
 	layers       map[string]*layer // by ID

@@ -151,6 +151,7 @@ type Result struct {
 	SameDisk  bool   `json:"sameDisk,omitempty"`  // the backup would be lost together with the volumes
 	Recipient string `json:"recipient,omitempty"` // the public key for which the backup is encrypted
 	Checksum  string `json:"sha256,omitempty"`    // of an encrypted backup, in hexadecimal
+	Copy      string `json:"copy,omitempty"`      // the ID of the copy that the leader has read in place of the live volumes
 
 	Conflicts []string `json:"conflicts,omitempty"` // some of the paths because of which Merge has changed nothing
 

@@ -17,6 +17,7 @@ import (
 type BackupRequest struct {
 	Service  string `json:"serviceId"`
 	Index    *int   `json:"index,omitempty"`
+	Copy     string `json:"copy,omitempty"`     // the instance ID of the copy to read, in place of an index
 	Download bool   `json:"download,omitempty"` // send the archive in the response
 	To       string `json:"to,omitempty"`       // by default, the place of the service's scheduled backups
 	Secret   string `json:"secret,omitempty"`
@@ -64,10 +65,22 @@ func (a *API) backUp(w http.ResponseWriter, r *http.Request) error {
 	if body.Download && body.To+body.Secret != "" {
 		return invalid("/download", "to and secret do not apply to a download")
 	}
+	if body.Copy != "" && body.Index != nil {
+		return invalid("/copy", "got both copy and index: give only one")
+	}
 	service := app.Path(body.Service, "/")
+	var err error
+	if body.Copy == "" {
+		if body.Copy, err = a.fallbackCopy(w, r, service, body.Index); err != nil {
+			return err
+		}
+	}
+	if body.Copy != "" {
+		return a.backUpCopy(w, r, service, body)
+	}
 	var volumes services.VolumeSet
 	var owner *app.App
-	err := a.do(r, func(s *services.Scheduler, _ time.Time) (err error) {
+	err = a.do(r, func(s *services.Scheduler, _ time.Time) (err error) {
 		if err := a.mayUseVolumes(r, s, "back up", service); err != nil {
 			return err
 		}

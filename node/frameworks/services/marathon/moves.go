@@ -230,6 +230,9 @@ func (a *API) startFromCopy(r *http.Request, request services.MoveRequest) (prot
 		return protection.Move{}, err
 	}
 	machines := a.currentMachines(r)
+	if err := a.dateOrphans(r.Context(), machines); err != nil {
+		return protection.Move{}, err
+	}
 	var m protection.Move
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) (err error) {
 		if err = authorize(s); err == nil {

@@ -9,6 +9,7 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/recovery"
 	"muster/node/problems"
 )
 
@@ -22,6 +23,9 @@ func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
 	var assessed []assessment
 	faults, repairs := map[string][]services.NodeFault{}, map[string]problems.Repair{}
 	shortfalls, machines := map[string]string{}, a.machines(ctx)
+	if err := a.dateOrphans(ctx, machines); err != nil {
+		return err
+	}
 	if err := a.run.Do(ctx, func(s *services.Scheduler, now time.Time) error {
 		for summary := range s.Summaries(now) {
 			summary.Refusals = maps.Clone(summary.Refusals)
@@ -51,7 +55,7 @@ func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
 		return err
 	}
 	into.Backups, into.Moves, into.Differences = seen.Backups, seen.Moves, seen.Differences
-	into.Standbys = seen.Standbys
+	into.Standbys, into.UnreadyCopies, into.DivergedCopies = seen.Standbys, seen.UnreadyCopies, seen.DivergedCopies
 	into.GroupVolumeSwitches = seen.GroupVolumeSwitches
 	into.LostVolumes = seen.LostVolumes
 	into.Services = make([]problems.Service, len(assessed))
@@ -130,21 +134,45 @@ func (a *API) observeVolumes(s *services.Scheduler, machines []placement.Machine
 			SameDisk: b.SameDisk, Offline: b.Offline, KeyError: keyErrors[b.Service], Agent: b.Agent, Host: b.Host,
 		})
 		delete(keyErrors, b.Service) // one problem for the whole service
+		if b.State == services.Lost {
+			loss, last := s.ExplainLoss(b.Service, b.Index), &d.Backups[len(d.Backups)-1]
+			last.Error, last.Remedy, last.Spare = loss.Cause, loss.Remedy, loss.Spare
+		}
+	}
+	diverged := map[string]bool{} // by instance ID and by the ID of the orphan's difference
+	for _, v := range s.DivergedCopies() {
+		diverged[v.Instance], diverged[recovery.DifferenceID(services.Orphan, v.Instance)] = true, true
+		if !s.VolumeIsDown(v.Service, v.CopyOf) { // otherwise it may be the only copy
+			d.DivergedCopies = append(d.DivergedCopies, problems.DivergedCopy{
+				Service: v.Service, ID: services.CopyID(v.Instance), Index: v.CopyOf, Host: v.Host, Time: v.AsOf,
+			})
+		}
+	}
+	for _, r := range s.Readiness() {
+		if r.Remedy != "" {
+			d.UnreadyCopies = append(d.UnreadyCopies, problems.UnreadyCopy{
+				Service: r.Service, ID: services.CopyID(r.Copy), Index: r.Index, Obstacle: r.Obstacle, Remedy: r.Remedy,
+				Grace: r.Grace, GlobalHost: r.GlobalHost,
+			})
+		}
 	}
 	for _, stored := range s.Moves() {
 		m := a.moveOf(stored)
-		if m.Retained != "" && s.VolumeIsDown(m.Service, m.Index) {
-			continue // it must not be confirmed now
+		if m.Retained != "" && s.VolumeIsDown(m.Service, m.Index) || diverged[m.Retained] && m.Warning == "" {
+			continue // deleting it is not routine
 		}
 		d.Moves = append(d.Moves, problems.Move{
 			Service: m.Service, Index: m.Index, Kind: m.Kind, Phase: m.Phase, FromHost: m.FromHost,
-			Error: m.Error, Warning: m.Warning, Retained: m.Retained,
+			Error: m.Error, Warning: m.Warning, Retained: services.CopyID(m.Retained),
 		})
 	}
 	for _, st := range s.Standbys() {
 		d.Standbys = append(d.Standbys, problems.Standby(st))
 	}
 	for _, x := range s.Differences(machines) {
+		if diverged[x.ID] {
+			continue
+		}
 		d.Differences = append(d.Differences, problems.Difference{
 			ID: x.ID, Kind: x.Kind, What: x.What, Remedy: x.Remedy, Service: x.Service,
 		})

@@ -18,6 +18,9 @@ func (a assessment) repair(s *services.Scheduler) problems.Repair {
 		return r
 	}
 	for n, v := range s.History(a.App.ID) {
+		if v.Stable && v.App.VersionInfo.LastConfigChange == config && !r.Failed {
+			break // this configuration has worked, and has not failed since, so a rollback would not help
+		}
 		if v.Stable && v.App.VersionInfo.LastConfigChange != config {
 			r.Stable, r.StableIsDefault = v.Number, n == 1 || a.Canary != nil
 			break

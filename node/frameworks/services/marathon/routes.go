@@ -81,10 +81,7 @@ func (a *API) deployerRoutes() []leader.Route {
 		{Pattern: "DELETE /v2/volumes/{instance}", Handle: a.wipeVolumes},
 		{Pattern: "POST /v2/moves", Handle: a.startMove},
 		{Pattern: "DELETE /v2/moves/{id}", Handle: a.changeMove(withoutMachines((*services.Scheduler).CancelMove))},
-		{
-			Pattern: "POST /v2/moves/{id}/confirm",
-			Handle:  a.changeMove(withoutMachines((*services.Scheduler).ConfirmMove)),
-		},
+		{Pattern: "POST /v2/moves/{id}/confirm", Handle: a.confirmMove},
 		{Pattern: "POST /v2/moves/{id}/revert", Handle: a.changeMove((*services.Scheduler).RevertMove)},
 		{Pattern: UploadRoute, Handle: a.uploadArchive, MaxBody: leader.Unlimited},
 

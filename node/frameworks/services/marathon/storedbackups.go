@@ -26,7 +26,8 @@ type StoredBackups struct {
 // VerifyRequest is the body of POST /v2/backups/verify. The response consists of the frames of package wire.
 type VerifyRequest struct {
 	Service string `json:"serviceId"`
-	From    string `json:"from"` // the location of one backup
+	From    string `json:"from"`           // the location of one backup
+	Copy    string `json:"copy,omitempty"` // the instance ID of a copy, in place of From
 	Secret  string `json:"secret,omitempty"`
 	AgentID string `json:"agentId,omitempty"` // the node that reads it; by default, any that can
 
@@ -174,6 +175,9 @@ func (a *API) verifyBackup(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	leader.ReportChanged(r.Context(), body.Service)
+	if body.Copy != "" {
+		return a.verifyCopy(w, r, body)
+	}
 	if !strings.HasSuffix(body.From, wire.Extension) {
 		return invalid("/from", "got %.100q, but must name one backup, which ends in %s", body.From, wire.Extension)
 	}

@@ -87,8 +87,11 @@ func (a *API) submit(w http.ResponseWriter, r *http.Request, build builder, resp
 		if undoAfter > 0 {
 			s.ScheduleRollback(now, done.deployment, undoAfter)
 		}
-		for id := range u.Services {
+		for _, id := range slices.Sorted(maps.Keys(u.Services)) {
 			done.after[id] = s.App(id)
+			if text := s.StandbyWarning(s.App(id)); text != "" {
+				warnings = append(warnings, text)
+			}
 		}
 		if a.info.OnChange != nil {
 			a.info.OnChange(done.after)

@@ -68,6 +68,8 @@ func TestLimitedUserCannotReachPersistentVolumesOfPrivilegedService(t *testing.T
 		{"PUT /v2/apps/shop/store?force=true&undoAfterSeconds=60", `{"user":"nobody"}`, 403, denied},
 		{"DELETE /v2/apps/shop/store?force=true", "", 403, denied},
 		{"POST /v2/backups", `{"serviceId":"/shop/store","download":true}`, 403, denied},
+		{"POST /v2/backups", `{"serviceId":"/shop/db","copy":"` + instance + `","download":true}`, 403, denied},
+		{"POST /v2/backups/verify", `{"serviceId":"/shop/db","copy":"` + instance + `"}`, 403, denied},
 		{"POST /v2/volumes/" + instance + "/attach?index=0", "", 403, denied},
 		{"DELETE /v2/pods/shop/pod::instances/x?wipe=true", "", 403, denied},
 	}...)

@@ -29,13 +29,22 @@ type VolumeSet struct {
 	Volumes    []LocalVolume `json:"volumes"`
 
 	// See services.VolumeSet for these fields.
-	CopyOf  *int      `json:"copyOf,omitempty"`
-	Live    bool      `json:"live,omitempty"`
-	Time    time.Time `json:"time,omitzero"`
-	Lineage string    `json:"lineage,omitempty"`
+	CopyOf   *int      `json:"copyOf,omitempty"`
+	Live     bool      `json:"live,omitempty"`
+	Diverged bool      `json:"diverged,omitempty"`
+	Time     time.Time `json:"time,omitzero"`
+	Lineage  string    `json:"lineage,omitempty"`
 
 	Progress     wire.Progress `json:"progress,omitzero"`      // of a standby copy's current pass
 	StandbyError string        `json:"standbyError,omitempty"` // why the standby copy of these volumes is not being updated
+
+	// These describe a complete standby copy. Leaders of earlier releases omit them. See services.Readiness.
+	Ready    bool      `json:"ready,omitempty"`
+	NotReady string    `json:"notReady,omitempty"` // why a recovery would not work
+	Remedy   string    `json:"remedy,omitempty"`
+	Replaces string    `json:"replaces,omitempty"` // the copy is for the machine that replaces this node
+	Verified time.Time `json:"verified,omitzero"`
+	Frozen   float64   `json:"frozenSeconds,omitempty"`
 }
 
 // LocalVolume is one persistent volume of an instance.
@@ -69,12 +78,18 @@ func (a *API) currentMachines(r *http.Request) []placement.Machine {
 // listVolumes serves GET /v2/volumes[?service=ID].
 func (a *API) listVolumes(w http.ResponseWriter, r *http.Request) error {
 	machines, service := a.currentMachines(r), r.URL.Query().Get("service")
+	if err := a.dateOrphans(r.Context(), machines); err != nil {
+		return err
+	}
 	var all []services.VolumeSet
-	obstacles := map[string]string{}
+	obstacles, readiness := map[string]string{}, map[string]services.Readiness{}
 	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
 		all = s.Volumes(machines)
 		for _, st := range s.Standbys() {
 			obstacles[st.Instance] = st.Obstacle
+		}
+		for _, one := range s.Readiness() {
+			readiness[one.Copy] = one
 		}
 		return nil
 	}); err != nil {
@@ -88,7 +103,11 @@ func (a *API) listVolumes(w http.ResponseWriter, r *http.Request) error {
 		set := VolumeSet{
 			InstanceID: v.Instance, ServiceID: v.Service, State: v.State, Host: v.Host, AgentID: v.Agent, Role: v.Role,
 			Ports: hostPorts(v.Ports), Volumes: localVolumes(v.Service, v.Volumes),
-			Live: v.Live, Time: v.AsOf, Lineage: v.CopyLineage, StandbyError: obstacles[v.Instance],
+			Live: v.Live, Time: v.AsOf, Lineage: v.CopyLineage, StandbyError: obstacles[v.Instance], Diverged: v.Diverged,
+		}
+		if one, known := readiness[v.Instance]; known {
+			set.Ready, set.NotReady, set.Remedy = one.Obstacle == "", one.Obstacle, one.Remedy
+			set.Replaces, set.Verified, set.Frozen = one.GlobalHost, one.Verified, one.Frozen.Seconds()
 		}
 		if v.CopyOf >= 0 {
 			set.CopyOf = &v.CopyOf

@@ -27,6 +27,8 @@ type Standby struct {
 	Frozen   time.Duration `json:"-"` // for how long the last pass froze the instance
 	Verified time.Time     `json:"-"` // see PassReport
 	Spacing  Spacing       `json:"-"`
+
+	DamagedPass time.Time `json:"-"` // the Time that the copy had when it last failed a check
 }
 
 // Spacing is the limit that a source puts on its passes, so that they rarely freeze the instance. See wire.Spacing.

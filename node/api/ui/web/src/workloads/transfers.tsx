@@ -7,7 +7,7 @@ import { Ago, Clock, Meter, Problem, Section, ServiceLink, State } from "../part
 
 interface Move {
   id: string;
-  kind: string; // move, restore or revert
+  kind: string; // move, restore, revert, recovery or attach
   serviceId: string;
   index: number;
   phase: string;
@@ -35,8 +35,16 @@ const verbs: Record<string, string> = {
   move: "is moving to",
   restore: "is being restored on",
   revert: "is going back to",
+  recovery: "is recovering on",
+  attach: "is getting another copy on",
 };
-const results: Record<string, string> = { move: "has moved to", restore: "was restored on", revert: "went back to" };
+const results: Record<string, string> = {
+  move: "has moved to",
+  restore: "was restored on",
+  revert: "went back to",
+  recovery: "continues from a copy on",
+  attach: "continues from a copy on",
+};
 
 /** Moves shows the moves and restores that are in progress or need a decision, of one service or of all. */
 export function Moves({ service, mayChange }: { service?: string; mayChange: boolean }) {
@@ -71,9 +79,10 @@ function MoveStatus({ move: m, mayChange }: { move: Move; mayChange: boolean }) 
                 title="Confirm"
                 question={`Delete the previous volumes on ${m.fromHost}?`}
                 sure="Delete the previous volumes"
-                work={() => send("POST", path + "/confirm")}
+                work={() => send("DELETE", `v2/volumes/${encodeURIComponent(m.retainedInstanceId!)}`)}
               >
                 The instance keeps its volumes on {m.host}. You can no longer go back.
+                {m.kind !== "move" && " The previous volumes may have writes that it lacks."}
               </Act>
             ) : (
               <Act

@@ -3,7 +3,7 @@ import { url, usePoll } from "../api";
 import { megabytes } from "../format";
 import { useIdentity } from "../identity";
 import { Table, type Column } from "../list";
-import { NodeLink, Pending, Section, ServiceLink, State } from "../parts";
+import { Ago, NodeLink, Pending, Section, ServiceLink, State } from "../parts";
 import { CSIVolumes } from "./csi";
 import { Backups, Moves } from "./transfers";
 import type { App, Mount } from "./types";
@@ -17,6 +17,22 @@ interface VolumeSet {
   host: string;
   agentId: string;
   volumes: { containerPath: string; size?: number }[];
+  copyOf?: number;
+  time?: string; // of the data in a copy
+  diverged?: boolean;
+  ready?: boolean;
+  notReady?: string; // why a recovery from this standby copy would not work
+  remedy?: string;
+  replaces?: string; // the copy is for the machine that replaces this node
+}
+
+/** copyId returns the ID that the commands of `muster volume` accept. */
+const copyId = (v: VolumeSet) => v.instanceId.split(".instance-").pop()!.slice(0, 8);
+
+function CopyNote({ of: v }: { of: VolumeSet }) {
+  if (v.diverged) return <span class="why bad">Has writes that the live volume lacks</span>;
+  if (v.notReady) return <span class="why bad">{`Not ready: ${v.notReady}${v.remedy ? "; " + v.remedy : ""}`}</span>;
+  return <span class="why">{v.ready && (v.replaces ? `Ready for a replacement of ${v.replaces}` : "Ready")}</span>;
 }
 
 export const hasData = (a: App) => !!(a.container?.volumes ?? a.pod?.volumes)?.some(v => v.persistent);
@@ -24,9 +40,12 @@ export const hasData = (a: App) => !!(a.container?.volumes ?? a.pod?.volumes)?.s
 const columns: Column<VolumeSet>[] = [
   { title: "Service", cell: v => <ServiceLink id={v.serviceId} /> },
   { title: "State", cell: v => <State of={v.state} /> },
-  { title: "Instance", cell: v => v.index !== undefined && `#${v.index}` },
+  { title: "Instance", cell: v => (v.index ?? v.copyOf) !== undefined && `#${v.index ?? v.copyOf}` },
   { title: "Node", cell: v => <NodeLink id={v.agentId} name={v.host} /> },
   { title: "Volumes", cell: v => v.volumes.map(l => `${l.containerPath} (${megabytes(l.size ?? 0)})`).join(", ") },
+  { title: "Copy", cell: v => <code>{copyId(v)}</code> },
+  { title: "Age", figures: true, cell: v => v.time && <Ago at={Date.parse(v.time) / 1000} /> },
+  { title: "Note", cell: v => <CopyNote of={v} /> },
 ];
 
 const maxRows = 500;

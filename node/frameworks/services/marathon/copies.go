@@ -1,0 +1,145 @@
+package marathon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"path"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/mover"
+	"muster/node/volumes/wire"
+)
+
+// This file serves the requests that act on one copy of an instance's volumes, and need no other.
+
+// dateOrphans lets the scheduler list the age of orphaned standby copies.
+func (a *API) dateOrphans(ctx context.Context, machines []placement.Machine) error {
+	if a.info.Volumes == nil || len(machines) == 0 {
+		return nil
+	}
+	return a.info.Volumes.DateOrphans(ctx, machines)
+}
+
+// copyToRead authorizes reading a copy. It also returns the copy's service, or a placeholder if that was deleted.
+func (a *API) copyToRead(r *http.Request, service, id string) (services.VolumeSet, *app.App, error) {
+	var v services.VolumeSet
+	var owner *app.App
+	machines := a.currentMachines(r)
+	if err := a.do(r, func(s *services.Scheduler, _ time.Time) (err error) {
+		if err = a.mayUseVolumes(r, s, "back up", service); err == nil {
+			owner = cmp.Or(s.App(service), &app.App{ID: service})
+			v, err = s.CopyToRead(service, id, machines)
+		}
+		return err
+	}); err != nil {
+		return services.VolumeSet{}, nil, err // the function may still be writing
+	}
+	return v, owner, nil
+}
+
+// fallbackCopy returns the instance ID of an instance's newest copy if its own volumes are unavailable, and else "".
+func (a *API) fallbackCopy(w http.ResponseWriter, r *http.Request, service string, index *int) (string, error) {
+	var current, newest services.VolumeSet
+	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
+		current, newest = s.FallbackCopy(service, index)
+		return a.mayUseVolumes(r, s, "back up", service)
+	}); err != nil {
+		return "", err
+	}
+	if newest.Instance == "" || current.State != services.Lost && a.info.Volumes.Available(r.Context(), current.Reservation) {
+		return "", nil
+	}
+	warn(w, []string{fmt.Sprintf("the volume on %s is unavailable, so this is a backup of its copy %s on %s, from %s",
+		current.Host, services.CopyID(newest.Instance), newest.Host, newest.AsOf.UTC().Format(time.RFC3339))})
+	return newest.Instance, nil
+}
+
+// backUpCopy serves POST /v2/backups for one copy.
+func (a *API) backUpCopy(w http.ResponseWriter, r *http.Request, service string, body BackupRequest) error {
+	v, owner, err := a.copyToRead(r, service, body.Copy)
+	if err != nil {
+		return err
+	}
+	keys, err := a.backupKeys(r, owner, body.KeySecret, false)
+	if err != nil {
+		return err
+	}
+	to := mover.Target{Recipient: keys.Recipient()}
+	if !body.Download {
+		if to.Store, err = a.storeForCopy(r, v, owner, body); err != nil {
+			return err
+		}
+	}
+	return streamResult(w, r, func(progress func(wire.Progress), data *wire.Writer) (wire.Result, error) {
+		return a.info.Volumes.ArchiveCopy(r.Context(), v, to, progress, data)
+	})
+}
+
+// storeForCopy returns the place to which a copy's node may write its backup.
+func (a *API) storeForCopy(r *http.Request, v services.VolumeSet, owner *app.App, body BackupRequest) (*wire.Store, error) {
+	if err := a.confineBackup(r, owner, body.To, body.Secret); err != nil {
+		return nil, err
+	}
+	location, secret, err := backupLocation(owner, "/to", body.To, body.Secret)
+	if err != nil {
+		return nil, err
+	}
+	if b := owner.Backup; b != nil && v.State != services.Standby && path.Clean(location) == path.Clean(b.To) {
+		return nil, invalid("/to", "in backup.to, a restore could mistake the %s copy %s for the latest data: "+
+			"give a file, or another place", v.State, services.CopyID(v.Instance))
+	}
+	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
+		if secret != "" && !takesBackups(s, owner, v.Agent) {
+			return invalid("/to", "%s is outside the service's pools, so it may not get the credentials: give a file", v.Host)
+		}
+		return nil
+	}); err != nil {
+		return nil, err
+	}
+	store, err := a.info.Volumes.Store(location, secret, owner.ID, v.Role)
+	if err != nil {
+		return nil, invalid("/secret", "%v", err)
+	}
+	return store, nil
+}
+
+// verifyCopy serves POST /v2/backups/verify for one copy.
+func (a *API) verifyCopy(w http.ResponseWriter, r *http.Request, body VerifyRequest) error {
+	if body.From+body.Secret+body.KeySecret+body.AgentID != "" {
+		return invalid("/copy", "from, secret, keySecret and agentId do not apply to a copy")
+	}
+	v, _, err := a.copyToRead(r, app.Path(body.Service, "/"), body.Copy)
+	if err != nil {
+		return err
+	}
+	return streamResult(w, r, func(progress func(wire.Progress), _ *wire.Writer) (wire.Result, error) {
+		return a.info.Volumes.VerifyCopy(r.Context(), v, progress)
+	})
+}
+
+// confirmMove serves POST /v2/moves/{id}/confirm. Keeping a diverged copy is not an error, because clients confirm all
+// moves of a service in turn.
+func (a *API) confirmMove(w http.ResponseWriter, r *http.Request) error {
+	response := map[string]string{"id": r.PathValue("id")}
+	if err := a.withMove(r, func(s *services.Scheduler, now time.Time) error {
+		err := s.ConfirmMove(now, r.PathValue("id"))
+		if !errors.Is(err, services.ErrDiverged) {
+			return err
+		}
+		m, err := s.MoveByID(r.PathValue("id"))
+		response["keptInstanceId"] = m.Secondary.ID()
+		return err
+	}); err != nil {
+		return err
+	}
+	if kept := response["keptInstanceId"]; kept != "" {
+		warn(w, []string{services.DescribeDiverged(kept)})
+	}
+	return write(w, http.StatusOK, response)
+}

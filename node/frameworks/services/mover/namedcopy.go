@@ -1,0 +1,104 @@
+package mover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"strings"
+	"sync"
+	"time"
+
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services"
+	"muster/node/volumes/backups"
+	"muster/node/volumes/wire"
+)
+
+// This file reads a copy as it is. Only the copy's own node takes part.
+
+// ArchiveCopy is like Backup for any result of Scheduler.CopyToRead. The archive has the time of the copy's data.
+func (w *Worker) ArchiveCopy(
+	ctx context.Context, v services.VolumeSet, to Target, progress func(wire.Progress), data io.Writer,
+) (wire.Result, error) {
+	index := max(v.CopyOf, 0)
+	if to.Store != nil {
+		q, _, err := w.liveBranch(ctx, v.Service, index)
+		if err != nil {
+			return wire.Result{}, err
+		}
+		to.Store.Node = q.Node
+	}
+	result, err := w.call(ctx, v.Reservation, wire.Request{
+		Operation: wire.Backup, Service: v.Service, Index: index, Store: to.Store, Recipient: to.Recipient,
+		FromCopy: v.IsPassive(), Time: v.AsOf,
+	}, progress, data)
+	result.Copy = services.CopyID(v.Instance)
+	if failure, ok := errors.AsType[*wire.Error](err); ok && failure.Damaged && to.Store == nil {
+		err = errors.Join(err, w.recordVerification(ctx, v, time.Time{}, true))
+	}
+	return result, err
+}
+
+// VerifyCopy compares a standby copy with the digest of its last pass. Other copies have no digest, so it only reads all
+// their data, and leaves Result.Verified zero.
+func (w *Worker) VerifyCopy(ctx context.Context, v services.VolumeSet, progress func(wire.Progress)) (wire.Result, error) {
+	if v.IsPassive() {
+		result, err := w.call(ctx, v.Reservation, wire.Request{Operation: wire.VerifyCopy}, progress, nil)
+		failure, failed := errors.AsType[*wire.Error](err)
+		switch {
+		case failed && strings.Contains(failure.Message, "unknown operation"): // earlier releases have no typed error
+		case err == nil || failed && failure.Damaged:
+			return result, cmp.Or(w.recordVerification(ctx, v, result.Verified, failed), err)
+		default:
+			return result, err
+		}
+	}
+	return w.ArchiveCopy(ctx, v, Target{}, progress, io.Discard)
+}
+
+func (w *Worker) recordVerification(ctx context.Context, v services.VolumeSet, verified time.Time, damaged bool) error {
+	return w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
+		s.RecordVerification(v.Instance, verified, damaged)
+		return nil
+	})
+}
+
+// Limits of one call of DateOrphans, which delays a user's request.
+const (
+	maxDatedOrphans = 32
+	datingTimeout   = 2 * time.Second
+)
+
+// DateOrphans asks the nodes of orphaned volumes whether those are complete standby copies, and from when. A node that
+// does not respond is asked again by the next call.
+func (w *Worker) DateOrphans(ctx context.Context, machines []placement.Machine) error {
+	var orphans []services.VolumeSet
+	if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
+		orphans = s.UndatedOrphans(machines)
+		return nil
+	}); err != nil || len(orphans) == 0 {
+		return err
+	}
+	orphans = orphans[:min(len(orphans), maxDatedOrphans)]
+	callCtx, cancel := context.WithTimeout(ctx, datingTimeout)
+	defer cancel()
+	results, errs := make([]wire.Result, len(orphans)), make([]error, len(orphans))
+	var calls sync.WaitGroup
+	for n, v := range orphans {
+		calls.Go(func() {
+			results[n], errs[n] = w.call(callCtx, v.Reservation, wire.Request{Operation: wire.Settle}, nil, nil)
+		})
+	}
+	calls.Wait()
+	return w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
+		for n, v := range orphans {
+			if failure, ok := errors.AsType[*wire.Error](errs[n]); ok && failure.Permanent {
+				s.DateOrphan(v, time.Time{}, "")
+			} else if errs[n] == nil {
+				s.DateOrphan(v, results[n].Time, backups.CombineLineages(results[n].Lineages))
+			}
+		}
+		return nil
+	})
+}

@@ -1,0 +1,33 @@
+package problems
+
+import "time"
+
+// UnreadyCopy is a standby copy from which a recovery would not work. See services.Readiness.
+type UnreadyCopy struct {
+	Service, ID      string
+	Index            int
+	Obstacle, Remedy string
+	Grace            time.Duration
+	GlobalHost       string
+}
+
+// DivergedCopy is a retained copy that may have writes that the live volume lacks.
+type DivergedCopy struct {
+	Service, ID string
+	Index       int
+	Host        string
+	Time        time.Time
+}
+
+func (f *findings) checkCopies(s *Snapshot) {
+	for _, c := range s.UnreadyCopies {
+		p := f.addf(StandbyNotReady, c.Service, "instance %d: %s", c.Index, c.Obstacle).on(Node{Name: c.GlobalHost})
+		p.part, p.Remedy, p.grace = c.ID, c.Remedy, c.Grace
+	}
+	for _, c := range s.DivergedCopies {
+		p := f.addf(CopyDiverged, c.Service, "instance %d has continued without the last writes in its copy %s on %s, from %s",
+			c.Index, c.ID, c.Host, c.Time.UTC().Format(time.RFC3339))
+		p.part, p.Remedy = c.ID, Remedyf("once its node is up, save it with `muster volume backup %s FILE`; "+
+			"when you no longer need it, run `muster volume rm %[1]s`", c.ID)
+	}
+}
