@@ -76,8 +76,8 @@ type tutorialStep struct {
 
 var (
 	promptPattern = regexp.MustCompile(`^(host\d|all|laptop)[#$] (.*)`)
-	// copiedPattern matches the values that a reader copies into later commands: tokens and the CA's fingerprint.
-	copiedPattern = regexp.MustCompile(`(muster2-|muster_|sha256:)[\w-]+`)
+	// copiedPattern matches the values that a reader copies into later commands: tokens, the CA's fingerprint and IDs.
+	copiedPattern = regexp.MustCompile(`(muster2-|muster_|sha256:|volume rm )[\w-]+`)
 	// pollablePattern matches the commands that the test may safely repeat while it waits for the cluster to converge.
 	pollablePattern = regexp.MustCompile(`^(curl|muster (status|node list|service list|compose logs))\b`)
 	// variablePattern matches text that differs between runs: IDs, versions, placement, addresses and durations.
