@@ -15,6 +15,7 @@ import (
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
+	"muster/offers/registry/gate"
 )
 
 const (
@@ -59,6 +60,10 @@ func nodesWithVolumes(
 func printUndoNote(c *cobra.Command, nodes *client.Client, names []string) {
 	ctx, cancel := context.WithTimeout(c.Context(), trashCheckTimeout)
 	defer cancel()
+	var view apitypes.NodesView
+	if nodes.GetJSON(ctx, "/muster/v1/nodes", &view) == nil { // otherwise all are queried
+		names = mayLackTrash(view.Nodes, names)
+	}
 	var all apitypes.NodeResponses[struct{}]
 	var err error
 	for _, name := range names {
@@ -68,7 +73,20 @@ func printUndoNote(c *cobra.Command, nodes *client.Client, names []string) {
 			all.Unreachable = append(all.Unreachable, apitypes.UnreachableNode{Node: name})
 		}
 	}
+	all.Unreachable = slices.DeleteFunc(all.Unreachable, func(n apitypes.UnreachableNode) bool {
+		return len(mayLackTrash(view.Nodes, []string{n.Node})) == 0
+	})
 	output.Notef(c, "%s", undoNote(all.Unreachable, err))
+}
+
+// mayLackTrash leaves out the names of nodes whose release has a trash, whether they respond or not. The release of a
+// dead node is unknown if the responding node has never seen it, which is no reason to suspect an old one.
+func mayLackTrash(nodes []apitypes.NodeView, names []string) []string {
+	hasTrash := func(n apitypes.NodeView) bool { return n.Format >= int(gate.V4) || !n.Alive && n.Version == "" }
+	allHave := len(nodes) > 0 && !slices.ContainsFunc(nodes, func(n apitypes.NodeView) bool { return !hasTrash(n) })
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		return allHave || slices.ContainsFunc(nodes, func(n apitypes.NodeView) bool { return n.Name == name && hasTrash(n) })
+	})
 }
 
 func undoNote(absent []apitypes.UnreachableNode, err error) string {

@@ -34,3 +34,15 @@ func TestUndoNoteChecksOnlyTheNodesOfTheVolumes(t *testing.T) {
 		t.Errorf("got %q, want only n1", got)
 	}
 }
+
+func TestUndoNoteDoesNotTakeADeadNodeForAnOldOne(t *testing.T) {
+	nodes := []apitypes.NodeView{
+		{Name: "dead", Version: "0.5.0", Format: 5}, {Name: "unseen"}, {Name: "old", Version: "0.3.0", Format: 3},
+	}
+	if got := mayLackTrash(nodes, []string{"dead", "unseen", "old", "*"}); strings.Join(got, " ") != "old *" {
+		t.Errorf("got %q, want only the old node and *", got)
+	}
+	if got := mayLackTrash(nodes[:2], []string{"*"}); len(got) > 0 {
+		t.Errorf("got %q, want no query", got)
+	}
+}
