@@ -195,8 +195,9 @@ type machine struct {
 	chosen  []row
 	verbose bool
 
-	musterOnly  bool            // do not measure other systems
-	networkIdle *networkIdleUse // measured once for the network/idle-* rows
+	musterOnly  bool               // do not measure other systems
+	networkIdle *networkIdleUse    // measured once for the network/idle-* rows
+	transfers   map[string]outcome // measured once for the run/transfer-* rows
 	simulations map[simulation]simulationResult
 }
 

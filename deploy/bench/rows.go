@@ -72,6 +72,9 @@ func runRows() []row {
 		{name: "run/image-faults", unit: "×", goal: maxCopies, better: lower, root: true, measure: imageToSiteWithFaults},
 		{name: "run/upgrade-uplink", unit: "×", goal: maxCopies, better: lower, root: true, measure: releaseToSite},
 		{name: "run/volume-move", unit: "s", goal: 5, better: lower, root: true, measure: volumeMove},
+		{name: "run/transfer-fail-back", unit: "×", goal: 1.5, better: lower, root: true, measure: volumeTransfer("fail back")},
+		{name: "run/transfer-grow", unit: "×", goal: 1.5, better: lower, root: true, measure: volumeTransfer("grow")},
+		{name: "run/transfer-drain", unit: "×", goal: 1.5, better: lower, root: true, measure: volumeTransfer("drain")},
 		{name: "run/standby-traffic", unit: "×", goal: 1.5, better: lower, measure: benchmark{
 			dir: "./node/volumes", name: "BenchmarkStandbyPass", unit: "sent/changed", time: "5x", count: 1,
 		}.measure},
