@@ -78,7 +78,7 @@ func (bs *backupSchedule) status(sv *Service, i *Instance) (status BackupStatus,
 		status.Restorable, _ = bs.latestOfLineage(sv, i)
 	}
 	retry := r.retries[i.Index]
-	status.Retry, status.Attempted, status.Offline = retry.notBefore, retry.delay > 0, retry.offline
+	status.Retry, status.Attempted, status.Offline = retry.NotBefore, retry.Delay > 0, retry.Offline
 	if status.Warning == "" && !r.SearchTimedOut.IsZero() {
 		status.Warning = "it started empty, because " + status.Backup.To + " could not be checked for earlier backups"
 	}
@@ -128,7 +128,7 @@ func (bs *backupSchedule) refillQueue() {
 		case !b.runnable() || bs.queue.IsRunning(b.Service, b.Index):
 		case isOffline(bs.services[b.Service].residentAt(b.Index)):
 			retry := r.retries[b.Index]
-			retry.offline = true
+			retry.Offline = true
 			setKey(&r.retries, b.Index, retry)
 			bs.pollAt(bs.lastSettled.Add(backupPollInterval))
 		default:

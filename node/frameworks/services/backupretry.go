@@ -9,30 +9,12 @@ import (
 // A backup stays due until it has succeeded. Between its attempts, and while its node is offline, it has no place in
 // the queue. None of this is stored, so a new leader tries each due backup immediately.
 
-// Each attempt may freeze the instance, so the delays grow quickly.
-const (
-	minBackupDelay     = 20 * time.Second
-	maxBackupDelay     = time.Hour
-	backupDelayFactor  = 3
-	reconnectDelay     = time.Minute // the least time between attempts that a flapping node causes
-	backupPollInterval = 5 * time.Second
-)
-
-// backupRetry is the state of a backup that has failed, or whose node is offline.
-type backupRetry struct {
-	attempted time.Time
-	delay     time.Duration
-	notBefore time.Time // zero once the delay has passed
-	offline   bool
-}
-
-func (t backupRetry) waits() bool { return t.offline || !t.notBefore.IsZero() }
+const backupPollInterval = 5 * time.Second
 
 // PostponeBackup schedules another attempt at a backup, without reporting a failure.
 func (s *Scheduler) PostponeBackup(now time.Time, service string, index int) {
 	if r := s.backups.records[service]; r != nil {
-		delay := min(max(backupDelayFactor*r.retries[index].delay, minBackupDelay), maxBackupDelay)
-		setKey(&r.retries, index, backupRetry{attempted: now, delay: delay, notBefore: now.Add(delay)})
+		setKey(&r.retries, index, r.retries[index].AfterAttempt(now))
 		s.backups.pollAt(now.Add(backupPollInterval))
 	}
 }
@@ -40,7 +22,7 @@ func (s *Scheduler) PostponeBackup(now time.Time, service string, index int) {
 // retryNow ends the delays of a service's backups.
 func (bs *backupSchedule) retryNow(r *backupRecord) {
 	for index, t := range r.retries {
-		t.notBefore = time.Time{}
+		t.NotBefore = time.Time{}
 		r.retries[index] = t
 	}
 	if len(r.retries) > 0 {
@@ -74,22 +56,17 @@ func (bs *backupSchedule) pollRetries() {
 			if !b.unmet() {
 				delete(r.retries, index)
 			}
-			if !b.unmet() || !t.waits() {
+			if !b.unmet() || !t.Waits() {
 				continue
 			}
-			if t.offline = isOffline(bs.services[id].residentAt(index)); t.offline && t.delay > reconnectDelay {
-				t.notBefore = t.attempted.Add(reconnectDelay)
-			}
-			if !now.Before(t.notBefore) || now.Before(t.attempted) { // the clock may have been set back
-				t.notBefore = time.Time{}
-			}
+			t = t.At(now, isOffline(bs.services[id].residentAt(index)))
 			switch r.retries[index] = t; {
-			case !t.waits():
+			case !t.Waits():
 				ready = true
-			case b.Due || t.offline:
+			case b.Due || t.Offline:
 				next = driver.Earliest(next, now.Add(backupPollInterval))
 			default:
-				next = driver.Earliest(next, t.notBefore.Add(backupPollInterval))
+				next = driver.Earliest(next, t.NotBefore.Add(backupPollInterval))
 			}
 		}
 	}

@@ -26,10 +26,10 @@ type backupRecord struct {
 	protection.Backups
 	searchError string
 	next        time.Time
-	timer       *timers.Timer       // nil until next has been computed
-	definition  app.Backup          // as advance last saw it
-	retries     map[int]backupRetry // by index
-	dueSpares   []int               // indexes whose backups wait for the service to be scaled up
+	timer       *timers.Timer                  // nil until next has been computed
+	definition  app.Backup                     // as advance last saw it
+	retries     map[int]protection.BackupRetry // by index
+	dueSpares   []int                          // indexes whose backups wait for the service to be scaled up
 }
 
 func (bs *backupSchedule) load(service string, value []byte) error {

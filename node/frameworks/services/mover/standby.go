@@ -19,8 +19,6 @@ const (
 	maxLaterPasses = 32
 )
 
-const minPassRetryDelay = 5 * time.Second
-
 type passQueue struct {
 	id    string // of an agent or an instance
 	limit int
@@ -28,7 +26,8 @@ type passQueue struct {
 
 // runStandby updates a copy at its interval. Only this job writes to the copy, until it is stopped for a move.
 func (w *Worker) runStandby(ctx context.Context, j *job, p protection.Pass) {
-	wait, retry := min(p.Interval, time.Until(p.Last.Add(p.Interval))), minPassRetryDelay
+	timer := protection.PassTimer{Interval: p.Interval}
+	wait := timer.First(time.Now(), p.Last)
 	j.copyComplete.Store(!p.Last.IsZero())
 	for {
 		var requester chan<- error
@@ -44,10 +43,10 @@ func (w *Worker) runStandby(ctx context.Context, j *job, p protection.Pass) {
 		}
 		if deferred, ok := errors.AsType[deferredError](err); ok {
 			wait = deferred.remaining
-		} else if err == nil { // a pass that overruns is followed by a pause, so that the disks are not read continually
-			wait, retry = max(time.Until(began.Add(p.Interval)), p.Interval/10), minPassRetryDelay
+		} else if err == nil {
+			wait = timer.AfterSuccess(time.Now(), began)
 		} else {
-			wait, retry = retry, min(2*retry, p.Interval)
+			wait = timer.AfterFailure()
 		}
 	}
 }
