@@ -186,7 +186,7 @@ var mayImport = map[string][]string{
 	"node/network/ingress/certs":         {"node/netmap", "node/tlscert", "isolate/durable", "offers/registry"},
 	"node/network/ingress/proxy":         {"node/network/ingress/certs", "node/network/companion", "node/netmap", "isolate/durable"},
 
-	"node/volumes":                   {"node/agent/diskspace", "node/agent/volume", "isolate", "offers/mesos", "offers/generation"},
+	"node/volumes":                   {"node/agent/diskspace", "node/agent/trash", "node/agent/volume", "isolate", "offers/mesos", "offers/generation"},
 	"node/volumes/tree":              {},
 	"node/volumes/backups":           {},
 	"node/volumes/encryption":        {},
