@@ -134,7 +134,7 @@ func (f *Forwarder) runOnLeader(rt *leader.Route, w http.ResponseWriter, r *http
 	unlimited.MaxBody = leader.Unlimited // already applied, before the conversion to UTF-8
 	err := runLimited(&unlimited, w, r)
 	if leader.Status(err) == http.StatusMisdirectedRequest {
-		// These handlers write in several steps, so the request must not be repeated.
+		// These handlers may have several steps, so the client decides whether to repeat the request: see cmd/DESIGN.md.
 		return &leader.Error{Status: http.StatusServiceUnavailable, Err: err}
 	}
 	return err

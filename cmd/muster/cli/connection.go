@@ -42,6 +42,8 @@ type connection struct {
 	discovered   []*client.Client
 	discoveredAt time.Time
 	failingSince time.Time
+	identified   bool   // the first node has been asked for clusterID
+	clusterID    string // empty with TLS, or if that node did not report it
 }
 
 type connectionKey struct{}
@@ -148,8 +150,12 @@ func (c *connection) recordOutage(failed bool) time.Duration {
 func (c *connection) node(ctx context.Context) *client.Client {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	allowed := !c.hasCredentials || strings.HasPrefix(c.current.Address(), "https:") || c.anyNode.Load()
-	if allowed && c.selected != nil && c.waiting.Load() && time.Since(c.discoveredAt) > discoveryInterval {
+	usesTLS := strings.HasPrefix(c.current.Address(), "https:")
+	discovers := (!c.hasCredentials || usesTLS || c.anyNode.Load()) && c.selected != nil && c.waiting.Load()
+	if !usesTLS && !c.identified && (discovers || len(c.selected) > 1) {
+		c.identified, c.clusterID = true, clusterIDOf(ctx, c.current)
+	}
+	if discovers && time.Since(c.discoveredAt) > discoveryInterval {
 		c.discoveredAt = time.Now()
 		if others, err := c.current.Others(ctx); err == nil { // the caller's request reports an unavailable node
 			c.discovered = append(others[:min(len(others), maxDiscovered)], c.current)
@@ -158,8 +164,17 @@ func (c *connection) node(ctx context.Context) *client.Client {
 	return c.current
 }
 
-// replace switches from a failed node to one that responds and accepts the credentials, and reports whether there is
-// one. Root's token, for example, is valid only on its own node.
+// clusterIDOf returns "" if the node fails, which the caller's request then reports.
+func clusterIDOf(ctx context.Context, node *client.Client) string {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	var view apitypes.NodesView
+	_ = node.GetJSON(ctx, "/muster/v1/nodes", &view)
+	return view.ClusterID
+}
+
+// replace switches from a failed node to one of the same cluster that responds and accepts the credentials, and reports
+// whether there is one. Root's token, for example, is valid only on its own node.
 func (c *connection) replace(ctx context.Context, failed *client.Client, needsLeader bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -171,11 +186,15 @@ func (c *connection) replace(ctx context.Context, failed *client.Client, needsLe
 	})
 	next := fastestResponsive(ctx, others, func(ctx context.Context, n *client.Client) error {
 		var view apitypes.NodesView
-		err := n.GetJSON(ctx, "/muster/v1/nodes", &view)
-		if err == nil && needsLeader && view.Leader == "" {
+		switch err := n.GetJSON(ctx, "/muster/v1/nodes", &view); {
+		case err != nil:
+			return err
+		case c.clusterID != "" && view.ClusterID != c.clusterID:
+			return errors.New("it belongs to another cluster")
+		case needsLeader && view.Leader == "":
 			return errors.New("it knows no leader")
 		}
-		return err
+		return nil
 	})
 	if next != nil {
 		problem := "does not respond"

@@ -36,7 +36,7 @@ func startNode(t *testing.T, other string, serve http.HandlerFunc) *fakeNode {
 		switch r.URL.Path {
 		case "/health":
 		case "/muster/v1/nodes":
-			fmt.Fprintf(w, `{"leader":"p","nodes":[{"alive":true,"api":%q}]}`, n.other)
+			fmt.Fprintf(w, `{"cluster_id":"ours","leader":"p","nodes":[{"alive":true,"api":%q}]}`, n.other)
 		default:
 			n.requests.Add(1)
 			serve(w, r)
@@ -80,6 +80,7 @@ func send(ctx context.Context, nodes *client.Client, request string) error {
 
 func TestOnlyRequestsWithoutEffectAreRepeated(t *testing.T) {
 	notStored := fmt.Errorf("%w: %w", runner.ErrNotStored, leader.ErrNotLeading)
+	laterStep := fmt.Errorf("failed to record the copy: %w", notStored)
 	for _, test := range []struct {
 		request  string
 		failure  error // nil for a lost connection
@@ -87,7 +88,11 @@ func TestOnlyRequestsWithoutEffectAreRepeated(t *testing.T) {
 	}{
 		{"PUT /v2/apps", leader.ErrNotLeading, true},
 		{"PUT /v2/apps", runner.ErrNotLeader, true},
-		{"PUT /v2/apps", notStored, true},
+		{"POST /v2/moves", notStored, true},
+		{"POST /v2/moves", runner.ErrNotLeader, true},
+		{"POST /v2/moves", laterStep, false},
+		{"PUT /v2/apps", laterStep, true},
+		{"GET_STATE", laterStep, true},
 		{"PUT /v2/apps", fmt.Errorf("%w: %w", gateway.ErrLeaderLost, leader.ErrNotLeading), false},
 		{"PUT /v2/apps", consensus.ErrOutcomeUnknown, false},
 		{"PUT /v2/apps", nil, false},
@@ -162,14 +167,25 @@ func TestWhichWaitsUseDiscoveredNodes(t *testing.T) {
 	}
 }
 
-func TestNodeThatRejectsTheCredentialsIsNoReplacement(t *testing.T) {
-	second := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		w.WriteHeader(http.StatusUnauthorized)
-	}))
-	defer second.Close()
-	c, _ := connected(t, Connect, startNode(t, "", succeed).URL+","+second.URL)
-	if conn := connectionOf(c.Context()); conn.replace(c.Context(), conn.first, false) {
-		t.Error("the connection has switched")
+func TestWhichNodesAreReplacements(t *testing.T) {
+	for view, want := range map[string]bool{
+		`{"cluster_id":"ours","leader":"p"}`:   true,
+		`{"cluster_id":"theirs","leader":"p"}`: false,
+		`{"cluster_id":"ours"}`:                false,
+		"":                                     false, // it rejects the credentials
+	} {
+		second := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			if view == "" {
+				w.WriteHeader(http.StatusUnauthorized)
+			}
+			fmt.Fprint(w, view)
+		}))
+		defer second.Close()
+		c, _ := connected(t, Connect, startNode(t, "", succeed).URL+","+second.URL)
+		conn := connectionOf(c.Context())
+		if got := conn.replace(c.Context(), conn.first, true); got != want {
+			t.Errorf("%q: switched: %v", view, got)
+		}
 	}
 }
 

@@ -22,8 +22,9 @@ var (
 
 	// The following expressions match the messages of status 503, which are the same in all releases.
 
-	// leaderChanged is the rejection by a node that has stopped leading. It has stored nothing.
-	leaderChanged = regexp.MustCompile(`(this node is not the leader|the scheduler is not running on this node)$`)
+	// leaderChanged is the rejection by a node that has stopped leading. The step that has failed has stored nothing.
+	leaderChanged = regexp.MustCompile(`(not stored: )?(this node is not the leader|` +
+		`the scheduler is not running on this node)$`)
 	// outcomeUnknown means that the leader was lost during the request.
 	outcomeUnknown = regexp.MustCompile(`may or may not have|before the outcome of the operation was known`)
 	// lacksLeader reports whether the node has waited for an election in vain. Repeating would only delay the error.
@@ -35,7 +36,7 @@ func concernsReceiver(u *url.URL) bool {
 	return u.Query().Get("node") == "" && receiverRoutes.MatchString(u.Path)
 }
 
-// isRepeatable reports whether a request has failed because of its node or a change of the leader, and has had no effect.
+// isRepeatable reports whether a request has failed because of its node or a change of the leader, and is safe to repeat.
 func isRepeatable(r *http.Request, err error, rejection string) bool {
 	switch {
 	case r.Body != nil && r.Body != http.NoBody && r.GetBody == nil: // the stream has been consumed
@@ -45,7 +46,9 @@ func isRepeatable(r *http.Request, err error, rejection string) bool {
 	case outcomeUnknown.MatchString(rejection):
 		return isRead(r)
 	}
-	return leaderChanged.MatchString(rejection)
+	// Text before the rejection names one of several steps, and an earlier step may have had an effect.
+	at := leaderChanged.FindStringIndex(rejection)
+	return at != nil && (at[0] == 0 || r.Method == http.MethodPut || r.Method == http.MethodDelete || isRead(r))
 }
 
 // isRead reports whether a request changes nothing. The Mesos API uses POST for reads too.
