@@ -32,9 +32,6 @@ func newCommand(
 	c := &cobra.Command{
 		Use: use, Short: short, Args: args,
 		RunE: func(c *cobra.Command, args []string) error {
-			if _, err := output.WantsJSON(c); err != nil { // reject a bad format before changing anything
-				return err
-			}
 			nodes, err := connect(c)
 			if err != nil {
 				return err

@@ -31,11 +31,8 @@ If the connection breaks, the command reconnects. Events that occur in between a
 	return c
 }
 
-func printEvents(c *cobra.Command, nodes *client.Client) error {
-	asJSON, err := output.WantsJSON(c)
-	if err != nil {
-		return err
-	}
+func printEvents(c *cobra.Command, nodes *client.Client) (err error) {
+	asJSON := output.WantsJSON(c)
 	var one sync.Mutex
 	out := &output.Printer{W: c.OutOrStdout()}
 	emit := func(text string, e any) error {

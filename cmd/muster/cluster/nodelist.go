@@ -45,7 +45,7 @@ func nodeListCommand() *cobra.Command {
 		if output.IsWide(c) {
 			columns = slices.Concat(defaultColumns, wideColumns)
 		}
-		if asJSON, _ := output.WantsJSON(c); asJSON || list.hasLeader { // cli.Command has validated the format
+		if output.WantsJSON(c) || list.hasLeader {
 			if members, err = list.addMembers(c, nodes, filter.IsZero()); err != nil {
 				return err
 			}
@@ -97,7 +97,7 @@ func nodesCommand() *cobra.Command {
 	var wide bool
 	c := cli.QueryCommand("nodes", "List and filter nodes", func(c *cobra.Command, nodes *client.Client) error {
 		columns, selection := olderColumns, &filter
-		asJSON, _ := output.WantsJSON(c) // cli.Command has validated the format
+		asJSON := output.WantsJSON(c)
 		if !wide && !output.IsWide(c) && !asJSON && filter.IsZero() && output.Width(c.OutOrStdout()) == 0 {
 			columns, selection = scriptColumns, nil
 		}

@@ -90,9 +90,7 @@ type devNode struct {
 
 func runDev(c *cobra.Command, dir string, count int) (err error) {
 	ctx, out := c.Context(), c.OutOrStdout()
-	if asJSON, err := output.WantsJSON(c); err != nil {
-		return err
-	} else if asJSON {
+	if output.WantsJSON(c) {
 		out = c.ErrOrStderr()
 	}
 	// Pdeathsig fires when the thread that started a child exits, so keep this goroutine on one thread.

@@ -62,9 +62,6 @@ Without systemd, omit --start and run "muster daemon".
 }
 
 func (v *createdCluster) run(c *cobra.Command, start bool) error {
-	if _, err := output.WantsJSON(c); err != nil { // the tokens cannot be shown again
-		return err
-	}
 	cfg, err := settings.Read(c)
 	if err != nil {
 		return err

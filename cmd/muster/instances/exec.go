@@ -83,9 +83,8 @@ func (f *execFlags) run(c *cobra.Command, nodes *client.Client, args []string) e
 		return err
 	}
 	targets, err := f.listTargets(s)
-	asJSON, invalid := output.WantsJSON(c)
-	interactive := f.input || f.terminal
-	switch err := cmp.Or(s.check(c), err, invalid); {
+	asJSON, interactive := output.WantsJSON(c), f.input || f.terminal
+	switch err := cmp.Or(s.check(c), err); {
 	case err != nil:
 		return err
 	case len(targets) == 0:

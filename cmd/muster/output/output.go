@@ -3,6 +3,7 @@ package output
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -30,19 +31,26 @@ var formats = []string{"table", "wide", "json"}
 
 // AddFlag adds -o to a command.
 func AddFlag(c *cobra.Command) {
-	c.Flags().StringP("output", "o", "table", "output format: table, wide (all columns) or json")
+	c.Flags().VarP(new(format("table")), "output", "o", "output format: table, wide (all columns) or json")
 	complete := cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp)
 	_ = c.RegisterFlagCompletionFunc("output", complete) // cannot fail: the flag is defined above
 }
 
-// WantsJSON reports whether -o selects JSON. It returns an error for an unknown format.
-func WantsJSON(c *cobra.Command) (bool, error) {
-	format, err := c.Flags().GetString("output")
-	if err == nil && !slices.Contains(formats, format) {
-		err = fmt.Errorf("invalid --output %q: must be table, wide or json", format)
+// format is the value of -o. It rejects an unknown format before the command changes anything.
+type format string
+
+func (f *format) String() string { return string(*f) }
+func (f *format) Type() string   { return "string" }
+
+func (f *format) Set(text string) error {
+	if *f = format(text); !slices.Contains(formats, text) {
+		return errors.New("must be table, wide or json")
 	}
-	return format == "json", err
+	return nil
 }
+
+// WantsJSON reports whether -o selects JSON.
+func WantsJSON(c *cobra.Command) bool { return c.Flag("output").Value.String() == "json" }
 
 // IsWide reports whether -o asks for all columns.
 func IsWide(c *cobra.Command) bool { return c.Flag("output").Value.String() == "wide" }
@@ -57,12 +65,8 @@ func IsForScript(c *cobra.Command) bool {
 }
 
 // Show prints v as JSON if -o json is set, and otherwise calls table.
-func Show(c *cobra.Command, v any, table func(*Printer)) error {
-	asJSON, err := WantsJSON(c)
-	if err != nil {
-		return err
-	}
-	if asJSON {
+func Show(c *cobra.Command, v any, table func(*Printer)) (err error) {
+	if WantsJSON(c) {
 		return WriteJSON(c.OutOrStdout(), v, "  ")
 	}
 	p := &Printer{W: c.OutOrStdout()}

@@ -93,7 +93,7 @@ func removeCommand(kind catalog.Kind) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if asJSON, _ := output.WantsJSON(c); !asJSON { // cli.Command has validated the format
+			if !output.WantsJSON(c) {
 				if _, err := output.Fprintf(c.OutOrStdout(), "%s %s removed\n", kind, name); err != nil {
 					return err
 				}

@@ -27,7 +27,7 @@ func savedFile(cfg config.Config) string { return filepath.Join(cfg.IdentityDir(
 func readSaved(cfg config.Config) (Saved, error) {
 	text, err := os.ReadFile(savedFile(cfg))
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
-		return nil, nil
+		return Saved{}, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("failed to read the saved settings: %w", err)
@@ -35,6 +35,8 @@ func readSaved(cfg config.Config) (Saved, error) {
 	var saved Saved
 	if err := json.Unmarshal(text, &saved); err != nil {
 		return nil, fmt.Errorf("%s: %w: correct or delete the file", savedFile(cfg), err)
+	} else if saved == nil { // the file contains null
+		saved = Saved{}
 	}
 	return saved, nil
 }
@@ -44,9 +46,6 @@ func ToSave(c *cobra.Command, cfg config.Config) (Saved, error) {
 	saved, err := readSaved(cfg)
 	if err != nil {
 		return nil, err
-	}
-	if saved == nil {
-		saved = Saved{}
 	}
 	for _, s := range config.Settings() {
 		if f := c.Flags().Lookup(FlagName(s.Key)); f != nil && f.Changed && s.Key != "dir" {
@@ -126,9 +125,6 @@ func UpdateProxy(c *cobra.Command, cfg config.Config) error {
 	saved, err := readSaved(cfg)
 	if err != nil {
 		return err
-	}
-	if saved == nil {
-		saved = Saved{}
 	}
 	saved["http_proxy"] = cfg.HTTPProxy
 	return saved.Write(cfg)

@@ -118,7 +118,7 @@ func ReadSubset(c *cobra.Command, keys ...string) (config.Config, error) {
 		output.Notef(c, "muster: warning: %v; using only its valid lines", err)
 	}
 	fromFile := source{file, values}
-	node, err := merge(c, source{}, fromFile, []string{"dir"})
+	node, err := merge(c, []source{fromFile}, "dir")
 	if err != nil {
 		return node, err
 	}
@@ -126,7 +126,7 @@ func ReadSubset(c *cobra.Command, keys ...string) (config.Config, error) {
 	if err != nil {
 		output.Notef(c, "muster: warning: %v", err)
 	}
-	return merge(c, source{savedFile(node), saved}, fromFile, keys)
+	return merge(c, []source{{savedFile(node), saved}, fromFile}, keys...)
 }
 
 // ReadDir returns the node directory. It ignores all other settings, which may be meant for a newer release.
@@ -136,7 +136,7 @@ func ReadDir(c *cobra.Command) (string, error) {
 	if err != nil && values == nil {
 		return "", err
 	}
-	node, err := merge(c, source{}, source{file, values}, keys)
+	node, err := merge(c, []source{{file, values}}, keys...)
 	return node.Dir, err
 }
 
@@ -160,14 +160,9 @@ type source struct {
 	values map[string]string
 }
 
-// merge overrides the values from two files with environment variables and flags. If only is not nil, just the settings
-// that it lists are merged.
-func merge(c *cobra.Command, saved, file source, only []string) (config.Config, error) {
-	return mergeSources(c, []source{saved, file}, only)
-}
-
-// mergeSources is merge for any number of sources, of which the last is the configuration file.
-func mergeSources(c *cobra.Command, sources []source, only []string) (config.Config, error) {
+// merge overrides the values from sources, of which the last is the configuration file, with environment variables and
+// flags. If there are keys in only, just those settings are merged.
+func merge(c *cobra.Command, sources []source, only ...string) (config.Config, error) {
 	var cfg config.Config
 	for _, s := range config.Settings() {
 		if only != nil && !slices.Contains(only, s.Key) {

@@ -24,7 +24,7 @@ func ReadWithStored(
 	if file.name, file.values, err = load(c, readFile); err != nil {
 		return cfg, sources, err
 	}
-	if cfg, err = merge(c, source{}, file, []string{"dir"}); err != nil {
+	if cfg, err = merge(c, []source{file}, "dir"); err != nil {
 		return cfg, sources, err
 	}
 	data, err := readStored(cfg.Dir)
@@ -66,7 +66,7 @@ func preview(c *cobra.Command, stored profile.Values) (cfg config.Config, err er
 
 // resolve merges all sources, and reports where each value came from.
 func resolve(c *cobra.Command, file source, stored profile.Values) (cfg config.Config, report []profile.Setting, err error) {
-	if cfg, err = merge(c, source{}, file, []string{"dir"}); err != nil {
+	if cfg, err = merge(c, []source{file}, "dir"); err != nil {
 		return cfg, nil, err
 	}
 	saved := source{name: savedFile(cfg)}
@@ -76,7 +76,7 @@ func resolve(c *cobra.Command, file source, stored profile.Values) (cfg config.C
 	// Without a readable membership no daemon starts, and the commands that create or repair one need the settings.
 	edition, _ := identity.LoadEdition(cfg.IdentityDir())
 	defaults := source{"the cluster's defaults", versions.Edition(edition).SettingsSince(0)}
-	if cfg, err = merge(c, saved, file, []string{"locked_settings", "no_upgrades", "release_keys"}); err != nil {
+	if cfg, err = merge(c, []source{saved, file}, "locked_settings", "no_upgrades", "release_keys"); err != nil {
 		return cfg, nil, err
 	}
 	sources := []source{defaults, saved}
@@ -110,6 +110,6 @@ func resolve(c *cobra.Command, file source, stored profile.Values) (cfg config.C
 			report = append(report, entry)
 		}
 	}
-	cfg, err = mergeSources(c, sources, nil)
+	cfg, err = merge(c, sources)
 	return cfg, report, err
 }

@@ -137,12 +137,8 @@ type trace struct {
 	effects  *bufio.Writer
 }
 
-func newTrace(c *cobra.Command, o replayOptions, began time.Time) (*trace, error) {
-	asJSON, err := output.WantsJSON(c)
-	if err != nil {
-		return nil, err
-	}
-	t := &trace{out: bufio.NewWriter(c.OutOrStdout()), json: asJSON, quiet: o.verify,
+func newTrace(c *cobra.Command, o replayOptions, began time.Time) (_ *trace, err error) {
+	t := &trace{out: bufio.NewWriter(c.OutOrStdout()), json: output.WantsJSON(c), quiet: o.verify,
 		describe: replay.Formatter{Since: began}}
 	if o.effects != "" {
 		if t.file, err = os.Create(o.effects); err != nil {

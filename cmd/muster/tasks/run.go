@@ -166,11 +166,8 @@ func newRun(c *cobra.Command, nodes *client.Client, o runOptions) (*run, error) 
 	if err != nil {
 		return nil, err
 	}
-	r := &run{o: o, need: need, cmd: c, nodes: nodes, tasks: map[string]*runTask{}}
+	r := &run{o: o, need: need, cmd: c, nodes: nodes, out: newEvents(c), tasks: map[string]*runTask{}}
 	if r.command, err = o.command(); err != nil {
-		return nil, err
-	}
-	if r.out, err = newEvents(c); err != nil {
 		return nil, err
 	}
 	name := o.taskName()

@@ -21,12 +21,11 @@ type events struct {
 	json bool
 }
 
-func newEvents(c *cobra.Command) (*events, error) {
-	asJSON, err := output.WantsJSON(c)
-	if asJSON {
-		return &events{out: c.OutOrStdout(), json: true}, err
+func newEvents(c *cobra.Command) *events {
+	if output.WantsJSON(c) {
+		return &events{out: c.OutOrStdout(), json: true}
 	}
-	return &events{out: c.ErrOrStderr()}, err
+	return &events{out: c.ErrOrStderr()}
 }
 
 func (e *events) update(t *runTask, status *mesos.TaskStatus) {

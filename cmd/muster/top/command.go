@@ -28,10 +28,7 @@ func Command() *cobra.Command {
 		if every < minInterval {
 			return errors.New("--every " + every.String() + " is below the minimum of " + minInterval.String())
 		}
-		asJSON, err := output.WantsJSON(c)
-		if err != nil {
-			return err
-		}
+		asJSON := output.WantsJSON(c)
 		out, terminal := c.OutOrStdout().(*os.File)
 		if !once && !asJSON && terminal && output.Width(out) > 0 {
 			return live(c.Context(), nodes, out, o, every)

@@ -28,9 +28,6 @@ func contextCommand() *cobra.Command {
 func changeContexts(use, short, done string, change func(f *contexts.File, name string)) *cobra.Command {
 	c := &cobra.Command{Use: use, Short: short, Args: cli.ExactlyOneArg("NAME"), ValidArgsFunction: completeContexts}
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if _, err := output.WantsJSON(c); err != nil { // reject a bad format before changing anything
-			return err
-		}
 		f, err := contexts.Load()
 		if err != nil {
 			return err

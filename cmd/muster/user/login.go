@@ -75,9 +75,6 @@ $MUSTER_ID_TOKEN or from GitHub Actions.`,
 }
 
 func (l *login) run(c *cobra.Command, args []string) error {
-	if _, err := output.WantsJSON(c); err != nil { // reject a bad format before changing anything
-		return err
-	}
 	file, err := contexts.Load()
 	if err != nil {
 		return err
