@@ -16,6 +16,7 @@ import (
 	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/taskclient"
 	"muster/node/client"
+	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/mesos/agent"
 	"muster/offers/mesos/master"
@@ -34,7 +35,8 @@ type stopped struct {
 	State         string `json:"state"`             // final state, or "stopping"
 	Message       string `json:"message,omitempty"`
 
-	machine string
+	machine   string
+	ofService bool
 
 	// Frameworks may reuse task IDs. These fields distinguish the stopped task from other tasks with the same ID.
 	container string  // "" if the task had not started
@@ -137,6 +139,7 @@ func tasksToStop(
 		for _, f := range frameworks.GetGetFrameworks().GetFrameworks() {
 			if f.GetFrameworkInfo().GetId().GetValue() == s.Framework {
 				s.FrameworkName = f.GetFrameworkInfo().GetName()
+				s.ofService = s.FrameworkName == "marathon" && f.GetFrameworkInfo().GetPrincipal() == acl.BuiltInPrincipal
 			}
 		}
 		for _, a := range agents {
@@ -170,6 +173,10 @@ func (s *stopped) requestKill(ctx context.Context, nodes *client.Client) error {
 	}
 	return cli.Retry(ctx, resolve.ReconnectTimeout, func() (bool, error) {
 		err := nodes.SendJSON(ctx, http.MethodPost, "/muster/v1/kill", map[string]id{"framework_id": {s.Framework}, "task_id": {s.Task}}, nil)
+		if s.ofService && cli.HasStatus(err, http.StatusForbidden) { // a deployer may ask the service's scheduler
+			kill := map[string][]string{"ids": {s.Task}}
+			return false, cli.FormatAPIError(nodes.SendJSON(ctx, http.MethodPost, "/v2/tasks/delete", kill, nil))
+		}
 		status, ok := errors.AsType[*client.StatusError](err)
 		if !ok || status.Code != http.StatusNotFound {
 			return false, err

@@ -2,12 +2,15 @@ package tasks
 
 import (
 	"maps"
+	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
 
 	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/taskclient"
+	"muster/node/client"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
 )
@@ -53,5 +56,23 @@ func TestFrameworkNamesAreUnique(t *testing.T) {
 	want := map[string]string{"a": "marathon", "leader-00000001": "spark (00000001)", "leader-00000002": "spark (00000002)"}
 	if got := frameworkNames(&all); !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestDeployerStopsAnInstanceThroughItsService(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/v2/tasks/delete" {
+			w.WriteHeader(http.StatusForbidden)
+		}
+	}))
+	defer server.Close()
+	nodes, err := client.New(client.Config{Address: server.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, ofService := range []bool{true, false} {
+		if err := (&stopped{ofService: ofService}).requestKill(t.Context(), nodes); (err == nil) != ofService {
+			t.Errorf("task of a service: %v: got %v", ofService, err)
+		}
 	}
 }
