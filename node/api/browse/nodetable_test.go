@@ -93,6 +93,12 @@ func TestNodeCannotJoinASelectionByPublishingAName(t *testing.T) {
 	r.checkTable(map[string]string{"name=shop0": "shop0"})
 }
 
+func TestSiteIsSelectedWithoutItsNumberOfNodes(t *testing.T) {
+	r, _ := newTableRig(t, 3)
+	r.cfg.Members()[0].Site, r.cfg.Members()[1].Site = "", ""
+	r.checkTable(map[string]string{"site=shop0+%2B1": "shop0 shop1", "site=shop0": "shop0 shop1", "site=shop1": ""})
+}
+
 func TestNodeTableAllocatesLittleForEachNode(t *testing.T) {
 	const nodes = 5000
 	r, _ := newTableRig(t, nodes)

@@ -124,7 +124,9 @@ func (f *Filter) MatchesServices(r *Row) bool { return f.services == nil || r.Se
 func (f *Filter) MatchesMachine(r *Row, member Member, now time.Time) bool {
 	release, _, _ := strings.Cut(r.Version, "+")
 	runs := func(system string) bool { return strings.Contains(strings.ToLower(r.OS), system) }
-	return f.Selector.Selects(member) && (allows(f.sites, r.Site) || allows(f.sites, r.SiteName)) &&
+	site, _, _ := strings.Cut(r.SiteName, " +") // in "shop1 +2", the number of other nodes can change
+	return f.Selector.Selects(member) &&
+		(allows(f.sites, r.Site) || allows(f.sites, r.SiteName) || allows(f.sites, site)) &&
 		(allows(f.versions, r.Version) || allows(f.versions, release)) && allows(f.roles, r.Role) &&
 		r.Disk.Percent() >= f.minDisk && (f.systems == nil || slices.ContainsFunc(f.systems, runs)) &&
 		(f.offlineFor == 0 || r.LastContact > 0 && now.Sub(time.Unix(r.LastContact, 0)) >= f.offlineFor)
