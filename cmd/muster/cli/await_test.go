@@ -1,9 +1,12 @@
 package cli
 
 import (
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"muster/node/client"
 )
 
 func TestAwaitRespondsQuicklyAndBacksOff(t *testing.T) {
@@ -29,4 +32,19 @@ func TestAwaitRespondsQuicklyAndBacksOff(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAwaitLimitsEachOutageAndStopsAtAnotherError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		denied := errors.New("denied")
+		results := []error{client.ErrDisconnected, nil, client.ErrDisconnected, client.ErrDisconnected, denied, nil}
+		err := (&Wait{Interval: 4 * time.Minute}).Await(t.Context(), func() (bool, error) {
+			next := results[0]
+			results = results[1:]
+			return len(results) == 0, next
+		})
+		if err != denied {
+			t.Errorf("got %v", err)
+		}
+	})
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -14,12 +15,14 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
 
 	"muster/consensus"
 	"muster/node/client"
 	"muster/node/frameworks/runner"
 	"muster/node/gateway"
 	"muster/node/leader"
+	"muster/offers/mesos/agent"
 	"muster/offers/mesos/master"
 )
 
@@ -207,5 +210,88 @@ func TestAwaitReportsAndLimitsAnOutage(t *testing.T) {
 				t.Errorf("established %v: got %v after %v, and the output %q", established, err, time.Since(began), out)
 			}
 		})
+	}
+}
+
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// rejectingConnection returns a connection whose only node has always just lost the leadership, and the bodies that this
+// node has received.
+func rejectingConnection(t *testing.T) (*connection, *[]string) {
+	var bodies []string
+	node, err := client.New(client.Config{Address: "127.0.0.1", Transport: roundTripper(func(r *http.Request) (*http.Response, error) {
+		body, err := io.ReadAll(r.Body)
+		bodies = append(bodies, string(body))
+		response := httptest.NewRecorder()
+		http.Error(response, runner.ErrNotLeader.Error(), http.StatusServiceUnavailable)
+		return response.Result(), err
+	})})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &connection{first: node, current: node}, &bodies
+}
+
+func TestWriteIsRepeatedWithItsBodyForALimitedTime(t *testing.T) {
+	for body, want := range map[io.Reader]time.Duration{
+		strings.NewReader("data"):                 repeatLimit,
+		io.MultiReader(strings.NewReader("data")): 0, // a stream
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			conn, bodies := rejectingConnection(t)
+			r, err := http.NewRequestWithContext(ctx, http.MethodPost, conn.first.Address()+"/v2/apps", body)
+			if err != nil {
+				t.Fatal(err)
+			}
+			began := time.Now()
+			_, err = conn.RoundTrip(r)
+			if last := (*bodies)[len(*bodies)-1]; err != nil || last != "data" || time.Since(began).Truncate(time.Second) != want {
+				t.Errorf("%T: got %v after %v; the last body was %q", body, err, time.Since(began), last)
+			}
+		})
+	}
+}
+
+func TestRequestForAnotherAddressBypassesTheNodes(t *testing.T) {
+	conn, bodies := rejectingConnection(t)
+	conn.direct = roundTripper(func(*http.Request) (*http.Response, error) { return nil, io.EOF })
+	r := httptest.NewRequest(http.MethodPost, "http://127.0.0.1:505/v2/apps", strings.NewReader("data"))
+	if _, err := conn.RoundTrip(r); err != io.EOF || len(*bodies) > 0 {
+		t.Errorf("got %v, and the node got %q", err, *bodies)
+	}
+}
+
+func TestWrongAddressFailsImmediately(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node, err := client.New(client.Config{Address: "127.0.0.1", Transport: roundTripper(func(*http.Request) (*http.Response, error) {
+			return nil, io.EOF
+		})})
+		if err != nil {
+			t.Fatal(err)
+		}
+		conn, began := &connection{first: node, current: node}, time.Now()
+		_, err = conn.RoundTrip(httptest.NewRequest(http.MethodGet, node.Address()+"/v2/apps", http.NoBody))
+		if err == nil || time.Since(began) > 0 {
+			t.Errorf("got %v after %v", err, time.Since(began))
+		}
+	})
+}
+
+func TestWhichAgentCallsAreReads(t *testing.T) {
+	for call, want := range map[agent.Call_Type]bool{
+		agent.Call_GET_TASKS: true, agent.Call_READ_FILE: true, agent.Call_LAUNCH_NESTED_CONTAINER_SESSION: false,
+	} {
+		body, err := proto.Marshal(&agent.Call{Type: &call})
+		if err != nil {
+			t.Fatal(err)
+		}
+		r, err := http.NewRequest(http.MethodPost, "/muster/v1/agents/n1/api/v1", bytes.NewReader(body))
+		if err != nil || isRead(r) != want {
+			t.Errorf("%v: want %v (%v)", call, want, err)
+		}
 	}
 }

@@ -53,3 +53,15 @@ func TestAssessmentListsNodesWithoutAnInstance(t *testing.T) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
+
+func TestOlderConfigurationIsNeitherRolledOutNorFailing(t *testing.T) {
+	v := &App{
+		App:         &app.App{Instances: 1},
+		Tasks:       &[]Task{{ID: "db.1", State: "TASK_RUNNING", Version: "1"}},
+		LastFailure: &Failure{TaskID: "other.1", Version: "1"},
+	}
+	v.VersionInfo.LastConfigChange = "2"
+	if got := v.AssessTasks(); got.RolledOut || got.UpToDate > 0 || got.Started > 0 || got.Failing {
+		t.Errorf("got %+v", got)
+	}
+}
