@@ -103,7 +103,9 @@ func stopCommand(files *projectFiles) *cobra.Command {
 	}
 	c := cli.ServiceCommand("stop [SERVICE…]", "Stop services without removing them", cobra.ArbitraryArgs, run)
 	c.Long = `Stops the active runs of jobs, and then the services in reverse order of depends_on. Volumes, published ports
-and schedules are kept, and so are the files in the containers of services.`
+and schedules are kept, and so are the files in the containers of services.
+
+A service stops on all nodes. For a single node, see "muster compose restart --node" and "muster node drain".`
 	timeout.add(c, "timeout")
 	return c
 }
