@@ -95,10 +95,12 @@ func (o *visitor) rollsBack() {
 
 func (o *visitor) findsCrashingService() {
 	o.runService(`{"id": "/shop/worker", "cmd": "echo no such queue >&2; exit 3", "cpus": 0.1, "mem": 32,
-		"backoffSeconds": 300, "healthChecks": [{"protocol": "COMMAND", "command": {"value": "false"}}]}`)
+		"mode": "global", "backoffSeconds": 300, "healthChecks": [{"protocol": "COMMAND", "command": {"value": "false"}}]}`)
 	o.visit("")
 	o.must(o.WaitForText("Service /shop/worker is down", "exited with status 3"))
-	o.click("Service /shop/worker", "View its logs")
+	o.visit("service/shop/worker")
+	o.must(o.WaitForText("Node without an instance", "last failure: Command exited with status 3"))
+	o.click("View its logs")
 	o.must(o.WaitForText("no such queue"))
 	o.click("Delete", "Delete the service")
 	o.must(o.WaitForText("New service"))
