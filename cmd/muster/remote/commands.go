@@ -125,23 +125,46 @@ func logsCommand() *cobra.Command {
 		if !since.Time.IsZero() {
 			q.Set("since", time.Since(since.Time).String())
 		}
-		body, err := node.Download(c.Context(), apitypes.DaemonLogPath+"?"+q.Encode())
-		if err != nil {
+		if err := copyLog(c, node, q, follow); !follow || c.Context().Err() == nil {
 			return err
 		}
-		defer body.Close()
-		switch err := output.CopyEscaped(c.OutOrStdout(), body); {
-		case !follow:
-			return err
-		case c.Context().Err() != nil:
-			return nil
-		default:
-			return errors.Join(errors.New("the log ended: the node stopped or disconnected, or this client was too slow"), err)
-		}
+		return nil
 	}
 	c := nodeCommand("logs NODE", "Print the log of a node's daemon", run)
 	c.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new lines")
 	c.Flags().IntVarP(&tail, "tail", "n", 0, "print only the last N lines (default: all)")
 	cli.AddSinceFlag(c, &since)
 	return c
+}
+
+// copyLog prints the lines that q selects. If the node that relays a followed log fails, another one continues it.
+func copyLog(c *cobra.Command, node *client.Client, q url.Values, follow bool) error {
+	body, err := node.Download(c.Context(), apitypes.DaemonLogPath+"?"+q.Encode())
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	relay, lines := cli.CurrentAddress(c, node), &timedReader{body, time.Now()}
+	if err = output.CopyEscaped(c.OutOrStdout(), lines); !follow {
+		return err
+	}
+	_, unreachable := fetch(c.Context(), node, http.MethodGet, "/health") // replaces a failed relay
+	if unreachable != nil || cli.CurrentAddress(c, node) == relay {
+		return errors.Join(errors.New("the log ended: the node stopped or disconnected, or this client was too slow"), err)
+	}
+	return copyLog(c, node, url.Values{"follow": {"true"}, "since": {time.Since(lines.last).String()}}, true)
+}
+
+// timedReader records when it last read data.
+type timedReader struct {
+	from io.Reader
+	last time.Time
+}
+
+func (r *timedReader) Read(p []byte) (int, error) {
+	n, err := r.from.Read(p)
+	if n > 0 {
+		r.last = time.Now()
+	}
+	return n, err
 }

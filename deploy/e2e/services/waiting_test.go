@@ -24,6 +24,7 @@ var waitingCommands = []struct {
 	{"service run broken.yaml", "broken", 1},
 	{"service scale scale 1", "scale", 0},
 	{"service restart again", "again", 0},
+	{"service restart instance --node $WORKER", "instance", 0},
 	{"service rollback rollback", "rollback", 0},
 	{"rollout promote canary", "canary", 0},
 	{"service move move --to $WORKER", "move", 0},
@@ -40,8 +41,10 @@ var waitingCommands = []struct {
 	{"compose -f up.yaml up", "up", 0},
 	{"compose -f failing.yaml up", "failing", 1},
 	{"compose -f down.yaml down", "down", 0},
+	{"compose -f halt.yaml stop", "halt", 0},
 	{"compose -f logs.yaml logs --follow", "always/compose", 0},
 	{"service logs logs --follow", "always/logs", endless},
+	{"node logs $WORKER --follow", "always/logs", endless},
 	{"cluster events", "always/logs", endless},
 	{"node drain $DRAINED --wait", "always/drain", 0},
 }
@@ -93,6 +96,7 @@ func waitingFiles() map[string]string {
 	return map[string]string{
 		"first.yaml": slowStart("scale", sleep, "instances: 0") + slowStart("again", sleep, "instances: 1") +
 			slowStart("rollback", sleep, "instances: 1") + slowStart("canary", sleep, canary) +
+			slowStart("instance", sleep, "instances: 1") +
 			strings.Replace(movable, "$WORKER", "$DRAINED", 1) + slowStop("rm") + slowStop("stop") + service("logs", `restartPolicy: never, cmd: "`+pass+`always/logs"`),
 		"second.yaml": slowStart("rollback", sleep+"9", "instances: 1") +
 			strings.Replace(movable, "IS, $WORKER", "LIKE, '$WORKER|$DRAINED'", 1),
@@ -108,6 +112,7 @@ func waitingFiles() map[string]string {
 		"failing.yaml": project("failing", pass+"failing; exit 3",
 			"healthcheck: {test: [CMD, cat, /ready], interval: 1s, start_period: 300s}"),
 		"logs.yaml": project("tail", pass+"always/compose", "restart: 'no'"),
+		"halt.yaml": project("halt", stopsAt("halt"), "stop_grace_period: 300s"),
 		"down.yaml": project("down", stopsAt("down"), "stop_grace_period: 300s"),
 	}
 }
@@ -154,7 +159,7 @@ func testWaitingCommands(t *testing.T, killLeader bool) {
 	for _, concurrent := range [][]string{
 		{"service run first.yaml", "job run jobs.yaml", "image push " + image},
 		{
-			"service run second.yaml", "service run canary.yaml", "compose -f down.yaml up",
+			"service run second.yaml", "service run canary.yaml", "compose -f down.yaml up", "compose -f halt.yaml up",
 			"compose -f logs.yaml up -d", "job start long", "job start drain", "job start retry --wait",
 		},
 	} {
