@@ -37,7 +37,8 @@ var notInWaitingTable = map[string]string{
 
 // waitingSpellings returns the commands and forms below c that have a flag for waiting, as the help spells them.
 func waitingSpellings(c *cobra.Command) (names []string) {
-	if slices.ContainsFunc([]string{"wait", "detach", "follow"}, func(f string) bool { return c.Flags().Lookup(f) != nil }) {
+	hasFlag := func(name string) bool { return c.Flags().Lookup(name) != nil }
+	if slices.ContainsFunc([]string{"wait", "detach", "follow"}, hasFlag) {
 		names = append(names, cmp.Or(c.Annotations[cli.ReplacedBy], strings.TrimPrefix(c.CommandPath(), "muster ")))
 	}
 	for _, sub := range c.Commands() {

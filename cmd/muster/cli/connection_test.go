@@ -217,17 +217,17 @@ type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// rejectingConnection returns a connection whose only node has always just lost the leadership, and the bodies that this
-// node has received.
+// rejectingConnection returns a connection to a node that has lost the leadership, and the bodies that it receives.
 func rejectingConnection(t *testing.T) (*connection, *[]string) {
 	var bodies []string
-	node, err := client.New(client.Config{Address: "127.0.0.1", Transport: roundTripper(func(r *http.Request) (*http.Response, error) {
+	transport := roundTripper(func(r *http.Request) (*http.Response, error) {
 		body, err := io.ReadAll(r.Body)
 		bodies = append(bodies, string(body))
 		response := httptest.NewRecorder()
 		http.Error(response, runner.ErrNotLeader.Error(), http.StatusServiceUnavailable)
 		return response.Result(), err
-	})})
+	})
+	node, err := client.New(client.Config{Address: "127.0.0.1", Transport: transport})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -249,7 +249,8 @@ func TestWriteIsRepeatedWithItsBodyForALimitedTime(t *testing.T) {
 			}
 			began := time.Now()
 			_, err = conn.RoundTrip(r)
-			if last := (*bodies)[len(*bodies)-1]; err != nil || last != "data" || time.Since(began).Truncate(time.Second) != want {
+			last := (*bodies)[len(*bodies)-1]
+			if err != nil || last != "data" || time.Since(began).Truncate(time.Second) != want {
 				t.Errorf("%T: got %v after %v; the last body was %q", body, err, time.Since(began), last)
 			}
 		})
@@ -267,9 +268,10 @@ func TestRequestForAnotherAddressBypassesTheNodes(t *testing.T) {
 
 func TestWrongAddressFailsImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		node, err := client.New(client.Config{Address: "127.0.0.1", Transport: roundTripper(func(*http.Request) (*http.Response, error) {
+		transport := roundTripper(func(*http.Request) (*http.Response, error) {
 			return nil, io.EOF
-		})})
+		})
+		node, err := client.New(client.Config{Address: "127.0.0.1", Transport: transport})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -36,7 +36,7 @@ func concernsReceiver(u *url.URL) bool {
 	return u.Query().Get("node") == "" && receiverRoutes.MatchString(u.Path)
 }
 
-// isRepeatable reports whether a request has failed because of its node or a change of the leader, and is safe to repeat.
+// isRepeatable reports whether a request has failed because of its node or a leader change, and is safe to repeat.
 func isRepeatable(r *http.Request, err error, rejection string) bool {
 	switch {
 	case r.Body != nil && r.Body != http.NoBody && r.GetBody == nil: // the stream has been consumed
