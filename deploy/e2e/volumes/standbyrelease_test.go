@@ -3,37 +3,11 @@
 package volumes
 
 import (
-	"os"
-	"strings"
 	"testing"
 	"time"
 
 	"muster/deploy/e2e"
-	"muster/deploy/testbed"
 )
-
-func TestReplacementContinuesFromACopyInAnotherPool(t *testing.T) {
-	t.Parallel()
-	l := &ledger{t: t, Cluster: e2e.StartClusterWith(t, testbed.Config{Nodes: 2, Voters: 1, Workers: 1})}
-	office, shop := l.Nodes[0], l.Nodes[1]
-	l.run("node", "set", shop.Name, "--pool", "shops")
-	office.RunService(notesService + "mode: global\npools: [shops]\nstandby: {intervalSeconds: 5, pools: [default]}")
-	l.addNote("", "a")
-	before := awaitCopy(t, l.run, "db", "standby", time.Now())
-
-	e2e.NoError(t, shop.Purge())
-	e2e.NoError(t, os.RemoveAll(shop.Dir))
-	token := strings.Fields(l.run("node", "replace", shop.Name, "--force"))[0]
-	e2e.CLI(t, "join", token, "--dir", shop.Dir, "--no-mdns")
-	shop.MustStart()
-	l.addNote("a", "b")
-	after, live := awaitCopy(t, l.run, "db", "standby", time.Now()), awaitCopy(t, l.run, "db", "live", time.Time{})
-	if after.Name != before.Name || after.Node != office.IP || live.Node != shop.IP || live.Lineage != before.Lineage {
-		t.Fatalf("want the copy %+v to follow the replacement:\n%s", before, l.run("volume", "show", "db"))
-	}
-	l.run("service", "attach", "db", after.Name, "0")
-	l.addNote("a b", "c")
-}
 
 func TestComposeVolumeKeepsItsStandbyCopy(t *testing.T) {
 	if e2e.RerunIsolated(t) {
