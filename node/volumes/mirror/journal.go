@@ -95,18 +95,17 @@ func (c commit) setContents(replicas []*Replica) {
 	}
 }
 
-// applier applies the changes of one round. It is a pass without an index.
+// applier applies the changes of one round.
 type applier struct {
-	pass
+	writer
 	replica *Replica
 }
 
 func newApplier(r *Replica) *applier {
-	receiver := &Receiver{
-		tree: tree.Writer{Root: r.Root}, Admit: r.Admit, unsynced: map[string]bool{},
+	return &applier{replica: r, writer: writer{
+		tree: tree.Writer{Root: r.Root}, Admit: r.Admit, unsynced: map[string]bool{}, directories: map[string]*tree.Entry{},
 		CheckSpace: func() error { return r.CheckSpace(chunkSize) },
-	}
-	return &applier{pass{Receiver: receiver, directories: map[string]*tree.Entry{}}, r}
+	}}
 }
 
 func (a *applier) apply(c change) error {
@@ -124,9 +123,6 @@ func (a *applier) apply(c change) error {
 		return a.make(c.entry)
 	case zeroFrame:
 		return a.zero(c.extent)
-	}
-	if err := a.markWritten(c.extent); err != nil {
-		return err
 	}
 	return a.writeAt(c.data, c.extent.Offset)
 }

@@ -59,7 +59,7 @@ func TestSenderCannotExhaustTheReceiversMemory(t *testing.T) {
 
 func TestWritingZerosChecksSpace(t *testing.T) {
 	full := errors.New("full")
-	p := pass{Receiver: &Receiver{CheckSpace: func() error { return full }}, buffer: make([]byte, chunkSize)}
+	p := writer{CheckSpace: func() error { return full }}
 	if err := p.writeZeros(extent{0, chunkSize}); !errors.Is(err, full) {
 		t.Errorf("got %v, want %v", err, full)
 	}

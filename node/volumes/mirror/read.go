@@ -15,6 +15,15 @@ import (
 // chunkSize is the number of bytes in one read, and the most that one message carries.
 const chunkSize = 1 << 20
 
+// minBlockSize is small, which keeps a pass short when changes are scattered.
+const minBlockSize = 8 << 10
+
+// block is the hash of one block of a file. Blocks that hold only zeros are not listed, and are holes in the copy.
+type block struct {
+	Number int64
+	Hash   xxh3.Uint128
+}
+
 var buffers = sync.Pool{New: func() any { return new([chunkSize]byte) }}
 
 // chunk is a part of a file, with the hashes of its blocks.

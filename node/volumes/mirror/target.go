@@ -163,7 +163,7 @@ func (t *Target) Fill(ctx context.Context) (err error) {
 	if t.commit, err = t.in.readRounds(len(t.Replicas), func(n int) error {
 		a := newApplier(t.Replicas[n])
 		defer a.close()
-		a.Temporary = t.Temporary
+		a.temporary = t.Temporary
 		if err := t.receiveRound(t.Replicas[n], a.apply); err != nil {
 			return err
 		}

@@ -10,12 +10,6 @@ import (
 	"muster/node/volumes/tree"
 )
 
-// block is the hash of one block of a file. Blocks that hold only zeros are not listed, and are holes in the copy.
-type block struct {
-	Number int64
-	Hash   xxh3.Uint128
-}
-
 // file is an entry with the hashes of its content.
 type file struct {
 	tree.Entry
@@ -63,10 +57,8 @@ func (x index) digest() xxh3.Uint128 {
 	return h.Sum128()
 }
 
-// Small blocks keep the final pass short when changes are scattered. Large volumes use larger blocks, so that the
-// hashes need about 50 MB at most, up to a volume of 2 TB.
+// Large volumes use larger blocks, so that the hashes need about 50 MB at most, up to a volume of 2 TB.
 const (
-	minBlockSize = 8 << 10
 	maxBlockSize = chunkSize
 	maxBlocks    = 2 << 20
 )

@@ -34,11 +34,7 @@ type hello struct {
 	Bytes     int64 // disk usage of the source
 }
 
-type extent struct{ Offset, Length int64 }
-
 type end struct{ Digest xxh3.Uint128 }
-
-var errProtocol = errors.New("unexpected message from the other node")
 
 // wire exchanges messages. It uses gob, because file names and attributes are not always valid UTF-8.
 type wire struct {
