@@ -311,7 +311,7 @@ func (w *placedWork) checkVolumeProtocol() {
 	}
 	for _, r.Operation = range []string{
 		wire.Check, wire.Measure, wire.Idle, wire.Export, wire.Copy, wire.Backup, wire.Restore, wire.List, wire.Verify,
-		wire.Merge,
+		wire.Merge, wire.Publish, wire.Follow, wire.Fill,
 	} {
 		if err := call(w.thief.openStream(wire.Protocol)); !strings.Contains(fmt.Sprint(err), "only the leader") {
 			w.t.Errorf("%s: got %v, want a denial", r.Operation, err)

@@ -35,7 +35,10 @@ func (s *Server) seedAndFill(
 		}
 	}
 	err := fill(ctx)
-	if !lacksSpace(err) || !s.seeded.CompareAndSwap(key, true, false) {
+	if err != nil && !lacksSpace(err) {
+		return err
+	}
+	if hadSeed := s.seeded.CompareAndSwap(key, true, false); err == nil || !hadSeed {
 		return err
 	}
 	err = errors.New("the disk has no room for the data of the earlier copy, so the transfer starts over without it")

@@ -75,7 +75,7 @@ type Server struct {
 	freezing sync.RWMutex // see guardFreeze
 	frozen   lockTable    // held while the users of volumes are frozen
 	standby  lockTable    // held while a standby copy is read or written, and while its source is published
-	seeded   sync.Map     // whether seedAndFill has copied data, by the key of the first volume, once it has tried
+	seeded   sync.Map     // whether a first pass has begun with a seed and not finished, by the key of its first volume
 
 	beforeWrite func() // lets tests crash a pass at each step
 
