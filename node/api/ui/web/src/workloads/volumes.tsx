@@ -19,6 +19,7 @@ interface VolumeSet {
   volumes: { containerPath: string; size?: number }[];
   copyOf?: number;
   time?: string; // of the data in a copy
+  frozenSeconds?: number; // by the last pass
   diverged?: boolean;
   ready?: boolean;
   notReady?: string; // why a recovery from this standby copy would not work
@@ -45,6 +46,7 @@ const columns: Column<VolumeSet>[] = [
   { title: "Volumes", cell: v => v.volumes.map(l => `${l.containerPath} (${megabytes(l.size ?? 0)})`).join(", ") },
   { title: "Copy", cell: v => <code>{copyId(v)}</code> },
   { title: "Age", figures: true, cell: v => v.time && <Ago at={Date.parse(v.time) / 1000} /> },
+  { title: "Last freeze", figures: true, cell: v => !!v.frozenSeconds && `${v.frozenSeconds.toFixed(2)} s` },
   { title: "Note", cell: v => <CopyNote of={v} /> },
 ];
 
