@@ -45,10 +45,8 @@ func TestDeployerUsesACopyWithoutItsSource_Long(t *testing.T) {
 	shop.MustStart()
 	team.Must("service", "move", "shop/db", "--confirm")
 	await("muster volume rm "+live.Name, "status")
-	e2e.Await(t, "a backup of the retained copy", func() bool {
-		_, err := team.Try("volume", "backup", live.Name, file)
-		return err == nil
-	})
+	retained := awaitCopy(t, team.Must, "shop/db", "retained", time.Time{})
+	await(retained.Time.UTC().Format(time.RFC3339Nano), "volume", "backup", live.Name, file, "-o", "json") // once it is idle
 	t.Log(team.Must("volume", "show", "shop/db"))
 	team.Must("volume", "rm", live.Name)
 	awaitCopy(t, team.Must, "shop/db", "trashed", time.Time{})
