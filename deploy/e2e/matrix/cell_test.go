@@ -155,16 +155,20 @@ func (c *cell) from(node string) []*stream {
 	return slices.DeleteFunc(slices.Clone(c.clients), func(s *stream) bool { return s.home != node })
 }
 
-// except returns the clients whose data was on none of the nodes at first.
-func (c *cell) except(nodes ...string) []*stream {
-	return slices.DeleteFunc(slices.Clone(c.clients), func(s *stream) bool { return slices.Contains(nodes, s.home) })
+// except returns the clients whose data was not on a node at first.
+func (c *cell) except(node string) []*stream {
+	return slices.DeleteFunc(slices.Clone(c.clients), func(s *stream) bool { return s.home == node })
 }
 
 // await repeats an attempt until it succeeds.
 func (c *cell) await(what string, timeout time.Duration, attempt func() error) {
 	c.Helper()
 	var last error
-	if late := testbed.AwaitFor(c.Context(), timeout, what, func() bool { last = attempt(); return last == nil }); late != nil {
+	late := testbed.AwaitFor(c.Context(), timeout, what, func() bool {
+		last = attempt()
+		return last == nil
+	})
+	if late != nil {
 		c.Fatal(errors.Join(late, last))
 	}
 }
@@ -229,7 +233,7 @@ func (c *cell) verifyUpTo(copied time.Time) (missing []write) {
 	for _, s := range c.from(shop1) {
 		lost := absent(s.written, c.read(s)[0].rows)
 		if len(lost) > 0 && lost[0].time.Before(copied) {
-			c.Fatalf("%s has lost %v, although its copy is from %s", s.name, lost[0], copied.Local().Format(time.StampMilli))
+			c.Fatalf("%s has lost %v, although its copy is from %v", s.name, lost[0], copied.Local())
 		}
 		s.written = slices.DeleteFunc(s.written, func(w write) bool { return slices.Contains(lost, w) })
 		missing = append(missing, lost...)

@@ -74,7 +74,8 @@ func startCluster(t *testing.T, image string, leaderArgs []string) *cluster {
 		m.StartDaemon()
 	}
 	e2e.AwaitLeader(t, all)
-	for name, text := range map[string]string{"ca.pem": created.CA, "token": created.AdminToken, "s3.env": credentials} {
+	files := map[string]string{"ca.pem": created.CA, "token": created.AdminToken, "s3.env": credentials}
+	for name, text := range files {
 		e2e.NoError(t, os.WriteFile(filepath.Join(cl.dir, name), []byte(text), 0o600))
 	}
 	e2e.NoError(t, cl.runAll(
@@ -109,7 +110,9 @@ func (cl *cluster) shell(ctx context.Context, command string) (stdout, stderr st
 	var out, notes strings.Builder
 	cmd := exec.CommandContext(ctx, "sh", "-c", "exec "+command)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = cl.dir, &out, &notes
-	cmd.Env = []string{"HOME=" + cl.dir, "PATH=" + cl.dir + ":" + os.Getenv("PATH"), "DOCKER_HOST=" + os.Getenv("DOCKER_HOST")}
+	cmd.Env = []string{
+		"HOME=" + cl.dir, "PATH=" + cl.dir + ":" + os.Getenv("PATH"), "DOCKER_HOST=" + os.Getenv("DOCKER_HOST"),
+	}
 	if err = cl.laptop.Host.Do(cmd.Start); err == nil {
 		err = cmd.Wait()
 	}

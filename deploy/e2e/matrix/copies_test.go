@@ -24,7 +24,9 @@ type volumeCopy struct {
 }
 
 // awaitCopies waits until the data from shop1 has copies in a state, and returns those that match.
-func (c *cell) awaitCopies(state, what string, timeout time.Duration, match func([]volumeCopy) []volumeCopy) []volumeCopy {
+func (c *cell) awaitCopies(
+	state, what string, timeout time.Duration, match func([]volumeCopy) []volumeCopy,
+) []volumeCopy {
 	c.Helper()
 	var found []volumeCopy
 	c.await(fmt.Sprintf("a %s copy %s", state, what), timeout, func() error {

@@ -14,7 +14,7 @@ import (
 
 // reachable returns the clients, without those whose node is dead.
 func (c *cell) reachable() []*stream {
-	return c.except(slices.DeleteFunc(slices.Clone(nodes), func(node string) bool { return !c.cluster.isDead(node) })...)
+	return slices.DeleteFunc(slices.Clone(c.clients), func(s *stream) bool { return c.cluster.isDead(s.home) })
 }
 
 func update(c *cell) {
@@ -82,9 +82,10 @@ func drain(c *cell) {
 // drainShop1 drains the node once for all cells. If the error names a Compose project, only that one fails. It is
 // deleted, and the others try again.
 func (c *cell) drainShop1() {
+	const command = "muster node drain " + shop1 + " --move-volumes --wait"
 	var err error
 	for range kinds {
-		err = c.steps.do(func() error { return c.cluster.runAll("muster node drain " + shop1 + " --move-volumes --wait") })
+		err = c.steps.do(func() error { return c.cluster.runAll(command) })
 		_, reason, _ := strings.Cut(fmt.Sprint(err), "was not drained")
 		if c.compose && strings.Contains(reason, c.group) {
 			c.Error(err)
@@ -140,7 +141,9 @@ func whileShop2IsDead(operation func(*cell)) func(*cell) {
 		operation(c)
 		c.together(func() error { return c.cluster.powerOn(shop2) })
 		for _, s := range c.clients {
-			c.await("the current version", commandTimeout, func() error { return c.checkVersion(s, c.definition.Version) })
+			c.await("the current version", commandTimeout, func() error {
+				return c.checkVersion(s, c.definition.Version)
+			})
 		}
 		c.verify(c.clients)
 	}
