@@ -30,8 +30,8 @@ type protectedVolume struct {
 	table        []byte // what the database must have
 }
 
-// volumeTransfer measures the bytes on the link, in both directions and with all control traffic, relative to the changed
-// blocks. Each operation lasts until the database runs and has a current standby copy again.
+// volumeTransfer measures the bytes on the link, in both directions and with all control traffic, relative to the
+// changed blocks. Each operation lasts until the database runs and has a current standby copy again.
 func volumeTransfer(operation string) func(context.Context, *machine) (outcome, error) {
 	return func(ctx context.Context, m *machine) (_ outcome, err error) {
 		if m.transfers == nil {
@@ -153,7 +153,8 @@ type listedVolume struct {
 func (v *protectedVolume) awaitTable(
 	ctx context.Context, on *testbed.Machine, state string, matches func(listedVolume) bool,
 ) (path string, err error) {
-	err = testbed.AwaitFor(ctx, 3*time.Minute, fmt.Sprintf("a volume on %s with the state %q", on.Name, state), func() bool {
+	what := fmt.Sprintf("a volume on %s with the state %q", on.Name, state)
+	err = testbed.AwaitFor(ctx, 3*time.Minute, what, func() bool {
 		var all struct{ Volumes []listedVolume }
 		if v.office.GetJSON(ctx, "/v2/volumes", &all) != nil {
 			return false

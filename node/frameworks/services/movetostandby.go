@@ -32,7 +32,9 @@ func (s *state) needsOlderCopier(from, to *Instance) bool {
 }
 
 // borrowStandby reserves the instance's other resources with its standby copy, so that it can start there.
-func (mv *mover) borrowStandby(now time.Time, sv *Service, m *protection.Move, c *protection.Standby, b *placement.Batch) {
+func (mv *mover) borrowStandby(
+	now time.Time, sv *Service, m *protection.Move, c *protection.Standby, b *placement.Batch,
+) {
 	i := sv.residentAt(m.Index)
 	launch := &placement.Instance{ID: c.Copy.ID(), Volumes: c.Copy.Volumes, Ports: i.Ports}
 	o, refusal := b.ExtendReservation(sv.moveRequest(m.Index, m.Agent), m.Agent, launch)

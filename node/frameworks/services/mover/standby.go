@@ -79,7 +79,8 @@ func (w *Worker) runPass(ctx context.Context, j *job, id string, scheduled bool)
 		}
 	}
 	began = time.Now()
-	_, err := w.updateStandby(ctx, j, p, passMode{deferrable: scheduled && !p.Last.IsZero(), maybeUncreated: p.Last.IsZero()})
+	mode := passMode{deferrable: scheduled && !p.Last.IsZero(), maybeUncreated: p.Last.IsZero()}
+	_, err := w.updateStandby(ctx, j, p, mode)
 	return began, err
 }
 
