@@ -22,7 +22,11 @@ func (a *Agent) DeletedVolumes() ([]trash.Entry, error) {
 }
 
 // ApplyVolumeQuota puts a new volume under its quota. That is possible only while the volume is empty.
-func (a *Agent) ApplyVolumeQuota(v volume.Volume) { a.applyVolumeQuotas([]volume.Volume{v}) }
+func (a *Agent) ApplyVolumeQuota(v volume.Volume) {
+	if !v.IsGroupCopy() {
+		a.applyVolumeQuotas([]volume.Volume{v})
+	}
+}
 
 // SetVolumeLineage calls volume.Store.SetLineage.
 func (a *Agent) SetVolumeLineage(v volume.Volume, lineage string) error {
@@ -55,6 +59,9 @@ func (a *Agent) VolumeUsers(ctx context.Context, term uint64, volumes []volume.V
 }
 
 func (a *Agent) volumeUsers(volumes []volume.Volume) (users []volume.User) {
+	if len(volumes) == 1 && volumes[0].Installed.Group != "" {
+		return a.groupVolumeUsers(volumes[0].Installed)
+	}
 	includes := func(resources []*mesos.Resource) bool {
 		return slices.ContainsFunc(resources, func(r *mesos.Resource) bool {
 			return r.GetDisk().GetPersistence() != nil &&

@@ -107,3 +107,6 @@ func (a *Agent) ReplaceGroupVolume(
 ) error {
 	return a.WhileUnused(ctx, func() error { return a.volumes.ReplaceGroupVolume(at, expected, staged, lineage) }, at)
 }
+
+// GroupCopies returns the store of the copies of group volumes.
+func (a *Agent) GroupCopies() *volume.Store { return a.volumes }

@@ -73,7 +73,7 @@ func (c *call) checkNotRelocated() error {
 		if err != nil {
 			return err
 		}
-		if len(targets) > 0 {
+		if len(targets) > 0 && !c.MayBeRelocated {
 			return permanent(fmt.Errorf("the data of %s has moved to the group volumes %.200q: back them up with "+
 				"`muster volume backup NAME PLACE --group %s`", c.Service, targets, path.Dir(c.Service)))
 		}

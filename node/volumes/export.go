@@ -69,7 +69,7 @@ func (s *Server) serveRead(ctx context.Context, conn net.Conn, peer string, r wi
 		return err
 	}
 	defer e.readers.Done()
-	root, err := openDirectory(e.volumes[slices.Index(e.Volumes, r.Volumes[0])].Dir)
+	root, err := openVolume(e.volumes[slices.Index(e.Volumes, r.Volumes[0])])
 	if err != nil {
 		return err
 	}

@@ -86,7 +86,7 @@ func (s *Server) newFillTarget(c *call) *mirror.Target {
 // makeRoom frees disk space for a move. It does not trust the total that the source announces, and erases trash only
 // for data that fits the volume.
 func (s *Server) makeRoom(v volume.Volume, total, present int64) error {
-	if total > v.Size {
+	if total > v.Size || v.IsGroupCopy() {
 		return s.ensureSpace(v.Disk, total-present, diskspace.Sandboxes)
 	}
 	return s.ensureSpace(v.Disk, total-present, diskspace.Trash)

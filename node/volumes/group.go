@@ -20,14 +20,12 @@ type GroupAgent interface {
 	WhileUnused(ctx context.Context, change func() error, locations ...volume.Location) error
 	// ReplaceGroupVolume moves an unused volume to the trash, and puts the directory staged in its place.
 	ReplaceGroupVolume(ctx context.Context, at volume.Location, expected uint64, staged, lineage string) error
+	GroupCopies() *volume.Store
 }
 
 func (c *call) groupLocation() volume.Location {
 	return volume.Location{Group: c.Group.Group, Path: c.Group.Name}
 }
-
-// maxGroupSize stands in for the size that a group volume lacks. Sums of reservations must not overflow.
-const maxGroupSize = 1 << 50
 
 // serveGroup backs up or restores a group volume.
 func (s *Server) serveGroup(ctx context.Context, c *call) (result wire.Result, err error) {
@@ -39,7 +37,7 @@ func (s *Server) serveGroup(ctx context.Context, c *call) (result wire.Result, e
 		return result, err
 	}
 	// Temporary copies go next to the groups' directories, where no task can see them.
-	c.volumes = []volume.Volume{{Key: v.Key, Disk: s.cfg.GroupDir, Size: maxGroupSize, History: v.History}}
+	c.volumes = []volume.Volume{{Key: v.Key, Disk: s.cfg.GroupDir, Size: volume.MaxGroupSize, History: v.History}}
 	c.Volumes = []wire.Volume{{ID: c.Service, Path: c.Group.Name}}
 	switch {
 	case c.Operation == wire.Restore, c.Operation == wire.Merge && v.Dir != "":
@@ -121,7 +119,7 @@ func (s *Server) usersOf(ctx context.Context, c *call) ([]volume.User, error) {
 // guardFreeze runs the last pass of a snapshot. The users of a group volume can have other volumes too, so no other
 // backup may thaw them. Nor may a container start, because a short job could write and exit unnoticed.
 func (s *Server) guardFreeze(ctx context.Context, c *call, pass func() error) error {
-	if c.Group == nil {
+	if c.Group == nil && !c.volumes[0].IsGroupCopy() {
 		s.freezing.RLock()
 		defer s.freezing.RUnlock()
 		return pass()

@@ -51,6 +51,8 @@ func (n *groupNode) WhileUnused(_ context.Context, change func() error, at ...vo
 	return change()
 }
 
+func (n *groupNode) GroupCopies() *volume.Store { return n.store }
+
 func (n *groupNode) ReplaceGroupVolume(_ context.Context, at volume.Location, g uint64, staged, lineage string) error {
 	return n.store.ReplaceGroupVolume(at, g, staged, lineage)
 }

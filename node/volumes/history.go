@@ -58,7 +58,7 @@ func (s *Server) serveIdle(ctx context.Context, c *call) (result wire.Result, er
 		return result, err
 	}
 	for _, v := range c.volumes {
-		if err := s.cfg.Agent.AdvanceVolume(v, c.Generation); errors.Is(err, volume.ErrNotDurable) {
+		if err := s.advanceUnused(ctx, v, c.Generation); errors.Is(err, volume.ErrNotDurable) {
 			result.Unfenced = true
 		} else if err != nil {
 			return result, err

@@ -112,7 +112,7 @@ func (s *Server) extract(ctx context.Context, c *call, in io.Reader) (archive.Ma
 	var claims []claim
 	for n, v := range c.volumes {
 		if !v.WholeDisk { // no other task uses a whole disk
-			size := min(max(m.VolumeFor(c.Volumes[n].Path).Bytes, 0), maxGroupSize)
+			size := min(max(m.VolumeFor(c.Volumes[n].Path).Bytes, 0), volume.MaxGroupSize)
 			claims = append(claims, claim{dir: v.Disk, least: size, most: size})
 		}
 	}

@@ -8,6 +8,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"muster/node/agent/trash"
+	"muster/node/agent/volume"
 	"muster/node/volumes/mirror"
 	"muster/node/volumes/tree"
 	"muster/node/volumes/wire"
@@ -75,11 +77,11 @@ func (s *Server) openSeed(c *call, n int) (_ *os.File, err error) {
 			continue
 		}
 		if v, err := s.cfg.Agent.Volume(seed.Role, seed.ID); err == nil && v.History.Lineage == c.Lineages[n] {
-			return openDirectory(v.Dir)
+			return openVolume(v)
 		}
 		deleted, listErr := s.cfg.Agent.DeletedVolumes()
 		for _, e := range deleted {
-			if e.Role == seed.Role && e.ID == seed.ID && e.Path == "" && e.History.Lineage == c.Lineages[n] {
+			if isSeed(e, seed) && e.History.Lineage == c.Lineages[n] {
 				return openDirectory(e.Data())
 			}
 		}
@@ -164,4 +166,12 @@ func (s *seedCopier) copyContent(ctx context.Context, e *tree.WalkEntry) (err er
 		offset += length
 	}
 	return to.Truncate(e.Size)
+}
+
+// isSeed reports whether an entry of the trash has all the data of a seed.
+func isSeed(e trash.Entry, seed wire.Volume) bool {
+	if seed.Role == "" {
+		return e.Group != "" && e.Location == volume.DiscardedLocation(seed.ID)
+	}
+	return e.Role == seed.Role && e.ID == seed.ID && e.Path == ""
 }

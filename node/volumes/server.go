@@ -184,6 +184,9 @@ func (s *Server) serveLeader(ctx context.Context, c *call, peer string) (result 
 	if c.Group != nil {
 		return s.serveGroup(ctx, c)
 	}
+	if c.Operation == wire.Arrange {
+		return s.serveArrange(ctx, c)
+	}
 	defer func() { closeAll(c.roots) }()
 	if err := s.openVolumes(c); err != nil {
 		return result, err
@@ -235,7 +238,7 @@ func (s *Server) openVolumes(c *call) error {
 		if err := generation.Check(named.ID, v.History.Generation, c.Generation); err != nil {
 			return outdated(err)
 		}
-		root, err := openDirectory(v.Dir)
+		root, err := openVolume(v)
 		if err != nil {
 			return err
 		}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -12,21 +13,26 @@ import (
 	"muster/node/frameworks/services/marathon"
 )
 
-// moveVolumesOff moves each instance that has volumes on an agent to another node. It moves one at a time, so that each
-// choice of a node sees the result of the previous one.
+// moveVolumesOff moves the volumes on an agent to other nodes. It moves one at a time, so that each choice of a node sees
+// the result of the previous one. A move takes the volumes along that have the same users.
 func moveVolumesOff(c *cobra.Command, nodes *client.Client, t resolve.Target) error {
-	var response struct{ Volumes []marathon.VolumeSet }
-	if err := nodes.GetJSON(c.Context(), "/v2/volumes", &response); err != nil {
-		return fmt.Errorf("list the volumes of services: %w", err)
-	}
 	serviceclient.WarnAboutFilesOn(c, nodes, t.ID)
-	for _, v := range response.Volumes {
-		if v.AgentID != t.ID || v.Index == nil {
-			continue
+	name := func(v marathon.VolumeSet) string { return fmt.Sprint(v.ServiceID, " ", *v.Index) }
+	for tried := map[string]bool{}; ; {
+		var response struct{ Volumes []marathon.VolumeSet }
+		if err := nodes.GetJSON(c.Context(), "/v2/volumes?untracked=true", &response); err != nil {
+			return fmt.Errorf("list the volumes of services: %w", err)
 		}
-		if err := volumeclient.MoveAway(c, nodes, v.ServiceID, *v.Index); err != nil {
+		left := slices.DeleteFunc(response.Volumes, func(v marathon.VolumeSet) bool {
+			return v.AgentID != t.ID || v.Index == nil || tried[name(v)]
+		})
+		if len(left) == 0 {
+			return nil
+		}
+		v := left[max(slices.IndexFunc(left, func(v marathon.VolumeSet) bool { return v.GroupVolume == "" }), 0)]
+		tried[name(v)] = true
+		if err := volumeclient.MoveAway(c, nodes, v); err != nil {
 			return fmt.Errorf("%s was not drained: %v", v.Host, err)
 		}
 	}
-	return nil
 }

@@ -41,7 +41,7 @@ func nodeReplaceCommand() *cobra.Command {
 	}
 	c := cli.Command("replace NODE", "Create a join token for the machine that replaces a lost one", cli.ExactlyOneArg("NODE"), run)
 	c.Long = `Creates a join token with which a new machine takes over a member's name, hostname, role, pool, labels and
-stored settings. Persistent volumes are restored on it from their newest standby copies or backups. An instance
+stored settings. Volumes are restored on it from their newest standby copies or backups. An instance
 without any waits for "muster volume restore" or "muster service wipe".
 
 The old member is removed when the new machine joins. If it is responding at that time, the new machine is
@@ -63,8 +63,10 @@ func limitDefaultTTL(c *cobra.Command, nodes *client.Client, ttl time.Duration) 
 
 // noteRestores prints what a replacement of the node means for its data.
 func noteRestores(c *cobra.Command, nodes *client.Client, node string) error {
-	output.Notef(c, "Group volumes, host paths and the volumes of other frameworks are not restored automatically.")
-	output.Notef(c, "Services wait for the group volumes that they write to, but jobs start on empty ones.")
+	output.Notef(c, "Host paths, the volumes of other frameworks, and group volumes without standby copies or backups "+
+		"are not restored automatically.")
+	output.Notef(c, "Services wait for the group volumes that they write to, but jobs start on empty ones unless those "+
+		"are listed below.")
 	target, err := resolve.Agent(c.Context(), nodes, node)
 	if err != nil {
 		return err
@@ -80,8 +82,11 @@ func noteRestores(c *cobra.Command, nodes *client.Client, node string) error {
 	}
 	for _, v := range all.Volumes {
 		if v.AgentID == target.ID && v.Index != nil && (v.Live || v.CopyOf == nil) { // earlier leaders report neither
-			output.Notef(c, "Instance %d of %s %s.", *v.Index, v.ServiceID,
-				cmp.Or(describeCopy(v, all.Volumes), describeRestore(v, all.Backups)))
+			name := fmt.Sprintf("Instance %d of %s", *v.Index, v.ServiceID)
+			if v.GroupVolume != "" {
+				name = "The volume " + v.GroupVolume
+			}
+			output.Notef(c, "%s %s.", name, cmp.Or(describeCopy(v, all.Volumes), describeRestore(v, all.Backups)))
 		}
 	}
 	return nil

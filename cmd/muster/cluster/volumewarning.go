@@ -21,7 +21,7 @@ import (
 func warnAboutVolumes(c *cobra.Command, nodes *client.Client, t resolve.Target, permanent bool) {
 	serviceclient.WarnAboutFilesOn(c, nodes, t.ID)
 	var response struct{ Volumes []marathon.VolumeSet }
-	err := nodes.GetJSON(c.Context(), "/v2/volumes", &response)
+	err := nodes.GetJSON(c.Context(), "/v2/volumes?untracked=true", &response)
 	if err != nil && !cli.HasStatus(err, http.StatusNotFound) { // an earlier release has no such route
 		output.Notef(c, "warning: failed to check for services with volumes on this node: %v", cli.DescribeError(err, nodes))
 	}
@@ -33,10 +33,17 @@ func warnAboutVolumes(c *cobra.Command, nodes *client.Client, t resolve.Target, 
 }
 
 func volumeWarning(v marathon.VolumeSet, permanent bool) string {
-	if v.Index == nil || v.State == services.Spare && !permanent {
+	if v.Index == nil || v.State == services.Spare && !permanent || v.InstanceID == "" && !v.Shared {
 		return ""
 	}
 	text := fmt.Sprintf("instance %d of %s has a persistent volume on %s", *v.Index, v.ServiceID, v.Host)
+	if v.GroupVolume != "" && permanent {
+		return fmt.Sprintf("the volume %s is on %s: its data stays behind, and its users wait for a recovery or a restore",
+			v.GroupVolume, v.Host)
+	} else if v.GroupVolume != "" {
+		return fmt.Sprintf("the volume %s is on %s: its users will be down until the node is reactivated (see --move-volumes)",
+			v.GroupVolume, v.Host)
+	}
 	if permanent {
 		return text + ": its data stays behind, and the instance waits for a restore " +
 			"(it starts on an empty volume if it is selfReplicating, or has neither backups nor lost_volumes=wait)"

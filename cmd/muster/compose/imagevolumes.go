@@ -194,7 +194,7 @@ func (u *update) restarting() (ids []string, err error) {
 	for _, c := range changes {
 		var before, after app.App
 		err = errors.Join(err, convert(c.Before, &before), convert(c.After, &after))
-		if !before.SameRunSpec(&after) || u.displacedBy(u.current.service(c.ID), after.Constraints) {
+		if !before.SameRunSpec(&after) || u.displacedBy(u.current.service(c.ID), &after) {
 			ids = append(ids, c.ID)
 		}
 	}
@@ -202,11 +202,11 @@ func (u *update) restarting() (ids []string, err error) {
 }
 
 // displacedBy reports whether the rollout would restart a service, which may be nil, to apply new constraints.
-func (u *update) displacedBy(a *marathon.App, constraints []app.Constraint) bool {
+func (u *update) displacedBy(a *marathon.App, after *app.App) bool {
 	if a == nil {
 		return false
 	}
 	next, definition := *a, *a.App
-	next.App, definition.Constraints = &definition, constraints
+	next.App, definition.Constraints, definition.Labels = &definition, after.Constraints, after.Labels
 	return u.misplaced(&next)
 }

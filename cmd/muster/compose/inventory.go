@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 
@@ -92,7 +93,19 @@ func (i *inventory) state(d *deployed) (*storage.State, error) {
 		}
 	}
 	cluster := storage.Cluster{Project: i.project, Users: d.users(), Siblings: d.siblings.users(), Disks: disks}
+	cluster.Tracked = i.trackedVolumes()
 	return storage.Reconcile(record, cluster), nil
+}
+
+// trackedVolumes returns storage.Cluster.Tracked.
+func (i *inventory) trackedVolumes() map[string]string {
+	hosts := map[string]string{}
+	for _, set := range i.sets {
+		if set.GroupVolume != "" && set.Index != nil && !set.Global && path.Dir(set.ServiceID) == i.group {
+			hosts[set.Volumes[0].Path] = set.Host
+		}
+	}
+	return hosts
 }
 
 var (

@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -98,10 +99,21 @@ func (u *update) assignNodes() error {
 			return err
 		}
 		for _, unit := range units {
-			unit.PinToNode(host)
+			chosen := host
+			if u.isTracked(units) && !unit.HasHostData() { // another choice would be a change, and run a job again
+				chosen = cmp.Or(u.input.Deployed[unit.ID].Labels[translate.NodeLabel], host)
+			}
+			unit.PinToNode(host, chosen)
 		}
 	}
 	return nil
+}
+
+// isTracked reports whether the cluster tracks the shared volumes of colocated units, and keeps the units with them.
+func (u *update) isTracked(units []*translate.Unit) bool {
+	return slices.ContainsFunc(units, func(unit *translate.Unit) bool {
+		return slices.ContainsFunc(unit.Shared, func(v *storage.Volume) bool { return u.storage.Tracked[v.Path] != "" })
+	}) && !slices.ContainsFunc(units, func(unit *translate.Unit) bool { return unit.Definition["mode"] == app.Global })
 }
 
 // outsideNetwork returns for each node why it is outside the cluster network, or "". A node that cannot be queried,

@@ -116,8 +116,10 @@ func (r *oneOffRun) runContainer(id, label string) error {
 	f.spec.Env = append(f.spec.Env, "MUSTER_COMPOSE_RUN="+r.suffix) // an unchanged definition would stay exited
 	unit := r.unit().OneOff(f.spec)
 	for _, n := range r.on.View.Nodes {
-		if r.on.Includes(n.AgentID) {
-			unit.PinToNode(n.Hostname)
+		if r.on.Includes(n.AgentID) && unit.Node == "" {
+			unit.PinToNode(n.Hostname, n.Hostname)
+		} else if r.on.Includes(n.AgentID) {
+			unit.RequireNode(n.Hostname)
 		}
 	}
 	if err := r.pinItems(unit.Definition); err != nil {

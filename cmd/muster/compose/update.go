@@ -19,6 +19,7 @@ import (
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/secrets/catalog"
+	"muster/offers/registry/gate"
 )
 
 // update is the difference between a Compose project and the cluster. Both up and plan start from it.
@@ -102,6 +103,11 @@ func prepareUpdate(
 	in.Legacy, in.Images = u.current.legacyUnits(), map[string]translate.Image{}
 	u.input, u.deferredImages = in, map[string]translate.Image{}
 	u.input.ChecksSettings, u.input.NoLocality = true, u.inventory.noLocality
+	format, err := deffile.QuorumFormat(c.Context(), nodes)
+	if err != nil {
+		return nil, err
+	}
+	u.input.NoGroupProtection = format < gate.V6
 	if err := u.selectNodes(u.inventory.active); err != nil {
 		return nil, err
 	}

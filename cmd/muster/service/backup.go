@@ -190,6 +190,11 @@ func resolveNodeFlag(c *cobra.Command, nodes *client.Client, service string) err
 		return err
 	}
 	all, err := serviceclient.GetVolumes(c, nodes, service)
+	if err == nil && len(all) == 0 {
+		if tracked := trackedVolumes(c, nodes, service); len(tracked) > 0 {
+			all, err = serviceclient.GetVolumes(c, nodes, tracked[0])
+		}
+	}
 	if err != nil {
 		return err
 	}
@@ -258,7 +263,9 @@ func restoreCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			warnOfGroupVolumes(c, nodes, args[0])
+			if len(args) > 1 || len(trackedVolumes(c, nodes, args[0])) == 0 { // the scheduled backups include those
+				warnOfGroupVolumes(c, nodes, args[0])
+			}
 			r := marathon.MoveRequest{Kind: protection.Restore, Service: args[0], From: remote, Secret: secret}
 			r.KeySecret = keySecretOf(c)
 			var upload volumeclient.Uploader

@@ -3,6 +3,7 @@ package service
 import (
 	"cmp"
 	"fmt"
+	"net/url"
 	"path"
 	"slices"
 	"strconv"
@@ -33,6 +34,8 @@ type volumeCopy struct {
 	Time    time.Time `json:"time,omitzero"` // of its data; for a trashed copy, of its deletion
 	Note    string    `json:"note,omitempty"`
 
+	GroupVolume string `json:"groupVolume,omitempty"` // its path, if it is a copy of one
+
 	// See marathon.VolumeSet.
 	Ready    bool   `json:"ready,omitempty"`
 	Diverged bool   `json:"diverged,omitempty"`
@@ -42,7 +45,7 @@ type volumeCopy struct {
 const liveCopy = "live"
 
 func showCopiesCommand() *cobra.Command {
-	c := volumeCommand("show SERVICE", "List every copy of a service's persistent volumes", cli.ExactlyOneArg("SERVICE"),
+	c := volumeCommand("show SERVICE", "List every copy of a service's volumes", cli.ExactlyOneArg("SERVICE"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			if c.Flags().Changed("group") {
 				v := groupVolumeOf(c, args[0])
@@ -52,12 +55,9 @@ func showCopiesCommand() *cobra.Command {
 			if err := resolveNodeFlag(c, nodes, service); err != nil {
 				return err
 			}
-			all, err := getCopies(c, nodes, service)
+			all, err := getAllCopies(c, nodes, service)
 			if err != nil {
 				return err
-			}
-			if index := indexOf(c); index != nil {
-				all = slices.DeleteFunc(all, func(v volumeCopy) bool { return v.Index != nil && *v.Index != *index })
 			}
 			return output.Show(c, all, func(out *output.Printer) { printCopies(out, service, all) })
 		})
@@ -68,6 +68,62 @@ Copies with the same lineage are states of the same data. "muster volume recover
 	addIndexFlag(c)
 	addNodeFlag(c)
 	return addGroupFlag(c)
+}
+
+// getAllCopies returns the copies of a service's persistent and group volumes that --index selects.
+func getAllCopies(c *cobra.Command, nodes *client.Client, service string) ([]volumeCopy, error) {
+	all, index, tracked := []volumeCopy{}, indexOf(c), trackedVolumes(c, nodes, service)
+	var host string // of the selected instance, once it is known
+	add := func(copies []volumeCopy) {
+		selected := index
+		for _, v := range copies {
+			isOwn := v.Index != nil && slices.Contains([]string{liveCopy, services.Spare, services.Lost}, v.State)
+			if isOwn && index != nil && (v.Node == host || host == "" && *v.Index == *index) {
+				host, selected = v.Node, v.Index
+			}
+		}
+		all = append(all, slices.DeleteFunc(copies, func(v volumeCopy) bool {
+			return selected != nil && v.Index != nil && *v.Index != *selected
+		})...)
+	}
+	if a, err := serviceclient.GetApp(c, nodes, service); len(tracked) == 0 || err == nil && a.IsResident() {
+		copies, err := getCopies(c, nodes, service)
+		if err != nil {
+			return nil, err
+		}
+		add(copies)
+	}
+	for _, id := range tracked {
+		copies, err := getGroupCopies(c, nodes, id)
+		if err != nil {
+			return nil, err
+		}
+		add(copies)
+	}
+	return all, nil
+}
+
+// getGroupCopies is getCopies for a tracked group volume.
+func getGroupCopies(c *cobra.Command, nodes *client.Client, id string) ([]volumeCopy, error) {
+	sets, err := serviceclient.GetVolumes(c, nodes, id)
+	var scheduled struct{ Backups []marathon.BackupStatus }
+	if err == nil {
+		err = nodes.GetJSON(c.Context(), "/v2/backups?"+url.Values{"service": {id}}.Encode(), &scheduled)
+	}
+	if err != nil {
+		return nil, err
+	}
+	var stored []mover.StoredBackup
+	if len(scheduled.Backups) > 0 {
+		if stored, err = getStoredBackups(c, nodes, marathon.VerifyRequest{Service: id}); err != nil {
+			output.Notef(c, "warning: the backups are missing: %v", cli.FormatAPIError(err))
+		}
+	}
+	all := mergeCopies(sets, nil, stored)
+	for n := range all {
+		all[n].GroupVolume = services.GroupVolumePath(id)
+	}
+	return all, nil
 }
 
 // getCopies asks the leader, the nodes and the backup store. It also works for a deleted service.
@@ -154,7 +210,7 @@ func copyOfSet(set marathon.VolumeSet, reported []volumeclient.Stored) volumeCop
 	if set.StandbyError != "" {
 		v.Note = "its standby copy is not being updated: " + set.StandbyError
 	}
-	if len(reported) == 0 && set.State != services.Lost {
+	if len(reported) == 0 && set.State != services.Lost && set.GroupVolume == "" {
 		v.Note = joinNotes("its node has not reported it", v.Note)
 	}
 	for _, part := range reported {
@@ -206,6 +262,10 @@ func compareCopies(a, b volumeCopy) int {
 
 func printCopies(out *output.Printer, service string, all []volumeCopy) {
 	var rows [][]string
+	first := 1 // column
+	if slices.ContainsFunc(all, func(v volumeCopy) bool { return v.GroupVolume != "" }) {
+		first = 0
+	}
 	for _, v := range all {
 		index, age := "-", "-"
 		if v.Index != nil {
@@ -217,9 +277,13 @@ func printCopies(out *output.Printer, service string, all []volumeCopy) {
 		if v.Note != "" {
 			v.Name += " (" + v.Note + ")"
 		}
-		rows = append(rows, []string{index, v.State, cmp.Or(v.Node, "-"), cmp.Or(v.Lineage, "-"), age, v.Name})
+		row := []string{cmp.Or(v.GroupVolume, service), index, v.State, cmp.Or(v.Node, "-"), cmp.Or(v.Lineage, "-"), age, v.Name}
+		rows = append(rows, row[first:])
 	}
-	out.Table([]string{"INDEX", "STATE", "NODE", "LINEAGE", "AGE", "COPY"}, rows)
+	out.Table([]string{"VOLUME", "INDEX", "STATE", "NODE", "LINEAGE", "AGE", "COPY"}[first:], rows)
+	if first == 0 {
+		service = "VOLUME"
+	}
 	if slices.ContainsFunc(all, func(v volumeCopy) bool { return v.State != liveCopy }) {
 		out.Line("")
 		out.Line("Use a copy with `muster volume recover COPY`, or a backup with `muster volume restore %s COPY`.", service)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -61,7 +62,7 @@ func indexOf(c *cobra.Command) *int {
 
 func moveCommand() *cobra.Command {
 	var f moveFlags
-	c := cli.ServiceCommand("move SERVICE", "Move an instance with its persistent volumes to another node",
+	c := cli.ServiceCommand("move SERVICE", "Move an instance with its volumes to another node",
 		cli.ExactlyOneArg("SERVICE"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			if f.to == "" {
@@ -75,6 +76,9 @@ func moveCommand() *cobra.Command {
 		})
 	c.Long = `Copies the volumes of an instance to another node while the instance runs. The instance then stops, the last
 changes are copied and verified, and it starts on the new node. The move continues if this command is interrupted.
+
+A group volume moves with all services and jobs that mount it, and with their other volumes.
+SERVICE may also be its name.
 
 The original volumes are kept until you delete them. Without flags, the command lists the service's moves.`
 	c.Example = `  muster service move db --to node2
@@ -106,9 +110,16 @@ func (f *moveFlags) finish(
 			return err
 		}
 	}
+	all := volumeclient.WithCompanions(c, nodes, m)
 	return output.Show(c, m, func(out *output.Printer) {
-		out.Line("%s", volumeclient.DescribeMove(m))
+		for _, one := range all {
+			out.Line("%s", volumeclient.DescribeMove(one))
+		}
 		switch {
+		case len(all) > 1 && !m.Active():
+			adviseOnCompanions(out, all)
+		case m.Active() && services.GroupVolumePath(m.Service) != "":
+			out.Line("Follow it with `muster service move %s`.", m.Service)
 		case m.Active():
 			out.Line("Follow it with `muster service show %s`.", m.Service)
 		case m.Retained != "" && (m.Kind == protection.Recovery || m.Kind == protection.Attachment):
@@ -121,12 +132,31 @@ func (f *moveFlags) finish(
 	})
 }
 
+// adviseOnCompanions names the commands for the volumes that were retained by moves that have switched together.
+func adviseOnCompanions(out *output.Printer, all []marathon.Move) {
+	var removals, copies []string
+	for _, m := range all {
+		if m.Retained != "" {
+			removals, copies = append(removals, volumeclient.SuggestRemoval(m)), append(copies, services.CopyID(m.Retained))
+		}
+	}
+	switch kind := all[0].Kind; {
+	case removals == nil:
+	case kind == protection.Recovery || kind == protection.Attachment:
+		out.Line("The previous volumes (%s) may have later writes. Once their node is up, save each with "+
+			"`muster volume backup COPY FILE`, or delete it with `muster volume rm COPY`.", strings.Join(copies, ", "))
+	default:
+		out.Line("Delete the previous volumes with %s, or go back to all of them with %s.", strings.Join(removals, ", "),
+			volumeclient.SuggestForMove(all[0], "--revert"))
+	}
+}
+
 // manageMoves confirms, cancels, reverts or lists the moves of a service.
 func (f *moveFlags) manageMoves(c *cobra.Command, nodes *client.Client, service string) error {
 	if service = app.Path(service, "/"); service == "/" {
 		return errors.New(`"/" is not the ID of a service`)
 	}
-	if _, err := serviceclient.GetApp(c, nodes, service); err != nil {
+	if _, err := serviceclient.GetApp(c, nodes, service); err != nil && len(trackedVolumes(c, nodes, service)) == 0 {
 		return err
 	}
 	moves, err := volumeclient.GetMoves(c, nodes, service)
@@ -134,7 +164,11 @@ func (f *moveFlags) manageMoves(c *cobra.Command, nodes *client.Client, service 
 		return err
 	}
 	if index := indexOf(c); index != nil {
-		moves = slices.DeleteFunc(moves, func(m marathon.Move) bool { return m.Index != *index })
+		together := map[string]bool{}
+		for _, m := range moves {
+			together[m.Together] = together[m.Together] || m.Together != "" && m.Index == *index
+		}
+		moves = slices.DeleteFunc(moves, func(m marathon.Move) bool { return m.Index != *index && !together[m.Together] })
 	}
 	switch {
 	case len(moves) == 0 && (f.commit || f.cancel || f.revert):
@@ -198,6 +232,12 @@ func cancelMoves(c *cobra.Command, nodes *client.Client, moves []marathon.Move) 
 	if open := slices.DeleteFunc(slices.Clone(moves), switched); len(open) > 0 {
 		moves = open
 	}
+	canceled := map[string]bool{} // one request cancels all that were started together
+	moves = slices.DeleteFunc(moves, func(m marathon.Move) bool {
+		repeated := canceled[m.Together] && m.Active()
+		canceled[m.Together] = canceled[m.Together] || m.Together != "" && m.Active()
+		return repeated
+	})
 	return changeMoves(c, nodes, moves, http.MethodDelete, "", func(m marathon.Move) string {
 		return fmt.Sprintf("canceled: %s keeps its current volumes, and no data was lost", volumeclient.InstanceName(m))
 	})
@@ -209,7 +249,9 @@ func (f *moveFlags) revertMove(c *cobra.Command, nodes *client.Client, moves []m
 		return fmt.Errorf("%s has no retained volumes to go back to", service)
 	}
 	m := slices.MaxFunc(moves, func(a, b marathon.Move) int { return a.Finished.Compare(b.Finished) })
-	if slices.ContainsFunc(moves, func(other marathon.Move) bool { return other.Index != m.Index }) {
+	if slices.ContainsFunc(moves, func(other marathon.Move) bool {
+		return other.Index != m.Index && (m.Together == "" || other.Together == "")
+	}) {
 		return fmt.Errorf("several instances of %s have retained volumes: choose one with --index", m.Service)
 	}
 	if !cli.IsConfirmed(c) {

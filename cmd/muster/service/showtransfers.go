@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
@@ -12,6 +13,7 @@ import (
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/volumeclient"
 	"muster/node/client"
+	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
 )
 
@@ -49,7 +51,8 @@ func moveRows(moves []marathon.Move, backups []marathon.BackupStatus) (rows [][]
 		case !b.Next.IsZero():
 			text += "; next in " + output.Duration(time.Until(b.Next))
 		}
-		rows = append(rows, []string{"backup", fmt.Sprintf("instance %d: %s", b.Index, text)})
+		rows = append(rows, []string{"backup", cmp.Or(services.GroupVolumePath(b.Service), fmt.Sprint("instance ", b.Index)) +
+			": " + text})
 	}
 	return rows
 }
@@ -58,7 +61,7 @@ func moveRows(moves []marathon.Move, backups []marathon.BackupStatus) (rows [][]
 func getTransfers(
 	c *cobra.Command, nodes *client.Client, a *marathon.App,
 ) ([]marathon.Move, []marathon.BackupStatus, error) {
-	if !a.IsResident() {
+	if !a.IsResident() && len(a.GroupMounts()) == 0 {
 		return nil, nil, nil
 	}
 	moves, err := volumeclient.GetMoves(c, nodes, a.ID)
@@ -67,7 +70,8 @@ func getTransfers(
 	}
 	var response struct{ Backups []marathon.BackupStatus }
 	if err == nil && a.Backup != nil {
-		err = nodes.GetJSON(c.Context(), "/v2/backups?"+url.Values{"service": {a.ID}}.Encode(), &response)
+		err = nodes.GetJSON(c.Context(), "/v2/backups?"+url.Values{"service": {a.ID}, "related": {"true"}}.Encode(),
+			&response)
 	}
 	return moves, response.Backups, err
 }

@@ -49,6 +49,14 @@ func resolvingVolume(
 // request that follows reports such a name, and any outage.
 func resolveVolume(c *cobra.Command, nodes *client.Client, name string) (string, error) {
 	a, err := serviceclient.GetApp(c, nodes, name)
+	if err != nil || !a.IsResident() {
+		switch tracked := trackedVolumes(c, nodes, name); {
+		case len(tracked) == 1:
+			return tracked[0], nil
+		case len(tracked) > 1 && slices.Contains([]string{"show", "recover", "restore"}, c.Name()):
+			return name, nil
+		}
+	}
 	if err == nil && !a.IsResident() && c.Flags().Lookup("group") != nil {
 		if earlier, err := serviceclient.GetVolumes(c, nodes, name); err != nil || len(earlier) > 0 {
 			return name, nil
@@ -75,6 +83,18 @@ func resolveVolume(c *cobra.Command, nodes *client.Client, name string) (string,
 		return found[0].ID, setVolumeFlag(c, "group", found[0].Owner)
 	}
 	return name, nil
+}
+
+// trackedVolumes returns the IDs under which the cluster tracks a group volume, or those of a service. It returns none
+// after a failure, which the request that follows reports.
+func trackedVolumes(c *cobra.Command, nodes *client.Client, name string) (ids []string) {
+	sets, _ := serviceclient.GetAllVolumes(c, nodes, name)
+	for _, v := range sets {
+		if v.GroupVolume != "" && !slices.Contains(ids, v.ServiceID) {
+			ids = append(ids, v.ServiceID)
+		}
+	}
+	return ids
 }
 
 // groupVolumesOf returns the names of the group volumes to which a service writes.

@@ -31,8 +31,17 @@ func GetApp(c *cobra.Command, nodes *client.Client, id string) (*marathon.App, e
 
 // GetVolumes returns the volumes of a service, or of all services if id is empty.
 func GetVolumes(c *cobra.Command, nodes *client.Client, id string) ([]marathon.VolumeSet, error) {
+	return listVolumes(c, nodes, url.Values{"service": {id}})
+}
+
+// GetAllVolumes is like GetVolumes, but includes the copies of the service's group volumes, if the cluster tracks them.
+func GetAllVolumes(c *cobra.Command, nodes *client.Client, id string) ([]marathon.VolumeSet, error) {
+	return listVolumes(c, nodes, url.Values{"service": {id}, "related": {"true"}})
+}
+
+func listVolumes(c *cobra.Command, nodes *client.Client, query url.Values) ([]marathon.VolumeSet, error) {
 	var response struct{ Volumes []marathon.VolumeSet }
-	err := nodes.GetJSON(c.Context(), "/v2/volumes?"+url.Values{"service": {id}}.Encode(), &response)
+	err := nodes.GetJSON(c.Context(), "/v2/volumes?"+query.Encode(), &response)
 	if cli.HasStatus(err, http.StatusNotFound) {
 		return nil, ErrNoVolumeAPI
 	}

@@ -1,6 +1,7 @@
 package volumeclient
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -61,7 +62,8 @@ func FindTrashedCopy(c *cobra.Command, nodes *client.Client, name string) (servi
 
 // DescribeCopy names a copy in messages.
 func DescribeCopy(v marathon.VolumeSet) string {
-	return fmt.Sprintf("the %s copy %s of %s on %s", v.State, services.CopyID(v.InstanceID), v.ServiceID, v.Host)
+	return fmt.Sprintf("the %s copy %s of %s on %s", v.State, services.CopyID(v.InstanceID),
+		cmp.Or(v.GroupVolume, v.ServiceID), v.Host)
 }
 
 // removeCopy moves a copy to the trash. If its node is down, that happens when the node returns.
@@ -69,6 +71,10 @@ func removeCopy(c *cobra.Command, nodes *client.Client, v marathon.VolumeSet, na
 	if strings.Contains(name, "/") && len(v.Volumes) > 1 {
 		return fmt.Errorf("%s is one of %d volumes of %s: to delete them all, run `muster volume rm %s`",
 			name, len(v.Volumes), DescribeCopy(v), services.CopyID(v.InstanceID))
+	}
+	if v.GroupVolume != "" && erases(c) {
+		return fmt.Errorf("%s is a copy of a group volume: delete it without --erase, and then erase %s~%s", name,
+			v.GroupVolume, services.CopyID(v.InstanceID))
 	}
 	return Delete(c, nodes, func(one apitypes.Volume) bool { return one.Instance == v.InstanceID }, func() error {
 		if err := nodes.SendJSON(c.Context(), http.MethodDelete, "/v2/volumes/"+url.PathEscape(v.InstanceID), nil, nil); err != nil {

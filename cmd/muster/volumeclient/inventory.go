@@ -32,7 +32,10 @@ func (v Stored) name() string {
 		return path.Join(v.Owner, v.ID, v.Directory)
 	case apitypes.ServiceVolume:
 		_, rest, _ := strings.Cut(v.ID, "#")
-		mount, _, _ := strings.Cut(rest, "#")
+		mount, _, found := strings.Cut(rest, "#")
+		if !found { // a copy of a group volume
+			mount = ""
+		}
 		return path.Join(v.shortID(), mount, v.Directory)
 	}
 	return path.Join(v.ID, v.Directory)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/serviceclient"
 	"muster/node/client"
+	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/frameworks/services/protection"
 )
@@ -32,36 +34,57 @@ func ExplainMissingAPI(err error) error {
 	return err
 }
 
-// GetMoves returns the moves and restores of a service.
+// GetMoves returns the moves and restores of a service or a group volume, and of the volumes that move with it.
 func GetMoves(c *cobra.Command, nodes *client.Client, service string) ([]marathon.Move, error) {
 	var response struct{ Moves []marathon.Move }
-	err := nodes.GetJSON(c.Context(), "/v2/moves?"+url.Values{"service": {service}}.Encode(), &response)
+	err := nodes.GetJSON(c.Context(), "/v2/moves?"+url.Values{"service": {service}, "related": {"true"}}.Encode(), &response)
 	return response.Moves, ExplainMissingAPI(err)
 }
 
 // MovePath returns the API path of a move.
 func MovePath(m marathon.Move) string { return "/v2/moves/" + url.PathEscape(m.ID) }
 
-// MoveAway moves an instance to any other node and waits for it. It is for `muster node drain`.
-func MoveAway(c *cobra.Command, nodes *client.Client, service string, index int) error {
-	if a, err := serviceclient.GetApp(c, nodes, service); err == nil && a.IsGlobal() { // StartMove reports an error
+// MoveAway moves volumes to any other node and waits for them. It is for `muster node drain`.
+func MoveAway(c *cobra.Command, nodes *client.Client, v marathon.VolumeSet) error {
+	if a, err := serviceclient.GetApp(c, nodes, v.ServiceID); v.Global || err == nil && a.IsGlobal() {
 		output.Notef(c, "warning: %s is global, so its volume stays on the node: save it with "+
-			"`muster volume backup %[1]s FILE --index %d`", service, index)
+			"`muster volume backup %[1]s FILE --index %d`", v.ServiceID, *v.Index)
 		return nil
 	}
-	m, err := StartMove(c, nodes, marathon.MoveRequest{Service: service, Index: &index})
+	m, err := StartMove(c, nodes, marathon.MoveRequest{Service: v.ServiceID, Index: v.Index})
+	if v.GroupVolume != "" && cli.HasStatus(err, http.StatusUnprocessableEntity) { // as before they could move
+		output.Notef(c, "warning: %s stays on the node: %v", v.GroupVolume, cli.FormatAPIError(err))
+		return nil
+	}
 	if err == nil {
 		m, err = FollowMove(c, nodes, m, nil, false)
 	}
 	if err != nil {
 		return cli.FormatAPIError(err)
 	}
-	if m.Warning != "" {
-		output.Notef(c, "warning: %s", m.Warning)
-		m.Warning = ""
+	for _, m := range WithCompanions(c, nodes, m) {
+		if m.Warning != "" {
+			output.Notef(c, "warning: %s", m.Warning)
+			m.Warning = ""
+		}
+		output.Notef(c, "%s until you run %s", DescribeMove(m), SuggestRemoval(m))
 	}
-	output.Notef(c, "%s until you run %s", DescribeMove(m), SuggestRemoval(m))
 	return nil
+}
+
+// WithCompanions returns a move, followed by those that were started together with it.
+func WithCompanions(c *cobra.Command, nodes *client.Client, m marathon.Move) []marathon.Move {
+	all := []marathon.Move{m}
+	if m.Together == "" {
+		return all
+	}
+	var response struct{ Moves []marathon.Move }
+	if err := nodes.GetJSON(c.Context(), "/v2/moves", &response); err != nil {
+		output.Notef(c, "warning: failed to list the volumes that have moved with it: %v", cli.DescribeError(err, nodes))
+	}
+	return append(all, slices.DeleteFunc(response.Moves, func(other marathon.Move) bool {
+		return other.Together != m.Together || other.ID == m.ID
+	})...)
 }
 
 // SuggestForMove returns the command that applies a flag to a move or restore. Without the index, it would also apply
@@ -76,6 +99,9 @@ func SuggestForMove(m marathon.Move, flag string) string {
 
 // InstanceName names the instance of a move in messages.
 func InstanceName(m marathon.Move) string {
+	if name := services.GroupVolumePath(m.Service); name != "" {
+		return "the volume " + name
+	}
 	return fmt.Sprintf("instance %d of %s", m.Index, m.Service)
 }
 

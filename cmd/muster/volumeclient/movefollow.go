@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -54,8 +55,56 @@ func FollowMove(
 	if err != nil || untilCopied {
 		return m, err
 	}
-	return m, awaitInstance(c, nodes, m, &printer)
+	for _, one := range WithCompanions(c, nodes, m) {
+		await := awaitInstance
+		if services.GroupVolumePath(one.Service) != "" {
+			await = awaitUsers
+		}
+		if err := await(c, nodes, one, &printer); err != nil {
+			return m, err
+		}
+	}
+	return m, nil
 }
+
+// awaitUsers waits until a group volume is available after its move, and the services that use it there are running.
+func awaitUsers(c *cobra.Command, nodes *client.Client, m marathon.Move, printer *progressPrinter) error {
+	failures := map[string]bool{}
+	return cli.Await(c.Context(), func() (bool, error) {
+		sets, err := serviceclient.GetVolumes(c, nodes, m.Service)
+		at := slices.IndexFunc(sets, func(v marathon.VolumeSet) bool { return v.Index != nil && *v.Index == m.Index })
+		if err != nil || at < 0 {
+			return err == nil, err
+		}
+		waiting := sets[at].State != services.InUse
+		for _, id := range sets[at].Users {
+			a, err := serviceclient.GetApp(c, nodes, id)
+			if err != nil {
+				return false, err
+			}
+			runs := slices.ContainsFunc(*a.Tasks, func(t marathon.Task) bool { return t.Host == m.Host && t.Ready(a.App) })
+			if runs || a.Running+len(a.Exited) >= a.Instances && a.Running == len(*a.Tasks) && !waiting && !a.IsGlobal() {
+				continue
+			}
+			if f := a.LastFailure; f != nil && serviceclient.ParseTime(f.Timestamp).After(m.Finished) {
+				if failures[f.TaskID] = true; len(failures) >= maxStartFailures {
+					return true, fmt.Errorf("%s keeps failing on %s (%s): see `muster service logs %[1]s`", id, m.Host, f.Message)
+				}
+			}
+			if time.Since(m.Finished) > userStartTimeout {
+				output.Notef(c, "warning: %s has not started yet: see `muster service show %[1]s`", id)
+				continue
+			}
+			waiting = true
+		}
+		text := fmt.Sprintf("starting the users of %s on %s", services.GroupVolumePath(m.Service), m.Host)
+		printer.print(text, text)
+		return !waiting, nil
+	})
+}
+
+// userStartTimeout limits awaitUsers, because a user may also need a volume that is still lost.
+const userStartTimeout = 2 * time.Minute
 
 // awaitInstance waits until the instance of a finished move is ready, unless the service does not need it.
 func awaitInstance(c *cobra.Command, nodes *client.Client, m marathon.Move, printer *progressPrinter) error {

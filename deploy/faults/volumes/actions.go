@@ -18,7 +18,7 @@ type action func(*trial, context.Context) error
 
 var actions = map[string]action{
 	"move": (*trial).move, "revert": (*trial).revert, "backup": (*trial).backUpDuringMove, "restore": (*trial).restore,
-	"scale": (*trial).scale, "drain": (*trial).drain, "compose": (*trial).editCompose,
+	"scale": (*trial).scale, "drain": (*trial).drain, "compose": (*trial).editCompose, "shared": (*trial).moveShared,
 	"gone": (*trial).loseMachine, "snapshot": (*trial).restoreAnySnapshot,
 	"snapshot-move": (*trial).restoreSnapshotOfMove, "recover": (*trial).recoverFromCopy, "attach": (*trial).attachCopies,
 }

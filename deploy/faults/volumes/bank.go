@@ -16,7 +16,8 @@ import (
 	"muster/deploy/testbed"
 )
 
-// bankService takes the directory of PostgreSQL and the interval. The small log and buffers cause frequent checkpoints.
+// bankService takes the directory of PostgreSQL, the interval and the volume. The small log and buffers cause frequent
+// checkpoints.
 const bankService = `
 id: /db
 cmd: |
@@ -34,7 +35,7 @@ cpus: 1
 mem: 512
 pools: [shops]
 portDefinitions: [{port: 5432}]
-container: {volumes: [{containerPath: data, mode: RW, persistent: {size: 300}}]}
+container: {volumes: [{containerPath: data, mode: RW, %[3]s}]}
 standby: {intervalSeconds: %[2]g}
 `
 

@@ -6,9 +6,11 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
+	"strings"
 )
 
-// composeWriter runs on node1, which is never lost, because this writer has no backups.
+// composeWriter runs on node1 between rounds, which is never lost, because this writer has no backups.
 const composeWriter instance = "shop"
 
 // composeFile has its own directory. A mount of the journal inside the project would become a config.
@@ -18,6 +20,7 @@ const composeFile = "shop/compose.yaml"
 type project struct {
 	revision                   int
 	renamed, sidecar, external bool
+	movable                    bool
 }
 
 func (p project) file(side string) []byte {
@@ -30,7 +33,7 @@ func (p project) file(side string) []byte {
     stop_grace_period: 1s
     environment: {SEED_FILES: 10, REVISION: %d}
     volumes: ["data:/data", "%s:/side"]
-    deploy: {placement: {constraints: [node.hostname == node1]}}`
+    deploy: {placement: {constraints: [%s]}}`
 	name, volume := "writer", "{x-muster: {size: 100m}}"
 	if p.renamed {
 		name = "renamed"
@@ -38,10 +41,15 @@ func (p project) file(side string) []byte {
 	if p.external {
 		volume = "{external: true, name: shop_data}"
 	}
+	constraint := "node.hostname == node1"
+	if p.movable {
+		volume += ", side: {driver_opts: {type: none, o: bind, device: " + side + "}, x-muster: {scope: node}}"
+		side, constraint = "side", ""
+	}
 	text := fmt.Appendf(nil, "name: shop\nvolumes: {data: %s}\nservices:", volume)
-	text = fmt.Appendf(text, service, name, "sh /side/writer.sh shop /data", p.revision, side)
+	text = fmt.Appendf(text, service, name, "sh /side/writer.sh shop /data", p.revision, side, constraint)
 	if p.sidecar {
-		text = fmt.Appendf(text, service, "sidecar", "sleep 100000", 0, side)
+		text = fmt.Appendf(text, service, "sidecar", "sleep 100000", 0, side, constraint)
 	}
 	return text
 }
@@ -98,4 +106,43 @@ func (t *trial) editCompose(ctx context.Context) error {
 		}
 		return t.composeUp(ctx, t.project)
 	})
+}
+
+// moveShared moves the writer's shared volume to another machine, deploys the file again there, and moves it back.
+func (t *trial) moveShared(ctx context.Context) error {
+	t.try(ctx, "upgrade finish")
+	next, writer := t.project, "shop/writer"
+	next.sidecar, next.movable = true, true
+	if next.renamed {
+		writer = "shop/renamed"
+	}
+	up := func() error { return retry(ctx, func() error { return t.composeUp(ctx, next) }) }
+	if err := up(); err != nil {
+		return err
+	}
+	for _, to := range []*machine{pick(t, t.machines[1:]), t.machines[0]} {
+		if err := retry(ctx, func() error {
+			t.try(ctx, "service move %s --confirm", writer)
+			t.try(ctx, "service move %s --to %s", writer, to.Name)
+			return t.requireSharedVolume(ctx, to)
+		}); err != nil {
+			return err
+		}
+		t.counts["shared-moves"]++
+		next.movable = to != t.machines[0]
+		if err := up(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *trial) requireSharedVolume(ctx context.Context, on *machine) error {
+	volumes, err := t.list(ctx, "volumes")
+	if err == nil && !slices.ContainsFunc(volumes, func(v item) bool {
+		return strings.HasPrefix(v.ServiceID, "/shop/@") && v.State == "in use" && v.Host == on.Name
+	}) {
+		return fmt.Errorf("the shared volume is not in use on %s: %+v", on.Name, volumes)
+	}
+	return err
 }

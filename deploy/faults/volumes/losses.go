@@ -26,8 +26,20 @@ const recoveryTarget = 30 * time.Second
 // workers, each behind its own NAT. The only voter is the console and the database's client.
 type lossTrial struct {
 	trial
+	volume    bankVolume
 	bank      bank
 	downtimes []time.Duration
+}
+
+// A bankVolume is a kind of volume for the database.
+type bankVolume struct {
+	fields string   // of its definition
+	owner  instance // of its copies
+}
+
+var bankVolumes = map[string]bankVolume{
+	"persistent": {"persistent: {size: 300}", "db-0"},
+	"shared":     {"groupVolume: data, initialize: empty", "@data-0"},
 }
 
 // An injection takes the source away, and returns the function that brings it back.
@@ -44,13 +56,13 @@ var losses = []loss{
 	{"both-during-pass", duringPass((*machine).hasJournal)}, {"power", atRandomTime(cutPower)},
 }
 
-func runLosses(ctx context.Context, o options) error {
+func runLosses(ctx context.Context, o options, volume bankVolume) error {
 	dir, err := os.MkdirTemp("", "muster-standby-")
 	if err != nil {
 		return err
 	}
 	fmt.Printf("seed %d in %s\n", o.seed, dir)
-	t := &lossTrial{trial: trial{options: o, dir: dir, counts: map[string]int{}}}
+	t := &lossTrial{trial: trial{options: o, dir: dir, counts: map[string]int{}}, volume: volume}
 	if err = t.playLosses(ctx); err != nil && t.console != nil {
 		t.printCommands(context.WithoutCancel(ctx), "status", "volume show db", "service show db", "service logs db --stderr")
 	}
@@ -99,7 +111,8 @@ func (t *lossTrial) deployBank(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := os.WriteFile(t.path("db.yaml"), fmt.Appendf(nil, bankService, t.postgres, t.interval.Seconds()), 0o644); err != nil {
+	definition := fmt.Appendf(nil, bankService, t.postgres, t.interval.Seconds(), t.volume.fields)
+	if err := os.WriteFile(t.path("db.yaml"), definition, 0o644); err != nil {
 		return err
 	}
 	if err := t.insist(ctx, "service run %s", t.path("db.yaml")); err != nil {
@@ -111,7 +124,7 @@ func (t *lossTrial) deployBank(ctx context.Context) error {
 	if _, err := t.console.query(ctx, createBank); err != nil {
 		return err
 	}
-	_, err := t.awaitStandby(ctx, "db-0", time.Now()) // an earlier pass lacks the tables
+	_, err := t.awaitStandby(ctx, t.volume.owner, time.Now()) // an earlier pass lacks the tables
 	return err
 }
 
@@ -156,7 +169,7 @@ func (t *lossTrial) addSite(ctx context.Context, slot int) error {
 }
 
 func (t *lossTrial) playLoss(ctx context.Context, l loss) error {
-	first, err := t.awaitStandby(ctx, "db-0", time.Time{})
+	first, err := t.awaitStandby(ctx, t.volume.owner, time.Time{})
 	if err != nil {
 		return err
 	}
@@ -178,7 +191,7 @@ func (t *lossTrial) playLoss(ctx context.Context, l loss) error {
 	if err := t.checkReturn(ctx, source, lost); err != nil {
 		return err
 	}
-	retained, err := t.findCopy(ctx, "db-0", "retained")
+	retained, err := t.findCopy(ctx, t.volume.owner, "retained")
 	if err != nil {
 		return err
 	}
@@ -214,14 +227,26 @@ func duringPass(inPhase func(*machine) bool) injection {
 
 // hasJournal is true from the first changed block of a pass until all of them are in the machine's copy.
 func (m *machine) hasJournal() bool {
-	found, _ := filepath.Glob(filepath.Join(m.disk, "agent/volumes/standby-*.journal")) // the pattern is valid
-	return len(found) > 0
+	return len(m.find("agent/volumes/standby-*.journal", "group-volumes/standby-*.journal")) > 0
+}
+
+// find returns the files on the machine's disk that match any pattern.
+func (m *machine) find(patterns ...string) (all []string) {
+	for _, pattern := range patterns {
+		found, _ := filepath.Glob(filepath.Join(m.disk, pattern)) // the patterns are valid
+		all = append(all, found...)
+	}
+	return all
+}
+
+// findVolumes returns the directories of volumes and copies whose IDs match a pattern.
+func (m *machine) findVolumes(id string) []string {
+	return m.find("agent/volumes/roles/*/"+id, "group-volumes/copies/"+id)
 }
 
 // appliesJournal is true while the copy's files are between two passes. See Copy in node/agent/volume.
 func (m *machine) appliesJournal() bool {
-	dirs, _ := filepath.Glob(filepath.Join(m.disk, "agent/volumes/roles/*/*")) // the pattern is valid
-	return slices.ContainsFunc(dirs, func(dir string) bool {
+	return slices.ContainsFunc(m.findVolumes("*"), func(dir string) bool {
 		var state [4096]byte
 		n, err := syscall.Getxattr(dir, "trusted.copy.muster.volume", state[:])
 		return err == nil && strings.Contains(string(state[:n]), `"pending"`)
@@ -251,7 +276,7 @@ func (t *lossTrial) suspendDuringPass(ctx context.Context, m *machine, inPass fu
 
 // recoverBank continues from the copy and checks it. It returns the commits that the copy lacks.
 func (t *lossTrial) recoverBank(ctx context.Context) (lost []string, _ error) {
-	listed, err := t.awaitStandby(ctx, "db-0", time.Time{})
+	listed, err := t.awaitStandby(ctx, t.volume.owner, time.Time{})
 	if err != nil {
 		return nil, err
 	}
@@ -303,13 +328,17 @@ func (t *lossTrial) checkReturn(ctx context.Context, m *machine, lost []string) 
 	if _, err := t.bank.audit(ctx, m, time.Time{}, time.Time{}); err != nil {
 		return err
 	}
-	retained, err := t.findCopy(ctx, "db-0", "retained")
+	retained, err := t.findCopy(ctx, t.volume.owner, "retained")
 	if err != nil {
 		return err
 	}
-	dirs, err := filepath.Glob(filepath.Join(m.disk, "agent/volumes/roles/*", retained.Volumes[0].PersistenceID, "pg"))
-	if len(dirs) != 1 {
-		return errors.Join(fmt.Errorf("%s has not kept %s", m.Name, retained.InstanceID), err)
+	id := retained.Volumes[0].PersistenceID
+	var dirs []string
+	if err := testbed.Await(ctx, m.Name+" to keep "+retained.InstanceID, func() bool {
+		dirs = append(m.findVolumes(id), m.findVolumes(id[strings.LastIndex(id, "#")+1:])...)
+		return len(dirs) > 0
+	}); err != nil {
+		return err
 	}
-	return requireDeposits(ctx, t.postgres, dirs[0], lost)
+	return requireDeposits(ctx, t.postgres, filepath.Join(dirs[0], "pg"), lost)
 }

@@ -29,6 +29,7 @@ type options struct {
 	muster, from, rclone string
 	postgres             string // the directory of its binaries
 	actions, faults      []string
+	volumes              []string
 	files, losses        int
 	interval             time.Duration
 }
@@ -45,6 +46,7 @@ func main() {
 	flag.IntVar(&o.files, "files", 1000, "number of small files in each volume of the service /files")
 	flag.IntVar(&o.losses, "losses", 0, "instead of playing rounds, lose a database with a standby copy this many times")
 	flag.DurationVar(&o.interval, "interval", time.Minute, "between the passes of that standby copy")
+	listFlag(&o.volumes, "volumes", bankVolumes)
 	listFlag(&o.actions, "actions", actions)
 	listFlag(&o.faults, "faults", faults)
 	flag.Parse()
@@ -107,10 +109,15 @@ func start(o options) (err error) {
 	if err := errors.Join(hosts.SetLinkUp("lo", ""), hosts.Bridge(bridge, gateway+"/24")); err != nil {
 		return err
 	}
-	if o.losses > 0 {
-		return runLosses(ctx, o)
+	if o.losses == 0 {
+		return runClusters(ctx, o)
 	}
-	return runClusters(ctx, o)
+	for _, kind := range o.volumes {
+		if err := runLosses(ctx, o, bankVolumes[kind]); err != nil {
+			return fmt.Errorf("%s volume: %w", kind, err)
+		}
+	}
+	return nil
 }
 
 // runClusters runs one cluster after another, and keeps the directories of those that fail.

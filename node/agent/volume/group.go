@@ -91,6 +91,7 @@ func (s *Store) lookupGroupVolume(at Location) (Volume, error) {
 	if v.History, err = history.Read(beneath.Name(d)); errors.Is(err, history.ErrNoRecord) {
 		v.History, err = s.startGroupHistory(beneath.Name(d), name)
 	}
+	v.CopyID = s.installedCopy(at, v.History)
 	v.History.ID = name // a task may have renamed the volume
 	return v, err
 }

@@ -55,6 +55,8 @@ func (s *Store) prepareGroupVolume(mount string, used, visit bool) error {
 	err := s.compareGroupVolume(at, used)
 	if used && s.isPlaceholder(at) {
 		err = errors.New("earlier tasks have used it, but a job or a read-only mount has created this copy empty")
+	} else if errors.Is(err, errLeft) {
+		return fmt.Errorf("group volume %s cannot be mounted: %w", path.Join(at.Group, at.Path), err)
 	} else if err != nil && recorded && s.managedByTasks(at) {
 		err = nil
 	}
@@ -98,6 +100,8 @@ func (s *Store) compareGroupVolume(at Location, used bool) error {
 	case missing:
 	case err != nil:
 		return err
+	case v.CopyID != "" && v.History.Generation != generation.Resumed(v.History.Generation):
+		return errLeft
 	case want.Lineage == "":
 	case v.History.Generation < want.Generation:
 		return fmt.Errorf("it has generation %d instead of %d", v.History.Generation, want.Generation)
@@ -129,13 +133,17 @@ func (s *Store) recordGroupVolume(at Location) error {
 	if err != nil && !errors.Is(err, ErrUnknown) { // a file or link in its place is left to the container's mount
 		return err
 	}
+	s.setGroupRecord(at, v.History)
+	return nil
+}
+
+func (s *Store) setGroupRecord(at Location, h history.Record) {
 	s.mu.Lock()
-	if h, ok := s.records.Groups[s.groupKey(at)]; !ok || h != v.History {
-		s.records.Groups[s.groupKey(at)], s.dirty = v.History, true
+	if old, ok := s.records.Groups[s.groupKey(at)]; !ok || old != h {
+		s.records.Groups[s.groupKey(at)], s.dirty = h, true
 	}
 	s.mu.Unlock()
 	s.saveOrWarn()
-	return nil
 }
 
 func (s *Store) createGroupVolume(at Location) error {

@@ -111,6 +111,9 @@ func (s *Store) acceptHistory(v Volume) error {
 }
 
 func (s *Store) updateHistory(v Volume, change func(*history.Record) error) error {
+	if v.IsGroupCopy() {
+		return s.updateGroupHistory(v.ID(), change)
+	}
 	e := s.containing(v.Dir)
 	if e == nil || e.Key != v.Key {
 		return fmt.Errorf("%w: %q", ErrUnknown, v.ID())
@@ -143,7 +146,7 @@ func (s *Store) SetLineage(v Volume, lineage string) error {
 // generation.ErrOutdated if the volume's is higher.
 func (s *Store) AdvanceGeneration(v Volume, expected uint64) error {
 	return s.updateHistory(v, func(h *history.Record) error {
-		if err := s.checkComplete(v); err != nil {
+		if err := named("volume "+v.ID(), CheckComplete(v.DataDir(), h.Generation)); err != nil {
 			return err
 		}
 		h.Generation = max(h.Generation, expected, generation.First)

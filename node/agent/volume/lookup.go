@@ -15,6 +15,9 @@ type User struct {
 
 // Lookup returns the volume with the given role and ID, after verifying its directory. Its Dir is its DataDir.
 func (s *Store) Lookup(role, id string) (Volume, error) {
+	if role == "" && !s.cfg.Suspended {
+		return s.lookupGroupCopy(id)
+	}
 	var found *entry
 	s.mu.Lock()
 	for _, e := range s.volumes {

@@ -52,6 +52,8 @@ type Store struct {
 	stamping sync.Mutex // serializes the first lookups of group volumes
 	saving   sync.Mutex // serializes writes of RecordsFile
 
+	arranging sync.Mutex // serializes the changes to copies of group volumes
+
 	mu      sync.Mutex        // guards the fields below; never held during I/O
 	volumes map[string]*entry // volumes by directory
 	disks   map[string]error  // the result of each disk's last check, by directory

@@ -25,6 +25,10 @@ type Volume struct {
 
 	Resource *mesos.Resource // nil for a group volume
 	History  history.Record  // set only by Store.Lookup
+
+	// These are set for a group volume that is an installed copy, and for that copy. See groupcopy.go.
+	CopyID    string
+	Installed Location
 }
 
 // FromResource returns the Volume for a persistent volume resource. Directories follow Mesos's layout, in which slashes
@@ -58,6 +62,9 @@ func (v Volume) ID() string {
 	_, id, _ := strings.Cut(v.Key, "\x00")
 	return id
 }
+
+// IsGroupCopy reports whether the volume is a copy of a group volume.
+func (v Volume) IsGroupCopy() bool { return strings.HasPrefix(v.Key, "\x00") }
 
 // name returns "role/ID". The name is unambiguous because an ID contains no slash.
 func (v Volume) name() string { return strings.Replace(v.Key, "\x00", "/", 1) }

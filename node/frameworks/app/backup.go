@@ -5,13 +5,14 @@ import (
 	"errors"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
 	"muster/node/frameworks/jobs/cron"
 )
 
-// Backup schedules backups of a service's persistent volumes.
+// Backup schedules backups of a service's persistent volumes, and of the group volumes that it writes to.
 type Backup struct {
 	Schedule string `json:"schedule"`           // a cron expression
 	TimeZone string `json:"timeZone,omitempty"` // an IANA name; "" means UTC
@@ -71,8 +72,8 @@ func (a *App) validateBackup(v *violations) {
 	if b == nil {
 		return
 	}
-	if !a.IsResident() {
-		v.add("/backup", "the service has no persistent volume to back up")
+	if !a.IsResident() && !slices.ContainsFunc(a.GroupMounts(), GroupMount.IsWritten) {
+		v.add("/backup", "there is no persistent volume to back up, and no writable mount of a single group volume")
 	}
 	if _, err := cron.Parse(b.Schedule); err != nil {
 		v.add("/backup/schedule", "%s: %v", quote(b.Schedule), err)

@@ -33,7 +33,7 @@ func (a *App) HasNodeData() bool {
 		return len(c) == 3 && (c[0] == "hostname" || c[0] == "@hostname") && (c[1] == "IS" || c[1] == "CLUSTER")
 	}
 	return a.Container != nil && slices.ContainsFunc(a.Container.Volumes, Volume.holdsNodeData) &&
-		!slices.ContainsFunc(a.Constraints, pins)
+		!slices.ContainsFunc(a.Constraints, pins) && a.Labels[composelabel.Follows] == ""
 }
 
 func (v Volume) holdsNodeData() bool {

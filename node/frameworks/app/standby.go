@@ -8,7 +8,7 @@ import (
 	"muster/offers/pool"
 )
 
-// Standby keeps a copy of each instance's persistent volumes on another node.
+// Standby keeps a copy of each instance's persistent volumes, and of the group volumes that it writes to, on another node.
 type Standby struct {
 	IntervalSeconds float64      `json:"intervalSeconds,omitempty"` // between two passes; 0 means a minute
 	Pools           []string     `json:"pools,omitempty"`           // of the copy's node; by default the service's
@@ -30,8 +30,8 @@ func (a *App) validateStandby(v *violations) {
 	if s == nil {
 		return
 	}
-	if !a.IsResident() {
-		v.add("/standby", "the service has no persistent volume to copy")
+	if !a.IsResident() && !slices.ContainsFunc(a.GroupMounts(), GroupMount.HoldsData) {
+		v.add("/standby", "there is no persistent volume to copy, and no writable mount of a single group volume")
 	}
 	if s.IntervalSeconds != 0 {
 		v.between("/standby/intervalSeconds", s.IntervalSeconds, minStandbyInterval, MaxSeconds)

@@ -136,6 +136,7 @@ type Schedulers struct {
 	openingPorts  portReservation
 	idleTimes     idleTimes
 	holders       holderCache
+	groupVolumes  placement.GroupVolumes
 	reboots       sync.Map // the time.Time of ExpectReboot, by peer ID
 }
 
@@ -155,6 +156,8 @@ func New(cfg Config) (b *Schedulers, err error) {
 	})
 	b.Services = newRunner(b, services.Store, newServiceScheduler, b.publishServiceEvents)
 	b.Jobs = newRunner(b, jobs.Store, b.newJobScheduler, b.jobEventReporter())
+	b.groupVolumes.OnJobs, b.groupVolumes.OnHomes = b.Services.Wake, b.Jobs.Wake
+	b.groupVolumes.Mutex = &sync.Mutex{}
 	b.Mover = b.newMover()
 	b.Marathon = b.newMarathonAPI()
 	b.exposed = leader.NewTable[exposed.Service](cfg.Terms, exposed.Store, gate.V4)
@@ -184,6 +187,7 @@ func (b *Schedulers) policy() placement.Policy {
 	p.Secrets, p.HasSecretDir = b.cfg.Secrets.Lookup, b.cfg.Secrets.HasSecretDir
 	p.KubernetesClaims, p.IsTemporaryPool = b.kubernetesClaims, b.isTemporaryPool
 	p.Tenants, p.Ledger = b.Groups.Directory, b.Groups.Ledger()
+	p.GroupVolumes = &b.groupVolumes
 	p.IsConfined, p.ReadmittedWorkers = b.cfg.Peers.IsConfined, b.readmittedWorkers
 	p.IsRemoved = func(peer string) (removed bool) {
 		b.cfg.Terms.Read(func(s *registry.State) { removed = s.MemberRemoved(peer) })
@@ -243,6 +247,7 @@ func (b *Schedulers) Lead(term *leader.Term) {
 	term.OnCommit(b.registrations.observeCommit)
 	b.Groups.Lead(term)
 	b.loadKubernetesUsage()
+	b.groupVolumes.Reset()
 	b.Mover.Lead(term)
 	b.Services.Lead(term)
 	b.Jobs.Lead(term)

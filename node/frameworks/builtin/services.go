@@ -10,7 +10,6 @@ import (
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/frameworks/services/mover"
-	"muster/node/secrets/catalog"
 )
 
 // pullCheckInterval is how often the leader checks that a running pull is still needed.
@@ -108,7 +107,7 @@ func (b *Schedulers) newMover() *mover.Worker {
 			return string(b.peerOfAgent(agent))
 		},
 		Secret: func(name, service, role string) ([]byte, error) {
-			return b.cfg.Secrets.Value(name, 0, catalog.Consumer{Service: service, Role: role})
+			return b.cfg.Secrets.Value(name, 0, b.groupVolumes.SecretConsumer(service, role))
 		},
 	})
 }

@@ -87,6 +87,7 @@ func (s *Scheduler) compile(
 
 // apply validates a definition and, if it is valid, stores it in a new or existing job.
 func (s *Scheduler) apply(j *job, def *Job, schedules []Schedule) error {
+	def = s.withoutComposePin(def)
 	rescheduled := j.Job == nil || !slices.Equal(schedules, j.schedules)
 	t, trigger, err := s.compile(s.now, def, schedules, rescheduled)
 	if err != nil {
@@ -119,6 +120,7 @@ func (s *Scheduler) apply(j *job, def *Job, schedules []Schedule) error {
 func (s *Scheduler) define(j *job, t *template, schedules []Schedule, trigger *trigger) {
 	j.Job, j.template, j.schedules, j.trigger = t.def, t, schedules, trigger
 	s.linkDependencies(j.Job)
+	s.noteVolumeUser(j.ID, t)
 	if delete(s.quarantined, j.ID); t.problem != "" {
 		s.quarantined[j.ID] = j
 		s.events = append(s.events, Event{Kind: JobQuarantined, Job: j.ID, Reason: t.problem})
@@ -183,6 +185,7 @@ func (s *Scheduler) Delete(now time.Time, id string, stop bool) (*Job, error) {
 	s.unlinkDependencies(j.Job)
 	delete(s.quarantined, id)
 	delete(s.jobs, id)
+	s.noteVolumeUser(id, nil)
 	return j.Job, nil
 }
 

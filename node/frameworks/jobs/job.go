@@ -67,6 +67,10 @@ type Spec struct {
 
 	ResourceLimits    *app.Limits `json:"resourceLimits,omitempty" since:"3"`
 	OmitHostVariables bool        `json:"omitHostVariables,omitempty" since:"3"`
+
+	// These protect the job's group volumes.
+	Standby *app.Standby `json:"standby,omitempty" since:"6"`
+	Backup  *app.Backup  `json:"backup,omitempty" since:"6"`
 }
 
 func (r Spec) role() string { return cmp.Or(r.Role, "*") }

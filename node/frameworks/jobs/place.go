@@ -209,6 +209,7 @@ func (s *Scheduler) newRequest(r *run, claimed *claims) *placement.Request {
 		Exclude: s.policy.ExcludeOutdatedForGroup(tenant.PathOfJob(r.Job), claimed.exclusion(r)),
 	}
 	request.Exclude = s.excludeAgentsWithoutInputs(r, request.Exclude)
+	s.followVolumes(r, request)
 	if s.now.Before(r.avoidUntil) {
 		request.Since = r.since
 	}

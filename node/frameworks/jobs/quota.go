@@ -41,6 +41,7 @@ func (s *Scheduler) loadUsage() {
 
 // recordUsage updates the ledger after a run has changed. It refunds charges for tasks that were not launched.
 func (s *Scheduler) recordUsage(r *run) {
+	s.noteVolumeUser(r.Job, r.template)
 	s.policy.Ledger.Set(r.quotaAccount(), s.quotaCost(r, len(r.tasks.active)))
 }
 

@@ -36,6 +36,7 @@ type Scheduler struct {
 	needs        placement.Needs
 	lastDeadlock time.Time // when breakDeadlock last stopped a run
 	recovery     recovery
+	volumes      volumeUsers
 
 	now   time.Time // time of the current input, without a monotonic reading
 	last  time.Time // time of the previous input, with its monotonic reading
@@ -98,9 +99,11 @@ func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Sc
 		waiting: waitingRuns{
 			queues: map[string]*queue{}, owners: map[owner]*ownerDemand{}, nodes: map[string]*placement.Node{},
 		},
+		volumes: volumeUsers{jobs: map[string]bool{}, changed: map[string]bool{}},
 	}
 	s.load(entries)
 	s.loadUsage()
+	s.exchangeVolumes(true)
 	return s, nil
 }
 
@@ -228,6 +231,8 @@ func (s *Scheduler) resetTimers(step time.Duration) {
 func (s *Scheduler) settle() {
 	s.advanceDirtyRuns()
 	s.advanceRounds()
+	s.exchangeVolumes(false)
+	s.advanceDirtyRuns()
 	// EvacuationChanges is called only to expire old evacuations, and its result is ignored. Runs stay on a draining
 	// node until they finish or are killed.
 	s.driver.EvacuationChanges(s.now)

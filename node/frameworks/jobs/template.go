@@ -21,6 +21,9 @@ type template struct {
 	cost     tenant.Amounts // what one task counts towards its group's quota
 	quotaKey string         // key that is equal for templates that a quota treats alike
 	spreads  bool           // a constraint depends on the locations of the run's other tasks
+
+	mounts     []app.GroupMount
+	volumeUser *app.App // app with the job's path as its ID; nil without mounts
 }
 
 // newTemplate converts a job definition to a template. It returns an error if no task can be built from the definition,
@@ -37,12 +40,17 @@ func (s *Scheduler) newTemplate(def *Job) (*template, error) {
 	if err := s.policy.ValidateInstance(a, sample); err != nil {
 		return nil, jobPaths(err, def.Run)
 	}
-	return &template{
-		def: def, app: a, cost: placement.QuotaCost(a), quotaKey: quotaKey(def),
+	t := &template{
+		def: def, app: a, mounts: a.GroupMounts(), cost: placement.QuotaCost(a), quotaKey: quotaKey(def),
 		shape: fmt.Sprintf("%s %t %g %g %g %g %q %q %t",
 			a.Role, a.Revocable, a.CPUs, a.Mem, a.Disk, a.GPUs, a.Constraints, a.Pools, def.readsResults()),
 		spreads: slices.ContainsFunc(a.Constraints, func(c app.Constraint) bool { return !comparesValue(c[1]) }),
-	}, nil
+	}
+	if len(t.mounts) > 0 { // a run that waits for its volumes must not block other jobs
+		t.volumeUser, t.shape = new(*a), fmt.Sprint(t.shape, t.mounts, a.VolumeNode())
+		t.volumeUser.ID = tenant.PathOfJob(def.ID)
+	}
+	return t, nil
 }
 
 // loadTemplate converts a stored job definition to a template. If the conversion fails, the template's problem field
@@ -126,6 +134,12 @@ func (j *Job) app(build func(app.Fields) (*app.App, error)) (*app.App, error) {
 		fields["resourceLimits"] = r.ResourceLimits
 	}
 	fields["omitHostVariables"] = r.OmitHostVariables
+	if r.Standby != nil {
+		fields["standby"] = r.Standby
+	}
+	if r.Backup != nil {
+		fields["backup"] = r.Backup
+	}
 	if r.KillGrace != nil {
 		fields["taskKillGracePeriodSeconds"] = *r.KillGrace
 	}

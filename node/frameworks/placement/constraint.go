@@ -107,6 +107,17 @@ func (r *Request) unmetConstraint(n *Node) string {
 	if why := n.PoolMismatch(r.App); why != "" {
 		return why
 	}
+	if host := r.App.VolumeNode(); host != "" && host != n.Host {
+		return "the project's volumes are on " + host
+	}
+	for _, a := range r.Companions {
+		switch why := (&Request{App: a}).unmetConstraint(n); {
+		case why != "" && a.HostPathNode() != "":
+			return fmt.Sprintf("%s uses the volume, and has data in a host path on %s", a.ID, a.HostPathNode())
+		case why != "":
+			return fmt.Sprintf("%s uses the volume, and may not run there (%s)", a.ID, why)
+		}
+	}
 	for _, c := range r.App.Constraints {
 		value, ok := n.value(c[0])
 		if !ok && c[1] != "UNLIKE" {

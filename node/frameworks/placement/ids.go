@@ -27,7 +27,8 @@ func ServiceOf(id string) string {
 	if at < 0 {
 		return ""
 	}
-	return "/" + strings.ReplaceAll(id[:at], "_", "/")
+	end := strings.Index(id[:at]+"@", "@") // the name of a group volume can contain underscores
+	return "/" + strings.ReplaceAll(id[:end], "_", "/") + id[end:at]
 }
 
 // InstanceOfTask returns the instance ID for a task ID. The task may belong to an app or to a container of a pod.

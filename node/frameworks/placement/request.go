@@ -20,6 +20,8 @@ type Request struct {
 	CheckVolume VolumeCheck // may be nil
 	// Exclude returns why an agent must not be used, or "". It may be nil.
 	Exclude func(agent string) string
+	// Companions are definitions that must be able to run on the same node.
+	Companions []*app.App
 
 	Refusals    map[string]Refusal // receives the reasons for skipping offers, by agent ID
 	MaxRefusals int                // maximum number of refusals that one call of Choose may add

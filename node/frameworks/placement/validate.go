@@ -91,6 +91,8 @@ type Policy struct {
 	RebootDeadline func(agent string) time.Time
 	// Ledger holds the usage of the groups' quotas, which the schedulers share. It may be nil.
 	Ledger *tenant.Ledger
+	// GroupVolumes holds the locations and users of group volumes, which the schedulers share. It may be nil.
+	GroupVolumes *GroupVolumes
 	// IsConfined reports whether a member is trusted only with its own tasks. It must do no I/O. It may be nil.
 	IsConfined func(peer string) bool
 	// IsRemoved reports whether a member has been removed from the cluster. It may be nil.

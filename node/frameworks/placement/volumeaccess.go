@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/url"
 	"path"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -119,8 +120,11 @@ func (p Policy) CheckVolumeChange(group, at string, old, next *app.App, all Work
 	if err := p.CheckVolumeOwner(group, at, all[at]...); err != nil {
 		return err
 	}
+	// Copies and backups have the whole volume, and go wherever the definition says.
+	copiesMore := old != nil && next != nil && (next.Standby != nil && !reflect.DeepEqual(next.Standby, old.Standby) ||
+		next.Backup != nil && !reflect.DeepEqual(next.Backup, old.Backup))
 	for _, v := range sharedMounts(next) {
-		if slices.ContainsFunc(sharedMounts(old), func(had app.Volume) bool {
+		if !copiesMore && slices.ContainsFunc(sharedMounts(old), func(had app.Volume) bool {
 			return had.GroupVolume == v.GroupVolume && had.Initialize == v.Initialize && (had.Mode != "RO" || v.Mode == "RO")
 		}) {
 			continue

@@ -10,6 +10,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
+	"muster/offers/registry/gate"
 )
 
 // admit validates a change and returns an error if the change must be rejected. Both Deploy and Plan call admit, so it
@@ -44,6 +45,9 @@ func (s *Scheduler) admitService(sv *Service, next *app.App, u Update) error {
 	if next == nil {
 		return nil
 	}
+	if isGroupVolume(next.ID) {
+		return invalid("/id", "%s is a group volume: change the services and jobs that mount it", next.ID)
+	}
 	if sv != nil && sv.App != nil && sv.App != sv.placeholder {
 		scaled := *sv.App
 		scaled.Instances = min(scaled.Instances, next.Instances)
@@ -52,7 +56,7 @@ func (s *Scheduler) admitService(sv *Service, next *app.App, u Update) error {
 			return nil
 		}
 	}
-	if err := cmp.Or(s.policy.RequireFields(next), s.checkEgress(next)); err != nil {
+	if err := cmp.Or(s.policy.RequireFields(next), s.checkEgress(next), s.checkGroupProtection(next)); err != nil {
 		return err
 	}
 	if err := s.policy.Validate(next); err != nil || sv == nil {
@@ -62,6 +66,14 @@ func (s *Scheduler) admitService(sv *Service, next *app.App, u Update) error {
 		return err
 	}
 	return cmp.Or(sv.checkVolumeChange(next, u.Force), sv.checkWavesApply(next, u), s.quotas.checkQuotaGrowth(sv, next))
+}
+
+// checkGroupProtection rejects fields that only group volumes could use, while an earlier release may lead.
+func (s *Scheduler) checkGroupProtection(a *app.App) error {
+	if a.Standby == nil && a.Backup == nil || a.IsResident() {
+		return nil
+	}
+	return s.policy.RequireFormat(gate.V6, "standby or backup without a persistent volume")
 }
 
 // checkEgress rejects a service that could not start, whoever deploys it.

@@ -1,6 +1,7 @@
 package services
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -200,6 +201,9 @@ func (s *state) currentAgent(i *Instance) string {
 	s.refreshAgents()
 	if _, known := s.agentTable.byID[i.Agent]; known {
 		return i.Agent
+	}
+	if isGroupVolume(i.Service) && s.successorOf(i) == "" { // the worker asks the node for the copy
+		return cmp.Or(s.heirOf(i), i.Agent)
 	}
 	if _, r, found := placement.FindReservation(s.recentMachines(), i.ID()); found {
 		if m, known := s.agentTable.byID[r.Agent]; known && m.Host == i.Host {

@@ -167,7 +167,7 @@ func (bs *backupSchedule) wake(sv *Service, r *backupRecord) {
 // one backup.
 func (bs *backupSchedule) advance(now time.Time, sv *Service) {
 	r := bs.records[sv.id]
-	if sv.App == nil || sv.App.Backup == nil {
+	if sv.App == nil || sv.App.Backup == nil || !sv.App.IsResident() { // its group volumes have their own schedules
 		if r != nil && !r.Wiped {
 			bs.timers.Stop(r.timer)
 			wiped := sv.App == nil && r.DeletionDiscardsData(sv.sortedInstances())
@@ -185,7 +185,7 @@ func (bs *backupSchedule) advance(now time.Time, sv *Service) {
 	}
 	if r == nil || r.Wiped {
 		r = &backupRecord{Backups: protection.Backups{WasWiped: r != nil}}
-		r.Searching = !r.WasWiped && !slices.ContainsFunc(sv.sortedInstances(), (*Instance).Resident)
+		r.Searching = !r.WasWiped && sv.volume == nil && !slices.ContainsFunc(sv.sortedInstances(), (*Instance).Resident)
 		bs.records[sv.id] = r
 	}
 	bs.expireSearchWarning(now, sv, r)

@@ -23,6 +23,11 @@ func (s *Scheduler) updater(now time.Time, sv *Service) updater { return updater
 // progress, so it can be called after any event.
 func (u updater) converge() {
 	defer u.quarantineOnPanic()
+	if u.volume != nil {
+		u.convergeVolume()
+		return
+	}
+	u.followVolumes()
 	u.open, u.missing, u.steady, u.deferred = nil, 0, false, 0
 	u.recheck, u.global, u.canaryIndexes, u.awaitsNodes = time.Time{}, nil, nil, false
 	u.recoverer.adoptSightings(u.now, u.Service)

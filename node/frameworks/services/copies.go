@@ -40,6 +40,13 @@ type VolumeSet struct {
 	AsOf        time.Time // of the data in a standby or retained copy; zero before the first complete pass
 	CopyLineage string    // of a standby copy; only the nodes know the others
 
+	// These are set only in lists, for a copy of a group volume.
+	GroupVolume     string // its path
+	Shared, PerNode bool
+	Users           []string // the IDs of the services that mount it, if it is live
+
+	HasGroupBackups bool // set by VolumesAt if the service's group volumes have scheduled backups
+
 	record *Instance // nil for an orphan
 }
 
@@ -214,7 +221,7 @@ func (s *Scheduler) Volumes(machines []placement.Machine) (out []VolumeSet) {
 	}
 	owned := make(map[string]int, len(out)) // maps an instance ID to its index in out
 	for at, v := range out {
-		owned[v.Instance] = at
+		out[at], owned[v.Instance] = s.describeGroupCopy(v), at
 	}
 	for _, m := range machines {
 		for _, r := range m.Reservations() {

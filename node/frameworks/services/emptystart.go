@@ -167,7 +167,8 @@ func (s *Scheduler) LostVolumes() (out []LostVolume) {
 			continue
 		}
 		for _, i := range sv.Instances {
-			if i.Lost && !sv.displaced(i) {
+			isLost := func(_ *Service, other *Instance) bool { return other.Lost }
+			if i.Lost && !sv.displaced(i) && !sv.defersToCompanion(i.Index, isLost) {
 				out = append(out, s.explainLoss(sv, i))
 			}
 		}

@@ -17,7 +17,7 @@ import (
 
 func TestNewFieldsHaveAReleaseTag(t *testing.T) {
 	gatetest.CheckTags(t, app.PodForm{}, serviceRecord{}, versionRecord{}, backupRecord{},
-		emptyStart{}, groupVolumeCopy{},
+		emptyStart{}, groupVolumeCopy{}, volumeRecord{},
 		Instance{}, protection.Move{}, Deployment{}, Group{}, past{})
 }
 

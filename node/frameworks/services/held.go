@@ -33,10 +33,15 @@ func (s *Scheduler) holdOperations() {
 	for _, id := range slices.Sorted(maps.Keys(s.services)) {
 		sv := s.services[id]
 		for _, m := range sv.moves {
-			s.recoverer.holdMove(sv, m)
+			if sv.volume == nil || m.Active() { // nodes do not report the retained copies of group volumes as orphans
+				s.recoverer.holdMove(sv, m)
+			}
 		}
 		s.standbys.forgetIncomplete(sv)
 		for _, i := range sv.sortedInstances() {
+			if sv.volume != nil { // its node confirms it
+				continue
+			}
 			if i.Wipe {
 				s.recoverer.holdWipe(new(*i))
 			}

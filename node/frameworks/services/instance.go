@@ -81,6 +81,9 @@ func (sv *Service) locate(i *Instance) {
 }
 
 func (s *state) track(i *Instance, tasks []string) {
+	if isGroupVolume(i.Service) { // it has never had a task
+		return
+	}
 	for _, task := range tasks {
 		s.driver.Track(task, i.Agent)
 	}

@@ -24,7 +24,7 @@ func (s *Scheduler) InstanceHealths(now time.Time) iter.Seq[InstanceHealth] {
 	return func(yield func(InstanceHealth) bool) {
 		for _, id := range slices.Sorted(maps.Keys(s.services)) {
 			sv := s.services[id]
-			if sv.App == nil {
+			if !sv.isService() {
 				continue
 			}
 			for agent, cause := range sv.launchObstacles(now) {

@@ -26,6 +26,13 @@ func (s *Scheduler) Kill(now time.Time, ids []string, shrink, wipe, force bool) 
 	for _, task := range slices.Sorted(maps.Keys(byTask)) {
 		named, killed = append(named, byTask[task]), append(killed, *byTask[task])
 	}
+	if at := slices.IndexFunc(named, func(i *Instance) bool { return isGroupVolume(i.Service) }); at >= 0 {
+		if !wipe || len(named) > 1 {
+			return nil, nil, invalid("/", "%s is a copy of a group volume, and has no task", named[at].ID())
+		}
+		defer s.Tick(now)
+		return killed, nil, s.forgetLostCopy(s.services[named[at].Service], named[at])
+	}
 	if shrink {
 		d, err := s.shrink(now, named, force)
 		if err != nil {

@@ -200,7 +200,8 @@ func (p placer) placeOnLayers(r *placement.Request, slots []*slot) (rest []*slot
 			if err := p.launchOn(r, p.batch.Offers()[at], sl); err != nil {
 				return nil, err
 			}
-		case m.state != agentActive || !matches(m.Node) || p.now.Sub(l.waitingSince).Abs() >= layerWait:
+		case m.state != agentActive || !matches(m.Node) || p.homesOf(p.id).HasLeft(p.groupMounts(), l.Agent) ||
+			p.now.Sub(l.waitingSince).Abs() >= layerWait:
 			rest = append(rest, sl)
 		}
 	}

@@ -20,6 +20,10 @@ func (s *Scheduler) load(entries map[string][]byte) {
 	for _, key := range keys {
 		if id, ok := strings.CutPrefix(key, serviceKeys); ok && strings.HasPrefix(id, "/") {
 			s.loadService(id, entries[key])
+		} else if strings.HasPrefix(key, trackedKeys+"/") {
+			if err := s.loadTrackedVolume(entries[key]); err != nil {
+				s.problems[key] = "failed to read the stored entry: " + err.Error()
+			}
 		}
 	}
 	for _, key := range keys {

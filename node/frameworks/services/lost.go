@@ -17,7 +17,9 @@ import (
 // The same applies to every instance with volumes on a node that an admin replaces, and on any node if the setting
 // lost_volumes is "wait", unless the service is self-replicating.
 
-func (sv *Service) hasBackups() bool { return sv.App != nil && sv.App.Backup != nil }
+func (sv *Service) hasBackups() bool {
+	return sv.App != nil && sv.App.Backup != nil && sv.App.IsResident()
+}
 
 // replacementOf looks up the replacement of an instance's node. See placement.Policy.Replacement.
 func (s *state) replacementOf(i *Instance) (successor string, declared bool) {
@@ -35,7 +37,7 @@ func (s *state) successorOf(i *Instance) string {
 
 // waitsIfLost reports whether an instance must not start empty once its node is gone.
 func (sv *Service) waitsIfLost(i *Instance) bool {
-	if sv.hasBackups() || sv.wantsStandby() || len(sv.copies.byID) > 0 {
+	if sv.volume != nil || sv.hasBackups() || sv.wantsStandby() || len(sv.copies.byID) > 0 {
 		return true
 	}
 	_, declared := sv.replacementOf(i)
@@ -147,7 +149,11 @@ func (p placer) awaitsRestore(i *Instance) bool {
 	}
 	if successor := p.successorOf(i); p.restoresAutomatically(i, successor != "") {
 		r := p.moveRequest(i.Index, "-")
+		beside := p.agentOfCompanions(i.Index)
 		r.Exclude = func(agent string) string {
+			if beside != "" && agent != beside {
+				return "the volumes that it must run with are on another node"
+			}
 			if agent == successor || p.restoresOnLoss() {
 				return ""
 			}
@@ -203,7 +209,7 @@ func (mv *mover) restoreAgent(sv *Service, index int, r MoveRequest) (string, er
 	i := sv.residentAt(index)
 	switch {
 	case r.Kind == protection.Relocation:
-		return "", invalid("/service", "%s has the mode global, which does not support a %s", sv.id, r.Kind)
+		return "", errGlobal(sv, r.Kind)
 	case i == nil:
 		return "", invalid("/index", "%s has no instance %d: choose a node with --node", sv.id, index)
 	case i.CutOff() && !i.Lost:
@@ -227,6 +233,10 @@ func (mv *mover) restoreAgent(sv *Service, index int, r MoveRequest) (string, er
 			"run `muster volume backup %[1]s FILE --index %[2]d`", sv.id, index, i.Host)
 	}
 	return agent, nil
+}
+
+func errGlobal(sv *Service, kind string) error {
+	return invalid("/service", "%s has the mode global, which does not support a %s", sv.id, kind)
 }
 
 // abandon removes an instance whose agent was declared gone. A new instance with the same index gets new volumes on

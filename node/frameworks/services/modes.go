@@ -62,6 +62,7 @@ func (s *Scheduler) Degraded() (out []driver.Problem) {
 			out = append(out, driver.Problem{ID: id, Reason: "needs more instances than autoscale.max allows"})
 		}
 	}
+	out = append(out, s.degradedVolumes()...)
 	slices.SortFunc(out, func(a, b driver.Problem) int { return strings.Compare(a.ID, b.ID) })
 	return out
 }
@@ -96,6 +97,7 @@ func (s *Scheduler) armPolls(now time.Time) {
 		s.pullInAdvance()
 	})
 	s.releasePoll.update(&s.timers, now, releasePollInterval, len(s.releases.byID) > 0, s.releases.requestVolumes)
+	s.volumeIndex.poll.update(&s.timers, now, volumePollInterval, len(s.volumeIndex.tracked) > 0, s.pollTrackedVolumes)
 	s.quotas.orphans.poll.update(&s.timers, now, orphanPollInterval, s.quotas.orphans.exists, s.quotas.refreshOrphans)
 	s.usagePoll.update(&s.timers, now, UsageInterval, len(s.autoscaled) > 0, func() {
 		s.emit(Event{Type: UsageWanted})

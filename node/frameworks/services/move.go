@@ -31,7 +31,6 @@ type mover struct {
 	releases *releases
 	backups  *backupSchedule
 	standbys *standbys
-	moving   map[string]*Service // the services that have moves, by ID
 }
 
 // Moves returns all moves, oldest first.
@@ -95,6 +94,9 @@ func (mv *mover) add(sv *Service, m *protection.Move) {
 
 // remove removes a move and destroys its secondary volumes.
 func (mv *mover) remove(sv *Service, m *protection.Move) {
+	if m.Active() {
+		defer mv.failTogether(mv.lastSettled, m, "the move of "+m.Service+" was canceled")
+	}
 	mv.releaseSecondary(m)
 	sv.usage.invalidate(m.Index)
 	sv.moves = slices.DeleteFunc(slices.Clone(sv.moves), func(o *protection.Move) bool { return o == m })
@@ -152,6 +154,7 @@ func (mv *mover) fail(now time.Time, m *protection.Move, why string) {
 	if why != "" { // otherwise it was canceled
 		mv.emit(Event{FailedMove: &protection.Move{ID: m.ID, Kind: m.Kind, Service: m.Service}})
 	}
+	defer mv.failTogether(now, m, why)
 	m.Error, m.Waiting = why, ""
 	if m.Reverting {
 		m.Reverting = false
@@ -175,6 +178,9 @@ func (mv *mover) advance(now time.Time, sv *Service) {
 				mv.fail(now, m, "the copy's node "+m.From.Host+" is gone")
 			}
 		}
+		if m.Active() {
+			mv.retreatTogether(m)
+		}
 		leftPool := m.Active() && m.Secondary != nil && mv.PoolMismatch(a, m.Secondary.Agent) != ""
 		mv.applyStep(now, sv, m, m.Next(a, sv.residentAt(m.Index), leftPool))
 	}
@@ -185,22 +191,17 @@ func (mv *mover) applyStep(now time.Time, sv *Service, m *protection.Move, step 
 	case protection.Trim:
 		mv.startTrimming(now, m)
 	case protection.Pull:
-		if !sv.inRollout() {
+		if sv.volume != nil {
+			mv.pullForUsers(sv, m)
+		} else if !sv.inRollout() {
 			mv.images.hasImages(sv, m.Secondary.Agent, m.Secondary.Host)
 		}
 	case protection.RequestStop:
-		m.Waiting = mv.obstacleToStop(now, sv, m, i)
-		if m.Waiting == "" {
-			if m.Phase = protection.Stopping; !m.Reverting { // a revert can be canceled, and Stopped dates the retained data
-				m.Stopped = now
-			}
-			mv.store(m)
-			mv.stop(now, sv, m, i)
-		}
+		mv.requestStop(now, m)
 	case protection.Stop:
 		mv.stop(now, sv, m, i)
 	case protection.Switch:
-		mv.switchVolumes(now, sv, m, i)
+		mv.seal(now, m)
 	case protection.Retry:
 		if step.Phase == protection.Reserving {
 			mv.releaseSecondary(m)
@@ -215,7 +216,7 @@ func (mv *mover) applyStep(now time.Time, sv *Service, m *protection.Move, step 
 }
 
 func (mv *mover) startTrimming(now time.Time, m *protection.Move) {
-	if m.Secondary == nil || m.Trimming != protection.TrimUnstarted {
+	if m.Secondary == nil || isGroupVolume(m.Service) || m.Trimming != protection.TrimUnstarted {
 		return
 	}
 	m.Trimming = protection.TrimWantsOffers
@@ -225,6 +226,9 @@ func (mv *mover) startTrimming(now time.Time, m *protection.Move) {
 
 // moveRoles returns the roles whose offers a service's moves and standby copies need.
 func (sv *Service) moveRoles() (roles []string) {
+	if sv.volume != nil {
+		return nil
+	}
 	if len(sv.copies.lacking) > 0 && sv.wantsStandby() {
 		roles = append(roles, sv.App.Role)
 	}
@@ -248,6 +252,7 @@ func (mv *mover) placeSecondaries(now time.Time, b *placement.Batch) {
 		sv := mv.moving[id]
 		for _, m := range sv.moves {
 			switch {
+			case sv.volume != nil:
 			case m.Phase == protection.Reserving && sv.Active != nil && sv.problem == "":
 				mv.reserveSecondary(now, sv, m, b)
 			case m.Phase == protection.Switched && m.Secondary != nil:
@@ -271,6 +276,9 @@ func (sv *Service) definitionForMove(index int) *app.App {
 // moveRequest returns the request for the secondary volumes of an index on an agent. On the instance's own agent, they
 // take over the CPUs, memory and ports of the old reservation after the switch.
 func (sv *Service) moveRequest(index int, agent string) *placement.Request {
+	if sv.volume != nil {
+		return sv.volumeMoveRequest(index, agent)
+	}
 	if i := sv.residentAt(index); i != nil && i.Agent == agent {
 		return &placement.Request{App: placement.VolumesOnly(sv.definitionForMove(index))}
 	}

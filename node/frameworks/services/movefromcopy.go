@@ -127,7 +127,9 @@ func machineOf(machines []placement.Machine, agent string) (placement.Machine, b
 // obstacleToStart returns why an instance could not start on a copy that a machine has, or "".
 func (sv *Service) obstacleToStart(index int, copyID string, on placement.Machine) (why string) {
 	request := sv.moveRequest(index, on.Node().Agent)
-	if request.App == sv.definitionForMove(index) { // on the instance's own node, it brings its resources along
+	if sv.volume != nil {
+		why = on.UnsuitableReason(sv.lastSettled, request)
+	} else if request.App == sv.definitionForMove(index) { // on the instance's own node, it brings its resources along
 		_, why = on.Shortage(request.App, []string{copyID})
 	}
 	return cmp.Or(on.UnavailableReason(), on.UnmetConstraint(request), why)
@@ -151,8 +153,12 @@ func (mv *mover) leaveBehind(now time.Time, sv *Service, m *protection.Move, i *
 	if !i.Dormant {
 		sv.leftBehind = append(sv.leftBehind, i.LiveTasks()...)
 	}
-	mv.kill(now, i)
-	sv.suspend(i)
+	if sv.volume != nil {
+		mv.leaveUsersBehind(now, sv, i)
+	} else {
+		mv.kill(now, i)
+		sv.suspend(i)
+	}
 	i.KillPending = true
 	mv.switchVolumes(now, sv, m, i)
 	mv.track(i, i.TaskIDs())

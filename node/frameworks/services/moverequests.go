@@ -31,6 +31,10 @@ type MoveRequest struct {
 	sizePercent int       // see Move
 
 	WithinQuota bool // the caller may not pile up retained volumes beyond the quota of the service's group
+
+	Scheduled      bool                  // a Restore reads the scheduled backups, of all the service's volumes
+	AllUnavailable []string              // like Unavailable, for each of AffectedVolumes
+	Authorize      func(id string) error // checks each service and group volume that has to move; may be nil
 }
 
 // IndexOf returns the instance index that a request refers to. If index is nil, the service must not have several.
@@ -75,7 +79,9 @@ func (s *Scheduler) VolumesAt(service string, index *int) (VolumeSet, error) {
 	if why := s.recoverer.recoveryHold(s.services[service], n); why != "" {
 		return VolumeSet{}, &StateError{why}
 	}
-	return volumeSetOf(i), nil
+	v := volumeSetOf(i)
+	v.HasGroupBackups = slices.ContainsFunc(s.services[service].trackedVolumes(), (*Service).hasBackups)
+	return v, nil
 }
 
 // CurrentVolumes returns the volumes of an instance in any state, or the zero value if it has none.
@@ -90,44 +96,65 @@ func (s *Scheduler) CurrentVolumes(service string, index *int) (VolumeSet, error
 // StartMove starts a move. If the same one is in progress, it returns that instead.
 func (s *Scheduler) StartMove(now time.Time, r MoveRequest, machines []placement.Machine) (protection.Move, error) {
 	s.settle(now)
-	if err := s.policy.RequireFormat(gate.V3, "a "+r.Kind); err != nil {
+	if err := cmp.Or(s.policy.RequireFormat(gate.V3, "a "+r.Kind), s.trackForRequest(now, r)); err != nil {
 		return protection.Move{}, err
 	}
-	index, err := s.IndexOf(r.Service, r.Index)
-	if err == nil && r.Kind == protection.Relocation {
-		_, err = s.VolumesAt(r.Service, &index)
+	if requested, err := s.requestedVolumes(r); err != nil {
+		return protection.Move{}, err
+	} else if requested != nil {
+		return s.startTogether(now, r, requested, machines)
 	}
+	index, r, err := s.checkMove(r)
 	if err != nil {
 		return protection.Move{}, err
 	}
+	if len(r.AllUnavailable) > 0 {
+		r.Unavailable = r.AllUnavailable[0]
+	}
 	sv := s.services[r.Service]
-	if sv.Active == nil || !sv.Active.IsResident() || sv.problem != "" {
-		return protection.Move{}, invalid("/service", "%s has not been deployed yet: see `muster service show %[1]s`", sv.id)
-	}
-	if sv.App.IsGlobal() {
-		if r.Agent, err = s.mover.restoreAgent(sv, index, r); err != nil {
-			return protection.Move{}, err
-		}
-	}
 	if m := sv.activeMove(index); m != nil {
-		sameData := m.Kind == r.Kind && m.Archive == r.Archive && m.Upload == r.Upload
-		if r.Kind == protection.Attachment {
-			sameData = m.Reads(r.Copy)
-		}
-		if m.Reverting || !sameData || r.Agent != "" && r.Agent != m.Agent {
-			return protection.Move{}, inProgress(m)
-		}
-		return sv.copyOf(m), nil
-	}
-	if sv.canariesBlockMoves(sv.residentAt(index)) {
-		return protection.Move{}, invalid("/service", "%s has canaries: promote or roll back the update first", sv.id)
+		return sv.joinMove(m, r)
 	}
 	r, target, err := s.planMove(now, sv, index, r, machines)
 	if err != nil {
 		return protection.Move{}, err
 	}
-	m := s.mover.create(now, sv, index, r, target)
-	s.Tick(now)
+	return s.createTogether(now, []plannedMove{{volumeRef{sv, index}, r, target}}), nil
+}
+
+// checkMove returns the index of a valid request, and the request with the target that a global service requires.
+func (s *Scheduler) checkMove(r MoveRequest) (int, MoveRequest, error) {
+	index, err := s.IndexOf(r.Service, r.Index)
+	if err != nil {
+		return 0, r, err
+	}
+	sv := s.services[r.Service]
+	// The move of a group volume waits until its node has confirmed it.
+	if i := sv.residentAt(index); r.Kind == protection.Relocation && (sv.volume == nil || i == nil || !i.Provisional) {
+		_, err = s.VolumesAt(r.Service, &index)
+	}
+	switch {
+	case err != nil:
+	case sv.Active == nil || !sv.Active.IsResident() || sv.problem != "":
+		err = invalid("/service", "%s has not been deployed yet: see `muster service show %[1]s`", sv.id)
+	case sv.App.IsGlobal():
+		r.Agent, err = s.mover.restoreAgent(sv, index, r)
+	}
+	if err == nil && sv.activeMove(index) == nil && sv.canariesBlockMoves(sv.residentAt(index)) {
+		err = invalid("/service", "%s has canaries: promote or roll back the update first", sv.id)
+	}
+	return index, r, err
+}
+
+// joinMove returns an active move if a request asks for the same.
+func (sv *Service) joinMove(m *protection.Move, r MoveRequest) (protection.Move, error) {
+	sameData := m.Kind == r.Kind && m.Archive == r.Archive && m.Upload == r.Upload
+	if r.Kind == protection.Attachment {
+		sameData = m.Reads(r.Copy)
+	}
+	if m.Reverting || !sameData || r.Agent != "" && r.Agent != m.Agent {
+		return protection.Move{}, inProgress(m)
+	}
 	return sv.copyOf(m), nil
 }
 
@@ -149,7 +176,7 @@ func (s *Scheduler) planMove(
 	} else {
 		target, err = s.mover.chooseTarget(now, sv, index, r, machines)
 	}
-	if err != nil {
+	if err != nil && sv.volume == nil {
 		if r.sizePercent, target = sv.fitBesideInstance(now, index, r, machines); r.sizePercent > 0 {
 			err = nil
 		}
@@ -232,7 +259,7 @@ func (mv *mover) chooseTarget(
 			request = sv.moveRequest(index, own.Agent)
 		}
 		problem, standby := m.UnsuitableReason(now, request), standbys[node.Agent]
-		if standby != nil {
+		if standby != nil && sv.volume == nil {
 			problem = m.UnsuitableReasonWith(now, request, standby.Copy.ID())
 		}
 		switch {
@@ -249,7 +276,7 @@ func (mv *mover) chooseTarget(
 	switch {
 	case best.Agent != "":
 		return best, nil
-	case r.Kind == protection.Restore && own.Resident() && !own.Lost:
+	case r.Kind == protection.Restore && sv.volume == nil && own.Resident() && !own.Lost:
 		why += ". A restore keeps the current volumes. To make room, lower persistent.size, or wipe another volume"
 		if !sv.App.IsGlobal() {
 			why += ", or scale the service to 0 and wipe its own"
@@ -327,7 +354,7 @@ func (s *Scheduler) deleteRetained(now time.Time, sv *Service, m *protection.Mov
 
 // CancelMove stops a move before its switch. The instance keeps its volumes.
 func (s *Scheduler) CancelMove(now time.Time, id string) error {
-	sv, m, err := s.mover.byID(id)
+	_, m, err := s.mover.byID(id)
 	switch {
 	case err != nil:
 		return err
@@ -339,7 +366,13 @@ func (s *Scheduler) CancelMove(now time.Time, id string) error {
 	case m.RestoresCopy(): // the record keeps an automatic recovery from choosing the same copy again
 		s.mover.fail(now, m, "it was canceled")
 	default:
-		s.mover.remove(sv, m)
+		all := s.together(m)
+		for _, m := range all {
+			m.Together = ""
+		}
+		for _, m := range all {
+			s.mover.remove(s.services[m.Service], m)
+		}
 	}
 	s.Tick(now)
 	return nil
@@ -353,6 +386,22 @@ func (s *Scheduler) RevertMove(now time.Time, id string, machines []placement.Ma
 	if err != nil || m.Reverting {
 		return err
 	}
+	all, err := s.revertedWith(sv, m)
+	for _, m := range all {
+		err = cmp.Or(err, s.checkRevert(s.services[m.Service], m, machines))
+	}
+	if err != nil {
+		return err
+	}
+	for _, m := range all {
+		m.Reverting, m.Error, m.Secondary.Agent = true, "", s.currentAgent(m.Secondary)
+		s.mover.retry(m, protection.Copying)
+	}
+	s.Tick(now)
+	return nil
+}
+
+func (s *Scheduler) checkRevert(sv *Service, m *protection.Move, machines []placement.Machine) error {
 	if other := sv.activeMove(m.Index); other != nil {
 		return inProgress(other)
 	}
@@ -373,9 +422,6 @@ func (s *Scheduler) RevertMove(now time.Time, id string, machines []placement.Ma
 	if why != "" {
 		return invalid("/service", "instance %d of %s cannot go back to %s: %s", m.Index, m.Service, m.Secondary.Host, why)
 	}
-	m.Reverting, m.Error, m.Secondary.Agent = true, "", agent
-	s.mover.retry(m, protection.Copying)
-	s.Tick(now)
 	return nil
 }
 

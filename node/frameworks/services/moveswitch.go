@@ -46,6 +46,9 @@ func (mv *mover) obstacleToStop(now time.Time, sv *Service, m *protection.Move, 
 		mv.recheckSoon(now, m)
 		return why
 	}
+	if sv.volume != nil {
+		return mv.obstacleForUsers(sv, m, i)
+	}
 	if i == nil || !sv.ready(i) && !sv.isBehind(i) || m.SourceDown {
 		return ""
 	}
@@ -58,10 +61,9 @@ func (mv *mover) obstacleToStop(now time.Time, sv *Service, m *protection.Move, 
 
 func (mv *mover) stop(now time.Time, sv *Service, m *protection.Move, i *Instance) {
 	switch {
-	case i == nil, i.Lost:
-		mv.switchVolumes(now, sv, m, nil)
-	case m.SourceDown && i.ID() == m.Source:
-		mv.leaveBehind(now, sv, m, i)
+	case i == nil, i.Lost, m.SourceDown && i.ID() == m.Source:
+		mv.seal(now, m)
+	case sv.volume != nil && !mv.stopUsers(now, sv, i):
 	case i.Phase() == instance.Dormant:
 		mv.fenceVolumes(i)
 		m.Phase, m.Source = protection.Finalizing, i.ID()
@@ -74,7 +76,7 @@ func (mv *mover) stop(now time.Time, sv *Service, m *protection.Move, i *Instanc
 // heldForMove reports whether a move forbids starting a task with the given index.
 func (sv *Service) heldForMove(index int) bool {
 	return slices.ContainsFunc(sv.moves, func(m *protection.Move) bool {
-		return m.Index == index && (m.Phase == protection.Stopping || m.Phase == protection.Finalizing)
+		return m.Index == index && m.HasReached(protection.Stopping)
 	})
 }
 
@@ -89,7 +91,7 @@ func (sv *Service) holdMovingSlots() {
 // switchVolumes gives the index to the secondary volumes. The old instance has no task, and may be nil.
 func (mv *mover) switchVolumes(now time.Time, sv *Service, m *protection.Move, old *Instance) {
 	mv.backups.followSwitch(now, sv, m)
-	next := m.Secondary
+	next, previous := m.Secondary, sv.residentAt(m.Index)
 	mv.standbys.handOver(sv, m, next)
 	if _, holder := mv.withSecondary(next.ID()); holder != m { // the volumes were retained by an earlier move
 		holder.Secondary = nil
@@ -109,6 +111,9 @@ func (mv *mover) switchVolumes(now time.Time, sv *Service, m *protection.Move, o
 		if other == old || other.Vacant() || other.Lost {
 			sv.deleteInstance(other)
 		}
+	}
+	if sv.volume != nil {
+		sv.finishVolumeSwitch(previous, next)
 	}
 	sv.forgetLeftBehind(next.TaskIDs()...)
 	sv.index(next)

@@ -149,6 +149,7 @@ func (p placer) fillSlots(r *placement.Request, slots func() []*slot) error {
 // launchOn starts a task of the requested definition in a slot, on an offer that is suitable for it.
 func (p placer) launchOn(r *placement.Request, o *placement.Offer, sl *slot) error {
 	if p.recoverer.refuseForRecovery(p.now, p.Service, sl.index, o.Node.Agent, o.Node.Host) ||
+		p.refuseForVolumes(r.App, false, o.Node) ||
 		p.backups.refuseForSearch(p.now, p.Service, o.Node) || p.refuseForQuota(r.App, sl.index, o.Node) {
 		return nil
 	}
@@ -171,7 +172,7 @@ func (p placer) request(a *app.App, maxRefusals int, forCutOff bool) *placement.
 	r := &placement.Request{
 		App: a, Nodes: p.agents, Failures: p.failures, Since: p.since,
 		Refusals: p.refusals, MaxRefusals: maxRefusals, HomeRegion: p.policy.HomeRegion,
-		CheckVolume: p.policy.CheckVolume,
+		CheckVolume: p.policy.CheckVolume, Exclude: p.volumeExclusion(a, false),
 	}
 	for _, i := range p.Instances {
 		config := a.VersionInfo.LastConfigChange
@@ -222,7 +223,7 @@ func (p placer) relaunch(i *Instance) error {
 		p.changed[p.id] = true // converge reports the error
 		return nil
 	}
-	if p.refuseForQuota(a, i.Index, o.Node) {
+	if p.refuseForVolumes(a, true, o.Node) || p.refuseForQuota(a, i.Index, o.Node) {
 		return nil
 	}
 	launch := p.nextLaunch(a, i.Index, i)

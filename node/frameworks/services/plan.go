@@ -148,8 +148,8 @@ func (s *Scheduler) complete(requested Change, version string) (Change, error) {
 	for _, id := range slices.Sorted(maps.Keys(c)) {
 		var err error
 		if c[id] != nil {
-			c[id], err = s.namespace.withGroupRole(c[id])
-		} else if s.App(id) == nil {
+			c[id], err = s.namespace.withGroupRole(s.withoutComposePin(c[id]))
+		} else if s.App(id) == nil || isGroupVolume(id) {
 			err = fmt.Errorf("app '%s' %w", id, ErrUnknown)
 		}
 		if err != nil {

@@ -21,6 +21,9 @@ func (s *state) App(id string) *app.App {
 	return nil
 }
 
+// isService reports whether this is a service that has not been deleted, and not a group volume.
+func (sv *Service) isService() bool { return sv.App != nil && sv.volume == nil }
+
 // Versions returns a service's stored definitions, newest first.
 func (s *Scheduler) Versions(id string) []*app.App {
 	sv := s.services[id]
@@ -86,7 +89,7 @@ func (s *Scheduler) Services(now time.Time, keep func(id string) bool) []Status 
 	s.resetLiveness()
 	var out []Status
 	for _, id := range slices.Sorted(maps.Keys(s.services)) {
-		if sv := s.services[id]; sv.App != nil && keep(id) {
+		if sv := s.services[id]; sv.isService() && keep(id) {
 			out = append(out, sv.status(now))
 		}
 	}
@@ -96,7 +99,7 @@ func (s *Scheduler) Services(now time.Time, keep func(id string) bool) []Status 
 // Service returns a service's status and summary, and whether it exists.
 func (s *Scheduler) Service(now time.Time, id string) (Status, Summary, bool) {
 	sv := s.services[id]
-	if sv == nil || sv.App == nil {
+	if sv == nil || !sv.isService() {
 		return Status{}, Summary{}, false
 	}
 	s.resetLiveness()
@@ -201,7 +204,7 @@ func (s *Scheduler) Summaries(now time.Time) iter.Seq[Summary] {
 	return func(yield func(Summary) bool) {
 		s.resetLiveness()
 		for _, id := range slices.Sorted(maps.Keys(s.services)) {
-			if sv := s.services[id]; sv.App != nil && !yield(sv.summary(now)) {
+			if sv := s.services[id]; sv.isService() && !yield(sv.summary(now)) {
 				return
 			}
 		}
@@ -283,6 +286,9 @@ func (st *Status) AddRefusals(machines []placement.Machine) {
 func (s *Scheduler) Definitions(running bool) []*app.App {
 	all := map[*app.App]bool{}
 	for _, sv := range s.services {
+		if sv.volume != nil {
+			continue
+		}
 		all[sv.App] = true
 		if running {
 			all[sv.Active], all[sv.rollbackTarget()] = true, true

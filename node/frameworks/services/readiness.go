@@ -80,14 +80,27 @@ func (im *images) obstacleToRecovery(sv *Service, i *Instance, c *protection.Sta
 	case target == nil:
 		return "the other nodes that may run the instance are down or out of service",
 			"start or reactivate one of them; see `muster node list`"
-	case !im.pulling || len(placement.ImageTasks(sv.Active)) == 0:
+	case !im.pulling:
 		return "", ""
 	}
+	for _, u := range sv.usersAt(i) {
+		if user := u.service; user != nil && user.Active != nil && user.Active.Instances > 0 {
+			if obstacle, remedy = user.missingImage(target); obstacle != "" {
+				return obstacle, remedy
+			}
+		}
+	}
+	return sv.missingImage(target)
+}
+
+// missingImage is the part of obstacleToRecovery for the images of one service.
+func (sv *Service) missingImage(target *placement.Node) (obstacle, remedy string) {
 	switch p := sv.advancePulls[target.Agent]; {
-	case p != nil && p.definition == sv.Active.VersionInfo.LastConfigChange && p.failure != "":
+	case len(sv.advanceTasks()) == 0:
+	case p != nil && p.definition == sv.advanceDefinition() && p.failure != "":
 		return fmt.Sprintf("%s has failed to pull the image: %s", target.Host, p.failure),
 			"make the image available to that node; the pull is retried every minute"
-	case p == nil || p.definition != sv.Active.VersionInfo.LastConfigChange || !p.pulled:
+	case p == nil || p.definition != sv.advanceDefinition() || !p.pulled:
 		return target.Host + " is pulling the image", ""
 	}
 	return "", ""
@@ -120,6 +133,10 @@ func (sv *Service) chooseRecoveryNode(i *Instance, preferred string) (_ *placeme
 // allowAnotherNode is the remedy for an instance that only its own node may run. Its commands do not wait for the
 // instance, whose node may be down.
 func (sv *Service) allowAnotherNode() string {
+	if sv.volume != nil {
+		return "allow another node in the constraints and pools of all services and jobs that mount it, and move " +
+			"their data out of host paths"
+	}
 	if name := sv.App.ComposeName(); name != "" {
 		return "allow another node in the placement constraints and pools of the service " + name +
 			", and run `muster compose up --detach`"
@@ -143,6 +160,7 @@ func (s *Scheduler) StandbyWarning(a *app.App) string {
 		return ""
 	}
 	s.refreshAgents()
+	a = a.FollowingVolumes(true)
 	nodes, excluded, matches := s.agentTable.list(), protection.StandbyExclusion(a), placement.Matcher(a)
 	holders := slices.DeleteFunc(slices.Clone(nodes), func(m member) bool { return excluded(m.Node) != "" })
 	runners := slices.DeleteFunc(nodes, func(m member) bool { return !matches(m.Node) })

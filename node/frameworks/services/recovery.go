@@ -87,7 +87,7 @@ func Recover(now time.Time, state *registry.State, held []recovery.HeldOperation
 			i.Staged = now
 			s.storeInstance(i)
 		}
-		if i.Resident() && i.Agent != instance.UnknownAgent {
+		if i.Resident() && i.Agent != instance.UnknownAgent && !isGroupVolume(i.Service) {
 			peer := state.Agent(i.Agent).GetPeerId()
 			s.recoverer.storeSighting(&recovery.Sighting{Instance: i, Peer: peer, Verdict: recovery.Unreported})
 		}

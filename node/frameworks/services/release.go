@@ -9,6 +9,7 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
 	"muster/node/frameworks/services/instance"
+	"muster/node/frameworks/services/protection"
 	"muster/offers/mesos"
 )
 
@@ -22,6 +23,8 @@ type release struct {
 	destroyed   bool           // DESTROY has been requested for the instance's volumes
 	offer       *mesos.OfferID // offer used for the last release request; nil once that offer is declined
 	absentSince time.Time      // time of the agent's first offer that lacked the reservation
+
+	discard *arrangement // replaces all of the above for a copy of a group volume
 }
 
 // releases holds the pending releases.
@@ -83,7 +86,11 @@ func (rel *releases) start(i *Instance) {
 
 func (rel *releases) add(i *Instance) {
 	r := &release{Instance: i, unended: map[string]bool{}}
-	rel.byID[i.ID()] = r
+	if rel.byID[i.ID()] = r; isGroupVolume(i.Service) {
+		r.discard = &arrangement{Arrangement: protection.Arrangement{Copy: i.Reservation(), Action: protection.Discard}}
+		rel.emit(Event{VolumeWork: true})
+		return
+	}
 	if rel.byAgent[i.Agent] == nil {
 		rel.byAgent[i.Agent] = map[*release]bool{}
 	}
@@ -186,6 +193,7 @@ const releasePollInterval = 3 * time.Second
 // requestVolumes requests the volumes of wiped instances from agents that make no offers. Otherwise a full disk
 // could never be freed. It also drops the releases that an agent rejects as outdated. Their volumes become orphans.
 func (rel *releases) requestVolumes() {
+	rel.discardGroupCopies()
 	wantsOffers := func(r *release) bool { return r != nil && r.wantsOffers }
 	if !slices.ContainsFunc(slices.Collect(maps.Values(rel.byID)), wantsOffers) {
 		return

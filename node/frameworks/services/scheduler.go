@@ -60,9 +60,10 @@ func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Sc
 		},
 		standbys{state: st, recoverer: &s.recoverer, releases: &s.releases, watched: map[string]bool{}},
 		backupSchedule{state: st, recoverer: &s.recoverer, records: map[string]*backupRecord{}, failing: map[string]bool{}},
-		mover{st, &s.images, &s.quotas, &s.releases, &s.backups, &s.standbys, map[string]*Service{}},
+		mover{st, &s.images, &s.quotas, &s.releases, &s.backups, &s.standbys},
 	}
 	s.load(entries)
+	s.loadHomes()
 	s.quotas.loadUsage()
 	return s, nil
 }
@@ -96,6 +97,9 @@ func (s *Scheduler) Handle(now time.Time, e *scheduler.Event) {
 // their volumes, because reservations belong to a role and not to the framework.
 func (s *Scheduler) FrameworkRemoved(now time.Time) {
 	for _, i := range s.tasks {
+		if isGroupVolume(i.Service) {
+			continue
+		}
 		i.DoubtVolumes()
 		if !i.Dormant {
 			i.State = mesos.TaskState_TASK_KILLED.String()
@@ -150,7 +154,7 @@ func (s *Scheduler) settle(now time.Time) {
 	s.timers.FireDue(now)
 	s.advanceRecovery(now)
 	s.applyEvacuations(now)
-	for len(s.changed)+len(s.dirtyDeployments) > 0 {
+	for s.indexVolumeUsers(); len(s.changed)+len(s.dirtyDeployments) > 0; s.indexVolumeUsers() {
 		ids := slices.Sorted(maps.Keys(s.changed))
 		// Allocate a new map, because a cleared map keeps its capacity and stays slow to iterate.
 		s.changed = map[string]bool{}

@@ -44,7 +44,7 @@ func (s *Scheduler) AssumeSecrets(items ...catalog.Reference) (restore func()) {
 // SecretUses returns the uses of secrets and configs by services. If change is not nil, they include its effect.
 func (s *Scheduler) SecretUses(change *catalog.Item) (uses []catalog.Use) {
 	for _, id := range slices.Sorted(maps.Keys(s.services)) {
-		if sv := s.services[id]; sv.App != nil {
+		if sv := s.services[id]; sv.isService() {
 			shared := s.policy.SecretUses(consumerOf(sv.App), change, sv.App, sv.earlierDefinitions()...)
 			uses = append(uses, placement.AddNodeUses(shared, consumerOf(sv.App), change, sv.nodeValues())...)
 			if b := sv.App.Backup; b != nil {
@@ -97,7 +97,7 @@ func (s *Scheduler) RollSecrets(now time.Time) (warnings []string) {
 	c := Change{}
 	for _, id := range slices.Sorted(maps.Keys(s.services)) {
 		a := s.App(id)
-		if a == nil {
+		if a == nil || isGroupVolume(id) {
 			continue
 		}
 		if len(a.NodeLabels)+len(s.services[id].nodeValues()) > 0 {

@@ -17,6 +17,7 @@ func (w *world) setSecret(name string, deferred bool) {
 	item := w.policy.Secrets.NextVersion(catalog.Secret, name)
 	item.Deferred = deferred
 	w.policy.Secrets = w.policy.Secrets.With(item)
+	w.policy.GroupVolumes = w.s.policy.GroupVolumes
 	w.s.policy = w.policy
 }
 

@@ -141,7 +141,14 @@ func (s *Scheduler) Standbys() (all []StandbyStatus) {
 			continue
 		}
 		bySource, down := sv.copies.bySource(), s.downMatcher()
+		isRecoverable := func(other *Service, i *Instance) bool {
+			_, found := other.newestCopy(i)
+			return found && down(i) && other.wantsStandby() && !i.Spare && !i.Lost
+		}
 		for _, i := range sv.sortedInstances() {
+			if down(i) && sv.defersToCompanion(i.Index, isRecoverable) {
+				continue
+			}
 			if i.Resident() && !i.Spare && i.VolumePhase() == instance.Confirmed {
 				all = append(all, s.standbys.status(sv, i, bySource[i.ID()], down(i)))
 			}

@@ -15,7 +15,7 @@ import (
 func (sb *standbys) place(now time.Time, b *placement.Batch) {
 	for _, id := range slices.Sorted(maps.Keys(sb.watched)) {
 		sv := sb.services[id]
-		if sv == nil {
+		if sv == nil || sv.volume != nil { // see createCopies
 			continue
 		}
 		for _, c := range sv.copies.resizing {
@@ -64,7 +64,11 @@ func (sb *standbys) chooseNode(sv *Service, source *Instance, b *placement.Batch
 	if !sv.App.IsGlobal() {
 		preferences = []*placement.Request{sv.moveRequest(source.Index, "-"), nil}
 	}
-	for _, preferred := range preferences {
+	beside := sv.standbyAgentOfCompanions(source)
+	if beside != "" { // a recovery then transfers nothing
+		preferences = slices.Insert(preferences, 0, preferences[0])
+	}
+	for n, preferred := range preferences {
 		r := &placement.Request{App: placement.StandbyCopy(sv.App), Refusals: refusals, MaxRefusals: len(b.Offers())}
 		for _, c := range sv.copies.byID {
 			r.Add(c.Copy.Agent, nil)
@@ -73,6 +77,8 @@ func (sb *standbys) chooseNode(sv *Service, source *Instance, b *placement.Batch
 			switch why := exclusion(agent); {
 			case agent == source.Agent:
 				return "it has the instance itself"
+			case n == 0 && beside != "" && agent != beside:
+				return "the standby copies of its group volumes are on another node"
 			case !sb.policy.AgentSupports(agent, gate.V5):
 				return "its version of muster lacks standby copies: upgrade it"
 			case why == "" && preferred != nil:

@@ -32,22 +32,29 @@ type state struct {
 	agents          map[string]*placement.Node // agents seen in offers since the Scheduler was created, by ID
 	modes
 
+	moving      map[string]*Service // the services that have moves, by ID
+	volumeIndex volumeIndex
+
 	orphanedCopies    map[string]VolumeSet     // by instance ID; see DateOrphan
 	storedWaitForLost bool                     // see waitsForLostVolumes
 	awaitedCopies     map[groupVolumeCopy]bool // see lostgroupvolumes.go
 }
 
 func newState(d *driver.Driver, policy placement.Policy) *state {
+	if policy.GroupVolumes == nil { // there are no jobs
+		policy.GroupVolumes = &placement.GroupVolumes{}
+		policy.GroupVolumes.SetJobs(nil, true)
+	}
 	return &state{
 		driver: d, policy: policy, services: map[string]*Service{}, tasks: map[string]*Instance{},
 		members: map[string]*Instance{}, problems: map[string]string{}, changed: map[string]bool{},
 		starting: map[string]*Service{}, demand: demand{d, map[string]int{}, map[want]int{}},
-		revocableDemand: map[string]bool{}, agents: map[string]*placement.Node{},
+		revocableDemand: map[string]bool{}, agents: map[string]*placement.Node{}, moving: map[string]*Service{},
 		modes: modes{globals: map[string]bool{}, autoscaled: map[string]bool{}, rebalancing: map[string]bool{}},
 	}
 }
 
-// Service is an app or pod with its instances.
+// Service is an app or pod with its instances, or a tracked group volume with its live copies.
 type Service struct {
 	*state
 	App          *app.App             // the latest definition; nil if the service is being deleted
@@ -75,6 +82,9 @@ type Service struct {
 	leftBehind []string // IDs of the tasks that a recovery has replaced, and that may still run
 
 	emptyStarts map[string]emptyStart // by the ID of the lost instance
+
+	volume *trackedVolume   // nil unless this is a group volume; see trackedvolumes.go
+	mounts []app.GroupMount // see groupMounts
 
 	groupVolumeHosts  map[string][]string // see groupvolumes.go
 	groupVolumeSwitch *GroupVolumeSwitch  // the last one, or nil

@@ -75,6 +75,10 @@ func (s *state) storeInstance(i *Instance) {
 }
 
 func (sv *Service) store() {
+	if sv.volume != nil {
+		sv.write(trackedKeys+sv.id, sv.volume.volumeRecord)
+		return
+	}
 	if sv.placeholder != nil && sv.App == sv.placeholder {
 		return // keep the unreadable entry until a user replaces or deletes the service
 	}

@@ -21,10 +21,15 @@ const workerInterval = time.Second
 
 func (w *world) startMove(st step) {
 	r := services.MoveRequest{Kind: protection.Relocation, Service: st.args[0], Index: new(st.number(1))}
+	if w.scenario.has("project") {
+		r.Index = nil
+	}
 	if st.op == "restore" {
 		r.Kind, r.Archive = protection.Restore, "/backups"
 	} else if n := w.hosts[st.args[2]]; n != nil {
 		r.Agent = n.id
+	} else if at := slices.Index(nodeNames, st.args[2]); at >= 0 && r.Index == nil {
+		r.Agent = w.nodes[at].id
 	}
 	w.request(func(s *services.Scheduler, now time.Time) error {
 		_, err := s.StartMove(now, r, w.machines())
@@ -107,6 +112,12 @@ func (w *world) observeMoves() {
 
 // switchData checks that a move has copied the last write, and records that the index now has its data elsewhere.
 func (w *world) switchData(m protection.Move, known *moveModel) {
+	if services.GroupVolumePath(m.Service) != "" {
+		if m.Kind != protection.Relocation {
+			w.waiveGroupVolume(keyOf(known.secondary.Volumes[0].ID))
+		}
+		return
+	}
 	if w.oracle != nil {
 		if m.Kind != protection.Relocation {
 			w.waiveIndex(m.Service, m.Index)
@@ -154,6 +165,9 @@ func (w *world) work(*batch) {
 }
 
 func (w *world) transfer(m protection.Move) protection.MoveOutcome {
+	if services.GroupVolumePath(m.Service) != "" {
+		return w.transferGroup(m)
+	}
 	target, copies := w.directoriesOf(m.Secondary)
 	if m.Phase == protection.Copying || m.CopiesInstance() {
 		if target == nil || target.unmounted || target.full {
@@ -224,6 +238,9 @@ func (w *world) pendingMove() (pending string) {
 		pending = fmt.Sprintf("the %s of %s is in the phase %s: %s", m.Kind, m.Service, m.Phase, m.Error)
 		hopeless := m.Waiting != "" || w.mayBeStuck(m.Service) ||
 			!slices.ContainsFunc(w.nodes, func(n *node) bool { return n.id == m.Agent })
+		if services.GroupVolumePath(m.Service) != "" {
+			m.Reverting, m.From, m.Current = false, nil, nil // its directories are never lost
+		}
 		if m.Reverting {
 			target, _ := w.directoriesOf(m.Secondary)
 			hopeless = hopeless || target == nil

@@ -44,6 +44,7 @@ type node struct {
 	incarnation int
 	total       resource.Set
 	volumes     map[string]*volume // by persistence ID
+	groups      groupDisk
 	processes   []*process         // processes whose status updates are not all acknowledged yet, or that still run
 	operations  []*mesos.Operation // operations, kept until they are acknowledged
 	draining    *mesos.DrainConfig
@@ -64,7 +65,10 @@ type node struct {
 }
 
 func newNode(w *world, index int) *node {
-	return &node{w: w, index: index, name: nodeNames[index], total: machines[index], volumes: map[string]*volume{}}
+	return &node{
+		w: w, index: index, name: nodeNames[index], total: machines[index], volumes: map[string]*volume{},
+		groups: newGroupDisk(),
+	}
 }
 
 // transmit delivers a message between the agent and the master, unless the link breaks first.
@@ -378,5 +382,5 @@ func (n *node) replace() {
 	n.replaced, n.ids = append(n.replaced, n.ids...), nil
 	n.forgetID()
 	n.machine++
-	n.total, n.volumes = machines[n.index], map[string]*volume{}
+	n.total, n.volumes, n.groups = machines[n.index], map[string]*volume{}, newGroupDisk()
 }

@@ -87,6 +87,9 @@ func (w *world) writeEverywhere() {
 			if p.writing() {
 				w.write(p)
 			}
+			if p.alive() && p.started {
+				w.writeGroupVolumes(p)
+			}
 		}
 	}
 }

@@ -118,7 +118,8 @@ func (p *process) then(d time.Duration, next func()) {
 
 func (p *process) start() {
 	w := p.node.w
-	if p.node.broken || p.node.unmounted && len(p.mounts) > 0 || w.injectFailure("starting") || !p.useVolumes() {
+	if p.node.broken || p.node.unmounted && len(p.mounts) > 0 || w.injectFailure("starting") ||
+		!p.useVolumes() || !w.mountGroupVolumes(p) {
 		p.reason = mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED.Enum()
 		p.exit(mesos.TaskState_TASK_FAILED)
 		return

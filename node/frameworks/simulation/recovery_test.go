@@ -28,6 +28,7 @@ func (w *world) restoreSnapshot(st step) {
 	w.jobs.write(must(jobs.Recover(w.wallClock(), w.registry))...)
 	clear(w.oracle.deletable)
 	w.markForks()
+	w.markGroupForks()
 	w.elect()
 	for _, h := range w.scheduler().HeldOperations() {
 		if h.Wiped != nil && h.Wiped.Reservation().Generation%2 == 1 { // wiped, and not retained by a move
@@ -116,6 +117,9 @@ func (w *world) finishData() {
 			if len(w.processesOf(id)) != status.Ready || exists && status.Ready != status.App.Instances {
 				return "the processes differ from the definition" + w.status([]string{id})
 			}
+		}
+		if w.scenario.has("project") {
+			return w.pendingProject()
 		}
 		return w.pendingStandby()
 	})

@@ -11,7 +11,7 @@ import (
 // A scenario describes one simulation: a cluster configuration and a sequence of steps.
 type scenario struct {
 	seed     uint64   // seeds the IDs, ports and offer order
-	settings []string // any of "acl", "roles", "no-root", "data", "standby" and "old-agents"
+	settings []string // any of "acl", "roles", "no-root", "data", "standby", "project" and "old-agents"
 	steps    []step
 }
 
@@ -142,6 +142,9 @@ var operations = map[string]operation{
 	"recover-volume": {"SERVICE INDEX", (*world).recoverVolume},
 	"attach-copy":    {"SERVICE N INDEX", (*world).changeCopy},
 	"wipe-copy":      {"SERVICE N", (*world).changeCopy},
+
+	// This also needs the setting "project".
+	"recover-project": {"SERVICE", (*world).recoverProject},
 
 	// Requests to the jobs scheduler.
 	"job":        {"", (*world).defineJob},

@@ -65,6 +65,7 @@ func (w *world) observeServices(b *batch) {
 	if w.observeMoves(); w.oracle != nil {
 		w.recordLaunches(b, "MARATHON_APP_ID", w.forkIfHidden)
 		w.startDueBackups()
+		w.startArrangements(b)
 		w.observeStandbys()
 		return
 	}

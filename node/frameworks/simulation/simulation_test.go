@@ -43,6 +43,8 @@ func TestDataHistories(t *testing.T) { playHistories(t, *histories, generateData
 
 func TestStandbyHistories(t *testing.T) { playHistories(t, *histories/10, generateStandby) }
 
+func TestProjectHistories(t *testing.T) { playHistories(t, *histories/10, generateProject) }
+
 func playHistories(t *testing.T, count int, generate func(uint64) scenario) {
 	counts := map[string]int{}
 	for i := range uint64(count) {
@@ -128,7 +130,8 @@ func TestSameSeedGivesSameHistory(t *testing.T) {
 	for i := range uint64(*histories / 20) {
 		seed := *firstSeed + i
 		var first, second strings.Builder
-		sc := history([]func(uint64) scenario{generate, generateData, generateRollouts, generateStandby}[i%4], seed)
+		kinds := []func(uint64) scenario{generate, generateData, generateRollouts, generateStandby, generateProject}
+		sc := history(kinds[int(i)%len(kinds)], seed)
 		play(sc, &first)
 		play(must(parseScenario(sc.String())), &second)
 		a, b := strings.Split(first.String(), "\n"), strings.Split(second.String(), "\n")

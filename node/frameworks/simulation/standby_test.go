@@ -70,7 +70,9 @@ func (w *world) observeStandbys() {
 func (w *world) schedulePass(id string, delay time.Duration) {
 	w.inTerm(delay, func() {
 		w.services.enqueue(func(b *batch) {
-			if p, err := w.scheduler().PassOf(id); err == nil {
+			if p, err := w.scheduler().PassOf(id); err == nil && p.Copy.Role == "" {
+				b.stored = append(b.stored, func() { w.runGroupPass(p) })
+			} else if err == nil {
 				b.stored = append(b.stored, func() { w.runPass(p) })
 			} else {
 				delete(w.following, id)

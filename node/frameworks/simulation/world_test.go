@@ -73,6 +73,10 @@ type world struct {
 	copies    []*volume          // those that have had a pass
 	following map[string]uint64  // the term in which each standby copy gets passes
 
+	groupVolumes placement.GroupVolumes
+	groupLines   map[string]*groupLine // by the path that tasks mount
+	arranging    map[string]uint64     // the term in which each request is running
+
 	healedAt   time.Time     // when the faults stopped
 	startDelay time.Duration // how long new tasks stay in TASK_STARTING
 	failNext   string        // phase in which the next task or operation will fail
@@ -130,6 +134,7 @@ func newWorld(sc scenario, trace io.Writer) *world {
 		now: epoch, registry: registry.NewState(), model: newModel(), hosts: map[string]*node{},
 		moves: map[string]*moveModel{}, backingUp: map[string]uint64{}, peers: map[string]string{},
 		created: map[string]*volume{}, following: map[string]uint64{},
+		groupLines: map[string]*groupLine{}, arranging: map[string]uint64{},
 	}
 	if sc.has("data") {
 		w.oracle = newOracle()
@@ -201,6 +206,7 @@ func (w *world) policy() placement.Policy {
 		Unresponsive:       w.unresponsive,
 		WaitForLostVolumes: new(w.waitsForLostVolumes()),
 		RelatedTasks:       w.relatesTasks,
+		GroupVolumes:       &w.groupVolumes,
 		Inventories:        func() []placement.Inventory { return w.inventories },
 	}
 }
@@ -250,9 +256,11 @@ func (w *world) elect() {
 	for _, n := range w.nodes {
 		n.disconnected()
 	}
+	w.groupVolumes = placement.GroupVolumes{}
 	for _, f := range w.frameworks {
 		f.restart()
 	}
+	w.groupVolumes.OnJobs, w.groupVolumes.OnHomes = w.services.wake, w.jobs.wake
 	w.checkQuarantine()
 }
 

@@ -20,3 +20,22 @@ type GroupVolume struct {
 func (v GroupVolume) BackupID() string {
 	return path.Join(v.Group, "@"+strings.ReplaceAll(url.QueryEscape(v.Name), "%2F", "@"))
 }
+
+// Arrange puts one copy of a group volume in its place. The copy is a Volume without a role, to which all other
+// operations apply too. The result has the copy's Generation. If that is higher than the request's, nothing has changed.
+const Arrange = "arrange"
+
+// Arrangement is the place of a copy of a group volume.
+type Arrangement struct {
+	Action string `json:"action"`
+	Used   bool   `json:"used,omitempty"` // for Adopt: the volume must already exist
+}
+
+// Actions of an Arrangement.
+const (
+	Adopt   = "adopt"   // the directory that tasks mount becomes this copy
+	Install = "install" // tasks mount this copy; the error is Outdated if they mount a newer one
+	Create  = "create"  // the copy exists, and no task can mount it
+	Shelve  = "shelve"  // no task can mount the copy
+	Discard = "discard" // the copy is in the trash
+)

@@ -81,6 +81,10 @@ type Request struct {
 	Time     time.Time `json:"time,omitzero"`      // when the leader began this pass of Follow; stored with the copy
 	FromCopy bool      `json:"fromCopy,omitempty"` // the volumes of a Backup are a standby copy
 
+	Arrangement *Arrangement `json:"arrangement,omitempty"` // for Arrange
+	// MayBeRelocated allows the Backup of volumes whose data has moved to group volumes, because those have their own.
+	MayBeRelocated bool `json:"mayBeRelocated,omitempty"`
+
 	Service string `json:"service,omitempty"`
 	Index   int    `json:"index,omitempty"`
 	Store   *Store `json:"store,omitempty"`
@@ -179,6 +183,7 @@ type Error struct {
 	Permanent bool   `json:"permanent,omitempty"` // a retry cannot succeed
 	Damaged   bool   `json:"damaged,omitempty"`   // the backup or copy was read, and has failed verification
 	Outdated  bool   `json:"outdated,omitempty"`  // a volume is newer than the request expects
+	Replaced  bool   `json:"replaced,omitempty"`  // a user has deleted or replaced the copy of an Install
 	InUse     bool   `json:"inUse,omitempty"`     // a task mounts a file that Merge would change
 }
 

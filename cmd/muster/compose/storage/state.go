@@ -47,6 +47,7 @@ type Cluster struct {
 	Users    map[string]User // by ID
 	Siblings map[string]User // of other projects with the same group, by ID
 	Disks    []Disk
+	Tracked  map[string]string // the host names of the group volumes that the cluster tracks, by path
 }
 
 // State is a record that has been reconciled with the cluster. The zero value describes a new project.
@@ -84,7 +85,9 @@ func Reconcile(r Record, c Cluster) *State {
 	}
 	s.followMoves()
 	for _, v := range s.Volumes {
-		if v.Scope == Shared && len(s.Moves) == 0 && s.absent(v) {
+		if host := c.Tracked[v.Path]; host != "" && v.Scope == Shared {
+			v.Node = host
+		} else if v.Scope == Shared && len(s.Moves) == 0 && s.absent(v) {
 			s.findElsewhere(v)
 		}
 		s.reconcileImport(v)

@@ -55,7 +55,7 @@ func (c *fakeCluster) up(t *testing.T, file string) string {
 		d.Paths = slices.DeleteFunc(d.Paths, func(p string) bool { return p == m.From.Path })
 	}
 	for _, u := range slices.Concat(p.Colocated...) {
-		u.PinToNode("n1")
+		u.PinToNode("n1", "n1")
 	}
 	for _, v := range s.Volumes {
 		d := c.disk(v.Service)
@@ -115,6 +115,7 @@ func TestEditsKeepStorageOrAreRefused(t *testing.T) {
 	} {
 		for _, recorded := range []bool{true, false} { // earlier releases store no record
 			cluster, got := newFakeCluster(), ""
+			cluster.NoGroupProtection = name == "leave backups"
 			for _, file := range c.files {
 				if got = cluster.up(t, file); !recorded {
 					cluster.record = nil
@@ -152,10 +153,21 @@ func TestBackupThatOmitsVolumeIsReported(t *testing.T) {
 	const rest = `], x-muster: {backup: {schedule: "0 3 * * *", to: /backups}}}, ` + userB
 	const report = " services.a.x-muster.backup: does not cover the volume my_shop_vol"
 	c := newFakeCluster()
+	c.NoGroupProtection = true
 	c.up(t, userA)
 	c.up(t, userA+", "+userB)
 	expect(t, "all", c.up(t, `a: {volumes: ["vol:/v"`+rest), []string{"error" + report})
 	expect(t, "some", c.up(t, `a: {volumes: ["vol:/v", /own`+rest), []string{"warning" + report})
+}
+
+func TestProtectionSurvivesRenameAndSecondUser(t *testing.T) {
+	const protected = `; vol: {x-muster: {standby: true, backup: {schedule: "0 3 * * *", to: /backups}}}`
+	for _, next := range []string{userB, userA + `, b: {volumes: ["vol:/v:ro"]}`} {
+		c := newFakeCluster()
+		c.up(t, userA+protected)
+		expect(t, next, c.up(t, next+protected),
+			[]string{"move /my-shop/a/vol to compose/vol", "standby:{}", "to:/backups", "!error", "!does not cover"})
+	}
 }
 
 func TestBackupFromBeforeMoveReplacesDeletedGroupVolume(t *testing.T) {

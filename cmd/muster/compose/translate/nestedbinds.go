@@ -100,7 +100,7 @@ func (t *translator) absorbBinds() {
 		for _, stored := range inners {
 			subpath, _ := bindBelow(stored.Source(), outer.source)
 			inner := t.useVolume(volume{stored: stored})
-			err := checkBackups(inner)
+			err := t.checkBackups(inner)
 			if err == nil {
 				err = t.Storage.MoveIntoShared(stored, outer.stored, subpath)
 			}

@@ -65,10 +65,10 @@ func deleteFields(d map[string]any, names string) {
 // OneOff returns a unit that runs one container once.
 func (u *Unit) OneOff(o OneOff) *Unit {
 	d := u.Idle(o.Labels)
-	one := &Unit{Name: u.Name, ID: o.ID, Kind: u.Kind, Definition: d, pullsAtUp: u.pullsAtUp}
+	one := &Unit{Name: u.Name, ID: o.ID, Kind: u.Kind, Definition: d, Node: u.Node, pullsAtUp: u.pullsAtUp}
 	if d["id"] = o.ID; u.Kind != Service {
 		one.Kind = OneTime
-		deleteFields(object(d, "run"), "count restart")
+		deleteFields(object(d, "run"), "count restart backup standby")
 		o.override(object(d, "run"), one.dockerFields())
 		return one
 	}

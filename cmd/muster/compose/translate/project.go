@@ -36,6 +36,8 @@ type Input struct {
 	NoImports      bool // no available node can import local data
 	NoLocality     bool // a node runs a release without the field locality
 	ChecksSettings bool // the caller compares Unit.Settings with the nodes, so they need no warnings
+	// NoGroupProtection means that the cluster cannot copy group volumes, or back them up on a schedule.
+	NoGroupProtection bool
 
 	Deployed map[string]Deployed                       // the project's existing services and jobs, by ID
 	Stored   func(kind catalog.Kind, name string) bool // whether the cluster has an item; nil if that is unknown

@@ -121,7 +121,7 @@ func (t *translator) changeScope(v *volume, scope storage.Scope) error {
 	case stored.AwaitsImport():
 		return errors.New("its import has not finished")
 	case scope == storage.Shared:
-		if err := checkBackups(v); err != nil {
+		if err := t.checkBackups(v); err != nil {
 			return err
 		}
 		return t.Storage.MakeShared(stored)
@@ -131,35 +131,6 @@ func (t *translator) changeScope(v *volume, scope storage.Scope) error {
 	}
 	return fmt.Errorf("it has the scope %s, and with the scope %s it would be empty on other nodes",
 		v.stored.Scope, scope)
-}
-
-// checkBackups fails if moving a volume out of its persistent volume would exclude it from scheduled backups.
-func checkBackups(v *volume) error {
-	for _, s := range v.users {
-		if v.stored.Service != "" && s.extra["backup"] != nil {
-			return fmt.Errorf("it has to become a group volume, which %s.%s.backup does not cover", s.key, extensionKey)
-		}
-	}
-	return nil
-}
-
-// checkBackupCoverage reports the volumes that the service's scheduled backups omit. If moves have left nothing to back
-// up, that is an error, because empty backups would replace the earlier ones.
-func (s *service) checkBackupCoverage() {
-	if s.extra["backup"] == nil {
-		return
-	}
-	report := s.warnAt
-	if slices.ContainsFunc(s.Storage.Vacated, func(l storage.Location) bool { return l.Service == s.ID }) &&
-		!slices.ContainsFunc(s.Storage.Volumes, func(v *storage.Volume) bool { return v.Service == s.ID }) {
-		report = s.failAt
-	}
-	for _, m := range s.mounts {
-		if m.volume != nil && m.volume.stored.Service == "" && !m.readOnly {
-			report(extensionKey+".backup", "does not cover the %s, which is a group volume: "+
-				"use `muster volume backup %s FILE --group %s`", m.volume.source, m.volume.stored.Path, s.out.Group)
-		}
-	}
 }
 
 // checkMountPoints compares the service's mounts with the deployed ones. The storage behind a mount point may change

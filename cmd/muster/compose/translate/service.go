@@ -31,6 +31,7 @@ type service struct {
 	published []app.Published
 	mounts    []mount
 	schedule  map[string]any
+	standby   map[string]any // nil unless its volumes get standby copies
 
 	networkOwner *service // whose network it joins; may be nil
 	hasNodeData  bool     // it is global, and its clients would see different data on each node

@@ -180,7 +180,10 @@ func TestProjects(t *testing.T) {
 	}{
 		{"{" + a + "}}" + copied, nil, []string{"standby:{}"}},
 		{"{" + a + ", deploy: {mode: global}}}" + copied, nil, []string{"standby:{}", "size:1024"}},
-		{"{" + a + "}, " + b + "}}" + copied, nil, []string{"needs the scope instance"}},
+		{"{" + a + "}, " + b + "}}" + copied, nil, []string{"standby:{}", "!error"}},
+		{"{" + a + ", x-muster: {schedule: '* * * * *'}}}" + copied, nil, []string{"standby:{}", "!error"}},
+		{`{a: {image: i, volumes: ["vol:/v:ro"]}}` + "\nvolumes: {vol: {x-muster: {backup: {}}}}", nil,
+			[]string{"no service or job writes to it"}},
 		{"{" + a + ", x-muster: {standby: {intervalSeconds: 9}}}}" + copied, nil, []string{"settings differ"}},
 		{"{" + a + ", x-muster: {standby: often}}}" + v, nil, []string{"often"}},
 		{"{" + a + "}}" + v, nil, []string{"hostPath:volumes/vol,initialize:image", "size:1024", "!colocated"}},
@@ -385,4 +388,14 @@ func TestPreStartInheritsServiceKeys(t *testing.T) {
 	}
 	file := "services: {web: {image: a, secrets: [a], pre_start: [{command: [migrate], secrets: [b]}]" + rest
 	expect(t, file, describe(t, file, nil), []string{"error services.web.pre_start.secrets"})
+}
+
+func TestStandbyCoversAllVolumesThatMustShareNode(t *testing.T) {
+	const file = `services: {a: {image: i, volumes: ["ab:/v"], x-muster: {standby: true}},
+  b: {image: i, volumes: ["ab:/v", "own:/o"]},
+  reader: {image: i, volumes: ["ab:/v:ro"]}, alone: {image: i, volumes: ["other:/v"]}}
+volumes: {ab: {}, own: {}, other: {}}`
+	if got := describe(t, file, nil); strings.Count(got, "standby:{}") != 2 {
+		t.Errorf("want standby copies for a and b only, got:\n%s", got)
+	}
 }

@@ -15,12 +15,12 @@ import (
 // Labels of the services and jobs of a project.
 const (
 	ProjectLabel = composelabel.Project
-	ServiceLabel = composelabel.Service     // the name in the Compose file
-	VolumesLabel = "muster.compose.volumes" // comma-separated NAME=SCOPE
-	ItemsLabel   = "muster.compose.items"   // comma-separated KIND:NAME of the secrets and configs that Compose stores
-	NodeLabel    = "muster.compose.node"    // host name of the node with the shared volumes and host paths
+	ServiceLabel = composelabel.Service // the name in the Compose file
+	VolumesLabel = composelabel.Volumes
+	ItemsLabel   = "muster.compose.items" // comma-separated KIND:NAME of the secrets and configs that Compose stores
+	NodeLabel    = composelabel.Node
 
-	HostPathsLabel    = "muster.compose.host-paths"    // comma-separated names of the host paths that pin the unit
+	HostPathsLabel    = composelabel.HostPaths
 	ImageVolumesLabel = "muster.compose.image-volumes" // comma-separated VOLUME paths of the image, or "none"
 )
 
@@ -71,11 +71,16 @@ type Dependency struct {
 	Restart   bool // the unit restarts if up replaces the containers of the dependency
 }
 
-// PinToNode restricts a unit to the node that has its shared volumes.
-func (u *Unit) PinToNode(hostname string) {
+// RequireNode restricts a unit to a node.
+func (u *Unit) RequireNode(hostname string) { u.constrain("IS", hostname) }
+
+// PinToNode places a unit on the node that has its shared volumes and host paths. The definition names the node chosen,
+// which differs if the cluster has moved the volumes since. Unless host paths need the constraint, a cluster after 0.5.0
+// deletes it. See app.App.FollowingVolumes.
+func (u *Unit) PinToNode(hostname, chosen string) {
 	u.Node = hostname
-	u.constrain("IS", hostname)
-	object(u.Definition, "labels")[NodeLabel] = hostname
+	u.RequireNode(chosen)
+	object(u.Definition, "labels")[NodeLabel] = chosen
 	for _, v := range u.Shared {
 		v.Node = hostname
 	}

@@ -26,6 +26,7 @@ type volume struct {
 	scope    storage.Scope  // empty unless the file sets it
 	size     float64        // MiB
 	standby  map[string]any // nil unless the file asks for a standby copy
+	backup   any            // nil unless it asks for backups
 	users    []*service
 	inactive bool            // a service in an inactive profile uses it too
 	imported *storage.Import // set if a new volume gets data from this machine
@@ -119,8 +120,10 @@ func (t *translator) configureVolume(v *volume, name string, config types.Volume
 			v.size = mebibytes(size)
 		case "standby":
 			v.standby = t.parseStandby(key, extra[field])
+		case "backup":
+			v.backup = extra[field]
 		default:
-			t.fail(key, "unknown field; expected size, scope or standby")
+			t.fail(key, "unknown field; expected size, scope, standby or backup")
 		}
 	}
 }
@@ -165,9 +168,8 @@ func (t *translator) planVolumes() {
 	}
 	for _, s := range t.services {
 		s.checkMountPoints()
-		s.checkBackupCoverage()
-		s.addStandby()
 	}
+	t.addProtection()
 }
 
 // groupColocated finds the sets of units that are connected by shared volumes and host paths.

@@ -41,12 +41,16 @@ type BackupStatus struct {
 // listBackups serves GET /v2/backups[?service=ID].
 func (a *API) listBackups(w http.ResponseWriter, r *http.Request) error {
 	var all []services.BackupStatus
-	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error { all = s.Backups(); return nil }); err != nil {
+	var selects func(string) bool
+	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
+		all, selects = s.Backups(), a.selection(r, s, false)
+		return nil
+	}); err != nil {
 		return err
 	}
 	out := []BackupStatus{}
 	for _, b := range all {
-		if a.selects(r, b.Service) {
+		if selects(b.Service) {
 			out = append(out, BackupStatus{
 				b.Service, b.Index, b.Next, b.BackupResult, b.State == services.Lost, b.Restorable, b.Retry, b.Offline,
 			})

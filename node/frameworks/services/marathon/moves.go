@@ -2,11 +2,14 @@ package marathon
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"muster/node/frameworks/app"
@@ -49,6 +52,7 @@ type Move struct {
 	FromHost  string `json:"fromHost,omitempty"`
 	Host      string `json:"host"`
 	AgentID   string `json:"agentId"`
+	Together  string `json:"together,omitempty"` // the same for the moves that switch at the same time
 
 	Progress     wire.Progress       `json:"progress,omitzero"`
 	AwaitsUpload bool                `json:"awaitsUpload,omitempty"`
@@ -70,7 +74,10 @@ func (a *API) moveOf(m protection.Move) Move {
 	out := Move{
 		ID: m.ID, Kind: m.Kind, Service: m.Service, Index: m.Index, Phase: m.Phase, Reverting: m.Reverting,
 		FromHost: m.FromHost, Host: m.Host, AgentID: m.Agent, Waiting: m.Waiting, Error: m.Error, Transfer: m.Transfer,
-		Started: m.Started, Stopped: m.Stopped,
+		Started: m.Started, Stopped: m.Stopped, Together: m.Together,
+	}
+	if m.Phase == protection.Sealed {
+		out.Phase = protection.Finalizing
 	}
 	if m.Phase == protection.Switched || m.Reverting {
 		if out.Finished = m.Finished; m.Secondary != nil {
@@ -87,21 +94,32 @@ func (a *API) moveOf(m protection.Move) Move {
 	return out
 }
 
-// selects reports whether a list that may be limited with ?service=ID includes a service.
-func (a *API) selects(r *http.Request, service string) bool {
-	only := r.URL.Query().Get("service")
-	return (only == "" || app.Path(only, "/") == service) && a.grant(r).Covers(service)
+// selection returns a function that reports whether a list includes an ID. ?service=ID limits the list to one service or
+// group volume. ?related=true adds the group volumes of that service, and with companions all that moves with them.
+func (a *API) selection(r *http.Request, s *services.Scheduler, companions bool) func(id string) bool {
+	var only map[string]bool
+	if name := r.URL.Query().Get("service"); name != "" {
+		id := s.VolumeID(app.Path(name, "/"))
+		if only = map[string]bool{id: true}; flag(r, "related", false) {
+			only = s.RelatedIDs(id, companions)
+		}
+	}
+	return func(id string) bool { return (only == nil || only[id]) && a.grant(r).Covers(id) }
 }
 
 // listMoves serves GET /v2/moves[?service=ID].
 func (a *API) listMoves(w http.ResponseWriter, r *http.Request) error {
 	var all []protection.Move
-	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error { all = s.Moves(); return nil }); err != nil {
+	var selects func(string) bool
+	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
+		all, selects = s.Moves(), a.selection(r, s, true)
+		return nil
+	}); err != nil {
 		return err
 	}
 	out := []Move{}
 	for _, m := range all {
-		if a.selects(r, m.Service) {
+		if selects(m.Service) {
 			out = append(out, a.moveOf(m))
 		}
 	}
@@ -167,6 +185,7 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 	case body.Upload != "" && body.From+body.Secret != "":
 		return invalid("/upload", "from and secret do not apply to an uploaded file")
 	}
+	request.Scheduled = request.Kind == protection.Restore && body.From+body.Upload == ""
 	if request.Kind == protection.Recovery {
 		m, err := a.startFromCopy(r, request)
 		if err != nil {
@@ -177,28 +196,10 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 	machines := a.currentMachines(r)
 	var m protection.Move
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) (err error) {
-		if err := a.mayUseVolumes(r, s, request.Kind, request.Service); err != nil {
-			return err
-		}
-		if request.Kind == protection.Restore {
-			if err := a.confineStored(r, s.App(request.Service), body.From, body.Secret); err != nil {
-				return err
-			}
-		}
-		if _, err := s.IndexOf(request.Service, request.Index); err != nil {
-			return err
-		}
-		if request.Kind == protection.Restore && body.Upload == "" {
-			request.Archive, request.Secret, err = backupLocation(s.App(request.Service), "/from", body.From, body.Secret)
-		}
-		if err == nil && request.Secret != "" {
-			role := s.App(request.Service).Role
-			if _, err := a.info.Volumes.Store(request.Archive, request.Secret, request.Service, role); err != nil {
-				return invalid("/secret", "%v", err)
-			}
-		}
-		if err == nil && request.Kind == protection.Restore {
-			err = a.checkRestoreKey(r, s, s.App(request.Service), body)
+		request.Service = s.VolumeID(request.Service)
+		request.Authorize = func(id string) error { return a.mayUseVolumes(r, s, request.Kind, id) }
+		if err = request.Authorize(request.Service); err == nil && request.Kind == protection.Restore {
+			err = a.prepareRestore(r, s, &request, body)
 		}
 		if err == nil {
 			m, err = s.StartMove(now, request, machines)
@@ -210,22 +211,45 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 	return write(w, http.StatusOK, a.moveOf(m))
 }
 
+// prepareRestore authorizes the source of a restore, and adds it to the request.
+func (a *API) prepareRestore(r *http.Request, s *services.Scheduler, request *services.MoveRequest, body MoveRequest) error {
+	owner := s.App(request.Service)
+	if err := a.confineStored(r, owner, body.From, body.Secret); err != nil {
+		return err
+	}
+	_, err := s.AffectedVolumes(*request)
+	if err == nil && body.Upload == "" {
+		request.Archive, request.Secret, err = backupLocation(owner, "/from", body.From, body.Secret)
+	}
+	if err != nil {
+		return err
+	}
+	if request.Secret != "" {
+		if _, err := a.info.Volumes.Store(request.Archive, request.Secret, request.Service, owner.Role); err != nil {
+			return invalid("/secret", "%v", err)
+		}
+	}
+	return a.checkRestoreKey(r, s, owner, body)
+}
+
 // startFromCopy starts a recovery or an attachment. It first asks the instance's node for the volumes, because the
 // scheduler notices a lost node late, and a failed disk never.
 func (a *API) startFromCopy(r *http.Request, request services.MoveRequest) (protection.Move, error) {
-	var current services.VolumeSet
-	authorize := func(s *services.Scheduler) error { return a.mayUseVolumes(r, s, "change", request.Service) }
+	var affected []services.VolumeSet
+	authorize := func(s *services.Scheduler) error {
+		request.Service = s.VolumeID(request.Service)
+		request.Authorize = func(id string) error { return a.mayUseVolumes(r, s, "change", id) }
+		return request.Authorize(request.Service)
+	}
 	if err := a.do(r, func(s *services.Scheduler, _ time.Time) (err error) {
 		if err = authorize(s); err == nil {
-			current, err = s.CurrentVolumes(request.Service, request.Index)
+			affected, err = s.AffectedVolumes(request)
 		}
 		return err
 	}); err != nil {
 		return protection.Move{}, err
 	}
-	if current.Instance != "" && current.State != services.Lost && !a.info.Volumes.Available(r.Context(), current.Reservation) {
-		request.Unavailable = current.Instance
-	}
+	request.AllUnavailable = a.findUnavailable(r.Context(), affected)
 	if err := r.Context().Err(); err != nil { // a canceled check says nothing about the node
 		return protection.Move{}, err
 	}
@@ -245,15 +269,32 @@ func (a *API) startFromCopy(r *http.Request, request services.MoveRequest) (prot
 	return m, nil
 }
 
+// findUnavailable returns the instance IDs of the volumes that their nodes fail to confirm.
+func (a *API) findUnavailable(ctx context.Context, all []services.VolumeSet) []string {
+	ids := make([]string, len(all))
+	var checks sync.WaitGroup
+	for n, v := range all {
+		checks.Go(func() {
+			if v.Instance != "" && v.State != services.Lost && !a.info.Volumes.Available(ctx, v.Reservation) {
+				ids[n] = v.Instance
+			}
+		})
+	}
+	checks.Wait()
+	return slices.DeleteFunc(ids, func(id string) bool { return id == "" })
+}
+
 // withMove authorizes a request for the move in its path, and calls f on the scheduler's goroutine.
 func (a *API) withMove(r *http.Request, f func(*services.Scheduler, time.Time) error) error {
 	return a.do(r, func(s *services.Scheduler, now time.Time) error {
 		m, err := s.MoveByID(r.PathValue("id"))
-		if err == nil {
-			err = a.mayUseVolumes(r, s, "change", m.Service)
-		}
 		if err != nil {
 			return err
+		}
+		for _, id := range s.MovesWith(m) {
+			if err := a.mayUseVolumes(r, s, "change", id); err != nil {
+				return err
+			}
 		}
 		return f(s, now)
 	})

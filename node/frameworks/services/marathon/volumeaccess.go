@@ -62,6 +62,11 @@ func (a *API) confineVolumes(r *http.Request, s *services.Scheduler, id string) 
 	if group == "" {
 		return nil
 	}
+	if owner, name := s.GroupVolumeOf(id); name != "" {
+		if err := s.Policy().CheckGroupVolume(group, owner, name, s.Workloads().With(s.JobVolumeUsers())); err != nil {
+			return refuse(http.StatusForbidden, "%v", err)
+		}
+	}
 	for _, definition := range s.Workloads()[id] {
 		if err := s.Policy().CheckTasksConfined(group, id, definition); err != nil {
 			return refuse(http.StatusForbidden, "%s exceeds the group's policy, so ask an admin: %v", id, err)

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/protection"
@@ -34,6 +33,13 @@ type VolumeSet struct {
 	Diverged bool      `json:"diverged,omitempty"`
 	Time     time.Time `json:"time,omitzero"`
 	Lineage  string    `json:"lineage,omitempty"`
+
+	// These are set for a copy of a group volume, whose ServiceID has the form /GROUP/@NAME. An untracked one has no
+	// InstanceID.
+	GroupVolume string   `json:"groupVolume,omitempty"` // such as /shop/uploads
+	Shared      bool     `json:"shared,omitempty"`      // it has the Compose scope shared
+	Global      bool     `json:"global,omitempty"`      // a global service uses it, so each node has its own data
+	Users       []string `json:"users,omitempty"`       // the services that mount it
 
 	Progress     wire.Progress `json:"progress,omitzero"`      // of a standby copy's current pass
 	StandbyError string        `json:"standbyError,omitempty"` // why the standby copy of these volumes is not being updated
@@ -75,16 +81,19 @@ func (a *API) currentMachines(r *http.Request) []placement.Machine {
 	return a.info.Machines(r.Context())
 }
 
-// listVolumes serves GET /v2/volumes[?service=ID].
+// listVolumes serves GET /v2/volumes[?service=ID][&related=true][&untracked=true].
 func (a *API) listVolumes(w http.ResponseWriter, r *http.Request) error {
-	machines, service := a.currentMachines(r), r.URL.Query().Get("service")
+	machines := a.currentMachines(r)
 	if err := a.dateOrphans(r.Context(), machines); err != nil {
 		return err
 	}
+	var selects func(string) bool
 	var all []services.VolumeSet
 	obstacles, readiness := map[string]string{}, map[string]services.Readiness{}
 	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
-		all = s.Volumes(machines)
+		if all, selects = s.Volumes(machines), a.selection(r, s, false); flag(r, "untracked", false) {
+			all = append(all, s.UntrackedVolumes()...)
+		}
 		for _, st := range s.Standbys() {
 			obstacles[st.Instance] = st.Obstacle
 		}
@@ -97,7 +106,7 @@ func (a *API) listVolumes(w http.ResponseWriter, r *http.Request) error {
 	}
 	out := []VolumeSet{}
 	for _, v := range all {
-		if service != "" && app.Path(service, "/") != v.Service || !a.grant(r).Covers(v.Service) {
+		if !selects(v.Service) {
 			continue
 		}
 		set := VolumeSet{
@@ -109,6 +118,7 @@ func (a *API) listVolumes(w http.ResponseWriter, r *http.Request) error {
 			set.Ready, set.NotReady, set.Remedy = one.Obstacle == "", one.Obstacle, one.Remedy
 			set.Replaces, set.Verified, set.Frozen = one.GlobalHost, one.Verified, one.Frozen.Seconds()
 		}
+		set.GroupVolume, set.Shared, set.Global, set.Users = v.GroupVolume, v.Shared, v.PerNode, v.Users
 		if v.CopyOf >= 0 {
 			set.CopyOf = &v.CopyOf
 		}

@@ -65,6 +65,7 @@ func (w *Worker) Backup(
 		store.Node, store.Since = q.Node, live.Since
 	}
 	request := wire.Request{Operation: wire.Backup, Service: v.Service, Index: v.Index, Store: store, Recipient: to.Recipient}
+	request.MayBeRelocated = v.HasGroupBackups
 	if result, done, err := w.backUpCopy(ctx, v.Instance, to.awaitCopy, request, progress, data); done {
 		return result, err
 	}

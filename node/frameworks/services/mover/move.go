@@ -122,6 +122,7 @@ func (v mover) step(ctx context.Context, m protection.Move) error {
 			return v.useCopy(ctx, m)
 		}
 		return v.restore(ctx, m)
+	case m.Phase == protection.Sealed:
 	case m.CopiesInstance():
 		return errors.New("the copy was interrupted")
 	case m.Phase == protection.Finalizing:

@@ -148,9 +148,10 @@ func (w *Worker) update(ctx context.Context) error {
 	var failing int
 	var passes []protection.Pass
 	var searches []protection.BackupSearch
+	var arrangements []protection.Arrangement
 	w.stopJobs(func(_ string, j *job) bool { return j.finished() }) // before the read, which then includes their results
-	if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
-		moves, searches, passes = s.Moves(), s.BackupSearches(), s.Passes()
+	if err := w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
+		moves, searches, passes, arrangements = s.Moves(), s.BackupSearches(), s.Passes(), s.Arrangements(now)
 		backups, failing = s.RunnableBackups()
 		return nil
 	}); err != nil {
@@ -168,6 +169,9 @@ func (w *Worker) update(ctx context.Context) error {
 	for _, p := range passes {
 		attempts[p.Copy.Instance] = int(p.Interval.Seconds()) // a new interval restarts the job
 		work[p.Copy.Instance] = func(ctx context.Context, j *job) { w.runStandby(ctx, j, p) }
+	}
+	for _, a := range arrangements {
+		work[arrangementKey(a)] = func(ctx context.Context, _ *job) { w.runArrangement(ctx, a) }
 	}
 	for _, s := range searches {
 		work[fmt.Sprint(s.Service, s.Backup)] = func(ctx context.Context, _ *job) { w.runSearch(ctx, s) }

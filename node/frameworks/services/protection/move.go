@@ -2,6 +2,7 @@ package protection
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"muster/node/frameworks/placement"
@@ -24,6 +25,7 @@ const (
 	Ready      = "ready"      // waiting for the target's images, and for enough other ready instances
 	Stopping   = "stopping"   // the instance is being stopped, and may not start again
 	Finalizing = "finalizing" // the worker checks that the old volumes are idle, and copies the last changes
+	Sealed     = "sealed"     // waiting for the moves that were started together with this one
 	Switched   = "switched"   // the instance has the new volumes; the old ones are retained until a user confirms
 	Failed     = "failed"     // the instance has kept its volumes
 )
@@ -56,6 +58,9 @@ type Move struct {
 	FromLineage string `json:"fromLineage,omitempty" since:"5"`
 	// SourceDown means that the instance's volumes were unavailable, so the switch does not wait for its task to end.
 	SourceDown bool `json:"sourceDown,omitempty" since:"5"`
+
+	// Together is the same for the moves that stop their users and switch at the same time.
+	Together string `json:"together,omitempty" since:"6"`
 
 	// Secondary holds the volumes that the instance does not use: the new ones before the switch, the old ones after it.
 	Secondary *instance.Instance `json:"standby,omitempty"`
@@ -107,6 +112,12 @@ const (
 
 // Active reports whether the move is still in progress.
 func (m *Move) Active() bool { return m.Phase != Switched && m.Phase != Failed }
+
+// HasReached reports whether an active move is in a phase, or in a later one.
+func (m *Move) HasReached(phase string) bool {
+	order := []string{Reserving, Copying, Ready, Stopping, Finalizing, Sealed}
+	return slices.Index(order, m.Phase) >= slices.Index(order, phase)
+}
 
 // CopiesInstance reports whether the move copies the volumes of the running instance.
 func (m *Move) CopiesInstance() bool { return m.Kind == Relocation && !m.Reverting }

@@ -17,7 +17,7 @@ const (
 	Pull               // download the images on the target while the data is being copied
 	RequestStop        // enter Stopping if the instance may stop
 	Stop               // kill the instance, and enter Finalizing once its task has ended
-	Switch             // give the index to the secondary volumes
+	Switch             // give the index to the secondary volumes, once all that move together may
 	Retry              // return to Step.Phase
 	Fail               // end the move, and destroy its new volumes
 	Trim               // unreserve everything but the retained volumes
@@ -54,7 +54,9 @@ func (m *Move) Next(a *app.App, i *instance.Instance, leftPool bool) Step {
 		return Step{Action: RequestStop}
 	case m.Phase == Stopping:
 		return Step{Action: Stop}
-	case m.Phase != Finalizing || hasSource && i.Dormant:
+	case m.Phase == Sealed && (m.SourceDown || !hasSource || i.Dormant):
+		return Step{Action: Switch}
+	case !m.HasReached(Finalizing) || hasSource && i.Dormant:
 		return Step{Action: Wait}
 	case m.CopiesInstance(): // a task that seemed lost has come back
 		return retry(Copying)

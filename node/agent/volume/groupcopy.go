@@ -1,0 +1,364 @@
+package volume
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"muster/isolate/beneath"
+	"muster/isolate/durable"
+	"muster/isolate/history"
+	"muster/node/agent/trash"
+	"muster/offers/generation"
+)
+
+// The leader names a copy of a group volume like a persistent volume without a role, and with the ID KEY#UUID, where KEY
+// is a groupKey. The copy's history has that ID. An installed copy is the directory that tasks mount. All others are in
+// groupCopiesDir, where no task can see them. A rename moves a copy between the two places.
+
+const groupCopiesDir = "copies"
+
+// MaxGroupSize stands in for the size that a group volume lacks. Sums of reservations must not overflow.
+const MaxGroupSize = 1 << 50
+
+var (
+	// ErrReplaced means that a user has deleted an installed copy, or has put other data in its place.
+	ErrReplaced = errors.New("a user has deleted or replaced the group volume")
+	errLeft     = errors.New("it is moving, or has moved, to another node")
+)
+
+// Guard calls change unless a task uses a location. No task gets the location during the call.
+type Guard func(change func() error, at Location) error
+
+// groupCopy is a parsed ID.
+type groupCopy struct {
+	id, uuid string
+	at       Location
+}
+
+func parseGroupCopy(id string) (groupCopy, error) {
+	at := strings.LastIndex(id, "#")
+	c := groupCopy{id: id, uuid: id[at+1:], at: groupLocation(id[:max(at, 0)])}
+	if len(c.uuid) < 8 || strings.Trim(c.uuid, "0123456789abcdef-") != "" || CheckLocation(c.at) != nil ||
+		c.at.Group == "" || c.at.Path == composeDir {
+		return c, fmt.Errorf("%w: %.200q", ErrUnknown, id)
+	}
+	return c, nil
+}
+
+func (s *Store) shelfOf(c groupCopy) string {
+	return filepath.Join(s.cfg.GroupDir, groupCopiesDir, c.uuid)
+}
+
+// installedCopy returns the ID of the copy that a history of the group volume at a location names, or "".
+func (s *Store) installedCopy(at Location, h history.Record) string {
+	if strings.HasPrefix(h.ID, s.groupKey(at)+"#") {
+		return h.ID
+	}
+	return ""
+}
+
+func (s *Store) lookupGroupCopy(id string) (Volume, error) {
+	c, err := parseGroupCopy(id)
+	if err != nil {
+		return Volume{}, err
+	}
+	v := Volume{Key: "\x00" + id, Dir: s.shelfOf(c), Disk: s.cfg.GroupDir, Size: MaxGroupSize, Shared: true}
+	v.History, err = history.Read(v.Dir)
+	if err == nil && v.History.ID == id {
+		return v, nil
+	} else if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, history.ErrNoRecord) {
+		return Volume{}, err
+	}
+	installed, err := s.lookupGroupVolume(c.at)
+	if err != nil && !errors.Is(err, ErrUnknown) {
+		return Volume{}, err
+	} else if installed.CopyID != id {
+		return Volume{}, fmt.Errorf("%w: this copy of %s", ErrUnknown, path.Join(c.at.Group, c.at.Path))
+	}
+	v.Dir, v.History, v.CopyID, v.Installed = installed.Dir, installed.History, id, c.at
+	v.History.ID = id
+	if recorded, _ := s.groupRecord(s.groupKey(c.at)); recorded.Lineage == v.History.Lineage {
+		v.History.Generation = max(v.History.Generation, recorded.Generation) // see writeGroupHistory
+	}
+	return v, nil
+}
+
+// updateGroupHistory is updateHistory for a copy of a group volume.
+func (s *Store) updateGroupHistory(id string, change func(*history.Record) error) error {
+	s.arranging.Lock()
+	defer s.arranging.Unlock()
+	v, err := s.lookupGroupCopy(id)
+	if err != nil {
+		return err
+	}
+	h := v.History
+	if err := change(&h); err != nil {
+		return err
+	}
+	return s.writeGroupHistory(v, h)
+}
+
+// writeGroupHistory records the history of an installed copy first, so that a read-only disk is still fenced.
+func (s *Store) writeGroupHistory(v Volume, h history.Record) error {
+	if at := v.Installed; at.Group != "" {
+		s.setGroupRecord(at, history.Record{ID: at.Path, Lineage: h.Lineage, Generation: h.Generation})
+	}
+	d, err := beneath.Open(v.Disk, v.Dir)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	if stored, err := history.Read(beneath.Name(d)); err == nil && stored == h {
+		return nil
+	}
+	if err := history.Write(beneath.Name(d), h); err != nil {
+		return fmt.Errorf("%w: %w", ErrNotDurable, err)
+	}
+	return nil
+}
+
+// CreateGroupCopy creates an empty copy, unless it exists.
+func (s *Store) CreateGroupCopy(id string) error {
+	s.arranging.Lock()
+	defer s.arranging.Unlock()
+	c, err := parseGroupCopy(id)
+	if err != nil {
+		return err
+	}
+	if _, err := s.lookupGroupCopy(id); !errors.Is(err, ErrUnknown) {
+		return err
+	}
+	if err := s.makeShelf(); err != nil {
+		return err
+	}
+	dir := s.shelfOf(c)
+	if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return errors.Join(history.Write(dir, history.New(id)), durable.SyncDir(filepath.Dir(dir)))
+}
+
+func (s *Store) makeShelf() error {
+	return errors.Join(os.MkdirAll(filepath.Join(s.cfg.GroupDir, groupCopiesDir), 0o700), durable.SyncDir(s.cfg.GroupDir))
+}
+
+// AdoptGroupVolume makes the directory that tasks mount the installed copy with an ID, without disturbing them. It
+// creates the directory, unless used is set. See UseGroupVolume.
+func (s *Store) AdoptGroupVolume(id string, used bool) (history.Record, error) {
+	s.arranging.Lock()
+	defer s.arranging.Unlock()
+	c, err := parseGroupCopy(id)
+	if err != nil {
+		return history.Record{}, err
+	}
+	if _, err := os.Lstat(s.shelfOf(c)); err == nil { // the request was delayed
+		return history.Record{}, errLeft
+	}
+	if err := s.prepareGroupVolume(s.groupKey(c.at), used, !used); err != nil {
+		return history.Record{}, err
+	}
+	v, err := s.lookupGroupVolume(c.at)
+	if err != nil {
+		return history.Record{}, err
+	}
+	v.Installed = c.at
+	h := history.Record{ID: id, Lineage: v.History.Lineage, Generation: generation.Resumed(v.History.Generation)}
+	return h, s.writeGroupHistory(v, h)
+}
+
+// InstallGroupCopy lets tasks mount a copy, and raises it to a generation. It changes nothing if the copy has a higher
+// one, which it then returns.
+func (s *Store) InstallGroupCopy(id string, expected uint64, guard Guard) (history.Record, error) {
+	v, err := s.lookupGroupCopy(id)
+	c, malformed := parseGroupCopy(id)
+	if errors.Is(err, ErrUnknown) && malformed == nil {
+		err = cmp.Or(s.explainAbsence(c.at, expected), err)
+	}
+	if err != nil {
+		return history.Record{}, err
+	}
+	if v.CopyID != "" {
+		return s.resumeGroupCopy(v, expected)
+	}
+	if s.DetachCopy != nil {
+		defer s.DetachCopy(v, false)()
+	}
+	err = guard(func() error {
+		s.arranging.Lock()
+		defer s.arranging.Unlock()
+		if v, err = s.lookupGroupCopy(id); err != nil || v.History.Generation > expected {
+			return err
+		}
+		return s.install(c, &v, expected)
+	}, c.at)
+	return v.History, err
+}
+
+// resumeGroupCopy raises the generation of an installed copy. A read-only disk must not keep its tasks from starting.
+func (s *Store) resumeGroupCopy(v Volume, expected uint64) (history.Record, error) {
+	err := s.updateGroupHistory(v.History.ID, func(h *history.Record) error {
+		h.Generation = max(h.Generation, expected)
+		v.History = *h
+		return nil
+	})
+	if errors.Is(err, ErrNotDurable) {
+		s.warnUnrecorded(v, err)
+		err = nil
+	}
+	return v.History, err
+}
+
+func (s *Store) install(c groupCopy, v *Volume, expected uint64) error {
+	if v.CopyID != "" {
+		return errors.New("another request has installed the copy")
+	}
+	if err := CheckComplete(v.Dir, v.History.Generation); err != nil {
+		return err
+	}
+	parent, dir, err := makeParent(s.GroupDir(c.at.Group), c.at.Path)
+	if err != nil {
+		return err
+	}
+	defer parent.Close()
+	if err := s.displace(c, dir, expected); err != nil {
+		return err
+	}
+	v.History.Generation = expected
+	if err := history.Write(v.Dir, v.History); err != nil {
+		return err
+	}
+	// The record comes first, so that no task creates the volume empty after a crash.
+	s.setPlaceholder(c.at, false)
+	s.setGroupRecord(c.at, history.Record{ID: c.at.Path, Lineage: v.History.Lineage, Generation: expected})
+	if err := os.Rename(v.Dir, dir); err != nil {
+		return err
+	}
+	return errors.Join(parent.Sync(), durable.SyncDir(filepath.Dir(v.Dir)))
+}
+
+// displace makes way for a copy, and deletes no data. A directory that is no copy becomes another group volume.
+func (s *Store) displace(c groupCopy, dir string, expected uint64) error {
+	old, err := s.lookupGroupVolume(c.at)
+	switch {
+	case err != nil && !errors.Is(err, ErrUnknown):
+		return err
+	case old.CopyID != "" && old.History.Generation >= expected:
+		return fmt.Errorf("%w: the node uses another copy, of generation %d", generation.ErrOutdated, old.History.Generation)
+	case old.CopyID != "":
+		return s.shelve(old.CopyID)
+	}
+	if err := unix.Rmdir(dir); err == nil || errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return os.Rename(dir, dir+"~"+c.uuid[:8])
+}
+
+// explainAbsence returns why the node lacks a copy that should be installed, or nil if its records do not tell.
+func (s *Store) explainAbsence(at Location, expected uint64) error {
+	_, recorded := s.groupRecord(s.groupKey(at))
+	switch v, _ := s.lookupGroupVolume(at); { // compareGroupVolume reports the error
+	case v.CopyID != "":
+		return generation.Check(at.Path, v.History.Generation, expected)
+	case recorded && !s.isPlaceholder(at) && s.compareGroupVolume(at, true) == nil:
+		return ErrReplaced
+	}
+	return nil
+}
+
+// ShelveGroupCopy hides a copy from tasks. It changes nothing if the copy has a higher generation than expected.
+func (s *Store) ShelveGroupCopy(id string, expected uint64, guard Guard) (history.Record, error) {
+	v, err := s.lookupGroupCopy(id)
+	if err != nil || v.CopyID == "" {
+		return v.History, err
+	}
+	err = guard(func() error {
+		s.arranging.Lock()
+		defer s.arranging.Unlock()
+		if v, err = s.lookupGroupCopy(id); err != nil || v.CopyID == "" || v.History.Generation > expected {
+			return err
+		}
+		return s.shelve(id)
+	}, v.Installed)
+	return v.History, err
+}
+
+// shelve keeps the volume's record, so that a task that still expects the volume here fails instead of starting empty.
+func (s *Store) shelve(id string) error {
+	c, err := parseGroupCopy(id)
+	if err = errors.Join(err, s.makeShelf()); err != nil {
+		return err
+	}
+	parent, dir, err := openParent(s.GroupDir(c.at.Group), c.at.Path)
+	if err != nil {
+		return err
+	}
+	defer parent.Close()
+	if err := os.Rename(dir, s.shelfOf(c)); err != nil {
+		return err
+	}
+	return errors.Join(parent.Sync(), durable.SyncDir(filepath.Dir(s.shelfOf(c))))
+}
+
+// DiscardGroupCopy moves a copy that is not installed to the trash, unless it has a higher generation than expected.
+// Undeleting it creates another group volume.
+func (s *Store) DiscardGroupCopy(id string, expected uint64) error {
+	v, err := s.lookupGroupCopy(id)
+	if errors.Is(err, ErrUnknown) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if s.DetachCopy != nil {
+		defer s.DetachCopy(v, true)()
+	}
+	s.arranging.Lock()
+	defer s.arranging.Unlock()
+	if v, err = s.lookupGroupCopy(id); err != nil {
+		return err
+	}
+	if err := generation.Check(id, v.History.Generation, expected); err != nil {
+		return err
+	}
+	if v.CopyID != "" {
+		return ErrInUse
+	}
+	c, _ := parseGroupCopy(id) // lookupGroupCopy has checked it
+	item := trash.Item{Location: DiscardedLocation(id), History: v.History}
+	item.History.ID, item.Incomplete = item.Path, CheckComplete(v.Dir, v.History.Generation) != nil
+	if _, err := s.Trash.Put(s.groupBin(), v.Dir, "", item); err != nil {
+		return err
+	}
+	s.dropShelvedRecord(c.at, v.History)
+	return nil
+}
+
+// DiscardedLocation returns the location under which the trash has a copy, or the zero value for a malformed ID.
+func DiscardedLocation(id string) Location {
+	c, err := parseGroupCopy(id)
+	if err != nil {
+		return Location{}
+	}
+	return Location{Group: c.at.Group, Path: c.at.Path + "~" + c.uuid[:8]}
+}
+
+// dropShelvedRecord lets a new volume use the name of one whose last installed copy has been deleted.
+func (s *Store) dropShelvedRecord(at Location, deleted history.Record) {
+	if _, err := s.lookupGroupVolume(at); !errors.Is(err, ErrUnknown) {
+		return
+	}
+	s.mu.Lock()
+	if h := s.records.Groups[s.groupKey(at)]; h.Lineage == deleted.Lineage && h.Generation == deleted.Generation {
+		delete(s.records.Groups, s.groupKey(at))
+		s.dirty = true
+	}
+	s.mu.Unlock()
+	s.saveOrWarn()
+}

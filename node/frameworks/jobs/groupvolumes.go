@@ -1,0 +1,131 @@
+package jobs
+
+import (
+	"maps"
+	"path"
+	"slices"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
+	"muster/offers/composelabel"
+	"muster/offers/registry/gate"
+	"muster/offers/tenant"
+)
+
+// The services' scheduler moves and protects the group volumes of jobs too. This one reports which jobs use them, starts
+// tasks only where they are, and stops the tasks that a recovery has left behind. See placement.GroupVolumes.
+
+// volumeUsers is the state of that exchange.
+type volumeUsers struct {
+	jobs         map[string]bool // the IDs of the jobs that have been reported
+	changed      map[string]bool // the IDs of those that must be reported again
+	homesVersion int
+}
+
+func groupOf(job string) string { return path.Dir(tenant.PathOfJob(job)) }
+
+// noteVolumeUser must be called when a job's definition or tasks have changed.
+func (s *Scheduler) noteVolumeUser(id string, t *template) {
+	if s.volumes.jobs[id] || t != nil && len(t.mounts) > 0 {
+		s.volumes.changed[id] = true
+	}
+}
+
+// exchangeVolumes reports the changed jobs, or with all every job.
+func (s *Scheduler) exchangeVolumes(all bool) {
+	if version := s.policy.GroupVolumes.HomesVersion(); version != s.volumes.homesVersion {
+		s.volumes.homesVersion = version
+		maps.Copy(s.volumes.changed, s.volumes.jobs)
+		if len(s.volumes.jobs) > 0 && len(s.waiting.queues) > 0 {
+			s.driver.Revive()
+		}
+	}
+	if len(s.volumes.changed) == 0 && !all {
+		return
+	}
+	report := map[string]placement.JobVolumes{}
+	for _, id := range slices.Sorted(maps.Keys(s.volumes.changed)) {
+		report[id] = placement.JobVolumes{}
+		if j := s.jobs[id]; j != nil && j.template != nil && j.template.volumeUser != nil {
+			report[id], s.volumes.jobs[id] = s.describeVolumeUser(j, !all), true
+		} else {
+			delete(s.volumes.jobs, id)
+		}
+	}
+	clear(s.volumes.changed)
+	s.policy.GroupVolumes.SetJobs(report, all)
+}
+
+// describeVolumeUser also kills the tasks that must leave their volumes, if vacate is set. Their items run again.
+func (s *Scheduler) describeVolumeUser(j *job, vacate bool) placement.JobVolumes {
+	homes, _ := s.policy.GroupVolumes.Homes(groupOf(j.ID))
+	running, ran := map[string]bool{}, map[string]bool{}
+	for _, r := range slices.Concat(sortedRuns(j.active), sortedRuns(j.finished)) {
+		for t := range r.tasks.all() {
+			if !t.active() || r.template == nil {
+				continue
+			}
+			running[t.Agent] = true
+			if vacate && t.Killed.IsZero() && homes.Vacates(r.template.mounts, t.Agent) {
+				t.Killed = s.now
+				s.killTask(t.ID, t.Agent)
+				s.markTaskChanged(r, t)
+			}
+		}
+	}
+	for _, r := range j.history.Runs {
+		for _, t := range r.Tasks {
+			if t.Status == Success {
+				ran[t.Agent] = true
+			}
+		}
+	}
+	return placement.JobVolumes{
+		App: j.template.volumeUser, Owner: j.consumer(),
+		Running: slices.Sorted(maps.Keys(running)), Ran: slices.Sorted(maps.Keys(ran)),
+	}
+}
+
+// followVolumes restricts a request to the nodes that have a run's tracked volumes.
+func (s *Scheduler) followVolumes(r *run, request *placement.Request) {
+	if len(r.template.mounts) == 0 {
+		return
+	}
+	homes, loaded := s.policy.GroupVolumes.Homes(groupOf(r.Job))
+	if s.policy.SupportsFormat(gate.V6) {
+		request.App = request.App.FollowingVolumes(homes.Locates(r.template.mounts))
+	}
+	exclude := request.Exclude
+	user := placement.VolumeUser{App: request.App, Mounts: r.template.mounts, IsJob: true}
+	request.Exclude = func(agent string) string {
+		why := "the leader is loading the locations of group volumes"
+		if loaded {
+			why = homes.Exclusion(user, s.waiting.nodes[agent])
+		}
+		if why == "" && exclude != nil {
+			return exclude(agent)
+		}
+		return why
+	}
+}
+
+// withoutComposePin returns a definition without the constraint that `muster compose` adds for earlier releases.
+func (s *Scheduler) withoutComposePin(def *Job) *Job {
+	if def.Run.Placement == nil || def.Labels[composelabel.Follows] != "" || !s.policy.SupportsFormat(gate.V6) {
+		return def
+	}
+	pinned := &app.App{Labels: def.Labels, Container: &app.Container{Volumes: def.Run.Volumes}}
+	following := pinned.FollowingVolumes(false)
+	if following == pinned {
+		return def
+	}
+	out, where := *def, *def.Run.Placement
+	out.Labels, out.Run.Placement = following.Labels, &where
+	for at, c := range slices.Backward(where.Constraints) {
+		if c == (Constraint{"hostname", "IS", following.VolumeNode()}) {
+			where.Constraints = slices.Delete(slices.Clone(where.Constraints), at, at+1)
+			break
+		}
+	}
+	return &out
+}

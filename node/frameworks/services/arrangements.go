@@ -1,0 +1,318 @@
+package services
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"muster/node/frameworks/runner/driver"
+	"muster/node/frameworks/services/protection"
+	"muster/offers/generation"
+	"muster/offers/registry/gate"
+)
+
+// Each record of a group volume's copy implies a place on its node: installed where tasks mount it, shelved, or in the
+// trash. The worker has the node arrange that. The results are not stored, so every leader has the nodes confirm its
+// records before it starts a task on them.
+
+// confirmInterval is how often a live copy is confirmed again. A user can delete it through its node.
+const confirmInterval = time.Minute
+
+// arrangement is the state of the request for one copy.
+type arrangement struct {
+	protection.Arrangement
+	done    bool
+	due     time.Time // of the next attempt
+	delay   time.Duration
+	problem string // of the last attempt
+
+	missing    bool
+	left       uint64 // the generation of a live copy that its node has fenced without the scheduler's knowledge
+	superseded bool
+}
+
+func (a *arrangement) isDue(now time.Time) bool {
+	repeats := !a.done || a.Action == protection.Install
+	return repeats && (!now.Before(a.due) || a.due.Sub(now) > confirmInterval) // the clock may have been set back
+}
+
+func (a *arrangement) record(now time.Time, r protection.ArrangementReport) {
+	a.problem, a.missing, a.superseded = r.Error, r.Missing, r.Superseded
+	if r.Error == "" {
+		a.done, a.delay, a.due = true, 0, now.Add(confirmInterval)
+		return
+	}
+	a.done = a.done && !r.Missing && !r.Superseded // an outage does not keep tasks from restarting
+	a.delay = min(max(2*a.delay, time.Second), confirmInterval/4)
+	a.due = now.Add(a.delay)
+}
+
+func (s *state) mayArrange(a *arrangement, now time.Time) bool {
+	m, known := s.agentTable.byID[a.Copy.Agent]
+	return a.isDue(now) && known && m.state != agentUnreachable && s.responds(m.Agent) &&
+		s.policy.AgentSupports(m.Agent, gate.V6)
+}
+
+func (sv *Service) requestCreation(i *Instance) {
+	a := &arrangement{Arrangement: protection.Arrangement{Copy: i.Reservation(), Action: protection.Create}}
+	setKey(&sv.volume.arrangements, i.ID(), a)
+}
+
+// planArrangements derives the requests from a tracked volume's records.
+func (u updater) planArrangements() {
+	before, next := u.volume.arrangements, map[string]*arrangement{}
+	want := func(r protection.Arrangement) {
+		a := before[r.Copy.Instance]
+		if a == nil || !a.Same(r) && (a.Action != protection.Create || r.Action != protection.Shelve) {
+			a = &arrangement{Arrangement: r}
+		}
+		next[r.Copy.Instance] = a
+	}
+	unchecked := false
+	for _, v := range u.unusedCopies() {
+		v.Agent = u.currentAgent(v.record)
+		want(protection.Arrangement{Copy: v.Reservation, Action: protection.Shelve})
+		a := next[v.Instance]
+		m, known := u.agentTable.byID[v.Agent]
+		unchecked = unchecked || !a.done && !a.missing && known && m.state != agentUnreachable
+	}
+	for _, i := range u.sortedInstances() {
+		// After a snapshot was restored, another copy may have become the live one.
+		doubted := u.recoverer.current != nil && before[i.ID()] == nil && !u.volume.switched &&
+			(unchecked || u.recoverer.recoveryHold(u.Service, i.Index) != "")
+		if !doubted && !u.heldForMove(i.Index) && (!i.Lost || u.activeMove(i.Index) == nil) {
+			u.resumeGeneration(i)
+			want(u.arrangementOf(i))
+		}
+	}
+	u.volume.arrangements = next
+	for _, a := range next {
+		if u.volume.unused && len(u.users()) > 0 && a.done && a.Action == protection.Install && a.problem == "" {
+			a.due = u.now // the volume may have been deleted with its earlier users
+		}
+		if u.mayArrange(a, u.now) {
+			u.emit(Event{VolumeWork: true})
+			break
+		}
+	}
+}
+
+func (sv *Service) arrangementOf(live *Instance) protection.Arrangement {
+	r := protection.Arrangement{Copy: live.Reservation(), Action: protection.Install}
+	if heir := sv.heirOf(live); heir != "" {
+		r.Copy.Agent = heir
+	}
+	if live.Provisional {
+		r.Action = protection.Adopt
+		r.Used = live.Generation > 0 || slices.ContainsFunc(sv.users(), func(u volumeUser) bool {
+			return slices.Contains(u.hosts(), live.Host)
+		})
+	}
+	return r
+}
+
+// Arrangements returns the requests that are due, in no particular order.
+func (s *Scheduler) Arrangements(now time.Time) (due []protection.Arrangement) {
+	s.resetLiveness()
+	if len(s.releases.byID) > 0 {
+		s.refreshAgents()
+	}
+	add := func(a *arrangement) {
+		if a != nil && s.mayArrange(a, now) {
+			due = append(due, a.Arrangement)
+		}
+	}
+	for _, sv := range s.volumeIndex.tracked {
+		for _, a := range sv.volume.arrangements {
+			add(a)
+		}
+	}
+	for _, r := range s.releases.byID {
+		add(r.discard)
+	}
+	return due
+}
+
+// FinishArrangement records the result of a request, unless another one has replaced it.
+func (s *Scheduler) FinishArrangement(now time.Time, r protection.ArrangementReport) {
+	s.settle(now)
+	defer s.Tick(now)
+	if pending := s.releases.byID[r.Copy.Instance]; pending != nil {
+		if pending.discard.Same(r.Arrangement) {
+			if pending.discard.record(now, r); r.Error == "" || r.Missing {
+				s.releases.finish(pending)
+			}
+		}
+		return
+	}
+	sv, standby := s.standbyByID(r.Copy.Instance)
+	if sv == nil || sv.volume == nil {
+		return
+	}
+	a := sv.volume.arrangements[r.Copy.Instance]
+	if a == nil || !a.Same(r.Arrangement) {
+		return
+	}
+	before := *a
+	a.record(now, r)
+	u, newer := s.updater(now, sv), r.Error == "" && r.Generation > r.Copy.Generation
+	switch live := s.instance(r.Copy.Instance); {
+	case live != nil && r.Replaced:
+		u.dropReplacedCopy(live, r.Copy.Agent)
+	case live != nil && r.Error == "":
+		u.confirmLiveCopy(live, a, r)
+	case newer && standby != nil:
+		u.preferNewerCopy(u.sourceOf(standby), standby.Copy, r.Generation)
+	case newer:
+		_, m := s.mover.withSecondary(r.Copy.Instance)
+		if m == nil || m.Active() {
+			break
+		}
+		if live = sv.residentAt(m.Index); r.Generation < live.ExpectedGeneration() || r.Generation == generation.Fenced(r.Generation) {
+			m.Secondary.Generation = r.Generation
+			s.mover.store(m)
+		} else {
+			u.preferNewerCopy(live, m.Secondary, r.Generation)
+		}
+	}
+	if before.done != a.done || before.problem != a.problem {
+		s.changed[sv.id] = true
+	}
+}
+
+func (u updater) confirmLiveCopy(i *Instance, a *arrangement, r protection.ArrangementReport) {
+	if r.Generation > r.Copy.Generation && r.Generation != generation.Resumed(r.Generation) {
+		a.done, a.left, a.problem = false, r.Generation, "it has moved since the cluster's records were saved"
+		return
+	}
+	if i.Provisional || i.Agent != r.Copy.Agent || i.Lost || r.Generation > i.ExpectedGeneration() {
+		i.Provisional, i.Agent, i.Lost = false, r.Copy.Agent, false
+		i.Generation = max(i.Generation, r.Generation)
+		u.storeInstance(i)
+		u.changed[u.id] = true
+		u.emit(Event{VolumeWork: true}) // a backup may be waiting
+	}
+	if u.volume.unused && len(u.users()) > 0 {
+		u.volume.unused, u.changed[u.id] = false, true
+	}
+	if a.left = 0; a.Action == protection.Adopt && r.Generation == i.ExpectedGeneration() || a.Action == protection.Install {
+		a.Arrangement = u.arrangementOf(i)
+	}
+}
+
+// dropReplacedCopy forgets a live copy that a user has deleted or replaced through its node. What is there now starts
+// another history. If the users were deleted too, so are the other copies, apart from those with writes of their own.
+func (u updater) dropReplacedCopy(i *Instance, agent string) {
+	if u.volume.unused {
+		for _, v := range u.unusedCopies() {
+			if v.CopyOf != i.Index || v.Diverged || v.State == Incoming || u.mover.checkUnread(v.Instance) != nil {
+				continue
+			}
+			if c := u.copies.byID[v.Instance]; c != nil {
+				u.standbys.remove(u.Service, c)
+			} else if _, m := u.mover.withSecondary(v.Instance); m != nil && !m.Active() {
+				u.mover.remove(u.Service, m)
+			}
+		}
+		for _, m := range u.moves {
+			if m.Index == i.Index && m.Secondary == nil && !m.Active() {
+				u.mover.remove(u.Service, m)
+			}
+		}
+	}
+	u.deleteInstance(i)
+	if m, known := u.agentTable.byID[agent]; known && !u.volume.unused {
+		u.replaceVolumeHost(i.Host, "")
+		u.adoptCopyOn(u.now, i.Index, m.Node)
+	}
+	u.volume.unused = len(u.users()) == 0
+}
+
+// preferNewerCopy continues on a copy that took the place of old after the restored snapshot was saved. At other times
+// the claim is not believed, because a worker could attract the volume's users with it. old may be nil.
+func (u updater) preferNewerCopy(old, other *Instance, reported uint64) {
+	if u.recoverer.current != nil && old != nil && u.activeMove(old.Index) == nil && u.agentTable.byID[other.Agent].Node != nil &&
+		reported > old.ExpectedGeneration() && reported == generation.Resumed(reported) {
+		next := new(*other)
+		next.Generation = reported
+		u.mover.switchToUsedCopy(u.now, u.Service, old, next)
+	}
+}
+
+// switchToUsedCopy records that tasks have been using another copy than old, which is retained.
+func (mv *mover) switchToUsedCopy(now time.Time, sv *Service, old, next *Instance) *protection.Move {
+	m := mv.create(now, sv, old.Index, MoveRequest{Kind: protection.Recovery}, *sv.agentTable.byID[next.Agent].Node)
+	m.Secondary, m.Stopped, old.KillPending = next, now, true
+	mv.switchVolumes(now, sv, m, old)
+	return m
+}
+
+// relocateByRequest lets a user say where a live copy has gone that has moved without the scheduler's knowledge. It
+// reports whether that is the case.
+func (s *Scheduler) relocateByRequest(now time.Time, sv *Service, i *Instance, agent string) (*protection.Move, bool, error) {
+	a := sv.volume.arrangements[i.ID()]
+	if a == nil || a.left == 0 && !a.superseded {
+		return nil, false, nil
+	}
+	target, known := s.agentTable.byID[agent]
+	if !known {
+		return nil, true, invalid("/to", "%s has moved or was restored since the cluster's records were saved: find its "+
+			"node with `muster volume list`, and name it with --to", sv.id)
+	}
+	if agent == i.Agent && a.left > 0 { // its move had not finished
+		i.Generation = generation.Resumed(a.left)
+		s.storeInstance(i)
+		s.changed[sv.id] = true
+		return &protection.Move{
+			Service: sv.id, Index: i.Index, Kind: protection.Recovery, Phase: protection.Switched, Agent: agent, Host: i.Host,
+		}, true, nil
+	}
+	next := sv.newCopy(now, i.Index, target.Node)
+	next.Provisional = true
+	return s.mover.switchToUsedCopy(now, sv, i, next), true, nil
+}
+
+// discardGroupCopies is requestVolumes for the copies of group volumes.
+func (rel *releases) discardGroupCopies() {
+	var gone map[string]bool
+	for _, id := range slices.Sorted(maps.Keys(rel.byID)) {
+		r := rel.byID[id]
+		if r.discard == nil {
+			continue
+		}
+		if rel.refreshAgents(); gone == nil {
+			gone = rel.goneAgents()
+		}
+		switch r.discard.Copy.Agent = rel.currentAgent(r.Instance); {
+		case gone[r.discard.Copy.Agent] || rel.successorOf(r.Instance) != "":
+			rel.finish(r)
+		case rel.mayArrange(r.discard, rel.lastSettled):
+			rel.emit(Event{VolumeWork: true})
+		}
+	}
+}
+
+// degradedVolumes returns the tracked volumes that are unusable or unprotected, although their nodes respond.
+func (s *Scheduler) degradedVolumes() (out []driver.Problem) {
+	for id, sv := range s.volumeIndex.tracked {
+		for _, i := range sv.sortedInstances() {
+			var reason string
+			switch a := sv.volume.arrangements[i.ID()]; {
+			case a == nil || i.Lost || i.AgentMissing:
+			case a.left > 0 || a.superseded:
+				reason = fmt.Sprintf("has moved since the cluster's records were saved: run `muster volume recover %s "+
+					"--index %d --to NODE` with the node that `muster volume list` shows", id, i.Index)
+			case i.Provisional && !s.policy.AgentSupports(i.Agent, gate.V6) && (sv.hasBackups() || sv.wantsStandby()):
+				reason = "is not protected, because " + i.Host + " runs an earlier release: upgrade it"
+			case !a.done && a.delay >= confirmInterval/4 && s.responds(i.Agent):
+				reason = "is unavailable on " + i.Host + ": " + a.problem
+			}
+			if reason != "" {
+				out = append(out, driver.Problem{ID: id, Reason: reason})
+				break
+			}
+		}
+	}
+	return out
+}

@@ -1,0 +1,320 @@
+package services
+
+import (
+	"maps"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
+	"muster/node/secrets/catalog"
+	"muster/offers/registry/gate"
+)
+
+// This file knows which services and jobs use which group volumes, and keeps the services with their volumes.
+
+// volumeIndex lists the users of all group volumes.
+type volumeIndex struct {
+	tracked map[string]*Service     // by ID; see trackedvolumes.go
+	users   map[string][]volumeUser // by the volume's ID; services come first, in the order of their IDs
+
+	mounting    map[string][2]*app.App // App and Active of the services that mount group volumes or share a network
+	jobs        []placement.JobVolumes
+	jobsVersion int  // 0 until the jobs have loaded
+	stale       bool // users must be rebuilt
+	poll        ticker
+}
+
+// volumeUser is a service or a job that must run with a group volume.
+type volumeUser struct {
+	app.GroupMount
+	group   string
+	app     *app.App
+	mounts  []app.GroupMount // all that it must run with
+	service *Service         // nil for a job
+	job     placement.JobVolumes
+}
+
+func (u volumeUser) equal(other volumeUser) bool {
+	return u.app == other.app && u.GroupMount == other.GroupMount && slices.Equal(u.job.Running, other.job.Running)
+}
+
+func (u volumeUser) consumer() catalog.Consumer {
+	if u.service == nil {
+		return u.job.Owner
+	}
+	return consumerOf(u.app)
+}
+
+// protects reports whether the user's definition asks for standby copies or backups of the volume.
+func (u volumeUser) protects() bool {
+	return u.app.Standby != nil && u.HoldsData() || u.app.Backup != nil && u.IsWritten()
+}
+
+// GroupVolumeID returns the ID under which the scheduler tracks a group volume, such as /shop/@uploads. Its
+// manual backups have the same ID.
+func GroupVolumeID(group, name string) string {
+	return path.Join(group, "@"+strings.ReplaceAll(url.QueryEscape(name), "%2F", "@"))
+}
+
+// GroupVolumePath is the inverse of GroupVolumeID. It returns a path such as /shop/uploads, or "" for any other ID.
+func GroupVolumePath(id string) string {
+	name, err := url.QueryUnescape(strings.ReplaceAll(path.Base(id)[1:], "@", "/"))
+	if err != nil || !isGroupVolume(id) {
+		return ""
+	}
+	return path.Join(path.Dir(id), name)
+}
+
+// isGroupVolume reports whether an ID is a GroupVolumeID. That of a service cannot begin like this.
+func isGroupVolume(id string) bool { return path.Base(id)[0] == '@' }
+
+// indexVolumeUsers applies the changes of the jobs, and of the services that are about to be reconciled.
+func (s *Scheduler) indexVolumeUsers() {
+	x := &s.volumeIndex
+	if jobs, version := s.policy.GroupVolumes.JobsSince(x.jobsVersion); version != x.jobsVersion {
+		x.jobs, x.jobsVersion, x.stale = jobs, version, true
+	}
+	var moving []string
+	for id := range s.changed {
+		sv := s.services[id]
+		if sv == nil || sv.deleted() {
+			x.setMounting(id, nil, nil)
+			continue
+		}
+		x.setMounting(id, sv.App, sv.Active)
+		for _, v := range sv.trackedVolumes() {
+			if len(v.Instances) == 0 || slices.ContainsFunc(v.moves, isActive) { // the others are only polled
+				moving = append(moving, v.id)
+			}
+		}
+	}
+	for _, id := range moving {
+		s.changed[id] = true
+	}
+	if x.stale {
+		x.stale = false
+		s.rebuildVolumeUsers()
+		s.trackProtectedVolumes()
+	}
+}
+
+func (x *volumeIndex) setMounting(id string, latest, active *app.App) {
+	old, known := x.mounting[id]
+	mounts := func(a *app.App) bool { return len(a.GroupMounts()) > 0 || networkOwner(a) != "" }
+	switch next := [2]*app.App{latest, active}; {
+	case known && old == next:
+	case mounts(latest) || mounts(active):
+		setKey(&x.mounting, id, next)
+		x.stale = true
+	case known:
+		delete(x.mounting, id)
+		x.stale = true
+	}
+}
+
+// networkOwner returns the ID of the service whose shared network a definition, which may be nil, is in, or "".
+func networkOwner(a *app.App) string {
+	if a == nil || len(a.Labels) == 0 {
+		return ""
+	}
+	switch o := optionsOf(a); {
+	case o.NetworkOf != "":
+		return path.Join(path.Dir(a.ID), o.NetworkOf)
+	case o.NetworkShared:
+		return a.ID
+	}
+	return ""
+}
+
+// withMounts returns the mounts with those of more that have other names.
+func withMounts(mounts, more []app.GroupMount) []app.GroupMount {
+	for _, m := range more {
+		if !slices.ContainsFunc(mounts, func(known app.GroupMount) bool { return known.Name == m.Name }) {
+			mounts = append(mounts, m)
+		}
+	}
+	return mounts
+}
+
+func (s *Scheduler) rebuildVolumeUsers() {
+	x, users := &s.volumeIndex, map[string][]volumeUser{}
+	add := func(u volumeUser) {
+		u.group = path.Dir(u.app.ID)
+		for _, u.GroupMount = range u.mounts {
+			id := GroupVolumeID(u.group, u.Name)
+			users[id] = append(users[id], u)
+		}
+	}
+	ids, ofNetwork := slices.Sorted(maps.Keys(x.mounting)), map[string][]app.GroupMount{}
+	for _, id := range ids { // the containers of one network are on one node, so each depends on the volumes of all
+		if a := x.mounting[id][0]; networkOwner(a) != "" {
+			for _, m := range a.GroupMounts() {
+				if m.Writable = false; m.Shared {
+					ofNetwork[networkOwner(a)] = withMounts(ofNetwork[networkOwner(a)], []app.GroupMount{m})
+				}
+			}
+		}
+	}
+	for _, id := range ids {
+		sv, latest, active := s.services[id], x.mounting[id][0], x.mounting[id][1]
+		if sv == nil {
+			continue
+		}
+		mounts := withMounts(withMounts(latest.GroupMounts(), active.GroupMounts()), ofNetwork[networkOwner(latest)])
+		if !slices.Equal(mounts, sv.mounts) {
+			sv.mounts, s.changed[id] = mounts, true
+		}
+		if latest == nil {
+			latest = active
+		}
+		add(volumeUser{app: latest, mounts: mounts, service: sv})
+	}
+	for _, j := range x.jobs {
+		add(volumeUser{app: j.App, mounts: j.App.GroupMounts(), job: j})
+	}
+	for id := range x.tracked {
+		if !slices.EqualFunc(users[id], x.users[id], volumeUser.equal) {
+			s.changed[id] = true
+		}
+	}
+	x.users = users
+}
+
+// users returns the users of a tracked volume.
+func (sv *Service) users() []volumeUser { return sv.volumeIndex.users[sv.id] }
+
+// groupMounts returns the group volumes that a service must run with.
+func (sv *Service) groupMounts() []app.GroupMount {
+	if _, mounting := sv.volumeIndex.mounting[sv.id]; !mounting {
+		return nil
+	}
+	return sv.mounts
+}
+
+// trackedVolumes returns those of a service's group volumes that are tracked.
+func (sv *Service) trackedVolumes() []*Service {
+	return sv.trackedAmong(path.Dir(sv.id), sv.groupMounts())
+}
+
+func (s *state) trackedAmong(group string, mounts []app.GroupMount) (found []*Service) {
+	for _, m := range mounts {
+		if v := s.volumeIndex.tracked[GroupVolumeID(group, m.Name)]; v != nil {
+			found = append(found, v)
+		}
+	}
+	return found
+}
+
+func (s *state) homesOf(service string) placement.VolumeHomes {
+	homes, _ := s.policy.GroupVolumes.Homes(path.Dir(service)) // New has loaded them
+	return homes
+}
+
+// withoutComposePin returns a requested definition as the cluster stores it. See app.App.FollowingVolumes.
+func (s *state) withoutComposePin(next *app.App) *app.App {
+	if len(next.Labels) == 0 || !s.policy.SupportsFormat(gate.V6) {
+		return next
+	}
+	mounts := next.GroupMounts()
+	if sv := s.services[next.ID]; sv != nil && networkOwner(next) != "" {
+		mounts = withMounts(mounts, sv.groupMounts())
+	}
+	return next.FollowingVolumes(s.homesOf(next.ID).Locates(mounts)).KeepingVolumeNode(s.App(next.ID))
+}
+
+// followVolumes is withoutComposePin for stored definitions. Like setCount, it creates no version, and restarts nothing.
+func (sv *Service) followVolumes() {
+	if len(sv.groupMounts()) == 0 || !sv.policy.SupportsFormat(gate.V6) {
+		return
+	}
+	tracked := sv.homesOf(sv.id).Locates(sv.mounts)
+	latest, active := sv.App.FollowingVolumes(tracked), sv.Active.FollowingVolumes(tracked)
+	if latest == sv.App && active == sv.Active {
+		return
+	}
+	if sv.App == sv.Active {
+		active = latest
+	}
+	sv.App, sv.Active = latest, active
+	sv.store()
+}
+
+// volumeExclusion returns a function that tells why the tracked volumes keep a service from starting on an agent, or nil
+// if it has none. resident tells that the instance has its persistent volumes there.
+func (sv *Service) volumeExclusion(a *app.App, resident bool) func(agent string) string {
+	if len(sv.trackedVolumes()) == 0 {
+		return nil
+	}
+	user := placement.VolumeUser{App: a, Mounts: sv.mounts, Resident: resident}
+	homes := sv.homesOf(sv.id)
+	return func(agent string) string {
+		if n := sv.agents[agent]; n != nil {
+			return homes.Exclusion(user, n)
+		}
+		return ""
+	}
+}
+
+// refuseForVolumes reports whether a task must not start on a node because of its group volumes, and records why.
+func (p placer) refuseForVolumes(a *app.App, resident bool, n *placement.Node) bool {
+	exclude := p.volumeExclusion(a, resident)
+	return exclude != nil && p.refuse(p.now, n.Agent, n.Host, exclude(n.Agent))
+}
+
+// tasksOn returns the instances on an agent whose tasks have the volume, or may have it.
+func (u volumeUser) tasksOn(agent string) []*Instance {
+	if u.service == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(u.service.placed.onAgent[agent]), func(i *Instance) bool { return i.Dormant })
+}
+
+// mayRunOn reports whether a user may mount a copy. Without the scope shared, those of other nodes have their own data.
+func (u volumeUser) mayRunOn(i *Instance, nodes map[string]member) bool {
+	m, known := nodes[i.Agent]
+	return u.Shared || !known || placement.Matcher(u.app)(m.Node)
+}
+
+// usersAt returns the users of one of a tracked volume's copies. i may be nil.
+func (sv *Service) usersAt(i *Instance) []volumeUser {
+	return slices.DeleteFunc(slices.Clone(sv.users()), func(u volumeUser) bool {
+		return i != nil && !u.mayRunOn(i, sv.agentTable.byID) && len(u.tasksOn(i.Agent)) == 0
+	})
+}
+
+// replaceVolumeHost records that the users' data has left a host. to is "" if the data is gone.
+func (sv *Service) replaceVolumeHost(from, to string) {
+	for _, u := range sv.users() {
+		if u.service == nil || from == to {
+			continue
+		}
+		u.service.stopAwaitingCopy(u.service.groupVolumeOn(from, u.Name))
+		for dir, hosts := range u.service.groupVolumeHosts {
+			if u.service.groupVolumeOn(from, dir).Volume != u.Name || !slices.Contains(hosts, from) {
+				continue
+			}
+			hosts = slices.DeleteFunc(slices.Clone(hosts), func(host string) bool { return host == from || host == to })
+			if to != "" {
+				hosts = append(hosts, to)
+			}
+			u.service.groupVolumeHosts[dir] = hosts
+			u.service.store()
+		}
+	}
+}
+
+// hosts returns the host names on which a service has written to the volume.
+func (u volumeUser) hosts() (all []string) {
+	if u.service == nil {
+		return nil
+	}
+	for _, dir := range slices.Sorted(maps.Keys(u.service.groupVolumeHosts)) {
+		if u.service.groupVolumeOn("", dir).Volume == u.Name {
+			all = append(all, u.service.groupVolumeHosts[dir]...)
+		}
+	}
+	return all
+}

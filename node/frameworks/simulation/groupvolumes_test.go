@@ -1,0 +1,403 @@
+package simulation
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/protection"
+	"muster/offers/generation"
+	"muster/offers/mesos"
+)
+
+// This file imitates the group volumes of the nodes, and the worker's requests for them. Its oracle follows the
+// acknowledged writes of a Compose project, whose volumes all have the scope shared.
+
+// groupCopy is a directory of a group volume.
+type groupCopy struct {
+	id         string // "" until it is adopted
+	generation uint64
+	content    []uint64
+}
+
+// groupDisk holds a node's group volumes. Their keys are the paths that tasks mount.
+type groupDisk struct {
+	installed map[string]*groupCopy // by key; nil if the volume has left
+	shelved   map[string]*groupCopy // by ID
+}
+
+// groupLine follows the data of one group volume.
+type groupLine struct {
+	head   uint64 // the last acknowledged write
+	waived uint64 // the processes launched before this have been given up
+	free   bool   // the next process may find any data
+}
+
+func newGroupDisk() groupDisk { return groupDisk{map[string]*groupCopy{}, map[string]*groupCopy{}} }
+
+func keyOf(copyID string) string { return copyID[:strings.LastIndex(copyID, "#")] }
+
+func (d groupDisk) find(id string) *groupCopy {
+	if c := d.installed[keyOf(id)]; c != nil && c.id == id {
+		return c
+	}
+	return d.shelved[id]
+}
+
+func (w *world) groupLine(key string) *groupLine {
+	w.groupLines[key] = cmp.Or(w.groupLines[key], &groupLine{})
+	return w.groupLines[key]
+}
+
+func (p *process) groupMounts() (keys []string) {
+	for _, v := range p.tasks[0].info.GetContainer().GetVolumes() {
+		if d := v.GetSource().GetDockerVolume(); d.GetDriver() == mesos.GroupVolumeDriver && p.node.w.scenario.has("project") {
+			keys = append(keys, d.GetName())
+		}
+	}
+	return keys
+}
+
+func (n *node) usesGroupVolume(key string) bool {
+	return slices.ContainsFunc(n.processes, func(p *process) bool { return p.alive() && slices.Contains(p.groupMounts(), key) })
+}
+
+// mountGroupVolumes reports whether the node lets a process start, and then checks the data that it finds.
+func (w *world) mountGroupVolumes(p *process) bool {
+	disk := p.node.groups
+	for _, key := range p.groupMounts() {
+		c, recorded := disk.installed[key]
+		expected := generation.ExpectsGroupVolume(p.tasks[0].info, key[strings.Index(key, "/")+1:])
+		if c == nil && (recorded || expected) || c != nil && c.generation%2 == 0 {
+			return false
+		}
+	}
+	for _, key := range p.groupMounts() {
+		disk.installed[key] = cmp.Or(disk.installed[key], &groupCopy{generation: generation.First})
+		l, content := w.groupLine(key), disk.installed[key].content
+		if p.serial < l.waived {
+			continue
+		}
+		if !l.free && l.head != 0 && !slices.Contains(content, l.head) {
+			w.fail("group-stale", "%s starts on %s without write %d of %s", p.id, p.node.name, l.head, key)
+		}
+		for _, n := range w.nodes {
+			elsewhere := func(o *process) bool {
+				return n != p.node && o.alive() && o.started && o.serial > l.waived && slices.Contains(o.groupMounts(), key)
+			}
+			if !l.free && slices.ContainsFunc(n.processes, elsewhere) {
+				w.fail("group-twice", "%s starts on %s while %s is in use on %s", p.id, p.node.name, key, n.name)
+			}
+		}
+		if l.free {
+			l.free, l.waived = false, p.serial-1
+		}
+	}
+	w.writeGroupVolumes(p)
+	return true
+}
+
+func (w *world) writeGroupVolumes(p *process) {
+	for _, key := range p.groupMounts() {
+		c := p.node.groups.installed[key]
+		if c == nil || c.generation%2 == 0 {
+			w.fail("group-fence", "%s writes to %s on %s, which is fenced", p.id, key, p.node.name)
+		}
+		if c.content = append(slices.Clip(c.content), w.nextSerial()); p.serial > w.groupLine(key).waived {
+			w.groupLine(key).head = w.serial
+		}
+	}
+}
+
+// waiveGroupVolume records that a user has allowed a volume to continue with other data.
+func (w *world) waiveGroupVolume(key string) {
+	l := w.groupLine(key)
+	l.free, l.waived = true, w.nextSerial()
+}
+
+// markGroupForks exempts the volumes of which a node still has a copy in use that a recovery has replaced. A restored
+// snapshot may know only that one.
+func (w *world) markGroupForks() {
+	for key, l := range w.groupLines {
+		for _, n := range w.nodes {
+			if c := n.groups.installed[key]; c != nil && c.generation%2 == 1 && !slices.Contains(c.content, l.head) {
+				l.free = true
+			}
+		}
+	}
+}
+
+// groupCopyAt returns a copy, and its node if that is reachable.
+func (w *world) groupCopyAt(r placement.Reservation) (*node, *groupCopy) {
+	for _, n := range w.nodes {
+		if n.id == r.Agent && n.registered && !n.partitioned {
+			return n, n.groups.find(r.Volumes[0].ID)
+		}
+	}
+	return nil, nil
+}
+
+// startArrangements imitates the worker. A request reaches its node after a delay, even if it is obsolete by then.
+func (w *world) startArrangements(b *batch) {
+	due := w.scheduler().Arrangements(b.now)
+	slices.SortFunc(due, func(a, b protection.Arrangement) int { return cmp.Compare(a.Copy.Instance, b.Copy.Instance) })
+	for _, a := range due {
+		job := fmt.Sprint(a)
+		if w.arranging[job] == w.term {
+			continue
+		}
+		w.arranging[job] = w.term
+		w.inTerm(w.jitter()+10*time.Millisecond, func() {
+			report := w.arrange(a)
+			w.services.enqueue(func(b *batch) {
+				delete(w.arranging, job)
+				w.scheduler().FinishArrangement(b.now, report)
+			})
+		})
+	}
+}
+
+// awaitsCreation reports whether a copy is about to be created. The worker waits for that.
+func (w *world) awaitsCreation(r placement.Reservation) bool {
+	return slices.ContainsFunc(w.scheduler().Arrangements(w.wallClock()), func(a protection.Arrangement) bool {
+		return a.Action == protection.Create && a.Copy.Instance == r.Instance
+	})
+}
+
+func (w *world) arrange(a protection.Arrangement) protection.ArrangementReport {
+	r, id := protection.ArrangementReport{Arrangement: a}, a.Copy.Volumes[0].ID
+	n, c := w.groupCopyAt(a.Copy)
+	if n == nil {
+		r.Error = "the node is unavailable"
+		return r
+	}
+	disk, key := n.groups, keyOf(id)
+	old, recorded := disk.installed[key]
+	switch {
+	case a.Action == protection.Create:
+		if c == nil {
+			disk.shelved[id] = &groupCopy{id: id}
+		}
+		return r
+	case a.Action == protection.Adopt && disk.shelved[id] == nil && (old != nil && old.generation%2 == 1 || !recorded && !a.Used):
+		c = cmp.Or(old, &groupCopy{generation: generation.First})
+		c.id, disk.installed[key] = id, c
+	case a.Action == protection.Adopt:
+		r.Error = "the volume is missing or fenced"
+		return r
+	case c == nil:
+		r.Error, r.Superseded = "the node lacks the copy", old != nil && old.id != "" && old.generation > a.Copy.Generation
+		r.Missing = !r.Superseded
+		return r
+	case c.generation > a.Copy.Generation:
+	case (c == old) == (a.Action != protection.Install) && n.usesGroupVolume(key):
+		r.Error = "a task uses the volume"
+	case a.Action == protection.Install && c != old && old != nil && old.id != "" && old.generation >= a.Copy.Generation:
+		r.Error, r.Superseded = "the node uses a newer copy", true
+	case a.Action == protection.Install:
+		if old != nil && old != c {
+			disk.shelved[old.id] = old
+		}
+		delete(disk.shelved, id)
+		c.generation, disk.installed[key] = a.Copy.Generation, c
+	default:
+		if disk.shelved[id] = c; c == old {
+			disk.installed[key] = nil
+		}
+		if a.Action == protection.Discard {
+			w.checkGroupErasure(key, c)
+			delete(disk.shelved, id)
+		}
+	}
+	r.Generation = c.generation
+	return r
+}
+
+// checkGroupErasure checks that a deleted copy does not have the last write alone.
+func (w *world) checkGroupErasure(key string, deleted *groupCopy) {
+	l := w.groupLine(key)
+	if l.free || !slices.Contains(deleted.content, l.head) || deleted.generation%2 == 0 {
+		return // a fenced copy is deleted only by a user, and a passive one has no writes of its own
+	}
+	if !slices.ContainsFunc(w.nodes, func(n *node) bool {
+		return n.groups.installed[key] != nil && slices.Contains(n.groups.installed[key].content, l.head)
+	}) {
+		w.fail("data-lost", "the copy %s is deleted with the last write", deleted.id)
+	}
+}
+
+// transferGroup is transfer for the move of a group volume.
+func (w *world) transferGroup(m protection.Move) protection.MoveOutcome {
+	target, into := w.groupCopyAt(m.Secondary.Reservation())
+	copying := m.Phase == protection.Copying
+	switch {
+	case (target == nil || w.awaitsCreation(m.Secondary.Reservation())) && (copying || m.CopiesInstance()):
+		return protection.Interrupted
+	case into == nil && (copying || m.CopiesInstance()):
+		return protection.NotCreated
+	case copying && (m.Reverting || m.InPlace() && m.RestoresCopy()):
+		return protection.Copied
+	case !copying && m.Current == nil:
+		return protection.Interrupted
+	}
+	from := m.Current
+	if copying && m.RestoresCopy() {
+		from = m.From
+	}
+	source, original := w.groupCopyAt(from.Reservation())
+	switch {
+	case original == nil || !copying && source.usesGroupVolume(keyOf(original.id)):
+		return protection.Interrupted
+	case original.generation > from.Reservation().Generation:
+		return protection.Outdated
+	case !copying:
+		original.generation = from.Reservation().Generation
+	}
+	if copying || m.CopiesInstance() {
+		if into.generation > 0 {
+			return protection.Outdated
+		}
+		into.content = original.content
+	}
+	if copying {
+		return protection.Copied
+	}
+	return protection.Finalized
+}
+
+// runGroupPass is runPass for the standby copy of a group volume.
+func (w *world) runGroupPass(p protection.Pass) {
+	r := protection.PassReport{Copy: p.Copy.Instance, Time: w.wallClock(), Lineage: "1", Error: "a node is unavailable"}
+	target, into := w.groupCopyAt(p.Copy)
+	switch _, source := w.groupCopyAt(p.Source); {
+	case source == nil || target == nil || source.generation > p.Source.Generation || w.awaitsCreation(p.Copy):
+	case into == nil:
+		r.Missing, r.NotCreated = !p.Last.IsZero(), p.Last.IsZero()
+	case into.generation > 0:
+		r.Diverged = true
+	default:
+		into.content, r.Error = source.content, ""
+	}
+	w.services.enqueue(func(b *batch) { w.scheduler().FinishPass(b.now, r) })
+	w.schedulePass(p.Copy.Instance, p.Interval)
+}
+
+// recoverProject starts a recovery as the API does.
+func (w *world) recoverProject(st step) {
+	w.request(func(s *services.Scheduler, now time.Time) error {
+		r := services.MoveRequest{Kind: protection.Recovery, Service: st.args[0]}
+		affected, err := s.AffectedVolumes(r)
+		if err != nil {
+			return err
+		}
+		for _, v := range affected {
+			available := false
+			if services.GroupVolumePath(v.Service) != "" {
+				_, c := w.groupCopyAt(v.Reservation)
+				available = c != nil
+			} else if len(v.Volumes) > 0 {
+				_, c := w.readable(v.Reservation)
+				available = c != nil
+			}
+			if !available {
+				r.AllUnavailable = append(r.AllUnavailable, v.Instance)
+			}
+		}
+		_, err = s.StartMove(now, r, w.machines())
+		return err
+	})
+}
+
+// pendingProject describes what keeps the project's volumes from being in order.
+func (w *world) pendingProject() string {
+	installed := map[string]bool{}
+	for _, v := range w.scheduler().Volumes(nil) {
+		if v.GroupVolume == "" || v.Index < 0 {
+			continue
+		}
+		n, c := w.groupCopyAt(v.Reservation)
+		if v.State != services.InUse || c == nil || n.groups.installed[keyOf(c.id)] != c {
+			return fmt.Sprintf("%s on %s is %s", v.GroupVolume, v.Host, v.State)
+		}
+		installed[n.name] = true
+	}
+	for _, n := range w.nodes {
+		for _, p := range n.processes {
+			if p.alive() && len(p.groupMounts()) > 0 && len(installed) > 0 && !installed[n.name] {
+				return fmt.Sprintf("%s still runs on %s", p.id, n.name)
+			}
+		}
+	}
+	if len(installed) > 1 {
+		return fmt.Sprintf("the volumes are on %v", installed)
+	}
+	return ""
+}
+
+var projectMoves = []move{
+	template(6, "move /shop/web 0 any; wait $short"),
+	template(4, "move /shop/db 0 $node; wait $short; start-job shop.report"),
+	template(4, "start-job shop.report; wait $short; move /shop/web 0 any; wait $long"),
+	template(3, "move /shop/web 0 any; wait $short; elect; start-job shop.report"),
+	template(4, "move /shop/web 0 any; wait $short; partition $any; wait $long; heal $any"),
+	template(3, "move /shop/web 0 any; wait 3s; elect-at services after-store; wait $short"),
+	template(3, "move /shop/web 0 any; wait $short; cancel-move /shop/@compose@uploads"),
+	template(3, "move /shop/web 0 any; wait 15s; revert-move /shop/@compose@uploads; wait $short"),
+	template(2, "confirm-move /shop/@compose@uploads; confirm-move /shop/db"),
+	template(6, "partition $any; wait $short; recover-project /shop/web; wait $long; heal $any"),
+	template(4, "start-job shop.report; wait 1s; partition $any; recover-project /shop/db; wait $short; elect; heal $any"),
+	template(2, "reboot $any"),
+	template(3, "restart /shop/web"),
+	template(2, "scale /shop/web $count"),
+	template(2, "crash /shop/web $n"),
+	template(2, "elect"),
+	template(1, "lag $any $short"),
+	template(1, "stall $scheduler $short"),
+	template(1, "lose-call $scheduler $calls"),
+	template(1, "drain $any; wait $short; reactivate $any"),
+}
+
+// projectUnit returns the labels and the volumes with which `muster compose` would deploy a user of shared volumes on n1.
+func projectUnit(names ...string) (labels, volumes string) {
+	var scopes, mounts []string
+	for _, name := range names {
+		scopes = append(scopes, name+"=shared")
+		mounts = append(mounts, fmt.Sprintf(`{"containerPath":%q,"groupVolume":%q}`, name, path.Join("compose", name)))
+	}
+	return fmt.Sprintf(`"labels":{"muster.compose.project":"shop","muster.compose.node":"n1","muster.compose.volumes":%q}`,
+		strings.Join(scopes, ",")), strings.Join(mounts, ",")
+}
+
+// generateProject returns a history in which two services and a job share volumes.
+func generateProject(seed uint64) scenario {
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 5)), services: []string{"/shop/db", "/shop/web"}}
+	const pin = `"constraints":[["hostname","IS","n1"]]`
+	standby := pick(g, `,"standby":{"intervalSeconds":5}`, `,"standby":{"intervalSeconds":5}`, ``)
+	define := func(op, format string, names ...string) {
+		labels, volumes := projectUnit(names...)
+		g.steps = append(g.steps, step{op: op, body: fmt.Sprintf(format, labels, volumes)})
+	}
+	define("run", `{"id":"/shop/db","cmd":"serve",%s,`+pin+standby+
+		`,"container":{"volumes":[{"containerPath":"data","persistent":{"size":16}},%s]}}`, "uploads", "my_init")
+	define("run", `{"id":"/shop/web","cmd":"serve","instances":2,%s,`+pin+`,"container":{"volumes":[%s]}}`, "uploads")
+	define("job", `{"id":"shop.report",%s,"run":{"cmd":"work","cpus":0.1,"mem":32,"env":{"DOES":"succeed:5s"},"placement":`+
+		`{"constraints":[{"attribute":"hostname","operator":"IS","value":"n1"}]}`+standby+`,"volumes":[%s]}}`,
+		"my_init", "reports")
+	g.expand("wait 15s")
+	total := 0
+	for _, m := range projectMoves {
+		total += m.weight
+	}
+	for range 3 + g.IntN(*length) {
+		n := g.IntN(total)
+		projectMoves[slices.IndexFunc(projectMoves, func(m move) bool { n -= m.weight; return n < 0 })].do(g)
+		g.expand("wait $short")
+	}
+	return scenario{seed: seed, settings: []string{"data", "project"}, steps: g.steps}
+}

@@ -1,0 +1,73 @@
+package volumes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"muster/isolate/beneath"
+	"muster/isolate/history"
+	"muster/node/agent/volume"
+	"muster/node/volumes/wire"
+	"muster/offers/generation"
+)
+
+// serveArrange puts a copy of a group volume in its place. The generations order such requests, so a delayed one
+// changes nothing.
+func (s *Server) serveArrange(ctx context.Context, c *call) (result wire.Result, err error) {
+	if len(c.Volumes) != 1 || c.Volumes[0].Role != "" || c.Arrangement == nil {
+		return result, permanent(errors.New("the request names no copy of a group volume"))
+	}
+	id, store := c.Volumes[0].ID, s.cfg.Groups.GroupCopies()
+	guard := func(change func() error, at volume.Location) error { return s.cfg.Groups.WhileUnused(ctx, change, at) }
+	var h history.Record
+	switch c.Arrangement.Action {
+	case wire.Adopt:
+		h, err = store.AdoptGroupVolume(id, c.Arrangement.Used)
+	case wire.Install:
+		h, err = store.InstallGroupCopy(id, c.Generation, guard)
+	case wire.Create:
+		err = store.CreateGroupCopy(id)
+	case wire.Shelve:
+		h, err = store.ShelveGroupCopy(id, c.Generation, guard)
+	case wire.Discard:
+		if h, err = store.ShelveGroupCopy(id, c.Generation, guard); err == nil && h.Generation <= c.Generation {
+			err = store.DiscardGroupCopy(id, c.Generation)
+		}
+	default:
+		err = permanent(fmt.Errorf("unknown action %.40q", c.Arrangement.Action))
+	}
+	switch {
+	case errors.Is(err, volume.ErrReplaced):
+		err = &wire.Error{Message: err.Error(), Replaced: true}
+	case errors.Is(err, generation.ErrOutdated):
+		err = outdated(err)
+	case errors.Is(err, volume.ErrUnknown):
+		err = &wire.Error{Message: err.Error(), Missing: true}
+	}
+	return wire.Result{Generation: h.Generation}, err
+}
+
+// openVolume opens a volume's directory. A task can replace a group volume with a symbolic link, which is not followed.
+func openVolume(v volume.Volume) (*os.File, error) {
+	if v.Installed.Group == "" {
+		return openDirectory(v.Dir)
+	}
+	handle, err := beneath.Open(v.Disk, v.Dir)
+	if err != nil {
+		return nil, err
+	}
+	defer handle.Close()
+	return openDirectory(beneath.Name(handle))
+}
+
+// advanceUnused raises the generation of an idle volume. The jobs' scheduler may have launched a task on a group volume
+// since it was found idle. That task either fails this call, or finds the new generation.
+func (s *Server) advanceUnused(ctx context.Context, v volume.Volume, to uint64) error {
+	advance := func() error { return s.cfg.Agent.AdvanceVolume(v, to) }
+	if v.Installed.Group == "" {
+		return advance()
+	}
+	return s.cfg.Groups.WhileUnused(ctx, advance, v.Installed)
+}
