@@ -16,26 +16,26 @@ import (
 	"muster/deploy/testbed"
 )
 
-// bankService takes the directory of PostgreSQL, the interval and the volume. The small log and buffers cause frequent
-// checkpoints.
+// bankService takes the directory of PostgreSQL, the interval, and the volume's fields and path. The small log and
+// buffers cause frequent checkpoints.
 const bankService = `
 id: /db
 cmd: |
   set -e
-  if [ ! -d data/pg ]; then
-    %[1]s/initdb --no-sync --data-checksums --wal-segsize=1 --no-locale -A trust -U postgres data/pg
-    echo host all all all trust >>data/pg/pg_hba.conf
-    sync -f data
+  if [ ! -d %[4]s/pg ]; then
+    %[1]s/initdb --no-sync --data-checksums --wal-segsize=1 --no-locale -A trust -U postgres %[4]s/pg
+    echo host all all all trust >>%[4]s/pg/pg_hba.conf
+    sync -f %[4]s
   fi
-  rm -f data/pg/postmaster.pid
-  exec %[1]s/postgres -D data/pg -h 0.0.0.0 -p $PORT0 -k '' -c shared_buffers=2MB -c max_wal_size=16MB \
+  rm -f %[4]s/pg/postmaster.pid
+  exec %[1]s/postgres -D %[4]s/pg -h 0.0.0.0 -p $PORT0 -k '' -c shared_buffers=2MB -c max_wal_size=16MB \
     -c min_wal_size=4MB -c recovery_init_sync_method=syncfs
 user: nobody
 cpus: 1
 mem: 512
 pools: [shops]
 portDefinitions: [{port: 5432}]
-container: {volumes: [{containerPath: data, mode: RW, %[3]s}]}
+container: {volumes: [{containerPath: %[4]s, mode: RW, %[3]s}]}
 standby: {intervalSeconds: %[2]g}
 `
 

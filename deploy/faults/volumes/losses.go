@@ -33,13 +33,13 @@ type lossTrial struct {
 
 // A bankVolume is a kind of volume for the database.
 type bankVolume struct {
-	fields string   // of its definition
-	owner  instance // of its copies
+	fields, path string   // in the definition
+	owner        instance // of its copies
 }
 
 var bankVolumes = map[string]bankVolume{
-	"persistent": {"persistent: {size: 300}", "db-0"},
-	"shared":     {"groupVolume: data, initialize: empty", "@data-0"},
+	"persistent": {"persistent: {size: 300}", "data", "db-0"},
+	"shared":     {"groupVolume: data, initialize: empty", "/mnt", "@data-0"},
 }
 
 // An injection takes the source away, and returns the function that brings it back.
@@ -111,7 +111,7 @@ func (t *lossTrial) deployBank(ctx context.Context) error {
 			return err
 		}
 	}
-	definition := fmt.Appendf(nil, bankService, t.postgres, t.interval.Seconds(), t.volume.fields)
+	definition := fmt.Appendf(nil, bankService, t.postgres, t.interval.Seconds(), t.volume.fields, t.volume.path)
 	if err := os.WriteFile(t.path("db.yaml"), definition, 0o644); err != nil {
 		return err
 	}
