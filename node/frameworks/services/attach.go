@@ -19,6 +19,12 @@ func (s *Scheduler) needsMove(v VolumeSet) bool {
 	if v.State != Orphaned || a == nil {
 		return v.State == Standby || v.State == Retained || v.State == Incoming
 	}
+	if slices.ContainsFunc(s.services[v.Service].trackedVolumes(), func(other *Service) bool {
+		i := other.onlyCopy()
+		return other.volume.Shared && i != nil && i.Agent != v.Agent // the instance could not start next to v
+	}) {
+		return true
+	}
 	s.refreshAgents()
 	m, known := s.agentTable.byID[v.Agent]
 	return a.Standby != nil && known && !placement.Matcher(a)(m.Node)
