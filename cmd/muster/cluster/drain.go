@@ -139,7 +139,8 @@ An instance with persistent volumes is down until the node is reactivated, unles
 	c.Flags().Var((*setting.DurationFlag)(&deadline), "deadline",
 		"how long services and jobs may keep running on the node (default: 10m, or --max-grace if shorter)")
 	c.Flags().BoolVar(&gone, "mark-gone", false, "permanently mark the agent as gone once it is drained")
-	c.Flags().BoolVar(&moveVolumes, "move-volumes", false, "first move volumes to other nodes, with their services and jobs")
+	c.Flags().BoolVar(&moveVolumes, "move-volumes", false,
+		"first move volumes to other nodes, with their services and jobs")
 	return cli.AddWaitFlag(c, false)
 }
 

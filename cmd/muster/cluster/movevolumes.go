@@ -13,8 +13,8 @@ import (
 	"muster/node/frameworks/services/marathon"
 )
 
-// moveVolumesOff moves the volumes on an agent to other nodes. It moves one at a time, so that each choice of a node sees
-// the result of the previous one. A move takes the volumes along that have the same users.
+// moveVolumesOff moves the volumes on an agent to other nodes. It moves one at a time, so that each choice of a node
+// sees the result of the previous one. A move takes the volumes along that have the same users.
 func moveVolumesOff(c *cobra.Command, nodes *client.Client, t resolve.Target) error {
 	serviceclient.WarnAboutFilesOn(c, nodes, t.ID)
 	name := func(v marathon.VolumeSet) string { return fmt.Sprint(v.ServiceID, " ", *v.Index) }

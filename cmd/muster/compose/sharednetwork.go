@@ -21,7 +21,8 @@ func (u *update) checkSharedNetworks() error {
 	for _, units := range u.project.Colocated {
 		for _, unit := range units {
 			node := active[unit.ID].Labels[translate.NodeLabel]
-			if unit.SharesNetwork && !unit.Skipped && !u.isTracked(units) && node != "" && node != unit.Node && !isSelected(unit) &&
+			if unit.SharesNetwork && !unit.Skipped && !u.isTracked(units) && node != "" && node != unit.Node &&
+				!isSelected(unit) &&
 				slices.ContainsFunc(units, isSelected) {
 				return fmt.Errorf("%s has to move to %s, because it shares a network: add it to the command", unit.Name, unit.Node)
 			}

@@ -277,7 +277,8 @@ func printCopies(out *output.Printer, service string, all []volumeCopy) {
 		if v.Note != "" {
 			v.Name += " (" + v.Note + ")"
 		}
-		row := []string{cmp.Or(v.GroupVolume, service), index, v.State, cmp.Or(v.Node, "-"), cmp.Or(v.Lineage, "-"), age, v.Name}
+		row := []string{cmp.Or(v.GroupVolume, service), index, v.State, cmp.Or(v.Node, "-"), cmp.Or(v.Lineage, "-"),
+			age, v.Name}
 		rows = append(rows, row[first:])
 	}
 	out.Table([]string{"VOLUME", "INDEX", "STATE", "NODE", "LINEAGE", "AGE", "COPY"}[first:], rows)

@@ -137,7 +137,8 @@ func adviseOnCompanions(out *output.Printer, all []marathon.Move) {
 	var removals, copies []string
 	for _, m := range all {
 		if m.Retained != "" {
-			removals, copies = append(removals, volumeclient.SuggestRemoval(m)), append(copies, services.CopyID(m.Retained))
+			removals, copies = append(removals, volumeclient.SuggestRemoval(m)),
+				append(copies, services.CopyID(m.Retained))
 		}
 	}
 	switch kind := all[0].Kind; {
@@ -146,7 +147,8 @@ func adviseOnCompanions(out *output.Printer, all []marathon.Move) {
 		out.Line("The previous volumes (%s) may have later writes. Once their node is up, save each with "+
 			"`muster volume backup COPY FILE`, or delete it with `muster volume rm COPY`.", strings.Join(copies, ", "))
 	default:
-		out.Line("Delete the previous volumes with %s, or go back to all of them with %s.", strings.Join(removals, ", "),
+		out.Line("Delete the previous volumes with %s, or go back to all of them with %s.",
+			strings.Join(removals, ", "),
 			volumeclient.SuggestForMove(all[0], "--revert"))
 	}
 }
@@ -168,7 +170,10 @@ func (f *moveFlags) manageMoves(c *cobra.Command, nodes *client.Client, service 
 		for _, m := range moves {
 			together[m.Together] = together[m.Together] || m.Together != "" && m.Index == *index
 		}
-		moves = slices.DeleteFunc(moves, func(m marathon.Move) bool { return m.Index != *index && !together[m.Together] })
+		moves = slices.DeleteFunc(moves, func(m marathon.Move) bool {
+			return m.Index != *index &&
+				!together[m.Together]
+		})
 	}
 	switch {
 	case len(moves) == 0 && (f.commit || f.cancel || f.revert):

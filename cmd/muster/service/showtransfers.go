@@ -51,7 +51,8 @@ func moveRows(moves []marathon.Move, backups []marathon.BackupStatus) (rows [][]
 		case !b.Next.IsZero():
 			text += "; next in " + output.Duration(time.Until(b.Next))
 		}
-		rows = append(rows, []string{"backup", cmp.Or(services.GroupVolumePath(b.Service), fmt.Sprint("instance ", b.Index)) +
+		rows = append(rows, []string{"backup", cmp.Or(services.GroupVolumePath(b.Service),
+			fmt.Sprint("instance ", b.Index)) +
 			": " + text})
 	}
 	return rows

@@ -37,7 +37,8 @@ func ExplainMissingAPI(err error) error {
 // GetMoves returns the moves and restores of a service or a group volume, and of the volumes that move with it.
 func GetMoves(c *cobra.Command, nodes *client.Client, service string) ([]marathon.Move, error) {
 	var response struct{ Moves []marathon.Move }
-	err := nodes.GetJSON(c.Context(), "/v2/moves?"+url.Values{"service": {service}, "related": {"true"}}.Encode(), &response)
+	err := nodes.GetJSON(c.Context(), "/v2/moves?"+url.Values{"service": {service}, "related": {"true"}}.Encode(),
+		&response)
 	return response.Moves, ExplainMissingAPI(err)
 }
 
@@ -80,7 +81,8 @@ func WithCompanions(c *cobra.Command, nodes *client.Client, m marathon.Move) []m
 	}
 	var response struct{ Moves []marathon.Move }
 	if err := nodes.GetJSON(c.Context(), "/v2/moves", &response); err != nil {
-		output.Notef(c, "warning: failed to list the volumes that have moved with it: %v", cli.DescribeError(err, nodes))
+		output.Notef(c, "warning: failed to list the volumes that have moved with it: %v",
+			cli.DescribeError(err, nodes))
 	}
 	return append(all, slices.DeleteFunc(response.Moves, func(other marathon.Move) bool {
 		return other.Together != m.Together || other.ID == m.ID

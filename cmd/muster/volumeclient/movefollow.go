@@ -82,13 +82,18 @@ func awaitUsers(c *cobra.Command, nodes *client.Client, m marathon.Move, printer
 			if err != nil {
 				return false, err
 			}
-			runs := slices.ContainsFunc(*a.Tasks, func(t marathon.Task) bool { return t.Host == m.Host && t.Ready(a.App) })
-			if runs || a.Running+len(a.Exited) >= a.Instances && a.Running == len(*a.Tasks) && !waiting && !a.IsGlobal() {
+			runs := slices.ContainsFunc(*a.Tasks, func(t marathon.Task) bool {
+				return t.Host == m.Host &&
+					t.Ready(a.App)
+			})
+			if runs || a.Running+len(a.Exited) >= a.Instances && a.Running == len(*a.Tasks) && !waiting &&
+				!a.IsGlobal() {
 				continue
 			}
 			if f := a.LastFailure; f != nil && serviceclient.ParseTime(f.Timestamp).After(m.Finished) {
 				if failures[f.TaskID] = true; len(failures) >= maxStartFailures {
-					return true, fmt.Errorf("%s keeps failing on %s (%s): see `muster service logs %[1]s`", id, m.Host, f.Message)
+					return true, fmt.Errorf("%s keeps failing on %s (%s): see `muster service logs %[1]s`", id, m.Host,
+						f.Message)
 				}
 			}
 			if time.Since(m.Finished) > userStartTimeout {

@@ -19,7 +19,8 @@ import (
 	"muster/offers/generation"
 )
 
-// The leader names a copy of a group volume like a persistent volume without a role, and with the ID KEY#UUID, where KEY
+// The leader names a copy of a group volume like a persistent volume without a role, and with the ID KEY#UUID, where
+// KEY
 // is a groupKey. The copy's history has that ID. An installed copy is the directory that tasks mount. All others are in
 // groupCopiesDir, where no task can see them. A rename moves a copy between the two places.
 
@@ -147,7 +148,8 @@ func (s *Store) CreateGroupCopy(id string) error {
 }
 
 func (s *Store) makeShelf() error {
-	return errors.Join(os.MkdirAll(filepath.Join(s.cfg.GroupDir, groupCopiesDir), 0o700), durable.SyncDir(s.cfg.GroupDir))
+	return errors.Join(os.MkdirAll(filepath.Join(s.cfg.GroupDir, groupCopiesDir), 0o700),
+		durable.SyncDir(s.cfg.GroupDir))
 }
 
 // AdoptGroupVolume makes the directory that tasks mount the installed copy with an ID, without disturbing them. It
@@ -251,7 +253,8 @@ func (s *Store) displace(c groupCopy, dir string, expected uint64) error {
 	case err != nil && !errors.Is(err, ErrUnknown):
 		return err
 	case old.CopyID != "" && old.History.Generation >= expected:
-		return fmt.Errorf("%w: the node uses another copy, of generation %d", generation.ErrOutdated, old.History.Generation)
+		return fmt.Errorf("%w: the node uses another copy, of generation %d", generation.ErrOutdated,
+			old.History.Generation)
 	case old.CopyID != "":
 		return s.shelve(old.CopyID)
 	}

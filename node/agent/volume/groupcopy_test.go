@@ -123,7 +123,8 @@ func TestInstallKeepsDirectoryThatIsNoCopy(t *testing.T) {
 	r := newCopyRig(t)
 	r.createSecond()
 	_, err := r.Delete(groupLocation(copiedKey), r.lookup(firstCopy).History)
-	r.must(errors.Join(err, r.UseGroupVolume(copiedKey, false), os.WriteFile(r.mounted("file"), []byte("other"), 0o600)))
+	r.must(errors.Join(err, r.UseGroupVolume(copiedKey, false),
+		os.WriteFile(r.mounted("file"), []byte("other"), 0o600)))
 	if _, err := r.InstallGroupCopy(firstCopy, 1, r.guard); !errors.Is(err, ErrReplaced) {
 		t.Errorf("got %v for a copy that a user has deleted", err)
 	}
@@ -146,7 +147,8 @@ func TestIncompleteGroupCopyIsNotInstalled(t *testing.T) {
 
 func TestMalformedGroupCopyIsRejected(t *testing.T) {
 	r := newCopyRig(t)
-	for _, id := range []string{"", "#", copiedKey + "#../../../x", "_shop/..#11111111", "shop/a#11111111", "_shop#11111111"} {
+	for _, id := range []string{"", "#", copiedKey + "#../../../x", "_shop/..#11111111", "shop/a#11111111",
+		"_shop#11111111"} {
 		if err := r.CreateGroupCopy(id); !errors.Is(err, ErrUnknown) {
 			t.Errorf("%q: got %v", id, err)
 		}

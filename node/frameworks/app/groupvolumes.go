@@ -41,7 +41,8 @@ func (a *App) GroupMounts() (all []GroupMount) {
 		name, _ := generation.SplitGroupPath(path.Clean(v.GroupVolume))
 		at := slices.IndexFunc(all, func(m GroupMount) bool { return m.Name == name })
 		if at < 0 {
-			at, all = len(all), append(all, GroupMount{Name: name, Shared: composelabel.IsShared(a.Labels, path.Base(name))})
+			at, all = len(all), append(all, GroupMount{Name: name,
+				Shared: composelabel.IsShared(a.Labels, path.Base(name))})
 		}
 		all[at].Writable = all[at].Writable || v.Mode != "RO"
 	}

@@ -15,7 +15,8 @@ func TestOnlyTheConstraintOfComposeIsDeleted(t *testing.T) {
 	}
 	untracked := a.FollowingVolumes(false)
 	tracked := untracked.FollowingVolumes(true)
-	if len(untracked.Constraints) != 1 || untracked.VolumeNode() != "n1" || untracked.FollowingVolumes(false) != untracked {
+	if len(untracked.Constraints) != 1 || untracked.VolumeNode() != "n1" ||
+		untracked.FollowingVolumes(false) != untracked {
 		t.Errorf("untracked: got %v and %v", untracked.Constraints, untracked.Labels)
 	}
 	if len(tracked.Constraints) != 1 || tracked.VolumeNode() != "" || !tracked.SameRunSpec(a) {

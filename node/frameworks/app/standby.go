@@ -8,7 +8,8 @@ import (
 	"muster/offers/pool"
 )
 
-// Standby keeps a copy of each instance's persistent volumes, and of the group volumes that it writes to, on another node.
+// Standby keeps a copy of each instance's persistent volumes, and of the group volumes that it writes to, on another
+// node.
 type Standby struct {
 	IntervalSeconds float64      `json:"intervalSeconds,omitempty"` // between two passes; 0 means a minute
 	Pools           []string     `json:"pools,omitempty"`           // of the copy's node; by default the service's

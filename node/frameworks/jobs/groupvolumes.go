@@ -12,8 +12,8 @@ import (
 	"muster/offers/tenant"
 )
 
-// The services' scheduler moves and protects the group volumes of jobs too. This one reports which jobs use them, starts
-// tasks only where they are, and stops the tasks that a recovery has left behind. See placement.GroupVolumes.
+// The services' scheduler moves and protects the group volumes of jobs too. This one reports which jobs use them,
+// starts tasks only where they are, and stops the tasks that a recovery has left behind. See placement.GroupVolumes.
 
 // volumeUsers is the state of that exchange.
 type volumeUsers struct {

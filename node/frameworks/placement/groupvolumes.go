@@ -96,7 +96,8 @@ func (g *GroupVolumes) SetJobs(changed map[string]JobVolumes, replace bool) {
 		}
 		for id, j := range changed {
 			old := g.jobs[id]
-			if g.jobs == nil || old.App == j.App && slices.Equal(old.Running, j.Running) && slices.Equal(old.Ran, j.Ran) {
+			if g.jobs == nil || old.App == j.App && slices.Equal(old.Running, j.Running) &&
+				slices.Equal(old.Ran, j.Ran) {
 				continue
 			}
 			if g.jobs[id], differs = j, true; j.App == nil {

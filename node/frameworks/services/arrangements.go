@@ -169,7 +169,8 @@ func (s *Scheduler) FinishArrangement(now time.Time, r protection.ArrangementRep
 		if m == nil || m.Active() {
 			break
 		}
-		if live = sv.residentAt(m.Index); r.Generation < live.ExpectedGeneration() || r.Generation == generation.Fenced(r.Generation) {
+		if live = sv.residentAt(m.Index); r.Generation < live.ExpectedGeneration() ||
+			r.Generation == generation.Fenced(r.Generation) {
 			m.Secondary.Generation = r.Generation
 			s.mover.store(m)
 		} else {
@@ -196,7 +197,8 @@ func (u updater) confirmLiveCopy(i *Instance, a *arrangement, r protection.Arran
 	if u.volume.unused && len(u.users()) > 0 {
 		u.volume.unused, u.changed[u.id] = false, true
 	}
-	if a.left = 0; a.Action == protection.Adopt && r.Generation == i.ExpectedGeneration() || a.Action == protection.Install {
+	if a.left = 0; a.Action == protection.Adopt && r.Generation == i.ExpectedGeneration() ||
+		a.Action == protection.Install {
 		a.Arrangement = u.arrangementOf(i)
 	}
 }
@@ -232,7 +234,8 @@ func (u updater) dropReplacedCopy(i *Instance, agent string) {
 // preferNewerCopy continues on a copy that took the place of old after the restored snapshot was saved. At other times
 // the claim is not believed, because a worker could attract the volume's users with it. old may be nil.
 func (u updater) preferNewerCopy(old, other *Instance, reported uint64) {
-	if u.recoverer.current != nil && old != nil && u.activeMove(old.Index) == nil && u.agentTable.byID[other.Agent].Node != nil &&
+	if u.recoverer.current != nil && old != nil && u.activeMove(old.Index) == nil &&
+		u.agentTable.byID[other.Agent].Node != nil &&
 		reported > old.ExpectedGeneration() && reported == generation.Resumed(reported) {
 		next := new(*other)
 		next.Generation = reported
@@ -250,7 +253,9 @@ func (mv *mover) switchToUsedCopy(now time.Time, sv *Service, old, next *Instanc
 
 // relocateByRequest lets a user say where a live copy has gone that has moved without the scheduler's knowledge. It
 // reports whether that is the case.
-func (s *Scheduler) relocateByRequest(now time.Time, sv *Service, i *Instance, agent string) (*protection.Move, bool, error) {
+func (s *Scheduler) relocateByRequest(
+	now time.Time, sv *Service, i *Instance, agent string,
+) (*protection.Move, bool, error) {
 	a := sv.volume.arrangements[i.ID()]
 	if a == nil || a.left == 0 && !a.superseded {
 		return nil, false, nil
@@ -265,7 +270,8 @@ func (s *Scheduler) relocateByRequest(now time.Time, sv *Service, i *Instance, a
 		s.storeInstance(i)
 		s.changed[sv.id] = true
 		return &protection.Move{
-			Service: sv.id, Index: i.Index, Kind: protection.Recovery, Phase: protection.Switched, Agent: agent, Host: i.Host,
+			Service: sv.id, Index: i.Index, Kind: protection.Recovery, Phase: protection.Switched, Agent: agent,
+			Host: i.Host,
 		}, true, nil
 	}
 	next := sv.newCopy(now, i.Index, target.Node)

@@ -185,7 +185,8 @@ func (bs *backupSchedule) advance(now time.Time, sv *Service) {
 	}
 	if r == nil || r.Wiped {
 		r = &backupRecord{Backups: protection.Backups{WasWiped: r != nil}}
-		r.Searching = !r.WasWiped && sv.volume == nil && !slices.ContainsFunc(sv.sortedInstances(), (*Instance).Resident)
+		r.Searching = !r.WasWiped && sv.volume == nil &&
+			!slices.ContainsFunc(sv.sortedInstances(), (*Instance).Resident)
 		bs.records[sv.id] = r
 	}
 	bs.expireSearchWarning(now, sv, r)

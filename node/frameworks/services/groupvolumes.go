@@ -71,7 +71,8 @@ func (u updater) recordGroupVolumes(i *Instance, status *mesos.TaskStatus) {
 				len(hosts) >= maxGroupVolumeHosts {
 				continue
 			}
-			if u.App != nil && len(u.trackedVolumes()) == 0 && len(hosts) >= max(u.App.Instances, 1) { // an added instance leaves no copy behind
+			// An added instance leaves no copy behind.
+			if u.App != nil && len(u.trackedVolumes()) == 0 && len(hosts) >= max(u.App.Instances, 1) {
 				u.groupVolumeSwitch = &GroupVolumeSwitch{Volume: name, From: slices.Clone(hosts), To: i.Host, Time: u.now}
 			}
 			setKey(&u.groupVolumeHosts, name, append(hosts, i.Host))

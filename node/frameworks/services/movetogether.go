@@ -13,7 +13,8 @@ import (
 	"muster/offers/registry/gate"
 )
 
-// Volumes that have a user in common must be on one node. They are each other's companions, and a request for one starts
+// Volumes that have a user in common must be on one node. They are each other's companions, and a request for one
+// starts
 // a move for each. These moves are ordinary ones, with two barriers: they stop their users when all are ready, and they
 // switch in one write when all are sealed. If one goes back or fails, so do the others.
 
@@ -235,8 +236,8 @@ func (s *Scheduler) describeGroupCopy(v VolumeSet) VolumeSet {
 	return v
 }
 
-// requestedVolumes returns the volumes that a request names. A service stands for the persistent volumes of one instance
-// and for the tracked volumes on its node. It returns nil if there are no tracked ones, nor any companions.
+// requestedVolumes returns the volumes that a request names. A service stands for the persistent volumes of one
+// instance and for the tracked volumes on its node. It returns nil if there are no tracked ones, nor any companions.
 func (s *Scheduler) requestedVolumes(r MoveRequest) ([]volumeRef, error) {
 	sv := s.services[r.Service]
 	if sv == nil || sv.App == nil || sv.volume == nil && len(sv.trackedVolumes()) == 0 {
@@ -278,7 +279,8 @@ func (s *Scheduler) requestedVolumes(r MoveRequest) ([]volumeRef, error) {
 	}
 	switch {
 	case len(refs) == 0:
-		return nil, invalid("/service", "%s has no volume with data for a %s: see `muster volume show %[1]s`", sv.id, r.Kind)
+		return nil, invalid("/service", "%s has no volume with data for a %s: see `muster volume show %[1]s`", sv.id,
+			r.Kind)
 	case len(refs) > 1 && !r.coversService():
 		return nil, invalid("/service", "%s has several group volumes: name one, such as %s", sv.id, refs[0].sv.id)
 	}
@@ -382,7 +384,9 @@ func (s *Scheduler) checkMovable(v volumeRef) error {
 }
 
 // relocateAll applies relocateByRequest to a recovery.
-func (s *Scheduler) relocateAll(now time.Time, r MoveRequest, all []volumeRef) (out protection.Move, handled bool, _ error) {
+func (s *Scheduler) relocateAll(
+	now time.Time, r MoveRequest, all []volumeRef,
+) (out protection.Move, handled bool, _ error) {
 	for _, v := range all {
 		if r.Kind != protection.Recovery || v.sv.volume == nil || v.instance() == nil {
 			continue
@@ -452,8 +456,8 @@ func (s *Scheduler) candidateAgents(r MoveRequest, all []volumeRef, machines []p
 	return agents
 }
 
-// planTogether plans the moves that bring all volumes to r.Agent. The first of them are the requested ones. It leaves out
-// a lost companion, unless it can be recovered too: the users that need it then wait for it.
+// planTogether plans the moves that bring all volumes to r.Agent. The first of them are the requested ones. It leaves
+// out a lost companion, unless it can be recovered too: the users that need it then wait for it.
 func (s *Scheduler) planTogether(
 	now time.Time, r MoveRequest, all []volumeRef, requested int, machines []placement.Machine,
 ) (plans []plannedMove, _ error) {
@@ -476,7 +480,8 @@ func (s *Scheduler) planTogether(
 			if _, possible := s.backups.recoveryRequest(v.sv, i); !possible {
 				continue
 			}
-		case part.Kind == protection.Relocation && i != nil && (i.Agent == r.Agent || v.sv.App.IsGlobal() && part.Kind != r.Kind):
+		case part.Kind == protection.Relocation && i != nil &&
+			(i.Agent == r.Agent || v.sv.App.IsGlobal() && part.Kind != r.Kind):
 			continue
 		case part.Kind != r.Kind && (i == nil || down(i) || r.Agent == ""):
 			continue
@@ -531,7 +536,8 @@ func (mv *mover) requestStop(now time.Time, m *protection.Move) {
 		if other.Waiting = waiting; waiting != "" {
 			continue
 		}
-		if other.Phase = protection.Stopping; !other.Reverting { // a revert can be canceled, and Stopped dates the retained data
+		// A revert can be canceled, and Stopped dates the retained data.
+		if other.Phase = protection.Stopping; !other.Reverting {
 			other.Stopped = now
 		}
 		mv.store(other)
@@ -626,7 +632,8 @@ func (s *Scheduler) JobVolumeUsers() placement.Workloads {
 	return all
 }
 
-// GroupVolumeOf returns the group and the name of a volume that is tracked or has users. The name is "" for any other ID.
+// GroupVolumeOf returns the group and the name of a volume that is tracked or has users. The name is "" for any other
+// ID.
 func (s *Scheduler) GroupVolumeOf(id string) (group, name string) {
 	if sv := s.volumeIndex.tracked[id]; sv != nil {
 		return sv.volume.Group, sv.volume.Name

@@ -77,7 +77,8 @@ func (mv *mover) createSecondaries(now time.Time, sv *Service) {
 	}
 }
 
-// pullForUsers starts to download the images of a volume's services on the target, and returns why they must wait, or "".
+// pullForUsers starts to download the images of a volume's services on the target, and returns why they must wait, or
+// "".
 func (mv *mover) pullForUsers(sv *Service, m *protection.Move) (why string) {
 	i := sv.residentAt(m.Index)
 	if i == nil || i.Agent == m.Secondary.Agent || i.Lost || m.SourceDown {
@@ -124,7 +125,8 @@ func (mv *mover) stopUsers(now time.Time, sv *Service, i *Instance) (stopped boo
 	return stopped
 }
 
-// leaveUsersBehind is leaveBehind for the tasks that have a live copy. Those with persistent volumes have their own move.
+// leaveUsersBehind is leaveBehind for the tasks that have a live copy. Those with persistent volumes have their own
+// move.
 func (mv *mover) leaveUsersBehind(now time.Time, sv *Service, i *Instance) {
 	for _, u := range sv.users() {
 		for _, task := range u.tasksOn(i.Agent) {

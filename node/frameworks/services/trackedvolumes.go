@@ -24,8 +24,8 @@ import (
 
 // The scheduler tracks a group volume from its first move, or once a user asks for standby copies or backups. A tracked
 // volume is a Service that never has a task. Each of its instances is the live copy on one node, so moves, standby
-// copies, backups and the list of copies need no code of their own. Its copies have no reservations: the worker creates,
-// installs and deletes them (arrangements.go).
+// copies, backups and the list of copies need no code of their own. Its copies have no reservations: the worker
+// creates, installs and deletes them (arrangements.go).
 
 const trackedKeys = "volume" // followed by the volume's ID, which begins with a slash
 
@@ -349,7 +349,8 @@ func (u updater) locateLiveCopies() {
 func (u updater) recoverLostCopies() {
 	for _, i := range u.sortedInstances() {
 		successor, heir := u.successorOf(i), u.heirOf(i)
-		if !i.Lost || !u.restoresAutomatically(i, successor != "") || u.recoverer.recoveryHold(u.Service, i.Index) != "" {
+		if !i.Lost || !u.restoresAutomatically(i, successor != "") ||
+			u.recoverer.recoveryHold(u.Service, i.Index) != "" {
 			continue
 		}
 		if a := u.volume.arrangements[i.ID()]; heir != "" && (a == nil || !a.missing) {
@@ -414,7 +415,8 @@ func (sb *standbys) createCopies(now time.Time, sv *Service) {
 // chooseStandbyNode prefers a node on which the users could continue, then one with the standby copies of their other
 // volumes, and then the one with the fewest copies. It returns nil if no node may have the copy.
 func (sv *Service) chooseStandbyNode(source *Instance) (best *placement.Node) {
-	exclusion, request, beside := sv.standbyExclusion(), sv.moveRequest(source.Index, "-"), sv.standbyAgentOfCompanions(source)
+	exclusion, request, beside := sv.standbyExclusion(), sv.moveRequest(source.Index, "-"),
+		sv.standbyAgentOfCompanions(source)
 	count, own := map[string]int{}, map[string]bool{source.Agent: true}
 	for _, c := range sv.copies.byID {
 		count[c.Copy.Agent]++
@@ -440,7 +442,8 @@ func (sv *Service) home() placement.VolumeHome {
 	v := sv.volume
 	h := placement.VolumeHome{ID: sv.id, Shared: v.Shared, PerNode: v.PerNode, Owner: v.owner}
 	for _, i := range sv.sortedInstances() {
-		c := placement.LiveCopy{Agent: i.Agent, Host: i.Host, Node: sv.agentTable.byID[i.Agent].Node, Wait: sv.whyUnusable(i)}
+		c := placement.LiveCopy{Agent: i.Agent, Host: i.Host, Node: sv.agentTable.byID[i.Agent].Node,
+			Wait: sv.whyUnusable(i)}
 		if m := sv.activeMove(i.Index); m != nil && sv.allHaveReached(m, protection.Ready) {
 			c.JobsWait = "is about to be moved or restored"
 		}
@@ -476,7 +479,8 @@ func (sv *Service) whyUnusable(i *Instance) string {
 	return ""
 }
 
-// loadHomes publishes the tracked volumes of a new leader. No task starts on them until their nodes have confirmed them.
+// loadHomes publishes the tracked volumes of a new leader. No task starts on them until their nodes have confirmed
+// them.
 func (s *Scheduler) loadHomes() {
 	homes := map[string]map[string]placement.VolumeHome{}
 	for _, sv := range s.volumeIndex.tracked {

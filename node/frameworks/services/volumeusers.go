@@ -225,7 +225,8 @@ func (s *state) withoutComposePin(next *app.App) *app.App {
 	return next.FollowingVolumes(s.homesOf(next.ID).Locates(mounts)).KeepingVolumeNode(s.App(next.ID))
 }
 
-// followVolumes is withoutComposePin for stored definitions. Like setCount, it creates no version, and restarts nothing.
+// followVolumes is withoutComposePin for stored definitions. Like setCount, it creates no version, and restarts
+// nothing.
 func (sv *Service) followVolumes() {
 	if len(sv.groupMounts()) == 0 || !sv.policy.SupportsFormat(gate.V6) {
 		return
@@ -242,8 +243,8 @@ func (sv *Service) followVolumes() {
 	sv.store()
 }
 
-// volumeExclusion returns a function that tells why the tracked volumes keep a service from starting on an agent, or nil
-// if it has none. resident tells that the instance has its persistent volumes there.
+// volumeExclusion returns a function that tells why the tracked volumes keep a service from starting on an agent, or
+// nil if it has none. resident tells that the instance has its persistent volumes there.
 func (sv *Service) volumeExclusion(a *app.App, resident bool) func(agent string) string {
 	if len(sv.trackedVolumes()) == 0 {
 		return nil

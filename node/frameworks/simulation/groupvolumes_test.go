@@ -57,7 +57,8 @@ func (w *world) groupLine(key string) *groupLine {
 
 func (p *process) groupMounts() (keys []string) {
 	for _, v := range p.tasks[0].info.GetContainer().GetVolumes() {
-		if d := v.GetSource().GetDockerVolume(); d.GetDriver() == mesos.GroupVolumeDriver && p.node.w.scenario.has("project") {
+		if d := v.GetSource().GetDockerVolume(); d.GetDriver() == mesos.GroupVolumeDriver &&
+			p.node.w.scenario.has("project") {
 			keys = append(keys, d.GetName())
 		}
 	}
@@ -65,7 +66,10 @@ func (p *process) groupMounts() (keys []string) {
 }
 
 func (n *node) usesGroupVolume(key string) bool {
-	return slices.ContainsFunc(n.processes, func(p *process) bool { return p.alive() && slices.Contains(p.groupMounts(), key) })
+	return slices.ContainsFunc(n.processes, func(p *process) bool {
+		return p.alive() &&
+			slices.Contains(p.groupMounts(), key)
+	})
 }
 
 // mountGroupVolumes reports whether the node lets a process start, and then checks the data that it finds.
@@ -89,7 +93,8 @@ func (w *world) mountGroupVolumes(p *process) bool {
 		}
 		for _, n := range w.nodes {
 			elsewhere := func(o *process) bool {
-				return n != p.node && o.alive() && o.started && o.serial > l.waived && slices.Contains(o.groupMounts(), key)
+				return n != p.node && o.alive() && o.started && o.serial > l.waived &&
+					slices.Contains(o.groupMounts(), key)
 			}
 			if !l.free && slices.ContainsFunc(n.processes, elsewhere) {
 				w.fail("group-twice", "%s starts on %s while %s is in use on %s", p.id, p.node.name, key, n.name)
@@ -185,20 +190,23 @@ func (w *world) arrange(a protection.Arrangement) protection.ArrangementReport {
 			disk.shelved[id] = &groupCopy{id: id}
 		}
 		return r
-	case a.Action == protection.Adopt && disk.shelved[id] == nil && (old != nil && old.generation%2 == 1 || !recorded && !a.Used):
+	case a.Action == protection.Adopt && disk.shelved[id] == nil &&
+		(old != nil && old.generation%2 == 1 || !recorded && !a.Used):
 		c = cmp.Or(old, &groupCopy{generation: generation.First})
 		c.id, disk.installed[key] = id, c
 	case a.Action == protection.Adopt:
 		r.Error = "the volume is missing or fenced"
 		return r
 	case c == nil:
-		r.Error, r.Superseded = "the node lacks the copy", old != nil && old.id != "" && old.generation > a.Copy.Generation
+		r.Error, r.Superseded = "the node lacks the copy", old != nil && old.id != "" &&
+			old.generation > a.Copy.Generation
 		r.Missing = !r.Superseded
 		return r
 	case c.generation > a.Copy.Generation:
 	case (c == old) == (a.Action != protection.Install) && n.usesGroupVolume(key):
 		r.Error = "a task uses the volume"
-	case a.Action == protection.Install && c != old && old != nil && old.id != "" && old.generation >= a.Copy.Generation:
+	case a.Action == protection.Install && c != old && old != nil && old.id != "" &&
+		old.generation >= a.Copy.Generation:
 		r.Error, r.Superseded = "the node uses a newer copy", true
 	case a.Action == protection.Install:
 		if old != nil && old != c {
@@ -363,7 +371,8 @@ var projectMoves = []move{
 	template(1, "drain $any; wait $short; reactivate $any"),
 }
 
-// projectUnit returns the labels and the volumes with which `muster compose` would deploy a user of shared volumes on n1.
+// projectUnit returns the labels and the volumes with which `muster compose` would deploy a user of shared volumes on
+// n1.
 func projectUnit(names ...string) (labels, volumes string) {
 	var scopes, mounts []string
 	for _, name := range names {

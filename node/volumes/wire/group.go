@@ -22,7 +22,8 @@ func (v GroupVolume) BackupID() string {
 }
 
 // Arrange puts one copy of a group volume in its place. The copy is a Volume without a role, to which all other
-// operations apply too. The result has the copy's Generation. If that is higher than the request's, nothing has changed.
+// operations apply too. The result has the copy's Generation. If that is higher than the request's, nothing has
+// changed.
 const Arrange = "arrange"
 
 // Arrangement is the place of a copy of a group volume.

@@ -88,7 +88,8 @@ func (t *translator) applyStandby(v *volume) {
 	}
 	for _, s := range v.users {
 		if s.standby != nil && s.covers(v) && !reflect.DeepEqual(s.standby, v.standby) {
-			t.fail(v.key, "its standby settings differ from the others of %s, whose volumes are copied together", s.Name)
+			t.fail(v.key, "its standby settings differ from the others of %s, whose volumes are copied together",
+				s.Name)
 		}
 	}
 	user.standby = v.standby
@@ -123,7 +124,8 @@ func spreadStandby(volumes []*volume) {
 			}
 			for _, s := range v.users {
 				if s.standby == nil && slices.ContainsFunc(s.mounts, func(m mount) bool {
-					return m.volume != nil && m.volume.stored.Scope != storage.PerNode && m.volume.firstUser(hasCopy) == nil
+					return m.volume != nil && m.volume.stored.Scope != storage.PerNode &&
+						m.volume.firstUser(hasCopy) == nil
 				}) {
 					s.standby, changed = source.standby, true
 				}
@@ -132,8 +134,8 @@ func spreadStandby(volumes []*volume) {
 	}
 }
 
-// checkCoverage reports the volumes that a cluster without protection for group volumes omits. If moves have left nothing
-// to back up, that is an error, because empty backups would replace the earlier ones.
+// checkCoverage reports the volumes that a cluster without protection for group volumes omits. If moves have left
+// nothing to back up, that is an error, because empty backups would replace the earlier ones.
 func (s *service) checkCoverage() {
 	reportBackup := s.warnAt
 	if slices.ContainsFunc(s.Storage.Vacated, func(l storage.Location) bool { return l.Service == s.ID }) &&

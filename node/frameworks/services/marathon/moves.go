@@ -94,8 +94,8 @@ func (a *API) moveOf(m protection.Move) Move {
 	return out
 }
 
-// selection returns a function that reports whether a list includes an ID. ?service=ID limits the list to one service or
-// group volume. ?related=true adds the group volumes of that service, and with companions all that moves with them.
+// selection returns a function that reports whether a list includes an ID. ?service=ID limits the list to one service
+// or group volume. ?related=true adds the group volumes of that service, and with companions all that moves with them.
 func (a *API) selection(r *http.Request, s *services.Scheduler, companions bool) func(id string) bool {
 	var only map[string]bool
 	if name := r.URL.Query().Get("service"); name != "" {
@@ -212,7 +212,9 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 }
 
 // prepareRestore authorizes the source of a restore, and adds it to the request.
-func (a *API) prepareRestore(r *http.Request, s *services.Scheduler, request *services.MoveRequest, body MoveRequest) error {
+func (a *API) prepareRestore(
+	r *http.Request, s *services.Scheduler, request *services.MoveRequest, body MoveRequest,
+) error {
 	owner := s.App(request.Service)
 	if err := a.confineStored(r, owner, body.From, body.Secret); err != nil {
 		return err
