@@ -28,7 +28,11 @@ func (s *Server) serveArrange(ctx context.Context, c *call) (result wire.Result,
 	case wire.Install:
 		h, err = store.InstallGroupCopy(id, c.Generation, guard)
 	case wire.Create:
-		err = store.CreateGroupCopy(id)
+		if c.Arrangement.Used {
+			err = store.RecallGroupCopy(id)
+		} else {
+			err = store.CreateGroupCopy(id)
+		}
 	case wire.Shelve:
 		h, err = store.ShelveGroupCopy(id, c.Generation, guard)
 	case wire.Discard:

@@ -119,7 +119,11 @@ func getGroupCopies(c *cobra.Command, nodes *client.Client, id string) ([]volume
 			output.Notef(c, "warning: the backups are missing: %v", cli.FormatAPIError(err))
 		}
 	}
-	all := mergeCopies(sets, nil, stored)
+	trashed, err := volumeclient.OfService(c, nodes, id)
+	if err != nil {
+		output.Notef(c, "warning: the trash is missing: %v", err)
+	}
+	all := mergeCopies(sets, trashed, stored)
 	for n := range all {
 		all[n].GroupVolume = services.GroupVolumePath(id)
 	}

@@ -53,7 +53,7 @@ func FindTrashedCopy(c *cobra.Command, nodes *client.Client, name string) (servi
 	}
 	all, _ := fetchInventory(c, nodes) // see FindCopy
 	for _, v := range all.where(Stored.trashed) {
-		if v.isInstanceVolume() && (v.Entry == name || hasCopyName(v.Instance, name)) {
+		if v = v.asCopy(); v.isInstanceVolume() && (v.Entry == name || hasCopyName(v.Instance, name)) {
 			return v.Owner
 		}
 	}

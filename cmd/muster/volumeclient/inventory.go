@@ -21,6 +21,8 @@ type Stored struct {
 	apitypes.TrashEntry
 	Node  string `json:"node"`
 	State string `json:"state,omitempty"`
+
+	host string // of a node with a trash entry
 }
 
 func (v Stored) trashed() bool { return v.Entry != "" }
@@ -71,7 +73,7 @@ func fetchInventory(c *cobra.Command, nodes *client.Client) (inventory, error) {
 			out.Volumes = append(out.Volumes, Stored{TrashEntry: apitypes.TrashEntry{Volume: v}, Node: n.Node})
 		}
 		for _, e := range n.Trash {
-			out.Volumes = append(out.Volumes, Stored{TrashEntry: e, Node: n.Node})
+			out.Volumes = append(out.Volumes, Stored{TrashEntry: e, Node: n.Node, host: n.Host})
 		}
 		for _, problem := range n.Problems {
 			out.Unreachable = append(out.Unreachable, apitypes.UnreachableNode{Node: n.Node, Reason: problem})

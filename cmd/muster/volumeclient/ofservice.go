@@ -1,19 +1,63 @@
 package volumeclient
 
 import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"path"
+	"regexp"
+
 	"github.com/spf13/cobra"
 
+	"muster/node/apitypes"
 	"muster/node/client"
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services"
 )
 
 // OfService returns the persistent volumes of a service on the nodes that respond.
 func OfService(c *cobra.Command, nodes *client.Client, service string) ([]Stored, error) {
 	all, err := fetchInventory(c, nodes)
+	for n, v := range all.Volumes {
+		all.Volumes[n] = v.asCopy()
+	}
 	return all.where(func(v Stored) bool { return v.isInstanceVolume() && v.Owner == service }), err
+}
+
+// discardedCopy matches the path under which the trash has a copy of a group volume.
+var discardedCopy = regexp.MustCompile(`^(.+)~([0-9a-f]{8})$`)
+
+// asCopy describes a discarded copy of a group volume as the leader would. It returns anything else unchanged.
+func (v Stored) asCopy() Stored {
+	parts := discardedCopy.FindStringSubmatch(path.Join(v.ID, v.Directory))
+	if parts != nil && v.trashed() && v.Kind == apitypes.GroupVolume {
+		v.Kind, v.Owner, v.Directory = apitypes.ServiceVolume, services.GroupVolumeID(v.Owner, parts[1]), ""
+		v.Instance = placement.InstanceID(v.Owner, parts[2]+"-0000-4000-8000-000000000000")
+	}
+	return v
+}
+
+// recall has the leader take a copy of a group volume out of the trash.
+func (v Stored) recall(c *cobra.Command, nodes *client.Client) error {
+	q := url.Values{"host": {v.host}, "generation": {fmt.Sprint(v.Generation)}}
+	route := "/v2/volumes/" + url.PathEscape(v.Instance) + "/undelete?" + q.Encode()
+	if err := nodes.SendJSON(c.Context(), http.MethodPost, route, nil, nil); err != nil {
+		return err
+	}
+	return await(c, func() (string, error) {
+		all, err := fetchInventory(c, nodes)
+		if len(all.where(func(e Stored) bool { return e.Entry == v.Entry })) > 0 {
+			return v.Node + " to take the copy out of its trash", err
+		}
+		return "", err
+	})
 }
 
 // Undelete brings a volume back from the trash, and waits until the leader knows it.
 func (v Stored) Undelete(c *cobra.Command, nodes *client.Client) error {
+	if services.GroupVolumePath(v.Owner) != "" {
+		return v.recall(c, nodes)
+	}
 	_, err := undeleteOne(c, nodes, v)
 	return err
 }

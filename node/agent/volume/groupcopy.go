@@ -343,6 +343,35 @@ func (s *Store) DiscardGroupCopy(id string, expected uint64) error {
 	return nil
 }
 
+// RecallGroupCopy takes a discarded copy out of the trash, and shelves it under an ID with the same DiscardedLocation.
+func (s *Store) RecallGroupCopy(id string) error {
+	s.arranging.Lock()
+	defer s.arranging.Unlock()
+	c, err := parseGroupCopy(id)
+	if err != nil {
+		return err
+	}
+	entries, err := s.Trash.List(s.groupBin())
+	for _, e := range entries {
+		if e.Location != DiscardedLocation(id) {
+			continue
+		}
+		if e.Incomplete {
+			return ErrIncomplete
+		}
+		if err := s.makeShelf(); err != nil {
+			return err
+		}
+		h := e.History
+		h.ID = id
+		return s.Trash.Restore(e, s.shelfOf(c), func() error { return history.Write(s.shelfOf(c), h) })
+	}
+	if err == nil {
+		_, err = s.lookupGroupCopy(id)
+	}
+	return err
+}
+
 // DiscardedLocation returns the location under which the trash has a copy, or the zero value for a malformed ID.
 func DiscardedLocation(id string) Location {
 	c, err := parseGroupCopy(id)

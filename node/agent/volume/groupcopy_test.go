@@ -154,3 +154,15 @@ func TestMalformedGroupCopyIsRejected(t *testing.T) {
 		}
 	}
 }
+
+func TestDiscardedGroupCopyIsRecalled(t *testing.T) {
+	r := newCopyRig(t)
+	_, err := r.ShelveGroupCopy(firstCopy, 1, r.guard)
+	r.must(errors.Join(err, r.DiscardGroupCopy(firstCopy, 1)))
+	if err := r.RecallGroupCopy(secondCopy); !errors.Is(err, ErrUnknown) {
+		t.Errorf("got %v for a copy that is not in the trash", err)
+	}
+	const recalled = copiedKey + "#11111111-ffff"
+	r.must(errors.Join(r.RecallGroupCopy(recalled), r.RecallGroupCopy(recalled)))
+	r.expectFile(filepath.Join(r.lookup(recalled).Dir, "file"), "first")
+}

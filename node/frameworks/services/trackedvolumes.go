@@ -203,7 +203,11 @@ func placementOf(a *app.App) (pools []string, constraints []app.Constraint) {
 
 // newCopy returns the record of a copy that no node has yet.
 func (sv *Service) newCopy(now time.Time, index int, n *placement.Node) *Instance {
-	uuid, v := sv.driver.UUID(), sv.volume
+	return sv.copyWithUUID(now, index, n, sv.driver.UUID())
+}
+
+func (sv *Service) copyWithUUID(now time.Time, index int, n *placement.Node, uuid string) *Instance {
+	v := sv.volume
 	id := path.Join(strings.ReplaceAll(v.Group, "/", "_"), v.Name) + "#" + uuid // see node/agent/volume
 	return &Instance{
 		Service: sv.id, Index: index, Task: placement.TaskID(placement.InstanceID(sv.id, uuid), 0), Dormant: true,

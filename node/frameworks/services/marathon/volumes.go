@@ -163,9 +163,13 @@ func (a *API) wipeVolumes(w http.ResponseWriter, r *http.Request) error {
 	})
 }
 
-// cancelWipe serves POST /v2/volumes/{instance}/undelete.
+// cancelWipe serves POST /v2/volumes/{instance}/undelete. A copy of a group volume needs the parameter host.
 func (a *API) cancelWipe(w http.ResponseWriter, r *http.Request) error {
 	return a.changeVolumes(w, r, func(s *services.Scheduler, now time.Time, machines []placement.Machine) error {
+		if q := r.URL.Query(); q.Has("host") {
+			generation, _ := strconv.ParseUint(q.Get("generation"), 10, 32) // the node reports a higher one
+			return s.RecallCopy(now, r.PathValue("instance"), q.Get("host"), generation)
+		}
 		s.CancelWipe(now, r.PathValue("instance"))
 		s.RecordUndeleted(r.PathValue("instance"), machines)
 		return nil
