@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path"
 	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -130,6 +132,9 @@ func (w *walker) examine(dir, fd int, name, at string) (*WalkEntry, error) {
 	var err error
 	if f.Xattrs, err = readXattrs(dir, name, at); err == nil && linked {
 		w.links[inode], f.Linked = at, true
+	}
+	if f.Type() != unix.S_IFREG && f.Type() != unix.S_IFDIR { // user attributes are of a file that took its name
+		maps.DeleteFunc(f.Xattrs, func(attribute, _ string) bool { return strings.HasPrefix(attribute, "user.") })
 	}
 	return f, err
 }
