@@ -60,7 +60,7 @@ func (e *encoder) writeData(offset int64, data []byte) (err error) {
 	}
 	if e.zstd == nil {
 		if e.zstd, err = zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
-			zstd.WithWindowSize(packWindow), zstd.WithLowerEncoderMem(true), zstd.WithEncoderCRC(false)); err != nil {
+			zstd.WithWindowSize(packWindow), zstd.WithLowerEncoderMem(true), zstd.WithEncoderCRC(true)); err != nil {
 			return err
 		}
 	}

@@ -99,6 +99,7 @@ func (c commit) setContents(replicas []*Replica) {
 type applier struct {
 	writer
 	replica *Replica
+	unread  []writtenExtent
 }
 
 func newApplier(r *Replica) *applier {
@@ -110,25 +111,28 @@ func newApplier(r *Replica) *applier {
 
 func (a *applier) apply(c change) error {
 	if c.kind == removeFrame {
+		if err := a.readBack(); err != nil {
+			return err
+		}
 		return a.remove(string(c.payload))
 	}
 	if err := a.replica.CheckSpace(c.space()); err != nil {
 		return err
 	}
-	switch c.kind {
-	case makeFrame:
-		if err := a.leave(c.entry.Path); err != nil {
-			return err
-		}
-		return a.make(c.entry)
-	case zeroFrame:
-		return a.zero(c.extent)
+	if c.kind != makeFrame {
+		return a.writeExtent(c)
 	}
-	return a.writeAt(c.data, c.extent.Offset)
+	if err := a.leave(c.entry.Path); err != nil {
+		return err
+	}
+	return a.make(c.entry)
 }
 
-// leave sets the metadata of the current file, and of the directories that do not contain the next path.
+// leave verifies the current file. It sets its metadata, and that of the directories that do not contain the next path.
 func (a *applier) leave(next string) error {
+	if err := a.readBack(); err != nil {
+		return err
+	}
 	if err := a.closeFile(); err != nil {
 		return err
 	}
@@ -169,8 +173,9 @@ func (j Journal) framesAt(offset int64) *frameReader {
 	return in
 }
 
-// Apply applies a journal durably, and verifies the metadata of the result. After an interruption, call it again with
-// the last offset that checkpoint has stored, or 0. A round must not be repeated once the next one has begun.
+// Apply applies a journal durably, and verifies the written blocks and all metadata. After an interruption, call it
+// again with the last offset that checkpoint has stored, or 0. A round must not be repeated once the next one has
+// begun.
 func (j Journal) Apply(ctx context.Context, replicas []*Replica, offset int64, checkpoint func(int64) error) error {
 	in := j.framesAt(max(offset, j.start))
 	c, err := in.readRounds(len(replicas), func(n int) error {

@@ -144,8 +144,8 @@ func (t *Target) receiveRound(r *Replica, use func(change) error) error {
 	})
 }
 
-// Fill writes a pass directly to the replicas, and syncs them. If it has compared all data, it also reads them back.
-// After an error they are inconsistent, but another Fill does not transfer their data again.
+// Fill writes a pass directly to the replicas, syncs them, and reads the changes back. If it has compared all data, it
+// reads all of it back. After an error they are inconsistent, but another Fill does not transfer their data again.
 func (t *Target) Fill(ctx context.Context) (err error) {
 	for n, total := range t.offer.Usage {
 		present, err := tree.Usage(ctx, t.Replicas[n].Root)

@@ -86,7 +86,7 @@ func (w Writer) Create(e *Entry) error {
 	})
 }
 
-// Open opens a regular file for writing.
+// Open opens a regular file for writing and reading back.
 func (w Writer) Open(at string) (f *os.File, err error) {
 	err = w.in("open", at, func(dir int, name string) error {
 		var st unix.Stat_t
@@ -96,7 +96,7 @@ func (w Writer) Open(at string) (f *os.File, err error) {
 		if st.Mode&unix.S_IFMT != unix.S_IFREG {
 			return errors.New("not a regular file")
 		}
-		fd, err := unix.Openat(dir, name, unix.O_WRONLY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+		fd, err := unix.Openat(dir, name, unix.O_RDWR|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 		if err == nil {
 			f = os.NewFile(uintptr(fd), at)
 		}
