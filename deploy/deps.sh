@@ -31,6 +31,9 @@ if [ "${1:-}" = test ] || [ "${1:-}" = test-long ]; then
 	need iproute2 sh -c 'command -v ip'
 	need python3 sh -c 'command -v python3'
 	need jq sh -c 'command -v jq'
+	need mount test -x /sbin/losetup
+	need e2fsprogs test -x /sbin/mkfs.ext4
+	need xfsprogs test -x /sbin/mkfs.xfs
 	need musl-tools sh -c 'command -v musl-gcc'
 	need busybox-static sh -c 'command -v busybox && ! ldd "$(command -v busybox)"'
 fi

@@ -5,7 +5,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
+
+	"golang.org/x/sys/unix"
 
 	"muster/isolate/durable"
 )
@@ -14,7 +17,7 @@ import (
 // power cut at that moment would leave them: their data is lost unless it was synced.
 func PowerCutDisk(t testing.TB) (dir string, cut func() string) {
 	t.Helper()
-	image := formatImage(t, "mkfs.ext4", "16M")
+	image := formatImage(t, "ext4", "16M")
 	dir = mountImage(t, image)
 	return dir, func() string {
 		// Commit the journal, as ext4 does every five seconds. A copy of the device then lacks only the unsynced data.
@@ -31,19 +34,27 @@ func PowerCutDisk(t testing.TB) (dir string, cut func() string) {
 // CloningDisk mounts a file system that can clone files, until the test ends. It is XFS, so size must be at least 300M.
 func CloningDisk(t testing.TB, size string) string {
 	t.Helper()
-	return mountImage(t, formatImage(t, "mkfs.xfs", size))
+	return mountImage(t, formatImage(t, "xfs", size))
 }
 
-func formatImage(t testing.TB, mkfs, size string) string {
+func formatImage(t testing.TB, kind, size string) string {
 	t.Helper()
 	NeedRoot(t)
-	_, noMkfs := exec.LookPath(mkfs)
-	_, noLoop := os.Stat("/dev/loop-control")
-	SkipUnless(t, noMkfs == nil && noLoop == nil, mkfs+" and loop devices")
+	mkfs, err := exec.LookPath("mkfs." + kind)
+	SkipUnless(t, err == nil, "mkfs."+kind)
+	SkipUnless(t, hasLoopDevices(), "loop devices")
+	// This mount loads the kernel's module, and then fails for lack of a device.
+	SkipUnless(t, !errors.Is(unix.Mount("/dev/null", t.TempDir(), kind, 0, ""), unix.ENODEV), kind+" in the kernel")
 	image := filepath.Join(t.TempDir(), "disk")
 	runTool(t, "truncate", "-s", size, image)
 	runTool(t, mkfs, "-q", image)
 	return image
+}
+
+// hasLoopDevices is false in a container that sees the control device, but may not use it or the devices behind it.
+func hasLoopDevices() bool {
+	free, err := exec.Command("losetup", "--find").Output()
+	return err == nil && unix.Access(strings.TrimSpace(string(free)), unix.W_OK) == nil
 }
 
 func mountImage(t testing.TB, image string) string {
