@@ -86,7 +86,6 @@ func (v *protectedVolume) measure(ctx context.Context) (map[string]outcome, erro
 		func() error { v.shop.Kill(); return nil }, run("volume", "recover", "db")); err != nil {
 		return nil, err
 	}
-	v.link.LimitRate(shopLinkRate)
 	results := map[string]outcome{}
 	for _, operation := range []struct {
 		name  string

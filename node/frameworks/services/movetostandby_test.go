@@ -149,3 +149,11 @@ func TestStandbyCopyGrowsInPlaceIfItCan(t *testing.T) {
 		t.Errorf("got the passes %+v, want a replacement for the copy that cannot grow", w.s.Passes())
 	}
 }
+
+func TestTargetOfAMoveGetsNoStandbyCopy(t *testing.T) {
+	w := newCurrentStandbyWorld(t)
+	w.moveAway("c")
+	w.must(w.s.WipeVolumes(w.now, w.copyOn("b"), nil))
+	w.placeCopy("c")
+	w.wantCopies("in use on a", "incoming on c", "wiping on b")
+}

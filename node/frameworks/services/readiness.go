@@ -26,6 +26,8 @@ type Readiness struct {
 
 	Verified time.Time     // when the content was last checked
 	Frozen   time.Duration // for how long the last pass froze the instance
+	Repaired time.Time     // see protection.Standby
+	Host     string        // of the copy
 }
 
 // Readiness returns the readiness of each complete standby copy, by service.
@@ -49,6 +51,7 @@ func (s *Scheduler) Readiness() (all []Readiness) {
 func (im *images) readinessOf(sv *Service, c *protection.Standby) Readiness {
 	i := sv.sourceOf(c)
 	r := Readiness{Service: sv.id, Copy: c.Copy.ID(), Index: i.Index, Verified: c.Verified, Frozen: c.Frozen}
+	r.Repaired, r.Host = c.Repaired, c.Copy.Host
 	if sv.App.IsGlobal() {
 		r.GlobalHost = i.Host
 	} else if !i.Spare {
@@ -149,6 +152,9 @@ func (s *Scheduler) RecordVerification(id string, verified time.Time, damaged bo
 	if _, c := s.standbyByID(id); c != nil {
 		if c.Verified, c.DamagedPass = verified, (time.Time{}); damaged {
 			c.DamagedPass = c.Time
+		} else if !c.Repaired.IsZero() {
+			c.Repaired = time.Time{}
+			s.standbys.store(c)
 		}
 	}
 }

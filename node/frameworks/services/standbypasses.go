@@ -75,6 +75,9 @@ func (s *Scheduler) FinishPass(now time.Time, r protection.PassReport) {
 	default:
 		c.Time, c.Lineage, c.Error = r.Time, r.Lineage, ""
 		c.Frozen, c.Verified, c.Spacing = r.Frozen, r.Verified, r.Spacing
+		if r.Repaired {
+			c.Repaired = now
+		}
 		s.standbys.store(c)
 		if c.Following {
 			s.backdateCopies(now, sv, c)

@@ -60,7 +60,7 @@ func (sb *standbys) reserve(now time.Time, sv *Service, source *Instance, b *pla
 // the fewest copies.
 func (sb *standbys) chooseNode(sv *Service, source *Instance, b *placement.Batch) (*placement.Request, *placement.Offer) {
 	exclusion, refusals := sv.standbyExclusion(), map[string]placement.Refusal{}
-	preferences := []*placement.Request{nil}
+	preferences, move := []*placement.Request{nil}, sv.activeMove(source.Index)
 	if !sv.App.IsGlobal() {
 		preferences = []*placement.Request{sv.moveRequest(source.Index, "-"), nil}
 	}
@@ -79,6 +79,8 @@ func (sb *standbys) chooseNode(sv *Service, source *Instance, b *placement.Batch
 				return "it has the instance itself"
 			case n == 0 && beside != "" && agent != beside:
 				return "the standby copies of its group volumes are on another node"
+			case move != nil && move.CopiesInstance() && agent == move.Agent: // the data would be sent twice
+				return "the instance is moving there"
 			case !sb.policy.AgentSupports(agent, gate.V5):
 				return "its version of muster lacks standby copies: upgrade it"
 			case why == "" && preferred != nil:

@@ -24,7 +24,7 @@ type passQueue struct {
 	limit int
 }
 
-// runStandby updates a copy at its interval. Only this job writes to the copy, until it is stopped for a move.
+// runStandby updates a copy at its interval. Only this job writes to the copy, until a move needs it.
 func (w *Worker) runStandby(ctx context.Context, j *job, p protection.Pass) {
 	timer := protection.PassTimer{Interval: p.Interval}
 	wait := timer.First(time.Now(), p.Last)
@@ -33,6 +33,8 @@ func (w *Worker) runStandby(ctx context.Context, j *job, p protection.Pass) {
 		var requester chan<- error
 		select {
 		case <-ctx.Done():
+			return
+		case <-j.adopted:
 			return
 		case requester = <-j.passRequests:
 		case <-time.After(wait):
@@ -48,6 +50,21 @@ func (w *Worker) runStandby(ctx context.Context, j *job, p protection.Pass) {
 		} else {
 			wait = timer.AfterFailure()
 		}
+	}
+}
+
+// adoptPass makes the job of the standby copy that a move updates the move's first job. That job exits after its
+// running pass, because canceling the pass would lose the data in flight.
+func (w *Worker) adoptPass(m protection.Move) {
+	if !m.UpdatesStandby() {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if j := w.jobs[m.From.ID()]; j != nil && w.jobs[m.ID] == nil {
+		delete(w.jobs, m.From.ID())
+		w.jobs[m.ID], j.attempt = j, m.Attempt
+		close(j.adopted)
 	}
 }
 
@@ -74,6 +91,8 @@ func (w *Worker) runPass(ctx context.Context, j *job, id string, scheduled bool)
 		select {
 		case slots.(chan struct{}) <- struct{}{}:
 			defer func() { <-slots.(chan struct{}) }()
+		case <-j.adopted:
+			return began, services.ErrObsolete
 		case <-ctx.Done():
 			return began, context.Cause(ctx)
 		}
@@ -124,7 +143,7 @@ func (w *Worker) transferPass(
 		r.Operation, r.Time, r.Seeds = wire.Follow, report.Time, seedsOf(p)
 		report.Lineage = backups.CombineLineages(r.Lineages)
 		result, err = w.call(ctx, p.Copy, r.Request, j.setProgress, nil)
-		report.Frozen, report.Verified = app.Duration(result.Frozen), result.Verified
+		report.Frozen, report.Verified, report.Repaired = app.Duration(result.Frozen), result.Verified, result.Repaired
 		if failure, ok := errors.AsType[*wire.Error](err); ok {
 			report.Missing, report.Diverged = failure.Missing, failure.Outdated
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -29,9 +30,12 @@ type standbyRig struct {
 	*Worker
 	mu       sync.Mutex
 	s        *services.Scheduler
+	entries  map[string][]byte // from which s was loaded
+	policy   placement.Policy
 	requests []string
 	failing  string    // a request that fails permanently
 	nextPass time.Time // before which the source defers passes
+	passTime time.Duration
 }
 
 var officeBackup = backups.Backup{Service: "/db", Time: time.Unix(1e9, 0).UTC(), Lineage: "1000000000aaaaaa", Verified: true}
@@ -49,11 +53,13 @@ func newStandbyRig() *standbyRig {
 		}
 	}
 	standby, live := on("office"), on("shop")
-	r := &standbyRig{s: must(services.New([32]byte{}, map[string][]byte{
+	r := &standbyRig{policy: placement.Policy{Agents: func() []*registry.Agent { return agents }}}
+	r.entries = map[string][]byte{
 		"service/db":              must(json.Marshal(map[string]any{"app": a, "same": true})),
 		"instance/" + live.Task:   must(json.Marshal(live)),
 		"standby/" + standby.ID(): must(json.Marshal(protection.Standby{Copy: standby, Source: live.ID(), Time: time.Now()})),
-	}, placement.Policy{Agents: func() []*registry.Agent { return agents }}))}
+	}
+	r.s = must(services.New([32]byte{}, r.entries, r.policy))
 	r.s.Tick(time.Now())
 	r.s.Tick(time.Now().Add(5 * time.Second))
 	r.Worker = New(Config{
@@ -82,6 +88,9 @@ func (r *standbyRig) serve(conn net.Conn, node string) {
 		response = wire.Event{Error: &wire.Error{Message: "failed", Permanent: true}}
 	case "shop publish":
 		response.Result.Spacing = wire.Spacing{Interval: time.Hour, Remaining: time.Until(r.nextPass)}
+	case "office follow":
+		<-time.After(r.passTime)
+		response.Result.Repaired = true
 	case "office list":
 		must(out.Write(must(json.Marshal([]backups.Backup{officeBackup}))))
 	case "office fetch":
@@ -229,5 +238,38 @@ func TestSourceDefersOnlyScheduledPasses(t *testing.T) {
 		r.nextPass = time.Now().Add(time.Hour)
 		must(r.Backup(t.Context(), must(r.s.VolumesAt("/db", nil)), Target{}, nil, nil))
 		expect("[shop publish office follow office backup]")
+	})
+}
+
+func TestMoveWaitsForTheRunningPassOfItsStandbyCopy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newStandbyRig()
+		r.passTime = 10 * time.Second
+		pass, entries := r.s.Passes()[0], maps.Clone(r.entries)
+		if err := r.update(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		<-time.After(pass.Interval + time.Second)
+		var c protection.Standby
+		if err := json.Unmarshal(entries["standby/"+pass.Copy.Instance], &c); err != nil {
+			t.Fatal(err)
+		}
+		entries["move/m"] = must(json.Marshal(protection.Move{
+			ID: "m", Service: "/db", Kind: protection.Relocation, Phase: protection.Copying, Source: c.Source,
+			Secondary: c.Copy, From: c.Copy,
+		}))
+		r.mu.Lock()
+		r.s = must(services.New([32]byte{}, entries, r.policy))
+		r.s.Tick(time.Now())
+		r.mu.Unlock()
+		for range 2 {
+			if err := r.update(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		<-r.job("m").done
+		if got := fmt.Sprint(r.requests); got != "[shop publish office follow]" || r.s.Readiness()[0].Repaired.IsZero() {
+			t.Errorf("got the requests %s and %+v, want one pass and its report", got, r.s.Readiness())
+		}
 	})
 }

@@ -57,6 +57,7 @@ type job struct {
 	uploads chan io.ReadCloser
 
 	passRequests chan chan<- error // each receives the result of an immediate pass
+	adopted      chan struct{}     // closed by adoptPass
 
 	awaitsUpload atomic.Bool
 	copyComplete atomic.Bool // the standby copy has had its first pass
@@ -161,6 +162,7 @@ func (w *Worker) update(ctx context.Context) error {
 	for _, m := range moves {
 		if m.Active() && m.Phase != protection.Reserving {
 			attempts[m.ID], work[m.ID] = m.Attempt, func(ctx context.Context, j *job) { w.runMove(ctx, j, m.ID) }
+			w.adoptPass(m)
 		}
 	}
 	for _, b := range backups {
@@ -209,7 +211,7 @@ func statsOf(moves []protection.Move, failingBackups int) Stats {
 func (w *Worker) startJob(ctx context.Context, attempt int, run func(context.Context, *job)) *job {
 	j := &job{
 		attempt: attempt, done: make(chan struct{}), changed: make(chan struct{}, 1), uploads: make(chan io.ReadCloser),
-		passRequests: make(chan chan<- error),
+		passRequests: make(chan chan<- error), adopted: make(chan struct{}),
 	}
 	j.setProgress(wire.Progress{})
 	ctx, j.cancel = context.WithCancel(ctx)

@@ -19,6 +19,8 @@ type Standby struct {
 	Lineage string             `json:"lineage,omitempty" since:"5"` // of that pass
 	// Untrimmed means that a move has reserved more than the volumes, which must be freed unless it switches.
 	Untrimmed bool `json:"untrimmed,omitempty" since:"0"`
+	// Repaired is when a pass last found and repaired damage. A verification by a user resets it.
+	Repaired time.Time `json:"repaired,omitzero" since:"0"`
 
 	Cramped   bool   `json:"-"` // the last attempt to grow its volumes has failed
 	Following bool   `json:"-"` // it gets passes; see ChooseStandbys
@@ -131,6 +133,7 @@ type PassReport struct {
 
 	Frozen   time.Duration
 	Verified time.Time // when all content of the copy was last checked; zero if never, or with an earlier release
+	Repaired bool      // the copy was damaged before this pass
 	Spacing  Spacing
 	Deferred bool // the pass has not run, because of Spacing
 }
