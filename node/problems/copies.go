@@ -19,7 +19,16 @@ type DivergedCopy struct {
 	Time        time.Time
 }
 
+// RepairedCopy is a standby copy in which a pass has found and repaired damage.
+type RepairedCopy DivergedCopy
+
 func (f *findings) checkCopies(s *Snapshot) {
+	for _, c := range s.RepairedCopies {
+		p := f.addf(StandbyRepaired, c.Service, "the copy of instance %d on %s was damaged, and was repaired at %s",
+			c.Index, c.Host, c.Time.UTC().Format(time.RFC3339))
+		p.part, p.Remedy = c.ID, Remedyf("check that node's disk and memory; then run "+
+			"`muster volume backup --verify %s`, which removes this warning", c.ID)
+	}
 	for _, c := range s.UnreadyCopies {
 		p := f.addf(StandbyNotReady, c.Service, "instance %d: %s", c.Index, c.Obstacle).on(Node{Name: c.GlobalHost})
 		p.part, p.Remedy, p.grace = c.ID, c.Remedy, c.Grace

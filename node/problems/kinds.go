@@ -38,6 +38,7 @@ const (
 	StandbyStale         Kind = "standby_stale"
 	StandbyStretched     Kind = "standby_stretched"
 	StandbyNotReady      Kind = "standby_not_ready"
+	StandbyRepaired      Kind = "standby_repaired"
 	CopyDiverged         Kind = "copy_diverged"
 	BackupOverdue        Kind = "backup_overdue"
 	BackupWarning        Kind = "backup_warning"
@@ -154,6 +155,7 @@ var kinds = map[Kind]struct {
 		"fix the cause; `muster volume show $` lists the copies"},
 	StandbyStretched: {Warning, "service", "volumes", "A standby copy of $ is updated less often than requested", ""},
 	StandbyNotReady:  {Warning, "service", "volumes", "Service $ could not recover from its standby copy", ""},
+	StandbyRepaired:  {Warning, "service", "volumes", "A standby copy of $ was damaged", ""},
 	CopyDiverged:     {Warning, "service", "volumes", "A copy of $ has writes that the live volume lacks", ""},
 	BackupOnSameDisk: {Warning, "service", "backups", "The backups of $ are on the same disk as its data",
 		"set backup.to to s3://BUCKET/PREFIX, or mount another disk there"},

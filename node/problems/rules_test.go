@@ -70,6 +70,7 @@ var ruleTests = [][2]string{
 	{`'name': 'c', 'snapshotError': 'x'`, "snapshot_failed:c"},
 	{`'unreadyCopies': [{'service': 'a', 'obstacle': 'x', 'remedy': 'x'}], 'divergedCopies': [{'service': 'b', 'id': 'c'}]`,
 		"copy_diverged:b standby_not_ready:a"},
+	{`'repairedCopies': [{'service': 'a', 'id': 'c'}]`, "standby_repaired:a"},
 	{`'groupVolumeSwitches': [{'service': 'a'}]`, "group_volume_switched:a"},
 	{`'moves': [{'serviceId': 'a', 'error': 'x'}, {'serviceId': 'b', 'retainedInstanceId': 'x', 'phase': 'switched'}, {}]`,
 		"move_failed:a move_unconfirmed:b"},

@@ -67,6 +67,7 @@ type Data struct {
 	GroupVolumeSwitches []GroupVolumeSwitch
 	UnreadyCopies       []UnreadyCopy
 	DivergedCopies      []DivergedCopy
+	RepairedCopies      []RepairedCopy
 }
 
 // UnixTime is a time in seconds since the Unix epoch, or 0 if the time is unknown.

@@ -57,7 +57,7 @@ func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
 	into.Backups, into.Moves, into.Differences = seen.Backups, seen.Moves, seen.Differences
 	into.Standbys, into.UnreadyCopies, into.DivergedCopies = seen.Standbys, seen.UnreadyCopies, seen.DivergedCopies
 	into.GroupVolumeSwitches = seen.GroupVolumeSwitches
-	into.LostVolumes = seen.LostVolumes
+	into.LostVolumes, into.RepairedCopies = seen.LostVolumes, seen.RepairedCopies
 	into.Services = make([]problems.Service, len(assessed))
 	compared := 0
 	for i, one := range assessed {
@@ -149,6 +149,11 @@ func (a *API) observeVolumes(s *services.Scheduler, machines []placement.Machine
 		}
 	}
 	for _, r := range s.Readiness() {
+		if !r.Repaired.IsZero() {
+			d.RepairedCopies = append(d.RepairedCopies, problems.RepairedCopy{
+				Service: r.Service, ID: services.CopyID(r.Copy), Index: r.Index, Host: r.Host, Time: r.Repaired,
+			})
+		}
 		if r.Remedy != "" {
 			d.UnreadyCopies = append(d.UnreadyCopies, problems.UnreadyCopy{
 				Service: r.Service, ID: services.CopyID(r.Copy), Index: r.Index, Obstacle: r.Obstacle, Remedy: r.Remedy,
