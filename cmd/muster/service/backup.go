@@ -103,7 +103,7 @@ FILE is a file on this machine, or - for standard output. node:/PATH is a direct
 Without a second argument, the backup goes to the place in the service's backup field.
 
 SERVICE may also be a name from "muster volume list", or a copy from "muster volume show". If the instance's
-node is down, its newest copy is read instead.`
+node is down, its standby copy is read instead.`
 	c.Example = `  muster volume backup db db.tar.zst
   muster volume backup /shop/uploads uploads.tar.zst --node shop1
   muster volume backup db s3://backups/shop --secret s3 --key-secret backup-key`

@@ -66,7 +66,7 @@ func verifyCopy(c *cobra.Command, nodes *client.Client, v marathon.VolumeSet, ar
 	r := marathon.VerifyRequest{Service: v.ServiceID, Copy: v.InstanceID}
 	result, err := awaitFrames(c, nodes, "/v2/backups/verify", r, nil)
 	if err != nil {
-		return fmt.Errorf("%s has failed verification: %w", volumeclient.DescribeCopy(v), cli.FormatAPIError(err))
+		return fmt.Errorf("failed to verify %s: %w", volumeclient.DescribeCopy(v), cli.FormatAPIError(err))
 	}
 	if result.Verified.IsZero() {
 		output.Notef(c, "all data is readable; this copy has no checksums to compare it with")

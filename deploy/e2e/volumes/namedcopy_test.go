@@ -43,7 +43,6 @@ func TestDeployerUsesACopyWithoutItsSource_Long(t *testing.T) {
 	t.Log(team.Must("volume", "recover", "shop/db"))
 
 	shop.MustStart()
-	team.Must("service", "move", "shop/db", "--confirm")
 	await("muster volume rm "+live.Name, "status")
 	retained := awaitCopy(t, team.Must, "shop/db", "retained", time.Time{})
 	await(retained.Time.UTC().Format(time.RFC3339Nano), "volume", "backup", live.Name, file, "-o", "json") // once it is idle

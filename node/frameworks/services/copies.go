@@ -36,7 +36,7 @@ type VolumeSet struct {
 
 	CopyOf      int       // the index whose data it has or had; -1 if unknown
 	Live        bool      // it is of the live lineage: the data of that index, or an earlier state of it
-	Diverged    bool      // it may have writes that the live volumes lack, so it is deleted only by its name
+	Diverged    bool      // it may have writes that the live volumes lack, so confirming a later move keeps it
 	AsOf        time.Time // of the data in a standby or retained copy; zero before the first complete pass
 	CopyLineage string    // of a standby copy; only the nodes know the others
 
@@ -136,6 +136,13 @@ func (sv *Service) retainsOtherWrites(m *protection.Move, live bool) bool {
 	}
 }
 
+// isLastSwitch reports whether a move is the service's last, and its instance still has the move's volumes.
+// Clients confirm all moves of a service in turn, so only this one is certain to be the one that the user means.
+func (sv *Service) isLastSwitch(m *protection.Move) bool {
+	i := sv.residentAt(m.Index)
+	return m == sv.moves[len(sv.moves)-1] && i != nil && i.ID() == m.Successor
+}
+
 // IsDiverged reports whether an instance ID belongs to a retained copy with VolumeSet.Diverged.
 func (s *Scheduler) IsDiverged(id string) bool {
 	sv := s.services[placement.ServiceOf(id)]
@@ -177,11 +184,14 @@ func (s *Scheduler) CopyToRead(service, id string, machines []placement.Machine)
 // IsPassive reports whether the volumes were filled by passes, and no task has used them.
 func (v VolumeSet) IsPassive() bool { return v.CopyLineage != "" || v.State == Standby }
 
-// FallbackCopy returns an instance's volumes in any state, and the newest copy that can be read in their place. The
-// copy is the zero value if there is none.
+// FallbackCopy returns an instance's volumes in any state, and the standby copy that can be read in their place, or the
+// zero value. A retained copy can be months old, so it must not replace a user's previous backup unless it is named.
 func (s *Scheduler) FallbackCopy(service string, index *int) (current, newest VolumeSet) {
 	if current, _ = s.CurrentVolumes(service, index); current.record != nil { // VolumesAt reports the error
 		newest, _ = s.services[service].newestCopy(current.record)
+	}
+	if newest.State != Standby {
+		return current, VolumeSet{}
 	}
 	return current, newest
 }

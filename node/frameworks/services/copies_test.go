@@ -202,3 +202,50 @@ func TestCopyOfAGlobalServiceNeedsNoOtherNode(t *testing.T) {
 	w.steps("nodes a")
 	w.wantRefusal(errors.New(w.s.StandbyWarning(w.s.App("/db"))), "gets no standby copy")
 }
+
+func TestConfirmDeletesWhatARecoveryHasRetainedOnlyIfThatWasTheLastMove(t *testing.T) {
+	for _, later := range []string{"nothing", "move", "confirmed move"} {
+		w := newStandbyWorld(t)
+		w.must(w.recoverFromLossOf("a", "b"))
+		w.report(protection.Copied)
+		w.wantStart("b", true)
+		w.steps("is db#1 KILLED", "is db#2 RUNNING", `change /db :: {"standby":{"pools":["none"]}}`)
+		w.wantDiverged("a")
+		want := ErrDiverged
+		switch later {
+		case "nothing":
+			want = nil
+		case "move":
+			w.moveTo("c")
+		default:
+			w.moveTo("c")
+			w.switchTo("c", "db#2", "db#3")
+			w.confirmAll()
+		}
+		if err := w.s.ConfirmMove(w.now, w.s.Moves()[0].ID); !errors.Is(err, want) {
+			t.Errorf("after %s: got the error %v, want %v", later, err, want)
+		}
+	}
+}
+
+func TestBackupDoesNotFallBackToARetainedCopy(t *testing.T) {
+	w := newMoveWorld(t, gate.V5)
+	w.steps("nodes a b")
+	w.moveTo("b")
+	w.switchTo("b", "db#1", "db#2")
+	if _, newest := w.s.FallbackCopy("/db", nil); newest.Instance != "" {
+		t.Errorf("got the %s copy on %s", newest.State, newest.Host)
+	}
+}
+
+func TestRepairIsReportedUntilAUserVerifiesTheCopy(t *testing.T) {
+	w := newStandbyWorld(t)
+	w.s.FinishPass(w.now, protection.PassReport{Copy: w.copyOn("b"), Time: w.now, Repaired: true})
+	w.finishPass()
+	for _, want := range []bool{true, false} {
+		if w.steps("wait 1s", "lead", "wait 4s"); w.s.Readiness()[0].Repaired.IsZero() == want {
+			t.Errorf("got %+v, want repaired=%v", w.s.Readiness()[0], want)
+		}
+		w.s.RecordVerification(w.copyOn("b"), w.now, false)
+	}
+}

@@ -322,7 +322,7 @@ func (s *Scheduler) ConfirmMove(now time.Time, id string) error {
 		return invalid("/service", "the node of instance %d of %s is down, so the volumes on %s may be its only copy: "+
 			"see `muster volume show %[2]s`", m.Index, m.Service, m.Secondary.Host)
 	}
-	if !m.Active() && m.Secondary != nil && s.IsDiverged(m.Secondary.ID()) {
+	if !m.Active() && m.Secondary != nil && s.IsDiverged(m.Secondary.ID()) && !sv.isLastSwitch(m) {
 		return ErrDiverged
 	}
 	return s.deleteRetained(now, sv, m, true)

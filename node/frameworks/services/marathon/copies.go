@@ -43,7 +43,7 @@ func (a *API) copyToRead(r *http.Request, service, id string) (services.VolumeSe
 	return v, owner, nil
 }
 
-// fallbackCopy returns the instance ID of an instance's newest copy if its own volumes are unavailable, and else "".
+// fallbackCopy returns the instance ID of an instance's standby copy if its own volumes are unavailable, and else "".
 func (a *API) fallbackCopy(w http.ResponseWriter, r *http.Request, service string, index *int) (string, error) {
 	var current, newest services.VolumeSet
 	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
