@@ -15,14 +15,12 @@ import (
 	"muster/isolate/beneath"
 	"muster/isolate/durable"
 	"muster/isolate/history"
-	"muster/node/agent/trash"
 	"muster/offers/generation"
 )
 
 // The leader names a copy of a group volume like a persistent volume without a role, and with the ID KEY#UUID, where
-// KEY
-// is a groupKey. The copy's history has that ID. An installed copy is the directory that tasks mount. All others are in
-// groupCopiesDir, where no task can see them. A rename moves a copy between the two places.
+// KEY is a groupKey. The copy's history has that ID. An installed copy is the directory that tasks mount. All others
+// are in groupCopiesDir, where no task can see them. A rename moves a copy between the two places.
 
 const groupCopiesDir = "copies"
 
@@ -308,89 +306,4 @@ func (s *Store) shelve(id string) error {
 		return err
 	}
 	return errors.Join(parent.Sync(), durable.SyncDir(filepath.Dir(s.shelfOf(c))))
-}
-
-// DiscardGroupCopy moves a copy that is not installed to the trash, unless it has a higher generation than expected.
-// Undeleting it creates another group volume.
-func (s *Store) DiscardGroupCopy(id string, expected uint64) error {
-	v, err := s.lookupGroupCopy(id)
-	if errors.Is(err, ErrUnknown) {
-		return nil
-	} else if err != nil {
-		return err
-	}
-	if s.DetachCopy != nil {
-		defer s.DetachCopy(v, true)()
-	}
-	s.arranging.Lock()
-	defer s.arranging.Unlock()
-	if v, err = s.lookupGroupCopy(id); err != nil {
-		return err
-	}
-	if err := generation.Check(id, v.History.Generation, expected); err != nil {
-		return err
-	}
-	if v.CopyID != "" {
-		return ErrInUse
-	}
-	c, _ := parseGroupCopy(id) // lookupGroupCopy has checked it
-	item := trash.Item{Location: DiscardedLocation(id), History: v.History}
-	item.History.ID, item.Incomplete = item.Path, CheckComplete(v.Dir, v.History.Generation) != nil
-	if _, err := s.Trash.Put(s.groupBin(), v.Dir, "", item); err != nil {
-		return err
-	}
-	s.dropShelvedRecord(c.at, v.History)
-	return nil
-}
-
-// RecallGroupCopy takes a discarded copy out of the trash, and shelves it under an ID with the same DiscardedLocation.
-func (s *Store) RecallGroupCopy(id string) error {
-	s.arranging.Lock()
-	defer s.arranging.Unlock()
-	c, err := parseGroupCopy(id)
-	if err != nil {
-		return err
-	}
-	entries, err := s.Trash.List(s.groupBin())
-	for _, e := range entries {
-		if e.Location != DiscardedLocation(id) {
-			continue
-		}
-		if e.Incomplete {
-			return ErrIncomplete
-		}
-		if err := s.makeShelf(); err != nil {
-			return err
-		}
-		h := e.History
-		h.ID = id
-		return s.Trash.Restore(e, s.shelfOf(c), func() error { return history.Write(s.shelfOf(c), h) })
-	}
-	if err == nil {
-		_, err = s.lookupGroupCopy(id)
-	}
-	return err
-}
-
-// DiscardedLocation returns the location under which the trash has a copy, or the zero value for a malformed ID.
-func DiscardedLocation(id string) Location {
-	c, err := parseGroupCopy(id)
-	if err != nil {
-		return Location{}
-	}
-	return Location{Group: c.at.Group, Path: c.at.Path + "~" + c.uuid[:8]}
-}
-
-// dropShelvedRecord lets a new volume use the name of one whose last installed copy has been deleted.
-func (s *Store) dropShelvedRecord(at Location, deleted history.Record) {
-	if _, err := s.lookupGroupVolume(at); !errors.Is(err, ErrUnknown) {
-		return
-	}
-	s.mu.Lock()
-	if h := s.records.Groups[s.groupKey(at)]; h.Lineage == deleted.Lineage && h.Generation == deleted.Generation {
-		delete(s.records.Groups, s.groupKey(at))
-		s.dirty = true
-	}
-	s.mu.Unlock()
-	s.saveOrWarn()
 }

@@ -265,54 +265,6 @@ func (u updater) dropReplacedCopy(i *Instance, agent string) {
 	u.volume.unused = len(u.users()) == 0
 }
 
-// preferNewerCopy continues on a copy that took the place of old after the restored snapshot was saved. At other times
-// the claim is not believed, because a worker could attract the volume's users with it. old may be nil.
-func (u updater) preferNewerCopy(old, other *Instance, reported uint64) {
-	if u.recoverer.current != nil && old != nil && u.activeMove(old.Index) == nil &&
-		u.agentTable.byID[other.Agent].Node != nil &&
-		reported > old.ExpectedGeneration() && reported == generation.Resumed(reported) {
-		next := new(*other)
-		next.Generation = reported
-		u.mover.switchToUsedCopy(u.now, u.Service, old, next)
-	}
-}
-
-// switchToUsedCopy records that tasks have been using another copy than old, which is retained.
-func (mv *mover) switchToUsedCopy(now time.Time, sv *Service, old, next *Instance) *protection.Move {
-	m := mv.create(now, sv, old.Index, MoveRequest{Kind: protection.Recovery}, *sv.agentTable.byID[next.Agent].Node)
-	m.Secondary, m.Stopped, old.KillPending = next, now, true
-	mv.switchVolumes(now, sv, m, old)
-	return m
-}
-
-// relocateByRequest lets a user say where a live copy has gone that has moved without the scheduler's knowledge. It
-// reports whether that is the case.
-func (s *Scheduler) relocateByRequest(
-	now time.Time, sv *Service, i *Instance, agent string,
-) (*protection.Move, bool, error) {
-	a := sv.volume.arrangements[i.ID()]
-	if a == nil || a.left == 0 && !a.superseded {
-		return nil, false, nil
-	}
-	target, known := s.agentTable.byID[agent]
-	if !known {
-		return nil, true, invalid("/to", "%s has moved or was restored since the cluster's records were saved: find its "+
-			"node with `muster volume list`, and name it with --to", sv.id)
-	}
-	if agent == i.Agent && a.left > 0 { // its move had not finished
-		i.Generation = generation.Resumed(a.left)
-		s.storeInstance(i)
-		s.changed[sv.id] = true
-		return &protection.Move{
-			Service: sv.id, Index: i.Index, Kind: protection.Recovery, Phase: protection.Switched, Agent: agent,
-			Host: i.Host,
-		}, true, nil
-	}
-	next := sv.newCopy(now, i.Index, target.Node)
-	next.Provisional = true
-	return s.mover.switchToUsedCopy(now, sv, i, next), true, nil
-}
-
 // discardGroupCopies is requestVolumes for the copies of group volumes.
 func (rel *releases) discardGroupCopies() {
 	var gone map[string]bool

@@ -10,10 +10,9 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/secrets/catalog"
-	"muster/offers/registry/gate"
 )
 
-// This file knows which services and jobs use which group volumes, and keeps the services with their volumes.
+// This file knows which services and jobs use which group volumes.
 
 // volumeIndex lists the users of all group volumes.
 type volumeIndex struct {
@@ -206,63 +205,6 @@ func (s *state) trackedAmong(group string, mounts []app.GroupMount) (found []*Se
 		}
 	}
 	return found
-}
-
-func (s *state) homesOf(service string) placement.VolumeHomes {
-	homes, _ := s.policy.GroupVolumes.Homes(path.Dir(service)) // New has loaded them
-	return homes
-}
-
-// withoutComposePin returns a requested definition as the cluster stores it. See app.App.FollowingVolumes.
-func (s *state) withoutComposePin(next *app.App) *app.App {
-	if len(next.Labels) == 0 || !s.policy.SupportsFormat(gate.V6) {
-		return next
-	}
-	mounts := next.GroupMounts()
-	if sv := s.services[next.ID]; sv != nil && networkOwner(next) != "" {
-		mounts = withMounts(mounts, sv.groupMounts())
-	}
-	return next.FollowingVolumes(s.homesOf(next.ID).Locates(mounts)).KeepingVolumeNode(s.App(next.ID))
-}
-
-// followVolumes is withoutComposePin for stored definitions. Like setCount, it creates no version, and restarts
-// nothing.
-func (sv *Service) followVolumes() {
-	if len(sv.groupMounts()) == 0 || !sv.policy.SupportsFormat(gate.V6) {
-		return
-	}
-	tracked := sv.homesOf(sv.id).Locates(sv.mounts)
-	latest, active := sv.App.FollowingVolumes(tracked), sv.Active.FollowingVolumes(tracked)
-	if latest == sv.App && active == sv.Active {
-		return
-	}
-	if sv.App == sv.Active {
-		active = latest
-	}
-	sv.App, sv.Active = latest, active
-	sv.store()
-}
-
-// volumeExclusion returns a function that tells why the tracked volumes keep a service from starting on an agent, or
-// nil if it has none. resident tells that the instance has its persistent volumes there.
-func (sv *Service) volumeExclusion(a *app.App, resident bool) func(agent string) string {
-	if len(sv.trackedVolumes()) == 0 {
-		return nil
-	}
-	user := placement.VolumeUser{App: a, Mounts: sv.mounts, Resident: resident}
-	homes := sv.homesOf(sv.id)
-	return func(agent string) string {
-		if n := sv.agents[agent]; n != nil {
-			return homes.Exclusion(user, n)
-		}
-		return ""
-	}
-}
-
-// refuseForVolumes reports whether a task must not start on a node because of its group volumes, and records why.
-func (p placer) refuseForVolumes(a *app.App, resident bool, n *placement.Node) bool {
-	exclude := p.volumeExclusion(a, resident)
-	return exclude != nil && p.refuse(p.now, n.Agent, n.Host, exclude(n.Agent))
 }
 
 // tasksOn returns the instances on an agent whose tasks have the volume, or may have it.

@@ -1,0 +1,94 @@
+package volume
+
+import (
+	"errors"
+
+	"muster/isolate/history"
+	"muster/node/agent/trash"
+	"muster/offers/generation"
+)
+
+// DiscardGroupCopy moves a copy that is not installed to the trash, unless it has a higher generation than expected.
+// Undeleting it creates another group volume.
+func (s *Store) DiscardGroupCopy(id string, expected uint64) error {
+	v, err := s.lookupGroupCopy(id)
+	if errors.Is(err, ErrUnknown) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if s.DetachCopy != nil {
+		defer s.DetachCopy(v, true)()
+	}
+	s.arranging.Lock()
+	defer s.arranging.Unlock()
+	if v, err = s.lookupGroupCopy(id); err != nil {
+		return err
+	}
+	if err := generation.Check(id, v.History.Generation, expected); err != nil {
+		return err
+	}
+	if v.CopyID != "" {
+		return ErrInUse
+	}
+	c, _ := parseGroupCopy(id) // lookupGroupCopy has checked it
+	item := trash.Item{Location: DiscardedLocation(id), History: v.History}
+	item.History.ID, item.Incomplete = item.Path, CheckComplete(v.Dir, v.History.Generation) != nil
+	if _, err := s.Trash.Put(s.groupBin(), v.Dir, "", item); err != nil {
+		return err
+	}
+	s.dropShelvedRecord(c.at, v.History)
+	return nil
+}
+
+// RecallGroupCopy takes a discarded copy out of the trash, and shelves it under an ID with the same DiscardedLocation.
+func (s *Store) RecallGroupCopy(id string) error {
+	s.arranging.Lock()
+	defer s.arranging.Unlock()
+	c, err := parseGroupCopy(id)
+	if err != nil {
+		return err
+	}
+	entries, err := s.Trash.List(s.groupBin())
+	for _, e := range entries {
+		if e.Location != DiscardedLocation(id) {
+			continue
+		}
+		if e.Incomplete {
+			return ErrIncomplete
+		}
+		if err := s.makeShelf(); err != nil {
+			return err
+		}
+		h := e.History
+		h.ID = id
+		return s.Trash.Restore(e, s.shelfOf(c), func() error { return history.Write(s.shelfOf(c), h) })
+	}
+	if err == nil {
+		_, err = s.lookupGroupCopy(id)
+	}
+	return err
+}
+
+// DiscardedLocation returns the location under which the trash has a copy, or the zero value for a malformed ID.
+func DiscardedLocation(id string) Location {
+	c, err := parseGroupCopy(id)
+	if err != nil {
+		return Location{}
+	}
+	return Location{Group: c.at.Group, Path: c.at.Path + "~" + c.uuid[:8]}
+}
+
+// dropShelvedRecord lets a new volume use the name of one whose last installed copy has been deleted.
+func (s *Store) dropShelvedRecord(at Location, deleted history.Record) {
+	if _, err := s.lookupGroupVolume(at); !errors.Is(err, ErrUnknown) {
+		return
+	}
+	s.mu.Lock()
+	if h := s.records.Groups[s.groupKey(at)]; h.Lineage == deleted.Lineage && h.Generation == deleted.Generation {
+		delete(s.records.Groups, s.groupKey(at))
+		s.dirty = true
+	}
+	s.mu.Unlock()
+	s.saveOrWarn()
+}

@@ -1,0 +1,138 @@
+package services
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"muster/node/frameworks/services/protection"
+)
+
+// Moves that were started together are ordinary ones, with two barriers: they stop their users when all are ready, and
+// they switch in one write when all are sealed. If one goes back or fails, so do the others.
+
+func isActive(m *protection.Move) bool { return m.Active() }
+
+// together returns the active moves that were started with m, including m itself.
+func (s *state) together(m *protection.Move) (all []*protection.Move) {
+	if m.Together == "" {
+		return []*protection.Move{m}
+	}
+	for _, id := range slices.Sorted(maps.Keys(s.moving)) {
+		for _, other := range s.moving[id].moves {
+			if other == m || other.Together == m.Together && other.Active() {
+				all = append(all, other)
+			}
+		}
+	}
+	return all
+}
+
+func (s *state) allHaveReached(m *protection.Move, phase string) bool {
+	return !slices.ContainsFunc(s.together(m), func(other *protection.Move) bool { return !other.HasReached(phase) })
+}
+
+// requestStop stops the users of a ready move and of its companions, if all of them may stop.
+func (mv *mover) requestStop(now time.Time, m *protection.Move) {
+	all, waiting := mv.together(m), ""
+	for _, other := range all {
+		sv := mv.services[other.Service]
+		switch {
+		case waiting != "":
+		case !other.HasReached(protection.Ready):
+			waiting = fmt.Sprintf("%s is still being copied", other.Service)
+		case other.Phase == protection.Ready:
+			waiting = mv.obstacleToStop(now, sv, other, sv.residentAt(other.Index))
+		}
+	}
+	all = slices.DeleteFunc(all, func(other *protection.Move) bool { return other.Phase != protection.Ready })
+	for _, other := range all {
+		if other.Waiting = waiting; waiting != "" {
+			continue
+		}
+		// A revert can be canceled, and Stopped dates the retained data.
+		if other.Phase = protection.Stopping; !other.Reverting {
+			other.Stopped = now
+		}
+		mv.store(other)
+	}
+	if waiting == "" {
+		mv.stop(now, mv.services[m.Service], m, mv.services[m.Service].residentAt(m.Index))
+	}
+}
+
+// seal records that a move may switch, and switches all that were started with it if they may too.
+func (mv *mover) seal(now time.Time, m *protection.Move) {
+	if m.Together != "" && m.Phase != protection.Sealed {
+		m.Phase = protection.Sealed
+		mv.store(m)
+	}
+	if m.Together != "" && !mv.allHaveReached(m, protection.Sealed) {
+		return
+	}
+	for _, other := range mv.together(m) {
+		sv := mv.services[other.Service]
+		switch i := sv.residentAt(other.Index); {
+		case i == nil, i.Lost:
+			mv.switchVolumes(now, sv, other, nil)
+		case other.SourceDown && i.ID() == other.Source:
+			mv.leaveBehind(now, sv, other, i)
+		default:
+			mv.switchVolumes(now, sv, other, i)
+		}
+	}
+}
+
+// retreatTogether lets the users run again while a move that has gone back catches up with its companions.
+func (mv *mover) retreatTogether(m *protection.Move) {
+	for _, other := range mv.together(m) {
+		switch {
+		case other == m || !other.HasReached(protection.Stopping) || m.HasReached(protection.Stopping):
+		case other.CopiesInstance():
+			mv.retry(other, protection.Copying)
+		default:
+			mv.retry(other, protection.Ready)
+		}
+	}
+}
+
+// failTogether ends the companions of a move that has just ended without a switch.
+func (mv *mover) failTogether(now time.Time, m *protection.Move, why string) {
+	for _, other := range mv.together(m) {
+		if other != m && other.Active() {
+			mv.fail(now, other, why)
+		}
+	}
+}
+
+// MovesWith returns the IDs of the services and volumes whose moves were started together with a move.
+func (s *Scheduler) MovesWith(m protection.Move) []string {
+	ids := []string{m.Service}
+	for _, other := range s.Moves() {
+		if m.Together != "" && other.Together == m.Together && other.ID != m.ID {
+			ids = append(ids, other.Service)
+		}
+	}
+	return ids
+}
+
+// revertedWith returns the moves that a revert has to undo, so that no volume is separated from its companions.
+func (s *Scheduler) revertedWith(sv *Service, m *protection.Move) ([]*protection.Move, error) {
+	all := []*protection.Move{m}
+	for _, id := range slices.Sorted(maps.Keys(s.moving)) {
+		for _, other := range s.moving[id].moves {
+			if other != m && m.Together != "" && other.Together == m.Together && other.Secondary != nil {
+				all = append(all, other)
+			}
+		}
+	}
+	for _, v := range sv.companions(m.Index) {
+		reverted := func(o *protection.Move) bool { return o.Service == v.sv.id && o.Index == v.index }
+		if m.Secondary != nil && v.instance().Host != m.Secondary.Host && !slices.ContainsFunc(all, reverted) {
+			return nil, invalid("/service", "%s has to run with %s, which has no previous volumes on %s: use "+
+				"`muster service move %[1]s --to %[3]s`", sv.id, v.sv.id, m.Secondary.Host)
+		}
+	}
+	return all, nil
+}

@@ -1,0 +1,121 @@
+package services
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"time"
+
+	"muster/node/frameworks/services/protection"
+	"muster/offers/registry/gate"
+)
+
+// This file finds the volumes that a request for a move, a restore or a recovery applies to.
+
+// trackForRequest tracks the group volumes that a request names or has to move.
+func (s *Scheduler) trackForRequest(now time.Time, r MoveRequest) error {
+	var ids []string
+	switch sv := s.services[r.Service]; {
+	case sv == nil && s.volumeIndex.users[r.Service] != nil && r.Kind == protection.Relocation:
+		ids = []string{r.Service}
+	case sv == nil || sv.volume != nil || sv.App == nil || r.Kind != protection.Relocation:
+	case sv.App.IsGlobal() && len(sv.groupMounts()) > 0:
+		return errGlobal(sv, r.Kind)
+	case !sv.App.IsResident() || s.policy.SupportsFormat(gate.V6):
+		for _, m := range sv.groupMounts() {
+			id := GroupVolumeID(path.Dir(sv.id), m.Name)
+			if m.HoldsData() && s.services[id] == nil && (!sv.App.IsResident() || s.untrackedAgent(id) != "") {
+				ids = append(ids, id)
+			}
+		}
+	}
+	if len(ids) == 0 {
+		return nil
+	}
+	if err := s.policy.RequireFormat(gate.V6, "moving a group volume"); err != nil {
+		return err
+	}
+	if s.volumeIndex.jobsVersion == 0 {
+		return &StateError{"the leader is loading the jobs: try again"}
+	}
+	for _, id := range ids {
+		if !s.volumeIndex.users[id][0].Whole() {
+			return invalid("/service", "%s is a directory of group volumes: name one of them", id)
+		}
+		s.trackVolume(id)
+	}
+	s.settle(now)
+	return nil
+}
+
+// requestedVolumes returns the volumes that a request names. A service stands for the persistent volumes of one
+// instance and for the tracked volumes on its node. It returns nil if there are no tracked ones, nor any companions.
+func (s *Scheduler) requestedVolumes(r MoveRequest) ([]volumeRef, error) {
+	sv := s.services[r.Service]
+	if sv == nil || sv.App == nil || sv.volume == nil && len(sv.trackedVolumes()) == 0 {
+		return nil, nil
+	}
+	var refs []volumeRef
+	var host string
+	if sv.App.IsResident() {
+		index, err := s.IndexOf(sv.id, r.Index)
+		if refs = append(refs, volumeRef{sv, index}); err != nil || !r.coversService() || refs[0].instance() == nil {
+			return refs, err
+		}
+		host = refs[0].instance().Host
+	} else if r.Index != nil {
+		indexed := sv
+		if sv.definitionBeforeStop().IsGlobal() { // the instance of a lost node no longer exists
+			indexed = slices.MinFunc(sv.trackedVolumes(), func(a, b *Service) int { return cmp.Compare(a.id, b.id) })
+		}
+		if len(indexed.placed.atIndex[*r.Index]) == 0 {
+			return nil, invalid("/index", "%s has no instance %d", indexed.id, *r.Index)
+		}
+		host = indexed.placed.atIndex[*r.Index][0].Host
+	}
+	for _, m := range sv.groupMounts() {
+		v := s.volumeIndex.tracked[GroupVolumeID(path.Dir(sv.id), m.Name)]
+		if v == nil || r.Kind == protection.Restore && (!m.Writable || r.Scheduled && !v.hasBackups()) ||
+			r.Kind == protection.Relocation && sv.App.IsResident() && v.onlyCopy() == nil {
+			continue
+		}
+		all := v.sortedInstances()
+		if len(all) > 1 && host == "" {
+			return nil, invalid("/index", "%s has data on several nodes: choose one with --node or --index", sv.id)
+		}
+		for _, i := range all {
+			if i.Host == host || len(all) == 1 && (host == "" || v.volume.Shared) {
+				refs = append(refs, volumeRef{v, i.Index})
+			}
+		}
+	}
+	switch {
+	case len(refs) == 0:
+		return nil, invalid("/service", "%s has no volume with data for a %s: see `muster volume show %[1]s`", sv.id,
+			r.Kind)
+	case len(refs) > 1 && !r.coversService():
+		return nil, invalid("/service", "%s has several group volumes: name one, such as %s", sv.id, refs[0].sv.id)
+	}
+	return refs, nil
+}
+
+// coversService reports whether a request applies to all volumes of a service. One backup or copy has only one.
+func (r MoveRequest) coversService() bool {
+	return r.Kind == protection.Relocation || r.Kind == protection.Recovery || r.Scheduled
+}
+
+// AffectedVolumes returns the volumes that a recovery may replace or move.
+func (s *Scheduler) AffectedVolumes(r MoveRequest) ([]VolumeSet, error) {
+	refs, err := s.requestedVolumes(r)
+	if refs == nil && err == nil {
+		current, err := s.CurrentVolumes(r.Service, r.Index)
+		return []VolumeSet{current}, err
+	}
+	var all []VolumeSet
+	for _, v := range withCompanions(refs...) {
+		if err == nil && v.instance() != nil {
+			all = append(all, volumeSetOf(v.instance()))
+		}
+	}
+	return all, err
+}

@@ -1,0 +1,134 @@
+package services
+
+import (
+	"fmt"
+	"path"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services/protection"
+	"muster/offers/registry/gate"
+)
+
+// This file keeps services and jobs on the nodes of their tracked group volumes.
+
+func (sv *Service) wakeUsers() {
+	for _, u := range sv.users() {
+		if u.service != nil {
+			sv.changed[u.service.id] = true
+			delete(sv.starting, u.service.id) // discards the refusals, and revives the offers
+		}
+	}
+}
+
+// home tells the schedulers where the volume's users may run.
+func (sv *Service) home() placement.VolumeHome {
+	v := sv.volume
+	h := placement.VolumeHome{ID: sv.id, Shared: v.Shared, PerNode: v.PerNode, Owner: v.owner}
+	for _, i := range sv.sortedInstances() {
+		c := placement.LiveCopy{Agent: i.Agent, Host: i.Host, Node: sv.agentTable.byID[i.Agent].Node,
+			Wait: sv.whyUnusable(i)}
+		if m := sv.activeMove(i.Index); m != nil && sv.allHaveReached(m, protection.Ready) {
+			c.JobsWait = "is about to be moved or restored"
+		}
+		if h.Copies = append(h.Copies, c); sv.heldForMove(i.Index) {
+			setKey(&h.Vacate, i.Agent, true)
+		}
+	}
+	for _, m := range sv.moves {
+		if i := m.Secondary; i != nil && len(sv.placed.onAgent[i.Agent]) == 0 {
+			setKey(&h.Unused, i.Agent, true)
+			if a := v.arrangements[i.ID()]; !m.Active() && i.KillPending && (a == nil || !a.done) {
+				setKey(&h.Vacate, i.Agent, true)
+			}
+		}
+	}
+	return h
+}
+
+// whyUnusable completes the sentence "the volume ..." if no task may start on a live copy, and otherwise returns "".
+func (sv *Service) whyUnusable(i *Instance) string {
+	switch a := sv.volume.arrangements[i.ID()]; {
+	case sv.heldForMove(i.Index) || i.Lost && sv.activeMove(i.Index) != nil:
+		return "is being moved or restored"
+	case i.Lost:
+		return "was lost with " + i.Host + ": see `muster status`"
+	case i.Provisional:
+		return ""
+	case a != nil && a.problem != "" && !a.done:
+		return fmt.Sprintf("is unavailable on %s: %s", i.Host, a.problem)
+	case a == nil || !a.done || sv.volume.unused:
+		return "is on " + i.Host + ", which has not confirmed that yet"
+	}
+	return ""
+}
+
+// loadHomes publishes the tracked volumes of a new leader. No task starts on them until their nodes have confirmed
+// them.
+func (s *Scheduler) loadHomes() {
+	homes := map[string]map[string]placement.VolumeHome{}
+	for _, sv := range s.volumeIndex.tracked {
+		sv.defineVolume()
+		ofGroup := homes[sv.volume.Group]
+		setKey(&ofGroup, sv.volume.Name, sv.home())
+		homes[sv.volume.Group] = ofGroup
+	}
+	s.policy.GroupVolumes.LoadHomes(homes)
+}
+
+func (s *state) homesOf(service string) placement.VolumeHomes {
+	homes, _ := s.policy.GroupVolumes.Homes(path.Dir(service)) // New has loaded them
+	return homes
+}
+
+// withoutComposePin returns a requested definition as the cluster stores it. See app.App.FollowingVolumes.
+func (s *state) withoutComposePin(next *app.App) *app.App {
+	if len(next.Labels) == 0 || !s.policy.SupportsFormat(gate.V6) {
+		return next
+	}
+	mounts := next.GroupMounts()
+	if sv := s.services[next.ID]; sv != nil && networkOwner(next) != "" {
+		mounts = withMounts(mounts, sv.groupMounts())
+	}
+	return next.FollowingVolumes(s.homesOf(next.ID).Locates(mounts)).KeepingVolumeNode(s.App(next.ID))
+}
+
+// followVolumes is withoutComposePin for stored definitions. Like setCount, it creates no version, and restarts
+// nothing.
+func (sv *Service) followVolumes() {
+	if len(sv.groupMounts()) == 0 || !sv.policy.SupportsFormat(gate.V6) {
+		return
+	}
+	tracked := sv.homesOf(sv.id).Locates(sv.mounts)
+	latest, active := sv.App.FollowingVolumes(tracked), sv.Active.FollowingVolumes(tracked)
+	if latest == sv.App && active == sv.Active {
+		return
+	}
+	if sv.App == sv.Active {
+		active = latest
+	}
+	sv.App, sv.Active = latest, active
+	sv.store()
+}
+
+// volumeExclusion returns a function that tells why the tracked volumes keep a service from starting on an agent, or
+// nil if it has none. resident tells that the instance has its persistent volumes there.
+func (sv *Service) volumeExclusion(a *app.App, resident bool) func(agent string) string {
+	if len(sv.trackedVolumes()) == 0 {
+		return nil
+	}
+	user := placement.VolumeUser{App: a, Mounts: sv.mounts, Resident: resident}
+	homes := sv.homesOf(sv.id)
+	return func(agent string) string {
+		if n := sv.agents[agent]; n != nil {
+			return homes.Exclusion(user, n)
+		}
+		return ""
+	}
+}
+
+// refuseForVolumes reports whether a task must not start on a node because of its group volumes, and records why.
+func (p placer) refuseForVolumes(a *app.App, resident bool, n *placement.Node) bool {
+	exclude := p.volumeExclusion(a, resident)
+	return exclude != nil && p.refuse(p.now, n.Agent, n.Host, exclude(n.Agent))
+}
