@@ -26,10 +26,11 @@ func explainStartError(err error, agent *client.Client) error {
 }
 
 // explainStreamError explains why an agent's stream ended early. If the agent no longer responds, it reports that
-// instead of err.
+// instead of err. The cause can also be the node that relays the stream.
 func explainStreamError(ctx context.Context, agent *client.Client, err error) error {
 	if why := resolve.CheckResponsive(ctx, agent); why != nil {
-		return cli.DescribeError(why, agent)
+		return fmt.Errorf("its node has failed, or the one at %s that relayed the output: %w",
+			agent.Address(), cli.DescribeError(why, agent))
 	}
 	return err
 }
