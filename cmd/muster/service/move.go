@@ -65,6 +65,9 @@ func moveCommand() *cobra.Command {
 	c := cli.ServiceCommand("move SERVICE", "Move an instance with its volumes to another node",
 		cli.ExactlyOneArg("SERVICE"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
+			if err := resolveNodeFlag(c, nodes, args[0]); err != nil {
+				return err
+			}
 			if f.to == "" {
 				return f.manageMoves(c, nodes, args[0])
 			}
@@ -84,6 +87,7 @@ The original volumes are kept until you delete them. Without flags, the command 
 	c.Example = `  muster service move db --to node2
   muster service move kafka --index 2 --to node5`
 	f.add(c, "move")
+	addNodeFlag(c)
 	return c
 }
 

@@ -158,7 +158,7 @@ func TestVolumeResizeMoveAndRestore_Long(t *testing.T) {
 	target := l.otherThan(source)
 	l.reject("already on", "service", "move", "db", "--to", source.Name)
 	switchedAfter := l.lastAck()
-	t.Log(l.run("service", "move", "db", "--to", target.Name))
+	t.Log(l.run("service", "move", "db", "--node", source.Name, "--to", target.Name))
 	l.expectNoLoss("the move")
 	if l.host() != target || len(l.volumes("retained")) != 1 {
 		t.Fatalf("want the instance on %s and one retained volume:\n%s", target.Name, l.run("service", "volumes"))
