@@ -70,7 +70,7 @@ func (s *Scheduler) RecallCopy(now time.Time, id, host string, copyGeneration ui
 	agents := s.agentsNamed(host)
 	switch {
 	case sv == nil || sv.volume == nil || len(sv.Instances) == 0:
-		return invalid("/", "the volume of this copy is not in use: run `muster volume undelete` instead")
+		return invalid("/", "the volume of this copy is not in use: run `muster volume undelete NAME` instead")
 	case len(agents) != 1:
 		return invalid("/host", "%q is not the host name of one node", host)
 	case s.releases.byID[id] != nil || s.instance(id) != nil:
