@@ -13,7 +13,6 @@ import (
 
 	"muster/node/agent/volume"
 	"muster/node/volumes/wire"
-	"muster/offers/mesos"
 )
 
 // transfer runs a pass of Fill or Follow.
@@ -53,13 +52,11 @@ func (n *copyNode) expectTraffic(least, most int64) {
 
 // addSeed creates the volume "old", with the lineage of a volume of the source and one file.
 func (n *copyNode) addSeed(source *copyNode, lineageOf, name string, data []byte) (volume.Volume, []wire.Volume) {
-	v := volume.FromResource(n.dir, &mesos.Resource{
-		Disk: &mesos.Resource_DiskInfo{Persistence: &mesos.Resource_DiskInfo_Persistence{Id: new("old")}},
-	})
-	original, err := source.Volume("", lineageOf)
+	v := reservedVolume(n.dir, "old")
+	original, err := source.Volume(copyRole, lineageOf)
 	check(n.t, errors.Join(err, n.store.Create(v), n.store.SetLineage(v, original.History.Lineage),
 		n.store.AdvanceGeneration(v, 2), os.WriteFile(n.path("old/"+name), data, 0o600)))
-	return v, []wire.Volume{{ID: "old", Path: "a"}}
+	return v, []wire.Volume{{Role: copyRole, ID: "old", Path: "a"}}
 }
 
 func TestFillFreezesNothingResumesAndLeavesTheStandbyIndex(t *testing.T) {

@@ -38,14 +38,21 @@ type copyNode struct {
 	cutAfter int64        // bytes after which that connection breaks; 0 for never
 }
 
-var copyVolumes = []wire.Volume{{ID: "a", Path: "a"}, {ID: "b", Path: "b"}}
+var copyVolumes = []wire.Volume{{Role: copyRole, ID: "a", Path: "a"}, {Role: copyRole, ID: "b", Path: "b"}}
+
+const copyRole = "web" // only the copies of group volumes have no role
+
+func reservedVolume(dir, id string) volume.Volume {
+	return volume.FromResource(dir, &mesos.Resource{
+		Reservations: []*mesos.Resource_ReservationInfo{{Role: new(copyRole)}},
+		Disk:         &mesos.Resource_DiskInfo{Persistence: &mesos.Resource_DiskInfo_Persistence{Id: &id}},
+	})
+}
 
 func startCopyNode(t testing.TB, dir string) *copyNode {
 	n := &copyNode{t: t, dir: dir, onFreeze: func(bool) error { return nil }}
 	for _, v := range copyVolumes {
-		n.own = append(n.own, volume.FromResource(dir, &mesos.Resource{
-			Disk: &mesos.Resource_DiskInfo{Persistence: &mesos.Resource_DiskInfo_Persistence{Id: &v.ID}},
-		}))
+		n.own = append(n.own, reservedVolume(dir, v.ID))
 	}
 	n.restart()
 	return n
@@ -113,7 +120,9 @@ func (n *copyNode) VolumeUsers(context.Context, uint64, []volume.Volume) ([]volu
 	return nil, nil
 }
 
-func (n *copyNode) path(name string) string { return filepath.Join(n.dir, "volumes", "roles", name) }
+func (n *copyNode) path(name string) string {
+	return filepath.Join(n.dir, "volumes", "roles", copyRole, name)
+}
 
 var versionFiles = []string{"a/1", "a/2", "b/1"}
 
