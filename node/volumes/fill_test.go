@@ -32,7 +32,9 @@ func (n *copyNode) transfer(source *copyNode, options wire.PassOptions, r wire.R
 	if err != nil {
 		return published, err
 	}
-	r.Ticket, r.Sources, r.Lineages, r.Time = "t", copyVolumes, published.Lineages, time.Unix(1, 0)
+	if r.Ticket, r.Lineages, r.Time = "t", published.Lineages, time.Unix(1, 0); r.Sources == nil {
+		r.Sources = copyVolumes
+	}
 	return n.call(r)
 }
 
@@ -162,4 +164,45 @@ func TestSeedThatLeavesNoRoomIsDropped(t *testing.T) {
 	check(t, err)
 	target.expectFile("a/early", data)
 	target.expectFile("old/late", data)
+}
+
+func TestLastPassFailsIfATaskStartsDuringIt(t *testing.T) {
+	source, target := newSourceNode(t, t.TempDir()), newCopyNode(t, t.TempDir())
+	target.mustFollow(source, 1)
+	source.pid.Store(0)
+	check(t, source.addData("a/big", 2))
+	target.beforeWrite = func() {
+		if target.traffic.Load() > 100<<10 {
+			source.pid.Store(1)
+		}
+	}
+	_, err := target.transfer(source, wire.PassOptions{Stopped: true}, wire.Request{Operation: wire.Follow})
+	expectError(t, err, errInUse.Error())
+}
+
+func TestFillRejectsOtherVolumesThanTheLeaderHasNamed(t *testing.T) {
+	source, target := newSourceNode(t, t.TempDir()), newCopyNode(t, t.TempDir())
+	swapped := []wire.Volume{copyVolumes[1], copyVolumes[0]}
+	_, err := target.transfer(source, wire.PassOptions{}, wire.Request{Operation: wire.Fill, Sources: swapped})
+	expectError(t, err, "other volumes")
+}
+
+func TestVolumeWithoutALineageIsNoSeed(t *testing.T) {
+	n := newTestNode(t)
+	check(t, os.Mkdir(n.path("bare"), 0o755))
+	seeds := []wire.Volume{{ID: "bare", Path: "data"}}
+	c := &call{Request: wire.Request{Volumes: seeds, Seeds: seeds, Lineages: []string{""}}}
+	if seed, err := n.openSeed(c, 0); seed != nil || err != nil {
+		t.Errorf("got the seed %v and the error %v", seed, err)
+	}
+}
+
+func TestFullDiskDoesNotDiscardTheProgressOfAFirstPass(t *testing.T) {
+	source, target := newSourceNode(t, t.TempDir()), newCopyNode(t, t.TempDir())
+	check(t, errors.Join(target.write("received"), source.addData("a/big", 1)))
+	target.cfg.Reserve = 1
+	_, err := target.follow(source, 1)
+	if expectError(t, err, errNoHeadroom.Error()); target.version() != "received" {
+		t.Errorf("the target has %q", target.version())
+	}
 }

@@ -220,3 +220,15 @@ func TestLargeFilesAreClonedDuringTheFreezeAndReadAfterIt(t *testing.T) {
 		t.Error("a file was cloned on a full disk")
 	}
 }
+
+func TestCopyThatHasFailedACheckIsNotVerifiedBeforeItsRepair(t *testing.T) {
+	_, target := newCopyPair(t)
+	set, err := target.openCopy(copyVolumes, false)
+	check(t, err)
+	defer set.close()
+	check(t, set.markDamaged())
+	result, err := target.call(wire.Request{Operation: wire.VerifyCopy})
+	if check(t, err); !result.Verified.IsZero() || !result.Damaged {
+		t.Errorf("got %+v, want a damaged copy", result)
+	}
+}

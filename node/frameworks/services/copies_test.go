@@ -249,3 +249,15 @@ func TestRepairIsReportedUntilAUserVerifiesTheCopy(t *testing.T) {
 		w.s.RecordVerification(w.copyOn("b"), w.now, false)
 	}
 }
+
+func TestOrphanOfOtherDataIsNotSuggested(t *testing.T) {
+	w := newStandbyWorld(t)
+	delete(w.entries, standbyKeys+w.copyOn("b"))
+	w.steps("lead", "nodes b c", `change /db :: {"instances":2}`, "is db#1 GONE_BY_OPERATOR")
+	for _, v := range w.s.UndatedOrphans(w.machines("b")) {
+		w.s.DateOrphan(v, w.now, "the lineage of instance 1")
+	}
+	if got := w.s.ExplainLoss("/db", 0); strings.Contains(got.Remedy, "volume recover") {
+		t.Errorf("got %+v", got)
+	}
+}

@@ -157,3 +157,11 @@ func TestTargetOfAMoveGetsNoStandbyCopy(t *testing.T) {
 	w.placeCopy("c")
 	w.wantCopies("in use on a", "incoming on c", "wiping on b")
 }
+
+func TestMoveDoesNotBorrowACopyThatGetsNoPasses(t *testing.T) {
+	w := newCurrentStandbyWorld(t)
+	w.steps(`change /db :: {"standby":{"pools":["none"]}}`, "wait 4s")
+	if m := w.moveAway("b"); m.UpdatesStandby() {
+		t.Errorf("got the move %+v, want new volumes", m)
+	}
+}

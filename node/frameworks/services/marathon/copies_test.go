@@ -6,7 +6,11 @@ import (
 	"testing"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/mover"
+	"muster/offers/mesos"
+	"muster/offers/registry"
 )
 
 func TestRetainedCopyIsNotStoredAmongTheScheduledBackups(t *testing.T) {
@@ -16,5 +20,18 @@ func TestRetainedCopyIsNotStoredAmongTheScheduledBackups(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "mistake") {
 			t.Errorf("to %q: got the error %v", to, err)
 		}
+	}
+}
+
+func TestCopyOutsideThePoolsGetsNoCredentials(t *testing.T) {
+	agent := &registry.Agent{Info: &mesos.AgentInfo{Id: &mesos.AgentID{Value: new("a")}}}
+	policy := placement.Policy{Agents: func() []*registry.Agent { return []*registry.Agent{agent} }}
+	api, _ := startAPIWithPolicy(t, nil, policy)
+	v := services.VolumeSet{State: services.Retained, Reservation: placement.Reservation{Agent: "a"}}
+	owner, body := &app.App{ID: "/db", Pools: []string{"shops"}}, BackupRequest{To: "s3://backups", Secret: "s3"}
+	api.info.Volumes = mover.New(mover.Config{Secret: func(_, _, _ string) ([]byte, error) { return nil, nil }})
+	_, err := api.storeForCopy(httptest.NewRequest("POST", "/", nil), v, owner, body)
+	if err == nil || !strings.Contains(err.Error(), "may not get the credentials") {
+		t.Errorf("got the error %v", err)
 	}
 }
