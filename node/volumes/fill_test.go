@@ -187,10 +187,17 @@ func TestFillRejectsOtherVolumesThanTheLeaderHasNamed(t *testing.T) {
 	expectError(t, err, "other volumes")
 }
 
+// agentWithoutLineages has volumes from an earlier release.
+type agentWithoutLineages struct{ *testNode }
+
+func (a agentWithoutLineages) Volume(_, id string) (volume.Volume, error) {
+	return volume.Volume{Key: id, Dir: a.path(id)}, nil
+}
+
 func TestVolumeWithoutALineageIsNoSeed(t *testing.T) {
 	n := newTestNode(t)
-	check(t, os.Mkdir(n.path("bare"), 0o755))
-	seeds := []wire.Volume{{ID: "bare", Path: "data"}}
+	n.cfg.Agent = agentWithoutLineages{n}
+	seeds := []wire.Volume{{ID: "old", Path: "data"}}
 	c := &call{Request: wire.Request{Volumes: seeds, Seeds: seeds, Lineages: []string{""}}}
 	if seed, err := n.openSeed(c, 0); seed != nil || err != nil {
 		t.Errorf("got the seed %v and the error %v", seed, err)
