@@ -20,10 +20,11 @@ import (
 type outline struct {
 	ID          string
 	Backup      *app.Backup
+	Standby     *app.Standby
 	Mode        string
 	Constraints []any
 	Container   struct {
-		Volumes []struct{ GroupVolume string }
+		Volumes []struct{ GroupVolume, Mode string }
 	}
 	Apps, Pods, Groups []outline
 }
@@ -68,7 +69,8 @@ func NoteEmptyStarts(c *cobra.Command, nodes *client.Client, definitions []any) 
 
 func noteUnpinnedGroupVolumes(c *cobra.Command, s outline) {
 	for _, v := range s.Container.Volumes {
-		if v.GroupVolume != "" && len(s.Constraints) == 0 && s.Mode != "global" {
+		protected := (s.Standby != nil || s.Backup != nil) && v.Mode != "RO" // the service then follows its volume
+		if v.GroupVolume != "" && !protected && len(s.Constraints) == 0 && s.Mode != "global" {
 			output.Notef(c, "warning: %s may restart on another node, which has its own copy of the group volume %s: "+
 				"add a hostname constraint to keep the data", s.ID, v.GroupVolume)
 		}
