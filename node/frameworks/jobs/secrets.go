@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
 	"muster/node/secrets/catalog"
 )
 
@@ -57,6 +58,7 @@ func (s *Scheduler) SecretUses(change *catalog.Item) (uses []catalog.Use) {
 		if a := s.withSecrets(j.template); a != nil {
 			uses = append(uses, s.policy.SecretUses(j.consumer(), change, a, earlier...)...)
 		}
+		uses = placement.AddBackupUses(uses, j.consumer(), change, j.Run.Backup)
 	}
 	return uses
 }

@@ -112,3 +112,27 @@ func AddNodeUses(uses []catalog.Use, c catalog.Consumer, change *catalog.Item, a
 	}
 	return uses
 }
+
+// AddBackupUses adds the uses of secrets by backup settings, which may be nil, unless the consumer's tasks use those
+// secrets too.
+func AddBackupUses(uses []catalog.Use, c catalog.Consumer, change *catalog.Item, b *app.Backup) []catalog.Use {
+	if b == nil {
+		return uses
+	}
+	for _, secret := range []string{b.Secret, b.KeySecret} {
+		name, err := catalog.CleanName(secret)
+		if err != nil || slices.ContainsFunc(uses, func(u catalog.Use) bool {
+			return u.Consumer == c && u.Kind == catalog.Secret && u.Name == name
+		}) {
+			continue
+		}
+		use := catalog.Use{Consumer: c, Kind: catalog.Secret, Name: name}
+		if change != nil && change.Kind == catalog.Secret && change.Name == name {
+			if err := change.CheckScope(c); err != nil {
+				use.Broken = err.Error()
+			}
+		}
+		uses = append(uses, use)
+	}
+	return uses
+}

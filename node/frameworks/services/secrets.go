@@ -47,10 +47,7 @@ func (s *Scheduler) SecretUses(change *catalog.Item) (uses []catalog.Use) {
 		if sv := s.services[id]; sv.isService() {
 			shared := s.policy.SecretUses(consumerOf(sv.App), change, sv.App, sv.earlierDefinitions()...)
 			uses = append(uses, placement.AddNodeUses(shared, consumerOf(sv.App), change, sv.nodeValues())...)
-			if b := sv.App.Backup; b != nil {
-				uses = addBackupUse(uses, sv.App, b.Secret, change)
-				uses = addBackupUse(uses, sv.App, b.KeySecret, change)
-			}
+			uses = placement.AddBackupUses(uses, consumerOf(sv.App), change, sv.App.Backup)
 		}
 		if change != nil {
 			uses = append(uses, s.services[id].earlierUses(change)...)
@@ -71,23 +68,6 @@ func (sv *Service) earlierUses(change *catalog.Item) (uses []catalog.Use) {
 		}
 	}
 	return uses
-}
-
-// addBackupUse adds the use of a secret for a service's backups, unless the service's tasks use that secret too.
-func addBackupUse(uses []catalog.Use, a *app.App, secret string, change *catalog.Item) []catalog.Use {
-	name, err := catalog.CleanName(secret)
-	if err != nil || slices.ContainsFunc(uses, func(u catalog.Use) bool {
-		return u.Service == a.ID && u.Kind == catalog.Secret && u.Name == name
-	}) {
-		return uses
-	}
-	use := catalog.Use{Consumer: consumerOf(a), Kind: catalog.Secret, Name: name}
-	if change != nil && change.Kind == catalog.Secret && change.Name == name {
-		if err := change.CheckScope(use.Consumer); err != nil {
-			use.Broken = err.Error()
-		}
-	}
-	return append(uses, use)
 }
 
 // RollSecrets starts a deployment for the services that use outdated versions of secrets or configs. It returns a
