@@ -97,6 +97,7 @@ func (s *Scheduler) followVolumes(r *run, request *placement.Request) {
 	}
 	exclude := request.Exclude
 	user := placement.VolumeUser{App: request.App, Mounts: r.template.mounts, IsJob: true}
+	loaded = loaded && !s.awaitsTracking(r.Job, homes)
 	request.Exclude = func(agent string) string {
 		why := "the leader is loading the locations of group volumes"
 		if loaded {
@@ -107,6 +108,18 @@ func (s *Scheduler) followVolumes(r *run, request *placement.Request) {
 		}
 		return why
 	}
+}
+
+// awaitsTracking reports whether the other scheduler has yet to notice a job's backup field. A task would otherwise
+// create a volume before its backups have been looked for.
+func (s *Scheduler) awaitsTracking(id string, homes placement.VolumeHomes) bool {
+	j := s.jobs[id]
+	if s.policy.GroupVolumes == nil || j == nil || j.template == nil || j.Run.Backup == nil {
+		return false
+	}
+	return slices.ContainsFunc(j.template.mounts, func(m app.GroupMount) bool {
+		return m.IsWritten() && homes[m.Name].ID == ""
+	})
 }
 
 // withoutComposePin returns a definition without the constraint that `muster compose` adds for earlier releases.

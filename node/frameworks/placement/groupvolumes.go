@@ -31,6 +31,7 @@ type GroupVolumes struct {
 // VolumeHome tells where the users of a tracked group volume may run. It is never modified.
 type VolumeHome struct {
 	ID      string
+	Wait    string // why no task may start on any node, or ""
 	Copies  []LiveCopy
 	Shared  bool             // see app.GroupMount
 	PerNode bool             // a global service uses it, so each node has its own data
@@ -207,6 +208,9 @@ func (homes VolumeHomes) Exclusion(u VolumeUser, n *Node) string {
 }
 
 func (h VolumeHome) exclusion(u VolumeUser, n *Node) string {
+	if h.Wait != "" {
+		return h.Wait
+	}
 	for _, c := range h.Copies {
 		switch {
 		case c.Agent == n.Agent && u.IsJob:

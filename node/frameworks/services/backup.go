@@ -170,7 +170,8 @@ func (bs *backupSchedule) advance(now time.Time, sv *Service) {
 	if sv.App == nil || sv.App.Backup == nil || !sv.App.IsResident() { // its group volumes have their own schedules
 		if r != nil && !r.Wiped {
 			bs.timers.Stop(r.timer)
-			wiped := sv.App == nil && r.DeletionDiscardsData(sv.sortedInstances())
+			deleted := sv.App == nil || sv.volume != nil && len(sv.users()) == 0
+			wiped := deleted && r.DeletionDiscardsData(sv.sortedInstances())
 			bs.replaceResults(sv.id, nil)
 			delete(bs.records, sv.id)
 			if wiped {
@@ -185,8 +186,7 @@ func (bs *backupSchedule) advance(now time.Time, sv *Service) {
 	}
 	if r == nil || r.Wiped {
 		r = &backupRecord{Backups: protection.Backups{WasWiped: r != nil}}
-		r.Searching = !r.WasWiped && sv.volume == nil &&
-			!slices.ContainsFunc(sv.sortedInstances(), (*Instance).Resident)
+		r.Searching = !r.WasWiped && !sv.mayHaveData()
 		bs.records[sv.id] = r
 	}
 	bs.expireSearchWarning(now, sv, r)

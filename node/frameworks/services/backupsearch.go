@@ -16,7 +16,8 @@ import (
 )
 
 // A new service may have backups from a cluster that was rebuilt. It creates no volumes until the worker has listed
-// backup.to. Each instance that has backups there then begins as a lost instance; see lost.go.
+// backup.to. Each instance that has backups there then begins as a lost instance; see lost.go. The same applies to
+// a group volume that has not been used yet.
 
 // searchWarningPeriod is the minimum time for which a search that has timed out is reported.
 const searchWarningPeriod = 24 * time.Hour
@@ -100,6 +101,7 @@ func (s *Scheduler) FinishBackupSearch(
 			volumeHosts[backups.SafeHost(i.Host)] = i.Host
 		}
 	}
+	found, untrusted = sv.withoutIgnoredBackups(found), sv.withoutIgnoredBackups(untrusted)
 	for _, b := range protection.LatestPerInstance(sv.App.IsGlobal(), found, untrusted) {
 		switch {
 		case !sv.App.IsGlobal():
@@ -127,9 +129,9 @@ func (s *Scheduler) FinishBackupSearch(
 }
 
 func (bs *backupSchedule) addLostInstance(now time.Time, sv *Service, index int, host string, manual bool) {
-	a := sv.App
+	a, uuid := sv.App, bs.driver.UUID()
 	i := &Instance{
-		Service: sv.id, Index: index, Task: placement.TaskID(placement.InstanceID(sv.id, bs.driver.UUID()), 0),
+		Service: sv.id, Index: index, Task: placement.TaskID(placement.InstanceID(sv.id, uuid), 0),
 		Version: a.Version, Config: a.VersionInfo.LastConfigChange, Agent: instance.UnknownAgent, Host: host, Role: a.Role,
 		State: mesos.TaskState_TASK_GONE_BY_OPERATOR.String(), Staged: now,
 		Dormant: true, Lost: true, Spare: !a.IsGlobal() && index >= a.Instances, AgentMissing: true,
@@ -138,15 +140,26 @@ func (bs *backupSchedule) addLostInstance(now time.Time, sv *Service, index int,
 	for _, path := range slices.Sorted(maps.Keys(placement.DeclaredVolumes(a))) {
 		i.Volumes = append(i.Volumes, placement.Volume{Path: path})
 	}
+	if sv.volume != nil { // a node needs a valid ID to report that it has other data
+		i.Spare, i.Volumes = false, sv.copyWithUUID(now, index, &placement.Node{}, uuid).Volumes
+	}
 	sv.index(i)
 	bs.storeInstance(i)
 }
 
+// describeSearch returns "" unless a service or a tracked volume waits for a search.
+func (bs *backupSchedule) describeSearch(sv *Service) string {
+	r := bs.records[sv.id]
+	if r == nil || !r.Searching || !sv.hasBackups() {
+		return ""
+	}
+	return fmt.Sprintf("checking %s for existing backups: %s", sv.App.Backup.To, cmp.Or(r.searchError, "in progress"))
+}
+
 // refuseForSearch reports whether a service must not create volumes yet, and records why.
 func (bs *backupSchedule) refuseForSearch(now time.Time, sv *Service, n *placement.Node) bool {
-	r := bs.records[sv.id]
-	return r != nil && r.Searching && sv.hasBackups() && sv.refuse(now, n.Agent, n.Host,
-		fmt.Sprintf("checking %s for existing backups: %s", sv.App.Backup.To, cmp.Or(r.searchError, "in progress")))
+	why := bs.describeSearch(sv)
+	return why != "" && sv.refuse(now, n.Agent, n.Host, why)
 }
 
 // The name of a backup has "-" for each unsafe character of its host, so it can stand for several hosts.

@@ -113,6 +113,9 @@ func (mv *mover) switchVolumes(now time.Time, sv *Service, m *protection.Move, o
 		}
 	}
 	if sv.volume != nil {
+		if previous != nil && previous.Agent == instance.UnknownAgent {
+			mv.restartEarlyReaders(now, sv, next)
+		}
 		sv.finishVolumeSwitch(previous, next)
 	}
 	sv.forgetLeftBehind(next.TaskIDs()...)

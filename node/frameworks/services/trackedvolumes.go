@@ -65,6 +65,7 @@ func (s *state) addTrackedVolume(r volumeRecord) *Service {
 	sv.defineVolume()
 	s.services[sv.id], s.changed[sv.id] = sv, true
 	setKey(&s.volumeIndex.tracked, sv.id, sv)
+	s.volumeIndex.searched = nil
 	return sv
 }
 
@@ -116,12 +117,15 @@ func (u updater) convergeVolume() {
 	u.locateLiveCopies()
 	if u.volumeIndex.jobsVersion != 0 {
 		u.applyUsers()
+	}
+	u.backups.advance(u.now, u.Service)
+	if u.volumeIndex.jobsVersion != 0 && u.backups.describeSearch(u.Service) == "" {
+		u.updateUnrestoredCopies()
 		u.adoptLiveCopies()
 	}
 	if u.App.Instances != max(len(u.Instances), 1) {
 		u.defineVolume()
 	}
-	u.backups.advance(u.now, u.Service)
 	u.recoverLostCopies()
 	u.mover.createSecondaries(u.now, u.Service)
 	u.mover.advance(u.now, u.Service)
@@ -132,7 +136,7 @@ func (u updater) convergeVolume() {
 	u.planArrangements()
 	if u.volume.unused && len(u.users())+len(u.Instances)+len(u.moves)+len(u.copies.byID) == 0 {
 		u.untrackVolume()
-	} else if u.policy.GroupVolumes.SetHome(u.volume.Group, u.volume.Name, new(u.home())) {
+	} else if u.policy.GroupVolumes.SetHome(u.volume.Group, u.volume.Name, new(u.home(u.backups.describeSearch(u.Service)))) {
 		u.wakeUsers()
 	}
 }
@@ -193,9 +197,13 @@ func (sv *Service) newCopy(now time.Time, index int, n *placement.Node) *Instanc
 	return sv.copyWithUUID(now, index, n, sv.driver.UUID())
 }
 
+// copyPrefix precedes the UUID in the ID by which a node knows a copy. See node/agent/volume.
+func (sv *Service) copyPrefix() string {
+	return path.Join(strings.ReplaceAll(sv.volume.Group, "/", "_"), sv.volume.Name) + "#"
+}
+
 func (sv *Service) copyWithUUID(now time.Time, index int, n *placement.Node, uuid string) *Instance {
-	v := sv.volume
-	id := path.Join(strings.ReplaceAll(v.Group, "/", "_"), v.Name) + "#" + uuid // see node/agent/volume
+	v, id := sv.volume, sv.copyPrefix()+uuid
 	return &Instance{
 		Service: sv.id, Index: index, Task: placement.TaskID(placement.InstanceID(sv.id, uuid), 0), Dormant: true,
 		Agent: n.Agent, Host: n.Host, Region: n.Region, Zone: n.Zone, Staged: now,

@@ -6,6 +6,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services/instance"
 	"muster/node/frameworks/services/protection"
 	"muster/offers/registry/gate"
 )
@@ -21,10 +22,13 @@ func (sv *Service) wakeUsers() {
 	}
 }
 
-// home tells the schedulers where the volume's users may run.
-func (sv *Service) home() placement.VolumeHome {
+// home tells the schedulers where the volume's users may run. search is the result of describeSearch.
+func (sv *Service) home(search string) placement.VolumeHome {
 	v := sv.volume
 	h := placement.VolumeHome{ID: sv.id, Shared: v.Shared, PerNode: v.PerNode, Owner: v.owner}
+	if search != "" {
+		h.Wait = "is new: " + search
+	}
 	for _, i := range sv.sortedInstances() {
 		c := placement.LiveCopy{Agent: i.Agent, Host: i.Host, Node: sv.agentTable.byID[i.Agent].Node,
 			Wait: sv.whyUnusable(i)}
@@ -46,11 +50,15 @@ func (sv *Service) home() placement.VolumeHome {
 	return h
 }
 
+const awaitsFirstRestore = "has backups but no data: see `muster status`"
+
 // whyUnusable completes the sentence "the volume ..." if no task may start on a live copy, and otherwise returns "".
 func (sv *Service) whyUnusable(i *Instance) string {
 	switch a := sv.volume.arrangements[i.ID()]; {
 	case sv.heldForMove(i.Index) || i.Lost && sv.activeMove(i.Index) != nil:
 		return "is being moved or restored"
+	case i.Agent == instance.UnknownAgent:
+		return awaitsFirstRestore
 	case i.Lost:
 		return "was lost with " + i.Host + ": see `muster status`"
 	case i.Provisional:
@@ -70,7 +78,7 @@ func (s *Scheduler) loadHomes() {
 	for _, sv := range s.volumeIndex.tracked {
 		sv.defineVolume()
 		ofGroup := homes[sv.volume.Group]
-		setKey(&ofGroup, sv.volume.Name, sv.home())
+		setKey(&ofGroup, sv.volume.Name, sv.home(s.backups.describeSearch(sv)))
 		homes[sv.volume.Group] = ofGroup
 	}
 	s.policy.GroupVolumes.LoadHomes(homes)
@@ -114,16 +122,24 @@ func (sv *Service) followVolumes() {
 // volumeExclusion returns a function that tells why the tracked volumes keep a service from starting on an agent, or
 // nil if it has none. resident tells that the instance has its persistent volumes there.
 func (sv *Service) volumeExclusion(a *app.App, resident bool) func(agent string) string {
-	if len(sv.trackedVolumes()) == 0 {
+	tracked := sv.trackedVolumes()
+	if len(tracked) == 0 {
 		return nil
 	}
 	user := placement.VolumeUser{App: a, Mounts: sv.mounts, Resident: resident}
 	homes := sv.homesOf(sv.id)
 	return func(agent string) string {
-		if n := sv.agents[agent]; n != nil {
-			return homes.Exclusion(user, n)
+		n := sv.agents[agent]
+		if n == nil {
+			return ""
 		}
-		return ""
+		why := homes.Exclusion(user, n)
+		for _, v := range tracked {
+			if why == "" && v.awaitsBackupOn(n.Host) {
+				why = "the volume " + path.Base(v.volume.Name) + " " + awaitsFirstRestore
+			}
+		}
+		return why
 	}
 }
 

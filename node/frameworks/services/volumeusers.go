@@ -24,6 +24,8 @@ type volumeIndex struct {
 	jobsVersion int  // 0 until the jobs have loaded
 	stale       bool // users must be rebuilt
 	poll        ticker
+
+	searched map[string]bool // the agents that have listed their copies; see foundcopies.go
 }
 
 // volumeUser is a service or a job that must run with a group volume.

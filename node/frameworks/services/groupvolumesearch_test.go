@@ -1,0 +1,112 @@
+package services
+
+import (
+	"strings"
+	"testing"
+
+	"muster/node/frameworks/services/protection"
+	"muster/node/volumes/backups"
+)
+
+// finishSearches reports backups of the group volume, and none of anything else.
+func (w filesWorld) finishSearches(found ...backups.Backup) {
+	for _, search := range w.s.BackupSearches() {
+		if search.Service == filesID {
+			w.s.FinishBackupSearch(w.now, search, found)
+		} else {
+			w.s.FinishBackupSearch(w.now, search, nil)
+		}
+	}
+}
+
+func (w filesWorld) finishRestore() {
+	w.t.Helper()
+	w.arrange()
+	w.report(protection.Copied)
+	w.arrange()
+}
+
+func TestNewGroupVolumeWithBackupsWaits(t *testing.T) {
+	for name, release := range map[string]func(filesWorld){
+		"for a wipe": func(w filesWorld) { w.must(w.s.WipeVolumes(w.now, w.copies(Lost)[0].Instance, nil)) },
+		"for a restore": func(w filesWorld) {
+			r := MoveRequest{Kind: protection.Restore, Service: "/shop/web", Archive: "/backups", Scheduled: true}
+			_, err := w.s.StartMove(w.now, r, w.machines("a"))
+			w.must(err)
+			w.finishRestore()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newFilesWorld(newWorld(t))
+			w.deploy(filesBackup)
+			w.expectLaunch("a", false)
+			w.steps("lead")
+			w.expectLaunch("a", false)
+			w.finishSearches(backups.Backup{})
+			w.steps("lead")
+			w.expectLaunch("a", false)
+			if got := w.s.Backups(); len(got) != 1 || !strings.Contains(got[0].Error, "has backups but no volume") {
+				t.Errorf("got the status %+v", got)
+			}
+			release(w)
+			w.expectLaunch("a", true)
+		})
+	}
+}
+
+func TestNewGroupVolumeOfGlobalServiceWaitsOnlyOnHostsWithBackups(t *testing.T) {
+	w := newFilesWorld(newWorld(t))
+	w.deploy(`"mode":"global",` + filesBackup)
+	w.finishSearches(backups.Backup{Node: "b-1"}, backups.Backup{Node: "c-1"})
+	w.expectLaunch("b_1", false)
+	w.expectLaunch("a", true)
+	w.steps("nodes a b_1 c_1")
+	w.expectLaunch("c_1", false)
+	_, err := w.s.StartMove(w.now, MoveRequest{
+		Kind: protection.Restore, Service: filesID, Index: new(0), Archive: "/backups",
+	}, w.machines("a", "b_1"))
+	w.must(err)
+	w.finishRestore()
+	w.expectLaunch("b_1", true)
+}
+
+func TestServiceWithPersistentVolumeIgnoresManualBackupsOfItsGroupVolume(t *testing.T) {
+	for _, manual := range []bool{false, true} {
+		w := newFilesWorld(newWorld(t))
+		w.deploy(filesBackup, `{"containerPath":"data","mode":"RW","persistent":{"size":100}}`)
+		w.finishSearches(backups.Backup{Manual: manual})
+		w.expectLaunch("a", manual)
+	}
+}
+
+func TestGroupVolumeInUseIsNotSearchedFor(t *testing.T) {
+	w := newFilesWorld(newWorld(t))
+	w.deploy(`"instances":1`)
+	w.runOnA()
+	if w.deploy(filesBackup); len(w.s.BackupSearches()) > 0 || len(w.s.Backups()) != 1 {
+		t.Errorf("got the searches %+v and the backups %+v", w.s.BackupSearches(), w.s.Backups())
+	}
+}
+
+func TestDeletedGroupVolumeIgnoresItsBackupsUnlessItWasNeverRestored(t *testing.T) {
+	w := newFilesWorld(newWorld(t))
+	w.deploy(filesBackup)
+	w.finishSearches(backups.Backup{})
+	if w.steps("stop /shop/web force", "wait 5s"); len(w.s.Volumes(nil)) > 0 {
+		t.Fatalf("the deleted service has left %+v", w.s.Volumes(nil))
+	}
+	if w.deploy(filesBackup); len(w.s.BackupSearches()) != 1 {
+		t.Fatal("the backups are ignored, although they were never restored")
+	}
+	w.finishSearches()
+	w.runOnA()
+	w.steps("stop /shop/web force", "is "+w.names[w.s.services["/shop/web"].sortedInstances()[0].Task]+" KILLED", "wait 2m")
+	for _, a := range w.s.Arrangements(w.now) {
+		w.s.FinishArrangement(w.now, protection.ArrangementReport{Arrangement: a, Error: "deleted", Replaced: true})
+	}
+	if w.steps("wait 5s", "lead"); w.s.services[filesID] != nil {
+		t.Fatal("the deleted volume is still tracked")
+	}
+	w.deploy(filesBackup)
+	w.expectLaunch("a", true)
+}
