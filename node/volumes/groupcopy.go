@@ -16,6 +16,10 @@ import (
 // serveArrange puts a copy of a group volume in its place. The generations order such requests, so a delayed one
 // changes nothing.
 func (s *Server) serveArrange(ctx context.Context, c *call) (result wire.Result, err error) {
+	if c.Arrangement != nil && c.Arrangement.Action == wire.ListShelved {
+		result.Shelved, err = s.listShelved("")
+		return result, err
+	}
 	if len(c.Volumes) != 1 || c.Volumes[0].Role != "" || c.Arrangement == nil {
 		return result, permanent(errors.New("the request names no copy of a group volume"))
 	}
@@ -28,10 +32,10 @@ func (s *Server) serveArrange(ctx context.Context, c *call) (result wire.Result,
 	case wire.Install:
 		h, err = store.InstallGroupCopy(id, c.Generation, guard)
 	case wire.Create:
-		if c.Arrangement.Used {
-			err = store.RecallGroupCopy(id)
-		} else {
+		if !c.Arrangement.Used {
 			err = store.CreateGroupCopy(id)
+		} else if err = store.RecallGroupCopy(id); err == nil {
+			result.Shelved, err = s.listShelved(id)
 		}
 	case wire.Shelve:
 		h, err = store.ShelveGroupCopy(id, c.Generation, guard)
@@ -50,7 +54,27 @@ func (s *Server) serveArrange(ctx context.Context, c *call) (result wire.Result,
 	case errors.Is(err, volume.ErrUnknown):
 		err = &wire.Error{Message: err.Error(), Missing: true}
 	}
-	return wire.Result{Generation: h.Generation}, err
+	result.Generation = h.Generation
+	return result, err
+}
+
+// maxListedCopies keeps a list within the size of a frame.
+const maxListedCopies = 500
+
+// listShelved describes the shelved copy with an ID, or all of them for "".
+func (s *Server) listShelved(id string) (listed []wire.ShelvedCopy, _ error) {
+	all, err := s.cfg.Groups.GroupCopies().ShelvedGroupCopies()
+	for _, v := range all {
+		if id != "" && v.History.ID != id || len(listed) == maxListedCopies {
+			continue
+		}
+		c := wire.ShelvedCopy{ID: v.History.ID, Generation: v.History.Generation}
+		if state, err := volume.ReadCopy(v.Dir); err == nil && state.Complete() && c.Generation == 0 {
+			c.Time, c.Lineage = state.Time, v.History.Lineage
+		}
+		listed = append(listed, c)
+	}
+	return listed, err
 }
 
 // openVolume opens a volume's directory. A task can replace a group volume with a symbolic link, which is not followed.

@@ -145,6 +145,19 @@ func (s *Store) CreateGroupCopy(id string) error {
 	return errors.Join(history.Write(dir, history.New(id)), durable.SyncDir(filepath.Dir(dir)))
 }
 
+// ShelvedGroupCopies returns the copies that are not installed. It skips directories without a valid history.
+func (s *Store) ShelvedGroupCopies() (all []Volume, _ error) {
+	names, err := Subdirectories(s.cfg.GroupDir, groupCopiesDir)
+	for _, name := range names {
+		dir := filepath.Join(s.cfg.GroupDir, groupCopiesDir, name)
+		h, unreadable := history.Read(dir)
+		if c, malformed := parseGroupCopy(h.ID); unreadable == nil && malformed == nil && c.uuid == name {
+			all = append(all, Volume{Dir: dir, History: h})
+		}
+	}
+	return all, err
+}
+
 func (s *Store) makeShelf() error {
 	return errors.Join(os.MkdirAll(filepath.Join(s.cfg.GroupDir, groupCopiesDir), 0o700),
 		durable.SyncDir(s.cfg.GroupDir))

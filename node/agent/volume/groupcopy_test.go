@@ -166,3 +166,12 @@ func TestDiscardedGroupCopyIsRecalled(t *testing.T) {
 	r.must(errors.Join(r.RecallGroupCopy(recalled), r.RecallGroupCopy(recalled)))
 	r.expectFile(filepath.Join(r.lookup(recalled).Dir, "file"), "first")
 }
+
+func TestOnlyShelvedGroupCopiesAreListed(t *testing.T) {
+	r := newCopyRig(t)
+	r.must(r.CreateGroupCopy(secondCopy))
+	r.must(os.Mkdir(filepath.Join(r.cfg.GroupDir, groupCopiesDir, "other"), 0o700))
+	if got, err := r.ShelvedGroupCopies(); err != nil || len(got) != 1 || got[0].History.ID != secondCopy {
+		t.Errorf("got %+v, %v; want only %s", got, err, secondCopy)
+	}
+}

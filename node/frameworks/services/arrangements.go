@@ -4,10 +4,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
-	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
 	"muster/node/frameworks/services/protection"
 	"muster/offers/generation"
@@ -59,38 +57,6 @@ func (s *state) mayArrange(a *arrangement, now time.Time) bool {
 func (sv *Service) requestCreation(i *Instance) {
 	a := &arrangement{Arrangement: protection.Arrangement{Copy: i.Reservation(), Action: protection.Create}}
 	setKey(&sv.volume.arrangements, i.ID(), a)
-}
-
-// RecallCopy retains a copy of a tracked volume that is in the trash of a host, and has that node take it out. A request
-// to create a copy that is Used does that. Of the ID's UUID, the trash knows only the start.
-func (s *Scheduler) RecallCopy(now time.Time, id, host string, copyGeneration uint64) error {
-	s.settle(now)
-	s.refreshAgents()
-	sv, known := s.standbyByID(id)
-	agents := s.agentsNamed(host)
-	switch {
-	case sv == nil || sv.volume == nil || len(sv.Instances) == 0:
-		return invalid("/", "the volume of this copy is not in use: run `muster volume undelete NAME` instead")
-	case len(agents) != 1:
-		return invalid("/host", "%q is not the host name of one node", host)
-	case s.releases.byID[id] != nil || s.instance(id) != nil:
-		return invalid("/", "%s is in use or is being deleted", id)
-	}
-	uuid, _ := strings.CutPrefix(id, placement.InstanceID(sv.id, ""))
-	if len(uuid) != 36 || strings.Trim(uuid, "0123456789abcdef-") != "" {
-		return invalid("/", "%q is not the ID of a copy", id)
-	}
-	if known == nil {
-		i := sv.copyWithUUID(now, sv.sortedInstances()[0].Index, s.agentTable.byID[agents[0]].Node, uuid)
-		i.Generation = copyGeneration
-		known = &protection.Standby{Copy: i, Time: now}
-		s.standbys.add(sv, known)
-		s.standbys.store(known)
-	}
-	sv.requestCreation(known.Copy)
-	sv.volume.arrangements[id].Used, s.changed[sv.id] = true, true
-	s.Tick(now)
-	return nil
 }
 
 // planArrangements derives the requests from a tracked volume's records.
@@ -210,6 +176,9 @@ func (s *Scheduler) FinishArrangement(now time.Time, r protection.ArrangementRep
 		} else {
 			u.preferNewerCopy(live, m.Secondary, r.Generation)
 		}
+	}
+	if standby != nil {
+		s.standbys.confirmFoundCopy(sv, standby, r)
 	}
 	if before.done != a.done || before.problem != a.problem {
 		s.changed[sv.id] = true

@@ -87,7 +87,9 @@ func (sv *Service) unusedCopies() (out []VolumeSet) {
 	for _, id := range slices.Sorted(maps.Keys(sv.copies.byID)) {
 		c := sv.copies.byID[id]
 		set := unusedSet(c.Copy, Retained, c.Copy.Index)
-		set.AsOf, set.CopyLineage = c.Time, c.Lineage
+		if !c.Undated {
+			set.AsOf, set.CopyLineage = c.Time, c.Lineage
+		}
 		if sv.sourceOf(c) != nil {
 			set.State, set.Live = Standby, true
 		} else { // it has no other writes than the volumes that it has followed

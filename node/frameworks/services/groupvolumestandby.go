@@ -15,6 +15,10 @@ func (sb *standbys) createCopies(now time.Time, sv *Service) {
 		return
 	}
 	sv.copies.lacking = slices.DeleteFunc(sv.copies.lacking, func(i *Instance) bool {
+		if err := sv.checkRetainedCount(i.Index); err != nil {
+			sv.copies.waiting = err.Error()
+			return false
+		}
 		n := sv.chooseStandbyNode(i)
 		if n != nil {
 			c := &protection.Standby{Copy: sv.newCopy(now, i.Index, n), Source: i.ID()}

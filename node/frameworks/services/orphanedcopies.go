@@ -41,10 +41,15 @@ func (bs *backupSchedule) newerOrphan(sv *Service, i *Instance) (newest VolumeSe
 	branch := bs.branchOf(sv, i)
 	newest.AsOf = slices.MaxFunc([]time.Time{known.AsOf, branch.Time}, time.Time.Compare)
 	only := !sv.App.IsGlobal() && sv.highestIndex(sv.App.Instances-1) == 0
+	candidates := slices.DeleteFunc(sv.unusedCopies(), func(v VolumeSet) bool {
+		return sv.copies.byID[v.Instance] == nil || !sv.copies.byID[v.Instance].Found
+	})
 	for _, id := range slices.Sorted(maps.Keys(bs.orphanedCopies)) {
-		v := bs.orphanedCopies[id]
+		candidates = append(candidates, bs.orphanedCopies[id])
+	}
+	for _, v := range candidates {
 		related := v.CopyLineage == branch.Lineage || branch.Lineage == "" && only
-		if v.Service == sv.id && related && v.AsOf.After(newest.AsOf) && bs.instance(id) == nil {
+		if v.Service == sv.id && related && v.AsOf.After(newest.AsOf) && bs.instance(v.Instance) == nil {
 			newest, found = v, true
 		}
 	}

@@ -135,6 +135,9 @@ func (sv *Service) usageAt(index int) (u indexUsage) {
 // checkRetainedQuota returns an error if the quota has no space for another retained copy of an instance's volumes. The
 // first copy is always allowed, so that a group at its quota can restore a backup.
 func (q *quotas) checkRetainedQuota(sv *Service, index int) error {
+	if err := sv.checkRetainedCount(index); err != nil {
+		return invalid("/service", "%v", err)
+	}
 	group, _ := q.policy.QuotaOf(sv.id)
 	for _, m := range sv.moves {
 		if m.Index != index || m.Secondary == nil {
@@ -145,6 +148,26 @@ func (q *quotas) checkRetainedQuota(sv *Service, index int) error {
 		}
 	}
 	return nil
+}
+
+// maxRetainedGroupCopies stands in for a disk quota, which cannot count the copies of a volume that has no size. A
+// restore retains two: the live copy and its standby copy.
+const maxRetainedGroupCopies = 3
+
+// checkRetainedCount returns an error if a group's disk quota allows no further copy of a tracked volume.
+func (sv *Service) checkRetainedCount(index int) error {
+	group, _ := sv.policy.QuotaOf(sv.id)
+	if _, limited := group.Quota["disk"]; !limited || sv.volume == nil {
+		return nil
+	}
+	retained := slices.DeleteFunc(sv.unusedCopies(), func(v VolumeSet) bool {
+		return v.State != Retained || v.CopyOf != index
+	})
+	if len(retained) < maxRetainedGroupCopies {
+		return nil
+	}
+	return fmt.Errorf("group %s has a disk quota, so the volume gets no further copy while it has %d retained ones: "+
+		"delete one that `muster volume show %s` lists", group.ID, len(retained), sv.id)
 }
 
 // chargeQuota pays for another instance with the given index. If it does not start, recordUsage refunds the charge.

@@ -104,7 +104,7 @@ func (sb *standbys) forget(sv *Service, c *protection.Standby) {
 func (sb *standbys) remove(sv *Service, copies ...*protection.Standby) {
 	for _, c := range copies {
 		sb.forget(sv, c)
-		if c.Complete() {
+		if c.Complete() && !c.Undated {
 			sv.rememberDeleted(c.Copy.Index, c.Copy, c.Time)
 		}
 		c.Copy.Index = instance.NoIndex

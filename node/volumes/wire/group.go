@@ -4,6 +4,7 @@ import (
 	"net/url"
 	"path"
 	"strings"
+	"time"
 )
 
 // GroupVolume names a group volume and the history that it must have. A volume that does not exist has no lineage, and
@@ -39,4 +40,14 @@ const (
 	Create  = "create"  // the copy exists, and no task can mount it
 	Shelve  = "shelve"  // no task can mount the copy
 	Discard = "discard" // the copy is in the trash
+
+	ListShelved = "list" // names no copy, and changes nothing
 )
+
+// ShelvedCopy is a copy of a group volume that no task can mount.
+type ShelvedCopy struct {
+	ID         string    `json:"id"`
+	Generation uint64    `json:"generation,omitempty"`
+	Time       time.Time `json:"time,omitzero"` // of its last pass; zero if it has had none, or if a task has used it
+	Lineage    string    `json:"lineage,omitempty"`
+}

@@ -152,6 +152,8 @@ type Result struct {
 
 	Pass string `json:"pass,omitempty"` // the ID of the pass of a Fill
 
+	Shelved []ShelvedCopy `json:"shelved,omitempty"` // of ListShelved, or the copy that Create has taken out of the trash
+
 	SameDisk  bool   `json:"sameDisk,omitempty"`  // the backup would be lost together with the volumes
 	Recipient string `json:"recipient,omitempty"` // the public key for which the backup is encrypted
 	Checksum  string `json:"sha256,omitempty"`    // of an encrypted backup, in hexadecimal

@@ -18,12 +18,12 @@ import (
 
 // This file serves the requests that act on one copy of an instance's volumes, and need no other.
 
-// dateOrphans lets the scheduler list the age of orphaned standby copies.
+// dateOrphans lets the scheduler list the age of orphaned standby copies, and the unknown copies of group volumes.
 func (a *API) dateOrphans(ctx context.Context, machines []placement.Machine) error {
 	if a.info.Volumes == nil || len(machines) == 0 {
 		return nil
 	}
-	return a.info.Volumes.DateOrphans(ctx, machines)
+	return cmp.Or(a.info.Volumes.DateOrphans(ctx, machines), a.info.Volumes.FindGroupCopies(ctx))
 }
 
 // copyToRead authorizes reading a copy. It also returns the copy's service, or a placeholder if that was deleted.

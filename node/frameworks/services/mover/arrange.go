@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/wire"
@@ -35,9 +37,51 @@ func (w *Worker) runArrangement(ctx context.Context, a protection.Arrangement) {
 	} else if err != nil {
 		report.Error = err.Error()
 	}
+	for _, c := range result.Shelved {
+		report.Time, report.Lineage = c.Time, c.Lineage
+	}
 	// If the report is not stored, the request is still due.
 	_ = w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
 		s.FinishArrangement(now, report)
+		return nil
+	})
+}
+
+// maxSearchedNodes limits one call of FindGroupCopies, which delays a user's request.
+const maxSearchedNodes = 256
+
+// FindGroupCopies has the nodes list their copies of group volumes, which a restored snapshot may lack. A node that does
+// not respond is asked again by the next call.
+func (w *Worker) FindGroupCopies(ctx context.Context) error {
+	var nodes []placement.Node
+	if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
+		nodes = s.AgentsToSearchForCopies()
+		return nil
+	}); err != nil || len(nodes) == 0 {
+		return err
+	}
+	nodes = nodes[:min(len(nodes), maxSearchedNodes)]
+	callCtx, cancel := context.WithTimeout(ctx, datingTimeout)
+	defer cancel()
+	results, errs := make([]wire.Result, len(nodes)), make([]error, len(nodes))
+	var calls sync.WaitGroup
+	for n, node := range nodes {
+		calls.Go(func() {
+			request := wire.Request{Operation: wire.Arrange, Arrangement: &wire.Arrangement{Action: wire.ListShelved}}
+			results[n], errs[n] = w.callStored(callCtx, Node{node.Agent, node.Host}, request, nil, nil)
+		})
+	}
+	calls.Wait()
+	return w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
+		for n, node := range nodes {
+			var listed []protection.ShelvedCopy
+			for _, c := range results[n].Shelved {
+				listed = append(listed, protection.ShelvedCopy(c))
+			}
+			if errs[n] == nil {
+				s.RetainFoundCopies(now, node.Agent, listed)
+			}
+		}
 		return nil
 	})
 }

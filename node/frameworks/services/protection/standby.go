@@ -21,6 +21,10 @@ type Standby struct {
 	Untrimmed bool `json:"untrimmed,omitempty" since:"0"`
 	// Repaired is when a pass last found and repaired damage. A verification by a user resets it.
 	Repaired time.Time `json:"repaired,omitzero" since:"0"`
+	// Undated means that a node has had this copy of a group volume without a record, and that Time is not its age.
+	Undated bool `json:"undated,omitempty" since:"6"`
+	// Found means that no user has deleted such a copy, so it may have the newest data.
+	Found bool `json:"found,omitempty" since:"6"`
 
 	Cramped   bool   `json:"-"` // the last attempt to grow its volumes has failed
 	Following bool   `json:"-"` // it gets passes; see ChooseStandbys

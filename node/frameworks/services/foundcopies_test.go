@@ -1,0 +1,80 @@
+package services
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services/protection"
+)
+
+func testUUID(n int) string { return fmt.Sprintf("%08d-0000-4000-8000-000000000000", n) }
+
+func newProtectedFilesWorld(base *world) filesWorld {
+	w := newFilesWorld(base)
+	w.deploy(`"standby":{}`)
+	w.runOnA()
+	return w
+}
+
+// find lets the node b_1 list copies with the given times.
+func (w filesWorld) find(times ...time.Time) {
+	var listed []protection.ShelvedCopy
+	for n, at := range times {
+		listed = append(listed, protection.ShelvedCopy{ID: "_shop/files#" + testUUID(n), Time: at, Lineage: "1"})
+	}
+	w.s.RetainFoundCopies(w.now, "agent-b_1", listed)
+}
+
+func TestRecalledCopyHasTheAgeOfItsData(t *testing.T) {
+	pass := time.Date(2025, 1, 1, 0, 0, 0, 0, time.UTC)
+	for _, report := range []protection.ArrangementReport{{Time: pass}, {}, {Error: "unknown", Missing: true}} {
+		w, id := newProtectedFilesWorld(newWorld(t)), placement.InstanceID(filesID, testUUID(0))
+		w.must(w.s.RecallCopy(w.now, id, "b_1", 0))
+		report.Arrangement = w.s.services[filesID].volume.arrangements[id].Arrangement
+		w.s.FinishArrangement(w.now, report)
+		w.steps("lead")
+		got := w.copies(Retained)
+		if report.Missing != (len(got) == 0) || !report.Missing && !got[0].AsOf.Equal(report.Time) {
+			t.Errorf("after the report %+v, got %+v", report, got)
+		}
+	}
+}
+
+func TestUnrecordedCopyIsListedAndSuggested(t *testing.T) {
+	w := newProtectedFilesWorld(newWorld(t))
+	w.find(w.now)
+	w.find(w.now)
+	if got := w.s.AgentsToSearchForCopies(); len(got) != 1 || got[0].Host != "a" {
+		t.Errorf("got %+v, want only the node that has not been asked", got)
+	}
+	w.steps("lead")
+	if got := w.copies(Retained); len(got) != 1 || !got[0].AsOf.Equal(w.now) || got[0].Live {
+		t.Fatalf("got %+v, want one dated copy that is not chosen automatically", got)
+	}
+	if got := w.s.ExplainLoss(filesID, 0).Remedy; !strings.Contains(got, "muster volume recover 00000000") {
+		t.Errorf("got the remedy %q", got)
+	}
+}
+
+func TestDiskQuotaLimitsTheCopiesOfAGroupVolume(t *testing.T) {
+	for _, limited := range []bool{false, true} {
+		quotas := newQuotaWorld(t)
+		if limited {
+			quotas.quota["disk"] = 100
+		}
+		w := newProtectedFilesWorld(quotas.world)
+		w.find(w.now, w.now, w.now)
+		w.must(w.s.WipeVolumes(w.now, w.copies(Standby)[0].Instance, nil))
+		if w.steps("wait 5s"); limited != (len(w.copies(Standby)) == 0) ||
+			limited != strings.Contains(w.s.Standbys()[0].Obstacle, "disk quota") {
+			t.Errorf("limited: %v; got %+v", limited, w.s.Standbys())
+		}
+		r := MoveRequest{Kind: protection.Restore, Service: filesID, Archive: "/backups", WithinQuota: true}
+		if _, err := w.s.StartMove(w.now, r, w.machines("a")); limited != (err != nil) {
+			t.Errorf("limited: %v; the restore has returned %v", limited, err)
+		}
+	}
+}
