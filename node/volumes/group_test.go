@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"muster/node/agent/volume"
 	"muster/node/volumes/wire"
@@ -147,4 +148,25 @@ func TestBackupFailsIfTheGroupVolumeIsReplaced(t *testing.T) {
 		return errors.Join(os.Rename(n.path("groups/_shop"), n.path(fmt.Sprint(frozen))), n.write("other"))
 	}
 	n.run(wire.Backup, n.current(), "has changed")
+}
+
+func TestShelvedCopiesAreReportedWithTheirLastPass(t *testing.T) {
+	const id = "_shop/files#11111111-0000"
+	n, pass := newGroupNode(t), time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	check(t, n.store.CreateGroupCopy(id))
+	dir, err := os.Open(n.path("groups/copies/11111111-0000"))
+	check(t, err)
+	defer dir.Close()
+	check(t, volume.WriteCopy(dir, volume.Copy{First: volume.Location{ID: id}, Pass: "1", Time: pass}))
+	check(t, n.store.DiscardGroupCopy(id, 1))
+	for _, r := range []wire.Request{
+		{Arrangement: &wire.Arrangement{Action: wire.Create, Used: true}},
+		{Arrangement: &wire.Arrangement{Action: wire.ListShelved}},
+	} {
+		r.Operation = wire.Arrange
+		result, err := n.call(id, r, nil)
+		if got := result.Shelved; err != nil || len(got) != 1 || got[0].ID != id || !got[0].Time.Equal(pass) {
+			t.Errorf("%s: got %+v, %v", r.Arrangement.Action, got, err)
+		}
+	}
 }
