@@ -195,13 +195,11 @@ func (bs *backupSchedule) advance(now time.Time, sv *Service) {
 	if r.timer == nil {
 		r.next = b.Next(r.Checked)
 	}
-	schedule := b.Schedule + " " + b.TimeZone
-	switch due := !r.next.IsZero() && !now.Before(r.next); {
-	case r.Schedule != schedule || r.Checked.After(now.Add(time.Hour)): // a small step of the clock repeats nothing
-		r.Schedule, r.Checked = schedule, now
+	switch step := r.Advance(now, r.next, b); {
+	case step == protection.ScheduleRestarts:
 		bs.store(sv.id)
-	case due:
-		r.Checked, r.Split = now, r.Split || bs.needsSplit(sv)
+	case step == protection.ScheduleFires:
+		r.Split = r.Split || bs.needsSplit(sv)
 		bs.retryNow(r)
 		bs.replaceResults(sv.id, r.NextRound(sv.Instances))
 		bs.store(sv.id)

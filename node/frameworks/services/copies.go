@@ -201,16 +201,17 @@ func (s *Scheduler) FallbackCopy(service string, index *int) (current, newest Vo
 // newestCopy returns the newest copy of an instance's live lineage on another node of the cluster.
 func (sv *Service) newestCopy(i *Instance) (newest VolumeSet, found bool) {
 	sv.refreshAgents()
-	for _, v := range sv.unusedCopies() {
-		if v.CopyOf != i.Index || !v.Live || !v.AsOf.After(newest.AsOf) {
-			continue
-		}
-		v.Agent = sv.currentAgent(v.record)
-		if _, known := sv.agentTable.byID[v.Agent]; known && v.Agent != i.Agent {
-			newest, found = v, true
-		}
+	copies := slices.DeleteFunc(sv.unusedCopies(), func(v VolumeSet) bool { return v.CopyOf != i.Index })
+	candidates := make([]protection.Candidate, len(copies))
+	for n, v := range copies {
+		copies[n].Agent = sv.currentAgent(v.record)
+		_, known := sv.agentTable.byID[copies[n].Agent]
+		candidates[n] = protection.Candidate{Live: v.Live, AsOf: v.AsOf, Agent: copies[n].Agent, InCluster: known}
 	}
-	return newest, found
+	if at := protection.NewestCopy(candidates, i.Agent); at >= 0 {
+		return copies[at], true
+	}
+	return VolumeSet{}, false
 }
 
 // Volumes returns every copy of all services' volumes, sorted by service and index. It finds orphaned volumes by

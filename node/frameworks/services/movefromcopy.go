@@ -17,12 +17,15 @@ import (
 
 // recoveryRequest returns the request for the newest data of an instance's live lineage: a copy, or else its backups.
 func (bs *backupSchedule) recoveryRequest(sv *Service, i *Instance) (r MoveRequest, possible bool) {
-	v, found := sv.newestCopy(i)
+	var v VolumeSet
+	if bs.policy.SupportsFormat(gate.V5) {
+		v, _ = sv.newestCopy(i)
+	}
 	backedUp, _ := bs.latestOfLineage(sv, i)
-	switch {
-	case found && bs.policy.SupportsFormat(gate.V5) && !(sv.hasBackups() && backedUp.After(v.AsOf)):
+	switch protection.ChooseRecovery(v.AsOf, backedUp, sv.hasBackups()) {
+	case protection.Recovery:
 		return MoveRequest{Kind: protection.Recovery, from: v}, true
-	case sv.hasBackups():
+	case protection.Restore:
 		return MoveRequest{Kind: protection.Restore, Archive: sv.App.Backup.To, Secret: sv.App.Backup.Secret}, true
 	}
 	return r, false

@@ -52,25 +52,18 @@ func (im *images) readinessOf(sv *Service, c *protection.Standby) Readiness {
 	i := sv.sourceOf(c)
 	r := Readiness{Service: sv.id, Copy: c.Copy.ID(), Index: i.Index, Verified: c.Verified, Frozen: c.Frozen}
 	r.Repaired, r.Host = c.Repaired, c.Copy.Host
+	_, known := im.agentTable.byID[c.Copy.Agent]
+	facts := protection.Circumstances{
+		Name: CopyID(r.Copy), Responds: known && im.responds(c.Copy.Agent), SourceLost: i.Lost,
+		Interval: sv.App.Standby.Interval(),
+	}
 	if sv.App.IsGlobal() {
 		r.GlobalHost = i.Host
 	} else if !i.Spare {
-		r.Obstacle, r.Remedy = im.obstacleToRecovery(sv, i, c)
+		facts.ToStart.Reason, facts.ToStart.Remedy = im.obstacleToRecovery(sv, i, c)
 	}
-	_, known := im.agentTable.byID[c.Copy.Agent]
-	switch verify := "`muster volume backup --verify " + CopyID(r.Copy) + "`"; {
-	case !known || !im.responds(c.Copy.Agent):
-		r.Obstacle, r.Remedy = c.Copy.Host+" does not respond", ""
-	case c.DamagedPass.Equal(c.Time):
-		r.Obstacle = "its content on " + c.Copy.Host + " is damaged"
-		r.Remedy = "check that node's disk; the next pass repairs the copy, and until then use a backup instead"
-	case c.Verified.IsZero() && r.Remedy == "":
-		r.Obstacle, r.Grace = "its content has not been verified", 2*sv.App.Standby.Interval()
-		r.Remedy = "upgrade both nodes if they run an earlier release, and run " + verify
-	}
-	if i.Lost && !c.DamagedPass.Equal(c.Time) { // explainLoss has the remedy
-		r.Remedy = ""
-	}
+	o := c.Readiness(facts)
+	r.Obstacle, r.Remedy, r.Grace = o.Reason, o.Remedy, o.Grace
 	return r
 }
 

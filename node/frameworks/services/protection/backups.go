@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/node/frameworks/app"
 	"muster/node/frameworks/services/instance"
 	"muster/node/volumes/backups"
 )
@@ -48,6 +49,29 @@ type BackupResult struct {
 
 	// Branches supplements these fields for the volumes that have had the index, oldest first. See BranchOf.
 	Branches []Branch `json:"branches,omitempty" since:"0"`
+}
+
+// ScheduleStep is what the time or a definition has done to a backup schedule.
+type ScheduleStep int
+
+// The values of ScheduleStep.
+const (
+	ScheduleWaits    ScheduleStep = iota
+	ScheduleRestarts              // the schedule has changed, or the clock was set back
+	ScheduleFires                 // a round is due, however many have been missed
+)
+
+// Advance updates Schedule and Checked. next is the first scheduled time after Checked, or zero.
+func (r *Backups) Advance(now, next time.Time, b *app.Backup) ScheduleStep {
+	switch schedule := b.Schedule + " " + b.TimeZone; {
+	case r.Schedule != schedule || r.Checked.After(now.Add(time.Hour)): // a small step of the clock repeats nothing
+		r.Schedule, r.Checked = schedule, now
+		return ScheduleRestarts
+	case !next.IsZero() && !now.Before(next):
+		r.Checked = now
+		return ScheduleFires
+	}
+	return ScheduleWaits
 }
 
 // NextRound returns the results to keep for a service's instances, and marks those that need a backup as due.

@@ -6,5 +6,8 @@
 //	standby.go      where a standby copy may be, which copies get passes, and which are obsolete
 //	seeds.go        the earlier copies from which a transfer starts
 //	due.go          when the next pass is due, and the next attempt at a backup
-//	backups.go      which instances need a scheduled backup; backupqueue.go limits how many run
+//	readiness.go    whether a recovery from a standby copy would work
+//	newest.go       the copy or backup that a recovery uses
+//	backups.go      when a schedule fires, and which instances then need a backup; backupqueue.go limits how many run
+//	search.go       which of the existing backups a new service waits for
 package protection

@@ -1,0 +1,35 @@
+package protection
+
+import "time"
+
+// Candidate is a standby or retained copy from which an instance might recover.
+type Candidate struct {
+	Live      bool      // it has an earlier state of the instance's current data
+	AsOf      time.Time // zero before the first complete pass
+	Agent     string
+	InCluster bool // the agent is
+}
+
+// NewestCopy returns the position of the newest copy of the live lineage in the cluster, or -1. It ignores the copies
+// on the instance's own agent.
+func NewestCopy(copies []Candidate, agent string) int {
+	newest, asOf := -1, time.Time{}
+	for at, c := range copies {
+		if c.Live && c.AsOf.After(asOf) && c.InCluster && c.Agent != agent {
+			newest, asOf = at, c.AsOf
+		}
+	}
+	return newest
+}
+
+// ChooseRecovery returns the kind of move that brings back the newest data, or "" if there is none. copied is the time
+// of the newest usable copy, and backedUp that of the newest known backup. Either may be zero.
+func ChooseRecovery(copied, backedUp time.Time, hasBackups bool) string {
+	switch {
+	case !copied.IsZero() && !(hasBackups && backedUp.After(copied)):
+		return Recovery
+	case hasBackups:
+		return Restore
+	}
+	return ""
+}

@@ -1,0 +1,39 @@
+package protection
+
+import "time"
+
+// Obstacle is what would keep a recovery from working. The zero value means that the copy is ready.
+type Obstacle struct {
+	Reason string
+	Remedy string        // "" if the obstacle goes away by itself, or is another problem's
+	Grace  time.Duration // for how long the obstacle is normal
+}
+
+// Circumstances are the facts outside a standby copy on which its readiness depends.
+type Circumstances struct {
+	Name       string   // by which users name the copy
+	Responds   bool     // the copy's node does
+	SourceLost bool     // the report of the loss has the remedy
+	ToStart    Obstacle // why no other node could start the instance immediately
+	Interval   time.Duration
+}
+
+// Readiness returns the most serious obstacle to a recovery from a complete copy.
+func (c *Standby) Readiness(now Circumstances) Obstacle {
+	o, damaged := now.ToStart, c.DamagedPass.Equal(c.Time)
+	switch {
+	case !now.Responds:
+		o = Obstacle{Reason: c.Copy.Host + " does not respond"}
+	case damaged:
+		o.Reason = "its content on " + c.Copy.Host + " is damaged"
+		o.Remedy = "check that node's disk; the next pass repairs the copy, and until then use a backup instead"
+	case c.Verified.IsZero() && o.Remedy == "":
+		o.Reason, o.Grace = "its content has not been verified", 2*now.Interval
+		o.Remedy = "upgrade both nodes if they run an earlier release, and run `muster volume backup --verify " +
+			now.Name + "`"
+	}
+	if now.SourceLost && !damaged {
+		o.Remedy = ""
+	}
+	return o
+}
