@@ -26,6 +26,31 @@ func (s *State) MakeShared(v *Volume) error {
 	return nil
 }
 
+// MakePerNode plans to move each copy of a volume from its persistent volume to a group volume on the same node.
+func (s *State) MakePerNode(v *Volume) error {
+	copies, seen := s.Copies(v), map[string]bool{}
+	for _, d := range copies {
+		if d.Err != nil {
+			return fmt.Errorf("%s: %w", d.Node, d.Err)
+		}
+		if seen[d.Node] {
+			return fmt.Errorf("it has separate copies on %s, so first delete the spare one in `muster volume show %s`",
+				d.Node, v.Service)
+		}
+		seen[d.Node] = true
+	}
+	if len(copies) < len(s.DisksOf(v.Service)) && !s.Users[v.Service].Stopped && s.Users[v.Service].Uses(v) {
+		return fmt.Errorf("an instance of %s has not created it yet, so run `muster compose down` first", v.Service)
+	}
+	to := s.free(Location{Path: path.Join(GroupDir, v.Dir())})
+	for _, from := range copies {
+		s.planMove(v, from, to)
+	}
+	s.Vacated = slices.Compact(s.Vacated)
+	v.Location, v.Scope, v.Node = to, PerNode, ""
+	return nil
+}
+
 // MoveIntoShared plans to move a volume into a new shared volume, and removes it from the record.
 func (s *State) MoveIntoShared(inner, outer *Volume, subpath string) error {
 	if inner.AwaitsImport() {

@@ -170,6 +170,41 @@ func TestProtectionSurvivesRenameAndSecondUser(t *testing.T) {
 	}
 }
 
+func TestProtectedVolumeOfGlobalServiceGetsAnotherUserOnEachNode(t *testing.T) {
+	const (
+		protected = "; vol: {x-muster: {standby: true}}"
+		till      = `a: {volumes: ["vol:/v"], deploy: {mode: global}}`
+		reader    = `, b: {volumes: ["vol:/v:ro"], deploy: {mode: global}}`
+		moved     = "\nmove /my-shop/a/vol to compose/vol"
+	)
+	for _, c := range []struct {
+		second storage.Disk
+		want   []string
+	}{
+		{storage.Disk{Node: "n2", Paths: []string{"vol"}}, []string{moved + moved, "standby:{}", "!colocated", "!error"}},
+		{storage.Disk{Node: "n2", Err: errors.New("offline")}, []string{refusal, "n2: offline"}},
+		{storage.Disk{Node: "n2"}, []string{refusal, "has not created it yet"}},
+		{storage.Disk{Node: "n1", Paths: []string{"vol"}}, []string{refusal, "delete the spare one"}},
+	} {
+		cluster := newFakeCluster()
+		cluster.up(t, till+protected)
+		c.second.Service = "/my-shop/a"
+		cluster.Disks = append(cluster.Disks, c.second)
+		expect(t, c.want[1], cluster.up(t, till+reader+protected), c.want)
+	}
+}
+
+func TestVolumesThatAreCopiedSeparatelyAreReported(t *testing.T) {
+	const (
+		volumes = "; data: {x-muster: {standby: true}}, wal: {}"
+		mounts  = `: {volumes: ["data:/data", "wal:/wal"]}`
+	)
+	c := newFakeCluster()
+	expect(t, "one persistent volume", c.up(t, "a"+mounts+volumes), []string{"!different moments"})
+	expect(t, "renamed", c.up(t, "b"+mounts+volumes), []string{"/data and /wal are copied and backed up at different"})
+	expect(t, "unprotected", c.up(t, "b"+mounts+"; data: {}, wal: {}"), []string{"!different moments"})
+}
+
 func TestBackupFromBeforeMoveReplacesDeletedGroupVolume(t *testing.T) {
 	const both = userA + ", " + userB
 	c := newFakeCluster()

@@ -97,7 +97,7 @@ func (t *translator) neededScope(v *volume) storage.Scope {
 		if !first.several() || separate || mounted.Several && mounted.Uses(v.stored) {
 			return scope
 		}
-	case (scope == "" || scope == storage.PerNode) && v.usedBy(true):
+	case (scope == "" || scope == storage.PerNode) && v.usedBy(true), t.staysOnEachNode(v):
 		return storage.PerNode
 	case scope == storage.PerNode:
 		// Without a global user, a new container could start on a node that lacks the data.
@@ -109,6 +109,13 @@ func (t *translator) neededScope(v *volume) storage.Scope {
 		}
 	}
 	return storage.Shared
+}
+
+// staysOnEachNode reports whether a volume is in the persistent volumes of a global service, and still has a global
+// user. A stopped service is not marked as global.
+func (t *translator) staysOnEachNode(v *volume) bool {
+	return v.stored.Service != "" && v.usedBy(true) &&
+		(t.Storage.Users[v.stored.Service].Global || len(t.Storage.Copies(v.stored)) > 1)
 }
 
 // changeScope gives an existing volume a scope. It fails if any user would then lack the data.
@@ -125,6 +132,11 @@ func (t *translator) changeScope(v *volume, scope storage.Scope) error {
 			return err
 		}
 		return t.Storage.MakeShared(stored)
+	case scope == storage.PerNode && t.staysOnEachNode(v):
+		if err := t.checkBackups(v); err != nil {
+			return err
+		}
+		return t.Storage.MakePerNode(stored)
 	case stored.Scope == "" || stored.Scope == storage.Shared && !v.usedBy(false):
 		stored.Scope, stored.Node = scope, ""
 		return nil
