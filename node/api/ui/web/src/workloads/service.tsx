@@ -16,7 +16,7 @@ import { LastFailure, Status } from "./status";
 import { Moves } from "./transfers";
 import type { App, ServiceView } from "./types";
 import { Versions } from "./versions";
-import { hasData, ServiceVolumes } from "./volumes";
+import { hasData, hasGroupVolumes, ServiceVolumes } from "./volumes";
 
 export function OneService({ id }: { id: string }) {
   const { value: view, failure } = usePoll<ServiceView>(url("muster/v1/browse/service", { id }));
@@ -48,7 +48,9 @@ export function OneService({ id }: { id: string }) {
         current={tab === "edit" ? "definition" : tab}
       />
       <Problem failure={failure} />
-      {hasData(a) && (tab === "overview" || tab === "volumes") && <Moves service={id} mayChange={mayChange} />}
+      {(hasData(a) || hasGroupVolumes(a)) && (tab === "overview" || tab === "volumes") && (
+        <Moves service={id} mayChange={mayChange} />
+      )}
       {tab === "logs" ? (
         <Logs {...common} failing={view.condition === "down" || view.condition === "degraded"} />
       ) : tab === "versions" ? (

@@ -31,6 +31,15 @@ export interface Backup {
   failed?: string;
 }
 
+/** plainName returns the path of a group volume for an ID such as /shop/@compose@data, and other IDs unchanged. */
+const plainName = (id: string) => id.replace("/@", "/").replaceAll("@", "/");
+
+/** Owner links to a service. A group volume has no page. */
+export const Owner = ({ id }: { id: string }) => (id.includes("/@") ? <>{plainName(id)}</> : <ServiceLink id={id} />);
+
+/** ofService is the query for a service and its group volumes, or for everything. */
+export const ofService = (service?: string) => ({ service, related: service && "true" });
+
 const verbs: Record<string, string> = {
   move: "is moving to",
   restore: "is being restored on",
@@ -48,7 +57,7 @@ const results: Record<string, string> = {
 
 /** Moves shows the moves and restores that are in progress or need a decision, of one service or of all. */
 export function Moves({ service, mayChange }: { service?: string; mayChange: boolean }) {
-  const { value } = usePoll<{ moves: Move[] }>(url("v2/moves", { service }), 3000);
+  const { value } = usePoll<{ moves: Move[] }>(url("v2/moves", ofService(service)), 3000);
   const open = value?.moves.filter(m => m.phase !== "switched" || m.retainedInstanceId) ?? [];
   return (
     <>
@@ -68,8 +77,8 @@ function MoveStatus({ move: m, mayChange }: { move: Move; mayChange: boolean }) 
       <header>
         <h2>
           {failed
-            ? `The ${m.kind} of ${m.serviceId} #${m.index} failed`
-            : `${m.serviceId} #${m.index} ${(switched ? results : verbs)[m.kind]} ${m.host}`}
+            ? `The ${m.kind} of ${plainName(m.serviceId)} #${m.index} failed`
+            : `${plainName(m.serviceId)} #${m.index} ${(switched ? results : verbs)[m.kind]} ${m.host}`}
         </h2>
         {mayChange && !failed && (
           <span class="actions" key={String(switched)}>
@@ -112,7 +121,7 @@ function MoveStatus({ move: m, mayChange }: { move: Move; mayChange: boolean }) 
 const seconds = (time: string | undefined) => (time ? Date.parse(time) / 1000 : undefined);
 
 const backupColumns: Column<Backup>[] = [
-  { title: "Service", cell: b => <ServiceLink id={b.serviceId} /> },
+  { title: "Service", cell: b => <Owner id={b.serviceId} /> },
   { title: "Instance", cell: b => `#${b.index}` },
   {
     title: "State",
@@ -127,16 +136,17 @@ const backupColumns: Column<Backup>[] = [
 const maxRows = 200;
 
 export function Backups({ service }: { service?: string }) {
-  const { value, failure } = usePoll<{ backups: Backup[] }>(url("v2/backups", { service }), 10_000);
+  const { value, failure } = usePoll<{ backups: Backup[] }>(url("v2/backups", ofService(service)), 10_000);
   if (failure && failure.status !== 404) return <Problem failure={failure} />;
   if (!value?.backups.length) return null;
+  const onlyOwn = value.backups.every(b => b.serviceId === service);
   const rows = value.backups.toSorted((a, b) => Number(!a.error) - Number(!b.error));
   return (
     <Section title="Scheduled backups">
       <Table
         caption="Scheduled backups"
         columns={backupColumns}
-        without={service ? "Service" : ""}
+        without={onlyOwn ? "Service" : ""}
         rows={rows.slice(0, maxRows)}
         keyOf={b => b.serviceId + " " + b.index}
       />

@@ -30,6 +30,7 @@ export interface MissingInstance {
 export interface Mount {
   containerPath: string;
   hostPath?: string;
+  groupVolume?: string;
   mode?: string;
   secret?: string;
   config?: string;

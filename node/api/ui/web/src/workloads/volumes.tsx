@@ -3,9 +3,9 @@ import { url, usePoll } from "../api";
 import { megabytes } from "../format";
 import { useIdentity } from "../identity";
 import { Table, type Column } from "../list";
-import { Ago, NodeLink, Pending, Section, ServiceLink, State } from "../parts";
+import { Ago, NodeLink, Pending, Section, State } from "../parts";
 import { CSIVolumes } from "./csi";
-import { Backups, Moves } from "./transfers";
+import { Backups, Moves, ofService, Owner } from "./transfers";
 import type { App, Mount } from "./types";
 
 /** VolumeSet holds the persistent volumes of one instance. */
@@ -38,12 +38,17 @@ function CopyNote({ of: v }: { of: VolumeSet }) {
 
 export const hasData = (a: App) => !!(a.container?.volumes ?? a.pod?.volumes)?.some(v => v.persistent);
 
+export const hasGroupVolumes = (a: App) => !!a.container?.volumes?.some(v => v.groupVolume);
+
 const columns: Column<VolumeSet>[] = [
-  { title: "Service", cell: v => <ServiceLink id={v.serviceId} /> },
+  { title: "Service", cell: v => <Owner id={v.serviceId} /> },
   { title: "State", cell: v => <State of={v.state} /> },
   { title: "Instance", cell: v => (v.index ?? v.copyOf) !== undefined && `#${v.index ?? v.copyOf}` },
   { title: "Node", cell: v => <NodeLink id={v.agentId} name={v.host} /> },
-  { title: "Volumes", cell: v => v.volumes.map(l => `${l.containerPath} (${megabytes(l.size ?? 0)})`).join(", ") },
+  {
+    title: "Volumes",
+    cell: v => v.volumes.map(l => l.containerPath + (l.size ? ` (${megabytes(l.size)})` : "")).join(", "),
+  },
   { title: "Copy", cell: v => <code>{copyId(v)}</code> },
   { title: "Age", figures: true, cell: v => v.time && <Ago at={Date.parse(v.time) / 1000} /> },
   { title: "Last freeze", figures: true, cell: v => !!v.frozenSeconds && `${v.frozenSeconds.toFixed(2)} s` },
@@ -53,8 +58,10 @@ const columns: Column<VolumeSet>[] = [
 const maxRows = 500;
 
 function PersistentVolumes({ service }: { service?: string }) {
-  const { value, failure } = usePoll<{ volumes: VolumeSet[] }>(url("v2/volumes", { service }), 5000);
+  const query = { ...ofService(service), groupVolumes: "true" };
+  const { value, failure } = usePoll<{ volumes: VolumeSet[] }>(url("v2/volumes", query), 5000);
   if (!value) return <Pending failure={failure} />;
+  if (value.volumes.length === 0 && service) return <p class="none">No copies are tracked yet.</p>;
   if (value.volumes.length === 0)
     return (
       <p class="none">
@@ -67,7 +74,7 @@ function PersistentVolumes({ service }: { service?: string }) {
       <Table
         caption="Persistent volumes"
         columns={columns}
-        without={service ? "Service" : ""}
+        without={value.volumes.every(v => v.serviceId === service) ? "Service" : ""}
         rows={value.volumes.slice(0, maxRows)}
         keyOf={v => v.instanceId}
       />
@@ -96,6 +103,7 @@ export function Volumes() {
 
 function sourceOf(m: Mount): string {
   if (m.persistent) return `persistent volume of ${megabytes(m.persistent.size)}`;
+  if (m.groupVolume) return `group volume ${m.groupVolume}`;
   if (m.external) return `${m.external.provider === "csi" ? "CSI" : "external"} volume ${m.external.name}`;
   return m.secret ? `secret ${m.secret}` : m.config ? `config ${m.config}` : (m.hostPath ?? "");
 }
@@ -111,12 +119,12 @@ export function ServiceVolumes({ app: a }: { app: App }) {
   const csi = mounts.flatMap(m => (m.external?.provider === "csi" ? m.external.name : []));
   return (
     <>
-      {hasData(a) && (
+      {(hasData(a) || hasGroupVolumes(a)) && (
         <Section title="Persistent volumes">
           <PersistentVolumes service={a.id} />
         </Section>
       )}
-      {a.backup && <Backups service={a.id} />}
+      {(a.backup || hasGroupVolumes(a)) && <Backups service={a.id} />}
       {csi.length > 0 && <CSIVolumes only={csi} />}
       {mounts.length > 0 && (
         <Section title="Mounts">
