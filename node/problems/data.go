@@ -134,3 +134,37 @@ func (f *findings) checkCSI(s *Snapshot) {
 		}
 	}
 }
+
+// MapVolumeNames applies a function to the IDs of volumes' owners, and to the messages that may contain them.
+func (d *Data) MapVolumeNames(rename func(string) string) {
+	apply := func(texts ...*string) {
+		for _, text := range texts {
+			*text = rename(*text)
+		}
+	}
+	for n := range d.Backups {
+		b := &d.Backups[n]
+		apply(&b.Service, &b.Error, &b.Warning, &b.Remedy)
+	}
+	for n := range d.Moves {
+		apply(&d.Moves[n].Service, &d.Moves[n].Error)
+	}
+	for n := range d.Standbys {
+		apply(&d.Standbys[n].Service, &d.Standbys[n].Obstacle)
+	}
+	for n := range d.Differences {
+		apply(&d.Differences[n].Service, &d.Differences[n].What, &d.Differences[n].Remedy)
+	}
+	for n := range d.LostVolumes {
+		apply(&d.LostVolumes[n].Service, &d.LostVolumes[n].Remedy)
+	}
+	for n := range d.UnreadyCopies {
+		apply(&d.UnreadyCopies[n].Service)
+	}
+	for n := range d.DivergedCopies {
+		apply(&d.DivergedCopies[n].Service)
+	}
+	for n := range d.RepairedCopies {
+		apply(&d.RepairedCopies[n].Service)
+	}
+}

@@ -154,7 +154,7 @@ var kinds = map[Kind]struct {
 	StandbyStale: {Warning, "service", "volumes", "A standby copy of $ is stale",
 		"fix the cause; `muster volume show $` lists the copies"},
 	StandbyStretched: {Warning, "service", "volumes", "A standby copy of $ is updated less often than requested", ""},
-	StandbyNotReady:  {Warning, "service", "volumes", "Service $ could not recover from its standby copy", ""},
+	StandbyNotReady:  {Warning, "service", "volumes", "$ could not recover from its standby copy", ""},
 	StandbyRepaired:  {Warning, "service", "volumes", "A standby copy of $ was damaged", ""},
 	CopyDiverged:     {Warning, "service", "volumes", "A copy of $ has writes that the live volume lacks", ""},
 	BackupOnSameDisk: {Warning, "service", "backups", "The backups of $ are on the same disk as its data",

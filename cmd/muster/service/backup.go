@@ -12,6 +12,7 @@ import (
 	"math"
 	"net/http"
 	"os"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -92,7 +93,8 @@ func backupCommand() *cobra.Command {
 			warnOfGroupVolumes(c, nodes, args[0])
 			r := marathon.BackupRequest{Service: args[0], Index: indexOf(c), Download: file != "", To: remote, Secret: secret}
 			r.KeySecret = keySecretOf(c)
-			return saveBackup(c, file, app.Path(args[0], "/"), "the instance", func(data io.Writer) (wire.Result, error) {
+			name := volumeclient.PlainName(app.Path(args[0], "/"))
+			return saveBackup(c, file, name, "the instance", func(data io.Writer) (wire.Result, error) {
 				return awaitFrames(c, nodes, "/v2/backups", r, data)
 			})
 		})
@@ -116,14 +118,16 @@ node is down, its standby copy is read instead.`
 // warnOfGroupVolumes names the writable volumes that a backup or restore of a service omits.
 func warnOfGroupVolumes(c *cobra.Command, nodes *client.Client, service string) {
 	a, err := serviceclient.GetApp(c, nodes, service)
-	if err != nil || a.Container == nil { // the request that follows reports the error
+	if err != nil { // the request that follows reports the error
 		return
 	}
-	for _, v := range a.Container.Volumes {
-		if v.GroupVolume != "" && v.Mode != "RO" {
-			output.Notef(c, "warning: the %s omits %s, which is in the group volume %s: use --group for it",
-				c.Name(), v.ContainerPath, v.GroupVolume)
-		}
+	var node string
+	if c.Flags().Changed("node") {
+		node = " --node " + c.Flag("node").Value.String()
+	}
+	for _, name := range groupVolumesOf(a) {
+		output.Notef(c, "warning: the %s omits the group volume %s: also run `muster volume %[1]s %[2]s FILE%s`",
+			c.Name(), path.Join(path.Dir(a.ID), name), node)
 	}
 }
 
@@ -169,12 +173,12 @@ func saveBackup(
 }
 
 // awaitFrames is volumeclient.PostForFrames for a JSON request.
-func awaitFrames(c *cobra.Command, nodes *client.Client, path string, r any, data io.Writer) (wire.Result, error) {
+func awaitFrames(c *cobra.Command, nodes *client.Client, route string, r any, data io.Writer) (wire.Result, error) {
 	body, err := json.Marshal(r)
 	if err != nil {
 		return wire.Result{}, err
 	}
-	return volumeclient.PostForFrames(c, nodes, path, bytes.NewReader(body), data)
+	return volumeclient.PostForFrames(c, nodes, route, bytes.NewReader(body), data)
 }
 
 func addNodeFlag(c *cobra.Command) {

@@ -14,7 +14,7 @@ import (
 func TestBackupAndRestoreWarnOfGroupVolumes(t *testing.T) {
 	api := http.NewServeMux()
 	api.HandleFunc("/v2/apps/db", func(w http.ResponseWriter, _ *http.Request) {
-		io.WriteString(w, `{"app": {"container": {"volumes": [{"containerPath": "/v", "groupVolume": "compose/data"}]}}}`)
+		io.WriteString(w, `{"app": {"id": "/db", "container": {"volumes": [{"groupVolume": "compose/data/f"}]}}}`)
 	})
 	server := httptest.NewServer(api)
 	defer server.Close()
@@ -25,7 +25,8 @@ func TestBackupAndRestoreWarnOfGroupVolumes(t *testing.T) {
 		c.SetOut(&out)
 		c.SetErr(&out)
 		c.SetArgs([]string{"db"})
-		if err := c.ExecuteContext(t.Context()); !strings.Contains(out.String(), "omits /v") {
+		want := "`muster volume " + c.Name() + " /compose/data FILE`"
+		if err := c.ExecuteContext(t.Context()); !strings.Contains(out.String(), want) {
 			t.Errorf("%s: got %q and %v, want a warning", c.Name(), &out, err)
 		}
 	}

@@ -75,16 +75,10 @@ func getAllCopies(c *cobra.Command, nodes *client.Client, service string) ([]vol
 	all, index, tracked := []volumeCopy{}, indexOf(c), trackedVolumes(c, nodes, service)
 	var host string // of the selected instance, once it is known
 	add := func(copies []volumeCopy) {
-		selected := index
-		for _, v := range copies {
-			isOwn := v.Index != nil && slices.Contains([]string{liveCopy, services.Spare, services.Lost}, v.State)
-			if isOwn && index != nil && (v.Node == host || host == "" && *v.Index == *index) {
-				host, selected = v.Node, v.Index
-			}
+		if index != nil {
+			copies, host = copiesOfInstance(copies, *index, host)
 		}
-		all = append(all, slices.DeleteFunc(copies, func(v volumeCopy) bool {
-			return selected != nil && v.Index != nil && *v.Index != *selected
-		})...)
+		all = append(all, copies...)
 	}
 	if a, err := serviceclient.GetApp(c, nodes, service); len(tracked) == 0 || err == nil && a.IsResident() {
 		copies, err := getCopies(c, nodes, service)
@@ -101,6 +95,20 @@ func getAllCopies(c *cobra.Command, nodes *client.Client, service string) ([]vol
 		add(copies)
 	}
 	return all, nil
+}
+
+// copiesOfInstance returns the copies of one instance, and its node. The instance is the one on host, because its
+// volumes can have different indexes. If host is empty or has none, it is the one with the index.
+func copiesOfInstance(all []volumeCopy, index int, host string) ([]volumeCopy, string) {
+	for _, state := range []string{liveCopy, services.Lost, services.Spare} {
+		if at := slices.IndexFunc(all, func(v volumeCopy) bool {
+			return v.State == state && v.Index != nil && (host != "" && v.Node == host || host == "" && *v.Index == index)
+		}); at >= 0 {
+			index, host = *all[at].Index, all[at].Node
+			break
+		}
+	}
+	return slices.DeleteFunc(all, func(v volumeCopy) bool { return v.Index != nil && *v.Index != index }), host
 }
 
 // getGroupCopies is getCopies for a tracked group volume.

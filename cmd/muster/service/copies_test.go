@@ -60,3 +60,16 @@ func TestMergeCopiesListsEachCopyOnceUnderItsInstance(t *testing.T) {
 		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 }
+
+func TestSpareVolumeDoesNotHideTheInstanceOnItsNode(t *testing.T) {
+	all := []volumeCopy{
+		{Name: "live", Index: new(1), State: liveCopy, Node: "shop2"},
+		{Name: "spare", Index: new(2), State: services.Spare, Node: "shop2"},
+	}
+	for host, index := range map[string]int{"": 1, "shop2": 0} {
+		if got, node := copiesOfInstance(slices.Clone(all), index, host); len(got) != 1 || got[0].Name != "live" ||
+			node != "shop2" {
+			t.Errorf("host %q: got %+v on %s", host, got, node)
+		}
+	}
+}

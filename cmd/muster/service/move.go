@@ -123,7 +123,7 @@ func (f *moveFlags) finish(
 		case len(all) > 1 && !m.Active():
 			adviseOnCompanions(out, all)
 		case m.Active() && services.GroupVolumePath(m.Service) != "":
-			out.Line("Follow it with `muster service move %s`.", m.Service)
+			out.Line("Follow it with `muster service move %s`.", volumeclient.PlainName(m.Service))
 		case m.Active():
 			out.Line("Follow it with `muster service show %s`.", m.Service)
 		case m.Retained != "" && (m.Kind == protection.Recovery || m.Kind == protection.Attachment):
@@ -268,7 +268,7 @@ func (f *moveFlags) revertMove(c *cobra.Command, nodes *client.Client, moves []m
 			"then. Its current volumes would be kept. To go back, add --yes. "+
 			"`muster volume show %s` lists the other copies",
 			volumeclient.InstanceName(m), m.FromHost, m.Finished.Local().Format(time.DateTime),
-			output.Since(m.Finished), m.Service)
+			output.Since(m.Finished), volumeclient.PlainName(m.Service))
 	}
 	if err := nodes.SendJSON(c.Context(), http.MethodPost, volumeclient.MovePath(m)+"/revert", nil, nil); err != nil {
 		return err

@@ -66,8 +66,10 @@ func resolveVolume(c *cobra.Command, nodes *client.Client, name string) (string,
 		case 1:
 			return names[0], setVolumeFlag(c, "group", path.Dir(a.ID))
 		default:
-			return "", fmt.Errorf("%s has several group volumes: name one of %s, with --group %s",
-				a.ID, strings.Join(names, ", "), path.Dir(a.ID))
+			for n, name := range names {
+				names[n] = path.Join(path.Dir(a.ID), name)
+			}
+			return "", fmt.Errorf("%s has several group volumes: name one of %s", a.ID, strings.Join(names, ", "))
 		}
 	}
 	if !cli.HasStatus(err, http.StatusNotFound, http.StatusBadRequest, http.StatusUnprocessableEntity) {

@@ -17,7 +17,10 @@ func TestVolumeNamesSelectAnInstanceOrAGroupVolume(t *testing.T) {
 		case "/v2/apps/shop/web?":
 			io.WriteString(w, `{"app": {"id": "/shop/web", "container": {"volumes": [
 				{"groupVolume": "uploads/a"}, {"groupVolume": "uploads/b"}, {"groupVolume": "menu", "mode": "RO"}]}}}`)
-		case "/v2/volumes?shop/web":
+		case "/v2/apps/shop/db?":
+			io.WriteString(w, `{"app": {"id": "/shop/db", "container": {"volumes": [
+				{"groupVolume": "compose/a"}, {"groupVolume": "compose/b"}]}}}`)
+		case "/v2/volumes?shop/web", "/v2/volumes?shop/db":
 			io.WriteString(w, `{}`)
 		case "/v2/volumes?":
 			io.WriteString(w, `{"volumes": [{"instanceId": "db.instance-4f1c09ab-1", "serviceId": "/db", "index": 2}]}`)
@@ -33,6 +36,7 @@ func TestVolumeNamesSelectAnInstanceOrAGroupVolume(t *testing.T) {
 	for args, want := range map[string]string{
 		"4f1c09ab/data":      "/db index=2 group= <nil>",
 		"shop/web":           "uploads index=0 group=/shop <nil>",
+		"shop/db":            "name one of /shop/compose/a, /shop/compose/b",
 		"deleted":            "deleted index=0 group= <nil>",
 		"2":                  "2 index=0 group= <nil>",
 		"4f1c09ab --index 1": "omit --index",

@@ -113,6 +113,9 @@ func (all inventory) print(out *output.Printer) {
 		if v.trashed() {
 			v.State = fmt.Sprintf("trashed as %s, %s left", v.Entry, output.Duration(time.Duration(v.Remaining)*time.Second))
 		}
+		if name := PlainName(v.Owner); name != v.Owner { // a copy of a group volume
+			v.ID, v.Kind, v.Owner = v.name(), "copy", name
+		}
 		rows = append(rows, []string{v.name(), v.Kind, v.Owner, cmp.Or(v.Node, "-"), v.Lineage, generation, v.State})
 	}
 	out.Table([]string{"VOLUME", "KIND", "OWNER", "NODE", "LINEAGE", "GENERATION", "STATE"}, rows)

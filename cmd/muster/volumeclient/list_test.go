@@ -1,8 +1,13 @@
 package volumeclient
 
 import (
+	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/output"
+	"muster/node/apitypes"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
 )
@@ -17,5 +22,20 @@ func TestListShowsVolumeOnceWhileItIsTrashed(t *testing.T) {
 		if len(all.Volumes) != want || !all.Volumes[want-1].trashed() {
 			t.Errorf("%s: got %v, want %d rows", state, all.Volumes, want)
 		}
+	}
+}
+
+func TestCopyOfGroupVolumeIsNamedByItsPath(t *testing.T) {
+	var v Stored
+	v.Kind, v.ID, v.Owner = apitypes.ServiceVolume, "_shop/compose/x#4f1c09ab-1", "/shop/@compose@x"
+	all, c, out := inventory{Volumes: []Stored{v}}, &cobra.Command{}, &strings.Builder{}
+	c.SetOut(out)
+	output.AddFlag(c)
+	if err := output.Show(c, all, all.print); err != nil {
+		t.Fatal(err)
+	}
+	got := strings.Join(strings.Fields(out.String()), " ") + SuggestForMove(marathon.Move{Service: v.Owner}, "--cancel")
+	if !strings.Contains(got, "4f1c09ab copy /shop/compose/x") || strings.Contains(got, "@") {
+		t.Errorf("got %q", got)
 	}
 }

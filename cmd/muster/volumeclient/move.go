@@ -49,7 +49,7 @@ func MovePath(m marathon.Move) string { return "/v2/moves/" + url.PathEscape(m.I
 func MoveAway(c *cobra.Command, nodes *client.Client, v marathon.VolumeSet) error {
 	if a, err := serviceclient.GetApp(c, nodes, v.ServiceID); v.Global || err == nil && a.IsGlobal() {
 		output.Notef(c, "warning: %s is global, so its volume stays on the node: save it with "+
-			"`muster volume backup %[1]s FILE --index %d`", v.ServiceID, *v.Index)
+			"`muster volume backup %[1]s FILE --index %d`", PlainName(v.ServiceID), *v.Index)
 		return nil
 	}
 	m, err := StartMove(c, nodes, marathon.MoveRequest{Service: v.ServiceID, Index: v.Index})
@@ -96,8 +96,11 @@ func SuggestForMove(m marathon.Move, flag string) string {
 	if m.Kind == protection.Restore {
 		command = "volume restore"
 	}
-	return fmt.Sprintf("`muster %s %s --index %d %s`", command, m.Service, m.Index, flag)
+	return fmt.Sprintf("`muster %s %s --index %d %s`", command, PlainName(m.Service), m.Index, flag)
 }
+
+// PlainName returns the path of a tracked group volume, and any other ID unchanged.
+func PlainName(id string) string { return cmp.Or(services.GroupVolumePath(id), id) }
 
 // InstanceName names the instance of a move in messages.
 func InstanceName(m marathon.Move) string {

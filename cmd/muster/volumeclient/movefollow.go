@@ -102,7 +102,7 @@ func awaitUsers(c *cobra.Command, nodes *client.Client, m marathon.Move, printer
 			}
 			waiting = true
 		}
-		text := fmt.Sprintf("starting the users of %s on %s", services.GroupVolumePath(m.Service), m.Host)
+		text := fmt.Sprintf("starting the services that use %s on %s", services.GroupVolumePath(m.Service), m.Host)
 		printer.print(text, text)
 		return !waiting, nil
 	})

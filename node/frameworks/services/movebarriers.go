@@ -1,6 +1,7 @@
 package services
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -41,7 +42,7 @@ func (mv *mover) requestStop(now time.Time, m *protection.Move) {
 		switch {
 		case waiting != "":
 		case !other.HasReached(protection.Ready):
-			waiting = fmt.Sprintf("%s is still being copied", other.Service)
+			waiting = fmt.Sprintf("%s is still being copied", cmp.Or(GroupVolumePath(other.Service), other.Service))
 		case other.Phase == protection.Ready:
 			waiting = mv.obstacleToStop(now, sv, other, sv.residentAt(other.Index))
 		}

@@ -45,6 +45,7 @@ func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
 			}
 		}
 		seen = a.observeVolumes(s, machines)
+		seen.MapVolumeNames(s.PlainNames)
 		for id, last := range s.GroupVolumeSwitches(now) {
 			seen.GroupVolumeSwitches = append(seen.GroupVolumeSwitches, problems.GroupVolumeSwitch{
 				Service: id, Volume: last.Volume, From: last.From, To: last.To, Time: last.Time,

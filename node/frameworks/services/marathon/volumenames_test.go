@@ -1,0 +1,39 @@
+package marathon
+
+import (
+	"testing"
+	"time"
+
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/mover"
+	"muster/node/problems"
+)
+
+func TestMessagesNameGroupVolumesByTheirPaths(t *testing.T) {
+	api, _ := startAPIWithPolicy(t, map[string][]byte{
+		"service/shop/db":           []byte(`{"same":true,"app":{"id":"/shop/db","cmd":"x"}}`),
+		"volume/shop/@db":           []byte(`{"group":"/shop","name":"db"}`),
+		"volume/shop/@compose@a.sh": []byte(`{"group":"/shop","name":"compose/a.sh"}`),
+		"move/m": []byte(`{"id":"m","service":"/shop/@compose@a.sh","kind":"restore","phase":"failed","upload":"x",
+			"error":"damaged"}`),
+	}, placement.Policy{GroupVolumes: &placement.GroupVolumes{}})
+	api.info.Volumes = mover.New(mover.Config{})
+	inScheduler(t, api, func(s *services.Scheduler, _ time.Time) error {
+		const want = "/shop/compose/a.sh. A service hides /shop/@db, and /x/@y is unknown."
+		if got := s.PlainNames("/shop/@compose@a.sh. A service hides /shop/@db, and /x/@y is unknown."); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+		return nil
+	})
+	expect(t, api, exchange{
+		"POST /v2/moves", `{"serviceId":"/shop/compose/a.sh","kind":"restore"}`, 422, "/shop/compose/a.sh has no backup",
+	})
+	var seen problems.Snapshot
+	if err := api.Observe(t.Context(), &seen); err != nil {
+		t.Fatal(err)
+	}
+	if len(seen.Moves) != 1 || seen.Moves[0].Service != "/shop/compose/a.sh" {
+		t.Errorf("got the moves %+v", seen.Moves)
+	}
+}
