@@ -177,12 +177,14 @@ func (s *Scheduler) planTogether(
 		}
 		return err
 	}
+	var stranded error
 	down, isRequest := s.downMatcher(), false
 	for n, v := range all {
 		part, i := r.forVolume(v, n < requested), v.instance()
 		switch {
 		case part.Kind == protection.Recovery:
 			if _, possible := s.backups.recoveryRequest(v.sv, i); !possible {
+				stranded = cmp.Or(stranded, v.checkLeftOut(r.Agent))
 				continue
 			}
 		case part.Kind == protection.Relocation && i != nil &&
@@ -201,5 +203,19 @@ func (s *Scheduler) planTogether(
 		first.Kind, plans = r.Kind, nil
 		return nil, cmp.Or(plan(all[0], first), error(&StateError{"no volume needs a " + r.Kind}))
 	}
-	return plans, nil
+	return plans, stranded
+}
+
+// checkLeftOut returns an error if a volume that a recovery cannot bring to an agent may return on another one. Its
+// users could then run nowhere.
+func (v volumeRef) checkLeftOut(agent string) error {
+	i := v.instance()
+	if i.Lost || i.Agent == agent || v.sv.App.IsGlobal() {
+		return nil
+	}
+	if tracked := v.sv.volume; tracked != nil && cmp.Or(tracked.arrangements[i.ID()], &arrangement{}).missing {
+		return nil
+	}
+	return invalid("/service", "%s has no complete copy, and must be on one node with the other volumes: wait for %s. "+
+		"If that node is lost, run `muster node rm --agent-only %[2]s`, and then this command again", v.sv.id, i.Host)
 }
