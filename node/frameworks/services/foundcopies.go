@@ -16,8 +16,8 @@ import (
 // A node can have copies of a group volume for which the leader has no record: in its trash, or because a restored
 // snapshot predates them. They become retained copies, which only a user can choose.
 
-// RecallCopy retains a copy of a tracked volume that is in the trash of a host, and has that node take it out. A request
-// to create a copy that is Used does that. Of the ID's UUID, the trash knows only the start.
+// RecallCopy retains a copy of a tracked volume that is in the trash of a host, and has that node take it out. A
+// request to create a copy that is Used does that. Of the ID's UUID, the trash knows only the start.
 func (s *Scheduler) RecallCopy(now time.Time, id, host string, copyGeneration uint64) error {
 	s.settle(now)
 	s.refreshAgents()
@@ -100,7 +100,9 @@ func (s *Scheduler) RetainFoundCopies(now time.Time, agent string, listed []prot
 	s.Tick(now)
 }
 
-func (s *Scheduler) retainFoundCopy(now time.Time, sv *Service, n *placement.Node, uuid string, c protection.ShelvedCopy) {
+func (s *Scheduler) retainFoundCopy(
+	now time.Time, sv *Service, n *placement.Node, uuid string, c protection.ShelvedCopy,
+) {
 	id, index, onNode := placement.InstanceID(sv.id, uuid), instance.NoIndex, 0
 	for _, v := range sv.unusedCopies() {
 		if v.Instance == id {

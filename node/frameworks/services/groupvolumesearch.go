@@ -43,8 +43,8 @@ func (sv *Service) awaitsBackupOn(host string) bool {
 	})
 }
 
-// updateUnrestoredCopies forgets them with the volume's last user. Otherwise it gives them the real names of their hosts.
-// If several hosts have a backup's name, a user has to restore it.
+// updateUnrestoredCopies forgets them with the volume's last user. Otherwise it gives them the real names of their
+// hosts. If several hosts have a backup's name, a user has to restore it.
 func (u updater) updateUnrestoredCopies() {
 	if len(u.placed.onAgent[instance.UnknownAgent]) == 0 {
 		return

@@ -100,7 +100,8 @@ func TestDeletedGroupVolumeIgnoresItsBackupsUnlessItWasNeverRestored(t *testing.
 	}
 	w.finishSearches()
 	w.runOnA()
-	w.steps("stop /shop/web force", "is "+w.names[w.s.services["/shop/web"].sortedInstances()[0].Task]+" KILLED", "wait 2m")
+	task := w.names[w.s.services["/shop/web"].sortedInstances()[0].Task]
+	w.steps("stop /shop/web force", "is "+task+" KILLED", "wait 2m")
 	for _, a := range w.s.Arrangements(w.now) {
 		w.s.FinishArrangement(w.now, protection.ArrangementReport{Arrangement: a, Error: "deleted", Replaced: true})
 	}
@@ -109,4 +110,19 @@ func TestDeletedGroupVolumeIgnoresItsBackupsUnlessItWasNeverRestored(t *testing.
 	}
 	w.deploy(filesBackup)
 	w.expectLaunch("a", true)
+}
+
+func TestFirstRestoreRestartsAReaderOfTheEmptyGroupVolume(t *testing.T) {
+	w := newFilesWorld(newWorld(t))
+	w.steps(`run :: {"id":"/shop/site","cmd":"serve",
+		"container":{"volumes":[{"containerPath":"files","mode":"RO","groupVolume":"files"}]}}`)
+	w.runOnA()
+	w.deploy(filesBackup)
+	w.finishSearches(backups.Backup{})
+	r := MoveRequest{Kind: protection.Restore, Service: filesID, Archive: "/backups"}
+	_, err := w.s.StartMove(w.now, r, w.machines("a"))
+	w.must(err)
+	if w.finishRestore(); w.s.services["/shop/site"].sortedInstances()[0].Killed.IsZero() {
+		t.Error("the reader keeps running")
+	}
 }

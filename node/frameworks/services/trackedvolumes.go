@@ -119,7 +119,8 @@ func (u updater) convergeVolume() {
 		u.applyUsers()
 	}
 	u.backups.advance(u.now, u.Service)
-	if u.volumeIndex.jobsVersion != 0 && u.backups.describeSearch(u.Service) == "" {
+	search := u.backups.describeSearch(u.Service)
+	if u.volumeIndex.jobsVersion != 0 && search == "" {
 		u.updateUnrestoredCopies()
 		u.adoptLiveCopies()
 	}
@@ -136,7 +137,7 @@ func (u updater) convergeVolume() {
 	u.planArrangements()
 	if u.volume.unused && len(u.users())+len(u.Instances)+len(u.moves)+len(u.copies.byID) == 0 {
 		u.untrackVolume()
-	} else if u.policy.GroupVolumes.SetHome(u.volume.Group, u.volume.Name, new(u.home(u.backups.describeSearch(u.Service)))) {
+	} else if u.policy.GroupVolumes.SetHome(u.volume.Group, u.volume.Name, new(u.home(search))) {
 		u.wakeUsers()
 	}
 }

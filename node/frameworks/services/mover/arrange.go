@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"muster/node/frameworks/placement"
@@ -50,8 +49,8 @@ func (w *Worker) runArrangement(ctx context.Context, a protection.Arrangement) {
 // maxSearchedNodes limits one call of FindGroupCopies, which delays a user's request.
 const maxSearchedNodes = 256
 
-// FindGroupCopies has the nodes list their copies of group volumes, which a restored snapshot may lack. A node that does
-// not respond is asked again by the next call.
+// FindGroupCopies has the nodes list their copies of group volumes, which a restored snapshot may lack. A node that
+// does not respond is asked again by the next call.
 func (w *Worker) FindGroupCopies(ctx context.Context) error {
 	var nodes []placement.Node
 	if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
@@ -61,17 +60,10 @@ func (w *Worker) FindGroupCopies(ctx context.Context) error {
 		return err
 	}
 	nodes = nodes[:min(len(nodes), maxSearchedNodes)]
-	callCtx, cancel := context.WithTimeout(ctx, datingTimeout)
-	defer cancel()
-	results, errs := make([]wire.Result, len(nodes)), make([]error, len(nodes))
-	var calls sync.WaitGroup
-	for n, node := range nodes {
-		calls.Go(func() {
-			request := wire.Request{Operation: wire.Arrange, Arrangement: &wire.Arrangement{Action: wire.ListShelved}}
-			results[n], errs[n] = w.callStored(callCtx, Node{node.Agent, node.Host}, request, nil, nil)
-		})
-	}
-	calls.Wait()
+	results, errs := queryConcurrently(ctx, nodes, func(ctx context.Context, n placement.Node) (wire.Result, error) {
+		request := wire.Request{Operation: wire.Arrange, Arrangement: &wire.Arrangement{Action: wire.ListShelved}}
+		return w.callStored(ctx, Node{n.Agent, n.Host}, request, nil, nil)
+	})
 	return w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
 		for n, node := range nodes {
 			var listed []protection.ShelvedCopy

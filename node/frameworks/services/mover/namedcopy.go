@@ -81,16 +81,10 @@ func (w *Worker) DateOrphans(ctx context.Context, machines []placement.Machine) 
 		return err
 	}
 	orphans = orphans[:min(len(orphans), maxDatedOrphans)]
-	callCtx, cancel := context.WithTimeout(ctx, datingTimeout)
-	defer cancel()
-	results, errs := make([]wire.Result, len(orphans)), make([]error, len(orphans))
-	var calls sync.WaitGroup
-	for n, v := range orphans {
-		calls.Go(func() {
-			results[n], errs[n] = w.call(callCtx, v.Reservation, wire.Request{Operation: wire.Settle}, nil, nil)
-		})
+	settle := func(ctx context.Context, v services.VolumeSet) (wire.Result, error) {
+		return w.call(ctx, v.Reservation, wire.Request{Operation: wire.Settle}, nil, nil)
 	}
-	calls.Wait()
+	results, errs := queryConcurrently(ctx, orphans, settle)
 	return w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
 		for n, v := range orphans {
 			if failure, ok := errors.AsType[*wire.Error](errs[n]); ok && failure.Permanent {
@@ -101,4 +95,19 @@ func (w *Worker) DateOrphans(ctx context.Context, machines []placement.Machine) 
 		}
 		return nil
 	})
+}
+
+// queryConcurrently returns the result and the error of a query for each target, within datingTimeout.
+func queryConcurrently[T any](
+	ctx context.Context, targets []T, query func(context.Context, T) (wire.Result, error),
+) ([]wire.Result, []error) {
+	ctx, cancel := context.WithTimeout(ctx, datingTimeout)
+	defer cancel()
+	results, errs := make([]wire.Result, len(targets)), make([]error, len(targets))
+	var calls sync.WaitGroup
+	for n, target := range targets {
+		calls.Go(func() { results[n], errs[n] = query(ctx, target) })
+	}
+	calls.Wait()
+	return results, errs
 }
