@@ -50,7 +50,7 @@ func agentWithoutRecord(
 		return resolve.Target{}, nil
 	}
 	var response struct{ Volumes []marathon.VolumeSet }
-	if err := nodes.GetJSON(ctx, "/v2/volumes", &response); err != nil {
+	if err := nodes.GetJSON(ctx, "/v2/volumes?groupVolumes=true", &response); err != nil {
 		return resolve.Target{}, fmt.Errorf("failed to check for volumes on this node: %w", err)
 	}
 	return agentOfVolumes(response.Volumes, members, m)

@@ -75,7 +75,7 @@ func noteRestores(c *cobra.Command, nodes *client.Client, node string) error {
 		Volumes []marathon.VolumeSet
 		Backups []marathon.BackupStatus
 	}
-	for _, path := range []string{"/v2/volumes", "/v2/backups"} {
+	for _, path := range []string{"/v2/volumes?groupVolumes=true", "/v2/backups"} {
 		if err := nodes.GetJSON(c.Context(), path, &all); err != nil {
 			return err
 		}

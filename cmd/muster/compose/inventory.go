@@ -61,7 +61,7 @@ func fetchInventory(ctx context.Context, nodes *client.Client, project string) (
 
 func (i *inventory) refresh(ctx context.Context, nodes *client.Client) error {
 	var sets struct{ Volumes []marathon.VolumeSet }
-	if err := nodes.GetJSON(ctx, "/v2/volumes", &sets); err != nil {
+	if err := nodes.GetJSON(ctx, "/v2/volumes?groupVolumes=true", &sets); err != nil {
 		return err
 	}
 	i.sets, i.listed = sets.Volumes, apitypes.NodeResponses[apitypes.NodeVolumes]{}

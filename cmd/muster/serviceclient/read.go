@@ -41,6 +41,7 @@ func GetAllVolumes(c *cobra.Command, nodes *client.Client, id string) ([]maratho
 
 func listVolumes(c *cobra.Command, nodes *client.Client, query url.Values) ([]marathon.VolumeSet, error) {
 	var response struct{ Volumes []marathon.VolumeSet }
+	query.Set("groupVolumes", "true")
 	err := nodes.GetJSON(c.Context(), "/v2/volumes?"+query.Encode(), &response)
 	if cli.HasStatus(err, http.StatusNotFound) {
 		return nil, ErrNoVolumeAPI

@@ -100,7 +100,7 @@ func (all inventory) warnUnreachable(c *cobra.Command) {
 // fetchSets returns the service scheduler's view of the volumes, by instance ID.
 func fetchSets(c *cobra.Command, nodes *client.Client) (map[string]marathon.VolumeSet, error) {
 	var response struct{ Volumes []marathon.VolumeSet }
-	err := nodes.GetJSON(c.Context(), "/v2/volumes", &response)
+	err := nodes.GetJSON(c.Context(), "/v2/volumes?groupVolumes=true", &response)
 	sets := map[string]marathon.VolumeSet{}
 	for _, set := range response.Volumes {
 		sets[set.InstanceID] = set

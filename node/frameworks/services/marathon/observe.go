@@ -72,6 +72,11 @@ func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
 			}
 		}
 	}
+	for _, id := range slices.Sorted(maps.Keys(shortfalls)) {
+		if services.GroupVolumePath(id) != "" {
+			into.Services = append(into.Services, problems.Service{ID: id, Shortfall: shortfalls[id]})
+		}
+	}
 	return nil
 }
 

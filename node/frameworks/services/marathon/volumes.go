@@ -81,7 +81,8 @@ func (a *API) currentMachines(r *http.Request) []placement.Machine {
 	return a.info.Machines(r.Context())
 }
 
-// listVolumes serves GET /v2/volumes[?service=ID][&related=true][&untracked=true].
+// listVolumes serves GET /v2/volumes[?service=ID][&related=true][&groupVolumes=true][&untracked=true]. It lists the
+// copies of group volumes only on request, because earlier clients would take their IDs for those of services.
 func (a *API) listVolumes(w http.ResponseWriter, r *http.Request) error {
 	machines := a.currentMachines(r)
 	if err := a.dateOrphans(r.Context(), machines); err != nil {
@@ -104,9 +105,10 @@ func (a *API) listVolumes(w http.ResponseWriter, r *http.Request) error {
 	}); err != nil {
 		return err
 	}
+	groups := r.URL.Query().Get("service") != "" || flag(r, "groupVolumes", false) || flag(r, "untracked", false)
 	out := []VolumeSet{}
 	for _, v := range all {
-		if !selects(v.Service) {
+		if !selects(v.Service) || v.GroupVolume != "" && !groups {
 			continue
 		}
 		set := VolumeSet{
