@@ -170,3 +170,11 @@ func TestShelvedCopiesAreReportedWithTheirLastPass(t *testing.T) {
 		}
 	}
 }
+
+func TestGroupVolumeIsNotFencedUnderATaskThatHasJustStarted(t *testing.T) {
+	n := newGroupNode(t)
+	n.users = []volume.User{{Container: "c"}}
+	if err := n.advanceUnused(t.Context(), volume.Volume{Installed: shopFiles}, 2); !errors.Is(err, volume.ErrInUse) {
+		t.Errorf("got %v", err)
+	}
+}

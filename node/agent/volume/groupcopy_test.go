@@ -175,3 +175,16 @@ func TestOnlyShelvedGroupCopiesAreListed(t *testing.T) {
 		t.Errorf("got %+v, %v; want only %s", got, err, secondCopy)
 	}
 }
+
+func TestDelayedRequestsLeaveGroupCopiesAlone(t *testing.T) {
+	r := newCopyRig(t)
+	r.createSecond()
+	_, err := r.InstallGroupCopy(secondCopy, 3, r.guard)
+	r.must(err)
+	_, err = r.ShelveGroupCopy(secondCopy, 0, r.guard)
+	r.must(err)
+	r.expectFile(r.mounted("file"), "second")
+	if _, err := r.AdoptGroupVolume(firstCopy, true); err == nil || r.lookup(secondCopy).CopyID == "" {
+		t.Errorf("got %v for the adoption of a copy that has been replaced", err)
+	}
+}

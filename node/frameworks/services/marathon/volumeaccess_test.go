@@ -33,7 +33,12 @@ func TestLimitedUserCannotReachGroupVolumesOfPrivilegedWork(t *testing.T) {
 		job := &app.App{Container: &app.Container{Volumes: []app.Volume{{GroupVolume: "cron"}}}}
 		return placement.Workloads{"/shop/job": {job}}, nil
 	}
-	const denied = "ask an admin"
+	const (
+		denied    = "ask an admin"
+		backup    = `{"schedule":"@daily","to":"s3://bucket","secret":"/shop/s3"}`
+		mountBoth = `"container":{"volumes":[{"containerPath":"/v","groupVolume":"code","mode":"RO"},` +
+			`{"containerPath":"/w","groupVolume":"own","mode":"RW"}]}`
+	)
 	expect(t, api, []exchange{
 		{"PUT /v2/apps/shop/a", mount("nobody", "code", "RW"), 403, denied},
 		{"PUT /v2/apps/shop/a", mount("nobody", "cron/x", "RO"), 403, denied},
@@ -45,6 +50,9 @@ func TestLimitedUserCannotReachGroupVolumesOfPrivilegedWork(t *testing.T) {
 		{"DELETE /v2/deployments/" + unmount, "", 403, denied},
 		{"DELETE /v2/deployments/" + unmount + "?force=true", "", 403, denied},
 		{"DELETE /v2/groups/shop?force=true", "", 403, denied},
+		{"PUT /v2/apps/shop/reader?force=true", `{"backup":` + backup + `,` + mountBoth + `}`, 403, denied},
+		{"POST /v2/moves", `{"serviceId":"/shop/code"}`, 403, denied},
+		{"POST /v2/backups", `{"serviceId":"/shop/@code","download":true}`, 403, denied},
 		{"POST " + GroupRestorePath + "?group=/shop&name=code&generation=0", "", 403, denied},
 		{"POST " + GroupBackupPath + "?group=/shop&name=cron&generation=0", "", 403, denied},
 		{"PUT /v2/apps/shop/agent?force=true", `{"instances":2}`, 200, ""},
