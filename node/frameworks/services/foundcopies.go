@@ -23,12 +23,12 @@ func (s *Scheduler) RecallCopy(now time.Time, id, host string, copyGeneration ui
 	s.refreshAgents()
 	sv, known := s.standbyByID(id)
 	agents := s.agentsNamed(host)
-	switch {
+	switch _, holder := s.mover.withSecondary(id); {
 	case sv == nil || sv.volume == nil || len(sv.Instances) == 0:
 		return invalid("/", "the volume of this copy is not in use: run `muster volume undelete NAME` instead")
 	case len(agents) != 1:
 		return invalid("/host", "%q is not the host name of one node", host)
-	case s.releases.byID[id] != nil || s.instance(id) != nil:
+	case s.releases.byID[id] != nil || s.instance(id) != nil || holder != nil && known == nil:
 		return invalid("/", "%s is in use or is being deleted", id)
 	}
 	uuid, _ := strings.CutPrefix(id, placement.InstanceID(sv.id, ""))

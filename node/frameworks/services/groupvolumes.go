@@ -71,8 +71,9 @@ func (u updater) recordGroupVolumes(i *Instance, status *mesos.TaskStatus) {
 				len(hosts) >= maxGroupVolumeHosts {
 				continue
 			}
-			// An added instance leaves no copy behind.
-			if u.App != nil && len(u.trackedVolumes()) == 0 && len(hosts) >= max(u.App.Instances, 1) {
+			// An added instance leaves no copy behind, and neither does the user of a tracked volume.
+			tracked := u.volumeIndex.tracked[GroupVolumeID(path.Dir(u.id), u.groupVolumeOn(i.Host, name).Volume)]
+			if u.App != nil && tracked == nil && len(hosts) >= max(u.App.Instances, 1) {
 				u.groupVolumeSwitch = &GroupVolumeSwitch{Volume: name, From: slices.Clone(hosts), To: i.Host, Time: u.now}
 			}
 			setKey(&u.groupVolumeHosts, name, append(hosts, i.Host))

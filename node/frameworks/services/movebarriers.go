@@ -36,6 +36,9 @@ func (s *state) allHaveReached(m *protection.Move, phase string) bool {
 
 // requestStop stops the users of a ready move and of its companions, if all of them may stop.
 func (mv *mover) requestStop(now time.Time, m *protection.Move) {
+	if mv.failIfIncomplete(now, m) {
+		return
+	}
 	all, waiting := mv.together(m), ""
 	for _, other := range all {
 		sv := mv.services[other.Service]
@@ -69,7 +72,7 @@ func (mv *mover) seal(now time.Time, m *protection.Move) {
 		m.Phase = protection.Sealed
 		mv.store(m)
 	}
-	if m.Together != "" && !mv.allHaveReached(m, protection.Sealed) {
+	if m.Together != "" && !mv.allHaveReached(m, protection.Sealed) || mv.failIfIncomplete(now, m) {
 		return
 	}
 	for _, other := range mv.together(m) {
@@ -83,6 +86,26 @@ func (mv *mover) seal(now time.Time, m *protection.Move) {
 			mv.switchVolumes(now, sv, other, i)
 		}
 	}
+}
+
+// failIfIncomplete fails a planned move to another node that would leave a companion behind, because a user has mounted
+// one since the move began. That user could run nowhere. It reports whether it has done so.
+func (mv *mover) failIfIncomplete(now time.Time, m *protection.Move) bool {
+	sv, all := mv.services[m.Service], mv.together(m)
+	isUnplanned := func(o *protection.Move) bool { return o.Kind != protection.Relocation || o.Reverting }
+	if i := sv.residentAt(m.Index); i == nil || i.Agent == m.Agent || slices.ContainsFunc(all, isUnplanned) {
+		return false
+	}
+	left := sv.untrackedCompanions()
+	for _, v := range sv.companions(m.Index) {
+		if i := v.instance(); i.Agent != m.Agent && !i.Lost && !slices.Contains(all, v.sv.activeMove(v.index)) {
+			left = append(left, v.sv.id)
+		}
+	}
+	if len(left) > 0 {
+		mv.fail(now, m, left[0]+" now has a user in common with it, and has to move too: start the move again")
+	}
+	return len(left) > 0
 }
 
 // retreatTogether lets the users run again while a move that has gone back catches up with its companions.

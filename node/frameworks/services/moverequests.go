@@ -99,6 +99,7 @@ func (s *Scheduler) StartMove(now time.Time, r MoveRequest, machines []placement
 	if err := cmp.Or(s.policy.RequireFormat(gate.V3, "a "+r.Kind), s.trackForRequest(now, r)); err != nil {
 		return protection.Move{}, err
 	}
+	s.trackCompanions(now, r)
 	if requested, err := s.requestedVolumes(r); err != nil {
 		return protection.Move{}, err
 	} else if requested != nil {

@@ -12,7 +12,7 @@ import (
 
 // This file finds the volumes that a request for a move, a restore or a recovery applies to.
 
-// trackForRequest tracks the group volumes that a request names or has to move.
+// trackForRequest tracks the group volumes that a request names.
 func (s *Scheduler) trackForRequest(now time.Time, r MoveRequest) error {
 	var ids []string
 	switch sv := s.services[r.Service]; {
@@ -46,6 +46,16 @@ func (s *Scheduler) trackForRequest(now time.Time, r MoveRequest) error {
 	}
 	s.settle(now)
 	return nil
+}
+
+// trackCompanions tracks the volumes that may have to move for a request. A recovery cannot read those any more.
+func (s *Scheduler) trackCompanions(now time.Time, r MoveRequest) {
+	if sv := s.services[r.Service]; sv != nil && r.Kind != protection.Recovery {
+		for _, id := range sv.untrackedCompanions() {
+			s.trackVolume(id)
+		}
+		s.settle(now)
+	}
 }
 
 // requestedVolumes returns the volumes that a request names. A service stands for the persistent volumes of one
