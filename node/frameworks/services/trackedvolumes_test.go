@@ -193,7 +193,7 @@ func TestUsersStartOnlyOnAConfirmedAndUnfencedCopy(t *testing.T) {
 	expectLaunch(false, "before the node has installed the copy")
 	w.arrange(func(r *protection.ArrangementReport) {
 		if r.Action == protection.Install {
-			r.Generation++
+			r.Generation = max(r.Generation, 4)
 		}
 	})
 	expectLaunch(false, "while the copy is fenced")

@@ -38,7 +38,7 @@ func TestCopiesOfGroupVolumesAreListedOnlyOnRequest(t *testing.T) {
 	api := apiWithGroupVolume(t)
 	const listed = `"groupVolume":"/shop/files"`
 	expect(t, api, []exchange{
-		{"GET /v2/volumes", "", 200, `"volumes":[]`},
+		{"GET /v2/volumes", "", 200, `{"volumes":[]}`},
 		{"GET /v2/volumes?groupVolumes=true", "", 200, listed},
 		{"GET /v2/volumes?untracked=true", "", 200, listed},
 		{"GET /v2/volumes?service=/shop/files", "", 200, listed},
