@@ -21,6 +21,7 @@ const maxExplained = 10_000
 func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
 	var seen problems.Data // the scheduler may still write to it after ctx is canceled
 	var assessed []assessment
+	var degradedVolumes []problems.Service
 	faults, repairs := map[string][]services.NodeFault{}, map[string]problems.Repair{}
 	shortfalls, machines := map[string]string{}, a.machines(ctx)
 	if err := a.dateOrphans(ctx, machines); err != nil {
@@ -32,7 +33,10 @@ func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
 			assessed = append(assessed, assess(now, summary))
 		}
 		for _, d := range s.Degraded() {
-			shortfalls[d.ID] = d.Reason
+			if shortfalls[d.ID] = d.Reason; services.GroupVolumePath(d.ID) != "" {
+				volume := problems.Service{ID: s.PlainNames(d.ID), Shortfall: s.PlainNames(d.Reason)}
+				degradedVolumes = append(degradedVolumes, volume)
+			}
 		}
 		for _, one := range assessed {
 			id := one.App.ID
@@ -72,11 +76,7 @@ func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
 			}
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(shortfalls)) {
-		if services.GroupVolumePath(id) != "" {
-			into.Services = append(into.Services, problems.Service{ID: id, Shortfall: shortfalls[id]})
-		}
-	}
+	into.Services = append(into.Services, degradedVolumes...)
 	return nil
 }
 
