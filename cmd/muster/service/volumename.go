@@ -72,7 +72,9 @@ func resolveVolume(c *cobra.Command, nodes *client.Client, name string) (string,
 			return "", fmt.Errorf("%s has several group volumes: name one of %s", a.ID, strings.Join(names, ", "))
 		}
 	}
-	if !cli.HasStatus(err, http.StatusNotFound, http.StatusBadRequest, http.StatusUnprocessableEntity) {
+	// To a user who is limited to a group, the ID of a volume looks like a service outside that group.
+	if !cli.HasStatus(err, http.StatusNotFound, http.StatusBadRequest, http.StatusUnprocessableEntity,
+		http.StatusForbidden) {
 		return name, nil
 	}
 	if sets, err := serviceclient.GetVolumes(c, nodes, ""); err == nil {

@@ -24,6 +24,8 @@ func TestVolumeNamesSelectAnInstanceOrAGroupVolume(t *testing.T) {
 			io.WriteString(w, `{}`)
 		case "/v2/volumes?":
 			io.WriteString(w, `{"volumes": [{"instanceId": "db.instance-4f1c09ab-1", "serviceId": "/db", "index": 2}]}`)
+		case "/v2/apps/4f1c09ab/volumes?":
+			http.Error(w, "You are limited to group /shop", http.StatusForbidden)
 		default:
 			http.NotFound(w, r)
 		}
@@ -35,6 +37,7 @@ func TestVolumeNamesSelectAnInstanceOrAGroupVolume(t *testing.T) {
 	}
 	for args, want := range map[string]string{
 		"4f1c09ab/data":      "/db index=2 group= <nil>",
+		"4f1c09ab/volumes":   "/db index=2 group= <nil>",
 		"shop/web":           "uploads index=0 group=/shop <nil>",
 		"shop/db":            "name one of /shop/compose/a, /shop/compose/b",
 		"deleted":            "deleted index=0 group= <nil>",

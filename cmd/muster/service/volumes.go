@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -98,7 +99,8 @@ func changeVolume(
 	if err != nil || response["moveId"] != "" {
 		return response["moveId"], err
 	}
-	return "", output.Result(c, response, "volume %s of %s on %s %s", shortID(v), v.ServiceID, v.Host, done)
+	return "", output.Result(c, response, "volume %s of %s on %s %s", shortID(v),
+		cmp.Or(v.GroupVolume, v.ServiceID), v.Host, done)
 }
 
 func getVolume(c *cobra.Command, nodes *client.Client, service, name string) (marathon.VolumeSet, error) {

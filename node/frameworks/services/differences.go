@@ -1,6 +1,7 @@
 package services
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -201,7 +202,7 @@ func (rec *recoverer) describeRetention() []Difference {
 	var limits []string
 	for _, id := range rec.current.RetentionHeld {
 		if keep := backupsKept(rec.App(id)); keep > 0 {
-			limits = append(limits, fmt.Sprintf("%s keeps %d", id, keep))
+			limits = append(limits, fmt.Sprintf("%s keeps %d", cmp.Or(GroupVolumePath(id), id), keep))
 		}
 	}
 	if len(limits) == 0 {

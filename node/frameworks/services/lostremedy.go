@@ -23,6 +23,9 @@ func (s *Scheduler) explainLoss(sv *Service, i *Instance) LostVolume {
 	case sv.activeMove(i.Index) != nil:
 		v.Cause += ", and is being restored"
 		v.Remedy = fmt.Sprintf("follow the progress with `muster service show %s`", sv.id)
+		if sv.volume != nil {
+			v.Remedy = fmt.Sprintf("follow the progress with `muster service move %s`", sv.id)
+		}
 		return v
 	case orphaned:
 		newest, v.Remedy = orphan, "run "+attachCommand(orphan.Instance, i.Index)
