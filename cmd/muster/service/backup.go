@@ -267,10 +267,10 @@ func restoreCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if len(args) > 1 || len(trackedVolumes(c, nodes, args[0])) == 0 { // the scheduled backups include those
+			r := marathon.MoveRequest{Kind: protection.Restore, Service: args[0], From: remote, Secret: secret}
+			if r.GroupVolumes = len(args) == 1 && len(trackedVolumes(c, nodes, args[0])) > 0; !r.GroupVolumes {
 				warnOfGroupVolumes(c, nodes, args[0])
 			}
-			r := marathon.MoveRequest{Kind: protection.Restore, Service: args[0], From: remote, Secret: secret}
 			r.KeySecret = keySecretOf(c)
 			var upload volumeclient.Uploader
 			if file != "" {

@@ -39,6 +39,9 @@ type MoveRequest struct {
 	Upload string `json:"upload,omitempty"` // identifies the file, so that only its uploader continues the restore
 
 	KeySecret string `json:"keySecret,omitempty"` // by default, backup.keySecret
+
+	// GroupVolumes extends a restore of the latest scheduled backup to the service's group volumes.
+	GroupVolumes bool `json:"groupVolumes,omitempty"`
 }
 
 // Move is a move or a restore.
@@ -185,7 +188,7 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 	case body.Upload != "" && body.From+body.Secret != "":
 		return invalid("/upload", "from and secret do not apply to an uploaded file")
 	}
-	request.Scheduled = request.Kind == protection.Restore && body.From+body.Upload == ""
+	request.Scheduled = request.Kind == protection.Restore && body.From+body.Upload == "" && body.GroupVolumes
 	if request.Kind == protection.Recovery {
 		m, err := a.startFromCopy(r, request)
 		if err != nil {

@@ -1,11 +1,14 @@
 package marathon
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"strings"
 	"testing"
 	"time"
 
+	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/mover"
@@ -13,32 +16,70 @@ import (
 	"muster/node/problems"
 	"muster/offers/mesos"
 	"muster/offers/registry"
+	"muster/offers/resource"
 )
 
-// apiWithGroupVolume returns an API that tracks /shop/files on its only agent.
+// apiWithGroupVolume returns an API that tracks /shop/files on its only agent, where /shop/db has a persistent volume.
 func apiWithGroupVolume(t *testing.T) *API {
-	task := placement.TaskID(placement.InstanceID("/shop/@files", "00000000-0000-4000-8000-000000000001"), 0)
-	live, err := json.Marshal(&services.Instance{
-		Service: "/shop/@files", Task: task, Dormant: true, Agent: "a", Volumes: []placement.Volume{{Path: "files"}},
-	})
+	fields, err := app.Parse([]byte(`{"id":"/shop/db","cmd":"x","backup":{"schedule":"@daily","to":"/backups"},
+		"container":{"volumes":[{"containerPath":"data","persistent":{"size":8}},
+		{"containerPath":"/files","mode":"RW","groupVolume":"files"}]}}`))
 	if err != nil {
 		t.Fatal(err)
 	}
-	agents := []*registry.Agent{{
-		Info: &mesos.AgentInfo{Id: &mesos.AgentID{Value: new("a")}}, Status: registry.Agent_ADMITTED.Enum(),
-	}}
-	api, _ := startAPIWithPolicy(t, map[string][]byte{
-		"volume/shop/@files": []byte(`{"group":"/shop","name":"files"}`), "instance/" + task: live,
-	}, placement.Policy{Agents: func() []*registry.Agent { return agents }})
+	db, err := fields.New()
+	free, parseErr := resource.Parse("cpus:4;mem:4096;disk:1000;ports:[31000-31010]")
+	if err := errors.Join(err, parseErr); err != nil {
+		t.Fatal(err)
+	}
+	stored := map[string]any{
+		"service/shop/db":    map[string]any{"app": db, "same": true},
+		"volume/shop/@files": map[string]any{"group": "/shop", "name": "files"},
+	}
+	for _, id := range []string{"/shop/db", "/shop/@files"} {
+		task := placement.TaskID(placement.InstanceID(id, "00000000-0000-4000-8000-000000000001"), 1)
+		stored["instance/"+task] = &services.Instance{
+			Service: id, Task: task, Dormant: true, Agent: "a", Host: "a", Volumes: []placement.Volume{{Path: "data"}},
+		}
+	}
+	entries := map[string][]byte{}
+	for key, value := range stored {
+		if entries[key], err = json.Marshal(value); err != nil {
+			t.Fatal(err)
+		}
+	}
+	info := &mesos.AgentInfo{Id: &mesos.AgentID{Value: new("a")}, Hostname: new("a"), Resources: free.Proto()}
+	agents := []*registry.Agent{{Info: info, Status: registry.Agent_ADMITTED.Enum()}}
+	api, _ := startAPIWithPolicy(t, entries, placement.Policy{Agents: func() []*registry.Agent { return agents }})
+	api.info.Volumes = mover.New(mover.Config{})
+	api.info.Machines = func(context.Context) []placement.Machine {
+		return []placement.Machine{placement.MachineOf(info, free.Proto()...)}
+	}
 	return api
+}
+
+// The CLI of 0.5.0 tells its user that a restore omits the group volumes.
+func TestRestoreIncludesGroupVolumesOnlyOnRequest(t *testing.T) {
+	for fields, want := range map[string]bool{``: false, `,"groupVolumes":true`: true} {
+		api := apiWithGroupVolume(t)
+		moves := expect(t, api, exchange{"GET /v2/moves", "", 200, ""},
+			exchange{"POST /v2/moves", `{"kind":"restore","serviceId":"/shop/db"` + fields + `}`, 200, ""},
+			exchange{"GET /v2/moves", "", 200, "/shop/db"})
+		if strings.Contains(moves, "/shop/@files") != want {
+			t.Errorf("with the fields %q, got %s", fields, moves)
+		}
+	}
 }
 
 // The drain of 0.5.0 moves every entry of the list, and then waits forever for a service with its ID.
 func TestCopiesOfGroupVolumesAreListedOnlyOnRequest(t *testing.T) {
 	api := apiWithGroupVolume(t)
+	api.info.Machines = nil
 	const listed = `"groupVolume":"/shop/files"`
+	if got := expect(t, api, exchange{"GET /v2/volumes", "", 200, "/shop/db"}); strings.Contains(got, listed) {
+		t.Errorf("got %s", got)
+	}
 	expect(t, api, []exchange{
-		{"GET /v2/volumes", "", 200, `{"volumes":[]}`},
 		{"GET /v2/volumes?groupVolumes=true", "", 200, listed},
 		{"GET /v2/volumes?untracked=true", "", 200, listed},
 		{"GET /v2/volumes?service=/shop/files", "", 200, listed},
@@ -47,7 +88,7 @@ func TestCopiesOfGroupVolumesAreListedOnlyOnRequest(t *testing.T) {
 
 func TestGroupVolumeThatHasMovedUnnoticedIsObserved(t *testing.T) {
 	api := apiWithGroupVolume(t)
-	api.info.Volumes = mover.New(mover.Config{})
+	api.info.Machines = nil
 	inScheduler(t, api, func(s *services.Scheduler, now time.Time) error {
 		s.Tick(now)
 		for _, a := range s.Arrangements(now) {
@@ -56,8 +97,8 @@ func TestGroupVolumeThatHasMovedUnnoticedIsObserved(t *testing.T) {
 		return nil
 	})
 	var seen problems.Snapshot
-	if err := api.Observe(t.Context(), &seen); err != nil || len(seen.Services) != 1 ||
-		!strings.Contains(seen.Services[0].Shortfall, "muster volume recover") {
+	if err := api.Observe(t.Context(), &seen); err != nil || len(seen.Services) != 2 ||
+		!strings.Contains(seen.Services[1].Shortfall, "muster volume recover") {
 		t.Errorf("got %+v, %v", seen.Services, err)
 	}
 }
