@@ -65,7 +65,8 @@ func (w *Worker) Backup(
 		store.Node, store.Since = q.Node, live.Since
 	}
 	request := wire.Request{Operation: wire.Backup, Service: v.Service, Index: v.Index, Store: store, Recipient: to.Recipient}
-	request.MayBeRelocated = v.HasGroupBackups
+	// A restore of the service needs a scheduled backup of each volume. A user would take an empty one for the data.
+	request.MayBeRelocated = v.HasGroupBackups && store != nil && store.Scheduled
 	if result, done, err := w.backUpCopy(ctx, v.Instance, to.awaitCopy, request, progress, data); done {
 		return result, err
 	}

@@ -81,7 +81,11 @@ func newStandbyRig() *standbyRig {
 
 func (r *standbyRig) serve(conn net.Conn, node string) {
 	in, out := wire.NewReader(conn), wire.NewWriter(conn)
-	text := node + " " + must(in.Request()).Operation
+	request := must(in.Request())
+	text := node + " " + request.Operation
+	if request.MayBeRelocated {
+		text += " even if relocated"
+	}
 	response := wire.Event{Result: &wire.Result{Lineages: []string{officeBackup.Lineage}}}
 	switch text {
 	case r.failing, "shop list":
@@ -124,6 +128,22 @@ func TestBackupIsTakenFromAFreshCopyIfPossible(t *testing.T) {
 				t.Errorf("%+v: got %s", c, got)
 			}
 		})
+	}
+}
+
+func TestOnlyAScheduledBackupAcceptsAVolumeWhoseDataHasLeft(t *testing.T) {
+	for store, want := range map[*wire.Store]string{
+		nil:                                   "shop backup",
+		{Location: "/other"}:                  "shop backup",
+		{Location: "/other", Scheduled: true}: "shop backup even if relocated",
+	} {
+		r := newStandbyRig()
+		v := must(r.s.VolumesAt("/db", nil))
+		v.HasGroupBackups = true
+		must(r.Backup(t.Context(), v, Target{Store: store}, nil, nil))
+		if !slices.Contains(r.requests, want) {
+			t.Errorf("%+v: got %q, want %q", store, r.requests, want)
+		}
 	}
 }
 
