@@ -33,3 +33,11 @@ func TestOfflineNodeCallsForNoRestartOrRollback(t *testing.T) {
 		}
 	}
 }
+
+func TestLostGroupVolumeIsNotCalledAService(t *testing.T) {
+	s := parse(t, `'lostVolumes': [{'service': '/g/data', 'cause': 'x', 'remedy': 'y'}],
+		'groupVolumes': {'/g/data': true}`)
+	if got := Find(s); len(got) != 1 || got[0].Summary != "Group volume /g/data is lost" {
+		t.Errorf("got %+v", got)
+	}
+}

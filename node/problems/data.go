@@ -135,6 +135,15 @@ func (f *findings) checkCSI(s *Snapshot) {
 	}
 }
 
+// nameGroupVolumes corrects the summaries for group volumes, which the rules treat as services.
+func (f findings) nameGroupVolumes(s *Snapshot) {
+	for n, p := range f {
+		if rest, ok := strings.CutPrefix(p.Summary, "Service "); ok && s.GroupVolumes[p.Subject.Name] {
+			f[n].Summary = "Group volume " + strings.Replace(rest, " is waiting for a lost volume", " is lost", 1)
+		}
+	}
+}
+
 // MapVolumeNames applies a function to the IDs of volumes' owners, and to the messages that may contain them.
 func (d *Data) MapVolumeNames(rename func(string) string) {
 	apply := func(texts ...*string) {

@@ -157,6 +157,7 @@ func applyRules(s *Snapshot, crashes map[crashKey]crashHistory) (f findings) {
 	} {
 		rule(s)
 	}
+	f.nameGroupVolumes(s)
 	return f
 }
 

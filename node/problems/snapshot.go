@@ -67,6 +67,7 @@ type Data struct {
 	GroupVolumeSwitches []GroupVolumeSwitch
 	UnreadyCopies       []UnreadyCopy
 	DivergedCopies      []DivergedCopy
+	GroupVolumes        map[string]bool // the names that stand for group volumes instead of services
 	RepairedCopies      []RepairedCopy
 }
 

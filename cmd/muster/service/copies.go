@@ -127,11 +127,11 @@ func getGroupCopies(c *cobra.Command, nodes *client.Client, id string) ([]volume
 			output.Notef(c, "warning: the backups are missing: %v", cli.FormatAPIError(err))
 		}
 	}
-	trashed, err := volumeclient.OfService(c, nodes, id)
+	onNodes, err := volumeclient.OfGroupVolume(c, nodes, id, sets)
 	if err != nil {
-		output.Notef(c, "warning: the trash is missing: %v", err)
+		output.Notef(c, "warning: the trash and the lineages are missing: %v", err)
 	}
-	all := mergeCopies(sets, trashed, stored)
+	all := mergeCopies(sets, onNodes, stored)
 	for n := range all {
 		all[n].GroupVolume = services.GroupVolumePath(id)
 	}

@@ -22,7 +22,7 @@ type Stored struct {
 	Node  string `json:"node"`
 	State string `json:"state,omitempty"`
 
-	host string // of a node with a trash entry
+	host string // the node's host name
 }
 
 func (v Stored) trashed() bool { return v.Entry != "" }
@@ -70,7 +70,9 @@ func fetchInventory(c *cobra.Command, nodes *client.Client) (inventory, error) {
 	out := inventory{Volumes: []Stored{}, Unreachable: all.Unreachable}
 	for _, n := range all.Nodes {
 		for _, v := range n.Volumes {
-			out.Volumes = append(out.Volumes, Stored{TrashEntry: apitypes.TrashEntry{Volume: v}, Node: n.Node})
+			out.Volumes = append(out.Volumes, Stored{
+				TrashEntry: apitypes.TrashEntry{Volume: v}, Node: n.Node, host: n.Host,
+			})
 		}
 		for _, e := range n.Trash {
 			out.Volumes = append(out.Volumes, Stored{TrashEntry: e, Node: n.Node, host: n.Host})

@@ -13,6 +13,7 @@ import (
 	"muster/node/client"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/marathon"
 )
 
 // OfService returns the persistent volumes of a service on the nodes that respond.
@@ -22,6 +23,29 @@ func OfService(c *cobra.Command, nodes *client.Client, service string) ([]Stored
 		all.Volumes[n] = v.asCopy()
 	}
 	return all.where(func(v Stored) bool { return v.isInstanceVolume() && v.Owner == service }), err
+}
+
+// OfGroupVolume is OfService for a tracked group volume, whose copies are sets.
+func OfGroupVolume(c *cobra.Command, nodes *client.Client, id string, sets []marathon.VolumeSet) ([]Stored, error) {
+	all, err := fetchInventory(c, nodes)
+	return all.ofGroupVolume(id, sets), err
+}
+
+// ofGroupVolume also returns the live copies, whose instance IDs only the leader knows.
+func (all inventory) ofGroupVolume(id string, sets []marathon.VolumeSet) (found []Stored) {
+	for _, v := range all.Volumes {
+		if v = v.asCopy(); v.isInstanceVolume() && v.Owner == id {
+			found = append(found, v)
+		} else if v.Kind == apitypes.GroupVolume && !v.trashed() && v.name() == services.GroupVolumePath(id) {
+			for _, set := range sets {
+				if set.Index != nil && set.Host == v.host && set.State != services.Lost {
+					v.Instance = set.InstanceID
+					found = append(found, v)
+				}
+			}
+		}
+	}
+	return found
 }
 
 // discardedCopy matches the path under which the trash has a copy of a group volume.

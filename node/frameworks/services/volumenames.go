@@ -21,6 +21,15 @@ func (s *Scheduler) PlainNames(text string) string {
 	})
 }
 
+// TrackedVolumeNames returns the results of PlainNames for the tracked group volumes.
+func (s *Scheduler) TrackedVolumeNames() map[string]bool {
+	names := map[string]bool{}
+	for id := range s.volumeIndex.tracked {
+		names[s.PlainNames(id)] = true
+	}
+	return names
+}
+
 // WithPlainNames applies PlainNames to the scheduler's rejections. It returns other errors, and nil, unchanged.
 func (s *Scheduler) WithPlainNames(err error) error {
 	if e, ok := errors.AsType[*StateError](err); ok && groupVolumeIDs.MatchString(e.message) {

@@ -50,6 +50,7 @@ func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
 		}
 		seen = a.observeVolumes(s, machines)
 		seen.MapVolumeNames(s.PlainNames)
+		seen.GroupVolumes = s.TrackedVolumeNames()
 		for id, last := range s.GroupVolumeSwitches(now) {
 			seen.GroupVolumeSwitches = append(seen.GroupVolumeSwitches, problems.GroupVolumeSwitch{
 				Service: id, Volume: last.Volume, From: last.From, To: last.To, Time: last.Time,
@@ -61,7 +62,7 @@ func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
 	}
 	into.Backups, into.Moves, into.Differences = seen.Backups, seen.Moves, seen.Differences
 	into.Standbys, into.UnreadyCopies, into.DivergedCopies = seen.Standbys, seen.UnreadyCopies, seen.DivergedCopies
-	into.GroupVolumeSwitches = seen.GroupVolumeSwitches
+	into.GroupVolumeSwitches, into.GroupVolumes = seen.GroupVolumeSwitches, seen.GroupVolumes
 	into.LostVolumes, into.RepairedCopies = seen.LostVolumes, seen.RepairedCopies
 	into.Services = make([]problems.Service, len(assessed))
 	compared := 0

@@ -1,0 +1,27 @@
+package volumeclient
+
+import (
+	"testing"
+
+	"muster/node/apitypes"
+	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/marathon"
+)
+
+func TestLiveGroupVolumeGetsTheInstanceIDOfItsHost(t *testing.T) {
+	var all inventory
+	for _, host := range []string{"a", "b"} {
+		for _, name := range []string{"compose/data", "other"} {
+			v := Stored{host: host}
+			v.Kind, v.Owner, v.ID, v.Lineage = apitypes.GroupVolume, "/shop", name, name+" on "+host
+			all.Volumes = append(all.Volumes, v)
+		}
+	}
+	got := all.ofGroupVolume(services.GroupVolumeID("/shop", "compose/data"), []marathon.VolumeSet{
+		{InstanceID: "live", Host: "a", Index: new(0), State: services.InUse},
+		{InstanceID: "standby", Host: "b", State: services.Standby},
+	})
+	if len(got) != 1 || got[0].Instance != "live" || got[0].Lineage != "compose/data on a" {
+		t.Errorf("got %+v", got)
+	}
+}
