@@ -85,10 +85,19 @@ func attachCopy(c *cobra.Command, nodes *client.Client, v marathon.VolumeSet, in
 	m := marathon.Move{Kind: protection.Attachment, Service: v.ServiceID, Index: index}
 	m.ID, err = changeVolume(c, nodes, v, http.MethodPost, fmt.Sprint("/attach?index=", index),
 		fmt.Sprint("now belongs to instance ", index))
-	if err != nil || m.ID == "" {
+	if err != nil {
 		return err
 	}
-	return new(moveFlags).finish(c, nodes, m, nil)
+	if m.ID != "" {
+		return new(moveFlags).finish(c, nodes, m, nil)
+	}
+	sets, _ := serviceclient.GetVolumes(c, nodes, v.ServiceID) // after a failure, `muster status` has the warning
+	for _, set := range sets {
+		if set.State == services.Spare && set.Diverged {
+			output.Notef(c, "warning: %s", services.DescribeDiverged(set.InstanceID))
+		}
+	}
+	return nil
 }
 
 func attachCommand() *cobra.Command {

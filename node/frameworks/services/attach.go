@@ -62,10 +62,14 @@ func (s *Scheduler) AttachVolumes(now time.Time, id string, index int, machines 
 			sv.deleteInstance(other)
 			continue
 		}
+		// After a restored snapshot, a user has already compared the volumes. Other spares have unrelated data.
+		if (orphaned && s.recoverer.current == nil || i.IsDisplaced()) && other.Resident() && !other.Spare {
+			other.Displaced = instance.Displacement{Index: index, Time: now}
+		}
 		other.Index = displacedTo
 		sv.retire(now, other)
 	}
-	i.Index, i.Spare = index, spare
+	i.Index, i.Spare, i.Displaced = index, spare, instance.Displacement{}
 	if orphaned {
 		sv.index(i)
 	}

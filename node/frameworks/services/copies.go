@@ -37,6 +37,7 @@ type VolumeSet struct {
 	CopyOf      int       // the index whose data it has or had; -1 if unknown
 	Live        bool      // it is of the live lineage: the data of that index, or an earlier state of it
 	Diverged    bool      // it may have writes that the live volumes lack, so confirming a later move keeps it
+	Damaged     bool      // see protection.Standby.IsDamaged
 	AsOf        time.Time // of the data in a standby or retained copy; zero before the first complete pass
 	CopyLineage string    // of a standby copy; only the nodes know the others
 
@@ -61,7 +62,7 @@ func CopyID(instance string) string {
 
 func volumeSetOf(i *Instance) VolumeSet {
 	v := VolumeSet{Service: i.Service, Index: i.Index, State: InUse, Reservation: i.Reservation(), record: i}
-	v.CopyOf, v.Live = i.Index, !i.Wipe
+	v.CopyOf, v.Live, v.Diverged = i.Index, !i.Wipe, i.IsDisplaced()
 	switch phase := i.VolumePhase(); {
 	case phase == instance.Wiping:
 		v.State, v.Index = Wiping, instance.NoIndex
@@ -87,6 +88,7 @@ func (sv *Service) unusedCopies() (out []VolumeSet) {
 	for _, id := range slices.Sorted(maps.Keys(sv.copies.byID)) {
 		c := sv.copies.byID[id]
 		set := unusedSet(c.Copy, Retained, c.Copy.Index)
+		set.Damaged = c.IsDamaged()
 		if !c.Undated {
 			set.AsOf, set.CopyLineage = c.Time, c.Lineage
 		}
@@ -151,10 +153,17 @@ func (s *Scheduler) IsDiverged(id string) bool {
 	return sv != nil && slices.ContainsFunc(sv.unusedCopies(), func(v VolumeSet) bool { return v.Instance == id && v.Diverged })
 }
 
-// DivergedCopies returns the retained copies with VolumeSet.Diverged, in no particular order.
+// DivergedCopies returns the retained and spare copies with VolumeSet.Diverged, in no particular order.
 func (s *Scheduler) DivergedCopies() (out []VolumeSet) {
 	for _, sv := range s.services {
 		out = append(out, slices.DeleteFunc(sv.unusedCopies(), func(v VolumeSet) bool { return !v.Diverged })...)
+		for _, i := range sv.Instances {
+			if i.IsDisplaced() {
+				v := volumeSetOf(i)
+				v.CopyOf, v.AsOf = i.Displaced.Index, i.Displaced.Time
+				out = append(out, v)
+			}
+		}
 	}
 	return out
 }
@@ -206,7 +215,9 @@ func (sv *Service) newestCopy(i *Instance) (newest VolumeSet, found bool) {
 	for n, v := range copies {
 		copies[n].Agent = sv.currentAgent(v.record)
 		_, known := sv.agentTable.byID[copies[n].Agent]
-		candidates[n] = protection.Candidate{Live: v.Live, AsOf: v.AsOf, Agent: copies[n].Agent, InCluster: known}
+		candidates[n] = protection.Candidate{
+			Live: v.Live, AsOf: v.AsOf, Agent: copies[n].Agent, InCluster: known, Damaged: v.Damaged,
+		}
 	}
 	if at := protection.NewestCopy(candidates, i.Agent); at >= 0 {
 		return copies[at], true

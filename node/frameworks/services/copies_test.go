@@ -261,3 +261,43 @@ func TestOrphanOfOtherDataIsNotSuggested(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
+
+func TestRecoveryFromADamagedCopyWarns(t *testing.T) {
+	for damaged, want := range map[bool]int{false: 0, true: 1} {
+		w := newStandbyWorld(t)
+		w.s.RecordVerification(w.copyOn("b"), time.Time{}, damaged)
+		w.must(w.recoverFromLossOf("a", "b"))
+		if got := w.s.DamageWarnings(w.s.Moves()[0].ID); len(got) != want {
+			t.Errorf("damaged=%t: got the warnings %q", damaged, got)
+		}
+	}
+}
+
+func TestRecoveryPrefersAnUndamagedCopy(t *testing.T) {
+	w := newMoveWorld(t, gate.V5)
+	w.steps("nodes a b c")
+	w.moveTo("b")
+	w.switchTo("b", "db#1", "db#2")
+	w.steps(`change /db :: {"standby":{"constraints":[["hostname","IS","c"]]}}`)
+	w.placeCopy("c")
+	w.finishPass()
+	sv := w.s.services["/db"]
+	for _, want := range []string{"c", "a"} {
+		if r, _ := w.s.backups.recoveryRequest(sv, sv.residentAt(0)); r.from.Host != want {
+			t.Errorf("got the copy on %q, want %s", r.from.Host, want)
+		}
+		w.s.RecordVerification(w.copyOn("c"), time.Time{}, true)
+	}
+}
+
+func TestSpareThatAnOrphanHasDisplacedIsDiverged(t *testing.T) {
+	w := newStandbyWorld(t)
+	first, orphan := w.copyOn("a"), w.copyOn("b")
+	delete(w.entries, standbyKeys+orphan)
+	w.steps("lead")
+	w.must(w.s.AttachVolumes(w.now, orphan, 0, w.machines("b")))
+	w.steps("is db#1 KILLED", "lead")
+	w.wantDiverged("a")
+	w.must(w.s.AttachVolumes(w.now, first, 0, w.machines("a", "b")))
+	w.wantDiverged("b")
+}

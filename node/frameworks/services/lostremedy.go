@@ -43,6 +43,7 @@ func (s *Scheduler) explainLoss(sv *Service, i *Instance) LostVolume {
 	if newest.Instance != "" {
 		v.Cause += fmt.Sprintf("; %s has a copy from %s", newest.Host, newest.AsOf.UTC().Format(time.RFC3339))
 	}
+	v.Cause += sv.describeDamage(i)
 	if sv.App.IsGlobal() {
 		if _, err := s.mover.restoreAgent(sv, i.Index, request); err != nil {
 			v.Remedy = fmt.Sprintf("join a machine named %s, and %s", i.Host, v.Remedy)

@@ -2,6 +2,7 @@ package services
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -21,7 +22,10 @@ func (bs *backupSchedule) recoveryRequest(sv *Service, i *Instance) (r MoveReque
 	if bs.policy.SupportsFormat(gate.V5) {
 		v, _ = sv.newestCopy(i)
 	}
-	backedUp, _ := bs.latestOfLineage(sv, i)
+	backedUp, known := bs.latestOfLineage(sv, i)
+	if v.Damaged && known && sv.hasBackups() {
+		v = VolumeSet{}
+	}
 	switch protection.ChooseRecovery(v.AsOf, backedUp, sv.hasBackups()) {
 	case protection.Recovery:
 		return MoveRequest{Kind: protection.Recovery, from: v}, true
@@ -29,6 +33,24 @@ func (bs *backupSchedule) recoveryRequest(sv *Service, i *Instance) (r MoveReque
 		return MoveRequest{Kind: protection.Restore, Archive: sv.App.Backup.To, Secret: sv.App.Backup.Secret}, true
 	}
 	return r, false
+}
+
+// DamageWarnings returns a warning for each damaged copy that a move, or one that was started with it, reads.
+func (s *Scheduler) DamageWarnings(move string) (warnings []string) {
+	_, m, err := s.mover.byID(move)
+	if err != nil {
+		return nil
+	}
+	for _, m := range s.together(m) {
+		if m.From == nil {
+			continue
+		}
+		if _, c := s.standbyByID(m.From.ID()); c != nil && c.IsDamaged() {
+			warnings = append(warnings, fmt.Sprintf("the copy %s is damaged, so some of its files are wrong: "+
+				"check the data, or restore a backup with `muster volume restore`", CopyID(m.From.ID())))
+		}
+	}
+	return warnings
 }
 
 // chooseRecovery completes a user's request for a recovery.
@@ -51,11 +73,20 @@ func (s *Scheduler) chooseRecovery(sv *Service, index int, r MoveRequest) (MoveR
 		return r, invalid("/service", "instance %d of %s has neither a complete copy of its current data nor scheduled "+
 			"backups: `muster volume show %[2]s` lists any other copies", index, sv.id)
 	case chosen.Kind == protection.Restore && !i.Lost:
-		return r, invalid("/service", "the newest copy of instance %d of %s is a backup: if %s is lost, run "+
-			"`muster node rm --agent-only %[3]s`, and then this command again", index, sv.id, i.Host)
+		return r, invalid("/service", "the newest copy of instance %d of %s is a backup%s: if %s is lost, run "+
+			"`muster node rm --agent-only %[4]s`, and then this command again",
+			index, sv.id, sv.describeDamage(i), i.Host)
 	}
 	chosen.Agent, chosen.Unavailable = r.Agent, r.Unavailable
 	return chosen, nil
+}
+
+// describeDamage returns a remark for messages if an instance has only damaged copies, and else "".
+func (sv *Service) describeDamage(i *Instance) string {
+	if v, _ := sv.newestCopy(i); v.Damaged {
+		return fmt.Sprintf(" (the copy %s is damaged)", CopyID(v.Instance))
+	}
+	return ""
 }
 
 // chooseAttachment completes a user's request for a named copy.

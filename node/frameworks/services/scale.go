@@ -50,7 +50,7 @@ func (s *state) reuse(i *Instance) {
 	if !i.Spare {
 		return
 	}
-	i.Spare = false
+	i.Spare, i.Displaced = false, instance.Displacement{}
 	s.storeInstance(i)
 	if i.Dormant && i.Resident() {
 		s.track(i, i.TaskIDs())

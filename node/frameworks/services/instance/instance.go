@@ -66,6 +66,8 @@ type Instance struct {
 	Restart bool `json:"restart,omitempty"` // killed by a user; restarts once its task exits
 	Wipe    bool `json:"wipe,omitempty"`    // the instance's volumes are to be destroyed
 
+	Displaced Displacement `json:"displaced,omitzero" since:"0"` // set only for a spare
+
 	Lost bool `json:"lost,omitempty" since:"0"` // the node with the volumes is gone
 	// ManualRestore disables backup.onLoss, because the latest backup may be invented, or belong to another host.
 	ManualRestore bool `json:"manualRestore,omitempty" since:"4"`
@@ -102,6 +104,17 @@ type Instance struct {
 	WasInactive  bool              `json:"-"` // value of Inactive when the service was last reconciled
 
 	FailedSubstitutes int `json:"-"` // replacements that failed since this instance was last healthy; reset by a failover
+}
+
+// Displacement records that a user has given an instance's index to another copy of its data.
+type Displacement struct {
+	Index int       `json:"index"`
+	Time  time.Time `json:"time"`
+}
+
+// IsDisplaced reports whether a spare may have writes that the volumes which have replaced it lack.
+func (i *Instance) IsDisplaced() bool {
+	return i.Spare && !i.Wipe && !i.Lost && !i.Displaced.Time.IsZero()
 }
 
 // ID returns the instance ID, which is a prefix of the task ID.

@@ -190,7 +190,7 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 	}
 	request.Scheduled = request.Kind == protection.Restore && body.From+body.Upload == "" && body.GroupVolumes
 	if request.Kind == protection.Recovery {
-		m, err := a.startFromCopy(r, request)
+		m, err := a.startFromCopy(w, r, request)
 		if err != nil {
 			return err
 		}
@@ -239,7 +239,9 @@ func (a *API) prepareRestore(
 
 // startFromCopy starts a recovery or an attachment. It first asks the instance's node for the volumes, because the
 // scheduler notices a lost node late, and a failed disk never.
-func (a *API) startFromCopy(r *http.Request, request services.MoveRequest) (protection.Move, error) {
+func (a *API) startFromCopy(
+	w http.ResponseWriter, r *http.Request, request services.MoveRequest,
+) (protection.Move, error) {
 	var affected []services.VolumeSet
 	authorize := func(s *services.Scheduler) error {
 		request.Service = s.VolumeID(request.Service)
@@ -263,14 +265,17 @@ func (a *API) startFromCopy(r *http.Request, request services.MoveRequest) (prot
 		return protection.Move{}, err
 	}
 	var m protection.Move
+	var warnings []string
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) (err error) {
 		if err = authorize(s); err == nil {
 			m, err = s.StartMove(now, request, machines)
+			warnings = s.DamageWarnings(m.ID)
 		}
 		return err
 	}); err != nil {
 		return protection.Move{}, err
 	}
+	warn(w, warnings)
 	return m, nil
 }
 

@@ -148,7 +148,7 @@ func (a *API) attachVolumes(w http.ResponseWriter, r *http.Request) error {
 	if !errors.Is(err, services.ErrNeedsMove) || a.info.Volumes == nil {
 		return err
 	}
-	m, err := a.startFromCopy(r, services.MoveRequest{
+	m, err := a.startFromCopy(w, r, services.MoveRequest{
 		Kind: protection.Attachment, Service: placement.ServiceOf(id), Index: &index, Copy: id,
 		WithinQuota: a.grant(r).Group != "",
 	})

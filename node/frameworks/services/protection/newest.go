@@ -8,18 +8,24 @@ type Candidate struct {
 	AsOf      time.Time // zero before the first complete pass
 	Agent     string
 	InCluster bool // the agent is
+	Damaged   bool
 }
 
 // NewestCopy returns the position of the newest copy of the live lineage in the cluster, or -1. It ignores the copies
-// on the instance's own agent.
+// on the instance's own agent, and chooses a damaged one only if there is no other.
 func NewestCopy(copies []Candidate, agent string) int {
-	newest, asOf := -1, time.Time{}
-	for at, c := range copies {
-		if c.Live && c.AsOf.After(asOf) && c.InCluster && c.Agent != agent {
-			newest, asOf = at, c.AsOf
+	for _, damaged := range []bool{false, true} {
+		newest, asOf := -1, time.Time{}
+		for at, c := range copies {
+			if c.Live && c.Damaged == damaged && c.AsOf.After(asOf) && c.InCluster && c.Agent != agent {
+				newest, asOf = at, c.AsOf
+			}
+		}
+		if newest >= 0 {
+			return newest
 		}
 	}
-	return newest
+	return -1
 }
 
 // ChooseRecovery returns the kind of move that brings back the newest data, or "" if there is none. copied is the time

@@ -18,9 +18,12 @@ type Circumstances struct {
 	Interval   time.Duration
 }
 
+// IsDamaged reports whether the copy has failed a check since its last pass.
+func (c *Standby) IsDamaged() bool { return c.Complete() && c.DamagedPass.Equal(c.Time) }
+
 // Readiness returns the most serious obstacle to a recovery from a complete copy.
 func (c *Standby) Readiness(now Circumstances) Obstacle {
-	o, damaged := now.ToStart, c.DamagedPass.Equal(c.Time)
+	o, damaged := now.ToStart, c.IsDamaged()
 	switch {
 	case !now.Responds:
 		o = Obstacle{Reason: c.Copy.Host + " does not respond"}
