@@ -59,8 +59,10 @@ func (a *Agent) VolumeUsers(ctx context.Context, term uint64, volumes []volume.V
 }
 
 func (a *Agent) volumeUsers(volumes []volume.Volume) (users []volume.User) {
-	if len(volumes) == 1 && volumes[0].Installed.Group != "" {
-		return a.groupVolumeUsers(volumes[0].Installed)
+	for _, v := range volumes { // a container is listed once for each of its group volumes
+		if v.Installed.Group != "" {
+			users = append(users, a.groupVolumeUsers(v.Installed)...)
+		}
 	}
 	includes := func(resources []*mesos.Resource) bool {
 		return slices.ContainsFunc(resources, func(r *mesos.Resource) bool {

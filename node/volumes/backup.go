@@ -105,7 +105,7 @@ func (s *Server) serveBackup(ctx context.Context, c *call) (result wire.Result, 
 		return result, err
 	}
 	space, err := s.reserveForBackup(ctx, c, to, usage)
-	if _, full := errors.AsType[noSpaceError](err); full {
+	if _, full := errors.AsType[noSpaceError](err); full && c.Ticket == "" {
 		return s.backUpInPlace(ctx, c, to, err)
 	}
 	if err != nil {
@@ -113,15 +113,25 @@ func (s *Server) serveBackup(ctx context.Context, c *call) (result wire.Result, 
 	}
 	defer space.release()
 	p := &snapshot{space: space}
-	defer func() {
-		if err := s.discard(p); err != nil {
-			s.cfg.Log.Error("failed to clean up after a backup", "service", c.Service, "err", err)
+	if c.Ticket != "" {
+		release, err := s.borrowSnapshot(c, p)
+		if err != nil {
+			return result, err
 		}
-	}()
+		defer release()
+		return c.storeArchive(ctx, to, p, c.archiver(ctx, p))
+	}
+	defer s.discardAfter(c, p)
 	if err := s.takeSnapshot(ctx, c, p); err != nil {
 		return result, err
 	}
 	return c.storeArchive(ctx, to, p, c.archiver(ctx, p))
+}
+
+func (s *Server) discardAfter(c *call, p *snapshot) {
+	if err := s.discard(p); err != nil {
+		s.cfg.Log.Error("failed to clean up after a backup", "service", c.Service, "err", err)
+	}
 }
 
 // timeOfData returns the time of a backup. The data of a copy that no task uses is as old as the leader says.
@@ -183,7 +193,7 @@ func (s *Server) reserveForBackup(ctx context.Context, c *call, to *place, usage
 		slices.ContainsFunc(claims, func(o claim) bool { return sameDisk(to.directory, o.dir) })) {
 		claims = append(claims, claim{dir: to.directory, most: total})
 	}
-	if c.FromCopy { // needs no snapshot
+	if c.FromCopy || c.Ticket != "" && c.Operation == wire.Backup { // needs no snapshot of its own
 		claims = claims[len(c.volumes):]
 	}
 	return s.reserve(ctx, c, claims)

@@ -17,17 +17,25 @@ var errSuperseded = errors.New("a later request writes to this volume")
 // beginWriting makes a call the only writer of its volumes, until end is called. A delayed request can therefore not
 // modify a copy after the leader has put it into service.
 func (s *Server) beginWriting(ctx context.Context, c *call) (end func(), err error) {
-	key := c.volumes[0].Key // an instance's volumes are always written together
 	w := &writer{c.Term, c.Sequence, c.cancel, make(chan struct{})}
+	var earlier []*writer
 	s.mu.Lock()
-	previous := s.writers[key]
-	if previous != nil && (previous.term > w.term || previous.term == w.term && previous.sequence >= w.sequence) {
-		s.mu.Unlock()
-		return nil, errSuperseded
+	for _, key := range c.keys() {
+		previous := s.writers[key]
+		if previous == nil {
+			continue
+		}
+		if previous.term > w.term || previous.term == w.term && previous.sequence >= w.sequence {
+			s.mu.Unlock()
+			return nil, errSuperseded
+		}
+		earlier = append(earlier, previous)
 	}
-	s.writers[key] = w
+	for _, key := range c.keys() {
+		s.writers[key] = w
+	}
 	s.mu.Unlock()
-	if previous != nil {
+	for _, previous := range earlier {
 		previous.cancel(errSuperseded)
 		<-previous.done
 	}

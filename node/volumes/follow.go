@@ -41,12 +41,13 @@ func (s *Server) serveFollow(ctx context.Context, c *call) (result wire.Result, 
 		return result, err
 	}
 	defer unlock()
-	if err := s.finishJournal(ctx, c.volumes[0], true); err != nil {
-		if isTransient(err) || ctx.Err() != nil {
+	for _, v := range s.onePerJournal(c.volumes) {
+		if err := s.finishJournal(ctx, v, true); isTransient(err) || err != nil && ctx.Err() != nil {
 			return result, err
+		} else if err != nil {
+			s.cfg.Log.Warn("failed to apply the journal of a standby copy; repairing the copy from its source",
+				"volume_id", v.ID(), "err", err)
 		}
-		s.cfg.Log.Warn("failed to apply the journal of a standby copy; repairing the copy from its source",
-			"volume_id", c.Volumes[0].ID, "err", err)
 	}
 	set, err := s.openCopy(c.Volumes, true)
 	if err != nil {
@@ -86,6 +87,9 @@ func (set *copySet) receive(ctx context.Context, c *call, target *mirror.Target)
 			return err
 		}
 	}
+	if err := set.shareJournal(); err != nil {
+		return err
+	}
 	conn, done, err := s.dialSource(ctx, c, c.Sources[0])
 	if err != nil {
 		return fmt.Errorf("connect to the source: %w", err)
@@ -102,6 +106,7 @@ func (set *copySet) receive(ctx context.Context, c *call, target *mirror.Target)
 	if err != nil {
 		return err
 	}
+	h.Generations = origin.Generations
 	if h.Generation, h.Compared = origin.Generation, target.Compares() || set.isDamaged(); set.pass() == "" {
 		return set.fill(ctx, c, target, h)
 	}
@@ -131,14 +136,15 @@ func (set *copySet) checkOrigin(c *call, origin mirror.Origin) error {
 		return errors.New("the source has published other volumes than the leader has named")
 	}
 	for n, state := range set.states {
+		id, source := c.Volumes[n].ID, generationAt(n, origin.Generations, origin.Generation)
 		switch has := set.volumes[n].History.Lineage; {
 		case state.Time.IsZero():
 		case has != c.Lineages[n]:
-			return outdated(fmt.Errorf("the standby copy has lineage %s, so it is not overwritten from lineage %.40s",
-				has, c.Lineages[n]))
-		case origin.Generation != 0 && origin.Generation < state.Generation:
-			return outdated(fmt.Errorf("the standby copy has data of generation %d, so it is not overwritten from "+
-				"generation %d", state.Generation, origin.Generation))
+			return outdatedVolume(id, fmt.Errorf("the standby copy has lineage %s, so it is not overwritten from "+
+				"lineage %.40s", has, c.Lineages[n]))
+		case source != 0 && source < state.Generation:
+			return outdatedVolume(id, fmt.Errorf("the standby copy has data of generation %d, so it is not "+
+				"overwritten from generation %d", state.Generation, source))
 		}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"muster/isolate/beneath"
 	"muster/node/agent/volume"
@@ -119,7 +120,7 @@ func (s *Server) usersOf(ctx context.Context, c *call) ([]volume.User, error) {
 // guardFreeze runs the last pass of a snapshot. The users of a group volume can have other volumes too, so no other
 // backup may thaw them. Nor may a container start, because a short job could write and exit unnoticed.
 func (s *Server) guardFreeze(ctx context.Context, c *call, pass func() error) error {
-	if c.Group == nil && !c.volumes[0].IsGroupCopy() {
+	if c.Group == nil && !slices.ContainsFunc(c.volumes, volume.Volume.IsGroupCopy) {
 		s.freezing.RLock()
 		defer s.freezing.RUnlock()
 		return pass()

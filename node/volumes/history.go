@@ -9,8 +9,26 @@ import (
 	"muster/node/volumes/wire"
 )
 
-func outdated(err error) error {
-	return &wire.Error{Message: err.Error(), Permanent: true, Outdated: true}
+func outdated(err error) error { return outdatedVolume("", err) }
+
+func outdatedVolume(id string, err error) error {
+	return &wire.Error{Message: err.Error(), Permanent: true, Outdated: true, Volume: id}
+}
+
+// expectedGeneration returns the highest generation that the nth of a call's volumes may have.
+func (c *call) expectedGeneration(n int) uint64 {
+	if own := len(c.Volumes) - len(c.With); n >= own {
+		return c.With[n-own].Generation
+	}
+	return c.Generation
+}
+
+// generationAt returns the generation of the nth volume of a pass, given either one for each volume or a common one.
+func generationAt(n int, each []uint64, common uint64) uint64 {
+	if n < len(each) {
+		return each[n]
+	}
+	return common
 }
 
 // describeHistory returns the lineages and the generation of a call's volumes.
@@ -32,7 +50,8 @@ func (s *Server) checkUnused(ctx context.Context, c *call) error {
 			return err
 		}
 		if v.History.Generation > 0 {
-			return outdated(fmt.Errorf("volume %s may hold a task's data, so it is not overwritten", named.ID))
+			return outdatedVolume(named.ID,
+				fmt.Errorf("volume %s may hold a task's data, so it is not overwritten", named.ID))
 		}
 	}
 	return idle

@@ -91,6 +91,11 @@ func (s *Server) sendPass(ctx context.Context, c *call, conn io.ReadWriter) erro
 	source.Origin = mirror.Origin{
 		Volumes: idsOf(c.Volumes), Lineages: h.Lineages, Generation: max(h.Generation, c.Generation),
 	}
+	if len(c.With) > 0 {
+		for n, v := range c.volumes {
+			source.Origin.Generations = append(source.Origin.Generations, max(v.History.Generation, c.expectedGeneration(n)))
+		}
+	}
 	began := time.Now()
 	return source.Serve(ctx, conn, func() (time.Duration, error) {
 		p := &snapshot{file: filepath.Join(s.recordsDir(), rand.Text()+".json")}
@@ -137,7 +142,7 @@ func (s *Server) sendRounds(ctx context.Context, c *call, p *snapshot, source *m
 		return s.sendUnfrozen(ctx, c, source)
 	}
 	attempts := maxPassAttempts
-	if c.Operation == wire.Backup {
+	if c.Operation == wire.Backup || c.Operation == wire.Snapshot {
 		attempts = maxBackupAttempts
 	}
 	for range attempts {

@@ -75,6 +75,7 @@ type Server struct {
 	freezing sync.RWMutex // see guardFreeze
 	frozen   lockTable    // held while the users of volumes are frozen
 	standby  lockTable    // held while a standby copy is read or written, and while its source is published
+	journals lockTable    // held while a journal is resolved, by the key of the volume that has it
 	seeded   sync.Map     // whether a first pass has begun with a seed and not finished, by the key of its first volume
 
 	beforeWrite func() // lets tests crash a pass at each step
@@ -103,6 +104,7 @@ type call struct {
 	roots    []*os.File       // the open directories of the volumes
 	held     *copySet         // the volumes, while holdCopy holds them
 	digests  []mirror.Digests // those that a backup of the volumes must have, if they are known
+	snapshot *snapshot        // of a Snapshot
 	cancel   context.CancelCauseFunc
 	progress atomic.Pointer[func() wire.Progress]
 }
@@ -218,6 +220,8 @@ func (s *Server) serveLeader(ctx context.Context, c *call, peer string) (result 
 		return result, s.serveCopy(ctx, c)
 	case wire.Backup:
 		return s.serveBackup(ctx, c)
+	case wire.Snapshot:
+		return result, s.serveSnapshot(ctx, c)
 	case wire.Restore:
 		return s.serveRestore(ctx, c)
 	}
@@ -230,13 +234,16 @@ func (s *Server) openVolumes(c *call) error {
 	if len(c.Volumes) == 0 {
 		return permanent(errors.New("the request names no volume"))
 	}
-	for _, named := range c.Volumes {
+	for _, other := range c.With {
+		c.Volumes = append(c.Volumes, other.Volume)
+	}
+	for n, named := range c.Volumes {
 		v, err := s.cfg.Agent.Volume(named.Role, named.ID)
 		if err != nil {
-			return &wire.Error{Message: err.Error(), Missing: errors.Is(err, volume.ErrUnknown)}
+			return &wire.Error{Message: err.Error(), Missing: errors.Is(err, volume.ErrUnknown), Volume: named.ID}
 		}
-		if err := generation.Check(named.ID, v.History.Generation, c.Generation); err != nil {
-			return outdated(err)
+		if err := generation.Check(named.ID, v.History.Generation, c.expectedGeneration(n)); err != nil {
+			return outdatedVolume(named.ID, err)
 		}
 		root, err := openVolume(v)
 		if err != nil {

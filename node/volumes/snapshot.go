@@ -273,7 +273,7 @@ func (s *Server) checkCurrent(c *call) error {
 			return fmt.Errorf("volume %s has disappeared while it was being copied: %w", named.Path, err)
 		}
 		before := c.volumes[n].History
-		if v.History.Lineage != before.Lineage || v.History.Generation > max(before.Generation, c.Generation) {
+		if v.History.Lineage != before.Lineage || v.History.Generation > max(before.Generation, c.expectedGeneration(n)) {
 			return fmt.Errorf("volume %s was moved or replaced while it was being copied: try again", named.Path)
 		}
 	}

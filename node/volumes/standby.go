@@ -17,7 +17,8 @@ import (
 	"muster/node/volumes/wire"
 )
 
-// copySet is the standby copy of all volumes of an instance. Its user holds their lock in Server.standby.
+// copySet is the standby copy of the volumes that one pass carries, or of some of them. Its user holds their lock in
+// Server.standby.
 type copySet struct {
 	server   *Server
 	volumes  []volume.Volume
@@ -45,7 +46,8 @@ func (set *copySet) add(name wire.Volume, keepReserve bool) error {
 		return err
 	}
 	if v.History.Generation > 0 {
-		return outdated(fmt.Errorf("volume %s may hold a task's data, so it is not a standby copy", name.ID))
+		return outdatedVolume(name.ID,
+			fmt.Errorf("volume %s may hold a task's data, so it is not a standby copy", name.ID))
 	}
 	state, err := volume.ReadCopy(v.Dir)
 	if err != nil {
@@ -88,8 +90,8 @@ func digestsOf(replicas []*mirror.Replica) (all []mirror.Digests) {
 	return all
 }
 
-// pass returns the ID of the pass that the volumes contain, or "". Their IDs differ only after an interrupted update
-// that has changed no data.
+// pass returns the ID of the pass that the volumes contain, or "". Their IDs differ after an interrupted update
+// that has changed no data, and before their first common pass.
 func (set *copySet) pass() string {
 	if slices.ContainsFunc(set.states, func(state volume.Copy) bool { return !state.Complete() }) {
 		return ""
@@ -127,8 +129,9 @@ func (set *copySet) complete(h journalHeader) error {
 			state.Verified = time.Time{}
 		}
 		*state = volume.Copy{
-			First: state.First, Pass: h.Pass, Time: h.Time, Generation: max(state.Generation, h.Generation),
-			Cost: r.Cost, Digest: r.Metadata, Content: r.Content, Verified: state.Verified,
+			First: state.First, Pass: h.Pass, Time: h.Time,
+			Generation: max(state.Generation, generationAt(n, h.Generations, h.Generation)),
+			Cost:       r.Cost, Digest: r.Metadata, Content: r.Content, Verified: state.Verified,
 		}
 	})
 }
@@ -140,6 +143,8 @@ type journalHeader struct {
 	Time       time.Time     `json:"time"`
 	Generation uint64        `json:"generation"`         // of the source
 	Compared   bool          `json:"compared,omitempty"` // the pass has checked all content
+
+	Generations []uint64 `json:"generations,omitempty"` // see mirror.Origin
 }
 
 // journalPath returns a path that tasks cannot see, if possible on the disk of a copy's first volume.
@@ -159,12 +164,56 @@ func (s *Server) removeJournal(first volume.Volume) error {
 	return os.Remove(s.journalPath(first))
 }
 
+// journalOwner returns the volume that has the journal of v's latest pass.
+func (s *Server) journalOwner(v volume.Volume) volume.Volume {
+	// If either call fails, the journal stays unapplied, and the caller finds the copy incomplete.
+	if state, err := volume.ReadCopy(v.DataDir()); err == nil && state.First.ID != "" && v.History.Generation == 0 {
+		if first, err := s.cfg.Agent.Volume(state.First.Role, state.First.ID); err == nil {
+			return first
+		}
+	}
+	return v
+}
+
+// onePerJournal returns the first volume of each journalOwner.
+func (s *Server) onePerJournal(volumes []volume.Volume) (found []volume.Volume) {
+	seen := map[string]bool{}
+	for _, v := range volumes {
+		if key := s.journalOwner(v).Key; !seen[key] {
+			seen[key], found = true, append(found, v)
+		}
+	}
+	return found
+}
+
+// shareJournal makes the first volume the journalOwner of all. Their earlier journals must have been finished.
+func (set *copySet) shareJournal() error {
+	first := set.volumes[0].Location()
+	for n, state := range set.states {
+		if state.First != first {
+			if err := set.server.removeJournal(set.volumes[n]); err != nil {
+				return err
+			}
+		}
+	}
+	return set.update(func(_ int, state *volume.Copy) { state.First = first })
+}
+
 // finishJournal applies a copy's journal if it is committed, and deletes it. A journal is committed once the states of
 // all volumes name its pass. After an error, the states still tell whether the copy is complete.
 //
 // If the copy remains a standby, writes stop at the disk's reserve, and an uncommitted journal is kept for the next
 // pass to resume from.
-func (s *Server) finishJournal(ctx context.Context, first volume.Volume, remainsStandby bool) error {
+//
+// The caller holds the lock of v. That excludes only the passes that carry v, so the journal of another volume is left
+// alone unless it is a pending one for v.
+func (s *Server) finishJournal(ctx context.Context, v volume.Volume, remainsStandby bool) error {
+	first := s.journalOwner(v)
+	unlock, err := s.journals.lock(ctx, lockRequest{keys: []string{first.Key}})
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	file, err := os.Open(s.journalPath(first))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -177,8 +226,22 @@ func (s *Server) finishJournal(ctx context.Context, first volume.Volume, remains
 	if err != nil {
 		return fmt.Errorf("read %s: %w", file.Name(), err)
 	}
+	isPending := func(name wire.Volume) bool { // a volume is used or deleted only after its journal is finished
+		member, err := s.cfg.Agent.Volume(name.Role, name.ID)
+		if err != nil {
+			return !errors.Is(err, volume.ErrUnknown)
+		}
+		state, err := volume.ReadCopy(member.Dir)
+		return err != nil || state.Pending == h.Pass
+	}
+	pending := slices.ContainsFunc(h.Volumes, isPending)
+	if first.Key != v.Key && (!pending || !slices.Contains(idsOf(h.Volumes), v.Location().ID)) {
+		return nil
+	}
 	set, err := s.openCopy(h.Volumes, remainsStandby)
-	if err != nil {
+	if err != nil && !pending { // a volume has left the set
+		return s.removeJournal(first)
+	} else if err != nil {
 		return err
 	}
 	defer set.close()
@@ -317,15 +380,9 @@ func (s *Server) guardCopy(ctx context.Context, c *call) (release func(), err er
 
 // DetachCopy implements volume.Store.DetachCopy.
 func (s *Server) DetachCopy(v volume.Volume, destroy bool) (release func()) {
-	ctx, first := context.Background(), v
-	// If either call fails, the journal stays unapplied, and the caller finds the copy incomplete.
-	if state, err := volume.ReadCopy(v.DataDir()); err == nil && state.First.ID != "" && v.History.Generation == 0 {
-		if found, err := s.cfg.Agent.Volume(state.First.Role, state.First.ID); err == nil {
-			first = found
-		}
-	}
-	release, _ = s.standby.lock(ctx, lockRequest{keys: []string{v.Key, first.Key}, preempt: true}) // cannot be canceled
-	err := s.finishJournal(ctx, first, false)
+	ctx := context.Background()
+	release, _ = s.standby.lock(ctx, lockRequest{keys: []string{v.Key}, preempt: true}) // cannot be canceled
+	err := s.finishJournal(ctx, v, false)
 	if destroy {
 		s.dropIndex(v.Key)
 		err = errors.Join(err, s.removeJournal(v))

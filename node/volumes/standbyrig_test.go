@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -151,7 +152,9 @@ func (n *copyNode) open(r wire.Request) (_ *wire.Reader, done func()) {
 	near, far := net.Pipe()
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = n.Serve(context.Background(), far, "leader") }) // the response has the error
-	r.Volumes, r.Sequence = copyVolumes, cmp.Or(r.Sequence, n.sequence.Add(1))
+	if r.Sequence = cmp.Or(r.Sequence, n.sequence.Add(1)); r.Volumes == nil {
+		r.Volumes = copyVolumes
+	}
 	check(n.t, wire.NewWriter(near).Send(r))
 	return wire.NewReader(near), func() { near.Close(); serving.Wait() }
 }
@@ -182,6 +185,13 @@ func (c meteredConn) Read(p []byte) (int, error) {
 
 // follow runs a pass whose time is the given second.
 func (n *copyNode) follow(source *copyNode, second int64) (wire.Result, error) {
+	return n.followSome(source, second, copyVolumes)
+}
+
+// followSome runs a pass of some volumes, and of those of other instances.
+func (n *copyNode) followSome(
+	source *copyNode, second int64, volumes []wire.Volume, with ...wire.Companion,
+) (wire.Result, error) {
 	var serving sync.WaitGroup
 	defer serving.Wait()
 	n.traffic.Store(0)
@@ -191,14 +201,21 @@ func (n *copyNode) follow(source *copyNode, second int64) (wire.Result, error) {
 		return meteredConn{near, n}, nil
 	}
 	ticket := fmt.Sprint(second)
-	response, done := source.open(wire.Request{Operation: wire.Publish, Peer: "target", Ticket: ticket})
+	response, done := source.open(wire.Request{
+		Operation: wire.Publish, Volumes: volumes, With: with, Peer: "target", Ticket: ticket,
+	})
 	defer done()
 	published, err := response.Await(nil, nil)
 	if err != nil {
 		return published, err
 	}
+	sources := slices.Clone(volumes)
+	for _, other := range with {
+		sources = append(sources, other.Volume)
+	}
 	return n.call(wire.Request{
-		Operation: wire.Follow, Ticket: ticket, Sources: copyVolumes, Lineages: published.Lineages, Time: time.Unix(second, 0),
+		Operation: wire.Follow, Volumes: volumes, With: with, Ticket: ticket, Sources: sources,
+		Lineages: published.Lineages, Time: time.Unix(second, 0),
 	})
 }
 

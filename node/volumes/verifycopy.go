@@ -30,8 +30,12 @@ func (set *copySet) isDamaged() bool {
 }
 
 // basePass returns the pass from which the next one continues. If an earlier release has left the copy unverified, and
-// both nodes now have digests, it is one that makes the source compare all data.
+// both nodes now have digests, it is one that makes the source compare all data. So it is if the volumes are from
+// different passes.
 func (set *copySet) basePass() string {
+	if set.pass() != "" && slices.ContainsFunc(set.states, func(s volume.Copy) bool { return s.Pass != set.pass() }) {
+		return "mixed-" + set.pass()
+	}
 	if state := set.states[0]; set.pass() != "" && state.Content != 0 && state.Verified.IsZero() {
 		return "unverified-" + set.pass()
 	}

@@ -90,7 +90,10 @@ func backupCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			warnOfGroupVolumes(c, nodes, args[0])
+			// A backup with the service's own settings includes its protected group volumes.
+			if len(args) > 1 || secret+keySecretOf(c) != "" || len(trackedVolumes(c, nodes, args[0])) == 0 {
+				warnOfGroupVolumes(c, nodes, args[0])
+			}
 			r := marathon.BackupRequest{Service: args[0], Index: indexOf(c), Download: file != "", To: remote, Secret: secret}
 			r.KeySecret = keySecretOf(c)
 			name := volumeclient.PlainName(app.Path(args[0], "/"))

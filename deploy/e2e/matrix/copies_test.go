@@ -51,12 +51,13 @@ func (c *cell) awaitCopiesOn(state, node string) []volumeCopy {
 	})
 }
 
-// awaitStandby waits until all standby copies are newer than a time. It returns them, oldest first.
+// awaitStandby waits until all standby copies are newer than a time. It returns them, oldest first. The project's
+// volumes have a common writer, so their copies must be of one instant.
 func (c *cell) awaitStandby(since time.Time) []volumeCopy {
 	c.Helper()
 	return c.awaitCopies("standby", "of the latest rows", testbed.Timeout, func(all []volumeCopy) []volumeCopy {
 		slices.SortFunc(all, func(a, b volumeCopy) int { return a.Time.Compare(b.Time) })
-		if len(all) == 0 || !all[0].Time.After(since) {
+		if len(all) == 0 || !all[0].Time.After(since) || c.name == project && all[0].Time.Before(all[len(all)-1].Time) {
 			return nil
 		}
 		return all

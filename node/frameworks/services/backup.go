@@ -33,13 +33,16 @@ type BackupStatus struct {
 	Retry      time.Time // when the delay before the next attempt ends, or zero
 	Attempted  bool      // this leader has already tried the backup
 	Offline    bool      // the backup waits for its node
+
+	SetKey string // the same for the members of a BackupSet, or ""; only RunnableBackups sets it
 }
 
 // unmet reports whether the instance still needs a backup on another disk. If it is not Due, an attempt writes nothing
 // unless the store has moved to one, because retention would replace the history with copies from the same day.
 func (b BackupStatus) unmet() bool { return b.Due || b.SameDisk && b.State != Lost }
 
-func (b BackupStatus) runnable() bool { return b.unmet() && b.Retry.IsZero() && !b.Offline }
+// Runnable reports whether the backup should be attempted now.
+func (b BackupStatus) Runnable() bool { return b.unmet() && b.Retry.IsZero() && !b.Offline }
 
 // Backups returns the status of each instance that has scheduled backups, by service and index.
 func (s *Scheduler) Backups() []BackupStatus { return s.backups.list() }
@@ -100,7 +103,10 @@ func (s *Scheduler) RunnableBackups() (runnable []BackupStatus, failing int) {
 		s.backups.refillQueue()
 	}
 	s.backups.queue.Advance(func(b protection.QueuedBackup) (due bool) {
-		if status := s.backups.statusAt(b.Service, b.Index); status.runnable() {
+		if status := s.backups.statusAt(b.Service, b.Index); status.Runnable() {
+			if set := s.BackupSet(b.Service, b.Index); set != nil {
+				status.SetKey = resultKey(set[0].Service, set[0].Index)
+			}
 			runnable, due = append(runnable, status), true
 		}
 		return due
@@ -125,7 +131,7 @@ func (bs *backupSchedule) refillQueue() {
 			bs.failing[resultKey(b.Service, b.Index)] = true
 		}
 		switch r := bs.records[b.Service]; {
-		case !b.runnable() || bs.queue.IsRunning(b.Service, b.Index):
+		case !b.Runnable() || bs.queue.IsRunning(b.Service, b.Index):
 		case isOffline(bs.services[b.Service].residentAt(b.Index)):
 			retry := r.retries[b.Index]
 			retry.Offline = true

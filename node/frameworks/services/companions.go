@@ -110,9 +110,9 @@ func (sv *Service) agentOfCompanions(index int) string {
 
 // standbyAgentOfCompanions returns an agent with a standby copy of an instance's companions, or "".
 func (sv *Service) standbyAgentOfCompanions(i *Instance) string {
-	for _, v := range sv.companions(i.Index) {
+	for _, v := range append(sv.writtenWith(i), sv.companions(i.Index)...) {
 		for _, c := range v.sv.copies.bySource()[v.instance().ID()] {
-			if c.Following || !c.Complete() {
+			if v != (volumeRef{sv, i.Index}) && (c.Following || !c.Complete()) {
 				return c.Copy.Agent
 			}
 		}

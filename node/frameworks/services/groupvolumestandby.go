@@ -40,10 +40,11 @@ func (sv *Service) chooseStandbyNode(source *Instance) (best *placement.Node) {
 		count[c.Copy.Agent]++
 		own[c.Copy.Agent] = own[c.Copy.Agent] || c.Source == source.ID()
 	}
+	common := sv.commonStandbyAgent(source, exclusion)
 	bestRank := []int{2}
 	for _, m := range sv.agentTable.list() {
 		if m.state != agentActive || own[m.Agent] || !sv.responds(m.Agent) || exclusion(m.Agent) != "" ||
-			!sv.policy.AgentSupports(m.Agent, gate.V6) {
+			!sv.policy.AgentSupports(m.Agent, gate.V6) || common != "" && m.Agent != common {
 			continue
 		}
 		unusable := !sv.volume.PerNode && request.ExclusionReason(m.Node) != ""

@@ -29,6 +29,10 @@ func (s *Scheduler) explainLoss(sv *Service, i *Instance) LostVolume {
 		return v
 	case orphaned:
 		newest, v.Remedy = orphan, "run "+attachCommand(orphan.Instance, i.Index)
+	case !possible && s.backups.checkOneInstant(sv, i) != nil:
+		v.Cause += ", and the volumes with the same writer have no copies of one instant"
+		v.Remedy = fmt.Sprintf("run `muster volume recover %s --index %d`, which lists the choices", sv.id, i.Index)
+		return v
 	case !possible:
 		v.Cause += ", and has neither a copy nor scheduled backups"
 		v.Remedy = fmt.Sprintf("if the disk is intact, join %s again, which for a worker also needs `muster node accept`; "+

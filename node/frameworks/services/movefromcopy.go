@@ -17,7 +17,16 @@ import (
 // node can run it. Otherwise the copy is transferred, and stays what it was.
 
 // recoveryRequest returns the request for the newest data of an instance's live lineage: a copy, or else its backups.
+// There is none if the volumes with a common writer would continue from another instant.
 func (bs *backupSchedule) recoveryRequest(sv *Service, i *Instance) (r MoveRequest, possible bool) {
+	if bs.checkOneInstant(sv, i) != nil {
+		return r, false
+	}
+	return bs.newestData(sv, i)
+}
+
+// newestData is recoveryRequest without regard to other volumes.
+func (bs *backupSchedule) newestData(sv *Service, i *Instance) (r MoveRequest, possible bool) {
 	var v VolumeSet
 	if bs.policy.SupportsFormat(gate.V5) {
 		v, _ = sv.newestCopy(i)
@@ -64,7 +73,10 @@ func (s *Scheduler) chooseRecovery(sv *Service, index int, r MoveRequest) (MoveR
 			"write, run `muster service move %[2]s --index %[1]d --to NODE`. To go back to a copy, see `muster volume show %[2]s`",
 			index, sv.id, i.Host)
 	}
-	chosen, possible := s.backups.recoveryRequest(sv, i)
+	if err := s.backups.checkOneInstant(sv, i); err != nil {
+		return r, err
+	}
+	chosen, possible := s.backups.newestData(sv, i)
 	switch orphan, found := s.backups.newerOrphan(sv, i); {
 	case found:
 		return r, invalid("/service", "the newest copy of instance %d of %s is an orphan on %s, from %s: to use it, run %s",

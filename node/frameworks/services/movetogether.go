@@ -183,7 +183,7 @@ func (s *Scheduler) planTogether(
 		part, i := r.forVolume(v, n < requested), v.instance()
 		switch {
 		case part.Kind == protection.Recovery:
-			if _, possible := s.backups.recoveryRequest(v.sv, i); !possible {
+			if _, possible := s.backups.newestData(v.sv, i); !possible {
 				stranded = cmp.Or(stranded, v.checkLeftOut(r.Agent))
 				continue
 			}

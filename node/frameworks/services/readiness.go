@@ -55,7 +55,7 @@ func (im *images) readinessOf(sv *Service, c *protection.Standby) Readiness {
 	_, known := im.agentTable.byID[c.Copy.Agent]
 	facts := protection.Circumstances{
 		Name: CopyID(r.Copy), Responds: known && im.responds(c.Copy.Agent), SourceLost: i.Lost,
-		Interval: sv.App.Standby.Interval(),
+		Interval: sv.App.Standby.Interval(), Unmatched: sv.unmatchedVolume(i, c),
 	}
 	if sv.App.IsGlobal() {
 		r.GlobalHost = i.Host

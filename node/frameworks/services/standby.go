@@ -165,7 +165,12 @@ func (sb *standbys) reconcile(sv *Service) {
 			sb.remove(sv, copies...)
 			continue
 		}
-		fit := func(c *protection.Standby) protection.Fit { return c.Fit(sv.App, sv.siteOf(c.Copy, i, exclusion)) }
+		common := sv.commonStandbyAgent(i, exclusion)
+		fit := func(c *protection.Standby) protection.Fit {
+			site := sv.siteOf(c.Copy, i, exclusion)
+			site.Apart = common != "" && c.Copy.Agent != common
+			return c.Fit(sv.App, site)
+		}
 		following, obsolete := protection.ChooseStandbys(copies, fit)
 		sb.setFollowing(copies, following)
 		sb.remove(sv, obsolete...)

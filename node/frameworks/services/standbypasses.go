@@ -31,6 +31,8 @@ func (s *Scheduler) PassOf(id string) (protection.Pass, error) {
 	p, err := s.nextPass(id)
 	if sv, c := s.standbyByID(id); err == nil && !c.Complete() {
 		p.Seeds = protection.ChooseSeeds(sv.relatedCopies(c.Copy.Index), p.Copy)
+	} else if err == nil {
+		p.Set = s.PassSet(id)
 	}
 	return p, err
 }

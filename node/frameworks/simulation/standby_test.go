@@ -70,7 +70,9 @@ func (w *world) observeStandbys() {
 func (w *world) schedulePass(id string, delay time.Duration) {
 	w.inTerm(delay, func() {
 		w.services.enqueue(func(b *batch) {
-			if p, err := w.scheduler().PassOf(id); err == nil && p.Copy.Role == "" {
+			if p, err := w.scheduler().PassOf(id); err == nil && p.Set != nil {
+				b.stored = append(b.stored, func() { w.runSetPass(p) })
+			} else if err == nil && p.Copy.Role == "" {
 				b.stored = append(b.stored, func() { w.runGroupPass(p) })
 			} else if err == nil {
 				b.stored = append(b.stored, func() { w.runPass(p) })
@@ -108,6 +110,55 @@ func (w *world) runPass(p protection.Pass) {
 			w.services.enqueue(func(*batch) { w.schedulePass(r.Copy, p.Interval) })
 		})
 	})
+}
+
+// runSetPass updates the copies of all volumes with a common writer, or none.
+func (w *world) runSetPass(p protection.Pass) {
+	var reports []protection.PassReport
+	var commits []func()
+	for _, part := range p.Set {
+		r := protection.PassReport{Copy: part.Copy.Instance, Time: w.wallClock(), Lineage: "1"}
+		if part.Copy.Role == "" {
+			target, into := w.groupCopyAt(part.Copy)
+			switch _, source := w.groupCopyAt(part.Source); {
+			case source == nil || target == nil || source.generation > part.Source.Generation:
+			case into == nil:
+				r.Missing = true
+			case into.generation > 0:
+				r.Diverged = true
+			default:
+				commits = append(commits, func() { into.content = source.content })
+			}
+		} else {
+			n, target := w.readable(part.Copy)
+			switch _, source := w.readable(part.Source); {
+			case source == nil || n == nil || n.full || w.outdated(source, part.Source.Generation):
+			case target == nil:
+				r.Missing = true
+			case target.rejects(source):
+				r.Diverged = true
+			default:
+				r.Lineage, commits = source.lineage, append(commits, func() {
+					w.overwriteCopy(target, source)
+					target.standby.sequence = w.nextSerial()
+				})
+			}
+		}
+		reports = append(reports, r)
+	}
+	for n := range reports {
+		if len(commits) == len(reports) {
+			commits[n]()
+		} else {
+			reports[n].Error = "a volume is unavailable"
+		}
+	}
+	w.services.enqueue(func(b *batch) {
+		for _, r := range reports {
+			w.scheduler().FinishPass(b.now, r)
+		}
+	})
+	w.schedulePass(p.Copy.Instance, p.Interval)
 }
 
 // rejects reports whether a node refuses to overwrite a standby copy from a source.

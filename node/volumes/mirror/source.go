@@ -27,6 +27,8 @@ type Origin struct {
 	Volumes    []string `json:"volumes"`
 	Lineages   []string `json:"lineages"`
 	Generation uint64   `json:"generation"`
+
+	Generations []uint64 `json:"generations,omitempty"` // of each volume, if they belong to several instances
 }
 
 type offer struct {

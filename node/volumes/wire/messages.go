@@ -39,6 +39,10 @@ const (
 	VerifyCopy = "verify-copy"
 )
 
+// Snapshot captures volumes at one instant, and keeps that state as long as this stream is open. A Backup with the same
+// Ticket archives some of them.
+const Snapshot = "snapshot"
+
 // Fill is like Follow for the new volumes of a move. They have no earlier pass to protect, so it writes in place.
 const Fill = "fill"
 
@@ -62,6 +66,9 @@ type Request struct {
 	Group     *GroupVolume `json:"group,omitempty"` // replaces Volumes for Backup, Restore and Merge
 	// Generation is the highest generation that the volumes may have. See package offers/generation.
 	Generation uint64 `json:"generation,omitempty"`
+	// With lists the volumes of other instances that must be captured at the same instant. The node appends them to
+	// Volumes. Releases before 0.6.0 ignore it.
+	With []Companion `json:"with,omitempty"`
 
 	// A node accepts only the term of its current leader. A request that writes to a volume cancels the one before it,
 	// and is rejected if a request with a higher sequence number has already arrived.
@@ -101,6 +108,12 @@ type Volume struct {
 	Role string `json:"role"`
 	ID   string `json:"id"`
 	Path string `json:"path"` // the volume's containerPath
+}
+
+// Companion is a volume with the highest generation that it may have.
+type Companion struct {
+	Volume
+	Generation uint64 `json:"generation,omitempty"`
 }
 
 // Store is a place for backups.
@@ -187,6 +200,8 @@ type Error struct {
 	Outdated  bool   `json:"outdated,omitempty"`  // a volume is newer than the request expects
 	Replaced  bool   `json:"replaced,omitempty"`  // a user has deleted or replaced the copy of an Install
 	InUse     bool   `json:"inUse,omitempty"`     // a task mounts a file that Merge would change
+
+	Volume string `json:"volume,omitempty"` // the ID of the volume that is Missing or Outdated, if known
 }
 
 func (e *Error) Error() string { return e.Message }

@@ -194,17 +194,6 @@ func TestProtectedVolumeOfGlobalServiceGetsAnotherUserOnEachNode(t *testing.T) {
 	}
 }
 
-func TestVolumesThatAreCopiedSeparatelyAreReported(t *testing.T) {
-	const (
-		volumes = "; data: {x-muster: {standby: true}}, wal: {}"
-		mounts  = `: {volumes: ["data:/data", "wal:/wal"]}`
-	)
-	c := newFakeCluster()
-	expect(t, "one persistent volume", c.up(t, "a"+mounts+volumes), []string{"!different moments"})
-	expect(t, "renamed", c.up(t, "b"+mounts+volumes), []string{"/data and /wal are copied and backed up at different"})
-	expect(t, "unprotected", c.up(t, "b"+mounts+"; data: {}, wal: {}"), []string{"!different moments"})
-}
-
 func TestBackupFromBeforeMoveReplacesDeletedGroupVolume(t *testing.T) {
 	const both = userA + ", " + userB
 	c := newFakeCluster()

@@ -1,11 +1,9 @@
 package translate
 
 import (
-	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 
 	"muster/cmd/muster/compose/storage"
 )
@@ -63,31 +61,7 @@ func (t *translator) addProtection() {
 		}
 		if t.NoGroupProtection {
 			s.checkCoverage()
-		} else {
-			s.checkConsistency()
 		}
-	}
-}
-
-// checkConsistency warns if a service writes to protected volumes that are not captured in one freeze. A database
-// cannot recover from a log and data files of different moments.
-func (s *service) checkConsistency() {
-	protects := func(user *service, v *volume) bool {
-		return user.standby != nil && user.covers(v) || user.extra["backup"] != nil && user.writes(v)
-	}
-	var targets []string
-	captured := map[string]bool{} // by the service of a persistent volume, or the path of a group volume
-	for _, m := range s.mounts {
-		if m.volume == nil || m.readOnly || m.volume.firstUser(protects) == nil {
-			continue
-		}
-		if key := cmp.Or(m.volume.stored.Service, m.volume.stored.Path); !captured[key] {
-			captured[key], targets = true, append(targets, m.target)
-		}
-	}
-	if len(targets) > 1 {
-		s.warnAt("volumes", "%s are copied and backed up at different moments; keep files that must match, such as a "+
-			"database and its log, in one volume", strings.Join(targets, " and "))
 	}
 }
 

@@ -84,6 +84,8 @@ func (a *API) backUp(w http.ResponseWriter, r *http.Request) error {
 	}
 	var volumes services.VolumeSet
 	var owner *app.App
+	var set []services.BackupStatus
+	usesSchedule := !body.Download && body.To+body.Secret+body.KeySecret == ""
 	err = a.do(r, func(s *services.Scheduler, _ time.Time) (err error) {
 		if err := a.mayUseVolumes(r, s, "back up", service); err != nil {
 			return err
@@ -94,6 +96,9 @@ func (a *API) backUp(w http.ResponseWriter, r *http.Request) error {
 		owner = s.App(service)
 		if volumes, err = s.VolumesAt(service, body.Index); err == nil && !body.Download {
 			body.To, body.Secret, err = backupLocation(owner, "/to", body.To, body.Secret)
+		}
+		if err == nil && usesSchedule {
+			set, err = a.backupSet(r, s, volumes)
 		}
 		return err
 	})
@@ -111,12 +116,32 @@ func (a *API) backUp(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	return streamResult(w, r, func(progress func(wire.Progress), data *wire.Writer) (wire.Result, error) {
+		if len(set) > 1 {
+			return a.info.Volumes.BackUpSet(r.Context(), set, progress)
+		}
 		result, err := a.info.Volumes.Backup(r.Context(), volumes, to, progress, data)
 		if err == nil && !body.Download {
 			err = a.info.Volumes.RecordManualBackup(r.Context(), volumes, result)
 		}
 		return result, err
 	})
+}
+
+// backupSet returns the volumes that a backup to backup.to covers, beginning with the requested ones.
+func (a *API) backupSet(
+	r *http.Request, s *services.Scheduler, requested services.VolumeSet,
+) (set []services.BackupStatus, _ error) {
+	for _, b := range s.BackupSet(requested.Service, requested.Index) {
+		if err := a.mayUseVolumes(r, s, "back up", b.Service); err != nil {
+			return nil, err
+		}
+		if b.Instance == requested.Instance {
+			set = append([]services.BackupStatus{b}, set...)
+		} else if b.State != services.Lost {
+			set = append(set, b)
+		}
+	}
+	return set, nil
 }
 
 // streamResult responds with the progress, the data and the result of an operation, in the frames of package wire.

@@ -56,24 +56,32 @@ type Target struct {
 func (w *Worker) Backup(
 	ctx context.Context, v services.VolumeSet, to Target, progress func(wire.Progress), data io.Writer,
 ) (wire.Result, error) {
-	store := to.Store
-	if store != nil {
-		q, live, err := w.liveBranch(ctx, v.Service, v.Index)
-		if err != nil {
-			return wire.Result{}, err
-		}
-		store.Node, store.Since = q.Node, live.Since
+	request, err := w.backupRequest(ctx, v, to)
+	if err != nil {
+		return wire.Result{}, err
 	}
-	request := wire.Request{Operation: wire.Backup, Service: v.Service, Index: v.Index, Store: store, Recipient: to.Recipient}
-	// A restore of the service needs a scheduled backup of each volume. A user would take an empty one for the data.
-	request.MayBeRelocated = v.HasGroupBackups && store != nil && store.Scheduled
 	if result, done, err := w.backUpCopy(ctx, v.Instance, to.awaitCopy, request, progress, data); done {
 		return result, err
 	}
-	if err := w.checkPool(ctx, v, store); err != nil {
+	if err := w.checkPool(ctx, v, to.Store); err != nil {
 		return wire.Result{}, err
 	}
 	return w.call(ctx, v.Reservation, request, progress, data)
+}
+
+func (w *Worker) backupRequest(ctx context.Context, v services.VolumeSet, to Target) (wire.Request, error) {
+	if to.Store != nil {
+		q, live, err := w.liveBranch(ctx, v.Service, v.Index)
+		if err != nil {
+			return wire.Request{}, err
+		}
+		to.Store.Node, to.Store.Since = q.Node, live.Since
+	}
+	return wire.Request{
+		Operation: wire.Backup, Service: v.Service, Index: v.Index, Store: to.Store, Recipient: to.Recipient,
+		// A restore of the service needs a scheduled backup of each volume. A user would take an empty one for the data.
+		MayBeRelocated: v.HasGroupBackups && to.Store != nil && to.Store.Scheduled,
+	}, nil
 }
 
 // checkPool keeps a store's credentials away from a node that has left the service's pools.
@@ -106,30 +114,58 @@ func samePlace(a, b string) bool { return path.Clean(a) == path.Clean(b) }
 
 // runBackup makes one attempt at a scheduled backup.
 func (w *Worker) runBackup(ctx context.Context, b services.BackupStatus) {
+	if b.SetKey != "" {
+		w.runSetBackup(ctx, b)
+		return
+	}
 	report, err := w.backUpCurrent(ctx, b)
+	w.reportBackups(ctx, w.outcomeOfBackup(ctx, b, report, err))
+}
+
+// A backupOutcome records the result of a scheduled backup.
+type backupOutcome func(*services.Scheduler, time.Time)
+
+func (w *Worker) reportBackups(ctx context.Context, all ...backupOutcome) {
 	if ctx.Err() != nil {
-		return // the backup is still due, so the next leader repeats it
+		return // the backups are still due, so the next leader repeats them
 	}
-	waits := errors.Is(err, errAwaitsCopy)
-	if err != nil && !waits {
-		w.cfg.Log.Error("scheduled backup failed", "service", b.Service, "index", b.Index, "err", err)
-		report.Error = err.Error()
-	}
-	// A restarting daemon or an election causes no alert. A backup that is not due has only looked for another disk.
-	quiet := err != nil && (!b.Due || !b.Attempted && outcomeOf(err) == protection.Interrupted) || !b.Due && report.SameDisk
-	// If the report is not stored, the backup is still due and runs again.
+	// If the report is not stored, the backups are still due and run again.
 	_ = w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
-		if quiet || waits {
-			s.PostponeBackup(now, b.Service, b.Index)
-		} else {
-			s.FinishBackup(now, b.Service, b.Index, report)
+		for _, record := range all {
+			record(s, now)
 		}
 		return nil
 	})
 }
 
-// backUpCurrent looks the volumes up again, because the instance may have moved since the backup became due.
-func (w *Worker) backUpCurrent(ctx context.Context, b services.BackupStatus) (protection.BackupResult, error) {
+func (w *Worker) outcomeOfBackup(
+	ctx context.Context, b services.BackupStatus, report protection.BackupResult, err error,
+) backupOutcome {
+	waits := errors.Is(err, errAwaitsCopy)
+	if err != nil && !waits && ctx.Err() == nil {
+		w.cfg.Log.Error("scheduled backup failed", "service", b.Service, "index", b.Index, "err", err)
+		report.Error = err.Error()
+	}
+	// A restarting daemon or an election causes no alert. A backup that is not due has only looked for another disk.
+	quiet := err != nil && (!b.Due || !b.Attempted && outcomeOf(err) == protection.Interrupted) || !b.Due && report.SameDisk
+	return func(s *services.Scheduler, now time.Time) {
+		if quiet || waits {
+			s.PostponeBackup(now, b.Service, b.Index)
+		} else {
+			s.FinishBackup(now, b.Service, b.Index, report)
+		}
+	}
+}
+
+// plannedBackup is a backup to the place in backup.to.
+type plannedBackup struct {
+	volumes  services.VolumeSet
+	to       Target
+	obstacle string // why the standby copy is not being updated
+}
+
+// planBackup looks the volumes up again, because the instance may have moved since the backup became due.
+func (w *Worker) planBackup(ctx context.Context, b services.BackupStatus) (plannedBackup, error) {
 	var v services.VolumeSet
 	var obstacle string
 	var hasStandby bool
@@ -139,16 +175,25 @@ func (w *Worker) backUpCurrent(ctx context.Context, b services.BackupStatus) (pr
 		}
 		return err
 	}); err != nil {
-		return protection.BackupResult{}, err
+		return plannedBackup{}, err
 	}
 	store, err := w.Store(b.Backup.To, b.Backup.Secret, b.Service, v.Role)
 	if err != nil {
-		return protection.BackupResult{}, err
+		return plannedBackup{}, err
 	}
 	keys, err := w.Keys(b.Backup.KeySecret, b.Service, v.Role)
 	if err != nil {
+		return plannedBackup{}, err
+	}
+	return plannedBackup{v, Target{store, keys.Recipient(), hasStandby && (obstacle == "" || !b.Attempted)}, obstacle}, nil
+}
+
+func (w *Worker) backUpCurrent(ctx context.Context, b services.BackupStatus) (protection.BackupResult, error) {
+	p, err := w.planBackup(ctx, b)
+	if err != nil {
 		return protection.BackupResult{}, err
 	}
+	v, store, obstacle := p.volumes, p.to.Store, p.obstacle
 	store.OtherDisk = !b.Due
 	current, err := w.knowsLineages(ctx, v.Reservation)
 	if err != nil {
@@ -157,7 +202,7 @@ func (w *Worker) backUpCurrent(ctx context.Context, b services.BackupStatus) (pr
 	if store.Scheduled = true; current { // an earlier release would also delete the backups of a lost volume
 		store.Keep = b.Backup.Keep
 	}
-	r, err := w.Backup(ctx, v, Target{store, keys.Recipient(), hasStandby && (obstacle == "" || !b.Attempted)}, nil, nil)
+	r, err := w.Backup(ctx, v, p.to, nil, nil)
 	if err != nil && obstacle != "" {
 		err = fmt.Errorf("the standby copy is unavailable (%s), and %w", obstacle, err)
 	}

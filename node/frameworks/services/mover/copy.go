@@ -108,7 +108,8 @@ func (v mover) withCopier(
 			}
 		}
 		if first = false; m.UpdatesStandby() {
-			result, err = v.updateStandby(ctx, v.job, p, passMode{PassOptions: options, deferrable: stage == waiting})
+			mode := passMode{PassOptions: options, deferrable: stage == waiting}
+			result, err = v.updateBorrowedStandby(ctx, v.job, p, mode)
 			if _, deferred := errors.AsType[deferredError](err); deferred {
 				err = nil
 			}

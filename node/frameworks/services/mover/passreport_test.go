@@ -23,7 +23,7 @@ func TestOnlyTheNodeOfACopyReportsItMissingOrDiverged(t *testing.T) {
 					t.Error(err)
 				}
 			}
-			var r protection.PassReport
+			reports := make([]protection.PassReport, 1)
 			_, err := New(Config{
 				Peer: func(agent string) string { return agent },
 				Term: func() uint64 { return 1 },
@@ -32,8 +32,8 @@ func TestOnlyTheNodeOfACopyReportsItMissingOrDiverged(t *testing.T) {
 					go serve(far)
 					return near, nil
 				},
-			}).transferPass(t.Context(), &job{}, protection.Pass{Last: time.Now()}, passMode{}, &r)
-			if err == nil || r.Missing != want || r.Diverged != want {
+			}).transferPass(t.Context(), &job{}, protection.Pass{Last: time.Now()}, passMode{}, reports)
+			if r := reports[0]; err == nil || r.Missing != want || r.Diverged != want {
 				t.Errorf("after %s has failed, got the report %+v and the error %v", failing, r, err)
 			}
 		})

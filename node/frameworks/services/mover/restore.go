@@ -79,6 +79,11 @@ func (v mover) restoreRequest(ctx context.Context, m protection.Move, reader Nod
 	if err != nil {
 		return r, err
 	}
+	if m.Archive != "" && samePlace(m.Archive, definition.To) {
+		if m, err = v.chooseCommonBackup(ctx, m, reader); err != nil {
+			return r, err
+		}
+	}
 	q, live, err := v.liveBranch(ctx, m.Service, m.Index)
 	if err == nil && !q.Since.IsZero() {
 		if samePlace(m.Archive, definition.To) {

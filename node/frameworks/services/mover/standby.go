@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/backups"
@@ -75,32 +77,123 @@ func (e deferredError) Error() string { return "the next pass is due in " + e.re
 
 // runPass runs and reports one pass. The source can defer a scheduled pass, except for the first.
 func (w *Worker) runPass(ctx context.Context, j *job, id string, scheduled bool) (began time.Time, _ error) {
-	var p protection.Pass
-	if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) (err error) {
-		p, err = s.PassOf(id)
-		return err
-	}); err != nil {
+	read := func() (protection.Pass, error) { return w.passOf(ctx, id) }
+	p, err := read()
+	if err != nil {
 		return began, err
 	}
 	target := passQueue{p.Copy.Agent, maxLaterPasses}
 	if p.Last.IsZero() {
 		target.limit = maxFirstPasses
 	}
-	for _, q := range []passQueue{target, {p.Source.Instance, 1}} { // a second pass from a source would cancel the first
+	leave, err := w.enterQueues(ctx, j.adopted, target)
+	if err != nil {
+		return began, err
+	}
+	defer leave()
+	p, unlock, err := w.lockSources(ctx, j.adopted, p, read)
+	if err != nil {
+		return began, err
+	}
+	defer unlock()
+	began = time.Now()
+	// The job of each copy in a set runs the passes of all, so another job may just have run this one.
+	if age := began.Sub(p.Last); scheduled && p.Set != nil && p.IsAligned() && age >= 0 && age < p.Interval*3/4 {
+		j.copyComplete.Store(true)
+		return began, deferredError{p.Interval - age}
+	}
+	mode := passMode{deferrable: scheduled && !p.Last.IsZero() && p.IsAligned(), maybeUncreated: p.Last.IsZero()}
+	if _, err = w.updateStandby(ctx, j, p, mode); err == nil && p.Last.IsZero() && scheduled {
+		if next, err := read(); err == nil && next.Set != nil { // otherwise the next pass reports the error
+			return began, deferredError{} // the copy is of no use until its set has had a common pass
+		}
+	}
+	return began, err
+}
+
+func (w *Worker) passOf(ctx context.Context, id string) (protection.Pass, error) {
+	var p protection.Pass
+	if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) (err error) {
+		p, err = s.PassOf(id)
+		return err
+	}); err != nil {
+		return protection.Pass{}, err // the function may still be writing to p
+	}
+	return p, nil
+}
+
+// enterQueues takes a place in each queue, in the given order. It gives up when obsolete is closed.
+func (w *Worker) enterQueues(ctx context.Context, obsolete <-chan struct{}, all ...passQueue) (leave func(), _ error) {
+	var taken []chan struct{}
+	leave = func() {
+		for _, slots := range taken {
+			<-slots
+		}
+	}
+	for _, q := range all {
 		slots, _ := w.passQueues.LoadOrStore(q, make(chan struct{}, q.limit))
 		select {
 		case slots.(chan struct{}) <- struct{}{}:
-			defer func() { <-slots.(chan struct{}) }()
-		case <-j.adopted:
-			return began, services.ErrObsolete
+			taken = append(taken, slots.(chan struct{}))
+		case <-obsolete:
+			leave()
+			return nil, services.ErrObsolete
 		case <-ctx.Done():
-			return began, context.Cause(ctx)
+			leave()
+			return nil, context.Cause(ctx)
 		}
 	}
-	began = time.Now()
-	mode := passMode{deferrable: scheduled && !p.Last.IsZero(), maybeUncreated: p.Last.IsZero()}
-	_, err := w.updateStandby(ctx, j, p, mode)
-	return began, err
+	return leave, nil
+}
+
+func sourceQueues(p protection.Pass) (all []passQueue) {
+	for _, part := range p.Parts() {
+		all = append(all, passQueue{part.Source.Instance, 1})
+	}
+	return all
+}
+
+// lockSources waits until no other pass reads the sources of p, because a second pass would cancel the first. For a
+// set, it returns the current pass from read.
+func (w *Worker) lockSources(
+	ctx context.Context, obsolete <-chan struct{}, p protection.Pass, read func() (protection.Pass, error),
+) (_ protection.Pass, unlock func(), err error) {
+	for {
+		locked := sourceQueues(p)
+		if unlock, err = w.enterQueues(ctx, obsolete, locked...); err != nil || p.Set == nil {
+			return p, unlock, err
+		}
+		if p, err = read(); err == nil && slices.Equal(sourceQueues(p), locked) {
+			return p, unlock, nil
+		}
+		if unlock(); err != nil {
+			return p, nil, err
+		}
+	}
+}
+
+// updateBorrowedStandby is updateStandby for a move. The pass includes the copy's set, so that a recovery stays possible.
+func (w *Worker) updateBorrowedStandby(ctx context.Context, j *job, own protection.Pass, mode passMode) (wire.Result, error) {
+	read := func() (protection.Pass, error) {
+		p := own
+		if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
+			p.Set = s.PassSet(own.Copy.Instance)
+			return nil
+		}); err != nil {
+			return own, err // the function may still be writing to p
+		}
+		return p, nil
+	}
+	p, err := read()
+	if err != nil {
+		return wire.Result{}, err
+	}
+	p, unlock, err := w.lockSources(ctx, nil, p, read)
+	if err != nil {
+		return wire.Result{}, err
+	}
+	defer unlock()
+	return w.updateStandby(ctx, j, p, mode)
 }
 
 type passMode struct {
@@ -109,23 +202,33 @@ type passMode struct {
 	maybeUncreated bool // the copy's agent may not have created its volumes yet
 }
 
-// updateStandby transfers and reports one pass.
+// updateStandby transfers and reports one pass. The reports of all its parts are stored together.
 func (w *Worker) updateStandby(ctx context.Context, j *job, p protection.Pass, mode passMode) (wire.Result, error) {
-	report := protection.PassReport{Copy: p.Copy.Instance, Time: time.Now()}
-	result, err := w.transferPass(ctx, j, p, mode, &report)
-	if _, report.Deferred = errors.AsType[deferredError](err); err != nil && !report.Deferred {
-		report.Error, report.NotCreated = err.Error(), errors.Is(err, errNotCreated)
-	} else if err == nil {
+	began, reports := time.Now(), []protection.PassReport{}
+	for _, part := range p.Parts() {
+		reports = append(reports, protection.PassReport{Copy: part.Copy.Instance, Time: began})
+	}
+	result, err := w.transferPass(ctx, j, p, mode, reports)
+	for n := range reports {
+		r := &reports[n]
+		if _, r.Deferred = errors.AsType[deferredError](err); err != nil && !r.Deferred {
+			r.Error, r.NotCreated = err.Error(), errors.Is(err, errNotCreated)
+		}
+	}
+	if err == nil {
 		j.copyComplete.Store(true)
 	}
 	return result, cmp.Or(err, w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
-		s.FinishPass(now, report)
+		for _, r := range reports {
+			s.FinishPass(now, r)
+		}
 		return nil
 	}))
 }
 
+// transferPass completes a report for each part of a pass.
 func (w *Worker) transferPass(
-	ctx context.Context, j *job, p protection.Pass, mode passMode, report *protection.PassReport,
+	ctx context.Context, j *job, p protection.Pass, mode passMode, reports []protection.PassReport,
 ) (result wire.Result, _ error) {
 	defer j.setProgress(wire.Progress{})
 	if mode.maybeUncreated {
@@ -133,23 +236,46 @@ func (w *Worker) transferPass(
 			return result, err
 		}
 	}
-	publish := wire.Request{Operation: wire.Publish, PassOptions: mode.PassOptions}
-	err := w.whileExported(ctx, publish, p.Source, p.Copy, func(ctx context.Context, r exportTicket) (err error) {
+	parts, publish := p.Parts(), wire.Request{Operation: wire.Publish, PassOptions: mode.PassOptions}
+	var copies []wire.Companion
+	for _, part := range parts[1:] {
+		publish.With, copies = append(publish.With, companionsOf(part.Source)...), append(copies, companionsOf(part.Copy)...)
+	}
+	first := parts[0]
+	err := w.whileExported(ctx, publish, first.Source, first.Copy, func(ctx context.Context, r exportTicket) (err error) {
 		s := r.spacing
-		report.Spacing = protection.Spacing{Interval: s.Interval, Frozen: s.Frozen, CannotClone: s.CannotClone}
+		for n := range reports {
+			reports[n].Spacing = protection.Spacing{Interval: s.Interval, Frozen: s.Frozen, CannotClone: s.CannotClone}
+		}
 		if mode.deferrable && s.Remaining > 0 {
 			return deferredError{s.Remaining}
 		}
-		r.Operation, r.Time, r.Seeds = wire.Follow, report.Time, seedsOf(p)
-		report.Lineage = backups.CombineLineages(r.Lineages)
-		result, err = w.call(ctx, p.Copy, r.Request, j.setProgress, nil)
-		report.Frozen, report.Verified, report.Repaired = app.Duration(result.Frozen), result.Verified, result.Repaired
-		if failure, ok := errors.AsType[*wire.Error](err); ok {
-			report.Missing, report.Diverged = failure.Missing, failure.Outdated
+		r.Operation, r.Time, r.Seeds, r.With = wire.Follow, reports[0].Time, seedsOf(p), copies
+		for _, other := range publish.With {
+			r.Sources = append(r.Sources, other.Volume)
+		}
+		result, err = w.call(ctx, first.Copy, r.Request, j.setProgress, nil)
+		failure, failed := errors.AsType[*wire.Error](err)
+		lineages := r.Lineages
+		for n, part := range parts {
+			report, count := &reports[n], min(len(part.Source.Volumes), len(lineages))
+			report.Lineage, lineages = backups.CombineLineages(lineages[:count]), lineages[count:]
+			report.Frozen, report.Verified, report.Repaired = app.Duration(result.Frozen), result.Verified, result.Repaired
+			isCause := func(v placement.Volume) bool { return v.ID == failure.Volume }
+			if failed && (len(parts) == 1 || slices.ContainsFunc(part.Copy.Volumes, isCause)) {
+				report.Missing, report.Diverged = failure.Missing, failure.Outdated
+			}
 		}
 		return err
 	})
 	return result, err
+}
+
+func companionsOf(at placement.Reservation) (all []wire.Companion) {
+	for _, v := range volumesOf(at) {
+		all = append(all, wire.Companion{Volume: v, Generation: at.Generation})
+	}
+	return all
 }
 
 func seedsOf(p protection.Pass) (all []wire.Volume) {

@@ -15,6 +15,7 @@ type Circumstances struct {
 	Responds   bool     // the copy's node does
 	SourceLost bool     // the report of the loss has the remedy
 	ToStart    Obstacle // why no other node could start the instance immediately
+	Unmatched  string   // a volume with a common writer that has no copy of the same instant, or ""
 	Interval   time.Duration
 }
 
@@ -30,6 +31,9 @@ func (c *Standby) Readiness(now Circumstances) Obstacle {
 	case damaged:
 		o.Reason = "its content on " + c.Copy.Host + " is damaged"
 		o.Remedy = "check that node's disk; the next pass repairs the copy, and until then use a backup instead"
+	case now.Unmatched != "" && o.Remedy == "":
+		o.Reason, o.Grace = now.Unmatched+" has the same writer, but no copy of the same instant", 2*now.Interval
+		o.Remedy = "give both volumes a standby copy on one node; see `muster volume show " + now.Unmatched + "`"
 	case c.Verified.IsZero() && o.Remedy == "":
 		o.Reason, o.Grace = "its content has not been verified", 2*now.Interval
 		o.Remedy = "upgrade both nodes if they run an earlier release, and run `muster volume backup --verify " +

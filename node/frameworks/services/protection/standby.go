@@ -71,6 +71,7 @@ type Site struct {
 	Excluded bool // it has the source, or StandbyExclusion rejects it
 	Draining bool
 	Active   bool // it makes offers
+	Apart    bool // the copies of the volumes with a common writer are on another node
 }
 
 // Fit returns how well a copy of a's volumes is placed. A copy that is too small grows where it is, if it can.
@@ -78,7 +79,7 @@ func (c *Standby) Fit(a *app.App, site Site) Fit {
 	switch {
 	case site.Excluded:
 		return Forbidden
-	case site.Draining, c.MissingSpace(a) > 0 && (c.Cramped || !site.Active):
+	case site.Draining, site.Apart, c.MissingSpace(a) > 0 && (c.Cramped || !site.Active):
 		return Poor
 	}
 	return Good
@@ -123,6 +124,23 @@ type Pass struct {
 	Last         time.Time // see Standby.Time
 	Interval     time.Duration
 	Seeds        []placement.Reservation // for a first pass; see ChooseSeeds
+
+	// Set has the passes of all volumes with a common writer, including this one, in an order that is the same for each.
+	// They must run as one. It is nil if there are no others.
+	Set []Pass
+}
+
+// Parts returns the passes that run as one.
+func (p Pass) Parts() []Pass {
+	if p.Set == nil {
+		return []Pass{p}
+	}
+	return p.Set
+}
+
+// IsAligned reports whether the copies of all parts are from one instant.
+func (p Pass) IsAligned() bool {
+	return !slices.ContainsFunc(p.Set, func(other Pass) bool { return !other.Last.Equal(p.Last) })
 }
 
 // PassReport is the result of a Pass.

@@ -1,0 +1,243 @@
+package mover
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/protection"
+	"muster/node/volumes/backups"
+	"muster/node/volumes/wire"
+)
+
+// Volumes with a common writer have separate archives of one instant. See services.Scheduler.BackupSet.
+
+func (w *Worker) readBackups(
+	ctx context.Context, read func(*services.Scheduler) []services.BackupStatus,
+) ([]services.BackupStatus, error) {
+	var all []services.BackupStatus
+	if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
+		all = read(s)
+		return nil
+	}); err != nil {
+		return nil, err // the function may still be writing to all
+	}
+	return all, nil
+}
+
+// runSetBackup makes one attempt at the backups of a set, unless the job of another member has just made it.
+func (w *Worker) runSetBackup(ctx context.Context, due services.BackupStatus) {
+	leave, err := w.enterQueues(ctx, nil, passQueue{due.SetKey, 1})
+	if err != nil {
+		return // the job was canceled
+	}
+	defer leave()
+	isDue := func(b services.BackupStatus) bool { return b.Service == due.Service && b.Index == due.Index }
+	set, err := w.readBackups(ctx, func(s *services.Scheduler) []services.BackupStatus {
+		return s.BackupSet(due.Service, due.Index)
+	})
+	if at := slices.IndexFunc(set, isDue); err != nil || at < 0 || !set[at].Runnable() {
+		return // if the backup is still due, it gets another job
+	}
+	set = slices.DeleteFunc(set, func(b services.BackupStatus) bool { return b.State == services.Lost })
+	// A failing member comes first. Otherwise retention would replace the backups that match its last one.
+	slices.SortStableFunc(set, func(a, b services.BackupStatus) int { return min(len(b.Error), 1) - min(len(a.Error), 1) })
+	plans := make([]plannedBackup, len(set))
+	for n, b := range set {
+		if plans[n], err = w.planBackup(ctx, b); err != nil {
+			w.reportBackups(ctx, w.outcomeOfBackup(ctx, due, protection.BackupResult{}, fmt.Errorf("%s: %w", b.Service, err)))
+			return
+		}
+		store := plans[n].to.Store
+		store.Scheduled, store.Keep, store.OtherDisk = true, b.Backup.Keep, !due.Due
+	}
+	results, err := w.backUpTogether(ctx, plans, nil)
+	var outcomes []backupOutcome
+	for n, r := range results {
+		set[n].Due = due.Due
+		outcomes = append(outcomes, w.outcomeOfBackup(ctx, set[n], resultOf(plans[n].volumes, r), nil))
+	}
+	if n := len(results); err != nil {
+		set[n].Due, set[n].Attempted = due.Due, due.Attempted
+		outcomes = append(outcomes, w.outcomeOfBackup(ctx, set[n], protection.BackupResult{}, err))
+		for _, b := range set[n+1:] {
+			if b.Runnable() {
+				outcomes = append(outcomes, func(s *services.Scheduler, now time.Time) { s.PostponeBackup(now, b.Service, b.Index) })
+			}
+		}
+	}
+	w.reportBackups(ctx, outcomes...)
+}
+
+// BackUpSet takes manual backups of a set, each to its backup.to. It returns the result of the first.
+func (w *Worker) BackUpSet(
+	ctx context.Context, set []services.BackupStatus, progress func(wire.Progress),
+) (_ wire.Result, err error) {
+	plans := make([]plannedBackup, len(set))
+	for n, b := range set {
+		if plans[n], err = w.planBackup(ctx, b); err != nil {
+			return wire.Result{}, err
+		}
+		plans[n].to.awaitCopy = false
+	}
+	results, err := w.backUpTogether(ctx, plans, progress)
+	if err != nil {
+		return wire.Result{}, fmt.Errorf("%s: %w", set[len(results)].Service, err)
+	}
+	for n, r := range results {
+		err = cmp.Or(err, w.RecordManualBackup(ctx, plans[n].volumes, r))
+	}
+	return results[0], err
+}
+
+// backUpTogether archives one pass of the standby copies, or else one snapshot. It stops at the first failure, and
+// returns the results before it.
+func (w *Worker) backUpTogether(
+	ctx context.Context, plans []plannedBackup, progress func(wire.Progress),
+) (results []wire.Result, _ error) {
+	from, release, err := w.holdCopies(ctx, plans)
+	var ticket string
+	if err == nil && from == nil {
+		ticket = rand.Text()
+		from, release, err = w.holdSnapshot(ctx, plans, ticket, progress)
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	for n, p := range plans {
+		r, err := w.backupRequest(ctx, p.volumes, p.to)
+		if err != nil {
+			return results, err
+		}
+		r.Ticket, r.FromCopy = ticket, ticket == ""
+		r.MayBeRelocated = r.MayBeRelocated || n > 0 && p.volumes.HasGroupBackups // a user has named only the first
+		result, err := w.call(ctx, from[n], r, progress, nil)
+		if err != nil {
+			return results, err
+		}
+		results = append(results, result)
+	}
+	return results, nil
+}
+
+// holdCopies runs a pass, and allows no other until release is called. It returns no copies unless that pass covers all
+// volumes, and their node can write the backups.
+func (w *Worker) holdCopies(
+	ctx context.Context, plans []plannedBackup,
+) (copies []placement.Reservation, release func(), _ error) {
+	standby, updated := w.updatedStandby(ctx, plans[0].volumes.Instance)
+	if !updated {
+		if slices.ContainsFunc(plans, func(p plannedBackup) bool { return !p.to.awaitCopy }) {
+			return nil, nil, nil
+		}
+		return nil, nil, errAwaitsCopy
+	}
+	for _, p := range plans {
+		if !path.IsAbs(p.to.Store.Location) {
+			continue
+		}
+		_, err := w.listOn(ctx, Node{standby.Agent, standby.Host}, p.volumes.Service, p.to.Store)
+		if err != nil && outcomeOf(err) == protection.FailedPermanently { // that node lacks the directory
+			return nil, nil, nil
+		} else if err != nil {
+			return nil, nil, err
+		}
+	}
+	read := func() (protection.Pass, error) { return w.passOf(ctx, standby.Instance) }
+	pass, err := read()
+	if err == nil {
+		pass, release, err = w.lockSources(ctx, nil, pass, read)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, p := range plans {
+		at := slices.IndexFunc(pass.Set, func(part protection.Pass) bool { return part.Source.Instance == p.volumes.Instance })
+		if at < 0 || !pass.IsAligned() {
+			release()
+			return nil, nil, nil
+		}
+		copies = append(copies, pass.Set[at].Copy)
+	}
+	return copies, release, nil
+}
+
+// holdSnapshot has the volumes' node keep a snapshot of them until release is called.
+func (w *Worker) holdSnapshot(
+	ctx context.Context, plans []plannedBackup, ticket string, progress func(wire.Progress),
+) (volumes []placement.Reservation, release func(), _ error) {
+	r := wire.Request{Operation: wire.Snapshot, Ticket: ticket, Service: plans[0].volumes.Service}
+	for n, p := range plans {
+		if err := w.checkPool(ctx, p.volumes, p.to.Store); err != nil {
+			return nil, nil, err
+		}
+		if volumes = append(volumes, p.volumes.Reservation); n > 0 {
+			r.With = append(r.With, companionsOf(p.volumes.Reservation)...)
+		}
+	}
+	s, err := w.open(ctx, volumes[0], r)
+	if err != nil {
+		return nil, nil, err
+	}
+	if _, err := s.await(progress, nil); err != nil {
+		s.close()
+		return nil, nil, err
+	}
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		_, _ = s.await(nil, nil) // consumes the progress events; if the snapshot ends early, the next backup fails
+	}()
+	return volumes, func() { s.close(); <-ended }, nil
+}
+
+// chooseCommonBackup returns m with the name of the newest backup of an instant for which the other volumes that are
+// being restored have backups too. It returns m unchanged if there are no such volumes.
+func (v mover) chooseCommonBackup(ctx context.Context, m protection.Move, reader Node) (protection.Move, error) {
+	others, err := v.readBackups(ctx, func(s *services.Scheduler) []services.BackupStatus {
+		return s.RestoredWith(m.Service, m.Index)
+	})
+	if err != nil || len(others) == 0 {
+		return m, err
+	}
+	own := services.BackupStatus{}
+	own.Service, own.Index, own.Role, own.Backup.To, own.Backup.Secret = m.Service, m.Index, m.Secondary.Role, m.Archive, m.Secret
+	var lists []backups.Listing
+	var names []string
+	for n, b := range append([]services.BackupStatus{own}, others...) {
+		store, err := v.Store(b.Backup.To, b.Backup.Secret, b.Service, b.Role)
+		if err != nil {
+			return m, err
+		}
+		var list backups.Listing
+		if list.Query, _, err = v.liveBranch(ctx, b.Service, b.Index); err != nil {
+			return m, err
+		}
+		if list.Backups, err = v.listOn(ctx, reader, b.Service, store); err != nil {
+			return m, err
+		}
+		if _, err := backups.Latest(list.Backups, list.Query); err == nil {
+			lists, names = append(lists, list), append(names, b.Service)
+		} else if n == 0 { // the restore reports that, or returns to the start of its branch
+			return m, nil
+		} else if errors.Is(err, backups.ErrNoneSince) { // that volume returns to the start of its branch
+			lists, names = append(lists, backups.Listing{}), append(names, b.Service)
+		}
+	}
+	latest, found := backups.LatestCommon(lists)
+	if !found {
+		return m, permanent(strings.Join(names, " and ") + " have the same writer, but no backups of the same instant: " +
+			"restore each from a backup that `muster volume backup --list` lists")
+	}
+	m.Archive = locationIn(&wire.Store{Location: m.Archive}, latest)
+	return m, nil
+}

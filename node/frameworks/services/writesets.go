@@ -1,0 +1,204 @@
+package services
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/services/instance"
+	"muster/node/frameworks/services/protection"
+	"muster/offers/registry/gate"
+)
+
+// The volumes on a node that are connected by common writers are a write set. A database cannot start on a log and data
+// files of different instants, so a write set is copied, backed up and recovered as one.
+
+// writtenWith returns the write set of an instance's volumes, sorted, or nil if it has no other member.
+func (sv *Service) writtenWith(i *Instance) []volumeRef {
+	if sv.volume == nil && len(sv.groupMounts()) == 0 || sv.residentAt(i.Index) != i {
+		return nil
+	}
+	set := []volumeRef{{sv, i.Index}}
+	add := func(others ...*Service) {
+		for _, other := range others {
+			for _, o := range other.placed.onAgent[i.Agent] {
+				v := volumeRef{other, o.Index}
+				if other.App != nil && v.instance() == o && !o.Spare && !slices.Contains(set, v) {
+					set = append(set, v)
+				}
+			}
+		}
+	}
+	written := func(mounts []app.GroupMount) []app.GroupMount {
+		return slices.DeleteFunc(slices.Clone(mounts), func(m app.GroupMount) bool { return !m.IsWritten() })
+	}
+	for n := 0; n < len(set); n++ {
+		member := set[n].sv
+		if member.volume == nil {
+			add(sv.trackedAmong(path.Dir(member.id), written(member.groupMounts()))...)
+			continue
+		}
+		for _, u := range member.usersAt(set[n].instance()) {
+			if !u.IsWritten() {
+				continue
+			}
+			if add(sv.trackedAmong(u.group, written(u.mounts))...); u.service != nil {
+				add(u.service)
+			}
+		}
+	}
+	if len(set) == 1 {
+		return nil
+	}
+	slices.SortFunc(set, compareRefs)
+	return set
+}
+
+// protectedWith returns the members of a write set that have data, and standby copies or backups. It returns nil if
+// there are fewer than two, or if their node runs a release that cannot capture them together.
+func (sv *Service) protectedWith(i *Instance) []volumeRef {
+	set := slices.DeleteFunc(sv.writtenWith(i), func(v volumeRef) bool {
+		return v.instance().VolumePhase() == instance.Provisional || !v.sv.wantsStandby() && !v.sv.hasBackups()
+	})
+	if len(set) < 2 || !slices.Contains(set, volumeRef{sv, i.Index}) {
+		return nil
+	}
+	if _, known := sv.agentTable.byID[i.Agent]; known && !sv.policy.AgentSupports(i.Agent, gate.V6) {
+		return nil
+	}
+	return set
+}
+
+// standbys returns the copies that follow the volumes, by ID.
+func (v volumeRef) standbys() (found []*protection.Standby) {
+	source := v.instance().ID()
+	for _, c := range v.sv.copies.byID {
+		if c.Source == source {
+			found = append(found, c)
+		}
+	}
+	slices.SortFunc(found, func(a, b *protection.Standby) int { return cmp.Compare(a.Copy.ID(), b.Copy.ID()) })
+	return found
+}
+
+// name returns the name by which users know the volumes.
+func (v volumeRef) name() string { return cmp.Or(GroupVolumePath(v.sv.id), v.sv.id) }
+
+// PassSet returns protection.Pass.Set for a standby copy. A copy joins its set after its first pass, which writes in
+// place. It stays in the set while a move updates it.
+func (s *Scheduler) PassSet(id string) (set []protection.Pass) {
+	sv, own := s.standbyByID(id)
+	if own == nil || sv.sourceOf(own) == nil || !s.policy.AgentSupports(own.Copy.Agent, gate.V6) {
+		return nil
+	}
+	for _, v := range sv.protectedWith(sv.sourceOf(own)) {
+		i, m := v.instance(), v.sv.activeMove(v.index)
+		for _, c := range v.standbys() {
+			borrowed := m != nil && m.UpdatesStandby() && m.From.ID() == c.Copy.ID()
+			if c.Copy.Agent == own.Copy.Agent && c.Complete() && (borrowed || c.Following && s.standbys.mayCopy(v.sv, i)) {
+				set = append(set, protection.Pass{Source: i.Reservation(), Copy: c.Copy.Reservation(), Last: c.Time})
+				break
+			}
+		}
+	}
+	if len(set) < 2 || !slices.ContainsFunc(set, func(p protection.Pass) bool { return p.Copy.Instance == id }) {
+		return nil
+	}
+	return set
+}
+
+// commonStandbyAgent returns the agent to which the standby copy of a group volume must go, or "". The first member of
+// its write set that has a copy decides, because a persistent volume needs a reservation.
+func (sv *Service) commonStandbyAgent(i *Instance, exclusion func(agent string) string) string {
+	if sv.volume == nil {
+		return ""
+	}
+	for _, v := range sv.protectedWith(i) {
+		if v.sv == sv {
+			break
+		}
+		if !v.sv.wantsStandby() {
+			continue
+		}
+		excluded := v.sv.standbyExclusion()
+		best, _ := protection.ChooseStandbys(v.standbys(), func(c *protection.Standby) protection.Fit {
+			return c.Fit(v.sv.App, v.sv.siteOf(c.Copy, v.instance(), excluded))
+		})
+		if len(best) == 0 {
+			continue
+		}
+		agent := best[0].Copy.Agent
+		if site := sv.siteOf(best[0].Copy, i, exclusion); site.Excluded || site.Draining ||
+			!sv.policy.AgentSupports(agent, gate.V6) {
+			break
+		}
+		return agent
+	}
+	return ""
+}
+
+// unmatchedVolume names a member of an instance's write set that has no copy of the same instant as c, or returns "".
+func (sv *Service) unmatchedVolume(i *Instance, c *protection.Standby) string {
+	for _, v := range sv.protectedWith(i) {
+		if !slices.ContainsFunc(v.standbys(), func(o *protection.Standby) bool { return o.Time.Equal(c.Time) }) {
+			return v.name()
+		}
+	}
+	return ""
+}
+
+// checkOneInstant returns an error if the newest data of a write set is from different instants. Retained copies are
+// from a time at which the writers had stopped, and the worker chooses among backups.
+func (bs *backupSchedule) checkOneInstant(sv *Service, i *Instance) error {
+	set := sv.protectedWith(i)
+	if set == nil {
+		return nil
+	}
+	describe := func(r MoveRequest) string {
+		if r.Kind == protection.Restore {
+			return "a backup"
+		}
+		return "the copy " + CopyID(r.from.Instance) + " from " + r.from.AsOf.UTC().Format(time.RFC3339)
+	}
+	own, possible := bs.newestData(sv, i)
+	for _, v := range set {
+		other, found := bs.newestData(v.sv, v.instance())
+		if !possible || !found || v.sv.activeMove(v.index) != nil || own.from.AsOf.Equal(other.from.AsOf) ||
+			own.from.State == Retained && other.from.State == Retained {
+			continue
+		}
+		return invalid("/service", "%s and %s have the same writer, but their newest data is from different instants: %s, "+
+			"and %s. Wait for %s, or restore backups with `muster volume restore`. To use a copy anyway, run "+
+			"`muster volume recover COPY`", volumeRef{sv, i.Index}.name(), v.name(), describe(own), describe(other), i.Host)
+	}
+	return nil
+}
+
+// BackupSet returns the scheduled backups of an instance's write set, or nil if it has fewer than two.
+func (s *Scheduler) BackupSet(service string, index int) (set []BackupStatus) {
+	sv := s.services[service]
+	if sv == nil || sv.residentAt(index) == nil {
+		return nil
+	}
+	for _, v := range sv.protectedWith(sv.residentAt(index)) {
+		if status, scheduled := s.backups.status(v.sv, v.instance()); scheduled {
+			set = append(set, status)
+		}
+	}
+	if len(set) < 2 || !sv.hasBackups() {
+		return nil
+	}
+	return set
+}
+
+// RestoredWith returns the other members of an instance's write set that are being restored, or are lost.
+func (s *Scheduler) RestoredWith(service string, index int) []BackupStatus {
+	return slices.DeleteFunc(s.BackupSet(service, index), func(b BackupStatus) bool {
+		sv := s.services[b.Service]
+		m := sv.activeMove(b.Index)
+		return b.Service == service && b.Index == index ||
+			!sv.residentAt(b.Index).Lost && (m == nil || m.Kind != protection.Restore)
+	})
+}
