@@ -64,7 +64,11 @@ func (sb *standbys) chooseNode(sv *Service, source *Instance, b *placement.Batch
 	if !sv.App.IsGlobal() {
 		preferences = []*placement.Request{sv.moveRequest(source.Index, "-"), nil}
 	}
-	beside := sv.standbyAgentOfCompanions(source)
+	common := sv.commonStandbyAgent(source, exclusion)
+	beside := cmp.Or(common, sv.standbyAgentOfCompanions(source))
+	// A further copy that is apart from its write set would be no better.
+	onlyBeside := common != "" && slices.ContainsFunc(volumeRef{sv, source.Index}.standbys(),
+		func(c *protection.Standby) bool { return c.Following || !c.Complete() })
 	if beside != "" { // a recovery then transfers nothing
 		preferences = slices.Insert(preferences, 0, preferences[0])
 	}
@@ -77,7 +81,7 @@ func (sb *standbys) chooseNode(sv *Service, source *Instance, b *placement.Batch
 			switch why := exclusion(agent); {
 			case agent == source.Agent:
 				return "it has the instance itself"
-			case n == 0 && beside != "" && agent != beside:
+			case (n == 0 || onlyBeside) && beside != "" && agent != beside:
 				return "the standby copies of its group volumes are on another node"
 			case move != nil && move.CopiesInstance() && agent == move.Agent: // the data would be sent twice
 				return "the instance is moving there"

@@ -109,14 +109,14 @@ func (s *Scheduler) PassSet(id string) (set []protection.Pass) {
 	return set
 }
 
-// commonStandbyAgent returns the agent to which the standby copy of a group volume must go, or "". The first member of
-// its write set that has a copy decides, because a persistent volume needs a reservation.
+// commonStandbyAgent returns the agent to which the standby copy of an instance must go, or "". The first member of
+// its write set that has a copy decides. That is a persistent volume if there is one, because it needs a reservation.
 func (sv *Service) commonStandbyAgent(i *Instance, exclusion func(agent string) string) string {
-	if sv.volume == nil {
+	if !sv.wantsStandby() {
 		return ""
 	}
 	for _, v := range sv.protectedWith(i) {
-		if v.sv == sv {
+		if v.instance() == i {
 			break
 		}
 		if !v.sv.wantsStandby() {
@@ -176,10 +176,23 @@ func (bs *backupSchedule) checkOneInstant(sv *Service, i *Instance) error {
 	return nil
 }
 
-// BackupSet returns the scheduled backups of an instance's write set, or nil if it has fewer than two.
-func (s *Scheduler) BackupSet(service string, index int) (set []BackupStatus) {
+// BackupSet returns the scheduled backups of an instance's write set, or nil if it has fewer than two. It omits those
+// on another schedule, whose retention would otherwise cover a shorter time.
+func (s *Scheduler) BackupSet(service string, index int) []BackupStatus {
+	set := slices.DeleteFunc(s.backupsWith(service, index), func(b BackupStatus) bool {
+		return !sameSchedule(&b.Backup, s.services[service].App.Backup)
+	})
+	if len(set) < 2 {
+		return nil
+	}
+	return set
+}
+
+func sameSchedule(a, b *app.Backup) bool { return a.Schedule == b.Schedule && a.TimeZone == b.TimeZone }
+
+func (s *Scheduler) backupsWith(service string, index int) (set []BackupStatus) {
 	sv := s.services[service]
-	if sv == nil || sv.residentAt(index) == nil {
+	if sv == nil || !sv.hasBackups() || sv.residentAt(index) == nil {
 		return nil
 	}
 	for _, v := range sv.protectedWith(sv.residentAt(index)) {
@@ -187,15 +200,17 @@ func (s *Scheduler) BackupSet(service string, index int) (set []BackupStatus) {
 			set = append(set, status)
 		}
 	}
-	if len(set) < 2 || !sv.hasBackups() {
-		return nil
-	}
 	return set
 }
 
-// RestoredWith returns the other members of an instance's write set that are being restored, or are lost.
+// RestoredWith returns the other members of an instance's write set that are being restored, or are lost. Earlier
+// releases have restored persistent volumes on different schedules, so those do not have to match.
 func (s *Scheduler) RestoredWith(service string, index int) []BackupStatus {
-	return slices.DeleteFunc(s.BackupSet(service, index), func(b BackupStatus) bool {
+	set := s.BackupSet(service, index)
+	if isGroupVolume(service) {
+		set = s.backupsWith(service, index)
+	}
+	return slices.DeleteFunc(set, func(b BackupStatus) bool {
 		sv := s.services[b.Service]
 		m := sv.activeMove(b.Index)
 		return b.Service == service && b.Index == index ||

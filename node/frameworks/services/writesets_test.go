@@ -58,3 +58,22 @@ func TestVolumesOfOneWriterAreReadyAndRecoverableOnlyAtOneInstant(t *testing.T) 
 		t.Errorf("got the moves %+v, want one for each volume", w.s.Moves())
 	}
 }
+
+func TestConflictingProtectionOfAWriteSetIsRejected(t *testing.T) {
+	backup := func(schedule string) string { return `"backup":{"schedule":"` + schedule + `","to":"/b"},` }
+	daily := backup("0 3 * * *")
+	for fields, want := range map[string]string{
+		`"standby":{"intervalSeconds":5},` + daily: "",
+		`"standby":{},` + backup("0 * * * *"):      "their schedules differ",
+		`"standby":{"pools":["other"]},`:           "on different nodes",
+		daily:                                      "only some of them",
+	} {
+		w := groupWorld{moveWorld{newWorld(t)}}
+		w.policy.GroupVolumes = &placement.GroupVolumes{}
+		w.steps("nodes a b", "lead", userOf("db", `"standby":{},`+daily, "data", "files"))
+		out := w.steps(userOf("web", fields, "files", "cache"))
+		if accepted := w.s.App("/shop/web") != nil; accepted != (want == "") || !strings.Contains(out, want) {
+			t.Errorf("%s: got %q, want %q", fields, out, want)
+		}
+	}
+}

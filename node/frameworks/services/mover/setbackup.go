@@ -210,7 +210,8 @@ func (v mover) chooseCommonBackup(ctx context.Context, m protection.Move, reader
 		return m, err
 	}
 	own := services.BackupStatus{}
-	own.Service, own.Index, own.Role, own.Backup.To, own.Backup.Secret = m.Service, m.Index, m.Secondary.Role, m.Archive, m.Secret
+	own.Service, own.Index, own.Role = m.Service, m.Index, m.Secondary.Role
+	own.Backup.To, own.Backup.Secret = m.Archive, m.Secret
 	var lists []backups.Listing
 	var names []string
 	for n, b := range append([]services.BackupStatus{own}, others...) {

@@ -172,8 +172,10 @@ func (w *Worker) lockSources(
 	}
 }
 
-// updateBorrowedStandby is updateStandby for a move. The pass includes the copy's set, so that a recovery stays possible.
-func (w *Worker) updateBorrowedStandby(ctx context.Context, j *job, own protection.Pass, mode passMode) (wire.Result, error) {
+// updateBorrowedStandby is updateStandby for a move. The pass includes the copy's set, to keep it recoverable.
+func (w *Worker) updateBorrowedStandby(
+	ctx context.Context, j *job, own protection.Pass, mode passMode,
+) (wire.Result, error) {
 	read := func() (protection.Pass, error) {
 		p := own
 		if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
