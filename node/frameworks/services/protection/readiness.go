@@ -33,7 +33,8 @@ func (c *Standby) Readiness(now Circumstances) Obstacle {
 		o.Remedy = "check that node's disk; the next pass repairs the copy, and until then use a backup instead"
 	case now.Unmatched != "" && o.Remedy == "":
 		o.Reason, o.Grace = now.Unmatched+" has the same writer, but no copy of the same instant", 2*now.Interval
-		o.Remedy = "give both volumes a standby copy on one node; see `muster volume show " + now.Unmatched + "`"
+		o.Remedy = "wait for the next pass, which needs the standby copies of both on one node; see `muster volume show " +
+			now.Unmatched + "`"
 	case c.Verified.IsZero() && o.Remedy == "":
 		o.Reason, o.Grace = "its content has not been verified", 2*now.Interval
 		o.Remedy = "upgrade both nodes if they run an earlier release, and run `muster volume backup --verify " +
