@@ -267,6 +267,7 @@ func (s *Server) checkCurrent(c *call) error {
 		_, err := s.locateExpected(c)
 		return err
 	}
+	var current []volume.Volume // a copy of a group volume gets another path when it is shelved
 	for n, named := range c.Volumes {
 		v, err := s.cfg.Agent.Volume(named.Role, named.ID)
 		if err != nil {
@@ -276,15 +277,16 @@ func (s *Server) checkCurrent(c *call) error {
 		if v.History.Lineage != before.Lineage || v.History.Generation > max(before.Generation, c.expectedGeneration(n)) {
 			return fmt.Errorf("volume %s was moved or replaced while it was being copied: try again", named.Path)
 		}
+		current = append(current, v)
 	}
-	return c.checkDirectories()
+	return c.checkDirectories(current)
 }
 
 // checkDirectories returns an error unless a call's open directories are still at the paths of its volumes.
-func (c *call) checkDirectories() error {
+func (c *call) checkDirectories(volumes []volume.Volume) error {
 	for n, root := range c.roots {
 		opened, openedErr := root.Stat()
-		current, err := os.Stat(c.volumes[n].Dir)
+		current, err := os.Stat(volumes[n].Dir)
 		if err := cmp.Or(err, openedErr); err != nil {
 			return err
 		}

@@ -305,7 +305,7 @@ func (s *Server) lockCopy(ctx context.Context, c *call) (unlock func(), err erro
 	if unlock, err = s.standby.lock(ctx, lockRequest{keys: c.keys(), preempt: !waits, cancel: c.cancel}); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(s.checkUnused(ctx, c), c.checkDirectories()); err != nil {
+	if err := cmp.Or(s.checkUnused(ctx, c), c.checkDirectories(c.volumes)); err != nil {
 		unlock()
 		return nil, err
 	}
