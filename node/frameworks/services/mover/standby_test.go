@@ -91,7 +91,9 @@ func (r *standbyRig) serve(conn net.Conn, node string) {
 	case r.failing, "shop list":
 		response = wire.Event{Error: &wire.Error{Message: "failed", Permanent: true}}
 	case "shop publish":
+		r.mu.Lock()
 		response.Result.Spacing = wire.Spacing{Interval: time.Hour, Remaining: time.Until(r.nextPass)}
+		r.mu.Unlock()
 	case "office follow":
 		<-time.After(r.passTime)
 		response.Result.Repaired = true
@@ -245,6 +247,8 @@ func TestSourceDefersOnlyScheduledPasses(t *testing.T) {
 		expect := func(want string) {
 			t.Helper()
 			synctest.Wait()
+			r.mu.Lock()
+			defer r.mu.Unlock()
 			if got, st := fmt.Sprint(r.requests), r.s.Standbys()[0]; got != want || st.Obstacle != "" ||
 				st.SpacedInterval != time.Hour {
 				t.Errorf("got the requests %s and the status %+v, want %s, an hour and no obstacle", got, st, want)
@@ -255,8 +259,11 @@ func TestSourceDefersOnlyScheduledPasses(t *testing.T) {
 		expect("[shop publish]")
 		<-time.After(2 * time.Second)
 		expect("[shop publish office follow]")
+		r.mu.Lock()
 		r.nextPass = time.Now().Add(time.Hour)
-		must(r.Backup(t.Context(), must(r.s.VolumesAt("/db", nil)), Target{}, nil, nil))
+		volumes := must(r.s.VolumesAt("/db", nil))
+		r.mu.Unlock()
+		must(r.Backup(t.Context(), volumes, Target{}, nil, nil))
 		expect("[shop publish office follow office backup]")
 	})
 }
