@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -83,6 +84,7 @@ func recoverCopy(c *cobra.Command, nodes *client.Client, v marathon.VolumeSet, a
 
 func attachCopy(c *cobra.Command, nodes *client.Client, v marathon.VolumeSet, index int) (err error) {
 	m := marathon.Move{Kind: protection.Attachment, Service: v.ServiceID, Index: index}
+	attached := time.Now()
 	m.ID, err = changeVolume(c, nodes, v, http.MethodPost, fmt.Sprint("/attach?index=", index),
 		fmt.Sprint("now belongs to instance ", index))
 	if err != nil {
@@ -97,7 +99,11 @@ func attachCopy(c *cobra.Command, nodes *client.Client, v marathon.VolumeSet, in
 			output.Notef(c, "warning: %s", services.DescribeDiverged(set.InstanceID))
 		}
 	}
-	return nil
+	if c.Flags().Lookup("wait") == nil || !cli.Waits(c) { // `service attach` has never waited for a spare or orphan
+		return nil
+	}
+	m.Host, m.Finished = v.Host, attached
+	return volumeclient.AwaitStart(c, nodes, m)
 }
 
 func attachCommand() *cobra.Command {

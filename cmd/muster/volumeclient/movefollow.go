@@ -55,16 +55,22 @@ func FollowMove(
 	if err != nil || untilCopied {
 		return m, err
 	}
-	for _, one := range WithCompanions(c, nodes, m) {
+	return m, AwaitStart(c, nodes, WithCompanions(c, nodes, m)...)
+}
+
+// AwaitStart waits until the tasks run that use the new volumes of finished moves.
+func AwaitStart(c *cobra.Command, nodes *client.Client, moves ...marathon.Move) error {
+	printer := progressPrinter{c: c}
+	for _, m := range moves {
 		await := awaitInstance
-		if services.GroupVolumePath(one.Service) != "" {
+		if services.GroupVolumePath(m.Service) != "" {
 			await = awaitUsers
 		}
-		if err := await(c, nodes, one, &printer); err != nil {
-			return m, err
+		if err := await(c, nodes, m, &printer); err != nil {
+			return err
 		}
 	}
-	return m, nil
+	return nil
 }
 
 // awaitUsers waits until a group volume is available after its move, and the services that use it there are running.
@@ -83,8 +89,7 @@ func awaitUsers(c *cobra.Command, nodes *client.Client, m marathon.Move, printer
 				return false, err
 			}
 			runs := slices.ContainsFunc(*a.Tasks, func(t marathon.Task) bool {
-				return t.Host == m.Host &&
-					t.Ready(a.App)
+				return t.Host == m.Host && t.Ready(a.App)
 			})
 			if runs || a.Running+len(a.Exited) >= a.Instances && a.Running == len(*a.Tasks) && !waiting &&
 				!a.IsGlobal() {
