@@ -83,7 +83,7 @@ func (it item) isActive() bool     { return it.Phase != "switched" && it.Phase !
 // list returns the cluster's "moves" or "volumes".
 func (t *trial) list(ctx context.Context, what string) (items []item, err error) {
 	var response map[string]json.RawMessage
-	if err := t.get(ctx, "/v2/"+what, &response); err != nil {
+	if err := t.get(ctx, "/v2/"+what+"?groupVolumes=true", &response); err != nil {
 		return nil, err
 	}
 	err = json.Unmarshal(response[what], &items)
