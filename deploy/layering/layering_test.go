@@ -82,7 +82,7 @@ var mayImport = map[string][]string{
 	"telemetry/workload": {},
 
 	"node":       {"offers", "consensus", "p2p", "isolate", "telemetry", "node"},
-	"node/agent": {"offers/recent", "offers/device", "offers/tenant", "offers/tasklabel", "offers/nodestate", "node/statuslimit", "node/elements", "offers/claim", "isolate", "telemetry", "offers/acl", "offers/mesos", "offers/privilege", "offers/protocol", "offers/resource", "offers/generation"},
+	"node/agent": {"offers/composelabel", "offers/recent", "offers/device", "offers/tenant", "offers/tasklabel", "offers/nodestate", "node/statuslimit", "node/elements", "offers/claim", "isolate", "telemetry", "offers/acl", "offers/mesos", "offers/privilege", "offers/protocol", "offers/resource", "offers/generation"},
 
 	"node/volumes/volumenode": {"node/agent", "node/config", "node/volumes", "isolate", "offers/registry", "p2p"},
 	"node/volumes/volumeapi":  {"node/agent", "node/apitypes", "node/frameworks/placement", "isolate", "offers"},
@@ -107,6 +107,7 @@ var mayImport = map[string][]string{
 	"node/agent/loop":           {"isolate/fair"},
 	"node/agent/machine":        {"offers/mesos", "offers/resource"},
 	"node/agent/operations":     {"node/agent/trash", "node/agent/checkpoint", "node/agent/inventory", "node/agent/leader", "node/agent/loop", "node/agent/state", "node/agent/volume", "offers/mesos", "offers/protocol", "offers/resource"},
+	"node/agent/ordering":       {"node/agent/checkpoint", "node/agent/traffic", "isolate", "offers/acl", "offers/composelabel", "offers/mesos", "offers/tasklabel", "offers/tenant"},
 	"node/agent/outputs":        {"node/agent/loop", "isolate"},
 	"node/agent/oversubscribe":  {"node/agent/agenttest", "node/agent/state", "isolate", "telemetry", "offers/mesos", "offers/protocol", "offers/resource"},
 	"node/agent/precheck":       {"node/agent/spec", "isolate", "offers/mesos", "offers/tasklabel", "node/frameworks/app", "node/frameworks/placement"}, // the last two imports are only for tests

@@ -76,6 +76,38 @@ passed "when the machine stops, the daemon ends first, and then its tasks"
 
 systemctl start muster
 await 90 "a leader again" sh -c 'muster node list -o wide | grep -q leader'
+
+# The services have the label that Compose sets for depends_on, because this machine has no images.
+cat >/tmp/db.yaml <<'DB'
+id: /shop/db
+cmd: |
+  note() { echo "$(date +%s%N) $1" >>events; }
+  trap 'rm ready; note db-stops; sleep 40; note db-flushed; exit' TERM
+  sleep 10; note db-ready; touch ready; sleep 20000 & wait
+cpus: 0.1
+taskKillGracePeriodSeconds: 120
+healthChecks: [{protocol: COMMAND, command: {value: test -e ready}, delaySeconds: 0, intervalSeconds: 3}]
+DB
+cat >/tmp/worker.yaml <<'WORKER'
+id: /shop/worker
+cmd: |
+  note() { echo "$(date +%s%N) $1" >>events; }
+  trap 'sleep 5; note worker-stopped; exit' TERM
+  note worker-starts; sleep 20000 & wait
+cpus: 0.1
+labels: {muster.compose.depends-on: /shop/db}
+WORKER
+events_are() { [ "$(find /var/lib/muster/agent -type f -name events -exec cat {} + | sort | cut -d' ' -f2 | xargs)" = "$*" ]; }
+starts="db-ready worker-starts" stops="worker-stopped db-stops db-flushed"
+muster service run --in-turn /tmp/db.yaml /tmp/worker.yaml
+await 60 "the worker" events_are "$starts"
+systemctl stop muster muster-tasks # in one transaction, as at a shutdown
+events_are "$starts $stops"
+systemctl start muster
+await 180 "the database, and then the worker" events_are "$starts $stops $starts"
+passed "a database flushes for 40 s after its worker has stopped, and the worker starts last"
+
+await 90 "a leader after the shutdown" sh -c 'muster node list -o wide | grep -q leader'
 muster run --cpus 0.2 --mem 48 -- sleep 10000 >/dev/null 2>&1 &
 await 60 "another task" pid
 dpkg -r muster

@@ -22,6 +22,7 @@ import (
 	"muster/node/agent/loop"
 	"muster/node/agent/machine"
 	"muster/node/agent/operations"
+	"muster/node/agent/ordering"
 	"muster/node/agent/outputs"
 	"muster/node/agent/sandbox"
 	"muster/node/agent/spec"
@@ -106,6 +107,7 @@ type Agent struct {
 	devices []string // the permitted devices that exist; see watchDevices
 
 	offline         offlineState
+	startup         *ordering.Startup
 	watchingVolumes bool // whether watchVolumes is running
 
 	watchingTaskCgroups bool // whether syncTaskCgroups is running

@@ -30,6 +30,7 @@ func (a *Agent) recover() {
 	a.containers.Restore(state.Containers)
 	a.restoreLeftovers(state.Lingering)
 	a.supervisor.List(a.destroyOrphans)
+	a.beginStartup()
 	for _, e := range a.work.Executors() {
 		e.Control.RecoverExecutor(rebooted)
 	}

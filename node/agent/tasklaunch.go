@@ -172,6 +172,11 @@ func (a *Agent) removeWaiting(t *workload.Task) {
 // start starts a task's container in a background job. If the container already exists, start reattaches to it.
 func (a *Agent) start(t *workload.Task) {
 	t.SetPhase(workload.Starting)
+	if service := a.startup.Awaited(orderedTask(t)); service != "" {
+		a.log.Info("task is waiting for a dependency on this node", "task_id", t.Key.Task, "service", service)
+		a.awaitDependencies(t)
+		return
+	}
 	container := a.work.Spec(t)
 	if name, owner := a.work.NetworkOwner(t); owner != nil {
 		container.NetworkOf = owner.ContainerID()

@@ -89,6 +89,10 @@ func (a *Agent) restartLocally(t *workload.Task) {
 		t.Restart.Timer = a.loop.After(maxRestartDelay, func() { a.restartLocally(t) })
 		return
 	}
+	if a.startup.Awaited(orderedTask(t)) != "" { // in this phase, a leader does not mistake the task for a running one
+		t.Restart.Timer = a.loop.After(dependencyPoll, func() { a.restartLocally(t) })
+		return
+	}
 	a.log.Warn("restarting task because the agent has no leader", "framework_id", t.Key.Framework,
 		"task_id", t.Key.Task, "cause", t.Restart.Exit.Message)
 	t.Checks, t.StepsDone = checks.Checks{}, 0

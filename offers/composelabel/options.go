@@ -16,6 +16,7 @@ const (
 	Stopped     = "muster.compose.stopped"
 	StopTimeout = "muster.compose.stop-timeout"
 	Retries     = "muster.compose.retries"
+	DependsOn   = "muster.compose.depends-on" // comma-separated IDs of services
 
 	NetworkOf     = "muster.compose.network-of"     // the last segment of a service's ID
 	NetworkShared = "muster.compose.network-shared" // "true" if other services may name this one in NetworkOf

@@ -383,7 +383,7 @@ func (n *devNode) cleanUp() error {
 		return err
 	}
 	defer unlock()
-	_, err = machine.DestroyContainers(context.Background(), n.cfg, 0)
+	_, err = machine.DestroyContainers(context.Background(), n.cfg, 0, nil)
 	return err
 }
 

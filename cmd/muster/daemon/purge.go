@@ -25,8 +25,8 @@ func purgeCommand() *cobra.Command {
 		Long: `Kills the tasks that a stopped daemon left running. Tasks outlive their daemon so that it can be
 upgraded; use purge if you will not restart it. The command fails while the daemon is running.
 
-With --grace, as at a shutdown of the machine, it also notifies the leader, which then replaces the
-node's stateless instances immediately.`,
+With --grace, as at a shutdown, tasks finish their requests, get their own grace period if it is longer,
+and stop in reverse order of depends_on. The leader replaces the stateless instances immediately.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := delegateToUpgraded(c); err != nil {
 				return err
@@ -49,11 +49,11 @@ node's stateless instances immediately.`,
 			if grace > 0 {
 				defer reportShutdown(c, cfg)()
 			}
-			n, err := machine.DestroyContainers(c.Context(), cfg, grace)
+			n, err := destroyContainers(c, cfg, grace)
 			if err != nil && n == 0 { // DestroyContainers failed before it found any container
 				output.Notef(c, "muster: warning: %v; retrying with all settings except dir ignored", err)
 				if cfg, err = settings.ReadSubset(c, "dir"); err == nil {
-					n, err = machine.DestroyContainers(c.Context(), cfg, grace)
+					n, err = destroyContainers(c, cfg, grace)
 				}
 			}
 			if err != nil {
@@ -63,9 +63,14 @@ node's stateless instances immediately.`,
 		},
 	}
 	settings.AddFlags(c, "dir")
-	c.Flags().DurationVar(&grace, "grace", 0, "send SIGTERM first and wait this long before killing tasks")
+	c.Flags().DurationVar(&grace, "grace", 0, "send SIGTERM first, and wait at least this long")
 	output.AddFlag(c)
 	return c
+}
+
+func destroyContainers(c *cobra.Command, cfg config.Config, grace time.Duration) (int, error) {
+	warn := func(err error) { output.Notef(c, "muster: warning: %v", err) }
+	return machine.DestroyContainers(c.Context(), cfg, grace, warn)
 }
 
 // reportShutdown notifies the leader in the background, so that neither an unreachable leader nor a slow task delays the

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/lock"
-	"muster/cmd/muster/machine"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/settings"
 	"muster/isolate/durable"
@@ -42,7 +41,7 @@ func switchCluster(c *cobra.Command, cfg *config.Config, token string, saved set
 		}
 		return joined, err
 	}
-	if _, err := machine.DestroyContainers(c.Context(), *cfg, switchGrace); err != nil {
+	if _, err := destroyContainers(c, *cfg, switchGrace); err != nil {
 		return joined, err
 	}
 	journal := checkpoint.Dir(cfg.AgentDir())

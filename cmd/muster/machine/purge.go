@@ -11,11 +11,12 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"golang.org/x/sys/unix"
 
 	"muster/isolate"
 	"muster/isolate/gpu"
 	"muster/isolate/network/cluster"
+	"muster/node/agent/checkpoint"
+	"muster/node/agent/ordering"
 	"muster/node/config"
 	"muster/node/netmap"
 	"muster/node/network/ingress"
@@ -24,8 +25,9 @@ import (
 )
 
 // DestroyContainers destroys the containers of a node whose daemon has stopped, and returns their number. If grace is
-// positive, it first sends SIGTERM and waits up to that long. It also stops the ingress proxy and the port forwarder.
-func DestroyContainers(ctx context.Context, cfg config.Config, grace time.Duration) (int, error) {
+// positive, it first stops them gracefully; see ordering.Shutdown. It also stops the ingress proxy and the port
+// forwarder. warn is called only if grace is positive.
+func DestroyContainers(ctx context.Context, cfg config.Config, grace time.Duration, warn func(error)) (int, error) {
 	log := slog.New(slog.DiscardHandler)
 	runner, err := openDriver(cfg, &gpu.Driver{}, log)
 	if err != nil {
@@ -50,35 +52,29 @@ func DestroyContainers(ctx context.Context, cfg config.Config, grace time.Durati
 	if err != nil {
 		return 0, fmt.Errorf("%s: list containers: %w", cfg.Name, err)
 	}
-	ctx = context.WithoutCancel(ctx)
-	gently, cancel := context.WithTimeout(ctx, grace)
-	defer cancel()
-	errs := []error{ingress.Stop(ctx, cfg.ClusterNetworkDir()), publish.Stop(ctx, cfg.ClusterNetworkDir())}
+	shutdown, cleanup := ordering.Shutdown{Driver: driver, Grace: grace}, context.WithoutCancel(ctx)
+	var errs []error
+	if grace > 0 && len(ids) > 0 {
+		if shutdown.Journal, err = checkpoint.Read(checkpoint.Dir(cfg.AgentDir())); err != nil {
+			warn(fmt.Errorf("the tasks' own grace periods and dependencies are unknown: %w", err))
+			shutdown.Journal = checkpoint.NewState(0)
+		}
+	}
 	// Stop CSI plugins after the containers whose volumes they unmount.
 	plugins := slices.DeleteFunc(slices.Clone(ids), func(id isolate.ID) bool { return !csiStep.RunsPlugin(id) })
-	for _, level := range append(byDepth(slices.DeleteFunc(slices.Clone(ids), csiStep.RunsPlugin)), plugins) {
-		if grace > 0 {
-			terminate(gently, driver, level)
+	for _, group := range [][]isolate.ID{slices.DeleteFunc(slices.Clone(ids), csiStep.RunsPlugin), plugins} {
+		if shutdown.Journal != nil {
+			shutdown.Stop(ctx, group)
 		}
-		errs = append(errs, destroyAll(ctx, driver, level))
+		for _, level := range byDepth(group) {
+			errs = append(errs, destroyAll(cleanup, driver, level))
+		}
 	}
-	// Stop muster-net last, because tasks need it while they shut down.
-	errs = append(errs, paths.StopProcess(ctx, cfg.ClusterNetworkDir()))
+	// Stop the network's processes last, because tasks need them to finish their requests.
+	errs = append(errs, ingress.Stop(cleanup, cfg.ClusterNetworkDir()), publish.Stop(cleanup, cfg.ClusterNetworkDir()))
+	errs = append(errs, paths.StopProcess(cleanup, cfg.ClusterNetworkDir()))
 	errs = append(errs, cluster.Remove(cfg.NetworkDir()), os.RemoveAll(netmap.SubstitutePath(cfg.ClusterNetworkDir())))
 	return len(ids), errors.Join(errs...)
-}
-
-// terminate sends SIGTERM to containers and waits for them to exit until ctx is done.
-func terminate(ctx context.Context, driver isolate.Driver, ids []isolate.ID) {
-	var asked []isolate.ID
-	for _, id := range ids {
-		if driver.Signal(id, int(unix.SIGTERM), false) == nil { // a container that cannot be signalled is just destroyed
-			asked = append(asked, id)
-		}
-	}
-	for _, id := range asked {
-		_, _ = driver.Wait(ctx, id) // the caller destroys containers that do not exit in time
-	}
 }
 
 // byDepth groups containers by nesting depth, deepest first, because nested containers use their parent's network and

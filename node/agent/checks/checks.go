@@ -123,6 +123,9 @@ func (c *Checks) Passing(task *mesos.TaskInfo) bool {
 	return !c.Ports.Waiting && (task.GetHealthCheck() == nil || c.healthy != nil && *c.healthy)
 }
 
+// Unhealthy reports whether the last health verdict was a failure. Failures in the grace period do not count.
+func (c *Checks) Unhealthy() bool { return c.healthy != nil && !*c.healthy }
+
 // Failing reports whether a health check has reached its limit of consecutive failures.
 func (c *Checks) Failing() bool { return c.verdict.Fatal }
 

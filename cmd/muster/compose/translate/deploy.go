@@ -13,6 +13,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"muster/node/frameworks/app"
+	"muster/offers/composelabel"
 )
 
 // Docker reserves nothing for a container. muster has to reserve something, so it reserves little and sets no limit.
@@ -152,7 +153,7 @@ func (s *service) takeUpdateConfig() {
 }
 
 // DependsOnLabel holds the comma-separated IDs of the services that must keep running until a service has stopped.
-const DependsOnLabel = "muster.compose.depends-on"
+const DependsOnLabel = composelabel.DependsOn
 
 // labelDependencies sets DependsOnLabel. A job stands for its own dependencies.
 func (s *service) labelDependencies(needs []Dependency) {
