@@ -10,6 +10,8 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
+	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -17,6 +19,7 @@ import (
 	"muster/isolate/backoff"
 	"muster/node/admin/secure"
 	"muster/node/agent"
+	"muster/node/agent/machine"
 	"muster/node/fleet/nodesettings"
 	"muster/node/fleet/rollout"
 	"muster/node/fleet/upgrade"
@@ -127,6 +130,8 @@ func (n *Node) repeatHeartbeat(from identity.PeerID) {
 	}
 }
 
+var bootID = sync.OnceValues(machine.BootID)
+
 // record returns the directory record that this node publishes about itself.
 func (n *Node) record() directory.Record {
 	r := directory.Record{
@@ -138,6 +143,9 @@ func (n *Node) record() directory.Record {
 		r.Labels[rollout.PreviousKindsLabel] = strconv.Itoa(kind)
 	}
 	r.Labels[peers.ArchitectureLabel] = runtime.GOARCH
+	if id, err := bootID(); err == nil { // otherwise the agent does not start, and reports the error
+		r.Labels[peers.BootLabel], _, _ = strings.Cut(id, "-")
+	}
 	r.Labels[upgrade.Label] = n.installer.Consent()
 	r.Labels[peers.RankedLabel] = "yes"
 	r.Labels[builtin.JobDeltasLabel] = "yes"

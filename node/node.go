@@ -176,7 +176,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		n.network,
 		n.names,
 		n.reports,
-		n.inventory,
+		n.inventory, n.newHistory(),
 		n.usage,
 		n.problems,
 		n.webhooks, n.silences,

@@ -12,6 +12,16 @@ type UsageView struct {
 	Node   string      `json:"node"`
 	Source string      `json:"source"` // ebpf or cgroup
 	Tasks  []TaskUsage `json:"tasks"`
+
+	Machine *MachineUsage `json:"machine,omitempty"` // only with the query parameter machine=true
+}
+
+// MachineUsage is the current load of a node's whole machine, including the processes that are not tasks.
+type MachineUsage struct {
+	CPUs     int     `json:"cpus"`
+	CPUsUsed float64 `json:"cpus_used"`
+	Mem      uint64  `json:"mem_bytes"`
+	MemUsed  uint64  `json:"mem_used_bytes"` // without the caches that the kernel can reclaim
 }
 
 // TaskUsage holds one task's counters since it started, and its rates over the last few seconds.

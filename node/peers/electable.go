@@ -20,6 +20,8 @@ const (
 	LeavingLabel = "leaving"
 	// ArchitectureLabel holds the node's GOARCH.
 	ArchitectureLabel = "arch"
+	// BootLabel holds the start of the kernel's boot ID.
+	BootLabel = "boot"
 	// IngressLabel marks a node that runs the ingress proxy.
 	IngressLabel = "ingress"
 	// FaultLabel holds the disk error that keeps a running node from participating in the quorum.

@@ -52,9 +52,7 @@ func (f *Feature) Routes() []leader.Route {
 	})
 	quorum.AllowConfined, clock.AllowConfined = true, true // a worker needs them to diagnose its own connection
 	return append(f.browseRoutes(), series, awaited, quorum, clock,
-		leader.NodeReportRoute("/muster/v1/usage", func(url.Values) (apitypes.UsageView, error) {
-			return f.usage(), nil
-		}),
+		leader.NodeReportRoute("/muster/v1/usage", f.usageReport),
 		leader.NodeReportRoute("/muster/v1/usage/container", f.containerUsageHistory),
 		leader.NodeReportRoute("/muster/v1/oversubscription", f.oversubscription),
 		leader.NodeReportRoute("/muster/v1/announced", func(url.Values) (apitypes.ZooKeeperView, error) {

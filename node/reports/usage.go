@@ -15,6 +15,31 @@ import (
 	"muster/telemetry"
 )
 
+func (f *Feature) usageReport(query url.Values) (view apitypes.UsageView, err error) {
+	if view = f.usage(); query.Get("machine") == "true" {
+		view.Machine, err = measureMachine()
+	}
+	return view, err
+}
+
+// measureMachine takes two samples on request, so that an idle node pays nothing for the rate.
+func measureMachine() (*apitypes.MachineUsage, error) {
+	const window = 250 * time.Millisecond // the kernel counts CPU time in steps of 10 ms
+	first, err := telemetry.ReadMachine(nil)
+	if err != nil {
+		return nil, err
+	}
+	time.Sleep(window)
+	m, err := telemetry.ReadMachine(nil)
+	if err != nil {
+		return nil, err
+	}
+	return &apitypes.MachineUsage{
+		CPUs: m.CPUs, CPUsUsed: min(max(float64(m.Busy-first.Busy)/float64(m.At.Sub(first.At)), 0), float64(m.CPUs)),
+		Mem: m.MemTotal, MemUsed: m.MemTotal - min(m.MemAvailable, m.MemTotal),
+	}, nil
+}
+
 func (f *Feature) usage() apitypes.UsageView {
 	out := apitypes.UsageView{Node: f.Name, Source: f.Monitor.Source(), Tasks: []apitypes.TaskUsage{}}
 	for _, t := range f.Agent.State().SplitTaskCgroups().MeasuredContainers() {

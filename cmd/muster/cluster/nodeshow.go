@@ -2,8 +2,12 @@ package cluster
 
 import (
 	"context"
+	"fmt"
+	"net/http"
+	"net/url"
 	"time"
 
+	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
@@ -19,22 +23,79 @@ func nodeShowCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		ctx, cancel := context.WithTimeout(c.Context(), 10*time.Second)
-		defer cancel()
-		var report profile.Report
-		if err := nodes.GetJSON(ctx, cli.NodePath(profile.ReportPath, m.Peer, nil), &report); err != nil {
-			output.Notef(c, "muster: warning: failed to read the node's settings: %.200s", err.Error())
-		}
-		view := struct {
-			apitypes.MemberInfo
-			Settings []profile.Setting `json:"settings,omitempty"`
-		}{m, report.Settings}
+		view := fetchNodeDetails(c, nodes, m)
 		return output.Show(c, view, func(out *output.Printer) {
-			printMember(out, m)
-			printSettings(out, report.Settings)
+			rows := memberRows(m)
+			if l := view.Machine; l != nil {
+				rows = append(rows, []string{"Load:", fmt.Sprintf("%.2f of %d CPUs, %s of %s",
+					l.CPUsUsed, l.CPUs, humanize.IBytes(l.MemUsed), humanize.IBytes(l.Mem))})
+			}
+			out.Columns(rows)
+			printHistory(out, view.History)
+			printSettings(out, view.Settings)
 		})
 	}
-	return cli.Command("show NODE", "Show a member's role, pool, labels and settings", cli.ExactlyOneArg("NODE"), run)
+	return cli.Command("show NODE", "Show a member's labels, load, last week and settings", cli.ExactlyOneArg("NODE"), run)
+}
+
+type nodeDetails struct {
+	apitypes.MemberInfo
+	Settings []profile.Setting      `json:"settings,omitempty"`
+	Machine  *apitypes.MachineUsage `json:"machine,omitempty"`
+	History  []apitypes.NodeEvent   `json:"history,omitzero"` // nil if it is unavailable
+}
+
+// fetchNodeDetails only warns of the parts that are unavailable, because the node may be offline.
+func fetchNodeDetails(c *cobra.Command, nodes *client.Client, m apitypes.MemberInfo) nodeDetails {
+	ctx, cancel := context.WithTimeout(c.Context(), 10*time.Second)
+	defer cancel()
+	warn := func(part string, err error) {
+		output.Notef(c, "muster: warning: failed to read the node's %s: %.200s", part, err.Error())
+	}
+	var history apitypes.NodeHistory
+	err := nodes.GetJSON(ctx, apitypes.NodeHistoryPath+"?peer="+url.QueryEscape(m.Peer), &history)
+	if err != nil && !cli.HasStatus(err, http.StatusNotFound) { // earlier releases have none
+		warn("history", err)
+	}
+	var report profile.Report
+	var usage apitypes.UsageView
+	usagePath := cli.NodePath("/muster/v1/usage", m.Peer, url.Values{"machine": {"true"}})
+	if err := nodes.GetJSON(ctx, cli.NodePath(profile.ReportPath, m.Peer, nil), &report); err != nil {
+		warn("settings", err)
+	} else if err := nodes.GetJSON(ctx, usagePath, &usage); err != nil {
+		warn("load", err)
+	}
+	return nodeDetails{m, report.Settings, usage.Machine, history.Events}
+}
+
+func printHistory(out *output.Printer, events []apitypes.NodeEvent) {
+	var rows [][]string
+	for _, e := range events {
+		rows = append(rows, []string{e.Time.Local().Format(time.DateTime), describeNodeEvent(e)})
+	}
+	if len(rows) > 0 {
+		out.Line("")
+		out.Table([]string{"LAST 7 DAYS", "EVENT"}, rows)
+	} else if events != nil {
+		out.Line("\nNo outage or restart was recorded in the last 7 days.")
+	}
+}
+
+func describeNodeEvent(e apitypes.NodeEvent) string {
+	switch e.Kind {
+	case apitypes.NodeOffline:
+		if e.Until.IsZero() {
+			return "offline since then, for " + output.Since(e.Time)
+		}
+		return "offline for " + output.Duration(e.Until.Sub(e.Time))
+	case apitypes.NodeRestarted:
+		return "daemon restarted"
+	case apitypes.NodeRebooted:
+		return "machine rebooted"
+	case apitypes.NodeUpgraded:
+		return "version changed to " + e.Version
+	}
+	return e.Kind
 }
 
 func printSettings(out *output.Printer, settings []profile.Setting) {

@@ -7,6 +7,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"muster/cmd/muster/output"
+	"muster/node/apitypes"
 )
 
 // clipRows returns how many rows of a table fit into the given number of lines, and a note about the omitted rows.
@@ -32,9 +33,10 @@ func (u *ClusterUsage) show(out *output.Printer, lines int) {
 	for _, n := range u.Nodes[:shown] {
 		rows = append(rows, []string{
 			n.Node, strconv.Itoa(n.Tasks), cpus(n.CPUs), cpus(n.CPUsAllocated), cpus(n.CPUsTotal), humanize.IBytes(n.Mem), humanize.IBytes(n.MemAllocated), humanize.IBytes(n.MemTotal),
+			machineLoad(n.Machine),
 		})
 	}
-	out.Table([]string{"NODE", "TASKS", "CPUS USED", "ALLOCATED", "OF", "MEM USED", "ALLOCATED", "OF"}, rows)
+	out.Table([]string{"NODE", "TASKS", "CPUS USED", "ALLOCATED", "OF", "MEM USED", "ALLOCATED", "OF", "MACHINE"}, rows)
 	if more != "" {
 		out.Line("%s", more)
 	}
@@ -56,6 +58,13 @@ func (u *ClusterUsage) show(out *output.Printer, lines int) {
 	if more != "" {
 		out.Line("%s", more)
 	}
+}
+
+func machineLoad(m *apitypes.MachineUsage) string {
+	if m == nil || m.CPUs == 0 || m.Mem == 0 {
+		return "-"
+	}
+	return fmt.Sprintf("%.0f%% CPU, %.0f%% mem", 100*m.CPUsUsed/float64(m.CPUs), 100*float64(m.MemUsed)/float64(m.Mem))
 }
 
 func cpus(v float64) string { return strconv.FormatFloat(v, 'f', 2, 64) }

@@ -22,10 +22,11 @@ func example(t *testing.T) *ClusterUsage {
 		}
 		return set.Proto()
 	}
+	loaded := &apitypes.MachineUsage{CPUs: 2, CPUsUsed: 1.9, Mem: 4, MemUsed: 1} // by processes that are not tasks
 	return aggregateUsage(
 		apitypes.NodesView{Cluster: "c", Nodes: []apitypes.NodeView{{Name: "idle", AgentID: "S0"}, {Name: "busy", AgentID: "S1"}, {Name: "away"}}},
 		apitypes.NodeResponses[apitypes.UsageView]{
-			Nodes: []apitypes.UsageView{{Node: "idle"}, {Node: "busy", Tasks: []apitypes.TaskUsage{
+			Nodes: []apitypes.UsageView{{Node: "idle", Machine: loaded}, {Node: "busy", Tasks: []apitypes.TaskUsage{
 				{TaskID: "large", CPUs: 0.5, CPUsAllocated: 2, MemWorkingSet: 300 << 20, MemAllocated: 512 << 20},
 				{TaskID: "pod", CPUs: 1, CPUsAllocated: 1, MemWorkingSet: 10 << 20, MemAllocated: 32 << 20},
 				{TaskID: "part", Pod: "pod", CPUs: 1, MemWorkingSet: 10 << 20},
@@ -50,10 +51,10 @@ func lines(u *ClusterUsage, height int) []string {
 func TestSortPutsHighestUsageFirst(t *testing.T) {
 	u := example(t)
 	u.sort(byCPU)
-	want := `NODE TASKS CPUS USED ALLOCATED OF MEM USED ALLOCATED OF
-busy 2 1.50 3.00 8.00 310 MiB 544 MiB 4.0 GiB
-away 0 0.00 0.00 0.00 0 B 0 B 0 B
-idle 0 0.00 0.00 0.00 0 B 0 B 0 B
+	want := `NODE TASKS CPUS USED ALLOCATED OF MEM USED ALLOCATED OF MACHINE
+busy 2 1.50 3.00 8.00 310 MiB 544 MiB 4.0 GiB -
+away 0 0.00 0.00 0.00 0 B 0 B 0 B -
+idle 0 0.00 0.00 0.00 0 B 0 B 0 B 95% CPU, 25% mem
 
 TASK NODE CPUS USED ALLOCATED MEM USED ALLOCATED FRAMEWORK
 pod busy 1.00 1.00 10 MiB 32 MiB

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -33,6 +34,8 @@ type NodeUsage struct {
 	Mem           uint64  `json:"mem_bytes"`
 	MemAllocated  uint64  `json:"mem_allocated_bytes"`
 	MemTotal      uint64  `json:"mem_total_bytes"`
+
+	Machine *apitypes.MachineUsage `json:"machine,omitempty"` // nil if the node has not reported it
 }
 
 // TaskUsage is the usage and allocation of a task or pod.
@@ -53,7 +56,7 @@ func fetchUsage(ctx context.Context, nodes *client.Client) (*ClusterUsage, error
 		return nil, err
 	}
 	var usage apitypes.NodeResponses[apitypes.UsageView]
-	if err := nodes.GetJSON(ctx, cli.NodePath("/muster/v1/usage", "*", nil), &usage); err != nil {
+	if err := nodes.GetJSON(ctx, cli.NodePath("/muster/v1/usage", "*", url.Values{"machine": {"true"}}), &usage); err != nil {
 		return nil, err
 	}
 	agents, err := nodes.Get(ctx, master.Call_GET_AGENTS)
@@ -72,7 +75,7 @@ func aggregateUsage(members apitypes.NodesView, usage apitypes.NodeResponses[api
 	}
 	used := map[string]*NodeUsage{}
 	for _, v := range usage.Nodes {
-		n := &NodeUsage{}
+		n := &NodeUsage{Machine: v.Machine}
 		used[v.Node] = n
 		for _, t := range v.Tasks {
 			if t.Pod != "" {

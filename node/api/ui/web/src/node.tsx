@@ -5,6 +5,7 @@ import { NodeActions } from "./fleet/actions";
 import { Address, DiskUsage, NodeState, ServiceHealth } from "./fleet/cells";
 import { useIdentity } from "./identity";
 import { NodeLog, NodeSettings } from "./nodedaemon";
+import { NodeHistory } from "./nodehistory";
 import { to } from "./route";
 import { NodeOversubscription } from "./oversubscription";
 import { bytes, megabytes, number } from "./format";
@@ -18,7 +19,7 @@ export function OneNode({ id }: { id: string }) {
   const [result, setResult] = useState("");
   const { may } = useIdentity();
   const { value: usage } = usePoll<Usage>(
-    n && n.state !== "silent" && may.viewCluster ? `muster/v1/usage?node=${encodeURIComponent(id)}` : null,
+    n && n.state !== "silent" && may.viewCluster ? `muster/v1/usage?machine=true&node=${encodeURIComponent(id)}` : null,
     3000,
   );
   if (!value) return failure ? <Problem failure={failure} /> : <Loading />;
@@ -50,8 +51,13 @@ export function OneNode({ id }: { id: string }) {
         <Fact name="Services">
           <ServiceHealth of={n} />
         </Fact>
-        <Fact name="CPUs">{n.total && <Taken of={n.allocated} total={n.total} which="cpus" />}</Fact>
-        <Fact name="Memory">{n.total && <Taken of={n.allocated} total={n.total} which="mem" />}</Fact>
+        <Fact name="Machine load">
+          {usage?.machine &&
+            `${number(usage.machine.cpus_used)} of ${usage.machine.cpus} CPUs, ` +
+              `${bytes(usage.machine.mem_used_bytes)} of ${bytes(usage.machine.mem_bytes)}`}
+        </Fact>
+        <Fact name="CPUs allocated">{n.total && <Taken of={n.allocated} total={n.total} which="cpus" />}</Fact>
+        <Fact name="Memory allocated">{n.total && <Taken of={n.allocated} total={n.total} which="mem" />}</Fact>
         <Fact name="Disk used">{n.disk && <DiskUsage of={n} />}</Fact>
         <Fact name="Disk allocated">
           {n.total?.disk && `${megabytes(n.allocated?.disk ?? 0)} of ${megabytes(n.total.disk)}`}
@@ -76,6 +82,7 @@ export function OneNode({ id }: { id: string }) {
         <Fact name="Agent">{n.agent && <code>{n.agent}</code>}</Fact>
         <Fact name="Peer">{n.peer && <code>{n.peer}</code>}</Fact>
       </Facts>
+      {n.peer && may.viewCluster && <NodeHistory peer={n.peer} />}
       {usage && usage.tasks.length > 0 && <Users tasks={usage.tasks} />}
       {n.state !== "silent" && may.viewCluster && (
         <NodeOversubscription node={n.peer ?? id} title="Allocated and used" />

@@ -205,6 +205,7 @@ export interface Usage {
   node: string;
   source: string;
   tasks: TaskUsage[];
+  machine?: { cpus: number; cpus_used: number; mem_bytes: number; mem_used_bytes: number };
 }
 
 export interface TaskUsage {

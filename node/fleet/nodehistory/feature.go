@@ -1,0 +1,123 @@
+package nodehistory
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"slices"
+	"time"
+
+	"muster/isolate/backoff"
+	"muster/node/apitypes"
+	"muster/node/leader"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
+)
+
+const (
+	// interval is the minimum time between two observations. It also lets the nodes connect to a new leader.
+	interval = 10 * time.Second
+	// maxBatch limits the records in one Raft entry.
+	maxBatch = 100
+)
+
+// Config connects the feature to the daemon. All fields are required.
+type Config struct {
+	Terms   *leader.Terms
+	Observe func(peer string) Observation
+	Changed func() <-chan struct{} // the channel is closed when an Observation may have changed
+	Log     *slog.Logger
+}
+
+// Feature stores the history of all members while this node leads.
+type Feature struct {
+	cfg   Config
+	table *leader.Table[record] // by peer ID
+}
+
+// New returns the feature.
+func New(cfg Config) *Feature {
+	// Earlier releases replicate this store without reading it.
+	return &Feature{cfg: cfg, table: leader.NewTable[record](cfg.Terms, "node-history", gate.V0)}
+}
+
+// Routes implements leader.Feature.
+func (f *Feature) Routes() []leader.Route {
+	return []leader.Route{{
+		Pattern: "GET " + apitypes.NodeHistoryPath, Handle: leader.JSON(f.serveHistory),
+		Audience: leader.ClusterReaders, Protocol: leader.Services, Forwarders: leader.AnyMember,
+	}}
+}
+
+func (f *Feature) serveHistory(r *http.Request) (any, error) {
+	peer := r.URL.Query().Get("peer")
+	if peer == "" {
+		return nil, leader.Errorf(http.StatusBadRequest, "peer: expected the peer ID of a node")
+	}
+	stored, _, err := f.table.Get(peer)
+	events := append([]apitypes.NodeEvent{}, stored.recent(time.Now())...)
+	slices.Reverse(events)
+	return apitypes.NodeHistory{Events: events}, err
+}
+
+// Gauges implements leader.Feature.
+func (*Feature) Gauges(func(string, float64)) {}
+
+// Lead implements leader.Feature.
+func (f *Feature) Lead(t *leader.Term) { t.Go(f.run) }
+
+func (f *Feature) run(ctx context.Context) {
+	var known map[string]record // the decoded table; nil if it must be read again
+	for backoff.Sleep(ctx, interval) {
+		changed := f.cfg.Changed()
+		var err error
+		if known == nil {
+			known, err = f.table.List()
+		}
+		if err == nil {
+			err = f.table.Update(ctx, func(tx *leader.Tx[record]) error { return f.update(ctx, tx, known) })
+		}
+		if err != nil {
+			if known = nil; ctx.Err() == nil {
+				f.cfg.Log.Warn("failed to record the history of nodes", "err", err)
+			}
+			continue
+		}
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		case <-time.After(time.Hour): // to delete old events
+		}
+	}
+}
+
+// update stores the current observations in the table and in known, and deletes the records of removed members.
+func (f *Feature) update(ctx context.Context, tx *leader.Tx[record], known map[string]record) error {
+	members := map[string]bool{}
+	f.cfg.Terms.Read(func(s *registry.State) {
+		for _, m := range s.Members() {
+			members[m.GetPeerId()] = true
+		}
+	})
+	for peer := range known {
+		if !members[peer] {
+			delete(known, peer)
+			tx.Delete(peer)
+		}
+	}
+	written := 0
+	for peer := range members {
+		next, changed := known[peer].observe(time.Now(), f.cfg.Observe(peer))
+		if !changed {
+			continue
+		}
+		known[peer] = next
+		tx.Put(peer, next)
+		if written++; written%maxBatch == 0 {
+			if err := tx.Commit(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
