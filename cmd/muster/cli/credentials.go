@@ -67,7 +67,11 @@ func clientConfig(c *cobra.Command, address string, saved contexts.Context) clie
 	} else {
 		cfg.Token = strings.TrimSpace(cmp.Or(os.Getenv("MUSTER_TOKEN"), saved.Token))
 	}
+	var warned sync.Map // a dry run gets the same warnings as the change that follows it
 	cfg.OnWarning = func(text string) {
+		if _, repeated := warned.LoadOrStore(text, true); repeated {
+			return
+		}
 		// If the command was given --allow-unknown-fields, package deffile has already warned about each unknown field.
 		if !c.Flags().Changed("allow-unknown-fields") || !strings.HasPrefix(text, "ignored unknown field") {
 			output.Notef(c, "muster: warning: %s", text)

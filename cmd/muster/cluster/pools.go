@@ -38,12 +38,14 @@ func nodeSetCommand() *cobra.Command {
 			return errors.New("expecting either one NODE, or --all, --in-pool, --with-label or --node")
 		}
 		effects, previewErr := previewAssignment(c, nodes, a, args)
-		var err error
-		switch {
-		case cli.IsDryRun(c) && previewErr != nil:
+		if cli.IsDryRun(c) && previewErr != nil {
 			return fmt.Errorf("dry run: %w", previewErr)
-		case cli.IsDryRun(c):
+		} else if cli.IsDryRun(c) {
 			return output.Show(c, reachapi.Report{Reach: effects}, func(out *output.Printer) { preview.Print(out, effects) })
+		}
+		err := preview.ConfirmStops(c, effects)
+		switch {
+		case err != nil:
 		case a.Selector != nil:
 			err = assignSelected(c, nodes, a)
 		default:
@@ -71,6 +73,7 @@ attributes, but a node cannot set them itself. The change needs no restart.`
 	f.StringSliceVar(&change.RemoveLabels, "remove-label", nil, "`KEY` of a trusted label to remove (repeatable)")
 	f.BoolVar(&change.Force, "force", false, "use a new key even though other workers report it as an attribute")
 	cli.AddDryRunFlag(c)
+	cli.AddYesFlag(c)
 	c.MarkFlagsOneRequired("pool", "label", "remove-label")
 	return c
 }
@@ -96,9 +99,9 @@ func assignMember(c *cobra.Command, nodes *client.Client, name string, change ap
 		return err
 	}
 	return output.Show(c, m, func(out *output.Printer) {
-		printMember(out, m)
+		out.Columns(memberRows(m))
 		if change.Pool != "" {
-			out.Line("\nRunning tasks are not moved. `muster status` reports those that do not select this pool.")
+			out.Line("\nOnly global services follow this change. `muster status` reports other tasks in the wrong pool.")
 		}
 	})
 }
@@ -122,15 +125,15 @@ func fetchMember(c *cobra.Command, nodes *client.Client, arg string) (apitypes.M
 	return apitypes.ResolveNode(list, apitypes.MemberInfo.Identifiers, arg)
 }
 
-func printMember(out *output.Printer, m apitypes.MemberInfo) {
+func memberRows(m apitypes.MemberInfo) [][]string {
 	if m.Temporary {
 		m.Role += ", temporary"
 	}
-	out.Columns([][]string{
+	return [][]string{
 		{"Name:", m.Name}, {"Hostname:", m.Hostname}, {"Role:", m.Role}, {"Pool:", cmp.Or(m.Pool, pool.Default)},
 		{"Labels:", cmp.Or(formatLabels(m.Labels), "none")}, {"Joined:", m.Joined.Local().Format(time.DateTime)},
 		{"Peer:", m.Peer},
-	})
+	}
 }
 
 func formatLabels(labels map[string]string) string {

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/compose/translate"
+	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
 	"muster/node/frameworks/app"
@@ -42,6 +43,7 @@ type container struct {
 	agent      string // empty if unknown
 	number     int    // the replica's index plus one
 	addsGroups bool   // the service has group_add
+	global     bool   // the service is global, and has several nodes
 }
 
 type publisher struct {
@@ -117,6 +119,7 @@ func serviceContainers(a *marathon.App) (list []container) {
 
 func taskContainer(a *marathon.App, t marathon.Task) container {
 	c := container{ID: t.ID, Node: t.Host, agent: t.SlaveID, State: stateCreated, Ports: formatPorts(a)}
+	c.global = a.IsGlobal() && a.Instances > 1
 	if a.Container != nil && a.Container.Docker != nil {
 		for _, p := range a.Container.Docker.Parameters {
 			c.addsGroups = c.addsGroups || p.Key == "group-add"
@@ -188,6 +191,14 @@ func (d *deployed) running(name string, number int) ([]container, error) {
 		return nil, fmt.Errorf("--index: service %q has no running container %d", name, number)
 	}
 	return nil, fmt.Errorf("service %q is not running: see `muster compose ps`", name)
+}
+
+// pickFirst returns the first of a service's containers. It names the node if the containers are not interchangeable.
+func pickFirst(c *cobra.Command, list []container) container {
+	if first := list[0]; first.global && !resolve.Selectors(c).NamesOneNode() {
+		output.Notef(c, "using the container of %s on %s: select another with --node", first.Service, first.Node)
+	}
+	return list[0]
 }
 
 // selectByNode applies a command's selectors to the containers of subject. It fails if they match none.

@@ -68,7 +68,7 @@ func (p *copier) run(files *projectFiles, args []string) error {
 	case err != nil:
 		return err
 	case from != "":
-		return p.download(list[0])
+		return p.download(pickFirst(p.cmd, list))
 	case p.source == "-" && len(list) > 1:
 		return errors.New("standard input can be copied to only one replica: use --index or --node")
 	}

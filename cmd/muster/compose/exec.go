@@ -84,7 +84,7 @@ func execCommand(files *projectFiles) *cobra.Command {
 		if f.user != "" && list[0].addsGroups {
 			warnf(c, "services.%s.group_add: does not apply with --user", args[0])
 		}
-		return list[0].run(c, nodes, f.session(c, session.Exec, commandOf(args)))
+		return pickFirst(c, list).run(c, nodes, f.session(c, session.Exec, commandOf(args)))
 	}
 	c := cli.ServiceCommand("exec [flags] SERVICE COMMAND [ARG…]", "Run a command in a service's running container",
 		cobra.MinimumNArgs(2), run)

@@ -14,6 +14,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/dockercli"
 	"muster/cmd/muster/compose/translate"
+	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/isolate/session"
 	"muster/node/client"
@@ -103,6 +104,10 @@ func (r *oneOffRun) run() (err error) {
 	case r.flags.detach && r.unit().HasExclusiveData():
 		return fmt.Errorf("--detach: %s has a volume that only one container can mount: %s", r.oneOff, sharedScopeAdvice)
 	}
+	if hosts := r.nodesWithOwnData(); len(hosts) > 1 && cli.IsInteractive(r.cmd) {
+		return fmt.Errorf("%s has its own data on each node: choose one of %s with --node",
+			r.oneOff, output.JoinTruncated(hosts, ", "))
+	}
 	if err := r.up(r.flags.up); err != nil {
 		return err
 	}
@@ -125,6 +130,20 @@ func (r *oneOffRun) run() (err error) {
 		return r.volumeInUse("is restarting, or in use by another run")
 	}
 	return r.runInExistingContainer()
+}
+
+// nodesWithOwnData returns the nodes among which the cluster would choose, if the service is global and has data on each.
+func (r *oneOffRun) nodesWithOwnData() (names []string) {
+	if r.on.Filtered || !r.unit().HasNodeData {
+		return nil
+	}
+	canRun := r.canRun(r.unit())
+	for _, t := range r.targets {
+		if canRun(t) {
+			names = append(names, t.Name)
+		}
+	}
+	return names
 }
 
 func (r *oneOffRun) volumeInUse(reason string) error {

@@ -218,5 +218,8 @@ func (r *oneOffRun) awaitContainer(unit *translate.Unit) (found container, err e
 		}
 		return false, nil
 	})
+	if err == nil && r.unit().HasNodeData {
+		output.Notef(r.cmd, "using the data of %s on %s", r.oneOff, found.Node)
+	}
 	return found, err
 }

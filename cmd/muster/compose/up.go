@@ -10,6 +10,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/preview"
 	"muster/node/client"
 	"muster/node/secrets/catalog"
 )
@@ -40,7 +41,8 @@ With SERVICE, it deploys only those services and their dependencies.`
 	c.Flags().BoolVar(&f.noBuild, "no-build", false, "use the deployed images instead of building them")
 	f.addDockerFlags(c)
 	f.add(c)
-	for _, name := range []string{"build", "wait"} { // habits from Docker Compose
+	c.Flags().BoolP("yes", "y", false, "confirm the change in advance") // with Docker Compose's shorthand
+	for _, name := range []string{"build", "wait"} {                    // habits from Docker Compose
 		c.Flags().Bool(name, true, "has no effect, because it is the default")
 		_ = c.Flags().MarkHidden(name) // cannot fail: the flag is defined above
 	}
@@ -58,10 +60,14 @@ func (u *update) up(f upFlags) error {
 		return err
 	}
 	items, err := u.storeItems(true)
-	if err == nil {
-		_, err = u.serviceChanges(items)
+	if err != nil {
+		return err
 	}
-	if err != nil { // nothing has been built or changed yet
+	changes, err := u.serviceChanges(items) // before anything is built or changed
+	if err == nil && u.oneOff == "" {
+		err = preview.ConfirmChanges(u.cmd, changes)
+	}
+	if err != nil {
 		return err
 	}
 	if err := u.buildImages(f.noBuild); err != nil {
@@ -89,8 +95,7 @@ func (u *update) up(f upFlags) error {
 			u.warnOfReadOnlySecret(item.Name)
 		}
 	}
-	changes, err := u.serviceChanges(nil)
-	if err != nil {
+	if changes, err = u.serviceChanges(nil); err != nil {
 		return err
 	}
 	if err := remove(u.cmd, u.nodes, u.obsolete(), true); err != nil {

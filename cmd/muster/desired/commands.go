@@ -7,6 +7,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/preview"
 	"muster/node/client"
 )
 
@@ -99,6 +100,9 @@ func applyCommand() *cobra.Command {
 			return fmt.Errorf("nothing was changed: %w", err)
 		}
 		if err := s.confirmSelectors(kinds, p); err != nil {
+			return err
+		}
+		if err := preview.ConfirmStops(s.cmd, p.Reach); err != nil {
 			return err
 		}
 		return s.execute(kinds, p)

@@ -14,6 +14,7 @@ import (
 	"muster/node/fleet/profile"
 	"muster/node/fleet/reachapi"
 	"muster/node/frameworks/reach"
+	"muster/node/frameworks/services/marathon"
 )
 
 // ErrUnsupported means that the cluster cannot compute the effects of a change.
@@ -86,4 +87,28 @@ func ConfirmSelector(c *cobra.Command, old, next profile.Profile, effects []reac
 		"To try a change on some nodes, create a separate profile.",
 		old.Name, next.Selector.String(), old.Selector.String(), affected)
 	return cli.Confirm(c, "Change the selector?")
+}
+
+// ConfirmStops names the instances of global services that a change stops, and asks a user at a terminal to confirm.
+func ConfirmStops(c *cobra.Command, effects []reach.Effect) error {
+	stops := false
+	for _, e := range effects {
+		if e.Kind == reach.Service && len(e.Lost) > 0 {
+			output.Notef(c, "muster: warning: this change stops %s on %s", e.Name, describeNodes(e.Lost))
+			stops = true
+		}
+	}
+	if !stops {
+		return nil
+	}
+	return cli.Confirm(c, "Stop these instances?")
+}
+
+// ConfirmChanges is ConfirmStops for the response to a dry run of definitions.
+func ConfirmChanges(c *cobra.Command, changes []marathon.DefinitionChange) error {
+	var effects []reach.Effect
+	for _, change := range changes {
+		effects = append(effects, change.Reach...)
+	}
+	return ConfirmStops(c, effects)
 }

@@ -10,6 +10,7 @@ import (
 	"muster/cmd/muster/deffile"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/preview"
+	"muster/cmd/muster/serviceclient"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
 )
@@ -20,8 +21,21 @@ type plan struct {
 	Changes []marathon.DefinitionChange
 }
 
+const planPath = "/v2/apps?dryRun=true&force=true&partialUpdate=false&embed=changes"
+
+// confirmStops calls preview.ConfirmChanges if there are global services among the definitions.
+func confirmStops(c *cobra.Command, nodes *client.Client, definitions []any) error {
+	if !serviceclient.HasGlobal(definitions) {
+		return nil
+	}
+	var p plan
+	if err := nodes.SendJSON(c.Context(), http.MethodPut, planPath, definitions, &p); err != nil {
+		return err
+	}
+	return preview.ConfirmChanges(c, p.Changes)
+}
+
 func planCommand() *cobra.Command {
-	const path = "/v2/apps?dryRun=true&force=true&partialUpdate=false&embed=changes"
 	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
 		list, err := readDefinitions(c, args)
 		if err != nil {
@@ -34,7 +48,7 @@ func planCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Send(c, nodes, http.MethodPut, path+assumed, list, printPlan)
+		return cli.Send(c, nodes, http.MethodPut, planPath+assumed, list, printPlan)
 	}
 	c := cli.ServiceCommand("plan FILE…", "Show what `muster service run` would change", cli.AtLeastOneArg("FILE"), run)
 	deffile.AddFlags(c)

@@ -29,6 +29,9 @@ func runCommand() *cobra.Command {
 		if err := deffile.CheckSupported(c.Context(), nodes, list...); err != nil {
 			return err
 		}
+		if err := confirmStops(c, nodes, list); err != nil {
+			return err
+		}
 		serviceclient.NoteEmptyStarts(c, nodes, list)
 		undo := url.Values{"undoAfterSeconds": {fmt.Sprint(limit.Seconds())}}
 		if !inTurn {
@@ -42,6 +45,7 @@ func runCommand() *cobra.Command {
 		return nil
 	}))
 	deffile.AddFlags(c)
+	cli.AddYesFlag(c)
 	c.Flags().BoolVar(&inTurn, "in-turn", false, "deploy the services one at a time in file order, waiting for each to become ready")
 	cli.RequireWait(c, "in-turn")
 	c.Flags().Duration("undo-after", 0, "roll back if the deployment has not finished within this time, such as 5m (default: never)")

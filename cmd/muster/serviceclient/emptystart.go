@@ -40,18 +40,28 @@ func flattenOutlines(list []outline, group string) (found []outline) {
 	return found
 }
 
+// outlinesOf returns nil for invalid definitions, which the deployment reports.
+func outlinesOf(definitions []any) []outline {
+	var list []outline
+	if text, err := json.Marshal(definitions); err != nil || json.Unmarshal(text, &list) != nil {
+		return nil
+	}
+	return flattenOutlines(list, "/")
+}
+
+// HasGlobal reports whether there is a global service among the definitions, or in their groups.
+func HasGlobal(definitions []any) bool {
+	return slices.ContainsFunc(outlinesOf(definitions), func(o outline) bool { return o.Mode == app.Global })
+}
+
 const backupLookupTimeout = 5 * time.Second
 
 // NoteEmptyStarts warns about unpinned group volumes, and about services with backups but no volumes. It is best
 // effort: invalid definitions are reported by the deployment, and unreadable locations by the first backup.
 func NoteEmptyStarts(c *cobra.Command, nodes *client.Client, definitions []any) {
-	var list []outline
-	if text, err := json.Marshal(definitions); err != nil || json.Unmarshal(text, &list) != nil {
-		return
-	}
 	ctx, cancel := context.WithTimeout(c.Context(), backupLookupTimeout)
 	defer cancel()
-	for _, s := range flattenOutlines(list, "/") {
+	for _, s := range outlinesOf(definitions) {
 		if noteUnpinnedGroupVolumes(c, s); s.Backup == nil {
 			continue
 		}

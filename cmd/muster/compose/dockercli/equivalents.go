@@ -72,7 +72,7 @@ const PublishAdvice = "use --service-ports, or `muster task port-forward`"
 
 // cosmeticFlags holds, by command, the Boolean flags that are accepted and have no effect.
 var cosmeticFlags = map[string]string{
-	"up": "no-color quiet-pull quiet-build yes,y", "run": "build quiet-pull quiet-build", "ps": "no-trunc",
+	"up": "no-color quiet-pull quiet-build", "run": "build quiet-pull quiet-build", "ps": "no-trunc",
 	"logs": "no-color",
 }
 

@@ -31,7 +31,7 @@ func (s *service) finishService() {
 	a, err := parseService(s.Definition)
 	if s.failInvalid(err); err == nil {
 		s.Constraints, s.Pools = a.Constraints, a.Pools
-		s.hasNodeData = s.global && len(s.Shared) == 0 && a.HasNodeData() // a shared volume pins it to one node
+		s.HasNodeData = s.global && len(s.Shared) == 0 && a.HasNodeData() // a shared volume pins it to one node
 		s.warnOfMailPorts(a)
 	}
 }

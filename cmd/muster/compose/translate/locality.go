@@ -37,7 +37,7 @@ func isSharedLoopback(p app.Published) bool {
 // complete.
 func (t *translator) keepClientsLocal() {
 	for _, s := range t.services {
-		if s.hasNodeData {
+		if s.HasNodeData {
 			s.selectLocality()
 		}
 	}
@@ -74,7 +74,7 @@ func (s *service) selectLocality() {
 	}
 	// A sidecar's clients use the name and the ports of the service whose network it joins.
 	if owner := s.networkOwner; owner != nil && s.isLocal() && !owner.setsLocality() && !owner.isLocal() {
-		owner.Definition["locality"], owner.hasNodeData = s.Definition["locality"], true
+		owner.Definition["locality"], owner.HasNodeData = s.Definition["locality"], true
 	}
 }
 
@@ -83,7 +83,7 @@ func (s *service) restrictFallbacks() {
 	deployed := s.Deployed[s.ID].Routing
 	switch {
 	case s.isLocal():
-		if _, set := s.extra["failOpen"]; s.hasNodeData && !set && (!deployed.Local || !deployed.FailOpen) {
+		if _, set := s.extra["failOpen"]; s.HasNodeData && !set && (!deployed.Local || !deployed.FailOpen) {
 			delete(s.Definition, "failOpen")
 		}
 	case !s.setsLocality() && !deployed.SharesData && !deployed.SharesLoopback:

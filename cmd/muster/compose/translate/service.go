@@ -34,7 +34,6 @@ type service struct {
 	standby   map[string]any // nil unless its volumes get standby copies
 
 	networkOwner *service // whose network it joins; may be nil
-	hasNodeData  bool     // it is global, and its clients would see different data on each node
 
 	fields       map[string]any // the definition, in the form of a service
 	labels       map[string]string

@@ -61,6 +61,7 @@ type Unit struct {
 	PublishesSSH    bool // it publishes port 22, which needs a node setting
 	SharesNetwork   bool // it is on either side of a `network_mode: service:NAME`
 	Skipped         bool // it is a one-time job with no replicas
+	HasNodeData     bool // it is global, and its clients would see different data on each node
 }
 
 // Dependency is a dependency on another unit.
