@@ -174,8 +174,23 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 		}
 		return fmt.Errorf("%q is not supported", v)
 	},
-	"tmpfs":       ignoreParameter, // handled by isolate/volume
-	"cpuset-cpus": ignoreParameter, // handled by isolate/runc
+	"tmpfs":         ignoreParameter, // handled by isolate/volume
+	"timezone-file": ignoreParameter, // handled by isolate/volume
+	"cpuset-cpus":   ignoreParameter, // handled by isolate/runc
+	"gpus": func(o *options, v string, _ *capabilities) error {
+		if v != "all" {
+			return fmt.Errorf("%q is not supported, only all, which stands for the GPUs in the task's resources", v)
+		}
+		o.env["NVIDIA_VISIBLE_DEVICES"] = v // makes isolate/gpu mount the driver
+		return nil
+	},
+	"pid": func(o *options, v string, _ *capabilities) error {
+		if v != "host" {
+			return fmt.Errorf("%q is not supported, only host", v)
+		}
+		o.linux().SharePidNamespace = new(true) // isolate/runc checks the node's settings
+		return nil
+	},
 	// This is not a value of security-opt, because leaders allow that parameter in restricted groups.
 	"seccomp": func(o *options, v string, _ *capabilities) error {
 		if v != "unconfined" {
@@ -206,13 +221,11 @@ func ignoreParameter(*options, string, *capabilities) error { return nil }
 // no field names, because frameworks, services and jobs use different names.
 var parameterAlternatives = map[string]string{
 	"cpu-shares": ofResources, "memory": ofResources, "memory-reservation": ofResources,
-	"gpus":         ofResources,
 	"stop-timeout": "set the task's kill grace period",
 	"health-cmd":   "give the task a health check",
 	"publish":      "use port mappings",
 	"privileged":   "set docker.privileged",
 	"ipc":          "set the IPC mode in the container's Linux settings",
-	"pid":          "only frameworks can share a PID namespace, with linux_info.share_pid_namespace",
 	"restart":      "the scheduler restarts tasks",
 }
 

@@ -308,10 +308,17 @@ func TestDockerParametersAreApplied(t *testing.T) {
 	for key, value := range map[string]string{
 		"device": "/etc/x", "env": "=noname", "ulimit": "nofile=x", "cap-add": "nosuch", "read-only": "maybe", "volume": "a:b", "security-opt": "seccomp=x",
 		"shm-size": "x", "user": "nosuch", "log-driver": "syslog", "volume-driver": "rexray", "net": "bridge", "group-add": "nosuch", "sysctl": "x", "memory": "1g",
+		"gpus": "2", "pid": "container:x",
 	} {
 		if _, err := prepare(parameter(key, value)); !errors.Is(err, isolate.ErrStart) || !strings.Contains(err.Error(), key) {
 			t.Errorf("%s=%s: %v", key, value, err)
 		}
+	}
+	if s, err := prepare(parameter("pid", "host")); err != nil || !s.Container.GetLinuxInfo().GetSharePidNamespace() {
+		t.Errorf("pid=host is not applied: %v", err)
+	}
+	if s, err := prepare(parameter("gpus", "all")); err != nil || !slices.Contains(s.Env, "NVIDIA_VISIBLE_DEVICES=all") {
+		t.Errorf("gpus=all is not applied: %v", err)
 	}
 	for asked, want := range map[string]string{
 		"volume=/a:/b:ro,Z": "/a /b RO", "volume=data:/b": "data /b RW", "mount=type=bind,src=/a,dst=/b,readonly": "/a /b RO",

@@ -43,6 +43,9 @@ func (s *Step) hostPath(p string, mode mesos.Volume_Mode) (isolate.Volume, error
 	}
 	p = path.Clean(p)
 	in, err := s.findAllowed(p, mode)
+	if err == nil {
+		err = s.checkMounted(p)
+	}
 	if err != nil {
 		return isolate.Volume{}, err
 	}

@@ -17,6 +17,9 @@ func Precheck(c *mesos.ContainerInfo) error {
 	if err != nil {
 		return err
 	}
+	if _, err := requestedTimezoneFiles(c.GetDocker()); err != nil {
+		return err
+	}
 	for _, v := range c.GetVolumes() {
 		if v.GetSource().GetSandboxPath() != nil { // the agent mounts a pod's own volumes without this step
 			continue

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -27,6 +28,7 @@ type Config struct {
 	GroupDir      string     // directory for the volumes that the services and jobs of a group share [none]
 	CreatableDirs string     // directories below which missing host paths are created, such as "/srv/a:/srv/b" [none]
 	Default       string     // ContainerInfo JSON for tasks that have none; its host paths are implicitly allowed [none]
+	MountRecords  string     // directory that records the mount points of host paths [they are not checked]
 }
 
 // Step is the isolate.Step that prepares volumes.
@@ -37,6 +39,8 @@ type Step struct {
 	groups           string
 	host             []allowedPath
 	create           []string
+	mountRecords     string
+	fstab            string
 	defaultContainer *mesos.ContainerInfo // used for containers without a ContainerInfo; may be nil
 }
 
@@ -49,6 +53,7 @@ func New(cfg Config) (*Step, error) {
 		return nil, fmt.Errorf("host_path_volumes: %w", err)
 	}
 	s := &Step{dir: cfg.Dir, secrets: cfg.Secrets, local: cfg.LocalDir, groups: cfg.GroupDir, host: host}
+	s.mountRecords, s.fstab = cfg.MountRecords, "/etc/fstab"
 	for _, dir := range strings.Split(cfg.CreatableDirs, ":") {
 		if dir == "" {
 			continue
@@ -137,7 +142,11 @@ func (s *Step) resolveVolumes(spec *isolate.Spec) (list []isolate.Volume, left [
 		list = append(list, one)
 	}
 	memory, err := dockerTmpfs(spec.Container.GetDocker())
-	return append(list, memory...), left, err
+	if err != nil {
+		return nil, nil, err
+	}
+	timezone, err := timezoneVolumes(spec.Container.GetDocker())
+	return slices.Concat(list, memory, timezone), left, err
 }
 
 // resolveVolume resolves one volume of a container.

@@ -111,6 +111,7 @@ var Kinds = []Kind{
 	{Pattern: "agent/volumes/standby-*.journal"},
 	{Pattern: "agent/volumes/backups/"},
 	{Pattern: "root-token.json"},
+	{Pattern: "host-mounts/"}, // only their names are read
 	// These last as long as a container or a process.
 	{Pattern: "containers/*/task.json", Protection: Copy, stays: true},
 	{Pattern: "containers/*/start.json", Protection: Copy, stays: true},

@@ -102,6 +102,7 @@ var Releases = []Release{
 		Features: []string{
 			"adopting the defaults of a later release", "the setting dns in profiles", "weights of groups",
 			"results of dependencies", "readiness checks with a command", "groups of Kubernetes namespaces",
+			"the Docker parameters gpus, pid and timezone-file",
 		},
 		StoredSettings: []string{"dns"},
 		Defaults:       []*Default{GroupShares, RelatedTasks, RevocableWork, AllowedJobs, KubernetesBaseline},

@@ -12,6 +12,6 @@ func IsUnprivilegedParameter(key string) bool {
 		"add-host", "cap-drop", "detach", "dns", "dns-opt", "dns-option", "dns-search", "entrypoint", "env", "expose",
 		"group-add", "hostname", "init", "label", "log-driver", "log-opt", "name", "read-only", "rm",
 		"security-opt", "shm-size", "stop-signal", "tmpfs", "ulimit", "user", "workdir",
-		"interactive", "pids-limit", "cpuset-cpus",
+		"interactive", "pids-limit", "cpuset-cpus", "gpus", "timezone-file",
 	}, key)
 }

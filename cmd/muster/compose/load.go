@@ -21,6 +21,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/compose/translate"
+	"muster/cmd/muster/output"
 	"muster/cmd/muster/secretclient"
 	"muster/node/client"
 	"muster/node/frameworks/document"
@@ -61,6 +62,7 @@ func (p *projectFiles) options(more ...composecli.ProjectOptionsFn) (*composecli
 func (p *projectFiles) load(c *cobra.Command, services []string) (translate.Input, error) {
 	in := translate.Input{Edition: translate.Edition2, Read: readLocal, Stat: statLocal, IsFile: isRegularFile}
 	in.Parent, _ = p.splitName()
+	in.HostParameters = true
 	warnings := captureWarnings()
 	project, err := p.loadProject(c.Context(), composecli.WithoutEnvironmentResolution)
 	if loaded := project; err == nil {
@@ -277,5 +279,13 @@ func translateProject(c *cobra.Command, in translate.Input) (*translate.Project,
 	for _, text := range project.Warnings {
 		warnf(c, "%s", text)
 	}
+	printNotes(c, project)
 	return project, err
+}
+
+// printNotes explains the translation. A deployment leaves that out, so that its warnings stand out.
+func printNotes(c *cobra.Command, project *translate.Project) {
+	for _, text := range project.Notes {
+		output.Notef(c, "note: %s", text)
+	}
 }

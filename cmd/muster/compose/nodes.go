@@ -38,6 +38,7 @@ type target struct {
 	apitypes.NodeView
 	properties *placement.Node
 	freeMem    float64
+	gpus       float64 // including those in use
 }
 
 func fetchTargets(ctx context.Context, nodes *client.Client) ([]target, error) {
@@ -56,9 +57,9 @@ func fetchTargets(ctx context.Context, nodes *client.Client) ([]target, error) {
 	var targets []target
 	for _, a := range r.GetGetAgents().GetAgents() {
 		if a.GetActive() && !a.GetDeactivated() && a.GetDrainInfo() == nil {
-			free := output.SumScalars(a.GetTotalResources())["mem"] - output.SumScalars(a.GetAllocatedResources())["mem"]
-			info := a.GetAgentInfo()
-			targets = append(targets, target{byAgent[info.GetId().GetValue()], placement.NodeOf(info), free})
+			total, info := output.SumScalars(a.GetTotalResources()), a.GetAgentInfo()
+			free := total["mem"] - output.SumScalars(a.GetAllocatedResources())["mem"]
+			targets = append(targets, target{byAgent[info.GetId().GetValue()], placement.NodeOf(info), free, total["gpus"]})
 		}
 	}
 	slices.SortFunc(targets, func(a, b target) int { return strings.Compare(a.Name, b.Name) })

@@ -34,10 +34,11 @@ func (u *update) settingsOf(t target) *allow.Node {
 	return u.settings[t.Name]
 }
 
-// isPrepared reports whether a node can run units without an upgrade or a new setting.
+// isPrepared reports whether a node can run units without an upgrade, a new setting or more GPUs.
 func (u *update) isPrepared(t target, units []*translate.Unit) bool {
 	return !slices.ContainsFunc(units, func(unit *translate.Unit) bool {
 		return slices.ContainsFunc(unit.Shared, (*storage.Volume).AwaitsImport) && !u.inventory.canImport(t) ||
+			float64(unit.GPUs) > t.gpus ||
 			unit.Settings != nil && (u.settingsOf(t) == nil || u.settingsOf(t).Lacks(unit.Settings))
 	})
 }

@@ -39,6 +39,7 @@ func planCommand(files *projectFiles) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		printNotes(c, u.project)
 		u.warnOfOrphans()
 		if err := u.checkSettings(); err != nil {
 			u.warnInLines(err.Error())

@@ -108,6 +108,8 @@ func prepareUpdate(
 		return nil, err
 	}
 	u.input.NoGroupProtection = format < gate.V6
+	u.input.HostParameters = format >= gate.V6 &&
+		!slices.ContainsFunc(u.inventory.active, func(t target) bool { return gate.Format(t.Format) < gate.V6 })
 	if err := u.selectNodes(u.inventory.active); err != nil {
 		return nil, err
 	}

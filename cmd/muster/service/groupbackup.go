@@ -151,6 +151,12 @@ func restoreGroupVolume(c *cobra.Command, nodes *client.Client, args []string) e
 	if g.inUse {
 		return fmt.Errorf("%v is in use: stop the services and jobs that mount it first", g)
 	}
+	if !c.Flags().Changed("node") { // of a global service's nodes, the one that has lost its data is not found
+		output.Notef(c, "muster: warning: this replaces the data of %v: select another node with --node", g)
+		if err := cli.Confirm(c, "Replace it?"); err != nil {
+			return err
+		}
+	}
 	var upload io.Reader
 	if file != "" {
 		archive, err := openArchive(c, file)

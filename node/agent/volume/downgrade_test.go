@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"muster/isolate/mountpoint"
 )
 
 // downgrade imitates release 0.3.0, which rewrites the records. It reports whether that release would start a task on
@@ -18,7 +20,7 @@ func (m *machine) downgrade(v Volume) (starts, creates bool) {
 	must(m.t, errors.Join(err, os.WriteFile(file, text, 0o600)))
 	starts, err = r.Volumes[v.name()].matches(v.Dir)
 	must(m.t, err)
-	creates, err = isMountPoint(r.Disks[v.Disk])
+	creates, err = mountpoint.IsMounted(r.Disks[v.Disk])
 	must(m.t, err)
 	return starts, creates
 }

@@ -17,6 +17,7 @@ import (
 
 	"muster/isolate/durable"
 	"muster/isolate/history"
+	"muster/isolate/mountpoint"
 	"muster/node/agent/trash"
 	"muster/offers/mesos"
 	"muster/offers/resource"
@@ -311,7 +312,7 @@ func (s *Store) Accept(name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	mountPoint, err := mountPointOf(disk, s.cfg.WorkDir)
+	mountPoint, err := mountpoint.Of(disk, s.cfg.WorkDir)
 	if err != nil {
 		return "", err
 	}

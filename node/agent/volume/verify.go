@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"muster/isolate"
+	"muster/isolate/mountpoint"
 )
 
 var errMissing = errors.New("does not exist")
@@ -137,7 +138,7 @@ func (s *Store) adopt(v Volume) error {
 	// Only a volume that is a whole MOUNT disk needs this check, because its directory exists even while the disk is
 	// unmounted. The directory of any other volume exists only if its disk is present.
 	if v.WholeDisk && !marked {
-		mounted, err := isMountPoint(resolve(v.Dir))
+		mounted, err := mountpoint.IsMounted(mountpoint.Resolve(v.Dir))
 		if err != nil {
 			return err
 		}
@@ -199,10 +200,10 @@ func (s *Store) compareDisk(disk string) error {
 	expected, recorded := s.records.Disks[disk]
 	s.mu.Unlock()
 	if !recorded {
-		expected = configuredMountPoint(s.cfg.Fstab, disk, s.cfg.WorkDir)
+		expected = mountpoint.Configured(s.cfg.Fstab, disk, s.cfg.WorkDir)
 	}
 	if expected != "" {
-		mounted, err := isMountPoint(expected)
+		mounted, err := mountpoint.IsMounted(expected)
 		if err != nil {
 			return err
 		}
@@ -210,7 +211,7 @@ func (s *Store) compareDisk(disk string) error {
 			return fmt.Errorf("no disk is mounted at %s", expected)
 		}
 	}
-	actual, err := mountPointOf(disk, s.cfg.WorkDir)
+	actual, err := mountpoint.Of(disk, s.cfg.WorkDir)
 	if err == nil && (!recorded || len(actual) > len(expected)) { // a disk may be mounted after the daemon starts
 		s.recordDisk(disk, actual)
 	}

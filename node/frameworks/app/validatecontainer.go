@@ -3,6 +3,7 @@ package app
 import (
 	"path"
 	"reflect"
+	"slices"
 	"strings"
 )
 
@@ -22,8 +23,9 @@ func (a *App) validateContainer(v *violations) {
 	}
 	if c.Type == DockerContainer {
 		const useMesos = "is not supported for DOCKER containers: use the type MESOS"
-		if a.GPUs > 0 {
-			v.add("/gpus", useMesos)
+		usesGPUs := c.Docker != nil && slices.ContainsFunc(c.Docker.Parameters, func(p Parameter) bool { return p.Key == "gpus" })
+		if a.GPUs > 0 && !usesGPUs { // as in Marathon
+			v.add("/gpus", useMesos+", or add the parameter gpus=all")
 		}
 		if linux != nil {
 			v.add("/container/linuxInfo", useMesos)

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"muster/node/config/setting"
 	"muster/node/fleet/profile"
 )
 
@@ -19,6 +20,7 @@ const (
 	Devices      = "allowed_devices" // replaces HostDevices on a node of an earlier release
 	Privileged   = "allow_privileged"
 	Unconfined   = "allow_unconfined_seccomp"
+	HostPIDs     = "disallow_sharing_agent_pid_namespace"
 	SSHPort      = "allow_published_ssh_port"
 
 	creatableDirs = "host_path_volume_force_creation"
@@ -108,6 +110,11 @@ func (n *Node) extended(need Need) string {
 		return withPath(current, ",", need.Value)
 	case Devices:
 		return withDevice(current, need.Value)
+	case HostPIDs:
+		if on, err := setting.ParseBool(current); err == nil && !on { // an unset value is on
+			return ""
+		}
+		return "off"
 	default:
 		if enabled, _ := strconv.ParseBool(current); enabled { // an unset value is false
 			return ""

@@ -19,7 +19,7 @@ import (
 // BindPrefix starts the names of the configs and volumes that stand for bind mounts.
 const BindPrefix = storage.BindPrefix
 
-// timezoneFiles are mounted by many Compose files to pass on this machine's time zone.
+// timezoneFiles are mounted by many Compose files to pass on the host's time zone.
 var timezoneFiles = []string{"/etc/localtime", "/etc/timezone"}
 
 // addBind translates a bind mount. A path in the project belongs to this machine, and any other path to the nodes.
@@ -30,6 +30,8 @@ func (s *service) addBind(m mount, source string) {
 		s.mountsDockerSocket = true
 		s.warnAt("volumes", "%s is not mounted: muster has no Docker API; instead of a proxy that reads labels, %s",
 			source, useIngress)
+	case slices.Contains(timezoneFiles, source) && s.hostIsNode && m.target == source:
+		s.parameter("timezone-file", source)
 	case slices.Contains(timezoneFiles, source):
 		m.readOnly = true
 		s.addLocalBind(m, source, source[1:])

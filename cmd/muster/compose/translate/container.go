@@ -59,9 +59,9 @@ func (s *service) takePidsLimit() {
 	limits.Pids, s.config.PidsLimit = 0, 0
 	const nodeDefault = 4096
 	if s.parameter("pids-limit", strconv.FormatInt(n, 10)); n > nodeDefault && s.Edition >= Edition2 {
-		s.warnAt("pids_limit", "cannot exceed the node setting pids_limit, by default a quarter of the machine's limit")
+		s.noteAt("pids_limit", "cannot exceed the node setting pids_limit, by default a quarter of the machine's limit")
 	} else if n > nodeDefault {
-		s.warnAt("pids_limit", "cannot exceed the node setting pids_limit, which is %d by default", nodeDefault)
+		s.noteAt("pids_limit", "cannot exceed the node setting pids_limit, which is %d by default", nodeDefault)
 	}
 }
 
@@ -123,7 +123,7 @@ func (s *service) takeSecurityOptions() {
 		case name == "no-new-privileges" && err != nil:
 			s.failAt("security_opt", "got %q, expected no-new-privileges=true or false", option)
 		case name == "no-new-privileges" && set && s.docker.Privileged:
-			s.warnAt("security_opt", "%q is ignored in a privileged container", option)
+			s.noteAt("security_opt", "%q is ignored in a privileged container", option)
 		case name == "no-new-privileges":
 			newPrivileges = !set
 		case value == "unconfined" && (name == "apparmor" || s.docker.Privileged), name == "label" && value == "disable":

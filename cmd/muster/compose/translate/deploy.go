@@ -61,7 +61,7 @@ func (s *service) takeCPUShares() float64 {
 	shares := take(&s.config.CPUShares)
 	applied := min(max(shares, least), most)
 	if applied != shares {
-		s.warnAt("cpu_shares", "using %d, because the weight follows the reserved CPUs: see deploy.resources", applied)
+		s.noteAt("cpu_shares", "using %d, because the weight follows the reserved CPUs: see deploy.resources", applied)
 	}
 	return math.Round(defaultCPUs*1000*float64(applied)/dockerDefault) / 1000
 }
@@ -78,7 +78,7 @@ func (s *service) takePlacement() {
 			s.failAt(key, "got %q, expected an expression such as node.labels.disk == ssd", text)
 		case m[1] == "node.platform.os" && (m[2] == "==") == (m[3] == "linux"):
 		case m[1] == "node.role":
-			s.warnAt(key, "%q has no effect: muster has no managers, and any node can run tasks", text)
+			s.noteAt(key, "%q has no effect: muster has no managers, and any node can run tasks", text)
 		case nodeField(m[1]) == "":
 			s.failAt(key, "%q is not supported: use node.hostname or node.labels.NAME", text)
 		case m[2] == "==":

@@ -22,7 +22,7 @@ func (t *translator) hostPathUsers() (sets [][]*service) {
 				if slices.ContainsFunc(s.pinningMounts(), overlaps) {
 					users = append(users, s)
 					s.addToLabel(HostPathsLabel, slug(path.Clean(written.hostPath)))
-					s.warnAt("volumes", "the service stays on one node, because it has data in a host path; "+
+					s.noteAt("volumes", "the service stays on one node, because it has data in a host path; "+
 						"a placement constraint on node.hostname selects that node")
 				}
 			}

@@ -78,7 +78,7 @@ func (s *service) takeFixedAddress(network string) {
 // disconnect applies network_mode none.
 func (s *service) disconnect() {
 	if s.labels[composelabel.Networks] = netmap.NoNetwork; len(take(&s.config.Ports)) > 0 {
-		s.warnAt("ports", "has no effect with network_mode none, as in Docker")
+		s.noteAt("ports", "has no effect with network_mode none, as in Docker")
 	}
 }
 

@@ -18,7 +18,7 @@ func TestNetworksBecomeLabels(t *testing.T) {
 		`networks: [in], ports: ["80:80"]`:     {"warning services.a.ports"},
 		`networks: [comma]`:                    {"error networks.comma.name"},
 		`networks: [long]`:                     {"error services.a.networks"},
-		`network_mode: none, ports: ["80:80"]`: {"muster.compose.networks:none", "!publish", "warning services.a.ports"},
+		`network_mode: none, ports: ["80:80"]`: {"muster.compose.networks:none", "!publish", "note services.a.ports"},
 		`dns: [192.0.2.1, 192.0.2.2]`:          {"muster.compose.dns:192.0.2.1,192.0.2.2", "!key:dns,", "!warning"},
 		`dns: [b]`:                             {"error services.a.dns"},
 		`dns: [192.0.2.1], network_mode: host`: {"warning services.a.dns"},

@@ -46,7 +46,8 @@ func (s *service) takeMounts() {
 		if b := v.Bind; b != nil {
 			take(&b.SELinux) // muster sets no SELinux labels, so there is nothing to relabel
 			take(&b.CreateHostPath)
-			takeIf(&b.Propagation, types.PropagationRPrivate, types.PropagationPrivate)
+			takeIf(&b.Propagation, types.PropagationRPrivate, types.PropagationPrivate,
+				types.PropagationRSlave, types.PropagationSlave) // the node's mounts always reach the container
 		}
 		switch {
 		case reservedTarget(m.target):

@@ -155,7 +155,7 @@ func (s *service) takePorts(container map[string]any) {
 	if s.hostNetwork() {
 		s.fields["portDefinitions"] = []any{}
 		if take(&s.config.Expose); len(take(&s.config.Ports)) > 0 {
-			s.warnAt("ports", "has no effect in the host network, as in Docker")
+			s.noteAt("ports", "has no effect in the host network, as in Docker")
 		}
 		if s.several() && !s.global {
 			s.Constraints = append(s.Constraints, app.Constraint{"hostname", "UNIQUE"})
@@ -268,6 +268,7 @@ func (t *translator) takeNetworks() {
 		take(&n.Internal)
 		take(&n.External)
 		takeIf(&n.Driver, "bridge", "overlay")
+		t.checkNetworkDriver(name, &n)
 		takeIf(&n.Ipam.Driver, "default")
 		if n.EnableIPv4 != nil && *n.EnableIPv4 {
 			take(&n.EnableIPv4)

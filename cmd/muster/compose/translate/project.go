@@ -38,6 +38,7 @@ type Input struct {
 	ChecksSettings bool // the caller compares Unit.Settings with the nodes, so they need no warnings
 	// NoGroupProtection means that the cluster cannot copy group volumes, or back them up on a schedule.
 	NoGroupProtection bool
+	HostParameters    bool // all nodes support the parameters of host.go, which a new project then gets
 
 	Deployed map[string]Deployed                       // the project's existing services and jobs, by ID
 	Stored   func(kind catalog.Kind, name string) bool // whether the cluster has an item; nil if that is unknown
@@ -69,7 +70,8 @@ type Project struct {
 	Units    []*Unit // each unit follows its dependencies
 	Items    []Item
 	Builds   []*Build
-	Warnings []string // each starts with a key of the Compose file
+	Warnings []string // each starts with a key of the Compose file, and calls for an action
+	Notes    []string // like Warnings, but they only explain the translation
 
 	Edition       int
 	EditionInFile bool
@@ -102,6 +104,7 @@ type translator struct {
 	errors   []string
 
 	mountsDockerSocket bool // in any service
+	hostIsNode         bool // see host.go
 
 	anyNodeBinds  []string                // named volumes that are bind mounts with the scope node
 	fileOwners    map[string]*Permissions // see applyFileModes
@@ -121,6 +124,7 @@ func Translate(in Input) (*Project, error) {
 		return t.out, fmt.Errorf("name: %s: choose another project name", reason)
 	}
 	t.selectEdition()
+	t.selectRevision()
 	t.collectServices()
 	for _, s := range t.services {
 		if s.Kind == Service {
@@ -138,6 +142,7 @@ func Translate(in Input) (*Project, error) {
 	t.shareBuiltImages()
 	t.takeNetworks()
 	t.reportUnused()
+	t.out.Warnings, t.out.Notes = t.foldRepeats(t.out.Warnings), t.foldRepeats(t.out.Notes)
 	if len(t.errors) > 0 {
 		return t.out, errors.New(strings.Join(t.errors, "\n"))
 	}
@@ -164,6 +169,10 @@ func idSegment(name string) string {
 
 func (t *translator) warn(key, format string, args ...any) {
 	t.out.Warnings = appendNew(t.out.Warnings, key+": "+fmt.Sprintf(format, args...))
+}
+
+func (t *translator) note(key, format string, args ...any) {
+	t.out.Notes = appendNew(t.out.Notes, key+": "+fmt.Sprintf(format, args...))
 }
 
 func (t *translator) fail(key, format string, args ...any) {

@@ -48,7 +48,9 @@ func (s *service) image() Image {
 
 // recordRevision stores the inputs of the translation that are not in the file, so that the next one can repeat it.
 func (s *service) recordRevision() {
-	if !s.legacy() {
+	if s.hostIsNode && !s.legacy() {
+		s.labels[RevisionLabel] = hostRevision
+	} else if !s.legacy() {
 		s.labels[RevisionLabel] = "2"
 	}
 	image := s.image()

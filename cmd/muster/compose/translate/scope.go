@@ -49,7 +49,7 @@ func (t *translator) place(v *volume) {
 	case scope == storage.PerNode && len(v.users) > 1:
 		t.warn(v.key, "each node has its own copy of the volume, because a global service uses it")
 	case scope == storage.Shared && (len(v.users) > 1 || first.several()):
-		t.warn(v.key, "all containers of %s run on one node, because they share a volume", v.userNames())
+		t.note(v.key, "all containers of %s run on one node, because they share a volume", v.userNames())
 	}
 }
 
@@ -77,10 +77,10 @@ func (t *translator) create(v *volume) {
 		at.Path = v.dir
 	}
 	if v.source.Kind == storage.Bind && v.imported != nil {
-		t.warn(v.key, "%s becomes a volume on one node, which starts with the local files; "+
+		t.note(v.key, "%s becomes a volume on one node, which starts with the local files; "+
 			"with :ro, up to 4 MiB can run on any node", v.source.Name)
 	} else if v.source.Kind == storage.Bind {
-		t.warn(v.key, "%s is missing or empty, so it becomes a volume in the cluster", v.source.Name)
+		t.note(v.key, "%s is missing or empty, so it becomes a volume in the cluster", v.source.Name)
 	}
 	v.stored = t.Storage.Create(v.source, scope, at)
 	v.stored.Import = v.imported

@@ -42,6 +42,7 @@ type service struct {
 }
 
 func (s *service) warnAt(key, format string, args ...any) { s.warn(s.key+"."+key, format, args...) }
+func (s *service) noteAt(key, format string, args ...any) { s.note(s.key+"."+key, format, args...) }
 func (s *service) failAt(key, format string, args ...any) { s.fail(s.key+"."+key, format, args...) }
 
 // several reports whether the service can have more than one instance.
@@ -160,6 +161,7 @@ func (s *service) translate() {
 	s.takePlacement()
 	s.takeOwnOrSharedNetwork()
 	s.takeContainerOptions()
+	s.takeHostAccess()
 	s.recordRevision()
 	s.recordEdition()
 	s.addMounts()

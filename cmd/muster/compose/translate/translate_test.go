@@ -65,6 +65,9 @@ func describeResult(t *testing.T, p *Project, err error) string {
 	for _, text := range p.Warnings {
 		lines = append(lines, "warning "+text)
 	}
+	for _, text := range p.Notes {
+		lines = append(lines, "note "+text)
+	}
 	if err != nil {
 		return strings.Join(append(lines, "error "+err.Error()), "\n")
 	}
@@ -198,7 +201,7 @@ func TestProjects(t *testing.T) {
 		{"{a: {image: i, volumes: [/v]}, b: {image: i, volumes_from: [a]}}", nil, []string{"colocated 2"}},
 
 		{`{a: {image: i, volumes: ["/srv/a:/v"]}, b: {image: i, volumes: ["/srv/:/v:ro"]}}`, nil,
-			[]string{"colocated 2", "host-paths:_srv_a", "warning services.b.volumes: the service stays on one node"}},
+			[]string{"colocated 2", "host-paths:_srv_a", "note services.b.volumes: the service stays on one node"}},
 		{`{a: {image: i, volumes: ["/srv/a:/v"]}, b: {image: i, volumes: ["/srv/ab:/v"]}}`, nil,
 			[]string{"colocated 1\ncolocated 1"}},
 		{`{a: {image: i, volumes: ["/srv/a:/v:ro"]}}`, nil, []string{"hostPath:/srv/a", "!colocated"}},

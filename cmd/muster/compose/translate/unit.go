@@ -51,6 +51,7 @@ type Unit struct {
 
 	Constraints   []app.Constraint // as translated, without those of PinToNode and AvoidNodes
 	Pools         []string         // node pools, from x-muster
+	GPUs          int              // for each container
 	MayFinish     bool             // the service is not to be restarted if it exits with status 0
 	RollBack      bool             // a failed update is to be rolled back
 	HealthyWithin time.Duration    // time after which Docker would consider a starting container unhealthy

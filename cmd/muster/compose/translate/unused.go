@@ -13,10 +13,11 @@ const (
 	useLimits   = "use deploy.resources"
 	assigned    = "muster assigns the addresses and devices of containers"
 	notBuilt    = "it is not passed to the builder"
-	noGPUs      = "the container gets no GPU: GPUs need a service definition with the container type MESOS"
-	notStored   = "labels are stored only for services"
-	useIngress  = "route requests to a service with `x-muster: {expose: [{host: example.com, port: 80}]}`"
-	noHooks     = "hooks do not run in jobs, or in containers that are deployed as in release 0.3.0"
+	noGPUs      = "in a project from before release 0.6.0, request a GPU with " +
+		"`x-muster: {gpus: 1, container: {docker: {parameters: [{key: gpus, value: all}]}}}`"
+	notStored  = "labels are stored only for services"
+	useIngress = "route requests to a service with `x-muster: {expose: [{host: example.com, port: 80}]}`"
+	noHooks    = "hooks do not run in jobs, or in containers that are deployed as in release 0.3.0"
 )
 
 // harmless explains the unsupported keys that a service can usually run without. They are warnings. Every other unused
@@ -71,7 +72,7 @@ var harmless = map[string]string{
 	"services.use_api_socket":               "muster has no Docker API",
 	"services.userns_mode":                  "user namespaces are a setting of the node",
 	"services.uts":                          "use hostname",
-	"services.volumes.bind":                 "mounts do not propagate",
+	"services.volumes.bind":                 "a container's mounts do not propagate to the node",
 	"services.volumes.volume.labels":        notStored,
 
 	"services.deploy.resources.reservations.devices":           noGPUs,
@@ -82,6 +83,27 @@ var harmless = map[string]string{
 	"volumes.labels": notStored,
 	"networks":       "a network is a set of rules in the cluster network, and has no device of its own",
 	"networks.ipam":  assigned,
+}
+
+// essential holds the advice for the unsupported keys that a service cannot work without. They are errors, except in
+// the projects that earlier releases have accepted.
+var essential = map[string]string{
+	"services.device_cgroup_rules":      "list the devices or their directory in devices",
+	"services.pid":                      "use host, or remove the key",
+	"services.runtime":                  "containers run with runc",
+	"services.use_api_socket":           "muster has no Docker API",
+	"services.volumes.bind.propagation": "a container's mounts cannot propagate to the node: use rslave to see the node's",
+
+	"services.deploy.resources.reservations.generic_resources": "use devices for GPUs, or a placement constraint",
+}
+
+// immaterial lists the harmless keys that no application notices, or that have no alternative. They are only notes.
+var immaterial = []string{
+	"services.attach", "services.cgroup_parent", "services.cpu_count", "services.cpu_percent", "services.credential_spec",
+	"services.deploy.restart_policy", "services.deploy.rollback_config", "services.deploy.update_config",
+	"services.develop", "services.expose", "services.isolation", "services.mem_swappiness", "services.memswap_limit",
+	"services.oom_score_adj", "services.stdin_open", "services.tty", "services.volumes.volume.labels",
+	"configs.labels", "secrets.labels", "volumes.labels",
 }
 
 // reportUnused reports every value of the project that the translation has not taken.
@@ -166,10 +188,17 @@ func join(parent, name string) string { return strings.Trim(parent+"."+name, "."
 
 func (t *translator) reportKey(key, pattern string) {
 	for ; pattern != ""; pattern = pattern[:max(strings.LastIndexByte(pattern, '.'), 0)] {
-		if reason, ok := harmless[pattern]; ok {
+		switch reason := harmless[pattern]; {
+		case t.hostIsNode && essential[pattern] != "":
+			t.fail(key, "is not supported: %s", essential[pattern])
+		case slices.Contains(immaterial, pattern):
+			t.note(key, "is ignored: %s", reason)
+		case reason != "":
 			t.warn(key, "is ignored: %s", reason)
-			return
+		default:
+			continue
 		}
+		return
 	}
 	t.fail(key, "is not supported")
 }

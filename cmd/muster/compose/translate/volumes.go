@@ -174,7 +174,7 @@ func (t *translator) planVolumes() {
 
 // groupColocated finds the sets of units that are connected by shared volumes and host paths.
 func (t *translator) groupColocated() {
-	sharing := append(t.hostPathUsers(), t.resolveSharedNetworks()...)
+	sharing := slices.Concat(t.hostPathUsers(), t.hostGatewayUsers(), t.resolveSharedNetworks())
 	for _, v := range t.volumes {
 		if len(v.users) > 0 && v.stored.Scope == storage.Shared {
 			sharing = append(sharing, v.users)

@@ -1,4 +1,4 @@
-package volume
+package mountpoint
 
 import (
 	"errors"
@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// isMountPoint reports whether a file system is mounted at dir. A missing directory is not a mount point.
-func isMountPoint(dir string) (bool, error) {
+// IsMounted reports whether a file system is mounted at dir. A missing directory is not a mount point.
+func IsMounted(dir string) (bool, error) {
 	var self, parent unix.Statx_t
 	err := unix.Statx(unix.AT_FDCWD, dir, 0, unix.STATX_INO, &self)
 	if err == nil && self.Attributes_mask&unix.STATX_ATTR_MOUNT_ROOT != 0 {
@@ -29,34 +29,34 @@ func isMountPoint(dir string) (bool, error) {
 	return self.Dev_major != parent.Dev_major || self.Dev_minor != parent.Dev_minor, nil
 }
 
-// resolve evaluates the symbolic links in the part of path that exists.
-func resolve(path string) string {
+// Resolve evaluates the symbolic links in the part of path that exists.
+func Resolve(path string) string {
 	resolved, err := filepath.EvalSymlinks(path)
 	if err == nil {
 		return resolved
 	}
 	if parent := filepath.Dir(path); parent != path {
-		return filepath.Join(resolve(parent), filepath.Base(path))
+		return filepath.Join(Resolve(parent), filepath.Base(path))
 	}
 	return path
 }
 
-// ownAncestors returns dir and its ancestors, innermost first. It omits ancestors that also contain the work directory.
-// They need no check: if a file system mounted there were missing, the Store's own records would be missing too.
-func ownAncestors(dir, work string) []string {
+// Ancestors returns dir and its ancestors, innermost first. It omits ancestors that also contain the work directory.
+// They need no check: if a file system mounted there were missing, the node's own records would be missing too.
+func Ancestors(dir, work string) []string {
 	var dirs []string
-	work = resolve(work)
-	for dir = resolve(dir); dir != filepath.Dir(dir) && !Within(work, dir); dir = filepath.Dir(dir) {
+	work = Resolve(work)
+	for dir = Resolve(dir); dir != filepath.Dir(dir) && !strings.HasPrefix(work+"/", dir+"/"); dir = filepath.Dir(dir) {
 		dirs = append(dirs, dir)
 	}
 	return dirs
 }
 
-// mountPointOf returns the mount point of the file system that holds dir. It returns "" if the work directory is also
+// Of returns the mount point of the file system that holds dir. It returns "" if the work directory is also
 // below that mount point.
-func mountPointOf(dir, work string) (string, error) {
-	for _, ancestor := range ownAncestors(dir, work) {
-		if mounted, err := isMountPoint(ancestor); mounted || err != nil {
+func Of(dir, work string) (string, error) {
+	for _, ancestor := range Ancestors(dir, work) {
+		if mounted, err := IsMounted(ancestor); mounted || err != nil {
 			return ancestor, err
 		}
 	}
@@ -66,9 +66,9 @@ func mountPointOf(dir, work string) (string, error) {
 // fstabEscapes decodes the escapes of fstab(5).
 var fstabEscapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\134`, `\`)
 
-// configuredMountPoint is like mountPointOf, but returns the mount point that the fstab file specifies, whether or not
+// Configured is like Of, but returns the mount point that the fstab file specifies, whether or not
 // it is mounted.
-func configuredMountPoint(fstab, dir, work string) string {
+func Configured(fstab, dir, work string) string {
 	text, err := os.ReadFile(fstab)
 	if err != nil {
 		return "" // fstab is only a hint, and containers have no fstab
@@ -79,7 +79,7 @@ func configuredMountPoint(fstab, dir, work string) string {
 			listed[filepath.Clean(fstabEscapes.Replace(fields[1]))] = true
 		}
 	}
-	for _, ancestor := range ownAncestors(dir, work) {
+	for _, ancestor := range Ancestors(dir, work) {
 		if listed[ancestor] {
 			return ancestor
 		}

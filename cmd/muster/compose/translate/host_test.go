@@ -1,0 +1,71 @@
+package translate
+
+import "testing"
+
+func describeNew(t *testing.T, text string, deployed map[string]Deployed) string {
+	t.Helper()
+	loaded, err := load(text)
+	if err != nil {
+		t.Fatalf("%s: %v", text, err)
+	}
+	in := input(loaded)
+	in.Edition, in.HostParameters, in.Deployed = Edition2, true, deployed
+	p, err := Translate(in)
+	return describeResult(t, p, err)
+}
+
+const reserveGPUs = `deploy: {resources: {reservations: {devices: [{driver: nvidia, count: 2, capabilities: [gpu, video]}]}}}`
+
+func TestHostIsTheContainersNode(t *testing.T) {
+	for keys, want := range map[string][]string{
+		`volumes: ["/etc/localtime:/etc/localtime:ro"]`: {"{key:timezone-file,value:/etc/localtime}", "!warning", "!configs"},
+		`volumes: ["/srv:/srv:ro,rslave"]`:              {"!propagat"},
+		`volumes: ["/srv:/srv:rshared"]`:                {"error services.web.volumes.bind.propagation"},
+		`pid: host`:                                     {"{key:pid,value:host}", "disallow_sharing_agent_pid_namespace is off"},
+		`pid: "container:x"`:                            {"error services.web.pid: is not supported: use host"},
+		`runtime: runsc`:                                {"error services.web.runtime"},
+		`runtime: nvidia`:                               {"gpus:1", "!warning"},
+		`gpus: all`:                                     {"gpus:1", "{key:gpus,value:all}", "!warning"},
+		`gpus: all, x-muster: {schedule: "@daily"}`:     {"job my-shop.web", "gpus:1"},
+		reserveGPUs:                                     {"gpus:2", "NVIDIA_DRIVER_CAPABILITIES=video", "!warning"},
+
+		`deploy: {resources: {reservations: {devices: [{capabilities: [tpu]}]}}}`: {"error", "only GPUs"},
+	} {
+		expect(t, keys, describeNew(t, "services: {web: {image: a, "+keys+"}}", nil), want)
+	}
+}
+
+func TestServicesThatMeetAtTheHostRunTogether(t *testing.T) {
+	const client = `prometheus: {image: a, extra_hosts: ["host:host-gateway"], deploy: {placement: {constraints: [node.hostname == a]}}}`
+	for keys, want := range map[string][]string{
+		``:                       {"colocated 2", "host-paths:host-gateway", "!warning"},
+		`deploy: {mode: global}`: {"!colocated", "!warning"},
+		`scale: 2`:               {"!colocated", "where exporter may not run"},
+
+		`deploy: {placement: {constraints: [node.hostname == b]}}`: {"!colocated", "where exporter may not run"},
+	} {
+		file := "services: {" + client + ", exporter: {image: a, cap_drop: [ALL], network_mode: host, " + keys + "}}"
+		expect(t, keys, describeNew(t, file, nil), want)
+	}
+}
+
+func TestOnlyNewProjectsGetHostRevision(t *testing.T) {
+	const file = "services: {web: {image: a, networks: [lan], " + reserveGPUs + "}}\nnetworks: {lan: {driver: macvlan}}"
+	for revision, want := range map[string][]string{
+		"2": {"!error", "!gpus:2", "devices.driver: is ignored", "revision:2"},
+		"3": {"error networks.lan.driver: macvlan is not supported", "!devices"},
+	} {
+		labels := map[string]string{RevisionLabel: revision, "muster.compose.edition": "2"}
+		expect(t, revision, describeNew(t, file, map[string]Deployed{"/my-shop/web": {Labels: labels}}), want)
+	}
+}
+
+func TestWarningsCallForActionAndAreNotRepeated(t *testing.T) {
+	const file = `
+x-all: &all {image: a, mem_swappiness: 1, volumes: [/srv:/srv], mac_address: "02:00:00:00:00:01"}
+services: {a: *all, b: *all, c: *all, d: *all, e: *all}`
+	expect(t, file, describeNew(t, file, nil), []string{
+		"warning services.a.mac_address: is ignored", "(also for b, c, d, e)", "!services.b.",
+		"note services.a.mem_swappiness", "note services.a.volumes: the service stays on one node",
+	})
+}
