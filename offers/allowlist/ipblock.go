@@ -1,9 +1,7 @@
 package allowlist
 
 import (
-	"encoding/binary"
 	"fmt"
-	"math"
 	"net/netip"
 )
 
@@ -13,28 +11,36 @@ type IPBlock struct {
 	Except []string
 }
 
-// AddressRange is an inclusive range of IPv4 addresses.
+// AddressRange is an inclusive range of addresses.
 type AddressRange struct{ First, Last netip.Addr }
 
-// Ranges returns the block's addresses. It returns none with an error, so that a bad exception allows nothing.
+// Ranges returns the block's IPv4 addresses, because pods have no others. It returns none with an error, so that a bad
+// exception allows nothing.
 func (b IPBlock) Ranges() ([]AddressRange, error) {
-	all, err := parseRange(b.CIDR)
-	if err != nil || !all.First.IsValid() {
+	all, err := parseCIDR(b.CIDR)
+	if err != nil || !all.Addr().Is4() {
 		return nil, err
 	}
-	ranges := []AddressRange{all}
+	ranges := []AddressRange{rangeOf(all)}
 	for _, text := range b.Except {
-		except, err := parseRange(text)
+		except, err := parseCIDR(text)
 		if err != nil {
 			return nil, err
 		}
+		ranges = subtract(ranges, except)
+	}
+	return ranges, nil
+}
+
+func subtract(ranges []AddressRange, networks ...netip.Prefix) []AddressRange {
+	for _, network := range networks {
 		var rest []AddressRange
 		for _, r := range ranges {
-			rest = append(rest, r.without(except)...)
+			rest = append(rest, r.without(rangeOf(network))...)
 		}
 		ranges = rest
 	}
-	return ranges, nil
+	return ranges
 }
 
 func (r AddressRange) contains(a netip.Addr) bool { return !a.Less(r.First) && !r.Last.Less(a) }
@@ -52,17 +58,21 @@ func (r AddressRange) without(other AddressRange) (rest []AddressRange) {
 	return rest
 }
 
-// parseRange returns the zero value for IPv6, which containers do not have. It rejects leading zeros and IPv4-mapped
-// addresses, which Kubernetes accepts with a warning that they are ambiguous.
-func parseRange(cidr string) (AddressRange, error) {
+// parseCIDR rejects leading zeros and IPv4-mapped addresses, which Kubernetes accepts with a warning that they are
+// ambiguous.
+func parseCIDR(cidr string) (netip.Prefix, error) {
 	prefix, err := netip.ParsePrefix(cidr)
 	if err != nil || prefix.Addr().Is4In6() {
-		return AddressRange{}, fmt.Errorf("got %.60q, expected a range such as 10.1.0.0/16", cidr)
+		return prefix, fmt.Errorf("got %.60q, expected a range such as 10.1.0.0/16", cidr)
 	}
-	if !prefix.Addr().Is4() {
-		return AddressRange{}, nil
+	return prefix, nil
+}
+
+func rangeOf(network netip.Prefix) AddressRange {
+	bytes := network.Addr().AsSlice()
+	for bit := network.Bits(); bit < 8*len(bytes); bit++ {
+		bytes[bit/8] |= 0x80 >> (bit % 8)
 	}
-	last := prefix.Addr().As4()
-	binary.BigEndian.PutUint32(last[:], binary.BigEndian.Uint32(last[:])|math.MaxUint32>>prefix.Bits())
-	return AddressRange{prefix.Masked().Addr(), netip.AddrFrom4(last)}, nil
+	last, _ := netip.AddrFromSlice(bytes) // the length is valid
+	return AddressRange{network.Masked().Addr(), last}
 }

@@ -3,6 +3,7 @@ package allowlist
 import (
 	"net/netip"
 	"slices"
+	"strings"
 )
 
 // List allows the connections that match one of its rules.
@@ -13,6 +14,28 @@ type Rule struct {
 	Sets   []string // the names of address sets in the packet filter
 	Ranges []AddressRange
 	Ports  []PortRange // empty for all ports and protocols
+
+	ipv6     []AddressRange // see List.IPv6
+	internet bool           // ipv6 stands for the public addresses
+}
+
+// IPv6 returns the list for IPv6 peers. The networks in local are not a part of the internet, although a site's
+// addresses are usually public.
+func (l List) IPv6(local []netip.Prefix) (out List) {
+	for _, r := range l {
+		if ranges := r.ipv6; len(ranges) > 0 {
+			if r.internet {
+				ranges = subtract(ranges, local...)
+			}
+			out = append(out, Rule{Ranges: ranges, Ports: r.Ports})
+		}
+	}
+	return out
+}
+
+// NamesIPv6 reports whether the list has an IPv6 address or network.
+func NamesIPv6(destinations []string) bool {
+	return slices.ContainsFunc(destinations, func(text string) bool { return strings.Count(text, ":") > 1 })
 }
 
 // PortRange is an inclusive range of destination ports.

@@ -34,10 +34,35 @@ func TestListAllowsOnlyItsDestinations(t *testing.T) {
 	}
 }
 
+func TestIPv6ListAllowsOnlyItsDestinations(t *testing.T) {
+	local := []netip.Prefix{netip.MustParsePrefix("2001:db8:1::/64")}
+	for _, c := range []struct{ list, allowed, denied string }{
+		{"0.0.0.0/0", "", "[2001:db8::1]:443"},
+		{"2001:db8:1::1", "[2001:db8:1::1]:22", "[2001:db8:1::2]:22"},
+		{"[fd00::/8]:80-81 except fd00:1::/32", "[fd00::1]:81", "[fd00::1]:82 [fd00:1::1]:80 10.0.0.1:80"},
+		{
+			"internet:443 except 2001:db8:2::/48", "[2001:db8::1]:443",
+			"[2001:db8::1]:80 [2001:db8:1::1]:443 [2001:db8:2::1]:443 [fd00:ec2::254]:443 [64:ff9b::a00:1]:443",
+		},
+	} {
+		list, err := Parse([]string{c.list})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for want, addresses := range map[bool]string{true: c.allowed, false: c.denied} {
+			for to := range strings.FieldsSeq(addresses) {
+				if list.IPv6(local).AllowsTCP(netip.MustParseAddrPort(to)) != want {
+					t.Errorf("%s allows %s: got %t", c.list, to, !want)
+				}
+			}
+		}
+	}
+}
+
 func TestParseExplainsMistakes(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "one destination", "10.0.0.1 10.0.0.2": "one destination", "10.0.0.0/8 except": "one destination",
-		"example.com:443": "host names", "2001:db8::/32": "IPv4", "010.0.0.1": "IPv4",
+		"example.com:443": "host names", "2001:db8::/32:443": "IPv6", "[10.0.0.1]:443": "IPv4", "010.0.0.1": "IPv4",
 		"10.1.2.3/8": "10.0.0.0/8 for its network", "all": "combined", "none": "combined",
 		"10.0.0.1:": "ports", "10.0.0.1:0": "ports", "10.0.0.1:65536": "ports", "10.0.0.1:9-8": "ports",
 		"10.0.0.1:1/icmp": "ports", "10.0.0.0/8 except 11.0.0.1": "not a part",

@@ -13,6 +13,7 @@ import (
 	"muster/offers/allowlist"
 	"muster/offers/mesos"
 	"muster/offers/pool"
+	"muster/offers/registry/gate"
 )
 
 const (
@@ -81,6 +82,14 @@ func (s Settings) validateEgress() error {
 	}
 	_, err := allowlist.Parse(s.Egress)
 	return err
+}
+
+// RequiredFormat implements gate.Opaque. An earlier release cannot parse IPv6 destinations.
+func (s Settings) RequiredFormat() gate.Requirement {
+	if allowlist.NamesIPv6(s.Egress) {
+		return gate.Requirement{Format: gate.V6, Field: "egress"}
+	}
+	return gate.Requirement{}
 }
 
 // LimitsEgress reports whether the group has egress rules.
