@@ -50,6 +50,7 @@ func (p *portPolicy) setServices(m *netmap.Map, tenants tenant.Directory) bool {
 type listener struct {
 	service string // the ID, or the name of a Kubernetes Service in the map
 	port    uint16
+	end     uint16 // see route.Published.End; a range is closed as a whole, by its first port
 }
 
 // listeningServices omits the system ports, which only an admin can choose.
@@ -57,20 +58,20 @@ func listeningServices(m *netmap.Map) (all []listener) {
 	for _, s := range m.Services {
 		for _, p := range s.Published {
 			if !s.Kubernetes || !exposed.IsNodePort(p.Port) { // see closeHeldNodePorts
-				all = append(all, listener{cmp.Or(s.ID, s.Name), p.Port})
+				all = append(all, listener{cmp.Or(s.ID, s.Name), p.Port, p.End})
 			}
 		}
 		for _, r := range s.Routes {
-			all = append(all, listener{s.ID, r.Listen})
+			all = append(all, listener{service: s.ID, port: r.Listen})
 		}
 	}
-	return slices.DeleteFunc(all, func(l listener) bool { return placement.IsSystemPort(int(l.port)) })
+	return slices.DeleteFunc(all, func(l listener) bool { return l.end == 0 && placement.IsSystemPort(int(l.port)) })
 }
 
 // closeOfferedPorts closes the ports of listeners that a confined node offers to tasks.
 func (p *portPolicy) closeOfferedPorts(id netmap.NodeID, n *netmap.Node, offered []*mesos.Resource) {
 	for l := range p.listeners {
-		if n.Confined && hasPort(offered, uint64(l.port)) {
+		if n.Confined && hasPortBetween(offered, uint64(l.port), uint64(max(l.port, l.end))) {
 			p.closePort(id, n, portConflict{listener: l})
 		}
 	}
@@ -112,7 +113,11 @@ func (p *portPolicy) problems() (all []string) {
 }
 
 func hasPort(resources []*mesos.Resource, port uint64) bool {
-	contains := func(r *mesos.Value_Range) bool { return r.GetBegin() <= port && port <= r.GetEnd() }
+	return hasPortBetween(resources, port, port)
+}
+
+func hasPortBetween(resources []*mesos.Resource, first, last uint64) bool {
+	contains := func(r *mesos.Value_Range) bool { return r.GetBegin() <= last && first <= r.GetEnd() }
 	return slices.ContainsFunc(resources, func(r *mesos.Resource) bool {
 		return backends.IsPorts(r) && slices.ContainsFunc(r.GetRanges().GetRange(), contains)
 	})

@@ -36,7 +36,7 @@ func nodePorts(m *netmap.Map) map[uint16]string {
 func (p *portPolicy) closeHeldNodePorts(id netmap.NodeID, n *netmap.Node, held []*mesos.Resource) {
 	for port, service := range p.nodePorts {
 		if hasPort(held, uint64(port)) {
-			p.closePort(id, n, portConflict{listener{service, port}, true})
+			p.closePort(id, n, portConflict{listener{service: service, port: port}, true})
 		}
 	}
 }

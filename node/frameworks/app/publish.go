@@ -3,6 +3,7 @@ package app
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"net/netip"
 	"slices"
 	"strings"
@@ -19,7 +20,16 @@ type Published struct {
 
 	// ClientAddress selects how the service learns a client's address. Empty means preserve.
 	ClientAddress string `json:"clientAddress,omitempty" enum:"preserve hide proxy-v1 proxy-v2" since:"4"`
+	// EndPort makes the entry a range from Port to EndPort. Only the kernel forwards it, to the same ports.
+	EndPort int `json:"endPort,omitempty" since:"6,agent"`
 }
+
+// Limits of a service's published ports.
+const (
+	MaxPublished   = maxPorts // entries
+	MaxPortRange   = 16384    // ports in one entry
+	FirstRangePort = 1024     // a range would take a system port while its server restarts
+)
 
 // InstanceNodes is the value of Published.Nodes that opens a port only on the nodes that run an instance.
 const InstanceNodes = "instances"
@@ -35,6 +45,9 @@ const (
 // String returns the port in Docker's notation, such as 127.0.0.1:8080/tcp.
 func (p Published) String() string {
 	port := fmt.Sprintf("%d/%s", p.Port, cmp.Or(p.Protocol, "tcp"))
+	if p.EndPort != 0 {
+		port = fmt.Sprintf("%d-%d/%s", p.Port, p.EndPort, cmp.Or(p.Protocol, "tcp"))
+	}
 	switch {
 	case p.Address == "":
 		return port
@@ -44,16 +57,28 @@ func (p Published) String() string {
 	return p.Address + ":" + port
 }
 
+// LastPort returns the last port of a range, or else the only port.
+func (p Published) LastPort() int { return max(p.Port, p.EndPort) }
+
+// Ports iterates over the entry's ports. It stops at the size limit, so the entry need not be valid.
+func (p Published) Ports() iter.Seq[int] {
+	return func(yield func(int) bool) {
+		for i := 0; i < MaxPortRange && i <= p.LastPort()-p.Port && yield(p.Port+i); i++ {
+		}
+	}
+}
+
 // Overlaps reports whether a node cannot listen on both ports.
 func (p Published) Overlaps(q Published) bool {
 	a, _ := netip.ParseAddr(p.Address) // invalid if empty
 	b, _ := netip.ParseAddr(q.Address)
 	all := func(ip netip.Addr) bool { return !ip.IsValid() || ip.IsUnspecified() }
-	return p.Port == q.Port && cmp.Or(p.Protocol, "tcp") == cmp.Or(q.Protocol, "tcp") && (a == b || all(a) || all(b))
+	return p.Port <= q.LastPort() && q.Port <= p.LastPort() && cmp.Or(p.Protocol, "tcp") == cmp.Or(q.Protocol, "tcp") &&
+		(a == b || all(a) || all(b))
 }
 
 func (a *App) validatePublish(v *violations) {
-	if !v.atMost("/publish", len(a.Publish), maxPorts) {
+	if !v.atMost("/publish", len(a.Publish), MaxPublished) {
 		return
 	}
 	for i, p := range a.Publish {
@@ -62,6 +87,9 @@ func (a *App) validatePublish(v *violations) {
 		v.port(at+"/targetPort", p.TargetPort)
 		if ip, err := netip.ParseAddr(p.Address); p.Address != "" && (err != nil || ip.Zone() != "") {
 			v.add(at+"/address", "got %s, expected an IP address", quote(p.Address))
+		}
+		if p.EndPort != 0 {
+			p.validateRange(v, at)
 		}
 		if slices.ContainsFunc(a.Publish[:i], p.Overlaps) {
 			v.add(at, "%s is published twice", quote(p.String()))
@@ -75,6 +103,25 @@ func (a *App) validatePublish(v *violations) {
 		if p.Nodes == InstanceNodes && a.NetworkMode() == HostNetwork {
 			v.add(at+"/nodes", `got "instances", but instances in the host network listen on their nodes themselves`)
 		}
+	}
+}
+
+func (p Published) validateRange(v *violations, at string) {
+	v.between(at+"/endPort", float64(p.EndPort), float64(p.Port), float64(min(p.Port+MaxPortRange-1, maxPort)))
+	if p.Port < FirstRangePort {
+		v.add(at+"/port", "got %d, but a range must start at %d or above", p.Port, FirstRangePort)
+	}
+	if cmp.Or(p.TargetPort, p.Port) != p.Port {
+		v.add(at+"/targetPort", "got %d, but a range is forwarded to the same ports: remove the field", p.TargetPort)
+	}
+	if p.Nodes != InstanceNodes {
+		v.add(at+"/nodes", `must be "instances", because a range is not forwarded to other nodes`)
+	}
+	if cmp.Or(p.ClientAddress, PreserveClientAddress) != PreserveClientAddress {
+		v.add(at+"/clientAddress", "got %s, but a range always preserves the address", quote(p.ClientAddress))
+	}
+	if ip, _ := netip.ParseAddr(p.Address); ip.IsLoopback() { // the caller reports an invalid address
+		v.add(at+"/address", "got %s, but a range cannot have a loopback address", quote(p.Address))
 	}
 }
 

@@ -38,7 +38,10 @@ func countServicePorts(a *app.App) (n int) {
 }
 
 func countNodePorts(a *app.App) int {
-	n := len(a.Publish) + len(placement.FixedHostPorts(a))
+	n := len(placement.FixedHostPorts(a))
+	for _, p := range a.Publish {
+		n += p.LastPort() - p.Port + 1
+	}
 	for _, e := range a.Expose {
 		n += min(e.Listen, 1)
 	}

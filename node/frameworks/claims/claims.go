@@ -61,7 +61,10 @@ func OfService(a *app.App) []Claim {
 		}
 	}
 	for _, p := range a.Publish {
-		addPort(nodePort, p.Port, "publish", p.String())
+		detail := p.String()
+		for port := range p.Ports() {
+			addPort(nodePort, port, "publish", detail)
+		}
 	}
 	for _, port := range placement.FixedHostPorts(a) {
 		addPort(nodePort, port, "hostPort", "")

@@ -168,7 +168,9 @@ func listeningPorts(a *app.App) map[int]string {
 		fields[e.Listen] = "expose.listen"
 	}
 	for _, published := range a.Publish {
-		fields[published.Port] = "publish"
+		for port := range published.Ports() {
+			fields[port] = "publish"
+		}
 	}
 	delete(fields, 0)
 	return fields

@@ -36,9 +36,12 @@ func (ns *namespace) checkKubernetesConflicts(c Change) error {
 		if old := ns.App(id); old != nil {
 			held.Add(id, publishedPorts(old), routes(old))
 		}
-		for i, p := range publishedPorts(c[id]) {
-			if owner := claims.PortOwner(p); owner != "" && held.PortOwner(p) == "" {
-				return invalid(fmt.Sprintf("/publish(%d)", i), "%s cannot publish port %d, because %s uses it", id, p.Port, owner)
+		for i, entry := range publishedPorts(c[id]) {
+			for p := range entry.Singles() {
+				if owner := claims.PortOwner(p); owner != "" && held.PortOwner(p) == "" {
+					return invalid(fmt.Sprintf("/publish(%d)", i), "%s cannot publish port %d, because %s uses it",
+						id, p.Port, owner)
+				}
 			}
 		}
 		for i, r := range routes(c[id]) {

@@ -16,7 +16,7 @@ func publishedPorts(a *app.App) (out []route.Published) {
 		address, _ := netip.ParseAddr(p.Address) // invalid if empty, which means all addresses
 		port := route.Published{
 			Address: address, Port: uint16(p.Port), Target: uint16(cmp.Or(p.TargetPort, p.Port)),
-			UDP: p.Protocol == "udp", Local: p.Nodes == app.InstanceNodes,
+			UDP: p.Protocol == "udp", Local: p.Nodes == app.InstanceNodes, End: uint16(p.EndPort),
 		}
 		switch p.ClientAddress {
 		case "": // a container in several networks may route its replies through another one
@@ -48,10 +48,13 @@ func (ns *namespace) checkPublishConflicts(c Change) error {
 		service string
 		app.Published
 	}
-	uses := map[int][]use{} // by port number
+	uses := map[int][]use{} // by Port
+	var ranges []use
 	claim := func(a *app.App) {
 		for _, p := range a.Publish {
-			uses[p.Port] = append(uses[p.Port], use{a.ID, p})
+			if uses[p.Port] = append(uses[p.Port], use{a.ID, p}); p.EndPort != 0 {
+				ranges = append(ranges, use{a.ID, p})
+			}
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(ns.services)) {
@@ -61,7 +64,11 @@ func (ns *namespace) checkPublishConflicts(c Change) error {
 	}
 	for _, a := range changed {
 		for i, p := range a.Publish {
-			for _, other := range uses[p.Port] {
+			candidates := slices.Clone(ranges)
+			for port := range p.Ports() {
+				candidates = append(candidates, uses[port]...)
+			}
+			for _, other := range candidates {
 				if other.Overlaps(p) {
 					return invalid(fmt.Sprintf("/publish(%d)", i), "%s cannot publish %s, because %s already publishes %s",
 						a.ID, p, other.service, other.Published)

@@ -38,6 +38,7 @@ var appOptions = []option{
 	{`"aliases":["db_1"],"failOpen":true,"omitHostVariables":true,"restartPolicy":"on-failure","maxRestarts":1000000`,
 		`"publish":[{"port":80,"targetPort":8080,"protocol":"tcp","address":"127.0.0.1","nodes":"all",` +
 			`"clientAddress":"hide"}]`,
+		`"networks":[{"mode":"container","name":"muster"}],"publish":[{"port":49152,"endPort":49200,"nodes":"instances"}]`,
 		`"container":{"volumes":[{"containerPath":"/srv","groupVolume":"files","mode":"RO","initialize":"image"}]}`,
 		`"healthChecks":[{"protocol":"COMMAND","command":{"argv":["true"]},"startIntervalSeconds":1}]`},
 	{`"user":"app"`, `"user":"1000"`},

@@ -21,7 +21,9 @@ type claim struct {
 // Add claims ports and routes for an owner.
 func (c Claims) Add(owner string, published []route.Published, routes []route.Route) {
 	for _, p := range published {
-		c[claim{port: p.Port, udp: p.UDP}] = owner
+		for single := range p.Singles() {
+			c[claim{port: single.Port, udp: p.UDP}] = owner
+		}
 	}
 	for _, r := range routes {
 		c[claim{host: r.Host, port: r.Listen}] = owner
@@ -35,7 +37,7 @@ func (c Claims) AddClusters(all ...Service) {
 	}
 }
 
-// PortOwner returns the owner of a port, or "" if it is free.
+// PortOwner returns the owner of a single port, or "" if it is free.
 func (c Claims) PortOwner(p route.Published) string { return c[claim{port: p.Port, udp: p.UDP}] }
 
 // RouteOwner returns the owner whose traffic a route would receive, or "". route.AnyHost does not reserve other hosts.

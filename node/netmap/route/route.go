@@ -3,6 +3,7 @@ package route
 import (
 	"cmp"
 	"encoding/json"
+	"iter"
 	"net/netip"
 )
 
@@ -58,8 +59,24 @@ type Published struct {
 	UDP     bool       `json:"udp,omitempty"`
 	Local   bool       `json:"local,omitempty"` // a node forwards only to its own instances
 
+	// End is the last port of a range that starts at Port, or 0. A range is Local, and its targets are the same ports.
+	End uint16 `json:"end,omitempty"`
+
 	PreserveClient bool `json:"preserve_client,omitempty"` // prefer local instances, which see the client's address
 	ProxyProtocol  byte `json:"proxy_protocol,omitempty"`  // version of the header for the service; 0 for none
+}
+
+// Last returns the last port of a range, or else the only port.
+func (p Published) Last() uint16 { return max(p.Port, p.End) }
+
+// Singles iterates over the ports of a range as separate entries. For any other entry, it yields only p.
+func (p Published) Singles() iter.Seq[Published] {
+	return func(yield func(Published) bool) {
+		single := p
+		for single.End = 0; yield(single) && single.Port < p.End; {
+			single.Port, single.Target = single.Port+1, single.Target+1
+		}
+	}
 }
 
 // IsMailPort reports whether a TCP port belongs to SMTP. A mail server usually relays for private addresses, so no
