@@ -124,7 +124,7 @@ no_advice() { ! advice && cat /tmp/doctor && grep -q '^services *ok' /tmp/doctor
 # run_advice N runs the N-th quoted command of each remedy.
 run_advice() {
 	cut -s -d '`' -f $(($1 * 2)) /tmp/advice | sed 's/CONTAINER_PORT/8000/; s/HOST_PORT/31000/; s/PORT/8080/' |
-		sed "s|RANGE|${range:-}|" | bash -ex
+		bash -ex
 }
 
 # follow_advice FIREWALL [CLIENT HOST:PORT]... checks that doctor's remedy repairs the traffic of tasks, but leaves the

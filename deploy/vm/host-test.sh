@@ -112,12 +112,7 @@ step_nftables() {
 # A VPN client, here like Tailscale with an exit node, overrides the main routing table with a default route.
 step_vpn() {
 	ip route add default via $router table 52
-	ip rule add priority 5270 table 52
-	blocked web db.muster:8001
-	await 120 "advice for the VPN" advice
-	for range in $(grep -oE '[0-9.]+/[0-9]+' /tmp/advice); do run_advice 1; done
-	await 60 "the remedy for the VPN to work" all_paths
-	pass "doctor's remedy for a VPN"
+	survives ip rule add priority 5270 table 52
 	survives ip rule delete priority 5270
 }
 

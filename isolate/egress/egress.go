@@ -103,7 +103,7 @@ func (p *Policy) CheckURL(ctx context.Context, u *url.URL) error {
 	}
 	for _, ip := range addresses {
 		policy := p
-		if !isIPv4(ip) { // egress rules cannot list it
+		if !isIPv4(ip) { // most egress rules list only the IPv4 addresses of a server
 			policy = p.AllowingUnlisted()
 		}
 		if err := policy.Check(netip.AddrPortFrom(ip, uint16(port))); err != nil {

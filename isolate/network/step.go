@@ -81,7 +81,10 @@ func New(cfg Config, log *slog.Logger) (*Step, error) {
 		s.cfg.resolver(gateway) // start serving DNS to the containers of an earlier daemon
 	}
 	// A failure is not fatal: a machine that forbids bridge changes can still run containers in the host's network.
-	if err := s.bridge.RemoveOrphans(); err != nil {
+	if err = s.bridge.RemoveOrphans(); !cfg.Cluster { // IPv6 needs the filters of the cluster network
+		err = errors.Join(err, s.bridge.SetIPv6(false))
+	}
+	if err != nil {
 		log.Warn("failed to clean up the container network from the previous daemon run", "err", err)
 	}
 	return s, nil

@@ -24,6 +24,7 @@ const (
 	ContainerRoutes Name = "container-routes"
 	ContainerMTU    Name = "container-mtu"
 	Forwarding      Name = "forwarding"
+	IPv6            Name = "ipv6"     // the IPv6 counterparts of the rules, routes and sysctls
 	Firewall        Name = "firewall" // other programs' packet filters
 )
 
@@ -37,8 +38,10 @@ const (
 	Files                       // a watched file was created, replaced or removed
 	Poll                        // for changes that the kernel does not report; see pollInterval and Loop.Verify
 	FastPoll                    // like Poll, for cheap checks of changes that interrupt traffic
+	// NetworkIPv6 is separate from Network, because each router advertisement causes it.
+	NetworkIPv6
 
-	allEvents = Network | Nftables | Files | Poll | FastPoll
+	allEvents = Network | Nftables | Files | Poll | FastPoll | NetworkIPv6
 )
 
 // Entry is a part of the machine's state that tasks depend on.
@@ -68,7 +71,7 @@ var Entries = []Entry{
 	{TunnelDevice, Network, remedyDevices},
 	{TunnelAddress, Network, remedyDevices},
 	{TunnelRoutes, Network, remedyDevices},
-	{RoutingPolicy, Network, "exclude them from the VPN, or run `ip rule add to RANGE lookup main priority 1` for each"},
+	{RoutingPolicy, Network, "exclude them from the VPN, or delete the rule that `ip rule` lists for that table"},
 	{BridgeDevice, Network, remedyDevices},
 	{BridgeSysctls, Network | Poll | FastPoll, "exclude the interfaces muster* from that setting in /etc/sysctl.d"},
 	{BridgeAddresses, Network, remedyDevices},
@@ -76,6 +79,7 @@ var Entries = []Entry{
 	{ContainerRoutes, Network, remedyDevices},
 	{ContainerMTU, Network, remedyDevices},
 	{Forwarding, Network, "remove that setting from /etc/sysctl.d, or from the program that applies it"},
-	// Reading a large firewall is slow and muster never changes it, so it is read only for the node's status.
-	{Name: Firewall},
+	{IPv6, Network | NetworkIPv6 | Nftables | Poll, "stop the program that changes it, or turn off container_ipv6"},
+	// muster never changes a firewall. The check only decides how ports are forwarded; the node's status has the remedies.
+	{Name: Firewall, Events: Nftables | Poll},
 }

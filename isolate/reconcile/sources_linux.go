@@ -16,10 +16,12 @@ import (
 func KernelSources(files []string) map[Events]Source {
 	const network = unix.RTMGRP_LINK | unix.RTMGRP_IPV4_IFADDR | unix.RTMGRP_IPV4_ROUTE | unix.RTMGRP_IPV4_RULE |
 		1<<(unix.RTNLGRP_IPV4_NETCONF-1)
+	const ipv6 = unix.RTMGRP_IPV6_IFADDR | unix.RTMGRP_IPV6_ROUTE | 1<<(unix.RTNLGRP_IPV6_NETCONF-1)
 	return map[Events]Source{
-		Network:  netlinkSource(unix.NETLINK_ROUTE, network),
-		Nftables: netlinkSource(unix.NETLINK_NETFILTER, 1<<(unix.NFNLGRP_NFTABLES-1)),
-		Files:    func(ctx context.Context, notify func()) error { return watchFiles(ctx, files, notify) },
+		NetworkIPv6: netlinkSource(unix.NETLINK_ROUTE, ipv6),
+		Network:     netlinkSource(unix.NETLINK_ROUTE, network),
+		Nftables:    netlinkSource(unix.NETLINK_NETFILTER, 1<<(unix.NFNLGRP_NFTABLES-1)),
+		Files:       func(ctx context.Context, notify func()) error { return watchFiles(ctx, files, notify) },
 	}
 }
 

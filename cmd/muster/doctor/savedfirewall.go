@@ -10,7 +10,7 @@ import (
 // firewallFiles are the files from which distributions load nftables rules at boot.
 var firewallFiles = []string{"/etc/nftables.conf", "/etc/sysconfig/nftables.conf", "/etc/nftables.nft"}
 
-const savedTable = `^table [a-z]* muster.* [{]$`
+const savedTable = `^table [a-z0-9]* muster.* [{]$`
 
 // examineSavedFirewall warns of files that contain muster's tables. The tables name cgroups that do not exist at boot,
 // and nft then rejects the whole file.

@@ -12,7 +12,7 @@ func TestRemedyRemovesOnlyOwnTablesFromSavedFirewall(t *testing.T) {
 	const body = " {\n\tchain input {\n\t\tiifname \"muster0\" accept\n\t}\n}\n"
 	const other = "table inet filter" + body
 	file := filepath.Join(t.TempDir(), "nftables.conf")
-	if err := os.WriteFile(file, []byte("table ip muster0"+body+other+"table bridge muster-a"+body), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte("table ip muster0"+body+other+"table bridge muster-a"+body+"table ip6 muster0"+body), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	files := []string{file, file + ".missing"}

@@ -87,6 +87,10 @@ var changes = map[reconcile.Name][]Change{
 	reconcile.Forwarding: {
 		{Name: "hardening", Apply: shell("echo 1 >$CONF/all/forwarding; echo 0 >$CONF/all/forwarding")},
 	},
+	reconcile.IPv6: {{
+		Name:  "new address, hardening",
+		Apply: shell("ip address replace 2001:db8:ffff::1 dev lo; echo 0 >/proc/sys/net/ipv6/conf/all/forwarding"),
+	}},
 	reconcile.Firewall: {{
 		Name: "drop policy",
 		Apply: nft(func(conn *nftables.Conn, _ Container) {

@@ -68,6 +68,9 @@ type Bridge struct {
 	awaitingSubnet map[string]bool       // IDs of the containers that wait for a free block
 	attached       map[string]attachment // the connected containers, by ID
 	guarded        []guardedDevice       // as of the last write of the IPv4 table
+
+	ipv6        bool         // see SetIPv6
+	ipv6Transit *ipv6Transit // as of the last write of the IPv6 table
 }
 
 // New returns a Bridge that starts with the given leases, keyed by container ID. It changes nothing on the machine.
@@ -105,10 +108,12 @@ func (b *Bridge) LeaseOf(id string) (Lease, bool) {
 	return l, ok
 }
 
-// RemoveOrphans removes devices and rules that belong to no lease. A crash can leave them behind.
+// RemoveOrphans removes devices and rules that belong to no lease. A crash can leave them behind. It also finds out
+// whether an earlier daemon has given the containers IPv6.
 func (b *Bridge) RemoveOrphans() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.ipv6 = b.ipv6Table().HasRules(guardChain)
 	err := b.sweepPorts()
 	if len(b.leases) == 0 {
 		err = errors.Join(err, b.remove())
@@ -261,6 +266,9 @@ func (b *Bridge) Connect(id, namespace, device string) error {
 		return fmt.Errorf("connect to bridge %s: %w", b.cfg.Name, err)
 	}
 	b.attached[id] = attachment{namespace, device}
+	if err := b.checkIPv6(repairNow); err != nil {
+		b.log.Warn("failed to set up IPv6; the container starts with IPv4 only", "container_id", id, "err", err)
+	}
 	if err := deleteUDPFlows(lease); err != nil {
 		b.log.Warn("failed to delete conntrack entries; existing UDP clients may not reach the container",
 			"container_id", id, "err", err)

@@ -135,13 +135,13 @@ func (b *Bridge) checkDevice(fix reconcile.Fix) error {
 }
 
 func (b *Bridge) checkSysctls(fix reconcile.Fix) (errs error) {
-	for _, key := range []string{
-		// IPv6 is not routed here, and a container could otherwise advertise routes to the host.
-		"net/ipv6/conf/" + b.cfg.Name + "/disable_ipv6",
-		// Let packets from the host's 127.0.0.1 to a mapped port leave through the bridge. The nftables rules drop
-		// packets that containers send to 127.0.0.0/8.
-		"net/ipv4/conf/" + b.cfg.Name + "/route_localnet",
-	} {
+	// Let packets from the host's 127.0.0.1 to a mapped port leave through the bridge. The nftables rules drop packets
+	// that containers send to 127.0.0.0/8.
+	keys := []string{"net/ipv4/conf/" + b.cfg.Name + "/route_localnet"}
+	if !b.ipv6 { // a container could otherwise advertise routes to the host
+		keys = append(keys, ipv6Key(b.cfg.Name, "disable_ipv6"))
+	}
+	for _, key := range keys {
 		value, err := readSysctl(key)
 		if value == "0" {
 			err = fix("sysctl "+strings.ReplaceAll(key, "/", ".")+" is 0", func() error { return sysctl(key, "1") })

@@ -88,7 +88,8 @@ func (b *Bridge) createDevice() (netlink.Link, error) {
 }
 
 func (b *Bridge) configureDevice(link netlink.Link) error {
-	if err := b.checkSysctls(repairNow); err != nil {
+	disableIPv6 := ignoreMissing(sysctl(ipv6Key(b.cfg.Name, "disable_ipv6"), "1")) // until checkIPv6 has prepared it
+	if err := errors.Join(disableIPv6, b.checkSysctls(repairNow)); err != nil {
 		return err
 	}
 	return netlink.LinkSetUp(link)
@@ -104,7 +105,14 @@ func sysctl(key, value string) error {
 // uplinkMTU returns the MTU of the device that has the default route, or 0 if it is unknown. The result is at least
 // TunnelMTU, which the containers' routes to the cluster network rely on.
 func uplinkMTU() int {
-	routes, err := netlink.RouteList(nil, netlink.FAMILY_V4)
+	if mtu := defaultRouteMTU(netlink.FAMILY_V4); mtu > 0 {
+		return mtu
+	}
+	return defaultRouteMTU(netlink.FAMILY_V6)
+}
+
+func defaultRouteMTU(family int) int {
+	routes, err := netlink.RouteList(nil, family)
 	if err != nil {
 		return 0
 	}
@@ -123,6 +131,11 @@ func (b *Bridge) attachVeth(bridge netlink.Link, id, namespace, device string) e
 	lease := b.leases[id]
 	if err := deleteLink(lease.Link); err != nil { // left over from an earlier attempt
 		return err
+	}
+	if b.ipv6 && lease.Routed() { // makes checkIPv6 configure the new device
+		if err := ignoring(netlink.NeighDel(lease.neighbor(bridge)), unix.ENOENT); err != nil {
+			return fmt.Errorf("remove the IPv6 neighbor of device %s: %w", lease.Link, err)
+		}
 	}
 	ns, err := vnetns.GetFromPath(namespace)
 	if err != nil {

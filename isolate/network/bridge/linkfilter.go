@@ -11,6 +11,8 @@ const (
 	linkSet    = "links"     // host-side veth devices of the containers in the cluster network
 	addressSet = "addresses" // addresses of the containers in the cluster network
 	bindingSet = "bindings"  // veth device, MAC address and IP address of each container in the cluster network
+
+	ipv6BindingSet = "ipv6_bindings"
 )
 
 // linkTable returns the nftables table that filters Ethernet frames. A container in the cluster network may use only
@@ -33,6 +35,7 @@ func (l Lease) linkElements() []element {
 		{set: linkSet, key: link},
 		{set: addressSet, key: address},
 		{set: bindingSet, key: nft.Key(link, l.mac(), address)},
+		{set: ipv6BindingSet, key: nft.Key(link, l.mac(), IPv6Address(l.Address.Addr()).AsSlice())},
 	}
 }
 
@@ -42,9 +45,11 @@ func (b *Bridge) writeLinkTable() error { return b.linkTable().Write(b.fillLinkT
 func (b *Bridge) fillLinkTable(tx *nft.Transaction) {
 	tx.AddSet(nft.Set{Name: linkSet, Key: []nftables.SetDatatype{nftables.TypeIFName}})
 	tx.AddSet(nft.Set{Name: addressSet, Key: []nftables.SetDatatype{nftables.TypeIPAddr}})
-	tx.AddSet(nft.Set{
-		Name: bindingSet, Key: []nftables.SetDatatype{nftables.TypeIFName, nftables.TypeEtherAddr, nftables.TypeIPAddr},
-	})
+	binding := func(address nftables.SetDatatype) []nftables.SetDatatype {
+		return []nftables.SetDatatype{nftables.TypeIFName, nftables.TypeEtherAddr, address}
+	}
+	tx.AddSet(nft.Set{Name: bindingSet, Key: binding(nftables.TypeIPAddr)})
+	tx.AddSet(nft.Set{Name: ipv6BindingSet, Key: binding(nftables.TypeIP6Addr)})
 	for _, l := range b.leases {
 		addElements(tx, l.linkElements())
 	}
@@ -52,12 +57,15 @@ func (b *Bridge) fillLinkTable(tx *nft.Transaction) {
 }
 
 func (b *Bridge) linkChain() nft.Chain {
-	ip, arp := nft.EtherType.Is(0x08, 0x00), nft.EtherType.Is(0x08, 0x06)
+	ip, arp, ipv6 := nft.EtherType.Is(0x08, 0x00), nft.EtherType.Is(0x08, 0x06), nft.EtherType.Is(0x86, 0xdd)
 	bound := func(address nft.Field) nft.Rule { return nft.In(bindingSet, nft.InputDevice, nft.SourceMAC, address) }
 	toHost := nft.DestinationMAC.Is(b.mac()...)
 	rules := []nft.Rule{
 		nft.All(ip, bound(nft.Source), toHost, nft.Accept),
 		nft.All(arp, bound(nft.ARPSender), nft.Accept),
+		nft.All(ipv6, nft.In(ipv6BindingSet, nft.InputDevice, nft.SourceMAC, nft.IPv6Source), toHost, nft.Accept),
+		nft.All(ipv6, nft.IPv6Source.Within(IPv6Prefix), nft.Drop),
+		nft.All(ipv6, nft.IPv6Destination.Within(IPv6Prefix), nft.Drop),
 	}
 	for _, l := range b.leasesWithSubnet() {
 		from := nft.All(ip, nft.Source.Within(l.Subnet))

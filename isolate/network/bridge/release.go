@@ -58,6 +58,11 @@ func (b *Bridge) remove() error {
 	if err := b.disableForwarding(); err != nil { // before its guard is deleted
 		return err
 	}
+	if b.ipv6 {
+		if err := b.removeIPv6(); err != nil {
+			return err
+		}
+	}
 	b.rulesWritten, b.subnet = false, netip.Prefix{}
 	return errors.Join(b.table().Delete(), b.linkTable().Delete())
 }

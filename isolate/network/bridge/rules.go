@@ -158,17 +158,32 @@ func (b *Bridge) fillTable(tx *nft.Transaction, guarded []guardedDevice) {
 		Value: []nftables.SetDatatype{nftables.TypeIPAddr, nftables.TypeInetService},
 	})
 	tx.AddSet(nft.Set{Name: routedSet, Key: []nftables.SetDatatype{nftables.TypeIPAddr, nftables.TypeIPAddr}})
-	tx.AddSet(nft.Set{
-		Name:    outOfWindowSet,
-		Key:     []nftables.SetDatatype{nftables.TypeIPAddr, nftables.TypeInetService, nftables.TypeInetService},
-		Timeout: time.Second,
-	})
+	tx.AddSet(outOfWindow(nftables.TypeIPAddr))
 	for _, l := range b.leases {
 		addElements(tx, l.elements())
 	}
 	for _, c := range b.chains(guarded) {
 		tx.AddChain(c)
 	}
+}
+
+func outOfWindow(address nftables.SetDatatype) nft.Set {
+	port := nftables.TypeInetService
+	return nft.Set{Name: outOfWindowSet, Key: []nftables.SetDatatype{address, port, port}, Timeout: time.Second}
+}
+
+// recordOutOfWindow returns a rule for the input hook. Connection tracking adopts an unknown connection in midstream, so
+// such a segment is invalid only if its connection is known. Linux: net/netfilter/nf_conntrack_proto_tcp.c, tcp_new.
+func recordOutOfWindow(source nft.Field) nft.Rule {
+	return nft.All(nft.Invalid, nft.IsMidstream, nft.InputDevice.NotNamed("lo"),
+		nft.AddTo(outOfWindowSet, source, nft.SourcePort, nft.DestinationPort))
+}
+
+// dropOutOfWindowReset returns a rule for the output hook. A segment outside the window of a container's connection is
+// not translated, so the host receives it. The host's reset would end that connection.
+func dropOutOfWindowReset(destination nft.Field) nft.Rule {
+	return nft.All(nft.Invalid, nft.IsReset,
+		nft.In(outOfWindowSet, destination, nft.DestinationPort, nft.SourcePort), nft.Drop)
 }
 
 // FromAnyBridge matches packets from the containers of all nodes on the machine.
@@ -217,19 +232,12 @@ func (b *Bridge) chains(guarded []guardedDevice) []nft.Chain {
 		nft.NAT("arriving", nftables.ChainHookPrerouting, nft.PriorityDNAT, mapPorts),
 		nft.NAT("local", nftables.ChainHookOutput, nft.PriorityDNAT, mapPorts),
 		nft.NAT("leaving", nftables.ChainHookPostrouting, nft.PrioritySNAT, leaving...),
-		// Connection tracking adopts an unknown connection in midstream, so such a segment is invalid only if its
-		// connection is known. Linux: net/netfilter/nf_conntrack_proto_tcp.c, tcp_new.
-		nft.Filter("input", nftables.ChainHookInput, nft.PriorityFilter,
-			nft.All(nft.Invalid, nft.IsMidstream, nft.InputDevice.NotNamed("lo"),
-				nft.AddTo(outOfWindowSet, nft.Source, nft.SourcePort, nft.DestinationPort))),
+		nft.Filter("input", nftables.ChainHookInput, nft.PriorityFilter, recordOutOfWindow(nft.Source)),
 		// Drop ICMP redirects. They would tell the host's containers to talk to each other directly, which the Ethernet
 		// filter blocks.
 		nft.Filter("output", nftables.ChainHookOutput, nft.PriorityFilter,
 			nft.All(toBridge, nft.Protocol.Is(unix.IPPROTO_ICMP), nft.ICMPType.Is(icmpRedirect), nft.Drop),
-			// A segment outside the window of a container's connection is not translated, so the host receives it. The
-			// host's reset would end that connection.
-			nft.All(nft.Invalid, nft.IsReset,
-				nft.In(outOfWindowSet, nft.Destination, nft.DestinationPort, nft.SourcePort), nft.Drop)),
+			dropOutOfWindowReset(nft.Destination)),
 		b.transitChain(guarded),
 		// Traffic from outside the cluster network is forwarded only if it is a reply or is addressed to a mapped port.
 		nft.Filter("forward", nftables.ChainHookForward, nft.PriorityFilter,

@@ -24,6 +24,28 @@ type layout struct {
 	// match sockets by cgroup.
 	cgroupLevel uint32
 	timeouts    bool // see canSetTimeouts
+	ipv6        bool // the chains are those of ipv6Table
+}
+
+func (l layout) table() nft.Table {
+	if l.ipv6 {
+		return ipv6Table
+	}
+	return table
+}
+
+func (l layout) source() nft.Field {
+	if l.ipv6 {
+		return nft.IPv6Source
+	}
+	return nft.Source
+}
+
+func (l layout) destination() nft.Field {
+	if l.ipv6 {
+		return nft.IPv6Destination
+	}
+	return nft.Destination
 }
 
 // The names of chains that other chains refer to.
@@ -60,6 +82,9 @@ var (
 
 // chains returns the table's fixed chains. Each chain is listed after the chains that it refers to.
 func (l layout) chains() []nft.Chain {
+	if l.ipv6 {
+		return l.ipv6Chains()
+	}
 	return slices.Concat(l.natChains(), l.filterChains(), l.timeoutChains())
 }
 
@@ -168,6 +193,7 @@ func (l layout) filterChains() []nft.Chain {
 			established,
 			nft.All(nft.InputDevice.Named(loopback), nft.Accept),
 			fromDisconnected,
+			nft.Jump(acceptPublishedChain),
 			nft.All(noException, nft.Jump(restrictSocketChain)),
 			nft.All(nft.In(restrictedPortSet, port...), noException,
 				nft.NotIn(portClientSet, nft.Protocol, nft.DestinationPort, nft.Source), nft.Drop),
@@ -186,6 +212,7 @@ func (l layout) filterChains() []nft.Chain {
 			nft.All(nft.In(internalSet, nft.Source), l.toSite(), nft.Goto(refuseChain)),
 			nft.All(nft.In(refusedSet, nft.Source, nft.Destination), nft.Goto(refuseChain)),
 			nft.All(nft.In(separatedSet, nft.Source, nft.Destination), nft.Drop),
+			nft.Jump(acceptPublishedChain),
 			nft.All(nft.In(openSet, endpoint...), nft.Accept),
 			nft.All(nft.In(openClientSet, nft.Destination, nft.Protocol, nft.DestinationPort, nft.Source), nft.Accept),
 			nft.All(nft.In(restrictedSet, nft.Destination),

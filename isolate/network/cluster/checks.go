@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"reflect"
 	"slices"
 
 	"github.com/vishvananda/netlink"
@@ -12,7 +13,7 @@ import (
 	"muster/isolate/reconcile"
 )
 
-// Checks returns the checks of everything that Apply sets up. Each repair applies the last Spec again.
+// Checks returns the checks of everything that Apply sets up. Most repairs apply the last Spec again.
 func (n *Network) Checks() reconcile.Checks {
 	return reconcile.Checks{
 		reconcile.LocalNetworks: n.checkLocalNetworks,
@@ -20,7 +21,9 @@ func (n *Network) Checks() reconcile.Checks {
 		reconcile.TunnelDevice:  n.reapplyIf(diffDevice),
 		reconcile.TunnelAddress: n.reapplyIf(withDevice(n.diffAddress)),
 		reconcile.TunnelRoutes:  n.reapplyIf(withDevice(n.diffRoutes)),
-		reconcile.RoutingPolicy: n.reapplyIf(withDevice(n.findBypass)),
+		reconcile.RoutingPolicy: n.checkRoutingPolicy,
+		reconcile.IPv6:          n.checkIPv6,
+		reconcile.Firewall:      n.checkFirewall,
 	}
 }
 
@@ -57,7 +60,8 @@ func (n *Network) checkLocalNetworks(fix reconcile.Fix) error {
 	// The rules also depend on the containers, each of which causes an event when it is connected or released.
 	local := newLocalTasks(n.layout(m), n.bridge.Leases(), n.restrictedCgroups())
 	local.addresses = n.restrictedAddresses()
-	if n.rules.layout != local.layout || !n.rules.contents.equal(buildContents(n.spec, local, n.cgroups)) {
+	if n.rules.layout != local.layout || !n.rules.contents.equal(buildContents(n.spec, local, n.cgroups)) ||
+		!reflect.DeepEqual(n.rules.forwards, n.ipv4Forwards(local)) {
 		return n.applyAndRecord()
 	}
 	if failure := n.Status().Error; failure != "" {
@@ -70,17 +74,7 @@ func (n *Network) diffRules() (string, error) {
 	if n.rules == nil {
 		return "nftables table " + Device + " is incomplete", nil
 	}
-	chains, elements := n.rules.chains(), map[string]int{}
-	for p := range n.rules.pickers {
-		chains = append(chains, p.chain())
-	}
-	for set, content := range n.rules.contents {
-		elements[set] = len(content)
-	}
-	for set, networks := range n.rules.networks {
-		elements[set] = min(len(networks), 1) // adjacent networks may be merged
-	}
-	drift, err := table.Diff(chains, elements)
+	drift, err := n.rules.diff()
 	if drift != "" {
 		n.rules = nil
 	}
@@ -131,33 +125,6 @@ func (n *Network) diffRoutes(link netlink.Link) (string, error) {
 		}) {
 			return fmt.Sprintf("the route to %s is missing", want.Dst), nil
 		}
-	}
-	return "", nil
-}
-
-// findBypass returns an error if a routing rule sends the cluster's traffic to another device, where the packet filter
-// drops it. That is never repaired, because the rule may be a VPN's deliberate kill switch.
-func (n *Network) findBypass(link netlink.Link) (string, error) {
-	needs, _ := n.Requirements()
-	for _, p := range n.spec.ranges() {
-		sample := p.Addr()
-		for containsAddress(n.spec.Blocks, sample) {
-			sample = sample.Next()
-		}
-		if !p.Contains(sample) || containsAddress(needs.Local, sample) {
-			continue
-		}
-		routes, err := netlink.RouteGet(sample.AsSlice())
-		if err == nil && len(routes) > 0 && routes[0].LinkIndex != link.Attrs().Index {
-			err = fmt.Errorf("routing table %d takes precedence", routes[0].Table)
-		}
-		if err == nil {
-			continue
-		}
-		if missing, err := n.diffRoutes(link); missing != "" || err != nil {
-			return "", err // a missing route belongs to another entry
-		}
-		return "", fmt.Errorf("the ranges %v are not all routed to %s: %w", n.spec.ranges(), Device, err)
 	}
 	return "", nil
 }

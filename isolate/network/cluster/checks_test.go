@@ -17,7 +17,7 @@ func (p place) setForwarding(device, value string) {
 }
 
 // addSecondNetwork connects the node to a server at 192.168.2.2:80, and makes it the router's gateway to that server.
-func (n *node) addSecondNetwork() {
+func (n *node) addSecondNetwork() place {
 	server := newPlace(n.t, "server")
 	ns, err := vnetns.GetFromPath(server.namespace)
 	must(n.t, err)
@@ -30,6 +30,7 @@ func (n *node) addSecondNetwork() {
 	server.serve("192.168.2.2:80")
 	n.awaitUp("inner")
 	n.router.route("192.168.2.0/24", machineAddress)
+	return server
 }
 
 func TestForwardingDoesNotMakeTheMachineARouter(t *testing.T) {

@@ -52,7 +52,7 @@ func bringUp(link netlink.Link) error {
 }
 
 // unconfigure brings the tunnel device down, so that it accepts no packets. It also removes the device's address, the
-// routes and the nftables table. link is nil if the device does not exist.
+// routes and the nftables tables. link is nil if the device does not exist.
 func unconfigure(link netlink.Link, m machine) error {
 	if link != nil && link.Attrs().Flags&net.FlagUp != 0 {
 		if err := netlink.LinkSetDown(link); err != nil {
@@ -64,7 +64,7 @@ func unconfigure(link netlink.Link, m machine) error {
 			return err
 		}
 	}
-	return errors.Join(setRoutes(m.routes, nil), table.Delete())
+	return errors.Join(setRoutes(m.routes, nil), removeRoutingRules(), table.Delete(), ipv6Table.Delete())
 }
 
 // createDevice creates a persistent TUN device. The device keeps its address and routes even while no process has it

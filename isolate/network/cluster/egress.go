@@ -46,24 +46,26 @@ func (l layout) egressChains(lists []allowlist.List) (chains []nft.Chain) {
 	dispatch := nft.Chain{Name: egressChain}
 	for i, list := range lists {
 		name := egressSet(i)
-		chains = append(chains, nft.AcceptChains(name, nft.Destination, list)...)
+		chains = append(chains, nft.AcceptChains(name, l.destination(), list)...)
 		dispatch.Rules = append(dispatch.Rules,
-			nft.All(nft.In(name, nft.Source), nft.Jump(name)),
-			nft.All(nft.In(name, nft.Source), nft.Goto(refuseChain)))
+			nft.All(nft.In(name, l.source()), nft.Jump(name)),
+			nft.All(nft.In(name, l.source()), nft.Goto(refuseChain)))
 	}
-	dns := nft.All(nft.Destination.Is(l.address.AsSlice()...), nft.DestinationPort.Is(0, dnsPort), nft.Accept)
+	toHost := []nft.Rule{nft.All(nft.InputDevice.NotNamed(l.bridge), nft.Accept), nft.All(nft.Established, nft.Accept)}
+	if !l.ipv6 { // the DNS server and other tasks are reached over IPv4
+		dns := nft.All(nft.Destination.Is(l.address.AsSlice()...), nft.DestinationPort.Is(0, dnsPort), nft.Accept)
+		toHost = append(toHost,
+			nft.All(nft.Protocol.Is(unix.IPPROTO_UDP), dns),
+			nft.All(nft.Protocol.Is(unix.IPPROTO_TCP), dns),
+			nft.Jump(taskSocketChain),
+			nft.All(nft.In(taskPortSet, nft.Protocol, nft.DestinationPort), nft.Accept),
+			nft.Jump(timeWaitChain))
+	}
 	return append(chains, dispatch,
 		// Every packet of the client is checked, so a stricter list also closes open connections.
 		nft.Filter("egress_to_site", nftables.ChainHookForward, nft.PriorityFilter+after,
 			nft.All(nft.IsReply, nft.Accept),
 			nft.All(l.toSite(), nft.Goto(egressChain))),
 		nft.Filter("egress_to_host", nftables.ChainHookInput, nft.PriorityFilter+after,
-			nft.All(nft.InputDevice.NotNamed(l.bridge), nft.Accept),
-			nft.All(nft.Established, nft.Accept),
-			nft.All(nft.Protocol.Is(unix.IPPROTO_UDP), dns),
-			nft.All(nft.Protocol.Is(unix.IPPROTO_TCP), dns),
-			nft.Jump(taskSocketChain),
-			nft.All(nft.In(taskPortSet, nft.Protocol, nft.DestinationPort), nft.Accept),
-			nft.Jump(timeWaitChain),
-			nft.Goto(egressChain)))
+			append(toHost, nft.Goto(egressChain))...))
 }

@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"fmt"
 	"testing"
 
 	"muster/isolate/network/cluster"
@@ -50,22 +51,40 @@ func TestEgressLimitsEverythingButTasksAndDNS(t *testing.T) {
 	})
 }
 
+func TestEgressListsCoverBothFamilies(t *testing.T) {
+	inBothFamilies(t, func(t *testing.T, n *node, f family) {
+		web, other := n.container("web"), n.container("other")
+		n.serve(f.wildcard + ":22")
+		n.router.serve(f.wildcard + ":80")
+		n.limitEgress("web", f.site+":80")
+		web.expectOver("tcp", f.router+":80", reply("router", f.machine))
+		web.expectOver("udp", f.router+":80", refused)
+		web.expect(f.machine+":22", refused)
+		other.expect(f.router+":80", reply("router", f.machine))
+
+		n.router.shell("ip address add 192.0.2.1 dev lan; ip address add 2001:db8:1::1 dev lan nodad")
+		n.limitEgress("web", "internet")
+		web.expectOver("tcp", map[family]string{ipv4: "192.0.2.1:80", ipv6: "[2001:db8:1::1]:80"}[f], reply("router", f.machine))
+		web.expect(f.router+":80", refused)
+	})
+}
+
 func TestEgressRulesCloseOpenConnectionsAndAreRepaired(t *testing.T) {
-	n := newNode(t, 1)
-	n.DisableSocketMatching() // nft finds cgroups only on machines without cgroup v1
-	n.apply()
-	web := n.container("web")
-	n.router.serve(":80")
-	open := web.connect("tcp", "192.168.1.1:80")
-	before := open.exchange(fromRouter)
-	n.limitEgress("web", "internet:443", "10.0.0.1")
-	if after := open.exchange(refused); before != fromRouter || after == fromRouter {
-		t.Errorf("got %q before the rules, and %q after them", before, after)
-	}
-	n.nft(n.nft("list ruleset"), "--check")
-	for _, damage := range []string{"flush chain ip muster0 egress", "flush set ip muster0 egress_1"} {
-		n.nft(damage)
-		n.reconcile()
-		web.expect("192.168.1.1:80", refused)
-	}
+	inBothFamilies(t, func(t *testing.T, n *node, f family) {
+		n.DisableSocketMatching() // nft finds cgroups only on machines without cgroup v1
+		web := n.container("web")
+		n.router.serve(f.wildcard + ":80")
+		open, allowed := web.connect("tcp", f.router+":80"), reply("router", f.machine)
+		before := open.exchange(allowed)
+		n.limitEgress("web", "internet:443", "10.0.0.1")
+		if after := open.exchange(refused); before != allowed || after == allowed {
+			t.Errorf("got %q before the rules, and %q after them", before, after)
+		}
+		n.nft(n.nft("list ruleset"), "--check")
+		for _, damage := range []string{"flush chain %s muster0 egress", "flush set %s muster0 egress_1"} {
+			n.nft(fmt.Sprintf(damage, f.table))
+			n.reconcile()
+			web.expect(f.router+":80", refused)
+		}
+	})
 }

@@ -24,6 +24,8 @@ const minPrefixBits = 8
 // 172.16.0.0/12, whichever parts of it are in use.
 const maxSummaryBits = 12
 
+const dumpRetries = 5
+
 // machine is a snapshot of the machine's IPv4 addresses and routes.
 type machine struct {
 	routed    []netip.Prefix  // networks in which the machine has an address or a route, sorted
@@ -37,7 +39,7 @@ func inspectMachine() (machine, error) {
 	m, err := listAddressesAndRoutes()
 	// Retry if the kernel interrupts the listing. It does so whenever a device changes, for example when a container
 	// starts.
-	for retries := 5; retries > 0 && errors.Is(err, netlink.ErrDumpInterrupted); retries-- {
+	for retries := dumpRetries; retries > 0 && errors.Is(err, netlink.ErrDumpInterrupted); retries-- {
 		m, err = listAddressesAndRoutes()
 	}
 	return m, err
@@ -88,6 +90,13 @@ func (m machine) localNetworks(ranges []netip.Prefix) []netip.Prefix {
 	return outermost(append(kept, m.specific...))
 }
 
+func (m machine) prefixes() (all []netip.Prefix) {
+	for _, a := range m.addresses {
+		all = append(all, toPrefix(a.IPNet))
+	}
+	return all
+}
+
 func (m machine) hasAddress(a netip.Addr) bool {
 	return slices.ContainsFunc(m.addresses, func(b netlink.Addr) bool { return toPrefix(b.IPNet).Addr() == a })
 }
@@ -109,7 +118,7 @@ func toPrefix(n *net.IPNet) netip.Prefix {
 }
 
 func toIPNet(p netip.Prefix) *net.IPNet {
-	return &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), 32)}
+	return &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())}
 }
 
 // cgroupIDs holds the IDs of the cgroups by which the rules recognize the sockets of tasks. An ID is 0 if the cgroup

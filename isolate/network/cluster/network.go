@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 
 	"muster/isolate/network/bridge"
 	"muster/isolate/network/nft"
@@ -42,6 +43,10 @@ type Network struct {
 	knownVIPs   map[netip.Addr]bool
 	knewAllVIPs bool
 
+	forwarded  forwards // as of the last deleteForwardedFlows
+	firewalled *bool    // the result of hasFirewall; nil if no Forward needs it
+	ipv6       ipv6State
+
 	mu           sync.Mutex
 	status       Status
 	needs        AddressRequirements
@@ -57,6 +62,9 @@ type Status struct {
 	// host network only on the ports listed in Spec.TaskPorts.
 	PortsOnly bool   `json:"ports_only,omitempty"`
 	Error     string `json:"error,omitempty"`
+
+	Firewalled  bool `json:"-"` // some Forwards have yielded to a firewall
+	Provisional bool `json:"-"` // Apply should be repeated soon, because a backend does not listen yet
 }
 
 // AddressRequirements holds the information that the leader uses to assign address blocks to the node.
@@ -181,9 +189,11 @@ func (n *Network) apply(status *Status) error {
 	if err := n.writeRules(local, clashes); err != nil {
 		return markStale(err, joined)
 	}
+	ipv6Err := n.applyIPv6()
 	if err := n.configureDevice(link, m, clashes); err != nil {
-		return err
+		return errors.Join(err, ipv6Err)
 	}
+	status.Firewalled, status.Provisional = n.firewalled != nil && *n.firewalled, n.ipv6.listeners.pending()
 	n.configured = true
 	status.Address, status.VIPs, status.PortsOnly = spec.Address, len(spec.VIPs), local.cgroupLevel == 0
 	usable := slices.DeleteFunc(slices.Clone(spec.Blocks), func(p netip.Prefix) bool {
@@ -191,7 +201,16 @@ func (n *Network) apply(status *Status) error {
 	})
 	return errors.Join(
 		n.bridge.SetCluster(bridge.Cluster{Gateway: spec.Address, Blocks: usable, Ranges: spec.ranges()}),
-		n.deleteStaleFlows(local), n.deleteUntranslatedFlows(clashes), n.deleteRedirectedFlows())
+		n.deleteStaleFlows(local), n.deleteUntranslatedFlows(clashes), n.deleteRedirectedFlows(),
+		n.deleteForwardedFlows(m), spec.checkRanges(), ipv6Err)
+}
+
+func (n *Network) deleteForwardedFlows(m machine) error {
+	err := n.rules.forwards.deleteStaleFlows(n.forwarded, unix.AF_INET, m.prefixes())
+	if err == nil {
+		n.forwarded = n.rules.forwards
+	}
+	return err
 }
 
 // markStale adds ErrStaleRules to err if the node has joined the cluster network.
@@ -250,6 +269,7 @@ func (n *Network) writeRules(local localTasks, clashes []netip.Prefix) error {
 	spec := n.spec
 	rules := &ruleset{
 		layout: local.layout, contents: buildContents(spec, local, n.cgroups), egress: spec.egressLists(),
+		forwards: n.ipv4Forwards(local),
 		networks: map[string][]netip.Prefix{
 			rangeSet: spec.ranges(), vipRangeSet: spec.VIPRanges, blockSet: spec.Blocks, clashSet: clashes,
 		},
@@ -289,5 +309,5 @@ func (n *Network) deleteStaleFlows(local localTasks) error {
 // unconfigure takes the node out of the cluster network. The node keeps ownership of the tunnel device.
 func (n *Network) unconfigure(link netlink.Link, m machine) error {
 	n.rules, n.udp, n.configured = nil, nil, false
-	return errors.Join(n.bridge.SetCluster(bridge.Cluster{}), unconfigure(link, m))
+	return errors.Join(n.bridge.SetCluster(bridge.Cluster{}), n.removeIPv6(), unconfigure(link, m))
 }

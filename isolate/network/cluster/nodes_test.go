@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -68,7 +69,7 @@ func newPlace(t testing.TB, name string) place {
 func configure(device, cidr string) error {
 	link, err := netlink.LinkByName(device)
 	if err == nil && cidr != "" {
-		err = netlink.AddrAdd(link, &netlink.Addr{IPNet: ipNet(cidr)})
+		err = netlink.AddrAdd(link, &netlink.Addr{IPNet: ipNet(cidr), Flags: unix.IFA_F_NODAD})
 	}
 	if err != nil {
 		return err
@@ -78,7 +79,7 @@ func configure(device, cidr string) error {
 
 func ipNet(cidr string) *net.IPNet {
 	p := prefix(cidr)
-	return &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), 32)}
+	return &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())}
 }
 
 // do calls f in the place's network namespace and cgroup. A socket belongs to the cgroup of the process that creates
@@ -109,14 +110,18 @@ func (p place) route(cidr, via string) {
 }
 
 // serve runs TCP and UDP servers at an address. They reply to each message with the place's name and the client's
-// address.
-func (p place) serve(at string) {
+// address. It returns their sockets.
+func (p place) serve(at string) []syscall.Conn {
 	p.t.Helper()
+	version := "4"
+	if strings.HasPrefix(at, "[") {
+		version = "6"
+	}
 	var stream net.Listener
 	var packets net.PacketConn
 	p.do(func() (err error) {
-		if stream, err = net.Listen("tcp4", at); err == nil {
-			packets, err = net.ListenPacket("udp4", at)
+		if stream, err = net.Listen("tcp"+version, at); err == nil {
+			packets, err = net.ListenPacket("udp"+version, at)
 		}
 		return err
 	})
@@ -141,6 +146,7 @@ func (p place) serve(at string) {
 			packets.WriteTo(reply(from), from)
 		}
 	}()
+	return []syscall.Conn{stream.(*net.TCPListener), packets.(*net.UDPConn)}
 }
 
 // socket is a connected TCP or UDP socket. A TCP socket may still be connecting.
@@ -152,11 +158,14 @@ type socket struct {
 func (p place) connect(protocol, to string) socket {
 	p.t.Helper()
 	kind := map[string]int{"tcp": unix.SOCK_STREAM, "udp": unix.SOCK_DGRAM}[protocol]
-	var fd int
+	fd, domain := 0, unix.AF_INET
+	if endpoint(to).Addr().Is6() {
+		domain = unix.AF_INET6
+	}
 	p.do(func() (err error) {
-		fd, err = unix.Socket(unix.AF_INET, kind|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
+		fd, err = unix.Socket(domain, kind|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 		if err == nil && p.bind != "" {
-			err = unix.Bind(fd, &unix.SockaddrInet4{Addr: ip(p.bind).As4()})
+			err = unix.Bind(fd, socketAddress(netip.AddrPortFrom(ip(p.bind), 0)))
 		}
 		return err
 	})
@@ -166,13 +175,20 @@ func (p place) connect(protocol, to string) socket {
 		must(p.t, err)
 		must(p.t, cluster.SetClientAddress(raw, ip(p.client)))
 	}
-	err := unix.Connect(fd, &unix.SockaddrInet4{Addr: endpoint(to).Addr().As4(), Port: int(endpoint(to).Port())})
+	err := unix.Connect(fd, socketAddress(endpoint(to)))
 	if errors.Is(err, unix.EINPROGRESS) {
 		err = nil
 	}
 	s := socket{file, err}
 	p.t.Cleanup(func() { s.Close() })
 	return s
+}
+
+func socketAddress(a netip.AddrPort) unix.Sockaddr {
+	if a.Addr().Is6() {
+		return &unix.SockaddrInet6{Addr: a.Addr().As16(), Port: int(a.Port())}
+	}
+	return &unix.SockaddrInet4{Addr: a.Addr().As4(), Port: int(a.Port())}
 }
 
 // The results that exchange returns if it gets no reply.
@@ -402,7 +418,7 @@ func ports(number uint16) []cluster.Port {
 // withAndWithoutBridgeNetfilter runs a test with and without bridge netfilter (br_netfilter), which Docker and
 // Kubernetes enable. It changes the path that translated packets take between containers.
 func withAndWithoutBridgeNetfilter(t *testing.T, test func(t *testing.T, a, b *node)) {
-	const setting = "/proc/sys/net/bridge/bridge-nf-call-iptables"
+	const setting, ipv6Setting = "/proc/sys/net/bridge/bridge-nf-call-iptables", "/proc/sys/net/bridge/bridge-nf-call-ip6tables"
 	for _, value := range []string{"0", "1"} {
 		t.Run("br_netfilter="+value, func(t *testing.T) {
 			a, b := newPair(t)
@@ -411,7 +427,7 @@ func withAndWithoutBridgeNetfilter(t *testing.T, test func(t *testing.T, a, b *n
 					if _, err := os.Stat(setting); errors.Is(err, os.ErrNotExist) {
 						return nil // br_netfilter is not loaded, so only one case can be tested
 					}
-					return os.WriteFile(setting, []byte(value), 0)
+					return errors.Join(os.WriteFile(setting, []byte(value), 0), os.WriteFile(ipv6Setting, []byte(value), 0))
 				})
 			}
 			test(t, a, b)

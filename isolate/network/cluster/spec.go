@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Spec is the desired state of the node's cluster network. All addresses are IPv4. The zero value means that the node
-// is not in the network.
+// Spec is the desired state of the node's cluster network. All addresses are IPv4, except Forward.Address. The zero
+// value means that the node is not in the network.
 type Spec struct {
 	Address    netip.Addr     // the node's address in the cluster network
 	Blocks     []netip.Prefix // address blocks for the node and its containers
@@ -26,6 +26,9 @@ type Spec struct {
 	// TaskPorts lists the host ports of the node's tasks. If the kernel cannot identify the sockets of tasks, other
 	// nodes can reach these ports through the tunnel.
 	TaskPorts []Port
+
+	Forwards []Forward
+	IPv6     bool // give containers IPv6 if the machine has it
 }
 
 // Port is a TCP or UDP port.

@@ -15,11 +15,12 @@ import (
 
 var table = nft.Table{Family: nftables.TableFamilyIPv4, Name: Device}
 
-// ruleset is the content of the nftables table.
+// ruleset is the content of an nftables table.
 type ruleset struct {
 	layout   layout
 	networks map[string][]netip.Prefix // the interval sets, by name
 	egress   []allowlist.List
+	forwards forwards
 	contents contents
 	pickers  map[picker]bool // backend-picking chains in the kernel; unused chains stay until the table is replaced
 
@@ -27,13 +28,19 @@ type ruleset struct {
 }
 
 // write makes the kernel's nftables table match the ruleset. old is the previously written ruleset, or nil if it is
-// unknown. If the two differ only in set elements, write sends just those differences.
+// unknown. If the two differ only in set elements and forwards, write sends just those differences.
 func (r *ruleset) write(old *ruleset) error {
+	table := r.layout.table()
 	if old != nil && old.layout == r.layout && maps.EqualFunc(old.networks, r.networks, slices.Equal) &&
 		reflect.DeepEqual(old.egress, r.egress) && table.HasRules(guardChain) {
 		r.pickers = old.pickers
 		tx := table.Begin()
 		r.changeContents(tx, old.contents)
+		if !reflect.DeepEqual(old.forwards, r.forwards) {
+			for _, c := range r.layout.publishedChains(r.forwards) {
+				tx.ReplaceRules(c)
+			}
+		}
 		if tx.Commit() == nil {
 			return nil
 		}
@@ -44,12 +51,31 @@ func (r *ruleset) write(old *ruleset) error {
 }
 
 func (r *ruleset) chains() []nft.Chain {
-	return append(r.layout.chains(), r.layout.egressChains(r.egress)...)
+	return slices.Concat(r.layout.publishedChains(r.forwards), r.layout.chains(), r.layout.egressChains(r.egress))
+}
+
+// diff describes a difference between the kernel's table and the ruleset, or returns "".
+func (r *ruleset) diff() (string, error) {
+	chains, elements := r.chains(), map[string]int{}
+	for p := range r.pickers {
+		chains = append(chains, p.chain())
+	}
+	for set, content := range r.contents {
+		elements[set] = len(content)
+	}
+	for set, networks := range r.networks {
+		elements[set] = min(len(networks), 1) // adjacent networks may be merged
+	}
+	return r.layout.table().Diff(chains, elements)
 }
 
 func (r *ruleset) fillTable(tx *nft.Transaction) {
 	r.pickers = map[picker]bool{}
-	declareSets(tx)
+	address, declare := nftables.TypeIPAddr, declareSets
+	if r.layout.ipv6 {
+		address, declare = nftables.TypeIP6Addr, declareIPv6Sets
+	}
+	declare(tx)
 	if r.layout.timeouts {
 		tx.AddTCPTimeouts(timeoutPolicy, tcpTimeouts)
 	}
@@ -57,7 +83,7 @@ func (r *ruleset) fillTable(tx *nft.Transaction) {
 		tx.AddElements(name, intervals(networks)...)
 	}
 	for i := range r.egress {
-		tx.AddSet(nft.Set{Name: egressSet(i), Key: []nftables.SetDatatype{nftables.TypeIPAddr}})
+		tx.AddSet(nft.Set{Name: egressSet(i), Key: []nftables.SetDatatype{address}})
 	}
 	for _, c := range r.chains() {
 		tx.AddChain(c)

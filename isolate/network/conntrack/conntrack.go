@@ -23,23 +23,28 @@ type Flow struct {
 	Server      netip.AddrPort // Destination after translation
 }
 
-// Each calls visit for each flow of a protocol.
+// Each calls visit for each IPv4 flow of a protocol.
 func Each(protocol uint8, visit func(Flow)) error {
-	return dump(protocol, func(f Flow, _ []byte) { visit(f) })
+	return dump(unix.AF_INET, protocol, func(f Flow, _ []byte) { visit(f) })
 }
 
-// Delete deletes the flows of a protocol for which match returns true. After an error, it still deletes those that it
-// can.
+// Delete deletes the IPv4 flows of a protocol for which match returns true. After an error, it still deletes those that
+// it can.
 func Delete(protocol uint8, match func(Flow) bool) error {
+	return DeleteIn(unix.AF_INET, protocol, match)
+}
+
+// DeleteIn is like Delete for the address family AF_INET or AF_INET6.
+func DeleteIn(family, protocol uint8, match func(Flow) bool) error {
 	var matched [][]byte
-	dumpErr := dump(protocol, func(f Flow, attributes []byte) {
+	dumpErr := dump(family, protocol, func(f Flow, attributes []byte) {
 		if match(f) {
 			matched = append(matched, slices.Clone(attributes))
 		}
 	})
 	var deleteErr error
 	for _, attributes := range matched {
-		request := newRequest(nl.IPCTNL_MSG_CT_DELETE, unix.NLM_F_ACK)
+		request := newRequest(family, nl.IPCTNL_MSG_CT_DELETE, unix.NLM_F_ACK)
 		request.AddRawData(attributes) // include the flow's zone and ID
 		if _, err := request.Execute(unix.NETLINK_NETFILTER, 0); err != nil && !errors.Is(err, unix.ENOENT) {
 			deleteErr = fmt.Errorf("delete a tracked flow: %w", err)
@@ -48,9 +53,9 @@ func Delete(protocol uint8, match func(Flow) bool) error {
 	return errors.Join(dumpErr, deleteErr)
 }
 
-func newRequest(operation, flags int) *nl.NetlinkRequest {
+func newRequest(family uint8, operation, flags int) *nl.NetlinkRequest {
 	request := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_CTNETLINK<<8|operation, flags)
-	request.AddData(&nl.Nfgenmsg{NfgenFamily: unix.AF_INET, Version: unix.NFNETLINK_V0})
+	request.AddData(&nl.Nfgenmsg{NfgenFamily: family, Version: unix.NFNETLINK_V0})
 	return request
 }
 
@@ -61,8 +66,8 @@ const (
 	filterByProtocol   = 1 << 3
 )
 
-func dump(protocol uint8, visit func(f Flow, attributes []byte)) error {
-	request := newRequest(nl.IPCTNL_MSG_CT_GET, unix.NLM_F_DUMP)
+func dump(family, protocol uint8, visit func(f Flow, attributes []byte)) error {
+	request := newRequest(family, nl.IPCTNL_MSG_CT_GET, unix.NLM_F_DUMP)
 	if protocol != AnyProtocol {
 		tuple := nl.NewRtAttr(nl.CTA_TUPLE_ORIG|unix.NLA_F_NESTED, nil)
 		tuple.AddRtAttr(nl.CTA_TUPLE_PROTO|unix.NLA_F_NESTED, nil).AddRtAttr(nl.CTA_PROTO_NUM, []byte{protocol})
@@ -133,9 +138,9 @@ func (t *tuple) decode(d *netlink.AttributeDecoder) error {
 func (t *tuple) decodeAddresses(d *netlink.AttributeDecoder) error {
 	for d.Next() {
 		switch d.Type() {
-		case nl.CTA_IP_V4_SRC:
+		case nl.CTA_IP_V4_SRC, nl.CTA_IP_V6_SRC:
 			d.Do(t.from.UnmarshalBinary)
-		case nl.CTA_IP_V4_DST:
+		case nl.CTA_IP_V4_DST, nl.CTA_IP_V6_DST:
 			d.Do(t.to.UnmarshalBinary)
 		}
 	}

@@ -23,11 +23,44 @@ func BlockingChains(ctx context.Context) ([]Chain, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the nftables rules: %w", err)
 	}
-	legacy, err := blockingLegacy(ctx)
+	saved, err := readLegacy(ctx)
 	if err != nil {
 		return chains, fmt.Errorf("read the legacy iptables rules: %w", err)
 	}
-	return append(chains, legacy...), nil
+	return append(chains, parseLegacy(saved)...), nil
+}
+
+// FiltersIncoming reports whether another program's input or forward chain drops packets by default, with or without
+// exceptions.
+func FiltersIncoming(ctx context.Context) (bool, error) {
+	conn := &nftables.Conn{}
+	chains, err := conn.ListChains()
+	if err != nil {
+		return false, fmt.Errorf("read the nftables rules: %w", err)
+	}
+	families := []nftables.TableFamily{nftables.TableFamilyIPv4, nftables.TableFamilyIPv6, nftables.TableFamilyINet}
+	for _, c := range chains {
+		if c.Hooknum == nil || *c.Hooknum != *nftables.ChainHookInput && *c.Hooknum != *nftables.ChainHookForward ||
+			!slices.Contains(families, c.Table.Family) || strings.HasPrefix(c.Table.Name, ownPrefix) {
+			continue
+		}
+		rules, err := conn.GetRules(c.Table, c)
+		if err != nil {
+			return false, fmt.Errorf("read the nftables rules: %w", err)
+		}
+		if dropsByDefault(c, rules) {
+			return true, nil
+		}
+	}
+	saved, err := readLegacy(ctx)
+	if err != nil {
+		return false, fmt.Errorf("read the legacy iptables rules: %w", err)
+	}
+	return legacyDropsByDefault(saved, input) || legacyDropsByDefault(saved, forward), nil
+}
+
+func dropsByDefault(c *nftables.Chain, rules []*nftables.Rule) bool {
+	return c.Policy != nil && *c.Policy == nftables.ChainPolicyDrop || slices.ContainsFunc(rules, dropsEverything)
 }
 
 func blockingNftables() (blocking []Chain, err error) {
@@ -53,8 +86,7 @@ func blockingNftables() (blocking []Chain, err error) {
 		if err != nil {
 			return nil, err
 		}
-		dropPolicy := c.Policy != nil && *c.Policy == nftables.ChainPolicyDrop
-		if !dropPolicy && !slices.ContainsFunc(rules, dropsEverything) {
+		if !dropsByDefault(c, rules) {
 			continue
 		}
 		reached := map[string]bool{}

@@ -10,21 +10,24 @@ import (
 	"strings"
 )
 
-// blockingLegacy returns the blocking chains in the filter table of legacy iptables, whose rules are not visible
-// through nftables.
-func blockingLegacy(ctx context.Context) ([]Chain, error) {
+// readLegacy returns the filter table of legacy iptables, whose rules are not visible through nftables. It is empty if
+// the table is not in use.
+func readLegacy(ctx context.Context) (string, error) {
 	tables, err := os.ReadFile("/proc/net/ip_tables_names")
 	if errors.Is(err, fs.ErrNotExist) || err == nil && !slices.Contains(strings.Fields(string(tables)), "filter") {
-		return nil, nil
+		return "", nil
 	}
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	saved, err := exec.CommandContext(ctx, string(legacyTool())+"-save", "-t", "filter").Output()
-	if err != nil {
-		return nil, err
-	}
-	return parseLegacy(string(saved)), nil
+	return string(saved), err
+}
+
+func legacyDropsByDefault(saved string, h hook) bool {
+	has := func(line string) bool { return strings.Contains(saved, "\n"+line) }
+	name := string(h)
+	return has(":"+name+" DROP ") || has("-A "+name+" -j DROP") || has("-A "+name+" -j REJECT")
 }
 
 func legacyTool() tool {
@@ -36,11 +39,9 @@ func legacyTool() tool {
 
 // parseLegacy finds the blocking chains in the output of iptables-save.
 func parseLegacy(saved string) (blocking []Chain) {
-	has := func(line string) bool { return strings.Contains(saved, "\n"+line) }
 	for _, h := range []hook{input, forward, output} {
 		name, reached := string(h), map[string]bool{}
-		drops := has(":"+name+" DROP ") || has("-A "+name+" -j DROP") || has("-A "+name+" -j REJECT")
-		if drops && !hasLegacyException(saved, name, reached) {
+		if legacyDropsByDefault(saved, h) && !hasLegacyException(saved, name, reached) {
 			c := Chain{family: legacyFamily, table: "filter", name: name, hook: h}
 			blocking = append(blocking, c.withTool(reached))
 		}

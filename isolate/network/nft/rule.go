@@ -36,6 +36,10 @@ func meta(key expr.MetaKey, size uint32) Field {
 	return Field{size, func(r uint32) expr.Any { return &expr.Meta{Key: key, Register: r} }}
 }
 
+func socket(key expr.SocketKey, size uint32) Field {
+	return Field{size, func(r uint32) expr.Any { return &expr.Socket{Key: key, Register: r} }}
+}
+
 // The packet fields that rules can match on.
 var (
 	InputDevice     = meta(expr.MetaKeyIIFNAME, unix.IFNAMSIZ)
@@ -48,20 +52,23 @@ var (
 	ARPSender       = header(expr.PayloadBaseNetworkHeader, 14, 4)
 	Source          = header(expr.PayloadBaseNetworkHeader, 12, 4)
 	Destination     = header(expr.PayloadBaseNetworkHeader, 16, 4)
+	IPv6Source      = header(expr.PayloadBaseNetworkHeader, 8, 16)
+	IPv6Destination = header(expr.PayloadBaseNetworkHeader, 24, 16)
 	Protocol        = meta(expr.MetaKeyL4PROTO, 1)
 	SourcePort      = header(expr.PayloadBaseTransportHeader, 0, 2)
 	DestinationPort = header(expr.PayloadBaseTransportHeader, 2, 2)
 	ICMPType        = header(expr.PayloadBaseTransportHeader, 0, 1)
 
 	// SocketWildcard is 1 if the packet's socket is bound to all addresses, and 0 if it is bound to a specific address.
-	SocketWildcard = Field{1, func(r uint32) expr.Any { return &expr.Socket{Key: expr.SocketKeyWildcard, Register: r} }}
+	SocketWildcard = socket(expr.SocketKeyWildcard, 1)
+	// SocketTransparent is 1 if the packet's socket has IP_TRANSPARENT, and 0 for any other socket.
+	SocketTransparent = socket(expr.SocketKeyTransparent, 1)
+	SocketMark        = socket(expr.SocketKeyMark, 4)
 )
 
 // HasSocket matches if the packet has a local socket that is not transparent. Unlike SocketWildcard and SocketCgroup,
 // it also matches the remains of a TCP connection in TIME_WAIT.
-var HasSocket = Field{1, func(r uint32) expr.Any {
-	return &expr.Socket{Key: expr.SocketKeyTransparent, Register: r}
-}}.Is(0)
+var HasSocket = SocketTransparent.Is(0)
 
 // Index is the number that PickIndex has chosen, in the machine's byte order. Its type is nftables.TypeClassID.
 var Index = meta(expr.MetaKeyPRIORITY, 4)
@@ -74,6 +81,13 @@ func PickIndex(n uint32) Rule {
 		&expr.Numgen{Register: register, Modulus: n, Type: unix.NFT_NG_RANDOM},
 		&expr.Meta{Key: expr.MetaKeyPRIORITY, Register: register, SourceRegister: true},
 	}
+}
+
+// OneIn matches a packet with the probability 1/n.
+func OneIn(n uint32) Rule {
+	return Field{4, func(r uint32) expr.Any {
+		return &expr.Numgen{Register: r, Modulus: n, Type: unix.NFT_NG_RANDOM}
+	}}.Is(0)
 }
 
 // SocketCgroup is a field that holds a cgroup ID. It starts from the cgroup that created the packet's socket, and takes
@@ -129,13 +143,13 @@ func (f Field) NotNamed(names ...string) (rule Rule) {
 
 func (f Field) masked(mask []byte, op expr.CmpOp, value []byte) Rule {
 	return append(load(f),
-		&expr.Bitwise{SourceRegister: register, DestRegister: register, Len: 4, Mask: mask, Xor: make([]byte, 4)},
+		&expr.Bitwise{SourceRegister: register, DestRegister: register, Len: f.size, Mask: mask, Xor: make([]byte, f.size)},
 		&expr.Cmp{Op: op, Register: register, Data: value})
 }
 
 // Within matches packets in which the address field is inside p.
 func (f Field) Within(p netip.Prefix) Rule {
-	return f.masked(net.CIDRMask(p.Bits(), 32), expr.CmpOpEq, p.Addr().AsSlice())
+	return f.masked(net.CIDRMask(p.Bits(), p.Addr().BitLen()), expr.CmpOpEq, p.Addr().AsSlice())
 }
 
 // In matches packets for which the concatenation of fields is in the named set.
@@ -180,6 +194,19 @@ func DNATAddressFrom(name string, fields ...Field) Rule {
 // DNAT rewrites the destination address.
 func DNAT(to netip.Addr) Rule {
 	return Rule{&expr.Immediate{Register: register, Data: to.AsSlice()}, translate(expr.NATTypeDestNAT)}
+}
+
+// DNATTo rewrites the destination's address unless that of to is invalid, and its port unless that of to is 0.
+func DNATTo(family nftables.TableFamily, to netip.AddrPort) (rule Rule) {
+	const portRegister = register + 4
+	nat := &expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(family)}
+	if to.Addr().IsValid() {
+		rule, nat.RegAddrMin = append(rule, &expr.Immediate{Register: register, Data: to.Addr().AsSlice()}), register
+	}
+	if to.Port() != 0 {
+		rule, nat.RegProtoMin = append(rule, &expr.Immediate{Register: portRegister, Data: Port(to.Port())}), portRegister
+	}
+	return append(rule, nat)
 }
 
 // SNAT rewrites the source address.
@@ -238,6 +265,8 @@ const (
 	statusConfirmed     = 1 << 3 // IPS_CONFIRMED
 	icmpPortUnreachable = 3
 
+	icmpv6PortUnreachable = 4
+
 	tcpFIN, tcpSYN, tcpRST, tcpACK = 0x01, 0x02, 0x04, 0x10
 )
 
@@ -276,6 +305,7 @@ var (
 	Masquerade = Rule{&expr.Masq{}}
 	ResetTCP   = All(Protocol.Is(unix.IPPROTO_TCP), Rule{&expr.Reject{Type: unix.NFT_REJECT_TCP_RST}})
 	Reject     = Rule{&expr.Reject{Type: unix.NFT_REJECT_ICMP_UNREACH, Code: icmpPortUnreachable}}
+	RejectIPv6 = Rule{&expr.Reject{Type: unix.NFT_REJECT_ICMP_UNREACH, Code: icmpv6PortUnreachable}}
 )
 
 // ClampMSS lowers the maximum segment size in a TCP SYN to the limit of the routes in both directions. In nft's syntax,

@@ -148,6 +148,13 @@ func (tx *Transaction) AddChain(c Chain) {
 	tx.messages += 1 + len(c.Rules)
 }
 
+// ReplaceRules sets the rules of an existing chain.
+func (tx *Transaction) ReplaceRules(c Chain) {
+	tx.conn.FlushChain(&nftables.Chain{Table: tx.table, Name: c.Name})
+	tx.messages++
+	tx.AddChain(c)
+}
+
 // timeoutsMu protects a global map that the library modifies when it encodes a timeout policy.
 var timeoutsMu sync.Mutex
 
