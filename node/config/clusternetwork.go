@@ -16,6 +16,9 @@ type ClusterNetwork struct {
 
 	NoPublishedPorts bool `key:"no_published_ports" help:"do not open the published ports of services on this node"`
 	PublishSSHPort   bool `key:"allow_published_ssh_port" help:"allow services to publish port 22 on this node, unless another process such as sshd uses it"`
+
+	PortForwarding string `key:"port_forwarding" default:"relay" help:"how published ports reach this node's instances: relay, kernel (bypasses input firewall rules), or auto (kernel unless a firewall drops by default); a new cluster has auto"`
+	ContainerIPv6  bool   `key:"container_ipv6" help:"give containers IPv6 if the machine has it; on in a new cluster"`
 }
 
 // The values of cluster_network.
@@ -29,6 +32,12 @@ const (
 const (
 	MapWhole   = "whole"
 	MapPartial = "partial"
+)
+
+// The values of port_forwarding, besides NetworkAuto.
+const (
+	ForwardByRelay  = "relay"
+	ForwardInKernel = "kernel"
 )
 
 // Limits on the prefix length of cluster_network_range, and the maximum length of a site name in bytes.
@@ -77,6 +86,9 @@ func (n *ClusterNetwork) checkClusterNetwork() error {
 	}
 	if n.NetworkMap != NetworkAuto && n.NetworkMap != MapWhole && n.NetworkMap != MapPartial {
 		return fmt.Errorf("%w: cluster_network_map: %q must be auto, whole or partial", ErrConfig, n.NetworkMap)
+	}
+	if n.PortForwarding != NetworkAuto && n.PortForwarding != ForwardByRelay && n.PortForwarding != ForwardInKernel {
+		return fmt.Errorf("%w: port_forwarding: %q must be auto, kernel or relay", ErrConfig, n.PortForwarding)
 	}
 	if len(n.Site) > maxSiteName {
 		return fmt.Errorf("%w: site: %q is longer than %d bytes", ErrConfig, n.Site, maxSiteName)

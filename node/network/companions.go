@@ -81,7 +81,10 @@ func forwarderConfig(cfg config.Config) publish.Config {
 	if cfg.IngressNode {
 		reserved = append(reserved, uint16(cfg.IngressHTTPPort), uint16(cfg.IngressHTTPSPort))
 	}
-	return publish.Config{Dir: cfg.ClusterNetworkDir(), Reserved: reserved}
+	return publish.Config{
+		Dir: cfg.ClusterNetworkDir(), Reserved: reserved, IPv6: cfg.ContainerIPv6,
+		Kernel: cfg.PortForwarding != config.ForwardByRelay, YieldToFirewall: cfg.PortForwarding == config.NetworkAuto,
+	}
 }
 
 // runPublisher keeps the published ports open until ctx is done. On a node that opens none, it stops a forwarder that

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"muster/isolate/egress"
+	"muster/isolate/network/cluster"
 	"muster/node/netmap"
 	"muster/node/netmap/mapdelay"
 	"muster/node/network/rules"
@@ -117,6 +118,9 @@ func listedDestinations(m *netmap.Map, group netmap.Group) func(netip.AddrPort) 
 	}
 	list := rules.EgressList(group)
 	return func(to netip.AddrPort) bool {
+		if to.Addr().Is6() {
+			return cluster.AllowsIPv6(list, to)
+		}
 		return list.AllowsTCP(to) || m.Ranges.Contains(to.Addr()) && !isLocal(to.Addr())
 	}
 }

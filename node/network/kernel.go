@@ -25,10 +25,15 @@ func (f *Feature) newRules() *rules.Updater {
 	if f.cfg.Machine.Kernel == nil {
 		return nil
 	}
-	return rules.New(rules.Config{
+	cfg := rules.Config{
 		Kernel: f.cfg.Machine.Kernel, Maps: f.Local, Unreachable: f.paths.Unreachable, Containers: f.outermostContainers,
 		Tasks: f.localTasks, HasAddress: f.hasClusterAddress, Dir: f.cfg.Node.ClusterNetworkDir(), Log: f.cfg.Log,
-	})
+		IPv6: f.cfg.Node.ContainerIPv6,
+	}
+	if !f.cfg.Node.NoPublishedPorts {
+		cfg.Forwards = forwarderConfig(f.cfg.Node).Forwards
+	}
+	return rules.New(cfg)
 }
 
 func (f *Feature) hasClusterAddress(container string) bool {

@@ -76,6 +76,12 @@ var KubernetesBaseline = &Default{
 		"give pods default requests under a quota, and serve metrics without metrics-server",
 }
 
+// DirectClients is a default of edition 2.
+var DirectClients = &Default{
+	Summary:  "Containers have IPv6 where their machine does, and published ports keep their clients' addresses and ports",
+	Settings: map[string]string{"container_ipv6": "true", "port_forwarding": "auto"},
+}
+
 // Releases lists the releases that changed the format or the defaults, oldest first. Only the last row may be edited.
 var Releases = []Release{
 	{Name: "0.1.0", Format: gate.V0, Features: []string{"services and jobs"}},
@@ -103,9 +109,10 @@ var Releases = []Release{
 			"adopting the defaults of a later release", "the setting dns in profiles", "weights of groups",
 			"results of dependencies", "readiness checks with a command", "groups of Kubernetes namespaces",
 			"the Docker parameters gpus, pid and timezone-file",
+			"ranges of published ports", "IPv6 in egress rules",
 		},
-		StoredSettings: []string{"dns"},
-		Defaults:       []*Default{GroupShares, RelatedTasks, RevocableWork, AllowedJobs, KubernetesBaseline},
+		StoredSettings: []string{"dns", "container_ipv6", "port_forwarding"},
+		Defaults:       []*Default{GroupShares, RelatedTasks, RevocableWork, AllowedJobs, KubernetesBaseline, DirectClients},
 	},
 }
 

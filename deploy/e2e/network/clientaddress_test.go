@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -42,19 +43,26 @@ func peerService(t *testing.T, fields string) string {
 
 // queryPeer returns the response of a peerServer, or the error.
 func queryPeer(network, address string) string {
+	response, _ := queryPeerFrom(network, address)
+	return response
+}
+
+// queryPeerFrom also returns the client's address.
+func queryPeerFrom(network, address string) (_ string, own netip.AddrPort) {
 	c, err := net.DialTimeout(network, address, e2e.Timeout)
 	if err != nil {
-		return err.Error()
+		return err.Error(), own
 	}
+	own = netip.MustParseAddrPort(c.LocalAddr().String())
 	defer c.Close()
 	defer time.AfterFunc(e2e.Timeout, func() { c.Close() }).Stop()
 	fmt.Fprintln(c, "query")
 	response := make([]byte, 200)
 	n, err := c.Read(response)
 	if err != nil {
-		return err.Error()
+		return err.Error(), own
 	}
-	return string(response[:n])
+	return string(response[:n]), own
 }
 
 func awaitPeer(t *testing.T, address, want string, networks ...string) {

@@ -72,17 +72,17 @@ func (p *Process) Listen(network, address string) (net.Listener, error) {
 		p.Release(key)
 		return nil, err
 	}
-	return releasingListener{l, sync.OnceFunc(func() { p.Release(key) })}, nil
+	return releasingListener{l.(*net.TCPListener), sync.OnceFunc(func() { p.Release(key) })}, nil
 }
 
 type releasingListener struct {
-	net.Listener
+	*net.TCPListener
 	release func()
 }
 
 func (l releasingListener) Close() error {
 	l.release()
-	return l.Listener.Close()
+	return l.TCPListener.Close()
 }
 
 // UDP returns the UDP socket that the previous process passed on under key. If there is no such socket, it calls

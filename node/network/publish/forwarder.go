@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"muster/isolate/durable"
+	"muster/isolate/network/cluster"
 	"muster/node/netmap"
 )
 
@@ -109,7 +110,11 @@ func (f *forwarder) mapLoaded(changed chan<- struct{}) func(*netmap.Map, error) 
 		if err != nil {
 			f.log.Warn("failed to load the network map; keeping the current ports", "err", err)
 		} else {
-			f.wanted.Store(new(wantedPorts(m)))
+			wanted := wantedPorts(m)
+			if f.cfg.IPv6 {
+				addIPv6Sockets(wanted)
+			}
+			f.wanted.Store(&wanted)
 		}
 		select {
 		case changed <- struct{}{}:
@@ -131,6 +136,9 @@ func (f *forwarder) updateSockets(connections context.Context) (complete bool) {
 	complete = !expanded // the machine's addresses may change
 	for key, t := range wanted {
 		err := f.openSocket(connections, key)
+		if errors.Is(err, syscall.EAFNOSUPPORT) && !t.port.Address.IsValid() { // see addIPv6Sockets
+			continue
+		}
 		complete = complete && (err == nil || err == errReserved)
 		if errors.Is(err, syscall.EADDRNOTAVAIL) { // the address belongs to another node
 			continue
@@ -152,7 +160,7 @@ func (f *forwarder) updateSockets(connections context.Context) (complete bool) {
 func (f *forwarder) openSocket(connections context.Context, key socketKey) error {
 	switch {
 	case f.open[key] != nil:
-	case slices.Contains(f.cfg.Reserved, key.port), key.port == dnsPort && !f.targetOf(key).mayOpenDNSPort():
+	case f.cfg.isReserved(key, f.targetOf(key)):
 		return errReserved
 	case key.udp:
 		name := "udp " + key.address()
@@ -160,6 +168,7 @@ func (f *forwarder) openSocket(connections context.Context, key socketKey) error
 		if err != nil {
 			return err
 		}
+		f.yieldToKernel(conn, key)
 		f.open[key] = func() { f.sockets.Release(name); conn.Close() }
 		f.running.Go(func() { f.serveUDP(conn, key) })
 	default:
@@ -167,10 +176,25 @@ func (f *forwarder) openSocket(connections context.Context, key socketKey) error
 		if err != nil {
 			return err
 		}
+		f.yieldToKernel(l, key)
 		f.open[key] = func() { l.Close() }
 		f.running.Go(func() { f.serveTCP(connections, l, key) })
 	}
 	return nil
+}
+
+// yieldToKernel lets the kernel forward a socket's clients while the node has an instance.
+func (f *forwarder) yieldToKernel(socket any, key socketKey) {
+	if !f.cfg.Kernel {
+		return
+	}
+	raw, err := socket.(syscall.Conn).SyscallConn()
+	if err == nil {
+		err = cluster.MarkForwarder(raw)
+	}
+	if err != nil {
+		f.log.Warn("failed to mark a socket; its connections are relayed", "port", key.port, "err", err)
+	}
 }
 
 func (f *forwarder) writeStatus() error {

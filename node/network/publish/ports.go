@@ -2,6 +2,7 @@ package publish
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -33,6 +34,22 @@ func (k socketKey) status(service string, err error) Port {
 
 // wantedPorts returns the sockets that the local node should have open.
 func wantedPorts(m *netmap.Map) map[socketKey]target {
+	wanted := publishedPorts(m)
+	maps.DeleteFunc(wanted, func(_ socketKey, t target) bool { return t.port.End != 0 })
+	return wanted
+}
+
+// addIPv6Sockets adds a second socket for each UDP port without an address. TCP needs only one for both families.
+func addIPv6Sockets(wanted map[socketKey]target) {
+	for key, t := range maps.Clone(wanted) {
+		if key.udp && !key.ip.IsValid() && key.port != dnsPort {
+			wanted[socketKey{netip.IPv6Unspecified(), key.port, true}] = t
+		}
+	}
+}
+
+// publishedPorts returns the ports that the local node serves. The key of a range is its first port.
+func publishedPorts(m *netmap.Map) map[socketKey]target {
 	if m.Local() == nil {
 		return nil
 	}

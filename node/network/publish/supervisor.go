@@ -29,6 +29,10 @@ const (
 type Config struct {
 	Dir      string   `json:"dir"`      // holds the network map and the forwarder's files
 	Reserved []uint16 `json:"reserved"` // ports that are never opened
+	IPv6     bool     `json:"ipv6"`     // UDP ports accept IPv6 too
+
+	Kernel          bool `json:"kernel"` // see Forwards; ranges do not depend on it
+	YieldToFirewall bool `json:"-"`      // see cluster.Forward
 }
 
 // Supervisor runs the forwarder while the network map has published ports.
@@ -81,11 +85,19 @@ func (s *Supervisor) Run(ctx context.Context, maps func() (*netmap.Map, <-chan s
 // Status returns the state of the ports that the node should have open according to m. It omits ports that the
 // forwarder has not tried to open yet.
 func (s *Supervisor) Status(m *netmap.Map) []Port {
-	wanted := wantedPorts(m)
+	var ranges []Port
+	for key, t := range publishedPorts(m) {
+		if t.port.End != 0 { // the status of the cluster network has their errors
+			ranges = append(ranges, key.status(t.service, nil))
+		}
+	}
+	return sorted(append(s.socketStatus(wantedPorts(m)), ranges...))
+}
+
+func (s *Supervisor) socketStatus(wanted map[socketKey]target) (ports []Port) {
 	if len(wanted) == 0 {
 		return nil
 	}
-	var ports []Port
 	data, err := os.ReadFile(filepath.Join(s.dir, statusFile))
 	if process := s.process.Status(); !process.Running && process.Error != "" {
 		err = errors.New(process.Error)
@@ -98,7 +110,7 @@ func (s *Supervisor) Status(m *netmap.Map) []Port {
 	for key, t := range wanted {
 		ports = append(ports, key.status(t.service, err))
 	}
-	return sorted(ports)
+	return ports
 }
 
 // IsOpen reports whether the forwarder has reported a port as open. Unlike Status, it includes ports that it is about

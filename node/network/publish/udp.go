@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"golang.org/x/net/ipv4"
+	"golang.org/x/net/ipv6"
 )
 
 const (
@@ -17,22 +18,40 @@ const (
 	maxDatagram = 1 << 16
 )
 
-// listenUDP opens a UDP port. A port without an address accepts only IPv4, and reports each datagram's destination.
-// A machine with several addresses must respond from the address that the client has used.
+// listenUDP opens a UDP port for one address family, which is IPv4 if the key has no address. The socket reports each
+// datagram's destination, because a machine with several addresses must respond from the one that the client has used.
 func listenUDP(key socketKey) (*net.UDPConn, error) {
 	at := net.UDPAddrFromAddrPort(netip.AddrPortFrom(key.ip, key.port))
+	network := "udp4"
 	if key.ip.Is6() {
-		return net.ListenUDP("udp6", at)
+		network = "udp6"
 	}
-	conn, err := net.ListenUDP("udp4", at)
+	conn, err := net.ListenUDP(network, at)
 	if err != nil {
 		return nil, err
 	}
-	if err := ipv4.NewPacketConn(conn).SetControlMessage(ipv4.FlagDst, true); err != nil {
+	if key.ip.Is6() {
+		err = ipv6.NewPacketConn(conn).SetControlMessage(ipv6.FlagDst, true)
+	} else {
+		err = ipv4.NewPacketConn(conn).SetControlMessage(ipv4.FlagDst, true)
+	}
+	if err != nil {
 		conn.Close()
 		return nil, err
 	}
 	return conn, nil
+}
+
+// parseDestination returns a datagram's destination, and the control message that makes it the source of a response.
+// Both are nil if the datagram's control message lacks it.
+func parseDestination(control []byte) (_ net.IP, asSource []byte) {
+	if m := new(ipv4.ControlMessage); m.Parse(control) == nil && m.Dst != nil {
+		return m.Dst, (&ipv4.ControlMessage{Src: m.Dst}).Marshal()
+	}
+	if m := new(ipv6.ControlMessage); m.Parse(control) == nil && m.Dst != nil {
+		return m.Dst, (&ipv6.ControlMessage{Src: m.Dst}).Marshal()
+	}
+	return nil, nil
 }
 
 // udpFlow is one client's socket towards the service.
@@ -56,7 +75,7 @@ type udpFlows struct {
 func (f *forwarder) serveUDP(public *net.UDPConn, key socketKey) {
 	flows := &udpFlows{public: public, byClient: map[netip.AddrPort]*udpFlow{}}
 	defer flows.close()
-	data, control := make([]byte, maxDatagram), ipv4.NewControlMessage(ipv4.FlagDst)
+	data, control := make([]byte, maxDatagram), ipv6.NewControlMessage(ipv6.FlagDst) // the larger of the two
 	for {
 		n, controlSize, _, client, err := public.ReadMsgUDPAddrPort(data, control)
 		if errors.Is(err, net.ErrClosed) {
@@ -96,11 +115,10 @@ func (u *udpFlows) get(client netip.AddrPort, control []byte, t target) *udpFlow
 	if len(u.byClient) >= maxFlows {
 		return nil
 	}
-	var received ipv4.ControlMessage
-	var source []byte
 	public := *u.public.LocalAddr().(*net.UDPAddr)
-	if received.Parse(control) == nil && received.Dst != nil {
-		source, public.IP = (&ipv4.ControlMessage{Src: received.Dst}).Marshal(), received.Dst
+	destination, source := parseDestination(control)
+	if destination != nil {
+		public.IP = destination
 	}
 	flow := openFlow(t, client, &public)
 	if flow != nil {

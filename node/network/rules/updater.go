@@ -39,6 +39,9 @@ type Config struct {
 	HasAddress func(container string) bool
 	// Unreachable returns the nodes that the tunnel cannot reach, and a channel that is closed when they change.
 	Unreachable func() (map[netmap.NodeID]bool, <-chan struct{})
+	// Forwards returns the published ports that the kernel forwards. It may be nil.
+	Forwards func(*netmap.Map) []cluster.Forward
+	IPv6     bool // see cluster.Spec
 }
 
 // Updater keeps the kernel's state in line with the network map. Package reconcile repairs changes by other programs.
@@ -51,8 +54,9 @@ type Updater struct {
 	protected chan struct{} // signals that Protect has added rules
 
 	// These fields suppress duplicate log messages. Only the goroutine that calls Run accesses them.
-	loggedError   string
-	loggedClashes []netip.Prefix
+	loggedError    string
+	loggedClashes  []netip.Prefix
+	loggedFirewall bool
 }
 
 // New returns an Updater. It changes nothing on the machine.
@@ -126,7 +130,11 @@ func (u *Updater) apply(starting ...LocalTask) (provisional bool, _ error) {
 	c.history, c.limited = u.history.observe(m, c.Tasks), u.limited
 	spec := Convert(m, c)
 	pending := slices.ContainsFunc(c.Tasks, func(t LocalTask) bool { return IsPending(m, t) })
-	return pending || lacksContainers(spec), u.cfg.Kernel.Apply(spec)
+	if spec.IPv6 = u.cfg.IPv6; u.cfg.Forwards != nil {
+		spec.Forwards = u.cfg.Forwards(m)
+	}
+	err := u.cfg.Kernel.Apply(spec)
+	return pending || lacksContainers(spec) || u.Status().Provisional, err
 }
 
 // lacksContainers reports whether a local task that is subject to allowFrom has no known container. This is the case
@@ -145,6 +153,10 @@ func (u *Updater) logProblems(err error) {
 	case err == nil && u.loggedError != "":
 		u.cfg.Log.Info("configured the cluster network")
 		u.loggedError = ""
+	}
+	if u.Status().Firewalled && !u.loggedFirewall {
+		u.cfg.Log.Info("relaying published ports, so that the machine's firewall applies; see the setting port_forwarding")
+		u.loggedFirewall = true
 	}
 	clashes := u.Status().Clashes
 	if len(clashes) > 0 && !slices.Equal(clashes, u.loggedClashes) {
