@@ -25,13 +25,6 @@ func TestLoadStopsAtMemoryLimit(t *testing.T) {
 	}
 }
 
-func TestLargePortRangeIsRejected(t *testing.T) {
-	_, err := runConfig(t, map[string]string{"compose.yaml": `services: {a: {image: a, ports: ["1-4097:1-4097"]}}`})
-	if !strings.Contains(fmt.Sprint(err), "more than 4096 ports") {
-		t.Errorf("got %v, want an error about the ports", err)
-	}
-}
-
 func TestRepeatedTextIsRejectedOnce(t *testing.T) {
 	unchanged := func(text string, _ template.Mapping) (string, error) { return text, nil }
 	o := loader.Options{Interpolate: &interpolation.Options{Substitute: unchanged}}

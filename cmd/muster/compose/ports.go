@@ -121,8 +121,12 @@ func (u *update) awaitPorts(t target, a *marathon.App) (ports []portstatus.Port)
 // formatPorts lists the ports on which clients outside the cluster reach a service.
 func formatPorts(a *marathon.App) string {
 	var ports []string
-	for _, p := range a.Publish {
-		ports = append(ports, fmt.Sprintf("%s->%d", strings.TrimSuffix(p.String(), "/tcp"), p.TargetPort))
+	for _, p := range joinConsecutive(a.Publish) {
+		text := fmt.Sprintf("%s->%d", strings.TrimSuffix(p.String(), "/tcp"), p.TargetPort)
+		if p.EndPort != 0 {
+			text += fmt.Sprintf("-%d", p.TargetPort+p.EndPort-p.Port)
+		}
+		ports = append(ports, text)
 	}
 	for _, e := range a.Expose {
 		ports = append(ports, e.Address())
@@ -133,6 +137,25 @@ func formatPorts(a *marathon.App) string {
 		}
 	}
 	return strings.Join(ports, ", ")
+}
+
+// joinConsecutive turns each run of three or more consecutive ports into a range, for display.
+func joinConsecutive(all []app.Published) (out []app.Published) {
+	for len(all) > 0 {
+		p, count := all[0], 1
+		for next := p; count < len(all) && p.EndPort == 0; count++ {
+			if next.Port, next.TargetPort = next.Port+1, next.TargetPort+1; all[count] != next {
+				break
+			}
+		}
+		if count < 3 {
+			count = 1
+		} else {
+			p.EndPort = p.Port + count - 1
+		}
+		out, all = append(out, p), all[count:]
+	}
+	return out
 }
 
 // hostPorts returns the ports that only a task's own node forwards to it.

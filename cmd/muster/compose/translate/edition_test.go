@@ -53,7 +53,7 @@ func TestMailServerSeesItsClientsInEdition2(t *testing.T) {
 }
 
 func TestMailPortsHaveAWarningInEveryEdition(t *testing.T) {
-	const refuses = "warning services.mail.ports: port 25 refuses other machines unless they connect over IPv4"
+	const refuses = "warning services.mail.ports: port 25 refuses other machines unless they connect to a node"
 	for keys, want := range map[string]string{
 		`ports: ["25:25"]`:   refuses,
 		`ports: ["25:2525"]`: refuses,

@@ -172,16 +172,20 @@ func (s *service) takePorts(container map[string]any) {
 		mappings = append(mappings, map[string]any{"containerPort": port, "protocol": protocol})
 		return mappings[len(mappings)-1]
 	}
+	s.config.Ports = foldPortRanges(s.config.Ports)
 	for i := range s.config.Ports {
 		p := &s.config.Ports[i]
 		if p.Protocol = cmp.Or(strings.ToLower(p.Protocol), "tcp"); p.Protocol != "tcp" && p.Protocol != "udp" {
 			continue // reported as unused
 		}
-		mapping := declare(int(p.Target), p.Protocol)
+		end, mapping := s.takeEndPort(p), map[string]any{}
+		if end == 0 {
+			mapping = declare(int(p.Target), p.Protocol)
+		}
 		if name := take(&p.Name); name != "" {
 			mapping["name"] = name
 		}
-		s.takePort(p, mapping)
+		s.takePort(p, end, mapping)
 	}
 	// All ports are reachable within the cluster, but ingress routes can refer only to declared ports.
 	for _, text := range take(&s.config.Expose) {
@@ -202,15 +206,15 @@ func (s *service) takePorts(container map[string]any) {
 	}
 }
 
-func (s *service) takePort(p *types.ServicePortConfig, mapping map[string]any) {
+func (s *service) takePort(p *types.ServicePortConfig, end int, mapping map[string]any) {
 	take(&p.AppProtocol)                                // only a hint
 	first, _, _ := strings.Cut(take(&p.Published), "-") // of a range, any one port may be used
 	port, err := strconv.Atoi(cmp.Or(first, "0"))
-	out := app.Published{Port: port, TargetPort: int(take(&p.Target)), Protocol: take(&p.Protocol)}
+	out := app.Published{Port: port, TargetPort: int(take(&p.Target)), Protocol: take(&p.Protocol), EndPort: end}
 	if ip, err := netip.ParseAddr(p.HostIP); err == nil && ip.IsUnspecified() {
 		take(&p.HostIP)
 	}
-	if out.Address = take(&p.HostIP); take(&p.Mode) == "host" || s.extra["allowFrom"] != nil {
+	if out.Address = take(&p.HostIP); take(&p.Mode) == "host" || s.extra["allowFrom"] != nil || end != 0 {
 		out.Nodes = app.InstanceNodes
 	} else if s.Edition >= Edition2 && port != 0 && route.IsMailPort(out.TargetPort) {
 		out.Nodes = app.InstanceNodes
@@ -248,8 +252,8 @@ func (s *service) warnOfMailPorts(a *app.App) {
 	for _, p := range a.Publish {
 		preserves := p.ClientAddress == "" || p.ClientAddress == app.PreserveClientAddress
 		if preserves && p.Protocol != "udp" && (route.IsMailPort(p.Port) || route.IsMailPort(p.TargetPort)) {
-			s.warnAt("ports", "port %d refuses other machines unless they connect over IPv4 to a node that runs the "+
-				"service: otherwise %s", p.Port, reason)
+			s.warnAt("ports", "port %d refuses other machines unless they connect to a node that runs the service, "+
+				"which can see their addresses: otherwise %s", p.Port, reason)
 		}
 	}
 	for _, e := range a.Expose {

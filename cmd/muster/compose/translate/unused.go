@@ -137,7 +137,7 @@ func (t *translator) reportValue(key, pattern string, v reflect.Value) {
 	switch kind := v.Kind(); {
 	case v.Type() == reflect.TypeFor[types.Extensions]():
 		if v.MapIndex(reflect.ValueOf(extensionKey)).IsValid() { // other extensions are meant for other tools
-			t.fail(join(key, extensionKey), "is allowed only in a service, a job, a volume or at the top level")
+			t.fail(join(key, extensionKey), "is allowed only in a service, a job, a volume, a port or at the top level")
 		}
 	case kind == reflect.Pointer && v.Elem().Kind() == reflect.Struct:
 		t.reportValue(key, pattern, v.Elem())

@@ -1,0 +1,66 @@
+package translate
+
+import (
+	"strconv"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"muster/node/frameworks/app"
+)
+
+// EndPortField is the only field of x-muster in an entry of ports. It makes the entry a range.
+const EndPortField = "endPort"
+
+// minFoldedRange is the size from which foldPortRanges joins consecutive ports.
+const minFoldedRange = 100
+
+// foldPortRanges joins consecutive ports if a service has too many for an entry each. Other services keep their
+// entries, which all nodes and releases serve.
+func foldPortRanges(ports []types.ServicePortConfig) (folded []types.ServicePortConfig) {
+	if len(ports) <= app.MaxPublished {
+		return ports
+	}
+	type key struct {
+		address, protocol string
+		port              uint32
+	}
+	canFold := func(p types.ServicePortConfig) bool {
+		return p.Published == strconv.Itoa(int(p.Target)) && p.Target >= app.FirstRangePort && p.Name == "" &&
+			len(p.Extensions) == 0
+	}
+	foldable := map[key]bool{}
+	for _, p := range ports {
+		if canFold(p) {
+			foldable[key{p.HostIP, p.Protocol, p.Target}] = true
+		}
+	}
+	for _, p := range ports {
+		has := func(port uint32) bool { return foldable[key{p.HostIP, p.Protocol, port}] }
+		first, last := p.Target, p.Target
+		for canFold(p) && has(first-1) && last-first < minFoldedRange {
+			first--
+		}
+		for canFold(p) && has(last+1) && (first == p.Target || last-first < minFoldedRange) {
+			last++
+		}
+		switch {
+		case last-first+1 < minFoldedRange:
+			folded = append(folded, p)
+		case first == p.Target:
+			p.Extensions = types.Extensions{extensionKey: map[string]any{EndPortField: int(last)}}
+			folded = append(folded, p)
+		}
+	}
+	return folded
+}
+
+// takeEndPort returns the last port of a range, or 0.
+func (s *service) takeEndPort(p *types.ServicePortConfig) int {
+	key := s.key + ".ports"
+	fields := s.takeExtension(key, p.Extensions)
+	end, ok := fields[EndPortField].(int)
+	if len(fields) > 0 && (!ok || len(fields) > 1 || p.Published == "") {
+		s.fail(join(key, extensionKey), "expected only %s with a port number, in an entry that has published", EndPortField)
+	}
+	return end
+}
