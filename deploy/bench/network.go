@@ -18,6 +18,7 @@ import (
 func networkRows() []row {
 	return []row{
 		{name: "network/throughput", unit: "×", goal: 0.85, better: higher, root: true, measure: tunnelThroughput},
+		{name: "network/published-port", unit: "×", goal: 0.9, better: higher, root: true, measure: publishedThroughput},
 		{name: "network/round-trip", unit: "ms", goal: 0.3, better: lower, root: true, measure: addedRoundTrip},
 		{name: "network/first-packet", unit: "ms", goal: 3*ms(slowLinkRoundTrip) + 100, better: lower, root: true,
 			worst: true, measure: firstPacket},

@@ -171,7 +171,7 @@ func (p networkPath) ping(ctx context.Context, count int, interval time.Duration
 }
 
 // alternate measures the paths in turn, tunnelRounds times, and returns the results by path and round.
-func alternate(measure func(networkPath) (float64, error), paths ...networkPath) ([][]float64, error) {
+func alternate[Path any](measure func(Path) (float64, error), paths ...Path) ([][]float64, error) {
 	results := make([][]float64, len(paths))
 	for range tunnelRounds {
 		for i, p := range paths {
