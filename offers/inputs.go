@@ -56,6 +56,9 @@ type (
 	ShareByGroup struct{}
 
 	// Tick reports that the time returned by Deadline has been reached. Extra Ticks are harmless.
+	//
+	// A caller that is behind passes it with an earlier time: the arrival of the oldest agent input that is still
+	// queued. The Master marks no agent unreachable until that time has passed the agent's timeout.
 	Tick struct{}
 )
 

@@ -97,7 +97,7 @@ func (m *Master) Step(now time.Time, in Input) []cluster.Effect {
 		m.LinkClosed(in.Link)
 	case Committed:
 		// A Committed input can also report an operation that this Master did not propose. The Master reacts to such an
-		// operation only if it secures the cluster, or changes members, trusted labels, users or groups.
+		// operation only if it secures the cluster, changes members, trusted labels, users or groups, or concerns outages.
 		if o := in.Op.GetRemoveMember(); o != nil && in.Err == nil {
 			m.MemberRemoved(o.GetPeerId())
 		} else if in.Op.Secures() && in.Err == nil {
@@ -107,7 +107,7 @@ func (m *Master) Step(now time.Time, in Input) []cluster.Effect {
 			m.MemberChanged(member)
 		} else if in.Err == nil && m.Registry.TrustLabels(in.Op.GetAddAssignedToken().GetToken().GetAssignment()) {
 			m.RefreshAgents()
-		} else if in.Err != nil || !m.updateAccess(in.Op) {
+		} else if in.Err != nil || !m.updateAccess(in.Op) && !m.ApplyOutageEntries(in.Op) {
 			m.CompleteProposal(in.Op, in.Err)
 		}
 	case NodeShutDown:
@@ -120,6 +120,7 @@ func (m *Master) Step(now time.Time, in Input) []cluster.Effect {
 		next.SharesByGroup = true
 		m.setTenants(next)
 	case Tick:
+		m.InputLag = m.Now.Sub(now)
 		m.tick()
 	}
 	m.publishChanges()

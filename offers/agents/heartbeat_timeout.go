@@ -1,10 +1,6 @@
 package agents
 
-import (
-	"time"
-
-	"muster/offers/cluster"
-)
+import "muster/offers/cluster"
 
 // RecordContact records that a message from the agent has just arrived.
 func (m *Lifecycle) RecordContact(a *cluster.Agent) {
@@ -17,21 +13,14 @@ func (m *Lifecycle) RecordContact(a *cluster.Agent) {
 // startHeartbeatTimer starts an agent's heartbeat timeout. Messages from the agent do not reset the timer. Instead,
 // when the timer fires, it is rescheduled if a message has arrived in the meantime.
 func (m *Lifecycle) startHeartbeatTimer(a *cluster.Agent) {
-	m.runIfUnresponsive(a, a.LastContact.Add(m.Config.AgentTimeout), func() {
-		m.runIfUnresponsive(a, m.removals.reserve(m.Now), func() { m.markUnreachable(a, "health check timed out") })
-	})
-}
-
-// runIfUnresponsive runs a callback at the given time, unless by then the agent has sent a message or is being removed.
-func (m *Lifecycle) runIfUnresponsive(a *cluster.Agent, at time.Time, do func()) {
-	a.Silence = m.Timers.Schedule(at, func() {
+	a.Silence = m.Timers.Schedule(a.LastContact.Add(m.Config.AgentTimeout), func() {
 		a.Silence = nil
 		switch {
 		case m.HasPendingChange(a.ID) || m.Agents[a.ID] != a:
 		case m.Now.Sub(a.LastContact) < m.Config.AgentTimeout:
 			m.startHeartbeatTimer(a)
 		default:
-			do()
+			m.expireAgent(a, "health check timed out")
 		}
 	})
 }
@@ -43,10 +32,6 @@ func (m *Lifecycle) agentUnlinked(a *cluster.Agent) {
 	m.stopOffers(a)
 	m.Timers.Stop(a.Absence)
 	a.Absence = m.After(m.Config.ReregisterTimeout, func() {
-		a.Absence = m.Timers.Schedule(m.removals.reserve(m.Now), func() {
-			if !m.HasPendingChange(a.ID) && m.Agents[a.ID] == a {
-				m.markUnreachable(a, "agent did not reregister within "+m.Config.ReregisterTimeout.String())
-			}
-		})
+		m.expireAgent(a, "agent did not reregister within "+m.Config.ReregisterTimeout.String())
 	})
 }

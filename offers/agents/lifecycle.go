@@ -24,6 +24,11 @@ type Lifecycle struct {
 	hostnames     hostnames
 	removals      removalLimiter
 	returns       recentReturns
+	held          heldTimeouts
+	outage        outageState
+	census        census
+	releasedAt    time.Time             // when an admin last ended an outage under an earlier leader
+	InputLag      time.Duration         // at the latest Tick, the age of the oldest agent input that was still queued
 	MarginOffsets cluster.MarginOffsets // learned corrections to the usage predictions, summed over all agents
 	uses          []allocator.Usage     // reusable buffer for Agent.UsedBy
 }
@@ -40,6 +45,8 @@ func New(c *cluster.Cluster) *Lifecycle {
 		Windows:      registry.WindowsOf(c.Registry.MaintenanceSchedule()),
 		hostnames:    indexHostnames(c.Registry),
 		removals:     removalLimiter{every: c.Config.AgentRemovalInterval},
+		held:         heldTimeouts{byAgent: map[string]*expiredTimeout{}},
+		releasedAt:   lastRelease(c.Registry),
 	}
 	c.OnWorkRemoved, c.CloseAgentLink = m.checkDrained, m.closeLink
 	return m

@@ -40,22 +40,23 @@ func (m *Lifecycle) startReregisterTimer(id string, r *cluster.RecoveredAgent) {
 	if received, missed := m.Config.LastHeard[r.Peer]; missed && received.Before(since) {
 		since = received
 	}
-	at := since.Add(m.Config.ReregisterTimeout)
+	due := since.Add(m.Config.ReregisterTimeout)
+	at := due
 	if soon := m.Now.Add(m.Config.GatewayGrace); at.Before(soon) {
 		at = soon // give an agent that is already reconnecting time to finish
 	}
-	m.expireRecoveredAt(at, id, r)
+	m.expireRecoveredAt(at, due, id, r)
 }
 
-// expireRecoveredAt marks a recovered agent unreachable at the given time. It waits longer while many others are still
-// re-registering, because the agent is then probably queued behind them, and replacing its tasks would add to the load.
-func (m *Lifecycle) expireRecoveredAt(at time.Time, id string, r *cluster.RecoveredAgent) {
+// expireRecoveredAt expires the timeout of a recovered agent at the given time. It waits longer while many others are
+// still re-registering, because the agent is then probably queued behind them, and replacing its tasks would add load.
+func (m *Lifecycle) expireRecoveredAt(at, due time.Time, id string, r *cluster.RecoveredAgent) {
 	r.Absence = m.Timers.Schedule(at, func() {
 		if window := m.Config.ReregisterTimeout / surgeWindowDivisor; m.Now.Sub(m.returns.oldest()) < window {
-			m.expireRecoveredAt(m.Now.Add(2*window), id, r) // the second window is for the last few agents
+			m.expireRecoveredAt(m.Now.Add(2*window), due, id, r) // the second window is for the last few agents
 			return
 		}
-		r.Absence = m.Timers.Schedule(m.removals.reserve(m.Now), func() { m.markRecoveredUnreachable(id, r) })
+		m.expireRecovered(id, r, due)
 	})
 }
 
