@@ -12,7 +12,11 @@ import (
 	"muster/offers/protocol"
 	"muster/offers/registry"
 	"muster/offers/resource"
+	"muster/offers/timers"
 )
+
+// retryDelay is the agent's first delay before it repeats an unacknowledged update. It doubles each time.
+const retryDelay = 10 * time.Second
 
 // agentCounts holds sums over all agents.
 type agentCounts struct{ registered, launched, healthy, volumes int }
@@ -29,12 +33,15 @@ type agent struct {
 	link     offers.Link   // 0 while disconnected
 	latency  time.Duration // one way, without jitter
 	up, down pipe
+
+	isRegistered, isCutOff bool
 }
 
 type task struct {
 	info    *mesos.TaskInfo
 	last    *mesos.TaskStatus
 	pending []*mesos.TaskStatus // not acknowledged
+	retry   *timers.Timer
 }
 
 // join adds a node to the cluster.
@@ -55,19 +62,28 @@ func (c *cluster) join() {
 
 // transmit calls deliver after the link's latency, unless the link has closed by then.
 func (a *agent) transmit(p *pipe, deliver func()) {
-	link := a.link
-	a.after(p.delay(a.now, a.between(a.latency, a.latency*5/4), time.Nanosecond), func() {
-		if link != 0 && link == a.link {
-			deliver()
-		}
-	})
+	a.afterOnLink(p.delay(a.now, a.between(a.latency, a.latency*5/4), time.Nanosecond), deliver)
 }
 
 func (a *agent) send(m *protocol.AgentToMaster) {
-	a.transmit(&a.up, func() { a.leader.input(offers.FromAgent{Link: a.link, Message: m}) })
+	a.transmit(&a.up, func() { a.leader.cpu.enqueue(offers.FromAgent{Link: a.link, Message: m}) })
 }
 
 func (a *agent) connect() {
+	if !a.isCutOff {
+		a.leader.cpu.handshake(a)
+	}
+}
+
+// reconnect connects after the longest backoff of node/link, which grows with the cluster.
+func (a *agent) reconnect() {
+	a.after(a.between(0, max(time.Second, time.Duration(len(a.agents))*2*time.Millisecond)), a.connect)
+}
+
+func (a *agent) openLink() {
+	if a.isCutOff || a.link != 0 {
+		return
+	}
 	a.link = gatewayLink + offers.Link(a.nextSerial())
 	a.leader.accept(a)
 	delete(a.offline, a.id.GetValue())
@@ -95,15 +111,43 @@ func (a *agent) connect() {
 func (a *agent) disconnect() {
 	a.leader.input(offers.AgentDisconnected{Link: a.link})
 	a.leader.network.disconnect(a)
-	a.link, a.offline[a.id.GetValue()] = 0, true
-	a.counts.registered--
+	a.offline[a.id.GetValue()] = true
+	a.dropLink()
+}
+
+// dropLink closes the agent's end of its link, and discards the messages in transit.
+func (a *agent) dropLink() {
+	if a.isRegistered {
+		a.counts.registered--
+	}
+	a.link, a.isRegistered = 0, false
+}
+
+// afterOnLink calls f after a delay, unless the link has closed by then.
+func (a *agent) afterOnLink(d time.Duration, f func()) *timers.Timer {
+	link := a.link
+	return a.after(d, func() {
+		if link != 0 && link == a.link {
+			f()
+		}
+	})
+}
+
+func (a *agent) sendHeartbeats(interval time.Duration) {
+	a.afterOnLink(interval, func() {
+		a.send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Heartbeat{Heartbeat: &protocol.Heartbeat{}}})
+		a.sendHeartbeats(interval)
+	})
 }
 
 func (a *agent) receive(m *protocol.MasterToAgent) {
 	switch m := m.Message.(type) {
 	case *protocol.MasterToAgent_Registered:
-		a.id = m.Registered.AgentId
+		a.id, a.isRegistered = m.Registered.AgentId, true
 		a.counts.registered++
+		if a.hasBudget() {
+			a.sendHeartbeats(time.Duration(m.Registered.GetHeartbeatIntervalSeconds() * float64(time.Second)))
+		}
 		for _, t := range a.tasks {
 			a.sendPending(t)
 		}
@@ -118,6 +162,10 @@ func (a *agent) receive(m *protocol.MasterToAgent) {
 		}
 	case *protocol.MasterToAgent_Acknowledge:
 		a.acknowledge(m.Acknowledge)
+	case *protocol.MasterToAgent_Reconcile:
+		known := func(t *protocol.Reconcile_Task) bool { return a.findTask(t.TaskId) != nil }
+		reply := &protocol.Reconciled{Unknown: slices.DeleteFunc(slices.Clone(m.Reconcile.Tasks), known)}
+		a.send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Reconciled{Reconciled: reply}})
 	case *protocol.MasterToAgent_ApplyOperation:
 		a.applyOperation(m.ApplyOperation)
 	case *protocol.MasterToAgent_UpdateFramework, *protocol.MasterToAgent_AcknowledgeOperation,
@@ -171,11 +219,17 @@ func (a *agent) setState(t *task, state mesos.TaskState, healthy *bool) {
 	}
 }
 
-func (a *agent) sendPending(t *task) {
-	if len(t.pending) > 0 {
-		a.send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Update{Update: &protocol.Update{
-			FrameworkId: a.framework.Id, Status: t.pending[0], LatestState: t.last.State,
-		}}})
+func (a *agent) sendPending(t *task) { a.sendWithRetry(t, retryDelay) }
+
+func (a *agent) sendWithRetry(t *task, delay time.Duration) {
+	if a.timers.Stop(t.retry); len(t.pending) == 0 {
+		return
+	}
+	a.send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Update{Update: &protocol.Update{
+		FrameworkId: a.framework.Id, Status: t.pending[0], LatestState: t.last.State,
+	}}})
+	if a.hasBudget() {
+		t.retry = a.afterOnLink(delay, func() { a.sendWithRetry(t, 2*delay) })
 	}
 }
 

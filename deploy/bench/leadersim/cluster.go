@@ -35,6 +35,12 @@ type cluster struct {
 	// outcome returns the state that a task reaches after it has run for a while. TASK_RUNNING means healthy.
 	outcome func(*mesos.TaskInfo) mesos.TaskState
 
+	// These are set only in an Overload, whose agents also send heartbeats and repeat unacknowledged updates.
+	cores       float64
+	holdOutages bool
+	lastHeard   map[string]time.Time // of the sites that are cut off, by peer ID
+	load        Load
+
 	cost        Cost
 	allocations []metrics.Sample
 }
@@ -42,7 +48,7 @@ type cluster struct {
 func newCluster(outcome func(*mesos.TaskInfo) mesos.TaskState) *cluster {
 	return &cluster{
 		now: epoch, random: rand.New(rand.NewPCG(1, 1)), state: registry.NewState(), offline: map[string]bool{},
-		outcome: outcome, allocations: []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}},
+		lastHeard: map[string]time.Time{}, outcome: outcome, allocations: []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}},
 	}
 }
 

@@ -2,6 +2,7 @@ package leadersim
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"time"
 
@@ -32,11 +33,17 @@ type leader struct {
 	links   map[offers.Link]*agent
 	runner  *runner
 	network *networkMap
+	cpu     *cpuQueue
 }
 
 // elect replaces the leader. The agents reconnect within two seconds.
 func (c *cluster) elect(restore func(*leader) core) {
 	l := &leader{cluster: c, term: c.nextSerial(), elected: c.now, view: view.New(), links: map[offers.Link]*agent{}}
+	l.cpu = &cpuQueue{leader: l}
+	agentTimeout := reregisterTimeout
+	if !c.hasBudget() {
+		agentTimeout = 1000 * time.Hour // the agents send no heartbeats
+	}
 	if c.hasMap {
 		l.startMap(c.leader)
 	}
@@ -44,7 +51,8 @@ func (c *cluster) elect(restore func(*leader) core) {
 	c.charge(&c.cost.Master, func() {
 		l.master = offers.New(offers.Config{
 			MasterID: fmt.Sprintf("7c9e6679-7425-40de-944b-%012d", l.term), Term: l.term, Elected: c.now,
-			ReregisterTimeout: reregisterTimeout, AgentTimeout: 1000 * time.Hour, // the agents send no heartbeats
+			ReregisterTimeout: reregisterTimeout, AgentTimeout: agentTimeout,
+			HoldOutages: c.holdOutages, LastHeard: maps.Clone(c.lastHeard),
 		}, c.state.Clone())
 	})
 	l.input(offers.Start{})
@@ -55,7 +63,7 @@ func (c *cluster) elect(restore func(*leader) core) {
 	}
 	l.runner.subscribe()
 	for _, a := range c.agents {
-		a.link = 0
+		a.link, a.isRegistered = 0, false
 		c.after(c.between(0, 2*time.Second), a.connect)
 	}
 }
@@ -81,14 +89,18 @@ func (l *leader) schedule(d time.Duration, f func()) *timers.Timer {
 func (l *leader) accept(a *agent) {
 	l.links[a.link] = a
 	l.network.register(a)
-	l.input(offers.AgentConnected{Link: a.link, Peer: a.peer})
+	l.cpu.enqueue(offers.AgentConnected{Link: a.link, Peer: a.peer})
 }
 
 // input steps the master and performs its effects.
 func (l *leader) input(in offers.Input) {
 	var effects []offers.Effect
+	now := l.now
+	if _, tick := in.(offers.Tick); tick {
+		now = now.Add(-l.cpu.inputLag())
+	}
 	l.charge(&l.cost.Master, func() {
-		effects = l.master.Step(l.now, in)
+		effects = l.master.Step(now, in)
 		for _, e := range effects {
 			if p, ok := e.(offers.Publish); ok {
 				l.view.Apply(p.Event)
@@ -99,7 +111,8 @@ func (l *leader) input(in offers.Input) {
 		l.perform(e)
 	}
 	l.timers.Stop(l.tick)
-	if due := l.master.Deadline(); !due.IsZero() {
+	// A backdated tick does not advance the master's clock, so a later deadline must wait for the next queued input.
+	if due := l.master.Deadline(); !due.IsZero() && (now.Equal(l.now) || !due.After(l.master.Now)) {
 		l.tick = l.schedule(due.Sub(l.now), func() { l.input(offers.Tick{}) })
 	}
 }
@@ -108,8 +121,12 @@ func (l *leader) perform(e offers.Effect) {
 	switch e := e.(type) {
 	case offers.ToAgent:
 		l.cost.SentBytes += proto.Size(e.Message)
-		a := l.links[e.Link]
-		a.transmit(&a.down, func() { a.receive(e.Message) })
+		if e.Message.GetRunTask() != nil {
+			l.cpu.consume(messageCost)
+		}
+		if a := l.links[e.Link]; a.link == e.Link {
+			a.transmit(&a.down, func() { a.receive(e.Message) })
+		}
 	case offers.ToGateway:
 		if event := e.Message.GetEvent().GetEvent(); event != nil {
 			l.runner.handle(event)
@@ -117,12 +134,21 @@ func (l *leader) perform(e offers.Effect) {
 			l.check(fmt.Errorf("the master rejected a call: %v", reply))
 		}
 	case offers.Propose:
+		if e.Op.GetMarkAgentUnreachable() != nil {
+			l.load.Unreachable++
+			l.cpu.consume(unreachableCost)
+		}
 		l.schedule(commitLatency, func() { l.commit(e.Op) })
 	case offers.Publish:
 		l.cost.SentBytes += proto.Size(e.Event)
 		l.network.observe(func(b *network.Builder) { b.ObserveEvent(e.Event) })
 	case offers.Disconnect:
-		l.check(fmt.Errorf("the master closed a link: %s", e.Reason))
+		if a := l.links[e.Link]; a == nil || !l.hasBudget() {
+			l.check(fmt.Errorf("the master closed a link: %s", e.Reason))
+		} else if a.link == e.Link {
+			a.dropLink()
+			a.reconnect()
+		}
 	}
 }
 

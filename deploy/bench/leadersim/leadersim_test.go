@@ -16,6 +16,7 @@ var (
 	phases   = flag.String("phases", "", "comma-separated phases to run after create [all]")
 	noMap    = flag.Bool("no-map", false, "omit the network map")
 	jobSize  = flag.Int("items", 100, "number of job items and runs")
+	cores    = flag.Float64("cores", 0, "CPU budget of the overload test, which then uses -sites")
 	profiles = flag.String("profiles", "", "write PREFIX-PHASE.cpu, and the allocations so far to .base and .mem")
 )
 
@@ -48,6 +49,26 @@ func TestJobsComplete(t *testing.T) {
 		}
 		t.Log(c)
 		checkCounted(t, c)
+	}
+}
+
+func TestOutageDuringRolloutReplacesNothing(t *testing.T) {
+	w := Overload{Sites: 100, Cores: 0.04} // the CPU time per site of grow/overload
+	if *cores > 0 {
+		w = Overload{Sites: *sites, Cores: *cores}
+	}
+	for _, name := range []string{"held", "failover", "not held"} {
+		t.Run(name, func(t *testing.T) {
+			w.Failover, w.NoHold = name == "failover", name == "not held"
+			defer startProfiles(t, "overload")()
+			load, err := w.Run()
+			if t.Log(load); err != nil {
+				t.Fatal(err)
+			}
+			if (load.Unreachable != 0) != w.NoHold || (load.Replaced != 0) != w.NoHold {
+				t.Error("want unreachable nodes and needless launches if, and only if, outages are not held")
+			}
+		})
 	}
 }
 

@@ -15,6 +15,9 @@ import (
 // callInterval spaces a scheduler's calls at the master's default rate limit.
 const callInterval = 200 * time.Microsecond
 
+// loadedStepDuration is how long a scheduler's step takes on a leader with a CPU budget.
+const loadedStepDuration = 250 * time.Millisecond
+
 // core is a built-in scheduler.
 type core interface {
 	Framework() *mesos.FrameworkInfo
@@ -95,7 +98,9 @@ func (r *runner) step() {
 		writes, calls = r.core.finishStep()
 	})
 	var latency time.Duration
-	if len(writes) > 0 {
+	if r.hasBudget() {
+		latency = loadedStepDuration
+	} else if len(writes) > 0 {
 		latency = commitLatency
 	}
 	r.schedule(latency, func() {
