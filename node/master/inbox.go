@@ -3,6 +3,7 @@ package master
 import (
 	"context"
 	"sync"
+	"time"
 
 	"muster/isolate/backoff"
 	"muster/offers"
@@ -33,8 +34,9 @@ type inbox struct {
 
 // waiting is a queued input, together with the semaphore to release when the input is dequeued.
 type waiting struct {
-	in    offers.Input
-	slots chan struct{}
+	in      offers.Input
+	slots   chan struct{}
+	arrived time.Time // only for agents' inputs
 }
 
 // laneKey identifies one of the queues that are served in round-robin order. Each framework stream has its own queue.
@@ -66,11 +68,12 @@ func (b *inbox) gateway(in offers.Input) {
 
 // fromAgent queues an agent's message, connect or disconnect. It blocks while the queue is full, until ctx is canceled.
 func (b *inbox) fromAgent(ctx context.Context, in offers.Input) error {
+	arrived := time.Now()
 	if err := acquireSlot(ctx, b.agentSlots); err != nil {
 		return err
 	}
 	b.mu.Lock()
-	b.agents = append(b.agents, waiting{in, b.agentSlots})
+	b.agents = append(b.agents, waiting{in, b.agentSlots, arrived})
 	b.mu.Unlock()
 	b.signal()
 	return nil
@@ -89,7 +92,7 @@ func (b *inbox) fromGateway(ctx context.Context, in offers.FromGateway, room cha
 		b.lanes[key] = l
 		b.turns = append(b.turns, l)
 	}
-	l.inputs = append(l.inputs, waiting{in, room})
+	l.inputs = append(l.inputs, waiting{in: in, slots: room})
 	b.mu.Unlock()
 	b.signal()
 	return nil
@@ -148,6 +151,19 @@ func (b *inbox) next() offers.Input {
 		return releaseSlot(w)
 	}
 	return nil
+}
+
+// minAgentLag is the wait from which the core counts as behind. Shorter waits are normal.
+const minAgentLag = time.Second
+
+// agentLag returns how long the oldest queued input from an agent has waited, or 0 if the core is not behind.
+func (b *inbox) agentLag() time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.agents) == 0 || time.Since(b.agents[0].arrived) < minAgentLag {
+		return 0
+	}
+	return time.Since(b.agents[0].arrived)
 }
 
 // length returns the number of queued inputs from agents and from gateways.

@@ -16,6 +16,7 @@ import (
 	"muster/node/master/recording"
 	"muster/node/master/tally"
 	"muster/offers"
+	"muster/offers/agents"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/protocol"
@@ -47,6 +48,8 @@ type Config struct {
 	Ledger func() *tenant.Ledger
 	// SharesByGroup reports whether groups are the unit of fair sharing, which they then remain [no].
 	SharesByGroup func() bool
+	// HoldOutages supplies Core.HoldOutages at each election [no]. The core learns of a later adoption from its commit.
+	HoldOutages func() bool
 	// Record configures the recording of each leadership term's inputs [disabled].
 	Record recording.Config
 	// WallClock is the system clock, which may be stepped at any time [time.Now].
@@ -94,6 +97,9 @@ func (m *Master) Lead(ctx context.Context, term uint64, facts *registry.State) {
 	cfg.Seed = term
 	if m.cfg.LastSeen != nil {
 		cfg.LastHeard = m.cfg.LastSeen()
+	}
+	if m.cfg.HoldOutages != nil {
+		cfg.HoldOutages = m.cfg.HoldOutages()
 	}
 	var recorder *recording.Recorder
 	if m.cfg.Record.Dir != "" {
@@ -186,6 +192,7 @@ type leaderTerm struct {
 	agents   map[offers.Link]link.Sender[*protocol.MasterToAgent]
 	gateways map[offers.Link]link.Sender[*protocol.MasterToGateway]
 	last     offers.Link
+	outage   agents.Outage
 }
 
 func newLeaderTerm(ctx context.Context, m *Master, core core, term uint64) *leaderTerm {
@@ -241,6 +248,7 @@ func (r *leaderTerm) run() {
 			r.clock.now()
 			r.quotas.run()
 			r.checkSharing()
+			r.copyOutage()
 		case <-tick:
 			r.quotas.run(offers.Tick{})
 		}
@@ -284,6 +292,9 @@ func (r *leaderTerm) processBatch() {
 
 func (r *leaderTerm) step(in offers.Input) {
 	now := r.clock.now()
+	if _, tick := in.(offers.Tick); tick {
+		now = now.Add(-r.inbox.agentLag())
+	}
 	defer r.recoverPanic(now, in)
 	r.m.steps.Add(1)
 	stop := r.watchAllocation(in)

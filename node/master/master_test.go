@@ -344,3 +344,33 @@ func TestMailboxKeepsAllInOrder(t *testing.T) {
 	}
 	putting.Wait()
 }
+
+// slowAgents is a fake state machine that takes a second per agent input, and records how far ticks are backdated.
+type slowAgents struct{ lag, maxLag time.Duration }
+
+func (*slowAgents) Deadline() time.Time { return time.Now().Add(-time.Second) }
+
+func (s *slowAgents) Step(now time.Time, in offers.Input) []offers.Effect {
+	if _, ok := in.(offers.Tick); ok {
+		s.lag = time.Since(now)
+		s.maxLag = max(s.maxLag, s.lag)
+	}
+	time.Sleep(time.Second)
+	return nil
+}
+
+func TestTicksCarryTheArrivalOfTheOldestAgentInput(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+		defer cancel()
+		s := &slowAgents{}
+		r := newLeaderTerm(ctx, newRig(t).Master, s, 5)
+		for range 100 {
+			must(t, r.inbox.fromAgent(ctx, offers.AgentDisconnected{}))
+		}
+		r.run()
+		if s.maxLag < time.Minute || s.lag != 0 {
+			t.Errorf("ticks were backdated by up to %v and finally by %v, want over a minute and 0s", s.maxLag, s.lag)
+		}
+	})
+}
