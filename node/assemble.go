@@ -17,6 +17,7 @@ import (
 	"muster/node/apitypes"
 	"muster/node/config"
 	"muster/node/fleet/nodesettings"
+	"muster/node/fleet/outage"
 	"muster/node/fleet/silence"
 	"muster/node/fleet/webhook"
 	"muster/node/frameworks/app"
@@ -113,6 +114,7 @@ func (n *Node) assembleMaster() (err error) {
 		OnRegister:     func(peer string, r *protocol.Register) { n.services.RecordRegistration(peer, r) },
 		Ledger:         func() *tenant.Ledger { return n.services.Groups.Ledger() },
 		SharesByGroup:  n.hasDefault(versions.GroupShares),
+		HoldOutages:    n.hasDefault(versions.HoldOutages),
 		Record: recording.Config{
 			Dir: n.cfg.Record, Effects: n.cfg.RecordEffects, Limit: int64(n.cfg.RecordLimit) << 20, Version: n.cfg.Version,
 		},
@@ -312,12 +314,13 @@ func (n *Node) assembleReports() error {
 	})
 	n.users.Store().AddCredentialSource(n.webhooks.Credentials)
 	n.silences = silence.New(silence.Config{Terms: n.terms, ACLs: n.acls, Members: n.rollouts.Members, Log: n.log})
+	n.outages = outage.New(n.terms, n.master)
 	n.problems = problemsource.NewMonitor(problemsource.Daemon{
 		Mesh: n.mesh, Peers: n.peers, Agent: n.agent, ACLs: n.acls, Client: n.forwarder, Webhooks: n.webhooks.Observe,
 		View: n.views.Snapshot, Members: n.reports.Members, Network: n.network.Status, Upgrade: n.observeRollouts,
 		Schedulers: n.services, CSI: n.csi, Security: n.security.Observe, Silences: n.silences.Observe,
 		Settings: n.settings.Observe, Admin: n.admin.Observe, Usage: n.usage.Observe, Snapshots: n.offsite.Observe,
-		Limits: n.observeLimits,
+		Limits: n.observeLimits, Outage: n.outages.Observe,
 		Deadlines: func(r *problems.Report) {
 			if r.TLSValidFrom, r.TLSExpires = n.tls.ValidFrom(), n.tls.Expires(); n.snapshots != nil {
 				r.SnapshotDue = n.snapshots.Due()

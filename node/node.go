@@ -21,6 +21,7 @@ import (
 	"muster/node/fleet/failures"
 	"muster/node/fleet/inventory"
 	"muster/node/fleet/nodesettings"
+	"muster/node/fleet/outage"
 	"muster/node/fleet/rollout"
 	"muster/node/fleet/silence"
 	"muster/node/fleet/upgrade"
@@ -78,6 +79,7 @@ type Node struct {
 	failures          *failures.Feature
 	webhooks          *webhook.Feature
 	silences          *silence.Feature
+	outages           *outage.Feature
 	verbosity         *api.Verbosity // controls the level of log
 	quorum            *consensus.Quorum
 	peers             *peers.Peers
@@ -180,6 +182,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		n.usage,
 		n.problems,
 		n.webhooks, n.silences,
+		n.outages,
 		n.failures,
 		n.secrets,
 		n.offsite,

@@ -228,6 +228,7 @@ var mayImport = map[string][]string{
 	"node/fleet/inventory":   {"node/api/nodetable", "node/fleet/selector", "node/replacement", "offers/pool", "offers/registry"},
 	"node/fleet/daemonlog":   {},
 	"node/fleet/diagnosis":   {"node/apitypes", "node/client", "node/duplex", "node/fleet/daemonlog", "offers/acl"},
+	"node/fleet/outage":      {"node/problems", "offers/agents", "offers/registry"},
 	"node/fleet/silence":     {"node/config/setting", "node/fleet/selector", "node/frameworks/app", "node/problems", "offers/acl", "offers/registry"},
 	"node/fleet/failures":    {"node/frameworks/services", "node/agent/state", "node/api", "node/apitypes", "node/frameworks/placement", "offers"},
 	"node/fleet/webhook":     {"node/problems", "node/users", "offers/registry"},

@@ -75,6 +75,19 @@ func (f *findings) checkNodes(s *Snapshot) {
 	}
 }
 
+func (f *findings) checkOutage(s *Snapshot) {
+	o := s.Outage
+	if o.Since.IsZero() {
+		return
+	}
+	next := "is gradually marking them unreachable"
+	if o.ReleaseAt.After(s.Time) {
+		next = "waits for them until " + o.ReleaseAt.UTC().Format("15:04 UTC")
+	}
+	p := f.addf(NodeOutage, s.Name, "%d of %d nodes do not respond, and the leader %s", o.Unresponsive, o.Agents, next)
+	p.Since = o.Since
+}
+
 // unreportedFault returns a node's faults without the write errors that DiskFailed already reports. Its agent and its
 // Raft log report them only as text.
 func (s *Snapshot) unreportedFault(n Node) string {

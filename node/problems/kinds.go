@@ -81,6 +81,7 @@ const (
 
 	NoLeader           Kind = "no_leader"
 	QuorumAtRisk       Kind = "quorum_at_risk"
+	NodeOutage         Kind = "node_outage"
 	SingleVoter        Kind = "single_voter"
 	VotersInOneZone    Kind = "voters_in_one_zone"
 	NotSecured         Kind = "not_secured"
@@ -229,6 +230,8 @@ var kinds = map[Kind]struct {
 		"start the unresponsive voters, or restore the connection to them; see `muster cluster quorum`"},
 	QuorumAtRisk: {Warning, "cluster", "quorum", "The cluster cannot tolerate another voter failure",
 		"bring the unresponsive voters back, or add a node with `muster token create`"},
+	NodeOutage: {Warning, "cluster", "nodes", "Replacements are delayed because many nodes are unresponsive",
+		"check the voters' network and load; if the nodes are really lost, run `muster cluster recovery --mark-unreachable`"},
 	SingleVoter: {Info, "cluster", "quorum", "The cluster has only one voter",
 		"run at least three nodes that may vote; add two with `muster token create --uses 2`"},
 	VotersInOneZone: {Info, "cluster", "quorum", "One zone has most of the voters",

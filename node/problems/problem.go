@@ -153,7 +153,7 @@ func applyRules(s *Snapshot, crashes map[crashKey]crashHistory) (f findings) {
 		f.checkLocality, f.checkBackups, f.checkStandbys, f.checkCopies, f.checkMoves, f.checkDifferences,
 		f.checkImages, f.checkCSI,
 		f.checkNodes, f.checkVersions, f.checkReports, f.checkClocks, f.checkNetwork, f.checkQuorum, f.checkCluster,
-		f.checkSecurity, f.checkSettings, f.checkUpgrade, f.checkReplacements, f.checkLimits,
+		f.checkSecurity, f.checkSettings, f.checkUpgrade, f.checkReplacements, f.checkLimits, f.checkOutage,
 	} {
 		rule(s)
 	}

@@ -89,6 +89,7 @@ var ruleTests = [][2]string{
 	{`'nodes': [{'version': '1'}, {'name': 'a', 'version': '2'}, {'version': '1'}], 'outdated': ['b']`,
 		"node_outdated:b node_version_differs:a"},
 	{`NODES, 'reports': {'a': {'disk_failure': 'x'}, 'b': {'low_disk_space': 97}}`, "disk_failed:a disk_nearly_full:b"},
+	{`'outage': {'since': PAST, 'unresponsive': 9, 'agents': 12}`, "node_outage:c"},
 	{`'returnedNodes': [{'name': 'a'}]`, "replacement_rejected:a"},
 	{`'rolloutFailures': [{'node': 'a', 'cause': 'x', 'kind': 'restart'}]`, "node_rollout_failed:a"},
 	{`'upgrade': {'unfinished': '0.6.0', 'missingDefaults': 1}`, "defaults_outdated:c upgrade_not_finished:c"},

@@ -30,6 +30,7 @@ type Cluster struct {
 	Upgrade       Upgrade
 	Announcement  Announcement
 	Security      Security
+	Outage        Outage
 
 	UnappliedSettings []UnappliedSettings
 	RolloutFailures   []RolloutFailure
@@ -100,6 +101,14 @@ type Node struct {
 func (n Node) Down() bool { return n.State == "silent" || n.State == "unreachable" }
 
 func (n Node) inQuorum() bool { return n.Role == "leader" || n.Role == "voter" || n.Role == "standby" }
+
+// Outage is a period in which the leader delays marking many unresponsive nodes unreachable. See agents.Outage.
+type Outage struct {
+	Since        time.Time // zero if there is none
+	Unresponsive int
+	Agents       int
+	ReleaseAt    time.Time
+}
 
 // Announcement is the leader's registration in ZooKeeper.
 type Announcement struct {

@@ -82,6 +82,12 @@ var DirectClients = &Default{
 	Settings: map[string]string{"container_ipv6": "true", "port_forwarding": "auto"},
 }
 
+// HoldOutages is a default of edition 2.
+var HoldOutages = &Default{
+	Summary: "While over a quarter of the nodes, and at least eight, are unresponsive, the leader waits up to 15 " +
+		"minutes longer before it marks them unreachable, and then does so gradually",
+}
+
 // Releases lists the releases that changed the format or the defaults, oldest first. Only the last row may be edited.
 var Releases = []Release{
 	{Name: "0.1.0", Format: gate.V0, Features: []string{"services and jobs"}},
@@ -112,7 +118,9 @@ var Releases = []Release{
 			"ranges of published ports", "IPv6 in egress rules",
 		},
 		StoredSettings: []string{"dns", "container_ipv6", "port_forwarding"},
-		Defaults:       []*Default{GroupShares, RelatedTasks, RevocableWork, AllowedJobs, KubernetesBaseline, DirectClients},
+		Defaults: []*Default{
+			GroupShares, RelatedTasks, RevocableWork, AllowedJobs, KubernetesBaseline, DirectClients, HoldOutages,
+		},
 	},
 }
 

@@ -9,12 +9,21 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/client"
+	"muster/node/fleet/outage"
 	"muster/node/frameworks/services"
 )
 
 func recoveryCommand() *cobra.Command {
+	var markUnreachable bool
 	c := cli.QueryCommand("recovery", "List where the cluster's records differ from its nodes, with remedies",
-		listDifferences)
+		func(c *cobra.Command, nodes *client.Client) error {
+			if markUnreachable {
+				return releaseOutage(c, nodes)
+			}
+			return listDifferences(c, nodes)
+		})
+	c.Flags().BoolVar(&markUnreachable, "mark-unreachable", false,
+		"stop waiting for the nodes of an outage, and replace their instances")
 	c.Long = `Lists the differences between the cluster's records and what its nodes run and hold.
 Run it after "muster cluster recover" or "muster cluster snapshot restore". It also lists the moves, restores and
 deletions that wait for your confirmation, orphaned volumes, and lost images.
@@ -46,6 +55,14 @@ func listDifferences(c *cobra.Command, nodes *client.Client) error {
 			}
 		}
 	})
+}
+
+func releaseOutage(c *cobra.Command, nodes *client.Client) error {
+	var r outage.Release
+	if err := nodes.SendJSON(c.Context(), http.MethodPost, outage.ReleasePath, nil, &r); err != nil {
+		return cli.ExplainOlderRelease(err, "--mark-unreachable")
+	}
+	return output.Result(c, r, "The leader no longer waits for %d unresponsive nodes.", r.Unresponsive)
 }
 
 func resolveCommand(verb, short string) *cobra.Command {

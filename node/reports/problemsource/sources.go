@@ -40,6 +40,7 @@ type Daemon struct {
 	Usage      problemapi.Source
 	Snapshots  problemapi.Source
 	Limits     problemapi.Source
+	Outage     problemapi.Source
 
 	View      func(context.Context) (*view.View, error)
 	Members   func() []browse.Member
@@ -64,6 +65,7 @@ func NewMonitor(d Daemon) *problemapi.Monitor {
 			"announcement": fromRoute(d, "announced", func(s *snapshot, v problems.Announcement) { s.Announcement = v }),
 			"snapshots":    d.Snapshots,
 			"limits":       d.Limits,
+			"outage":       d.Outage,
 			"usage":        d.Usage,
 			"webhooks":     d.Webhooks,
 			"silences":     d.Silences,

@@ -1,0 +1,74 @@
+package outage
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"time"
+
+	"muster/node/leader"
+	"muster/node/problems"
+	"muster/offers/agents"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
+)
+
+// ReleasePath is the route that ends an outage by marking its nodes unreachable.
+const ReleasePath = "/muster/v1/outage/release"
+
+// Release is the response of POST ReleasePath.
+type Release struct {
+	Unresponsive int `json:"unresponsive"` // number of nodes; those whose timeouts have not expired are not marked yet
+}
+
+// Master is the part of master.Master that the feature uses.
+type Master interface {
+	Outage() agents.Outage
+	NotifyCommitted(*registry.Op)
+}
+
+// Feature connects the master's outages to the API and the list of problems.
+type Feature struct {
+	master   Master
+	releases *leader.Table[[]byte]
+}
+
+// New returns the feature. A release does not raise the data format: a leader that ignores it holds no timeouts.
+func New(terms *leader.Terms, m Master) *Feature {
+	return &Feature{m, leader.NewTable[[]byte](terms, agents.OutageStore, gate.V4)}
+}
+
+// Gauges implements leader.Feature.
+func (*Feature) Gauges(func(string, float64)) {}
+
+// Lead implements leader.Feature.
+func (f *Feature) Lead(t *leader.Term) {
+	t.OnCommit(func(op *registry.Op) {
+		if slices.ContainsFunc(op.UpdatedEntries(), agents.IsOutageEntry) {
+			f.master.NotifyCommitted(op)
+		}
+	})
+}
+
+// Routes implements leader.Feature.
+func (f *Feature) Routes() []leader.Route {
+	return []leader.Route{{Pattern: "POST " + ReleasePath, Handle: leader.JSON(f.release), Forwarders: leader.Operators}}
+}
+
+func (f *Feature) release(r *http.Request) (any, error) {
+	o := f.master.Outage()
+	if o.Since.IsZero() {
+		return nil, leader.Errorf(http.StatusConflict, "the leader is not delaying any replacements: see `muster status`")
+	}
+	return Release{o.Unresponsive}, f.releases.Update(r.Context(), func(tx *leader.Tx[[]byte]) error {
+		now, err := time.Now().UTC().MarshalText()
+		tx.Put(agents.OutageReleaseKey, now)
+		return err
+	})
+}
+
+// Observe adds the current outage to a snapshot.
+func (f *Feature) Observe(_ context.Context, into *problems.Snapshot) error {
+	into.Outage = problems.Outage(f.master.Outage())
+	return nil
+}
