@@ -23,6 +23,7 @@ type workloadResult struct {
 	Also    []figure
 	Notes   []string // measurements that are not times
 	Costs   []leadersim.Cost
+	Load    leadersim.Load
 	Peak    float64 // peak memory in MB
 }
 
@@ -44,6 +45,8 @@ var workloads = map[string]func() (workloadResult, error){
 	"quota-3000-add": func() (workloadResult, error) {
 		return quotas(func(r sim.QuotaReport) time.Duration { return r.AddFrameworks })
 	},
+	"overload":          overloadWorkload(false),
+	"overload-not-held": overloadWorkload(true),
 	"multiframework":    multiFramework,
 	"reregister-40k":    failover,
 	"register-10k":      admission,

@@ -47,6 +47,7 @@ func growFleetRows() (rows []row) {
 		simulation{"rollout", 1000}.ratioRow("grow/fleet-rollout", "", cpu),
 		simulation{"items", 1000}.ratioRow("grow/job-items", "", cpu, stored),
 		simulation{"runs", 1000}.ratioRow("grow/job-constrained", "", cpu, allocated, stored, sent),
+		overloadRow(),
 	)
 }
 

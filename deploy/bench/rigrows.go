@@ -23,6 +23,9 @@ const rigNodes = 2000
 // defines what is timed.
 func rigRows() []row {
 	run, labels := rigRun{nodes: rigNodes}, rigRun{nodes: 500, flags: []string{"-phases", "settle,label"}}
+	pause := rigRun{nodes: 500, flags: []string{
+		"-services", "1", "-phases", "settle,idle,service,global,pause,update,leader-killed",
+	}}
 	newRow := func(name, measurement, unit string, goal float64, notes ...string) row {
 		return row{
 			name: "rig/" + name, unit: unit, goal: goal, better: lower, root: true, timeout: 30 * time.Minute,
@@ -44,6 +47,14 @@ func rigRows() []row {
 			name: "rig/label-change", unit: "s", goal: 10, better: lower, root: true, timeout: 30 * time.Minute,
 			measure: func(ctx context.Context, m *machine) (outcome, error) {
 				return labels.outcome(ctx, m, "label/agents-labeled", []string{"label/"})
+			},
+		},
+		{
+			name: "rig/pause", unit: "s", goal: 60, better: lower, root: true, timeout: 30 * time.Minute,
+			measure: func(ctx context.Context, m *machine) (outcome, error) {
+				notes := []string{"pause/", "update/", "global/", "idle/leader-cpu", "leader-killed/"}
+				o, err := pause.outcome(ctx, m, "pause/time", notes)
+				return o, cmp.Or(err, pause.err) // the update after the pause must finish too
 			},
 		},
 	}, largeRigRows()...)
