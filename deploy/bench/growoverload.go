@@ -25,9 +25,10 @@ func growOverload(ctx context.Context, _ *machine) (outcome, error) {
 	if err != nil {
 		return outcome{}, err
 	}
+	notes := []string{held.Load.String(), fmt.Sprint("without the rule, which must fail: ", notHeld.Load)}
 	return outcome{
 		samples: []float64{held.Load.Reconnected.Seconds()},
-		notes:   []string{held.Load.String(), fmt.Sprint("without the rule, which must fail: ", notHeld.Load)},
+		notes:   append(notes, notHeld.Notes...),
 		missed: held.Load.Unreachable != 0 || held.Load.Replaced != 0 ||
 			notHeld.Load.Unreachable == 0 || notHeld.Load.Replaced == 0,
 	}, nil
@@ -36,6 +37,9 @@ func growOverload(ctx context.Context, _ *machine) (outcome, error) {
 func overloadWorkload(noHold bool) func() (workloadResult, error) {
 	return func() (out workloadResult, err error) {
 		out.Load, err = leadersim.Overload{Sites: 10_000, Cores: 4, NoHold: noHold}.Run()
+		if noHold && err != nil { // this run is meant to fail
+			out.Notes, err = []string{err.Error()}, nil
+		}
 		return out, err
 	}
 }
