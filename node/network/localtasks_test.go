@@ -60,9 +60,11 @@ func TestComposeContainerDoesNotStartWithUnwantedInternetAccess(t *testing.T) {
 	}
 }
 
-type acceptingKernel struct{ rules.Kernel }
+type acceptingKernel struct{}
 
 func (acceptingKernel) Apply(cluster.Spec) error { return nil }
+
+func (acceptingKernel) Status() cluster.Status { return cluster.Status{} }
 
 func (acceptingKernel) Requirements() (cluster.AddressRequirements, <-chan struct{}) {
 	return cluster.AddressRequirements{}, nil
