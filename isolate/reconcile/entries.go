@@ -57,17 +57,17 @@ const (
 	remedyRestart = "restart the task, for example with `muster service restart`"
 )
 
-// Entries lists everything that tasks depend on, in the order of repair. Packet filters come before the devices that
-// they protect, and devices before their addresses and routes.
+// Entries lists everything that tasks depend on, in the order of repair. Packet filters come before masquerading
+// and the devices that they protect, and devices before their addresses and routes.
 var Entries = []Entry{
 	{EtcFiles, Files | Poll, "create the file on the machine if it is missing; otherwise " + remedyRestart},
 	{HiddenPaths, Files | Poll, remedyRestart},
 	{NamespaceMounts, Poll, remedyRestart},
 	{TaskCgroups, Poll, remedyRestart + "; if this recurs, stop the program that changes muster's cgroups"},
-	{BridgeRules, Nftables, remedyRules},
 	{LinkRules, Nftables, remedyRules},
 	{LocalNetworks, Network, "see the daemon's log"},
 	{ClusterRules, Nftables, remedyRules},
+	{BridgeRules, Nftables, remedyRules},
 	{TunnelDevice, Network, remedyDevices},
 	{TunnelAddress, Network, remedyDevices},
 	{TunnelRoutes, Network, remedyDevices},

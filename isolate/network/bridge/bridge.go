@@ -68,6 +68,7 @@ type Bridge struct {
 	awaitingSubnet map[string]bool       // IDs of the containers that wait for a free block
 	attached       map[string]attachment // the connected containers, by ID
 	guarded        []guardedDevice       // as of the last write of the IPv4 table
+	unfiltered     bool                  // the result of lacksFilters for that write
 
 	ipv6        bool         // see SetIPv6
 	ipv6Transit *ipv6Transit // as of the last write of the IPv6 table

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/google/nftables"
 	"github.com/vishvananda/netlink"
 
 	"muster/isolate/network/netns"
@@ -84,7 +85,10 @@ func (b *Bridge) checkRules(fix reconcile.Fix) error {
 	if !b.rulesWritten {
 		return b.restoreRules() // the tables may be those of another release
 	}
-	drift, err := b.table().Diff(b.chains(b.guarded), b.countElements(Lease.elements))
+	if b.unfiltered && !b.lacksFilters(nftables.TableFamilyIPv4) {
+		return b.writeTable()
+	}
+	drift, err := b.table().Diff(b.chains(b.guarded, b.unfiltered), b.countElements(Lease.elements))
 	if drift == "" {
 		return err
 	}

@@ -22,10 +22,12 @@ func ipv6Key(device, name string) string { return "net/ipv6/conf/" + device + "/
 // ipv6Forwarding is the switch for the whole machine. Before Linux 6.17, IPv6 has none for a single interface.
 var ipv6Forwarding = ipv6Key("all", "forwarding")
 
-// ipv6Transit decides which packets the machine forwards apart from those of containers.
+// ipv6Transit decides which packets the machine forwards.
 type ipv6Transit struct {
 	open    bool     // another program has enabled forwarding
 	bridges []string // with br_netfilter, the frames that they switch pass the forward hook too
+
+	unfiltered bool // see lacksFilters
 }
 
 func readIPv6Transit() (t ipv6Transit, enabled bool, err error) {
@@ -48,6 +50,7 @@ func (b *Bridge) checkIPv6Rules(fix reconcile.Fix) error {
 	if err != nil {
 		return err
 	}
+	transit.unfiltered = b.lacksFilters(nftables.TableFamilyIPv6)
 	chains := b.ipv6Chains(transit)
 	write := func() error {
 		err := b.ipv6Table().Write(func(tx *nft.Transaction) {
@@ -91,7 +94,7 @@ func (b *Bridge) ipv6Chains(transit ipv6Transit) []nft.Chain {
 		}
 		forward = append(forward, nft.Drop)
 	}
-	return []nft.Chain{
+	chains := []nft.Chain{
 		nft.Filter(guardChain, nftables.ChainHookPrerouting, nft.PriorityRaw,
 			nft.All(nft.IPv6Destination.Within(IPv6Prefix), nft.Drop),
 			nft.All(fromBridge, fromContainer, nft.Accept),
@@ -105,6 +108,10 @@ func (b *Bridge) ipv6Chains(transit ipv6Transit) []nft.Chain {
 			nft.All(toBridge, nft.Drop)),
 		nft.Filter("forward", nftables.ChainHookForward, nft.PriorityFilter, forward...),
 	}
+	if transit.unfiltered {
+		chains = append(chains, awaitFiltersChain(fromBridge))
+	}
+	return chains
 }
 
 func disableIPv6Forwarding() error {

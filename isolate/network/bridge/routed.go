@@ -27,6 +27,15 @@ type Cluster struct {
 	Gateway netip.Addr     // the node's own address
 	Blocks  []netip.Prefix // address blocks from which containers get their addresses
 	Ranges  []netip.Prefix // address ranges that containers reach through the tunnel
+
+	// Filtered means that the nftables tables named TunnelDevice hold the containers' egress rules. While such a table
+	// is missing, the bridge forwards no new connections of its family.
+	Filtered bool
+}
+
+// lacksFilters reports whether another program has removed the cluster network's table of an address family.
+func (b *Bridge) lacksFilters(family nftables.TableFamily) bool {
+	return b.cluster.Filtered && !nft.Table{Family: family, Name: TunnelDevice}.HasRules(guardChain)
 }
 
 // SetCluster sets the addresses for later calls of LeaseRouted. Existing leases are not affected.

@@ -144,14 +144,15 @@ func (b *Bridge) writeTable() error {
 	if err != nil {
 		return err
 	}
-	if err := b.table().Write(func(tx *nft.Transaction) { b.fillTable(tx, guarded) }); err != nil {
+	unfiltered := b.lacksFilters(nftables.TableFamilyIPv4)
+	if err := b.table().Write(func(tx *nft.Transaction) { b.fillTable(tx, b.chains(guarded, unfiltered)) }); err != nil {
 		return err
 	}
-	b.guarded = guarded
+	b.guarded, b.unfiltered = guarded, unfiltered
 	return nil
 }
 
-func (b *Bridge) fillTable(tx *nft.Transaction, guarded []guardedDevice) {
+func (b *Bridge) fillTable(tx *nft.Transaction, chains []nft.Chain) {
 	tx.AddSet(nft.Set{
 		Name:  portMap,
 		Key:   []nftables.SetDatatype{nftables.TypeInetProto, nftables.TypeInetService},
@@ -162,7 +163,7 @@ func (b *Bridge) fillTable(tx *nft.Transaction, guarded []guardedDevice) {
 	for _, l := range b.leases {
 		addElements(tx, l.elements())
 	}
-	for _, c := range b.chains(guarded) {
+	for _, c := range chains {
 		tx.AddChain(c)
 	}
 }
@@ -189,7 +190,7 @@ func dropOutOfWindowReset(destination nft.Field) nft.Rule {
 // FromAnyBridge matches packets from the containers of all nodes on the machine.
 func FromAnyBridge() nft.Rule { return nft.InputDevice.HasPrefix(devicePrefix + "-") }
 
-func (b *Bridge) chains(guarded []guardedDevice) []nft.Chain {
+func (b *Bridge) chains(guarded []guardedDevice, unfiltered bool) []nft.Chain {
 	name, loopback := b.cfg.Name, netip.MustParsePrefix("127.0.0.0/8")
 	toBridge, fromRouted := nft.OutputDevice.Named(name), nft.In(routedSet, nft.Source, nft.Source)
 	// Containers must not reach the host's loopback addresses, or use a source address from outside the bridge's
@@ -227,7 +228,7 @@ func (b *Bridge) chains(guarded []guardedDevice) []nft.Chain {
 		fromPeer = FromAnyBridge()
 	}
 	mapPorts := nft.All(nft.ToThisHost, nft.DNATFrom(portMap, nft.Protocol, nft.DestinationPort))
-	return []nft.Chain{
+	chains := []nft.Chain{
 		nft.Filter(guardChain, nftables.ChainHookPrerouting, nft.PriorityRaw, append(guard, nft.Drop)...),
 		nft.NAT("arriving", nftables.ChainHookPrerouting, nft.PriorityDNAT, mapPorts),
 		nft.NAT("local", nftables.ChainHookOutput, nft.PriorityDNAT, mapPorts),
@@ -250,4 +251,14 @@ func (b *Bridge) chains(guarded []guardedDevice) []nft.Chain {
 			nft.All(fromPeer, nft.Accept),
 			nft.All(toBridge, nft.InputDevice.NotNamed(TunnelDevice), nft.Drop)),
 	}
+	if unfiltered {
+		chains = append(chains, awaitFiltersChain(fromRouted))
+	}
+	return chains
+}
+
+// awaitFiltersChain drops new connections. Unlike a refusal, that lets the client retransmit when the filters are back.
+func awaitFiltersChain(fromContainer nft.Rule) nft.Chain {
+	return nft.Filter("await_filters", nftables.ChainHookForward, nft.PriorityFilter,
+		nft.All(nft.Established, nft.Accept), nft.All(fromContainer, nft.Drop))
 }

@@ -88,3 +88,17 @@ func TestEgressRulesCloseOpenConnectionsAndAreRepaired(t *testing.T) {
 		}
 	})
 }
+
+func TestMasqueradingDoesNotReturnBeforeTheEgressRules(t *testing.T) {
+	inBothFamilies(t, func(t *testing.T, n *node, f family) {
+		web, other := n.container("web"), n.container("other")
+		n.router.serve(f.wildcard + ":80")
+		n.limitEgress("web")
+		n.do(flushRuleset)
+		n.container("late") // restores the bridge's tables
+		web.expect(f.router+":80", dropped)
+		n.reconcile()
+		web.expect(f.router+":80", refused)
+		other.expect(f.router+":80", reply("router", f.machine))
+	})
+}

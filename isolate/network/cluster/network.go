@@ -200,7 +200,7 @@ func (n *Network) apply(status *Status) error {
 		return slices.ContainsFunc(clashes, p.Overlaps)
 	})
 	return errors.Join(
-		n.bridge.SetCluster(bridge.Cluster{Gateway: spec.Address, Blocks: usable, Ranges: spec.ranges()}),
+		n.bridge.SetCluster(bridge.Cluster{Gateway: spec.Address, Blocks: usable, Ranges: spec.ranges(), Filtered: true}),
 		n.deleteStaleFlows(local), n.deleteUntranslatedFlows(clashes), n.deleteRedirectedFlows(),
 		n.deleteForwardedFlows(m), spec.checkRanges(), ipv6Err)
 }
