@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
-	"time"
 
 	"muster/deploy/e2e"
 )
@@ -26,25 +24,40 @@ func TestIsolatedGroupAdmitsOnlyItsOwnTasksAndDownloads_Long(t *testing.T) {
 	}
 	office, shop := e2e.StartVoterAndWorker(t)
 	db := peer{name: "db", at: office, container: true, port: 8080}
-	web := peer{name: "web", at: shop, container: true, port: 8080, hostPort: 31000}
+	web := peer{name: "web", at: shop, container: true, dualStack: true, port: 8080, hostPort: 31000}
 	other := peer{name: "other", at: shop, container: true, port: 8080, hostPort: 31001, fields: e2e.Object{"id": "/other/web"}}
-	for _, p := range []peer{db, web, other} {
+	// Tasks reach each other over IPv6 only at their machine's address.
+	host := peer{name: "host", at: shop, dualStack: true, port: 31002}
+	vault := peer{name: "vault", at: shop, dualStack: true, port: 31003, fields: e2e.Object{"id": "/other/vault"}}
+	shopIPv6 := addIPv6(t, shop)
+	inBothFamilies := func(p peer) []string {
+		return []string{fmt.Sprintf("%s:%d", shop.Address, p.port), fmt.Sprintf("[%s]:%d", shopIPv6, p.port)}
+	}
+	for _, p := range []peer{db, web, other, host, vault} {
 		office.AsRoot("service", "run", definitionFile(t, p.definition("1")))
 	}
 	const remote, local = "db.shop.muster:8080", "web.shop.muster:8080"
-	for _, target := range []string{remote, local} {
-		_, err := other.reach(target)
-		e2e.NoError(t, err)
+	inShop := append(inBothFamilies(host), remote, local)
+	reachAll := func(targets []string) {
+		for _, target := range targets {
+			_, err := other.reach(target)
+			e2e.NoError(t, err)
+		}
 	}
+	reachAll(append(inBothFamilies(vault), inShop...))
+	overIPv6, err := web.reach(inBothFamilies(host)[1])
+	e2e.NoError(t, err)
 
+	vault.fields["allowFrom"] = []string{web.id()}
+	office.AsRoot("service", "run", definitionFile(t, vault.definition("1")))
 	office.AsRoot("group", "set", "/other", "--cpus", "1")
 	office.AsRoot("group", "set", "/shop", "--isolated")
-	for _, target := range []string{remote, local} {
-		e2e.Await(t, target+" to block the other group", func() bool {
-			_, err := other.fetch(target, time.Second)
-			return strings.Contains(fmt.Sprint(err), "timed out")
-		})
+	for _, target := range append(inBothFamilies(vault), inShop...) {
+		other.awaitBlocked(target)
 	}
+	other.awaitBlocked("[" + overIPv6.clientAddress + "]:8080")
+	_, err = web.reach(inBothFamilies(vault)[0])
+	e2e.NoError(t, err)
 	fromWeb, err := web.reach(remote)
 	e2e.NoError(t, err)
 
@@ -62,6 +75,5 @@ func TestIsolatedGroupAdmitsOnlyItsOwnTasksAndDownloads_Long(t *testing.T) {
 	office.AwaitOutput("job show other.report", e2e.AnyExit, "add /other to allowFrom")
 
 	office.AsRoot("group", "set", "/shop", "--isolated=false")
-	_, err = other.reach(remote)
-	e2e.NoError(t, err)
+	reachAll(inShop)
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net"
 	"net/netip"
+	"strings"
 	"sync"
 	"time"
 
@@ -29,6 +30,7 @@ type peer struct {
 	name      string
 	at        *e2e.Site  // nil for a service that is placed by other constraints
 	container bool       // the task uses the container network "muster" instead of the host network
+	dualStack bool       // the task also listens on IPv6
 	port      int        // the port that the task listens on
 	hostPort  int        // the port that is published on the machine's address; 0 for none
 	fields    e2e.Object // additional fields of the definition
@@ -68,6 +70,9 @@ func (p peer) definition(version string) e2e.Object {
 		"healthChecks": []e2e.Object{
 			{"protocol": "HTTP", "delaySeconds": 0, "intervalSeconds": 1, "maxConsecutiveFailures": 0},
 		},
+	}
+	if p.dualStack {
+		d["env"].(e2e.Object)["DUAL_STACK"] = "1"
 	}
 	if p.at != nil {
 		d["constraints"] = [][]string{{"hostname", "IS", p.at.Name}}
@@ -123,6 +128,14 @@ func visitIngress(c *e2e.Company, host, path string) (r response, err error) {
 func (p peer) reach(target string) (response, error) {
 	return e2e.Retry(p.at.T, p.name+" to reach "+target, func() (response, error) {
 		return p.fetch(target, e2e.AttemptTimeout)
+	})
+}
+
+// awaitBlocked waits until the peer's connections to target time out.
+func (p peer) awaitBlocked(target string) {
+	e2e.Await(p.at.T, target+" to block "+p.name, func() bool {
+		_, err := p.fetch(target, time.Second)
+		return strings.Contains(fmt.Sprint(err), "timed out")
 	})
 }
 

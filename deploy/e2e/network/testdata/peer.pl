@@ -7,18 +7,23 @@
 use strict;
 use IO::Socket::INET;
 
+# Most tests use only IPv4, and do not load the larger module.
+sub dual_stack { require IO::Socket::IP; return "IO::Socket::IP" }
+
 sub fetch {
     my ($seconds, $target) = @_;
     local $SIG{ALRM} = sub { die "timed out\n" };
     alarm $seconds;
-    my $server = IO::Socket::INET->new(PeerAddr => $target) or die "$@\n";
+    my $server = ($target =~ /^\[/ ? dual_stack() : "IO::Socket::INET")->new(PeerAddr => $target) or die "$@\n";
     print $server "GET /$ENV{MARKER} HTTP/1.0\r\n\r\n";
     my $own = $server->sockhost;
     my ($body) = join("", <$server>) =~ /\r\n\r\n(.+)/s or die "no response: $!\n";
     return "$own $body";
 }
 
-my $listener = IO::Socket::INET->new(Listen => 128, LocalPort => $ENV{LISTEN}, ReuseAddr => 1) or die "listen: $!";
+my @options = (Listen => 128, LocalPort => $ENV{LISTEN}, ReuseAddr => 1);
+my $listener = $ENV{DUAL_STACK} ? dual_stack()->new(@options, LocalHost => "::") : IO::Socket::INET->new(@options);
+$listener or die "listen: $!";
 $SIG{CHLD} = "IGNORE";
 while (1) {
     my $client = $listener->accept or next;
