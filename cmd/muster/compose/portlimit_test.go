@@ -13,7 +13,9 @@ func TestLargePortRangeIsOneEntry(t *testing.T) {
 		`"49152-65535:49152-65535/udp"`:                     "endPort: 65535",
 		`"[2001:db8::1]:10000-11999:10000-11999"`:           "address: 2001:db8::1",
 		`"80:80", "10000-10999:10000-10999/udp"`:            "endPort: 10999",
-		`"10000-10200:10000-10200"`:                         "port: 10200",
+		`"10000-10200:10000-10200"`:                         "endPort: 10200",
+		`"10000-10098:10000-10098"`:                         "port: 10098",
+		`"127.0.0.1:10000-10200:10000-10200"`:               "port: 10200",
 		`"10000-26384:10000-26384"`:                         "more than 16384 ports",
 		`"10000-11999:20000-21999"`:                         "write 20000-21999:20000-21999",
 		`"127.0.0.1:10000-11999:10000-11999"`:               "cannot have a loopback address",
@@ -24,6 +26,13 @@ func TestLargePortRangeIsOneEntry(t *testing.T) {
 		if got := fmt.Sprint(out, err); !strings.Contains(got, want) || strings.Contains(want, "endPort: ") && len(got) > 5000 {
 			t.Errorf("%s: got %.2000s, want %q", ports, got, want)
 		}
+	}
+}
+
+func TestEarlierProjectKeepsAnEntryForEachPort(t *testing.T) {
+	const file = `{x-muster: {edition: 1}, services: {a: {image: a, ports: ["10000-10200:10000-10200"]}}}`
+	if out, err := runConfig(t, map[string]string{"compose.yaml": file}); !strings.Contains(out, "port: 10200") {
+		t.Errorf("got %.2000s, %v", out, err)
 	}
 }
 

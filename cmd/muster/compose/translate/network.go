@@ -172,7 +172,7 @@ func (s *service) takePorts(container map[string]any) {
 		mappings = append(mappings, map[string]any{"containerPort": port, "protocol": protocol})
 		return mappings[len(mappings)-1]
 	}
-	s.config.Ports = foldPortRanges(s.config.Ports)
+	s.config.Ports = s.foldPortRanges(s.config.Ports)
 	for i := range s.config.Ports {
 		p := &s.config.Ports[i]
 		if p.Protocol = cmp.Or(strings.ToLower(p.Protocol), "tcp"); p.Protocol != "tcp" && p.Protocol != "udp" {

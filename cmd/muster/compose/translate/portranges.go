@@ -1,6 +1,7 @@
 package translate
 
 import (
+	"net/netip"
 	"strconv"
 
 	"github.com/compose-spec/compose-go/v2/types"
@@ -11,13 +12,14 @@ import (
 // EndPortField is the only field of x-muster in an entry of ports. It makes the entry a range.
 const EndPortField = "endPort"
 
-// minFoldedRange is the size from which foldPortRanges joins consecutive ports.
+// minFoldedRange is the size from which foldPortRanges joins consecutive ports. Fewer ports are cheap as separate
+// entries, which also serve the node's own programs and the nodes without an instance.
 const minFoldedRange = 100
 
-// foldPortRanges joins consecutive ports if a service has too many for an entry each. Other services keep their
-// entries, which all nodes and releases serve.
-func foldPortRanges(ports []types.ServicePortConfig) (folded []types.ServicePortConfig) {
-	if len(ports) <= app.MaxPublished {
+// foldPortRanges joins consecutive ports. The projects of earlier releases keep an entry for each port if those fit,
+// because a change would restart their containers.
+func (s *service) foldPortRanges(ports []types.ServicePortConfig) (folded []types.ServicePortConfig) {
+	if !s.hostIsNode && len(ports) <= app.MaxPublished {
 		return ports
 	}
 	type key struct {
@@ -25,8 +27,9 @@ func foldPortRanges(ports []types.ServicePortConfig) (folded []types.ServicePort
 		port              uint32
 	}
 	canFold := func(p types.ServicePortConfig) bool {
+		address, _ := netip.ParseAddr(p.HostIP) // invalid if empty
 		return p.Published == strconv.Itoa(int(p.Target)) && p.Target >= app.FirstRangePort && p.Name == "" &&
-			len(p.Extensions) == 0
+			len(p.Extensions) == 0 && !address.IsLoopback()
 	}
 	foldable := map[key]bool{}
 	for _, p := range ports {
