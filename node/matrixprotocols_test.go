@@ -59,6 +59,7 @@ var protocolMatrix = map[string]struct {
 	"feed/1":           {allMembers, probeFrame(`{"all":true}`, "")},
 	"lookup/1":         {allMembers, probeFrame("unknown", "")},
 	"removed/1":        {allMembers, probeFrame("", "")},
+	"removed/2":        {allMembers, probeFrame(`{}`, "")},
 	"observe/1":        {allMembers, probeFrame("", "")},
 	"shutdown/1":       {allMembers, probeBytes(nil)},
 	"reach/1":          {allMembers, probeBytes(nil)},

@@ -3,6 +3,7 @@ package p2p
 import (
 	"bytes"
 	"context"
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -12,16 +13,27 @@ import (
 	"muster/p2p/directory"
 	"muster/p2p/host"
 	"muster/p2p/identity"
+	"muster/p2p/removedlist"
 )
 
 // Every node must know all removed members, because their certificates remain valid after their removal. The list grows
-// over time, so the leader announces only its digest, and nodes that lack the list fetch it from their peers.
+// over time, so the leader announces only its digest, and nodes fetch the IDs that they lack from their peers.
 
 const (
-	removedProtocol = "removed/1"
+	removedProtocol       = "removed/1" // the whole list
+	removedChangeProtocol = "removed/2" // a removedRequest, and a removedlist.Change
+	maxRemovedRequest     = 1 << 10
+	maxRemovedChange      = 2 * directory.MaxRemovedList // allows for escaped quotes
+
 	removedPause    = 100 * time.Millisecond
 	removedPauseMax = 2 * time.Second
 )
+
+// removedRequest requests the change from the sender's list to another one.
+type removedRequest struct {
+	Sum  []byte `json:"sum"`  // the digest of the wanted list, or empty for any
+	Last string `json:"last"` // see removedlist.Last
+}
 
 // setRemoved stores the list of removed members from l on the leader. It then replaces the list in l with its digest,
 // because only the digest is announced.
@@ -100,41 +112,86 @@ func (m *Mesh) fetchRemoved(ctx context.Context) bool {
 		if !m.host.HandshakeDone(p) {
 			continue
 		}
-		raw, err := m.requestRemoved(ctx, identity.PeerOf(p))
-		if err != nil {
-			m.log.Debug("failed to fetch the list of removed members", "peer", identity.PeerOf(p), "err", err)
-			continue
-		}
-		if list, err := m.directory.SetRemoved(raw, l.RemovedSum); err == nil {
+		list, err := m.fetchRemovedFrom(ctx, identity.PeerOf(p), l.RemovedSum)
+		if err == nil {
 			m.evictRemoved(list)
 			return true
 		}
+		m.log.Debug("failed to fetch the list of removed members", "peer", identity.PeerOf(p), "err", err)
 	}
 	return false
 }
 
-func (m *Mesh) requestRemoved(ctx context.Context, p identity.PeerID) ([]byte, error) {
+// fetchRemovedFrom fetches and stores the list with the digest sum. It requests the whole list only from a peer of an
+// earlier release, or if this node's list has diverged, as it can in a recovery.
+func (m *Mesh) fetchRemovedFrom(ctx context.Context, p identity.PeerID, sum []byte) ([]identity.PeerID, error) {
+	own, _ := m.directory.RemovedList()
+	var change removedlist.Change
+	err := m.requestRemoved(ctx, p, removedChangeProtocol, func(s host.Stream) error {
+		if err := host.WriteFrame(s, maxRemovedRequest, removedRequest{sum, removedlist.Last(own)}); err != nil {
+			return err
+		}
+		return host.ReadFrame(s, maxRemovedChange, &change)
+	})
+	if err == nil {
+		if list, err := m.directory.SetRemoved(change.Apply(own), sum); err == nil {
+			return list, nil
+		}
+	} else if !errors.Is(err, host.ErrNoProtocol) {
+		return nil, err
+	}
+	var whole []byte
+	if err := m.requestRemoved(ctx, p, removedProtocol, func(s host.Stream) (err error) {
+		whole, err = host.ReadRaw(s, directory.MaxRemovedList)
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	return m.directory.SetRemoved(whole, sum)
+}
+
+func (m *Mesh) requestRemoved(ctx context.Context, p identity.PeerID, protocol string, use func(host.Stream) error) error {
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
-	s, err := m.Dial(ctx, p, removedProtocol)
+	s, err := m.Dial(ctx, p, protocol)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer s.Reset() // nothing else needs to be read
 	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
 	defer stop()
-	return host.ReadRaw(s, directory.MaxRemovedList)
+	return use(s)
 }
 
 func (m *Mesh) answerRemoved(_ context.Context, s host.Stream) {
+	m.respondWithRemoved(s, func() error {
+		raw, _ := m.directory.RemovedList()
+		return host.WriteRaw(s, directory.MaxRemovedList, raw)
+	})
+}
+
+func (m *Mesh) answerRemovedChange(_ context.Context, s host.Stream) {
+	m.respondWithRemoved(s, func() error {
+		var r removedRequest
+		if err := host.ReadFrame(s, maxRemovedRequest, &r); err != nil {
+			return err
+		}
+		raw, sum := m.directory.RemovedList()
+		if len(r.Sum) > 0 && !bytes.Equal(r.Sum, sum) {
+			return errors.New("this node does not have the requested list")
+		}
+		return host.WriteFrame(s, maxRemovedChange, removedlist.Since(raw, r.Last))
+	})
+}
+
+func (m *Mesh) respondWithRemoved(s host.Stream, respond func() error) {
 	defer s.Close()
-	raw, _ := m.directory.RemovedList()
 	err := s.SetDeadline(time.Now().Add(exchangeTimeout))
 	if err == nil {
-		err = host.WriteRaw(s, directory.MaxRemovedList, raw)
+		err = respond()
 	}
 	if err != nil {
-		m.log.Debug("failed to fetch the list of removed members", "peer", s.RemotePeer(), "err", err)
+		m.log.Debug("failed to send the list of removed members", "peer", s.RemotePeer(), "err", err)
 		_ = s.Reset()
 	}
 }

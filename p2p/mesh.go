@@ -173,6 +173,7 @@ func (m *Mesh) newHost() (*host.Host, error) {
 func (m *Mesh) registerHandlers() {
 	m.host.HandleLimited(exchangeProtocol, m.incomingExchanges, m.answerExchange)
 	m.host.HandleLimited(removedProtocol, m.incomingExchanges, m.answerRemoved)
+	m.host.HandleLimited(removedChangeProtocol, m.incomingExchanges, m.answerRemovedChange)
 	m.host.HandleLimited(sessionProtocol, host.NewConcurrencyLimiter(maxFeedsEach, 4*directory.MaxNodes), m.runSession)
 	m.host.HandleLimited(feedProtocol, host.NewConcurrencyLimiter(maxFeedsEach, 4*directory.MaxNodes), m.serveFeed)
 	m.host.HandleLimited(lookupProtocol, host.NewConcurrencyLimiter(maxLookupsEach, maxLookups), m.answerLookup)
