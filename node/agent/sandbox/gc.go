@@ -96,6 +96,15 @@ func (s *Sandboxes) List() ([]GCCandidate, error) {
 	return found, bad
 }
 
+// stat returns a top-level sandbox with its current age.
+func (s *Sandboxes) stat(inside string) (GCCandidate, error) {
+	var st unix.Stat_t
+	if err := unix.Lstat(filepath.Join(s.work, inside), &st); err != nil {
+		return GCCandidate{}, &fs.PathError{Op: "lstat", Path: inside, Err: err}
+	}
+	return GCCandidate{inside, time.Unix(st.Ctim.Unix())}, nil
+}
+
 // descend calls visit for each directory under dir that matches the remaining elements of a path pattern.
 func descend(root *os.Root, dir string, rest []string, visit func(string, fs.FileInfo)) error {
 	info, err := root.Lstat(dir)

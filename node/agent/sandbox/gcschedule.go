@@ -26,9 +26,11 @@ type Collector struct {
 
 	touchPool *loop.Pool
 	retiring  map[string]bool // sandboxes whose age is about to be reset
-	sweeping  chan struct{}   // has an element while a job deletes sandboxes
-	// oldest is a time before which no remaining sandbox became unused. It is zero if the last scan is outdated.
-	oldest time.Time
+	retired   map[string]bool // sandboxes whose age has been reset since the last sweep
+
+	sweeping chan struct{} // has an element while a job deletes sandboxes; that job owns the next two fields
+	queue    []GCCandidate // the unused sandboxes, oldest first
+	scanned  time.Time     // when the queue was last read from the disk; zero if that has failed
 
 	removed, failed, pending atomic.Uint64
 }
@@ -37,7 +39,7 @@ type Collector struct {
 func NewCollector(l *loop.Loop, s *Sandboxes, rules GCConfig, inUse func() []string, log *slog.Logger) *Collector {
 	return &Collector{
 		loop: l, sandboxes: s, rules: rules, inUse: inUse, log: log, touchPool: l.NewPool(8, 5*time.Second, nil),
-		retiring: make(map[string]bool), sweeping: make(chan struct{}, 1),
+		retiring: make(map[string]bool), retired: make(map[string]bool), sweeping: make(chan struct{}, 1),
 	}
 }
 
@@ -46,21 +48,27 @@ func (c *Collector) Stats() GCStats {
 	return GCStats{Removed: c.removed.Load(), Failed: c.failed.Load(), Pending: c.pending.Load()}
 }
 
-// Schedule starts the periodic deletion of old sandboxes. The cost of a sweep grows with the number of retained
-// sandboxes, so it is skipped while none has become unused and none can have expired.
+// Schedule starts the periodic deletion of old sandboxes.
 func (c *Collector) Schedule() {
 	c.loop.After(c.rules.Interval, func() {
-		oldest := c.oldest
 		c.loop.Spawn(func() {
 			ctx := c.loop.Context()
-			if age, err := c.MaxAge(); err != nil || c.rules.Now().Sub(oldest) >= age {
-				if err := c.sweep(ctx, c.hasExpired); err != nil && ctx.Err() == nil {
-					c.log.Warn("failed to remove old sandboxes", "err", err)
-				}
+			if err := c.removeExpired(ctx); err != nil && ctx.Err() == nil {
+				c.log.Warn("failed to remove old sandboxes", "err", err)
 			}
 			c.loop.Post(c.Schedule)
 		})
 	})
+}
+
+// removeExpired scans the disk only once in each retention period, because a sandbox that the queue lacks has become
+// unused after the last scan. It runs in a job.
+func (c *Collector) removeExpired(ctx context.Context) error {
+	age, err := c.MaxAge()
+	if err != nil {
+		return err
+	}
+	return c.sweep(ctx, age, c.hasExpired)
 }
 
 // MaxAge returns the age at which sandboxes are deleted, given the current disk usage. It is safe for concurrent use.
@@ -79,12 +87,16 @@ func (c *Collector) hasExpired(s GCCandidate) (bool, error) {
 
 // FreeSpace deletes unused sandboxes, oldest first, until enough returns true. It must be called from a job.
 func (c *Collector) FreeSpace(ctx context.Context, enough func() bool) error {
-	return c.sweep(ctx, func(GCCandidate) (bool, error) { return !enough(), nil })
+	return c.sweep(ctx, 0, func(GCCandidate) (bool, error) { return !enough(), nil })
 }
 
 // UnusedBytes returns the size of the unused sandboxes. It stops measuring at limit. It must be called from a job.
 func (c *Collector) UnusedBytes(ctx context.Context, limit int64) (bytes int64, err error) {
-	unused, err := c.listUnused(ctx)
+	used, err := loop.Query(ctx, c.loop, func(answer func(map[string]bool, error)) { answer(c.used(), nil) })
+	if err != nil {
+		return 0, err
+	}
+	unused, _, err := c.listUnused(ctx, used)
 	for ; len(unused) > 0 && bytes < limit && err == nil; unused = unused[1:] {
 		var size int64
 		size, err = limitation.Usage(ctx, filepath.Join(c.sandboxes.work, unused[0].Path))
@@ -95,64 +107,114 @@ func (c *Collector) UnusedBytes(ctx context.Context, limit int64) (bytes int64, 
 	return bytes, err
 }
 
-// sweep deletes unused sandboxes, oldest first, until one is not due. It runs in a job.
-func (c *Collector) sweep(ctx context.Context, isDue func(GCCandidate) (bool, error)) error {
+// sweep deletes unused sandboxes, oldest first, until one is not due. It scans the disk unless the last scan is younger
+// than maxScanAge. It runs in a job.
+func (c *Collector) sweep(ctx context.Context, maxScanAge time.Duration, isDue func(GCCandidate) (bool, error)) error {
 	select {
 	case c.sweeping <- struct{}{}:
 		defer func() { <-c.sweeping }()
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	unused, err := c.listUnused(ctx)
+	used, err := c.updateQueue(ctx, maxScanAge)
 	if err != nil {
 		return err
 	}
-	for ; len(unused) > 0; unused = unused[1:] {
-		due, err := isDue(unused[0])
-		if err = cmp.Or(err, context.Cause(ctx)); err != nil {
+	var failed []GCCandidate
+	defer func() {
+		c.pending.Store(uint64(len(c.queue)))
+		c.queue = slices.Insert(c.queue, 0, failed...) // the next sweep tries again
+	}()
+	for len(c.queue) > 0 {
+		oldest := c.queue[0]
+		due, err := isDue(oldest)
+		if err = cmp.Or(err, context.Cause(ctx)); err != nil || !due {
 			return err
 		}
-		if !due {
-			break
-		}
-		dir := filepath.Join(c.sandboxes.work, unused[0].Path)
-		if err := c.sandboxes.remove(unused[0].Path); err != nil {
-			c.failed.Add(1)
-			c.log.Warn("failed to remove old sandbox", "directory", dir, "err", err)
+		if c.queue = c.queue[1:]; used[oldest.Path] { // MarkUnused queues it again
 			continue
 		}
-		c.removed.Add(1)
-		c.log.Info("old sandbox removed", "directory", dir)
+		if err := c.removeIfUnchanged(oldest); err != nil {
+			failed = append(failed, oldest)
+			c.failed.Add(1)
+			c.log.Warn("failed to remove old sandbox", "directory", filepath.Join(c.sandboxes.work, oldest.Path), "err", err)
+		}
 	}
-	c.pending.Store(uint64(len(unused)))
 	return nil
 }
 
-// listUnused returns the sandboxes that are in use neither before nor after a directory scan, oldest first. This
-// protects the sandboxes of containers that start or exit during the scan. It runs in a job.
-func (c *Collector) listUnused(ctx context.Context) ([]GCCandidate, error) {
-	before, err := loop.Query(ctx, c.loop, func(answer func(map[string]bool, error)) {
-		c.oldest = c.rules.Now()
-		answer(c.used(), nil)
+// removeIfUnchanged deletes a sandbox. If its age has been reset since it was queued, it is queued again instead.
+func (c *Collector) removeIfUnchanged(queued GCCandidate) error {
+	current, err := c.sandboxes.stat(queued.Path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return err
+	case current.Since.After(queued.Since):
+		c.enqueue(current)
+		return nil
+	}
+	if err := c.sandboxes.remove(queued.Path); err != nil {
+		return err
+	}
+	c.removed.Add(1)
+	c.log.Info("old sandbox removed", "directory", filepath.Join(c.sandboxes.work, queued.Path))
+	return nil
+}
+
+func (c *Collector) enqueue(s GCCandidate) {
+	at, _ := slices.BinarySearchFunc(c.queue, s, compareAge)
+	c.queue = slices.Insert(c.queue, at, s)
+}
+
+func compareAge(a, b GCCandidate) int { return a.Since.Compare(b.Since) }
+
+// updateQueue adds the sandboxes that have become unused, and returns those that are in use.
+func (c *Collector) updateQueue(ctx context.Context, maxScanAge time.Duration) (map[string]bool, error) {
+	type sets struct{ used, retired map[string]bool }
+	current, err := loop.Query(ctx, c.loop, func(answer func(sets, error)) {
+		retired := c.retired
+		c.retired = make(map[string]bool)
+		answer(sets{c.used(), retired}, nil)
 	})
 	if err != nil {
 		return nil, err
 	}
+	if now := c.rules.Now(); now.Sub(c.scanned).Abs() >= maxScanAge {
+		var complete bool
+		c.scanned = time.Time{}
+		if c.queue, complete, err = c.listUnused(ctx, current.used); complete {
+			c.scanned = now
+		}
+		return current.used, err
+	}
+	for path := range current.retired {
+		if current.used[path] { // an executor that outlives one of its tasks
+			continue
+		}
+		if s, err := c.sandboxes.stat(path); err == nil {
+			c.enqueue(s)
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			c.scanned = time.Time{} // the next scan reports the error
+		}
+	}
+	return current.used, nil
+}
+
+// listUnused returns the sandboxes that are in use neither before nor after a directory scan, oldest first. This
+// protects the sandboxes of containers that start or exit during the scan. It runs in a job.
+func (c *Collector) listUnused(ctx context.Context, before map[string]bool) (_ []GCCandidate, complete bool, _ error) {
 	found, listErr := c.sandboxes.List()
 	if listErr != nil {
 		c.log.Warn("failed to list all old sandboxes", "err", listErr)
 	}
-	slices.SortFunc(found, func(a, b GCCandidate) int { return a.Since.Compare(b.Since) })
-	return loop.Query(ctx, c.loop, func(answer func([]GCCandidate, error)) {
-		after := c.used()
-		unused := slices.DeleteFunc(found, func(s GCCandidate) bool { return before[s.Path] || after[s.Path] })
-		if listErr != nil {
-			c.oldest = time.Time{}
-		} else if len(unused) > 0 && unused[0].Since.Before(c.oldest) {
-			c.oldest = unused[0].Since
-		}
-		answer(unused, nil)
-	})
+	after, err := loop.Query(ctx, c.loop, func(answer func(map[string]bool, error)) { answer(c.used(), nil) })
+	if err != nil {
+		return nil, false, err
+	}
+	slices.SortFunc(found, compareAge)
+	return slices.DeleteFunc(found, func(s GCCandidate) bool { return before[s.Path] || after[s.Path] }), listErr == nil, nil
 }
 
 func (c *Collector) used() map[string]bool {
@@ -182,7 +244,7 @@ func (c *Collector) MarkUnused(dir string) {
 		}
 		c.loop.Post(func() {
 			delete(c.retiring, inside)
-			c.oldest = time.Time{}
+			c.retired[inside] = true
 		})
 	})
 }

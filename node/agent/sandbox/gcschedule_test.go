@@ -12,34 +12,44 @@ import (
 	"muster/node/agent/loop"
 )
 
-func TestSandboxesAreScannedOnlyAfterAChangeOrWhenOneExpires(t *testing.T) {
-	now := time.Now().Add(time.Hour) // file timestamps use the real clock
+func TestSandboxesAreScannedOnceInARetentionPeriod(t *testing.T) {
+	start := time.Now() // file timestamps use the real clock
 	synctest.Test(t, func(t *testing.T) {
 		log, l := slog.New(slog.DiscardHandler), loop.New()
 		s := New(t.TempDir(), nil, limitation.DiskRules{}, log)
-		var diskUsage, queries atomic.Int64
+		var hours atomic.Int64
+		var running []string
 		rules := GCConfig{
-			Now:   func() time.Time { return now },
-			Usage: func(string) (float64, error) { return float64(diskUsage.Load()), nil },
+			Delay: 10 * time.Hour, Headroom: new(0.0), Usage: func(string) (float64, error) { return 0, nil },
+			Now: func() time.Time { return start.Add(time.Duration(hours.Load()) * time.Hour) },
 		}
-		c := NewCollector(l, s, rules.WithDefaults(), func() []string { queries.Add(1); return nil }, log)
+		c := NewCollector(l, s, rules.WithDefaults(), func() []string { return running }, log)
 		go l.Run(t.Context())
 		l.Post(c.Schedule)
-		for i, name := range []string{"a", "b"} {
+		expectAt := func(hour int64, want GCStats) {
+			t.Helper()
+			hours.Store(hour)
+			time.Sleep(time.Minute)
+			synctest.Wait()
+			if got := c.Stats(); got != want {
+				t.Errorf("after %d hours: got %+v, want %+v", hour, got, want)
+			}
+		}
+		expectAt(5, GCStats{}) // the first scan
+		for _, name := range []string{"finished", "restarted", "unreported"} {
 			if err := os.MkdirAll(s.StandalonePath(name), 0o755); err != nil {
 				t.Fatal(err)
 			}
-			l.Post(func() { c.MarkUnused(s.StandalonePath(name)) })
-			time.Sleep(time.Hour + time.Second)
-			// A scan queries the used sandboxes twice.
-			if scans, got := queries.Swap(0)/2, c.Stats(); scans != 1 || got != (GCStats{Pending: uint64(i + 1)}) {
-				t.Errorf("got %+v after %d scans, want %d pending after one scan", got, scans, i+1)
+			if name != "unreported" { // only a scan finds it
+				l.Post(func() { c.MarkUnused(s.StandalonePath(name)) })
 			}
 		}
-		diskUsage.Store(1)
-		time.Sleep(time.Minute)
-		if got := c.Stats(); got != (GCStats{Removed: 2}) {
-			t.Errorf("got %+v on a full disk, want 2 removed", got)
+		expectAt(6, GCStats{Pending: 2})
+		l.Post(func() { running = []string{s.StandalonePath("restarted")} })
+		expectAt(12, GCStats{Removed: 1})
+		expectAt(15, GCStats{Removed: 2})
+		if _, err := os.Stat(s.StandalonePath("restarted")); err != nil {
+			t.Error(err)
 		}
 	})
 }
@@ -59,7 +69,7 @@ func TestSandboxThatIsUsedAtEitherEndOfAScanIsKept(t *testing.T) {
 		queries := 0
 		c := NewCollector(l, s, full.WithDefaults(), func() []string { queries++; return paths[queries-1 : queries] }, log)
 		go l.Run(t.Context())
-		if err := c.sweep(t.Context(), c.hasExpired); err != nil {
+		if err := c.removeExpired(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		for i, path := range paths {
