@@ -321,6 +321,7 @@ func (n *Node) assembleReports() error {
 		Schedulers: n.services, CSI: n.csi, Security: n.security.Observe, Silences: n.silences.Observe,
 		Settings: n.settings.Observe, Admin: n.admin.Observe, Usage: n.usage.Observe, Snapshots: n.offsite.Observe,
 		Limits: n.observeLimits, Outage: n.outages.Observe,
+		Tokens: n.observeTokens, DiskShortages: n.findDiskShortages,
 		Deadlines: func(r *problems.Report) {
 			if r.TLSValidFrom, r.TLSExpires = n.tls.ValidFrom(), n.tls.Expires(); n.snapshots != nil {
 				r.SnapshotDue = n.snapshots.Due()

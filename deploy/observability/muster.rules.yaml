@@ -181,7 +181,7 @@ groups:
           description: "No agent or framework can register until writes resume. Run `muster cluster quorum` to see which voters lag, then check their disks and network connections."
 
       - alert: MusterTLSCertificateEnds
-        expr: muster_tls_certificate_remaining_secs < 7 * 86400
+        expr: muster_tls_certificate_remaining_secs < 14 * 86400
         for: 1h
         labels: {severity: warning}
         annotations:

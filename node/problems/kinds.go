@@ -58,6 +58,7 @@ const (
 	NodeSuspended       Kind = "node_suspended"
 	DiskFailed          Kind = "disk_failed"
 	DiskNearlyFull      Kind = "disk_nearly_full"
+	DiskSpaceShort      Kind = "disk_space_short"
 	NodeOutOfService    Kind = "node_out_of_service"
 	SettingsNotApplied  Kind = "settings_not_applied"
 	ReplacementRejected Kind = "replacement_rejected"
@@ -88,6 +89,7 @@ const (
 	NotEncrypted       Kind = "not_encrypted"
 	KeyNotExported     Kind = "key_not_exported"
 	JoinTokenUnlimited Kind = "join_token_unlimited"
+	TokenExpiring      Kind = "token_expiring"
 	SecretsLocked      Kind = "secrets_locked"
 	LimitNearlyReached Kind = "limit_nearly_reached"
 	NoIngressNode      Kind = "no_ingress_node"
@@ -189,6 +191,8 @@ var kinds = map[Kind]struct {
 	DiskNearlyFull: {Warning, "node", "nodes", "The disk of $ is nearly full",
 		"delete files, or move its instances with `muster node drain $ --move-volumes`; " +
 			"no task can start once it is full"},
+	DiskSpaceShort: {Warning, "node", "nodes", "A disk of $ is running out of space",
+		"delete files there, or enlarge the disk; `muster volume list` shows the volumes"},
 	NodeOutOfService: {Info, "node", "nodes", "Node $ is out of service",
 		"to use it again, run `muster node reactivate $`"},
 	SettingsNotApplied: {Warning, "node", "nodes", "Node $ does not follow its stored settings",
@@ -243,6 +247,7 @@ var kinds = map[Kind]struct {
 	KeyNotExported: {Info, "cluster", "secrets", "The key for secrets has not been exported",
 		"run `muster secret key export FILE`, and store the file apart from the snapshots"},
 	JoinTokenUnlimited: {Info, "cluster", "security", "A join token for voters never expires", ""},
+	TokenExpiring:      {Warning, "token", "security", "Token $ expires soon", ""},
 	SecretsLocked: {Critical, "cluster", "secrets", "The secrets are locked",
 		"start a former voter, or run `muster secret key import FILE`"},
 	LimitNearlyReached: {Warning, "limit", "limits", "The limit on $ is at least 80% used", ""},

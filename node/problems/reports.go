@@ -13,7 +13,6 @@ const ReportPath = "/muster/v1/problems/report"
 const (
 	maxClockSkew     = 10 * time.Second
 	snapshotTimeout  = time.Minute
-	tlsMargin        = 7 * 24 * time.Hour
 	membershipMargin = 60 * 24 * time.Hour
 	maxPerReport     = 20 // limits the problems of each kind that one node can add
 )
@@ -38,6 +37,8 @@ type Report struct {
 	DiskFailure string `json:"disk_failure,omitempty"`
 	// LowDiskSpace is the used percentage of that disk. It is 0 unless the free space is below the reserve.
 	LowDiskSpace int `json:"low_disk_space,omitempty"`
+	// DiskShortages has the upcoming work that would not fit.
+	DiskShortages []DiskShortage `json:"disk_shortages,omitempty"`
 
 	Skew time.Duration `json:"-"` // how far the node's clock is ahead of the receiver's
 }
@@ -110,7 +111,7 @@ func (f *findings) checkReports(s *Snapshot) {
 			}
 		}
 		checkExpiry("membership", r.MembershipExpires, membershipMargin)
-		checkExpiry("HTTPS", r.TLSExpires, tlsMargin)
+		checkExpiry("HTTPS", r.TLSExpires, ExpiryMargin)
 		if from := r.TLSValidFrom; from.After(r.Time) && from.After(r.Time.Add(-r.Skew)) { // by both clocks
 			p := f.addNode(CertificateExpiring, n, "its HTTPS certificate is not valid before %s", formatTime(from))
 			p.part, p.Remedy = "HTTPS start", "replace tls_cert if it is set; otherwise the node renews it within minutes "+

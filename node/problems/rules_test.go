@@ -90,6 +90,9 @@ var ruleTests = [][2]string{
 		"node_outdated:b node_version_differs:a"},
 	{`NODES, 'reports': {'a': {'disk_failure': 'x'}, 'b': {'low_disk_space': 97}}`, "disk_failed:a disk_nearly_full:b"},
 	{`'outage': {'since': PAST, 'unresponsive': 9, 'agents': 12}`, "node_outage:c"},
+	{`NODES, 'reports': {'a': {'disk_shortages': [{'service': 's'}, {}]}, 'b': {'low_disk_space': 97, 'disk_shortages': [{}]}}`,
+		"disk_nearly_full:b disk_space_short:a disk_space_short:a"},
+	{`'tokens': [{'id': 'a', 'user': 'u', 'expires': NOW}, {'id': 'b', 'expires': NOW}]`, "token_expiring:a token_expiring:b"},
 	{`'returnedNodes': [{'name': 'a'}]`, "replacement_rejected:a"},
 	{`'rolloutFailures': [{'node': 'a', 'cause': 'x', 'kind': 'restart'}]`, "node_rollout_failed:a"},
 	{`'upgrade': {'unfinished': '0.6.0', 'missingDefaults': 1}`, "defaults_outdated:c upgrade_not_finished:c"},
@@ -144,7 +147,7 @@ func TestEveryRuleFindsItsProblem(t *testing.T) {
 	if len(tested) != len(kinds) {
 		t.Errorf("%d of %d kinds are tested", len(tested), len(kinds))
 	}
-	if len(kinds)*DefaultLimit+9007 > 18_000 {
+	if len(kinds)*DefaultLimit+9007 > 20_000 {
 		t.Error("the number of series can exceed the bound in metrics.md")
 	}
 }

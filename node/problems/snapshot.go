@@ -31,6 +31,7 @@ type Cluster struct {
 	Announcement  Announcement
 	Security      Security
 	Outage        Outage
+	Tokens        []Token
 
 	UnappliedSettings []UnappliedSettings
 	RolloutFailures   []RolloutFailure

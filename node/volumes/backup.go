@@ -104,7 +104,13 @@ func (s *Server) serveBackup(ctx context.Context, c *call) (result wire.Result, 
 	if err != nil {
 		return result, err
 	}
-	space, err := s.reserveForBackup(ctx, c, to, usage)
+	claims := s.backupClaims(c, to, usage)
+	defer func() {
+		if err == nil {
+			s.recordBackupSize(c, to, claims, result.Bytes)
+		}
+	}()
+	space, err := s.reserve(ctx, c, claims)
 	if _, full := errors.AsType[noSpaceError](err); full && c.Ticket == "" {
 		return s.backUpInPlace(ctx, c, to, err)
 	}
@@ -178,9 +184,8 @@ func (c *call) storeArchive(ctx context.Context, to *place, p *snapshot, plain w
 	return result, err
 }
 
-// reserveForBackup reserves the space for a snapshot, and for an archive on a disk that tasks use. to may be nil.
-func (s *Server) reserveForBackup(ctx context.Context, c *call, to *place, usage []int64) (*reservation, error) {
-	var claims []claim
+// backupClaims returns the space for a snapshot, and for an archive on a disk that tasks use. to may be nil.
+func (s *Server) backupClaims(c *call, to *place, usage []int64) (claims []claim) {
 	var total int64
 	for n, v := range c.volumes {
 		dir := v.Disk
@@ -196,7 +201,7 @@ func (s *Server) reserveForBackup(ctx context.Context, c *call, to *place, usage
 	if c.FromCopy || c.Ticket != "" && c.Operation == wire.Backup { // needs no snapshot of its own
 		claims = claims[len(c.volumes):]
 	}
-	return s.reserve(ctx, c, claims)
+	return claims
 }
 
 type countingWriter struct {

@@ -72,6 +72,7 @@ type Config struct {
 type Server struct {
 	cfg      Config
 	space    spaceLedger
+	forecast forecast
 	freezing sync.RWMutex // see guardFreeze
 	frozen   lockTable    // held while the users of volumes are frozen
 	standby  lockTable    // held while a standby copy is read or written, and while its source is published

@@ -12,7 +12,7 @@ func (s *Server) serveSnapshot(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	space, err := s.reserveForBackup(ctx, c, nil, usage)
+	space, err := s.reserve(ctx, c, s.backupClaims(c, nil, usage))
 	if err != nil {
 		return err
 	}

@@ -217,6 +217,20 @@ func TestIngressProblemsAndMetrics(t *testing.T) {
 	}
 }
 
+func TestSuppliedIngressCertificateIsReportedTwoWeeksAhead(t *testing.T) {
+	now := time.Now()
+	day := func(n int) time.Time { return now.AddDate(0, 0, n) }
+	s := Status{Ingress: &ingress.Status{Certificates: []certs.HostStatus{
+		{Host: "soon", Source: "file", ValidFrom: day(-77), Expires: day(13)},
+		{Host: "later", Source: "file", ValidFrom: day(-75), Expires: day(15)},
+		{Host: "short-lived", Source: "file", ValidFrom: day(-1), Expires: day(5)},
+		{Host: "renewed by muster", Source: "acme", ValidFrom: day(-32), Expires: day(13)},
+	}}}
+	if got := s.expiringHosts(now); !slices.Equal(got, []string{"soon"}) {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestParseService(t *testing.T) {
 	for text, want := range map[string]string{
 		"/shop/db": "db.shop.muster", "shop/db:80": "db.shop.muster", "DB.shop.muster.": "db.shop.muster",

@@ -1,10 +1,17 @@
 package diagnose
 
-import "time"
+import (
+	"time"
+
+	"muster/node/netmap/route"
+)
 
 // certificateMargin is the remaining lifetime below which an ingress certificate is reported as expiring. Certificates
 // with a lifetime of 90 days or 6 days are both normally renewed before this point.
 const certificateMargin = 36 * time.Hour
+
+// suppliedMargin replaces certificateMargin for a certificate that a person may have to renew.
+const suppliedMargin = 14 * 24 * time.Hour
 
 // Metrics returns the metrics of the cluster network and the ingress, keyed by name. Metrics of disabled features are
 // 0.
@@ -52,7 +59,12 @@ func (s *Status) Metrics(now time.Time) map[string]float64 {
 // expiringHosts returns the hosts whose certificates have expired or are about to.
 func (s *Status) expiringHosts(now time.Time) (hosts []string) {
 	for _, c := range s.Ingress.Certificates {
-		if c.Source != "" && c.Expires.Sub(now) < certificateMargin {
+		margin := certificateMargin
+		isSupplied := c.Source == route.FileCertificate || c.Source == route.SecretCertificate
+		if isSupplied && c.Expires.Sub(c.ValidFrom) > 2*suppliedMargin { // a program renews shorter ones
+			margin = suppliedMargin
+		}
+		if c.Source != "" && c.Expires.Sub(now) < margin {
 			hosts = append(hosts, c.Host)
 		}
 	}

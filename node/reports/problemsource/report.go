@@ -30,6 +30,7 @@ func (d Daemon) buildReport(refresh bool) problems.Report {
 		r.AgentRejected = agent.Link.RejectReason
 	}
 	r.DiskFailure, r.LowDiskSpace = d.Agent.DiskFailure(), d.Agent.LowDiskSpace()
+	r.DiskShortages = d.DiskShortages()
 	d.Deadlines(&r)
 	r.Time = time.Now()
 	return r

@@ -41,11 +41,14 @@ type Daemon struct {
 	Snapshots  problemapi.Source
 	Limits     problemapi.Source
 	Outage     problemapi.Source
+	Tokens     problemapi.Source
 
 	View      func(context.Context) (*view.View, error)
 	Members   func() []browse.Member
 	Network   func(peers string, firewallAge time.Duration) *diagnose.Status
 	Deadlines func(*problems.Report) // sets TLSValidFrom, TLSExpires and SnapshotDue
+
+	DiskShortages func() []problems.DiskShortage
 }
 
 // NewMonitor returns the daemon's monitor.
@@ -66,6 +69,7 @@ func NewMonitor(d Daemon) *problemapi.Monitor {
 			"snapshots":    d.Snapshots,
 			"limits":       d.Limits,
 			"outage":       d.Outage,
+			"tokens":       d.Tokens,
 			"usage":        d.Usage,
 			"webhooks":     d.Webhooks,
 			"silences":     d.Silences,

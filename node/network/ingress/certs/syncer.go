@@ -43,6 +43,8 @@ type HostStatus struct {
 	Host    string                  `json:"host"`
 	Source  route.CertificateSource `json:"source,omitempty"` // empty if the host has no certificate
 	Expires time.Time               `json:"expires,omitzero"`
+
+	ValidFrom time.Time `json:"-"` // only for the node's own checks
 }
 
 // Syncer keeps an ingress node's certificates up to date. While there is no leader, the node keeps serving its existing
@@ -237,7 +239,7 @@ func (s *Syncer) updateStatus(errs []error) {
 	for _, host := range slices.Sorted(maps.Keys(s.hosts)) {
 		h, c := HostStatus{Host: host}, s.set.Select(host, s.hosts[host])
 		if c != nil {
-			h.Source, h.Expires = c.Source, c.Leaf.NotAfter
+			h.Source, h.ValidFrom, h.Expires = c.Source, c.Leaf.NotBefore, c.Leaf.NotAfter
 		}
 		status, errs = append(status, h), append(errs, s.hostProblem(host, c))
 	}

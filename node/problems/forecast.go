@@ -1,0 +1,53 @@
+package problems
+
+import "time"
+
+// ExpiryMargin is how long before its expiry a token or a supplied certificate is reported.
+const ExpiryMargin = 14 * 24 * time.Hour
+
+// Token is a token in use that expires soon, or has expired recently.
+type Token struct {
+	ID      string
+	User    string // "" for a join token
+	Expires time.Time
+}
+
+// DiskShortage is upcoming work for which a disk lacks space.
+type DiskShortage struct {
+	Service   string `json:"service,omitempty"` // whose next backup it is; "" for the next release of muster
+	Directory string `json:"directory"`
+	Needed    int64  `json:"needed"` // bytes
+	Spare     int64  `json:"spare"`  // bytes; includes caches, and excludes the reserve
+}
+
+func (f *findings) checkTokens(s *Snapshot) {
+	for _, t := range s.Tokens {
+		holder := "nodes join with it"
+		remedy := Remedyf("create another with `muster token create`, give it to new nodes, and run `muster token rm %s`", t.ID)
+		if t.User != "" {
+			holder = "it belongs to user " + t.User
+			remedy = Remedyf("run `muster user token create %s --ttl 90d`, give the new token to the client, "+
+				"and run `muster user token rm %s`", t.User, t.ID)
+		}
+		p := f.addf(TokenExpiring, t.ID, "%s, and it is valid until %s", holder, formatTime(t.Expires))
+		if p.Remedy = remedy; !s.Time.Before(t.Expires) {
+			p.Summary = "Token " + p.Subject.Name + " has expired"
+		}
+	}
+}
+
+func (f *findings) checkDiskShortages(s *Snapshot) {
+	for n, r := range s.currentReports() {
+		if r.LowDiskSpace > 0 { // DiskNearlyFull has the same remedy
+			continue
+		}
+		for _, d := range r.DiskShortages[:min(len(r.DiskShortages), maxPerReport)] {
+			work := "the next release of muster"
+			if d.Service != "" {
+				work = "the next backup of " + d.Service
+			}
+			f.addNode(DiskSpaceShort, n, "%s needs about %d MiB in %s, which has %d MiB to spare",
+				work, d.Needed>>20+1, d.Directory, max(d.Spare, 0)>>20).part = d.Service + " " + d.Directory
+		}
+	}
+}
