@@ -38,24 +38,27 @@ type agent struct {
 }
 
 type task struct {
-	info    *mesos.TaskInfo
-	last    *mesos.TaskStatus
-	pending []*mesos.TaskStatus // not acknowledged
-	retry   *timers.Timer
+	info      *mesos.TaskInfo
+	framework *mesos.FrameworkInfo
+	last      *mesos.TaskStatus
+	pending   []*mesos.TaskStatus // not acknowledged
+	retry     *timers.Timer
 }
 
 // join adds a node to the cluster.
-func (c *cluster) join() {
+func (c *cluster) join() { c.joinWith(fmt.Sprintf("shop%05d", len(c.agents)), nil) }
+
+// joinWith is join with a host name, and the ID of a join token or nil.
+func (c *cluster) joinWith(host string, token *string) {
 	total, err := resource.Parse("cpus:8;mem:16384;disk:100000;ports:[31000-32000]")
 	c.check(err)
-	host := fmt.Sprintf("shop%05d", len(c.agents))
 	a := &agent{
 		cluster: c, number: len(c.agents), host: host, peer: fmt.Sprintf("%.26x", sha256.Sum256([]byte(host))),
 		total: total, latency: c.between(10*time.Millisecond, 80*time.Millisecond),
 	}
 	c.agents = append(c.agents, a)
 	c.leader.commit(&registry.Op{Op: &registry.Op_AdmitMember{AdmitMember: &registry.AdmitMember{
-		PeerId: &a.peer, Name: &a.host, Role: new(registry.RoleWorker),
+		PeerId: &a.peer, Name: &a.host, Role: new(registry.RoleWorker), TokenId: token,
 	}}})
 	a.connect()
 }
@@ -98,9 +101,12 @@ func (a *agent) openLink() {
 		r.Capabilities = append(r.Capabilities, &mesos.AgentInfo_Capability{Type: &t})
 	}
 	for _, t := range a.tasks {
-		r.Frameworks = []*mesos.FrameworkInfo{a.framework}
+		isOwner := func(f *mesos.FrameworkInfo) bool { return f.GetName() == t.framework.GetName() }
+		if !slices.ContainsFunc(r.Frameworks, isOwner) {
+			r.Frameworks = append(r.Frameworks, t.framework)
+		}
 		r.Tasks = append(r.Tasks, &mesos.Task{
-			Name: t.info.Name, TaskId: t.info.TaskId, FrameworkId: a.framework.Id, AgentId: a.id, State: t.last.State,
+			Name: t.info.Name, TaskId: t.info.TaskId, FrameworkId: t.framework.Id, AgentId: a.id, State: t.last.State,
 			Resources: t.info.Resources, Labels: t.info.Labels, Discovery: t.info.Discovery, Container: t.info.Container,
 			HealthCheck: t.info.HealthCheck, Statuses: []*mesos.TaskStatus{t.last},
 		})
@@ -153,7 +159,7 @@ func (a *agent) receive(m *protocol.MasterToAgent) {
 		}
 	case *protocol.MasterToAgent_RunTask:
 		for _, info := range m.RunTask.Tasks {
-			a.launch(info)
+			a.launch(info, m.RunTask.Framework)
 		}
 	case *protocol.MasterToAgent_KillTask:
 		if t := a.findTask(m.KillTask.TaskId); t != nil {
@@ -169,7 +175,7 @@ func (a *agent) receive(m *protocol.MasterToAgent) {
 	case *protocol.MasterToAgent_ApplyOperation:
 		a.applyOperation(m.ApplyOperation)
 	case *protocol.MasterToAgent_UpdateFramework, *protocol.MasterToAgent_AcknowledgeOperation,
-		*protocol.MasterToAgent_Heartbeat:
+		*protocol.MasterToAgent_Heartbeat, *protocol.MasterToAgent_ShutdownFramework:
 	default:
 		a.check(fmt.Errorf("%s received an unexpected %T: %v", a.host, m, m))
 	}
@@ -184,8 +190,8 @@ func (a *agent) findTask(id *mesos.TaskID) *task {
 	return nil
 }
 
-func (a *agent) launch(info *mesos.TaskInfo) {
-	t, start := &task{info: info}, a.between(time.Second, 5*time.Second)
+func (a *agent) launch(info *mesos.TaskInfo, framework *mesos.FrameworkInfo) {
+	t, start := &task{info: info, framework: framework}, a.between(time.Second, 5*time.Second)
 	a.tasks = append(a.tasks, t)
 	a.counts.launched++
 	a.setState(t, mesos.TaskState_TASK_STARTING, nil)
@@ -226,7 +232,7 @@ func (a *agent) sendWithRetry(t *task, delay time.Duration) {
 		return
 	}
 	a.send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Update{Update: &protocol.Update{
-		FrameworkId: a.framework.Id, Status: t.pending[0], LatestState: t.last.State,
+		FrameworkId: t.framework.Id, Status: t.pending[0], LatestState: t.last.State,
 	}}})
 	if a.hasBudget() {
 		t.retry = a.afterOnLink(delay, func() { a.sendWithRetry(t, 2*delay) })

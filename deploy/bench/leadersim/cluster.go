@@ -9,6 +9,7 @@ import (
 	"runtime/metrics"
 	"time"
 
+	"muster/offers"
 	"muster/offers/mesos"
 	"muster/offers/registry"
 	"muster/offers/timers"
@@ -25,13 +26,14 @@ type cluster struct {
 	serial uint64
 	err    error // the first failure, which stops the clock
 
-	state     *registry.State
-	framework *mesos.FrameworkInfo // nil before the first subscription
-	leader    *leader
-	agents    []*agent
-	offline   map[string]bool // by agent ID
-	hasMap    bool            // the leader builds the network map
-	counts    agentCounts
+	state      *registry.State
+	frameworks map[string]*mesos.FrameworkID // by name
+	leader     *leader
+	agents     []*agent
+	offline    map[string]bool // by agent ID
+	hasMap     bool            // the leader builds the network map
+	counts     agentCounts
+	configure  func(*offers.Config) // adjusts the master's settings
 	// outcome returns the state that a task reaches after it has run for a while. TASK_RUNNING means healthy.
 	outcome func(*mesos.TaskInfo) mesos.TaskState
 
@@ -49,6 +51,7 @@ func newCluster(outcome func(*mesos.TaskInfo) mesos.TaskState) *cluster {
 	return &cluster{
 		now: epoch, random: rand.New(rand.NewPCG(1, 1)), state: registry.NewState(), offline: map[string]bool{},
 		lastHeard: map[string]time.Time{}, outcome: outcome, allocations: []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}},
+		frameworks: map[string]*mesos.FrameworkID{}, configure: func(*offers.Config) {},
 	}
 }
 

@@ -24,6 +24,7 @@ type Cost struct {
 
 	StoredBytes int // of Raft operations
 	SentBytes   int // to the agents, to one follower of the view, and to the followers of the map; uncompressed
+	WorkerBytes int // the part of SentBytes that the first node after the voters has received
 	Offers      int
 }
 

@@ -22,17 +22,20 @@ type jobCore struct {
 	cluster *cluster
 }
 
-func startJobs(c *cluster) *jobCore {
-	j := &jobCore{cluster: c}
+func startJobs(c *cluster) (j *jobCore) {
 	c.start(jobNodes, func(l *leader) core {
-		s, err := jobs.New(l.seed(), nil, l.policy(jobs.Store))
-		if l.check(err) {
-			s.EnableDeltas(minDeltaTasks, func() bool { return true })
-		}
-		j.Scheduler = s
+		j = newJobCore(l)
 		return j
 	})
 	return j
+}
+
+func newJobCore(l *leader) *jobCore {
+	s, err := jobs.New(l.seed(), nil, l.policy(jobs.Store))
+	if l.check(err) {
+		s.EnableDeltas(minDeltaTasks, func() bool { return true })
+	}
+	return &jobCore{s, l.cluster}
 }
 
 func (j *jobCore) finishStep() ([]*registry.Entry, []*scheduler.Call) {

@@ -31,7 +31,8 @@ type leader struct {
 	tick    *timers.Timer
 	view    *view.View
 	links   map[offers.Link]*agent
-	runner  *runner
+	runner  *runner            // of the scheduler that elect has restored
+	runners map[string]*runner // by session
 	network *networkMap
 	cpu     *cpuQueue
 }
@@ -49,11 +50,13 @@ func (c *cluster) elect(restore func(*leader) core) {
 	}
 	c.leader, c.counts.registered = l, 0
 	c.charge(&c.cost.Master, func() {
-		l.master = offers.New(offers.Config{
+		cfg := offers.Config{
 			MasterID: fmt.Sprintf("7c9e6679-7425-40de-944b-%012d", l.term), Term: l.term, Elected: c.now,
 			ReregisterTimeout: reregisterTimeout, AgentTimeout: agentTimeout,
 			HoldOutages: c.holdOutages, LastHeard: maps.Clone(c.lastHeard),
-		}, c.state.Clone())
+		}
+		c.configure(&cfg)
+		l.master = offers.New(cfg, c.state.Clone())
 	})
 	l.input(offers.Start{})
 	l.input(offers.ShareByGroup{})
@@ -61,6 +64,8 @@ func (c *cluster) elect(restore func(*leader) core) {
 	if c.err != nil {
 		return
 	}
+	l.runners = map[string]*runner{}
+	l.input(offers.GatewayConnected{Link: gatewayLink})
 	l.runner.subscribe()
 	for _, a := range c.agents {
 		a.link, a.isRegistered = 0, false
@@ -120,16 +125,17 @@ func (l *leader) input(in offers.Input) {
 func (l *leader) perform(e offers.Effect) {
 	switch e := e.(type) {
 	case offers.ToAgent:
-		l.cost.SentBytes += proto.Size(e.Message)
+		a := l.links[e.Link]
+		l.countSent(a.peer, proto.Size(e.Message))
 		if e.Message.GetRunTask() != nil {
 			l.cpu.consume(messageCost)
 		}
-		if a := l.links[e.Link]; a.link == e.Link {
+		if a.link == e.Link {
 			a.transmit(&a.down, func() { a.receive(e.Message) })
 		}
 	case offers.ToGateway:
 		if event := e.Message.GetEvent().GetEvent(); event != nil {
-			l.runner.handle(event)
+			l.runners[e.Message.GetEvent().GetSessionId()].handle(event)
 		} else if reply := e.Message.GetReply(); reply.GetCode() >= http.StatusBadRequest {
 			l.check(fmt.Errorf("the master rejected a call: %v", reply))
 		}
@@ -149,6 +155,13 @@ func (l *leader) perform(e offers.Effect) {
 			a.dropLink()
 			a.reconnect()
 		}
+	}
+}
+
+func (l *leader) countSent(peer string, bytes int) {
+	l.cost.SentBytes += bytes
+	if len(l.agents) > voterCount && peer == l.agents[voterCount].peer {
+		l.cost.WorkerBytes += bytes
 	}
 }
 

@@ -92,7 +92,7 @@ func (m *networkMap) update() {
 			return nil
 		})
 		if m.check(err) {
-			m.check(m.receivers.Send(change, func(_ netmap.NodeID, frame []byte) { m.cost.SentBytes += len(frame) }))
+			m.check(m.receivers.Send(change, func(id netmap.NodeID, frame []byte) { m.countSent(string(id), len(frame)) }))
 		}
 	})
 	m.store(writes)

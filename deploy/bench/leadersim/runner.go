@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"time"
 
-	"muster/offers"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/protocol"
@@ -18,7 +17,7 @@ const callInterval = 200 * time.Microsecond
 // loadedStepDuration is how long a scheduler's step takes on a leader with a CPU budget.
 const loadedStepDuration = 250 * time.Millisecond
 
-// core is a built-in scheduler.
+// core is a scheduler.
 type core interface {
 	Framework() *mesos.FrameworkInfo
 	Handle(time.Time, *scheduler.Event)
@@ -32,22 +31,23 @@ type core interface {
 type runner struct {
 	*leader
 	core     core
+	name     string // of the framework
 	session  string
 	queue    []func()
 	statuses []*mesos.TaskStatus // to acknowledge after the next step
 	busy     bool                // a step is about to run, or is being committed
 	deadline *timers.Timer
+	slack    time.Duration // the least time until a deadline wakes the scheduler
 	outbox   pipe
 }
 
 func (r *runner) subscribe() {
-	r.session = fmt.Sprint("session", r.term)
 	info := r.core.Framework()
-	info.Id = r.framework.GetId()
+	r.name, r.session = info.GetName(), fmt.Sprint(info.GetName(), "-session", r.term)
+	r.runners[r.session], info.Id = r, r.frameworks[r.name]
 	call := &scheduler.Call{
 		Type: scheduler.Call_SUBSCRIBE.Enum(), FrameworkId: info.Id, Subscribe: &scheduler.Call_Subscribe{FrameworkInfo: info},
 	}
-	r.input(offers.GatewayConnected{Link: gatewayLink})
 	r.fromGateway(&protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Subscribe{
 		Subscribe: &protocol.Subscribe{SessionId: &r.session, Call: call},
 	}})
@@ -58,9 +58,8 @@ func (r *runner) handle(e *scheduler.Event) {
 	switch status := e.GetUpdate().GetStatus(); {
 	case e.Error != nil, status.GetState() == mesos.TaskState_TASK_ERROR:
 		r.check(fmt.Errorf("the scheduler received %v", e))
-	case e.Subscribed != nil && r.framework == nil:
-		r.framework = r.core.Framework()
-		r.framework.Id = e.Subscribed.FrameworkId
+	case e.Subscribed != nil && r.frameworks[r.name] == nil:
+		r.frameworks[r.name] = e.Subscribed.FrameworkId
 	case e.Subscribed != nil:
 		r.enqueueCall(&scheduler.Call{Type: scheduler.Call_RECONCILE.Enum(), Reconcile: &scheduler.Call_Reconcile{}})
 	case status.GetUuid() != nil:
@@ -116,7 +115,7 @@ func (r *runner) step() {
 		if len(r.queue) > 0 {
 			r.wake()
 		} else if due := r.core.Deadline(); !due.IsZero() {
-			r.deadline = r.schedule(due.Sub(r.now), r.wake)
+			r.deadline = r.schedule(max(due.Sub(r.now), r.slack), r.wake)
 		}
 	})
 }
@@ -124,13 +123,13 @@ func (r *runner) step() {
 func (r *runner) enqueueCall(call *scheduler.Call) {
 	r.schedule(r.outbox.delay(r.now, callInterval, callInterval), func() { r.sendCall(call) })
 	if update := call.GetUpdateFramework(); update != nil {
-		update.FrameworkInfo.Id = r.framework.Id
+		update.FrameworkInfo.Id = r.frameworks[r.name]
 		r.outbox.last = r.outbox.last.Add(commitLatency) // later calls wait for the response
 	}
 }
 
 func (r *runner) sendCall(call *scheduler.Call) {
-	call.FrameworkId = r.framework.Id
+	call.FrameworkId = r.frameworks[r.name]
 	r.fromGateway(&protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Call{
 		Call: &protocol.Call{CallId: new(r.nextSerial()), SessionId: &r.session, Call: call},
 	}})
