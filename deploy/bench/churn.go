@@ -17,7 +17,8 @@ import (
 
 const (
 	churnNodes  = 3
-	churnRounds = 5 // a run is measured before its first round and after each
+	churnRounds = 5  // a run is measured before its first round and after each
+	maxRaftLog  = 64 // MB
 )
 
 // churnRows returns the rows that measure what remains after objects have been created and deleted many times.
@@ -27,7 +28,7 @@ func churnRows() []row {
 	nodes := &churn{name: "nodes", cycles: 100, concurrent: 1, cycle: cycleNode}
 	return []row{
 		services.row("leader-memory", "×", 1.1, lastToFirst, leaderMemory, followerMemory, leaderFiles),
-		services.row("raft-log", "MB", 64, largest, raftLogSize),
+		services.row("raft-log", "MB", maxRaftLog, largest, raftLogSize),
 		services.row("raft-snapshot", "MB", 0, largest, snapshotSize),
 		services.row("data-directory", "MB", 0, largest, otherDataSize, sandboxSize),
 		jobs.row("jobs-memory", "×", 1.1, lastToFirst, leaderMemory, followerMemory, raftLogSize, snapshotSize),
@@ -94,8 +95,15 @@ func (r *churn) run(ctx context.Context, m *machine) (err error) {
 			return fmt.Errorf("CYCLES is %q: expected a number of at least %d", text, churnRounds)
 		}
 	}
+	return withChurnCluster(ctx, m, nil, func(c churnCluster) error { return r.runRounds(ctx, c, m.verbose) })
+}
+
+// withChurnCluster calls do with a cluster whose daemons have further arguments.
+func withChurnCluster(ctx context.Context, m *machine, args []string, do func(churnCluster) error) error {
 	return withMachineSet(churnNodes+1, nil, func(b machineSet) error {
-		return withClusterOf(ctx, m, b.config(churnNodes, "on"), func(c *testbed.Cluster) error {
+		cfg := b.config(churnNodes, "on")
+		cfg.Args = append(cfg.Args, args...)
+		return withClusterOf(ctx, m, cfg, func(c *testbed.Cluster) error {
 			leader, err := c.WaitUntilStable(ctx)
 			if err != nil {
 				return err
@@ -109,7 +117,7 @@ func (r *churn) run(ctx context.Context, m *machine) (err error) {
 				return err
 			}
 			defer api.Close()
-			return r.runRounds(ctx, churnCluster{c, leader, members.Term, api, b.machines[churnNodes]}, m.verbose)
+			return do(churnCluster{c, leader, members.Term, api, b.machines[churnNodes]})
 		})
 	})
 }

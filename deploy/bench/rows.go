@@ -9,9 +9,10 @@ import (
 func rows() []row {
 	var out []row
 	for _, group := range [][]row{
-		decideRows(), growRows(), growFleetRows(), runRows(), networkRows(), serviceRows(), surviveRows(), javaRows(), meshRows(),
+		decideRows(), growRows(), growFleetRows(), growYearRows(), runRows(), networkRows(), serviceRows(),
+		surviveRows(), javaRows(), meshRows(),
 		fleetRows(), rigRows(), kubernetesRows(), colocationRows(), sharingRows(), measureRows(), pageRows(),
-		churnRows(), versusRows(),
+		churnRows(), {soakRow()}, versusRows(),
 	} {
 		out = append(out, group...)
 	}

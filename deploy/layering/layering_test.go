@@ -63,6 +63,7 @@ var mayImport = map[string][]string{
 	"isolate/backoff": {},
 	"isolate/cputime": {},
 	"p2p/lag":         {},
+	"p2p/removedlist": {},
 	// The last two imports are needed only by tests.
 	"p2p/tunnel/engine":  {"p2p/tunnel", "isolate/durable", "isolate/isolatetest", "deploy/testbed/hosts"},
 	"p2p/tunnel":         {"isolate/durable", "isolate/isolatetest"},
@@ -128,6 +129,7 @@ var mayImport = map[string][]string{
 	"node/apitypes":         {"node/apitypes/address", "consensus/elect", "isolate/image/blob", "isolate/image/format", "p2p/directory", "p2p/identity"},
 	"node/users":            {"isolate/durable", "offers/acl", "offers/registry"},
 	"node/users/audit":      {"offers/recent", "isolate/durable", "offers/mesos", "offers/registry"},
+	"node/users/expiry":     {"node/problems", "node/users", "node/users/audit", "offers/acl", "offers/registry"},
 	"node/api/access":       {"node/api", "node/users/audit", "node/users/auth", "node/users", "offers/acl", "offers/registry"},
 	"node/admin/offsite":    {"node/apitypes", "node/frameworks/app", "node/problems", "node/snapshot", "node/volumes/s3", "offers/registry"},
 	"node/admin/secure":     {"node/admin", "node/apitypes", "node/config", "offers/tenant", "node/peers", "node/problems", "node/users", "offers", "p2p"},
@@ -273,14 +275,15 @@ var mayImport = map[string][]string{
 	"deploy/bench/sharing":  {"deploy/e2e", "deploy/testbed"},
 	"deploy/bench/podstart": {"deploy/e2e", "deploy/testbed", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object"},
 
-	"deploy/bench/leadersim": {"offers", "node"},
+	"deploy/bench/leadersim": {"offers", "node", "isolate/image/blob", "isolate/image/format", "p2p/removedlist"},
+	"deploy/bench/plateau":   {},
 
 	"deploy/bench/sim": {"offers", "node", "p2p", "consensus", "telemetry/metrics", "telemetry/estimate", "isolate/isolatetest/bubble"},
 	"deploy/bench/rig": {"node", "p2p/identity", "p2p/tunnel", "consensus", "telemetry", "offers/registry", "isolate", "deploy/testbed", "deploy/e2e/browser"},
 	"cmd":              {"node", "p2p", "consensus", "isolate", "telemetry", "offers"},
 	"cmd/muster-shim":  {"isolate"},
 	"cmd/libmesos":     {"node/client", "offers/mesos"},
-	"deploy/bench":     {"telemetry/estimate", "telemetry/workload", "node/fleet/release", "node/client", "node/netmap", "telemetry/replay", "telemetry/profiling", "deploy/bench/sim", "deploy/bench/leadersim", "deploy/bench/fleet", "deploy/bench/podstart", "deploy/bench/regress", "deploy/release", "deploy/bench/versus", "offers/mesos", "deploy/e2e/kubernetes/fixture", "deploy/testbed", "deploy/testbed/hosts", "deploy/e2e/browser"},
+	"deploy/bench":     {"telemetry/estimate", "telemetry/workload", "node/fleet/release", "node/client", "node/netmap", "telemetry/replay", "telemetry/profiling", "deploy/bench/sim", "deploy/bench/leadersim", "deploy/bench/plateau", "deploy/bench/fleet", "deploy/bench/podstart", "deploy/bench/regress", "deploy/release", "deploy/bench/versus", "offers/mesos", "deploy/e2e/kubernetes/fixture", "deploy/testbed", "deploy/testbed/hosts", "deploy/e2e/browser"},
 	"deploy/e2e/drift": {"deploy/testbed/hosts", "isolate/reconcile", "isolate/runc/state"},
 	"deploy": {"node/volumes/s3/s3test", "node/datadir", "node/problems", "offers/composelabel", "node/apitypes", "node/frameworks/savings", "node/netmap", "node/fleet/release", "node/fleet/waves", "isolate/reconcile", "node/client", "node/recordio", "offers/mesos", "isolate/isolatetest", "isolate/crash", "isolate/network/netns", "isolate/volume/csi/csitest",
 		"node/frameworks/services/marathon", "offers/tenant", "node/images/transfer"}, // for response types, and to predict which node downloads

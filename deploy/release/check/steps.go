@@ -68,6 +68,7 @@ func soakSteps(sources fs.FS) ([]step, error) {
 	tagged, err := taggedSteps(sources, "release,soak", "", limit)
 	return slices.Concat(tagged, []step{
 		{"simulate", limit, "make simulate", nil},
+		{"bench/soak", 2 * time.Hour, "make bench BENCH=soak/growth", []requirement{root}},
 		{"faults-cluster", time.Hour, "make faults-cluster", []requirement{root}},
 		{"faults-volumes", limit, "make faults-volumes VOLUMES='--duration 2h'", []requirement{root, micromamba}},
 		{"faults-standby", time.Hour, "make faults-standby", []requirement{root}},

@@ -1,0 +1,158 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"muster/deploy/bench/plateau"
+	"muster/deploy/testbed"
+	"muster/node/client"
+)
+
+const (
+	soakRounds    = 20
+	soakRoundTime = 3*time.Minute - footprintSettle
+)
+
+// shortRetention fills the histories in the first minutes of the run.
+var shortRetention = []string{
+	"--gc-delay", "20s", "--disk-watch-interval", "5s", "--registry-max-agent-age", "1m", "--registry-gc-interval", "10s",
+	"--max-completed-tasks-per-framework", "100",
+}
+
+// soakRow fails if anything on a node keeps growing during an hour of churn.
+func soakRow() row {
+	return row{
+		name: "soak/growth", unit: "%", goal: 100 * plateau.Limit, better: lower, worst: true, root: true,
+		timeout: 90 * time.Minute,
+		measure: func(ctx context.Context, m *machine) (o outcome, err error) {
+			series := map[string][]float64{}
+			if err := withChurnCluster(ctx, m, shortRetention, func(c churnCluster) error {
+				for round := range soakRounds {
+					if err := runSoakRound(ctx, c, round); err != nil {
+						return fmt.Errorf("round %d: %w", round, err)
+					}
+					if err := sampleNodes(ctx, c, series); err != nil {
+						return err
+					}
+				}
+				return nil
+			}); err != nil {
+				return o, err
+			}
+			return judgeGrowth(series)
+		},
+	}
+}
+
+// runSoakRound lets a node join and leave, and then cycles services and jobs for the rest of the round.
+func runSoakRound(ctx context.Context, c churnCluster, round int) error {
+	end := time.Now().Add(soakRoundTime)
+	if err := cycleNode(ctx, c, fmt.Sprintf("extra%02d", round)); err != nil {
+		return err
+	}
+	group, groupCtx := errgroup.WithContext(ctx)
+	group.SetLimit(32)
+	for n := 0; time.Now().Before(end) && groupCtx.Err() == nil; n++ {
+		cycle := cycleService
+		if n%4 == 0 {
+			cycle = cycleJob
+		}
+		group.Go(func() error { return cycle(groupCtx, c, fmt.Sprintf("round%02d-%05d", round, n)) })
+	}
+	return group.Wait()
+}
+
+// sampleNodes waits until the cluster is idle, and adds a sample to each series of each node.
+func sampleNodes(ctx context.Context, c churnCluster, series map[string][]float64) error {
+	if _, err := measureFootprint(ctx, c); err != nil { // also fails if an election has reset the leader
+		return err
+	}
+	for _, d := range c.Machines {
+		sample, err := sampleNode(ctx, d)
+		if err != nil {
+			return fmt.Errorf("sample %s: %w", d.Name, err)
+		}
+		for name, value := range sample {
+			series[d.Name+": "+name] = append(series[d.Name+": "+name], value)
+		}
+	}
+	return nil
+}
+
+var (
+	goroutineTotal = regexp.MustCompile(`goroutine profile: total (\d+)`)
+	metricSeries   = regexp.MustCompile(`(?m)^[^#\n]`)
+)
+
+func sampleNode(ctx context.Context, d *testbed.Machine) (map[string]float64, error) {
+	memory, memoryErr := statusMB(fmt.Sprintf("/proc/%d/status", d.PID()), "RssAnon")
+	files, filesErr := os.ReadDir(fmt.Sprintf("/proc/%d/fd", d.PID()))
+	disk := footprint{}
+	if err := errors.Join(memoryErr, filesErr, disk.addDiskUsage(d.Dir)); err != nil {
+		return nil, err
+	}
+	if disk[raftLogSize] > maxRaftLog { // it rises and falls too slowly for a trend
+		return nil, fmt.Errorf("the Raft log has %.0f MB, expected at most %d", disk[raftLogSize], maxRaftLog)
+	}
+	api, err := d.Client(client.Config{})
+	if err != nil {
+		return nil, err
+	}
+	defer api.Close()
+	metrics, metricsErr := downloadAll(ctx, api, "/metrics")
+	system, systemErr := downloadAll(ctx, api.AgentOf(d.Name), "/muster/v1/diagnosis/system")
+	if err := errors.Join(metricsErr, systemErr); err != nil {
+		return nil, err
+	}
+	match := goroutineTotal.FindSubmatch(system)
+	if match == nil {
+		return nil, fmt.Errorf("the system report lacks the goroutines: %.200q", bytes.TrimSpace(system))
+	}
+	goroutines, err := strconv.ParseFloat(string(match[1]), 64)
+	return map[string]float64{
+		"private memory (MB)": memory, "goroutines": goroutines, "open files": float64(len(files)),
+		"disk without the Raft log (MB)": disk[otherDataSize] + disk[sandboxSize] + disk[snapshotSize],
+		"metric series":                  float64(len(metricSeries.FindAllIndex(metrics, -1))),
+	}, err
+}
+
+func downloadAll(ctx context.Context, api *client.Client, path string) ([]byte, error) {
+	body, err := api.Download(ctx, path)
+	if err != nil {
+		return nil, err
+	}
+	defer body.Close()
+	return io.ReadAll(body)
+}
+
+// judgeGrowth returns the growth of each series in percent, and an error for each one that exceeds the limit.
+func judgeGrowth(series map[string][]float64) (o outcome, failures error) {
+	for _, name := range slices.Sorted(maps.Keys(series)) {
+		growth, err := plateau.Growth(series[name], 1)
+		if err != nil {
+			return o, fmt.Errorf("%s: %w", name, err)
+		}
+		var values []string
+		for _, v := range series[name] {
+			values = append(values, number(v))
+		}
+		text := fmt.Sprintf("%s: %+.1f%% in the second half of %s", name, 100*growth, strings.Join(values, ", "))
+		if o.samples, o.notes = append(o.samples, max(0, 100*growth)), append(o.notes, text); growth > plateau.Limit {
+			failures = errors.Join(failures, errors.New(text))
+		}
+	}
+	return o, failures
+}
