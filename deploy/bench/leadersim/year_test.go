@@ -78,9 +78,11 @@ func TestYearLevelsOff_Long(t *testing.T) {
 			if y.runMonth(month); y.err != nil {
 				t.Fatalf("day %d: %v", y.day, y.err)
 			}
+			heap := liveHeap()
 			sample := y.sample()
-			sample[gauge{"memory", "live heap, kB"}] = liveHeap() - baseline
+			sample[gauge{"memory", "live heap, kB"}] = heap - baseline
 			samples = append(samples, sample)
+			baseline += liveHeap() - heap // the sample itself
 		}
 		runtime.KeepAlive(y)
 	})
