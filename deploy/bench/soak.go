@@ -23,13 +23,15 @@ import (
 
 const (
 	soakRounds    = 20
-	soakRoundTime = 3*time.Minute - footprintSettle
+	soakRoundTime = 3 * time.Minute
+	soakCycles    = 200 // in each round, unless the machine is too slow
 )
 
-// shortRetention fills the histories in the first minutes of the run.
-var shortRetention = []string{
+// soakArgs shorten the retention, so that the histories fill in the first minutes. The long heartbeat keeps a busy machine
+// from causing an election, which would reset the leader's memory.
+var soakArgs = []string{
 	"--gc-delay", "20s", "--disk-watch-interval", "5s", "--registry-max-agent-age", "1m", "--registry-gc-interval", "10s",
-	"--max-completed-tasks-per-framework", "100",
+	"--max-completed-tasks-per-framework", "100", "--heartbeat", "5s",
 }
 
 // soakRow fails if anything on a node keeps growing during an hour of churn.
@@ -38,45 +40,59 @@ func soakRow() row {
 		name: "soak/growth", unit: "%", goal: 100 * plateau.Limit, better: lower, worst: true, root: true,
 		timeout: 90 * time.Minute,
 		measure: func(ctx context.Context, m *machine) (o outcome, err error) {
-			series := map[string][]float64{}
-			if err := withChurnCluster(ctx, m, shortRetention, func(c churnCluster) error {
+			run := soakRun{series: map[string][]float64{}, verbose: m.verbose}
+			if err := withChurnCluster(ctx, m, soakArgs, func(c churnCluster) error {
 				for round := range soakRounds {
-					if err := runSoakRound(ctx, c, round); err != nil {
+					if err := run.runRound(ctx, c, round); err != nil {
 						return fmt.Errorf("round %d: %w", round, err)
-					}
-					if err := sampleNodes(ctx, c, series); err != nil {
-						return err
 					}
 				}
 				return nil
 			}); err != nil {
 				return o, err
 			}
-			return judgeGrowth(series)
+			o, err = judgeGrowth(run.series)
+			o.note("%d services and jobs and %d nodes came and went", run.cycles, soakRounds)
+			return o, err
 		},
 	}
 }
 
-// runSoakRound lets a node join and leave, and then cycles services and jobs for the rest of the round.
-func runSoakRound(ctx context.Context, c churnCluster, round int) error {
-	end := time.Now().Add(soakRoundTime)
+type soakRun struct {
+	series  map[string][]float64 // by node and gauge, with one sample for each round
+	cycles  int                  // services and jobs so far
+	verbose bool
+}
+
+// runRound lets a node join and leave, cycles services and jobs, and samples the nodes at the end of the round.
+func (r *soakRun) runRound(ctx context.Context, c churnCluster, round int) error {
+	end := time.Now().Add(soakRoundTime - footprintSettle)
 	if err := cycleNode(ctx, c, fmt.Sprintf("extra%02d", round)); err != nil {
 		return err
 	}
 	group, groupCtx := errgroup.WithContext(ctx)
-	group.SetLimit(32)
-	for n := 0; time.Now().Before(end) && groupCtx.Err() == nil; n++ {
-		cycle := cycleService
-		if n%4 == 0 {
+	group.SetLimit(16)
+	for n := 0; n < soakCycles && time.Now().Before(end) && groupCtx.Err() == nil; n++ {
+		cycle, name := cycleService, fmt.Sprintf("cycle%05d", r.cycles)
+		if r.cycles++; n%4 == 0 {
 			cycle = cycleJob
 		}
-		group.Go(func() error { return cycle(groupCtx, c, fmt.Sprintf("round%02d-%05d", round, n)) })
+		group.Go(func() error { return cycle(groupCtx, c, name) })
 	}
-	return group.Wait()
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	if err := testbed.Pause(ctx, time.Until(end)); err != nil {
+		return err
+	}
+	if err := r.sampleNodes(ctx, c); err != nil {
+		return err
+	}
+	return saveChurnProfiles(c, fmt.Sprint("soak-", round))
 }
 
 // sampleNodes waits until the cluster is idle, and adds a sample to each series of each node.
-func sampleNodes(ctx context.Context, c churnCluster, series map[string][]float64) error {
+func (r *soakRun) sampleNodes(ctx context.Context, c churnCluster) error {
 	if _, err := measureFootprint(ctx, c); err != nil { // also fails if an election has reset the leader
 		return err
 	}
@@ -86,7 +102,10 @@ func sampleNodes(ctx context.Context, c churnCluster, series map[string][]float6
 			return fmt.Errorf("sample %s: %w", d.Name, err)
 		}
 		for name, value := range sample {
-			series[d.Name+": "+name] = append(series[d.Name+": "+name], value)
+			r.series[d.Name+": "+name] = append(r.series[d.Name+": "+name], value)
+		}
+		if r.verbose {
+			fmt.Fprintf(os.Stderr, "\n%s after %d cycles, %s: %v", time.Now().Format(time.TimeOnly), r.cycles, d.Name, sample)
 		}
 	}
 	return nil
