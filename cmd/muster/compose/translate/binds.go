@@ -25,8 +25,12 @@ var timezoneFiles = []string{"/etc/localtime", "/etc/timezone"}
 // addBind translates a bind mount. A path in the project belongs to this machine, and any other path to the nodes.
 func (s *service) addBind(m mount, source string) {
 	relative, local := s.localPath(source)
+	isEngineSocket := strings.HasSuffix(source, "docker.sock") || strings.HasSuffix(source, "podman.sock")
 	switch {
-	case strings.HasSuffix(source, "docker.sock") || strings.HasSuffix(source, "podman.sock"):
+	case isEngineSocket && s.hostIsNode:
+		s.failAt("volumes", "%s cannot be mounted, because muster has no Docker API: remove the mount if the service "+
+			"works without it; instead of a proxy that reads labels, %s", source, useIngress)
+	case isEngineSocket:
 		s.mountsDockerSocket = true
 		s.warnAt("volumes", "%s is not mounted: muster has no Docker API; instead of a proxy that reads labels, %s",
 			source, useIngress)

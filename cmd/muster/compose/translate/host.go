@@ -26,6 +26,7 @@ func (t *translator) selectRevision() {
 
 // takeHostAccess translates the keys for the node's processes and GPUs.
 func (s *service) takeHostAccess() {
+	takeIf(&s.config.Ipc, "private", "shareable") // a service that joins the latter is reported
 	if !s.hostIsNode {
 		return
 	}
@@ -79,8 +80,8 @@ func (s *service) takeGPUs() (count int) {
 	return count
 }
 
-// hostGatewayUsers returns the services that meet through their host: those that call it by a name for host-gateway, and
-// those that listen in its network. The latter need no pinning if they run on every node.
+// hostGatewayUsers returns the services that meet through their host: those that call it by a name for host-gateway,
+// and those that listen in its network. The latter need no pinning if they run on every node.
 func (t *translator) hostGatewayUsers() [][]*service {
 	var clients, servers []*service
 	for _, s := range t.services {

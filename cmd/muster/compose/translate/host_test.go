@@ -14,20 +14,24 @@ func describeNew(t *testing.T, text string, deployed map[string]Deployed) string
 	return describeResult(t, p, err)
 }
 
-const reserveGPUs = `deploy: {resources: {reservations: {devices: [{driver: nvidia, count: 2, capabilities: [gpu, video]}]}}}`
+const reserveGPUs = `deploy: {resources: {reservations: {devices: ` +
+	`[{driver: nvidia, count: 2, capabilities: [gpu, video]}]}}}`
 
 func TestHostIsTheContainersNode(t *testing.T) {
 	for keys, want := range map[string][]string{
-		`volumes: ["/etc/localtime:/etc/localtime:ro"]`: {"{key:timezone-file,value:/etc/localtime}", "!warning", "!configs"},
-		`volumes: ["/srv:/srv:ro,rslave"]`:              {"!propagat"},
-		`volumes: ["/srv:/srv:rshared"]`:                {"error services.web.volumes.bind.propagation"},
-		`pid: host`:                                     {"{key:pid,value:host}", "disallow_sharing_agent_pid_namespace is off"},
-		`pid: "container:x"`:                            {"error services.web.pid: is not supported: use host"},
-		`runtime: runsc`:                                {"error services.web.runtime"},
-		`runtime: nvidia`:                               {"gpus:1", "!warning"},
-		`gpus: all`:                                     {"gpus:1", "{key:gpus,value:all}", "!warning"},
-		`gpus: all, x-muster: {schedule: "@daily"}`:     {"job my-shop.web", "gpus:1"},
-		reserveGPUs:                                     {"gpus:2", "NVIDIA_DRIVER_CAPABILITIES=video", "!warning"},
+		`volumes: ["/etc/localtime:/etc/localtime:ro"]`:  {"{key:timezone-file,value:/etc/localtime}", "!warning", "!configs"},
+		`volumes: ["/srv:/srv:ro,rslave"]`:               {"!propagat"},
+		`volumes: ["/srv:/srv:rshared"]`:                 {"error services.web.volumes.bind.propagation"},
+		`pid: host`:                                      {"{key:pid,value:host}", "sharing_agent_pid_namespace is off"},
+		`ipc: host`:                                      {"error services.web.ipc", "shm_size"},
+		`ipc: shareable`:                                 {"!error", "!warning"},
+		`volumes: ["/run/docker.sock:/run/docker.sock"]`: {"error services.web.volumes", "no Docker API"},
+		`pid: "container:x"`:                             {"error services.web.pid: is not supported: use host"},
+		`runtime: runsc`:                                 {"error services.web.runtime"},
+		`runtime: nvidia`:                                {"gpus:1", "!warning"},
+		`gpus: all`:                                      {"gpus:1", "{key:gpus,value:all}", "!warning"},
+		`gpus: all, x-muster: {schedule: "@daily"}`:      {"job my-shop.web", "gpus:1"},
+		reserveGPUs:                                      {"gpus:2", "NVIDIA_DRIVER_CAPABILITIES=video", "!warning"},
 
 		`deploy: {resources: {reservations: {devices: [{capabilities: [tpu]}]}}}`: {"error", "only GPUs"},
 	} {
@@ -36,7 +40,8 @@ func TestHostIsTheContainersNode(t *testing.T) {
 }
 
 func TestServicesThatMeetAtTheHostRunTogether(t *testing.T) {
-	const client = `prometheus: {image: a, extra_hosts: ["host:host-gateway"], deploy: {placement: {constraints: [node.hostname == a]}}}`
+	const client = `prometheus: {image: a, extra_hosts: ["host:host-gateway"], ` +
+		`deploy: {placement: {constraints: [node.hostname == a]}}}`
 	for keys, want := range map[string][]string{
 		``:                       {"colocated 2", "host-paths:host-gateway", "!warning"},
 		`deploy: {mode: global}`: {"!colocated", "!warning"},
@@ -50,10 +55,11 @@ func TestServicesThatMeetAtTheHostRunTogether(t *testing.T) {
 }
 
 func TestOnlyNewProjectsGetHostRevision(t *testing.T) {
-	const file = "services: {web: {image: a, networks: [lan], " + reserveGPUs + "}}\nnetworks: {lan: {driver: macvlan}}"
+	const file = "services: {web: {image: a, networks: [lan], ipc: host, volumes: [/run/docker.sock:/s], " +
+		reserveGPUs + "}}\nnetworks: {lan: {driver: macvlan}}"
 	for revision, want := range map[string][]string{
 		"2": {"!error", "!gpus:2", "devices.driver: is ignored", "revision:2"},
-		"3": {"error networks.lan.driver: macvlan is not supported", "!devices"},
+		"3": {"error", "lan.driver: macvlan is not supported", "ipc: is not", "cannot be mounted", "!devices"},
 	} {
 		labels := map[string]string{RevisionLabel: revision, "muster.compose.edition": "2"}
 		expect(t, revision, describeNew(t, file, map[string]Deployed{"/my-shop/web": {Labels: labels}}), want)

@@ -89,6 +89,7 @@ var harmless = map[string]string{
 // the projects that earlier releases have accepted.
 var essential = map[string]string{
 	"services.device_cgroup_rules":      "list the devices or their directory in devices",
+	"services.ipc":                      "remove the key, and set shm_size if the service only needs more shared memory",
 	"services.pid":                      "use host, or remove the key",
 	"services.runtime":                  "containers run with runc",
 	"services.use_api_socket":           "muster has no Docker API",
