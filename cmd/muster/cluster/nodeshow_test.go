@@ -10,7 +10,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// runAgainst runs a command against fixed responses by method and path. It returns its output and the changes requested.
+// runAgainst runs a command against fixed responses by method and path. It returns its output and the
+// requested changes.
 func runAgainst(t *testing.T, c *cobra.Command, responses map[string]string, args ...string) (string, int, error) {
 	changes := make(chan struct{}, 10)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

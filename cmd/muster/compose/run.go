@@ -132,7 +132,7 @@ func (r *oneOffRun) run() (err error) {
 	return r.runInExistingContainer()
 }
 
-// nodesWithOwnData returns the nodes among which the cluster would choose, if the service is global and has data on each.
+// nodesWithOwnData returns the nodes that could run the service, if it is global and has data on each.
 func (r *oneOffRun) nodesWithOwnData() (names []string) {
 	if r.on.Filtered || !r.unit().HasNodeData {
 		return nil

@@ -56,7 +56,8 @@ func fetchUsage(ctx context.Context, nodes *client.Client) (*ClusterUsage, error
 		return nil, err
 	}
 	var usage apitypes.NodeResponses[apitypes.UsageView]
-	if err := nodes.GetJSON(ctx, cli.NodePath("/muster/v1/usage", "*", url.Values{"machine": {"true"}}), &usage); err != nil {
+	path := cli.NodePath("/muster/v1/usage", "*", url.Values{"machine": {"true"}})
+	if err := nodes.GetJSON(ctx, path, &usage); err != nil {
 		return nil, err
 	}
 	agents, err := nodes.Get(ctx, master.Call_GET_AGENTS)

@@ -21,8 +21,8 @@ const (
 	socketPollInterval = 100 * time.Millisecond
 )
 
-// Shutdown stops containers while no agent runs. It writes nothing to the journal, so that the next agent restarts their
-// tasks as after a power failure.
+// Shutdown stops containers while no agent runs. It writes nothing to the journal, so that the next agent restarts
+// their tasks as after a power failure.
 type Shutdown struct {
 	Driver  isolate.Driver
 	Journal *checkpoint.State
@@ -44,9 +44,9 @@ type container struct {
 	stopped       chan struct{}
 }
 
-// Stop lets each container finish its requests, sends it SIGTERM, and kills it after its grace period. A container's turn
-// comes when its nested containers and its dependents have stopped. If ctx is canceled, all remaining containers get
-// SIGTERM immediately, and at most Grace.
+// Stop lets each container finish its requests, sends it SIGTERM, and kills it after its grace period. A container's
+// turn comes when its nested containers and its dependents have stopped. If ctx is canceled, all remaining containers
+// get SIGTERM immediately, and at most Grace.
 func (s Shutdown) Stop(ctx context.Context, ids []isolate.ID) {
 	if s.sockets == nil {
 		s.sockets = traffic.Target.Sockets
@@ -90,7 +90,8 @@ func (s Shutdown) plan(ids []isolate.ID) map[isolate.ID]*container {
 	var tasks []Task
 	byService := map[string][]*container{}
 	for _, saved := range s.Journal.Tasks {
-		c, framework := containers[isolate.ID(saved.Launch.GetContainerId())], s.Journal.Frameworks[saved.Launch.Key().Framework]
+		c := containers[isolate.ID(saved.Launch.GetContainerId())]
+		framework := s.Journal.Frameworks[saved.Launch.Key().Framework]
 		if c == nil || framework == nil || saved.State().Terminal() {
 			continue
 		}
@@ -154,8 +155,8 @@ func (s Shutdown) awaitRequests(ctx context.Context, c *container) {
 	}
 }
 
-// terminate sends SIGTERM, and SIGKILL after the grace period. The caller destroys a container that cannot be signalled,
-// and reports if that fails too.
+// terminate sends SIGTERM, and SIGKILL after the grace period. The caller destroys a container that cannot be
+// signalled, and reports if that fails too.
 func (s Shutdown) terminate(ctx context.Context, c *container, earliestKill time.Time) {
 	grace := s.Grace
 	if c.grace != nil {

@@ -48,8 +48,10 @@ type machine struct {
 func withMachine(t *testing.T, test func(*machine)) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &machine{
-			Driver: isolatetest.NewDriver(func(isolate.Spec) isolatetest.Behavior { return isolatetest.Behavior{IgnoreTerm: true} }),
-			t:      t, journal: checkpoint.NewState(0), began: time.Now(),
+			Driver: isolatetest.NewDriver(func(isolate.Spec) isolatetest.Behavior {
+				return isolatetest.Behavior{IgnoreTerm: true}
+			}),
+			t: t, journal: checkpoint.NewState(0), began: time.Now(),
 			needs: map[isolate.ID]time.Duration{}, signals: map[string]time.Duration{},
 		}
 		m.journal.Frameworks["f"] = &checkpoint.Framework{Info: marathon}

@@ -23,7 +23,8 @@ func (a *App) validateContainer(v *violations) {
 	}
 	if c.Type == DockerContainer {
 		const useMesos = "is not supported for DOCKER containers: use the type MESOS"
-		usesGPUs := c.Docker != nil && slices.ContainsFunc(c.Docker.Parameters, func(p Parameter) bool { return p.Key == "gpus" })
+		usesGPUs := c.Docker != nil &&
+			slices.ContainsFunc(c.Docker.Parameters, func(p Parameter) bool { return p.Key == "gpus" })
 		if a.GPUs > 0 && !usesGPUs { // as in Marathon
 			v.add("/gpus", useMesos+", or add the parameter gpus=all")
 		}
