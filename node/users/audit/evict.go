@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// userOf returns the user of a stored record. It avoids decoding, because each batch examines the whole log.
+// userOf returns the user of a stored record. It avoids decoding, because a new leader examines the whole log.
 func userOf(value []byte) string {
 	_, user, _ := bytes.Cut(value, []byte(`"user":"`))
 	user, _, _ = bytes.Cut(user, []byte(`"`))

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -15,6 +16,7 @@ import (
 	"muster/node/leader/leadertest"
 	"muster/node/limits"
 	"muster/offers/recent"
+	"muster/offers/registry"
 )
 
 func TestFullLogEvictsFromTheLargestUsers(t *testing.T) {
@@ -78,9 +80,8 @@ func TestDeniedLoginsDisplaceOnlyEachOther(t *testing.T) {
 		}
 		records = append(records, r)
 	}
-	if err := log.table.Update(t.Context(), func(tx *leader.Tx[Record]) error {
-		appendRecords(tx, records, time.Now())
-		return nil
+	if err := log.update(t.Context(), func(tx *leader.Tx[Record], x *index) {
+		appendRecords(tx, x, records, time.Now())
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -88,5 +89,48 @@ func TestDeniedLoginsDisplaceOnlyEachOther(t *testing.T) {
 		if kept, err := log.List(Query{User: user}); err != nil || len(kept) != want {
 			t.Errorf("user %q: got %d records (%v), want %d", user, len(kept), err, want)
 		}
+	}
+}
+
+func TestBatchCostDoesNotGrowWithTheLog(t *testing.T) {
+	log, serial := NewLog(leadertest.Leading(t, leadertest.NewLog())), 0
+	appendNew := func(count int) {
+		var records []Record
+		for range count {
+			serial++
+			records = append(records, Record{ID: fmt.Sprint(serial), User: "ann"})
+		}
+		if err := errors.Join(log.Append(t.Context(), records), log.appendUnverified(t.Context(), "w", nil)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	empty := testing.AllocsPerRun(5, func() { appendNew(1) })
+	for range 20 {
+		appendNew(MaxBatch)
+	}
+	if full := testing.AllocsPerRun(5, func() { appendNew(1) }); full > 2*empty {
+		t.Errorf("a batch allocates %v times with %d records, but %v times with none", full, serial, empty)
+	}
+}
+
+func TestIndexFollowsFailedWritesAndOtherLeaders(t *testing.T) {
+	replicated := leadertest.NewLog()
+	terms := leadertest.Terms(replicated)
+	log, other := NewLog(terms), NewLog(terms)
+	first, second := []Record{{ID: "first"}}, []Record{{ID: "second"}}
+	lead := func(term uint64, l *Log, records []Record, commitErr error) {
+		_, end := terms.Begin(t.Context(), term)
+		defer end()
+		replicated.Before = func(*registry.Op) error { return commitErr }
+		if err := l.Append(t.Context(), records); !errors.Is(err, commitErr) {
+			t.Fatalf("term %d: got %v, want %v", term, err, commitErr)
+		}
+	}
+	lead(1, log, first, errors.New("no quorum"))
+	lead(1, log, first, nil)
+	lead(2, other, second, nil)
+	lead(3, log, second, nil)
+	if got, err := log.List(Query{}); err != nil || len(got) != 2 || got[0].ID == got[1].ID {
+		t.Errorf("got %v (%v), want each record once", got, err)
 	}
 }

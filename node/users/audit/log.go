@@ -3,8 +3,8 @@ package audit
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"muster/node/leader"
@@ -32,11 +32,15 @@ const (
 var errBatchTooLarge = fmt.Errorf("%w: more than %d audit records", registry.ErrInvalid, MaxBatch)
 
 // Log is the cluster's audit log. It is used on the leader.
-type Log struct{ table *leader.Table[Record] }
+type Log struct {
+	terms leader.TermSource
+	table *leader.Table[Record]
+	index *index // nil until a batch needs it; used only within an update of the table
+}
 
 // NewLog returns the Log in the replicated state.
 func NewLog(terms leader.TermSource) *Log {
-	return &Log{leader.NewTable[Record](terms, Store, gate.V0)}
+	return &Log{terms: terms, table: leader.NewTable[Record](terms, Store, gate.V0)}
 }
 
 // Append adds the records that the log does not have yet, and deletes the oldest ones.
@@ -44,24 +48,14 @@ func (l *Log) Append(ctx context.Context, records []Record) error {
 	if len(records) > MaxBatch {
 		return errBatchTooLarge
 	}
-	return l.table.Update(ctx, func(tx *leader.Tx[Record]) error {
-		appendRecords(tx, records, time.Now())
-		return nil
-	})
+	return l.update(ctx, func(tx *leader.Tx[Record], x *index) { appendRecords(tx, x, records, time.Now()) })
 }
 
 // appendRecords keeps failed requests under their own limit, so that they cannot push changes out of the log.
-func appendRecords(tx *leader.Tx[Record], records []Record, now time.Time) {
-	stored, known := tx.Encoded(), map[string]bool{}
-	byFailure := map[bool]recent.ByConsumer[string]{false: {}, true: {}}
-	for key, value := range stored {
-		if !strings.HasPrefix(key, unverifiedPrefix) {
-			byFailure[strings.HasPrefix(key, failedPrefix)].Add(userOf(value), key)
-			known[key[strings.LastIndex(key, "/")+1:]] = true
-		}
-	}
+func appendRecords(tx *leader.Tx[Record], x *index, records []Record, now time.Time) {
+	added := map[string]string{}
 	for i, r := range records {
-		if r = r.clipped(); known[r.ID] {
+		if r = r.clipped(); x.ids[r.ID] {
 			continue // the node did not receive the response to its previous attempt
 		}
 		key := fmt.Sprintf("%016x%02x/%s", now.UnixNano(), i, r.ID)
@@ -69,18 +63,29 @@ func appendRecords(tx *leader.Tx[Record], records []Record, now time.Time) {
 			key = failedPrefix + key
 		}
 		tx.Put(key, r)
-		byFailure[r.Failed()].Add(r.User, key)
+		added[key] = r.User
 	}
-	anonymous := recent.ByConsumer[string]{Anonymous: byFailure[true][Anonymous]}
-	delete(byFailure[true], Anonymous)
-	for _, key := range anonymous.Evict(maxAnonymous, maxAnonymous) {
+	for key, user := range added {
+		x.add(key, user)
+	}
+	failed := x.byFailure[true]
+	anonymous := recent.ByConsumer[string]{Anonymous: failed[Anonymous]}
+	delete(failed, Anonymous)
+	for _, key := range slices.Concat(
+		anonymous.Evict(maxAnonymous, maxAnonymous),
+		evict(failed, limits.FailedAuditRecords), evict(x.byFailure[false], limits.AuditRecords),
+	) {
 		tx.Delete(key)
+		delete(x.ids, idOf(key))
 	}
-	for failed, l := range map[bool]*limits.Limit{false: limits.AuditRecords, true: limits.FailedAuditRecords} {
-		for _, key := range byFailure[failed].Evict(int(l.Share), int(l.Total)) {
-			tx.Delete(key)
-		}
-	}
+	failed[Anonymous] = anonymous[Anonymous]
+}
+
+// evict removes and returns the keys beyond a limit, and removes the users that have none left.
+func evict(byUser recent.ByConsumer[string], l *limits.Limit) []string {
+	evicted := byUser.Evict(int(l.Share), int(l.Total))
+	maps.DeleteFunc(byUser, func(_ string, keys []string) bool { return len(keys) == 0 })
+	return evicted
 }
 
 // Query selects records. The zero value selects all of them.

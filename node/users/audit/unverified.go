@@ -28,12 +28,10 @@ func (l *Log) appendUnverified(ctx context.Context, peer string, records []Recor
 	if len(records) > MaxBatch {
 		return errBatchTooLarge
 	}
-	return l.table.Update(ctx, func(tx *leader.Tx[Record]) error {
+	return l.update(ctx, func(tx *leader.Tx[Record], x *index) {
 		lists, now := map[string][]string{}, time.Now().UTC()
-		for _, key := range slices.Sorted(maps.Keys(tx.Encoded())) {
-			if strings.HasPrefix(key, unverifiedPrefix) {
-				lists[path.Dir(key)] = append(lists[path.Dir(key)], key)
-			}
+		for _, key := range slices.Sorted(maps.Keys(x.unverified)) {
+			lists[path.Dir(key)] = append(lists[path.Dir(key)], key)
 		}
 		for i, r := range records {
 			r = r.clipped()
@@ -46,26 +44,27 @@ func (l *Log) appendUnverified(ctx context.Context, peer string, records []Recor
 			}
 			key := fmt.Sprintf("%s/%016x%02x%s", list, now.UnixNano(), i, id)
 			tx.Put(key, r)
+			x.add(key, r.User)
 			lists[list] = append(lists[list], key)
 		}
-		trimLists(tx, lists)
-		return nil
+		trimLists(tx, x, lists)
 	})
 }
 
 // trimLists deletes the records beyond maxUnverified. Within a list, they are those of the users that have the most.
-func trimLists(tx *leader.Tx[Record], lists map[string][]string) {
-	stored, excess := tx.Encoded(), map[string]int{}
+func trimLists(tx *leader.Tx[Record], x *index, lists map[string][]string) {
+	excess := map[string]int{}
 	for _, key := range excessKeys(lists) {
 		excess[path.Dir(key)]++
 	}
 	for list, count := range excess {
 		byUser := recent.ByConsumer[string]{}
 		for _, key := range lists[list] {
-			byUser.Add(userOf(stored[key]), key)
+			byUser.Add(x.unverified[key], key)
 		}
 		for _, key := range byUser.Evict(maxUnverified(), len(lists[list])-count) {
 			tx.Delete(key)
+			delete(x.unverified, key)
 		}
 	}
 }
