@@ -26,6 +26,7 @@ type Sources struct {
 	Voters         func() []netmap.NodeID
 	IgnoresEgress  func(netmap.NodeID) bool // see backends.Host; may be nil
 	AllowsJobs     func() bool              // see backends.Catalog; may be nil
+	ExpiresVIPs    func() bool              // see idleVIPRetention; may be nil
 }
 
 // Builder maintains the network map during one leadership term. Events mark the tasks, nodes and definitions that they

@@ -47,6 +47,8 @@ type Config struct {
 	Agent   interface{ State() *state.Agent }
 	// AllowsJobs reports whether the cluster has the default versions.AllowedJobs.
 	AllowsJobs func() bool
+	// ExpiresVIPs reports whether the cluster has the default versions.ExpireIdleVIPs.
+	ExpiresVIPs func() bool
 	// SyncCertificates exchanges an ingress node's certificates with the leader.
 	SyncCertificates func(context.Context, certs.Request) (certs.Response, error)
 	Log              *slog.Logger
@@ -106,7 +108,7 @@ func New(cfg Config) (*Feature, error) {
 	}
 	f.leader = NewLeader(Cluster{
 		Terms: cfg.Terms, Views: cfg.Views, Voters: f.voters, IgnoresEgress: f.predatesEgressRules,
-		AllowsJobs: cfg.AllowsJobs,
+		AllowsJobs: cfg.AllowsJobs, ExpiresVIPs: cfg.ExpiresVIPs,
 		MachineAddress: func(id netmap.NodeID) netip.Addr {
 			d, _ := f.cfg.Mesh.Directory().Node(identity.PeerID(id))
 			return peers.MachineAddress(d)

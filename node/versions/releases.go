@@ -88,6 +88,9 @@ var HoldOutages = &Default{
 		"minutes longer before it marks them unreachable, and then does so gradually",
 }
 
+// ExpireIdleVIPs is a default of edition 2.
+var ExpireIdleVIPs = &Default{Summary: "A deleted service, or a VIP label without tasks, loses its virtual IP after 14 days"}
+
 // Releases lists the releases that changed the format or the defaults, oldest first. Only the last row may be edited.
 var Releases = []Release{
 	{Name: "0.1.0", Format: gate.V0, Features: []string{"services and jobs"}},
@@ -120,6 +123,7 @@ var Releases = []Release{
 		StoredSettings: []string{"dns", "container_ipv6", "port_forwarding"},
 		Defaults: []*Default{
 			GroupShares, RelatedTasks, RevocableWork, AllowedJobs, KubernetesBaseline, DirectClients, HoldOutages,
+			ExpireIdleVIPs,
 		},
 	},
 }

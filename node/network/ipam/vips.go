@@ -134,8 +134,13 @@ func (s *State) MarkIdle(inUse func(name string) bool, now time.Time) {
 	idle := slices.AppendSeq(make([]IdleVIP, 0, count), s.IdleVIPs())
 	slices.SortFunc(idle, func(a, b IdleVIP) int { return cmp.Or(b.Since.Compare(a.Since), cmp.Compare(a.Name, b.Name)) })
 	for _, v := range idle[maxIdleVIPs:] {
-		delete(s.vips, v.Name)
-		delete(s.usedVIP, v.Address.As4())
-		s.changed[vipKeys+v.Name] = true
+		s.ReleaseVIP(v)
 	}
+}
+
+// ReleaseVIP frees the address of an idle name. It may be called while iterating over IdleVIPs.
+func (s *State) ReleaseVIP(v IdleVIP) {
+	delete(s.vips, v.Name)
+	delete(s.usedVIP, v.Address.As4())
+	s.changed[vipKeys+v.Name] = true
 }
