@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"slices"
 
 	"muster/consensus"
 	"muster/offers/registry"
@@ -47,7 +48,9 @@ func addCAState(l *directory.Leadership, s *registry.State) {
 
 func (l *Leader) removedMembers() (out []identity.PeerID) {
 	l.terms.Read(func(s *registry.State) {
-		for _, p := range s.RemovedMembers(registry.MaxRemovedMembers) {
+		removed := s.RemovedMembers(registry.MaxRemovedMembers)
+		out = slices.Grow(out, len(removed)) // an empty list stays nil, on which its digest depends
+		for _, p := range removed {
 			out = append(out, identity.PeerID(p))
 		}
 	})
