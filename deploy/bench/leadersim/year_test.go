@@ -1,10 +1,10 @@
 package leadersim
 
 import (
-	"bytes"
 	"flag"
 	"fmt"
 	"maps"
+	"math"
 	"runtime"
 	"slices"
 	"strings"
@@ -14,7 +14,6 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"muster/node/network/ipam"
 	"muster/offers/registry"
 )
 
@@ -49,10 +48,19 @@ var (
 // gauge names a measurement. Its kind selects the row grow/year-KIND.
 type gauge struct{ kind, name string }
 
-// isOnlyReported is true for CPU time, which depends on the machine. It is also true for the few bytes that remain of
-// each removed member, framework and service, because their limits take years to reach. They still count in the totals.
-func (g gauge) isOnlyReported() bool {
-	return g.kind == "cpu" || g.kind == "state" && strings.HasPrefix(g.name, "removed_")
+// removalRewrite is the list of removed members, which every node encodes, hashes and saves after each removal.
+var removalRewrite = gauge{"work", "removal of a member, kB rewritten"}
+
+// limit returns how many times the gauge may grow.
+func (g gauge) limit() float64 {
+	switch {
+	case g.kind == "cpu": // depends on the machine
+		return math.Inf(1)
+	case g == removalRewrite, g.name == "removed_members, kB", g.name == "removed_frameworks, kB":
+		// A removed ID must stay rejected, so these lists grow with each removal until they are full. See DESIGN.md.
+		return 1.01 * months / baseMonth
+	}
+	return maxGrowth
 }
 
 // floor returns the value below which differences are ignored.
@@ -97,8 +105,8 @@ func TestYearLevelsOff_Long(t *testing.T) {
 		text := fmt.Sprintf("%s, by month: %s", g.name, strings.Join(values, " "))
 		switch {
 		case *wholeYear: // deploy/bench judges the result
-			fmt.Printf("growth %s %t %.3f %s\n", g.kind, !g.isOnlyReported(), growth, text)
-		case growth > maxGrowth && !g.isOnlyReported():
+			fmt.Printf("growth %s %t %.3f %s\n", g.kind, g.limit() == maxGrowth, growth, text)
+		case growth > g.limit():
 			t.Errorf("%s has grown %.2f times since month %d: %s", g.kind, growth, baseMonth, text)
 		default:
 			t.Logf("%s: %.2f: %s", g.kind, growth, text)
@@ -119,6 +127,7 @@ func liveHeap() float64 {
 func (y *year) sample() map[gauge]float64 {
 	sample := y.measureState()
 	sample[gauge{"state", "open problems"}] = float64(y.openProblems)
+	sample[removalRewrite] = float64(len(y.removed)) / 1e3
 	for phase, c := range y.costs {
 		sample[gauge{"work", fmt.Sprint(phase, ", kB allocated")}] = c.perUnit(float64(y.allocated[phase]) / 1e3)
 		sample[gauge{"work", fmt.Sprint(phase, ", kB stored")}] = c.Stored()
@@ -143,11 +152,7 @@ func (y *year) measureState() map[gauge]float64 {
 	y.check(proto.UnmarshalOptions{AllowPartial: true}.Unmarshal(encoded, &snapshot))
 	sizes := map[gauge]float64{{"state", "total, kB"}: float64(len(encoded)) / 1e3}
 	for _, e := range snapshot.Entries {
-		name := "store " + e.GetStore()
-		if e.GetStore() == ipam.Store && bytes.Contains(e.Value, []byte("idle_since")) {
-			name = "removed_services (virtual IPs)"
-		}
-		sizes[gauge{"state", name + ", kB"}] += float64(proto.Size(e)) / 1e3
+		sizes[gauge{"state", "store " + e.GetStore() + ", kB"}] += float64(proto.Size(e)) / 1e3
 	}
 	snapshot.Entries = nil
 	snapshot.ProtoReflect().Range(func(field protoreflect.FieldDescriptor, value protoreflect.Value) bool {
