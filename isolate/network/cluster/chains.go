@@ -229,7 +229,7 @@ func (l layout) filterChains() []nft.Chain {
 		// Keep cluster traffic from leaving the node unencrypted. The routes alone do not ensure that, because policy
 		// routing, such as that of a VPN client, can override them.
 		nft.Filter("no_plaintext", nftables.ChainHookPostrouting, nft.PriorityFilter,
-			nft.All(nft.In(rangeSet, nft.Destination), notSite, l.toSite(), nft.Drop)),
+			nft.All(l.toSite(), nft.In(rangeSet, nft.Destination), notSite, nft.Drop)),
 	}
 }
 
