@@ -199,8 +199,8 @@ func (n *Network) apply(status *Status) error {
 	usable := slices.DeleteFunc(slices.Clone(spec.Blocks), func(p netip.Prefix) bool {
 		return slices.ContainsFunc(clashes, p.Overlaps)
 	})
-	return errors.Join(
-		n.bridge.SetCluster(bridge.Cluster{Gateway: spec.Address, Blocks: usable, Ranges: spec.ranges(), Filtered: true}),
+	addresses := bridge.Cluster{Gateway: spec.Address, Blocks: usable, Ranges: spec.ranges(), Filtered: true}
+	return errors.Join(n.bridge.SetCluster(addresses),
 		n.deleteStaleFlows(local), n.deleteUntranslatedFlows(clashes), n.deleteRedirectedFlows(),
 		n.deleteForwardedFlows(m), spec.checkRanges(), ipv6Err)
 }
