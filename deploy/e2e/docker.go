@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -20,6 +21,7 @@ type Docker struct {
 
 	t                  *testing.T
 	cgroup, bootScript string
+	flags              []string
 }
 
 // dockerScript runs in new namespaces. It hides the machine's sockets, and protects its kernel settings.
@@ -37,7 +39,7 @@ echo "{\"deprecated-key-path\": \"$1/key.json\"}" >"$1/daemon.json"
 exec tini-static -- sh -c 'while dockerd "$@"; [ $? = 137 ]; do :; done' sh \
 	--live-restore --default-address-pool base=172.17.0.0/16,size=24 \
 	--config-file "$1/daemon.json" --host "unix://$1/socket" --data-root "$1/data" \
-	--cgroup-parent "/$2" --exec-opt native.cgroupdriver=cgroupfs --log-level error`
+	--cgroup-parent "/$2" --exec-opt native.cgroupdriver=cgroupfs --log-level error $4`
 
 // StartDocker starts a daemon with its own network, mounts, processes and socket. Its data is in memory.
 func StartDocker(t *testing.T) *Docker {
@@ -46,11 +48,12 @@ func StartDocker(t *testing.T) *Docker {
 }
 
 // StartDockerWith is like StartDocker, but the data is on disk. bootScript runs in the new namespaces at each boot.
-func StartDockerWith(t *testing.T, bootScript string) *Docker {
+// flags are extra arguments of dockerd, without spaces.
+func StartDockerWith(t *testing.T, bootScript string, flags ...string) *Docker {
 	t.Helper()
 	d := &Docker{
 		Tools: SourcePath("bin/docker"), Dir: t.TempDir(),
-		t: t, cgroup: fmt.Sprint("docker-test-", os.Getpid()), bootScript: bootScript,
+		t: t, cgroup: fmt.Sprint("docker-test-", os.Getpid()), bootScript: bootScript, flags: flags,
 	}
 	NoError(t, os.Mkdir(filepath.Join(d.Dir, "data"), 0o700))
 	t.Cleanup(func() {
@@ -66,7 +69,7 @@ func StartDockerWith(t *testing.T, bootScript string) *Docker {
 }
 
 func (d *Docker) boot() {
-	cmd := exec.Command("sh", "-c", dockerScript, "sh", d.Dir, d.cgroup, d.bootScript)
+	cmd := exec.Command("sh", "-c", dockerScript, "sh", d.Dir, d.cgroup, d.bootScript, strings.Join(d.flags, " "))
 	cmd.Env = d.Environment()
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS | syscall.CLONE_NEWPID, Pdeathsig: syscall.SIGTERM,

@@ -18,6 +18,11 @@ import (
 const (
 	nodeAddress = "198.18.0.1" // of the first machine
 	concurrency = 10           // set-ups that run a step at the same time
+
+	ipv6Batch    = "second" // the machines of the other batches have only IPv4
+	ipv6Prefix   = "2001:db8::"
+	nodeAddress6 = ipv6Prefix + "1"
+	lanHost6     = ipv6Prefix + "254"
 )
 
 // engine runs Compose projects: a muster cluster, or Docker.
@@ -28,8 +33,14 @@ type engine interface {
 	reboot()                    // simulates a power failure of all machines
 }
 
-// startFunc starts an engine. bootScript runs in the mount namespace of its last machine, at each boot.
-type startFunc func(t *testing.T, bootScript string) engine
+// machineConfig describes the machines of an engine.
+type machineConfig struct {
+	bootScript string // runs in the mount namespace of the last machine, at each boot
+	ipv6       bool   // they also have IPv6 addresses
+}
+
+// startFunc starts an engine.
+type startFunc func(*testing.T, machineConfig) engine
 
 // serialScript gives a machine its own copy of /dev, in which /dev/serial is a directory of the test.
 const serialScript = `copy=%q
@@ -64,6 +75,7 @@ func runCatalogue(t *testing.T, pattern string, start startFunc) {
 		return
 	}
 	e2e.NoError(t, hosts.Bridge("wan", e2e.InternetGateway+"/24"))
+	e2e.NoError(t, hosts.SetLinkUp("wan", lanHost6+"/64"))
 	for _, name := range slices.Sorted(maps.Keys(batches)) {
 		t.Run(name, func(t *testing.T) { runBatch(t, batches[name], start) })
 	}
@@ -71,8 +83,9 @@ func runCatalogue(t *testing.T, pattern string, start startFunc) {
 
 func runBatch(t *testing.T, setups []*setup, start startFunc) {
 	work, serial := t.TempDir(), t.TempDir()
-	e := start(t, fmt.Sprintf(serialScript, t.TempDir(), serial))
-	env := append(e.environment(), "NODE="+nodeAddress, "LAN_HOST="+e2e.InternetGateway, "SERIAL="+serial)
+	e := start(t, machineConfig{fmt.Sprintf(serialScript, t.TempDir(), serial), setups[0].batch == ipv6Batch})
+	env := append(e.environment(), "NODE="+nodeAddress, "LAN_HOST="+e2e.InternetGateway, "SERIAL="+serial,
+		"NODE6="+nodeAddress6, "LAN_HOST6="+lanHost6)
 	loaders := map[string]func() error{}
 	for _, s := range setups {
 		s.createProject(t, work, env)

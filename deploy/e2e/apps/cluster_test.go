@@ -7,35 +7,48 @@ import (
 	"testing"
 
 	"muster/deploy/e2e"
+	"muster/deploy/testbed/hosts"
 )
 
 // cluster is a secured cluster of three machines with default settings.
 type cluster struct {
 	e2e.Company
-	bootScript string
+	machineConfig
 }
 
-func startCluster(t *testing.T, bootScript string) engine {
+func startCluster(t *testing.T, config machineConfig) engine {
 	var files syscall.Rlimit
 	e2e.NoError(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files))
 	files.Cur = 1024 // the daemons inherit the soft limit of the systemd unit
 	e2e.NoError(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &files))
 
-	c, dir := &cluster{e2e.Company{T: t}, bootScript}, t.TempDir()
+	c, dir := &cluster{e2e.Company{T: t}, config}, t.TempDir()
 	var machines []*e2e.Machine
 	for i := 1; i <= 3; i++ {
 		site := e2e.PowerOn(t, dir, fmt.Sprint("node", i), fmt.Sprint("198.18.0.", i), e2e.InternetGateway, nil)
 		c.All, machines = append(c.All, site), append(machines, site.Machine)
 	}
-	e2e.NoError(t, c.All[2].Shell(bootScript))
+	c.configureMachines()
 	e2e.FormCluster(t, machines)
 	c.AwaitLeader()
 	return c
 }
 
+// configureMachines runs at each boot, before the daemons start.
+func (c *cluster) configureMachines() {
+	e2e.NoError(c.T, c.All[2].Shell(c.bootScript))
+	if !c.ipv6 {
+		return
+	}
+	for i, site := range c.All {
+		e2e.NoError(c.T, site.Do(func() error { return hosts.SetLinkUp("eth0", fmt.Sprint(ipv6Prefix, i+1, "/64")) }))
+		e2e.NoError(c.T, site.SetGateway(lanHost6))
+	}
+}
+
 func (c *cluster) environment() []string {
 	muster := "nsenter --net=" + c.All[0].Namespace + " " + e2e.Binary
-	return append(os.Environ(),
+	return append(os.Environ(), fmt.Sprintf("OTHER_NODES=%s %s [%s2] [%[3]s3]", c.All[1].Address, c.All[2].Address, ipv6Prefix),
 		"ENGINE=muster", "MUSTER="+muster, "COMPOSE="+muster+" compose", "MUSTER_TOKEN="+c.All[0].Node.Token)
 }
 
@@ -61,6 +74,6 @@ func (c *cluster) reboot() {
 		e2e.NoError(c.T, site.PowerOff())
 		site.PowerOn()
 	}
-	e2e.NoError(c.T, c.All[2].Shell(c.bootScript))
+	c.configureMachines()
 	c.AwaitLeader()
 }

@@ -20,11 +20,17 @@ func TestCatalogueInDocker(t *testing.T) {
 // dockerEngine is one machine with Docker.
 type dockerEngine struct {
 	*e2e.Docker
-	t *testing.T
+	t    *testing.T
+	ipv6 bool
 }
 
-func startDocker(t *testing.T, bootScript string) engine {
-	d := dockerEngine{e2e.StartDockerWith(t, bootScript), t}
+func startDocker(t *testing.T, config machineConfig) engine {
+	script := config.bootScript + "\nmount --make-rshared /" // as systemd does; rslave needs it
+	var flags []string
+	if config.ipv6 {
+		flags = []string{"--experimental", "--ip6tables"} // otherwise IPv6 clients appear with the bridge's address
+	}
+	d := dockerEngine{e2e.StartDockerWith(t, script, flags...), t, config.ipv6}
 	d.connect()
 	return d
 }
@@ -33,6 +39,10 @@ func startDocker(t *testing.T, bootScript string) engine {
 func (d dockerEngine) connect() {
 	e2e.NoError(d.t, d.shell(`ip link add "docker$1" master wan up type veth peer eth0 address 02:00:00:00:00:01 netns "$1"
 nsenter --net --target "$1" sh -ec "ip address add $2/24 dev eth0; ip link set eth0 up"`, fmt.Sprint(d.PID()), nodeAddress))
+	if d.ipv6 {
+		e2e.NoError(d.t, d.shell(`nsenter --net --target "$1" ip address add "$2/64" dev eth0 nodad`,
+			fmt.Sprint(d.PID()), nodeAddress6))
+	}
 }
 
 func (d dockerEngine) shell(script string, args ...string) error {
@@ -43,7 +53,8 @@ func (d dockerEngine) shell(script string, args ...string) error {
 }
 
 func (d dockerEngine) environment() []string {
-	return append(d.Environment(), "ENGINE=docker", "COMPOSE="+d.Tools+"/compose/bin/docker-compose --progress quiet")
+	return append(d.Environment(), "ENGINE=docker", "OTHER_NODES=",
+		"COMPOSE="+d.Tools+"/compose/bin/docker-compose --progress quiet")
 }
 
 func (d dockerEngine) loadImage(dir string) error {

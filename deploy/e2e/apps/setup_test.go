@@ -183,6 +183,7 @@ func (s *setup) output(ctx context.Context, command string) (string, error) {
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.Env = slices.Concat(s.env, []string{
 		"SERVICES=" + strings.Join(s.services, " "), "RECORDS=" + strings.Join(s.records, " "),
+		"IMAGES=" + strings.Join(s.images, " "),
 	})
 	out, err := testbed.Output(ctx, nil, cmd)
 	if err != nil {

@@ -9,16 +9,18 @@ unpack() {
 		rm "$package"
 	done
 }
-if [ ! -x "$dir/iptables/bin/iptables" ]; then
+if [ ! -x "$dir/iptables/bin/ip6tables" ]; then
 	mkdir -p "$dir/iptables/bin"
 	cd "$dir/iptables"
-	unpack iptables libip4tc2 libip6tc2 libxtables12
+	unpack iptables libip4tc2 libip6tc2 libmnl0 libnftnl11 libxtables12
 	cat >bin/iptables <<'SCRIPT'
 #!/bin/sh
 for lib in "${0%/*}"/../usr/lib/*-linux-*; do export LD_LIBRARY_PATH="$lib" XTABLES_LIBDIR="$lib/xtables"; done
 exec "${0%/*}/../usr/sbin/iptables-legacy" "$@"
 SCRIPT
-	chmod +x bin/iptables
+	# In iptables 1.8.9, ip6tables-legacy -C finds rules that do not exist, so Docker would omit some.
+	sed s/iptables-legacy/ip6tables-nft/ bin/iptables >bin/ip6tables
+	chmod +x bin/iptables bin/ip6tables
 fi
 [ -x "$dir/compose/bin/docker-compose" ] && exit 0
 command -v micromamba >/dev/null || { echo "installing Docker Compose needs micromamba on the PATH" >&2; exit 1; }

@@ -16,6 +16,16 @@ save_containers() { compose ps -q "$@" | sort | grep . >.containers; }
 same_containers() { compose ps -q "$@" | sort | diff .containers -; }
 new_containers() { compose ps -q "$@" | sort | comm -12 .containers - | diff /dev/null -; }
 
+# unpack_image lets outside run the programs of the set-up's only image on $LAN_HOST, as a client or a peer. Their
+# processes exit with the first one, and hold a lock on .root until then.
+unpack_image() {
+	local layer
+	mkdir -p .root/dev
+	for layer in $(jq -r '.[0].Layers[]' "$IMAGES/manifest.json"); do tar -xf "$IMAGES/$layer" -C .root --numeric-owner; done
+	cp -a /dev/{null,urandom} .root/dev
+}
+outside() { flock --shared .root unshare --pid --kill-child --root=.root --mount-proc "$@"; }
+
 up() { compose up -d --wait; }
 
 # allow_in_settings expects muster to reject the project, and runs the settings command that up prints. That restarts
