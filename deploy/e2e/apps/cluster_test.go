@@ -48,7 +48,8 @@ func (c *cluster) configureMachines() {
 
 func (c *cluster) environment() []string {
 	muster := "nsenter --net=" + c.All[0].Namespace + " " + e2e.Binary
-	return append(os.Environ(), fmt.Sprintf("OTHER_NODES=%s %s [%s2] [%[3]s3]", c.All[1].Address, c.All[2].Address, ipv6Prefix),
+	others := fmt.Sprintf("%s %s [%s2] [%[3]s3]", c.All[1].Address, c.All[2].Address, ipv6Prefix)
+	return append(os.Environ(), "OTHER_NODES="+others,
 		"ENGINE=muster", "MUSTER="+muster, "COMPOSE="+muster+" compose", "MUSTER_TOKEN="+c.All[0].Node.Token)
 }
 

@@ -45,7 +45,8 @@ func TestFloatingAddressExampleSurvivesPowerFailures(t *testing.T) {
 	}
 	override := filepath.Join(t.TempDir(), "override.yaml")
 	e2e.NoError(t, os.WriteFile(override, []byte(exampleOverride), 0o644))
-	up := []string{"compose", "-f", e2e.SourcePath("deploy/examples/floating-address/compose.yaml"), "-f", override, "up"}
+	example := e2e.SourcePath("deploy/examples/floating-address/compose.yaml")
+	up := []string{"compose", "-f", example, "-f", override, "up"}
 	_, err := c.Cloud.TryCLI(up...)
 	allow := regexp.MustCompile(`node settings set .*`).FindString(fmt.Sprint(err))
 	if allow == "" {
@@ -65,7 +66,7 @@ func TestFloatingAddressExampleSurvivesPowerFailures(t *testing.T) {
 		powerOff(holder)
 		start := time.Now()
 		awaitPage(client, floatingAddress)
-		t.Logf("%s served the client %v after %s lost power", backup.Name, time.Since(start).Round(time.Second), holder.Name)
+		t.Logf("the failover to %s took %v", backup.Name, time.Since(start).Round(time.Second))
 		holder, backup = backup, holder
 	}
 	failOver()
@@ -97,8 +98,7 @@ func holdsFloatingAddress(site *e2e.Site) bool {
 // awaitPage waits until the example's web server responds at an address, and sees the client's own.
 func awaitPage(client *e2e.Machine, address string) {
 	client.T.Helper()
-	_, err := e2e.Retry(client.T, "the page at "+address, func() (any, error) {
-		return nil, client.Shell(`test "$(curl -sS --noproxy '*' --max-time 1 ` + address + `:8080)" = ` + client.Address)
-	})
+	check := fmt.Sprintf(`test "$(curl -sS --noproxy '*' --max-time 1 %s:8080)" = %s`, address, client.Address)
+	_, err := e2e.Retry(client.T, "the page at "+address, func() (any, error) { return nil, client.Shell(check) })
 	e2e.NoError(client.T, err)
 }

@@ -21,7 +21,9 @@ new_containers() { compose ps -q "$@" | sort | comm -12 .containers - | diff /de
 unpack_image() {
 	local layer
 	mkdir -p .root/dev
-	for layer in $(jq -r '.[0].Layers[]' "$IMAGES/manifest.json"); do tar -xf "$IMAGES/$layer" -C .root --numeric-owner; done
+	for layer in $(jq -r '.[0].Layers[]' "$IMAGES/manifest.json"); do
+		tar -xf "$IMAGES/$layer" -C .root --numeric-owner
+	done
 	cp -a /dev/{null,urandom} .root/dev
 }
 outside() { flock --shared .root unshare --pid --kill-child --root=.root --mount-proc "$@"; }

@@ -3,8 +3,8 @@ batch=second # has IPv6
 
 # send SERVER RECIPIENT SUBJECT prints the SMTP dialogue.
 send() {
-	printf 'Subject: %s\r\n\r\n' "$3" |
-		curl -sSv --noproxy '*' --max-time 5 "smtp://$1/client.example" --mail-from a@client.example --mail-rcpt "$2" -T - 2>&1
+	printf 'Subject: %s\r\n\r\n' "$3" | curl -sSv --noproxy '*' --max-time 5 "smtp://$1/client.example" \
+		--mail-from a@client.example --mail-rcpt "$2" -T - 2>&1
 }
 
 write() {
@@ -16,7 +16,9 @@ write() {
 expect_no_relaying() {
 	local server
 	for server in "$NODE" "[$NODE6]" $OTHER_NODES; do
-		if send "$server" b@elsewhere.example spam >".dialogue-$server"; then echo "relayed through $server" >>.relayed; fi
+		if send "$server" b@elsewhere.example spam >".dialogue-$server"; then
+			echo "relayed through $server" >>.relayed
+		fi
 	done
 	if [ -e .relayed ]; then cat .relayed >&2 && return 1; fi
 	for server in "$NODE" "[$NODE6]"; do expect '554 .*Relay access denied' <".dialogue-$server"; done
