@@ -23,3 +23,14 @@ func TestDroppedLaunchIsReleasedOnlyIfItReachedTheAgent(t *testing.T) {
 		}
 	}
 }
+
+func TestLaunchOnUnreachableAgentIsPolledUntilItHasStarted(t *testing.T) {
+	w := moveWorld{newWorld(t)}
+	w.steps("nodes a b", `run :: {"id":"/g","cmd":"x","mode":"global"}`,
+		"offer a,b cpus:4;mem:4096;ports:[31000-32000]", "is g#1 RUNNING", "is g#1 g#2 UNREACHABLE")
+	for task, want := range map[string]bool{"g#1": false, "g#2": true} {
+		if got := w.s.driver.Unconfirmed(w.ids[task]); got != want {
+			t.Errorf("%s is polled: %v, want %v", task, got, want)
+		}
+	}
+}

@@ -84,6 +84,11 @@ func (u updater) updateInstance(i *Instance, status *mesos.TaskStatus) {
 	}
 	before := *i
 	u.applyStatus(i, status)
+	if !i.Unreachable.IsZero() && i.Started.IsZero() {
+		// The launch may have been lost, so the agent would never report the task. The leader does that when the agent
+		// returns, unless it has failed over or evicted the task from its limited list.
+		u.track(i, i.TaskIDs())
+	}
 	if before.State != i.State && len(i.Members) == 0 {
 		u.emit(statusUpdate(i, status))
 	}
