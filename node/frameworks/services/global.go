@@ -23,7 +23,7 @@ const fullNodeWait = 15 * time.Second
 type globalState struct {
 	settledFor *app.App            // the active definition, if a deployment of it may finish
 	waiting    map[string]*slot    // open slots by agent ID
-	skipped    map[string][]string // host names of matching nodes that cannot start an instance, by reason
+	skipped    map[string][]string // see skippedHosts, which adds the unresponsive nodes
 	blocked    bool                // an update waits for unavailable instances
 	held       map[int]*app.App    // the earlier definitions that instances keep for now, by index
 	unresolved map[string]string   // why a node lacks one of its NodeValues, by agent ID
@@ -48,9 +48,6 @@ func (sl *slot) instance() *Instance {
 func (u updater) convergeGlobal() {
 	u.refreshAgents()
 	u.skippedAgents = u.unresponsiveAgents()
-	for agent := range u.skippedAgents {
-		u.scope.add(agent)
-	}
 	g := &globalState{waiting: map[string]*slot{}, skipped: map[string][]string{}}
 	u.global, g.held, g.unresolved = g, map[int]*app.App{}, map[string]string{}
 	nodes, instances := u.nodesInScope(), u.instancesInScope()
@@ -189,9 +186,7 @@ func (sv *Service) globalCensus(now time.Time, slots []*slot) *census {
 		case i == nil || i.Dormant:
 		case i.Phase() == instance.Stopping:
 			c.stopping = append(c.stopping, i)
-		case !sv.responds(i.Agent):
-			sv.global.skipped["not responding"] = append(sv.global.skipped["not responding"], i.Host)
-		default:
+		case sv.responds(i.Agent):
 			c.classify(now, sv, sl, i)
 		}
 		if sl.current != nil {

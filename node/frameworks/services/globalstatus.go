@@ -6,6 +6,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"muster/node/frameworks/runner/driver"
+	"muster/node/frameworks/services/instance"
 )
 
 // GlobalStatus describes the nodes of a global service.
@@ -18,22 +21,40 @@ type GlobalStatus struct {
 	Exceptions string `json:"-"`
 }
 
+// skippedHosts returns the host names of the matching nodes that cannot start an instance, by reason. It finds the
+// unresponsive ones itself, because a reconciliation does not visit those that have a ready, current instance.
+func (sv *Service) skippedHosts() map[string][]string {
+	const notResponding = "not responding"
+	hosts := maps.Clone(sv.global.skipped)
+	for agent := range sv.unresponsiveAgents() {
+		for _, i := range sv.placed.onAgent[agent] {
+			if i.Phase() == instance.Active && !i.Spare && !i.CutOff() && i.Evacuation == driver.NoEvacuation &&
+				sv.agentTable.byID[agent].state == agentActive {
+				hosts[notResponding] = append(hosts[notResponding], i.Host)
+			}
+		}
+	}
+	slices.Sort(hosts[notResponding])
+	return hosts
+}
+
 func (sv *Service) globalStatus(now time.Time) *GlobalStatus {
 	g := sv.global
 	if g == nil {
 		return nil
 	}
+	skipped := sv.skippedHosts()
 	parts := []string{fmt.Sprintf("one instance on each of %d matching nodes", sv.Active.Instances)}
 	switch {
 	case sv.Active.Instances == 1:
 		parts[0] = "one instance on 1 matching node"
-	case sv.Active.Instances == 0 && len(g.skipped) == 0:
+	case sv.Active.Instances == 0 && len(skipped) == 0:
 		parts[0] = "no node matches the constraints"
 	case sv.Active.Instances == 0:
 		parts[0] = "no matching node is in service"
 	}
-	for _, reason := range slices.Sorted(maps.Keys(g.skipped)) {
-		parts = append(parts, reason+": "+ListNames(g.skipped[reason]))
+	for _, reason := range slices.Sorted(maps.Keys(skipped)) {
+		parts = append(parts, reason+": "+ListNames(skipped[reason]))
 	}
 	var waiting, failing, lost []string
 	for agent := range g.waiting {

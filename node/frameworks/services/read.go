@@ -136,7 +136,7 @@ func (sv *Service) status(now time.Time) Status {
 	})
 	slices.SortFunc(out.Suspended, func(a, b Instance) int { return cmp.Compare(a.Index, b.Index) })
 	if sv.global != nil {
-		out.Skipped = maps.Clone(sv.global.skipped)
+		out.Skipped = sv.skippedHosts()
 	}
 	if sv.deployment != nil {
 		out.Deployment = sv.deployment.ID

@@ -2,6 +2,7 @@ package services
 
 import (
 	"maps"
+	"strings"
 	"testing"
 
 	"muster/offers/mesos/scheduler"
@@ -33,5 +34,19 @@ func TestWithdrawnOfferIsNotUsed(t *testing.T) {
 		if len(w.s.tasks) != want {
 			t.Errorf("after %v: got %d tasks, want %d", kind, len(w.s.tasks), want)
 		}
+	}
+}
+
+func TestGlobalServiceDoesNotVisitReadyInstancesOnUnresponsiveNodes(t *testing.T) {
+	w := moveWorld{newWorld(t)}
+	w.policy.Unresponsive = func() map[string]bool { return map[string]bool{"agent-a": true, "agent-c": true} }
+	w.steps("lead", "nodes a b c", `run :: {"id":"/g","cmd":"x","mode":"global"}`,
+		"offer a,b,c cpus:4;mem:4096;ports:[31000-32000]", "is g#1 g#2 g#3 RUNNING", "is g#2 FAILED", "wait 5s")
+	sv := w.s.services["/g"]
+	if sv.global.outOfScope != 2 {
+		t.Errorf("%d instances were not visited, want 2", sv.global.outOfScope)
+	}
+	if got, want := sv.globalStatus(w.now).Message, "not responding: a, c"; !strings.Contains(got, want) {
+		t.Errorf("the status %q lacks %q", got, want)
 	}
 }
