@@ -121,6 +121,24 @@ func TestOutageCoversAgentsThatTimeOutLater(t *testing.T) {
 	}
 }
 
+func TestTemporaryNodesNeitherStartNorAwaitAnOutage(t *testing.T) {
+	w := newOutageWorld(t, 30, true)
+	for n := range 20 {
+		w.putMember(&registry.AdmitMember{
+			PeerId: new(fmt.Sprint("a", n)), Assignment: &registry.Assignment{RemoveAfter: new(time.Hour.Seconds())},
+		})
+	}
+	w.cut(9, 21) // one of them is not temporary
+	w.expectAfter(75*time.Second, 12)
+	w.expectOutage(0)
+
+	w.cut(21, 30)
+	w.expectAfter(75*time.Second, 12)
+	w.cut(0, 9)
+	w.expectAfter(75*time.Second, 21)
+	w.expectOutage(9)
+}
+
 func TestOutageWaitsWhileAgentsReturn(t *testing.T) {
 	w := newOutageWorld(t, 20, true)
 	w.cut(0, 20)
