@@ -75,6 +75,8 @@ func (f *findings) checkNodes(s *Snapshot) {
 	}
 }
 
+// checkOutage must follow checkNodes. The problems of the nodes describe the outage, so that it is displayed and sent
+// as one group.
 func (f *findings) checkOutage(s *Snapshot) {
 	o := s.Outage
 	if o.Since.IsZero() {
@@ -82,10 +84,20 @@ func (f *findings) checkOutage(s *Snapshot) {
 	}
 	next := "is gradually marking them unreachable"
 	if o.ReleaseAt.After(s.Time) {
-		next = "waits for them until " + o.ReleaseAt.UTC().Format("15:04 UTC")
+		next = "delays replacements until " + o.ReleaseAt.UTC().Format("15:04 UTC")
 	}
-	p := f.addf(NodeOutage, s.Name, "%d of %d nodes do not respond, and the leader %s", o.Unresponsive, o.Agents, next)
-	p.Since = o.Since
+	outage := f.addf(NodeOutage, s.Name, "%d of %d nodes do not respond, so the leader %s", o.Unresponsive, o.Agents, next)
+	outage.Since = o.Since
+	for i := range *f {
+		p := &(*f)[i]
+		if p.Kind != NodeDown || p.Severity != Critical {
+			continue
+		}
+		p.Cause, outage.Secondary = p.Cause+"; "+outage.Cause, true
+		if p.Remedy == NodeDown.remedy(p.Subject.Name) { // the other remedies address a known cause
+			p.Remedy = outage.Remedy
+		}
+	}
 }
 
 // unreportedFault returns a node's faults without the write errors that DiskFailed already reports. Its agent and its

@@ -169,9 +169,14 @@ func (f *findings) add(kind Kind, name, cause string) *Problem {
 	*f = append(*f, Problem{
 		Kind: kind, Severity: k.severity, Check: k.check, Subject: Subject{Type: k.subject, Name: name},
 		Summary: strings.ReplaceAll(k.summary, "$", name), Cause: truncate(cause, maxText),
-		Remedy: strings.ReplaceAll(k.remedy, "$", quoteArgument(name)),
+		Remedy: kind.remedy(name),
 	})
 	return &(*f)[len(*f)-1]
+}
+
+// remedy returns the default remedy for the subject with the given name.
+func (k Kind) remedy(name string) string {
+	return strings.ReplaceAll(kinds[k].remedy, "$", quoteArgument(name))
 }
 
 func (f *findings) addf(kind Kind, name, format string, args ...any) *Problem {
