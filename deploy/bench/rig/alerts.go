@@ -98,7 +98,8 @@ func (r *rig) withAlerts(ctx context.Context, run func(*alertReceiver) error) er
 	return r.send(ctx, http.MethodDelete, path, nil, new(any))
 }
 
-// measureOutage takes every second worker offline, and counts the messages until no more arrive.
+// measureOutage takes every second worker offline, and counts the messages until no more arrive. It then
+// ends the outage, which needs at least eight such workers.
 func (r *rig) measureOutage(ctx context.Context) error {
 	lost, faults := r.everyNthWorker(2, 0), map[string]fault{}
 	for _, name := range lost {
@@ -123,6 +124,9 @@ func (r *rig) measureOutage(ctx context.Context) error {
 		return alerts.checkNamedOnce(lost)
 	})
 	if err != nil {
+		return err
+	}
+	if err := r.releaseOutage(ctx, len(lost)); err != nil {
 		return err
 	}
 	return r.clearFaults(ctx)
