@@ -2,7 +2,7 @@ package main
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"time"
 
 	"muster/deploy/bench/leadersim"
@@ -15,7 +15,7 @@ func overloadRow() row {
 }
 
 // growOverload measures the simulated time in which all sites re-register after an outage. No node may be marked
-// unreachable, and no instance replaced. A second run checks that both happen if the leader does not hold outages.
+// unreachable, and no instance replaced. A second run checks that nodes are marked if the leader does not hold outages.
 func growOverload(ctx context.Context, _ *machine) (outcome, error) {
 	held, err := startWorkload(ctx, "overload")
 	if err != nil {
@@ -25,20 +25,21 @@ func growOverload(ctx context.Context, _ *machine) (outcome, error) {
 	if err != nil {
 		return outcome{}, err
 	}
-	notes := []string{held.Load.String(), fmt.Sprint("without the rule, which must fail: ", notHeld.Load)}
 	return outcome{
 		samples: []float64{held.Load.Reconnected.Seconds()},
-		notes:   append(notes, notHeld.Notes...),
-		missed: held.Load.Unreachable != 0 || held.Load.Replaced != 0 ||
-			notHeld.Load.Unreachable == 0 || notHeld.Load.Replaced == 0,
+		notes:   append([]string{held.Load.String()}, notHeld.Notes...),
+		missed:  held.Load.Unreachable != 0 || held.Load.Replaced != 0,
 	}, nil
 }
 
 func overloadWorkload(noHold bool) func() (workloadResult, error) {
 	return func() (out workloadResult, err error) {
-		out.Load, err = leadersim.Overload{Sites: 10_000, Cores: 4, NoHold: noHold}.Run()
-		if noHold && err != nil { // this run is meant to fail
-			out.Notes, err = []string{err.Error()}, nil
+		out.Load, err = leadersim.Overload{Sites: 10_000, Cores: 4, NoHold: noHold, FailFast: true}.Run()
+		switch {
+		case noHold && err == nil:
+			return out, errors.New("no node was marked unreachable, so the workload does not need the rule for outages")
+		case noHold && errors.Is(err, leadersim.ErrMarkedUnreachable):
+			out.Notes, err = []string{"without the rule for outages, " + err.Error()}, nil
 		}
 		return out, err
 	}

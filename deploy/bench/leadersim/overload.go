@@ -1,6 +1,7 @@
 package leadersim
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -19,7 +20,11 @@ type Overload struct {
 	Cores    float64
 	NoHold   bool // the leader lacks the default versions.HoldOutages
 	Failover bool // the leader changes while all sites are unresponsive
+	FailFast bool // stop with ErrMarkedUnreachable within a second of the first wrong verdict
 }
+
+// ErrMarkedUnreachable ends an Overload with FailFast.
+var ErrMarkedUnreachable = errors.New("a live node was marked unreachable")
 
 // Load is the result of an Overload, from the start of the update. All times are simulated.
 type Load struct {
@@ -54,6 +59,9 @@ func (w Overload) Run() (Load, error) {
 
 	began := f.now
 	f.cores, f.load = w.Cores, Load{}
+	if w.FailFast {
+		f.failOnVerdict(began)
+	}
 	f.deployBoth("2")
 	f.await("a fifth of the update", func() bool { return f.counts.launched >= instances*6/5 })
 	f.cutOff(func(a *agent) bool { return a.number%10 >= 7 })
@@ -74,6 +82,13 @@ func (w Overload) Run() (Load, error) {
 	}
 	f.load.Replaced = f.counts.launched - 2*instances
 	return f.load, f.err
+}
+
+func (f *overloadRun) failOnVerdict(began time.Time) {
+	if f.load.Unreachable > 0 {
+		f.check(fmt.Errorf("%w after %v", ErrMarkedUnreachable, f.now.Sub(began)))
+	}
+	f.after(time.Second, func() { f.failOnVerdict(began) })
 }
 
 func (f *overloadRun) deployBoth(tag string) {
