@@ -26,6 +26,8 @@ const (
 	raftLogSize    footprintGauge = "Raft log (MB)"
 	snapshotSize   footprintGauge = "Raft snapshots (MB)"
 	sandboxSize    footprintGauge = "sandboxes, kept for gc_delay (MB)"
+	daemonLogSize  footprintGauge = "daemon's log (MB)"
+	journalSize    footprintGauge = "agent's journal (MB)"
 	otherDataSize  footprintGauge = "data directory without Raft and sandboxes (MB)"
 )
 
@@ -88,7 +90,14 @@ func (f footprint) addDiskUsage(dir string) error {
 		case strings.HasPrefix(path, "agent/slaves/"):
 			gauge = sandboxSize
 		}
-		f[gauge] += float64(info.Sys().(*syscall.Stat_t).Blocks) * 512 / 1e6
+		size := float64(info.Sys().(*syscall.Stat_t).Blocks) * 512 / 1e6
+		f[gauge] += size
+		switch { // parts of otherDataSize
+		case strings.HasPrefix(path, "daemon.log"):
+			f[daemonLogSize] += size
+		case path == "agent/checkpoint/journal":
+			f[journalSize] += size
+		}
 		return nil
 	})
 }

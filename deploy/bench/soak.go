@@ -24,8 +24,13 @@ import (
 const (
 	soakRounds    = 20
 	soakRoundTime = 3 * time.Minute
-	soakCycles    = 200 // in each round, unless the machine is too slow
+	// soakCycles is the number of services and jobs in a round, unless the machine is too slow. In half of the rounds
+	// they fill the histories that no setting shortens: 1,000 workloads' usage on each node, and 4,096 idle virtual IPs.
+	soakCycles = 550
 )
+
+// compactedFiles grow and shrink too slowly for a trend, so each sample is compared with their limits, in MB.
+var compactedFiles = map[footprintGauge]float64{raftLogSize: maxRaftLog, daemonLogSize: 4.5, journalSize: 10}
 
 // soakArgs shorten the retention, so that the histories fill in the first minutes. The long heartbeat keeps a busy machine
 // from causing an election, which would reset the leader's memory.
@@ -71,7 +76,7 @@ func (r *soakRun) runRound(ctx context.Context, c churnCluster, round int) error
 		return err
 	}
 	group, groupCtx := errgroup.WithContext(ctx)
-	group.SetLimit(16)
+	group.SetLimit(24)
 	for n := 0; n < soakCycles && time.Now().Before(end) && groupCtx.Err() == nil; n++ {
 		cycle, name := cycleService, fmt.Sprintf("cycle%05d", r.cycles)
 		if r.cycles++; n%4 == 0 {
@@ -123,9 +128,12 @@ func sampleNode(ctx context.Context, d *testbed.Machine) (map[string]float64, er
 	if err := errors.Join(memoryErr, filesErr, disk.addDiskUsage(d.Dir)); err != nil {
 		return nil, err
 	}
-	if disk[raftLogSize] > maxRaftLog { // it rises and falls too slowly for a trend
-		return nil, fmt.Errorf("the Raft log has %.0f MB, expected at most %d", disk[raftLogSize], maxRaftLog)
+	for gauge, limit := range compactedFiles {
+		if disk[gauge] > limit {
+			return nil, fmt.Errorf("%s is %.1f, expected at most %v", gauge, disk[gauge], limit)
+		}
 	}
+	otherFiles := disk[otherDataSize] - disk[daemonLogSize] - disk[journalSize] + disk[sandboxSize] + disk[snapshotSize]
 	api, err := d.Client(client.Config{})
 	if err != nil {
 		return nil, err
@@ -143,8 +151,7 @@ func sampleNode(ctx context.Context, d *testbed.Machine) (map[string]float64, er
 	goroutines, err := strconv.ParseFloat(string(match[1]), 64)
 	return map[string]float64{
 		"private memory (MB)": memory, "goroutines": goroutines, "open files": float64(len(files)),
-		"disk without the Raft log (MB)": disk[otherDataSize] + disk[sandboxSize] + disk[snapshotSize],
-		"metric series":                  float64(len(metricSeries.FindAllIndex(metrics, -1))),
+		"disk without logs (MB)": otherFiles, "metric series": float64(len(metricSeries.FindAllIndex(metrics, -1))),
 	}, err
 }
 
