@@ -53,6 +53,7 @@ type Daemon struct {
 
 // NewMonitor returns the daemon's monitor.
 func NewMonitor(d Daemon) *problemapi.Monitor {
+	d.DiskShortages = withDiskTimeout(d.DiskShortages)
 	type snapshot = problems.Snapshot
 	return problemapi.New(problemapi.Config{
 		Client: d.Client, Members: d.listMembers, Report: d.buildReport, Filter: d.filterFor,
