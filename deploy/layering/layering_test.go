@@ -27,7 +27,7 @@ var topLevel = []string{
 // itself and its subfolders. The longest matching key applies.
 var mayImport = map[string][]string{
 	"offers":             {"isolate/cputime", "offers/pool", "offers/acl", "offers/agents", "offers/allocator", "offers/capability", "offers/tasklabel", "offers/cluster", "offers/constraints", "offers/explain", "offers/mesos", "offers/operation", "offers/outbox", "offers/protocol", "offers/ratelimit", "offers/reclaim", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/view"},
-	"offers/agents":      {"offers/device", "offers/pool", "offers/allocator", "offers/cluster", "offers/mesos", "offers/protocol", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/view"},
+	"offers/agents":      {"offers/device", "offers/pool", "offers/allocator", "offers/cluster", "offers/mesos", "offers/protocol", "offers/registry", "offers/resource", "offers/task", "offers/timers", "offers/validate", "offers/view"},
 	"offers/cluster":     {"offers/tenant", "offers/nodestate", "offers/pool", "offers/acl", "offers/allocator", "offers/capability", "offers/constraints", "offers/mesos", "offers/operation", "offers/outbox", "offers/protocol", "offers/ratelimit", "offers/recent", "offers/registry", "offers/resource", "offers/task", "offers/timers", "offers/validate", "offers/view"},
 	"offers/allowlist":   {},
 	"offers/mesos":       {},
