@@ -119,6 +119,9 @@ func (o *visitor) restartsDaemons(shops []string) {
 	o.confirm("Restart", shops)
 	o.must(o.WaitForList(".node-rollout td a", shops...))
 	o.must(o.WaitForText("Restart of node "+shops[0], "complete", "2 of 2 done"))
+	o.visit("nodes")
+	o.click(shops[0])
+	o.must(o.WaitForText("Last 7 days", "Daemon restarted", " CPUs, "))
 }
 
 func (o *visitor) seesOnlyPermittedActions() {
