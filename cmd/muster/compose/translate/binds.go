@@ -28,8 +28,8 @@ func (s *service) addBind(m mount, source string) {
 	isEngineSocket := strings.HasSuffix(source, "docker.sock") || strings.HasSuffix(source, "podman.sock")
 	switch {
 	case isEngineSocket && s.hostIsNode:
-		s.failAt("volumes", "%s cannot be mounted, because muster has no Docker API: remove the mount if the service "+
-			"works without it; instead of a proxy that reads labels, %s", source, useIngress)
+		s.failIfNew(s.key+".volumes", "%s cannot be mounted, because muster has no Docker API: remove the mount if the "+
+			"service works without it; instead of a proxy that reads labels, %s", source, useIngress)
 	case isEngineSocket:
 		s.mountsDockerSocket = true
 		s.warnAt("volumes", "%s is not mounted: muster has no Docker API; instead of a proxy that reads labels, %s",

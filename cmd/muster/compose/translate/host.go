@@ -24,6 +24,15 @@ func (t *translator) selectRevision() {
 	}
 }
 
+// failIfNew reports what a new project must not contain. A file that an earlier release has deployed stays valid.
+func (t *translator) failIfNew(key, format string, args ...any) {
+	if t.MayBeDeployed {
+		t.warn(key, format+" (an error in a new project)", args...)
+	} else {
+		t.fail(key, format, args...)
+	}
+}
+
 // takeHostAccess translates the keys for the node's processes and GPUs.
 func (s *service) takeHostAccess() {
 	takeIf(&s.config.Ipc, "private", "shareable") // a service that joins the latter is reported

@@ -75,3 +75,22 @@ services: {a: *all, b: *all, c: *all, d: *all, e: *all}`
 		"note services.a.mem_swappiness", "note services.a.volumes: the service stays on one node",
 	})
 }
+
+func TestFileThatMayBeDeployedStaysValid(t *testing.T) {
+	const file = "services: {web: {image: a, ipc: host, volumes: [/run/docker.sock:/s]}}\n" +
+		"networks: {default: {enable_ipv6: true}}"
+	loaded, err := load(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	in := input(loaded)
+	in.Edition, in.HostParameters, in.MayBeDeployed = Edition2, true, true
+	p, err := Translate(in)
+	if err != nil {
+		t.Fatal(err)
+	}
+	expect(t, file, describeResult(t, p, nil), []string{
+		"warning services.web.ipc", "warning services.web.volumes", "(an error in a new project)",
+		"note networks.default.enable_ipv6",
+	})
+}

@@ -39,6 +39,7 @@ type Input struct {
 	// NoGroupProtection means that the cluster cannot copy group volumes, or back them up on a schedule.
 	NoGroupProtection bool
 	HostParameters    bool // all nodes support the parameters of host.go, which a new project then gets
+	MayBeDeployed     bool // the cluster was not asked, so the project is not known to be new
 
 	Deployed map[string]Deployed                       // the project's existing services and jobs, by ID
 	Stored   func(kind catalog.Kind, name string) bool // whether the cluster has an item; nil if that is unknown

@@ -83,6 +83,8 @@ var harmless = map[string]string{
 	"volumes.labels": notStored,
 	"networks":       "a network is a set of rules in the cluster network, and has no device of its own",
 	"networks.ipam":  assigned,
+
+	"networks.enable_ipv6": "containers have IPv6 where their node does, and use IPv4 among themselves",
 }
 
 // essential holds the advice for the unsupported keys that a service cannot work without. They are errors, except in
@@ -104,7 +106,7 @@ var immaterial = []string{
 	"services.deploy.restart_policy", "services.deploy.rollback_config", "services.deploy.update_config",
 	"services.develop", "services.expose", "services.isolation", "services.mem_swappiness", "services.memswap_limit",
 	"services.oom_score_adj", "services.stdin_open", "services.tty", "services.volumes.volume.labels",
-	"configs.labels", "secrets.labels", "volumes.labels",
+	"configs.labels", "secrets.labels", "volumes.labels", "networks.enable_ipv6",
 }
 
 // reportUnused reports every value of the project that the translation has not taken.
@@ -191,7 +193,7 @@ func (t *translator) reportKey(key, pattern string) {
 	for ; pattern != ""; pattern = pattern[:max(strings.LastIndexByte(pattern, '.'), 0)] {
 		switch reason := harmless[pattern]; {
 		case t.hostIsNode && essential[pattern] != "":
-			t.fail(key, "is not supported: %s", essential[pattern])
+			t.failIfNew(key, "is not supported: %s", essential[pattern])
 		case slices.Contains(immaterial, pattern):
 			t.note(key, "is ignored: %s", reason)
 		case reason != "":
