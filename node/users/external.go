@@ -123,12 +123,32 @@ func (s *Store) SignIn(ctx context.Context, r SignIn) (out IssuedToken, err erro
 
 // nameFor returns the name of a login's user. A renamed account keeps its entry, so that it cannot use up the limit.
 func (a all) nameFor(r SignIn) string {
-	for name, u := range a {
-		if r.Origin.Subject != "" && u.Origin.Provider == r.Origin.Provider && u.Origin.Subject == r.Origin.Subject {
-			return name
+	return cmp.Or(a.findAccount(r.Origin.Provider, r.Origin.Subject).Name, r.Origin.Provider+providerSeparator+r.Name)
+}
+
+func (a all) findAccount(provider, subject string) User {
+	for _, u := range a {
+		if subject != "" && u.Origin.Provider == provider && u.Origin.Subject == subject {
+			return u
 		}
 	}
-	return r.Origin.Provider + providerSeparator + r.Name
+	return User{}
+}
+
+// FindAccount returns the entry of a person's last login, or the zero User. It has no role if the user was removed.
+func (s *Store) FindAccount(provider, subject string) (User, error) {
+	users, err := s.table.List()
+	return all(users).findAccount(provider, subject), err
+}
+
+// RevokeAccount revokes a person's API tokens and join tokens. Unlike Remove, it writes nothing if there are none.
+func (s *Store) RevokeAccount(ctx context.Context, name string) error {
+	return s.change(ctx, func(a all, now time.Time) error {
+		if u := a[name]; u.Role != "" {
+			a.removeExternal(u, now)
+		}
+		return s.revokeJoinTokens(ctx, name)
+	})
 }
 
 func (a all) admitExternal(name string, from Origin) error {

@@ -37,6 +37,8 @@ type login struct {
 
 	provider     string // for single sign-on
 	audience     string
+	group        string
+	callbackHost string
 	callbackPort uint16
 }
 
@@ -66,6 +68,8 @@ $MUSTER_ID_TOKEN or from GitHub Actions.`,
 	c.Flags().BoolVar(&l.insecureHTTP, "insecure-http", false, "allow sending the token over plain HTTP to another machine")
 	c.Flags().StringVar(&l.provider, "sso", "", "log in through this single sign-on provider")
 	c.Flags().StringVar(&l.audience, "audience", "", "the provider's client ID, in GitHub Actions")
+	cli.AddSingleFlag(c, &l.group, "group", "with --sso, the group to work in, if you are in several")
+	c.Flags().StringVar(&l.callbackHost, "callback-host", loopbackIP, "host in the redirect URI: 127.0.0.1 or localhost")
 	c.Flags().Uint16Var(&l.callbackPort, "callback-port", defaultCallbackPort,
 		"port on 127.0.0.1 to which the provider redirects the browser")
 	c.MarkFlagsMutuallyExclusive("sso", "token")
@@ -75,6 +79,9 @@ $MUSTER_ID_TOKEN or from GitHub Actions.`,
 }
 
 func (l *login) run(c *cobra.Command, args []string) error {
+	if err := l.checkSSOFlags(c); err != nil {
+		return err
+	}
 	file, err := contexts.Load()
 	if err != nil {
 		return err

@@ -111,6 +111,7 @@ func providerListCommand() *cobra.Command {
 				providers = append(providers, []string{p.Name, kind, p.Issuer, p.ClientID, p.TTL().String()})
 				for _, name := range p.RuleNames() {
 					r := p.Rules[name]
+					warnAboutRule(c, p.Name, name, r.Warning(p.Settings))
 					claims := strings.Join(r.Conditions(), " ")
 					rules = append(rules, []string{p.Name, name, string(r.Role), cmp.Or(r.Group, "-"), claims})
 				}
@@ -122,6 +123,12 @@ func providerListCommand() *cobra.Command {
 			}
 		})
 	})
+}
+
+func warnAboutRule(c *cobra.Command, provider, rule, warning string) {
+	if warning != "" {
+		output.Notef(c, "muster: warning: rule %s of provider %s: %s", rule, provider, warning)
+	}
 }
 
 func ruleSetCommand() *cobra.Command {
@@ -140,9 +147,11 @@ func ruleSetCommand() *cobra.Command {
 				}
 				r.Claims[name] = value
 			}
-			if err := nodes.SendJSON(c.Context(), http.MethodPut, ssoPath(args), r, nil); err != nil {
+			var saved sso.SavedRule
+			if err := nodes.SendJSON(c.Context(), http.MethodPut, ssoPath(args), r, &saved); err != nil {
 				return err
 			}
+			warnAboutRule(c, args[0], args[1], saved.Warning)
 			return output.Result(c, r, "Saved rule %s (%s).", args[1], r.Grant)
 		})
 	c.Example = `  muster user sso corp ops --claim groups=ops --role admin

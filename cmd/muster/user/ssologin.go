@@ -26,9 +26,22 @@ import (
 )
 
 const (
+	loopbackIP          = "127.0.0.1"
 	defaultCallbackPort = 8250
 	ssoTimeout          = 10 * time.Minute
 )
+
+func (l *login) checkSSOFlags(c *cobra.Command) error {
+	switch l.group = canonicalGroup(l.group); {
+	case c.Flags().Changed("group") && l.group == "":
+		return errEmptyGroup
+	case l.group != "" && l.provider == "":
+		return errors.New("--group needs --sso: a token already belongs to its user's group")
+	case l.callbackHost != loopbackIP && l.callbackHost != "localhost":
+		return fmt.Errorf("--callback-host: %.80q must be %s or localhost", l.callbackHost, loopbackIP)
+	}
+	return nil
+}
 
 // singleSignOn returns a new API token from a login through the provider.
 func (l *login) singleSignOn(c *cobra.Command, node *url.URL, saved contexts.Context) (string, error) {
@@ -42,10 +55,12 @@ func (l *login) singleSignOn(c *cobra.Command, node *url.URL, saved contexts.Con
 		return "", err
 	}
 	defer nodes.Close()
-	var issued users.IssuedToken
+	var issued sso.Result
 	provider, err := findProvider(ctx, nodes, l.provider)
 	switch {
 	case err != nil:
+	case l.group != "" && !provider.AcceptsGroup:
+		err = errors.New("--group: the leader runs an earlier release: omit the flag, or upgrade the cluster")
 	case provider.Audience != "":
 		issued, err = l.loginAsJob(ctx, nodes, provider)
 	case l.audience != "" || os.Getenv("MUSTER_ID_TOKEN") != "":
@@ -58,6 +73,9 @@ func (l *login) singleSignOn(c *cobra.Command, node *url.URL, saved contexts.Con
 		return "", cli.DescribeError(err, nodes)
 	}
 	output.Notef(c, "The login expires at %s.", issued.Expires.Local().Format(time.DateTime))
+	if len(issued.Groups) > 0 {
+		output.Notef(c, "You are in the groups %s. Choose one with --group.", strings.Join(issued.Groups, ", "))
+	}
 	return issued.Token, nil
 }
 
@@ -81,8 +99,11 @@ func findProvider(ctx context.Context, nodes *client.Client, name string) (sso.C
 		name, cmp.Or(strings.Join(names, ", "), "none"))
 }
 
-func (l *login) loginAsJob(ctx context.Context, nodes *client.Client, provider sso.Choice) (issued users.IssuedToken, err error) {
-	r := sso.ExchangeRequest{Provider: provider.Name, IDToken: strings.TrimSpace(os.Getenv("MUSTER_ID_TOKEN"))}
+func (l *login) loginAsJob(
+	ctx context.Context, nodes *client.Client, provider sso.Choice,
+) (issued sso.Result, err error) {
+	r := sso.ExchangeRequest{Provider: provider.Name, Group: l.group}
+	r.IDToken = strings.TrimSpace(os.Getenv("MUSTER_ID_TOKEN"))
 	switch endpoint := os.Getenv("ACTIONS_ID_TOKEN_REQUEST_URL"); {
 	case r.IDToken != "":
 	case endpoint == "":
@@ -121,20 +142,21 @@ func requestGitHubToken(ctx context.Context, endpoint, audience string) (string,
 
 func (l *login) loginWithBrowser(
 	ctx context.Context, c *cobra.Command, nodes *client.Client,
-) (issued users.IssuedToken, err error) {
-	listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", l.callbackPort))
+) (issued sso.Result, err error) {
+	listener, err := net.Listen("tcp", fmt.Sprintf("%s:%d", loopbackIP, l.callbackPort)) // also serves localhost
 	if err != nil {
 		return issued, fmt.Errorf("%w: stop the other login, or pass --callback-port", err)
 	}
 	defer listener.Close()
 	var begun sso.BeginResponse
-	begin := sso.BeginRequest{Provider: l.provider, RedirectURI: "http://" + listener.Addr().String() + "/"}
+	port := listener.Addr().(*net.TCPAddr).Port
+	begin := sso.BeginRequest{Provider: l.provider, RedirectURI: fmt.Sprintf("http://%s:%d/", l.callbackHost, port)}
 	if err := nodes.SendJSON(ctx, http.MethodPost, users.LoginBeginPath, begin, &begun); err != nil {
 		return issued, err
 	}
 	output.Notef(c, "Open this address in a browser:\n\n  %s\n", begun.URL)
 	output.Notef(c, "A browser on another machine then fails to load %s. Paste its full address here:", begin.RedirectURI)
-	finish := sso.FinishRequest{Attempt: begun.Attempt}
+	finish := sso.FinishRequest{Attempt: begun.Attempt, Group: l.group}
 	if finish.Query, err = awaitRedirect(ctx, listener, c.InOrStdin(), begun.Attempt.State()); err == nil {
 		err = nodes.SendJSON(ctx, http.MethodPost, users.LoginFinishPath, finish, &issued)
 	}

@@ -102,7 +102,7 @@ func (f *Feature) setProvider(r *http.Request, patch json.RawMessage) (any, erro
 	}
 	leader.ReportChanged(r.Context(), "issuer="+p.Issuer, "client="+p.ClientID, fmt.Sprint("ci=", p.CI), fmt.Sprint("ttl=", p.TTL()))
 	if !p.CI {
-		leader.ReportChanged(r.Context(), "name-claim="+cmp.Or(p.NameClaim, "email"))
+		leader.ReportChanged(r.Context(), "name-claim="+p.nameClaim())
 	}
 	if missing, err := f.cfg.Users.NeedsAdmin(""); err != nil {
 		return nil, err
@@ -166,6 +166,7 @@ func (f *Feature) setRule(r *http.Request, rule Rule) (any, error) {
 		return nil, err
 	}
 	rule.SetBy = caller.Name
+	saved := SavedRule{Rule: rule}
 	_, err = f.changeRule(r, func(p Provider, name string) error {
 		if p.Rules[name] = rule; len(p.Rules) > maxRules {
 			return invalid("provider %s already has the maximum of %d rules", p.Name, maxRules)
@@ -173,9 +174,10 @@ func (f *Feature) setRule(r *http.Request, rule Rule) (any, error) {
 		if err := checkName(name, maxName); err != nil {
 			return err
 		}
-		return rule.validate(p.CI)
+		saved.Warning = rule.Warning(p.Settings)
+		return rule.validate(p.Settings)
 	})
-	return rule, err
+	return saved, err
 }
 
 func (f *Feature) removeRule(r *http.Request) (any, error) {

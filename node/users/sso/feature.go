@@ -19,7 +19,8 @@ const (
 	// Store is the store in the replicated state that has one entry per provider.
 	Store = "sso-providers"
 
-	loginTimeout = 4*fetchTimeout + 5*time.Second // discovery, two forms of client authentication, keys, and the write
+	// loginTimeout covers discovery, two forms of client authentication, keys, UserInfo and the write.
+	loginTimeout = 5*fetchTimeout + 5*time.Second
 	// expiryInterval batches the removal of expired tokens, because every node fetches the users after each change.
 	expiryInterval = 5 * time.Minute
 )

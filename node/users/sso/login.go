@@ -1,7 +1,6 @@
 package sso
 
 import (
-	"crypto/rand"
 	"fmt"
 	"hash/maphash"
 	"net/http"
@@ -12,7 +11,7 @@ import (
 	"golang.org/x/oauth2"
 
 	"muster/node/leader"
-	"muster/node/users/audit"
+	"muster/node/users"
 	"muster/node/users/auth"
 )
 
@@ -20,6 +19,8 @@ import (
 type Choice struct {
 	Name     string `json:"name"`
 	Audience string `json:"audience,omitempty"` // set only for CI
+
+	AcceptsGroup bool `json:"acceptsGroup"` // a leader of 0.5.0 rejects requests with the fields group and offerGroups
 }
 
 // BeginRequest is the body of users.LoginBeginPath.
@@ -50,13 +51,23 @@ type BeginResponse struct {
 // FinishRequest is the body of users.LoginFinishPath.
 type FinishRequest struct {
 	Attempt Attempt `json:"attempt"`
-	Query   string  `json:"query"` // of the URL to which the provider redirected the browser
+	Query   string  `json:"query"`           // of the URL to which the provider redirected the browser
+	Group   string  `json:"group,omitempty"` // selects among the matching rules [the first]
+	// OfferGroups requests a Result without a token if the person has to choose among several groups.
+	OfferGroups bool `json:"offerGroups,omitempty"`
 }
 
 // ExchangeRequest is the body of users.LoginExchangePath.
 type ExchangeRequest struct {
 	Provider string `json:"provider"`
 	IDToken  string `json:"idToken"`
+	Group    string `json:"group,omitempty"` // selects among the matching rules [the first]
+}
+
+// Result is the response of users.LoginFinishPath and users.LoginExchangePath.
+type Result struct {
+	users.IssuedToken
+	Groups []string `json:"groups,omitempty"` // set if the login has named no group, and its role is in one of several
 }
 
 // sourceBuckets limits the memory for rate limits. Addresses with the same hash share one.
@@ -81,7 +92,7 @@ func (f *Feature) listChoices(*http.Request) (any, error) {
 	providers, err := f.list()
 	choices := make([]Choice, len(providers))
 	for i, p := range providers {
-		if choices[i].Name = p.Name; p.CI {
+		if choices[i] = (Choice{Name: p.Name, AcceptsGroup: true}); p.CI {
 			choices[i].Audience = p.ClientID
 		}
 	}
@@ -134,7 +145,7 @@ func (f *Feature) finish(r *http.Request, body FinishRequest) (any, error) {
 	case q.Has("error"):
 		return nil, denied("the provider returned the error %.40q: %.300q", q.Get("error"), q.Get("error_description"))
 	}
-	token, err := rp.redeem(r.Context(), body.Attempt, q.Get("code"))
+	token, access, err := rp.redeem(r.Context(), body.Attempt, q.Get("code"))
 	if err != nil {
 		return nil, err
 	}
@@ -145,7 +156,9 @@ func (f *Feature) finish(r *http.Request, body FinishRequest) (any, error) {
 	if c.value("nonce") != body.Attempt.derive("nonce") {
 		return nil, denied("the nonce does not match, so the ID token belongs to another login: start again")
 	}
-	return f.signIn(r, rp.Provider, c)
+	l := verifiedLogin{group: body.Group, offerGroups: body.OfferGroups}
+	l.claims, l.userInfoErr = rp.addUserInfo(r.Context(), c, access)
+	return f.signIn(r, rp.Provider, l)
 }
 
 func (f *Feature) exchange(r *http.Request, body ExchangeRequest) (any, error) {
@@ -157,56 +170,5 @@ func (f *Feature) exchange(r *http.Request, body ExchangeRequest) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return f.signIn(r, rp.Provider, c)
-}
-
-// signIn issues an API token for verified claims, under the provider's current rules.
-func (f *Feature) signIn(r *http.Request, verified Provider, c claims) (any, error) {
-	f.changing.RLock()
-	defer f.changing.RUnlock()
-	p, err := f.find(verified.Name)
-	if err != nil {
-		return nil, err
-	}
-	if p.Issuer != verified.Issuer || p.ClientID != verified.ClientID || p.CI != verified.CI {
-		return nil, denied("provider %s was changed during the login: start again", p.Name)
-	}
-	s, err := p.mapClaims(c)
-	if err != nil {
-		return nil, err
-	}
-	if f.byUser.Allow(fmt.Sprint(s.Origin)) != nil {
-		return nil, leader.Errorf(http.StatusTooManyRequests, "%s has logged in too often: try again later", s.Name)
-	}
-	issued, err := f.cfg.Users.SignIn(r.Context(), s)
-	if err != nil {
-		return nil, err
-	}
-	f.scheduleExpiry()
-	f.audit(r, audit.Record{
-		User: issued.User, Token: issued.ID, Status: http.StatusOK,
-		Target: fmt.Sprintf("rule=%s role=%s sub=%q", s.Origin.Rule, s.Role, c.value("sub")),
-	})
-	return issued, nil
-}
-
-// auditDenials records denied logins at a limited rate, because each record is a write to the replicated state.
-func (f *Feature) auditDenials(next leader.Handler) leader.Handler {
-	return func(w http.ResponseWriter, r *http.Request) error {
-		err := next(w, r)
-		if err != nil && leader.Status(err) == http.StatusForbidden && f.denials.Allow(r.URL.Path) == nil {
-			f.audit(r, audit.Record{User: audit.Anonymous, Status: http.StatusForbidden, Target: strconv.Quote(err.Error())})
-		}
-		return err
-	}
-}
-
-// audit completes and queues the record of a login.
-func (f *Feature) audit(r *http.Request, record audit.Record) {
-	record.ID, record.Time, record.Node = rand.Text(), f.now().UTC(), f.cfg.Node
-	record.From, record.Action = r.URL.Query().Get("from"), r.Method+" "+r.URL.Path
-	if sender := leader.SenderOf(r); sender.Confined {
-		record.Target = "via=" + sender.Name + " " + record.Target
-	}
-	f.cfg.Audit(record)
+	return f.signIn(r, rp.Provider, verifiedLogin{claims: c, group: body.Group})
 }

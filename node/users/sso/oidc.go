@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -57,19 +58,39 @@ func (rp relyingParty) oauthConfig(redirectURI string) *oauth2.Config {
 	return c
 }
 
-// redeem exchanges an authorization code for an ID token.
-func (rp relyingParty) redeem(ctx context.Context, a Attempt, code string) (string, error) {
-	response, err := rp.oauthConfig(a.RedirectURI).Exchange(rp.withClient(ctx), code, oauth2.VerifierOption(a.Verifier))
+// redeem exchanges an authorization code for an ID token and an access token.
+func (rp relyingParty) redeem(ctx context.Context, a Attempt, code string) (string, *oauth2.Token, error) {
+	access, err := rp.oauthConfig(a.RedirectURI).Exchange(rp.withClient(ctx), code, oauth2.VerifierOption(a.Verifier))
 	if rejection, ok := errors.AsType[*oauth2.RetrieveError](err); ok { // its text may repeat the client secret
-		return "", denied("the provider rejected the authorization code with the error %.40q", rejection.ErrorCode)
+		return "", nil, denied("the provider rejected the authorization code with the error %.40q", rejection.ErrorCode)
 	} else if err != nil {
-		return "", rp.unavailable(err)
+		return "", nil, rp.unavailable(err)
 	}
-	token, ok := response.Extra("id_token").(string)
+	idToken, ok := access.Extra("id_token").(string)
 	if !ok {
-		return "", denied("the provider returned no ID token")
+		return "", nil, denied("the provider returned no ID token")
 	}
-	return token, nil
+	return idToken, access, nil
+}
+
+// addUserInfo completes an ID token that lacks the user name or a claim that the rules test. If it fails, it returns the
+// ID token's claims with the error.
+func (rp relyingParty) addUserInfo(ctx context.Context, c claims, access *oauth2.Token) (claims, error) {
+	if rp.discovered.UserInfoEndpoint() == "" || !c.lacksAny(append(rp.testedClaims(), rp.nameClaim())) {
+		return c, nil
+	}
+	var info claims
+	response, err := rp.discovered.UserInfo(rp.withClient(ctx), oauth2.StaticTokenSource(access))
+	if err == nil {
+		err = response.Claims(&info)
+	}
+	if err == nil && info.value("sub") != c.value("sub") { // OpenID Connect Core, section 5.3.2
+		err = fmt.Errorf("its subject %.80q is not the ID token's, %.80q", info.value("sub"), c.value("sub"))
+	}
+	if err != nil {
+		return c, rp.unavailable(fmt.Errorf("read UserInfo: %w", err))
+	}
+	return c.withUserInfo(info), nil
 }
 
 // verify checks the signature, issuer, audience and expiry of an ID token.

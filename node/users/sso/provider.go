@@ -61,6 +61,8 @@ func (s Settings) TTL() time.Duration {
 	return cmp.Or(ttl, defaultTTL)
 }
 
+func (s Settings) nameClaim() string { return cmp.Or(s.NameClaim, "email") }
+
 func (s Settings) validate() error {
 	switch {
 	case !isProtectedURL(s.Issuer):

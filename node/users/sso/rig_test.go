@@ -70,6 +70,8 @@ type rig struct {
 	mu       sync.Mutex // held while idp serves a request
 	idp      *mockoidc.MockOIDC
 	requests int
+
+	userInfo any // the next login's response, or an HTTP status [only the subject]
 }
 
 func must(t *testing.T, err error) {
@@ -108,6 +110,10 @@ func newRig(t *testing.T) *rig {
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			r.requests++
+			if status, fails := r.userInfo.(int); fails && request.URL.Path == mockoidc.UserinfoEndpoint {
+				http.Error(w, "internal details", status)
+				return
+			}
 			next.ServeHTTP(w, request)
 		})
 	}))
@@ -175,7 +181,14 @@ func (r *rig) claims(changes object) jwt.MapClaims {
 
 type account struct {
 	mockoidc.MockUser
-	claims jwt.MapClaims
+	claims   jwt.MapClaims
+	userInfo object
+}
+
+func (a *account) Userinfo([]string) ([]byte, error) {
+	info := object{"sub": a.claims["sub"]}
+	maps.Copy(info, a.userInfo)
+	return json.Marshal(info)
 }
 
 func (a *account) Claims(_ []string, base *mockoidc.IDTokenClaims) (jwt.Claims, error) {
@@ -189,12 +202,13 @@ func (r *rig) authorize(changes object) FinishRequest {
 	r.Helper()
 	var begun BeginResponse
 	must(r.T, json.Unmarshal(r.call("POST /login/begin", BeginRequest{"corp", "http://127.0.0.1:1/"}, ""), &begun))
-	r.idp.QueueUser(&account{claims: r.claims(changes)})
+	info, _ := r.userInfo.(object)
+	r.idp.QueueUser(&account{claims: r.claims(changes), userInfo: info})
 	w := httptest.NewRecorder()
 	r.idp.Server.Handler.ServeHTTP(w, httptest.NewRequest(http.MethodGet, begun.URL, nil))
 	redirect, err := url.Parse(w.Header().Get("Location"))
 	must(r.T, err)
-	return FinishRequest{begun.Attempt, redirect.RawQuery}
+	return FinishRequest{Attempt: begun.Attempt, Query: redirect.RawQuery}
 }
 
 func (r *rig) login(changes object, reason string) []byte {
@@ -207,7 +221,7 @@ func (r *rig) job(changes object) ExchangeRequest {
 	defer r.mu.Unlock()
 	token, err := r.idp.Keypair.SignJWT(withoutOmitted(r.claims(changes)))
 	must(r.T, err)
-	return ExchangeRequest{"ci", token}
+	return ExchangeRequest{Provider: "ci", IDToken: token}
 }
 
 // wantUser checks the user and role of the token in a response. They are "" if the token is not valid.

@@ -3,7 +3,6 @@ package sso
 import (
 	"cmp"
 	"crypto/sha256"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"regexp"
@@ -16,12 +15,18 @@ import (
 
 const maxRuleBody = 2 << 10 // in bytes
 
-// Rule grants a role to the ID tokens that meet all its conditions.
+// Rule grants a role to the logins that meet all its conditions.
 type Rule struct {
 	// Claims maps a claim to its required value, in which one * matches any text. A list must contain such a value.
 	Claims map[string]string `json:"claims"`
 	acl.Grant
 	SetBy string `json:"setBy,omitempty"` // the admin who last changed it; ignored in requests
+}
+
+// SavedRule is the response to a request that sets a rule.
+type SavedRule struct {
+	Rule
+	Warning string `json:"warning,omitempty"`
 }
 
 // Conditions returns the conditions in the form CLAIM=VALUE, sorted.
@@ -38,28 +43,54 @@ var (
 	// ownerClaims identify who runs a CI job. Any customer of a public CI service can choose the values of the others.
 	ownerClaims = []string{
 		"sub", "repository", "repository_id", "repository_owner", "repository_owner_id", "project_path", "project_id",
-		"namespace_path", "namespace_id", "organization_id",
+		"namespace_path", "namespace_id", "organization_id", "repositoryUuid", "workspaceUuid",
+	}
+	// sharedIssuers sign the ID tokens of all customers of a CI service.
+	sharedIssuers = []string{
+		"https://token.actions.githubusercontent.com", "https://gitlab.com", "https://agent.buildkite.com",
 	}
 )
 
-func (r Rule) validate(ci bool) error {
-	var selective, namesOwner bool
+const googleIssuer = "https://accounts.google.com"
+
+func (r Rule) validate(s Settings) error {
+	var selective bool
 	for name, pattern := range r.Claims {
 		if name == "" || pattern == "" || strings.Count(pattern, "*") > 1 {
 			return invalid("claims: %.80q must have a name and a value with at most one *", name+"="+pattern)
 		}
-		prefix, _, wildcard := strings.Cut(pattern, "*")
 		selective = selective || pattern != "*" && !slices.Contains(genericClaims, name)
-		namesOwner = namesOwner || slices.Contains(ownerClaims, name) && (!wildcard || strings.Contains(prefix, "/"))
 	}
 	switch {
 	case !selective:
 		return invalid("claims: the rule would admit every account of the provider: add a condition such as groups=ops")
-	case ci && !namesOwner:
+	case s.CI && slices.Contains(sharedIssuers, s.Issuer) && !r.namesOwner():
 		return invalid("claims: the rule would admit other people's pipelines: add a condition on one of %s, "+
 			"with a * only after a /", strings.Join(ownerClaims, ", "))
 	}
 	return users.CheckGrant(r.Grant)
+}
+
+// namesOwner reports whether a condition names the owner of a CI job completely. An owner's name ends with a slash, and
+// one of Bitbucket's UUIDs with a brace.
+func (r Rule) namesOwner() bool {
+	return slices.ContainsFunc(ownerClaims, func(name string) bool {
+		prefix, _, wildcard := strings.Cut(r.Claims[name], "*")
+		return prefix != "" && (!wildcard || strings.ContainsAny(prefix, "/}"))
+	})
+}
+
+// Warning describes how a valid rule may admit more than its author intends, or returns "".
+func (r Rule) Warning(s Settings) string {
+	switch {
+	case s.Issuer == googleIssuer && !s.CI && r.Claims["hd"] == "" && r.Claims["sub"] == "" &&
+		!strings.HasSuffix(r.Claims["email"], "@gmail.com"):
+		return "it admits personal Google accounts, which can keep a company's email address after their owners have " +
+			"left: add --claim hd=DOMAIN"
+	case s.CI && !r.namesOwner():
+		return "it may admit any pipeline of this issuer: add a condition on the repository, its owner or sub"
+	}
+	return ""
 }
 
 func (r Rule) matches(c claims) bool {
@@ -75,38 +106,6 @@ func (r Rule) matches(c claims) bool {
 	return true
 }
 
-// claims is the payload of a verified ID token.
-type claims map[string]json.RawMessage
-
-// values returns a claim's value as text, or those of its elements. An unverified email address has no value.
-func (c claims) values(name string) (out []string) {
-	if name == "email" && !slices.Contains(c.values("email_verified"), "true") {
-		return nil
-	}
-	var list []json.RawMessage
-	if json.Unmarshal(c[name], &list) != nil {
-		list = []json.RawMessage{c[name]}
-	}
-	for _, raw := range list {
-		var text string
-		if json.Unmarshal(raw, &text) != nil && len(raw) > 0 && raw[0] != '{' && raw[0] != '[' {
-			text = string(raw) // a number or a Boolean
-		}
-		if text != "" {
-			out = append(out, text)
-		}
-	}
-	return out
-}
-
-// value returns the value of a claim that has exactly one, or "".
-func (c claims) value(name string) string {
-	if values := c.values(name); len(values) == 1 {
-		return values[0]
-	}
-	return ""
-}
-
 // RuleNames returns the names of the rules in order of precedence: by role, then by group, then by name.
 func (p Provider) RuleNames() []string {
 	rank := func(r Rule) int { return slices.Index([]acl.Role{acl.Admin, acl.Deployer, acl.Viewer}, r.Role) }
@@ -116,34 +115,53 @@ func (p Provider) RuleNames() []string {
 	})
 }
 
-// mapClaims returns the user that the rules assign to an ID token.
-func (p Provider) mapClaims(c claims) (s users.SignIn, err error) {
-	subject, nameClaim, hint := c.value("sub"), cmp.Or(p.NameClaim, "email"), ""
-	if c["email"] != nil && c.value("email") == "" {
-		hint = "; the provider has not verified the email address (email_verified is not true)"
+// matchingRules returns the names of the rules that match, in order of precedence.
+func (p Provider) matchingRules(c claims) []string {
+	return slices.DeleteFunc(p.RuleNames(), func(name string) bool { return !p.Rules[name].matches(c) })
+}
+
+// testedClaims returns the names of the claims that any rule tests, sorted.
+func (p Provider) testedClaims() []string {
+	tested := map[string]string{}
+	for _, r := range p.Rules {
+		maps.Copy(tested, r.Claims)
 	}
-	account := fmt.Sprintf("the subject %.200q", subject)
-	anyEmail := strings.Trim(string(c["email"]), `"`) // may be unverified
-	if name := cmp.Or(c.value(nameClaim), anyEmail, c.value("preferred_username")); name != "" {
-		account = fmt.Sprintf("%.80q with %s", name, account)
+	return slices.Sorted(maps.Keys(tested))
+}
+
+// groupsFor returns the groups that a login can choose, sorted.
+func (p Provider) groupsFor(c claims) (groups []string) {
+	for _, r := range p.Rules {
+		if r.Group != "" && r.matches(c) {
+			groups = append(groups, r.Group)
+		}
 	}
-	names := p.RuleNames()
-	at := slices.IndexFunc(names, func(name string) bool { return p.Rules[name].matches(c) })
+	slices.Sort(groups)
+	return slices.Compact(groups)
+}
+
+// mapClaims returns the user that the first matching rule assigns. If group is set, only its rules apply.
+func (p Provider) mapClaims(c claims, group string) (s users.SignIn, err error) {
+	names := p.matchingRules(c)
+	at := slices.IndexFunc(names, func(name string) bool { return group == "" || p.Rules[name].Group == group })
 	switch {
-	case subject == "":
+	case c.value("sub") == "":
 		return s, denied("the ID token has no subject")
+	case len(names) == 0:
+		return s, denied("no rule of provider %s matches %s: %s",
+			p.Name, c.describeAccount(p.nameClaim()), c.describe(p.testedClaims()))
 	case at < 0:
-		return s, denied("no rule of provider %s matches %s, whose ID token has the claims %.600s%s",
-			p.Name, account, strings.Join(slices.Sorted(maps.Keys(c)), ", "), hint)
+		return s, denied("no rule of provider %s admits %s to the group %.200q: choose no group, or one of %.1000s",
+			p.Name, c.describeAccount(p.nameClaim()), group, fmt.Sprint(p.groupsFor(c)))
 	}
 	s = users.SignIn{Name: names[at], Grant: p.Rules[names[at]].Grant, TTL: p.TTL()}
 	s.Origin = users.Origin{Provider: p.Name, Rule: names[at]}
 	if p.CI {
 		return s, nil
 	}
-	if s.Name, s.Origin.Subject = userName(c.value(nameClaim)), subject; s.Name == "" {
-		return s, denied("the claim %q gives no user name%s: an admin can choose another with "+
-			"`muster user sso %s --name-claim CLAIM`", nameClaim, hint, p.Name)
+	if s.Name, s.Origin.Subject = userName(c.value(p.nameClaim())), c.value("sub"); s.Name == "" {
+		return s, denied("the account has no user name: an admin can choose another claim with "+
+			"`muster user sso %s --name-claim CLAIM`; %s", p.Name, c.describe([]string{p.nameClaim()}))
 	}
 	return s, nil
 }

@@ -19,7 +19,7 @@ const (
 	fetchTimeout = 8 * time.Second
 	cacheTTL     = 10 * time.Second
 	maxResponse  = 256 << 10 // in bytes
-	maxExchanges = 32        // concurrent requests to a provider's token endpoint
+	maxExchanges = 32        // concurrent requests to a provider's token and UserInfo endpoints
 )
 
 var errBusy = errors.New("too many logins are in progress: try again later")
@@ -32,7 +32,7 @@ type transport struct {
 	exchanges  chan struct{} // semaphore
 
 	mu    sync.Mutex
-	cache map[string]cachedFetch // GET requests, by URL
+	cache map[string]cachedFetch // GET requests without credentials, by URL
 }
 
 type cachedFetch struct {
@@ -65,9 +65,9 @@ func (t *transport) checkEndpoint(url string) error {
 }
 
 func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
-	send := t.post
-	if r.Method == http.MethodGet {
-		send = t.get
+	send := t.fetchLimited
+	if r.Method == http.MethodGet && r.Header.Get("Authorization") == "" { // UserInfo has one URL for all accounts
+		send = t.fetchCached
 	}
 	response, err := send(r)
 	if err != nil {
@@ -77,7 +77,7 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &response.head, nil
 }
 
-func (t *transport) post(r *http.Request) (bufferedResponse, error) {
+func (t *transport) fetchLimited(r *http.Request) (bufferedResponse, error) {
 	select {
 	case t.exchanges <- struct{}{}:
 		defer func() { <-t.exchanges }()
@@ -87,7 +87,7 @@ func (t *transport) post(r *http.Request) (bufferedResponse, error) {
 	}
 }
 
-func (t *transport) get(r *http.Request) (bufferedResponse, error) {
+func (t *transport) fetchCached(r *http.Request) (bufferedResponse, error) {
 	t.mu.Lock()
 	now := t.now()
 	maps.DeleteFunc(t.cache, func(_ string, c cachedFetch) bool { return now.Sub(c.started) >= cacheTTL })

@@ -9,15 +9,27 @@ const pendingKey = "login";
 interface Provider {
   name: string;
   audience?: string; // only for CI
+  acceptsGroup?: boolean;
+}
+
+/** Pending is a login that has left for the provider's page. */
+interface Pending {
+  provider: Provider;
+  group: string | undefined;
+  attempt: unknown;
+  view: string;
 }
 
 let redirectFailure: Failure | undefined;
+/** offer is set if the person has to choose a group. The login then starts again, with that group. */
+let offer: { provider: Provider; groups: string[] } | undefined;
 
-async function begin(provider: string) {
+async function begin(provider: Provider, group?: string) {
   const redirectUri = location.origin + location.pathname;
-  const response = await send("POST", loginPath + "/begin", { provider, redirectUri });
+  const response = await send("POST", loginPath + "/begin", { provider: provider.name, redirectUri });
   const { url, attempt } = (await response.json()) as { url: string; attempt: unknown };
-  sessionStorage.setItem(pendingKey, JSON.stringify({ attempt, view: location.hash }));
+  const pending: Pending = { provider, group, attempt, view: location.hash };
+  sessionStorage.setItem(pendingKey, JSON.stringify(pending));
   location.assign(url);
 }
 
@@ -25,24 +37,31 @@ async function begin(provider: string) {
 export async function finishSingleSignOn() {
   const query = location.search.slice(1);
   if (!new URLSearchParams(query).has("state")) return;
-  const pending = JSON.parse(sessionStorage.getItem(pendingKey) ?? "null") as { attempt: unknown; view: string } | null;
+  const pending = JSON.parse(sessionStorage.getItem(pendingKey) ?? "null") as Pending | null;
   sessionStorage.removeItem(pendingKey);
   history.replaceState(null, "", location.pathname + (pending?.view ?? location.hash));
   try {
-    if (!pending) throw new Failure(403, "This login was not started in this tab. Sign in again.");
-    const response = await send("POST", loginPath + "/finish", { attempt: pending.attempt, query });
-    session.begin("", ((await response.json()) as { token: string }).token);
+    if (!pending?.provider) throw new Failure(403, "This login was not started in this tab. Sign in again.");
+    const { provider, group, attempt } = pending;
+    const offerGroups = provider.acceptsGroup;
+    const response = await send("POST", loginPath + "/finish", { attempt, query, group, offerGroups });
+    const { token, groups = [] } = (await response.json()) as { token: string; groups?: string[] };
+    if (token) return session.begin("", token);
+    offer = { provider, groups };
+    session.wanted = true;
   } catch (e) {
     redirectFailure = failureOf(e);
   }
 }
 
-/** SingleSignOn shows a button for each provider. */
+/** SingleSignOn shows a button for each provider, or for each group that the person can choose. */
 export function SingleSignOn() {
   const [providers, setProviders] = useState<Provider[]>([]);
   const [failure, fail] = useState(redirectFailure);
+  const [choice] = useState(offer);
+  const start = (provider: Provider, group?: string) => begin(provider, group).catch(e => fail(failureOf(e)));
   useEffect(() => {
-    redirectFailure = undefined;
+    redirectFailure = offer = undefined;
     get<Provider[]>(loginPath).then(
       list => setProviders(list.filter(p => !p.audience)),
       (e: unknown) => {
@@ -51,12 +70,24 @@ export function SingleSignOn() {
       },
     );
   }, []);
+  if (choice)
+    return (
+      <form class="card">
+        <p>Choose the group to work in. Switching groups revokes your earlier tokens.</p>
+        {choice.groups.map(group => (
+          <button key={group} type="button" class="primary" onClick={() => start(choice.provider, group)}>
+            Continue in {group}
+          </button>
+        ))}
+        <Problem failure={failure} />
+      </form>
+    );
   if (!providers.length) return <Problem failure={failure} />;
   return (
     <form class="card">
-      {providers.map(({ name }) => (
-        <button key={name} type="button" class="primary" onClick={() => begin(name).catch(e => fail(failureOf(e)))}>
-          Continue with {name}
+      {providers.map(provider => (
+        <button key={provider.name} type="button" class="primary" onClick={() => start(provider)}>
+          Continue with {provider.name}
         </button>
       ))}
       <Problem failure={failure} />
