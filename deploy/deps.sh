@@ -4,6 +4,7 @@
 #   deps.sh test       to run make test
 #   deps.sh test-long  to run make test-long
 #   deps.sh generate   to generate code too
+#   deps.sh node       to test single sign-on with a real provider
 #   deps.sh vm         to run tests in a virtual machine
 #   deps.sh java       to test with Spark and other frameworks in Java
 #   deps.sh faults     to run make faults
@@ -53,6 +54,8 @@ if [ "${1:-}" = generate ]; then
 	need clang sh -c 'command -v clang'
 	need llvm sh -c 'command -v llvm-strip'
 	need libbpf-dev test -e /usr/include/bpf/bpf_helpers.h
+fi
+if [ "${1:-}" = generate ] || [ "${1:-}" = node ]; then
 	need nodejs sh -c 'command -v node'
 	need npm sh -c 'command -v npm'
 fi

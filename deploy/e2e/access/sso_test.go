@@ -33,8 +33,15 @@ func (c ssoClient) with(env ...string) ssoClient {
 	return c
 }
 
-// expect checks the output of a command. If it prints a login page's address, the result of visit is its input.
 func (c ssoClient) expect(line, want string, visit func(address string) string) {
+	c.Helper()
+	if !strings.Contains(c.output(line, visit), want) {
+		c.Fatalf("want %q in the output", want)
+	}
+}
+
+// output runs a command, which may fail. If it prints a login page's address, the result of visit is its input.
+func (c ssoClient) output(line string, visit func(address string) string) string {
 	c.Helper()
 	ctx, cancel := context.WithTimeout(c.Context(), 2*e2e.Timeout)
 	defer cancel()
@@ -47,7 +54,7 @@ func (c ssoClient) expect(line, want string, visit func(address string) string) 
 	e2e.NoError(c.T, cmd.Start())
 	var text string
 	for lines := bufio.NewScanner(output); lines.Scan(); text += lines.Text() + "\n" {
-		if !strings.Contains(lines.Text(), mockoidc.AuthorizationEndpoint) {
+		if !strings.Contains(lines.Text(), "code_challenge=") {
 			continue
 		}
 		if pasted := visit(strings.TrimSpace(lines.Text())); pasted != "" {
@@ -55,10 +62,8 @@ func (c ssoClient) expect(line, want string, visit func(address string) string) 
 			e2e.NoError(c.T, err)
 		}
 	}
-	err = cmd.Wait()
-	if c.Logf("muster %s: %v\n%s", line, err, text); !strings.Contains(text, want) {
-		c.Fatalf("want %q in the output", want)
-	}
+	c.Logf("muster %s: %v\n%s", line, cmd.Wait(), text)
+	return text
 }
 
 func startProvider(t *testing.T) *mockoidc.MockOIDC {
