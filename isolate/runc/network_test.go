@@ -88,3 +88,17 @@ func TestUnpreparedNetworkIsRejected(t *testing.T) {
 		t.Errorf("failed to start a container in the host's network: %v", err)
 	}
 }
+
+func TestVolumeAtEtcDoesNotHideTheNetworksFiles(t *testing.T) {
+	b := newBench(t)
+	etc := layer(t, map[string]string{"resolv.conf": "stale\n", "own": "own\n"})
+	spec := b.image("cat /etc/hosts -- cat /etc/resolv.conf -- cat /etc/hostname")
+	spec.Network = b.network()
+	spec.Volumes = []isolate.Volume{
+		{Source: etc, Target: "/etc"}, {Source: filepath.Join(etc, "own"), Target: "/etc/hostname"},
+	}
+	b.expectOutput(spec, "10.1.2.3 made\nnameserver 10.1.2.1\nown\n")
+	if text, err := os.ReadFile(filepath.Join(etc, "resolv.conf")); string(text) != "stale\n" {
+		t.Errorf("the volume's own file has %q (%v), want it unchanged", text, err)
+	}
+}

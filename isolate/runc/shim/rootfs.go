@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 
 	securejoin "github.com/cyphar/filepath-securejoin"
@@ -58,6 +59,7 @@ func stage(task *state.Task, users *os.File) (root string, err error) {
 		s.addFile(m)
 	}
 	s.mountOtherVolumes(task)
+	s.restoreFiles(task)
 	if task.Shared != nil {
 		s.mkdir(task.Shared.Target) // see attachHostMounts
 	}
@@ -223,7 +225,7 @@ func (s *stager) addFile(m state.Mount) {
 	if s.links || errors.Is(err, os.ErrNotExist) {
 		on, err = mountPoint(s.root, m.Target, false)
 	}
-	if errors.Is(err, unix.EROFS) {
+	if errors.Is(err, unix.EROFS) || errors.Is(err, unix.EOVERFLOW) { // an ID-mapped volume has no user for the shim
 		return
 	}
 	if err != nil {
@@ -243,6 +245,18 @@ func (s *stager) addFile(m state.Mount) {
 		s.recordError(s.checkKernelDirs(beneath.Name(on), m.Target), "file %s", m.Target)
 	}
 	s.bindAt(m, beneath.Name(on))
+}
+
+// restoreFiles adds the files again that a volume at one of their directories has hidden in an image, as a volume at
+// /etc does. A volume at a file's own path replaces it.
+func (s *stager) restoreFiles(task *state.Task) {
+	for _, m := range task.Files {
+		hides := func(v state.Mount) bool { return isWithin(m.Target, v.Target) }
+		replaces := func(v state.Mount) bool { return v.Target == m.Target }
+		if s.links && slices.ContainsFunc(task.Last, hides) && !slices.ContainsFunc(task.Last, replaces) {
+			s.addFile(m)
+		}
+	}
 }
 
 // isOnRootMount reports whether file is a regular file on the root mount itself, rather than on a mount below it.
