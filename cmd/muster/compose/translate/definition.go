@@ -32,7 +32,7 @@ func (s *service) finishService() {
 	if s.failInvalid(err); err == nil {
 		s.Constraints, s.Pools = a.Constraints, a.Pools
 		s.HasNodeData = s.global && len(s.Shared) == 0 && a.HasNodeData() // a shared volume pins it to one node
-		s.warnOfMailPorts(a)
+		s.explainClientAddresses(a)
 	}
 }
 

@@ -94,3 +94,25 @@ func TestFileThatMayBeDeployedStaysValid(t *testing.T) {
 		"note networks.default.enable_ipv6",
 	})
 }
+
+func TestContainersThatManageTheirNetworkCanRoute(t *testing.T) {
+	for keys, want := range map[string]string{
+		`cap_add: [NET_ADMIN]`: "net.ipv4.ip_forward=1",
+		`privileged: true`:     "net.ipv4.ip_forward=1",
+		`cap_add: [SYS_NICE]`:  "!ip_forward",
+
+		`cap_add: [NET_ADMIN], network_mode: host`:                 "!ip_forward",
+		`cap_add: [NET_ADMIN], sysctls: ["net.ipv4.ip_forward=0"]`: "!ip_forward=1",
+	} {
+		expect(t, keys, describeNew(t, "services: {vpn: {image: a, "+keys+"}}", nil), []string{want})
+	}
+}
+
+func TestRelayedPortsHaveANote(t *testing.T) {
+	for port, want := range map[string]string{
+		`"1812:1812/udp"`: "note services.web.ports: clients of other nodes",
+		`{published: "1812", target: 1812, mode: host}`: "!clients of other nodes",
+	} {
+		expect(t, port, describeNew(t, "services: {web: {image: a, ports: ["+port+"]}}", nil), []string{want, "!warning"})
+	}
+}

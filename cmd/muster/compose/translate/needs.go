@@ -40,18 +40,19 @@ func (s *service) requirePrivilege(key, setting, value string) {
 // credentials of all other users.
 func (s *service) checkRawSockets() {
 	const raw = "NET_RAW"
-	lists := func(names []string, wanted ...string) bool {
-		return slices.ContainsFunc(names, func(name string) bool {
-			return slices.Contains(wanted, strings.TrimPrefix(strings.ToUpper(name), "CAP_"))
-		})
-	}
 	switch c := s.config; {
 	case !s.hostNetwork() || s.docker.Privileged:
-	case lists(c.CapAdd, raw):
+	case listsCapability(c.CapAdd, raw):
 		s.require("cap_add", allow.Need{Setting: allow.Capabilities, Value: raw},
 			"in the host network, the service starts only on nodes whose setting %s lists %s", allow.Capabilities, raw)
-	case s.Edition >= Edition2 && !lists(slices.Concat(c.CapAdd, c.CapDrop), raw, "ALL"):
-		s.warnAt("network_mode", "raw sockets, which ping and DHCP servers use, are off by default in the host network: "+
+	case s.Edition >= Edition2 && !listsCapability(slices.Concat(c.CapAdd, c.CapDrop), raw, "ALL"):
+		s.noteAt("network_mode", "raw sockets, which ping and DHCP servers use, are off by default in the host network: "+
 			"list %s in cap_add if the service needs them, or else in cap_drop", raw)
 	}
+}
+
+func listsCapability(names []string, wanted ...string) bool {
+	return slices.ContainsFunc(names, func(name string) bool {
+		return slices.Contains(wanted, strings.TrimPrefix(strings.ToUpper(name), "CAP_"))
+	})
 }

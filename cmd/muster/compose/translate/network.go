@@ -88,6 +88,7 @@ func (s *service) takeNetwork() {
 		}
 		s.fields["networks"] = []app.Network{{Mode: app.ContainerNetwork, Name: bridgeNetwork}}
 		s.addOwnNames()
+		s.addDefaultSysctls()
 		s.joinNetworks()
 	default:
 		s.failAt("network_mode", "%q is not supported: use host, bridge, none or service:NAME", mode)
@@ -138,9 +139,18 @@ func (s *service) addOwnNames() {
 			s.parameter("add-host", name+"=container-address")
 		}
 	}
-	const lowPorts = "net.ipv4.ip_unprivileged_port_start"
-	if _, set := s.config.Sysctls[lowPorts]; !set { // Docker lets every user listen on port 80
-		s.parameter("sysctl", lowPorts+"=0")
+}
+
+// addDefaultSysctls gives the service's own network namespace the settings that it would have in Docker.
+func (s *service) addDefaultSysctls() {
+	add := func(name, value string) {
+		if _, set := s.config.Sysctls[name]; !set {
+			s.parameter("sysctl", name+"="+value)
+		}
+	}
+	add("net.ipv4.ip_unprivileged_port_start", "0")
+	if s.hostIsNode && (s.config.Privileged || listsCapability(s.config.CapAdd, "NET_ADMIN", "ALL")) {
+		add("net.ipv4.ip_forward", "1") // a namespace inherits it from Docker's host; VPN servers rely on it
 	}
 }
 
@@ -246,14 +256,17 @@ func (s *service) takePort(p *types.ServicePortConfig, end int, mapping map[stri
 	}
 }
 
-// warnOfMailPorts explains which clients of a mail server the nodes refuse.
-func (s *service) warnOfMailPorts(a *app.App) {
+// explainClientAddresses says which clients the service cannot identify, and which of those the nodes refuse.
+func (s *service) explainClientAddresses(a *app.App) {
 	const reason = "a mail server would see a private address and might relay for anyone"
 	for _, p := range a.Publish {
 		preserves := p.ClientAddress == "" || p.ClientAddress == app.PreserveClientAddress
 		if preserves && p.Protocol != "udp" && (route.IsMailPort(p.Port) || route.IsMailPort(p.TargetPort)) {
 			s.warnAt("ports", "port %d refuses other machines unless they connect to a node that runs the service, "+
 				"which can see their addresses: otherwise %s", p.Port, reason)
+		} else if preserves && p.Nodes == "" && p.Address == "" && !s.global {
+			s.noteAt("ports", "clients of other nodes arrive from a private address: if the service has rules for "+
+				"addresses, give its ports `mode: host`")
 		}
 	}
 	for _, e := range a.Expose {
