@@ -79,7 +79,7 @@ func (f *findings) checkNodes(s *Snapshot) {
 // as one group.
 func (f *findings) checkOutage(s *Snapshot) {
 	o := s.Outage
-	if o.Since.IsZero() {
+	if o.Since.IsZero() || !slices.ContainsFunc(s.Nodes, Node.offline) { // the master notices its end seconds later
 		return
 	}
 	next := "is gradually marking them unreachable"

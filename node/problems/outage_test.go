@@ -25,3 +25,10 @@ func TestOutageIsDisplayedAsOneProblem(t *testing.T) {
 		t.Errorf("got %+v, want an outage that webhooks do not send", p)
 	}
 }
+
+func TestOutageIsNotReportedAfterAllNodesHaveReturned(t *testing.T) {
+	s := parse(t, `'outage': {'since': PAST, 'unresponsive': 8, 'agents': 10}, 'nodes': [{'peer': 'a', 'state': 'up'}]`)
+	if got := brief(Find(s)); got != "" {
+		t.Errorf("got %q, want no problems", got)
+	}
+}
