@@ -7,6 +7,7 @@ import (
 	"muster/node/limits"
 	"muster/node/versions"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 	"muster/p2p/identity"
 )
 
@@ -21,6 +22,9 @@ func (n *Node) loadVersion() (versions.Cluster, error) {
 func (n *Node) hasDefault(d *versions.Default) func() bool {
 	return func() bool { return n.version.Has(d) }
 }
+
+// quorumFormat returns the newest format that the cluster may store now.
+func (n *Node) quorumFormat() gate.Format { return registry.FormatOfKind(n.quorum.AcceptedKind()) }
 
 // affectedByDefault names the existing objects that would need attention if the cluster adopted a default.
 func (n *Node) affectedByDefault(ctx context.Context, d *versions.Default) ([]string, error) {

@@ -128,7 +128,7 @@ var mayImport = map[string][]string{
 	"node/config":           {"node/config/setting", "node/snapshot", "node/tlscert", "node/agent", "p2p/hostaddr", "isolate", "telemetry", "offers"},
 	"node/apitypes":         {"node/apitypes/address", "consensus/elect", "isolate/image/blob", "isolate/image/format", "p2p/directory", "p2p/identity"},
 	"node/users":            {"isolate/durable", "offers/acl", "offers/registry"},
-	"node/users/audit":      {"offers/recent", "isolate/durable", "offers/mesos", "offers/registry"},
+	"node/users/audit":      {"node/users", "offers/recent", "isolate/durable", "offers/mesos", "offers/registry"},
 	"node/users/expiry":     {"node/problems", "node/users", "node/users/audit", "offers/acl", "offers/registry"},
 	"node/api/access":       {"node/api", "node/users/audit", "node/users/auth", "node/users", "offers/acl", "offers/registry"},
 	"node/admin/offsite":    {"node/apitypes", "node/frameworks/app", "node/problems", "node/snapshot", "node/volumes/s3", "offers/registry"},

@@ -107,7 +107,17 @@ func (r Review) Audit(ctx context.Context) {
 
 // Review calls change, which removes a user or changes its role, and reports the effect.
 func (s *Store) Review(name string, change func() error) (Review, error) {
-	return s.reviewUsers(func() ([]string, error) { return []string{name}, change() })
+	return s.reviewUsers(func() ([]string, error) {
+		if err := change(); err != nil {
+			return nil, err
+		}
+		users, err := s.table.List()
+		names := []string{name}
+		for _, u := range all(users).usersOfPerson(name) {
+			names = append(names, u.Name)
+		}
+		return names, err
+	})
 }
 
 // reviewUsers is Review for the users whose names change returns.

@@ -109,7 +109,9 @@ func TestTokensCannotOutliveTheirLimits(t *testing.T) {
 		long.TTLSeconds = 5 * 3600
 		wantError(t, s.Issue(ctx, bob, long), "at most 4h")
 
-		expires(5 * time.Hour)(s.SignIn(ctx, SignIn{"eve", acl.Grant{Role: acl.Admin}, Origin{"corp", "ops", "1"}, MaxExternalTTL}))
+		eve := person("eve", acl.Admin)
+		eve.TTL = MaxExternalTTL
+		expires(5 * time.Hour)(s.SignIn(ctx, eve))
 	})
 }
 

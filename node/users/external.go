@@ -29,7 +29,7 @@ const (
 	externalRetention = MaxExternalTTL + time.Hour
 
 	reservedPerRule = 10 // entries that a rule can have even beyond maxExternal
-	maxLogins       = 10 // tokens per person
+	maxLogins       = 10 // tokens per user of a person
 
 	providerSeparator = "+"      // not valid in the name of a local user
 	ruleSeparator     = "+rule:" // not valid in the name of any user
@@ -54,6 +54,8 @@ type SignIn struct {
 	acl.Grant
 	Origin Origin
 	TTL    time.Duration
+	// Keep lists the rules under which the person's earlier tokens must stay valid. It needs format 6.
+	Keep []string
 }
 
 // CheckGrant returns an error unless a user can have the grant.
@@ -93,7 +95,10 @@ func (s *Store) SignIn(ctx context.Context, r SignIn) (out IssuedToken, err erro
 	issuer := Caller{Name: "sso:" + r.Origin.Provider}
 	err = s.change(ctx, func(a all, now time.Time) error {
 		a.expireExternal(now)
-		name := a.nameFor(r)
+		name, err := s.nameFor(a, r)
+		if err != nil {
+			return err
+		}
 		if s.policy.InFile(name) {
 			return forbidden("the name %q belongs to a principal in the credentials file", name)
 		}
@@ -121,36 +126,6 @@ func (s *Store) SignIn(ctx context.Context, r SignIn) (out IssuedToken, err erro
 	return out, err
 }
 
-// nameFor returns the name of a login's user. A renamed account keeps its entry, so that it cannot use up the limit.
-func (a all) nameFor(r SignIn) string {
-	return cmp.Or(a.findAccount(r.Origin.Provider, r.Origin.Subject).Name, r.Origin.Provider+providerSeparator+r.Name)
-}
-
-func (a all) findAccount(provider, subject string) User {
-	for _, u := range a {
-		if subject != "" && u.Origin.Provider == provider && u.Origin.Subject == subject {
-			return u
-		}
-	}
-	return User{}
-}
-
-// FindAccount returns the entry of a person's last login, or the zero User. It has no role if the user was removed.
-func (s *Store) FindAccount(provider, subject string) (User, error) {
-	users, err := s.table.List()
-	return all(users).findAccount(provider, subject), err
-}
-
-// RevokeAccount revokes a person's API tokens and join tokens. Unlike Remove, it writes nothing if there are none.
-func (s *Store) RevokeAccount(ctx context.Context, name string) error {
-	return s.change(ctx, func(a all, now time.Time) error {
-		if u := a[name]; u.Role != "" {
-			a.removeExternal(u, now)
-		}
-		return s.revokeJoinTokens(ctx, name)
-	})
-}
-
 func (a all) admitExternal(name string, from Origin) error {
 	entries, ofRule := a.external(), 0
 	for _, u := range entries {
@@ -158,11 +133,12 @@ func (a all) admitExternal(name string, from Origin) error {
 			ofRule++
 		}
 	}
-	switch u, exists := a[name]; {
+	isNamesake := func(u User) bool { return u.Role != "" && u.Origin.Subject != from.Subject }
+	switch _, exists := a[name]; {
 	case len(a.sorted(false)) == 0: // otherwise logins and expiries would turn authentication on and off
 		return forbidden("single sign-on needs a local user: add one with `muster user add`")
-	case u.Role != "" && u.Origin.Subject != from.Subject:
-		return forbidden("another account of the provider is logged in as %q", name)
+	case slices.ContainsFunc(a.usersOfPerson(name), isNamesake):
+		return forbidden("another account of the provider is logged in as %q", PersonOf(name))
 	case !exists && len(entries) >= maxExternal && ofRule >= reservedPerRule:
 		return leader.Errorf(http.StatusTooManyRequests, "the maximum of %d single sign-on users have logged in "+
 			"recently: try again later, or use a local user", maxExternal)
@@ -224,11 +200,7 @@ func (s *Store) ExpireExternal(ctx context.Context) (remaining bool, err error) 
 	}
 	return true, s.change(ctx, func(a all, now time.Time) error {
 		a.expireExternal(now)
-		credentials, err := s.Credentials()
-		issuers := map[string]bool{} // they stay known, so that removing them or their rule finds their credentials
-		for _, c := range credentials {
-			issuers[c.Issuer] = true
-		}
+		issuers, err := s.listIssuers() // they stay known, so that removing them or their rule finds their credentials
 		for _, u := range a.external() {
 			if u.Role == "" && now.Sub(u.Created) > externalRetention && !issuers[u.Name] {
 				delete(a, u.Name)

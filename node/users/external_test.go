@@ -160,7 +160,9 @@ func TestJoinTokensOutlastALoginButNotADismissal(t *testing.T) {
 	for name, dismiss := range map[string]func(*testing.T, *Store){
 		"removed user": func(t *testing.T, s *Store) { must(t, s.Remove(t.Context(), "corp+ann", false)) },
 		"demoted user": func(t *testing.T, s *Store) { mustSignIn(t, s, person("ann", acl.Viewer)) },
-		"denied login": func(t *testing.T, s *Store) { must(t, s.RevokeAccount(t.Context(), "corp+ann")) },
+		"denied login": func(t *testing.T, s *Store) {
+			must(t, s.RevokeLogin(t.Context(), "corp+ann", person("ann", acl.Admin).Origin))
+		},
 		"removed rule": func(t *testing.T, s *Store) { resetRule(t, s, "", 1) },
 		"demoted rule": func(t *testing.T, s *Store) { resetRule(t, s, acl.Viewer, 1) },
 	} {

@@ -100,6 +100,16 @@ func (s *Store) JoinTokenIssuer(id string) (string, error) {
 	return c.Issuer, err
 }
 
+// listIssuers returns the set of users who have issued a credential that is still valid.
+func (s *Store) listIssuers() (map[string]bool, error) {
+	credentials, err := s.Credentials()
+	issuers := map[string]bool{}
+	for _, c := range credentials {
+		issuers[c.Issuer] = true
+	}
+	return issuers, err
+}
+
 func (s *Store) revokeJoinTokens(ctx context.Context, issuers ...string) error {
 	list, err := s.Credentials()
 	for _, c := range list {

@@ -110,6 +110,9 @@ func (s *Store) change(ctx context.Context, edit func(a all, now time.Time) erro
 			if tx.Put(name, u); IsExternal(name) {
 				tx.RequireFormat(gate.V5)
 			}
+			if isExtraUser(name) && before[name] == nil { // an earlier leader would not remove it with its person
+				tx.RequireFormat(gate.V6)
+			}
 		}
 		if size := localSize(tx.Encoded()); size > MaxEncoded && size > localSize(before) {
 			return invalid("the users and tokens would exceed %d bytes: revoke unused tokens", MaxEncoded)
@@ -177,16 +180,16 @@ func (s *Store) Set(ctx context.Context, name string, g acl.Grant) error {
 	})
 }
 
-// Remove deletes a user and its tokens. Removing the last user requires force, because it disables authentication.
+// Remove deletes a user and its tokens, and any other users of the same person. Removing the last user requires force,
+// because it disables authentication.
 //
 // The name is remembered without a role. Otherwise a request that was authenticated just before the removal would be
 // authorized like one from a principal in the credentials file, which by default may do everything. The group is kept
 // too, so that such a request stays limited to it.
 func (s *Store) Remove(ctx context.Context, name string, force bool) error {
 	return s.change(ctx, func(a all, now time.Time) error {
-		if u, known := a[name]; known && IsExternal(name) && !isRuleEntry(name) { // also after its login has expired
-			a.removeExternal(u, now)
-			return s.revokeJoinTokens(ctx, name)
+		if names := a.removePerson(name, now); len(names) > 0 {
+			return s.revokeJoinTokens(ctx, names...)
 		}
 		if _, err := a.find(name); err != nil && IsExternal(name) {
 			return notFound("%v: an account keeps the name of its first login, so check `muster user list`", err)

@@ -118,7 +118,7 @@ var Releases = []Release{
 			"adopting the defaults of a later release", "the setting dns in profiles", "weights of groups",
 			"results of dependencies", "readiness checks with a command", "groups of Kubernetes namespaces",
 			"the Docker parameters gpus, pid and timezone-file",
-			"ranges of published ports", "IPv6 in egress rules",
+			"ranges of published ports", "IPv6 in egress rules", "logins in several groups at once",
 		},
 		StoredSettings: []string{"dns", "container_ipv6", "port_forwarding"},
 		Defaults: []*Default{

@@ -25,7 +25,7 @@ func credentialsCommand() *cobra.Command {
 				return err
 			}
 			list = slices.DeleteFunc(list, func(c users.Credential) bool {
-				return len(args) > 0 && cmp.Or(c.Issuer, "unknown") != args[0]
+				return len(args) > 0 && users.PersonOf(cmp.Or(c.Issuer, "unknown")) != users.PersonOf(args[0])
 			})
 			return output.Show(c, list, func(out *output.Printer) { printCredentials(c, out, list) })
 		})

@@ -90,14 +90,17 @@ func listTokens(c *cobra.Command, nodes *client.Client, names []string) ([]liste
 	tokensPath := func(user string) string { return userPath(user) + "/tokens" }
 	if cli.HasStatus(err, http.StatusForbidden) {
 		var own users.User
-		if nodes.GetJSON(c.Context(), users.OwnTokensPath, &own) == nil && (len(names) == 0 || names[0] == own.Name) {
+		if nodes.GetJSON(c.Context(), users.OwnTokensPath, &own) == nil &&
+			(len(names) == 0 || users.PersonOf(names[0]) == users.PersonOf(own.Name)) {
 			list, err, tokensPath = []users.User{own}, nil, func(string) string { return users.OwnTokensPath }
 		}
 	}
 	if err == nil && len(names) > 0 {
-		var u users.User
-		u, err = findUser(list, names[0])
-		list = []users.User{u}
+		person := users.PersonOf(names[0])
+		list = slices.DeleteFunc(list, func(u users.User) bool { return users.PersonOf(u.Name) != person })
+		if len(list) == 0 {
+			err = unknownUser(names[0])
+		}
 	}
 	out := []listedToken{}
 	for _, u := range list {

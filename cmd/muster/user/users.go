@@ -86,9 +86,13 @@ func listUsers(c *cobra.Command, nodes *client.Client) (list []users.User, err e
 func findUser(list []users.User, name string) (users.User, error) {
 	at := slices.IndexFunc(list, func(u users.User) bool { return u.Name == name })
 	if at < 0 {
-		return users.User{}, fmt.Errorf("user %q does not exist: see `muster user list`", name)
+		return users.User{}, unknownUser(name)
 	}
 	return list[at], nil
+}
+
+func unknownUser(name string) error {
+	return fmt.Errorf("user %q does not exist: see `muster user list`", name)
 }
 
 func listCommand() *cobra.Command {
@@ -174,7 +178,8 @@ func removeCommand() *cobra.Command {
 				return err
 			}
 			return output.Show(c, result, func(out *output.Printer) {
-				out.Line("Removed user %s and its tokens. Its services, jobs and tasks keep running.", args[0])
+				out.Line("Removed user %s and its tokens. Its services, jobs and tasks keep running.",
+					users.PersonOf(args[0]))
 				printReview(c, out, result.Review)
 			})
 		})

@@ -77,12 +77,27 @@ func TestLoginAndOffboardingWithRealProvider(t *testing.T) {
 		return ""
 	}
 	cli.expect(login, "You are in the groups /bank, /shop", visit)
-	cli.expect(login+" --group /shop", "Logged in as corp+ann@example.com (deployer in group /shop)", visit)
+	const inBank = "corp+ann@example.com+rule=bank (deployer in group /bank)"
+	cli.expect(login+" --group /shop --name shop", "Logged in as corp+ann@example.com (deployer in group /shop)", visit)
+	cli.expect(login+" --group /bank --name bank", inBank, visit)
+	cli.expect("whoami --context shop", "deployer in group /shop", nil)
+	cli.expect("whoami --context bank", inBank, nil)
+	e2e.NoError(t, b.Open(ui))
+	e2e.NoError(t, b.WaitForText("deployer in /shop")) // the browser's token is still valid too
+	if list := admin("user token list corp+ann@example.com"); strings.Count(list, "corp+ann@example.com") != 4 {
+		t.Errorf("want the tokens of both groups in:\n%s", list)
+	}
+
+	setGroups("bank")
+	cli.expect(login+" --name other", "deployer in group /bank", visit)
+	cli.expect("whoami --context shop", "revoked", nil)
+	cli.expect("whoami --context bank", inBank, nil)
 
 	setGroups("alumni")
 	e2e.NoError(t, b.Open(ui))
 	clickAndAwait(t, b, "Continue with corp", `"groups" is "alumni"`)
 	e2e.Await(t, "the revocation", func() bool { return strings.Contains(cli.output("whoami", nil), "revoked") })
+	cli.expect("whoami --context bank", "revoked", nil)
 	node.AwaitText("rule=shop no longer matches", "cluster", "audit", "--user", "corp+ann@example.com")
 
 	setGroups("bank")

@@ -94,6 +94,19 @@ func TestFailedRequestsDoNotEvictChanges(t *testing.T) {
 	}
 }
 
+func TestPersonHasOneNameInTheLog(t *testing.T) {
+	log, person := NewLog(leadertest.Leading(t, leadertest.NewLog())), "corp+"+strings.Repeat("a", 75)
+	names := []string{person, person + "+rule=bank"}
+	if err := log.Append(t.Context(), []Record{{ID: "a", User: names[0]}, {ID: "b", User: names[1]}}); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range names {
+		if got, err := log.List(Query{User: name}); err != nil || len(got) != 2 {
+			t.Errorf("%s: got %+v, %v, want both records", name, got, err)
+		}
+	}
+}
+
 func TestQueueDeliversAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file, delivered := filepath.Join(t.TempDir(), "queue.json"), 0

@@ -9,6 +9,7 @@ import (
 
 	"muster/node/leader"
 	"muster/node/limits"
+	"muster/node/users"
 	"muster/offers/recent"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
@@ -103,7 +104,7 @@ func (l *Log) List(q Query) ([]Record, error) {
 	}
 	out := []Record{}
 	for _, r := range all {
-		if (q.User == "" || r.User == q.User) && !r.Time.Before(q.Since) {
+		if (q.User == "" || r.User == users.PersonOf(q.User)) && !r.Time.Before(q.Since) {
 			out = append(out, r)
 		}
 	}

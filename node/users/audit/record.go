@@ -3,6 +3,8 @@ package audit
 import (
 	"strings"
 	"time"
+
+	"muster/node/users"
 )
 
 // Path is the route that lists records.
@@ -12,7 +14,7 @@ const Path = "/muster/v1/audit"
 type Record struct {
 	ID     string    `json:"id"`
 	Time   time.Time `json:"time"`             // on the node that received the request
-	User   string    `json:"user"`             // the principal
+	User   string    `json:"user"`             // the principal, or the person to whom it belongs
 	Token  string    `json:"token,omitempty"`  // the ID of the API token
 	From   string    `json:"from"`             // the client's IP address
 	Node   string    `json:"node"`             // the name of the node that served the request
@@ -29,8 +31,10 @@ type Record struct {
 // Failed reports whether the request was denied or has failed.
 func (r Record) Failed() bool { return r.Status >= 400 }
 
-// clipped returns r with all texts limited in length, which bounds the size of the log.
+// clipped returns r with all texts limited in length, which bounds the size of the log. A person's users get one name,
+// and so one share of the log. The token tells them apart.
 func (r Record) clipped() Record {
+	r.User = users.PersonOf(r.User)
 	for text, limit := range map[*string]int{
 		&r.ID: 32, &r.User: 80, &r.Token: 16, &r.From: 48, &r.Node: 64, &r.Action: 256, &r.Target: 256,
 	} {

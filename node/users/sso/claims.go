@@ -56,6 +56,13 @@ func (c claims) lacksAny(names []string) bool {
 	})
 }
 
+// withoutEmpty omits the claims that are null or "". OpenID Connect only recommends that providers do so themselves.
+func (c claims) withoutEmpty() claims {
+	c = maps.Clone(c)
+	maps.DeleteFunc(c, func(_ string, raw json.RawMessage) bool { return string(raw) == "null" || string(raw) == `""` })
+	return c
+}
+
 // withUserInfo returns an ID token's claims, and those of UserInfo that it lacks. The claim email_verified counts only
 // for the address that it came with.
 func (c claims) withUserInfo(info claims) claims {

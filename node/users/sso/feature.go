@@ -36,6 +36,7 @@ type Config struct {
 	Log       *slog.Logger
 
 	EnableEncryption func(context.Context) error // an upgraded cluster does not encrypt records by default
+	QuorumFormat     func() gate.Format          // the newest format that the cluster may store
 }
 
 // Feature is the leader.Feature for single sign-on.

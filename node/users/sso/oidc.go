@@ -76,6 +76,7 @@ func (rp relyingParty) redeem(ctx context.Context, a Attempt, code string) (stri
 // addUserInfo completes an ID token that lacks the user name or a claim that the rules test. If it fails, it returns the
 // ID token's claims with the error.
 func (rp relyingParty) addUserInfo(ctx context.Context, c claims, access *oauth2.Token) (claims, error) {
+	c = c.withoutEmpty()
 	if rp.discovered.UserInfoEndpoint() == "" || !c.lacksAny(append(rp.testedClaims(), rp.nameClaim())) {
 		return c, nil
 	}
@@ -90,7 +91,7 @@ func (rp relyingParty) addUserInfo(ctx context.Context, c claims, access *oauth2
 	if err != nil {
 		return c, rp.unavailable(fmt.Errorf("read UserInfo: %w", err))
 	}
-	return c.withUserInfo(info), nil
+	return c.withUserInfo(info.withoutEmpty()), nil
 }
 
 // verify checks the signature, issuer, audience and expiry of an ID token.

@@ -27,6 +27,7 @@ import (
 	"muster/node/users/audit"
 	"muster/offers/acl"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 type object = map[string]any
@@ -65,6 +66,7 @@ type rig struct {
 	log     *leadertest.Log
 	now     time.Time
 	caller  string
+	format  gate.Format
 	records []audit.Record
 
 	mu       sync.Mutex // held while idp serves a request
@@ -83,13 +85,14 @@ func must(t *testing.T, err error) {
 
 // newLeader returns a rig without providers.
 func newLeader(t *testing.T) *rig {
-	r := &rig{T: t, log: leadertest.NewLog(), now: time.Now(), caller: "ann"}
+	r := &rig{T: t, log: leadertest.NewLog(), now: time.Now(), caller: "ann", format: gate.V6}
 	terms := leadertest.Terms(r.log)
 	terms.SetKeys(&r.keys)
 	r.feature = New(Config{
 		Terms: terms, Users: users.NewStore(terms, openPolicy{}), Log: slog.New(slog.DiscardHandler),
 		EnableEncryption: func(context.Context) error { r.keys.enabled = true; return nil },
 		Caller:           func(*http.Request) (users.Caller, error) { return users.Caller{Name: r.caller}, nil },
+		QuorumFormat:     func() gate.Format { return r.format },
 		Audit:            func(record audit.Record) { r.records = append(r.records, record) },
 	})
 	r.feature.now = func() time.Time { return r.now }

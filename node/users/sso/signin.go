@@ -11,6 +11,8 @@ import (
 	"muster/node/leader"
 	"muster/node/users"
 	"muster/node/users/audit"
+	"muster/offers/acl"
+	"muster/offers/registry/gate"
 )
 
 // verifiedLogin is a login whose ID token is valid.
@@ -21,7 +23,15 @@ type verifiedLogin struct {
 	offerGroups bool
 }
 
-// signIn issues an API token under the provider's current rules.
+// isUndecided reports whether a rule tests a claim that the failed UserInfo request might have returned.
+func (l verifiedLogin) isUndecided(r Rule) bool {
+	return l.userInfoErr != nil && l.claims.lacksAny(slices.Collect(maps.Keys(r.Claims)))
+}
+
+func (l verifiedLogin) mayMatch(r Rule) bool { return r.matches(l.claims) || l.isUndecided(r) }
+
+// signIn issues an API token under the provider's current rules. Whether or not that succeeds, it revokes the person's
+// tokens whose rules no longer match.
 func (f *Feature) signIn(r *http.Request, verified Provider, l verifiedLogin) (out Result, err error) {
 	f.changing.RLock()
 	defer f.changing.RUnlock()
@@ -32,15 +42,23 @@ func (f *Feature) signIn(r *http.Request, verified Provider, l verifiedLogin) (o
 	if p.Issuer != verified.Issuer || p.ClientID != verified.ClientID || p.CI != verified.CI {
 		return out, denied("provider %s was changed during the login: start again", p.Name)
 	}
-	earlier, err := f.cfg.Users.FindAccount(p.Name, l.claims.value("sub"))
+	earlier, err := f.cfg.Users.UsersOfAccount(p.Name, l.claims.value("sub"))
 	if err != nil {
 		return out, err
 	}
-	earlierRule := p.Rules[earlier.Origin.Rule]
 	s, denial := p.mapClaims(l.claims, l.group)
+	keep := slices.DeleteFunc(p.RuleNames(), func(name string) bool { return !l.mayMatch(p.Rules[name]) })
+	severalUsers := f.cfg.QuorumFormat() >= gate.V6
+	if severalUsers {
+		s.Keep = keep
+	}
 	if l.userInfoErr != nil {
 		// The ID token may be enough to log in, but a claim that it lacks is no reason to deny or revoke anything.
-		if denial != nil || earlier.Role != "" && l.claims.lacksAny(slices.Collect(maps.Keys(earlierRule.Claims))) {
+		atRisk := func(u users.User) bool {
+			rule := p.Rules[u.Origin.Rule]
+			return l.isUndecided(rule) && (u.Role != "" || rule.Role == acl.Admin) // join tokens outlast a login
+		}
+		if denial != nil || !severalUsers && slices.ContainsFunc(earlier, atRisk) {
 			return out, l.userInfoErr
 		}
 		f.cfg.Log.Warn("single sign-on continues with only the claims of the ID token", "err", l.userInfoErr)
@@ -49,19 +67,26 @@ func (f *Feature) signIn(r *http.Request, verified Provider, l verifiedLogin) (o
 		out.Groups = groups
 	}
 	if denial == nil && (!l.offerGroups || out.Groups == nil) {
-		out.IssuedToken, err = f.issue(r, s, l.claims.value("sub")) // replaces the tokens of another rule
-		return out, err
+		// This precedes the revocation, so that an admin who moves to another rule for admins keeps the join tokens.
+		out.IssuedToken, denial = f.issue(r, s, l.claims.value("sub"))
 	}
-	if earlier.Name != "" && l.userInfoErr == nil && !earlierRule.matches(l.claims) {
-		if err := f.revoke(r, earlier); err != nil {
-			return out, err
+	for _, u := range earlier {
+		if slices.Contains(keep, u.Origin.Rule) {
+			continue
+		}
+		if err := f.revoke(r, u); err != nil {
+			return Result{}, err
 		}
 	}
 	return out, denial
 }
 
 func (f *Feature) issue(r *http.Request, s users.SignIn, subject string) (issued users.IssuedToken, err error) {
-	if f.byUser.Allow(fmt.Sprint(s.Origin)) != nil {
+	limited := s.Origin
+	if limited.Subject != "" {
+		limited.Rule = "" // a person's groups share one limit
+	}
+	if f.byUser.Allow(fmt.Sprint(limited)) != nil {
 		return issued, leader.Errorf(http.StatusTooManyRequests, "%s has logged in too often: try again later", s.Name)
 	}
 	if issued, err = f.cfg.Users.SignIn(r.Context(), s); err != nil {
@@ -75,9 +100,9 @@ func (f *Feature) issue(r *http.Request, s users.SignIn, subject string) (issued
 	return issued, nil
 }
 
-// revoke revokes the tokens of a person whose rule no longer matches.
+// revoke revokes the tokens of a user whose rule no longer matches.
 func (f *Feature) revoke(r *http.Request, u users.User) error {
-	if err := f.cfg.Users.RevokeAccount(r.Context(), u.Name); err != nil {
+	if err := f.cfg.Users.RevokeLogin(r.Context(), u.Name, u.Origin); err != nil {
 		return fmt.Errorf("revoke the earlier tokens of %s: %w", u.Name, err)
 	}
 	if u.Role != "" {

@@ -7,11 +7,18 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"muster/node/leader"
+	"muster/node/users"
 	"muster/offers/acl"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 const annAs = "corp+ann@example.com "
+
+func annUnder(rule string) string { return "corp+ann@example.com+rule=" + rule + " " }
 
 func inGroups(names ...string) object { return object{"groups": append([]string{}, names...)} }
 
@@ -20,6 +27,7 @@ func TestUserInfoCompletesTheIDToken(t *testing.T) {
 	r.userInfo = object{"email": "ann@example.com", "email_verified": true, "groups": []string{"ops"}}
 	r.wantUser(r.login(object{"email_verified": omitted{}}, ""), annAs+"admin")
 	r.wantUser(r.login(object{"email": omitted{}, "email_verified": omitted{}}, ""), annAs+"admin")
+	r.wantUser(r.login(object{"email": "", "email_verified": nil, "groups": nil}, ""), annAs+"admin")
 	r.wantUser(r.login(object{"email_verified": omitted{}, "groups": "dev"}, ""), annAs+"viewer")
 	r.login(object{"email_verified": false}, "not verified")
 	r.login(object{"email": "bob@example.com", "email_verified": omitted{}}, "not verified")
@@ -42,7 +50,10 @@ func TestFailedUserInfoNeitherGrantsNorRevokes(t *testing.T) {
 		admin := r.login(nil, "")
 		r.userInfo = response
 		r.login(object{"email": omitted{}}, reason) // no rule matches the ID token
-		r.login(nil, reason)                        // only the rule for viewers does
+		r.format = gate.V5
+		r.login(nil, reason) // only the rule for viewers does, and would replace the admin
+		r.format = gate.V6
+		r.wantUser(r.login(nil, ""), annUnder("all")+"viewer")
 		r.wantUser(admin, annAs+"admin")
 		r.wantUser(r.login(object{"sub": "2", "email": "bob@example.com"}, ""), "corp+bob@example.com viewer")
 		r.wantUser(r.login(inGroups("dev"), ""), annAs+"viewer") // needs no UserInfo
@@ -73,8 +84,10 @@ func TestDeniedLoginRevokesOnlyItsAccountsTokens(t *testing.T) {
 	r.wantUser(ann, "")
 }
 
-func TestLoginChoosesAmongMatchingGroups(t *testing.T) {
+// newTeamsRig returns a rig with rules for the deployers of /bank, /mail and /shop.
+func newTeamsRig(t *testing.T, format gate.Format) *rig {
 	r := newRig(t)
+	r.format = format
 	for _, name := range []string{"bank", "mail", "shop"} {
 		team := rule(acl.Deployer, "groups="+name)
 		team.Group = "/" + name
@@ -82,7 +95,18 @@ func TestLoginChoosesAmongMatchingGroups(t *testing.T) {
 		team.Claims["repository"] = "acme/shop"
 		r.call("PUT /sso/ci/rules/"+name, team, "")
 	}
-	both := inGroups("shop", "bank")
+	return r
+}
+
+func (r *rig) loginTo(group string, changes object, reason string) []byte {
+	r.Helper()
+	request := r.authorize(changes)
+	request.Group = group
+	return r.call("POST /login/finish", request, reason)
+}
+
+func TestLoginChoosesAmongMatchingGroups(t *testing.T) {
+	r, both := newTeamsRig(t, gate.V5), inGroups("shop", "bank")
 	login := func(changes object, group string, offer bool, reason string) []byte {
 		request := r.authorize(changes)
 		request.Group, request.OfferGroups = group, offer
@@ -92,9 +116,10 @@ func TestLoginChoosesAmongMatchingGroups(t *testing.T) {
 		t.Helper()
 		var got Result
 		must(t, json.Unmarshal(response, &got))
-		u, err := r.feature.cfg.Users.FindAccount("corp", "1")
-		if (got.Token != "") != hasToken || u.Group != group || !slices.Equal(got.Groups, groups) || err != nil {
-			t.Errorf("got %s in group %q (%v), want %q and the choice %q", response, u.Group, err, group, groups)
+		list, err := r.feature.cfg.Users.UsersOfAccount("corp", "1")
+		if (got.Token != "") != hasToken || len(list) != 1 || list[0].Group != group ||
+			!slices.Equal(got.Groups, groups) {
+			t.Errorf("got %s and %+v (%v), want group %q and the choice %q", response, list, err, group, groups)
 		}
 	}
 	want(login(inGroups("shop"), "", true, ""), true, "/shop")
@@ -117,4 +142,79 @@ func TestLoginChoosesAmongMatchingGroups(t *testing.T) {
 	job := r.job(both)
 	job.Group = "/shop"
 	r.wantUser(r.call("POST /login/exchange", job, ""), "ci+shop deployer")
+}
+
+func TestLoginRevokesOnlyTheGroupsThatNoLongerMatch(t *testing.T) {
+	r, three := newTeamsRig(t, gate.V6), inGroups("shop", "bank", "mail")
+	shop, bank, mail := r.loginTo("/shop", three, ""), r.loginTo("/bank", three, ""), r.loginTo("/mail", three, "")
+	r.wantUser(shop, annAs+"deployer")
+	r.wantUser(bank, annUnder("bank")+"deployer")
+
+	r.records = nil
+	r.loginTo("/shop", inGroups("shop", "mail"), "")
+	r.wantUser(bank, "")
+	r.wantUser(mail, annUnder("mail")+"deployer")
+	if got := fmt.Sprint(r.records); strings.Count(got, "no longer matches") != 1 || !strings.Contains(got, "rule=bank") {
+		t.Errorf("got the audit records %s, want one of the revocation", got)
+	}
+
+	r.call("PUT /sso/corp/rules/mail", rule(acl.Admin, "groups=mail"), "")
+	r.wantUser(mail, "")
+	admin := r.login(three, "")
+	r.wantUser(admin, annUnder("mail")+"admin")
+	r.wantUser(shop, annAs+"deployer")
+	r.call("DELETE /sso/corp/rules/mail", nil, "")
+	r.wantUser(admin, "")
+
+	bank = r.loginTo("/bank", three, "")
+	r.login(object{"email": "ann@other.test"}, "no rule")
+	r.wantUser(shop, "")
+	r.wantUser(bank, "")
+}
+
+func TestRateLimitedLoginStillRevokes(t *testing.T) {
+	r, both := newTeamsRig(t, gate.V6), inGroups("shop", "bank")
+	r.feature.byUser = leader.MemberLimit{Interval: time.Hour, Burst: 1}
+	shop := r.loginTo("/shop", both, "")
+	r.loginTo("/bank", both, "too often")
+	r.wantUser(shop, annAs+"deployer")
+	r.login(inGroups("bank"), "too often")
+	r.wantUser(shop, "")
+}
+
+func TestJoinTokensLastAsLongAsTheAdminsRuleMayMatch(t *testing.T) {
+	for _, format := range []gate.Format{gate.V5, gate.V6} {
+		r := newTeamsRig(t, format)
+		store, both := r.feature.cfg.Users, inGroups("ops", "shop")
+		r.call("PUT /sso/corp/rules/sre", rule(acl.Admin, "groups=sre"), "")
+		var admin Result
+		must(t, json.Unmarshal(r.login(inGroups("sre"), ""), &admin))
+		token := &registry.Token{Id: new(registry.TokenID([]byte{1})), SecretHash: []byte{1}, Role: new("any")}
+		add := &registry.Op{Op: &registry.Op_AddToken{AddToken: &registry.AddToken{Token: token}}}
+		must(t, store.Issue(t.Context(), users.Caller{Name: admin.User}, users.IssueRequest{
+			Kind: users.JoinToken, ID: token.GetId(), Create: func(float64) error { return r.log.State.Apply(add) },
+		}))
+		wantTokens := func(after string, want int) {
+			t.Helper()
+			if got := len(r.log.State.Tokens()); got != want {
+				t.Errorf("format %d, after %s: got %d join tokens, want %d", format, after, got, want)
+			}
+		}
+		must(t, json.Unmarshal(r.login(both, ""), &admin))
+		wantTokens("a move to another rule for admins", 1)
+		must(t, store.RevokeToken(t.Context(), admin.User, admin.ID))
+		_, err := store.ExpireExternal(t.Context())
+		must(t, err)
+
+		r.userInfo = http.StatusServiceUnavailable
+		if format == gate.V5 {
+			r.login(nil, "status 503")
+		} else {
+			r.wantUser(r.login(nil, ""), annUnder("all")+"viewer")
+			r.loginTo("/shop", both, "")
+		}
+		wantTokens("a failure of UserInfo", 1)
+		r.login(inGroups("shop"), "")
+		wantTokens("leaving ops", 0)
+	}
 }

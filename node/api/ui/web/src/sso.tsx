@@ -73,7 +73,7 @@ export function SingleSignOn() {
   if (choice)
     return (
       <form class="card">
-        <p>Choose the group to work in. Switching groups revokes your earlier tokens.</p>
+        <p>Choose the group to work in.</p>
         {choice.groups.map(group => (
           <button key={group} type="button" class="primary" onClick={() => start(choice.provider, group)}>
             Continue in {group}
