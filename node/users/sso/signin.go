@@ -107,7 +107,7 @@ func (f *Feature) revoke(r *http.Request, u users.User) error {
 	}
 	if u.Role != "" {
 		target := fmt.Sprintf("revoked the tokens, because rule=%s no longer matches", u.Origin.Rule)
-		f.audit(r, audit.Record{User: u.Name, Status: http.StatusForbidden, Target: target})
+		f.audit(r, audit.Record{User: u.Name, Status: http.StatusOK, Target: target})
 	}
 	return nil
 }
