@@ -26,6 +26,7 @@ const (
 	raftLogSize    footprintGauge = "Raft log (MB)"
 	snapshotSize   footprintGauge = "Raft snapshots (MB)"
 	sandboxSize    footprintGauge = "sandboxes, kept for gc_delay (MB)"
+	stateSize      footprintGauge = "largest Raft snapshot (MB)"
 	daemonLogSize  footprintGauge = "daemon's log (MB)"
 	journalSize    footprintGauge = "agent's journal (MB)"
 	otherDataSize  footprintGauge = "data directory without Raft and sandboxes (MB)"
@@ -92,7 +93,9 @@ func (f footprint) addDiskUsage(dir string) error {
 		}
 		size := float64(info.Sys().(*syscall.Stat_t).Blocks) * 512 / 1e6
 		f[gauge] += size
-		switch { // parts of otherDataSize
+		switch { // parts of the gauges above
+		case gauge == snapshotSize:
+			f[stateSize] = max(f[stateSize], size)
 		case strings.HasPrefix(path, "daemon.log"):
 			f[daemonLogSize] += size
 		case path == "agent/checkpoint/journal":

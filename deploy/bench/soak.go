@@ -29,8 +29,11 @@ const (
 	soakCycles = 550
 )
 
-// compactedFiles grow and shrink too slowly for a trend, so each sample is compared with their limits, in MB.
-var compactedFiles = map[footprintGauge]float64{raftLogSize: maxRaftLog, daemonLogSize: 4.5, journalSize: 10}
+// compactedFiles grow and shrink too slowly for a trend, so each sample is compared with their limits, in MB. Only one
+// snapshot counts in the trend, because the older one shows the first half's growth in the second half.
+var compactedFiles = map[footprintGauge]float64{
+	raftLogSize: maxRaftLog, daemonLogSize: 4.5, journalSize: 10, snapshotSize: 6,
+}
 
 // soakArgs shorten the retention, so that the histories fill in the first minutes. The long heartbeat keeps a busy machine
 // from causing an election, which would reset the leader's memory.
@@ -133,7 +136,7 @@ func sampleNode(ctx context.Context, d *testbed.Machine) (map[string]float64, er
 			return nil, fmt.Errorf("%s is %.1f, expected at most %v", gauge, disk[gauge], limit)
 		}
 	}
-	otherFiles := disk[otherDataSize] - disk[daemonLogSize] - disk[journalSize] + disk[sandboxSize] + disk[snapshotSize]
+	otherFiles := disk[otherDataSize] - disk[daemonLogSize] - disk[journalSize] + disk[sandboxSize] + disk[stateSize]
 	api, err := d.Client(client.Config{})
 	if err != nil {
 		return nil, err
