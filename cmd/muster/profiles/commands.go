@@ -34,7 +34,7 @@ settings returns to the previous ones, and the rollout stops: see "muster rollou
 
 func setCommand() *cobra.Command {
 	var selected selector.Selector
-	var all bool
+	var all, createOnly bool
 	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
 		values, err := parseValues(args[1:], c.InOrStdin())
 		if err != nil {
@@ -43,6 +43,11 @@ func setCommand() *cobra.Command {
 		patch := profile.Patch{Values: values}
 		if all || !selected.IsZero() {
 			patch.Selector = &selected
+		}
+		if createOnly {
+			if err := checkNameIsFree(c, nodes, args[0], patch); err != nil {
+				return err
+			}
 		}
 		return editProfile(c, nodes, args[0], &patch)
 	}
@@ -53,6 +58,7 @@ and nodes that no longer match lose its settings. The value - is read from stand
 	cli.AddSelectorFlags(c, &selected)
 	cli.AddAllNodesFlag(c, &all)
 	cli.AddYesFlag(c)
+	c.Flags().BoolVar(&createOnly, "create-only", false, "fail if the profile exists with other nodes or values")
 	return withEditFlags(c)
 }
 

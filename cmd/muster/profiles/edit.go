@@ -1,8 +1,10 @@
 package profiles
 
 import (
+	"fmt"
 	"maps"
 	"net/http"
+	"reflect"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -60,6 +62,22 @@ func editProfile(c *cobra.Command, nodes *client.Client, name string, patch *pro
 		}
 	}
 	return sendChange(c, nodes, method, profilePath(name)+query, body)
+}
+
+// checkNameIsFree fails if a patch would change an existing profile. Repeating the command that created it is allowed.
+func checkNameIsFree(c *cobra.Command, nodes *client.Client, name string, patch profile.Patch) error {
+	var stored []profile.Profile
+	if err := nodes.GetJSON(c.Context(), profile.ProfilesPath, &stored); err != nil {
+		return cli.ExplainOlderRelease(err, "stored settings")
+	}
+	if slices.ContainsFunc(stored, func(old profile.Profile) bool {
+		next := patched(old, patch)
+		return old.Name == name && (!reflect.DeepEqual(old.Selector, next.Selector) || !maps.Equal(old.Values, next.Values))
+	}) {
+		return fmt.Errorf("--create-only: the profile %s already exists with other nodes or values: if `muster compose up` "+
+			"printed this command, run `up` again to get one that keeps the existing permissions", name)
+	}
+	return nil
 }
 
 func patched(old profile.Profile, patch profile.Patch) *profile.Profile {

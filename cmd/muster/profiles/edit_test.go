@@ -62,3 +62,30 @@ func TestNarrowerSelectorNeedsConfirmationAtTerminal(t *testing.T) {
 		}
 	}
 }
+
+func TestCreateOnlyDoesNotOverwriteProfile(t *testing.T) {
+	for args, want := range map[string]bool{
+		"p --node a host_path_volumes=/b": false,
+		"p --node b host_path_volumes=/a": false,
+		"p --node a host_path_volumes=/a": true,
+		"q --node a host_path_volumes=/b": true,
+	} {
+		stored := false
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodGet {
+				io.WriteString(w, `[{"name":"p","selector":{"nodes":["a"]},"values":{"host_path_volumes":"/a"}}]`)
+				return
+			}
+			stored = stored || r.Method == http.MethodPatch && !r.URL.Query().Has("dryRun")
+			io.WriteString(w, `{"nodes":["a"],"reach":[]}`)
+		}))
+		set := setCommand()
+		set.SetOut(io.Discard)
+		set.SetErr(io.Discard)
+		set.SetArgs(strings.Fields(args + " --create-only --yes --detach --ca= --api " + server.URL))
+		err := set.ExecuteContext(t.Context())
+		if server.Close(); stored != want || !want && (err == nil || !strings.Contains(err.Error(), "already exists")) {
+			t.Errorf("%s: got stored = %v and the error %v, want stored = %v", args, stored, err, want)
+		}
+	}
+}

@@ -42,8 +42,9 @@ func TestInstructionsKeepNodesApartAndTakePrecedence(t *testing.T) {
 	for _, n := range nodes {
 		n.Add([]Need{{Capabilities, "BPF"}})
 	}
-	const want = "muster node settings set y.compose-001 --node a --node 'b c' bounding_capabilities=KILL,BPF && " +
-		"muster node settings set y.compose-002 --node d bounding_capabilities=SYS_ADMIN,BPF\n" +
+	const want = "muster node settings set y.compose-001 --create-only --node a --node 'b c' " +
+		"bounding_capabilities=KILL,BPF && " +
+		"muster node settings set y.compose-002 --create-only --node d bounding_capabilities=SYS_ADMIN,BPF\n" +
 		`# on "e", set bounding_capabilities=BPF in the daemon's own configuration, and restart it`
 	if got := strings.Join(Instructions(nodes, []profile.Profile{{Name: "y"}, {Name: "x"}}), "\n"); got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)

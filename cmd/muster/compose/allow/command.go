@@ -13,6 +13,9 @@ import (
 
 // Instructions returns the command line that makes the planned changes, followed by one line for each change that
 // a profile cannot make. Nodes with different values get different profiles, so that none gains another's permissions.
+//
+// The values include the current ones, so a command would revoke the permissions that were added after it was printed.
+// The command that added them has used the same profile name, and --create-only therefore rejects the outdated one.
 func Instructions(nodes []*Node, existing []profile.Profile) (lines []string) {
 	selectors := map[string]string{} // by arguments
 	name := "compose"
@@ -36,7 +39,7 @@ func Instructions(nodes []*Node, existing []profile.Profile) (lines []string) {
 	var commands []string
 	for _, arguments := range slices.Sorted(maps.Keys(selectors)) {
 		name = nextName(name)
-		commands = append(commands, "muster node settings set "+name+selectors[arguments]+arguments)
+		commands = append(commands, "muster node settings set "+name+" --create-only"+selectors[arguments]+arguments)
 	}
 	if commands != nil {
 		lines = slices.Insert(lines, 0, strings.Join(commands, " && "))
