@@ -67,15 +67,20 @@ func (u *update) applyUnconfined() error {
 }
 
 // checkSettings reports the command that allows the project's host paths and privileges. That is an error if no node
-// can start one of the new units, and otherwise a warning.
+// can start a new unit, or the replacement of a deployed service. Otherwise it is a warning, so that a service whose
+// permissions were revoked does not block the updates of the others.
 func (u *update) checkSettings() error {
 	var names []string
+	var unstartable []*translate.Unit // of the deployed units
 	blocked := false
 	for _, unit := range u.units {
 		optional := u.planOptionalSettings(unit)
 		if lacking, mayStart := u.planSettings(unit); lacking {
 			_, deployed := u.input.Deployed[unit.ID]
 			names, blocked = append(names, unit.Name), blocked || !mayStart && !deployed
+			if !mayStart && deployed {
+				unstartable = append(unstartable, unit)
+			}
 		} else if optional {
 			names = append(names, unit.Name)
 		}
@@ -83,11 +88,22 @@ func (u *update) checkSettings() error {
 	if names == nil {
 		return nil
 	}
+	replaced, err := u.replacedAmong(unstartable)
+	if err != nil {
+		return err
+	}
 	var nodes []*allow.Node
 	for _, name := range sortedKeys(u.settings) {
 		nodes = append(nodes, u.settings[name])
 	}
 	text := "the nodes do not allow the host paths or privileges of " + strings.Join(names, ", ")
+	switch who := strings.Join(replaced, ", "); {
+	case who == "":
+	case blocked || u.project.HostIsNode:
+		text, blocked = fmt.Sprintf("not updating the project, because %s could not start again: %s", who, text), true
+	default: // a script for an earlier release may change the settings after up
+		text = fmt.Sprintf("%s cannot start again after this update: %s", who, text)
+	}
 	var profiles []profile.Profile
 	if err := u.nodes.GetJSON(u.cmd.Context(), profile.ProfilesPath, &profiles); err != nil {
 		text += fmt.Sprintf(": ask an admin to run `muster compose up --dry-run`, which prints the command for that (%v)", err)
@@ -100,6 +116,20 @@ func (u *update) checkSettings() error {
 	}
 	u.warnInLines(text)
 	return nil
+}
+
+// replacedAmong returns the names of those deployed units whose containers the update replaces.
+func (u *update) replacedAmong(units []*translate.Unit) (names []string, err error) {
+	if len(units) == 0 {
+		return nil, nil
+	}
+	ids, err := u.restarting()
+	for _, unit := range units {
+		if slices.Contains(ids, unit.ID) {
+			names = append(names, unit.Name)
+		}
+	}
+	return names, err
 }
 
 // warnInLines prints a warning whose line breaks must not be escaped.
@@ -124,20 +154,20 @@ func (u *update) planSettings(unit *translate.Unit) (lacking, mayStart bool) {
 		u.warnOnce(fmt.Sprintf("services.%s.devices: none of its nodes has %s: the service cannot start until one does",
 			unit.Name, strings.Join(devicesOf(unit), " and ")))
 	}
+	canRun := u.canRun(unit) // the settings of a node without the unit's volumes do not help
 	for _, t := range candidates {
+		permits := true
 		switch n := u.settingsOf(t); {
 		case n == nil:
-			mayStart = true
 			for _, need := range unit.Settings {
 				u.warnOnce(fmt.Sprintf("services.%s: the service starts only on nodes whose setting %s has %s",
 					unit.Name, need.Setting, need.Value))
 			}
 		case n.Lacks(unit.Settings):
 			n.Add(unit.Settings)
-			lacking, mayStart = true, mayStart || n.HasExceptions()
-		default:
-			mayStart = true
+			lacking, permits = true, n.HasExceptions()
 		}
+		mayStart = mayStart || permits && canRun(t)
 	}
 	return lacking, mayStart
 }

@@ -22,6 +22,7 @@ func (t *translator) selectRevision() {
 	for _, d := range t.Deployed {
 		t.hostIsNode = t.hostIsNode || d.Labels[RevisionLabel] == hostRevision
 	}
+	t.out.HostIsNode = t.hostIsNode
 }
 
 // failIfNew reports what a new project must not contain. A file that an earlier release has deployed stays valid.

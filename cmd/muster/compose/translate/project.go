@@ -76,6 +76,7 @@ type Project struct {
 
 	Edition       int
 	EditionInFile bool
+	HostIsNode    bool // no release before the rules in host.go has deployed the project
 
 	// Colocated lists the sets of units that share volumes or host paths and must run on one node. See Unit.PinToNode.
 	Colocated [][]*Unit
