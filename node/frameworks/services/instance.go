@@ -113,6 +113,7 @@ func (sv *Service) unindex(i *Instance) {
 func (sv *Service) deleteInstance(i *Instance) {
 	sv.write(instanceKey(i), nil)
 	sv.deleteIndexCopy(i)
+	sv.recordPreviousAgent(i)
 	sv.unindex(i)
 }
 

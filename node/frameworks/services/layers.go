@@ -192,12 +192,9 @@ func (p placer) placeOnLayers(r *placement.Request, slots []*slot) (rest []*slot
 			continue
 		}
 		l.waitingSince = cmp.Or(l.waitingSince, p.now)
-		at := slices.IndexFunc(p.batch.Offers(), func(o *placement.Offer) bool {
-			return o.Node.Agent == l.Agent && p.batch.Fits(r, o)
-		})
-		switch m := p.agentTable.byID[l.Agent]; {
-		case at >= 0:
-			if err := p.launchOn(r, p.batch.Offers()[at], sl); err != nil {
+		switch o, m := p.offerOn(l.Agent, r), p.agentTable.byID[l.Agent]; {
+		case o != nil:
+			if err := p.launchOn(r, o, sl); err != nil {
 				return nil, err
 			}
 		case m.state != agentActive || !matches(m.Node) || p.homesOf(p.id).HasLeft(p.groupMounts(), l.Agent) ||

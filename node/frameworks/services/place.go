@@ -128,6 +128,13 @@ func (p placer) fillSlots(r *placement.Request, slots func() []*slot) error {
 		}
 		slots = func() []*slot { return rest }
 	}
+	if dependsOnNodeAddress(r.App) {
+		rest, err := p.placeOnPreviousNodes(r, slots())
+		if len(rest) == 0 {
+			return err
+		}
+		slots = func() []*slot { return rest }
+	}
 	o := p.batch.Choose(r)
 	if o == nil {
 		return nil
@@ -141,6 +148,16 @@ func (p placer) fillSlots(r *placement.Request, slots func() []*slot) error {
 		}
 		if err := p.launchOn(r, o, sl); err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// offerOn returns an agent's offer if it is suitable for a request, or else nil.
+func (p placer) offerOn(agent string, r *placement.Request) *placement.Offer {
+	for _, o := range p.batch.Offers() {
+		if o.Node.Agent == agent && p.batch.Fits(r, o) {
+			return o
 		}
 	}
 	return nil

@@ -76,6 +76,8 @@ type Service struct {
 	nodeFailures map[string]*Failure // by agent ID; see recordNodeFailure
 	brokenNodes  []string            // agent IDs; see recordBrokenNodes
 
+	previousAgents map[int]string // by instance index; not stored; see recordPreviousAgent
+
 	wasHealthy bool // see recordHealthy
 	wasTenant  bool // see recordTenant
 
