@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"muster/cmd/muster/cli"
+	"muster/cmd/muster/compose/allow"
 	"muster/cmd/muster/compose/storage"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
@@ -152,8 +153,8 @@ func networkStatus(ctx context.Context, nodes *client.Client, t target) (s diagn
 	return s, nodes.GetJSON(ctx, path, &s)
 }
 
-// hostFor returns the node for units that share volumes: the node that already has their data, or else the matching
-// node with the most free memory.
+// hostFor returns the node for units that share volumes: the node that already has their data, or else the best
+// matching node.
 func (u *update) hostFor(units []*translate.Unit) (string, error) {
 	var names []string
 	var constraints []app.Constraint
@@ -196,15 +197,6 @@ func (u *update) hostFor(units []*translate.Unit) (string, error) {
 		}
 		return hosts[0], nil
 	}
-	isBetter := func(a, b target) bool {
-		if a.Format != b.Format && u.project.Edition >= translate.Edition2 {
-			return a.Format > b.Format
-		}
-		if prepared := u.isPrepared(a, units); prepared != u.isPrepared(b, units) {
-			return prepared
-		}
-		return a.freeMem > b.freeMem
-	}
 	for _, t := range u.targets {
 		if matches(t.properties) && u.hasUndeletedVolume(t, units) {
 			return t.properties.Host, nil
@@ -219,7 +211,7 @@ func (u *update) hostFor(units []*translate.Unit) (string, error) {
 		if u.hostsSharedNetwork(t.properties.Host, units) {
 			return t.properties.Host, nil
 		}
-		if best == nil || isBetter(t, *best) {
+		if best == nil || u.isBetter(t, *best, units) {
 			best = &candidates[i]
 		}
 	}
@@ -227,7 +219,42 @@ func (u *update) hostFor(units []*translate.Unit) (string, error) {
 		return "", errors.New("deploy.placement: no available node satisfies the placement constraints of " + who +
 			" and is in their pools")
 	}
+	selected := slices.ContainsFunc(units, func(unit *translate.Unit) bool { return slices.Contains(u.units, unit) })
+	if paths := hostPathsOf(units); selected && len(paths) > 0 && len(candidates) > 1 {
+		u.warnOnce(fmt.Sprintf("chose the node %s for %s: if the files in %s are on another node, add "+
+			"`node.hostname == NODE` to deploy.placement.constraints",
+			best.properties.Host, who, output.JoinTruncated(paths, ", ")))
+	}
 	return best.properties.Host, nil
+}
+
+// isBetter reports whether a is a better node than b for units that have no node yet. Nodes do not report which host
+// paths they have, so the node that the CLI is connected to is the best guess. Free memory does not count for those,
+// because the next up must choose the node for which this one prints a settings command.
+func (u *update) isBetter(a, b target, units []*translate.Unit) bool {
+	if a.Format != b.Format && u.project.Edition >= translate.Edition2 {
+		return a.Format > b.Format
+	}
+	if prepared := u.isPrepared(a, units); prepared != u.isPrepared(b, units) {
+		return prepared
+	}
+	if len(hostPathsOf(units)) > 0 {
+		return a.Self
+	}
+	return a.freeMem > b.freeMem
+}
+
+// hostPathsOf returns the host paths that the units mount.
+func hostPathsOf(units []*translate.Unit) (paths []string) {
+	for _, unit := range units {
+		for _, need := range unit.Settings {
+			if need.Setting == allow.HostPaths {
+				paths = append(paths, strings.TrimSuffix(need.Value, ":ro"))
+			}
+		}
+	}
+	slices.Sort(paths)
+	return slices.Compact(paths)
 }
 
 // hasUndeletedVolume reports whether a node has a persistent volume that one of the units adopts when it is created.

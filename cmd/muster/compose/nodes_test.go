@@ -7,8 +7,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/compose/allow"
 	"muster/cmd/muster/compose/storage"
 	"muster/cmd/muster/compose/translate"
+	"muster/node/apitypes"
+	"muster/node/fleet/profile"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
@@ -45,6 +48,37 @@ func TestServiceStaysWithItsHostPath(t *testing.T) {
 			Definition: map[string]any{"labels": map[string]any{translate.HostPathsLabel: "_srv"}},
 		}})
 		if err != nil || got != c.want || (warnings.Len() > 0) != (c.constraints != nil) {
+			t.Errorf("%s: got node %q, error %v and warnings %q, want node %q", name, got, err, &warnings, c.want)
+		}
+	}
+}
+
+func TestNewHostPathGetsPredictableNode(t *testing.T) {
+	for name, c := range map[string]struct {
+		self, permitting, want string
+		constraints            []app.Constraint
+	}{
+		"connected node":        {"b", "", "b", nil},
+		"connected to gateway":  {"", "", "a", nil},
+		"another node permits":  {"b", "a", "a", nil},
+		"connected is excluded": {"b", "", "a", []app.Constraint{{"hostname", "UNLIKE", "b"}}},
+	} {
+		var warnings strings.Builder
+		u := &update{cmd: &cobra.Command{}, current: &deployed{}, inventory: &inventory{}, settings: map[string]*allow.Node{}}
+		u.cmd.SetErr(&warnings)
+		for i, host := range []string{"a", "b", "c"} {
+			view := apitypes.NodeView{Name: host, Self: host == c.self}
+			u.targets = append(u.targets, target{NodeView: view, properties: &placement.Node{Host: host}, freeMem: float64(i)})
+			u.settings[host] = &allow.Node{}
+		}
+		if c.permitting != "" {
+			u.settings[c.permitting].Settings = []profile.Setting{{Key: allow.HostPaths, Value: "/srv"}}
+		}
+		u.units = []*translate.Unit{{
+			Name: "dlna", Constraints: c.constraints, Settings: []allow.Need{{Setting: allow.HostPaths, Value: "/srv/media"}},
+		}}
+		got, err := u.hostFor(u.units)
+		if err != nil || got != c.want || !strings.Contains(warnings.String(), "chose the node "+c.want+" for dlna") {
 			t.Errorf("%s: got node %q, error %v and warnings %q, want node %q", name, got, err, &warnings, c.want)
 		}
 	}
