@@ -1,6 +1,11 @@
 package problems
 
-import "time"
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
 
 // ExpiryMargin is how long before its expiry a token or a supplied certificate is reported.
 const ExpiryMargin = 14 * 24 * time.Hour
@@ -10,6 +15,30 @@ type Token struct {
 	ID      string
 	User    string // "" for a join token
 	Expires time.Time
+	Days    int // its whole lifetime
+	Join    JoinOptions
+}
+
+// JoinOptions holds the options of a join token, which its successor must have too. The defaults would admit a voter.
+type JoinOptions struct {
+	Role, Pool  string
+	Labels      map[string]string
+	RemoveAfter time.Duration // 0 unless the nodes are temporary
+	Uses        uint32        // that remain; 0 means unlimited
+}
+
+func (o JoinOptions) formatFlags() string {
+	flags := Remedyf("--role %s --uses %d", o.Role, o.Uses)
+	if o.Pool != "" {
+		flags += Remedyf(" --pool %s", o.Pool)
+	}
+	for _, key := range slices.Sorted(maps.Keys(o.Labels)) {
+		flags += Remedyf(" --label %s", key+"="+o.Labels[key])
+	}
+	if o.RemoveAfter > 0 {
+		flags += Remedyf(" --temporary --remove-after %v", o.RemoveAfter)
+	}
+	return flags
 }
 
 // DiskShortage is upcoming work for which a disk lacks space.
@@ -23,11 +52,12 @@ type DiskShortage struct {
 func (f *findings) checkTokens(s *Snapshot) {
 	for _, t := range s.Tokens {
 		holder := "nodes join with it"
-		remedy := Remedyf("create another with `muster token create`, give it to new nodes, and run `muster token rm %s`", t.ID)
+		remedy := fmt.Sprintf("run `muster token create %s --ttl %dd`, and give the new token to new nodes",
+			t.Join.formatFlags(), t.Days)
 		if t.User != "" {
 			holder = "it belongs to user " + t.User
-			remedy = Remedyf("run `muster user token create %s --ttl 90d`, give the new token to the client, "+
-				"and run `muster user token rm %s`", t.User, t.ID)
+			remedy = Remedyf("run `muster user token create %s --ttl %dd`, give the new token to the client, "+
+				"and run `muster user token rm %s`", t.User, t.Days, t.ID)
 		}
 		p := f.addf(TokenExpiring, t.ID, "%s, and it is valid until %s", holder, formatTime(t.Expires))
 		if p.Remedy = remedy; !s.Time.Before(t.Expires) {

@@ -36,6 +36,7 @@ func Find(read func(func(*registry.State)), now time.Time) (found []problems.Tok
 	all = append(all, listJoinTokens(read)...)
 	for _, t := range all {
 		if t.isDue(now) && t.isInUse(all) {
+			t.Days = int(t.Expires.Sub(t.created).Round(time.Hour) / (24 * time.Hour))
 			found = append(found, t.Token)
 		}
 	}
@@ -95,10 +96,14 @@ func listJoinTokens(read func(func(*registry.State))) (all []token) {
 	var stored []*registry.Token
 	read(func(s *registry.State) { stored = s.Tokens() })
 	for _, t := range stored {
-		isTemporary := t.GetAssignment().GetRemoveAfter() > 0
+		a := t.GetAssignment()
+		isTemporary := a.GetRemoveAfter() > 0
 		one := token{
-			Token:   problems.Token{ID: t.GetId()},
-			purpose: fmt.Sprintf("%s %q %t", t.GetRole(), t.GetAssignment().GetPool(), isTemporary),
+			Token: problems.Token{ID: t.GetId(), Join: problems.JoinOptions{
+				Role: t.GetRole(), Pool: a.GetPool(), Labels: a.GetLabels(), Uses: t.GetUses(),
+				RemoveAfter: time.Duration(a.GetRemoveAfter() * float64(time.Second)),
+			}},
+			purpose: fmt.Sprintf("%s %q %q %t", t.GetRole(), a.GetPool(), a.GetLabels(), isTemporary),
 			created: time.Unix(0, t.GetCreated()), leavesNoTrace: isTemporary,
 			lastUse: func() (last time.Time) {
 				read(func(s *registry.State) { last = lastJoin(s.Members(), t.GetId()) })

@@ -4,9 +4,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
+	"muster/node/problems"
 	"muster/node/users"
 	"muster/node/users/audit"
 	"muster/offers/acl"
@@ -103,5 +105,29 @@ func TestOnlyTokensInUseAreReportedAroundTheirExpiry(t *testing.T) {
 				t.Errorf("%s token, %s: got %v, %v", kind, name, found, err)
 			}
 		}
+	}
+}
+
+func TestSuccessorOfJoinTokenHasTheSameOptions(t *testing.T) {
+	s := registry.NewState()
+	for n, site := range []string{"north", "south"} { // the later one is no successor
+		hash := fmt.Appendf(nil, "%04d", n)
+		apply(t, s, &registry.Op{Op: &registry.Op_AddAssignedToken{AddAssignedToken: &registry.AddToken{Token: &registry.Token{
+			Id: new(registry.TokenID(hash)), SecretHash: hash, Role: new(registry.RoleWorker),
+			Created: new(day(20 * n).UnixNano()), Expires: new(day(20*n + 30).UnixNano()),
+			Assignment: &registry.Assignment{
+				Pool: new("spot"), Labels: map[string]string{"site": site}, RemoveAfter: new(60.0),
+			},
+		}}}})
+	}
+	tokens, err := Find(func(f func(*registry.State)) { f(s) }, day(25))
+	if err != nil {
+		t.Fatal(err)
+	}
+	const want = "`muster token create --role worker --uses 0 --pool spot --label 'site=north' " +
+		"--temporary --remove-after 1m0s --ttl 30d`"
+	found := problems.Find(&problems.Snapshot{Time: day(25), Cluster: problems.Cluster{Tokens: tokens}})
+	if len(found) != 1 || !strings.Contains(found[0].Remedy, want) {
+		t.Errorf("got %+v, want one problem with the remedy %s", found, want)
 	}
 }
