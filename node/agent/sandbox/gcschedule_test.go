@@ -79,3 +79,28 @@ func TestSandboxThatIsUsedAtEitherEndOfAScanIsKept(t *testing.T) {
 		}
 	})
 }
+
+func TestSweepKeepsReusedSandboxAndRetriesFailures(t *testing.T) {
+	now := time.Now() // file timestamps use the real clock
+	synctest.Test(t, func(t *testing.T) {
+		log, l := slog.New(slog.DiscardHandler), loop.New()
+		s := New(t.TempDir(), nil, limitation.DiskRules{}, log)
+		reused := s.StandalonePath("reused")
+		if err := os.MkdirAll(reused, 0o755); err != nil {
+			t.Fatal(err)
+		}
+		rules := GCConfig{Usage: func(string) (float64, error) { return 0, nil }, Now: func() time.Time { return now }}
+		c := NewCollector(l, s, rules.WithDefaults(), func() []string { return nil }, log)
+		go l.Run(t.Context())
+		expired := now.AddDate(-1, 0, 0)
+		c.scanned, c.queue = now, []GCCandidate{{"invalid\x00name", expired}, {s.TopLevelPath(reused), expired}}
+		for range 2 {
+			if err := c.removeExpired(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got, want := c.Stats(), (GCStats{Failed: 2, Pending: 1}); got != want {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	})
+}

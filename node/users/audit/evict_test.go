@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
@@ -132,5 +133,26 @@ func TestIndexFollowsFailedWritesAndOtherLeaders(t *testing.T) {
 	lead(3, log, second, nil)
 	if got, err := log.List(Query{}); err != nil || len(got) != 2 || got[0].ID == got[1].ID {
 		t.Errorf("got %v (%v), want each record once", got, err)
+	}
+}
+
+func TestIndexDropsEvictedRecords(t *testing.T) {
+	log := NewLog(leadertest.Leading(t, leadertest.NewLog()))
+	var records []Record
+	for i := range max(maxAnonymous, maxUnverified()) + 1 {
+		records = append(records, Record{ID: fmt.Sprint(i), User: Anonymous, Status: http.StatusUnauthorized})
+	}
+	for batch := range slices.Chunk(records, MaxBatch) {
+		if err := errors.Join(log.Append(t.Context(), batch), log.appendUnverified(t.Context(), "w", batch)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := log.update(t.Context(), func(tx *leader.Tx[Record], x *index) {
+		if want := newIndex(x.term, tx.Encoded()); !maps.Equal(x.ids, want.ids) || !maps.Equal(x.unverified, want.unverified) {
+			t.Errorf("the index has %d verified and %d unverified records, but the log has %d and %d",
+				len(x.ids), len(x.unverified), len(want.ids), len(want.unverified))
+		}
+	}); err != nil {
+		t.Fatal(err)
 	}
 }
