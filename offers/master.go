@@ -70,10 +70,10 @@ const maxEffectBuffer = 4096
 // panic.
 func (m *Master) Step(now time.Time, in Input) []cluster.Effect {
 	now = now.Round(0) // strip the monotonic clock reading, which recordings do not contain
-	if due := m.Deadline(); !due.IsZero() && now.Sub(due) > stallThreshold {
-		m.Timers.Postpone(now.Sub(m.Now))
-	}
 	if now.After(m.Now) {
+		if due := m.Deadline(); !due.IsZero() && now.Sub(due) > stallThreshold {
+			m.Timers.Postpone(now.Sub(m.Now))
+		}
 		m.Now = now
 	}
 	m.Effects = m.Effects[:0] // a Step that panicked may have left effects behind

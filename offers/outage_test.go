@@ -34,10 +34,14 @@ func (w *outageWorld) connect(first, end int) {
 		name := fmt.Sprint("a", n)
 		w.links[n] = w.lastLink
 		w.do(AgentConnected{Link: w.lastLink, Peer: name})
-		w.do(FromAgent{Link: w.lastLink, Message: &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Register{
-			Register: &protocol.Register{Agent: &mesos.AgentInfo{Id: cluster.AgentID(name), Hostname: &name}},
-		}}})
+		w.do(FromAgent{Link: w.lastLink, Message: registration(name)})
 	}
+}
+
+func registration(id string) *protocol.AgentToMaster {
+	return &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Register{
+		Register: &protocol.Register{Agent: &mesos.AgentInfo{Id: cluster.AgentID(id), Hostname: &id}},
+	}}
 }
 
 // cut stops the heartbeats of agents, without closing their links.
@@ -224,4 +228,83 @@ func TestLeaderThatIsBehindMarksNoAgent(t *testing.T) {
 	w.cut(0, 1)
 	w.sendHeartbeats()
 	w.expectAfter(10*time.Second, 1)
+}
+
+// tickBehind lets time pass on a leader whose oldest queued input from an agent has arrived at the given time.
+func (w *outageWorld) tickBehind(d time.Duration, arrived time.Time) {
+	for range d / time.Second {
+		now := w.now.Add(time.Second)
+		w.now = now
+		w.step(GatewayDisconnected{Link: 99})
+		w.now = arrived
+		w.step(Tick{})
+		w.now = now
+	}
+}
+
+func TestQueuedHeartbeatsDoNotStartAnOutage(t *testing.T) {
+	w := newOutageWorld(t, 10, true)
+	w.cut(0, 1)
+	w.expectAfter(70*time.Second, 0)
+	w.tickBehind(50*time.Second, epoch.Add(70*time.Second))
+	w.tickBehind(10*time.Second, epoch.Add(76*time.Second)) // just after the timeout
+	w.expectOutage(0)
+	w.expectAfter(5*time.Second, 1)
+}
+
+func TestBackdatedTickDoesNotShortenTimeouts(t *testing.T) {
+	w := newOutageWorld(t, 1, false)
+	larger := registration("a0")
+	larger.GetRegister().Agent.Resources = []*mesos.Resource{
+		{Name: new("cpus"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: new(1.0)}},
+	}
+	w.step(FromAgent{Link: 1, Message: larger}) // makes an allocation due
+	w.now = w.now.Add(30 * time.Second)         // a stall
+	w.step(GatewayDisconnected{Link: 99})
+	before := w.core.Timers.Next()
+	w.now = w.now.Add(-20 * time.Second)
+	w.step(Tick{})
+	if after := w.core.Timers.Next(); after.Before(before) {
+		t.Errorf("the next timer is due %v earlier", before.Sub(after))
+	}
+}
+
+func TestNodeWithSeveralAgentsCountsOnce(t *testing.T) {
+	w := newOutageWorld(t, 4, true)
+	for n := range 15 {
+		w.do(FromAgent{Link: w.links[0], Message: registration(fmt.Sprint("earlier", n))})
+	}
+	w.cut(0, 2)
+	w.expectAfter(75*time.Second, 17)
+}
+
+func TestFlappingNodeDoesNotProlongOutage(t *testing.T) {
+	w := newOutageWorld(t, 20, true)
+	w.cut(0, 10)
+	w.expectAfter(80*time.Second, 0)
+	w.cut(10, 11)
+	w.expectAfter(40*time.Second, 0)
+	w.connect(0, 8)
+	w.expectAfter(60*time.Second, 0)
+	w.connect(10, 11)
+	w.expectAfter(40*time.Second, 2)
+}
+
+func TestNewLeaderWaitsForAgentsAfterLongLossOfQuorum(t *testing.T) {
+	w := newOutageWorld(t, 20, true)
+	w.cut(0, 20)
+	w.now = w.now.Add(time.Hour)
+	w.failOver(20)
+	w.expectAfter(80*time.Second, 0)
+	w.connect(0, 19)
+	w.expectAfter(15*time.Second, 1)
+}
+
+func TestRemovalRateLimitAppliesAfterOutage(t *testing.T) {
+	w := newOutageWorld(t, 20, true)
+	w.cut(0, 10)
+	w.cfg.AgentRemovalInterval = time.Minute
+	w.failOver(10)
+	w.expectAfter(17*time.Minute, 1)
+	w.expectAfter(time.Minute, 2)
 }

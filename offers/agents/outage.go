@@ -59,11 +59,11 @@ func (c census) isOutage() bool {
 func isTemporary(info *mesos.AgentInfo) bool { return pool.IsTemporary(info.GetAttributes()) }
 
 // takeCensus counts an agent as unresponsive after half of its timeout, because agents that fail together time out one
-// after another.
+// after another. It counts only the latest agent of each node, so that one node cannot start or hide an outage.
 func (m *Lifecycle) takeCensus() census {
 	c := census{taken: m.Now}
-	count := func(id string, info *mesos.AgentInfo, unresponsive bool) {
-		if isTemporary(info) || m.HasPendingChange(id) {
+	count := func(id, peer string, info *mesos.AgentInfo, unresponsive bool) {
+		if isTemporary(info) || m.HasPendingChange(id) || peer != "" && m.peers[peer] != id {
 			return
 		}
 		if c.total++; unresponsive {
@@ -75,10 +75,10 @@ func (m *Lifecycle) takeCensus() census {
 		if a.Link == nil {
 			limit = min(m.Config.AgentTimeout, m.Config.ReregisterTimeout) / 2
 		}
-		count(id, a.Info, m.Now.Sub(a.LastContact) > limit+m.InputLag)
+		count(id, a.Peer, a.Info, m.Now.Sub(a.LastContact) > limit+m.InputLag)
 	}
 	for id, r := range m.Recovered {
-		count(id, r.Info, true)
+		count(id, r.Peer, r.Info, true)
 	}
 	return c
 }
