@@ -143,12 +143,14 @@ func TestIndexDropsEvictedRecords(t *testing.T) {
 		records = append(records, Record{ID: fmt.Sprint(i), User: Anonymous, Status: http.StatusUnauthorized})
 	}
 	for batch := range slices.Chunk(records, MaxBatch) {
-		if err := errors.Join(log.Append(t.Context(), batch), log.appendUnverified(t.Context(), "w", batch)); err != nil {
+		err := errors.Join(log.Append(t.Context(), batch), log.appendUnverified(t.Context(), "w", batch))
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
 	if err := log.update(t.Context(), func(tx *leader.Tx[Record], x *index) {
-		if want := newIndex(x.term, tx.Encoded()); !maps.Equal(x.ids, want.ids) || !maps.Equal(x.unverified, want.unverified) {
+		want := newIndex(x.term, tx.Encoded())
+		if !maps.Equal(x.ids, want.ids) || !maps.Equal(x.unverified, want.unverified) {
 			t.Errorf("the index has %d verified and %d unverified records, but the log has %d and %d",
 				len(x.ids), len(x.unverified), len(want.ids), len(want.unverified))
 		}

@@ -112,13 +112,14 @@ func TestSuccessorOfJoinTokenHasTheSameOptions(t *testing.T) {
 	s := registry.NewState()
 	for n, site := range []string{"north", "south"} { // the later one is no successor
 		hash := fmt.Appendf(nil, "%04d", n)
-		apply(t, s, &registry.Op{Op: &registry.Op_AddAssignedToken{AddAssignedToken: &registry.AddToken{Token: &registry.Token{
+		token := &registry.Token{
 			Id: new(registry.TokenID(hash)), SecretHash: hash, Role: new(registry.RoleWorker),
 			Created: new(day(20 * n).UnixNano()), Expires: new(day(20*n + 30).UnixNano()),
 			Assignment: &registry.Assignment{
 				Pool: new("spot"), Labels: map[string]string{"site": site}, RemoveAfter: new(60.0),
 			},
-		}}}})
+		}
+		apply(t, s, &registry.Op{Op: &registry.Op_AddAssignedToken{AddAssignedToken: &registry.AddToken{Token: token}}})
 	}
 	tokens, err := Find(func(f func(*registry.State)) { f(s) }, day(25))
 	if err != nil {
