@@ -2,7 +2,6 @@ package webhook
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
@@ -42,7 +41,11 @@ func alertmanagerPayload(m Message, now time.Time) (alerts []postableAlert) {
 		if p.Since.IsZero() || p.Since.After(now) { // by an earlier leader's clock; it would be rejected
 			a.StartsAt = now
 		}
-		maps.DeleteFunc(a.Labels, func(_, value string) bool { return value == "" })
+		for name, value := range a.Labels { // the default templates put the labels into the title
+			if a.Labels[name] = escapeLine(plainText, value); value == "" {
+				delete(a.Labels, name)
+			}
+		}
 		alerts = append(alerts, a)
 	}
 	for _, p := range slices.Concat(m.Firing, m.active) {

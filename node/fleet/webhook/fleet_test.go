@@ -298,6 +298,17 @@ func TestUsersTextStaysTextWithinTheLimits(t *testing.T) {
 	}
 }
 
+func TestAlertmanagerLabelsStayText(t *testing.T) {
+	testFleet(t, Alertmanager, "0s", 0, func(f *fleet) {
+		f.Frameworks = []problems.Framework{{ID: "<!here>", Name: "<!channel>\nforged", State: "disconnected"}}
+		f.pass(2 * time.Minute)
+		labels := fmt.Sprint(f.alertmanager)
+		if !strings.Contains(labels, "channel") || strings.ContainsAny(labels, "<\n") {
+			f.t.Errorf("got the labels %q", labels)
+		}
+	})
+}
+
 // expectSaved sets a webhook without sending anything to it.
 func (f *fleet) expectSaved(name, url, fields, want string) {
 	f.t.Helper()
