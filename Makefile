@@ -46,8 +46,8 @@ install:
 	@if command -v go >/dev/null; then $(MAKE) build; fi
 	deploy/install.sh
 
-# bin/dist: release tarballs for amd64 and arm64, with bills of materials and checksums. ARCH=amd64 builds one, and
-# SIGNING_KEY=FILE signs them with minisign.
+# bin/dist: tarballs and Debian packages for amd64 and arm64, with bills of materials and checksums. ARCH=amd64 selects
+# one, and SIGNING_KEY=FILE signs them with minisign.
 dist:
 	deploy/dist.sh $(ARCH)
 

@@ -1,6 +1,7 @@
 #!/bin/sh
-# Builds release tarballs, their bills of materials and checksums in bin/dist: dist.sh [ARCH…]. The default is amd64 and
-# arm64. SIGNING_KEY names the file of a minisign secret key, with which the tarballs and checksums are then signed.
+# Builds release tarballs, Debian packages, their bills of materials and checksums in bin/dist: dist.sh [ARCH…]. The
+# default is amd64 and arm64. SIGNING_KEY names the file of a minisign secret key, with which all these files are
+# then signed.
 set -eu
 umask 022
 key=${SIGNING_KEY:+$(realpath -e "$SIGNING_KEY")}
@@ -54,6 +55,14 @@ for arch in "$@"; do
 	bill "$name" -npm node/api/ui/web/package-lock.json -glibc "$glibc" \
 		bin/muster bin/libmesos.so cmd/muster/embedded/muster-shim cmd/muster/embedded/muster-net
 	archive "$name"
+	if command -v dpkg-deb >/dev/null; then
+		GOARCH=$arch deploy/package.sh
+		package=$(basename bin/muster_*_"$arch".deb .deb)
+		cp "bin/$package.deb" "$out"
+		cp "$out/$name.cdx.json" "$out/$package.cdx.json" # it has the same binaries
+	else
+		echo "the release has no Debian package: install dpkg-deb to build one"
+	fi
 done
 [ "$arch" = "$native" ] || make -s build # leave bin/muster runnable on this machine
 
@@ -70,9 +79,10 @@ for system in ${CLI_SYSTEMS-darwin windows}; do
 	done
 done
 cd "$out"
-sha256sum ./*.tar.gz ./*.cdx.json | sed 's| \./| |' | tee SHA256SUMS
+set -- *
+sha256sum -- "$@" | tee SHA256SUMS
 if [ -n "$key" ]; then
-	minisign -S -H -s "$key" -m SHA256SUMS ./*.tar.gz
+	minisign -S -H -s "$key" -m SHA256SUMS "$@"
 else
 	echo "the release is not signed: set SIGNING_KEY to sign it"
 fi

@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/google/uuid"
 )
 
 const releaseRef = "release"
@@ -97,6 +99,7 @@ func (b *bill) addWebUI(lockFile string) error {
 	return nil
 }
 
+// document returns the bill. Its serial number derives from the content, so that a build stays reproducible.
 func (b *bill) document() any {
 	type object = map[string]any
 	var dependencies []object
@@ -106,8 +109,10 @@ func (b *bill) document() any {
 	}
 	byRef := func(x, y component) int { return cmp.Compare(x.Ref, y.Ref) }
 	release := component{Ref: releaseRef, Type: "application", Name: "muster", Version: b.version}
+	components := slices.SortedFunc(maps.Values(b.components), byRef)
+	serial := uuid.NewSHA1(uuid.NameSpaceURL, fmt.Append(nil, release, components, dependencies))
 	return object{
 		"bomFormat": "CycloneDX", "specVersion": "1.5", "version": 1, "metadata": object{"component": release},
-		"components": slices.SortedFunc(maps.Values(b.components), byRef), "dependencies": dependencies,
+		"components": components, "dependencies": dependencies, "serialNumber": serial.URN(),
 	}
 }

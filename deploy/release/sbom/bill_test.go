@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -27,5 +28,19 @@ func TestBillListsShippedPackagesButNoBuildTools(t *testing.T) {
 	}
 	if b.addBinary("doc.go") == nil {
 		t.Error("a file without build information was accepted")
+	}
+}
+
+func TestSerialNumberDependsOnlyOnTheContent(t *testing.T) {
+	serial := func(glibc string) string {
+		b := newBill("1.0.0")
+		b.add(releaseRef, library("generic", "glibc", glibc))
+		number, _ := b.document().(map[string]any)["serialNumber"].(string)
+		return number
+	}
+	valid := regexp.MustCompile(`^urn:uuid:[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+	first, again, other := serial("2.36"), serial("2.36"), serial("2.37")
+	if !valid.MatchString(first) || first != again || first == other {
+		t.Errorf("got %q and %q for one bill, and %q for another", first, again, other)
 	}
 }
