@@ -280,3 +280,28 @@ func TestVolumeIsNotCreatedOnATemporaryNode(t *testing.T) {
 		}
 	}
 }
+
+func TestDeployerOfTheGroupTakesOverItsFramework(t *testing.T) {
+	for _, gateway := range []string{"", `verified_principal:%[1]q`} {
+		c := newGroupCluster(t)
+		subscribe := func(user, session, want string) {
+			t.Helper()
+			c.send(fmt.Sprintf(gateway+` subscribe{session_id:%[2]q principal:%[1]q call{type:SUBSCRIBE
+				framework_id{value:"m-0000"} subscribe{framework_info{user:"root" name:"f" id{value:"m-0000"}}}}}`,
+				user, session))
+			c.expectEvent(want)
+		}
+		c.subscribe("ann", "s", "", "failover_timeout:600")
+		c.store(acl.UsersStore, "ann", `{"role":"deployer","group":"/bank"}`)
+		c.store(acl.UsersStore, "bob", `{"role":"deployer","group":"/shop"}`)
+		c.store(acl.UsersStore, "eve", `{"role":"deployer","group":"/shop/etl"}`)
+		c.store(acl.UsersStore, "vic", `{"role":"viewer","group":"/shop"}`)
+		for _, user := range []string{"ann", "eve", "vic", "other"} {
+			subscribe(user, "s-"+user, "ERROR")
+		}
+		subscribe("bob", "s2", "SUBSCRIBED")
+		if f := c.state.Framework("m-0000").GetInfo(); f.GetPrincipal() != "bob" || acl.GroupOf(f) != "/shop" {
+			t.Errorf("got the stored framework %v", f)
+		}
+	}
+}

@@ -170,7 +170,10 @@ func (m *Master) proposeAdmission(f *cluster.Framework, session string, greet bo
 func (m *Master) resubscribe(l *cluster.Connection, msg *protocol.Subscribe, f *cluster.Framework, info *mesos.FrameworkInfo, w cluster.OfferPreferences) {
 	session := msg.GetSessionId()
 	info = preserveImmutable(f.Info, info)
-	err := validate.FrameworkUpdate(f.Info, info)
+	var err error
+	if f.Group == "" { // otherwise any deployer of the group can take over, and confineFramework has checked the group
+		err = validate.FrameworkUpdate(f.Info, info)
+	}
 	if err == nil {
 		err = m.evictIdleFrameworks(info)
 	}
