@@ -1,10 +1,18 @@
 package compose
 
 import (
+	"fmt"
+	"net/http"
 	"slices"
+	"strings"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/deffile"
+	"muster/node/apitypes"
+	"muster/node/netmap"
+	"muster/node/network/diagnose"
+	"muster/offers/composelabel"
 	"muster/offers/registry/gate"
 )
 
@@ -27,4 +35,47 @@ func (u *update) warnOfUnsupportedNetworks() error {
 		u.warnOnce("networks, dns and network_mode none have no effect on nodes of an earlier release: upgrade all nodes")
 	}
 	return err
+}
+
+// warnOfUnsharedNames warns if the project joins a network of another project whose short names it cannot resolve.
+func (u *update) warnOfUnsharedNames() {
+	own := &netmap.Compose{Group: u.project.Group, Project: u.project.Name}
+	for _, unit := range u.units {
+		labels, _ := unit.Definition["labels"].(map[string]any)
+		if names, _ := labels[composelabel.Networks].(string); names != "" {
+			own.Networks = append(own.Networks, strings.Split(names, ",")...)
+		}
+	}
+	isShared := func(name string) bool { return name != netmap.NoNetwork && !strings.HasPrefix(name, own.Project+"_") }
+	if !slices.ContainsFunc(own.Networks, isShared) {
+		return
+	}
+	var members apitypes.NodesView
+	var list diagnose.ServiceList
+	err := u.nodes.GetJSON(u.cmd.Context(), "/muster/v1/nodes", &members)
+	if err == nil { // the leader has the network map even if it is not part of the cluster network
+		err = u.nodes.GetJSON(u.cmd.Context(), cli.NodePath(diagnose.ServicesPath, string(members.Leader), nil), &list)
+	}
+	if err != nil && !cli.HasStatus(err, http.StatusForbidden) { // an earlier release denies the list to groups
+		u.warnOnce(fmt.Sprintf("networks: failed to check that the names of other projects resolve: %v", err))
+	}
+	u.warnOnce(describeUnsharedNames(own, list.Services)...)
+}
+
+// describeUnsharedNames returns a warning for each project that shares a network with own, but not its names.
+func describeUnsharedNames(own *netmap.Compose, services []diagnose.Service) (warnings []string) {
+	described := map[string]bool{}
+	for _, s := range services {
+		other := s.Compose
+		if other == nil || other.Group == own.Group || described[other.Group] || own.Resolves(other) {
+			continue
+		}
+		if shared := own.SharedNetworks(other); len(shared) > 0 {
+			described[other.Group] = true
+			warnings = append(warnings, fmt.Sprintf("networks: project %s does not share its short names through %s, "+
+				"because its group has settings or its own deployer: use full names, such as %s for %s",
+				other.Project, shared[0], s.Name, other.Service))
+		}
+	}
+	return warnings
 }

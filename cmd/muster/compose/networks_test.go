@@ -1,9 +1,12 @@
 package compose
 
 import (
+	"strings"
 	"testing"
 
 	"muster/cmd/muster/compose/translate"
+	"muster/node/netmap"
+	"muster/node/network/diagnose"
 	"muster/offers/composelabel"
 )
 
@@ -17,5 +20,22 @@ func TestNetworkLabelsUpdateAJobWithoutRunningIt(t *testing.T) {
 	labels[composelabel.Networks] = "back"
 	if after, err := stampJob(unit, nil); err != nil || after != before || !networksDiffer(unit, nil) {
 		t.Errorf("got the digest %s, the labels %v and %v; want %s and the networks", after, labels, err, before)
+	}
+}
+
+func TestNamesThatASharedNetworkDoesNotResolveAreReported(t *testing.T) {
+	service := func(project, name, network string, tenant bool) diagnose.Service {
+		return diagnose.Service{Name: netmap.ServiceName("/" + project + "/" + name), Compose: &netmap.Compose{
+			Group: "/" + project, Project: project, Service: name, Networks: []string{network}, Tenant: tenant,
+		}}
+	}
+	own := service("shop/app", "web", "shop/backend", true)
+	got := describeUnsharedNames(own.Compose, []diagnose.Service{
+		own, {Name: "plain.muster"}, service("shop/blog", "web", "shop/other", true),
+		service("shop/data", "db", "shop/backend", true), service("shop/data", "cache", "shop/backend", true),
+		service("infra", "proxy", "shop/backend", false),
+	})
+	if len(got) != 1 || !strings.Contains(got[0], "db.data.shop.muster for db") {
+		t.Errorf("got %q, want one warning about shop/data", got)
 	}
 }

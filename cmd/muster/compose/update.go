@@ -131,6 +131,7 @@ func prepareUpdate(
 	if err := u.applyImageVolumes(pulled); err != nil {
 		return nil, err
 	}
+	u.warnOfUnsharedNames()
 	return u, errors.Join(u.checkOtherProjects(), u.checkUndeleted(), u.checkMoves(), u.warnOfUnsupportedNetworks())
 }
 
