@@ -3,6 +3,10 @@ package bridge
 import (
 	"errors"
 	"net/netip"
+
+	"golang.org/x/sys/unix"
+
+	"muster/isolate/network/conntrack"
 )
 
 // maxConcurrentReleases limits the devices that can disappear while another goroutine holds the mutex. Each of them can
@@ -47,7 +51,32 @@ func (b *Bridge) detachVeth(id string) error {
 	b.releases <- struct{}{}
 	defer func() { <-b.releases }()
 	b.Suspend(id) // or the checks would recreate the device
-	return deleteLink(lease.Link)
+	if err := deleteLink(lease.Link); err != nil {
+		return err
+	}
+	if err := b.deleteOutgoingFlows(lease); err != nil {
+		b.log.Warn("failed to delete conntrack entries; the container's UDP peers may not reach its successor",
+			"container_id", id, "err", err)
+	}
+	return nil
+}
+
+// deleteOutgoingFlows deletes the UDP flows that a container has opened. Masquerading keeps the source port, so a
+// peer's datagrams to a published port would count as replies in such a flow for as long as the peer keeps sending.
+func (b *Bridge) deleteOutgoingFlows(l Lease) error {
+	if !l.Routed() {
+		return nil
+	}
+	deleteFrom := func(family uint8, source netip.Addr) error {
+		return conntrack.DeleteIn(family, unix.IPPROTO_UDP, func(f conntrack.Flow) bool {
+			return f.Client.Addr() == source
+		})
+	}
+	err := deleteFrom(unix.AF_INET, l.Address.Addr())
+	if b.HasIPv6() {
+		err = errors.Join(err, deleteFrom(unix.AF_INET6, IPv6Address(l.Address.Addr())))
+	}
+	return err
 }
 
 // remove deletes the bridge device and the nftables tables.

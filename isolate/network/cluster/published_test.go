@@ -5,6 +5,7 @@ import (
 	"net"
 	"slices"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -165,6 +166,34 @@ func TestPublishedFlowsStayWithADrainingInstanceUntilItStops(t *testing.T) {
 		n.reconcile()
 		expect(flow, "host1")
 		expect(stream, "old")
+	})
+}
+
+// WireGuard, SIP and ICE servers send to their peers from the published port.
+func TestPeerOfAStoppedInstanceReachesItsSuccessor(t *testing.T) {
+	inBothFamilies(t, func(t *testing.T, n *node, f family) {
+		old, successor := n.container("old"), n.container("new")
+		successor.serve(f.wildcard + ":8080")
+		n.publish(8080, 8081, "", "10.213.1.2:0")
+		peer := n.router.connect("udp", f.machine+":8080")
+		old.do(func() error {
+			to := net.UDPAddrFromAddrPort(endpoint(fmt.Sprint(f.router, ":", peer.localPort(t))))
+			server, err := net.DialUDP("udp", &net.UDPAddr{Port: 8080}, to)
+			if err == nil {
+				defer server.Close()
+				_, err = server.Write([]byte("hello"))
+			}
+			return err
+		})
+		must(t, peer.SetDeadline(time.Now().Add(time.Minute)))
+		_, err := peer.Read(make([]byte, 5))
+		must(t, err)
+
+		n.publish(8080, 8081, "", "10.213.1.3:0")
+		n.do(func() error { return n.bridge.Release("old") })
+		if got, want := peer.exchange(""), reply("new", f.router); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	})
 }
 
