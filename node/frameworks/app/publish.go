@@ -3,7 +3,6 @@ package app
 import (
 	"cmp"
 	"fmt"
-	"iter"
 	"net/netip"
 	"slices"
 	"strings"
@@ -59,14 +58,6 @@ func (p Published) String() string {
 
 // LastPort returns the last port of a range, or else the only port.
 func (p Published) LastPort() int { return max(p.Port, p.EndPort) }
-
-// Ports iterates over the entry's ports. It stops at the size limit, so the entry need not be valid.
-func (p Published) Ports() iter.Seq[int] {
-	return func(yield func(int) bool) {
-		for i := 0; i < MaxPortRange && i <= p.LastPort()-p.Port && yield(p.Port+i); i++ {
-		}
-	}
-}
 
 // Overlaps reports whether a node cannot listen on both ports.
 func (p Published) Overlaps(q Published) bool {

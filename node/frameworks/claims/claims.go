@@ -28,9 +28,20 @@ type key struct {
 	value string
 }
 
-// Claim is a name or port that a definition takes.
+// portBlock is the number of consecutive ports that share a key, so that a large range needs only a few claims.
+const portBlock = 256
+
+// portRange is inclusive. It is zero for a name.
+type portRange struct{ first, last int }
+
+func (r portRange) overlaps(other portRange) bool {
+	return r.first <= other.last && other.first <= r.last
+}
+
+// Claim is a name or port that a definition takes, or the part of a range in one portBlock.
 type Claim struct {
 	key
+	ports  portRange
 	field  string
 	detail string // distinguishes the routes of one host, and the protocols and addresses of one port
 }
@@ -50,28 +61,25 @@ func OfService(a *app.App) []Claim {
 			all = append(all, ofName("VIP label", name)...)
 		}
 	}
-	addPort := func(k kind, port int, field, detail string) {
-		if port > 0 {
-			all = append(all, Claim{key{k, strconv.Itoa(port)}, field, detail})
+	addPorts := func(k kind, first, last int, field, detail string) {
+		for block := first / portBlock; first > 0 && block <= last/portBlock; block++ {
+			all = append(all, Claim{key{k, strconv.Itoa(block)}, portRange{first, last}, field, detail})
 		}
 	}
 	for _, e := range a.Expose {
-		if addPort(nodePort, e.Listen, "expose.listen", ""); e.Host != "" {
-			all = append(all, Claim{key{ingressHost, e.Host}, "expose.host", e.Address()})
+		if addPorts(nodePort, e.Listen, e.Listen, "expose.listen", ""); e.Host != "" {
+			all = append(all, Claim{key: key{ingressHost, e.Host}, field: "expose.host", detail: e.Address()})
 		}
 	}
 	for _, p := range a.Publish {
-		detail := p.String()
-		for port := range p.Ports() {
-			addPort(nodePort, port, "publish", detail)
-		}
+		addPorts(nodePort, p.Port, p.LastPort(), "publish", p.String())
 	}
 	for _, port := range placement.FixedHostPorts(a) {
-		addPort(nodePort, port, "hostPort", "")
+		addPorts(nodePort, port, port, "hostPort", "")
 	}
 	if a.Container != nil {
 		for _, m := range a.Container.PortMappings {
-			addPort(servicePort, m.ServicePort, "servicePort", "")
+			addPorts(servicePort, m.ServicePort, m.ServicePort, "servicePort", "")
 		}
 	}
 	return all
@@ -103,7 +111,10 @@ func Added(previous, next []Claim) []Claim {
 	return slices.DeleteFunc(slices.Clone(next), func(c Claim) bool { return held[c] })
 }
 
-type holder struct{ path, field string }
+type holder struct {
+	path, field string
+	ports       portRange
+}
 
 // Index holds the claims of services and jobs.
 type Index map[key][]holder
@@ -111,7 +122,7 @@ type Index map[key][]holder
 // Add records the claims of the service or job with the given path.
 func (x Index) Add(path string, claims []Claim) {
 	for _, c := range claims {
-		x[c.key] = append(x[c.key], holder{path, c.field})
+		x[c.key] = append(x[c.key], holder{path, c.field, c.ports})
 	}
 }
 
@@ -121,12 +132,17 @@ func (x Index) Check(rules tenant.Rules, claims []Claim) error {
 		conflicts := func(h holder) bool {
 			// Unrestricted groups may use one port number in the same way, as on different nodes or addresses.
 			shareable := !rules.Restricted && (c.kind == nodePort || c.kind == servicePort) && h.field == c.field
-			return !shareable && !tenant.Contains(rules.Group, h.path)
+			return h.ports.overlaps(c.ports) && !shareable && !tenant.Contains(rules.Group, h.path)
 		}
 		for _, k := range c.overlappingKeys() {
-			if slices.ContainsFunc(x[k], conflicts) {
-				return fmt.Errorf("%s: %s %s is used outside group %s: choose another", c.field, c.kind, c.value, rules.Group)
+			i, value := slices.IndexFunc(x[k], conflicts), c.value
+			if i < 0 {
+				continue
 			}
+			if port := max(c.ports.first, x[k][i].ports.first); port > 0 {
+				value = strconv.Itoa(port)
+			}
+			return fmt.Errorf("%s: %s %s is used outside group %s: choose another", c.field, c.kind, value, rules.Group)
 		}
 	}
 	return nil

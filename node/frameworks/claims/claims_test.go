@@ -178,3 +178,26 @@ func TestAcceptedDefinitionsOfTwoGroupsShareNothing(t *testing.T) {
 		t.Error("the generator no longer covers each kind of claim")
 	}
 }
+
+func TestRangeClaimsAllItsPortsInFewClaims(t *testing.T) {
+	publishing := func(id string, first, last int) []Claim {
+		return OfService(&app.App{ID: id, Publish: []app.Published{{Port: first, EndPort: last}}})
+	}
+	held := publishing("/a/media", 10000, 26383)
+	if len(held) > 100 {
+		t.Errorf("one range has %d claims", len(held))
+	}
+	index := Index{}
+	index.Add("/a/media", held)
+	index.Add("/a/web", publishing("/a/web", 8080, 0))
+	rules := tenant.Directory{Secured: true}.Rules("/b", "/b/web")
+	for ports, want := range map[[2]int]int{
+		{9999, 0}: 0, {10000, 0}: 10000, {20000, 0}: 20000, {26383, 0}: 26383, {26384, 0}: 0,
+		{8081, 9999}: 0, {7000, 9000}: 8080, {9000, 10000}: 10000, {26383, 30000}: 26383, {26384, 30000}: 0,
+	} {
+		err := index.Check(rules, publishing("/b/web", ports[0], ports[1]))
+		if (err == nil) != (want == 0) || err != nil && !strings.Contains(err.Error(), fmt.Sprint("the port ", want, " ")) {
+			t.Errorf("%v: got %v, want a conflict at port %d", ports, err, want)
+		}
+	}
+}

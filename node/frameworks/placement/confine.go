@@ -156,24 +156,38 @@ func reviewAddresses(r *tenant.Review, a *app.App) {
 	for _, e := range a.Expose {
 		r.DenyIf(strings.Contains(e.Host, "*"), "expose.host: the wildcard %.80q", e.Host)
 	}
-	for port, field := range listeningPorts(a) {
-		r.DenyIf(IsSystemPort(port), "%s: the system port %d", field, port)
+	for _, l := range listeningPorts(a) {
+		port, found := l.lowestIn(systemPorts)
+		r.DenyIf(found, "%s: the system port %d", l.field, port)
 	}
 }
 
-// listeningPorts returns the ports that the nodes open for a service, each with the field that requests it.
-func listeningPorts(a *app.App) map[int]string {
-	fields := map[int]string{}
+// listener is an inclusive range of ports that the nodes open for a service.
+type listener struct {
+	field       string // the field that requests it
+	first, last int
+}
+
+func listeningPorts(a *app.App) (all []listener) {
 	for _, e := range a.Expose {
-		fields[e.Listen] = "expose.listen"
-	}
-	for _, published := range a.Publish {
-		for port := range published.Ports() {
-			fields[port] = "publish"
+		if e.Listen != 0 {
+			all = append(all, listener{"expose.listen", e.Listen, e.Listen})
 		}
 	}
-	delete(fields, 0)
-	return fields
+	for _, p := range a.Publish {
+		all = append(all, listener{"publish", p.Port, p.LastPort()})
+	}
+	return all
+}
+
+// lowestIn returns the listener's lowest port that is in one of the ranges.
+func (l listener) lowestIn(ranges []resource.Range) (lowest uint64, found bool) {
+	for _, r := range ranges {
+		if port := max(r.Begin, uint64(l.first)); port <= min(r.End, uint64(l.last)) && (!found || port < lowest) {
+			lowest, found = port, true
+		}
+	}
+	return lowest, found
 }
 
 // reviewOfferedPorts denies listening on a port that the task of another group could get as a host port.
@@ -183,8 +197,9 @@ func (p Policy) reviewOfferedPorts(r *tenant.Review, a *app.App) {
 		return
 	}
 	offered := p.offeredPorts()
-	for port, field := range listeners {
-		r.DenyIf(containsPort(offered, uint64(port)), "%s: the port %d, which nodes offer as a host port", field, port)
+	for _, l := range listeners {
+		port, found := l.lowestIn(offered)
+		r.DenyIf(found, "%s: the port %d, which nodes offer as a host port", l.field, port)
 	}
 }
 
@@ -194,8 +209,10 @@ func (p Policy) OfferedPortMatcher() func(port uint16) bool {
 	return func(port uint16) bool { return containsPort(offered, uint64(port)) }
 }
 
+var systemPorts = []resource.Range{{Begin: 0, End: 1023}, {Begin: 5050, End: 5059}}
+
 // IsSystemPort reports whether a port of the nodes is privileged, or is in the range of muster's default ports.
-func IsSystemPort(port int) bool { return port < 1024 || port >= 5050 && port <= 5059 }
+func IsSystemPort(port int) bool { return containsPort(systemPorts, uint64(port)) }
 
 // offeredPorts returns the ports that the nodes offer to tasks, in no particular order. It ignores confined members,
 // because one of them could otherwise block every port in the cluster. See netmap.Node.ClosedPorts for those.

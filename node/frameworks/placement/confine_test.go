@@ -53,6 +53,7 @@ func TestDefinitionAndLaunchedTaskGetTheSameVerdict(t *testing.T) {
 		{image("x") + `,"networks":[{"mode":"container","name":"lan"}]`, "cni-networks", tenant.HostNetwork},
 		{docker(lowPorts) + host, "sysctl", tenant.HostNetwork},
 		{docker(`"parameters":[{"key":"device","value":"/dev/fuse"}]`), "device", ""},
+		{docker(`"parameters":[{"key":"pid","value":"host"}]`), `"pid"`, ""},
 		{docker(`"privileged":true`), "privileged", ""},
 		{`"cmd":"x","user":"nobody"`, "no-image", ""},
 		{`"cmd":"x","user":"nobody"`, "", tenant.NoImage},
@@ -119,6 +120,23 @@ func TestGroupCannotPublishPortsThatTrustedNodesOffer(t *testing.T) {
 		}
 		if err := policy.CheckTasksConfined("/shop", a.ID, a); err != nil {
 			t.Errorf("port %d keeps the group from changing the secrets of a stored service: %v", port, err)
+		}
+	}
+}
+
+func TestGroupIsToldTheFirstForbiddenPortOfARange(t *testing.T) {
+	for ports, want := range map[[2]int]string{
+		{1024, 5049}: "", {5060, 6000}: "", {30000, 30999}: "", {32001, 33000}: "",
+		{5000, 6000}:   "publish: the system port 5050",
+		{5059, 6000}:   "publish: the system port 5059",
+		{30000, 31000}: "publish: the port 31000, which nodes offer as a host port",
+		{30000, 33000}: "publish: the port 31000, which nodes offer as a host port",
+	} {
+		a := parseInShop(t, fmt.Sprintf(`"container":{"docker":{"image":"x"}},
+			"publish":[{"port":%d,"endPort":%d,"nodes":"instances"}]`, ports[0], ports[1]))
+		err := Policy{}.CheckConfined("/shop", a.ID, a, "")
+		if _, got, _ := strings.Cut(fmt.Sprint(err), "may not use "); got != want {
+			t.Errorf("%v: got %v, want %q", ports, err, want)
 		}
 	}
 }

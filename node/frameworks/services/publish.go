@@ -65,7 +65,7 @@ func (ns *namespace) checkPublishConflicts(c Change) error {
 	for _, a := range changed {
 		for i, p := range a.Publish {
 			candidates := slices.Clone(ranges)
-			for port := range p.Ports() {
+			for port := p.Port; port <= p.LastPort(); port++ {
 				candidates = append(candidates, uses[port]...)
 			}
 			for _, other := range candidates {
