@@ -154,6 +154,24 @@ func TestInvalidAppsAreRejected(t *testing.T) {
 	}
 }
 
+func TestInvalidPortRangesAreRejected(t *testing.T) {
+	const valid = `"port":2000,"endPort":3000,"nodes":"instances"`
+	for entries, field := range map[string]string{
+		`"port":1023,"endPort":3000,"nodes":"instances"`:   "(0)/port",
+		`"port":2000,"endPort":1999,"nodes":"instances"`:   "(0)/endPort",
+		`"port":2000,"endPort":18384,"nodes":"instances"`:  "(0)/endPort",
+		`"port":65000,"endPort":65536,"nodes":"instances"`: "(0)/endPort",
+		`"port":2000,"endPort":3000`:                       "(0)/nodes",
+		valid + `,"targetPort":2001`:                       "(0)/targetPort",
+		valid + `,"clientAddress":"hide"`:                  "(0)/clientAddress",
+		valid + `,"address":"::1"`:                         "(0)/address",
+		valid + `},{"port":3000`:                           "(1)",
+	} {
+		fields := `"networks":[{"mode":"container/bridge"}],"publish":[{` + entries + `}]`
+		wantRejected(t, map[string]string{appWith(fields): "/publish" + field})
+	}
+}
+
 func TestInvalidPodsAreRejected(t *testing.T) {
 	const container = "/containers(0)"
 	sharing := `{"legacySharedCgroups":true,` + containerWith(`"resourceLimits":{"mem":64}`)[1:]

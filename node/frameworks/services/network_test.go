@@ -1,6 +1,7 @@
 package services
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -126,6 +127,26 @@ func TestPublishConflicts(t *testing.T) {
 		err := applyDefinitions(t, w, c.change...)
 		if setupErr != nil || (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %v after %v, want %q", c.change, err, setupErr, c.want)
+		}
+	}
+}
+
+func TestRangeConflictsOnEachOfItsPorts(t *testing.T) {
+	service := func(id string, ports [2]int) string {
+		return fmt.Sprintf(`{"id":%q,"cmd":"x","networks":[{"mode":"container/bridge"}],
+			"publish":[{"port":%d,"endPort":%d,"nodes":"instances"}]}`, id, ports[0], ports[1])
+	}
+	media := [2]int{2000, 3000}
+	for other, conflicts := range map[[2]int]bool{
+		{1999, 0}: false, {2500, 0}: true, {3000, 0}: true, {3001, 0}: false, {2100, 2200}: true, {3001, 4000}: false,
+	} {
+		for _, order := range [][2][2]int{{media, other}, {other, media}} {
+			w := newWorld(t)
+			setupErr := applyDefinitions(t, w, service("/a", order[0]))
+			err := applyDefinitions(t, w, service("/b", order[1]))
+			if setupErr != nil || strings.Contains(fmt.Sprint(err), "already publishes") != conflicts {
+				t.Errorf("%v: got %v after %v, want a conflict = %t", order, err, setupErr, conflicts)
+			}
 		}
 	}
 }
