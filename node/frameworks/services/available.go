@@ -39,6 +39,20 @@ func (sv *Service) vanished(i *Instance) bool {
 
 func (s *state) responds(agent string) bool { return !s.unresponsiveAgents()[agent] }
 
+// excludeUnresponsive extends a Request.Exclude, which may be nil. The leader offers an unresponsive node until its
+// timeout. An instance that is launched there would wait until the node is unreachable, which an outage delays.
+func (s *state) excludeUnresponsive(exclude func(agent string) string) func(agent string) string {
+	return func(agent string) string {
+		switch {
+		case !s.responds(agent):
+			return "the node does not respond"
+		case exclude != nil:
+			return exclude(agent)
+		}
+		return ""
+	}
+}
+
 // unresponsiveAgents returns the agents whose nodes do not respond. It reads them on first use after resetLiveness, so
 // an event that stops no instance does not pay for the offline nodes. The caller must not modify the result.
 func (s *state) unresponsiveAgents() map[string]bool {

@@ -89,3 +89,19 @@ func TestSummaryCountsOnlyAvailableInstances(t *testing.T) {
 		t.Errorf("got %+v, want one instance that is ready, one on b, and one that has vanished", got)
 	}
 }
+
+func TestInstancesAreNotPlacedOnUnresponsiveNodes(t *testing.T) {
+	w := moveWorld{newWorld(t)}
+	w.policy.Unresponsive = func() map[string]bool { return map[string]bool{"agent-a": true} }
+	w.steps("lead", "nodes a b", `run :: {"id":"/web","cmd":"x","instances":2}`,
+		"offer a,b cpus:4;mem:4096;ports:[31000-32000]")
+	instances := w.s.services["/web"].sortedInstances()
+	if len(instances) != 2 {
+		t.Fatalf("got %d instances, want 2", len(instances))
+	}
+	for _, i := range instances {
+		if i.Agent != "agent-b" {
+			t.Errorf("instance %d is on %s, want agent-b", i.Index, i.Agent)
+		}
+	}
+}

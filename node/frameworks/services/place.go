@@ -40,6 +40,7 @@ func (s *Scheduler) place(now time.Time, offers []*mesos.Offer) {
 	b.ExcludeOutdated(s.policy)
 	b.AvoidNodePorts(s.policy)
 	s.evictGoneAgents()
+	s.resetLiveness()
 	for _, o := range b.Offers() {
 		s.agents[o.Node.Agent] = o.Node
 	}
@@ -135,6 +136,7 @@ func (p placer) fillSlots(r *placement.Request, slots func() []*slot) error {
 		}
 		slots = func() []*slot { return rest }
 	}
+	r.Exclude = p.excludeUnresponsive(r.Exclude)
 	o := p.batch.Choose(r)
 	if o == nil {
 		return nil
