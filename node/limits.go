@@ -12,6 +12,7 @@ import (
 	"muster/node/limits"
 	"muster/node/problems"
 	"muster/node/users/sso"
+	"muster/node/versions"
 	"muster/node/volumes/csi"
 	"muster/offers/acl"
 	"muster/offers/cluster"
@@ -28,7 +29,8 @@ func (n *Node) diskSize() (int64, error) {
 }
 
 func (n *Node) variableQuota() variables.Quota {
-	return variables.Quota{Limits: n.limits, ACLs: n.acls}
+	owners := variables.NewOwners(n.terms, n.acls, n.hasDefault(versions.GroupVariables))
+	return variables.Quota{Limits: n.limits, Owners: owners}
 }
 
 // measureLimits returns the usage of every limit that rejects requests.

@@ -42,6 +42,7 @@ func (n *Node) assembleRollouts() error {
 	n.upgrades = upgrade.New(upgrade.Config{
 		Terms: n.terms, Rollouts: n.rollouts, Client: n.forwarder, RejectAnonymous: rejectAnonymous, Log: n.log,
 		Catalog: n.images.Catalog, Sign: n.signRelease, Version: n.version, Affected: n.affectedByDefault,
+		Prepare: n.prepareDefault,
 	})
 	n.settings = nodesettings.New(nodesettings.Config{
 		Terms: n.terms, Rollouts: n.rollouts, Client: n.forwarder, RejectAnonymous: rejectAnonymous, Log: n.log,

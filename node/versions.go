@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"muster/node/leader"
 	"muster/node/limits"
 	"muster/node/versions"
 	"muster/offers/registry"
@@ -37,6 +38,13 @@ func (n *Node) affectedByDefault(ctx context.Context, d *versions.Default) ([]st
 		return n.sharesNearNewLimits(ctx)
 	}
 	return nil, nil
+}
+
+// prepareDefault adds the records that a default needs to the batch in which the cluster adopts it.
+func (n *Node) prepareDefault(b *leader.Batch, d *versions.Default) {
+	if d == versions.GroupVariables {
+		n.variableQuota().Owners.RecordUsers(b)
+	}
 }
 
 func (n *Node) sharesNearNewLimits(ctx context.Context) (names []string, _ error) {

@@ -91,6 +91,11 @@ var HoldOutages = &Default{
 // ExpireIdleVIPs is a default of edition 2.
 var ExpireIdleVIPs = &Default{Summary: "A deleted service, or a VIP label without tasks, loses its virtual IP after 14 days"}
 
+// GroupVariables is a default of edition 2.
+var GroupVariables = &Default{
+	Summary: "The deployers of a group share their frameworks' variables, except those who already have their own",
+}
+
 // Releases lists the releases that changed the format or the defaults, oldest first. Only the last row may be edited.
 var Releases = []Release{
 	{Name: "0.1.0", Format: gate.V0, Features: []string{"services and jobs"}},
@@ -123,7 +128,7 @@ var Releases = []Release{
 		StoredSettings: []string{"dns", "container_ipv6", "port_forwarding"},
 		Defaults: []*Default{
 			GroupShares, RelatedTasks, RevocableWork, AllowedJobs, KubernetesBaseline, DirectClients, HoldOutages,
-			ExpireIdleVIPs,
+			ExpireIdleVIPs, GroupVariables,
 		},
 	},
 }

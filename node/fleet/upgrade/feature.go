@@ -45,6 +45,8 @@ type Config struct {
 	Version  versions.Cluster
 	// Affected names the existing objects that would need attention if the cluster adopted a default.
 	Affected func(context.Context, *versions.Default) ([]string, error)
+	// Prepare adds the records that a default needs to the batch in which the cluster adopts it.
+	Prepare func(*leader.Batch, *versions.Default)
 	// Sign signs a document with the cluster's CA.
 	Sign func(document any) ([]byte, error)
 	// RejectAnonymous is the Route.Receive for changes.

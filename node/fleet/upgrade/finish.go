@@ -35,6 +35,9 @@ func (f *Feature) serveFinish(r *http.Request, request release.FinishRequest) (a
 		result.Changes = adopts || finished < int(current.Format)
 		if table.Put(versions.FormatKey, int(current.Format)); adopts {
 			table.Put(versions.EditionKey, int(current.Edition))
+			for _, d := range f.cfg.Version.Missing() {
+				f.cfg.Prepare(tx.Batch, d)
+			}
 		}
 		if p, ok := before.Progress.(*progress); ok && !p.plan.isRollback() && !p.plan.Finished {
 			p.plan.Finished, result.Changes = true, true

@@ -10,6 +10,7 @@ import (
 
 	"muster/node/fleet/release"
 	"muster/node/fleet/waves"
+	"muster/node/leader"
 	"muster/node/problems"
 	"muster/node/versions"
 	"muster/offers/registry"
@@ -72,6 +73,23 @@ func (f *fakeFleet) observe() problems.Upgrade {
 }
 
 func noneAffected(context.Context, *versions.Default) ([]string, error) { return nil, nil }
+
+// prepared has a record for each default that Config.Prepare has received.
+func (f *fakeFleet) prepared() *leader.Table[bool] {
+	return leader.NewTable[bool](f.terms, "prepared", gate.V6)
+}
+
+func TestDefaultsAreAdoptedTogetherWithTheirRecords(t *testing.T) {
+	simulate(t, "v1", func(f *fakeFleet) {
+		f.upgradeAll("v1")
+		for _, query := range []string{"?dryRun=true", ""} {
+			f.finish(query, release.FinishRequest{AdoptDefaults: true})
+			if _, found, err := f.prepared().Get(versions.GroupVariables.Summary); err != nil || found != (query == "") {
+				t.Errorf("finish%s: the record exists: %v, %v", query, found, err)
+			}
+		}
+	})
+}
 
 func TestFinishingRulesOutRollback(t *testing.T) {
 	simulate(t, "a offline v1", func(f *fakeFleet) {

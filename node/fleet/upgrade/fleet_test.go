@@ -83,6 +83,7 @@ func (f *fakeFleet) elect() {
 	f.feature = New(Config{
 		Terms: f.terms, Rollouts: c, Catalog: f, Client: f, Sign: f.Sign, Log: log,
 		Version: versions.Cluster{Read: f.terms.Read}, Affected: noneAffected,
+		Prepare: func(b *leader.Batch, d *versions.Default) { f.prepared().In(b).Put(d.Summary, true) },
 	})
 	c.Register(f.feature)
 	_, f.endTerm = f.terms.Begin(f.t.Context(), 1, c)

@@ -9,28 +9,25 @@ import (
 	"muster/offers/registry"
 )
 
-// Quota applies limits.Variables to deployers. The replicated state itself limits each principal and the cluster.
+// Quota applies limits.Variables to deployers. The replicated state itself limits each owner and the cluster.
 type Quota struct {
 	Limits limits.Checker
-	ACLs   *acl.Rules
+	Owners *Owners
 }
 
-// Usage returns the size of the variables of each group's users.
+// Usage returns the size of each group's variables.
 func (q Quota) Usage() limits.Usage {
-	var sizes map[string]int64
-	q.Limits.Terms.Read(func(s *registry.State) { sizes = s.VariableBytes() })
 	usage := limits.Usage{}
-	for principal, size := range sizes {
-		g, _ := q.ACLs.Grant(principal) // other principals have no group
-		usage[g.Group+"/"] += size
+	for owner, size := range q.Owners.sizes() {
+		usage[q.Owners.groupOf(owner)+"/"] += size
 	}
 	return usage
 }
 
 // set calls Set if the change is within the limit.
-func (q Quota) set(ctx context.Context, t *leader.Term, principal string, c Change) (View, error) {
-	if g, _ := q.ACLs.Grant(principal); g.Role == acl.Deployer {
-		k, err := key(principal, c.Space, c.Name)
+func (q Quota) set(ctx context.Context, t *leader.Term, principal, owner string, c Change) (View, error) {
+	if g, _ := q.Owners.acls.Grant(principal); g.Role == acl.Deployer {
+		k, err := key(owner, c.Space, c.Name)
 		if err != nil {
 			return View{}, err
 		}
@@ -43,5 +40,5 @@ func (q Quota) set(ctx context.Context, t *leader.Term, principal string, c Chan
 			return View{}, err
 		}
 	}
-	return Set(ctx, t, principal, c)
+	return Set(ctx, t, owner, c)
 }

@@ -10,43 +10,53 @@ import (
 
 const path = "/muster/v1/variables"
 
-// New returns the feature that serves the variables. Each principal has its own. Reads also run on the leader,
+// New returns the feature that serves the variables. Each owner has its own. Reads also run on the leader,
 // so that a framework never sees a stale value after a write.
 func New(terms *leader.Terms, callers *auth.Authenticator, quota Quota) leader.Feature {
 	return leader.Routes(func() []leader.Route {
-		route := func(method string, handle leader.Handler) leader.Route {
+		route := func(method string, handlerFor func(principal, owner string) leader.Handler) leader.Route {
 			return leader.Route{
 				Pattern: method + " " + path, Audience: leader.Deployers, Forwarders: leader.AnyMember,
 				MaxBody: MaxBody, Audit: leader.AuditNever, // variables are a framework's private state
 				Handle: func(w http.ResponseWriter, r *http.Request) error {
-					principal, err := owner(callers, r)
+					principal, err := principalOf(callers, r)
 					if err != nil {
 						return err
 					}
-					return handle(w, leader.WithPrincipal(r, principal))
+					owner, err := quota.Owners.of(principal)
+					if err != nil {
+						return err
+					}
+					return handlerFor(principal, owner)(w, r)
 				},
 			}
 		}
 		return []leader.Route{
-			route("GET", leader.JSON(func(r *http.Request) (any, error) {
-				return Get(terms.Current(), leader.Principal(r), r.URL.Query())
-			})),
-			route("POST", leader.JSONBody(func(r *http.Request, c Change) (any, error) {
-				return quota.set(r.Context(), terms.Current(), leader.Principal(r), c)
-			})),
-			route("DELETE", leader.JSON(func(r *http.Request) (any, error) {
-				return struct{}{}, Expunge(r.Context(), terms.Current(), leader.Principal(r), r.URL.Query())
-			})),
+			route("GET", func(_, owner string) leader.Handler {
+				return leader.JSON(func(r *http.Request) (any, error) {
+					return Get(terms.Current(), owner, r.URL.Query())
+				})
+			}),
+			route("POST", func(principal, owner string) leader.Handler {
+				return leader.JSONBody(func(r *http.Request, c Change) (any, error) {
+					return quota.set(r.Context(), terms.Current(), principal, owner, c)
+				})
+			}),
+			route("DELETE", func(_, owner string) leader.Handler {
+				return leader.JSON(func(r *http.Request) (any, error) {
+					return struct{}{}, Expunge(r.Context(), terms.Current(), owner, r.URL.Query())
+				})
+			}),
 		}
 	})
 }
 
-// owner returns the principal whose variables a request accesses. If authentication is disabled, the claimed principal
-// is trusted, as it is for frameworks.
+// principalOf returns the caller. If authentication is disabled, the claimed principal is trusted, as it is for
+// frameworks.
 //
 // A request without credentials is accepted only if it is direct or was forwarded by a voter-eligible member, which may
 // have authentication disabled. Other members could use such requests to impersonate principals.
-func owner(callers *auth.Authenticator, r *http.Request) (string, error) {
+func principalOf(callers *auth.Authenticator, r *http.Request) (string, error) {
 	if !callers.Enabled() {
 		principal, _, _ := r.BasicAuth()
 		return principal, nil

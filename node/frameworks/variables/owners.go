@@ -1,0 +1,73 @@
+package variables
+
+import (
+	"strings"
+
+	"muster/node/leader"
+	"muster/offers/acl"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
+)
+
+// groupPrefix and a group's ID replace the principal in the keys of the group's variables. No principal's name begins
+// with it, because HTTP Basic credentials allow no colon.
+const groupPrefix = "group:"
+
+// Owners decides to whom variables belong: to the caller's group if it has one, and otherwise to the caller.
+//
+// Earlier clusters store all variables by principal. Those of a group's users are never merged, because they may have
+// the same names. A user therefore keeps using its own for as long as it has any, and stays in the same group.
+type Owners struct {
+	terms     *leader.Terms
+	acls      *acl.Rules
+	hasGroups func() bool           // the cluster has the default versions.GroupVariables
+	earlier   *leader.Table[string] // each user's group when the cluster adopted that default
+}
+
+// NewOwners returns the Owners of a cluster. hasGroups reports whether groups own variables.
+func NewOwners(terms *leader.Terms, acls *acl.Rules, hasGroups func() bool) *Owners {
+	return &Owners{terms, acls, hasGroups, leader.NewTable[string](terms, "variable-owners", gate.V6)}
+}
+
+// RecordUsers adds the users' groups to the batch in which the cluster adopts the default. It includes the users
+// without variables, who may store one before the batch is committed, and removed users, who may return.
+func (o *Owners) RecordUsers(b *leader.Batch) {
+	var users map[string][]byte
+	o.terms.Read(func(s *registry.State) { users = s.Entries(acl.UsersStore) })
+	for name, g := range (acl.Grants{}).With(users) {
+		if g.Group != "" {
+			o.earlier.In(b).Put(name, g.Group)
+		}
+	}
+}
+
+// of returns the name under which a principal's variables are stored.
+func (o *Owners) of(principal string) (string, error) {
+	g, _ := o.acls.Grant(principal) // other principals have no group
+	if g.Group == "" || !o.hasGroups() {
+		return principal, nil
+	}
+	earlier, _, err := o.earlier.Get(principal)
+	if err != nil {
+		return "", err
+	}
+	if earlier == g.Group && o.sizes()[principal] > 0 {
+		return principal, nil
+	}
+	return groupPrefix + g.Group, nil
+}
+
+// sizes returns the size of each owner's variables.
+func (o *Owners) sizes() (sizes map[string]int64) {
+	o.terms.Read(func(s *registry.State) { sizes = s.VariableBytes() })
+	return sizes
+}
+
+// groupOf returns the group to which an owner's variables count, or "".
+func (o *Owners) groupOf(owner string) string {
+	if group, ok := strings.CutPrefix(owner, groupPrefix); ok {
+		return group
+	}
+	g, _ := o.acls.Grant(owner)
+	return g.Group
+}

@@ -1,0 +1,57 @@
+package variables
+
+import (
+	"net/url"
+	"testing"
+
+	"muster/node/leader"
+	"muster/node/leader/leadertest"
+	"muster/offers/acl"
+	"muster/offers/registry/gate"
+)
+
+func TestGroupOwnsVariablesExceptThoseStoredBeforeTheDefault(t *testing.T) {
+	terms, adopted := leadertest.Leading(t, leadertest.NewLog()), false
+	shop := acl.Grant{Role: acl.Deployer, Group: "/shop"}
+	users := acl.Grants{"ann": shop, "bob": shop, "ci": {Role: acl.Deployer}}
+	o := NewOwners(terms, &acl.Rules{Users: users}, func() bool { return adopted })
+	must := func(err error) {
+		if t.Helper(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	expect := func(principal, want, wantGroup string) {
+		t.Helper()
+		if got, err := o.of(principal); got != want || err != nil || o.groupOf(got) != wantGroup {
+			t.Errorf("%s: got %q in %q, %v, want %q in %q", principal, got, o.groupOf(got), err, want, wantGroup)
+		}
+	}
+	table := leader.NewTable[acl.Grant](terms, acl.UsersStore, gate.V0)
+	must(table.Update(t.Context(), func(tx *leader.Tx[acl.Grant]) error {
+		for name, g := range users {
+			tx.Put(name, g)
+		}
+		return nil
+	}))
+	for _, name := range []string{"ann", "ci"} {
+		_, err := Set(t.Context(), terms.Current(), name, Change{Name: "id", Version: "1"})
+		must(err)
+	}
+	expect("bob", "bob", "/shop")
+
+	b := leader.NewBatch(terms)
+	o.RecordUsers(b)
+	must(b.Commit(t.Context()))
+	adopted = true
+	expect("ann", "ann", "/shop")
+	expect("bob", "group:/shop", "/shop")
+	expect("ci", "ci", "")
+
+	users["ann"], users["ci"] = acl.Grant{Role: acl.Deployer, Group: "/bank"}, shop // later users with the same names
+	expect("ann", "group:/bank", "/bank")
+	expect("ci", "group:/shop", "/shop")
+
+	users["ann"] = shop
+	must(Expunge(t.Context(), terms.Current(), "ann", url.Values{"name": {"id"}, "version": {"1"}}))
+	expect("ann", "group:/shop", "/shop")
+}
