@@ -28,7 +28,8 @@ type MachineUsage struct {
 type TaskUsage struct {
 	FrameworkID string    `json:"framework_id"`
 	TaskID      string    `json:"task_id"`
-	Pod         string    `json:"pod,omitempty"` // the task's pod, if any; each pod also has a row of totals
+	Pod         string    `json:"pod,omitempty"`   // the task's pod, if any; each pod also has a row of totals
+	Group       string    `json:"group,omitempty"` // of the task's service, job or framework
 	ContainerID string    `json:"container_id"`
 	PID         int       `json:"pid"`
 	At          time.Time `json:"at"`

@@ -27,6 +27,7 @@ import (
 	"muster/node/network/rules"
 	"muster/node/peers"
 	"muster/node/users"
+	"muster/offers/acl"
 	"muster/offers/registry"
 	"muster/p2p"
 	"muster/p2p/host"
@@ -43,6 +44,7 @@ type Config struct {
 	Terms   *leader.Terms
 	Views   Views
 	Users   *users.Replica
+	ACLs    *acl.Rules
 	Locator link.LeaderLocator
 	Agent   interface{ State() *state.Agent }
 	// AllowsJobs reports whether the cluster has the default versions.AllowedJobs.
@@ -184,9 +186,10 @@ func (f *Feature) Invalidate() { f.leader.Invalidate() }
 
 // Routes declares the endpoints that diagnose the network.
 func (f *Feature) Routes() []leader.Route {
+	services := leader.NodeReportRoute(diagnose.ServicesPath, f.networkServicesView)
 	return []leader.Route{
 		leader.NodeReportRoute(diagnose.StatusPath, f.networkStatusView),
-		leader.NodeReportRoute(diagnose.ServicesPath, f.networkServicesView),
+		peers.OpenToGroups(services, f.cfg.ACLs, restrictServices),
 		leader.NodeReportRoute("/muster/v1/network/links", f.siteLinks),
 		{Pattern: "POST " + diagnose.ProbePath, Handle: f.probe, At: leader.OnNamedNode, Forwarders: leader.AnyMember},
 	}

@@ -14,6 +14,7 @@ import (
 	"muster/node/leader"
 	"muster/node/netmap"
 	"muster/node/network/diagnose"
+	"muster/offers/acl"
 	"muster/telemetry/metrics"
 )
 
@@ -37,6 +38,11 @@ func (f *Feature) networkServicesView(query url.Values) (diagnose.ServiceList, e
 	}
 	f.fetchForDiagnosis(query)
 	return diagnose.ListServices(f.Map(), query.Get("name")), nil
+}
+
+// restrictServices also removes the virtual IPs from port labels, whose names do not show their group.
+func restrictServices(list *diagnose.ServiceList, g acl.Grant) {
+	list.Services = slices.DeleteFunc(list.Services, func(s diagnose.Service) bool { return !g.Covers(s.ID) })
 }
 
 // Status collects the state of the cluster network's components. See diagnose.Status.Populate for wantedPeers.

@@ -40,6 +40,8 @@ type Feature struct {
 func (f *Feature) Routes() []leader.Route {
 	series := leader.NodeReportRoute("/muster/v1/usage/series", f.usageSeries)
 	series.Audience, series.Authorize = leader.Everyone, f.authorizeSeries
+	usage := peers.OpenToGroups(leader.NodeReportRoute("/muster/v1/usage", f.usageReport), f.ACLs, restrictUsage)
+	usage.Authorize = f.authorizeUsage
 	awaited := leader.NodeReportRoute("/muster/v1/awaited", func(url.Values) (apitypes.AwaitedAgentsView, error) {
 		return f.awaitedView()
 	})
@@ -51,8 +53,7 @@ func (f *Feature) Routes() []leader.Route {
 		return apitypes.ClockView{Peer: f.Mesh.ID(), Node: f.Name, Time: time.Now().UTC()}, nil
 	})
 	quorum.AllowConfined, clock.AllowConfined = true, true // a worker needs them to diagnose its own connection
-	return append(f.browseRoutes(), series, awaited, quorum, clock,
-		leader.NodeReportRoute("/muster/v1/usage", f.usageReport),
+	return append(f.browseRoutes(), series, usage, awaited, quorum, clock,
 		leader.NodeReportRoute("/muster/v1/usage/container", f.containerUsageHistory),
 		leader.NodeReportRoute("/muster/v1/oversubscription", f.oversubscription),
 		leader.NodeReportRoute("/muster/v1/announced", func(url.Values) (apitypes.ZooKeeperView, error) {

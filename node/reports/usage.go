@@ -5,12 +5,15 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
+	"muster/node/agent/state"
 	"muster/node/apitypes"
 	"muster/node/frameworks/placement"
 	"muster/node/leader"
+	"muster/offers/acl"
 	"muster/offers/tenant"
 	"muster/telemetry"
 )
@@ -20,6 +23,33 @@ func (f *Feature) usageReport(query url.Values) (view apitypes.UsageView, err er
 		view.Machine, err = measureMachine()
 	}
 	return view, err
+}
+
+// authorizeUsage denies the load of a whole machine to a user who is limited to a group.
+func (f *Feature) authorizeUsage(r *http.Request, principal string) error {
+	if g, _ := f.ACLs.Grant(principal); g.Group != "" && r.URL.Query().Get("machine") == "true" {
+		return fmt.Errorf("a user that is limited to group %s is not authorized to read the load of machines: "+
+			"see `muster task usage`", g.Group)
+	}
+	return nil
+}
+
+// restrictUsage also removes all tasks of a node of an earlier release, which reports no groups.
+func restrictUsage(view *apitypes.UsageView, g acl.Grant) {
+	view.Tasks = slices.DeleteFunc(view.Tasks, func(t apitypes.TaskUsage) bool { return !g.CoversGroup(t.Group) })
+}
+
+// executorKey identifies an executor on this node.
+type executorKey struct{ framework, executor string }
+
+// groupsOfExecutors returns the group of each executor's tasks. An executor's own ID does not show it.
+func groupsOfExecutors(tasks []*state.Task) map[executorKey]string {
+	groups := map[executorKey]string{}
+	for _, t := range tasks {
+		path := tenant.PathOfTask(t.Framework, t.Task.GetTaskId().GetValue())
+		groups[executorKey{t.Framework.GetId().GetValue(), t.ExecutorID}] = path[:max(strings.LastIndex(path, "/"), 0)]
+	}
+	return groups
 }
 
 // measureMachine takes two samples on request, so that an idle node pays nothing for the rate.
@@ -42,7 +72,9 @@ func measureMachine() (*apitypes.MachineUsage, error) {
 
 func (f *Feature) usage() apitypes.UsageView {
 	out := apitypes.UsageView{Node: f.Name, Source: f.Monitor.Source(), Tasks: []apitypes.TaskUsage{}}
-	for _, t := range f.Agent.State().SplitTaskCgroups().MeasuredContainers() {
+	agent := f.Agent.State()
+	groups := groupsOfExecutors(agent.Tasks)
+	for _, t := range agent.SplitTaskCgroups().MeasuredContainers() {
 		u, ok := f.Monitor.Usage(t.ContainerID)
 		if !ok || u.Final || !t.Running {
 			continue
@@ -50,6 +82,7 @@ func (f *Feature) usage() apitypes.UsageView {
 		row := usageOf(u)
 		row.FrameworkID, row.TaskID = t.Framework.GetId().GetValue(), t.Task.GetTaskId().GetValue()
 		row.ContainerID, row.PID, row.Revocable = t.ContainerID, t.PID, t.Revocable
+		row.Group = groups[executorKey{row.FrameworkID, t.ExecutorID}]
 		if t.Nested() {
 			row.Pod = t.ExecutorID
 		}

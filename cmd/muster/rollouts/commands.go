@@ -2,6 +2,7 @@ package rollouts
 
 import (
 	"fmt"
+	"net/http"
 
 	"github.com/spf13/cobra"
 
@@ -60,7 +61,9 @@ func (all subjects) showStatus(c *cobra.Command, nodes *client.Client, args []st
 		return all[args[0]].ShowOrFollow(c, nodes, cli.Waits(c))
 	}
 	list, err := rolloutclient.List(c, nodes)
-	if err != nil {
+	if cli.HasStatus(err, http.StatusForbidden) {
+		return fmt.Errorf("%w; these rollouts change nodes: for the update of a service, see `muster service show`", err)
+	} else if err != nil {
 		return err
 	}
 	return output.Show(c, list, func(out *output.Printer) {
