@@ -317,6 +317,7 @@ func (n *Node) assembleReports() error {
 	})
 	n.users.Store().AddCredentialSource(n.webhooks.Credentials)
 	n.silences = silence.New(silence.Config{Terms: n.terms, ACLs: n.acls, Members: n.rollouts.Members, Log: n.log})
+	n.users.Store().AddCredentialSource(n.silences.Credentials)
 	n.outages = outage.New(n.terms, n.master)
 	n.problems = problemsource.NewMonitor(problemsource.Daemon{
 		Mesh: n.mesh, Peers: n.peers, Agent: n.agent, ACLs: n.acls, Client: n.forwarder, Webhooks: n.webhooks.Observe,

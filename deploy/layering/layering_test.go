@@ -92,7 +92,7 @@ var mayImport = map[string][]string{
 	"node/usage/recorder":     {"offers/recent", "node/frameworks/savings", "node/agent/state", "offers/acl", "offers/mesos", "offers/resource", "isolate", "telemetry"},
 	"node/frameworks/savings": {"node/frameworks/app", "node/frameworks/placement", "offers/acl", "offers/mesos", "telemetry/workload"},
 
-	"node/problems":              {"offers/acl", "telemetry/workload"},
+	"node/problems":              {"offers/tenant", "telemetry/workload"},
 	"node/reports/problemclient": {"node/problems", "node/apitypes", "node/client", "node/network/diagnose"},
 	"node/reports/problemapi":    {"node/reports/problemclient", "node/problems", "node/client"},
 	"node/reports/problemsource": {"node/reports", "node/problems", "node/agent", "node/api", "node/frameworks", "node/network", "node/peers", "node/volumes/csi", "offers", "p2p"},
@@ -231,7 +231,7 @@ var mayImport = map[string][]string{
 	"node/fleet/daemonlog":   {},
 	"node/fleet/diagnosis":   {"node/apitypes", "node/client", "node/duplex", "node/fleet/daemonlog", "offers/acl"},
 	"node/fleet/outage":      {"node/problems", "offers/agents", "offers/registry"},
-	"node/fleet/silence":     {"node/config/setting", "node/fleet/selector", "node/frameworks/app", "node/problems", "offers/acl", "offers/registry"},
+	"node/fleet/silence":     {"node/config/setting", "node/fleet/selector", "node/frameworks/app", "node/problems", "node/users", "offers/acl", "offers/mesos", "offers/registry", "offers/tenant"},
 	"node/fleet/failures":    {"node/frameworks/services", "node/agent/state", "node/api", "node/apitypes", "node/frameworks/placement", "offers"},
 	"node/fleet/webhook":     {"node/problems", "node/users", "offers/registry"},
 

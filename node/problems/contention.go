@@ -64,7 +64,7 @@ func (f Filter) hideNeighbor(p Problem) Problem {
 	if kind, name, found := strings.Cut(p.neighbor, " "); found {
 		neighbor = Subject{Type: kind, Name: name}
 	}
-	if p.neighbor != "" && !f.allows(Problem{Subject: neighbor}) {
+	if p.neighbor != "" && !f.allows(Problem{Subject: neighbor, owner: ownerOfSubject(neighbor.Type, neighbor.Name)}) {
 		p.Cause = strings.TrimSuffix(p.Cause, p.neighbor) + "another team's workload"
 	}
 	return p

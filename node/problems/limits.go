@@ -9,6 +9,6 @@ type Limit struct {
 func (f *findings) checkLimits(s *Snapshot) {
 	for _, l := range s.Limits {
 		p := f.add(LimitNearlyReached, l.Name, l.Cause)
-		p.Remedy, p.part = l.Remedy, l.Group
+		p.Remedy, p.owner = l.Remedy, ownerOfLimit(l.Group)
 	}
 }

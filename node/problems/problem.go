@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"muster/offers/acl"
 )
 
 // Path is the route at which any node serves the List.
@@ -44,6 +42,7 @@ type Problem struct {
 	Secondary    bool     `json:"secondary,omitempty"`
 	ServicesDown []string `json:"services_down,omitempty"` // the services that are down because the node is offline
 
+	owner    string        // see owner.go
 	nodes    []string      // IDs of the nodes that explain a secondary problem
 	part     string        // distinguishes problems of the same kind and subject
 	neighbor string        // another workload, whose name ends the Cause
@@ -84,24 +83,17 @@ const DefaultLimit = 100
 // Filter selects the problems for one reader.
 type Filter struct {
 	Limit          int    // problems of each kind [DefaultLimit]
-	Group          string // if set, only the services and jobs in this group
-	HideFrameworks bool   // ACLs restrict the reader's view of frameworks, tasks or roles
+	Group          string // if set, only the problems that this group owns
+	HideFrameworks bool   // ACLs restrict the view of frameworks, tasks or roles; ignored with a Group
 }
 
 func (f Filter) allows(p Problem) bool {
-	switch grant := (acl.Grant{Group: f.Group}); p.Subject.Type {
-	case "service":
-		return grant.Covers(p.Subject.Name)
-	case "job":
-		return grant.CoversJob(p.Subject.Name)
-	case "limit":
-		return f.Group == "" || grant.CoversGroup(p.part)
-	case "framework", "task", "role":
-		return f.Group == "" && !f.HideFrameworks
-	case "check": // a group needs this and NoLeader, or its empty list would look like good news
-		return f.Group == "" || p.Subject.Name == "services" || p.Subject.Name == "jobs"
+	if f.Group == "" {
+		return !f.HideFrameworks || !slices.Contains([]string{"framework", "task", "role"}, p.Subject.Type)
 	}
-	return f.Group == "" || p.Kind == NoLeader
+	// Without these, a group's empty list would look like good news.
+	unchecked := p.Kind == CheckFailed && (p.Subject.Name == "services" || p.Subject.Name == "jobs")
+	return unchecked || p.Kind == NoLeader || p.belongsTo(f.Group+"/")
 }
 
 // Select returns the List of the problems that pass the filter. They were found in s.
@@ -165,11 +157,11 @@ func applyRules(s *Snapshot, crashes map[crashKey]crashHistory) (f findings) {
 // add records a problem with the summary and remedy of its kind. The result is valid until the next call.
 func (f *findings) add(kind Kind, name, cause string) *Problem {
 	k := kinds[kind]
-	name = truncate(name, maxName)
+	owner, name := ownerOfSubject(k.subject, name), truncate(name, maxName)
 	*f = append(*f, Problem{
 		Kind: kind, Severity: k.severity, Check: k.check, Subject: Subject{Type: k.subject, Name: name},
 		Summary: strings.ReplaceAll(k.summary, "$", name), Cause: truncate(cause, maxText),
-		Remedy: kind.remedy(name),
+		Remedy: kind.remedy(name), owner: owner,
 	})
 	return &(*f)[len(*f)-1]
 }

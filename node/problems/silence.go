@@ -3,7 +3,6 @@ package problems
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -17,7 +16,7 @@ type SilenceMark struct {
 type Silence struct {
 	SilenceMark
 	Kind    Kind
-	Service string          // a service or group; only a group if it ends with a slash
+	Service string          // an owner or a group; only a group if it ends with a slash
 	Nodes   map[string]bool // peer IDs and names; nil if the silence has no selector
 }
 
@@ -28,8 +27,7 @@ func (s Silence) matches(p *Problem) bool {
 	if s.Kind != "" && s.Kind != p.Kind || s.Nodes != nil && !s.selectsNodesOf(p) {
 		return false
 	}
-	return s.Service == "" || p.Subject.Type == "service" &&
-		(p.Subject.Name == s.Service || strings.HasPrefix(p.Subject.Name, strings.TrimSuffix(s.Service, "/")+"/"))
+	return s.Service == "" || p.belongsTo(s.Service)
 }
 
 // selectsNodesOf reports whether the silence selects a problem's node, or all nodes that explain a secondary one.

@@ -173,6 +173,7 @@ type Quarantine struct{ ID, Reason string }
 // Framework is the state of a framework.
 type Framework struct {
 	ID, Name, State string
+	Group           string
 	Since           UnixTime
 	Tasks           int
 	Failover        float64 // timeout in seconds
@@ -181,6 +182,7 @@ type Framework struct {
 // Task is the state of a framework's task.
 type Task struct {
 	ID, Framework, State, Why string
+	Group                     string // of its framework
 	Since                     UnixTime
 }
 

@@ -103,7 +103,7 @@ func (f *findings) checkTasks(s *Snapshot) {
 		}
 		if kind != "" {
 			p := f.add(kind, t.ID, cmp.Or(t.Why, "its state is "+t.State))
-			p.Subject.Framework, p.Since = t.Framework, t.Since.time()
+			p.Subject.Framework, p.Since, p.owner = t.Framework, t.Since.time(), OwnerOfFramework(t.Group, t.Framework)
 			if kind != TaskUnreachable {
 				p.Remedy = t.remedy(kind)
 			}
@@ -113,14 +113,18 @@ func (f *findings) checkTasks(s *Snapshot) {
 
 func (f *findings) checkFrameworks(s *Snapshot) {
 	for _, w := range s.Frameworks {
+		var p *Problem
 		switch {
 		case w.State == "disconnected":
-			p := f.addf(FrameworkDisconnected, w.Name, "its tasks keep running; it has %.0f s to reconnect", w.Failover)
-			p.Subject.ID, p.Remedy = w.ID, Remedyf("start its scheduler, or remove it with `muster framework rm %s`", w.ID)
+			p = f.addf(FrameworkDisconnected, w.Name, "its tasks keep running; it has %.0f s to reconnect", w.Failover)
+			p.Remedy = Remedyf("start its scheduler, or remove it with `muster framework rm %s`", w.ID)
 		case w.State == "connected" && w.Tasks == 0 && s.Time.Sub(w.Since.time()) > idleFramework:
-			p := f.add(FrameworkIdle, w.Name, "it has nothing to launch, or is waiting for a large enough offer")
-			p.Subject.ID, p.Remedy = w.ID, Remedyf("see `muster framework explain %s`", w.ID)
+			p = f.add(FrameworkIdle, w.Name, "it has nothing to launch, or is waiting for a large enough offer")
+			p.Remedy = Remedyf("see `muster framework explain %s`", w.ID)
+		default:
+			continue
 		}
+		p.Subject.ID, p.owner = w.ID, OwnerOfFramework(w.Group, w.ID)
 	}
 }
 

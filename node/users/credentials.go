@@ -25,6 +25,7 @@ const (
 	SSOProvider CredentialKind = "sso-provider"
 	SSORule     CredentialKind = "sso-rule" // the ID is PROVIDER/RULE
 	Webhook     CredentialKind = "webhook"
+	Silence     CredentialKind = "silence" // gives no access, but keeps hiding alerts after its author has left
 )
 
 // Credential describes valid access to the cluster. It holds no secret.
@@ -32,7 +33,7 @@ type Credential struct {
 	Kind    CredentialKind `json:"kind"`
 	ID      string         `json:"id"`
 	Issuer  string         `json:"issuer,omitempty"` // empty if it is unknown
-	Holder  string         `json:"holder,omitempty"` // a user, a role or a remote server
+	Holder  string         `json:"holder,omitempty"` // a user, a role, a remote server, or the scope of a silence
 	Expires time.Time      `json:"expires,omitzero"`
 	Command string         `json:"command,omitempty"` // ends the access
 }

@@ -33,7 +33,7 @@ func addSilenceCommand() *cobra.Command {
 		if err := nodes.SendJSON(c.Context(), http.MethodPost, silence.Path, q, &s); err != nil {
 			return err
 		}
-		if s.Service != "" {
+		if q.Service != "" {
 			warnIfNoService(c, nodes, s.Service)
 		}
 		return output.Result(c, s, "Added silence %s for %s, until %s.", s.ID, s.Scope, s.Until.Format(time.RFC3339))
@@ -42,6 +42,8 @@ func addSilenceCommand() *cobra.Command {
 	f.StringVar(&q.Duration, "for", "", "end the silence after this `DURATION`, such as 30m or 48h (required)")
 	cli.AddConditionFlag(c, (*string)(&q.Kind), "kind", "match problems of this `KIND`, such as node_down")
 	cli.AddConditionFlag(c, &q.Service, "service", "match problems of the service or group with this `ID`")
+	cli.AddConditionFlag(c, &q.Job, "job", "match problems of the job with this `ID`")
+	cli.AddConditionFlag(c, &q.Framework, "framework", "match problems of the framework with this `ID`")
 	f.StringVar(&q.Comment, "comment", "", "reason for the silence")
 	cli.AddSelectorFlags(c, &q.Selector)
 	return c

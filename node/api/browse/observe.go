@@ -46,26 +46,27 @@ func (c *cluster) observe(s *problems.Snapshot) {
 	for _, r := range c.frameworks() {
 		if r.Principal != acl.BuiltInPrincipal {
 			s.Frameworks = append(s.Frameworks, problems.Framework{
-				ID: r.ID, Name: r.Name, State: r.State, Since: problems.UnixTime(r.Since), Tasks: r.Tasks, Failover: r.Failover,
+				ID: r.ID, Name: r.Name, State: r.State, Since: problems.UnixTime(r.Since), Tasks: r.Tasks,
+				Failover: r.Failover, Group: acl.GroupOf(c.Framework(r.ID).GetFrameworkInfo()),
 			})
 		}
 	}
 	for _, f := range append(c.CompletedFrameworks(), c.Frameworks()...) {
 		// The schedulers of services and jobs know better whether a failed task still matters.
 		if info := f.GetFrameworkInfo(); info.GetPrincipal() != acl.BuiltInPrincipal {
-			c.observeTasks(info.GetId().GetValue(), s)
+			c.observeTasks(info.GetId().GetValue(), acl.GroupOf(info), s)
 		}
 	}
 }
 
-func (c *cluster) observeTasks(id string, s *problems.Snapshot) {
+func (c *cluster) observeTasks(id, group string, s *problems.Snapshot) {
 	for _, runs := range []iter.Seq[[]*mesos.Task]{c.TaskRuns(id), c.UnreachableTaskRuns(id), c.CompletedTaskRuns(id)} {
 		for run := range runs {
 			for _, t := range run {
 				if e := entryOf(t); e.plain != "running" && e.plain != "finished" && e.plain != "killed" {
 					s.Tasks = append(s.Tasks, problems.Task{
 						ID: e.id, Framework: id, State: e.plain, Why: truncate(e.last().GetMessage()),
-						Since: problems.UnixTime(e.since),
+						Since: problems.UnixTime(e.since), Group: group,
 					})
 				}
 			}

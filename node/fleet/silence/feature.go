@@ -10,6 +10,7 @@ import (
 	"muster/node/fleet/selector"
 	"muster/node/leader"
 	"muster/node/problems"
+	"muster/node/users"
 	"muster/offers/acl"
 	"muster/offers/registry/gate"
 )
@@ -21,6 +22,11 @@ type Scope struct {
 	Kind     problems.Kind     `json:"kind,omitempty"`
 	Service  string            `json:"service,omitempty"` // a service or group; only a group if it ends with a slash
 	Selector selector.Selector `json:"selector,omitzero"`
+
+	// A request may name a job or a framework's ID instead of a service. The leader then stores their problems'
+	// owner in Service. An earlier release, which drops these fields, therefore matches nothing instead of everything.
+	Job       string `json:"job,omitempty"`
+	Framework string `json:"framework,omitempty"`
 }
 
 // Silence is a stored silence.
@@ -28,7 +34,7 @@ type Silence struct {
 	ID string `json:"id"`
 	Scope
 	Comment string    `json:"comment,omitempty"`
-	Author  string    `json:"author,omitempty"` // "" without authentication
+	Author  string    `json:"author,omitempty"` // "" without authentication; it gives no rights
 	Created time.Time `json:"created"`
 	Until   time.Time `json:"until"`
 }
@@ -109,6 +115,21 @@ func (f *Feature) Observe(_ context.Context, into *problems.Snapshot) error {
 		})
 	}
 	return nil
+}
+
+// Credentials lists the silences for users.Store, so that an admin sees those that a removed user leaves behind.
+func (f *Feature) Credentials() (list []users.Credential) {
+	all, err := f.silences.List()
+	if err != nil {
+		f.cfg.Log.Warn("failed to list the silences", "err", err)
+	}
+	for id, s := range all {
+		list = append(list, users.Credential{
+			Kind: users.Silence, ID: id, Issuer: s.Author, Holder: s.Scope.String(), Expires: s.Until,
+			Command: "muster cluster silence --remove " + id,
+		})
+	}
+	return list
 }
 
 // selectNodes returns the peer IDs and names of the selected members, or nil if the selector has no conditions.

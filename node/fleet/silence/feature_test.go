@@ -16,6 +16,7 @@ import (
 	"muster/node/limits"
 	"muster/node/problems"
 	"muster/offers/acl"
+	"muster/offers/mesos"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
@@ -23,7 +24,7 @@ import (
 func newFeature(t *testing.T) *Feature {
 	log := leadertest.NewLog()
 	log.Before = func(op *registry.Op) error {
-		if registry.FormatOfKind(op.Kind()) > gate.V4 {
+		if op.GetAdmitFramework() == nil && registry.FormatOfKind(op.Kind()) > gate.V4 {
 			t.Error("a silence prevents a downgrade")
 		}
 		return nil
@@ -32,6 +33,7 @@ func newFeature(t *testing.T) *Feature {
 		Terms: leadertest.Terms(log), Log: slog.New(slog.DiscardHandler),
 		ACLs: &acl.Rules{Users: acl.Grants{
 			"ada": {Role: acl.Admin}, "ci": {Role: acl.Deployer}, "team": {Role: acl.Deployer, Group: "/shop"},
+			"mate": {Role: acl.Deployer, Group: "/shop"}, "bank": {Role: acl.Deployer, Group: "/bank"},
 		}},
 		Members: func() []selector.Node {
 			return []selector.Node{{Peer: "p1", Name: "shop1", Pool: "shops"}, {Peer: "p2", Name: "hq"}}
@@ -54,6 +56,14 @@ func expect(t *testing.T, f *Feature, user, call, body, want string) []byte {
 
 func TestRequestsAreValidatedAndLimitedToOwnServices(t *testing.T) {
 	f := newFeature(t)
+	info := &mesos.FrameworkInfo{
+		Id: &mesos.FrameworkID{Value: new("f")}, Name: new("etl"), User: new("nobody"),
+		Labels: &mesos.Labels{Labels: []*mesos.Label{{Key: new(acl.GroupLabel), Value: new("/shop")}}},
+	}
+	admit := &registry.Op_AdmitFramework{AdmitFramework: &registry.AdmitFramework{Framework: info}}
+	if err := f.cfg.Terms.Current().Commit(t.Context(), &registry.Op{Op: admit}); err != nil {
+		t.Fatal(err)
+	}
 	for _, c := range [][3]string{
 		{"ada", `"kind":"node_down"`, `"author":"ada"`},
 		{"ada", `"comment":"everything"`, "needs a kind"},
@@ -75,6 +85,15 @@ func TestRequestsAreValidatedAndLimitedToOwnServices(t *testing.T) {
 		{"team", `"service":"/shopping"`, "only services"},
 		{"team", `"service":"/shop/../bank"`, "only services"},
 		{"team", `"service":"/"`, "only services"},
+		{"team", `"job":"shop"`, "only services"},
+		{"team", `"job":"shop/report"`, "job is"},
+		{"team", `"job":"shop.."`, "job is"},
+		{"team", `"kind":"job_failed","job":""`, "is empty"},
+		{"team", `"job":"shop.report","service":"/shop/web"`, "only one of"},
+		{"team", `"framework":"missing"`, "framework is"},
+		{"bank", `"framework":"f"`, "framework is"},
+		{"mate", `"framework":"f"`, `"service":"/shop/_frameworks/f"`},
+		{"mate", `"job":"shop.report"`, `"service":"/shop/_jobs/report"`},
 		{"team", `"service":"/shop"`, `"service":"/shop/"`},
 	} {
 		expect(t, f, c[0], "POST", `{"duration":"1h",`+c[1]+"}", c[2])
@@ -95,7 +114,7 @@ func TestOnlyAdminsRemoveSilencesOfNodes(t *testing.T) {
 	}
 	expect(t, f, "team", "GET", "", "[]")
 	expect(t, f, "team", "DELETE /"+s.ID, "", "no silence")
-	expect(t, f, "ci", "DELETE /"+s.ID, "", "only your own")
+	expect(t, f, "ci", "DELETE /"+s.ID, "", "only services")
 	expect(t, f, "ada", "DELETE /"+s.ID, "", "{}")
 	expect(t, f, "ada", "GET", "", "[]")
 }
@@ -117,13 +136,19 @@ func TestSilenceSelectsNodesUntilItIsDeleted(t *testing.T) {
 	})
 }
 
-func TestDeployersRemoveOnlyTheirOwnSilences(t *testing.T) {
+func TestSilenceBelongsToItsGroup(t *testing.T) {
 	f := newFeature(t)
-	for _, c := range [][3]string{{"ada", "team", "only your own"}, {"team", "team", "{}"}, {"team", "ada", "{}"}} {
+	for _, c := range [][3]string{
+		{"team", "mate", "{}"}, {"ada", "team", "{}"}, {"team", "ada", "{}"}, {"team", "bank", "no silence"},
+	} {
 		var s Silence
-		if err := json.Unmarshal(expect(t, f, c[0], "POST", `{"duration":"1h","service":"/shop/till"}`, `"id"`), &s); err != nil {
+		added := expect(t, f, c[0], "POST", `{"duration":"1h","job":"shop.report"}`, `"id"`)
+		if err := json.Unmarshal(added, &s); err != nil {
 			t.Fatal(err)
 		}
 		expect(t, f, c[1], "DELETE /"+s.ID, "", c[2])
+	}
+	if left := f.Credentials(); len(left) != 1 || left[0].Issuer != "team" || left[0].Holder != "job shop.report" {
+		t.Errorf("got %+v, want the remaining silence with its author", left)
 	}
 }

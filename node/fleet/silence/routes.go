@@ -19,6 +19,8 @@ import (
 	"muster/node/limits"
 	"muster/node/problems"
 	"muster/offers/acl"
+	"muster/offers/registry"
+	"muster/offers/tenant"
 )
 
 // Path is the route of the silences.
@@ -41,7 +43,7 @@ type Request struct {
 // UnmarshalJSON rejects unknown fields and empty conditions, which would silence more than was intended.
 func (q *Request) UnmarshalJSON(text []byte) error {
 	type request Request // without this method
-	var given struct{ Kind, Service json.RawMessage }
+	var given struct{ Kind, Service, Job, Framework json.RawMessage }
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
 	switch err := cmp.Or(d.Decode((*request)(q)), json.Unmarshal(text, &given)); {
@@ -51,6 +53,8 @@ func (q *Request) UnmarshalJSON(text []byte) error {
 		return errors.New("kind is empty: give it a value, or omit it to match any kind")
 	case given.Service != nil && q.Service == "":
 		return errors.New("service is empty: give it a value, or omit it to match any service")
+	case given.Job != nil && q.Job == "", given.Framework != nil && q.Framework == "":
+		return errors.New("job or framework is empty: give it a value, or omit it")
 	}
 	return nil
 }
@@ -58,6 +62,11 @@ func (q *Request) UnmarshalJSON(text []byte) error {
 // String describes the scope, as in "service_down, /retail, pool shops".
 func (s Scope) String() string {
 	parts := []string{string(s.Kind), s.Service}
+	if s.Job != "" {
+		parts[1] = "job " + s.Job
+	} else if s.Framework != "" {
+		parts[1] = "framework " + s.Framework
+	}
 	if !s.Selector.IsZero() {
 		parts = append(parts, s.Selector.String())
 	}
@@ -95,9 +104,11 @@ func (f *Feature) grantOf(r *http.Request) acl.Grant {
 	return grant
 }
 
+// checkScope returns an error unless a grant may add and remove silences with a scope.
 func checkScope(grant acl.Grant, s Scope) error {
 	if grant.Role == acl.Deployer && s.Service == "" || !grant.Covers(s.Service) {
-		return leader.Errorf(http.StatusForbidden, "you may silence only services in %s/", grant.Group)
+		return leader.Errorf(http.StatusForbidden,
+			"you may silence only services, jobs and frameworks in %s/", grant.Group)
 	}
 	return nil
 }
@@ -130,13 +141,21 @@ func (q Request) parse(now time.Time) (s Silence, err error) {
 			return s, fmt.Errorf("service is %.80q: %s", q.Service, why)
 		}
 	}
+	if s.Job != "" {
+		if why := app.CheckID(tenant.PathOfJob(s.Job)); why != "" || strings.Contains(s.Job, "/") {
+			return s, fmt.Errorf("job is %.80q: use an ID from `muster job list`, such as shop.report", s.Job)
+		}
+		s.Service = problems.OwnerOfJob(s.Job)
+	}
 	switch {
+	case q.Service != "" && q.Job+q.Framework != "", q.Job != "" && q.Framework != "":
+		return s, errors.New("a silence has only one of service, job and framework: add one for each")
 	case (q.Duration == "") == q.Until.IsZero():
 		return s, errors.New("a silence needs an end: set either duration or until")
 	case !s.Until.After(now) || s.Until.After(now.AddDate(0, 0, maxDays)):
 		return s, fmt.Errorf("the silence would end at %s: use a time in the next %d days", s.Until.Format(time.RFC3339), maxDays)
 	case s.Scope.String() == "":
-		return s, errors.New("a silence needs a kind, a service or a node selector")
+		return s, errors.New("a silence needs a kind, a service, a job, a framework or a node selector")
 	case s.Kind == problems.NoLeader:
 		return s, errors.New("no_leader cannot be silenced, because no other problem is sent without a leader")
 	case s.Kind != "" && !s.Kind.Exists():
@@ -147,12 +166,27 @@ func (q Request) parse(now time.Time) (s Silence, err error) {
 	return s, s.Selector.Validate()
 }
 
+// ownerOfFramework returns the owner of a framework's problems. It does not reveal the frameworks of other groups.
+func (f *Feature) ownerOfFramework(id string, grant acl.Grant) (string, error) {
+	var stored *registry.Framework
+	f.cfg.Terms.Read(func(s *registry.State) { stored = s.Framework(id) })
+	if stored == nil || !grant.CoversFramework(stored.GetInfo()) {
+		return "", leader.Errorf(http.StatusBadRequest, "framework is %.80q: use an ID from `muster framework list`", id)
+	}
+	return problems.OwnerOfFramework(acl.GroupOf(stored.GetInfo()), id), nil
+}
+
 func (f *Feature) serveAdd(r *http.Request, q Request) (any, error) {
 	s, err := q.parse(time.Now().UTC())
 	if err != nil {
 		return nil, leader.WithDefaultStatus(err, http.StatusBadRequest)
 	}
 	grant := f.grantOf(r)
+	if s.Framework != "" {
+		if s.Service, err = f.ownerOfFramework(s.Framework, grant); err != nil {
+			return nil, err
+		}
+	}
 	if grant.Group != "" && s.Service == grant.Group {
 		s.Service += "/" // a service with the group's own name is outside the group
 	}
@@ -169,7 +203,7 @@ func (f *Feature) serveAdd(r *http.Request, q Request) (any, error) {
 		all, err := tx.List()
 		own := 0
 		for _, other := range all {
-			if other.Author == s.Author {
+			if other.Author == s.Author && checkScope(grant, other.Scope) == nil { // else an earlier user had the name
 				own++
 			}
 		}
@@ -191,8 +225,8 @@ func (f *Feature) serveDelete(r *http.Request) (any, error) {
 		if !found || !grant.Covers(s.Service) {
 			return leader.Errorf(http.StatusNotFound, "no silence %.40q: see `muster cluster silence`", id)
 		}
-		if grant.Role == acl.Deployer && s.Author != leader.Principal(r) {
-			return leader.Errorf(http.StatusForbidden, "you may remove only your own silences")
+		if err := checkScope(grant, s.Scope); err != nil {
+			return err
 		}
 		tx.Delete(id)
 		return nil

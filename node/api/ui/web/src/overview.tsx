@@ -92,6 +92,8 @@ const maxProblems = 20;
 const tones = { critical: "bad", warning: "warn", info: "info" };
 
 function Problems({ label, list, total }: { label: string; list: Group[]; total: number }) {
+  const { may } = useIdentity();
+  const link = (p: Group) => linkTo(p, may.viewCluster);
   if (total === 0) return null;
   const shown = list.slice(0, maxProblems);
   const omitted = shown.reduce((rest, p) => rest - (p.count ?? 1), total);
@@ -99,7 +101,7 @@ function Problems({ label, list, total }: { label: string; list: Group[]; total:
     <ul class="trouble" aria-label={label}>
       {shown.map(p => (
         <li key={[p.kind, p.subject.name, p.nodes?.[0]].join()} class={p.silence ? undefined : tones[p.severity]}>
-          {linkTo(p) ? <a href={linkTo(p)!}>{p.summary}</a> : <strong>{p.summary}</strong>}
+          {link(p) ? <a href={link(p)!}>{p.summary}</a> : <strong>{p.summary}</strong>}
           <span class="why">
             {p.nodes && p.nodes.length > 1 && (
               <p>

@@ -41,7 +41,7 @@ export function useHealth(viewCluster: boolean, every: number): Health {
   return { cluster, list, count: grouped("critical") + grouped("warning"), noticeCount: grouped("info") };
 }
 
-export function linkTo({ subject: s, check, nodes = [] }: Group): string | undefined {
+export function linkTo({ subject: s, check, nodes = [] }: Group, viewCluster?: boolean): string | undefined {
   const failsOnNode = nodes.length === 1 && s.type === "service" && check === "services"; // its row links to the log
   if (nodes.length > 1 || failsOnNode) return to(["nodes"], { name: nodes.join() });
   switch (s.type) {
@@ -54,7 +54,7 @@ export function linkTo({ subject: s, check, nodes = [] }: Group): string | undef
     case "task":
       return to(["task", s.framework!, s.name]);
     case "framework":
-      return to(["framework", s.id!]);
+      return viewCluster ? to(["framework", s.id!]) : undefined;
     case "role":
       return to(["roles"]);
   }

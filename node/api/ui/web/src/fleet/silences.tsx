@@ -15,6 +15,8 @@ const path = "muster/v1/silences";
 interface Scope {
   kind?: string;
   service?: string;
+  job?: string;
+  framework?: string;
   selector?: Selector;
 }
 
@@ -25,10 +27,13 @@ interface Silence extends Scope {
   until: string;
 }
 
-/** useMaySilence follows the API: deployers may silence only services. */
+/** workloadOf names the service, group, job or framework of a scope, if it has one. */
+const workloadOf = (s: Scope) => (s.job ? `job ${s.job}` : s.framework ? `framework ${s.framework}` : s.service);
+
+/** useMaySilence follows the API: deployers may silence only workloads. */
 function useMaySilence(scope: Scope) {
   const { may, role } = useIdentity();
-  return may.manageCluster || (role === "deployer" && !!scope.service);
+  return may.manageCluster || (role === "deployer" && !!workloadOf(scope));
 }
 
 const maxNodes = 200; // per silence, to stay below the API's limit on request size
@@ -63,6 +68,8 @@ export const SilenceFields = () => (
 export function SilenceGroup({ group: { kind, subject, nodes, silence, severity } }: { group: Group }) {
   const scope: Scope = { kind };
   if (subject.type === "service") scope.service = subject.name;
+  if (subject.type === "job") scope.job = subject.name;
+  if (subject.type === "framework" || subject.type === "task") scope.framework = subject.framework ?? subject.id!;
   if (nodes) scope.selector = { nodes };
   const allowed = useMaySilence(scope);
   if (silence)
@@ -81,7 +88,7 @@ export function SilenceGroup({ group: { kind, subject, nodes, silence, severity 
       work={form => addSilence(scope, form)}
     >
       {nodes && <NodeNames names={nodes} />}
-      Webhooks will report no <code>{kind}</code> problem{scope.service && ` of ${scope.service}`}{" "}
+      Webhooks will report no <code>{kind}</code> problem{workloadOf(scope) && ` of ${workloadOf(scope)}`}{" "}
       {nodes ? "on these nodes. Other nodes still alert." : "anywhere in the cluster."}
     </Act>
   );
@@ -96,7 +103,7 @@ function SelectedNodes({ nodes }: { nodes: string[] }) {
 }
 
 const columns: Column<Silence>[] = [
-  { title: "Problems", phone: "main", cell: s => [s.kind ?? "All problems", s.service && ` of ${s.service}`] },
+  { title: "Problems", phone: "main", cell: s => [s.kind ?? "All problems", s.service && ` of ${workloadOf(s)}`] },
   {
     title: "Nodes",
     cell: ({ selector: { nodes, pools = [], labels = {} } = {} }) => {
