@@ -62,7 +62,7 @@ func (all subjects) showStatus(c *cobra.Command, nodes *client.Client, args []st
 	}
 	list, err := rolloutclient.List(c, nodes)
 	if cli.HasStatus(err, http.StatusForbidden) {
-		return fmt.Errorf("%w; these rollouts change nodes: for the update of a service, see `muster service show`", err)
+		return fmt.Errorf("%w; these rollouts change nodes: for the update of a service, see `muster service show SERVICE`", err)
 	} else if err != nil {
 		return err
 	}
