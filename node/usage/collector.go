@@ -1,6 +1,7 @@
 package usage
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -12,6 +13,8 @@ import (
 	"muster/node/leader"
 	"muster/node/problems"
 	"muster/node/usage/recorder"
+	"muster/offers/acl"
+	"muster/offers/recent"
 	"muster/offers/registry/gate"
 	"muster/telemetry/workload"
 )
@@ -78,9 +81,36 @@ func (c *collector) accept(ctx context.Context, peer string, r recorder.Report) 
 			c.unstored[id] = now
 		}
 	}
+	c.evict(n)
 	maps.DeleteFunc(r.Contention, func(id string, _ workload.Contention) bool { return r.Days[id] == nil })
 	n.contention, n.time, n.received = r.Contention, r.Time, now
 	return nil
+}
+
+// evict limits a node's histories as the node itself does, in batches. A workload that no node has any more keeps
+// only its checkpoint, as under a new leader. It requires c.mu.
+func (c *collector) evict(n *nodeUsage) {
+	if len(n.days) <= recorder.MaxWorkloads+recorder.MaxWorkloads/20 {
+		return
+	}
+	lastActive := make(map[string]int64, len(n.days))
+	for id, h := range n.days {
+		lastActive[id] = h.Summary().To
+	}
+	ids := slices.SortedFunc(maps.Keys(n.days), func(a, b string) int { return cmp.Compare(lastActive[a], lastActive[b]) })
+	kept := make(map[string]workload.History, recorder.MaxWorkloads)
+	for _, id := range recent.Trim(ids, recorder.MaxWorkloads, acl.ConsumerOfID) {
+		kept[id] = n.days[id]
+		delete(lastActive, id)
+	}
+	n.days = kept
+	nodes := slices.Collect(maps.Values(c.nodes))
+	for id := range lastActive {
+		if !slices.ContainsFunc(nodes, func(other *nodeUsage) bool { return other.days[id] != nil }) {
+			delete(c.totals, id)
+			delete(c.unstored, id)
+		}
+	}
 }
 
 // Nodes report memory peaks by themselves, so a reader needs to poll only to be current, and may skip nodes.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"log/slog"
 	"net/http/httptest"
 	"sync/atomic"
@@ -148,6 +149,28 @@ func TestRepeatedReportIsCountedOnce(t *testing.T) {
 		for _, seconds := range []float64{10, 10, 30} { // each report has the node's total for the day
 			if got := l.report("node", "/web", workload.Day{Seconds: seconds})["/web"].Seconds; got != seconds+5 {
 				t.Errorf("got a total of %v seconds after a report of %v, want %v", got, seconds, seconds+5)
+			}
+		}
+	})
+}
+
+func TestLeaderKeepsNoMoreHistoriesThanItsNodes(t *testing.T) {
+	runLeader(t, func(t *testing.T, l *testLeader) {
+		l.report("other", "/job0", workload.Day{Seconds: 5})
+		const reported = 2 * recorder.MaxWorkloads
+		for i := range reported {
+			l.report("node", fmt.Sprint("/job", i), workload.Day{Seconds: 1})
+			time.Sleep(time.Second)
+		}
+		c := l.leading.Load()
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if got := max(len(c.totals), len(c.unstored), len(c.nodes["node"].days)); got > recorder.MaxWorkloads*11/10 {
+			t.Errorf("the leader has %d histories, want about %d", got, recorder.MaxWorkloads)
+		}
+		for id, want := range map[string]bool{"/job0": true, "/job1": false, fmt.Sprint("/job", reported-1): true} {
+			if got := c.totals[id] != nil; got != want {
+				t.Errorf("%s is kept: %v, want %v", id, got, want)
 			}
 		}
 	})
