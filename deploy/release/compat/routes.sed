@@ -2,3 +2,10 @@
 # Hints name the commands that replaced these.
 s/(see `muster cluster (silence|webhook)) list`/\1`/
 s/(see `muster node settings) lis.*/\1`/
+# A group's users may read these reports, which then list only the group's own work.
+\#^GET /muster/v1/(usage|network/services)$# {
+n
+s/group=403/group=200/
+n
+/^  denied /d
+}
