@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"muster/node/leader"
+	"muster/node/users"
 	"muster/offers/acl"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
@@ -12,6 +13,9 @@ import (
 // groupPrefix and a group's ID replace the principal in the keys of the group's variables. No principal's name begins
 // with it, because HTTP Basic credentials allow no colon.
 const groupPrefix = "group:"
+
+// unknownGroup is recorded for a single sign-on user who has variables, but whose entry has expired.
+const unknownGroup = "*"
 
 // Owners decides to whom variables belong: to the caller's group if it has one, and otherwise to the caller.
 //
@@ -32,11 +36,16 @@ func NewOwners(terms *leader.Terms, acls *acl.Rules, hasGroups func() bool) *Own
 // RecordUsers adds the users' groups to the batch in which the cluster adopts the default. It includes the users
 // without variables, who may store one before the batch is committed, and removed users, who may return.
 func (o *Owners) RecordUsers(b *leader.Batch) {
-	var users map[string][]byte
-	o.terms.Read(func(s *registry.State) { users = s.Entries(acl.UsersStore) })
-	for name, g := range (acl.Grants{}).With(users) {
+	var entries map[string][]byte
+	o.terms.Read(func(s *registry.State) { entries = s.Entries(acl.UsersStore) })
+	for name, g := range (acl.Grants{}).With(entries) {
 		if g.Group != "" {
 			o.earlier.In(b).Put(name, g.Group)
+		}
+	}
+	for name := range o.sizes() {
+		if users.IsExternal(name) && entries[name] == nil {
+			o.earlier.In(b).Put(name, unknownGroup)
 		}
 	}
 }
@@ -47,12 +56,15 @@ func (o *Owners) of(principal string) (string, error) {
 	if g.Group == "" || !o.hasGroups() {
 		return principal, nil
 	}
-	earlier, _, err := o.earlier.Get(principal)
-	if err != nil {
-		return "", err
-	}
-	if earlier == g.Group && o.sizes()[principal] > 0 {
-		return principal, nil
+	// The order of a person's logins decides which of the person's users a group gets.
+	for _, name := range []string{principal, users.PersonOf(principal)} {
+		earlier, _, err := o.earlier.Get(name)
+		if err != nil {
+			return "", err
+		}
+		if (earlier == g.Group || earlier == unknownGroup) && o.sizes()[name] > 0 {
+			return name, nil
+		}
 	}
 	return groupPrefix + g.Group, nil
 }

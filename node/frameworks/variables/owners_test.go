@@ -55,3 +55,35 @@ func TestGroupOwnsVariablesExceptThoseStoredBeforeTheDefault(t *testing.T) {
 	must(Expunge(t.Context(), terms.Current(), "ann", url.Values{"name": {"id"}, "version": {"1"}}))
 	expect("ann", "group:/shop", "/shop")
 }
+
+func TestSingleSignOnUsersKeepTheirEarlierVariables(t *testing.T) {
+	terms := leadertest.Leading(t, leadertest.NewLog())
+	shop, bank := acl.Grant{Role: acl.Deployer, Group: "/shop"}, acl.Grant{Role: acl.Deployer, Group: "/bank"}
+	later := acl.Grants{"ci+weekly": shop, "corp+ann": bank, "corp+ann+rule=shop": shop, "removed": bank}
+	o := NewOwners(terms, &acl.Rules{Users: later}, func() bool { return true })
+	must := func(err error) {
+		if t.Helper(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	table := leader.NewTable[acl.Grant](terms, acl.UsersStore, gate.V0)
+	must(table.Update(t.Context(), func(tx *leader.Tx[acl.Grant]) error {
+		tx.Put("corp+ann", shop) // the other users have no entries at the adoption
+		return nil
+	}))
+	for _, name := range []string{"ci+weekly", "corp+ann", "removed"} {
+		_, err := Set(t.Context(), terms.Current(), name, Change{Name: "id"})
+		must(err)
+	}
+	b := leader.NewBatch(terms)
+	o.RecordUsers(b)
+	must(b.Commit(t.Context()))
+
+	for principal, want := range map[string]string{
+		"ci+weekly": "ci+weekly", "corp+ann+rule=shop": "corp+ann", "corp+ann": "group:/bank", "removed": "group:/bank",
+	} {
+		if got, err := o.of(principal); got != want || err != nil {
+			t.Errorf("%s: got %q, %v, want %q", principal, got, err, want)
+		}
+	}
+}
