@@ -37,6 +37,7 @@ and images to build are listed by name.`,
 			if err != nil || quiet {
 				return err
 			}
+			printNotes(c, project)
 			return showTranslation(c, project)
 		},
 	}

@@ -279,7 +279,6 @@ func translateProject(c *cobra.Command, in translate.Input) (*translate.Project,
 	for _, text := range project.Warnings {
 		warnf(c, "%s", text)
 	}
-	printNotes(c, project)
 	return project, err
 }
 
