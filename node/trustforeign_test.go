@@ -68,6 +68,14 @@ func foreignCredentialCases(t *testing.T, c *matrixCluster) map[string]func(*tes
 			api.expect(t, exchange("corp", token), "", http.StatusBadRequest)
 			api.expect(t, "GET /v2/apps", idp.ClientSecret, http.StatusUnauthorized)
 		},
+		"a team's Kubernetes token": func(t *testing.T) {
+			const account = "system:serviceaccount:shop:ci" // such a token is a JWT of the Kubernetes cluster's own issuer
+			own := claims(account, "prod")
+			own["iss"] = "https://kubernetes.default.svc"
+			token, err := idp.Keypair.SignJWT(own)
+			requireNoError(t, err)
+			api.expect(t, "GET /v2/apps", token, http.StatusUnauthorized)
+		},
 		"a kubeconfig":          c.checkAPIIgnoresClientCertificates,
 		"a release signing key": c.checkSignatureStartsNoUpgrade,
 	}
