@@ -302,7 +302,10 @@ func TestOneAddressCannotLockOutOtherPeers(t *testing.T) {
 	back := hosttest.Connect(t, m.Host)
 	back.Authenticate(m.founding)
 	back.Disconnect()
-	hosttest.Eventually(t, "the peer is gone", func() bool { return !m.HandshakeDone(back.ID()) })
+	hosttest.Eventually(t, "the peer is gone, and its handshake has released its slot", func() bool {
+		used, _, _ := m.Waiting().Count()
+		return used == 0 && !m.HandshakeDone(back.ID())
+	})
 	const address = "127.0.0.1" // every peer in this test has this address
 	for _, l := range []*host.ConcurrencyLimiter{m.Waiting(), m.Joining()} {
 		taken := 0
