@@ -80,8 +80,8 @@ func olderSpellingsSection(root *cobra.Command) string {
 	for _, n := range nouns {
 		fmt.Fprintf(&text, "- `%s`: `%s`\n", n.noun, strings.ReplaceAll(n.commands, " ", "`, `"))
 	}
-	text.WriteString("\nThese were replaced too. An arrow leads to the flag to add, and an ellipsis is the current command.\n\n")
-	text.WriteString("|current|older|\n|---|---|\n")
+	text.WriteString("\nThese were replaced too. An arrow leads to the flag to add, and an ellipsis is the newer command.\n\n")
+	text.WriteString("|newer|older|\n|---|---|\n")
 	row := func(current string, older ...string) {
 		fmt.Fprintf(&text, "|`%s`|`%s`|\n", current, strings.Join(older, "`, `"))
 	}

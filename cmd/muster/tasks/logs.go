@@ -24,7 +24,7 @@ func logsCommand() *cobra.Command {
 output of a finished task is available until its sandbox is deleted. After that, or if its node is
 lost, the cluster still has the end of a failed task's output; see "muster task list --failed".
 
-TASK is a task ID, a unique ID suffix, or a unique task name.`,
+TASK is a task ID, a unique ID suffix, a unique task name, or a service with one instance.`,
 	}
 	o.AddFlags(c)
 	f.AddFrameworkFlag(c)

@@ -80,7 +80,8 @@ func stopCommand() *cobra.Command {
   muster task stop retail/till --node shop1
   muster task stop --framework spark --wait=false 17 18`
 	c.Long = `Stops tasks of any framework, on any node, and prints their final states. TASK is a task ID, a
-unique ID suffix, or a unique task name. If any TASK is not found, no task is stopped.
+unique ID suffix, a unique task name, or a service with one instance. If any TASK is not found, no
+task is stopped.
 
 The task's framework is notified and may start a replacement. To stop a service permanently, use
 "muster service rm". To stop all tasks of a framework, use "muster framework rm".
