@@ -16,7 +16,7 @@ type Contention struct {
 	workload.Contention
 }
 
-// checkContention reports the worst node of each service.
+// checkContention reports the worst node of each service. A node's last report can outlive a removed service.
 func (f *findings) checkContention(s *Snapshot) {
 	if len(s.Contention) == 0 {
 		return
@@ -27,8 +27,12 @@ func (f *findings) checkContention(s *Snapshot) {
 			names[n.Peer] = n.Name
 		}
 	}
+	running := make(map[string]bool, len(s.Services))
+	for _, service := range s.Services {
+		running[service.ID] = service.Condition != "stopped"
+	}
 	for _, c := range s.Contention {
-		if names[c.Peer] != "" {
+		if names[c.Peer] != "" && (running[c.Service] || s.Unchecked["services"] != "") {
 			byService[c.Service] = append(byService[c.Service], c)
 		}
 	}

@@ -20,7 +20,7 @@ func TestNeighborIsNamedOnlyToThoseWhoMaySeeIt(t *testing.T) {
 		{shop, "job shop.report", "job shop.report"},
 		{shop, "", "processes outside the node's tasks"},
 	} {
-		s := parse(t, `'nodes': [{'peer': 'a', 'name': 'node3'}],
+		s := parse(t, `'nodes': [{'peer': 'a', 'name': 'node3'}], 'services': [{'id': '/shop/web'}],
 			'contention': [{'service': '/shop/web', 'peer': 'a', 'share': 0.31, 'behindShare': 0.9, 'behind': '`+c.behind+`'}]`)
 		got := c.reader.Select(s, Find(s)).Problems
 		if want := "/shop/web waited 31% of the time on node3, mostly behind " + c.want; len(got) != 1 || got[0].Cause != want {

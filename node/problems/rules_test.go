@@ -35,7 +35,9 @@ func brief(all []Problem) string {
 var ruleTests = [][2]string{
 	{`'nodes': [{'peer': 'a', 'name': 'a', 'state': 'unreachable', 'suspended': 'x'}]`, "node_suspended:a"},
 	{`'nodes': [{'peer': 'a', 'name': 'a'}], 'contention': [{'service': 's', 'peer': 'a'},
-		{'service': 't', 'peer': 'a', 'throttled': true}, {'service': 'u', 'peer': 'removed'}]`,
+		{'service': 't', 'peer': 'a', 'throttled': true}, {'service': 'u', 'peer': 'removed'},
+		{'service': 'removed', 'peer': 'a'}, {'service': 'stopped', 'peer': 'a'}],
+		'services': [{'id': 's'}, {'id': 't'}, {'id': 'u'}, {'id': 'stopped', 'condition': 'stopped'}]`,
 		"service_starved:s service_throttled:t"},
 	{`'services': [{'id': 'a', 'condition': 'down'}, {'id': 'b', 'condition': 'degraded'}, {'condition': 'stopped'},
 		{'id': 'c', 'condition': 'down', 'noNode': true}, {'id': 'd', 'shortfall': 'x'}, {'progress': '1'},
