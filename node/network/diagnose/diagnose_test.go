@@ -284,3 +284,12 @@ func TestProberSendsRealPackets(t *testing.T) {
 		t.Errorf("backends = %+v, VIP = %+v, lookup = %+v; want only the backend to respond", p.Backends, p.VIP, p.Lookup)
 	}
 }
+
+func TestMapProblemShowsDialErrorOnOneLine(t *testing.T) {
+	var s Status
+	s.Map.Error = "all dials failed\n  * [/ip4/203.0.113.10/tcp/5055] i/o timeout"
+	const text = "the network map is not being updated: all dials failed * [/ip4/203.0.113.10/tcp/5055] i/o timeout"
+	if got, want := s.mapProblems(), (Problem{checkMap, Warning, text, fixMap}); len(got) != 1 || got[0] != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}

@@ -98,14 +98,14 @@ func (s *Status) mapProblems() []Problem {
 	switch {
 	case s.Map.Current && s.Map.Error != "":
 		return []Problem{{
-			checkMap, Failed, "the leader rejected the node's report: " + s.Map.Error,
+			checkMap, Failed, withReason("the leader rejected the node's report", s.Map.Error),
 			"see the leader's log; if no addresses are left, set a larger cluster_network_range on the voters",
 		}}
 	case s.Enabled && !s.Joined():
-		reason := cmp.Or(s.Map.Error, "waiting for the leader")
-		return []Problem{{checkMap, Warning, "the node has no cluster address yet: " + reason, "run `muster cluster quorum`"}}
+		text := withReason("the node has no cluster address yet", cmp.Or(s.Map.Error, "waiting for the leader"))
+		return []Problem{{checkMap, Warning, text, "run `muster cluster quorum`"}}
 	case !s.Map.Current:
-		return []Problem{{checkMap, Warning, "the network map is not being updated: " + s.Map.Error, fixMap}}
+		return []Problem{{checkMap, Warning, withReason("the network map is not being updated", s.Map.Error), fixMap}}
 	}
 	return nil
 }
@@ -205,7 +205,10 @@ func ClusterProblems(all []Status, complete bool) []Problem {
 	}}
 }
 
-func withReason(text, reason string) string { return strings.TrimSuffix(text+": "+reason, ": ") }
+// withReason appends a reason, if there is one, on the same line. libp2p's dial errors have a line for each address.
+func withReason(text, reason string) string {
+	return strings.TrimSuffix(text+": "+strings.Join(strings.Fields(reason), " "), ": ")
+}
 
 // list formats items for a message. It shows the first few items, followed by the number of remaining items.
 func list[T any](items []T) string {
