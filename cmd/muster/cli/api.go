@@ -205,6 +205,8 @@ func DescribeError(err error, nodes *client.Client) error {
 		check := "its daemon is running"
 		if u, parseErr := url.Parse(nodes.Address()); parseErr == nil && !IsLoopback(u) {
 			check += " with `api: 0.0.0.0:" + cmp.Or(u.Port(), "5050") + "` and that no firewall blocks the port"
+		} else if nodes.Address() == "http://127.0.0.1:5050" { // the default, also on a machine that is not a node
+			check += ", run `muster login ADDRESS` if this machine is not a node"
 		}
 		return fmt.Errorf("cannot connect to a node at %s: check that %s, or choose another node with --api (%w)",
 			nodes.Address(), check, err)

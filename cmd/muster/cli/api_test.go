@@ -50,6 +50,18 @@ func TestExplainStartsWithNodeMessage(t *testing.T) {
 	}
 }
 
+func TestUnreachableDefaultAddressSuggestsLogin(t *testing.T) {
+	for address, want := range map[string]bool{"127.0.0.1:5050": true, "https://127.0.0.1:5050": false} {
+		nodes, err := client.New(client.Config{Address: address})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := DescribeError(client.ErrDisconnected, nodes); strings.Contains(got.Error(), "muster login") != want {
+			t.Errorf("%s: got %q; want advice to log in: %v", address, got, want)
+		}
+	}
+}
+
 func TestConnectUsesFirstResponsiveNode(t *testing.T) {
 	answering := func(code int) string {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(code) }))
