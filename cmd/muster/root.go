@@ -61,7 +61,7 @@ HTTP API of any node.
 Try it on this machine:   muster dev --nodes 3
 Create a cluster:         muster init --admin NAME --start
 Add a node:               muster join --start TOKEN
-Run a command:            muster run -- echo hello
+Run a command:            muster run --follow -- echo hello
 See what is wrong:        muster status`,
 		Version:       version(),
 		SilenceUsage:  true,

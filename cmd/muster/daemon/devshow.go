@@ -33,7 +33,8 @@ func showDev(c *cobra.Command, cluster []*devNode, leader string) error {
 		p.Table([]string{"NODE", "API", "AGENT", "PID", ""}, rows)
 		p.Line("")
 		p.Line("Frameworks may connect to any of the APIs. In another terminal:")
-		p.Line("  %[1]s run -- echo hello        %[1]s nodes        %[1]s tasks        %[1]s usage", os.Args[0])
+		p.Line("  %[1]s run --follow -- echo hello    %[1]s node list    %[1]s task list    %[1]s task usage",
+			os.Args[0])
 		p.Line("To restart a daemon that was killed: %s daemon --config %s", os.Args[0], cluster[0].file)
 		p.Line("Ctrl-C stops the cluster and its tasks.")
 	})

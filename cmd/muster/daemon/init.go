@@ -45,7 +45,7 @@ With --admin the cluster is secured: clients need a user's token, other machines
 worker has access only to its own tasks. The join token then admits only workers, and expires.
 
 With --admin and --start, the API listens on ` + publicAPI + `, unless the setting api has another address.
-Without systemd, omit --start and run "muster daemon".
+Without systemd, pass that address as --api instead of --start, and run "muster daemon".
 
 ` + savedSettingsHelp,
 		Example: `  muster init --admin alice --start

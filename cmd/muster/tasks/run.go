@@ -43,7 +43,7 @@ registers as a framework while it runs.
 With --image and no CMD, the image's default command runs. With --detach, the cluster keeps the
 tasks running as a service; see "muster service". CMD is then passed to the image's entrypoint, if it
 has one.`,
-		Example: `  muster run -- echo hello
+		Example: `  muster run --follow -- echo hello
   muster run --follow --shell -- 'for i in 1 2 3; do echo $i; sleep 1; done'
   muster run --instances 20 --cpus 0.1 --mem 32 -- sleep 60
   muster run --revocable --cpus 2 -- make world
@@ -51,7 +51,7 @@ has one.`,
   muster run --detach --instances 3 --port http --check / --shell -- 'python3 -m http.server $PORT_HTTP'`,
 		RunE: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 && (o.image == "" || o.shell) {
-				return errors.New("no command given; for example: muster run -- echo hello")
+				return errors.New("no command given; for example: muster run --follow -- echo hello")
 			}
 			o.argv = args
 			if o.detach && (o.follow || o.network != "" && o.network != "muster") {

@@ -110,7 +110,7 @@ func (f *forwarder) setFailing(failing bool, servers []netip.Addr) {
 	}
 	f.mu.Unlock()
 	if warn {
-		f.log.Warn("none of the machine's name servers responds: tasks cannot resolve names outside .mesos",
+		f.log.Warn("none of the machine's name servers responds: tasks cannot resolve external names",
 			"servers", servers)
 	}
 }

@@ -64,7 +64,7 @@ func NewServer(cfg Config, log *slog.Logger) (*Server, error) {
 	}
 	s.retryTCP()
 	if len(s.handler.upstreams()) == 0 {
-		log.Warn("no name server to forward to: tasks cannot resolve names outside .mesos", "file", cfg.ResolvConf)
+		log.Warn("no name server to forward to: tasks cannot resolve external names", "file", cfg.ResolvConf)
 	}
 	return s, nil
 }
