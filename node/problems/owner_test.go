@@ -35,3 +35,16 @@ func TestOwnerDecidesWhoSeesAndSilencesAProblem(t *testing.T) {
 		}
 	}
 }
+
+func TestDisconnectedFrameworkStaysAProblemAfterLeaderChange(t *testing.T) {
+	var tracker Tracker
+	s := parse(t, `'frameworks': [{'id': 'f', 'name': 'etl', 'group': '/shop', 'state': 'awaited'}]`)
+	if got := brief(tracker.Update(s)); got != "" || len(tracker.Unconfirmed()) != 1 {
+		t.Errorf("got %q and %d unconfirmed problems, want neither an alert nor a recovery",
+			got, len(tracker.Unconfirmed()))
+	}
+	s.Time = s.Time.Add(time.Minute)
+	if got := brief(Filter{Group: "/shop"}.Select(s, tracker.Update(s)).Problems); got != "framework_disconnected:etl" {
+		t.Errorf("the group sees %q", got)
+	}
+}

@@ -12,6 +12,7 @@ const (
 	taskFailureExpiry = 15 * time.Minute
 	slowStart         = time.Minute
 	idleFramework     = 10 * time.Second
+	resubscribeGrace  = time.Minute // how long a framework may take to find a new leader
 )
 
 // checkService reports at most one problem, the most specific one.
@@ -117,12 +118,18 @@ func (f *findings) checkFrameworks(s *Snapshot) {
 		switch {
 		case w.State == "disconnected":
 			p = f.addf(FrameworkDisconnected, w.Name, "its tasks keep running; it has %.0f s to reconnect", w.Failover)
-			p.Remedy = Remedyf("start its scheduler, or remove it with `muster framework rm %s`", w.ID)
+		case w.State == "awaited":
+			p = f.add(FrameworkDisconnected, w.Name,
+				"it has not reconnected since the leader changed; its tasks keep running until its failover timeout")
+			p.grace = resubscribeGrace
 		case w.State == "connected" && w.Tasks == 0 && s.Time.Sub(w.Since.time()) > idleFramework:
 			p = f.add(FrameworkIdle, w.Name, "it has nothing to launch, or is waiting for a large enough offer")
 			p.Remedy = Remedyf("see `muster framework explain %s`", w.ID)
 		default:
 			continue
+		}
+		if p.Kind == FrameworkDisconnected {
+			p.Remedy = Remedyf("start its scheduler, or remove it with `muster framework rm %s`", w.ID)
 		}
 		p.Subject.ID, p.owner = w.ID, OwnerOfFramework(w.Group, w.ID)
 	}
