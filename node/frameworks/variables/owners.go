@@ -14,10 +14,12 @@ import (
 // with it, because HTTP Basic credentials allow no colon.
 const groupPrefix = "group:"
 
-// unknownGroup is recorded for a single sign-on user who has variables, but whose entry has expired.
+// unknownGroup is recorded for a single sign-on user whose variables cannot be assigned to one group, because its entry
+// has expired or its person is logged in to several groups.
 const unknownGroup = "*"
 
 // Owners decides to whom variables belong: to the caller's group if it has one, and otherwise to the caller.
+// All users of a person count as one caller, because the order of the logins decides which name each of them gets.
 //
 // Earlier clusters store all variables by principal. Those of a group's users are never merged, because they may have
 // the same names. A user therefore keeps using its own for as long as it has any, and stays in the same group.
@@ -38,35 +40,45 @@ func NewOwners(terms *leader.Terms, acls *acl.Rules, hasGroups func() bool) *Own
 func (o *Owners) RecordUsers(b *leader.Batch) {
 	var entries map[string][]byte
 	o.terms.Read(func(s *registry.State) { entries = s.Entries(acl.UsersStore) })
+	groups := map[string]string{}
 	for name, g := range (acl.Grants{}).With(entries) {
-		if g.Group != "" {
-			o.earlier.In(b).Put(name, g.Group)
+		switch person := users.PersonOf(name); {
+		case g.Group == "", groups[person] == g.Group:
+		case groups[person] == "":
+			groups[person] = g.Group
+		default:
+			groups[person] = unknownGroup
 		}
 	}
 	for name := range o.sizes() {
 		if users.IsExternal(name) && entries[name] == nil {
-			o.earlier.In(b).Put(name, unknownGroup)
+			groups[name] = unknownGroup
 		}
+	}
+	for name, group := range groups {
+		o.earlier.In(b).Put(name, group)
 	}
 }
 
 // of returns the name under which a principal's variables are stored.
 func (o *Owners) of(principal string) (string, error) {
 	g, _ := o.acls.Grant(principal) // other principals have no group
-	if g.Group == "" || !o.hasGroups() {
-		return principal, nil
+	return o.ownerIn(g.Group, users.PersonOf(principal))
+}
+
+// ownerIn returns the name under which a person's variables are stored while the person is in a group, or in none.
+func (o *Owners) ownerIn(group, person string) (string, error) {
+	if group == "" || !o.hasGroups() {
+		return person, nil
 	}
-	// The order of a person's logins decides which of the person's users a group gets.
-	for _, name := range []string{principal, users.PersonOf(principal)} {
-		earlier, _, err := o.earlier.Get(name)
-		if err != nil {
-			return "", err
-		}
-		if (earlier == g.Group || earlier == unknownGroup) && o.sizes()[name] > 0 {
-			return name, nil
-		}
+	earlier, _, err := o.earlier.Get(person)
+	if err != nil {
+		return "", err
 	}
-	return groupPrefix + g.Group, nil
+	if (earlier == group || earlier == unknownGroup) && o.sizes()[person] > 0 {
+		return person, nil
+	}
+	return groupPrefix + group, nil
 }
 
 // sizes returns the size of each owner's variables.

@@ -87,3 +87,41 @@ func TestSingleSignOnUsersKeepTheirEarlierVariables(t *testing.T) {
 		}
 	}
 }
+
+func TestOrderOfLoginsDoesNotChangeAPersonsVariables(t *testing.T) {
+	const first, second = "corp+ann", "corp+ann+rule=other"
+	terms, adopted := leadertest.Leading(t, leadertest.NewLog()), false
+	shop, bank := acl.Grant{Role: acl.Deployer, Group: "/shop"}, acl.Grant{Role: acl.Deployer, Group: "/bank"}
+	users := acl.Grants{first: bank, second: shop}
+	o := NewOwners(terms, &acl.Rules{Users: users}, func() bool { return adopted })
+	must := func(err error) {
+		if t.Helper(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	expectOwn := func(g acl.Grant) {
+		t.Helper()
+		for _, name := range []string{first, second} {
+			users[name] = g
+			if got, err := o.of(name); got != first || err != nil {
+				t.Errorf("%s as %s, adopted=%v: got %q, %v, want %q", name, g, adopted, got, err, first)
+			}
+		}
+	}
+	table := leader.NewTable[acl.Grant](terms, acl.UsersStore, gate.V0)
+	must(table.Update(t.Context(), func(tx *leader.Tx[acl.Grant]) error {
+		tx.Put(first, bank)
+		tx.Put(second, shop)
+		return nil
+	}))
+	_, err := Set(t.Context(), terms.Current(), first, Change{Name: "id"})
+	must(err)
+	expectOwn(shop)
+
+	b := leader.NewBatch(terms)
+	o.RecordUsers(b)
+	must(b.Commit(t.Context()))
+	adopted = true
+	expectOwn(shop)
+	expectOwn(acl.Grant{Role: acl.Admin})
+}
