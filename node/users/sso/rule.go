@@ -151,8 +151,12 @@ func (p Provider) mapClaims(c claims, group string) (s users.SignIn, err error) 
 		return s, denied("no rule of provider %s matches %s: %s",
 			p.Name, c.describeAccount(p.nameClaim()), c.describe(p.testedClaims()))
 	case at < 0:
-		return s, denied("no rule of provider %s admits %s to the group %.200q: choose no group, or one of %.1000s",
-			p.Name, c.describeAccount(p.nameClaim()), group, fmt.Sprint(p.groupsFor(c)))
+		choices := "no group"
+		if groups := p.groupsFor(c); len(groups) > 0 {
+			choices += ", or one of " + fmt.Sprint(groups)
+		}
+		return s, denied("no rule of provider %s admits %s to the group %.200q: choose %.1000s",
+			p.Name, c.describeAccount(p.nameClaim()), group, choices)
 	}
 	s = users.SignIn{Name: names[at], Grant: p.Rules[names[at]].Grant, TTL: p.TTL()}
 	s.Origin = users.Origin{Provider: p.Name, Rule: names[at]}

@@ -69,3 +69,11 @@ func TestDenialShowsTheTestedValuesSafely(t *testing.T) {
 		}
 	}
 }
+
+func TestDenialOffersNoEmptyListOfGroups(t *testing.T) {
+	p := Provider{Rules: map[string]Rule{"ops": {Claims: map[string]string{"sub": "1"}}}}
+	_, err := p.mapClaims(claims{"sub": []byte(`"1"`)}, "/shop")
+	if err == nil || !strings.HasSuffix(err.Error(), "choose no group") {
+		t.Errorf("got %v", err)
+	}
+}
