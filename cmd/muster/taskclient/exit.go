@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 
 	"muster/cmd/muster/cli"
@@ -28,7 +29,10 @@ func explainStartError(err error, agent *client.Client) error {
 // explainStreamError explains why an agent's stream ended early. If the agent no longer responds, it reports that
 // instead of err. The cause can also be the node that relays the stream.
 func explainStreamError(ctx context.Context, agent *client.Client, err error) error {
-	if why := resolve.CheckResponsive(ctx, agent); why != nil {
+	switch why := resolve.CheckResponsive(ctx, agent); {
+	case cli.HasStatus(why, http.StatusUnauthorized): // the token has expired or was revoked
+		return cli.DescribeError(why, agent)
+	case why != nil:
 		return fmt.Errorf("its node has failed, or the one at %s that relayed the output: %w",
 			agent.Address(), cli.DescribeError(why, agent))
 	}
