@@ -151,6 +151,7 @@ func (n *Node) assembleAdministration() (err error) {
 	n.users = userapi.New(userapi.Config{
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Callers: n.auth, ACLs: n.acls, Views: n.views,
 		Master: n.master, Log: n.log, RootTokenFile: userapi.RootTokenFile(n.cfg),
+		InaccessibleVariableBytes: n.variableQuota().Owners.InaccessibleBytes,
 	})
 	n.sso = sso.New(sso.Config{
 		Node: n.cfg.Name, Terms: n.terms, Users: n.users.Store(), SyncAfter: n.users.SyncAfter, Audit: n.audit.Add,

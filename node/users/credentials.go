@@ -97,6 +97,9 @@ type Review struct {
 	FormerAdmins []string     `json:"formerAdmins,omitempty"`
 	Revoked      []Credential `json:"revoked,omitempty"`
 	Kept         []Credential `json:"kept,omitempty"` // for an admin, also those whose issuer is unknown or anonymous
+
+	// InaccessibleVariableBytes is the size of the user's own framework variables, if the user can no longer reach them.
+	InaccessibleVariableBytes int64 `json:"inaccessibleVariableBytes,omitempty"`
 }
 
 // Audit adds the revoked credentials to the audit record of a request.

@@ -64,8 +64,18 @@ func printReview(c *cobra.Command, out *output.Printer, r users.Review) {
 	for _, c := range r.Revoked {
 		out.Line("Revoked join token %s.", c.ID)
 	}
+	if r.InaccessibleVariableBytes > 0 {
+		out.Line("\nThe user's own framework variables (%s) are now inaccessible, but were not deleted.",
+			output.Count(r.InaccessibleVariableBytes, "byte"))
+		out.Line("To read or delete them, a deployer needs the name and group that the user had when it stored them.")
+	}
 	if len(r.Kept) > 0 {
-		out.Line("\nThese stay valid, and their issuer may have a copy. Users can run `muster user token create --replace`.")
+		heading := "These silences keep hiding alerts."
+		if slices.ContainsFunc(r.Kept, func(c users.Credential) bool { return c.Kind != users.Silence }) {
+			heading = "These stay valid, and their issuer may have a copy. " +
+				"Users can run `muster user token create --replace`."
+		}
+		out.Line("\n%s", heading)
 		printCredentials(c, out, r.Kept)
 	}
 	if len(r.FormerAdmins) > 0 {

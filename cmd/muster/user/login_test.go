@@ -169,6 +169,17 @@ func TestReviewSuggestsCommandsThatAreSafeToRun(t *testing.T) {
 	}
 }
 
+func TestRemovalReportsSilencesAndVariables(t *testing.T) {
+	isolate(t)
+	node := serveResponses(t, map[string]string{
+		"GET " + users.TokenPolicyPath: `{}`,
+		"DELETE /muster/v1/users/bob":  `{"inaccessibleVariableBytes":70,"kept":[{"kind":"silence","id":"x"}]}`,
+	})
+	for _, want := range []string{"variables (70 bytes) are now inaccessible", "These silences keep hiding alerts."} {
+		expect(t, "user rm bob --api "+node, want)
+	}
+}
+
 func TestReplacedTokenIsRevokedWithTheNewOne(t *testing.T) {
 	isolate(t)
 	t.Setenv("MUSTER_TOKEN", "old")

@@ -93,4 +93,8 @@ func TestGroupOwnsWhatItsDeployersCreate(t *testing.T) {
 		t.Errorf("the teammate cannot take over: %v, %v", event, err)
 	}
 	bob.Must("cluster", "silence", "--remove", silence.ID)
+
+	ci := addMember(admin, voter, "ci", "/")
+	e2e.NoError(t, ci.api.StoreVariable(t.Context(), "/etl", state, ""))
+	mustMatch(admin, "user set ci --group /shop", `variables .* are now inaccessible`)
 }

@@ -81,6 +81,16 @@ func (o *Owners) ownerIn(group, person string) (string, error) {
 	return groupPrefix + group, nil
 }
 
+// InaccessibleBytes returns the size of a user's own variables if the user cannot reach them with a new grant, and
+// otherwise 0. The grant of a removed user is empty.
+func (o *Owners) InaccessibleBytes(name string, g acl.Grant) (int64, error) {
+	person := users.PersonOf(name)
+	if owner, err := o.ownerIn(g.Group, person); err != nil || g.Role != "" && owner == person {
+		return 0, err
+	}
+	return o.sizes()[person], nil
+}
+
 // sizes returns the size of each owner's variables.
 func (o *Owners) sizes() (sizes map[string]int64) {
 	o.terms.Read(func(s *registry.State) { sizes = s.VariableBytes() })

@@ -46,6 +46,18 @@ func TestGroupOwnsVariablesExceptThoseStoredBeforeTheDefault(t *testing.T) {
 	expect("ann", "ann", "/shop")
 	expect("bob", "group:/shop", "/shop")
 	expect("ci", "ci", "")
+	for _, c := range []struct {
+		name  string
+		grant acl.Grant
+		want  bool
+	}{
+		{"ci", shop, true}, {"ci", acl.Grant{}, true}, {"ci", acl.Grant{Role: acl.Admin}, false},
+		{"ann", shop, false}, {"ann", acl.Grant{Role: acl.Deployer, Group: "/bank"}, true}, {"bob", acl.Grant{}, false},
+	} {
+		if size, err := o.InaccessibleBytes(c.name, c.grant); (size > 0) != c.want || err != nil {
+			t.Errorf("%s as %+v: got %d inaccessible bytes, %v", c.name, c.grant, size, err)
+		}
+	}
 
 	users["ann"], users["ci"] = acl.Grant{Role: acl.Deployer, Group: "/bank"}, shop // later users with the same names
 	expect("ann", "group:/bank", "/bank")

@@ -80,10 +80,13 @@ func (f *Feature) Issue(r *http.Request, request users.IssueRequest) error {
 	return f.store.Issue(r.Context(), c, request)
 }
 
-func (f *Feature) review(r *http.Request, change func(name string) error) (users.Review, error) {
+// review calls change, which gives a user the grant g, or removes the user if g is empty.
+func (f *Feature) review(r *http.Request, g acl.Grant, change func(name string) error) (users.Review, error) {
 	name := r.PathValue("name")
 	review, err := f.store.Review(name, func() error { return change(name) })
-	review.Audit(r.Context())
+	if review.Audit(r.Context()); err == nil {
+		review.InaccessibleVariableBytes, err = f.cfg.InaccessibleVariableBytes(name, g)
+	}
 	return review, err
 }
 

@@ -34,6 +34,9 @@ type Config struct {
 	Log     *slog.Logger
 
 	RootTokenFile string
+
+	// InaccessibleVariableBytes returns the field of that name in a users.Review, for a user's new grant.
+	InaccessibleVariableBytes func(name string, g acl.Grant) (int64, error)
 }
 
 // Feature is the leader.Feature for users and their API tokens.

@@ -54,7 +54,7 @@ func (f *Feature) addUser(r *http.Request, add users.AddRequest) (_ any, err err
 
 func (f *Feature) setGrant(r *http.Request, g acl.Grant) (any, error) {
 	auditGrant(r.Context(), g)
-	review, err := f.review(r, func(name string) error { return f.store.Set(r.Context(), name, g) })
+	review, err := f.review(r, g, func(name string) error { return f.store.Set(r.Context(), name, g) })
 	return struct {
 		acl.Grant
 		users.Review
@@ -72,7 +72,7 @@ func auditGrant(ctx context.Context, g acl.Grant) {
 
 func (f *Feature) removeUser(r *http.Request) (any, error) {
 	force := r.URL.Query().Get("force") == "true"
-	return f.review(r, func(name string) error { return f.store.Remove(r.Context(), name, force) })
+	return f.review(r, acl.Grant{}, func(name string) error { return f.store.Remove(r.Context(), name, force) })
 }
 
 func (f *Feature) createToken(r *http.Request, t users.TokenRequest) (_ any, err error) {
