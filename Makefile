@@ -80,34 +80,49 @@ TEST_FLAGS := -vet=off -count=1 -timeout=30m
 UNIT_FLAGS := $(TEST_FLAGS) -p=$$((2 * $$(nproc))) -toolexec='nice env GOGC=400'
 E2E        := ./deploy/e2e ./deploy/e2e/%
 E2E_TEST   := CGO_ENABLED=0 go run -trimpath ./deploy/e2e/leakcheck go test -trimpath $(TEST_FLAGS)
+# These start first, so that a run does not end with one long suite.
+LONGEST_SUITES := $(addprefix ./deploy/e2e/,fleet cluster compose volumes services network mesos access usage)
 
-# $(call run-tests,FLAGS,PACKAGES[,LOAD]) tests each package in one of four phases, and the end-to-end suites last.
-# GORACE disables the race detector's one-second wait at process exit.
+# $(call run-tests,PHASES[,LOAD]) runs the phases in order, and ends with a list of their failures.
 define run-tests
-$(eval e2e   := $(filter $(E2E),$(2)))
-$(eval race  := $(if $(RACE),$(call matching,$(STARTS_GOROUTINE),$(filter-out $(e2e),$(2)))))
-$(eval cgo   := $(call matching,$(USES_CGO),$(filter-out $(e2e) $(race),$(2))))
-$(eval plain := $(filter-out $(e2e) $(race) $(cgo),$(2)))
 @CGO_ENABLED=0 go build -trimpath -o bin/runtests ./deploy/runtests
-@exec bin/runtests -load=$(or $(3),0) \
+@exec bin/runtests -load=$(or $(2),0) $(1)
+endef
+
+# $(call unit-phases,FLAGS,PACKAGES[,RACE]) tests each package outside deploy/e2e in one of three phases.
+# GORACE disables the race detector's one-second wait at process exit.
+unit-phases = $(strip \
+	$(eval unit  := $(filter-out $(E2E),$(2))) \
+	$(eval race  := $(if $(3),$(call matching,$(STARTS_GOROUTINE),$(unit)))) \
+	$(eval cgo   := $(call matching,$(USES_CGO),$(filter-out $(race),$(unit)))) \
+	$(eval plain := $(filter-out $(race) $(cgo),$(unit))) \
 	$(if $(plain),-- env CGO_ENABLED=0 go test -trimpath $(UNIT_FLAGS) $(1) $(plain)) \
 	$(if $(cgo),-- env CGO_ENABLED=1 go test $(SHIM_FLAGS) $(UNIT_FLAGS) $(1) $(cgo)) \
 	$(if $(race),-- env CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 go test -race \
-		-trimpath -gcflags=all=-dwarf=false $(UNIT_FLAGS) $(1) $(race)) \
-	$(if $(e2e),-- env $(E2E_TEST) -p=3 -parallel=3 $(1) $(e2e))
-endef
+		-trimpath -gcflags=all=-dwarf=false $(UNIT_FLAGS) $(1) $(race)))
 
-# Runs all tests except those whose names end in _Long. LONG=1 adds those, and RACE=1 enables the race detector for the
-# packages that start goroutines. CI sets both. PACKAGES selects directories: make test PACKAGES='./p2p ./consensus'.
+# $(call e2e-phase,FLAGS,PACKAGES) tests the others.
+e2e-phase = $(if $(filter $(E2E),$(2)),-- env $(E2E_TEST) -p=3 -parallel=3 $(1) \
+	$(filter $(2),$(LONGEST_SUITES)) $(filter-out $(LONGEST_SUITES),$(filter $(E2E),$(2))))
+
 PACKAGES = $(call packages,)
+TESTED   = $(call matching,$(HAS_TEST),$(PACKAGES))
+HAS_LONG = $(call matching,$(HAS_LONG_TEST),$(PACKAGES))
+NOT_LONG  := -skip='_Long$$'
+ONLY_LONG := -run='_Long$$'
+
+# Runs all tests except those whose names end in _Long. LONG=1 adds those. RACE=1 enables the race detector for the
+# short tests of the packages that start goroutines. CI sets both.
+# PACKAGES selects directories: make test PACKAGES='./p2p ./consensus'.
 test: $(if $(LONG),build,muster) clients
 	@deploy/deps.sh $(if $(LONG),test-long,test)
-	$(call run-tests,$(if $(LONG),,-skip='_Long$$'),$(call matching,$(HAS_TEST),$(PACKAGES)))
+	$(call run-tests,$(call unit-phases,$(NOT_LONG),$(TESTED),$(RACE)) \
+		$(if $(LONG),$(call unit-phases,$(ONLY_LONG),$(HAS_LONG))) $(call e2e-phase,$(if $(LONG),,$(NOT_LONG)),$(TESTED)))
 
-# Runs only the _Long tests: long scenarios, and those that need a browser or a database.
+# Runs only the _Long tests: long scenarios, and those that need a browser or a database. RACE=1 applies to them here.
 test-long: build clients
 	@deploy/deps.sh test-long
-	$(call run-tests,-run='_Long$$',$(call matching,$(HAS_LONG_TEST),$(PACKAGES)))
+	$(call run-tests,$(call unit-phases,$(ONLY_LONG),$(HAS_LONG),$(RACE)) $(call e2e-phase,$(ONLY_LONG),$(HAS_LONG)))
 
 # Repeats the tests of make test outside deploy/e2e COUNT times, in shuffled order, next to LOAD busy loops. A failed
 # package prints its seed, which reproduces the order: make test-flaky PACKAGES=./p2p SEED=1234.
@@ -116,8 +131,8 @@ LOAD  = $$(nproc)
 SEED  = on
 test-flaky: muster clients
 	@deploy/deps.sh test
-	$(call run-tests,-skip='_Long$$' -shuffle=$(SEED) -count=$(COUNT) -timeout=$$((30 * $(COUNT)))m,\
-		$(call matching,$(HAS_TEST),$(filter-out $(E2E),$(PACKAGES))),$(LOAD))
+	$(call run-tests,$(call unit-phases,$(NOT_LONG) -shuffle=$(SEED) -count=$(COUNT) -timeout=$$((30 * $(COUNT)))m,\
+		$(TESTED),$(RACE)),$(LOAD))
 
 # Runs one directory of deploy/e2e, including its _Long tests: make e2e SUITE=compose [RUN=regexp].
 e2e: build clients

@@ -67,6 +67,7 @@ func soakSteps(sources fs.FS) ([]step, error) {
 	const limit = 4 * time.Hour
 	tagged, err := taggedSteps(sources, "release,soak", "", limit)
 	return slices.Concat(tagged, []step{
+		{"race", time.Hour, "make test-long RACE=1", []requirement{root}},
 		{"simulate", limit, "make simulate", nil},
 		{"bench/soak", 2 * time.Hour, "make bench BENCH=soak/growth", []requirement{root}},
 		{"faults-cluster", time.Hour, "make faults-cluster", []requirement{root}},

@@ -46,6 +46,7 @@ func TestStandbyHistories(t *testing.T) { playHistories(t, *histories/10, genera
 func TestProjectHistories(t *testing.T) { playHistories(t, *histories/10, generateProject) }
 
 func playHistories(t *testing.T, count int, generate func(uint64) scenario) {
+	t.Parallel()
 	counts := map[string]int{}
 	for i := range uint64(count) {
 		sc := history(generate, *firstSeed+i)
