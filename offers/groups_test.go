@@ -297,11 +297,40 @@ func TestDeployerOfTheGroupTakesOverItsFramework(t *testing.T) {
 		c.store(acl.UsersStore, "eve", `{"role":"deployer","group":"/shop/etl"}`)
 		c.store(acl.UsersStore, "vic", `{"role":"viewer","group":"/shop"}`)
 		for _, user := range []string{"ann", "eve", "vic", "other"} {
-			subscribe(user, "s-"+user, "ERROR")
+			subscribe(user, "s-"+user, "ERROR") // a takeover also sends one, to the earlier stream
+			if strings.Contains(c.events, "SUBSCRIBED") {
+				t.Fatalf("%s has taken over the framework", user)
+			}
 		}
 		subscribe("bob", "s2", "SUBSCRIBED")
 		if f := c.state.Framework("m-0000").GetInfo(); f.GetPrincipal() != "bob" || acl.GroupOf(f) != "/shop" {
 			t.Errorf("got the stored framework %v", f)
+		}
+	}
+}
+
+func TestWorkerTakesOverOnlyWithANewSubscription(t *testing.T) {
+	c := newGroupCluster(t)
+	c.store(acl.UsersStore, "bob", `{"role":"deployer","group":"/shop"}`)
+	c.subscribe("ann", "s", "", "failover_timeout:600")
+	c.subscribe("bob", "known", "", "")
+	for _, stream := range []string{`session_id:"new" resume:true`, `session_id:"known"`} {
+		c.send(`verified_principal:"bob" subscribe{` + stream + ` principal:"bob" call{type:SUBSCRIBE
+			framework_id{value:"m-0000"} subscribe{framework_info{user:"root" name:"f" id{value:"m-0000"}}}}}`)
+		c.expectEvent("does not belong to principal")
+	}
+}
+
+func TestWorkerReportsNoPendingTasksForAUserWhoHasLeftTheGroup(t *testing.T) {
+	for group, accepted := range map[string]bool{"/shop": true, "/bank": false} {
+		c := newGroupCluster(t)
+		c.subscribe("ann", "s", "", "failover_timeout:600")
+		c.send(`closed{session_id:"s"}`)
+		c.store(acl.UsersStore, "ann", `{"role":"deployer","group":"`+group+`"}`)
+		c.send(`verified_principal:"ann" pending{framework_id{value:"m-0000"}
+			tasks{task_id{value:"t"} agent_id{value:"a"}}}`)
+		if got := c.Frameworks["m-0000"].Unanswered; (len(got) > 0) != accepted {
+			t.Errorf("ann in %s: got the pending tasks %v", group, got)
 		}
 	}
 }

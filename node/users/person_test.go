@@ -95,6 +95,15 @@ func TestLateRevocationSparesALoginUnderAnotherRule(t *testing.T) {
 	}
 }
 
+func TestAccountsOfDifferentProvidersMayHaveTheSameSubject(t *testing.T) {
+	s, _ := newStore(t)
+	add(t, s, "local", 0)
+	mustSignIn(t, s, person("ann", acl.Admin))
+	if list, err := s.UsersOfAccount("partner", "ann"); len(list) > 0 || err != nil {
+		t.Errorf("a login at another provider would replace or revoke %+v (%v)", list, err)
+	}
+}
+
 func TestExtraUserNeedsFormat6(t *testing.T) {
 	log := leadertest.NewLog()
 	log.Before = func(op *registry.Op) error {

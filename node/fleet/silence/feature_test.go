@@ -34,6 +34,7 @@ func newFeature(t *testing.T) *Feature {
 		ACLs: &acl.Rules{Users: acl.Grants{
 			"ada": {Role: acl.Admin}, "ci": {Role: acl.Deployer}, "team": {Role: acl.Deployer, Group: "/shop"},
 			"mate": {Role: acl.Deployer, Group: "/shop"}, "bank": {Role: acl.Deployer, Group: "/bank"},
+			"viewer": {Role: acl.Viewer, Group: "/shop"},
 		}},
 		Members: func() []selector.Node {
 			return []selector.Node{{Peer: "p1", Name: "shop1", Pool: "shops"}, {Peer: "p2", Name: "hq"}}
@@ -148,7 +149,18 @@ func TestSilenceBelongsToItsGroup(t *testing.T) {
 		}
 		expect(t, f, c[1], "DELETE /"+s.ID, "", c[2])
 	}
+	expect(t, f, "viewer", "GET", "", "shop.report")
+	expect(t, f, "bank", "GET", "", "[]")
 	if left := f.Credentials(); len(left) != 1 || left[0].Issuer != "team" || left[0].Holder != "job shop.report" {
 		t.Errorf("got %+v, want the remaining silence with its author", left)
+	}
+}
+
+func TestViewerCannotChangeSilences(t *testing.T) {
+	f := newFeature(t)
+	for user, allowed := range map[string]bool{"viewer": false, "team": true, "ada": true} {
+		if err := f.authorizeChange(nil, user); (err == nil) != allowed {
+			t.Errorf("%s: got %v", user, err)
+		}
 	}
 }
