@@ -127,8 +127,9 @@ func (s *Store) Review(name string, change func() error) (Review, error) {
 // reviewUsers is Review for the users whose names change returns.
 func (s *Store) reviewUsers(change func() ([]string, error)) (r Review, _ error) {
 	var names []string
+	entries, entriesErr := s.table.List()
 	before, err := s.Credentials()
-	if err == nil {
+	if err = cmp.Or(err, entriesErr); err == nil {
 		names, err = change()
 	}
 	if err != nil {
@@ -139,10 +140,12 @@ func (s *Store) reviewUsers(change func() ([]string, error)) (r Review, _ error)
 	if err != nil || slices.ContainsFunc(after, isAdmin) {
 		return r, err
 	}
-	for _, c := range before {
-		if isAdmin(c) {
-			r.FormerAdmins = append(r.FormerAdmins, c.ID)
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		if entries[name].needsAdminReview() {
+			r.FormerAdmins = append(r.FormerAdmins, name)
 		}
+	}
+	for _, c := range before {
 		if c.Kind == JoinToken && slices.Contains(names, c.Issuer) && !slices.Contains(after, c) {
 			r.Revoked = append(r.Revoked, c)
 		}

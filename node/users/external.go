@@ -112,7 +112,10 @@ func (s *Store) SignIn(ctx context.Context, r SignIn) (out IssuedToken, err erro
 					return err
 				}
 			}
-			u = User{Name: name, Grant: r.Grant, Origin: r.Origin, Created: now, AddedBy: issuer.Name}
+			u = User{
+				Name: name, Grant: r.Grant, Origin: r.Origin, Created: now, AddedBy: issuer.Name,
+				WasAdmin: u.needsAdminReview(),
+			}
 		}
 		if r.Origin.Subject == "" {
 			limit = maxTokensPerUser
@@ -144,6 +147,11 @@ func (a all) admitExternal(name string, from Origin) error {
 			"recently: try again later, or use a local user", maxExternal)
 	}
 	return nil
+}
+
+// RuleEntryOf returns the name of the entry that stands for the rule of a CI job's user, if that rule is for deployers.
+func RuleEntryOf(user string) string {
+	return strings.Replace(user, providerSeparator, ruleSeparator, 1)
 }
 
 func isRuleEntry(name string) bool { return strings.Contains(name, ruleSeparator) }
@@ -180,7 +188,7 @@ func (a all) removeUsersOfRule(provider, rule string, now time.Time) (names []st
 		case isRuleEntry(name):
 			delete(a, name)
 		default:
-			if names = append(names, name); u.Role != "" {
+			if names = append(names, name); u.Role != "" || u.WasAdmin {
 				a.removeExternal(u, now)
 			}
 		}
@@ -188,9 +196,21 @@ func (a all) removeUsersOfRule(provider, rule string, now time.Time) (names []st
 	return names
 }
 
-func (a all) removeExternal(u User, now time.Time) {
-	a[u.Name] = User{Name: u.Name, Grant: acl.Grant{Group: u.Group}, Origin: u.Origin, Created: now}
+// removeExternal removes a user at the request of an admin, who receives a Review.
+func (a all) removeExternal(u User, now time.Time) { a[u.Name] = u.removed(now) }
+
+// closeLogin removes a user whose login has expired or was denied. A later removal still reviews a former admin.
+func (a all) closeLogin(u User, now time.Time) {
+	entry := u.removed(now)
+	entry.WasAdmin = u.needsAdminReview()
+	a[u.Name] = entry
 }
+
+func (u User) removed(now time.Time) User {
+	return User{Name: u.Name, Grant: acl.Grant{Group: u.Group}, Origin: u.Origin, Created: now}
+}
+
+func (u User) needsAdminReview() bool { return u.Role == acl.Admin || u.WasAdmin }
 
 // ExpireExternal deletes external users' expired tokens, and removes the users without tokens. It reports whether any
 // entry remains for a later call.
@@ -202,7 +222,7 @@ func (s *Store) ExpireExternal(ctx context.Context) (remaining bool, err error) 
 		a.expireExternal(now)
 		issuers, err := s.listIssuers() // they stay known, so that removing them or their rule finds their credentials
 		for _, u := range a.external() {
-			if u.Role == "" && now.Sub(u.Created) > externalRetention && !issuers[u.Name] {
+			if u.Role == "" && now.Sub(u.Created) > externalRetention && !issuers[u.Name] && !u.WasAdmin {
 				delete(a, u.Name)
 			}
 		}
@@ -217,7 +237,7 @@ func (a all) expireExternal(now time.Time) {
 		case len(u.Tokens) > 0:
 			a[u.Name] = u
 		case u.Role != "":
-			a.removeExternal(u, now)
+			a.closeLogin(u, now)
 		}
 	}
 }

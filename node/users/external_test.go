@@ -2,6 +2,7 @@ package users
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -81,7 +82,7 @@ func TestExternalUsersExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, c := newStore(t)
 		add(t, s, "local", 0)
-		ann := mustSignIn(t, s, person("ann", acl.Admin))
+		ann := mustSignIn(t, s, person("ann", acl.Viewer))
 		for _, step := range []struct {
 			wait           time.Duration
 			listed, stored int
@@ -101,6 +102,46 @@ func TestExternalUsersExpire(t *testing.T) {
 			t.Errorf("remaining = %v, %v", remaining, err)
 		}
 	})
+}
+
+func TestRemovalReviewsAnAdminWhoseLoginHasEnded(t *testing.T) {
+	for name, endLogin := range map[string]func(*testing.T, *Store){
+		"expired": func(*testing.T, *Store) {},
+		"demoted": func(t *testing.T, s *Store) { mustSignIn(t, s, person("ann", acl.Viewer)) },
+		"denied": func(t *testing.T, s *Store) {
+			must(t, s.RevokeLogin(t.Context(), "corp+ann", person("ann", acl.Admin).Origin))
+		},
+	} {
+		for _, wholeRule := range []bool{false, true} {
+			synctest.Test(t, func(t *testing.T) {
+				s, c := newStore(t)
+				passDays := func() {
+					for range 2 {
+						time.Sleep(2 * externalRetention)
+						_, err := s.ExpireExternal(t.Context())
+						must(t, err)
+					}
+				}
+				remove := func() (Review, error) {
+					if wholeRule {
+						return s.ResetRule(t.Context(), "corp", "staff", acl.Grant{})
+					}
+					return s.Review("corp+ann", func() error { return s.Remove(t.Context(), "corp+ann", false) })
+				}
+				add(t, s, "local", 0)
+				mustSignIn(t, s, person("ann", acl.Admin))
+				mustSignIn(t, s, person("bob", acl.Viewer))
+				endLogin(t, s)
+				passDays()
+				if review, err := remove(); err != nil || fmt.Sprint(review.FormerAdmins) != "[corp+ann]" {
+					t.Errorf("%s, wholeRule=%v: got %+v, %v", name, wholeRule, review, err)
+				}
+				if passDays(); len(c.Entries(acl.UsersStore)) != 1 {
+					t.Errorf("%s, wholeRule=%v: the entry outlasts the removal", name, wholeRule)
+				}
+			})
+		}
+	}
 }
 
 func TestGroupHasDeployerWhileItsRuleExists(t *testing.T) {
@@ -153,7 +194,8 @@ func TestLoginsDoNotLockOthersOut(t *testing.T) {
 func TestJoinTokensOutlastALoginButNotADismissal(t *testing.T) {
 	resetRule := func(t *testing.T, s *Store, role acl.Role, revoked int) {
 		review, err := s.ResetRule(t.Context(), "corp", "staff", acl.Grant{Role: role})
-		if err != nil || len(review.Revoked) != revoked || len(review.Kept) != 1-revoked {
+		kept := slices.ContainsFunc(review.Kept, func(c Credential) bool { return c.Kind == JoinToken })
+		if err != nil || len(review.Revoked) != revoked || kept != (revoked == 0) {
 			t.Errorf("role %q: got %+v, %v", role, review, err)
 		}
 	}

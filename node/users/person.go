@@ -65,7 +65,7 @@ func (s *Store) RevokeLogin(ctx context.Context, name string, from Origin) error
 			return nil
 		}
 		if u.Role != "" {
-			a.removeExternal(u, now)
+			a.closeLogin(u, now)
 		}
 		return s.revokeJoinTokens(ctx, name)
 	})

@@ -29,6 +29,8 @@ type User struct {
 	AddedBy string    `json:"addedBy,omitempty" since:"0"`
 
 	Origin Origin `json:"origin,omitzero" since:"5"` // only for external users
+	// WasAdmin marks an external user who has lost the role admin without a Review, as when its login has expired.
+	WasAdmin bool `json:"wasAdmin,omitempty" since:"0"`
 }
 
 func (u User) indexOfToken(id string) int {
