@@ -156,7 +156,7 @@ func (n *Node) assembleAdministration() (err error) {
 	n.sso = sso.New(sso.Config{
 		Node: n.cfg.Name, Terms: n.terms, Users: n.users.Store(), SyncAfter: n.users.SyncAfter, Audit: n.audit.Add,
 		EnableEncryption: n.secrets.EnableEncryption, Caller: n.users.Caller, Log: n.log,
-		QuorumFormat: n.quorumFormat,
+		QuorumFormat: n.quorumFormat, RequiresGoogleDomain: n.hasDefault(versions.GoogleDomains),
 	})
 	n.admin = admin.New(admin.Config{
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Quorum: n.quorum, Peers: n.peers, Master: n.master,

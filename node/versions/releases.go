@@ -93,7 +93,13 @@ var ExpireIdleVIPs = &Default{Summary: "A deleted service, or a VIP label withou
 
 // GroupVariables is a default of edition 2.
 var GroupVariables = &Default{
-	Summary: "The deployers of a group share their frameworks' variables, except those who already have their own",
+	Summary: "The deployers of a group share their frameworks' variables, except those who already have their own. " +
+		"An affected single sign-on user must log in first to keep them",
+}
+
+// GoogleDomains is a default of edition 2.
+var GoogleDomains = &Default{
+	Summary: "New single sign-on rules for Google must name a domain with the claim hd, or a single account",
 }
 
 // Releases lists the releases that changed the format or the defaults, oldest first. Only the last row may be edited.
@@ -128,7 +134,7 @@ var Releases = []Release{
 		StoredSettings: []string{"dns", "container_ipv6", "port_forwarding"},
 		Defaults: []*Default{
 			GroupShares, RelatedTasks, RevocableWork, AllowedJobs, KubernetesBaseline, DirectClients, HoldOutages,
-			ExpireIdleVIPs, GroupVariables,
+			ExpireIdleVIPs, GroupVariables, GoogleDomains,
 		},
 	},
 }

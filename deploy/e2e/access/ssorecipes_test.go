@@ -85,10 +85,9 @@ func TestSingleSignOnRecipesWorkAsWritten(t *testing.T) {
 	}
 
 	out, err := runScript(t, `muster user sso g --issuer https://accounts.google.com --client-id ID
-		muster user sso g all --claim 'email=*@example.com' --role viewer
-		muster user sso`, asAdmin...)
-	if err != nil || strings.Count(out, "add --claim hd=DOMAIN") != 2 {
-		t.Errorf("got %v, want a warning when a rule without hd is saved and listed", err)
+		muster user sso g all --claim 'email=*@example.com' --role viewer`, asAdmin...)
+	if err == nil || !strings.Contains(out, "add --claim hd=DOMAIN") {
+		t.Errorf("got %v, want a new cluster to reject a rule without hd", err)
 	}
 }
 

@@ -166,8 +166,12 @@ func (f *Feature) setRule(r *http.Request, rule Rule) (any, error) {
 		return nil, err
 	}
 	rule.SetBy = caller.Name
-	saved := SavedRule{Rule: rule}
+	saved, requiresDomain := SavedRule{Rule: rule}, f.cfg.RequiresGoogleDomain()
 	_, err = f.changeRule(r, func(p Provider, name string) error {
+		if requiresDomain && rule.admitsPersonalAccounts(p.Settings) && !rule.isEquivalent(p.Rules[name]) {
+			return invalid("claims: the rule would admit personal Google accounts, which can keep a company's email " +
+				"address: add --claim hd=DOMAIN, or name one account with --claim sub=ID")
+		}
 		if p.Rules[name] = rule; len(p.Rules) > maxRules {
 			return invalid("provider %s already has the maximum of %d rules", p.Name, maxRules)
 		}
@@ -205,7 +209,7 @@ func (f *Feature) changeRule(r *http.Request, edit func(p Provider, rule string)
 		if err := edit(p, name); err != nil {
 			return err
 		}
-		if rule := p.Rules[name]; rule.Grant == old.Grant && maps.Equal(rule.Claims, old.Claims) {
+		if p.Rules[name].isEquivalent(old) {
 			return nil
 		}
 		tx.Put(p.Name, p)

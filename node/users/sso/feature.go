@@ -37,6 +37,8 @@ type Config struct {
 
 	EnableEncryption func(context.Context) error // an upgraded cluster does not encrypt records by default
 	QuorumFormat     func() gate.Format          // the newest format that the cluster may store
+
+	RequiresGoogleDomain func() bool // the cluster has the default versions.GoogleDomains
 }
 
 // Feature is the leader.Feature for single sign-on.

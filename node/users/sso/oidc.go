@@ -80,11 +80,7 @@ func (rp relyingParty) addUserInfo(ctx context.Context, c claims, access *oauth2
 	if rp.discovered.UserInfoEndpoint() == "" || !c.lacksAny(append(rp.testedClaims(), rp.nameClaim())) {
 		return c, nil
 	}
-	var info claims
-	response, err := rp.discovered.UserInfo(rp.withClient(ctx), oauth2.StaticTokenSource(access))
-	if err == nil {
-		err = response.Claims(&info)
-	}
+	info, err := rp.fetchUserInfo(ctx, access)
 	if err == nil && info.value("sub") != c.value("sub") { // OpenID Connect Core, section 5.3.2
 		err = fmt.Errorf("its subject %.80q is not the ID token's, %.80q", info.value("sub"), c.value("sub"))
 	}
@@ -92,6 +88,32 @@ func (rp relyingParty) addUserInfo(ctx context.Context, c claims, access *oauth2
 		return c, rp.unavailable(fmt.Errorf("read UserInfo: %w", err))
 	}
 	return c.withUserInfo(info.withoutEmpty()), nil
+}
+
+// fetchUserInfo replaces oidc.Provider.UserInfo, which rejects a whole response in which email_verified is null.
+func (rp relyingParty) fetchUserInfo(ctx context.Context, access *oauth2.Token) (info claims, err error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, rp.discovered.UserInfoEndpoint(), nil)
+	if err != nil {
+		return nil, err
+	}
+	access.SetAuthHeader(request)
+	response, err := rp.transport.fetchLimited(request)
+	if err != nil {
+		return nil, err
+	}
+	payload := response.body
+	if strings.HasPrefix(strings.ToLower(response.head.Header.Get("Content-Type")), "application/jwt") {
+		var discovery oidc.ProviderConfig
+		if err := rp.discovered.Claims(&discovery); err != nil {
+			return nil, err
+		}
+		keys := oidc.NewRemoteKeySet(rp.withClient(ctx), discovery.JWKSURL)
+		if payload, err = keys.VerifySignature(ctx, string(payload)); err != nil {
+			return nil, err
+		}
+	}
+	err = json.Unmarshal(payload, &info)
+	return info, err
 }
 
 // verify checks the signature, issuer, audience and expiry of an ID token.

@@ -69,11 +69,13 @@ type rig struct {
 	format  gate.Format
 	records []audit.Record
 
+	requiresGoogleDomain bool
+
 	mu       sync.Mutex // held while idp serves a request
 	idp      *mockoidc.MockOIDC
 	requests int
 
-	userInfo any // the next login's response, or an HTTP status [only the subject]
+	userInfo any // the next login's claims, a signed response, or an HTTP status [only the subject]
 }
 
 func must(t *testing.T, err error) {
@@ -94,6 +96,8 @@ func newLeader(t *testing.T) *rig {
 		Caller:           func(*http.Request) (users.Caller, error) { return users.Caller{Name: r.caller}, nil },
 		QuorumFormat:     func() gate.Format { return r.format },
 		Audit:            func(record audit.Record) { r.records = append(r.records, record) },
+
+		RequiresGoogleDomain: func() bool { return r.requiresGoogleDomain },
 	})
 	r.feature.now = func() time.Time { return r.now }
 	_, end := terms.Begin(t.Context(), 1, r.feature)
@@ -115,6 +119,11 @@ func newRig(t *testing.T) *rig {
 			r.requests++
 			if status, fails := r.userInfo.(int); fails && request.URL.Path == mockoidc.UserinfoEndpoint {
 				http.Error(w, "internal details", status)
+				return
+			}
+			if token, signed := r.userInfo.(string); signed && request.URL.Path == mockoidc.UserinfoEndpoint {
+				w.Header().Set("Content-Type", "application/jwt; charset=utf-8")
+				http.ServeContent(w, request, "", time.Time{}, strings.NewReader(token))
 				return
 			}
 			next.ServeHTTP(w, request)

@@ -80,11 +80,22 @@ func (r Rule) namesOwner() bool {
 	})
 }
 
+// admitsPersonalAccounts reports whether a rule for Google names neither a company's domain nor a single account.
+func (r Rule) admitsPersonalAccounts(s Settings) bool {
+	isExact := func(name string) bool { return r.Claims[name] != "" && !strings.Contains(r.Claims[name], "*") }
+	oneAccount := isExact("sub") || isExact("email") && strings.HasSuffix(r.Claims["email"], "@gmail.com")
+	return s.Issuer == googleIssuer && !s.CI && r.Claims["hd"] == "" && !oneAccount
+}
+
+// isEquivalent reports whether two rules give the same grant to the same logins.
+func (r Rule) isEquivalent(other Rule) bool {
+	return r.Grant == other.Grant && maps.Equal(r.Claims, other.Claims)
+}
+
 // Warning describes how a valid rule may admit more than its author intends, or returns "".
 func (r Rule) Warning(s Settings) string {
 	switch {
-	case s.Issuer == googleIssuer && !s.CI && r.Claims["hd"] == "" && r.Claims["sub"] == "" &&
-		!strings.HasSuffix(r.Claims["email"], "@gmail.com"):
+	case r.admitsPersonalAccounts(s):
 		return "it admits personal Google accounts, which can keep a company's email address after their owners have " +
 			"left: add --claim hd=DOMAIN"
 	case s.CI && !r.namesOwner():

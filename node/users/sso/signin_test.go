@@ -38,12 +38,29 @@ func TestUserInfoCompletesTheIDToken(t *testing.T) {
 	r.wantUser(r.login(object{"sub": "2", "email": omitted{}}, ""), "corp+bob@example.com viewer")
 }
 
+func TestNullInUserInfoCountsAsAbsent(t *testing.T) {
+	r := newRig(t)
+	r.userInfo = object{"email": "ann@example.com", "email_verified": nil, "groups": []string{"ops"}}
+	r.wantUser(r.login(nil, ""), annAs+"admin")
+	r.login(object{"email_verified": omitted{}}, "not verified")
+}
+
+func TestSignedUserInfoNeedsAValidSignature(t *testing.T) {
+	r := newRig(t)
+	valid, other := r.job(inGroups("ops")).IDToken, r.job(inGroups("dev")).IDToken
+	r.userInfo = valid[:strings.LastIndex(valid, ".")] + other[strings.LastIndex(other, "."):]
+	r.login(object{"email": omitted{}}, "failed to verify")
+	r.userInfo = valid
+	r.wantUser(r.login(object{"email": omitted{}}, ""), annAs+"admin")
+}
+
 func TestFailedUserInfoNeitherGrantsNorRevokes(t *testing.T) {
 	for reason, response := range map[string]any{
-		"status 503":                  http.StatusServiceUnavailable,
-		"status 401":                  http.StatusUnauthorized,
-		"is not the ID token's":       object{"sub": "other", "groups": "ops"},
-		"failed to decode userinfo: ": object{"sub": []int{}},
+		"status 503":            http.StatusServiceUnavailable,
+		"status 401":            http.StatusUnauthorized,
+		"is not the ID token's": object{"sub": "other", "groups": "ops"},
+		`its subject "" is not`: object{"sub": nil, "groups": "ops"},
+		"malformed jwt":         "text",
 	} {
 		r := newRig(t)
 		r.userInfo = inGroups("ops")

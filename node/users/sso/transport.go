@@ -32,7 +32,7 @@ type transport struct {
 	exchanges  chan struct{} // semaphore
 
 	mu    sync.Mutex
-	cache map[string]cachedFetch // GET requests without credentials, by URL
+	cache map[string]cachedFetch // discovery documents and keys, by URL
 }
 
 type cachedFetch struct {
@@ -66,7 +66,7 @@ func (t *transport) checkEndpoint(url string) error {
 
 func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	send := t.fetchLimited
-	if r.Method == http.MethodGet && r.Header.Get("Authorization") == "" { // UserInfo has one URL for all accounts
+	if r.Method == http.MethodGet {
 		send = t.fetchCached
 	}
 	response, err := send(r)
@@ -77,6 +77,7 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &response.head, nil
 }
 
+// fetchLimited sends a request whose response belongs to one login, and must not be cached.
 func (t *transport) fetchLimited(r *http.Request) (bufferedResponse, error) {
 	select {
 	case t.exchanges <- struct{}{}:
