@@ -36,6 +36,8 @@ func (n *Node) affectedByDefault(ctx context.Context, d *versions.Default) ([]st
 		return n.services.WorkloadsExceedingImageOwners(ctx)
 	case versions.SharedLimits:
 		return n.sharesNearNewLimits(ctx)
+	case versions.GroupVariables:
+		return n.variableQuota().Owners.Unassigned(), nil
 	}
 	return nil, nil
 }

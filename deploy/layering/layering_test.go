@@ -264,7 +264,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/jobs/metronome":        {"node/elements", "offers/tenant", "node/frameworks/claims", "node/problems", "node/frameworks/apierror", "node/secrets/catalog", "offers/acl", "node/frameworks/app", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/jobs", "node/api/listing", "offers/registry"},
 
 	"node/client":               {"node/duplex", "node/recordio", "offers/mesos"},
-	"node/frameworks/variables": {"offers/acl", "offers/registry", "node/users"},
+	"node/frameworks/variables": {"offers/acl", "offers/mesos", "offers/registry", "node/users"},
 	"node/frameworks/claims":    {"node/frameworks/app", "node/frameworks/placement", "offers/tenant", "node/netmap", "node/network/dns", "node/frameworks/jobs", "node/volumes/backups", "offers/mesos", "offers/resource"},
 	"node/frameworks/holders":   {"node/frameworks/placement", "offers/acl", "offers/allocator", "offers/mesos", "offers/resource", "offers/tenant", "offers/view"},
 	"node/frameworks/groups":    {"node/frameworks/placement", "offers/allocator", "offers/resource", "offers/mesos", "offers/pool", "node/agent/state", "node/frameworks/app", "offers/tenant", "offers/acl", "offers/registry"},

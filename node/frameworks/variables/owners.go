@@ -1,11 +1,14 @@
 package variables
 
 import (
+	"maps"
+	"slices"
 	"strings"
 
 	"muster/node/leader"
 	"muster/node/users"
 	"muster/offers/acl"
+	"muster/offers/mesos"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
@@ -13,10 +16,6 @@ import (
 // groupPrefix and a group's ID replace the principal in the keys of the group's variables. No principal's name begins
 // with it, because HTTP Basic credentials allow no colon.
 const groupPrefix = "group:"
-
-// unknownGroup is recorded for a single sign-on user whose variables cannot be assigned to one group, because its entry
-// has expired or its person is logged in to several groups.
-const unknownGroup = "*"
 
 // Owners decides to whom variables belong: to the caller's group if it has one, and otherwise to the caller.
 // All users of a person count as one caller, because the order of the logins decides which name each of them gets.
@@ -26,38 +25,62 @@ const unknownGroup = "*"
 type Owners struct {
 	terms     *leader.Terms
 	acls      *acl.Rules
-	hasGroups func() bool           // the cluster has the default versions.GroupVariables
-	earlier   *leader.Table[string] // each user's group when the cluster adopted that default
+	hasGroups func() bool             // the cluster has the default versions.GroupVariables
+	earlier   *leader.Table[[]string] // each person's groups when the cluster adopted that default
 }
 
 // NewOwners returns the Owners of a cluster. hasGroups reports whether groups own variables.
 func NewOwners(terms *leader.Terms, acls *acl.Rules, hasGroups func() bool) *Owners {
-	return &Owners{terms, acls, hasGroups, leader.NewTable[string](terms, "variable-owners", gate.V6)}
+	return &Owners{terms, acls, hasGroups, leader.NewTable[[]string](terms, "variable-owners", gate.V6)}
 }
 
 // RecordUsers adds the users' groups to the batch in which the cluster adopts the default. It includes the users
 // without variables, who may store one before the batch is committed, and removed users, who may return.
 func (o *Owners) RecordUsers(b *leader.Batch) {
-	var entries map[string][]byte
-	o.terms.Read(func(s *registry.State) { entries = s.Entries(acl.UsersStore) })
-	groups := map[string]string{}
-	for name, g := range (acl.Grants{}).With(entries) {
-		switch person := users.PersonOf(name); {
-		case g.Group == "", groups[person] == g.Group:
-		case groups[person] == "":
-			groups[person] = g.Group
-		default:
-			groups[person] = unknownGroup
+	for person, groups := range o.knownGroups() {
+		if groups = slices.DeleteFunc(groups, func(g string) bool { return g == "" }); len(groups) > 0 {
+			o.earlier.In(b).Put(person, slices.Compact(slices.Sorted(slices.Values(groups))))
 		}
 	}
-	for name := range o.sizes() {
-		if users.IsExternal(name) && entries[name] == nil {
-			groups[name] = unknownGroup
+}
+
+// Unassigned returns the single sign-on users who have variables, but whose groups are no longer known. Unless they log
+// in before the cluster adopts the default, no group reaches those variables: a later user may have the same name.
+func (o *Owners) Unassigned() []string {
+	known := o.knownGroups()
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(o.sizes())), func(owner string) bool {
+		return !users.IsExternal(owner) || known[owner] != nil
+	})
+}
+
+// knownGroups returns the groups of each person's users, with "" for a user without one. The entry of a single sign-on
+// user is deleted a day after its login. Its CI rule and its frameworks then still show the group.
+func (o *Owners) knownGroups() map[string][]string {
+	groups := map[string][]string{}
+	add := func(user, group string) { groups[users.PersonOf(user)] = append(groups[users.PersonOf(user)], group) }
+	o.terms.Read(func(s *registry.State) {
+		grants, sizes := acl.Grants{}.With(s.Entries(acl.UsersStore)), s.VariableBytes()
+		for name, g := range grants {
+			add(name, g.Group)
 		}
-	}
-	for name, group := range groups {
-		o.earlier.In(b).Put(name, group)
-	}
+		for owner := range sizes {
+			if g, found := grants[users.RuleEntryOf(owner)]; found && groups[owner] == nil {
+				add(owner, g.Group)
+			}
+		}
+		addFramework := func(info *mesos.FrameworkInfo) {
+			if user := info.GetPrincipal(); users.IsExternal(user) && sizes[users.PersonOf(user)] > 0 {
+				add(user, acl.GroupOf(info))
+			}
+		}
+		for _, f := range s.Frameworks() {
+			addFramework(f.GetInfo())
+		}
+		for _, f := range s.CompletedFrameworks() {
+			addFramework(f.GetInfo())
+		}
+	})
+	return groups
 }
 
 // of returns the name under which a principal's variables are stored.
@@ -75,7 +98,7 @@ func (o *Owners) ownerIn(group, person string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if (earlier == group || earlier == unknownGroup) && o.sizes()[person] > 0 {
+	if slices.Contains(earlier, group) && o.sizes()[person] > 0 {
 		return person, nil
 	}
 	return groupPrefix + group, nil

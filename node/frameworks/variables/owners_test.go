@@ -1,12 +1,16 @@
 package variables
 
 import (
+	"maps"
 	"net/url"
+	"slices"
 	"testing"
 
 	"muster/node/leader"
 	"muster/node/leader/leadertest"
 	"muster/offers/acl"
+	"muster/offers/mesos"
+	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
 
@@ -68,10 +72,15 @@ func TestGroupOwnsVariablesExceptThoseStoredBeforeTheDefault(t *testing.T) {
 	expect("ann", "group:/shop", "/shop")
 }
 
-func TestSingleSignOnUsersKeepTheirEarlierVariables(t *testing.T) {
-	terms := leadertest.Leading(t, leadertest.NewLog())
+func TestSingleSignOnUsersKeepEarlierVariablesOnlyInTheirGroups(t *testing.T) {
+	log := leadertest.NewLog()
+	terms := leadertest.Leading(t, log)
 	shop, bank := acl.Grant{Role: acl.Deployer, Group: "/shop"}, acl.Grant{Role: acl.Deployer, Group: "/bank"}
 	later := acl.Grants{"ci+weekly": shop, "corp+ann": bank, "corp+ann+rule=shop": shop, "removed": bank}
+	maps.Copy(later, acl.Grants{
+		"ci+weekly+rule=other": bank, "corp+bob": shop, "corp+bob+rule=bank": bank, "corp+gone": bank,
+		"corp+cy": shop, "corp+two": {Role: acl.Deployer, Group: "/mail"},
+	})
 	o := NewOwners(terms, &acl.Rules{Users: later}, func() bool { return true })
 	must := func(err error) {
 		if t.Helper(); err != nil {
@@ -80,12 +89,28 @@ func TestSingleSignOnUsersKeepTheirEarlierVariables(t *testing.T) {
 	}
 	table := leader.NewTable[acl.Grant](terms, acl.UsersStore, gate.V0)
 	must(table.Update(t.Context(), func(tx *leader.Tx[acl.Grant]) error {
-		tx.Put("corp+ann", shop) // the other users have no entries at the adoption
+		for _, name := range []string{"corp+ann", "corp+two", "ci+rule:weekly"} { // the others have expired
+			tx.Put(name, shop)
+		}
+		tx.Put("corp+two+rule=bank", bank)
 		return nil
 	}))
-	for _, name := range []string{"ci+weekly", "corp+ann", "removed"} {
+	for _, name := range []string{"ci+weekly", "corp+ann", "corp+bob", "corp+cy", "corp+gone", "corp+two", "removed"} {
 		_, err := Set(t.Context(), terms.Current(), name, Change{Name: "id"})
 		must(err)
+	}
+	for _, user := range []string{"corp+bob", "corp+cy"} {
+		admit := &registry.AdmitFramework{Framework: &mesos.FrameworkInfo{
+			Id: &mesos.FrameworkID{Value: &user}, Name: &user, User: &user, Principal: &user,
+			Labels: &mesos.Labels{Labels: []*mesos.Label{{Key: new(acl.GroupLabel), Value: &shop.Group}}},
+		}}
+		must(log.State.Apply(&registry.Op{Op: &registry.Op_AdmitGroupFramework{AdmitGroupFramework: admit}}))
+	}
+	must(log.State.Apply(&registry.Op{Op: &registry.Op_RemoveFramework{
+		RemoveFramework: &registry.RemoveFramework{FrameworkId: &mesos.FrameworkID{Value: new("corp+cy")}},
+	}}))
+	if got := o.Unassigned(); !slices.Equal(got, []string{"corp+gone"}) {
+		t.Errorf("got the unassigned users %q", got)
 	}
 	b := leader.NewBatch(terms)
 	o.RecordUsers(b)
@@ -93,6 +118,8 @@ func TestSingleSignOnUsersKeepTheirEarlierVariables(t *testing.T) {
 
 	for principal, want := range map[string]string{
 		"ci+weekly": "ci+weekly", "corp+ann+rule=shop": "corp+ann", "corp+ann": "group:/bank", "removed": "group:/bank",
+		"corp+bob": "corp+bob", "corp+cy": "corp+cy", "corp+bob+rule=bank": "group:/bank",
+		"ci+weekly+rule=other": "group:/bank", "corp+gone": "group:/bank", "corp+two": "group:/mail",
 	} {
 		if got, err := o.of(principal); got != want || err != nil {
 			t.Errorf("%s: got %q, %v, want %q", principal, got, err, want)
