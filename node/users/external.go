@@ -170,7 +170,11 @@ func (a all) putRuleEntry(provider, rule string, g acl.Grant) {
 func (s *Store) ResetRule(ctx context.Context, provider, rule string, g acl.Grant) (Review, error) {
 	return s.reviewUsers(func() (names []string, err error) {
 		err = s.change(ctx, func(a all, now time.Time) error {
-			names = a.removeUsersOfRule(provider, rule, now)
+			remove := a.removeExternal
+			if g.Role != "" { // the response to a changed rule has no Review
+				remove = a.closeLogin
+			}
+			names = a.removeUsersOfRule(provider, rule, func(u User) { remove(u, now) })
 			if a.putRuleEntry(provider, rule, g); g.Role == acl.Admin {
 				return nil
 			}
@@ -181,7 +185,7 @@ func (s *Store) ResetRule(ctx context.Context, provider, rule string, g acl.Gran
 }
 
 // removeUsersOfRule returns the users' names, including those whose logins have expired.
-func (a all) removeUsersOfRule(provider, rule string, now time.Time) (names []string) {
+func (a all) removeUsersOfRule(provider, rule string, remove func(User)) (names []string) {
 	for name, u := range a {
 		switch {
 		case !IsExternal(name), u.Origin.Provider != provider, rule != "" && u.Origin.Rule != rule:
@@ -189,7 +193,7 @@ func (a all) removeUsersOfRule(provider, rule string, now time.Time) (names []st
 			delete(a, name)
 		default:
 			if names = append(names, name); u.Role != "" || u.WasAdmin {
-				a.removeExternal(u, now)
+				remove(u)
 			}
 		}
 	}
@@ -199,7 +203,8 @@ func (a all) removeUsersOfRule(provider, rule string, now time.Time) (names []st
 // removeExternal removes a user at the request of an admin, who receives a Review.
 func (a all) removeExternal(u User, now time.Time) { a[u.Name] = u.removed(now) }
 
-// closeLogin removes a user whose login has expired or was denied. A later removal still reviews a former admin.
+// closeLogin removes a user whose login has expired or was denied, or whose rule has changed. A later removal still
+// reviews a former admin.
 func (a all) closeLogin(u User, now time.Time) {
 	entry := u.removed(now)
 	entry.WasAdmin = u.needsAdminReview()

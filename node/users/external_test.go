@@ -225,3 +225,15 @@ func TestJoinTokensOutlastALoginButNotADismissal(t *testing.T) {
 		})
 	}
 }
+
+func TestChangedRuleLeavesItsAdminsToALaterReview(t *testing.T) {
+	s, _ := newStore(t)
+	add(t, s, "local", 0)
+	mustSignIn(t, s, person("ann", acl.Admin))
+	_, err := s.ResetRule(t.Context(), "corp", "staff", acl.Grant{Role: acl.Viewer})
+	must(t, err)
+	review, err := s.Review("corp+ann", func() error { return s.Remove(t.Context(), "corp+ann", false) })
+	if err != nil || !slices.Equal(review.FormerAdmins, []string{"corp+ann"}) {
+		t.Errorf("got %+v, %v, want corp+ann as a former admin", review, err)
+	}
+}
