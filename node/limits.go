@@ -29,7 +29,8 @@ func (n *Node) diskSize() (int64, error) {
 }
 
 func (n *Node) variableQuota() variables.Quota {
-	owners := variables.NewOwners(n.terms, n.acls, n.hasDefault(versions.GroupVariables))
+	isCIUser := func(name string) bool { return n.sso.IsCIUser(name) } // n.sso may be assembled later
+	owners := variables.NewOwners(n.terms, n.acls, n.hasDefault(versions.GroupVariables), isCIUser)
 	return variables.Quota{Limits: n.limits, Owners: owners}
 }
 

@@ -41,6 +41,12 @@ var maxExternal = int(limits.SSOUsers.Total)
 // IsExternal reports whether a user comes from a single sign-on provider.
 func IsExternal(name string) bool { return strings.Contains(name, providerSeparator) }
 
+// ProviderOf returns the name of an external user's provider.
+func ProviderOf(name string) string {
+	provider, _, _ := strings.Cut(name, providerSeparator)
+	return provider
+}
+
 // Origin records how an external user was admitted.
 type Origin struct {
 	Provider string `json:"provider"`

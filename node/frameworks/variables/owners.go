@@ -1,6 +1,7 @@
 package variables
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"strings"
@@ -25,62 +26,83 @@ const groupPrefix = "group:"
 type Owners struct {
 	terms     *leader.Terms
 	acls      *acl.Rules
-	hasGroups func() bool             // the cluster has the default versions.GroupVariables
+	hasGroups func() bool // the cluster has the default versions.GroupVariables
+	isCIUser  func(name string) bool
 	earlier   *leader.Table[[]string] // each person's groups when the cluster adopted that default
 }
 
-// NewOwners returns the Owners of a cluster. hasGroups reports whether groups own variables.
-func NewOwners(terms *leader.Terms, acls *acl.Rules, hasGroups func() bool) *Owners {
-	return &Owners{terms, acls, hasGroups, leader.NewTable[[]string](terms, "variable-owners", gate.V6)}
+// NewOwners returns the Owners of a cluster. hasGroups reports whether groups own variables, and isCIUser
+// whether a user's provider serves CI.
+func NewOwners(terms *leader.Terms, acls *acl.Rules, hasGroups func() bool, isCIUser func(string) bool) *Owners {
+	return &Owners{terms, acls, hasGroups, isCIUser, leader.NewTable[[]string](terms, "variable-owners", gate.V6)}
 }
 
 // RecordUsers adds the users' groups to the batch in which the cluster adopts the default. It includes the users
 // without variables, who may store one before the batch is committed, and removed users, who may return.
 func (o *Owners) RecordUsers(b *leader.Batch) {
-	for person, groups := range o.knownGroups() {
+	known := o.currentGroups()
+	o.addFrameworkGroups(known)
+	for person, groups := range known {
 		if groups = slices.DeleteFunc(groups, func(g string) bool { return g == "" }); len(groups) > 0 {
 			o.earlier.In(b).Put(person, slices.Compact(slices.Sorted(slices.Values(groups))))
 		}
 	}
 }
 
-// Unassigned returns the single sign-on users who have variables, but whose groups are no longer known. Unless they log
-// in before the cluster adopts the default, no group reaches those variables: a later user may have the same name.
+// Unassigned returns the single sign-on users who have variables, but whose current groups are unknown. Unless they log
+// in before the cluster adopts the default, they reach those variables only in the groups of their frameworks.
 func (o *Owners) Unassigned() []string {
-	known := o.knownGroups()
+	known := o.currentGroups()
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(o.sizes())), func(owner string) bool {
 		return !users.IsExternal(owner) || known[owner] != nil
 	})
 }
 
-// knownGroups returns the groups of each person's users, with "" for a user without one. The entry of a single sign-on
-// user is deleted a day after its login. Its CI rule and its frameworks then still show the group.
-func (o *Owners) knownGroups() map[string][]string {
+// currentGroups returns the groups of each person's users, with "" for a user without one. The entry of a single
+// sign-on user is deleted a day after its login. The user of a CI job then has the group of the rule with its name.
+func (o *Owners) currentGroups() map[string][]string {
+	var grants acl.Grants
+	o.terms.Read(func(s *registry.State) { grants = acl.Grants{}.With(s.Entries(acl.UsersStore)) })
 	groups := map[string][]string{}
-	add := func(user, group string) { groups[users.PersonOf(user)] = append(groups[users.PersonOf(user)], group) }
+	for name, g := range grants {
+		groups[users.PersonOf(name)] = append(groups[users.PersonOf(name)], g.Group)
+	}
+	for owner := range o.sizes() {
+		if g, found := grants[users.RuleEntryOf(owner)]; found && groups[owner] == nil && o.isCIUser(owner) {
+			groups[owner] = []string{g.Group}
+		}
+	}
+	return groups
+}
+
+// addFrameworkGroups adds the groups in which the single sign-on users with variables have run frameworks.
+func (o *Owners) addFrameworkGroups(groups map[string][]string) {
+	sizes := o.sizes()
+	add := func(info *mesos.FrameworkInfo) {
+		if person := users.PersonOf(info.GetPrincipal()); users.IsExternal(person) && sizes[person] > 0 {
+			groups[person] = append(groups[person], acl.GroupOf(info))
+		}
+	}
 	o.terms.Read(func(s *registry.State) {
-		grants, sizes := acl.Grants{}.With(s.Entries(acl.UsersStore)), s.VariableBytes()
-		for name, g := range grants {
-			add(name, g.Group)
-		}
-		for owner := range sizes {
-			if g, found := grants[users.RuleEntryOf(owner)]; found && groups[owner] == nil {
-				add(owner, g.Group)
-			}
-		}
-		addFramework := func(info *mesos.FrameworkInfo) {
-			if user := info.GetPrincipal(); users.IsExternal(user) && sizes[users.PersonOf(user)] > 0 {
-				add(user, acl.GroupOf(info))
-			}
-		}
 		for _, f := range s.Frameworks() {
-			addFramework(f.GetInfo())
+			add(f.GetInfo())
 		}
 		for _, f := range s.CompletedFrameworks() {
-			addFramework(f.GetInfo())
+			add(f.GetInfo())
 		}
 	})
-	return groups
+}
+
+// deleteUnusedRecord deletes the earlier groups of an owner without variables. It must precede each write from outside
+// of a group. Otherwise the new variable would become visible in those groups, and hide the groups' own variables.
+func (o *Owners) deleteUnusedRecord(ctx context.Context, owner string) error {
+	if _, found, err := o.earlier.Get(owner); err != nil || !found || o.sizes()[owner] > 0 {
+		return err
+	}
+	return o.earlier.Update(ctx, func(tx *leader.Tx[[]string]) error {
+		tx.Delete(owner)
+		return nil
+	})
 }
 
 // of returns the name under which a principal's variables are stored.

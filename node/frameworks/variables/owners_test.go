@@ -4,6 +4,7 @@ import (
 	"maps"
 	"net/url"
 	"slices"
+	"strings"
 	"testing"
 
 	"muster/node/leader"
@@ -14,11 +15,13 @@ import (
 	"muster/offers/registry/gate"
 )
 
+func isCIUser(name string) bool { return strings.HasPrefix(name, "ci+") }
+
 func TestGroupOwnsVariablesExceptThoseStoredBeforeTheDefault(t *testing.T) {
 	terms, adopted := leadertest.Leading(t, leadertest.NewLog()), false
 	shop := acl.Grant{Role: acl.Deployer, Group: "/shop"}
 	users := acl.Grants{"ann": shop, "bob": shop, "ci": {Role: acl.Deployer}}
-	o := NewOwners(terms, &acl.Rules{Users: users}, func() bool { return adopted })
+	o := NewOwners(terms, &acl.Rules{Users: users}, func() bool { return adopted }, isCIUser)
 	must := func(err error) {
 		if t.Helper(); err != nil {
 			t.Fatal(err)
@@ -47,6 +50,7 @@ func TestGroupOwnsVariablesExceptThoseStoredBeforeTheDefault(t *testing.T) {
 	o.RecordUsers(b)
 	must(b.Commit(t.Context()))
 	adopted = true
+	must(o.deleteUnusedRecord(t.Context(), "ann"))
 	expect("ann", "ann", "/shop")
 	expect("bob", "group:/shop", "/shop")
 	expect("ci", "ci", "")
@@ -70,6 +74,14 @@ func TestGroupOwnsVariablesExceptThoseStoredBeforeTheDefault(t *testing.T) {
 	users["ann"] = shop
 	must(Expunge(t.Context(), terms.Current(), "ann", url.Values{"name": {"id"}, "version": {"1"}}))
 	expect("ann", "group:/shop", "/shop")
+
+	for _, name := range []string{"ann", "bob"} { // variables that they store as admins stay out of the group
+		users[name] = acl.Grant{Role: acl.Admin}
+		_, err := Quota{Owners: o}.set(t.Context(), terms.Current(), name, name, Change{Name: "private"})
+		must(err)
+		users[name] = shop
+		expect(name, "group:/shop", "/shop")
+	}
 }
 
 func TestSingleSignOnUsersKeepEarlierVariablesOnlyInTheirGroups(t *testing.T) {
@@ -81,7 +93,7 @@ func TestSingleSignOnUsersKeepEarlierVariablesOnlyInTheirGroups(t *testing.T) {
 		"ci+weekly+rule=other": bank, "corp+bob": shop, "corp+bob+rule=bank": bank, "corp+gone": bank,
 		"corp+cy": shop, "corp+two": {Role: acl.Deployer, Group: "/mail"},
 	})
-	o := NewOwners(terms, &acl.Rules{Users: later}, func() bool { return true })
+	o := NewOwners(terms, &acl.Rules{Users: later}, func() bool { return true }, isCIUser)
 	must := func(err error) {
 		if t.Helper(); err != nil {
 			t.Fatal(err)
@@ -93,6 +105,7 @@ func TestSingleSignOnUsersKeepEarlierVariablesOnlyInTheirGroups(t *testing.T) {
 			tx.Put(name, shop)
 		}
 		tx.Put("corp+two+rule=bank", bank)
+		tx.Put("corp+rule:gone", bank) // a rule for people, with the name of a user
 		return nil
 	}))
 	for _, name := range []string{"ci+weekly", "corp+ann", "corp+bob", "corp+cy", "corp+gone", "corp+two", "removed"} {
@@ -109,7 +122,7 @@ func TestSingleSignOnUsersKeepEarlierVariablesOnlyInTheirGroups(t *testing.T) {
 	must(log.State.Apply(&registry.Op{Op: &registry.Op_RemoveFramework{
 		RemoveFramework: &registry.RemoveFramework{FrameworkId: &mesos.FrameworkID{Value: new("corp+cy")}},
 	}}))
-	if got := o.Unassigned(); !slices.Equal(got, []string{"corp+gone"}) {
+	if got := o.Unassigned(); !slices.Equal(got, []string{"corp+bob", "corp+cy", "corp+gone"}) {
 		t.Errorf("got the unassigned users %q", got)
 	}
 	b := leader.NewBatch(terms)
@@ -132,7 +145,7 @@ func TestOrderOfLoginsDoesNotChangeAPersonsVariables(t *testing.T) {
 	terms, adopted := leadertest.Leading(t, leadertest.NewLog()), false
 	shop, bank := acl.Grant{Role: acl.Deployer, Group: "/shop"}, acl.Grant{Role: acl.Deployer, Group: "/bank"}
 	users := acl.Grants{first: bank, second: shop}
-	o := NewOwners(terms, &acl.Rules{Users: users}, func() bool { return adopted })
+	o := NewOwners(terms, &acl.Rules{Users: users}, func() bool { return adopted }, isCIUser)
 	must := func(err error) {
 		if t.Helper(); err != nil {
 			t.Fatal(err)

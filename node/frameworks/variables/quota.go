@@ -26,7 +26,8 @@ func (q Quota) Usage() limits.Usage {
 
 // set calls Set if the change is within the limit.
 func (q Quota) set(ctx context.Context, t *leader.Term, principal, owner string, c Change) (View, error) {
-	if g, _ := q.Owners.acls.Grant(principal); g.Role == acl.Deployer {
+	g, _ := q.Owners.acls.Grant(principal)
+	if g.Role == acl.Deployer {
 		k, err := key(owner, c.Space, c.Name)
 		if err != nil {
 			return View{}, err
@@ -37,6 +38,11 @@ func (q Quota) set(ctx context.Context, t *leader.Term, principal, owner string,
 			change.Growth, change.Update = limits.Usage{g.Group + "/": s.VariableGrowth(v)}, s.Variable(k) != nil
 		})
 		if err := q.Limits.Check(limits.Variables, change, q.Usage); err != nil {
+			return View{}, err
+		}
+	}
+	if g.Group == "" {
+		if err := q.Owners.deleteUnusedRecord(ctx, owner); err != nil {
 			return View{}, err
 		}
 	}
