@@ -139,7 +139,10 @@ func TestClusterOfFormat4RollsBackAfterRestartAndAdoptsDefaults(t *testing.T) {
 		c.AwaitLeader()
 	}
 	run("upgrade", tarball)
-	run("node", "restart", c.Nodes[1].Name)
+	run("node", "restart", c.Nodes[1].Name) // returns at once if the worker has not found the restarted leader yet
+	e2e.Await(t, "the worker's restart", func() bool {
+		return strings.Contains(run("rollout", "status", "restart"), "complete")
+	})
 	run("upgrade", "rollback")
 	awaitVersion(releases.Format4)
 

@@ -101,6 +101,9 @@ func (d *decider) isHeld(n Node) bool {
 
 func isDone(n Node) bool { return n.State == Done }
 
+// isDelayed reports whether a non-voter is due, but another rollout is restarting it. That takes a limited time.
+func isDelayed(n Node) bool { return n.State == Pending && n.Busy && n.Role < Voter }
+
 // isActive reports whether the next batch waits for a node.
 func (d *decider) isActive(n Node) bool {
 	return n.State.InProgress() && !d.Control.Tracks[n.Peer].Absent && !d.isSlow(n) && !d.hasFailed(n)
@@ -169,8 +172,8 @@ func (d *decider) move(i int, to State) {
 func (d *decider) startBatch() (_ Status, reason string) {
 	for c := &d.Control; ; c.Wave++ {
 		if d.count(d.isWaiting) == 0 {
-			if d.count(func(n Node) bool { return n.State == Pending && n.Busy && n.Role < Voter }) > 0 {
-				return Running, "" // another rollout is restarting it, for a limited time
+			if d.count(isDelayed) > 0 {
+				return Running, ""
 			}
 			return AwaitingOffline, ""
 		}
@@ -270,6 +273,9 @@ func (d *decider) startSome(admitted []int) bool {
 	for _, i := range admitted {
 		n := d.Nodes[i]
 		if started == d.maxBatch() || started > 0 && n.Role != Worker {
+			break
+		}
+		if n.Role >= Voter && d.count(isDelayed) > 0 { // a leader that has rolled back may not continue the rollout
 			break
 		}
 		retry := d.isRetry(n)

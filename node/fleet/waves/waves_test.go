@@ -316,6 +316,17 @@ func TestWorkerThatAnotherRolloutRestartsIsAwaited(t *testing.T) {
 	}
 }
 
+func TestLeaderStaysLastWhileAnotherRolloutRestartsAWorker(t *testing.T) {
+	for _, online := range []bool{true, false} {
+		nodes := []Node{{Role: Leader, State: Pending, Online: true}, {State: Pending, Busy: true, Online: online}}
+		nodes[0].Peer, nodes[1].Peer = "leader", "worker"
+		d := Decide(Spec{ID: "1"}, Control{}, nodes, time.Unix(1, 0))
+		if d.Nodes[0].State != Pending || !d.Poll {
+			t.Errorf("online=%v: the leader is %s, and poll=%v; want it to wait", online, d.Nodes[0].State, d.Poll)
+		}
+	}
+}
+
 func TestPolicyRejectsEmptySelections(t *testing.T) {
 	for _, text := range []string{
 		`{"waves": [{"labels": null, "manual": true}]}`, `{"waves": [{"labels": {}, "percent": 10}]}`,
