@@ -14,15 +14,14 @@ import (
 	"muster/deploy/e2e"
 	releases "muster/deploy/release"
 	"muster/deploy/testbed"
-	"muster/isolate/isolatetest"
 	"muster/node/fleet/release/releasetest"
 )
 
 func TestUpgradeCanBeRolledBackUntilItIsFinished(t *testing.T) {
-	last := e2e.Release(t, releases.Last)
-	if isolatetest.RerunInNetworkNamespace(t) {
+	if e2e.RerunIsolated(t) {
 		return
 	}
+	last := e2e.Release(t, releases.Last)
 	c := newUpgradeClusterOf(t, 4, last)
 	admin := c.nodes[0]
 	admin.Node.Muster = e2e.Binary // only the CLI; the daemon restarts itself
@@ -116,6 +115,7 @@ func (c *upgradeCluster) expectRejected(reason string, args ...string) {
 }
 
 func TestClusterOfFormat4RollsBackAfterRestartAndAdoptsDefaults(t *testing.T) {
+	t.Parallel()
 	c := e2e.StartClusterWith(t, testbed.Config{
 		Muster: e2e.Release(t, releases.Format4), Nodes: 2, Voters: 1, Workers: 1, Secured: true,
 	})

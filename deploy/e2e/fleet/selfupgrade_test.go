@@ -25,13 +25,12 @@ import (
 	"muster/node/fleet/waves"
 )
 
-// A cluster upgrades itself under traffic, and recovers from bad releases and power cuts.
+// A cluster upgrades itself under traffic, and recovers from bad releases.
 func TestClusterUpgradesItself(t *testing.T) {
-	other := e2e.OtherBinary(t)
-	if isolatetest.RerunInNetworkNamespace(t) {
+	if rerunUpgradeTest(t) {
 		return
 	}
-	c := newUpgradeCluster(t)
+	other, c := e2e.OtherBinary(t), newUpgradeCluster(t)
 	tarball, version := releaseOf(t, other)
 	c.underTraffic(func() {
 		began := time.Now()
@@ -39,8 +38,6 @@ func TestClusterUpgradesItself(t *testing.T) {
 		c.awaitHealthy(version)
 		c.tryBadReleases(other, version)
 	})
-	c.cutPowerAtEachStep(e2e.Binary, other)
-	c.awaitHealthy(version)
 
 	offline := c.nodes[c.size-1]
 	offline.StopDaemon()
@@ -51,9 +48,19 @@ func TestClusterUpgradesItself(t *testing.T) {
 	c.awaitHealthy(version)
 }
 
+func TestUpgradeSurvivesPowerCuts(t *testing.T) {
+	if rerunUpgradeTest(t) {
+		return
+	}
+	other, c := e2e.OtherBinary(t), newUpgradeCluster(t)
+	c.cutPowerAtEachStep(other, e2e.Binary)
+	_, version := releaseOf(t, e2e.Binary)
+	c.awaitHealthy(version)
+}
+
 // The tunnel shares the mesh port, so the node's requests fail until it has reverted the setting.
 func TestClusterRevertsSettingThatCutsNodeOff(t *testing.T) {
-	if isolatetest.RerunInNetworkNamespace(t) {
+	if rerunUpgradeTest(t) {
 		return
 	}
 	c := newUpgradeCluster(t)
@@ -83,13 +90,25 @@ type upgradeCluster struct {
 // Each machine's firewall drops the packets that this group sends to other machines.
 const blockedGroup = 4242
 
-// newUpgradeCluster starts UPGRADE_NODES nodes [60].
-func newUpgradeCluster(t *testing.T) *upgradeCluster {
+// upgradeClusterSize returns UPGRADE_NODES [60].
+func upgradeClusterSize(t *testing.T) int {
 	size, err := strconv.Atoi(cmp.Or(os.Getenv("UPGRADE_NODES"), "60"))
 	if err != nil || size < 5 || size > 90 {
 		t.Fatal("UPGRADE_NODES must be a number from 5 to 90")
 	}
-	return newUpgradeClusterOf(t, size, e2e.Binary)
+	return size
+}
+
+// rerunUpgradeTest is like e2e.RerunIsolated, but gives a large cluster the whole machine.
+func rerunUpgradeTest(t *testing.T) bool {
+	if upgradeClusterSize(t) > 10 {
+		return isolatetest.RerunInNetworkNamespace(t)
+	}
+	return e2e.RerunIsolated(t)
+}
+
+func newUpgradeCluster(t *testing.T) *upgradeCluster {
+	return newUpgradeClusterOf(t, upgradeClusterSize(t), e2e.Binary)
 }
 
 func newUpgradeClusterOf(t *testing.T, size int, program string) *upgradeCluster {

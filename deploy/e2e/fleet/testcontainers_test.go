@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"muster/deploy/e2e"
@@ -21,16 +22,21 @@ func withoutImageMounts(t *testing.T, program string) string {
 	binary, err := os.ReadFile(program)
 	e2e.NoError(t, err)
 	path := filepath.Join(t.TempDir(), "muster")
+	// A process that another test starts meanwhile would inherit the open file, which could then not be executed.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
 	e2e.NoError(t, os.WriteFile(path, bytes.ReplaceAll(binary, []byte("lowerdir"), []byte("lowerdix")), 0o755))
 	return path
 }
 
 func TestReleaseThatCannotStartContainersStopsInFirstWave(t *testing.T) {
+	t.Parallel()
 	binary, err := os.ReadFile(withoutImageMounts(t, e2e.Binary))
 	e2e.NoError(t, err)
 	broken := writeRelease(t, "99.0.0", binary)
 	for name, from := range map[string]string{"this release": e2e.Binary, "last release": e2e.Release(t, releases.Last)} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			c := e2e.StartClusterWith(t, testbed.Config{Muster: from, Nodes: 3, Workers: 2, Voters: 1})
 			d := c.AwaitLeader()
 			_, err := tryRollout(t, d, "upgrade", broken, "--health-timeout", "90s", "--api", d.API())
@@ -53,6 +59,7 @@ func TestReleaseThatCannotStartContainersStopsInFirstWave(t *testing.T) {
 }
 
 func TestNodeThatCouldNotStartContainersAcceptsChanges(t *testing.T) {
+	t.Parallel()
 	from := withoutImageMounts(t, e2e.Release(t, releases.Last))
 	tarball, _ := releaseOf(t, withoutImageMounts(t, e2e.Binary))
 	d := e2e.StartClusterWith(t, testbed.Config{Muster: from}).AwaitLeader()

@@ -15,18 +15,16 @@ import (
 
 	"muster/deploy/e2e"
 	"muster/deploy/testbed"
-	"muster/isolate/isolatetest"
 	"muster/node/fleet/release"
 	"muster/node/fleet/waves"
 )
 
 // A tenth of the nodes are offline, a tenth keep losing their uplink, and a service crashes on two.
 func TestUpgradeCompletesWithUnreliableNodes(t *testing.T) {
-	other := e2e.OtherBinary(t)
-	if isolatetest.RerunInNetworkNamespace(t) {
+	if rerunUpgradeTest(t) {
 		return
 	}
-	c := newUpgradeCluster(t)
+	other, c := e2e.OtherBinary(t), newUpgradeCluster(t)
 	first, tenth := c.nodes[0], (c.size+9)/10
 	offline, flapping := c.nodes[3:3+tenth], c.nodes[3+tenth:3+2*tenth]
 	file := filepath.Join(t.TempDir(), "till.yaml")
