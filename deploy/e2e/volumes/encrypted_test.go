@@ -15,7 +15,6 @@ import (
 )
 
 func TestEncryptedBackupsAndSnapshotsSurviveLosses(t *testing.T) {
-	t.Parallel()
 	l, store, laptop := &ledger{t: t, shared: t.TempDir()}, s3test.Start(t), t.TempDir()+"/"
 	l.Cluster = e2e.StartClusterWith(t, testbed.Config{Nodes: 2, Voters: 1, Args: []string{"--host-path-volumes", l.shared}})
 	shop := l.otherThan(l.AwaitLeader().Machine)
