@@ -36,7 +36,8 @@ func TestClusterUpgradesItself(t *testing.T) {
 		began := time.Now()
 		t.Logf("%s after %v", c.runRollout("upgrade", tarball, "--wave-size", "8"), time.Since(began))
 		c.awaitHealthy(version)
-		c.tryBadReleases(other, version)
+		c.tryBadRelease(exitingBinary, "exit status 3", version)
+		c.tryBadRelease("#!/bin/sh\nexec sleep 1d\n", "did not finish starting", version)
 	})
 
 	offline := c.nodes[c.size-1]
@@ -46,6 +47,17 @@ func TestClusterUpgradesItself(t *testing.T) {
 	offline.StartDaemon(offline.Args...)
 	e2e.AwaitFor(t, 10*time.Minute, "the offline node to catch up", func() bool { return c.status().State == waves.Complete })
 	c.awaitHealthy(version)
+}
+
+// Each node tries such a release three times, with growing pauses.
+func TestClusterRevertsReleaseThatCutsNodesOff(t *testing.T) {
+	if rerunUpgradeTest(t) {
+		return
+	}
+	c := newUpgradeCluster(t)
+	_, version := releaseOf(t, e2e.Binary)
+	blocked := fmt.Sprintf("#!/bin/sh\nexec setpriv --regid %d --keep-groups %s \"$@\"\n", blockedGroup, e2e.Binary)
+	c.underTraffic(func() { c.tryBadRelease(blocked, "not healthy", version) })
 }
 
 func TestUpgradeSurvivesPowerCuts(t *testing.T) {
@@ -235,24 +247,18 @@ func (c *upgradeCluster) status() (s release.Status) {
 	return s
 }
 
-// tryBadReleases gives each bad release to the whole cluster, where a worker gets it first, and then to the leader.
-func (c *upgradeCluster) tryBadReleases(running, version string) {
-	for _, bad := range []struct{ binary, cause string }{
-		{exitingBinary, "exit status 3"},
-		{"#!/bin/sh\nexec sleep 1d\n", "did not finish starting"},
-		{fmt.Sprintf("#!/bin/sh\nexec setpriv --regid %d --keep-groups %s \"$@\"\n", blockedGroup, running), "not healthy"},
-	} {
-		members, err := c.nodes[0].Node.Members(c.t.Context())
-		e2e.NoError(c.t, err)
-		command := []string{"upgrade", writeRelease(c.t, "99.0.0", []byte(bad.binary)), "--health-timeout", "30s"}
-		for _, selector := range [][]string{nil, {"--node", members.LeaderName()}} {
-			_, err := tryRollout(c.t, c.nodes[0].Node, slices.Concat(command, selector)...)
-			c.t.Logf("%.500v", err)
-			if s := c.status(); !strings.Contains(fmt.Sprint(err), bad.cause) || s.Count(release.Failed) != 1 {
-				c.t.Fatalf("want one failure with the cause %q, got %+v", bad.cause, s)
-			}
-			c.awaitHealthy(version)
+// tryBadRelease gives a bad release to the whole cluster, where a worker gets it first, and then to the leader.
+func (c *upgradeCluster) tryBadRelease(binary, cause, version string) {
+	members, err := c.nodes[0].Node.Members(c.t.Context())
+	e2e.NoError(c.t, err)
+	command := []string{"upgrade", writeRelease(c.t, "99.0.0", []byte(binary)), "--health-timeout", "30s"}
+	for _, selector := range [][]string{nil, {"--node", members.LeaderName()}} {
+		_, err := tryRollout(c.t, c.nodes[0].Node, slices.Concat(command, selector)...)
+		c.t.Logf("%.500v", err)
+		if s := c.status(); !strings.Contains(fmt.Sprint(err), cause) || s.Count(release.Failed) != 1 {
+			c.t.Fatalf("want one failure with the cause %q, got %+v", cause, s)
 		}
+		c.awaitHealthy(version)
 	}
 }
 

@@ -36,7 +36,7 @@ func releaseSteps(sources fs.FS) ([]step, error) {
 	const (
 		limit     = 12 * time.Minute
 		shortened = `COMPOSE_SEEDS=1-6 COMPOSE_CASES=^own/ UPGRADE_NODES=6 ` +
-			`GOFLAGS="$GOFLAGS -skip=HundredUpdates -parallel=5"` // most of these tests wait
+			`GOFLAGS="$GOFLAGS -skip=HundredUpdates|ReleaseThatCutsNodesOff -parallel=5"` // most of these tests wait
 	)
 	tagged, err := taggedSteps(sources, "release", shortened, time.Hour)
 	return slices.Concat([]step{
