@@ -2,7 +2,7 @@
 .PHONY: catalogue test-vm test-csi test-demo test-service test-host test-spark test-yarn test-sharing test-pages \
 	test-kubernetes test-kubernetes-policy test-kubernetes-everyday test-kubernetes-scenarios test-kubernetes-vm \
 	test-kubernetes-page spark-jar faults faults-cluster faults-volumes faults-standby simulate faults-data \
-	test-matrix test-compat check-inputs release-check soak
+	test-matrix test-compat test-race check-inputs release-check soak
 
 # These flags share the build cache with make muster.
 CHECK_RUN  := CGO_ENABLED=0 go run -trimpath
@@ -13,6 +13,10 @@ catalogue: muster
 	@deploy/deps.sh test
 	$(CHECK_TEST) -timeout=30m -v -tags release,soak -run '^TestCatalogueIn$(or $(ENGINE),Muster)$$' ./deploy/e2e/apps \
 		-apps '$(value RUN)'
+
+# Runs the _Long tests outside deploy/e2e with the race detector.
+test-race:
+	$(MAKE) test-long RACE=1 PACKAGES='$(filter-out $(E2E),$(HAS_LONG))'
 
 # Runs the container and telemetry tests in a qemu VM that has only cgroup v2, and then the offline shop (VM=shop).
 test-vm:

@@ -31,7 +31,7 @@ var (
 
 // The steps call the VM scripts directly, because make would hide their exit status.
 
-// releaseSteps must take less than 110 minutes on two cores, including the downloads and builds of a first run.
+// releaseSteps must take less than 110 minutes on two cores. The pages are its only test of Kafka, Hadoop and Spark 4.
 func releaseSteps(sources fs.FS) ([]step, error) {
 	const (
 		limit     = 12 * time.Minute
@@ -48,12 +48,8 @@ func releaseSteps(sources fs.FS) ([]step, error) {
 		{"faults-cluster", limit, "make faults-cluster FAULTS='--duration 1m'", []requirement{root}},
 		{"faults-volumes", limit, "make faults-volumes VOLUMES='--duration 2m'", []requirement{root, micromamba}},
 		{"faults-standby", limit, "make faults-standby STANDBY='--losses 5 --interval 5s'", []requirement{root}},
-		{"faults-data/kafka", limit, "make faults-data DATA='--duration 1m kafka'", []requirement{root}},
-		{"faults-data/hadoop", limit, "make faults-data DATA='--duration 1m hadoop'", []requirement{root}},
 		{"test-pages", 2 * limit, "make test-pages", []requirement{root}},
 		{"test-kubernetes-page", limit, "make test-kubernetes-page", []requirement{root, micromamba}},
-		{"test-yarn", limit, "make test-yarn", []requirement{root}},
-		{"test-spark", limit, "make test-spark RUN='(Scales|InSecuredCluster)'", []requirement{root}},
 		{"test-csi", limit, "make test-csi RUN=Mock", []requirement{root}},
 		{"test-vm/cgroup2", limit, "deploy/vm/run.sh bpf cgroup daemon disks limits quota", nil},
 		{"test-demo", limit, "make test-demo", []requirement{root}},
@@ -68,7 +64,7 @@ func soakSteps(sources fs.FS) ([]step, error) {
 	const limit = 4 * time.Hour
 	tagged, err := taggedSteps(sources, "release,soak", "", limit)
 	return slices.Concat(tagged, []step{
-		{"race", time.Hour, "make test-long RACE=1", []requirement{root}},
+		{"test-race", time.Hour, "make test-race", []requirement{root}},
 		{"simulate", limit, "make simulate", nil},
 		{"bench/soak", 2 * time.Hour, "make bench BENCH=soak/growth", []requirement{root}},
 		{"faults-cluster", time.Hour, "make faults-cluster", []requirement{root}},
@@ -77,6 +73,7 @@ func soakSteps(sources fs.FS) ([]step, error) {
 		{"faults-data/kafka", time.Hour, "make faults-data DATA=kafka", []requirement{root}},
 		{"faults-data/hadoop", time.Hour, "make faults-data DATA=hadoop", []requirement{root}},
 		{"test-csi", time.Hour, "make test-csi", []requirement{root}},
+		{"test-yarn", time.Hour, "make test-yarn", []requirement{root}},
 		{"test-spark", time.Hour, "make test-spark", []requirement{root}},
 		{"test-sharing", time.Hour, "make test-sharing", []requirement{root, micromamba}},
 		{"test-vm/cgroup2", time.Hour, "VM_TIMEOUT=2400 deploy/vm/run.sh", nil},
