@@ -133,10 +133,15 @@ func (p peer) reach(target string) (response, error) {
 
 // awaitBlocked waits until the peer's connections to target time out.
 func (p peer) awaitBlocked(target string) {
-	e2e.Await(p.at.T, target+" to block "+p.name, func() bool {
-		_, err := p.fetch(target, time.Second)
-		return strings.Contains(fmt.Sprint(err), "timed out")
+	p.at.T.Helper()
+	_, err := e2e.Retry(p.at.T, target+" to block "+p.name, func() (response, error) {
+		r, err := p.fetch(target, time.Second)
+		if !strings.Contains(fmt.Sprint(err), "timed out") {
+			return r, fmt.Errorf("last response: %+v, error: %v", r, err)
+		}
+		return r, nil
 	})
+	e2e.NoError(p.at.T, err)
 }
 
 // wiretap records the traffic between the sites.

@@ -12,9 +12,11 @@ sub dual_stack { require IO::Socket::IP; return "IO::Socket::IP" }
 
 sub fetch {
     my ($seconds, $target) = @_;
+    # The module is loaded before the alarm is set, because its eval blocks would catch the alarm's exception.
+    my $class = $target =~ /^\[/ ? dual_stack() : "IO::Socket::INET";
     local $SIG{ALRM} = sub { die "timed out\n" };
     alarm $seconds;
-    my $server = ($target =~ /^\[/ ? dual_stack() : "IO::Socket::INET")->new(PeerAddr => $target) or die "$@\n";
+    my $server = $class->new(PeerAddr => $target) or die "$@\n";
     print $server "GET /$ENV{MARKER} HTTP/1.0\r\n\r\n";
     my $own = $server->sockhost;
     my ($body) = join("", <$server>) =~ /\r\n\r\n(.+)/s or die "no response: $!\n";
