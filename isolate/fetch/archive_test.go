@@ -214,7 +214,7 @@ func TestArchiveBombStopsAtDiskQuota(t *testing.T) {
 
 // The total number of bytes written is limited too. Otherwise an archive whose members overwrite each other could be
 // extracted forever without ever filling the disk.
-func TestArchiveIsLimitedToInitialFreeSpace(t *testing.T) {
+func TestArchiveIsLimitedToInitialFreeSpace_Long(t *testing.T) {
 	s := spec(t)
 	isolatetest.SmallDisk(t, s.Sandbox, "size=64m")
 	body := strings.Repeat("\x00", 36<<20)
@@ -234,7 +234,7 @@ func TestArchiveEntryCountIsLimited(t *testing.T) {
 
 // The central directory of a zip archive is loaded into memory, so its size must be limited even if the disk has enough
 // space.
-func TestZipDirectorySizeIsLimited(t *testing.T) {
+func TestZipDirectorySizeIsLimited_Long(t *testing.T) {
 	member := append([]byte("PK\x01\x02"), make([]byte, 43)...)
 	member[28] = 1 // length of the member's name
 	list := bytes.Repeat(member, maxZipDirectory/len(member)+100)

@@ -262,7 +262,7 @@ func TestManySmallFilesDoNotFillDisk(t *testing.T) {
 
 // The total number of bytes written is limited too. Otherwise a layer whose files overwrite each other could be
 // unpacked forever without ever filling the disk.
-func TestSelfOverwritingLayerIsRejected(t *testing.T) {
+func TestSelfOverwritingLayerIsRejected_Long(t *testing.T) {
 	dir := t.TempDir()
 	isolatetest.SmallDisk(t, dir, "size=16m")
 	r, s := registry.New(t), open(t, Config{Dir: filepath.Join(dir, "images")})

@@ -84,7 +84,7 @@ func TestEntryWithOverlongPathIsRejectedEarly(t *testing.T) {
 	}
 }
 
-func TestOnlyLargeLayersFailWhenPathsFillTheMemory(t *testing.T) {
+func TestOnlyLargeLayersFailWhenPathsFillTheMemory_Long(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	const otherLayers = 1 << 60
 	totalPathMemory.Add(otherLayers)

@@ -94,7 +94,7 @@ func eventCosts(t *testing.T, nodes int) map[string]float64 {
 	}
 }
 
-func TestCostOfAnEventDoesNotGrowWithTheCluster(t *testing.T) {
+func TestCostOfAnEventDoesNotGrowWithTheCluster_Long(t *testing.T) {
 	small, large := eventCosts(t, *smallFleet), eventCosts(t, *largeFleet)
 	for event, cost := range large {
 		t.Logf("%s: %.0f bytes with %d nodes, %.0f with %d", event, small[event], *smallFleet, cost, *largeFleet)

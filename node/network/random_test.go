@@ -240,7 +240,7 @@ func (w *randomWorld) checkAgainstFullBuild() {
 	}
 }
 
-func TestIncrementalMapEqualsFullBuild(t *testing.T) {
+func TestIncrementalMapEqualsFullBuild_Long(t *testing.T) {
 	for seed := range uint64(16) {
 		nodes, steps := 4, 120
 		if seed%16 == 0 {

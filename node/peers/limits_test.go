@@ -124,7 +124,7 @@ func (linkEvents) Leader() (link.Leadership, bool) {
 	return link.Leadership{Peer: "leader", Term: 1}, true
 }
 
-func TestMessagesOfAConfinedMemberAreDelayed(t *testing.T) {
+func TestMessagesOfAConfinedMemberAreDelayed_Long(t *testing.T) {
 	large := &protocol.AgentToMaster{Proofs: [][]byte{make([]byte, 99*bytesPerMessage)}} // counts as 100
 	for name, want := range map[string]time.Duration{"shop": 2 * time.Second, "voter": 0} {
 		synctest.Test(t, func(t *testing.T) {

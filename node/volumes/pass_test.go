@@ -188,7 +188,7 @@ func TestRequestedPassDoesNotShortenTheSpacing(t *testing.T) {
 	}
 }
 
-func TestLargeFilesAreClonedDuringTheFreezeAndReadAfterIt(t *testing.T) {
+func TestLargeFilesAreClonedDuringTheFreezeAndReadAfterIt_Long(t *testing.T) {
 	source, target := newSourceNode(t, isolatetest.CloningDisk(t, "400M")), newCopyNode(t, t.TempDir())
 	check(t, source.addData("a/big", smallFreeze>>20))
 	source.onFreeze = func(frozen bool) error {

@@ -82,7 +82,7 @@ func copyUses() map[string]func(*copyNode) error {
 	}
 }
 
-func TestNoUseSeesAPartialPassAfterACrashAtAnyStep(t *testing.T) {
+func TestNoUseSeesAPartialPassAfterACrashAtAnyStep_Long(t *testing.T) {
 	source := newSourceNode(t, "")
 	for name, use := range copyUses() {
 		for _, first := range []bool{true, false} {

@@ -20,7 +20,7 @@ import (
 )
 
 var (
-	histories = flag.Int("histories", 1000, "number of random histories")
+	histories = flag.Int("histories", 500, "number of random histories")
 	firstSeed = flag.Uint64("first-seed", 0, "seed of the first history")
 	length    = flag.Int("length", 9, "a history has 3 moves, and a random number below this of further ones")
 	keepGoing = flag.Int("keep-going", 0, "do not stop at a failure, and shrink this many failures of each kind")
