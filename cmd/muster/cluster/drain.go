@@ -55,10 +55,24 @@ func agentCommand(use, short, state string, call func(*mesos.AgentID) *master.Ca
 		if err != nil {
 			return err
 		}
-		if _, err := nodes.Master(c.Context(), call(t.AgentID())); err != nil {
+		if err := changeAgent(c.Context(), nodes, call(t.AgentID())); err != nil {
 			return err
 		}
 		return showAgentResult(c, newAgentResult(state, t))
+	})
+}
+
+// changeAgent drains, deactivates or reactivates an agent. It repeats the call if its outcome is unknown, because
+// draining the leader changes the leader, during the same command or the next one.
+func changeAgent(ctx context.Context, nodes *client.Client, call *master.Call) error {
+	mayHaveSucceeded := false
+	return cli.Retry(ctx, 5*time.Second, func() (bool, error) {
+		_, err := nodes.Master(ctx, call)
+		if err == nil || mayHaveSucceeded && strings.Contains(err.Error(), "is not deactivated") {
+			return false, nil
+		}
+		mayHaveSucceeded = mayHaveSucceeded || !client.Untaken(err)
+		return cli.IsOutage(err), err
 	})
 }
 
@@ -144,12 +158,8 @@ An instance with persistent volumes is down until the node is reactivated, unles
 	return cli.AddWaitFlag(c, false)
 }
 
-// requestDrain repeats the request if its outcome is unknown, which is harmless. Draining the leader changes the leader.
 func requestDrain(c *cobra.Command, nodes *client.Client, call *master.Call_DrainAgent) error {
-	return cli.Retry(c.Context(), 5*time.Second, func() (bool, error) {
-		_, err := nodes.Master(c.Context(), &master.Call{Type: master.Call_DRAIN_AGENT.Enum(), DrainAgent: call})
-		return cli.IsOutage(err), err
-	})
+	return changeAgent(c.Context(), nodes, &master.Call{Type: master.Call_DRAIN_AGENT.Enum(), DrainAgent: call})
 }
 
 // drainHintAfter is how long a drain may take before the command explains what it may be waiting for.
