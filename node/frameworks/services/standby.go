@@ -240,13 +240,13 @@ func (sv *Service) siteOf(c, source *Instance, exclusion func(agent string) stri
 }
 
 // handOver is called when a move has switched. The copies follow the new volumes only if those continue the same data.
+// After a recovery from one copy, any other may be newer: its Time is outdated if a leader failed before a pass's report.
 func (sb *standbys) handOver(sv *Service, m *protection.Move, next *Instance) {
 	if c := sv.copies.byID[next.ID()]; c != nil {
 		sb.forget(sv, c)
 	}
 	for _, c := range sv.copies.bySource()[m.Source] {
-		newer := m.RestoresCopy() && !m.Reads(c.Copy.ID()) && c.Time.After(m.Transfer.BackupTime)
-		if m.KeepsLineage() && !newer {
+		if m.KeepsLineage() && (!m.RestoresCopy() || m.Reads(c.Copy.ID())) {
 			c.Source, c.Following = next.ID(), false
 			sb.store(c)
 		}
