@@ -205,6 +205,20 @@ func (cl *cluster) awaitLoss(node string) error {
 	return err
 }
 
+// awaitSilence waits until the leader's directory, which the schedulers read, has a node as down. That can be half a
+// minute after awaitLoss, because `muster status` also reports an agent whose connection has closed.
+func (cl *cluster) awaitSilence(node string) error {
+	return testbed.AwaitFor(cl.t.Context(), commandTimeout, node+" to be down in the directory", func() bool {
+		members, err := cl.machine(hq1).Node.Members(cl.t.Context())
+		for _, m := range members.Nodes {
+			if m.Name == node {
+				return err == nil && !m.Alive
+			}
+		}
+		return false
+	})
+}
+
 func (cl *cluster) powerOn(node string) error {
 	m := cl.machine(node)
 	if err := m.ConnectToBridge("eth0", m.Address+"/24", m.Gateway, m.Router, "lan"); err != nil {

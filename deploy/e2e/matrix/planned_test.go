@@ -137,7 +137,7 @@ func (c *cell) commit(output string) {
 // whileShop2IsDead runs an operation while a node is dead that has a till and a replica. That node then returns.
 func whileShop2IsDead(operation func(*cell)) func(*cell) {
 	return func(c *cell) {
-		c.together(func() error { return errors.Join(c.cluster.powerOff(shop2), c.cluster.awaitLoss(shop2)) })
+		c.together(func() error { return errors.Join(c.cluster.powerOff(shop2), c.cluster.awaitSilence(shop2)) })
 		operation(c)
 		c.together(func() error { return c.cluster.powerOn(shop2) })
 		for _, s := range c.clients {
