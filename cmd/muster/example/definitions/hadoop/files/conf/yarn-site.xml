@@ -30,6 +30,13 @@
   <property><name>yarn.nodemanager.log-dirs</name><value>${env.MESOS_SANDBOX}/logs</value></property>
   <property><name>yarn.nodemanager.aux-services</name><value>mapreduce_shuffle</value></property>
 
+  <!-- By default, a NodeManager runs nothing if the node's disk is 90% full, however much space that leaves. -->
+  <property>
+    <name>yarn.nodemanager.disk-health-checker.max-disk-utilization-per-disk-percentage</name>
+    <value>100</value>
+  </property>
+  <property><name>yarn.nodemanager.disk-health-checker.min-free-space-per-disk-mb</name><value>256</value></property>
+
   <!-- Containers -->
   <property>
     <name>yarn.nodemanager.env-whitelist</name>
