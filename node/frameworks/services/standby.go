@@ -240,7 +240,7 @@ func (sv *Service) siteOf(c, source *Instance, exclusion func(agent string) stri
 }
 
 // handOver is called when a move has switched. The copies follow the new volumes only if those continue the same data.
-// After a recovery from one copy, any other may be newer: its Time is outdated if a leader failed before a pass's report.
+// After a recovery from one copy, any other may be newer, because the report of its last pass can have been lost.
 func (sb *standbys) handOver(sv *Service, m *protection.Move, next *Instance) {
 	if c := sv.copies.byID[next.ID()]; c != nil {
 		sb.forget(sv, c)
