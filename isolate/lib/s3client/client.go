@@ -100,7 +100,7 @@ func (c Config) newRequest(ctx context.Context, bucket string, r Request) (*http
 	}
 	maps.Copy(request.Header, r.Header)
 	request.Header.Set("User-Agent", isolate.UserAgent) // the node's own API rejects requests on behalf of users
-	if r.Method == http.MethodPut {
+	if r.Method == http.MethodPut && r.Header.Get("Content-MD5") == "" {
 		sum := md5.Sum(r.Body) // buckets with Object Lock require a checksum
 		request.Header.Set("Content-MD5", base64.StdEncoding.EncodeToString(sum[:]))
 	}
