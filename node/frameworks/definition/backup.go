@@ -41,6 +41,16 @@ func (b *Backup) Next(after time.Time) time.Time {
 	return schedule.Next(after, zone)
 }
 
+// EncryptionWarning returns a warning if the backups of a service or job leave the cluster unencrypted, or else "".
+// b may be nil.
+func (b *Backup) EncryptionWarning(id string) string {
+	if b == nil || b.KeySecret != "" || !strings.HasPrefix(b.To, S3Scheme) {
+		return ""
+	}
+	return "the backups of " + id + " leave the cluster unencrypted: set backup.keySecret to a secret with a key " +
+		"from `muster cluster snapshot key FILE`"
+}
+
 // S3Scheme is the prefix of a location in an S3 bucket.
 const S3Scheme = "s3://"
 
