@@ -94,6 +94,8 @@ type Config struct {
 	MaxCompletedTasks      int      `key:"max_completed_tasks_per_framework" default:"1000" zero:"-1" help:"maximum number of completed tasks to keep per framework; a negative value keeps none"`
 	MaxUnreachableTasks    int      `key:"max_unreachable_tasks_per_framework" default:"1000" zero:"-1" help:"maximum number of unreachable tasks to keep per framework; a negative value keeps none"`
 
+	MinReadyTime time.Duration `key:"min_ready_time" default:"10s" help:"how long a new version of a service must stay ready before it counts as stable"`
+
 	_                  struct{}      `section:"Offers"`
 	OfferTimeout       time.Duration `key:"offer_timeout" default:"5m" help:"how long a framework may hold an offer before it is rescinded"`
 	AllocationInterval time.Duration `key:"allocation_interval" default:"1s" help:"interval between periodic allocations of all agents; events also trigger offers in between"`

@@ -19,7 +19,7 @@ import (
 var storable = strings.Fields(`
 	region zone site attributes resources
 	mesh_port no_mdns bootstrap reachability advertise_ip advertise_name advertise_port http_proxy no_proxy voters
-	api snapshot_interval announce tls_names framework_qps framework_capacity rate_limits lost_volumes
+	api snapshot_interval announce tls_names framework_qps framework_capacity rate_limits lost_volumes min_ready_time
 	agent_ping_timeout max_agent_ping_timeouts agent_reregister_timeout agent_removal_rate_limit
 	max_completed_frameworks max_completed_tasks_per_framework max_unreachable_tasks_per_framework
 	offer_timeout allocation_interval min_allocatable_resources reclaim reclaim_grace_period weights split_offers

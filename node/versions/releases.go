@@ -122,6 +122,15 @@ var DockerUserRules = &Default{
 	Settings: map[string]string{"docker_user_rules": "true"},
 }
 
+// StableUpdates is a default of edition 3.
+var StableUpdates = &Default{
+	Summary: "An update keeps the old instances until the new version has stayed ready for min_ready_time, and a " +
+		"command fails if its deployment cannot finish",
+}
+
+// StartChecks is a default of edition 3.
+var StartChecks = &Default{Summary: "The health checks of a starting instance run every two seconds"}
+
 // Releases lists the releases that changed the format or the defaults, oldest first. Only the last row may be edited.
 var Releases = []Release{
 	{Name: "0.1.0", Format: gate.V0, Features: []string{"services and jobs"}},
@@ -160,10 +169,11 @@ var Releases = []Release{
 	{
 		Name: "0.7.0", Format: gate.V7, Edition: 3,
 		Features: []string{
-			"promoting a worker", "constraints on muster.arch", "the settings api and docker_user_rules in profiles",
+			"promoting a worker", "constraints on muster.arch",
+			"the settings api, docker_user_rules and min_ready_time in profiles",
 		},
-		StoredSettings: []string{"api", "docker_user_rules"},
-		Defaults:       []*Default{OpenVoterAPIs, CompleteRestores, DockerUserRules},
+		StoredSettings: []string{"api", "docker_user_rules", "min_ready_time"},
+		Defaults:       []*Default{OpenVoterAPIs, CompleteRestores, DockerUserRules, StableUpdates, StartChecks},
 	},
 }
 

@@ -27,6 +27,7 @@ func (b *Schedulers) policy() placement.Policy {
 	p.Cluster = liveCluster{b}
 	p.Ledger = b.Groups.Ledger()
 	p.GroupVolumes = &b.groupVolumes
+	p.MinReadyTime = b.cfg.Settings.MinReadyTime
 
 	if mode := b.cfg.Settings.LostVolumes; mode != "" {
 		p.WaitForLostVolumes = new(mode == config.WaitForLostVolumes)
@@ -120,6 +121,8 @@ func (c liveCluster) PrivateGroupImages() bool {
 	return c.b.cfg.HasDefault(versions.PrivateGroupImages)
 }
 func (c liveCluster) CompleteRestores() bool { return c.b.cfg.HasDefault(versions.CompleteRestores) }
+func (c liveCluster) StableUpdates() bool    { return c.b.cfg.HasDefault(versions.StableUpdates) }
+func (c liveCluster) StartChecks() bool      { return c.b.cfg.HasDefault(versions.StartChecks) }
 func (c liveCluster) RelatedTasks() bool     { return c.b.cfg.HasDefault(versions.RelatedTasks) }
 func (c liveCluster) RevocableWork() bool    { return c.b.cfg.HasDefault(versions.RevocableWork) }
 

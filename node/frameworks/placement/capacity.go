@@ -41,6 +41,28 @@ func (m Machine) UnsuitableReasonWith(now time.Time, r *Request, instance string
 	return cmp.Or(m.UnavailableReason(), (&Offer{Node: m.node, Role: r.App.Role}).checkNode(now, r).Text, shortage)
 }
 
+// FitsInPlaceOf reports whether an instance of next would have enough resources on the machine if an instance of old,
+// which has the given host ports, stopped there. Neither may have persistent volumes.
+func (m Machine) FitsInPlaceOf(next, old *definition.App, ports []uint64) bool {
+	if m.closed || next.Revocable != old.Revocable || m.PermanentRefusal(next).Reason != "" {
+		return false
+	}
+
+	free := m.free()
+	released := needs(old, false)
+	for n, wanted := range needs(next, false) {
+		if wanted.milli > free.Scalar(wanted.name)+released[n].milli {
+			return false
+		}
+	}
+	for _, p := range hostPorts(next) {
+		if p > anyPort && !slices.Contains(ports, uint64(p)) && !containsPort(free.Ranges("ports"), uint64(p)) {
+			return false
+		}
+	}
+	return true
+}
+
 // UnavailableReason returns why no task can start on the machine, or "".
 func (m Machine) UnavailableReason() string {
 	if m.closed {

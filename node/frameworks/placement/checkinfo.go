@@ -70,6 +70,23 @@ func healthCheck(h definition.HealthCheck, ports []taskPort) *mesos.HealthCheck 
 	return c
 }
 
+// defaultStartInterval is the time between the health checks of a starting task, in seconds.
+const defaultStartInterval = 2
+
+// setStartIntervals gives the default to the checks that have no start interval. c may be nil. The default is not part of
+// the definition, because adding it there would restart the instances.
+func setStartIntervals(c *mesos.HealthCheck) {
+	if c == nil {
+		return
+	}
+	if c.StartIntervalSeconds == nil && c.GetIntervalSeconds() > defaultStartInterval {
+		c.StartIntervalSeconds = seconds(defaultStartInterval)
+	}
+	for _, further := range c.Further {
+		setStartIntervals(further)
+	}
+}
+
 func checkCommand(c *definition.Command) *mesos.CommandInfo {
 	if len(c.Argv) > 0 {
 		return &mesos.CommandInfo{Shell: proto.Bool(false), Value: &c.Argv[0], Arguments: c.Argv}

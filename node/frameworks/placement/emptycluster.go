@@ -37,6 +37,8 @@ func (EmptyCluster) ReadmittedWorkers() map[string]string { return nil }
 func (EmptyCluster) QuorumFormat() gate.Format      { return gate.Current }
 func (EmptyCluster) AgentFormat(string) gate.Format { return gate.Current }
 func (EmptyCluster) PrivateGroupImages() bool       { return false }
+func (EmptyCluster) StableUpdates() bool            { return false }
+func (EmptyCluster) StartChecks() bool              { return false }
 func (EmptyCluster) CompleteRestores() bool         { return false }
 func (EmptyCluster) RelatedTasks() bool             { return false }
 func (EmptyCluster) RevocableWork() bool            { return false }

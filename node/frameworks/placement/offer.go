@@ -25,6 +25,8 @@ type Instance struct {
 	Labels   map[string]string  // additional task labels
 	Shrink   map[string]float64 // sizes that volumes may shrink to, in MiB by path
 
+	StartChecks bool // see versions.StartChecks
+
 	Agent   string
 	Host    string
 	Ports   []uint64 // host port for each declared port; 0 for a port that is not published

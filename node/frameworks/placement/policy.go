@@ -26,6 +26,8 @@ type Policy struct {
 	HomeRegion         string // the cluster's home region; see Request
 	WaitForLostVolumes *bool  // the setting lost_volumes; nil if it is unset
 
+	MinReadyTime time.Duration // the setting min_ready_time
+
 	// The schedulers share these two, and write to them. A scheduler that runs without the other may leave them nil.
 	Ledger       *tenant.Ledger // the usage of the groups' quotas
 	GroupVolumes *GroupVolumes  // the locations and users of group volumes
@@ -102,6 +104,8 @@ type Versions interface {
 	// Each of these reports whether the cluster has the default of the same name in package versions.
 	PrivateGroupImages() bool
 	CompleteRestores() bool
+	StableUpdates() bool
+	StartChecks() bool
 	RelatedTasks() bool
 	RevocableWork() bool
 }

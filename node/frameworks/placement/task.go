@@ -41,6 +41,9 @@ func taskInfo(a *definition.App, i *Instance, uses resource.Set) *mesos.TaskInfo
 		InitSteps:   initSteps(a),
 	}
 	t.Command.Environment = environment(a, i, ports)
+	if i.StartChecks {
+		setStartIntervals(t.HealthCheck)
+	}
 	return t
 }
 

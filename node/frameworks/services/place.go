@@ -281,6 +281,7 @@ func (p placer) nextLaunch(a *definition.App, index int, previous *Instance) *pl
 	} else {
 		launch = placement.NewInstance(a, placement.InstanceID(a.ID, p.driver.UUID()), 1)
 	}
+	launch.StartChecks = p.policy.StartChecks()
 	launch.Env = map[string]string{IndexVariable: strconv.Itoa(index)}
 	launch.Labels = maps.Clone(launch.Env)
 	if a.IsResident() {

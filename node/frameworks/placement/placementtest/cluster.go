@@ -36,6 +36,8 @@ type Cluster struct {
 	QuorumFormat       func() gate.Format
 	AgentFormat        func(agent string) gate.Format
 	PrivateGroupImages func() bool
+	StableUpdates      func() bool
+	StartChecks        func() bool
 	CompleteRestores   func() bool
 	RelatedTasks       func() bool
 	RevocableWork      func() bool
@@ -183,6 +185,20 @@ func (f fake) PrivateGroupImages() bool {
 		return empty.PrivateGroupImages()
 	}
 	return f.set.PrivateGroupImages()
+}
+
+func (f fake) StableUpdates() bool {
+	if f.set.StableUpdates == nil {
+		return empty.StableUpdates()
+	}
+	return f.set.StableUpdates()
+}
+
+func (f fake) StartChecks() bool {
+	if f.set.StartChecks == nil {
+		return empty.StartChecks()
+	}
+	return f.set.StartChecks()
 }
 
 func (f fake) CompleteRestores() bool {

@@ -59,6 +59,10 @@ type Instance struct {
 	OpenPorts   int  `json:"openPorts,omitempty" since:"0"`   // reported only without health checks
 	AwaitsPorts bool `json:"awaitsPorts,omitempty" since:"0"` // not ready until it opens more ports
 
+	// Unproven is set until the instance, or its version, has stayed ready for the setting min_ready_time.
+	Unproven   bool      `json:"unproven,omitempty" since:"0"`
+	ReadySince time.Time `json:"-"` // since when this leader knows the instance to be ready; zero if it is not
+
 	Health []HealthResult `json:"health,omitempty"` // one result for each health check of an app
 
 	Dormant bool `json:"dormant,omitempty"` // no task exists, but the index and volumes are kept
