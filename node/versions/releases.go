@@ -111,8 +111,8 @@ var OpenVoterAPIs = &Default{
 
 // CompleteRestores is a default of edition 3.
 var CompleteRestores = &Default{
-	Summary: "A restore that lacks a backup for one of a writer's protected volumes needs --single-volume, instead of " +
-		"only causing a warning",
+	Summary: "Scheduled backups write all volumes of a writer to one file, and a backup or restore that lacks one of " +
+		"them needs --single-volume, instead of only causing a warning",
 }
 
 // DockerUserRules is a default of edition 3. An earlier cluster may rely on Docker's policy to keep host ports closed.
