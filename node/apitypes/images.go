@@ -40,6 +40,8 @@ type PushedImage struct {
 	Size    int64     `json:"size"`              // compressed bytes
 	Nodes   []string  `json:"nodes"`             // names of the holders that are up
 	Wanted  int       `json:"wanted"`            // the number of copies that the nodes that are up allow
+
+	ShortName bool `json:"short_name,omitempty"` // the users of its group may omit the group from its name
 }
 
 // Lost reports whether no node that is up stores the image.

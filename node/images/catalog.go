@@ -33,6 +33,9 @@ type Image struct {
 	Pushed  time.Time `json:"pushed"`
 	Holders []string  `json:"holders"`           // peer IDs of the nodes that have all blobs
 	Pending []string  `json:"pending,omitempty"` // peer IDs of the nodes that are fetching them
+
+	// ShortName means that a user has pushed shop/web:1 as web:1, so the users of /shop select it by that name.
+	ShortName bool `json:"short_name,omitempty" since:"7"`
 }
 
 // Digest returns the digest of the image's manifest.
@@ -221,12 +224,19 @@ func (c *Catalog) put(ctx context.Context, img Image, holder string, byDeployer 
 		return err
 	}
 	// Under a leader without pushed images, nodes would pull the name from an image registry.
-	if err := c.terms.Current().Commit(ctx, registry.UpdateEntriesOp(gate.V3)); err != nil {
+	required := gate.V3
+	if img.ShortName {
+		required = gate.V7
+	}
+	if err := c.terms.Current().Commit(ctx, registry.UpdateEntriesOp(required)); err != nil {
 		return err
 	}
 	return c.update(ctx, func(all []Image) ([]Image, error) {
 		img.Pushed, img.Holders, img.Pending = time.Now().UTC(), []string{holder}, nil
 		i := slices.IndexFunc(all, func(other Image) bool { return other.Name == img.Name })
+		if i >= 0 && all[i].ShortName { // the short name must not start to select an image on Docker Hub
+			img.ShortName = true
+		}
 		if i >= 0 && all[i].Digest() == img.Digest() {
 			img.Holders = append(without(all[i].Holders, holder), holder)
 			img.Pending = without(all[i].Pending, holder)

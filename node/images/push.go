@@ -138,6 +138,7 @@ func (f *Feature) publishImage(w http.ResponseWriter, r *http.Request) error {
 			if err := f.checkPossession(group, existing, img.Blobs...); err != nil {
 				return err
 			}
+			img.ShortName = r.URL.Query().Get("shortName") == "true"
 			return f.put(ctx, img, r)
 		})
 		return img.ID, err

@@ -22,6 +22,16 @@ import (
 
 const tagLookupTimeout = image.ResolveTimeout + 5*time.Second
 
+// LookupPushed returns the pushed image with a name, which need not be canonical, or nil. It must be called on the
+// leader.
+func (f *Feature) LookupPushed(name string) *Image {
+	canonical, err := format.PushedName(name)
+	if err != nil {
+		return nil
+	}
+	return f.Catalog.Lookup(canonical)
+}
+
 // ResolveTag resolves the image of a result of placement.ImageTasks. peers are trusted nodes that could run the task,
 // best first. With preferCached, their cached copies take precedence over the image registry. It must be called on the
 // leader, which also queries the image registry itself.
@@ -29,10 +39,8 @@ func (f *Feature) ResolveTag(
 	ctx context.Context, t *mesos.TaskInfo, peers []string, preferCached bool,
 ) tasklabel.ImagePin {
 	name := cmp.Or(imagesOf(t.GetContainer())...)
-	if canonical, err := format.PushedName(name); err == nil {
-		if img := f.Catalog.Lookup(canonical); img != nil {
-			return tasklabel.ImagePin{Name: name, Digest: img.Digest()}
-		}
+	if img := f.LookupPushed(name); img != nil {
+		return tasklabel.ImagePin{Name: name, Digest: img.Digest()}
 	}
 	var queries sync.WaitGroup
 	defer queries.Wait()

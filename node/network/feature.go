@@ -1,12 +1,14 @@
 package network
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 
 	"muster/isolate/reconcile"
@@ -251,5 +253,14 @@ func (f *Feature) ServiceAddresses(id string) marathon.Addresses {
 	if found := diagnose.ListServices(m, netmap.ServiceName(id)).Services; len(found) > 0 && len(m.Nodes) > 0 {
 		out.Name, out.VIP, out.Ports = found[0].Name, found[0].VIP.String(), found[0].Ports
 	}
+
+	for _, n := range m.Nodes {
+		if n.Ingress && !n.Offline {
+			out.Ingress = append(out.Ingress, cmp.Or(n.Hostname, n.Name))
+		}
+	}
+	slices.Sort(out.Ingress)
+	out.Ingress = out.Ingress[:min(len(out.Ingress), marathon.MaxExampleNodes)]
+	out.NoIngress = len(out.Ingress) == 0 && len(m.Nodes) > 0 // without the cluster network, the map lists no node
 	return out
 }

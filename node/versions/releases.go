@@ -131,6 +131,16 @@ var StableUpdates = &Default{
 // StartChecks is a default of edition 3.
 var StartChecks = &Default{Summary: "The health checks of a starting instance run every two seconds"}
 
+// MovedTags is a default of edition 3.
+var MovedTags = &Default{
+	Summary: "Deploying an unchanged service file restarts the service if another image was pushed under its tag",
+}
+
+// QuotaLimits is a default of edition 3.
+var QuotaLimits = &Default{
+	Summary: "In a group with a quota, a container without a limit for CPUs or memory gets one instead of being rejected",
+}
+
 // Releases lists the releases that changed the format or the defaults, oldest first. Only the last row may be edited.
 var Releases = []Release{
 	{Name: "0.1.0", Format: gate.V0, Features: []string{"services and jobs"}},
@@ -169,11 +179,14 @@ var Releases = []Release{
 	{
 		Name: "0.7.0", Format: gate.V7, Edition: 3,
 		Features: []string{
-			"promoting a worker", "constraints on muster.arch",
+			"promoting a worker", "constraints on muster.arch", "short names of pushed images",
 			"the settings api, docker_user_rules and min_ready_time in profiles",
 		},
 		StoredSettings: []string{"api", "docker_user_rules", "min_ready_time"},
-		Defaults:       []*Default{OpenVoterAPIs, CompleteRestores, DockerUserRules, StableUpdates, StartChecks},
+		Defaults: []*Default{
+			OpenVoterAPIs, CompleteRestores, DockerUserRules, StableUpdates, StartChecks,
+			MovedTags, QuotaLimits,
+		},
 	},
 }
 

@@ -158,7 +158,6 @@ func checkTenantEntry(t *testing.T, admin, ann teamMember) {
 
 	const limited = `web: {<<: *box, cpus: 0.2, volumes: ["data:/v"]`
 	p := e2e.NewComposeProject(t) // it uses ann's token
-	p.Reject("web: {<<: *box}", "resourceLimits.cpus")
 	p.Reject("web: {<<: *box, cpus: 0.2, network_mode: host}", "the host network")
 	p.Up(limited+"}", "data: {}")
 	p.Expect("web", "echo inside", "inside")

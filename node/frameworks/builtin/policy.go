@@ -123,10 +123,20 @@ func (c liveCluster) PrivateGroupImages() bool {
 func (c liveCluster) CompleteRestores() bool { return c.b.cfg.HasDefault(versions.CompleteRestores) }
 func (c liveCluster) StableUpdates() bool    { return c.b.cfg.HasDefault(versions.StableUpdates) }
 func (c liveCluster) StartChecks() bool      { return c.b.cfg.HasDefault(versions.StartChecks) }
+func (c liveCluster) MovedTags() bool        { return c.b.cfg.HasDefault(versions.MovedTags) }
+func (c liveCluster) QuotaLimits() bool      { return c.b.cfg.HasDefault(versions.QuotaLimits) }
 func (c liveCluster) RelatedTasks() bool     { return c.b.cfg.HasDefault(versions.RelatedTasks) }
 func (c liveCluster) RevocableWork() bool    { return c.b.cfg.HasDefault(versions.RevocableWork) }
 
 // placement.Images
+
+func (c liveCluster) LookupPushed(image string) placement.PushedImage {
+	img := c.b.cfg.Images.LookupPushed(image)
+	if img == nil {
+		return placement.PushedImage{}
+	}
+	return placement.PushedImage{Digest: img.Digest(), ShortName: img.ShortName}
+}
 
 func (c liveCluster) IsPushed(image string) bool       { return c.b.cfg.Images.Has(image) }
 func (c liveCluster) MayHaveExpired(image string) bool { return c.b.cfg.Images.MayHaveExpired(image) }

@@ -114,6 +114,7 @@ type Network interface {
 // Images gives access to the pushed images, and to the image stores of the nodes.
 type Images interface {
 	Has(name string) bool
+	LookupPushed(name string) *images.Image
 	List(context.Context) ([]images.ImageStatus, error)
 	LaterPushes() []string
 	MayHaveExpired(name string) bool

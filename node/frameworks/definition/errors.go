@@ -84,3 +84,36 @@ func quote(s string) string {
 
 // item returns the path of an array element.
 func item(path string, i int) string { return fmt.Sprintf("%s(%d)", path, i) }
+
+// Join combines validation errors, and skips those that are nil. An error of another type takes precedence.
+func Join(all ...error) error {
+	var joined Errors
+	for _, err := range all {
+		fields, ok := errors.AsType[Errors](err)
+		if err != nil && !ok {
+			return err
+		}
+		joined = append(joined, fields...)
+	}
+
+	if len(joined) == 0 {
+		return nil
+	}
+	return joined[:min(len(joined), maxErrors)]
+}
+
+// WithID adds a service's ID to the messages of a validation error, for a request that has several services. It returns
+// other errors unchanged.
+func WithID(id string, err error) error {
+	fields, ok := errors.AsType[Errors](err)
+	if !ok {
+		return err
+	}
+
+	var named Errors
+	for _, f := range fields {
+		f.Errors = []string{fmt.Sprintf("%.300s: %s", id, strings.Join(f.Errors, ", "))}
+		named = append(named, f)
+	}
+	return named
+}

@@ -41,10 +41,9 @@ func (a *App) completeDependencies() {
 // nothing to resolve, it returns the receiver unchanged.
 func (a *App) Resolve(c ResolveContext) (*App, error) {
 	var v violations
-	a.validateNewVolumes(c.Previous, &v)
 	unnamed := slices.IndexFunc(a.Networks, func(n Network) bool { return n.Mode == ContainerNetwork && n.Name == "" })
 	if unnamed < 0 && !a.unresolved.role && a.unresolved.dependencies == nil {
-		return a, v.err()
+		return a, nil
 	}
 	next := *a
 	next.unresolved = unresolved{}
@@ -87,23 +86,4 @@ func (a *App) resolveDependencies(c ResolveContext) []string {
 		}
 	}
 	return out
-}
-
-// validateNewVolumes rejects persistent volumes with absolute paths, as Marathon does. Earlier releases accepted such
-// paths, and they work in a container with an image. A service that already has such a path may keep it, because a
-// volume's path cannot be changed.
-func (a *App) validateNewVolumes(previous *App, v *violations) {
-	if a.Container == nil || a.Version != "" { // a rollback restores a definition that was accepted before
-		return
-	}
-	var existing []Volume
-	if previous != nil && previous.Container != nil {
-		existing = previous.Container.Volumes
-	}
-	for i, volume := range a.Container.Volumes {
-		same := func(old Volume) bool { return old.Persistent != nil && old.ContainerPath == volume.ContainerPath }
-		if volume.Persistent != nil && path.IsAbs(volume.ContainerPath) && !slices.ContainsFunc(existing, same) {
-			v.absolutePersistentPath(item("/container/volumes", i), volume)
-		}
-	}
 }

@@ -71,7 +71,7 @@ func newAppSchema() *schema {
 	s.ignore("versionInfo", "tasksStaged", "tasksRunning", "tasksHealthy", "tasksUnhealthy", "deployments", "tasks",
 		"readinessCheckResults", "lastTaskFailure", "taskStats", "tasksStats", "quarantine", "persistentVolumes")
 	s.ignore("canaryStatus", "autoscaleStatus", "globalStatus", "rebalancing", "exited", "usage")
-	s.ignore("pulling", "images", "pulledTags", "assessment")
+	s.ignore("pulling", "images", "pulledTags", "movedTags", "assessment")
 	s.ignore("networkName", "history", "moves", "backupStatus") // from `muster service show`
 	// Ignore fields that Marathon has dropped.
 	s.ignore("residency", "storeUrls")

@@ -109,7 +109,6 @@ func TestInvalidAppsAreRejected(t *testing.T) {
 		{volumes(`{"containerPath":"d","external":{"provider":"rexray"}}`), volume + "/external/provider"},
 		{volumes(dataVolume + "," + dataVolume), "/container/volumes(1)/containerPath"},
 		{`"container":{` + absolute + `}`, volume + "/containerPath"},
-		{`"container":{"docker":{"image":"i"},` + absolute + `}`, volume + "/containerPath"},
 		{volumes(dataVolume) + `,"unreachableStrategy":{"expungeAfterSeconds":9}`, "/unreachableStrategy"},
 		{volumes(dataVolume) + `,"upgradeStrategy":{"maximumOverCapacity":0.1}`, "/upgradeStrategy/maximumOverCapacity"},
 		{`"secrets":{"s":{"source":"s"}},"container":{"docker":{"image":"i","pullConfig":{"secret":"s"}}}`,

@@ -96,9 +96,9 @@ func (a *App) validateVolumes(v *violations) {
 			if strings.ContainsFunc(volume.ContainerPath, func(r rune) bool { return r == '\\' || r < ' ' || r == 0x7f }) {
 				v.add(field+"/containerPath", "is part of the volume's ID, which cannot have backslashes or control characters")
 			}
-			// This check covers apps without an image. Apps with an image are checked by validateNewVolumes.
 			if path.IsAbs(volume.ContainerPath) && a.Image() == "" {
-				v.absolutePersistentPath(field, volume)
+				v.add(field+"/containerPath", "got %s, but without an image, a persistent volume needs a relative path "+
+					"such as \"data\"", quote(volume.ContainerPath))
 			}
 			if volume.Mode == "RO" {
 				v.add(field+"/mode", "must be RW for a persistent volume")
@@ -136,11 +136,6 @@ func (v *violations) managedVolume(field string, volume Volume) {
 
 // isCleanLocal reports whether p is "." or a clean path below it.
 func isCleanLocal(p string) bool { return p == "." || p != "" && path.Clean("/"+p) == "/"+p }
-
-func (v *violations) absolutePersistentPath(field string, volume Volume) {
-	v.add(field+"/containerPath", "got %s, but a persistent volume needs a relative path such as \"data\"; "+
-		"to mount it elsewhere, add a second volume with that name as its hostPath", quote(volume.ContainerPath))
-}
 
 // mountPath validates a volume's mount point. An absolute path must be below the container's root, and a relative path
 // must be below the sandbox. The set seen holds the container's other mount points.

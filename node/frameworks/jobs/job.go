@@ -153,7 +153,7 @@ func ParseJob(body []byte) (*Job, error) {
 		j.Labels = map[string]string{}
 	}
 	if err := j.Run.checkNew(); err != nil {
-		return nil, err
+		return nil, definition.Join(err, j.Run.check())
 	}
 	if _, err := j.app(definition.Fields.New); err != nil {
 		return nil, err
@@ -244,30 +244,38 @@ func checkID(id string) error {
 // check validates the fields that are specific to jobs. The other fields are validated as part of the service
 // definition.
 func (r Spec) check() error {
-	switch {
-	case r.CPUs < 0.01:
-		return invalid("/run/cpus", "got %g, expected 0.01 or more", r.CPUs)
-	case r.Mem < 32:
-		return invalid("/run/mem", "got %g, expected 32 or more", r.Mem)
-	case r.Docker != nil && r.UCR != nil:
-		return invalid("/run/docker", "cannot be used together with ucr")
-	case r.Cmd == "" && len(r.Args) == 0 && r.Docker == nil && r.UCR == nil:
-		return invalid("/run", "needs cmd, args, docker or ucr")
-	case r.Restart.Policy != Never && r.Restart.Policy != OnFailure:
-		return invalid("/run/restart/policy", "%.80q is neither NEVER nor ON_FAILURE", r.Restart.Policy)
-	case r.Count < 0 || r.Count > maxCount:
-		return invalid("/run/count", "got %d, expected 1 to %d", r.Count, maxCount)
-	case r.MaxLaunchDelay < 1:
-		return invalid("/run/maxLaunchDelay", "got %g, expected 1 or more", r.MaxLaunchDelay)
-	case r.MaxRunTime < 0:
-		return invalid("/run/maxRunTimeSeconds", "got %g, expected 0 or more", r.MaxRunTime)
+	var errs []error
+	if r.CPUs < 0.01 {
+		errs = append(errs, invalid("/run/cpus", "got %g, expected 0.01 or more", r.CPUs))
+	}
+	if r.Mem < 32 {
+		errs = append(errs, invalid("/run/mem", "got %g, expected 32 or more", r.Mem))
+	}
+	if r.Docker != nil && r.UCR != nil {
+		errs = append(errs, invalid("/run/docker", "cannot be used together with ucr"))
+	}
+	if r.Cmd == "" && len(r.Args) == 0 && r.Docker == nil && r.UCR == nil {
+		errs = append(errs, invalid("/run", "needs cmd, args, docker or ucr"))
+	}
+	if r.Restart.Policy != Never && r.Restart.Policy != OnFailure {
+		errs = append(errs, invalid("/run/restart/policy", "%.80q is neither NEVER nor ON_FAILURE", r.Restart.Policy))
+	}
+	if r.Count < 0 || r.Count > maxCount {
+		errs = append(errs, invalid("/run/count", "got %d, expected 1 to %d", r.Count, maxCount))
+	}
+	if r.MaxLaunchDelay < 1 {
+		errs = append(errs, invalid("/run/maxLaunchDelay", "got %g, expected 1 or more", r.MaxLaunchDelay))
+	}
+	if r.MaxRunTime < 0 {
+		errs = append(errs, invalid("/run/maxRunTimeSeconds", "got %g, expected 0 or more", r.MaxRunTime))
 	}
 	for i, v := range r.Volumes {
 		if v.Persistent != nil {
-			return invalid(fmt.Sprintf("/run/volumes(%d)/persistent", i), "jobs cannot have persistent volumes")
+			errs = append(errs,
+				invalid(fmt.Sprintf("/run/volumes(%d)/persistent", i), "jobs cannot have persistent volumes"))
 		}
 	}
-	return cmp.Or(r.checkItems(), r.checkParameters())
+	return definition.Join(append(errs, r.checkItems(), r.checkParameters())...)
 }
 
 func (r Spec) checkItems() error {

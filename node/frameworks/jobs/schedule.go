@@ -26,7 +26,7 @@ const (
 
 // ParseSchedule parses and validates a schedule. Like Metronome, it ignores unknown fields.
 func ParseSchedule(body []byte) (Schedule, error) {
-	s := Schedule{Timezone: "UTC", StartingDeadline: 900, Concurrency: Allow, Enabled: true}
+	s := Schedule{ID: "default", Timezone: "UTC", StartingDeadline: 900, Concurrency: Allow, Enabled: true}
 	if err := decode(body, &s); err != nil {
 		return s, err
 	}

@@ -108,10 +108,7 @@ func (j *Job) AsService() (*definition.App, error) { return j.app(definition.Fie
 // app converts a job to a service definition, because tasks are placed and built in the same way for both.
 func (j *Job) app(build func(definition.Fields) (*definition.App, error)) (*definition.App, error) {
 	r := j.Run
-	if err := checkID(j.ID); err != nil {
-		return nil, err
-	}
-	if err := r.check(); err != nil {
+	if err := definition.Join(checkID(j.ID), r.check()); err != nil {
 		return nil, err
 	}
 	// The job's ID is set afterwards, because the rules for service IDs, such as reserved words, do not apply to job

@@ -150,7 +150,8 @@ func reviewAddresses(r *tenant.Review, a *definition.App) {
 	}
 	for _, l := range listeningPorts(a) {
 		port, found := l.lowestIn(systemPorts)
-		r.DenyIf(found, "%s: the system port %d", l.field, port)
+		r.DenyIf(found, "%s: the system port %d (choose a port such as 8080, or serve HTTP through the ingress "+
+			"with expose.host)", l.field, port)
 	}
 }
 

@@ -134,7 +134,7 @@ func TestGroupIsToldTheFirstForbiddenPortOfARange(t *testing.T) {
 		a := parseInShop(t, fmt.Sprintf(`"container":{"docker":{"image":"x"}},
 			"publish":[{"port":%d,"endPort":%d,"nodes":"instances"}]`, ports[0], ports[1]))
 		err := emptyPolicy.CheckConfined("/shop", a.ID, a, "")
-		if _, got, _ := strings.Cut(fmt.Sprint(err), "may not use "); got != want {
+		if _, got, _ := strings.Cut(fmt.Sprint(err), "may not use "); strings.Split(got, " (")[0] != want {
 			t.Errorf("%v: got %v, want %q", ports, err, want)
 		}
 	}

@@ -43,8 +43,12 @@ func (EmptyCluster) CompleteRestores() bool         { return false }
 func (EmptyCluster) RelatedTasks() bool             { return false }
 func (EmptyCluster) RevocableWork() bool            { return false }
 
-func (EmptyCluster) IsPushed(string) bool       { return false }
-func (EmptyCluster) MayHaveExpired(string) bool { return false }
+func (EmptyCluster) MovedTags() bool   { return false }
+func (EmptyCluster) QuotaLimits() bool { return false }
+
+func (EmptyCluster) LookupPushed(string) PushedImage { return PushedImage{} }
+func (EmptyCluster) IsPushed(string) bool            { return false }
+func (EmptyCluster) MayHaveExpired(string) bool      { return false }
 func (EmptyCluster) ImagePlatforms(*definition.App, tasklabel.ImagePin) ImagePlatforms {
 	return ImagePlatforms{}
 }

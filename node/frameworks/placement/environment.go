@@ -53,6 +53,28 @@ func environment(a *definition.App, i *Instance, ports []taskPort) *mesos.Enviro
 	return withUserVariables(a, env, a.Env)
 }
 
+// FixedPortVariables returns the variables in which an app on the host network gets its required ports. On the bridge,
+// they hold host ports instead.
+func FixedPortVariables(a *definition.App) map[string]string {
+	env := map[string]string{}
+	for n, p := range a.PortDefinitions {
+		if p.Port == 0 || a.OmitHostVariables {
+			continue
+		}
+
+		number := strconv.Itoa(p.Port)
+		env[fmt.Sprint("PORT", n)] = number
+		env["PORT_"+number] = number
+		if n == 0 {
+			env["PORT"] = number
+		}
+		if p.Name != "" {
+			env["PORT_"+variableName(p.Name)] = number
+		}
+	}
+	return env
+}
+
 // memberEnvironment returns the variables of a pod's n-th container.
 func memberEnvironment(a *definition.App, i *Instance, n int, ports []taskPort) *mesos.Environment {
 	c := a.Pod.Containers[n]

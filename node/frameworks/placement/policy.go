@@ -107,6 +107,8 @@ type Versions interface {
 	StableUpdates() bool
 	StartChecks() bool
 	RelatedTasks() bool
+	MovedTags() bool
+	QuotaLimits() bool
 	RevocableWork() bool
 }
 
@@ -114,11 +116,19 @@ type Versions interface {
 type Images interface {
 	// IsPushed reports whether an image was pushed to the cluster.
 	IsPushed(image string) bool
+	// LookupPushed describes the image that a pushed tag refers to now. It returns the zero value for other names.
+	LookupPushed(image string) PushedImage
 	// MayHaveExpired reports whether a tag is missing from a repository that has pushed tags.
 	MayHaveExpired(image string) bool
 	// ImagePlatforms returns where one of a definition's images can run. The pin has a name, and may have a digest. The
 	// call may start a lookup in the background, after which the scheduler's ImagePlatformsChanged is called.
 	ImagePlatforms(a *definition.App, image tasklabel.ImagePin) ImagePlatforms
+}
+
+// PushedImage describes an image that the cluster stores.
+type PushedImage struct {
+	Digest    string
+	ShortName bool // it was pushed without its group's name; see definition.Home.Image
 }
 
 // Groups describes the groups and their secrets.

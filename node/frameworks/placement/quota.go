@@ -3,6 +3,8 @@ package placement
 import (
 	"cmp"
 	"fmt"
+	"slices"
+	"strings"
 
 	"muster/node/frameworks/definition"
 	"muster/offers/tenant"
@@ -42,22 +44,28 @@ func containerResources(a *definition.App) []definition.PodContainer {
 
 // checkBounded returns an error if a definition has no limit for CPUs or memory although the group's quota has one.
 func checkBounded(group tenant.Settings, a *definition.App) error {
-	check := func(name string, request float64, limit *definition.Limit) error {
+	var fields []string
+	check := func(name string, request float64, limit *definition.Limit) {
 		_, inQuota := group.Quota[name]
-		if inQuota && (limit != nil && *limit == definition.Unlimited || milli(request+burst(request, limit)) == 0) {
-			return fmt.Errorf("resourceLimits.%s: no limit, although group %s has a quota (set a number; "+
-				"in Compose, deploy.resources.limits)", name, group.ID)
+		unbounded := isUnlimited(limit) || milli(request+burst(request, limit)) == 0
+		if field := "resourceLimits." + name; inQuota && unbounded && !slices.Contains(fields, field) {
+			fields = append(fields, field)
 		}
-		return nil
 	}
 	for _, c := range containerResources(a) {
 		l := cmp.Or(c.ResourceLimits, &definition.Limits{})
-		if err := cmp.Or(check("cpus", c.Resources.CPUs, l.CPUs), check("mem", c.Resources.Mem, l.Mem)); err != nil {
-			return err
-		}
+		check("cpus", c.Resources.CPUs, l.CPUs)
+		check("mem", c.Resources.Mem, l.Mem)
 	}
-	return nil
+
+	if fields == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: no limit, although group %s has a quota (set a number; in Compose, deploy.resources.limits)",
+		strings.Join(fields, " and "), group.ID)
 }
+
+func isUnlimited(limit *definition.Limit) bool { return limit != nil && *limit == definition.Unlimited }
 
 // QuotaOf returns the settings of the group whose quota covers a service or job, if there is one.
 func (p Policy) QuotaOf(path string) (_ tenant.Settings, found bool) {

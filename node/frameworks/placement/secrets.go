@@ -23,6 +23,7 @@ func (p Policy) ResolveSecrets(a, previous *definition.App, c catalog.Consumer) 
 	if len(a.Secrets)+len(a.Configs) == 0 {
 		return a, nil
 	}
+	var errs []error
 	next := *a
 	next.Secrets, next.Configs = maps.Clone(a.Secrets), maps.Clone(a.Configs)
 	for _, kind := range kinds {
@@ -33,21 +34,24 @@ func (p Policy) ResolveSecrets(a, previous *definition.App, c catalog.Consumer) 
 			switch {
 			case a.IsPerNode(s): // see ResolveNodeValues
 				if s.Resolved, err = 0, checkPerNodeSource(a, s); err != nil {
-					return nil, invalid(field+"/source", "%v", err)
+					errs = append(errs, invalid(field+"/source", "%v", err))
 				}
 			case err == nil:
 				if s.Resolved, err = selectVersion(item, s, kind == catalog.Config && a.UsesConfigAsVariable(name)); err != nil {
-					return nil, invalid(field, "%v", err)
+					errs = append(errs, invalid(field, "%v", err))
 				}
 			case kind == catalog.Config, s.Version != 0 || s.Mode != "" || s.UID != nil || s.GID != nil:
-				return nil, invalid(field+"/source", "%v", err)
+				errs = append(errs, invalid(field+"/source", "%v", err))
 			case readsSecretDir(previous, s.Source), !exists && p.HasSecretDir():
 				s.Resolved = 0
 			default:
-				return nil, invalid(field+"/source", "%v", err)
+				errs = append(errs, invalid(field+"/source", "%v", err))
 			}
 			entries[name] = s
 		}
+	}
+	if errs != nil {
+		return nil, definition.Join(errs...)
 	}
 	if maps.Equal(a.Secrets, next.Secrets) && maps.Equal(a.Configs, next.Configs) {
 		return a, nil

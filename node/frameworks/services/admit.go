@@ -2,7 +2,6 @@ package services
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -22,18 +21,22 @@ func (s *Scheduler) admit(c Change, u Update) error {
 	if err := s.namespace.checkServiceCycles(c); err != nil {
 		return err
 	}
+
+	var errs []error
 	for _, id := range slices.Sorted(maps.Keys(c)) {
 		err := s.admitService(s.services[id], c[id], u)
 		if err == nil {
 			err = s.checkWriteSet(c, c[id])
 		}
-		if err != nil {
-			if fields, ok := errors.AsType[definition.Errors](err); ok && len(c) > 1 {
-				return invalid(fields[0].Path, "%s: %s", id, strings.Join(fields[0].Errors, ", "))
-			}
-			return err
+		if len(c) > 1 {
+			err = definition.WithID(id, err)
 		}
+		errs = append(errs, err)
 	}
+	if err := definition.Join(errs...); err != nil {
+		return err
+	}
+
 	if err := s.namespace.checkPublishConflicts(c); err != nil {
 		return err
 	}

@@ -81,6 +81,7 @@ type Status struct {
 	Images       tasklabel.ImagePins    // of App
 	ImageSupport placement.ImageSupport // of App; set only while instances wait
 	PulledTags   []string               // see RecordPull
+	MovedTags    []string               // another image has been pushed under them
 	Skipped      map[string][]string    // a global service's matching nodes that cannot start it: host names by reason
 	ModeStatus
 }
@@ -112,7 +113,7 @@ func (sv *Service) status(now time.Time) Status {
 		App: sv.App, Problem: sv.problem, LastFailure: sv.LastFailure, Waiting: sv.starts(), WaitingSince: sv.since,
 		Instances: make([]Instance, 0, len(sv.Instances)), ModeStatus: sv.modeStatus(now),
 		Pulling: sv.describePulls(), PullFailures: sv.pullFailures(), Images: sv.pinsOf(sv.App),
-		PulledTags: sv.pulledTags(now),
+		PulledTags: sv.pulledTags(now), MovedTags: sv.movedTags(),
 	}
 	for _, i := range sv.Instances {
 		if i.Dormant {

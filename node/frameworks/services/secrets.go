@@ -19,6 +19,7 @@ func consumerOf(a *definition.App) catalog.Consumer {
 // resolveSecrets selects the versions of the secrets and configs in c. It modifies c in place. A change that does not
 // restart the instances, such as scaling, keeps their versions.
 func (s *Scheduler) resolveSecrets(c Change) error {
+	var errs []error
 	for _, id := range slices.Sorted(maps.Keys(c)) {
 		before, next := s.App(id), c[id]
 		if next == nil || len(next.Secrets)+len(next.Configs) == 0 ||
@@ -26,11 +27,10 @@ func (s *Scheduler) resolveSecrets(c Change) error {
 			continue
 		}
 		var err error
-		if c[id], err = s.policy.ResolveSecrets(next, before, consumerOf(next)); err != nil {
-			return err
-		}
+		c[id], err = s.policy.ResolveSecrets(next, before, consumerOf(next))
+		errs = append(errs, err)
 	}
-	return nil
+	return definition.Join(errs...)
 }
 
 // AssumeSecrets makes the Scheduler plan as if the items were stored, until the returned function is called. The caller

@@ -127,6 +127,9 @@ func (w *world) IsTemporaryPool(name string) bool {
 	return name == temporaryPool && w.scenario.has("temporary-pool")
 }
 
+// LookupPushed knows no digests. Only the API acts on them, by requesting a restart.
+func (w *world) LookupPushed(string) placement.PushedImage { return placement.PushedImage{} }
+
 func (w *world) IsPushed(image string) bool { return w.pushed[image] }
 
 func (w *world) MayHaveExpired(image string) bool {

@@ -60,6 +60,8 @@ func (w *world) AgentFormat(agent string) gate.Format {
 func (w *world) PrivateGroupImages() bool { return w.edition.Has(versions.PrivateGroupImages) }
 func (w *world) StableUpdates() bool      { return w.edition.Has(versions.StableUpdates) }
 func (w *world) StartChecks() bool        { return w.edition.Has(versions.StartChecks) }
+func (w *world) MovedTags() bool          { return w.edition.Has(versions.MovedTags) }
+func (w *world) QuotaLimits() bool        { return w.edition.Has(versions.QuotaLimits) }
 func (w *world) CompleteRestores() bool   { return w.edition.Has(versions.CompleteRestores) }
 func (w *world) RelatedTasks() bool       { return w.edition.Has(versions.RelatedTasks) }
 func (w *world) RevocableWork() bool      { return w.edition.Has(versions.RevocableWork) }

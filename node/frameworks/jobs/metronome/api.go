@@ -308,16 +308,6 @@ func (r *request) checkClaims(id string) error {
 	return index.Check(tenant.Rules{Group: r.grant().Group}, claims.OfJob(id))
 }
 
-// applyGroupDefaults gives the job of a restricted tenant the bridge network, unless it names a network.
-func (r *request) applyGroupDefaults(job *jobs.Job) {
-	old := r.scheduler.Definition(job.ID)
-	onHost := old != nil && (len(old.Run.Networks) == 0 || old.Run.Networks[0].Mode == definition.HostNetwork)
-	if len(job.Run.Networks) == 0 &&
-		r.scheduler.Policy().Directory().DefaultsToBridge(tenant.PathOfJob(job.ID), old != nil, onHost) {
-		job.Run.Networks = []definition.Network{{Mode: definition.BridgeNetwork}}
-	}
-}
-
 // visibleJobs returns the jobs in the caller's group.
 func (r *request) visibleJobs() []jobs.View {
 	g := r.grant()

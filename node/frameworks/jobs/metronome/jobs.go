@@ -37,11 +37,16 @@ func (r *request) parseJob() (*jobs.Job, []jobs.Schedule, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+
+	schedules, scheduleErr := r.parseSchedules(sent)
 	job, err := jobs.ParseJob(text)
-	if err != nil {
+	if err := definition.Join(err, scheduleErr); err != nil {
 		return nil, nil, err
 	}
-	r.applyGroupDefaults(job)
+
+	if err := r.applyGroupDefaults(job); err != nil {
+		return nil, nil, err
+	}
 	if err := r.authorize(job); err != nil {
 		return nil, nil, err
 	}
@@ -63,8 +68,13 @@ func (r *request) parseJob() (*jobs.Job, []jobs.Schedule, error) {
 	if warning := r.scheduler.SharedVolumeWarning(job); warning != "" {
 		r.warnings = append(r.warnings, warning)
 	}
+	return job, schedules, nil
+}
+
+// parseSchedules returns nil only if sent is nil.
+func (r *request) parseSchedules(sent []json.RawMessage) (_ []jobs.Schedule, err error) {
 	if sent == nil {
-		return job, nil, nil
+		return nil, nil
 	}
 	schedules := make([]jobs.Schedule, len(sent))
 	for i, text := range sent {
@@ -73,10 +83,10 @@ func (r *request) parseJob() (*jobs.Job, []jobs.Schedule, error) {
 			for k := range errs {
 				errs[k].Path = strings.TrimSuffix(fmt.Sprintf("/schedules(%d)%s", i, errs[k].Path), "/")
 			}
-			return nil, nil, err
+			return nil, err
 		}
 	}
-	return job, schedules, nil
+	return schedules, nil
 }
 
 // respondWithJob returns the job with the parts that the request's embed parameter asks for.

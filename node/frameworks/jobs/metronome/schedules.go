@@ -19,6 +19,9 @@ func (r *request) parseSchedule(text []byte) (jobs.Schedule, error) {
 	if err := json.Unmarshal(text, &fields); err != nil {
 		return schedule, invalid("/", err.Error())
 	}
+	if id := r.PathValue("schedule"); id != "" && fields["id"] == nil {
+		schedule.ID = id
+	}
 	for _, f := range jobs.ScheduleSchema.UnknownFields(fields) {
 		warning := "ignored unknown schedule field " + f.Path
 		if f.Suggestion != "" {

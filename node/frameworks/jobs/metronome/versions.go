@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"muster/node/feature"
+	"muster/node/frameworks/definition"
 	"muster/node/frameworks/document"
 	"muster/node/frameworks/jobs"
 	"muster/node/secrets/catalog"
@@ -74,6 +75,7 @@ func (r *request) convertYAML() (*document.Request, error) {
 	if n := len(source.Definitions); n != 1 {
 		return nil, invalid("/", fmt.Sprintf("expected one job, got %d", n))
 	}
+	definition.Home(r.grant().Group).ExpandJob(source.Definitions[0].Fields)
 	r.body, err = json.Marshal(source.Definitions[0].Fields)
 	return source, err
 }

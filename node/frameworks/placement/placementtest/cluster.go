@@ -39,9 +39,12 @@ type Cluster struct {
 	StableUpdates      func() bool
 	StartChecks        func() bool
 	CompleteRestores   func() bool
+	MovedTags          func() bool
+	QuotaLimits        func() bool
 	RelatedTasks       func() bool
 	RevocableWork      func() bool
 
+	LookupPushed   func(image string) placement.PushedImage
 	IsPushed       func(image string) bool
 	MayHaveExpired func(image string) bool
 	ImagePlatforms func(image string) placement.ImagePlatforms
@@ -220,6 +223,27 @@ func (f fake) RevocableWork() bool {
 		return empty.RevocableWork()
 	}
 	return f.set.RevocableWork()
+}
+
+func (f fake) MovedTags() bool {
+	if f.set.MovedTags == nil {
+		return empty.MovedTags()
+	}
+	return f.set.MovedTags()
+}
+
+func (f fake) QuotaLimits() bool {
+	if f.set.QuotaLimits == nil {
+		return empty.QuotaLimits()
+	}
+	return f.set.QuotaLimits()
+}
+
+func (f fake) LookupPushed(image string) placement.PushedImage {
+	if f.set.LookupPushed == nil {
+		return empty.LookupPushed(image)
+	}
+	return f.set.LookupPushed(image)
 }
 
 func (f fake) IsPushed(image string) bool {

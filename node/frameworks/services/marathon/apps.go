@@ -271,6 +271,8 @@ func (a *API) updateApps(w http.ResponseWriter, r *http.Request) error {
 	merge := merges(r)
 	return a.deploy(w, r, func(s *services.Scheduler, _ time.Time) (services.Update, error) {
 		b := newUpdateBuilder(s)
+		b.callerGroup = a.grant(r).Group
+		rejected := map[string]error{}
 		for n, raw := range list {
 			name, _ := raw["id"].(string)
 			id := definition.Path(name, "/")
@@ -285,16 +287,22 @@ func (a *API) updateApps(w http.ResponseWriter, r *http.Request) error {
 			case s.App(id) == nil && r.Method == http.MethodPatch:
 				return services.Update{}, unknown(id)
 			default:
+				if !merge {
+					raw = withBridgePorts(s, b.callerGroup, id, raw)
+				}
 				next, err := buildDefinition(s, id, raw, merge)
 				if err != nil {
-					return services.Update{}, err
+					rejected[id] = err
 				}
-				b.setService(fmt.Sprintf("/(%d)", n), id, next)
+				if next != nil {
+					b.setService(fmt.Sprintf("/(%d)", n), id, next)
+				}
 			}
 		}
+
 		u, err := b.update()
-		if err != nil {
-			return u, err
+		if err != nil || len(rejected) > 0 {
+			return u, definition.Join(err, a.collectErrors(r, s, b.services, rejected))
 		}
 		if err := rejectImplicitWipe(s, u); err != nil {
 			return u, cmp.Or(a.confineUpdate(r, s, u), err) // err may name a service of another group

@@ -20,6 +20,8 @@ type DefinitionChange struct {
 
 	Reach []reach.Effect `json:"reach,omitzero"` // only for a global service; nodes have their host names
 
+	MovedTags []string `json:"movedTags,omitempty"` // the service gets the images that were pushed under these tags
+
 	// With the parameter format=yaml, these fields hold Before and After as YAML without default values.
 	BeforeText string `json:"beforeText,omitempty"`
 	AfterText  string `json:"afterText,omitempty"`
@@ -31,9 +33,14 @@ func changesOf(s *services.Scheduler, now time.Time, u services.Update) ([]Defin
 	changes := []DefinitionChange{}
 	for _, id := range slices.Sorted(maps.Keys(planned)) {
 		before, after := s.App(id), planned[id]
-		if before != after && (before == nil || after == nil || !before.Equal(after)) {
+		moved := s.MovedTags(after)
+		if len(moved) > 0 && before.VersionInfo.LastConfigChange == after.VersionInfo.LastConfigChange {
+			moved = nil // no instance restarts
+		}
+		if before != after && (before == nil || after == nil || !before.Equal(after) || len(moved) > 0) {
 			changes = append(changes, DefinitionChange{
 				ID: id, Before: unversioned(before), After: unversioned(after), Reach: reachOf(s, id, before, after),
+				MovedTags: moved,
 			})
 		}
 	}

@@ -2,6 +2,8 @@ package marathon
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
 	"maps"
 	"net/http"
 	"slices"
@@ -98,6 +100,8 @@ func (a *API) confineUpdate(r *http.Request, s *services.Scheduler, u services.U
 				"or delete the group that has it", id, g.Group)
 		}
 	}
+
+	var denied []error
 	policy, taken := s.Policy(), sync.OnceValue(func() claims.Index { return indexClaims(s) })
 	for _, id := range slices.Sorted(maps.Keys(u.Services)) {
 		old, next, role := s.App(id), u.Services[id], ""
@@ -115,8 +119,15 @@ func (a *API) confineUpdate(r *http.Request, s *services.Scheduler, u services.U
 			err = taken().Check(policy.Directory().Rules(g.Group, id), added)
 		}
 		if err != nil {
-			return refuse(http.StatusForbidden, "%s: %v", id, err)
+			denied = append(denied, fmt.Errorf("%s: %w", id, err))
 		}
+		if len(denied) == maxFieldErrors {
+			break
+		}
+	}
+
+	if denied != nil {
+		return refuse(http.StatusForbidden, "%v", errors.Join(denied...))
 	}
 	return nil
 }

@@ -25,6 +25,8 @@ type updateBuilder struct {
 	groups   services.GroupChange
 	errs     definition.Errors
 
+	callerGroup string // see withBridgePorts
+
 	// These apps and groups will be deleted unless the request defines them. A group is also kept if the request
 	// defines one of its members.
 	obsoleteApps, obsoleteGroups []string
@@ -204,7 +206,7 @@ func (b *updateBuilder) addService(path, id string, raw map[string]any, pod bool
 		b.fail(path+"/id", "Applications and Pods may not share the same id: %s is a pod", id)
 		return
 	}
-	next, err := parseService(b.s, raw, pod)
+	next, err := parseService(b.s, withBridgePorts(b.s, b.callerGroup, id, raw), pod)
 	if err == nil {
 		b.setService(path, id, next)
 		return

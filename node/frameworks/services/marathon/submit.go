@@ -51,6 +51,7 @@ func (a *API) submit(w http.ResponseWriter, r *http.Request, build builder, resp
 		if err != nil {
 			return err
 		}
+		notes := a.applyGroupDefaults(r, s, u.Services)
 		if err := a.authorizeUpdate(r, s, u); err != nil {
 			return err
 		}
@@ -59,6 +60,10 @@ func (a *API) submit(w http.ResponseWriter, r *http.Request, build builder, resp
 		}
 		if warnings, err = checkImageOwners(s, u.Services); err != nil {
 			return err
+		}
+		warnings = append(warnings, notes...)
+		if !merges(r) {
+			warnings = append(warnings, followMovedTags(s, u.Services)...)
 		}
 		if err := checkExpectedVersion(r, s, u); err != nil {
 			return err

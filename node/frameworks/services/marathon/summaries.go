@@ -86,6 +86,10 @@ type Addresses struct {
 	Name  string   `json:"name,omitempty"`
 	VIP   string   `json:"vip,omitempty"`
 	Ports []string `json:"ports,omitempty"`
+
+	Published []PublishedAddress `json:"published,omitempty"`
+	NoIngress bool               `json:"noIngress,omitempty"` // no node serves the entries of expose
+	Ingress   []string           `json:"ingress,omitempty"`   // the host names of some ingress nodes
 }
 
 // overview handles GET /muster/v1/browse/service?id=ID. It omits the instances, because there may be thousands.
@@ -99,6 +103,7 @@ func (a *API) overview(w http.ResponseWriter, r *http.Request) error {
 
 		Missing []NodeAssessment `json:"missing,omitempty"` // the first nodes that should have an instance, and have none
 	}
+	var published []PublishedAddress
 	machines := a.machines(r.Context())
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
 		st, about, ok := s.Service(now, r.URL.Query().Get("id"))
@@ -107,6 +112,7 @@ func (a *API) overview(w http.ResponseWriter, r *http.Request) error {
 		}
 		answer.summary = summaryOf(s, assess(now, about), machines, a.holders(r))
 		answer.App = viewOf(st, embeds{failure: true})
+		published = publishedAddresses(st.App, tasksOf(st))
 		for _, n := range (serviceFacts{Status: st, faults: s.NodeFaults(now, st.App.ID)}).nodes(tasksOf(st)) {
 			if n.Missing && len(answer.Missing) < maxMissing {
 				answer.Missing = append(answer.Missing, n)
@@ -120,6 +126,7 @@ func (a *API) overview(w http.ResponseWriter, r *http.Request) error {
 	if a.info.Addresses != nil {
 		answer.Addresses = a.info.Addresses(answer.ID)
 	}
+	answer.Addresses.Published = published
 	return write(w, http.StatusOK, answer)
 }
 

@@ -33,6 +33,7 @@ type App struct {
 	Pulling    string               `json:"pulling,omitempty"`    // image pulls that an update waits for; not in Marathon
 	Images     tasklabel.ImagePins  `json:"images,omitempty"`     // the digests of the image tags; not in Marathon
 	PulledTags []string             `json:"pulledTags,omitempty"` // the next restart resolves them; not in Marathon
+	MovedTags  []string             `json:"movedTags,omitempty"`  // they have a newer pushed image; not in Marathon
 	Residency  *Residency           `json:"residency,omitempty"`
 
 	Assessment *Assessment `json:"assessment,omitempty"` // with embed=assessment; not in Marathon
@@ -172,7 +173,7 @@ func viewOf(st services.Status, e embeds) App {
 	}
 	v := App{
 		App: st.App, Deployments: []DeploymentRef{}, Quarantine: st.Problem, Pulling: st.Pulling,
-		ModeStatus: st.ModeStatus, Images: st.Images, PulledTags: st.PulledTags,
+		ModeStatus: st.ModeStatus, Images: st.Images, PulledTags: st.PulledTags, MovedTags: st.MovedTags,
 		Staged: counts.Staged, Running: counts.Running, Healthy: counts.Healthy, Unhealthy: counts.Unhealthy,
 	}
 	v.Exited = nil

@@ -27,6 +27,7 @@ func (a *API) updateAppsFromYAML(w http.ResponseWriter, r *http.Request) error {
 	}
 	var list []map[string]any
 	for _, def := range source.Definitions {
+		definition.Home(a.grant(r).Group).ExpandService(def.Fields)
 		list = append(list, def.Fields)
 	}
 	if body, err = json.Marshal(list); err != nil {
@@ -98,6 +99,9 @@ func MatchesListed(fields map[string]any, listed json.RawMessage) (bool, error) 
 		return false, err
 	}
 	if IsGroup(fields) || len(definition.UnknownFields(raw)) > 0 { // the fields of a later release cannot be compared
+		return false, nil
+	}
+	if raw["movedTags"] != nil {
 		return false, nil
 	}
 	return document.Equivalent(fields, unversioned(&a), parseDefinition)

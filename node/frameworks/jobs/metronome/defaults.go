@@ -1,0 +1,46 @@
+package metronome
+
+import (
+	"muster/node/frameworks/definition"
+	"muster/node/frameworks/jobs"
+	"muster/node/frameworks/placement"
+	"muster/offers/tenant"
+)
+
+// applyGroupDefaults completes a new job as a service would be: with its group's network, and placement.GroupDefaults.
+func (r *request) applyGroupDefaults(job *jobs.Job) error {
+	defaults := placement.GroupDefaults{
+		Policy: r.scheduler.Policy(), Home: definition.Home(r.grant().Group), Path: tenant.PathOfJob(job.ID),
+	}
+	old := r.scheduler.Definition(job.ID)
+	if old != nil {
+		defaults.Previous, _ = old.AsService() // nil for an invalid stored job, which must remain replaceable
+	}
+
+	run := &job.Run
+	onHost := old != nil && (len(old.Run.Networks) == 0 || old.Run.Networks[0].Mode == definition.HostNetwork)
+	if len(run.Networks) == 0 && defaults.Policy.Directory().DefaultsToBridge(defaults.Path, old != nil, onHost) {
+		run.Networks = []definition.Network{{Mode: definition.BridgeNetwork}}
+	}
+
+	a, err := job.AsService()
+	if err != nil {
+		return err
+	}
+	a, warnings := defaults.Apply(a)
+	r.warnings = append(r.warnings, warnings...)
+
+	run.User = a.User
+	run.ResourceLimits = a.ResourceLimits
+	run.Secrets, run.Configs = a.Secrets, a.Configs
+	if run.Backup != nil {
+		run.Backup.Secret, run.Backup.KeySecret = a.Backup.Secret, a.Backup.KeySecret
+	}
+	if run.Docker != nil {
+		run.Docker.Image = a.Image()
+	}
+	if run.UCR != nil {
+		run.UCR.Image.ID = a.Image()
+	}
+	return nil
+}

@@ -1,0 +1,153 @@
+package placement
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"reflect"
+	"slices"
+	"strings"
+
+	"muster/node/frameworks/definition"
+	"muster/node/secrets/catalog"
+	"muster/offers/acl"
+	"muster/offers/tenant"
+)
+
+// A limit counts toward the quota in full, so the default leaves capacity for other containers and for updates.
+const (
+	containersPerQuota = 10
+	maxDefaultCPULimit = 0.5
+	maxDefaultMemLimit = 1024 // MiB
+)
+
+// GroupDefaults completes a new definition with what its group may use. The APIs of services and jobs apply it before
+// CheckConfined, so it grants nothing.
+type GroupDefaults struct {
+	Policy   Policy
+	Home     definition.Home // of the caller
+	Path     string          // of the service or job
+	Previous *definition.App // the definition that is replaced, or nil
+}
+
+// Apply returns a completed copy of a definition, and warnings about the values that its author may not expect.
+func (d GroupDefaults) Apply(a *definition.App) (_ *definition.App, warnings []string) {
+	next := *a
+	next.Secrets = d.expandSources(a.Secrets, entriesOf(d.Previous, catalog.Secret))
+	next.Configs = d.expandSources(a.Configs, entriesOf(d.Previous, catalog.Config))
+	if a.Backup != nil && (d.Previous == nil || !reflect.DeepEqual(a.Backup, d.Previous.Backup)) {
+		next.Backup = new(*a.Backup)
+		next.Backup.Secret = d.expandSource(a.Backup.Secret)
+		next.Backup.KeySecret = d.expandSource(a.Backup.KeySecret)
+	}
+
+	if a.Pod != nil {
+		next.Pod, warnings = d.completePod(a)
+		return &next, warnings
+	}
+
+	if a.Image() != "" {
+		next.Container = new(*a.Container)
+		next.Container.Docker = new(*a.Container.Docker)
+		next.Container.Docker.Image = d.expandImage(a.Image())
+	} else if a.User == "" {
+		next.User = d.userWithoutImage()
+	}
+	next.InitSteps = slices.Clone(a.InitSteps)
+	for n, step := range next.InitSteps {
+		next.InitSteps[n].Image = d.expandImage(step.Image)
+	}
+	next.ResourceLimits, warnings = d.limits(a, containerResources(a)[0])
+	return &next, warnings
+}
+
+func (d GroupDefaults) completePod(a *definition.App) (_ *definition.Pod, warnings []string) {
+	pod := *a.Pod
+	pod.Containers = slices.Clone(pod.Containers)
+	for n := range pod.Containers {
+		c := &pod.Containers[n]
+		if c.Image != nil {
+			c.Image = new(*c.Image)
+			c.Image.ID = d.expandImage(c.Image.ID)
+		} else if c.User == "" && a.User == "" {
+			c.User = d.userWithoutImage()
+		}
+
+		var more []string
+		c.ResourceLimits, more = d.limits(a, *c)
+		warnings = append(warnings, more...)
+	}
+	return &pod, warnings
+}
+
+// expandSources leaves the sources that the previous definition has, because an admin's are relative to the root.
+func (d GroupDefaults) expandSources(entries, previous map[string]definition.Secret) map[string]definition.Secret {
+	entries = maps.Clone(entries)
+	for name, s := range entries {
+		if s.Source != previous[name].Source {
+			s.Source = d.expandSource(s.Source)
+			entries[name] = s
+		}
+	}
+	return entries
+}
+
+// expandSource returns an absolute name for a user in a group, because CheckConfined accepts no other.
+func (d GroupDefaults) expandSource(name string) string {
+	if d.Home == "" || name == "" {
+		return name
+	}
+	return "/" + strings.TrimPrefix(d.Home.Path(name), "/")
+}
+
+func (d GroupDefaults) expandImage(name string) string {
+	if full := d.Home.Image(name); full != name && d.Policy.LookupPushed(full).ShortName {
+		return full
+	}
+	return name
+}
+
+// userWithoutImage returns the default user of a task on the node's file system. The group's frameworks get the same.
+// A workload that runs as another user keeps it, because that user owns its files.
+func (d GroupDefaults) userWithoutImage() string {
+	settings, _ := d.Policy.Directory().Settings.Find(d.Path)
+	if d.Home == "" || !slices.Contains(settings.Allow, tenant.NoImage) {
+		return ""
+	}
+	if d.Previous != nil && !slices.Contains(Users(d.Previous), acl.UnprivilegedUser) {
+		return ""
+	}
+	return acl.UnprivilegedUser
+}
+
+// limits returns the limits of one of a definition's containers, with a number for each resource that has a quota.
+func (d GroupDefaults) limits(a *definition.App, c definition.PodContainer) (_ *definition.Limits, warnings []string) {
+	exempt := d.Home == "" && a.Revocable // an admin's revocable job needs no limit
+	if c.ResourceLimits == nil || exempt || !d.Policy.QuotaLimits() {
+		return c.ResourceLimits, nil
+	}
+
+	group, _ := d.Policy.QuotaOf(d.Path)
+	limits := *c.ResourceLimits
+	var chosen []string
+	if quota, ok := group.Quota["cpus"]; ok && isUnlimited(limits.CPUs) {
+		cpus := max(c.Resources.CPUs, min(units(milli(quota)/containersPerQuota), maxDefaultCPULimit))
+		limits.CPUs = new(definition.Limit(cpus))
+		chosen = append(chosen, fmt.Sprintf("%g CPUs", cpus))
+	}
+	if quota, ok := group.Quota["mem"]; ok && isUnlimited(limits.Mem) {
+		mem := max(c.Resources.Mem, min(math.Floor(quota/containersPerQuota), maxDefaultMemLimit))
+		limits.Mem = new(definition.Limit(mem))
+		chosen = append(chosen, fmt.Sprintf("%g MiB of memory", mem))
+	}
+
+	unchanged := d.Previous != nil && slices.ContainsFunc(containerResources(d.Previous),
+		func(old definition.PodContainer) bool {
+			return old.Name == c.Name && reflect.DeepEqual(old.ResourceLimits, &limits)
+		})
+	if chosen == nil || unchanged {
+		return &limits, nil
+	}
+	return &limits, []string{fmt.Sprintf("%s is limited to %s, because its group has a quota: to change that, set "+
+		"resourceLimits, or cpus and mem_limit in Compose", d.Path, strings.Join(chosen, " and "))}
+}

@@ -1,0 +1,93 @@
+package marathon
+
+import (
+	"strings"
+	"testing"
+
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/placement/placementtest"
+	"muster/offers/acl"
+	"muster/offers/tenant"
+)
+
+const deployFiles = "PUT /v2/apps?partialUpdate=false&force=true"
+
+// teamAPI returns an API whose caller is a deployer in /shop, which has a quota.
+func teamAPI(t *testing.T, quotaLimits bool) *API {
+	groups := tenant.Groups{"/shop": {ID: "/shop", Quota: tenant.Quota{"cpus": 2, "mem": 65536}}}
+	api, _ := startAPIWithPolicy(t, nil, placementtest.Policy(&placementtest.Cluster{
+		Tenants:     func() tenant.Directory { return tenant.NewDirectory(groups, nil) },
+		QuotaLimits: func() bool { return quotaLimits },
+		LookupPushed: func(name string) placement.PushedImage {
+			return placement.PushedImage{Digest: "one", ShortName: name == "shop/web:1"}
+		},
+	}))
+	api.info.ACLs = fakeACLs{grant: acl.Grant{Role: acl.Deployer, Group: "/shop"}}
+	return api
+}
+
+func teamApp(name, image, fields string) string {
+	return `{"id":"/shop/` + name + `","cpus":0.1,"container":{"docker":{"image":"` + image + `"}}` + fields + `}`
+}
+
+func TestDeployerGetsTheDefaultsOfItsGroup(t *testing.T) {
+	const unlimited = `,"resourceLimits":{"cpus":"unlimited","mem":"unlimited"}`
+	const port = `,"portDefinitions":[{"name":"http","port":80}]`
+	for _, c := range []struct {
+		image, fields string
+		code          int
+		want          string
+	}{
+		{"web:1", "", 200, `"shop/web:1"`},
+		{"redis:7", "", 200, `"redis:7"`}, // shop/redis:7 was pushed under its full name
+		{"x", unlimited, 200, `"resourceLimits":{"cpus":0.2,"mem":1024}`},
+		{"x", unlimited + `,"mem":2000`, 200, `"resourceLimits":{"cpus":0.2,"mem":2000}`},
+		{"x", port + `,"requirePorts":true`, 200, `"containerPort":80`},
+		{"x", port + `,"requirePorts":true`, 200, `"PORT_HTTP":"80"`},
+		{"x", port, 403, "the host network"},
+		{"x", port + `,"requirePorts":true,"networks":[{"mode":"host"}]`, 403, "the host network"},
+		{"x", `,"configs":{"a":{"source":"a"},"b":{"source":"b"}}`, 422, "muster config set /shop/b"},
+		{"x", `,"configs":{"a":{"source":"/bank/a"}}`, 403, "outside the group"},
+	} {
+		body := "[" + teamApp("a", c.image, c.fields) + "]"
+		expect(t, teamAPI(t, true), exchange{deployFiles + "&dryRun=true&embed=changes", body, c.code, c.want})
+	}
+
+	expect(t, teamAPI(t, false), exchange{
+		deployFiles, "[" + teamApp("a", "x", unlimited) + "]", 403, "resourceLimits.cpus and resourceLimits.mem",
+	})
+}
+
+func TestShortImageNameDoesNotReachAnAdminsService(t *testing.T) {
+	api := teamAPI(t, true)
+	deployer := api.info.ACLs
+	api.info.ACLs = nil
+	file := "[" + teamApp("a", "web:1", `,"networks":[{"mode":"host"}]`) + "]"
+	expect(t, api, exchange{deployFiles, file, 200, ""})
+
+	api.info.ACLs = deployer
+	expect(t, api, []exchange{
+		{deployFiles, file, 403, "the host network"},
+		{"PUT /v2/apps/shop/a?force=true", `{"instances":2}`, 200, ""},
+		{"POST /v2/apps/shop/a/restart?force=true", "", 200, ""},
+		{"GET /v2/apps/shop/a", "", 200, `"image":"web:1"`},
+	}...)
+}
+
+func TestEditorAcceptsShortID(t *testing.T) {
+	api := teamAPI(t, true)
+	send(api, deployFiles, "{id: web, container: {docker: {image: x}}}", "Content-Type", "application/yaml")
+	expect(t, api, exchange{"GET /v2/apps/shop/web", "", 200, ""})
+}
+
+func TestOneResponseHasTheErrorsOfAllServices(t *testing.T) {
+	body := expect(t, teamAPI(t, true), exchange{deployFiles, "[" +
+		teamApp("a", "x", `,"instances":-1,"publish":[{"port":80}]`) + "," +
+		teamApp("b", "x", `,"mem":"much"`) + "," +
+		teamApp("c", "x", `,"networks":[{"mode":"host"}]`) + "]", 422, ""})
+	for _, want := range []string{"/instances", "the system port 80", "/shop/b: got", "the host network"} {
+		if !strings.Contains(body, want) {
+			t.Errorf("%q is missing from %s", want, body)
+		}
+	}
+}
