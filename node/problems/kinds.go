@@ -12,12 +12,16 @@ const (
 	ServiceStarved        Kind = "service_starved"
 	ServiceThrottled      Kind = "service_throttled"
 	ServiceMatchesNoNode  Kind = "service_matches_no_node"
+	ServiceNotExposed     Kind = "service_not_exposed"
 	ServiceMixesData      Kind = "service_mixes_data"
 	ServiceQuarantined    Kind = "service_quarantined"
 	ServiceExceedsPolicy  Kind = "service_exceeds_policy"
 	JobExceedsPolicy      Kind = "job_exceeds_policy"
 	JobFailed             Kind = "job_failed"
 	JobFailing            Kind = "job_failing"
+	JobUnplaceable        Kind = "job_unplaceable"
+	JobWaiting            Kind = "job_waiting"
+	JobSkipped            Kind = "job_skipped"
 	JobQuarantined        Kind = "job_quarantined"
 	SchedulerFailing      Kind = "scheduler_failing"
 	KubernetesDegraded    Kind = "kubernetes_degraded"
@@ -63,6 +67,7 @@ const (
 	DiskNearlyFull      Kind = "disk_nearly_full"
 	DiskSpaceShort      Kind = "disk_space_short"
 	NodeOutOfService    Kind = "node_out_of_service"
+	DrainStalled        Kind = "drain_stalled"
 	SettingsNotApplied  Kind = "settings_not_applied"
 	ReplacementRejected Kind = "replacement_rejected"
 	NodePoolMismatch    Kind = "node_pool_mismatch"
@@ -126,6 +131,8 @@ var kinds = map[Kind]struct {
 	ServiceMatchesNoNode: {Critical, "service", "services", "Service $ has no node to run on",
 		"correct its constraints or pools and run `muster service run FILE`, or start a node that matches them; " +
 			"`muster node list` shows the pools and labels"},
+	ServiceNotExposed: {Warning, "service", "ingress", "Service $ cannot be reached at its exposed address",
+		"have an admin give a node the setting ingress=true, or use publish instead of expose"},
 	ServiceMixesData: {Warning, "service", "services", "Clients of $ can reach another node's data",
 		"add `locality: node` to its definition and run `muster service run FILE`, which restarts nothing; " +
 			"if any node's data will do, add `locality: cluster`"},
@@ -137,6 +144,11 @@ var kinds = map[Kind]struct {
 		"see `muster job show $` and `muster job logs $ --stderr`, remove the cause, and run `muster job retry $`"},
 	JobFailing: {Warning, "job", "jobs", "Job $ has failing items",
 		"see `muster job show $` and `muster job logs $ --stderr`; `muster job stop $` stops its runs"},
+	JobUnplaceable: {Warning, "job", "jobs", "Job $ cannot start", ""},
+	JobWaiting: {Warning, "job", "jobs", "Job $ has been waiting for a long time",
+		"see `muster job show $`; provide what it waits for, or request less"},
+	JobSkipped: {Warning, "job", "jobs", "Job $ was due, but has not run",
+		"run it now with `muster job start $`; a longer startingDeadlineSeconds lets late runs start"},
 	JobQuarantined: {Critical, "job", "jobs", "Job $ is quarantined",
 		"correct its definition and run `muster job run FILE`, or delete it with `muster job rm $`"},
 	SchedulerFailing: {Critical, "scheduler", "schedulers", "The scheduler of $ is failing",
@@ -206,6 +218,9 @@ var kinds = map[Kind]struct {
 		"delete files there, or enlarge the disk; `muster volume list` shows the volumes"},
 	NodeOutOfService: {Info, "node", "nodes", "Node $ is out of service",
 		"to use it again, run `muster node reactivate $`"},
+	DrainStalled: {Warning, "node", "nodes", "The drain of $ has stalled",
+		"provide another node, cancel with `muster node reactivate $`, " +
+			"or stop its tasks now with `muster node drain $ --deadline 0s`"},
 	SettingsNotApplied: {Warning, "node", "nodes", "Node $ does not follow its stored settings",
 		"see `muster rollout status settings`, remove the cause, and run `muster rollout resume settings --node $`"},
 	NodePoolMismatch: {Warning, "node", "nodes", "Node $ runs tasks of another pool",

@@ -149,7 +149,7 @@ func applyRules(s *Snapshot, crashes map[crashKey]crashHistory) (f findings) {
 		f.checkNodes, f.checkRewind, f.checkVersions, f.checkReports, f.checkClocks, f.checkNetwork, f.checkCluster,
 		f.checkLeader, f.checkTolerance, f.checkDNSName,
 		f.checkSecurity, f.checkSettings, f.checkUpgrade, f.checkReplacements, f.checkLimits, f.checkOutage,
-		f.checkTokens, f.checkDiskShortages, f.checkStranded,
+		f.checkTokens, f.checkDiskShortages, f.checkStranded, f.checkJobWaits, f.checkDrains, f.checkExposure,
 	} {
 		rule(s)
 	}

@@ -22,6 +22,8 @@ func Remedyf(format string, args ...any) string {
 type Repair struct {
 	Unplaced bool // an instance is waiting for a suitable node
 	Failed   bool // an instance of the current configuration has crashed or is unhealthy
+	// ObstacleRemedy is set if the cluster's nodes or quotas rule out the definition.
+	ObstacleRemedy string
 	// Stable is the number of the latest stable version with another configuration, or 0.
 	Stable int
 	// StableIsDefault means that a rollback selects that version by itself.
@@ -40,6 +42,8 @@ func (r Repair) remedy(service, node string) string {
 	look := Remedyf("see `muster service show %s`", service)
 	fix := Remedyf("remove the cause, and restart all instances with `muster service restart %s`", service)
 	switch {
+	case r.ObstacleRemedy != "":
+		fix = r.ObstacleRemedy
 	case r.Unplaced:
 		fix = "provide what it waits for, or change its definition and run `muster service run FILE`"
 	case node != "":

@@ -50,6 +50,15 @@ var ruleTests = [][2]string{
 	{`'nodes': [{'peer': 'only'}], 'services': [{'id': 'a', 'mixesData': true}]`, ""},
 	{`'limits': [{'name': 'secrets', 'cause': 'x', 'remedy': 'x'}]`, "limit_nearly_reached:secrets"},
 	{`'jobs': [{'id': 'a', 'failing': 'items 1-3'}]`, "job_failing:a"},
+	{`'jobs': [{'id': 'a', 'wait': {'run': 'r', 'final': true, 'remedy': 'x'}, 'skippedRuns': {'since': PAST}},
+		{'id': 'b', 'skippedRuns': {'since': PAST, 'blocker': 'r'}}, {'id': 'c', 'skippedRuns': {'since': NOW, 'cause': 'x'}},
+		{'id': 'd', 'skippedRuns': {'since': NOW, 'blocker': 'r'}}, {'id': 'e', 'wait': {'run': 'r'}}]`,
+		"job_skipped:b job_skipped:c job_unplaceable:a"},
+	{`'services': [{'id': 's', 'blockedDrains': ['A', 'D']}], 'nodes': [{'name': 'a', 'agent': 'A', 'state': 'draining'},
+		{'name': 'b', 'state': 'draining', 'drainDue': PAST}, {'name': 'c', 'state': 'draining', 'drainDue': NOW},
+		{'name': 'd', 'agent': 'D'}]`,
+		"drain_stalled:a drain_stalled:b node_out_of_service:a node_out_of_service:b node_out_of_service:c"},
+	{`'services': [{'id': 'a', 'unserved': 'x'}, {'unserved': 'x', 'condition': 'stopped'}]`, "service_not_exposed:a"},
 	{`'schedulers': [{'name': 'jobs', 'lastCrash': 'x', 'quarantined': [{'id': 'j', 'reason': 'x'}]},
 		{'name': 'services', 'subscribeError': 'x', 'quarantined': [{'id': 's', 'reason': 'x'}]}]`,
 		"job_quarantined:j scheduler_failing:services service_quarantined:s scheduler_failing:jobs"},
@@ -147,7 +156,7 @@ var ruleTests = [][2]string{
 func TestEveryRuleFindsItsProblem(t *testing.T) {
 	tested := map[Kind]bool{ // by the other tests
 		ServiceCrashLooping: true, ServiceStalled: true, BackupOverdue: true, NodeAddressChanged: true, ClockSkewed: true,
-		StandbyStale: true, StandbyStretched: true, ImageUnderreplicated: true,
+		StandbyStale: true, StandbyStretched: true, ImageUnderreplicated: true, JobWaiting: true,
 	}
 	for _, c := range ruleTests {
 		found := new(Tracker).Update(parse(t, c[0]))

@@ -100,6 +100,8 @@ type Node struct {
 	LogLost             bool   // its Raft log was damaged
 	Rejects             bool   // it rejects the connections of the observing node
 
+	DrainDue time.Time // the start of its drain, plus the deadline if the request names one
+
 	Placement
 }
 
@@ -148,6 +150,9 @@ type Service struct {
 	MixesData    bool   // see definition.App.MixesNodeData
 	ComposeName  string // its name in a Compose file; "" if it has none
 
+	Unserved      string   // an exposed address that lacks an ingress node, or ""
+	BlockedDrains []string // the agents that it cannot leave, because its replacements find no node
+
 	// The list of services lacks these fields, so a client applies only the rules for a whole service.
 	Global, Changing bool       `json:"-"`
 	Faults           []Instance `json:"-"` // the instances that are not ready, or have crashed
@@ -168,6 +173,9 @@ type Job struct {
 	Ended, Due  UnixTime // of the last finished run, and the next scheduled one
 	LastSuccess UnixTime
 	Failing     string // which items of an active run keep failing
+
+	Wait    RunWait
+	Skipped SkippedRuns `json:"skippedRuns"` // the list of jobs has a number named skipped
 }
 
 // Scheduler is the health of a built-in scheduler.

@@ -22,6 +22,7 @@ type nodeRow struct {
 	logLost   bool
 	rejects   bool
 	lastSeen  time.Time
+	drainDue  time.Time // see problems.Node
 
 	Hostname  string   `json:"hostname,omitempty"`
 	Ill       string   `json:"ill,omitempty"` // describes a problem on a node that is otherwise running
@@ -120,6 +121,10 @@ func (r *nodeRow) describe(a *master.Response_GetAgents_Agent) {
 	switch {
 	case a.GetDrainInfo().GetState() == mesos.DrainState_DRAINING:
 		r.State = draining
+		if start := a.GetEstimatedDrainStartTime(); start != nil {
+			deadline := time.Duration(a.GetDrainInfo().GetConfig().GetDeadline().GetNanoseconds())
+			r.drainDue = time.Unix(0, start.GetNanoseconds()).Add(deadline)
+		}
 	case a.GetDrainInfo().GetState() == mesos.DrainState_DRAINED:
 		r.State = drained
 	case a.GetDeactivated():

@@ -39,6 +39,7 @@ func (c *cluster) observe(s *problems.Snapshot) {
 			Peer: r.Peer, Agent: r.Agent, Name: r.Name, Role: r.Role, Zone: r.Zone, Version: r.Version, State: r.State,
 			Fault: r.Ill, PublicAddress: r.Public, Pool: r.Pool, Misplaced: misplaced[r.Agent],
 			Suspended: r.suspended, LogLost: r.logLost, Rejects: r.rejects, Placement: placements[r.Peer],
+			DrainDue: r.drainDue,
 		}
 		if r.Agent == "" || c.away[r.Agent] { // otherwise Since is when the daemon started
 			n.Since = problems.UnixTime(r.Since)

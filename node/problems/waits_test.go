@@ -1,0 +1,33 @@
+package problems
+
+import "testing"
+
+func TestWaitingRunIsAProblemOnlyWithoutProgress(t *testing.T) {
+	s := parse(t, `'jobs': [{'id': 'advancing', 'wait': {'run': 'r'}}, {'id': 'stuck', 'wait': {'run': 'r'}},
+		{'id': 'revocable', 'wait': {'run': 'r', 'revocable': true}}]`)
+	var tracker Tracker
+	if got := brief(tracker.Update(s)); got != "" {
+		t.Errorf("at first: %s", got)
+	}
+
+	s.Time = s.Time.Add(stallTimeout)
+	s.Jobs[0].Wait.Progress = "1"
+	found := tracker.Update(s)
+	if brief(found) != "job_waiting:stuck job_waiting:revocable" || found[1].Severity != Info {
+		t.Errorf("later: %+v", found)
+	}
+}
+
+func TestMissingIngressIsShownOnceToEachReader(t *testing.T) {
+	s := parse(t, `'nodes': [{'peer': 'a'}], 'reports': {'a': {'network': {'exposed': 1}}},
+		'services': [{'id': '/shop/web', 'unserved': 'shop.example.org'}]`)
+	for group, want := range map[string]Kind{"": NoIngressNode, "/shop": ServiceNotExposed} {
+		shown := Filter{Group: group}.Select(s, Find(s)).Groups
+		if len(shown) != 1 || shown[0].Kind != want {
+			t.Errorf("group %q sees %+v, want %s", group, shown, want)
+		}
+	}
+	if got := brief(Filter{Group: "/bank"}.Select(s, Find(s)).Problems); got != "" {
+		t.Errorf("another group sees %s", got)
+	}
+}
