@@ -115,6 +115,11 @@ var CompleteRestores = &Default{
 		"them needs --single-volume, instead of only causing a warning",
 }
 
+// UnplaceableRuns is a default of edition 3.
+var UnplaceableRuns = &Default{
+	Summary: "A command that waits for a job's run fails if no node can ever run it, or it exceeds its group's whole quota",
+}
+
 // DockerUserRules is a default of edition 3. An earlier cluster may rely on Docker's policy to keep host ports closed.
 var DockerUserRules = &Default{
 	Summary: "Nodes that run Docker add rules to its chain DOCKER-USER, so its firewall no longer blocks tasks and " +
@@ -185,7 +190,7 @@ var Releases = []Release{
 		StoredSettings: []string{"api", "docker_user_rules", "min_ready_time"},
 		Defaults: []*Default{
 			OpenVoterAPIs, CompleteRestores, DockerUserRules, StableUpdates, StartChecks,
-			MovedTags, QuotaLimits,
+			MovedTags, QuotaLimits, UnplaceableRuns,
 		},
 	},
 }

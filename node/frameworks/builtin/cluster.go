@@ -25,6 +25,7 @@ func (b *Schedulers) Machines(ctx context.Context) (out []placement.Machine) {
 	}
 	for _, a := range v.Agents() {
 		m := b.withHistories(placement.MachineOf(a.GetAgentInfo(), a.GetTotalResources()...)).WithHeadroom(headroom)
+		m = m.WithFaults(a.GetWithheld())
 		out = append(out, m.WithUsage(a.GetAllocatedResources(), !a.GetActive() || a.GetDeactivated()))
 	}
 	return out

@@ -63,3 +63,17 @@ func exposureMachine(n *netmap.Node, ingressLabel string) (exposure.Machine, boo
 	return exposure.Machine{Agent: n.Agent, Address: n.Machine, Ingress: n.Ingress, Trusted: trusted},
 		n.Machine.IsValid() && (trusted || !n.Unverified)
 }
+
+// lacksIngress reports whether the network map has nodes, none of which is an ingress node.
+func (b *Schedulers) lacksIngress() bool {
+	m, _ := b.cfg.Network.Map()
+	if m == nil {
+		return false
+	}
+	for _, n := range m.Nodes {
+		if n.Ingress {
+			return false
+		}
+	}
+	return len(m.Nodes) > 0
+}

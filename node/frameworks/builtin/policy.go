@@ -54,6 +54,7 @@ func (c liveCluster) Unoffered() (out []placement.Machine) {
 	for _, a := range v.Agents() {
 		m := c.b.withHistories(placement.MachineOf(a.GetAgentInfo(), a.GetTotalResources()...))
 		taken := slices.Concat(a.GetAllocatedResources(), a.GetOfferedResources())
+		m = m.WithFaults(a.GetWithheld())
 		out = append(out, m.WithUsage(taken, !a.GetActive() || a.GetDeactivated()))
 	}
 	return out

@@ -155,7 +155,8 @@ func (b *Schedulers) poolGauges(emit func(string, float64)) {
 func (b *Schedulers) isTemporaryPool(name string) (found bool) {
 	b.cfg.Terms.Read(func(s *registry.State) {
 		for _, t := range s.Tokens() {
-			found = found || t.GetAssignment().GetPool() == name && t.GetAssignment().GetRemoveAfter() > 0
+			a := t.GetAssignment()
+			found = found || (pool.Selector{name}.Includes(a.GetPool()) && a.GetRemoveAfter() > 0)
 		}
 	})
 	return found

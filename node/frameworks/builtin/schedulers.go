@@ -238,6 +238,7 @@ func (b *Schedulers) Routes() []feature.Route {
 		Leader: b.cfg.Settings.MasterAddress(), ACLs: b.cfg.ACLs, Services: b.serviceWorkloads, HasTenants: b.hasTenants,
 		Holders:     b.holdersFor,
 		CheckLimits: b.checkJobLimits,
+		StopsWaits:  func() bool { return b.cfg.HasDefault(versions.UnplaceableRuns) },
 	})
 	return slices.Concat(own, b.Marathon.Routes(), ofJobs, b.Kubernetes.Routes(), b.Groups.Routes())
 }

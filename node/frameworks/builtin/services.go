@@ -91,6 +91,7 @@ func (b *Schedulers) newMarathonAPI() *marathon.API {
 		UsageHistory: b.cfg.UsageHistory, RecordsUsage: b.RecordsUsage,
 		QuorumFormat: b.quorumFormat, Jobs: b.jobWorkloads, HasTenants: b.hasTenants,
 		CheckLimits:        b.checkServiceLimits,
+		LacksIngress:       b.lacksIngress,
 		OnChange:           b.cfg.OnServiceChange,
 		TransferLeadership: b.cfg.Quorum.TransferLeadership,
 	})

@@ -80,15 +80,15 @@ func (x *Index) Describe(r placement.Refusal, reader Reader) string {
 		if reader.Framework(f) && reader.Task(f, t) {
 			holder = nameOfTask(f, t)
 		}
-		used[holder] += amountOf(t.GetResources(), name)
+		used[holder] += heldAmount(t.GetResources(), r)
 	}
 	for _, o := range x.offers[r.Agent] {
 		switch f := x.view.Framework(o.GetFrameworkId().GetValue()).GetFrameworkInfo(); {
 		case f.GetPrincipal() == acl.BuiltInPrincipal: // these answer immediately
 		case reader.Framework(f):
-			offered[nameOfFramework(f)] += amountOf(o.GetResources(), name)
+			offered[nameOfFramework(f)] += heldAmount(o.GetResources(), r)
 		default:
-			offered[others] += amountOf(o.GetResources(), name)
+			offered[others] += heldAmount(o.GetResources(), r)
 		}
 	}
 	text := list("; in use by ", used) + list("; offered to ", offered)
@@ -135,6 +135,19 @@ func nameOfFramework(f *mesos.FrameworkInfo) string {
 		name += " of " + group
 	}
 	return name
+}
+
+// heldAmount returns how much of a refusal's missing resource is among the given ones.
+func heldAmount(resources []*mesos.Resource, r placement.Refusal) float64 {
+	if r.Port == 0 {
+		return amountOf(resources, resourceNames[r.Reason])
+	}
+	for _, ports := range resource.Of(resources...).Ranges("ports") {
+		if ports.Begin <= r.Port && r.Port <= ports.End {
+			return 1
+		}
+	}
+	return 0
 }
 
 func amountOf(resources []*mesos.Resource, name string) float64 {

@@ -1,6 +1,7 @@
 package holders
 
 import (
+	"strings"
 	"testing"
 
 	"muster/node/frameworks/placement"
@@ -61,6 +62,13 @@ func TestHoldersAreNamedOnlyToReadersWhoMaySeeThem(t *testing.T) {
 		grant := acl.Grant{Group: c.group}
 		if got := x.Describe(placement.Refusal{Agent: c.agent, Reason: c.reason}, Reader{grantVisibility{grant}, grant}); got != c.want {
 			t.Errorf("reader %q: got %q, want %q", c.group, got, c.want)
+		}
+	}
+
+	for port, named := range map[uint64]bool{500: true, 501: false} {
+		refusal := placement.Refusal{Agent: "a", Reason: placement.InsufficientPorts, Port: port}
+		if got := x.Describe(refusal, Reader{Visibility: grantVisibility{}}); strings.Contains(got, "cache") != named {
+			t.Errorf("port %d: got %q", port, got)
 		}
 	}
 }

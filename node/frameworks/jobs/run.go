@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
 	"muster/offers/lib/timers"
 )
@@ -50,6 +51,8 @@ type Run struct {
 	Result  string `json:"result,omitempty"`  // Success or Failed, once the run has finished
 	Message string `json:"message,omitempty"` // why the run failed; in a View, also why it is waiting
 	Order   int64  `json:"order,omitempty"`   // sequence number of the completion; see Scheduler.nextOrder
+
+	Obstacle *placement.Obstacle `json:"-"` // in a View, why its wait cannot end
 }
 
 // Status returns the result of a finished run. For an active run, it returns the state of the task that has progressed
@@ -200,7 +203,8 @@ func (s *Scheduler) advanceActiveRun(r *run) {
 	case needsTasks && r.template.problem != "":
 		s.abortRun(r, "the job is quarantined: "+r.template.problem)
 	case r.tasks.len() == 0 && reached(s.now, r.StartUntil):
-		s.abortRun(r, "did not start within its starting deadline: "+r.waitReason(nil))
+		reason, _ := s.explainWait(r, nil)
+		s.abortRun(r, "did not start within its starting deadline: "+reason)
 	default:
 		s.stopBrokenAttempt(r)
 		s.setWaiting(r, needsTasks && r.tasks.count(slotKilling) == 0)

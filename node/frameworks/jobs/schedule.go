@@ -135,9 +135,8 @@ func (s *Scheduler) triggerDueRun(j *job) {
 	if evaluated.Before(j.clock.Last) {
 		evaluated = j.clock.Last
 	}
-	const missed = "the cluster had no leader, or its clock was set forward"
 	if n := t.count(evaluated, due); n > 0 {
-		s.skipRuns(j, n, missed)
+		s.skipRuns(j, n, missedReason)
 	}
 	var blocker *run
 	if t.Concurrency == Forbid {
@@ -146,15 +145,23 @@ func (s *Scheduler) triggerDueRun(j *job) {
 	switch {
 	case alreadyRan:
 	case !s.now.Before(startUntil):
-		s.skipRuns(j, 1, missed)
+		s.skipRuns(j, 1, missedReason)
 	case blocker != nil:
-		s.skipRuns(j, 1, fmt.Sprintf("run %s was still in progress and the concurrency policy is FORBID", blocker.ID))
+		s.skipRuns(j, 1, blocker.skipReason())
 	default:
 		s.createRun(j, due).StartUntil = startUntil
 	}
 	j.clock.Due = s.now
 	s.storeClock(j)
 	s.armSchedule(j)
+}
+
+// missedReason is the History.SkipReason for a run whose starting deadline passed before it was created.
+const missedReason = "the cluster had no leader, or its clock was set forward"
+
+// skipReason returns the History.SkipReason for the runs that r blocks.
+func (r *run) skipReason() string {
+	return fmt.Sprintf("run %s was still in progress and the concurrency policy is FORBID", r.ID)
 }
 
 // skipRuns records scheduled runs that were not created.

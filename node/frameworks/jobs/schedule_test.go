@@ -46,6 +46,9 @@ func TestMissedRunStartsOnlyWithinItsDeadline(t *testing.T) {
 		if got := w.view("a").History.Skipped; got != c.skipped {
 			t.Errorf("after an outage of %v: %d runs were skipped, want %d", c.outage, got, c.skipped)
 		}
+		if got := w.s.LastResults()[0].Skips; got.Since.IsZero() != (c.runs > 0) {
+			t.Errorf("after an outage of %v and %d runs: the current skips are %+v", c.outage, c.runs, got)
+		}
 	}
 }
 
@@ -120,6 +123,14 @@ func TestForbiddenRunsAreCountedAndReported(t *testing.T) {
 	skip := Event{Kind: RunsSkipped, Job: "a", Count: 1, Reason: v.History.SkipReason}
 	if !slices.Equal(w.events, []Event{skip, skip}) {
 		t.Errorf("got events %+v, want two events for skipped runs", w.events)
+	}
+
+	if got := w.s.LastResults()[0].Skips; got.Blocker != v.Runs[0].ID || !got.Since.Equal(w.now.Add(-time.Minute)) {
+		t.Errorf("got the current skips %+v, want the active run and the first skipped time", got)
+	}
+	w.end("a", finished)
+	if got := w.s.LastResults()[0].Skips; got != (Skips{}) {
+		t.Errorf("got the current skips %+v after the run has finished", got)
 	}
 }
 

@@ -38,6 +38,8 @@ type Scheduler struct {
 	recovery     recovery
 	volumes      volumeUsers
 
+	obstacleFinder placement.ObstacleFinder
+
 	now   time.Time // time of the current input, without a monotonic reading
 	last  time.Time // time of the previous input, with its monotonic reading
 	order int64     // the last result of nextOrder

@@ -24,6 +24,8 @@ type template struct {
 
 	mounts     []definition.GroupMount
 	volumeUser *definition.App // app with the job's path as its ID; nil without mounts
+
+	obstacleCache placement.ObstacleCache
 }
 
 // newTemplate converts a job definition to a template. It returns an error if no task can be built from the definition,

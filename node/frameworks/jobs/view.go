@@ -18,6 +18,8 @@ type View struct {
 	History   History
 	Pending   []RunRef // successful runs of dependencies that wait for the other dependencies
 	Failing   string   // which items of an active run keep failing, or ""; set only by LastResults
+	Wait      Wait     // set only by LastResults
+	Skips     Skips    // likewise
 	Problem   string   // why the job is quarantined, or ""
 }
 
@@ -35,6 +37,8 @@ func (s *Scheduler) LastResults() []View {
 	views := make([]View, 0, len(s.jobs))
 	for _, id := range slices.Sorted(maps.Keys(s.jobs)) {
 		v := s.jobs[id].viewWithHistory(1)
+		v.Wait = s.longestWait(s.jobs[id])
+		v.Skips = s.jobs[id].currentSkips()
 		for _, r := range s.jobs[id].active {
 			v.Failing = max(v.Failing, r.persistentFailures()) // the newest run's, because an ID begins with its time
 		}
@@ -82,7 +86,8 @@ func (s *Scheduler) Run(job, id string) (Run, error) {
 func (s *Scheduler) Progress(job, id string) (Run, error) {
 	if r := s.runs[id]; r != nil && r.Job == job && r.Result == "" {
 		v := r.Run
-		v.Items, v.Message = r.items(), r.waitReason(s.holders)
+		v.Items = r.items()
+		v.Message, v.Obstacle = s.explainWait(r, s.holders)
 		return v, nil
 	}
 	v, err := s.Run(job, id)
@@ -131,7 +136,7 @@ func (s *Scheduler) view(j *job) View {
 func (s *Scheduler) viewRun(r *run) Run {
 	v := *r.snapshot()
 	if r.Result == "" {
-		v.Message = r.waitReason(s.holders)
+		v.Message, v.Obstacle = s.explainWait(r, s.holders)
 	}
 	return v
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/node/frameworks/definition"
@@ -17,6 +18,20 @@ import (
 func (m Machine) WithUsage(allocated []*mesos.Resource, closed bool) Machine {
 	m.allocated, m.closed = allocated, closed
 	return m
+}
+
+// WithFaults returns the machine with the reasons for which its agent withholds resources.
+func (m Machine) WithFaults(faults []string) Machine {
+	m.faults = faults
+	return m
+}
+
+// Fault returns the fault that keeps a definition's tasks off the machine, or "".
+func (m Machine) Fault(a *definition.App) string {
+	if m.closed && len(m.faults) > 0 {
+		return strings.Join(m.faults, "; ")
+	}
+	return m.node.UnavailableNetwork(a)
 }
 
 // Node returns the machine's agent.

@@ -24,7 +24,8 @@ type Machine struct {
 
 	total, allocated []*mesos.Resource // see MachineOf and WithUsage
 	closed           bool
-	offline          bool // see OfflineMachine
+	offline          bool     // see OfflineMachine
+	faults           []string // see WithFaults
 	headroom         RoleHeadroom
 }
 
@@ -100,11 +101,16 @@ func FindReservation(machines []Machine, instance string) (Machine, Reservation,
 // PermanentRefusal returns the reason why the machine can never run an instance, even when it is empty. It returns the
 // zero Refusal if the instance would fit.
 func (m Machine) PermanentRefusal(a *definition.App) Refusal {
+	if why := (&Request{App: a}).unmetConstraint(m.node); why != "" {
+		return Refusal{Agent: m.node.Agent, Host: m.node.Host, Reason: UnfulfilledConstraint, Text: why}
+	}
+	return m.sizeRefusal(a)
+}
+
+// sizeRefusal is the part of PermanentRefusal that compares resources.
+func (m Machine) sizeRefusal(a *definition.App) Refusal {
 	refuse := func(reason, format string, args ...any) Refusal {
 		return Refusal{Agent: m.node.Agent, Host: m.node.Host, Reason: reason, Text: fmt.Sprintf(format, args...)}
-	}
-	if why := (&Request{App: a}).unmetConstraint(m.node); why != "" {
-		return refuse(UnfulfilledConstraint, "%s", why)
 	}
 	has := resource.Sum(usable(m.all.AllocatableTo(a.Role), a)...)
 	if has.Empty() {
@@ -130,7 +136,7 @@ func (m Machine) PermanentRefusal(a *definition.App) Refusal {
 // Explain extends the refusals that were collected from offers. It adds an entry for each machine that can never run
 // the definition, replacing any existing refusal for the same agent. New entries get the timestamp given in the
 // parameter since. If only offline machines could run the definition, it returns only entries for them.
-// It also adds the causes that offers do not reveal: a role's quota, and a node that is out of service.
+// It also adds the causes that offers do not reveal: a role's quota, and a node that is unfit or out of service.
 func Explain(a *definition.App, images ImageSupport, refusals []Refusal, machines []Machine, since time.Time) []Refusal {
 	var never, awaited []Refusal
 	online, hasVolume := 0, map[string]bool{}
@@ -170,6 +176,9 @@ func Explain(a *definition.App, images ImageSupport, refusals []Refusal, machine
 	}
 	for _, m := range machines {
 		switch at, known := position[m.node.Agent]; {
+		case known && m.Fault(a) != "" && refusals[at].IsShortage():
+			refusals[at].Reason = UnfulfilledConstraint
+			refusals[at].Text = m.Fault(a)
 		case known && refusals[at].Unoffered && m.closed:
 			refusals[at].Text += "; the node is out of service or disconnected"
 		case known && refusals[at].IsShortage():

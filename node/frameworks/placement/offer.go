@@ -121,8 +121,9 @@ func (o *Offer) checkResources(a *definition.App) Refusal {
 	if _, _, short := disks(o.free, a); short != "" {
 		return Refusal{Reason: InsufficientDisk, Text: short}
 	}
-	if _, short := o.pickAllowedPorts(a, availablePorts(o.free, a), nil, nil); short != "" {
-		return Refusal{Reason: InsufficientPorts, Text: short}
+	free := availablePorts(o.free, a)
+	if _, short := o.pickAllowedPorts(a, free, nil, nil); short != "" {
+		return Refusal{Reason: InsufficientPorts, Text: short, Port: missingPort(a, free)}
 	}
 	return Refusal{}
 }

@@ -77,7 +77,8 @@ type Members interface {
 	// Replacement reports whether an admin has declared a replacement for the machine of an agent, and returns the new
 	// machine's agent ID once it has one.
 	Replacement(agent, host string) (successor string, declared bool)
-	// IsTemporaryPool reports whether a join token adds temporary nodes to a pool, which may then be empty.
+	// IsTemporaryPool reports whether a join token adds temporary nodes to a pool, which may then be empty. The name
+	// pool.All stands for any pool.
 	IsTemporaryPool(name string) bool
 }
 

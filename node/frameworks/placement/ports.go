@@ -53,6 +53,16 @@ func FixedHostPorts(a *definition.App) []int {
 	return slices.DeleteFunc(hostPorts(a), func(port int) bool { return port <= anyPort })
 }
 
+// missingPort returns the first fixed host port of a definition that is not free, or 0.
+func missingPort(a *definition.App, free []resource.Range) uint64 {
+	for _, port := range FixedHostPorts(a) {
+		if !containsPort(free, uint64(port)) {
+			return uint64(port)
+		}
+	}
+	return 0
+}
+
 func availablePorts(free resource.Set, a *definition.App) (out []resource.Range) {
 	for _, part := range usable(free, a) {
 		out = append(out, part.Ranges("ports")...)

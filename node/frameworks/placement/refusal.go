@@ -1,6 +1,8 @@
 package placement
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -12,6 +14,7 @@ type Refusal struct {
 	Reason string // one of Reasons
 	Text   string
 	Needed float64 // the amount of the missing resource that an instance needs; 0 if unknown
+	Port   uint64  // the fixed host port that is not free, or 0
 	Time   time.Time
 	Never  bool // no agent in the cluster could run the instance, even if it were idle
 
@@ -32,6 +35,24 @@ func (h Holders) Of(r Refusal) string {
 		return ""
 	}
 	return h(r)
+}
+
+// NoNodeEver precedes the refusals of nodes that are all unsuitable even when they are idle.
+const NoNodeEver = "no node can ever run it: "
+
+// ListRefusals sorts refusals by host name, and describes the first few. holders may be nil.
+func ListRefusals(all []Refusal, holders Holders) string {
+	const named = 5
+	slices.SortFunc(all, func(a, b Refusal) int { return strings.Compare(a.Host, b.Host) })
+
+	var parts []string
+	for _, r := range all[:min(named, len(all))] {
+		parts = append(parts, r.Host+" ("+r.Text+holders.Of(r)+")")
+	}
+	if more := len(all) - named; more > 0 {
+		parts = append(parts, fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(parts, ", ")
 }
 
 // Reasons for a Refusal, as Marathon names them.

@@ -211,7 +211,7 @@ func (o *Offer) fitReservation(
 	free := slices.Concat(held.Ranges("ports"), o.free.Unreserved().Ranges("ports"))
 	ports, short := o.pickAllowedPorts(a, free, i.Ports, random)
 	if short != "" {
-		return used, nil, Refusal{Reason: InsufficientPorts, Text: short}
+		return used, nil, Refusal{Reason: InsufficientPorts, Text: short, Port: missingPort(a, free)}
 	}
 	used = used.Add(portsOf(held.Add(o.free.Unreserved()), ports))
 	kept, added := used.Reserved(), used.Unreserved()

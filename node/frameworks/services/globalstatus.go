@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
 	"muster/node/frameworks/services/instance"
 )
@@ -57,10 +58,18 @@ func (sv *Service) globalStatus(now time.Time) *GlobalStatus {
 		parts = append(parts, reason+": "+ListNames(skipped[reason]))
 	}
 	var waiting, failing, lost []string
+	var unfit []placement.Refusal
+	faults := sv.unfitNodes(now)
 	for agent := range g.waiting {
-		if r, known := sv.refusals[agent]; known {
+		r, known := sv.refusals[agent]
+		if known && faults[agent] != "" {
+			unfit = append(unfit, placement.Refusal{Host: r.Host, Text: faults[agent]})
+		} else if known {
 			waiting = append(waiting, r.Host)
 		}
+	}
+	if len(unfit) > 0 {
+		parts = append(parts, "waiting for repair: "+placement.ListRefusals(unfit, nil))
 	}
 	for _, i := range sv.Instances {
 		if i.Lost {

@@ -11,9 +11,8 @@ import (
 
 // waitingTasks lists the services that wait for a node for a new instance, the longest-waiting first.
 func (s *Scheduler) waitingTasks() (all []placement.Waiting) {
-	needsNode := func(sl *slot) bool { return sl.dormant == nil || !sl.dormant.Resident() }
 	for _, sv := range slices.SortedFunc(maps.Values(s.starting), compareWaiting) {
-		if sv.global == nil && (sv.missing > 0 || slices.ContainsFunc(sv.open, needsNode)) {
+		if sv.global == nil && (sv.missing > 0 || slices.ContainsFunc(sv.open, (*slot).needsNode)) {
 			a := sv.Active
 			if sv.opensCanary() {
 				a = sv.App

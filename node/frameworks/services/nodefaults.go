@@ -67,10 +67,11 @@ func (sv *Service) launchObstacles(now time.Time) map[string]string {
 		return nil
 	}
 	causes := map[string]string{}
+	faults := sv.unfitNodes(now)
 	for agent := range sv.global.waiting {
 		causes[agent] = ""
 		if r, refused := sv.refusals[agent]; refused && now.Sub(sv.since) >= fullNodeWait {
-			causes[agent] = "it cannot start there: " + r.Text
+			causes[agent] = "it cannot start there: " + cmp.Or(faults[agent], r.Text)
 		}
 	}
 	for agent, why := range sv.global.unresolved {

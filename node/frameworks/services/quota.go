@@ -25,6 +25,11 @@ type indexUsage struct{ running, inheritable tenant.Amounts }
 
 func (u indexUsage) total() tenant.Amounts { return u.running.Max(u.inheritable) }
 
+// with returns the usage after the start of another instance.
+func (u indexUsage) with(a *definition.App) indexUsage {
+	return indexUsage{u.running.Add(placement.QuotaCost(a)), u.inheritable}
+}
+
 // quotaUsage caches the usage of a service's indexes.
 type quotaUsage struct {
 	byIndex map[int]indexUsage
@@ -177,7 +182,7 @@ func (q *quotas) chargeQuota(sv *Service, a *definition.App, index int) error {
 	}
 	q.refreshOrphans()
 	before := sv.usage.byIndex[index]
-	after := indexUsage{before.running.Add(placement.QuotaCost(a)), before.inheritable}
+	after := before.with(a)
 	if err := q.policy.ChargeQuota(quotaAccount(sv.id), a, after.total().Sub(before.total())); err != nil {
 		return err
 	}

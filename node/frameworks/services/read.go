@@ -10,6 +10,7 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
+	"muster/offers/extension/pool"
 	"muster/offers/extension/tasklabel"
 )
 
@@ -197,6 +198,10 @@ type Summary struct {
 	NoNode       string    // why a global service has no node to run on, or ""
 	Unresolved   string    // as in GlobalStatus
 
+	Obstacle      *placement.Obstacle // why the wait cannot end, or nil
+	QuotaShortage string              // why the group's quota does not allow the next instance now, or ""
+	Draining      []string            // the agents whose drains wait for the service
+
 	Unresponsive     int    // instances on unresponsive nodes that are not temporary
 	UnresponsiveHost string // the alphabetically first of those nodes
 	Vanished         int    // instances that would be ready, but whose temporary nodes are unresponsive
@@ -224,10 +229,14 @@ func (sv *Service) summary(now time.Time) Summary {
 		ImageSupport: sv.imageSupportIfWaiting(),
 		Waiting:      sv.starts() > 0, Since: sv.since, Refusals: sv.refusals, Pulling: sv.describePulls(),
 		Canary: sv.canaryStatus(), Exited: sv.exits(), Retry: sv.BackoffUntil, Backoff: sv.Delay,
-		Unresolved: sv.global.describeUnresolved(),
+		Unresolved: sv.global.describeUnresolved(), Obstacle: sv.obstacle(), Draining: sv.drainingAgents(),
 	}
+	if out.Waiting {
+		out.QuotaShortage = sv.policy.QuotaShortage(sv.id, sv.nextCharge())
+	}
+	mayBeEmpty := func(name string) bool { return name != pool.All && sv.policy.IsTemporaryPool(name) }
 	if a := sv.Active; sv.global != nil && a != nil && a.IsGlobal() && a.Instances == 0 &&
-		!slices.ContainsFunc(a.Pools, sv.policy.IsTemporaryPool) {
+		!slices.ContainsFunc(a.Pools, mayBeEmpty) {
 		out.NoNode = sv.globalStatus(now).Message
 	}
 	if f := sv.LastFailure; f != nil && sv.groupVolumeRestored(f) {

@@ -30,6 +30,7 @@ type state struct {
 	demand          demand
 	revocableDemand map[string]bool            // the revocable services that need offers
 	agents          map[string]*placement.Node // agents seen in offers since the Scheduler was created, by ID
+	obstacleFinder  placement.ObstacleFinder
 	modes
 
 	moving      map[string]*Service // the services that have moves, by ID
@@ -77,6 +78,8 @@ type Service struct {
 	brokenNodes  []string            // agent IDs; see recordBrokenNodes
 
 	previousAgents map[int]string // by instance index; not stored; see recordPreviousAgent
+
+	obstacleCache placement.ObstacleCache
 
 	wasHealthy bool // see recordHealthy
 	wasTenant  bool // see recordTenant

@@ -204,7 +204,9 @@ func showRun(r *request) (int, any, error) {
 		read = r.scheduler.Progress
 	}
 	run, err := read(r.jobID(), r.PathValue("run"))
-	return http.StatusOK, newRunView(run), err
+	v := newRunView(run)
+	v.StopWaiting = run.Obstacle.Final() && r.cfg.StopsWaits != nil && r.cfg.StopsWaits()
+	return http.StatusOK, v, err
 }
 
 func stopRun(r *request) (int, any, error) {

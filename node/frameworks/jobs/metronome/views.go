@@ -6,6 +6,7 @@ import (
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/jobs"
+	"muster/node/frameworks/placement"
 )
 
 // stamp is a time in Metronome's format.
@@ -73,6 +74,9 @@ type runView struct {
 	Completed stamp      `json:"completedAt"`
 	Tasks     []taskView `json:"tasks"`
 	Message   string     `json:"message,omitempty"` // why the run is waiting or has failed
+
+	Obstacle    *placement.Obstacle `json:"obstacle,omitempty"`
+	StopWaiting bool                `json:"stopWaiting,omitempty"` // a command that waits for the run should fail
 
 	Parameters map[string]string `json:"parameters,omitempty"`
 	After      []jobs.RunRef     `json:"after,omitempty"`
@@ -147,8 +151,9 @@ func newRunViews(all []jobs.Run) []runView {
 
 func newRunView(r jobs.Run) runView {
 	v := runView{
-		r.ID, r.Job, r.Status(), stamp(r.Created), stamp(r.Completed), []taskView{}, r.Message, r.Parameters,
-		r.After, r.Items,
+		ID: r.ID, Job: r.Job, Status: r.Status(), Created: stamp(r.Created), Completed: stamp(r.Completed),
+		Tasks: []taskView{}, Message: r.Message, Obstacle: r.Obstacle, Parameters: r.Parameters, After: r.After,
+		Items: r.Items,
 	}
 	for _, t := range r.Tasks {
 		v.Tasks = append(v.Tasks, taskView{

@@ -36,6 +36,8 @@ type Config struct {
 	Holders func(*http.Request) placement.Holders
 	// Addresses returns the names and addresses of a service.
 	Addresses func(id string) Addresses
+	// LacksIngress reports whether the cluster is known to have no ingress node. It may be nil.
+	LacksIngress func() bool
 	// OfflineMachines returns the nodes that are missing from a result of Machines, but may return. It may be nil.
 	OfflineMachines func(online []placement.Machine) []placement.Machine
 	// Unresponsive returns the IDs of the agents whose nodes do not respond.

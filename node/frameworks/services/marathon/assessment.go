@@ -28,6 +28,8 @@ type Assessment struct {
 
 	WaitReason  WaitReason `json:"waitReason,omitempty"` // why an instance cannot be launched
 	WaitMessage string     `json:"waitMessage,omitempty"`
+	// Obstacle is set if the wait cannot end with the cluster's present nodes and quotas.
+	Obstacle *placement.Obstacle `json:"obstacle,omitempty"`
 
 	Nodes []NodeAssessment `json:"nodes,omitempty"` // each node that has an instance or should have one, by host name
 }
@@ -124,6 +126,7 @@ func (f serviceFacts) assess(machines []placement.Machine, holders placement.Hol
 	out.Condition, out.Reason, out.Ready, out.UpToDate = s.condition, s.why(machines, holders), s.Ready, s.Fresh
 	out.Failing = out.Failing && s.LastFailure != nil
 	out.Progress, out.Nodes = f.describe(*view.Tasks, out.Failing), f.nodes(*view.Tasks)
+	out.Obstacle = s.Obstacle
 	if s.Delayed {
 		out.WaitReason, out.WaitMessage = WaitBackoff, delayedText
 	} else if s.Waiting && (s.Pulling == "" || !s.Since.IsZero()) {

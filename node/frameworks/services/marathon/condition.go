@@ -57,12 +57,17 @@ func (a assessment) wanted() int {
 	return a.App.Instances
 }
 
+// unplaced reports whether an instance has waited for a node for longer than is normal.
+func (a assessment) unplaced(now time.Time) bool {
+	return a.Waiting && !a.Since.IsZero() && now.Sub(a.Since) > placementGrace
+}
+
 func conditionOf(a assessment, now time.Time) ServiceCondition {
 	failed := a.LastFailure != nil && a.LastFailure.Version >= a.App.Version
 	if failed && a.Canary != nil && !slices.Contains(crashStates, a.LastFailure.State) {
 		failed = false // the loss of a node is not the update's fault, and waves can take days
 	}
-	unplaced := a.Waiting && !a.Since.IsZero() && now.Sub(a.Since) > placementGrace
+	unplaced := a.unplaced(now)
 	stuck := unplaced || a.Changing && failed && a.Fresh < a.App.Instances
 	troubled := stuck || a.Problem != "" || a.Failing || a.Ill > 0 || a.Unresponsive > 0
 	switch wanted := a.wanted(); {

@@ -3,7 +3,6 @@ package marathon
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -13,41 +12,16 @@ import (
 	"muster/node/problems"
 )
 
-// maxExplained limits how many pairs of a waiting service and a machine Observe compares. The other services are
-// explained only by the offers that they declined.
-const maxExplained = 10_000
-
 // Observe stores the services, backups, moves and recovery differences in a snapshot.
 func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
 	var seen problems.Data // the scheduler may still write to it after ctx is canceled
-	var assessed []assessment
-	var degradedVolumes []problems.Service
-	faults, repairs := map[string][]services.NodeFault{}, map[string]problems.Repair{}
-	shortfalls, machines := map[string]string{}, a.machines(ctx)
+	var observed *Observation
+	machines := a.machines(ctx)
 	if err := a.dateOrphans(ctx, machines); err != nil {
 		return err
 	}
 	if err := a.run.Do(ctx, func(s *services.Scheduler, now time.Time) error {
-		for summary := range s.Summaries(now) {
-			summary.Refusals = maps.Clone(summary.Refusals)
-			assessed = append(assessed, assess(now, summary))
-		}
-		for _, d := range s.Degraded() {
-			if shortfalls[d.ID] = d.Reason; services.GroupVolumePath(d.ID) != "" {
-				volume := problems.Service{ID: s.PlainNames(d.ID), Shortfall: s.PlainNames(d.Reason)}
-				degradedVolumes = append(degradedVolumes, volume)
-			}
-		}
-		for _, one := range assessed {
-			id := one.App.ID
-			repairs[id] = one.repair(s)
-			if one.App.IsGlobal() {
-				shortfalls[id] = s.RolloutProblem(id) // the other reasons belong to nodes
-			}
-			if one.App.IsGlobal() || one.Ready+one.Vanished < one.wanted() {
-				faults[id] = s.NodeFaults(now, id)
-			}
-		}
+		observed = NewObservation(s, now)
 		seen = a.observeVolumes(s, machines)
 		seen.MapVolumeNames(s.PlainNames)
 		seen.GroupVolumes = s.TrackedVolumeNames()
@@ -64,20 +38,7 @@ func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
 	into.Standbys, into.UnreadyCopies, into.DivergedCopies = seen.Standbys, seen.UnreadyCopies, seen.DivergedCopies
 	into.GroupVolumeSwitches, into.GroupVolumes = seen.GroupVolumeSwitches, seen.GroupVolumes
 	into.LostVolumes, into.RepairedCopies = seen.LostVolumes, seen.RepairedCopies
-	into.Services = make([]problems.Service, len(assessed))
-	compared := 0
-	for i, one := range assessed {
-		into.Services[i] = one.observe(machines)
-		into.Services[i].Shortfall = shortfalls[one.App.ID]
-		into.Services[i].Repair = repairs[one.App.ID]
-		into.Services[i].Faults = one.observeFaults(faults[one.App.ID])
-		if one.Waiting && !one.Delayed {
-			if compared += len(machines); compared >= maxExplained {
-				machines = nil
-			}
-		}
-	}
-	into.Services = append(into.Services, degradedVolumes...)
+	into.Services = observed.Services(machines, a.lacksIngress())
 	return nil
 }
 

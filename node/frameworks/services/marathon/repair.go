@@ -14,6 +14,9 @@ func (a assessment) repair(s *services.Scheduler) problems.Repair {
 		Unplaced: a.Waiting && !a.Delayed && !a.Failing,
 		Failed:   a.Ill > 0 || f != nil && f.Version >= config && slices.Contains(crashStates, f.State),
 	}
+	if a.Obstacle != nil {
+		r.ObstacleRemedy = a.Obstacle.Remedy
+	}
 	if a.condition == ConditionRunning && !r.Failed {
 		return r
 	}

@@ -65,6 +65,7 @@ func (a *API) submit(w http.ResponseWriter, r *http.Request, build builder, resp
 		if !merges(r) {
 			warnings = append(warnings, followMovedTags(s, u.Services)...)
 		}
+		warnings = append(warnings, a.unservedAddresses(u.Services)...)
 		if err := checkExpectedVersion(r, s, u); err != nil {
 			return err
 		}

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"muster/node/api/listing"
@@ -276,21 +275,18 @@ func whyWaiting(s services.Summary, machines []placement.Machine, holders placem
 // whyUnplaced explains why no offer is accepted. The text does not depend on the order of the offers, because commands
 // print it again whenever it changes.
 func whyUnplaced(s services.Summary, machines []placement.Machine, holders placement.Holders) (WaitReason, string) {
-	const named = 5
 	all := placement.Explain(s.App, s.ImageSupport, slices.Collect(maps.Values(s.Refusals)), machines, time.Time{})
-	if len(all) == 0 {
-		return WaitNoOffers, "no offers received yet: waiting for a node with free resources" + holders.Of(placement.Refusal{})
+	lasting := s.QuotaShortage // on a busy cluster, the offers hide the causes that free nodes would not remove
+	if s.Obstacle != nil {
+		lasting = s.Obstacle.Cause
 	}
-	slices.SortFunc(all, func(a, b placement.Refusal) int { return strings.Compare(a.Host, b.Host) })
-	var parts []string
-	for _, no := range all[:min(named, len(all))] {
-		parts = append(parts, no.Host+" ("+no.Text+holders.Of(no)+")")
+
+	switch {
+	case len(all) == 0:
+		const noOffers = "no offers received yet: waiting for a node with free resources"
+		return WaitNoOffers, cmp.Or(lasting, noOffers+holders.Of(placement.Refusal{}))
+	case slices.ContainsFunc(all, func(no placement.Refusal) bool { return !no.Never }):
+		return WaitOffersDeclined, cmp.Or(lasting, "no suitable offer on "+placement.ListRefusals(all, holders))
 	}
-	if more := len(all) - named; more > 0 {
-		parts = append(parts, fmt.Sprintf("and %d more", more))
-	}
-	if slices.ContainsFunc(all, func(no placement.Refusal) bool { return !no.Never }) {
-		return WaitOffersDeclined, "no suitable offer on " + strings.Join(parts, ", ")
-	}
-	return WaitUnplaceable, "no node can ever run it: " + strings.Join(parts, ", ")
+	return WaitUnplaceable, placement.NoNodeEver + placement.ListRefusals(all, holders)
 }

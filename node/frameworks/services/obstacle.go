@@ -1,0 +1,89 @@
+package services
+
+import (
+	"slices"
+	"time"
+
+	"muster/node/frameworks/definition"
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/runner/driver"
+	"muster/offers/tenant"
+)
+
+// obstacle returns why the service's latest definition can never get all its instances, or nil.
+func (sv *Service) obstacle() *placement.Obstacle {
+	a := sv.App
+	if a == nil || sv.problem != "" || (a.Instances == 0 && !a.IsGlobal()) {
+		return nil
+	}
+
+	tasks := instancesAtOnce(a)
+	if sv.needsNode() {
+		w := placement.Waiting{App: a, Images: sv.imageSupport(a), Tasks: tasks}
+		if found := sv.obstacleFinder.Find(sv.policy, w, &sv.obstacleCache); found != nil {
+			return found
+		}
+	}
+	if sv.nextCharge() == (tenant.Amounts{}) {
+		return nil
+	}
+	group, _ := sv.policy.QuotaOf(sv.id)
+	return placement.QuotaObstacle(group, placement.QuotaCost(a).Times(tasks))
+}
+
+// instancesAtOnce returns how many instances must certainly run at the same time.
+func instancesAtOnce(a *definition.App) int {
+	if a.IsGlobal() || a.Autoscale != nil || !a.RestartsAfterExit(false) {
+		return 1
+	}
+	return a.Instances
+}
+
+// needsNode reports whether an instance is about to be placed. One that has volumes already has its node.
+func (sv *Service) needsNode() bool {
+	matchesNoNode := sv.global != nil && sv.Active != nil && sv.Active.Instances == 0
+	return sv.missing > 0 || slices.ContainsFunc(sv.open, (*slot).needsNode) || matchesNoNode || sv.describePulls() != ""
+}
+
+func (sl *slot) needsNode() bool { return sl.dormant == nil || !sl.dormant.Resident() }
+
+// nextCharge returns what the next waiting instance adds to the usage of its group's quota.
+func (sv *Service) nextCharge() tenant.Amounts {
+	if sv.starts() == 0 || sv.problem != "" {
+		return tenant.Amounts{}
+	}
+	var before indexUsage
+	if len(sv.open) > 0 {
+		before = sv.usage.byIndex[sv.open[0].index]
+	}
+	return before.with(sv.App).total().Sub(before.total())
+}
+
+// drainingAgents returns the agents whose drains wait for the service's replacements.
+func (sv *Service) drainingAgents() (agents []string) {
+	for _, sl := range sv.open {
+		for _, i := range sl.all {
+			if !i.Dormant && i.Evacuation >= driver.Maintenance {
+				agents = append(agents, i.Agent)
+			}
+		}
+	}
+	return agents
+}
+
+// unfitNodeDelay is how long a global service waits before its status reads all nodes. Most waits are shorter.
+const unfitNodeDelay = 3 * time.Second
+
+// unfitNodes returns the faults of the nodes that a global service waits for, by agent ID.
+func (sv *Service) unfitNodes(now time.Time) map[string]string {
+	if len(sv.global.waiting) == 0 || sv.since.IsZero() || now.Sub(sv.since) < unfitNodeDelay {
+		return nil
+	}
+	faults := map[string]string{}
+	for _, m := range sv.recentMachines() {
+		if agent := m.Node().Agent; sv.global.waiting[agent] != nil {
+			faults[agent] = m.Fault(sv.Active)
+		}
+	}
+	return faults
+}
