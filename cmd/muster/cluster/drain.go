@@ -186,6 +186,7 @@ func approveDrain(c *cobra.Command, nodes *client.Client, t resolve.Target, move
 	if !moveVolumes {
 		warnAboutVolumes(c, nodes, t, gone)
 	}
+	warnAboutStranded(c, nodes, t)
 	return cli.Approve(c, func() (effects []string, _ error) {
 		if moveVolumes {
 			effects = append(effects, "move the volumes of "+nodeLabel(t)+" to other nodes")
@@ -202,12 +203,10 @@ func requestDrain(c *cobra.Command, nodes *client.Client, call *master.Call_Drai
 	return changeAgent(c.Context(), nodes, &master.Call{Type: master.Call_DRAIN_AGENT.Enum(), DrainAgent: call})
 }
 
-// drainHintAfter is how long a drain may take before the command explains what it may be waiting for.
-const drainHintAfter = 15 * time.Second
-
 // waitDrained prints progress until the agent is drained or gone.
 func waitDrained(c *cobra.Command, nodes *client.Client, t resolve.Target, gone bool) (s agentResult, err error) {
-	last, began, hinted := "", time.Now(), false
+	last := ""
+	hints := drainHints{node: t, next: time.Now().Add(drainHintAfter)}
 	err = cli.Await(c.Context(), func() (done bool, err error) {
 		if s, err = drainState(c.Context(), nodes, t, gone); err != nil || s.State == "drained" || s.State == "gone" {
 			return true, err
@@ -218,11 +217,7 @@ func waitDrained(c *cobra.Command, nodes *client.Client, t resolve.Target, gone 
 			output.Notef(c, "%s %s%s", t.ID, text, withPrefix(": ", t.Machine()))
 			last = text
 		}
-		if !hinted && tasks.Matched > 0 && time.Since(began) > drainHintAfter {
-			output.Notef(c, "still draining: services wait for their replacements (see `muster service list`), and job runs "+
-				"may finish. To stop them now: muster node drain %s --deadline 0s", t.ID)
-			hinted = true
-		}
+		hints.print(c, nodes)
 		return false, err
 	})
 	return s, err

@@ -3,10 +3,13 @@ package cluster
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/taskclient"
 	"muster/node/client"
@@ -25,12 +28,26 @@ func describeTasksOn(c *cobra.Command, nodes *client.Client, agent string) strin
 // drainEffects describes a drain for cli.Approve.
 func drainEffects(c *cobra.Command, nodes *client.Client, t resolve.Target) []string {
 	effects := []string{fmt.Sprintf("drain %s, and move or stop %s", nodeLabel(t), describeTasksOn(c, nodes, t.ID))}
-	stranded, err := servicesWithoutOtherNode(c, nodes, t.ID)
-	if err != nil {
-		return append(effects, fmt.Sprintf("stop any service that has no other node (failed to check: %v)", err))
+	return append(effects, strandedEffects(c, nodes, t.ID)...)
+}
+
+// warnAboutStranded names the services that a drain leaves down, unless cli.Approve is going to list them.
+func warnAboutStranded(c *cobra.Command, nodes *client.Client, t resolve.Target) {
+	if cli.IsDryRun(c) || (cli.CanAskForApproval(c) && !cli.IsConfirmed(c)) {
+		return
 	}
-	for _, id := range stranded {
-		effects = append(effects, fmt.Sprintf("leave %s down, because its pools and constraints allow no other active node", id))
+	for _, effect := range strandedEffects(c, nodes, t.ID) {
+		output.Notef(c, "warning: this will %s", effect)
+	}
+}
+
+func strandedEffects(c *cobra.Command, nodes *client.Client, agent string) (effects []string) {
+	stranded, err := servicesWithoutOtherNode(c, nodes, agent)
+	if err != nil {
+		return []string{fmt.Sprintf("stop any service that has no other node (failed to check: %v)", err)}
+	}
+	for _, id := range slices.Sorted(maps.Keys(stranded)) {
+		effects = append(effects, fmt.Sprintf("leave %s down, because %s", id, stranded[id]))
 	}
 	return effects
 }
@@ -40,9 +57,9 @@ func goneEffect(c *cobra.Command, nodes *client.Client, t resolve.Target) string
 	return fmt.Sprintf("permanently mark the agent of %s as gone, with %s", nodeLabel(t), describeTasksOn(c, nodes, t.ID))
 }
 
-// servicesWithoutOtherNode returns the services that run on an agent, and may run on no other active one. It does not
-// consider free resources. warnAboutVolumes reports the services that their volumes hold back.
-func servicesWithoutOtherNode(c *cobra.Command, nodes *client.Client, agent string) ([]string, error) {
+// servicesWithoutOtherNode returns the services that run on an agent, and fit no other active one, with the reasons. It
+// does not consider free resources. warnAboutVolumes reports the services that their volumes hold back.
+func servicesWithoutOtherNode(c *cobra.Command, nodes *client.Client, agent string) (map[string]string, error) {
 	var list struct{ Apps []*marathon.App }
 	if err := nodes.GetJSON(c.Context(), "/v2/apps?embed=apps.tasks&pods=true", &list); err != nil {
 		return nil, err
@@ -52,20 +69,26 @@ func servicesWithoutOtherNode(c *cobra.Command, nodes *client.Client, agent stri
 		return nil, err
 	}
 
-	var others []*placement.Node
+	var others []placement.Machine
 	for _, a := range agents.GetGetAgents().GetAgents() {
 		isActive := a.GetActive() && !a.GetDeactivated() && a.GetDrainInfo() == nil
 		if isActive && a.GetAgentInfo().GetId().GetValue() != agent {
-			others = append(others, placement.NodeOf(a.GetAgentInfo()))
+			others = append(others, placement.MachineOf(a.GetAgentInfo()))
 		}
 	}
 
-	var ids []string
+	reasons := map[string]string{}
 	for _, a := range list.Apps {
 		runsHere := a.Tasks != nil && slices.ContainsFunc(*a.Tasks, func(t marathon.Task) bool { return t.SlaveID == agent })
-		if runsHere && !a.IsResident() && a.VolumeNode() == "" && !slices.ContainsFunc(others, placement.Matcher(a.App)) {
-			ids = append(ids, a.ID)
+		if !runsHere || a.IsResident() || a.VolumeNode() != "" {
+			continue
+		}
+		found := placement.NodeObstacle(placement.Waiting{App: a.App, Tasks: 1}, others)
+		if found != nil && found.Kind == placement.ObstacleSize {
+			reasons[a.ID] = "no other active node that it may use is large enough"
+		} else if found != nil || len(others) == 0 {
+			reasons[a.ID] = "its pools and constraints allow no other active node"
 		}
 	}
-	return ids, nil
+	return reasons, nil
 }

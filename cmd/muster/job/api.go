@@ -12,6 +12,7 @@ import (
 
 	"muster/node/client"
 	"muster/node/frameworks/jobs"
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/savings"
 )
 
@@ -59,6 +60,9 @@ type (
 		Created stamp  `json:"createdAt"`
 		Tasks   []task `json:"tasks"`
 		Message string `json:"message,omitempty"`
+
+		Obstacle    *placement.Obstacle `json:"obstacle,omitempty"`
+		StopWaiting bool                `json:"stopWaiting,omitempty"`
 
 		Parameters map[string]string `json:"parameters,omitempty"`
 		After      []jobs.RunRef     `json:"after,omitempty"`

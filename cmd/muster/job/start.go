@@ -77,6 +77,9 @@ func reportStart(c *cobra.Command, nodes *client.Client, job string, r run) erro
 		output.Notef(c, "run %s started", r.ID)
 		return awaitRun(c, nodes, job, r.ID)
 	}
+	if r.Obstacle != nil {
+		output.Notef(c, "warning: the run cannot start yet: %v", r.Obstacle)
+	}
 	return output.Result(c, r, "run %s started; `muster job logs %s` prints its output", r.ID, job)
 }
 

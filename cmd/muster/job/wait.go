@@ -2,6 +2,7 @@ package job
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"time"
 
@@ -50,8 +51,16 @@ func followRun(c *cobra.Command, nodes *client.Client, job, id string) error {
 	toStderr.SetOut(c.ErrOrStderr())
 	l := runLogs{Options: logs.Options{Follow: true}, on: &resolve.Selection{}, bothStreams: true}
 	printed := make(chan error)
-	go func() { printed <- l.print(c, nodes, jobPath(job, "runs", id)) }()
+	ctx, stopPrinting := context.WithCancel(c.Context())
+	defer stopPrinting()
+	printer := *c
+	printer.SetContext(ctx)
+	go func() { printed <- l.print(&printer, nodes, jobPath(job, "runs", id)) }()
+
 	r, err := showProgress(c, nodes, job, id)
+	if err != nil { // the run has not ended
+		stopPrinting()
+	}
 	printErr := <-printed
 	return cmp.Or(reportEnd(&toStderr, job, id, r, err), printErr)
 }
@@ -59,16 +68,20 @@ func followRun(c *cobra.Command, nodes *client.Client, job, id string) error {
 // showProgress prints the progress of a run to standard error, and returns the run when it has ended.
 func showProgress(c *cobra.Command, nodes *client.Client, job, id string) (run, error) {
 	shown, shownAt := "", time.Now()
+	var obstacles obstacleWatch
 	return watchRun(c, nodes, jobPath(job, "runs", id)+"?tasks=false", true, func(_ *client.Client, r run) error {
 		progress := describeItems(r.Items)
 		if r.Items.Running == 0 && r.Message != "" {
 			progress += "; " + r.Message
 		}
+		if r.Obstacle != nil {
+			progress += "; " + r.Obstacle.Remedy
+		}
 		if progress != shown && time.Since(shownAt) >= progressInterval && !hasEnded(r.Status) {
 			output.Notef(c, "%s", progress)
 			shown, shownAt = progress, time.Now()
 		}
-		return nil
+		return obstacles.check(time.Now(), job, r)
 	})
 }
 

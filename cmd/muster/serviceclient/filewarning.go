@@ -56,6 +56,6 @@ func WarnAboutFilesOn(c *cobra.Command, nodes *client.Client, agent string) {
 // WarnAboutFiles prints a warning if a service has containers whose files a move would lose.
 func WarnAboutFiles(c *cobra.Command, a *marathon.App) {
 	if len(FileAgents(a)) > 0 {
-		output.Notef(c, "warning: a container of %s loses its files outside volumes when it moves to another node", a.ID)
+		output.Notef(c, "warning: a container of %s loses its files outside volumes if it moves to another node", a.ID)
 	}
 }

@@ -271,6 +271,9 @@ func (r *run) whyWaiting(ctx context.Context) string {
 	if err := r.nodes.GetJSON(ctx, "/muster/v1/nodes", &view); err == nil && cli.LeaderName(view) == "" {
 		return "no leader is known, so no resources are offered: see `muster cluster quorum`"
 	}
+	if cause := r.lastingCause(ctx); cause != "" {
+		return fmt.Sprintf("still waiting for an offer with %s, but %s", r.need, cause)
+	}
 	if r.o.node != "" {
 		return fmt.Sprintf("still waiting for an offer with %s from %s: see `muster node list`", r.need, r.o.node)
 	}

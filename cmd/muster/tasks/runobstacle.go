@@ -1,0 +1,58 @@
+package tasks
+
+import (
+	"context"
+
+	"muster/node/frameworks/definition"
+	"muster/node/frameworks/placement"
+	"muster/node/users"
+	"muster/offers/mesos/master"
+	"muster/offers/tenant"
+)
+
+// lastingCause returns why free nodes would not let a task start, or "". It is only a hint, so it returns "" after an
+// error. The command keeps waiting, because it knows neither the offline nodes nor the autoscaled pools.
+func (r *run) lastingCause(ctx context.Context) string {
+	a := &definition.App{CPUs: r.o.cpus, Mem: r.o.mem, Disk: r.o.disk, Role: r.o.role, Pools: r.o.pools}
+	agents, err := r.nodes.Get(ctx, master.Call_GET_AGENTS)
+	if err != nil {
+		return ""
+	}
+
+	var machines []placement.Machine
+	for _, agent := range agents.GetGetAgents().GetAgents() {
+		if info := agent.GetAgentInfo(); r.o.node == "" || info.GetId().GetValue() == r.o.target.ID {
+			machines = append(machines, placement.MachineOf(info))
+		}
+	}
+	if found := placement.NodeObstacle(placement.Waiting{App: a, Tasks: 1}, machines); found != nil {
+		return found.String()
+	}
+	return r.quotaCause(ctx, placement.QuotaCost(a))
+}
+
+// quotaCause returns why the quota of the user's group does not allow a task, or "".
+func (r *run) quotaCause(ctx context.Context, cost tenant.Amounts) string {
+	var who users.Identity
+	if r.o.revocable || r.nodes.GetJSON(ctx, users.WhoamiPath, &who) != nil || who.Group == "" {
+		return ""
+	}
+	var groups []tenant.Status
+	if r.nodes.GetJSON(ctx, tenant.Path, &groups) != nil {
+		return ""
+	}
+
+	for _, g := range groups {
+		if g.ID != who.Group && !tenant.Contains(g.ID, who.Group) {
+			continue
+		}
+		if found := placement.QuotaObstacle(g.Settings, cost); found != nil {
+			return found.String()
+		}
+		used := tenant.NewAmounts(g.Used["cpus"], g.Used["mem"], g.Used["disk"], g.Used["gpus"])
+		if err := g.CheckQuota(used, cost); err != nil {
+			return err.Error()
+		}
+	}
+	return ""
+}
