@@ -22,6 +22,7 @@ const convergenceLimit = 45 * time.Minute
 // finish stops injecting faults and checks that every runnable service and job converges, even if other definitions
 // cannot run. It then deletes all definitions and checks that nothing is left behind.
 func (w *world) finish() {
+	w.checkObstacles()
 	w.logf("> faults stop")
 	w.healedAt, w.startDelay, w.failNext = w.now, 0, ""
 	for _, f := range w.frameworks {
@@ -50,6 +51,11 @@ func (w *world) finish() {
 	w.await("drain", w.restoreNodes)
 	w.await("converge", w.pendingMove)
 	w.wipeStranded()
+	if w.scenario.has("waits") { // nothing is certain to fit
+		w.checkWaits()
+		w.await("cleanup", w.deleteEverything)
+		return
+	}
 	w.probe()
 	w.await("converge", func() string {
 		w.promoteAll()
@@ -58,6 +64,7 @@ func (w *world) finish() {
 	})
 	w.checkRebalance()
 	w.checkQuarantine()
+	w.checkWaits()
 
 	w.logf("> everything is deleted")
 	w.await("cleanup", w.deleteEverything)

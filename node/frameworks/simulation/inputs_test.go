@@ -240,7 +240,9 @@ func (w *world) checkNodePorts(p *process) {
 
 // liftRestrictions ends the inputs that keep tasks from starting.
 func (w *world) liftRestrictions() {
-	w.quota = nil
+	if !w.scenario.has("waits") {
+		w.quota = nil
+	}
 	clear(w.pluginsDown)
 }
 
