@@ -21,6 +21,7 @@ var destructiveLines = []struct {
 	ownDryRun    bool // --dry-run prints a plan instead of the effects
 	needsYes     bool // a script must pass --yes
 	isLocal      bool // it would change this machine, so the test never confirms it
+	warns        bool // it names the effect even if it does not ask
 }{
 	{line: "service rm web", effect: "delete the service /web, and stop 2 instances"},
 	{line: "service scale web 0", effect: "scale /web from 2 instances to 0"},
@@ -46,7 +47,7 @@ var destructiveLines = []struct {
 	{line: "image expire shop/web --tags *", effect: "permanently delete the image shop/web:1", ownDryRun: true},
 	{line: "image expire /shop --tags *", effect: "permanently delete the image shop/web:1", ownDryRun: true, needsYes: true},
 	{line: "node drain n1", effect: "drain n1, and move or stop 1 task: driver"},
-	{line: "node drain n1 --mark-gone", effect: "leave /web down, because its pools and constraints allow no other"},
+	{line: "node drain n1 --mark-gone", effect: "leave /web down, because its pools and constraints", warns: true},
 	{line: "node gone n1", effect: "permanently mark the agent of n1 as gone, with 1 task"},
 	{line: "node rm n1", effect: "permanently remove n1"},
 	{line: "node leave", effect: "permanently remove n1"},
@@ -86,8 +87,8 @@ func TestDestructiveCommandsAskOnlyAtATerminal(t *testing.T) {
 
 		if !test.isLocal {
 			expect("confirmed", runInTerminal(t, test.line, "y\n"), true, true)
-			expect("with --yes", runInTerminal(t, test.line+" --yes", "n\n"), true, false)
-			expect("in a script", runInScript(t, test.line), !test.needsYes, false)
+			expect("with --yes", runInTerminal(t, test.line+" --yes", "n\n"), true, test.warns)
+			expect("in a script", runInScript(t, test.line), !test.needsYes, test.warns)
 		}
 	}
 }

@@ -108,7 +108,7 @@ func TestExplainNamesTheFaultOfAnUnfitNode(t *testing.T) {
 	const fault = "it cannot run tasks"
 	m := MachineOf(agentWithCPUs("a", 2, registry.Agent_ADMITTED).GetInfo())
 	m = m.WithFaults([]string{fault}).WithUsage(nil, true)
-	a := &definition.App{Role: "*", CPUs: 1, Mode: definition.Global}
+	a := &definition.App{Role: "*", CPUs: 1}
 	got := Explain(a, nil, []Refusal{{Agent: "a", Reason: InsufficientCPUs}}, []Machine{m}, time.Time{})
 	if len(got) != 1 || got[0].Text != fault {
 		t.Errorf("got %+v", got)
