@@ -115,6 +115,7 @@ func (n *Node) assembleMaster() (err error) {
 		OnRegister:     func(peer string, r *protocol.Register) { n.services.RecordRegistration(peer, r) },
 		Ledger:         func() *tenant.Ledger { return n.services.Groups.Ledger() },
 		SharesByGroup:  n.hasDefault(versions.GroupShares),
+		GroupTurns:     n.hasDefault(versions.GroupTurns),
 		HoldOutages:    n.hasDefault(versions.HoldOutages),
 		Record: recording.Config{
 			Dir: n.cfg.Record, Effects: n.cfg.RecordEffects, Limit: int64(n.cfg.RecordLimit) << 20, Version: n.cfg.Version,

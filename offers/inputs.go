@@ -53,7 +53,9 @@ type (
 	}
 
 	// ShareByGroup makes groups the unit of fair sharing for the rest of the term.
-	ShareByGroup struct{}
+	ShareByGroup struct {
+		GroupTurns bool // see tenant.Directory
+	}
 
 	// Tick reports that the time returned by Deadline has been reached. Extra Ticks are harmless.
 	//

@@ -119,6 +119,9 @@ func (m *Master) Step(now time.Time, in Input) []cluster.Effect {
 		next := m.Tenants
 		next.SharesByGroup = true
 		m.setTenants(next)
+		if in.GroupTurns {
+			m.Allocator.EnableGroupTurns()
+		}
 	case Tick:
 		m.InputLag = m.Now.Sub(now)
 		m.tick()

@@ -48,6 +48,8 @@ type Config struct {
 	Ledger func() *tenant.Ledger
 	// SharesByGroup reports whether groups are the unit of fair sharing, which they then remain [no].
 	SharesByGroup func() bool
+	// GroupTurns reports whether the cluster has the default versions.GroupTurns [no].
+	GroupTurns func() bool
 	// HoldOutages supplies Core.HoldOutages at each election [no]. The core learns of a later adoption from its commit.
 	HoldOutages func() bool
 	// Record configures the recording of each leadership term's inputs [disabled].
@@ -183,7 +185,7 @@ type leaderTerm struct {
 	before    []*mesos.Task                 // tasks completed under the previous leader; nil once run has published them
 	inherited inherited                     // owned by run
 	quotas    quotaExchange                 // owned by run
-	byGroup   bool                          // the core shares by group; owned by run
+	sharing   *offers.ShareByGroup          // the last one that the core has received; owned by run
 	position  uint64                        // number of view events published; owned by run
 	committed *mailbox[offers.Input]        // results of Raft proposals; limited by the number of pending proposals
 	published *mailbox[*protocol.ViewEvent] // view events to apply; unbounded, but drained faster than it fills
@@ -255,11 +257,18 @@ func (r *leaderTerm) run() {
 	}
 }
 
-// checkSharing notifies the core once the cluster shares by group.
+// checkSharing notifies the core when the cluster has adopted a default for sharing by group.
 func (r *leaderTerm) checkSharing() {
-	if enabled := r.m.cfg.SharesByGroup; !r.byGroup && enabled != nil && enabled() {
-		r.byGroup = true
-		r.step(offers.ShareByGroup{})
+	cfg := &r.m.cfg
+	hasAll := r.sharing != nil && r.sharing.GroupTurns
+	if hasAll || cfg.SharesByGroup == nil || !cfg.SharesByGroup() {
+		return
+	}
+
+	next := offers.ShareByGroup{GroupTurns: cfg.GroupTurns != nil && cfg.GroupTurns()}
+	if r.sharing == nil || *r.sharing != next {
+		r.sharing = &next
+		r.step(next)
 	}
 }
 

@@ -120,6 +120,20 @@ var UnplaceableRuns = &Default{
 	Summary: "A command that waits for a job's run fails if no node can ever run it, or it exceeds its group's whole quota",
 }
 
+// GroupTurns is a default of edition 3.
+var GroupTurns = &Default{
+	Summary: "A group's runs of equal priority take turns, and work in a group's own resource role competes as that " +
+		"group, unless the role has a weight or a quota",
+}
+
+// CompleteSweeps is a default of edition 3.
+var CompleteSweeps = &Default{Summary: "A failed item does not stop the other items of its run, unless maxFailed is set"}
+
+// WorkloadLogs is a default of edition 3.
+var WorkloadLogs = &Default{
+	Summary: "Scripts that read a workload's logs get standard error and the output of replaced tasks too, as terminals do",
+}
+
 // DockerUserRules is a default of edition 3. An earlier cluster may rely on Docker's policy to keep host ports closed.
 var DockerUserRules = &Default{
 	Summary: "Nodes that run Docker add rules to its chain DOCKER-USER, so its firewall no longer blocks tasks and " +
@@ -191,6 +205,7 @@ var Releases = []Release{
 		Defaults: []*Default{
 			OpenVoterAPIs, CompleteRestores, DockerUserRules, StableUpdates, StartChecks,
 			MovedTags, QuotaLimits, UnplaceableRuns,
+			GroupTurns, CompleteSweeps, WorkloadLogs,
 		},
 	},
 }

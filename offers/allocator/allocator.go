@@ -92,7 +92,8 @@ type Allocator struct {
 	root           *role
 	roles          map[string]*role
 	slots          slots
-	mutedCount     int // number of frameworks that get offers only after all others; see SetLowPriority
+	groupTurns     bool // see EnableGroupTurns
+	mutedCount     int  // number of frameworks that get offers only after all others; see SetLowPriority
 	constraintSets constraintSets
 
 	waiting        []*client // clients that have needs

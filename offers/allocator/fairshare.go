@@ -67,12 +67,21 @@ func (a *Allocator) Shares() Competitors {
 
 func (a *Allocator) competitors() (all Competitors) {
 	total := a.ordinary.Without(a.cfg.ExcludeFromFairness...)
+	merged := a.mergedUsage()
 	for _, r := range a.roles {
 		if r.parent != a.root {
 			continue
 		}
 		used := r.below.allocated.Sub(r.usage.inGroups).Sub(r.usage.offered)
-		c, counted := Competitor{Name: r.name, Weight: r.below.weight, Used: used}, used.Sub(r.usage.inRoles)
+		inRoles := r.usage.inRoles
+		if isGroup(r.name) {
+			inRoles = inRoles.Sub(merged[r])
+		} else {
+			used = used.Sub(merged[r])
+		}
+		counted := used.Sub(inRoles)
+
+		c := Competitor{Name: r.name, Weight: r.below.weight, Used: used}
 		c.Share, c.counted = used.DominantShare(&total), counted.DominantShare(&total)
 		r.each(func(client *client) {
 			c.Waiting = c.Waiting || client.base != nil || client.framework.kind == OtherTasks

@@ -17,6 +17,7 @@ type groupUsage struct {
 	byFramework map[string]resource.Quantities
 	inGroups    resource.Quantities // of a default role: the part of its allocation that belongs to groups
 	inRoles     resource.Quantities // of a group: the part of its allocation that is in other than the default roles
+	inOwnRole   resource.Quantities // of a group: the part of inRoles that is in its own role
 	offered     resource.Quantities // of a group: the part of its allocation that is only offered
 }
 
@@ -37,6 +38,9 @@ func (a *Allocator) CountUsage(framework, group string, used resource.Set, sign 
 			a.countFramework(r, framework, all, sign)
 		} else {
 			g.usage.inRoles = addOrSub(g.usage.inRoles, ordinary, sign)
+		}
+		if name == tenant.OwnRole(group) && !tenant.IsDefaultRole(name) {
+			g.usage.inOwnRole = addOrSub(g.usage.inOwnRole, ordinary, sign)
 		}
 		a.countFramework(g, framework, ordinary, sign)
 	}
@@ -77,11 +81,11 @@ func addOrSub(sum, q resource.Quantities, sign int) resource.Quantities {
 	return sum.Sub(q)
 }
 
-// competeAs moves a client to the DRF order of a group, or to that of its own role if group is none or the role is not
-// a default role. The caller must then call updateClient.
+// competeAs moves a client to the DRF order of a group, or to that of its role if group is none or the role has a
+// share of its own. The caller must then call updateClient.
 func (a *Allocator) competeAs(c *client, group string) {
 	under := c.role
-	if isGroup(group) && tenant.IsDefaultRole(c.role.name) {
+	if isGroup(group) && (tenant.IsDefaultRole(c.role.name) || a.mergedRole(group) == c.role) {
 		under = a.role(group)
 	}
 	if under == c.under {

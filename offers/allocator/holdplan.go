@@ -3,6 +3,8 @@ package allocator
 import (
 	"cmp"
 	"slices"
+
+	"muster/offers/resource"
 )
 
 // holdSample is the number of agents that are compared for a hold, if they have room for the tasks.
@@ -104,16 +106,7 @@ func (a *Allocator) holdCandidate(c *client, ag *agent) holdCandidate {
 		}
 	}
 	free := chargeable(&ag.available)
-	afterJobs, afterAll := free, free
-	for i := range ag.holdings {
-		h := &ag.holdings[i]
-		switch h.client.framework.kind {
-		case FiniteTasks:
-			afterJobs, afterAll = afterJobs.Add(chargeable(&h.set)), afterAll.Add(chargeable(&h.set))
-		case OtherTasks:
-			afterAll = afterAll.Add(chargeable(&h.set))
-		}
-	}
+	afterJobs, afterAll := ag.freeLater()
 	p.free, p.afterJobs, p.afterAll = n.slots(free), n.slots(afterJobs), n.slots(afterAll)
 	if h := ag.hold; h != nil && (p.afterJobs > 0 || n.Tasks > 1) {
 		p.held = min(h.tasks, p.afterAll)
@@ -123,4 +116,22 @@ func (a *Allocator) holdCandidate(c *client, ag *agent) holdCandidate {
 		p.missing = 0
 	}
 	return p
+}
+
+// freeLater returns an agent's free resources once its finite tasks have finished, and once all but the long-running
+// tasks have.
+func (ag *agent) freeLater() (afterJobs, afterAll resource.Quantities) {
+	afterJobs = chargeable(&ag.available)
+	afterAll = afterJobs
+	for i := range ag.holdings {
+		h := &ag.holdings[i]
+		switch h.client.framework.kind {
+		case FiniteTasks:
+			afterJobs = afterJobs.Add(chargeable(&h.set))
+			afterAll = afterAll.Add(chargeable(&h.set))
+		case OtherTasks:
+			afterAll = afterAll.Add(chargeable(&h.set))
+		}
+	}
+	return afterJobs, afterAll
 }

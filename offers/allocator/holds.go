@@ -33,14 +33,15 @@ type hold struct {
 
 // holdState is the state of one client's holds.
 type holdState struct {
-	held     []*agent                       // for the next task, or for those that start together
-	extra    []*agent                       // for further tasks of the same size
-	complete bool                           // at the last update, all held resources were free
-	offered  map[string]resource.Quantities // by agent ID, the holds that became offers since the last update
-	avoided  map[string]bool                // IDs of the agents whose held resources the client did not use
-	progress *progress
-	backoff  moment
-	retryAt  moment
+	held      []*agent                       // for the next task, or for those that start together
+	extra     []*agent                       // for further tasks of the same size
+	complete  bool                           // at the last update, all held resources were free
+	offered   map[string]resource.Quantities // by agent ID, the holds that became offers since the last update
+	avoided   map[string]bool                // IDs of the agents whose held resources the client did not use
+	overtaken bool                           // a later need was offered resources that the first could not use
+	progress  *progress
+	backoff   moment
+	retryAt   moment
 }
 
 // ready reports whether the held resources may be offered to the hold's client.
@@ -86,6 +87,7 @@ func (r *run) overridesHold(c *client, h *hold, backlog bool) bool {
 func (a *Allocator) updateHolds() {
 	a.nextHoldUpdate = a.now + holdInterval
 	deficits := a.deficits()
+	a.creditOvertakenNeeds(deficits)
 	for _, c := range a.waiting {
 		w := c.waiting
 		if c.base != nil {
@@ -242,6 +244,7 @@ func (a *Allocator) recordHeldOffer(c *client, ag *agent) {
 		w.offered = map[string]resource.Quantities{}
 	}
 	w.offered[ag.id], w.servedAt, ag.hold = h.amount, a.now, nil
+	w.overtaken = false
 	if w.progress != nil { // the next task's hold starts from nothing
 		w.progress.peak, w.progress.peakTime = 0, a.now
 	}

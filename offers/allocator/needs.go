@@ -28,6 +28,11 @@ func (n *Need) suits(ag *agent) bool {
 	return listed || len(n.Agents) == 0
 }
 
+// fits reports whether the need is a single task that fits into the given resources of an agent.
+func (n *Need) fits(ag *agent, free resource.Quantities) bool {
+	return n.Tasks == 1 && free.Contains(n.Resources) && n.suits(ag)
+}
+
 // slots returns how many of the tasks fit into the given resources of one agent.
 func (n *Need) slots(free resource.Quantities) int {
 	most := int64(n.Tasks)
@@ -51,17 +56,21 @@ type waiting struct {
 // get offers only through a hold.
 func (w *waiting) fits(ag *agent, free resource.Quantities) bool {
 	for i := range w.needs {
-		if n := &w.needs[i]; n.Tasks == 1 && free.Contains(n.Resources) && n.suits(ag) {
+		if w.needs[i].fits(ag, free) {
 			return true
 		}
 	}
 	return false
 }
 
-// wants reports whether a queue takes the given resources of an agent without a hold. In a named role it never does,
-// because its base has the same place in the DRF order, and must see all that the role's quota has left.
+// wants reports whether a queue takes the given resources of an agent without a hold. If it competes as a named role it
+// never does, because its base has the same place in the DRF order, and must see all that the role's quota has left.
 func (q *client) wants(ag *agent, free resource.Quantities) bool {
-	return tenant.IsDefaultRole(q.role.name) && q.waiting.fits(ag, free)
+	return !q.competesAsNamedRole() && q.waiting.fits(ag, free)
+}
+
+func (c *client) competesAsNamedRole() bool {
+	return c.under == c.role && !tenant.IsDefaultRole(c.role.name)
 }
 
 // SetNeeds replaces the needs of a built-in scheduler. Those of each group and role are in order of urgency.
@@ -106,7 +115,7 @@ func (a *Allocator) setQueues(base *client, needs map[string][]Need) {
 			a.competeAs(q, group)
 		}
 		base.queues = append(base.queues, q)
-		if a.setWaiting(q, needs[group]) {
+		if a.setWaiting(q, a.attainableFirst(q, needs[group])) {
 			a.markFresh(q)
 			a.markFresh(base)
 		}

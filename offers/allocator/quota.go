@@ -44,6 +44,7 @@ func (a *Allocator) SetQuota(now time.Time, name string, guarantees resource.Qua
 	}
 	a.all, a.quotaChanged = true, true
 	a.revision++
+	a.regroupClients(r)
 	a.releaseRole(r)
 }
 

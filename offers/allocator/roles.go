@@ -166,5 +166,6 @@ func (a *Allocator) SetWeight(now time.Time, name string, weight float64) {
 	}
 	r.below.weight = weight
 	r.below.touch()
+	a.regroupClients(r)
 	a.releaseRole(r)
 }

@@ -350,6 +350,7 @@ func (r *run) consider(c *client) bool {
 	if r.starving > 0 {
 		set = r.part(c, set)
 	}
+	r.recordOvertaking(c, set)
 	r.offer(c, set)
 	if c.under != c.role {
 		o := r.out[len(r.out)-1]

@@ -44,7 +44,7 @@ func RecordStep(now time.Time, in offers.Input) *record.Step {
 	case offers.NodeShutDown:
 		s.Input = &record.Step_NodeShutDown{NodeShutDown: in.Peer}
 	case offers.ShareByGroup:
-		s.Input = &record.Step_ShareByGroup{ShareByGroup: &record.Nothing{}}
+		s.Input = &record.Step_ShareByGroup{ShareByGroup: &record.Sharing{GroupTurns: &in.GroupTurns}}
 	case offers.Tick:
 		s.Input = &record.Step_Tick{Tick: &record.Nothing{}}
 	}
@@ -81,7 +81,7 @@ func fromStep(s *record.Step) (time.Time, offers.Input, error) {
 	case *record.Step_NodeShutDown:
 		in = offers.NodeShutDown{Peer: i.NodeShutDown}
 	case *record.Step_ShareByGroup:
-		in = offers.ShareByGroup{}
+		in = offers.ShareByGroup{GroupTurns: i.ShareByGroup.GetGroupTurns()}
 	case *record.Step_Tick:
 		in = offers.Tick{}
 	default:

@@ -2,7 +2,6 @@ package tenant
 
 import (
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -40,7 +39,7 @@ func (rules Rules) ConfineFramework(f *mesos.FrameworkInfo) (*mesos.FrameworkInf
 
 // CheckRole denies a resource role other than *, that of the top-level group, and the given exceptions.
 func (r *Review) CheckRole(role string, exceptions ...string) {
-	topLevel, _, _ := strings.Cut(r.Group[1:], "/")
+	topLevel := OwnRole(r.Group)
 	r.DenyIf(role != "*" && role != topLevel && !slices.Contains(exceptions, role),
 		"role: %.80q (use * or %s)", role, topLevel)
 }

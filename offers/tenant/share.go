@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Ungrouped stands for the work that belongs to no group, or that names a resource role. It counts toward its role's
-// share.
+// Ungrouped stands for the work that belongs to no group, or that competes as the resource role that it names. It
+// counts toward its role's share.
 const Ungrouped = "/"
 
 // ResidentRole is the default resource role of services with volumes, which cannot be reserved for *.
@@ -14,6 +14,12 @@ const ResidentRole = "services"
 
 // IsDefaultRole reports whether work gets a resource role without naming one. Such work competes as its group.
 func IsDefaultRole(role string) bool { return role == "*" || role == ResidentRole }
+
+// OwnRole returns the resource role that a group's deployers may name: that of the top-level group.
+func OwnRole(group string) string {
+	topLevel, _, _ := strings.Cut(strings.TrimPrefix(group, "/"), "/")
+	return topLevel
+}
 
 // ShareOf returns the group whose fair share a service, job or framework with the given path counts toward: the one
 // with its settings, or else its tenant, or else its top-level group. It returns "" if the cluster shares only by role.
@@ -35,10 +41,12 @@ func (d Directory) ShareOf(member string) string {
 
 // QueueOf returns the group as which work competes for offers in a resource role.
 func (d Directory) QueueOf(member, role string) string {
-	if d.SharesByGroup && !IsDefaultRole(role) {
+	group := d.ShareOf(member)
+	asGroup := IsDefaultRole(role) || (d.GroupTurns && role == OwnRole(group))
+	if d.SharesByGroup && !asGroup {
 		return Ungrouped
 	}
-	return d.ShareOf(member)
+	return group
 }
 
 // The range of a group's weight.

@@ -26,3 +26,12 @@ func TestWeightMustBePositiveAndFinite(t *testing.T) {
 		}
 	}
 }
+
+func TestOwnRoleQueuesAsTheGroupOnlyWithTheDefault(t *testing.T) {
+	for turns, want := range map[bool]string{true: "/org/a", false: Ungrouped} {
+		d := Directory{Tenants: []string{"/org/a"}, SharesByGroup: true, GroupTurns: turns}
+		if got := d.QueueOf("/org/a/web", "org"); got != want {
+			t.Errorf("GroupTurns %v: got %q, want %q", turns, got, want)
+		}
+	}
+}

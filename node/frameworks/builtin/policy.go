@@ -126,6 +126,7 @@ func (c liveCluster) StableUpdates() bool    { return c.b.cfg.HasDefault(version
 func (c liveCluster) StartChecks() bool      { return c.b.cfg.HasDefault(versions.StartChecks) }
 func (c liveCluster) MovedTags() bool        { return c.b.cfg.HasDefault(versions.MovedTags) }
 func (c liveCluster) QuotaLimits() bool      { return c.b.cfg.HasDefault(versions.QuotaLimits) }
+func (c liveCluster) CompleteSweeps() bool   { return c.b.cfg.HasDefault(versions.CompleteSweeps) }
 func (c liveCluster) RelatedTasks() bool     { return c.b.cfg.HasDefault(versions.RelatedTasks) }
 func (c liveCluster) RevocableWork() bool    { return c.b.cfg.HasDefault(versions.RevocableWork) }
 

@@ -158,7 +158,8 @@ func New(cfg Config) (b *Schedulers, err error) {
 	}
 	b.Groups = groups.New(groups.Config{
 		SharesByGroup: cfg.SharesByGroup, Shares: cfg.Shares, Demand: b.demand, Hostname: b.hostname,
-		Terms: cfg.Terms, Client: cfg.Client, ACLs: cfg.ACLs, Secured: cfg.Secured, Log: cfg.Log,
+		GroupTurns: func() bool { return cfg.HasDefault(versions.GroupTurns) },
+		Terms:      cfg.Terms, Client: cfg.Client, ACLs: cfg.ACLs, Secured: cfg.Secured, Log: cfg.Log,
 		HasLeader:  func() bool { return cfg.Peers.Leadership().Leader != "" },
 		Schedulers: []string{services.Store, jobs.Store, tenant.Master}, RequireBridge: b.requireBridge,
 	})

@@ -26,6 +26,7 @@ type Config struct {
 	Log        *slog.Logger
 
 	SharesByGroup func() bool                          // see versions.GroupShares
+	GroupTurns    func() bool                          // see versions.GroupTurns [no]
 	Shares        func() (allocator.Competitors, bool) // false if the master has not responded
 	Demand        func(context.Context) ([]placement.Demand, error)
 	Hostname      func(agent string) string
@@ -83,6 +84,7 @@ func (f *Feature) Directory() tenant.Directory {
 	f.mu.Unlock()
 	d := read()
 	d.Secured, d.SharesByGroup = f.cfg.Secured(), f.cfg.SharesByGroup()
+	d.GroupTurns = f.cfg.GroupTurns != nil && f.cfg.GroupTurns()
 	return d
 }
 

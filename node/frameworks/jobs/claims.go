@@ -33,6 +33,7 @@ type claims struct {
 	// These fields are nil until they are needed.
 	drained   *placement.Batch // the round's offers plus the resources of the role's job tasks
 	unoffered []placement.Machine
+	byQuota   map[string][]*queue // the queues of the groups that have a quota, by group
 }
 
 // exclusion returns the value of Request.Exclude for a run. Claims do not apply to a run that has tasks on a claimed

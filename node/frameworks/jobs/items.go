@@ -23,6 +23,10 @@ type Items struct {
 	Running   int   `json:"running"`
 	Failed    []int `json:"failed"`   // numbers of the items that will not run again
 	Retrying  []int `json:"retrying"` // numbers of the items that have failed and will run again
+
+	// Unfinished lists the items of a failed run that were stopped or never started, as FormatItems does. It is empty
+	// if the run has only one item.
+	Unfinished string `json:"unfinished,omitempty"`
 }
 
 func (r *run) items() Items {
@@ -38,7 +42,33 @@ func (r *run) items() Items {
 			items.Failed = append(items.Failed, number)
 		}
 	}
+	if r.Result == Failed && items.Total > 1 && !r.Recovered {
+		items.Unfinished = FormatItems(r.unfinishedItems(items))
+	}
 	return items
+}
+
+// unfinishedItems returns the numbers of the items that have neither succeeded nor failed.
+func (r *run) unfinishedItems(items Items) (numbers []int) {
+	finished := slices.AppendSeq(slices.Clone(items.Failed), r.tasks.numbers(slotSucceeded))
+	slices.Sort(finished)
+	for number := range items.Total {
+		if _, found := slices.BinarySearch(finished, number); !found {
+			numbers = append(numbers, number)
+		}
+	}
+	return numbers
+}
+
+// toleratedFailures returns how many items of a run may fail before the others are stopped.
+func (s *Scheduler) toleratedFailures(r *run) int {
+	spec := r.spec()
+	independent := spec.count() > 1 && !spec.StartTogether && s.policy.CompleteSweeps()
+	hasAttempts := spec.Restart.Attempts > 0 && !spec.StartTogether
+	if spec.MaxFailed == nil && (independent || hasAttempts) {
+		return spec.count()
+	}
+	return spec.maxFailed()
 }
 
 // classifySlots returns two sets of slot states. A slot in the first set needs a new task now. One in the second set

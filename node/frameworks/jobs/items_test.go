@@ -188,3 +188,29 @@ func TestLostItemStaysFailedWhileItsReturnedTaskIsKilled(t *testing.T) {
 		t.Errorf("got the failed items %v, want [0]", got)
 	}
 }
+
+func TestFailedItemStopsItsRunOnlyWithMaxFailedOrOlderDefaults(t *testing.T) {
+	for _, c := range []struct {
+		fields     string
+		hasDefault bool
+		succeeded  int
+		unfinished string
+	}{
+		{"", true, 7, ""},
+		{`,"maxFailed":0`, true, 1, "2-7"},
+		{"", false, 1, "2-7"},
+	} {
+		w := newWorld(t, jobJSON("a", `"count":8,"parallelism":1`+c.fields))
+		w.cluster.CompleteSweeps = func() bool { return c.hasDefault }
+		w.start("a")
+		w.work(func(item int) bool { return item == 1 })
+
+		got := w.lastRun()
+		if got.Result != Failed || got.Items.Succeeded != c.succeeded || got.Items.Unfinished != c.unfinished {
+			t.Errorf("%+v: got %s with %+v", c, got.Result, got.Items)
+		}
+		if strings.Contains(got.Message, "maxFailed is 0") != (c.unfinished != "") {
+			t.Errorf("%+v: got the message %q", c, got.Message)
+		}
+	}
+}

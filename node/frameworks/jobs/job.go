@@ -77,15 +77,12 @@ func (r Spec) role() string { return cmp.Or(r.Role, "*") }
 
 func (r Spec) count() int { return min(max(r.Count, 1), maxCount) }
 
-// toleratedFailures returns how many items may fail before the others are stopped.
-func (r Spec) toleratedFailures() int {
-	switch {
-	case r.MaxFailed != nil:
-		return *r.MaxFailed
-	case r.Restart.Attempts > 0 && !r.StartTogether:
-		return r.count()
+// maxFailed returns MaxFailed, or 0 if it is not set.
+func (r Spec) maxFailed() int {
+	if r.MaxFailed == nil {
+		return 0
 	}
-	return 0
+	return *r.MaxFailed
 }
 
 // RequiredFormat implements gate.Opaque.
@@ -282,7 +279,7 @@ func (r Spec) checkItems() error {
 	switch {
 	case r.Parallelism < 0:
 		return invalid("/run/parallelism", "got %d, expected 1 or more", r.Parallelism)
-	case r.toleratedFailures() < 0:
+	case r.maxFailed() < 0:
 		return invalid("/run/maxFailed", "got %d, expected 0 or more", *r.MaxFailed)
 	case r.Restart.Attempts < 0:
 		return invalid("/run/restart/attempts", "got %d, expected 1 or more", r.Restart.Attempts)
@@ -290,7 +287,7 @@ func (r Spec) checkItems() error {
 		return invalid("/run/restart/attempts", "got %d, which needs the policy ON_FAILURE", r.Restart.Attempts)
 	case r.MaxFailed != nil && r.Restart == Restart{Policy: OnFailure}:
 		return invalid("/run/maxFailed", "has no effect, because items restart forever: set restart.attempts")
-	case r.StartTogether && (r.Parallelism > 0 || r.toleratedFailures() > 0):
+	case r.StartTogether && (r.Parallelism > 0 || r.maxFailed() > 0):
 		return invalid("/run/startTogether", "cannot be used together with parallelism or maxFailed")
 	}
 	return nil

@@ -84,6 +84,7 @@ func (s *Scheduler) placeRuns(batch *placement.Batch, round *owner) {
 		if len(r.tasks.active) > active && q.group != "" {
 			s.waiting.tickets++
 			demand.lastServed = s.waiting.tickets
+			s.endTurn(r)
 		}
 		if !complete && s.separateByImage(r) {
 			if q.runs.Len() > 0 { // the next run may have another image
@@ -155,7 +156,8 @@ func (r *run) lostTaskMayReport(offered map[string]bool) bool {
 func (s *Scheduler) launchMissingTasks(r *run, batch *placement.Batch, claimed *claims) bool {
 	defer s.recordUsage(r)
 	together := r.spec().StartTogether
-	if together && (!s.chargeQuota(r, r.missingTasks(s.now)) || !s.allTasksFit(r, batch, claimed)) {
+	ahead := s.runAheadInQuota(r, batch, claimed)
+	if together && (!s.chargeQuota(r, r.missingTasks(s.now), ahead) || !s.allTasksFit(r, batch, claimed)) {
 		return false
 	}
 	defer s.trimTasks(r)
@@ -165,7 +167,7 @@ func (s *Scheduler) launchMissingTasks(r *run, batch *placement.Batch, claimed *
 		if !together && r.tasks.slots[number].failures > 0 {
 			request.Exclude = r.excludeBrokenAgents(exclude)
 		}
-		if !together && !s.chargeQuota(r, 1) {
+		if !together && !s.chargeQuota(r, 1, ahead) {
 			return false
 		}
 		offer := batch.Choose(request)

@@ -61,7 +61,7 @@ func (w *waitingRuns) countQueue(q *queue, change int) {
 	}
 }
 
-// queue holds waiting runs that have the same priority and requirements, in the order in which they began to wait. If
+// queue holds waiting runs that have the same priority and requirements, in the order of their tickets. If
 // the first run does not fit an offer, the other runs are not tried. A long backlog therefore does not slow down offer
 // handling.
 type queue struct {
@@ -112,6 +112,7 @@ func (h *queueHeap) Pop() any {
 func (s *Scheduler) setWaiting(r *run, waiting bool) {
 	if !waiting {
 		s.dequeue(r)
+		s.releaseQuotaClaim(r)
 		r.avoidUntil, r.claim, r.exchange, r.outlook = time.Time{}, claim{}, exchange{}, outlook{}
 		return
 	}

@@ -47,11 +47,18 @@ func (s *Scheduler) recordUsage(r *run) {
 
 // chargeQuota pays for more tasks of a waiting run. If the group's quota does not allow them, it records the reason.
 // A job without limits predates the quota or is an admin's. It counts with its requests, which are never zero.
-func (s *Scheduler) chargeQuota(r *run, tasks int) bool {
+// Unless ahead is nil, enough must remain for the next tasks of that run.
+func (s *Scheduler) chargeQuota(r *run, tasks int, ahead *run) bool {
 	account := r.quotaAccount()
 	group, _ := s.policy.QuotaOf(account.Path)
-	err := s.policy.Ledger.Charge(group, account, s.quotaCost(r, tasks))
-	if r.queue.overQuota = err != nil; err != nil {
+	cost := s.quotaCost(r, tasks)
+
+	err := s.checkQuotaRemains(group, cost, ahead)
+	if err == nil {
+		err = s.policy.Ledger.Charge(group, account, cost)
+	}
+	r.queue.overQuota = err != nil
+	if err != nil {
 		r.queue.refusal = "waiting: " + err.Error()
 	}
 	return err == nil

@@ -92,6 +92,7 @@ type run struct {
 	queue      *queue // the queue that the run waits in, or nil
 	position   *list.Element
 	claim      claim
+	quotaClaim quotaClaim
 	exchange   exchange
 	outlook    outlook
 	ticket     int64     // the run's position among all waiting runs
@@ -194,8 +195,12 @@ func (s *Scheduler) advanceActiveRun(r *run) {
 	switch needsTasks := r.missingTasks(s.now) > 0; {
 	case unfinished == 0:
 		s.finishRun(r, Success, "")
-	case (failed > spec.toleratedFailures() || failed == unfinished) && !r.Recovered:
-		s.finishRun(r, Failed, r.describeFailures(slices.Sorted(r.tasks.numbers(r.fatal))))
+	case (failed > s.toleratedFailures(r) || failed == unfinished) && !r.Recovered:
+		reason := r.describeFailures(slices.Sorted(r.tasks.numbers(r.fatal)))
+		if failed < unfinished && !spec.StartTogether {
+			reason += fmt.Sprintf("; the run was stopped because maxFailed is %d", spec.maxFailed())
+		}
+		s.finishRun(r, Failed, reason)
 	case reached(s.now, r.RunUntil):
 		s.abortRun(r, fmt.Sprintf("exceeded the maximum run time of %v", definition.Duration(spec.MaxRunTime)))
 	case r.Recovered:
@@ -301,7 +306,7 @@ func (s *Scheduler) cleanUpRun(r *run) {
 // reopenRun reactivates a run that has ended only because its tasks were lost.
 func (s *Scheduler) reopenRun(r *run) {
 	if r.Result != Failed || r.Stopped || r.historyIndex() < 0 || r.tasks.count(slotKilling|slotLostKilling) > 0 ||
-		r.tasks.count(slotAnyFailed) > r.spec().toleratedFailures() {
+		r.tasks.count(slotAnyFailed) > s.toleratedFailures(r) {
 		return
 	}
 	s.retractFailure(r)

@@ -40,6 +40,7 @@ func (EmptyCluster) PrivateGroupImages() bool       { return false }
 func (EmptyCluster) StableUpdates() bool            { return false }
 func (EmptyCluster) StartChecks() bool              { return false }
 func (EmptyCluster) CompleteRestores() bool         { return false }
+func (EmptyCluster) CompleteSweeps() bool           { return false }
 func (EmptyCluster) RelatedTasks() bool             { return false }
 func (EmptyCluster) RevocableWork() bool            { return false }
 

@@ -107,6 +107,7 @@ type Versions interface {
 	CompleteRestores() bool
 	StableUpdates() bool
 	StartChecks() bool
+	CompleteSweeps() bool
 	RelatedTasks() bool
 	MovedTags() bool
 	QuotaLimits() bool

@@ -172,6 +172,7 @@ func (w *world) expireImage(st step) {
 
 func (w *world) Directory() tenant.Directory {
 	d := tenant.Directory{Secured: w.registry.Secured(), SharesByGroup: w.edition.Has(versions.GroupShares)}
+	d.GroupTurns = w.edition.Has(versions.GroupTurns)
 	if w.scenario.has("tenant") {
 		d.Tenants = []string{tenantGroup}
 		d.Settings = tenant.Groups{tenantGroup: {ID: tenantGroup, Quota: w.quota}}

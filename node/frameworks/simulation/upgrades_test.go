@@ -63,6 +63,7 @@ func (w *world) StartChecks() bool        { return w.edition.Has(versions.StartC
 func (w *world) MovedTags() bool          { return w.edition.Has(versions.MovedTags) }
 func (w *world) QuotaLimits() bool        { return w.edition.Has(versions.QuotaLimits) }
 func (w *world) CompleteRestores() bool   { return w.edition.Has(versions.CompleteRestores) }
+func (w *world) CompleteSweeps() bool     { return w.edition.Has(versions.CompleteSweeps) }
 func (w *world) RelatedTasks() bool       { return w.edition.Has(versions.RelatedTasks) }
 func (w *world) RevocableWork() bool      { return w.edition.Has(versions.RevocableWork) }
 

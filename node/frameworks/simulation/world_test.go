@@ -224,7 +224,7 @@ func (w *world) elect() {
 	w.gateway = offers.Link(w.nextSerial())
 	w.input(offers.Start{})
 	if w.edition.Has(versions.GroupShares) {
-		w.input(offers.ShareByGroup{})
+		w.input(offers.ShareByGroup{GroupTurns: w.edition.Has(versions.GroupTurns)})
 	}
 	w.input(offers.GatewayConnected{Link: w.gateway})
 	for _, n := range w.nodes {

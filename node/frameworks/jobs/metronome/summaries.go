@@ -1,6 +1,7 @@
 package metronome
 
 import (
+	"fmt"
 	"net/http"
 	"slices"
 	"time"
@@ -21,7 +22,7 @@ type summary struct {
 	Due       float64 `json:"due,omitempty"`
 	Zone      string  `json:"zone,omitempty"` // time zone of the schedule that is due next
 	Cron      string  `json:"cron,omitempty"` // the expression of that schedule
-	Why       string  `json:"why,omitempty"`  // why the last run failed, or why the active run is waiting
+	Why       string  `json:"why,omitempty"`  // why the last run failed, or how the active run is progressing
 }
 
 func unixSeconds(t time.Time) float64 {
@@ -46,6 +47,10 @@ func summaryOf(v jobs.View) summary {
 	}
 	if len(v.Runs) > 0 {
 		out.State, out.Why = "runs", v.Runs[0].Message
+		if items := v.Runs[0].Items; items.Total > 1 && items.Running > 0 { // the other items only wait for their turn
+			out.Why = fmt.Sprintf("%d of %d items succeeded, %d running, %d failed",
+				items.Succeeded, items.Total, items.Running, len(items.Failed))
+		}
 	}
 	for i, s := range v.Schedules {
 		if due := unixSeconds(v.Next[i]); s.Enabled && due > 0 && (out.Due == 0 || due < out.Due) {

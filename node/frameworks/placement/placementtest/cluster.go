@@ -41,6 +41,7 @@ type Cluster struct {
 	CompleteRestores   func() bool
 	MovedTags          func() bool
 	QuotaLimits        func() bool
+	CompleteSweeps     func() bool
 	RelatedTasks       func() bool
 	RevocableWork      func() bool
 
@@ -209,6 +210,13 @@ func (f fake) CompleteRestores() bool {
 		return empty.CompleteRestores()
 	}
 	return f.set.CompleteRestores()
+}
+
+func (f fake) CompleteSweeps() bool {
+	if f.set.CompleteSweeps == nil {
+		return empty.CompleteSweeps()
+	}
+	return f.set.CompleteSweeps()
 }
 
 func (f fake) RelatedTasks() bool {

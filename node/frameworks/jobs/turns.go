@@ -1,0 +1,140 @@
+package jobs
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"muster/node/frameworks/placement"
+	"muster/offers/tenant"
+)
+
+// With the default GroupTurns, runs of equal priority take turns: a run that has launched tasks goes to the back. A
+// large task keeps its turn until it fits. The allocator holds nodes for it, and later runs leave it enough of the
+// group's quota.
+
+// quotaClaimInterval is the minimum time between two checks of a claim, each of which visits all tasks.
+const quotaClaimInterval = time.Second
+
+// quotaClaim records whether keeping quota free would let a waiting run start.
+type quotaClaim struct {
+	checked   time.Time
+	confirmed time.Time
+	enforced  bool // a later run has declined offers because of it
+}
+
+// endTurn moves a waiting run behind all others of its priority.
+func (s *Scheduler) endTurn(r *run) {
+	if !s.policy.Directory().GroupTurns {
+		return
+	}
+	s.waiting.tickets++
+	r.ticket = s.waiting.tickets
+	r.queue.runs.MoveToBack(r.position)
+}
+
+func compareTurns(a, b *run) int {
+	return cmp.Or(cmp.Compare(b.spec().Priority, a.spec().Priority), cmp.Compare(a.ticket, b.ticket))
+}
+
+// runAheadInQuota returns the first waiting run for which r must leave some of their group's quota, or nil.
+func (s *Scheduler) runAheadInQuota(r *run, batch *placement.Batch, c *claims) *run {
+	if len(s.waiting.queues) < 2 || r.spec().Revocable {
+		return nil
+	}
+	group, limited := s.policy.QuotaOf(tenant.PathOfJob(r.Job))
+	if !limited || !s.policy.Directory().GroupTurns {
+		return nil
+	}
+	if c.byQuota == nil {
+		c.byQuota = s.queuesByQuota()
+	}
+
+	var earlier []*run
+	for _, q := range c.byQuota[group.ID] {
+		if q.runs.Len() > 0 && compareTurns(q.first(), r) < 0 {
+			earlier = append(earlier, q.first())
+		}
+	}
+	slices.SortFunc(earlier, compareTurns)
+
+	for _, other := range earlier {
+		if s.claimsQuota(other, group, batch, c) {
+			return other
+		}
+	}
+	return nil
+}
+
+func (s *Scheduler) queuesByQuota() map[string][]*queue {
+	byGroup := map[string][]*queue{}
+	for _, q := range s.waiting.queues {
+		group, limited := s.policy.QuotaOf(tenant.PathOfJob(q.first().Job))
+		if limited && !q.revocable && q.first().template.app != nil {
+			byGroup[group.ID] = append(byGroup[group.ID], q)
+		}
+	}
+	return byGroup
+}
+
+// claimsQuota reports whether later runs must leave quota for a run. One that could not start anyway blocks no other.
+func (s *Scheduler) claimsQuota(r *run, group tenant.Settings, batch *placement.Batch, c *claims) bool {
+	claim := &r.quotaClaim
+	if s.now.Sub(claim.checked).Abs() >= quotaClaimInterval {
+		claim.checked = s.now
+		if s.fitsQuotaAfterBacklog(r, group) && s.fitsNodesAfterJobs(r, batch, c) {
+			claim.confirmed = s.now
+		}
+	}
+	return s.now.Sub(claim.confirmed).Abs() <= claimGrace
+}
+
+// fitsQuotaAfterBacklog reports whether a run fits its group's quota without the tasks of the jobs that have more work
+// waiting. Holding those jobs back does not free the quota that services and other jobs use.
+func (s *Scheduler) fitsQuotaAfterBacklog(r *run, group tenant.Settings) bool {
+	backlogged := map[string]bool{}
+	for _, other := range s.runs {
+		if other.queue != nil && !other.spec().Revocable && tenant.Contains(group.ID, tenant.PathOfJob(other.Job)) {
+			backlogged[other.Job] = true
+		}
+	}
+
+	used := s.policy.Ledger.UsedWithoutRevocable(group.ID)
+	for _, other := range s.runs {
+		if backlogged[other.Job] {
+			used = used.Sub(s.quotaCost(other, len(other.tasks.active)))
+		}
+	}
+	return group.CheckQuota(used, s.quotaCost(r, r.tasksAtOnce(s.now))) == nil
+}
+
+// fitsNodesAfterJobs reports whether a run's next tasks could be placed once all job tasks have finished.
+func (s *Scheduler) fitsNodesAfterJobs(r *run, batch *placement.Batch, c *claims) bool {
+	drained := s.afterRuns(r, batch, func(*run) bool { return true })
+	count := r.tasksAtOnce(s.now)
+	return s.includeUnoffered(r, drained, c).Plan(s.newRequest(r, &claims{}), count).Instances == count
+}
+
+// checkQuotaRemains returns an error if a charge fits a group's quota, but leaves too little for ahead, which may be nil.
+func (s *Scheduler) checkQuotaRemains(group tenant.Settings, cost tenant.Amounts, ahead *run) error {
+	if ahead == nil {
+		return nil
+	}
+
+	used := s.policy.Ledger.UsedWithoutRevocable(group.ID)
+	claimed := s.quotaCost(ahead, ahead.tasksAtOnce(s.now))
+	if group.CheckQuota(used, cost) != nil || group.CheckQuota(used.Add(claimed), cost) == nil {
+		return nil
+	}
+	ahead.quotaClaim.enforced = true
+	return fmt.Errorf("the quota of group %s is kept free for run %s, which is ahead in the queue", group.ID, ahead.ID)
+}
+
+// releaseQuotaClaim drops the claim of a run that no longer waits.
+func (s *Scheduler) releaseQuotaClaim(r *run) {
+	if r.quotaClaim.enforced {
+		s.driver.Revive()
+	}
+	r.quotaClaim = quotaClaim{}
+}
