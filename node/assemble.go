@@ -309,6 +309,7 @@ func (n *Node) assembleReports() error {
 		Name: n.cfg.Name, Mesh: n.mesh, Peers: n.peers, Views: n.views, Map: n.network.WholeMap, Agent: n.agent,
 		Monitor: n.monitor, Oversubscriber: n.oversubscriber, Announcer: n.announcer,
 		ACLs: n.acls, HasACLFile: n.cfg.ACLs != "", Facts: n.inventory.Facts,
+		WorkloadLogs: n.hasDefault(versions.WorkloadLogs),
 	}
 	n.security = &secure.Feature{
 		KeyNeedsExport: n.secrets.KeyNeedsExport,

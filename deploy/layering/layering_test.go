@@ -170,11 +170,12 @@ var mayImport = map[string][]string{
 
 	"node/api":           {"node/lib/elements", "node/users/audit", "node/users", "node/agent", "node/users/auth", "node/gateway", "node/link", "node/recordio", "node/config/setting", "isolate", "offers", "telemetry"},
 	"node/api/agentapi":  {"node/apitypes", "node/lib/duplex", "node/users/audit", "node/api/encode", "node/api/files", "node/agent", "node/users/auth", "node/recordio", "isolate", "offers", "telemetry"},
-	"node/api/browse":    {"node/api/nodetable", "node/fleet/selector", "node/problems", "node/api/encode", "node/api/listing", "node/gateway", "offers"},
+	"node/api/browse":    {"node/api/logsource", "node/api/nodetable", "node/fleet/selector", "node/problems", "node/api/encode", "node/api/listing", "node/gateway", "offers"},
 	"node/api/encode":    {"node/lib/hugepages", "offers"},
 	"node/api/files":     {"isolate/logs", "offers/acl", "offers/mesos"},
 	"node/api/listing":   {},
 	"node/api/masterapi": {"node/users/auth", "node/api/encode", "node/api/files", "node/api/ui", "node/gateway", "node/link", "offers", "telemetry/metrics"},
+	"node/api/logsource": {"offers/acl", "offers/mesos", "offers/tenant"},
 	"node/api/nodetable": {"node/config/setting"},
 	"node/api/ui":        {},
 

@@ -66,7 +66,7 @@ func (f *Feature) nodeTableRoute(serve feature.Handler) feature.Route {
 func (f *Feature) browse(acls *acl.Rules) http.Handler {
 	return browse.New(browse.Config{
 		Snapshot: f.Views.Snapshot, AwaitedTasks: f.Views.TasksOfUnregisteredAgents, Members: f.Members, ACLs: acls,
-		Facts: f.Facts,
+		Facts: f.Facts, WorkloadLogs: f.WorkloadLogs,
 	})
 }
 

@@ -39,7 +39,8 @@ type Config struct {
 	Members      func() []Member                // if nil, nodes are derived from the agents
 	ACLs         *acl.Rules                     // nil if callers may view everything
 
-	Facts func(context.Context) *nodetable.Facts // may be nil
+	Facts        func(context.Context) *nodetable.Facts // may be nil
+	WorkloadLogs func() bool                            // see versions.WorkloadLogs [no]
 }
 
 // Member describes a node in the mesh's directory.
@@ -107,6 +108,7 @@ func (b *browser) clearCache() {
 // cluster holds the data from which one response is built.
 type cluster struct {
 	*view.View
+	whole   *view.View // not filtered for the caller
 	now     time.Time
 	old     time.Time // time at which a stale view was read; zero if the view is current
 	awaited []*mesos.Task
@@ -117,6 +119,8 @@ type cluster struct {
 	// Node names by agent ID, and framework names by framework ID.
 	agentNamed, frameworkNamed map[string]string
 
+	workloadLogs bool // only for the log sources
+
 	sees        func(do acl.Action, role string) bool
 	seesService func(id string) bool
 	pause       func() // called regularly to yield the CPU
@@ -124,16 +128,17 @@ type cluster struct {
 
 // endpoints maps each endpoint's name to the function that builds its response.
 var endpoints = map[string]func(*cluster, listing.Query) (any, error){
-	"overview":   (*cluster).overview,
-	"tasks":      (*cluster).listTasks,
-	"task":       (*cluster).task,
-	"nodes":      (*cluster).listNodes,
-	"node-table": (*cluster).nodeTable,
-	"sites":      (*cluster).listSites,
-	"frameworks": (*cluster).listFrameworks,
-	"roles":      (*cluster).listRoles,
-	"offers":     (*cluster).listOffers,
-	"events":     (*cluster).listEvents,
+	"overview":    (*cluster).overview,
+	"tasks":       (*cluster).listTasks,
+	"task":        (*cluster).task,
+	"log-sources": (*cluster).listLogSources,
+	"nodes":       (*cluster).listNodes,
+	"node-table":  (*cluster).nodeTable,
+	"sites":       (*cluster).listSites,
+	"frameworks":  (*cluster).listFrameworks,
+	"roles":       (*cluster).listRoles,
+	"offers":      (*cluster).listOffers,
+	"events":      (*cluster).listEvents,
 }
 
 func (b *browser) serve(w http.ResponseWriter, r *http.Request) error {
@@ -156,6 +161,7 @@ func (b *browser) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	body, err := b.buildResponse(v, feature.Principal(r), func(c *cluster) (any, error) {
 		c.old, c.facts = old, facts
+		c.workloadLogs = what == "log-sources" && b.cfg.WorkloadLogs != nil && b.cfg.WorkloadLogs()
 		return answer(c, q)
 	})
 	switch {
@@ -199,7 +205,7 @@ func (b *browser) buildResponse(v *view.View, principal string, fill func(*clust
 	b.pace.Begin()
 	defer b.pace.End()
 	seen := api.VisibleTo(b.cfg.ACLs, principal, v)
-	c := &cluster{View: seen, now: time.Now(), pause: b.pace.Yield}
+	c := &cluster{View: seen, whole: v, now: time.Now(), pause: b.pace.Yield}
 	c.sees = func(do acl.Action, role string) bool { return b.cfg.ACLs.Allows(principal, do, role) }
 	grant, _ := b.cfg.ACLs.Grant(principal)
 	c.seesService = grant.Covers

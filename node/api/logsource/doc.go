@@ -1,0 +1,3 @@
+// Package logsource decides which tasks have the logs of a service or job for a period. The CLI and the web UI request
+// that list from any node, and then read the output from the tasks' own nodes.
+package logsource
