@@ -44,7 +44,11 @@ func logsCommand(files *projectFiles) *cobra.Command {
 			if more = d.mayRun(); known != nil && more && maps.Equal(known, d.logTasks()) {
 				return sources, true, nil
 			}
-			all, err := d.findSources(c, nodes)
+			period, err := d.findPeriod(p)
+			if err != nil {
+				return nil, false, err
+			}
+			all, err := d.findSources(c, nodes, period)
 			if err != nil {
 				return nil, false, err
 			}
@@ -61,7 +65,8 @@ func logsCommand(files *projectFiles) *cobra.Command {
 	}
 	c := cli.ServiceCommand("logs [SERVICE…]", "Print the output of a project's containers", cobra.ArbitraryArgs, run)
 	c.Long = `Prints the standard output and standard error of services, including containers that have crashed, and of the
-latest run of jobs. Times, and the order between the two streams, are accurate to about a second for recent output.
+latest run of jobs. --since, --until and --grep also cover recreated containers and earlier runs.
+Times, and the order between the two streams, are accurate to about a second for recent output.
 As in Docker Compose, -f after "logs" means --follow.`
 	c.Example = `  muster compose logs --follow web
   muster compose logs --since 10m --grep error`

@@ -15,6 +15,7 @@ import (
 	"muster/cmd/muster/logs"
 	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/taskclient"
+	"muster/node/api/logsource"
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/definition"
@@ -64,8 +65,59 @@ func (d *deployed) logTasks() map[string]string {
 	return agents
 }
 
+// logPeriod holds the IDs of the project's tasks in the period that the user has selected. It is nil for the default
+// period, in which the current containers have existed.
+type logPeriod map[string]bool
+
+// findPeriod also warns about the gaps in the period.
+func (d *deployed) findPeriod(p *logs.Printer) (logPeriod, error) {
+	if !p.HasPeriod() && p.Grep == nil {
+		return nil, nil
+	}
+
+	var queries []logsource.Query
+	for _, a := range d.services {
+		queries = append(queries, logsource.Query{Service: a.ID})
+	}
+	for _, j := range d.jobs {
+		queries = append(queries, logsource.Query{Job: j.ID})
+	}
+
+	period := logPeriod{}
+	for _, q := range queries {
+		h, err := p.History(q)
+		if err != nil || !h.AllVersions {
+			return nil, err
+		}
+		p.Warn(h.Gaps...)
+		for _, t := range h.Tasks {
+			period[t.ID] = true
+		}
+	}
+	for id := range d.logTasks() {
+		period[id] = true
+	}
+	return period, nil
+}
+
+func (p logPeriod) omits(t *mesos.Task) bool { return !p[t.GetTaskId().GetValue()] }
+
+// jobSources returns the tasks of the jobs in a period, without those of their latest runs.
+func (d *deployed) jobSources(all []*mesos.Task, period logPeriod) (sources []logSource) {
+	for _, j := range d.jobs {
+		latest := j.tasks()
+		for _, t := range all {
+			id := t.GetTaskId().GetValue()
+			if period[id] && strings.HasPrefix(id, logsource.Query{Job: j.ID}.TaskPrefix()) && !slices.Contains(latest, id) {
+				sources = append(sources, logSource{Task: t, service: j.Labels[translate.ServiceLabel], number: 1})
+			}
+		}
+	}
+	return sources
+}
+
 // findSources returns the current and earlier tasks of the replicas, sorted by replica and age.
-func (d *deployed) findSources(c *cobra.Command, nodes *client.Client) (sources []logSource, err error) {
+func (d *deployed) findSources(c *cobra.Command, nodes *client.Client, period logPeriod) ([]logSource, error) {
 	var info struct{ FrameworkID string }
 	if err := nodes.GetJSON(c.Context(), "/v2/info", &info); err != nil {
 		return nil, err
@@ -78,11 +130,14 @@ func (d *deployed) findSources(c *cobra.Command, nodes *client.Client) (sources 
 	if err != nil {
 		return nil, err
 	}
+	sources := d.jobSources(all, period)
 	for _, a := range d.services {
 		own := slices.DeleteFunc(slices.Clone(all), func(t *mesos.Task) bool {
 			return t.GetFrameworkId().GetValue() != info.FrameworkID || placement.ServiceOf(t.GetTaskId().GetValue()) != a.ID
 		})
-		if own, err = omitRemoved(c.Context(), nodes, a, own); err != nil {
+		if period != nil {
+			own = slices.DeleteFunc(own, period.omits)
+		} else if own, err = omitRemoved(c.Context(), nodes, a, own); err != nil {
 			return nil, err
 		}
 		for _, t := range own {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/node/api/logsource"
 	"muster/node/api/nodetable"
 )
 
@@ -21,31 +22,68 @@ func TestLogsOfACrashLoopShowTheLastFailedInstance(t *testing.T) {
 		{`"tasks": [{"id": "web.instance-3._app.1", "slaveId": "A"}], ` + failure, "stdout of 3\n"},
 		{`"tasks": []`, "muster: /web has no instances\n"},
 	} {
-		got, err := execute(t, func(w http.ResponseWriter, r *http.Request) {
-			file := r.URL.Query().Get("path")
-			switch {
-			case r.URL.Path == "/v2/apps/web":
-				fmt.Fprintf(w, `{"app": {"id": "/web", %s}}`, c.app)
-			case r.URL.Path == "/muster/v1/nodes":
-				io.WriteString(w, `{"nodes": [{"peer": "P", "agent_id": "A", "alive": true}]}`)
-			case r.URL.Path == nodetable.Path: // an earlier release
-				http.NotFound(w, r)
-			case file == "" && !strings.HasSuffix(r.URL.Path, "/api/v1"):
-				io.WriteString(w, `{"frameworkId": "F"}`)
-			case file == "" || strings.Contains(file, "instance-2"):
-				http.NotFound(w, r)
-			default:
-				_, instance, _ := strings.Cut(file, "instance-")
-				text := fmt.Sprintf("%s of %.1s\n", file[strings.LastIndex(file, "/")+1:], instance)
-				w.Header().Set("Muster-Position", r.URL.Query().Get("position"))
-				w.Header().Set("Muster-End", fmt.Sprint(len(text)))
-				if r.URL.Query().Get("position") == "0" {
-					io.WriteString(w, text)
-				}
-			}
-		}, "logs", "web")
+		got, err := execute(t, webAPI(c.app, "{}"), "logs", "web")
 		if err != nil || got != c.want {
 			t.Errorf("%s:\n got %q, %v\nwant %q", c.app, got, err, c.want)
 		}
+	}
+}
+
+// webAPI serves a service with the given fields and task history. Instance 2 has no sandbox.
+func webAPI(app, history string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		file := r.URL.Query().Get("path")
+		switch {
+		case r.URL.Path == "/v2/apps/web":
+			fmt.Fprintf(w, `{"app": {"id": "/web", %s}}`, app)
+		case r.URL.Path == "/muster/v1/nodes":
+			io.WriteString(w, `{"nodes": [{"peer": "P", "agent_id": "A", "alive": true}]}`)
+		case r.URL.Path == nodetable.Path: // an earlier release
+			http.NotFound(w, r)
+		case r.URL.Path == logsource.Path:
+			io.WriteString(w, history)
+		case strings.HasSuffix(r.URL.Path, "/health"):
+			w.WriteHeader(http.StatusOK)
+		case file == "" || strings.Contains(file, "instance-2"):
+			http.NotFound(w, r)
+		default:
+			_, instance, _ := strings.Cut(file, "instance-")
+			text := fmt.Sprintf("%s of %.1s\n", file[strings.LastIndex(file, "/")+1:], instance)
+			w.Header().Set("Muster-Position", r.URL.Query().Get("position"))
+			w.Header().Set("Muster-End", fmt.Sprint(len(text)))
+			if r.URL.Query().Get("position") == "0" {
+				io.WriteString(w, text)
+			}
+		}
+	}
+}
+
+func TestLogsCoverTheTasksOfThePeriod(t *testing.T) {
+	const app = `"instances": 1, "versionInfo": {"lastConfigChangeAt": "2020-01-02T00:00:00Z"},
+		"tasks": [{"id": "web.instance-4._app.1", "slaveId": "A"}]`
+	const history = `{"workloadLogs": %t, "gaps": ["truncated"], "tasks": [
+		{"id": "1", "agent": "A", "sandbox": "instance-1", "started": "2020-01-01T00:00:00Z", "ended": "2020-01-03T00:00:00Z"},
+		{"id": "3", "agent": "A", "sandbox": "instance-3", "started": "2020-01-03T00:00:00Z", "ended": "2020-01-04T00:00:00Z"}]}`
+	for _, c := range []struct {
+		hasDefault  bool
+		flags, want string
+	}{
+		{true, "", "stdout of 3\nstderr of 3\nstdout of 4\nstderr of 4\n"},
+		{true, "--grep 1", "muster: warning: truncated\nstdout of 1\nstderr of 1\n"},
+		{true, "--stderr --tail 1", "stderr of 4\n"},
+		{false, "", "stdout of 4\n"},
+	} {
+		got, err := execute(t, webAPI(app, fmt.Sprintf(history, c.hasDefault)), strings.Fields("logs web "+c.flags)...)
+		if err != nil || got != c.want {
+			t.Errorf("%+v: got %q, %v", c, got, err)
+		}
+	}
+}
+
+func TestSearchFailsIfAReplacedTasksNodeIsOffline(t *testing.T) {
+	const history = `{"tasks": [{"id": "1", "agent": "B", "node": "n2", "offline": true}]}`
+	_, err := execute(t, webAPI(`"tasks": []`, history), "logs", "web", "--since", "24h")
+	if !strings.Contains(fmt.Sprint(err), "skipped 1 offline node (n2)") {
+		t.Errorf("got %v", err)
 	}
 }

@@ -30,7 +30,7 @@ runs, and when it runs next.`
 
 	stop := cli.ServiceCommand("stop JOB [RUN…]", "Stop all or some runs of a job", cobra.MinimumNArgs(1), stopRuns)
 	stop.Long = `A stopped run counts as a failure. The job and its schedules stay. Without RUN, all active runs
-stop.`
+stop. "muster job retry" continues a stopped run with its unfinished items.`
 	stop.Example = `  muster job stop report`
 	cli.MarkDestructive(stop)
 
@@ -77,6 +77,7 @@ func stopRuns(c *cobra.Command, nodes *client.Client, args []string) error {
 		}
 		for _, run := range stopped {
 			out.Line("run %s stopped", run)
+			output.Notef(c, "`muster job retry %s %s` continues with its unfinished items", id, run)
 		}
 	})
 }

@@ -26,7 +26,11 @@ func logsCommand() *cobra.Command {
 		if l.on, err = resolve.Select(c, nodes); err != nil {
 			return err
 		}
-		if err := l.print(c, nodes, path); err != nil || len(l.selected) > 0 {
+		p := logs.NewPrinter(c, nodes, l.Options)
+		if err := l.applyPeriod(c, nodes, p, args, path); err != nil {
+			return err
+		}
+		if err := l.print(c, nodes, p, path); err != nil || len(l.selected)+len(l.earlier) > 0 {
 			return err
 		}
 		var agents []string
@@ -39,9 +43,10 @@ func logsCommand() *cobra.Command {
 	}
 	const short = "Print the output of a job run (default: the latest)"
 	c := cli.ServiceCommand("logs JOB [RUN]", short, cobra.RangeArgs(1, 2), printLogs)
-	c.Long = `"muster job show" lists the runs of a job. For a run with several items, --item selects some of
-them.`
+	c.Long = `Prints the standard output and standard error of a run. With --since, --until or --grep and no RUN, it covers all
+runs in the period. "muster job show" lists the runs. For a run with several items, --item selects some of them.`
 	c.Example = `  muster job logs report --follow
+  muster job logs report --since 24h --grep error
   muster job logs render --item 3,4 --stderr`
 	c.Flags().IntSliceVar(&l.items, "item", nil, "print only the items with these numbers")
 	l.AddFlags(c)
@@ -55,13 +60,15 @@ type runLogs struct {
 	on          *resolve.Selection
 	items       []int
 	bothStreams bool
+	quiet       bool          // do not explain an empty output
+	earlier     []logs.Source // of the period's other runs
 
 	run      run // its latest state
 	selected []task
 }
 
-func (l *runLogs) print(c *cobra.Command, nodes *client.Client, path string) error {
-	p, all := logs.NewPrinter(c, nodes, l.Options), newSandboxes(c, nodes)
+func (l *runLogs) print(c *cobra.Command, nodes *client.Client, p *logs.Printer, path string) error {
+	all := newSandboxes(c, nodes)
 	if l.Follow {
 		cli.UseAnyNode(c)
 	}
@@ -70,30 +77,44 @@ func (l *runLogs) print(c *cobra.Command, nodes *client.Client, path string) err
 		if err := nodes.GetJSON(c.Context(), path, &r); err != nil {
 			return nil, false, err
 		}
-		l.run, l.selected = r, slices.DeleteFunc(slices.Clone(r.Tasks), func(t task) bool {
-			return len(l.items) > 0 && !slices.Contains(l.items, t.Item) || !l.on.Includes(t.Agent)
-		})
-		return l.sources(all), !hasEnded(r.Status), nil
+		l.run = r
+		l.selected = l.selectTasks(r)
+		return slices.Concat(l.earlier, l.sources(all)), !hasEnded(r.Status), nil
 	})
 	if err = cmp.Or(err, context.Cause(c.Context())); err != nil {
 		return err
 	}
 	errs, failures := itemErrors{}, p.Failures()
 	for _, t := range l.selected {
+		if err := errs[t.Item]; err != nil {
+			p.Notef("warning: no output is available for an earlier attempt of item %d: %v", t.Item, err)
+		}
 		if errs[t.Item] = failures[t.ID]; errs[t.Item] == nil || t.Status == jobs.Starting {
 			delete(errs, t.Item) // the node of an earlier attempt may be lost
 		}
-		if !p.HasOutput() && !l.bothStreams && t.Status != jobs.Success && (l.run.Items.Total <= 1 || len(l.items) > 0) {
+		if !p.HasOutput() && !l.quiet && t.Status != jobs.Success && (l.run.Items.Total <= 1 || len(l.items) > 0) {
 			p.Notef("%s is empty; the task is %s", l.Stream(), strings.TrimSuffix(t.Status+": "+t.Message, ": "))
 		}
 	}
+	if len(errs) == 0 && slices.ContainsFunc(l.earlier, func(s logs.Source) bool { return failures[s.Task] != nil }) {
+		return p.Incomplete()
+	}
 	return errs.summary("output", nodes)
+}
+
+func (l *runLogs) selectTasks(r run) []task {
+	return slices.DeleteFunc(slices.Clone(r.Tasks), func(t task) bool {
+		return (len(l.items) > 0 && !slices.Contains(l.items, t.Item)) || !l.on.Includes(t.Agent)
+	})
 }
 
 func (l *runLogs) sources(all *sandboxes) (list []logs.Source) {
 	for _, t := range l.selected {
 		s := all.source(t)
 		s.Both, s.Done = l.bothStreams, hasEnded(t.Status) || hasEnded(l.run.Status)
+		if len(l.earlier) > 0 {
+			s.Prefix = runPrefix(t.ID)
+		}
 		if list = append(list, s); l.Follow && !s.Done {
 			break // the following tasks wait for their turn
 		}

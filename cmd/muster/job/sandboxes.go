@@ -13,6 +13,7 @@ import (
 	"muster/cmd/muster/logs"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
+	"muster/node/api/logsource"
 	"muster/node/client"
 	"muster/node/frameworks/jobs"
 	"muster/offers/acl"
@@ -46,7 +47,8 @@ func (s *sandboxes) source(t task) logs.Source {
 	if t.Agent == "" {
 		err = errors.New("the leader runs an earlier release, which does not report items: upgrade it")
 	}
-	return logs.Source{Task: t.ID, Name: t.Host, Agent: t.Agent, Sandbox: logs.SandboxPath(framework, t.ID), Err: err}
+	sandbox := logsource.SandboxPath(framework, t.ID)
+	return logs.Source{Task: t.ID, Name: t.Host, Agent: t.Agent, Sandbox: sandbox, Err: err}
 }
 
 // locate returns a client for a task's agent, and the path of its sandbox there.

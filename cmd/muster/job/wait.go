@@ -49,13 +49,14 @@ func awaitRun(c *cobra.Command, nodes *client.Client, job, id string) error {
 func followRun(c *cobra.Command, nodes *client.Client, job, id string) error {
 	toStderr := *c
 	toStderr.SetOut(c.ErrOrStderr())
-	l := runLogs{Options: logs.Options{Follow: true}, on: &resolve.Selection{}, bothStreams: true}
+	l := runLogs{Options: logs.Options{Follow: true}, on: &resolve.Selection{}, bothStreams: true, quiet: true}
 	printed := make(chan error)
 	ctx, stopPrinting := context.WithCancel(c.Context())
 	defer stopPrinting()
 	printer := *c
 	printer.SetContext(ctx)
-	go func() { printed <- l.print(&printer, nodes, jobPath(job, "runs", id)) }()
+	path := jobPath(job, "runs", id)
+	go func() { printed <- l.print(&printer, nodes, logs.NewPrinter(&printer, nodes, l.Options), path) }()
 
 	r, err := showProgress(c, nodes, job, id)
 	if err != nil { // the run has not ended
@@ -96,6 +97,9 @@ func reportEnd(c *cobra.Command, job, id string, r run, err error) error {
 	if err != nil || r.Status == jobs.Success {
 		return err
 	}
+	if r.Items.Unfinished != "" {
+		r.Message += "\nitems that did not run to completion: " + r.Items.Unfinished
+	}
 	item := ""
 	if len(r.Items.Failed) > 0 && r.Items.Total > 1 {
 		item = fmt.Sprint(" --item ", r.Items.Failed[0])
@@ -117,5 +121,8 @@ func describeItems(items jobs.Items) string {
 	add(items.Running, "running")
 	add(len(items.Retrying), "retrying")
 	add(len(items.Failed), "failed")
+	if items.Unfinished != "" {
+		add(items.Total-items.Succeeded-items.Running-len(items.Failed), "unfinished")
+	}
 	return text
 }

@@ -68,6 +68,9 @@ func (o *Options) Stream() string {
 	return "stdout"
 }
 
+// HasPeriod reports whether the user has named a period.
+func (o *Options) HasPeriod() bool { return !o.Since.Time.IsZero() || !o.Until.Time.IsZero() }
+
 // needsTimes reports whether reads must include times, which a node cannot combine with a search.
 func (o *Options) needsTimes() bool {
 	return o.Timestamps || !o.Until.Time.IsZero() || o.Layout == Merged && o.Grep == nil

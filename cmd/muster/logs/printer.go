@@ -33,21 +33,18 @@ const (
 type Source struct {
 	Task, Agent string
 	Sandbox     string // its path in the agent's files API
-	Name        string // of its instance or node; sources with the same name are printed in order
+	Name        string // of its instance or node
+	Sequence    string // sources with the same value are printed in order [Name]
 	Prefix      string // of each line
 	Note        string // printed before its output
 
 	Both     bool  // print standard error too
 	Done     bool  // the task writes no more output
+	Replaced bool  // its lines count toward the tail of the next source
 	Optional bool  // a failure to read it is only a warning
 	Err      error // why its node cannot be queried, if that is already known
 	// Kept selects the failures whose stored output replaces an unavailable sandbox [those of Task].
 	Kept func(apitypes.TaskFailure) bool
-}
-
-// SandboxPath returns the path of the latest sandbox of an executor.
-func SandboxPath(framework, executor string) string {
-	return fmt.Sprintf("/frameworks/%s/executors/%s/runs/latest", framework, executor)
 }
 
 // Printer copies the output of tasks to a command's output. It prints each byte only once.
@@ -61,14 +58,15 @@ type Printer struct {
 	slots     chan struct{} // holds a value for each read in progress
 	mu        sync.Mutex    // serializes output
 	hasOutput atomic.Bool
-	untimed   sync.Once
+	warned    sync.Map               // the texts that Warn has printed
+	skipped   map[[2]string][]string // task IDs by name and cause; guarded by mu
 }
 
 // NewPrinter returns a Printer that has printed nothing.
 func NewPrinter(c *cobra.Command, nodes *client.Client, o Options) *Printer {
 	return &Printer{
 		Options: o, cmd: c, nodes: nodes, agents: resolve.NewAgentClients(c, nodes), queues: map[string]*queue{},
-		slots: make(chan struct{}, concurrentReads),
+		slots: make(chan struct{}, concurrentReads), skipped: map[[2]string][]string{},
 	}
 }
 
@@ -140,7 +138,7 @@ func (p *Printer) Incomplete(reasons ...string) error {
 func (p *Printer) assign(sources []Source) (ordered []*queue) {
 	next := map[*queue][]Source{}
 	for _, s := range sources {
-		name := s.Name
+		name := cmp.Or(s.Sequence, s.Name)
 		if p.Layout == Plain {
 			name = ""
 		}
@@ -170,6 +168,7 @@ func (p *Printer) readAll(sources []Source, tail *int, last bool) {
 		reads.Go(func() error { q.read(tail, last); return nil })
 	}
 	_ = reads.Wait() // the errors are in the readers
+	p.reportSkipped()
 }
 
 // follow returns the final sources. Each queue has a goroutine, so that neither an unresponsive node nor the lack of a
@@ -201,6 +200,7 @@ func (p *Printer) follow(sources []Source, list func() ([]Source, bool, error)) 
 		}
 		sources, wait.Interval = next, min(max(readInterval, 20*time.Since(began)), maxListInterval)
 		update()
+		p.reportSkipped()
 		return !more || p.isAfterUntil(began), nil
 	})
 	return sources, err
@@ -251,7 +251,8 @@ func (q *queue) read(tail *int, last bool) {
 	}
 	for i, r := range open {
 		r.print(to, tail, last || r.Done)
-		if tail != nil && (p.Layout != Merged || i == len(open)-1) { // a replica's tail spans its restarts
+		continues := i < len(open)-1 && (p.Layout == Merged || r.Replaced) // a replica's tail spans its restarts
+		if tail != nil && !continues {
 			p.mu.Lock()
 			r.err = errors.Join(r.err, tails[0].flush(), tails[1].flush())
 			p.mu.Unlock()

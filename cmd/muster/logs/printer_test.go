@@ -20,6 +20,7 @@ import (
 type fakeNode struct {
 	mu          sync.Mutex
 	text, times map[string]string
+	rotated     int // bytes that are missing from the beginning of each file
 	served      int // bytes of output
 }
 
@@ -47,6 +48,7 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.NotFound(w, r)
 	default:
 		at, _ := strconv.Atoi(q.Get("position"))
+		at = max(at, n.rotated)
 		length, _ := strconv.Atoi(q.Get("length"))
 		w.Header().Set("Muster-Position", strconv.Itoa(at))
 		w.Header().Set("Muster-End", strconv.Itoa(len(text)))
@@ -151,5 +153,40 @@ func TestMissingSandboxDoesNotHideOtherOutput(t *testing.T) {
 	failures := p.Failures()
 	if err == nil || out.String() != "kept\na\n" || len(failures) != 1 || failures["deleted"] == nil {
 		t.Errorf("got %q, %v, %v", out, err, failures)
+	}
+}
+
+func TestRotatedOutputIsReportedUnlessOnlyTheTailIsWanted(t *testing.T) {
+	n := newFakeNode()
+	n.write("web/stdout", "a\nb\n", 1)
+	n.rotated = 2
+	for flags, want := range map[string]int{"": 1, "--grep a": 1, "--tail 1": 0} {
+		p, out := n.printer(t, Plain, flags)
+		p.cmd.SetErr(out)
+		err := p.Print(source("web", false))
+		if err != nil || strings.Count(out.String(), "rotated away") != want {
+			t.Errorf("%q: got %q, %v", flags, out, err)
+		}
+	}
+}
+
+func TestReplacedTasksShareTheTailAndOneWarning(t *testing.T) {
+	n := newFakeNode()
+	n.write("old/stdout", "a\nb\n", 1)
+	n.write("new/stdout", "c\n", 2)
+	var sources []Source
+	for _, task := range []string{"gone1", "gone2", "old"} {
+		s := source(task, true)
+		s.Replaced = true
+		s.Optional = true
+		sources = append(sources, s)
+	}
+
+	p, out := n.printer(t, Interleaved, "--tail 2")
+	p.cmd.SetErr(out)
+	err := p.Print(append(sources, source("new", false))...)
+	want := fmt.Sprintln("b\nc\nmuster: warning: web: no output is available for task gone2 and 1 earlier task:", errDeleted)
+	if err != nil || out.String() != want {
+		t.Errorf("got %q, %v, want %q", out, err, want)
 	}
 }

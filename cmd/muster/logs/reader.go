@@ -19,6 +19,9 @@ import (
 
 const chunkSize = 64 << 10
 
+// ErrOffline is the Err of a Source whose node is offline.
+var ErrOffline = errors.New("the node is offline")
+
 var errDeleted = errors.New("the task never started, or its sandbox was deleted after gc_delay or to free space")
 
 // reader is the progress in the output of one task.
@@ -36,6 +39,7 @@ type reader struct {
 type stream struct {
 	name     string
 	skipped  bool // only its kept output is printed
+	begun    bool // a chunk has been read
 	position uint64
 	limit    uint64  // the end of the file when the read began, so that a fast writer cannot keep it from returning
 	pieces   []piece // read, but not printed yet
@@ -96,7 +100,7 @@ func (r *reader) print(to [2]io.Writer, tail *int, final bool) {
 	case err == nil || ctx.Err() != nil:
 		err = nil
 	case r.Optional && r.Done:
-		p.Notef("warning: %s: no output is available: %v", r.Name, cli.DescribeError(err, p.nodes))
+		p.skip(r.Source, err)
 		err = nil
 	case r.err == nil && !final:
 		p.Notef("warning: %s: %v", r.Name, cli.DescribeError(err, p.nodes))
@@ -176,6 +180,9 @@ func (r *reader) fill(ctx context.Context, s *stream) error {
 		if err != nil {
 			return err
 		}
+		if err := r.noteRotation(ctx, s, chunk); err != nil {
+			return err
+		}
 		if s.limit = min(s.limit, chunk.End); len(chunk.Data) == 0 && chunk.Position <= s.position {
 			s.limit = 0
 		}
@@ -183,7 +190,7 @@ func (r *reader) fill(ctx context.Context, s *stream) error {
 			p.hasOutput.Store(true)
 		}
 		if len(chunk.Data) > 0 && chunk.Times == nil && (p.Timestamps || !p.Until.Time.IsZero()) {
-			p.untimed.Do(func() { p.Notef("warning: --until and --timestamps do not apply to nodes of earlier releases") })
+			p.Warn("--until and --timestamps do not apply to nodes of earlier releases")
 		}
 		s.split(chunk)
 	}
@@ -206,7 +213,7 @@ func (s *stream) split(chunk client.OutputChunk) {
 
 func (r *reader) fetch(ctx context.Context, s *stream, position, length uint64) (c client.OutputChunk, err error) {
 	path := r.Sandbox + "/" + s.name
-	if r.printer.needsTimes() {
+	if r.printer.needsTimes() || (r.Both && r.printer.Grep == nil) {
 		c, err = r.agent.ReadTimedOutput(ctx, path, position, length)
 	} else {
 		c.Data, c.Position, c.End, err = r.agent.ReadOutput(ctx, path, position, length)

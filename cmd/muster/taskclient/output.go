@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/logs"
+	"muster/node/api/logsource"
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/offers/mesos"
@@ -41,7 +42,7 @@ func SourceOf(t *mesos.Task) logs.Source {
 	id, framework := t.GetTaskId().GetValue(), t.GetFrameworkId().GetValue()
 	s := logs.Source{
 		Task: id, Name: id, Agent: t.GetAgentId().GetValue(), Done: t.GetState().Terminal(),
-		Sandbox: logs.SandboxPath(framework, cmp.Or(t.GetExecutorId().GetValue(), id)),
+		Sandbox: logsource.SandboxPath(framework, cmp.Or(t.GetExecutorId().GetValue(), id)),
 		Kept:    func(k apitypes.TaskFailure) bool { return k.Task == id && k.Framework == framework },
 	}
 	if id := reportedContainer(t); id.GetParent() != nil { // the task is part of a pod

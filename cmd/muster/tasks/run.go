@@ -18,11 +18,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/cmd/muster/cli"
-	"muster/cmd/muster/logs"
 	"muster/cmd/muster/nodewarnings"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/taskclient"
+	"muster/node/api/logsource"
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/users"
@@ -454,7 +454,7 @@ const followEvery = 200 * time.Millisecond
 
 // follow copies the task's output until the task has terminated. It is the user's own command, so nothing is escaped.
 func (r *run) follow(ctx context.Context, s *client.Session, t *runTask, id string) {
-	path := logs.SandboxPath(s.FrameworkID().GetValue(), id) + "/"
+	path := logsource.SandboxPath(s.FrameworkID().GetValue(), id) + "/"
 	stdout := r.cmd.OutOrStdout()
 	if r.out.json { // keep standard output valid JSON
 		stdout = r.cmd.ErrOrStderr()

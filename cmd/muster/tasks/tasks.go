@@ -22,9 +22,9 @@ import (
 
 func taskListCommand() *cobra.Command {
 	var all, local bool
-	c := cli.QueryCommand("list", "List tasks", func(c *cobra.Command, nodes *client.Client) error {
-		if local && !resolve.Selectors(c).IsZero() {
-			return errors.New("--local cannot be combined with a selector")
+	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
+		if local && (len(args) > 0 || !resolve.Selectors(c).IsZero()) {
+			return errors.New("--local cannot be combined with a selector or a service")
 		} else if local {
 			return listLocalTasks(c, nodes, all)
 		}
@@ -53,6 +53,11 @@ func taskListCommand() *cobra.Command {
 		}
 		names := frameworkNames(frameworks.GetGetFrameworks())
 		r.GetTasks = taskclient.SelectTasks(r.GetGetTasks(), on)
+		if len(args) > 0 {
+			if err := keepWorkload(c, nodes, args[0], r.GetTasks, frameworks.GetGetFrameworks()); err != nil {
+				return err
+			}
+		}
 		return output.ShowMessage(c, r.GetGetTasks(), func(out *output.Printer) {
 			list := slices.Concat(r.GetGetTasks().GetTasks(), r.GetGetTasks().GetUnreachableTasks())
 			if all {
@@ -73,15 +78,18 @@ func taskListCommand() *cobra.Command {
 			out.SetOptionalColumns("FRAMEWORK", "RESOURCES")
 			out.Table([]string{"TASK", "STATE", "HOST", "RESOURCES", "SINCE", "FRAMEWORK", "REASON"}, rows)
 			if n := len(r.GetGetTasks().GetCompletedTasks()); n > 0 && !all {
-				out.Line("\n%d completed: muster task list --all", n)
+				out.Line("\n%d completed: muster task list %s", n, strings.Join(append(args, "--all"), " "))
 			}
 			if n := len(awaited); n > 0 {
 				out.Line("\nThe new leader is still waiting for the tasks of %s: see `muster node list`", output.Count(n, "agent"))
 			}
 		})
-	})
-	c.Long = `Lists the active and unreachable tasks of all frameworks, including those of services and jobs.`
+	}
+	c := cli.Command("list [SERVICE]", "List tasks", cobra.MaximumNArgs(1), run)
+	c.Long = `Lists the active and unreachable tasks of all frameworks, including those of services and jobs. With the name
+of a service or job, it lists only its tasks.`
 	c.Example = `  muster task list
+  muster task list shop/api --all
   muster task list --node node2 --all
   muster task list --local`
 	c.Flags().BoolVarP(&all, "all", "a", false, "include completed tasks")
