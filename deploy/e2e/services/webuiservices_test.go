@@ -27,8 +27,10 @@ func TestWebUIManagesServicesAndJobs_Long(t *testing.T) {
 	o.createsService()
 	o.editsDespiteConcurrentChange()
 	o.rollsBack()
+	o.readsReplacedTasks()
 	o.findsCrashingService()
 	o.managesJob()
+	o.continuesSweep()
 	o.usesPhone()
 	o.signsInWithTokens()
 }
@@ -137,13 +139,33 @@ func (o *visitor) managesJob() {
 	o.must(o.WaitForText("2 succeeded"))
 }
 
+func (o *visitor) readsReplacedTasks() {
+	o.click("Logs")
+	o.must(o.WaitForText("Output", markup, "second"))
+	o.must(o.Fill(".logs input", "(missing"))
+	o.must(o.WaitForText("No lines match the filter"))
+}
+
+func (o *visitor) continuesSweep() {
+	o.click("Jobs", "New job")
+	o.plan(`{"id": "sweep", "run": {"cpus": 0.1, "mem": 32, "count": 5, "parallelism": 1, "maxFailed": 0,
+		"cmd": "echo result; echo seed $MUSTER_TASK_NUMBER >&2; test $MUSTER_TASK_NUMBER != 1"}}`)
+	o.click("Apply", "Run now")
+	o.must(o.WaitForText("1 of 5 succeeded, 1 failed, 3 unfinished", "Did not run to completion: 2-4", "maxFailed is 0"))
+	o.click("Retry", "Start the retry")
+	o.must(o.WaitForText("0 succeeded, 2 failed"))
+	o.must(o.Run(`document.querySelector(".items a").click()`, nil))
+	o.must(o.WaitForText("result", "seed 1"))
+}
+
 // usesPhone checks that the pages fit a phone's screen.
 func (o *visitor) usesPhone() {
 	screen := map[string]any{"width": 375, "height": 700, "deviceScaleFactor": 1, "mobile": false}
 	o.must(o.DevTools("Emulation.setDeviceMetricsOverride", screen, nil))
 	for page, loaded := range map[string]string{
 		"": ".tile", "services": "td", "service/shop/web": "td", "service/shop/web?tab=versions": ".diff",
-		"service/shop/web?tab=edit": "textarea", "job/report": "td", "nodes": "td", "sites": ".site", "events": "td",
+		"service/shop/web?tab=edit": "textarea", "job/report": "td", "job/sweep": ".items",
+		"job/sweep?tab=logs": ".output", "nodes": "td", "sites": ".site", "events": "td",
 		"savings": "td", "tasks": "td", "quorum": "td", "lending": "td", // lending is the earlier URL of Oversubscription
 	} {
 		o.visit(page)

@@ -5,7 +5,8 @@ import { request, agentURL, send, usePoll } from "./api";
 import { Files } from "./files";
 import { megabytes, number, ownerOf, span, taskName } from "./format";
 import { useIdentity } from "./identity";
-import { containerOf, Output, sandboxOf } from "./output";
+import { Output } from "./logview";
+import { containerOf, sandboxOf } from "./output";
 import {
   Ago,
   Clock,
@@ -112,7 +113,7 @@ export function OneTask({ framework, id }: { framework: string; id: string }) {
               This is a Kubernetes pod. Read its logs with <code>kubectl logs -n {row.name.replace("/", " ")}</code>.
             </p>
           ) : (
-            <Output task={task} live={!over} failed={over && task.state !== "TASK_FINISHED"} />
+            <Output sources={[{ id: row.id, agent: row.agent, sandbox: sandboxOf(task), label: row.node, live: !over }]} />
           )}
           {may.readFiles && !pod && <Files agent={row.agent} root={sandboxOf(task)} />}
         </div>

@@ -2,16 +2,17 @@
 import { useState } from "preact/hooks";
 import { Act } from "../act";
 import { send, url, usePoll } from "../api";
-import { megabytes, number, ownerOf, secondsOf, span } from "../format";
+import { megabytes, number, secondsOf, span } from "../format";
 import { Table, type Column } from "../list";
 import { Ago, Card, Clock, Fact, Facts, JobLink, Pending, Problem, Section, State, Tabs } from "../parts";
 import { to, useRoute } from "../route";
 import { UsageCard } from "../usage";
 import { DefinitionTab, EditTab } from "./editor";
+import { Progress } from "./items";
 import { Due } from "./jobs";
 import { job, jobURL } from "./kinds";
 import { Logs, useTasks } from "./logs";
-import type { Job, JobView, PastRun } from "./types";
+import type { Items, Job, JobView, PastRun } from "./types";
 import { Versions } from "./versions";
 
 export function OneJob({ id }: { id: string }) {
@@ -40,7 +41,7 @@ export function OneJob({ id }: { id: string }) {
       />
       <Problem failure={failure} />
       {tab === "logs" ? (
-        <Logs {...common} failing={view.state === "failed"} />
+        <Logs {...common} />
       ) : tab === "versions" ? (
         <Versions {...common} />
       ) : tab === "definition" || (tab === "edit" && !view.mayChange) ? (
@@ -142,7 +143,7 @@ function Summary({ view }: { view: JobView }) {
                   : "on demand"}
             </Fact>
             <Fact name="Next run">{view.due && <Due at={view.due} zone={view.zone} />}</Fact>
-            <Fact name="Results">
+            <Fact name="Finished runs">
               {number(view.succeeded)} succeeded, {number(view.failed)} failed
             </Fact>
             <Fact name="Skipped">{!!view.skipped && `${number(view.skipped)}: ${j.history.lastSkipReason ?? ""}`}</Fact>
@@ -166,9 +167,14 @@ interface Run {
   started: number;
   finished?: number;
   message: string | undefined;
-  tasks: string[];
+  tasks: number;
+  items: Items | undefined;
   mayStop?: boolean;
+  mayRetry?: boolean;
 }
+
+const hasItems = (r: Run) => !!r.items && r.items.total > 1;
+const act = (r: Run, action: string) => send("POST", jobURL(r.job, `/runs/${encodeURIComponent(r.id)}/actions/${action}`));
 
 const runStates: Record<string, string> = { INITIAL: "waits", STARTING: "starting", ACTIVE: "running" };
 
@@ -178,30 +184,27 @@ const runColumns: Column<Run>[] = [
   { title: "Duration", figures: true, cell: r => (r.finished ? span(r.finished - r.started) : <Ago at={r.started} />) },
   { title: "Run", minor: true, cell: r => <code>{r.id}</code> },
   {
-    title: "Logs",
-    cell: r =>
-      r.tasks.slice(-5).map(task => (
-        <a href={to(job.path(r.job), { tab: "logs", task })}>
-          <code>{ownerOf(task)?.short ?? task}</code>
-        </a>
-      )),
+    title: "Items",
+    has: hasItems,
+    cell: r => hasItems(r) && <Progress id={r.job} run={r.id} items={r.items!} ended={!!r.finished} />,
   },
+  { title: "Logs", cell: r => r.tasks > 0 && <a href={to(job.path(r.job), { tab: "logs", run: r.id })}>logs</a> },
   { title: "Reason", has: r => r.message, cell: r => <span class="why">{r.message}</span> },
   {
     title: "Action",
     phone: "bare",
-    has: r => r.mayStop,
+    has: r => r.mayStop || r.mayRetry,
     cell: r =>
-      r.mayStop && (
-        <Act
-          title="Stop"
-          danger
-          question="Stop this run?"
-          sure="Stop the run"
-          work={() => send("POST", jobURL(r.job, `/runs/${encodeURIComponent(r.id)}/actions/stop`))}
-        >
+      r.mayStop ? (
+        <Act title="Stop" danger question="Stop this run?" sure="Stop the run" work={() => act(r, "stop")}>
           Its tasks are killed, and the run counts as failed.
         </Act>
+      ) : (
+        r.mayRetry && (
+          <Act title="Retry" question="Retry this run?" sure="Start the retry" work={() => act(r, "retry")}>
+            A new run repeats the items that have not succeeded, with the job's current definition.
+          </Act>
+        )
       ),
   },
 ];
@@ -216,7 +219,9 @@ function Runs({ view: { job: j, mayChange } }: { view: JobView }) {
       started: secondsOf(r.createdAt),
       finished: secondsOf(r.finishedAt),
       message: r.message,
-      tasks: r.tasks,
+      tasks: r.tasks.length,
+      items: r.items,
+      mayRetry: mayChange && state === "failed",
     }));
   const rows = [
     ...j.activeRuns.map((r): Run => ({
@@ -224,8 +229,9 @@ function Runs({ view: { job: j, mayChange } }: { view: JobView }) {
       job: j.id,
       state: runStates[r.status] ?? r.status.toLowerCase(),
       started: secondsOf(r.createdAt),
-      message: r.message,
-      tasks: r.tasks.map(t => t.id),
+      message: r.items?.running ? undefined : r.message, // the other items only wait for their turn
+      tasks: r.tasks.length,
+      items: r.items,
       mayStop: mayChange,
     })),
     ...[...past(j.history.successfulFinishedRuns, "succeeded"), ...past(j.history.failedFinishedRuns, "failed")].sort(

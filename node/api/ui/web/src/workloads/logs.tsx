@@ -1,70 +1,121 @@
-// The output of the tasks of a service or job, including tasks that have ended.
-import { useRef } from "preact/hooks";
+// The output of a service or job in a period, including that of replaced tasks.
+import { useState } from "preact/hooks";
 import { url, usePoll, useRows } from "../api";
-import { clock, ownerOf } from "../format";
-import { Output } from "../output";
-import { Pending, stateLabel, TaskLink } from "../parts";
+import { clock, ownerOf, secondsOf } from "../format";
+import { Output } from "../logview";
+import { Pending, Problem, TaskLink } from "../parts";
 import { change, to, useRoute } from "../route";
-import type { TaskRow, TaskView } from "../types";
-import type { Kind } from "./kinds";
+import type { TaskRow } from "../types";
+import { jobURL, type Kind } from "./kinds";
 
-const ended = ["finished", "failed", "killed", "error", "lost", "dropped", "gone", "gone by operator"];
-
-/** useTasks polls the latest tasks of a service or job, newest first, optionally only those of one agent. */
-export function useTasks(kind: Kind, id: string, agent?: string) {
-  const live = useRows<TaskRow>("tasks", { prefix: kind.taskPrefix(id), agent, limit: "100" }, 3000);
-  const past = useRows<TaskRow>("tasks", { prefix: kind.taskPrefix(id), agent, ended: "1", limit: "30" }, 3000);
+/** useTasks polls the latest tasks of a service or job, newest first. */
+export function useTasks(kind: Kind, id: string) {
+  const live = useRows<TaskRow>("tasks", { prefix: kind.taskPrefix(id), limit: "100" }, 3000);
+  const past = useRows<TaskRow>("tasks", { prefix: kind.taskPrefix(id), ended: "1", limit: "30" }, 3000);
   const tasks =
     live.value && past.value && [...live.value.rows, ...past.value.rows].filter(t => ownerOf(t.id)?.id === id);
   return { tasks, failure: live.failure ?? past.failure };
 }
 
-/** Logs shows one task. If none is selected, that is the latest failed task if the service is failing. */
-export function Logs({ kind, id, failing }: { kind: Kind; id: string; failing: boolean }) {
-  const agent = useRoute().query.get("agent") ?? undefined; // set by links to a node's unhealthy instance
-  return <TaskLogs key={agent} kind={kind} id={id} failing={failing} agent={agent} />;
+/** LogSources is logsource.List. */
+interface LogSources {
+  framework: string;
+  tasks: LogTask[];
+  gaps?: string[];
 }
 
-function TaskLogs({ kind, id, failing, agent }: { kind: Kind; id: string; failing: boolean; agent: string | undefined }) {
-  const { tasks, failure } = useTasks(kind, id, agent);
-  const first = useRef<TaskRow>(undefined); // stays selected when newer tasks start
-  const wanted = useRoute().query.get("task");
-  first.current ??=
-    (failing && tasks?.find(t => t.state === "failed")) || tasks?.find(t => t.state === "running") || tasks?.[0];
-  const chosen = tasks?.find(t => t.id === (wanted ?? first.current?.id)) ?? first.current;
-  first.current = chosen;
-  const { value, failure: taskFailure } = usePoll<TaskView>(
-    chosen ? url("muster/v1/browse/task", { framework: chosen.framework, id: chosen.id }) : null,
+interface LogTask {
+  id: string;
+  agent: string;
+  node: string;
+  offline?: boolean;
+  sandbox: string;
+  state: string;
+  ended?: string;
+  item?: number;
+}
+
+interface RunTasks {
+  items?: { total: number };
+  tasks: { id: string; agentId: string; host: string; status: string; item: number; completedAt: string | null }[];
+}
+
+/** tasksOfRun lists the tasks that are stored with a run. A large run has more of them than the task history. */
+function tasksOfRun(run: RunTasks, known: LogSources): LogTask[] {
+  const byAgent = new Map(known.tasks.map(t => [t.agent, t]));
+  return run.tasks.map(t => ({
+    id: t.id,
+    agent: t.agentId,
+    node: byAgent.get(t.agentId)?.node ?? t.host,
+    offline: !!byAgent.get(t.agentId)?.offline,
+    sandbox: `/frameworks/${known.framework}/executors/${t.id}/runs/latest`,
+    state: t.status.toLowerCase(),
+    ended: t.completedAt ?? "",
+    ...(run.items && run.items.total > 1 && { item: t.item }),
+  }));
+}
+
+const periods = { "": "Any time", "15m": "Last 15 minutes", "1h": "Last hour", "24h": "Last 24 hours" };
+const tasksPerPage = 30;
+
+const labelOf = (t: LogTask) => `${t.item === undefined ? ownerOf(t.id)?.short : "item " + t.item} on ${t.node}`;
+
+/** Logs shows all tasks of a period. Links can narrow that to a task, a node (agent), or a job's run and item. */
+export function Logs({ kind, id }: { kind: Kind; id: string }) {
+  const { since = "", task, agent, run, item } = Object.fromEntries(useRoute().query);
+  const [limit, setLimit] = useState(tasksPerPage);
+  const known = usePoll<LogSources>(url("muster/v1/browse/log-sources", { [kind.name]: id, since }), 3000);
+  const stored = usePoll<RunTasks>(run ? jobURL(id, `/runs/${encodeURIComponent(run)}`) : null, 3000);
+  if (!known.value || (run && !stored.value)) return <Pending failure={known.failure ?? stored.failure} />;
+
+  const tasks = (stored.value ? tasksOfRun(stored.value, known.value) : known.value.tasks).filter(
+    t => (!agent || t.agent === agent) && (!item || t.item === Number(item)),
   );
-  if (!tasks) return <Pending failure={failure} />;
-  if (!chosen)
-    return (
-      <p class="none">
-        No logs. This {kind.name} has no running or recently finished tasks{agent && " on this node"}.
-      </p>
-    );
-  const over = ended.includes(chosen.state);
+  const chosen = tasks.find(t => t.id === task);
+  // Running tasks come last, so that the limit omits the ones that have ended first.
+  const selected = chosen ? [chosen] : [...tasks.filter(t => t.ended), ...tasks.filter(t => !t.ended)];
+  const sources = selected.slice(-limit).map(t => ({ ...t, label: labelOf(t), live: !t.ended }));
   return (
     <div class="logs">
       <p class="tools">
-        <select aria-label="Task" value={chosen.id} onChange={e => change({ task: e.currentTarget.value })}>
-          {(tasks.includes(chosen) ? tasks : [...tasks, chosen]).map(t => (
-            <option
-              key={t.id}
-              value={t.id}
-            >{`${ownerOf(t.id)?.short} on ${t.node}: ${stateLabel(t.state)}${t.since ? ", " + clock(t.since) : ""}`}</option>
+        <select aria-label="Period" value={since} onChange={e => change({ since: e.currentTarget.value })}>
+          {Object.entries(periods).map(([age, name]) => (
+            <option value={age}>{name}</option>
           ))}
         </select>
-        <TaskLink framework={chosen.framework} id={chosen.id}>
-          Task details
-        </TaskLink>
-        {agent && <a href={to(kind.path(id), { tab: "logs" })}>All nodes</a>}
-        {over && <span class="why">{chosen.why}</span>}
+        <select aria-label="Task" value={chosen?.id ?? ""} onChange={e => change({ task: e.currentTarget.value })}>
+          <option value="">
+            All tasks{item && ` of item ${item}`}
+            {run && ` in run ${run}`}
+          </option>
+          {[...tasks].reverse().map(t => (
+            <option key={t.id} value={t.id}>
+              {`${labelOf(t)}: ${t.state}${t.ended ? ", " + clock(secondsOf(t.ended)) : ""}`}
+            </option>
+          ))}
+        </select>
+        {chosen && (
+          <TaskLink framework={known.value.framework} id={chosen.id}>
+            Task details
+          </TaskLink>
+        )}
+        {(agent || run) && <a href={to(kind.path(id), { tab: "logs" })}>{run ? "All runs" : "All nodes"}</a>}
       </p>
-      {value ? (
-        <Output key={chosen.id} task={value.task} live={!over} failed={!!agent || chosen.state === "failed"} />
+      <Problem failure={known.failure} />
+      {task && !chosen && <p class="reason">Task {task} is not in this period, or has left the task history.</p>}
+      {!run && !chosen && known.value.gaps?.map(gap => <p class="reason">Incomplete: {gap}</p>)}
+      {selected.length > limit && (
+        <p class="reason">
+          Only the latest {limit} of {selected.length} tasks are shown and searched.{" "}
+          <button onClick={() => setLimit(limit + 100)}>Include more</button>
+        </p>
+      )}
+      {sources.length > 0 ? (
+        <Output sources={sources} since={since} />
       ) : (
-        <Pending failure={taskFailure} />
+        <p class="none">
+          No logs. This {kind.name} has no known tasks in this period{agent && " on this node"}.
+        </p>
       )}
     </div>
   );

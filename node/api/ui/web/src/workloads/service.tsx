@@ -52,7 +52,7 @@ export function OneService({ id }: { id: string }) {
         <Moves service={id} mayChange={mayChange} />
       )}
       {tab === "logs" ? (
-        <Logs {...common} failing={view.condition === "down" || view.condition === "degraded"} />
+        <Logs {...common} />
       ) : tab === "versions" ? (
         <Versions {...common} />
       ) : tab === "definition" || (tab === "edit" && !mayChange) ? (

@@ -150,7 +150,7 @@ export interface Job {
     maxRunTimeSeconds?: number;
     parameters?: Record<string, { default?: string }>;
   };
-  activeRuns: { id: string; status: string; createdAt: string; message?: string; tasks: { id: string }[] }[];
+  activeRuns: { id: string; status: string; createdAt: string; message?: string; tasks: unknown[]; items?: Items }[];
   schedules: { id: string; cron: string; timezone: string; enabled: boolean }[];
   history: { lastSkipReason?: string; successfulFinishedRuns: PastRun[]; failedFinishedRuns: PastRun[] };
 }
@@ -161,6 +161,17 @@ export interface PastRun {
   finishedAt: string;
   message?: string;
   tasks: string[];
+  items?: Items;
+}
+
+/** Items is jobs.Items. */
+export interface Items {
+  total: number;
+  succeeded: number;
+  running: number;
+  failed: number[];
+  retrying: number[];
+  unfinished?: string;
 }
 
 export interface Version {
