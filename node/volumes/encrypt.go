@@ -1,7 +1,6 @@
 package volumes
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -21,18 +20,7 @@ func (c *call) encrypt(write writeFunc, result *wire.Result) writeFunc {
 	}
 	return func(out io.Writer) error {
 		hash := sha256.New()
-		err := encryption.Encrypt(io.MultiWriter(out, hash), c.Recipient, func(plain io.Writer) error {
-			r, w := io.Pipe()
-			verified := make(chan error)
-			go func() {
-				_, err := archive.Verify(r)
-				r.CloseWithError(err)
-				verified <- err
-			}()
-			err := write(io.MultiWriter(plain, w))
-			w.CloseWithError(err)
-			return cmp.Or(err, <-verified)
-		})
+		err := encryption.Encrypt(io.MultiWriter(out, hash), c.Recipient, verifyWhileWriting(write))
 		result.Recipient, result.Checksum = c.Recipient, hex.EncodeToString(hash.Sum(nil))
 		return err
 	}

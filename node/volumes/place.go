@@ -29,6 +29,11 @@ type storage interface {
 	Close()
 }
 
+// provingStorage is a storage whose checksums may prove that it holds what was written. See s3.Bucket.PutAndProve.
+type provingStorage interface {
+	PutAndProve(ctx context.Context, name string, usage []int64, write writeFunc) (proven bool, err error)
+}
+
 type writeFunc = func(io.Writer) error
 
 // place is a directory of backups, or one backup in it.
@@ -74,15 +79,20 @@ func (p *place) backupsOf(ctx context.Context, service string) ([]backups.Backup
 	return backups.ForService(service, names), nil
 }
 
-// put stores a backup, reads it back, and marks it as verified. It returns the backup's location.
+// put stores a backup, checks it, and marks it as verified. It returns the backup's location.
 func (p *place) put(ctx context.Context, c *call, b backups.Backup, usage []int64, write writeFunc) (string, error) {
 	name, hash := cmp.Or(p.name, b.Name()), sha256.New()
-	err := p.Put(ctx, name, usage, func(out io.Writer) error { return write(io.MultiWriter(out, hash)) })
+	proven, err := p.putArchive(ctx, c, name, usage, func(out io.Writer) error {
+		return write(io.MultiWriter(out, hash))
+	})
 	if err != nil {
 		return "", classify(fmt.Errorf("write %s: %w", p.locationOf(name), err))
 	}
 	sum := hex.EncodeToString(hash.Sum(nil))
-	switch _, err := p.verify(ctx, c, name, sum); {
+	if !proven {
+		_, err = p.verify(ctx, c, name, sum)
+	}
+	switch {
 	case errors.Is(err, errDamaged):
 		return "", errors.Join(err, p.Delete(ctx, name))
 	case err != nil:
@@ -95,6 +105,18 @@ func (p *place) put(ctx context.Context, c *call, b backups.Backup, usage []int6
 		return "", classify(fmt.Errorf("write the checksum of %s: %w", p.locationOf(name), err))
 	}
 	return p.locationOf(name), nil
+}
+
+// putArchive stores an archive, and reports whether it is known to be restorable without reading it back.
+func (p *place) putArchive(ctx context.Context, c *call, name string, usage []int64, write writeFunc) (bool, error) {
+	prover, canProve := p.storage.(provingStorage)
+	if !canProve {
+		return false, p.Put(ctx, name, usage, write)
+	}
+	if c.Recipient == "" { // otherwise encrypt verifies it
+		write = verifyWhileWriting(write)
+	}
+	return prover.PutAndProve(ctx, name, usage, write)
 }
 
 // prune deletes the backups that have expired now that another one was written. It also reports the backups of other

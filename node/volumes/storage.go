@@ -23,6 +23,22 @@ type bucketStorage struct {
 }
 
 func (b bucketStorage) Put(ctx context.Context, name string, usage []int64, write func(io.Writer) error) error {
+	return pipeUpload(usage, write, func(content io.Reader, size int64) error {
+		return b.Bucket.Put(ctx, b.prefix+name, content, size)
+	})
+}
+
+func (b bucketStorage) PutAndProve(ctx context.Context, name string, usage []int64, write writeFunc) (bool, error) {
+	proven := false
+	err := pipeUpload(usage, write, func(content io.Reader, size int64) (err error) {
+		proven, err = b.Bucket.PutAndProve(ctx, b.prefix+name, content, size)
+		return err
+	})
+	return proven, err
+}
+
+// pipeUpload passes the output of write, and the sum of usage, to upload.
+func pipeUpload(usage []int64, write writeFunc, upload func(content io.Reader, size int64) error) error {
 	var size int64
 	for _, bytes := range usage {
 		size += bytes
@@ -32,7 +48,7 @@ func (b bucketStorage) Put(ctx context.Context, name string, usage []int64, writ
 	defer writing.Wait()
 	defer r.Close()
 	writing.Go(func() { w.CloseWithError(write(w)) })
-	return b.Bucket.Put(ctx, b.prefix+name, r, size)
+	return upload(r, size)
 }
 
 func (b bucketStorage) Get(ctx context.Context, name string) (io.ReadCloser, error) {

@@ -1,6 +1,7 @@
 package volumes
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -100,6 +101,23 @@ func (p *place) verify(ctx context.Context, c *call, name, sum string) (result w
 	}
 	result.Time, result.Bytes = m.Time, source.count
 	return result, nil
+}
+
+// verifyWhileWriting makes write fail unless its output is an archive that can be restored.
+func verifyWhileWriting(write writeFunc) writeFunc {
+	return func(out io.Writer) error {
+		r, w := io.Pipe()
+		verified := make(chan error)
+		go func() {
+			_, err := archive.Verify(r)
+			r.CloseWithError(err)
+			verified <- err
+		}()
+
+		err := write(io.MultiWriter(out, w))
+		w.CloseWithError(err)
+		return cmp.Or(err, <-verified)
+	}
 }
 
 type writerFunc func([]byte) (int, error)

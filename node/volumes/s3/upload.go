@@ -3,16 +3,16 @@ package s3
 import (
 	"bytes"
 	"context"
+	"crypto/md5"
 	"encoding/xml"
 	"errors"
 	"fmt"
+	"hash"
 	"io"
 	"net/http"
 	"net/url"
 	"strconv"
 	"time"
-
-	"github.com/zeebo/xxh3"
 )
 
 const (
@@ -22,17 +22,23 @@ const (
 
 // Put stores an object of about the given size at most. The object appears only if the whole content was stored.
 func (b *Bucket) Put(ctx context.Context, key string, content io.Reader, size int64) error {
-	u := &upload{Bucket: b, key: key, partSize: max(minPartSize, size/maxParts), hash: xxh3.New()}
-	u.content = io.TeeReader(content, u.hash)
+	return b.newUpload(key, content, size).send(ctx)
+}
+
+func (b *Bucket) newUpload(key string, content io.Reader, size int64) *upload {
+	return &upload{Bucket: b, key: key, content: content, partSize: max(minPartSize, size/maxParts), crc: newCRC()}
+}
+
+func (u *upload) send(ctx context.Context) error {
 	if err := u.readPart(); err != nil {
 		return err
 	}
 	if int64(u.part.Len()) < u.partSize {
-		_, err := b.call(ctx, fewRetries, request{Method: http.MethodPut, Key: key, Body: u.part.Bytes()}, nil)
+		_, err := u.call(ctx, fewRetries, request{Method: http.MethodPut, Key: u.key, Body: u.part.Bytes()}, nil)
 		return err
 	}
-	create := request{Method: http.MethodPost, Key: key, Query: url.Values{"uploads": {""}}}
-	if _, err := b.call(ctx, fewRetries, create, &u.created); err != nil {
+	create := request{Method: http.MethodPost, Key: u.key, Query: url.Values{"uploads": {""}}}
+	if _, err := u.call(ctx, fewRetries, create, &u.created); err != nil {
 		return err
 	}
 	parts, err := u.sendParts(ctx)
@@ -47,15 +53,19 @@ func (b *Bucket) Put(ctx context.Context, key string, content io.Reader, size in
 	return err
 }
 
-// upload is a multipart upload.
+// upload is the state of one Put.
 type upload struct {
 	*Bucket
 	key      string
-	created  createdUpload
+	created  createdUpload // zero unless the upload is multipart
 	content  io.Reader
-	hash     *xxh3.Hasher // of the content that has been read
 	partSize int64
 	part     bytes.Buffer // the next part; empty after the last one
+
+	// These describe the content that has been read.
+	size     int64
+	crc      hash.Hash64
+	partSums []byte // the concatenated MD5 sums of the parts
 }
 
 type partList struct {
@@ -74,7 +84,13 @@ func (u *upload) request(method string, body []byte) request {
 
 func (u *upload) readPart() error {
 	u.part.Reset()
-	_, err := u.part.ReadFrom(io.LimitReader(u.content, u.partSize))
+	n, err := u.part.ReadFrom(io.LimitReader(u.content, u.partSize))
+	if n > 0 {
+		sum := md5.Sum(u.part.Bytes())
+		u.partSums = append(u.partSums, sum[:]...)
+		u.crc.Write(u.part.Bytes())
+		u.size += n
+	}
 	return err
 }
 
@@ -116,8 +132,8 @@ func (u *upload) compareStored(ctx context.Context) error {
 		return err
 	}
 	defer stored.Close()
-	hash := xxh3.New()
-	if _, err = io.Copy(hash, stored); err == nil && hash.Sum128() != u.hash.Sum128() {
+	crc := newCRC()
+	if _, err = io.Copy(crc, stored); err == nil && crc.Sum64() != u.crc.Sum64() {
 		return errors.New("it has different content")
 	}
 	return err
