@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"path"
 	"slices"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"muster/cmd/muster/compose/storage"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/volumeclient"
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
@@ -89,6 +91,11 @@ func deleteVolumes(c *cobra.Command, nodes *client.Client, project string, d sto
 	var failures []error
 	for _, v := range slices.Clone(s.Volumes) {
 		if reasons[v] == "" && s.IsMissing(v) {
+			if err := i.trashCopies(c, nodes, v); err != nil { // an earlier attempt may have left them
+				failures = append(failures, err)
+				reasons[v] = failed
+				continue
+			}
 			output.Notef(c, "%s: not found; `muster volume list` shows whether it is in the trash", v.Source())
 			s.Remove(v)
 			continue
@@ -219,7 +226,15 @@ func (i *inventory) trash(c *cobra.Command, nodes *client.Client, s *storage.Sta
 			return fmt.Errorf("%s: %w", d.Node, err)
 		}
 	}
-	return nil
+	return i.trashCopies(c, nodes, v)
+}
+
+// trashCopies deletes the standby and retained copies of a group volume. Those of a service are deleted with it.
+func (i *inventory) trashCopies(c *cobra.Command, nodes *client.Client, v *storage.Volume) error {
+	if v.Service != "" {
+		return nil
+	}
+	return volumeclient.DeleteCopiesOf(c, nodes, path.Join(i.group, v.Path))
 }
 
 // releaseTimeout is how long the stopped containers of a project may continue to use a volume.

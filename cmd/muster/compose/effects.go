@@ -2,6 +2,7 @@ package compose
 
 import (
 	"fmt"
+	"path"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -76,6 +77,16 @@ func approveDown(c *cobra.Command, nodes *client.Client, project string, d *depl
 		for _, v := range state.Volumes {
 			if reasons[v] == "" && !state.IsMissing(v) {
 				effects = append(effects, volumeclient.DeletionEffect(c, "the "+v.Source().String()))
+			}
+			if reasons[v] != "" || v.Service != "" {
+				continue
+			}
+			copies, err := volumeclient.CopiesOf(c, nodes, path.Join(stored.group, v.Path))
+			if err != nil {
+				return nil, err
+			}
+			for _, set := range copies {
+				effects = append(effects, volumeclient.DeletionEffect(c, volumeclient.DescribeCopy(set)))
 			}
 		}
 		for _, a := range d.services {

@@ -3,8 +3,6 @@ package volumeclient
 import (
 	"cmp"
 	"fmt"
-	"net/http"
-	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -73,15 +71,11 @@ func removeCopy(c *cobra.Command, nodes *client.Client, v marathon.VolumeSet, na
 		return fmt.Errorf("%s is one of %d volumes of %s: to delete them all, run `muster volume rm %s`",
 			name, len(v.Volumes), DescribeCopy(v), services.CopyID(v.InstanceID))
 	}
-	if v.GroupVolume != "" && erases(c) {
-		return fmt.Errorf("%s is a copy of a group volume: delete it without --erase, and then erase %s~%s", name,
-			v.GroupVolume, services.CopyID(v.InstanceID))
-	}
 	if err := cli.ApproveEffects(c, DeletionEffect(c, DescribeCopy(v))); err != nil {
 		return err
 	}
 	return Delete(c, nodes, func(one apitypes.Volume) bool { return one.Instance == v.InstanceID }, func() error {
-		if err := nodes.SendJSON(c.Context(), http.MethodDelete, "/v2/volumes/"+url.PathEscape(v.InstanceID), nil, nil); err != nil {
+		if err := deleteSet(c, nodes, v); err != nil {
 			return err
 		}
 		return output.Result(c, v, "%s is being deleted", DescribeCopy(v))

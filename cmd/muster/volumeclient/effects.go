@@ -2,6 +2,7 @@ package volumeclient
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -29,6 +30,18 @@ func DeletionEffects(c *cobra.Command, nodes *client.Client, scope func(apitypes
 	for _, v := range all.where(func(v Stored) bool { return !v.trashed() && scope(v.Volume) }) {
 		effects = append(effects, DeletionEffect(c, "the "+v.String()))
 	}
+
+	// Only the leader lists the copies of group volumes.
+	sets, err := fetchSets(c, nodes)
+	if err != nil {
+		effects = append(effects, fmt.Sprintf("delete copies that could not be listed (%v)", err))
+	}
+	for _, set := range sortSets(sets) {
+		if set.GroupVolume != "" && slices.ContainsFunc(volumesOf(set), func(v Stored) bool { return scope(v.Volume) }) {
+			effects = append(effects, DeletionEffect(c, DescribeCopy(set)))
+		}
+	}
+
 	for _, n := range all.Unreachable {
 		effects = append(effects, fmt.Sprintf("delete any such volumes on %s, which did not list them", n.Node))
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -34,15 +35,10 @@ func CheckErase(c *cobra.Command, deletes bool, flag string) error {
 }
 
 // Delete calls request, which deletes some or all of the volumes in scope. With --erase, it then waits until they are
-// in the trash, and erases them. Earlier entries of the trash are kept.
+// in the trash, and erases them. Earlier entries of the trash are kept. Finally, it lists the copies that remain.
 func Delete(c *cobra.Command, nodes *client.Client, scope func(apitypes.Volume) bool, request func() error) error {
 	if !erases(c) {
-		affected := findAffectedNodes(c, nodes, scope)
-		err := request()
-		if err == nil {
-			printUndoNote(c, nodes, affected)
-		}
-		return err
+		return moveToTrash(c, nodes, scope, request)
 	}
 	before, err := fetchInventory(c, nodes)
 	if err != nil {
@@ -57,14 +53,38 @@ func Delete(c *cobra.Command, nodes *client.Client, scope func(apitypes.Volume) 
 	if err := request(); err != nil {
 		return err
 	}
+
+	defer printRemains(c, nodes, known)
 	if err := await(c, func() (string, error) { return eraseDeleted(c, nodes, known) }); err != nil {
 		return fmt.Errorf("not all data was erased: %w. Run `muster volume rm --erase VOLUME` once it is in the trash", err)
 	}
 	return nil
 }
 
+// moveToTrash is Delete without --erase. It needs no inventory, so a node that is down does not delay it.
+func moveToTrash(c *cobra.Command, nodes *client.Client, scope func(apitypes.Volume) bool, request func() error) error {
+	affected := []string{"*"}
+	sets, err := fetchSets(c, nodes)
+	if err == nil {
+		affected = findAffectedNodes(c, nodes, sets, scope)
+	}
+	if err := request(); err != nil {
+		return err
+	}
+
+	if cli.Waits(c) { // otherwise the copies may yet be deleted
+		var deleted deletedVolumes
+		for _, set := range sets {
+			deleted = append(deleted, slices.DeleteFunc(volumesOf(set), func(v Stored) bool { return !scope(v.Volume) })...)
+		}
+		printRemains(c, nodes, deleted)
+	}
+	printUndoNote(c, nodes, affected)
+	return nil
+}
+
 // eraseDeleted erases the new entries of known volumes. It returns what it still has to wait for, or "".
-func eraseDeleted(c *cobra.Command, nodes *client.Client, known []Stored) (pending string, _ error) {
+func eraseDeleted(c *cobra.Command, nodes *client.Client, known []Stored) (string, error) {
 	sets, err := fetchSets(c, nodes)
 	if err != nil {
 		return "", err
@@ -73,15 +93,17 @@ func eraseDeleted(c *cobra.Command, nodes *client.Client, known []Stored) (pendi
 	if err != nil {
 		return "", err
 	}
+
+	var pending []string
 	for _, was := range slices.DeleteFunc(slices.Clone(known), Stored.trashed) {
 		set, kept := sets[was.Instance]
 		absent := slices.ContainsFunc(now.Unreachable, func(a apitypes.UnreachableNode) bool { return a.Node == was.Node })
-		if set.State == services.Wiping || absent && was.Lineage != "" {
-			pending = was.String()
+		if set.State == services.Wiping || (absent && was.Lineage != "") {
+			pending = append(pending, was.String())
 		}
 		for _, v := range now.where(was.sameVolume) {
 			if !v.trashed() && !kept && v.Kind != apitypes.GroupVolume { // group volumes are deleted synchronously
-				pending = v.String()
+				pending = append(pending, v.String())
 			}
 			if v.trashed() && !slices.ContainsFunc(known, func(old Stored) bool { return old.Entry == v.Entry }) {
 				if err := erase(c, nodes, v); err != nil {
@@ -91,10 +113,14 @@ func eraseDeleted(c *cobra.Command, nodes *client.Client, known []Stored) (pendi
 			}
 		}
 	}
-	return pending, nil
+	return strings.Join(slices.Compact(pending), ", "), nil
 }
 
+// sameVolume also matches a copy of a group volume with its entry in the trash, which has another name.
 func (v Stored) sameVolume(o Stored) bool {
+	if o.isDiscardedCopy() && v.Instance != "" {
+		return v.Owner == o.ownerID() && services.CopyID(v.Instance) == services.CopyID(o.asCopy().Instance)
+	}
 	return v.ID == o.ID && v.Owner == o.Owner && (v.Node == o.Node || v.Kind == apitypes.ServiceVolume)
 }
 

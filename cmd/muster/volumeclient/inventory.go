@@ -13,6 +13,7 @@ import (
 	"muster/cmd/muster/output"
 	"muster/node/apitypes"
 	"muster/node/client"
+	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
 )
 
@@ -47,12 +48,15 @@ func (v Stored) name() string {
 func (v Stored) shortID() string { return fmt.Sprintf("%.8s", v.ID[strings.LastIndex(v.ID, "#")+1:]) }
 
 func (v Stored) hasName(name string) bool {
+	if v.isDiscardedCopy() && name == services.CopyID(v.asCopy().Instance) {
+		return true
+	}
 	return name != "" && (name == v.Entry || name == v.name() ||
 		v.Directory == "" && v.Kind == apitypes.ServiceVolume && (name == v.ID || name == v.shortID()))
 }
 
 func (v Stored) String() string {
-	return fmt.Sprintf("volume %s of %s on %s", v.name(), v.Owner, v.Node)
+	return fmt.Sprintf("volume %s of %s on %s", v.name(), PlainName(v.Owner), v.Node)
 }
 
 // inventory is what the nodes hold. The trash of each node is sorted oldest first.
@@ -112,9 +116,10 @@ func fetchSets(c *cobra.Command, nodes *client.Client) (map[string]marathon.Volu
 
 func volumesOf(set marathon.VolumeSet) (all []Stored) {
 	for _, v := range set.Volumes {
-		all = append(all, Stored{Node: set.Host, TrashEntry: apitypes.TrashEntry{Volume: apitypes.Volume{
+		entry := apitypes.TrashEntry{Index: set.Index, Volume: apitypes.Volume{
 			Kind: apitypes.ServiceVolume, ID: v.ID, Owner: set.ServiceID, Role: set.Role, Instance: set.InstanceID,
-		}}})
+		}}
+		all = append(all, Stored{TrashEntry: entry, Node: set.Host, State: set.State})
 	}
 	return all
 }

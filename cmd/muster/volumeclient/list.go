@@ -83,8 +83,7 @@ func (all *inventory) addStates(sets map[string]marathon.VolumeSet) {
 	}
 	for instance, set := range sets {
 		for _, v := range volumesOf(set) {
-			if v.State, v.Index = set.State, set.Index; !reported[instance] &&
-				(set.GroupVolume == "" || set.State != services.InUse) {
+			if !reported[instance] && (set.GroupVolume == "" || set.State != services.InUse) {
 				all.Volumes = append(all.Volumes, v)
 			}
 		}

@@ -61,6 +61,8 @@ func (v Stored) asCopy() Stored {
 	return v
 }
 
+func (v Stored) isDiscardedCopy() bool { return v.asCopy().Kind != v.Kind }
+
 // recall has the leader take a copy of a group volume out of the trash.
 func (v Stored) recall(c *cobra.Command, nodes *client.Client) error {
 	q := url.Values{"host": {v.host}, "generation": {fmt.Sprint(v.Generation)}}

@@ -34,8 +34,12 @@ func Remove(c *cobra.Command, nodes *client.Client, name, node string) error {
 	if err != nil {
 		return err
 	}
+	wasLive := !v.trashed()
 	if err := remove(c, nodes, &v); err != nil {
 		return err
+	}
+	if wasLive {
+		defer printRemains(c, nodes, deletedVolumes{v})
 	}
 	return output.Show(c, v, func(out *output.Printer) {
 		if v.trashed() {

@@ -87,6 +87,7 @@ func (all inventory) selectEntries(name string) ([]Stored, error) {
 			return v.isInstanceVolume() && v.Generation == 0 && v.Index == nil &&
 				slices.ContainsFunc(named, func(o Stored) bool { return o.Owner == v.Owner && o.Generation > 0 })
 		})
+		named = withoutGroupCopies(named)
 	}
 	if len(named) == 0 {
 		return nil, fmt.Errorf("the trash has no volume %q: see `muster volume list`", name)
@@ -103,6 +104,14 @@ func (all inventory) selectEntries(name string) ([]Stored, error) {
 			return o.Entry == v.Entry || o.isInstanceVolume() && v.isInstanceVolume() && o.Instance == v.Instance
 		})
 	}), nil
+}
+
+// withoutGroupCopies omits the copies of the group volumes that are themselves among the entries.
+func withoutGroupCopies(entries []Stored) []Stored {
+	return slices.DeleteFunc(slices.Clone(entries), func(v Stored) bool {
+		isOriginal := func(o Stored) bool { return !o.isDiscardedCopy() && o.ownerID() == v.ownerID() }
+		return v.isDiscardedCopy() && slices.ContainsFunc(entries, isOriginal)
+	})
 }
 
 func (v Stored) isInstanceVolume() bool { return v.Kind == apitypes.ServiceVolume && v.Directory == "" }

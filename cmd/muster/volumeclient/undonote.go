@@ -28,10 +28,11 @@ func PrintUndoNote(c *cobra.Command, nodes *client.Client) { printUndoNote(c, no
 
 // findAffectedNodes returns the names of the nodes that have service volumes in scope, or "*" if they are unknown
 // or many. Group volumes are deleted only on nodes that can list them.
-func findAffectedNodes(c *cobra.Command, nodes *client.Client, scope func(apitypes.Volume) bool) (names []string) {
+func findAffectedNodes(
+	c *cobra.Command, nodes *client.Client, sets map[string]marathon.VolumeSet, scope func(apitypes.Volume) bool,
+) (names []string) {
 	var view apitypes.NodesView
-	sets, err := fetchSets(c, nodes)
-	if err == nil && nodes.GetJSON(c.Context(), "/muster/v1/nodes", &view) == nil {
+	if nodes.GetJSON(c.Context(), "/muster/v1/nodes", &view) == nil {
 		if names = nodesWithVolumes(view.Nodes, sets, scope); len(names) <= maxSeparateChecks {
 			return names
 		}

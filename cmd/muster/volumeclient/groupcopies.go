@@ -1,0 +1,55 @@
+package volumeclient
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/node/client"
+	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/marathon"
+)
+
+// CopiesOf returns the standby and retained copies of a group volume, such as /shop/uploads.
+func CopiesOf(c *cobra.Command, nodes *client.Client, volume string) ([]marathon.VolumeSet, error) {
+	sets, err := fetchSets(c, nodes)
+	if err != nil {
+		return nil, fmt.Errorf("list the copies of %s: %w", volume, err)
+	}
+	return slices.DeleteFunc(sortSets(sets), func(set marathon.VolumeSet) bool {
+		return set.GroupVolume != volume || !isCopyState(set.State)
+	}), nil
+}
+
+// DeleteCopiesOf moves the results of CopiesOf to the trash, as the deletion of a service does with its copies. The
+// leader cannot do that unasked, because it cannot tell a deleted group volume from one that is being replaced.
+func DeleteCopiesOf(c *cobra.Command, nodes *client.Client, volume string) error {
+	copies, err := CopiesOf(c, nodes, volume)
+	if err != nil {
+		return err
+	}
+	for _, set := range copies {
+		if err := deleteSet(c, nodes, set); err != nil && !cli.HasStatus(err, http.StatusNotFound) {
+			return fmt.Errorf("delete %s: %w", DescribeCopy(set), cli.FormatAPIError(err))
+		}
+	}
+	return nil
+}
+
+func deleteSet(c *cobra.Command, nodes *client.Client, set marathon.VolumeSet) error {
+	return nodes.SendJSON(c.Context(), http.MethodDelete, "/v2/volumes/"+url.PathEscape(set.InstanceID), nil, nil)
+}
+
+func isCopyState(state string) bool { return state == services.Standby || state == services.Retained }
+
+func sortSets(sets map[string]marathon.VolumeSet) (sorted []marathon.VolumeSet) {
+	for _, id := range slices.Sorted(maps.Keys(sets)) {
+		sorted = append(sorted, sets[id])
+	}
+	return sorted
+}

@@ -1,0 +1,52 @@
+package volumes
+
+import (
+	"fmt"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+
+	"muster/deploy/e2e"
+)
+
+func TestEraseCoversOnlyTheCopiesOfDeletedVolumes_Long(t *testing.T) {
+	if e2e.RerunIsolated(t) {
+		return
+	}
+	store := t.TempDir()
+	config := e2e.ComposeConfig(e2e.Binary)
+	config.Args = append(config.Args, "--host-path-volumes", store)
+	e2e.StartClusterWith(t, config)
+	e2e.CLI(t, "image", "push", e2e.ComposeImage(t))
+	expectOnlyKept := func(copies int) {
+		t.Helper()
+		list := strings.TrimSpace(string(e2e.CLI(t, "volume", "list")))
+		if strings.Count(list, "\n") != copies || strings.Count(list, "/shop/compose/kept") != copies {
+			t.Fatalf("want only %d copies of the volume that the file no longer uses:\n%s", copies, list)
+		}
+	}
+
+	p := e2e.NewComposeProject(t)
+	p.Up(fmt.Sprintf(`db: {<<: *box, volumes: ["data:/v", "files:/f", "kept:/k"], `+
+		`x-muster: {shutdownDelaySeconds: 0, backup: {schedule: "0 0 29 2 *", to: %s}}}, `+
+		`web: {<<: *box, volumes: ["files:/f:ro", "kept:/k:ro"]}`, store), "data: {}, files: {}, kept: {}")
+	p.Expect("db", ">/v/table >/f/upload >/k/file", "")
+	var backup struct{ Location string }
+	e2e.ParseJSON(t, e2e.CLI(t, "volume", "backup", "shop/db", "-o", "json"), &backup)
+	for range 2 { // the second restore makes the first one's copies diverged
+		e2e.CLI(t, "volume", "restore", "shop/db", "node:"+backup.Location)
+	}
+
+	p.Write(`db: {<<: *box, volumes: ["data:/v", "files:/f"]}, web: *box`, "data: {}, files: {}")
+	out, err := exec.Command(e2e.Binary, "compose", "-f", p.File, "down", "--volumes", "--erase").CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	expectOnlyKept(3)
+
+	for _, command := range regexp.MustCompile("remains: .*`muster (.*)`").FindAllStringSubmatch(string(out), -1) {
+		e2e.CLI(t, strings.Fields(command[1])...)
+	}
+	expectOnlyKept(1)
+}
