@@ -94,7 +94,7 @@ var mayImport = map[string][]string{
 	"node/monitoring/usage/recorder": {"offers/lib/recent", "node/frameworks/savings", "node/agent/state", "offers/acl", "offers/mesos", "offers/resource", "isolate", "telemetry"},
 	"node/frameworks/savings":        {"node/frameworks/definition", "node/frameworks/placement", "offers/acl", "offers/mesos", "telemetry/workload"},
 
-	"node/problems":                 {"offers/extension/fitness", "offers/tenant", "telemetry/workload"},
+	"node/problems":                 {"offers/extension/generation", "offers/extension/fitness", "offers/tenant", "telemetry/workload"},
 	"node/monitoring/problemclient": {"node/problems", "node/apitypes", "node/client", "node/network/diagnose"},
 	"node/monitoring/problemapi":    {"node/monitoring/problemclient", "node/problems", "node/client"},
 	"node/monitoring/problemsource": {"node/apitypes", "node/monitoring", "node/problems", "node/agent", "node/api", "node/frameworks", "node/network", "node/peers", "node/volumes/csi", "offers", "p2p"},
@@ -289,7 +289,7 @@ var mayImport = map[string][]string{
 	"cmd":              {"node", "p2p", "consensus", "isolate", "telemetry", "offers"},
 	"cmd/muster-shim":  {"isolate"},
 	"cmd/libmesos":     {"node/client", "offers/mesos"},
-	"deploy/bench":     {"telemetry/estimate", "telemetry/workload", "node/fleet/release", "node/client", "node/netmap", "telemetry/replay", "telemetry/profiling", "deploy/bench/sim", "deploy/bench/leadersim", "deploy/bench/plateau", "deploy/bench/fleet", "deploy/bench/podstart", "deploy/bench/regress", "deploy/release", "deploy/bench/versus", "offers/mesos", "deploy/e2e/kubernetes/fixture", "deploy/testbed", "deploy/testbed/hosts", "deploy/e2e/browser"},
+	"deploy/bench":     {"node/volumes/s3/s3test", "telemetry/estimate", "telemetry/workload", "node/fleet/release", "node/client", "node/netmap", "telemetry/replay", "telemetry/profiling", "deploy/bench/sim", "deploy/bench/leadersim", "deploy/bench/plateau", "deploy/bench/fleet", "deploy/bench/podstart", "deploy/bench/regress", "deploy/release", "deploy/bench/versus", "offers/mesos", "deploy/e2e/kubernetes/fixture", "deploy/testbed", "deploy/testbed/hosts", "deploy/e2e/browser"},
 	"deploy/schemas":   {"node/config", "node/frameworks/definition", "node/frameworks/jobs"},
 	"deploy/e2e/drift": {"deploy/testbed/hosts", "isolate/reconcile", "isolate/runc/state"},
 	"deploy": {"node/volumes/s3/s3test", "node/datadir", "node/problems", "offers/extension/composelabel", "node/apitypes", "node/frameworks/savings", "node/netmap", "node/fleet/release", "node/fleet/waves", "isolate/reconcile", "node/client", "node/recordio", "offers/mesos", "isolate/isolatetest", "isolate/lib/crash", "isolate/network/netns", "isolate/volume/csi/csitest",

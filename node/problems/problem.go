@@ -42,6 +42,10 @@ type Problem struct {
 	Secondary    bool     `json:"secondary,omitempty"`
 	ServicesDown []string `json:"services_down,omitempty"` // the services that are down because the node is offline
 
+	// Application is the Compose project, or else the service or group volume, whose data has the problem.
+	Application string `json:"application,omitempty"`
+	Recovery    bool   `json:"recovery,omitempty"` // the remedy brings back data that is unavailable
+
 	owner    string        // see owner.go
 	nodes    []string      // IDs of the nodes that explain a secondary problem
 	part     string        // distinguishes problems of the same kind and subject
@@ -154,6 +158,7 @@ func applyRules(s *Snapshot, crashes map[crashKey]crashHistory) (f findings) {
 		rule(s)
 	}
 	f.nameGroupVolumes(s)
+	f.assignApplications(s)
 	return f
 }
 
@@ -200,7 +205,7 @@ func truncate(text string, size int) string {
 func sortProblems(all []Problem) []Problem {
 	slices.SortFunc(all, func(a, b Problem) int {
 		if a.Severity != b.Severity {
-			return slices.Index(Severities, a.Severity) - slices.Index(Severities, b.Severity)
+			return compareSeverity(a.Severity, b.Severity)
 		}
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), strings.Compare(a.Subject.Name, b.Subject.Name),
 			strings.Compare(a.Subject.ID, b.Subject.ID), strings.Compare(a.Node, b.Node), strings.Compare(a.part, b.part))

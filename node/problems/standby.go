@@ -41,6 +41,7 @@ func (f *findings) checkStandbys(s *Snapshot) {
 		case c.SourceDown || s.Time.Sub(c.Time) > 2*interval+standbyGrace:
 			p = f.addf(StandbyStale, c.Service, "the copy of instance %d on %s is from %s: %s", c.Index, c.Host,
 				c.Time.UTC().Format(time.RFC3339), cmp.Or(c.Obstacle, "a pass takes longer than standby.intervalSeconds"))
+			p.Recovery = c.SourceDown
 			if c.SourceDown && c.GlobalHost != "" {
 				p.Remedy = "if the node is lost, continue from the copy with `muster node replace " + quoteArgument(c.GlobalHost) + "`"
 			} else if c.SourceDown {

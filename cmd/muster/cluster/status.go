@@ -3,7 +3,6 @@ package cluster
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -93,15 +92,8 @@ func printProblems(out *output.Printer, list problems.List) {
 			out.Line("No problems.\n")
 		}
 	}
-	groups, hidden := list.Grouped()
-	shown := map[problems.Kind]int{}
-	for _, g := range groups {
-		if shown[g.Kind]++; shown[g.Kind] > shownPerKind {
-			hidden += g.Count
-		} else {
-			printGroup(out, g)
-		}
-	}
+	entries, hidden := list.Entries()
+	hidden += printEntries(out, entries)
 	if hidden > 0 {
 		out.Line("%d more are not shown; -o json lists up to %d of each kind.\n", hidden, problems.DefaultLimit)
 	}
@@ -113,19 +105,4 @@ func printProblems(out *output.Printer, list problems.List) {
 
 func isSinglePointOfFailure(p problems.Problem) bool {
 	return p.Kind == problems.SingleVoter || p.Kind == problems.NoRelay || p.Kind == problems.SinglePointOfFailure
-}
-
-func printGroup(out *output.Printer, g problems.Group) {
-	if !g.Since.IsZero() {
-		g.Summary += " (" + output.Since(g.Since) + ")"
-	}
-	if g.Silence.ID != "" {
-		g.Summary += " [silenced for " + output.Duration(time.Until(g.Silence.Until)) + " by " + g.Silence.ID + "]"
-	}
-	out.Line("%-9s %s", string(g.Severity), g.Summary)
-	if g.Count > 1 {
-		out.Line("          %s", problems.JoinNames(g.Nodes, shownNodes))
-		g.Cause = "for example, " + g.Node + ": " + g.Cause
-	}
-	out.Line("          %s\n          → %s\n", g.Cause, g.Remedy)
 }
