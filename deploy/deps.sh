@@ -13,6 +13,7 @@
 #   deps.sh java       to test with Spark and other frameworks in Java
 #   deps.sh faults     to run make faults
 #   deps.sh data       to try Kafka and Hadoop as services
+#   deps.sh restic     to test the restic example
 #   deps.sh kubernetes to run make test-kubernetes
 #   deps.sh arm64      to build for arm64 on another machine
 #   deps.sh amd64      to build for amd64 on another machine
@@ -128,6 +129,10 @@ if [ "${1:-}" = bench ] || [ "${1:-}" = compare ]; then
 	need iperf3 sh -c 'command -v iperf3'
 	need iputils-ping sh -c 'command -v ping'
 	need busybox-static sh -c 'command -v busybox && ! ldd "$(command -v busybox)"'
+fi
+if [ "${1:-}" = bench ] || [ "${1:-}" = restic ]; then
+	need restic sh -c 'command -v restic'
+	need zstd sh -c 'command -v zstd'
 fi
 if [ "${1:-}" = bench ]; then
 	need nginx-light sh -c 'command -v nginx'

@@ -147,7 +147,7 @@ faults-data: muster
 
 # Builds and installs the inputs of the last release's tests, and of the tests with the tags release and soak.
 check-inputs: build clients java
-	@deploy/deps.sh test-long && deploy/deps.sh node && deploy/e2e/kubernetes/install.sh
+	@deploy/deps.sh test-long && deploy/deps.sh node && deploy/deps.sh restic && deploy/e2e/kubernetes/install.sh
 	$(CHECK_RUN) ./deploy/release/build
 
 # Runs the last release's end-to-end tests against the current binary, or some of them: make test-compat RUN=Compose.
