@@ -73,6 +73,8 @@ func runRows() []row {
 		{name: "run/image-faults", unit: "×", goal: maxCopies, better: lower, root: true, measure: imageToSiteWithFaults},
 		{name: "run/upgrade-uplink", unit: "×", goal: maxCopies, better: lower, root: true, measure: releaseToSite},
 		{name: "run/volume-move", unit: "s", goal: 5, better: lower, root: true, measure: volumeMove},
+		{name: "run/backup-traffic", unit: "×", goal: 1.1, better: lower, root: true, measure: backupTraffic},
+		{name: "run/backup-restic", unit: "%", goal: 3, better: lower, root: true, worst: true, measure: resticUploads},
 		{name: "run/transfer-fail-back", unit: "×", goal: 1.5, better: lower, root: true, measure: volumeTransfer("fail back")},
 		{name: "run/transfer-grow", unit: "×", goal: 1.5, better: lower, root: true, measure: volumeTransfer("grow")},
 		{name: "run/transfer-drain", unit: "×", goal: 1.5, better: lower, root: true, measure: volumeTransfer("drain")},
