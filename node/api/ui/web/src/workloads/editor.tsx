@@ -207,6 +207,11 @@ function Review({ kind, plan, children }: { kind: Kind; plan: Plan; children: Co
       }
       aside={<span class="dim">Nothing has been changed yet</span>}
     >
+      {plan.warnings.map(text => (
+        <p key={text} class="reason warn">
+          Warning: {text}
+        </p>
+      ))}
       {plan.changes.length === 0 && <p class="none">No changes. The {kind.name} already has this definition.</p>}
       {plan.changes.map(c => (
         <>

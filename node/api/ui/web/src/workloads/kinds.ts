@@ -40,6 +40,12 @@ function submit(method: string, path: string, { text, format, base }: Edit, quer
   });
 }
 
+/** readPlan adds the texts of the Warning headers, which the browser has joined with commas. */
+async function readPlan(response: Response): Promise<Plan> {
+  const quoted = response.headers.get("Warning")?.match(/"(?:[^"\\]|\\.)*"/g) ?? [];
+  return { ...(await response.json()), warnings: quoted.map(text => text.slice(1, -1).replace(/\\(.)/g, "$1")) };
+}
+
 /** appURL returns the URL of a service. With pods=true, the API presents pods as apps. */
 export const appURL = (id: string, below = "", query: Record<string, string> = {}) =>
   url("v2/apps" + id.split("/").map(encodeURIComponent).join("/") + below, { pods: "true", ...query });
@@ -54,7 +60,7 @@ export const service: Kind = {
   path: id => ["service", ...id.split("/").filter(Boolean)],
   versionsURL: id => appURL(id, "/versions", { embed: "history" }),
   taskPrefix: id => id.slice(1).replaceAll("/", "_") + ".instance-",
-  plan: async edit => (await submit("PUT", "v2/apps", edit, { ...replace, dryRun: "true", embed: "changes" })).json(),
+  plan: edit => submit("PUT", "v2/apps", edit, { ...replace, dryRun: "true", embed: "changes" }).then(readPlan),
   apply: edit => submit("PUT", "v2/apps", edit, replace),
   rollBack: (id, target, current) =>
     send("PUT", appURL(id, "", { force: "true", expectVersion: current.version }), { version: target.version }),
@@ -83,7 +89,7 @@ export const job: Kind = {
   path: id => ["job", id],
   versionsURL: id => jobURL(id, "/versions"),
   taskPrefix: id => id + "_",
-  plan: async edit => (await submit("POST", scheduledJobs + "/plan", edit, { dryRun: "true", id: edit.id })).json(),
+  plan: edit => submit("POST", scheduledJobs + "/plan", edit, { dryRun: "true", id: edit.id }).then(readPlan),
   apply: edit =>
     edit.base
       ? submit("PUT", `${scheduledJobs}/${encodeURIComponent(edit.id)}`, edit)

@@ -191,6 +191,7 @@ export interface Definition {
 }
 
 export interface Plan {
+  warnings: string[];
   steps?: Step[];
   changes: { id: string; beforeText?: string; afterText?: string }[];
 }
