@@ -64,9 +64,9 @@ func printEvents(c *cobra.Command, nodes *client.Client) (err error) {
 	watching.Go(func() {
 		following("nodes", watch(ctx, readJSON[apitypes.NodesView](nodes, "/muster/v1/nodes"), nodeEvents, emit))
 	})
-	watching.Go(func() { following("tokens", watch(ctx, readAdmissions(nodes), tokenEvents, emit)) })
+	watching.Go(func() { following("tokens", watchIfAllowed(ctx, readAdmissions(nodes), tokenEvents, emit)) })
 	watching.Go(func() {
-		following("the CA", watch(ctx, readJSON[apitypes.CAView](nodes, authorityPath), authorityEvents, emit))
+		following("the CA", watchIfAllowed(ctx, readJSON[apitypes.CAView](nodes, authorityPath), authorityEvents, emit))
 	})
 	opened, wait := false, cli.Wait{Interval: time.Second}
 	if wait.Await(ctx, func() (bool, error) {
@@ -85,6 +85,23 @@ func printEvents(c *cobra.Command, nodes *client.Client) (err error) {
 		return nil // the user interrupted the command
 	}
 	return err
+}
+
+// watchIfAllowed is watch for a view that only admins may read. A denial is an error only if the caller had access.
+func watchIfAllowed[V any](
+	ctx context.Context, read func(context.Context) (V, error), diff func(before, now V) []clusterEvent,
+	emit func(text string, e any) error,
+) error {
+	hadAccess := false
+	denial := watch(ctx, func(ctx context.Context) (V, error) {
+		view, err := read(ctx)
+		hadAccess = hadAccess || err == nil
+		return view, err
+	}, diff, emit)
+	if !hadAccess {
+		return nil
+	}
+	return denial
 }
 
 func eventJSON(e any) ([]byte, error) {

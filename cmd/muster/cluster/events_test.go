@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"muster/node/client"
@@ -32,4 +33,22 @@ func TestEventsExitWhenTheTokenIsRevoked(t *testing.T) {
 	if err := printEvents(c, nodes); err == nil || !strings.Contains(err.Error(), "401") {
 		t.Errorf("got %v, want status 401", err)
 	}
+}
+
+func TestAdminEventsReportOnlyALossOfAccess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, isAdmin := range []bool{false, true} {
+			allowed := isAdmin
+			read := func(context.Context) (int, error) {
+				if !allowed {
+					return 0, &client.StatusError{Code: http.StatusForbidden}
+				}
+				allowed = false
+				return 0, nil
+			}
+			if err := watchIfAllowed(t.Context(), read, nil, nil); (err != nil) != isAdmin {
+				t.Errorf("admin at the start: %t, got the error %v", isAdmin, err)
+			}
+		}
+	})
 }
