@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -50,6 +51,9 @@ func Read(c *cobra.Command, files []string, schema Schema) ([]Definition, error)
 		return nil, fmt.Errorf("no definitions found in %s", strings.Join(files, ", "))
 	}
 	problems := schema.DescribeUnknownFields(all)
+	if len(problems) > 0 && slices.ContainsFunc(all, Definition.IsComposeFile) { // the flag would not help
+		return nil, errors.New(strings.Join(problems, "\n"))
+	}
 	if len(problems) > 0 && !allowUnknown {
 		return nil, errors.New(strings.Join(problems, "\n") + "\nUse --" + allowUnknownFlag + " to ignore unknown fields.")
 	}

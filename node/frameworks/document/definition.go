@@ -128,8 +128,12 @@ func (schema Schema) DescribeUnknownFields(all []Definition) (problems []string)
 		return nil
 	}
 	for _, def := range all {
+		if def.IsComposeFile() {
+			problems = append(problems, def.Position("services")+": "+composeFileAdvice)
+			continue
+		}
 		for _, f := range schema.UnknownFields(def.Fields) {
-			if len(problems) == maxReported {
+			if len(problems) >= maxReported {
 				return append(problems, "more unknown fields are not shown")
 			}
 			problems = append(problems, def.Position(f.steps()...)+": "+f.message())

@@ -80,6 +80,9 @@ func TestRequestErrorsNameTheLine(t *testing.T) {
 		"id: a\n\tcmd: x":      {2, "indented with a tab"},
 		"id: a\ninstanses: 3":  {2, `did you mean "instances"`},
 		"id: a\ncmd: x\nid: b": {3, "already defined"},
+
+		"name: a\nservices: {web: {image: b}}": {2, "muster compose up"},
+		"id: a\nservices: {}":                  {2, `unknown field "services"`},
 	} {
 		_, err := schema.ParseRequest([]byte(body))
 		errs, _ := errors.AsType[definition.Errors](err)

@@ -60,6 +60,10 @@ func (schema Schema) ParseRequest(body []byte) (*Request, error) {
 	}
 	var errs definition.Errors
 	for _, def := range list {
+		if def.IsComposeFile() {
+			line := def.line([]string{"services"})
+			return nil, definition.Errors{{Path: "/", Errors: []string{composeFileAdvice}, Line: line}}
+		}
 		for _, f := range schema.UnknownFields(def.Fields) {
 			if len(errs) == maxReported {
 				return nil, errs
