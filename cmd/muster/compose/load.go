@@ -66,7 +66,7 @@ func (p *projectFiles) load(c *cobra.Command, services []string) (translate.Inpu
 	warnings := captureWarnings()
 	project, err := p.loadProject(c.Context(), composecli.WithoutEnvironmentResolution)
 	if loaded := project; err == nil {
-		project, err = limitMemory(func() (*types.Project, error) {
+		project, err = limitMemory(c.Context(), func() (*types.Project, error) {
 			enabled, err := loaded.WithServicesEnabled(services...)
 			if err != nil {
 				return nil, err
@@ -96,7 +96,7 @@ func (p *projectFiles) loadForCluster(c *cobra.Command, nodes *client.Client, na
 }
 
 func (p *projectFiles) loadProject(ctx context.Context, more ...composecli.ProjectOptionsFn) (*types.Project, error) {
-	return limitMemory(func() (*types.Project, error) { return p.readProject(ctx, more) })
+	return limitMemory(ctx, func() (*types.Project, error) { return p.readProject(ctx, more) })
 }
 
 func (p *projectFiles) readProject(ctx context.Context, more []composecli.ProjectOptionsFn) (*types.Project, error) {

@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"context"
 	"fmt"
 	"runtime/metrics"
 	"time"
@@ -15,8 +16,8 @@ var errProjectTooLarge = fmt.Errorf("loading the project takes more than %d MB o
 	"and extends entries, its port ranges, and variables that repeat other variables", maxLoadMemory>>20)
 
 // limitMemory runs a step of compose-go, which reads files and expands variables without any limit and cannot be
-// canceled. After errProjectTooLarge the step is still running, so the command must exit.
-func limitMemory(load func() (*types.Project, error)) (*types.Project, error) {
+// canceled. After errProjectTooLarge or an interrupt the step is still running, so the command must exit.
+func limitMemory(ctx context.Context, load func() (*types.Project, error)) (*types.Project, error) {
 	var project *types.Project
 	limit, done := heapSize()+maxLoadMemory, make(chan error, 1)
 	go func() {
@@ -28,6 +29,8 @@ func limitMemory(load func() (*types.Project, error)) (*types.Project, error) {
 		select {
 		case err := <-done:
 			return project, err
+		case <-ctx.Done():
+			return nil, fmt.Errorf("interrupted while loading the project: %w", ctx.Err())
 		case <-tick:
 		}
 	}

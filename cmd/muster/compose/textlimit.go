@@ -2,6 +2,8 @@ package compose
 
 import (
 	"fmt"
+	"regexp"
+	"strings"
 
 	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/template"
@@ -25,6 +27,26 @@ func limitExpandedText(o *loader.Options) {
 		if total += len(text); total > maxExpandedText {
 			return "", errTooMuchText
 		}
+		if err := checkSubstitutionDepth(text); err != nil {
+			return "", err
+		}
 		return substitute(text, variables)
 	}
+}
+
+// maxSubstitutionDepth limits the substitutions with an operator, such as ${A:-b}, in one line. Whether they are nested
+// or consecutive, compose-go recurses for each of them, and scans the rest of the line again.
+const maxSubstitutionDepth = 256
+
+var substitutionWithOperator = regexp.MustCompile(`\$\{\w+:?[-+?]`)
+
+func checkSubstitutionDepth(text string) error {
+	for line := range strings.Lines(text) {
+		unescaped := strings.ReplaceAll(line, "$$", "")
+		if len(substitutionWithOperator.FindAllStringIndex(unescaped, maxSubstitutionDepth+1)) > maxSubstitutionDepth {
+			return fmt.Errorf("the line that starts with %.40q has more than %d nested or consecutive substitutions",
+				line, maxSubstitutionDepth)
+		}
+	}
+	return nil
 }
