@@ -135,6 +135,7 @@ func prepareUpdate(
 		return nil, err
 	}
 	u.warnOfUnsharedNames()
+	u.warnOfAmbiguousHostGateway()
 	return u, errors.Join(u.checkOtherProjects(), u.checkUndeleted(), u.checkMoves(), u.warnOfUnsupportedNetworks())
 }
 

@@ -101,6 +101,10 @@ func (t *translator) hostGatewayUsers() [][]*service {
 			clients = append(clients, s)
 		}
 	}
+	hasServer := slices.ContainsFunc(t.services, func(s *service) bool { return s.config.NetworkMode == "host" })
+	for _, s := range clients {
+		s.CallsHostServer = !hasServer && !s.global
+	}
 	if !t.hostIsNode || clients == nil || servers == nil {
 		return nil
 	}

@@ -63,6 +63,7 @@ type Unit struct {
 	WantsUnconfined bool // the file disables the seccomp filter; see Input.Unconfined
 	PublishesSSH    bool // it publishes port 22, which needs a node setting
 	SharesNetwork   bool // it is on either side of a `network_mode: service:NAME`
+	CallsHostServer bool // it uses host-gateway for a server outside the project
 	Skipped         bool // it is a one-time job with no replicas
 	HasNodeData     bool // it is global, and its clients would see different data on each node
 }
