@@ -14,6 +14,7 @@ var meanings = map[string]string{
 	"config NAME": "CONFIG", "context NAME": "CONTEXT", "kubernetes NAME": "KUBERNETES", "secret NAME": "SECRET",
 	"user NAME": "USER", "volume NAME": "VOLUME", "volume csi NAME": "CSI_VOLUME",
 	"volume destroy ID": "VOLUME", "volume resize ID": "VOLUME",
+	"task cp SOURCE": "FILE", "task cp DESTINATION": "FILE",
 	"compose cp SOURCE": "FILE", "compose cp DESTINATION": "FILE", "node migrate PATH": "FILE",
 	"network FROM": "NODE|SERVICE_NAME", "network TO": "NODE|SERVICE_NAME",
 

@@ -15,6 +15,7 @@ import (
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/volumeclient"
+	"muster/isolate/filecopy"
 	"muster/node/apitypes"
 	"muster/node/volumes/archive"
 	"muster/node/volumes/wire"
@@ -165,7 +166,7 @@ func (u *update) upload(
 		return result, fmt.Errorf("its node %s is not available, or has to be upgraded", v.Node)
 	}
 	to.Group, to.Name, to.Agent = u.project.Group, v.Path, u.targets[at].AgentID
-	err = localdata.Pipe(func(w io.Writer) error { return archive.WriteEntries(w, size, entries) },
+	err = filecopy.Pipe(func(w io.Writer) error { return archive.WriteEntries(w, size, entries) },
 		func(r io.Reader) (err error) {
 			result, err = to.Send(u.cmd, u.nodes, r)
 			return err

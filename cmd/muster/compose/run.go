@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/google/uuid"
 	"github.com/mattn/go-shellwords"
@@ -16,12 +15,10 @@ import (
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
+	"muster/cmd/muster/taskclient"
 	"muster/isolate/session"
 	"muster/node/client"
 )
-
-// interruptGrace is how long the command of an interrupted run gets to exit.
-const interruptGrace = 10 * time.Second
 
 type runFlags struct {
 	sessionFlags
@@ -172,6 +169,6 @@ func (r *oneOffRun) runInExistingContainer() error {
 	if spec.Entrypoint != nil {
 		s = r.flags.session(r.cmd, session.Exec, slices.Concat(spec.Entrypoint, spec.Command))
 	}
-	s.GracePeriod = interruptGrace
+	s.GracePeriod = taskclient.InterruptGrace
 	return existing.run(r.cmd, r.nodes, s)
 }

@@ -143,15 +143,8 @@ func (r *oneOffRun) runContainer(id, label string) error {
 	if err != nil {
 		return err
 	}
-	lease, err := target.Lease(context.WithoutCancel(ctx))
-	if err != nil {
-		return err
-	}
-	defer lease.Close()
 	f.user, f.dir = "", ""
-	s := f.session(r.cmd, session.Run, nil)
-	s.GracePeriod = interruptGrace
-	return taskclient.ExitStatus(target.Run(ctx, s))
+	return target.RunOneOff(ctx, f.session(r.cmd, session.Run, nil))
 }
 
 // pinItems selects the current versions of a service's secrets and configs. Otherwise a new version would replace the

@@ -33,6 +33,16 @@ func FindContainer(c *cobra.Command, nodes *client.Client, task string) (Contain
 	return newFinder(c, nodes).Container(task)
 }
 
+// ContainerOf returns the container that a task's status update reports.
+func ContainerOf(c *cobra.Command, nodes *client.Client, status *mesos.TaskStatus) (Container, error) {
+	id := status.GetContainerStatus().GetContainerId()
+	if id == nil {
+		return Container{}, fmt.Errorf("task %s has not reported a container ID", status.GetTaskId().GetValue())
+	}
+	agent, err := resolve.AgentClient(c, nodes, status.GetAgentId().GetValue())
+	return Container{agent, id}, err
+}
+
 // ContainerFinder returns a FindContainer for the task IDs of one framework. It lists the tasks only once.
 func ContainerFinder(
 	c *cobra.Command, nodes *client.Client, framework string,
@@ -94,10 +104,21 @@ func (c Container) newSessionID() *mesos.ContainerID {
 	return &mesos.ContainerID{Value: new(uuid.NewString()), Parent: c.id}
 }
 
-// Lease keeps a container with session.InitMode running until the result is closed or this process exits.
-func (c Container) Lease(ctx context.Context) (io.Closer, error) {
-	s := Session{BuiltIn: session.Helper, Args: []string{session.Lease}}
-	return c.agent.Exec(ctx, c.newSessionID(), s.command(), nil)
+// InterruptGrace is how long an interrupted one-off command gets to exit.
+const InterruptGrace = 10 * time.Second
+
+// RunOneOff runs the session for which the container was created, and returns the result of ExitStatus. A lease keeps
+// a container with session.InitMode running until the exit status has been read.
+func (c Container) RunOneOff(ctx context.Context, s Session) error {
+	helper := Session{BuiltIn: session.Helper, Args: []string{session.Lease}}
+	lease, err := c.agent.Exec(context.WithoutCancel(ctx), c.newSessionID(), helper.command(), nil)
+	if err != nil {
+		return err
+	}
+	defer lease.Close()
+
+	s.GracePeriod = InterruptGrace
+	return ExitStatus(c.Run(ctx, s))
 }
 
 // Run runs a session, and returns its exit status as an error. See ExitStatus.

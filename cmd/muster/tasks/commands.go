@@ -6,7 +6,7 @@ import "github.com/spf13/cobra"
 func Commands() []*cobra.Command {
 	task := &cobra.Command{Use: "task", Short: "List and stop tasks, read their logs and run commands in them"}
 	task.AddCommand(taskListCommand(), failuresCommand(), logsCommand(), execCommand(), attachCommand(), stopCommand(),
-		portForwardCommand(), usageCommand())
+		cpCommand(), portForwardCommand(), usageCommand())
 
 	framework := &cobra.Command{Use: "framework", Short: "Connect, inspect and remove Mesos frameworks"}
 	framework.AddCommand(frameworkListCommand(), frameworkShowCommand(), frameworkRemoveCommand(), offersCommand(),

@@ -43,10 +43,14 @@ func RunCommand() *cobra.Command {
 code is 0 if all tasks finish successfully and 1 otherwise. Ctrl-C kills the tasks. The command
 registers as a framework while it runs.
 
+With -i or -t, CMD is connected to this command's input or terminal, and the exit code is CMD's. Its
+output is not stored. With --image, it runs as the image's user unless --user is given.
+
 With --image and no CMD, the image's default command runs. With --detach, the cluster keeps the
 tasks running as a service; see "muster service". CMD is then passed to the image's entrypoint, if it
 has one.`,
 		Example: `  muster run --follow -- echo hello
+  muster run -it --image debian:12 -- bash
   muster run --follow --shell -- 'for i in 1 2 3; do echo $i; sleep 1; done'
   muster run --instances 20 --cpus 0.1 --mem 32 -- sleep 60
   muster run --revocable --cpus 2 -- make world
@@ -63,6 +67,9 @@ has one.`,
 			if !o.detach && (len(o.ports) > 0 || o.check != "") {
 				return errors.New("--port and --check require --detach")
 			}
+			if err := o.checkInteractive(c); err != nil {
+				return err
+			}
 			nodes, err := cli.Connect(c)
 			if err != nil {
 				return err
@@ -78,6 +85,9 @@ has one.`,
 				return err
 			}
 			defer context.AfterFunc(c.Context(), exitOnNextInterrupt)()
+			if o.isInteractive() {
+				return cli.DescribeError(r.runInteractive(c.Context()), nodes)
+			}
 			return cli.DescribeError(r.run(c.Context()), nodes)
 		},
 	}
@@ -98,6 +108,8 @@ has one.`,
 	f.BoolVar(&o.revocable, "revocable", false, "use idle resources; tasks may be throttled, frozen or killed in favor of other tasks")
 	f.BoolVar(&o.shell, "shell", false, "run CMD with /bin/sh -c")
 	f.BoolVarP(&o.follow, "follow", "f", false, "print the output of the tasks")
+	f.BoolVarP(&o.stdin, "stdin", "i", false, "forward standard input to CMD")
+	f.BoolVarP(&o.terminal, "tty", "t", false, "allocate a terminal for CMD")
 	f.BoolVarP(&o.detach, "detach", "d", false, "run the tasks as a service, which replaces tasks that exit")
 	f.StringArrayVar(&o.ports, "port", nil, "service port as NAME or NAME=NUMBER, passed in $PORT_NAME; may be repeated (requires --detach)")
 	f.StringVar(&o.check, "check", "", "health check: an HTTP path or a command (requires --detach)")
@@ -136,6 +148,7 @@ type run struct {
 	failed  int
 	ended   int
 	logs    sync.WaitGroup
+	running chan *mesos.TaskStatus // receives the update TASK_RUNNING of an interactive run
 
 	warnings *nodewarnings.Printer
 }
@@ -189,6 +202,8 @@ func newRun(c *cobra.Command, nodes *client.Client, o runOptions) (*run, error) 
 	}
 	return r, nil
 }
+
+var errTasksKilled = errors.New("interrupted: the tasks were killed")
 
 // run subscribes and returns when all tasks have terminated.
 func (r *run) run(ctx context.Context) error {
@@ -245,7 +260,7 @@ func (r *run) run(ctx context.Context) error {
 	case ctx.Err() != nil && len(r.tasks) == 0:
 		return taskclient.Interrupted(errors.New("interrupted: no task was launched"))
 	case ctx.Err() != nil:
-		return taskclient.Interrupted(errors.New("interrupted: the tasks were killed"))
+		return taskclient.Interrupted(errTasksKilled)
 	case err != nil:
 		return cmp.Or(r.checkNode(ctx, err), err)
 	case r.failed > 0:
@@ -422,6 +437,8 @@ func (r *run) handleUpdate(ctx context.Context, s *client.Session, status *mesos
 	t.states = append(t.states, state)
 	r.out.update(t, status)
 	switch {
+	case state == mesos.TaskState_TASK_RUNNING && r.o.isInteractive():
+		r.running <- status
 	case state == mesos.TaskState_TASK_RUNNING && r.o.follow:
 		r.follow(ctx, s, t, id)
 	case state == mesos.TaskState_TASK_DROPPED && !started:

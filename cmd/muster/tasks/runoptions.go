@@ -35,6 +35,8 @@ type runOptions struct {
 	network   string
 	shell     bool
 	follow    bool
+	stdin     bool
+	terminal  bool
 	revocable bool
 
 	detach bool     // run as a service; required for ports and check
@@ -125,6 +127,9 @@ func (o runOptions) command() (*mesos.CommandInfo, error) {
 func (o runOptions) container() *mesos.ContainerInfo {
 	if o.image == "" && o.network == "" {
 		return nil
+	}
+	if o.image != "" && o.isInteractive() {
+		return o.sessionContainer()
 	}
 	c := &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum()}
 	if o.image != "" {

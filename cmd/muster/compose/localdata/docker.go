@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"muster/cmd/muster/compose/storage"
+	"muster/isolate/filecopy"
 	"muster/node/volumes/archive"
 )
 
@@ -149,7 +150,7 @@ func (d *Docker) WriteVolume(ctx context.Context, volume string, add archive.Add
 		return err
 	}
 	defer remove("container")
-	err = Pipe(func(w io.Writer) error { return d.run(ctx, nil, w, "cp", helper+":/v", "-") },
+	err = filecopy.Pipe(func(w io.Writer) error { return d.run(ctx, nil, w, "cp", helper+":/v", "-") },
 		func(r io.Reader) error { return copyEntries(r, add) })
 	if err != nil {
 		return err

@@ -1,4 +1,4 @@
-package localdata
+package filecopy
 
 import (
 	"cmp"
