@@ -24,6 +24,7 @@ type Process struct {
 	predecessor *control // connection to the process being replaced; nil if there is none
 
 	mu        sync.Mutex
+	socket    os.FileInfo         // the control socket; nil before Ready
 	inherited map[string]*os.File // files received from the previous process and not used yet
 	shared    map[string]*os.File // files to pass on to the next process
 }
@@ -71,8 +72,13 @@ func (p *Process) Ready() error {
 	if err != nil {
 		return err
 	}
+	socket, err := os.Lstat(filepath.Join(p.dir, socketName(p.name)))
+	if err != nil {
+		return err
+	}
 	go p.acceptLoop(listener)
 	p.mu.Lock()
+	p.socket = socket
 	for _, f := range p.inherited {
 		f.Close()
 	}
@@ -86,6 +92,16 @@ func (p *Process) Ready() error {
 		return err
 	}
 	return p.predecessor.requestExit()
+}
+
+// IsReplaced reports whether a newer process has taken over the control socket.
+func (p *Process) IsReplaced() bool {
+	p.mu.Lock()
+	own := p.socket
+	p.mu.Unlock()
+
+	current, err := os.Lstat(filepath.Join(p.dir, socketName(p.name)))
+	return err == nil && own != nil && !os.SameFile(own, current)
 }
 
 // ListenUnix listens on the Unix socket file in dir, and atomically replaces any earlier socket of that name. Only the

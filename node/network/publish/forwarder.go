@@ -19,11 +19,7 @@ import (
 	"muster/node/netmap"
 )
 
-const (
-	listenRetry = 5 * time.Second // interval between attempts to open a port that is in use
-	// drainTimeout is how long TCP connections may continue after a new process has taken over the ports.
-	drainTimeout = time.Minute
-)
+const listenRetry = 5 * time.Second // interval between attempts to open a port that is in use
 
 var errReserved = errors.New("the port is reserved for the node itself")
 
@@ -33,6 +29,7 @@ type sockets interface {
 	UDP(key string, listen func() (*net.UDPConn, error)) (*net.UDPConn, error)
 	Release(key string)
 	Ready() error // makes the previous process exit
+	IsReplaced() bool
 }
 
 // forwarder keeps the published ports of the network map open.
@@ -76,10 +73,7 @@ func (f *forwarder) run(ctx context.Context) error {
 		for _, closeSocket := range f.open {
 			closeSocket()
 		}
-		timeout := time.AfterFunc(drainTimeout, abort)
-		f.running.Wait()
-		timeout.Stop()
-		abort()
+		f.drain(abort)
 	}()
 	if err := f.writeStatus(); err != nil {
 		return err

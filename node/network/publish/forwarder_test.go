@@ -35,8 +35,9 @@ func (s testSockets) UDP(key string, _ func() (*net.UDPConn, error)) (*net.UDPCo
 	return conn, err
 }
 
-func (testSockets) Release(string) {}
-func (testSockets) Ready() error   { return nil }
+func (testSockets) Release(string)   {}
+func (testSockets) IsReplaced() bool { return false }
+func (testSockets) Ready() error     { return nil }
 
 func mapWith(s *netmap.Service) *netmap.Map {
 	return &netmap.Map{
