@@ -109,6 +109,7 @@ const (
 	CheckFailed        Kind = "check_failed"
 
 	SinglePointOfFailure Kind = "single_point_of_failure"
+	ReplicasColocated    Kind = "replicas_colocated"
 	NoRelay              Kind = "no_relay"
 	NoDNSName            Kind = "no_dns_name"
 	DNSNameOutdated      Kind = "dns_name_outdated"
@@ -265,6 +266,7 @@ var kinds = map[Kind]struct {
 		"if the other sites must be managed without it, run nodes that may vote at three sites, each with its own " +
 			"zone setting; add them with `muster token create`, and muster spreads the voters"},
 	SinglePointOfFailure: {Info, "node", ToleranceCheck, "Node $ is a single point of failure", ""},
+	ReplicasColocated:    {Info, "service", "services", "Replicas of $ share a node", ""},
 	NoRelay:              {Info, "cluster", ToleranceCheck, "The voters have no relay", ""},
 	NoDNSName: {Info, "cluster", "addresses", "The cluster has no DNS name",
 		"point a DNS name at the voters, and set it as in " +

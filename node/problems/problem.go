@@ -149,7 +149,7 @@ func applyRules(s *Snapshot, crashes map[crashKey]crashHistory) (f findings) {
 	for _, rule := range []func(*Snapshot){
 		f.checkJobs, f.checkSchedulers, f.checkViolations, f.checkTasks, f.checkFrameworks, f.checkContention,
 		f.checkLocality, f.checkBackups, f.checkStandbys, f.checkCopies, f.checkMoves, f.checkDifferences,
-		f.checkImages, f.checkCSI,
+		f.checkColocations, f.checkImages, f.checkCSI,
 		f.checkNodes, f.checkRewind, f.checkVersions, f.checkReports, f.checkClocks, f.checkNetwork, f.checkCluster,
 		f.checkLeader, f.checkTolerance, f.checkDNSName,
 		f.checkSecurity, f.checkSettings, f.checkUpgrade, f.checkReplacements, f.checkLimits, f.checkOutage,

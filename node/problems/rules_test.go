@@ -48,6 +48,8 @@ var ruleTests = [][2]string{
 	{`NODES, 'services': [{'id': 'a', 'mixesData': true}, {'id': 'b', 'mixesData': true, 'composeName': 'b'}, {}]`,
 		"service_mixes_data:a service_mixes_data:b"},
 	{`'nodes': [{'peer': 'only'}], 'services': [{'id': 'a', 'mixesData': true}]`, ""},
+	{`'colocations': [{'service': 'a', 'index': 2, 'toHost': 'b'}, {'service': 'c', 'toHost': 'b', 'exceedsQuota': true}]`,
+		"replicas_colocated:a replicas_colocated:c"},
 	{`'limits': [{'name': 'secrets', 'cause': 'x', 'remedy': 'x'}]`, "limit_nearly_reached:secrets"},
 	{`'jobs': [{'id': 'a', 'failing': 'items 1-3'}]`, "job_failing:a"},
 	{`'jobs': [{'id': 'a', 'wait': {'run': 'r', 'final': true, 'remedy': 'x'}, 'skippedRuns': {'since': PAST}},

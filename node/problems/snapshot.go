@@ -64,6 +64,7 @@ type Data struct {
 	Moves       []Move
 	Standbys    []Standby
 	Differences []Difference
+	Colocations []Colocation
 	LostVolumes []LostVolume
 	Images      []Image
 	Limits      []Limit

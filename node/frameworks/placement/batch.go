@@ -60,13 +60,14 @@ func compareRoom(o, p *Offer) int {
 
 // Choose returns the best offer for a new instance, or nil if no offer is suitable. It ranks agents by these criteria,
 // in order: fewest recent failures, no eviction, fewest instances of the same definition, location in the home region,
-// and most free CPUs.
+// and most free CPUs. Volumes stay where they are created, so spreading them comes before avoiding an eviction.
 func (b *Batch) Choose(r *Request) *Offer {
 	needed := needs(r.App, true)
 	cpus, mem := needed[0].milli, needed[1].milli
 	if r.App.Revocable {
 		cpus, mem = 0, 0 // the shortcuts below consider only non-revocable resources
 	}
+	resident := r.App.IsResident()
 	var best *Offer
 	var bestRank rank
 	budget, explained := r.MaxRefusals, false
@@ -75,6 +76,9 @@ func (b *Batch) Choose(r *Request) *Offer {
 			break // the remaining offers have even fewer free CPUs
 		}
 		rank := r.rank(b.now, o.Node)
+		if resident {
+			rank.replicas = rank.instances
+		}
 		if !r.App.Revocable && o.wouldEvict(needed) {
 			rank.evicts = 1
 		}

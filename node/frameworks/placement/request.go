@@ -52,6 +52,9 @@ func (r *Request) Add(agent string, values map[string]string) {
 	}
 }
 
+// InstancesOn returns how many instances have been added on an agent.
+func (r *Request) InstancesOn(agent string) int { return r.perAgent[agent] }
+
 // Remove is the inverse of Add.
 func (r *Request) Remove(agent string, values map[string]string) {
 	r.perAgent[agent]--
@@ -77,13 +80,14 @@ func (r *Request) refuse(now time.Time, n *Node, refusal Refusal) bool {
 // rank orders suitable agents; lower is better.
 type rank struct {
 	failures, instances int
+	replicas            int // equal to instances if they have persistent volumes, otherwise 0
 	evicts              int // 1 if the instance would displace a revocable task, otherwise 0
 	remote              int // 1 if the agent is outside the home region, otherwise 0
 }
 
 func (a rank) compare(b rank) int {
 	return cmp.Or(
-		cmp.Compare(a.failures, b.failures), cmp.Compare(a.evicts, b.evicts),
+		cmp.Compare(a.failures, b.failures), cmp.Compare(a.replicas, b.replicas), cmp.Compare(a.evicts, b.evicts),
 		cmp.Compare(a.instances, b.instances), cmp.Compare(a.remote, b.remote),
 	)
 }

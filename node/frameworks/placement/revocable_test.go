@@ -41,3 +41,9 @@ func TestOrdinaryTasksAvoidEvictions(t *testing.T) {
 		}
 	}
 }
+
+func TestSpreadingVolumesComesBeforeAvoidingEvictions(t *testing.T) {
+	if (rank{evicts: 1}).compare(rank{replicas: 1, instances: 1}) >= 0 {
+		t.Error("a replica shares a node to avoid an eviction")
+	}
+}

@@ -79,6 +79,7 @@ func (ns *namespace) addedBy(c Change) (added idTree) {
 func (ns *namespace) define(sv *Service, a *definition.App) {
 	ns.servicePorts.replace(sv.id, sv.App, a)
 	sv.App = a
+	ns.replicaSets.update(sv)
 	ns.indexID(sv.id)
 }
 

@@ -241,7 +241,7 @@ func (sv *Service) activeMove(index int) *protection.Move {
 }
 
 // chooseTarget returns the requested node if it is suitable. Without a request, a restore prefers the instance's node.
-// A move prefers the node of the standby copy. The choice among other nodes is by free CPUs.
+// The choice among other nodes is by targetRank.
 func (mv *mover) chooseTarget(
 	now time.Time, sv *Service, index int, r MoveRequest, machines []placement.Machine,
 ) (best placement.Node, err error) {
@@ -249,7 +249,9 @@ func (mv *mover) chooseTarget(
 	if r.Kind == protection.Relocation && r.Agent == own.Agent {
 		return best, invalid("/to", "instance %d of %s is already on %s", index, sv.id, own.Host)
 	}
-	elsewhere, mostFree := sv.moveRequest(index, "-"), -1.0
+	elsewhere := sv.moveRequest(index, "-")
+	replicas := countReplicas(sv.replicaSet()...)
+	var bestRank targetRank
 	why, eligible := "no such node runs tasks", false
 	leaves := r.Kind == protection.Relocation || r.Unavailable != "" && r.Agent == ""
 	var standbys map[string]*protection.Standby
@@ -268,15 +270,16 @@ func (mv *mover) chooseTarget(
 		if standby != nil && sv.volume == nil {
 			problem = m.UnsuitableReasonWith(now, request, standby.Copy.ID())
 		}
+		rank := targetRank{replicas: replicas[node.Agent], hasStandby: standby != nil, freeCPUs: m.FreeCPUs()}
 		switch {
 		case problem != "":
 			if allowed := m.UnmetConstraint(request) == ""; allowed || !eligible { // prefer a node that could be used
 				why, eligible = node.Host+": "+problem, allowed
 			}
-		case node.Agent == own.Agent, standby != nil:
+		case node.Agent == own.Agent:
 			return node, nil
-		case m.FreeCPUs() > mostFree:
-			best, mostFree = node, m.FreeCPUs()
+		case best.Agent == "" || rank.isBetterThan(bestRank):
+			best, bestRank = node, rank
 		}
 	}
 	switch {

@@ -153,8 +153,13 @@ func (s *Scheduler) candidateAgents(r MoveRequest, all []volumeRef, machines []p
 	machines = slices.DeleteFunc(slices.Clone(machines), func(m placement.Machine) bool {
 		return m.Node().Agent == own && (r.Kind == protection.Relocation || weight[own] == 0)
 	})
+	var replicas map[string]int
+	if r.Kind == protection.Relocation { // the other kinds go where the data is
+		replicas = countReplicasOfVolumes(all)
+	}
 	slices.SortStableFunc(machines, func(a, b placement.Machine) int {
 		return cmp.Or(compareBool(a.UnavailableReason() != "", b.UnavailableReason() != ""),
+			replicas[a.Node().Agent]-replicas[b.Node().Agent],
 			weight[b.Node().Agent]-weight[a.Node().Agent], cmp.Compare(b.FreeCPUs(), a.FreeCPUs()))
 	})
 	var agents []string

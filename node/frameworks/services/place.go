@@ -137,13 +137,13 @@ func (p placer) fillSlots(r *placement.Request, slots func() []*slot) error {
 		slots = func() []*slot { return rest }
 	}
 	r.Exclude = p.excludeUnresponsive(r.Exclude)
-	o := p.batch.Choose(r)
+	o := p.chooseOffer(r)
 	if o == nil {
 		return nil
 	}
 	for n, sl := range slots() {
 		if n > 0 {
-			o = p.batch.Choose(r)
+			o = p.chooseOffer(r)
 			if o == nil {
 				break
 			}
@@ -211,6 +211,7 @@ func (p placer) request(a *definition.App, maxRefusals int, forCutOff bool) *pla
 			r.Add(i.Agent, p.constraintValues(i))
 		}
 	}
+	p.addOtherReplicas(r)
 	return r
 }
 

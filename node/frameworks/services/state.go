@@ -35,6 +35,7 @@ type state struct {
 
 	moving      map[string]*Service // the services that have moves, by ID
 	volumeIndex volumeIndex
+	replicaSets replicaSets
 
 	orphanedCopies    map[string]VolumeSet     // by instance ID; see DateOrphan
 	storedWaitForLost bool                     // see waitsForLostVolumes
@@ -51,7 +52,8 @@ func newState(d *driver.Driver, policy placement.Policy) *state {
 		members: map[string]*Instance{}, problems: map[string]string{}, changed: map[string]bool{},
 		starting: map[string]*Service{}, demand: demand{d, map[string]int{}, map[want]int{}},
 		revocableDemand: map[string]bool{}, agents: map[string]*placement.Node{}, moving: map[string]*Service{},
-		modes: modes{globals: map[string]bool{}, autoscaled: map[string]bool{}, rebalancing: map[string]bool{}},
+		replicaSets: replicaSets{},
+		modes:       modes{globals: map[string]bool{}, autoscaled: map[string]bool{}, rebalancing: map[string]bool{}},
 	}
 }
 
@@ -110,6 +112,7 @@ type Service struct {
 	scope        scope
 	autoscaler   autoscaler
 	rebalancer   rebalancer
+	replicaKey   replicaKey
 	rollout      *rollout // nil unless the last update had waves
 	serviceModes
 	convergence

@@ -24,6 +24,9 @@ func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
 		observed = NewObservation(s, now)
 		seen = a.observeVolumes(s, machines)
 		seen.MapVolumeNames(s.PlainNames)
+		for _, c := range s.Colocations(now, machines) {
+			seen.Colocations = append(seen.Colocations, problems.Colocation(c))
+		}
 		seen.GroupVolumes = s.TrackedVolumeNames()
 		for id, last := range s.GroupVolumeSwitches(now) {
 			seen.GroupVolumeSwitches = append(seen.GroupVolumeSwitches, problems.GroupVolumeSwitch{
@@ -39,6 +42,7 @@ func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
 	into.GroupVolumeSwitches, into.GroupVolumes = seen.GroupVolumeSwitches, seen.GroupVolumes
 	into.LostVolumes, into.RepairedCopies = seen.LostVolumes, seen.RepairedCopies
 	into.Services = observed.Services(machines, a.lacksIngress())
+	into.Colocations = seen.Colocations
 	return nil
 }
 
