@@ -37,11 +37,12 @@ type PushedImage struct {
 	Pushed  time.Time `json:"pushed"`
 	Holders []string  `json:"holders"`           // peer IDs of the nodes that have all blobs
 	Pending []string  `json:"pending,omitempty"` // peer IDs of the nodes that are fetching them
-	Size    int64     `json:"size"`              // compressed bytes
-	Nodes   []string  `json:"nodes"`             // names of the holders that are up
-	Wanted  int       `json:"wanted"`            // the number of copies that the nodes that are up allow
 
 	ShortName bool `json:"short_name,omitempty"` // the users of its group may omit the group from its name
+
+	Size   int64    `json:"size"`   // compressed bytes
+	Nodes  []string `json:"nodes"`  // names of the holders that are up
+	Wanted int      `json:"wanted"` // the number of copies that the nodes that are up allow
 }
 
 // Lost reports whether no node that is up stores the image.
