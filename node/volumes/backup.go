@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/isolate/lib/beneath"
@@ -22,13 +23,11 @@ func (c *call) trees(roots []*os.File) (list []archive.Tree) {
 		v := c.volumes[n]
 		list = append(list, archive.Tree{
 			Path: c.Volumes[n].Path, Root: root, Limit: v.Size, Lineage: v.History.Lineage, Admit: guardHost(v),
+			Part: c.partOf(n),
 		})
 	}
 	return list
 }
-
-// lineage returns the lineage that stands for all of a call's volumes.
-func (c *call) lineage() string { return backups.CombineLineages(c.describeHistory().Lineages) }
 
 func (c *call) reportArchive(step string) *archive.Progress {
 	p := &archive.Progress{}
@@ -83,6 +82,9 @@ func (c *call) checkNotRelocated() error {
 
 func (s *Server) serveBackup(ctx context.Context, c *call) (result wire.Result, err error) {
 	if err := c.checkNotRelocated(); err != nil {
+		return result, err
+	}
+	if err := c.checkOneInstant(); err != nil {
 		return result, err
 	}
 	var to *place
@@ -161,7 +163,13 @@ func (c *call) archiver(ctx context.Context, p *snapshot) writeFunc {
 
 // storeArchive writes the archive of a snapshot to a place, or to the leader if that is nil.
 func (c *call) storeArchive(ctx context.Context, to *place, p *snapshot, plain writeFunc) (wire.Result, error) {
-	result := wire.Result{Time: c.timeOfData(p), Frozen: p.frozen.Seconds(), Lineage: c.lineage(), SameDisk: c.sharesDisk(to)}
+	result := wire.Result{
+		Time: c.timeOfData(p), Frozen: p.frozen.Seconds(), Lineage: c.lineageOf(c.Service, c.Index),
+		SameDisk: c.sharesDisk(to),
+	}
+	if len(c.Parts) > 0 {
+		result.Lineages = c.describeHistory().Lineages
+	}
 	write := func(out io.Writer) error {
 		return c.encrypt(plain, &result)(countingWriter{p.space.guardWrites(out), &result.Bytes})
 	}
@@ -176,10 +184,12 @@ func (c *call) storeArchive(ctx context.Context, to *place, p *snapshot, plain w
 	if err != nil {
 		return result, err
 	}
-	if result.Location, err = to.put(ctx, c, b, usage, write); err == nil && to.Scheduled {
-		if err := to.prune(ctx, b); err != nil {
-			result.Warning = err.Error() // another attempt would only write another copy
-		}
+	if result.Location, err = to.put(ctx, c, b, usage, write); err != nil {
+		return result, err
+	}
+	warning, err := c.finishBackup(ctx, to, b)
+	if warning != nil {
+		result.Warning = strings.ReplaceAll(warning.Error(), "\n", "; ")
 	}
 	return result, err
 }

@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"slices"
 	"strings"
 
 	"muster/isolate/egress"
@@ -73,6 +74,9 @@ func (p *place) locationOf(name string) string { return p.directory + "/" + name
 // backupsOf returns a service's backups, oldest first.
 func (p *place) backupsOf(ctx context.Context, service string) ([]backups.Backup, error) {
 	names, err := p.List(ctx, backups.Prefix(service))
+	if err == nil && slices.ContainsFunc(names, backups.IsReference) {
+		names, err = p.List(ctx, backups.GroupPrefix(service)) // includes their archives
+	}
 	if err != nil {
 		return nil, classify(fmt.Errorf("list %s: %w", p.directory, err))
 	}
@@ -126,13 +130,8 @@ func (p *place) prune(ctx context.Context, written backups.Backup) error {
 	if err == nil && !backups.ContainsVerified(all, written) {
 		err = fmt.Errorf("the listing of %s lacks the new backup", p.directory)
 	}
-	for old := backups.Expired(all, written, p.Keep); len(old) > 0 && err == nil; old = old[1:] {
-		if old[0].Verified { // the checksum goes first, because no later listing would find it without its backup
-			err = p.Delete(ctx, old[0].Name()+backups.ChecksumSuffix)
-		}
-		if err == nil {
-			err = p.Delete(ctx, old[0].Name())
-		}
+	if err == nil {
+		err = p.deleteExpired(ctx, backups.Expired(all, written, p.Keep))
 	}
 	if err != nil {
 		return fmt.Errorf("failed to delete old backups: %w", err)
@@ -157,7 +156,7 @@ func (p *place) openBackup(ctx context.Context, service string, index int) (io.R
 			return nil, "", permanent(fmt.Errorf("%s: %w: give the full name of one that `muster volume backups` lists",
 				p.directory, err))
 		}
-		name = latest.Name()
+		name = latest.File()
 	}
 	content, err := p.Get(ctx, name)
 	if err != nil {

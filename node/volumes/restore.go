@@ -109,6 +109,9 @@ func (s *Server) extract(ctx context.Context, c *call, in io.Reader) (archive.Ma
 	if err != nil {
 		return m, err
 	}
+	if m, err = m.Select(c.partOf(0)); err != nil {
+		return m, err
+	}
 	var claims []claim
 	for n, v := range c.volumes {
 		if !v.WholeDisk { // no other task uses a whole disk

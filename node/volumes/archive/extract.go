@@ -22,7 +22,8 @@ const holeSize = 4 << 10 // blocks of zeros of this size become holes
 
 // Extract extracts a backup into empty trees, and verifies its checksum. After an error, the trees hold partial data.
 //
-// Volumes are matched by path. A backup of one volume also fits a single tree with another path.
+// It extracts the part that Select chooses for the trees, and returns that manifest. The checksum covers all parts.
+// Volumes are matched by path. A part with one volume also fits a single tree with another path.
 func Extract(ctx context.Context, in io.Reader, trees []Tree, progress *Progress) (Manifest, error) {
 	plain, err := decompress(in)
 	if err != nil {
@@ -31,11 +32,20 @@ func Extract(ctx context.Context, in io.Reader, trees []Tree, progress *Progress
 	defer plain.Close()
 	x := &extractor{
 		tar: newEntryReader(damageReader{plain}), targets: map[string]*target{}, progress: progress,
-		buffer: make([]byte, 1<<20),
+		directories: map[string]bool{}, buffer: make([]byte, 1<<20),
 	}
 	m, err := readManifest(x.tar.Reader)
 	if err != nil {
 		return m, fmt.Errorf("not a backup of a muster volume: %w", err)
+	}
+	for _, v := range m.Volumes {
+		x.directories[v.Directory] = true
+	}
+	if len(trees) == 0 || len(x.directories) != len(m.Volumes) {
+		return m, errors.New("there is no volume to restore, or the manifest names a directory twice")
+	}
+	if m, err = m.Select(trees[0].Part); err != nil {
+		return m, err
 	}
 	if err := x.matchVolumes(m, trees); err != nil {
 		return m, err
@@ -59,10 +69,11 @@ func Extract(ctx context.Context, in io.Reader, trees []Tree, progress *Progress
 }
 
 type extractor struct {
-	tar      *entryReader
-	targets  map[string]*target // by directory in the archive
-	progress *Progress
-	buffer   []byte
+	tar         *entryReader
+	targets     map[string]*target // by directory in the archive
+	directories map[string]bool    // of all parts
+	progress    *Progress
+	buffer      []byte
 }
 
 type target struct {
@@ -111,6 +122,9 @@ func (x *extractor) split(name string) (*target, string) {
 func (x *extractor) extract(ctx context.Context, h *tar.Header) error {
 	t, at := x.split(h.Name)
 	if t == nil {
+		if directory, _, _ := strings.Cut(path.Clean(h.Name), "/"); x.directories[directory] {
+			return context.Cause(ctx)
+		}
 		return fmt.Errorf("%.200q is outside the volumes of the backup", h.Name)
 	}
 	if err := checkOwner(h); err != nil {

@@ -28,6 +28,8 @@ type Volume struct {
 	Directory string `json:"directory"`         // its directory in the archive
 	Bytes     int64  `json:"bytes"`             // disk usage
 	Lineage   string `json:"lineage,omitempty"` // "" if an earlier release has written the backup
+
+	Part // zero for the volumes of the manifest's own service and index
 }
 
 // VolumeFor returns the volume that Extract writes to the tree with the given path, or the zero value.
@@ -39,6 +41,10 @@ func (m Manifest) VolumeFor(path string) Volume {
 	}
 	return Volume{}
 }
+
+// HeadSize is the number of bytes from which ReadManifest can read a backup's manifest. It covers the largest block of
+// zstd, even if that is encrypted.
+const HeadSize = 200 << 10
 
 // ReadManifest reads the beginning of a backup.
 func ReadManifest(in io.Reader) (Manifest, error) {

@@ -26,7 +26,8 @@ func WriteEntries(out io.Writer, size int64, entries func(AddFunc) error) error 
 	}
 	w := tar.NewWriter(compressed)
 	lineage := fmt.Sprintf("1%015x", rand.Uint64()>>4) // as in package history, which needs Linux
-	m := Manifest{Format: 1, Time: time.Now(), Volumes: []Volume{{directory, directory, size, lineage}}}
+	v := Volume{Path: directory, Directory: directory, Bytes: size, Lineage: lineage}
+	m := Manifest{Format: 1, Time: time.Now(), Volumes: []Volume{v}}
 	if err := writeManifest(w, m); err != nil {
 		return err
 	}

@@ -28,6 +28,7 @@ const xattrPrefix = "SCHILY.xattr."
 
 // Tree is the open directory of a volume.
 type Tree struct {
+	Part    Part   // the owner of the volume
 	Path    string // the volume's containerPath
 	Root    *os.File
 	Limit   int64 // the most bytes of data that Extract may write
@@ -66,7 +67,11 @@ func Write(ctx context.Context, out io.Writer, m Manifest, trees []Tree, progres
 		for directory == manifestName || slices.ContainsFunc(m.Volumes, taken) {
 			directory += "." + strconv.Itoa(n)
 		}
-		m.Volumes = append(m.Volumes, Volume{t.Path, directory, size, t.Lineage})
+		v := Volume{Path: t.Path, Directory: directory, Bytes: size, Lineage: t.Lineage}
+		if t.Part != (Part{m.Service, m.Index}) {
+			v.Part = t.Part
+		}
+		m.Volumes = append(m.Volumes, v)
 		progress.Total.Add(size)
 	}
 	compressed, err := zstd.NewWriter(out, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(2))

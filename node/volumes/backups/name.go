@@ -20,6 +20,8 @@ type Backup struct {
 	Manual  bool      `json:"manual,omitempty"`
 
 	Verified bool `json:"verified"` // the backup was read back after it was written
+	// Archive is the name of the file that holds the backup, if that is named after another volume of its writer.
+	Archive string `json:"archive,omitempty"`
 }
 
 // ChecksumSuffix ends the name of the file that marks a backup as verified. It has the format of sha256sum.
@@ -44,7 +46,7 @@ func (b Backup) Name() string {
 	if b.Manual {
 		name += "-manual"
 	}
-	return name + ".tar.zst"
+	return name + extension
 }
 
 // SafeHost replaces the characters of a host name that some file systems do not allow, as in an IPv6 address.
@@ -80,8 +82,15 @@ func IsName(text string) bool { return anyName.MatchString(text) }
 func ForService(service string, names []string) (all []Backup) {
 	names = slices.Sorted(slices.Values(names))
 	for _, name := range names {
-		if b, ok := Parse(service, name); ok {
-			_, b.Verified = slices.BinarySearch(names, name+ChecksumSuffix)
+		b, ok := Parse(service, name)
+		if !ok {
+			b, ok = ParseReference(service, name)
+		}
+		if !ok {
+			continue
+		}
+		if _, exists := slices.BinarySearch(names, b.File()); exists {
+			_, b.Verified = slices.BinarySearch(names, b.File()+ChecksumSuffix)
 			all = append(all, b)
 		}
 	}

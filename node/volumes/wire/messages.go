@@ -69,6 +69,9 @@ type Request struct {
 	// With lists the volumes of other instances that must be captured at the same instant. The node appends them to
 	// Volumes. Releases before 0.6.0 ignore it.
 	With []Companion `json:"with,omitempty"`
+	// Parts names the owners of the volumes in With, if a Backup writes them to one archive. Releases before 0.7.0
+	// ignore it.
+	Parts []Part `json:"parts,omitempty"`
 
 	// A node accepts only the term of its current leader. A request that writes to a volume cancels the one before it,
 	// and is rejected if a request with a higher sequence number has already arrived.
@@ -114,6 +117,15 @@ type Volume struct {
 type Companion struct {
 	Volume
 	Generation uint64 `json:"generation,omitempty"`
+}
+
+// Part is an instance or a group volume whose data is in the archive of another.
+type Part struct {
+	Service string   `json:"service"`
+	Index   int      `json:"index,omitempty"`
+	Volumes []Volume `json:"volumes"`
+	// Store has the part's own Keep, Node and Since. Without it, the archive is not listed among the part's backups.
+	Store *Store `json:"store,omitempty"`
 }
 
 // Store is a place for backups.
@@ -171,6 +183,8 @@ type Result struct {
 	Recipient string `json:"recipient,omitempty"` // the public key for which the backup is encrypted
 	Checksum  string `json:"sha256,omitempty"`    // of an encrypted backup, in hexadecimal
 	Copy      string `json:"copy,omitempty"`      // the ID of the copy that the leader has read in place of the live volumes
+
+	Volumes []string `json:"volumes,omitempty"` // the names of the volumes in a backup, if it has several parts
 
 	Conflicts []string `json:"conflicts,omitempty"` // some of the paths because of which Merge has changed nothing
 
