@@ -32,7 +32,9 @@ type BackupStatus struct {
 	Restorable time.Time // of the newest known backup that would survive the loss of the volumes, or zero
 	Retry      time.Time // when the delay before the next attempt ends, or zero
 	Attempted  bool      // this leader has already tried the backup
-	Offline    bool      // the backup waits for its node
+	Offline    bool      // the node is offline, so the backup waits unless it has Copies
+	// Copies has the standby copies that are read in place of an offline node's volumes, by the instance ID of those.
+	Copies map[string]VolumeSet
 
 	SetKey string // the same for the members of a BackupSet, or ""; only RunnableBackups sets it
 }
@@ -42,7 +44,9 @@ type BackupStatus struct {
 func (b BackupStatus) unmet() bool { return b.Due || b.SameDisk && b.State != Lost }
 
 // Runnable reports whether the backup should be attempted now.
-func (b BackupStatus) Runnable() bool { return b.unmet() && b.Retry.IsZero() && !b.Offline }
+func (b BackupStatus) Runnable() bool {
+	return b.unmet() && b.Retry.IsZero() && (!b.Offline || b.Copies != nil)
+}
 
 // Backups returns the status of each instance that has scheduled backups, by service and index.
 func (s *Scheduler) Backups() []BackupStatus { return s.backups.list() }
@@ -89,6 +93,9 @@ func (bs *backupSchedule) status(sv *Service, i *Instance) (status BackupStatus,
 		status.Error, status.Failed, status.Next = sv.describeLoss(i), r.Checked, time.Time{}
 	}
 	status.Due = status.Due && bs.recoverer.recoveryHold(sv, i.Index) == ""
+	if status.Due && status.Offline {
+		status.Copies = bs.copiesForBackup(sv, i)
+	}
 	if bs.recoverer.current != nil && slices.Contains(bs.recoverer.current.RetentionHeld, sv.id) {
 		status.Backup.Keep = 0
 	}
@@ -127,18 +134,22 @@ func (bs *backupSchedule) refillQueue() {
 		if b.Error != "" {
 			bs.failing[resultKey(b.Service, b.Index)] = true
 		}
-		switch r := bs.records[b.Service]; {
-		case !b.Runnable() || bs.queue.IsRunning(b.Service, b.Index):
-		case isOffline(bs.services[b.Service].residentAt(b.Index)):
+		if !b.Runnable() || bs.queue.IsRunning(b.Service, b.Index) {
+			continue
+		}
+		if isOffline(bs.services[b.Service].residentAt(b.Index)) {
+			r := bs.records[b.Service]
 			retry := r.retries[b.Index]
 			retry.Offline = true
 			setKey(&r.retries, b.Index, retry)
 			bs.pollAt(bs.lastSettled.Add(backupPollInterval))
-		default:
-			due = append(due, protection.QueuedBackup{
-				Service: b.Service, Index: b.Index, Store: b.Backup.To, Site: cmp.Or(sites[b.Agent], b.Agent),
-			})
+			if !bs.statusAt(b.Service, b.Index).Runnable() {
+				continue
+			}
 		}
+		due = append(due, protection.QueuedBackup{
+			Service: b.Service, Index: b.Index, Store: b.Backup.To, Site: cmp.Or(sites[b.Agent], b.Agent),
+		})
 	}
 	bs.queue.Refill(due)
 }

@@ -6,7 +6,7 @@ import (
 	"muster/node/frameworks/runner/driver"
 )
 
-// A backup stays due until it has succeeded. Between its attempts, and while its node is offline, it has no place in
+// A backup stays due until it has succeeded. Between its attempts, and while no node can take it, it has no place in
 // the queue. None of this is stored, so a new leader tries each due backup immediately.
 
 const backupPollInterval = 5 * time.Second
@@ -60,7 +60,11 @@ func (bs *backupSchedule) pollRetries() {
 				continue
 			}
 			t = t.At(now, isOffline(bs.services[id].residentAt(index)))
-			switch r.retries[index] = t; {
+			r.retries[index] = t
+			if t.Offline && !bs.queue.IsRunning(id, index) && bs.statusAt(id, index).Runnable() { // from its standby copy
+				ready = true
+			}
+			switch {
 			case !t.Waits():
 				ready = true
 			case b.Due || t.Offline:

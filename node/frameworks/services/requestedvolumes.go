@@ -77,10 +77,7 @@ func (s *Scheduler) requestedVolumes(r MoveRequest) ([]volumeRef, error) {
 		}
 		host = refs[0].instance().Host
 	} else if r.Index != nil {
-		indexed := sv
-		if sv.definitionBeforeStop().IsGlobal() { // the instance of a lost node no longer exists
-			indexed = slices.MinFunc(sv.trackedVolumes(), func(a, b *Service) int { return cmp.Compare(a.id, b.id) })
-		}
+		indexed := sv.indexOwner()
 		if len(indexed.placed.atIndex[*r.Index]) == 0 {
 			return nil, invalid("/index", "%s has no instance %d", indexed.id, *r.Index)
 		}
@@ -110,6 +107,16 @@ func (s *Scheduler) requestedVolumes(r MoveRequest) ([]volumeRef, error) {
 		return nil, invalid("/service", "%s has several group volumes: name one, such as %s", sv.id, refs[0].sv.id)
 	}
 	return refs, nil
+}
+
+// indexOwner returns the service or tracked volume to whose instances the index in a request refers. The instance of a
+// global service no longer exists once its node is lost, unless it has persistent volumes.
+func (sv *Service) indexOwner() *Service {
+	tracked := sv.trackedVolumes()
+	if sv.App.IsResident() || len(tracked) == 0 || !sv.definitionBeforeStop().IsGlobal() {
+		return sv
+	}
+	return slices.MinFunc(tracked, func(a, b *Service) int { return cmp.Compare(a.id, b.id) })
 }
 
 func (s *Scheduler) volumesOfParts(parts []RestorePart) (refs []volumeRef, _ error) {

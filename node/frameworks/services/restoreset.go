@@ -142,14 +142,7 @@ func (s *Scheduler) OtherVolumesOfWriters(id string) []string {
 
 func (s *Scheduler) omissionOf(restored []string, writers []volumeUser) (o Omission) {
 	for _, u := range writers {
-		var ids []string
-		if u.hasPersistentVolumes() {
-			ids = append(ids, u.service.id)
-		}
-		for _, m := range u.writtenMounts() {
-			ids = append(ids, GroupVolumeID(u.group, m.Name))
-		}
-		for _, id := range ids {
+		for _, id := range u.writtenIDs() {
 			if slices.Contains(restored, id) {
 				continue
 			}

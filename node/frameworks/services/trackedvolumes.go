@@ -44,7 +44,7 @@ type volumeRecord struct {
 // trackedVolume is what a Service has in addition if it is a group volume.
 type trackedVolume struct {
 	volumeRecord
-	owner        catalog.Consumer        // the user whose backup settings apply
+	owner        catalog.Consumer        // the user whose backup settings and secrets apply
 	arrangements map[string]*arrangement // by instance ID
 	unused       bool                    // it has had no users since its node last confirmed it
 	switched     bool                    // this leader has given it another live copy
@@ -167,7 +167,7 @@ func (u updater) applyUsers() {
 			next.Standby = user.app.Standby
 			next.Pools, next.Constraints = placementOf(user.app)
 		}
-		if user.app.Backup != nil && user.IsWritten() {
+		if user.IsWritten() && (user.app.Backup != nil || next.Backup == nil) {
 			next.Backup, v.owner = user.app.Backup, user.consumer()
 		}
 	}

@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"time"
@@ -23,7 +24,16 @@ type BackupRequest struct {
 	Secret   string `json:"secret,omitempty"`
 
 	KeySecret string `json:"keySecret,omitempty"` // by default, backup.keySecret
+
+	Host string `json:"host,omitempty"` // selects the volumes by their node, in place of an index
+	// GroupVolumes limits the backup to a single volume if it is false. By default, it covers all with the same writer.
+	GroupVolumes *bool `json:"groupVolumes,omitempty"`
 }
+
+func (r BackupRequest) singleVolume() bool { return r.GroupVolumes != nil && !*r.GroupVolumes }
+
+// usesSchedule reports whether the backup has all settings of the scheduled ones.
+func (r BackupRequest) usesSchedule() bool { return !r.Download && r.To+r.Secret+r.KeySecret == "" }
 
 // BackupStatus describes the scheduled backups of one instance.
 type BackupStatus struct {
@@ -38,12 +48,16 @@ type BackupStatus struct {
 	Offline    bool      `json:"offline,omitempty"` // the backup waits for its node
 }
 
-// listBackups serves GET /v2/backups[?service=ID].
+// listBackups serves GET /v2/backups[?service=ID]. If a backup of that ID covers several volumes, it names them.
 func (a *API) listBackups(w http.ResponseWriter, r *http.Request) error {
 	var all []services.BackupStatus
 	var selects func(string) bool
+	var volumes []string
 	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
 		all, selects = s.Backups(), a.selection(r, s, false)
+		if name := r.URL.Query().Get("service"); name != "" {
+			volumes = coveredVolumes(s, s.VolumeID(definition.Path(name, "/")))
+		}
 		return nil
 	}); err != nil {
 		return err
@@ -56,7 +70,11 @@ func (a *API) listBackups(w http.ResponseWriter, r *http.Request) error {
 			})
 		}
 	}
-	return write(w, http.StatusOK, map[string]any{"backups": out})
+	response := map[string]any{"backups": out}
+	if len(volumes) > 0 && a.grant(r).Covers(volumes[0]) { // all are in one group
+		response["volumes"] = volumes
+	}
+	return write(w, http.StatusOK, response)
 }
 
 // backUp serves POST /v2/backups.
@@ -72,76 +90,108 @@ func (a *API) backUp(w http.ResponseWriter, r *http.Request) error {
 	if body.Copy != "" && body.Index != nil {
 		return invalid("/copy", "got both copy and index: give only one")
 	}
-	service := definition.Path(body.Service, "/")
-	var err error
-	if body.Copy == "" {
-		if body.Copy, err = a.fallbackCopy(w, r, service, body.Index); err != nil {
-			return err
-		}
+	if body.Copy != "" && body.Host != "" {
+		return invalid("/copy", "got both copy and host: give only one")
 	}
 	if body.Copy != "" {
-		return a.backUpCopy(w, r, service, body)
+		return a.backUpCopy(w, r, definition.Path(body.Service, "/"), body)
 	}
-	var volumes services.VolumeSet
-	var owner *definition.App
-	var set []services.BackupStatus
-	usesSchedule := !body.Download && body.To+body.Secret+body.KeySecret == ""
-	err = a.do(r, func(s *services.Scheduler, _ time.Time) (err error) {
-		if err := a.mayUseVolumes(r, s, "back up", service); err != nil {
-			return err
-		}
-		if err := a.confineBackup(r, s.App(service), body.To, body.Secret); err != nil {
-			return err
-		}
-		owner = s.App(service)
-		if volumes, err = s.VolumesAt(service, body.Index); err == nil && !body.Download {
-			body.To, body.Secret, err = backupLocation(owner, "/to", body.To, body.Secret)
-		}
-		if err == nil && usesSchedule {
-			set, err = a.backupSet(r, s, volumes)
-		}
-		return err
-	})
+
+	sources, err := a.awaitBackupSources(r, body)
 	if err != nil {
 		return err
 	}
-	keys, err := a.backupKeys(r, owner, body.KeySecret, false)
+	named := sources.Volumes[0]
+	standby, err := a.fallbackCopy(w, r, named.Service, &named.Index)
 	if err != nil {
 		return err
 	}
-	to := mover.Target{Recipient: keys.Recipient()}
-	if !body.Download {
-		if to.Store, err = a.info.Volumes.Store(body.To, body.Secret, service, volumes.Role); err != nil {
-			return invalid("/secret", "%v", err)
-		}
+	return a.backUpSources(w, r, sources, body, standby != "")
+}
+
+func (a *API) backUpSources(
+	w http.ResponseWriter, r *http.Request, sources services.BackupSources, body BackupRequest, fromCopy bool,
+) error {
+	var plan backupPlan
+	if err := a.do(r, func(s *services.Scheduler, _ time.Time) (err error) {
+		plan, err = a.planBackup(r, s, sources, body, fromCopy)
+		return err
+	}); err != nil {
+		return err
+	}
+	return a.streamBackup(w, r, plan, body)
+}
+
+func (a *API) streamBackup(w http.ResponseWriter, r *http.Request, plan backupPlan, body BackupRequest) error {
+	to, err := a.backupTarget(r, plan, body)
+	if err != nil {
+		return err
+	}
+
+	warning := describeOmittedParts(plan.omitted)
+	if warning != "" {
+		warn(w, []string{warning})
 	}
 	return streamResult(w, r, func(progress func(wire.Progress), data *wire.Writer) (wire.Result, error) {
-		if len(set) > 1 {
-			return a.info.Volumes.BackUpSet(r.Context(), set, progress)
-		}
-		result, err := a.info.Volumes.Backup(r.Context(), volumes, to, progress, data)
-		if err == nil && !body.Download {
-			err = a.info.Volumes.RecordManualBackup(r.Context(), volumes, result)
-		}
+		result, err := a.runBackup(r, plan, to, progress, data)
+		result.Warning = cmp.Or(warning, result.Warning)
 		return result, err
 	})
 }
 
-// backupSet returns the volumes that a backup to backup.to covers, beginning with the requested ones.
-func (a *API) backupSet(
-	r *http.Request, s *services.Scheduler, requested services.VolumeSet,
-) (set []services.BackupStatus, _ error) {
-	for _, b := range s.BackupSet(requested.Service, requested.Index) {
-		if err := a.mayUseVolumes(r, s, "back up", b.Service); err != nil {
-			return nil, err
-		}
-		if b.Instance == requested.Instance {
-			set = append([]services.BackupStatus{b}, set...)
-		} else if b.State != services.Lost {
-			set = append(set, b)
-		}
+// backupTarget authorizes the key and the place of a backup.
+func (a *API) backupTarget(r *http.Request, plan backupPlan, body BackupRequest) (to mover.Target, _ error) {
+	keyOwner := plan.keyOwner
+	if body.KeySecret != "" {
+		keyOwner = plan.owner
 	}
-	return set, nil
+	keys, err := a.backupKeys(r, keyOwner, body.KeySecret, false)
+	if err != nil {
+		return to, err
+	}
+	to.Recipient = keys.Recipient()
+	if body.Download {
+		return to, nil
+	}
+
+	first := plan.parts[0]
+	if first.Copy.Instance != "" {
+		to.Store, err = a.storeForCopy(r, first.Copy, plan.owner, body)
+		return to, err
+	}
+	if err := a.confineBackup(r, plan.owner, body.To, body.Secret); err != nil {
+		return to, err
+	}
+	location, secret, err := backupLocation(plan.owner, "/to", body.To, body.Secret)
+	if err != nil {
+		return to, err
+	}
+	if to.Store, err = a.info.Volumes.Store(location, secret, plan.owner.ID, first.Volumes.Role); err != nil {
+		return to, invalid("/secret", "%v", err)
+	}
+	return to, nil
+}
+
+func (a *API) runBackup(
+	r *http.Request, plan backupPlan, to mover.Target, progress func(wire.Progress), data *wire.Writer,
+) (wire.Result, error) {
+	first := plan.parts[0]
+	switch {
+	case plan.separate != nil:
+		return a.info.Volumes.BackUpSet(r.Context(), plan.separate, progress)
+	case len(plan.parts) > 1:
+		result, err := a.info.Volumes.BackUpParts(r.Context(), plan.parts, to, progress, data)
+		result.Volumes = plan.covered
+		return result, err
+	case first.Copy.Instance != "":
+		return a.info.Volumes.ArchiveCopy(r.Context(), first.Copy, to, progress, data)
+	}
+
+	result, err := a.info.Volumes.Backup(r.Context(), first.Volumes, to, progress, data)
+	if err == nil && to.Store != nil {
+		err = a.info.Volumes.RecordManualBackup(r.Context(), first.Volumes, result)
+	}
+	return result, err
 }
 
 // streamResult responds with the progress, the data and the result of an operation, in the frames of package wire.

@@ -12,7 +12,6 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
-	"muster/node/frameworks/services/mover"
 	"muster/node/volumes/wire"
 )
 
@@ -63,25 +62,32 @@ func (a *API) fallbackCopy(w http.ResponseWriter, r *http.Request, service strin
 	return newest.Instance, nil
 }
 
-// backUpCopy serves POST /v2/backups for one copy.
+// backUpCopy serves POST /v2/backups for a named copy.
 func (a *API) backUpCopy(w http.ResponseWriter, r *http.Request, service string, body BackupRequest) error {
 	v, owner, err := a.copyToRead(r, service, body.Copy)
 	if err != nil {
 		return err
 	}
-	keys, err := a.backupKeys(r, owner, body.KeySecret, false)
-	if err != nil {
-		return err
-	}
-	to := mover.Target{Recipient: keys.Recipient()}
-	if !body.Download {
-		if to.Store, err = a.storeForCopy(r, v, owner, body); err != nil {
+	if v.Index >= 0 && owner.IsResident() && !body.singleVolume() { // the live volumes need a common snapshot
+		live := body
+		live.Index = &v.Index
+		sources, err := a.awaitBackupSources(r, live)
+		if err != nil {
 			return err
 		}
+		if len(sources.Volumes) > 1 && sources.Volumes[0].Instance == v.Instance {
+			return a.backUpSources(w, r, sources, live, false)
+		}
 	}
-	return streamResult(w, r, func(progress func(wire.Progress), data *wire.Writer) (wire.Result, error) {
-		return a.info.Volumes.ArchiveCopy(r.Context(), v, to, progress, data)
-	})
+
+	var plan backupPlan
+	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
+		plan = a.planBackupOfCopy(r, s, v, body)
+		return nil
+	}); err != nil {
+		return err
+	}
+	return a.streamBackup(w, r, plan, body)
 }
 
 // storeForCopy returns the place to which a copy's node may write its backup.

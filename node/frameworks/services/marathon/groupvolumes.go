@@ -26,6 +26,13 @@ func (a *API) backUpGroupVolume(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	omitted, err := a.otherVolumesOfWriters(r, t.Volume)
+	if err != nil {
+		return err
+	}
+	if len(omitted) > 0 {
+		warn(w, []string{describeOmittedParts(omitted)})
+	}
 	return streamResult(w, r, func(progress func(wire.Progress), data *wire.Writer) (wire.Result, error) {
 		return a.info.Volumes.BackUpGroupVolume(r.Context(), t, progress, data)
 	})
@@ -41,11 +48,8 @@ func (a *API) restoreGroupVolume(w http.ResponseWriter, r *http.Request) error {
 			return invalid("/from", "got %.100q and an archive in the body: give only one", t.Store.Location)
 		}
 	}
-	var omitted []string
-	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
-		omitted = s.OtherVolumesOfWriters(services.GroupVolumeID(t.Volume.Group, t.Volume.Name))
-		return nil
-	}); err != nil {
+	omitted, err := a.otherVolumesOfWriters(r, t.Volume)
+	if err != nil {
 		return err
 	}
 	return streamResult(w, r, func(progress func(wire.Progress), _ *wire.Writer) (wire.Result, error) {
@@ -53,6 +57,17 @@ func (a *API) restoreGroupVolume(w http.ResponseWriter, r *http.Request) error {
 		result.Warning = describeOmission(omitted)
 		return result, err
 	})
+}
+
+func (a *API) otherVolumesOfWriters(r *http.Request, v wire.GroupVolume) ([]string, error) {
+	var names []string
+	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
+		names = s.OtherVolumesOfWriters(v.BackupID())
+		return nil
+	}); err != nil {
+		return nil, err // the function may still be writing
+	}
+	return names, nil
 }
 
 // groupTransfer parses and authorizes a request. place is the parameter with the location of the backup.

@@ -18,6 +18,7 @@ import (
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/mover"
 	"muster/node/frameworks/services/protection"
+	"muster/node/volumes/archive"
 	"muster/node/volumes/wire"
 )
 
@@ -38,6 +39,9 @@ type MoveRequest struct {
 	From   string `json:"from,omitempty"`
 	Secret string `json:"secret,omitempty"`
 	Upload string `json:"upload,omitempty"` // identifies the file, so that only its uploader continues the restore
+	// Head has the first archive.HeadSize bytes of the upload. Without it, the file replaces only the named volume.
+	Head []byte `json:"head,omitempty"`
+	Host string `json:"host,omitempty"` // selects the volumes of a restore by their node, in place of an index
 
 	KeySecret string `json:"keySecret,omitempty"` // by default, backup.keySecret
 
@@ -136,7 +140,7 @@ func (a *API) decodeTransfer(r *http.Request, into any) error {
 	if a.info.Volumes == nil {
 		return refuse(http.StatusNotImplemented, "this leader cannot transfer volumes")
 	}
-	decoder := json.NewDecoder(io.LimitReader(r.Body, 8<<10))
+	decoder := json.NewDecoder(io.LimitReader(r.Body, 2*archive.HeadSize))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(into); err != nil {
 		return refuse(http.StatusBadRequest, "body: %v", err)
@@ -192,6 +196,10 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 		return invalid("/kind", "from, secret, keySecret and upload apply only to a restore")
 	case body.Upload != "" && body.From+body.Secret != "":
 		return invalid("/upload", "from and secret do not apply to an uploaded file")
+	case body.Upload == "" && len(body.Head) > 0:
+		return invalid("/head", "applies only to an uploaded file")
+	case request.Kind != protection.Restore && body.Host != "":
+		return invalid("/host", "got %.100q, but it applies only to a restore", body.Host)
 	}
 	if request.Kind == protection.Restore {
 		return a.startRestore(w, r, request, body)
@@ -311,12 +319,21 @@ func (a *API) changeMove(change moveChange) feature.Handler {
 	}
 }
 
-// uploadArchive serves UploadRoute.
+// uploadArchive serves UploadRoute. One upload serves all restores that were started together.
 func (a *API) uploadArchive(w http.ResponseWriter, r *http.Request) error {
-	if err := a.withMove(r, func(*services.Scheduler, time.Time) error { return nil }); err != nil {
+	ids := []string{r.PathValue("id")}
+	if err := a.withMove(r, func(s *services.Scheduler, _ time.Time) error {
+		named, err := s.MoveByID(ids[0])
+		for _, m := range s.Moves() {
+			if m.Together != "" && m.Together == named.Together && m.ID != named.ID && m.Upload != "" {
+				ids = append(ids, m.ID)
+			}
+		}
+		return err
+	}); err != nil {
 		return err
 	}
-	switch err := a.info.Volumes.Upload(r.PathValue("id"), StreamWithIdleTimeout(w, r)); {
+	switch err := a.info.Volumes.Upload(ids, StreamWithIdleTimeout(w, r)); {
 	case errors.Is(err, mover.ErrNoUpload):
 		return refuse(http.StatusConflict, "%v", err)
 	case err != nil:

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,32 +15,55 @@ import (
 	"muster/node/volumes/wire"
 )
 
-// startRestore restores all volumes of a writer from one instant, unless the request asks for a single volume, or its
-// archive is not one of their backups.
+// startRestore restores all volumes of a writer from one instant, unless the request asks for a single volume.
 func (a *API) startRestore(
 	w http.ResponseWriter, r *http.Request, request services.MoveRequest, body MoveRequest,
 ) error {
-	authorize := func(s *services.Scheduler) error {
-		request.Service = s.VolumeID(request.Service)
-		request.Authorize = func(id string) error { return a.mayUseVolumes(r, s, protection.Restore, id) }
-		return request.Authorize(request.Service)
-	}
 	var set restoreSet
+	var setErr error // does not apply to an archive that has all volumes
 	var mustBeComplete bool
-	if err := a.do(r, func(s *services.Scheduler, _ time.Time) (err error) {
-		if err := authorize(s); err != nil {
+	if err := a.do(r, func(s *services.Scheduler, now time.Time) (err error) {
+		request.Service = s.VolumeID(request.Service)
+		if err := a.mayUseVolumes(r, s, protection.Restore, request.Service); err != nil {
+			return err
+		}
+		if ids := coveredVolumes(s, request.Service); ids != nil && s.App(ids[0]) == nil {
+			if err := a.trackVolumes(r, s, now, ids); err != nil {
+				return err
+			}
+		}
+		if request.Index, err = selectIndex(s, request.Service, request.Index, body.Host); err != nil {
 			return err
 		}
 		mustBeComplete = s.Policy().CompleteRestores() && !body.singleVolume()
-		if body.Upload == "" && !body.singleVolume() {
-			set, err = readRestoreSet(s, request)
-		}
+		set, setErr = readRestoreSet(s, request)
 		body.From = set.locate(s.App(request.Service), body.From)
-		return err
+		return nil
 	}); err != nil {
 		return err
 	}
 
+	whole, err := a.inspectArchive(r, request, body)
+	switch {
+	case err != nil:
+		return err
+	case whole != nil && mustBeComplete:
+		return a.restoreParts(w, r, request, whole, set)
+	case whole != nil:
+		return a.restoreParts(w, r, request, whole, nil)
+	case body.Upload != "" || body.singleVolume():
+		set = nil
+	case setErr != nil:
+		return setErr
+	}
+	return a.restoreArchives(w, r, request, body, set, mustBeComplete)
+}
+
+// restoreArchives restores each volume of a set from its own backups. Without a set, it restores the named volume.
+func (a *API) restoreArchives(
+	w http.ResponseWriter, r *http.Request, request services.MoveRequest, body MoveRequest, set restoreSet,
+	mustBeComplete bool,
+) error {
 	parts, err := set.chooseBackups(body, a.backupLister(r))
 	if incomplete, ok := errors.AsType[incompleteSetError](err); ok {
 		if mustBeComplete || incomplete.owner != request.Service {
@@ -55,7 +79,8 @@ func (a *API) startRestore(
 	var m protection.Move
 	var omitted services.Omission
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) (err error) {
-		if err := authorize(s); err != nil {
+		request.Authorize = func(id string) error { return a.mayUseVolumes(r, s, protection.Restore, id) }
+		if err := request.Authorize(request.Service); err != nil {
 			return err
 		}
 		request.Parts = parts
@@ -66,29 +91,33 @@ func (a *API) startRestore(
 			return err
 		}
 		if parts == nil && mustBeComplete && len(omitted.AtRisk) > 0 {
-			return errSingleArchive(request.Service, omitted)
+			return errIncompleteArchive(request.Service, omitted)
 		}
 		m, err = s.StartMove(now, request, machines)
 		return err
 	}); err != nil {
 		return err
 	}
+	return a.writeRestore(w, m, describeOmission(omitted.Volumes))
+}
 
+// writeRestore responds with a restore that has started. Warnings may be empty.
+func (a *API) writeRestore(w http.ResponseWriter, m protection.Move, warnings ...string) error {
+	warnings = slices.DeleteFunc(warnings, func(text string) bool { return text == "" })
+	warn(w, warnings)
 	out := a.moveOf(m)
-	if out.Warning = describeOmission(omitted.Volumes); out.Warning != "" {
-		warn(w, []string{out.Warning})
-	}
+	out.Warning = strings.Join(warnings, "; ")
 	return write(w, http.StatusOK, out)
 }
 
 func (r MoveRequest) singleVolume() bool { return r.GroupVolumes != nil && !*r.GroupVolumes }
 
-func errSingleArchive(service string, o services.Omission) error {
+func errIncompleteArchive(service string, o services.Omission) error {
 	var stop []string
 	for _, id := range o.AtRisk {
 		stop = append(stop, "`muster service scale "+id+" 0`")
 	}
-	return invalid("/from", "the archive replaces only %s, so %s would start on it together with the current data of %s, "+
+	return invalid("/from", "the archive of %s lacks a volume, so %s would start on it with the current data of %s, "+
 		"which can corrupt a database. Nothing was changed. To restore all volumes from one instant, name a backup that "+
 		"`muster volume show %[1]s` lists. To restore them from separate archives, first run %[4]s. To restore only this "+
 		"one, add --single-volume", service, strings.Join(o.AtRisk, " and "), strings.Join(o.Volumes, ", "),
@@ -130,7 +159,7 @@ func (a *API) prepareRestore(
 func (a *API) restoreSource(
 	r *http.Request, s *services.Scheduler, request services.MoveRequest, body MoveRequest,
 ) (location, secret string, err error) {
-	owner := s.App(request.Service)
+	owner := a.archiveOwner(r, s, request.Service, body.From)
 	if err := a.confineStored(r, owner, body.From, body.Secret); err != nil {
 		return "", "", err
 	}

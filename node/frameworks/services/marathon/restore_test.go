@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net"
 	"slices"
 	"strings"
@@ -43,14 +42,21 @@ func withStoredBackups(t *testing.T, api *API) *API {
 	if err != nil {
 		t.Fatal(err)
 	}
+	single, whole := headOf(t, "/shop/db"), headOf(t, "/shop/db", "/shop/@files")
 	api.info.Volumes = mover.New(mover.Config{
 		Term: func() uint64 { return 1 }, Peer: func(agent string) string { return agent },
 		Dial: func(context.Context, string) (net.Conn, error) {
 			client, server := net.Pipe()
-			go func() { _, _ = io.Copy(io.Discard, server) }()
 			go func() { // the request reports a failed write
 				out := wire.NewWriter(server)
-				_, _ = out.Write(listing)
+				switch r, _ := wire.NewReader(server).Request(); {
+				case r.Operation != wire.Fetch:
+					_, _ = out.Write(listing)
+				case r.Store.Location == wholeArchive:
+					_, _ = out.Write(whole)
+				default:
+					_, _ = out.Write(single)
+				}
 				_ = out.Send(wire.Event{Result: &wire.Result{}})
 			}()
 			return client, nil

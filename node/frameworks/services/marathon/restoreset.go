@@ -15,7 +15,8 @@ import (
 	"muster/node/volumes/wire"
 )
 
-// A restoreSet has the volumes that are restored from one instant. See services.Scheduler.RestoreSet.
+// A restoreSet has the volumes that are restored from one instant: see services.Scheduler.RestoreSet. This file matches
+// their backups by time, which is necessary if each has its own archive, as up to release 0.6.0.
 //
 // Each move stores the full name of its backup, so a later leader of any release restores the same instant.
 type restoreSet []restoredVolume
@@ -168,7 +169,7 @@ func (set restoreSet) chooseInstant(
 				v.name, owner.name, problem, named.Time.Format(time.RFC3339), v.directory(), owner.singleVolumeCommand(body))
 			return incompleteSetError{err, owner.Service}
 		}
-		v.Archive = joinLocation(v.directory(), b.Name())
+		v.Archive = joinLocation(v.directory(), b.File())
 	}
 	return nil
 }
@@ -193,7 +194,7 @@ func (set restoreSet) chooseLatest(list backupLister) error {
 		return incompleteSetError{err, set[0].Service}
 	}
 	for n, b := range latest {
-		set[n].Archive = joinLocation(set[n].directory(), b.Name())
+		set[n].Archive = joinLocation(set[n].directory(), b.File())
 	}
 	return nil
 }

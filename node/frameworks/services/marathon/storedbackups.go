@@ -1,7 +1,6 @@
 package marathon
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -36,10 +35,11 @@ type VerifyRequest struct {
 
 // backupSource is a place with a service's backups.
 type backupSource struct {
-	owner *definition.App
-	store *wire.Store
-	own   []mover.Node // the nodes with the service's volumes
-	nodes []mover.Node // all nodes that may read the place, in order of preference
+	owner  *definition.App
+	store  *wire.Store
+	secret string       // has the credentials of store
+	own    []mover.Node // the nodes with the service's volumes
+	nodes  []mover.Node // all nodes that may read the place, in order of preference
 
 	skippedWorkers bool // see addReaders
 }
@@ -56,10 +56,11 @@ func (a *API) backupSource(r *http.Request, service, location, secret, agent str
 		if err := a.mayUseVolumes(r, s, "read the backups of", service); err != nil {
 			return err
 		}
-		if err := a.confineStored(r, s.App(service), location, secret); err != nil {
+		owner = a.archiveOwner(r, s, service, location) // a placeholder if the backups have outlived their service
+		service = owner.ID
+		if err := a.confineStored(r, owner, location, secret); err != nil {
 			return err
 		}
-		owner = cmp.Or(s.App(service), &definition.App{ID: service}) // backups outlive their service
 		sets = s.Volumes(nil)
 		location, secret, err = backupLocation(owner, "/from", location, secret)
 		sets = slices.DeleteFunc(sets, func(v services.VolumeSet) bool {
@@ -70,7 +71,7 @@ func (a *API) backupSource(r *http.Request, service, location, secret, agent str
 	if err != nil {
 		return backupSource{}, err
 	}
-	from := backupSource{owner: owner}
+	from := backupSource{owner: owner, secret: secret}
 	if from.store, err = a.info.Volumes.Store(location, secret, service, owner.Role); err != nil {
 		return from, invalid("/secret", "%v", err)
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"path"
+	"slices"
 	"time"
 
 	"muster/node/frameworks/placement"
@@ -102,7 +103,8 @@ func (w *Worker) checkPool(ctx context.Context, v services.VolumeSet, store *wir
 func (w *Worker) RecordManualBackup(ctx context.Context, v services.VolumeSet, r wire.Result) error {
 	return w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
 		dir, name := path.Split(r.Location)
-		_, listed := backups.Parse(v.Service, name)
+		isOwner := func(id string) bool { _, ok := backups.Parse(id, name); return ok }
+		listed := isOwner(v.Service) || slices.ContainsFunc(s.WriterVolumeIDs(v.Service), isOwner)
 		if a := s.App(v.Service); listed && a != nil && a.Backup != nil && samePlace(dir, a.Backup.To) {
 			s.RecordManualBackup(v.Service, v.Index, resultOf(v, r))
 		}
@@ -114,7 +116,7 @@ func samePlace(a, b string) bool { return path.Clean(a) == path.Clean(b) }
 
 // runBackup makes one attempt at a scheduled backup.
 func (w *Worker) runBackup(ctx context.Context, b services.BackupStatus) {
-	if b.SetKey != "" {
+	if b.SetKey != "" || b.Copies != nil {
 		w.runSetBackup(ctx, b)
 		return
 	}
@@ -157,11 +159,12 @@ func (w *Worker) outcomeOfBackup(
 	}
 }
 
-// plannedBackup is a backup to the place in backup.to.
+// plannedBackup is the backup of one set of volumes.
 type plannedBackup struct {
 	volumes  services.VolumeSet
 	to       Target
-	obstacle string // why the standby copy is not being updated
+	obstacle string             // why the standby copy is not being updated
+	lastCopy services.VolumeSet // the standby copy to read as it is, if the volumes are unavailable
 }
 
 // planBackup looks the volumes up again, because the instance may have moved since the backup became due.
@@ -185,7 +188,8 @@ func (w *Worker) planBackup(ctx context.Context, b services.BackupStatus) (plann
 	if err != nil {
 		return plannedBackup{}, err
 	}
-	return plannedBackup{v, Target{store, keys.Recipient(), hasStandby && (obstacle == "" || !b.Attempted)}, obstacle}, nil
+	to := Target{store, keys.Recipient(), hasStandby && (obstacle == "" || !b.Attempted)}
+	return plannedBackup{volumes: v, to: to, obstacle: obstacle}, nil
 }
 
 func (w *Worker) backUpCurrent(ctx context.Context, b services.BackupStatus) (protection.BackupResult, error) {

@@ -169,24 +169,3 @@ func (v mover) awaitUpload(ctx context.Context) (io.ReadCloser, error) {
 		return nil, errors.New("the backup file was not uploaded: run `muster volume restore` again")
 	}
 }
-
-// ErrNoUpload means that the move is not waiting for an archive.
-var ErrNoUpload = errors.New("the restore is not waiting for an upload")
-
-// Upload passes an archive to a restore. It returns when the archive has been read, which does not mean that it was
-// valid. The move's state shows the result.
-func (w *Worker) Upload(move string, archive io.Reader) error {
-	j := w.job(move)
-	if j == nil {
-		return ErrNoUpload
-	}
-	r, pipe := io.Pipe()
-	select {
-	case j.uploads <- r:
-	case <-time.After(time.Second):
-		return ErrNoUpload
-	}
-	_, err := io.Copy(pipe, archive)
-	pipe.CloseWithError(err)
-	return err
-}

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -18,7 +17,8 @@ import (
 	"muster/node/volumes/wire"
 )
 
-// Volumes with a common writer have separate archives of one instant. See services.Scheduler.BackupSet.
+// Volumes with a common writer are backed up at one instant: see services.Scheduler.BackupSet. They have separate
+// archives only if services.Scheduler.SharesArchive does not apply.
 
 func (w *Worker) readBackups(
 	ctx context.Context, read func(*services.Scheduler) []services.BackupStatus,
@@ -34,32 +34,35 @@ func (w *Worker) readBackups(
 }
 
 // runSetBackup makes one attempt at the backups of a set, unless the job of another member has just made it.
+// The backup of an offline node may be a set of one.
 func (w *Worker) runSetBackup(ctx context.Context, due services.BackupStatus) {
-	leave, err := w.enterQueues(ctx, nil, passQueue{due.SetKey, 1})
+	leave, err := w.enterQueues(ctx, nil, passQueue{cmp.Or(due.SetKey, backupKey(due)), 1})
 	if err != nil {
 		return // the job was canceled
 	}
 	defer leave()
-	isDue := func(b services.BackupStatus) bool { return b.Service == due.Service && b.Index == due.Index }
-	set, err := w.readBackups(ctx, func(s *services.Scheduler) []services.BackupStatus {
-		return s.BackupSet(due.Service, due.Index)
-	})
-	if at := slices.IndexFunc(set, isDue); err != nil || at < 0 || !set[at].Runnable() {
+	set, oneArchive, err := w.readDueSet(ctx, &due)
+	if err != nil || set == nil {
 		return // if the backup is still due, it gets another job
 	}
-	set = slices.DeleteFunc(set, func(b services.BackupStatus) bool { return b.State == services.Lost })
-	// A failing member comes first. Otherwise retention would replace the backups that match its last one.
-	slices.SortStableFunc(set, func(a, b services.BackupStatus) int { return min(len(b.Error), 1) - min(len(a.Error), 1) })
+
 	plans := make([]plannedBackup, len(set))
 	for n, b := range set {
 		if plans[n], err = w.planBackup(ctx, b); err != nil {
 			w.reportBackups(ctx, w.outcomeOfBackup(ctx, due, protection.BackupResult{}, fmt.Errorf("%s: %w", b.Service, err)))
 			return
 		}
+		plans[n].lastCopy = due.Copies[plans[n].volumes.Instance]
 		store := plans[n].to.Store
 		store.Scheduled, store.Keep, store.OtherDisk = true, b.Backup.Keep, !due.Due
 	}
-	results, err := w.backUpTogether(ctx, plans, nil)
+	var results []wire.Result
+	if oneArchive {
+		results, err = w.backUpToOneArchive(ctx, plans, nil, nil)
+	} else {
+		results, err = w.backUpSeparately(ctx, plans, nil)
+	}
+
 	var outcomes []backupOutcome
 	for n, r := range results {
 		set[n].Due = due.Due
@@ -77,6 +80,37 @@ func (w *Worker) runSetBackup(ctx context.Context, due services.BackupStatus) {
 	w.reportBackups(ctx, outcomes...)
 }
 
+// readDueSet returns the members of a backup's set in the order of their backups, or nil if it no longer has to run.
+// It updates due.Copies.
+func (w *Worker) readDueSet(
+	ctx context.Context, due *services.BackupStatus,
+) (_ []services.BackupStatus, oneArchive bool, _ error) {
+	var shared bool
+	set, err := w.readBackups(ctx, func(s *services.Scheduler) []services.BackupStatus {
+		set := slices.DeleteFunc(s.BackupSet(due.Service, due.Index), func(b services.BackupStatus) bool {
+			return b.State == services.Lost
+		})
+		shared = s.SharesArchive(set)
+		return set
+	})
+	if err != nil {
+		return nil, false, err
+	}
+	if set == nil && due.SetKey == "" {
+		return []services.BackupStatus{*due}, false, nil
+	}
+
+	at := slices.IndexFunc(set, func(b services.BackupStatus) bool { return b.Service == due.Service && b.Index == due.Index })
+	if at < 0 || !set[at].Runnable() {
+		return nil, false, nil
+	}
+	due.Copies = set[at].Copies
+	if !shared { // a failing member comes first, or retention would replace the backups that match its last one
+		slices.SortStableFunc(set, func(a, b services.BackupStatus) int { return min(len(b.Error), 1) - min(len(a.Error), 1) })
+	}
+	return set, shared, nil
+}
+
 // BackUpSet takes manual backups of a set, each to its backup.to. It returns the result of the first.
 func (w *Worker) BackUpSet(
 	ctx context.Context, set []services.BackupStatus, progress func(wire.Progress),
@@ -88,7 +122,7 @@ func (w *Worker) BackUpSet(
 		}
 		plans[n].to.awaitCopy = false
 	}
-	results, err := w.backUpTogether(ctx, plans, progress)
+	results, err := w.backUpSeparately(ctx, plans, progress)
 	if err != nil {
 		return wire.Result{}, fmt.Errorf("%s: %w", set[len(results)].Service, err)
 	}
@@ -98,9 +132,9 @@ func (w *Worker) BackUpSet(
 	return results[0], err
 }
 
-// backUpTogether archives one pass of the standby copies, or else one snapshot. It stops at the first failure, and
+// backUpSeparately archives one pass of the standby copies, or else one snapshot. It stops at the first failure, and
 // returns the results before it.
-func (w *Worker) backUpTogether(
+func (w *Worker) backUpSeparately(
 	ctx context.Context, plans []plannedBackup, progress func(wire.Progress),
 ) (results []wire.Result, _ error) {
 	from, release, err := w.holdCopies(ctx, plans)
@@ -124,16 +158,27 @@ func (w *Worker) backUpTogether(
 		if err != nil {
 			return results, err
 		}
+		if n > 0 && result.Location != "" && results[0].Location != "" && !result.Time.Equal(results[0].Time) {
+			return results, errors.New("the standby copies of the writer's volumes are from different instants")
+		}
 		results = append(results, result)
 	}
 	return results, nil
 }
 
 // holdCopies runs a pass, and allows no other until release is called. It returns no copies unless that pass covers all
-// volumes, and their node can write the backups.
+// volumes, and their node can write the backups. The copies of an offline node need no pass.
 func (w *Worker) holdCopies(
 	ctx context.Context, plans []plannedBackup,
 ) (copies []placement.Reservation, release func(), _ error) {
+	if plans[0].lastCopy.Instance != "" {
+		copies, err := w.lastCopies(ctx, plans)
+		return copies, func() {}, err
+	}
+	if onSource, err := w.isOnSourceNode(ctx, plans[0].volumes.Service, plans[0].to.Store); err != nil || onSource {
+		return nil, nil, err
+	}
+
 	standby, updated := w.updatedStandby(ctx, plans[0].volumes.Instance)
 	if !updated {
 		if slices.ContainsFunc(plans, func(p plannedBackup) bool { return !p.to.awaitCopy }) {
@@ -142,13 +187,7 @@ func (w *Worker) holdCopies(
 		return nil, nil, errAwaitsCopy
 	}
 	for _, p := range plans {
-		if !path.IsAbs(p.to.Store.Location) {
-			continue
-		}
-		_, err := w.listOn(ctx, Node{standby.Agent, standby.Host}, p.volumes.Service, p.to.Store)
-		if err != nil && outcomeOf(err) == protection.FailedPermanently { // that node lacks the directory
-			return nil, nil, nil
-		} else if err != nil {
+		if found, err := w.hasStore(ctx, standby, p.volumes.Service, p.to.Store); !found {
 			return nil, nil, err
 		}
 	}

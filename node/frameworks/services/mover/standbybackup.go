@@ -1,6 +1,7 @@
 package mover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -22,24 +23,68 @@ var errAwaitsCopy = errors.New("the standby copy is not ready yet")
 func (w *Worker) backUpCopy(
 	ctx context.Context, instance string, await bool, r wire.Request, progress func(wire.Progress), data io.Writer,
 ) (_ wire.Result, done bool, _ error) {
-	toDirectory := r.Store != nil && path.IsAbs(r.Store.Location)
-	if toDirectory { // any directory but backup.to is on the instance's node
-		if definition, err := w.definition(ctx, r.Service); err != nil || !samePlace(r.Store.Location, definition.To) {
-			return wire.Result{}, err != nil, err
-		}
+	if onSource, err := w.isOnSourceNode(ctx, r.Service, r.Store); err != nil || onSource {
+		return wire.Result{}, err != nil, err
 	}
 	standby, updated := w.updatedStandby(ctx, instance)
 	if !updated {
 		return wire.Result{}, await, errAwaitsCopy
 	}
-	if toDirectory {
-		if _, err := w.listOn(ctx, Node{standby.Agent, standby.Host}, r.Service, r.Store); err != nil {
-			return wire.Result{}, outcomeOf(err) != protection.FailedPermanently, err // that node lacks the directory
-		}
+	if found, err := w.hasStore(ctx, standby, r.Service, r.Store); !found {
+		return wire.Result{}, err != nil, err
 	}
 	r.FromCopy = true
 	result, err := w.call(ctx, standby, r, progress, data)
 	return result, true, err
+}
+
+// isOnSourceNode reports whether a store, which may be nil, is on the instance's node. Any directory but backup.to is.
+func (w *Worker) isOnSourceNode(ctx context.Context, service string, store *wire.Store) (bool, error) {
+	if store == nil || !path.IsAbs(store.Location) {
+		return false, nil
+	}
+	definition, err := w.definition(ctx, service)
+	return !samePlace(store.Location, definition.To), err
+}
+
+// hasStore reports whether the node of a standby copy can write to a store, which may be nil.
+func (w *Worker) hasStore(ctx context.Context, on placement.Reservation, service string, store *wire.Store) (bool, error) {
+	if store == nil || !path.IsAbs(store.Location) {
+		return true, nil
+	}
+	_, err := w.listOn(ctx, Node{on.Agent, on.Host}, service, store)
+	if err != nil && outcomeOf(err) == protection.FailedPermanently { // the node lacks the directory
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// lastCopies returns the standby copies of volumes whose node is offline. A scheduled backup waits for that node if
+// only it has the directory.
+func (w *Worker) lastCopies(ctx context.Context, plans []plannedBackup) (copies []placement.Reservation, _ error) {
+	for _, p := range plans {
+		copies = append(copies, p.lastCopy.Reservation)
+		if p.to.Store == nil || !p.to.Store.Scheduled {
+			continue
+		}
+		if err := w.checkCopyPool(ctx, p.lastCopy); err != nil {
+			return nil, err
+		}
+		if found, err := w.hasStore(ctx, p.lastCopy.Reservation, p.volumes.Service, p.to.Store); !found {
+			return nil, cmp.Or(err, errAwaitsCopy)
+		}
+	}
+	return copies, nil
+}
+
+// checkCopyPool keeps a store's credentials away from a node that may no longer hold a service's standby copies.
+func (w *Worker) checkCopyPool(ctx context.Context, c services.VolumeSet) error {
+	return w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
+		if a := s.App(c.Service); a == nil || a.Standby == nil || s.PoolMismatch(placement.StandbyCopy(a), c.Agent) != "" {
+			return errAwaitsCopy
+		}
+		return nil
+	})
 }
 
 // updatedStandby runs a pass of an instance's standby copy, and returns the copy. If there is none, or the pass fails,
@@ -100,7 +145,7 @@ func (v mover) chooseReader(ctx context.Context, m protection.Move) (Node, error
 			return target, err // the node may have the latest backup
 		}
 		for _, b := range all {
-			if (b.Name() == name || name == "" && b.Verified && q.Matches(b)) && b.Time.After(newest) {
+			if (b.File() == name || name == "" && b.Verified && q.Matches(b)) && b.Time.After(newest) {
 				reader, newest = n, b.Time
 			}
 		}

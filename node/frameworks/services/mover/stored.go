@@ -88,8 +88,12 @@ func decodeListing(service string, text []byte) (valid []backups.Backup, err err
 		return nil, err
 	}
 	for _, r := range reported {
-		if name := r.Name(); len(name) <= maxNameLength {
-			if b, ok := backups.Parse(service, name); ok {
+		name, parse := r.Name(), backups.Parse
+		if r.Archive != "" {
+			name, parse = r.Reference(), backups.ParseReference
+		}
+		if len(name) <= maxNameLength {
+			if b, ok := parse(service, name); ok {
 				b.Verified = r.Verified
 				valid = append(valid, b)
 			}
@@ -99,7 +103,7 @@ func decodeListing(service string, text []byte) (valid []backups.Backup, err err
 }
 
 func locationIn(store *wire.Store, b backups.Backup) string {
-	return strings.TrimSuffix(store.Location, "/") + "/" + b.Name()
+	return strings.TrimSuffix(store.Location, "/") + "/" + b.File()
 }
 
 // StoredBackups lists a service's backups, oldest first. A bucket is listed by the first node that can reach it. A
@@ -134,7 +138,9 @@ func (w *Worker) StoredBackups(
 		}
 	}
 	slices.SortStableFunc(all, func(a, b StoredBackup) int { return backups.Compare(a.Backup, b.Backup) })
-	return slices.CompactFunc(all, func(a, b StoredBackup) bool { return a.Location == b.Location }), failures, nil
+	return slices.CompactFunc(all, func(a, b StoredBackup) bool {
+		return a.Location == b.Location && a.Index == b.Index
+	}), failures, nil
 }
 
 func joinFirst(errs []error) error {

@@ -1,0 +1,85 @@
+package marathon
+
+import (
+	"archive/tar"
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"testing"
+
+	"github.com/klauspost/compress/zstd"
+
+	"muster/node/frameworks/placement/placementtest"
+	"muster/node/frameworks/services"
+	"muster/node/volumes/archive"
+	"muster/offers/registry/gate"
+)
+
+// headOf returns the beginning of an archive with a part for each ID.
+func headOf(t *testing.T, ids ...string) []byte {
+	m := archive.Manifest{Format: 1, Service: ids[0]}
+	for _, id := range ids {
+		m.Volumes = append(m.Volumes, archive.Volume{Part: archive.Part{Service: id}})
+	}
+	text, marshalErr := json.Marshal(m)
+	var plain bytes.Buffer
+	headerErr := tar.NewWriter(&plain).WriteHeader(&tar.Header{Name: "muster-backup.json", Size: int64(len(text))})
+	plain.Write(text)
+	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest))
+	if err := errors.Join(marshalErr, headerErr, err); err != nil {
+		t.Fatal(err)
+	}
+	return encoder.EncodeAll(plain.Bytes(), nil)
+}
+
+const wholeArchive = "/elsewhere/whole.tar.zst"
+
+func uploadOf(head []byte) string {
+	return `"upload":"f","head":"` + base64.StdEncoding.EncodeToString(head) + `"`
+}
+
+func TestOneArchiveRestoresAllVolumesOfItsWriter(t *testing.T) {
+	upload := uploadOf(headOf(t, "/old/db", "/old/@files"))
+	for source, location := range map[string]string{upload: "", `"from":"` + wholeArchive + `"`: wholeArchive} {
+		for _, name := range []string{"/shop/db", "/shop/files"} {
+			for _, protection := range []string{dailyBackup, `"instances":1`} {
+				expectRestore(t, apiWithWriter(t, protection, nil), `"serviceId":"`+name+`",`+source, 200, "",
+					"/shop/@files "+location, "/shop/db "+location)
+			}
+		}
+		expectRestore(t, apiWithGroupVolume(t), `"serviceId":"/shop/db","groupVolumes":false,`+source, 200,
+			"different times", "/shop/db "+location)
+	}
+}
+
+func TestUnusableArchiveStartsNoRestore(t *testing.T) {
+	for want, head := range map[string][]byte{
+		"current data of /shop/files": headOf(t, "/shop/db", "/shop/@cache"),
+		"not a backup":                []byte("text"),
+		"--key-secret":                []byte("age-encryption.org/v1\n"),
+	} {
+		expectRestore(t, apiWithGroupVolume(t), `"serviceId":"/shop/db",`+uploadOf(head), 422, want)
+	}
+}
+
+const download = `{"serviceId":"/shop/db","download":true}`
+
+func TestDownloadWithoutAllVolumesIsRejected(t *testing.T) {
+	lost := apiWithWriter(t, dailyBackup, func(i *services.Instance) { i.Lost = i.Service == "/shop/@files" })
+	expect(t, lost, exchange{"POST /v2/backups", download, 422, "/shop/files (it is unavailable)"})
+
+	mixed := apiWithWriterInCluster(t, dailyBackup, nil, placementtest.Cluster{
+		CompleteRestores: func() bool { return true }, AgentFormat: func(string) gate.Format { return gate.V6 },
+	})
+	expect(t, mixed, exchange{"POST /v2/backups", download, 422, "the upgrade is not finished"})
+}
+
+func TestLimitedUserCannotReachAProtectedVolumeThroughAnArchive(t *testing.T) {
+	api := apiWithWriter(t, `"user":"nobody",`+dailyBackup, nil)
+	expect(t, api, exchange{"PUT /v2/apps/shop/reader", `{"cmd":"x","instances":0,"user":"root",
+		"container":{"volumes":[{"containerPath":"/v","groupVolume":"files","mode":"RO"}]}}`, 201, ""})
+	limitToShop(api)
+	expect(t, api, exchange{"POST /v2/backups", download, 422, "you may not read it"})
+	expectRestore(t, api, `"serviceId":"/shop/db",`+uploadOf(headOf(t, "/shop/db", "/shop/@files")), 403, "")
+}
