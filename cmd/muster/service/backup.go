@@ -10,7 +10,6 @@ import (
 	"io"
 	"math"
 	"os"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -73,33 +72,17 @@ func splitLocation(args []string) (file, remote string, err error) {
 }
 
 func backupCommand() *cobra.Command {
-	var secret string
 	c := copyCommand("backup SERVICE [FILE | s3://BUCKET/PREFIX]",
 		"Back up the persistent volumes of a service's instance",
 		cobra.RangeArgs(1, 2), backUpCopy, func(c *cobra.Command, nodes *client.Client, args []string) error {
 			if c.Flags().Changed("group") {
 				return backUpGroupVolume(c, nodes, args)
 			}
-			file, remote, err := splitLocation(args)
-			if err == nil {
-				err = resolveNodeFlag(c, nodes, args[0])
-			}
-			if err != nil {
-				return err
-			}
-			// A backup with the service's own settings includes its protected group volumes.
-			if len(args) > 1 || secret+keySecretOf(c) != "" || len(trackedVolumes(c, nodes, args[0])) == 0 {
-				warnOfGroupVolumes(c, nodes, args[0])
-			}
-			r := marathon.BackupRequest{Service: args[0], Index: indexOf(c), Download: file != "", To: remote, Secret: secret}
-			r.KeySecret = keySecretOf(c)
-			name := volumeclient.PlainName(definition.Path(args[0], "/"))
-			return saveBackup(c, file, name, "the instance", func(data io.Writer) (wire.Result, error) {
-				return awaitFrames(c, nodes, "/v2/backups", r, data)
-			})
+			return backUpService(c, nodes, args)
 		})
 	c.Long = `Writes the volumes of an instance to a tar.zst archive. The instance keeps running, and is frozen only
 while the last changes are copied. The archive holds the data as a power failure at that moment would have left it.
+It includes all volumes with the same writer, such as the shared volumes of a Compose service.
 
 FILE is a file on this machine, or - for standard output. node:/PATH is a directory on the instance's node.
 Without a second argument, the backup goes to the place in the service's backup field.
@@ -111,24 +94,47 @@ node is down, its standby copy is read instead.`
   muster volume backup db s3://backups/shop --secret s3 --key-secret backup-key`
 	addIndexFlag(c)
 	addNodeFlag(c)
-	c.Flags().StringVar(&secret, "secret", "", secretHelp)
+	c.Flags().String("secret", "", secretHelp)
+	c.Flags().Bool(singleVolumeFlag, false,
+		"omit the other volumes with the same writer, although the application may not start without them")
 	return addGroupFlag(addKeySecretFlag(c))
 }
 
-// warnOfGroupVolumes names the writable volumes that a backup of a service omits.
-func warnOfGroupVolumes(c *cobra.Command, nodes *client.Client, service string) {
-	a, err := serviceclient.GetApp(c, nodes, service)
-	if err != nil { // the request that follows reports the error
-		return
+func backUpService(c *cobra.Command, nodes *client.Client, args []string) error {
+	file, remote, err := splitLocation(args)
+	if err != nil {
+		return err
 	}
-	var node string
-	if c.Flags().Changed("node") {
-		node = " --node " + c.Flag("node").Value.String()
+	host, err := resolveNodeOrHost(c, nodes, args[0])
+	if err != nil {
+		return err
 	}
-	for _, name := range groupVolumesOf(a) {
-		output.Notef(c, "warning: the backup omits the group volume %s: also run `muster volume backup %[1]s FILE%s`",
-			path.Join(path.Dir(a.ID), name), node)
+	r := marathon.BackupRequest{
+		Service: args[0], Index: indexOf(c), Host: host, Download: file != "", To: remote,
+		Secret: c.Flag("secret").Value.String(), KeySecret: keySecretOf(c),
 	}
+	usesSchedule := len(args) == 1 && r.Secret+r.KeySecret == ""
+	if coversWriter(c) && (!usesSchedule || len(trackedVolumes(c, nodes, args[0])) == 0) {
+		warnOfEarlierLeader(c, nodes, args[0])
+	}
+
+	name := volumeclient.PlainName(definition.Path(args[0], "/"))
+	return saveBackup(c, file, name, "the instance", func(data io.Writer) (wire.Result, error) {
+		return requestBackup(c, nodes, r, data)
+	})
+}
+
+// requestBackup applies --single-volume to a request, and sends it.
+func requestBackup(c *cobra.Command, nodes *client.Client, r marathon.BackupRequest, data io.Writer) (wire.Result, error) {
+	if !coversWriter(c) {
+		single := r
+		single.GroupVolumes = new(false)
+		result, err := awaitFrames(c, nodes, "/v2/backups", single, data)
+		if !errors.Is(err, volumeclient.ErrNoMoveAPI) { // an earlier leader writes one volume to each archive anyway
+			return result, err
+		}
+	}
+	return awaitFrames(c, nodes, "/v2/backups", r, data)
 }
 
 // saveBackup requests a backup, writes it to file unless that is empty, and prints the result.
@@ -156,6 +162,9 @@ func saveBackup(
 	}
 	if result.SameDisk {
 		output.Notef(c, "warning: the backup is on the same disk as the volume, and would be lost with it")
+	}
+	if len(result.Volumes) > 1 {
+		output.Notef(c, "the backup holds %s, which have the same writer", strings.Join(result.Volumes, " and "))
 	}
 	size := humanize.IBytes(uint64(result.Bytes))
 	if result.Recipient != "" {

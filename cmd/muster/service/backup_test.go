@@ -24,7 +24,7 @@ func TestOmittedGroupVolumesAreReported(t *testing.T) {
 	t.Setenv("MUSTER_API", server.URL)
 	t.Setenv("MUSTER_CA", "")
 	for c, want := range map[*cobra.Command]string{
-		backupCommand():  "`muster volume backup /compose/data FILE`",
+		backupCommand():  "the leader runs an earlier release, so the backup omits",
 		restoreCommand(): "the leader runs an earlier release, so the restore omits",
 	} {
 		var out strings.Builder

@@ -27,7 +27,7 @@ import (
 // addGroupFlag adds --group to a command for backups, after its other flags.
 func addGroupFlag(c *cobra.Command) *cobra.Command {
 	cli.AddSingleFlag(c, new(string), "group",
-		"group of a group volume that is named instead of SERVICE, and may not exist yet")
+		"group of a single group volume that is named instead of SERVICE, and may not exist yet")
 	for _, name := range []string{"index", "to", "commit", "cancel", "revert", "yes"} {
 		if c.Flags().Lookup(name) != nil {
 			c.MarkFlagsMutuallyExclusive("group", name)

@@ -52,7 +52,7 @@ func backUpCopy(c *cobra.Command, nodes *client.Client, v marathon.VolumeSet, ar
 		Secret: c.Flag("secret").Value.String(), KeySecret: keySecretOf(c),
 	}
 	return saveBackup(c, file, volumeclient.DescribeCopy(v), "", func(data io.Writer) (wire.Result, error) {
-		return awaitFrames(c, nodes, "/v2/backups", r, data)
+		return requestBackup(c, nodes, r, data)
 	})
 }
 

@@ -12,7 +12,7 @@ import (
 
 // convertPlainTar replaces a tar or tar.gz file with a temporary backup, which nodes of all releases can restore.
 func (a *archiveFile) convertPlainTar() error {
-	a.buffered = bufio.NewReader(a.File)
+	a.buffered = bufio.NewReaderSize(a.File, archive.HeadSize)
 	head, err := a.buffered.Peek(archive.TarHeadSize)
 	if err != nil && err != io.EOF {
 		return err

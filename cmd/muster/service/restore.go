@@ -2,6 +2,7 @@ package service
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -14,15 +15,12 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/resolve"
-	"muster/cmd/muster/serviceclient"
 	"muster/cmd/muster/volumeclient"
-	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/frameworks/services/protection"
+	"muster/node/volumes/archive"
 	"muster/node/volumes/backups"
-	"muster/offers/registry/gate"
 )
 
 type restoreFlags struct {
@@ -39,12 +37,12 @@ func restoreCommand() *cobra.Command {
 			if c.Flags().Changed("group") {
 				return restoreGroupVolume(c, nodes, args)
 			}
-			if err := resolveNodeFlag(c, nodes, args[0]); err != nil {
-				return err
-			}
 			if f.commit || f.cancel || f.revert {
 				if len(args) > 1 {
 					return fmt.Errorf("--commit, --cancel and --revert take no backup, but got %q", args[1])
+				}
+				if err := resolveNodeFlag(c, nodes, args[0]); err != nil {
+					return err
 				}
 				return f.manageMoves(c, nodes, args[0])
 			}
@@ -53,8 +51,8 @@ func restoreCommand() *cobra.Command {
 	c.Long = `Extracts a backup into new volumes and verifies it, while the instance keeps running. The instance then
 restarts on the new volumes. Its previous volumes are kept until you delete them.
 
-A backup from "muster volume show" selects an instant. All volumes with the same writer are restored from that
-instant, and nothing starts until all are in place.
+A backup holds one instant. All volumes with the same writer are restored from it, and nothing starts until all
+are in place.
 
 The backup may come from another service or cluster. FILE is a file on this machine, or - for standard input.
 It may also be a tar or tar.gz file with the contents of one volume.
@@ -67,7 +65,7 @@ Without a second argument, that is the place in the service's backup field.`
 	f.add(c, "restore")
 	addNodeFlag(c)
 	c.Flags().StringVar(&f.secret, "secret", "", secretHelp)
-	c.Flags().BoolVar(&f.singleVolume, "single-volume", false,
+	c.Flags().BoolVar(&f.singleVolume, singleVolumeFlag, false,
 		"leave the other volumes with the same writer as they are, although their data may not match")
 	return addGroupFlag(addKeySecretFlag(c))
 }
@@ -82,6 +80,9 @@ func (f *restoreFlags) restore(c *cobra.Command, nodes *client.Client, args []st
 	}
 	r := marathon.MoveRequest{
 		Kind: protection.Restore, Service: args[0], From: remote, Secret: f.secret, KeySecret: keySecretOf(c),
+	}
+	if r.Host, err = resolveNodeOrHost(c, nodes, args[0]); err != nil {
+		return err
 	}
 	switch {
 	case f.singleVolume:
@@ -100,10 +101,17 @@ func (f *restoreFlags) restore(c *cobra.Command, nodes *client.Client, args []st
 		}
 		defer archive.Close()
 		r.Upload = archive.identity
+		if r.Head, err = archive.headIfSeveralParts(); err != nil {
+			return err
+		}
 		upload = func(m marathon.Move) error { return archive.upload(nodes, m) }
 	}
 
 	m, err := f.start(c, nodes, r)
+	if errors.Is(err, volumeclient.ErrNoMoveAPI) && r.Head != nil { // an earlier leader knows only archives of one volume
+		r.Head = nil
+		m, err = f.start(c, nodes, r)
+	}
 	if err != nil {
 		return err
 	}
@@ -117,23 +125,6 @@ func (f *restoreFlags) restore(c *cobra.Command, nodes *client.Client, args []st
 		output.Notef(c, "restoring %s, which have the same writer", strings.Join(names, " and "))
 	}
 	return f.finish(c, nodes, m, upload)
-}
-
-// warnOfEarlierLeader warns if a restore involves group volumes, and the leader does not check their writers.
-func warnOfEarlierLeader(c *cobra.Command, nodes *client.Client, service string) {
-	a, err := serviceclient.GetApp(c, nodes, service)
-	if (err != nil || len(groupVolumesOf(a)) == 0) && len(trackedVolumes(c, nodes, service)) == 0 {
-		return
-	}
-	view, err := resolve.Nodes(c.Context(), nodes)
-	if err != nil { // the request that follows reports an outage
-		return
-	}
-	isEarlierLeader := func(n apitypes.NodeView) bool { return n.Peer == view.Leader && n.Format < int(gate.V7) }
-	if slices.ContainsFunc(view.Nodes, isEarlierLeader) {
-		output.Notef(c, "warning: the leader runs an earlier release, so the restore omits any other volumes of the same "+
-			"writer: stop that service, and restore each of them")
-	}
 }
 
 // archiveFile is a backup that is uploaded for a restore.
@@ -164,6 +155,18 @@ func openArchive(c *cobra.Command, name string) (a *archiveFile, err error) {
 		return nil, errors.Join(err, a.Close())
 	}
 	return a, nil
+}
+
+// headIfSeveralParts returns the beginning of the file, unless that has only one part. An encrypted one may have several.
+func (a *archiveFile) headIfSeveralParts() ([]byte, error) {
+	head, err := a.buffered.Peek(archive.HeadSize)
+	if err != nil && err != io.EOF {
+		return nil, err
+	}
+	if m, err := archive.ReadManifest(bytes.NewReader(head)); err == nil && len(m.Parts()) == 1 {
+		return nil, nil
+	}
+	return slices.Clone(head), nil
 }
 
 const maxUploads = 10

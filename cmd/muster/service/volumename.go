@@ -55,6 +55,8 @@ func resolveVolume(c *cobra.Command, nodes *client.Client, name string) (string,
 			return tracked[0], nil
 		case len(tracked) > 1 && slices.Contains([]string{"show", "recover", "restore"}, c.Name()):
 			return name, nil
+		case standsForSeveralVolumes(c, nodes, name):
+			return name, nil
 		}
 	}
 	if err == nil && !a.IsResident() && c.Flags().Lookup("group") != nil {
@@ -84,6 +86,9 @@ func resolveVolume(c *cobra.Command, nodes *client.Client, name string) (string,
 	}
 	found, _ := volumeclient.Named(c, nodes, name) // empty after a failure
 	if len(found) > 0 && found[0].Kind == apitypes.GroupVolume && c.Flags().Lookup("group") != nil {
+		if id := services.GroupVolumeID(found[0].Owner, found[0].ID); standsForSeveralVolumes(c, nodes, id) {
+			return id, nil
+		}
 		return found[0].ID, setVolumeFlag(c, "group", found[0].Owner)
 	}
 	return name, nil

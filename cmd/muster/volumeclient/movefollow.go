@@ -37,16 +37,27 @@ func FollowMove(
 			return true, fmt.Errorf("the %s of %s was canceled or confirmed by another command", m.Kind, InstanceName(m))
 		}
 		wasReverting, switchedBefore := m.Reverting, m.Finished
-		switch m = moves[at]; {
+		m = moves[at]
+		parts := []marathon.Move{m}
+		if upload != nil {
+			parts = slices.DeleteFunc(WithCompanions(c, nodes, m), func(o marathon.Move) bool { return o.Kind != m.Kind })
+		}
+		// One upload serves all parts, so it begins when each of those that lack their data waits for it.
+		parts = slices.DeleteFunc(parts, func(o marathon.Move) bool {
+			return o.Phase != protection.Reserving && o.Phase != protection.Copying
+		})
+		isBusy := func(o marathon.Move) bool { return !o.AwaitsUpload }
+
+		switch {
 		case m.Phase == protection.Failed, !m.Active() && wasReverting && m.Finished.Equal(switchedBefore):
 			return true, errors.New(DescribeMove(m))
-		case !m.Active(), untilCopied && m.Phase != protection.Reserving && m.Phase != protection.Copying:
+		case !m.Active(), untilCopied && len(parts) == 0:
 			return true, nil
-		case m.AwaitsUpload && upload != nil:
-			if m.Error != "" {
-				output.Notef(c, "retrying after: %s", m.Error)
+		case upload != nil && len(parts) > 0 && !slices.ContainsFunc(parts, isBusy):
+			if parts[0].Error != "" {
+				output.Notef(c, "retrying after: %s", parts[0].Error)
 			}
-			err := upload(m)
+			err := upload(parts[0])
 			return err != nil, err
 		}
 		printer.print(m.Phase+m.Progress.Step+m.Error, DescribeMove(m))

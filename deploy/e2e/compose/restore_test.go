@@ -76,7 +76,18 @@ func TestOlderBackupRestoresDatabaseWithItsLog_Long(t *testing.T) {
 	}
 	query("select count(*) from sale", "2000")
 
-	if _, err := e2e.TryCLI("volume", "restore", "shop/db", older); !strings.Contains(fmt.Sprint(err), "--single-volume") {
+	single := filepath.Join(t.TempDir(), "single.tar.zst")
+	e2e.CLI(t, "volume", "backup", "shop/db", single, "--single-volume")
+	if _, err := e2e.TryCLI("volume", "restore", "shop/db", single); !strings.Contains(fmt.Sprint(err), "--single-volume") {
 		t.Errorf("the restore of one volume from a file has returned %v", err)
 	}
+
+	// One download is enough for another project, whose volumes are not protected.
+	whole := filepath.Join(t.TempDir(), "whole.tar.zst")
+	e2e.CLI(t, "volume", "backup", "shop/db", whole)
+	other := strings.NewReplacer("name: shop", "name: other", `, backup: {schedule: "0 0 29 2 *", to: %s}`, "")
+	e2e.NoError(t, os.WriteFile(p.File, []byte(other.Replace(ledgerProject)), 0o644))
+	p.Run("up")
+	e2e.CLI(t, "volume", "restore", "other/db", whole)
+	query("select count(*) from sale", "2000")
 }
