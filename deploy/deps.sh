@@ -5,6 +5,7 @@
 #   deps.sh demo       to run make demo
 #   deps.sh test       to run make test
 #   deps.sh test-long  to run make test-long
+#   deps.sh matrix     to run make test-matrix, together with test-long
 #   deps.sh docs       to run make docs, which needs neither Go nor a C compiler
 #   deps.sh generate   to generate code too
 #   deps.sh node       to test single sign-on with a real provider
@@ -61,6 +62,10 @@ if [ "${1:-}" = test-long ]; then
 	need sqlite3 sh -c 'command -v sqlite3'
 	need rsyslog test -x /usr/sbin/rsyslogd
 	need postgresql sh -c 'ls /usr/lib/postgresql/*/bin/postgres'
+fi
+if [ "${1:-}" = matrix ]; then
+	need etcd-server sh -c 'command -v etcd'
+	need etcd-client sh -c 'command -v etcdctl'
 fi
 if [ "${1:-}" = generate ]; then
 	need protobuf-compiler sh -c 'command -v protoc'

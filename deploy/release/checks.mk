@@ -113,8 +113,8 @@ test-arm64:
 # Crosses the operations on data with the kinds of workload, or runs some cells: make test-matrix RUN=drain/job.
 MUSTER ?= bin/muster
 test-matrix: $(if $(filter bin/muster,$(MUSTER)),muster)
-	@deploy/deps.sh test-long
-	$(CHECK_TEST) -timeout=25m -parallel=4 -v -tags matrix -run '^TestMatrix$$/$(value RUN)' ./deploy/e2e/matrix \
+	@deploy/deps.sh test-long && deploy/deps.sh matrix
+	$(CHECK_TEST) -timeout=40m -parallel=3 -v -tags matrix -run '^TestMatrix$$/$(value RUN)' ./deploy/e2e/matrix \
 		-muster '$(abspath $(MUSTER))'
 
 # Runs both fault runs, or only the one whose flags are given.

@@ -5,5 +5,5 @@ package matrix
 import "testing"
 
 func TestMatrix(t *testing.T) {
-	runMatrix(t, func(operation) bool { return true })
+	runMatrix(t, kinds, func(operation) bool { return true })
 }

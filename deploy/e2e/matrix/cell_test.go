@@ -34,6 +34,7 @@ var (
 	withStandby        = definition{Version: "1", Size: 16, Standby: 5}
 	oneReplicaSuffices = definition{Version: "1", Size: 16, Capacity: 0.3}
 	withBackup         = definition{Version: "1", Size: 16, Backup: fmt.Sprintf(backupField, "* * * * *")}
+	withManualBackup   = definition{Version: "1", Size: 16, Backup: fmt.Sprintf(backupField, "0 0 29 2 *")}
 )
 
 // Rows that no stream has written.
@@ -55,6 +56,9 @@ type cell struct {
 
 func newCell(t *testing.T, cl *cluster, steps *barrier, k kind, d definition) *cell {
 	c := &cell{T: t, kind: k, cluster: cl, steps: steps, definition: d}
+	if k.server {
+		c.definition.Size = 200 // etcd preallocates two log files of 64 MB
+	}
 	for _, s := range k.streams {
 		c.clients = append(c.clients, &s)
 	}
@@ -144,7 +148,7 @@ func (c *cell) target() string {
 	switch c.name {
 	case global:
 		return c.volume + " --node " + shop1
-	case replicas:
+	case replicas, quorum:
 		return c.volume + " --index " + c.from(shop1)[0].index
 	}
 	return c.volume

@@ -42,12 +42,14 @@ type cluster struct {
 	laptop *testbed.Machine
 	spare  *e2e.Site // has not joined
 
+	successor *cluster // an unrelated cluster, if the operation needs one
+
 	mu       sync.Mutex
 	machines map[string]*e2e.Site // by node
 	dead     map[string]bool      // the nodes that clients cannot reach
 }
 
-func startCluster(t *testing.T, image string, leaderArgs []string) *cluster {
+func startCluster(t *testing.T, images, leaderArgs []string) *cluster {
 	dir := t.TempDir()
 	laptop, err := hosts.New(dir, "laptop")
 	cl := &cluster{
@@ -80,10 +82,12 @@ func startCluster(t *testing.T, image string, leaderArgs []string) *cluster {
 	}
 	e2e.NoError(t, cl.runAll(
 		"muster login https://"+leader.Address+":5050 --ca ca.pem <token",
-		"muster image push "+image,
 		"muster secret set s3 <s3.env",
 		"muster node set --node shop1 --node shop2 --pool shops",
 	))
+	for _, image := range images {
+		e2e.NoError(t, cl.runAll("muster image push "+image))
+	}
 	return cl
 }
 

@@ -51,26 +51,32 @@ func (c *cell) awaitCopiesOn(state, node string) []volumeCopy {
 	})
 }
 
-// awaitStandby waits until all standby copies are newer than a time. It returns them, oldest first. The project's
+// awaitStandby waits until all standby copies are newer than a time. It returns them, oldest first. A workload's
 // volumes have a common writer, so their copies must be of one instant.
 func (c *cell) awaitStandby(since time.Time) []volumeCopy {
 	c.Helper()
 	return c.awaitCopies("standby", "of the latest rows", testbed.Timeout, func(all []volumeCopy) []volumeCopy {
 		slices.SortFunc(all, func(a, b volumeCopy) int { return a.Time.Compare(b.Time) })
-		if len(all) == 0 || !all[0].Time.After(since) || c.name == project && all[0].Time.Before(all[len(all)-1].Time) {
+		if len(all) == 0 || !all[0].Time.After(since) || all[0].Time.Before(all[len(all)-1].Time) {
 			return nil
 		}
 		return all
 	})
 }
 
-// expectInCopies downloads copies to the laptop, and checks that they have the writes.
+// expectInCopies downloads copies to the laptop, and checks that they have the writes. Only a server can read its
+// own files, so it is restored from the download of one copy, which must have all its volumes.
 func (c *cell) expectInCopies(copies []volumeCopy, writes []write) {
 	c.Helper()
 	var rows []string
 	for _, v := range copies {
 		archive := filepath.Join(c.TempDir(), "copy.tar.zst")
 		c.run("muster volume backup " + v.Name + " " + archive)
+		if c.server {
+			c.run("muster volume restore " + c.target() + " " + archive)
+			rows = c.read(c.clients[0])[0].rows
+			break
+		}
 		rows = append(rows, c.readArchive(archive)...)
 	}
 	if lost := absent(writes, rows); len(lost) > 0 {

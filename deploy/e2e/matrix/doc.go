@@ -2,7 +2,8 @@
 //
 // Each operation gets its own secured cluster of four machines, and is applied to all kinds concurrently, through the
 // CLI on a laptop. Each pair of an operation and a kind is a cell, and runs as the subtest OPERATION/KIND. Clients
-// record every acknowledged write, and a cell passes if the application still returns them.
+// record every acknowledged write, and a cell passes if the application still returns them. CI omits the kinds that run
+// PostgreSQL and etcd.
 //
 //	make test-matrix
 //	make test-matrix RUN=recover/job

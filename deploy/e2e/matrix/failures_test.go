@@ -2,7 +2,6 @@ package matrix
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -18,7 +17,7 @@ func backUpAndRestore(c *cell) {
 	c.awaitCopies("backup", "of the first rows", commandTimeout, func(all []volumeCopy) []volumeCopy {
 		return slices.DeleteFunc(all, func(v volumeCopy) bool { return !v.Time.After(since) })
 	})
-	c.definition.Backup = fmt.Sprintf(backupField, "0 0 29 2 *") // no later backup may have the mistake
+	c.definition.Backup = withManualBackup.Backup // no later backup may have the mistake
 	c.deploy()
 	if c.name == job { // the backup was due in the same minute as a run
 		c.await("a scheduled run", testbed.Timeout, func() error {
@@ -30,9 +29,7 @@ func backUpAndRestore(c *cell) {
 	}
 	c.write(c.clients) // the mistake
 	out := c.run("muster volume restore " + c.target())
-	if undone := c.verifyUpTo(since); len(undone) != len(c.from(shop1)) {
-		c.Fatalf("the restore has undone %v, want one row in each of %d files", undone, len(c.from(shop1)))
-	}
+	c.expectUndone(since)
 	c.commit(out)
 	c.verify(c.clients)
 }

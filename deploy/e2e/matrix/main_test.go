@@ -2,6 +2,7 @@ package matrix
 
 import (
 	"flag"
+	"slices"
 	"testing"
 
 	"muster/deploy/e2e"
@@ -13,5 +14,6 @@ func TestMain(m *testing.M) {
 }
 
 func TestDataLoss_Long(t *testing.T) {
-	runMatrix(t, func(op operation) bool { return op.inCI })
+	light := slices.DeleteFunc(slices.Clone(kinds), func(k kind) bool { return k.server })
+	runMatrix(t, light, func(op operation) bool { return op.inCI })
 }

@@ -2,6 +2,7 @@ package matrix
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -18,6 +19,7 @@ type operation struct {
 	definition definition
 	leaderArgs []string // settings that differ from the defaults
 	inCI       bool
+	newCluster bool // it needs cluster.successor
 }
 
 // The operations that wait longest come first.
@@ -26,6 +28,9 @@ var operations = []operation{
 	{name: "replace", run: replaceMachine, definition: withStandby, inCI: true},
 	{name: "backup", run: backUpAndRestore, definition: withBackup, inCI: true},
 	{name: "recover", run: recoverFromStandby, definition: withStandby},
+	{name: "snapshot", run: restoreSnapshotAfterRecovery, definition: withStandby},
+	{name: "new-cluster", run: restoreIntoNewCluster, definition: withManualBackup, newCluster: true},
+	{name: "older-name", run: restoreOlderBackup, definition: withManualBackup},
 	{name: "dead-node-update", run: whileShop2IsDead(update), definition: unprotected},
 	{name: "dead-node-drain", run: whileShop2IsDead(drain), definition: oneReplicaSuffices},
 	{name: "month-offline", run: stayOffline, definition: unprotected, leaderArgs: shortRetention},
@@ -42,7 +47,9 @@ type kind struct {
 	group   string // occurs in the names of its services and volumes, and in no others
 	volume  string // the name that commands take
 	compose bool
-	spread  bool // it runs on several nodes, and commands select the instance on shop1
+	spread  bool     // it runs on several nodes, and commands select the instance on shop1
+	server  bool     // it runs PostgreSQL or etcd
+	only    []string // the operations that apply, if not all do
 	streams []stream
 }
 
@@ -52,6 +59,9 @@ const (
 	global   = "global"
 	replicas = "replicas"
 	job      = "job"
+	postgres = "postgres"
+	etcd     = "etcd"
+	quorum   = "quorum"
 )
 
 var kinds = []kind{
@@ -75,28 +85,55 @@ var kinds = []kind{
 	{name: job, group: "reports", volume: "/reports/compose/archive", compose: true, streams: []stream{
 		{name: "archive", file: "/data/archive.db", job: "reports.daily"},
 	}},
+	{name: postgres, group: "bank", volume: "bank/db", compose: true, server: true, streams: []stream{
+		{name: "payments", file: "postgres", ports: []int{7006}},
+	}},
+	{name: etcd, group: "registry", volume: "registry", server: true, streams: []stream{
+		{name: "entries", file: "etcd/entries", ports: []int{7007}},
+	}},
+	{
+		name: quorum, group: "locks", volume: "locks", spread: true, server: true,
+		only: []string{"update", "grow", "drain", "move", "reboot"}, // a member must neither lose writes nor be cut off
+		streams: []stream{
+			{name: "member0", file: "etcd/0", ports: []int{7008}, index: "0"},
+			{name: "member1", file: "etcd/1", ports: []int{7008}, index: "1"},
+			{name: "member2", file: "etcd/2", ports: []int{7008}, index: "2"},
+		},
+	},
 }
 
-func runMatrix(t *testing.T, selected func(operation) bool) {
+func runMatrix(t *testing.T, columns []kind, selected func(operation) bool) {
 	isolatetest.NeedRoot(t)
-	image, results := buildImage(t), &results{cells: map[[2]string]string{}}
+	images := []string{buildAppImage(t)}
+	if slices.ContainsFunc(columns, func(k kind) bool { return k.server }) {
+		images = append(images, buildServersImage(t))
+	}
+	results := &results{cells: map[[2]string]string{}}
 	t.Cleanup(func() { t.Logf("results:\n%s", results) })
 	for _, op := range operations {
 		if selected(op) {
 			t.Run(op.name, func(t *testing.T) {
 				t.Parallel()
-				runOperation(t, op, image, results)
+				runOperation(t, op, columns, images, results)
 			})
 		}
 	}
 }
 
-func runOperation(t *testing.T, op operation, image string, results *results) {
-	cluster, steps := startCluster(t, image, op.leaderArgs), &barrier{members: len(kinds)}
+func runOperation(t *testing.T, op operation, columns []kind, images []string, results *results) {
+	cluster := startCluster(t, images, op.leaderArgs)
+	if op.newCluster {
+		cluster.successor = startCluster(t, images, op.leaderArgs)
+	}
+
+	steps := &barrier{members: len(columns)}
 	var cells sync.WaitGroup
-	for _, k := range kinds {
+	for _, k := range columns {
 		cells.Go(func() {
 			defer steps.leave() // also if -run excludes the cell
+			if k.only != nil && !slices.Contains(k.only, op.name) {
+				return
+			}
 			t.Run(k.name, func(t *testing.T) {
 				c := newCell(t, cluster, steps, k, op.definition)
 				t.Cleanup(func() { results.record(op, c) })

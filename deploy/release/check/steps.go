@@ -43,7 +43,7 @@ func releaseSteps(sources fs.FS) ([]step, error) {
 		{"build", 45 * time.Minute, "make check-inputs", []requirement{root, micromamba}},
 	}, tagged, []step{
 		{"test-compat", 40 * time.Minute, "make test-compat", []requirement{root, micromamba}},
-		{"test-matrix", 25 * time.Minute, "make test-matrix", []requirement{root}},
+		{"test-matrix", 40 * time.Minute, "make test-matrix", []requirement{root}},
 		{"simulate", limit, "make simulate SIMULATE='-first-seed 1000 -histories 2000' KUBERNETES_HISTORIES=100", nil},
 		{"faults-cluster", limit, "make faults-cluster FAULTS='--duration 1m'", []requirement{root}},
 		{"faults-volumes", limit, "make faults-volumes VOLUMES='--duration 2m'", []requirement{root, micromamba}},
