@@ -109,6 +109,8 @@ var Kinds = []Kind{
 	{Pattern: "fetch/"},
 	{Pattern: "agent/standby-*.journal"},
 	{Pattern: "agent/volumes/standby-*.journal"},
+	{Pattern: "agent/standby-*.files*"},
+	{Pattern: "agent/volumes/standby-*.files*"},
 	{Pattern: "agent/volumes/backups/"},
 	{Pattern: "root-token.json"},
 	{Pattern: "host-mounts/"}, // only their names are read

@@ -157,7 +157,7 @@ func (c *call) archiver(ctx context.Context, p *snapshot) writeFunc {
 		for n, want := range c.digests {
 			trees[n].Checker = want.NewChecker()
 		}
-		return c.reportDamage(archive.Write(ctx, out, m, trees, c.reportArchive("writing the archive")))
+		return c.reportDamage(ctx, archive.Write(ctx, out, m, trees, c.reportArchive("writing the archive")))
 	}
 }
 

@@ -67,10 +67,18 @@ func (s *Server) serveFollow(ctx context.Context, c *call) (result wire.Result, 
 	if damaged = damaged || target.FoundDamage(); damaged {
 		s.cfg.Log.Warn("repaired a damaged standby copy", "volume_id", c.Volumes[0].ID)
 	}
-	state, err := volume.ReadCopy(set.volumes[0].Dir) // finishJournal does not update set
+
+	updated, err := s.openCopy(c.Volumes, true) // finishJournal does not update set
+	if err != nil {
+		return result, err
+	}
+	defer updated.close()
+	if !c.Stopped {
+		err = updated.createFileLists(ctx)
+	}
 	return wire.Result{
 		Time: c.Time, Bytes: target.Received.Load(), Frozen: target.Frozen().Seconds(), Lineages: c.Lineages,
-		Verified: state.Verified, Repaired: damaged,
+		Verified: updated.states[0].Verified, Repaired: damaged,
 	}, err
 }
 
@@ -98,7 +106,7 @@ func (set *copySet) receive(ctx context.Context, c *call, target *mirror.Target)
 	if set.interrupted, err = os.Open(s.journalPath(set.volumes[0])); err == nil { // otherwise the pass starts over
 		target.Interrupted = set.interrupted
 	}
-	h := journalHeader{Volumes: c.Volumes, Pass: rand.Text(), Time: c.Time}
+	h := journalHeader{Volumes: c.Volumes, Pass: rand.Text(), Time: c.Time, Stopped: c.Stopped}
 	origin, err := target.Connect(conn, set.basePass(), h.Pass)
 	if err == nil {
 		err = set.checkOrigin(c, origin)
@@ -112,7 +120,7 @@ func (set *copySet) receive(ctx context.Context, c *call, target *mirror.Target)
 	}
 	changed, err := set.writeJournal(ctx, target, h)
 	if errors.Is(err, mirror.ErrMismatch) {
-		err = errors.Join(err, set.markDamaged())
+		err = errors.Join(err, set.markDamaged(set.nameDamagedFiles(ctx)))
 	}
 	if isTransient(err) || errors.Is(err, mirror.ErrDamaged) { // otherwise the next pass resumes from the journal
 		return errors.Join(err, s.removeJournal(set.volumes[0]))

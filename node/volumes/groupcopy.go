@@ -17,7 +17,7 @@ import (
 // changes nothing.
 func (s *Server) serveArrange(ctx context.Context, c *call) (result wire.Result, err error) {
 	if c.Arrangement != nil && c.Arrangement.Action == wire.ListShelved {
-		result.Shelved, err = s.listShelved("")
+		result.Shelved, err = s.listCopies(ctx, c.Arrangement.Installed)
 		return result, err
 	}
 	if len(c.Volumes) != 1 || c.Volumes[0].Role != "" || c.Arrangement == nil {
@@ -51,6 +51,8 @@ func (s *Server) serveArrange(ctx context.Context, c *call) (result wire.Result,
 		err = &wire.Error{Message: err.Error(), Replaced: true}
 	case errors.Is(err, generation.ErrOutdated):
 		err = outdated(err)
+	case errors.Is(err, volume.ErrInUse):
+		err = &wire.Error{Message: err.Error(), InUse: true}
 	case errors.Is(err, volume.ErrUnknown):
 		err = &wire.Error{Message: err.Error(), Missing: true}
 	}
@@ -60,6 +62,45 @@ func (s *Server) serveArrange(ctx context.Context, c *call) (result wire.Result,
 
 // maxListedCopies keeps a list within the size of a frame.
 const maxListedCopies = 500
+
+// listCopies describes the shelved copies, after the installed ones if those are requested.
+func (s *Server) listCopies(ctx context.Context, installed bool) (listed []wire.ShelvedCopy, err error) {
+	if installed {
+		if listed, err = s.listInstalled(ctx); err != nil {
+			return nil, err
+		}
+	}
+	shelved, err := s.listShelved("")
+	listed = append(listed, shelved...)
+	return listed[:min(len(listed), maxListedCopies)], err
+}
+
+func (s *Server) listInstalled(ctx context.Context) (listed []wire.ShelvedCopy, _ error) {
+	locations, err := s.cfg.Groups.GroupCopies().GroupVolumes()
+	if err != nil {
+		return nil, err
+	}
+	for _, at := range locations {
+		v, err := s.cfg.Groups.LocateVolume(at)
+		if err != nil { // one group's directory must not hide the copies of the others
+			s.cfg.Log.Warn("failed to read the history of a group volume", "group", at.Group, "volume", at.Path, "err", err)
+			continue
+		}
+		if v.CopyID == "" {
+			continue
+		}
+
+		users, err := s.cfg.Groups.LocationUsers(ctx, at)
+		if err != nil {
+			return nil, err
+		}
+		listed = append(listed, wire.ShelvedCopy{
+			ID: v.CopyID, Generation: v.History.Generation, Lineage: v.History.Lineage, Installed: true,
+			InUse: len(users) > 0,
+		})
+	}
+	return listed, nil
+}
 
 // listShelved describes the shelved copy with an ID, or all of them for "".
 func (s *Server) listShelved(id string) (listed []wire.ShelvedCopy, _ error) {

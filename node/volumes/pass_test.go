@@ -226,7 +226,7 @@ func TestCopyThatHasFailedACheckIsNotVerifiedBeforeItsRepair(t *testing.T) {
 	set, err := target.openCopy(copyVolumes, false)
 	check(t, err)
 	defer set.close()
-	check(t, set.markDamaged())
+	check(t, set.markDamaged(""))
 	result, err := target.call(wire.Request{Operation: wire.VerifyCopy})
 	if check(t, err); !result.Verified.IsZero() || !result.Damaged {
 		t.Errorf("got %+v, want a damaged copy", result)

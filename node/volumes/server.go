@@ -201,7 +201,7 @@ func (s *Server) serveLeader(ctx context.Context, c *call, peer string) (result 
 	defer release()
 	switch c.Operation {
 	case wire.Check:
-		return c.describeHistory(), nil
+		return c.serveCheck(), nil
 	case wire.Measure:
 		result.Usage, err = measure(ctx, c.roots)
 		return result, err

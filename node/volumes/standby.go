@@ -22,6 +22,7 @@ import (
 type copySet struct {
 	server   *Server
 	volumes  []volume.Volume
+	paths    []string // by which users know the volumes
 	states   []volume.Copy
 	replicas []*mirror.Replica
 
@@ -66,6 +67,7 @@ func (set *copySet) add(name wire.Volume, keepReserve bool) error {
 		return set.server.checkHeadroom(v.Disk, bytes)
 	}
 	set.volumes, set.states, set.replicas = append(set.volumes, v), append(set.states, state), append(set.replicas, r)
+	set.paths = append(set.paths, name.Path)
 	return nil
 }
 
@@ -143,6 +145,7 @@ type journalHeader struct {
 	Time       time.Time     `json:"time"`
 	Generation uint64        `json:"generation"`         // of the source
 	Compared   bool          `json:"compared,omitempty"` // the pass has checked all content
+	Stopped    bool          `json:"stopped,omitempty"`  // a stopped instance waits for the pass
 
 	Generations []uint64 `json:"generations,omitempty"` // see mirror.Origin
 }
@@ -289,6 +292,11 @@ func (set *copySet) resolve(ctx context.Context, journal mirror.Journal, h journ
 	}); err != nil {
 		return err
 	}
+	if !h.Stopped {
+		if err := set.updateFileLists(ctx, journal); err != nil {
+			set.server.cfg.Log.Debug("failed to update a file list, which will be created again", "err", err)
+		}
+	}
 	return set.complete(h)
 }
 
@@ -350,7 +358,7 @@ func (s *Server) serveSettle(ctx context.Context, c *call) (result wire.Result, 
 		return result, err
 	}
 	defer release()
-	return c.describeState(), nil
+	return c.describeState(c.held), nil
 }
 
 // guardCopy precedes every operation. It keeps the readers of a standby copy from seeing a part of a pass, and other
@@ -389,6 +397,9 @@ func (s *Server) DetachCopy(v volume.Volume, destroy bool) (release func()) {
 	}
 	if err != nil {
 		s.cfg.Log.Warn("failed to apply the journal of a standby copy", "volume_id", v.ID(), "err", err)
+	}
+	if err := s.removeFileList(v); err != nil {
+		s.cfg.Log.Warn("failed to delete the file list of a standby copy", "volume_id", v.ID(), "err", err)
 	}
 	return release
 }

@@ -1,6 +1,7 @@
 package volumes
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -8,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"muster/node/agent/volume"
 	"muster/node/volumes/mirror"
@@ -18,9 +21,20 @@ import (
 // pass compares all data.
 const damagedPass = "modified"
 
-func (set *copySet) markDamaged() error {
+// markDamaged stores the verdict with the copy. files is a result of nameDamagedFiles.
+func (set *copySet) markDamaged(files string) error {
 	id := damagedPass + rand.Text()
-	return set.update(func(_ int, state *volume.Copy) { state.Pass, state.Verified = id, time.Time{} })
+	return set.update(func(_ int, state *volume.Copy) {
+		state.Pass = id
+		state.Verified = time.Time{}
+		state.Damage = cmp.Or(files, state.Damage)
+	})
+}
+
+// isDamage reports whether an error from reading a copy means that it has lost data.
+func isDamage(err error) bool {
+	causes := []error{mirror.ErrMismatch, unix.EIO, unix.EUCLEAN, unix.EBADMSG}
+	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
 }
 
 func (set *copySet) isDamaged() bool {
@@ -42,40 +56,60 @@ func (set *copySet) basePass() string {
 	return set.pass()
 }
 
-// describeState adds the state of a held copy to the history of its volumes.
-func (c *call) describeState() wire.Result {
+// describeState adds the state of a copy to the history of its volumes.
+func (c *call) describeState(set *copySet) wire.Result {
+	state := set.states[0]
 	result := c.describeHistory()
-	result.Time, result.Verified, result.Damaged = c.Time, c.held.states[0].Verified, c.held.isDamaged()
+	result.Time = state.Time
+	result.Verified = state.Verified
+	result.Damaged = set.isDamaged()
+	result.Damage = state.Damage
 	return result
 }
 
+// serveCheck takes no lock, so it neither waits for a pass nor cancels it.
+func (c *call) serveCheck() wire.Result {
+	set := &copySet{}
+	for _, v := range c.volumes {
+		state, err := volume.ReadCopy(v.Dir)
+		if err != nil || v.History.Generation > 0 { // any use of the copy reports the error
+			return c.describeHistory()
+		}
+		set.states = append(set.states, state)
+	}
+	return c.describeState(set)
+}
+
 // reportDamage returns err. If that tells that a held copy has failed verification, it also schedules the repair.
-func (c *call) reportDamage(err error) error {
+func (c *call) reportDamage(ctx context.Context, err error) error {
 	if c.held == nil || !errors.Is(err, mirror.ErrMismatch) {
 		return err
 	}
-	c.held.server.cfg.Log.Warn("a standby copy is damaged", "volume_id", c.Volumes[0].ID)
-	text := fmt.Sprintf("the standby copy is damaged: its content differs from the pass of %s; the next pass repairs it "+
-		"if its source is available, otherwise use a backup", c.Time.UTC().Format(time.RFC3339))
-	return errors.Join(&wire.Error{Message: text, Damaged: true}, c.held.markDamaged())
+	files := c.held.nameDamagedFiles(ctx)
+	c.held.server.cfg.Log.Warn("a standby copy is damaged", "volume_id", c.Volumes[0].ID, "files", files, "err", err)
+	text := fmt.Sprintf("the standby copy is damaged: %s; the next pass repairs it if its source is available, "+
+		"otherwise use a backup", cmp.Or(files, wire.UnnamedDamage))
+	return errors.Join(&wire.Error{Message: text, Damaged: true, Damage: files}, c.held.markDamaged(files))
 }
 
 // serveVerifyCopy relies on guardCopy to hold the copy.
 func (c *call) serveVerifyCopy(ctx context.Context) (wire.Result, error) {
 	c.report(func() wire.Progress { return wire.Progress{Step: "verifying"} })
 	for n, want := range c.digests {
-		if err := want.Verify(ctx, c.roots[n]); err != nil {
-			return wire.Result{}, c.reportDamage(err)
+		if err := want.Verify(ctx, c.roots[n]); isDamage(err) {
+			return wire.Result{}, c.reportDamage(ctx, errors.Join(mirror.ErrMismatch, err))
+		} else if err != nil {
+			return wire.Result{}, err
 		}
 	}
 	if c.digests[0].Content == 0 || c.held.isDamaged() {
-		return c.describeState(), nil
+		return c.describeState(c.held), nil
 	}
 	now := time.Now()
 	if err := c.held.update(func(_ int, state *volume.Copy) { state.Verified = now }); err != nil {
 		c.held.server.cfg.Log.Warn("failed to record the verification of a standby copy", "err", err)
 	}
-	result := c.describeState()
+	result := c.describeState(c.held)
 	result.Verified = now
 	return result, nil
 }

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -35,7 +36,12 @@ func recoverCommand() *cobra.Command {
 				return err
 			}
 			output.Notef(c, "checking that the instance's volume is unavailable")
-			m, err := f.start(c, nodes, marathon.MoveRequest{Kind: protection.Recovery, Service: args[0]})
+			request := marathon.MoveRequest{Kind: protection.Recovery, Service: args[0], Force: skipsCopyCheck(c)}
+			m, err := f.start(c, nodes, request)
+			if request.Force && errors.Is(err, volumeclient.ErrNoMoveAPI) { // such a leader checks no copy
+				request.Force = false
+				m, err = f.start(c, nodes, request)
+			}
 			if err != nil {
 				return err
 			}
@@ -43,6 +49,8 @@ func recoverCommand() *cobra.Command {
 		})
 	c.Long = `Starts an instance on the newest copy of its data: the standby copy, the volume that a move has retained, or a
 backup. The instance lacks the writes since that copy. The command fails while the instance's volume is available.
+
+A standby copy is verified first. A missing or damaged file stops the recovery, unless you add --force.
 
 A node that is only disconnected keeps running the old instance. When it returns, that instance stops, and its
 volume is retained.
@@ -54,8 +62,15 @@ In place of SERVICE, name any copy from "muster volume show". The instance resta
 	addIndexFlag(c)
 	addNodeFlag(c)
 	c.Flags().StringVar(&f.to, "to", "", "node that runs the instance (default: that of the copy, if it can)")
+	c.Flags().Bool("force", false, "use the copy without verifying it, even if it is damaged")
 	cli.AddWaitFlag(c, true)
 	return c
+}
+
+// skipsCopyCheck reports whether the command has the flag --force, and it is set.
+func skipsCopyCheck(c *cobra.Command) bool {
+	force, err := c.Flags().GetBool("force")
+	return err == nil && force
 }
 
 // recoverCopy gives a copy to the instance that the flags select. By default, that is the one whose data it has.
@@ -87,8 +102,11 @@ func recoverCopy(c *cobra.Command, nodes *client.Client, v marathon.VolumeSet, a
 func attachCopy(c *cobra.Command, nodes *client.Client, v marathon.VolumeSet, index int) (err error) {
 	m := marathon.Move{Kind: protection.Attachment, Service: v.ServiceID, Index: index}
 	attached := time.Now()
-	m.ID, err = changeVolume(c, nodes, v, http.MethodPost, fmt.Sprint("/attach?index=", index),
-		fmt.Sprint("now belongs to instance ", index))
+	route := fmt.Sprint("/attach?index=", index)
+	if skipsCopyCheck(c) {
+		route += "&force=true"
+	}
+	m.ID, err = changeVolume(c, nodes, v, http.MethodPost, route, fmt.Sprint("now belongs to instance ", index))
 	if err != nil {
 		return err
 	}

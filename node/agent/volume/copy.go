@@ -22,6 +22,7 @@ type Copy struct {
 	Digest     uint64    `json:"digest,omitempty"`     // of the metadata; see mirror.Digests
 	Content    uint64    `json:"content,omitempty"`    // see mirror.Digests; release 0.5.0 drops it with each update
 	Verified   time.Time `json:"verified,omitzero"`    // when all content was last checked against the source's hashes
+	Damage     string    `json:"damage,omitempty"`     // the files that have failed a check since that pass, if known
 	Pending    string    `json:"pending,omitempty"`    // ID of a pass that may be partly applied
 	Offset     int64     `json:"offset,omitempty"`     // the applied part of its journal, in bytes; last volume only
 }

@@ -37,7 +37,7 @@ type VolumeSet struct {
 	CopyOf      int       // the index whose data it has or had; -1 if unknown
 	Live        bool      // it is of the live lineage: the data of that index, or an earlier state of it
 	Diverged    bool      // it may have writes that the live volumes lack, so confirming a later move keeps it
-	Damaged     bool      // see protection.Standby.IsDamaged
+	Damage      string    // see protection.Condition
 	AsOf        time.Time // of the data in a standby or retained copy; zero before the first complete pass
 	CopyLineage string    // of a standby copy; only the nodes know the others
 
@@ -88,7 +88,7 @@ func (sv *Service) unusedCopies() (out []VolumeSet) {
 	for _, id := range slices.Sorted(maps.Keys(sv.copies.byID)) {
 		c := sv.copies.byID[id]
 		set := unusedSet(c.Copy, Retained, c.Copy.Index)
-		set.Damaged = c.IsDamaged()
+		set.Damage = c.Condition.Damage
 		if !c.Undated {
 			set.AsOf, set.CopyLineage = c.Time, c.Lineage
 		}
@@ -195,6 +195,21 @@ func (s *Scheduler) CopyToRead(service, id string, machines []placement.Machine)
 // IsPassive reports whether the volumes were filled by passes, and no task has used them.
 func (v VolumeSet) IsPassive() bool { return v.CopyLineage != "" || v.State == Standby }
 
+// WithGeneration returns the copy as its node knows it. If tasks have used it since its record was stored, it is no
+// standby copy, and its age is unknown.
+func (v VolumeSet) WithGeneration(reported uint64) VolumeSet {
+	if reported == 0 || (reported <= v.Generation && !v.IsPassive()) {
+		return v
+	}
+	if v.State == Standby {
+		v.State = Retained
+	}
+	v.Generation = reported
+	v.AsOf = time.Time{}
+	v.CopyLineage = ""
+	return v
+}
+
 // FallbackCopy returns an instance's volumes in any state, and the standby copy that can be read in their place, or the
 // zero value. A retained copy can be months old, so it must not replace a user's previous backup unless it is named.
 func (s *Scheduler) FallbackCopy(service string, index *int) (current, newest VolumeSet) {
@@ -207,8 +222,13 @@ func (s *Scheduler) FallbackCopy(service string, index *int) (current, newest Vo
 	return current, newest
 }
 
-// newestCopy returns the newest copy of an instance's live lineage on another node of the cluster.
+// newestCopy returns the newest copy of an instance's live lineage on another node of the cluster. It returns a damaged
+// one only if there is no other.
 func (sv *Service) newestCopy(i *Instance) (newest VolumeSet, found bool) {
+	return sv.chooseCopy(i, protection.AvoidDamage)
+}
+
+func (sv *Service) chooseCopy(i *Instance, policy protection.DamagePolicy) (newest VolumeSet, found bool) {
 	sv.refreshAgents()
 	copies := slices.DeleteFunc(sv.unusedCopies(), func(v VolumeSet) bool { return v.CopyOf != i.Index })
 	candidates := make([]protection.Candidate, len(copies))
@@ -216,7 +236,8 @@ func (sv *Service) newestCopy(i *Instance) (newest VolumeSet, found bool) {
 		copies[n].Agent = sv.currentAgent(v.record)
 		_, known := sv.agentTable.byID[copies[n].Agent]
 		candidates[n] = protection.Candidate{
-			Live: v.Live, AsOf: v.AsOf, Agent: copies[n].Agent, InCluster: known, Damaged: v.Damaged,
+			Live: v.Live, AsOf: v.AsOf, Agent: copies[n].Agent, InCluster: known,
+			Damaged: v.Damage != "" && policy == protection.AvoidDamage,
 		}
 	}
 	if at := protection.NewestCopy(candidates, i.Agent); at >= 0 {

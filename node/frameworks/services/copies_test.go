@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/protection"
@@ -165,7 +164,7 @@ func TestCopyIsReadyOnlyIfARecoveryWouldWork(t *testing.T) {
 		t.Error(warning)
 	}
 	w.wantReadiness("not been verified")
-	w.s.RecordVerification(w.copyOn("b"), w.now, false)
+	w.s.RecordVerification(w.copyOn("b"), protection.Condition{Verified: w.now})
 	w.wantReadiness("b is pulling")
 	w.steps("pulled b :: no such image")
 	w.wantReadiness("no such image")
@@ -174,7 +173,7 @@ func TestCopyIsReadyOnlyIfARecoveryWouldWork(t *testing.T) {
 	}
 	w.steps("wait 61s", "pulled b")
 	w.wantReadiness("")
-	w.s.RecordVerification(w.copyOn("b"), time.Time{}, true)
+	w.s.RecordVerification(w.copyOn("b"), protection.Condition{Damage: missingFile})
 	w.wantReadiness("damaged")
 	w.s.FinishPass(w.now, protection.PassReport{Copy: w.copyOn("b"), Time: w.now, Verified: w.now})
 	w.wantReadiness("")
@@ -194,7 +193,7 @@ func TestCopyOfAGlobalServiceNeedsNoOtherNode(t *testing.T) {
 		"offer a"+moveResources, "is db#1 RUNNING")
 	w.placeCopy("b")
 	w.finishPass()
-	w.s.RecordVerification(w.copyOn("b"), w.now, false)
+	w.s.RecordVerification(w.copyOn("b"), protection.Condition{Verified: w.now})
 	w.wantReadiness("")
 	if warning := w.s.StandbyWarning(w.s.App("/db")); warning != "" {
 		t.Error(warning)
@@ -246,7 +245,7 @@ func TestRepairIsReportedUntilAUserVerifiesTheCopy(t *testing.T) {
 		if w.steps("wait 1s", "lead", "wait 4s"); w.s.Readiness()[0].Repaired.IsZero() == want {
 			t.Errorf("got %+v, want repaired=%v", w.s.Readiness()[0], want)
 		}
-		w.s.RecordVerification(w.copyOn("b"), w.now, false)
+		w.s.RecordVerification(w.copyOn("b"), protection.Condition{Verified: w.now})
 	}
 }
 
@@ -259,17 +258,6 @@ func TestOrphanOfOtherDataIsNotSuggested(t *testing.T) {
 	}
 	if got := w.s.ExplainLoss("/db", 0); strings.Contains(got.Remedy, "volume recover") {
 		t.Errorf("got %+v", got)
-	}
-}
-
-func TestRecoveryFromADamagedCopyWarns(t *testing.T) {
-	for damaged, want := range map[bool]int{false: 0, true: 1} {
-		w := newStandbyWorld(t)
-		w.s.RecordVerification(w.copyOn("b"), time.Time{}, damaged)
-		w.must(w.recoverFromLossOf("a", "b"))
-		if got := w.s.DamageWarnings(w.s.Moves()[0].ID); len(got) != want {
-			t.Errorf("damaged=%t: got the warnings %q", damaged, got)
-		}
 	}
 }
 
@@ -286,7 +274,7 @@ func TestRecoveryPrefersAnUndamagedCopy(t *testing.T) {
 		if r, _ := w.s.backups.recoveryRequest(sv, sv.residentAt(0)); r.from.Host != want {
 			t.Errorf("got the copy on %q, want %s", r.from.Host, want)
 		}
-		w.s.RecordVerification(w.copyOn("c"), time.Time{}, true)
+		w.s.RecordVerification(w.copyOn("c"), protection.Condition{Damage: missingFile})
 	}
 }
 

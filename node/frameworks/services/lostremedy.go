@@ -29,7 +29,7 @@ func (s *Scheduler) explainLoss(sv *Service, i *Instance) LostVolume {
 		return v
 	case orphaned:
 		newest, v.Remedy = orphan, "run "+attachCommand(orphan.Instance, i.Index)
-	case !possible && s.backups.checkOneInstant(sv, i) != nil:
+	case !possible && s.backups.checkOneInstant(sv, i, protection.AvoidDamage) != nil:
 		v.Cause += ", and the volumes with the same writer have no copies of one instant"
 		v.Remedy = fmt.Sprintf("run `muster volume recover %s --index %d`, which lists the choices", sv.id, i.Index)
 		return v
@@ -39,6 +39,9 @@ func (s *Scheduler) explainLoss(sv *Service, i *Instance) LostVolume {
 			"otherwise run `muster volume restore %s FILE --index %d`, or `muster service wipe %[2]s %[3]d` to start empty",
 			i.Host, sv.id, i.Index)
 		return v
+	case newest.Damage != "":
+		v.Remedy = fmt.Sprintf("run `muster volume recover %s --index %d --force`, which uses the damaged copy, or "+
+			"`muster volume restore %[1]s FILE --index %[2]d`", sv.id, i.Index)
 	case request.Kind == protection.Recovery:
 		v.Remedy = fmt.Sprintf("run `muster volume recover %s --index %d`", sv.id, i.Index)
 	default:
@@ -47,7 +50,9 @@ func (s *Scheduler) explainLoss(sv *Service, i *Instance) LostVolume {
 	if newest.Instance != "" {
 		v.Cause += fmt.Sprintf("; %s has a copy from %s", newest.Host, newest.AsOf.UTC().Format(time.RFC3339))
 	}
-	v.Cause += sv.describeDamage(i)
+	if damaged, _ := sv.chooseCopy(i, protection.AcceptDamage); damaged.Damage != "" {
+		v.Cause += "; " + DescribeDamage(damaged)
+	}
 	if sv.App.IsGlobal() {
 		if _, err := s.mover.restoreAgent(sv, i.Index, request); err != nil {
 			v.Remedy = fmt.Sprintf("join a machine named %s, and %s", i.Host, v.Remedy)

@@ -2,7 +2,6 @@ package services
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -19,20 +18,22 @@ import (
 // recoveryRequest returns the request for the newest data of an instance's live lineage: a copy, or else its backups.
 // There is none if the volumes with a common writer would continue from another instant.
 func (bs *backupSchedule) recoveryRequest(sv *Service, i *Instance) (r MoveRequest, possible bool) {
-	if bs.checkOneInstant(sv, i) != nil {
+	if bs.checkOneInstant(sv, i, protection.AvoidDamage) != nil {
 		return r, false
 	}
-	return bs.newestData(sv, i)
+	return bs.newestData(sv, i, protection.AvoidDamage)
 }
 
 // newestData is recoveryRequest without regard to other volumes.
-func (bs *backupSchedule) newestData(sv *Service, i *Instance) (r MoveRequest, possible bool) {
+func (bs *backupSchedule) newestData(
+	sv *Service, i *Instance, policy protection.DamagePolicy,
+) (r MoveRequest, possible bool) {
 	var v VolumeSet
 	if bs.policy.SupportsFormat(gate.V5) {
-		v, _ = sv.newestCopy(i)
+		v, _ = sv.chooseCopy(i, policy)
 	}
 	backedUp, known := bs.latestOfLineage(sv, i)
-	if v.Damaged && known && sv.hasBackups() {
+	if v.Damage != "" && policy == protection.AvoidDamage && known && sv.hasBackups() {
 		v = VolumeSet{}
 	}
 	switch protection.ChooseRecovery(v.AsOf, backedUp, sv.hasBackups()) {
@@ -42,24 +43,6 @@ func (bs *backupSchedule) newestData(sv *Service, i *Instance) (r MoveRequest, p
 		return MoveRequest{Kind: protection.Restore, Archive: sv.App.Backup.To, Secret: sv.App.Backup.Secret}, true
 	}
 	return r, false
-}
-
-// DamageWarnings returns a warning for each damaged copy that a move, or one that was started with it, reads.
-func (s *Scheduler) DamageWarnings(move string) (warnings []string) {
-	_, m, err := s.mover.byID(move)
-	if err != nil {
-		return nil
-	}
-	for _, m := range s.together(m) {
-		if m.From == nil {
-			continue
-		}
-		if _, c := s.standbyByID(m.From.ID()); c != nil && c.IsDamaged() {
-			warnings = append(warnings, fmt.Sprintf("the copy %s is damaged, so some of its files are wrong: "+
-				"check the data, or restore a backup with `muster volume restore`", CopyID(m.From.ID())))
-		}
-	}
-	return warnings
 }
 
 // chooseRecovery completes a user's request for a recovery.
@@ -73,10 +56,17 @@ func (s *Scheduler) chooseRecovery(sv *Service, index int, r MoveRequest) (MoveR
 			"write, run `muster service move %[2]s --index %[1]d --to NODE`. To go back to a copy, see `muster volume show %[2]s`",
 			index, sv.id, i.Host)
 	}
-	if err := s.backups.checkOneInstant(sv, i); err != nil {
-		return r, err
+
+	// If damage leaves no data that can be used right away, it is the cause that the user needs to know.
+	var damage error
+	if r.OnDamage == protection.AvoidDamage {
+		damage = s.backups.checkUndamaged(sv, i)
 	}
-	chosen, possible := s.backups.newestData(sv, i)
+	if err := s.backups.checkOneInstant(sv, i, r.OnDamage); err != nil {
+		return r, cmp.Or(damage, err)
+	}
+	chosen, possible := s.backups.newestData(sv, i, r.OnDamage)
+	needsLoss := chosen.Kind == protection.Restore && !i.Lost
 	switch orphan, found := s.backups.newerOrphan(sv, i); {
 	case found:
 		return r, invalid("/service", "the newest copy of instance %d of %s is an orphan on %s, from %s: to use it, run %s",
@@ -84,21 +74,15 @@ func (s *Scheduler) chooseRecovery(sv *Service, index int, r MoveRequest) (MoveR
 	case !possible:
 		return r, invalid("/service", "instance %d of %s has neither a complete copy of its current data nor scheduled "+
 			"backups: `muster volume show %[2]s` lists any other copies", index, sv.id)
-	case chosen.Kind == protection.Restore && !i.Lost:
-		return r, invalid("/service", "the newest copy of instance %d of %s is a backup%s: if %s is lost, run "+
-			"`muster node gone %[4]s`, and then this command again",
-			index, sv.id, sv.describeDamage(i), i.Host)
+	case damage != nil && (needsLoss || chosen.from.Damage != ""):
+		return r, damage
+	case needsLoss:
+		return r, invalid("/service", "the newest copy of instance %d of %s is a backup: if %s is lost, run "+
+			"`muster node gone %[3]s`, and then this command again", index, sv.id, i.Host)
 	}
 	chosen.Agent, chosen.Unavailable = r.Agent, r.Unavailable
+	chosen.OnDamage = r.OnDamage
 	return chosen, nil
-}
-
-// describeDamage returns a remark for messages if an instance has only damaged copies, and else "".
-func (sv *Service) describeDamage(i *Instance) string {
-	if v, _ := sv.newestCopy(i); v.Damaged {
-		return fmt.Sprintf(" (the copy %s is damaged)", CopyID(v.Instance))
-	}
-	return ""
 }
 
 // chooseAttachment completes a user's request for a named copy.
@@ -187,6 +171,7 @@ func (sv *Service) obstacleToStart(index int, copyID string, on placement.Machin
 func readFrom(m *protection.Move, r MoveRequest, i *Instance) {
 	m.From, m.Transfer.BackupTime = new(*r.from.record), r.from.AsOf
 	m.From.Agent, m.FromLineage = r.from.Agent, r.from.CopyLineage
+	m.OnDamage = r.OnDamage
 	if i != nil {
 		m.From.Ports, m.From.Cost, m.SourceDown = i.Ports, i.Cost, r.Unavailable == i.ID()
 	}

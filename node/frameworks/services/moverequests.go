@@ -24,6 +24,7 @@ type MoveRequest struct {
 	Upload  string
 
 	KeySecret string // see Move
+	OnDamage  protection.DamagePolicy
 
 	Copy        string    // the instance ID of the volumes for an Attachment
 	Unavailable string    // the instance's ID, if its node has failed to confirm that it has the volumes
@@ -447,6 +448,9 @@ func (s *Scheduler) ReportMove(now time.Time, r protection.MoveReport) error {
 	}
 	if r.Outcome == protection.FailedPermanently && s.mover.awaitsSettings(now, sv, m) {
 		r.Outcome = protection.Interrupted
+	}
+	if r.Outcome == protection.Damaged {
+		r.Error = s.recordDamage(now, sv, m, r.Error)
 	}
 	obstructed := r.Outcome == protection.Finalized && s.mover.obstacleOnTarget(sv, m, sv.residentAt(m.Index)) != ""
 	s.mover.applyStep(now, sv, m, m.Record(r, obstructed))

@@ -194,7 +194,7 @@ func (s *Scheduler) planTogether(
 		part, i := r.forVolume(v, n < requested), v.instance()
 		switch {
 		case part.Kind == protection.Recovery:
-			if _, possible := s.backups.newestData(v.sv, i); !possible {
+			if _, possible := s.backups.newestData(v.sv, i, r.OnDamage); !possible {
 				stranded = cmp.Or(stranded, v.checkLeftOut(r.Agent))
 				continue
 			}

@@ -50,7 +50,7 @@ func (s *Scheduler) Readiness() (all []Readiness) {
 
 func (im *images) readinessOf(sv *Service, c *protection.Standby) Readiness {
 	i := sv.sourceOf(c)
-	r := Readiness{Service: sv.id, Copy: c.Copy.ID(), Index: i.Index, Verified: c.Verified, Frozen: c.Frozen}
+	r := Readiness{Service: sv.id, Copy: c.Copy.ID(), Index: i.Index, Verified: c.Condition.Verified, Frozen: c.Frozen}
 	r.Repaired, r.Host = c.Repaired, c.Copy.Host
 	_, known := im.agentTable.byID[c.Copy.Agent]
 	facts := protection.Circumstances{
@@ -138,18 +138,6 @@ func (sv *Service) allowAnotherNode() string {
 			", and run `muster compose up --detach`"
 	}
 	return "allow another node in its constraints and pools, and run `muster service run FILE --wait=false`"
-}
-
-// RecordVerification records the result of checking the content of a standby copy.
-func (s *Scheduler) RecordVerification(id string, verified time.Time, damaged bool) {
-	if _, c := s.standbyByID(id); c != nil {
-		if c.Verified, c.DamagedPass = verified, (time.Time{}); damaged {
-			c.DamagedPass = c.Time
-		} else if !c.Repaired.IsZero() {
-			c.Repaired = time.Time{}
-			s.standbys.store(c)
-		}
-	}
 }
 
 // StandbyWarning returns why the standby copies of a definition, which may be nil, could not be made or used on the

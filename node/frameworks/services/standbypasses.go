@@ -72,11 +72,13 @@ func (s *Scheduler) FinishPass(now time.Time, r protection.PassReport) {
 		s.standbys.retain(c)
 	case r.Error != "":
 		c.Error = r.Error
+		c.Condition.Reported = time.Time{} // the pass may have found damage
 	case r.Deferred:
 		c.Spacing = r.Spacing
 	default:
 		c.Time, c.Lineage, c.Error = r.Time, r.Lineage, ""
-		c.Frozen, c.Verified, c.Spacing = r.Frozen, r.Verified, r.Spacing
+		c.Frozen, c.Spacing = r.Frozen, r.Spacing
+		c.Condition = protection.Condition{Reported: now, Verified: r.Verified}
 		if r.Repaired {
 			c.Repaired = now
 		}

@@ -140,7 +140,7 @@ func (sv *Service) unmatchedVolume(i *Instance, c *protection.Standby) string {
 
 // checkOneInstant returns an error if the newest data of a write set is from different instants. Retained copies are
 // from a time at which the writers had stopped, and the worker chooses among backups.
-func (bs *backupSchedule) checkOneInstant(sv *Service, i *Instance) error {
+func (bs *backupSchedule) checkOneInstant(sv *Service, i *Instance, policy protection.DamagePolicy) error {
 	set := sv.protectedWith(i)
 	if set == nil {
 		return nil
@@ -151,9 +151,9 @@ func (bs *backupSchedule) checkOneInstant(sv *Service, i *Instance) error {
 		}
 		return "the copy " + CopyID(r.from.Instance) + " from " + r.from.AsOf.UTC().Format(time.RFC3339)
 	}
-	own, possible := bs.newestData(sv, i)
+	own, possible := bs.newestData(sv, i, policy)
 	for _, v := range set {
-		other, found := bs.newestData(v.sv, v.instance())
+		other, found := bs.newestData(v.sv, v.instance(), policy)
 		if !possible || !found || v.sv.activeMove(v.index) != nil || own.from.AsOf.Equal(other.from.AsOf) ||
 			own.from.State == Retained && other.from.State == Retained {
 			continue

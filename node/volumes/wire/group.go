@@ -31,6 +31,9 @@ const Arrange = "arrange"
 type Arrangement struct {
 	Action string `json:"action"`
 	Used   bool   `json:"used,omitempty"` // for Adopt: the volume must already exist
+
+	// Installed adds the installed copies to a ListShelved. Releases before 0.7.0 ignore it.
+	Installed bool `json:"installed,omitempty"`
 }
 
 // Actions of an Arrangement.
@@ -44,10 +47,12 @@ const (
 	ListShelved = "list" // names no copy, and changes nothing
 )
 
-// ShelvedCopy is a copy of a group volume that no task can mount.
+// ShelvedCopy is a copy of a group volume that no task can mount, unless it is Installed.
 type ShelvedCopy struct {
 	ID         string    `json:"id"`
 	Generation uint64    `json:"generation,omitempty"`
 	Time       time.Time `json:"time,omitzero"` // of its last pass; zero if it has had none, or if a task has used it
 	Lineage    string    `json:"lineage,omitempty"`
+	Installed  bool      `json:"installed,omitempty"`
+	InUse      bool      `json:"inUse,omitempty"` // a task has it
 }

@@ -7,7 +7,7 @@ const Protocol = "volume/1"
 
 // Operations of a Request.
 const (
-	Check   = "check"   // verify that the volumes exist, and report their history
+	Check   = "check"   // verify that the volumes exist, and report their history and the state of a standby copy
 	Measure = "measure" // report the volumes' disk usage
 	Idle    = "idle"    // verify that no task can write to the volumes, and raise them to Generation
 	Read    = "read"    // sent by the Peer of a Publish; the stream then carries package mirror's protocol
@@ -52,7 +52,7 @@ const (
 	Copy   = "copy"   // mirror Sources from Peer into the volumes; each further Request on the stream runs one pass
 )
 
-// PassOptions modify a Publish. Releases before 0.6.0 ignore them.
+// PassOptions modify a Publish, and are repeated in its Follow. Releases before 0.6.0 ignore them.
 type PassOptions struct {
 	ForFill bool `json:"forFill,omitempty"` // freeze nothing, and leave the passes of the standby copy alone
 	Stopped bool `json:"stopped,omitempty"` // fail if a task has the volumes; one round then gives their exact state
@@ -188,9 +188,10 @@ type Result struct {
 
 	Conflicts []string `json:"conflicts,omitempty"` // some of the paths because of which Merge has changed nothing
 
-	// These describe a standby copy after Follow, Settle or VerifyCopy.
+	// These describe a standby copy after Check, Follow, Settle or VerifyCopy.
 	Verified time.Time `json:"verified,omitzero"`  // when all its content was last checked; zero if never, or if Damaged
 	Damaged  bool      `json:"damaged,omitempty"`  // it has failed a check since its last pass
+	Damage   string    `json:"damage,omitempty"`   // the files that have failed it, if the node knows them
 	Repaired bool      `json:"repaired,omitempty"` // it was damaged before this pass
 
 	Spacing Spacing `json:"spacing,omitzero"` // of Publish
@@ -205,6 +206,9 @@ type Spacing struct {
 	CannotClone bool          `json:"cannotClone,omitempty"` // large files were read during that freeze
 }
 
+// UnnamedDamage stands in for an empty Result.Damage.
+const UnnamedDamage = "its content differs from its last pass"
+
 // Error is the failure of an operation.
 type Error struct {
 	Message   string `json:"message"`
@@ -213,9 +217,10 @@ type Error struct {
 	Damaged   bool   `json:"damaged,omitempty"`   // the backup or copy was read, and has failed verification
 	Outdated  bool   `json:"outdated,omitempty"`  // a volume is newer than the request expects
 	Replaced  bool   `json:"replaced,omitempty"`  // a user has deleted or replaced the copy of an Install
-	InUse     bool   `json:"inUse,omitempty"`     // a task mounts a file that Merge would change
+	InUse     bool   `json:"inUse,omitempty"`     // a task mounts what Merge or Arrange would change
 
 	Volume string `json:"volume,omitempty"` // the ID of the volume that is Missing or Outdated, if known
+	Damage string `json:"damage,omitempty"` // see Result
 }
 
 func (e *Error) Error() string { return e.Message }

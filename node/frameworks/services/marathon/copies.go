@@ -17,15 +17,47 @@ import (
 
 // This file serves the requests that act on one copy of an instance's volumes, and need no other.
 
-// dateOrphans lets the scheduler list the age of orphaned standby copies, and the unknown copies of group volumes.
-func (a *API) dateOrphans(ctx context.Context, machines []placement.Machine) error {
+// learnCopies asks the nodes for the age of orphans, the unknown copies of group volumes, and damage.
+func (a *API) learnCopies(ctx context.Context, machines []placement.Machine) error {
 	if a.info.Volumes == nil || len(machines) == 0 {
 		return nil
 	}
-	// Each search is useful without the other.
+	// Each search is useful without the others.
 	dateErr := a.info.Volumes.DateOrphans(ctx, machines)
 	findErr := a.info.Volumes.FindGroupCopies(ctx)
-	return cmp.Or(dateErr, findErr)
+	conditionErr := a.info.Volumes.LearnConditions(ctx)
+	return cmp.Or(dateErr, findErr, conditionErr)
+}
+
+// orphanCheckTimeout limits checkOrphan, which delays a response.
+const orphanCheckTimeout = 20 * time.Second
+
+// checkOrphan verifies an orphan that was a standby copy. An instance gets it without a move, which would do that.
+func (a *API) checkOrphan(w http.ResponseWriter, r *http.Request, id string, index int) error {
+	if a.info.Volumes == nil {
+		return nil
+	}
+	if err := a.learnCopies(r.Context(), a.currentMachines(r)); err != nil {
+		return err
+	}
+	v, _, err := a.copyToRead(r, placement.ServiceOf(id), id)
+	if err != nil || v.State != services.Orphaned || !v.IsPassive() {
+		return nil // the attachment rejects such a request in its own words
+	}
+
+	ctx, cancel := context.WithTimeout(r.Context(), orphanCheckTimeout)
+	defer cancel()
+	v.Damage, err = a.info.Volumes.FindDamage(ctx, v.Reservation, nil)
+	if err != nil {
+		warn(w, []string{fmt.Sprintf("the copy %s is used without a complete check: %v", services.CopyID(id),
+			cmp.Or(ctx.Err(), err))})
+	}
+	if v.Damage == "" {
+		return r.Context().Err()
+	}
+	return invalid("/", "%s. For the other copies and the backups, see `muster volume show %s`. To use the damaged copy "+
+		"anyway, run `muster volume recover %s --index %d --force`", services.DescribeDamage(v), v.Service,
+		services.CopyID(id), index)
 }
 
 // copyToRead authorizes reading a copy. It also returns the copy's service, or a placeholder if that was deleted.

@@ -44,6 +44,7 @@ type MoveRequest struct {
 	Host string `json:"host,omitempty"` // selects the volumes of a restore by their node, in place of an index
 
 	KeySecret string `json:"keySecret,omitempty"` // by default, backup.keySecret
+	Force     bool   `json:"force,omitempty"`     // a recovery uses the newest copy without checking it
 
 	// GroupVolumes limits a restore to a single volume if it is false. By default, a restore covers all volumes with the
 	// same writer. Leaders of 0.6.0 do that only for the latest backup, and only if this is true.
@@ -194,6 +195,8 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 		return invalid("/kind", "got %.40q, but must be move, restore or recovery", body.Kind)
 	case request.Kind != protection.Restore && body.From+body.Secret+body.KeySecret+body.Upload != "":
 		return invalid("/kind", "from, secret, keySecret and upload apply only to a restore")
+	case request.Kind != protection.Recovery && body.Force:
+		return invalid("/force", "applies only to a recovery, but the kind is %q", request.Kind)
 	case body.Upload != "" && body.From+body.Secret != "":
 		return invalid("/upload", "from and secret do not apply to an uploaded file")
 	case body.Upload == "" && len(body.Head) > 0:
@@ -205,6 +208,7 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 		return a.startRestore(w, r, request, body)
 	}
 	if request.Kind == protection.Recovery {
+		request.OnDamage = protection.DamagePolicy(body.Force)
 		m, err := a.startFromCopy(w, r, request)
 		if err != nil {
 			return err
@@ -250,7 +254,7 @@ func (a *API) startFromCopy(
 		return protection.Move{}, err
 	}
 	machines := a.currentMachines(r)
-	if err := a.dateOrphans(r.Context(), machines); err != nil {
+	if err := a.learnCopies(r.Context(), machines); err != nil {
 		return protection.Move{}, err
 	}
 	var m protection.Move

@@ -17,7 +17,7 @@ func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
 	var seen problems.Data // the scheduler may still write to it after ctx is canceled
 	var observed *Observation
 	machines := a.machines(ctx)
-	if err := a.dateOrphans(ctx, machines); err != nil {
+	if err := a.learnCopies(ctx, machines); err != nil {
 		return err
 	}
 	if err := a.run.Do(ctx, func(s *services.Scheduler, now time.Time) error {

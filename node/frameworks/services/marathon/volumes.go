@@ -92,7 +92,7 @@ type VolumeList struct {
 // copies of group volumes only on request, because earlier clients would take their IDs for those of services.
 func (a *API) listVolumes(w http.ResponseWriter, r *http.Request) error {
 	machines := a.currentMachines(r)
-	if err := a.dateOrphans(r.Context(), machines); err != nil {
+	if err := a.learnCopies(r.Context(), machines); err != nil {
 		return err
 	}
 	var selects func(string) bool
@@ -144,13 +144,18 @@ func (a *API) listVolumes(w http.ResponseWriter, r *http.Request) error {
 	return write(w, http.StatusOK, VolumeList{Volumes: out, AwaitedHosts: awaited})
 }
 
-// attachVolumes serves POST /v2/volumes/{instance}/attach?index=N.
+// attachVolumes serves POST /v2/volumes/{instance}/attach?index=N[&force=true].
 func (a *API) attachVolumes(w http.ResponseWriter, r *http.Request) error {
 	index, err := strconv.Atoi(r.URL.Query().Get("index"))
 	if err != nil {
 		return invalid("/index", "%q is not an instance index", r.URL.Query().Get("index"))
 	}
 	id := r.PathValue("instance")
+	if !flag(r, "force", false) {
+		if err := a.checkOrphan(w, r, id, index); err != nil {
+			return err
+		}
+	}
 	err = a.changeVolumes(w, r, func(s *services.Scheduler, now time.Time, machines []placement.Machine) error {
 		return s.AttachVolumes(now, id, index, machines)
 	})
@@ -159,7 +164,7 @@ func (a *API) attachVolumes(w http.ResponseWriter, r *http.Request) error {
 	}
 	m, err := a.startFromCopy(w, r, services.MoveRequest{
 		Kind: protection.Attachment, Service: placement.ServiceOf(id), Index: &index, Copy: id,
-		WithinQuota: a.grant(r).Group != "",
+		WithinQuota: a.grant(r).Group != "", OnDamage: protection.DamagePolicy(flag(r, "force", false)),
 	})
 	if err != nil {
 		return err

@@ -32,7 +32,7 @@ func (v mover) copyInstance(ctx context.Context, m protection.Move) error {
 	})
 }
 
-// useCopy prepares the existing copy of a recovery or attachment, and transfers it if necessary.
+// useCopy verifies the existing copy of a recovery or attachment, and transfers it if necessary.
 func (v mover) useCopy(ctx context.Context, m protection.Move) error {
 	began := time.Now()
 	state, err := v.settleCopy(ctx, m)
@@ -41,6 +41,17 @@ func (v mover) useCopy(ctx context.Context, m protection.Move) error {
 	} else if err != nil {
 		return err
 	}
+
+	if hasPass := !state.Time.IsZero(); hasPass && m.OnDamage == protection.AvoidDamage {
+		damage, err := v.FindDamage(ctx, m.From.Reservation(), v.setProgress)
+		if err != nil {
+			return err
+		}
+		if damage != "" {
+			return v.report(ctx, protection.MoveReport{Outcome: protection.Damaged, Error: damage})
+		}
+	}
+
 	var copied wire.Result
 	if !m.InPlace() {
 		if err := v.withCopier(ctx, m, m.From, func(_ context.Context, pass copyPass) (err error) {

@@ -5,12 +5,12 @@ import (
 	"context"
 	"errors"
 	"io"
-	"strings"
 	"sync"
 	"time"
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
 )
@@ -21,6 +21,10 @@ import (
 func (w *Worker) ArchiveCopy(
 	ctx context.Context, v services.VolumeSet, to Target, progress func(wire.Progress), data io.Writer,
 ) (wire.Result, error) {
+	v, err := w.asOnNode(ctx, v)
+	if err != nil {
+		return wire.Result{}, err
+	}
 	index := max(v.CopyOf, 0)
 	if to.Store != nil {
 		q, _, err := w.liveBranch(ctx, v.Service, index)
@@ -34,8 +38,8 @@ func (w *Worker) ArchiveCopy(
 		FromCopy: v.IsPassive(), Time: v.AsOf,
 	}, progress, data)
 	result.Copy = services.CopyID(v.Instance)
-	if failure, ok := errors.AsType[*wire.Error](err); ok && failure.Damaged && to.Store == nil {
-		err = errors.Join(err, w.recordVerification(ctx, v, time.Time{}, true))
+	if damage := damageOf(result, err); damage != "" && to.Store == nil {
+		err = errors.Join(err, w.recordVerification(ctx, v, time.Time{}, damage))
 	}
 	return result, err
 }
@@ -43,23 +47,25 @@ func (w *Worker) ArchiveCopy(
 // VerifyCopy compares a standby copy with the digest of its last pass. Other copies have no digest, so it only reads all
 // their data, and leaves Result.Verified zero.
 func (w *Worker) VerifyCopy(ctx context.Context, v services.VolumeSet, progress func(wire.Progress)) (wire.Result, error) {
+	v, err := w.asOnNode(ctx, v)
+	if err != nil {
+		return wire.Result{}, err
+	}
 	if v.IsPassive() {
 		result, err := w.call(ctx, v.Reservation, wire.Request{Operation: wire.VerifyCopy}, progress, nil)
-		failure, failed := errors.AsType[*wire.Error](err)
-		switch {
-		case failed && strings.Contains(failure.Message, "unknown operation"): // earlier releases have no typed error
-		case err == nil || failed && failure.Damaged:
-			return result, cmp.Or(w.recordVerification(ctx, v, result.Verified, failed), err)
-		default:
+		if damage := damageOf(result, err); err == nil || damage != "" {
+			return result, cmp.Or(w.recordVerification(ctx, v, result.Verified, damage), err)
+		}
+		if !isUnknownOperation(err) {
 			return result, err
 		}
 	}
 	return w.ArchiveCopy(ctx, v, Target{}, progress, io.Discard)
 }
 
-func (w *Worker) recordVerification(ctx context.Context, v services.VolumeSet, verified time.Time, damaged bool) error {
-	return w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
-		s.RecordVerification(v.Instance, verified, damaged)
+func (w *Worker) recordVerification(ctx context.Context, v services.VolumeSet, verified time.Time, damage string) error {
+	return w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
+		s.RecordVerification(v.Instance, protection.Condition{Reported: now, Verified: verified, Damage: damage})
 		return nil
 	})
 }

@@ -255,6 +255,7 @@ func (w *Worker) transferPass(
 			return deferredError{s.Remaining}
 		}
 		r.Operation, r.Time, r.Seeds, r.With = wire.Follow, reports[0].Time, seedsOf(p), copies
+		r.PassOptions = mode.PassOptions
 		for _, other := range publish.With {
 			r.Sources = append(r.Sources, other.Volume)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/volumes/wire"
+	"muster/offers/extension/generation"
 )
 
 const (
@@ -101,6 +102,7 @@ func (w *Worker) call(
 
 // Measure returns the bytes of data in each of an instance's volumes.
 func (w *Worker) Measure(ctx context.Context, at placement.Reservation) ([]int64, error) {
+	at.Generation = generation.Unspecified
 	result, err := w.call(ctx, at, wire.Request{Operation: wire.Measure}, nil, nil)
 	if err == nil && len(result.Usage) != len(at.Volumes) {
 		err = fmt.Errorf("%s: malformed response", at.Host)

@@ -39,16 +39,19 @@ type ArrangementReport struct {
 	Missing    bool // the node does not have the copy
 	Replaced   bool // a user has deleted it, or has put other data in its place
 	Superseded bool // the node uses a copy with a higher generation
+	InUse      bool // a task has the copy, or the one in its place
 
 	// These describe the last pass of a copy that has been taken out of the trash, if no task has used it.
 	Time    time.Time
 	Lineage string
 }
 
-// ShelvedCopy is a copy of a group volume that a node has, and that no task can mount.
+// ShelvedCopy is a copy of a group volume that a node has, and that no task can mount unless it is Installed.
 type ShelvedCopy struct {
 	ID         string // of the volume on the node
 	Generation uint64
 	Time       time.Time // of its last pass; zero if it has had none, or if a task has used it
 	Lineage    string
+	Installed  bool
+	InUse      bool // a task has it
 }

@@ -45,6 +45,8 @@ type Move struct {
 	FromLineage string `json:"fromLineage,omitempty" since:"5"`
 	// SourceDown means that the instance's volumes were unavailable, so the switch does not wait for its task to end.
 	SourceDown bool `json:"sourceDown,omitempty" since:"5"`
+	// OnDamage tells whether From is used without a check, as every leader before 0.7.0 does.
+	OnDamage DamagePolicy `json:"acceptDamage,omitempty" since:"0"`
 
 	// Together is the same for the moves that stop their users and switch at the same time.
 	Together string `json:"together,omitempty" since:"6"`
@@ -132,6 +134,7 @@ const (
 	NotCreated                           // the target's agent does not have the secondary volumes
 	FailedPermanently                    // no further attempt can succeed
 	Outdated                             // a node has newer volumes than the move expects
+	Damaged                              // From has failed its check; the error names the files
 )
 
 // MoveReport is a report of the worker.

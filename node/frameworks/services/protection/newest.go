@@ -11,6 +11,15 @@ type Candidate struct {
 	Damaged   bool
 }
 
+// DamagePolicy tells whether a recovery may use a damaged copy.
+type DamagePolicy bool
+
+// The values of DamagePolicy.
+const (
+	AvoidDamage  DamagePolicy = false
+	AcceptDamage DamagePolicy = true
+)
+
 // NewestCopy returns the position of the newest copy of the live lineage in the cluster, or -1. It ignores the copies
 // on the instance's own agent, and chooses a damaged one only if there is no other.
 func NewestCopy(copies []Candidate, agent string) int {

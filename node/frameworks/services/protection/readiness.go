@@ -19,23 +19,21 @@ type Circumstances struct {
 	Interval   time.Duration
 }
 
-// IsDamaged reports whether the copy has failed a check since its last pass.
-func (c *Standby) IsDamaged() bool { return c.Complete() && c.DamagedPass.Equal(c.Time) }
-
 // Readiness returns the most serious obstacle to a recovery from a complete copy.
 func (c *Standby) Readiness(now Circumstances) Obstacle {
-	o, damaged := now.ToStart, c.IsDamaged()
+	o := now.ToStart
+	damaged := c.Condition.Damage != ""
 	switch {
 	case !now.Responds:
 		o = Obstacle{Reason: c.Copy.Host + " does not respond"}
 	case damaged:
-		o.Reason = "its content on " + c.Copy.Host + " is damaged"
+		o.Reason = "its content on " + c.Copy.Host + " is damaged: " + c.Condition.Damage
 		o.Remedy = "check that node's disk; the next pass repairs the copy, and until then use a backup instead"
 	case now.Unmatched != "" && o.Remedy == "":
 		o.Reason, o.Grace = now.Unmatched+" has the same writer, but no copy of the same instant", 2*now.Interval
 		o.Remedy = "wait for the next pass, which needs the standby copies of both on one node; see `muster volume show " +
 			now.Unmatched + "`"
-	case c.Verified.IsZero() && o.Remedy == "":
+	case c.Condition.Verified.IsZero() && o.Remedy == "":
 		o.Reason, o.Grace = "its content has not been verified", 2*now.Interval
 		o.Remedy = "upgrade both nodes if they run an earlier release, and run `muster volume verify " +
 			now.Name + "`"

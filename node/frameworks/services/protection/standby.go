@@ -30,11 +30,16 @@ type Standby struct {
 	Following bool   `json:"-"` // it gets passes; see ChooseStandbys
 	Error     string `json:"-"` // why the last pass failed
 
-	Frozen   time.Duration `json:"-"` // for how long the last pass froze the instance
-	Verified time.Time     `json:"-"` // see PassReport
-	Spacing  Spacing       `json:"-"`
+	Frozen    time.Duration `json:"-"` // for how long the last pass froze the instance
+	Condition Condition     `json:"-"`
+	Spacing   Spacing       `json:"-"`
+}
 
-	DamagedPass time.Time `json:"-"` // the Time that the copy had when it last failed a check
+// Condition is the result of the checks of a standby copy, which its node stores with it.
+type Condition struct {
+	Reported time.Time // when this leader learned it; zero if it has not
+	Verified time.Time // see PassReport
+	Damage   string    // the files that have failed a check since the last pass, or ""
 }
 
 // Spacing is the limit that a source puts on its passes, so that they rarely freeze the instance. See wire.Spacing.

@@ -109,6 +109,8 @@ func (m *Move) Expects(r MoveReport) bool {
 		return m.Phase == Copying
 	case Finalized:
 		return m.Phase == Finalizing
+	case Damaged:
+		return m.RestoresCopy()
 	default:
 		return true
 	}
@@ -154,7 +156,7 @@ func (m *Move) Record(r MoveReport, obstructed bool) Step {
 		}
 		return fail(r.Error)
 
-	case FailedPermanently:
+	case FailedPermanently, Damaged:
 		return fail(r.Error)
 	}
 

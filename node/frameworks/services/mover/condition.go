@@ -1,0 +1,90 @@
+package mover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"time"
+
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/protection"
+	"muster/node/volumes/wire"
+	"muster/offers/extension/generation"
+)
+
+// This file asks a node what it knows about a copy.
+
+// inspect returns the state of a copy, however much newer than its record it is.
+func (w *Worker) inspect(ctx context.Context, v services.VolumeSet) (wire.Result, error) {
+	v.Generation = generation.Unspecified
+	return w.call(ctx, v.Reservation, wire.Request{Operation: wire.Check}, nil, nil)
+}
+
+// asOnNode corrects the record of a copy that a user wants to read, if tasks have used the copy since.
+func (w *Worker) asOnNode(ctx context.Context, v services.VolumeSet) (services.VolumeSet, error) {
+	state, err := w.inspect(ctx, v)
+	if err != nil {
+		return v, err
+	}
+	return v.WithGeneration(state.Generation), nil
+}
+
+// damageOf returns the damage that a response reports, or "".
+func damageOf(result wire.Result, err error) string {
+	if failure, ok := errors.AsType[*wire.Error](err); ok {
+		result = wire.Result{Damaged: failure.Damaged, Damage: failure.Damage}
+	}
+	if !result.Damaged {
+		return ""
+	}
+	return fmt.Sprintf("%.2000s", cmp.Or(result.Damage, wire.UnnamedDamage))
+}
+
+// isUnknownOperation recognizes the error of an earlier release, which has no type.
+func isUnknownOperation(err error) bool {
+	failure, ok := errors.AsType[*wire.Error](err)
+	return ok && strings.Contains(failure.Message, "unknown operation")
+}
+
+// FindDamage has a node read all data of a standby copy. It returns the damaged files, or "". A node before release
+// 0.6.0 has no digests, so it finds none. progress may be nil.
+func (w *Worker) FindDamage(ctx context.Context, at placement.Reservation, progress func(wire.Progress)) (string, error) {
+	result, err := w.call(ctx, at, wire.Request{Operation: wire.VerifyCopy}, progress, nil)
+	if damage := damageOf(result, err); damage != "" || isUnknownOperation(err) {
+		return damage, nil
+	}
+	return "", err
+}
+
+// maxInspectedCopies limits one call of LearnConditions, which delays a user's request.
+const maxInspectedCopies = 64
+
+// LearnConditions asks the nodes of standby copies for the results of their last checks. A node that does not respond
+// is asked again by a later call.
+func (w *Worker) LearnConditions(ctx context.Context) error {
+	var copies []services.VolumeSet
+	if err := w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
+		copies = s.CopiesWithUnknownCondition(now)
+		return nil
+	}); err != nil || len(copies) == 0 {
+		return err
+	}
+
+	// In a fixed order, copies that always fail could crowd out the others.
+	rand.Shuffle(len(copies), func(a, b int) { copies[a], copies[b] = copies[b], copies[a] })
+	copies = copies[:min(len(copies), maxInspectedCopies)]
+	results, errs := queryConcurrently(ctx, copies, w.inspect)
+	return w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
+		for n, state := range results {
+			if errs[n] == nil && !state.Time.IsZero() { // releases before 0.7.0 report only the history
+				reported := protection.Condition{Reported: now, Verified: state.Verified, Damage: damageOf(state, nil)}
+				s.RecordCondition(copies[n].Instance, reported)
+			}
+		}
+		return nil
+	})
+}
