@@ -123,7 +123,13 @@ func (rec *recoverer) recoveryHold(sv *Service, index int) string {
 	if rec.current == nil || sv.Active == nil {
 		return ""
 	}
-	if why := rec.current.DoubtAbout(sv.recoveryView(), index); why != "" {
+	var why string
+	if sv.volume != nil {
+		why = rec.doubtAboutCopy(sv, index)
+	} else {
+		why = rec.current.DoubtAbout(sv.recoveryView(), index)
+	}
+	if why != "" {
 		return why + ": see `muster cluster recovery`"
 	}
 	return ""

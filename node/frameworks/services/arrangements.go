@@ -28,6 +28,7 @@ type arrangement struct {
 	problem string // of the last attempt
 
 	missing    bool
+	inUse      bool
 	left       uint64 // the generation of a live copy that its node has fenced without the scheduler's knowledge
 	superseded bool
 }
@@ -39,6 +40,7 @@ func (a *arrangement) isDue(now time.Time) bool {
 
 func (a *arrangement) record(now time.Time, r protection.ArrangementReport) {
 	a.problem, a.missing, a.superseded = r.Error, r.Missing, r.Superseded
+	a.inUse = r.InUse
 	if r.Error == "" {
 		a.done, a.delay, a.due = true, 0, now.Add(confirmInterval)
 		return
@@ -69,19 +71,14 @@ func (u updater) planArrangements() {
 		}
 		next[r.Copy.Instance] = a
 	}
-	unchecked := false
 	for _, v := range u.unusedCopies() {
-		v.Agent = u.currentAgent(v.record)
-		want(protection.Arrangement{Copy: v.Reservation, Action: protection.Shelve})
-		a := next[v.Instance]
-		m, known := u.agentTable.byID[v.Agent]
-		unchecked = unchecked || !a.done && !a.missing && known && m.state != agentUnreachable
+		if !u.copies.undecided[v.Instance] {
+			v.Agent = u.currentAgent(v.record)
+			want(protection.Arrangement{Copy: v.Reservation, Action: protection.Shelve})
+		}
 	}
 	for _, i := range u.sortedInstances() {
-		// After a snapshot was restored, another copy may have become the live one.
-		doubted := u.recoverer.current != nil && before[i.ID()] == nil && !u.volume.switched &&
-			(unchecked || u.recoverer.recoveryHold(u.Service, i.Index) != "")
-		if !doubted && !u.heldForMove(i.Index) && (!i.Lost || u.activeMove(i.Index) == nil) {
+		if u.recoverer.isAccepted(i) && !u.heldForMove(i.Index) && (!i.Lost || u.activeMove(i.Index) == nil) {
 			u.resumeGeneration(i)
 			want(u.arrangementOf(i))
 		}
@@ -162,20 +159,10 @@ func (s *Scheduler) FinishArrangement(now time.Time, r protection.ArrangementRep
 		u.dropReplacedCopy(live, r.Copy.Agent)
 	case live != nil && r.Error == "":
 		u.confirmLiveCopy(live, a, r)
-	case newer && standby != nil:
-		u.preferNewerCopy(u.sourceOf(standby), standby.Copy, r.Generation)
 	case newer:
-		_, m := s.mover.withSecondary(r.Copy.Instance)
-		if m == nil || m.Active() {
-			break
-		}
-		if live = sv.residentAt(m.Index); r.Generation < live.ExpectedGeneration() ||
-			r.Generation == generation.Fenced(r.Generation) {
-			m.Secondary.Generation = r.Generation
-			s.mover.store(m)
-		} else {
-			u.preferNewerCopy(live, m.Secondary, r.Generation)
-		}
+		s.learnFromArrangement(now, sv, r)
+	case r.InUse && r.Action == protection.Shelve:
+		s.mover.stopUsers(now, sv, r.Copy.Agent)
 	}
 	if standby != nil {
 		s.standbys.confirmFoundCopy(sv, standby, r)

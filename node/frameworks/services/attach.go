@@ -39,6 +39,11 @@ func (s *Scheduler) AttachVolumes(now time.Time, id string, index int, machines 
 	if err != nil {
 		return err
 	}
+	if sv, c := s.standbyByID(id); c != nil && c.Undecided && c.Copy.Index == index {
+		_, err := s.chooseUndecidedCopy(now, sv, c)
+		s.Tick(now)
+		return err
+	}
 	if s.needsMove(v) {
 		return ErrNeedsMove
 	}
@@ -136,6 +141,9 @@ func (s *Scheduler) WipeVolumes(now time.Time, id string, machines []placement.M
 		}
 		v.record.Index = instance.NoIndex
 		s.releases.start(v.record)
+	case c != nil && c.Undecided && sv.evidenceFor(c.Copy).InUse && sv.hasUsersOn(c.Copy.Agent):
+		return invalid("/", "tasks on %s use the copy %s: first resolve its conflict in `muster cluster recovery`",
+			v.Host, CopyID(id))
 	case c != nil:
 		s.standbys.remove(sv, c)
 	default:

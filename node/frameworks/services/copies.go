@@ -156,7 +156,9 @@ func (s *Scheduler) IsDiverged(id string) bool {
 // DivergedCopies returns the retained and spare copies with VolumeSet.Diverged, in no particular order.
 func (s *Scheduler) DivergedCopies() (out []VolumeSet) {
 	for _, sv := range s.services {
-		out = append(out, slices.DeleteFunc(sv.unusedCopies(), func(v VolumeSet) bool { return !v.Diverged })...)
+		out = append(out, slices.DeleteFunc(sv.unusedCopies(), func(v VolumeSet) bool {
+			return !v.Diverged || sv.copies.undecided[v.Instance] // a conflict reports those
+		})...)
 		for _, i := range sv.Instances {
 			if i.IsDisplaced() {
 				v := volumeSetOf(i)
@@ -333,7 +335,7 @@ func (s *Scheduler) findCopy(id string, machines []placement.Machine) (VolumeSet
 // outlivesSource reports whether volumes are the standby copy of data that was wiped or lost.
 func (s *Scheduler) outlivesSource(v VolumeSet) bool {
 	_, c := s.standbyByID(v.Instance)
-	if c == nil || v.State != Retained {
+	if c == nil || c.Undecided || v.State != Retained {
 		return false
 	}
 	_, retaining := s.mover.withSecondary(c.Source)

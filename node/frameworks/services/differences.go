@@ -67,8 +67,11 @@ func (d Difference) Open() bool {
 
 // Differences returns the differences that a recovery has found, and the orphaned volumes of the given machines.
 func (s *Scheduler) Differences(machines []placement.Machine) (out []Difference) {
-	if r := s.recoverer.current; r != nil {
+	if s.recoverer.current != nil {
 		out = s.recoverer.describeAwaited()
+	}
+	out = append(out, s.describeCopyConflicts()...) // an instance can use only volumes that are next to its shared ones
+	if r := s.recoverer.current; r != nil {
 		for _, id := range slices.Sorted(maps.Keys(r.Sightings)) {
 			out = append(out, s.compareService(id, machines)...)
 		}

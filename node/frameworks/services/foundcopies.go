@@ -1,20 +1,15 @@
 package services
 
 import (
-	"cmp"
-	"maps"
-	"slices"
 	"strings"
 	"time"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services/instance"
 	"muster/node/frameworks/services/protection"
-	"muster/offers/registry/gate"
 )
 
 // A node can have copies of a group volume for which the leader has no record: in its trash, or because a restored
-// snapshot predates them. They become retained copies, which only a user can choose.
+// snapshot predates them (copylists.go). They become retained copies.
 
 // RecallCopy retains a copy of a tracked volume that is in the trash of a host, and has that node take it out. A
 // request to create a copy that is Used does that. Of the ID's UUID, the trash knows only the start.
@@ -61,70 +56,4 @@ func (sb *standbys) confirmFoundCopy(sv *Service, c *protection.Standby, r prote
 		c.Time, c.Lineage, c.Undated = r.Time, r.Lineage, false
 		sb.store(c)
 	}
-}
-
-// AgentsToSearchForCopies returns the nodes that have not listed their copies of the tracked volumes to this leader.
-func (s *Scheduler) AgentsToSearchForCopies() (nodes []placement.Node) {
-	if len(s.volumeIndex.tracked) == 0 {
-		return nil
-	}
-	s.resetLiveness()
-	s.refreshAgents()
-	for _, m := range s.agentTable.list() {
-		if !s.volumeIndex.searched[m.Agent] && m.state != agentUnreachable && s.responds(m.Agent) &&
-			s.policy.AgentSupports(m.Agent, gate.V6) {
-			nodes = append(nodes, *m.Node)
-		}
-	}
-	return nodes
-}
-
-// RetainFoundCopies records the unknown ones among the copies that an agent has listed.
-func (s *Scheduler) RetainFoundCopies(now time.Time, agent string, listed []protection.ShelvedCopy) {
-	s.settle(now)
-	s.refreshAgents()
-	m, known := s.agentTable.byID[agent]
-	if !known {
-		return
-	}
-	setKey(&s.volumeIndex.searched, agent, true)
-	for _, id := range slices.Sorted(maps.Keys(s.volumeIndex.tracked)) {
-		sv := s.services[id]
-		prefix := sv.copyPrefix()
-		for _, c := range listed {
-			if uuid, own := strings.CutPrefix(c.ID, prefix); own && isUUID(uuid) {
-				s.retainFoundCopy(now, sv, m.Node, uuid, c)
-			}
-		}
-	}
-	s.Tick(now)
-}
-
-func (s *Scheduler) retainFoundCopy(
-	now time.Time, sv *Service, n *placement.Node, uuid string, c protection.ShelvedCopy,
-) {
-	id, index, onNode := placement.InstanceID(sv.id, uuid), instance.NoIndex, 0
-	for _, v := range sv.unusedCopies() {
-		if v.Instance == id {
-			return
-		} else if v.Agent == n.Agent {
-			onNode++
-		}
-	}
-	// A confined node could invent copies, to attract the volume's users or to fill the replicated state.
-	selected := placement.Matcher(sv.App)(n) || sv.wantsStandby() && sv.standbyExclusion()(n.Agent) == ""
-	if s.instance(id) != nil || s.releases.byID[id] != nil ||
-		n.Confined() && (!selected || onNode > len(sv.Instances)+maxRetainedGroupCopies) {
-		return
-	}
-	if only := sv.onlyCopy(); only != nil {
-		index = only.Index
-	}
-	found := &protection.Standby{
-		Copy: sv.copyWithUUID(now, index, n, uuid), Time: cmp.Or(c.Time, now), Lineage: c.Lineage,
-		Undated: c.Time.IsZero(), Found: true,
-	}
-	found.Copy.Generation = c.Generation
-	s.standbys.add(sv, found)
-	s.standbys.store(found)
 }

@@ -25,7 +25,7 @@ func (w filesWorld) find(times ...time.Time) {
 	for n, at := range times {
 		listed = append(listed, protection.ShelvedCopy{ID: "_shop/files#" + testUUID(n), Time: at, Lineage: "1"})
 	}
-	w.s.RetainFoundCopies(w.now, "agent-b_1", listed)
+	w.s.RecordCopyList(w.now, "agent-b_1", listed)
 }
 
 func TestRecalledCopyHasTheAgeOfItsData(t *testing.T) {

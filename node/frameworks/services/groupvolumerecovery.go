@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"muster/node/frameworks/services/protection"
-	"muster/offers/extension/generation"
 )
 
 // recoverLostCopies brings the data of lost nodes back, on their replacements or as backup.onLoss says.
@@ -60,18 +59,6 @@ func (s *Scheduler) forgetLostCopy(sv *Service, i *Instance) error {
 	return nil
 }
 
-// preferNewerCopy continues on a copy that took the place of old after the restored snapshot was saved. At other times
-// the claim is not believed, because a worker could attract the volume's users with it. old may be nil.
-func (u updater) preferNewerCopy(old, other *Instance, reported uint64) {
-	if u.recoverer.current != nil && old != nil && u.activeMove(old.Index) == nil &&
-		u.agentTable.byID[other.Agent].Node != nil &&
-		reported > old.ExpectedGeneration() && reported == generation.Resumed(reported) {
-		next := new(*other)
-		next.Generation = reported
-		u.mover.switchToUsedCopy(u.now, u.Service, old, next)
-	}
-}
-
 // switchToUsedCopy records that tasks have been using another copy than old, which is retained.
 func (mv *mover) switchToUsedCopy(now time.Time, sv *Service, old, next *Instance) *protection.Move {
 	m := mv.create(now, sv, old.Index, MoveRequest{Kind: protection.Recovery}, *sv.agentTable.byID[next.Agent].Node)
@@ -85,8 +72,19 @@ func (mv *mover) switchToUsedCopy(now time.Time, sv *Service, old, next *Instanc
 func (s *Scheduler) relocateByRequest(
 	now time.Time, sv *Service, i *Instance, agent string,
 ) (*protection.Move, bool, error) {
-	a := sv.volume.arrangements[i.ID()]
-	if a == nil || a.left == 0 && !a.superseded {
+	for _, c := range sv.undecidedCopies(i.Index) {
+		if c.Copy.Agent == agent && sv.evidenceFor(c.Copy).Installed {
+			m, err := s.chooseUndecidedCopy(now, sv, c)
+			return m, true, err
+		}
+	}
+	if err := s.recoverer.checkNoConflict(sv, i.Index); err != nil {
+		return nil, true, err
+	}
+
+	a := cmp.Or(sv.volume.arrangements[i.ID()], &arrangement{})
+	left := a.left > 0 || s.recoverer.wasLeft(sv, i)
+	if !left && !a.superseded {
 		return nil, false, nil
 	}
 	target, known := s.agentTable.byID[agent]
@@ -94,10 +92,9 @@ func (s *Scheduler) relocateByRequest(
 		return nil, true, invalid("/to", "%s has moved or was restored since the cluster's records were saved: find its "+
 			"node with `muster volume list`, and name it with --to", sv.id)
 	}
-	if agent == i.Agent && a.left > 0 { // its move had not finished
-		i.Generation = generation.Resumed(a.left)
-		s.storeInstance(i)
-		s.changed[sv.id] = true
+	if agent == i.Agent && left { // its move had not finished
+		i.Generation = max(i.Generation, a.left)
+		s.keepLiveCopy(sv, i)
 		return &protection.Move{
 			Service: sv.id, Index: i.Index, Kind: protection.Recovery, Phase: protection.Switched, Agent: agent,
 			Host: i.Host,

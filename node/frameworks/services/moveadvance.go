@@ -104,7 +104,7 @@ func (mv *mover) stop(now time.Time, sv *Service, m *protection.Move) {
 	}
 
 	if sv.volume != nil {
-		stopped := mv.stopUsers(now, sv, i)
+		stopped := mv.stopUsers(now, sv, i.Agent)
 		if !stopped {
 			return
 		}

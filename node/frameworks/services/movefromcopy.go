@@ -56,6 +56,9 @@ func (s *Scheduler) chooseRecovery(sv *Service, index int, r MoveRequest) (MoveR
 			"write, run `muster service move %[2]s --index %[1]d --to NODE`. To go back to a copy, see `muster volume show %[2]s`",
 			index, sv.id, i.Host)
 	}
+	if err := s.recoverer.checkNoConflict(sv, index); err != nil {
+		return r, err
+	}
 
 	// If damage leaves no data that can be used right away, it is the cause that the user needs to know.
 	var damage error

@@ -102,6 +102,7 @@ func (mv *mover) switchVolumes(now time.Time, sv *Service, m *protection.Move, o
 			mv.restartEarlyReaders(now, sv, next)
 		}
 		sv.finishVolumeSwitch(previous, next)
+		mv.standbys.recoverer.acceptCopy(next)
 	}
 	sv.forgetLeftBehind(next.TaskIDs()...)
 	sv.index(next)

@@ -116,12 +116,12 @@ func (mv *mover) obstacleForUsers(sv *Service, m *protection.Move, i *Instance) 
 	return ""
 }
 
-// stopUsers kills the tasks that have a live copy, and reports whether all have ended. The home tells the jobs.
-func (mv *mover) stopUsers(now time.Time, sv *Service, i *Instance) (stopped bool) {
+// stopUsers kills the tasks that have an agent's copy, and reports whether all have ended. The home tells the jobs.
+func (mv *mover) stopUsers(now time.Time, sv *Service, agent string) (stopped bool) {
 	stopped = true
 	for _, u := range sv.users() {
-		stopped = stopped && !slices.Contains(u.job.Running, i.Agent)
-		for _, task := range u.tasksOn(i.Agent) {
+		stopped = stopped && !slices.Contains(u.job.Running, agent)
+		for _, task := range u.tasksOn(agent) {
 			if stopped = false; task.Phase() != instance.Stopping {
 				mv.kill(now, task)
 			}
@@ -150,7 +150,8 @@ func (mv *mover) leaveUsersBehind(now time.Time, sv *Service, i *Instance) {
 
 // finishVolumeSwitch lets the users start on a volume's new live copy. old may be nil.
 func (sv *Service) finishVolumeSwitch(old, next *Instance) {
-	if next.Spare, sv.volume.switched = false, true; old != nil {
+	next.Spare = false
+	if old != nil {
 		sv.replaceVolumeHost(old.Host, next.Host)
 	}
 	for _, u := range sv.users() {

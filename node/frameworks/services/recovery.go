@@ -149,6 +149,7 @@ func (s *Scheduler) advanceRecovery(now time.Time) {
 		s.reconsiderServices()
 	}
 	s.recoverer.stopAwaitingGoneNodes()
+	s.requestCopyLists()
 	s.recount.open = len(slices.DeleteFunc(s.Differences(nil), func(d Difference) bool { return !d.Open() }))
 	interval := time.Hour
 	switch {

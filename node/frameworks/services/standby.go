@@ -38,7 +38,8 @@ type serviceStandbys struct {
 	waiting  string                         // why they have none
 	resizing []*protection.Standby          // see findResizing
 
-	deleted map[int]protection.DeletedCopies // by index
+	deleted   map[int]protection.DeletedCopies // by index
+	undecided map[string]bool                  // the IDs of the copies that are Undecided
 }
 
 func (all serviceStandbys) bySource() map[string][]*protection.Standby {
@@ -87,6 +88,10 @@ func (sb *standbys) load(value []byte) error {
 
 func (sb *standbys) add(sv *Service, c *protection.Standby) {
 	setKey(&sv.copies.byID, c.Copy.ID(), c)
+	delete(sv.copies.undecided, c.Copy.ID())
+	if c.Undecided {
+		setKey(&sv.copies.undecided, c.Copy.ID(), true)
+	}
 	sv.copies.cost, sb.changed[sv.id] = nil, true
 }
 
@@ -95,6 +100,7 @@ func (sb *standbys) store(c *protection.Standby) { sb.write(standbyKeys+c.Copy.I
 // forget deletes a copy's record, and leaves its volumes alone.
 func (sb *standbys) forget(sv *Service, c *protection.Standby) {
 	delete(sv.copies.byID, c.Copy.ID())
+	delete(sv.copies.undecided, c.Copy.ID())
 	sv.copies.cost, sb.changed[sv.id] = nil, true
 	sb.write(standbyKeys+c.Copy.ID(), nil)
 	sb.emit(Event{VolumeWork: true})

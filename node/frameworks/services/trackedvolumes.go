@@ -12,6 +12,7 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
+	"muster/node/frameworks/services/protection"
 	"muster/node/secrets/catalog"
 	"muster/offers/extension/generation"
 	"muster/offers/mesos"
@@ -47,7 +48,8 @@ type trackedVolume struct {
 	owner        catalog.Consumer        // the user whose backup settings and secrets apply
 	arrangements map[string]*arrangement // by instance ID
 	unused       bool                    // it has had no users since its node last confirmed it
-	switched     bool                    // this leader has given it another live copy
+
+	listed map[string]protection.ShelvedCopy // the copies as their nodes have listed them, by instance ID
 }
 
 func (s *Scheduler) loadTrackedVolume(value []byte) error {
@@ -118,6 +120,7 @@ func (u updater) convergeVolume() {
 	if u.volumeIndex.jobsVersion != 0 {
 		u.applyUsers()
 	}
+	u.adoptCopies()
 	u.backups.advance(u.now, u.Service)
 	search := u.backups.describeSearch(u.Service)
 	if u.volumeIndex.jobsVersion != 0 && search == "" {
@@ -137,7 +140,7 @@ func (u updater) convergeVolume() {
 	u.planArrangements()
 	if u.volume.unused && len(u.users())+len(u.Instances)+len(u.moves)+len(u.copies.byID) == 0 {
 		u.untrackVolume()
-	} else if u.policy.GroupVolumes.SetHome(u.volume.Group, u.volume.Name, new(u.home(search))) {
+	} else if u.policy.GroupVolumes.SetHome(u.volume.Group, u.volume.Name, new(u.home(search, &u.recoverer))) {
 		u.wakeUsers()
 	}
 }
@@ -199,12 +202,12 @@ func (sv *Service) newCopy(now time.Time, index int, n *placement.Node) *Instanc
 }
 
 // copyPrefix precedes the UUID in the ID by which a node knows a copy. See node/agent/volume.
-func (sv *Service) copyPrefix() string {
-	return path.Join(strings.ReplaceAll(sv.volume.Group, "/", "_"), sv.volume.Name) + "#"
+func copyPrefix(group, name string) string {
+	return path.Join(strings.ReplaceAll(group, "/", "_"), name) + "#"
 }
 
 func (sv *Service) copyWithUUID(now time.Time, index int, n *placement.Node, uuid string) *Instance {
-	v, id := sv.volume, sv.copyPrefix()+uuid
+	v, id := sv.volume, copyPrefix(sv.volume.Group, sv.volume.Name)+uuid
 	return &Instance{
 		Service: sv.id, Index: index, Task: placement.TaskID(placement.InstanceID(sv.id, uuid), 0), Dormant: true,
 		Agent: n.Agent, Host: n.Host, Region: n.Region, Zone: n.Zone, Staged: now,
@@ -216,6 +219,7 @@ func (s *Scheduler) pollTrackedVolumes() {
 	for id := range s.volumeIndex.tracked {
 		s.changed[id] = true
 	}
+	s.requestCopyLists()
 }
 
 // resumeGeneration lets tasks mount a live copy again after its move was abandoned.

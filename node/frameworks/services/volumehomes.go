@@ -23,7 +23,7 @@ func (sv *Service) wakeUsers() {
 }
 
 // home tells the schedulers where the volume's users may run. search is the result of describeSearch.
-func (sv *Service) home(search string) placement.VolumeHome {
+func (sv *Service) home(search string, rec *recoverer) placement.VolumeHome {
 	v := sv.volume
 	h := placement.VolumeHome{ID: sv.id, Shared: v.Shared, PerNode: v.PerNode, Owner: v.owner}
 	if search != "" {
@@ -32,6 +32,9 @@ func (sv *Service) home(search string) placement.VolumeHome {
 	for _, i := range sv.sortedInstances() {
 		c := placement.LiveCopy{Agent: i.Agent, Host: i.Host, Node: sv.agentTable.byID[i.Agent].Node,
 			Wait: sv.whyUnusable(i)}
+		if why := rec.recoveryHold(sv, i.Index); why != "" {
+			c.Wait = "may be outdated, because " + why
+		}
 		if m := sv.activeMove(i.Index); m != nil && sv.allHaveReached(m, protection.Ready) {
 			c.JobsWait = "is about to be moved or restored"
 		}
@@ -46,6 +49,9 @@ func (sv *Service) home(search string) placement.VolumeHome {
 				setKey(&h.Vacate, i.Agent, true)
 			}
 		}
+	}
+	for _, a := range sv.occupiedCopies() {
+		setKey(&h.Vacate, a.Copy.Agent, true)
 	}
 	return h
 }
@@ -78,7 +84,7 @@ func (s *Scheduler) loadHomes() {
 	for _, sv := range s.volumeIndex.tracked {
 		sv.defineVolume()
 		ofGroup := homes[sv.volume.Group]
-		setKey(&ofGroup, sv.volume.Name, sv.home(s.backups.describeSearch(sv)))
+		setKey(&ofGroup, sv.volume.Name, sv.home(s.backups.describeSearch(sv), &s.recoverer))
 		homes[sv.volume.Group] = ofGroup
 	}
 	s.policy.GroupVolumes.LoadHomes(homes)

@@ -27,7 +27,8 @@ type volumeIndex struct {
 	upgraded    bool // the services have been reconciled in a format that tracks volumes
 	poll        ticker
 
-	searched map[string]bool // the agents that have listed their copies; see foundcopies.go
+	searched map[string]bool // the agents that have listed their copies; see copylists.go
+	skipped  map[string]bool // the agents for whose lists a user does not want to wait
 }
 
 // volumeUser is a service or a job that must run with a group volume.

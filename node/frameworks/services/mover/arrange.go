@@ -33,6 +33,7 @@ func (w *Worker) runArrangement(ctx context.Context, a protection.Arrangement) {
 	if failure, ok := errors.AsType[*wire.Error](err); ok {
 		report.Error, report.Missing = failure.Message, failure.Missing
 		report.Replaced, report.Superseded = failure.Replaced, failure.Outdated
+		report.InUse = failure.InUse
 	} else if err != nil {
 		report.Error = err.Error()
 	}
@@ -60,20 +61,42 @@ func (w *Worker) FindGroupCopies(ctx context.Context) error {
 		return err
 	}
 	nodes = nodes[:min(len(nodes), maxSearchedNodes)]
-	results, errs := queryConcurrently(ctx, nodes, func(ctx context.Context, n placement.Node) (wire.Result, error) {
-		request := wire.Request{Operation: wire.Arrange, Arrangement: &wire.Arrangement{Action: wire.ListShelved}}
-		return w.callStored(ctx, Node{n.Agent, n.Host}, request, nil, nil)
-	})
+	results, errs := queryConcurrently(ctx, nodes, w.listCopies)
 	return w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
 		for n, node := range nodes {
-			var listed []protection.ShelvedCopy
-			for _, c := range results[n].Shelved {
-				listed = append(listed, protection.ShelvedCopy(c))
-			}
 			if errs[n] == nil {
-				s.RetainFoundCopies(now, node.Agent, listed)
+				s.RecordCopyList(now, node.Agent, copiesIn(results[n]))
 			}
 		}
 		return nil
 	})
+}
+
+// runListing has one node list its copies for a recovery, which waits for that.
+func (w *Worker) runListing(ctx context.Context, n placement.Node) {
+	for delay := minRetryDelay; ; delay = min(2*delay, maxRetryDelay) {
+		result, err := w.listCopies(ctx, n)
+		if err == nil {
+			err = w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
+				s.RecordCopyList(now, n.Agent, copiesIn(result))
+				return nil
+			})
+		}
+		if err == nil || sleep(ctx, delay) != nil {
+			return
+		}
+		w.cfg.Log.Warn("failed to list the copies of group volumes", "agent_id", n.Agent, "err", err)
+	}
+}
+
+func (w *Worker) listCopies(ctx context.Context, n placement.Node) (wire.Result, error) {
+	list := &wire.Arrangement{Action: wire.ListShelved, Installed: true}
+	return w.callStored(ctx, Node{n.Agent, n.Host}, wire.Request{Operation: wire.Arrange, Arrangement: list}, nil, nil)
+}
+
+func copiesIn(result wire.Result) (listed []protection.ShelvedCopy) {
+	for _, c := range result.Shelved {
+		listed = append(listed, protection.ShelvedCopy(c))
+	}
+	return listed
 }

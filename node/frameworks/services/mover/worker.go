@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/node/feature"
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/wire"
@@ -150,10 +151,12 @@ func (w *Worker) update(ctx context.Context) error {
 	var passes []protection.Pass
 	var searches []protection.BackupSearch
 	var arrangements []protection.Arrangement
+	var unlisted []placement.Node
 	w.stopJobs(func(_ string, j *job) bool { return j.finished() }) // before the read, which then includes their results
 	if err := w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
 		moves, searches, passes, arrangements = s.Moves(), s.BackupSearches(), s.Passes(), s.Arrangements(now)
 		backups, failing = s.RunnableBackups()
+		unlisted = s.AwaitedCopyLists()
 		return nil
 	}); err != nil {
 		return err
@@ -174,6 +177,9 @@ func (w *Worker) update(ctx context.Context) error {
 	}
 	for _, a := range arrangements {
 		work[arrangementKey(a)] = func(ctx context.Context, _ *job) { w.runArrangement(ctx, a) }
+	}
+	for _, n := range unlisted {
+		work["list "+n.Agent] = func(ctx context.Context, _ *job) { w.runListing(ctx, n) }
 	}
 	for _, s := range searches {
 		work[fmt.Sprint(s.Service, s.Backup)] = func(ctx context.Context, _ *job) { w.runSearch(ctx, s) }

@@ -25,6 +25,9 @@ type Standby struct {
 	Undated bool `json:"undated,omitempty" since:"6"`
 	// Found means that no user has deleted such a copy, so it may have the newest data.
 	Found bool `json:"found,omitempty" since:"6"`
+	// Undecided means that tasks have used a found copy since a recovered state was saved, so it may be the live one.
+	// To an earlier release, it is a retained copy with other writes.
+	Undecided bool `json:"undecided,omitempty" since:"0"`
 
 	Cramped   bool   `json:"-"` // the last attempt to grow its volumes has failed
 	Following bool   `json:"-"` // it gets passes; see ChooseStandbys

@@ -1,0 +1,156 @@
+package services
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"muster/node/frameworks/services/instance"
+	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/services/recovery"
+	"muster/offers/extension/generation"
+)
+
+// This file reports what adoptcopies.go cannot decide, and applies a user's choice.
+
+// describeCopyConflicts returns the differences of the tracked volumes.
+func (s *Scheduler) describeCopyConflicts() (out []Difference) {
+	waiting := false
+	for _, id := range slices.Sorted(maps.Keys(s.volumeIndex.tracked)) {
+		sv := s.services[id]
+		s.refreshAgents()
+		for _, live := range sv.sortedInstances() {
+			waiting = waiting || !s.recoverer.isAccepted(live)
+			undecided := sv.undecidedCopies(live.Index)
+			for _, c := range undecided {
+				out = append(out, s.describeUndecidedCopy(sv, live, c))
+			}
+			if len(undecided) == 0 && s.recoverer.wasLeft(sv, live) {
+				out = append(out, s.describeLeftCopy(sv, live))
+			}
+		}
+		for _, a := range sv.occupiedCopies() {
+			d := NewDifference(Conflict, a.Copy.Instance, "tasks on %s still use the retained copy %s of %s",
+				a.Copy.Host, CopyID(a.Copy.Instance), s.PlainNames(id))
+			d.Remedy = "wait until muster has stopped them; the copy keeps their writes"
+			out = append(out, d)
+		}
+	}
+	if waiting && !s.recoverer.current.Incomplete() {
+		out = append(out, s.describeUnlistedAgents()...)
+	}
+	return out
+}
+
+func (s *Scheduler) describeUnlistedAgents() (out []Difference) {
+	for _, agent := range s.recoverer.unlistedAgents() {
+		d := NewDifference(AwaitedNode, agent, "%s has not listed its group volumes, and may have newer data; "+
+			"stopped users of such volumes wait for it", s.agentTable.byID[agent].Host)
+		d.Remedy = "start the node, or discard this if it is lost"
+		d.Discard = "continue without the node"
+		d.discard = func(time.Time) { setKey(&s.volumeIndex.skipped, agent, true) }
+		out = append(out, d)
+	}
+	return out
+}
+
+func (s *Scheduler) describeUndecidedCopy(sv *Service, live *Instance, c *protection.Standby) Difference {
+	id := c.Copy.ID()
+	d := NewDifference(Conflict, id, "the copy %s on %s (generation %d) may have the current data of %s, "+
+		"in place of the copy %s on %s (generation %d)", CopyID(id), c.Copy.Host, c.Copy.Generation, s.PlainNames(sv.id),
+		CopyID(live.ID()), live.Host, sv.evidenceFor(live).Generation)
+	if sv.evidenceFor(c.Copy).InUse && sv.hasUsersOn(c.Copy.Agent) {
+		d.What += "; its tasks are still running"
+	}
+	d.Remedy = fmt.Sprintf("to read it, run `muster volume backup %s FILE`; if it has the data that you want, run %s",
+		CopyID(id), attachCommand(id, live.Index))
+
+	d.Confirm = fmt.Sprintf("run all users of the volume on this copy, and retain the one on %s", live.Host)
+	d.confirm = func(now time.Time) error {
+		_, err := s.chooseUndecidedCopy(now, sv, c)
+		return err
+	}
+	d.Discard = "stop its tasks, and keep it as a retained copy"
+	d.discard = func(time.Time) { s.standbys.dismissCopy(sv, c) }
+	return d
+}
+
+func (s *Scheduler) describeLeftCopy(sv *Service, live *Instance) Difference {
+	d := NewDifference(Conflict, live.ID(), "the copy %s on %s belonged to %s, which has switched volumes since",
+		CopyID(live.ID()), live.Host, s.PlainNames(sv.id))
+	d.Remedy = "start the node that has the newer data, or attach that data with `muster volume recover`"
+	d.Confirm = "use this copy, although it may be outdated"
+	d.confirm = func(time.Time) error {
+		s.keepLiveCopy(sv, live)
+		return nil
+	}
+	return d
+}
+
+// keepLiveCopy records that a user wants a live copy that its users have left.
+func (s *Scheduler) keepLiveCopy(sv *Service, live *Instance) {
+	s.standbys.retain(sv.copies.bySource()[live.ID()]...) // they may be newer
+	live.Generation = generation.Resumed(sv.evidenceFor(live).Generation)
+	s.recoverer.acceptCopy(live)
+	s.storeInstance(live)
+	s.changed[sv.id] = true
+}
+
+// chooseUndecidedCopy applies a user's choice of a copy. The volume's companions must be on the same node, so the
+// choice includes their copies that are installed there.
+func (s *Scheduler) chooseUndecidedCopy(now time.Time, sv *Service, c *protection.Standby) (*protection.Move, error) {
+	s.refreshAgents()
+	c.Copy.Agent = s.currentAgent(c.Copy)
+	if _, known := s.agentTable.byID[c.Copy.Agent]; !known {
+		return nil, invalid("/", "the copy %s is on %s, which has left the cluster", CopyID(c.Copy.ID()), c.Copy.Host)
+	}
+	if m := sv.activeMove(c.Copy.Index); m != nil {
+		return nil, inProgress(m)
+	}
+
+	for _, v := range sv.companions(c.Copy.Index) {
+		for _, other := range v.sv.undecidedCopies(v.index) {
+			if other.Copy.Agent == c.Copy.Agent && v.instance().Agent != c.Copy.Agent &&
+				v.sv.evidenceFor(other.Copy).Installed && v.sv.activeMove(v.index) == nil {
+				s.mover.switchToFoundCopy(now, v.sv, v.instance(), other)
+			}
+		}
+	}
+	return s.mover.switchToFoundCopy(now, sv, sv.residentAt(c.Copy.Index), c), nil
+}
+
+// checkNoConflict keeps a recovery from choosing an older copy while tasks have used one that the records lack.
+func (rec *recoverer) checkNoConflict(sv *Service, index int) error {
+	if rec.current == nil {
+		return nil
+	}
+	var used []*Instance
+	for _, c := range sv.undecidedCopies(index) {
+		used = append(used, c.Copy)
+	}
+	for _, f := range rec.current.SightingsOf(sv.id, recovery.Undecided) {
+		if f.Resident() && !f.Unused && rec.instance(f.ID()) == nil && (f.Index == index || f.Index == instance.NoIndex) {
+			used = append(used, f.Instance)
+		}
+	}
+	if len(used) == 0 {
+		return nil
+	}
+
+	newest := slices.MaxFunc(used, func(a, b *Instance) int { return cmp.Compare(a.Generation, b.Generation) })
+	return invalid("/service", "the copy %s on %s may have the current data of %s: to use it, run %s; otherwise resolve "+
+		"its conflict in `muster cluster recovery`", CopyID(newest.ID()), newest.Host, sv.id, attachCommand(newest.ID(), index))
+}
+
+// occupiedCopies returns the requests to shelve a copy that fail because tasks still use it.
+func (sv *Service) occupiedCopies() (found []*arrangement) {
+	for _, a := range sv.volume.arrangements {
+		if a.Action == protection.Shelve && a.inUse {
+			found = append(found, a)
+		}
+	}
+	slices.SortFunc(found, func(a, b *arrangement) int { return cmp.Compare(a.Copy.Instance, b.Copy.Instance) })
+	return found
+}
