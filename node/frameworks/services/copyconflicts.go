@@ -73,7 +73,16 @@ func (s *Scheduler) describeUndecidedCopy(sv *Service, live *Instance, c *protec
 		return err
 	}
 	d.Discard = "stop its tasks, and keep it as a retained copy"
-	d.discard = func(time.Time) { s.standbys.dismissCopy(sv, c) }
+	d.discard = func(time.Time) {
+		for _, one := range append(sv.undecidedBeside(c), c) {
+			s.standbys.dismissCopy(s.services[one.Copy.Service], one)
+		}
+	}
+	if len(sv.undecidedBeside(c)) > 0 {
+		const likewise = "; likewise for the shared volumes that they use with it"
+		d.Confirm += likewise
+		d.Discard += likewise
+	}
 	return d
 }
 
@@ -98,8 +107,7 @@ func (s *Scheduler) keepLiveCopy(sv *Service, live *Instance) {
 	s.changed[sv.id] = true
 }
 
-// chooseUndecidedCopy applies a user's choice of a copy. The volume's companions must be on the same node, so the
-// choice includes their copies that are installed there.
+// chooseUndecidedCopy applies a user's choice of a copy.
 func (s *Scheduler) chooseUndecidedCopy(now time.Time, sv *Service, c *protection.Standby) (*protection.Move, error) {
 	s.refreshAgents()
 	c.Copy.Agent = s.currentAgent(c.Copy)
@@ -110,15 +118,38 @@ func (s *Scheduler) chooseUndecidedCopy(now time.Time, sv *Service, c *protectio
 		return nil, inProgress(m)
 	}
 
+	for _, other := range sv.undecidedBeside(c) {
+		s.switchToChosenCopy(now, other)
+	}
+	return s.switchToChosenCopy(now, c), nil
+}
+
+// undecidedBeside returns the undecided copies of a volume's companions that are installed on the node of c. Companions
+// must be on one node, so a decision about c applies to them too.
+func (sv *Service) undecidedBeside(c *protection.Standby) (found []*protection.Standby) {
+	if !sv.evidenceFor(c.Copy).Installed {
+		return nil
+	}
 	for _, v := range sv.companions(c.Copy.Index) {
-		for _, other := range v.sv.undecidedCopies(v.index) {
-			if other.Copy.Agent == c.Copy.Agent && v.instance().Agent != c.Copy.Agent &&
-				v.sv.evidenceFor(other.Copy).Installed && v.sv.activeMove(v.index) == nil {
-				s.mover.switchToFoundCopy(now, v.sv, v.instance(), other)
-			}
+		all := v.sv.undecidedCopies(v.index)
+		at := slices.IndexFunc(all, func(other *protection.Standby) bool {
+			return other.Copy.Agent == c.Copy.Agent && v.sv.evidenceFor(other.Copy).Installed
+		})
+		if at >= 0 && v.sv.activeMove(v.index) == nil {
+			found = append(found, all[at])
 		}
 	}
-	return s.mover.switchToFoundCopy(now, sv, sv.residentAt(c.Copy.Index), c), nil
+	return found
+}
+
+// switchToChosenCopy dismisses the other candidates. It exceeds their generations, so a later recovery agrees.
+func (s *Scheduler) switchToChosenCopy(now time.Time, c *protection.Standby) *protection.Move {
+	sv := s.services[c.Copy.Service]
+	for _, other := range sv.undecidedCopies(c.Copy.Index) {
+		c.Copy.Generation = max(c.Copy.Generation, other.Copy.Generation)
+		s.standbys.dismissCopy(sv, other)
+	}
+	return s.mover.switchToFoundCopy(now, sv, sv.residentAt(c.Copy.Index), c)
 }
 
 // checkNoConflict keeps a recovery from choosing an older copy while tasks have used one that the records lack.
