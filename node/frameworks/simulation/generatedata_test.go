@@ -82,6 +82,9 @@ var standbyMoves = []move{
 	template(6, "replace $node; gone $node; wait 12s; recover-volume $service $index; wait $short"),
 	template(3, "unmount $node; recover-volume $service $index; wait $short; heal $node"),
 	template(4, "partition $any; recover-volume $service $index; wait 12s; heal $any; wait 15s"),
+	template(3, "damage-copy $n"),
+	template(4, "damage-copy $n; partition $service; recover-volume $service 0; wait $short; elect; wait 3s; "+
+		"recover-volume $service 0; wait $short; force-volume $service $index; wait $long; heal $service"),
 	template(8, "attach-copy $service $n $index; wait $short"),
 	template(2, "wipe-copy $service $n"),
 	template(3, "drain $any; wait $long; reactivate $any"),

@@ -24,6 +24,7 @@ type groupCopy struct {
 	id         string // "" until it is adopted
 	generation uint64
 	content    []uint64
+	integrity  integrity
 }
 
 // groupDisk holds a node's group volumes. Their keys are the paths that tasks mount.
@@ -37,6 +38,10 @@ type groupLine struct {
 	head   uint64 // the last acknowledged write
 	waived uint64 // the processes launched before this have been given up
 	free   bool   // the next process may find any data
+	forked bool   // the data has two branches, between which only a user can choose
+
+	splitSince time.Time // see checkSplits
+	splitTerm  uint64
 }
 
 func newGroupDisk() groupDisk { return groupDisk{map[string]*groupCopy{}, map[string]*groupCopy{}} }
@@ -85,7 +90,7 @@ func (w *world) mountGroupVolumes(p *process) bool {
 	for _, key := range p.groupMounts() {
 		disk.installed[key] = cmp.Or(disk.installed[key], &groupCopy{generation: generation.First})
 		l, content := w.groupLine(key), disk.installed[key].content
-		if p.serial < l.waived {
+		if p.serial < l.waived || l.forked {
 			continue
 		}
 		if !l.free && l.head != 0 && !slices.Contains(content, l.head) {
@@ -124,18 +129,6 @@ func (w *world) writeGroupVolumes(p *process) {
 func (w *world) waiveGroupVolume(key string) {
 	l := w.groupLine(key)
 	l.free, l.waived = true, w.nextSerial()
-}
-
-// markGroupForks exempts the volumes of which a node still has a copy in use that a recovery has replaced. A restored
-// snapshot may know only that one.
-func (w *world) markGroupForks() {
-	for key, l := range w.groupLines {
-		for _, n := range w.nodes {
-			if c := n.groups.installed[key]; c != nil && c.generation%2 == 1 && !slices.Contains(c.content, l.head) {
-				l.free = true
-			}
-		}
-	}
 }
 
 // groupCopyAt returns a copy, and its node if that is reachable.
@@ -204,7 +197,7 @@ func (w *world) arrange(a protection.Arrangement) protection.ArrangementReport {
 		return r
 	case c.generation > a.Copy.Generation:
 	case (c == old) == (a.Action != protection.Install) && n.usesGroupVolume(key):
-		r.Error = "a task uses the volume"
+		r.Error, r.InUse = "a task uses the volume", true
 	case a.Action == protection.Install && c != old && old != nil && old.id != "" &&
 		old.generation >= a.Copy.Generation:
 		r.Error, r.Superseded = "the node uses a newer copy", true
@@ -291,6 +284,7 @@ func (w *world) runGroupPass(p protection.Pass) {
 		r.Diverged = true
 	default:
 		into.content, r.Error = source.content, ""
+		into.integrity.finishPass()
 	}
 	w.services.enqueue(func(b *batch) { w.scheduler().FinishPass(b.now, r) })
 	w.schedulePass(p.Copy.Instance, p.Interval)
@@ -299,7 +293,7 @@ func (w *world) runGroupPass(p protection.Pass) {
 // recoverProject starts a recovery as the API does.
 func (w *world) recoverProject(st step) {
 	w.request(func(s *services.Scheduler, now time.Time) error {
-		r := services.MoveRequest{Kind: protection.Recovery, Service: st.args[0]}
+		r := services.MoveRequest{Kind: protection.Recovery, Service: st.args[0], OnDamage: damagePolicy(st)}
 		affected, err := s.AffectedVolumes(r)
 		if err != nil {
 			return err
@@ -317,7 +311,7 @@ func (w *world) recoverProject(st step) {
 				r.AllUnavailable = append(r.AllUnavailable, v.Instance)
 			}
 		}
-		_, err = s.StartMove(now, r, w.machines())
+		_, err = w.startRecovery(now, r)
 		return err
 	})
 }
@@ -360,6 +354,19 @@ var projectMoves = []move{
 	template(2, "confirm-move /shop/@compose@uploads; confirm-move /shop/db"),
 	template(6, "partition $any; wait $short; recover-project /shop/web; wait $long; heal $any"),
 	template(4, "start-job shop.report; wait 1s; partition $any; recover-project /shop/db; wait $short; elect; heal $any"),
+	template(3, "damage-copy $n; partition $any; recover-project /shop/web; wait $short; elect; wait 3s; "+
+		"recover-project /shop/web; wait $short; force-project /shop/web; wait $long; heal $any"),
+	template(2, "damage-copy $n"),
+	template(3, "snapshot"),
+	template(2, "move /shop/web 0 any; wait $short; snapshot"),
+	template(5, "recover $calls; wait $long"),
+	template(2, "recover $calls; wait $short; elect; restart /shop/web"),
+	template(2, "reboot n0; reboot n1; reboot n2; recover $calls"),
+	template(3, "partition $any; recover $calls; wait $long; restart /shop/web; wait $short; heal $any"),
+	template(4, "partition $any; recover-project /shop/web; wait 15s; recover $calls; wait $short; reboot $any; "+
+		"heal $any; restart /shop/web; wait $long"),
+	template(3, "partition $any; recover-project /shop/web; wait 15s; recover $calls; heal $any; wait $long"),
+	template(1, "confirm conflict"),
 	template(2, "reboot $any"),
 	template(3, "restart /shop/web"),
 	template(2, "scale /shop/web $count"),
@@ -398,7 +405,7 @@ func generateProject(seed uint64) scenario {
 	define("job", `{"id":"shop.report",%s,"run":{"cmd":"work","cpus":0.1,"mem":32,"env":{"DOES":"succeed:5s"},"placement":`+
 		`{"constraints":[{"attribute":"hostname","operator":"IS","value":"n1"}]}`+standby+`,"volumes":[%s]}}`,
 		"my_init", "reports")
-	g.expand("wait 15s")
+	g.expand("wait 15s; snapshot")
 	total := 0
 	for _, m := range projectMoves {
 		total += m.weight

@@ -129,6 +129,11 @@ func (w *world) clockStepped(by time.Duration) {
 
 // observeJobs checks the invariants after the jobs scheduler has stored a batch.
 func (w *world) observeJobs(b *batch) {
+	if w.oracle != nil && w.oracle.restored { // the runs have gone back in time, which invalidates their model
+		w.recordLaunches(b, "METRONOME_JOB_ID", func(*attempt) {})
+		return
+	}
+
 	// Collect the task attempts that finished in this batch. The scheduler may already have launched replacements for
 	// them.
 	finished := map[*attempt]bool{}

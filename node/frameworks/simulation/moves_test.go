@@ -14,6 +14,8 @@ import (
 type moveModel struct {
 	secondary *services.Instance // the secondary volumes as last stored
 	writes    map[*volume]int    // the source's write counts when the last pass copied it
+
+	readsDamage bool // its standby copy was damaged when the worker last worked on it
 }
 
 // workerInterval is the time between two steps of the simulated worker. Faults can come between a step and its report.
@@ -115,6 +117,7 @@ func (w *world) observeMoves() {
 
 // switchData checks that a move has copied the last write, and records that the index now has its data elsewhere.
 func (w *world) switchData(m protection.Move, known *moveModel) {
+	w.checkIntact(m, known)
 	if services.GroupVolumePath(m.Service) != "" {
 		if m.Kind != protection.Relocation {
 			w.waiveGroupVolume(keyOf(known.secondary.Volumes[0].ID))
@@ -161,6 +164,9 @@ func (w *world) work(*batch) {
 		if r.Outcome != protection.Copied && r.Outcome != protection.Finalized {
 			r.Error = "a node is unavailable"
 		}
+		if r.Outcome == protection.Damaged {
+			r.Error = damagedFile
+		}
 		w.inTerm(workerInterval/2, func() {
 			w.request(func(s *services.Scheduler, now time.Time) error { return s.ReportMove(now, r) })
 		})
@@ -168,6 +174,12 @@ func (w *world) work(*batch) {
 }
 
 func (w *world) transfer(m protection.Move) protection.MoveOutcome {
+	if m.Phase == protection.Copying && m.RestoresCopy() && w.isUnused(m.From.Reservation()) {
+		w.moves[m.ID].readsDamage = *w.integrityOf(m.From.Reservation()) != intact
+	}
+	if w.failsCheck(m) {
+		return protection.Damaged
+	}
 	if services.GroupVolumePath(m.Service) != "" {
 		return w.transferGroup(m)
 	}

@@ -17,6 +17,8 @@ type oracle struct {
 	lines     map[slot]*line
 	deletable map[string]bool // instances whose volumes a user has deleted by name since the last recovery
 	rewound   map[string]bool // services that a user may have returned to older data
+	forced    map[string]bool // moves for which a user has accepted a damaged copy
+	restored  bool            // the state has been recovered
 }
 
 // A line follows the data of one slot from volume to volume.
@@ -30,7 +32,9 @@ type line struct {
 }
 
 func newOracle() *oracle {
-	return &oracle{lines: map[slot]*line{}, deletable: map[string]bool{}, rewound: map[string]bool{}}
+	return &oracle{
+		lines: map[slot]*line{}, deletable: map[string]bool{}, rewound: map[string]bool{}, forced: map[string]bool{},
+	}
 }
 
 func (p *process) slot() slot { return slot{p.owner, p.index(), "data"} }

@@ -42,8 +42,8 @@ func (w *world) recoverState() {
 	w.services.write(writes...)
 	w.jobs.write(must(jobs.Recover(w.wallClock(), w.registry))...)
 	clear(w.oracle.deletable)
+	w.oracle.restored = true
 	w.markForks()
-	w.markGroupForks()
 	w.elect()
 	w.recordKnownVolumes()
 	for _, h := range w.scheduler().HeldOperations() {
@@ -101,6 +101,9 @@ func (w *world) resolve(now time.Time, d services.Difference, confirm bool) {
 			l.hidden = l.writer != nil && w.reported[l.machine] == nil
 		}
 	case services.Conflict, services.MissingVolume, services.UnknownService, protection.Revert:
+		if strings.Contains(d.What, "/shop/compose/") {
+			w.forkGroupVolumes()
+		}
 		for _, id := range slices.DeleteFunc(slices.Clone(w.serviceIDs), func(id string) bool { return !named(id) }) {
 			w.waiveIndex(id, -1)
 			w.oracle.rewound[id] = true
@@ -131,6 +134,7 @@ func (w *world) finishData() {
 			return d.What
 		}
 		w.wipeLost()
+		w.reuniteProject()
 		for _, id := range w.serviceIDs {
 			status, _, exists := w.scheduler().Service(w.wallClock(), id)
 			if len(w.processesOf(id)) != status.Ready || exists && status.Ready != status.App.Instances {
@@ -151,7 +155,7 @@ func (w *world) finishData() {
 func (w *world) tearDownOtherFrameworks() {
 	for _, n := range w.nodes {
 		for _, p := range n.processes {
-			if id := p.framework.GetId().GetValue(); id != w.services.id {
+			if id := p.framework.GetId().GetValue(); id != w.services.id && id != w.jobs.id {
 				(&framework{w: w, id: id}).tearDown()
 			}
 		}

@@ -41,7 +41,6 @@ func (w *world) restoreImage(step) {
 		}
 	}
 	w.markForks()
-	w.markGroupForks()
 	w.elect()
 
 	// No leader can know of the data on a node that stays away for longer.

@@ -141,11 +141,14 @@ var operations = map[string]operation{
 
 	// Copies also need the setting "data". N counts the volumes of the service that no instance uses.
 	"recover-volume": {"SERVICE INDEX", (*world).recoverVolume},
+	"force-volume":   {"SERVICE INDEX", (*world).recoverVolume},
+	"damage-copy":    {"N", (*world).damageCopy},
 	"attach-copy":    {"SERVICE N INDEX", (*world).changeCopy},
 	"wipe-copy":      {"SERVICE N", (*world).changeCopy},
 
-	// This also needs the setting "project".
+	// These also need the setting "project".
 	"recover-project": {"SERVICE", (*world).recoverProject},
+	"force-project":   {"SERVICE", (*world).recoverProject},
 
 	// Requests to the jobs scheduler.
 	"job":        {"", (*world).defineJob},

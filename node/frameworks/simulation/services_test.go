@@ -87,6 +87,8 @@ func (w *world) observeServices(b *batch) {
 		})
 		w.startDueBackups()
 		w.startArrangements(b)
+		w.startListings()
+		w.checkSplits()
 		w.observeStandbys()
 		return
 	}

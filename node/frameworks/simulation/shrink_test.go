@@ -24,7 +24,7 @@ func shrink(sc scenario, fails func(scenario) bool) scenario {
 				try(scenario{sc.seed, sc.settings, slices.Delete(slices.Clone(sc.steps), i, i+size)})
 			}
 		}
-		for i := len(sc.settings) - 1; i >= 0 && sc.settings[i] != "data"; i-- {
+		for i := len(sc.settings) - 1; i >= 0 && sc.settings[i] != "data" && sc.settings[i] != "project"; i-- {
 			try(scenario{sc.seed, slices.Delete(slices.Clone(sc.settings), i, i+1), sc.steps})
 		}
 		for i := range sc.steps {

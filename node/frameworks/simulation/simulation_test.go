@@ -23,7 +23,7 @@ var (
 	histories = flag.Int("histories", 500, "number of random histories")
 	firstSeed = flag.Uint64("first-seed", 0, "seed of the first history")
 	length    = flag.Int("length", 9, "a history has 3 moves, and a random number below this of further ones")
-	keepGoing = flag.Int("keep-going", 0, "do not stop at a failure, and shrink this many failures of each kind")
+	keepGoing = flag.Int("keep-going", 0, "do not stop at a failure, and shrink this many failures of each kind (-1: none)")
 	skipOps   = flag.String("skip-ops", "", "comma-separated operations to leave out of the histories")
 	saveTo    = flag.String("save", "", "directory in which to save shrunk scenarios")
 	recordTo  = flag.String("record", "", "directory for the trace of each history, to compare two versions with diff -rw")
@@ -56,8 +56,10 @@ func playHistories(t *testing.T, count int, generate func(uint64) scenario) {
 		if found == nil {
 			continue
 		}
-		if counts[found.kind()]++; counts[found.kind()] <= max(*keepGoing, 1) {
+		if counts[found.kind()]++; counts[found.kind()] <= max(*keepGoing, 1) && *keepGoing >= 0 {
 			reportFailure(t, sc, found)
+		} else if *keepGoing < 0 {
+			t.Errorf("seed %d: %v", sc.seed, found)
 		}
 		if *keepGoing == 0 {
 			return

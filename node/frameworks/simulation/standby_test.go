@@ -128,7 +128,10 @@ func (w *world) runSetPass(p protection.Pass) {
 			case into.generation > 0:
 				r.Diverged = true
 			default:
-				commits = append(commits, func() { into.content = source.content })
+				commits = append(commits, func() {
+					into.content = source.content
+					into.integrity.finishPass()
+				})
 			}
 		} else {
 			n, target := w.readable(part.Copy)
@@ -195,6 +198,7 @@ func (w *world) overwriteCopy(target, source *volume) {
 		other.standby.expendable = other.standby.expendable || source.continues(other)
 	}
 	target.content, target.lineage = source.content, source.lineage
+	target.integrity.finishPass()
 	target.standby.expendable = !w.isListed(target)
 	target.standby.generation = max(target.standby.generation, source.generation)
 }
@@ -225,7 +229,7 @@ func (w *world) startFromCopy(now time.Time, r services.MoveRequest) error {
 		r.Unavailable = current.Instance
 	}
 	earlier := w.scheduler().Moves()
-	m, err := w.scheduler().StartMove(now, r, w.machines())
+	m, err := w.startRecovery(now, r)
 	repeated := slices.ContainsFunc(earlier, func(e protection.Move) bool { return e.ID == m.ID })
 	if r.Kind == protection.Recovery && m.From != nil && !repeated {
 		w.checkRecoveryChoice(w.created[m.From.Volumes[0].ID], w.created[current.Volumes[0].ID])
@@ -235,7 +239,9 @@ func (w *world) startFromCopy(now time.Time, r services.MoveRequest) error {
 
 func (w *world) recoverVolume(st step) {
 	w.request(func(_ *services.Scheduler, now time.Time) error {
-		return w.startFromCopy(now, services.MoveRequest{Kind: protection.Recovery, Service: st.args[0], Index: new(st.number(1))})
+		return w.startFromCopy(now, services.MoveRequest{
+			Kind: protection.Recovery, Service: st.args[0], Index: new(st.number(1)), OnDamage: damagePolicy(st),
+		})
 	})
 }
 
@@ -250,7 +256,7 @@ func (w *world) checkRecoveryChoice(chosen, lost *volume) {
 	for _, set := range w.scheduler().Volumes(nil) {
 		_, v := w.readable(set.Reservation)
 		if set.State == services.Standby && !set.AsOf.IsZero() && v != nil && v.isStandby() && lost.continues(v) &&
-			v.standby.reported > chosen.lastWrite() {
+			set.Damage == "" && v.standby.reported > chosen.lastWrite() {
 			w.fail("recovery-choice", "%s is older than %s", chosen.instance, v.instance)
 		}
 	}

@@ -32,6 +32,7 @@ type volume struct {
 	generation     uint64
 	content        []uint64   // acknowledged writes, including copied ones
 	standby        *copyState // nil before the first complete pass
+	integrity      integrity
 }
 
 // A claim records that a scheduler has launched a task on a volume. The agent may not have created the volume yet.

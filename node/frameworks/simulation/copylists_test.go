@@ -1,0 +1,108 @@
+package simulation
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/protection"
+)
+
+// This file covers the group volumes after a snapshot was restored.
+
+// startListings imitates the worker, which has each node list its copies.
+func (w *world) startListings() {
+	for _, awaited := range w.scheduler().AwaitedCopyLists() {
+		job := "list " + awaited.Agent
+		if w.arranging[job] == w.term {
+			continue
+		}
+		w.arranging[job] = w.term
+		w.inTerm(w.jitter()+500*time.Millisecond, func() {
+			n, _ := w.directoriesOf(&services.Instance{Agent: awaited.Agent})
+			var listed []protection.ShelvedCopy
+			if n != nil {
+				listed = n.listCopies()
+			}
+			w.services.enqueue(func(b *batch) {
+				delete(w.arranging, job)
+				if n != nil {
+					w.scheduler().RecordCopyList(b.now, awaited.Agent, listed)
+				}
+			})
+		})
+	}
+}
+
+func (n *node) listCopies() (listed []protection.ShelvedCopy) {
+	for _, key := range slices.Sorted(maps.Keys(n.groups.installed)) {
+		c := n.groups.installed[key]
+		if c == nil || c.id == "" {
+			continue
+		}
+		inUse := n.usesGroupVolume(key)
+		listed = append(listed, protection.ShelvedCopy{ID: c.id, Generation: c.generation, Installed: true, InUse: inUse})
+
+		// A process that a recovery has left behind has acknowledged writes too, and the snapshot may know only those.
+		if l := n.w.groupLine(key); inUse && !slices.Contains(c.content, l.head) {
+			l.forked = true
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(n.groups.shelved)) {
+		listed = append(listed, protection.ShelvedCopy{ID: id, Generation: n.groups.shelved[id].generation})
+	}
+	return listed
+}
+
+// forkGroupVolumes records that a user has decided between the branches of the data.
+func (w *world) forkGroupVolumes() {
+	for _, l := range w.groupLines {
+		l.forked = true
+	}
+}
+
+// splitLimit is how long the leader may take to notice or end the use of two copies.
+const splitLimit = 30 * time.Second
+
+// checkSplits checks that connected nodes do not write to different copies of a volume without a conflict, which is a
+// critical problem. Nothing exempts a volume from this.
+func (w *world) checkSplits() {
+	isConflict := func(d services.Difference) bool { return d.Kind == services.Conflict }
+	for _, key := range slices.Sorted(maps.Keys(w.groupLines)) {
+		var writers []string
+		for _, n := range w.nodes {
+			if n.registered && !n.partitioned && n.lag == 0 && n.usesGroupVolume(key) {
+				writers = append(writers, n.name)
+			}
+		}
+
+		switch l := w.groupLines[key]; {
+		case len(writers) < 2 || slices.ContainsFunc(w.scheduler().Differences(nil), isConflict):
+			l.splitSince = time.Time{}
+		case l.splitSince.IsZero() || l.splitTerm != w.term:
+			l.splitSince = w.now
+			l.splitTerm = w.term
+		case w.now.Sub(l.splitSince) > splitLimit:
+			w.fail("group-split", "%v write to %s, and no conflict is reported", writers, key)
+		}
+	}
+}
+
+// reuniteProject moves the project to one node, if the user's decisions have left its volumes on several.
+func (w *world) reuniteProject() {
+	var agents []string
+	for _, v := range w.scheduler().Volumes(nil) {
+		if w.scenario.has("project") && w.oracle.restored && v.Index == 0 && !slices.Contains(agents, v.Agent) {
+			agents = append(agents, v.Agent)
+		}
+	}
+	if len(agents) < 2 {
+		return
+	}
+	w.request(func(s *services.Scheduler, now time.Time) error {
+		r := services.MoveRequest{Kind: protection.Relocation, Service: "/shop/db", Agent: agents[0]}
+		_, err := s.StartMove(now, r, w.machines())
+		return err
+	})
+}
