@@ -169,15 +169,11 @@ func (f *findings) checkClocks(s *Snapshot) {
 }
 
 func (f *findings) checkNetwork(s *Snapshot) {
-	inUse, ingress, exposed, reporting := false, false, 0, 0
+	inUse := false
 	for _, r := range s.currentReports() {
-		inUse, ingress = inUse || r.Network.Enabled, ingress || r.Network.Ingress
-		exposed, reporting = max(exposed, r.Network.Exposed), reporting+1
+		inUse = inUse || r.Network.Enabled
 	}
-	if exposed > 0 && !ingress && reporting == len(s.Nodes) {
-		f.addf(NoIngressNode, s.Name, "no node is an ingress node, but services are exposed (%d)", exposed).
-			Remedy = s.ingressRemedy()
-	}
+
 	for n, r := range s.currentReports() {
 		// A node that names a missing privilege or kernel option has a problem for that, and these are its symptoms.
 		explained := strings.Contains(n.Fault, fitness.NoNetwork)

@@ -3,6 +3,7 @@ package problems
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -103,16 +104,42 @@ func (f *findings) checkDrains(s *Snapshot) {
 	}
 }
 
-// checkExposure must follow checkNetwork. A group's users do not see NoIngressNode, so each service has a problem too.
+// checkExposure reports a missing ingress node to the admins. A group's users do not see that problem, so each exposed
+// service has a secondary one.
 func (f *findings) checkExposure(s *Snapshot) {
-	explained := false
-	for _, p := range *f {
-		explained = explained || p.Kind == NoIngressNode
-	}
+	var unserved []string
 	for _, service := range s.Services {
 		if service.Unserved != "" && service.Condition != "stopped" {
 			p := f.addf(ServiceNotExposed, service.ID, "no node is an ingress node, so nothing serves %s", service.Unserved)
-			p.Secondary = explained
+			p.Secondary = true
+			unserved = append(unserved, service.ID)
 		}
 	}
+
+	exposed := max(len(unserved), s.unservedInReports())
+	if exposed == 0 {
+		return
+	}
+	p := f.addf(NoIngressNode, s.Name, "no node is an ingress node, but services are exposed (%d)", exposed)
+	p.Remedy = s.ingressRemedy()
+	if len(unserved) > 0 {
+		p.Cause += ", such as " + slices.Min(unserved)
+	}
+}
+
+// unservedInReports returns the nodes' count of exposed services, which covers all frameworks. It returns 0 if a node
+// may be an ingress node.
+func (s *Snapshot) unservedInReports() (exposed int) {
+	reporting := 0
+	for _, r := range s.currentReports() {
+		if r.Network.Ingress {
+			return 0
+		}
+		exposed = max(exposed, r.Network.Exposed)
+		reporting++
+	}
+	if reporting != len(s.Nodes) {
+		return 0
+	}
+	return exposed
 }

@@ -19,8 +19,7 @@ func TestWaitingRunIsAProblemOnlyWithoutProgress(t *testing.T) {
 }
 
 func TestMissingIngressIsShownOnceToEachReader(t *testing.T) {
-	s := parse(t, `'nodes': [{'peer': 'a'}], 'reports': {'a': {'network': {'exposed': 1}}},
-		'services': [{'id': '/shop/web', 'unserved': 'shop.example.org'}]`)
+	s := parse(t, `'nodes': [{'peer': 'a'}], 'services': [{'id': '/shop/web', 'unserved': 'shop.example.org'}]`)
 	for group, want := range map[string]Kind{"": NoIngressNode, "/shop": ServiceNotExposed} {
 		shown := Filter{Group: group}.Select(s, Find(s)).Groups
 		if len(shown) != 1 || shown[0].Kind != want {

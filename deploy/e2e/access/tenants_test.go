@@ -210,6 +210,12 @@ func checkTenantQuota(admin, ann teamMember) {
 	ann.awaitOutput("ready", "service", "logs", "/shop/more")
 	ann.awaitOutput("done", "job", "logs", "shop.job")
 	ann.awaitOutput("0.5 of 0.6", "group", "show", "/shop")
+
+	ann.submit(`{"id":"shop.huge","run":{"cmd":"true","cpus":5000,"mem":32,"docker":{"image":"box"}}}`, "", "job", "run")
+	ann.must("job", "start", "shop.huge")
+	ann.awaitOutput("Job shop.huge cannot start", "status")
+	ann.must("job", "rm", "shop.huge", "--stop")
+
 	admin.request("POST /v2/groups", `{"id":"/strict","enforceRole":true}`, 201, "")
 	eve := teamMember{admin.t, admin.must("user", "add", "eve", "--role", "deployer", "--group", "/strict")}
 	eve.request("PUT /v2/groups/strict", `{"enforceRole":false}`, 403, "cannot turn it off")
