@@ -20,12 +20,19 @@ const Timeout = testbed.Timeout
 // defaultParallelism is how many tests of a suite run at once. It exceeds the number of cores, because tests mostly wait.
 var defaultParallelism = min(3*runtime.NumCPU(), 12)
 
+// MinReadyTimeVariable holds the daemons' setting min_ready_time. Main shortens it, because the suites update services
+// hundreds of times. A test gets the default by setting the variable to "".
+const MinReadyTimeVariable = "MUSTER_MIN_READY_TIME"
+
 // Main runs a suite. Call it from TestMain.
 func Main(m *testing.M) {
 	if isolatetest.IsChildProcess() {
 		os.Exit(m.Run())
 	}
-	if err := errors.Join(hideDocker(), flag.Set("test.parallel", fmt.Sprint(defaultParallelism))); err != nil {
+	err := errors.Join(
+		hideDocker(), os.Setenv(MinReadyTimeVariable, "200ms"), flag.Set("test.parallel", fmt.Sprint(defaultParallelism)),
+	)
+	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}

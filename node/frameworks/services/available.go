@@ -12,14 +12,16 @@ import (
 // available reports whether an instance is ready and its node responds. Status reports count the same instances.
 func (sv *Service) available(i *Instance) bool { return sv.ready(i) && sv.responds(i.Agent) }
 
-// coversStop reports whether an instance counts toward the floor when another one is to stop. It must be available,
-// and its node must have reported it to this leader. A new leader has only stored states, and may never have had
-// contact with a failed node.
-func (sv *Service) coversStop(i *Instance) bool {
+// coversStop reports whether an instance counts toward the floor when another one is to stop.
+func (sv *Service) coversStop(i *Instance) bool { return !i.Unproven && sv.confirmedReady(i) }
+
+// confirmedReady reports whether an instance is available, and its node has reported it to this leader. A new leader
+// has only stored states, and may never have had contact with a failed node.
+func (sv *Service) confirmedReady(i *Instance) bool {
 	return sv.available(i) && !slices.ContainsFunc(i.LiveTasks(), sv.driver.Unconfirmed)
 }
 
-// inDoubt reports whether an instance may or may not be serving requests.
+// inDoubt reports whether an instance may be serving requests, but cannot be relied on.
 func (sv *Service) inDoubt(i *Instance) bool { return sv.ready(i) && !sv.coversStop(i) }
 
 // isBehind reports whether a running instance fails its readiness command. It cannot take over from another instance,

@@ -178,7 +178,7 @@ func (sv *Service) opensCanary() bool {
 // readyCanaries returns the number of ready canaries, and when the last one became ready.
 func (sv *Service) readyCanaries() (n int, since time.Time) {
 	for _, i := range sv.Instances {
-		if sv.isCanary(i) && (sv.available(i) || sv.completed(i)) {
+		if sv.isCanary(i) && ((sv.available(i) && !i.Unproven) || sv.completed(i)) {
 			n, since = n+1, slices.MaxFunc([]time.Time{since, i.Started, i.Since}, time.Time.Compare)
 		}
 	}
@@ -231,6 +231,7 @@ func (s *Scheduler) Promote(now time.Time, id string, force bool) (*Deployment, 
 
 func (sv *Service) promote() {
 	sv.activate()
+	sv.recordProgress(sv.lastSettled)
 	sv.store()
 	sv.changed[sv.id] = true
 }

@@ -155,7 +155,7 @@ func (sv *Service) compareValue(a, b *Instance) int {
 // have a replacement, so that every instance index stays in service for as long as possible.
 func (c *census) firstToKill(sv *Service, from []*Instance) []*Instance {
 	if sv.Active.IsGlobal() {
-		slices.SortStableFunc(from, func(a, b *Instance) int { return compareBool(sv.ready(a), sv.ready(b)) })
+		slices.SortStableFunc(from, func(a, b *Instance) int { return compareBool(sv.stable(a), sv.stable(b)) })
 		return from
 	}
 	cover := func(i *Instance) int {

@@ -140,6 +140,9 @@ func (u updater) refreshInputs() {
 	// Drop the state of a canary, rollout or rebalancing that has ended, so that no later step acts on it.
 	u.trackModes()
 	u.syncRollout()
+
+	// Only stable instances let others stop.
+	u.proveInstances()
 }
 
 // forgetDecisions clears the results of the previous reconciliation.
@@ -152,6 +155,7 @@ func (c *convergence) forgetDecisions() {
 	c.global = nil
 	c.canaryIndexes = nil
 	c.awaitsNodes = false
+	c.blocker = nil
 }
 
 // retireAll stops all instances, and keeps their volumes.
@@ -170,7 +174,7 @@ func (u updater) watchInstancesInDoubt() {
 	}
 }
 
-// settled reports whether a service matches its active definition. It does if every instance index has a ready,
+// settled reports whether a service matches its active definition. It does if every instance index has a stable,
 // up-to-date instance, and there are no other instances. An instance that is only waiting to move to another agent
 // counts as up to date.
 func (sv *Service) settled(now time.Time) bool {
@@ -182,7 +186,7 @@ func (sv *Service) settled(now time.Time) bool {
 	}
 	spare := len(sv.Instances) - sv.Active.Instances
 	for _, i := range sv.Instances { // avoids a census for each status update of a large rollout
-		if !sv.readyOrExited(i) {
+		if !sv.stableOrExited(i) {
 			spare--
 			if spare < 0 {
 				return false
@@ -193,5 +197,5 @@ func (sv *Service) settled(now time.Time) bool {
 	if len(c.outdated)+len(c.failing)+len(c.stopping) > 0 || len(c.slots) != sv.Active.Instances {
 		return false
 	}
-	return !slices.ContainsFunc(c.slots, func(sl *slot) bool { return !slices.ContainsFunc(sl.all, sv.readyOrExited) })
+	return !slices.ContainsFunc(c.slots, func(sl *slot) bool { return !slices.ContainsFunc(sl.all, sv.stableOrExited) })
 }

@@ -123,6 +123,11 @@ func (s *Scheduler) startDeployment(now time.Time, p proposal, reason string) *D
 		}
 		sv.store()
 	}
+	for _, id := range slices.Sorted(maps.Keys(p.update.Services)) {
+		if sv := s.services[id]; sv != nil {
+			sv.retryTrial(now)
+		}
+	}
 	d.PreviousGroups = s.namespace.swapGroups(p.groups)
 	s.namespace.storeGroups(d)
 	s.namespace.recordHistory(d)
@@ -175,6 +180,7 @@ func (s *Scheduler) enterStep(now time.Time, d *Deployment) {
 			} else {
 				sv.activate()
 			}
+			sv.beginTrial(now, d)
 		}
 		sv.store()
 	}
@@ -204,6 +210,9 @@ func (s *Scheduler) advance(now time.Time) {
 	s.dirtyDeployments = map[*Deployment]bool{}
 	for _, d := range stirred {
 		for d.Current < len(d.Steps) && s.stepDone(now, d) {
+			for _, sv := range s.updatedIn(d.Steps[d.Current]) {
+				sv.finishTrial(now) // the step may have left unreachable nodes behind
+			}
 			s.emitDeployment("deployment_step_success", d, "")
 			d.Current++
 			if d.Current < len(d.Steps) {
@@ -221,6 +230,16 @@ func (s *Scheduler) advance(now time.Time) {
 	}
 }
 
+// updatedIn returns the services that a step scales or restarts.
+func (s *Scheduler) updatedIn(step Step) (list []*Service) {
+	for _, a := range step.Actions {
+		if a.Action == scale || a.Action == restart {
+			list = append(list, s.services[a.App])
+		}
+	}
+	return list
+}
+
 // stepDone reports whether all actions of the current step are finished. It is called after every status update, so it
 // resumes at the action that was unfinished in the previous call. This keeps the total cost of a step linear.
 func (s *Scheduler) stepDone(now time.Time, d *Deployment) bool {
@@ -234,7 +253,7 @@ func (s *Scheduler) stepDone(now time.Time, d *Deployment) bool {
 			if !sv.deleted() {
 				return false
 			}
-		case sv.inCanary():
+		case sv.inCanary(), !d.Undo.IsZero() && sv.failedExit() != nil:
 			return false
 		case !sv.settled(now) && !s.maySkip(d, sv) && !s.mayLeaveBehind(now, d, sv):
 			return false
@@ -315,7 +334,7 @@ func (s *Scheduler) adopt(d *Deployment, progress []byte) error {
 	s.deployments = slices.Insert(s.deployments, at, d)
 	s.noteVersion(d.Version)
 	s.stir(d)
-	s.armUndo(d)
+	s.armUndo(d, d.Undo)
 	for id := range d.Previous {
 		s.services[id].deployment = d
 	}

@@ -128,7 +128,7 @@ func (sv *Service) downForUpdate(i *Instance) bool {
 	case i.Phase() == instance.Stopping:
 		return true
 	}
-	return sv.upToDate(i) && !sv.ready(i)
+	return sv.upToDate(i) && !sv.stable(i)
 }
 
 // excusedFromRollout reports whether a rollout continues regardless of an instance that is down. That is the case if its

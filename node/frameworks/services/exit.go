@@ -37,6 +37,7 @@ func (u updater) recordExit(i *Instance, status *mesos.TaskStatus) bool {
 	if failed {
 		i.Exit.Message = status.GetMessage()
 		u.recordFailure(i, i.State, status.GetMessage(), generation.UnavailableGroupVolume(status))
+		u.recordTrialFailure(i)
 		u.recordWaveFailure(i, status.GetMessage())
 	}
 	u.emit(statusUpdate(i, status))
@@ -83,7 +84,7 @@ func (sv *Service) exited(i *Instance) bool {
 // completed reports whether an instance stays stopped after a success.
 func (sv *Service) completed(i *Instance) bool { return sv.exited(i) && !i.Exit.Failed }
 
-func (sv *Service) readyOrExited(i *Instance) bool { return sv.ready(i) || sv.exited(i) }
+func (sv *Service) stableOrExited(i *Instance) bool { return sv.stable(i) || sv.exited(i) }
 
 // exits returns the exits of the instances of the latest configuration, sorted by task ID.
 func (sv *Service) exits() (list Exits) {

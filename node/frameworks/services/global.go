@@ -242,7 +242,7 @@ func (sv *Service) globalSettled(now time.Time, slots []*slot) bool {
 	for _, sl := range slots {
 		switch {
 		case sv.global.held[sl.index] != nil:
-		case len(sl.all) > 0 && sv.upToDate(sl.all[0]) && sv.ready(sl.all[0]), slices.ContainsFunc(sl.all, sv.exited):
+		case len(sl.all) > 0 && sv.upToDate(sl.all[0]) && sv.stable(sl.all[0]), slices.ContainsFunc(sl.all, sv.exited):
 			updated++
 		case sv.rolloutSkips(sl.agent), slices.ContainsFunc(sl.all, sv.isStillBroken):
 		case sv.global.waiting[sl.agent] == nil || sv.since.IsZero():

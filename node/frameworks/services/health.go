@@ -94,6 +94,7 @@ func (sv *Service) outOfCapacity(now time.Time) bool {
 func (u updater) killUnhealthy(i *Instance) {
 	u.madeRoom = u.now
 	u.recordFailure(i, mesos.TaskState_TASK_KILLED.String(), i.Cause, "")
+	u.recordTrialFailure(i)
 	c := *i
 	u.emit(Event{Type: "unhealthy_instance_kill_event", Instance: &c, Message: i.Cause})
 	u.kill(u.now, i)

@@ -101,17 +101,25 @@ func (s *Scheduler) ResetBackoff(now time.Time, id string) bool {
 	}
 	waiting := now.Before(sv.BackoffUntil) || sv.starts() > 0
 	for _, i := range sv.Instances {
-		if now.Before(i.Backoff.Until) {
-			i.Backoff, waiting = instance.Backoff{}, true
-			s.storeInstance(i)
-		}
+		waiting = waiting || now.Before(i.Backoff.Until)
 	}
-	if !waiting {
-		return false
+	if waiting {
+		sv.clearBackoff(now)
+	}
+	sv.retryTrial(now)
+	s.Tick(now)
+	return waiting
+}
+
+// clearBackoff lets all instances start immediately.
+func (sv *Service) clearBackoff(now time.Time) {
+	for _, i := range sv.sortedInstances() {
+		if now.Before(i.Backoff.Until) {
+			i.Backoff = instance.Backoff{}
+			sv.storeInstance(i)
+		}
 	}
 	sv.Delay, sv.BackoffUntil = 0, time.Time{}
 	sv.store()
-	s.changed[id] = true
-	s.Tick(now)
-	return true
+	sv.changed[sv.id] = true
 }

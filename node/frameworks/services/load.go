@@ -61,6 +61,7 @@ func (s *Scheduler) loadService(id string, value []byte) {
 	sv.serviceModes, sv.groupVolumeHosts, sv.groupVolumeSwitch = r.serviceModes, r.GroupVolumeHosts, r.GroupVolumeSwitch
 	sv.rollout, sv.wasHealthy, sv.wasTenant, sv.leftBehind = r.Rollout, r.WasHealthy, r.WasTenant, r.LeftBehind
 	sv.brokenNodes = r.BrokenNodes
+	sv.trial = r.Trial
 	s.namespace.define(sv, r.App)
 	if r.App != nil {
 		s.noteVersion(r.App.Version)

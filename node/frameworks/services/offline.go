@@ -59,6 +59,8 @@ func (u updater) recordRestarts(i *Instance, status *mesos.TaskStatus) {
 		Message: fmt.Sprintf("%s (offline restart %d)", r.Cause, r.Count), Started: i.Staged, Time: r.Time,
 	}
 	u.recordNodeFailure()
+	i.ReadySince = time.Time{}
+	u.recordTrialFailure(i)
 	u.store()
 }
 
@@ -99,7 +101,7 @@ func (sv *Service) settledExceptCutOff(now time.Time) (updated int, ok bool) {
 	pinned := sv.Active.UnreachableStrategy.Disabled || !deadline.IsZero() && !now.Before(deadline)
 	for _, sl := range c.slots {
 		switch {
-		case sl.current != nil && sv.ready(sl.current), sv.exited(sl.dormant):
+		case sl.current != nil && sv.stable(sl.current), sv.exited(sl.dormant):
 			updated++
 		case !pinned || !sl.hasCutOff(), sl.current != nil && !sl.current.CutOff():
 			return 0, false

@@ -314,6 +314,7 @@ func (p placer) addInstance(
 	i.Unpinned = launch.Labels[tasklabel.ImageDigests] != "" && p.images.pinsImages() &&
 		!p.policy.AgentSupports(i.Agent, gate.V4)
 	i.NodeValues = a.NodeValues()
+	i.Unproven = p.needsProof(i)
 	i.Layer = launch.Labels[tasklabel.WritableLayer]
 	if i.Layer != "" {
 		p.storeLayer(a, i)

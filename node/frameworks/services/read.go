@@ -192,6 +192,7 @@ type Summary struct {
 	Backoff      time.Duration // the launch delay that ends at Retry
 	Refusals     map[string]placement.Refusal
 	ImageSupport placement.ImageSupport // as in Status
+	Verdict      *Verdict               // of the last deployment; may be nil
 	Canary       *CanaryStatus          // nil unless an update awaits promotion
 	Exited       Exits
 	Retry        time.Time // the latest end of a backoff, which may have passed
@@ -275,6 +276,7 @@ func (sv *Service) summary(now time.Time) Summary {
 	if sv.Active != nil && now.Before(sv.BackoffUntil) {
 		out.Delayed = out.Waiting
 	}
+	out.Verdict = sv.verdict(now, out.Obstacle)
 	return out
 }
 

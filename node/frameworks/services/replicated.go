@@ -27,6 +27,7 @@ func (u updater) convergeReplicated() replicatedResult {
 	if u.problem == "" {
 		c = u.killReplaced(c)
 		u.open, u.missing = c.openSlots(u.Service)
+		u.unblockUpdate(c)
 		if u.inCanary() {
 			u.convergeCanaries(c)
 			u.bypassBackoff(u.now)

@@ -165,6 +165,7 @@ func (s *Scheduler) settle(now time.Time) {
 				s.quotas.recordUsage(sv)
 				u.narrowScope()
 				u.markStable()
+				u.concludeTrial()
 				s.stir(sv.deployment)
 			} else {
 				s.policy.Ledger.Set(quotaAccount(id), tenant.Amounts{})

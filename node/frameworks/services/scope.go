@@ -96,7 +96,7 @@ func (u updater) narrowScope() {
 }
 
 func (sv *Service) needsAttention(i *Instance) bool {
-	return !sv.ready(i) || sv.reasonToReplace(i) != noReason || i.Evacuation != driver.NoEvacuation ||
+	return !sv.stable(i) || sv.reasonToReplace(i) != noReason || i.Evacuation != driver.NoEvacuation ||
 		sv.global.held[i.Index] != nil || sv.global.unresolved[i.Agent] != "" || len(sv.placed.atIndex[i.Index]) > 1
 }
 

@@ -121,6 +121,6 @@ func (s *Scheduler) roll(now time.Time, c Change) error {
 		d.Automatic, d.Undo = d.Automatic && old.Automatic, cmp.Or(d.Undo, old.Undo)
 	}
 	s.write(deploymentKeys+d.ID, d)
-	s.armUndo(d)
+	s.enableUndo(now, d)
 	return nil
 }

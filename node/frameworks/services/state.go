@@ -113,6 +113,7 @@ type Service struct {
 	autoscaler   autoscaler
 	rebalancer   rebalancer
 	replicaKey   replicaKey
+	trial        *trial   // nil unless the last deployment had one
 	rollout      *rollout // nil unless the last update had waves
 	serviceModes
 	convergence
@@ -133,6 +134,7 @@ type convergence struct {
 	canaryIndexes map[int]bool    // indexes whose instances are replaced by canaries
 	skippedAgents map[string]bool // the unresponsive agents, if the service is global
 	awaitsNodes   bool            // a stop may be waiting for an instance that is inDoubt
+	blocker       *Instance       // an instance that blocks its own update, and may not stop; see unblockUpdate
 	neverHealthy  bool            // see updateNeverHealthy
 
 	since    time.Time                    // when the service began to wait for offers

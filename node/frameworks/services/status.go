@@ -84,6 +84,12 @@ func (u updater) updateInstance(i *Instance, status *mesos.TaskStatus) {
 	}
 	before := *i
 	u.applyStatus(i, status)
+	if u.trackReadiness(i) && i.Unproven {
+		u.convergeSoon(u.now)
+	}
+	if before.State != i.State || (u.stable(i) && !u.stable(&before)) {
+		u.recordProgress(u.now)
+	}
 	if !i.Unreachable.IsZero() && i.Started.IsZero() {
 		// The launch may have been lost, so the agent would never report the task. The leader does that when the agent
 		// returns, unless it has failed over or evicted the task from its limited list.
@@ -198,6 +204,7 @@ func addresses(status *mesos.TaskStatus) (out []string) {
 func (u updater) handleTaskEnd(i *Instance, status *mesos.TaskStatus) {
 	state := status.GetState()
 	i.State = state.String()
+	u.recordProgress(u.now)
 	if len(i.Members) == 0 {
 		u.emit(statusUpdate(i, status))
 	}
@@ -214,6 +221,7 @@ func (u updater) handleTaskEnd(i *Instance, status *mesos.TaskStatus) {
 	if !intended && !offerWasGone && !launchWasLost(i, status) && u.Active != nil {
 		u.recordFailure(i, i.State, status.GetMessage(), generation.UnavailableGroupVolume(status))
 		if !lostWithNode(status) {
+			u.recordTrialFailure(i)
 			u.recordWaveFailure(i, status.GetMessage())
 		}
 		declaredGone := state == mesos.TaskState_TASK_GONE_BY_OPERATOR // the operator is waiting for a replacement

@@ -43,6 +43,7 @@ type serviceRecord struct {
 	LastFailure *Failure        `json:"lastFailure,omitempty"`
 	serviceModes
 	Rollout *rollout `json:"rollout,omitempty" since:"4"`
+	Trial   *trial   `json:"trial,omitempty" since:"0"`
 
 	WasHealthy bool `json:"wasHealthy,omitempty" since:"0"`
 	WasTenant  bool `json:"wasTenant,omitempty" since:"0"`
@@ -86,6 +87,7 @@ func (sv *Service) store() {
 	r.serviceModes, r.GroupVolumeHosts, r.GroupVolumeSwitch = sv.serviceModes, sv.groupVolumeHosts, sv.groupVolumeSwitch
 	r.Rollout, r.WasHealthy, r.WasTenant, r.LeftBehind = sv.rollout, sv.wasHealthy, sv.wasTenant, sv.leftBehind
 	r.BrokenNodes = sv.brokenNodes
+	r.Trial = sv.trial
 	r.Same = sv.Active != nil && sv.Active == sv.App
 	if r.Same {
 		r.Active = nil

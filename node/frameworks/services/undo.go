@@ -114,21 +114,55 @@ func (s *Scheduler) ScheduleRollback(now time.Time, d *Deployment, limit time.Du
 	if _, running := slices.BinarySearchFunc(s.deployments, d, byVersion); running {
 		d.Undo = now.Add(limit)
 		s.write(deploymentKeys+d.ID, d)
-		s.armUndo(d)
+		s.enableUndo(now, d)
+		s.Tick(now)
 	}
 }
 
-func (s *Scheduler) armUndo(d *Deployment) {
-	s.timers.Stop(d.timer)
-	if !d.Undo.IsZero() {
-		d.timer = s.timers.Schedule(d.Undo, func() { s.stir(d) })
+// enableUndo must be called when a deployment that has just started may have got a deadline. A rollback needs a verdict,
+// whatever the cluster's defaults.
+func (s *Scheduler) enableUndo(now time.Time, d *Deployment) {
+	if d.Undo.IsZero() || d.Current >= len(d.Steps) {
+		return
 	}
+	s.armUndo(d, d.Undo)
+	for _, sv := range s.updatedIn(d.Steps[d.Current]) {
+		sv.beginTrial(now, d)
+		sv.store()
+		s.changed[sv.id] = true
+	}
+}
+
+func (s *Scheduler) armUndo(d *Deployment, deadline time.Time) {
+	s.timers.Stop(d.timer)
+	if !deadline.IsZero() {
+		d.timer = s.timers.Schedule(deadline, func() { s.stir(d) })
+	}
+}
+
+// undoDeadline returns when a deployment is rolled back. Observing instances that do not fail does not count against
+// the limit, which may be shorter than min_ready_time.
+func (s *Scheduler) undoDeadline(d *Deployment) time.Time {
+	deadline := d.Undo
+	for _, step := range d.Steps[:d.Current+1] {
+		var longest time.Duration
+		for _, sv := range s.updatedIn(step) {
+			longest = max(longest, sv.observationTime())
+		}
+		deadline = deadline.Add(longest)
+	}
+	return deadline
 }
 
 // undoOverdue rolls back a deployment that has missed its deadline. The rollback can be rejected, for example if it
 // would remove a volume or create a dependency cycle. In that case the deployment continues, and its status reports why
 // the rollback was rejected.
 func (s *Scheduler) undoOverdue(now time.Time, d *Deployment) {
+	if deadline := s.undoDeadline(d); now.Before(deadline) {
+		s.armUndo(d, deadline)
+		return
+	}
+
 	u := s.revert(d, "not finished in time, rolled back")
 	p, err := s.propose(now, u)
 	if err != nil {

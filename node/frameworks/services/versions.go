@@ -145,11 +145,15 @@ func (sv *Service) wasAbandoned(a *definition.App) bool {
 // for the other services of the deployment.
 func (u updater) markStable() {
 	n, a := len(u.marks)-1, u.App
-	if u.deployment == nil || a == nil || a != u.Active || a.Instances == 0 || n < 0 {
+	onTrial := u.openTrial() != nil
+	if (u.deployment == nil && !onTrial) || a == nil || a != u.Active || a.Instances == 0 || n < 0 {
 		return
 	}
 	crashed := u.LastFailure != nil && u.LastFailure.Version == a.Version && len(a.HealthChecks) == 0 &&
 		!u.wasBroken(u.LastFailure.Agent)
+	if onTrial { // it settles only when the replacements of failed instances are stable
+		crashed = u.failedExit() != nil
+	}
 	if u.marks[n].StableSince.IsZero() && !crashed && !u.neverHealthy && u.settled(u.now) {
 		u.marks[n].StableSince = u.now
 		u.writeVersion(n)

@@ -148,7 +148,7 @@ func (u updater) planWave(byAgent map[string]*Instance, slots []*slot) (due []*I
 	}
 	candidates, waves := u.waveCandidates(byAgent), u.App.UpgradeStrategy.Rollout.AllWaves()
 	chosen, p := map[*Instance]bool{}, &u.global.wave
-	isReady := func(i *Instance) bool { return u.isCanary(i) && (u.ready(i) || u.completed(i)) }
+	isReady := func(i *Instance) bool { return u.isCanary(i) && (u.stable(i) || u.completed(i)) }
 	for _, w := range waves[:u.rollout.Wave+1] {
 		members := slices.DeleteFunc(slices.Clone(candidates), func(i *Instance) bool {
 			return len(w.Labels) > 0 && !w.Matches(u.policy.TrustedLabels(i.Agent))

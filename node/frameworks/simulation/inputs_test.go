@@ -60,7 +60,7 @@ func newInputs() inputs {
 func (w *world) policy() placement.Policy {
 	cfg := w.settings()
 	p := placement.Policy{
-		Cluster: w, Ledger: w.ledger, GroupVolumes: &w.groupVolumes,
+		Cluster: w, Ledger: w.ledger, GroupVolumes: &w.groupVolumes, MinReadyTime: 10 * time.Second,
 		Roles: cfg.Roles, NoRoot: cfg.NoRootSubmissions, NamedUsers: cfg.ACLs.Restricts(acl.RunTasks),
 	}
 	if w.edition.Has(versions.WaitForLostVolumes) {

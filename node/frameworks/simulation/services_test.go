@@ -204,6 +204,9 @@ func (w *world) checkFloor(victim *attempt, wereReady map[*attempt]bool, respond
 	least := math.MaxInt
 	for _, a := range m.inForce {
 		least = min(least, floor(a))
+		if a != nil && a.Instances > 1 && a.UpgradeStrategy.MinimumHealthCapacity < 1 && w.StableUpdates() {
+			least = min(least, a.Instances-1) // an update may need the place of an old instance
+		}
 	}
 	left := w.countReady(victim.owner, wereReady, func(a *attempt) bool { return a != victim && !a.killed && responds(a) })
 	if left < least {

@@ -13,7 +13,7 @@ import (
 	"muster/node/frameworks/services"
 )
 
-// Assessment is the leader's verdict on a service. Clients print it, and draw no conclusions of their own.
+// Assessment is the leader's view of a service. Clients print it, and draw no conclusions of their own.
 type Assessment struct {
 	Condition ServiceCondition `json:"condition"`
 	Reason    string           `json:"reason,omitempty"` // why the condition is not running
@@ -25,6 +25,10 @@ type Assessment struct {
 
 	RolledOut bool `json:"rolledOut"` // all reachable instances are ready and up to date
 	Failing   bool `json:"failing"`   // the last failure is of the current configuration, and has not been overcome
+
+	// Verdict is the result of the last deployment. Without the default versions.StableUpdates, only a deployment with
+	// an automatic rollback has one.
+	Verdict *services.Verdict `json:"verdict,omitempty"`
 
 	WaitReason  WaitReason `json:"waitReason,omitempty"` // why an instance cannot be launched
 	WaitMessage string     `json:"waitMessage,omitempty"`
@@ -132,7 +136,22 @@ func (f serviceFacts) assess(machines []placement.Machine, holders placement.Hol
 	} else if s.Waiting && (s.Pulling == "" || !s.Since.IsZero()) {
 		out.WaitReason, out.WaitMessage = whyUnplaced(s.Summary, machines, holders)
 	}
+
+	out.Verdict = s.explainedVerdict(machines, holders)
+	if v := out.Verdict; v != nil && (v.Observing || v.Failed()) {
+		out.RolledOut = false
+	}
 	return out
+}
+
+// explainedVerdict returns the verdict with the nodes' refusals, whose text depends on the reader. It may be nil.
+func (a assessment) explainedVerdict(machines []placement.Machine, holders placement.Holders) *services.Verdict {
+	if !a.Verdict.Failed() || a.Verdict.Kind != services.FailureNoCapacity {
+		return a.Verdict
+	}
+	v := *a.Verdict
+	_, v.Cause = whyUnplaced(a.Summary, machines, holders)
+	return &v
 }
 
 // describe adds to progress what only the tasks and the nodes show.

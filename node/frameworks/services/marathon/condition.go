@@ -70,8 +70,12 @@ func conditionOf(a assessment, now time.Time) ServiceCondition {
 	unplaced := a.unplaced(now)
 	stuck := unplaced || a.Changing && failed && a.Fresh < a.App.Instances
 	troubled := stuck || a.Problem != "" || a.Failing || a.Ill > 0 || a.Unresponsive > 0
-	switch wanted := a.wanted(); {
-	case a.Changing && !troubled && (a.Fresh != wanted || a.Old > 0): // otherwise it waits for other services
+	troubled = troubled || a.Verdict.Failed()
+	wanted := a.wanted()
+	unfinished := a.Fresh != wanted || a.Old > 0 || a.Verdict.Pending()
+
+	switch {
+	case a.Changing && !troubled && unfinished: // otherwise it waits for other services
 		return ConditionDeploying
 	case wanted == 0 && a.Problem == "" && a.NoNode == "":
 		return ConditionStopped

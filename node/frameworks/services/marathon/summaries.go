@@ -218,6 +218,9 @@ func (a assessment) why(machines []placement.Machine, holders placement.Holders)
 	switch {
 	case a.Problem != "":
 		return a.explain(a.Problem)
+	case a.Verdict.Failed() && len(a.Exited) == 0:
+		v := a.explainedVerdict(machines, holders)
+		return a.explain("the deployment has failed: " + v.Cause + "; " + v.Remedy)
 	case a.Waiting:
 		return a.explain(whyWaiting(a.Summary, machines, holders))
 	case a.Changing, a.App.Instances > 0 && (len(a.Exited) == a.App.Instances || a.Ready < a.App.Instances):
@@ -237,6 +240,9 @@ func progress(s services.Summary) string {
 	}
 	if s.Canary != nil {
 		text = s.Canary.Message
+	}
+	if s.Verdict != nil && s.Verdict.Observing {
+		text += "; not stable yet"
 	}
 	if s.Unresolved != "" {
 		text += "; " + s.Unresolved
