@@ -10,6 +10,7 @@ import (
 
 	"muster/cmd/muster/compose/translate"
 	"muster/node/frameworks/jobs"
+	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
 	"muster/offers/mesos"
 )
@@ -29,12 +30,6 @@ const (
 const (
 	// settleTime is how long a new container without a health check must run to count as ready.
 	settleTime = 3 * time.Second
-	// maxFailures is the number of failed containers after which a service counts as failed.
-	maxFailures = 3
-	// dependencyGrace is how long a service with dependencies may fail. Many exit until their database has started.
-	dependencyGrace = 30 * time.Second
-	// placementGrace is how long a service may be unplaceable. Nodes that have just started make their offers late.
-	placementGrace = 10 * time.Second
 	// minHealthyWithin is the least time that a container gets to become healthy.
 	minHealthyWithin = 30 * time.Second
 	// startGrace is how long a command waits for all containers of a global service. Some nodes may be offline or full.
@@ -121,9 +116,6 @@ func (s *step) observeService(now time.Time, a *marathon.App) string {
 	if s.awaitsPromotion {
 		return fmt.Sprintf("the canary is ready: run `muster service promote %s`, or `muster service rollback %[1]s`", a.ID)
 	}
-	if s.unplaceableSince = cmp.Or(s.unplaceableSince, now); a.Assessment.WaitReason != marathon.WaitUnplaceable {
-		s.unplaceableSince = time.Time{}
-	}
 	if s.phase < ready {
 		s.detectFailure(now, a)
 	}
@@ -166,7 +158,10 @@ func (s *step) updatePhase(now time.Time, a *marathon.App) {
 	}
 	settled := wanted == 0 || len(a.HealthChecks) > 0 || !s.changed && s.failures == 0 ||
 		now.Sub(s.runningSince) >= settleTime
-	deployed := len(a.Deployments) == 0 || s.heldByCanary && running == len(*a.Tasks)
+	deployed := len(a.Deployments) == 0 || (s.heldByCanary && running == len(*a.Tasks))
+	if v := a.Assessment.Verdict; v.Pending() || v.Failed() {
+		deployed = false
+	}
 	s.awaitsPromotion = awaitsPromotion(a)
 	switch {
 	case s.awaitsPromotion, passing >= wanted && deployed && settled:
@@ -180,25 +175,39 @@ func (s *step) updatePhase(now time.Time, a *marathon.App) {
 	}
 }
 
+// detectFailure fails the step if the leader's verdict is a failure.
 func (s *step) detectFailure(now time.Time, a *marathon.App) {
-	since := func(t time.Time) time.Duration { return now.Sub(cmp.Or(t, now)) }
-	switch {
+	switch verdict := a.Assessment.Verdict; {
 	case a.Quarantine != "":
 		s.fail(a.Quarantine, "")
-	case since(s.unplaceableSince) >= placementGrace:
-		s.fail(a.Assessment.WaitMessage, "")
-	case s.failures >= maxFailures && s.runningSince.IsZero() &&
-		(len(s.Needs) == 0 || since(s.firstFailure) >= dependencyGrace):
-		f := a.LastFailure
-		s.fail(fmt.Sprintf("%s (on %s)", cmp.Or(f.Message, f.State), f.Host), f.TaskID)
-	case s.HealthyWithin > 0:
-		limit := max(s.HealthyWithin, minHealthyWithin)
-		for _, t := range currentTasks(a) {
-			if t.Ready(a.App) || len(t.Health) == 0 {
-				delete(s.unhealthySince, t.ID)
-			} else if s.unhealthySince[t.ID] = cmp.Or(s.unhealthySince[t.ID], now); since(s.unhealthySince[t.ID]) >= limit {
-				s.fail(fmt.Sprintf("not healthy after %v: %s", limit, t.Health[0].LastFailureCause), t.ID)
-			}
+	case verdict.Failed() && verdict.Kind == services.FailureUnhealthy && s.HealthyWithin > 0:
+		s.detectUnhealthy(now, a)
+	case verdict.Failed() && (verdict.Kind == services.FailureSelfBlocked || verdict.Kind == services.FailureUnplaceable):
+		s.fail(verdict.Cause+"; "+verdict.Remedy, "")
+	case verdict.Failed():
+		s.fail(verdict.Cause, verdict.Task)
+	case verdict.Pending():
+		s.detectUnhealthy(now, a)
+	default:
+		s.inferFailure(now, a)
+	}
+}
+
+// detectUnhealthy applies Docker's limit for becoming healthy. The leader cannot do that, because the time counts only
+// once the rollout has submitted the units that the check may need; see postponesHealthFailure.
+func (s *step) detectUnhealthy(now time.Time, a *marathon.App) {
+	if s.HealthyWithin == 0 {
+		return
+	}
+	limit := max(s.HealthyWithin, minHealthyWithin)
+	for _, t := range currentTasks(a) {
+		if t.Ready(a.App) || len(t.Health) == 0 {
+			delete(s.unhealthySince, t.ID)
+			continue
+		}
+		s.unhealthySince[t.ID] = cmp.Or(s.unhealthySince[t.ID], now)
+		if now.Sub(s.unhealthySince[t.ID]) >= limit {
+			s.fail(fmt.Sprintf("not healthy after %v: %s", limit, t.Health[0].LastFailureCause), t.ID)
 		}
 	}
 }

@@ -44,7 +44,7 @@ func (s *session) execute(kinds []kind, p *plan) error {
 	}
 	unfinished, err := s.awaitDeployments(p)
 	if err == nil {
-		err = s.checkServicesExist(p)
+		err = s.checkServices(p)
 	}
 	if err == nil {
 		err = nodeStore{s}.removeLabels(p, unfinished)

@@ -3,6 +3,7 @@ package desired
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -152,6 +153,7 @@ func (s serviceStore) deploy(method string, query url.Values, body any) error {
 		return err
 	}
 	d.Deleted, d.Ignored = query["id"], s.pruned
+	d.Requested = serviceclient.Change{Body: body}.ServiceIDs()
 	return serviceclient.Follow(s.cmd, s.nodes, d)
 }
 
@@ -186,16 +188,24 @@ func (s *session) listDeployments(p *plan) ([]marathon.Deployment, error) {
 	}), err
 }
 
-// checkServicesExist detects a new service that was rolled back, because its deployment simply disappears.
-func (s *session) checkServicesExist(p *plan) error {
-	apps, err := s.fetchApps()
-	if err != nil {
+// checkServices detects the failures that leave no deployment behind: a new service that was rolled back, or that has
+// kept crashing since its first start.
+func (s *session) checkServices(p *plan) error {
+	var response struct{ Apps []*marathon.App }
+	if err := s.get("/v2/apps?pods=true&embed=apps.assessment", &response); err != nil {
 		return err
 	}
-	for name := range p.defined {
+	for _, name := range slices.Sorted(maps.Keys(p.defined)) {
 		id, isService := strings.CutPrefix(name, "service ")
-		if isService && !slices.ContainsFunc(apps, func(a listedApp) bool { return a.ID == id }) {
+		if !isService {
+			continue
+		}
+		at := slices.IndexFunc(response.Apps, func(a *marathon.App) bool { return a.ID == id })
+		if at < 0 {
 			return fmt.Errorf("%s was rolled back or deleted during its deployment", name)
+		}
+		if a := response.Apps[at]; a.Assessment != nil && a.Assessment.Verdict.Failed() {
+			return serviceclient.DeploymentError(a)
 		}
 	}
 	return nil

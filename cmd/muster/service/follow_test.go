@@ -43,3 +43,29 @@ func TestRunWarnsIfGlobalServiceMatchesNoNode(t *testing.T) {
 		}
 	}
 }
+
+// The deployment has ended before the command first lists it.
+func TestRunReportsVerdictOfShortDeployment(t *testing.T) {
+	for final, want := range map[string]string{"stable": "<nil>", "failed": "the deployment has failed: no database"} {
+		var reads atomic.Int32
+		out, err := execute(t, func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.Method == http.MethodPut:
+				fmt.Fprint(w, `{"deploymentId":"d","version":"2"}`)
+			case r.URL.Path == "/v2/deployments":
+				reads.Add(1)
+				fmt.Fprint(w, `[]`)
+			default:
+				state := "pending"
+				if reads.Load() > 1 {
+					state = final
+				}
+				fmt.Fprintf(w, `{"app":{"id":"/a","version":"2","tasks":[],`+
+					`"assessment":{"rolledOut":true,"verdict":{"state":%q,"cause":"no database"}}}}`, state)
+			}
+		}, "id: /a", "run", "-")
+		if !strings.Contains(fmt.Sprint(err), want) || strings.Contains(out, "up to date") {
+			t.Errorf("%s: got %q and the error %v, want %q", final, out, err, want)
+		}
+	}
+}

@@ -36,6 +36,16 @@ func (v versions) numberOf(t marathon.Task) string {
 	return "-"
 }
 
+// nameOf returns the number of the version with a timestamp, or the timestamp if the number is unknown.
+func (v versions) nameOf(timestamp string) string {
+	for _, h := range v.History {
+		if h.Version == timestamp {
+			return strconv.Itoa(h.Number)
+		}
+	}
+	return timestamp
+}
+
 // summary lists the latest versions on one line.
 func (v versions) summary() string {
 	const most = 5
@@ -89,7 +99,7 @@ func versionsCommand() *cobra.Command {
 	}
 	c := cli.ServiceCommand("versions SERVICE", "List the versions of a service", cli.ExactlyOneArg("SERVICE"), run)
 	c.Long = `Lists the last 50 versions of a service, with the fields that each one changed.
-A version is stable if all of its instances became ready.`
+A version is stable if all of its instances became ready, and none failed soon afterward.`
 	c.Example = `  muster service versions web`
 	return c
 }
@@ -120,7 +130,13 @@ func rollbackCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return updateService(c, nodes, args[0], map[string]string{"version": version})
+		if err := updateService(c, nodes, args[0], map[string]string{"version": version}); err != nil {
+			return err
+		}
+		if cli.Waits(c) {
+			output.Notef(c, "rolled back to version %s", known.nameOf(version))
+		}
+		return nil
 	}
 	const use, short = "rollback SERVICE [VERSION]", "Roll a service back to an earlier version"
 	c := withWaitFlag(cli.ServiceCommand(use, short, cobra.RangeArgs(1, 2), run))

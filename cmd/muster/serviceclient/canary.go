@@ -58,6 +58,9 @@ func (w canaryWatch) awaitingPromotion(c *cobra.Command, apps appsByID, d marath
 }
 
 func (w canaryWatch) checkFailures(c *cobra.Command, a *marathon.App) error {
+	if a.Assessment.Verdict != nil { // the leader counts the failures
+		return nil
+	}
 	f := a.LastFailure
 	if undo := c.Flags().Lookup("undo-after"); undo != nil && undo.Changed || // the cluster rolls back by itself
 		f == nil || f.Version < a.VersionInfo.LastConfigChange || slices.Contains(w[a.ID], f.TaskID) {

@@ -11,6 +11,7 @@ import (
 	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/services/marathon"
 )
 
 // Deployment is the API's response to a change.
@@ -18,9 +19,10 @@ type Deployment struct {
 	DeploymentID string `json:"deploymentId"`
 	Version      string `json:"version"`
 
-	Deleted []string `json:"-"` // if set, wait only until these services are deleted
-	Ignored []string `json:"-"` // do not wait for these services
-	only    string   // if set, the command has changed only this service
+	Deleted   []string `json:"-"` // if set, wait only until these services are deleted
+	Ignored   []string `json:"-"` // do not wait for these services
+	only      string   // if set, the command has changed only this service
+	Requested []string `json:"-"` // the services in the request, in case the deployment ends before it is first listed
 }
 
 // PrintDetached prints the result of a command that does not wait.
@@ -46,7 +48,7 @@ func (r Change) Submit(c *cobra.Command, nodes *client.Client, detach bool, more
 	for _, q := range more {
 		maps.Copy(query, q)
 	}
-	d := Deployment{only: r.Only}
+	d := Deployment{only: r.Only, Requested: r.ServiceIDs()}
 	if err := nodes.SendJSON(c.Context(), r.Method, r.Path+"?"+query.Encode(), r.Body, &d); err != nil {
 		return err
 	}
@@ -63,6 +65,21 @@ func (r Change) Submit(c *cobra.Command, nodes *client.Client, detach bool, more
 			d.PrintDetached(out)
 		}
 	})
+}
+
+// ServiceIDs returns the services that the request names, except those inside groups.
+func (r Change) ServiceIDs() (ids []string) {
+	if r.Only != "" {
+		return []string{r.Only}
+	}
+	list, _ := r.Body.([]any)
+	for _, def := range list {
+		fields, _ := def.(map[string]any)
+		if id, ok := fields["id"].(string); ok && !marathon.IsGroup(fields) {
+			ids = append(ids, definition.Path(id, "/"))
+		}
+	}
+	return ids
 }
 
 // isFullDefinition reports whether body holds complete definitions rather than a partial update.

@@ -40,6 +40,7 @@ type follower struct {
 	last                marathon.Deployment // as it was last listed
 	began, lastProgress time.Time
 	printed             map[string]string // the last line, by service ID
+	causes              map[string]string // why each service was not stable when it was last read
 	canaries            canaryWatch
 	hinted              bool
 	warnings            *nodewarnings.Printer
@@ -50,7 +51,7 @@ type follower struct {
 func Follow(c *cobra.Command, nodes *client.Client, change Deployment) error {
 	f := &follower{
 		cmd: c, nodes: nodes, change: change, began: time.Now(), printed: map[string]string{}, canaries: canaryWatch{},
-		warnings: nodewarnings.New(c, nodes),
+		warnings: nodewarnings.New(c, nodes), causes: map[string]string{},
 	}
 	wait := cli.Wait{Interval: checkInterval, MaxOutage: cli.Forever}
 	err := wait.Await(c.Context(), f.check)
@@ -100,6 +101,9 @@ func (f *follower) check() (done bool, err error) {
 	apps, err := f.reportProgress()
 	if err != nil || f.change.Deleted != nil {
 		return false, err
+	}
+	if err := f.checkVerdicts(apps); err != nil {
+		return true, err
 	}
 	if waitsOnlyFor(f.last, apps, f.change.Ignored) {
 		return true, f.outcome(apps)
@@ -158,6 +162,9 @@ func (f *follower) serviceIDs() []string {
 	if f.change.Deleted != nil {
 		return f.change.Deleted
 	}
+	if f.last.ID == "" {
+		return f.change.Requested
+	}
 	return servicesOf(f.last)
 }
 
@@ -167,12 +174,32 @@ func (f *follower) finish() (done bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if len(apps) == 0 {
-		output.Notef(f.cmd, "up to date: no instance is waiting to be started or stopped")
+	if f.last.ID == "" && f.change.Deleted == nil { // a missing service says nothing about a deployment that was not seen
+		maps.DeleteFunc(apps, func(_ string, a *marathon.App) bool { return a == nil })
 	}
 	f.printProgress(apps)
+	if err := f.checkVerdicts(apps); err != nil {
+		return true, err
+	}
+	if f.awaitsVerdict(apps) {
+		return false, nil
+	}
+
+	if f.changedNothing(apps) {
+		output.Notef(f.cmd, "up to date: no instance is waiting to be started or stopped")
+	}
 	f.uncheckedApps = apps
 	return true, f.outcome(apps)
+}
+
+// changedNothing reports whether the services already ran the requested definitions.
+func (f *follower) changedNothing(apps appsByID) bool {
+	for _, a := range apps {
+		if f.last.ID != "" || a == nil || a.Version >= f.change.Version || !a.Assessment.RolledOut {
+			return false
+		}
+	}
+	return true
 }
 
 // reportProgress reads and prints the state of the services.
@@ -227,10 +254,11 @@ func (f *follower) outcome(apps appsByID) error {
 		switch a := apps[id]; {
 		case a == nil:
 			if f.change.Deleted == nil && leavesRunning(f.last, id) { // the rollback of a new service deletes it
-				return fmt.Errorf("%s: the deployment did not complete: the service was rolled back or deleted", id)
+				return f.withCauses(
+					fmt.Errorf("%s: the deployment did not complete: the service was rolled back or deleted", id))
 			}
 		case a.Version > f.change.Version:
-			return fmt.Errorf("%s: the deployment did not complete: it was superseded or rolled back", id)
+			return f.withCauses(fmt.Errorf("%s: the deployment did not complete: it was superseded or rolled back", id))
 		case a.Quarantine != "" && a.Version == f.change.Version && a.Running < a.Instances:
 			return fmt.Errorf("%s is quarantined: %s", id, a.Quarantine)
 		case a.Exited.Failure() != nil && a.VersionInfo.LastConfigChange == f.change.Version:
