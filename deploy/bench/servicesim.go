@@ -15,6 +15,8 @@ func serviceRows() []row {
 	return []row{
 		{name: "service/deploy-1000", unit: "instances/s", goal: 33, better: higher, reference: reference{"Nomad raw_exec", 3.3}, root: true, measure: deploy1000},
 		{name: "service/replace", unit: "s", goal: 1.5, better: lower, reference: reference{"Nomad", 19}, root: true, measure: replaceInstance},
+		{name: "service/first-deployment", unit: "s", goal: 1, better: lower, root: true, measure: firstDeployment},
+		{name: "service/stable-update-cost", unit: "s", goal: 11, better: lower, root: true, measure: stableUpdateCost},
 		{name: "service/memory-1000", unit: "MB", goal: 60, better: lower, measure: workload("services-1000", 1)},
 	}
 }
