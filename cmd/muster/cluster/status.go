@@ -104,6 +104,5 @@ func printProblems(out *output.Printer, list problems.List) {
 }
 
 func isSinglePointOfFailure(p problems.Problem) bool {
-	return p.Kind == problems.SingleVoter || p.Kind == problems.NoRelay || p.Kind == problems.SinglePointOfFailure ||
-		p.Kind == problems.ReplicasColocated
+	return p.Kind == problems.SingleVoter || p.Kind == problems.NoRelay || p.Kind == problems.SinglePointOfFailure
 }

@@ -44,7 +44,8 @@ func (s *Scheduler) Rebalance(now time.Time, id string) error {
 	case sv.App.IsGlobal():
 		return &StateError{id + " is global, so it already has one instance on every matching node"}
 	case sv.App.IsResident():
-		return &StateError{id + " has persistent volumes, and rebalancing never moves them"}
+		return &StateError{id + " has persistent volumes, and rebalancing never moves them: " +
+			"see `muster service move --help`"}
 	case sv.problem != "":
 		return &StateError{id + " is quarantined: " + sv.problem}
 	case sv.deployment != nil:
