@@ -36,6 +36,9 @@ func newCommand(
 			if err != nil {
 				return err
 			}
+			if err := expandArguments(c, nodes, args); err != nil {
+				return DescribeError(err, nodes)
+			}
 			return DescribeError(call(c, nodes, args), nodes)
 		},
 	}

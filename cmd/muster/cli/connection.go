@@ -14,6 +14,7 @@ import (
 
 	"muster/cmd/muster/output"
 	"muster/node/client"
+	"muster/node/frameworks/definition"
 )
 
 const repeatLimit = 15 * time.Second // how long requests are repeated during one outage
@@ -35,6 +36,8 @@ type connection struct {
 	waiting      atomic.Bool // the command runs for a long time
 	anyNode      atomic.Bool // see UseAnyNode
 	soughtLeader atomic.Bool // the command has looked for a node that knows the leader
+
+	home atomic.Pointer[definition.Home] // nil until Home has requested it
 
 	subscriptions sync.Map // by stream ID, the context that client.Cluster.Monitor has returned
 	noteReceiver  sync.Once

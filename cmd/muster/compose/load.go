@@ -21,6 +21,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/compose/translate"
+	"muster/cmd/muster/imageclient"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/secretclient"
 	"muster/node/client"
@@ -91,7 +92,13 @@ func (p *projectFiles) loadForCluster(c *cobra.Command, nodes *client.Client, na
 		return in, err
 	}
 	project, err := p.qualify(c.Context(), nodes, in.Project.Name)
+	if err != nil {
+		return in, err
+	}
 	in.Parent = path.Dir("/" + project)
+
+	images, err := imageclient.FetchNames(c.Context(), nodes)
+	in.ExpandImage = images.Expand
 	return in, err
 }
 

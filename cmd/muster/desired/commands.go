@@ -48,6 +48,12 @@ and Kubernetes clusters.`
 
 // showPlan compares the directory with the cluster, and prints the result.
 func (s *session) showPlan(kinds []kind, prune bool) (*plan, error) {
+	home, err := cli.Home(s.cmd.Context(), s.nodes)
+	if err != nil {
+		return nil, err
+	}
+	s.home = home
+
 	files, err := readDirectory(s.dir, kinds)
 	if err != nil {
 		return nil, err

@@ -21,6 +21,11 @@ type configStore struct {
 func (s *session) configKind() kind {
 	return kind{
 		noun: "config", dir: "configs", schema: stringsExcept("dir"), idField: "name", rooted: true,
+		expand: func(fields map[string]any) {
+			if name, ok := fields["name"].(string); ok {
+				fields["name"] = s.home.Path(name)
+			}
+		},
 		store: &configStore{s, map[string]catalog.Status{}},
 	}
 }

@@ -101,6 +101,9 @@ func (k kind) readFile(name string) (all []declaration, err error) {
 		return nil, errors.New(strings.Join(problems, "\n"))
 	}
 	for _, def := range list {
+		if k.expand != nil {
+			k.expand(def.Fields)
+		}
 		id, _ := def.Fields[k.idField].(string)
 		if id == "" {
 			return nil, fmt.Errorf("%s: the %s has no field %q", def.Position(), k.noun, k.idField)

@@ -28,7 +28,10 @@ type jobStore struct {
 }
 
 func (s *session) jobKind() kind {
-	return kind{noun: "job", dir: "jobs", schema: jobSchema, idField: "id", store: jobStore{s, map[string]json.RawMessage{}}}
+	return kind{
+		noun: "job", dir: "jobs", schema: jobSchema, idField: "id", store: jobStore{s, map[string]json.RawMessage{}},
+		expand: func(fields map[string]any) { s.home.ExpandJob(fields) },
+	}
 }
 
 type listedJob struct {

@@ -17,6 +17,7 @@ import (
 	"muster/cmd/muster/deffile"
 	"muster/node/client"
 	"muster/node/fleet/reachapi"
+	"muster/node/frameworks/definition"
 	"muster/node/frameworks/document"
 )
 
@@ -26,6 +27,7 @@ type session struct {
 	nodes     *client.Client
 	dir       string
 	undoAfter time.Duration
+	home      definition.Home // set by showPlan
 
 	files   map[string][]declaration   // by kind.dir
 	members map[string]reachapi.Member // by object ID
@@ -44,7 +46,8 @@ type kind struct {
 	noun, dir string
 	schema    deffile.Schema
 	idField   string
-	rooted    bool // IDs begin with a slash, which files may omit
+	rooted    bool                        // IDs begin with a slash, which files may omit
+	expand    func(fields map[string]any) // replaces the short names in a definition; may be nil
 	store
 }
 

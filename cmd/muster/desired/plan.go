@@ -2,10 +2,13 @@ package desired
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"net/http"
 	"reflect"
 	"slices"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/preview"
 	"muster/node/frameworks/reach"
@@ -28,6 +31,8 @@ type change struct {
 	Reason string `json:"reason,omitempty"` // for keep
 	Before any    `json:"before,omitempty"`
 	After  any    `json:"after,omitempty"`
+
+	MovedTags []string `json:"movedTags,omitempty"` // see marathon.DefinitionChange
 
 	reach   []reach.Effect // from the dry run of a service
 	request any            // for store.apply
@@ -171,6 +176,7 @@ func (p *plan) print(out *output.Printer) {
 		case update:
 			out.Line("~ %s", c.String())
 			preview.PrintDiff(out, "", c.Before, c.After)
+			preview.PrintMovedTags(out, c.MovedTags)
 		case remove:
 			out.Line("- %s", c.String())
 		case keep:
@@ -182,10 +188,15 @@ func (p *plan) print(out *output.Printer) {
 
 // planEach calls compare for each definition, and returns the changes whose Before and After differ as JSON.
 func planEach(defs []declaration, compare func(declaration) (change, error)) (changes []change, err error) {
+	var rejected []error
 	for _, def := range defs {
 		c, err := compare(def)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", def.Position(), describe(err))
+			rejected = append(rejected, fmt.Errorf("%s: %w", def.Position(), describe(err)))
+			if cli.HasStatus(err, http.StatusUnprocessableEntity, http.StatusForbidden) {
+				continue
+			}
+			break
 		}
 		plain := change{request: c.request}
 		text, err := json.Marshal(c)
@@ -199,5 +210,5 @@ func planEach(defs []declaration, compare func(declaration) (change, error)) (ch
 			changes = append(changes, plain)
 		}
 	}
-	return changes, nil
+	return changes, errors.Join(rejected...)
 }

@@ -1,7 +1,9 @@
 package desired
 
 import (
+	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -23,7 +25,10 @@ type serviceStore struct{ *session }
 
 func (s *session) serviceKind() kind {
 	schema := document.SchemaOf(definition.ExpectsString, definition.UnknownFields)
-	return kind{noun: "service", dir: "services", schema: schema, idField: "id", rooted: true, store: serviceStore{s}}
+	return kind{
+		noun: "service", dir: "services", schema: schema, idField: "id", rooted: true, store: serviceStore{s},
+		expand: func(fields map[string]any) { s.home.ExpandService(fields) },
+	}
 }
 
 const composeOwner = "Compose"
@@ -106,7 +111,9 @@ func (s serviceStore) plan(defs []declaration) (changes []change, err error) {
 	}
 	for _, c := range planned {
 		if byID[c.ID] != nil {
-			changes = append(changes, change{ID: c.ID, Before: c.Before, After: c.After, request: byID[c.ID], reach: c.Reach})
+			changes = append(changes, change{
+				ID: c.ID, Before: c.Before, After: c.After, MovedTags: c.MovedTags, request: byID[c.ID], reach: c.Reach,
+			})
 		}
 	}
 	return changes, nil
@@ -120,14 +127,16 @@ func (s serviceStore) dryRun(list ...any) ([]marathon.DefinitionChange, error) {
 	return response.Changes, describe(err)
 }
 
-// locate adds the position of the definition that causes a dry run's error, if one does so by itself.
+// locate adds the positions of the definitions that cause a dry run's error, if they do so by themselves.
 func (s serviceStore) locate(defs []declaration, err error) error {
+	var located []error
 	for _, def := range defs {
-		if _, own := s.dryRun(def.Fields); own != nil && own.Error() == err.Error() {
-			return fmt.Errorf("%s: %w", def.Position(), err)
+		_, own := s.dryRun(def.Fields)
+		if own != nil && (own.Error() == err.Error() || strings.Contains(err.Error(), def.id+": ")) {
+			located = append(located, fmt.Errorf("%s: %w", def.Position(), own))
 		}
 	}
-	return err
+	return cmp.Or(errors.Join(located...), err)
 }
 
 func (s serviceStore) apply(changes []change) error {

@@ -175,6 +175,14 @@ func removalEffects(c *cobra.Command, nodes *client.Client, names []string) (eff
 
 // removeAll continues after a failure, and returns all errors.
 func removeAll(c *cobra.Command, nodes *client.Client, names []string) (failures error) {
+	home, err := cli.Home(c.Context(), nodes)
+	if err != nil {
+		return err
+	}
+	for n, name := range names {
+		names[n] = home.Image(name)
+	}
+
 	if err := cli.Approve(c, func() ([]string, error) { return removalEffects(c, nodes, names) }); err != nil {
 		return err
 	}

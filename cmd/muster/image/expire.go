@@ -30,6 +30,12 @@ func expireCommand() *cobra.Command {
 			if strings.LastIndex(args[0], ":") > strings.LastIndex(args[0], "/") {
 				return fmt.Errorf("%q has a tag: name only its repository, or use `muster image rm IMAGE`", args[0])
 			}
+			home, err := cli.Home(c.Context(), nodes)
+			if err != nil {
+				return err
+			}
+			args[0] = home.Image(args[0])
+
 			unconfirmed := strings.HasPrefix(args[0], "/") && !cli.IsConfirmed(c) && !cli.IsDryRun(c)
 			o.dryRun = cli.IsDryRun(c) || (unconfirmed && !cli.CanAskForApproval(c))
 			if !o.dryRun {
@@ -100,8 +106,13 @@ func expire(c *cobra.Command, nodes *client.Client, target string, o expireOptio
 
 // expireBeforePush frees names for a push. The push continues if the leader cannot determine which tags are in use.
 func expireBeforePush(c *cobra.Command, nodes *client.Client, name string, o expireOptions) error {
+	name, _, err := imageclient.NameInGroup(c.Context(), nodes, name)
+	if err != nil {
+		return err
+	}
+
 	var result apitypes.ExpiredImages
-	err := approveExpiry(c, nodes, name, o)
+	err = approveExpiry(c, nodes, name, o)
 	if err == nil {
 		result, err = expire(c, nodes, name, o)
 	}

@@ -20,6 +20,12 @@ import (
 func saveCommand() *cobra.Command {
 	c := cli.Command("save IMAGE FILE", "Save a pushed image to an archive", cli.ExactArgs("IMAGE", "FILE"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
+			home, err := cli.Home(c.Context(), nodes)
+			if err != nil {
+				return err
+			}
+			args[0] = home.Image(args[0])
+
 			archive, err := nodes.Download(c.Context(), imageclient.ImagesPath+"/archive?name="+url.QueryEscape(args[0]))
 			if err != nil {
 				return err

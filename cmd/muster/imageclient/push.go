@@ -95,11 +95,17 @@ func saveLocalImage(ctx context.Context, name, path string) error {
 	return fmt.Errorf("%q is neither a file nor a local image: %s", name, strings.Join(problems, "; "))
 }
 
-// Push stores an image under a canonical name, and waits up to timeout for its copies.
+// Push stores an image under a canonical name, and waits up to timeout for its copies. A user in a group may
+// use a short name.
 func Push(
 	c *cobra.Command, nodes *client.Client, img v1.Image, name string, timeout time.Duration,
 ) (PushResult, error) {
 	var r PushResult
+	name, isShort, err := NameInGroup(c.Context(), nodes, name)
+	if err != nil {
+		return r, err
+	}
+
 	ctx, bar := c.Context(), newProgressBar(c, "compressing "+ShortName(name))
 	defer bar.clear()
 	bar.show(0, 0)
@@ -114,6 +120,9 @@ func Push(
 	bar.label = "verifying " + ShortName(name)
 	query := blobQuery(refs[0])
 	query.Set("name", name)
+	if isShort {
+		query.Set("shortName", "true")
+	}
 	if _, err := followEvents(ctx, nodes, ImagesPath+"/push?"+query.Encode(), bar); err != nil {
 		return r, err
 	}
@@ -139,6 +148,10 @@ func Push(
 		bar.show(0, 0)
 		return false, nil
 	})
+	if err == nil && isShort && !r.ShortName {
+		return r, fmt.Errorf("the image was pushed, but a node runs an earlier release without short names: "+
+			"refer to it as %s", ShortName(name))
+	}
 	return r, err
 }
 

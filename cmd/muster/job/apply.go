@@ -2,8 +2,10 @@ package job
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -11,6 +13,7 @@ import (
 	"muster/cmd/muster/deffile"
 	"muster/cmd/muster/output"
 	"muster/node/client"
+	"muster/node/frameworks/definition"
 	"muster/node/frameworks/document"
 	"muster/node/frameworks/jobs"
 )
@@ -26,20 +29,21 @@ A file contains one job or a list of jobs, in JSON or YAML. Use - to read standa
 Unknown fields are rejected unless --allow-unknown-fields is given.`
 	c.Example = `  muster job run - <<< '{"id": "backup",
     "run": {"cmd": "sh backup.sh", "cpus": 1, "mem": 128, "disk": 0},
-    "schedules": [{"id": "nightly", "cron": "30 2 * * *", "timezone": "Europe/Berlin"}]}'`
+    "schedules": [{"cron": "30 2 * * *", "timezone": "Europe/Berlin"}]}'`
 	return c
 }
 
 var schema = document.SchemaOf(jobs.FileSchema.ExpectsString, jobs.FileSchema.UnknownFields)
 
 // readDefinitions returns the jobs in files, ready to be sent.
-func readDefinitions(c *cobra.Command, files []string) ([]deffile.Definition, error) {
+func readDefinitions(c *cobra.Command, files []string, home definition.Home) ([]deffile.Definition, error) {
 	defs, err := deffile.Read(c, files, schema)
 	if err != nil {
 		return nil, err
 	}
 	positions := map[string]string{}
 	for _, def := range defs {
+		home.ExpandJob(def.Fields)
 		id, _ := def.Fields["id"].(string)
 		if id == "" {
 			return nil, fmt.Errorf("%s: the job has no id", def.Position())
@@ -65,7 +69,11 @@ type appliedJob struct {
 }
 
 func applyFiles(c *cobra.Command, nodes *client.Client, files []string) error {
-	defs, err := readDefinitions(c, files)
+	home, err := cli.Home(c.Context(), nodes)
+	if err != nil {
+		return err
+	}
+	defs, err := readDefinitions(c, files, home)
 	if err != nil {
 		return err
 	}
@@ -75,6 +83,9 @@ func applyFiles(c *cobra.Command, nodes *client.Client, files []string) error {
 		if err != nil {
 			output.Notef(c, "%s: failed to apply job %s; %d of %d jobs were applied",
 				def.Position(), def.Fields["id"], len(applied), len(defs))
+			if isRejection(err) {
+				noteRejections(c, nodes, defs[len(applied)+1:])
+			}
 			return err
 		}
 		applied = append(applied, j)
@@ -88,6 +99,25 @@ func applyFiles(c *cobra.Command, nodes *client.Client, files []string) error {
 			}
 		}
 	})
+}
+
+func isRejection(err error) bool {
+	return cli.HasStatus(err, http.StatusUnprocessableEntity, http.StatusForbidden)
+}
+
+// noteRejections prints the errors of the jobs after a rejected one, so that one attempt shows those of the whole file.
+func noteRejections(c *cobra.Command, nodes *client.Client, defs []deffile.Definition) {
+	for _, def := range defs {
+		fields := maps.Clone(def.Fields)
+		delete(fields, "dependencies") // they may name the jobs that were not applied
+		err := nodes.SendJSON(c.Context(), http.MethodPost, "/v0/scheduled-jobs/plan", fields, nil)
+		if !isRejection(err) {
+			continue
+		}
+		for line := range strings.SplitSeq(cli.DescribeError(cli.FormatAPIError(err), nodes).Error(), "\n") {
+			output.Notef(c, "%s: %s", def.Position(), line)
+		}
+	}
 }
 
 func applyJob(c *cobra.Command, nodes *client.Client, def deffile.Definition) (appliedJob, error) {

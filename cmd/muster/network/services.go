@@ -21,6 +21,13 @@ func servicesCommand() *cobra.Command {
 		func(c *cobra.Command, nodes *client.Client, args []string) (err error) {
 			var name string
 			if len(args) == 1 {
+				home, err := cli.Home(c.Context(), nodes)
+				if err != nil {
+					return err
+				}
+				if !strings.Contains(args[0], ".") { // neither a DNS name nor an address
+					args[0] = home.Path(args[0])
+				}
 				if name, _, err = diagnose.ParseService(args[0]); err != nil {
 					return err
 				}

@@ -23,8 +23,16 @@ func PrintChanges(out *output.Printer, changes []marathon.DefinitionChange) {
 		default:
 			out.Line("~ %s", change.ID)
 			PrintDiff(out, "", change.Before, change.After)
+			PrintMovedTags(out, change.MovedTags)
 		}
 		Print(out, change.Reach)
+	}
+}
+
+// PrintMovedTags adds the images that change under the same tag to the output of PrintDiff.
+func PrintMovedTags(out *output.Printer, names []string) {
+	for _, name := range names {
+		out.Line("    ~ image %s was pushed again", name)
 	}
 }
 

@@ -33,7 +33,7 @@ func TestEveryFieldOfAFileReachesTheServer(t *testing.T) {
 			c := &cobra.Command{}
 			deffile.AddFlags(c)
 			c.SetIn(strings.NewReader(text))
-			definitions, err := readDefinitions(c, []string{"-"})
+			definitions, err := readDefinitions(c, []string{"-"}, "")
 			if err != nil {
 				t.Errorf("%s: %v", text, err)
 				continue

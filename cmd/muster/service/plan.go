@@ -36,7 +36,11 @@ func confirmStops(c *cobra.Command, nodes *client.Client, definitions []any) err
 
 // showPlan prints what deploying the definitions would change.
 func showPlan(c *cobra.Command, nodes *client.Client, definitions []any) error {
-	assumed, err := assumeParameters(c)
+	home, err := cli.Home(c.Context(), nodes)
+	if err != nil {
+		return err
+	}
+	assumed, err := assumeParameters(c, home)
 	if err != nil {
 		return err
 	}

@@ -87,12 +87,16 @@ func refreshImage(c *cobra.Command, nodes *client.Client, id string) error {
 			continue
 		}
 		err := imageclient.Refresh(c, nodes, name)
-		if err != nil && !forcePull && a.Images.Find(name).Digest == "" {
+		usesCachedTag := !forcePull && a.Images.Find(name).Digest == ""
+		if !usesCachedTag && cli.HasStatus(err, http.StatusForbidden) {
+			continue // the nodes' caches are shared, so a group may not change them, and this restart does not need them
+		}
+		if err != nil && usesCachedTag {
 			return fmt.Errorf("--pull: %s has no pinned digest, and its cached tag was not updated "+
-				"(write a digest into the definition, or set forcePullImage): %w", name, err)
+				"(write a digest into the definition, or set forcePullImage): %w", name, cli.DescribeError(err, nodes))
 		}
 		if err != nil { // the restart pulls with the service's own credentials
-			output.Notef(c, "muster: warning: failed to update the nodes' cached tag: %v", err)
+			output.Notef(c, "muster: warning: failed to update the nodes' cached tag: %v", cli.DescribeError(err, nodes))
 		}
 	}
 	return nil

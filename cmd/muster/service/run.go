@@ -18,7 +18,11 @@ import (
 func runCommand() *cobra.Command {
 	var inTurn bool
 	c := withWaitFlag(cli.ServiceCommand("run FILE…", "Create or update services from files and wait until they are ready", cli.AtLeastOneArg("FILE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
-		list, err := readDefinitions(c, args)
+		home, err := cli.Home(c.Context(), nodes)
+		if err != nil {
+			return err
+		}
+		list, err := readDefinitions(c, args, home)
 		if err != nil {
 			return err
 		}
@@ -54,14 +58,15 @@ func runCommand() *cobra.Command {
 	c.Flags().BoolVar(&inTurn, "in-turn", false, "deploy the services one at a time in file order, waiting for each to become ready")
 	cli.RequireWait(c, "in-turn")
 	c.Flags().Duration("undo-after", 0, "roll back if the deployment has not finished within this time, such as 5m (default: never)")
-	c.Long = `Creates or updates the services that the files define. Only services whose definition has changed are deployed.
+	c.Long = `Creates or updates the services that the files define. A service is deployed only if its definition has
+changed, or if another image was pushed under its tag.
 
 A file contains one service, pod or group, or a list of them, in JSON or YAML. Use - to read standard input.
 Unknown fields are rejected unless --allow-unknown-fields is given.
 To publish a service on the ingress nodes, with TLS, add: expose: [{host: shop.example.org, port: 8080}]`
 	c.Example = `  muster service run web.yaml
   muster service run --in-turn brokers.yaml
-  muster service run - <<< '{"id": "/web", "cmd": "python3 -m http.server $PORT", "instances": 3}'`
+  muster service run - <<< '{"id": "web", "cmd": "python3 -m http.server $PORT", "instances": 3}'`
 	return c
 }
 
@@ -80,10 +85,11 @@ func runRequest(definitions []any) serviceclient.Change {
 var schema = document.SchemaOf(definition.ExpectsString, definition.UnknownFields)
 
 // readDefinitions returns the apps, pods and groups in files.
-func readDefinitions(c *cobra.Command, files []string) ([]any, error) {
+func readDefinitions(c *cobra.Command, files []string, home definition.Home) ([]any, error) {
 	defs, err := deffile.Read(c, files, schema)
 	var list []any
 	for _, def := range defs {
+		home.ExpandService(def.Fields)
 		list = append(list, def.Fields)
 	}
 	return list, err

@@ -28,14 +28,14 @@ func addAssumeFlags(c *cobra.Command) {
 }
 
 // assumeParameters returns the query parameters for --secret and --config, each with a leading ampersand.
-func assumeParameters(c *cobra.Command) (query string, err error) {
+func assumeParameters(c *cobra.Command, home definition.Home) (query string, err error) {
 	for _, kind := range secretKinds {
 		names, err := c.Flags().GetStringArray(string(kind))
 		if err != nil {
 			return "", err
 		}
 		for _, name := range names {
-			if name, err = catalog.CleanName(name); err != nil {
+			if name, err = catalog.CleanName(home.Path(name)); err != nil {
 				return "", fmt.Errorf("--%s: %w", kind, err)
 			}
 			query += "&assume=" + url.QueryEscape(catalog.Reference{Kind: kind, Name: name}.String())

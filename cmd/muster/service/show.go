@@ -11,13 +11,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
+	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/serviceclient"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
-	"muster/node/netmap"
-	"muster/node/network/diagnose"
-	"muster/node/network/dns"
 	"muster/offers/extension/tasklabel"
 )
 
@@ -85,7 +83,10 @@ func showCommand() *cobra.Command {
 			return err
 		}
 		serviceclient.FillAssessments(c.Context(), nodes, a)
-		name := networkName(c, nodes, a.ID)
+		at, err := getAddresses(c, nodes, a.ID)
+		if err != nil {
+			return err
+		}
 		shown := struct {
 			*marathon.App
 			NetworkName string                  `json:"networkName,omitempty"`
@@ -94,14 +95,14 @@ func showCommand() *cobra.Command {
 			Usage       *marathon.Usage         `json:"usage,omitempty"`
 			Moves       []marathon.Move         `json:"moves,omitempty"`
 			Backups     []marathon.BackupStatus `json:"backupStatus,omitempty"`
-		}{a, name, volumes, known.History, getUsage(c, nodes, a), moves, backups}
+		}{a, at.Name, volumes, known.History, getUsage(c, nodes, a), moves, backups}
 		return output.Show(c, shown, func(out *output.Printer) {
 			out.Columns(slices.Concat([][]string{{"service", a.ID}}, commandRows(a), unpinnedRows(a), [][]string{
 				{"state", a.Assessment.Details()}, {"condition", string(a.Assessment.Condition)},
-				{"dns", dnsNames(a, name)}, {"resources", fmt.Sprintf("cpus:%g mem:%g", a.CPUs, a.Mem)},
+				{"dns", dnsNames(a, at)}, {"resources", fmt.Sprintf("cpus:%g mem:%g", a.CPUs, a.Mem)},
 				{"versions", known.summary()},
 			}, modeRows(a), usageRows(a, shown.Usage), contentionRows(c, nodes, a.ID),
-				networkRows(a), offlineRows(a), moveRows(moves, backups)))
+				networkRows(a, at), movedTagRows(a), offlineRows(a), moveRows(moves, backups)))
 			out.Line("")
 			printTasks(out, *a.Tasks, known)
 			printMissing(out, a.Assessment.Nodes)
@@ -132,43 +133,6 @@ func offlineRows(a *marathon.App) [][]string {
 		text += "; last failure on " + f.Host + ": " + f.Message
 	}
 	return [][]string{{"offline", text}}
-}
-
-// networkName returns a service's name in the cluster network, or "" if the network is not in use.
-func networkName(c *cobra.Command, nodes *client.Client, id string) string {
-	var s diagnose.Status
-	// Ignore errors. Earlier releases do not have this endpoint, and the command is still useful without the name.
-	err := nodes.GetJSON(c.Context(), diagnose.StatusPath+"?peers="+diagnose.NoPeers, &s)
-	if err != nil || s.Map.Nodes == 0 {
-		return ""
-	}
-	return netmap.ServiceName(id)
-}
-
-func dnsNames(a *marathon.App, networkName string) string {
-	text := fmt.Sprintf("%s (instance 0: %s)", dns.ServiceName(a.ID), dns.InstanceName(a.ID, 0))
-	if networkName != "" {
-		return networkName + ", " + text
-	}
-	return text
-}
-
-// networkRows describes a service's ingress addresses and allowed clients.
-func networkRows(a *marathon.App) (rows [][]string) {
-	for _, e := range a.Expose {
-		text := e.Address() + " -> " + cmp.Or(string(e.Port), "first port")
-		if e.Host != "" {
-			text += " (certificate: " + cmp.Or(e.Certificate, "auto") + ")"
-		}
-		rows = append(rows, []string{"expose", text})
-	}
-	if a.Locality != "" {
-		rows = append(rows, []string{"locality", "clients reach only the instances of their own " + a.Locality})
-	}
-	if len(a.AllowFrom) > 0 {
-		rows = append(rows, []string{"allow from", strings.Join(a.AllowFrom, " ")})
-	}
-	return rows
 }
 
 func printTasks(out *output.Printer, tasks []marathon.Task, known versions) {
@@ -264,4 +228,15 @@ func unpinnedRows(a *marathon.App) [][]string {
 		return nil
 	}
 	return [][]string{{"not pinned", "instances on " + output.JoinTruncated(hosts, ", ") + " run their node's cached tag"}}
+}
+
+func movedTagRows(a *marathon.App) (rows [][]string) {
+	for _, name := range a.MovedTags {
+		text := fmt.Sprintf("%s was pushed again; `muster service restart %s` deploys it", name, a.ID)
+		if a.Labels[translate.ProjectLabel] != "" {
+			text = name + " was pushed again; `muster compose up` deploys it"
+		}
+		rows = append(rows, []string{"newer image", text})
+	}
+	return rows
 }

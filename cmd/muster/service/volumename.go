@@ -16,6 +16,7 @@ import (
 	"muster/cmd/muster/volumeclient"
 	"muster/node/apitypes"
 	"muster/node/client"
+	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
 	"muster/offers/extension/generation"
@@ -33,16 +34,36 @@ func resolvingVolume(
 	do func(*cobra.Command, *client.Client, []string) error,
 ) func(*cobra.Command, *client.Client, []string) error {
 	return func(c *cobra.Command, nodes *client.Client, args []string) (err error) {
+		home, err := cli.Home(c.Context(), nodes)
+		if err != nil {
+			return err
+		}
 		if !c.Flags().Changed("group") {
-			if args[0], err = resolveVolume(c, nodes, args[0]); err != nil {
+			if args[0], err = resolveShortVolume(c, nodes, home, args[0]); err != nil {
 				return err
 			}
 		}
 		if c.Flags().Changed("group") && len(args) < 2 && c.Name() != "show" {
 			return errors.New("a group volume needs the place of the backup as a second argument")
 		}
+		for _, name := range []string{"secret", "key-secret"} {
+			if flag := c.Flag(name); flag != nil && flag.Changed && home != "" {
+				if err := flag.Value.Set(home.Path(flag.Value.String())); err != nil {
+					return err
+				}
+			}
+		}
 		return do(c, nodes, args)
 	}
+}
+
+// resolveShortVolume looks in the user's group for a name that does not select a volume as it is.
+func resolveShortVolume(c *cobra.Command, nodes *client.Client, home definition.Home, name string) (string, error) {
+	resolved, err := resolveVolume(c, nodes, name)
+	if err != nil || resolved != name || c.Flags().Changed("group") || home.Path(name) == name {
+		return resolved, err
+	}
+	return resolveVolume(c, nodes, home.Path(name))
 }
 
 // resolveVolume returns a name that it does not know unchanged, because a deleted service still has backups. The

@@ -76,7 +76,28 @@ func (f *Finder) findInCluster(text string) (*mesos.Task, error) {
 	if _, err := pickTask(r.GetGetTasks(), framework, text); errors.Is(err, errNoTask) {
 		AddAwaited(ctx, f.Nodes, r.GetGetTasks())
 	}
+	text, err = ExpandName(ctx, f.Nodes, r.GetGetTasks(), text)
+	if err != nil {
+		return nil, err
+	}
 	return PickSelected(r.GetGetTasks(), f.On, framework, text)
+}
+
+// ExpandName returns the ID of a service in the user's group if text is its short name, and matches no task itself.
+func ExpandName(ctx context.Context, nodes *client.Client, all *master.Response_GetTasks, text string) (string, error) {
+	matches := func(name string) bool {
+		_, err := pickNamed(all, "", name)
+		return !IsNoTask(err)
+	}
+	if matches(text) {
+		return text, nil
+	}
+
+	home, err := cli.Home(ctx, nodes)
+	if err != nil || !matches(home.Path(text)) {
+		return text, err
+	}
+	return home.Path(text), nil
 }
 
 // PickSelected is pickNamed for the tasks on the selected nodes. If it finds none, it names the nodes that have one.

@@ -24,8 +24,14 @@ func failuresCommand() *cobra.Command {
 		if err = nodes.GetJSON(c.Context(), apitypes.FailuresPath, &list); err != nil {
 			return err
 		}
+		home, err := cli.Home(c.Context(), nodes)
+		if err != nil {
+			return err
+		}
 		list = slices.DeleteFunc(list, func(f apitypes.TaskFailure) bool {
-			return len(args) > 0 && !taskclient.Abbreviates(args[0], f.Task) || !on.IncludesNode(f.Node)
+			named := len(args) == 0 || taskclient.Abbreviates(args[0], f.Task) ||
+				taskclient.Abbreviates(home.Path(args[0]), f.Task)
+			return !named || !on.IncludesNode(f.Node)
 		})
 		return output.Show(c, list, func(out *output.Printer) {
 			var rows [][]string

@@ -25,6 +25,7 @@ import (
 	"muster/node/api/logsource"
 	"muster/node/apitypes"
 	"muster/node/client"
+	"muster/node/frameworks/definition"
 	"muster/node/users"
 	"muster/offers/extension/fitness"
 	"muster/offers/extension/pool"
@@ -61,6 +62,9 @@ has one.`,
 				return errors.New("no command given; for example: muster run --follow -- echo hello")
 			}
 			o.argv = args
+			if o.network == definition.BridgeNetwork { // its name in service files and in errors
+				o.network = "muster"
+			}
 			if o.detach && (o.follow || o.network != "" && o.network != "muster") {
 				return errors.New("--detach cannot be combined with --follow or a --network other than muster")
 			}
@@ -76,6 +80,9 @@ has one.`,
 			}
 			if err := o.resolveNode(c.Context(), nodes); err != nil {
 				return err
+			}
+			if err := o.expandImage(c.Context(), nodes); err != nil {
+				return cli.DescribeError(err, nodes)
 			}
 			if o.detach {
 				return cli.DescribeError(o.runAsService(c, nodes), nodes)
@@ -104,7 +111,7 @@ has one.`,
 	cli.AddNamesFlag(c, &o.pools, "pool", "node pools to run in, or all (default: the pool default)")
 	cli.AddConditionFlag(c, &o.node, "node", "run only on this node; changes the default of --pool to all")
 	f.StringVar(&o.image, "image", "", "container image, as registry/name:tag (default: the host's file system, read-only)")
-	f.StringVar(&o.network, "network", "", "container network: muster, or the name of a CNI network (default: the host network)")
+	f.StringVar(&o.network, "network", "", "container network: muster, or the name of a CNI network (default: the host network, if your group may use it)")
 	f.BoolVar(&o.revocable, "revocable", false, "use idle resources; tasks may be throttled, frozen or killed in favor of other tasks")
 	f.BoolVar(&o.shell, "shell", false, "run CMD with /bin/sh -c")
 	f.BoolVarP(&o.follow, "follow", "f", false, "print the output of the tasks")

@@ -1,10 +1,12 @@
 package tasks
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
 	"muster/cmd/muster/imageclient"
+	"muster/node/client"
 	"muster/offers/extension/nodearch"
 	"muster/offers/mesos"
 )
@@ -26,4 +28,14 @@ func (r *run) checkImage() error {
 func (r *run) imageRunsOn(offer *mesos.Offer) bool {
 	architecture := nodearch.Of(offer.GetAttributes())
 	return len(r.architectures) == 0 || architecture == nodearch.Unknown || slices.Contains(r.architectures, architecture)
+}
+
+// expandImage replaces a short name in --image.
+func (o *runOptions) expandImage(ctx context.Context, nodes *client.Client) error {
+	if o.image == "" {
+		return nil
+	}
+	names, err := imageclient.FetchNames(ctx, nodes)
+	o.image = names.Expand(o.image)
+	return err
 }

@@ -21,6 +21,12 @@ func (o runOptions) runAsService(c *cobra.Command, nodes *client.Client) error {
 	if err != nil {
 		return err
 	}
+	home, err := cli.Home(c.Context(), nodes)
+	if err != nil {
+		return err
+	}
+	definition["id"] = "/" + strings.TrimPrefix(home.Path(o.serviceName()), "/")
+
 	if err := deffile.CheckSupported(c.Context(), nodes, definition); err != nil {
 		return err
 	}
@@ -28,9 +34,13 @@ func (o runOptions) runAsService(c *cobra.Command, nodes *client.Client) error {
 	return cli.FormatAPIError(put.Submit(c, nodes, false))
 }
 
+func (o runOptions) serviceName() string {
+	return strings.ToLower(strings.ReplaceAll(o.taskName(), "_", "-"))
+}
+
 func (o runOptions) serviceDefinition() (map[string]any, error) {
 	out := map[string]any{
-		"id":        "/" + strings.ToLower(strings.ReplaceAll(o.taskName(), "_", "-")),
+		"id":        "/" + o.serviceName(),
 		"instances": o.instances, "cpus": o.cpus, "mem": o.mem, "disk": o.disk, "role": o.role,
 	}
 	if o.shell {

@@ -147,6 +147,10 @@ func tasksToStop(
 	}
 	var out []*stopped
 	for _, name := range names {
+		name, err := taskclient.ExpandName(ctx, nodes, &master.Response_GetTasks{Tasks: live}, name)
+		if err != nil {
+			return nil, err
+		}
 		t, err := taskclient.PickSelected(&master.Response_GetTasks{Tasks: live}, on, framework, name)
 		if err == nil {
 			err = taskclient.RejectNameCollision(ctx, nodes, name, t)

@@ -30,6 +30,10 @@ func Remove(c *cobra.Command, nodes *client.Client, name, node string) error {
 		return err
 	}
 	all.warnUnreachable(c)
+	name, err = all.expandName(c, nodes, name)
+	if err != nil {
+		return err
+	}
 	v, err := all.findOne(name, node, erases(c))
 	if err != nil {
 		return err

@@ -27,6 +27,10 @@ func Undelete(c *cobra.Command, nodes *client.Client, name string) error {
 		return err
 	}
 	all.warnUnreachable(c)
+	name, err = all.expandName(c, nodes, name)
+	if err != nil {
+		return err
+	}
 	entries, err := all.selectEntries(name)
 	if err != nil {
 		return err

@@ -120,3 +120,15 @@ func (t *translator) shareBuiltImages() {
 		}
 	}
 }
+
+// expandImages gives the units the image names that the cluster will store, so that the right images are inspected.
+func (t *translator) expandImages() {
+	if t.ExpandImage == nil {
+		return
+	}
+	for _, s := range t.services {
+		if full := t.ExpandImage(s.docker.Image); full != s.docker.Image {
+			s.setImage(full)
+		}
+	}
+}

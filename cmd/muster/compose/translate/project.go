@@ -54,6 +54,9 @@ type Input struct {
 	Images map[string]Image // by ID; default: DeployedImage
 	// Unconfined holds the IDs of the units whose nodes allow containers without a seccomp filter.
 	Unconfined map[string]bool
+
+	// ExpandImage returns the full name of an image that was pushed under a short one. It may be nil.
+	ExpandImage func(name string) string
 }
 
 // Deployed describes a service or job of the project that exists in the cluster.
@@ -142,6 +145,7 @@ func Translate(in Input) (*Project, error) {
 	}
 	t.keepClientsLocal()
 	t.shareBuiltImages()
+	t.expandImages()
 	t.takeNetworks()
 	t.reportUnused()
 	t.out.Warnings, t.out.Notes = t.foldRepeats(t.out.Warnings), t.foldRepeats(t.out.Notes)

@@ -1,0 +1,67 @@
+package cli
+
+import (
+	"context"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"muster/node/client"
+	"muster/node/frameworks/definition"
+	"muster/node/users"
+)
+
+// Home returns the group in which the user's short names resolve. A command makes at most one request for it.
+func Home(ctx context.Context, nodes *client.Client) (definition.Home, error) {
+	conn := connectionOf(ctx)
+	if conn == nil || !conn.hasCredentials {
+		return "", nil
+	}
+	if home := conn.home.Load(); home != nil {
+		return *home, nil
+	}
+
+	var who users.Identity
+	err := nodes.GetJSON(ctx, users.WhoamiPath, &who)
+	if err != nil && !HasStatus(err, http.StatusNotFound) { // a release without the route has no groups
+		return "", err
+	}
+	home := definition.Home(who.Group)
+	conn.home.Store(&home)
+	return home, nil
+}
+
+// expansions holds the rule for the first argument of a noun's commands, by its placeholder. Tasks, volumes and images
+// are missing, because they have other names that take precedence.
+var expansions = map[string]func(definition.Home, string) string{
+	"service SERVICE": definition.Home.Path,
+	"secret NAME":     definition.Home.Path,
+	"config NAME":     definition.Home.Path,
+	"job JOB":         definition.Home.Job,
+}
+
+// expandArguments replaces the short names in args, so that commands see only full names.
+func expandArguments(c *cobra.Command, nodes *client.Client, args []string) error {
+	usage := strings.Fields(c.Use)
+	if len(args) == 0 || len(usage) < 2 || !c.HasParent() {
+		return nil
+	}
+	placeholder, repeated := strings.CutSuffix(strings.Trim(usage[1], "[]"), "…")
+	expand := expansions[c.Parent().Name()+" "+placeholder]
+	if expand == nil {
+		return nil
+	}
+
+	home, err := Home(c.Context(), nodes)
+	if err != nil {
+		return err
+	}
+	if !repeated {
+		args = args[:1]
+	}
+	for n, name := range args {
+		args[n] = expand(home, name)
+	}
+	return nil
+}

@@ -1,0 +1,75 @@
+package service
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/node/client"
+	"muster/node/frameworks/definition"
+	"muster/node/frameworks/services/marathon"
+	"muster/node/network/dns"
+)
+
+// getAddresses returns the addresses that the web UI shows too. A leader that lacks the route reports none.
+func getAddresses(c *cobra.Command, nodes *client.Client, id string) (marathon.Addresses, error) {
+	var overview struct{ Addresses marathon.Addresses }
+	err := nodes.GetJSON(c.Context(), "/muster/v1/browse/service?id="+url.QueryEscape(id), &overview)
+	if cli.HasStatus(err, http.StatusNotFound) {
+		return marathon.Addresses{}, nil
+	}
+	return overview.Addresses, err
+}
+
+func dnsNames(a *marathon.App, at marathon.Addresses) string {
+	text := fmt.Sprintf("%s (instance 0: %s)", dns.ServiceName(a.ID), dns.InstanceName(a.ID, 0))
+	if a.NetworkMode() == definition.BridgeNetwork {
+		text += " for host ports only"
+	}
+	if at.Name != "" {
+		return at.Name + ", " + text
+	}
+	return text
+}
+
+// networkRows describes a service's addresses and allowed clients.
+func networkRows(a *marathon.App, at marathon.Addresses) (rows [][]string) {
+	for _, port := range at.Ports {
+		rows = append(rows, []string{"address", at.Name + ":" + port + " (within the cluster)"})
+	}
+	for _, p := range at.Published {
+		text := fmt.Sprintf("%s -> %d (on %s)", strings.Join(p.At, " "), p.TargetPort, p.Nodes)
+		rows = append(rows, []string{"publish", text})
+	}
+	for _, e := range a.Expose {
+		rows = append(rows, []string{"expose", describeExpose(e, at)})
+	}
+
+	if a.Locality != "" {
+		rows = append(rows, []string{"locality", "clients reach only the instances of their own " + a.Locality})
+	}
+	if len(a.AllowFrom) > 0 {
+		rows = append(rows, []string{"allow from", strings.Join(a.AllowFrom, " ")})
+	}
+	return rows
+}
+
+func describeExpose(e definition.Expose, at marathon.Addresses) string {
+	text := e.Address() + " -> " + cmp.Or(string(e.Port), "first port")
+	if e.Host != "" {
+		text += " (certificate: " + cmp.Or(e.Certificate, "auto") + ")"
+	}
+
+	switch {
+	case at.NoIngress:
+		return text + "; unreachable, because no ingress node is up"
+	case len(at.Ingress) > 0:
+		return text + " through " + strings.Join(at.Ingress, ", ")
+	}
+	return text
+}
