@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -20,7 +21,8 @@ import (
 // application is the Compose project in testdata/application, on the sites of a company.
 type application struct {
 	*e2e.Company
-	dir string
+	dir      string
+	deployer string // the token with which Compose commands run
 
 	mu           sync.Mutex
 	lastOrder    int
@@ -38,6 +40,8 @@ func TestApplicationLifecycle_Long(t *testing.T) {
 	a.write("password", "first")
 	a.write(".env", "VERSION=v1\nDB_CPUS=0.1\nDB_MEMORY=128m\nDB_SIZE=100m\n")
 	a.Cloud.CLI("image", "push", postgresImage(t))
+	a.Cloud.CLI("group", "set", "/shop", "--cpus", "16", "--mem", "32768")
+	a.deployer = strings.TrimSpace(string(a.Cloud.CLI("user", "add", "ann", "--role", "deployer", "--group", "/shop")))
 	a.up()
 	stopOrders := a.repeat(a.placeOrder, 300*time.Millisecond)
 	for _, step := range []struct {
@@ -66,7 +70,14 @@ func (a *application) write(name, text string) {
 
 func (a *application) compose(args ...string) string {
 	a.T.Helper()
-	return string(a.Cloud.CLI(append([]string{"compose", "-f", filepath.Join(a.dir, "compose.yaml")}, args...)...))
+	ctx, cancel := context.WithTimeout(a.T.Context(), 2*e2e.Timeout)
+	defer cancel()
+	cmd := exec.Command(e2e.Binary, append([]string{"compose", "-f", filepath.Join(a.dir, "compose.yaml")}, args...)...)
+	cmd.Env = append(os.Environ(), "MUSTER_TOKEN="+a.deployer)
+
+	out, err := testbed.Output(ctx, a.Cloud.Host, cmd)
+	e2e.NoError(a.T, err)
+	return string(out)
 }
 
 // up replaces texts in the file .env, given as pairs of old and new, and deploys the project.

@@ -22,7 +22,9 @@ import (
 
 // TestTutorial runs the commands in get-started.md on three nodes and a laptop, and compares their output with the
 // page. The test simulates systemd and Docker Hub, and uses the built binary instead of an installed package.
-func TestTutorial(t *testing.T) {
+func TestTutorial(t *testing.T) { runTutorial(t, tutorialSteps(t)) }
+
+func runTutorial(t *testing.T, steps []tutorialStep) {
 	if e2e.RerunIsolated(t) {
 		return
 	}
@@ -35,7 +37,7 @@ func TestTutorial(t *testing.T) {
 	}
 	laptop := newTutorialHost(e2e.NewMachine(t, dir, "laptop", "192.0.2.99"), images)
 	printed := map[string]string{} // by the placeholder that the page uses
-	for _, step := range tutorialSteps(t) {
+	for _, step := range steps {
 		for placeholder, value := range printed {
 			step.command = strings.ReplaceAll(step.command, placeholder, value)
 		}
