@@ -9,11 +9,21 @@ export function Addresses({ view: { app: a, addresses: at } }: { view: ServiceVi
         <Fact name="Public">
           {a.expose?.map(e => (
             <p>
-              {e.host ? (
+              {at?.noIngress ? (
+                `${e.host ?? `TCP port ${e.listen}`} is unreachable, because no ingress node is up`
+              ) : e.host ? (
                 <PublicLink host={e.host} path={e.path ?? ""} tls={e.certificate !== "none"} />
               ) : (
                 `TCP port ${e.listen} of the ingress nodes`
               )}
+            </p>
+          ))}
+        </Fact>
+        <Fact name="Ingress nodes">{a.expose && at?.ingress?.join(", ")}</Fact>
+        <Fact name="Published ports">
+          {at?.published?.map(p => (
+            <p>
+              <code>{p.at.join(" ")}</code> to port {p.targetPort}, on {p.nodes}
             </p>
           ))}
         </Fact>

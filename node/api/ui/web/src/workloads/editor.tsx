@@ -219,6 +219,7 @@ function Review({ kind, plan, children }: { kind: Kind; plan: Plan; children: Co
             {!c.beforeText ? "Create" : !c.afterText ? "Delete" : "Update"} {c.id}
           </h3>
           <Diff before={c.beforeText ?? ""} after={c.afterText ?? ""} />
+          {c.movedTags && <p>Deploys the newly pushed image of {c.movedTags.join(", ")}.</p>}
         </>
       ))}
       {plan.changes.length > 0 && (

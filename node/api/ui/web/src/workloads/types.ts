@@ -16,7 +16,15 @@ export interface ServiceView extends ServiceRow {
   app: App;
   mayChange?: boolean;
   missing?: MissingInstance[];
-  addresses?: { name?: string; vip?: string; ports?: string[]; mesos: string };
+  addresses?: {
+    name?: string;
+    vip?: string;
+    ports?: string[];
+    mesos: string;
+    published?: { at: string[]; targetPort: number; nodes: string }[];
+    ingress?: string[];
+    noIngress?: boolean;
+  };
 }
 
 /** A node that should have an instance, and has none. */
@@ -193,7 +201,7 @@ export interface Definition {
 export interface Plan {
   warnings: string[];
   steps?: Step[];
-  changes: { id: string; beforeText?: string; afterText?: string }[];
+  changes: { id: string; beforeText?: string; afterText?: string; movedTags?: string[] }[];
 }
 
 /** The digest that an image tag stands for in one version of a service, or the reason why there is none. */
