@@ -35,7 +35,14 @@ func (f *changeFlags) addScope(c *cobra.Command) {
 
 // send completes a request from the flags, sends it and prints the result.
 func (f *changeFlags) send(c *cobra.Command, nodes *client.Client, kind catalog.Kind, name string, r catalog.SetRequest) error {
-	if r.NoRestart = f.noRestart; c.Flags().Changed("group") || c.Flags().Changed("role") {
+	home, err := cli.Home(c.Context(), nodes)
+	if err != nil {
+		return err
+	}
+	f.scope.Group = home.Absolute(f.scope.Group)
+
+	r.NoRestart = f.noRestart
+	if c.Flags().Changed("group") || c.Flags().Changed("role") {
 		r.Scope = &f.scope
 	}
 	result, err := secretclient.Set(c.Context(), nodes, kind, name, r, cli.IsDryRun(c))

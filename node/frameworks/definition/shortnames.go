@@ -28,6 +28,14 @@ func (h Home) Path(name string) string {
 	return group + "/" + name
 }
 
+// Absolute is like Path, for the fields that require a leading slash. It also turns shop/web into /shop/web.
+func (h Home) Absolute(name string) string {
+	if full := "/" + strings.TrimPrefix(h.Path(name), "/"); h != "" && tenant.ContainsName(string(h), full) {
+		return full
+	}
+	return name
+}
+
 // Job expands the ID of an existing job: report becomes shop.report.
 func (h Home) Job(id string) string {
 	if h == "" || id == "" || tenant.Contains(string(h), tenant.PathOfJob(id)) {
@@ -45,10 +53,26 @@ func (h Home) Image(name string) string {
 	return string(h[1:]) + "/" + name
 }
 
-// ExpandService expands the ID in the decoded definition of an app, pod or group.
+// ExpandService expands the ID and allowFrom in the decoded definition of an app, pod or group.
 func (h Home) ExpandService(fields map[string]any) {
 	if id, ok := fields["id"].(string); ok {
 		fields["id"] = h.Path(id)
+	}
+	h.expandClients(fields)
+}
+
+func (h Home) expandClients(fields map[string]any) {
+	clients, _ := fields["allowFrom"].([]any)
+	for n, client := range clients {
+		if id, ok := client.(string); ok {
+			clients[n] = h.Absolute(id)
+		}
+	}
+
+	for _, members := range []string{"apps", "pods", "groups"} {
+		for _, member := range objectsIn(fields[members]) {
+			h.expandClients(member)
+		}
 	}
 }
 

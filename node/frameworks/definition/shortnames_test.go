@@ -18,6 +18,10 @@ func TestHomeExpandsOnlyShortNames(t *testing.T) {
 			home.Path, map[string]string{"web": "/shop/eu/web", "blog/web": "/shop/eu/blog/web"},
 			[]string{"", ".", "/web", "shop", "shop/eu", "shop/eu/web", "../us/web", "a/../../us"},
 		},
+		{
+			home.Absolute, map[string]string{"web": "/shop/eu/web", "shop/eu/web": "/shop/eu/web"},
+			[]string{"", ".", "/web", "shop", "shop/eu/../us"},
+		},
 		{home.Job, map[string]string{"report": "shop.eu.report"}, []string{"", "shop.eu.report"}},
 		{home.Image, map[string]string{"web:1": "shop/eu/web:1"}, []string{"", "bank/web", "web@sha256:00"}},
 	} {

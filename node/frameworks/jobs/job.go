@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 
 	"muster/node/frameworks/definition"
@@ -138,6 +139,7 @@ const (
 )
 
 // ParseJob parses and validates a definition. Unknown fields are errors, as in Metronome. The error is a definition.Errors.
+// If the definition is invalid but could be decoded, the job is returned with the error.
 func ParseJob(body []byte) (*Job, error) {
 	j := &Job{Run: Spec{MaxLaunchDelay: 3600, Restart: Restart{Policy: Never}}}
 	if err := rejectUnknownFields(jobSchema, body); err != nil {
@@ -149,13 +151,24 @@ func ParseJob(body []byte) (*Job, error) {
 	if j.Labels == nil {
 		j.Labels = map[string]string{}
 	}
-	if err := j.Run.checkNew(); err != nil {
-		return nil, definition.Join(err, j.Run.check())
+	return j, j.validate()
+}
+
+// validate returns the errors in the job's own fields, and then those in the fields that it shares with services.
+func (j *Job) validate() error {
+	own := definition.Join(j.Run.checkNew(), checkID(j.ID), j.Run.check())
+	_, shared := j.convert(definition.Fields.New)
+	if own == nil {
+		return shared
 	}
-	if _, err := j.app(definition.Fields.New); err != nil {
-		return nil, err
-	}
-	return j, nil
+
+	reported, _ := errors.AsType[definition.Errors](own)
+	others, _ := errors.AsType[definition.Errors](shared)
+	return definition.Join(own, slices.DeleteFunc(others, func(other definition.FieldError) bool {
+		return slices.ContainsFunc(reported, func(f definition.FieldError) bool {
+			return strings.HasPrefix(other.Path+"/", f.Path+"/")
+		})
+	}))
 }
 
 var jobSchema = definition.SchemaFor[Job]()

@@ -75,7 +75,7 @@ func TestInvalidJobsNameTheField(t *testing.T) {
 		expectInvalid(t, err, path)
 	}
 	for text, path := range map[string]string{
-		`{"cron":"* * * * *"}`:                                  "/id",
+		`{"id":"","cron":"* * * * *"}`:                          "/id",
 		`{"id":"s","cron":"0 0 31 2 *"}`:                        "/cron",
 		`{"id":"s","cron":"* * * * *","timezone":"Mars"}`:       "/timezone",
 		`{"id":"s","cron":"* * * * *","concurrencyPolicy":"X"}`: "/concurrencyPolicy",

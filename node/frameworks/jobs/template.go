@@ -109,10 +109,19 @@ func (j *Job) AsService() (*definition.App, error) { return j.app(definition.Fie
 
 // app converts a job to a service definition, because tasks are placed and built in the same way for both.
 func (j *Job) app(build func(definition.Fields) (*definition.App, error)) (*definition.App, error) {
-	r := j.Run
-	if err := definition.Join(checkID(j.ID), r.check()); err != nil {
+	if err := definition.Join(checkID(j.ID), j.Run.check()); err != nil {
 		return nil, err
 	}
+	return j.convert(build)
+}
+
+// AsUncheckedService is like AsService, but also converts an invalid job, so that its other errors can be found.
+func (j *Job) AsUncheckedService() (*definition.App, error) {
+	return j.convert(definition.Fields.DecodeStored)
+}
+
+func (j *Job) convert(build func(definition.Fields) (*definition.App, error)) (*definition.App, error) {
+	r := j.Run
 	// The job's ID is set afterwards, because the rules for service IDs, such as reserved words, do not apply to job
 	// IDs.
 	fields := definition.Fields{

@@ -33,12 +33,12 @@ type GroupDefaults struct {
 // Apply returns a completed copy of a definition, and warnings about the values that its author may not expect.
 func (d GroupDefaults) Apply(a *definition.App) (_ *definition.App, warnings []string) {
 	next := *a
-	next.Secrets = d.expandSources(a.Secrets, entriesOf(d.Previous, catalog.Secret))
-	next.Configs = d.expandSources(a.Configs, entriesOf(d.Previous, catalog.Config))
+	next.Secrets = d.expandSources(a, catalog.Secret)
+	next.Configs = d.expandSources(a, catalog.Config)
 	if a.Backup != nil && (d.Previous == nil || !reflect.DeepEqual(a.Backup, d.Previous.Backup)) {
 		next.Backup = new(*a.Backup)
-		next.Backup.Secret = d.expandSource(a.Backup.Secret)
-		next.Backup.KeySecret = d.expandSource(a.Backup.KeySecret)
+		next.Backup.Secret = d.Home.Absolute(a.Backup.Secret)
+		next.Backup.KeySecret = d.Home.Absolute(a.Backup.KeySecret)
 	}
 
 	if a.Pod != nil {
@@ -81,23 +81,24 @@ func (d GroupDefaults) completePod(a *definition.App) (_ *definition.Pod, warnin
 }
 
 // expandSources leaves the sources that the previous definition has, because an admin's are relative to the root.
-func (d GroupDefaults) expandSources(entries, previous map[string]definition.Secret) map[string]definition.Secret {
-	entries = maps.Clone(entries)
+func (d GroupDefaults) expandSources(a *definition.App, kind catalog.Kind) map[string]definition.Secret {
+	entries := maps.Clone(entriesOf(a, kind))
 	for name, s := range entries {
-		if s.Source != previous[name].Source {
-			s.Source = d.expandSource(s.Source)
-			entries[name] = s
+		full := d.Home.Absolute(s.Source)
+		if full == s.Source || s.Source == entriesOf(d.Previous, kind)[name].Source {
+			continue
 		}
+
+		// The name may mean a file in secret_dir. The policy must reject that, instead of the task reading another file.
+		_, exists := d.Policy.LookupSecret(kind, full)
+		if kind == catalog.Secret && !exists && !a.IsPerNode(s) && d.Policy.HasSecretDir() {
+			continue
+		}
+
+		s.Source = full
+		entries[name] = s
 	}
 	return entries
-}
-
-// expandSource returns an absolute name for a user in a group, because CheckConfined accepts no other.
-func (d GroupDefaults) expandSource(name string) string {
-	if d.Home == "" || name == "" {
-		return name
-	}
-	return "/" + strings.TrimPrefix(d.Home.Path(name), "/")
 }
 
 func (d GroupDefaults) expandImage(name string) string {

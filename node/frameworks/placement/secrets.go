@@ -59,6 +59,28 @@ func (p Policy) ResolveSecrets(a, previous *definition.App, c catalog.Consumer) 
 	return &next, nil
 }
 
+// MissingSources returns an error for each secret and config of a group that a definition needs and that does not exist.
+// Unlike ResolveSecrets, it reveals nothing about other groups, so it can examine a rejected definition. The empty group
+// contains everything.
+func (p Policy) MissingSources(group string, a *definition.App) (missing []error) {
+	for _, kind := range kinds {
+		if kind == catalog.Secret && p.HasSecretDir() {
+			continue
+		}
+		entries := entriesOf(a, kind)
+		for _, name := range slices.Sorted(maps.Keys(entries)) {
+			s := entries[name]
+			if a.IsPerNode(s) || (group != "" && !tenant.ContainsName(group, s.Source)) {
+				continue
+			}
+			if _, exists, err := p.findItem(kind, s.Source, catalog.Consumer{}); !exists {
+				missing = append(missing, err)
+			}
+		}
+	}
+	return missing
+}
+
 func entriesOf(a *definition.App, kind catalog.Kind) map[string]definition.Secret {
 	switch {
 	case a == nil:

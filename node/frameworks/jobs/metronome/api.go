@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"slices"
@@ -268,7 +269,8 @@ func (r *request) confine(job *jobs.Job) error {
 	}
 	err = r.scheduler.Policy().CheckConfined(r.grant().Group, tenant.PathOfJob(job.ID), a, previousRole)
 	if err := cmp.Or(err, r.checkClaims(job.ID)); err != nil {
-		return feature.Errorf(http.StatusForbidden, "job %s: %w", job.ID, err)
+		missing := errors.Join(r.scheduler.Policy().MissingSources(r.grant().Group, a)...)
+		return feature.Errorf(http.StatusForbidden, "job %s: %w", job.ID, errors.Join(err, missing))
 	}
 	return r.confineMounts(job.ID, a)
 }

@@ -23,7 +23,7 @@ func (r *request) applyGroupDefaults(job *jobs.Job) error {
 		run.Networks = []definition.Network{{Mode: definition.BridgeNetwork}}
 	}
 
-	a, err := job.AsService()
+	a, err := job.AsUncheckedService()
 	if err != nil {
 		return err
 	}
@@ -33,7 +33,7 @@ func (r *request) applyGroupDefaults(job *jobs.Job) error {
 	run.User = a.User
 	run.ResourceLimits = a.ResourceLimits
 	run.Secrets, run.Configs = a.Secrets, a.Configs
-	if run.Backup != nil {
+	if run.Backup != nil && a.Backup != nil {
 		run.Backup.Secret, run.Backup.KeySecret = a.Backup.Secret, a.Backup.KeySecret
 	}
 	if run.Docker != nil {
@@ -43,4 +43,30 @@ func (r *request) applyGroupDefaults(job *jobs.Job) error {
 		run.UCR.Image.ID = a.Image()
 	}
 	return nil
+}
+
+// furtherErrors returns the violations of the group's policy and the missing secrets of an invalid job, which the next
+// attempt would meet. It returns nil if the job is too incomplete for that.
+func (r *request) furtherErrors(job *jobs.Job) error {
+	if job == nil || r.checkGroup(job.ID) != nil || r.applyGroupDefaults(job) != nil {
+		return nil
+	}
+	a, err := job.AsUncheckedService()
+	if err != nil {
+		return err
+	}
+	previousRole := ""
+	if old := r.scheduler.Definition(job.ID); old != nil {
+		previousRole = old.Run.Role
+	}
+
+	var all []error
+	policy, group := r.scheduler.Policy(), r.grant().Group
+	if err := policy.CheckConfined(group, tenant.PathOfJob(job.ID), a, previousRole); err != nil {
+		all = append(all, invalid("/run", err.Error()))
+	}
+	for _, err := range policy.MissingSources(group, a) {
+		all = append(all, invalid("/run", err.Error()))
+	}
+	return definition.Join(all...)
 }

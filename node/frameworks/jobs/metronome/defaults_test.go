@@ -11,7 +11,8 @@ func TestScheduleNeedsNoID(t *testing.T) {
 
 func TestOneResponseHasTheErrorsOfAJobAndItsSchedule(t *testing.T) {
 	f := newFixture(t, nil)
-	for _, field := range []string{"/id", "/run/cpus", "/run/mem", "/schedules(0)/cron"} {
-		f.expect("POST /v0/scheduled-jobs", `{"id":"A","run":{"cmd":"x"},"schedules":[{"cron":"x"}]}`, 422, field)
+	const job = `{"id":"A","run":{"cmd":"x","disk":-1,"configs":{"c":{"source":"/c"}}},"schedules":[{"cron":"x"}]}`
+	for _, want := range []string{"/id", "/run/cpus", "/run/mem", "/run/disk", "/schedules(0)/cron", "config set /c"} {
+		f.expect("POST /v0/scheduled-jobs", job, 422, want)
 	}
 }

@@ -41,7 +41,7 @@ func (r *request) parseJob() (*jobs.Job, []jobs.Schedule, error) {
 	schedules, scheduleErr := r.parseSchedules(sent)
 	job, err := jobs.ParseJob(text)
 	if err := definition.Join(err, scheduleErr); err != nil {
-		return nil, nil, err
+		return nil, nil, definition.Join(err, r.furtherErrors(job))
 	}
 
 	if err := r.applyGroupDefaults(job); err != nil {

@@ -1,6 +1,8 @@
 package marathon
 
 import (
+	"errors"
+	"fmt"
 	"maps"
 	"net/http"
 	"slices"
@@ -28,10 +30,27 @@ func (a *API) collectErrors(
 	// The policy builds sample tasks, whose number only validation limits for a pod.
 	maps.DeleteFunc(parsed, func(id string, next *definition.App) bool { return rejected[id] != nil && isPod(next) })
 	a.applyGroupDefaults(r, s, parsed)
-	if err := a.confineUpdate(r, s, services.Update{Services: parsed}); err != nil {
+	err := a.confineUpdate(r, s, services.Update{Services: parsed})
+	if err == nil {
+		err = errors.Join(missingSources(s, a.grant(r).Group, parsed)...)
+	}
+	if err != nil {
 		for _, line := range strings.Split(err.Error(), "\n") {
 			all = append(all, invalid("/", "%s", line))
 		}
 	}
 	return definition.Join(all...)
+}
+
+// missingSources returns the secrets and configs that the caller must create before a rejected request can succeed.
+func missingSources(s *services.Scheduler, callerGroup string, c services.Change) (all []error) {
+	for _, id := range slices.Sorted(maps.Keys(c)) {
+		if !isFromRequest(c[id]) {
+			continue
+		}
+		for _, err := range s.Policy().MissingSources(callerGroup, c[id]) {
+			all = append(all, fmt.Errorf("%s: %w", id, err))
+		}
+	}
+	return all[:min(len(all), maxFieldErrors)]
 }

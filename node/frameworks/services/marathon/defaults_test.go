@@ -76,16 +76,23 @@ func TestShortImageNameDoesNotReachAnAdminsService(t *testing.T) {
 
 func TestEditorAcceptsShortID(t *testing.T) {
 	api := teamAPI(t, true)
-	send(api, deployFiles, "{id: web, container: {docker: {image: x}}}", "Content-Type", "application/yaml")
-	expect(t, api, exchange{"GET /v2/apps/shop/web", "", 200, ""})
+	const file = "{id: web, allowFrom: [api], container: {docker: {image: x}}}"
+	send(api, deployFiles, file, "Content-Type", "application/yaml")
+	expect(t, api, exchange{"GET /v2/apps/shop/web", "", 200, `"allowFrom":["/shop/api"]`})
 }
 
 func TestOneResponseHasTheErrorsOfAllServices(t *testing.T) {
 	body := expect(t, teamAPI(t, true), exchange{deployFiles, "[" +
 		teamApp("a", "x", `,"instances":-1,"publish":[{"port":80}]`) + "," +
 		teamApp("b", "x", `,"mem":"much"`) + "," +
-		teamApp("c", "x", `,"networks":[{"mode":"host"}]`) + "]", 422, ""})
-	for _, want := range []string{"/instances", "the system port 80", "/shop/b: got", "the host network"} {
+		teamApp("c", "x", `,"networks":[{"mode":"host"}],"configs":{"a":{"source":"a"},"b":{"source":"/bank/b"}}`) +
+		"]", 422, ""})
+	if strings.Contains(body, "/bank/b does not exist") {
+		t.Errorf("the response describes another group: %s", body)
+	}
+	for _, want := range []string{
+		"/instances", "the system port 80", "/shop/b: got", "the host network", "/shop/a does not exist",
+	} {
 		if !strings.Contains(body, want) {
 			t.Errorf("%q is missing from %s", want, body)
 		}

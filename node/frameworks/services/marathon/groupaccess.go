@@ -127,6 +127,7 @@ func (a *API) confineUpdate(r *http.Request, s *services.Scheduler, u services.U
 	}
 
 	if denied != nil {
+		denied = append(denied, missingSources(s, g.Group, u.Services)...)
 		return refuse(http.StatusForbidden, "%v", errors.Join(denied...))
 	}
 	return nil

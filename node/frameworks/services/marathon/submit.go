@@ -47,6 +47,9 @@ func (a *API) submit(w http.ResponseWriter, r *http.Request, build builder, resp
 	var changes []DefinitionChange
 	var nodes inspection
 	err = a.doInspecting(r, &nodes, func(s *services.Scheduler, now time.Time) error {
+		if dryRun {
+			defer s.AssumeSecrets(assumed...)()
+		}
 		u, err := build(s, now)
 		if err != nil {
 			return err
@@ -79,7 +82,6 @@ func (a *API) submit(w http.ResponseWriter, r *http.Request, build builder, resp
 			return err
 		}
 		if u.Force = u.Force || force; dryRun {
-			defer s.AssumeSecrets(assumed...)()
 			steps, err := s.Plan(now, u)
 			if plan["steps"] = stepsOf(steps); err == nil && slices.Contains(r.URL.Query()["embed"], "changes") {
 				changes, err = changesOf(s, now, u)
