@@ -72,6 +72,8 @@ func TestLogsCoverTheTasksOfThePeriod(t *testing.T) {
 		{true, "--grep 1", "muster: warning: truncated\nstdout of 1\nstderr of 1\n"},
 		{true, "--stderr --tail 1", "stderr of 4\n"},
 		{false, "", "stdout of 4\n"},
+		{false, "--grep 1 --until 0s", "muster: warning: truncated\n" +
+			"muster: warning: --until and --timestamps do not apply to nodes of earlier releases\nstdout of 1\nstderr of 1\n"},
 	} {
 		got, err := execute(t, webAPI(app, fmt.Sprintf(history, c.hasDefault)), strings.Fields("logs web "+c.flags)...)
 		if err != nil || got != c.want {

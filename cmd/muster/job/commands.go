@@ -77,9 +77,24 @@ func stopRuns(c *cobra.Command, nodes *client.Client, args []string) error {
 		}
 		for _, run := range stopped {
 			out.Line("run %s stopped", run)
-			output.Notef(c, "`muster job retry %s %s` continues with its unfinished items", id, run)
+			noteUnfinishedItems(c, nodes, id, run)
 		}
 	})
+}
+
+// noteUnfinishedItems says how to continue a stopped run that has several items.
+func noteUnfinishedItems(c *cobra.Command, nodes *client.Client, job, id string) {
+	var r run
+	err := nodes.GetJSON(c.Context(), jobPath(job, "runs", id)+"?tasks=false", &r)
+	if err != nil {
+		output.Notef(c, "warning: failed to read the items of run %s: %v", id, cli.DescribeError(err, nodes))
+	} else if r.Items.Unfinished != "" {
+		output.Notef(c, "%s", describeUnfinished(job, id, r.Items.Unfinished))
+	}
+}
+
+func describeUnfinished(job, run, items string) string {
+	return fmt.Sprintf("items that did not run to completion: %s; continue with `muster job retry %s %s`", items, job, run)
 }
 
 func removeCommand() *cobra.Command {

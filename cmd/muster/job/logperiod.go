@@ -13,7 +13,6 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/logs"
-	"muster/cmd/muster/output"
 	"muster/node/api/logsource"
 	"muster/node/client"
 )
@@ -31,9 +30,11 @@ func (l *runLogs) applyPeriod(
 	if !h.AllVersions || len(args) > 1 {
 		return nil
 	}
-
-	if !h.WorkloadLogs && !output.IsTerminal(c.OutOrStdout()) { // older scripts expect the exact lines
-		p.NoPrefix = true
+	if !h.Full {
+		if slices.ContainsFunc(h.Tasks, func(t logsource.Task) bool { return runOf(t.ID) != path.Base(latest) }) {
+			p.Warn("earlier runs are omitted, because the cluster has not adopted the defaults of 0.7.0")
+		}
+		return nil
 	}
 
 	j, err := getJob(c, nodes, args[0])
@@ -46,6 +47,11 @@ func (l *runLogs) applyPeriod(
 		p.Warn(h.Gaps...)
 	}
 
+	return l.findEarlierTasks(c, nodes, j, h.List, path.Base(latest))
+}
+
+// findEarlierTasks sets l.earlier to the tasks of the period that do not belong to the latest run.
+func (l *runLogs) findEarlierTasks(c *cobra.Command, nodes *client.Client, j job, h logsource.List, latest string) error {
 	// Runs are stored with their items. The task history reaches further back for a frequent job.
 	var tasks []task
 	for _, id := range j.runsBetween(l.Since.Time, l.Until.Time) {
@@ -64,7 +70,7 @@ func (l *runLogs) applyPeriod(
 		}
 	}
 
-	tasks = slices.DeleteFunc(tasks, func(t task) bool { return runOf(t.ID) == path.Base(latest) })
+	tasks = slices.DeleteFunc(tasks, func(t task) bool { return runOf(t.ID) == latest })
 	slices.SortStableFunc(tasks, func(a, b task) int { return strings.Compare(runOf(a.ID), runOf(b.ID)) })
 	for _, t := range tasks {
 		s := logs.Source{

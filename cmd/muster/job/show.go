@@ -161,8 +161,7 @@ func (j job) runRows() (rows, notes [][]string) {
 			rows = append(rows, []string{r.ID, status, output.Since(r.Created.Time), took, tasks})
 			note(r.ID, r.Message)
 			if r.Items.Unfinished != "" {
-				note(r.ID, fmt.Sprintf("items that did not run to completion: %s; continue with `muster job retry %s %s`",
-					r.Items.Unfinished, j.ID, r.ID))
+				note(r.ID, describeUnfinished(j.ID, r.ID, r.Items.Unfinished))
 			}
 			note(r.ID, describeInputs(r.Parameters, r.After))
 		}

@@ -16,8 +16,8 @@ import (
 type History struct {
 	logsource.List
 
-	// Full means that both streams are printed, also of tasks that have ended. It is false only for a script that names
-	// no period, in a cluster without the default versions.WorkloadLogs.
+	// Full means that both streams are printed, also of tasks that have ended. It is false only for a script in a
+	// cluster without the default versions.WorkloadLogs.
 	Full bool
 	// AllVersions means that the user has named a period or searches. Otherwise the period is that of a service's
 	// current version, or of a job's latest run.
@@ -37,7 +37,7 @@ func (p *Printer) History(q logsource.Query) (h History, err error) {
 		h.List, err = p.selectLocally(q)
 	}
 
-	h.Full = p.HasPeriod() || h.WorkloadLogs || output.IsTerminal(p.cmd.OutOrStdout())
+	h.Full = h.WorkloadLogs || output.IsTerminal(p.cmd.OutOrStdout())
 	h.AllVersions = p.HasPeriod() || (h.Full && p.Grep != nil)
 	return h, err
 }

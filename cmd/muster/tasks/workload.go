@@ -21,12 +21,17 @@ func keepWorkload(
 	c *cobra.Command, nodes *client.Client, name string,
 	tasks *master.Response_GetTasks, frameworks *master.Response_GetFrameworks,
 ) error {
+	home, err := cli.Home(c.Context(), nodes)
+	if err != nil {
+		return err
+	}
+
 	byID := map[string]*mesos.FrameworkInfo{}
 	for _, f := range frameworks.GetFrameworks() {
 		byID[f.GetFrameworkInfo().GetId().GetValue()] = f.GetFrameworkInfo()
 	}
-	service := logsource.Query{Service: name}
-	job := logsource.Query{Job: name}
+	service := logsource.Query{Service: home.Path(name)}
+	job := logsource.Query{Job: home.Job(name)}
 	isOther := func(t *mesos.Task) bool {
 		f := byID[t.GetFrameworkId().GetValue()]
 		return !service.Owns(f, t.GetTaskId().GetValue()) && !job.Owns(f, t.GetTaskId().GetValue())
@@ -40,7 +45,7 @@ func keepWorkload(
 	}
 
 	// An empty list must not hide a mistyped name.
-	_, err := serviceclient.GetApp(c, nodes, service.Service)
+	_, err = serviceclient.GetApp(c, nodes, service.Service)
 	if cli.HasStatus(err, http.StatusNotFound, http.StatusForbidden) {
 		err = nodes.GetJSON(c.Context(), "/v1/jobs/"+url.PathEscape(job.Job), &struct{}{})
 	}
