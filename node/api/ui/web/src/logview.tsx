@@ -6,6 +6,7 @@ import { download, OutputBox } from "./output";
 import { Choice, Problem } from "./parts";
 
 const maxShownLines = 5000;
+const pollsPerSecond = 12; // for all streams together
 const typingDelay = 300; // milliseconds before a filter is sent to the nodes
 
 /** useReaders follows the streams of the sources. Each is read separately, so a slow node delays no other. */
@@ -26,13 +27,17 @@ function useReaders(sources: Source[], streams: string[], since: string, search:
   }
   current.current = [...known.values()];
 
-  useEffect(
-    () =>
-      repeat(async signal => {
-        for (const reader of current.current) void reader.update(signal).then(changed => changed && render({}));
-      }, 1000),
-    [known],
-  );
+  useEffect(() => {
+    let second = 0;
+    return repeat(async signal => {
+      const interval = Math.ceil(current.current.filter(r => r.source.live).length / pollsPerSecond) || 1;
+      second++;
+      current.current.forEach((reader, n) => {
+        if (reader.begun && (second + n) % interval !== 0) return;
+        void reader.update(signal).then(changed => changed && render({}));
+      });
+    }, 1000);
+  }, [known]);
   return current.current;
 }
 
