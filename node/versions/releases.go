@@ -111,8 +111,8 @@ var OpenVoterAPIs = &Default{
 
 // CompleteRestores is a default of edition 3.
 var CompleteRestores = &Default{
-	Summary: "Scheduled backups write all volumes of a writer to one file, and a backup or restore that lacks one of " +
-		"them needs --single-volume, instead of only causing a warning",
+	Summary: "Scheduled backups write all volumes of a writer to one file, and a backup, restore or recovery that " +
+		"lacks one of them needs --single-volume, instead of only causing a warning",
 }
 
 // UnplaceableRuns is a default of edition 3.

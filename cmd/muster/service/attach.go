@@ -32,6 +32,9 @@ func recoverCommand() *cobra.Command {
 				}
 				return recoverCopy(c, nodes, v, args)
 			}
+			if !coversWriter(c) {
+				return fmt.Errorf("--single-volume needs a copy: name one from `muster volume show %s`", args[0])
+			}
 			if err := resolveNodeFlag(c, nodes, args[0]); err != nil {
 				return err
 			}
@@ -55,7 +58,8 @@ A standby copy is verified first. A missing or damaged file stops the recovery, 
 A node that is only disconnected keeps running the old instance. When it returns, that instance stops, and its
 volume is retained.
 
-In place of SERVICE, name any copy from "muster volume show". The instance restarts on it, and its volume is kept.`
+In place of SERVICE, name any copy from "muster volume show". The instance restarts on it, and its volume is kept.
+The other volumes with the same writer return to their copies of the same instant.`
 	c.Example = `  muster volume recover db
   muster volume recover 4f1c09ab
   muster volume recover kafka --index 2 --to node5`
@@ -64,6 +68,12 @@ In place of SERVICE, name any copy from "muster volume show". The instance resta
 	c.Flags().StringVar(&f.to, "to", "", "node that runs the instance (default: that of the copy, if it can)")
 	c.Flags().Bool("force", false, "use the copy without verifying it, even if it is damaged")
 	cli.AddWaitFlag(c, true)
+	return addSingleCopyFlag(c)
+}
+
+func addSingleCopyFlag(c *cobra.Command) *cobra.Command {
+	c.Flags().Bool(singleVolumeFlag, false,
+		"use only the named copy, although the other volumes with the same writer may not match it")
 	return c
 }
 
@@ -106,6 +116,9 @@ func attachCopy(c *cobra.Command, nodes *client.Client, v marathon.VolumeSet, in
 	if skipsCopyCheck(c) {
 		route += "&force=true"
 	}
+	if !coversWriter(c) {
+		route += "&groupVolumes=false"
+	}
 	m.ID, err = changeVolume(c, nodes, v, http.MethodPost, route, fmt.Sprint("now belongs to instance ", index))
 	if err != nil {
 		return err
@@ -131,7 +144,7 @@ func attachCommand() *cobra.Command {
 		cli.ExactArgs("SERVICE", "VOLUME", "INDEX"), attach)
 	c.Long = `Restarts instance INDEX on any copy that "muster volume show" lists. Its current volume is kept.`
 	c.Example = "  muster volume recover 4f1c09ab --index 0"
-	return c
+	return addSingleCopyFlag(c)
 }
 
 func attach(c *cobra.Command, nodes *client.Client, args []string) error {
@@ -152,6 +165,9 @@ func attach(c *cobra.Command, nodes *client.Client, args []string) error {
 		return attachCopy(c, nodes, v, index)
 	}
 	r := marathon.MoveRequest{Kind: protection.Restore, Service: service, Index: &index, From: backup}
+	if !coversWriter(c) {
+		r.GroupVolumes = new(false)
+	}
 	m, err := volumeclient.StartMove(c, nodes, r)
 	if err != nil {
 		return err

@@ -18,7 +18,7 @@ import (
 
 const singleVolumeFlag = "single-volume"
 
-// coversWriter reports whether a command is a backup or a restore without --single-volume.
+// coversWriter reports whether a command has the flag --single-volume, and it is not set.
 func coversWriter(c *cobra.Command) bool {
 	single, err := c.Flags().GetBool(singleVolumeFlag)
 	return err == nil && !single
@@ -27,7 +27,7 @@ func coversWriter(c *cobra.Command) bool {
 // standsForSeveralVolumes reports whether the leader applies a command to several volumes if it gets a name. It returns
 // false after a failure, which the request that follows reports.
 func standsForSeveralVolumes(c *cobra.Command, nodes *client.Client, name string) bool {
-	if !coversWriter(c) {
+	if !coversWriter(c) || (c.Name() != "backup" && c.Name() != "restore") {
 		return false
 	}
 	var response struct{ Volumes []string }

@@ -84,23 +84,46 @@ func (c *cell) expectInCopies(copies []volumeCopy, writes []write) {
 	}
 }
 
-// expectAfterAttach attaches copies as `muster volume show` advises, and checks that the application has the writes.
-func (c *cell) expectAfterAttach(copies []volumeCopy, writes []write) {
+// attachCommand returns the command that `muster volume show` advises for using a copy.
+func (c *cell) attachCommand(v volumeCopy) string {
 	c.Helper()
 	commands := printedCommands(c.run("muster volume show "+c.target()), "volume recover .*COPY")
 	if len(commands) != 1 {
 		c.Fatalf("got the commands %q, want one that attaches a copy", commands)
 	}
-	clients := c.from(shop1)
-	for _, v := range copies {
-		c.run(strings.Replace(commands[0], "COPY", v.Name, 1))
+	return strings.Replace(commands[0], "COPY", v.Name, 1)
+}
+
+// attachEach attaches copies whose instant is unknown. PostgreSQL must not start between two of them.
+func (c *cell) attachEach(copies []volumeCopy) {
+	c.Helper()
+	flags := " --single-volume"
+	if c.name == project {
+		c.expectRejection(c.attachCommand(copies[0]), flags)
 	}
+	if c.name == postgres {
+		const stop = "muster service scale /bank/db 0"
+		c.expectRejection(c.attachCommand(copies[0]), stop)
+		c.run(stop)
+		flags = ""
+	}
+	for _, v := range copies {
+		c.run(c.attachCommand(v) + flags)
+	}
+	if c.name == postgres {
+		c.run("muster service scale /bank/db 1")
+	}
+}
+
+// expectAttached checks that the application has the writes of the copies that were attached.
+func (c *cell) expectAttached(writes []write) {
+	c.Helper()
 	var rows []string
-	for _, s := range clients {
+	for _, s := range c.from(shop1) {
 		rows = append(rows, c.read(s)[0].rows...)
 	}
 	if lost := absent(writes, rows); len(lost) > 0 {
-		c.Fatalf("the attached copies %v lack %d of %d rows, first %v", copies, len(lost), len(writes), lost[0])
+		c.Fatalf("the attached copies lack %d of %d rows, first %v", len(lost), len(writes), lost[0])
 	}
 }
 

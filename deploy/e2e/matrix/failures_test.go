@@ -98,8 +98,10 @@ func failBack(c *cell) {
 	}
 	interim := c.awaitCopies("live", "elsewhere", testbed.Timeout, slices.Clone)[0].Node
 	c.moveTo(shop1)
-	c.expectAfterAttach(c.awaitCopiesOn("retained", shop1), stranded)
-	c.expectAfterAttach(c.awaitCopiesOn("trashed", interim), recovered)
+	c.run(c.attachCommand(c.awaitCopiesOn("retained", shop1)[0])) // one copy stands for all of its instant
+	c.expectAttached(stranded)
+	c.attachEach(c.awaitCopiesOn("trashed", interim))
+	c.expectAttached(recovered)
 }
 
 func replaceMachine(c *cell) {

@@ -33,7 +33,7 @@ type MoveRequest struct {
 
 	WithinQuota bool // the caller may not pile up retained volumes beyond the quota of the service's group
 
-	Parts        []RestorePart // the volumes of a Restore, in place of Service, Index, Archive and Secret; see RestoreSet
+	Parts        []RestorePart // replaces Service, Index, Archive, Secret and Copy; see RestoreSet and PlanAttachment
 	wholeService bool          // a Restore names all volumes of the service
 
 	AllUnavailable []string              // like Unavailable, for each of AffectedVolumes

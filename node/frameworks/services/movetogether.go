@@ -127,6 +127,7 @@ func (r MoveRequest) forVolume(v volumeRef, requested bool) MoveRequest {
 	for _, p := range r.Parts {
 		if p.Service == v.sv.id && p.Index == v.index {
 			r.Archive, r.Secret = p.Archive, p.Secret
+			r.Copy = p.Copy
 		}
 	}
 	return r

@@ -17,6 +17,7 @@ type RestorePart struct {
 	Index   int
 	Archive string // see Move
 	Secret  string
+	Copy    string // replaces Archive in an Attachment
 }
 
 // RestoreSet returns the volumes that a service or a group volume stands for, followed by all that have a writer and a

@@ -112,16 +112,21 @@ func (a *API) writeRestore(w http.ResponseWriter, m protection.Move, warnings ..
 
 func (r MoveRequest) singleVolume() bool { return r.GroupVolumes != nil && !*r.GroupVolumes }
 
-func errIncompleteArchive(service string, o services.Omission) error {
-	var stop []string
-	for _, id := range o.AtRisk {
-		stop = append(stop, "`muster service scale "+id+" 0`")
+// stopCommands returns the quoted commands that stop some services.
+func stopCommands(ids []string) string {
+	var commands []string
+	for _, id := range ids {
+		commands = append(commands, "`muster service scale "+id+" 0`")
 	}
+	return strings.Join(commands, " and ")
+}
+
+func errIncompleteArchive(service string, o services.Omission) error {
 	return invalid("/from", "the archive of %s lacks a volume, so %s would start on it with the current data of %s, "+
 		"which can corrupt a database. Nothing was changed. To restore all volumes from one instant, name a backup that "+
 		"`muster volume show %[1]s` lists. To restore them from separate archives, first run %[4]s. To restore only this "+
 		"one, add --single-volume", service, strings.Join(o.AtRisk, " and "), strings.Join(o.Volumes, ", "),
-		strings.Join(stop, " and "))
+		stopCommands(o.AtRisk))
 }
 
 // describeOmission returns the warning for a restore that leaves some volumes of a writer as they are, or "".

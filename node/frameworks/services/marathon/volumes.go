@@ -144,7 +144,7 @@ func (a *API) listVolumes(w http.ResponseWriter, r *http.Request) error {
 	return write(w, http.StatusOK, VolumeList{Volumes: out, AwaitedHosts: awaited})
 }
 
-// attachVolumes serves POST /v2/volumes/{instance}/attach?index=N[&force=true].
+// attachVolumes serves POST /v2/volumes/{instance}/attach?index=N[&force=true][&groupVolumes=false].
 func (a *API) attachVolumes(w http.ResponseWriter, r *http.Request) error {
 	index, err := strconv.Atoi(r.URL.Query().Get("index"))
 	if err != nil {
@@ -156,16 +156,25 @@ func (a *API) attachVolumes(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
+
+	request := services.MoveRequest{
+		Kind: protection.Attachment, Service: placement.ServiceOf(id), Index: &index, Copy: id,
+		WithinQuota: a.grant(r).Group != "", OnDamage: protection.DamagePolicy(flag(r, "force", false)),
+	}
+	if request.Parts, err = a.planAttachment(w, r, request); err != nil {
+		return err
+	}
 	err = a.changeVolumes(w, r, func(s *services.Scheduler, now time.Time, machines []placement.Machine) error {
+		if request.Parts != nil {
+			return services.ErrNeedsMove
+		}
 		return s.AttachVolumes(now, id, index, machines)
 	})
 	if !errors.Is(err, services.ErrNeedsMove) || a.info.Volumes == nil {
 		return err
 	}
-	m, err := a.startFromCopy(w, r, services.MoveRequest{
-		Kind: protection.Attachment, Service: placement.ServiceOf(id), Index: &index, Copy: id,
-		WithinQuota: a.grant(r).Group != "", OnDamage: protection.DamagePolicy(flag(r, "force", false)),
-	})
+
+	m, err := a.startFromCopy(w, r, request)
 	if err != nil {
 		return err
 	}

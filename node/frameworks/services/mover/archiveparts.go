@@ -36,6 +36,9 @@ func (w *Worker) BackUpParts(
 			plans[n].to.Store = new(*to.Store)
 		}
 	}
+	if err := w.refreshCopies(ctx, plans); err != nil {
+		return wire.Result{}, err
+	}
 	results, err := w.backUpToOneArchive(ctx, plans, progress, data)
 	if err != nil {
 		return wire.Result{}, err
@@ -54,6 +57,24 @@ func (w *Worker) BackUpParts(
 		}
 	}
 	return results[0], nil
+}
+
+// refreshCopies replaces the records of the copies that plans read with their state on the node.
+func (w *Worker) refreshCopies(ctx context.Context, plans []plannedBackup) (err error) {
+	if plans[0].lastCopy.Instance == "" {
+		return nil
+	}
+	for n := range plans {
+		c := &plans[n].lastCopy
+		if *c, err = w.asOnNode(ctx, *c); err != nil {
+			return err
+		}
+		if !c.SharesInstantWith(plans[0].lastCopy) {
+			return errors.New("tasks have used only some copies of the writer's volumes, so those are from different " +
+				"instants: back up each with --single-volume")
+		}
+	}
+	return nil
 }
 
 // backUpToOneArchive archives one pass of the standby copies, or else one snapshot. It returns a result for each plan.

@@ -1,0 +1,41 @@
+package marathon
+
+import (
+	"net/http"
+	"strings"
+	"time"
+
+	"muster/node/frameworks/services"
+)
+
+// planAttachment returns the copies that are attached together with a named one, including it, or nil. It rejects a copy
+// on which a writer would start with the current data of another protected volume.
+func (a *API) planAttachment(
+	w http.ResponseWriter, r *http.Request, request services.MoveRequest,
+) ([]services.RestorePart, error) {
+	machines := a.currentMachines(r)
+	var parts []services.RestorePart
+	var omitted services.Omission
+	if err := a.do(r, func(s *services.Scheduler, _ time.Time) (err error) {
+		if err := a.mayUseVolumes(r, s, "change", request.Service); err != nil {
+			return err
+		}
+		single := !flag(r, "groupVolumes", true) || !s.Policy().CompleteRestores()
+		parts, omitted, err = s.PlanAttachment(request, single, machines)
+		return err
+	}); err != nil {
+		return nil, err
+	}
+
+	others := strings.Join(omitted.Volumes, ", ")
+	if len(omitted.AtRisk) > 0 {
+		return nil, invalid("/groupVolumes", "no copy of %s is known to be from the same instant as %s, so %s would "+
+			"start on data from different times, which can corrupt a database. To recover each volume by itself, first "+
+			"run %s. To recover only this one, add --single-volume", others, services.CopyID(request.Copy),
+			strings.Join(omitted.AtRisk, " and "), stopCommands(omitted.AtRisk))
+	}
+	if others != "" {
+		warn(w, []string{"the recovery omits other volumes of the same writer: " + others})
+	}
+	return parts, nil
+}
