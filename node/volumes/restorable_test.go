@@ -126,11 +126,12 @@ func TestEncryptedBackupNeedsItsPrivateKey(t *testing.T) {
 }
 
 // The files in testdata were written by package archive of each release that has backups.
+// Formats 5 and 6 have the same archives.
 func TestArchivesOfEarlierReleasesVerifyAndRestore(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	key, err := age.GenerateX25519Identity()
 	check(t, err)
-	for _, release := range []string{"format3", "format4", "format5", "format6"} {
+	for _, release := range []string{"format3", "format4", "format6"} {
 		n := newTestNode(t)
 		check(t, os.WriteFile(n.path("old/data"), append(make([]byte, 4<<20), "end"...), 0o600))
 		store := &wire.Store{Location: "testdata/" + release + wire.Extension}
