@@ -21,7 +21,7 @@ func (bs *backupSchedule) copiesForBackup(sv *Service, i *Instance) map[string]V
 			continue
 		}
 		c, _ := v.sv.newestCopy(v.instance())
-		if c.State != Standby || c.Damaged || !c.SharesInstantWith(own) {
+		if c.State != Standby || c.Damage != "" || !c.SharesInstantWith(own) {
 			return nil
 		}
 		copies[v.instance().ID()] = c
