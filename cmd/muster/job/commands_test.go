@@ -114,3 +114,13 @@ func TestQuarantineAndSkippedRunsAreShown(t *testing.T) {
 	s.expect("start broken", "", "failed: the job is quarantined")
 	s.expect("show broken", "", "quarantined", "FAILED")
 }
+
+func TestStoppedSweepNamesItsUnfinishedItems(t *testing.T) {
+	const hint = "did not run to completion: 0-7; continue with `muster job retry a 2026"
+	s := newServer(t, nil)
+	s.expect("run -", "id: a\nrun: {cmd: x, cpus: 1, mem: 32, count: 8}\n")
+	s.expect("start a", "", "started")
+
+	s.expect("stop a", "", hint)
+	s.expect("show a", "", hint)
+}
