@@ -11,10 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/muxer/yamux"
 )
 
-const (
-	turn   = 8 << 10 // maximum number of bytes that one stream may have queued
-	header = 12      // size of a yamux frame header; yamux writes each frame with one Write
-)
+const header = 12 // size of a yamux frame header; yamux writes each frame with one Write
 
 // transport is libp2p's yamux configuration with two changes. First, a write may stall for a minute before the
 // connection is closed, because the mesh has its own failure detection. Second, idle connections are pinged less often,
@@ -46,6 +43,7 @@ type queue struct {
 
 	mu     sync.Mutex
 	out    int64
+	pace   pace
 	broken bool          // the connection has failed or is closed
 	moved  chan struct{} // closed when out or broken changes; nil if there are no waiters
 }
@@ -64,11 +62,19 @@ func (q *queue) Close() error {
 func (q *queue) advance(n int, broken bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.out, q.broken = q.out+int64(n), q.broken || broken
+	q.out += int64(n)
+	q.pace.record(n, time.Now())
+	q.broken = q.broken || broken
 	if q.moved != nil {
 		close(q.moved)
 		q.moved = nil
 	}
+}
+
+func (q *queue) turn() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.pace.turn(time.Now())
 }
 
 // pending returns nil if the first n bytes have been written to the connection, or if the connection is broken.
@@ -105,8 +111,8 @@ func (s session) stream(muxed network.MuxedStream, err error) (network.MuxedStre
 	return &stream{MuxedStream: muxed, queue: s.queue}, nil
 }
 
-// stream is a yamux stream that writes in pieces of at most 8 KB. It waits for each piece to leave yamux's queue before
-// it writes the next.
+// stream is a yamux stream that writes in pieces of at most one turn. It waits for each piece to leave yamux's queue
+// before it writes the next.
 type stream struct {
 	network.MuxedStream
 	queue *queue
@@ -120,8 +126,9 @@ type stream struct {
 
 func (s *stream) Write(b []byte) (n int, err error) {
 	for n < len(b) && err == nil {
+		turn := s.queue.turn()
 		piece := b[n:min(len(b), n+turn)]
-		if s.written.Load()+int64(len(piece)) > turn {
+		if s.written.Load()+int64(len(piece)) > int64(turn) {
 			s.awaitTurn()
 			s.written.Store(0)
 		}

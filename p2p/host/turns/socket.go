@@ -37,7 +37,9 @@ func shortQueue(c net.Conn) net.Conn {
 	if err != nil {
 		return c
 	}
-	fault := raw.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, turn) })
+	fault := raw.Control(func(fd uintptr) {
+		err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, shortTurn)
+	})
 	if errors.Join(fault, err) != nil {
 		return c
 	}
@@ -53,7 +55,7 @@ type socket struct {
 }
 
 func (s socket) Write(b []byte) (n int, err error) {
-	if len(b) < turn/4 {
+	if len(b) < shortTurn/4 {
 		return s.Conn.Write(b)
 	}
 	fault := s.raw.Write(func(fd uintptr) (done bool) {

@@ -137,7 +137,7 @@ func TestSocketLimitsUnsentData(t *testing.T) {
 	defer c.Close()
 	var sent []byte
 	for err := error(nil); !errors.Is(err, os.ErrDeadlineExceeded); {
-		piece := make([]byte, turn)
+		piece := make([]byte, shortTurn)
 		_, _ = rand.Read(piece)
 		n := 0
 		if err = c.SetWriteDeadline(time.Now().Add(100 * time.Millisecond)); err == nil {
@@ -148,8 +148,8 @@ func TestSocketLimitsUnsentData(t *testing.T) {
 		}
 	}
 	unsent := 0
-	if err := c.(socket).raw.Control(func(fd uintptr) { unsent = must(unix.IoctlGetInt(int(fd), unix.SIOCOUTQNSD)) }); err != nil || unsent > 2*turn {
-		t.Errorf("the socket holds %d unsent bytes (error %v), want at most %d", unsent, err, 2*turn)
+	if err := c.(socket).raw.Control(func(fd uintptr) { unsent = must(unix.IoctlGetInt(int(fd), unix.SIOCOUTQNSD)) }); err != nil || unsent > 2*shortTurn {
+		t.Errorf("the socket holds %d unsent bytes (error %v), want at most %d", unsent, err, 2*shortTurn)
 	}
 	_ = c.Close()
 	if got := must(io.ReadAll(peer)); !bytes.Equal(got, sent) {
