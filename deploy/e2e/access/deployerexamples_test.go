@@ -3,7 +3,9 @@
 package access
 
 import (
+	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -49,8 +51,8 @@ func TestDeployerRunsTheExamplesOfTheHelp(t *testing.T) {
 		" -it ", " -i ", "-- bash", "-- sh")
 	for _, command := range []string{
 		"run", "secret set", "config set", "service run", "service show", "service list", "service versions",
-		"service rollback", "service scale", "service volumes", "service rm",
-		"job run", "job start", "job show", "job list", "secret rm", "config rm",
+		"service rollback", "service scale", "service volumes", "task failures", "service rm",
+		"job run", "job start", "job show", "job list", "job stop", "secret rm", "config rm",
 	} {
 		for _, example := range s.examples(command) {
 			s.run(standIns.Replace(example))
@@ -97,16 +99,43 @@ func imageWithVersion(t *testing.T, version string) string {
 	return archive
 }
 
-// The images are stand-ins, so the cluster only validates the example.
-func TestDeployerPlansTheComposeExample(t *testing.T) {
+// The images are stand-ins, so the cluster only validates the projects.
+func TestDeployerPlansTheComposeFixtures(t *testing.T) {
 	if e2e.RerunIsolated(t) {
 		return
 	}
+	// These projects need access to their node, which only an admin can give.
+	denied := map[string]string{
+		"dnsmasq": "system port 53", "postfix": "system port 25", "vsftpd": "system port 21",
+		"dnsmasq-host": "the host network", "ping-host": "the host network", "node-exporter": "the host network",
+		"serial-device": "device",
+	}
+	projects, err := filepath.Glob(e2e.SourcePath("deploy/e2e/apps/testdata/setups/*"))
+	if err != nil || len(projects) == 0 {
+		t.Fatalf("found no projects: %v", err)
+	}
+
 	s := startDeployerShell(t)
 	archive := e2e.ComposeImage(t)
-	for _, image := range []string{"nginx", "adminer", "postgres:17"} {
-		e2e.CLI(t, "image", "push", archive, "--name", image)
+	pushed := map[string]bool{}
+	for _, dir := range append(projects, e2e.SourcePath("deploy/examples/compose")) {
+		file := filepath.Join(dir, "compose.yaml")
+		text, err := os.ReadFile(file)
+		e2e.NoError(t, err)
+		for _, match := range composeImage.FindAllStringSubmatch(string(text), -1) {
+			if image := match[1]; !pushed[image] {
+				e2e.CLI(t, "image", "push", archive, "--name", image)
+				pushed[image] = true
+			}
+		}
+
+		plan := "DB_PASSWORD=x muster compose -f " + file + " up --dry-run"
+		if reason := denied[filepath.Base(dir)]; reason != "" {
+			s.run("! "+plan, reason)
+		} else {
+			s.run(plan, "+ /shop/")
+		}
 	}
-	file := e2e.SourcePath("deploy/examples/compose/compose.yaml")
-	s.run("DB_PASSWORD=x muster compose -f "+file+" up --dry-run", "+ /shop/db (new)")
 }
+
+var composeImage = regexp.MustCompile(`image: ([\w/:.-]+)`)
