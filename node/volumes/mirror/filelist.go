@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -241,7 +242,7 @@ func describeDifference(ctx context.Context, found *tree.WalkEntry, want *listed
 	}
 
 	if err := hashContent(ctx, found, got.setChunk); err != nil {
-		return fmt.Sprintf("is unreadable (%v)", errors.Unwrap(err))
+		return fmt.Sprintf("is unreadable (%v)", cmp.Or(errors.Unwrap(err), err)) // without the path
 	}
 	if !maps.Equal(got.chunks, want.chunks) {
 		return "has the wrong content"

@@ -50,9 +50,14 @@ func isUnknownOperation(err error) bool {
 	return ok && strings.Contains(failure.Message, "unknown operation")
 }
 
-// FindDamage has a node read all data of a standby copy. It returns the damaged files, or "". A node before release
-// 0.6.0 has no digests, so it finds none. progress may be nil.
+// FindDamage returns the damaged files of a standby copy, or "". Its node reads all data, unless it already knows them.
+// A node before release 0.6.0 has no digests, so it finds none. progress may be nil.
 func (w *Worker) FindDamage(ctx context.Context, at placement.Reservation, progress func(wire.Progress)) (string, error) {
+	state, err := w.inspect(ctx, services.VolumeSet{Reservation: at})
+	if err != nil || state.Damage != "" {
+		return damageOf(state, nil), err
+	}
+
 	result, err := w.call(ctx, at, wire.Request{Operation: wire.VerifyCopy}, progress, nil)
 	if damage := damageOf(result, err); damage != "" || isUnknownOperation(err) {
 		return damage, nil
