@@ -3,10 +3,12 @@
 package volumes
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"muster/deploy/e2e"
+	"muster/deploy/release"
 )
 
 func TestComposeVolumeKeepsItsStandbyCopy(t *testing.T) {
@@ -34,5 +36,50 @@ func TestComposeVolumeKeepsItsStandbyCopy(t *testing.T) {
 	live := awaitCopy(t, run, "shop/db", "live", time.Time{})
 	if got := run("exec", "shop/db", "--", "cat", "/v/table"); got != "row\n" || live.Name != first.Name {
 		t.Errorf("got %q from %+v, want the row from %+v", got, live, first)
+	}
+}
+
+// upgradeRunningNodes does not wait for the nodes that are down.
+func (o orders) upgradeRunningNodes() {
+	o.t.Helper()
+	running := o.Running()
+	for _, d := range running {
+		e2e.NoError(o.t, d.Stop())
+		d.Muster = e2e.Binary
+	}
+	for _, d := range running {
+		e2e.NoError(o.t, d.Start())
+	}
+	e2e.Await(o.t, "the copy to be ready", func() bool {
+		out, err := e2e.TryCLI("volume", "show", "shop/db", "--api", o.api(), "-o", "json")
+		return err == nil && strings.Contains(string(out), `"ready"`)
+	})
+}
+
+func TestCopyOfEarlierReleaseRecoversWithoutAnotherPass(t *testing.T) {
+	for kind, volume := range volumeKinds {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			o := startOrders(t, e2e.Release(t, release.Format6), volume)
+			o.nodeWith("live").Kill()
+			o.upgradeRunningNodes()
+			o.run("volume", "recover", "shop/db")
+			o.expectFiles("customers", "orders")
+		})
+	}
+}
+
+func TestCopyOfEarlierReleaseNamesItsDamageAfterOnePass(t *testing.T) {
+	for kind, volume := range volumeKinds {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			o := startOrders(t, e2e.Release(t, release.Format6), volume)
+			o.upgradeRunningNodes()
+			awaitCopy(t, o.run, "shop/db", "standby", time.Now())
+			o.loseSourceAndFile()
+			o.reject(missingOrders, "volume", "recover", "shop/db")
+			o.run("volume", "recover", "shop/db", "--force")
+			o.expectFiles("customers")
+		})
 	}
 }
