@@ -39,7 +39,7 @@ func (f *Feature) browseRoutes() []feature.Route {
 			routes = append(routes, feature.Route{Pattern: pattern, Handle: h, At: feature.OnReceiver, Audience: a})
 		}
 	}
-	add(feature.Everyone, "overview", "tasks", "task", "nodes")
+	add(feature.Everyone, "overview", "tasks", "task", "log-sources", "nodes")
 	add(feature.ClusterReaders, "sites", "frameworks", "roles", "offers", "events")
 	return append(routes, f.nodeTableRoute(feature.FromHTTPHandler(here)))
 }
