@@ -284,8 +284,8 @@ func TestEndlessWaitFailsDeployment(t *testing.T) {
 	}
 }
 
-// fillNodes lets the three nodes report that all their CPUs are in use.
-func (w trialWorld) fillNodes() {
+// reportUsage lets the three nodes report that all of one resource is in use.
+func (w trialWorld) reportUsage(name string) {
 	all, err := resource.Parse(trialResources)
 	if err != nil {
 		w.t.Fatal(err)
@@ -293,7 +293,7 @@ func (w trialWorld) fillNodes() {
 	w.cluster.Unoffered = func() (list []placement.Machine) {
 		for _, host := range []string{"a", "b", "c"} {
 			info := &mesos.AgentInfo{Id: &mesos.AgentID{Value: new("agent-" + host)}, Hostname: &host, Resources: all.Proto()}
-			list = append(list, placement.MachineOf(info, all.Proto()...).WithUsage(all.Named("cpus").Proto(), false))
+			list = append(list, placement.MachineOf(info, all.Proto()...).WithUsage(all.Named(name).Proto(), false))
 		}
 		return list
 	}
@@ -301,7 +301,7 @@ func (w trialWorld) fillNodes() {
 
 func TestSelfBlockedUpdate(t *testing.T) {
 	w := newTrialWorld(t, `"instances":3,"cpus":3`)
-	w.fillNodes()
+	w.reportUsage("cpus")
 	w.wantStops(0, trialUpdate, "wait 10s")
 	w.wantVerdict(VerdictFailed, "set upgradeStrategy.minimumHealthCapacity to 0.666")
 
@@ -312,6 +312,25 @@ func TestSelfBlockedUpdate(t *testing.T) {
 	w.wantStops(1, `change /web force :: {"cpus":3}`, "wait 10s")
 	w.wantStops(0, "wait 30s", "offer a "+trialResources, "is web#4 RUNNING", "wait 9s")
 	w.wantStops(1, "wait 1s")
+}
+
+func TestUpdateBlockedByItsOwnQuota(t *testing.T) {
+	q := newQuotaWorld(t)
+	q.cluster.StableUpdates = func() bool { return true }
+	q.quota["cpus"] = 2
+	q.expect(2, 2, `run :: {"id":"/shop/web","cmd":"v1","instances":2}`)
+	w := trialWorld{q.world}
+	w.reportUsage("disk")
+
+	q.expect(2, 2, q.all("/shop/web", "RUNNING"), `change /shop/web :: {"cmd":"v2"}`)
+	w.wantStops(0, "wait 5s")
+	if v := w.s.Summary(w.now, "/shop/web").Verdict; v.Kind != FailureSelfBlocked || !strings.Contains(v.Cause, "quota") {
+		t.Errorf("got the verdict %+v", v)
+	}
+
+	// The quota of an old instance is too small for a larger one.
+	w.wantStops(0, `change /shop/web force :: {"cpus":2,"upgradeStrategy":{"minimumHealthCapacity":0.9}}`, "wait 1m")
+	w.wantStops(1, `change /shop/web force :: {"cpus":1}`, "wait 10s")
 }
 
 func TestStartChecksApplyToNewTasksOnly(t *testing.T) {

@@ -220,7 +220,11 @@ func (a assessment) why(machines []placement.Machine, holders placement.Holders)
 		return a.explain(a.Problem)
 	case a.Verdict.Failed() && len(a.Exited) == 0:
 		v := a.explainedVerdict(machines, holders)
-		return a.explain("the deployment has failed: " + v.Cause + "; " + v.Remedy)
+		text := "the deployment has failed: " + v.Cause
+		if v.Kind == services.FailureSelfBlocked { // a problem adds the other remedies by itself
+			text += "; " + v.Remedy
+		}
+		return a.explain(text)
 	case a.Waiting:
 		return a.explain(whyWaiting(a.Summary, machines, holders))
 	case a.Changing, a.App.Instances > 0 && (len(a.Exited) == a.App.Instances || a.Ready < a.App.Instances):
