@@ -13,7 +13,8 @@ import (
 // binaryRows selects the rows that measure only the binary given by -muster.
 const binaryRows = `run/accept-to-running run/tasks-1000 run/stand-1000 run/memory-per-task run/idle-* run/cli*
 	run/start-to-first-task run/ingress run/image-* run/volume-move run/transfer-*
-	service/deploy-1000 service/replace nomad/* swarm/* survive/* network/* fleet/* measure/cpu-accuracy measure/p99-ratio`
+	service/deploy-1000 service/replace service/first-deployment
+	nomad/* swarm/* survive/* network/* fleet/* measure/cpu-accuracy measure/p99-ratio`
 
 // smallHeapRows is the prefix of the rows that are compared without garbage collection. One collection takes longer
 // than their timed part, and whether it falls into that part depends on what the benchmark allocates at startup.
