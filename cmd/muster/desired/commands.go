@@ -126,7 +126,7 @@ there are no differences, 2 if there are, and 1 after an error.`
 	c.Flags().BoolVar(&prune, "prune", false, "remove the objects that no file defines")
 	c.Flags().BoolVar(&massRemoval, "allow-mass-removal", false, "let --prune remove more than half of the objects of a kind")
 	cli.AddWaitFlag(c, true)
-	c.Flags().DurationVar(&s.undoAfter, "undo-after", 0, "roll back changed services that are not ready within this time, such as 5m (default: never)")
+	c.Flags().DurationVar(&s.undoAfter, "undo-after", 0, "roll back changed services that are not stable within this time, such as 5m (default: never)")
 	cli.AddDryRunFlag(c)
 	cli.RequireWait(c, "prune")
 	return cli.MarkDestructive(c)
