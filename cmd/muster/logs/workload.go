@@ -33,7 +33,7 @@ func (p *Printer) History(q logsource.Query) (h History, err error) {
 
 	params := url.Values{"service": {q.Service}, "job": {q.Job}, "since": {age(q.Since)}, "until": {age(q.Until)}}
 	err = p.nodes.GetJSON(p.cmd.Context(), logsource.Path+"?"+params.Encode(), &h.List)
-	if cli.HasStatus(err, http.StatusNotFound) {
+	if cli.HasStatus(err, http.StatusNotFound, http.StatusForbidden) { // only admins get a 404 for an unknown list
 		h.List, err = p.selectLocally(q)
 	}
 
