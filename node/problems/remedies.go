@@ -22,7 +22,7 @@ func Remedyf(format string, args ...any) string {
 type Repair struct {
 	Unplaced bool // an instance is waiting for a suitable node
 	Failed   bool // an instance of the current configuration has crashed or is unhealthy
-	// ObstacleRemedy is set if the cluster's nodes or quotas rule out the definition.
+	// ObstacleRemedy is set if the cluster's nodes or quotas rule out the definition, or its update blocks itself.
 	ObstacleRemedy string
 	// Stable is the number of the latest stable version with another configuration, or 0.
 	Stable int
@@ -104,8 +104,8 @@ func offlineRemedy(service string) string {
 // ingressRemedy suggests a member of the quorum, because those are the most likely to accept connections.
 func (s *Snapshot) ingressRemedy() string {
 	var best Node
-	for n := range s.currentReports() {
-		if best.Peer == "" || n.inQuorum() && !best.inQuorum() {
+	for _, n := range s.Nodes {
+		if !n.offline() && (best.Peer == "" || (n.inQuorum() && !best.inQuorum())) {
 			best = n
 		}
 	}

@@ -55,6 +55,9 @@ func (a assessment) observe(machines []placement.Machine) problems.Service {
 		Quarantined: a.Problem != "", NoNode: a.NoNode != "", Global: a.App.IsGlobal(), Changing: a.Changing,
 		MixesData: a.App.MixesNodeData(), ComposeName: a.App.ComposeName(),
 	}
+	if a.Verdict.Failed() && len(a.Exited) == 0 { // a problem has a separate field for the remedy
+		s.Why = a.explain("the deployment has failed: " + a.explainedVerdict(machines, nil).Cause)
+	}
 	if a.Waiting {
 		s.WaitingSince = a.Since
 	}

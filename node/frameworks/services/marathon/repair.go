@@ -16,6 +16,8 @@ func (a assessment) repair(s *services.Scheduler) problems.Repair {
 	}
 	if a.Obstacle != nil {
 		r.ObstacleRemedy = a.Obstacle.Remedy
+	} else if a.Verdict.Failed() && a.Verdict.Kind == services.FailureSelfBlocked {
+		r.ObstacleRemedy = a.Verdict.Remedy
 	}
 	if a.condition == ConditionRunning && !r.Failed {
 		return r
