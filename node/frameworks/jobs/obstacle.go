@@ -34,6 +34,9 @@ func (s *Scheduler) explainWait(r *run, holders placement.Holders) (string, *pla
 		return "waiting: " + found.Cause, found
 	}
 	if r.queue != nil {
+		if nodes := r.template.obstacleCache.AbsentNodes(); nodes != "" {
+			return "waiting for a suitable node: " + nodes, nil
+		}
 		cost := s.quotaCost(r, r.tasksAtOnce(s.now))
 		if why := s.policy.QuotaShortage(tenant.PathOfJob(r.Job), cost); why != "" {
 			return "waiting: " + why, nil

@@ -133,12 +133,14 @@ func (m Machine) sizeRefusal(a *definition.App) Refusal {
 	return Refusal{}
 }
 
+const outOfService = "the node is out of service or disconnected"
+
 // Explain extends the refusals that were collected from offers. It adds an entry for each machine that can never run
 // the definition, replacing any existing refusal for the same agent. New entries get the timestamp given in the
 // parameter since. If only offline machines could run the definition, it returns only entries for them.
 // It also adds the causes that offers do not reveal: a role's quota, and a node that is unfit or out of service.
 func Explain(a *definition.App, images ImageSupport, refusals []Refusal, machines []Machine, since time.Time) []Refusal {
-	var never, awaited []Refusal
+	var never, awaited, closed []Refusal
 	online, hasVolume := 0, map[string]bool{}
 	for _, r := range refusals {
 		hasVolume[r.Agent] = r.Reason == NoReservation
@@ -152,8 +154,14 @@ func Explain(a *definition.App, images ImageSupport, refusals []Refusal, machine
 		case !m.offline && r.Reason == InsufficientDisk && hasVolume[r.Agent]: // the instance needs no new volume
 			online++
 		case !m.offline:
-			if online++; r.Reason != "" {
+			online++
+			if r.Reason != "" {
 				never = append(never, r)
+			} else if m.closed {
+				closed = append(closed, Refusal{
+					Agent: m.node.Agent, Host: m.node.Host, Time: since, Reason: UnfulfilledConstraint,
+					Text: cmp.Or(m.Fault(a), outOfService),
+				})
 			}
 		case r.Reason == "":
 			awaited = append(awaited, Refusal{
@@ -180,11 +188,18 @@ func Explain(a *definition.App, images ImageSupport, refusals []Refusal, machine
 			refusals[at].Reason = UnfulfilledConstraint
 			refusals[at].Text = m.Fault(a)
 		case known && refusals[at].Unoffered && m.closed:
-			refusals[at].Text += "; the node is out of service or disconnected"
+			refusals[at].Text += "; " + outOfService
 		case known && refusals[at].IsShortage():
 			refusals[at] = cmp.Or(m.quotaRefusal(a, refusals[at].Time), refusals[at])
 		case len(refusals) == 0 && !a.IsGlobal(): // a role at its limit may get no offers
 			if r := m.quotaRefusal(a, since); r.Reason != "" {
+				refusals = append(refusals, r)
+			}
+		}
+	}
+	if len(never)+len(closed) == online && !a.IsGlobal() { // only the closed machines are suitable
+		for _, r := range closed {
+			if _, known := position[r.Agent]; !known {
 				refusals = append(refusals, r)
 			}
 		}

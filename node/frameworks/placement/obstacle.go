@@ -73,10 +73,7 @@ func (p Policy) QuotaShortage(path string, cost tenant.Amounts) string {
 // NodeObstacle returns an obstacle if w.Tasks tasks cannot run on the machines at once, even if those are idle. It
 // returns nil if they may, or if there are no machines.
 func NodeObstacle(w Waiting, machines []Machine) *Obstacle {
-	a := *w.App
-	a.AcceptedResourceRoles = nil // the machines' resources do not show dynamic reservations
-	request := &Request{App: &a}
-
+	request := idleRequest(w)
 	byKind := map[ObstacleKind][]Refusal{}
 	capacity := 0
 	for _, m := range machines {
@@ -85,7 +82,7 @@ func NodeObstacle(w Waiting, machines []Machine) *Obstacle {
 			byKind[kind] = append(byKind[kind], Refusal{Agent: m.node.Agent, Host: m.node.Host, Text: why})
 			continue
 		}
-		capacity += m.maxTasks(&a, w.Tasks)
+		capacity += m.maxTasks(request.App, w.Tasks)
 		if capacity >= w.Tasks {
 			return nil
 		}
@@ -105,6 +102,13 @@ func NodeObstacle(w Waiting, machines []Machine) *Obstacle {
 		}
 	}
 	return nil
+}
+
+// idleRequest returns the request for a first task.
+func idleRequest(w Waiting) *Request {
+	a := *w.App
+	a.AcceptedResourceRoles = nil // the machines' resources do not show dynamic reservations
+	return &Request{App: &a}
 }
 
 // obstacle returns why the idle machine cannot run a first task. The reason is "" if it can.

@@ -114,3 +114,22 @@ func TestExplainNamesTheFaultOfAnUnfitNode(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
+
+func TestWaitNamesTheOnlySuitableNodeIfItIsOutOfService(t *testing.T) {
+	small := agentWithCPUs("small", 2, registry.Agent_ADMITTED)
+	large := agentWithCPUs("large", 8, registry.Agent_ADMITTED)
+	large.Deactivated = new(true)
+	machines := []Machine{MachineOf(small.GetInfo()), MachineOf(large.GetInfo()).WithUsage(nil, true)}
+
+	for cpus, named := range map[float64]bool{1: false, 4: true, 16: false} {
+		a := &definition.App{Role: "*", CPUs: cpus}
+		var cache ObstacleCache
+		new(ObstacleFinder).Find(policyWithAgents(large, small), Waiting{App: a, Tasks: 1}, &cache)
+
+		for _, got := range []string{cache.AbsentNodes(), ListRefusals(Explain(a, nil, nil, machines, time.Time{}), nil)} {
+			if strings.Contains(got, "large ("+outOfService) != named {
+				t.Errorf("%g CPUs: got %q", cpus, got)
+			}
+		}
+	}
+}

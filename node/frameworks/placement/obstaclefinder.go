@@ -21,13 +21,17 @@ type ObstacleCache struct {
 	generation int
 	waiting    Waiting
 	obstacle   *Obstacle
+	absent     string
 }
+
+// AbsentNodes describes the suitable nodes of the last Find if none of them is in service. Otherwise it returns "".
+func (c *ObstacleCache) AbsentNodes() string { return c.absent }
 
 // Find returns the NodeObstacle of waiting tasks, or nil. Offline and drained nodes count, because they may return.
 func (f *ObstacleFinder) Find(p Policy, w Waiting, cache *ObstacleCache) *Obstacle {
 	f.refresh(p.Agents())
 	if cache.generation != f.generation || !reflect.DeepEqual(cache.waiting, w) {
-		*cache = ObstacleCache{f.generation, w, NodeObstacle(w, f.machines)}
+		*cache = ObstacleCache{f.generation, w, NodeObstacle(w, f.machines), f.absentNodes(w)}
 	}
 	if cache.obstacle == nil {
 		return nil
@@ -39,6 +43,22 @@ func (f *ObstacleFinder) Find(p Policy, w Waiting, cache *ObstacleCache) *Obstac
 		found.Remedy = "wait for the autoscaler of its pool; if that adds no node, " + found.Remedy
 	}
 	return &found
+}
+
+func (f *ObstacleFinder) absentNodes(w Waiting) string {
+	request := idleRequest(w)
+	var absent []Refusal
+	for a, at := range f.positions {
+		m := f.machines[at]
+		if _, why := m.obstacle(request, w.Images); why != "" {
+			continue
+		}
+		if a.GetStatus() == registry.Agent_ADMITTED && !a.GetDeactivated() {
+			return ""
+		}
+		absent = append(absent, Refusal{Host: m.node.Host, Text: outOfService})
+	}
+	return ListRefusals(absent, nil)
 }
 
 // refresh parses the agents that have changed.

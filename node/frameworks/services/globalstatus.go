@@ -69,7 +69,7 @@ func (sv *Service) globalStatus(now time.Time) *GlobalStatus {
 		}
 	}
 	if len(unfit) > 0 {
-		parts = append(parts, "waiting for repair: "+placement.ListRefusals(unfit, nil))
+		parts = append(parts, "cannot start on "+placement.ListRefusals(unfit, nil))
 	}
 	for _, i := range sv.Instances {
 		if i.Lost {

@@ -1,6 +1,7 @@
 package services
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -74,7 +75,7 @@ func (sv *Service) drainingAgents() (agents []string) {
 // unfitNodeDelay is how long a global service waits before its status reads all nodes. Most waits are shorter.
 const unfitNodeDelay = 3 * time.Second
 
-// unfitNodes returns the faults of the nodes that a global service waits for, by agent ID.
+// unfitNodes returns why free resources would not help on the nodes that a global service waits for, by agent ID.
 func (sv *Service) unfitNodes(now time.Time) map[string]string {
 	if len(sv.global.waiting) == 0 || sv.since.IsZero() || now.Sub(sv.since) < unfitNodeDelay {
 		return nil
@@ -82,7 +83,7 @@ func (sv *Service) unfitNodes(now time.Time) map[string]string {
 	faults := map[string]string{}
 	for _, m := range sv.recentMachines() {
 		if agent := m.Node().Agent; sv.global.waiting[agent] != nil {
-			faults[agent] = m.Fault(sv.Active)
+			faults[agent] = cmp.Or(m.Fault(sv.Active), m.PermanentRefusal(sv.Active).Text)
 		}
 	}
 	return faults
