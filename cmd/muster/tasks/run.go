@@ -442,7 +442,9 @@ func (r *run) handleUpdate(ctx context.Context, s *client.Session, status *mesos
 	}
 	started := slices.Contains(t.states, mesos.TaskState_TASK_RUNNING)
 	t.states = append(t.states, state)
-	r.out.update(t, status)
+	if !r.o.isInteractive() || state != mesos.TaskState_TASK_FINISHED { // the container's status is not the command's
+		r.out.update(t, status)
+	}
 	switch {
 	case state == mesos.TaskState_TASK_RUNNING && r.o.isInteractive():
 		r.running <- status

@@ -26,6 +26,9 @@ import (
 // finalStatusTimeout limits the wait for the status update that explains why a session has failed.
 const finalStatusTimeout = 2 * time.Second
 
+// killedExitCode stands for SIGKILL. A session's status does not show whether the OOM killer has sent it.
+const killedExitCode = 128 + 9
+
 func (o runOptions) isInteractive() bool { return o.stdin || o.terminal }
 
 // checkInteractive rejects the options that conflict with -i and -t.
@@ -117,5 +120,12 @@ func (r *run) runSession(ctx context.Context, status *mesos.TaskStatus) error {
 		s.BuiltIn = session.Run
 		s.Args = []string{""} // the image's command, in its working directory
 	}
-	return container.RunOneOff(ctx, s)
+
+	err = container.RunOneOff(ctx, s)
+	exit, _ := errors.AsType[cli.ExitError](err)
+	if exit.Code == killedExitCode && ctx.Err() == nil {
+		exit.Err = fmt.Errorf("%w; if it needs more than %g MB of memory, raise --mem", exit.Err, r.o.mem)
+		return exit
+	}
+	return err
 }

@@ -51,4 +51,9 @@ func TestDeployerRunsInteractivelyAndCopiesFiles_Long(t *testing.T) {
 		t.Errorf("cat printed %q, %v", out, err)
 	}
 	ann.mustFail("no-such-program", append(run, "no-such-program")...)
+
+	out, err := exec.Command(e2e.Binary, append(run, "sh", "-c", "kill -9 $$")...).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "raise --mem") || strings.Contains(string(out), "FINISHED") {
+		t.Errorf("a killed command printed %q, %v", out, err)
+	}
 }
