@@ -81,7 +81,7 @@ func TestRequestErrorsNameTheLine(t *testing.T) {
 		"id: a\ninstanses: 3":  {2, `did you mean "instances"`},
 		"id: a\ncmd: x\nid: b": {3, "already defined"},
 
-		"name: a\nservices: {web: {image: b}}": {2, "muster compose up"},
+		"name: a\nservices: {web: {image: b}}": {2, "muster compose --file FILE up"},
 		"id: a\nservices: {}":                  {2, `unknown field "services"`},
 	} {
 		_, err := schema.ParseRequest([]byte(body))
