@@ -109,13 +109,16 @@ func (d GroupDefaults) expandImage(name string) string {
 }
 
 // userWithoutImage returns the default user of a task on the node's file system. The group's frameworks get the same.
-// A workload that runs as another user keeps it, because that user owns its files.
+// A workload that runs as another user keeps it if that user may own files in volumes or on the node.
 func (d GroupDefaults) userWithoutImage() string {
 	settings, _ := d.Policy.Directory().Settings.Find(d.Path)
 	if d.Home == "" || !slices.Contains(settings.Allow, tenant.NoImage) {
 		return ""
 	}
-	if d.Previous != nil && !slices.Contains(Users(d.Previous), acl.UnprivilegedUser) {
+
+	old := d.Previous
+	hasFiles := old != nil && (old.Pod != nil || old.Image() == "" || len(old.Container.Volumes) > 0)
+	if hasFiles && !slices.Contains(Users(old), acl.UnprivilegedUser) {
 		return ""
 	}
 	return acl.UnprivilegedUser

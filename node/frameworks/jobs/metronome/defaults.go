@@ -1,6 +1,8 @@
 package metronome
 
 import (
+	"cmp"
+
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/placement"
@@ -55,6 +57,8 @@ func (r *request) furtherErrors(job *jobs.Job) error {
 	if err != nil {
 		return err
 	}
+	a.CPUs, a.Mem = cmp.Or(a.CPUs, 1), cmp.Or(a.Mem, 1) // a missing request must not also count as a missing limit
+
 	previousRole := ""
 	if old := r.scheduler.Definition(job.ID); old != nil {
 		previousRole = old.Run.Role

@@ -14,7 +14,9 @@ const deployFiles = "PUT /v2/apps?partialUpdate=false&force=true"
 
 // teamAPI returns an API whose caller is a deployer in /shop, which has a quota.
 func teamAPI(t *testing.T, quotaLimits bool) *API {
-	groups := tenant.Groups{"/shop": {ID: "/shop", Quota: tenant.Quota{"cpus": 2, "mem": 65536}}}
+	groups := tenant.Groups{
+		"/shop": {ID: "/shop", Quota: tenant.Quota{"cpus": 2, "mem": 65536}, Allow: []tenant.Allowance{tenant.NoImage}},
+	}
 	api, _ := startAPIWithPolicy(t, nil, placementtest.Policy(&placementtest.Cluster{
 		Tenants:     func() tenant.Directory { return tenant.NewDirectory(groups, nil) },
 		QuotaLimits: func() bool { return quotaLimits },
@@ -96,5 +98,15 @@ func TestOneResponseHasTheErrorsOfAllServices(t *testing.T) {
 		if !strings.Contains(body, want) {
 			t.Errorf("%q is missing from %s", want, body)
 		}
+	}
+}
+
+func TestServiceWithVolumesKeepsItsUserWithoutAnImage(t *testing.T) {
+	const volumes = `"volumes":[{"containerPath":"data","persistent":{"size":1}}]`
+	for fields, code := range map[string]int{`"type":"MESOS"`: 200, volumes: 403} {
+		expect(t, teamAPI(t, true), []exchange{
+			{deployFiles, `[{"id":"/shop/a","container":{"docker":{"image":"x"},` + fields + `}}]`, 200, ""},
+			{deployFiles, `[{"id":"/shop/a","cmd":"x","container":{` + fields + `}}]`, code, ""},
+		}...)
 	}
 }
