@@ -198,6 +198,14 @@ func fetchNodeRows(
 	}
 	query := filter.Query()
 	query.Set("values", "true")
+	for n, name := range query["service"] {
+		home, err := cli.Home(ctx, nodes)
+		if err != nil {
+			return nil, "", err
+		}
+		query["service"][n] = home.Path(name)
+	}
+
 	table, err := cli.GetNodeTable(ctx, nodes, query)
 	if err == nil && len(table.Rows) == 0 {
 		noteKnownValues(c, query, table.Values)

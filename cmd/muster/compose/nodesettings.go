@@ -3,6 +3,7 @@ package compose
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -24,7 +25,8 @@ func (u *update) settingsOf(t target) *allow.Node {
 		u.settings = map[string]*allow.Node{}
 		query := url.Values{"device": devicesOf(u.project.Units...)}
 		var all apitypes.NodeResponses[profile.Report]
-		if err := u.nodes.GetJSON(u.cmd.Context(), cli.NodePath(profile.ReportPath, "*", query), &all); err != nil {
+		err := u.nodes.GetJSON(u.cmd.Context(), cli.NodePath(profile.ReportPath, "*", query), &all)
+		if err != nil && !cli.HasStatus(err, http.StatusForbidden) { // deployers are told which settings they need
 			warnf(u.cmd, "cannot read the settings of the nodes: %v", err)
 		}
 		for _, r := range all.Nodes {

@@ -59,6 +59,15 @@ func printSteps(out *output.Printer, result diagnose.Result) {
 }
 
 func check(ctx context.Context, nodes *client.Client, fromText, toText string) (result diagnose.Result, err error) {
+	home, err := cli.Home(ctx, nodes)
+	if err != nil {
+		return result, err
+	}
+	if home != "" {
+		return result, fmt.Errorf("you are limited to group %s, and the check reads the network state of whole nodes: "+
+			"ask an admin, or see your services' addresses and allowed clients with `muster network services`", home)
+	}
+
 	var members apitypes.NodesView
 	if err := nodes.GetJSON(ctx, "/muster/v1/nodes", &members); err != nil {
 		return result, err

@@ -26,15 +26,17 @@ func getAddresses(c *cobra.Command, nodes *client.Client, id string) (marathon.A
 	return overview.Addresses, err
 }
 
+// dnsNames omits the Mesos name of a service on the bridge network. That name resolves to the nodes, which do not listen
+// on the container's ports.
 func dnsNames(a *marathon.App, at marathon.Addresses) string {
-	text := fmt.Sprintf("%s (instance 0: %s)", dns.ServiceName(a.ID), dns.InstanceName(a.ID, 0))
-	if a.NetworkMode() == definition.BridgeNetwork {
-		text += " for host ports only"
+	mesosNames := fmt.Sprintf("%s (instance 0: %s)", dns.ServiceName(a.ID), dns.InstanceName(a.ID, 0))
+	switch {
+	case at.Name == "":
+		return mesosNames
+	case a.NetworkMode() == definition.BridgeNetwork:
+		return fmt.Sprintf("%s (instance 0: 0.%[1]s)", at.Name)
 	}
-	if at.Name != "" {
-		return at.Name + ", " + text
-	}
-	return text
+	return at.Name + ", " + mesosNames
 }
 
 // networkRows describes a service's addresses and allowed clients.

@@ -14,15 +14,16 @@ import (
 // deployerShell is the shell of a deployer in /shop, which has a quota.
 type deployerShell struct {
 	t          *testing.T
+	node       *e2e.Node
 	dir, token string
 }
 
 // startDeployerShell starts a secured node. The test's other commands run as its admin.
 func startDeployerShell(t *testing.T) deployerShell {
-	e2e.StartComposeCluster(t)
+	node := e2e.StartComposeCluster(t)
 	e2e.CLI(t, "group", "set", "/shop", "--cpus", "6", "--mem", "4096")
 	token := e2e.CLI(t, "user", "add", "ann", "--role", "deployer", "--group", "/shop")
-	return deployerShell{t, t.TempDir(), strings.TrimSpace(string(token))}
+	return deployerShell{t, node, t.TempDir(), strings.TrimSpace(string(token))}
 }
 
 func (s deployerShell) write(name, text string) {
@@ -80,7 +81,9 @@ run: {cpus: 0.1, mem: 32, docker: {image: "web:1"}, cmd: 'until wget -qO- db.sho
 	s.run("muster apply --dry-run cluster", "no differences")
 	s.run(`muster task exec db -- sh -c 'echo $PASSWORD >/data/word'`)
 	s.run("muster job start report --follow", "sesame")
-	s.run("muster service show db", "db.shop.muster:80", ":8080/tcp -> 80")
+	s.run("muster service show db", "db.shop.muster:80", ":8080/tcp -> 80", "0.db.shop.muster")
+	s.run("muster node list --service db", "healthy")
+	s.run("! muster network check db db", "ask an admin")
 	s.run("! muster service show /db", "limited to group /shop")
 
 	s.run("muster volume backup db db.tar.zst", "/shop/db")

@@ -104,11 +104,11 @@ func TestDeployerPlansTheComposeFixtures(t *testing.T) {
 	if e2e.RerunIsolated(t) {
 		return
 	}
-	// These projects need access to their node, which only an admin can give.
+	// These projects need capabilities or access to their node, which only an admin can give.
 	denied := map[string]string{
 		"dnsmasq": "system port 53", "postfix": "system port 25", "vsftpd": "system port 21",
 		"dnsmasq-host": "the host network", "ping-host": "the host network", "node-exporter": "the host network",
-		"serial-device": "device",
+		"serial-device": `"device"`, "redis-cap-drop": `"cap-add"`,
 	}
 	projects, err := filepath.Glob(e2e.SourcePath("deploy/e2e/apps/testdata/setups/*"))
 	if err != nil || len(projects) == 0 {
@@ -131,7 +131,9 @@ func TestDeployerPlansTheComposeFixtures(t *testing.T) {
 
 		plan := "DB_PASSWORD=x muster compose -f " + file + " up --dry-run"
 		if reason := denied[filepath.Base(dir)]; reason != "" {
-			s.run("! "+plan, reason)
+			if out := s.run("! "+plan, reason); strings.Contains(out, "403 Forbidden") {
+				t.Errorf("%s: the output has a raw HTTP error", dir)
+			}
 		} else {
 			s.run(plan, "+ /shop/")
 		}
@@ -139,3 +141,24 @@ func TestDeployerPlansTheComposeFixtures(t *testing.T) {
 }
 
 var composeImage = regexp.MustCompile(`image: ([\w/:.-]+)`)
+
+func TestDeployerSeesWorkingAddressesInTheWebUI(t *testing.T) {
+	if e2e.RerunIsolated(t) {
+		return
+	}
+	s := startDeployerShell(t)
+	s.write("web.yaml", `
+id: web
+cpus: 0.1
+cmd: 'trap exit TERM; httpd -f & wait'
+expose: [{host: shop.example.org, port: 80}]
+publish: [{port: 8080, targetPort: 80}]
+container: {docker: {image: box}, portMappings: [{containerPort: 80}]}`)
+	s.run("muster service run web.yaml")
+
+	b := e2e.OpenBrowser(t, 1280, 900)
+	e2e.NoError(t, b.Open("http://"+s.node.API()+"/#/service/shop/web"))
+	e2e.NoError(t, b.Fill("[name=secret]", s.token))
+	e2e.NoError(t, b.Click("Sign in"))
+	e2e.NoError(t, b.WaitForText("web.shop.muster", ":8080/tcp to port 80", "shop.example.org is unreachable"))
+}
