@@ -60,6 +60,10 @@ func (s *Scheduler) RecordCopyList(now time.Time, agent string, listed []protect
 		return
 	}
 
+	// The copy that was in use last comes first, because it takes the place of a provisional record.
+	listed = slices.SortedStableFunc(slices.Values(listed), func(a, b protection.ShelvedCopy) int {
+		return cmp.Or(compareBool(b.Installed, a.Installed), cmp.Compare(b.Generation, a.Generation))
+	})
 	s.trackMovedVolumes(now, m.Node, listed)
 	setKey(&s.volumeIndex.searched, agent, true)
 	for _, id := range slices.Sorted(maps.Keys(s.volumeIndex.tracked)) {
@@ -121,14 +125,14 @@ func (s *Scheduler) recordListedCopy(now time.Time, sv *Service, found *Instance
 	competes := s.recoverer.current != nil && live != nil && c.Generation > 0 &&
 		(sv.volume.Shared || c.Generation > generation.First)
 	switch {
+	case live != nil && live.Agent == found.Agent && s.isPlaceholderFor(sv, live, c):
+		found.Staged = live.Staged
+		sv.deleteInstance(live)
+		sv.index(found)
+		s.storeInstance(found)
+		setKey(&sv.volume.listed, id, c)
 	case c.Installed && live != nil && live.Provisional && live.Agent == found.Agent:
-		if !s.recoverer.isAccepted(live) && sv.activeMove(live.Index) == nil { // the node has the live copy under this ID
-			found.Staged = live.Staged
-			sv.deleteInstance(live)
-			sv.index(found)
-			s.storeInstance(found)
-			setKey(&sv.volume.listed, id, c)
-		}
+		return // the node is about to give it the ID of live
 	case (competes || !c.Installed) && sv.mayClaimCopy(s.agentTable.byID[found.Agent].Node):
 		found.Generation = c.Generation
 		record := &protection.Standby{
@@ -139,6 +143,17 @@ func (s *Scheduler) recordListedCopy(now time.Time, sv *Service, found *Instance
 		s.standbys.store(record)
 		setKey(&sv.volume.listed, id, c)
 	}
+}
+
+// isPlaceholderFor reports whether a recovered record, which its node has never confirmed, stands for a copy that the
+// node lists under another ID. A move may have shelved that copy since.
+func (s *Scheduler) isPlaceholderFor(sv *Service, live *Instance, c protection.ShelvedCopy) bool {
+	_, exists := sv.volume.listed[live.ID()]
+	if exists || !live.Provisional || s.recoverer.isAccepted(live) || sv.activeMove(live.Index) != nil {
+		return false
+	}
+	listsInstalled := s.policy.AgentSupports(live.Agent, gate.V7)
+	return c.Installed || (c.Generation > 0 && listsInstalled)
 }
 
 // mayClaimCopy reports whether a node may have another copy. A confined one could invent copies, to attract the
