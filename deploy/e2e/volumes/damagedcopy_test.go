@@ -66,9 +66,20 @@ func (o orders) loseSourceAndFile() {
 	}))
 }
 
+// task returns the ID of the service's task. One that a recovery has left behind does not count.
+func (o orders) task() string {
+	o.t.Helper()
+	var all struct{ Tasks []struct{ ID, State string } }
+	e2e.Await(o.t, "one running task", func() bool {
+		err := o.Nodes[0].GetJSON(o.t.Context(), "/v2/tasks", &all)
+		return err == nil && len(all.Tasks) == 1 && all.Tasks[0].State == "TASK_RUNNING"
+	})
+	return all.Tasks[0].ID
+}
+
 func (o orders) expectFiles(want ...string) {
 	o.t.Helper()
-	got := e2e.CLI(o.t, "exec", "--api", o.api(), "shop/db", "--", "sh", "-c", "ls data; cat data/customers")
+	got := e2e.CLI(o.t, "exec", "--api", o.api(), o.task(), "--", "sh", "-c", "ls data; cat data/customers")
 	if string(got) != strings.Join(append(want, o.customers), "\n") {
 		o.t.Errorf("got %q, want the files %q and the customers %q", got, want, o.customers)
 	}

@@ -3,6 +3,7 @@
 package volumes
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -80,6 +81,38 @@ func TestCopyOfEarlierReleaseNamesItsDamageAfterOnePass(t *testing.T) {
 			o.reject(missingOrders, "volume", "recover", "shop/db")
 			o.run("volume", "recover", "shop/db", "--force")
 			o.expectFiles("customers")
+		})
+	}
+}
+
+// The snapshot has the copy in use as a standby copy. Only the leader needs the current release.
+func TestRestoredSnapshotLeavesTaskOnNewerGroupVolume(t *testing.T) {
+	for name, binary := range map[string]string{"current": e2e.Binary, "earlier": e2e.Release(t, release.Format6)} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			o := startOrders(t, binary, volumeKinds["group"])
+			saved := filepath.Join(t.TempDir(), "snapshot")
+			o.run("cluster", "snapshot", "save", saved)
+			o.nodeWith("live").Kill()
+			o.run("volume", "recover", "shop/db")
+			task := o.task()
+			used := awaitCopy(t, o.run, "shop/db", "live", time.Time{})
+			e2e.CLI(t, "exec", "--api", o.api(), task, "--", "touch", "data/refunds")
+
+			leader := o.Nodes[0]
+			leader.Kill()
+			leader.Muster = e2e.Binary
+			e2e.CLI(t, "cluster", "snapshot", "restore", saved, "--dir", leader.Dir, "--confirm", "muster")
+			leader.MustStart()
+			e2e.Await(t, "a conflict", func() bool { return o.differences()["conflict"] != nil })
+			o.run("volume", "verify", used.Name)
+			o.reject(used.Name, "volume", "recover", "shop/db")
+
+			o.run("volume", "recover", used.Name, "--index", "0")
+			if got := o.task(); got != task {
+				t.Errorf("the task %s has replaced %s", got, task)
+			}
+			o.expectFiles("customers", "orders", "refunds")
 		})
 	}
 }

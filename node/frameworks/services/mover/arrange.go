@@ -23,9 +23,7 @@ func arrangementKey(a protection.Arrangement) string {
 
 // runArrangement makes one attempt to put a copy of a group volume in its place.
 func (w *Worker) runArrangement(ctx context.Context, a protection.Arrangement) {
-	place := &wire.Arrangement{Action: wireActions[a.Action], Used: a.Used}
-	request := wire.Request{Operation: wire.Arrange, Arrangement: place}
-	result, err := w.call(ctx, a.Copy, request, nil, nil)
+	result, err := w.arrange(ctx, a)
 	if ctx.Err() != nil {
 		return
 	}
@@ -45,6 +43,23 @@ func (w *Worker) runArrangement(ctx context.Context, a protection.Arrangement) {
 		s.FinishArrangement(now, report)
 		return nil
 	})
+}
+
+// arrange sends the request. A copy that is newer than its record stays in place, and the result has its generation.
+func (w *Worker) arrange(ctx context.Context, a protection.Arrangement) (wire.Result, error) {
+	place := &wire.Arrangement{Action: wireActions[a.Action], Used: a.Used}
+	result, err := w.call(ctx, a.Copy, wire.Request{Operation: wire.Arrange, Arrangement: place}, nil, nil)
+	if failure, ok := errors.AsType[*wire.Error](err); !ok || failure.Missing || a.Action != protection.Shelve {
+		return result, err
+	}
+
+	// A node rejects a copy in use before it compares the generations, and release 0.6.0 gives that error no type. The
+	// scheduler would stop the tasks on such a copy, although they may have the current data.
+	state, inspectErr := w.inspect(ctx, services.VolumeSet{Reservation: a.Copy})
+	if inspectErr != nil || state.Generation > a.Copy.Generation {
+		return state, inspectErr
+	}
+	return result, err
 }
 
 // maxSearchedNodes limits one call of FindGroupCopies, which delays a user's request.

@@ -1,9 +1,13 @@
 package mover
 
 import (
+	"context"
+	"net"
 	"testing"
 
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/wire"
 )
 
@@ -12,5 +16,46 @@ func TestTrackedVolumeFindsItsManualBackups(t *testing.T) {
 		if got := services.GroupVolumeID(v.Group, v.Name); got != v.BackupID() {
 			t.Errorf("got the ID %q, but backups have %q", got, v.BackupID())
 		}
+	}
+}
+
+// newWorkerWithNode returns a worker whose node responds by operation.
+func newWorkerWithNode(responses map[string]wire.Event) *Worker {
+	w := newStandbyRig().Worker
+	w.cfg.Dial = func(context.Context, string) (net.Conn, error) {
+		near, far := net.Pipe()
+		go func() {
+			request := must(wire.NewReader(far).Request())
+			_ = wire.NewWriter(far).Send(responses[request.Operation]) // or the call fails
+		}()
+		return near, nil
+	}
+	return w
+}
+
+func TestCopyInUseIsReportedAsNewerThanItsRecord(t *testing.T) {
+	w := newWorkerWithNode(map[string]wire.Event{
+		wire.Arrange: {Error: &wire.Error{Message: "a task uses the volume", InUse: true}},
+		wire.Check:   {Result: &wire.Result{Generation: 3}},
+	})
+	a := protection.Arrangement{Action: protection.Shelve, Copy: placement.Reservation{Agent: "office", Generation: 1}}
+	if got, err := w.arrange(t.Context(), a); err != nil || got.Generation != 3 {
+		t.Errorf("got %+v, %v; want the node's generation", got, err)
+	}
+
+	a.Copy.Generation = 3
+	if _, err := w.arrange(t.Context(), a); err == nil {
+		t.Error("a copy in use counts as shelved")
+	}
+}
+
+func TestKnownDamageIsReportedWithoutReadingTheCopy(t *testing.T) {
+	const want = `"data/1" is missing`
+	w := newWorkerWithNode(map[string]wire.Event{
+		wire.Check:      {Result: &wire.Result{Damaged: true, Damage: want}},
+		wire.VerifyCopy: {Error: &wire.Error{Message: "timeout"}},
+	})
+	if got, err := w.FindDamage(t.Context(), placement.Reservation{Agent: "office"}, nil); err != nil || got != want {
+		t.Errorf("got %q, %v; want %q", got, err, want)
 	}
 }
