@@ -86,7 +86,10 @@ func (w *world) resolve(now time.Time, d services.Difference, confirm bool) {
 	}
 	w.logf("resolve %s (confirm: %v): %s", d.ID, confirm, d.What)
 	w.trustWorkers()
-	named := func(service string) bool { return strings.Contains(d.What, service[1:]) }
+	named := func(service string) bool {
+		inInstanceID := strings.ReplaceAll(service[1:], "/", "_")
+		return strings.Contains(d.What, service[1:]) || strings.Contains(d.What, inInstanceID)
+	}
 	switch d.Kind {
 	case recovery.HeldWipe:
 		for _, h := range w.scheduler().HeldOperations() {
