@@ -88,9 +88,14 @@ func (rec *recoverer) unlistedAgents() (agents []string) {
 	return agents
 }
 
-// hasListed is also true for an agent whose release has no copies of group volumes.
+// hasListed is also true for an agent whose release has no copies of group volumes. The release of an agent that
+// this leader has never reached is unknown.
 func (s *state) hasListed(agent string) bool {
-	return s.volumeIndex.searched[agent] || !s.policy.AgentSupports(agent, gate.V6)
+	if s.volumeIndex.searched[agent] {
+		return true
+	}
+	format := s.policy.AgentFormat(agent)
+	return format < gate.V6 && (format != gate.V0 || s.isReachable(agent))
 }
 
 func (rec *recoverer) awaitsLists() bool {

@@ -194,7 +194,7 @@ func (sb *standbys) status(sv *Service, i *Instance, copies []*protection.Standb
 		st.Obstacle = cmp.Or(c.Error, st.Obstacle)
 	}
 	switch {
-	case down:
+	case down, sb.policy.AgentFormat(i.Agent) == gate.V0 && !sb.responds(i.Agent): // its release is unknown
 		st.Obstacle = i.Host + " does not respond"
 	case !sb.policy.AgentSupports(i.Agent, gate.V5):
 		st.Obstacle = i.Host + " runs an earlier release: upgrade it"
