@@ -39,7 +39,18 @@ func newEmptyTrialWorld(t *testing.T) trialWorld {
 	w.cluster.StableUpdates = func() bool { return true }
 	w.lead()
 	w.setAgents([]string{"a", "b", "c"})
+	for _, agent := range w.members {
+		agent.Info.Resources = w.nodeResources().Proto()
+	}
 	return w
+}
+
+func (w trialWorld) nodeResources() resource.Set {
+	all, err := resource.Parse(trialResources)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return all
 }
 
 func (w trialWorld) wantVerdict(state VerdictState, text string) {
@@ -286,10 +297,7 @@ func TestEndlessWaitFailsDeployment(t *testing.T) {
 
 // reportUsage lets the three nodes report that all of one resource is in use.
 func (w trialWorld) reportUsage(name string) {
-	all, err := resource.Parse(trialResources)
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	all := w.nodeResources()
 	w.cluster.Unoffered = func() (list []placement.Machine) {
 		for _, host := range []string{"a", "b", "c"} {
 			info := &mesos.AgentInfo{Id: &mesos.AgentID{Value: new("agent-" + host)}, Hostname: &host, Resources: all.Proto()}
