@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"muster/deploy/e2e"
+	"muster/node/client"
 )
 
 // A release is a version of a web server with two instances. The zero value works.
@@ -78,6 +79,7 @@ func (r release) composeFile() string {
     command: [sh, -c, %q]
     restart: always
     expose: [8080]
+    x-muster: {shutdownDelaySeconds: 5} # a busy machine needs over a second to take an instance out of rotation
     deploy: {replicas: 2, resources: {reservations: {cpus: "%g"}, limits: {memory: 32M}}}
 `, r.image, r.command, r.cpus)
 	if r.check != "" {
@@ -94,16 +96,17 @@ func writeRelease(t *testing.T, dir, text string) (file string) {
 }
 
 func TestCrashingReleaseFailsEveryDeployingCommand_Long(t *testing.T) {
+	if e2e.RerunIsolated(t) {
+		return
+	}
 	deployBadReleases(t, crashesLater)
 }
 
 // deployBadReleases updates a working service to each release with each method, all at once and as a group's deployer.
 func deployBadReleases(t *testing.T, releases ...release) {
-	if e2e.RerunIsolated(t) {
-		return
-	}
 	t.Setenv(e2e.MinReadyTimeVariable, "")
 	node := e2e.StartComposeCluster(t)
+	node.As(node.Token).Must("group", "set", "/shop", "--cpus", "500", "--mem", "8192")
 	deployer := node.As(node.As(node.Token).Must("user", "add", "ann", "--role", "deployer", "--group", "/shop"))
 
 	var cells sync.WaitGroup
@@ -132,13 +135,13 @@ func deployBadRelease(t *testing.T, deployer e2e.Caller, name string, prepare de
 	}
 
 	id := "shop/" + name + "/web"
-	working := deployer.Service(id).Tasks
+	working := listInstances(t, deployer.Node, id)
 	stopTraffic := sendTraffic(t, deployer.Node, id)
 	out, err := deploy(bad)
 	stopTraffic()
 
 	t.Log(out)
-	_, message, _ := strings.Cut(out, "muster: ")
+	message := out[max(0, strings.LastIndex(out, "muster: ")):]
 	if err == nil || ctx.Err() != nil || !strings.Contains(message, bad.cause) {
 		t.Errorf("got %v, want a failure with %q", err, bad.cause)
 	}
@@ -147,10 +150,25 @@ func deployBadRelease(t *testing.T, deployer e2e.Caller, name string, prepare de
 	if strings.HasPrefix(name, "compose") { // as in Docker, a container stops before its replacement starts
 		wanted = 1
 	}
-	kept := slices.DeleteFunc(deployer.Service(id).Tasks, func(i e2e.Instance) bool { return !slices.Contains(working, i) })
+	isNew := func(i e2e.Instance) bool { return !slices.Contains(working, i) }
+	kept := slices.DeleteFunc(listInstances(t, deployer.Node, id), isNew)
 	if len(kept) < wanted {
 		t.Errorf("%d working instances are left, want %d", len(kept), wanted)
 	}
+}
+
+func listInstances(t *testing.T, node *e2e.Node, id string) []e2e.Instance {
+	var list struct{ Tasks []e2e.Instance }
+	getJSON(t, node, "/v2/apps/"+id+"/tasks", &list)
+	return list.Tasks
+}
+
+// getJSON is like node.GetJSON, whose timeout is too short for a node with dozens of crashing tasks.
+func getJSON(t *testing.T, node *e2e.Node, path string, into any) {
+	c, err := node.Machine.Client(client.Config{})
+	e2e.NoError(t, err)
+	defer c.Close()
+	e2e.NoError(t, c.GetJSON(t.Context(), path, into))
 }
 
 // sendTraffic sends requests to a service's virtual IP until stop is called, and reports each one that fails.
@@ -160,8 +178,8 @@ func sendTraffic(t *testing.T, node *e2e.Node, id string) (stop func()) {
 		var tasks struct {
 			Tasks []struct{ IPAddresses []struct{ IPAddress string } }
 		}
-		e2e.NoError(t, node.GetJSON(t.Context(), "/v2/apps/"+id+"/tasks", &tasks))
-		e2e.NoError(t, node.GetJSON(t.Context(), "/muster/v1/browse/service?id=/"+id, &overview))
+		getJSON(t, node, "/v2/apps/"+id+"/tasks", &tasks)
+		getJSON(t, node, "/muster/v1/browse/service?id=/"+id, &overview)
 		for _, task := range tasks.Tasks {
 			if getPage(task.IPAddresses[0].IPAddress, e2e.AttemptTimeout) != "ok" {
 				return false
@@ -171,8 +189,8 @@ func sendTraffic(t *testing.T, node *e2e.Node, id string) (stop func()) {
 	})
 
 	ctx, cancel := context.WithCancel(t.Context())
-	var client sync.WaitGroup
-	client.Go(func() {
+	var sender sync.WaitGroup
+	sender.Go(func() {
 		sent := 0
 		for tick := time.Tick(250 * time.Millisecond); ctx.Err() == nil; <-tick {
 			sent++
@@ -184,11 +202,11 @@ func sendTraffic(t *testing.T, node *e2e.Node, id string) (stop func()) {
 	})
 	return func() {
 		cancel()
-		client.Wait()
+		sender.Wait()
 	}
 }
 
 func getPage(ip string, timeout time.Duration) string {
-	client := &http.Client{Timeout: timeout, Transport: &http.Transport{DisableKeepAlives: true}}
-	return strings.TrimSpace(e2e.BodyOrError(client.Get("http://" + ip + ":8080/")))
+	browser := &http.Client{Timeout: timeout, Transport: &http.Transport{DisableKeepAlives: true}}
+	return strings.TrimSpace(e2e.BodyOrError(browser.Get("http://" + ip + ":8080/")))
 }
