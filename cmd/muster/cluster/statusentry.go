@@ -17,7 +17,7 @@ func printEntries(out *output.Printer, entries []problems.Entry) (hidden int) {
 		// An entry with several problems may hold the only one of some kind.
 		case len(e.Groups) > 1:
 			hidden += printApplication(out, e)
-		case shown[first.Kind] > shownPerKind && !first.Recovery:
+		case shown[first.Kind] > shownPerKind && !isAlwaysShown(first):
 			hidden += first.Count
 		default:
 			out.Line("%-9s %s", string(e.Severity), summarizeGroup(first))
@@ -28,13 +28,16 @@ func printEntries(out *output.Printer, entries []problems.Entry) (hidden int) {
 	return hidden
 }
 
+// isAlwaysShown reports whether a problem may be the only hint at data that the user can still save.
+func isAlwaysShown(g problems.Group) bool { return g.Recovery || g.Kind == problems.CopyDiverged }
+
 const (
 	entryIndent  = "          "
 	memberIndent = entryIndent + "  "
 )
 
-// printApplication prints the recovery commands, and then the problems. Its limit applies to each volume, so that the
-// many copies of one do not hide the only copy of another. It returns the number of problems beyond that limit.
+// printApplication prints the recovery commands, and then the problems. It returns the number of problems beyond the
+// limit, which applies to each volume.
 func printApplication(out *output.Printer, e problems.Entry) (hidden int) {
 	count := 0
 	for _, g := range e.Groups {
@@ -58,7 +61,7 @@ func printApplication(out *output.Printer, e problems.Entry) (hidden int) {
 	shown := map[problems.GroupKey]int{}
 	for _, g := range e.Groups {
 		shown[g.GroupKey()]++
-		if shown[g.GroupKey()] > shownPerKind {
+		if shown[g.GroupKey()] > shownPerKind && !isAlwaysShown(g) {
 			hidden += g.Count
 			continue
 		}

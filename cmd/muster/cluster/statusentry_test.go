@@ -25,6 +25,7 @@ func lostMachine() *problems.Snapshot {
 	for volume := range s.GroupVolumes {
 		for n := range shownPerKind + 1 {
 			s.DivergedCopies = append(s.DivergedCopies, problems.DivergedCopy{Service: volume, ID: fmt.Sprint(n)})
+			s.RepairedCopies = append(s.RepairedCopies, problems.RepairedCopy{Service: volume, ID: fmt.Sprint(n)})
 		}
 	}
 	return s
@@ -56,6 +57,7 @@ func TestStatusHasOneEntryPerApplicationWithTheRecoveryFirst(t *testing.T) {
 			t.Errorf("group %q: the first entry is\n%s", group, first)
 		}
 		if strings.Count(others, "Application") != 1 || strings.Contains(others, "Service /team/shop") ||
+			strings.Count(others, "muster volume backup") != shownPerKind+1 ||
 			!strings.Contains(others, "\n2 more are not shown") {
 			t.Errorf("group %q: the other entries are\n%s", group, others)
 		}
