@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"path"
 	"slices"
 	"time"
 
@@ -78,22 +77,14 @@ func deleteVolumes(c *cobra.Command, nodes *client.Client, project string, d sto
 	if err := i.record.checkDeletion(d); err != nil {
 		return result, err
 	}
-	const failed = "it could not be deleted"
 	reasons := s.SelectForDeletion(d)
-	keeps := func(id string, labels map[string]string) bool {
-		// The labels have the node of host paths. They also locate volumes for a command that cannot use the record.
-		return s.KeepsData(id, reasons) || labels[translate.HostPathsLabel] != "" && !d.All ||
-			len(extensionVolumes(current.service(id))) > 0 && !d.SelectsService(labels[translate.ServiceLabel]) ||
-			slices.ContainsFunc(s.Volumes, func(v *storage.Volume) bool {
-				return s.Users[id].Uses(v) && (reasons[v] == failed || reasons[v] != "" && i.record.unavailable != nil)
-			})
-	}
+	keeps := i.keptServices(current, s, d, reasons)
 	var failures []error
 	for _, v := range slices.Clone(s.Volumes) {
 		if reasons[v] == "" && s.IsMissing(v) {
 			if err := i.trashCopies(c, nodes, v); err != nil { // an earlier attempt may have left them
 				failures = append(failures, err)
-				reasons[v] = failed
+				reasons[v] = deletionFailed
 				continue
 			}
 			output.Notef(c, "%s: not found; `muster volume list` shows whether it is in the trash", v.Source())
@@ -115,7 +106,7 @@ func deleteVolumes(c *cobra.Command, nodes *client.Client, project string, d sto
 				continue
 			}
 			failures = append(failures, fmt.Errorf("delete the %s: %w", v.Source(), err))
-			reasons[v] = failed
+			reasons[v] = deletionFailed
 		}
 		result.KeptVolumes = append(result.KeptVolumes, v.Source())
 		output.Notef(c, "%s: kept, because %s", v.Source(), reasons[v])
@@ -143,6 +134,24 @@ func deleteVolumes(c *cobra.Command, nodes *client.Client, project string, d sto
 		failures = append(failures, errors.New(unlistedRemedy))
 	}
 	return result, errors.Join(failures...)
+}
+
+const deletionFailed = "it could not be deleted"
+
+// keptServices returns a filter for the services and jobs that must outlast a deletion. reasons has the kept volumes.
+func (i *inventory) keptServices(
+	current *deployed, s *storage.State, d storage.Deletion, reasons map[*storage.Volume]string,
+) func(id string, labels map[string]string) bool {
+	return func(id string, labels map[string]string) bool {
+		// The labels have the node of host paths. They also locate volumes for a command that cannot use the record.
+		needsLabels := func(v *storage.Volume) bool {
+			unrecorded := reasons[v] != "" && i.record.unavailable != nil
+			return s.Users[id].Uses(v) && (reasons[v] == deletionFailed || unrecorded)
+		}
+		return s.KeepsData(id, reasons) || (labels[translate.HostPathsLabel] != "" && !d.All) ||
+			(len(extensionVolumes(current.service(id))) > 0 && !d.SelectsService(labels[translate.ServiceLabel])) ||
+			slices.ContainsFunc(s.Volumes, needsLabels)
+	}
 }
 
 // extensionVolumes returns the persistent volumes that a service declares in x-muster. The service may be nil.
@@ -234,7 +243,7 @@ func (i *inventory) trashCopies(c *cobra.Command, nodes *client.Client, v *stora
 	if v.Service != "" {
 		return nil
 	}
-	return volumeclient.DeleteCopiesOf(c, nodes, path.Join(i.group, v.Path))
+	return volumeclient.DeleteCopiesOf(c, nodes, i.group, v.Path)
 }
 
 // releaseTimeout is how long the stopped containers of a project may continue to use a volume.

@@ -2,7 +2,6 @@ package compose
 
 import (
 	"fmt"
-	"path"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -13,6 +12,7 @@ import (
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/volumeclient"
 	"muster/node/client"
+	"muster/node/frameworks/services"
 )
 
 // stopEffects describes for cli.Approve what stopping the services and jobs affects.
@@ -74,24 +74,32 @@ func approveDown(c *cobra.Command, nodes *client.Client, project string, d *depl
 			return nil, err
 		}
 		reasons := state.SelectForDeletion(*deletion)
+		var owners []string // of the copies that are deleted too
 		for _, v := range state.Volumes {
 			if reasons[v] == "" && !state.IsMissing(v) {
 				effects = append(effects, volumeclient.DeletionEffect(c, "the "+v.Source().String()))
 			}
-			if reasons[v] != "" || v.Service != "" {
-				continue
+			if reasons[v] == "" && v.Service == "" {
+				owners = append(owners, services.GroupVolumeID(stored.group, v.Path))
 			}
-			copies, err := volumeclient.CopiesOf(c, nodes, path.Join(stored.group, v.Path))
+		}
+		keeps := stored.keptServices(d, state, *deletion, reasons)
+		for _, a := range d.services {
+			if len(extensionVolumes(a)) > 0 && deletion.SelectsService(a.Labels[translate.ServiceLabel]) {
+				effects = append(effects, volumeclient.DeletionEffect(c, "the persistent volumes of "+a.ID))
+			}
+			if a.IsResident() && !keeps(a.ID, a.Labels) {
+				owners = append(owners, a.ID)
+			}
+		}
+
+		for _, owner := range owners {
+			copies, err := volumeclient.CopiesOf(c, nodes, owner)
 			if err != nil {
 				return nil, err
 			}
 			for _, set := range copies {
 				effects = append(effects, volumeclient.DeletionEffect(c, volumeclient.DescribeCopy(set)))
-			}
-		}
-		for _, a := range d.services {
-			if len(extensionVolumes(a)) > 0 && deletion.SelectsService(a.Labels[translate.ServiceLabel]) {
-				effects = append(effects, volumeclient.DeletionEffect(c, "the persistent volumes of "+a.ID))
 			}
 		}
 		return effects, nil

@@ -15,21 +15,22 @@ import (
 	"muster/node/frameworks/services/marathon"
 )
 
-// CopiesOf returns the standby and retained copies of a group volume, such as /shop/uploads.
-func CopiesOf(c *cobra.Command, nodes *client.Client, volume string) ([]marathon.VolumeSet, error) {
+// CopiesOf returns the standby and retained copies of a service, or of a group volume by its
+// services.GroupVolumeID.
+func CopiesOf(c *cobra.Command, nodes *client.Client, owner string) ([]marathon.VolumeSet, error) {
 	sets, err := fetchSets(c, nodes)
 	if err != nil {
-		return nil, fmt.Errorf("list the copies of %s: %w", volume, err)
+		return nil, fmt.Errorf("list the copies of %s: %w", PlainName(owner), err)
 	}
 	return slices.DeleteFunc(sortSets(sets), func(set marathon.VolumeSet) bool {
-		return set.GroupVolume != volume || !isCopyState(set.State)
+		return set.ServiceID != owner || !isCopyState(set.State)
 	}), nil
 }
 
-// DeleteCopiesOf moves the results of CopiesOf to the trash, as the deletion of a service does with its copies. The
+// DeleteCopiesOf moves the copies of a group volume to the trash, as the deletion of a service does with its own. The
 // leader cannot do that unasked, because it cannot tell a deleted group volume from one that is being replaced.
-func DeleteCopiesOf(c *cobra.Command, nodes *client.Client, volume string) error {
-	copies, err := CopiesOf(c, nodes, volume)
+func DeleteCopiesOf(c *cobra.Command, nodes *client.Client, group, name string) error {
+	copies, err := CopiesOf(c, nodes, services.GroupVolumeID(group, name))
 	if err != nil {
 		return err
 	}

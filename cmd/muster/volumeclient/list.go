@@ -82,10 +82,10 @@ func (all *inventory) addStates(sets map[string]marathon.VolumeSet) {
 		}
 	}
 	for instance, set := range sets {
-		for _, v := range volumesOf(set) {
-			if !reported[instance] && (set.GroupVolume == "" || set.State != services.InUse) {
-				all.Volumes = append(all.Volumes, v)
-			}
+		// A node lists a live group volume under its name, whether or not a task uses it.
+		listedByName := set.GroupVolume != "" && (set.State == services.InUse || set.State == services.Waiting)
+		if !reported[instance] && !listedByName {
+			all.Volumes = append(all.Volumes, volumesOf(set)...)
 		}
 	}
 }

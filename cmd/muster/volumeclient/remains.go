@@ -47,6 +47,18 @@ func (d deletedVolumes) addIndexes(sets map[string]marathon.VolumeSet) {
 	}
 }
 
+func (v Stored) belongsToGroup() bool { return services.GroupVolumePath(v.ownerID()) != "" }
+
+// keepsGroupVolume reports whether the group volume of v still exists. A service's volume is no such evidence, because
+// Compose deletes single directories from it.
+func (all inventory) keepsGroupVolume(v Stored) bool {
+	return slices.ContainsFunc(all.Volumes, func(o Stored) bool {
+		isLive := o.Kind == apitypes.GroupVolume && !o.trashed()
+		sameNode := o.Node == v.Node || o.host == v.Node // the leader knows only host names
+		return isLive && o.ownerID() == v.ownerID() && (sameNode || v.isDiscardedCopy())
+	})
+}
+
 // printRemains lists the copies of deleted volumes that still exist. The deletion itself has succeeded, so a failure is
 // only a warning.
 func printRemains(c *cobra.Command, nodes *client.Client, deleted deletedVolumes) {
@@ -56,13 +68,14 @@ func printRemains(c *cobra.Command, nodes *client.Client, deleted deletedVolumes
 	}
 	var all inventory
 	sets, err := fetchSets(c, nodes)
-	if err == nil && erases(c) {
+	if err == nil && (erases(c) || slices.ContainsFunc(deleted, Stored.belongsToGroup)) {
 		all, err = fetchInventory(c, nodes)
 	}
 	if err != nil {
 		output.Notef(c, "warning: other copies may remain, but could not be listed: %v", err)
 		return
 	}
+	deleted = slices.DeleteFunc(deleted, all.keepsGroupVolume)
 	deleted.addIndexes(sets)
 
 	flag := ""
@@ -74,6 +87,10 @@ func printRemains(c *cobra.Command, nodes *client.Client, deleted deletedVolumes
 			output.Notef(c, "%s", describeRemainder(DescribeCopy(set), services.CopyID(set.InstanceID)+flag))
 		}
 	}
+	if !erases(c) {
+		return
+	}
+
 	for _, v := range all.where(func(v Stored) bool { return v.trashed() && deleted.covers(v.ownerID(), v.Index) }) {
 		output.Notef(c, "%s", describeRemainder("the trashed "+v.String(), v.Entry+flag))
 	}

@@ -38,15 +38,43 @@ func TestEraseCoversOnlyTheCopiesOfDeletedVolumes_Long(t *testing.T) {
 		e2e.CLI(t, "volume", "restore", "shop/db", "node:"+backup.Location)
 	}
 
-	p.Write(`db: {<<: *box, volumes: ["data:/v", "files:/f"]}, web: *box`, "data: {}, files: {}")
-	out, err := exec.Command(e2e.Binary, "compose", "-f", p.File, "down", "--volumes", "--erase").CombinedOutput()
-	if err != nil {
-		t.Fatalf("%v: %s", err, out)
+	copyOf := func(volume string) string {
+		t.Helper()
+		list := string(e2e.CLI(t, "volume", "list"))
+		match := regexp.MustCompile(`(\w+) +copy +/shop/compose/` + volume + ` .* retained`).FindStringSubmatch(list)
+		if match == nil {
+			t.Fatalf("%s has no retained copy:\n%s", volume, list)
+		}
+		return match[1]
 	}
+	e2e.CLI(t, "volume", "rm", copyOf("files"))
+	e2e.Await(t, "the copy in the trash", func() bool {
+		list := string(e2e.CLI(t, "volume", "list"))
+		return strings.Contains(list, "trashed") && !strings.Contains(list, "wiping")
+	})
+
+	p.Write(`db: {<<: *box, volumes: ["data:/v", "files:/f"]}, web: *box`, "data: {}, files: {}")
+	down := func(flags ...string) string {
+		t.Helper()
+		args := append([]string{"compose", "-f", p.File, "down", "--volumes", "--erase"}, flags...)
+		out, err := exec.Command(e2e.Binary, args...).CombinedOutput()
+		if err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+		return string(out)
+	}
+	if plan := down("--dry-run"); strings.Count(plan, "erase the retained copy") != 3 {
+		t.Errorf("want two copies of data and one of files:\n%s", plan)
+	}
+
+	out := down()
+	remains := regexp.MustCompile("remains: .*`muster (.*)`").FindAllStringSubmatch(out, -1)
+	if len(remains) != 1 {
+		t.Fatalf("want only the earlier entry of the trash to be listed:\n%s", out)
+	}
+	e2e.CLI(t, strings.Fields(remains[0][1])...)
 	expectOnlyKept(3)
 
-	for _, command := range regexp.MustCompile("remains: .*`muster (.*)`").FindAllStringSubmatch(string(out), -1) {
-		e2e.CLI(t, strings.Fields(command[1])...)
-	}
-	expectOnlyKept(1)
+	e2e.CLI(t, "volume", "rm", copyOf("kept"), "--erase")
+	expectOnlyKept(2)
 }
