@@ -162,7 +162,7 @@ func (s *Scheduler) FinishArrangement(now time.Time, r protection.ArrangementRep
 	case newer:
 		s.learnFromArrangement(now, sv, r)
 	case r.InUse && r.Action == protection.Shelve:
-		s.mover.stopUsers(now, sv, r.Copy.Agent)
+		s.vacateCopy(now, sv, r.Copy.Agent)
 	}
 	if standby != nil {
 		s.standbys.confirmFoundCopy(sv, standby, r)

@@ -141,7 +141,7 @@ func (s *Scheduler) WipeVolumes(now time.Time, id string, machines []placement.M
 		}
 		v.record.Index = instance.NoIndex
 		s.releases.start(v.record)
-	case c != nil && c.Undecided && sv.evidenceFor(c.Copy).InUse && sv.hasUsersOn(c.Copy.Agent):
+	case c != nil && c.Undecided && s.recoverer.isStillInUse(sv, c.Copy):
 		return invalid("/", "tasks on %s use the copy %s: first resolve its conflict in `muster cluster recovery`",
 			v.Host, CopyID(id))
 	case c != nil:

@@ -34,7 +34,8 @@ func (s *Scheduler) describeCopyConflicts() (out []Difference) {
 		for _, a := range sv.occupiedCopies() {
 			d := NewDifference(Conflict, a.Copy.Instance, "tasks on %s still use the retained copy %s of %s",
 				a.Copy.Host, CopyID(a.Copy.Instance), s.PlainNames(id))
-			d.Remedy = "wait until muster has stopped them; the copy keeps their writes"
+			d.Remedy = "resolve any other differences of these tasks, and wait until muster has stopped them; " +
+				"the copy keeps their writes"
 			out = append(out, d)
 		}
 	}
@@ -61,7 +62,7 @@ func (s *Scheduler) describeUndecidedCopy(sv *Service, live *Instance, c *protec
 	d := NewDifference(Conflict, id, "the copy %s on %s (generation %d) may have the current data of %s, "+
 		"in place of the copy %s on %s (generation %d)", CopyID(id), c.Copy.Host, c.Copy.Generation, s.PlainNames(sv.id),
 		CopyID(live.ID()), live.Host, sv.evidenceFor(live).Generation)
-	if sv.evidenceFor(c.Copy).InUse && sv.hasUsersOn(c.Copy.Agent) {
+	if s.recoverer.isStillInUse(sv, c.Copy) {
 		d.What += "; its tasks are still running"
 	}
 	d.Remedy = fmt.Sprintf("to read it, run `muster volume backup %s FILE`; if it has the data that you want, run %s",
@@ -184,4 +185,32 @@ func (sv *Service) occupiedCopies() (found []*arrangement) {
 	}
 	slices.SortFunc(found, func(a, b *arrangement) int { return cmp.Compare(a.Copy.Instance, b.Copy.Instance) })
 	return found
+}
+
+// undecidedTasks returns the running tasks of a volume's users on an agent that the recovery has not adopted.
+func (rec *recoverer) undecidedTasks(sv *Service, agent string) (tasks []string) {
+	for _, u := range sv.users() {
+		if rec.current == nil || u.service == nil {
+			continue
+		}
+		for _, f := range rec.current.SightingsOf(u.service.id, recovery.Undecided) {
+			if f.Agent == agent && !f.Dormant {
+				tasks = append(tasks, f.LiveTasks()...)
+			}
+		}
+	}
+	return tasks
+}
+
+// isStillInUse reports whether a copy was listed as in use, and its node still runs a user of the volume.
+func (rec *recoverer) isStillInUse(sv *Service, c *Instance) bool {
+	return sv.volume.listed[c.ID()].InUse && (sv.hasUsersOn(c.Agent) || len(rec.undecidedTasks(sv, c.Agent)) > 0)
+}
+
+// vacateCopy stops the tasks on a retained copy. A conflict about their own persistent volumes stays open.
+func (s *Scheduler) vacateCopy(now time.Time, sv *Service, agent string) {
+	s.mover.stopUsers(now, sv, agent)
+	for _, task := range s.recoverer.undecidedTasks(sv, agent) {
+		s.driver.Kill(task, agent)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"muster/node/frameworks/placement"
@@ -16,6 +17,9 @@ var wireActions = map[protection.Place]string{
 	protection.Adopt: wire.Adopt, protection.Install: wire.Install, protection.Create: wire.Create,
 	protection.Shelve: wire.Shelve, protection.Discard: wire.Discard,
 }
+
+// untypedInUse is the text by which release 0.6.0 reports wire.Error.InUse for an arrangement.
+const untypedInUse = "the volume is in use"
 
 func arrangementKey(a protection.Arrangement) string {
 	return fmt.Sprint(a.Action, " ", a.Copy.Instance, " ", a.Copy.Agent, " ", a.Copy.Generation, " ", a.Used)
@@ -31,7 +35,7 @@ func (w *Worker) runArrangement(ctx context.Context, a protection.Arrangement) {
 	if failure, ok := errors.AsType[*wire.Error](err); ok {
 		report.Error, report.Missing = failure.Message, failure.Missing
 		report.Replaced, report.Superseded = failure.Replaced, failure.Outdated
-		report.InUse = failure.InUse
+		report.InUse = failure.InUse || strings.Contains(failure.Message, untypedInUse)
 	} else if err != nil {
 		report.Error = err.Error()
 	}
@@ -53,8 +57,8 @@ func (w *Worker) arrange(ctx context.Context, a protection.Arrangement) (wire.Re
 		return result, err
 	}
 
-	// A node rejects a copy in use before it compares the generations, and release 0.6.0 gives that error no type. The
-	// scheduler would stop the tasks on such a copy, although they may have the current data.
+	// A node rejects a copy in use before it compares the generations. The scheduler would stop the tasks on such a
+	// copy, although they may have the current data.
 	state, inspectErr := w.inspect(ctx, services.VolumeSet{Reservation: a.Copy})
 	if inspectErr != nil || state.Generation > a.Copy.Generation {
 		return state, inspectErr
