@@ -121,6 +121,6 @@ func TestStoppedSweepNamesItsUnfinishedItems(t *testing.T) {
 	s.expect("run -", "id: a\nrun: {cmd: x, cpus: 1, mem: 32, count: 8}\n")
 	s.expect("start a", "", "started")
 
-	s.expect("stop a", "", hint)
+	s.expect("stop a --yes", "", hint)
 	s.expect("show a", "", hint)
 }
