@@ -115,6 +115,7 @@ func (l *serviceLogs) printOnce() error {
 	if l.Print(sources...) == nil && missing == nil && !l.HasOutput() {
 		l.Notef("%s", l.explainNoOutput(len(sources)))
 	}
+	l.noteFailedTasks(sources)
 
 	isOmitted := func(t logsource.Task) bool { return !t.Ended.IsZero() && t.Started.Before(l.from) }
 	mayExpectMore := !l.HasOutput() || l.Grep != nil || output.IsTerminal(l.cmd.OutOrStdout())
@@ -123,6 +124,25 @@ func (l *serviceLogs) printOnce() error {
 		l.Notef("add --since %dh to include earlier tasks", hours)
 	}
 	return l.Incomplete(missing...)
+}
+
+// noteFailedTasks keeps the errors of replaced tasks from being mistaken for those of the running ones.
+func (l *serviceLogs) noteFailedTasks(sources []logs.Source) {
+	replaced := map[string]bool{}
+	for _, s := range sources {
+		replaced[s.Task] = s.Replaced
+	}
+	failed := 0
+	for _, t := range l.history.Tasks {
+		if replaced[t.ID] && t.State == "failed" {
+			failed++
+		}
+	}
+
+	if failed > 0 && l.HasOutput() && l.Grep == nil && l.Tail == nil {
+		l.Notef("this includes the output of %s: see `muster task list %s --all`",
+			output.Count(failed, "failed task"), l.app.ID)
+	}
 }
 
 func (l *serviceLogs) explainNoOutput(sources int) string {

@@ -89,3 +89,11 @@ func TestSearchFailsIfAReplacedTasksNodeIsOffline(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestLogsPointOutFailedTasks(t *testing.T) {
+	const history = `{"workloadLogs": true, "tasks": [{"id": "1", "agent": "A", "sandbox": "instance-1", "state": "failed"}]}`
+	got, err := execute(t, webAPI(`"tasks": []`, history), "logs", "web")
+	if err != nil || !strings.Contains(got, "1 failed task: see `muster task list /web --all`") {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
