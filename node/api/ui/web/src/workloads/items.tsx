@@ -21,7 +21,7 @@ export function Progress({ id, run, items, ended }: { id: string; run: string; i
     numbers.length > 0 && (
       <div>
         {title}:
-        {numbers.slice(0, maxLinks).map(n => [" ", <a href={to(job.path(id), { tab: "logs", run, item: String(n) })}>{n}</a>])}
+        {numbers.slice(0, maxLinks).map(n => [" ", <a href={to(job.path(id), { tab: "logs", run, item: String(n) })}>#{n}</a>])}
         {numbers.length > maxLinks && ` and ${number(numbers.length - maxLinks)} more`}
       </div>
     );

@@ -95,6 +95,13 @@ function Actions({ of }: { of: Job }) {
   );
 }
 
+/** failureLogs links to the output of the latest failed run, or of its first failed item. */
+function failureLogs(j: JobView["job"]): string {
+  const run = j.history.failedFinishedRuns[0];
+  const item = run?.items && run.items.total > 1 ? run.items.failed[0] : undefined;
+  return to(job.path(j.id), { tab: "logs", run: run?.id, item: item?.toString() });
+}
+
 function Summary({ view }: { view: JobView }) {
   const { job: j } = view;
   const r = j.run;
@@ -104,7 +111,7 @@ function Summary({ view }: { view: JobView }) {
     <>
       {reason && (
         <p class={view.state === "runs" ? "reason" : "reason bad"}>
-          {reason} {view.state === "failed" && <a href={to(job.path(j.id), { tab: "logs" })}>View its logs</a>}
+          {reason} {view.state === "failed" && <a href={failureLogs(j)}>View its logs</a>}
         </p>
       )}
       <div class="pair">
