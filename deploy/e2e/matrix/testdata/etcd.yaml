@@ -2,7 +2,7 @@
 id: /registry
 args: [app, etcd, "7007"]
 env: {VERSION: "{{.Version}}"}
-cpus: 0.05
+cpus: 0.25
 mem: 256
 pools: [shops, default]
 networks: [{mode: container, name: muster}]

@@ -10,6 +10,7 @@ services:
     <<: *app
     command: [app, postgres, "7006"]
     init: true
+    deploy: {resources: {reservations: {cpus: "0.25"}}}
     stop_signal: SIGINT
     ports: ["7006:7006"]
     volumes: [pgdata:/pgdata, wal:/wal]

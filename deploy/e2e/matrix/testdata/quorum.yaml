@@ -6,7 +6,7 @@ cmd: >-
   --initial-advertise-peer-urls http://$MUSTER_INSTANCE.locks.muster:2380
   --initial-cluster e0=http://0.locks.muster:2380,e1=http://1.locks.muster:2380,e2=http://2.locks.muster:2380
 env: {VERSION: "{{.Version}}"}
-cpus: 0.05
+cpus: 0.25
 mem: 256
 pools: [shops, default]
 constraints: [[hostname, UNIQUE]]
