@@ -152,8 +152,8 @@ func adviseOnCompanions(out *output.Printer, all []marathon.Move) {
 	switch kind := all[0].Kind; {
 	case removals == nil:
 	case kind == protection.Recovery || kind == protection.Attachment:
-		out.Line("The previous volumes (%s) may have later writes. Once their node is up, save each with "+
-			"`muster volume backup COPY FILE`, or delete it with `muster volume rm COPY`.", strings.Join(copies, ", "))
+		out.Line("The previous volumes (%s) may have later writes. Once their node is up, save them with "+
+			"`muster volume backup COPY FILE`, or delete each with `muster volume rm COPY`.", strings.Join(copies, ", "))
 	default:
 		out.Line("Delete the previous volumes with %s, or go back to all of them with %s.",
 			strings.Join(removals, ", "),

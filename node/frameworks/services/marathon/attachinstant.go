@@ -16,7 +16,7 @@ func (a *API) planAttachment(
 	machines := a.currentMachines(r)
 	var parts []services.RestorePart
 	var omitted services.Omission
-	if err := a.do(r, func(s *services.Scheduler, _ time.Time) (err error) {
+	if err := a.withWriters(r, func(s *services.Scheduler, _ time.Time) (err error) {
 		if err := a.mayUseVolumes(r, s, "change", request.Service); err != nil {
 			return err
 		}

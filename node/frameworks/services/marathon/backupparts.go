@@ -27,6 +27,15 @@ func coveredVolumes(s *services.Scheduler, id string) []string {
 	return ids
 }
 
+// withWriters is like do, for a function that looks up the writers of volumes. The scheduler indexes those in a tick, so
+// a request that has waited for a new leader would find none, and cover only the named volume.
+func (a *API) withWriters(r *http.Request, f func(*services.Scheduler, time.Time) error) error {
+	return a.do(r, func(s *services.Scheduler, now time.Time) error {
+		s.Tick(now)
+		return f(s, now)
+	})
+}
+
 // trackVolumes tracks those of some volumes that the caller may use.
 func (a *API) trackVolumes(r *http.Request, s *services.Scheduler, now time.Time, ids []string) error {
 	forbidden := func(id string) bool { return a.mayUseVolumes(r, s, "change", id) != nil }
@@ -55,7 +64,7 @@ func (a *API) awaitBackupSources(r *http.Request, body BackupRequest) (services.
 	deadline := time.Now().Add(confirmationTimeout)
 	for {
 		var sources services.BackupSources
-		if err := a.do(r, func(s *services.Scheduler, now time.Time) (err error) {
+		if err := a.withWriters(r, func(s *services.Scheduler, now time.Time) (err error) {
 			sources, err = a.readBackupSources(r, s, now, body)
 			return err
 		}); err != nil {

@@ -22,7 +22,7 @@ func (a *API) startRestore(
 	var set restoreSet
 	var setErr error // does not apply to an archive that has all volumes
 	var mustBeComplete bool
-	if err := a.do(r, func(s *services.Scheduler, now time.Time) (err error) {
+	if err := a.withWriters(r, func(s *services.Scheduler, now time.Time) (err error) {
 		request.Service = s.VolumeID(request.Service)
 		if err := a.mayUseVolumes(r, s, protection.Restore, request.Service); err != nil {
 			return err

@@ -68,7 +68,7 @@ func withStoredBackups(t *testing.T, api *API) *API {
 // expectRestore requests a restore, and checks the response and the archives of the moves, ordered by volume.
 func expectRestore(t *testing.T, api *API, fields string, status int, response string, want ...string) {
 	t.Helper()
-	expect(t, withStoredBackups(t, api), exchange{"GET /v2/moves", "", 200, ""},
+	expect(t, withStoredBackups(t, api),
 		exchange{"POST /v2/moves", `{"kind":"restore",` + fields + `}`, status, response})
 	var got []string
 	inScheduler(t, api, func(s *services.Scheduler, _ time.Time) error {
