@@ -64,7 +64,9 @@ func (w *world) checkWaits() {
 }
 
 func (work wait) isNamedBy(p problems.Problem) bool {
-	return slices.Contains(work.subjects, p.Subject.Name) && slices.Contains(work.kinds, p.Kind) &&
+	prefix, truncated := strings.CutSuffix(p.Subject.Name, "…")
+	isSubject := func(id string) bool { return id == p.Subject.Name || (truncated && strings.HasPrefix(id, prefix)) }
+	return slices.ContainsFunc(work.subjects, isSubject) && slices.Contains(work.kinds, p.Kind) &&
 		p.Cause != "" && strings.Contains(p.Cause, work.cause) && p.Remedy != ""
 }
 
