@@ -21,7 +21,7 @@ func TestUnknownSubcommandIsAnError(t *testing.T) {
 // Every command supports -o json, except those that print raw task output, logs or files.
 func TestCommandsPrintJSON(t *testing.T) {
 	raw := map[string]bool{"muster daemon": true, "muster manual": true, "muster ingress-proxy": true, "muster port-forwarder": true}
-	for _, command := range []string{"logs", "exec", "attach", "usage export"} {
+	for _, command := range []string{"logs", "exec", "attach", "cp", "usage export"} {
 		raw["muster task "+command] = true
 	}
 	for _, command := range []string{
