@@ -21,7 +21,7 @@ func TestBadReleasesFailEveryDeployingCommand(t *testing.T) {
 		crashesLater,
 		release{name: "oom", command: "exec busybox dd if=/dev/zero of=/dev/null bs=200M", cause: "Memory limit"},
 		release{name: "unhealthy", check: "exit 5", cause: "not healthy after"},
-		release{name: "image", image: startEmptyRegistry(t) + "/missing", cause: "404"},
+		release{name: "image", image: startEmptyRegistry(t) + "/missing", cause: "has no such image"},
 		release{name: "size", cpus: 100, cause: "cpus"},
 	)
 }
@@ -38,5 +38,6 @@ func startEmptyRegistry(t *testing.T) (address string) {
 	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: routes}}
 	server.Start()
 	t.Cleanup(server.Close)
+	t.Setenv("MUSTER_INSECURE_REGISTRIES", listener.Addr().String())
 	return listener.Addr().String()
 }

@@ -79,7 +79,6 @@ func (r release) composeFile() string {
     command: [sh, -c, %q]
     restart: always
     expose: [8080]
-    x-muster: {shutdownDelaySeconds: 5} # a busy machine needs over a second to take an instance out of rotation
     deploy: {replicas: 2, resources: {reservations: {cpus: "%g"}, limits: {memory: 32M}}}
 `, r.image, r.command, r.cpus)
 	if r.check != "" {
@@ -102,7 +101,7 @@ func TestCrashingReleaseFailsEveryDeployingCommand_Long(t *testing.T) {
 	deployBadReleases(t, crashesLater)
 }
 
-// deployBadReleases updates a working service to each release with each method, all at once and as a group's deployer.
+// deployBadReleases updates a working service to each release with each method, as a group's deployer.
 func deployBadReleases(t *testing.T, releases ...release) {
 	t.Setenv(e2e.MinReadyTimeVariable, "")
 	node := e2e.StartComposeCluster(t)
@@ -111,10 +110,13 @@ func deployBadReleases(t *testing.T, releases ...release) {
 
 	var cells sync.WaitGroup
 	defer cells.Wait()
-	for method, prepare := range deployMethods {
-		for _, bad := range releases {
+	running := make(chan struct{}, 2*len(deployMethods))
+	for _, bad := range releases {
+		for method, prepare := range deployMethods {
+			running <- struct{}{}
 			name := method + "-" + bad.name
-			cells.Go(func() { // t.Parallel would run only a few at a time
+			cells.Go(func() {
+				defer func() { <-running }()
 				t.Run(name, func(t *testing.T) { deployBadRelease(t, deployer, name, prepare, bad) })
 			})
 		}
@@ -155,6 +157,9 @@ func deployBadRelease(t *testing.T, deployer e2e.Caller, name string, prepare de
 	if len(kept) < wanted {
 		t.Errorf("%d working instances are left, want %d", len(kept), wanted)
 	}
+
+	_, err = deployer.Try("service", "rm", id, "--detach") // it would keep crashing, and slow down the other cells
+	e2e.NoError(t, err)
 }
 
 func listInstances(t *testing.T, node *e2e.Node, id string) []e2e.Instance {
@@ -163,7 +168,7 @@ func listInstances(t *testing.T, node *e2e.Node, id string) []e2e.Instance {
 	return list.Tasks
 }
 
-// getJSON is like node.GetJSON, whose timeout is too short for a node with dozens of crashing tasks.
+// getJSON is like node.GetJSON, whose timeout is too short for a node with many crashing tasks.
 func getJSON(t *testing.T, node *e2e.Node, path string, into any) {
 	c, err := node.Machine.Client(client.Config{})
 	e2e.NoError(t, err)
