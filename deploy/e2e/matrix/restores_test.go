@@ -6,6 +6,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/deploy/e2e"
@@ -90,6 +91,7 @@ func restoreSnapshotAfterRecovery(c *cell) {
 	c.awaitStandby(time.Time{})
 	c.runTogether("muster cluster snapshot save " + snapshot)
 	c.failOver(c.loseShop1(c.cluster.powerOff))
+	recovered := c.awaitCopies("live", "after the recovery", testbed.Timeout, slices.Clone)
 
 	c.together(func() error {
 		leader := c.cluster.machine(hq1)
@@ -102,6 +104,41 @@ func restoreSnapshotAfterRecovery(c *cell) {
 		return errors.Join(leader.Node.Start(), c.cluster.powerOn(shop1), c.cluster.awaitAllNodes())
 	})
 	c.runTogether("muster cluster recovery")
+	c.resolveConflicts(recovered)
 	c.verify(c.clients)
 	update(c)
+}
+
+// resolveConflicts chooses some copies in the workload's conflicts, and discards the others. shop1 restarts its tasks
+// when it boots, so the leader cannot know which data the user wants.
+func (c *cell) resolveConflicts(wanted []volumeCopy) {
+	c.Helper()
+	c.await("the end of the conflicts", commandTimeout, func() error {
+		out, _, err := c.cluster.shell(c.Context(), "muster cluster recovery -o json")
+		e2e.NoError(c, err)
+		var report struct {
+			Differences []struct{ ID, Kind, What string }
+		}
+		e2e.NoError(c, json.Unmarshal([]byte(out), &report))
+
+		var command string
+		for _, d := range report.Differences {
+			if d.Kind == "node" {
+				return errors.New(d.What)
+			}
+			if d.Kind != "conflict" || !strings.Contains(d.What, c.group) {
+				continue
+			}
+			if slices.ContainsFunc(wanted, func(v volumeCopy) bool { return strings.Contains(d.What, v.Name) }) {
+				command = "confirm " + d.ID
+				break
+			}
+			command = "discard " + d.ID
+		}
+		if command == "" {
+			return nil
+		}
+		c.run("muster cluster recovery " + command)
+		return errors.New("a decision can change the other conflicts")
+	})
 }
