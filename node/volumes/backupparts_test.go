@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"muster/isolate"
 	"muster/node/volumes/archive"
 	"muster/node/volumes/wire"
 )
@@ -84,5 +85,23 @@ func TestArchiveExpiresOnlyWithAllItsParts(t *testing.T) {
 	backUp()
 	if !exists(second) {
 		t.Error("retention has deleted the last backup of the volume that has left the set")
+	}
+}
+
+func TestBackupOutlastsATaskThatExitsBeforeItsFreeze(t *testing.T) {
+	source := newSourceNode(t, "")
+	source.allowDirectories()
+	exited := false
+	source.onFreeze = func(frozen bool) error {
+		if frozen && !exited {
+			exited = true
+			return isolate.ErrUnknownContainer
+		}
+		return nil
+	}
+
+	_, err := source.call(backupOfParts(t.TempDir()))
+	if err != nil || !exited {
+		t.Errorf("got %v, and the task has exited: %t", err, exited)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/isolate"
 	"muster/isolate/lib/beneath"
 	"muster/isolate/lib/durable"
 	"muster/node/agent/volume"
@@ -249,7 +250,11 @@ func (s *Server) freezeAndRead(ctx context.Context, c *call, p *snapshot, read f
 			err = errors.Join(err, s.recordFrozen(p))
 		}
 	}()
-	if err := s.setFrozen(p.record.Frozen, true); err != nil {
+	err = s.setFrozen(p.record.Frozen, true)
+	if errors.Is(err, isolate.ErrUnknownContainer) { // its task has exited since it was listed
+		return errRestarting
+	}
+	if err != nil {
 		return fmt.Errorf("freeze the instance: %w", err)
 	}
 	p.time = time.Now().UTC()
