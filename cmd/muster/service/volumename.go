@@ -63,6 +63,9 @@ func resolveShortVolume(c *cobra.Command, nodes *client.Client, home definition.
 	if err != nil || resolved != name || c.Flags().Changed("group") || home.Path(name) == name {
 		return resolved, err
 	}
+	if volumeclient.FindTrashedCopy(c, nodes, name) != "" {
+		return name, nil
+	}
 	return resolveVolume(c, nodes, home.Path(name))
 }
 
