@@ -358,13 +358,23 @@ func (u *update) hostsWithData(units []*translate.Unit) (hosts []string) {
 			}
 		}
 		for _, set := range u.inventory.sets {
-			if set.ServiceID == unit.ID && set.Index != nil {
+			if usesVolumes(unit, set) {
 				hosts = append(hosts, set.Host)
 			}
 		}
 	}
 	slices.Sort(hosts)
 	return slices.Compact(hosts)
+}
+
+// usesVolumes reports whether an instance of a unit has some persistent volumes, or gets them when it starts. A spare
+// with a higher index can be on any node, such as the copy that a user has rejected after a recovery.
+func usesVolumes(unit *translate.Unit, set marathon.VolumeSet) bool {
+	if set.ServiceID != unit.ID || set.Index == nil {
+		return false
+	}
+	instances, replicated := unit.Definition["instances"].(int)
+	return set.State != services.Spare || !replicated || *set.Index < max(instances, 1)
 }
 
 // hostsWithHostPaths returns the nodes on which the units have used their host paths.

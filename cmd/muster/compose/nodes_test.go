@@ -158,3 +158,16 @@ func TestWorkerCannotAttractServicesByClaimingTheirVolume(t *testing.T) {
 		}
 	}
 }
+
+func TestUnusedSpareDoesNotBindAProjectToItsNode(t *testing.T) {
+	u := &update{inventory: &inventory{sets: []marathon.VolumeSet{
+		{ServiceID: "/p/db", Index: new(0), State: services.Spare, Host: "a"},
+		{ServiceID: "/p/db", Index: new(1), State: services.Spare, Host: "b"},
+	}}}
+	for instances, want := range []int{1, 1, 2} {
+		unit := &translate.Unit{ID: "/p/db", Definition: map[string]any{"instances": instances}}
+		if got := u.hostsWithData([]*translate.Unit{unit}); len(got) != want {
+			t.Errorf("%d instances: got the nodes %q, want %d", instances, got, want)
+		}
+	}
+}
