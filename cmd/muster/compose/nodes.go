@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -373,8 +374,8 @@ func usesVolumes(unit *translate.Unit, set marathon.VolumeSet) bool {
 	if set.ServiceID != unit.ID || set.Index == nil {
 		return false
 	}
-	instances, replicated := unit.Definition["instances"].(int)
-	return set.State != services.Spare || !replicated || *set.Index < max(instances, 1)
+	instances, err := strconv.Atoi(fmt.Sprint(unit.Definition["instances"])) // fails if the count is not fixed
+	return set.State != services.Spare || err != nil || *set.Index < max(instances, 1)
 }
 
 // hostsWithHostPaths returns the nodes on which the units have used their host paths.

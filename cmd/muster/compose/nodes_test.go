@@ -165,7 +165,7 @@ func TestUnusedSpareDoesNotBindAProjectToItsNode(t *testing.T) {
 		{ServiceID: "/p/db", Index: new(1), State: services.Spare, Host: "b"},
 	}}}
 	for instances, want := range []int{1, 1, 2} {
-		unit := &translate.Unit{ID: "/p/db", Definition: map[string]any{"instances": instances}}
+		unit := &translate.Unit{ID: "/p/db", Definition: map[string]any{"instances": float64(instances)}}
 		if got := u.hostsWithData([]*translate.Unit{unit}); len(got) != want {
 			t.Errorf("%d instances: got the nodes %q, want %d", instances, got, want)
 		}
