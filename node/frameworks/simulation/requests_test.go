@@ -104,6 +104,7 @@ func (w *world) runServicesWithUndo(st step) {
 	w.request(func(s *services.Scheduler, now time.Time) error {
 		d, err := w.define(now, st.definitions(), services.Update{Force: true})
 		if err == nil {
+			w.recordDefinitions() // without any time, the rollback replaces the definition immediately
 			s.ScheduleRollback(now, d, st.duration(0))
 		}
 		return err
