@@ -116,6 +116,9 @@ func (sv *Service) findFailure(now time.Time, instances []*Instance, obstacle *p
 		return &Verdict{Kind: FailurePull, Cause: sv.describePulls()}
 	}
 
+	if sv.tookOver.IsZero() { // the remaining failures are timeouts, and this leader has not observed anything yet
+		return nil
+	}
 	limit := healthyWithin(sv.App)
 	for _, i := range instances {
 		if since := unhealthySince(i); !since.IsZero() && now.Sub(since) >= limit && !sv.ready(i) {

@@ -199,6 +199,13 @@ func TestNewLeaderObservesAgain(t *testing.T) {
 	w.wantVerdict(VerdictStable, "")
 }
 
+func TestNothingTimesOutBeforeNewLeaderTakesOver(t *testing.T) {
+	w := newTrialWorld(t, `"instances":1`)
+	w.playLines(trialUpdate, trialOffer, "is web#2 RUNNING", "lead")
+	w.s.tookOver = time.Time{} // the API already serves reads in that state
+	w.wantVerdict(VerdictPending, "")
+}
+
 func TestUnprovenVersionDoesNotOutliveWorkingOne(t *testing.T) {
 	w := newTrialWorld(t, `"instances":1,"killSelection":"OLDEST_FIRST"`)
 	out := w.playLines(trialUpdate, trialOffer, "is web#2 RUNNING", `change /web force :: {"cmd":"v3"}`)
