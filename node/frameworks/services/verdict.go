@@ -116,7 +116,7 @@ func (sv *Service) findFailure(now time.Time, instances []*Instance, obstacle *p
 		return &Verdict{Kind: FailurePull, Cause: sv.describePulls()}
 	}
 
-	if sv.tookOver.IsZero() { // the remaining failures are timeouts, and this leader has not observed anything yet
+	if sv.lastSettled.IsZero() { // the remaining failures are timeouts, and this leader has not observed anything yet
 		return nil
 	}
 	limit := healthyWithin(sv.App)

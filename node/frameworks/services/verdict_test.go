@@ -202,7 +202,7 @@ func TestNewLeaderObservesAgain(t *testing.T) {
 func TestNothingTimesOutBeforeNewLeaderTakesOver(t *testing.T) {
 	w := newTrialWorld(t, `"instances":1`)
 	w.playLines(trialUpdate, trialOffer, "is web#2 RUNNING", "lead")
-	w.s.tookOver = time.Time{} // the API already serves reads in that state
+	w.s.tookOver, w.s.lastSettled = time.Time{}, time.Time{} // the API serves reads before the first tick
 	w.wantVerdict(VerdictPending, "")
 }
 
