@@ -55,7 +55,7 @@ func (c *cell) awaitCopiesOn(state, node string) []volumeCopy {
 // volumes have a common writer, so their copies must be of one instant.
 func (c *cell) awaitStandby(since time.Time) []volumeCopy {
 	c.Helper()
-	return c.awaitCopies("standby", "of the latest rows", testbed.Timeout, func(all []volumeCopy) []volumeCopy {
+	return c.awaitCopies("standby", "of the latest rows", commandTimeout, func(all []volumeCopy) []volumeCopy {
 		slices.SortFunc(all, func(a, b volumeCopy) int { return a.Time.Compare(b.Time) })
 		if len(all) == 0 || !all[0].Time.After(since) || all[0].Time.Before(all[len(all)-1].Time) {
 			return nil
