@@ -41,8 +41,8 @@ func (f *follower) checkVerdicts(apps appsByID) error {
 	return errors.Join(failures...)
 }
 
-// awaitsVerdict reports whether a service has no verdict although the deployment has ended. That happens if an instance
-// fails right after a first deployment.
+// awaitsVerdict reports whether a service has no verdict although the deployment has ended. That happens after a first
+// deployment, if it has no checks or an instance fails right away.
 func (f *follower) awaitsVerdict(apps appsByID) bool {
 	for _, a := range apps {
 		if f.verdictOn(a).Pending() && len(a.Deployments) == 0 {

@@ -26,6 +26,7 @@ type trial struct {
 	FailedIndex  int       `json:"failedIndex,omitempty" since:"0"`
 
 	progressed time.Time // when a task last changed its state or became stable; zero after a failover
+	settles    time.Time // the verdict of a finished trial is pending until then; zero after a failover
 	stopsFirst bool      // the update has stopped an instance to make room; see selfblocked.go
 }
 
@@ -237,8 +238,24 @@ func (u updater) concludeTrial() {
 func (sv *Service) finishTrial(now time.Time) {
 	if t := sv.openTrial(); t != nil && sv.failedExit() == nil {
 		sv.trial = &trial{Config: t.Config, HasDependencies: t.HasDependencies, Finished: now}
+		sv.trial.settles = sv.settleDeadline(t.Config)
 		sv.store()
 	}
+}
+
+// settleDeadline returns when a configuration without checks has run for settleTime, or else the zero time. Its
+// instances are ready as soon as they start, even if the program exits immediately.
+func (sv *Service) settleDeadline(config string) (deadline time.Time) {
+	if HasHealthChecks(sv.App) || len(sv.App.ReadinessChecks) > 0 {
+		return time.Time{}
+	}
+
+	for _, i := range inScope(scope{}, sv.placed) {
+		if i.Config == config && !i.ReadySince.IsZero() {
+			deadline = driver.Earliest(deadline, i.ReadySince.Add(min(settleTime, sv.policy.MinReadyTime)))
+		}
+	}
+	return deadline
 }
 
 // failedExit returns the exit of an instance that has failed during the open trial and stays stopped, or nil.

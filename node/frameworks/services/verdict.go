@@ -53,6 +53,8 @@ const (
 const (
 	// maxAttempts is the number of consecutive failed starts or pulls after which a deployment has failed.
 	maxAttempts = 3
+	// settleTime is how long a first deployment without checks must run to succeed.
+	settleTime = 3 * time.Second
 	// dependencyGrace is how long a service with dependencies may fail. Many exit until their database has started.
 	dependencyGrace = 30 * time.Second
 	// minHealthyWithin is the least time that an instance gets to become healthy.
@@ -78,6 +80,9 @@ func (sv *Service) verdict(now time.Time, obstacle *placement.Obstacle) *Verdict
 	if !t.Finished.IsZero() {
 		if sv.neverHealthy { // its checks are no evidence either way
 			return nil
+		}
+		if left := t.settles.Sub(now); left > 0 && left <= settleTime { // it is more if the clock was set back
+			return &Verdict{State: VerdictPending}
 		}
 		return &Verdict{State: VerdictStable}
 	}

@@ -27,7 +27,7 @@ type trialWorld struct{ *world }
 func newTrialWorld(t *testing.T, fields string) trialWorld {
 	w := newEmptyTrialWorld(t)
 	w.playLines(`run :: {"id":"/web","cmd":"v1",` + fields + `}`)
-	w.playLines(w.launch() + "RUNNING")
+	w.playLines(w.launch()+"RUNNING", "wait 3s")
 	w.wantVerdict(VerdictStable, "")
 	w.playLines("wait 1m")
 	return w
@@ -211,6 +211,21 @@ func TestUnprovenVersionDoesNotOutliveWorkingOne(t *testing.T) {
 	out := w.playLines(trialUpdate, trialOffer, "is web#2 RUNNING", `change /web force :: {"cmd":"v3"}`)
 	if strings.Contains(out, "kill web#1") || !strings.Contains(out, "kill web#2") {
 		t.Errorf("got\n%s", out)
+	}
+}
+
+func TestFirstDeploymentWithoutChecksMustKeepRunning(t *testing.T) {
+	for state, want := range map[string]VerdictState{
+		"RUNNING": VerdictStable, "FAILED": VerdictPending, "FINISHED": VerdictPending,
+	} {
+		w := newEmptyTrialWorld(t)
+		w.playLines(`run :: {"id":"/web","cmd":"v1"}`)
+		is := w.launch()
+		w.playLines(is+"RUNNING", "wait 2s")
+		w.wantVerdict(VerdictPending, "")
+
+		w.playLines(is+state, "wait 1s")
+		w.wantVerdict(want, "")
 	}
 }
 
