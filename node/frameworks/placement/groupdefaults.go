@@ -43,7 +43,7 @@ func (d GroupDefaults) Apply(a *definition.App) (_ *definition.App, warnings []s
 
 	if a.Pod != nil {
 		next.Pod, warnings = d.completePod(a)
-		return &next, warnings
+		return &next, append(warnings, d.imageWarnings(&next)...)
 	}
 
 	if a.Image() != "" {
@@ -58,7 +58,7 @@ func (d GroupDefaults) Apply(a *definition.App) (_ *definition.App, warnings []s
 		next.InitSteps[n].Image = d.expandImage(step.Image)
 	}
 	next.ResourceLimits, warnings = d.limits(a, containerResources(a)[0])
-	return &next, warnings
+	return &next, append(warnings, d.imageWarnings(&next)...)
 }
 
 func (d GroupDefaults) completePod(a *definition.App) (_ *definition.Pod, warnings []string) {
@@ -106,6 +106,17 @@ func (d GroupDefaults) expandImage(name string) string {
 		return full
 	}
 	return name
+}
+
+// imageWarnings names the group's pushed images that the author of a completed definition may have meant.
+func (d GroupDefaults) imageWarnings(a *definition.App) (warnings []string) {
+	for _, name := range ImagesOf(a) {
+		if full := d.Home.Image(name); full != name && d.Policy.LookupPushed(full).Digest != "" {
+			warnings = append(warnings, fmt.Sprintf(
+				"%s: the image %s is not your group's %s: write the full name to use that", d.Path, name, full))
+		}
+	}
+	return warnings
 }
 
 // userWithoutImage returns the default user of a task on the node's file system. The group's frameworks get the same.

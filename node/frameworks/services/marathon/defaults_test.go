@@ -76,6 +76,16 @@ func TestShortImageNameDoesNotReachAnAdminsService(t *testing.T) {
 	}...)
 }
 
+func TestWarningNamesTheImagePushedUnderItsFullName(t *testing.T) {
+	for image, want := range map[string]bool{"redis:7": true, "shop/redis:7": false, "web:1": false} {
+		response := send(teamAPI(t, true), deployFiles, "["+teamApp("a", image, "")+"]")
+		warnings := strings.Join(response.Header().Values("Warning"), "\n")
+		if strings.Contains(warnings, "your group's shop/") != want {
+			t.Errorf("%s: got the warnings %q, want one about the image: %t", image, warnings, want)
+		}
+	}
+}
+
 func TestEditorAcceptsShortID(t *testing.T) {
 	api := teamAPI(t, true)
 	const file = "{id: web, allowFrom: [api], container: {docker: {image: x}}}"
