@@ -13,7 +13,8 @@ import (
 // summary is one entry of the job list in the web UI. Times are Unix seconds.
 type summary struct {
 	ID        string  `json:"id"`
-	State     string  `json:"state"` // one of "runs", "succeeded", "failed", "has not run"
+	State     string  `json:"state"`             // one of "runs", "succeeded", "failed", "has not run"
+	Waiting   bool    `json:"waiting,omitempty"` // the state is "runs", but no run has a task
 	Problem   string  `json:"problem,omitempty"`
 	Skipped   int     `json:"skipped"`
 	Ended     float64 `json:"ended,omitempty"`
@@ -47,6 +48,7 @@ func summaryOf(v jobs.View) summary {
 	}
 	if len(v.Runs) > 0 {
 		out.State, out.Why = "runs", v.Runs[0].Message
+		out.Waiting = !slices.ContainsFunc(v.Runs, func(r jobs.Run) bool { return r.Status() != jobs.Initial })
 		if items := v.Runs[0].Items; items.Total > 1 && items.Running > 0 { // the other items only wait for their turn
 			out.Why = fmt.Sprintf("%d of %d items succeeded, %d running, %d failed",
 				items.Succeeded, items.Total, items.Running, len(items.Failed))

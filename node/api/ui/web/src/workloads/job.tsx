@@ -10,6 +10,7 @@ import { UsageCard } from "../usage";
 import { DefinitionTab, EditTab } from "./editor";
 import { Progress } from "./items";
 import { Due } from "./jobs";
+import { jobState } from "./jobstate";
 import { job, jobURL } from "./kinds";
 import { Logs, useTasks } from "./logs";
 import type { Items, Job, JobView, PastRun } from "./types";
@@ -30,7 +31,7 @@ export function OneJob({ id }: { id: string }) {
     <>
       <div class="title">
         <h1>{id}</h1>
-        <State of={view.problem ? "quarantined" : view.state} />
+        <State of={jobState(view)} />
         <span class="dim">version {view.version}</span>
         {view.mayChange && tab !== "edit" && <Actions of={view.job} />}
       </div>

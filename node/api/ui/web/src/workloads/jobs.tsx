@@ -3,6 +3,7 @@ import { number } from "../format";
 import { useIdentity } from "../identity";
 import { List, type Column } from "../list";
 import { Ago, JobLink, State } from "../parts";
+import { jobState } from "./jobstate";
 import type { JobRow } from "./types";
 
 /** Due shows when a job runs next, in its schedule's time zone. */
@@ -22,7 +23,7 @@ function inZone(time: Date, timeZone: string): string {
 
 export const jobColumns: Column<JobRow>[] = [
   { title: "Job", sort: "id", cell: j => <JobLink id={j.id} /> },
-  { title: "State", sort: "state", cell: j => <State of={j.problem ? "quarantined" : j.state} /> },
+  { title: "State", sort: "state", cell: j => <State of={jobState(j)} /> },
   { title: "Schedule", minor: true, has: j => j.cron, cell: j => <code>{j.cron}</code> },
   { title: "Next run", sort: "due", has: j => j.due, cell: j => j.due && <Due at={j.due} zone={j.zone} /> },
   { title: "Last finished", sort: "ended", figures: true, cell: j => <Ago at={j.ended} /> },

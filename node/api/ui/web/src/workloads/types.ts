@@ -118,6 +118,7 @@ export interface JobRow {
   mark?: string;
   id: string;
   state: string;
+  waiting?: boolean;
   why?: string;
   ended?: number;
   succeeded: number;
