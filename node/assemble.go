@@ -156,6 +156,7 @@ func (n *Node) assembleAdministration() (err error) {
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Callers: n.auth, ACLs: n.acls, Views: n.views,
 		Master: n.master, Log: n.log, RootTokenFile: userapi.RootTokenFile(n.cfg),
 		InaccessibleVariableBytes: n.variableQuota().Owners.InaccessibleBytes,
+		GroupRuns:                 n.hasDefault(versions.GroupRuns),
 	})
 	n.sso = sso.New(sso.Config{
 		Node: n.cfg.Name, Terms: n.terms, Users: n.users.Store(), SyncAfter: n.users.SyncAfter, Audit: n.audit.Add,

@@ -19,7 +19,7 @@ var domainName = sync.OnceValue(func() *regexp.Regexp {
 
 // groupOf returns the group of a task's service or job as a list of path elements, outermost first. It reads the ID
 // from the task's environment, where the built-in schedulers store it. A service ID looks like /shop/web, and a job ID
-// like shop.backup.
+// like shop.backup. Other tasks can name a group in MUSTER_DNS_GROUP, which grants no access.
 func groupOf(spec *isolate.Spec) []string {
 	for _, id := range []struct{ variable, separator string }{{"METRONOME_JOB_ID=", "."}, {"MARATHON_APP_ID=", "/"}} {
 		for _, assignment := range slices.Backward(spec.Env) {
@@ -27,6 +27,12 @@ func groupOf(spec *isolate.Spec) []string {
 				parts := strings.Split(strings.Trim(value, id.separator), id.separator)
 				return parts[:len(parts)-1]
 			}
+		}
+	}
+
+	for _, assignment := range slices.Backward(spec.Env) {
+		if group, found := strings.CutPrefix(assignment, "MUSTER_DNS_GROUP="); found {
+			return strings.FieldsFunc(group, func(c rune) bool { return c == '/' })
 		}
 	}
 	return nil

@@ -20,6 +20,8 @@ func TestSearchListStartsWithTheGroup(t *testing.T) {
 	long := strings.Repeat("x", 60)
 	for _, c := range []struct{ env, machine, want string }{
 		{"", "", "search muster"},
+		{"MUSTER_DNS_GROUP=/eu/shop", "", "search shop.eu.muster eu.muster muster"},
+		{"MUSTER_DNS_GROUP=/a\nnameserver b", "", "search muster"},
 		{"MARATHON_APP_ID=/web", "search a b", "search muster a b"},
 		{"MARATHON_APP_ID=/eu/shop/web", "domain lan", "search shop.eu.muster eu.muster muster lan"},
 		{"METRONOME_JOB_ID=shop.backup", "search .", "search shop.muster muster"},

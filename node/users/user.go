@@ -87,6 +87,9 @@ type Identity struct {
 	Authenticated bool        `json:"authenticated"`
 	acl.Grant                 // empty unless the caller is a user of the cluster
 	May           Permissions `json:"may"`
+
+	// GroupRuns means that the caller has a group, and that the cluster has the default versions.GroupRuns.
+	GroupRuns bool `json:"groupRuns,omitempty"`
 }
 
 // Permissions summarizes a caller's permissions, so that a user interface can hide the rest.

@@ -126,6 +126,12 @@ var GroupTurns = &Default{
 		"group, unless the role has a weight or a quota",
 }
 
+// GroupRuns is a default of edition 3.
+var GroupRuns = &Default{
+	Summary: "For a group's user, `muster run` resolves short DNS names in that group, and fails if a task exceeds the " +
+		"whole quota",
+}
+
 // CompleteSweeps is a default of edition 3.
 var CompleteSweeps = &Default{Summary: "A failed item does not stop the other items of its run, unless maxFailed is set"}
 
@@ -205,7 +211,7 @@ var Releases = []Release{
 		Defaults: []*Default{
 			OpenVoterAPIs, CompleteRestores, DockerUserRules, StableUpdates, StartChecks,
 			MovedTags, QuotaLimits, UnplaceableRuns,
-			GroupTurns, CompleteSweeps, WorkloadLogs,
+			GroupTurns, CompleteSweeps, WorkloadLogs, GroupRuns,
 		},
 	},
 }

@@ -14,7 +14,7 @@ import (
 
 	"muster/cmd/muster/output"
 	"muster/node/client"
-	"muster/node/frameworks/definition"
+	"muster/node/users"
 )
 
 const repeatLimit = 15 * time.Second // how long requests are repeated during one outage
@@ -37,7 +37,7 @@ type connection struct {
 	anyNode      atomic.Bool // see UseAnyNode
 	soughtLeader atomic.Bool // the command has looked for a node that knows the leader
 
-	home atomic.Pointer[definition.Home] // nil until Home has requested it
+	identity atomic.Pointer[users.Identity] // nil until Identity has requested it
 
 	subscriptions sync.Map // by stream ID, the context that client.Cluster.Monitor has returned
 	noteReceiver  sync.Once

@@ -12,24 +12,29 @@ import (
 	"muster/node/users"
 )
 
-// Home returns the group in which the user's short names resolve. A command makes at most one request for it.
+// Home returns the group in which the user's short names resolve.
 func Home(ctx context.Context, nodes *client.Client) (definition.Home, error) {
+	who, err := Identity(ctx, nodes)
+	return definition.Home(who.Group), err
+}
+
+// Identity returns the user's identity, which is empty without credentials. A command makes at most one request for it.
+func Identity(ctx context.Context, nodes *client.Client) (users.Identity, error) {
 	conn := connectionOf(ctx)
 	if conn == nil || !conn.hasCredentials {
-		return "", nil
+		return users.Identity{}, nil
 	}
-	if home := conn.home.Load(); home != nil {
-		return *home, nil
+	if who := conn.identity.Load(); who != nil {
+		return *who, nil
 	}
 
 	var who users.Identity
 	err := nodes.GetJSON(ctx, users.WhoamiPath, &who)
 	if err != nil && !HasStatus(err, http.StatusNotFound) { // a release without the route has no groups
-		return "", err
+		return users.Identity{}, err
 	}
-	home := definition.Home(who.Group)
-	conn.home.Store(&home)
-	return home, nil
+	conn.identity.Store(&who)
+	return who, nil
 }
 
 // expansions holds the rule for the first argument of a noun's commands, by its placeholder. Tasks, volumes and images

@@ -26,7 +26,6 @@ import (
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/definition"
-	"muster/node/users"
 	"muster/offers/extension/fitness"
 	"muster/offers/extension/pool"
 	"muster/offers/mesos"
@@ -178,15 +177,19 @@ func newRun(c *cobra.Command, nodes *client.Client, o runOptions) (*run, error) 
 	if o.disk < 0 {
 		return nil, fmt.Errorf("--disk must not be negative, got %g", o.disk)
 	}
+
+	who, _ := cli.Identity(c.Context(), nodes) // a failure shows when the framework subscribes
+	if who.GroupRuns {
+		o.env = append([]string{"MUSTER_DNS_GROUP=" + who.Group}, o.env...)
+	}
+
 	if o.owner = o.user; o.owner == "" {
 		u, err := user.Current()
 		if err != nil {
 			return nil, err
 		}
 		o.owner = u.Username
-		var who users.Identity
-		// A failure shows when the framework subscribes.
-		if o.image != "" && u.Uid != "0" && nodes.GetJSON(c.Context(), users.WhoamiPath, &who) == nil && who.Group != "" {
+		if o.image != "" && u.Uid != "0" && who.Group != "" {
 			o.owner = "root" // selects the image's user, as for the group's services
 		}
 	}
@@ -195,6 +198,12 @@ func newRun(c *cobra.Command, nodes *client.Client, o runOptions) (*run, error) 
 		return nil, err
 	}
 	r := &run{o: o, need: need, cmd: c, nodes: nodes, out: newEvents(c), tasks: map[string]*runTask{}}
+	if who.GroupRuns {
+		if cause, permanent := r.quotaCause(c.Context()); permanent {
+			return nil, errors.New(cause)
+		}
+	}
+
 	r.warnings = nodewarnings.New(c, nodes)
 	if r.command, err = o.command(); err != nil {
 		return nil, err

@@ -3,9 +3,9 @@ package tasks
 import (
 	"context"
 
+	"muster/cmd/muster/cli"
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
-	"muster/node/users"
 	"muster/offers/mesos/master"
 	"muster/offers/tenant"
 )
@@ -13,7 +13,6 @@ import (
 // lastingCause returns why free nodes would not let a task start, or "". It is only a hint, so it returns "" after an
 // error. The command keeps waiting, because it knows neither the offline nodes nor the autoscaled pools.
 func (r *run) lastingCause(ctx context.Context) string {
-	a := &definition.App{CPUs: r.o.cpus, Mem: r.o.mem, Disk: r.o.disk, Role: r.o.role, Pools: r.o.pools}
 	agents, err := r.nodes.Get(ctx, master.Call_GET_AGENTS)
 	if err != nil {
 		return ""
@@ -25,34 +24,40 @@ func (r *run) lastingCause(ctx context.Context) string {
 			machines = append(machines, placement.MachineOf(info))
 		}
 	}
-	if found := placement.NodeObstacle(placement.Waiting{App: a, Tasks: 1}, machines); found != nil {
+	if found := placement.NodeObstacle(placement.Waiting{App: r.requirements(), Tasks: 1}, machines); found != nil {
 		return found.String()
 	}
-	return r.quotaCause(ctx, placement.QuotaCost(a))
+	cause, _ := r.quotaCause(ctx)
+	return cause
+}
+
+func (r *run) requirements() *definition.App {
+	return &definition.App{CPUs: r.o.cpus, Mem: r.o.mem, Disk: r.o.disk, Role: r.o.role, Pools: r.o.pools}
 }
 
 // quotaCause returns why the quota of the user's group does not allow a task, or "".
-func (r *run) quotaCause(ctx context.Context, cost tenant.Amounts) string {
-	var who users.Identity
-	if r.o.revocable || r.nodes.GetJSON(ctx, users.WhoamiPath, &who) != nil || who.Group == "" {
-		return ""
+func (r *run) quotaCause(ctx context.Context) (cause string, permanent bool) {
+	who, err := cli.Identity(ctx, r.nodes)
+	if r.o.revocable || err != nil || who.Group == "" {
+		return "", false
 	}
 	var groups []tenant.Status
 	if r.nodes.GetJSON(ctx, tenant.Path, &groups) != nil {
-		return ""
+		return "", false
 	}
 
+	cost := placement.QuotaCost(r.requirements())
 	for _, g := range groups {
 		if g.ID != who.Group && !tenant.Contains(g.ID, who.Group) {
 			continue
 		}
 		if found := placement.QuotaObstacle(g.Settings, cost); found != nil {
-			return found.String()
+			return found.String(), true
 		}
 		used := tenant.NewAmounts(g.Used["cpus"], g.Used["mem"], g.Used["disk"], g.Used["gpus"])
 		if err := g.CheckQuota(used, cost); err != nil {
-			return err.Error()
+			return err.Error(), false
 		}
 	}
-	return ""
+	return "", false
 }

@@ -81,6 +81,8 @@ run: {cpus: 0.1, mem: 32, docker: {image: "web:1"}, cmd: 'until wget -qO- db.sho
 	s.run("muster apply --dry-run cluster", "no differences")
 	s.run(`muster task exec db -- sh -c 'echo $PASSWORD >/data/word'`)
 	s.run("muster job start report --follow", "sesame")
+	s.run("muster run --follow --image web:1 -- wget -qO- db/word", "sesame")
+	s.run("! muster run --image web:1 --mem 5000 -- true", "muster: the quota of group /shop is too small")
 	s.run("muster service show db", "db.shop.muster:80", ":8080/tcp -> 80", "0.db.shop.muster")
 	s.run("muster node list --service db", "healthy")
 	s.run("! muster network check db db", "ask an admin")

@@ -87,7 +87,9 @@ func (f *Feature) revokeToken(r *http.Request) (any, error) {
 }
 
 func (f *Feature) whoami(r *http.Request) (any, error) {
-	return users.IdentityOf(f.cfg.ACLs, feature.Principal(r)), nil
+	who := users.IdentityOf(f.cfg.ACLs, feature.Principal(r))
+	who.GroupRuns = who.Group != "" && f.cfg.GroupRuns != nil && f.cfg.GroupRuns()
+	return who, nil
 }
 
 // SyncAfter wraps next so that a change of users is in effect on this node before the client receives the response.
