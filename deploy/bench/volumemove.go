@@ -21,7 +21,7 @@ import (
 const (
 	movedFiles    = 2
 	movedFileSize = 1 << 30 // bytes
-	minRsyncRatio = 0.8
+	minRsyncRatio = 1.3
 	sshd          = "/usr/sbin/sshd"
 )
 

@@ -166,6 +166,7 @@ func (set *copySet) fill(ctx context.Context, c *call, target *mirror.Target, h 
 	if err := set.server.removeJournal(set.volumes[0]); err != nil {
 		return err
 	}
+	target.ListFiles = func(n int) error { return set.writeFileList(ctx, n, &mirror.FileList{}, nil) }
 	if err := set.server.seedAndFill(ctx, c, target, target.Fill); err != nil {
 		return err
 	}

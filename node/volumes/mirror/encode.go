@@ -14,6 +14,7 @@ type encoder struct {
 	size     int64              // of the plain frames so far
 
 	path          string // of the current file
+	plainFrames   int    // consecutive frames of that file that were sent uncompressed
 	zstd          *zstd.Encoder
 	plain, packed []byte
 }
@@ -24,6 +25,7 @@ func (e *encoder) write(kind byte, payload []byte) error {
 	switch kind {
 	case makeFrame:
 		e.path = f.text()
+		e.plainFrames = 0
 	case writeFrame:
 		offset := f.number()
 		return e.writeBlocks(offset, f.rest)
@@ -51,11 +53,19 @@ func (e *encoder) writeBlocks(offset int64, data []byte) error {
 	return e.writeData(offset+int64(sent), data[sent:])
 }
 
+// After a run of incompressible frames, as in a video or an encrypted file, only a sample is compressed.
+const (
+	incompressibleRun = 64
+	samplingInterval  = 8
+)
+
 func (e *encoder) writeData(offset int64, data []byte) (err error) {
 	if len(data) == 0 {
 		return nil
 	}
-	if e.plain = append(appendNumbers(e.plain[:0], offset), data...); !e.compress {
+	e.plain = append(appendNumbers(e.plain[:0], offset), data...)
+	e.plainFrames++
+	if !e.compress || (e.plainFrames > incompressibleRun && e.plainFrames%samplingInterval != 0) {
 		return e.out.write(writeFrame, e.plain)
 	}
 	if e.zstd == nil {
@@ -67,6 +77,7 @@ func (e *encoder) writeData(offset int64, data []byte) (err error) {
 	if e.packed = e.zstd.EncodeAll(e.plain, e.packed[:0]); len(e.packed) >= len(e.plain) {
 		return e.out.write(writeFrame, e.plain)
 	}
+	e.plainFrames = 0
 	return e.out.write(packedFrame, e.packed)
 }
 

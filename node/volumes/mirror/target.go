@@ -34,6 +34,9 @@ type Target struct {
 	// Temporary is for replicas on the source's node. Nothing is compressed, and Fill neither syncs them nor reads their
 	// content back.
 	Temporary bool
+	// ListFiles, if set, calls WriteFileList for the nth replica, without a previous list. That verifies the replica, so
+	// Fill reads it again only if ListFiles fails.
+	ListFiles func(n int) error
 
 	expander expander
 	journal  *frameWriter
@@ -183,9 +186,12 @@ func (t *Target) Fill(ctx context.Context) (err error) {
 	if t.Temporary || !t.offer.Compare {
 		return nil
 	}
-	for _, r := range t.Replicas {
+	for n, r := range t.Replicas {
 		if err := (tree.Writer{Root: r.Root}).SyncAll(); err != nil {
 			return err
+		}
+		if t.ListFiles != nil && t.ListFiles(n) == nil {
+			continue
 		}
 		if err := r.Verify(ctx, r.Root); err != nil {
 			return err
