@@ -36,6 +36,7 @@ func (f *findings) checkCopies(s *Snapshot) {
 	for _, c := range s.DivergedCopies {
 		p := f.addf(CopyDiverged, c.Service, "instance %d has continued without the last writes in its copy %s on %s, from %s",
 			c.Index, c.ID, c.Host, c.Time.UTC().Format(time.RFC3339))
+		p.dataTime = c.Time
 		p.part, p.Remedy = c.ID, Remedyf("once its node is up, save it with `muster volume backup %s FILE`; "+
 			"when you no longer need it, run `muster volume rm %[1]s`", c.ID)
 	}

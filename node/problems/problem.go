@@ -50,6 +50,7 @@ type Problem struct {
 	nodes    []string      // IDs of the nodes that explain a secondary problem
 	part     string        // distinguishes problems of the same kind and subject
 	neighbor string        // another workload, whose name ends the Cause
+	dataTime time.Time     // of the data that is at stake; the newest is listed first
 	grace    time.Duration // how long the condition must last before it is a problem
 
 	// QuietSince is the last crash of a crash loop whose instances are ready. The loop may have ended then.
@@ -207,7 +208,8 @@ func sortProblems(all []Problem) []Problem {
 		if a.Severity != b.Severity {
 			return compareSeverity(a.Severity, b.Severity)
 		}
-		return cmp.Or(cmp.Compare(a.Kind, b.Kind), strings.Compare(a.Subject.Name, b.Subject.Name),
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), b.dataTime.Compare(a.dataTime),
+			strings.Compare(a.Subject.Name, b.Subject.Name),
 			strings.Compare(a.Subject.ID, b.Subject.ID), strings.Compare(a.Node, b.Node), strings.Compare(a.part, b.part))
 	})
 	return all

@@ -1,0 +1,25 @@
+package problems
+
+import (
+	"testing"
+	"time"
+)
+
+func TestNewestUnsavedWritesAreListedFirst(t *testing.T) {
+	var s Snapshot
+	s.DivergedCopies = []DivergedCopy{
+		{Service: "/shop/cache", ID: "a", Time: time.Unix(1, 0)},
+		{Service: "/shop/db", ID: "b", Time: time.Unix(2, 0)},
+		{Service: "/shop/db", ID: "c", Time: time.Unix(3, 0)},
+	}
+	var f findings
+	f.checkCopies(&s)
+
+	order := ""
+	for _, p := range sortProblems(f) {
+		order += p.part
+	}
+	if order != "cba" {
+		t.Errorf("got the order %q, want cba", order)
+	}
+}
