@@ -80,7 +80,18 @@ func (f *Finder) findInCluster(text string) (*mesos.Task, error) {
 	if err != nil {
 		return nil, err
 	}
-	return PickSelected(r.GetGetTasks(), f.On, framework, text)
+
+	t, err := PickSelected(r.GetGetTasks(), f.On, framework, text)
+	if several, ok := errors.AsType[*ambiguousTaskError](err); ok && haveOneIndex(several.tasks) {
+		agents, listErr := f.Nodes.Get(ctx, master.Call_GET_AGENTS)
+		if listErr != nil {
+			return nil, errors.Join(err, listErr)
+		}
+		if active := onActiveAgents(several.tasks, agents.GetGetAgents()); len(active) == 1 {
+			return active[0], nil
+		}
+	}
+	return t, err
 }
 
 // ExpandName returns the ID of a service in the user's group if text is its short name, and matches no task itself.
