@@ -36,7 +36,7 @@ func (s *Scheduler) PlanAttachment(
 	}
 
 	omitted, err := s.RestoreOmission(r)
-	if single || s.mayAttachAlone(sv, *r.Index, r.Copy) {
+	if single || s.mayAttachAlone(sv, *r.Index, named) {
 		omitted.AtRisk = nil
 	}
 	if len(r.Parts) == 1 {
@@ -45,11 +45,25 @@ func (s *Scheduler) PlanAttachment(
 	return r.Parts, omitted, err
 }
 
-// mayAttachAlone reports whether a copy needs no counterparts. After the loss of a node or of the cluster's state, a
-// user recovers one volume after the other. A move of a single volume is also undone by itself.
-func (s *Scheduler) mayAttachAlone(sv *Service, index int, id string) bool {
+// mayAttachAlone reports whether a copy needs no counterparts. After the loss of the cluster's state, a user recovers
+// one volume after the other. After that of a node, this applies to orphans and undated copies, which cannot be
+// matched. A move of a single volume is also undone by itself.
+func (s *Scheduler) mayAttachAlone(sv *Service, index int, named VolumeSet) bool {
 	undoesSingleMove := slices.ContainsFunc(sv.moves, func(m *protection.Move) bool {
-		return m.Together == "" && m.Secondary != nil && m.Secondary.ID() == id
+		return m.Together == "" && m.Secondary != nil && m.Secondary.ID() == named.Instance
 	})
-	return undoesSingleMove || s.VolumeIsDown(sv.id, index) || s.recoverer.current != nil
+	unmatchable := named.State == Orphaned || named.AsOf.IsZero()
+	unavailable := sv.residentAt(index) == nil || s.VolumeIsDown(sv.id, index)
+	return undoesSingleMove || (unmatchable && unavailable) || s.recoverer.current != nil
+}
+
+// hasCounterparts reports whether each volume that is protected with an instance has a copy of the same instant as c.
+func (sv *Service) hasCounterparts(i *Instance, c VolumeSet) bool {
+	for _, v := range sv.protectedWith(i) {
+		matches := func(other VolumeSet) bool { return other.CopyOf == v.index && other.AsOf.Equal(c.AsOf) }
+		if !slices.ContainsFunc(v.sv.unusedCopies(), matches) {
+			return false
+		}
+	}
+	return true
 }

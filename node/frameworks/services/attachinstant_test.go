@@ -25,10 +25,11 @@ func TestNamedCopySelectsAnInstantForAllVolumesOfItsWriter(t *testing.T) {
 
 	for _, c := range []struct {
 		gap                    time.Duration
-		single                 bool
+		single, lost           bool
 		parts, omitted, atRisk int
 	}{
 		{gap: time.Second, omitted: 1, atRisk: 1},
+		{gap: time.Second, lost: true, omitted: 1, atRisk: 1},
 		{single: true, omitted: 1},
 		{parts: 2},
 	} {
@@ -36,7 +37,16 @@ func TestNamedCopySelectsAnInstantForAllVolumesOfItsWriter(t *testing.T) {
 			at := w.now.Add(-time.Duration(n) * c.gap)
 			w.s.FinishPass(w.now, protection.PassReport{Copy: p.Copy.Instance, Time: at, Verified: at, Lineage: "1"})
 		}
+		sv := w.s.services[r.Service]
+		source := sv.residentAt(0)
+		newest, _ := sv.newestCopy(source)
+		if got := sv.hasCounterparts(source, newest); got != (c.gap == 0) {
+			t.Errorf("%+v: hasCounterparts has returned %v", c, got)
+		}
+
+		source.Lost = c.lost
 		parts, o, err := w.s.PlanAttachment(r, c.single, machines)
+		source.Lost = false
 		if err != nil || len(parts) != c.parts || len(o.Volumes) != c.omitted || len(o.AtRisk) != c.atRisk {
 			t.Fatalf("%+v: got %+v, %+v and %v", c, parts, o, err)
 		}

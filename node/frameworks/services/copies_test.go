@@ -261,7 +261,7 @@ func TestOrphanOfOtherDataIsNotSuggested(t *testing.T) {
 	}
 }
 
-func TestRecoveryPrefersAnUndamagedCopy(t *testing.T) {
+func TestOnlyAnAutomaticRecoveryFallsBackToAnOlderCopy(t *testing.T) {
 	w := newMoveWorld(t, gate.V5)
 	w.steps("nodes a b c")
 	w.moveTo("b")
@@ -275,6 +275,13 @@ func TestRecoveryPrefersAnUndamagedCopy(t *testing.T) {
 			t.Errorf("got the copy on %q, want %s", r.from.Host, want)
 		}
 		w.s.RecordVerification(w.copyOn("c"), protection.Condition{Damage: missingFile})
+	}
+
+	// A user must name the older copy.
+	command := attachCommand(w.copyOn("a"), 0)
+	w.wantRefusal(w.recoverFromLossOf("b", "a", "c"), command)
+	if got := w.s.ExplainLoss("/db", 0).Remedy; !strings.Contains(got, command) {
+		t.Errorf("got the remedy %q, want %s", got, command)
 	}
 }
 

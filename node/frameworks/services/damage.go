@@ -80,7 +80,7 @@ func (bs *backupSchedule) explainDamage(sv *Service, index int, damaged VolumeSe
 		if !i.Lost {
 			add("To lose nothing, bring back the volume on %s", i.Host)
 		}
-		if other, found := sv.newestCopy(i); found && other.Damage == "" {
+		if other, found := sv.newestCopy(i); found && other.Damage == "" && sv.hasCounterparts(i, other) {
 			add("To use the copy from %s, run %s", other.AsOf.UTC().Format(time.RFC3339), attachCommand(other.Instance, index))
 		}
 

@@ -48,6 +48,9 @@ func TestNewGroupVolumeWithBackupsWaits(t *testing.T) {
 			if got := w.s.Backups(); len(got) != 1 || !strings.Contains(got[0].Error, "has backups but no volume") {
 				t.Errorf("got the status %+v", got)
 			}
+			if got := w.s.ExplainLoss(w.copies(Lost)[0].Service, 0).Remedy; !strings.Contains(got, "to start empty") {
+				t.Errorf("got the remedy %q, want both choices", got)
+			}
 			release(w)
 			w.expectLaunch("a", true)
 		})

@@ -19,6 +19,7 @@ func (s *Scheduler) explainLoss(sv *Service, i *Instance) LostVolume {
 	request, possible := s.backups.recoveryRequest(sv, i)
 	orphan, orphaned := s.backups.newerOrphan(sv, i)
 	newest := request.from
+	damaged, _ := sv.chooseCopy(i, protection.AcceptDamage)
 	switch {
 	case sv.activeMove(i.Index) != nil:
 		v.Cause += ", and is being restored"
@@ -42,15 +43,20 @@ func (s *Scheduler) explainLoss(sv *Service, i *Instance) LostVolume {
 	case newest.Damage != "":
 		v.Remedy = fmt.Sprintf("run `muster volume recover %s --index %d --force`, which uses the damaged copy, or "+
 			"`muster volume restore %[1]s FILE --index %[2]d`", sv.id, i.Index)
+	case request.Kind == protection.Recovery && damaged.Damage != "":
+		v.Remedy = "run " + attachCommand(newest.Instance, i.Index)
 	case request.Kind == protection.Recovery:
 		v.Remedy = fmt.Sprintf("run `muster volume recover %s --index %d`", sv.id, i.Index)
+	case i.Agent == instance.UnknownAgent:
+		v.Remedy = fmt.Sprintf("run `muster volume restore %s --index %d`, or `muster service wipe %[1]s %[2]d` to "+
+			"start empty", sv.id, i.Index)
 	default:
 		v.Remedy = fmt.Sprintf("run `muster volume restore %s --index %d`", sv.id, i.Index)
 	}
 	if newest.Instance != "" {
 		v.Cause += fmt.Sprintf("; %s has a copy from %s", newest.Host, newest.AsOf.UTC().Format(time.RFC3339))
 	}
-	if damaged, _ := sv.chooseCopy(i, protection.AcceptDamage); damaged.Damage != "" {
+	if damaged.Damage != "" {
 		v.Cause += "; " + DescribeDamage(damaged)
 	}
 	if sv.App.IsGlobal() {

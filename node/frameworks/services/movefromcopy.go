@@ -60,7 +60,7 @@ func (s *Scheduler) chooseRecovery(sv *Service, index int, r MoveRequest) (MoveR
 		return r, err
 	}
 
-	// If damage leaves no data that can be used right away, it is the cause that the user needs to know.
+	// Only the user can choose between a damaged copy and an older one, which may be months old.
 	var damage error
 	if r.OnDamage == protection.AvoidDamage {
 		damage = s.backups.checkUndamaged(sv, i)
@@ -77,7 +77,7 @@ func (s *Scheduler) chooseRecovery(sv *Service, index int, r MoveRequest) (MoveR
 	case !possible:
 		return r, invalid("/service", "instance %d of %s has neither a complete copy of its current data nor scheduled "+
 			"backups: `muster volume show %[2]s` lists any other copies", index, sv.id)
-	case damage != nil && (needsLoss || chosen.from.Damage != ""):
+	case damage != nil && (needsLoss || chosen.Kind == protection.Recovery):
 		return r, damage
 	case needsLoss:
 		return r, invalid("/service", "the newest copy of instance %d of %s is a backup: if %s is lost, run "+

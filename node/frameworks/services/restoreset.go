@@ -130,7 +130,9 @@ func (s *Scheduler) RestoreOmission(r MoveRequest) (Omission, error) {
 		hasData = hasData || i != nil && !i.Lost
 	}
 	o := s.omissionOf(ids, writers)
-	if !hasData { // the writers wait for their lost volumes, which a user restores one after the other
+	// The writers wait for their lost volumes, which a user restores one after the other.
+	// For copies, mayAttachAlone decides that.
+	if !hasData && r.Kind != protection.Attachment {
 		o.AtRisk = nil
 	}
 	return o, nil

@@ -160,7 +160,8 @@ func (bs *backupSchedule) checkOneInstant(sv *Service, i *Instance, policy prote
 		}
 		return invalid("/service", "%s and %s have the same writer, but their newest data is from different instants: %s, "+
 			"and %s. Wait for %s, or restore backups with `muster volume restore`. To use a copy anyway, run "+
-			"`muster volume recover COPY`", volumeRef{sv, i.Index}.name(), v.name(), describe(own), describe(other), i.Host)
+			"`muster volume recover COPY --single-volume`",
+			volumeRef{sv, i.Index}.name(), v.name(), describe(own), describe(other), i.Host)
 	}
 	return nil
 }
