@@ -48,6 +48,17 @@ func (u *update) awaitContainers(ctx context.Context, state *deployed) (*deploye
 	return state, err
 }
 
+// isUnprovenUpdate reports whether a new configuration replaces a service's containers, and is not stable. Even `up -d`
+// waits for that verdict, except for waves, which can take days. Both arguments may be nil.
+func isUnprovenUpdate(before, a *marathon.App) bool {
+	if before == nil || a == nil || before.Instances == 0 || a.UpgradeStrategy.Rollout != nil {
+		return false
+	}
+
+	v := a.Assessment.Verdict
+	return a.VersionInfo.LastConfigChange != before.VersionInfo.LastConfigChange && (v.Pending() || v.Failed())
+}
+
 // hasStarted reports whether the containers of a service's current configuration run or have exited.
 func hasStarted(a *marathon.App) bool {
 	wanted := a.Instances

@@ -62,6 +62,9 @@ func (r *rollout) run(ctx context.Context) (state *deployed, err error) {
 				return false, err
 			}
 			detached := r.detach && (s.phase >= started || !s.HasHooks(translate.PostStart))
+			if r.oneOff == "" && isUnprovenUpdate(r.current.service(s.ID), state.service(s.ID)) {
+				detached = false
+			}
 			done = done && observed && (detached || s.phase >= ready)
 		}
 		return done, nil

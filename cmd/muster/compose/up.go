@@ -45,7 +45,7 @@ With --dry-run, the cluster validates the project, and the command shows the cha
 	c.Example = `  muster compose up
   muster compose up --dry-run
   muster compose -f compose.yaml -f production.yaml up web`
-	c.Flags().BoolVarP(&f.detach, "detach", "d", false, "wait only until the containers have started")
+	c.Flags().BoolVarP(&f.detach, "detach", "d", false, "wait only until new services have started and updates are stable")
 	c.Flags().BoolVar(&f.noBuild, "no-build", false, "use the deployed images instead of building them")
 	f.addDockerFlags(c)
 	f.add(c)

@@ -53,6 +53,9 @@ var deployMethods = map[string]deployMethod{
 	"compose": func(t *testing.T, name string, r release) []string {
 		return []string{"compose", "-p", name, "-f", writeRelease(t, t.TempDir(), r.composeFile()), "up"}
 	},
+	"compose-detached": func(t *testing.T, name string, r release) []string {
+		return []string{"compose", "-p", name, "-f", writeRelease(t, t.TempDir(), r.composeFile()), "up", "-d"}
+	},
 }
 
 func (r release) withDefaults() release {
