@@ -81,7 +81,9 @@ func (sv *Service) verdict(now time.Time, obstacle *placement.Obstacle) *Verdict
 		if sv.neverHealthy { // its checks are no evidence either way
 			return nil
 		}
-		if left := t.settles.Sub(now); left > 0 && left <= settleTime { // it is more if the clock was set back
+
+		left := t.settles.Sub(now) // more than settleTime if the clock was set back
+		if left > 0 && left <= settleTime && len(sv.exits()) == 0 {
 			return &Verdict{State: VerdictPending}
 		}
 		return &Verdict{State: VerdictStable}
