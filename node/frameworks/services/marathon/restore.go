@@ -112,11 +112,11 @@ func (a *API) writeRestore(w http.ResponseWriter, m protection.Move, warnings ..
 
 func (r MoveRequest) singleVolume() bool { return r.GroupVolumes != nil && !*r.GroupVolumes }
 
-// stopCommands returns the quoted commands that stop some services.
+// stopCommands returns the quoted commands that stop some services. They do not wait, because a node may be down.
 func stopCommands(ids []string) string {
 	var commands []string
 	for _, id := range ids {
-		commands = append(commands, "`muster service scale "+id+" 0`")
+		commands = append(commands, "`muster service scale "+id+" 0 --wait=false`")
 	}
 	return strings.Join(commands, " and ")
 }

@@ -140,7 +140,7 @@ func TestRestoreOfOneOfAWritersVolumesIsNeverAPlainSuccess(t *testing.T) {
 
 	for source, archive := range map[string]string{`"upload":"f"`: "", `"from":"/other.tar.zst"`: "/other.tar.zst"} {
 		fields, restored := `"serviceId":"/shop/db",`+source, "/shop/db "+archive
-		expectRestore(t, apiWithGroupVolume(t), fields, 422, "first run `muster service scale /shop/db 0`")
+		expectRestore(t, apiWithGroupVolume(t), fields, 422, "first run `muster service scale /shop/db 0 --wait=false`")
 		expectRestore(t, apiWithGroupVolume(t), `"serviceId":"/shop/files",`+source, 422, "current data of /shop/db")
 
 		expectRestore(t, apiWithGroupVolume(t), fields+`,"groupVolumes":false`, 200, warning, restored)
