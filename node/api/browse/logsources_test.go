@@ -87,3 +87,16 @@ func TestLogSourcesReportTasksThatAnElectionMayHaveLost(t *testing.T) {
 	r.expectLogSources("service=/shop/api&since=24h", "", true)
 	r.expectLogSources("service=/shop/api&since=9h", "", false)
 }
+
+func TestLogSourcesAreFilteredByACLs(t *testing.T) {
+	r := newServiceRig(t, 1000)
+	r.serviceTask("shop_api", mesos.TaskState_TASK_FAILED, 5)
+	r.serviceTask("shop_api", mesos.TaskState_TASK_RUNNING, 4)
+
+	rules, err := acl.Parse([]byte(`{"view_tasks": [{"principals": {"type": "NONE"}, "users": {"type": "ANY"}}]}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.cfg.ACLs = rules
+	r.expectLogSources("service=/shop/api", "", false)
+}
