@@ -37,6 +37,8 @@ type connection struct {
 	anyNode      atomic.Bool // see UseAnyNode
 	soughtLeader atomic.Bool // the command has looked for a node that knows the leader
 
+	omitUnknownFields atomic.Bool // see OmitUnknownFieldWarnings
+
 	identity atomic.Pointer[users.Identity] // nil until Identity has requested it
 
 	subscriptions sync.Map // by stream ID, the context that client.Cluster.Monitor has returned
@@ -229,4 +231,17 @@ func (c *connection) CloseIdleConnections() {
 	}
 	c.cluster.Close()
 	(&http.Client{Transport: c.direct}).CloseIdleConnections()
+}
+
+// OmitUnknownFieldWarnings suppresses the API's warnings about unknown fields, for a command that reports them itself.
+func OmitUnknownFieldWarnings(ctx context.Context) {
+	if conn := connectionOf(ctx); conn != nil {
+		conn.omitUnknownFields.Store(true)
+	}
+}
+
+// reportsUnknownFields reports whether a command prints unknown fields itself, as it does with --allow-unknown-fields.
+func reportsUnknownFields(c *cobra.Command) bool {
+	conn := connectionOf(c.Context())
+	return c.Flags().Changed("allow-unknown-fields") || (conn != nil && conn.omitUnknownFields.Load())
 }

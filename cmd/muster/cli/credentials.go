@@ -69,8 +69,7 @@ func clientConfig(c *cobra.Command, address string, saved contexts.Context) clie
 		if _, repeated := warned.LoadOrStore(text, true); repeated {
 			return
 		}
-		// If the command was given --allow-unknown-fields, package deffile has already warned about each unknown field.
-		if !c.Flags().Changed("allow-unknown-fields") || !strings.HasPrefix(text, "ignored unknown field") {
+		if !strings.HasPrefix(text, "ignored unknown field") || !reportsUnknownFields(c) {
 			output.Notef(c, "muster: warning: %s", text)
 		}
 	}

@@ -26,6 +26,19 @@ const MaxSize = document.MaxSize
 
 const allowUnknownFlag = "allow-unknown-fields"
 
+// UnknownFieldsError lists the unknown fields of files. Read returns it together with the definitions, so that the
+// caller can report their other errors too.
+type UnknownFieldsError []string
+
+func (e UnknownFieldsError) Error() string {
+	return strings.Join(e, "\n") + "\nUse --" + allowUnknownFlag + " to ignore unknown fields."
+}
+
+// HasUnknownFields reports whether err is an UnknownFieldsError.
+func HasUnknownFields(err error) bool {
+	return errors.As(err, new(UnknownFieldsError))
+}
+
 // AddFlags adds --allow-unknown-fields to a command that calls Read.
 func AddFlags(c *cobra.Command) {
 	c.Flags().Bool(allowUnknownFlag, false, "warn about unknown fields instead of rejecting the file")
@@ -55,7 +68,7 @@ func Read(c *cobra.Command, files []string, schema Schema) ([]Definition, error)
 		return nil, errors.New(strings.Join(problems, "\n"))
 	}
 	if len(problems) > 0 && !allowUnknown {
-		return nil, errors.New(strings.Join(problems, "\n") + "\nUse --" + allowUnknownFlag + " to ignore unknown fields.")
+		return all, UnknownFieldsError(problems)
 	}
 	for _, p := range problems {
 		output.Notef(c, "muster: warning: %s", p)

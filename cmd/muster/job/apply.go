@@ -1,6 +1,7 @@
 package job
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -35,10 +36,10 @@ Unknown fields are rejected unless --allow-unknown-fields is given.`
 
 var schema = document.SchemaOf(jobs.FileSchema.ExpectsString, jobs.FileSchema.UnknownFields)
 
-// readDefinitions returns the jobs in files, ready to be sent.
+// readDefinitions returns the jobs in files, ready to be sent. It also returns them with an error for unknown fields.
 func readDefinitions(c *cobra.Command, files []string, home definition.Home) ([]deffile.Definition, error) {
 	defs, err := deffile.Read(c, files, schema)
-	if err != nil {
+	if err != nil && !deffile.HasUnknownFields(err) {
 		return nil, err
 	}
 	positions := map[string]string{}
@@ -46,10 +47,11 @@ func readDefinitions(c *cobra.Command, files []string, home definition.Home) ([]
 		home.ExpandJob(def.Fields)
 		id, _ := def.Fields["id"].(string)
 		if id == "" {
-			return nil, fmt.Errorf("%s: the job has no id", def.Position())
+			return nil, errors.Join(err, fmt.Errorf("%s: the job has no id", def.Position()))
 		}
 		if first, ok := positions[id]; ok {
-			return nil, fmt.Errorf("%s: job %.255q is already defined at %s", def.Position("id"), id, first)
+			duplicate := fmt.Errorf("%s: job %.255q is already defined at %s", def.Position("id"), id, first)
+			return nil, errors.Join(err, duplicate)
 		}
 		positions[id] = def.Position("id")
 		// --allow-unknown-fields permits unknown fields in the file, but the API would reject them.
@@ -58,7 +60,7 @@ func readDefinitions(c *cobra.Command, files []string, home definition.Home) ([]
 			def.Fields["schedules"] = []any{} // earlier releases keep the schedule if the field is missing
 		}
 	}
-	return defs, nil
+	return defs, err
 }
 
 // appliedJob is the response to creating or updating a job.
@@ -75,6 +77,7 @@ func applyFiles(c *cobra.Command, nodes *client.Client, files []string) error {
 	}
 	defs, err := readDefinitions(c, files, home)
 	if err != nil {
+		noteRejections(c, nodes, defs)
 		return err
 	}
 	var applied []appliedJob
@@ -105,7 +108,7 @@ func isRejection(err error) bool {
 	return cli.HasStatus(err, http.StatusUnprocessableEntity, http.StatusForbidden)
 }
 
-// noteRejections prints the errors of the jobs after a rejected one, so that one attempt shows those of the whole file.
+// noteRejections prints the errors of jobs that are not applied, so that one attempt shows those of the whole file.
 func noteRejections(c *cobra.Command, nodes *client.Client, defs []deffile.Definition) {
 	for _, def := range defs {
 		fields := maps.Clone(def.Fields)

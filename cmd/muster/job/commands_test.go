@@ -102,6 +102,7 @@ func TestUnknownFieldsAreRejectedUnlessAllowed(t *testing.T) {
 		"schedules: [{id: s, cron: '@daily', timezon: UTC}]\nenv: {}"
 	s.expect("run -", text, `<stdin>:2: unknown field "run.memory"; did you mean "run.mem"?`,
 		`did you mean "schedules.timezone"?`, `did you mean "run.env"?`, "--allow-unknown-fields")
+	s.expect("run -", "{id: a, foo: 1, run: {cmd: x, cpus: -1, mem: 32}}", `unknown field "foo"`, "/run/cpus")
 	s.expect("show a", "", `job "a" not found`)
 	s.expect("run - --allow-unknown-fields", text, "warning", "job a created")
 }

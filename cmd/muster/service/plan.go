@@ -1,6 +1,7 @@
 package service
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 
@@ -32,6 +33,15 @@ func confirmStops(c *cobra.Command, nodes *client.Client, definitions []any) err
 		return err
 	}
 	return preview.ConfirmChanges(c, p.Changes)
+}
+
+// withRejection adds to the error of a file the reasons why the cluster would reject its definitions, if there are any.
+func withRejection(c *cobra.Command, nodes *client.Client, definitions []any, fileErr error) error {
+	err := nodes.SendJSON(c.Context(), http.MethodPut, planPath, definitions, nil)
+	if !cli.HasStatus(err, http.StatusBadRequest, http.StatusUnprocessableEntity, http.StatusForbidden) {
+		return fileErr
+	}
+	return fmt.Errorf("%w\n%v", fileErr, cli.DescribeError(cli.FormatAPIError(err), nodes))
 }
 
 // showPlan prints what deploying the definitions would change.

@@ -23,6 +23,10 @@ func runCommand() *cobra.Command {
 			return err
 		}
 		list, err := readDefinitions(c, args, home)
+		if deffile.HasUnknownFields(err) {
+			cli.OmitUnknownFieldWarnings(c.Context())
+			return withRejection(c, nodes, list, err)
+		}
 		if err != nil {
 			return err
 		}

@@ -54,9 +54,16 @@ func TestRunSendsValuesAsTyped(t *testing.T) {
 
 func TestUnknownFieldsAreRejectedWithSuggestions(t *testing.T) {
 	const file = "id: /web\ncmd: serve\nimage: nginx\nreplicas: 3\nmemory: 512\nhealthCheck: {path: /}\n"
+	reject := func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Get("dryRun") != "true" {
+			t.Error("the invalid file was deployed")
+		}
+		http.Error(w, `{"message":"another error"}`, http.StatusUnprocessableEntity)
+	}
 	for _, flag := range []string{"--dry-run=false", "--dry-run"} {
-		_, err := execute(t, func(http.ResponseWriter, *http.Request) { t.Error("the invalid file was sent to the server") }, file, "run", flag, "-")
+		_, err := execute(t, reject, file, "run", flag, "-")
 		for _, want := range []string{
+			"another error",
 			`<stdin>:3: unknown field "image"; did you mean "container.docker.image"?`,
 			`<stdin>:4: unknown field "replicas"; did you mean "instances"?`,
 			`<stdin>:5: unknown field "memory"; did you mean "mem"?`,
