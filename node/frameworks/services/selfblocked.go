@@ -80,5 +80,8 @@ func (sv *Service) describeSelfBlocked() *Verdict {
 		setting = "deploy.update_config.order to stop-first"
 	}
 	remedy := "set " + setting + " to replace one instance at a time, or make room for one more"
+	if sv.App.ComposeName() == "" && sv.App.Autoscale == nil { // a service from `run -d` has no file to edit
+		remedy += fmt.Sprintf(" with `muster service scale %s %d`, and scale back afterward", sv.id, sv.Active.Instances-1)
+	}
 	return &Verdict{Kind: FailureSelfBlocked, Cause: cause, Remedy: remedy}
 }

@@ -24,6 +24,8 @@ type trial struct {
 	FailingSince time.Time `json:"failingSince,omitzero" since:"0"` // the end of the first of those attempts
 	Failure      *Failure  `json:"failure,omitempty" since:"0"`     // the last one; it is kept after a recovery
 	FailedIndex  int       `json:"failedIndex,omitempty" since:"0"`
+	// FailedAfter is the longest time for which an instance was ready before it failed.
+	FailedAfter time.Duration `json:"failedAfter,omitempty" since:"0"`
 
 	progressed time.Time // when a task last changed its state or became stable; zero after a failover
 	settles    time.Time // the verdict of a finished trial is pending until then; zero after a failover
@@ -128,8 +130,19 @@ func (u updater) trackReadiness(i *Instance) bool {
 	return !i.ReadySince.Equal(before)
 }
 
+// requiredReadyTime returns how long an instance must stay ready. It has to outlive those that have failed, or else a
+// version that crashes just after min_ready_time would become stable again with each restart.
+func (sv *Service) requiredReadyTime(i *Instance) time.Duration {
+	least := sv.policy.MinReadyTime
+	t := sv.openTrial()
+	if t == nil || t.Config != i.Config {
+		return least
+	}
+	return min(max(least, 2*t.FailedAfter), maxReadyTimeFactor*least)
+}
+
 func (u updater) hasStayedReady(i *Instance) bool {
-	return !i.ReadySince.IsZero() && u.now.Sub(i.ReadySince) >= u.policy.MinReadyTime
+	return !i.ReadySince.IsZero() && u.now.Sub(i.ReadySince) >= u.requiredReadyTime(i)
 }
 
 // proveInstances clears Unproven for the instances that have stayed ready long enough.
@@ -151,7 +164,7 @@ func (u updater) proveInstances() {
 		if u.hasStayedReady(i) {
 			u.prove(i)
 		} else {
-			u.recheck = driver.Earliest(u.recheck, i.ReadySince.Add(u.policy.MinReadyTime))
+			u.recheck = driver.Earliest(u.recheck, i.ReadySince.Add(u.requiredReadyTime(i)))
 		}
 	}
 }
@@ -202,6 +215,9 @@ func (u updater) recordTrialFailure(i *Instance) {
 
 	if t.Attempts == 0 {
 		t.FailingSince = u.now
+	}
+	if !i.ReadySince.IsZero() {
+		t.FailedAfter = max(t.FailedAfter, u.now.Sub(i.ReadySince))
 	}
 	t.Attempts++
 	t.Failure = u.LastFailure

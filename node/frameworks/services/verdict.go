@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
+	"muster/node/secrets/catalog"
 )
 
 // Verdict is the result of a service's last deployment. The scheduler keeps trying after a failure, so a failed verdict
@@ -53,6 +55,8 @@ const (
 const (
 	// maxAttempts is the number of consecutive failed starts or pulls after which a deployment has failed.
 	maxAttempts = 3
+	// maxReadyTimeFactor limits how far failures extend min_ready_time.
+	maxReadyTimeFactor = 4
 	// settleTime is how long a first deployment without checks must run to succeed.
 	settleTime = 3 * time.Second
 	// dependencyGrace is how long a service with dependencies may fail. Many exit until their database has started.
@@ -224,13 +228,51 @@ func unhealthySince(i *Instance) time.Time {
 
 // redeployAdvice is the remedy for a version that does not work.
 func (sv *Service) redeployAdvice() string {
-	if sv.App.ComposeName() != "" {
-		return "fix the cause, and run `muster compose up` again"
-	}
-	for n, a := range slices.Backward(sv.versions) {
-		if m := sv.marks[n]; !m.StableSince.IsZero() && !sameConfig(a, sv.App) {
-			return fmt.Sprintf("deploy a fix, or run `muster service rollback %s %d`", sv.id, m.Number)
+	stable, number := sv.lastStableVersion()
+	if stable != nil && sv.differsOnlyInSecrets(stable) {
+		commands := slices.Concat(
+			itemRollbacks(catalog.Secret, sv.App.Secrets, stable.Secrets),
+			itemRollbacks(catalog.Config, sv.App.Configs, stable.Configs),
+		)
+		if len(commands) > 0 {
+			return "set a value that works, or run `" + strings.Join(commands, "` and `") + "`"
 		}
 	}
+
+	switch {
+	case sv.App.ComposeName() != "":
+		return "fix the cause, and run `muster compose up` again"
+	case stable != nil:
+		return fmt.Sprintf("deploy a fix, or run `muster service rollback %s %d`", sv.id, number)
+	}
 	return "fix the cause, and deploy again"
+}
+
+// differsOnlyInSecrets reports whether a rollback to a version would change nothing, because it gets the current
+// versions of secrets and configs.
+func (sv *Service) differsOnlyInSecrets(earlier *definition.App) bool {
+	restored, err := sv.policy.ResolveSecrets(earlier, sv.App, consumerOf(earlier))
+	return err == nil && restored.SameRunSpec(sv.App)
+}
+
+// lastStableVersion returns the newest stable version of an earlier configuration, or nil.
+func (sv *Service) lastStableVersion() (_ *definition.App, number int) {
+	for n, a := range slices.Backward(sv.versions) {
+		if m := sv.marks[n]; !m.StableSince.IsZero() && !sameConfig(a, sv.App) {
+			return a, m.Number
+		}
+	}
+	return nil, 0
+}
+
+// itemRollbacks returns the commands that make the earlier versions of secrets or configs current again.
+func itemRollbacks(kind catalog.Kind, current, earlier map[string]definition.Secret) (commands []string) {
+	for name, s := range earlier {
+		if s.Resolved != 0 && s.Resolved != current[name].Resolved {
+			item := definition.Path(s.Source, "/")
+			commands = append(commands, fmt.Sprintf("muster %s rollback %s %d", kind, item, s.Resolved))
+		}
+	}
+	slices.Sort(commands)
+	return slices.Compact(commands)
 }

@@ -376,3 +376,92 @@ func TestStartChecksApplyToNewTasksOnly(t *testing.T) {
 		}
 	}
 }
+
+func TestLateCrashesFailTheDeployment(t *testing.T) {
+	w := newTrialWorld(t, `"instances":1`)
+	w.wantStops(1, trialUpdate, trialOffer, "is web#2 RUNNING", "wait 10s")
+	w.playLines("wait 5s", "is web#2 FAILED", "wait 5s")
+	for range 2 {
+		is := w.launch()
+		w.playLines(is+"RUNNING", "wait 15s")
+		w.wantVerdict(VerdictPending, "")
+		w.playLines(is+"FAILED", "wait 5s")
+	}
+	w.wantVerdict(VerdictFailed, "rollback /web 1")
+	w.expectHistory("2:false 1:true")
+
+	w.playLines(w.launch()+"RUNNING", "wait 31s")
+	w.wantVerdict(VerdictStable, "")
+}
+
+func TestRemedyForBadSecretRollsBackTheSecret(t *testing.T) {
+	w := newEmptyTrialWorld(t)
+	w.setSecret("/pw", false)
+	w.playLines(`run :: {"id":"/web","cmd":"v1","secrets":{"pw":{"source":"pw"}},"env":{"PW":{"secret":"pw"}}}`)
+	w.playLines(w.launch()+"RUNNING", "wait 1m")
+
+	w.setSecret("/pw", false)
+	w.rollSecrets()
+	w.crash(3)
+	w.wantVerdict(VerdictFailed, "`muster secret rollback /pw 1`")
+}
+
+func TestScalingDownUnblocksUpdate(t *testing.T) {
+	w := newTrialWorld(t, `"instances":3,"cpus":3`)
+	w.reportUsage("cpus")
+	w.wantStops(0, trialUpdate, "wait 10s")
+	w.wantVerdict(VerdictFailed, "`muster service scale /web 2`")
+	w.wantStops(1, `change /web force :: {"instances":2}`)
+}
+
+func TestSelfBlockedUpdateKeepsTheOnlyInstance(t *testing.T) {
+	w := newTrialWorld(t, `"instances":1,"cpus":3,"upgradeStrategy":{"minimumHealthCapacity":0.5}`)
+	w.reportUsage("cpus")
+	w.wantStops(0, trialUpdate, "wait 10s")
+	w.wantVerdict(VerdictFailed, "only in place of an old one")
+}
+
+const threeFullNodes = `"instances":3,"cpus":3,"upgradeStrategy":{"minimumHealthCapacity":0.9}`
+
+func TestSelfBlockedUpdateWaitsWithEarlierDefaults(t *testing.T) {
+	w := newTrialWorld(t, threeFullNodes)
+	w.cluster.StableUpdates = nil
+	w.reportUsage("cpus")
+	w.wantStops(0, `change /web undo=5m :: {"cmd":"v2"}`, "wait 30s")
+}
+
+func TestBadSelfBlockedUpdateStopsOneInstance(t *testing.T) {
+	w := newTrialWorld(t, threeFullNodes)
+	w.reportUsage("cpus")
+	w.wantStops(1, trialUpdate, "wait 10s")
+	w.wantStops(0, "offer a "+trialResources, "is web#4 FAILED", "wait 30s")
+}
+
+func TestLaterInstanceIsObservedInFull(t *testing.T) {
+	w := newTrialWorld(t, `"instances":2`)
+	w.wantStops(1, trialUpdate, trialOffer, "is web#3 RUNNING", "wait 5s", "is web#4 RUNNING", "wait 5s")
+	w.wantStops(1, "wait 5s")
+}
+
+func TestFailureSuspendsProofOfStartingInstances(t *testing.T) {
+	w := newTrialWorld(t, `"instances":3`)
+	w.wantStops(1, trialUpdate, trialOffer, "is web#4 RUNNING", "wait 10s")
+	w.wantStops(0, "is web#5 FAILED", "is web#6 RUNNING", "wait 9s")
+	w.wantStops(1, "wait 1s")
+}
+
+func TestStableInstanceDoesNotExcuseACrashingOne(t *testing.T) {
+	w := newTrialWorld(t, `"instances":2`)
+	w.playLines(trialUpdate, trialOffer, "is web#3 FAILED", "wait 5s")
+	w.crash(2)
+	w.wantStops(1, "is web#4 RUNNING", "wait 10s")
+	w.wantVerdict(VerdictFailed, "no database")
+}
+
+func TestFailedCheckRestartsObservation(t *testing.T) {
+	w := newTrialWorld(t, `"instances":1`)
+	w.playLines(`change /web :: {"healthChecks":[{"protocol":"COMMAND","command":{"value":"true"}}]}`)
+	is := w.launch() + "RUNNING "
+	w.wantStops(0, is+"healthy", "wait 5s", is+"unhealthy", "wait 1s", is+"healthy", "wait 9s")
+	w.wantStops(1, "wait 1s")
+}
