@@ -115,6 +115,11 @@ var CompleteRestores = &Default{
 		"lacks one of them needs --single-volume, instead of only causing a warning",
 }
 
+// CompleteDeletions is a default of edition 3.
+var CompleteDeletions = &Default{
+	Summary: "`compose down --volumes` also moves the standby and retained copies of shared volumes to the trash",
+}
+
 // UnplaceableRuns is a default of edition 3.
 var UnplaceableRuns = &Default{
 	Summary: "A command that waits for a job's run fails if no node can ever run it, or it exceeds its group's whole quota",
@@ -209,7 +214,7 @@ var Releases = []Release{
 		},
 		StoredSettings: []string{"api", "docker_user_rules", "min_ready_time"},
 		Defaults: []*Default{
-			OpenVoterAPIs, CompleteRestores, DockerUserRules, StableUpdates, StartChecks,
+			OpenVoterAPIs, CompleteRestores, CompleteDeletions, DockerUserRules, StableUpdates, StartChecks,
 			MovedTags, QuotaLimits, UnplaceableRuns,
 			GroupTurns, CompleteSweeps, WorkloadLogs, GroupRuns,
 		},

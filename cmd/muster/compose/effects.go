@@ -94,7 +94,7 @@ func approveDown(c *cobra.Command, nodes *client.Client, project string, d *depl
 		}
 
 		for _, owner := range owners {
-			copies, err := volumeclient.CopiesOf(c, nodes, owner)
+			copies, err := volumeclient.CopiesDeletedWith(c, nodes, owner)
 			if err != nil {
 				return nil, err
 			}

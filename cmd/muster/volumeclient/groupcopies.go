@@ -15,14 +15,17 @@ import (
 	"muster/node/frameworks/services/marathon"
 )
 
-// CopiesOf returns the standby and retained copies of a service, or of a group volume by its
-// services.GroupVolumeID.
-func CopiesOf(c *cobra.Command, nodes *client.Client, owner string) ([]marathon.VolumeSet, error) {
-	sets, err := fetchSets(c, nodes)
-	if err != nil {
+// CopiesDeletedWith returns the standby and retained copies that are deleted with a service, or with a group volume by
+// its services.GroupVolumeID. The latter needs --erase, or the default versions.CompleteDeletions.
+func CopiesDeletedWith(c *cobra.Command, nodes *client.Client, owner string) ([]marathon.VolumeSet, error) {
+	var list marathon.VolumeList
+	if err := nodes.GetJSON(c.Context(), "/v2/volumes?groupVolumes=true", &list); err != nil {
 		return nil, fmt.Errorf("list the copies of %s: %w", PlainName(owner), err)
 	}
-	return slices.DeleteFunc(sortSets(sets), func(set marathon.VolumeSet) bool {
+	if services.GroupVolumePath(owner) != "" && !list.CompleteDeletions && !erases(c) {
+		return nil, nil
+	}
+	return slices.DeleteFunc(list.Volumes, func(set marathon.VolumeSet) bool {
 		return set.ServiceID != owner || !isCopyState(set.State)
 	}), nil
 }
@@ -30,7 +33,7 @@ func CopiesOf(c *cobra.Command, nodes *client.Client, owner string) ([]marathon.
 // DeleteCopiesOf moves the copies of a group volume to the trash, as the deletion of a service does with its own. The
 // leader cannot do that unasked, because it cannot tell a deleted group volume from one that is being replaced.
 func DeleteCopiesOf(c *cobra.Command, nodes *client.Client, group, name string) error {
-	copies, err := CopiesOf(c, nodes, services.GroupVolumeID(group, name))
+	copies, err := CopiesDeletedWith(c, nodes, services.GroupVolumeID(group, name))
 	if err != nil {
 		return err
 	}

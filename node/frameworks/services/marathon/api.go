@@ -50,6 +50,8 @@ type Config struct {
 	RecordsUsage func(agent string) bool
 	// Jobs returns the jobs, which share group volumes with the services. It may be nil.
 	Jobs func(context.Context) (placement.Workloads, error)
+	// CompleteDeletions reports whether the cluster has the default of that name. It may be nil.
+	CompleteDeletions func() bool
 	// HasTenants reports whether any group is a tenant. It may be nil.
 	HasTenants func() bool
 	// CheckLimits returns an error if a deployer's update exceeds a cluster-wide limit.

@@ -86,6 +86,8 @@ type VolumeList struct {
 	Volumes []VolumeSet `json:"volumes"`
 	// AwaitedHosts lists the nodes that have not reported since a recovery. They may have further volumes.
 	AwaitedHosts []string `json:"awaitedHosts,omitempty"`
+	// CompleteDeletions tells clients to delete the copies of a group volume together with it.
+	CompleteDeletions bool `json:"completeDeletions,omitempty"`
 }
 
 // listVolumes serves GET /v2/volumes[?service=ID][&related=true][&groupVolumes=true][&untracked=true]. It lists the
@@ -141,7 +143,9 @@ func (a *API) listVolumes(w http.ResponseWriter, r *http.Request) error {
 		}
 		out = append(out, set)
 	}
-	return write(w, http.StatusOK, VolumeList{Volumes: out, AwaitedHosts: awaited})
+
+	complete := groups && a.info.CompleteDeletions != nil && a.info.CompleteDeletions()
+	return write(w, http.StatusOK, VolumeList{Volumes: out, AwaitedHosts: awaited, CompleteDeletions: complete})
 }
 
 // attachVolumes serves POST /v2/volumes/{instance}/attach?index=N[&force=true][&groupVolumes=false].
