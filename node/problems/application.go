@@ -27,8 +27,16 @@ func (f findings) assignApplications(s *Snapshot) {
 	}
 	applicationOf := func(p Problem) string { return cmp.Or(projects[p.Subject.Name], p.Subject.Name) }
 
+	owners := map[string]string{}
+	for _, d := range s.Differences {
+		owners[d.ID] = cmp.Or(projects[d.Owner], d.Owner)
+	}
+
 	recoverable := map[string]bool{}
 	for n, p := range f {
+		if p.Kind == RecoveryDifference {
+			f[n].Application = owners[p.Subject.Name]
+		}
 		if !p.concernsData() {
 			continue
 		}

@@ -23,3 +23,18 @@ func TestNewestUnsavedWritesAreListedFirst(t *testing.T) {
 		t.Errorf("got the order %q, want cba", order)
 	}
 }
+
+func TestConflictsOfAProjectShareOneEntry(t *testing.T) {
+	var s Snapshot
+	s.Services = []Service{{ID: "/shop/db", ComposeName: "db"}, {ID: "/shop/web", ComposeName: "web"}}
+	s.Differences = []Difference{{ID: "a", Owner: "/shop/db"}, {ID: "b", Owner: "/shop/web"}, {ID: "c"}}
+	var f findings
+	for _, d := range s.Differences {
+		f.add(RecoveryDifference, d.ID, "")
+	}
+	f.assignApplications(&s)
+
+	if entries, _ := (List{Problems: f}).Entries(); len(entries) != 2 {
+		t.Errorf("got %+v, want the project and the other difference", entries)
+	}
+}

@@ -250,6 +250,7 @@ type GroupVolumeSwitch struct {
 type Difference struct {
 	ID, Kind, What, Remedy string
 	Service                string `json:"serviceId"` // set if it may be running without its latest data
+	Owner                  string // the service or group volume whose data is in question
 }
 
 // LostVolume is a lost volume that has no scheduled backups.

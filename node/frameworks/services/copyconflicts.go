@@ -21,14 +21,15 @@ func (s *Scheduler) describeCopyConflicts() (out []Difference) {
 	for _, id := range slices.Sorted(maps.Keys(s.volumeIndex.tracked)) {
 		sv := s.services[id]
 		s.refreshAgents()
+		var own []Difference
 		for _, live := range sv.sortedInstances() {
 			waiting = waiting || !s.recoverer.isAccepted(live)
 			undecided := sv.undecidedCopies(live.Index)
 			for _, c := range undecided {
-				out = append(out, s.describeUndecidedCopy(sv, live, c))
+				own = append(own, s.describeUndecidedCopy(sv, live, c))
 			}
 			if len(undecided) == 0 && s.recoverer.wasLeft(sv, live) {
-				out = append(out, s.describeLeftCopy(sv, live))
+				own = append(own, s.describeLeftCopy(sv, live))
 			}
 		}
 		for _, a := range sv.occupiedCopies() {
@@ -36,8 +37,9 @@ func (s *Scheduler) describeCopyConflicts() (out []Difference) {
 				a.Copy.Host, CopyID(a.Copy.Instance), s.PlainNames(id))
 			d.Remedy = "resolve any other differences of these tasks, and wait until muster has stopped them; " +
 				"the copy keeps their writes"
-			out = append(out, d)
+			own = append(own, d)
 		}
+		out = append(out, ownedBy(s.PlainNames(id), own...)...)
 	}
 	if waiting && !s.recoverer.current.Incomplete() {
 		out = append(out, s.describeUnlistedAgents()...)

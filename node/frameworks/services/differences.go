@@ -45,6 +45,8 @@ type Difference struct {
 
 	// Service is set if that service may be running without its latest data.
 	Service string `json:"serviceId,omitempty"`
+	// Owner names the service or group volume whose data is in question, if any.
+	Owner string `json:"-"`
 
 	confirm func(now time.Time) error
 	discard func(now time.Time)
@@ -60,6 +62,14 @@ func NewDifference(kind, subject, format string, args ...any) Difference {
 	return Difference{ID: recovery.DifferenceID(kind, subject), Kind: kind, What: fmt.Sprintf(format, args...)}
 }
 
+// ownedBy sets the Owner of some differences, and returns them.
+func ownedBy(owner string, all ...Difference) []Difference {
+	for n := range all {
+		all[n].Owner = owner
+	}
+	return all
+}
+
 // Open reports whether something waits until the difference is resolved.
 func (d Difference) Open() bool {
 	return !slices.Contains([]string{Adoption, Orphan, StartedEmpty, recovery.LaterPushes, recovery.Rewind}, d.Kind)
@@ -73,7 +83,7 @@ func (s *Scheduler) Differences(machines []placement.Machine) (out []Difference)
 	out = append(out, s.describeCopyConflicts()...) // an instance can use only volumes that are next to its shared ones
 	if r := s.recoverer.current; r != nil {
 		for _, id := range slices.Sorted(maps.Keys(r.Sightings)) {
-			out = append(out, s.compareService(id, machines)...)
+			out = append(out, ownedBy(id, s.compareService(id, machines)...)...)
 		}
 		for _, h := range r.Held {
 			out = append(out, s.describeHeld(h, machines))

@@ -8,6 +8,9 @@ import (
 	"muster/node/frameworks/services/protection"
 )
 
+// UnknownAgent is the agent of volumes that are known only from their backups, and their host unless those name it.
+const UnknownAgent = instance.UnknownAgent
+
 // ExplainLoss describes the lost volumes of an existing instance.
 func (s *Scheduler) ExplainLoss(service string, index int) LostVolume {
 	return s.explainLoss(s.services[service], s.services[service].residentAt(index))

@@ -103,6 +103,9 @@ func (a *API) observeVolumes(s *services.Scheduler, machines []placement.Machine
 	all := s.Backups()
 	keyErrors := a.info.Volumes.CheckKeys(all)
 	for _, b := range all {
+		if b.Agent == services.UnknownAgent && b.Host == b.Agent { // only its backups are known
+			b.Host = ""
+		}
 		d.Backups = append(d.Backups, problems.Backup{
 			Service: b.Service, Index: b.Index, Due: b.Due, Lost: b.State == services.Lost,
 			Time: b.Time, Failed: b.Failed, Error: b.Error, Warning: b.Warning,
@@ -154,7 +157,7 @@ func (a *API) observeVolumes(s *services.Scheduler, machines []placement.Machine
 			continue
 		}
 		d.Differences = append(d.Differences, problems.Difference{
-			ID: x.ID, Kind: x.Kind, What: x.What, Remedy: x.Remedy, Service: x.Service,
+			ID: x.ID, Kind: x.Kind, What: x.What, Remedy: x.Remedy, Service: x.Service, Owner: x.Owner,
 		})
 	}
 	for _, v := range s.LostVolumes() {

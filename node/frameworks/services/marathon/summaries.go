@@ -290,6 +290,9 @@ func whyUnplaced(s services.Summary, machines []placement.Machine, holders place
 	if s.Obstacle != nil {
 		lasting = s.Obstacle.Cause
 	}
+	if no := s.Refusals[services.UnknownAgent]; no.Host == services.UnknownAgent { // it concerns no node
+		lasting = cmp.Or(lasting, no.Text)
+	}
 
 	switch {
 	case len(all) == 0:

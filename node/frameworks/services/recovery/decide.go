@@ -58,7 +58,13 @@ func (r *State) Compare(f *Sighting, own, wiping *instance.Instance) Action {
 
 // Judge decides about an undecided sighting. The index applies to Adopt.
 func (r *State) Judge(sv Service, f *Sighting, isConfined func(peer string) bool) (_ Action, index int) {
-	relative, index := r.ownedRelative(sv, f), f.Index
+	relatives := r.ownedRelatives(sv, f)
+	var relative *instance.Instance // if there is only one
+	if len(relatives) == 1 {
+		relative = relatives[0]
+	}
+
+	index = f.Index
 	if index == instance.NoIndex && relative != nil && r.onlyMovedSince(relative, f) {
 		index = relative.Index
 	}
@@ -70,8 +76,9 @@ func (r *State) Judge(sv Service, f *Sighting, isConfined func(peer string) bool
 		}
 		return Adopt, index // it is replaced later if its index has a better instance
 	case f.Unused:
-		if relative != nil && r.SightingOf(relative.ID()).Verdict == Decided {
-			return Dismiss, index // the target of a move that has not switched
+		isOpen := func(i *instance.Instance) bool { return r.SightingOf(i.ID()).Verdict != Decided }
+		if len(relatives) > 0 && !slices.ContainsFunc(relatives, isOpen) {
+			return Dismiss, index // a standby copy, or the target of a move that has not switched
 		}
 	case f.switchedAway() && !f.InUse:
 		if relative != nil && relative.ExpectedGeneration() > f.ExpectedGeneration() && sv.ByID(f.ID()) == nil {
@@ -84,17 +91,14 @@ func (r *State) Judge(sv Service, f *Sighting, isConfined func(peer string) bool
 	return None, index
 }
 
-// ownedRelative returns the only other instance whose volumes have the lineage of a sighting, or nil.
-func (r *State) ownedRelative(sv Service, f *Sighting) (found *instance.Instance) {
+// ownedRelatives returns the other instances whose volumes have the lineage of a sighting, in any order.
+func (r *State) ownedRelatives(sv Service, f *Sighting) (found []*instance.Instance) {
 	if f.History == "" {
 		return nil
 	}
 	for id, other := range r.Sightings[f.Service] {
 		if other != f && other.History == f.History && sv.ByID(id) != nil {
-			if found != nil {
-				return nil
-			}
-			found = sv.ByID(id)
+			found = append(found, sv.ByID(id))
 		}
 	}
 	return found
