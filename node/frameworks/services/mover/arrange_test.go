@@ -3,7 +3,9 @@ package mover
 import (
 	"context"
 	"net"
+	"strings"
 	"testing"
+	"time"
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
@@ -57,5 +59,46 @@ func TestKnownDamageIsReportedWithoutReadingTheCopy(t *testing.T) {
 	})
 	if got, err := w.FindDamage(t.Context(), placement.Reservation{Agent: "office"}, nil); err != nil || got != want {
 		t.Errorf("got %q, %v; want %q", got, err, want)
+	}
+}
+
+func TestCopiesOfDifferentInstantsShareNoArchive(t *testing.T) {
+	w := newWorkerWithNode(map[string]wire.Event{wire.Check: {Result: &wire.Result{}}})
+	plans := make([]plannedBackup, 2)
+	for n := range plans {
+		plans[n].lastCopy.Reservation = placement.Reservation{Instance: "copy", Agent: "office"}
+		plans[n].lastCopy.AsOf = time.Unix(int64(n), 0)
+	}
+	err := w.refreshCopies(t.Context(), plans)
+	if err == nil || !strings.Contains(err.Error(), "different instants") {
+		t.Errorf("got %v, want a rejection", err)
+	}
+}
+
+func TestDamagedCopyIsNotTransferred(t *testing.T) {
+	damaged := wire.Event{Result: &wire.Result{Time: time.Unix(1, 0), Damaged: true, Damage: "a file is missing"}}
+	w := newWorkerWithNode(map[string]wire.Event{wire.Check: damaged, wire.Idle: damaged})
+	dial := w.cfg.Dial
+	w.cfg.Dial = func(ctx context.Context, peer string) (net.Conn, error) {
+		if peer != "office" {
+			t.Errorf("the target %s was contacted", peer)
+			return nil, net.ErrClosed
+		}
+		return dial(ctx, peer)
+	}
+	reported := false
+	w.cfg.Do = func(context.Context, func(*services.Scheduler, time.Time) error) error {
+		reported = true
+		return nil
+	}
+
+	var m protection.Move
+	m.From = &services.Instance{Task: placement.TaskID("copy", 1), Agent: "office"}
+	m.Secondary = &services.Instance{Task: placement.TaskID("target", 1), Agent: "shop"}
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	err := mover{Worker: w, job: &job{}}.useCopy(ctx, m)
+	if err != nil || !reported {
+		t.Errorf("got %v, want a report to the scheduler", err)
 	}
 }
