@@ -133,6 +133,9 @@ func (f *moveFlags) finish(
 		case m.Retained != "" && (m.Kind == protection.Recovery || m.Kind == protection.Attachment):
 			out.Line("They may have later writes. Once their node is up, save them with `muster volume backup %s FILE`, "+
 				"or delete them with %s.", services.CopyID(m.Retained), volumeclient.SuggestRemoval(m))
+		case m.Retained != "" && m.Kind == protection.Restore && m.Warning != "": // it may have no counterparts
+			out.Line("Delete the previous volumes with %s, or go back with `muster volume recover %s --single-volume`.",
+				volumeclient.SuggestRemoval(m), services.CopyID(m.Retained))
 		case m.Retained != "":
 			out.Line("Delete the previous volumes with %s, or go back with %s.",
 				volumeclient.SuggestRemoval(m), volumeclient.SuggestReturn(m))

@@ -5,7 +5,7 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
-	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/services/recovery"
 )
 
 // Like the name of a backup, the name of a copy selects an instant for all volumes with a common writer.
@@ -26,6 +26,9 @@ func (s *Scheduler) PlanAttachment(
 	if sv.copies.undecided[r.Copy] { // the resolution of its conflict covers the companions
 		return nil, Omission{}, nil
 	}
+	if s.runsWithLiveVolumes(sv, named) {
+		return nil, Omission{}, nil
+	}
 
 	r.Parts = []RestorePart{{Service: sv.id, Index: *r.Index, Copy: r.Copy}}
 	if !single && named.CopyOf == *r.Index {
@@ -36,7 +39,7 @@ func (s *Scheduler) PlanAttachment(
 	}
 
 	omitted, err := s.RestoreOmission(r)
-	if single || s.mayAttachAlone(sv, *r.Index, named) {
+	if single {
 		omitted.AtRisk = nil
 	}
 	if len(r.Parts) == 1 {
@@ -45,16 +48,20 @@ func (s *Scheduler) PlanAttachment(
 	return r.Parts, omitted, err
 }
 
-// mayAttachAlone reports whether a copy needs no counterparts. After the loss of the cluster's state, a user recovers
-// one volume after the other. After that of a node, this applies to orphans and undated copies, which cannot be
-// matched. A move of a single volume is also undone by itself.
-func (s *Scheduler) mayAttachAlone(sv *Service, index int, named VolumeSet) bool {
-	undoesSingleMove := slices.ContainsFunc(sv.moves, func(m *protection.Move) bool {
-		return m.Together == "" && m.Secondary != nil && m.Secondary.ID() == named.Instance
-	})
-	unmatchable := named.State == Orphaned || named.AsOf.IsZero()
-	unavailable := sv.residentAt(index) == nil || s.VolumeIsDown(sv.id, index)
-	return undoesSingleMove || (unmatchable && unavailable) || s.recoverer.current != nil
+// runsWithLiveVolumes reports whether a recovery has found a copy in use next to the live copies of all its service's
+// group volumes. Those are then its counterparts, and already in place.
+func (s *Scheduler) runsWithLiveVolumes(sv *Service, c VolumeSet) bool {
+	f := s.recoverer.current.SightingOf(c.Instance)
+	if f == nil || f.Verdict != recovery.Undecided || f.Dormant {
+		return false
+	}
+	for _, v := range sv.trackedVolumes() {
+		isSettled := func(i *Instance) bool { return !i.Lost && s.recoverer.doubtAboutCopy(v, i.Index) == "" }
+		if !slices.ContainsFunc(v.placed.onAgent[c.Agent], isSettled) {
+			return false
+		}
+	}
+	return true
 }
 
 // hasCounterparts reports whether each volume that is protected with an instance has a copy of the same instant as c.

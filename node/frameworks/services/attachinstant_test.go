@@ -1,11 +1,14 @@
 package services
 
 import (
+	"errors"
+	"strings"
 	"testing"
 	"time"
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/protection"
+	"muster/node/frameworks/services/recovery"
 )
 
 func TestNamedCopySelectsAnInstantForAllVolumesOfItsWriter(t *testing.T) {
@@ -24,12 +27,13 @@ func TestNamedCopySelectsAnInstantForAllVolumesOfItsWriter(t *testing.T) {
 	machines := w.machines("a", "b", "c")
 
 	for _, c := range []struct {
-		gap                    time.Duration
-		single, lost           bool
-		parts, omitted, atRisk int
+		gap                      time.Duration
+		single, lost, recovering bool
+		parts, omitted, atRisk   int
 	}{
 		{gap: time.Second, omitted: 1, atRisk: 1},
 		{gap: time.Second, lost: true, omitted: 1, atRisk: 1},
+		{gap: time.Second, recovering: true, omitted: 1, atRisk: 1},
 		{single: true, omitted: 1},
 		{parts: 2},
 	} {
@@ -45,8 +49,12 @@ func TestNamedCopySelectsAnInstantForAllVolumesOfItsWriter(t *testing.T) {
 		}
 
 		source.Lost = c.lost
+		if c.recovering {
+			w.s.recoverer.current = recovery.New()
+		}
 		parts, o, err := w.s.PlanAttachment(r, c.single, machines)
 		source.Lost = false
+		w.s.recoverer.current = nil
 		if err != nil || len(parts) != c.parts || len(o.Volumes) != c.omitted || len(o.AtRisk) != c.atRisk {
 			t.Fatalf("%+v: got %+v, %+v and %v", c, parts, o, err)
 		}
@@ -60,5 +68,67 @@ func TestNamedCopySelectsAnInstantForAllVolumesOfItsWriter(t *testing.T) {
 		if m == nil || m.Together == "" {
 			t.Errorf("%s has the move %+v, want one that switches with the other", p.Copy.Instance, m)
 		}
+	}
+}
+
+func TestWritersAreUnknownUntilTheJobsHaveLoaded(t *testing.T) {
+	w := moveWorld{newWorld(t)}
+	w.policy.GroupVolumes = &placement.GroupVolumes{}
+	w.steps("nodes a", "lead")
+	if err := w.s.IndexWriters(w.now); !errors.Is(err, ErrLoadingJobs) {
+		t.Errorf("got %v, want ErrLoadingJobs", err)
+	}
+	w.policy.GroupVolumes.SetJobs(nil, true)
+	w.must(w.s.IndexWriters(w.now))
+}
+
+func TestOnlyARunningCopyNextToTheLiveVolumesNeedsNoCounterparts(t *testing.T) {
+	w := newProtectedFilesWorld(newWorld(t))
+	sv := w.s.services[filesID].users()[0].service
+	id := placement.InstanceID(sv.id, testUUID(1))
+	f := &recovery.Sighting{Instance: &Instance{}, Verdict: recovery.Undecided}
+	w.s.recoverer.current = recovery.New()
+	w.s.recoverer.current.Sightings[sv.id] = map[string]*recovery.Sighting{id: f}
+
+	for _, c := range []struct {
+		agent         string
+		dormant, want bool
+	}{{"agent-a", false, true}, {"agent-a", true, false}, {"agent-b_1", false, false}} {
+		f.Dormant = c.dormant
+		named := VolumeSet{Reservation: placement.Reservation{Instance: id, Agent: c.agent}}
+		if got := w.s.runsWithLiveVolumes(sv, named); got != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}
+
+func TestStoppedWriterResumesOnTheSpareNextToItsGroupVolume(t *testing.T) {
+	volumes := []placement.Volume{{Path: "data"}}
+	local := &Instance{Host: "a", Spare: true, Volumes: volumes}
+	remote := &Instance{Host: "b", Index: 1, Spare: true, Volumes: volumes}
+	u := volumeUser{service: &Service{}}
+	u.service.Instances = map[string]*Instance{"local": local, "remote": remote}
+	if !u.wouldResumeOn(local, "a") || u.wouldResumeOn(remote, "a") {
+		t.Error("want only the spare on the group volume's node")
+	}
+	if !u.wouldResumeOn(remote, "c") {
+		t.Error("a writer whose volumes are all elsewhere is omitted")
+	}
+}
+
+func TestUndecidedCopyInUseCannotBeDeleted(t *testing.T) {
+	w := newProtectedFilesWorld(newWorld(t))
+	w.find(w.now)
+	id := w.copies(Retained)[0].Instance
+	sv, c := w.s.standbyByID(id)
+	c.Undecided = true
+	c.Copy.Agent = "agent-a" // which runs a user
+	listed := sv.volume.listed[id]
+	listed.InUse = true
+	setKey(&sv.volume.listed, id, listed)
+
+	err := w.s.WipeVolumes(w.now, id, nil)
+	if err == nil || !strings.Contains(err.Error(), "first resolve its conflict") {
+		t.Errorf("got %v, want a rejection", err)
 	}
 }

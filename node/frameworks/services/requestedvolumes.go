@@ -36,7 +36,7 @@ func (s *Scheduler) trackForRequest(now time.Time, r MoveRequest) error {
 		return err
 	}
 	if s.volumeIndex.jobsVersion == 0 {
-		return &StateError{"the leader is loading the jobs: try again"}
+		return ErrLoadingJobs
 	}
 	for _, id := range ids {
 		if !s.volumeIndex.users[id][0].Whole() {

@@ -1,6 +1,7 @@
 package services
 
 import (
+	"maps"
 	"path"
 	"slices"
 
@@ -62,13 +63,23 @@ func (v volumeRef) withCommonWriter() (found []volumeRef) {
 			continue
 		}
 		for _, i := range u.service.sortedInstances() {
-			inUse := !i.Spare || !u.isActive() // all volumes of a stopped service are spare
+			inUse := !i.Spare || u.wouldResumeOn(i, own.Host)
 			if u.service.residentAt(i.Index) == i && inUse && (u.Shared || i.Host == own.Host) {
 				found = append(found, volumeRef{u.service, i.Index})
 			}
 		}
 	}
 	return found
+}
+
+// wouldResumeOn reports whether a service is stopped, which makes all its volumes spare, and would use one of them with
+// a group volume on a host. It prefers those that are already there.
+func (u volumeUser) wouldResumeOn(spare *Instance, host string) bool {
+	if u.isActive() || spare.IsDisplaced() {
+		return false
+	}
+	isLocal := func(i *Instance) bool { return i.Resident() && i.Host == host && !i.IsDisplaced() }
+	return isLocal(spare) || !slices.ContainsFunc(slices.Collect(maps.Values(u.service.Instances)), isLocal)
 }
 
 // writersAt returns the services and jobs that write to the volumes with an ID. A copy, which may be nil, limits them
@@ -101,8 +112,8 @@ func (u volumeUser) isActive() bool {
 // Omission describes the volumes that keep their data in a restore, although their writers use restored ones too.
 type Omission struct {
 	Volumes []string // their names, sorted
-	// AtRisk has the IDs of the services that the restore would start on both restored data and the current data of a
-	// volume with standby copies or backups.
+	// AtRisk has the IDs of the services that the restore would start on both restored data and other data of a
+	// volume with standby copies or backups. That includes a lost volume, which a second request would restore.
 	AtRisk []string
 }
 
@@ -122,20 +133,11 @@ func (s *Scheduler) RestoreOmission(r MoveRequest) (Omission, error) {
 
 	var ids []string
 	var writers []volumeUser
-	hasData := false
 	for _, v := range restored {
-		i := v.instance()
 		ids = append(ids, v.sv.id)
-		writers = append(writers, s.writersAt(v.sv.id, i)...)
-		hasData = hasData || i != nil && !i.Lost
+		writers = append(writers, s.writersAt(v.sv.id, v.instance())...)
 	}
-	o := s.omissionOf(ids, writers)
-	// The writers wait for their lost volumes, which a user restores one after the other.
-	// For copies, mayAttachAlone decides that.
-	if !hasData && r.Kind != protection.Attachment {
-		o.AtRisk = nil
-	}
-	return o, nil
+	return s.omissionOf(ids, writers), nil
 }
 
 // OtherVolumesOfWriters returns the names of the other volumes of a group volume's writers. It need not be tracked.

@@ -14,6 +14,18 @@ import (
 // This file finds the volumes that one archive holds: all that are connected by common writers, whether or not they
 // have standby copies or backups.
 
+// ErrLoadingJobs means that a new leader does not know yet which jobs use group volumes.
+var ErrLoadingJobs error = &StateError{"the leader is loading the jobs: try again"}
+
+// IndexWriters brings the writers of all volumes up to date, or returns ErrLoadingJobs.
+func (s *Scheduler) IndexWriters(now time.Time) error {
+	s.Tick(now)
+	if s.volumeIndex.jobsVersion == 0 {
+		return ErrLoadingJobs
+	}
+	return nil
+}
+
 // WriterVolumeIDs returns the IDs of the volumes that a service or a group volume stands for, and of all that their
 // definitions connect with them. It returns nil if there are fewer than two. They need not be tracked, or exist.
 func (s *Scheduler) WriterVolumeIDs(id string) []string {
@@ -82,7 +94,7 @@ func (s *Scheduler) TrackVolumes(now time.Time, ids []string) error {
 	for _, id := range ids {
 		if s.services[id] == nil {
 			if s.volumeIndex.jobsVersion == 0 {
-				return &StateError{"the leader is loading the jobs: try again"}
+				return ErrLoadingJobs
 			}
 			s.trackVolume(id)
 		}

@@ -3,6 +3,7 @@ package marathon
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -27,13 +28,27 @@ func coveredVolumes(s *services.Scheduler, id string) []string {
 	return ids
 }
 
-// withWriters is like do, for a function that looks up the writers of volumes. The scheduler indexes those in a tick, so
-// a request that has waited for a new leader would find none, and cover only the named volume.
+// withWriters is like do, for a function that looks up the writers of volumes. It waits until a new leader knows all of
+// them, because the request would otherwise cover too few volumes.
 func (a *API) withWriters(r *http.Request, f func(*services.Scheduler, time.Time) error) error {
-	return a.do(r, func(s *services.Scheduler, now time.Time) error {
-		s.Tick(now)
-		return f(s, now)
-	})
+	deadline := time.Now().Add(confirmationTimeout)
+	for {
+		err := a.do(r, func(s *services.Scheduler, now time.Time) error {
+			if err := s.IndexWriters(now); err != nil {
+				return err
+			}
+			return f(s, now)
+		})
+		if !errors.Is(err, services.ErrLoadingJobs) || time.Now().After(deadline) {
+			return err
+		}
+
+		select {
+		case <-r.Context().Done():
+			return context.Cause(r.Context())
+		case <-time.After(confirmationPollInterval):
+		}
+	}
 }
 
 // trackVolumes tracks those of some volumes that the caller may use.

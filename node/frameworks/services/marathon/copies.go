@@ -113,7 +113,7 @@ func (a *API) backUpCopy(w http.ResponseWriter, r *http.Request, service string,
 	}
 
 	var plan backupPlan
-	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
+	if err := a.withWriters(r, func(s *services.Scheduler, _ time.Time) error {
 		plan = a.planBackupOfCopy(r, s, v, body)
 		return nil
 	}); err != nil {

@@ -91,7 +91,8 @@ func (a *API) restoreArchives(
 			return err
 		}
 		if parts == nil && mustBeComplete && len(omitted.AtRisk) > 0 {
-			return errIncompleteArchive(request.Service, omitted)
+			unread := body.Upload != "" && len(body.Head) == 0
+			return errIncompleteArchive(request.Service, omitted, unread)
 		}
 		m, err = s.StartMove(now, request, machines)
 		return err
@@ -121,12 +122,17 @@ func stopCommands(ids []string) string {
 	return strings.Join(commands, " and ")
 }
 
-func errIncompleteArchive(service string, o services.Omission) error {
-	return invalid("/from", "the archive of %s lacks a volume, so %s would start on it with the current data of %s, "+
+// errIncompleteArchive rejects a restore. unread means that the client has not sent the archive's manifest.
+func errIncompleteArchive(service string, o services.Omission, unread bool) error {
+	cause := "lacks a volume"
+	if unread {
+		cause += " or was sent by a client older than 0.7.0"
+	}
+	return invalid("/from", "the archive of %s %[5]s, so %[2]s would start on it with the current data of %s, "+
 		"which can corrupt a database. Nothing was changed. To restore all volumes from one instant, name a backup that "+
 		"`muster volume show %[1]s` lists. To restore them from separate archives, first run %[4]s. To restore only this "+
 		"one, add --single-volume", service, strings.Join(o.AtRisk, " and "), strings.Join(o.Volumes, ", "),
-		stopCommands(o.AtRisk))
+		stopCommands(o.AtRisk), cause)
 }
 
 // describeOmission returns the warning for a restore that leaves some volumes of a writer as they are, or "".

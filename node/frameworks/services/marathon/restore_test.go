@@ -146,7 +146,8 @@ func TestRestoreOfOneOfAWritersVolumesIsNeverAPlainSuccess(t *testing.T) {
 		expectRestore(t, apiWithGroupVolume(t), fields+`,"groupVolumes":false`, 200, warning, restored)
 		expectRestore(t, apiWithWriter(t, `"instances":0,`+dailyBackup, nil), fields, 200, warning, restored)
 		lose := func(i *services.Instance) { i.Lost = true }
-		expectRestore(t, apiWithWriter(t, dailyBackup, lose), fields, 200, warning, restored)
+		expectRestore(t, apiWithWriter(t, dailyBackup, lose), fields, 422, "--single-volume")
+		expectRestore(t, apiWithWriter(t, `"instances":0,`+dailyBackup, lose), fields, 200, warning, restored)
 		expectRestore(t, apiWithWriter(t, `"instances":1`, nil), fields, 200, warning, restored)
 	}
 }

@@ -148,7 +148,7 @@ func (a *API) restoreParts(
 		}
 		for _, v := range required {
 			if len(omitted.AtRisk) > 0 && slices.Contains(omitted.Volumes, v.name) {
-				return errIncompleteArchive(request.Service, omitted)
+				return errIncompleteArchive(request.Service, omitted, false)
 			}
 		}
 

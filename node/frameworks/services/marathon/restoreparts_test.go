@@ -7,9 +7,11 @@ import (
 	"encoding/json"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/klauspost/compress/zstd"
 
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/placement/placementtest"
 	"muster/node/frameworks/services"
 	"muster/node/volumes/archive"
@@ -82,4 +84,52 @@ func TestLimitedUserCannotReachAProtectedVolumeThroughAnArchive(t *testing.T) {
 	limitToShop(api)
 	expect(t, api, exchange{"POST /v2/backups", download, 422, "you may not read it"})
 	expectRestore(t, api, `"serviceId":"/shop/db",`+uploadOf(headOf(t, "/shop/db", "/shop/@files")), 403, "")
+}
+
+func TestDownloadOfVolumesOnTwoNodesIsRejected(t *testing.T) {
+	api := apiWithWriter(t, dailyBackup, func(i *services.Instance) {
+		if i.Service == "/shop/@files" {
+			i.Agent = "namesake"
+		}
+	})
+	expect(t, api, exchange{"POST /v2/backups", download, 422, "/shop/files (it is on a)"})
+}
+
+func TestArchiveIsEncryptedIfAnyPartHasAKey(t *testing.T) {
+	api := apiWithWriter(t, `"backup":{"schedule":"0 3 * * *","to":"/backups","keySecret":"key"}`, nil)
+	inScheduler(t, api, func(s *services.Scheduler, _ time.Time) error {
+		if got := keySecretOf(keyOwnerOf(s, []string{"/shop/@cache", "/shop/db"})); got != "key" {
+			t.Errorf("got the key %q", got)
+		}
+		return nil
+	})
+}
+
+func TestUndatedCopyOfALostVolumeIsNotAttachedAlone(t *testing.T) {
+	api := apiWithWriter(t, dailyBackup, func(i *services.Instance) { i.Lost = true })
+	id := placement.InstanceID("/shop/@files", "00000000-0000-4000-8000-000000000002")
+	inScheduler(t, api, func(s *services.Scheduler, now time.Time) error {
+		s.Tick(now)
+		return s.RecallCopy(now, id, "a", 0)
+	})
+	expect(t, api, exchange{"POST /v2/volumes/" + id + "/attach?index=0", "", 422, "from different times"})
+}
+
+func TestRejectedUploadWithoutAManifestMentionsTheClient(t *testing.T) {
+	expectRestore(t, apiWithGroupVolume(t), `"serviceId":"/shop/db","upload":"f"`, 422, "older than 0.7.0, so /shop/db")
+}
+
+func TestVolumeThatHasOnlyBackupsIsOnNoNode(t *testing.T) {
+	api := apiWithWriter(t, dailyBackup, func(i *services.Instance) {
+		i.Lost = true
+		i.Agent = services.UnknownAgent
+		i.Host = services.UnknownAgent
+	})
+	inScheduler(t, api, func(s *services.Scheduler, now time.Time) error {
+		s.Tick(now)
+		if got := api.observeVolumes(s, nil).Backups; len(got) == 0 || got[0].Host != "" {
+			t.Errorf("got %+v, want backups without a host", got)
+		}
+		return nil
+	})
 }
