@@ -22,7 +22,7 @@ func Remedyf(format string, args ...any) string {
 type Repair struct {
 	Unplaced bool // an instance is waiting for a suitable node
 	Failed   bool // an instance of the current configuration has crashed or is unhealthy
-	// ObstacleRemedy is set if the cluster's nodes or quotas rule out the definition, or its update blocks itself.
+	// ObstacleRemedy is set if nodes or quotas rule out the definition, its update blocks itself, or a new secret fails.
 	ObstacleRemedy string
 	// Stable is the number of the latest stable version with another configuration, or 0.
 	Stable int

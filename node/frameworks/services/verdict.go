@@ -228,17 +228,11 @@ func unhealthySince(i *Instance) time.Time {
 
 // redeployAdvice is the remedy for a version that does not work.
 func (sv *Service) redeployAdvice() string {
-	stable, number := sv.lastStableVersion()
-	if stable != nil && sv.differsOnlyInSecrets(stable) {
-		commands := slices.Concat(
-			itemRollbacks(catalog.Secret, sv.App.Secrets, stable.Secrets),
-			itemRollbacks(catalog.Config, sv.App.Configs, stable.Configs),
-		)
-		if len(commands) > 0 {
-			return "set a value that works, or run `" + strings.Join(commands, "` and `") + "`"
-		}
+	if advice := sv.secretAdvice(); advice != "" {
+		return advice
 	}
 
+	stable, number := sv.lastStableVersion()
 	switch {
 	case sv.App.ComposeName() != "":
 		return "fix the cause, and run `muster compose up` again"
@@ -246,6 +240,26 @@ func (sv *Service) redeployAdvice() string {
 		return fmt.Sprintf("deploy a fix, or run `muster service rollback %s %d`", sv.id, number)
 	}
 	return "fix the cause, and deploy again"
+}
+
+// SecretAdvice returns the remedy for a failing service if only its secrets or configs have changed since it was
+// stable. Otherwise it returns "". The service must exist.
+func (s *Scheduler) SecretAdvice(id string) string { return s.services[id].secretAdvice() }
+
+func (sv *Service) secretAdvice() string {
+	stable, _ := sv.lastStableVersion()
+	if stable == nil {
+		return ""
+	}
+
+	commands := slices.Concat(
+		itemRollbacks(catalog.Secret, sv.App.Secrets, stable.Secrets),
+		itemRollbacks(catalog.Config, sv.App.Configs, stable.Configs),
+	)
+	if len(commands) == 0 || !sv.differsOnlyInSecrets(stable) {
+		return ""
+	}
+	return "set a value that works, or run `" + strings.Join(commands, "` and `") + "`"
 }
 
 // differsOnlyInSecrets reports whether a rollback to a version would change nothing, because it gets the current

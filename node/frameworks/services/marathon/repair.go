@@ -22,6 +22,13 @@ func (a assessment) repair(s *services.Scheduler) problems.Repair {
 	if a.condition == ConditionRunning && !r.Failed {
 		return r
 	}
+	if r.Failed && r.ObstacleRemedy == "" && a.Verdict.Failed() {
+		r.ObstacleRemedy = s.SecretAdvice(a.App.ID)
+		if r.ObstacleRemedy != "" {
+			return r // a rollback of the service would not help
+		}
+	}
+
 	for n, v := range s.History(a.App.ID) {
 		if v.Stable && v.App.VersionInfo.LastConfigChange == config && !r.Failed {
 			break // this configuration has worked, and has not failed since, so a rollback would not help
