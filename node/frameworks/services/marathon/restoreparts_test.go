@@ -107,6 +107,7 @@ func TestArchiveIsEncryptedIfAnyPartHasAKey(t *testing.T) {
 
 func TestUndatedCopyOfALostVolumeIsNotAttachedAlone(t *testing.T) {
 	api := apiWithWriter(t, dailyBackup, func(i *services.Instance) { i.Lost = true })
+	api.info.Volumes = nil // no node can be asked
 	id := placement.InstanceID("/shop/@files", "00000000-0000-4000-8000-000000000002")
 	inScheduler(t, api, func(s *services.Scheduler, now time.Time) error {
 		s.Tick(now)
