@@ -1,6 +1,7 @@
 package services
 
 import (
+	"maps"
 	"slices"
 
 	"muster/node/frameworks/placement"
@@ -26,7 +27,7 @@ func (s *Scheduler) PlanAttachment(
 	if sv.copies.undecided[r.Copy] { // the resolution of its conflict covers the companions
 		return nil, Omission{}, nil
 	}
-	if s.runsWithLiveVolumes(sv, named) {
+	if running := s.RunningCopies(r); len(running) == 1 || (running != nil && !single) {
 		return nil, Omission{}, nil
 	}
 
@@ -48,20 +49,55 @@ func (s *Scheduler) PlanAttachment(
 	return r.Parts, omitted, err
 }
 
-// runsWithLiveVolumes reports whether a recovery has found a copy in use next to the live copies of all its service's
-// group volumes. Those are then its counterparts, and already in place.
-func (s *Scheduler) runsWithLiveVolumes(sv *Service, c VolumeSet) bool {
-	f := s.recoverer.current.SightingOf(c.Instance)
-	if f == nil || f.Verdict != recovery.Undecided || f.Dormant {
-		return false
+// RunningCopies returns the undecided copies that a writer is running on, if a request names one of them. They are of one
+// instant, so one choice covers all. Group volumes are first, because an instance can only use volumes next to them.
+func (s *Scheduler) RunningCopies(r MoveRequest) []RestorePart {
+	if s.recoverer.current == nil {
+		return nil
 	}
-	for _, v := range sv.trackedVolumes() {
-		isSettled := func(i *Instance) bool { return !i.Lost && s.recoverer.doubtAboutCopy(v, i.Index) == "" }
-		if !slices.ContainsFunc(v.placed.onAgent[c.Agent], isSettled) {
-			return false
+	var agent string
+	if _, c := s.standbyByID(r.Copy); c != nil {
+		agent = c.Copy.Agent
+	} else if f := s.recoverer.current.SightingOf(r.Copy); f != nil {
+		agent = f.Agent
+	}
+
+	var parts []RestorePart
+	for _, id := range s.WriterVolumeIDs(r.Service) {
+		sv := s.services[id]
+		if sv == nil {
+			continue
+		}
+		running := s.undecidedInUse(sv, agent)
+		isSettled := func(i *Instance) bool { return !i.Lost && s.recoverer.recoveryHold(sv, i.Index) == "" }
+		switch {
+		case len(running) == 0 && !slices.ContainsFunc(sv.placed.onAgent[agent], isSettled):
+			return nil
+		case sv.volume != nil:
+			parts = append(running, parts...)
+		default:
+			parts = append(parts, running...)
 		}
 	}
-	return true
+	if !slices.Contains(parts, RestorePart{Service: r.Service, Index: *r.Index, Copy: r.Copy}) {
+		return nil
+	}
+	return parts
+}
+
+// undecidedInUse returns the undecided copies of a service or a group volume that tasks on an agent use.
+func (s *Scheduler) undecidedInUse(sv *Service, agent string) (parts []RestorePart) {
+	for _, id := range slices.Sorted(maps.Keys(sv.copies.undecided)) {
+		if c := sv.copies.byID[id].Copy; c.Agent == agent && s.recoverer.isStillInUse(sv, c) {
+			parts = append(parts, RestorePart{Service: sv.id, Index: c.Index, Copy: id})
+		}
+	}
+	for _, f := range s.recoverer.current.SightingsOf(sv.id, recovery.Undecided) {
+		if f.Agent == agent && f.Resident() && !f.Dormant && f.Index != instance.NoIndex {
+			parts = append(parts, RestorePart{Service: sv.id, Index: f.Index, Copy: f.ID()})
+		}
+	}
+	return parts
 }
 
 // hasCounterparts reports whether each volume that is protected with an instance has a copy of the same instant as c.

@@ -82,23 +82,38 @@ func TestWritersAreUnknownUntilTheJobsHaveLoaded(t *testing.T) {
 	w.must(w.s.IndexWriters(w.now))
 }
 
-func TestOnlyARunningCopyNextToTheLiveVolumesNeedsNoCounterparts(t *testing.T) {
-	w := newProtectedFilesWorld(newWorld(t))
-	sv := w.s.services[filesID].users()[0].service
-	id := placement.InstanceID(sv.id, testUUID(1))
-	f := &recovery.Sighting{Instance: &Instance{}, Verdict: recovery.Undecided}
-	w.s.recoverer.current = recovery.New()
-	w.s.recoverer.current.Sightings[sv.id] = map[string]*recovery.Sighting{id: f}
+func TestRunningCopiesAreChosenOnlyAsAWhole(t *testing.T) {
+	w := groupWorld{moveWorld{newWorld(t)}}
+	w.steps("nodes a b", "lead", userOf("db", `"standby":{},`, "data", "wal"))
+	w.runOn("a")
+	for range 3 {
+		w.steps("wait 4s")
+		w.arrange(nil)
+	}
+	passes := w.s.Passes()
+	named := passes[0].Copy.Instance
+	r := MoveRequest{Service: placement.ServiceOf(named), Index: new(0), Copy: named}
 
-	for _, c := range []struct {
-		agent         string
-		dormant, want bool
-	}{{"agent-a", false, true}, {"agent-a", true, false}, {"agent-b_1", false, false}} {
-		f.Dormant = c.dormant
-		named := VolumeSet{Reservation: placement.Reservation{Instance: id, Agent: c.agent}}
-		if got := w.s.runsWithLiveVolumes(sv, named); got != c.want {
-			t.Errorf("%+v: got %v", c, got)
+	writer := w.s.services[r.Service].users()[0].service.id
+	id := placement.InstanceID(writer, testUUID(1))
+	task := &Instance{Task: placement.TaskID(id, 1), Agent: passes[0].Copy.Agent, State: "TASK_RUNNING"}
+	w.s.recoverer.current = recovery.New()
+	w.s.recoverer.current.Sightings[writer] = map[string]*recovery.Sighting{
+		id: {Instance: task, Verdict: recovery.Undecided},
+	}
+
+	for n, want := range []int{0, 2} {
+		sv, c := w.s.standbyByID(passes[n].Copy.Instance)
+		setKey(&sv.copies.undecided, c.Copy.ID(), true)
+		setKey(&sv.volume.listed, c.Copy.ID(), protection.ShelvedCopy{InUse: true})
+		if got := w.s.RunningCopies(r); len(got) != want {
+			t.Errorf("with %d copies in use, got %+v, want %d", n+1, got, want)
 		}
+	}
+
+	task.Dormant = true
+	if got := w.s.RunningCopies(r); got != nil {
+		t.Errorf("got %+v after the writer has stopped", got)
 	}
 }
 

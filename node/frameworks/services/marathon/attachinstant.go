@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 )
 
@@ -20,8 +21,7 @@ func (a *API) planAttachment(
 		if err := a.mayUseVolumes(r, s, "change", request.Service); err != nil {
 			return err
 		}
-		single := !flag(r, "groupVolumes", true) || !s.Policy().CompleteRestores()
-		parts, omitted, err = s.PlanAttachment(request, single, machines)
+		parts, omitted, err = s.PlanAttachment(request, attachesAlone(r, s), machines)
 		return err
 	}); err != nil {
 		return nil, err
@@ -38,4 +38,29 @@ func (a *API) planAttachment(
 		warn(w, []string{"the recovery omits other volumes of the same writer: " + others})
 	}
 	return parts, nil
+}
+
+func attachesAlone(r *http.Request, s *services.Scheduler) bool {
+	return !flag(r, "groupVolumes", true) || !s.Policy().CompleteRestores()
+}
+
+// attachInPlace attaches a copy without a move, together with any others that its writer is running on.
+func (a *API) attachInPlace(
+	r *http.Request, s *services.Scheduler, now time.Time, request services.MoveRequest, machines []placement.Machine,
+) error {
+	parts := s.RunningCopies(request)
+	if parts == nil || attachesAlone(r, s) {
+		return s.AttachVolumes(now, request.Copy, *request.Index, machines)
+	}
+	for _, p := range parts {
+		if err := a.mayUseVolumes(r, s, "change", p.Service); err != nil {
+			return err
+		}
+	}
+	for _, p := range parts {
+		if err := s.AttachVolumes(now, p.Copy, p.Index, machines); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -24,6 +24,7 @@ func TestMessagesNameGroupVolumesByTheirPaths(t *testing.T) {
 		if got := s.PlainNames("/shop/@compose@a.sh. A service hides /shop/@db, and /x/@y is unknown."); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
+		s.Policy().GroupVolumes.SetJobs(nil, true) // a restore waits for that
 		return nil
 	})
 	expect(t, api, exchange{

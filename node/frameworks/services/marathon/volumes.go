@@ -172,7 +172,7 @@ func (a *API) attachVolumes(w http.ResponseWriter, r *http.Request) error {
 		if request.Parts != nil {
 			return services.ErrNeedsMove
 		}
-		return s.AttachVolumes(now, id, index, machines)
+		return a.attachInPlace(r, s, now, request, machines)
 	})
 	if !errors.Is(err, services.ErrNeedsMove) || a.info.Volumes == nil {
 		return err
