@@ -54,7 +54,10 @@ func TestSnapshotHoldsNoPlantedValue(t *testing.T) {
 		d.AsAdmin("node", "settings", "set", "visible-name", "--in-pool", "none",
 			`docker_config={"auths":{"r.example":{"username":"u","password":"`+password+`"}}}`)
 	}
-	d.AsAdmin("run", "--detach", "--name", "crash", "--shell", "--", "printf 'plant%s-output' ed; exit 3")
+	const crashing = `{id: crash, cpus: 0.1, mem: 32, cmd: "printf 'plant%s-output' ed; exit 3"}`
+	file := filepath.Join(dir, "crash.yaml")
+	e2e.NoError(t, os.WriteFile(file, []byte(crashing), 0o600))
+	d.AsAdmin("service", "run", "--wait=false", file)
 	d.AwaitText("status 3", "task", "failures")
 	d.AsAdmin("secret", "key", "rotate")
 	d.AwaitText("status 3", "task", "failures")

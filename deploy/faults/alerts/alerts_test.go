@@ -170,7 +170,8 @@ func (t *trial) breakWorkloads([]schedule.Kind) {
 	stateful := `cmd: sleep 9999, backup: {schedule: "* * * * *", to: ` + t.world.MarkerDir + `/missing},
   container: {type: MESOS, volumes: [{containerPath: data, mode: RW, persistent: {size: 4}}]}`
 	stays, lost := t.world.Machines[t.voters[0]].Name, t.world.Machines[t.others[0]].Name
-	t.muster("service", "run", writeFile(t.T, fmt.Sprintf(service, "crash", stays, "cmd: sleep 15; exit 3")))
+	t.muster("service", "run", "--wait=false",
+		writeFile(t.T, fmt.Sprintf(service, "crash", stays, "cmd: sleep 15; exit 3")))
 	t.muster("service", "run", writeFile(t.T, fmt.Sprintf(service, "db", stays, stateful)))
 	t.muster("service", "run", writeFile(t.T, fmt.Sprintf(service, "stock", lost, stateful)))
 	t.muster("service", "run", writeFile(t.T, fmt.Sprintf(service, "till", "typo", "cmd: sleep 9999, mode: global")))
