@@ -53,6 +53,8 @@ mem: 32
 constraints: [[hostname, IS, "%s"]]
 container: {volumes: [{containerPath: data, mode: RW, persistent: {size: 16}}]}`, id, d.IP)))
 	}
+	// A small backup is one compressed block, so truncating it would destroy the manifest and prevent the upload.
+	shop.AsAdmin("exec", "db", "--", "sh", "-c", "head -c 2097152 /dev/urandom >data/random")
 	checkUserThroughWorker(shop, other, dir)
 
 	for _, command := range []string{

@@ -92,8 +92,9 @@ func TestShopRestoresAVolumeThatReservesMostOfItsDisk(t *testing.T) {
 	l.run("service", "run", l.withoutBackups("till", "global", shop.IP, 300))
 	e2e.ExpectStart(t, l.shared, "till", 1, true)
 	dir, file := t.TempDir(), filepath.Join(t.TempDir(), "till")
+	shop.AsAdmin("exec", "till", "--", "sh", "-c", "head -c 2097152 /dev/urandom >data/random")
 	l.run("volume", "backup", "till", file)
-	e2e.NoError(t, os.Truncate(file, 200))
+	e2e.NoError(t, os.Truncate(file, 1<<20)) // after the manifest, so that the restore starts
 	l.reject("failed", "volume", "restore", "till", file)
 	e2e.ExpectStart(t, l.shared, "till", 1, true)
 	e2e.Await(t, "the disk space", func() bool { return len(l.volumes("wiping")) == 0 })
