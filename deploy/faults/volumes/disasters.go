@@ -128,7 +128,12 @@ func (t *trial) restoreSnapshot(ctx context.Context, file string) error {
 		}
 	}
 	return errors.Join(err, retry(ctx, func() error {
-		return errors.Join(t.resolveDifferences(ctx), t.scaleUp(ctx), t.composeUp(ctx, t.project))
+		unresolved := errors.Join(t.resolveDifferences(ctx), t.scaleUp(ctx))
+
+		// `up --detach` waits for an update, which may need a volume that only the next attempt attaches.
+		attempt, cancel := context.WithTimeout(ctx, recoveryTimeout/4)
+		defer cancel()
+		return errors.Join(unresolved, t.composeUp(attempt, t.project))
 	}))
 }
 
