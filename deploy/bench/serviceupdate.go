@@ -19,7 +19,10 @@ func firstDeployment(ctx context.Context, m *machine) (o outcome, err error) {
 			}
 			o.samples = append(o.samples, took.Seconds())
 		}
-		return nil
+
+		took, err := timed(ctx, d.Muster, "run", "--detach", "--name", "unchecked", "--api", d.API(), "--", "sleep", "600")
+		o.note("without a health check: %.1f s", took.Seconds())
+		return err
 	})
 	return o, err
 }
