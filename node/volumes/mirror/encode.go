@@ -14,7 +14,7 @@ type encoder struct {
 	size     int64              // of the plain frames so far
 
 	path          string // of the current file
-	plainFrames   int    // consecutive frames of that file that were sent uncompressed
+	plainFrames   int    // consecutive frames of that file that compression has not shrunk much
 	zstd          *zstd.Encoder
 	plain, packed []byte
 }
@@ -77,7 +77,9 @@ func (e *encoder) writeData(offset int64, data []byte) (err error) {
 	if e.packed = e.zstd.EncodeAll(e.plain, e.packed[:0]); len(e.packed) >= len(e.plain) {
 		return e.out.write(writeFrame, e.plain)
 	}
-	e.plainFrames = 0
+	if len(e.packed) < len(e.plain)*7/8 {
+		e.plainFrames = 0
+	}
 	return e.out.write(packedFrame, e.packed)
 }
 

@@ -14,8 +14,8 @@ type writtenExtent struct {
 	hash uint64 // see hashExtent
 }
 
-// maxUnreadExtents limits the memory for a large file, and lets it be read back while it is still cached.
-const maxUnreadExtents = 256
+// maxUnreadExtents is small, so that the data is still in the CPU's cache, and reading it does not stall the source.
+const maxUnreadExtents = 16
 
 // hashExtent returns 0 for zeros, and for the absent data of a zeroFrame.
 func hashExtent(data []byte) uint64 {

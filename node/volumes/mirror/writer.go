@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path"
+	"sync"
 
 	"golang.org/x/sys/unix"
 
@@ -31,7 +32,8 @@ type writer struct {
 
 	entry     *tree.Entry // the regular file that is being written
 	content   *os.File
-	unflushed int64 // bytes written to content since its writeback was last started
+	unflushed int64          // bytes written to content since its writeback was last started
+	writeback sync.WaitGroup // must finish before content is closed
 }
 
 // maxSyncedSingly is the number of changed paths above which it is faster to flush the whole file system.
@@ -97,6 +99,7 @@ func (w *writer) make(e *tree.Entry) (err error) {
 // close releases the file that a failed pass has left open.
 func (w *writer) close() {
 	if w.content != nil {
+		w.writeback.Wait()
 		w.content.Close()
 	}
 }
@@ -105,6 +108,7 @@ func (w *writer) closeFile() error {
 	if w.content == nil {
 		return nil
 	}
+	w.writeback.Wait()
 	closeErr := w.content.Close()
 	w.content = nil
 	_, err := w.tree.SetMetadata(w.entry)
@@ -130,10 +134,20 @@ func (w *writer) writeAt(data []byte, offset int64) error {
 		return err
 	}
 	if w.unflushed += int64(len(data)); w.unflushed >= writebackInterval && !w.temporary {
-		w.unflushed = 0
-		_ = unix.SyncFileRange(int(w.content.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE) // Sync reports disk errors
+		w.startWriteback()
 	}
 	return nil
+}
+
+// startWriteback works in the background, because even submitting the writes takes long enough to stall the source.
+func (w *writer) startWriteback() {
+	w.writeback.Wait()
+	w.unflushed = 0
+
+	fd := int(w.content.Fd())
+	w.writeback.Go(func() {
+		_ = unix.SyncFileRange(fd, 0, 0, unix.SYNC_FILE_RANGE_WRITE) // Sync reports disk errors
+	})
 }
 
 func (w *writer) zero(x extent) error {
