@@ -95,7 +95,7 @@ func (sv *Service) recordNodeFailure() {
 func (sv *Service) lastFailureOf(i *Instance) *Failure {
 	switch f := cmp.Or(sv.nodeFailures[i.Agent], sv.LastFailure); {
 	case sv.global == nil, f != nil && f.Agent == i.Agent && sv.groupVolumeRestored(f):
-	case f != nil && f.Agent == i.Agent && f.Version >= i.Config:
+	case sv.isFailureOf(i.Config, f) && f.Agent == i.Agent:
 		return f
 	case i.Backoff.Delay > 0: // only the backoff is stored for each node
 		at := i.Backoff.Until.Add(-i.Backoff.Delay)

@@ -189,6 +189,7 @@ type Summary struct {
 	Problem      string // why the service is quarantined, or ""
 	Pulling      string // as in Status
 	LastFailure  *Failure
+	PastFailure  bool          // LastFailure belongs to another configuration than that of App
 	Backoff      time.Duration // the launch delay that ends at Retry
 	Refusals     map[string]placement.Refusal
 	ImageSupport placement.ImageSupport // as in Status
@@ -206,6 +207,14 @@ type Summary struct {
 	Unresponsive     int    // instances on unresponsive nodes that are not temporary
 	UnresponsiveHost string // the alphabetically first of those nodes
 	Vanished         int    // instances that would be ready, but whose temporary nodes are unresponsive
+}
+
+// CurrentFailure returns the last failure if it is one of the latest configuration, or else nil.
+func (s Summary) CurrentFailure() *Failure {
+	if s.PastFailure {
+		return nil
+	}
+	return s.LastFailure
 }
 
 // Summaries iterates over the summaries of all services, in order of ID. A summary is valid only until the Scheduler
@@ -245,6 +254,7 @@ func (sv *Service) summary(now time.Time) Summary {
 	} else if f != nil && now.Sub(f.Time) < time.Minute && max(f.Version, definition.Timestamp(f.Time)) >= sv.App.Version {
 		out.Failing = sv.Delay > seconds(sv.App.BackoffSeconds)
 	}
+	out.PastFailure = out.LastFailure != nil && !sv.isFailureOf(sv.App.VersionInfo.LastConfigChange, out.LastFailure)
 	for _, i := range sv.Instances {
 		if i.Backoff.Until.After(out.Retry) {
 			out.Retry, out.Backoff = i.Backoff.Until, i.Backoff.Delay

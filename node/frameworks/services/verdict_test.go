@@ -104,6 +104,21 @@ func (w trialWorld) crash(times int) {
 	}
 }
 
+func TestRollbackEndsTheFailuresOfAnUpdate(t *testing.T) {
+	w := newTrialWorld(t, `"instances":1`)
+	w.playLines(trialUpdate)
+	w.crash(maxAttempts)
+	if w.s.Summary(w.now, "/web").CurrentFailure() == nil {
+		t.Fatal("the update has no failure")
+	}
+
+	w.wantStops(0, `change /web force :: {"cmd":"v1"}`, "wait 1s")
+	w.wantVerdict(VerdictStable, "")
+	if f := w.s.Summary(w.now, "/web").CurrentFailure(); f != nil {
+		t.Errorf("the restored configuration has the failure %+v", f)
+	}
+}
+
 func TestCrashingUpdateFailsAndKeepsOldInstances(t *testing.T) {
 	for name, c := range map[string]struct {
 		fields     string

@@ -79,6 +79,20 @@ func (sv *Service) versionNumber() int {
 	return sv.marks[len(sv.marks)-1].Number
 }
 
+// isFailureOf reports whether a task of a configuration had a failure, which may be nil. A rollback reuses the timestamp
+// of a configuration that still runs, so a later version need not belong to it.
+func (sv *Service) isFailureOf(config string, f *Failure) bool {
+	if f == nil {
+		return false
+	}
+	for _, a := range slices.Backward(sv.versions) {
+		if a.Version == f.Version {
+			return a.VersionInfo.LastConfigChange == config
+		}
+	}
+	return f.Version >= config
+}
+
 // loadVersion restores a version. Versions must be loaded oldest first.
 func (s *Scheduler) loadVersion(value []byte) error {
 	r := versionRecord{App: &definition.App{}}

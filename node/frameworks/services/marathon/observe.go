@@ -66,8 +66,9 @@ func (a assessment) observe(machines []placement.Machine) problems.Service {
 	if deploying && (a.Canary == nil || a.Canary.ShouldAdvance()) {
 		s.Progress = fmt.Sprint(a.App.Version, a.Fresh, a.Old)
 	}
-	f, restarts := a.LastFailure, len(a.Exited) < a.App.Instances
-	if f != nil && restarts && f.Version >= a.App.VersionInfo.LastConfigChange && slices.Contains(crashStates, f.State) {
+	f := a.CurrentFailure()
+	restarts := len(a.Exited) < a.App.Instances
+	if f != nil && restarts && slices.Contains(crashStates, f.State) {
 		s.LastCrash = problems.Crash{
 			Time: f.Time, Retry: a.Retry, Lifetime: f.Time.Sub(f.Started),
 			Message: "last failure on " + f.Host + ": " + f.Message, Repeated: a.backoffGrewTwice(),

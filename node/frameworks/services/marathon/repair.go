@@ -9,10 +9,11 @@ import (
 
 // repair returns the facts from which the remedy of a service's problem is chosen.
 func (a assessment) repair(s *services.Scheduler) problems.Repair {
-	f, config := a.LastFailure, a.App.VersionInfo.LastConfigChange
+	f := a.CurrentFailure()
+	config := a.App.VersionInfo.LastConfigChange
 	r := problems.Repair{
 		Unplaced: a.Waiting && !a.Delayed && !a.Failing,
-		Failed:   a.Ill > 0 || f != nil && f.Version >= config && slices.Contains(crashStates, f.State),
+		Failed:   a.Ill > 0 || (f != nil && slices.Contains(crashStates, f.State)),
 	}
 	if a.Obstacle != nil {
 		r.ObstacleRemedy = a.Obstacle.Remedy

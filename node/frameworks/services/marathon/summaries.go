@@ -260,7 +260,7 @@ func progress(s services.Summary) string {
 	if len(s.Exited) > 0 {
 		return text + ", " + s.Exited.String()
 	}
-	if f := s.LastFailure; f != nil && s.Fresh < s.App.Instances && f.Version >= s.App.VersionInfo.LastConfigChange {
+	if f := s.CurrentFailure(); f != nil && s.Fresh < s.App.Instances {
 		text += "; last failure on " + f.Host + ": " + f.Message
 	}
 	return text
