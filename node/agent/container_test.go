@@ -352,6 +352,36 @@ func TestNestedContainerExitSurvivesRestart(t *testing.T) {
 	})
 }
 
+func TestSessionWaitsOnlyForAShortFreeze(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := ready(t, nil)
+		defer r.end()
+		task := r.container("t")
+		launch := func(name string) error {
+			_, err := r.agent.LaunchSession(t.Context(), &agentv1.Call_LaunchContainer{
+				ContainerId: r.nestedID("t", name), Command: &mesos.CommandInfo{Value: new("sh")},
+			})
+			return err
+		}
+
+		if err := r.driver.Freeze(task); err != nil {
+			t.Fatal(err)
+		}
+		if launch("first") == nil {
+			t.Error("a session has started in a task that stays frozen")
+		}
+
+		time.AfterFunc(time.Second, func() {
+			if err := r.driver.Thaw(task); err != nil {
+				t.Error(err)
+			}
+		})
+		if err := launch("second"); err != nil {
+			t.Errorf("the session has not waited for the thaw: %v", err)
+		}
+	})
+}
+
 func TestSessionDoesNotOutliveTheDaemon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := ready(t, nil)

@@ -165,12 +165,35 @@ func (s *Supervisor) start(ctx context.Context, spec isolate.Spec, prepare func(
 	if err := prepare(&spec); err != nil {
 		return isolate.Status{}, false, err
 	}
-	status, err := s.driver.Start(ctx, spec)
+	status, err := s.startWhenThawed(ctx, spec)
 	if err != nil {
 		return status, false, err
 	}
 	crash.At(crash.Started)
 	return status, s.measure(spec.ID, status, spec.Parent != ""), nil
+}
+
+// Backups and standby passes freeze a task for a moment. A session waits that long instead of failing.
+const (
+	thawTimeout      = 10 * time.Second
+	thawPollInterval = 50 * time.Millisecond
+)
+
+func (s *Supervisor) startWhenThawed(ctx context.Context, spec isolate.Spec) (isolate.Status, error) {
+	isSession := spec.Debug && spec.Streams
+	deadline := time.Now().Add(thawTimeout)
+	for {
+		status, err := s.driver.Start(ctx, spec)
+		if !isSession || !errors.Is(err, isolate.ErrFrozen) || time.Now().After(deadline) {
+			return status, err
+		}
+
+		select {
+		case <-time.After(thawPollInterval):
+		case <-ctx.Done():
+			return status, context.Cause(ctx)
+		}
+	}
 }
 
 // measure adds a container to the meter and reports whether it succeeded. It runs in a job.
