@@ -52,10 +52,16 @@ schedules: [{id: nightly, cron: "30 2 * * *", timezone: Europe/Berlin}]
 		return other.GetJSON(t.Context(), "/v1/jobs/count?embed=activeRuns", &run) == nil && len(run.ActiveRuns) == 1 && run.ActiveRuns[0].Status == "ACTIVE"
 	})
 	leader.MustStart()
-	for _, task := range run.ActiveRuns[0].Tasks {
+	for n, task := range run.ActiveRuns[0].Tasks {
 		e2e.Await(t, "the daemons to restart", func() bool {
 			_, err := e2e.TryCLI("exec", "--api", other.API(), task.ID, "--", "touch", "go")
-			return e2e.UnlessKilled(err) == nil
+			if e2e.UnlessKilled(err) == nil {
+				return true
+			}
+
+			// The command ends its own task, so its status can be lost.
+			out, err := e2e.TryCLI("job", "logs", "count", "--api", other.API())
+			return err == nil && strings.Count(string(out), "ended") > n
 		})
 	}
 	var done struct {

@@ -117,9 +117,10 @@ func TestMassHealthCheckFailureKillsNoInstance(t *testing.T) {
 			t.Errorf("task %s was stopped along with the others, want it to keep running: %+v", task.ID, now.Tasks)
 		}
 	}
-	// Between two replacements, the list shows that the service is waiting for offers instead.
-	e2e.Await(t, "the list to show that the service is unhealthy", func() bool {
-		return strings.Contains(string(d.CLI("service", "list", "--api", d.API())), "unhealthy")
+	// The failures began right after the deployment, so they count against it.
+	e2e.Await(t, "the list to name the failing check", func() bool {
+		list := string(d.CLI("service", "list", "--api", d.API()))
+		return strings.Contains(list, "the deployment has failed") && strings.Contains(list, "TCP health check failed")
 	})
 	d.CLI("service", "stop", "web", "--api", d.API())
 }
