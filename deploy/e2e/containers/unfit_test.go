@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -141,14 +142,19 @@ func TestUnfitNodeGetsNoWorkUntilItRecovers(t *testing.T) {
 	m.CLI("image", "push", e2e.ComposeImage(t))
 	t.Setenv("MUSTER_TOKEN", strings.TrimSpace(string(m.CLI("user", "add", "shop", "--role", "deployer", "--group", "/shop"))))
 	shell("mount --bind -o ro /proc/sys/net /proc/sys/net")
-	run = m.StartCLI("run", "--detach", "--name", "shop/web", "--image", "box", "--network", "muster", "--", "sleep", "999")
+	file := filepath.Join(t.TempDir(), "web.yaml")
+	e2e.NoError(t, os.WriteFile(file, []byte(`{id: /shop/web, args: [sleep, "999"], cpus: 0.1, mem: 32,
+		container: {docker: {image: box}}, networks: [{mode: container, name: muster}]}`), 0o644))
+
+	// Without a deadline, the command could give up after three attempts, before the node has reported its fault.
+	run = m.StartCLI("service", "run", file, "--undo-after", "5m")
 	defer func() { t.Log(run.Stderr.String()) }()
 	e2e.Await(t, "the service to wait for the node", func() bool {
 		return strings.Contains(run.Stderr.String(), "cannot give containers a network, because /proc/sys is read-only")
 	})
 	shell("umount /proc/sys/net")
 	if code := run.Wait(); code != 0 || strings.Count(run.Stderr.String(), firewall+"\n") != 1 {
-		t.Errorf("run --detach: got exit code %d, want 0 and the node's warning without details", code)
+		t.Errorf("service run: got exit code %d, want 0 and the node's warning without details", code)
 	}
 
 	// The tunnel's device remains from the previous start, but the driver has gone.
