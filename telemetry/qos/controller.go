@@ -16,11 +16,14 @@ const actionInterval = time.Second
 // zero, because only an explicit freeze should stop a task.
 const minTaskQuota = .01
 
-// Controller decides how to restrict revocable tasks. It is not safe for concurrent use.
+// Controller decides how to restrict revocable tasks, and when batch tasks stop yielding. It is not safe for concurrent
+// use.
 type Controller struct {
 	cfg      Config
 	detector violationDetector
 	memory   memoryDetector
+	batch    batchClass
+	leftover float64 // see leftoverQuota
 
 	level    Level
 	withhold bool
@@ -53,12 +56,13 @@ func New(cfg Config) *Controller {
 	cfg = cfg.withDefaults()
 	return &Controller{
 		cfg: cfg, detector: violationDetector{cfg: cfg, tasks: map[string]*taskWaits{}}, memory: memoryDetector{cfg: cfg},
-		quota: math.Inf(1), ceiling: math.Inf(1), recoveryDelay: cfg.RecoverAfter, lastEviction: -cfg.Cooldown,
+		leftover: math.Inf(1),
+		quota:    math.Inf(1), ceiling: math.Inf(1), recoveryDelay: cfg.RecoverAfter, lastEviction: -cfg.Cooldown,
 		limits: map[string]float64{}, frozen: map[string]bool{}, evicted: map[string]time.Duration{},
 	}
 }
 
-// Step processes the measurements of one window and returns the desired state of the revocable tasks. Windows should
+// Step processes the measurements of one window and returns the desired state of the tasks. Windows should
 // arrive in time order. An out-of-order window is treated as if no time had passed since the previous one.
 func (c *Controller) Step(l Sample) Decision {
 	c.ingest(&l)
@@ -81,7 +85,9 @@ func (c *Controller) Step(l Sample) Decision {
 	}
 	c.evictFrozen(&l, &d)
 	c.memoryPressure(&l, &d)
+	c.leftover = c.leftoverQuota(&l, c.leftover)
 	c.assignTargets(&l, &d)
+	d.Batch = c.batch.step(&l)
 	return d
 }
 
@@ -94,6 +100,7 @@ func (c *Controller) ingest(l *Sample) {
 	l.NonRevocable, l.Revocable = slices.Clone(l.NonRevocable), slices.Clone(l.Revocable)
 	for i := range l.NonRevocable {
 		l.NonRevocable[i].CPUs = sanitize(l.NonRevocable[i].CPUs)
+		l.NonRevocable[i].Request = sanitize(l.NonRevocable[i].Request)
 	}
 	for i := range l.Revocable {
 		l.Revocable[i].CPUs, l.Revocable[i].Request = sanitize(l.Revocable[i].CPUs), sanitize(l.Revocable[i].Request)
@@ -188,7 +195,7 @@ func (c *Controller) assignTargets(l *Sample, d *Decision) {
 		c.quota, c.lastAdjustment = room, l.At
 		d.addAction(Action{Kind: Limit, CPUs: room, Reason: fmt.Sprintf("other workloads now use %.2f CPUs; revocable tasks are limited to %.2f", c.nonRevocableUse, room)})
 	}
-	sum := 0.
+	quota, sum := min(c.quota, c.leftover), 0.
 	for _, r := range c.running(l) {
 		sum += max(r.Request, minTaskQuota)
 	}
@@ -200,8 +207,8 @@ func (c *Controller) assignTargets(l *Sample, d *Decision) {
 			}
 			continue
 		}
-		if !math.IsInf(c.quota, 1) && sum > 0 {
-			t.CPUs = max(c.quota*max(r.Request, minTaskQuota)/sum, minTaskQuota)
+		if !math.IsInf(quota, 1) && sum > 0 {
+			t.CPUs = max(quota*max(r.Request, minTaskQuota)/sum, minTaskQuota)
 		}
 		// Keep the CPU limit of a frozen task. The task is resumed when its framework sends it SIGTERM, and must still
 		// be limited then.
@@ -211,7 +218,7 @@ func (c *Controller) assignTargets(l *Sample, d *Decision) {
 		c.limits[r.ID] = t.CPUs
 		d.Targets = append(d.Targets, t)
 	}
-	d.Level, d.Quota, d.Withhold = c.level, c.quota, c.withhold
+	d.Level, d.Quota, d.Withhold = c.level, quota, c.withhold
 }
 
 // oldestFirst returns the revocable tasks, except those for which omit returns true.

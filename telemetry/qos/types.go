@@ -10,6 +10,7 @@ type Sample struct {
 	At           time.Duration // end of the window, on a monotonic clock
 	Window       time.Duration // length of the window
 	Capacity     float64       // number of CPUs in the machine
+	Advertised   float64       // CPUs that the node offers, which may be more
 	System       float64       // CPUs used by processes that are not tasks
 	MemTotal     uint64        // total memory of the machine, in bytes
 	MemUsed      uint64        // bytes that cannot be reclaimed immediately
@@ -24,6 +25,9 @@ type NonRevocable struct {
 	CPUs      float64       // CPUs used during the window
 	Waited    time.Duration // time spent waiting for CPUs that other tasks used; excludes the task's own throttling
 	Unrelated time.Duration // part of Waited that is known not to be behind a revocable task
+	Request   float64       // CPUs allocated to the task
+	Batch     bool          // the task yields to the others, which are called services here
+	Stalled   bool          // the task had no CPU time in the window, and is waiting for a CPU; set only with Batch
 }
 
 // Revocable holds the measurements of a task that runs on resources that other tasks leave unused.
@@ -53,7 +57,7 @@ func (l Level) String() string {
 	return [...]string{"calm", "limited", "tightened", "freezing"}[l]
 }
 
-// Decision is the desired state of the revocable tasks after a window.
+// Decision is the desired state of the revocable and batch tasks after a window.
 type Decision struct {
 	Level    Level
 	Withhold bool     // CPUs are contended, so no additional revocable resources may be offered
@@ -61,6 +65,21 @@ type Decision struct {
 	Targets  []Target // one per revocable task, in the order of the Sample; MemOnly tasks appear only if evicted
 	Actions  []Action // changes made in this step
 	Violated bool     // a non-revocable task is waiting too long for CPUs, whatever the cause
+	Batch    BatchDecision
+}
+
+// BatchDecision is the desired state of the batch tasks. It is zero if there are none.
+type BatchDecision struct {
+	Weights   Weights
+	Fallback  Weights // the weights that apply if no further decision arrives
+	Contended bool    // batch tasks can fall behind their requests, so windows should be short
+}
+
+// Weights holds CPU weights. Their unit is the weight of a request of one CPU. All services together have the weight of
+// the machine's CPUs.
+type Weights struct {
+	Class float64            // of all batch tasks together; 0 means that they yield
+	Tasks map[string]float64 // within the class, by ID
 }
 
 // Target is the desired state of one revocable task.

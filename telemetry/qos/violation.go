@@ -64,6 +64,9 @@ func (s *violationDetector) observe(l *Sample) (worst *violation, bad bool) {
 	s.last = l.At
 	idle := l.revocableUse() < idleUse*l.Capacity
 	for _, task := range l.NonRevocable {
+		if task.Batch { // it waits by design; see leftoverQuota
+			continue
+		}
 		f := s.tasks[task.ID]
 		if f == nil {
 			f = &taskWaits{}
