@@ -40,6 +40,7 @@ type Spec struct {
 	// hard limits by resource name, +Inf for unlimited; if nil, mem is limited to its request
 	Limits      map[string]float64
 	Revocable   bool     // runs at the lowest CPU weight
+	Batch       bool     // yields the CPU to other containers; see BatchControl. Revocable and Parent override it.
 	Volumes     []Volume // additional mounts, which may be nested in each other
 	ChownDirs   []string // host directories of volumes that are chowned to the container's user
 	HiddenPaths []string // host paths to hide from the container, in addition to those that the driver hides
@@ -252,6 +253,7 @@ type Status struct {
 
 	Boot     string // see Spec.Boot
 	InitStep bool   // the container runs an init step instead of its task's command
+	Batch    bool   // the container is in the batch class, which Spec.Batch only requests
 }
 
 // Exit describes how a container exited.
@@ -348,6 +350,22 @@ type Control interface {
 	// container.
 	Freeze(id ID) error
 	Thaw(id ID) error
+}
+
+// BatchControl is the optional part of Control that sets the CPU weights of the containers with Spec.Batch.
+type BatchControl interface {
+	// SetBatchWeights applies the weights now. It must be called at least once a second while such containers exist.
+	// If the calls stop, even because the caller was killed, the weights in fallback are applied.
+	SetBatchWeights(now, fallback BatchWeights) error
+	// IsRunnable reports whether a thread of a batch container is running or waiting for a CPU. The container may still
+	// be starting.
+	IsRunnable(id ID) (bool, error)
+}
+
+// BatchWeights holds CPU weights, in units of the weight of one CPU.
+type BatchWeights struct {
+	Class float64            // of all batch containers together; 0 gives them only the CPU time that others leave idle
+	Tasks map[string]float64 // within the class, by container ID
 }
 
 // NeedsNetworkNamespace reports whether c asks for a network namespace of its own.

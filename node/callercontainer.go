@@ -34,7 +34,7 @@ func (n *Node) callerResolver() (api.Caller, error) {
 // configured root cgroup for containers. Containers that were started before the root was reconfigured are still under
 // the old root.
 func containerOf(cgroup, above string, runs func(isolate.ID) bool) string {
-	for _, parent := range []string{above, state.RevocableCgroup(above)} {
+	for _, parent := range state.ParentCgroups(above) {
 		if below, ok := strings.CutPrefix(cgroup, "/"+parent+"/"); ok {
 			container, _, _ := strings.Cut(below, "/")
 			return container

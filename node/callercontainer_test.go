@@ -10,6 +10,7 @@ func TestContainerOfCgroup(t *testing.T) {
 	for cgroup, want := range map[string]string{
 		"/muster/c1":                    "c1",
 		"/muster-revocable/c1/own":      "c1",
+		"/muster-batch/c1/own":          "c1",
 		"/muster/c1/c1.c2/own":          "c1",
 		"/old.slice/muster/c3/c3.c4":    "c3", // started under a different cgroups_root
 		"/system.slice/ssh.service":     "",

@@ -167,7 +167,7 @@ func (n *Node) newOversubscriber() (*oversubscribe.Oversubscriber, error) {
 	cpus, cgroup := n.cpus(), filepath.Join("/", n.cfg.CgroupRoot)
 	machine := func() (telemetry.Machine, error) {
 		m, err := telemetry.ReadMachine(cpus)
-		return m.WithinCgroup(cgroup, runcstate.RevocableCgroup(cgroup)), err
+		return m.WithinCgroup(cgroup, runcstate.BatchCgroup(cgroup), runcstate.RevocableCgroup(cgroup)), err
 	}
 	return oversubscribe.New(cfg, n.agent, n.monitor, n.machine.Control, machine, n.log)
 }

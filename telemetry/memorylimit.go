@@ -19,12 +19,12 @@ var memoryVersions = []memoryFiles{
 // may have a limit that leaves less memory available than the machine has. That limit then replaces the machine's
 // memory, because the kernel's OOM killer acts at the limit. A cgroup that does not exist has no limit.
 //
-// The usage of the cgroup sibling counts toward the limit of cgroup, although the kernel does not enforce that.
-func (m Machine) WithinCgroup(cgroup, sibling string) Machine {
-	return m.withinCgroup("/sys/fs/cgroup", cgroup, sibling)
+// The usage of the given siblings counts toward the limit of cgroup, although the kernel does not enforce that.
+func (m Machine) WithinCgroup(cgroup string, siblings ...string) Machine {
+	return m.withinCgroup("/sys/fs/cgroup", cgroup, siblings...)
 }
 
-func (m Machine) withinCgroup(root, cgroup, sibling string) Machine {
+func (m Machine) withinCgroup(root, cgroup string, siblings ...string) Machine {
 	physical, cgroup := m.MemTotal, filepath.Join("/", cgroup)
 	for _, files := range memoryVersions {
 		mount := filepath.Join(root, files.mount)
@@ -33,7 +33,9 @@ func (m Machine) withinCgroup(root, cgroup, sibling string) Machine {
 			if err == nil && limit > 0 && limit < physical {
 				used := files.workingSet(filepath.Join(mount, at))
 				if at == cgroup {
-					used += files.workingSet(filepath.Join(mount, sibling))
+					for _, sibling := range siblings {
+						used += files.workingSet(filepath.Join(mount, sibling))
+					}
 				}
 				if available := limit - min(limit, used); available < m.MemAvailable {
 					m.MemTotal, m.MemAvailable = limit, available

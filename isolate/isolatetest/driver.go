@@ -98,7 +98,7 @@ func (d *Driver) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, 
 	c := &container{
 		spec: spec, behaviour: behaviour, running: true, starts: 1, done: make(chan struct{}), cpus: math.Inf(1),
 		status: isolate.Status{
-			Boot: spec.Boot, InitStep: spec.Step != nil,
+			Boot: spec.Boot, InitStep: spec.Step != nil, Batch: spec.Batch && !spec.Revocable && spec.Parent == "",
 			PID:     d.pid,
 			Cgroups: map[string]string{"": "/sys/fs/cgroup/muster/" + string(spec.ID)},
 			Started: time.Now(),

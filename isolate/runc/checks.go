@@ -202,6 +202,9 @@ func checkCgroups(c runningContainer, _ reconcile.Fix) error {
 	if isSeparated(c.Task) && state.HasMemoryLimit(c.Home) {
 		return fmt.Errorf("it is revocable and runs outside the new memory limit of cgroup %s: restart its task", c.Home)
 	}
+	if c.Limits.Batch && state.HasOwnLimits(c.Home) {
+		return fmt.Errorf("it is a batch task and runs outside the new limits of cgroup %s: restart its task", c.Home)
+	}
 	if state.IsCgroupV2() && c.Limits.Memory > 0 {
 		if _, err := os.Stat(filepath.Join(c.started.Cgroups[""], "memory.max")); err != nil {
 			return fmt.Errorf("its memory controller was disabled: %w", err)

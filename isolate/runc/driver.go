@@ -63,6 +63,8 @@ type Driver struct {
 
 	appArmor *apparmor.Loader // nil if containers need no AppArmor profile
 
+	batch batchClass
+
 	host    *hostRoot
 	rights  *rights
 	noSwap  bool
@@ -155,7 +157,8 @@ func (d *Driver) cpus() int {
 // Close releases the driver's resources. Containers keep running. The shared parent cgroup is removed if nothing uses
 // it any more.
 func (d *Driver) Close() error {
-	return errors.Join(d.program.close(), d.transient.close(),
+	return errors.Join(d.batch.close(), d.program.close(), d.transient.close(),
+		state.RemoveParentCgroup(state.BatchCgroup(d.parent())),
 		state.RemoveParentCgroup(state.RevocableCgroup(d.parent())), state.RemoveParentCgroup(d.parent()))
 }
 
@@ -316,7 +319,7 @@ func status(task *state.Task, s *state.StartRecord) (isolate.Status, error) {
 	}
 	return isolate.Status{
 		PID: s.PID, Cgroups: s.Cgroups, Started: s.ProcessStartTime(), Networks: networks.GetNetworkInfos(),
-		Boot: task.Boot, InitStep: task.InitStep,
+		Boot: task.Boot, InitStep: task.InitStep, Batch: task.Limits.Batch,
 	}, nil
 }
 

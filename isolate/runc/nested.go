@@ -185,9 +185,10 @@ func (d *Driver) cgroup(id isolate.ID, task *state.Task) string {
 	if task != nil {
 		return task.Cgroup
 	}
-	separate := state.RevocableCgroup(d.parent()) + "/" + string(id)
-	if removed, err := state.CgroupsRemoved(separate); err == nil && !removed {
-		return separate
+	for _, parent := range state.ParentCgroups(d.parent()) {
+		if removed, err := state.CgroupsRemoved(parent + "/" + string(id)); err == nil && !removed {
+			return parent + "/" + string(id)
+		}
 	}
 	return d.parent() + "/" + string(id)
 }

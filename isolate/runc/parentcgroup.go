@@ -58,12 +58,17 @@ func (d *Driver) expediteExit(cgroup string) {
 func (d *Driver) holdParentCgroups(task *state.Task) (release func()) {
 	releaseParent, err := state.EnsureParentCgroup(d.parent(), d.cpus())
 	d.warnOfParentCgroup(err)
-	if !isSeparated(task) {
+	var releaseSibling func()
+	switch {
+	case isSeparated(task):
+		releaseSibling, err = state.EnsureRevocableCgroup(d.parent())
+	case task.Limits.Batch:
+		releaseSibling, err = d.prepareBatchCgroup()
+	default:
 		return releaseParent
 	}
-	releaseRevocable, err := state.EnsureRevocableCgroup(d.parent())
 	d.warnOfParentCgroup(err)
-	return func() { releaseRevocable(); releaseParent() }
+	return func() { releaseSibling(); releaseParent() }
 }
 
 // Detach moves a child process of the daemon into the shims' cgroup, so that it keeps running when the daemon's service

@@ -30,12 +30,13 @@ func (d *Driver) Resize(id isolate.ID, resources resource.Set, limits map[string
 			spec.Parent = isolate.ID(task.Parent.ID)
 		}
 		want := d.limits(spec)
+		want.Batch = task.Limits.Batch
 		if want.CPUQuota != task.Limits.CPUQuota {
 			if err := d.dir(id).WriteQuota(want.CPUQuota); err != nil { // LimitCPU restores this quota when it lifts a throttle
 				return err
 			}
 		}
-		return state.Resize(s.Cgroups, task.Limits, want, cgroups.ConvertCPUSharesToCgroupV2Value(want.CPUShares))
+		return state.Resize(s.Cgroups, task.Limits, want, want.Weight(cgroups.ConvertCPUSharesToCgroupV2Value(want.CPUShares)))
 	})
 }
 

@@ -104,6 +104,7 @@ func (d *Driver) resolveTask(spec isolate.Spec) (*state.Task, error) {
 		Stop:     spec.StopSignal,
 		First:    spec.RunAsInit && !rights.HostPIDs && !rights.ParentPIDs,
 	}
+	d.separateIfBatch(task, spec)
 	if err := d.separateIfRevocable(task, spec); err != nil {
 		return nil, err
 	}

@@ -35,6 +35,7 @@ type TaskUsage struct {
 	At          time.Time `json:"at"`
 
 	Revocable        bool    `json:"revocable,omitempty"` // the task runs on oversubscribed CPUs
+	Batch            bool    `json:"batch,omitempty"`     // the task is in the batch CPU class
 	CPUsAllocated    float64 `json:"cpus_allocated"`
 	CPUs             float64 `json:"cpus"` // CPUs in use, averaged over the window
 	CPUSeconds       float64 `json:"cpu_seconds"`

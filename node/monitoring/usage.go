@@ -82,6 +82,7 @@ func (f *Feature) usage() apitypes.UsageView {
 		row := usageOf(u)
 		row.FrameworkID, row.TaskID = t.Framework.GetId().GetValue(), t.Task.GetTaskId().GetValue()
 		row.ContainerID, row.PID, row.Revocable = t.ContainerID, t.PID, t.Revocable
+		row.Batch = t.Batch
 		row.Group = groups[executorKey{row.FrameworkID, t.ExecutorID}]
 		if t.Nested() {
 			row.Pod = t.ExecutorID

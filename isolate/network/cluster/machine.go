@@ -126,12 +126,14 @@ func toIPNet(p netip.Prefix) *net.IPNet {
 type cgroupIDs struct {
 	tasks     uint64 // the parent cgroup of all containers
 	revocable uint64 // its sibling for revocable containers
+	batch     uint64 // its sibling for batch containers
 	shims     uint64 // the child cgroup that holds muster's own helper processes
 }
 
 func readCgroupIDs(parent string) cgroupIDs {
 	return cgroupIDs{
 		tasks: cgroupID(parent), revocable: cgroupID(state.RevocableCgroup(parent)), shims: cgroupID(state.ShimCgroup(parent)),
+		batch: cgroupID(state.BatchCgroup(parent)),
 	}
 }
 

@@ -249,7 +249,7 @@ func (n *Network) restrictedCgroups() map[string]uint64 {
 		if !filepath.IsLocal(r.Container) { // this also skips an empty container ID
 			continue
 		}
-		for _, parent := range []string{n.cgroup, state.RevocableCgroup(n.cgroup)} {
+		for _, parent := range state.ParentCgroups(n.cgroup) {
 			if id := cgroupID(filepath.Join(parent, r.Container)); id != 0 {
 				ids[r.Container] = id
 			}

@@ -283,7 +283,8 @@ func buildContents(spec Spec, local localTasks, cgroups cgroupIDs) contents {
 	}
 	c.addEgress(spec.Egress, local)
 	for id, set := range map[uint64]string{
-		cgroups.tasks: taskCgroupSet, cgroups.revocable: taskCgroupSet, cgroups.shims: shimCgroupSet,
+		cgroups.tasks: taskCgroupSet, cgroups.revocable: taskCgroupSet, cgroups.batch: taskCgroupSet,
+		cgroups.shims: shimCgroupSet,
 	} {
 		if id != 0 {
 			c.add(set, cgroupKey(id))

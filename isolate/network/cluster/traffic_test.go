@@ -323,10 +323,15 @@ func TestBackendChangesAffectOnlyNewConnections(t *testing.T) {
 	expect(udp, "one")
 }
 
-func TestSeparateRevocableTaskIsExposedAndRestricted(t *testing.T) {
+func TestTaskInASiblingCgroupIsExposedAndRestricted(t *testing.T) {
+	t.Run("revocable", func(t *testing.T) { testTaskInSibling(t, state.RevocableCgroup) })
+	t.Run("batch", func(t *testing.T) { testTaskInSibling(t, state.BatchCgroup) })
+}
+
+func testTaskInSibling(t *testing.T, siblingOf func(string) string) {
 	a, b := newPair(t)
 	friend, other := a.container("friend"), a.container("other")
-	parent := state.RevocableCgroup(b.parent)
+	parent := siblingOf(b.parent)
 	t.Cleanup(func() { must(t, state.RemoveCgroups(parent, time.Now().Add(30*time.Second))) })
 	task := b.hostTask(filepath.Join("..", filepath.Base(parent), "task"))
 	task.name = "task"

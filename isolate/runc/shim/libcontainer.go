@@ -168,7 +168,7 @@ func cgroup(task *state.Task) *cgroups.Cgroup {
 	case l.CPUIdle:
 		r.CpuShares, r.CpuWeight = 2, 1
 	case l.CPUShares != 0:
-		r.CpuShares, r.CpuWeight = l.CPUShares, cgroups.ConvertCPUSharesToCgroupV2Value(l.CPUShares)
+		r.CpuShares, r.CpuWeight = l.CPUShares, l.Weight(cgroups.ConvertCPUSharesToCgroupV2Value(l.CPUShares))
 	}
 	return &cgroups.Cgroup{Path: task.Cgroup, Resources: r}
 }

@@ -43,6 +43,8 @@ func Main() {
 		}
 	case starterVerb:
 		exitWith(serve())
+	case state.WatchdogVerb:
+		exitWith(watchBatchWeights(os.Stdin, state.WatchdogTimeout))
 	case "end":
 		if len(os.Args) != 5 {
 			fatal(errors.New("usage: muster-shim end DIRECTORY CODE SIGNAL"))

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -188,7 +189,7 @@ func PruneCgroups(cgroup, home string) {
 	if err != nil {
 		return
 	}
-	for at := cgroup; len(at) > len(home) && at != RevocableCgroup(home) && at != "/"; at = filepath.Dir(at) {
+	for at := cgroup; len(at) > len(home) && !slices.Contains(ParentCgroups(home), at) && at != "/"; at = filepath.Dir(at) {
 		for _, root := range roots {
 			_ = unix.Rmdir(filepath.Join(root, at)) // fails if the cgroup is in use
 		}

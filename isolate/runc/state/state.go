@@ -144,6 +144,7 @@ type Limits struct {
 	CPUShares uint64 // CPU weight in cgroup v1 units: 1024 is one CPU
 	CPUQuota  int64  // microseconds per 100 ms
 	CPUIdle   bool   // run only on CPU time that other containers leave idle
+	Batch     bool   `json:",omitempty"` // the container is in BatchCgroup
 	Lent      bool   `json:",omitempty"` // the container uses revocable CPUs or memory, so it is OOM-killed first
 	Memory    int64  // hard limit in bytes
 	MemorySet int64  // soft limit in bytes; usage above it is reclaimed first

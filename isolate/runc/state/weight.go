@@ -29,6 +29,11 @@ func EnsureParentCgroup(parent string, cpus int) (done func(), err error) {
 // sibling, because a child would use up the parent's turns on the CPU however low its own priority is.
 func RevocableCgroup(parent string) string { return parent + "-revocable" }
 
+// ParentCgroups returns all cgroups whose children are top-level containers.
+func ParentCgroups(parent string) []string {
+	return []string{parent, BatchCgroup(parent), RevocableCgroup(parent)}
+}
+
 // EnsureRevocableCgroup is like EnsureParentCgroup for RevocableCgroup(parent), which gets the lowest CPU priority.
 func EnsureRevocableCgroup(parent string) (done func(), err error) {
 	cgroup := RevocableCgroup(parent)
@@ -63,7 +68,11 @@ func SetParentLimits(parent string, cpus int) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(setParentWeight(roots, parent, cpus), setParentPidsLimit(roots, parent, parentPidsShare))
+	share := parentPidsShare
+	if _, err := os.Stat(filepath.Join(cpuRoot(roots), BatchCgroup(parent))); err == nil {
+		share -= batchPidsShare
+	}
+	return errors.Join(setParentWeight(roots, parent, cpus), setParentPidsLimit(roots, parent, share))
 }
 
 func cpuRoot(roots map[string]string) string {
@@ -75,18 +84,15 @@ func cpuRoot(roots map[string]string) string {
 
 // setParentWeight sets 1024 shares per CPU, or on cgroup v2 the equivalent weight = shares × 100 / 1024. Both are
 // kept within the kernel's range.
-// Linux: kernel/sched/sched.h, MAX_SHARES and sched_weight_from_cgroup.
 func setParentWeight(roots map[string]string, parent string, cpus int) error {
-	file, value := "cpu.shares", min(max(2, cpus*1024), 1<<18)
-	if _, v1 := roots["cpu"]; !v1 {
-		file, value = "cpu.weight", min(max(1, cpus*100), 10_000)
-	}
-	return setCommon(roots, "cpu", parent, file, value)
+	file := weightFileOf(roots)
+	return setCommon(roots, "cpu", parent, file.name, int(file.of(float64(cpus))))
 }
 
 // The shares of the machine's processes and threads that the containers in each parent cgroup can use together.
-// Otherwise many containers, each within its own limit, could leave none for the host.
-const parentPidsShare, revocablePidsShare = 3.0 / 4, 1.0 / 8
+// Otherwise many containers, each within its own limit, could leave none for the host. The share of batch containers is
+// taken from the parent's.
+const parentPidsShare, batchPidsShare, revocablePidsShare = 3.0 / 4, 1.0 / 4, 1.0 / 8
 
 func setParentPidsLimit(roots map[string]string, parent string, share float64) error {
 	limit, err := pidsShare(share)

@@ -5,7 +5,8 @@
 // An Oversubscriber runs alongside the agent in its own goroutine. Every second it samples task usage, records it in a
 // persistent history, predicts the peak usage of non-revocable tasks with telemetry/estimate, and tells the agent how
 // much to offer. While revocable tasks run, it also measures contention several times per second and applies the
-// decisions of telemetry/qos, which throttle, freeze or evict those tasks.
+// decisions of telemetry/qos, which throttle, freeze or evict those tasks. The same controller sets the CPU
+// weights of batch tasks, even if oversubscription and QoS are off.
 //
 // It reads the agent's published state like any other reader. It sends the agent only the revocable total, the
 // containers to evict and the containers that are frozen. It monitors and throttles top-level containers. Their cgroups

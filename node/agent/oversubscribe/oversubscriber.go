@@ -79,6 +79,7 @@ type Oversubscriber struct {
 	score       estimate.Score
 	missed      bool // usage exceeded a prediction in the latest history interval
 	protect     protection
+	batch       batchState
 	warned      map[string]bool
 }
 
@@ -159,9 +160,9 @@ func (o *Oversubscriber) Run(ctx context.Context) error {
 
 // idle returns nil if usage must be sampled at the full rate. Otherwise it returns a channel that is closed when the
 // set of tasks changes or a task becomes busy. The full rate is always needed while revocable tasks run, because their
-// resources may have to be reclaimed immediately.
+// resources may have to be reclaimed immediately, and while batch tasks run, because they may starve.
 func (o *Oversubscriber) idle() <-chan struct{} {
-	if o.protecting() || o.now.RevocableAllocated != (Amounts{}) {
+	if o.protecting() || o.now.RevocableAllocated != (Amounts{}) || o.hasBatchTasks() {
 		return nil
 	}
 	return o.gauge.Idle()
@@ -176,13 +177,16 @@ func (o *Oversubscriber) tick() time.Duration {
 		o.unrestrainAll()
 		o.endGraceIfMemoryIsCritical(o.now.machine)
 	}
-	if !o.protecting() {
+	if !o.protecting() && !o.hasBatchTasks() {
 		if o.protect.on && o.now.Revocable.CPUs > 0 && o.now.Allocated.CPUs > 0 && !o.slowed {
 			o.protectNonRevocable() // learns how long tasks wait for each other, before a revocable task starts
 		}
 		return sampleInterval
 	}
 	o.protectNonRevocable()
+	if !o.protecting() && !o.protect.last.Batch.Contended {
+		return batchInterval
+	}
 	return max(o.cfg.Window, min(9*o.protect.readTime, sampleInterval/2)) // the controller discards data older than a second
 }
 

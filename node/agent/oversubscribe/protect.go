@@ -63,7 +63,7 @@ func (o *Oversubscriber) protectNonRevocable() {
 	machine, merr := o.machine()
 	if err = errors.Join(err, merr, o.gauge.MarkRevocable(revocable)); err != nil {
 		o.warn("pulse", "failed to read resource usage; QoS protection and further oversubscription are paused", "err", err)
-		o.withhold(true)
+		o.withhold(o.protect.on)
 		return
 	}
 	delete(o.warned, "pulse")
@@ -80,7 +80,15 @@ func (o *Oversubscriber) protectNonRevocable() {
 	case seen.System == 0:
 		seen.System = o.now.System
 	}
+	if !w.on {
+		seen.Revocable = nil // they are never restricted
+	}
 	d := w.controller.Step(seen)
+	o.weighBatchTasks(d.Batch)
+	if !w.on {
+		w.last.Batch = d.Batch
+		return
+	}
 	w.recordDecision(d)
 	o.restrainAll(d, tasks)
 	for _, a := range d.Actions {
@@ -108,17 +116,20 @@ func (o *Oversubscriber) window(tasks []*state.Task, pulses map[string]telemetry
 	w := &o.protect
 	seen := qos.Sample{At: time.Since(o.began), Window: machine.At.Sub(w.machine.At), Capacity: float64(machine.CPUs),
 		MemTotal: machine.MemTotal, MemUsed: machine.MemTotal - min(machine.MemAvailable, machine.MemTotal)}
+	seen.Advertised = o.now.Total.CPUs
 	if w.machine.At.IsZero() || seen.Window <= 0 {
 		return seen, false
 	}
 	used := 0.
+	starting := map[string]bool{}
 	for _, t := range tasks {
-		if !t.Running {
+		if !t.Running && !isActiveBatch(t) {
 			continue
 		}
 		use, ok := useBetween(w.counters, pulses, t.ContainerID, seen.Window)
 		cpus := use.CPUs
-		if _, revocable := split(t.Task.GetResources()); !ok && t.Revocable {
+		nonRevocable, revocable := split(t.Task.GetResources())
+		if !ok && t.Revocable {
 			cpus = revocable.CPUs // assume that a new task uses its allocation; short tasks would otherwise be missed
 		}
 		used += cpus
@@ -129,14 +140,19 @@ func (o *Oversubscriber) window(tasks []*state.Task, pulses map[string]telemetry
 		case t.Revocable:
 			seen.Revocable = append(seen.Revocable, o.revocable(t, cpus))
 			continue
-		case ok:
+		case ok || t.Batch: // a batch task can starve before it is first measured
+			starting[t.ContainerID] = !ok
+			use.ID = t.ContainerID
 			use.Name = t.Task.GetTaskId().GetValue()
+			use.Request = nonRevocable.CPUs
+			use.Batch = t.Batch
 			seen.NonRevocable = append(seen.NonRevocable, use)
 		}
-		if r := o.revocable(t, 0); r.MemOnly {
+		if r := o.revocable(t, 0); r.MemOnly && t.Running {
 			seen.Revocable = append(seen.Revocable, r)
 		}
 	}
+	o.markStalled(seen.NonRevocable, starting)
 	seen.System = max(0, (machine.Busy-w.machine.Busy).Seconds()/seen.Window.Seconds()-used)
 	return seen, true
 }

@@ -49,6 +49,7 @@ type Executor struct {
 	Launched    time.Time
 	Running     bool // the container has started and is not known to have exited
 	Exited      bool // the container has exited but has not been removed yet
+	Batch       bool // the container is, or is about to start, in the batch CPU class
 	Order       uint64
 }
 
@@ -66,6 +67,7 @@ type Task struct {
 	Running     bool                // the executor or task has started and is not known to have terminated
 	Ready       bool                // the task runs and passes the checks that the agent runs; current also while updates are withheld
 	Revocable   bool                // the task uses revocable CPUs
+	Batch       bool                // the task or its executor is, or is about to start, in the batch CPU class
 	Evicted     bool                // the task has been told to stop, to reclaim its resources
 	Executor    *mesos.ExecutorInfo // the task's executor; nil for a command task
 	Order       uint64
@@ -161,6 +163,7 @@ func (e *Executor) unit(tasks []*mesos.Resource) *Task {
 		},
 		Framework: e.Framework, ExecutorID: e.Info.GetExecutorId().GetValue(), ContainerID: e.ContainerID, Directory: e.Directory, PID: e.PID,
 		Launched: e.Launched, Running: e.Running, Revocable: onRevocableCPUs(all), Executor: e.Info, Order: e.Order,
+		Batch: e.Batch,
 	}
 }
 

@@ -27,6 +27,7 @@ func (w *Workload) Spec(t *Task) isolate.Spec {
 		Volumes:     volume.Mounts(t.Claim.Volumes),
 		HiddenPaths: w.HiddenPaths,
 		Revocable:   t.revocable(),
+		Batch:       tasklabel.IsBatch(info.GetLabels()),
 		Workload:    isolate.WorkloadName(t.Framework.Info.GetName(), info),
 		BuiltIn:     t.Framework.Info.GetPrincipal() == acl.BuiltInPrincipal,
 		Restart:     t.Restart.Exit != nil,
@@ -80,6 +81,7 @@ func (w *Workload) ExecutorSpec(e *Executor) isolate.Spec {
 		Volumes:     volume.Mounts(e.Allocation.Volumes),
 		HiddenPaths: w.HiddenPaths,
 		Revocable:   resources.NonRevocable().Scalar("cpus") == 0 && resources.Scalar("cpus") > 0,
+		Batch:       tasklabel.IsBatch(info.GetLabels()),
 
 		SecretGrants: e.Launch.GetSecretGrants(),
 	}

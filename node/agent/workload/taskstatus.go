@@ -128,7 +128,7 @@ func (w *Workload) View(t *Task) *state.Task {
 		Task: w.TaskProto(t), Info: t.Info(), Framework: t.Framework.Info, ExecutorID: t.Executor.ID,
 		ContainerID: t.Launch.GetContainerId(), Directory: t.Launch.GetDirectory(), PID: t.pid(),
 		Running: t.Phase == Running, Revocable: t.revocable(), Executor: t.Executor.Info(), Order: t.order,
-		FinalMemory: t.FinalMemory, Evicted: t.Evicted(),
+		FinalMemory: t.FinalMemory, Evicted: t.Evicted(), Batch: t.isBatch(),
 		CgroupID: t.CgroupID(), Proof: t.Launch.GetProof(),
 		Ready: t.Phase == Running && t.Kill == nil && t.Restart.Stopping == nil && t.Checks.Passing(t.Info()),
 	}
@@ -142,7 +142,7 @@ func (w *Workload) View(t *Task) *state.Task {
 func (e *Executor) View() *state.Executor {
 	v := &state.Executor{
 		Info: e.Info().Told(), Framework: e.Framework.Info, ContainerID: e.Launch.GetContainerId(), Directory: e.Launch.GetDirectory(),
-		PID: e.Container.PID, Running: e.Running(), Exited: e.Exited(), Order: e.order,
+		PID: e.Container.PID, Running: e.Running(), Exited: e.Exited(), Order: e.order, Batch: e.isBatch(),
 	}
 	if ns := e.Launch.GetTimeNanoseconds(); ns != 0 {
 		v.Launched = time.Unix(0, ns)

@@ -1,0 +1,23 @@
+package workload
+
+import "muster/offers/extension/tasklabel"
+
+// isBatch reports whether the task is in the batch CPU class. Once its container has started, the driver knows best.
+func (t *Task) isBatch() bool {
+	switch {
+	case t.revocable():
+		return false
+	case !t.Executor.IsCommandTask():
+		return t.Executor.isBatch()
+	case t.Container.PID != 0:
+		return t.Container.Batch
+	}
+	return tasklabel.IsBatch(t.Info().GetLabels())
+}
+
+func (e *Executor) isBatch() bool {
+	if e.Container.PID != 0 {
+		return e.Container.Batch
+	}
+	return tasklabel.IsBatch(e.Info().GetLabels())
+}
