@@ -21,6 +21,7 @@ func (p *LaunchContext) validateExecutor(e *mesos.ExecutorInfo, res resource.Set
 		require(e.GetShutdownGracePeriod().GetNanoseconds() >= 0, "ExecutorInfo's 'shutdown_grace_period' must be non-negative"),
 		prefixed("Executor's `CommandInfo` is invalid: ", validateCommand(e.GetCommand())),
 		prefixed("Executor's `ContainerInfo` is invalid: ", validateContainer(e.GetContainer())),
+		prefixed("Executor is invalid: ", validateCPUClassLabel(e.GetLabels())),
 	); err != nil {
 		return err
 	}

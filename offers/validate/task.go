@@ -55,6 +55,7 @@ func (p *LaunchContext) validateTask(w *task.Prepared) error {
 		prefixed("Task's `ContainerInfo` is invalid: ", validateContainer(t.GetContainer())),
 		p.validateLimits(w),
 		validateCgroupLabel(t),
+		prefixed("Task is invalid: ", validateTaskCPUClass(t)),
 	)
 }
 
