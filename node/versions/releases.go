@@ -171,6 +171,9 @@ var QuotaLimits = &Default{
 	Summary: "In a group with a quota, a container without a limit for CPUs or memory gets one instead of being rejected",
 }
 
+// BatchJobs is a default of edition 3.
+var BatchJobs = &Default{Summary: "New tasks of jobs yield the CPU to services, unless the job sets cpuClass: service"}
+
 // Releases lists the releases that changed the format or the defaults, oldest first. Only the last row may be edited.
 var Releases = []Release{
 	{Name: "0.1.0", Format: gate.V0, Features: []string{"services and jobs"}},
@@ -210,13 +213,13 @@ var Releases = []Release{
 		Name: "0.7.0", Format: gate.V7, Edition: 3,
 		Features: []string{
 			"promoting a worker", "constraints on muster.arch", "short names of pushed images",
-			"the settings api, docker_user_rules and min_ready_time in profiles",
+			"the settings api, docker_user_rules and min_ready_time in profiles", "the field cpuClass",
 		},
 		StoredSettings: []string{"api", "docker_user_rules", "min_ready_time"},
 		Defaults: []*Default{
 			OpenVoterAPIs, CompleteRestores, CompleteDeletions, DockerUserRules, StableUpdates, StartChecks,
 			MovedTags, QuotaLimits, UnplaceableRuns,
-			GroupTurns, CompleteSweeps, WorkloadLogs, GroupRuns,
+			GroupTurns, CompleteSweeps, WorkloadLogs, GroupRuns, BatchJobs,
 		},
 	},
 }

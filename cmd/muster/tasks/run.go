@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/cmd/muster/cli"
+	"muster/cmd/muster/deffile"
 	"muster/cmd/muster/nodewarnings"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
@@ -70,6 +71,9 @@ has one.`,
 			if !o.detach && (len(o.ports) > 0 || o.check != "") {
 				return errors.New("--port and --check require --detach")
 			}
+			if err := o.checkCPUClass(); err != nil {
+				return err
+			}
 			if err := o.checkInteractive(c); err != nil {
 				return err
 			}
@@ -112,6 +116,7 @@ has one.`,
 	f.StringVar(&o.image, "image", "", "container image, as registry/name:tag (default: the host's file system, read-only)")
 	f.StringVar(&o.network, "network", "", "container network: muster, or the name of a CNI network (default: the host network, if your group may use it)")
 	f.BoolVar(&o.revocable, "revocable", false, "use idle resources; tasks may be throttled, frozen or killed in favor of other tasks")
+	f.StringVar(&o.cpuClass, "cpu-class", "", "CPU class: service, or batch to yield the CPU to services (default: service)")
 	f.BoolVar(&o.shell, "shell", false, "run CMD with /bin/sh -c")
 	f.BoolVarP(&o.follow, "follow", "f", false, "print the output of the tasks")
 	f.BoolVarP(&o.stdin, "stdin", "i", false, "forward standard input to CMD")
@@ -176,6 +181,12 @@ func newRun(c *cobra.Command, nodes *client.Client, o runOptions) (*run, error) 
 	}
 	if o.disk < 0 {
 		return nil, fmt.Errorf("--disk must not be negative, got %g", o.disk)
+	}
+
+	if o.cpuClass != "" { // an earlier release would ignore the label
+		if err := deffile.CheckSupported(c.Context(), nodes, map[string]any{"cpuClass": o.cpuClass}); err != nil {
+			return nil, err
+		}
 	}
 
 	who, _ := cli.Identity(c.Context(), nodes) // a failure shows when the framework subscribes
@@ -436,7 +447,7 @@ func (r *run) fill(p *offerPlan, most int) {
 		r.tasks[id] = &runTask{name: name, host: p.offer.GetHostname(), done: make(chan struct{}), agent: p.offer.GetAgentId().GetValue()}
 		p.tasks = append(p.tasks, &mesos.TaskInfo{
 			Name: &name, TaskId: &mesos.TaskID{Value: &id}, AgentId: p.offer.GetAgentId(),
-			Resources: need.Proto(), Command: r.command, Container: r.o.container(),
+			Resources: need.Proto(), Command: r.command, Container: r.o.container(), Labels: r.o.taskLabels(),
 		})
 	}
 }

@@ -1,6 +1,10 @@
 package tasks
 
-import "testing"
+import (
+	"testing"
+
+	"muster/offers/extension/tasklabel"
+)
 
 func TestRevocableTaskTakesNoOrdinaryResources(t *testing.T) {
 	need, err := runOptions{cpus: 1.5, mem: 64, disk: 10, revocable: true}.taskResources()
@@ -36,5 +40,23 @@ func TestRunUsesImageCommandByDefault(t *testing.T) {
 	}
 	if got := o.taskName(); got != "web" {
 		t.Errorf("task name = %q, want web", got)
+	}
+}
+
+func TestCPUClassReachesTasksAndServices(t *testing.T) {
+	o := runOptions{argv: []string{"true"}, cpuClass: "batch"}
+	if err := o.checkCPUClass(); err != nil || !tasklabel.IsBatch(o.taskLabels()) {
+		t.Errorf("got the labels %v and the error %v", o.taskLabels(), err)
+	}
+	if service, err := o.serviceDefinition(); err != nil || service["cpuClass"] != "batch" {
+		t.Errorf("got the service %v and the error %v", service, err)
+	}
+}
+
+func TestInvalidCPUClassIsRejected(t *testing.T) {
+	for _, o := range []runOptions{{cpuClass: "idle"}, {cpuClass: "batch", revocable: true}} {
+		if o.checkCPUClass() == nil {
+			t.Errorf("--cpu-class %s --revocable=%t was accepted", o.cpuClass, o.revocable)
+		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
 	"muster/offers/extension/pool"
+	"muster/offers/extension/tasklabel"
 	"muster/offers/mesos"
 	"muster/offers/resource"
 )
@@ -38,6 +39,7 @@ type runOptions struct {
 	stdin     bool
 	terminal  bool
 	revocable bool
+	cpuClass  string
 
 	detach bool     // run as a service; required for ports and check
 	ports  []string // NAME or NAME=NUMBER
@@ -65,6 +67,27 @@ func (o runOptions) taskResources() (resource.Set, error) {
 		return need, err
 	}
 	return need.Quantities().AsRevocable(), nil
+}
+
+func (o runOptions) checkCPUClass() error {
+	if o.cpuClass == "" {
+		return nil
+	}
+	if o.cpuClass != tasklabel.ServiceClass && o.cpuClass != tasklabel.BatchClass {
+		return fmt.Errorf("invalid --cpu-class %q: expecting service or batch", o.cpuClass)
+	}
+	if o.revocable {
+		return fmt.Errorf("--cpu-class %s cannot be combined with --revocable", o.cpuClass)
+	}
+	return nil
+}
+
+// taskLabels returns the tasks' labels, or nil if they have none.
+func (o runOptions) taskLabels() *mesos.Labels {
+	if o.cpuClass == "" {
+		return nil
+	}
+	return &mesos.Labels{Labels: []*mesos.Label{{Key: new(tasklabel.CPUClass), Value: &o.cpuClass}}}
 }
 
 // frameworkName returns the name of the framework: the task name, followed by @host if the host name is known.

@@ -57,6 +57,9 @@ func (o runOptions) serviceDefinition() (map[string]any, error) {
 	if o.revocable {
 		out["revocable"] = true
 	}
+	if o.cpuClass != "" {
+		out["cpuClass"] = o.cpuClass
+	}
 	if o.user != "" {
 		out["user"] = o.user
 	}

@@ -129,6 +129,7 @@ func (c liveCluster) QuotaLimits() bool      { return c.b.cfg.HasDefault(version
 func (c liveCluster) CompleteSweeps() bool   { return c.b.cfg.HasDefault(versions.CompleteSweeps) }
 func (c liveCluster) RelatedTasks() bool     { return c.b.cfg.HasDefault(versions.RelatedTasks) }
 func (c liveCluster) RevocableWork() bool    { return c.b.cfg.HasDefault(versions.RevocableWork) }
+func (c liveCluster) BatchJobs() bool        { return c.b.cfg.HasDefault(versions.BatchJobs) }
 
 // placement.Images
 

@@ -78,6 +78,9 @@ type App struct {
 	// SelfReplicating lets an instance start empty if its volumes are lost, because it rebuilds their data.
 	SelfReplicating bool `json:"selfReplicating,omitempty" since:"5"`
 
+	// CPUClass is a muster extension. The tasks of the class batch yield the CPU to those of the default class, service.
+	CPUClass string `json:"cpuClass,omitempty" enum:"service batch" since:"7"`
+
 	Pod *Pod `json:"pod,omitempty" since:"1"` // nil unless the service is a pod
 
 	Version     string      `json:"version,omitempty"`

@@ -19,6 +19,7 @@ type PodForm struct {
 	Standby             *Standby            `json:"standby,omitempty" since:"5"`
 	Scaling             Scaling             `json:"scaling"`
 	SelfReplicating     bool                `json:"selfReplicating,omitempty" since:"5"`
+	CPUClass            string              `json:"cpuClass,omitempty" enum:"service batch" since:"7"`
 	Scheduling          Scheduling          `json:"scheduling"`
 	ExecutorResources   Amounts             `json:"executorResources"`
 	Role                string              `json:"role,omitempty"`
@@ -100,6 +101,7 @@ func (f PodForm) app() *App {
 		Offline: f.Offline, Configs: f.Configs, Backup: f.Backup, Standby: f.Standby,
 		BackoffSeconds: s.Backoff.Backoff, BackoffFactor: s.Backoff.BackoffFactor,
 		SelfReplicating:       f.SelfReplicating,
+		CPUClass:              f.CPUClass,
 		MaxLaunchDelaySeconds: s.Backoff.MaxLaunchDelay,
 		UpgradeStrategy:       s.Upgrade, KillSelection: s.KillSelection, UnreachableStrategy: s.UnreachableStrategy,
 		AcceptedResourceRoles: s.Placement.AcceptedResourceRoles, Pools: s.Placement.Pools,
@@ -126,8 +128,8 @@ func (a *App) PodForm() PodForm {
 		Expose: a.Expose, AllowFrom: a.AllowFrom, Offline: a.Offline, Configs: a.Configs, Backup: a.Backup,
 		Standby:    a.Standby,
 		Containers: a.Pod.Containers, Volumes: a.Pod.Volumes, ExecutorResources: a.Pod.Executor,
-		SelfReplicating: a.SelfReplicating,
-		LinuxInfo:       a.Pod.LinuxInfo, LegacySharedCgroups: a.Pod.SharesCgroups(),
+		SelfReplicating: a.SelfReplicating, CPUClass: a.CPUClass,
+		LinuxInfo: a.Pod.LinuxInfo, LegacySharedCgroups: a.Pod.SharesCgroups(),
 	}
 	if f.Environment == nil {
 		f.Environment = map[string]Variable{}

@@ -60,6 +60,7 @@ func (a *App) validate() (v violations) {
 	a.validateID(&v)
 	a.validateRoles(&v)
 	a.validateRevocable(&v)
+	a.validateCPUClass(&v)
 	a.validateInstances(&v)
 	a.validateStrategies(&v)
 	a.validateModes(&v)

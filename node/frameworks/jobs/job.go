@@ -69,6 +69,8 @@ type Spec struct {
 	ResourceLimits    *definition.Limits `json:"resourceLimits,omitempty" since:"3"`
 	OmitHostVariables bool               `json:"omitHostVariables,omitempty" since:"3"`
 
+	CPUClass string `json:"cpuClass,omitempty" enum:"service batch" since:"7"` // see Job.defaultsToBatch
+
 	// These protect the job's group volumes.
 	Standby *definition.Standby `json:"standby,omitempty" since:"6"`
 	Backup  *definition.Backup  `json:"backup,omitempty" since:"6"`

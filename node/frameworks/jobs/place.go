@@ -10,6 +10,7 @@ import (
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
+	"muster/offers/extension/tasklabel"
 	"muster/offers/tenant"
 )
 
@@ -178,6 +179,9 @@ func (s *Scheduler) launchMissingTasks(r *run, batch *placement.Batch, claimed *
 			return false
 		}
 		instance := r.newInstance(number, s.driver.UUID(), offer.Node.Agent)
+		if s.policy.BatchJobs() && r.template.def.defaultsToBatch() {
+			instance.Labels[tasklabel.CPUClass] = tasklabel.BatchClass
+		}
 		if err := batch.Launch(request, offer, instance); err != nil {
 			s.quarantine(r, err)
 			return true

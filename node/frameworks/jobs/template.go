@@ -68,7 +68,8 @@ func (s *Scheduler) loadTemplate(def *Job) *template {
 // newInstance returns the ID and environment of one of a run's tasks.
 func newInstance(job, run string, number int, uuid string) *placement.Instance {
 	return &placement.Instance{
-		Task: job + "_" + run + "." + strings.ReplaceAll(uuid, "-", ""),
+		Task:   job + "_" + run + "." + strings.ReplaceAll(uuid, "-", ""),
+		Labels: map[string]string{},
 		Env: map[string]string{
 			"METRONOME_JOB_ID": job, "METRONOME_RUN_ID": run, "MUSTER_TASK_NUMBER": strconv.Itoa(number),
 		},
@@ -142,6 +143,9 @@ func (j *Job) convert(build func(definition.Fields) (*definition.App, error)) (*
 		fields["resourceLimits"] = r.ResourceLimits
 	}
 	fields["omitHostVariables"] = r.OmitHostVariables
+	if r.CPUClass != "" {
+		fields["cpuClass"] = r.CPUClass
+	}
 	if r.Standby != nil {
 		fields["standby"] = r.Standby
 	}

@@ -75,7 +75,7 @@ func (r *run) newInstance(number int, uuid, agent string) *placement.Instance {
 		i.Env["MUSTER_FIRST_TASK_HOST"] = name + ".metronome.mesos"
 	}
 	if r.template.def.readsResults() {
-		i.Labels = map[string]string{InputsLabel: "true"}
+		i.Labels[InputsLabel] = "true"
 	}
 	maps.Copy(i.Env, r.Parameters)
 	return i

@@ -43,6 +43,7 @@ func (EmptyCluster) CompleteRestores() bool         { return false }
 func (EmptyCluster) CompleteSweeps() bool           { return false }
 func (EmptyCluster) RelatedTasks() bool             { return false }
 func (EmptyCluster) RevocableWork() bool            { return false }
+func (EmptyCluster) BatchJobs() bool                { return false }
 
 func (EmptyCluster) MovedTags() bool   { return false }
 func (EmptyCluster) QuotaLimits() bool { return false }

@@ -25,6 +25,9 @@ func giveExecutor(a *definition.App, t *mesos.TaskInfo) {
 		ExecutorId: &mesos.ExecutorID{Value: proto.String(ExecutorOf(t.GetTaskId().GetValue()))},
 		Command:    t.Command, Container: t.Container,
 	}
+	if a.CPUClass != "" {
+		e.Labels = labels(withCPUClass(nil, a.CPUClass))
+	}
 	e.Resources, t.Resources = split(t.Resources, *a.ExecutorResources)
 	t.Executor, t.Command, t.Container = e, nil, nil
 	if t.HealthCheck != nil || t.Check != nil {

@@ -24,7 +24,7 @@ func podLaunch(a *definition.App, i *Instance, held []*mesos.Resource, hostPorts
 	}
 	e := &mesos.ExecutorInfo{
 		Type: mesos.ExecutorInfo_DEFAULT.Enum(), ExecutorId: &mesos.ExecutorID{Value: &i.Executor},
-		Resources: held, Labels: labels(a.Labels),
+		Resources: held, Labels: labels(withCPUClass(a.Labels, a.CPUClass)),
 	}
 	if a.NetworkMode() != definition.HostNetwork || a.Pod.LinuxInfo != nil {
 		e.Container = &mesos.ContainerInfo{

@@ -112,6 +112,7 @@ type Versions interface {
 	MovedTags() bool
 	QuotaLimits() bool
 	RevocableWork() bool
+	BatchJobs() bool
 }
 
 // Images describes the images that were pushed to the cluster, and those in image registries.

@@ -136,10 +136,21 @@ func labels(m map[string]string) *mesos.Labels {
 // RestrictedLabel marks a task that was launched with allowFrom. Its node may not have received that list yet.
 const RestrictedLabel = "MUSTER_RESTRICTED"
 
+// withCPUClass returns a copy of a definition's labels in which only class, which may be empty, selects the CPU class.
+// A definition that an earlier release stored may have a label of its own with that key.
+func withCPUClass(own map[string]string, class string) map[string]string {
+	all := make(map[string]string, len(own))
+	maps.Copy(all, own)
+	delete(all, tasklabel.CPUClass)
+	if class != "" {
+		all[tasklabel.CPUClass] = class
+	}
+	return all
+}
+
 // taskLabels returns the labels of a definition together with those that the scheduler adds.
 func taskLabels(a *definition.App, own map[string]string, i *Instance) *mesos.Labels {
-	all := make(map[string]string, len(own)+len(i.Labels))
-	maps.Copy(all, own)
+	all := withCPUClass(own, a.CPUClass)
 	delete(all, tasklabel.ImageDigests)
 	delete(all, tasklabel.WritableLayer)
 	maps.Copy(all, i.Labels)

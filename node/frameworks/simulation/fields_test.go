@@ -100,7 +100,7 @@ var appOptions = []option{
 	{`"offline":{"restart":false}`, `"offline":{"stopAfterSeconds":15}`},
 	{`"backup":{"schedule":"* * * * *","timeZone":"Europe/Oslo","to":"s3://backups/a","keep":2,"secret":"s3","keySecret":"k"}`,
 		`"backup":{"schedule":"* * * * *","to":"/backups","onLoss":"restore"}`, `"selfReplicating":true`},
-	{`"tty":true`, `"revocable":true`, `"pools":["all"]`},
+	{`"tty":true`, `"revocable":true`, `"pools":["all"]`, `"cpuClass":"batch"`},
 	{`"initSteps":[{"name":"a","cmd":"true","user":"app"},{"name":"b","args":["migrate"],"image":"tools"}]`},
 }
 
@@ -128,7 +128,8 @@ var podOptions = []option{
 	{`"expose":[{"host":"pod.test","port":"ep"}]`, `"allowFrom":["/shop"]`},
 	{`"offline":{"restart":false}`, `"offline":{"stopAfterSeconds":15}`},
 	{`"backup":{"schedule":"* * * * *","timeZone":"Europe/Oslo","to":"s3://backups/a","keep":2,"secret":"s3","keySecret":"k"}`,
-		`"backup":{"schedule":"* * * * *","to":"/backups","onLoss":"restore"}`, `"selfReplicating":true`},
+		`"backup":{"schedule":"* * * * *","to":"/backups","onLoss":"restore"}`, `"selfReplicating":true`,
+		`"cpuClass":"batch"`},
 	{`"scheduling":{"backoff":{"backoff":5,"backoffFactor":2,"maxLaunchDelay":60},"killSelection":"OLDEST_FIRST"}`},
 	{`"scheduling":{"upgrade":{"minimumHealthCapacity":0.5,"maximumOverCapacity":0}}`},
 	{`"scheduling":{"unreachableStrategy":{"inactiveAfterSeconds":10,"expungeAfterSeconds":60}}`},
@@ -167,7 +168,7 @@ var jobMistakes = option{`"id":"` + strings.Repeat("x", 230) + `"`, `"dependenci
 
 var runOptions = []option{
 	{`"cmd":null,"args":["work"]`, `"user":"app"`, `"user":"1000"`},
-	{`"disk":10`, `"disk":10`, `"gpus":1`, `"cpus":1000`, `"revocable":true`},
+	{`"disk":10`, `"disk":10`, `"gpus":1`, `"cpus":1000`, `"revocable":true`, `"cpuClass":"service"`},
 	{`"secrets":{"s":{"source":"key"}},"env":{"KEY":{"secret":"s"}}`},
 	{`"artifacts":[{"uri":"http://files/a.tgz","extract":true}]`},
 	{`"docker":{"image":"alpine"}`,

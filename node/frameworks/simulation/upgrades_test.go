@@ -66,6 +66,7 @@ func (w *world) CompleteRestores() bool   { return w.edition.Has(versions.Comple
 func (w *world) CompleteSweeps() bool     { return w.edition.Has(versions.CompleteSweeps) }
 func (w *world) RelatedTasks() bool       { return w.edition.Has(versions.RelatedTasks) }
 func (w *world) RevocableWork() bool      { return w.edition.Has(versions.RevocableWork) }
+func (w *world) BatchJobs() bool          { return w.edition.Has(versions.BatchJobs) }
 
 func (w *world) waitsForLostVolumes() bool {
 	return w.edition.Has(versions.WaitForLostVolumes) && !w.scenario.has("empty-start")

@@ -122,6 +122,10 @@ func TestServiceKeys(t *testing.T) {
 		`network_mode: "container:x"`:                       {"error services.web.network_mode"},
 		`container_name: My_Web, hostname: www.example.org`: {"aliases:[my_web,www.example.org]", "ndots:3"},
 
+		`x-muster: {cpuClass: batch}`:                        {"service /my-shop/web", "cpuClass:batch"},
+		`x-muster: {cpuClass: batch, schedule: "0 3 * * *"}`: {"job my-shop.web", "cpuClass:batch"},
+		`x-muster: {schedule: "0 4 * * *"}`:                  {ServiceLabel + ":web", "!cpuClass"}, // the label exempts it from BatchJobs
+
 		`mem_limit: 1g, cpus: 0.5`: {"mem:64", "resourceLimits:{cpus:0.5,mem:1024}"},
 		`mem_limit: 40m`:           {"mem:40", "resourceLimits:{cpus:unlimited,mem:40}"},
 		`deploy: {resources: {reservations: {memory: 1g, cpus: "0.3"}}}`: {"cpus:0.3,", "mem:1024"},

@@ -42,6 +42,7 @@ run:
   priority: 5
   parameters: {DAY: {default: today}}
   omitHostVariables: true
+  cpuClass: service
   standby: {intervalSeconds: 30, pools: [default], constraints: [[rack, IS, r2]]}
   backup:
     schedule: 0 3 * * *

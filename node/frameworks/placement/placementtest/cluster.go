@@ -44,6 +44,7 @@ type Cluster struct {
 	CompleteSweeps     func() bool
 	RelatedTasks       func() bool
 	RevocableWork      func() bool
+	BatchJobs          func() bool
 
 	LookupPushed   func(image string) placement.PushedImage
 	IsPushed       func(image string) bool
@@ -231,6 +232,13 @@ func (f fake) RevocableWork() bool {
 		return empty.RevocableWork()
 	}
 	return f.set.RevocableWork()
+}
+
+func (f fake) BatchJobs() bool {
+	if f.set.BatchJobs == nil {
+		return empty.BatchJobs()
+	}
+	return f.set.BatchJobs()
 }
 
 func (f fake) MovedTags() bool {
