@@ -28,6 +28,13 @@ private class Settings(master: String, conf: SparkConf) {
   if (failoverSeconds <= 0) reject(Prefix + "failoverTimeout", s"${failoverSeconds}s", "must be positive")
 
   val revocable: Boolean = conf.getBoolean(Prefix + "executor.revocable", defaultValue = false)
+
+  /** The executors' CPU class. Revocable executors have none, because they yield to both classes. */
+  val cpuClass: Option[String] = get("executor.cpuClass").map {
+    case name @ ("service" | "batch") => name
+    case other => reject(Prefix + "executor.cpuClass", other, "expected service or batch")
+  }.filterNot(_ => revocable)
+
   val image: Option[String] = get("executor.image")
   val home: String = get("executor.home")
     .orElse(if (image.isDefined) Some("/opt/spark") else sys.env.get("SPARK_HOME"))
@@ -68,7 +75,7 @@ private object Settings {
   final val Scheme = "spark+muster://" // inlined, because Spark 3 cannot initialize this object
 
   private val Prefix = "spark.muster."
-  private val Names = Seq("role", "pools", "user", "failoverTimeout",
+  private val Names = Seq("role", "pools", "user", "failoverTimeout", "executor.cpuClass",
     "executor.home", "executor.image", "executor.revocable", "executor.uris", "executor.volumes")
   private val VolumeSyntax = "(/[^:]*):([^:]+)(?::(ro|rw))?".r
 

@@ -33,12 +33,18 @@ private class TaskTemplate(sc: SparkContext, settings: Settings, appId: String) 
       ("agent_id" -> ("value" -> offer.agentId)) ~
       ("resources" -> resources) ~
       ("container" -> container) ~
-      ("labels" -> ("labels" -> List(("key" -> "muster.stateful") ~ ("value" -> "false")))) ~ // even with volumes
+      ("labels" -> ("labels" -> labels)) ~
       ("kill_policy" -> ("shutdown_delay" -> ("nanoseconds" -> ShutdownDelay.toNanos))) ~
       ("command" ->
         ("value" -> script(executorId, offer.hostname)) ~
         ("uris" -> settings.uris.map(uri => ("value" -> uri) ~ ("cache" -> true))) ~
         ("environment" -> ("variables" -> (variables(executorId) ++ secrets))))
+
+  private def labels: List[JValue] = {
+    val stateless = "muster.stateful" -> "false" // even with volumes
+    val all = stateless :: settings.cpuClass.map("muster.cpu_class" -> _).toList
+    all.map { case (key, value) => ("key" -> key) ~ ("value" -> value) }
+  }
 
   private def script(executorId: String, hostname: String): String = {
     val driver = RpcEndpointAddress(

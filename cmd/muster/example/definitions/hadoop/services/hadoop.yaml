@@ -51,6 +51,7 @@
   dependencies: [/data/resourcemanager]
   cmd: exec sh /etc/hadoop/nodemanager.sh
   cpus: 1
+  cpuClass: batch # yields the CPU to services
   mem: 1344 # 320 for the NodeManager, and the rest for YARN's containers
   resourceLimits: {mem: 1536}
   autoscale: {min: 1, max: 10, demand: true, scaleDownDelaySeconds: 120}

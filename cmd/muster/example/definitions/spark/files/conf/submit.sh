@@ -31,6 +31,7 @@ cat >"$conf/spark-defaults.conf" <<END
 spark.master spark+muster://$MUSTER_API
 spark.muster.executor.image $EXECUTOR_IMAGE
 spark.muster.executor.home $SPARK_HOME
+spark.muster.executor.cpuClass batch
 spark.driver.host $own
 # Half of Spark's defaults, so that a first job fits on small nodes.
 spark.driver.memory 512m
