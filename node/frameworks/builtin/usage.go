@@ -3,6 +3,7 @@ package builtin
 import (
 	"context"
 	"errors"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -115,9 +116,7 @@ func (b *Schedulers) Definitions(ctx context.Context) (map[string]*definition.Ap
 	})
 	if err == nil {
 		err = b.Jobs.Do(ctx, func(s *jobs.Scheduler, _ time.Time) error {
-			for id, templates := range s.Templates(false) {
-				all[id] = templates[0]
-			}
+			maps.Copy(all, s.EffectiveTemplates())
 			return nil
 		})
 	}

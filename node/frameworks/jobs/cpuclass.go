@@ -1,9 +1,27 @@
 package jobs
 
-import "muster/offers/extension/composelabel"
+import (
+	"muster/node/frameworks/definition"
+	"muster/offers/extension/composelabel"
+	"muster/offers/extension/tasklabel"
+)
 
 // defaultsToBatch reports whether versions.BatchJobs applies to the job. It does not apply to the jobs of a Compose
 // project, which run like the project's other containers.
 func (j *Job) defaultsToBatch() bool {
 	return j.Run.CPUClass == "" && !j.Run.Revocable && j.Labels[composelabel.Service] == ""
+}
+
+// EffectiveTemplates is like Templates(false), but a job that is batch by default has that class in its definition.
+func (s *Scheduler) EffectiveTemplates() map[string]*definition.App {
+	all := map[string]*definition.App{}
+	for id, templates := range s.Templates(false) {
+		a := templates[0]
+		if s.policy.BatchJobs() && s.jobs[id].template.def.defaultsToBatch() {
+			a = new(*a)
+			a.CPUClass = tasklabel.BatchClass
+		}
+		all[id] = a
+	}
+	return all
 }

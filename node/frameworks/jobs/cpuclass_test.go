@@ -34,6 +34,9 @@ func TestJobsAreBatchByDefault(t *testing.T) {
 		if got := tasklabel.Value(w.launched[0].GetLabels(), tasklabel.CPUClass); got != c.want {
 			t.Errorf("%+v: got the class %q", c, got)
 		}
+		if got := w.s.EffectiveTemplates()["a"].CPUClass; got != c.want {
+			t.Errorf("%+v: the template has the class %q", c, got)
+		}
 	}
 }
 

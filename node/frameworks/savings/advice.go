@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"muster/node/frameworks/definition"
+	"muster/offers/extension/tasklabel"
 	"muster/telemetry/workload"
 )
 
@@ -38,6 +39,12 @@ func Advise(id string, def *definition.App, s workload.Summary, required MinHist
 	if !IsService(id) { // a nightly job would need months to run for a day
 		a.HistorySeconds = float64(s.To - s.From)
 	}
+
+	// Batch work is meant to wait for other tasks, so only its own limit can make it short of CPUs.
+	waited, batch := s.WaitedForCPUs(), def.CPUClass == tasklabel.BatchClass
+	if batch {
+		s.WaitedSeconds = 0
+	}
 	a.reportShortages(def, s.Day)
 	if s.PeakMem == 0 || a.HistorySeconds < required.Any.Seconds() {
 		return a
@@ -49,6 +56,9 @@ func Advise(id string, def *definition.App, s workload.Summary, required MinHist
 	r := s.Resize(workload.Resources{CPUs: def.CPUs, Mem: def.Mem}, target)
 	if def.Revocable && s.WaitedForCPUs() { // it is meant to wait, and a larger request would not change that
 		r.CPUs = max(def.CPUs, s.Recommend(target).CPUs)
+	}
+	if batch && waited { // on a busy node, it gets only its request
+		r.CPUs = max(def.CPUs, r.CPUs)
 	}
 	if r.CPUs < def.CPUs && usesVariable(def, "MARATHON_APP_RESOURCE_CPUS") {
 		r.CPUs = def.CPUs
