@@ -56,7 +56,7 @@ func TestAdviceIsSafeToApply(t *testing.T) {
 			`{0.2 32} {} [] {0 0}`},
 		"batch work is meant to wait": {
 			`{"cpus": 0.2, "mem": 32, "cpuClass": "batch"}`, 7, "", workload.Day{PeakMem: 1, WaitedSeconds: 1},
-			`{0.2 32} {} [] {0 0}`},
+			`{0.2 32} {} [] {0 32}`},
 		"batch work can be throttled": {
 			`{"cpus": 0.2, "mem": 32, "cpuClass": "batch"}`, 7, "",
 			workload.Day{PeakMem: 1, CPUSeconds: 0.25, ThrottledSeconds: 0.75}, `{1.2 32} {} [cpus] {0 32}`},
