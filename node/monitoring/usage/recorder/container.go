@@ -19,6 +19,7 @@ type container struct {
 	workload  string
 	name      string // as a cause of waits; see problems.Contention
 	revocable bool
+	batch     bool
 	recovered bool // an earlier daemon has recorded its usage so far
 	listed    bool // the agent still knows it
 	exited    bool
@@ -62,7 +63,7 @@ func (r *Recorder) trackContainers(agent *state.Agent) {
 func (r *Recorder) newContainer(t *state.Task) *container {
 	c := &container{
 		workload:  savings.WorkloadOf(t.Framework, t.Task.GetTaskId().GetValue()),
-		revocable: t.Revocable, recovered: t.Launched.Before(r.started), demand: newDemand(t),
+		revocable: t.Revocable, batch: t.Batch, recovered: t.Launched.Before(r.started), demand: newDemand(t),
 	}
 	c.recordedEviction = c.recovered && endedByEviction(t) // by an earlier daemon
 	if c.name = c.workload; c.workload == savings.OtherFrameworks {
@@ -85,17 +86,28 @@ func (r *Recorder) measure(now time.Time, id string, c *container) (usage worklo
 	if usage = c.advance(now, u); c.workload == savings.OtherFrameworks {
 		return workload.Day{From: usage.From, To: usage.To, RevocableCPUSeconds: usage.RevocableCPUSeconds}, true
 	}
-	if savings.IsService(c.workload) && !c.revocable { // batch work is meant to wait
-		c.detector.Add(usage, r.waitCauses(id, usage))
-		if _, contended := c.detector.Current(); contended {
-			c.demand.recordContention(&usage)
-		}
+	if savings.IsService(c.workload) && !c.revocable { // jobs and revocable tasks are meant to wait
+		r.detectContention(id, c, &usage)
 		if u.Periods > 0 && !c.demand.hasCPULimit {
 			usage.CappedCPUs = c.demand.request.CPUs
 		}
 	}
 	usage.NodeCPUs, usage.NodeMem = r.capacity.CPUs, r.capacity.Mem
 	return usage, true
+}
+
+// detectContention counts the CPU time that a container has lost as demand, if the loss is lasting. A batch container is
+// meant to wait for others, so only its throttling counts.
+func (r *Recorder) detectContention(id string, c *container, usage *workload.Day) {
+	counted := *usage
+	if c.batch {
+		counted.WaitedSeconds = 0
+	}
+	c.detector.Add(counted, r.waitCauses(id, counted))
+	if _, contended := c.detector.Current(); contended {
+		c.demand.recordContention(&counted)
+		usage.StarvedCPUs = counted.StarvedCPUs
+	}
 }
 
 // advance returns the usage between the last sample and u.

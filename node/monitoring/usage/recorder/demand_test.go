@@ -47,3 +47,36 @@ func TestTimeLostInContentionCountsAsBusy(t *testing.T) {
 		}
 	})
 }
+
+func TestBatchServiceCanBeThrottledButNotStarved(t *testing.T) {
+	for _, tc := range []struct {
+		batch             bool
+		waited, throttled time.Duration // per minute
+		want              bool
+	}{
+		{batch: false, waited: time.Minute, want: true},
+		{batch: true, waited: time.Minute, want: false},
+		{batch: true, throttled: time.Minute, want: true},
+	} {
+		runNode(t, func(t *testing.T, n *node) {
+			u := n.replace("job", 1)
+			n.agent.Tasks[0].Batch = tc.batch
+			n.causes = map[string]time.Duration{"neighbor": time.Minute}
+			n.Observe(time.Now(), &n.agent)
+			c := n.containers["0"]
+			c.workload, c.demand.request.CPUs = "/web", 0.5
+
+			for range 10 {
+				u.Preempted += tc.waited
+				u.Throttled += tc.throttled
+				n.pass(time.Minute)
+			}
+
+			_, contended := c.detector.Current()
+			s := n.Report(0).Days["/web"].Summary()
+			if contended != tc.want || (s.StarvedCPUs > 0) != tc.want || s.WaitedSeconds != 10*tc.waited.Seconds() {
+				t.Errorf("%+v: got contended = %t and %+v", tc, contended, s)
+			}
+		})
+	}
+}

@@ -22,6 +22,7 @@ type node struct {
 	*Recorder
 	agent   state.Agent
 	usage   map[string]*telemetry.Usage
+	causes  map[string]time.Duration
 	reports int
 	failure error
 }
@@ -35,7 +36,7 @@ func runNode(t *testing.T, test func(*testing.T, *node)) {
 }
 
 func (n *node) Usage(id string) (telemetry.Usage, bool)                 { return *n.usage[id], true }
-func (n *node) TakeWaitCauses(string) (map[string]time.Duration, error) { return nil, nil }
+func (n *node) TakeWaitCauses(string) (map[string]time.Duration, error) { return n.causes, nil }
 
 func (n *node) Send(context.Context, feature.Request, []byte) ([]byte, error) {
 	n.reports++
