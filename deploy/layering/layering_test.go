@@ -92,7 +92,7 @@ var mayImport = map[string][]string{
 
 	"node/monitoring/usage":          {"node/api/browse", "node/frameworks/definition", "node/frameworks/savings", "node/problems", "offers", "telemetry/workload"},
 	"node/monitoring/usage/recorder": {"offers/lib/recent", "node/frameworks/savings", "node/agent/state", "offers/acl", "offers/mesos", "offers/resource", "isolate", "telemetry"},
-	"node/frameworks/savings":        {"node/frameworks/definition", "node/frameworks/placement", "offers/acl", "offers/mesos", "telemetry/workload"},
+	"node/frameworks/savings":        {"offers/extension/tasklabel", "node/frameworks/definition", "node/frameworks/placement", "offers/acl", "offers/mesos", "telemetry/workload"},
 
 	"node/problems":                 {"offers/extension/generation", "offers/extension/fitness", "offers/tenant", "telemetry/workload"},
 	"node/monitoring/problemclient": {"node/problems", "node/apitypes", "node/client", "node/network/diagnose"},
@@ -249,7 +249,7 @@ var mayImport = map[string][]string{
 
 	"node/frameworks/apierror":              {"node/frameworks/definition", "node/frameworks/jobs", "node/frameworks/services"},
 	"node/frameworks/builtin":               {"node/users", "node/apitypes", "node/replacement", "offers/extension/tasklabel", "isolate/image/format", "node/netmap", "isolate/volume/csi/protocol", "node/agent", "node/api", "node/client", "node/config", "node/network/dns", "node/frameworks", "node/gateway", "node/link", "node/network", "node/peers", "node/images", "node/secrets", "node/volumes/csi", "node/volumes", "consensus", "offers", "p2p", "telemetry"},
-	"node/frameworks/definition":            {"offers/extension/generation", "offers/tenant", "offers/extension/composelabel", "offers/extension/pool", "node/frameworks/jobs/cron", "offers/registry/gate", "offers/resource"},
+	"node/frameworks/definition":            {"offers/extension/tasklabel", "offers/extension/generation", "offers/tenant", "offers/extension/composelabel", "offers/extension/pool", "node/frameworks/jobs/cron", "offers/registry/gate", "offers/resource"},
 	"node/frameworks/reach":                 {"node/frameworks/definition", "node/frameworks/placement", "offers/mesos", "offers/extension/pool"},
 	"node/frameworks/gatetest":              {"offers/registry/gate"},
 	"node/frameworks/document":              {"node/lib/elements", "node/frameworks/definition", "offers/mesos"},
@@ -258,7 +258,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/runner/driver":         {"offers/acl", "offers/mesos", "offers/registry"},
 	"node/frameworks/services":              {"offers/extension/fitness", "offers/extension/nodearch", "offers/extension/device", "offers/extension/composelabel", "offers/extension/tasklabel", "offers/extension/pool", "node/frameworks/gatetest", "node/volumes/backups", "node/secrets/catalog", "node/frameworks/definition", "node/frameworks/placement", "node/frameworks/runner/driver", "node/netmap", "offers/acl", "offers/mesos", "offers/registry", "offers/resource", "offers/lib/timers", "offers/extension/generation", "offers/tenant"},
 	"node/frameworks/services/marathon":     {"node/volumes/archive", "node/api/nodetable", "node/frameworks/reach", "node/volumes/encryption", "node/frameworks/savings", "telemetry/workload", "offers/extension/tasklabel", "node/lib/elements", "node/problems", "node/frameworks/apierror", "node/volumes/backups", "node/secrets/catalog", "node/volumes/wire", "node/frameworks/services/mover", "node/frameworks/definition", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/services", "node/client", "node/api/listing", "node/netmap", "offers/registry", "offers/resource", "offers/mesos", "offers/acl", "offers/tenant", "node/frameworks/claims"},
-	"node/frameworks/jobs":                  {"offers/extension/nodearch", "offers/extension/composelabel", "node/netmap/dnsname", "node/frameworks/gatetest", "node/secrets/catalog", "node/frameworks/definition", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/mesos", "offers/registry", "offers/resource", "offers/lib/timers", "offers/tenant"},
+	"node/frameworks/jobs":                  {"offers/extension/tasklabel", "offers/extension/nodearch", "offers/extension/composelabel", "node/netmap/dnsname", "node/frameworks/gatetest", "node/secrets/catalog", "node/frameworks/definition", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/mesos", "offers/registry", "offers/resource", "offers/lib/timers", "offers/tenant"},
 	"node/frameworks/kubernetes":            {"offers/extension/fitness", "offers/extension/nodearch", "offers/tenant", "offers/claim", "offers/extension/pool", "node/frameworks/runner/driver", "offers/acl", "offers/extension/generation", "offers/mesos", "offers/extension/privilege", "offers/registry", "offers/resource"},
 	"node/frameworks/kubernetes/simulation": {"node/frameworks/kubernetes", "offers"},
 	"node/frameworks/kubernetes/controller": {"node/apitypes", "node/netmap", "offers/resource", "offers/tenant", "node/frameworks/kubernetes", "node/frameworks/runner", "node/client", "offers/mesos", "offers/registry"},
