@@ -360,6 +360,8 @@ type BatchControl interface {
 	// IsRunnable reports whether a thread of a batch container is running or waiting for a CPU. The container may still
 	// be starting.
 	IsRunnable(id ID) (bool, error)
+	// BatchStarts receives a value when a batch container begins to start. Starts that nobody receives are merged.
+	BatchStarts() <-chan struct{}
 }
 
 // BatchWeights holds CPU weights, in units of the weight of one CPU.

@@ -20,6 +20,7 @@ const batchRefresh = 900 * time.Millisecond
 // batchClass holds the state of the CPU weights of a driver's batch containers.
 type batchClass struct {
 	warnOfLimits sync.Once
+	starts       chan struct{} // has a buffer of one
 
 	mu       sync.Mutex
 	lock     *state.BatchLock // nil until the first use
@@ -52,6 +53,11 @@ func (d *Driver) prepareBatchCgroup() (done func(), err error) {
 	if err != nil {
 		return done, err
 	}
+	select {
+	case d.batch.starts <- struct{}{}:
+	default:
+	}
+
 	d.batch.mu.Lock()
 	defer d.batch.mu.Unlock()
 	if time.Since(d.batch.applied) < state.WatchdogTimeout/2 {
@@ -105,6 +111,9 @@ func (d *Driver) IsRunnable(id isolate.ID) (bool, error) {
 	}
 	return state.HasRunnableThread(filepath.Join(state.BatchCgroup(d.parent()), string(id)))
 }
+
+// BatchStarts implements isolate.BatchControl.
+func (d *Driver) BatchStarts() <-chan struct{} { return d.batch.starts }
 
 // close returns once the watchdog has applied the fallback.
 func (b *batchClass) close() error {

@@ -105,6 +105,7 @@ func New(cfg Config, log *slog.Logger) (*Driver, error) {
 	d := &Driver{cfg: cfg, rights: rights, log: log,
 		locks: locks{held: make(map[isolate.ID]*lock)}, changes: locks{held: make(map[isolate.ID]*lock)}}
 	d.starts, d.revocableStarts = fair.NewSemaphore(startsPerCPU*d.cpus()), fair.NewSemaphore(startsPerCPU*d.cpus())
+	d.batch.starts = make(chan struct{}, 1)
 	if d.highPids, err = state.HighPidsLimit(); err != nil {
 		log.Warn("failed to raise the default process limit", "err", err)
 	}

@@ -16,6 +16,10 @@ const (
 const (
 	maxBoost = 64 // highest weight of a batch task, as a multiple of its entitlement
 
+	// minClassCPUs is what the class is entitled to however little its tasks request. With a hundredth of a CPU, a
+	// container would need seconds to start.
+	minClassCPUs = .2
+
 	// A task is entitled to slightly more than its request, which makes up for the time until its wait is noticed. It is
 	// entitled to slightly less than it could use, because no weight removes the last percent of its waits.
 	requestMargin, demandMargin = 1.02, .985
@@ -83,11 +87,14 @@ func (t NonRevocable) isBusy(cpus float64, window time.Duration) bool {
 // keep as much as one thread would get next to all containers.
 func (d cpuDemand) entitlement(l *Sample) float64 {
 	available := l.Capacity - min(l.System, l.Capacity/(l.Capacity+1))
-	claimed := d.batchRequests + min(d.services, d.serviceRequests)
-	if claimed <= available {
-		return d.scale
+	services := min(d.services, d.serviceRequests)
+	if claimed := d.batchRequests + services; claimed > available {
+		return d.scale * available / claimed
 	}
-	return d.scale * available / claimed
+	if least := min(minClassCPUs, l.Capacity/10, available-services); d.batchRequests > 0 && d.batchRequests < least {
+		return d.scale * least / d.batchRequests
+	}
+	return d.scale
 }
 
 // canDisplace reports whether services or other processes are busy enough to keep a batch task from its request. If

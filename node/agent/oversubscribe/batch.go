@@ -25,6 +25,24 @@ type probe struct {
 	runnable bool
 }
 
+// mayBeStalled reports whether a batch task without CPU time was runnable when it was last checked.
+func (b *batchState) mayBeStalled() bool {
+	for _, p := range b.probes {
+		if p.runnable {
+			return true
+		}
+	}
+	return false
+}
+
+// batchStarts announces starting batch containers, which can starve before the meter knows them.
+func (o *Oversubscriber) batchStarts() <-chan struct{} {
+	if control, ok := o.control.(isolate.BatchControl); ok {
+		return control.BatchStarts()
+	}
+	return nil
+}
+
 // hasBatchTasks reports whether batch tasks exist, or have existed until the last decision.
 func (o *Oversubscriber) hasBatchTasks() bool {
 	if o.batch.present {
@@ -52,7 +70,7 @@ func (o *Oversubscriber) markStalled(tasks []qos.NonRevocable, starting map[stri
 			continue
 		}
 		was := o.batch.probes[t.ID]
-		if !was.runnable && time.Since(was.at) < batchInterval {
+		if !was.runnable && !starting[t.ID] && time.Since(was.at) < batchInterval {
 			probes[t.ID] = was
 			continue
 		}

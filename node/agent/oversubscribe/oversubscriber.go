@@ -134,6 +134,7 @@ func (o *Oversubscriber) Run(ctx context.Context) error {
 	o.sample()
 	timer := time.NewTimer(o.cfg.Window)
 	defer timer.Stop()
+	due := time.Now().Add(o.cfg.Window)
 	var active <-chan struct{} // not nil while sampling is slowed down
 	for {
 		select {
@@ -148,11 +149,18 @@ func (o *Oversubscriber) Run(ctx context.Context) error {
 				delay = idleSampleInterval
 			}
 			o.slowed = active != nil
+			due = time.Now().Add(delay)
 			timer.Reset(delay)
+		case <-o.batchStarts():
+			if time.Until(due) > o.cfg.Window { // a series of starts must not keep postponing the tick
+				due = time.Now().Add(o.cfg.Window)
+				timer.Reset(o.cfg.Window)
+			}
 		case <-active:
 			active = nil
 			// New tasks can be measured right away, because the agent starts measuring a task before it publishes the
 			// task.
+			due = time.Now().Add(o.cfg.Window)
 			timer.Reset(o.cfg.Window)
 		}
 	}
@@ -184,7 +192,7 @@ func (o *Oversubscriber) tick() time.Duration {
 		return sampleInterval
 	}
 	o.protectNonRevocable()
-	if !o.protecting() && !o.protect.last.Batch.Contended {
+	if !o.protecting() && !o.protect.last.Batch.Contended && !o.batch.mayBeStalled() {
 		return batchInterval
 	}
 	return max(o.cfg.Window, min(9*o.protect.readTime, sampleInterval/2)) // the controller discards data older than a second

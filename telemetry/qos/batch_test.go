@@ -1,0 +1,270 @@
+package qos
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"testing"
+	"time"
+)
+
+// batchMachine simulates the kernel's group scheduling of one service and some jobs. Threads never migrate.
+type batchMachine struct {
+	rand       *rand.Rand
+	cpus       int
+	advertised float64
+	request    float64 // of the service
+	service    float64 // the share of each CPU that the service wants
+	system     float64
+	jobs       []simulatedJob
+
+	controller *Controller
+	decision   Decision
+	at         time.Duration
+	promoted   time.Duration
+}
+
+type simulatedJob struct {
+	request float64
+	cpus    []int     // each has one busy thread
+	used    []float64 // CPU seconds in each 100 ms
+}
+
+func newBatchMachine(seed uint64, cpus int, jobs ...simulatedJob) *batchMachine {
+	return &batchMachine{
+		rand: rand.New(rand.NewPCG(seed, 0)), cpus: cpus, advertised: float64(cpus), request: .05, jobs: jobs,
+		controller: New(Config{}),
+	}
+}
+
+// shares returns the CPUs that the service and each job get with the current weights.
+func (m *batchMachine) shares() (service float64, jobs []float64) {
+	w := m.decision.Batch.Weights
+	jobs = make([]float64, len(m.jobs))
+	for cpu := range m.cpus {
+		here, sum, all := make([]float64, len(m.jobs)), 0., 0.
+		for i, j := range m.jobs {
+			weight, ok := w.Tasks[fmt.Sprint(i)]
+			if !ok {
+				weight = j.request
+			}
+			all += weight
+			for _, on := range j.cpus {
+				if on == cpu {
+					here[i] += weight / float64(len(j.cpus))
+				}
+			}
+			sum += here[i]
+		}
+		class := w.Class * sum / all
+		serviceShare := min(m.service, 1/(1+class))
+		service += serviceShare
+		for i := range jobs {
+			if here[i] > 0 {
+				jobs[i] += (1 - serviceShare) * here[i] / sum
+			}
+		}
+	}
+	return service, jobs
+}
+
+// run simulates the given time, with the windows that the controller asks for.
+func (m *batchMachine) run(d time.Duration) {
+	for end := m.at + d; m.at < end; {
+		ticks := 5
+		if m.decision.Batch.Contended {
+			ticks = 1
+		}
+		window := time.Duration(ticks) * 100 * time.Millisecond
+		m.at += window
+		if m.decision.Batch.Weights.Class > 0 {
+			m.promoted += window
+		}
+		waited := func(cpus float64) time.Duration { return time.Duration(cpus * float64(window)) }
+
+		service, shares := m.shares()
+		l := Sample{At: m.at, Window: window, Capacity: float64(m.cpus), Advertised: m.advertised, System: m.system}
+		l.NonRevocable = []NonRevocable{
+			{ID: "web", CPUs: service, Request: m.request, Waited: waited(m.service*float64(m.cpus) - service)},
+		}
+		for i, share := range shares {
+			j := &m.jobs[i]
+			threads := float64(len(j.cpus))
+			used := min(share*(.9+.2*m.rand.Float64()), threads)
+			for range ticks {
+				j.used = append(j.used, used/10)
+			}
+			t := NonRevocable{ID: fmt.Sprint(i), Batch: true, Request: j.request, CPUs: used, Stalled: used == 0}
+			if used > 0 {
+				t.Waited = waited(threads - used)
+			}
+			l.NonRevocable = append(l.NonRevocable, t)
+		}
+		m.decision = m.controller.Step(l)
+	}
+}
+
+// extremes returns the lowest and highest average usage of any 30 s, ignoring the given time at the start.
+func (j simulatedJob) extremes(skip time.Duration) (lowest, highest float64) {
+	lowest = math.Inf(1)
+	for from := int(skip / (100 * time.Millisecond)); from+300 <= len(j.used); from++ {
+		sum := 0.
+		for _, seconds := range j.used[from : from+300] {
+			sum += seconds
+		}
+		lowest, highest = min(lowest, sum/30), max(highest, sum/30)
+	}
+	return lowest, highest
+}
+
+func TestBatchTasksGetTheirRequestsNextToABusyService(t *testing.T) {
+	for seed := range uint64(200) {
+		m := newBatchMachine(seed, 1+int(seed%8))
+		load := make([]float64, m.cpus)
+		for range 1 + m.rand.IntN(4) {
+			j := simulatedJob{cpus: m.rand.Perm(m.cpus)[:1+m.rand.IntN(m.cpus)]}
+			room := 1.
+			for _, cpu := range j.cpus {
+				room = min(room, .9-load[cpu])
+			}
+			perThread := room * (.2 + .8*m.rand.Float64())
+			if j.request = perThread * float64(len(j.cpus)); j.request < .05 {
+				continue
+			}
+			for _, cpu := range j.cpus {
+				load[cpu] += perThread
+			}
+			m.jobs = append(m.jobs, j)
+		}
+
+		m.run(5 * time.Second)
+		m.service = 1
+		m.run(time.Minute)
+		for _, j := range m.jobs {
+			if lowest, _ := j.extremes(0); lowest < .95*j.request {
+				t.Errorf("seed %d: a job got %.3f of %.3f CPUs", seed, lowest, j.request)
+			}
+			if _, highest := j.extremes(5 * time.Second); highest > 1.1*max(j.request, minClassCPUs) {
+				t.Errorf("seed %d: a job took %.3f CPUs, but requested %.3f", seed, highest, j.request)
+			}
+		}
+
+		m.service = .01
+		m.run(200 * time.Millisecond)
+		if w := m.decision.Batch.Weights; w.Class != 0 || w.Tasks["0"] != m.jobs[0].request {
+			t.Errorf("seed %d: weights after the service has calmed down = %+v, want idle and by request", seed, w)
+		}
+	}
+}
+
+func TestBatchTasksKeepYieldingIfServicesAreNotTheCause(t *testing.T) {
+	one := func(request float64, cpu int) simulatedJob { return simulatedJob{request: request, cpus: []int{cpu}} }
+	for name, c := range map[string]struct {
+		jobs                        []simulatedJob
+		service, system, advertised float64
+	}{
+		"they get more than they request": {jobs: []simulatedJob{one(.5, 0), one(.5, 1)}, service: .4},
+		"they wait for each other":        {jobs: []simulatedJob{one(.55, 0), one(.55, 0), one(.55, 1)}, service: .1},
+		"they request the whole machine":  {jobs: []simulatedJob{one(.975, 0), one(.975, 1)}, service: .03, system: .2},
+		"the node advertises more CPUs":   {jobs: []simulatedJob{one(2, 0), one(2, 1)}, service: .4, advertised: 8},
+	} {
+		m := newBatchMachine(1, 2, c.jobs...)
+		m.service, m.system, m.advertised = c.service, c.system, c.advertised
+		m.run(time.Minute)
+		if m.promoted > 0 {
+			t.Errorf("%s: the class stopped yielding for %s", name, m.promoted)
+		}
+	}
+}
+
+func TestBatchTasksLeaveServicesTheirRequests(t *testing.T) {
+	m := newBatchMachine(1, 2, simulatedJob{request: 4, cpus: []int{0, 1}})
+	m.advertised, m.request, m.service = 8, 4, 1
+	m.run(time.Minute)
+	if _, highest := m.jobs[0].extremes(0); highest > 1.05 {
+		t.Errorf("the job took %.2f of 2 CPUs, but requested half of the node", highest)
+	}
+}
+
+func TestTinyBatchRequestStillMakesProgress(t *testing.T) {
+	m := newBatchMachine(1, 2, simulatedJob{request: .01, cpus: []int{0}})
+	m.service = 1
+	m.run(time.Minute)
+	if lowest, _ := m.jobs[0].extremes(0); lowest < .95*minClassCPUs {
+		t.Errorf("the job got %.3f CPUs", lowest)
+	}
+}
+
+// stepper feeds a controller windows of 100 ms on a machine with four CPUs and a busy service.
+type stepper struct {
+	*Controller
+	at time.Duration
+}
+
+func (s *stepper) repeat(windows int, job NonRevocable, revocable ...Revocable) (d Decision) {
+	job.ID, job.Batch = "job", true
+	for range windows {
+		s.at += 100 * time.Millisecond
+		d = s.Step(Sample{
+			At: s.at, Window: 100 * time.Millisecond, Capacity: 4, MemTotal: 1 << 30, Revocable: revocable,
+			NonRevocable: []NonRevocable{{ID: "web", CPUs: 1, Request: 1}, job},
+		})
+	}
+	return d
+}
+
+func TestBatchClassYieldsAgainIfItsTasksCannotUseMore(t *testing.T) {
+	for name, job := range map[string]NonRevocable{
+		"sleeping":               {Request: 2},
+		"mostly sleeping":        {Request: 2, CPUs: .01, Waited: 20 * time.Millisecond},
+		"one thread, never idle": {Request: 2, CPUs: 1},
+	} {
+		s := stepper{Controller: New(Config{})}
+		if d := s.repeat(30, NonRevocable{Request: 2, Stalled: true}); d.Batch.Weights.Class == 0 {
+			t.Fatalf("a stalled task is not promoted: %+v", d.Batch)
+		}
+		if d := s.repeat(90, job); d.Batch.Weights.Class != 0 {
+			t.Errorf("%s: weights = %+v, want the class to yield", name, d.Batch.Weights)
+		}
+	}
+}
+
+// An exiting process is in no cgroup's list of threads, so only the wait that it finally reports reveals it.
+func TestLongWaitCountsForTheWindowsThatItSpans(t *testing.T) {
+	s := stepper{Controller: New(Config{})}
+	s.repeat(20, NonRevocable{Request: 1})
+	if d := s.repeat(1, NonRevocable{Request: 1, CPUs: .04, Waited: 2 * time.Second}); d.Batch.Weights.Class == 0 {
+		t.Errorf("weights = %+v, want a promotion", d.Batch.Weights)
+	}
+}
+
+func TestRevocableTasksGetOnlyWhatBatchTasksLeave(t *testing.T) {
+	s := stepper{Controller: New(Config{})}
+	revocable := Revocable{ID: "r", Request: 1, CPUs: 1.5}
+	behindService := NonRevocable{Request: 1, CPUs: 1.5, Waited: time.Second / 7, Unrelated: time.Second / 7}
+	if d := s.repeat(50, behindService, revocable); !math.IsInf(d.Targets[0].CPUs, 1) {
+		t.Errorf("limit = %v although the job does not wait for the revocable task", d.Targets[0].CPUs)
+	}
+
+	d := s.repeat(300, NonRevocable{Request: 1, CPUs: 1.5, Waited: 150 * time.Millisecond}, revocable)
+	if got := d.Targets[0]; got.CPUs != minTaskQuota || got.Frozen || got.Evict || d.Withhold || d.Level != Normal {
+		t.Errorf("decision = %+v, want only the lowest quota", d)
+	}
+	if d := s.repeat(1, NonRevocable{Request: 1}, revocable); !math.IsInf(d.Targets[0].CPUs, 1) {
+		t.Errorf("limit = %v although the job sleeps", d.Targets[0].CPUs)
+	}
+}
+
+func TestFallbackSharesByRequests(t *testing.T) {
+	for _, c := range []struct{ services, batch, want float64 }{
+		{services: 3, batch: 1, want: 4. / 3},
+		{services: 1, batch: 3, want: 12},
+		{services: .05, batch: 1, want: 4},
+		{services: 0, batch: 4, want: 16},
+	} {
+		demand := cpuDemand{serviceRequests: c.services, batchRequests: c.batch}
+		if got := demand.fallbackWeight(4); math.Abs(got-c.want) > 1e-9 {
+			t.Errorf("%+v: weight = %v", c, got)
+		}
+	}
+}
