@@ -141,11 +141,11 @@ func (c cluster) startHadoop() {
 			"    networks:", "    pools: [default, hadoop]\n    networks:",
 			"standby:", "#",
 			"instances: 3", "instances: 1",
-			"  mem: 1344", "  revocable: true\n  mem: 1856",
+			"  mem: 1344", "  mem: 1856",
 			"mem: 1536", "mem: 2048",
 			"scaleDownDelaySeconds: 120", "scaleDownDelaySeconds: 10",
 		},
-		"jobs/clients.yaml": {"    cpus:", "    placement: {pools: [default, hadoop]}\n    revocable: true\n    cpus:"},
+		"jobs/clients.yaml": {"    cpus:", "    placement: {pools: [default, hadoop]}\n    cpus:"},
 	})
 }
 
@@ -155,13 +155,10 @@ func (c cluster) defineSpark() {
 	c.muster("secret", "set", "/lab/spark-token", "--from-file", token)
 	c.applyExample("spark", "/lab", e2e.Edits{
 		"jobs/spark.yaml": {
-			"  cpus:", "  placement: {pools: [default, spark]}\n  revocable: true\n  cpus:",
+			"  cpus:", "  placement: {pools: [default, spark]}\n  cpus:",
 			"mem: 1024", "mem: 1536",
 		},
-		"files/conf/submit.sh": {
-			"spark.driver.host", "spark.muster.executor.revocable true\nspark.driver.host",
-			"512m", "1g",
-		},
+		"files/conf/submit.sh": {"512m", "1g"},
 	})
 	c.muster("config", "set", "/lab/spark-app", "--from-file", e2e.SourcePath("deploy/bench/sharing/testdata"))
 }
