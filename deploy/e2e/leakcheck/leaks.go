@@ -113,13 +113,17 @@ func findCgroups(found map[string]bool) {
 			return nil // unrelated cgroups may be removed concurrently
 		}
 		name := filepath.Base(p)
-		container := filepath.Base(filepath.Dir(p)) == "muster" && name != ".shims" && !strings.HasPrefix(name, "test-")
-		if container && !strings.Contains(held, "/containers/"+name) || (name == "muster" || name == ".shims") && isEmptyCgroup(p) {
+		container := isParentCgroup(filepath.Base(filepath.Dir(p))) && name != ".shims" && !strings.HasPrefix(name, "test-")
+		emptyParent := (isParentCgroup(name) || name == ".shims") && isEmptyCgroup(p)
+		if emptyParent || (container && !strings.Contains(held, "/containers/"+name)) {
 			found["cgroup "+p] = true
 		}
 		return nil
 	})
 }
+
+// isParentCgroup reports whether name is the default cgroups_root, or its sibling for batch tasks.
+func isParentCgroup(name string) bool { return name == "muster" || name == "muster-batch" }
 
 // isEmptyCgroup reports whether a cgroup has neither children nor processes.
 func isEmptyCgroup(cgroup string) bool {
