@@ -32,6 +32,7 @@ compile() { # compile NAME PACKAGE PATTERN FLAGS
 	mkdir -p "$to"
 	case $2 in # use the flags of make build, to reuse the build cache
 	isolate/runc) CGO_ENABLED=1 go test -c -vet=off -trimpath -tags "netgo osusergo runc_nocriu vm" -ldflags '-s -w -extldflags "-static"' -o "$to/test" "./$2" ;;
+	deploy/bench/classes) CGO_ENABLED=0 go test -c -vet=off -trimpath -tags classes -ldflags '-s -w' -o "$to/test" "./$2" ;;
 	*) CGO_ENABLED=0 go test -c -vet=off -trimpath -ldflags '-s -w' -o "$to/test" "./$2" ;;
 	esac
 	printf "#!/bin/sh\nexec ./test -test.timeout 8m -test.v -test.run '%s' %s\n" "$3" "$4" >"$to/run"
@@ -89,8 +90,8 @@ echo 127.0.0.1 localhost >"$root/etc/hosts"
 log=$dir/log
 code=0
 # With one thread, the two CPUs take turns for as long as a QoS window lasts, which hides contention.
-case " ${*:-lending} " in *" lending "*) thread=multi ;; *) thread=single ;; esac
-timeout --foreground "${VM_TIMEOUT:-600}" qemu-system-x86_64 -M q35 -accel tcg,thread=$thread -cpu max -smp 2 -m 2048 \
+case " ${*:-lending} " in *" lending "* | *" classes "*) thread=multi ;; *) thread=single ;; esac
+timeout --foreground "${VM_TIMEOUT:-900}" qemu-system-x86_64 -M q35 -accel tcg,thread=$thread -cpu max -smp 2 -m 2048 \
 	-nodefaults -no-reboot -display none -serial stdio \
 	-kernel "$dir"/kernel/boot/vmlinuz-* -initrd "$dir/initramfs" \
 	-append "console=ttyS0 quiet panic=-1 psi=1 cgroup_no_v1=all" </dev/null >"$log" 2>&1 || code=$?
@@ -100,6 +101,6 @@ if grep -q '^VM: passed' "$log.txt"; then
 	exit 0
 fi
 sed -n '/^VM: begin/,$p' "$log.txt" | grep -v '^=== '
-[ "$code" != 124 ] || echo "the VM did not finish within ${VM_TIMEOUT:-600} s" >&2
+[ "$code" != 124 ] || echo "the VM did not finish within ${VM_TIMEOUT:-900} s" >&2
 echo "FAILED on cgroup v2; the full log is in $log.txt" >&2
 exit 1
