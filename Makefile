@@ -11,7 +11,7 @@ SHIM_FLAGS := -trimpath -tags $(SHIM_TAGS) -ldflags '-s -w -extldflags "-static"
 # For tools that call the go command themselves.
 TRIMPATH    = GOFLAGS="$$(go env GOFLAGS) -trimpath"
 # Build tags of the tests that have targets of their own.
-TEST_TAGS  := conformance,csidrivers,kubernetes,matrix,pages,release,sharing,soak,spark,yarn,vm
+TEST_TAGS  := classes,conformance,csidrivers,kubernetes,matrix,pages,release,sharing,soak,spark,yarn,vm
 
 # Packages are classified by their source code, including their tests.
 USES_CGO         := ^//go:build (.* )?cgo\b|^import "C"

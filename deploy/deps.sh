@@ -146,6 +146,7 @@ if [ "${1:-}" = bench ]; then
 	need openssh-server test -x /usr/sbin/sshd
 	need perl perl -MTime::HiRes -e 1
 	need iproute2 sh -c 'command -v tc'
+	need xz-utils sh -c 'command -v xz'
 	need wrk sh -c 'command -v wrk'
 	need util-linux sh -c 'command -v taskset && command -v chrt'
 fi

@@ -275,7 +275,7 @@ func slowest(text string) (float64, error) {
 // allAccounted sums the CPU time of tasks.
 func allAccounted(pids map[string]int) (sum time.Duration, err error) {
 	for _, pid := range pids {
-		used, err := cgroupCPUTime(pid)
+		used, err := testbed.CgroupCPUTime(pid)
 		if err != nil {
 			return 0, err
 		}

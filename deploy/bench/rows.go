@@ -11,8 +11,8 @@ func rows() []row {
 	for _, group := range [][]row{
 		decideRows(), growRows(), growFleetRows(), growYearRows(), runRows(), networkRows(), serviceRows(),
 		surviveRows(), javaRows(), meshRows(),
-		fleetRows(), rigRows(), kubernetesRows(), colocationRows(), sharingRows(), measureRows(), pageRows(),
-		churnRows(), {soakRow()}, versusRows(),
+		fleetRows(), rigRows(), kubernetesRows(), colocationRows(), classesRows(), sharingRows(), measureRows(),
+		pageRows(), churnRows(), {soakRow()}, versusRows(),
 	} {
 		out = append(out, group...)
 	}

@@ -115,7 +115,7 @@ func memoryPerTask(ctx context.Context, m *machine) (o outcome, err error) {
 // helperPIDs returns the PIDs of a task's helper processes. The argument first is the PID of the task's process or of
 // its parent. The shim is found through the container's lock file.
 func helperPIDs(d *testbed.Machine, first int) ([]int, error) {
-	dir, _, err := cgroup(first)
+	dir, _, err := testbed.AccountingCgroup(first)
 	if err != nil {
 		return nil, err
 	}
