@@ -18,6 +18,11 @@ import (
 func TestJobYieldsButIsNotStarved(t *testing.T) {
 	t.Parallel()
 	root := fmt.Sprintf("muster-classes-%d", os.Getpid())
+	t.Cleanup(func() { // after the cluster's cleanup, which knows only the default root
+		for _, cgroup := range state.ParentCgroups("/" + root) {
+			e2e.NoError(t, state.RemoveParentCgroup(cgroup))
+		}
+	})
 	node := e2e.StartClusterWith(t, testbed.Config{
 		Resources: "cpus:1;mem:512", Args: []string{"--cgroups-root", root, "--cpuset-cpus", "0"},
 	}).AwaitLeader()
@@ -71,5 +76,4 @@ func TestJobYieldsButIsNotStarved(t *testing.T) {
 	if got := usageOf("worker"); got.WaitSeconds == 0 {
 		t.Errorf("usage = %+v, want the time that the job has waited", got)
 	}
-	t.Log(muster("task", "usage"))
 }
