@@ -25,6 +25,8 @@ import (
 	"muster/deploy/e2e"
 	"muster/deploy/testbed"
 	"muster/isolate/isolatetest/registry"
+	"muster/offers/extension/tasklabel"
+	"muster/offers/mesos"
 )
 
 // Executors follow the backlog, use their role's reservation, and are preempted without failing the job.
@@ -173,6 +175,36 @@ func TestSpark4InSecuredCluster(t *testing.T) {
 	}
 }
 
+func TestSpark4LabelsBatchExecutors(t *testing.T) {
+	d := sparkCluster(t, 1, "cpus:1;mem:2048").AwaitLeader()
+	app := submitSpark(t, &sparkApp{master: d.API(), token: d.Token, conf: []string{"spark.muster.executor.cpuClass=batch"}})
+	app.release()
+	app.checkResult()
+	if got := cpuClassOfFirstTask(t, d, "spark-"); got != tasklabel.BatchClass {
+		t.Errorf("got the CPU class %q, want batch", got)
+	}
+	app.stop()
+}
+
+// cpuClassOfFirstTask returns the label of a task whose ID has a prefix.
+func cpuClassOfFirstTask(t *testing.T, d *e2e.Node, prefix string) string {
+	t.Helper()
+	var list struct {
+		Tasks []struct {
+			ID     string
+			Labels []*mesos.Label
+		}
+	}
+	e2e.NoError(t, d.GetJSON(t.Context(), "/tasks", &list))
+	for _, task := range list.Tasks {
+		if strings.HasPrefix(task.ID, prefix) {
+			return tasklabel.Value(&mesos.Labels{Labels: task.Labels}, tasklabel.CPUClass)
+		}
+	}
+	t.Fatalf("no task's ID starts with %s", prefix)
+	return ""
+}
+
 func TestSpark4UsesRevocableCPUs(t *testing.T) {
 	d := sparkCluster(t, 1, "cpus:2;mem:2048;ports:[31000-31009]",
 		"--oversubscription", "on", "--oversubscription-estimator", "fixed", "--oversubscription-fixed", "cpus:1.5",
@@ -180,10 +212,15 @@ func TestSpark4UsesRevocableCPUs(t *testing.T) {
 		"--oversubscribed-resources-interval", "1s", "--oversubscription-system-cpus", "0").AwaitLeader()
 	_, err := e2e.Caller{Node: d}.Deploy(`{"id": "/idle", "cmd": "exec sleep 1000", "cpus": 2, "mem": 32}`)
 	e2e.NoError(t, err)
-	app := submitSpark(t, &sparkApp{master: d.API(), token: d.Token, conf: []string{"spark.muster.executor.revocable=true"}})
+	app := submitSpark(t, &sparkApp{master: d.API(), token: d.Token, conf: []string{
+		"spark.muster.executor.revocable=true", "spark.muster.executor.cpuClass=batch",
+	}})
 	app.release()
 	app.checkResult()
 	awaitMetricValue(t, d, "master/cpus_revocable_used", 1)
+	if got := cpuClassOfFirstTask(t, d, "spark-"); got != "" {
+		t.Errorf("a revocable executor has the CPU class %q", got)
+	}
 	app.stop()
 }
 
@@ -202,6 +239,7 @@ func TestSpark4ReportsErrors(t *testing.T) {
 		"SSLHandshakeException":        {env: []string{"MUSTER_CA=" + otherCA}},
 		"invalid spark.muster.rol 'a'": {conf: []string{"spark.muster.rol=a"}},
 		"invalid role":                 {conf: []string{"spark.muster.role=-a"}},
+		"expected service or batch":    {conf: []string{"spark.muster.executor.cpuClass=idle"}},
 		"3 executors failed to start":  {conf: []string{"spark.muster.executor.home=/missing"}},
 		"caused by one of the running tasks": {command: "pid=$$; until grep -qx java /proc/$pid/comm; " +
 			"do pid=$(cut -d' ' -f4 /proc/$pid/stat); done; kill -9 $pid"},
