@@ -43,6 +43,7 @@
 #include <linux/keyctl.h>
 #include <linux/openat2.h>
 #include <linux/seccomp.h>
+#include <malloc.h>
 #include <sched.h>
 #include <signal.h>
 #include <stddef.h>
@@ -374,5 +375,8 @@ __attribute__((constructor)) static void muster_init(int argc, char **argv) {
 	if (argc >= 2 && strcmp(argv[0], "muster-shim") == 0) {
 		prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0);
 		prctl(PR_SET_TIMERSLACK, 4000 * 1000, 0, 0, 0);
+#ifdef M_ARENA_MAX
+		mallopt(M_ARENA_MAX, 1); // glibc would map, trim and later unmap an arena for each thread of the Go runtime
+#endif
 	}
 }
