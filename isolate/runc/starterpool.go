@@ -26,9 +26,10 @@ const maxReport = 64 << 10
 // starter is a process that starts containers, one at a time. When its socket is closed, it finishes the current start
 // and exits.
 type starter struct {
-	pid  int
-	conn *net.UnixConn
-	used time.Time
+	pid    int
+	conn   *net.UnixConn
+	used   time.Time
+	buffer []byte // receives each report
 }
 
 // starterEnv minimizes a starter's memory usage. Only one thread runs Go code, and garbage is collected only at the
@@ -86,13 +87,12 @@ func (s *starter) start(ctx context.Context, dir state.Dir, files []int) (report
 	crash.At(crash.ShimStarted)
 	stop := context.AfterFunc(ctx, func() { s.conn.Close() })
 	defer stop()
-	body := make([]byte, maxReport)
-	n, err := s.conn.Read(body)
+	n, err := s.conn.Read(s.buffer)
 	if ctx.Err() != nil {
 		return report, context.Cause(ctx)
 	}
 	if err == nil {
-		err = json.Unmarshal(body[:n], &report)
+		err = json.Unmarshal(s.buffer[:n], &report)
 	}
 	return report, err
 }
@@ -158,7 +158,7 @@ func (p *program) launch(dir state.Dir, stays bool) (*starter, error) {
 		conn.Close()
 		return nil, err
 	}
-	return &starter{pid: pid, conn: conn.(*net.UnixConn)}, nil
+	return &starter{pid: pid, conn: conn.(*net.UnixConn), buffer: make([]byte, maxReport)}, nil
 }
 
 // releaseStarter returns a starter to the idle pool.
