@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/moby/sys/user"
@@ -39,10 +40,23 @@ type accounts struct {
 	mu      sync.Mutex
 	cache   map[[2]string]func() (string, error) // getent results by database and key
 	expires time.Time                            // when the whole cache expires
+
+	last atomic.Pointer[resolution] // the most recent successful result of resolve
+}
+
+// resolution is the result of looking up a user in the given contents of the databases.
+type resolution struct {
+	spec, passwd, groups string
+
+	user User
+	name string // of the user's entry in passwd; "" if there is none
 }
 
 func (a *accounts) known(name string) bool {
 	passwd, _ := a.entries("passwd", name) // treat a failing source as having no users; Lookup reports the failure
+	if r := a.last.Load(); r != nil && r.name != "" && r.name == name && r.passwd == passwd {
+		return true
+	}
 	_, found := findUser(passwd, func(u user.User) bool { return u.Name == name })
 	return found
 }
@@ -51,16 +65,39 @@ func (a *accounts) lookup(spec string) (User, error) {
 	name, group, _ := strings.Cut(spec, ":")
 	passwd, passwdErr := a.entries("passwd", name)
 	groups, groupErr := a.entries("group", group)
-	found, err := user.GetExecUser(spec, &user.ExecUser{}, strings.NewReader(passwd), strings.NewReader(groups))
+	r, err := a.resolve(spec, passwd, groups)
 	if err != nil {
 		return User{}, fmt.Errorf("user %q: %w", spec, errors.Join(err, passwdErr, groupErr))
 	}
-	u := User{UID: found.Uid, GID: found.Gid, Groups: found.Sgids}
-	entry, named := findUser(passwd, func(e user.User) bool { return e.Name == name || strconv.Itoa(e.Uid) == name })
-	if named && group == "" && u.UID != 0 {
-		u.Groups = a.addGroups(u.Groups, entry.Name)
+	u := r.user
+	u.Groups = slices.Clone(u.Groups)
+	if r.name != "" && group == "" && u.UID != 0 {
+		u.Groups = a.addGroups(u.Groups, r.name)
 	}
 	return u, nil
+}
+
+// resolve finds a user in the given contents of the databases. Parsing them costs much more than reading them, and each
+// task needs several lookups of one user, so resolve reuses its last result while all arguments are the same.
+func (a *accounts) resolve(spec, passwd, groups string) (*resolution, error) {
+	if r := a.last.Load(); r != nil && r.spec == spec && r.passwd == passwd && r.groups == groups {
+		return r, nil
+	}
+
+	found, err := user.GetExecUser(spec, &user.ExecUser{}, strings.NewReader(passwd), strings.NewReader(groups))
+	if err != nil {
+		return nil, err
+	}
+	name, _, _ := strings.Cut(spec, ":")
+	entry, _ := findUser(passwd, func(e user.User) bool { return e.Name == name || strconv.Itoa(e.Uid) == name })
+
+	r := &resolution{
+		spec: spec, passwd: passwd, groups: groups,
+		user: User{UID: found.Uid, GID: found.Gid, Groups: found.Sgids},
+		name: entry.Name,
+	}
+	a.last.Store(r)
+	return r, nil
 }
 
 func findUser(passwd string, matches func(user.User) bool) (user.User, bool) {

@@ -66,3 +66,40 @@ func TestLookupRunsNoProgramForLocalFiles(t *testing.T) {
 		t.Errorf("expected no calls to getent, got: %s", calls)
 	}
 }
+
+func TestLookupSeesChangedFilesImmediately(t *testing.T) {
+	a := fakeAccounts(t, "")
+	write := func(name, text string) {
+		t.Helper()
+		if err := os.WriteFile(filepath.Join(a.etc, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	expect := func(want User) {
+		t.Helper()
+		if got, err := a.lookup("bob"); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("lookup(bob) = %v, %v, want %v", got, err, want)
+		}
+	}
+
+	expect(User{1000, 1000, []int{}})
+	write("group", "local:x:20:bob\n")
+	expect(User{1000, 1000, []int{20}})
+	write("passwd", "bob:x:1001:1000::/:/bin/sh\n")
+	expect(User{1001, 1000, []int{20}})
+	write("passwd", "")
+	if a.known("bob") {
+		t.Error("a deleted user is still known")
+	}
+}
+
+func TestLookupResultsShareNoMemory(t *testing.T) {
+	a := fakeAccounts(t, "passwd: files sss\n")
+	for range 2 {
+		got, err := a.lookup("ann")
+		if err != nil || !reflect.DeepEqual(got.Groups, []int{20}) {
+			t.Fatalf("lookup(ann) = %v, %v, want the group 20", got, err)
+		}
+		got.Groups[0] = 0
+	}
+}
