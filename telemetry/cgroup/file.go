@@ -94,9 +94,10 @@ func (f *fileReader) number(dir, file string) (uint64, bool) {
 
 // keyed parses a file whose lines have the form "key number".
 func (f *fileReader) keyed(dir, file string) map[string]uint64 {
-	kv := make(map[string]uint64, 64)
-	for line := range f.lines(dir, file) {
-		key, value, _ := strings.Cut(line, " ")
+	text := f.read(dir, file)
+	kv := make(map[string]uint64, strings.Count(text, "\n"))
+	for line := range strings.Lines(text) {
+		key, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
 		if n, err := strconv.ParseUint(value, 10, 64); err == nil {
 			kv[key] = n
 		}
