@@ -34,12 +34,13 @@ func startNode(t testing.TB, host *hosts.Host) node {
 	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt)
 	t.Cleanup(stop)
 
+	// Another daemon on this machine would change the weights of the default cgroups. Unlike a flag, the variable also
+	// applies to `muster purge`, which removes the cgroups.
+	t.Setenv("MUSTER_CGROUPS_ROOT", fmt.Sprintf("muster-classes-%d", os.Getpid()))
 	cfg := testbed.Config{
 		Muster:    e2e.Binary,
 		Dir:       t.TempDir(),
 		Resources: fmt.Sprintf("cpus:%d;mem:%d;disk:8192", runtime.NumCPU(), 1024+256*runtime.NumCPU()),
-		// Another daemon on this machine would change the weights of the default cgroups.
-		Args: []string{"--cgroups-root", fmt.Sprintf("muster-classes-%d", os.Getpid())},
 	}
 	if host != nil {
 		cfg.Hosts = []*hosts.Host{host}
