@@ -154,11 +154,13 @@ func (b batchTask) advance(t NonRevocable, entitled float64, window time.Duratio
 	}
 
 	demand := t.demand(window)
-	const negligible = .005
-	if forgiven := time.Duration(forgiveRate * float64(window)); !t.isBusy(entitled, window) {
+	forgiven := time.Duration(forgiveRate * float64(window))
+	if !t.isBusy(entitled, window) {
 		next.lag = max(b.lag-forgiven, min(b.lag, 0))
 		return next
-	} else if demand-t.CPUs < negligible*demand {
+	}
+	const negligibleWait = .005
+	if demand-t.CPUs < negligibleWait*demand { // all of its threads already have a CPU
 		next.lag -= forgiven
 	}
 
