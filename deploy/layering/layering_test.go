@@ -112,7 +112,7 @@ var mayImport = map[string][]string{
 	"node/agent/operations":     {"node/agent/trash", "node/agent/checkpoint", "node/agent/inventory", "node/agent/leader", "node/agent/loop", "node/agent/state", "node/agent/volume", "offers/mesos", "offers/protocol", "offers/resource"},
 	"node/agent/ordering":       {"node/agent/checkpoint", "node/agent/traffic", "isolate", "offers/acl", "offers/extension/composelabel", "offers/mesos", "offers/extension/tasklabel", "offers/tenant"},
 	"node/agent/outputs":        {"node/agent/loop", "isolate"},
-	"node/agent/oversubscribe":  {"node/agent/agenttest", "node/agent/state", "isolate", "telemetry", "offers/mesos", "offers/protocol", "offers/resource"},
+	"node/agent/oversubscribe":  {"node/agent/agenttest", "node/agent/state", "isolate", "telemetry", "offers/mesos", "offers/protocol", "offers/resource", "offers/extension/tasklabel"},
 	"node/agent/precheck":       {"node/agent/spec", "isolate", "offers/mesos", "offers/extension/tasklabel", "node/frameworks/definition", "node/frameworks/placement"}, // the last two imports are only for tests
 	"node/agent/sandbox":        {"offers/protocol", "node/agent/limitation", "node/agent/loop", "node/agent/volume", "isolate", "offers/mesos"},
 	"node/agent/spec":           {"node/agent/outputs", "isolate", "offers/mesos", "offers/resource"},
@@ -279,6 +279,7 @@ var mayImport = map[string][]string{
 	"deploy/bench/regress":  {"deploy/release"},
 	"deploy/bench/versus":   {"deploy/e2e", "deploy/testbed", "deploy/bench/fleet"},
 	"deploy/bench/sharing":  {"deploy/e2e", "deploy/testbed"},
+	"deploy/bench/classes":  {"deploy/e2e", "deploy/testbed", "isolate/isolatetest"},
 	"deploy/bench/podstart": {"deploy/e2e", "deploy/testbed", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object"},
 
 	"deploy/bench/leadersim": {"offers", "node", "isolate/image/blob", "isolate/image/format", "p2p/removedlist"},
@@ -292,7 +293,7 @@ var mayImport = map[string][]string{
 	"deploy/bench":     {"node/volumes/s3/s3test", "telemetry/estimate", "telemetry/workload", "node/fleet/release", "node/client", "node/netmap", "telemetry/replay", "telemetry/profiling", "deploy/bench/sim", "deploy/bench/leadersim", "deploy/bench/plateau", "deploy/bench/fleet", "deploy/bench/podstart", "deploy/bench/regress", "deploy/release", "deploy/bench/versus", "offers/mesos", "deploy/e2e/kubernetes/fixture", "deploy/testbed", "deploy/testbed/hosts", "deploy/e2e/browser"},
 	"deploy/schemas":   {"node/config", "node/frameworks/definition", "node/frameworks/jobs"},
 	"deploy/e2e/drift": {"deploy/testbed/hosts", "isolate/reconcile", "isolate/runc/state"},
-	"deploy": {"node/volumes/s3/s3test", "node/datadir", "node/problems", "offers/extension/composelabel", "node/apitypes", "node/frameworks/savings", "node/netmap", "node/fleet/release", "node/fleet/waves", "isolate/reconcile", "node/client", "node/recordio", "offers/mesos", "isolate/isolatetest", "isolate/lib/crash", "isolate/network/netns", "isolate/volume/csi/csitest",
+	"deploy": {"node/volumes/s3/s3test", "offers/extension/tasklabel", "node/datadir", "node/problems", "offers/extension/composelabel", "node/apitypes", "node/frameworks/savings", "node/netmap", "node/fleet/release", "node/fleet/waves", "isolate/reconcile", "node/client", "node/recordio", "offers/mesos", "isolate/isolatetest", "isolate/lib/crash", "isolate/network/netns", "isolate/volume/csi/csitest",
 		"node/frameworks/services/marathon", "offers/tenant", "node/images/transfer"}, // for response types, and to predict which node downloads
 }
 

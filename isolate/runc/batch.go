@@ -44,6 +44,9 @@ func (d *Driver) separateIfBatch(task *state.Task, spec isolate.Spec) {
 	}
 	task.Cgroup = filepath.Join(state.BatchCgroup(d.parent()), task.ID)
 	task.Limits.Batch = true
+	if spec.HighLimits && d.cfg.Pids == 0 { // they are as high as the limit of the whole class
+		task.Limits.Pids = min(task.Limits.Pids, max(d.maxPids(isolate.Spec{}), int64(d.highPids/2)))
+	}
 }
 
 // prepareBatchCgroup is like state.EnsureBatchCgroup. It also makes the class yield, unless SetBatchWeights is already

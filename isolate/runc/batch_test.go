@@ -190,3 +190,13 @@ func TestDestroyFindsABatchContainerWithoutItsRecord(t *testing.T) {
 		t.Error("the container is still running")
 	}
 }
+
+func TestBatchContainerCannotUseAllProcessesOfItsClass(t *testing.T) {
+	b := newBench(t)
+	spec := b.shell("exec sleep 1000")
+	spec.Batch, spec.HighLimits = true, true
+	dir := cgroupDir(b.start(spec), "pids")
+	if own, all := readNumber(t, dir, "pids.max"), readNumber(t, filepath.Dir(dir), "pids.max"); own > max(all/2, 4096) {
+		t.Errorf("the container may use %d of %d processes", own, all)
+	}
+}

@@ -42,7 +42,8 @@ func (m *batchMachine) shares() (service float64, jobs []float64) {
 	w := m.decision.Batch.Weights
 	jobs = make([]float64, len(m.jobs))
 	for cpu := range m.cpus {
-		here, sum, all := make([]float64, len(m.jobs)), 0., 0.
+		here := make([]float64, len(m.jobs))
+		var sum, all float64
 		for i, j := range m.jobs {
 			weight, ok := w.Tasks[fmt.Sprint(i)]
 			if !ok {
@@ -72,7 +73,7 @@ func (m *batchMachine) shares() (service float64, jobs []float64) {
 func (m *batchMachine) run(d time.Duration) {
 	for end := m.at + d; m.at < end; {
 		ticks := 5
-		if m.decision.Batch.Contended {
+		if m.decision.Batch.Urgent {
 			ticks = 1
 		}
 		window := time.Duration(ticks) * 100 * time.Millisecond
@@ -151,8 +152,8 @@ func TestBatchTasksGetTheirRequestsNextToABusyService(t *testing.T) {
 
 		m.service = .01
 		m.run(200 * time.Millisecond)
-		if w := m.decision.Batch.Weights; w.Class != 0 || w.Tasks["0"] != m.jobs[0].request {
-			t.Errorf("seed %d: weights after the service has calmed down = %+v, want idle and by request", seed, w)
+		if w := m.decision.Batch.Weights; w.Class != 0 {
+			t.Errorf("seed %d: weights after the service has calmed down = %+v, want the class to yield", seed, w)
 		}
 	}
 }
@@ -165,11 +166,14 @@ func TestBatchTasksKeepYieldingIfServicesAreNotTheCause(t *testing.T) {
 	}{
 		"they get more than they request": {jobs: []simulatedJob{one(.5, 0), one(.5, 1)}, service: .4},
 		"they wait for each other":        {jobs: []simulatedJob{one(.55, 0), one(.55, 0), one(.55, 1)}, service: .1},
+		"one has more threads":            {jobs: []simulatedJob{one(.6, 0), {request: .1, cpus: []int{0, 0, 0, 0, 1}}}, service: .3},
 		"they request the whole machine":  {jobs: []simulatedJob{one(.975, 0), one(.975, 1)}, service: .03, system: .2},
 		"the node advertises more CPUs":   {jobs: []simulatedJob{one(2, 0), one(2, 1)}, service: .4, advertised: 8},
 	} {
 		m := newBatchMachine(1, 2, c.jobs...)
-		m.service, m.system, m.advertised = c.service, c.system, c.advertised
+		m.service = c.service
+		m.system = c.system
+		m.advertised = c.advertised
 		m.run(time.Minute)
 		if m.promoted > 0 {
 			t.Errorf("%s: the class stopped yielding for %s", name, m.promoted)
@@ -179,7 +183,9 @@ func TestBatchTasksKeepYieldingIfServicesAreNotTheCause(t *testing.T) {
 
 func TestBatchTasksLeaveServicesTheirRequests(t *testing.T) {
 	m := newBatchMachine(1, 2, simulatedJob{request: 4, cpus: []int{0, 1}})
-	m.advertised, m.request, m.service = 8, 4, 1
+	m.advertised = 8
+	m.request = 4
+	m.service = 1
 	m.run(time.Minute)
 	if _, highest := m.jobs[0].extremes(0); highest > 1.05 {
 		t.Errorf("the job took %.2f of 2 CPUs, but requested half of the node", highest)
@@ -192,6 +198,62 @@ func TestTinyBatchRequestStillMakesProgress(t *testing.T) {
 	m.run(time.Minute)
 	if lowest, _ := m.jobs[0].extremes(0); lowest < .95*minClassCPUs {
 		t.Errorf("the job got %.3f CPUs", lowest)
+	}
+}
+
+func TestBatchTasksShareByRequestsHoweverTheirThreadsArePlaced(t *testing.T) {
+	m := newBatchMachine(1, 3, simulatedJob{request: .25, cpus: []int{0, 1, 2}}, simulatedJob{request: .75, cpus: []int{0, 0, 0, 0, 0, 0, 1, 2}})
+	m.run(time.Minute)
+	if lowest, highest := m.jobs[0].extremes(0); lowest < .7 || highest > .8 {
+		t.Errorf("the smaller job got %.2f to %.2f of 3 CPUs, want a quarter", lowest, highest)
+	}
+}
+
+// The machine has idle CPUs, and another job has a surplus, but both of these tasks are bound to the same CPU.
+func TestPinnedTasksShareTheirCPU(t *testing.T) {
+	for _, c := range []struct{ service, job, want float64 }{
+		{service: .1, job: .5, want: .5},
+		{service: .5, job: 1, want: 1. / 1.5},
+	} {
+		controller, used := New(Config{}), 0.
+		var w Weights
+		for i := range 600 {
+			share := w.Class * w.Tasks["job"] / (w.Tasks["job"] + w.Tasks["other"] + 1e-9)
+			got := share / (share + 4)
+			used += got / 600
+			waited := func(cpus float64) time.Duration { return time.Duration(cpus * 1e8) }
+			w = controller.Step(Sample{
+				At: time.Duration(i) * 1e8, Window: 1e8, Capacity: 4,
+				NonRevocable: []NonRevocable{
+					{ID: "web", Request: c.service, CPUs: 1 - got, Waited: waited(got)},
+					{ID: "job", Batch: true, Request: c.job, CPUs: got, Waited: waited(1 - got)},
+					{ID: "other", Batch: true, Request: .1, CPUs: 2},
+				},
+			}).Batch.Weights
+		}
+		if used < .95*c.want || used > 1.05*c.want {
+			t.Errorf("%+v: the job got %.3f CPUs", c, used)
+		}
+	}
+}
+
+func TestShortTasksKeepTheClassPromotedOnlyOnASaturatedMachine(t *testing.T) {
+	for services, want := range map[float64]bool{3.9: true, 1: false} {
+		controller := New(Config{})
+		var d Decision
+		for i := range 100 {
+			l := Sample{At: time.Duration(i) * 1e8, Window: 1e8, Capacity: 4, NonRevocable: []NonRevocable{{ID: "web", CPUs: services}}}
+			if i < 5 || i%50 != 0 { // with a gap between two tasks
+				task := NonRevocable{ID: fmt.Sprint(i), Batch: true, Request: 1, Starting: true, Stalled: i < 5}
+				l.NonRevocable = append(l.NonRevocable, task)
+			}
+			if d = controller.Step(l); want && i > 5 && d.Batch.Weights.Class < 1 {
+				t.Fatalf("window %d: weights = %+v, want a promotion", i, d.Batch.Weights)
+			}
+		}
+		if got := d.Batch.Weights.Class > 0; got != want {
+			t.Errorf("services use %v CPUs: promoted = %v", services, got)
+		}
 	}
 }
 

@@ -27,6 +27,7 @@ type NonRevocable struct {
 	Unrelated time.Duration // part of Waited that is known not to be behind a revocable task
 	Request   float64       // CPUs allocated to the task
 	Batch     bool          // the task yields to the others, which are called services here
+	Starting  bool          // the task has not been measured for a whole window; set only with Batch
 	Stalled   bool          // the task had no CPU time in the window, and is waiting for a CPU; set only with Batch
 }
 
@@ -68,11 +69,11 @@ type Decision struct {
 	Batch    BatchDecision
 }
 
-// BatchDecision is the desired state of the batch tasks. It is zero if there are none.
+// BatchDecision is the desired state of the batch tasks. It is zero if there have been none for a moment.
 type BatchDecision struct {
-	Weights   Weights
-	Fallback  Weights // the weights that apply if no further decision arrives
-	Contended bool    // batch tasks can fall behind their requests, so windows should be short
+	Weights  Weights
+	Fallback Weights // the weights that apply if no further decision arrives
+	Urgent   bool    // batch tasks can fall behind their requests, so windows should be short
 }
 
 // Weights holds CPU weights. Their unit is the weight of a request of one CPU. All services together have the weight of

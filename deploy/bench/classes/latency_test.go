@@ -15,6 +15,7 @@ import (
 	"muster/deploy/e2e/recipe"
 	"muster/deploy/testbed"
 	"muster/deploy/testbed/hosts"
+	"muster/isolate/isolatetest"
 )
 
 const (
@@ -35,9 +36,8 @@ func BenchmarkServices(b *testing.B) { benchmarkLatency(b, deployServices) }
 func BenchmarkCompose(b *testing.B) { benchmarkLatency(b, deployProject) }
 
 func benchmarkLatency(b *testing.B, deploy func(node)) {
-	if _, err := exec.LookPath("xz"); err != nil {
-		b.Skip("xz is missing: run deploy/deps.sh bench")
-	}
+	_, err := exec.LookPath("xz")
+	isolatetest.SkipUnless(b, err == nil, "xz: run deploy/deps.sh bench")
 	builder := recipe.NewBuilder(b)
 	nodeHost, clientHost := createHosts(b)
 	n := startNode(b, nodeHost)

@@ -1,7 +1,6 @@
 package usage
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,7 +9,6 @@ import (
 
 	"muster/deploy/e2e"
 	"muster/deploy/testbed"
-	"muster/isolate/runc/state"
 	"muster/node/apitypes"
 )
 
@@ -19,14 +17,20 @@ func TestJobYieldsButIsNotStarved(t *testing.T) {
 	t.Parallel()
 	root := fmt.Sprintf("muster-classes-%d", os.Getpid())
 	t.Cleanup(func() { // after the cluster's cleanup, which knows only the default root
-		for _, cgroup := range state.ParentCgroups("/" + root) {
-			e2e.NoError(t, state.RemoveParentCgroup(cgroup))
+		for _, pattern := range []string{"/*/%s/.shims", "/%s/.shims", "/*/%s", "/%s", "/*/%s-batch", "/%s-batch"} {
+			dirs, err := filepath.Glob("/sys/fs/cgroup" + fmt.Sprintf(pattern, root))
+			e2e.NoError(t, err)
+			for _, dir := range dirs {
+				e2e.Await(t, "the removal of "+dir, func() bool { return os.Remove(dir) == nil || !exists(dir) })
+			}
 		}
 	})
 	node := e2e.StartClusterWith(t, testbed.Config{
 		Resources: "cpus:1;mem:512", Args: []string{"--cgroups-root", root, "--cpuset-cpus", "0"},
 	}).AwaitLeader()
-	muster := func(args ...string) string { return string(node.CLI(append([]string{"--api", node.API()}, args...)...)) }
+	muster := func(args ...string) string {
+		return string(node.CLI(append([]string{"--api", node.API()}, args...)...))
+	}
 	startJob := func(id, fields string) {
 		file := filepath.Join(t.TempDir(), "job.yaml")
 		e2e.NoError(t, os.WriteFile(file, fmt.Appendf(nil, "id: %s\nrun: {cpus: 0.3, mem: 32, %s}", id, fields), 0o644))
@@ -46,10 +50,11 @@ func TestJobYieldsButIsNotStarved(t *testing.T) {
 		})
 		return usage
 	}
-	roots, err := state.Hierarchies()
-	e2e.NoError(t, err)
 	awaitIdle := func(what, want string) {
-		file := filepath.Join(cmp.Or(roots["cpu"], roots[""]), state.BatchCgroup(root), "cpu.idle")
+		file := "/sys/fs/cgroup/cpu/" + root + "-batch/cpu.idle"
+		if !exists(file) {
+			file = "/sys/fs/cgroup/" + root + "-batch/cpu.idle"
+		}
 		e2e.Await(t, what, func() bool {
 			text, err := os.ReadFile(file)
 			e2e.NoError(t, err)
@@ -76,4 +81,9 @@ func TestJobYieldsButIsNotStarved(t *testing.T) {
 	if got := usageOf("worker"); got.WaitSeconds == 0 {
 		t.Errorf("usage = %+v, want the time that the job has waited", got)
 	}
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
 }

@@ -59,7 +59,7 @@ func isActiveBatch(t *state.Task) bool {
 
 // markStalled finds the batch tasks that had no CPU time although they want some. The counters do not show that,
 // because the kernel records a wait only when it ends, and a task that yields can wait for seconds.
-func (o *Oversubscriber) markStalled(tasks []qos.NonRevocable, starting map[string]bool) {
+func (o *Oversubscriber) markStalled(tasks []qos.NonRevocable) {
 	control, ok := o.control.(isolate.BatchControl)
 	if !ok {
 		return
@@ -70,7 +70,7 @@ func (o *Oversubscriber) markStalled(tasks []qos.NonRevocable, starting map[stri
 			continue
 		}
 		was := o.batch.probes[t.ID]
-		if !was.runnable && !starting[t.ID] && time.Since(was.at) < batchInterval {
+		if !was.runnable && !t.Starting && time.Since(was.at) < batchInterval {
 			probes[t.ID] = was
 			continue
 		}
@@ -80,7 +80,7 @@ func (o *Oversubscriber) markStalled(tasks []qos.NonRevocable, starting map[stri
 		}
 		probes[t.ID] = probe{at: time.Now(), runnable: runnable}
 		// A starting task has no counters, so a single probe may merely have caught it at work.
-		tasks[i].Stalled = runnable && (was.runnable || !starting[t.ID])
+		tasks[i].Stalled = runnable && (was.runnable || !t.Starting)
 	}
 	o.batch.probes = probes
 }
@@ -88,7 +88,7 @@ func (o *Oversubscriber) markStalled(tasks []qos.NonRevocable, starting map[stri
 // weighBatchTasks applies the QoS controller's decision for the batch tasks.
 func (o *Oversubscriber) weighBatchTasks(d qos.BatchDecision) {
 	were := o.batch.present
-	o.batch.present = len(d.Weights.Tasks) > 0
+	o.batch.present = len(d.Weights.Tasks) > 0 || d.Weights.Class > 0
 	control, ok := o.control.(isolate.BatchControl)
 	if !ok || (!were && !o.batch.present) {
 		return

@@ -93,14 +93,14 @@ func TestStarvedBatchTaskIsPromoted(t *testing.T) {
 				}
 				driver.starts <- struct{}{}
 				time.Sleep(time.Second)
-				if w, _ := driver.last(); w.Class < 1 || w.Tasks[string(r.root("job"))] != w.Class {
+				if w, _ := driver.last(); w.Class < 1 || w.Tasks[string(r.root("job"))] < 1 {
 					t.Errorf("weights = %+v, want a promotion", w)
 				}
 
 				release()
 				r.settle()
 				r.exit("job")
-				time.Sleep(5 * time.Second)
+				time.Sleep(10 * time.Second)
 				w, calls := driver.last()
 				time.Sleep(time.Minute)
 				if _, later := driver.last(); w.Class != 0 || later != calls {

@@ -192,7 +192,7 @@ func (o *Oversubscriber) tick() time.Duration {
 		return sampleInterval
 	}
 	o.protectNonRevocable()
-	if !o.protecting() && !o.protect.last.Batch.Contended && !o.batch.mayBeStalled() {
+	if !o.protecting() && !o.protect.last.Batch.Urgent && !o.batch.mayBeStalled() {
 		return batchInterval
 	}
 	return max(o.cfg.Window, min(9*o.protect.readTime, sampleInterval/2)) // the controller discards data older than a second

@@ -121,7 +121,6 @@ func (o *Oversubscriber) window(tasks []*state.Task, pulses map[string]telemetry
 		return seen, false
 	}
 	used := 0.
-	starting := map[string]bool{}
 	for _, t := range tasks {
 		if !t.Running && !isActiveBatch(t) {
 			continue
@@ -141,18 +140,18 @@ func (o *Oversubscriber) window(tasks []*state.Task, pulses map[string]telemetry
 			seen.Revocable = append(seen.Revocable, o.revocable(t, cpus))
 			continue
 		case ok || t.Batch: // a batch task can starve before it is first measured
-			starting[t.ContainerID] = !ok
 			use.ID = t.ContainerID
 			use.Name = t.Task.GetTaskId().GetValue()
 			use.Request = nonRevocable.CPUs
 			use.Batch = t.Batch
+			use.Starting = !ok
 			seen.NonRevocable = append(seen.NonRevocable, use)
 		}
 		if r := o.revocable(t, 0); r.MemOnly && t.Running {
 			seen.Revocable = append(seen.Revocable, r)
 		}
 	}
-	o.markStalled(seen.NonRevocable, starting)
+	o.markStalled(seen.NonRevocable)
 	seen.System = max(0, (machine.Busy-w.machine.Busy).Seconds()/seen.Window.Seconds()-used)
 	return seen, true
 }

@@ -9,14 +9,14 @@ func (t *Task) isBatch() bool {
 		return false
 	case !t.Executor.IsCommandTask():
 		return t.Executor.isBatch()
-	case t.Container.PID != 0:
+	case t.Container.Cgroups != nil: // a checkpoint restores only the PID
 		return t.Container.Batch
 	}
 	return tasklabel.IsBatch(t.Info().GetLabels())
 }
 
 func (e *Executor) isBatch() bool {
-	if e.Container.PID != 0 {
+	if e.Container.Cgroups != nil {
 		return e.Container.Batch
 	}
 	return tasklabel.IsBatch(e.Info().GetLabels())
