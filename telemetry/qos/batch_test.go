@@ -330,3 +330,34 @@ func TestFallbackSharesByRequests(t *testing.T) {
 		}
 	}
 }
+
+func TestBatchClassWeightIsLimited(t *testing.T) {
+	s := stepper{Controller: New(Config{})}
+	d := s.repeat(100, NonRevocable{Request: 1, Stalled: true})
+	if got := d.Batch.Weights.Class; got != maxBoost {
+		t.Errorf("weight of a class that stays stalled = %v, want %v", got, maxBoost)
+	}
+}
+
+func TestWaitsNextToIdleServicesDoNotCauseALaterPromotion(t *testing.T) {
+	controller := New(Config{})
+	job := NonRevocable{ID: "job", Batch: true, Request: 1, CPUs: .5, Waited: 50 * time.Millisecond}
+	l := Sample{Window: 100 * time.Millisecond, Capacity: 4, NonRevocable: []NonRevocable{job}}
+	for range 100 {
+		l.At += l.Window
+		controller.Step(l)
+	}
+
+	l.At += l.Window
+	l.NonRevocable = append(l.NonRevocable, NonRevocable{ID: "web", Request: 1, CPUs: 1})
+	if w := controller.Step(l).Batch.Weights; w.Class != 0 {
+		t.Errorf("weights in the service's first busy window = %+v, want the class to yield", w)
+	}
+}
+
+func TestOtherProcessesReduceTheEntitlementByLessThanOneCPU(t *testing.T) {
+	demand := cpuDemand{scale: 1, batchRequests: 4}
+	if got := 4 * demand.entitlement(&Sample{Capacity: 4, System: 4}); got < 3 || got >= 4 {
+		t.Errorf("the class is entitled to %v of 4 CPUs, want at least 3 and less than 4", got)
+	}
+}
