@@ -11,6 +11,7 @@ import (
 	"muster/isolate/isolatetest"
 	"muster/offers/extension/tasklabel"
 	"muster/offers/mesos"
+	"muster/telemetry/qos"
 )
 
 // batchDriver records the weights of the batch class, whose containers all have a runnable thread.
@@ -112,5 +113,16 @@ func TestStarvedBatchTaskIsPromoted(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestStartingTaskIsStalledOnlyAfterTwoProbes(t *testing.T) {
+	o := &Oversubscriber{control: &batchDriver{}}
+	for i, want := range []bool{false, true} {
+		tasks := []qos.NonRevocable{{ID: "job", Batch: true, Starting: true}}
+		o.markStalled(tasks)
+		if got := tasks[0].Stalled; got != want {
+			t.Errorf("probe %d: stalled = %v, want %v", i+1, got, want)
+		}
 	}
 }
