@@ -5,7 +5,9 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -199,4 +201,60 @@ func TestBatchContainerCannotUseAllProcessesOfItsClass(t *testing.T) {
 	if own, all := readNumber(t, dir, "pids.max"), readNumber(t, filepath.Dir(dir), "pids.max"); own > max(all/2, 4096) {
 		t.Errorf("the container may use %d of %d processes", own, all)
 	}
+}
+
+// killWatchdog kills the watchdog of the bench's driver, and waits until it has exited.
+func (b *bench) killWatchdog(t *testing.T) {
+	t.Helper()
+	processes, err := filepath.Glob("/proc/[0-9]*")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, dir := range processes {
+		log, err := os.Readlink(filepath.Join(dir, "fd/1"))
+		if err != nil || filepath.Dir(log) != b.cfg.Dir {
+			continue
+		}
+		args, err := os.ReadFile(filepath.Join(dir, "cmdline"))
+		if err != nil || !strings.Contains(string(args), state.WatchdogVerb) {
+			continue
+		}
+		pid, err := strconv.Atoi(filepath.Base(dir))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := syscall.Kill(pid, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
+			t.Fatal(err)
+		}
+		waitUntil(t, "the watchdog has exited", func() bool { return syscall.Kill(pid, 0) != nil })
+		return
+	}
+	t.Log("the watchdog has already timed out")
+}
+
+func TestKilledWatchdogIsReplaced(t *testing.T) {
+	b := newBench(t)
+	_, s := b.startBatch("exec sleep 1000")
+	class := filepath.Dir(cgroupDir(s, "cpu"))
+	b.killWatchdog(t)
+
+	setWeights(t, b.Driver, class, isolate.BatchWeights{Class: 3}, isolate.BatchWeights{Class: 5})
+	waitUntil(t, "the fallback applies", func() bool { return weightOf(t, class) == 5 })
+}
+
+// Without the refresh, the watchdog would apply the fallback although the daemon is running.
+func TestUnchangedBatchWeightsAreRefreshed(t *testing.T) {
+	b := newBench(t)
+	_, s := b.startBatch("exec sleep 1000")
+	class := filepath.Dir(cgroupDir(s, "cpu"))
+	now := isolate.BatchWeights{Class: 3}
+	setWeights(t, b.Driver, class, now, isolate.BatchWeights{Class: 5})
+
+	other := state.BatchWeights{Parent: b.cfg.Cgroup, CPUs: 1, Class: 7}
+	if err := other.Apply(); err != nil {
+		t.Fatal(err)
+	}
+	waitUntil(t, "the weights are written again", func() bool {
+		return setWeights(t, b.Driver, class, now, isolate.BatchWeights{Class: 5}) == 3
+	})
 }
