@@ -57,6 +57,9 @@ func usageRow(v apitypes.UsageView, t apitypes.TaskUsage) []string {
 		humanize.IBytes(t.ReadBytes), humanize.IBytes(t.WriteBytes),
 		humanize.IBytes(t.RxBytes) + " / " + humanize.IBytes(t.TxBytes), v.Source,
 	}
+	if v.Source == "cgroup" {
+		row[10] = "-" // only eBPF measures single waits
+	}
 	if t.Pod == "" {
 		return row
 	}
