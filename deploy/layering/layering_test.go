@@ -274,7 +274,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/claims":    {"node/frameworks/definition", "node/frameworks/placement", "offers/tenant", "node/netmap", "node/network/dns", "node/frameworks/jobs", "node/volumes/backups", "offers/mesos", "offers/resource"},
 	"node/frameworks/holders":   {"node/frameworks/placement", "offers/acl", "offers/allocator", "offers/mesos", "offers/resource", "offers/tenant", "offers/view"},
 	"node/frameworks/groups":    {"node/frameworks/placement", "offers/allocator", "offers/resource", "offers/mesos", "offers/extension/pool", "node/agent/state", "node/frameworks/definition", "offers/tenant", "offers/acl", "offers/registry"},
-	"offers/tenant":             {"offers/extension/allowlist", "offers/registry/gate", "offers/capability", "offers/resource", "offers/extension/pool", "offers/acl", "offers/mesos"},
+	"offers/tenant":             {"offers/extension/allowlist", "offers/registry/gate", "offers/capability", "offers/resource", "offers/extension/pool", "offers/extension/tasklabel", "offers/acl", "offers/mesos"},
 
 	"deploy/bench/regress":  {"deploy/release"},
 	"deploy/bench/versus":   {"deploy/e2e", "deploy/testbed", "deploy/bench/fleet"},

@@ -11,6 +11,7 @@ import (
 
 	"muster/offers/acl"
 	"muster/offers/extension/pool"
+	"muster/offers/extension/tasklabel"
 	"muster/offers/mesos"
 )
 
@@ -93,7 +94,7 @@ func (r *Review) checkPart(prefix string, m proto.Message) {
 
 func isReservedLabel(l *mesos.Label) bool {
 	key := l.GetKey()
-	harmless := key == pool.Label || key == "muster.stateful" && l.GetValue() == "false"
+	harmless := key == pool.Label || key == tasklabel.CPUClass || (key == "muster.stateful" && l.GetValue() == "false")
 	return !harmless && (strings.HasPrefix(key, "muster.") || strings.HasPrefix(key, "MUSTER_"))
 }
 

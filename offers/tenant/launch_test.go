@@ -48,8 +48,9 @@ func TestLaunchInAnImage(t *testing.T) {
 	for more, want := range map[string]string{
 		``:                        allowed,
 		secret(`value{data:"x"}`): allowed,
-		secret(`reference{name:"secret:/shop/a"}`):            allowed,
-		`labels{labels{key:"muster.stateful" value:"false"}}`: allowed,
+		secret(`reference{name:"secret:/shop/a"}`):             allowed,
+		`labels{labels{key:"muster.stateful" value:"false"}}`:  allowed,
+		`labels{labels{key:"muster.cpu_class" value:"batch"}}`: allowed,
 
 		secret(`reference{name:"secret:/bank/a"}`):                    "outside the group",
 		secret(`reference{name:"bank/a:/shop/a"}`):                    "outside the group",
