@@ -257,6 +257,24 @@ func TestShortTasksKeepTheClassPromotedOnlyOnASaturatedMachine(t *testing.T) {
 	}
 }
 
+func TestSleepingBatchTasksDoNotProlongAPromotion(t *testing.T) {
+	controller := New(Config{})
+	step := func(window int, services float64, stalled bool) Weights {
+		return controller.Step(Sample{
+			At: time.Duration(window) * 1e8, Window: 1e8, Capacity: 1,
+			NonRevocable: []NonRevocable{{ID: "web", CPUs: services}, {ID: "job", Batch: true, Request: .9, Stalled: stalled}},
+		}).Batch.Weights
+	}
+	for window := range 20 {
+		if w := step(window, 1, true); window > 5 && w.Class == 0 {
+			t.Fatalf("window %d: a stalled task is not promoted", window)
+		}
+	}
+	if w := step(20, .3, false); w.Class != 0 {
+		t.Errorf("weights = %+v, want the class to yield", w)
+	}
+}
+
 // stepper feeds a controller windows of 100 ms on a machine with four CPUs and a busy service.
 type stepper struct {
 	*Controller

@@ -67,9 +67,14 @@ func (d cpuDemand) entitlement(l *Sample) float64 {
 	return d.scale
 }
 
-// leaves reports whether services and other processes leave the batch class its entitlement.
+// leaves reports whether services and other processes leave the batch tasks that want CPUs their entitlements.
 func (d cpuDemand) leaves(l *Sample) bool {
-	entitled := d.batchRequests * sanitize(d.entitlement(l)/d.scale)
+	perCPU, entitled := d.entitlement(l), 0.
+	for _, t := range l.NonRevocable {
+		if t.Batch && (t.Starting || t.isBusy(perCPU*t.Request, l.Window)) {
+			entitled += perCPU * t.Request
+		}
+	}
 	return d.services+l.System <= l.Capacity-.95*entitled
 }
 
