@@ -52,6 +52,7 @@ import (
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
+	"muster/offers/registry/gate"
 	"muster/offers/registry"
 	"muster/offers/tenant"
 	"muster/p2p"
@@ -117,6 +118,7 @@ func (n *Node) assembleMaster() (err error) {
 		SharesByGroup:  n.hasDefault(versions.GroupShares),
 		GroupTurns:     n.hasDefault(versions.GroupTurns),
 		HoldOutages:    n.hasDefault(versions.HoldOutages),
+		CPUClasses:     func() bool { return n.clusterFormat() >= gate.V7 },
 		Record: recording.Config{
 			Dir: n.cfg.Record, Effects: n.cfg.RecordEffects, Limit: int64(n.cfg.RecordLimit) << 20, Version: n.cfg.Version,
 		},

@@ -27,6 +27,12 @@ func (n *Node) hasDefault(d *versions.Default) func() bool {
 // quorumFormat returns the newest format that the cluster may store now.
 func (n *Node) quorumFormat() gate.Format { return registry.FormatOfKind(n.quorum.AcceptedKind()) }
 
+// clusterFormat returns the format of the oldest release that the cluster can be rolled back to.
+func (n *Node) clusterFormat() (format gate.Format) {
+	n.quorum.Read(func(s *registry.State) { format = n.version.Format(s.NewestAppliedKind()) })
+	return format
+}
+
 // affectedByDefault names the existing objects that would need attention if the cluster adopted a default.
 func (n *Node) affectedByDefault(ctx context.Context, d *versions.Default) ([]string, error) {
 	switch d {

@@ -89,7 +89,9 @@ func (a *Agent) addTasks(m *protocol.RunTask, proofs map[string][]byte) []*workl
 		t.Launch.Group = group
 		t.Launch.SecretGrants = m.GetSecretGrants()[key.Task]
 		t.Launch.Proof = proofs[claim.TaskName(key.Task)]
+		t.Launch.CpuClasses = m.CpuClasses
 		if launchesExecutor(t) {
+			t.Executor.Launch.CpuClasses = m.CpuClasses
 			t.Executor.Launch.SecretGrants = m.GetExecutorSecretGrants()
 			t.Executor.Launch.Proof = proofs[claim.ExecutorName(t.Executor.ID)]
 		}

@@ -52,6 +52,8 @@ type Config struct {
 	GroupTurns func() bool
 	// HoldOutages supplies Core.HoldOutages at each election [no]. The core learns of a later adoption from its commit.
 	HoldOutages func() bool
+	// CPUClasses reports whether the cluster's format has CPU classes [no].
+	CPUClasses func() bool
 	// Record configures the recording of each leadership term's inputs [disabled].
 	Record recording.Config
 	// WallClock is the system clock, which may be stepped at any time [time.Now].

@@ -1236,8 +1236,11 @@ type RunTask struct {
 	SecretGrants map[string][]byte `protobuf:"bytes,10,rep,name=secret_grants,json=secretGrants" json:"secret_grants,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The same for the executor's own command and container.
 	ExecutorSecretGrants []byte `protobuf:"bytes,11,opt,name=executor_secret_grants,json=executorSecretGrants" json:"executor_secret_grants,omitempty"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// True if the label muster.cpu_class applies. It does not while the cluster can be rolled back to format 6, whose
+	// agents do not know the cgroup of batch containers.
+	CpuClasses    *bool `protobuf:"varint,12,opt,name=cpu_classes,json=cpuClasses" json:"cpu_classes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RunTask) Reset() {
@@ -1310,6 +1313,13 @@ func (x *RunTask) GetExecutorSecretGrants() []byte {
 		return x.ExecutorSecretGrants
 	}
 	return nil
+}
+
+func (x *RunTask) GetCpuClasses() bool {
+	if x != nil && x.CpuClasses != nil {
+		return *x.CpuClasses
+	}
+	return false
 }
 
 type KillTask struct {
@@ -5202,7 +5212,7 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\aLessons\x12\x14\n" +
 	"\x05nodes\x18\x01 \x01(\rR\x05nodes\x12\x12\n" +
 	"\x04cpus\x18\x02 \x01(\x01R\x04cpus\x12\x10\n" +
-	"\x03mem\x18\x03 \x01(\x01R\x03mem\"\x92\x03\n" +
+	"\x03mem\x18\x03 \x01(\x01R\x03mem\"\xb3\x03\n" +
 	"\aRunTask\x125\n" +
 	"\tframework\x18\x01 \x01(\v2\x17.mesos.v1.FrameworkInfoR\tframework\x12(\n" +
 	"\x05tasks\x18\x02 \x03(\v2\x12.mesos.v1.TaskInfoR\x05tasks\x122\n" +
@@ -5210,7 +5220,9 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\x0flaunch_executor\x18\x04 \x01(\bR\x0elaunchExecutor\x12R\n" +
 	"\rsecret_grants\x18\n" +
 	" \x03(\v2-.muster.protocol.v1.RunTask.SecretGrantsEntryR\fsecretGrants\x124\n" +
-	"\x16executor_secret_grants\x18\v \x01(\fR\x14executorSecretGrants\x1a?\n" +
+	"\x16executor_secret_grants\x18\v \x01(\fR\x14executorSecretGrants\x12\x1f\n" +
+	"\vcpu_classes\x18\f \x01(\bR\n" +
+	"cpuClasses\x1a?\n" +
 	"\x11SecretGrantsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xe0\x01\n" +

@@ -652,7 +652,9 @@ type Launch struct {
 	// From RunTask. Grants contain no secret data.
 	SecretGrants []byte `protobuf:"bytes,20,opt,name=secret_grants,json=secretGrants" json:"secret_grants,omitempty"`
 	// Shows later leaders that a leader has requested this launch. See package offers/claim.
-	Proof         []byte `protobuf:"bytes,21,opt,name=proof" json:"proof,omitempty"`
+	Proof []byte `protobuf:"bytes,21,opt,name=proof" json:"proof,omitempty"`
+	// From RunTask.
+	CpuClasses    *bool `protobuf:"varint,22,opt,name=cpu_classes,json=cpuClasses" json:"cpu_classes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -757,6 +759,13 @@ func (x *Launch) GetProof() []byte {
 	return nil
 }
 
+func (x *Launch) GetCpuClasses() bool {
+	if x != nil && x.CpuClasses != nil {
+		return *x.CpuClasses
+	}
+	return false
+}
+
 // ExecutorLaunch is written together with the Launch of the executor's first task, before the executor starts. Command
 // tasks have no such record.
 type ExecutorLaunch struct {
@@ -773,7 +782,9 @@ type ExecutorLaunch struct {
 	// From RunTask. Grants contain no secret data.
 	SecretGrants []byte `protobuf:"bytes,20,opt,name=secret_grants,json=secretGrants" json:"secret_grants,omitempty"`
 	// Shows later leaders that a leader has requested this launch. See package offers/claim.
-	Proof         []byte `protobuf:"bytes,21,opt,name=proof" json:"proof,omitempty"`
+	Proof []byte `protobuf:"bytes,21,opt,name=proof" json:"proof,omitempty"`
+	// From RunTask.
+	CpuClasses    *bool `protobuf:"varint,22,opt,name=cpu_classes,json=cpuClasses" json:"cpu_classes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -869,6 +880,13 @@ func (x *ExecutorLaunch) GetProof() []byte {
 		return x.Proof
 	}
 	return nil
+}
+
+func (x *ExecutorLaunch) GetCpuClasses() bool {
+	if x != nil && x.CpuClasses != nil {
+		return *x.CpuClasses
+	}
+	return false
 }
 
 // ExecutorChange records a change in an executor's state. Fields set by earlier records keep their values.
@@ -1786,7 +1804,7 @@ const file_node_agent_checkpoint_record_proto_rawDesc = "" +
 	"\x04made\x18\x01 \x03(\v2\x12.mesos.v1.ResourceR\x04made\x121\n" +
 	"\toperation\x18\x02 \x01(\v2\x13.mesos.v1.OperationR\toperation\";\n" +
 	"\x12OperationForgotten\x12%\n" +
-	"\x0eoperation_uuid\x18\x01 \x01(\fR\roperationUuid\"\xf2\x02\n" +
+	"\x0eoperation_uuid\x18\x01 \x01(\fR\roperationUuid\"\x93\x03\n" +
 	"\x06Launch\x128\n" +
 	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x12&\n" +
 	"\x04task\x18\x02 \x01(\v2\x12.mesos.v1.TaskInfoR\x04task\x12!\n" +
@@ -1798,7 +1816,9 @@ const file_node_agent_checkpoint_record_proto_rawDesc = "" +
 	"executorId\x12\x14\n" +
 	"\x05group\x18\b \x01(\tR\x05group\x12#\n" +
 	"\rsecret_grants\x18\x14 \x01(\fR\fsecretGrants\x12\x14\n" +
-	"\x05proof\x18\x15 \x01(\fR\x05proof\"\xc7\x02\n" +
+	"\x05proof\x18\x15 \x01(\fR\x05proof\x12\x1f\n" +
+	"\vcpu_classes\x18\x16 \x01(\bR\n" +
+	"cpuClasses\"\xe8\x02\n" +
 	"\x0eExecutorLaunch\x128\n" +
 	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x12*\n" +
 	"\x04info\x18\x02 \x01(\v2\x16.mesos.v1.ExecutorInfoR\x04info\x12!\n" +
@@ -1808,7 +1828,9 @@ const file_node_agent_checkpoint_record_proto_rawDesc = "" +
 	"\x10time_nanoseconds\x18\x06 \x01(\x03R\x0ftimeNanoseconds\x12\x14\n" +
 	"\x05token\x18\a \x01(\tR\x05token\x12#\n" +
 	"\rsecret_grants\x18\x14 \x01(\fR\fsecretGrants\x12\x14\n" +
-	"\x05proof\x18\x15 \x01(\fR\x05proof\"\xb6\x03\n" +
+	"\x05proof\x18\x15 \x01(\fR\x05proof\x12\x1f\n" +
+	"\vcpu_classes\x18\x16 \x01(\bR\n" +
+	"cpuClasses\"\xb6\x03\n" +
 	"\x0eExecutorChange\x128\n" +
 	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x125\n" +
 	"\vexecutor_id\x18\x02 \x01(\v2\x14.mesos.v1.ExecutorIDR\n" +

@@ -27,7 +27,7 @@ func (w *Workload) Spec(t *Task) isolate.Spec {
 		Volumes:     volume.Mounts(t.Claim.Volumes),
 		HiddenPaths: w.HiddenPaths,
 		Revocable:   t.revocable(),
-		Batch:       tasklabel.IsBatch(info.GetLabels()),
+		Batch:       t.requestsBatch(),
 		Workload:    isolate.WorkloadName(t.Framework.Info.GetName(), info),
 		BuiltIn:     t.Framework.Info.GetPrincipal() == acl.BuiltInPrincipal,
 		Restart:     t.Restart.Exit != nil,
@@ -81,7 +81,7 @@ func (w *Workload) ExecutorSpec(e *Executor) isolate.Spec {
 		Volumes:     volume.Mounts(e.Allocation.Volumes),
 		HiddenPaths: w.HiddenPaths,
 		Revocable:   resources.NonRevocable().Scalar("cpus") == 0 && resources.Scalar("cpus") > 0,
-		Batch:       tasklabel.IsBatch(info.GetLabels()),
+		Batch:       e.requestsBatch(),
 
 		SecretGrants: e.Launch.GetSecretGrants(),
 	}

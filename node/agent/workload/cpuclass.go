@@ -12,12 +12,20 @@ func (t *Task) isBatch() bool {
 	case t.Container.Cgroups != nil: // a checkpoint restores only the PID
 		return t.Container.Batch
 	}
-	return tasklabel.IsBatch(t.Info().GetLabels())
+	return t.requestsBatch()
 }
 
 func (e *Executor) isBatch() bool {
 	if e.Container.Cgroups != nil {
 		return e.Container.Batch
 	}
-	return tasklabel.IsBatch(e.Info().GetLabels())
+	return e.requestsBatch()
+}
+
+func (t *Task) requestsBatch() bool {
+	return t.Launch.GetCpuClasses() && tasklabel.IsBatch(t.Info().GetLabels())
+}
+
+func (e *Executor) requestsBatch() bool {
+	return e.Launch.GetCpuClasses() && tasklabel.IsBatch(e.Info().GetLabels())
 }
