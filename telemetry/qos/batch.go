@@ -18,7 +18,7 @@ const (
 
 	// A task is entitled to slightly more than its request, which makes up for the time until its wait is noticed. It is
 	// entitled to slightly less than it could use, because no weight removes the last percent of its waits.
-	requestMargin, demandMargin = 1.02, .985
+	requestMargin, demandMargin = 1.03, .985
 
 	// forgiveRate is how fast the lag falls, in seconds per second, if the tasks could not use the time that they are owed.
 	forgiveRate = .25
@@ -31,6 +31,7 @@ type batchClass struct {
 	promoted bool    // the class competes with the services by weight
 	entitled float64 // CPUs, as of the last window in which a task wanted some
 
+	bursts      burstAccount
 	corrections corrections
 	silent      map[string]time.Duration // how long each task has had no CPU time without being known to wait
 }
@@ -60,13 +61,14 @@ func (b *batchClass) step(l *Sample) BatchDecision {
 		b.entitled = entitled
 	}
 
-	b.corrections = b.corrections.next(busy, l.Window)
+	b.corrections = b.corrections.next(busy, perCPU, l.Window)
 	switch {
 	case len(busy) > 0:
 		b.addShortfall(l, demand, busy)
 	case starting && !demand.leaves(l): // short tasks end before they are measured
 	default:
 		b.forgive(l.Window)
+		b.bursts.earn(0, l.Window)
 	}
 	b.countSilence(all, l.Window)
 	b.promoted = contended && (b.lag >= promoteLag || (b.promoted && b.lag > 0))
@@ -115,16 +117,30 @@ func (b *batchClass) addShortfall(l *Sample, demand cpuDemand, busy []NonRevocab
 	}
 	// If the requests cannot all be met, for example on one CPU to which both classes are bound, both fall short equally.
 	shortfall := max(1-used/wanted, worst, -10) - demand.serviceShortfall(l)
-	if shortfall < 0 {
-		b.lag = max(b.lag+time.Duration(shortfall*float64(l.Window)), minLag)
-	} else if demand.canDisplace(l) {
-		b.lag = min(b.lag+time.Duration(shortfall*float64(l.Window+unrecorded)), maxLag)
+	switch {
+	case shortfall < 0:
+		b.addLag(scaled(l.Window, shortfall), l.Window)
+	case demand.canDisplace(l):
+		b.addLag(scaled(l.Window+unrecorded, shortfall), l.Window)
 	}
+	b.bursts.earn(min(-shortfall, demand.repayable(l, busy)), l.Window)
+}
+
+// addLag adds a window's shortfall, or subtracts its surplus. While the class yields, it can lend that time instead.
+func (b *batchClass) addLag(shortfall, window time.Duration) {
+	if shortfall > 0 && !b.promoted && b.bursts.credit > 0 {
+		shortfall = b.bursts.lend(shortfall)
+	} else {
+		shortfall += b.bursts.collect(window)
+	}
+	b.bursts.repay(max(minLag-b.lag-shortfall, 0))
+	b.lag = min(max(b.lag+shortfall, minLag), maxLag)
 }
 
 func (b *batchClass) forgive(window time.Duration) {
+	b.bursts.repay(scaled(window, forgiveRate))
 	if b.lag > 0 {
-		b.lag = max(b.lag-time.Duration(forgiveRate*float64(window)), 0)
+		b.lag = max(b.lag-scaled(window, forgiveRate), 0)
 	}
 }
 

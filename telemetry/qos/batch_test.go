@@ -138,14 +138,21 @@ func TestBatchTasksGetTheirRequestsNextToABusyService(t *testing.T) {
 			m.jobs = append(m.jobs, j)
 		}
 
-		m.run(5 * time.Second)
+		for range m.rand.IntN(4) {
+			m.run(time.Duration(m.rand.IntN(40_000)) * time.Millisecond)
+			m.service = 1
+			m.run(time.Duration(m.rand.IntN(8000)) * time.Millisecond)
+			m.service = 0
+		}
+		m.run(time.Duration(5+m.rand.IntN(40)) * time.Second)
+		repaid := m.at + maxBurst + burstHorizon
 		m.service = 1
 		m.run(time.Minute)
 		for _, j := range m.jobs {
 			if lowest, _ := j.extremes(0); lowest < .95*j.request {
 				t.Errorf("seed %d: a job got %.3f of %.3f CPUs", seed, lowest, j.request)
 			}
-			if _, highest := j.extremes(5 * time.Second); highest > 1.1*max(j.request, minClassCPUs) {
+			if _, highest := j.extremes(repaid); highest > 1.1*max(j.request, minClassCPUs) {
 				t.Errorf("seed %d: a job took %.3f CPUs, but requested %.3f", seed, highest, j.request)
 			}
 		}
@@ -206,6 +213,40 @@ func TestBatchTasksShareByRequestsHoweverTheirThreadsArePlaced(t *testing.T) {
 	m.run(time.Minute)
 	if lowest, highest := m.jobs[0].extremes(0); lowest < .7 || highest > .8 {
 		t.Errorf("the smaller job got %.2f to %.2f of 3 CPUs, want a quarter", lowest, highest)
+	}
+}
+
+func TestWindowsWithoutInformationLeaveTheWeights(t *testing.T) {
+	for name, tasks := range map[string][2]NonRevocable{
+		"the other task is starting":   {{CPUs: .6, Waited: 200 * time.Millisecond}, {Starting: true, Stalled: true}},
+		"the class got almost nothing": {{CPUs: .002, Waited: 200 * time.Millisecond}, {Stalled: true}},
+	} {
+		controller := New(Config{})
+		l := Sample{Window: 100 * time.Millisecond, Capacity: 2}
+		for i, task := range tasks {
+			task.ID, task.Batch, task.Request = fmt.Sprint(i), true, .25+.5*float64(i)
+			l.NonRevocable = append(l.NonRevocable, task)
+		}
+		var weights map[string]float64
+		for range 3 {
+			l.At += l.Window
+			weights = controller.Step(l).Batch.Weights.Tasks
+		}
+		if ratio := weights["1"] / weights["0"]; math.Abs(ratio-3) > .1 {
+			t.Errorf("%s: the weights are 1 to %.2f, want 1 to 3", name, ratio)
+		}
+	}
+}
+
+func TestTaskThatComesAndGoesLeavesTheOthersWeights(t *testing.T) {
+	var c corrections
+	steady := NonRevocable{ID: "steady", Request: .5, CPUs: .9, Waited: time.Second}
+	for range 100 {
+		c = c.next([]NonRevocable{steady, {ID: "short", Request: .5, CPUs: .1, Waited: time.Second}}, 1, time.Second)
+		c = c.next([]NonRevocable{steady}, 1, time.Second)
+	}
+	if got := c.weight(steady); got != steady.Request {
+		t.Errorf("weight = %.3f, want the request of %v", got, steady.Request)
 	}
 }
 

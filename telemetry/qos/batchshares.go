@@ -22,15 +22,22 @@ const (
 // settles at the weight that is needed.
 type corrections map[string]float64
 
-// next returns the corrections after a window in which the given tasks were busy.
-func (c corrections) next(busy []NonRevocable, window time.Duration) corrections {
+// next returns the corrections after a window in which the given tasks were busy. They are entitled to perCPU times their
+// requests. Starting tasks do not count, because their usage is unknown.
+func (c corrections) next(busy []NonRevocable, perCPU float64, window time.Duration) corrections {
+	measured := slices.DeleteFunc(slices.Clone(busy), func(t NonRevocable) bool { return t.Starting })
+	fair := fairShares(measured, window)
 	gain := window.Seconds() / max(correctionTime, 2*window).Seconds()
-	next := make(corrections, len(busy))
-	for id, share := range fairShares(busy, window) {
-		next[id] = c[id]
-		if share.fair > 0 {
-			next[id] = min(max(c[id]+gain*(1-share.used/share.fair), -maxCorrection), maxCorrection)
-		}
+	next := make(corrections, len(measured))
+	lowest, highest := math.Inf(1), math.Inf(-1)
+	for _, t := range measured {
+		// If the class got far less than its entitlement, it was chance which of its tasks ran.
+		deviation := (fair[t.ID] - t.CPUs) / max(fair[t.ID], min(perCPU*t.Request, 1))
+		next[t.ID] = c[t.ID] + gain*deviation
+		lowest, highest = min(lowest, next[t.ID]), max(highest, next[t.ID])
+	}
+	for id, correction := range next { // centered, or the tasks that come and go would push the others to a limit
+		next[id] = min(max(correction-(lowest+highest)/2, -maxCorrection), maxCorrection)
 	}
 	return next
 }
@@ -41,11 +48,9 @@ func (c corrections) weight(t NonRevocable) float64 { return t.Request * math.Ex
 // isExhausted reports whether a task stays below its share even with about the highest weight.
 func (c corrections) isExhausted(id string) bool { return c[id] > maxCorrection-1 }
 
-type share struct{ used, fair float64 }
-
 // fairShares divides the CPUs that the tasks have used in proportion to their requests. What a task could not have used
 // goes to the others.
-func fairShares(tasks []NonRevocable, window time.Duration) map[string]share {
+func fairShares(tasks []NonRevocable, window time.Duration) map[string]float64 {
 	cpus, requests := 0., 0.
 	for _, t := range tasks {
 		cpus += t.CPUs
@@ -55,10 +60,10 @@ func fairShares(tasks []NonRevocable, window time.Duration) map[string]share {
 		return cmp.Compare(a.demand(window)/a.Request, b.demand(window)/b.Request)
 	})
 
-	shares := make(map[string]share, len(tasks))
+	shares := make(map[string]float64, len(tasks))
 	for _, t := range leastDemandingFirst {
 		fair := min(t.demand(window), sanitize(cpus*t.Request/requests))
-		shares[t.ID] = share{used: t.CPUs, fair: fair}
+		shares[t.ID] = fair
 		cpus -= fair
 		requests -= t.Request
 	}
