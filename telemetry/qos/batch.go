@@ -62,13 +62,13 @@ func (b *batchClass) step(l *Sample) BatchDecision {
 	}
 
 	b.corrections = b.corrections.next(busy, perCPU, l.Window)
+	b.bursts.review(l, demand, busy)
 	switch {
 	case len(busy) > 0:
 		b.addShortfall(l, demand, busy)
 	case starting && !demand.leaves(l): // short tasks end before they are measured
 	default:
 		b.forgive(l.Window)
-		b.bursts.earn(0, l.Window)
 	}
 	b.countSilence(all, l.Window)
 	b.promoted = contended && (b.lag >= promoteLag || (b.promoted && b.lag > 0))
@@ -123,18 +123,16 @@ func (b *batchClass) addShortfall(l *Sample, demand cpuDemand, busy []NonRevocab
 	case demand.canDisplace(l):
 		b.addLag(scaled(l.Window+unrecorded, shortfall), l.Window)
 	}
-	b.bursts.earn(min(-shortfall, demand.repayable(l, busy)), l.Window)
 }
 
 // addLag adds a window's shortfall, or subtracts its surplus. While the class yields, it can lend that time instead.
 func (b *batchClass) addLag(shortfall, window time.Duration) {
-	if shortfall > 0 && !b.promoted && b.bursts.credit > 0 {
+	if shortfall > 0 && !b.promoted {
 		shortfall = b.bursts.lend(shortfall)
-	} else {
-		shortfall += b.bursts.collect(window)
 	}
-	b.bursts.repay(max(minLag-b.lag-shortfall, 0))
-	b.lag = min(max(b.lag+shortfall, minLag), maxLag)
+	lag := b.lag + shortfall + b.bursts.collect(window)
+	b.bursts.deposit(max(minLag-lag, 0), window)
+	b.lag = min(max(lag, minLag), maxLag)
 }
 
 func (b *batchClass) forgive(window time.Duration) {

@@ -216,6 +216,15 @@ func TestBatchTasksShareByRequestsHoweverTheirThreadsArePlaced(t *testing.T) {
 	}
 }
 
+func TestBatchTasksShareByRequestsNextToOneThatHasItsOwnCPU(t *testing.T) {
+	m := newBatchMachine(1, 3, simulatedJob{request: .25, cpus: []int{0, 1}},
+		simulatedJob{request: .75, cpus: []int{0, 0, 0, 0, 0, 0, 1}}, simulatedJob{request: .1, cpus: []int{2}})
+	m.run(time.Minute)
+	if lowest, highest := m.jobs[0].extremes(10 * time.Second); lowest < .46 || highest > .54 {
+		t.Errorf("the smaller job got %.2f to %.2f of 2 CPUs, want a quarter", lowest, highest)
+	}
+}
+
 func TestWindowsWithoutInformationLeaveTheWeights(t *testing.T) {
 	for name, tasks := range map[string][2]NonRevocable{
 		"the other task is starting":   {{CPUs: .6, Waited: 200 * time.Millisecond}, {Starting: true, Stalled: true}},

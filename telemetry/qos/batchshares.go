@@ -33,11 +33,14 @@ func (c corrections) next(busy []NonRevocable, perCPU float64, window time.Durat
 	for _, t := range measured {
 		// If the class got far less than its entitlement, it was chance which of its tasks ran.
 		deviation := (fair[t.ID] - t.CPUs) / max(fair[t.ID], min(perCPU*t.Request, 1))
-		next[t.ID] = c[t.ID] + gain*deviation
+		next[t.ID] = max(c[t.ID]+gain*deviation, -maxCorrection)
 		lowest, highest = min(lowest, next[t.ID]), max(highest, next[t.ID])
 	}
-	for id, correction := range next { // centered, or the tasks that come and go would push the others to a limit
-		next[id] = min(max(correction-(lowest+highest)/2, -maxCorrection), maxCorrection)
+	// Without centering, the tasks that come and go would push the others to a limit. At the upper limit, all move down,
+	// so that they keep their differences next to a task that has a CPU to itself.
+	center := max((lowest+highest)/2, highest-maxCorrection)
+	for id, correction := range next {
+		next[id] = max(correction-center, -maxCorrection)
 	}
 	return next
 }

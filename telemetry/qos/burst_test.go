@@ -31,3 +31,33 @@ func TestShortBurstsPromoteOnlyAClassThatCouldNotCatchUp(t *testing.T) {
 		}
 	}
 }
+
+func TestCreditEndsWhenTheSpareCPUsAreRequested(t *testing.T) {
+	m := newBatchMachine(1, 2, simulatedJob{request: 1, cpus: []int{0, 1}})
+	m.run(time.Minute)
+	m.request = 1
+	m.service = 1
+	m.run(time.Second)
+	if m.promoted == 0 {
+		t.Error("the class keeps yielding to a new service that has requested the rest of the machine")
+	}
+}
+
+func TestCreditEndsWhenATaskCannotCatchUp(t *testing.T) {
+	l := &Sample{Window: time.Second, Capacity: 4}
+	l.NonRevocable = []NonRevocable{{Batch: true, Request: 1, CPUs: 1}}
+	a := burstAccount{credit: maxBurst, requests: 1}
+	if a.review(l, demandOf(l), l.NonRevocable); a.credit != 0 {
+		t.Errorf("credit = %v, although the task's only thread needs a whole CPU", a.credit)
+	}
+}
+
+func TestSeveralServicesOnAFullNodeEarnNoCredit(t *testing.T) {
+	l := &Sample{Window: time.Second, Capacity: 4}
+	l.NonRevocable = []NonRevocable{{Batch: true, Request: 2, CPUs: 4}, {Request: 1}, {Request: 1}}
+	var a burstAccount
+	a.review(l, demandOf(l), l.NonRevocable[:1])
+	if a.deposit(time.Second, l.Window); a.credit != 0 {
+		t.Errorf("credit = %v, want 0", a.credit)
+	}
+}

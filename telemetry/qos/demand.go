@@ -1,9 +1,6 @@
 package qos
 
-import (
-	"math"
-	"time"
-)
+import "time"
 
 // minClassCPUs is what the batch class is entitled to however little its tasks request. With a hundredth of a CPU, a
 // container would need seconds to start.
@@ -85,24 +82,6 @@ func (d cpuDemand) leaves(l *Sample) bool {
 // whole machine or on the CPU that it is bound to. If they are not, a promotion would delay the services for nothing.
 func (d cpuDemand) canDisplace(l *Sample) bool {
 	return !d.leaves(l) || max(d.services, l.System) > .5
-}
-
-// repayable returns the surplus, relative to their entitlements, that the busy batch tasks could get if any one service
-// used its whole request. A task counts on only half of the further CPUs that it wants, because they are hard to get.
-func (d cpuDemand) repayable(l *Sample, busy []NonRevocable) float64 {
-	spare, unused := l.Capacity-l.System, 0.
-	for _, t := range l.NonRevocable {
-		if request := d.scale * t.Request; !t.Batch {
-			spare -= min(t.CPUs, request)
-			unused = max(unused, request-t.CPUs)
-		}
-	}
-	perCPU, entitled, usable := d.entitlement(l), 0., math.Inf(1)
-	for _, t := range busy {
-		entitled += perCPU * t.Request
-		usable = min(usable, max(t.demand(l.Window)/(perCPU*t.Request)-1, 0)/2)
-	}
-	return min((spare-unused)/entitled-1, usable)
 }
 
 // serviceShortfall returns the fraction by which the busy services are below their requests.

@@ -48,6 +48,16 @@ func TestUpgradeCanBeRolledBackUntilItIsFinished(t *testing.T) {
 		c.expectRejected("has finished the upgrade", "upgrade", "rollback")
 		c.expectRejected("cannot read the cluster's data", "upgrade", "--allow-downgrade", writeLastRelease(t, last))
 		c.awaitHealthy(version)
+
+		c.runRollout("upgrade", "finish", "--adopt-defaults")
+		c.runRollout("node", "settings", "status", "--wait")
+		c.awaitHealthy(version)
+		e2e.Await(t, "the notices to end", func() bool {
+			return !strings.Contains(string(admin.AsRoot("status")), "muster upgrade finish")
+		})
+		if got := c.listStoredObjects(); got != stored {
+			t.Errorf("after the adoption, the cluster lists\n%s\ninstead of\n%s", got, stored)
+		}
 	})
 }
 

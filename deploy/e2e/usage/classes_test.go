@@ -37,19 +37,7 @@ func TestJobYieldsButIsNotStarved(t *testing.T) {
 		muster("job", "run", file)
 		muster("job", "start", id)
 	}
-	usageOf := func(prefix string) (usage apitypes.TaskUsage) {
-		e2e.Await(t, "the usage of "+prefix, func() bool {
-			var view apitypes.UsageView
-			e2e.NoError(t, node.GetJSON(t.Context(), "/muster/v1/usage", &view))
-			for _, usage = range view.Tasks {
-				if strings.HasPrefix(usage.TaskID, prefix) {
-					return true
-				}
-			}
-			return false
-		})
-		return usage
-	}
+	usageOf := func(prefix string) apitypes.TaskUsage { return awaitUsage(t, node, prefix) }
 	awaitIdle := func(what, want string) {
 		file := "/sys/fs/cgroup/cpu/" + root + "-batch/cpu.idle"
 		if !exists(file) {
@@ -81,6 +69,21 @@ func TestJobYieldsButIsNotStarved(t *testing.T) {
 	if got := usageOf("worker"); got.WaitSeconds == 0 {
 		t.Errorf("usage = %+v, want the time that the job has waited", got)
 	}
+}
+
+// awaitUsage returns the usage of the task whose ID starts with prefix.
+func awaitUsage(t *testing.T, node *e2e.Node, prefix string) (usage apitypes.TaskUsage) {
+	e2e.Await(t, "the usage of "+prefix, func() bool {
+		var view apitypes.UsageView
+		e2e.NoError(t, node.GetJSON(t.Context(), "/muster/v1/usage", &view))
+		for _, usage = range view.Tasks {
+			if strings.HasPrefix(usage.TaskID, prefix) {
+				return true
+			}
+		}
+		return false
+	})
+	return usage
 }
 
 func exists(path string) bool {
