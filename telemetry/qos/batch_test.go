@@ -225,6 +225,15 @@ func TestBatchTasksShareByRequestsNextToOneThatHasItsOwnCPU(t *testing.T) {
 	}
 }
 
+func TestSingleThreadKeepsItsRequestNextToATaskWithItsOwnCPU(t *testing.T) {
+	m := newBatchMachine(1, 2, simulatedJob{request: .65, cpus: []int{0}}, simulatedJob{request: .13, cpus: []int{0}},
+		simulatedJob{request: .05, cpus: []int{0, 1}})
+	m.run(time.Minute)
+	if lowest, _ := m.jobs[0].extremes(0); lowest < .65 {
+		t.Errorf("the job got %.2f CPUs, but requested 0.65", lowest)
+	}
+}
+
 func TestWindowsWithoutInformationLeaveTheWeights(t *testing.T) {
 	for name, tasks := range map[string][2]NonRevocable{
 		"the other task is starting":   {{CPUs: .6, Waited: 200 * time.Millisecond}, {Starting: true, Stalled: true}},

@@ -2,6 +2,7 @@ package qos
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -27,6 +28,12 @@ type corrections map[string]float64
 func (c corrections) next(busy []NonRevocable, perCPU float64, window time.Duration) corrections {
 	measured := slices.DeleteFunc(slices.Clone(busy), func(t NonRevocable) bool { return t.Starting })
 	fair := fairShares(measured, window)
+	// A task that exceeds its share even with about the lowest weight has CPUs that the others cannot reach.
+	competing := slices.DeleteFunc(slices.Clone(measured), func(t NonRevocable) bool {
+		return c[t.ID] < 1-maxCorrection && t.CPUs > fair[t.ID]
+	})
+	maps.Copy(fair, fairShares(competing, window))
+
 	gain := window.Seconds() / max(correctionTime, 2*window).Seconds()
 	next := make(corrections, len(measured))
 	lowest, highest := math.Inf(1), math.Inf(-1)
