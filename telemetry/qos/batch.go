@@ -132,6 +132,10 @@ func (b *batchClass) addLag(shortfall, window time.Duration) {
 	}
 	lag := b.lag + shortfall + b.bursts.collect(window)
 	b.bursts.deposit(max(minLag-lag, 0), window)
+	// Before Linux 6.6, a task that has run at idle priority can wait for seconds, whatever its new weight.
+	if lag > maxLag && b.bursts.earning > 0 {
+		b.bursts.postpone(lag - maxLag)
+	}
 	b.lag = min(max(lag, minLag), maxLag)
 }
 

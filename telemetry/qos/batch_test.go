@@ -17,6 +17,7 @@ type batchMachine struct {
 	service    float64 // the share of each CPU that the service wants
 	system     float64
 	jobs       []simulatedJob
+	stuck      bool // the kernel ignores the weight of the class
 
 	controller *Controller
 	decision   Decision
@@ -40,6 +41,9 @@ func newBatchMachine(seed uint64, cpus int, jobs ...simulatedJob) *batchMachine 
 // shares returns the CPUs that the service and each job get with the current weights.
 func (m *batchMachine) shares() (service float64, jobs []float64) {
 	w := m.decision.Batch.Weights
+	if m.stuck {
+		w.Class = 0
+	}
 	jobs = make([]float64, len(m.jobs))
 	for cpu := range m.cpus {
 		here := make([]float64, len(m.jobs))

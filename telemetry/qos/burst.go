@@ -10,6 +10,7 @@ const (
 	// maxBurst, it must fit in the 30 s over which a batch task gets its request.
 	burstHorizon = 20 * time.Second
 	maxBurst     = 4 * time.Second
+	maxDebt      = 8 * time.Second
 )
 
 // burstAccount lets services use all CPUs for a few seconds, for example to collect garbage, without promoting the batch
@@ -55,9 +56,14 @@ func (a *burstAccount) deposit(surplus, window time.Duration) {
 func (a *burstAccount) lend(shortfall time.Duration) time.Duration {
 	lent := min(shortfall, a.credit)
 	a.credit -= lent
-	a.debt += lent
-	a.installment = max(a.installment, a.debt.Seconds()/burstHorizon.Seconds())
+	a.postpone(lent)
 	return shortfall - lent
+}
+
+// postpone adds a shortfall to the debt.
+func (a *burstAccount) postpone(shortfall time.Duration) {
+	a.debt = min(a.debt+shortfall, maxDebt)
+	a.installment = max(a.installment, a.debt.Seconds()/burstHorizon.Seconds())
 }
 
 // collect removes the part of the debt that is due after a window, and returns it.

@@ -32,6 +32,19 @@ func TestShortBurstsPromoteOnlyAClassThatCouldNotCatchUp(t *testing.T) {
 	}
 }
 
+func TestJobCatchesUpIfItsPromotionTakesEffectLate(t *testing.T) {
+	m := newBatchMachine(1, 2, simulatedJob{request: 1, cpus: []int{0, 1}})
+	m.run(time.Minute)
+	m.service = 1
+	m.stuck = true
+	m.run(8 * time.Second)
+	m.stuck = false
+	m.run(time.Minute)
+	if lowest, _ := m.jobs[0].extremes(0); lowest < .95 {
+		t.Errorf("the job got %.3f of 1 CPU", lowest)
+	}
+}
+
 func TestCreditEndsWhenTheSpareCPUsAreRequested(t *testing.T) {
 	m := newBatchMachine(1, 2, simulatedJob{request: 1, cpus: []int{0, 1}})
 	m.run(time.Minute)
