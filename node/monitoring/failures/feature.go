@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -18,8 +17,6 @@ import (
 	"muster/node/api"
 	"muster/node/apitypes"
 	"muster/node/feature"
-	"muster/node/frameworks/placement"
-	"muster/node/frameworks/services"
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/registry"
@@ -126,51 +123,6 @@ func (f *Feature) Lead(t *feature.Term) {
 			}
 		}
 	})
-}
-
-func removesService(e *registry.Entry) bool {
-	return e.GetStore() == services.Store && e.Value == nil && strings.HasPrefix(e.GetKey(), services.DefinitionKeyPrefix)
-}
-
-// TrackDeletions records which services a user's request deletes. Only they lose their records: if a rollback removes a
-// service, its failures explain why. If the leader changes during a deletion, the records expire as usual.
-func (f *Feature) TrackDeletions(c services.Change) {
-	for id, next := range c {
-		if next == nil {
-			f.deleted.Store(id, time.Now())
-		} else {
-			f.deleted.Delete(id)
-		}
-	}
-}
-
-// isOrphan reports whether a record belongs to a service that a user has deleted.
-func (f *Feature) isOrphan(r record) (orphan bool) {
-	id := placement.ServiceOf(r.Task)
-	if _, deleted := f.deleted.Load(id); deleted && r.FrameworkPrincipal == acl.BuiltInPrincipal && r.FrameworkName == "marathon" {
-		key := services.DefinitionKeyPrefix + id[1:]
-		f.cfg.Terms.Read(func(s *registry.State) { orphan = s.Entry(services.Store, key) == nil })
-	}
-	return orphan
-}
-
-// pruneOrphans is like prune, but also deletes the records of removed services.
-func (f *Feature) pruneOrphans(tx *feature.Tx[record]) error {
-	records, err := tx.List()
-	for key, r := range records {
-		if f.isOrphan(r) {
-			tx.Delete(key)
-		}
-	}
-	for id, when := range f.deleted.Range {
-		if time.Since(when.(time.Time)) > maxAge {
-			f.deleted.CompareAndDelete(id, when)
-		}
-	}
-	if err != nil {
-		return err
-	}
-	return prune(tx)
 }
 
 func prune(tx *feature.Tx[record]) error {

@@ -203,3 +203,29 @@ func TestOnlyARequestedDeletionRemovesFailures(t *testing.T) {
 		}
 	}
 }
+
+func TestLeaderRemembersALimitedNumberOfDeletions(t *testing.T) {
+	f, r := newLeader(t), record{FrameworkName: "marathon", FrameworkPrincipal: acl.BuiltInPrincipal}
+	r.Task, r.Time = "oldest.instance-00000000-0000-0000-0000-000000000000", time.Now()
+	f.deleted.Store("/oldest", time.Now().Add(-time.Hour))
+	for i := range 2 * maxDeletions {
+		f.TrackDeletions(services.Change{fmt.Sprint("/web", i): nil})
+	}
+	for _, change := range []func(*feature.Tx[record]) error{
+		func(tx *feature.Tx[record]) error { tx.Put(keyOf("one", r), r); return nil }, f.pruneOrphans,
+	} {
+		if err := f.table.Update(t.Context(), change); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, err := f.table.List(); err != nil || len(got) != 0 {
+		t.Errorf("got %v, %v; want the record to be deleted before its service's deletion is forgotten", got, err)
+	}
+	remembered := 0
+	for range f.deleted.Range {
+		remembered++
+	}
+	if _, found := f.deleted.Load("/oldest"); found || remembered != maxDeletions {
+		t.Errorf("the leader remembers %d deletions (the oldest: %v), want the latest %d", remembered, found, maxDeletions)
+	}
+}
