@@ -26,11 +26,15 @@ const (
 	// be ready to take over as leader quickly.
 	maxIdleMemory = 128 << 20
 	minRegrowth   = 2 << 20 // bytes by which memory must grow before it is released again
+	// minWork is the CPU time of a busy period after which memory is released even if it has hardly grown. Otherwise the
+	// garbage of many such periods would add up to the allowed regrowth, which looks like a leak.
+	minWork = time.Second
 )
 
 // idleState tracks whether this process is idle.
 type idleState struct {
 	cpuUsed      time.Duration // CPU time at the last sample
+	worked       time.Duration // CPU time of the busy seconds since the last release
 	quietSeconds int
 	idle         bool
 	baseline     int // private memory in bytes after the last release; 0 until the next sample
@@ -39,9 +43,10 @@ type idleState struct {
 // sample is called once a second with the CPU time used so far. It reports whether to return free memory to the
 // operating system.
 func (s *idleState) sample(cpuUsed time.Duration, privateMemory func() int) (release bool) {
-	quiet := cpuUsed-s.cpuUsed <= quietCPU
+	used := cpuUsed - s.cpuUsed
 	s.cpuUsed = cpuUsed
-	if !quiet {
+	if used > quietCPU {
+		s.worked += used
 		s.quietSeconds, s.idle = 0, false
 		return false
 	}
@@ -53,8 +58,8 @@ func (s *idleState) sample(cpuUsed time.Duration, privateMemory func() int) (rel
 	switch {
 	case s.baseline == 0 && s.quietSeconds > idleAfter:
 		s.baseline = size
-	case s.baseline == 0, size > s.baseline+max(minRegrowth, s.baseline/8):
-		s.baseline = 0
+	case s.baseline == 0, size > s.baseline+max(minRegrowth, s.baseline/8), s.idle && s.worked >= minWork:
+		s.baseline, s.worked = 0, 0
 		return true
 	}
 	return false
@@ -88,6 +93,7 @@ func idleLoop(ctx context.Context, work <-chan struct{}, starting bool) {
 			s.quietSeconds, s.idle, started = 0, false, true
 		case <-tick.C:
 			if s.sample(cpuTime(), privateMemory) {
+				runtime.GC() // the contents of a sync.Pool survive one collection
 				debug.FreeOSMemory()
 			}
 			s.cpuUsed = cpuTime() // exclude the CPU time spent on releasing memory

@@ -22,8 +22,16 @@ func TestIdleDaemonReleasesMemory(t *testing.T) {
 		{"at rest", 1, 0, 20 * mb, 1, true},
 		{"nothing more to clean up", 100, 10 * time.Millisecond, 12 * mb, 0, true},
 		{"memory has grown", 10, 0, 22 * mb, 1, true},
+		{"still at rest", 10, 0, 22 * mb, 0, true},
+		{"a little work", 1, 60 * time.Millisecond, 23 * mb, 0, false},
+		{"hardly any garbage", 20, 0, 23 * mb, 0, true},
+		{"much work", 5, 200 * time.Millisecond, 23 * mb, 0, false},
+		{"its garbage, once", 100, 0, 23 * mb, 1, true},
 		{"work", 1, 60 * time.Millisecond, 22 * mb, 0, false},
 		{"large cluster", 10, 0, 700 * mb, 1, false},
+		{"large cluster at rest", 10, 0, 700 * mb, 0, false},
+		{"large cluster at work", 5, time.Second, 710 * mb, 0, false},
+		{"too little garbage for a large collection", 20, 0, 710 * mb, 0, false},
 	} {
 		cleaned := 0
 		for range step.seconds {
