@@ -246,7 +246,9 @@ func TestWindowsWithoutInformationLeaveTheWeights(t *testing.T) {
 		controller := New(Config{})
 		l := Sample{Window: 100 * time.Millisecond, Capacity: 2}
 		for i, task := range tasks {
-			task.ID, task.Batch, task.Request = fmt.Sprint(i), true, .25+.5*float64(i)
+			task.ID = fmt.Sprint(i)
+			task.Batch = true
+			task.Request = .25 + .5*float64(i)
 			l.NonRevocable = append(l.NonRevocable, task)
 		}
 		var weights map[string]float64

@@ -25,7 +25,8 @@ type burstAccount struct {
 
 // review starts a window. It reduces the credit to what the busy batch tasks could catch up on.
 func (a *burstAccount) review(l *Sample, d cpuDemand, busy []NonRevocable) {
-	perCPU, entitled, usable := d.entitlement(l), 0., math.Inf(1)
+	perCPU := d.entitlement(l)
+	entitled, usable := 0., math.Inf(1)
 	for _, t := range busy {
 		own := perCPU * t.Request
 		entitled += own

@@ -60,7 +60,8 @@ func TestCreditEndsWhenATaskCannotCatchUp(t *testing.T) {
 	l := &Sample{Window: time.Second, Capacity: 4}
 	l.NonRevocable = []NonRevocable{{Batch: true, Request: 1, CPUs: 1}}
 	a := burstAccount{credit: maxBurst, requests: 1}
-	if a.review(l, demandOf(l), l.NonRevocable); a.credit != 0 {
+	a.review(l, demandOf(l), l.NonRevocable)
+	if a.credit != 0 {
 		t.Errorf("credit = %v, although the task's only thread needs a whole CPU", a.credit)
 	}
 }
@@ -70,7 +71,8 @@ func TestSeveralServicesOnAFullNodeEarnNoCredit(t *testing.T) {
 	l.NonRevocable = []NonRevocable{{Batch: true, Request: 2, CPUs: 4}, {Request: 1}, {Request: 1}}
 	var a burstAccount
 	a.review(l, demandOf(l), l.NonRevocable[:1])
-	if a.deposit(time.Second, l.Window); a.credit != 0 {
+	a.deposit(time.Second, l.Window)
+	if a.credit != 0 {
 		t.Errorf("credit = %v, want 0", a.credit)
 	}
 }

@@ -63,7 +63,8 @@ func (f *Feature) forgetOldDeletions(now time.Time) {
 	}
 	newestFirst := slices.SortedFunc(maps.Keys(times), func(a, b string) int { return times[b].Compare(times[a]) })
 	for i, id := range newestFirst {
-		if now.Sub(times[id]) > maxAge || i >= maxDeletions && !f.isDefined(id) {
+		expired := now.Sub(times[id]) > maxAge
+		if expired || (i >= maxDeletions && !f.isDefined(id)) {
 			f.deleted.CompareAndDelete(id, times[id])
 		}
 	}
