@@ -99,14 +99,14 @@ func (r *rig) send(m *protocol.MasterToAgent) {
 
 func (r *rig) launch(f *mesos.FrameworkInfo, tasks ...*mesos.TaskInfo) {
 	r.t.Helper()
-	r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{Framework: f, Tasks: tasks}}})
-	r.settle()
+	r.group(f, nil, tasks...)
 }
 
-// group launches tasks as a task group under the given default executor.
+// group launches tasks as a task group under the given default executor, or as separate tasks if it is nil.
 func (r *rig) group(f *mesos.FrameworkInfo, e *mesos.ExecutorInfo, tasks ...*mesos.TaskInfo) {
 	r.t.Helper()
-	r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{Framework: f, Tasks: tasks, Executor: e}}})
+	run := &protocol.RunTask{Framework: f, Tasks: tasks, Executor: e, CpuClasses: new(true)}
+	r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: run}})
 	r.settle()
 }
 
