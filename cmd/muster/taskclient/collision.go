@@ -10,6 +10,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/node/client"
+	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/offers/acl"
 	"muster/offers/mesos"
@@ -23,6 +24,9 @@ func RejectNameCollision(ctx context.Context, nodes *client.Client, text string,
 	ctx, cancel := context.WithTimeout(ctx, serviceHintTimeout)
 	defer cancel()
 	id := t.GetTaskId().GetValue()
+	if err := rejectChanceMatch(ctx, nodes, text, t); err != nil {
+		return err
+	}
 	paths := collidingPaths(text, t)
 	if chosen, err := namedByTenant(ctx, nodes, t); err != nil {
 		return err
@@ -31,14 +35,9 @@ func RejectNameCollision(ctx context.Context, nodes *client.Client, text string,
 		paths = []string{appsPath + name, appsPath + serviceOfName(name), jobsPath + name}
 	}
 	for _, path := range paths {
-		target := url.URL{Path: path}
-		if strings.HasPrefix(path, appsPath) {
-			target.RawQuery = "pods=true"
-		}
-		err := nodes.GetJSON(ctx, target.String(), &struct{}{})
+		err := lookUp(ctx, nodes, path)
 		if err == nil {
-			return fmt.Errorf("%q names a service or job, but also matches the unrelated task %s: "+
-				"use a task's ID, which `muster task list` shows", text, id)
+			return collisionError(text, id)
 		}
 		if (cli.HasStatus(err, http.StatusServiceUnavailable) || ctx.Err() != nil) && !matchesTenantName(text, t) && placement.ServiceOf(id) != "" {
 			return nil // a service's task name must work at a site that is offline
@@ -48,6 +47,42 @@ func RejectNameCollision(ctx context.Context, nodes *client.Client, text string,
 		}
 	}
 	return nil
+}
+
+// rejectChanceMatch returns an error if text is a name such as "db", which has matched the random end of an ID because
+// its own service or job has no task. If the lookup fails, the match counts, so that an offline site can use it.
+func rejectChanceMatch(ctx context.Context, nodes *client.Client, text string, t *mesos.Task) error {
+	id := t.GetTaskId().GetValue()
+	isHex := strings.Trim(text, "0123456789abcdef") == ""
+	if !isHex || text == id || text == t.GetName() || !strings.HasSuffix(id, text) {
+		return nil
+	}
+	home, err := cli.Home(ctx, nodes)
+	if err != nil {
+		return err
+	}
+	service := definition.Path(home.Path(text), "/")
+	if namesService(service, id) {
+		return nil
+	}
+	if lookUp(ctx, nodes, appsPath+service[1:]) == nil || lookUp(ctx, nodes, jobsPath+home.Job(text)) == nil {
+		return collisionError(text, id)
+	}
+	return nil
+}
+
+// lookUp returns nil if the service or job at an API path exists.
+func lookUp(ctx context.Context, nodes *client.Client, path string) error {
+	target := url.URL{Path: path}
+	if strings.HasPrefix(path, appsPath) {
+		target.RawQuery = "pods=true"
+	}
+	return nodes.GetJSON(ctx, target.String(), &struct{}{})
+}
+
+func collisionError(text, id string) error {
+	return fmt.Errorf("%q names a service or job, but also matches the unrelated task %s: "+
+		"use a task's ID, which `muster task list` shows", text, id)
 }
 
 const (

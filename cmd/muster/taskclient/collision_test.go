@@ -30,7 +30,7 @@ func TestServiceIDDoesNotSelectJobNamedLikeInstance(t *testing.T) {
 func TestServiceNameDoesNotSelectAnotherGroupsTask(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
-		case "/v2/apps/db", "/v2/apps/db.1", "/v2/apps/retail/db", "/v1/jobs/backup",
+		case "/v2/apps/db", "/v2/apps/db.1", "/v2/apps/retail/db", "/v1/jobs/backup", "/v1/jobs/cafe",
 			"/v2/apps/shop.example", "/v2/apps/retail/web", "/v1/jobs/retail.backup":
 			fmt.Fprint(w, "{}")
 		case "/v2/apps/unknown":
@@ -55,6 +55,9 @@ func TestServiceNameDoesNotSelectAnotherGroupsTask(t *testing.T) {
 		{"retail/db", "retail_db" + instance + "db.1", "db", true},
 		{"sidecar", "shop_pod" + instance + "sidecar.1", "sidecar", true},
 		{"default/web", "pod-1", "default/web", true},
+		{"26db", "wget.c71b26db", "wget", true},
+		{"db", "wget.c71b26db", "wget", false},
+		{"cafe", "wget.c71bcafe", "wget", false},
 		{"db", "shop_pod" + instance + "db.1", "db", false},
 		{"db.1", "shop_pod" + instance + "mydb.1", "mydb", false},
 		{"backup", "shop_pod" + instance + "backup.1", "backup", false},

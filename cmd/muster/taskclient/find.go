@@ -94,10 +94,10 @@ func (f *Finder) findInCluster(text string) (*mesos.Task, error) {
 	return t, err
 }
 
-// ExpandName returns the ID of a service in the user's group if text is its short name, and matches no task itself.
+// ExpandName returns the ID of a service in the user's group if text is its short name, and names no task itself.
 func ExpandName(ctx context.Context, nodes *client.Client, all *master.Response_GetTasks, text string) (string, error) {
 	matches := func(name string) bool {
-		_, err := pickNamed(all, "", name)
+		_, err := pickByWholeName(all, "", name)
 		return !IsNoTask(err)
 	}
 	if matches(text) {
@@ -126,17 +126,37 @@ func PickSelected(all *master.Response_GetTasks, on *resolve.Selection, framewor
 	return nil, err
 }
 
-// pickNamed first looks for a task with an ID or name, and then for a task whose ID text abbreviates.
+// pickNamed first looks for a task that text names, and then for a task whose ID it abbreviates. The order matters
+// because IDs are random: one in 256 ends in "db".
 func pickNamed(all *master.Response_GetTasks, framework, text string) (*mesos.Task, error) {
-	t, err := pickTask(all, framework, text)
-	known := slices.Concat(all.GetTasks(), all.GetUnreachableTasks(), all.GetCompletedTasks())
-	live := slices.DeleteFunc(slices.Clone(known), func(t *mesos.Task) bool { return t.GetState().Terminal() })
-	for _, list := range [][]*mesos.Task{live, known} {
-		if errors.Is(err, errNoTask) {
-			t, err = pickByAbbreviation(list, framework, text)
-		}
+	if t, err := pickByWholeName(all, framework, text); !IsNoTask(err) {
+		return t, err
 	}
-	return t, err
+	return pickPreferringLive(knownTasks(all), framework, text)
+}
+
+// pickByWholeName looks for a task by its ID, its name or the ID of its service.
+func pickByWholeName(all *master.Response_GetTasks, framework, text string) (*mesos.Task, error) {
+	if t, err := pickTask(all, framework, text); !IsNoTask(err) {
+		return t, err
+	}
+	ofService := slices.DeleteFunc(knownTasks(all), func(t *mesos.Task) bool {
+		return !namesService(text, t.GetTaskId().GetValue())
+	})
+	return pickPreferringLive(ofService, framework, text)
+}
+
+func knownTasks(all *master.Response_GetTasks) []*mesos.Task {
+	return slices.Concat(all.GetTasks(), all.GetUnreachableTasks(), all.GetCompletedTasks())
+}
+
+// pickPreferringLive is pickByAbbreviation, but considers terminated tasks only if no other task matches.
+func pickPreferringLive(list []*mesos.Task, framework, text string) (*mesos.Task, error) {
+	live := slices.DeleteFunc(slices.Clone(list), func(t *mesos.Task) bool { return t.GetState().Terminal() })
+	if t, err := pickByAbbreviation(live, framework, text); !IsNoTask(err) {
+		return t, err
+	}
+	return pickByAbbreviation(list, framework, text)
 }
 
 // SelectTasks returns all without the tasks on other nodes.
@@ -216,13 +236,18 @@ func Abbreviates(short, id string) bool {
 	if start, end, ok := strings.Cut(short, "…"); ok && end != "" {
 		return strings.HasPrefix(id, start) && strings.HasSuffix(id, end)
 	}
-	if placement.ServiceOf(id) == "/"+strings.TrimPrefix(short, "/") {
+	if namesService(short, id) {
 		return true
 	}
 	if uuidStart.MatchString(short) && (strings.Contains(id, "."+short) || strings.Contains(id, ".instance-"+short)) {
 		return true
 	}
 	return short != "" && strings.HasSuffix(id, short)
+}
+
+// namesService reports whether text is the ID of the service that has the task ID id.
+func namesService(text, id string) bool {
+	return placement.ServiceOf(id) == "/"+strings.TrimPrefix(text, "/")
 }
 
 // pickByAbbreviation returns the single task whose ID matches the abbreviation in text.

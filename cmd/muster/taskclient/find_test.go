@@ -41,6 +41,21 @@ func TestServiceIDSelectsItsTask(t *testing.T) {
 	}
 }
 
+func TestServiceIDWinsOverTheEndOfAnID(t *testing.T) {
+	const own, other = "db.instance-3cd6a424-bf91-4d81-8126-dc828e60abb6.postgres.1", "wget.c71b26db"
+	task := func(id string, state mesos.TaskState) *mesos.Task {
+		return &mesos.Task{TaskId: &mesos.TaskID{Value: &id}, State: &state}
+	}
+	for _, state := range []mesos.TaskState{mesos.TaskState_TASK_RUNNING, mesos.TaskState_TASK_FAILED} {
+		all := &master.Response_GetTasks{Tasks: []*mesos.Task{task(other, mesos.TaskState_TASK_RUNNING), task(own, state)}}
+		for text, want := range map[string]string{"db": own, "6db": other} {
+			if got, err := pickNamed(all, "", text); got.GetTaskId().GetValue() != want {
+				t.Errorf("%q next to a task in %s: got %v, %v, want %s", text, state, got, err, want)
+			}
+		}
+	}
+}
+
 func TestTasksAreFoundByIDOrUniqueName(t *testing.T) {
 	task := func(framework, id, name string) *mesos.Task {
 		return &mesos.Task{FrameworkId: &mesos.FrameworkID{Value: &framework}, TaskId: &mesos.TaskID{Value: &id}, Name: &name}
