@@ -105,6 +105,9 @@ func (s *Scheduler) describeLeftCopy(sv *Service, live *Instance) Difference {
 func (s *Scheduler) keepLiveCopy(sv *Service, live *Instance) {
 	s.standbys.retain(sv.copies.bySource()[live.ID()]...) // they may be newer
 	live.Generation = generation.Resumed(sv.evidenceFor(live).Generation)
+	if _, listed := sv.volume.listed[live.ID()]; listed {
+		live.Provisional = false // the node may have shelved it, and can then install it but not adopt it
+	}
 	s.recoverer.acceptCopy(live)
 	s.storeInstance(live)
 	s.changed[sv.id] = true
