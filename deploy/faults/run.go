@@ -262,6 +262,9 @@ func (t *trial) finishBuiltin(ctx context.Context) error {
 		return nil
 	}
 	t.requests.Wait()
+	if err := t.builtin.Journal.EndCrashes(); err != nil {
+		return err
+	}
 	var succeeded []history.WorkloadEvent
 	t.await(ctx, "services and jobs did not converge", func() (err error) {
 		succeeded, err = t.builtin.Converged(ctx)

@@ -31,7 +31,7 @@ const requestInterval = 1500 * time.Millisecond
 // These are the commands of the tasks. The database writes a random marker into an empty volume, and exits if the disk
 // is full. On releases that do not provide an instance index, it reports the index as "-". It locks a file
 // outside the nodes' disks, which detects a second process with the same data. It crashes after 15 seconds, so
-// that some crashes happen while its node has no leader.
+// that some crashes happen while its node has no leader. See Journal.EndCrashes.
 const (
 	databaseCommand = `sleep $DELAY; test -s data/mark || cat /proc/sys/kernel/random/uuid >data/mark
 		test -s data/mark || exit 1
@@ -39,7 +39,8 @@ const (
 		exec 9>>` + journalDirInTask + `/lock-$(cat data/mark)
 		flock -n -E 42 9; test $? = 42 &&
 			echo "` + history.Duplicate + ` /db ${MUSTER_INSTANCE:--} $(cat data/mark)" >>` + journalInTask + `
-		sleep 15; exit 1`
+		sleep 15; test -e ` + journalDirInTask + `/` + noCrashesName + ` && exec sleep 9999
+		exit 1`
 	jobCommand = `echo "` + history.Started + ` $METRONOME_JOB_ID $METRONOME_RUN_ID" >>` + journalInTask + `
 		sleep 2
 		echo "` + history.Finished + ` $METRONOME_JOB_ID $METRONOME_RUN_ID" >>` + journalInTask

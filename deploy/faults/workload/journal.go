@@ -12,6 +12,7 @@ import (
 
 const (
 	journalName      = "journal"
+	noCrashesName    = "no-crashes"
 	journalDirInTask = "/notes"
 	journalInTask    = journalDirInTask + "/" + journalName
 )
@@ -36,6 +37,11 @@ func (j Journal) MachinesLost() error {
 	}
 	_, err = fmt.Fprintln(f, history.MachinesLost)
 	return errors.Join(err, f.Close())
+}
+
+// EndCrashes tells the database to keep running. The deployment of a version that keeps crashing never finishes.
+func (j Journal) EndCrashes() error {
+	return os.WriteFile(filepath.Join(j.Dir, noCrashesName), nil, 0o644)
 }
 
 // Read returns the journal's lines.
