@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -10,6 +11,7 @@ import (
 
 	"muster/node/agent/diskspace"
 	"muster/node/agent/loop"
+	"muster/node/agent/operations"
 	"muster/node/agent/trash"
 	"muster/offers/extension/generation"
 	"muster/offers/mesos"
@@ -18,6 +20,10 @@ import (
 const (
 	trashAgeInterval   = 10 * time.Minute
 	trashSpaceInterval = 5 * time.Second
+
+	// An undelete waits for the node's operations on other volumes.
+	undeleteWait     = 10 * time.Second
+	undeleteInterval = 100 * time.Millisecond
 )
 
 // watchTrash expires the trash, and keeps it from filling additional disks. The work directory's reserve is left to
@@ -83,6 +89,20 @@ func (a *Agent) Undelete(ctx context.Context, e trash.Entry) error {
 	if v, err := a.volumes.Locate(e.Location); err == nil && e.Restoring && v.History.Lineage == e.History.Lineage {
 		return a.volumes.FinishUndelete(v, e)
 	}
+
+	err := a.tryUndelete(ctx, r, e)
+	for start := time.Now(); errors.Is(err, operations.ErrBusy) && time.Since(start) < undeleteWait; {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(undeleteInterval):
+			err = a.tryUndelete(ctx, r, e)
+		}
+	}
+	return err
+}
+
+func (a *Agent) tryUndelete(ctx context.Context, r *mesos.Resource, e trash.Entry) error {
 	_, err := loop.Query(ctx, a.loop, func(answer func(any, error)) {
 		a.operations.Undelete(r, e, a.waitingClaims(), func(err error) {
 			a.reportCapacityChange()

@@ -89,6 +89,23 @@ func TestUndeleteTakesNothingFromOthers(t *testing.T) {
 	})
 }
 
+func TestUndeleteWaitsForPendingOperations(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, nil).ready()
+		defer r.end()
+		e := r.trashVolume()
+		slowDisk := make(chan struct{})
+		r.agent.operations.Disks.Do("", func() { <-slowDisk })
+		time.AfterFunc(3*time.Second, func() { close(slowDisk) })
+		r.apply("e", createOp(volumeResource(t, "v2")))
+		synctest.Wait()
+		if err := r.agent.Undelete(t.Context(), e); err != nil || !exists(r.preciousFile()) {
+			t.Errorf("while another volume is being created: got %v, want the volume with its data", err)
+		}
+		<-slowDisk
+	})
+}
+
 func TestTrashIsErasedAfterADayOrForSpace(t *testing.T) {
 	for _, reason := range []string{"age", "reserve", "copy"} {
 		synctest.Test(t, func(t *testing.T) {
