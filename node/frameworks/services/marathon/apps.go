@@ -127,10 +127,12 @@ func (a *API) listApps(w http.ResponseWriter, r *http.Request) error {
 }
 
 // visibleAsApp returns a predicate that reports whether a definition is listed under /v2/apps. Pods are listed only
-// with pods=true, a muster extension.
+// with pods=true, a muster extension. The scheduler also has a definition for each group volume that it tracks.
 func (a *API) visibleAsApp(r *http.Request) func(*definition.App) bool {
 	pods, g := flag(r, "pods", false), a.grant(r)
-	return func(d *definition.App) bool { return d != nil && (d.Pod == nil || pods) && g.Covers(d.ID) }
+	return func(d *definition.App) bool {
+		return d != nil && (d.Pod == nil || pods) && services.GroupVolumePath(d.ID) == "" && g.Covers(d.ID)
+	}
 }
 
 // status returns one app, or for an ID of the form GROUP/* all apps below the group.
@@ -204,7 +206,7 @@ func (a *API) updateApp(w http.ResponseWriter, r *http.Request, id string) error
 	}
 	return a.submit(w, r, func(s *services.Scheduler, _ time.Time) (services.Update, error) {
 		old := s.App(id)
-		if old == nil && r.Method == http.MethodPatch {
+		if old == nil && r.Method == http.MethodPatch || old != nil && services.GroupVolumePath(id) != "" {
 			return services.Update{}, unknown(id)
 		}
 		if old != nil && !a.visibleAsApp(r)(old) {

@@ -38,3 +38,17 @@ func TestMessagesNameGroupVolumesByTheirPaths(t *testing.T) {
 		t.Errorf("got the moves %+v", seen.Moves)
 	}
 }
+
+func TestGroupVolumeIsNoApp(t *testing.T) {
+	api, _ := startAPIWithPolicy(t, map[string][]byte{
+		"volume/shop/@compose@a": []byte(`{"group":"/shop","name":"compose/a"}`),
+		"move/m":                 []byte(`{"id":"m","service":"/shop/@compose@a","kind":"restore","phase":"failed"}`),
+	}, placement.Policy{Cluster: placement.EmptyCluster{}, GroupVolumes: &placement.GroupVolumes{}})
+	const app = "/v2/apps/shop/@compose@a"
+	for _, call := range []string{
+		"GET " + app, "DELETE " + app, "POST " + app + "/restart", "GET " + app + "/tasks", "DELETE " + app + "/tasks",
+		"GET " + app + "/versions/1", "POST " + app + "/pause", "POST " + app + "/rebalance", "PATCH " + app, "PUT " + app,
+	} {
+		expect(t, api, exchange{call, `{"instances":0}`, 404, "does not exist"})
+	}
+}
