@@ -1,6 +1,7 @@
 package testbed
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -130,7 +131,8 @@ func (m *Machine) separatingFlags() []string {
 	return append(flags, "--hostname", m.Name)
 }
 
-// Purge stops the daemon, and then its tasks and network processes, which would otherwise keep running.
+// Purge stops the daemon, and then its tasks and network processes, which would otherwise keep running. It also
+// fails if the daemon has recovered from a panic, which a caller that retries would not notice.
 func (m *Machine) Purge() error {
 	if m.Process == nil {
 		return nil
@@ -141,7 +143,21 @@ func (m *Machine) Purge() error {
 	}
 	stopErr := m.Stop()
 	_, err := m.Run(context.Background(), args...)
-	return errors.Join(stopErr, err)
+	return errors.Join(stopErr, err, m.findPanic())
+}
+
+// findPanic returns the first panic in the daemon's log as an error.
+func (m *Machine) findPanic() error {
+	text, err := os.ReadFile(m.Log)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	for line := range bytes.Lines(text) {
+		if bytes.Contains(line, []byte(" level=ERROR ")) && bytes.Contains(line, []byte(" panic=")) {
+			return fmt.Errorf("the daemon of %s has panicked: %s", m.Name, bytes.ReplaceAll(line, []byte(`\n`), []byte("\n")))
+		}
+	}
+	return err
 }
 
 // LogTail returns the end of the daemon's log.
