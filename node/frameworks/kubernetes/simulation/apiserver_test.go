@@ -59,6 +59,7 @@ type kube struct {
 	volumeNodes map[string]string    // node name by volume name
 	stopsAt     map[string]time.Time // by UID of a terminating pod
 	killed      map[string]bool      // by UID of a pod whose task was killed
+	resized     map[string]bool      // by pod UID
 	admitted    map[string]*executor // the executor that last ran a task, by pod UID
 	warnings    map[string]string    // by UID
 	evictsAt    map[string]time.Time // by name of a node that is not ready
@@ -69,7 +70,7 @@ type kube struct {
 func newKube(w *world) *kube {
 	return &kube{
 		w: w, volumeNodes: map[string]string{}, stopsAt: map[string]time.Time{}, killed: map[string]bool{},
-		warnings: map[string]string{}, admitted: map[string]*executor{},
+		warnings: map[string]string{}, admitted: map[string]*executor{}, resized: map[string]bool{},
 		evictsAt: map[string]time.Time{}, customized: map[[2]string]bool{},
 	}
 }

@@ -92,5 +92,6 @@ func (k *kube) resize(p *object.Pod, cpus object.Quantity) {
 		return // the pod might never fit
 	}
 	p.Spec.Containers = containers(cpus)
+	k.resized[p.UID] = true
 	k.pods.put(p.UID, p)
 }

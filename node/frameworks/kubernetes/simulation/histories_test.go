@@ -118,7 +118,7 @@ func (w *world) converged() bool {
 		reservations += m.total.Reserved().Parts()
 	}
 	for _, p := range k.pods.items {
-		if p.Status.Containers == nil { // never resized
+		if !k.resized[p.UID] || p.Spec.NodeName == "" {
 			continue
 		}
 		if w.charged(p) < p.AllocatedRequests().CPU.Milli() {
