@@ -51,7 +51,7 @@ test-kubernetes test-kubernetes-policy test-kubernetes-everyday: muster
 
 # Runs the Kubernetes scenarios, or one: make test-kubernetes-scenarios RUN=Node.
 test-kubernetes-scenarios: muster
-	@deploy/e2e/kubernetes/install-metrics-server.sh
+	@deploy/deps.sh kubernetes && deploy/e2e/kubernetes/install-metrics-server.sh && deploy/e2e/kubernetes/install-earlier.sh
 	$(CHECK_TEST) -timeout 3h -v -tags kubernetes -run '^TestKubernetes$(RUN)' ./deploy/e2e/kubernetes
 
 # Runs the scenario that follows the manual's Kubernetes page from a machine that is not a node.
