@@ -134,11 +134,12 @@ func (sv *Service) downForUpdate(i *Instance) bool {
 // excusedFromRollout reports whether a rollout continues regardless of an instance that is down. That is the case if its
 // node is skipped or was broken, or if it has failed before its wave.
 func (sv *Service) excusedFromRollout(i *Instance) bool {
-	skipped := sv.rolloutSkips(i.Agent) || sv.wasBroken(i.Agent)
+	skipped, broken := sv.rolloutSkips(i.Agent), sv.wasBroken(i.Agent)
+	stopsAsPlanned := i.Phase() == instance.Stopping && !i.Failing
 	if sv.inRollout() {
-		return skipped || !sv.canaryIndexes[i.Index] && (i.Phase() != instance.Stopping || i.Failing)
+		return skipped || (broken || !sv.canaryIndexes[i.Index]) && !stopsAsPlanned
 	}
-	return skipped && sv.upToDate(i) && (i.Phase() != instance.Stopping || i.Failing)
+	return (skipped || broken) && sv.upToDate(i) && !stopsAsPlanned
 }
 
 // awaitsImages reports whether a ready instance without a running replacement must wait until its node has the new
