@@ -198,6 +198,7 @@ type Summary struct {
 	Exited       Exits
 	Retry        time.Time // the latest end of a backoff, which may have passed
 	NoNode       string    // why a global service has no node to run on, or ""
+	Uncounted    bool      // a global service's deployment has not reached it, so its number of instances is unknown
 	Unresolved   string    // as in GlobalStatus
 
 	Obstacle      *placement.Obstacle // why the wait cannot end, or nil
@@ -244,6 +245,7 @@ func (sv *Service) summary(now time.Time) Summary {
 	if out.Waiting {
 		out.QuotaShortage = sv.policy.QuotaShortage(sv.id, sv.nextCharge())
 	}
+	out.Uncounted = out.Changing && sv.App.IsGlobal() && sv.global == nil
 	mayBeEmpty := func(name string) bool { return name != pool.All && sv.policy.IsTemporaryPool(name) }
 	if a := sv.Active; sv.global != nil && a != nil && a.IsGlobal() && a.Instances == 0 &&
 		!slices.ContainsFunc(a.Pools, mayBeEmpty) {

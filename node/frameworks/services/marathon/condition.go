@@ -72,7 +72,7 @@ func conditionOf(a assessment, now time.Time) ServiceCondition {
 	troubled := stuck || a.Problem != "" || a.Failing || a.Ill > 0 || a.Unresponsive > 0
 	troubled = troubled || a.Verdict.Failed()
 	wanted := a.wanted()
-	unfinished := a.Fresh != wanted || a.Old > 0 || a.Verdict.Pending()
+	unfinished := a.Fresh != wanted || a.Old > 0 || a.Verdict.Pending() || a.Uncounted
 
 	switch {
 	case a.Changing && !troubled && unfinished: // otherwise it waits for other services

@@ -235,6 +235,10 @@ func (a assessment) why(machines []placement.Machine, holders placement.Holders)
 
 // progress describes how many of a service's instances are ready.
 func progress(s services.Summary) string {
+	if s.Uncounted && s.Old == 0 {
+		return "waiting for the earlier steps of its deployment"
+	}
+
 	text := fmt.Sprintf("%d of %d ready", s.Fresh, s.App.Instances)
 	if s.Old > 0 {
 		text += fmt.Sprintf(", %d on an older version", s.Old)
