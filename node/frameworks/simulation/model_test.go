@@ -57,7 +57,7 @@ type attempt struct {
 	reports     []report // latest status that the scheduler received for each task
 	reportedIn  uint64   // the last term in which the scheduler received a status
 	wasLost     bool     // the task was reported as unreachable or unknown at some point
-	cutOff      bool     // the latest status says that its agent is unreachable or unknown
+	cutOff      bool     // the latest status says that its agent is unreachable or unknown, or is gone with its volumes
 	killed      bool     // the scheduler has decided to kill the task
 	killAllowed bool     // a user has requested the kill
 	finished    bool     // the task was reported as successful
@@ -100,7 +100,8 @@ func (w *world) recordUpdates(b *batch, each func(*attempt)) {
 		a.reportedIn = w.term
 		r.ready = r.ready || s.GetCheckStatus().GetHttp().GetStatusCode() != 0
 		a.wasLost = a.wasLost || r.state == mesos.TaskState_TASK_UNREACHABLE || r.state == mesos.TaskState_TASK_UNKNOWN
-		a.cutOff = s.GetState() == mesos.TaskState_TASK_UNREACHABLE || s.GetState() == mesos.TaskState_TASK_UNKNOWN
+		a.cutOff = s.GetState() == mesos.TaskState_TASK_UNREACHABLE || s.GetState() == mesos.TaskState_TASK_UNKNOWN ||
+			s.GetState() == mesos.TaskState_TASK_GONE_BY_OPERATOR && w.hasVolumes(a)
 		each(a)
 	}
 }

@@ -85,6 +85,10 @@ func (w *world) definitionOf(a *attempt) *definition.App {
 	return w.serviceModels[a.owner].versions[a.version()]
 }
 
+func (w *world) hasVolumes(a *attempt) bool {
+	return w.serviceModels[a.owner] != nil && w.definitionOf(a) != nil && w.definitionOf(a).IsResident()
+}
+
 func (w *world) isGlobal(a *attempt) bool {
 	return w.definitionOf(a) != nil && w.definitionOf(a).IsGlobal()
 }
