@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/node/frameworks/services"
 	"muster/offers/mesos"
 	"muster/offers/mesos/maintenance"
 	"muster/offers/mesos/master"
@@ -82,9 +83,24 @@ func (n *node) markGone() {
 		ids = []string{n.id}
 	}
 	for _, id := range ids {
-		n.w.operate(&master.Call{Type: master.Call_MARK_AGENT_GONE.Enum(), MarkAgentGone: &master.Call_MarkAgentGone{
-			AgentId: &mesos.AgentID{Value: &id},
-		}})
+		n.w.markGone(id)
+	}
+}
+
+func (w *world) markGone(agent string) {
+	w.operate(&master.Call{Type: master.Call_MARK_AGENT_GONE.Enum(), MarkAgentGone: &master.Call_MarkAgentGone{
+		AgentId: &mesos.AgentID{Value: &agent},
+	}})
+}
+
+// removeAgainAfterRecovery repeats the removal of the nodes with standby copies, which a restored snapshot has undone.
+// Such a copy is reported as stale, and is not replaced while its node may return.
+func (w *world) removeAgainAfterRecovery() {
+	for _, v := range w.scheduler().Volumes(nil) {
+		unreachable := w.registry.Agent(v.Agent).GetStatus() == registry.Agent_UNREACHABLE
+		if v.State == services.Standby && unreachable && w.goneAgents[v.Agent] {
+			w.markGone(v.Agent)
+		}
 	}
 }
 

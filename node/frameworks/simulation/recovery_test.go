@@ -137,6 +137,7 @@ func (w *world) finishData() {
 			return d.What
 		}
 		w.wipeLost()
+		w.removeAgainAfterRecovery()
 		w.reuniteProject()
 		for _, id := range w.serviceIDs {
 			status, _, exists := w.scheduler().Service(w.wallClock(), id)

@@ -230,6 +230,9 @@ func (w *world) startFromCopy(now time.Time, r services.MoveRequest) error {
 	}
 	earlier := w.scheduler().Moves()
 	m, err := w.startRecovery(now, r)
+	if m.Kind == protection.Restore { // there is no standby copy, so the recovery uses a backup
+		w.userRestores[r.Service] = true
+	}
 	repeated := slices.ContainsFunc(earlier, func(e protection.Move) bool { return e.ID == m.ID })
 	if r.Kind == protection.Recovery && m.From != nil && !repeated {
 		w.checkRecoveryChoice(w.created[m.From.Volumes[0].ID], w.created[current.Volumes[0].ID])
