@@ -20,7 +20,9 @@ source=$(../../deploy/e2e/kubernetes/module.sh "$version")
 
 export CGO_ENABLED=0 GOFLAGS="-mod=mod -buildvcs=false -trimpath"
 # Optimization would lengthen the build by more than it would shorten the run.
-set -- -gcflags 'all=-N -l -dwarf=false' -ldflags "-s -w -X k8s.io/component-base/version.gitVersion=$version"
+stamp="-X k8s.io/component-base/version.git"
+set -- -gcflags 'all=-N -l -dwarf=false' \
+	-ldflags "-s -w ${stamp}Version=$version ${stamp}Major=1 ${stamp}Minor=$(echo "$version" | cut -d. -f2)"
 images=k8s.io/kubernetes/test/images
 go test -c -vet=off "$@" -o out/e2e.test k8s.io/kubernetes/test/e2e
 go build "$@" -o out/ github.com/onsi/ginkgo/v2/ginkgo k8s.io/sample-apiserver $images/agnhost $images/nonewprivs
