@@ -56,6 +56,9 @@ func (s *Scheduler) AttachVolumes(now time.Time, id string, index int, machines 
 		return err
 	}
 	s.recoverer.prepareAttach(now, sv, i, index)
+	if s.recoverer.current != nil && orphaned { // since the state was saved, its copies may have followed other volumes
+		s.standbys.retain(sv.copies.bySource()[i.ID()]...)
+	}
 	s.backups.followAttach(now, sv, i, index)
 	sv.promoteVolumes(i, index)
 	spare, displacedTo := true, i.Index

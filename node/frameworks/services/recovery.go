@@ -94,6 +94,7 @@ func Recover(now time.Time, state *registry.State, held []recovery.HeldOperation
 			s.recoverer.storeSighting(&recovery.Sighting{Instance: i, Peer: peer, Verdict: recovery.Unreported})
 		}
 	}
+	s.standbys.markUntrimmed()
 	s.write(recoveryKey, r)
 	writes, _, _ := s.TakeOutput()
 	return writes, nil

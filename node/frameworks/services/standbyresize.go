@@ -32,6 +32,19 @@ func (sv *Service) mustResize(c *protection.Standby) bool {
 	return sv.copies.byID[c.Copy.ID()] == c && (c.Untrimmed || sv.mustGrow(c))
 }
 
+// markUntrimmed is for a recovered state, which lacks the moves that have reserved resources next to a copy since.
+func (sb *standbys) markUntrimmed() {
+	for _, id := range slices.Sorted(maps.Keys(sb.services)) {
+		copies := sb.services[id].copies.byID
+		for _, copyID := range slices.Sorted(maps.Keys(copies)) {
+			if c := copies[copyID]; !isGroupVolume(id) {
+				c.Untrimmed = true
+				sb.store(c)
+			}
+		}
+	}
+}
+
 func (sv *Service) mustGrow(c *protection.Standby) bool {
 	return c.Following && sv.wantsStandby() && c.MissingSpace(sv.App) > 0
 }
@@ -42,7 +55,8 @@ func (sb *standbys) resize(sv *Service, c *protection.Standby, b *placement.Batc
 	if !sv.mustResize(c) || !sb.recordSizes(sv, c, b.OfferedVolumes(id, agent)) {
 		return
 	}
-	if c.Untrimmed && b.TrimReservation(id, agent) {
+	mayBeLive := sb.recoverer.recoveryHold(sv, c.Copy.Index) != ""
+	if c.Untrimmed && !mayBeLive && b.TrimReservation(id, agent) {
 		c.Untrimmed = false
 		sb.store(c)
 	}

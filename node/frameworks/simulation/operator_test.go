@@ -93,12 +93,13 @@ func (w *world) markGone(agent string) {
 	}})
 }
 
-// removeAgainAfterRecovery repeats the removal of the nodes with standby copies, which a restored snapshot has undone.
-// Such a copy is reported as stale, and is not replaced while its node may return.
-func (w *world) removeAgainAfterRecovery() {
+// removeLostStandbyNodes removes the nodes with standby copies that will not return, also if a restored snapshot has
+// undone their removal. Such a copy is reported as stale, and is not replaced while its node may return.
+func (w *world) removeLostStandbyNodes() {
 	for _, v := range w.scheduler().Volumes(nil) {
 		unreachable := w.registry.Agent(v.Agent).GetStatus() == registry.Agent_UNREACHABLE
-		if v.State == services.Standby && unreachable && w.goneAgents[v.Agent] {
+		exists := slices.ContainsFunc(w.nodes, func(n *node) bool { return slices.Contains(n.ids, v.Agent) })
+		if v.State == services.Standby && unreachable && (w.goneAgents[v.Agent] || !exists) {
 			w.markGone(v.Agent)
 		}
 	}

@@ -349,6 +349,7 @@ func (w *world) pendingStandby() string {
 
 // deleteAllData also wipes the orphans that a restored snapshot or a node that was declared gone can leave.
 func (w *world) deleteAllData() string {
+	w.restoreNodes() // a drain may have waited for an instance
 	restored := slices.ContainsFunc(w.scenario.steps, func(s step) bool { return s.op == "recover" })
 	for _, v := range w.scheduler().Volumes(w.machines()) {
 		if v.State == services.Orphaned && (restored || w.wasGone(v.Agent)) {
