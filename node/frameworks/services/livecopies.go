@@ -27,7 +27,11 @@ func (u updater) adoptLiveCopies() {
 	}
 	for _, agent := range u.agentsWithData() {
 		if m, known := u.agentTable.byID[agent]; known && !taken[agent] && !taken[m.Host] {
-			u.adoptCopyOn(u.now, u.highestIndex(-1)+1, m.Node)
+			since := u.now
+			if r := u.recoverer.current; r != nil && u.recoverer.awaitsLists() { // it may have moved, so it is not accepted yet
+				since = r.Time
+			}
+			u.adoptCopyOn(since, u.highestIndex(-1)+1, m.Node)
 			taken[agent], taken[m.Host] = true, true
 		}
 	}
