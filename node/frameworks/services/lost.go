@@ -138,7 +138,7 @@ const settingsWait = 15 * time.Minute
 func (mv *mover) awaitsSettings(now time.Time, sv *Service, m *protection.Move) bool {
 	i := sv.residentAt(m.Index)
 	return m.Kind == protection.Restore && i != nil && i.Lost && mv.successorOf(i) == m.Agent && sv.hasBackups() &&
-		m.Archive == sv.App.Backup.To && path.IsAbs(m.Archive) && now.Sub(m.Started) < settingsWait
+		m.Archive == sv.App.Backup.To && path.IsAbs(m.Archive) && now.Sub(m.Started).Abs() < settingsWait
 }
 
 // awaitsRestore reports whether a dormant instance must not start because its volumes are lost. It starts the restore
