@@ -68,10 +68,14 @@ func (sv *Service) launchObstacles(now time.Time) map[string]string {
 	}
 	causes := map[string]string{}
 	faults := sv.unfitNodes(now)
+	var quota string // free resources would not help
+	if len(sv.global.waiting) > 0 {
+		quota = sv.policy.QuotaShortage(sv.id, sv.nextCharge())
+	}
 	for agent := range sv.global.waiting {
 		causes[agent] = ""
 		if r, refused := sv.refusals[agent]; refused && now.Sub(sv.since) >= fullNodeWait {
-			causes[agent] = "it cannot start there: " + cmp.Or(faults[agent], r.Text)
+			causes[agent] = "it cannot start there: " + cmp.Or(faults[agent], quota, r.Text)
 		}
 	}
 	for agent, why := range sv.global.unresolved {

@@ -68,6 +68,9 @@ func (w *world) checkProvenVolumes(a *attempt) {
 				a.id, id, w.peers[a.agent])
 		}
 	}
+	if w.knownInstances != nil && len(a.mounts) > 0 {
+		w.knownInstances[a.instance()] = true // the recovered leader has created or accepted its volumes
+	}
 }
 
 var workerMoves = []move{

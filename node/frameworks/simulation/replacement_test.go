@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -35,7 +36,7 @@ func (w *world) checkAutomaticRestore(m protection.Move) {
 	}
 	lostHost, _, _ := strings.Cut(w.peers[m.Current.Agent], "/")
 	targetHost, _, _ := strings.Cut(w.peers[m.Agent], "/")
-	if lostHost != targetHost {
+	if lostHost = cmp.Or(lostHost, m.Current.Host); lostHost != targetHost { // a recovered state may lack the agent
 		w.fail("replacement", "instance %d of %s was on %s, and is restored on %s", m.Index, m.Service, lostHost, targetHost)
 	}
 }
