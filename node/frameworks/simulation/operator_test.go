@@ -93,13 +93,13 @@ func (w *world) markGone(agent string) {
 	}})
 }
 
-// removeLostStandbyNodes removes the nodes with standby copies that will not return, also if a restored snapshot has
-// undone their removal. Such a copy is reported as stale, and is not replaced while its node may return.
-func (w *world) removeLostStandbyNodes() {
+// removeLostAgents repeats the removals that a restored snapshot has undone, and removes the lost nodes with standby
+// copies. Until then, the scheduler waits for them to return.
+func (w *world) removeLostAgents() {
 	for _, v := range w.scheduler().Volumes(nil) {
 		unreachable := w.registry.Agent(v.Agent).GetStatus() == registry.Agent_UNREACHABLE
 		exists := slices.ContainsFunc(w.nodes, func(n *node) bool { return slices.Contains(n.ids, v.Agent) })
-		if v.State == services.Standby && unreachable && (w.goneAgents[v.Agent] || !exists) {
+		if unreachable && (w.goneAgents[v.Agent] || v.State == services.Standby && !exists) {
 			w.markGone(v.Agent)
 		}
 	}

@@ -137,7 +137,7 @@ func (w *world) finishData() {
 			return d.What
 		}
 		w.wipeLost()
-		w.removeLostStandbyNodes()
+		w.removeLostAgents()
 		w.reuniteProject()
 		for _, id := range w.serviceIDs {
 			status, _, exists := w.scheduler().Service(w.wallClock(), id)
