@@ -51,7 +51,9 @@ func (w *world) recordUnprovenVolumes(n *node) {
 	}
 	for id, v := range n.volumes {
 		inUse := slices.ContainsFunc(n.processes, func(p *process) bool { return slices.Contains(volumeIDs(p.mounts), id) })
-		if !inUse && !w.knownInstances[v.instance] {
+		if inUse && !w.unproven[id] {
+			w.knownInstances[v.instance] = true
+		} else if !w.knownInstances[v.instance] {
 			w.unproven[id] = true
 		}
 	}

@@ -5,7 +5,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"muster/node/frameworks/services"
 	"muster/offers/mesos"
 	"muster/offers/mesos/maintenance"
 	"muster/offers/mesos/master"
@@ -93,13 +92,12 @@ func (w *world) markGone(agent string) {
 	}})
 }
 
-// removeLostAgents repeats the removals that a restored snapshot has undone, and removes the lost nodes with standby
-// copies. Until then, the scheduler waits for them to return.
+// removeLostAgents removes the agents with volumes that will not return, as when a restored snapshot has undone their
+// removal. Until then, the scheduler waits for them.
 func (w *world) removeLostAgents() {
 	for _, v := range w.scheduler().Volumes(nil) {
 		unreachable := w.registry.Agent(v.Agent).GetStatus() == registry.Agent_UNREACHABLE
-		exists := slices.ContainsFunc(w.nodes, func(n *node) bool { return slices.Contains(n.ids, v.Agent) })
-		if unreachable && (w.goneAgents[v.Agent] || v.State == services.Standby && !exists) {
+		if unreachable && !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.id == v.Agent }) {
 			w.markGone(v.Agent)
 		}
 	}

@@ -233,7 +233,7 @@ func (w *world) checkDrainKill(p *process) {
 	deadline := time.Unix(0, w.registry.Agent(p.node.id).GetDrainStart()).Add(drainDeadline)
 	if !w.now.Before(deadline) {
 		a := w.scheduler().App(p.owner)
-		mayNotFit := w.scenario.has("waits") || slices.ContainsFunc(w.serviceIDs, w.mayBeStuck)
+		mayNotFit := w.scenario.has("waits") || w.scenario.has("mixed") || slices.ContainsFunc(w.serviceIDs, w.mayBeStuck)
 		if a == nil || len(a.Constraints) > 0 || mayNotFit ||
 			w.healedAt.IsZero() || deadline.Sub(w.healedAt) < drainDeadline*3/4 ||
 			!slices.ContainsFunc(w.nodes, func(n *node) bool { return !n.leaving() }) {
