@@ -1,7 +1,9 @@
 package matrix
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -86,10 +88,25 @@ func (c *cell) setUp() {
 	}
 	c.runTogether(release + hq1)
 	for _, s := range c.clients {
-		if s.home = shop1; c.spread {
-			s.home = s.via
+		s.home = cmp.Or(s.shop, shop1)
+		if s.index != "" {
+			s.home = c.nodeOfIndex(s.index)
 		}
 	}
+}
+
+// nodeOfIndex returns the node with an instance's live volumes. The node that answers a client may forward to another.
+func (c *cell) nodeOfIndex(index string) string {
+	c.Helper()
+	out, _, err := c.cluster.shell(c.Context(), "muster volume show -o json "+c.volume+" --index "+index)
+	e2e.NoError(c, err)
+	var all []volumeCopy
+	e2e.NoError(c, json.Unmarshal([]byte(out), &all))
+	live := slices.IndexFunc(all, func(v volumeCopy) bool { return v.State == "live" })
+	if live < 0 {
+		c.Fatalf("instance %s has the copies %v, want a live one", index, all)
+	}
+	return all[live].Node
 }
 
 // deploy creates or updates the workload from c.definition.
