@@ -40,20 +40,19 @@ func (w *world) recordKnownVolumes() {
 	for _, set := range w.scheduler().Volumes(nil) {
 		w.knownInstances[set.Instance] = true
 	}
-	w.unproven = map[string]bool{}
+	w.unproven, w.surveyed = map[string]bool{}, map[string]bool{}
 }
 
 // recordUnprovenVolumes finds the volumes for which a recovered leader has only the word of a confined worker: the
 // state does not have them, and no task uses them.
 func (w *world) recordUnprovenVolumes(n *node) {
-	if !w.IsConfined(n.peer()) || w.unproven == nil {
+	if !w.IsConfined(n.peer()) || w.unproven == nil || w.surveyed[n.peer()] {
 		return
 	}
+	w.surveyed[n.peer()] = true // any later volume is the leader's own
 	for id, v := range n.volumes {
 		inUse := slices.ContainsFunc(n.processes, func(p *process) bool { return slices.Contains(volumeIDs(p.mounts), id) })
-		if inUse && !w.unproven[id] {
-			w.knownInstances[v.instance] = true
-		} else if !w.knownInstances[v.instance] {
+		if !inUse && !w.knownInstances[v.instance] {
 			w.unproven[id] = true
 		}
 	}
@@ -69,9 +68,6 @@ func (w *world) checkProvenVolumes(a *attempt) {
 			w.fail("confined-volume", "%s is launched on volume %s, which only the worker %s has reported",
 				a.id, id, w.peers[a.agent])
 		}
-	}
-	if w.knownInstances != nil && len(a.mounts) > 0 {
-		w.knownInstances[a.instance()] = true // the recovered leader has created or accepted its volumes
 	}
 }
 

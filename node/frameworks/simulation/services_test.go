@@ -6,6 +6,7 @@ import (
 	"math"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -193,6 +194,10 @@ func (w *world) checkFloor(victim *attempt, wereReady map[*attempt]bool, respond
 	}
 	if len(victim.mounts) > 0 && (victim.process.node.leaving() || w.scaledAway(victim)) {
 		return // the instance cannot move, and a scale-down must remove the highest index regardless of readiness
+	}
+	if a := w.scheduler().App(victim.owner); a != nil && a.IsResident() && len(victim.mounts) == 0 &&
+		must(strconv.Atoi(victim.index())) >= a.Instances {
+		return // the same if the update adds the volumes
 	}
 	if w.isGlobal(victim) || slices.ContainsFunc(m.inForce, func(a *definition.App) bool { return a != nil && a.IsGlobal() }) {
 		w.checkGlobalKill(victim)

@@ -87,6 +87,7 @@ type world struct {
 
 	knownInstances map[string]bool // the instances with volumes in the last recovered state
 	unproven       map[string]bool // persistence IDs; see recordUnprovenVolumes
+	surveyed       map[string]bool // the workers that have registered since the last recovery, by peer ID
 
 	userRestores    map[string]bool // the services for which a user has requested a restore
 	restoresOnLoss  map[string]bool // the services that have had a definition with onLoss "restore"
