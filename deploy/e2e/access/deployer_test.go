@@ -99,3 +99,18 @@ run: {cpus: 0.1, mem: 32, docker: {image: "web:1"}, cmd: 'until wget -qO- db.sho
 	s.run("muster apply --dry-run cluster", "no differences")
 	s.run("muster service exec db -- cat /data/word", "sesame")
 }
+
+// The ID of each service's first task ends in 1, as a random ID may end in db.
+func TestShortNameWinsOverTheEndOfATaskID_Long(t *testing.T) {
+	if e2e.RerunIsolated(t) {
+		return
+	}
+	s := startDeployerShell(t)
+	s.run("muster image push " + e2e.ComposeImageWith(t, "web:1"))
+	for _, name := range []string{"1", "other"} {
+		s.write("service.yaml", `{id: "`+name+`", cpus: 0.1, cmd: 'trap exit TERM; sleep 1d & wait',
+  container: {docker: {image: "web:1"}}}`)
+		s.run("muster service run service.yaml")
+	}
+	s.run(`muster task exec 1 -- sh -c 'echo in $MARATHON_APP_ID'`, "in /shop/1")
+}
