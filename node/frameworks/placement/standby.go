@@ -3,6 +3,7 @@ package placement
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"muster/node/frameworks/definition"
 	"muster/offers/mesos"
@@ -90,10 +91,17 @@ func (b *Batch) GrowVolumes(a *definition.App, instance, agent string) (refusal 
 	return refusal
 }
 
+// trimProof is how long an UNRESERVE remains in doubt. The leader applies it before the agent has confirmed it, and
+// takes it back if the agent was cut off. Within this time, it notices that and stops offering the agent.
+const trimProof = time.Minute
+
+// Trim is the progress of TrimReservation for one reservation. It need not be stored, because agents report their
+// reservations to the next leader.
+type Trim struct{ requested time.Time }
+
 // TrimReservation plans to unreserve everything in an instance's reservation except its volumes. Later launches in the
-// batch can use those resources. TrimReservation reports whether the reservation was offered with nothing left to
-// unreserve.
-func (b *Batch) TrimReservation(instance, agent string) (done bool) {
+// batch can use those resources. TrimReservation reports whether the offer proves that nothing is left to unreserve.
+func (b *Batch) TrimReservation(t *Trim, instance, agent string) (done bool) {
 	o := b.OfferWithReservation(instance, agent)
 	if o == nil {
 		return false
@@ -101,8 +109,9 @@ func (b *Batch) TrimReservation(instance, agent string) (done bool) {
 	held := resource.Of(o.reserved[instance]...)
 	rest := held.Sub(held.PersistentVolumes())
 	if rest.Empty() {
-		return true
+		return b.now.Sub(t.requested).Abs() >= trimProof
 	}
+	t.requested = b.now
 	o.unreserve(rest)
 	o.free, o.reserved[instance] = o.free.Add(rest.StripReservations()), held.PersistentVolumes().Proto()
 	slices.SortFunc(b.byRoom, compareRoom)

@@ -64,7 +64,7 @@ func (mv *mover) placeSecondaries(now time.Time, b *placement.Batch) {
 			case m.Phase == protection.Reserving && sv.Active != nil && sv.problem == "":
 				mv.reserveSecondary(now, sv, m, b)
 			case m.Phase == protection.Switched && m.Secondary != nil:
-				trimmed := b.TrimReservation(m.Secondary.ID(), m.Secondary.Agent)
+				trimmed := b.TrimReservation(&m.Trim, m.Secondary.ID(), m.Secondary.Agent)
 				if trimmed && m.Trimming != protection.TrimPassive {
 					mv.stopTrimming(m)
 				}

@@ -56,7 +56,7 @@ func (sb *standbys) resize(sv *Service, c *protection.Standby, b *placement.Batc
 		return
 	}
 	mayBeLive := sb.recoverer.recoveryHold(sv, c.Copy.Index) != ""
-	if c.Untrimmed && !mayBeLive && b.TrimReservation(id, agent) {
+	if c.Untrimmed && !mayBeLive && b.TrimReservation(&c.Trim, id, agent) {
 		c.Untrimmed = false
 		sb.store(c)
 	}

@@ -69,8 +69,9 @@ type Move struct {
 	Current *instance.Instance `json:"-"` // in a reader's copy: the instance that has the index now, or nil
 	Copier  Copier             `json:"-"` // in the worker's copy
 
-	Trimming   TrimState `json:"-"`
-	Rechecking bool      `json:"-"` // a timer will reconcile the service
+	Trimming   TrimState      `json:"-"`
+	Trim       placement.Trim `json:"-"`
+	Rechecking bool           `json:"-"` // a timer will reconcile the service
 }
 
 // Copier tells the worker how to transfer the data of a move.

@@ -33,9 +33,10 @@ type Standby struct {
 	Following bool   `json:"-"` // it gets passes; see ChooseStandbys
 	Error     string `json:"-"` // why the last pass failed
 
-	Frozen    time.Duration `json:"-"` // for how long the last pass froze the instance
-	Condition Condition     `json:"-"`
-	Spacing   Spacing       `json:"-"`
+	Frozen    time.Duration  `json:"-"` // for how long the last pass froze the instance
+	Condition Condition      `json:"-"`
+	Spacing   Spacing        `json:"-"`
+	Trim      placement.Trim `json:"-"` // while it is Untrimmed
 }
 
 // Condition is the result of the checks of a standby copy, which its node stores with it.
