@@ -329,6 +329,9 @@ func (w *world) pendingProject() string {
 		}
 		installed[n.name] = true
 	}
+	if w.scheduler().App("/shop/db") == nil {
+		return "" // its creation was lost in an election, and no other definition ties the volumes to one node
+	}
 	for _, n := range w.nodes {
 		for _, p := range n.processes {
 			if p.alive() && len(p.groupMounts()) > 0 && len(installed) > 0 && !installed[n.name] {
