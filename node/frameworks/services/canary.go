@@ -131,6 +131,7 @@ func (u updater) extraCanarySlots(c *census) (open []*slot) {
 		return cmp.Compare(u.availability(b), u.availability(a))
 	})
 	used := map[int]bool{}
+	belowFloor := u.newBudget(c).spare < 0 // surplus canaries may then be the last instances that serve
 	for _, i := range canaries {
 		surplus := used[i.Index] || len(used) >= u.canariesWanted()
 		if !surplus {
@@ -143,7 +144,7 @@ func (u updater) extraCanarySlots(c *census) (open []*slot) {
 		case i.Phase() == instance.Dormant:
 			open = append(open, &slot{index: i.Index, dormant: i, canary: true})
 		case i.Phase() == instance.Stopping:
-		case surplus, i.Evacuation >= driver.Maintenance, i.Inactive(u.now, u.App):
+		case surplus && !(belowFloor && u.coversStop(i)), i.Evacuation >= driver.Maintenance, i.Inactive(u.now, u.App):
 			u.kill(u.now, i)
 			u.changed[u.id] = true
 		case i.Failing && i.Unreachable.IsZero():

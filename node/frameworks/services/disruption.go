@@ -15,7 +15,7 @@ import (
 // This file decides when the scheduler may stop an instance that the service still needs. These stops are exempt:
 //   - a kill or deletion by a user, and a scale-down once it is known which instances to keep;
 //   - a global instance whose node is drained or no longer matches;
-//   - an extra canary, and an unhealthy instance that a canary replaces;
+//   - an extra canary that is evacuated, and an unhealthy instance that a canary replaces;
 //   - an instance whose replacement has run to its end.
 
 // budget tells how many more instances may stop, according to minimumHealthCapacity.
