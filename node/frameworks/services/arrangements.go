@@ -241,6 +241,12 @@ func (rel *releases) discardGroupCopies() {
 	}
 }
 
+// keepsFailing reports whether a node that responds has repeatedly failed to arrange a copy.
+func (sv *Service) keepsFailing(i *Instance) bool {
+	a := sv.volume.arrangements[i.ID()]
+	return a != nil && !a.done && a.delay >= confirmInterval/4 && sv.responds(i.Agent)
+}
+
 // degradedVolumes returns the tracked volumes that are unusable or unprotected, although their nodes respond.
 func (s *Scheduler) degradedVolumes() (out []driver.Problem) {
 	for id, sv := range s.volumeIndex.tracked {
@@ -253,7 +259,7 @@ func (s *Scheduler) degradedVolumes() (out []driver.Problem) {
 					"--index %d --to NODE` with the node that `muster volume list` shows", id, i.Index)
 			case i.Provisional && !s.policy.AgentSupports(i.Agent, gate.V6) && (sv.hasBackups() || sv.wantsStandby()):
 				reason = "is not protected, because " + i.Host + " runs an earlier release: upgrade it"
-			case !a.done && a.delay >= confirmInterval/4 && s.responds(i.Agent):
+			case sv.keepsFailing(i):
 				reason = "is unavailable on " + i.Host + ": " + a.problem
 			}
 			if reason != "" {

@@ -30,6 +30,8 @@ func (s *Scheduler) describeCopyConflicts() (out []Difference) {
 			}
 			if len(undecided) == 0 && s.recoverer.wasLeft(sv, live) {
 				own = append(own, s.describeLeftCopy(sv, live))
+			} else if c := sv.fallbackFor(live); c != nil && len(undecided) == 0 {
+				own = append(own, s.describeFallbackCopy(sv, live, c))
 			}
 		}
 		for _, a := range sv.occupiedCopies() {
@@ -97,6 +99,35 @@ func (s *Scheduler) describeLeftCopy(sv *Service, live *Instance) Difference {
 	d.confirm = func(time.Time) error {
 		s.keepLiveCopy(sv, live)
 		return nil
+	}
+	return d
+}
+
+// fallbackFor returns the newest retained copy that tasks have used, if the node of a provisional record keeps failing
+// to adopt it. A user has then dismissed all copies that exist.
+func (sv *Service) fallbackFor(live *Instance) (newest *protection.Standby) {
+	if !live.Provisional || !sv.keepsFailing(live) {
+		return nil
+	}
+	for _, id := range slices.Sorted(maps.Keys(sv.copies.byID)) {
+		c := sv.copies.byID[id]
+		used := c.Found && c.Copy.Index == live.Index && c.Copy.Generation > 0
+		if used && (newest == nil || c.Copy.Generation > newest.Copy.Generation) {
+			newest = c
+		}
+	}
+	return newest
+}
+
+func (s *Scheduler) describeFallbackCopy(sv *Service, live *Instance, c *protection.Standby) Difference {
+	id := c.Copy.ID()
+	d := NewDifference(Conflict, live.ID(), "%s is unavailable on %s: %s; its newest retained copy is %s on %s",
+		s.PlainNames(sv.id), live.Host, sv.volume.arrangements[live.ID()].problem, CopyID(id), c.Copy.Host)
+	d.Remedy = "choose a copy from `muster volume list`, as in " + attachCommand(id, live.Index)
+	d.Confirm = "run all users of the volume on that copy"
+	d.confirm = func(now time.Time) error {
+		_, err := s.chooseUndecidedCopy(now, sv, c)
+		return err
 	}
 	return d
 }
