@@ -34,25 +34,27 @@ func TestKubernetesKeepsPods(t *testing.T) {
 }
 
 func (k kubernetesTest) checkResize() {
-	resize := func(cpus string) {
-		k.run(k.Kubectl, "patch", "pod/bystander", "--subresource=resize", "-p",
+	resize := func(cpus string) error {
+		_, err := k.Kubectl(k.t.Context(), "patch", "pod/bystander", "--subresource=resize", "-p",
 			`{"spec":{"containers":[{"name":"web","resources":{"requests":{"cpu":"`+cpus+`"}}}]}}`)
+		return err
 	}
 	k.run(k.Muster, "quota", "set", "kubernetes", "--limit", "cpus:0.5")
-	resize("270m") // only the difference fits
+	k.check(resize("270m")) // only the difference fits
 	k.awaitOutput("cpus:0.17", k.Muster, "tasks")
-	resize("900m")
+	k.check(resize("900m"))
 	k.awaitOutput("the pod keeps cpus:0.27", k.Kubectl, "events", "--for=pod/bystander")
 	k.awaitField("270m", "pod/bystander", ".status.containerStatuses[0].allocatedResources.cpu")
-	resize("3")
-	k.awaitField("Infeasible", "pod/bystander", `.status.conditions[?(@.type=="PodResizePending")].reason`)
+	if err := resize("3"); err == nil || !strings.Contains(err.Error(), "allocatable: 2000") {
+		k.t.Errorf("a resize beyond the machine's CPUs: got %v, want a rejection that names them", err)
+	}
 
 	k.apply(sleeperPod("waiting", "500m", "") + sleeperPod("bound", "500m", "nodeName: node2"))
 	k.awaitOutput("needs cpus:0.5", k.Muster, "kubernetes", "show")
 	k.t.Log(k.run(k.Muster, "kubernetes", "show"))
 	k.awaitOutput("muster has not offered cpus:0.5", k.Kubectl, "events", "--for=pod/bound")
 	k.run(k.Kubectl, "delete", "pod/waiting")
-	k.awaitField("3", "pod/bystander", ".spec.containers[0].resources.requests.cpu")
+	k.awaitField("270m", "pod/bystander", ".spec.containers[0].resources.requests.cpu")
 	k.run(k.Muster, "quota", "set", "kubernetes", "--limit", "cpus:4")
 }
 
