@@ -76,7 +76,7 @@ func (s *Scheduler) FinishPass(now time.Time, r protection.PassReport) {
 	case r.Deferred:
 		c.Spacing = r.Spacing
 	default:
-		c.Time, c.Lineage, c.Error = r.Time, r.Lineage, ""
+		c.Time, c.Ended, c.Lineage, c.Error = r.Time, now, r.Lineage, ""
 		c.Frozen, c.Spacing = r.Frozen, r.Spacing
 		c.Condition = protection.Condition{Reported: now, Verified: r.Verified}
 		if r.Repaired {
@@ -98,8 +98,8 @@ func (sv *Service) hasDivergedCopy(index int) bool {
 func (s *Scheduler) backdateCopies(now time.Time, sv *Service, latest *protection.Standby) {
 	before := latest.Time.Add(-time.Millisecond)
 	for _, c := range sv.copies.byID {
-		if c != latest && c.Source == latest.Source && c.Time.After(now) {
-			c.Time = before
+		if c != latest && c.Source == latest.Source && (c.Time.After(now) || c.Ended.After(now)) {
+			c.Time, c.Ended = before, before
 			s.standbys.store(c)
 		}
 	}

@@ -17,6 +17,8 @@ type Standby struct {
 	Source  string             `json:"source" since:"5"`            // the ID of the instance whose volumes it follows, if any
 	Time    time.Time          `json:"time,omitzero" since:"5"`     // when the last complete pass began
 	Lineage string             `json:"lineage,omitempty" since:"5"` // of that pass
+	// Ended is when that pass was reported. The copy has the state of some moment between Time and Ended.
+	Ended time.Time `json:"ended,omitzero" since:"0"`
 	// Untrimmed means that a move has reserved more than the volumes, which must be freed unless it switches.
 	Untrimmed bool `json:"untrimmed,omitempty" since:"0"`
 	// Repaired is when a pass last found and repaired damage. A verification by a user resets it.
@@ -107,11 +109,16 @@ func ChooseStandbys(copies []*Standby, fit func(*Standby) Fit) (following, obsol
 		following = append(following, allowed[at])
 	}
 	for _, c := range copies {
-		if c != best && (!c.Complete() || !c.Following && best.Time.After(c.Time) && best.Lineage == c.Lineage) {
+		if c != best && (!c.Complete() || !c.Following && best.supersedes(c)) {
 			obsolete = append(obsolete, c)
 		}
 	}
 	return following, obsolete
+}
+
+// supersedes reports whether a copy has all writes of another one. After overlapping passes, that is unknown.
+func (c *Standby) supersedes(other *Standby) bool {
+	return c.Lineage == other.Lineage && c.Time.After(other.Time) && !c.Time.Before(other.Ended)
 }
 
 // StandbyExclusion returns a function that tells why a node may not have standby copies of a service, or "". Unless the
