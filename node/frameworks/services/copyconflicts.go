@@ -30,7 +30,7 @@ func (s *Scheduler) describeCopyConflicts() (out []Difference) {
 			}
 			if len(undecided) == 0 && s.recoverer.wasLeft(sv, live) {
 				own = append(own, s.describeLeftCopy(sv, live))
-			} else if c := sv.fallbackFor(live); c != nil && len(undecided) == 0 {
+			} else if c := sv.fallbackFor(live); c != nil && len(undecided) == 0 && s.recoverer.current != nil {
 				own = append(own, s.describeFallbackCopy(sv, live, c))
 			}
 		}
@@ -103,10 +103,10 @@ func (s *Scheduler) describeLeftCopy(sv *Service, live *Instance) Difference {
 	return d
 }
 
-// fallbackFor returns the newest retained copy that tasks have used, if the node of a provisional record keeps failing
-// to adopt it. A user has then dismissed all copies that exist.
+// fallbackFor returns the newest retained copy that tasks have used, if the node of the live copy lacks it or cannot
+// adopt it. A user has then dismissed all copies that exist.
 func (sv *Service) fallbackFor(live *Instance) (newest *protection.Standby) {
-	if !live.Provisional || !sv.keepsFailing(live) {
+	if !sv.keepsFailing(live) || !live.Provisional && !sv.volume.arrangements[live.ID()].missing {
 		return nil
 	}
 	for _, id := range slices.Sorted(maps.Keys(sv.copies.byID)) {

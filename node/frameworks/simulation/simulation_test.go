@@ -94,7 +94,7 @@ func history(generate func(uint64) scenario, seed uint64) scenario {
 func reportFailure(t *testing.T, sc scenario, found *violation) {
 	sc = shrink(sc, func(smaller scenario) bool {
 		v := play(smaller, nil)
-		if v == nil || v.invariant != found.invariant {
+		if v == nil || v.kind() != found.kind() {
 			return false
 		}
 		found = v
