@@ -179,8 +179,12 @@ func waitUntilWritable(ctx context.Context, dir string) error {
 	return nil
 }
 
-// probeFreeSpace allocates a temporary file of minFreeSpace bytes in dir and then deletes it.
+// probeFreeSpace allocates a temporary file of minFreeSpace bytes in dir and then deletes it. It creates dir, because
+// the disk may have been full when the node first tried that.
 func probeFreeSpace(dir string) (err error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
 	path := filepath.Join(dir, "room")
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR|os.O_TRUNC, 0o600)
 	if err != nil {

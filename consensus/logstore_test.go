@@ -1,7 +1,9 @@
 package consensus
 
 import (
+	"context"
 	"errors"
+	"path/filepath"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
@@ -61,5 +63,14 @@ func TestCompactingAnEmptiedLogIsNoConflict(t *testing.T) {
 
 	if err := s.log.DeleteRange(1, 1); err != nil {
 		t.Errorf("got the error %v, want none", err)
+	}
+}
+
+// A node whose disk is full when it starts cannot create its directory.
+func TestWaitUntilWritableEndsIfTheDirectoryIsMissing(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // allows one probe
+	if err := waitUntilWritable(ctx, filepath.Join(t.TempDir(), "quorum")); err != nil {
+		t.Errorf("got %v, want nil, because the disk has space", err)
 	}
 }
