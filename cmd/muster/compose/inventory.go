@@ -154,6 +154,10 @@ func (i *inventory) persistentDisks(set marathon.VolumeSet) (disks []storage.Dis
 		switch node, v := i.find(d, ""); {
 		case set.State == services.Incoming:
 			d.Err = fmt.Errorf("%s is being moved or restored", set.ServiceID)
+		case node == "" && slices.ContainsFunc(i.listed.Nodes, func(n apitypes.NodeVolumes) bool {
+			return n.Host == set.Host && n.Problems == nil
+		}):
+			d.Err = fmt.Errorf("the node does not have the volume of %s: see `muster cluster recovery`", set.ServiceID)
 		case node == "" && slices.ContainsFunc(i.active, func(t target) bool { return t.AgentID == set.AgentID }):
 			d.Err = errUnlisted
 		case node == "":
