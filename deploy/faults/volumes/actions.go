@@ -109,12 +109,24 @@ type backup struct {
 
 var backupURL = regexp.MustCompile(`s3://\S+\.tar\.zst`)
 
+// backUpLive takes a backup. It fails if muster warns that it has read a standby copy, which may lack the last writes.
+func (t *trial) backUpLive(ctx context.Context, i instance) (url string, _ error) {
+	line := "volume backup " + i.args()
+	out, err := t.console.run(ctx, "sh", "-c", `exec "$0" `+line+" 2>&1", t.console.daemon.Muster)
+	if err != nil || strings.Contains(out, "so this is a backup of its copy") {
+		logf("muster %s: %s", line, out)
+		return "", errors.Join(fmt.Errorf("muster %s: %s", line, out), err)
+	}
+	logf("muster %s: ok", line)
+	return backupURL.FindString(out), nil
+}
+
 // backUp takes a backup and checks its contents.
 func (t *trial) backUp(ctx context.Context, i instance) error {
 	want := t.journal.current(i)
-	out, err := t.command(ctx, "volume backup %s", i.args())
+	url, err := t.backUpLive(ctx, i)
 	if err == nil {
-		t.addBackup(i, backup{backupURL.FindString(out), want})
+		t.addBackup(i, backup{url, want})
 	}
 	return err
 }
@@ -138,13 +150,13 @@ func (t *trial) backUpDuringMove(ctx context.Context) error {
 	want, succeeded := t.journal.current(i), make(chan string, 1)
 	go func() {
 		defer close(succeeded)
-		if out, err := t.command(ctx, "volume backup %s", i.args()); err == nil {
-			succeeded <- out
+		if url, err := t.backUpLive(ctx, i); err == nil {
+			succeeded <- url
 		}
 	}()
 	err := errors.Join(t.awaitMove(ctx, i), t.confirm(ctx, i))
-	for out := range succeeded {
-		t.addBackup(i, backup{backupURL.FindString(out), want})
+	for url := range succeeded {
+		t.addBackup(i, backup{url, want})
 	}
 	return err
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -108,6 +109,10 @@ func (t *trial) editCompose(ctx context.Context) error {
 	})
 }
 
+// justifiedRefusal matches the obstacles to a move that earlier rounds can leave: a disk that orphans have filled, and
+// the stopped service of the writer's other name.
+var justifiedRefusal = regexp.MustCompile(`disk: \d+ of \d+ are free|uses the volume, and has data in a host path`)
+
 // moveShared moves the writer's shared volume to another machine, deploys the file again there, and moves it back.
 func (t *trial) moveShared(ctx context.Context) error {
 	t.try(ctx, "upgrade finish")
@@ -121,12 +126,21 @@ func (t *trial) moveShared(ctx context.Context) error {
 		return err
 	}
 	for _, to := range []*machine{pick(t, t.machines[1:]), t.machines[0]} {
+		refused := false
 		if err := retry(ctx, func() error {
 			t.try(ctx, "service move %s --confirm", writer)
-			t.try(ctx, "service move %s --to %s", writer, to.Name)
+			_, err := t.command(ctx, "service move %s --to %s", writer, to.Name)
+			if refused = err != nil && to != t.machines[0] && justifiedRefusal.MatchString(err.Error()); refused {
+				return nil
+			}
 			return t.requireSharedVolume(ctx, to)
 		}); err != nil {
 			return err
+		}
+		if refused {
+			t.counts["shared-moves-refused"]++
+			next.movable = false
+			return up()
 		}
 		t.counts["shared-moves"]++
 		next.movable = to != t.machines[0]

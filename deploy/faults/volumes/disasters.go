@@ -7,6 +7,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -143,13 +144,32 @@ var namesWriter = regexp.MustCompile(`instance (0 of /|1 of /files)`)
 // onlyCandidate matches a missing volume whose remedy names a single volume to attach.
 var onlyCandidate = regexp.MustCompile(`instance (\d+) of (\S+) no longer exists.* which may be (\S+) on \S+$`)
 
+type difference struct{ ID, Kind, What, Remedy, Confirm string }
+
+// The Compose writer is stopped while it has its other name, so no task shows which of its volumes is current.
+const writerMissing = "instance 0 of /shop/writer no longer exists"
+
+var writerCandidate = regexp.MustCompile(`^(shop_writer\.\S+) on \S+ \(generation (\d+)\) may have the current data`)
+
+// newestWriterVolume returns the candidate with the highest generation, or "".
+func newestWriterVolume(all []difference) (id string) {
+	highest := 0
+	for _, d := range all {
+		if match := writerCandidate.FindStringSubmatch(d.What); match != nil {
+			if generation, _ := strconv.Atoi(match[2]); generation > highest { // it has only digits
+				id, highest = match[1], generation
+			}
+		}
+	}
+	return id
+}
+
 // resolveDifferences acts on the report of `muster cluster recovery`, and returns nil if nothing was left to do. It never
 // accepts older or empty data.
 func (t *trial) resolveDifferences(ctx context.Context) (open error) {
 	if !t.hasCommand(ctx, "", "recovery") {
 		return nil
 	}
-	type difference struct{ ID, Kind, What, Remedy, Confirm string }
 	var report struct{ Differences []difference }
 	if err := t.get(ctx, "/muster/v1/recovery", &report); err != nil {
 		return err
@@ -169,6 +189,9 @@ func (t *trial) resolveDifferences(ctx context.Context) (open error) {
 		case complete && only != nil && namesWriter.MatchString(d.What):
 			t.counts["attached"]++
 			t.try(ctx, "service attach %s %s %s", only[2], only[3], only[1])
+		case complete && strings.Contains(d.What, writerMissing) && newestWriterVolume(report.Differences) != "":
+			t.counts["attached"]++
+			t.try(ctx, "service attach shop/writer %s 0", newestWriterVolume(report.Differences))
 		case complete && strings.Contains(d.What, candidate) && // a copy that no instance is looking for
 			(strings.Contains(d.What, "no task has used it") || !reports(switched) && !reports("no longer exists")):
 			t.counts["conflicts-discarded"]++
