@@ -19,7 +19,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func TestTwentyWorkersPassAllPhases_Long(t *testing.T) {
+func TestTwentyWorkersPassAllPhases(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	output := filepath.Join(t.TempDir(), "rig.json")
 	err := run(t.Context(), []string{

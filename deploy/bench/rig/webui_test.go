@@ -19,7 +19,7 @@ import (
 // The browser must run in the rig's network namespace, so the test is a phase of the re-executed test binary.
 func init() { optionalPhases = append(optionalPhases, phase{"web-ui", (*rig).useWebUI}) }
 
-func TestWebUIFindsFailingShopAmong500_Long(t *testing.T) {
+func TestWebUIFindsFailingShopAmong500(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	args := []string{"-muster", "../../../bin/muster", "-nodes", "500", "-site-size", "1", "-phases", "web-ui"}
 	if err := run(t.Context(), args); err != nil {
