@@ -50,8 +50,6 @@ prints() { # prints PATTERN COMMAND...
 	echo "$output" | grep -q "$pattern"
 }
 not() { ! "$@"; }
-# api PATH queries the leader. Polling with the CLI would use much of the emulated CPU.
-api() { wget -qO- "http://127.0.0.1:5050$1" | tr -d ' \n'; }
 sysctls() { sysctl vm.overcommit_memory kernel.panic kernel.panic_on_oops net.netfilter.nf_conntrack_max; }
 run_pod() { # run_pod NAME RESOURCES COMMAND
 	cat >/tmp/pod.yaml <<-EOF
@@ -63,7 +61,7 @@ run_pod() { # run_pod NAME RESOURCES COMMAND
 
 kubectl version --client || fail "kubectl does not run"
 muster daemon --privileged-roles kubernetes --resources 'cpus:1;mem:2560;disk:8192' >/tmp/daemon.log 2>&1 &
-await "the agent" prints '"active":true' api /slaves
+await "the agent" prints '1 of 1 up.* 0/1 CPUs' muster status
 modprobe nf_conntrack
 before=$(sysctls)
 muster kubernetes create --image "$(cat /disk/image)" --timeout "${timeout}s" | cat
