@@ -150,7 +150,9 @@ func (u updater) adoptCopies() {
 		if _, known := u.agentTable.byID[agent]; !known || rec.isAccepted(live) || !u.hasListed(agent) {
 			continue
 		}
-		if u.evidenceFor(live).InUse || rec.doubtAboutCopy(u.Service, live.Index) == "" {
+		// A task that is about to fail on a fenced copy makes it look used.
+		inUse := u.evidenceFor(live).InUse && !rec.wasLeft(u.Service, live)
+		if inUse || rec.doubtAboutCopy(u.Service, live.Index) == "" {
 			rec.acceptCopy(live)
 			u.storeInstance(live)
 			u.emit(Event{VolumeWork: true}) // a backup may be waiting
