@@ -71,7 +71,7 @@ func newTrial(t *testing.T, nodes int, earlier string) *trial {
 	t.Cleanup(func() { check(t, os.RemoveAll(dir)) })
 	check(t, os.Chmod(dir, 0o755))
 	w, err := world.New(t.Context(), world.Config{
-		Muster: muster, UpgradeBinary: earlier, Dir: dir, Nodes: nodes, Disk: 96,
+		Muster: muster, UpgradeBinary: earlier, Dir: dir, Nodes: nodes, Disk: 256, // with room for a release, or the nodes warn
 	})
 	check(t, err)
 	t.Cleanup(func() { check(t, w.Close()) })
