@@ -41,8 +41,8 @@ func TestNetworkPolicy(t *testing.T) {
 // everydayAreas select the tests of TestEveryday by name.
 var everydayAreas = map[string]string{
 	"Services":           `sig-network\] Services `,
-	"Ingress":            `sig-network\] Ingress`,
-	"persistent volumes": `sig-storage\] (PVC? Protection|PersistentVolumes-local \[Volume type: dir\])`,
+	"Ingress":            `sig-network\] (Default)?Ingress`,
+	"persistent volumes": `sig-storage\] (PVC? Protection|PersistentVolumes-local \[LocalVolumeType: dir\])`,
 	"StatefulSets":       `sig-apps\] StatefulSet `,
 	"disruption budgets": `sig-apps\] DisruptionController `,
 	"in-place resize":    `Pod InPlace Resize Container`,

@@ -29,7 +29,7 @@ cat >/etc/containerd/config.toml <<END
 version = 3
 [plugins.'io.containerd.cri.v1.images']
 registry = {config_path = '/etc/containerd/certs.d'}
-pinned_images = {sandbox = 'registry.k8s.io/pause:3.10.1'}
+pinned_images = {sandbox = 'registry.k8s.io/pause:3.10.2'}
 [plugins.'io.containerd.cri.v1.runtime']
 restrict_oom_score_adj = true
 disable_apparmor = true
@@ -46,6 +46,7 @@ authentication: {x509: {clientCAFile: /ca.pem}}
 clusterDomain: cluster.local
 clusterDNS: [$address]
 failSwapOn: false
+failCgroupV1: false
 protectKernelDefaults: true
 oomScoreAdj: $score
 imageGCHighThresholdPercent: 100
