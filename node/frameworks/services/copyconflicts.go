@@ -106,7 +106,7 @@ func (s *Scheduler) describeLeftCopy(sv *Service, live *Instance) Difference {
 // fallbackFor returns the newest retained copy that tasks have used, if the node of the live copy lacks it or cannot
 // adopt it. A user has then dismissed all copies that exist.
 func (sv *Service) fallbackFor(live *Instance) (newest *protection.Standby) {
-	if !sv.keepsFailing(live) || !live.Provisional && !sv.volume.arrangements[live.ID()].missing {
+	if !sv.keepsFailing(live) || (!live.Provisional && !sv.volume.arrangements[live.ID()].missing) {
 		return nil
 	}
 	for _, id := range slices.Sorted(maps.Keys(sv.copies.byID)) {
