@@ -103,16 +103,19 @@ func (s *Scheduler) describeLeftCopy(sv *Service, live *Instance) Difference {
 	return d
 }
 
-// fallbackFor returns the newest retained copy that tasks have used, if the node of the live copy lacks it or cannot
-// adopt it. A user has then dismissed all copies that exist.
+// fallbackFor returns the newest retained copy, if the node of the live copy lacks it or cannot adopt it. A user has
+// then dismissed all used copies, or a move has not installed its target. Used copies come before complete ones.
 func (sv *Service) fallbackFor(live *Instance) (newest *protection.Standby) {
 	if !sv.keepsFailing(live) || (!live.Provisional && !sv.volume.arrangements[live.ID()].missing) {
 		return nil
 	}
 	for _, id := range slices.Sorted(maps.Keys(sv.copies.byID)) {
 		c := sv.copies.byID[id]
-		used := c.Found && c.Copy.Index == live.Index && c.Copy.Generation > 0
-		if used && (newest == nil || c.Copy.Generation > newest.Copy.Generation) {
+		hasData := c.Copy.Generation > 0 || !c.Undated
+		if !c.Found || c.Copy.Index != live.Index || !hasData {
+			continue
+		}
+		if newest == nil || cmp.Or(cmp.Compare(c.Copy.Generation, newest.Copy.Generation), c.Time.Compare(newest.Time)) > 0 {
 			newest = c
 		}
 	}
@@ -124,6 +127,10 @@ func (s *Scheduler) describeFallbackCopy(sv *Service, live *Instance, c *protect
 	d := NewDifference(Conflict, live.ID(), "%s is unavailable on %s: %s; its newest retained copy is %s on %s",
 		s.PlainNames(sv.id), live.Host, sv.volume.arrangements[live.ID()].problem, CopyID(id), c.Copy.Host)
 	d.Remedy = "choose a copy from `muster volume list`, as in " + attachCommand(id, live.Index)
+	if c.Copy.Generation == 0 {
+		return d // only that command checks the copy against its last pass
+	}
+
 	d.Confirm = "run all users of the volume on that copy"
 	d.confirm = func(now time.Time) error {
 		_, err := s.chooseUndecidedCopy(now, sv, c)

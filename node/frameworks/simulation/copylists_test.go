@@ -50,7 +50,11 @@ func (n *node) listCopies() (listed []protection.ShelvedCopy) {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(n.groups.shelved)) {
-		listed = append(listed, protection.ShelvedCopy{ID: id, Generation: n.groups.shelved[id].generation})
+		c := protection.ShelvedCopy{ID: id, Generation: n.groups.shelved[id].generation}
+		if c.Generation == 0 {
+			c.Time = n.groups.shelved[id].passed
+		}
+		listed = append(listed, c)
 	}
 	return listed
 }

@@ -25,6 +25,7 @@ type groupCopy struct {
 	generation uint64
 	content    []uint64
 	integrity  integrity
+	passed     time.Time // of its last pass
 }
 
 // groupDisk holds a node's group volumes. Their keys are the paths that tasks mount.
@@ -264,7 +265,7 @@ func (w *world) transferGroup(m protection.Move) protection.MoveOutcome {
 		if into.generation > 0 {
 			return protection.Outdated
 		}
-		into.content = original.content
+		into.content, into.passed = original.content, w.wallClock()
 	}
 	if copying {
 		return protection.Copied
@@ -283,7 +284,7 @@ func (w *world) runGroupPass(p protection.Pass) {
 	case into.generation > 0:
 		r.Diverged = true
 	default:
-		into.content, r.Error = source.content, ""
+		into.content, into.passed, r.Error = source.content, r.Time, ""
 		into.integrity.finishPass()
 	}
 	w.services.enqueue(func(b *batch) { w.scheduler().FinishPass(b.now, r) })

@@ -116,6 +116,21 @@ func (w *world) resolve(now time.Time, d services.Difference, confirm bool) {
 	w.checkRejection(err)
 }
 
+// recoverNamedCopy runs the `muster volume recover COPY` that the remedy of a difference has, if any.
+func (w *world) recoverNamedCopy(d services.Difference) {
+	w.request(func(s *services.Scheduler, now time.Time) error {
+		for _, v := range s.Volumes(w.machines()) {
+			if v.GroupVolume != "" && strings.Contains(d.Remedy, "muster volume recover "+services.CopyID(v.Instance)) {
+				w.forkGroupVolumes()
+				return w.startFromCopy(now, services.MoveRequest{
+					Kind: protection.Attachment, Service: v.Service, Index: new(v.CopyOf), Copy: v.Instance,
+				})
+			}
+		}
+		return nil
+	})
+}
+
 // finishData checks that the remedies in the report get every service running again.
 func (w *world) finishData() {
 	w.restoreNodes()
@@ -131,6 +146,8 @@ func (w *world) finishData() {
 			d := all[slices.IndexFunc(all, services.Difference.Open)]
 			if d.Kind == recovery.HeldWipe { // there may be too many to discard one in each round
 				w.resolveDifferences(step{op: "discard", args: []string{d.Kind}})
+			} else if d.Confirm == "" && d.Discard == "" {
+				w.recoverNamedCopy(d)
 			} else {
 				w.services.enqueue(func(b *batch) { w.resolve(b.now, d, d.Discard == "") })
 			}
