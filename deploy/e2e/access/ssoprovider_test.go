@@ -90,14 +90,17 @@ func TestLoginAndOffboardingWithRealProvider(t *testing.T) {
 
 	setGroups("bank")
 	cli.expect(login+" --name other", "deployer in group /bank", visit)
-	cli.expect("whoami --context shop", "revoked", nil)
+	awaitRevocation := func(whoami string) {
+		e2e.Await(t, "the revocation", func() bool { return strings.Contains(cli.output(whoami, nil), "revoked") })
+	}
+	awaitRevocation("whoami --context shop")
 	cli.expect("whoami --context bank", inBank, nil)
 
 	setGroups("alumni")
 	e2e.NoError(t, b.Open(ui))
 	clickAndAwait(t, b, "Continue with corp", `"groups" is "alumni"`)
-	e2e.Await(t, "the revocation", func() bool { return strings.Contains(cli.output("whoami", nil), "revoked") })
-	cli.expect("whoami --context bank", "revoked", nil)
+	awaitRevocation("whoami")
+	awaitRevocation("whoami --context bank")
 	node.AwaitText("rule=shop no longer matches", "cluster", "audit", "--user", "corp+ann@example.com")
 
 	setGroups("bank")
@@ -105,6 +108,6 @@ func TestLoginAndOffboardingWithRealProvider(t *testing.T) {
 	e2e.NoError(t, b.Open(ui))
 	clickAndAwait(t, b, "Continue with corp", "deployer in /bank")
 	admin("user rm corp+ann@example.com")
-	cli.expect("whoami", "revoked", nil)
+	awaitRevocation("whoami")
 	e2e.NoError(t, b.WaitForText("Continue with corp"))
 }
