@@ -78,18 +78,35 @@ func (s *Scheduler) RecordCopyList(now time.Time, agent string, listed []protect
 	s.Tick(now)
 }
 
+// trackSharedVolumes keeps the users of a recovered state's shared volumes from starting before all nodes have listed
+// their copies. A volume may have been recovered on another node since, while its own node could not be told.
+func (s *Scheduler) trackSharedVolumes() {
+	if s.recoverer.current == nil || !s.recoverer.awaitsLists() {
+		return
+	}
+	s.trackRecoveredVolumes(func(v VolumeSet) bool { return v.Shared })
+}
+
 // trackMovedVolumes tracks the volumes whose first move or recovery is missing from a recovered state.
 func (s *Scheduler) trackMovedVolumes(now time.Time, n *placement.Node, listed []protection.ShelvedCopy) {
 	if s.recoverer.current == nil || len(listed) == 0 || !s.policy.SupportsFormat(gate.V6) {
 		return
 	}
-	untracked := s.UntrackedVolumes()
-	for _, v := range untracked {
+	s.trackRecoveredVolumes(func(v VolumeSet) bool {
 		u := s.volumeIndex.users[v.Service][0]
 		hasMoved := func(c protection.ShelvedCopy) bool {
 			return strings.HasPrefix(c.ID, copyPrefix(u.group, u.Name)) && c.Generation > generation.First
 		}
-		if slices.ContainsFunc(listed, hasMoved) && (!n.Confined() || placement.Matcher(u.app.FollowingVolumes(true))(n)) {
+		return slices.ContainsFunc(listed, hasMoved) && (!n.Confined() || placement.Matcher(u.app.FollowingVolumes(true))(n))
+	})
+	s.settle(now)
+}
+
+// trackRecoveredVolumes tracks the selected volumes on the nodes where the recovered state has them.
+func (s *Scheduler) trackRecoveredVolumes(selected func(VolumeSet) bool) {
+	untracked := s.UntrackedVolumes()
+	for _, v := range untracked {
+		if selected(v) {
 			s.trackVolume(v.Service)
 		}
 	}
@@ -98,7 +115,6 @@ func (s *Scheduler) trackMovedVolumes(now time.Time, n *placement.Node, listed [
 			sv.adoptCopyOn(s.recoverer.current.Time, 0, s.agentTable.byID[v.Agent].Node)
 		}
 	}
-	s.settle(now)
 }
 
 // recordListedCopy applies one entry of a list. found is the record that the copy gets if it has none.

@@ -139,6 +139,8 @@ func (s *Scheduler) checkMove(r MoveRequest) (int, MoveRequest, error) {
 	// The move of a group volume waits until its node has confirmed it.
 	if i := sv.residentAt(index); r.Kind == protection.Relocation && (sv.volume == nil || i == nil || !i.Provisional) {
 		_, err = s.VolumesAt(r.Service, &index)
+	} else if why := s.recoverer.recoveryHold(sv, index); why != "" && r.Kind == protection.Relocation {
+		err = &StateError{why}
 	}
 	switch {
 	case err != nil:

@@ -19,10 +19,10 @@ import (
 	"muster/offers/registry/gate"
 )
 
-// The scheduler tracks a group volume from its first move, or once a user asks for standby copies or backups. A tracked
-// volume is a Service that never has a task. Each of its instances is the live copy on one node, so moves, standby
-// copies, backups and the list of copies need no code of their own. Its copies have no reservations: the worker
-// creates, installs and deletes them (arrangements.go).
+// The scheduler tracks a group volume from its first move, once a user asks for standby copies or backups, or after a
+// recovery (copylists.go). A tracked volume is a Service that never has a task. Each of its instances is the live copy on
+// one node, so moves, standby copies, backups and the list of copies need no code of their own. Its copies have no
+// reservations: the worker creates, installs and deletes them (arrangements.go).
 
 const trackedKeys = "volume" // followed by the volume's ID, which begins with a slash
 

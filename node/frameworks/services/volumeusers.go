@@ -107,6 +107,7 @@ func (s *Scheduler) indexVolumeUsers() {
 	if x.stale {
 		x.stale = false
 		s.rebuildVolumeUsers()
+		s.trackSharedVolumes()
 		s.trackProtectedVolumes()
 	}
 }

@@ -106,6 +106,9 @@ func (w *world) reuniteProject() {
 	}
 	w.request(func(s *services.Scheduler, now time.Time) error {
 		r := services.MoveRequest{Kind: protection.Relocation, Service: "/shop/db", Agent: agents[0]}
+		if v, _ := s.CurrentVolumes(r.Service, nil); v.Instance == "" { // the user has given up its data
+			r.Service = "/shop/@compose@my_init"
+		}
 		_, err := s.StartMove(now, r, w.machines())
 		return err
 	})
