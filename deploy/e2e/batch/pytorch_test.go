@@ -31,6 +31,8 @@ func TestPyTorchFinishesAlthoughARankIsKilled(t *testing.T) {
 	if e2e.RerunIsolated(t) {
 		return
 	}
+	python := e2e.VisibleToTasks(t, dir) + "/bin/python3"
+	app := e2e.VisibleToTasks(t, e2e.SourcePath("deploy/examples/pytorch"))
 	nodes, laptop := startCluster(t, "a", "b", "c")
 	lab := addDeployer(laptop, nodes[0], "lab", "--allow", "no-image", "--allow", "host-network")
 	for killed, network := range []string{"container/bridge", "host"} {
@@ -38,7 +40,7 @@ func TestPyTorchFinishesAlthoughARankIsKilled(t *testing.T) {
 		lab.await(succeeds, "job", "run", writeFile(t, "train.yaml", strings.NewReplacer(
 			"lab.train", id, "container/bridge", network,
 			`docker: {image: "lab/train:1"}`, "user: nobody\n  env: {GLOO_SOCKET_IFNAME: eth0}",
-			"python3 /app", dir+"/bin/python3 "+e2e.SourcePath("deploy/examples/pytorch"),
+			"python3 /app", python+" "+app,
 		).Replace(readExample(t, "pytorch/train.yaml"))))
 		lab.expect(succeeds, "job", "start", id)
 		e2e.AwaitFor(t, 4*e2e.Timeout, "all ranks to train", func() bool {
