@@ -123,7 +123,7 @@ func (sv *Service) restoresOnLoss() bool {
 
 // restoreLost gives a lost instance its newest data on an offered node, if there is any.
 func (p placer) restoreLost(i *Instance, o *placement.Offer) {
-	if r, possible := p.backups.recoveryRequest(p.Service, i); possible {
+	if r, possible := p.backups.recoveryRequest(p.Service, i); possible && p.mover.checkUnread(r.from.Instance) == nil {
 		if m := p.mover.create(p.now, p.Service, i.Index, r, *o.Node); !m.InPlace() {
 			p.mover.reserveSecondary(p.now, p.Service, m, p.batch)
 		}

@@ -124,6 +124,9 @@ func (mv *mover) checkUnread(id string) error {
 func (mv *mover) chooseTargetForCopy(
 	now time.Time, sv *Service, index int, r MoveRequest, machines []placement.Machine,
 ) (placement.Node, error) {
+	if err := mv.checkUnread(r.from.Instance); err != nil {
+		return placement.Node{}, err
+	}
 	holder, found := machineOf(machines, r.from.Agent)
 	if !found {
 		return placement.Node{}, invalid("/service", "the copy is on %s, which is unreachable: start that node, or attach "+
