@@ -161,6 +161,9 @@ func TestClusterOfFormat4RollsBackAfterRestartAndAdoptsDefaults(t *testing.T) {
 	d.As(d.Token).MustFail("need release 0.5.0", "upgrade", "rollback", "--dry-run")
 	d.As(d.Token).MustFail("need release 0.5.0", "upgrade", "rollback")
 	awaitVersion(version)
+	e2e.Await(t, "the worker's upgrade", func() bool { // the command does not wait for a worker that was offline
+		return strings.Contains(run("rollout", "status", "upgrade"), "complete")
+	})
 
 	e2e.Await(t, "the notice", func() bool { return strings.Contains(run("status"), "lacks the current defaults") })
 	t.Log(run("upgrade", "finish", "--adopt-defaults", "--dry-run"))
