@@ -36,6 +36,11 @@ func (w *world) startMove(st step) {
 	}
 	w.request(func(s *services.Scheduler, now time.Time) error {
 		_, err := s.StartMove(now, r, w.machines())
+		if err == nil && r.Kind == protection.Restore && r.Index != nil && *r.Index > 0 {
+			if below, _ := s.CurrentVolumes(r.Service, new(*r.Index-1)); below.Instance == "" {
+				w.serviceModels[r.Service].sparse = true // the restore may take the last disk
+			}
+		}
 		return err
 	})
 }
