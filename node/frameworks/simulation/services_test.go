@@ -277,6 +277,9 @@ func (w *world) recordGates(d *services.Deployment) {
 		if a == nil || a.Version != d.Version || !hasAction(d.Steps, id) {
 			continue
 		}
+		if a.VersionInfo.LastConfigChange != a.Version && startsCanaries(d, id) {
+			continue // an earlier deployment may have asked for the same canaries
+		}
 		needs := slices.Clone(a.Dependencies)
 		for group := id; group != "/"; {
 			group = path.Dir(group)
@@ -290,6 +293,12 @@ func (w *world) recordGates(d *services.Deployment) {
 			}
 		}
 	}
+}
+
+func startsCanaries(d *services.Deployment, id string) bool {
+	return slices.ContainsFunc(d.Steps, func(step services.Step) bool {
+		return slices.ContainsFunc(step.Actions, func(a services.Action) bool { return a.App == id && a.Canary })
+	})
 }
 
 func (w *world) openGates(deployments []services.Deployment, wereReady map[*attempt]bool) {
