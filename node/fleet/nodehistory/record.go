@@ -45,15 +45,17 @@ func (r record) observe(now time.Time, o Observation) (record, bool) {
 	next := r
 	next.Events, now = slices.Clone(r.Events), now.UTC().Truncate(time.Second)
 	ongoing := slices.IndexFunc(next.Events, isOngoing)
+	if o.Alive || r.Started.IsZero() { // a new member may have stopped before its first observation
+		next.Started, next.Boot, next.Version = o.Started.UTC(), truncate(o.Boot), truncate(o.Version)
+	}
 	switch {
-	case !o.Alive && ongoing < 0 && !r.Started.IsZero(): // a new member is not offline before it has first started
+	case !o.Alive && ongoing < 0 && !next.Started.IsZero(): // a new member is not offline before it has first started
 		since := r.plausibleTime(o.LastSeen, now)
 		next.Events = append(next.Events, apitypes.NodeEvent{Kind: apitypes.NodeOffline, Time: since})
 	case o.Alive:
 		if ongoing >= 0 {
 			next.Events[ongoing].Until = now
 		}
-		next.Started, next.Boot, next.Version = o.Started.UTC(), truncate(o.Boot), truncate(o.Version)
 		next.Events = append(next.Events, r.restartEvents(next, r.plausibleTime(o.Started, now))...)
 	}
 	next.Events = next.recent(now)

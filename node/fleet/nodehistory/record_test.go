@@ -49,6 +49,20 @@ func TestObservationsBecomeEvents(t *testing.T) {
 	}
 }
 
+func TestNodeThatStopsBeforeItsFirstObservationHasAHistory(t *testing.T) {
+	stopped := running(0, "a", "1")
+	stopped.Alive, stopped.LastSeen = false, hour(1)
+	r, _ := record{}.observe(hour(2), stopped)
+	r, _ = r.observe(hour(3), running(2, "b", "1"))
+	want := []apitypes.NodeEvent{
+		{Kind: apitypes.NodeOffline, Time: hour(1), Until: hour(3)},
+		{Kind: apitypes.NodeRebooted, Time: hour(2)},
+	}
+	if !slices.Equal(r.Events, want) {
+		t.Errorf("got %v, want %v", r.Events, want)
+	}
+}
+
 func TestRecordOfHostileNodeIsBounded(t *testing.T) {
 	var r record
 	for n := range 100 {
