@@ -75,13 +75,19 @@ func (t *trial) recoverFromCopy(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(retry(ctx, func() error {
+	err = retry(ctx, func() error {
 		_, err := t.command(ctx, "volume recover %s", i.args())
 		if err != nil && strings.Contains(err.Error(), "is available on") {
 			return nil // a fault has hidden the success of an earlier attempt
 		}
 		return err
-	}), repair())
+	})
+	if err := errors.Join(err, repair()); err != nil {
+		return err
+	}
+
+	// If the next fault cut the machine off before it has heard of the recovery, it would restart the instance.
+	return t.awaitAgent(ctx, m)
 }
 
 // attachCopies gives a running instance its standby copy, and then the volume that this has retained.

@@ -92,6 +92,21 @@ func (t *trial) list(ctx context.Context, what string) (items []item, err error)
 	return items, err
 }
 
+// awaitAgent waits until a machine's agent is registered.
+func (t *trial) awaitAgent(ctx context.Context, m *machine) error {
+	type agent struct {
+		Hostname string
+		Active   bool
+	}
+	return retry(ctx, func() error {
+		var list struct{ Slaves []agent }
+		if err := t.get(ctx, "/slaves", &list); err != nil || !slices.Contains(list.Slaves, agent{m.Name, true}) {
+			return errors.Join(fmt.Errorf("%s has not registered", m.Name), err)
+		}
+		return nil
+	})
+}
+
 // settle waits until no move is active and every writer has acknowledged a new write.
 func (t *trial) settle(ctx context.Context) error {
 	var before oracle.Data
