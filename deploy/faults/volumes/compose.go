@@ -24,6 +24,17 @@ type project struct {
 	movable                    bool
 }
 
+func (p project) writer() string {
+	if p.renamed {
+		return "renamed"
+	}
+	return "writer"
+}
+
+func (p project) has(service string) bool {
+	return service == p.writer() || service == "sidecar" && p.sidecar
+}
+
 func (p project) file(side string) []byte {
 	const service = `
   %s:
@@ -35,10 +46,7 @@ func (p project) file(side string) []byte {
     environment: {SEED_FILES: 10, REVISION: %d}
     volumes: ["data:/data", "%s:/side"]
     deploy: {placement: {constraints: [%s]}}`
-	name, volume := "writer", "{x-muster: {size: 100m}}"
-	if p.renamed {
-		name = "renamed"
-	}
+	volume := "{x-muster: {size: 100m}}"
 	if p.external {
 		volume = "{external: true, name: shop_data}"
 	}
@@ -48,7 +56,7 @@ func (p project) file(side string) []byte {
 		side, constraint = "side", ""
 	}
 	text := fmt.Appendf(nil, "name: shop\nvolumes: {data: %s}\nservices:", volume)
-	text = fmt.Appendf(text, service, name, "sh /side/writer.sh shop /data", p.revision, side, constraint)
+	text = fmt.Appendf(text, service, p.writer(), "sh /side/writer.sh shop /data", p.revision, side, constraint)
 	if p.sidecar {
 		text = fmt.Appendf(text, service, "sidecar", "sleep 100000", 0, side, constraint)
 	}
@@ -116,11 +124,8 @@ var justifiedRefusal = regexp.MustCompile(`disk: \d+ of \d+ are free|uses the vo
 // moveShared moves the writer's shared volume to another machine, deploys the file again there, and moves it back.
 func (t *trial) moveShared(ctx context.Context) error {
 	t.try(ctx, "upgrade finish")
-	next, writer := t.project, "shop/writer"
+	next, writer := t.project, "shop/"+t.project.writer()
 	next.sidecar, next.movable = true, true
-	if next.renamed {
-		writer = "shop/renamed"
-	}
 	up := func() error { return retry(ctx, func() error { return t.composeUp(ctx, next) }) }
 	if err := up(); err != nil {
 		return err

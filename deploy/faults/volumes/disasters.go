@@ -186,6 +186,10 @@ func (t *trial) resolveDifferences(ctx context.Context) (open error) {
 		case d.Kind == "retention", d.Kind == "move" && d.Confirm != "",
 			d.Kind == "conflict" && strings.Contains(d.What, "still running"):
 			t.try(ctx, "recovery confirm %s", d.ID)
+		case d.Kind == "superseded": // otherwise `compose up` removes the service
+			if name, _, _ := strings.Cut(d.What, " "); t.project.has(strings.TrimPrefix(name, "/shop/")) {
+				t.try(ctx, "recovery confirm %s", d.ID)
+			}
 		case complete && only != nil && namesWriter.MatchString(d.What):
 			t.counts["attached"]++
 			t.try(ctx, "service attach %s %s %s", only[2], only[3], only[1])

@@ -37,6 +37,8 @@ type ReportedInstance struct {
 
 	Images tasklabel.ImagePins // of the latest task
 	Layer  string              // ID of the latest task's persistent writable layer, or ""
+
+	WrittenGroupVolumes []string // of the latest tasks; names in the service's group, such as compose/data
 }
 
 // Histories holds the histories that an agent has reported, by name.
@@ -108,10 +110,11 @@ func (i *ReportedInstance) addTask(t *mesos.Task) {
 		return
 	}
 	if incarnation > i.Incarnation {
-		i.Tasks, i.Ports, i.Running, i.Incarnation = nil, nil, false, incarnation
+		i.Tasks, i.Ports, i.WrittenGroupVolumes, i.Running, i.Incarnation = nil, nil, nil, false, incarnation
 	}
 	i.Tasks, i.Framework = append(i.Tasks, id), t.GetFrameworkId().GetValue()
 	i.Ports, i.Running = append(i.Ports, portsOfTask(t)...), i.Running || !t.GetState().Terminal()
+	i.WrittenGroupVolumes = append(i.WrittenGroupVolumes, writtenGroupVolumes(t)...)
 	i.Images = tasklabel.ImagePinsOf(t.GetLabels()).Resolved()
 	i.Layer = tasklabel.Value(t.GetLabels(), tasklabel.WritableLayer)
 	if expected, err := generation.OfTask(&mesos.TaskInfo{Labels: t.GetLabels()}); err == nil {
@@ -125,6 +128,17 @@ func (i *ReportedInstance) addTask(t *mesos.Task) {
 			i.Index = int(index)
 		}
 	}
+}
+
+func writtenGroupVolumes(t *mesos.Task) (names []string) {
+	for _, v := range t.GetContainer().GetVolumes() {
+		if d := v.GetSource().GetDockerVolume(); d.GetDriver() == mesos.GroupVolumeDriver && v.GetMode() != mesos.Volume_RO {
+			_, inGroup, _ := strings.Cut(d.GetName(), "/")
+			name, _ := generation.SplitGroupPath(inGroup)
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // portsOfTask returns a task's host ports in the order of its definition, which its resources do not preserve.

@@ -141,6 +141,9 @@ func (rec *recoverer) refuseForRecovery(now time.Time, sv *Service, index int, a
 	if why == "" && rec.mayHaveCompleted(sv, index) {
 		why = fmt.Sprintf("instance %d may have completed before the recovery: see `muster cluster recovery`", index)
 	}
+	if next, held := rec.current.SuccessorOf(sv.id); why == "" && held {
+		why = "it may have been replaced by " + next.Service + " before the recovery: see `muster cluster recovery`"
+	}
 	if why == "" && rec.hasImageConflict(sv, index) {
 		why = fmt.Sprintf("instance %d may have run a newer image before the recovery: see `muster cluster recovery`", index)
 	}

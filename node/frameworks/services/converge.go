@@ -122,6 +122,8 @@ func (u updater) refreshInputs() {
 	u.followVolumes()
 	u.recoverer.adoptSightings(u.now, u.Service)
 
+	u.recoverer.releaseSuperseded(u.Service)
+
 	// An invalid definition sets u.problem, which stops replacements, launches and rebalancing.
 	u.checkDefinition()
 

@@ -26,6 +26,7 @@ const (
 	OtherFramework = "framework"  // tasks belong to a framework that the recovered state lacks
 	HeldRetention  = "retention"  // old backups are not deleted, because backup.keep may be outdated
 	Completion     = "completion" // instances of a one-time service may have completed
+	Superseded     = "superseded" // a service may have been replaced by another writer of its group volumes
 	Adoption       = "adopted"    // instances are newer than the recovered state
 	Orphan         = "orphan"     // volumes belong to no instance
 	ImageConflict  = "digest"     // instances with volumes may have run a newer image than the stored one
@@ -91,7 +92,7 @@ func (s *Scheduler) Differences(machines []placement.Machine) (out []Difference)
 		for _, id := range slices.Sorted(maps.Keys(r.Unfinished)) {
 			out = append(out, s.recoverer.describeCompletion(s.services[id])...)
 		}
-		out = append(out, s.recoverer.describeRetention()...)
+		out = slices.Concat(out, s.recoverer.describeSuperseded(), s.recoverer.describeRetention())
 	}
 	for _, v := range s.Volumes(machines) {
 		f := s.recoverer.current.SightingOf(v.Instance)

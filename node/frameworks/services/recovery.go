@@ -67,7 +67,7 @@ func Recover(now time.Time, state *registry.State, held []recovery.HeldOperation
 	r.Time, r.Version, r.Framework = now, definition.Timestamp(s.last), string(state.Entry(Store, "framework"))
 	awaited := map[string]*recovery.Node{}
 	if earlier := s.recoverer.current; earlier != nil {
-		r.Held, awaited = earlier.Held, earlier.Awaited
+		r.Held, r.Superseded, awaited = earlier.Held, earlier.Superseded, earlier.Awaited
 		s.recoverer.endRecovery()
 	}
 	s.recoverer.current = r

@@ -39,6 +39,9 @@ func (s *Scheduler) survey(now time.Time, inventory placement.Inventory) {
 	r.Surveyed[inventory.Peer] = true
 	s.write(surveyKeys+inventory.Peer, recovery.Node{Reported: true})
 	gone := s.goneAgents()[inventory.Node.Agent]
+	if !gone {
+		s.recoverer.holdSuperseded(inventory)
+	}
 	for _, shared := range inventory.Instances {
 		reported := *shared
 		if gone { // the agent is about to kill its tasks, which have been replaced

@@ -25,6 +25,8 @@ type State struct {
 	Unfinished map[string][]int `json:"unfinished,omitempty" since:"4"`
 	// Readmitted lists the peer IDs that were added to Awaited later, so that a user's discard lasts.
 	Readmitted []string `json:"readmitted,omitempty" since:"4"`
+	// Superseded holds the services that wait because another one may have replaced them.
+	Superseded map[string]Successor `json:"superseded,omitempty" since:"0"`
 
 	Awaited   map[string]*Node                `json:"-"` // by peer ID
 	Surveyed  map[string]bool                 `json:"-"` // by peer ID
@@ -40,6 +42,12 @@ type Node struct {
 	Reported bool   `json:"reported,omitempty"`
 }
 
+// Successor is a service that the recovered state does not run, but that was found writing to a group volume.
+type Successor struct {
+	Service string `json:"service"`
+	Host    string `json:"host"`
+}
+
 // New returns an empty State.
 func New() *State {
 	return &State{
@@ -50,6 +58,14 @@ func New() *State {
 
 // Incomplete reports whether a node that has not reported yet may have newer instances.
 func (r *State) Incomplete() bool { return !r.Discovered || len(r.Awaited) > 0 }
+
+// SuccessorOf returns the service that may have replaced another one. r may be nil.
+func (r *State) SuccessorOf(service string) (next Successor, found bool) {
+	if r != nil {
+		next, found = r.Superseded[service]
+	}
+	return next, found
+}
 
 // SightingOf returns nil if there is none, or if r is nil.
 func (r *State) SightingOf(id string) *Sighting {
