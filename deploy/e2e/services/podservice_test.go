@@ -120,7 +120,8 @@ func TestMassHealthCheckFailureKillsNoInstance(t *testing.T) {
 	// The failures began right after the deployment, so they count against it.
 	e2e.Await(t, "the list to name the failing check", func() bool {
 		list := string(d.CLI("service", "list", "--api", d.API()))
-		return strings.Contains(list, "the deployment has failed") && strings.Contains(list, "TCP health check failed")
+		return strings.Contains(list, "the deployment has failed") && strings.Contains(list, "TCP health check failed") &&
+			strings.Contains(list, " unhealthy")
 	})
 	d.CLI("service", "stop", "web", "--api", d.API())
 }

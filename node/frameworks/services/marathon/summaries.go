@@ -221,6 +221,9 @@ func (a assessment) why(machines []placement.Machine, holders placement.Holders)
 	case a.Verdict.Failed() && len(a.Exited) == 0:
 		v := a.explainedVerdict(machines, holders)
 		text := "the deployment has failed: " + v.Cause
+		if ill := services.DescribeUnhealthy(a.Ill, a.App, ""); ill != "" {
+			text += "; " + ill
+		}
 		if v.Kind == services.FailureSelfBlocked { // a problem adds the other remedies by itself
 			text += "; " + v.Remedy
 		}
