@@ -21,11 +21,4 @@ services:
 networks:
   back: {internal: true}
 configs:
-  pgbouncer.ini:
-    content: |
-      [databases]
-      postgres = host=db user=postgres password=example
-      [pgbouncer]
-      listen_addr = *
-      auth_type = any
-      server_login_retry = 1
+  pgbouncer.ini: {file: pgbouncer.ini} # Docker 20.10 cannot copy inline content to a container with a numeric user
