@@ -13,8 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"muster/deploy/testbed"
 	"muster/deploy/testbed/hosts"
 )
@@ -84,10 +82,7 @@ func (m *machine) powerOn(ctx context.Context) error {
 
 // powerOff kills all processes, and discards the writes that have not reached the disk.
 func (m *machine) powerOff() error {
-	processes, err := m.Processes()
-	for pid := range processes { // no process may react to the failing disk
-		_ = unix.Kill(pid, unix.SIGSTOP) // it may have exited
-	}
+	err := m.Suspend() // no process may react to the failing disk
 	if m.disk != "" {
 		err = errors.Join(err, shutDownDisk(m.disk, m.image()))
 	}

@@ -33,6 +33,13 @@ func (h *Host) Processes() (map[int]string, error) {
 	return names, nil
 }
 
+// Suspend stops all processes of a host, including those that they start meanwhile.
+func (h *Host) Suspend() error {
+	names, err := h.Processes()
+	freezeTrees(slices.Collect(maps.Keys(names)))
+	return err
+}
+
 // PowerOff kills all processes of a booted host, including those in containers. It then gives the host a new,
 // unconnected network namespace. Only the host's files survive.
 func (h *Host) PowerOff() error {
