@@ -16,7 +16,7 @@ type DivergedCopy struct {
 	Service, ID string
 	Index       int
 	Host        string
-	Time        time.Time
+	Time        time.Time // zero if unknown
 }
 
 // RepairedCopy is a standby copy in which a pass has found and repaired damage.
@@ -34,8 +34,12 @@ func (f *findings) checkCopies(s *Snapshot) {
 		p.part, p.Remedy, p.grace = c.ID, c.Remedy, c.Grace
 	}
 	for _, c := range s.DivergedCopies {
-		p := f.addf(CopyDiverged, c.Service, "instance %d has continued without the last writes in its copy %s on %s, from %s",
-			c.Index, c.ID, c.Host, c.Time.UTC().Format(time.RFC3339))
+		from := ""
+		if !c.Time.IsZero() {
+			from = ", from " + c.Time.UTC().Format(time.RFC3339)
+		}
+		p := f.addf(CopyDiverged, c.Service, "instance %d has continued without the last writes in its copy %s on %s%s",
+			c.Index, c.ID, c.Host, from)
 		p.dataTime = c.Time
 		p.part, p.Remedy = c.ID, Remedyf("once its node is up, save it with `muster volume backup %s FILE`; "+
 			"when you no longer need it, run `muster volume rm %[1]s`", c.ID)

@@ -3,6 +3,7 @@ package problems
 import (
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestLostVolumeIsOneProblem(t *testing.T) {
@@ -39,5 +40,20 @@ func TestLostGroupVolumeIsNotCalledAService(t *testing.T) {
 		'groupVolumes': {'/g/data': true}`)
 	if got := Find(s); len(got) != 1 || got[0].Summary != "Group volume /g/data is lost" {
 		t.Errorf("got %+v", got)
+	}
+}
+
+func TestDivergedCopyHasATimeOnlyIfItIsKnown(t *testing.T) {
+	for taken, want := range map[time.Time]string{
+		{}:              "its copy a on node1",
+		time.Unix(1, 0): "its copy a on node1, from 1970-01-01T00:00:01Z",
+	} {
+		var s Snapshot
+		s.DivergedCopies = []DivergedCopy{{Service: "/db", ID: "a", Host: "node1", Time: taken}}
+		var f findings
+		f.checkCopies(&s)
+		if len(f) != 1 || !strings.HasSuffix(f[0].Cause, want) {
+			t.Errorf("got %+v, want one problem that ends with %q", f, want)
+		}
 	}
 }
