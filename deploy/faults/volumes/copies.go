@@ -94,6 +94,9 @@ func (t *trial) recoverFromCopy(ctx context.Context) error {
 func (t *trial) attachCopies(ctx context.Context) error {
 	i := pick(t, instances)
 	attach := func(id string) error {
+		if err := t.awaitReachable(ctx, i); err != nil {
+			return err
+		}
 		service, index, _ := strings.Cut(string(i), "-")
 		return errors.Join(t.insist(ctx, "service attach %s %s %s", service, id, index), t.awaitMove(ctx, i))
 	}
@@ -112,4 +115,19 @@ func (t *trial) attachCopies(ctx context.Context) error {
 		}
 	}
 	return errors.Join(fmt.Errorf("no volume of %s was retained: %+v", i, moves), err)
+}
+
+// awaitReachable waits for the end of a fault that cuts off an instance's machine. An attachment during that fault would
+// be a recovery, which leaves the old task running until its node returns.
+func (t *trial) awaitReachable(ctx context.Context, i instance) error {
+	var host string
+	err := retry(ctx, func() (err error) {
+		host, err = t.hostOf(ctx, i)
+		return err
+	})
+	if err != nil || t.cutOff == nil || t.cutOff.Name != host {
+		return err
+	}
+	<-t.faultOver
+	return t.awaitAgent(ctx, t.cutOff)
 }
