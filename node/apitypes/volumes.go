@@ -71,4 +71,6 @@ type TrashEntry struct {
 	Index     *int      `json:"index,omitempty"` // of the instance that had the volume
 	Deleted   time.Time `json:"deleted,omitzero"`
 	Remaining float64   `json:"remaining_seconds,omitempty"`
+	// Incomplete means that the entry is a standby copy without a complete pass, which cannot be undeleted.
+	Incomplete bool `json:"incomplete,omitempty"`
 }

@@ -171,6 +171,23 @@ func TestShelvedCopiesAreReportedWithTheirLastPass(t *testing.T) {
 	}
 }
 
+// The leader would otherwise keep a retained copy that does not exist.
+func TestIncompleteCopyInTheTrashIsReportedAsMissing(t *testing.T) {
+	const id = "_shop/files#11111111-0000"
+	n := newGroupNode(t)
+	check(t, n.store.CreateGroupCopy(id))
+	dir, err := os.Open(n.path("groups/copies/11111111-0000"))
+	check(t, err)
+	defer dir.Close()
+	check(t, volume.WriteCopy(dir, volume.Copy{First: volume.Location{ID: id}}))
+	check(t, n.store.DiscardGroupCopy(id, 1))
+	recall := &wire.Arrangement{Action: wire.Create, Used: true}
+	_, err = n.call(id, wire.Request{Operation: wire.Arrange, Arrangement: recall}, nil)
+	if failure, ok := errors.AsType[*wire.Error](err); !ok || !failure.Missing {
+		t.Errorf("got %#v, want a missing copy", err)
+	}
+}
+
 func TestGroupVolumeIsNotFencedUnderATaskThatHasJustStarted(t *testing.T) {
 	n := newGroupNode(t)
 	n.users = []volume.User{{Container: "c"}}

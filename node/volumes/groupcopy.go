@@ -53,7 +53,8 @@ func (s *Server) serveArrange(ctx context.Context, c *call) (result wire.Result,
 		err = outdated(err)
 	case errors.Is(err, volume.ErrInUse):
 		err = &wire.Error{Message: err.Error(), InUse: true}
-	case errors.Is(err, volume.ErrUnknown):
+	case errors.Is(err, volume.ErrUnknown),
+		errors.Is(err, volume.ErrIncomplete) && c.Arrangement.Action == wire.Create: // it stays in the trash
 		err = &wire.Error{Message: err.Error(), Missing: true}
 	}
 	result.Generation = h.Generation

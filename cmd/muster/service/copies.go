@@ -178,9 +178,13 @@ func mergeCopies(sets []marathon.VolumeSet, onNodes []volumeclient.Stored, store
 	for id, parts := range reported {
 		if parts = slices.DeleteFunc(parts, func(v volumeclient.Stored) bool { return v.Entry == "" }); len(parts) > 0 {
 			v := parts[0]
+			note := output.Duration(definition.Duration(v.Remaining)) + " left"
+			if slices.ContainsFunc(parts, func(v volumeclient.Stored) bool { return v.Incomplete }) {
+				note = "incomplete; " + note
+			}
 			all = append(all, volumeCopy{
 				Name: shortID(marathon.VolumeSet{InstanceID: id}), Index: v.Index, State: "trashed", Node: v.Node,
-				Lineage: lineageOf(parts), Time: v.Deleted, Note: output.Duration(definition.Duration(v.Remaining)) + " left",
+				Lineage: lineageOf(parts), Time: v.Deleted, Note: note,
 			})
 		}
 	}

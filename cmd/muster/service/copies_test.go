@@ -36,6 +36,9 @@ func TestMergeCopiesListsEachCopyOnceUnderItsInstance(t *testing.T) {
 	trashed := &onNodes[4]
 	trashed.Entry, trashed.Index, trashed.Deleted = "e", new(0), time.Unix(10, 0)
 	onNodes = append(onNodes, *trashed) // a second volume of the same instance
+	incomplete := *trashed
+	incomplete.Instance, incomplete.Deleted, incomplete.Incomplete = id(6), time.Unix(5, 0), true
+	onNodes = append(onNodes, incomplete)
 	stored := []mover.StoredBackup{
 		{Location: "/b/new", Backup: backups.Backup{Time: time.Unix(30, 0), Verified: true}},
 		{Location: "s3://b/shop2", Backup: backups.Backup{Time: time.Unix(30, 0), Node: "shop2"}},
@@ -50,6 +53,7 @@ func TestMergeCopiesListsEachCopyOnceUnderItsInstance(t *testing.T) {
 		"0 backup node:/b/new",
 		"0 standby 00000002",
 		"0 trashed 00000004 0s left",
+		"0 trashed 00000006 incomplete; 0s left",
 		"1 live 00000005 its node has not reported it",
 		"1 backup s3://b/shop2 not verified",
 		"1 standby 00000001 incomplete: waiting for the first pass",

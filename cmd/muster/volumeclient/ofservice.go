@@ -81,6 +81,10 @@ func (v Stored) recall(c *cobra.Command, nodes *client.Client) error {
 
 // Undelete brings a volume back from the trash, and waits until the leader knows it.
 func (v Stored) Undelete(c *cobra.Command, nodes *client.Client) error {
+	if v.Incomplete {
+		return fmt.Errorf("it is a standby copy without a complete pass: choose another copy from `muster volume show %s`",
+			PlainName(v.Owner))
+	}
 	if services.GroupVolumePath(v.Owner) != "" {
 		return v.recall(c, nodes)
 	}

@@ -1,6 +1,7 @@
 package volumeclient
 
 import (
+	"strings"
 	"testing"
 
 	"muster/node/apitypes"
@@ -23,5 +24,13 @@ func TestLiveGroupVolumeGetsTheInstanceIDOfItsHost(t *testing.T) {
 	})
 	if len(got) != 1 || got[0].Instance != "live" || got[0].Lineage != "compose/data on a" {
 		t.Errorf("got %+v", got)
+	}
+}
+
+func TestIncompleteCopyIsRejectedWithoutARequest(t *testing.T) {
+	var v Stored
+	v.Owner, v.Incomplete = services.GroupVolumeID("/shop", "compose/data"), true
+	if err := v.Undelete(nil, nil); err == nil || !strings.Contains(err.Error(), "volume show /shop/compose/data`") {
+		t.Errorf("got %v", err)
 	}
 }

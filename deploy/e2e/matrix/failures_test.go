@@ -96,11 +96,14 @@ func failBack(c *cell) {
 	for _, s := range c.from(shop1) {
 		recovered = append(recovered, s.written...)
 	}
-	interim := c.awaitCopies("live", "elsewhere", testbed.Timeout, slices.Clone)[0].Node
+	interim := c.awaitCopies("live", "elsewhere", testbed.Timeout, slices.Clone)
 	c.moveTo(shop1)
 	c.run(c.attachCommand(c.awaitCopiesOn("retained", shop1)[0])) // one copy stands for all of its instant
 	c.expectAttached(stranded)
-	c.attachEach(c.awaitCopiesOn("trashed", interim))
+	c.attachEach(slices.DeleteFunc(c.awaitCopiesOn("trashed", interim[0].Node), func(v volumeCopy) bool {
+		// The trash may also have standby copies.
+		return !slices.ContainsFunc(interim, func(live volumeCopy) bool { return live.Name == v.Name })
+	}))
 	c.expectAttached(recovered)
 }
 

@@ -81,7 +81,7 @@ func (a API) describeEntry(e trash.Entry) apitypes.TrashEntry {
 	r := agent.TrashedResource(e)
 	out := apitypes.TrashEntry{
 		Volume: a.describe(e.Location, r), Entry: e.Name(), Directory: e.Path, Index: generation.IndexOf(r),
-		Deleted: e.Deleted,
+		Deleted: e.Deleted, Incomplete: e.Incomplete,
 	}
 	out.Lineage, out.Generation = e.History.Lineage, e.History.Generation
 	if e.Group != "" {
