@@ -10,7 +10,7 @@ import (
 )
 
 // Last is the commit of the last release. Change it after each release.
-const Last = "cce6ee716"
+const Last = "47697a7bc"
 
 // ErrNoHistory means that the sources are a shallow clone or an archive.
 var ErrNoHistory = errors.New("the repository does not contain this commit: run `git fetch --unshallow`")
