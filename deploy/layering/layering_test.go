@@ -196,7 +196,7 @@ var mayImport = map[string][]string{
 	"node/volumes":                   {"node/agent/diskspace", "node/agent/trash", "node/agent/volume", "isolate", "offers/mesos", "offers/extension/generation"},
 	"node/volumes/tree":              {},
 	"node/volumes/backups":           {},
-	"node/volumes/encryption":        {},
+	"node/volumes/encryption":        {"offers/mesos"},
 	"node/volumes/wire":              {},
 	"node/volumes/s3":                {"isolate"},
 	"node/volumes/mirror":            {"isolate/isolatetest", "node/volumes/tree"},
@@ -325,6 +325,7 @@ var pure = []string{
 	"hash/crc32", "hash/fnv", "hash/maphash", "iter", "maps", "math", "math/bits", "math/rand/v2", "net/netip", "net/url", "path", "reflect", "regexp", "regexp/syntax", "slices",
 	"sort", "strconv", "strings", "time", "time/tzdata", "unicode", "unicode/utf8", "unicode/utf16", "crypto/sha256", "crypto/subtle",
 	"crypto/sha1", "encoding/base32",
+	"golang.org/x/text/encoding/unicode", "golang.org/x/text/transform",
 }
 
 type source struct {

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"filippo.io/age"
+
+	"muster/offers/mesos"
 )
 
 // Keys holds the keys of a key file. The zero value means no encryption.
@@ -29,7 +31,7 @@ var errKeyFile = errors.New("expected an age key, optionally followed by earlier
 
 // ParseKeys parses a key file. Its errors never quote the text, which may be another secret.
 func ParseKeys(text []byte) (k Keys, err error) {
-	for line := range strings.Lines(strings.TrimPrefix(string(text), "\ufeff")) {
+	for line := range strings.Lines(string(mesos.Text(text))) {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}
