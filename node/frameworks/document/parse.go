@@ -35,13 +35,6 @@ func ReadText(name string, r io.Reader) ([]byte, error) {
 	if len(text) > MaxSize {
 		return nil, fmt.Errorf("%s: the file is %w", name, errTooLarge)
 	}
-	// UTF-16 without a byte order mark is recognized by an ASCII first character (YAML 1.2, 5.2).
-	switch {
-	case len(text) >= 2 && text[0] != 0 && text[1] == 0:
-		text = append([]byte{0xFF, 0xFE}, text...)
-	case len(text) >= 2 && text[0] == 0 && text[1] != 0:
-		text = append([]byte{0xFE, 0xFF}, text...)
-	}
 	text = mesos.Text(text)
 	number := 0
 	for line := range bytes.Lines(text) {
