@@ -94,9 +94,9 @@ func TestExampleTranslatesWithoutWarnings(t *testing.T) {
 
 func TestSyntaxErrorsNameTheCause(t *testing.T) {
 	for text, want := range map[string]string{
-		"services:\n\tweb: {image: a}\n": "compose.yaml:2: the line is indented with a tab",
-		"```yaml\nservices: {}\n```\n":   "compose.yaml:1: the line is a Markdown code fence",
-		"name:\u00a0a\nservices: {}\n":   "compose.yaml:1: a no-break space",
+		"services:\n\tweb: {image: a}\n": "compose.yaml:2: invalid YAML",
+		"```yaml\nservices: {}\n```\n":   "compose.yaml: invalid YAML",
+		"name:\u00a0a\nservices: {}\n":   "compose.yaml:2: invalid YAML",
 	} {
 		if _, err := runConfig(t, map[string]string{"compose.yaml": text}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", text, err, want)

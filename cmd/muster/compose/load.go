@@ -127,7 +127,7 @@ func (p *projectFiles) readProject(ctx context.Context, more []composecli.Projec
 	return project, nil
 }
 
-// explainSyntaxError replaces a YAML error of the loader with one that names the file and, if possible, the cause.
+// explainSyntaxError replaces a YAML error of the loader with one that names the file.
 func explainSyntaxError(err error, files []string) error {
 	if !strings.HasPrefix(err.Error(), "yaml: ") {
 		return err

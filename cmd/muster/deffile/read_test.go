@@ -59,6 +59,7 @@ func TestReadAcceptsCommonForms(t *testing.T) {
 		"{\"id\": \"a\"}\n{\"id\": \"b\"}":                              `{"id":"a"}{"id":"b"}`,
 		"\ufeff[{\"id\": \"a\"},\r\n\t{\"id\": \"b\"}]\r\n":             `{"id":"a"}{"id":"b"}`,
 		"\xff\xfei\x00d\x00:\x00 \x00a\x00":                             `{"id":"a"}`,
+		"{\"id\": \"a\"} # YAML\n---\n{id: b}":                          `{"id":"a"}{"id":"b"}`,
 		"---\nid: a\n---\n---\n{id: 1.0}\n":                             `{"id":"a"}{"id":"1.0"}`,
 		"id: |\r\n  a\r\n  b\r\n":                                       `{"id":"a\nb\n"}`,
 		"id: null\nenv:\n  EMPTY:\n":                                    `{"env":{"EMPTY":""},"id":null}`,
@@ -85,11 +86,11 @@ func TestReadErrorsNameTheLine(t *testing.T) {
 		"id: a\nn: 1\nid: b":               `<stdin>:3: key "id" is already defined at line 1`,
 		"{\"id\": \"a\",\n\"id\": \"b\"}":  `<stdin>:2: key "id" is already defined at line 1`,
 		"env:\n  1: a\n  '1': b":           `<stdin>:3: key "1" is already defined`,
-		"id: a\nenv:\n\tA: b\n":            "<stdin>:3: the line is indented with a tab",
-		"id: a\nenv:\n  A: b\n\tB: c\n":    "<stdin>:4: the line is indented with a tab",
+		"id: a\nenv:\n\tA: b\n":            "<stdin>:3: invalid YAML: found character that cannot start any token",
+		"id: a\nenv:\n  A: b\n\tB: c\n":    "<stdin>:3: invalid YAML: found a tab character",
 		"\x00i\x00d\x00:\x00 \x00a":        "<stdin>:1: invalid character encoding: save the file as UTF-8",
 		"id: a\ncmd: caf\xe9":              "<stdin>:2: invalid character encoding",
-		"id:\u00a0a\ncmd: b":               "<stdin>:1: a no-break space",
+		"id:\u00a0a\ncmd: b":               "<stdin>:2: invalid YAML",
 		"id: a\ncmd: a: b":                 "<stdin>:2: invalid YAML",
 		"id: a\ncmd: {{ name }}":           "<stdin>:2: a key must be a string",
 		"id: a\ncmd: !run x":               `<stdin>:2: unknown YAML tag "!run"`,
@@ -110,6 +111,10 @@ func TestReadErrorsNameTheLine(t *testing.T) {
 	_, err := Parse("a.json", []byte("{\"id\": \"\\/a\",\n\"n\": 1\n\"m\": 2}"), testSchema.ExpectsString)
 	if err == nil || !strings.HasPrefix(err.Error(), "a.json:3: invalid JSON") {
 		t.Errorf("got %v, want a JSON error on line 3", err)
+	}
+	_, err = Parse("a.json", []byte("{\"id\": \"a\",\n// YAML would read this as a key\n\"n\": 1}"), testSchema.ExpectsString)
+	if err == nil || !strings.HasPrefix(err.Error(), "a.json:2: invalid JSON") {
+		t.Errorf("got %v, want a JSON error on line 2", err)
 	}
 }
 

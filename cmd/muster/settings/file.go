@@ -38,7 +38,8 @@ func salvageFile(name string, keys []string) (map[string]string, error) {
 	}
 	values = map[string]string{}
 	for line := range bytes.Lines(text) {
-		one, _ := parseFile(name, format(name), bytes.Trim(line, " \t\r\n{},"), keys) // the outer err already describes what is wrong with the file
+		// Without the file's name, a line of JSON is read as YAML. The outer err describes what is wrong with the file.
+		one, _ := parseFile("", format(name), bytes.Trim(line, " \t\r\n{},"), keys)
 		maps.Copy(values, one)
 	}
 	return values, err

@@ -77,7 +77,7 @@ func TestRequestErrorsNameTheLine(t *testing.T) {
 		text string
 	}{
 		"":                     {0, "empty"},
-		"id: a\n\tcmd: x":      {2, "indented with a tab"},
+		"id: a\n\tcmd: x":      {2, "tab character"},
 		"id: a\ninstanses: 3":  {2, `did you mean "instances"`},
 		"id: a\ncmd: x\nid: b": {3, "already defined"},
 

@@ -8,7 +8,6 @@ import (
 	"io"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -53,19 +52,20 @@ func CheckSyntax(name string, text []byte) error {
 
 // parse returns the root node of each document in a JSON or YAML text.
 func parse(name string, text []byte) ([]*yaml.Node, error) {
-	var jsonErr error
-	start, named := bytes.TrimSpace(text), strings.EqualFold(filepath.Ext(name), ".json")
-	if named || bytes.HasPrefix(start, []byte("{")) || bytes.HasPrefix(start, []byte("[")) {
-		var roots []*yaml.Node
-		if roots, jsonErr = parseJSON(name, text); jsonErr == nil {
-			return roots, nil
+	if strings.EqualFold(filepath.Ext(name), ".json") || isJSON(text) {
+		return parseJSON(name, text)
+	}
+	return parseYAML(name, text)
+}
+
+// isJSON reports whether text is a sequence of JSON values. Its first character cannot tell, because YAML in flow style
+// starts in the same way.
+func isJSON(text []byte) bool {
+	for d := json.NewDecoder(bytes.NewReader(text)); ; {
+		if err := d.Decode(new(json.RawMessage)); err != nil {
+			return errors.Is(err, io.EOF)
 		}
 	}
-	roots, err := parseYAML(name, text) // text that looks like JSON may be YAML in flow style
-	if err != nil && named {
-		return nil, jsonErr
-	}
-	return roots, err
 }
 
 func parseYAML(name string, text []byte) ([]*yaml.Node, error) {
@@ -75,42 +75,22 @@ func parseYAML(name string, text []byte) ([]*yaml.Node, error) {
 		if err := d.Decode(&document); errors.Is(err, io.EOF) {
 			return roots, nil
 		} else if err != nil {
-			return nil, yamlError(name, text, err)
+			return nil, yamlError(name, err)
 		}
 		roots = append(roots, document.Content...)
 	}
 }
 
-var yamlPosition = regexp.MustCompile(`^yaml: (?:line (\d+): )?`)
+// yamlPosition matches any error message. Its groups are the line number, if there is one, and the problem.
+var yamlPosition = regexp.MustCompile(`^(?:yaml: )?(?:line (\d+): )?(.*)`)
 
-// yamlError reformats a YAML syntax error to start with file:line. If the cause is an invisible character, which the
-// parser does not mention, the new error names it.
-func yamlError(name string, text []byte, err error) error {
-	problem, line := err.Error(), 0
-	if m := yamlPosition.FindStringSubmatch(problem); m != nil {
-		problem = problem[len(m[0]):]
-		line, _ = strconv.Atoi(m[1]) // 0 if the parser reports no line
+// yamlError reformats a YAML syntax error to start with file:line.
+func yamlError(name string, err error) error {
+	m := yamlPosition.FindStringSubmatch(err.Error())
+	if line := m[1]; line != "" {
+		name += ":" + line
 	}
-	// For an error about a tab, the parser reports the line on which the preceding scalar starts.
-	namesTab, badToken := strings.Contains(problem, "tab character"), strings.Contains(problem, "start any token")
-	number := 0
-	for content := range bytes.Lines(text) {
-		number++
-		tabbed := bytes.HasPrefix(bytes.TrimLeft(content, " -"), []byte("\t"))
-		if (number == line || number == line-1) && bytes.Contains(content, []byte(":\u00a0")) {
-			return fmt.Errorf("%s:%d: a no-break space follows the colon; YAML requires a normal space", name, number)
-		}
-		if badToken && number == max(line, 1) && bytes.HasPrefix(content, []byte("```")) {
-			return fmt.Errorf("%s:%d: the line is a Markdown code fence; remove it", name, number)
-		}
-		if tabbed && (namesTab && number >= line || badToken && number == max(line, 1)) {
-			return fmt.Errorf("%s:%d: the line is indented with a tab; YAML requires spaces", name, number)
-		}
-	}
-	if line == 0 {
-		return fmt.Errorf("%s: invalid YAML: %s", name, problem)
-	}
-	return fmt.Errorf("%s:%d: invalid YAML: %s", name, line, problem)
+	return fmt.Errorf("%s: invalid YAML: %s", name, m[2])
 }
 
 // jsonParser builds YAML nodes from JSON, so that both formats are decoded by the same code.

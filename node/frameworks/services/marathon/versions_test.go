@@ -35,7 +35,7 @@ func TestYAMLErrorsNameTheFieldAndLine(t *testing.T) {
 	for body, want := range map[string]string{
 		"id: a\ncmd: x\ncpus: -1\n":    `"path":"/cpus"`,
 		"id: a\ncmd: x\nreplicas: 3\n": `did you mean \"instances\"`,
-		"id: a\ncmd: x\n\tmem: 3\n":    "tab",
+		"id: a\nenv:\n\tA: b\n":        "invalid YAML",
 	} {
 		w := send(api, "PUT /v2/apps", body, "Content-Type", "application/yaml")
 		if got := w.Body.String(); w.Code != 422 || !strings.Contains(got, want) || !strings.Contains(got, `"line":3`) {
