@@ -63,6 +63,7 @@ var mayImport = map[string][]string{
 
 	"p2p":                         {"isolate/lib/durable"},
 	"isolate/lib/backoff":         {},
+	"isolate/lib/magic":           {},
 	"isolate/isolatetest/cputime": {},
 	"p2p/lag":                     {},
 	"p2p/removedlist":             {},
@@ -297,6 +298,9 @@ var mayImport = map[string][]string{
 		"node/frameworks/services/marathon", "offers/tenant", "node/images/transfer"}, // for response types, and to predict which node downloads
 }
 
+// everyLayer lists the packages that any folder may import. They import only the standard library.
+var everyLayer = []string{"isolate/lib/backoff", "isolate/lib/magic"}
+
 // onlyIn maps a library to the only folders that may import it.
 var onlyIn = map[string]string{
 	"github.com/opencontainers/runc":    "isolate/runc",
@@ -448,8 +452,8 @@ func TestImportsFollowLayeringRules(t *testing.T) {
 			if !ok || below(ours, rule) || below(s.dir, ours) {
 				continue
 			}
-			if ours == "isolate/lib/backoff" {
-				continue // every layer waits
+			if slices.Contains(everyLayer, ours) {
+				continue
 			}
 			if below(s.dir, "node") && (below(ours, "node/feature") || ours == "node/limits" || ours == "node/versions") {
 				continue // every feature builds on them

@@ -17,6 +17,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"muster/isolate/lib/magic"
 )
 
 // kinds maps the file name extensions of archives to their expected format. Only files with these extensions are
@@ -104,7 +106,7 @@ func (x *unpacker) unpack(it item, file *os.File) error {
 		return x.file(strings.TrimSuffix(path.Base(it.name), ".gz"), plainMode, time.Time{}, z)
 	}
 	found := detectFormat(from)
-	if found == "zip" || found == "" && kind == "zip" { // a zip archive may start with arbitrary data
+	if found == magic.Zip || (found == magic.Unknown && kind == "zip") { // a zip archive may start with arbitrary data
 		return x.zip(file)
 	}
 	// Decompress up to twice, because a web server may have compressed an already compressed archive.
@@ -121,7 +123,7 @@ func (x *unpacker) unpack(it item, file *os.File) error {
 		return fmt.Errorf("the archive has no content: %w", err)
 	}
 	err := x.tar(&headerLimitReader{from, x.guard, maxEntries * 4096})
-	if found != "tar" && (errors.Is(err, tar.ErrHeader) || errors.Is(err, io.ErrUnexpectedEOF)) {
+	if found != magic.Tar && (errors.Is(err, tar.ErrHeader) || errors.Is(err, io.ErrUnexpectedEOF)) {
 		return fmt.Errorf("the file is neither a tar nor a zip archive (extract: false keeps the file as it is): %w",
 			err)
 	}

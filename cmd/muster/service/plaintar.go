@@ -7,13 +7,14 @@ import (
 	"io"
 	"os"
 
+	"muster/isolate/lib/magic"
 	"muster/node/volumes/archive"
 )
 
 // convertPlainTar replaces a tar or tar.gz file with a temporary backup, which nodes of all releases can restore.
 func (a *archiveFile) convertPlainTar() error {
 	a.buffered = bufio.NewReaderSize(a.File, archive.HeadSize)
-	head, err := a.buffered.Peek(archive.TarHeadSize)
+	head, err := a.buffered.Peek(magic.HeadSize)
 	if err != nil && err != io.EOF {
 		return err
 	}

@@ -14,6 +14,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
+
+	"muster/isolate/lib/magic"
 )
 
 // OpenArchive opens an image in a Docker archive, an OCI archive or an OCI layout directory. An archive may be
@@ -84,8 +86,8 @@ func seekableTar(path string, info os.FileInfo, scratch string) (string, error) 
 		return "", err
 	}
 	defer f.Close()
-	magic := make([]byte, 5)
-	if _, err := f.ReadAt(magic, 257); info.Mode().IsRegular() && err == nil && string(magic) == "ustar" {
+	head := make([]byte, magic.HeadSize)
+	if _, err := f.ReadAt(head, 0); info.Mode().IsRegular() && err == nil && magic.Detect(head) == magic.Tar {
 		return path, nil
 	}
 	plain, err := Decompress(f)

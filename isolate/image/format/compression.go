@@ -2,13 +2,13 @@ package format
 
 import (
 	"bufio"
-	"bytes"
-	"encoding/binary"
 	"errors"
 	"io"
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
+
+	"muster/isolate/lib/magic"
 )
 
 // Decompress detects a layer's compression from its first bytes and returns the decompressed stream.
@@ -28,14 +28,14 @@ func ExceedsWindow(err error) bool {
 // DecompressWithin is Decompress with a limit for the window.
 func DecompressWithin(r io.Reader, window uint64) (io.ReadCloser, error) {
 	b := bufio.NewReaderSize(r, 1<<16)
-	head, err := b.Peek(4)
+	head, err := b.Peek(magic.HeadSize)
 	if err != nil && err != io.EOF {
 		return nil, err
 	}
-	switch {
-	case bytes.HasPrefix(head, []byte{0x1f, 0x8b}):
+	switch magic.Detect(head) {
+	case magic.Gzip:
 		return gzip.NewReader(b)
-	case isZstd(head):
+	case magic.Zstd:
 		z, err := zstd.NewReader(b, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(window))
 		if err != nil {
 			return nil, err
@@ -43,14 +43,4 @@ func DecompressWithin(r io.Reader, window uint64) (io.ReadCloser, error) {
 		return z.IOReadCloser(), nil
 	}
 	return io.NopCloser(b), nil
-}
-
-// isZstd reports whether a stream starts with a zstd frame, or with a skippable frame such as pzstd writes
-// (RFC 8878, 3.1.1 and 3.1.2).
-func isZstd(head []byte) bool {
-	if len(head) < 4 {
-		return false
-	}
-	magic := binary.LittleEndian.Uint32(head)
-	return magic == 0xFD2FB528 || magic&^0xF == 0x184D2A50
 }

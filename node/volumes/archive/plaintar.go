@@ -3,7 +3,6 @@ package archive
 import (
 	"archive/tar"
 	"bufio"
-	"bytes"
 	"compress/gzip"
 	"errors"
 	"fmt"
@@ -11,26 +10,23 @@ import (
 	"math"
 	"path"
 	"strings"
+
+	"muster/isolate/lib/magic"
 )
 
-// TarHeadSize is the number of bytes that IsPlainTar needs.
-const TarHeadSize = 512
-
-var gzipMagic = []byte{0x1f, 0x8b}
-
-// IsPlainTar reports whether a file begins like a tar or tar.gz file, as opposed to a backup.
+// IsPlainTar reports whether a file begins like a tar or tar.gz file, as opposed to a backup. It needs magic.HeadSize
+// bytes.
 func IsPlainTar(head []byte) bool {
-	const magicOffset, zstdMagic = 257, "\x28\xb5\x2f\xfd"
-	return bytes.HasPrefix(head, gzipMagic) || !bytes.HasPrefix(head, []byte(zstdMagic)) &&
-		bytes.HasPrefix(head[min(magicOffset, len(head)):], []byte("ustar"))
+	format := magic.Detect(head)
+	return format == magic.Tar || format == magic.Gzip
 }
 
 // ConvertTar writes a backup of one volume with the files of a tar or tar.gz file.
 func ConvertTar(out io.Writer, in io.Reader) error {
 	buffered := bufio.NewReader(in)
 	plain := &io.LimitedReader{R: buffered, N: math.MaxInt64} // counts the bytes
-	head, err := buffered.Peek(len(gzipMagic))
-	if bytes.Equal(head, gzipMagic) {
+	head, err := buffered.Peek(magic.HeadSize)
+	if magic.Detect(head) == magic.Gzip {
 		plain.R, err = gzip.NewReader(buffered)
 	}
 	if err != nil {
@@ -42,7 +38,7 @@ func ConvertTar(out io.Writer, in io.Reader) error {
 			before := plain.N
 			h, err := entries.Next()
 			switch {
-			case err == io.EOF && before-plain.N < 2*TarHeadSize: // package tar accepts a missing end marker
+			case err == io.EOF && before-plain.N < 2*blockSize: // package tar accepts a missing end marker
 				return io.ErrUnexpectedEOF
 			case err == io.EOF:
 				_, err = io.Copy(io.Discard, plain) // verifies gzip's checksum
