@@ -83,6 +83,7 @@ var mayImport = map[string][]string{
 	"isolate":            {"offers/extension/fitness", "offers/extension/allowlist", "offers/extension/device", "offers/extension/tasklabel", "offers/mesos", "offers/extension/privilege", "offers/resource"},
 	"telemetry":          {"offers/resource", "isolate/lib/durable", "isolate/isolatetest"},
 	"telemetry/estimate": {},
+	"telemetry/replay":   {"telemetry", "offers/resource", "isolate/image/format", "isolate/isolatetest"},
 	"telemetry/workload": {},
 
 	"node":       {"offers", "consensus", "p2p", "isolate", "telemetry", "node"},

@@ -3,7 +3,6 @@ package replay
 import (
 	"bufio"
 	"bytes"
-	"compress/gzip"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -19,9 +18,9 @@ import (
 	"time"
 
 	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/runes"
 	"golang.org/x/text/transform"
 
+	imageformat "muster/isolate/image/format"
 	"muster/telemetry/estimate"
 )
 
@@ -93,10 +92,11 @@ func readFile(name string) (*Trace, error) {
 // countValues rejects a file that has too many values, before the file is parsed. The file size is no guide, because
 // one compressed megabyte can hold hundreds of millions of values.
 func countValues(f *os.File) error {
-	b, err := unpacked(f)
+	b, err := imageformat.Decompress(f)
 	if err != nil {
 		return err
 	}
+	defer b.Close()
 	buf, n := make([]byte, 1<<20), 0
 	for err == nil && n <= maxCells {
 		var got int
@@ -110,38 +110,17 @@ func countValues(f *os.File) error {
 	return err
 }
 
-// unpacked returns a reader that decompresses r if it is gzip-compressed.
-func unpacked(r io.Reader) (*bufio.Reader, error) {
-	b := bufio.NewReaderSize(r, 64<<10)
-	if magic, err := b.Peek(2); err == nil && magic[0] == 0x1f && magic[1] == 0x8b {
-		z, err := gzip.NewReader(b)
-		if err != nil {
-			return nil, err
-		}
-		b = bufio.NewReaderSize(z, 64<<10)
-	}
-	return b, nil
-}
-
 // read detects the format of a file and parses it.
 func read(r io.Reader) (*Trace, error) {
-	b, err := unpacked(r)
+	plain, err := imageformat.Decompress(r)
 	if err != nil {
 		return nil, err
 	}
-	b = bufio.NewReaderSize(transform.NewReader(b, unicode.BOMOverride(transform.Nop)), 64<<10) // some spreadsheets write UTF-16
+	defer plain.Close()
+	b := bufio.NewReaderSize(transform.NewReader(plain, unicode.BOMOverride(transform.Nop)), 64<<10) // some spreadsheets write UTF-16
 	first, err := b.Peek(4 << 10)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
-	}
-	if bytes.Contains(first, []byte("\r")) && !bytes.Contains(first, []byte("\n")) { // Excel's "CSV (Macintosh)"
-		first = bytes.ReplaceAll(first, []byte("\r"), []byte("\n"))
-		b = bufio.NewReader(transform.NewReader(b, runes.Map(func(r rune) rune {
-			if r == '\r' {
-				return '\n'
-			}
-			return r
-		})))
 	}
 	above := 0
 	for line := range strings.Lines(string(first)) {

@@ -166,7 +166,6 @@ func TestCSVDialects(t *testing.T) {
 		"another order":               "time,task,cpu_limit,cpu_used\n0,a,4,1\n600,a,4,2\n",
 		"decimal commas":              "task;time;cpu_used;cpu_limit\na;0;1,000;4\na;600,5;2,0;4\n",
 		"quoted decimal commas":       "task,time,cpu_used,cpu_limit\na,0,\"1,0\",4\na,600,2,4\n",
-		"carriage returns":            "title\rtask,time,cpu_used,cpu_limit\ra,0,1,4\ra,600,2,4\r",
 		"no seconds":                  "task,time,cpu_used,cpu_limit\na,2026-01-02 10:00,1,4\na,2026-01-02 10:10,2,4\n",
 		"German dates":                "task;time;cpu_used;cpu_limit\na;02.01.2026 23:55;1;4\na;03.01.2026 00:05;2;4\n",
 		"empty rows and columns":      "task;time;cpu_used;cpu_limit;;\n;;;;;\na;0;1;4;;\na;600;2;4;;\n;;;;;\n;;\n",
