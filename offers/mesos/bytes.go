@@ -3,29 +3,36 @@ package mesos
 import (
 	"fmt"
 	"math"
+	"regexp"
 	"strconv"
-	"strings"
+
+	sizeunits "github.com/docker/go-units"
 )
 
-// sizes lists the byte units that Mesos uses. "B" comes last because it is a suffix of the other units. Mesos: stout,
-// bytes.hpp.
-var sizes = []struct {
-	name  string
-	shift int
-}{{"TB", 40}, {"GB", 30}, {"MB", 20}, {"KB", 10}, {"B", 0}}
+// sizeSyntax splits a size into its number and unit. Only the unit goes to the library, which would accept NaN and
+// overflow silently.
+var sizeSyntax = regexp.MustCompile(`^\s*(\d+\.?\d*|\.\d+)\s*([A-Za-z]*)\s*$`)
 
-// ParseBytes parses a size such as "64MB" and returns it in bytes. "0B" is valid.
+// ParseBytes parses a size such as 64MB, "64 MB", 64m or 1.5GiB, and returns it in bytes. All units are powers of 1024,
+// as in Mesos. A number without a unit is rejected, except for 0.
 func ParseBytes(text string) (int64, error) {
-	for _, u := range sizes {
-		digits, ok := strings.CutSuffix(strings.TrimSpace(text), u.name)
-		if !ok {
-			continue
-		}
-		n, err := strconv.ParseInt(digits, 10, 64)
-		if err != nil || n < 0 || n > math.MaxInt64>>u.shift {
-			break
-		}
-		return n << u.shift, nil
+	m := sizeSyntax.FindStringSubmatch(text)
+	if m == nil {
+		return 0, fmt.Errorf("%q is not a size, such as 64MB", text)
 	}
-	return 0, fmt.Errorf("%q is not a size: expecting a number and B, KB, MB, GB or TB, such as 64MB", text)
+	number, unit := m[1], m[2]
+
+	scale, err := sizeunits.RAMInBytes("1" + unit)
+	if err != nil {
+		return 0, fmt.Errorf("%q is not a size in B, KB, MB, GB or TB, such as 64MB", text)
+	}
+	x, err := strconv.ParseFloat(number, 64)
+	size := math.Round(x * float64(scale))
+	switch {
+	case err != nil || size >= math.MaxInt64:
+		return 0, fmt.Errorf("size %q is too large", text)
+	case unit == "" && x != 0:
+		return 0, fmt.Errorf("a size needs a unit, such as %sMB", number)
+	}
+	return int64(size), nil
 }

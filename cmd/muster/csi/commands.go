@@ -3,13 +3,11 @@ package csi
 import (
 	"errors"
 	"fmt"
-	"math"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
 
-	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
@@ -17,6 +15,7 @@ import (
 	"muster/isolate/volume/csi/protocol"
 	"muster/node/client"
 	"muster/node/volumes/csi"
+	"muster/offers/mesos"
 )
 
 // Command returns `muster volume csi`.
@@ -107,6 +106,7 @@ func (p pairs) Set(text string) error {
 	return nil
 }
 
+// parseSize parses the flag --size, in which a plain number is in MiB.
 func parseSize(text string) (int64, error) {
 	if text == "" {
 		return 0, nil
@@ -115,11 +115,11 @@ func parseSize(text string) (int64, error) {
 	if _, err := strconv.ParseFloat(text, 64); err == nil {
 		withUnit += "MiB"
 	}
-	n, err := humanize.ParseBytes(withUnit)
-	if err != nil || n == 0 || n > math.MaxInt64 {
+	n, err := mesos.ParseBytes(withUnit)
+	if err != nil || n == 0 {
 		return 0, fmt.Errorf("--size %q is not a size such as 10GiB", text)
 	}
-	return int64(n), nil
+	return n, nil
 }
 
 func put(c *cobra.Command, nodes *client.Client, name string, d csi.Definition, done string) error {

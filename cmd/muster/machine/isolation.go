@@ -10,7 +10,6 @@ import (
 
 	"muster/isolate/runc"
 	"muster/node/config"
-	"muster/node/config/setting"
 	"muster/offers/mesos"
 )
 
@@ -139,12 +138,12 @@ func parseCapabilities(setting, text string) (*mesos.CapabilityInfo, error) {
 	return info, nil
 }
 
-// parseSize parses a size in Mesos's format, such as 64MB, and returns it in bytes.
+// parseSize parses the value of a setting, which must be empty or a positive size, and returns it in bytes.
 func parseSize(key, text string) (int64, error) {
 	if text == "" {
 		return 0, nil
 	}
-	if n, err := setting.ParseSize(text); err == nil && n > 0 {
+	if n, err := mesos.ParseBytes(text); err == nil && n > 0 {
 		return n, nil
 	}
 	return 0, fmt.Errorf("%s: invalid size %q: expecting a value such as 64MB", key, text)

@@ -202,11 +202,8 @@ func (s Setting) read(text string) (any, error) {
 		}
 		return map[bool]string{true: "on", false: "off"}[on], nil
 	case "size":
-		if _, err := mesos.ParseBytes(text); err == nil {
-			return text, nil
-		}
-		n, err := ParseSize(text)
-		return strconv.FormatInt(n, 10) + "B", err
+		_, err := mesos.ParseBytes(text)
+		return text, err
 	case "dir", "file":
 		return ExpandHome(text)
 	}

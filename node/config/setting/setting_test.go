@@ -77,7 +77,7 @@ func TestValuesAreRead(t *testing.T) {
 		{"roles", []any{"web", "db"}, "web,db"}, {"roles", "web; db", "web,db"}, {"roles", `{"any": ["a", "b"]}`, `{"any": ["a", "b"]}`},
 		{"facts", "rack:a,zone:west", "rack:a;zone:west"}, {"facts", "cpus: 1; ports:[1-2,4-5]", "cpus:1;ports:[1-2,4-5]"}, {"facts", "owner:ann,bob", "owner:ann,bob"},
 		{"facts", []any{"rack:a", "zone:west"}, "rack:a;zone:west"},
-		{"memory", "64 MB", "67108864B"}, {"memory", "64MB", "64MB"},
+		{"memory", "64 MB", "64 MB"}, {"memory", "64MB", "64MB"},
 		{"rules", map[string]any{"all": true}, `{"all":true}`}, {"rules", "file://" + rules, `{"all": true}`}, {"rules", rules, `{"all": true}`},
 		{"wait", "file://" + wait, 30 * time.Second}, {"dir", "file:///x", "/x"},
 		{"dir", "~/x", "/home/ann/x"}, {"dir", "/x", "/x"}, {"share", 1, 1.0}, {"port", " 8080 ", 8080},

@@ -94,30 +94,6 @@ func amount(text string) (number, unit, rest string) {
 	return number, rest[:i], strings.TrimSpace(rest[i:])
 }
 
-// ParseSize parses values such as 64MB, "64 MB", 64m, 1.5GiB or 0B, and returns bytes. All units are powers of 1024, as
-// in Mesos. A number without a unit is rejected, except for 0.
-func ParseSize(text string) (int64, error) {
-	number, unit, rest := amount(strings.ToLower(strings.TrimSpace(text)))
-	x, err := strconv.ParseFloat(number, 64)
-	if err != nil || rest != "" {
-		return 0, errors.New("expected a size, such as 64MB")
-	}
-	if unit == "" && x != 0 {
-		return 0, fmt.Errorf("a size needs a unit, such as %sMB", number)
-	}
-	power := 0
-	if unit != "" && unit != "b" {
-		letter := strings.TrimSuffix(strings.TrimSuffix(unit, "ib"), "b")
-		if power = strings.Index("kmgt", letter) + 1; len(letter) != 1 || power == 0 {
-			return 0, errors.New("expected a size in B, KB, MB, GB or TB, such as 64MB")
-		}
-	}
-	if x = math.Round(math.Ldexp(x, 10*power)); x >= math.MaxInt64 {
-		return 0, errors.New("size is too large")
-	}
-	return int64(x), nil
-}
-
 // normalizeList rewrites a list with sep as its separator. Users often confuse "," and ";", so both are accepted:
 // rack:a,zone:west is two attributes. Spaces around separators are removed.
 func normalizeList(text, sep string) string {

@@ -3,6 +3,8 @@ package setting
 import (
 	"testing"
 	"time"
+
+	"muster/offers/mesos"
 )
 
 func TestDurationParsesCommonFormats(t *testing.T) {
@@ -26,21 +28,6 @@ func TestDurationParsesCommonFormats(t *testing.T) {
 	}
 }
 
-func TestSizeParsesCommonFormats(t *testing.T) {
-	for text, want := range map[string]int64{
-		"0": 0, "0B": 0, "64MB": 64 << 20, "64 MB": 64 << 20, "64mb": 64 << 20, "64M": 64 << 20, "64MiB": 64 << 20, "1.5 GB": 3 << 29, "2TB": 2 << 40, "7b": 7,
-	} {
-		if got, err := ParseSize(text); err != nil || got != want {
-			t.Errorf("%q: %v, %v; want %v", text, got, err, want)
-		}
-	}
-	for _, text := range []string{"", "64", "MB", "-1MB", "64i", "64km", "64 MB 3", "9999999TB", "1e3MB"} {
-		if got, err := ParseSize(text); err == nil {
-			t.Errorf("invalid size %q was parsed as %d bytes", text, got)
-		}
-	}
-}
-
 // FuzzValues checks that a parsed value is unchanged when it is formatted and parsed again.
 func FuzzValues(f *testing.F) {
 	for _, text := range []string{"300s", "1h30m", "5 mins", "14d", "64MB", "1.5 GiB", "0", "-2weeks", "9223372036s", "8388607TB", "µs", "yes", "~/x"} {
@@ -53,7 +40,7 @@ func FuzzValues(f *testing.F) {
 					text, d, again, err)
 			}
 		}
-		if n, err := ParseSize(text); err == nil && n < 0 {
+		if n, err := mesos.ParseBytes(text); err == nil && n < 0 {
 			t.Errorf("invalid size %q was parsed as %d bytes", text, n)
 		}
 		_, _ = ParseBool(text)
