@@ -1,64 +1,45 @@
 package setting
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
-	"unicode"
+
+	"github.com/xhit/go-str2duration/v2"
 )
 
-// spans lists the units of time and their names, including those that Mesos uses.
-var spans = []span{
-	{[]string{"ns"}, time.Nanosecond}, {[]string{"us", "µs", "μs"}, time.Microsecond}, {[]string{"ms"}, time.Millisecond},
-	{[]string{"s", "sec", "secs", "second", "seconds"}, time.Second},
-	{[]string{"m", "min", "mins", "minute", "minutes"}, time.Minute},
-	{[]string{"h", "hr", "hrs", "hour", "hours"}, time.Hour},
-	{[]string{"d", "day", "days"}, 24 * time.Hour},
-	{[]string{"w", "week", "weeks"}, 7 * 24 * time.Hour},
+// unitSymbols maps the names of the units of time, including those that Mesos uses, to their symbols.
+var unitSymbols = map[string]string{
+	"ns": "ns", "us": "us", "µs": "us", "μs": "us", "ms": "ms",
+	"sec": "s", "secs": "s", "second": "s", "seconds": "s",
+	"min": "m", "mins": "m", "minute": "m", "minutes": "m",
+	"hr": "h", "hrs": "h", "hour": "h", "hours": "h",
+	"day": "d", "days": "d", "week": "w", "weeks": "w",
 }
 
-type span struct {
-	names []string
-	unit  time.Duration
-}
-
-func (s span) called(word string) bool {
-	return slices.Contains(s.names, word) || len(word) > 1 && slices.Contains(s.names, strings.ToLower(word)) // "M" is rejected because it could mean month
-}
+var unitName = regexp.MustCompile(`[\s\pZ]*\pL+[\s\pZ]*`)
 
 // ParseDuration parses values such as 90s, 1h30m, 5mins, "30 secs" or 14d. A number without a unit is ambiguous and is
-// rejected, except for 0.
+// rejected, except for 0. So is the unit M, which could mean month.
 func ParseDuration(text string) (time.Duration, error) {
 	text = strings.TrimSpace(text)
-	if d, err := time.ParseDuration(text); err == nil {
+	d, err := str2duration.ParseDuration(unitName.ReplaceAllStringFunc(text, func(name string) string {
+		name = strings.TrimSpace(name)
+		return cmp.Or(unitSymbols[strings.ToLower(name)], name)
+	}))
+	switch {
+	case err == nil:
 		return d, nil
-	}
-	if _, err := strconv.ParseFloat(text, 64); err == nil {
+	case text != "" && strings.Trim(text, "0123456789.") == "":
 		return 0, fmt.Errorf("a duration needs a unit, such as %ss", text)
 	}
-	sum, rest := 0., strings.TrimPrefix(text, "-")
-	for rest != "" {
-		number, word, after := amount(rest)
-		x, err := strconv.ParseFloat(number, 64)
-		at := slices.IndexFunc(spans, func(s span) bool { return s.called(word) })
-		if err != nil || at < 0 {
-			return 0, errors.New("expected a duration, such as 300s, 5m or 14d")
-		}
-		sum, rest = sum+x*float64(spans[at].unit), after
-	}
-	if text == "" || text == "-" || sum >= math.MaxInt64 {
-		return 0, errors.New("expected a duration, such as 300s, 5m or 14d")
-	}
-	if strings.HasPrefix(text, "-") {
-		sum = -sum
-	}
-	return time.Duration(math.Round(sum)), nil
+	return 0, errors.New("expected a duration, such as 300s, 5m or 14d")
 }
 
 // DurationFlag is a flag value that parses durations with ParseDuration.
@@ -78,21 +59,6 @@ func (s *DurationFlag) String() string {
 }
 
 func (*DurationFlag) Type() string { return "duration" }
-
-// amount splits off the first number and unit of a text. For "5 mins 3s" it returns 5, "mins" and the remainder "3s".
-func amount(text string) (number, unit, rest string) {
-	digits := func(r rune) bool { return unicode.IsDigit(r) || r == '.' }
-	end := func(s string, in func(rune) bool) int {
-		if i := strings.IndexFunc(s, func(r rune) bool { return !in(r) }); i >= 0 {
-			return i
-		}
-		return len(s)
-	}
-	i := end(text, digits)
-	number, rest = text[:i], strings.TrimSpace(text[i:])
-	i = end(rest, unicode.IsLetter)
-	return number, rest[:i], strings.TrimSpace(rest[i:])
-}
 
 // normalizeList rewrites a list with sep as its separator. Users often confuse "," and ";", so both are accepted:
 // rack:a,zone:west is two attributes. Spaces around separators are removed.

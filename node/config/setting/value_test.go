@@ -20,6 +20,7 @@ func TestDurationParsesCommonFormats(t *testing.T) {
 	for text, want := range map[string]string{
 		"300": "a duration needs a unit, such as 300s", "1.5": "a duration needs a unit, such as 1.5s",
 		"": "expected a duration, such as 300s, 5m or 14d", "5M": "expected a duration, such as 300s, 5m or 14d", "five minutes": "expected a duration, such as 300s, 5m or 14d",
+		"NaN": "expected a duration, such as 300s, 5m or 14d", "1 5s": "expected a duration, such as 300s, 5m or 14d",
 		"5m30": "expected a duration, such as 300s, 5m or 14d", "1000000weeks": "expected a duration, such as 300s, 5m or 14d", "-": "expected a duration, such as 300s, 5m or 14d",
 	} {
 		if got, err := ParseDuration(text); err == nil || err.Error() != want {
