@@ -330,7 +330,7 @@ var pure = []string{
 	"hash/crc32", "hash/fnv", "hash/maphash", "iter", "maps", "math", "math/bits", "math/rand/v2", "net/netip", "net/url", "path", "reflect", "regexp", "regexp/syntax", "slices",
 	"sort", "strconv", "strings", "time", "time/tzdata", "unicode", "unicode/utf8", "unicode/utf16", "crypto/sha256", "crypto/subtle",
 	"crypto/sha1", "encoding/base32",
-	"golang.org/x/text/encoding/unicode", "golang.org/x/text/transform", "github.com/docker/go-units",
+	"golang.org/x/text/encoding/unicode", "golang.org/x/text/transform", "github.com/docker/go-units", "al.essio.dev/pkg/shellescape",
 }
 
 type source struct {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"al.essio.dev/pkg/shellescape"
 )
 
 // Clone is a machine that the reporting node rejects because another machine has, or had, the same identity.
@@ -41,6 +43,6 @@ func (f *findings) addClone(n Node, id, from string) {
 	if id == "" {
 		p.Remedy += "restart the original's daemon"
 	} else {
-		p.Remedy += fmt.Sprintf("run `muster node accept %s --machine %s`", quoteArgument(p.Subject.Name), quoteArgument(id))
+		p.Remedy += fmt.Sprintf("run `muster node accept %s --machine %s`", shellescape.Quote(p.Subject.Name), shellescape.Quote(id))
 	}
 }

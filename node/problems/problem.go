@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"al.essio.dev/pkg/shellescape"
 )
 
 // Path is the route at which any node serves the List.
@@ -177,20 +179,11 @@ func (f *findings) add(kind Kind, name, cause string) *Problem {
 
 // remedy returns the default remedy for the subject with the given name.
 func (k Kind) remedy(name string) string {
-	return strings.ReplaceAll(kinds[k].remedy, "$", quoteArgument(name))
+	return strings.ReplaceAll(kinds[k].remedy, "$", shellescape.Quote(name))
 }
 
 func (f *findings) addf(kind Kind, name, format string, args ...any) *Problem {
 	return f.add(kind, name, fmt.Sprintf(format, args...))
-}
-
-// quoteArgument makes a name safe to paste into a shell.
-func quoteArgument(name string) string {
-	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./:@"
-	if name != "" && strings.Trim(name, plain) == "" {
-		return name
-	}
-	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
 }
 
 // Limits on the texts that users and nodes supply, in bytes.

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+
+	"al.essio.dev/pkg/shellescape"
 )
 
 // Remedyf formats a remedy whose arguments are all arguments of commands. It quotes the strings among them.
@@ -11,7 +13,7 @@ func Remedyf(format string, args ...any) string {
 	quoted := make([]any, len(args))
 	for n, arg := range args {
 		if text, ok := arg.(string); ok {
-			arg = quoteArgument(truncate(text, maxName))
+			arg = shellescape.Quote(truncate(text, maxName))
 		}
 		quoted[n] = arg
 	}

@@ -233,7 +233,7 @@ func TestOnlyAWorkersClaimOfALaterStateIsDoubted(t *testing.T) {
 }
 
 func TestRemedyQuotesTheName(t *testing.T) {
-	if got := new(findings).add(JobFailed, "a;b'c", "").Remedy; !strings.Contains(got, ` 'a;b'\''c'`) {
+	if got := new(findings).add(JobFailed, "a;b'c", "").Remedy; !strings.Contains(got, ` 'a;b'"'"'c'`) {
 		t.Error(got)
 	}
 }

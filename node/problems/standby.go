@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"strconv"
 	"time"
+
+	"al.essio.dev/pkg/shellescape"
 )
 
 // Standby is the state of an instance's standby copy. See services.StandbyStatus.
@@ -43,7 +45,7 @@ func (f *findings) checkStandbys(s *Snapshot) {
 				c.Time.UTC().Format(time.RFC3339), cmp.Or(c.Obstacle, "a pass takes longer than standby.intervalSeconds"))
 			p.Recovery = c.SourceDown
 			if c.SourceDown && c.GlobalHost != "" {
-				p.Remedy = "if the node is lost, continue from the copy with `muster node replace " + quoteArgument(c.GlobalHost) + "`"
+				p.Remedy = "if the node is lost, continue from the copy with `muster node replace " + shellescape.Quote(c.GlobalHost) + "`"
 			} else if c.SourceDown {
 				p.Remedy = Remedyf("if the node is lost, continue from the copy with `muster volume recover %s --index %d`",
 					c.Service, c.Index)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 
+	"al.essio.dev/pkg/shellescape"
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
@@ -175,7 +176,7 @@ func loginCommandLine(cfg config.Config, fingerprint string) (line string, notes
 		host, trust = cmp.Or(cfg.AdvertiseName, cfg.Hostname), ""
 		notes = append(notes, "Log in at a name that tls_cert covers. Add --ca if a private CA has signed it.")
 	}
-	return "muster login " + settings.ShellQuote("https://"+net.JoinHostPort(host, port)) + trust, notes
+	return "muster login " + shellescape.Quote("https://"+net.JoinHostPort(host, port)) + trust, notes
 }
 
 // portAdvice names the ports that a firewall must allow for a node that serves other machines.

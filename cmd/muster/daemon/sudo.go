@@ -5,7 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 
-	"muster/cmd/muster/settings"
+	"al.essio.dev/pkg/shellescape"
 )
 
 // sudoMuster returns the beginning of a command line that runs muster as root, in the way that the user has done it.
@@ -27,5 +27,5 @@ func nameForSudo(binary string) string {
 	if err == nil || filepath.Base(binary) != "muster" {
 		return "muster"
 	}
-	return settings.ShellQuote(binary)
+	return shellescape.Quote(binary)
 }

@@ -9,12 +9,12 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"al.essio.dev/pkg/shellescape"
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
@@ -109,15 +109,6 @@ func checkNewFile(name string) error {
 	return err
 }
 
-var plainWord = regexp.MustCompile(`^[\w=:,./-]+$`)
-
-func shellQuote(word string) string {
-	if plainWord.MatchString(word) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-}
-
 // instructions returns the lines that tell the user how to get a working kubeconfig.
 func (a access) instructions(t target, file string) (lines []string) {
 	if a.publish != 0 {
@@ -126,7 +117,7 @@ func (a access) instructions(t target, file string) (lines []string) {
 	}
 	command := t.commandLine("kubeconfig")
 	if a.server != "" {
-		command += " --server " + shellQuote(a.server)
+		command += " --server " + shellescape.Quote(a.server)
 	}
 	return append(lines, "To use the cluster:",
 		fmt.Sprintf(`  %s --file %s && export KUBECONFIG="$PWD/%[2]s"`, command, file))
@@ -156,5 +147,5 @@ func setUpAccess(c *cobra.Command, t target, st spec.Status, file string) ([]str
 	if a.server != "" && !acceptsConnections(c.Context(), a.server) {
 		output.Notef(c, "%s does not accept connections from this machine: check the firewall.", a.server)
 	}
-	return []string{"To use the cluster:", "  kubectl --kubeconfig " + shellQuote(file) + " get nodes"}, nil
+	return []string{"To use the cluster:", "  kubectl --kubeconfig " + shellescape.Quote(file) + " get nodes"}, nil
 }

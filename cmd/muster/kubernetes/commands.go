@@ -3,6 +3,7 @@ package kubernetes
 import (
 	"fmt"
 
+	"al.essio.dev/pkg/shellescape"
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
@@ -48,7 +49,7 @@ func (t target) commandLine(verb string) string {
 func connectionFlags(c *cobra.Command) (text string) {
 	for _, name := range []string{"api", "context", "ca", "principal", "insecure-http"} {
 		if f := c.Flags().Lookup(name); f != nil && f.Changed {
-			text += " --" + name + "=" + shellQuote(f.Value.String())
+			text += " --" + name + "=" + shellescape.Quote(f.Value.String())
 		}
 	}
 	return text

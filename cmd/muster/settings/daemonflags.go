@@ -1,10 +1,9 @@
 package settings
 
 import (
-	"regexp"
 	"slices"
-	"strings"
 
+	"al.essio.dev/pkg/shellescape"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -26,18 +25,8 @@ func NodeSelectionFlags(c *cobra.Command) string {
 func formatGivenFlags(c *cobra.Command, which func(*pflag.Flag) bool) (line string) {
 	c.Flags().Visit(func(f *pflag.Flag) {
 		if which(f) {
-			line += " --" + f.Name + "=" + ShellQuote(f.Value.String())
+			line += " --" + f.Name + "=" + shellescape.Quote(f.Value.String())
 		}
 	})
 	return line
-}
-
-var shellSafe = regexp.MustCompile(`^[\w@%+=:,./-]*$`)
-
-// ShellQuote quotes a value so that a printed command can be pasted into a shell.
-func ShellQuote(value string) string {
-	if shellSafe.MatchString(value) {
-		return value
-	}
-	return "'" + strings.ReplaceAll(value, "'", `'\''`) + "'"
 }

@@ -147,7 +147,7 @@ func TestDaemonLineQuotesValues(t *testing.T) {
 	if err := c.ParseFlags([]string{"--attributes=rack:a;zone:b", "--dir=/data", "--name=it's"}); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := DaemonCommandLine(c), `muster daemon --attributes='rack:a;zone:b' --dir=/data --name='it'\''s'`; got != want {
+	if got, want := DaemonCommandLine(c), `muster daemon --attributes='rack:a;zone:b' --dir=/data --name='it'"'"'s'`; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

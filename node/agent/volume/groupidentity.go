@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"al.essio.dev/pkg/shellescape"
+
 	"muster/isolate/volume/lineage"
 	"muster/offers/extension/generation"
 )
@@ -63,8 +65,8 @@ func (s *Store) prepareGroupVolume(mount string, used, visit bool) error {
 	if err != nil {
 		return &generation.GroupVolumeError{Name: path.Join(at.Group, at.Path), Err: fmt.Errorf(
 			"%w. Mount its disk, or restore a backup with `muster volume restore`. To start without its data, run "+
-				"`muster volume accept %s %s`", err, shellQuote(s.cfg.Node),
-			shellQuote(filepath.Join(s.cfg.GroupDir, s.groupKey(at))))}
+				"`muster volume accept %s %s`", err, shellescape.Quote(s.cfg.Node),
+			shellescape.Quote(filepath.Join(s.cfg.GroupDir, s.groupKey(at))))}
 	}
 	if !visit {
 		s.setPlaceholder(at, false)

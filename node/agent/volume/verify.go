@@ -9,9 +9,9 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strings"
+
+	"al.essio.dev/pkg/shellescape"
 
 	"muster/isolate"
 	"muster/isolate/lib/mountpoint"
@@ -36,20 +36,11 @@ type unavailableError struct {
 func (e *unavailableError) Error() string { return e.cause.Error() + ". " + e.advice }
 func (e *unavailableError) Unwrap() error { return e.cause }
 
-var shellSafe = regexp.MustCompile(`^[\w/][\w/.#@:+=-]*$`)
-
-func shellQuote(word string) string {
-	if shellSafe.MatchString(word) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-}
-
 // withAdvice adds advice for the operator to a verification error. name is the name by which Accept identifies the
 // volume or disk.
 func (s *Store) withAdvice(cause error, name string) error {
 	return &unavailableError{cause, fmt.Sprintf("Mount the right disk or restore the directory. "+
-		"If the change is intended, run `muster volume accept %s %s`", shellQuote(s.cfg.Node), shellQuote(name))}
+		"If the change is intended, run `muster volume accept %s %s`", shellescape.Quote(s.cfg.Node), shellescape.Quote(name))}
 }
 
 // Verify checks the persistent volumes that a container is about to mount, including mounts of a path inside a volume.

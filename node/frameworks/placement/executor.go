@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"al.essio.dev/pkg/shellescape"
 	"google.golang.org/protobuf/proto"
 
 	"muster/node/frameworks/definition"
@@ -16,7 +17,7 @@ func ExecutorOf(task string) string { return "marathon-" + task }
 // giveExecutor makes a task use the app's custom executor. The task's container moves to the executor, and the task's
 // command becomes the executor's arguments. Marathon: mesos/TaskBuilder.scala.
 func giveExecutor(a *definition.App, t *mesos.TaskInfo) {
-	path := "'" + a.Executor + "'"
+	path := shellescape.Quote(a.Executor)
 	arguments := cmp.Or(a.Cmd, strings.Join(a.Args, " "))
 	t.Command.Value = proto.String("chmod ug+rx " + path + " 2>/dev/null; exec " + path + " " + arguments)
 	t.Command.Shell, t.Command.Arguments = proto.Bool(true), nil

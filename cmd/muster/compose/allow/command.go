@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"al.essio.dev/pkg/shellescape"
+
 	"muster/node/fleet/profile"
 )
 
@@ -69,12 +71,7 @@ var suggestedName = regexp.MustCompile(`compose-[0-9]{3}$`)
 // IsSuggestedProfile reports whether a profile has a name that the printed commands use.
 func IsSuggestedProfile(name string) bool { return suggestedName.MatchString(name) }
 
-var plainWord = regexp.MustCompile(`^[A-Za-z0-9_=,:./-]+$`)
-
 // quote returns one word of a shell command, on one line. Nodes and Compose files choose the text.
 func quote(word string) string {
-	if plainWord.MatchString(word) {
-		return word
-	}
-	return "'" + strings.NewReplacer("'", `'\''`, "\n", " ", "\r", " ").Replace(word) + "'"
+	return shellescape.Quote(strings.NewReplacer("\n", " ", "\r", " ").Replace(word))
 }
