@@ -2,7 +2,6 @@ package sso
 
 import (
 	"context"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
+	"github.com/golang-jwt/jwt/v5"
 	"golang.org/x/oauth2"
 
 	"muster/node/feature"
@@ -139,11 +139,9 @@ func (rp relyingParty) verify(ctx context.Context, text string) (c claims, err e
 
 // claimedIssuer returns the unverified issuer of an ID token, or "" if the token is malformed.
 func claimedIssuer(token string) string {
-	_, rest, _ := strings.Cut(token, ".")
-	encoded, _, _ := strings.Cut(rest, ".")
-	var c claims
-	if payload, err := base64.RawURLEncoding.DecodeString(encoded); err != nil || json.Unmarshal(payload, &c) != nil {
+	var c jwt.RegisteredClaims
+	if _, _, err := jwt.NewParser().ParseUnverified(token, &c); err != nil {
 		return ""
 	}
-	return c.value("iss")
+	return c.Issuer
 }
