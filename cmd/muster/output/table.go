@@ -5,8 +5,8 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
+	"github.com/mattn/go-runewidth"
 	"golang.org/x/term"
 )
 
@@ -70,9 +70,9 @@ func minWidths(rows [][]string, splitWords bool) []int {
 	for _, row := range rows {
 		for i, cell := range row {
 			words := splitAtBreaks(cell)
-			widths[i] = max(widths[i], min(length(cell), minTextWidth))
+			widths[i] = max(widths[i], min(runewidth.StringWidth(cell), minTextWidth))
 			for _, word := range words {
-				n := length(strings.TrimSuffix(word, " "))
+				n := runewidth.StringWidth(strings.TrimSuffix(word, " "))
 				if len(words) > 1 && splitWords {
 					n = min(n, longestName)
 				}
@@ -121,13 +121,11 @@ func widthsOf(rows [][]string) []int {
 	widths := make([]int, len(rows[0]))
 	for _, row := range rows {
 		for i, cell := range row {
-			widths[i] = max(widths[i], length(cell))
+			widths[i] = max(widths[i], runewidth.StringWidth(cell))
 		}
 	}
 	return widths
 }
-
-func length(s string) int { return utf8.RuneCountInString(s) }
 
 // wrapCells continues each cell that is wider than its column in further rows.
 func wrapCells(rows [][]string, widths []int) (out [][]string) {
@@ -158,17 +156,20 @@ func splitAtBreaks(s string) (words []string) {
 
 // wrap splits s into lines between words. It splits a word only if that is longer than a line.
 func wrap(s string, width int) (lines []string) {
-	var line []rune
+	var line string
 	for _, word := range splitAtBreaks(s) {
-		visible := strings.TrimRight(word, " ")
-		if len(line) > 0 && len(line)+length(visible) > width {
-			lines, line = append(lines, strings.TrimRight(string(line), " ")), nil
+		if line != "" && runewidth.StringWidth(line+strings.TrimRight(word, " ")) > width {
+			lines = append(lines, strings.TrimRight(line, " "))
+			line = ""
 		}
-		for line = append(line, []rune(word)...); len(line)-(len(word)-len(visible)) > width; line = line[width:] {
-			lines = append(lines, string(line[:width]))
+		line += word
+		if visible := strings.TrimRight(line, " "); runewidth.StringWidth(visible) > width {
+			parts := strings.Split(runewidth.Wrap(visible, width), "\n")
+			lines = append(lines, parts[:len(parts)-1]...)
+			line = parts[len(parts)-1] + line[len(visible):]
 		}
 	}
-	return append(lines, strings.TrimRight(string(line), " "))
+	return append(lines, strings.TrimRight(line, " "))
 }
 
 // align pads the cells of each column.
@@ -181,7 +182,7 @@ func align(rows [][]string) string {
 	for _, row := range rows {
 		line := ""
 		for i, cell := range row {
-			line += cell + strings.Repeat(" ", widths[i]-length(cell)+gap)
+			line += cell + strings.Repeat(" ", widths[i]-runewidth.StringWidth(cell)+gap)
 		}
 		out.WriteString(strings.TrimRight(line, " ") + "\n")
 	}

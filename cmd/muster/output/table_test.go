@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mattn/go-runewidth"
 	"pgregory.net/rapid"
 )
 
@@ -43,8 +44,8 @@ func TestTableFits120ColumnsWithoutLosingText(t *testing.T) {
 		rows[0] = strings.Fields("A B C D E F G H")[:columns]
 		got, omitted := fit(rows, 120, nil)
 		for line := range strings.SplitSeq(align(got), "\n") {
-			if length(line) > 120 {
-				t.Fatalf("a line has %d columns:\n%s", length(line), align(got))
+			if runewidth.StringWidth(line) > 120 {
+				t.Fatalf("a line has %d columns:\n%s", runewidth.StringWidth(line), align(got))
 			}
 		}
 		column := func(rows [][]string, head string) (cells []string) {
@@ -65,4 +66,14 @@ func TestTableFits120ColumnsWithoutLosingText(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestTablesCountTerminalColumns(t *testing.T) {
+	got := align([][]string{{"NAME", "STATE"}, {"日本語", "up"}, {"web", "down"}})
+	if want := "NAME     STATE\n日本語   up\nweb      down\n"; got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
+	if got := strings.Join(wrap("a 日本語日本語 b", 5), "|"); got != "a|日本|語日|本語|b" {
+		t.Errorf("wrapped to %s, want at most five columns in each line", got)
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"os/signal"
 	"time"
 
+	"github.com/mattn/go-runewidth"
 	"golang.org/x/term"
 
 	"muster/cmd/muster/cli"
@@ -160,10 +161,7 @@ func frame(text []byte, width, height int) []byte {
 		if i > 0 {
 			out = append(out, lineEnd...)
 		}
-		if runes := []rune(string(line)); len(runes) > width {
-			line = []byte(string(runes[:width]))
-		}
-		out = append(out, line...)
+		out = append(out, runewidth.Truncate(string(line), width, "")...)
 	}
 	return append(append(out, "\x1b[K"...), clearEnd...)
 }
