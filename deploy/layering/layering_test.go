@@ -63,6 +63,7 @@ var mayImport = map[string][]string{
 
 	"p2p":                         {"isolate/lib/durable"},
 	"isolate/lib/backoff":         {},
+	"isolate/lib/httpheader":      {},
 	"isolate/lib/magic":           {},
 	"isolate/isolatetest/cputime": {},
 	"p2p/lag":                     {},
@@ -300,7 +301,7 @@ var mayImport = map[string][]string{
 }
 
 // everyLayer lists the packages that any folder may import. They import only the standard library.
-var everyLayer = []string{"isolate/lib/backoff", "isolate/lib/magic"}
+var everyLayer = []string{"isolate/lib/backoff", "isolate/lib/httpheader", "isolate/lib/magic"}
 
 // onlyIn maps a library to the only folders that may import it.
 var onlyIn = map[string]string{

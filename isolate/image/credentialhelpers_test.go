@@ -63,7 +63,7 @@ func TestCredentialsAreReloadedForEachPull(t *testing.T) {
 
 func TestRetryAfterAcceptsSecondsAndDates(t *testing.T) {
 	for text, want := range map[string]time.Duration{"120": 2 * time.Minute, "": 30 * time.Second, "Mon, 02 Jan 2006 15:04:05 GMT": 0} {
-		if got := retryAfter(text); got != want {
+		if got := retryAfter(http.Header{"Retry-After": {text}}); got != want {
 			t.Errorf("%q: %v, want %v", text, got, want)
 		}
 	}

@@ -5,8 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strconv"
 	"time"
+
+	"muster/isolate/lib/httpheader"
 )
 
 // maxRateLimitWait is the maximum total time that a pull waits for a registry's rate limit.
@@ -41,13 +42,10 @@ func retryRateLimited(ctx context.Context, limit time.Duration, operation func()
 	}
 }
 
-// retryAfter parses a Retry-After header, which holds seconds or a date. The default is 30 seconds.
-func retryAfter(text string) time.Duration {
-	if n, err := strconv.Atoi(text); err == nil && n >= 0 {
-		return time.Duration(min(n, 1<<30)) * time.Second
-	}
-	if at, err := http.ParseTime(text); err == nil {
-		return max(0, time.Until(at)).Round(time.Second)
+// retryAfter returns the delay that a registry requests. The default is 30 seconds.
+func retryAfter(h http.Header) time.Duration {
+	if delay, ok := httpheader.RetryAfter(h); ok {
+		return delay
 	}
 	return 30 * time.Second
 }

@@ -68,7 +68,7 @@ func (w *registryTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return response, err
 	}
 	response.Body.Close()
-	return nil, rateLimitError{r.URL.Host, retryAfter(response.Header.Get("Retry-After"))}
+	return nil, rateLimitError{r.URL.Host, retryAfter(response.Header)}
 }
 
 // sendOnce sends a request without retries, and cancels it if the response stalls.

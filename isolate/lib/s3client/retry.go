@@ -9,10 +9,10 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
-	"strconv"
 	"time"
 
 	"muster/isolate/egress"
+	"muster/isolate/lib/httpheader"
 )
 
 // Error is an error response of the server.
@@ -41,11 +41,7 @@ func errorOf(status int, header http.Header, body io.Reader) *Error {
 	if date, err := http.ParseTime(header.Get("Date")); err == nil {
 		e.date = date
 	}
-	if seconds, err := strconv.ParseUint(header.Get("Retry-After"), 10, 32); err == nil {
-		e.retryAfter = time.Duration(seconds) * time.Second
-	} else if at, err := http.ParseTime(header.Get("Retry-After")); err == nil {
-		e.retryAfter = time.Until(at)
-	}
+	e.retryAfter, _ = httpheader.RetryAfter(header)
 	return e
 }
 

@@ -11,9 +11,10 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
+
+	"muster/isolate/lib/httpheader"
 )
 
 const (
@@ -66,8 +67,8 @@ func (f *Feature) post(ctx context.Context, h Hook, m Message) (retryAfter time.
 	if response.StatusCode/100 == 2 {
 		return 0, nil
 	}
-	seconds, _ := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 16) // the header is optional
-	return time.Duration(seconds) * time.Second, rejection{response.StatusCode, readReason(response.Body, request.URL)}
+	retryAfter, _ = httpheader.RetryAfter(response.Header) // the header is optional
+	return retryAfter, rejection{response.StatusCode, readReason(response.Body, request.URL)}
 }
 
 // readReason returns the start of a response as one line, without the parts of the URL that error pages often repeat.

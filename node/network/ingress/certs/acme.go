@@ -10,10 +10,11 @@ import (
 	"net/http"
 	"os"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/mholt/acmez/v3/acme"
+
+	"muster/isolate/lib/httpheader"
 )
 
 // orderTimeout is the timeout for one ACME certificate order. During this time, the leader does not let another node
@@ -56,12 +57,7 @@ type retryAfterTransport struct {
 func (t *retryAfterTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	response, err := t.Transport.RoundTrip(r)
 	if t.retryAfter = 0; err == nil && response.StatusCode >= http.StatusBadRequest {
-		value := response.Header.Get("Retry-After")
-		if seconds, err := strconv.ParseUint(value, 10, 32); err == nil {
-			t.retryAfter = time.Duration(seconds) * time.Second
-		} else if at, err := http.ParseTime(value); err == nil {
-			t.retryAfter = time.Until(at)
-		}
+		t.retryAfter, _ = httpheader.RetryAfter(response.Header)
 	}
 	return response, err
 }
