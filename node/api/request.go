@@ -8,12 +8,12 @@ import (
 	"mime"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"muster/isolate/lib/httpheader"
 	"muster/node/feature"
 	"muster/node/gateway"
 	"muster/node/lib/elements"
@@ -177,30 +177,12 @@ func ReadBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 func ResponseCodec(r *http.Request) (Codec, error) {
 	accept := r.Header.Values("Accept")
 	switch {
-	case strings.Join(accept, "") == "" || accepts(accept, MediaJSON, "application/*", "*/*"):
+	case strings.Join(accept, "") == "" || httpheader.Accepts(accept, MediaJSON, "application/*", "*/*"):
 		return JSONCodec, nil
-	case accepts(accept, MediaProtobuf, "application/*", "*/*"):
+	case httpheader.Accepts(accept, MediaProtobuf, "application/*", "*/*"):
 		return ProtobufCodec, nil
 	}
 	return Codec{}, Errorf(http.StatusNotAcceptable, "Expecting 'Accept' to allow '%s' or '%s'", MediaProtobuf, MediaJSON)
-}
-
-// accepts reports whether the Accept headers allow a media type. It tries the candidates in values in order, and the
-// first candidate that appears in the headers decides.
-func accepts(headers []string, values ...string) bool {
-	named := map[string]bool{}
-	for entry := range strings.SplitSeq(strings.Join(headers, ","), ",") {
-		if value, params, err := mime.ParseMediaType(strings.TrimSpace(entry)); err == nil {
-			q, err := strconv.ParseFloat(params["q"], 64)
-			named[value] = err != nil || q > 0
-		}
-	}
-	for _, v := range values {
-		if allowed, is := named[v]; is {
-			return allowed
-		}
-	}
-	return false
 }
 
 // WriteMessage responds with 200 and m. It always sets Content-Length, because some clients treat a response without it

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 
+	"muster/isolate/lib/httpheader"
 	"muster/node/api/encode"
 	"muster/node/feature"
 	"muster/node/gateway"
@@ -110,7 +111,7 @@ func WriteJSON(w http.ResponseWriter, r *http.Request, body ...[]byte) error {
 		body = slices.Concat([][]byte{[]byte(callback + "(")}, body, [][]byte{[]byte(");")})
 	}
 	w.Header().Add("Vary", "Accept-Encoding")
-	if size(body) < gzipFrom || !accepts(r.Header.Values("Accept-Encoding"), "gzip", "*") {
+	if size(body) < gzipFrom || !httpheader.Accepts(r.Header.Values("Accept-Encoding"), "gzip", "*") {
 		WriteBody(w, http.StatusOK, media, body...)
 		return nil
 	}

@@ -10,8 +10,9 @@ import (
 	"mime"
 	"net/http"
 	"path"
-	"strings"
 	"sync"
+
+	"muster/isolate/lib/httpheader"
 )
 
 //go:generate npm --prefix web ci --silent
@@ -93,7 +94,7 @@ func Handler() http.Handler {
 			return
 		}
 		body := f.body
-		if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
+		if httpheader.Accepts(r.Header.Values("Accept-Encoding"), "gzip", "*") {
 			body = f.packed
 			h.Set("Content-Encoding", "gzip")
 		}

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/isolate/lib/httpheader"
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services"
 )
@@ -253,7 +254,7 @@ func (a *API) publishPost(r *http.Request, before, next *definition.App) {
 
 // serveEvents serves GET /v2/events.
 func (a *API) serveEvents(w http.ResponseWriter, r *http.Request) error {
-	if !strings.Contains(r.Header.Get("Accept"), "text/event-stream") {
+	if !httpheader.Accepts(r.Header.Values("Accept"), "text/event-stream") {
 		return refuse(http.StatusMethodNotAllowed, "Accept: text/event-stream is missing")
 	}
 	last, err := strconv.ParseInt(r.Header.Get("Last-Event-ID"), 10, 64)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/isolate/lib/httpheader"
 	"muster/node/feature"
 	"muster/node/frameworks/definition"
 	"muster/node/lib/elements"
@@ -113,7 +114,10 @@ func flag(r *http.Request, name string, unset bool) bool {
 }
 
 // wantsText reports whether a client prefers plain text to JSON.
-func wantsText(r *http.Request) bool { return strings.HasPrefix(r.Header.Get("Accept"), "text/plain") }
+func wantsText(r *http.Request) bool {
+	accept := r.Header.Values("Accept")
+	return httpheader.Quality(accept, "text/plain") > httpheader.Quality(accept, "application/json")
+}
 
 // fromMarathonPython reports whether a request comes from the marathon-python client, which fails on response fields
 // that Marathon added after 1.8. The client has no distinctive User-Agent. It is recognized because it sends a
