@@ -14,6 +14,7 @@ import (
 	"muster/node/feature"
 	"muster/node/link"
 	"muster/node/peers"
+	"muster/offers/lib/shorten"
 )
 
 // A node is suspended if it cannot open its state. It stays in the mesh and the quorum, and serves its APIs. For its
@@ -39,7 +40,7 @@ func (n *Node) openAgent() (err error) {
 // describeSuspension returns the value of peers.SuspendedLabel.
 func (n *Node) describeSuspension() string {
 	text := strings.ReplaceAll(n.suspended.Error(), n.cfg.Dir+"/", "")
-	return strings.ToValidUTF8(text[:min(len(text), peers.MaxLabelLength)], "")
+	return shorten.Text(text, peers.MaxLabelLength)
 }
 
 // repair rebuilds the damaged records of a suspended node, and describes what it has done.

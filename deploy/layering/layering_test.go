@@ -58,6 +58,7 @@ var mayImport = map[string][]string{
 	"offers/constraints":          {"offers/mesos", "isolate/isolatetest/cputime"},
 	"offers/task":                 {"offers/extension/tasklabel", "offers/mesos", "offers/resource"},
 	"offers/validate":             {"offers/extension/tasklabel", "offers/capability", "offers/mesos", "offers/operation", "offers/resource", "offers/task"},
+	"offers/lib/shorten":          {},
 	"offers/lib/timers":           {},
 	"offers/view":                 {"offers/acl", "offers/lib/recent", "offers/capability", "offers/mesos", "offers/resource", "offers/protocol"},
 
@@ -301,7 +302,7 @@ var mayImport = map[string][]string{
 }
 
 // everyLayer lists the packages that any folder may import. They import only the standard library.
-var everyLayer = []string{"isolate/lib/backoff", "isolate/lib/httpheader", "isolate/lib/magic"}
+var everyLayer = []string{"isolate/lib/backoff", "isolate/lib/httpheader", "isolate/lib/magic", "offers/lib/shorten"}
 
 // onlyIn maps a library to the only folders that may import it.
 var onlyIn = map[string]string{

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/offers/lib/shorten"
 	"muster/telemetry/workload"
 )
 
@@ -56,7 +57,7 @@ func (f *findings) checkContention(s *Snapshot) {
 		if c.Behind == id {
 			p.Cause += "its other instances"
 		} else {
-			p.neighbor = truncate(c.Behind, maxName)
+			p.neighbor = shorten.Text(c.Behind, maxName)
 			p.Cause += cmp.Or(p.neighbor, "processes outside the node's tasks")
 		}
 	}

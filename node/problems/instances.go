@@ -6,6 +6,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"muster/offers/lib/shorten"
 )
 
 // Instance is a service's state on one node.
@@ -48,7 +50,7 @@ func (k Kind) MeansOffline() bool { return k == NodeDown || k == NodeAwaited || 
 
 // on assigns a problem of a service or plugin to a node, unless that is the zero Node.
 func (p *Problem) on(n Node) *Problem {
-	if p.Node, p.NodeID = truncate(n.Name, maxName), cmp.Or(n.Peer, n.Agent); p.Node != "" {
+	if p.Node, p.NodeID = shorten.Text(n.Name, maxName), cmp.Or(n.Peer, n.Agent); p.Node != "" {
 		p.Summary += " on " + p.Node
 	}
 	return p

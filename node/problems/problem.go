@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"al.essio.dev/pkg/shellescape"
+
+	"muster/offers/lib/shorten"
 )
 
 // Path is the route at which any node serves the List.
@@ -168,10 +170,10 @@ func applyRules(s *Snapshot, crashes map[crashKey]crashHistory) (f findings) {
 // add records a problem with the summary and remedy of its kind. The result is valid until the next call.
 func (f *findings) add(kind Kind, name, cause string) *Problem {
 	k := kinds[kind]
-	owner, name := ownerOfSubject(k.subject, name), truncate(name, maxName)
+	owner, name := ownerOfSubject(k.subject, name), shorten.Text(name, maxName)
 	*f = append(*f, Problem{
 		Kind: kind, Severity: k.severity, Check: k.check, Subject: Subject{Type: k.subject, Name: name},
-		Summary: strings.ReplaceAll(k.summary, "$", name), Cause: truncate(cause, maxText),
+		Summary: strings.ReplaceAll(k.summary, "$", name), Cause: shorten.Text(cause, maxText),
 		Remedy: kind.remedy(name), owner: owner,
 	})
 	return &(*f)[len(*f)-1]
@@ -188,13 +190,6 @@ func (f *findings) addf(kind Kind, name, format string, args ...any) *Problem {
 
 // Limits on the texts that users and nodes supply, in bytes.
 const maxName, maxText = 256, 1000
-
-func truncate(text string, size int) string {
-	if len(text) > size {
-		text = text[:size] + "…"
-	}
-	return strings.ToValidUTF8(text, "")
-}
 
 func sortProblems(all []Problem) []Problem {
 	slices.SortFunc(all, func(a, b Problem) int {

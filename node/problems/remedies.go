@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"al.essio.dev/pkg/shellescape"
+
+	"muster/offers/lib/shorten"
 )
 
 // Remedyf formats a remedy whose arguments are all arguments of commands. It quotes the strings among them.
@@ -13,7 +15,7 @@ func Remedyf(format string, args ...any) string {
 	quoted := make([]any, len(args))
 	for n, arg := range args {
 		if text, ok := arg.(string); ok {
-			arg = shellescape.Quote(truncate(text, maxName))
+			arg = shellescape.Quote(shorten.Text(text, maxName))
 		}
 		quoted[n] = arg
 	}

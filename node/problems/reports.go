@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/offers/extension/fitness"
+	"muster/offers/lib/shorten"
 )
 
 // ReportPath is the route at which a node serves its Report.
@@ -142,9 +143,9 @@ const UnverifiedAdvice = "the node's own advice, to be run only on that node: "
 // adviceOf returns the remedy for a node's advice.
 func (s *Snapshot) adviceOf(n Node, advice string) string {
 	if s.Security.NotSecured || advice == "" || n.inQuorum() {
-		return truncate(advice, maxText)
+		return shorten.Text(advice, maxText)
 	}
-	return UnverifiedAdvice + truncate(advice, maxText)
+	return UnverifiedAdvice + shorten.Text(advice, maxText)
 }
 
 func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }

@@ -13,6 +13,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"muster/offers/lib/shorten"
 )
 
 // SyntaxError is returned for input that is not valid JSON. Valid JSON that does not match the message type causes a
@@ -370,8 +372,5 @@ func unexpected(s *scanner) *fieldError {
 
 // truncate shortens client input for use in an error message.
 func truncate(s string) string {
-	if len(s) > 64 {
-		return s[:64] + "..."
-	}
-	return s
+	return shorten.Text(s, 64)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 
+	"muster/offers/lib/shorten"
 	"muster/p2p/identity"
 )
 
@@ -251,17 +252,16 @@ var refusals = []struct {
 	{"no-leader", ErrNoLeader},
 }
 
+const maxRefusalText = 512 // in bytes
+
 // RefusalOf converts an error to a Refusal.
 func RefusalOf(err error) *Refusal {
-	r := &Refusal{Code: "failed", Text: err.Error()}
+	r := &Refusal{Code: "failed", Text: shorten.Text(err.Error(), maxRefusalText)}
 	for _, known := range refusals {
 		if errors.Is(err, known.err) {
 			r.Code = known.code
 			break
 		}
-	}
-	if len(r.Text) > 512 {
-		r.Text = r.Text[:512]
 	}
 	return r
 }
@@ -279,10 +279,7 @@ func (e *RefusedError) Unwrap() error { return e.is }
 
 // Err converts a received Refusal to a *RefusedError.
 func (r *Refusal) Err() error {
-	e := &RefusedError{Text: r.Text}
-	if len(e.Text) > 512 {
-		e.Text = e.Text[:512]
-	}
+	e := &RefusedError{Text: shorten.Text(r.Text, maxRefusalText)}
 	for _, known := range refusals {
 		if r.Code == known.code {
 			e.is = known.err

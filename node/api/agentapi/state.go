@@ -13,6 +13,7 @@ import (
 	"muster/node/agent/state"
 	"muster/node/api"
 	"muster/node/api/encode"
+	"muster/offers/lib/shorten"
 	"muster/offers/mesos"
 )
 
@@ -217,8 +218,6 @@ func executorName(t *state.Task) string {
 	if !c.GetShell() {
 		text, format = strings.Join(append([]string{text}, c.GetArguments()...), ", "), "[%s]"
 	}
-	if len(text) > most {
-		text = strings.ToValidUTF8(text[:most-3], "") + "..."
-	}
+	text = shorten.Text(text, most)
 	return fmt.Sprintf("Command Executor (Task: %s) (Command: "+format+")", t.ExecutorID, text)
 }

@@ -10,6 +10,7 @@ import (
 
 	"muster/node/api"
 	"muster/node/api/listing"
+	"muster/offers/lib/shorten"
 	"muster/offers/mesos"
 	"muster/offers/view"
 )
@@ -182,11 +183,7 @@ func (c *cluster) row(e *entry) taskRow {
 
 // truncate shortens a text that may be very long.
 func truncate(text string) string {
-	const most = 200
-	if len(text) <= most {
-		return text
-	}
-	return strings.ToValidUTF8(text[:most], "") + "…"
+	return shorten.Text(text, 200)
 }
 
 // listTasks lists the non-terminal tasks. With ended=1 it lists the terminal tasks instead, and with ended=* both.

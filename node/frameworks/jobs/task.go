@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"muster/node/frameworks/runner/driver"
+	"muster/offers/lib/shorten"
 	"muster/offers/mesos"
 )
 
@@ -270,9 +270,5 @@ func failureMessage(status *mesos.TaskStatus) string {
 }
 
 func statusMessage(status *mesos.TaskStatus) string {
-	message := cmp.Or(status.GetMessage(), status.GetState().String())
-	if len(message) > maxMessage {
-		message = strings.ToValidUTF8(message[:maxMessage], "") + "..."
-	}
-	return message
+	return shorten.Text(cmp.Or(status.GetMessage(), status.GetState().String()), maxMessage)
 }

@@ -10,6 +10,7 @@ import (
 	"muster/node/agent/state"
 	"muster/node/apitypes"
 	"muster/node/feature"
+	"muster/offers/lib/shorten"
 	"muster/offers/mesos"
 )
 
@@ -61,7 +62,7 @@ func (f *Feature) Run(ctx context.Context) error {
 func (f *Feature) send(ctx context.Context, failed failure) error {
 	out := report{TaskFailure: apitypes.TaskFailure{
 		Framework: failed.task.Framework.GetId().GetValue(), Task: failed.task.Task.GetTaskId().GetValue(),
-		Message: failed.message[:min(len(failed.message), maxMessage)],
+		Message: shorten.Text(failed.message, maxMessage),
 	}}
 	for stream, to := range map[string]*[]byte{"stdout": &out.Stdout, "stderr": &out.Stderr} {
 		var err error

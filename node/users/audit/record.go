@@ -1,10 +1,10 @@
 package audit
 
 import (
-	"strings"
 	"time"
 
 	"muster/node/users"
+	"muster/offers/lib/shorten"
 )
 
 // Path is the route that lists records.
@@ -38,9 +38,7 @@ func (r Record) clipped() Record {
 	for text, limit := range map[*string]int{
 		&r.ID: 32, &r.User: 80, &r.Token: 16, &r.From: 48, &r.Node: 64, &r.Action: 256, &r.Target: 256,
 	} {
-		if len(*text) > limit {
-			*text = strings.ToValidUTF8((*text)[:limit-3], "") + "..."
-		}
+		*text = shorten.Text(*text, limit)
 	}
 	return r
 }

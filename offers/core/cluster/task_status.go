@@ -1,10 +1,9 @@
 package cluster
 
 import (
-	"strings"
-
 	"google.golang.org/protobuf/proto"
 
+	"muster/offers/lib/shorten"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 )
@@ -34,10 +33,7 @@ func (c *Cluster) NewTaskStatus(task, agent, executor string, s mesos.TaskState,
 const MaxText = 4096
 
 func Truncate(text string) string {
-	if len(text) <= MaxText {
-		return text
-	}
-	return strings.ToValidUTF8(text[:MaxText], "") + "..."
+	return shorten.Text(text, MaxText)
 }
 
 // SendStatus sends a task status update to a framework.

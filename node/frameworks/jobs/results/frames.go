@@ -8,6 +8,8 @@ import (
 	"net"
 	"strings"
 	"time"
+
+	"muster/offers/lib/shorten"
 )
 
 // Protocol is the mesh protocol for results. The reader sends a request as JSON. For each input, the other node sends a
@@ -70,7 +72,7 @@ func (w frameWriter) sendError(err error) error {
 	if isPermanent(err) {
 		kind = permanentErrorFrame
 	}
-	return w.send(kind, []byte(text[:min(len(text), maxMessage)]))
+	return w.send(kind, []byte(shorten.Text(text, maxMessage)))
 }
 
 func isPermanent(err error) bool {
