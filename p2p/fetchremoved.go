@@ -10,6 +10,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"muster/isolate/lib/backoff"
 	"muster/p2p/directory"
 	"muster/p2p/host"
 	"muster/p2p/identity"
@@ -68,10 +69,10 @@ func (m *Mesh) knowsRemovals() bool {
 
 // fetchRemovedLoop fetches the list of removed members whenever the leader announces a different digest.
 func (m *Mesh) fetchRemovedLoop(ctx context.Context) error {
-	pause := removedPause
+	retry := backoff.Backoff{Min: removedPause, Max: removedPauseMax}
 	for {
 		if m.fetchRemoved(ctx) {
-			pause = removedPause
+			retry.Reset()
 			select {
 			case <-ctx.Done():
 				return nil
@@ -83,9 +84,8 @@ func (m *Mesh) fetchRemovedLoop(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-m.outdatedList:
-		case <-time.After(pause):
+		case <-time.After(retry.Next()):
 		}
-		pause = min(2*pause, removedPauseMax)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/isolate/lib/backoff"
 	"muster/offers/mesos"
 )
 
@@ -82,7 +83,8 @@ func (a *acks) run(ctx context.Context) {
 }
 
 func (a *acks) send(ctx context.Context, status *mesos.TaskStatus) {
-	for wait := firstBackoff; ; wait = min(2*wait, lastBackoff) {
+	retry := backoff.Backoff{Min: firstBackoff, Max: lastBackoff}
+	for {
 		err := a.session.acknowledge(ctx, status)
 		if err == nil || ctx.Err() != nil {
 			return
@@ -93,7 +95,7 @@ func (a *acks) send(ctx context.Context, status *mesos.TaskStatus) {
 		}
 		select {
 		case <-a.over:
-		case <-time.After(wait):
+		case <-time.After(retry.Next()):
 		}
 	}
 }

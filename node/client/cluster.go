@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"muster/isolate/lib/backoff"
 )
 
 const (
@@ -139,7 +141,7 @@ func (c *Cluster) RefreshNow(ctx context.Context) error {
 // Follow keeps the list current until ctx is canceled. It replaces a node that has failed, even while the caller sends
 // no requests, because all nodes in a stale list may be gone by the time that it does.
 func (c *Cluster) Follow(ctx context.Context) {
-	for sleep(ctx, refreshInterval) {
+	for backoff.Sleep(ctx, refreshInterval) {
 		node := c.Current()
 		if c.Refresh(ctx) != nil {
 			(&monitor{cluster: c, node: node}).check(ctx)
@@ -224,16 +226,4 @@ func (c *Cluster) others(node *Client) []*Client {
 		return all
 	}
 	return slices.Concat(all[i+1:], all[:i])
-}
-
-// sleep waits for d. It returns false if ctx is canceled first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-timer.C:
-		return true
-	}
 }

@@ -17,6 +17,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/isolate/lib/backoff"
 	"muster/node/recordio"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
@@ -66,7 +67,7 @@ func (n *network) RoundTrip(r *http.Request) (*http.Response, error) {
 	if !n.isRunning(host) {
 		latency = 24 * time.Hour
 	}
-	if !sleep(r.Context(), latency) {
+	if !backoff.Sleep(r.Context(), latency) {
 		return nil, context.Cause(r.Context())
 	}
 
@@ -97,7 +98,7 @@ func (n *network) stream(ctx context.Context, host string) *http.Response {
 	go func() {
 		for n.isRunning(host) {
 			record, _ := proto.Marshal(e) // the event is valid
-			if recordio.NewWriter(events).Write(record) != nil || !sleep(ctx, time.Second) {
+			if recordio.NewWriter(events).Write(record) != nil || !backoff.Sleep(ctx, time.Second) {
 				return
 			}
 			e = &scheduler.Event{Type: scheduler.Event_OFFERS.Enum()}

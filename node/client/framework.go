@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/isolate/lib/backoff"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 )
@@ -88,7 +89,7 @@ func Run(ctx context.Context, f Framework, nodes ...*Client) error {
 	}
 	r := &runner{
 		Framework: f, subscription: newSubscription(f.Info, f.Suppressed), cluster: cluster,
-		backoff: firstBackoff, lost: time.Now(), tasks: newTasks(),
+		retry: backoff.Backoff{Min: firstBackoff, Max: lastBackoff}, lost: time.Now(), tasks: newTasks(),
 	}
 	return r.run(ctx)
 }
@@ -162,7 +163,7 @@ func forbidden(err error) bool {
 type runner struct {
 	Framework
 	subscription *subscription
-	backoff      time.Duration
+	retry        backoff.Backoff
 	lost         time.Time // when the last session ended
 	tornDown     bool      // the framework has been torn down
 	cluster      *Cluster
@@ -189,9 +190,7 @@ func (r *runner) interrupted(ctx context.Context) error {
 
 // wait sleeps for the current backoff and doubles it. It returns false if ctx is canceled first.
 func (r *runner) wait(ctx context.Context) bool {
-	pause := r.backoff
-	r.backoff = min(2*r.backoff, lastBackoff)
-	return sleep(ctx, pause)
+	return backoff.Sleep(ctx, r.retry.Next())
 }
 
 // session subscribes through the given node and handles events until the session ends. When ctx is canceled, the
@@ -299,7 +298,7 @@ func (r *runner) event(ctx context.Context, s *Session, e *scheduler.Event) erro
 		return &Refusal{e.GetError().GetMessage()}
 	case scheduler.Event_SUBSCRIBED:
 		r.subscription.subscribed(s.FrameworkID())
-		r.backoff = firstBackoff
+		r.retry.Reset()
 		r.tasks.markAllUnconfirmed()
 		r.Log.Debug("subscribed", "framework_id", s.FrameworkID().GetValue(), "node", s.client.Address())
 	}

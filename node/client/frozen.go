@@ -11,6 +11,8 @@ import (
 	"net/url"
 	"sync/atomic"
 	"time"
+
+	"muster/isolate/lib/backoff"
 )
 
 const healthPath = "/health"
@@ -59,7 +61,7 @@ func (w probingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // frozen probes the node periodically. It returns true when a probe times out, and false if ctx is canceled first.
 func (w probingTransport) frozen(ctx context.Context, node *url.URL, peer *atomic.Pointer[net.TCPAddr]) bool {
-	for sleep(ctx, w.patience) {
+	for backoff.Sleep(ctx, w.patience) {
 		if errors.Is(ping(ctx, w.next, node, w.patience), ErrFrozen) || w.peerIsGone(ctx, node.Hostname(), peer.Load()) {
 			return ctx.Err() == nil
 		}

@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"muster/isolate/lib/backoff"
 )
 
 const (
@@ -59,7 +61,7 @@ type monitor struct {
 
 // run returns when the node has been replaced or ctx is canceled.
 func (m *monitor) run(ctx context.Context) {
-	for pause := firstPingDelay; sleep(ctx, pause); pause = pingInterval {
+	for pause := firstPingDelay; backoff.Sleep(ctx, pause); pause = pingInterval {
 		if len(m.cluster.others(m.node)) > 0 || m.lastIP().IsValid() {
 			m.check(ctx)
 		}

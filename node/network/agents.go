@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"muster/isolate/lib/backoff"
 	"muster/node/netmap"
 	"muster/offers/registry"
 	"muster/p2p/directory"
@@ -18,7 +19,7 @@ func (f *Feature) trackAgents(ctx context.Context) {
 	case <-ctx.Done():
 	case <-f.cfg.Users.WhenSecured():
 	}
-	for members := f.cfg.Mesh.Directory(); ctx.Err() == nil; sleep(ctx, trackAgentsPause) {
+	for members := f.cfg.Mesh.Directory(); ctx.Err() == nil; backoff.Sleep(ctx, trackAgentsPause) {
 		membersChanged := members.Changed()
 		_, mapChanged := f.Local.Map()
 		f.setAgentOwners()

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/isolate/lib/backoff"
 	"muster/isolate/lib/durable"
 	"muster/node/netmap"
 )
@@ -59,7 +60,7 @@ func (d *demand) saveLoop(ctx context.Context, dir string, log *slog.Logger) {
 		select {
 		case <-ctx.Done():
 		case <-d.unsaved:
-			sleep(ctx, demandSaveDelay)
+			backoff.Sleep(ctx, demandSaveDelay)
 		}
 		last = ctx.Err() != nil
 		drain(d.unsaved)

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"muster/isolate/lib/backoff"
 	"muster/node/link"
 	"muster/node/netmap/mapdelay"
 )
@@ -53,7 +54,7 @@ func (l *Leader) awaitAgents(ctx context.Context) error {
 	l.paused.Store(true)
 	defer l.paused.Store(false)
 	began := time.Now()
-	for awaited, progress := 0, began; ctx.Err() == nil; sleep(ctx, 100*time.Millisecond) {
+	for awaited, progress := 0, began; ctx.Err() == nil; backoff.Sleep(ctx, 100*time.Millisecond) {
 		v, err := l.cluster.Views.Snapshot(ctx)
 		if err != nil {
 			return err

@@ -117,7 +117,7 @@ func (f *Follower) lookUpMissing(ctx context.Context) {
 		f.purgePresented() // the key of a presented node is missing, so this repeats while there is one
 		keys := f.missingKeys()
 		if f.Status().Current {
-			sleep(ctx, leaderFetchWait)
+			backoff.Sleep(ctx, leaderFetchWait)
 		}
 		if m, _ := f.Local.Map(); m.Covers(keys...) {
 			f.offline.Store(false)
@@ -130,7 +130,7 @@ func (f *Follower) lookUpMissing(ctx context.Context) {
 			continue
 		}
 		f.Log.Debug("failed to fetch entries of the network map from the voters", "err", err)
-		sleep(ctx, retry.Next())
+		backoff.Sleep(ctx, retry.Next())
 		notify(f.missing)
 	}
 }

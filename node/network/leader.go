@@ -149,7 +149,7 @@ func (l *Leader) Lead(ctx context.Context, previous *netmap.Map) {
 			previous = b.Map()
 		}
 		l.setProblems([]string{"failed to update the network map: " + err.Error()})
-		sleep(ctx, retry.Next())
+		backoff.Sleep(ctx, retry.Next())
 	}
 }
 
@@ -169,7 +169,7 @@ func (l *Leader) maintainMap(ctx context.Context, b *Builder) error {
 		if !errors.Is(err, link.ErrSlowPeer) && !errors.Is(err, link.ErrWatchEnded) {
 			return err
 		}
-		sleep(ctx, minUpdatePause)
+		backoff.Sleep(ctx, minUpdatePause)
 	}
 }
 
@@ -247,7 +247,7 @@ func (l *Leader) updateMap(ctx context.Context, b *Builder) error {
 	l.setProblems(b.Problems())
 	affected := l.publish(next, requests)
 	if next != old {
-		sleep(ctx, max(minUpdatePause, time.Duration(affected)*pausePerFollower))
+		backoff.Sleep(ctx, max(minUpdatePause, time.Duration(affected)*pausePerFollower))
 	}
 	return nil
 }
@@ -296,13 +296,5 @@ func drain(c chan struct{}) {
 	select {
 	case <-c:
 	default:
-	}
-}
-
-// sleep returns after d, or when ctx is done.
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
 	}
 }

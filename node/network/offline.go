@@ -5,6 +5,7 @@ import (
 	"maps"
 	"time"
 
+	"muster/isolate/lib/backoff"
 	"muster/node/agent/state"
 	"muster/node/frameworks/placement"
 	"muster/node/network/sitehealth"
@@ -33,7 +34,7 @@ func (f *Feature) followSiteHealth(ctx context.Context) {
 			}
 			continue
 		}
-		sleep(ctx, offlineAfter(f.cfg.Locator.Followers()))
+		backoff.Sleep(ctx, offlineAfter(f.cfg.Locator.Followers()))
 		if observe(); failover.active() || f.follower.Status().Current {
 			continue // the leader is only slow
 		}

@@ -91,7 +91,8 @@ func (f *Feature) serveRedeem(r *http.Request, g secret.Grant) (any, error) {
 func (f *Feature) fetchGranted(ctx context.Context, g secret.Grant) ([]isolate.File, error) {
 	request := feature.Request{Method: http.MethodPost, Path: redeemPath}
 	deadline := time.Now().Add(fetchTimeout)
-	for delay := 100 * time.Millisecond; ; delay = min(2*delay, maxFetchDelay) {
+	retry := backoff.Backoff{Min: 100 * time.Millisecond, Max: maxFetchDelay}
+	for {
 		got, err := feature.Call[redeemed](ctx, f.node.Client, request, secret.Grant{ID: g.ID, Token: g.Token})
 		switch {
 		case err == nil && got.Denied != "":
@@ -105,7 +106,7 @@ func (f *Feature) fetchGranted(ctx context.Context, g secret.Grant) ([]isolate.F
 		case time.Now().After(deadline):
 			return nil, err
 		}
-		if !backoff.Sleep(ctx, delay) {
+		if !backoff.Sleep(ctx, retry.Next()) {
 			return nil, context.Cause(ctx)
 		}
 	}

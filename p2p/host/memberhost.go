@@ -27,7 +27,8 @@ func (h *Host) MemberHost() libp2p.Host { return memberHost{h.libp2p, h} }
 // NewStream opens a stream to a member. GossipSub calls it only once per peer, so it retries until the peer disconnects
 // or either side rejects the other.
 func (h memberHost) NewStream(ctx context.Context, p peer.ID, protos ...protocol.ID) (network.Stream, error) {
-	for pause := 100 * time.Millisecond; ; pause = min(2*pause, 5*time.Second) {
+	retry := backoff.Backoff{Min: 100 * time.Millisecond, Max: 5 * time.Second}
+	for {
 		s, err := h.host.open(ctx, p, protos[0])
 		if err == nil {
 			return s, nil
@@ -37,7 +38,7 @@ func (h memberHost) NewStream(ctx context.Context, p peer.ID, protos ...protocol
 			h.Network().Connectedness(p) != network.Connected {
 			return nil, err
 		}
-		if !backoff.Sleep(ctx, pause) {
+		if !backoff.Sleep(ctx, retry.Next()) {
 			return nil, context.Cause(ctx)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"muster/isolate/lib/backoff"
 	"muster/p2p/directory"
 	"muster/p2p/host"
 	"muster/p2p/identity"
@@ -63,7 +63,7 @@ func isQUIC(a ma.Multiaddr) bool {
 
 // attempt holds the hole punching backoff for one peer.
 type attempt struct {
-	pause time.Duration
+	retry backoff.Backoff
 	next  time.Time
 }
 
@@ -87,14 +87,13 @@ func (r *Tracker) startDuePunches(p punchSchedule, now time.Time) {
 		wanted[id] = true
 		a := p[id]
 		if a == nil {
-			a = &attempt{pause: punchFirst, next: now.Add(punchFirst)}
+			a = &attempt{retry: backoff.Backoff{Min: 2 * punchFirst, Max: punchLast}, next: now.Add(punchFirst)}
 			p[id] = a
 		}
 		if now.Before(a.next) {
 			continue
 		}
-		a.pause = min(2*a.pause, punchLast)
-		a.next = now.Add(punchTimeout + a.pause/2 + rand.N(a.pause))
+		a.next = now.Add(punchTimeout + a.retry.Next())
 		r.host.Go(func(ctx context.Context) {
 			if err := r.punch(ctx, id); err != nil {
 				r.log.Debug("no direct connection", "peer", identity.PeerOf(id), "err", err)

@@ -81,7 +81,8 @@ func (s *clusterStore) close() error {
 // large variable takes minutes to send over a slow link.
 func (s *clusterStore) call(ctx context.Context, do func(context.Context, *client.Client) error) (again bool, err error) {
 	timeout := callTimeout
-	for wait := 50 * time.Millisecond; ; wait = min(2*wait, 2*time.Second) {
+	retry := backoff.Backoff{Min: 50 * time.Millisecond, Max: 2 * time.Second}
+	for {
 		node := s.cluster.Current()
 		monitored, stop := s.cluster.Monitor(ctx, node)
 		limited, cancel := context.WithTimeout(monitored, timeout)
@@ -101,7 +102,7 @@ func (s *clusterStore) call(ctx context.Context, do func(context.Context, *clien
 		s.log.Warn("failed to reach the state store; if ZooKeeper's hosts are not muster nodes, set "+nodesVariable,
 			"node", node.Address(), "err", err)
 		_, _ = s.cluster.Replace(ctx, node) // without another node, the same one is tried again
-		if !backoff.Sleep(ctx, wait) {
+		if !backoff.Sleep(ctx, retry.Next()) {
 			return again, ctx.Err()
 		}
 	}

@@ -137,13 +137,15 @@ func (d *executorDriver) run(agent *client.Client) {
 		timeout = recoveryTimeout
 	}
 	registered, connected := false, time.Now()
-	for wait := 100 * time.Millisecond; ; wait = min(2*wait, 2*time.Second) {
+	retry := backoff.Backoff{Min: 100 * time.Millisecond, Max: 2 * time.Second}
+	for {
 		subscribed, err := d.subscribe(agent, registered)
 		if d.ctx.Err() != nil {
 			return
 		}
 		if subscribed {
-			registered, connected, wait = true, time.Now(), 100*time.Millisecond
+			registered, connected = true, time.Now()
+			retry.Reset()
 			d.callbacks.enqueue(executorCallback("disconnected"))
 		}
 		switch {
@@ -155,7 +157,7 @@ func (d *executorDriver) run(agent *client.Client) {
 			d.shutdown()
 			return
 		}
-		if !backoff.Sleep(d.ctx, wait) {
+		if !backoff.Sleep(d.ctx, retry.Next()) {
 			return
 		}
 	}
@@ -203,8 +205,9 @@ func (d *executorDriver) send(ctx context.Context, agent *client.Client) {
 			return
 		}
 		err := agent.Executor(ctx, call)
-		for wait := 100 * time.Millisecond; client.Temporary(err) && ctx.Err() == nil; wait = min(2*wait, 2*time.Second) {
-			if !backoff.Sleep(ctx, wait) {
+		retry := backoff.Backoff{Min: 100 * time.Millisecond, Max: 2 * time.Second}
+		for client.Temporary(err) && ctx.Err() == nil {
+			if !backoff.Sleep(ctx, retry.Next()) {
 				return // a status update is resent with the next subscription
 			}
 			err = agent.Executor(ctx, call)

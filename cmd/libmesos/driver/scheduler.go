@@ -204,7 +204,8 @@ func appendUnique(kept []*job, j *job) []*job {
 // deliver sends a call, and returns false if it must be deferred to the next session. Idempotent calls are retried
 // while there is no leader.
 func (d *schedulerDriver) deliver(j *job) bool {
-	for wait := 100 * time.Millisecond; j.call != nil; wait = min(2*wait, flushTimeout) {
+	retry := backoff.Backoff{Min: 100 * time.Millisecond, Max: flushTimeout}
+	for j.call != nil {
 		session := d.session.Load()
 		if session == nil && survivesReconnect(j.call) {
 			return false
@@ -222,7 +223,7 @@ func (d *schedulerDriver) deliver(j *job) bool {
 			d.failed(j.call, err, session != nil && !client.Untaken(err))
 			break
 		}
-		backoff.Sleep(d.ctx, wait)
+		backoff.Sleep(d.ctx, retry.Next())
 	}
 	if j.done != nil {
 		close(j.done)

@@ -12,6 +12,7 @@ import (
 
 	"muster/deploy/faults/oracle"
 	"muster/deploy/testbed"
+	"muster/isolate/lib/backoff"
 )
 
 // recoveryTimeout is how long the cluster may take to accept a command, or to run all writers after a fault.
@@ -49,8 +50,9 @@ func (t *trial) insist(ctx context.Context, format string, args ...any) error {
 func retry(ctx context.Context, do func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, recoveryTimeout)
 	defer cancel()
-	for delay := 200 * time.Millisecond; ; delay = min(2*delay, 3*time.Second) {
-		if err := do(); err == nil || testbed.Pause(ctx, delay) != nil {
+	retry := backoff.Backoff{Min: 200 * time.Millisecond, Max: 3 * time.Second}
+	for {
+		if err := do(); err == nil || testbed.Pause(ctx, retry.Next()) != nil {
 			return err
 		}
 	}

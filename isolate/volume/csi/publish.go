@@ -60,7 +60,8 @@ func runsAsRoot(spec *isolate.Spec) bool {
 func retry(ctx context.Context, try func() error) error {
 	// Time each kind of error separately, so that a slow attach does not shorten the wait for the device.
 	since := map[time.Duration]time.Time{}
-	for delay := retryInterval / 4; ; delay = min(2*delay, 4*retryInterval) {
+	retry := backoff.Backoff{Min: retryInterval / 4, Max: 4 * retryInterval}
+	for {
 		err := try()
 		if err == nil {
 			return nil
@@ -72,7 +73,7 @@ func retry(ctx context.Context, try func() error) error {
 		if time.Since(since[wait]) >= wait {
 			return err
 		}
-		if !backoff.Sleep(ctx, delay) {
+		if !backoff.Sleep(ctx, retry.Next()) {
 			return context.Cause(ctx)
 		}
 	}

@@ -27,7 +27,8 @@ func (s *Supervisor) AwaitExit(id isolate.ID, ended func(isolate.Exit, error)) {
 	s.exits[id] = e
 	ctx := s.loop.Context()
 	s.loop.Spawn(func() {
-		for delay := time.Second; ; delay = min(2*delay, time.Minute) {
+		retry := backoff.Backoff{Min: time.Second, Max: time.Minute}
+		for {
 			exit, err := s.driver.Wait(ctx, id)
 			if ctx.Err() != nil {
 				return
@@ -43,7 +44,7 @@ func (s *Supervisor) AwaitExit(id isolate.ID, ended func(isolate.Exit, error)) {
 				return
 			}
 			s.log.Warn("failed to wait for container", "container_id", id, "err", err)
-			if !backoff.Sleep(ctx, delay) {
+			if !backoff.Sleep(ctx, retry.Next()) {
 				return
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/isolate/lib/backoff"
 	"muster/node/api/nodetable"
 	"muster/node/feature"
 	"muster/node/fleet/selector"
@@ -85,7 +86,7 @@ func (*Feature) Gauges(func(string, float64)) {}
 // Lead implements feature.Feature. It deletes the records of removed members.
 func (f *Feature) Lead(t *feature.Term) {
 	t.Go(func(ctx context.Context) {
-		for sleep(ctx, time.Hour) {
+		for backoff.Sleep(ctx, time.Hour) {
 			if err := f.table.Update(ctx, f.deleteRemoved); err != nil {
 				f.cfg.Log.Warn("failed to delete removed nodes from the inventory", "err", err)
 			}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/isolate/lib/backoff"
 	"muster/node/api/nodetable"
 	"muster/node/feature"
 )
@@ -19,7 +20,7 @@ const checkInterval = 5 * time.Minute
 func (f *Feature) Run(ctx context.Context) error {
 	var sent nodetable.Machine
 	var sentIn uint64
-	for wait := time.Second; sleep(ctx, wait); wait = min(2*wait, checkInterval) {
+	for wait := time.Second; backoff.Sleep(ctx, wait); wait = min(2*wait, checkInterval) {
 		m, term := f.cfg.Machine(), f.cfg.Term()
 		if term == 0 || term == sentIn && !differs(sent, m) {
 			continue
@@ -38,16 +39,6 @@ func (f *Feature) Run(ctx context.Context) error {
 func differs(a, b nodetable.Machine) bool {
 	change := max(math.Abs(float64(a.Disk.Used-b.Disk.Used)), math.Abs(float64(a.Disk.Size-b.Disk.Size)))
 	return a.Version != b.Version || a.OS != b.OS || change > float64(b.Disk.Size)/100
-}
-
-// sleep returns false if ctx is canceled first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }
 
 // OSName returns the name and version of this machine's operating system. See os-release(5).

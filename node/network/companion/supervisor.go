@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/isolate/lib/backoff"
 	"muster/node/network/companion/status"
 )
 
@@ -66,23 +67,23 @@ func (s *Supervisor) updateStatus(update func(*Status)) {
 // returns nil.
 func (s *Supervisor) Run(ctx context.Context) error {
 	var logged string
-	for delay := minRestartDelay; ; delay = min(2*delay, maxRestartDelay) {
+	retry := backoff.Backoff{Min: minRestartDelay, Max: maxRestartDelay}
+	for {
 		started := time.Now()
 		err := s.superviseOnce(ctx)
 		if ctx.Err() != nil {
 			return nil
 		}
 		if time.Since(started) > maxRestartDelay {
-			delay, logged = minRestartDelay, ""
+			retry.Reset()
+			logged = ""
 		}
 		s.updateStatus(func(status *Status) { status.Error = err.Error() })
 		if err.Error() != logged {
 			logged = err.Error()
 			s.cfg.Log.Warn("network process failed; restarting it", "process", s.cfg.Name, "err", err)
 		}
-		select {
-		case <-time.After(delay):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, retry.Next()) {
 			return nil
 		}
 	}

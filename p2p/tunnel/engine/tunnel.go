@@ -160,7 +160,8 @@ func (t *Tunnel) stop() {
 
 // awaitDevice waits until the TUN device can be opened. It returns nil if ctx is done first.
 func (t *Tunnel) awaitDevice(ctx context.Context) *os.File {
-	for delay := 5 * time.Millisecond; ; delay = min(2*delay, 500*time.Millisecond) {
+	retry := backoff.Backoff{Min: 5 * time.Millisecond, Max: 500 * time.Millisecond}
+	for {
 		file, err := t.cfg.OpenDevice()
 		if err == nil {
 			t.failure.Store(nil)
@@ -169,7 +170,7 @@ func (t *Tunnel) awaitDevice(ctx context.Context) *os.File {
 		if t.failure.Swap(&err) == nil {
 			t.cfg.Log.Info("waiting for the tunnel device", "err", err)
 		}
-		if !backoff.Sleep(ctx, delay) {
+		if !backoff.Sleep(ctx, retry.Next()) {
 			return nil
 		}
 	}

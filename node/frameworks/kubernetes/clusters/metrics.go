@@ -24,7 +24,8 @@ type metricsLinks struct {
 
 // serveMetrics serves one instance of the API server. One with a node image of an earlier release never accepts.
 func (c *cluster) serveMetrics(ctx context.Context, instance netip.Addr) {
-	for delay := busyInterval; ; delay = min(2*delay, idleInterval) {
+	retry := backoff.Backoff{Min: busyInterval, Max: idleInterval}
+	for {
 		if conn, err := c.dialTLS(ctx, netip.AddrPortFrom(instance, extenderlink.Port), extenderlink.ServerName); err != nil {
 			c.Log.Debug("failed to connect to the metrics proxy", "err", err)
 		} else {
@@ -32,9 +33,9 @@ func (c *cluster) serveMetrics(ctx context.Context, instance netip.Addr) {
 			backoff.Wake(c.metrics.connected)
 			extenderlink.Serve(ctx, conn, c.controller.Metrics())
 			c.metrics.count.Add(-1)
-			delay = busyInterval
+			retry.Reset()
 		}
-		if !backoff.Sleep(ctx, delay) {
+		if !backoff.Sleep(ctx, retry.Next()) {
 			return
 		}
 	}

@@ -39,7 +39,8 @@ func (s supervisor) supervise(ctx context.Context, command []string) error {
 		return err
 	}
 	defer output.Close()
-	for attempt, delay := 1, minRestartDelay; ; attempt, delay = attempt+1, min(2*delay, maxRestartDelay) {
+	retry := backoff.Backoff{Min: minRestartDelay, Max: maxRestartDelay}
+	for attempt := 1; ; attempt++ {
 		began := time.Now()
 		err := s.runProcess(ctx, command, output)
 		if ctx.Err() != nil {
@@ -49,8 +50,9 @@ func (s supervisor) supervise(ctx context.Context, command []string) error {
 			return fmt.Errorf("start %s: %w", name, err)
 		}
 		if time.Since(began) > maxRestartDelay {
-			delay = minRestartDelay
+			retry.Reset()
 		}
+		delay := retry.Next()
 		s.log.Warn("restarting component", "component", name, "delay", delay, "err", err)
 		if !backoff.Sleep(ctx, delay) {
 			return nil

@@ -47,13 +47,14 @@ func StartCache[T any, P interface {
 		backoff.Wake(changed)
 	}
 	c.running.Go(func() {
-		for delay := minRelistDelay; ctx.Err() == nil; delay = min(2*delay, maxRelistDelay) {
+		retry := backoff.Backoff{Min: minRelistDelay, Max: maxRelistDelay}
+		for ctx.Err() == nil {
 			err := Watch(ctx, api, path, func(changes object.Changes[T]) error {
 				update(changes, nil)
 				return nil
 			})
 			update(object.Changes[T]{}, err)
-			backoff.Sleep(ctx, delay)
+			backoff.Sleep(ctx, retry.Next())
 		}
 	})
 	return c

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/isolate/lib/backoff"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/protection"
@@ -93,7 +94,8 @@ func (w *Worker) FindGroupCopies(ctx context.Context) error {
 
 // runListing has one node list its copies for a recovery, which waits for that.
 func (w *Worker) runListing(ctx context.Context, n placement.Node) {
-	for delay := minRetryDelay; ; delay = min(2*delay, maxRetryDelay) {
+	retry := backoff.Backoff{Min: minRetryDelay, Max: maxRetryDelay}
+	for {
 		result, err := w.listCopies(ctx, n)
 		if err == nil {
 			err = w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
@@ -101,7 +103,7 @@ func (w *Worker) runListing(ctx context.Context, n placement.Node) {
 				return nil
 			})
 		}
-		if err == nil || sleep(ctx, delay) != nil {
+		if err == nil || !backoff.Sleep(ctx, retry.Next()) {
 			return
 		}
 		w.cfg.Log.Warn("failed to list the copies of group volumes", "agent_id", n.Agent, "err", err)

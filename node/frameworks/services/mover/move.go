@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"muster/isolate/lib/backoff"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/protection"
@@ -30,7 +31,8 @@ const (
 // writes to the new volumes once they have been reported as complete.
 func (w *Worker) runMove(ctx context.Context, j *job, id string) {
 	v := mover{w, j, id}
-	for delay := minRetryDelay; ; {
+	retry := backoff.Backoff{Min: minRetryDelay, Max: maxRetryDelay}
+	for {
 		m, err := v.read(ctx)
 		if err == nil {
 			err = v.step(ctx, m)
@@ -44,10 +46,9 @@ func (w *Worker) runMove(ctx context.Context, j *job, id string) {
 		w.cfg.Log.Warn("failed to transfer volumes", "service", m.Service, "index", m.Index, "kind", m.Kind, "err", err)
 		j.setProgress(wire.Progress{})
 		failure := protection.MoveReport{Outcome: outcomeOf(err), Error: err.Error()}
-		if errors.Is(v.report(ctx, failure), services.ErrObsolete) || sleep(ctx, delay) != nil {
+		if errors.Is(v.report(ctx, failure), services.ErrObsolete) || !backoff.Sleep(ctx, retry.Next()) {
 			return
 		}
-		delay = min(2*delay, maxRetryDelay)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"muster/isolate/lib/backoff"
 	"muster/node/network/companion"
 )
 
@@ -105,7 +106,7 @@ func serveUnix(ctx context.Context, network, dir, name string, serve func(*net.U
 		if err != nil {
 			// Accept fails if the listener is closed or if the process is temporarily out of descriptors or memory.
 			// Retry unless the server is stopping.
-			if !sleep(ctx, minRetry) {
+			if !backoff.Sleep(ctx, minRetry) {
 				return nil
 			}
 			continue
@@ -115,15 +116,5 @@ func serveUnix(ctx context.Context, network, dir, name string, serve func(*net.U
 			defer context.AfterFunc(ctx, func() { _ = conn.Close() })() // unblocks serve; the error is irrelevant
 			serve(conn)
 		})
-	}
-}
-
-// sleep waits for d. It returns false if ctx is done first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"muster/isolate/lib/backoff"
 	"muster/node/netmap"
 	"muster/node/network/dns/record"
 )
@@ -114,7 +115,8 @@ func (s *Server) Run(ctx context.Context) error {
 			s.log.Warn("muster-net cannot get current .mesos records from the daemon", "err", err)
 		}
 	})
-	for delay := minRetry; ; delay = min(2*delay, maxRetry) {
+	retry := backoff.Backoff{Min: minRetry, Max: maxRetry}
+	for {
 		err := s.delegate(ctx)
 		if ctx.Err() != nil {
 			return nil
@@ -122,9 +124,9 @@ func (s *Server) Run(ctx context.Context) error {
 		if s.setDelegated(false) {
 			s.log.Info("the daemon answers DNS queries until muster-net is back")
 			s.log.Debug("lost the DNS control connection to muster-net", "err", err)
-			delay = minRetry
+			retry.Reset()
 		}
-		sleep(ctx, delay)
+		backoff.Sleep(ctx, retry.Next())
 	}
 }
 
@@ -221,7 +223,7 @@ func (s *Server) primeRecords(ctx context.Context, zone *mesosZone) {
 			return
 		case <-s.launched:
 		}
-		if s.primeDelay != nil && !sleep(ctx, s.primeDelay()) {
+		if s.primeDelay != nil && !backoff.Sleep(ctx, s.primeDelay()) {
 			return
 		}
 		for _, name := range []string{"leader." + record.Zone, "master." + record.Zone} {
@@ -229,6 +231,6 @@ func (s *Server) primeRecords(ctx context.Context, zone *mesosZone) {
 				s.log.Debug("failed to look up a name in advance", "name", name, "err", err)
 			}
 		}
-		sleep(ctx, primeInterval)
+		backoff.Sleep(ctx, primeInterval)
 	}
 }

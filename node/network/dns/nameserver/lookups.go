@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"muster/isolate/lib/backoff"
 	"muster/node/netmap"
 	"muster/node/network/dns/record"
 )
@@ -58,7 +59,7 @@ func requestFetch(ctx context.Context, dir string, keys []netmap.Key, currentMap
 		return err
 	}
 	for delay := time.Millisecond; !currentMap().Covers(keys...); delay = min(2*delay, minRetry) {
-		if !sleep(ctx, delay) {
+		if !backoff.Sleep(ctx, delay) {
 			return ctx.Err()
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/isolate/lib/backoff"
 	"muster/isolate/lib/durable"
 	"muster/node/network/dns/record"
 )
@@ -130,7 +131,7 @@ func (s *savedRecords) run(ctx context.Context) {
 			s.log.Warn("failed to save the DNS records", "err", err)
 		}
 		failing = err != nil
-		sleep(ctx, min(max(saveShare*time.Since(began), minSaveInterval), maxSaveInterval))
+		backoff.Sleep(ctx, min(max(saveShare*time.Since(began), minSaveInterval), maxSaveInterval))
 	}
 }
 

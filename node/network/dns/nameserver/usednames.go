@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/isolate/lib/backoff"
 	"muster/node/netmap"
 )
 
@@ -72,7 +73,7 @@ func (r *useReporter) run(ctx context.Context, send func(context.Context, netmap
 		case <-ctx.Done():
 			return
 		case k := <-r.queue:
-			for err := send(ctx, k); err != nil && sleep(ctx, fetchTimeout); err = send(ctx, k) {
+			for err := send(ctx, k); err != nil && backoff.Sleep(ctx, fetchTimeout); err = send(ctx, k) {
 				log.Debug("failed to report a used name to the daemon", "key", k, "err", err)
 			}
 			r.unsent.Add(-1)

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net"
 	"time"
+
+	"muster/isolate/lib/backoff"
 )
 
 const (
@@ -48,7 +50,7 @@ func (p *Proxy) tryBackends(ctx context.Context, key poolKey, attempt func(*back
 			b = pool.pick(tried)
 		}
 		if b == nil {
-			if len(tried) == 0 || resends > 0 || time.Now().After(deadline) || !sleep(ctx, retryInterval) {
+			if len(tried) == 0 || resends > 0 || time.Now().After(deadline) || !backoff.Sleep(ctx, retryInterval) {
 				return lastErr
 			}
 			tried = tried[:0]
@@ -70,15 +72,5 @@ func (p *Proxy) tryBackends(ctx context.Context, key poolKey, attempt func(*back
 			return err
 		}
 		tried, lastErr = append(tried, b), err
-	}
-}
-
-// sleep waits for d and reports whether ctx is still active.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }

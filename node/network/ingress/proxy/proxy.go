@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"muster/isolate/lib/backoff"
 	"muster/node/network/ingress/certs"
 )
 
@@ -162,7 +163,7 @@ func (p *Proxy) drain() {
 	// Shutdown closes idle connections. It fails only when the drain times out, and Run then closes the remaining
 	// connections.
 	defer time.AfterFunc(idleGrace, func() { _ = p.server.Shutdown(ctx) }).Stop()
-	for sleep(ctx, retryInterval) { // wait first, because a connection that was just accepted is not counted yet
+	for backoff.Sleep(ctx, retryInterval) { // wait first, because a connection that was just accepted is not counted yet
 		if p.open.Load() == 0 {
 			return
 		}

@@ -67,14 +67,15 @@ func (e *Enforcer) attach(ctx context.Context, address netip.Addr, s *sandbox) e
 		return err
 	}
 	var reason error
-	for delay := 10 * time.Millisecond; ; delay = min(2*delay, time.Second) {
+	retry := backoff.Backoff{Min: 10 * time.Millisecond, Max: time.Second}
+	for {
 		err := e.tryAdmit(ctx, address, s, restarted)
 		if err == nil || errors.Is(err, errQuarantined) {
 			return err
 		} else if reason == nil || ctx.Err() == nil {
 			reason = err
 		}
-		if !backoff.Sleep(ctx, delay) {
+		if !backoff.Sleep(ctx, retry.Next()) {
 			return fmt.Errorf("apply the network policies of pod %s: %w", s.ref, reason)
 		}
 	}
