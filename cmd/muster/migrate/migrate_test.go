@@ -150,3 +150,17 @@ func FuzzFiles(f *testing.F) {
 		}
 	})
 }
+
+func TestUnitsAreReadAsSystemdReadsThem(t *testing.T) {
+	const unit = "Description=Bob's agent\nExecStart=/usr/sbin/mesos-agent --resources=cpus(web):2;mem:1024 \\\n" +
+		"  --attributes='rack:a b'\n"
+	want := []mesosFlag{
+		{name: "resources", value: "cpus(web):2;mem:1024", agent: true, from: "mesos.service"},
+		{name: "attributes", value: "rack:a b", agent: true, from: "mesos.service"},
+	}
+	for _, text := range []string{unit, strings.ReplaceAll(unit, "\n", "\r\n")} {
+		if got := parseLines("mesos.service", text); !slices.Equal(got, want) {
+			t.Errorf("%q: got %v, want %v", text, got, want)
+		}
+	}
+}

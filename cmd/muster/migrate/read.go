@@ -96,7 +96,7 @@ func (g mesosFlag) normalize() mesosFlag {
 
 // parseLines parses variable assignments such as MESOS_QUORUM=2, and command lines such as those in systemd units.
 func parseLines(from, text string) (out []mesosFlag) {
-	s := bufio.NewScanner(strings.NewReader(strings.ReplaceAll(text, "\\\n", " ")))
+	s := bufio.NewScanner(strings.NewReader(strings.NewReplacer("\\\n", " ", "\\\r\n", " ").Replace(text)))
 	s.Buffer(nil, 1<<20)
 	for s.Scan() {
 		line := strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(s.Text()), "export "))
@@ -133,7 +133,8 @@ func commandLine(from string, words []string) (out []mesosFlag) {
 	return out
 }
 
-// fields splits a line into words, honoring shell quotes.
+// fields splits a line into words, honoring quotes. A shell parser would be wrong for systemd units, in which the
+// semicolons and parentheses of --resources=cpus(web):2;mem:1024 are ordinary characters.
 func fields(line string) (out []string) {
 	var word strings.Builder
 	quote := rune(0)
