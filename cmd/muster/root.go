@@ -132,19 +132,26 @@ func addCompletionCommand(root *cobra.Command) {
 	}
 }
 
-// checkSubcommand returns an error for an unknown subcommand of a command group. Without it, cobra prints the help and
-// exits with 0.
-func checkSubcommand(c *cobra.Command, args []string) error {
-	holder, rest, err := c.Find(args)
-	if err != nil || holder == c || holder.Runnable() {
+// checkSubcommand returns an error for an unknown subcommand of a command group, also after `help`. Without it, cobra
+// prints the help and exits with 0.
+func checkSubcommand(root *cobra.Command, args []string) error {
+	if len(args) > 1 && args[0] == "help" && args[1] != "help" {
+		args = args[1:]
+		if _, _, err := root.Find(args); err != nil {
+			return err
+		}
+	}
+	group, rest, err := root.Find(args)
+	if err != nil || group.Runnable() {
 		return nil // the command is valid, or cobra reports the error itself
 	}
 
-	if len(rest) > 1 && rest[0] == "--" {
-		rest = rest[1:]
-	}
-	if len(rest) == 0 || strings.HasPrefix(rest[0], "-") {
+	// Only the flag parser can tell a flag's value from a subcommand.
+	group.InitDefaultHelpFlag()
+	_ = group.ParseFlags(rest) // cobra reports the same error, unless an unknown subcommand comes first
+	words := group.Flags().Args()
+	if len(words) == 0 || (group.Flags().Changed("help") && findCommand(group, words[:1]) != nil) {
 		return nil
 	}
-	return fmt.Errorf("unknown command %q for %q: see `%s --help`", rest[0], holder.CommandPath(), holder.CommandPath())
+	return fmt.Errorf("unknown command %q for %q: see `%s --help`", words[0], group.CommandPath(), group.CommandPath())
 }

@@ -1,21 +1,91 @@
 package main
 
 import (
+	"cmp"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 func TestUnknownSubcommandIsAnError(t *testing.T) {
 	for line, wrong := range map[string]bool{
 		"node": false, "node list": false, "node --help": false, "node lst": true, "token creat --ttl 1h": true, "": false,
 		"run -- node lst": false, "nodes": false, "context -- a b": true,
+		"compose -p prod": false, "compose -p rollback ps": false, "compose -p prod rollback": true, "-- nodes": true,
+		"--help node": false, "node --help list": false, "node --help lst": true, "node -- list": true, "--version": false,
+		"help": false, "help help": false, "help node list": false, "help nodes": true, "help node lst": true,
 	} {
 		if err := checkSubcommand(root(), strings.Fields(line)); (err != nil) != wrong {
 			t.Errorf("muster %s: %v", line, err)
 		}
 	}
+}
+
+func TestEveryGroupRejectsUnknownSubcommands(t *testing.T) {
+	isUnknown := regexp.MustCompile(`unknown (command|flag)`).MatchString
+	for _, group := range allCommands(root()) {
+		takesArguments := slices.Contains([]string{"muster network", "muster task usage", "muster upgrade"}, group.CommandPath())
+		if !group.HasSubCommands() || takesArguments {
+			continue
+		}
+		path, unknown := strings.Fields(group.CommandPath())[1:], []string{"nonesuch"}
+		for _, flag := range sampleFlags(group) {
+			for _, args := range [][]string{
+				slices.Concat(flag, path, unknown), slices.Concat(path, flag, unknown), slices.Concat(path, unknown, flag),
+			} {
+				c := inertRoot()
+				c.SetArgs(args)
+				err := checkSubcommand(c, args)
+				if err == nil {
+					err = c.Execute()
+				}
+				if !isUnknown(fmt.Sprint(err)) {
+					t.Errorf("muster %s: got %v, want an unknown command or flag", strings.Join(args, " "), err)
+				}
+			}
+		}
+	}
+
+	if err := execute(t.Context(), inertRoot(), strings.Fields("compose -p prod nonesuch")); !isUnknown(fmt.Sprint(err)) {
+		t.Errorf("execute returned %v, want an unknown command", err)
+	}
+}
+
+// inertRoot returns a command tree in which every command succeeds without doing anything.
+func inertRoot() *cobra.Command {
+	top := root()
+	top.SetOut(io.Discard)
+	for _, c := range allCommands(top) {
+		if c.Runnable() {
+			c.RunE = func(*cobra.Command, []string) error { return nil }
+		}
+	}
+	return top
+}
+
+// sampleFlags returns each flag of c with a value, and the other things that can surround a subcommand.
+func sampleFlags(c *cobra.Command) [][]string {
+	flags := [][]string{nil, {"--"}, {"--undefined"}}
+	add := func(f *pflag.Flag) {
+		value := cmp.Or(strings.Trim(f.DefValue, "[]"), "1")
+		switch {
+		case f.NoOptDefVal != "":
+			flags = append(flags, []string{"--" + f.Name})
+		case f.Shorthand != "":
+			flags = append(flags, []string{"-" + f.Shorthand, value}, []string{"--" + f.Name + "=" + value})
+		default:
+			flags = append(flags, []string{"--" + f.Name, value})
+		}
+	}
+	c.InheritedFlags().VisitAll(add)
+	c.LocalFlags().VisitAll(add)
+	return flags
 }
 
 // Every command supports -o json, except those that print raw task output, logs or files.
