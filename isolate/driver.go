@@ -123,6 +123,8 @@ type Spec struct {
 	// Privileged gives the container all of the daemon's privileges, if the operator allows that. It applies only to a
 	// container that has no Parent.
 	Privileged bool
+	// Capabilities changes the capabilities that the container would otherwise get.
+	Capabilities CapabilityChanges
 	// NewPrivileges makes the setuid binaries and file capabilities in the container's image take effect.
 	NewPrivileges bool
 	OpenStdin     bool  // reading stdin blocks instead of returning EOF

@@ -27,6 +27,7 @@ type options struct {
 	sysctls             map[string]string    // kernel parameters to set in the container's own namespaces
 	container           *mesos.ContainerInfo // the ContainerInfo to which volumes, privileges and rlimits are added
 	privileged          bool
+	capabilities        isolate.CapabilityChanges
 	newPrivileges       bool
 	openStdin           bool
 	pidsLimit           int64
@@ -62,15 +63,15 @@ func (o *options) limits(task map[string]float64) map[string]float64 {
 func parseDockerInfo(c *mesos.ContainerInfo) (*options, error) {
 	o := &options{env: map[string]string{}, sysctls: map[string]string{}, container: c}
 	info := c.GetDocker()
-	caps := capabilities{kept: defaultCapabilities(isolate.NeedsNetworkNamespace(c))}
 	switch {
 	case info.GetVolumeDriver() != "":
 		return nil, fmt.Errorf("%w: docker.volume_driver is not supported", isolate.ErrStart)
 	case info.GetPrivileged():
-		o.privileged, caps = true, capabilities{kept: maps.Clone(mesos.CapabilityInfo_Capability_value), changed: true}
+		o.privileged = true
+		o.linux().EffectiveCapabilities = isolate.AllCapabilities()
 	}
 	for _, p := range info.GetParameters() {
-		known, err := o.set(p.GetKey(), p.GetValue(), &caps)
+		known, err := o.set(p.GetKey(), p.GetValue())
 		if err != nil {
 			return nil, fmt.Errorf("%w: docker.parameters: %s: %w", isolate.ErrStart, p.GetKey(), err)
 		}
@@ -82,21 +83,18 @@ func parseDockerInfo(c *mesos.ContainerInfo) (*options, error) {
 				strings.Join(slices.Sorted(maps.Keys(parameters)), ", "))
 		}
 	}
-	if caps.changed {
-		o.setCapabilities(caps.kept)
-	}
 	return o, nil
 }
 
 // parameters holds the handler for each supported parameter. The network step handles dns*, add-host and network-alias.
-var parameters = map[string]func(o *options, value string, caps *capabilities) error{
-	"user":       func(o *options, v string, _ *capabilities) error { o.user = v; return nil },
-	"workdir":    func(o *options, v string, _ *capabilities) error { o.dir = v; return nil },
-	"hostname":   func(o *options, v string, _ *capabilities) error { o.hostname = v; return nil },
-	"entrypoint": func(o *options, v string, _ *capabilities) error { o.entrypoint = &v; return nil },
+var parameters = map[string]func(o *options, value string) error{
+	"user":       func(o *options, v string) error { o.user = v; return nil },
+	"workdir":    func(o *options, v string) error { o.dir = v; return nil },
+	"hostname":   func(o *options, v string) error { o.hostname = v; return nil },
+	"entrypoint": func(o *options, v string) error { o.entrypoint = &v; return nil },
 	"env":        (*options).setEnv,
 	"label":      ignoreParameter, // there is no API for querying labels
-	"init": func(o *options, v string, _ *capabilities) error {
+	"init": func(o *options, v string) error {
 		if o.hold = v == session.InitMode; o.hold {
 			v = "true"
 		}
@@ -105,28 +103,28 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 		o.first = &first
 		return err
 	},
-	"read-only": func(o *options, v string, _ *capabilities) (err error) {
+	"read-only": func(o *options, v string) (err error) {
 		o.readOnly, err = parseBool(v)
 		return err
 	},
-	"interactive": func(o *options, v string, _ *capabilities) (err error) {
+	"interactive": func(o *options, v string) (err error) {
 		o.openStdin, err = parseBool(v)
 		return err
 	},
-	"pids-limit": func(o *options, v string, _ *capabilities) (err error) {
+	"pids-limit": func(o *options, v string) (err error) {
 		if o.pidsLimit, err = strconv.ParseInt(v, 10, 32); err != nil || o.pidsLimit <= 0 {
 			return fmt.Errorf("%q is not a positive number", v)
 		}
 		return nil
 	},
 	"name": ignoreParameter, // containers cannot be looked up by name
-	"log-driver": func(_ *options, v string, _ *capabilities) error {
+	"log-driver": func(_ *options, v string) error {
 		if v == "json-file" || v == "local" {
 			return nil // nothing to do: the output is always stored on this node and can be read
 		}
 		return fmt.Errorf("%q is not supported: a container's writes are stored in its sandbox", v)
 	},
-	"volume-driver": func(_ *options, v string, _ *capabilities) error {
+	"volume-driver": func(_ *options, v string) error {
 		if v == "local" {
 			return nil // this is Docker's default driver, so there is nothing to change
 		}
@@ -134,8 +132,8 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 	},
 	"net":       (*options).sameNetwork,
 	"network":   (*options).sameNetwork,
-	"group-add": func(o *options, v string, _ *capabilities) error { o.groups = append(o.groups, v); return nil },
-	"sysctl": func(o *options, v string, _ *capabilities) error {
+	"group-add": func(o *options, v string) error { o.groups = append(o.groups, v); return nil },
+	"sysctl": func(o *options, v string) error {
 		name, value, ok := strings.Cut(v, "=")
 		if !ok || name == "" {
 			return fmt.Errorf("%q is not NAME=value", v)
@@ -143,32 +141,36 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 		o.sysctls[name] = value
 		return nil
 	},
-	"device": func(o *options, v string, _ *capabilities) error {
+	"device": func(o *options, v string) error {
 		_, err := device.ParseRequest(v, o.privileged) // isolate/runc provides the device
 		return err
 	},
 	"ulimit":     (*options).setLimit,
-	"cpus":       func(o *options, v string, _ *capabilities) error { return parseAmount(&o.cpus, v) },
-	"cpu-quota":  func(o *options, v string, _ *capabilities) error { return parseAmount(&o.quota, v) },
-	"cpu-period": func(o *options, v string, _ *capabilities) error { return parseAmount(&o.period, v) },
+	"cpus":       func(o *options, v string) error { return parseAmount(&o.cpus, v) },
+	"cpu-quota":  func(o *options, v string) error { return parseAmount(&o.quota, v) },
+	"cpu-period": func(o *options, v string) error { return parseAmount(&o.period, v) },
 	// Swap is a node-wide setting, and is off unless the operator enables it.
 	"memory-swap":       ignoreParameter,
 	"memory-swappiness": ignoreParameter,
 	"log-opt":           ignoreParameter, // node/agent/spec handles max-size and max-file
-	"stop-signal": func(o *options, v string, _ *capabilities) error {
+	"stop-signal": func(o *options, v string) error {
 		_, err := parseSignal(v)
 		o.stopSignal = v
 		return err
 	},
-	"cap-add":  func(_ *options, v string, caps *capabilities) error { return caps.change(v, true) },
-	"cap-drop": func(_ *options, v string, caps *capabilities) error { return caps.change(v, false) },
+	"cap-add": func(o *options, v string) error {
+		return parseCapability(&o.capabilities.Add, &o.capabilities.AddAll, v)
+	},
+	"cap-drop": func(o *options, v string) error {
+		return parseCapability(&o.capabilities.Drop, &o.capabilities.DropAll, v)
+	},
 	"shm-size": (*options).setShm,
 	"volume":   (*options).setVolume,
 	"mount":    (*options).setMount,
 	"rm":       ignoreParameter, // containers are always removed
 	"detach":   ignoreParameter, // containers are always detached
 	"expose":   ignoreParameter, // all ports are reachable
-	"runtime": func(_ *options, v string, _ *capabilities) error {
+	"runtime": func(_ *options, v string) error {
 		if v == "runc" || v == "nvidia" {
 			return nil // nothing to do: containers with GPUs already get the NVIDIA driver
 		}
@@ -177,14 +179,14 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 	"tmpfs":         ignoreParameter, // handled by isolate/volume
 	"timezone-file": ignoreParameter, // handled by isolate/volume
 	"cpuset-cpus":   ignoreParameter, // handled by isolate/runc
-	"gpus": func(o *options, v string, _ *capabilities) error {
+	"gpus": func(o *options, v string) error {
 		if v != "all" {
 			return fmt.Errorf("%q is not supported, only all, which stands for the GPUs in the task's resources", v)
 		}
 		o.env["NVIDIA_VISIBLE_DEVICES"] = v // makes isolate/device/gpu mount the driver
 		return nil
 	},
-	"pid": func(o *options, v string, _ *capabilities) error {
+	"pid": func(o *options, v string) error {
 		if v != "host" {
 			return fmt.Errorf("%q is not supported, only host", v)
 		}
@@ -192,14 +194,14 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 		return nil
 	},
 	// This is not a value of security-opt, because leaders allow that parameter in restricted groups.
-	"seccomp": func(o *options, v string, _ *capabilities) error {
+	"seccomp": func(o *options, v string) error {
 		if v != "unconfined" {
 			return fmt.Errorf("%q is not supported, only unconfined", v)
 		}
 		o.linux().Seccomp = &mesos.SeccompInfo{Unconfined: proto.Bool(true)}
 		return nil
 	},
-	"security-opt": func(o *options, v string, _ *capabilities) error {
+	"security-opt": func(o *options, v string) error {
 		switch strings.Replace(v, ":", "=", 1) {
 		case "no-new-privileges", "no-new-privileges=true":
 			o.newPrivileges = false
@@ -215,7 +217,7 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 	},
 }
 
-func ignoreParameter(*options, string, *capabilities) error { return nil }
+func ignoreParameter(*options, string) error { return nil }
 
 // parameterAlternatives holds the advice that error messages give for unsupported Docker parameters. The texts mention
 // no field names, because frameworks, services and jobs use different names.
@@ -233,7 +235,7 @@ const ofResources = "set the task's resources and limits"
 
 // sameNetwork accepts a Docker network parameter only if it selects the same network as the fields docker.network and
 // network_infos. Other components use those fields to find the container.
-func (o *options) sameNetwork(v string, _ *capabilities) error {
+func (o *options) sameNetwork(v string) error {
 	network := o.container.GetDocker().GetNetwork()
 	has := strings.ToLower(network.String())
 	if network == mesos.ContainerInfo_DockerInfo_USER && len(o.container.GetNetworkInfos()) > 0 {
@@ -246,7 +248,7 @@ func (o *options) sameNetwork(v string, _ *capabilities) error {
 }
 
 // set applies one parameter, and reports whether it is supported.
-func (o *options) set(key, value string, caps *capabilities) (bool, error) {
+func (o *options) set(key, value string) (bool, error) {
 	if strings.HasPrefix(key, "dns") || key == "add-host" || key == "network-alias" {
 		return true, nil
 	}
@@ -254,7 +256,7 @@ func (o *options) set(key, value string, caps *capabilities) (bool, error) {
 	if set == nil {
 		return false, nil
 	}
-	return true, set(o, value, caps)
+	return true, set(o, value)
 }
 
 func parseAmount(to *float64, v string) (err error) {
@@ -275,7 +277,7 @@ func parseBool(v string) (bool, error) {
 	return b, nil
 }
 
-func (o *options) setEnv(v string, _ *capabilities) error {
+func (o *options) setEnv(v string) error {
 	name, value, ok := strings.Cut(v, "=")
 	switch {
 	case name == "" || strings.Contains(v, "\x00"):
@@ -303,7 +305,7 @@ func (o *options) removeUnset(env, image []string, task *mesos.CommandInfo) []st
 }
 
 // setLimit parses a ulimit parameter: name=soft[:hard].
-func (o *options) setLimit(v string, _ *capabilities) error {
+func (o *options) setLimit(v string) error {
 	name, amounts, ok := strings.Cut(v, "=")
 	kind, known := mesos.RLimitInfo_RLimit_Type_value["RLMT_"+strings.ToUpper(name)]
 	if !ok || !known || kind == 0 {
@@ -330,7 +332,7 @@ func (o *options) setLimit(v string, _ *capabilities) error {
 }
 
 // setShm parses a shm-size parameter: a number of bytes, with an optional suffix k, m or g.
-func (o *options) setShm(v string, _ *capabilities) error {
+func (o *options) setShm(v string) error {
 	number, shift := strings.TrimSuffix(strings.ToLower(v), "b"), 0
 	for unit, bits := range map[string]int{"k": 10, "m": 20, "g": 30} {
 		if rest, ok := strings.CutSuffix(number, unit); ok {
@@ -352,51 +354,17 @@ func (o *options) linux() *mesos.LinuxInfo {
 	return o.container.LinuxInfo
 }
 
-// setCapabilities sets both the effective and the bounding capability set of the container to the given capabilities.
-func (o *options) setCapabilities(kept map[string]int32) {
-	delete(kept, "UNKNOWN")
-	info := &mesos.CapabilityInfo{}
-	for _, name := range slices.Sorted(maps.Keys(kept)) {
-		info.Capabilities = append(info.Capabilities, mesos.CapabilityInfo_Capability(kept[name]))
-	}
-	o.linux().EffectiveCapabilities, o.linux().BoundingCapabilities = info, proto.CloneOf(info)
-}
-
-// capabilities is the capability set that results from cap-add and cap-drop.
-type capabilities struct {
-	kept    map[string]int32
-	changed bool
-}
-
-// defaultCapabilities returns Docker's default capabilities without MKNOD. For a container on the host's network, it
-// also omits NET_RAW.
-func defaultCapabilities(ownNetwork bool) map[string]int32 {
-	kept := map[string]int32{}
-	for _, name := range []string{"AUDIT_WRITE", "CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "NET_BIND_SERVICE", "NET_RAW",
-		"SETFCAP", "SETGID", "SETPCAP", "SETUID", "SYS_CHROOT"} {
-		kept[name] = mesos.CapabilityInfo_Capability_value[name]
-	}
-	if !ownNetwork {
-		delete(kept, "NET_RAW")
-	}
-	return kept
-}
-
-func (c *capabilities) change(name string, add bool) error {
-	c.changed = true
-	name = strings.TrimPrefix(strings.ToUpper(name), "CAP_")
-	number, known := mesos.CapabilityInfo_Capability_value[name]
+// parseCapability parses the value of cap-add or cap-drop into names, or sets all.
+func parseCapability(names *[]mesos.CapabilityInfo_Capability, all *bool, v string) error {
+	name := strings.TrimPrefix(strings.ToUpper(v), "CAP_")
+	number := mesos.CapabilityInfo_Capability_value[name]
 	switch {
-	case name == "ALL" && add:
-		c.kept = maps.Clone(mesos.CapabilityInfo_Capability_value)
 	case name == "ALL":
-		c.kept = map[string]int32{}
-	case !known || number == 0:
+		*all = true
+	case number == 0:
 		return fmt.Errorf("%q is not a known capability", name)
-	case add:
-		c.kept[name] = number
 	default:
-		delete(c.kept, name)
+		*names = append(*names, mesos.CapabilityInfo_Capability(number))
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ import (
 var ignoredVolumeOptions = []string{"rw", "z", "Z", "cached", "delegated", "consistent", "nocopy", "private", "rprivate"}
 
 // setVolume parses a volume parameter: [HOST-PATH|NAME:]CONTAINER-PATH[:OPTION,…].
-func (o *options) setVolume(v string, _ *capabilities) error {
+func (o *options) setVolume(v string) error {
 	parts := strings.Split(v, ":")
 	if len(parts) == 1 && path.IsAbs(v) {
 		o.writable = append(o.writable, v)
@@ -61,7 +61,7 @@ func dockerVolume(driver, name string, options ...*mesos.Parameter) *mesos.Volum
 }
 
 // setMount parses a mount parameter, such as type=bind,source=/HOST,target=/CONTAINER,readonly.
-func (o *options) setMount(v string, _ *capabilities) error {
+func (o *options) setMount(v string) error {
 	kind, source, target, readOnly := "volume", "", "", false
 	var memory []*mesos.Parameter
 	for _, option := range strings.Split(v, ",") {

@@ -12,9 +12,9 @@ func FuzzDockerVolumes(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		for name, set := range map[string]func(*options, string, *capabilities) error{"volume": (*options).setVolume, "mount": (*options).setMount} {
+		for name, set := range map[string]func(*options, string) error{"volume": (*options).setVolume, "mount": (*options).setMount} {
 			o := &options{container: &mesos.ContainerInfo{}}
-			err := set(o, text, nil)
+			err := set(o, text)
 			asked := len(o.container.Volumes) + len(o.writable)
 			if (err == nil) != (asked == 1) {
 				t.Errorf("%s=%q produced %d volumes, %v", name, text, asked, err)

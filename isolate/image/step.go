@@ -262,6 +262,7 @@ func (p *Step) applyRootImage(ctx context.Context, spec *isolate.Spec, w *imageN
 		}
 		root.ReadOnly, root.Writable = o.readOnly, append(slices.Clip(run.Volumes), o.writable...)
 		spec.Sysctls, spec.Privileged, spec.NewPrivileges = o.sysctls, o.privileged, o.newPrivileges
+		spec.Capabilities = o.capabilities
 		spec.OpenStdin, spec.PidsLimit = o.openStdin, o.pidsLimit
 		spec.Hostname = cmp.Or(o.hostname, spec.Hostname)
 		run.Dir = cmp.Or(o.dir, run.Dir, "/")

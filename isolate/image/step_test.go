@@ -298,10 +298,11 @@ func TestDockerParametersAreApplied(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := spec.Container
-	limits, caps := c.GetRlimitInfo().GetRlimits(), c.GetLinuxInfo().GetEffectiveCapabilities().GetCapabilities()
+	limits, caps := c.GetRlimitInfo().GetRlimits(), spec.Capabilities.Add
 	if spec.Root.User.UID != 700 || spec.Root.User.GID != 702 || spec.WorkDir != "/d" || !slices.Contains(spec.Env, "A=b=c") || spec.Hostname != "h" ||
 		!slices.Contains(spec.Root.User.Groups, 7) || spec.Sysctls["kernel.shmmax"] != "1000" || !spec.Root.ReadOnly || !slices.Equal(spec.Command.GetArguments(), []string{"/own"}) ||
 		len(limits) != 1 || limits[0].GetSoft() != 10 || limits[0].GetHard() != 20 || len(caps) != 1 || caps[0] != mesos.CapabilityInfo_NET_ADMIN ||
+		!spec.Capabilities.DropAll || c.GetLinuxInfo().GetEffectiveCapabilities() != nil ||
 		len(c.GetVolumes()) != 1 || c.GetVolumes()[0].GetHostPath() != "/a" || c.GetVolumes()[0].GetMode() != mesos.Volume_RO || c.GetLinuxInfo().GetShmSize() != 64 {
 		t.Errorf("unexpected result of Prepare():\nspec %+v\nroot %+v", spec, spec.Root)
 	}
@@ -349,7 +350,8 @@ func TestDockerParametersAreApplied(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if caps := spec.Container.GetLinuxInfo().GetEffectiveCapabilities().GetCapabilities(); !spec.Privileged || len(caps) < 35 || slices.Contains(caps, mesos.CapabilityInfo_SYS_TIME) {
+	if caps := spec.Container.GetLinuxInfo().GetEffectiveCapabilities().GetCapabilities(); !spec.Privileged || len(caps) < 35 ||
+		!slices.Contains(spec.Capabilities.Drop, mesos.CapabilityInfo_SYS_TIME) {
 		t.Errorf("privileged: %+v", spec)
 	}
 	if _, err := prepare(parameter("security-opt", "no-new-privileges")); !errors.Is(err, isolate.ErrStart) || !strings.Contains(err.Error(), "combined with docker.privileged") {

@@ -15,13 +15,7 @@ import (
 
 // privileged changes spec as the image step does for docker.privileged.
 func privileged(spec isolate.Spec) isolate.Spec {
-	var all []mesos.CapabilityInfo_Capability
-	for _, number := range mesos.CapabilityInfo_Capability_value {
-		if number != 0 {
-			all = append(all, mesos.CapabilityInfo_Capability(number))
-		}
-	}
-	spec.Container = containerWith(&mesos.LinuxInfo{EffectiveCapabilities: caps(all...)})
+	spec.Container = containerWith(&mesos.LinuxInfo{EffectiveCapabilities: isolate.AllCapabilities()})
 	spec.Privileged = true
 	return spec
 }

@@ -105,7 +105,7 @@ func (r *rights) withheld(hostNet bool) capabilities {
 	if !hostNet || r.Privileges.Effective != nil && r.effective.has(unix.CAP_NET_RAW) || r.Privileges.Bounding != nil && r.bounding.has(unix.CAP_NET_RAW) {
 		return 0
 	}
-	return 1 << unix.CAP_NET_RAW
+	return netRaw
 }
 
 // forSpec returns a container's privileges, and whether it gets a seccomp filter. If the container asks to share a
@@ -114,16 +114,9 @@ func (r *rights) withheld(hostNet bool) capabilities {
 func (r *rights) forSpec(spec *isolate.Spec, root, hostNet bool) (state.Privileges, bool, error) {
 	c, linux, nested := spec.Container, spec.Container.GetLinuxInfo(), spec.Parent != ""
 	out := state.Privileges{Devices: r.commonDevices(), Privileged: spec.Privileged, NewPrivileges: spec.NewPrivileges}
-	var effective, bounding capabilities
-	var err error
-	if spec.Privileged {
-		effective, out.Devices, err = r.privileged(linux)
-		bounding = effective
-	} else {
-		effective, bounding, err = r.capabilities(linux, r.withheld(hostNet))
-		if err != nil && c.GetType() == mesos.ContainerInfo_DOCKER {
-			err = fmt.Errorf("%w (requested by docker.parameters: cap-add)", err)
-		}
+	caps, err := r.grantFor(spec, r.withheld(hostNet))
+	if err == nil && spec.Privileged {
+		out.Devices, err = hostDevices()
 	}
 	if err != nil {
 		return out, false, err
@@ -131,11 +124,12 @@ func (r *rights) forSpec(spec *isolate.Spec, root, hostNet bool) (state.Privileg
 	if err := r.addRequestedDevices(spec, &out); err != nil {
 		return out, false, err
 	}
-	out.Effective, out.Bounding = effective.names(), bounding.names()
-	// As in Docker, only root gets the default capabilities. Capabilities that are requested explicitly are granted to
-	// any user.
-	out.Ambient = !root && !spec.Privileged && (linux.GetEffectiveCapabilities() != nil || linux.GetCapabilityInfo() != nil || r.Privileges.Effective != nil)
-	if out.Limits, err = rlimits(c.GetRlimitInfo(), r.held, bounding); err != nil {
+	out.Effective, out.Bounding = caps.effective.names(), caps.bounding.names()
+	if !root && caps.anyUser != 0 {
+		out.Ambient = true
+		out.RootOnly = (caps.effective &^ caps.anyUser).names()
+	}
+	if out.Limits, err = rlimits(c.GetRlimitInfo(), r.held, caps.bounding); err != nil {
 		return out, false, err
 	}
 	if err := r.namespaces(linux, nested, &out); err != nil {
@@ -144,7 +138,7 @@ func (r *rights) forSpec(spec *isolate.Spec, root, hostNet bool) (state.Privileg
 	if spec.Privileged && linux.GetSeccomp() == nil {
 		return out, false, nil
 	}
-	confined, err := r.selectSeccompFilter(linux, effective, bounding, &out)
+	confined, err := r.selectSeccompFilter(linux, caps, &out)
 	return out, confined, err
 }
 

@@ -80,9 +80,9 @@ func TestContainerGetsRequestedCapabilities(t *testing.T) {
 		})
 	}
 	b.expectRejected(b.with(&mesos.LinuxInfo{EffectiveCapabilities: caps(mesos.CapabilityInfo_SYS_ADMIN)}, ""), "linux_info.effective_capabilities: SYS_ADMIN are not allowed on this node")
-	docker := b.with(&mesos.LinuxInfo{EffectiveCapabilities: caps(mesos.CapabilityInfo_SYS_ADMIN)}, "")
-	docker.Container.Type = mesos.ContainerInfo_DOCKER.Enum()
-	b.expectRejected(docker, "(requested by docker.parameters: cap-add)")
+	docker := b.shell("")
+	docker.Capabilities.Add = caps(mesos.CapabilityInfo_SYS_ADMIN).Capabilities
+	b.expectRejected(docker, "docker.parameters: cap-add: SYS_ADMIN are not allowed on this node")
 	b.expectRejected(b.with(&mesos.LinuxInfo{BoundingCapabilities: caps(mesos.CapabilityInfo_SYS_ADMIN)}, ""), "linux_info.bounding_capabilities: SYS_ADMIN")
 	b.expectRejected(b.with(&mesos.LinuxInfo{BoundingCapabilities: caps(), EffectiveCapabilities: caps(mesos.CapabilityInfo_KILL)}, ""), "KILL are not among its bounding_capabilities")
 	b.expectRejected(b.with(&mesos.LinuxInfo{CapabilityInfo: caps(), EffectiveCapabilities: caps()}, ""), "cannot both be set")

@@ -14,9 +14,7 @@ import (
 
 // selectSeccompFilter chooses the container's seccomp filter and stores it in out. The result confined is false if the
 // container runs without a filter. Mesos: src/slave/containerizer/mesos/isolators/linux/seccomp.cpp.
-func (r *rights) selectSeccompFilter(
-	linux *mesos.LinuxInfo, effective, bounding capabilities, out *state.Privileges,
-) (confined bool, err error) {
+func (r *rights) selectSeccompFilter(linux *mesos.LinuxInfo, caps grant, out *state.Privileges) (confined bool, err error) {
 	s, name := linux.GetSeccomp(), r.SeccompProfile
 	switch {
 	case s.GetUnconfined() && s.ProfileName != nil:
@@ -34,24 +32,14 @@ func (r *rights) selectSeccompFilter(
 		return false, invalid("seccomp: not supported on this node's architecture, %s", runtime.GOARCH)
 	}
 	if name == "" {
-		return seccomp.Available, r.useDefaultFilter(requestedCapabilities(linux, effective), out)
+		return seccomp.Available, r.useDefaultFilter(caps.requested, out)
 	}
-	filter, err := r.profile(name, bounding)
+	filter, err := r.profile(name, caps.bounding)
 	if err != nil {
 		return false, fmt.Errorf("%w: linux_info.seccomp.profile_name: %w", isolate.ErrStart, err)
 	}
 	out.Filter = r.protectQuota(filter)
 	return true, nil
-}
-
-// requestedCapabilities returns the capabilities for which the default profile allows more system calls. Those that a
-// container gets only from the setting effective_capabilities do not count, because a group's tasks get them too.
-// Neither does a bounding set, which an executor may set although it may not give its containers capabilities.
-func requestedCapabilities(linux *mesos.LinuxInfo, effective capabilities) capabilities {
-	if linux.GetEffectiveCapabilities() == nil && linux.GetCapabilityInfo() == nil {
-		return 0
-	}
-	return effective
 }
 
 // useDefaultFilter stores the filter of the default profile in out.

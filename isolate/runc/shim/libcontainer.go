@@ -189,7 +189,9 @@ func hasIdle(cgroup string) bool {
 func capabilities(r *state.Privileges) *configs.Capabilities {
 	c := &configs.Capabilities{Bounding: r.Bounding, Effective: r.Effective, Permitted: r.Effective}
 	if r.Ambient {
-		c.Inheritable, c.Ambient = r.Effective, r.Effective
+		isRootOnly := func(name string) bool { return slices.Contains(r.RootOnly, name) }
+		c.Ambient = slices.DeleteFunc(slices.Clone(r.Effective), isRootOnly)
+		c.Inheritable = c.Ambient
 	}
 	return c
 }

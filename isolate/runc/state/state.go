@@ -286,7 +286,8 @@ func readOptional[T any](d Dir, name string) (*T, error) {
 type Privileges struct {
 	Bounding  []string // capability bounding set, with names such as CAP_CHOWN
 	Effective []string // capabilities of the first process
-	Ambient   bool     // a non-root user also gets the capabilities
+	Ambient   bool     // a non-root user also gets the capabilities in Effective, except RootOnly
+	RootOnly  []string `json:",omitempty"`
 	Limits    []Rlimit // limits for setrlimit
 
 	HostPIDs   bool  // shares the host's PID namespace

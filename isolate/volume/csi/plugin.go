@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -65,13 +64,7 @@ func grantAllCapabilities(c *mesos.ContainerInfo) {
 	if c.LinuxInfo == nil {
 		c.LinuxInfo = &mesos.LinuxInfo{}
 	}
-	all := &mesos.CapabilityInfo{}
-	for _, number := range slices.Sorted(maps.Keys(mesos.CapabilityInfo_Capability_name)) {
-		if capability := mesos.CapabilityInfo_Capability(number); capability != mesos.CapabilityInfo_UNKNOWN {
-			all.Capabilities = append(all.Capabilities, capability)
-		}
-	}
-	c.LinuxInfo.EffectiveCapabilities = all
+	c.LinuxInfo.EffectiveCapabilities = isolate.AllCapabilities()
 }
 
 func variable(env []string, name string) string {
