@@ -170,3 +170,15 @@ func TestRegistrySettingsDistinguishHelperFailureFromLogout(t *testing.T) {
 		t.Errorf("unavailable: got %v, %v, want a.example", got.Unavailable, err)
 	}
 }
+
+func TestShmSizeIsParsedAsInDocker(t *testing.T) {
+	for text, want := range map[string]uint32{
+		"1": 1, "64m": 64, "2GB": 2048, "1.5g": 1536, "8589934592": 8192,
+		"": 0, "0": 0, "-1m": 0, "NaN m": 0, "4194304g": 0, "1e30g": 0, // rejected
+	} {
+		o := options{container: &mesos.ContainerInfo{}}
+		if err := o.setShm(text); o.linux().GetShmSize() != want || (err != nil) != (want == 0) {
+			t.Errorf("%q: got %d MB, %v, want %d MB", text, o.linux().GetShmSize(), err, want)
+		}
+	}
+}

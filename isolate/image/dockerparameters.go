@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/docker/go-units"
 	"google.golang.org/protobuf/proto"
 
 	"muster/isolate"
@@ -331,19 +333,13 @@ func (o *options) setLimit(v string) error {
 	return nil
 }
 
-// setShm parses a shm-size parameter: a number of bytes, with an optional suffix k, m or g.
+// setShm parses a shm-size parameter: a number of bytes, with an optional unit such as m or g.
 func (o *options) setShm(v string) error {
-	number, shift := strings.TrimSuffix(strings.ToLower(v), "b"), 0
-	for unit, bits := range map[string]int{"k": 10, "m": 20, "g": 30} {
-		if rest, ok := strings.CutSuffix(number, unit); ok {
-			number, shift = rest, bits
-		}
-	}
-	n, err := strconv.ParseUint(number, 10, 32)
-	if err != nil || n == 0 {
+	n, err := units.RAMInBytes(v)
+	if err != nil || n <= 0 || n>>20 > math.MaxUint32 {
 		return fmt.Errorf("%q is not a valid size", v)
 	}
-	o.linux().ShmSize = proto.Uint32(uint32(max(1, n<<shift>>20)))
+	o.linux().ShmSize = proto.Uint32(uint32(max(1, n>>20)))
 	return nil
 }
 
