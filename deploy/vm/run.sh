@@ -62,6 +62,8 @@ for program in "$(find "$dir/apparmor" -type f -path '*/sbin/apparmor_parser')" 
 		cp -L "$library" "$root/$library"
 	done
 done
+# The parser's configuration and ABIs decide which kinds of access the kernel mediates.
+(cd "$dir/apparmor" && cp -r --parents etc/apparmor etc/apparmor.d/abi usr/share/apparmor-features "$root/")
 cp deploy/vm/init "$root/init"
 # Kernel modules in load order, dependencies first.
 number=10

@@ -26,16 +26,16 @@ const (
 // newAppArmorBench loads hostProfile. These tests change the machine's profiles, so they run only in deploy/vm.
 func newAppArmorBench(t *testing.T) *bench {
 	b := newBench(t)
-	reloadHostProfile(t)
+	loadProfile(t, hostProfile)
 	t.Cleanup(func() { removeProfile(t, "muster-test") })
 	return b
 }
 
-func reloadHostProfile(t *testing.T) {
+func loadProfile(t *testing.T, text string) {
 	cmd := exec.Command("apparmor_parser", "--replace", "--skip-cache")
-	cmd.Stdin = strings.NewReader(hostProfile)
+	cmd.Stdin = strings.NewReader(text)
 	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("load the host's profile: %v: %s", err, out)
+		t.Fatalf("load a profile: %v: %s", err, out)
 	}
 }
 
@@ -54,7 +54,7 @@ func TestAppArmorProfileCoversEveryKindOfContainer(t *testing.T) {
 	parent, setuid, first := b.image("sleep"), b.image(showLabel), b.image(showLabel)
 	setuid.NewPrivileges, first.RunAsInit = true, true
 	b.start(parent)
-	reloadHostProfile(t)
+	loadProfile(t, hostProfile)
 	nested, debug := b.image(showLabel), b.debug(parent, "")
 	nested.Parent, debug.Command = parent.ID, nested.Command
 	for _, spec := range []isolate.Spec{b.shell(showLabel), privileged(b.image(showLabel)), setuid, first, nested, debug} {
@@ -102,6 +102,33 @@ func TestAppArmorProfileIsLoadedAgain(t *testing.T) {
 	if err := b.checkAppArmor(); err != nil || !apparmor.IsLoaded() {
 		t.Errorf("the check has not loaded the profile, and returned %v", err)
 	}
+}
+
+func TestAppArmorProfileOfEarlierDaemonIsReplaced(t *testing.T) {
+	const outdated = "profile " + apparmor.Profile + " flags=(attach_disconnected,mediate_deleted) " +
+		"{ capability, file, mount, network, ptrace, signal, unix, deny /etc/hostname r, }"
+	const read = "cat /etc/hostname >/dev/null 2>&1 && echo allowed || echo denied"
+	b := newAppArmorBench(t)
+	running := b.shell("sleep 1000")
+	b.start(running)
+	loadProfile(t, outdated)
+	b.expectOutput(b.debug(running, read), "denied\n")
+	b.Driver = b.open()
+	b.expectOutput(b.debug(running, read), "allowed\n")
+
+	// A failure at the start is reported, and repaired later.
+	loadProfile(t, outdated)
+	path := os.Getenv("PATH")
+	t.Setenv("PATH", filepath.Join(t.TempDir(), "empty"))
+	b.Driver = b.open()
+	if err := b.checkAppArmor(); err == nil {
+		t.Error("the check accepts the outdated profile")
+	}
+	t.Setenv("PATH", path)
+	if err := b.checkAppArmor(); err != nil {
+		t.Error(err)
+	}
+	b.expectOutput(b.debug(running, read), "allowed\n")
 }
 
 func TestAppArmorWithoutParserIsReported(t *testing.T) {

@@ -28,14 +28,19 @@ func (d *Driver) appArmorProfile() string {
 	return apparmor.Profile
 }
 
-// checkAppArmor loads the profile again if the host has removed it. The profile is not needed on a host without other
-// profiles. A daemon in a container usually cannot list them, and has logged a warning instead.
+// checkAppArmor loads the profile if the host has removed it, or still has an earlier daemon's version. The profile is
+// not needed on a host without other profiles.
+//
+// A daemon in a container usually cannot list them, and has logged a warning instead.
 func (d *Driver) checkAppArmor(fix reconcile.Fix) error {
 	if d.appArmor == nil {
 		return nil
 	}
-	if some, _ := apparmor.HostHasProfiles(); !some || apparmor.IsLoaded() {
+	if some, _ := apparmor.HostHasProfiles(); !some || d.appArmor.IsCurrent() {
 		return nil
+	}
+	if apparmor.IsLoaded() {
+		return fix("the AppArmor profile "+apparmor.Profile+" may be outdated", d.appArmor.Load)
 	}
 	return fix("the host's AppArmor profiles apply inside containers, because the profile "+apparmor.Profile+" is missing",
 		d.appArmor.Load)

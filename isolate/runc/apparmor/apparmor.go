@@ -18,9 +18,23 @@ import (
 // Profile is the name of the containers' profile.
 const Profile = "muster-container"
 
-// source declares no ABI. Every parser therefore accepts it, and the kernel does not mediate the newer kinds of access,
-// such as user namespaces. The rule "file" makes programs inherit the profile.
-const source = "profile " + Profile + ` flags=(attach_disconnected,mediate_deleted) {
+// abiFile has the features of the policy ABI 3.0. AppArmor installs it since that version.
+const abiFile = "/etc/apparmor.d/abi/3.0"
+
+// source returns the text of the profile, with an ABI if the host has that file.
+//
+// The kernel mediates the kinds of access that the ABI knows, and rules allows all of them. Without an ABI, the parser
+// uses the features that the distribution pins, which may include newer kinds such as user namespaces. Parsers before
+// 3.0 know none of those. AppArmor: parser/parser_yacc.y.
+func source(abiFile string) string {
+	if _, err := os.Stat(abiFile); err != nil {
+		return rules
+	}
+	return `abi "` + abiFile + `",` + "\n" + rules
+}
+
+// rules is the profile itself. The rule "file" makes programs inherit it.
+const rules = "profile " + Profile + ` flags=(attach_disconnected,mediate_deleted) {
   capability,
   change_profile,
   dbus,
@@ -92,6 +106,7 @@ type Loader struct {
 	mu       sync.Mutex // serializes the runs of the parser
 	err      error      // of the last attempt
 	failedAt time.Time
+	replaced bool // a load has succeeded, so the kernel does not have another daemon's version
 }
 
 // Load loads the profile, or replaces an older version without disturbing the processes that use it.
@@ -99,6 +114,13 @@ func (l *Loader) Load() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.load()
+}
+
+// IsCurrent reports whether the kernel has this daemon's version of the profile.
+func (l *Loader) IsCurrent() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.replaced && IsLoaded()
 }
 
 // Ensure loads the profile if it is missing, as it is after aa-remove-unknown or aa-teardown.
@@ -116,6 +138,7 @@ func (l *Loader) Ensure() error {
 
 func (l *Loader) load() error {
 	err := runParser()
+	l.replaced = l.replaced || err == nil
 	l.err = nil
 	if err != nil && !IsLoaded() { // an earlier daemon's version is better than none
 		l.err = err
@@ -135,7 +158,7 @@ func runParser() error {
 	ctx, cancel := context.WithTimeout(context.Background(), loadTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, path, "--replace", "--skip-cache")
-	cmd.Stdin = strings.NewReader(source)
+	cmd.Stdin = strings.NewReader(source(abiFile))
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%s: %w: %s", parser, err, strings.Join(strings.Fields(string(out)), " "))
 	}
