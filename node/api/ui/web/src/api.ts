@@ -1,5 +1,6 @@
 // Client for the HTTP API of the node that serves the UI.
 import { useEffect, useRef, useState } from "preact/hooks";
+import { drafts } from "./drafts";
 
 /** Failure is a failed request. Status 0 means that there was no response. */
 export class Failure extends Error {
@@ -35,7 +36,7 @@ export const session = {
   },
   end() {
     sessionStorage.clear();
-    document.dispatchEvent(new Event("signout"));
+    drafts.clear();
     this.wanted = true;
     this.changed();
   },
@@ -45,7 +46,7 @@ const tabs = new BroadcastChannel("session");
 tabs.onmessage = ({ data }: MessageEvent<{ credentials?: string; end?: boolean }>) => {
   const credentials = sessionStorage.getItem("credentials");
   if (data.end) {
-    if (credentials) session.end();
+    if (credentials || session.wanted) session.end();
   } else if (!data.credentials) {
     if (credentials && !session.wanted) tabs.postMessage({ credentials });
   } else if (!credentials) {
@@ -74,8 +75,10 @@ export async function request(path: string, init: RequestInit = {}): Promise<Res
     if (init.signal?.aborted) throw e;
     throw new Failure(0, "This node is not responding. Its daemon may be restarting, or the network is down.");
   }
-  if (response.status === 401) {
-    if (!credentials) tabs.postMessage({});
+  // A late response to the previous user's request must not end the next user's session.
+  if (response.status === 401 && credentials === sessionStorage.getItem("credentials")) {
+    if (credentials) sessionStorage.removeItem("credentials");
+    else tabs.postMessage({});
     session.wanted = true;
     session.changed();
   }

@@ -4,6 +4,7 @@ import "./style.css";
 import { Component, render, type ComponentChildren } from "preact";
 import { useEffect, useReducer, useRef } from "preact/hooks";
 import { session, usePoll } from "./api";
+import { keepDraftsOf } from "./drafts";
 import { Events } from "./events";
 import { Nodes } from "./fleet/nodes";
 import { Rollouts } from "./fleet/rollouts";
@@ -121,9 +122,12 @@ function SignedIn() {
         <Pending failure={failure} />
       </main>
     );
+  // One name can stand for several users, because single sign-on lets a person choose a group.
+  const user = JSON.stringify([value.name, value.group]);
+  keepDraftsOf(user);
   return (
     <IdentityContext.Provider value={value}>
-      <Page />
+      <Page key={user} />
     </IdentityContext.Provider>
   );
 }
@@ -140,6 +144,7 @@ function Page() {
     scrollTo(0, 0);
     if (previous.current !== address) main.current?.focus({ preventScroll: true }); // screen readers start at the new page
     previous.current = address;
+    return () => void (document.title = "muster");
   }, [address]);
   const { value: overview } = health.cluster;
   const failure = health.cluster.failure;

@@ -2,6 +2,7 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { failureOf, refresh, usePoll, type Failure } from "../api";
+import { drafts } from "../drafts";
 import { useIdentity } from "../identity";
 import { Card, Choice, Copy, Pending, Problem } from "../parts";
 import { to, useRoute, change } from "../route";
@@ -40,10 +41,6 @@ export function DefinitionTab({ kind, id, mayChange }: { kind: Kind; id: string;
     </Card>
   );
 }
-
-/** drafts holds unapplied edits by kind and ID, so that they survive a look at another page or an expired session. */
-const drafts = new Map<string, Edit>();
-document.addEventListener("signout", () => drafts.clear());
 
 export function Create({ kind }: { kind: Kind }) {
   const { may, group } = useIdentity();
