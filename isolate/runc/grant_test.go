@@ -10,9 +10,17 @@ import (
 )
 
 func TestDockerParametersChangeOnlyTheirCapabilities(t *testing.T) {
-	const defaults, chownBit, killBit, netAdminBit = 0xa00405fb &^ (1 << 13), 1 << 0, 1 << 5, 1 << 12 // in the host network
+	const (
+		defaults    = 0xa00405fb // in the host network, so without NET_RAW
+		chownBit    = 1 << 0
+		killBit     = 1 << 5
+		netAdminBit = 1 << 12
+
+		chown    = mesos.CapabilityInfo_CHOWN
+		kill     = mesos.CapabilityInfo_KILL
+		netAdmin = mesos.CapabilityInfo_NET_ADMIN
+	)
 	type changes = isolate.CapabilityChanges
-	chown, kill, netAdmin := mesos.CapabilityInfo_CHOWN, mesos.CapabilityInfo_KILL, mesos.CapabilityInfo_NET_ADMIN
 	list := func(c ...mesos.CapabilityInfo_Capability) []mesos.CapabilityInfo_Capability { return c }
 	allButTwo := isolate.AllCapabilities().Capabilities[2:] // without CHOWN and DAC_OVERRIDE
 	lenient := runc.Privileges{Bounding: isolate.AllCapabilities()}
