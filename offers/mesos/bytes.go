@@ -5,18 +5,19 @@ import (
 	"math"
 	"regexp"
 	"strconv"
+	"strings"
 
 	sizeunits "github.com/docker/go-units"
 )
 
 // sizeSyntax splits a size into its number and unit. Only the unit goes to the library, which would accept NaN and
 // overflow silently.
-var sizeSyntax = regexp.MustCompile(`^\s*(\d+\.?\d*|\.\d+)\s*([A-Za-z]*)\s*$`)
+var sizeSyntax = regexp.MustCompile(`^\+?(\d+\.?\d*|\.\d+)[\s\pZ]*([A-Za-z]*)$`)
 
 // ParseBytes parses a size such as 64MB, "64 MB", 64m or 1.5GiB, and returns it in bytes. All units are powers of 1024,
 // as in Mesos. A number without a unit is rejected, except for 0.
 func ParseBytes(text string) (int64, error) {
-	m := sizeSyntax.FindStringSubmatch(text)
+	m := sizeSyntax.FindStringSubmatch(strings.TrimSpace(text))
 	if m == nil {
 		return 0, fmt.Errorf("%q is not a size, such as 64MB", text)
 	}

@@ -9,7 +9,7 @@ func TestParseBytesUsesPowersOf1024(t *testing.T) {
 	for text, want := range map[string]int64{
 		"0": 0, "0B": 0, "7b": 7, "4KB": 4096, "2GB": 2 << 30, " 1TB ": 1 << 40, "8388607TB": 8388607 << 40,
 		"64MB": 64 << 20, "64 MB": 64 << 20, "64mb": 64 << 20, "64M": 64 << 20, "64MiB": 64 << 20,
-		"1.5 GB": 3 << 29, ".5k": 512, "1.7GB": 1825361101,
+		"1.5 GB": 3 << 29, ".5k": 512, "1.7GB": 1825361101, "+1KB": 1024, "1\u00a0KB": 1024,
 	} {
 		if got, err := ParseBytes(text); err != nil || got != want {
 			t.Errorf("%q: got %d, %v, want %d", text, got, err, want)
