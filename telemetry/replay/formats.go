@@ -122,6 +122,9 @@ func read(r io.Reader) (*Trace, error) {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
+	if bytes.Contains(first, []byte("\r")) && !bytes.Contains(first, []byte("\n")) {
+		return nil, errors.New("lines end in a carriage return without a line feed: save the file as CSV UTF-8")
+	}
 	above := 0
 	for line := range strings.Lines(string(first)) {
 		if comma := heads(line); comma != 0 {

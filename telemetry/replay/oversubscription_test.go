@@ -477,3 +477,10 @@ func TestRunStopsOnCanceledContext(t *testing.T) {
 		t.Error("Run completed although its context was canceled")
 	}
 }
+
+func TestLoneCarriageReturnsAreReported(t *testing.T) {
+	_, err := read(strings.NewReader("task,time,cpu_used,cpu_limit\ra,0,1,4\ra,600,2,4\r"))
+	if err == nil || !strings.Contains(err.Error(), "carriage return") {
+		t.Errorf("got %v, want an error that names the line ends", err)
+	}
+}
