@@ -163,6 +163,7 @@ var mayImport = map[string][]string{
 	"node/fleet/waves":        {"node/fleet/selector", "node/frameworks/definition"},
 	"node/fleet/upgrade":      {"node/fleet", "node/membership", "node/peers", "node/problems", "consensus", "isolate/image/blob", "offers/registry", "p2p"},
 	"deploy/release/manifest": {"node/fleet/release", "offers/registry"},
+	"deploy/release/fixture":  {"deploy/testbed", "node/client", "node/volumes/s3/s3test", "offers/mesos"},
 
 	"node/tlscert":         {"isolate/lib/durable"},
 	"node/images/transfer": {"isolate/image", "p2p/host"},

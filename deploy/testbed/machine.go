@@ -40,7 +40,7 @@ type Machine struct {
 func NewMachine(host *hosts.Host, dir, muster string) (*Machine, error) {
 	dir = filepath.Join(dir, host.Name)
 	m := &Machine{Name: host.Name, IP: "127.0.0.1", Dir: dir, Log: dir + ".log", Muster: muster, Host: host, ownFiles: true}
-	return m, os.Mkdir(dir, 0o755)
+	return m, os.MkdirAll(dir, 0o755)
 }
 
 // Command returns a muster command that sees the machine's files. Start it in the network of m.Host.
