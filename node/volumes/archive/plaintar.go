@@ -14,6 +14,9 @@ import (
 	"muster/isolate/lib/magic"
 )
 
+// endMarkerSize is the size of the two empty blocks that end a tar archive.
+const endMarkerSize = 2 * 512
+
 // IsPlainTar reports whether a file begins like a tar or tar.gz file, as opposed to a backup. It needs magic.HeadSize
 // bytes.
 func IsPlainTar(head []byte) bool {
@@ -38,7 +41,7 @@ func ConvertTar(out io.Writer, in io.Reader) error {
 			before := plain.N
 			h, err := entries.Next()
 			switch {
-			case err == io.EOF && before-plain.N < 2*blockSize: // package tar accepts a missing end marker
+			case err == io.EOF && before-plain.N < endMarkerSize: // package tar accepts a missing end marker
 				return io.ErrUnexpectedEOF
 			case err == io.EOF:
 				_, err = io.Copy(io.Discard, plain) // verifies gzip's checksum
