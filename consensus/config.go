@@ -11,7 +11,6 @@ import (
 
 	"muster/consensus/elect"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 var (
@@ -66,12 +65,8 @@ type Config struct {
 	DelayCampaign func() bool
 
 	// SupportedKind returns the newest operation kind that a member's software version supports, or 0 if the version is
-	// unknown. An operation whose kind is newer than Config.CommonKind is proposed only if all members support that
-	// kind. If SupportedKind is nil, every member is assumed to support every kind.
+	// unknown. If SupportedKind is nil, every member is assumed to support every kind.
 	SupportedKind func(node string) int
-	CommonKind    int // newest operation kind that every version supports [registry.CommonKind]
-	// InitialFormat is the newest format that may be proposed before an operation has finished an upgrade [gate.Current].
-	InitialFormat gate.Format
 
 	// OnLead runs in its own goroutine each time this node becomes the leader, after all previously committed entries
 	// have been applied. The state argument is a private copy.
@@ -113,8 +108,6 @@ func (c Config) withDefaults() (Config, error) {
 	c.Voters = cmp.Or(c.Voters, 3)
 	c.Standbys = max(0, cmp.Or(c.Standbys, DefaultStandbys))
 	c.MaxPending = cmp.Or(c.MaxPending, 1<<15) // two for each node of the largest cluster
-	c.CommonKind = cmp.Or(c.CommonKind, registry.CommonKind)
-	c.InitialFormat = cmp.Or(c.InitialFormat, gate.Current)
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
 	}

@@ -24,7 +24,7 @@ func (q *Quorum) highWaterLoop(ctx context.Context, r *raft.Raft, s *store) {
 		if err := s.recordHighWater(r.AppliedIndex()); err != nil {
 			q.cfg.Log.Warn("failed to record the last Raft log index", "err", err)
 		}
-		if err := s.raiseFence(q.usedKind(), r.AppliedIndex()); err != nil {
+		if err := s.raiseFence(q.appliedKind(), r.AppliedIndex()); err != nil {
 			q.cfg.Log.Warn("failed to protect the Raft log against a downgrade", "err", err)
 		}
 		if !s.lost.Load() {

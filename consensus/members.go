@@ -75,11 +75,7 @@ func (l *leaderMonitor) view() elect.View {
 
 	now := time.Now()
 	excluded := l.q.excluded(v.Members, now)
-	var memberIDs []string
-	for _, m := range v.Members {
-		memberIDs = append(memberIDs, m.ID)
-	}
-	requiredKind, _ := l.q.commonKind(memberIDs)
+	requiredKind := l.q.usedKind()
 	maps.DeleteFunc(l.backoffs, func(_ string, b readdBackoff) bool { return now.Sub(b.until) > readdResetAfter })
 
 	for _, node := range nodes {
@@ -93,7 +89,7 @@ func (l *leaderMonitor) view() elect.View {
 			}
 		}
 
-		// A node is eligible only if it can apply every kind of operation that the members may use.
+		// A node is eligible only if it can apply every kind of operation that the log may contain.
 		node.Eligible = node.Eligible && !excluded[node.ID] &&
 			(cfg.SupportedKind == nil || cfg.SupportedKind(node.ID) >= requiredKind)
 		v.Nodes = append(v.Nodes, node)

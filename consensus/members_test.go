@@ -210,54 +210,6 @@ func TestReaddBackoffGrowsWithEachRemoval(t *testing.T) {
 	}
 }
 
-// The leader must reject a new kind of operation until all members are upgraded, because an older version would skip
-// the operation.
-func TestNewOperationKindRequiresAllMembersUpgraded(t *testing.T) {
-	virtual(t, func(t *testing.T) {
-		var older, unmet atomic.Bool
-		newest := memberOp("x").Kind()
-		c := newCluster(t, func(cfg *Config) {
-			cfg.CommonKind = newest - 1
-			cfg.SupportedKind = func(node string) int {
-				if node == "n2" && unmet.Load() {
-					return 0
-				}
-				if node == "n2" && older.Load() || node == "n4" {
-					return newest - 1
-				}
-				return newest
-			}
-		})
-		c.grow(3, 3, 0)
-		l := c.leader(time.Second)
-		older.Store(true)
-		if err := propose(l, memberOp("x")); !errors.Is(err, registry.ErrTooNew) || l.State().Member("x") != nil {
-			t.Errorf("proposal while a node runs an older version: got %v, want ErrTooNew", err)
-		}
-		older.Store(false)
-		unmet.Store(true)
-		if err := propose(l, memberOp("x")); !errors.Is(err, registry.ErrTooNew) {
-			t.Errorf("proposal while a node's version is unknown: got %v, want ErrTooNew", err)
-		}
-		unmet.Store(false)
-		if err := propose(l, memberOp("x")); err != nil {
-			t.Errorf("proposal after the upgrade failed: %v", err)
-		}
-		unmet.Store(true)
-		if err := propose(l, memberOp("y")); err != nil {
-			t.Errorf("proposal failed although all nodes support it: %v", err)
-		}
-		unmet.Store(false)
-		c.run("n4") // n4 runs the older version
-		c.run("n5")
-		c.settled(5*time.Second, 3, 1)
-		time.Sleep(5 * time.Second)
-		if st := l.Status(); len(st.Standbys) != 1 || st.Standbys[0].ID != "n5" {
-			t.Errorf("got non-voters %+v, want only n5", st.Standbys)
-		}
-	})
-}
-
 func TestLargeClusterIsScannedRarelyButDeadVoterIsReplacedQuickly(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		workers := make([]elect.Node, 10_000)

@@ -162,7 +162,7 @@ func applyError(err error) error {
 //
 // The callback done is called exactly once, from another goroutine, and must not block. Its argument is nil if the
 // operation was committed and applied, and the registry's error if all replicas rejected the operation. ErrNotLeader,
-// ErrBusy and registry.ErrTooNew mean that the operation was not added to the log. ErrOutcomeUnknown means that the
+// ErrBusy and gate.ErrUnfinished mean that the operation was not added to the log. ErrOutcomeUnknown means that the
 // outcome is unknown.
 func (q *Quorum) Propose(op *registry.Op, done func(error)) {
 	q.mu.Lock()

@@ -88,7 +88,7 @@ func (q *Quorum) runRaft(ctx context.Context, front *sharedListener) error {
 	pings.Wait()
 	trans.SetHeartbeatHandler(nil)
 	if !errors.Is(err, ErrStorage) {
-		err = errors.Join(err, store.recordHighWater(applied), store.raiseFence(q.usedKind(), applied))
+		err = errors.Join(err, store.recordHighWater(applied), store.raiseFence(q.appliedKind(), applied))
 	}
 	lead.wait()
 	q.running.Store(nil)

@@ -6,60 +6,42 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 // This file keeps a node from losing operations that its release does not know. Such a node would skip them, and lose
 // them permanently with its next snapshot. See "Mixed versions" in DESIGN.md.
 
-// checkSupported rejects the first operation of a kind while some member does not support that kind, or while an upgrade
-// to its format can still be rolled back.
+// checkSupported rejects the operations that the previous release lacks, until an admin has finished the upgrade. That
+// in turn is possible only if all members support them.
 func (q *Quorum) checkSupported(op *registry.Op) error {
-	if op.Kind() <= q.cfg.CommonKind {
+	if op.Kind() <= registry.PreviousKind() || q.UpgradeFinished() {
 		return nil
 	}
-	if kind, oldest := q.commonKind(q.replica.members()); kind < op.Kind() {
-		return fmt.Errorf("%w: %s", registry.ErrTooNew, oldest)
+	if !op.FinishesUpgrade() {
+		return gate.ErrUnfinished
 	}
-	if op.Kind() > q.permittedKind() && !op.FinishesUpgrade() {
-		return registry.WhyUnavailable(registry.FormatOfKind(op.Kind()))
+	for _, member := range q.replica.members() {
+		if q.cfg.SupportedKind != nil && q.cfg.SupportedKind(member) < op.Kind() {
+			return fmt.Errorf("quorum member %s lacks this release: %w", member, gate.ErrUnfinished)
+		}
 	}
 	return nil
 }
 
-// AcceptedKind returns the newest operation kind that Propose accepts.
-func (q *Quorum) AcceptedKind() int {
-	kind, _ := q.commonKind(q.replica.members())
-	return min(kind, q.permittedKind())
+// UpgradeFinished is registry.State.UpgradeFinished for this node's copy of the state.
+func (q *Quorum) UpgradeFinished() (finished bool) {
+	q.Read(func(s *registry.State) { finished = s.UpgradeFinished() })
+	return finished
 }
 
-// permittedKind returns the newest operation kind of the cluster's format.
-func (q *Quorum) permittedKind() int {
-	return registry.NewestKindOf(max(q.cfg.InitialFormat, registry.FormatOfKind(q.usedKind())))
-}
-
-// commonKind returns the newest operation kind that the log may contain, and the member that limits it, if any.
-//
-// The result is never older than the kinds that are already in use. A member that lacks one of those has been
-// downgraded, and is removed instead of blocking the cluster's writes.
-func (q *Quorum) commonKind(members []string) (kind int, oldest string) {
-	kind = registry.NewestKind()
-	if q.cfg.SupportedKind == nil {
-		return kind, ""
-	}
-	used := q.usedKind()
-	for _, member := range members {
-		if supported := max(q.cfg.SupportedKind(member), used); supported < kind {
-			kind, oldest = supported, member
-		}
-	}
-	return kind, oldest
+func (q *Quorum) appliedKind() (kind int) {
+	q.Read(func(s *registry.State) { kind = s.NewestAppliedKind() })
+	return kind
 }
 
 // usedKind returns the operation kind that a node must support to store the replicated state.
-func (q *Quorum) usedKind() (kind int) {
-	q.Read(func(s *registry.State) { kind = max(q.cfg.CommonKind, s.NewestAppliedKind()) })
-	return kind
-}
+func (q *Quorum) usedKind() int { return max(registry.PreviousKind(), q.appliedKind()) }
 
 // IsOutdated reports whether a node is known to lack an operation kind that the cluster has used. Such a node gets no
 // votes, and the leader removes it from the quorum.

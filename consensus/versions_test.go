@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,7 +20,7 @@ import (
 // clusterUsing returns three voters that have applied an operation of a format. The nodes in the returned map report
 // that they lack the format.
 func clusterUsing(t *testing.T, format gate.Format) (*cluster, *sync.Map) {
-	downgraded, op := &sync.Map{}, registry.UpdateEntriesOp(format)
+	downgraded, op := &sync.Map{}, registry.RaiseFormatOp(format)
 	c := newCluster(t, func(cfg *Config) {
 		cfg.SupportedKind = func(node string) int {
 			if _, ok := downgraded.Load(node); ok {
@@ -36,36 +37,55 @@ func clusterUsing(t *testing.T, format gate.Format) (*cluster, *sync.Map) {
 	return c, downgraded
 }
 
-func TestNewFormatWaitsUntilUpgradeIsFinished(t *testing.T) {
+// A node of the previous release would skip the operation that finishes an upgrade.
+func TestUpgradeIsFinishedOnlyIfAllMembersHaveTheRelease(t *testing.T) {
 	virtual(t, func(t *testing.T) {
-		c := newCluster(t, func(cfg *Config) { cfg.InitialFormat = gate.OnDemand })
+		var kindOfN2 atomic.Int64
+		kindOfN2.Store(int64(registry.PreviousKind()))
+		c := newCluster(t, func(cfg *Config) {
+			cfg.SupportedKind = func(node string) int {
+				switch node {
+				case "n2":
+					return int(kindOfN2.Load())
+				case "n4":
+					return registry.PreviousKind()
+				}
+				return registry.NewestKind()
+			}
+		})
 		c.grow(3, 3, 0)
-		l := c.leader(time.Second)
-		if err := propose(l, registry.UpdateEntriesOp(gate.OnDemand)); err != nil {
+		l, finish := c.leader(time.Second), registry.RaiseFormatOp(gate.Current)
+		if err := propose(l, registry.RaiseFormatOp(gate.Previous)); err != nil {
 			t.Fatal(err)
 		}
-		err := propose(l, registry.UpdateEntriesOp(gate.Current))
-		if !errors.Is(err, registry.ErrTooNew) || registry.FormatOfKind(l.AcceptedKind()) != gate.OnDemand {
-			t.Fatalf("got %v and the accepted kind %d before the upgrade was finished", err, l.AcceptedKind())
+		for _, kind := range []int{registry.PreviousKind(), 0} {
+			kindOfN2.Store(int64(kind))
+			if err := propose(l, finish); !errors.Is(err, gate.ErrUnfinished) || l.UpgradeFinished() {
+				t.Errorf("while a voter announces the kind %d: got %v, want ErrUnfinished", kind, err)
+			}
 		}
-		finish := &registry.Entry{Store: new(registry.VersionStore), Key: new("format"), Value: []byte("6")}
-		if err := propose(l, registry.UpdateEntriesOp(gate.Current, finish)); err != nil {
-			t.Fatal(err)
+		kindOfN2.Store(int64(registry.NewestKind()))
+		if err := propose(l, finish); err != nil || !l.UpgradeFinished() {
+			t.Fatalf("after the upgrade: %v", err)
 		}
-		c.kill(l.cfg.Node)
-		if err := propose(c.leader(time.Minute), registry.UpdateEntriesOp(gate.Current)); err != nil {
-			t.Errorf("after the upgrade was finished: %v", err)
+
+		c.run("n4")
+		c.run("n5")
+		c.settled(5*time.Second, 3, 1)
+		time.Sleep(5 * time.Second)
+		if st := l.Status(); len(st.Standbys) != 1 || st.Standbys[0].ID != "n5" {
+			t.Errorf("got non-voters %+v, want only n5, because n4 has the previous release", st.Standbys)
 		}
 	})
 }
 
 func TestDowngradedVoterIsRemovedAndBlocksNoWrites(t *testing.T) {
 	virtual(t, func(t *testing.T) {
-		c, downgraded := clusterUsing(t, gate.V3)
+		c, downgraded := clusterUsing(t, gate.Current)
 		l := c.leader(time.Second)
 		downgraded.Store("n3", true)
-		if err := propose(l, registry.UpdateEntriesOp(gate.V3)); err != nil {
-			t.Errorf("a feature that is in use became unavailable: %v", err)
+		if err := propose(l, registry.UpdateEntriesOp()); err != nil {
+			t.Errorf("a write failed: %v", err)
 		}
 		c.until(10*time.Second, "the removal of n3", func() bool { return !l.replica.member("n3") })
 		if !l.IsOutdated("n3") || l.IsOutdated("n2") {
@@ -79,7 +99,7 @@ func TestDowngradedVoterIsRemovedAndBlocksNoWrites(t *testing.T) {
 // After a restart of all voters, the format is known only from entries that are not applied yet.
 func TestDowngradedVoterGetsNoVotes(t *testing.T) {
 	virtual(t, func(t *testing.T) {
-		c, downgraded := clusterUsing(t, gate.V3)
+		c, downgraded := clusterUsing(t, gate.Current)
 		for _, id := range []string{"n3", "n2", "n1"} {
 			c.kill(id)
 		}
@@ -96,25 +116,23 @@ func TestDowngradedVoterGetsNoVotes(t *testing.T) {
 }
 
 func TestLogOfNewFormatLooksLostOnlyToOlderReleases(t *testing.T) {
-	for format, want := range map[gate.Format]bool{gate.V3: false, gate.V4: true} {
-		virtual(t, func(t *testing.T) {
-			c, _ := clusterUsing(t, format)
-			for _, n := range c.all() {
-				if err := n.running.Load().raft.Snapshot().Error(); err != nil {
-					t.Fatal(err)
-				}
+	virtual(t, func(t *testing.T) {
+		c, _ := clusterUsing(t, gate.Current)
+		for _, n := range c.all() {
+			if err := n.running.Load().raft.Snapshot().Error(); err != nil {
+				t.Fatal(err)
 			}
-			for _, id := range []string{"n3", "n2", "n1"} {
-				c.kill(id)
-				if _, err := os.Stat(filepath.Join(c.dir(id), lostFile)); (err == nil) != want {
-					t.Errorf("format %d: the fence of %s: %v", format, id, err)
-				}
+		}
+		for _, id := range []string{"n3", "n2", "n1"} {
+			c.kill(id)
+			if _, err := os.Stat(filepath.Join(c.dir(id), lostFile)); err != nil {
+				t.Errorf("the fence of %s: %v", id, err)
 			}
-			c.run("n1")
-			c.run("n2")
-			c.leader(10 * time.Second)
-		})
-	}
+		}
+		c.run("n1")
+		c.run("n2")
+		c.leader(10 * time.Second)
+	})
 }
 
 // withStore calls f with an open data directory.

@@ -53,7 +53,6 @@ import (
 	"muster/offers/mesos"
 	"muster/offers/protocol"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 	"muster/offers/tenant"
 	"muster/p2p"
 	"muster/p2p/identity"
@@ -118,7 +117,7 @@ func (n *Node) assembleMaster() (err error) {
 		SharesByGroup:  n.hasDefault(versions.GroupShares),
 		GroupTurns:     n.hasDefault(versions.GroupTurns),
 		HoldOutages:    n.hasDefault(versions.HoldOutages),
-		CPUClasses:     func() bool { return n.clusterFormat() >= gate.V7 },
+		CPUClasses:     func() bool { return true },
 		Record: recording.Config{
 			Dir: n.cfg.Record, Effects: n.cfg.RecordEffects, Limit: int64(n.cfg.RecordLimit) << 20, Version: n.cfg.Version,
 		},

@@ -48,8 +48,7 @@ func (n *Node) checkHealth() trial.Health {
 	return h
 }
 
-// missingKernelFeatures leaves out the other faults of the machine. Earlier releases do not report those, so they would
-// count as new and undo an upgrade.
+// missingKernelFeatures leaves out the other faults of the machine, which a daemon's binary or settings do not cause.
 func (n *Node) missingKernelFeatures() (missing []string) {
 	if n.machine.Fitness == nil {
 		return nil

@@ -17,6 +17,10 @@ import (
 
 // lead runs the master for as long as this node leads the quorum.
 func (n *Node) lead(ctx context.Context, term uint64, facts *registry.State) {
+	if err := n.migrateState(ctx, facts); err != nil {
+		n.log.Warn("failed to prepare the leadership", "err", err)
+		return
+	}
 	n.admin.Announce(ctx)
 	defer n.mesh.Resign()
 	ctx, cancel := context.WithCancel(ctx)

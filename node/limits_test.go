@@ -18,7 +18,6 @@ import (
 	"muster/node/problems"
 	"muster/node/users"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // team is a user of a test cluster. In its requests, TEAM stands for its name, which is also that of its group.
@@ -180,7 +179,7 @@ func TestThousandImageNamesBlockOnlyTheirTeam(t *testing.T) {
 		admin.must(err)
 		entries = append(entries, &registry.Entry{Store: new(images.StoreName), Key: new(img.Name), Value: value})
 	}
-	admin.must(admin.terms.Current().Commit(t.Context(), registry.UpdateEntriesOp(gate.V0, entries...)))
+	admin.must(admin.terms.Current().Commit(t.Context(), registry.UpdateEntriesOp(entries...)))
 	shop.must(shop.push("shop/web:ci-last", "layer"))
 	shop.mustFail(shop.push("shop/web:ci-next", "layer"), "1,001 of 1,000")
 	other.must(other.push("other/web:1", "layer"))

@@ -2,13 +2,16 @@ package node
 
 import (
 	"errors"
+	"fmt"
 	"net"
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/node/fleet/rollout"
 	"muster/node/link"
 	"muster/node/peers"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 	"muster/p2p/host"
 	"muster/p2p/identity"
 )
@@ -36,6 +39,20 @@ func handleLinks[In, Out proto.Message](n *Node, name string, port link.Acceptor
 	port = authorizedPort[In, Out]{port, n.master.Leading, may}
 	closed := func(s host.Stream, err error) { n.logStreamClosed(name, s, err) }
 	n.mesh.Handle(name, peers.LimitedLinkHandler(n.peers.IsConfined, port, closed))
+}
+
+// checkAgent returns why a peer's agent may not register, or nil. A node that has missed a finished upgrade is treated
+// as if it were still offline until it has caught up, so no scheduler needs to know an agent's release.
+func (n *Node) checkAgent(peer string) error {
+	if err := n.admin.CheckRunsTasks(peer); err != nil {
+		return err
+	}
+	d, _ := n.mesh.Directory().Node(identity.PeerID(peer))
+	if n.quorum.UpgradeFinished() && rollout.LacksCurrentRelease(d) {
+		return fmt.Errorf("the cluster needs release %s or later: upgrade this node with `muster upgrade FILE`, or by hand",
+			gate.CurrentRelease)
+	}
+	return nil
 }
 
 // viewForMember returns a link.LeaderReplicaFunc that yields the leader's view only if peer is a member.

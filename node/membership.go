@@ -16,12 +16,13 @@ import (
 	"muster/node/fleet/nodesettings"
 	"muster/node/fleet/trial"
 	"muster/node/membership"
+	"muster/node/migrate"
 	"muster/node/network"
 	"muster/node/replacement"
 	"muster/node/tlscert"
 	"muster/node/users"
-	"muster/node/versions"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 	"muster/p2p/identity"
 	"muster/p2p/join"
 )
@@ -32,7 +33,7 @@ var ErrLeftCluster = membership.ErrLeft
 // Init creates a cluster whose first member is the node in cfg.Dir, and returns the join token for other nodes.
 // cfg.AdvertiseName becomes the cluster's DNS name.
 func Init(cfg config.Config, cluster string) (identity.Token, error) {
-	f, err := identity.Init(cfg.IdentityDir(), identity.InitConfig{Cluster: cluster, Name: cfg.Name, Edition: int(versions.Current().Edition)})
+	f, err := identity.Init(cfg.IdentityDir(), identity.InitConfig{Cluster: cluster, Name: cfg.Name})
 	if err != nil {
 		return identity.Token{}, err
 	}
@@ -53,9 +54,7 @@ func InitSecured(cfg config.Config, cluster, adminName string) (c SecuredCluster
 	if err != nil {
 		return c, fmt.Errorf("admin %w", err)
 	}
-	f, err := identity.Init(cfg.IdentityDir(), identity.InitConfig{
-		Cluster: cluster, Name: cfg.Name, Secured: true, Edition: int(versions.Current().Edition),
-	})
+	f, err := identity.Init(cfg.IdentityDir(), identity.InitConfig{Cluster: cluster, Name: cfg.Name, Secured: true})
 	if err != nil {
 		return c, err
 	}
@@ -74,7 +73,7 @@ func bootstrap(cfg config.Config, f *identity.InitResult, token identity.Token, 
 	if err != nil {
 		return err
 	}
-	more = append(more, addresses)
+	more = append(more, addresses, registry.RaiseFormatOp(gate.Current))
 	if cfg.AdvertiseName != "" {
 		name, err := nodesettings.NameClusterOp(cfg.AdvertiseName)
 		if err != nil {
@@ -137,6 +136,9 @@ func JoinAndSave(ctx context.Context, cfg config.Config, token string, save func
 		Name: cfg.Name, NoMDNS: cfg.NoMDNS, OnNameConflict: collect, Role: cfg.Role, Timeout: timeout,
 		BeforeInstall: func() error {
 			if err := checkpoint.ResetTerm(checkpoint.Dir(cfg.AgentDir())); err != nil {
+				return err
+			}
+			if err := migrate.MarkNewMember(cfg); err != nil {
 				return err
 			}
 			return save(joined)

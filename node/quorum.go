@@ -21,7 +21,7 @@ func (n *Node) newQuorum() (*consensus.Quorum, error) {
 	}
 	return consensus.New(consensus.Config{
 		Node: string(n.mesh.ID()), Dir: n.cfg.QuorumDir(),
-		Heartbeat: n.cfg.Heartbeat, Voters: n.cfg.Voters, InitialFormat: n.version.InitialFormat(), Log: n.log,
+		Heartbeat: n.cfg.Heartbeat, Voters: n.cfg.Voters, Log: n.log,
 		// Use the certificate's role and not the role setting. A voter whose setting has changed must still run Raft,
 		// so that the leader can demote it.
 		NeverVotes:    !registry.MayVote(n.mesh.Certificate().Role),

@@ -1,12 +1,14 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"time"
 
 	"muster/consensus"
 	"muster/node/feature"
+	"muster/node/migrate"
 	"muster/offers/registry"
 	"muster/telemetry/metrics"
 )
@@ -53,3 +55,19 @@ func (l raftLog) Propose(op *registry.Op, done func(error)) {
 type currentTerm struct{ terms *feature.Terms }
 
 func (c currentTerm) Propose(op *registry.Op, done func(error)) { c.terms.Current().Propose(op, done) }
+
+// migrateState converts the replicated state and facts, the leader's copy of it. These are the only writes outside a
+// term: they must be committed before any feature reads a record.
+func (n *Node) migrateState(ctx context.Context, facts *registry.State) error {
+	commit := func(op *registry.Op) error {
+		result := make(chan error, 1)
+		n.quorum.Propose(op, func(err error) { result <- err })
+		select {
+		case err := <-result:
+			return err
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	return migrate.State(facts, commit, n.log)
+}

@@ -20,6 +20,7 @@ import (
 	"muster/node/fleet/upgrade"
 	"muster/node/fleet/waves"
 	"muster/node/membership"
+	"muster/node/migrate"
 	"muster/node/problems"
 	"muster/node/secrets"
 	"muster/node/users/userapi"
@@ -41,13 +42,12 @@ func (n *Node) assembleRollouts() error {
 	})
 	n.upgrades = upgrade.New(upgrade.Config{
 		Terms: n.terms, Rollouts: n.rollouts, Client: n.forwarder, RejectAnonymous: rejectAnonymous, Log: n.log,
-		Catalog: n.images.Catalog, Sign: n.signRelease, Version: n.version, Affected: n.affectedByDefault,
-		Prepare: n.prepareDefault,
+		Catalog: n.images.Catalog, Sign: n.signRelease,
 	})
 	n.settings = nodesettings.New(nodesettings.Config{
 		Terms: n.terms, Rollouts: n.rollouts, Client: n.forwarder, RejectAnonymous: rejectAnonymous, Log: n.log,
 		UnreachableAfter: n.cfg.UnreachableAfter(), AssignMembers: n.admin.AssignMembers,
-		CheckNewLabelKeys: n.admin.CheckNewLabelKeys, Definitions: n.services.Definitions, Version: n.version,
+		CheckNewLabelKeys: n.admin.CheckNewLabelKeys, Definitions: n.services.Definitions, AdoptedSettings: migrate.AdoptedSettings,
 	})
 	cfg := restart.Config{Terms: n.terms, Rollouts: n.rollouts, Client: n.forwarder, RejectAnonymous: rejectAnonymous}
 	restarts, reboots := restart.New(waves.Restart, cfg), restart.New(waves.Reboot, cfg)

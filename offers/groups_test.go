@@ -14,7 +14,6 @@ import (
 	"muster/offers/mesos"
 	"muster/offers/protocol"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 	"muster/offers/resource"
 	"muster/offers/tenant"
 )
@@ -58,7 +57,7 @@ func (c *groupCluster) step(in offers.Input) {
 }
 
 func (c *groupCluster) store(store, key, value string) {
-	op := registry.UpdateEntriesOp(gate.V4, &registry.Entry{Store: &store, Key: &key, Value: []byte(value)})
+	op := registry.UpdateEntriesOp(&registry.Entry{Store: &store, Key: &key, Value: []byte(value)})
 	c.step(offers.Committed{Op: op, Err: c.state.Apply(op)})
 }
 
@@ -145,9 +144,6 @@ func TestGroupIsOfferedTheRestOfItsQuota(t *testing.T) {
 	c.expectOffered(3)
 	c.store(tenant.Store, "/shop", `{}`)
 	c.expectOffered(6)
-	if got := registry.FormatOfKind(c.state.NewestAppliedKind()); got != gate.V5 {
-		t.Errorf("a release with format %d could lead the frameworks", got)
-	}
 }
 
 func TestLaunchBeyondTheGroupsQuotaIsDropped(t *testing.T) {

@@ -105,7 +105,7 @@ func (m *Master) Step(now time.Time, in Input) []cluster.Effect {
 			m.RefreshAgents()
 		} else if member := in.Op.GetAdmitMember(); member != nil && in.Err == nil {
 			m.MemberChanged(member)
-		} else if in.Err == nil && m.Registry.TrustLabels(in.Op.GetAddAssignedToken().GetToken().GetAssignment()) {
+		} else if in.Err == nil && m.Registry.TrustLabels(in.Op.GetAddToken().GetToken().GetAssignment()) {
 			m.RefreshAgents()
 		} else if in.Err != nil || !m.updateAccess(in.Op) && !m.ApplyOutageEntries(in.Op) {
 			m.CompleteProposal(in.Op, in.Err)

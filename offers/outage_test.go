@@ -10,7 +10,6 @@ import (
 	"muster/offers/mesos"
 	"muster/offers/protocol"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // outageWorld is a cluster whose agents send a heartbeat every five seconds, unless they are down.
@@ -92,7 +91,7 @@ func (w *outageWorld) failOver(down int) {
 }
 
 func (w *outageWorld) store(store, key, value string) Input {
-	op := registry.UpdateEntriesOp(gate.V4, &registry.Entry{Store: &store, Key: &key, Value: []byte(value)})
+	op := registry.UpdateEntriesOp(&registry.Entry{Store: &store, Key: &key, Value: []byte(value)})
 	return Committed{Op: op, Err: w.registry.Apply(op)}
 }
 

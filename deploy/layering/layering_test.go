@@ -139,7 +139,7 @@ var mayImport = map[string][]string{
 	"node/api/access":          {"node/api", "node/users/audit", "node/users/auth", "node/users", "offers/acl", "offers/registry"},
 	"node/membership/offsite":  {"node/apitypes", "node/frameworks/definition", "node/problems", "node/snapshot", "node/volumes/s3", "offers/registry"},
 	"node/membership/secure":   {"node/membership", "node/apitypes", "node/config", "offers/tenant", "node/peers", "node/problems", "node/users", "offers", "p2p"},
-	"node/membership/recovery": {"node/rewind", "node/users", "node/membership", "node/config", "node/frameworks", "node/images", "node/peers", "node/secrets", "node/snapshot", "node/volumes/csi", "consensus", "isolate/lib/durable", "offers", "p2p"},
+	"node/membership/recovery": {"node/migrate", "node/rewind", "node/users", "node/membership", "node/config", "node/frameworks", "node/images", "node/peers", "node/secrets", "node/snapshot", "node/volumes/csi", "consensus", "isolate/lib/durable", "offers", "p2p"},
 	"node/api/gauges":          {"node/agent/state", "node/master/tally", "offers", "telemetry"},
 	"node/users/sso":           {"node/users", "isolate/lib/backoff", "offers/acl", "offers/registry"},
 	"node/users/auth":          {"node/users", "offers/acl", "offers/mesos"},
@@ -152,6 +152,7 @@ var mayImport = map[string][]string{
 	"node/master/recording":    {"offers"},
 
 	"node/secrets":                 {"node/master/agentguard", "offers/claim", "isolate/secret", "offers/acl", "offers/mesos", "offers/protocol", "offers/registry", "offers/resource", "node/link", "consensus", "isolate", "p2p"},
+	"node/migrate":                 {"node/config", "node/fleet", "node/frameworks", "node/users", "node/agent", "isolate", "offers", "p2p/identity"},
 	"node/rewind":                  {"node/link", "node/problems", "consensus", "isolate/lib/backoff", "offers", "p2p/host"},
 	"node/master/agentguard":       {"node/lib/statuslimit", "node/link", "offers"},
 	"node/secrets/catalog":         {},

@@ -52,7 +52,7 @@ type Config struct {
 	Snapshots
 
 	_                 struct{} `section:"HTTP APIs"`
-	API               string   `key:"api" default:"127.0.0.1:5050" help:"listen address (ip:port) of the cluster API; in a new secured cluster, a node that may vote uses [::]:5050"`
+	API               string   `key:"api" default:"127.0.0.1:5050" help:"listen address (ip:port) of the cluster API; in a secured cluster, a node that may vote uses [::]:5050"`
 	AgentAPI          string   `key:"agent_api" default:"127.0.0.1:5051" help:"listen address (ip:port) of this node's agent API"`
 	AdvertiseAPI      string   `key:"advertise_api" unset:"api's port at advertise_ip, or else api, with 0.0.0.0 replaced by the address of the default route" help:"address (ip:port) of the cluster API that is advertised to clients"`
 	AdvertiseAgentAPI string   `key:"advertise_agent_api" unset:"agent_api, with 0.0.0.0 replaced by the address of the default route" help:"address (ip:port) of the agent API that is advertised to clients and executors"`
@@ -102,7 +102,7 @@ type Config struct {
 	MinAllocatable     string        `key:"min_allocatable_resources" default:"cpus:0.01|mem:32" help:"minimum resources that an offer must contain; separate alternatives with \"|\""`
 	Reclaim            bool          `key:"reclaim" help:"evict tasks of other roles when a role with waiting work cannot get its quota guarantee, and offer idle guarantees as revocable resources"`
 	ReclaimGrace       time.Duration `key:"reclaim_grace_period" default:"30s" help:"time between SIGTERM and SIGKILL for a task that reclaim evicts"`
-	LostVolumes        string        `key:"lost_volumes" enum:"wait replace" unset:"the last value that a leader had; wait in a new cluster" help:"wait: an instance whose volume is lost waits for its data; replace: it starts empty"`
+	LostVolumes        string        `key:"lost_volumes" enum:"wait replace" default:"wait" help:"wait: an instance whose volume is lost waits for its data; replace: it starts empty"`
 	Weights            string        `key:"weights" list:"," example:"web=2,db=0.5" help:"initial weights of resource roles, such as {}; weights set at run time take precedence"`
 	SplitOffers        string        `key:"split_offers" list:";" unset:"offers are not split" example:"cpus:1;mem:1024" help:"minimum size of each offer when a large agent is split among frameworks that have no resources, such as {}"`
 	GPUsForAll         bool          `key:"offer_gpus_to_all" help:"also offer agents with GPUs to frameworks that lack the GPU_RESOURCES capability"`
@@ -116,7 +116,7 @@ type Config struct {
 	RecordLimit        int           `key:"record_limit" default:"1024" help:"maximum total size of recordings in MB; the oldest are deleted first"`
 
 	_                  struct{}      `section:"Oversubscription"`
-	Oversubscription   string        `key:"oversubscription" kind:"autoswitch" default:"off" help:"offer idle resources as revocable: on, off, or auto for only while a workload asks for them; a new cluster has auto"`
+	Oversubscription   string        `key:"oversubscription" kind:"autoswitch" default:"auto" help:"offer idle resources as revocable: on, off, or auto for only while a workload asks for them"`
 	Estimator          string        `key:"oversubscription_estimator" default:"learned" help:"estimator that predicts the peak usage of tasks; the learned estimator adapts to its past errors, and noop offers no revocable resources"`
 	EstimateFixed      string        `key:"oversubscription_fixed" list:";" example:"cpus:2;mem:1024" help:"amount of allocated resources that the fixed estimator offers as revocable, regardless of usage, such as {}"`
 	EstimateTarget     float64       `key:"oversubscription_target" default:"0.01" help:"fraction of predictions that actual usage may exceed"`
@@ -208,6 +208,10 @@ func (c Config) VolumeConfig() volume.Config {
 	}
 	return v
 }
+
+// SavedSettingsFile returns the file with the settings that `muster init` or `muster join` got as flags. It is in the
+// identity directory, so that they are deleted when the node leaves its cluster.
+func (c Config) SavedSettingsFile() string { return filepath.Join(c.IdentityDir(), "settings.json") }
 
 // IdentityDir returns the directory for the node's key and membership certificate. QuorumDir holds its Raft state.
 func (c Config) IdentityDir() string { return filepath.Join(c.Dir, "identity") }

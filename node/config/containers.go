@@ -36,7 +36,7 @@ type Isolation struct {
 	Mems                  string   `key:"cpuset_mems" list:"," unset:"all" help:"NUMA nodes whose memory containers may use, in the same format as cpuset_cpus"`
 	PidsLimit             int      `key:"pids_limit" unset:"4096; in Compose edition 2, up to 32768" help:"maximum number of processes and threads per container; a custom executor gets this number for each of its tasks"`
 	CgroupRoot            string   `key:"cgroups_root" default:"muster" example:"muster.slice/tasks" help:"parent cgroup of containers, such as {}"`
-	SeparateRevocable     bool     `key:"cgroups_separate_revocable" help:"run containers with revocable CPUs next to cgroups_root instead of in it, where they delay other tasks less; has no effect while cgroups_root has a memory limit, and bypasses its other limits; on in a new cluster"`
+	SeparateRevocable     bool     `key:"cgroups_separate_revocable" default:"true" help:"run containers with revocable CPUs next to cgroups_root instead of in it, where they delay other tasks less; has no effect while cgroups_root has a memory limit, and bypasses its other limits"`
 }
 
 // ParseCPUSet parses a cpuset list such as "0-3,8". The result is sorted and has no duplicates. It is nil for "".

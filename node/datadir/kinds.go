@@ -72,6 +72,7 @@ var Kinds = []Kind{
 	{Pattern: "users.json.secured", Class: Record},
 	{Pattern: "quorum/lost", Class: Record},
 	{Pattern: "identity/rejected-clone", Class: Record},
+	{Pattern: "identity/defaults-migrated", Class: Record},
 	{Pattern: "agent/trash-claim-*", Class: Record},
 
 	// A node may need these to reach the sources from which they are rebuilt.

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // Batch changes several tables atomically. It takes none of their locks, so its owner must exclude all other writers.
@@ -17,7 +16,7 @@ type Batch struct {
 
 type batchPart interface {
 	isEncrypted() bool
-	takeEntries(context.Context) ([]*registry.Entry, gate.Format, error)
+	takeEntries(context.Context) ([]*registry.Entry, error)
 }
 
 // NewBatch returns an empty Batch that reads and writes in the current term.
@@ -35,25 +34,22 @@ func (t *Table[T]) In(b *Batch) *Tx[T] {
 	return tx
 }
 
-// Commit stores all changes in one operation, which has the newest format of the changed tables.
+// Commit stores all changes in one operation.
 func (b *Batch) Commit(ctx context.Context) error {
 	if slices.ContainsFunc(b.parts, batchPart.isEncrypted) {
 		b.term.terms.encrypted.writing.RLock()
 		defer b.term.terms.encrypted.writing.RUnlock()
 	}
 	var all []*registry.Entry
-	var newest gate.Format
 	for _, part := range b.parts {
-		entries, format, err := part.takeEntries(ctx)
+		entries, err := part.takeEntries(ctx)
 		if err != nil {
 			return err
 		}
-		if len(entries) > 0 {
-			all, newest = append(all, entries...), max(newest, format)
-		}
+		all = append(all, entries...)
 	}
 	if len(all) == 0 {
 		return nil
 	}
-	return b.term.Commit(ctx, registry.UpdateEntriesOp(newest, all...))
+	return b.term.Commit(ctx, registry.UpdateEntriesOp(all...))
 }

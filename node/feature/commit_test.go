@@ -7,14 +7,13 @@ import (
 
 	"muster/node/feature/featuretest"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 func TestCommitProposesNothingAfterClientLeft(t *testing.T) {
 	ctx, disconnect := context.WithCancel(t.Context())
 	disconnect()
 	term := featuretest.Leading(t, featuretest.NewLog()).Current()
-	if err := term.Commit(ctx, registry.UpdateEntriesOp(gate.V0)); !errors.Is(err, context.Canceled) {
+	if err := term.Commit(ctx, registry.UpdateEntriesOp()); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v, want no proposal", err)
 	}
 }

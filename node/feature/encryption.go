@@ -11,7 +11,6 @@ import (
 	"sync"
 
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // Keys supplies the key of the encrypted tables.
@@ -130,7 +129,6 @@ func (tx *Tx[T]) NewSalt(ctx context.Context) (string, error) {
 	return rand.Text(), nil
 }
 
-// stored needs no format of its own, because creating the key has required gate.V5.
 func (c *recordCipher) stored(ctx context.Context, key string, whole []byte) ([]byte, error) {
 	if c == nil || c.keys == nil || whole == nil {
 		return whole, nil
@@ -206,7 +204,7 @@ func (t *Term) EncryptExisting(ctx context.Context) error {
 				value := e.encrypt(aead, r.key, r.redacted, r.whole)
 				entries = append(entries, &registry.Entry{Store: &e.store, Key: &r.key, Value: value})
 			}
-			if err := t.Commit(ctx, registry.UpdateEntriesOp(gate.V5, entries...)); err != nil {
+			if err := t.Commit(ctx, registry.UpdateEntriesOp(entries...)); err != nil {
 				return err
 			}
 		}

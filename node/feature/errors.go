@@ -9,6 +9,7 @@ import (
 	"net/http"
 
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 var (
@@ -64,7 +65,7 @@ func Status(err error) int {
 		return http.StatusInsufficientStorage
 	case errors.Is(err, registry.ErrInvalid), errors.Is(err, registry.ErrExists):
 		return http.StatusBadRequest
-	case errors.Is(err, registry.ErrTooNew), errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, gate.ErrUnfinished), errors.Is(err, context.DeadlineExceeded):
 		return http.StatusServiceUnavailable
 	}
 	return http.StatusInternalServerError

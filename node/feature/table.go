@@ -22,16 +22,15 @@ type TermSource interface{ Current() *Term }
 type Table[T any] struct {
 	terms      TermSource
 	store      string
-	format     gate.Format
 	encryption *encryption // nil unless the table is Encrypted
 	// The locks are held from the start of an update until its outcome is known.
 	mu   sync.RWMutex // shared by calls of UpdateRecord
 	busy sync.Map     // for each key in an UpdateRecord, a channel that is closed when that call returns
 }
 
-// NewTable returns the table of a store. Updates fail until every voter and standby supports the format.
-func NewTable[T any](terms TermSource, store string, format gate.Format) *Table[T] {
-	return &Table[T]{terms: terms, store: store, format: format}
+// NewTable returns the table of a store.
+func NewTable[T any](terms TermSource, store string) *Table[T] {
+	return &Table[T]{terms: terms, store: store}
 }
 
 // Get returns one committed record. It never waits for an update.
@@ -89,7 +88,7 @@ func (t *Table[T]) update(ctx context.Context, edit func(*Tx[T]) error) error {
 }
 
 func (t *Table[T]) begin() *Tx[T] {
-	tx := &Tx[T]{term: t.terms.Current(), store: t.store, format: t.format, changes: map[string][]byte{}}
+	tx := &Tx[T]{term: t.terms.Current(), store: t.store, changes: map[string][]byte{}}
 	if t.encryption != nil {
 		tx.cipher = &recordCipher{encryption: t.encryption, keys: tx.term.terms.encrypted.keys}
 	}
@@ -100,9 +99,9 @@ func (t *Table[T]) begin() *Tx[T] {
 type Tx[T any] struct {
 	term    *Term
 	store   string
-	format  gate.Format
 	cipher  *recordCipher     // nil unless the table is Encrypted
 	changes map[string][]byte // a nil value deletes its key
+	records []T               // those that were put since the last commit
 	err     error             // a failure of Put, which fails the update
 }
 
@@ -142,8 +141,9 @@ func (tx *Tx[T]) Encoded() (values map[string][]byte) {
 	return values
 }
 
-// Put adds or replaces a record.
+// Put adds or replaces a record. One that the previous release would misread fails the update; see package gate.
 func (tx *Tx[T]) Put(key string, record T) {
+	tx.records = append(tx.records, record)
 	if raw, ok := any(record).([]byte); ok {
 		tx.changes[key] = append([]byte{}, raw...)
 	} else if value, err := json.Marshal(record); err != nil {
@@ -156,9 +156,6 @@ func (tx *Tx[T]) Put(key string, record T) {
 // Delete removes a record, if it exists.
 func (tx *Tx[T]) Delete(key string) { tx.changes[key] = nil }
 
-// RequireFormat raises the format of the update, for records that use a newer field.
-func (tx *Tx[T]) RequireFormat(format gate.Format) { tx.format = max(tx.format, format) }
-
 // Commit stores the changes made so far. Update calls it, so an edit needs it only to act on the outcome before the
 // next update begins. Records that are already stored in the same form are not written again.
 func (tx *Tx[T]) Commit(ctx context.Context) error {
@@ -167,18 +164,25 @@ func (tx *Tx[T]) Commit(ctx context.Context) error {
 
 func (tx *Tx[T]) isEncrypted() bool { return tx.cipher != nil }
 
-func (tx *Tx[T]) takeEntries(ctx context.Context) (entries []*registry.Entry, _ gate.Format, _ error) {
+func (tx *Tx[T]) takeEntries(ctx context.Context) (entries []*registry.Entry, _ error) {
+	if len(tx.records) > 0 && !tx.term.UpgradeFinished() {
+		if err := gate.Check(tx.records); err != nil {
+			return nil, err
+		}
+	}
+	tx.records = nil
+
 	for _, key := range slices.Sorted(maps.Keys(tx.changes)) {
 		if old, value := tx.committed(key), tx.changes[key]; (old == nil) != (value == nil) || !bytes.Equal(old, value) {
 			value, err := tx.cipher.stored(ctx, key, value)
 			if err != nil {
-				return nil, 0, err
+				return nil, err
 			}
 			entries = append(entries, &registry.Entry{Store: new(tx.store), Key: &key, Value: value})
 		}
 	}
 	clear(tx.changes)
-	return entries, tx.format, tx.err
+	return entries, tx.err
 }
 
 func (tx *Tx[T]) committed(key string) (value []byte) {

@@ -26,7 +26,7 @@ func TestUpdateWaitsForOutcomeAfterClientLeaves(t *testing.T) {
 		log := featuretest.NewLog()
 		ctx, leave := context.WithCancel(t.Context())
 		log.Before = func(*registry.Op) error { leave(); time.Sleep(time.Minute); return nil }
-		table := feature.NewTable[int](featuretest.Leading(t, log), "counts", gate.V0)
+		table := feature.NewTable[int](featuretest.Leading(t, log), "counts")
 		if err := errors.Join(table.Update(ctx, increment), table.Update(t.Context(), increment)); err != nil {
 			t.Error(err)
 		}
@@ -40,7 +40,7 @@ func TestUpdateWaitsForOutcomeAfterClientLeaves(t *testing.T) {
 }
 
 func TestConcurrentUpdatesSeeEachOther(t *testing.T) {
-	table := feature.NewTable[int](featuretest.Leading(t, featuretest.NewLog()), "counts", gate.V0)
+	table := feature.NewTable[int](featuretest.Leading(t, featuretest.NewLog()), "counts")
 	var updates sync.WaitGroup
 	for range 2000 {
 		updates.Go(func() {
@@ -56,7 +56,7 @@ func TestConcurrentUpdatesSeeEachOther(t *testing.T) {
 }
 
 func TestRecordUpdatesSeeAllOtherUpdates(t *testing.T) {
-	table := feature.NewTable[int](featuretest.Leading(t, featuretest.NewLog()), "counts", gate.V0)
+	table := feature.NewTable[int](featuretest.Leading(t, featuretest.NewLog()), "counts")
 	var updates sync.WaitGroup
 	for range 1000 {
 		updates.Go(func() {
@@ -73,7 +73,7 @@ func TestRecordUpdatesSeeAllOtherUpdates(t *testing.T) {
 }
 
 func TestRecordUpdateDoesNotWaitForOtherRecords(t *testing.T) {
-	table := feature.NewTable[int](featuretest.Leading(t, featuretest.NewLog()), "counts", gate.V0)
+	table := feature.NewTable[int](featuretest.Leading(t, featuretest.NewLog()), "counts")
 	var inner error
 	outer := table.UpdateRecord(t.Context(), "a", func(a *int) {
 		*a, inner = 1, table.UpdateRecord(t.Context(), "b", func(b *int) { *b = 2 })
@@ -86,7 +86,7 @@ func TestRecordUpdateDoesNotWaitForOtherRecords(t *testing.T) {
 
 func TestUpdateCannotSpanTerms(t *testing.T) {
 	terms := featuretest.Terms(featuretest.NewLog())
-	table := feature.NewTable[int](terms, "counts", gate.V0)
+	table := feature.NewTable[int](terms, "counts")
 	if err := table.Update(t.Context(), func(*feature.Tx[int]) error { return nil }); err != feature.ErrNotLeading {
 		t.Errorf("a follower's update returned %v", err)
 	}
@@ -97,7 +97,7 @@ func TestUpdateCannotSpanTerms(t *testing.T) {
 		return increment(tx)
 	})
 	defer end()
-	bound := feature.NewTable[int](first, "counts", gate.V0).Update(t.Context(), increment)
+	bound := feature.NewTable[int](first, "counts").Update(t.Context(), increment)
 	if _, found, _ := table.Get("n"); found || err != feature.ErrNotLeading || bound != feature.ErrNotLeading {
 		t.Errorf("updates of the first term returned %v and %v; stored: %v", err, bound, found)
 	}
@@ -107,7 +107,7 @@ func TestUpdateIsAtomicAndWritesOnlyDifferences(t *testing.T) {
 	log := featuretest.NewLog()
 	var ops []*registry.Op
 	log.Before = func(op *registry.Op) error { ops = append(ops, op); return nil }
-	table := feature.NewTable[any](featuretest.Leading(t, log), "things", gate.V0)
+	table := feature.NewTable[any](featuretest.Leading(t, log), "things")
 	for i, step := range []struct {
 		fails bool
 		edit  func(*feature.Tx[any]) error
@@ -116,7 +116,7 @@ func TestUpdateIsAtomicAndWritesOnlyDifferences(t *testing.T) {
 		{true, func(tx *feature.Tx[any]) error { tx.Delete("a"); return feature.ErrRefused }},
 		{true, func(tx *feature.Tx[any]) error { tx.Delete("a"); tx.Put("c", func() {}); return nil }},
 		{false, func(tx *feature.Tx[any]) error { tx.Put("a", "1"); tx.Delete("missing"); return nil }},
-		{false, func(tx *feature.Tx[any]) error { tx.Delete("b"); tx.RequireFormat(gate.V4); return nil }},
+		{false, func(tx *feature.Tx[any]) error { tx.Delete("b"); return nil }},
 	} {
 		if err := table.Update(t.Context(), step.edit); (err != nil) != step.fails {
 			t.Errorf("step %d returned %v", i, err)
@@ -125,7 +125,7 @@ func TestUpdateIsAtomicAndWritesOnlyDifferences(t *testing.T) {
 	if all, err := table.List(); err != nil || !maps.Equal(all, map[string]any{"a": "1"}) {
 		t.Errorf("List() = %v, %v", all, err)
 	}
-	if len(ops) != 2 || ops[0].GetUpdateEntries() == nil || len(ops[1].GetUpdateFormat4Entries().GetEntries()) != 1 {
+	if len(ops) != 2 || len(ops[1].UpdatedEntries()) != 1 {
 		t.Errorf("proposed %v", ops)
 	}
 }
@@ -143,10 +143,10 @@ func TestEveryFeatureObservesEveryCommit(t *testing.T) {
 		terms := feature.NewTerms(featuretest.NewLog(), func(time.Duration, error) { measured++ })
 		writer := leadFunc{lead: func(term *feature.Term) {
 			term.Go(func(ctx context.Context) {
-				if err := feature.NewTable[int](term, "counts", gate.V0).Update(ctx, increment); err != nil {
+				if err := feature.NewTable[int](term, "counts").Update(ctx, increment); err != nil {
 					t.Error(err)
 				}
-				if term.Commit(ctx, registry.UpdateEntriesOp(gate.V0, &registry.Entry{})) == nil {
+				if term.Commit(ctx, registry.UpdateEntriesOp(&registry.Entry{})) == nil {
 					t.Error("an entry without a key was committed")
 				}
 				<-ctx.Done()
@@ -175,5 +175,30 @@ func TestPreparedFeatureWritesWhileAnotherRegistersAnObserver(t *testing.T) {
 	defer end()
 	if err := <-written; err != nil {
 		t.Error(err)
+	}
+}
+
+func TestNewFieldIsStoredOnlyOnceTheUpgradeIsFinished(t *testing.T) {
+	type record struct {
+		Old string `json:"old"`
+		New string `json:"new" since:"8"`
+	}
+	terms := featuretest.Leading(t, featuretest.NewLog())
+	table := feature.NewTable[record](terms, "things")
+	put := func(r record) error {
+		return table.UpdateRecord(t.Context(), "a", func(stored *record) { *stored = r })
+	}
+
+	if err := put(record{Old: "x"}); err != nil {
+		t.Fatal(err)
+	}
+	if err := put(record{New: "x"}); !errors.Is(err, gate.ErrUnfinished) {
+		t.Errorf("before the upgrade is finished: got %v, want ErrUnfinished", err)
+	}
+	if err := terms.Current().Commit(t.Context(), registry.RaiseFormatOp(gate.Current)); err != nil {
+		t.Fatal(err)
+	}
+	if err := put(record{New: "x"}); err != nil {
+		t.Errorf("after the upgrade is finished: %v", err)
 	}
 }

@@ -101,6 +101,12 @@ func (t *Term) Ended() bool {
 // Read is Terms.Read. It also works after the term has ended.
 func (t *Term) Read(f func(*registry.State)) { t.terms.Read(f) }
 
+// UpgradeFinished is registry.State.UpgradeFinished for the replicated state.
+func (t *Term) UpgradeFinished() (finished bool) {
+	t.Read(func(s *registry.State) { finished = s.UpgradeFinished() })
+	return finished
+}
+
 // Go calls run in a goroutine once every feature is prepared. The end of the term cancels its context and waits for it.
 // After that, Go does nothing.
 func (t *Term) Go(run func(context.Context)) {

@@ -18,7 +18,6 @@ import (
 	"muster/node/feature"
 	"muster/node/limits"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // StoreName is the store in the replicated state that has one Image per name.
@@ -35,7 +34,7 @@ type Image struct {
 	Pending []string  `json:"pending,omitempty"` // peer IDs of the nodes that are fetching them
 
 	// ShortName means that a user has pushed shop/web:1 as web:1, so the users of /shop select it by that name.
-	ShortName bool `json:"short_name,omitempty" since:"7"`
+	ShortName bool `json:"short_name,omitempty"`
 }
 
 // Digest returns the digest of the image's manifest.
@@ -99,7 +98,7 @@ type assignment struct{ peer, digest string }
 // NewCatalog returns a Catalog. Its methods may be called only on the leader.
 func NewCatalog(terms *feature.Terms, c Cluster, log *slog.Logger) *Catalog {
 	return &Catalog{
-		terms: terms, table: feature.NewTable[[]byte](terms, StoreName, gate.V0), cluster: c, log: log,
+		terms: terms, table: feature.NewTable[[]byte](terms, StoreName), cluster: c, log: log,
 		changed: make(chan struct{}, 1), failed: map[assignment]time.Time{},
 	}
 }
@@ -221,14 +220,6 @@ func (c *Catalog) Put(ctx context.Context, img Image, holder string, pinned ...s
 // put is Put for an admin or a deployer.
 func (c *Catalog) put(ctx context.Context, img Image, holder string, byDeployer bool, pinned []string) error {
 	if err := img.check(); err != nil {
-		return err
-	}
-	// Under a leader without pushed images, nodes would pull the name from an image registry.
-	required := gate.V3
-	if img.ShortName {
-		required = gate.V7
-	}
-	if err := c.terms.Current().Commit(ctx, registry.UpdateEntriesOp(required)); err != nil {
 		return err
 	}
 	return c.update(ctx, func(all []Image) ([]Image, error) {

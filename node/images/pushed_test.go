@@ -16,7 +16,6 @@ import (
 	"muster/isolate/image/blob"
 	"muster/node/feature/featuretest"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // testCluster is a leader and five nodes in virtual time. n1, n2 and n3 are the voters.
@@ -246,16 +245,5 @@ func TestLostImageIsRepairedFromACache(t *testing.T) {
 		if got := c.after(syncInterval + 2*repairInterval); got != "n4 n5" {
 			c.t.Errorf("holders after the cache has returned: %q", got)
 		}
-	})
-}
-
-func TestPushExcludesLeadersWithoutPushedImages(t *testing.T) {
-	simulate(t, func(c *testCluster) {
-		c.push("n1")
-		c.raft.Read(func(s *registry.State) {
-			if got := registry.FormatOfKind(s.NewestAppliedKind()); got != gate.V3 {
-				c.t.Errorf("the state needs format %d, want 3", got)
-			}
-		})
 	})
 }

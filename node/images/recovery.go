@@ -11,7 +11,6 @@ import (
 	"muster/isolate/image/format"
 	"muster/node/limits"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // A recovered state lacks the images that were pushed after it was saved. Nodes report the names that they hold or have
@@ -82,7 +81,7 @@ func (c *Catalog) recordLaterPushes(ctx context.Context, reported []string) erro
 	if err != nil {
 		return err
 	}
-	return c.terms.Current().Commit(ctx, registry.UpdateEntriesOp(gate.V4, e))
+	return c.terms.Current().Commit(ctx, registry.UpdateEntriesOp(e))
 }
 
 // LaterPushes returns the names of the images that the latest recovery has lost, and that were not pushed again.

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 func (n *testNode) PushTimes() (times map[string]time.Time) {
@@ -25,10 +24,10 @@ func TestRecoveryNamesOnlyImagesThatItHasLost(t *testing.T) {
 			c.push("n1")
 			c.after(time.Minute)
 			c.raft.Read(func(s *registry.State) {
-				if lost && s.Apply(registry.UpdateEntriesOp(gate.V3, &registry.Entry{Store: new(StoreName), Key: new(testName)})) != nil {
+				if lost && s.Apply(registry.UpdateEntriesOp(&registry.Entry{Store: new(StoreName), Key: new(testName)})) != nil {
 					c.t.Error("failed to delete the image's record")
 				}
-				if e, err := Recover(time.Now(), s); err != nil || s.Apply(registry.UpdateEntriesOp(gate.V4, e)) != nil {
+				if e, err := Recover(time.Now(), s); err != nil || s.Apply(registry.UpdateEntriesOp(e)) != nil {
 					c.t.Error("failed to record the recovery:", err)
 				}
 			})

@@ -12,12 +12,11 @@ import (
 	"muster/node/feature/featuretest"
 	"muster/offers/acl"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 func newChecker(t *testing.T) Checker {
 	terms := featuretest.Leading(t, featuretest.NewLog())
-	if err := feature.NewTable[acl.Grant](terms, acl.UsersStore, gate.V0).Update(t.Context(), func(tx *feature.Tx[acl.Grant]) error {
+	if err := feature.NewTable[acl.Grant](terms, acl.UsersStore).Update(t.Context(), func(tx *feature.Tx[acl.Grant]) error {
 		for _, group := range []string{"/a", "/a/inner", "/b"} {
 			tx.Put(group, acl.Grant{Role: acl.Deployer, Group: group})
 		}

@@ -100,7 +100,7 @@ func reportsKey(info *mesos.AgentInfo, key string) bool {
 
 // notifyAssignments passes the committed changes of members and label keys to the master.
 func (l *Leader) notifyAssignments(op *registry.Op) {
-	if op.GetAddAssignedToken() != nil {
+	if op.GetAddToken().GetToken().GetAssignment() != nil {
 		l.master.NotifyCommitted(op)
 	} else if peer := cmp.Or(op.GetAdmitMember().GetPeerId(), op.GetAssignMember().GetPeerId()); peer != "" {
 		l.notifyMember(peer)

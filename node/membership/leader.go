@@ -102,10 +102,10 @@ func New(cfg Config) *Leader {
 		master: cfg.Master, users: cfg.Users, log: cfg.Log,
 		tlsNames:            tlsNames{directory: cfg.Mesh.Directory(), version: cfg.Version},
 		withoutExposedHosts: cfg.WithoutExposedHosts, checkDemotion: cfg.CheckDemotion,
-		replacements:   feature.NewTable[replacement.Record](cfg.Terms, replacement.Store, gate.V4),
-		tokenAddresses: feature.NewTable[[]string](cfg.Terms, tokenAddressesStore, gate.V0),
+		replacements:   feature.NewTable[replacement.Record](cfg.Terms, replacement.Store),
+		tokenAddresses: feature.NewTable[[]string](cfg.Terms, tokenAddressesStore),
 		clusterNames:   cfg.ClusterNames,
-		promotions:     feature.NewTable[promotion](cfg.Terms, promotionStore, gate.V7),
+		promotions:     feature.NewTable[promotion](cfg.Terms, promotionStore),
 		quorumFormat:   cfg.QuorumFormat, rejectAnonymous: cfg.RejectAnonymous,
 	}
 }

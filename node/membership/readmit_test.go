@@ -9,7 +9,6 @@ import (
 	"muster/node/feature/featuretest"
 	"muster/offers/extension/pool"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 	"muster/p2p/identity"
 	"muster/p2p/p2ptest"
 )
@@ -63,7 +62,7 @@ func TestDemotionSurvivesRestoreOfAnEarlierSnapshot(t *testing.T) {
 	recovery := &registry.Recovery{Epoch: new(uint64(1)), Mandate: []byte("mandate"), Time: new(time.Now().UnixNano())}
 	check(log.State.Apply(&registry.Op{Op: &registry.Op_Recovery{Recovery: recovery}}))
 	l := &Leader{terms: featuretest.Leading(t, log), mesh: cluster.Mesh(0), log: slog.New(slog.DiscardHandler)}
-	l.promotions = feature.NewTable[promotion](l.terms, promotionStore, gate.V7)
+	l.promotions = feature.NewTable[promotion](l.terms, promotionStore)
 	// A promotion from before the recovery does not outweigh the demotion that followed it.
 	check(l.promotions.UpdateRecord(t.Context(), string(demoted), func(p *promotion) { p.Epoch = 0 }))
 	if role, err := l.grantedRole(l.LookupMember(string(demoted))); err != nil || role != registry.RoleWorker {

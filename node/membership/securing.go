@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 	"muster/p2p/identity"
 )
 
@@ -34,8 +33,6 @@ func SecureOps(s *registry.State) (ops []*registry.Op) {
 	if s.Secured() {
 		return nil
 	}
-	// The version gate rejects this empty update while a voter is too old for SecureOp, so that no token is revoked.
-	ops = append(ops, registry.UpdateEntriesOp(gate.V4))
 	for _, t := range s.Tokens() {
 		ops = append(ops, &registry.Op{Op: &registry.Op_RevokeToken{RevokeToken: &registry.RevokeToken{Id: t.Id}}})
 	}

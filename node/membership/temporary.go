@@ -9,15 +9,14 @@ import (
 
 	"muster/node/feature"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 	"muster/p2p/identity"
 )
 
 // minRemoveAfter is longer than a node needs to restart its daemon or to find a new leader.
 const minRemoveAfter = 10 * time.Second
 
-// allowTemporary checks the request for a token of temporary nodes, and ensures that no older release can lead them.
-func (l *Leader) allowTemporary(ctx context.Context, o TokenRequest) error {
+// checkTemporary checks the request for a token of temporary nodes.
+func checkTemporary(o TokenRequest) error {
 	switch {
 	case registry.MayVote(o.Role):
 		return fmt.Errorf("%w: role: temporary nodes never vote, so use worker instead of %s", feature.ErrRefused, o.Role)
@@ -25,7 +24,7 @@ func (l *Leader) allowTemporary(ctx context.Context, o TokenRequest) error {
 		return fmt.Errorf("%w: remove_after: got %v seconds, expected at least %v", feature.ErrRefused, o.RemoveAfter,
 			minRemoveAfter.Seconds())
 	}
-	return l.terms.Current().Commit(ctx, registry.UpdateEntriesOp(gate.V5))
+	return nil
 }
 
 // absences holds when this leader first missed each unresponsive temporary member, by peer ID. A new leader starts

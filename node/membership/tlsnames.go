@@ -10,7 +10,6 @@ import (
 	"muster/node/feature"
 	"muster/node/versions"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 	"muster/p2p/directory"
 )
 
@@ -66,7 +65,7 @@ func (t *tlsNames) claim(ctx context.Context, term *feature.Term, peer string, r
 	if len(writes) == 0 {
 		return granted, nil
 	}
-	return granted, term.Commit(ctx, registry.UpdateEntriesOp(gate.V4, writes...))
+	return granted, term.Commit(ctx, registry.UpdateEntriesOp(writes...))
 }
 
 // isOtherMemberName reports whether peer cannot use a folded name because another member has it. A peer that may vote

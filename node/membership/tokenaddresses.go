@@ -8,7 +8,6 @@ import (
 	"muster/node/feature"
 	"muster/node/peers"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 	"muster/p2p/directory"
 	"muster/p2p/host"
 	"muster/p2p/identity"
@@ -27,7 +26,7 @@ func TokenAddressesOp(token identity.Token) (*registry.Op, error) {
 		return nil, err
 	}
 	entry := &registry.Entry{Store: new(tokenAddressesStore), Key: new(idOf(token)), Value: value}
-	return registry.UpdateEntriesOp(gate.V0, entry), nil
+	return registry.UpdateEntriesOp(entry), nil
 }
 
 // recordAddresses stores the addresses of a token that has been added, and deletes those of former tokens.

@@ -135,7 +135,7 @@ func (l *Leader) addToken(ctx context.Context, o TokenRequest, token identity.To
 		return TokenView{}, err
 	}
 	if o.RemoveAfter != 0 {
-		if err := l.allowTemporary(ctx, o); err != nil {
+		if err := checkTemporary(o); err != nil {
 			return TokenView{}, err
 		}
 		assignment.RemoveAfter = &o.RemoveAfter
@@ -150,10 +150,10 @@ func (l *Leader) addToken(ctx context.Context, o TokenRequest, token identity.To
 	if o.TTL > 0 {
 		t.Expires = proto.Int64(now.Add(time.Duration(o.TTL * float64(time.Second))).UnixNano())
 	}
-	op := &registry.Op{Op: &registry.Op_AddToken{AddToken: &registry.AddToken{Token: t}}}
 	if proto.Size(assignment) > 0 {
-		t.Assignment, op.Op = assignment, &registry.Op_AddAssignedToken{AddAssignedToken: op.GetAddToken()}
+		t.Assignment = assignment
 	}
+	op := &registry.Op{Op: &registry.Op_AddToken{AddToken: &registry.AddToken{Token: t}}}
 	if err := l.terms.Current().Commit(ctx, op); err != nil {
 		return TokenView{}, err
 	}

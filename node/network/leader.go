@@ -18,7 +18,6 @@ import (
 	"muster/node/network/ipam"
 	"muster/node/network/sets"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 	"muster/offers/tenant"
 	"muster/offers/view"
 )
@@ -84,7 +83,7 @@ func NewLeader(cluster Cluster, pool netip.Prefix, log *slog.Logger) *Leader {
 	return &Leader{
 		cluster: cluster, pool: pool, log: log, dirty: make(chan struct{}, 1), term: notLeading, slots: newUpdateSlots(),
 		transfers: newTransferLimits(),
-		followers: map[netmap.NodeID]*follower{}, stored: feature.NewTable[[]byte](cluster.Terms, ipam.Store, gate.V0),
+		followers: map[netmap.NodeID]*follower{}, stored: feature.NewTable[[]byte](cluster.Terms, ipam.Store),
 		reports:    feature.MemberLimit{Interval: time.Second / reportsPerSecond, Burst: reportBurst},
 		selections: feature.MemberLimit{Interval: time.Second / selectionsPerSecond, Burst: selectionBurst},
 	}

@@ -11,7 +11,6 @@ import (
 	"muster/node/netmap/mapdelay"
 	"muster/node/network/replica"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 	"muster/offers/tenant"
 )
 
@@ -174,5 +173,5 @@ func (c *testCluster) addGroups(count int) {
 	for i := range count {
 		entries = append(entries, &registry.Entry{Store: new(tenant.Store), Key: new(fmt.Sprint("/g", i)), Value: []byte("{}")})
 	}
-	c.commit(registry.UpdateEntriesOp(gate.V4, entries...))
+	c.commit(registry.UpdateEntriesOp(entries...))
 }

@@ -16,7 +16,6 @@ import (
 	"muster/offers/mesos/master"
 	"muster/offers/protocol"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 	"muster/offers/view"
 )
 
@@ -74,7 +73,7 @@ func (w *world) put(store, key string, record any) {
 		e.Value, err = json.Marshal(record)
 		w.must(err)
 	}
-	w.commit(registry.UpdateEntriesOp(gate.Current, e))
+	w.commit(registry.UpdateEntriesOp(e))
 }
 
 func (w *world) publish(e *protocol.ViewEvent) {
@@ -85,7 +84,7 @@ func (w *world) publish(e *protocol.ViewEvent) {
 func (w *world) update() *Snapshot {
 	s, err := w.builder.Update(w.now, func(changes map[string][]byte) error {
 		for key, value := range changes {
-			w.commit(registry.UpdateEntriesOp(gate.V0, &registry.Entry{Store: new(ipam.Store), Key: &key, Value: value}))
+			w.commit(registry.UpdateEntriesOp(&registry.Entry{Store: new(ipam.Store), Key: &key, Value: value}))
 		}
 		return nil
 	})

@@ -127,9 +127,6 @@ func (f *findings) checkVersions(s *Snapshot) {
 			f.addNode(NodeVersionDiffers, n, "it runs %s; most nodes run %s", n.Version, usual)
 		}
 	}
-	for _, name := range s.Outdated {
-		f.add(NodeOutdated, name, "the cluster has used features that its release lacks")
-	}
 }
 
 // LeaderLost returns the NoLeader problem as one node reports it to a receiver outside the cluster.

@@ -104,7 +104,6 @@ const (
 	WebhookFailing     Kind = "webhook_failing"
 	UpgradeBlocked     Kind = "upgrade_blocked"
 	UpgradeNotFinished Kind = "upgrade_not_finished"
-	DefaultsOutdated   Kind = "defaults_outdated"
 	LeaderNotAnnounced Kind = "leader_not_announced"
 	CheckFailed        Kind = "check_failed"
 
@@ -233,8 +232,8 @@ var kinds = map[Kind]struct {
 	NodeNameReused: {Warning, "node", "names", "Two members are named $", ""},
 	NodeCloned:     {Warning, "node", "nodes", "A machine is rejected as a clone of $", ""},
 	NodeInsecure:   {Warning, "node", "security", "Node $ is a security risk", ""},
-	NodeOutdated: {Critical, "node", "versions", "Node $ cannot vote or lead",
-		"upgrade it with `muster upgrade FILE --node $`, or start it with `--role worker`"},
+	NodeOutdated: {Critical, "node", "versions", "Node $ has missed an upgrade",
+		"see `muster rollout status upgrade`; unless it is catching up, run `muster upgrade FILE --node $`"},
 	NodeVersionDiffers: {Info, "node", "versions", "Node $ runs another version",
 		"upgrade it with `muster upgrade FILE`: new features are rejected until all nodes run the new version"},
 	ReplacementRejected: {Warning, "node", "nodes", "The machine that replaces $ cannot join", ""},
@@ -291,8 +290,6 @@ var kinds = map[Kind]struct {
 	UpgradeBlocked: {Warning, "cluster", "versions", "The upgrade cannot continue", "see `muster rollout status upgrade`"},
 	UpgradeNotFinished: {Info, "cluster", "versions", "The upgrade is not finished",
 		"upgrade the CLI, and run `muster upgrade finish`, which rules out any rollback"},
-	DefaultsOutdated: {Info, "cluster", "versions", "The cluster lacks the current defaults",
-		"see `muster upgrade finish --adopt-defaults --dry-run`, and then run `muster upgrade finish --adopt-defaults`"},
 	LeaderNotAnnounced: {Warning, "cluster", "announce", "The leader is not announced in ZooKeeper",
 		"start ZooKeeper or restore the connection to it; only clients that use zk:// are affected"},
 	CheckFailed: {Warning, "check", "problems", "Failed to check the $",

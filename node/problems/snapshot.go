@@ -25,7 +25,7 @@ type Cluster struct {
 	DNSNameFaults map[string]string // why a DNS name of the cluster leads to no member, by name
 	Nodes         []Node
 	Reports       map[string]Report // by peer ID
-	Outdated      []string          // names of the nodes whose release is too old to vote
+
 	WebhookErrors map[string]string // by name
 	SecretsLocked bool
 	SnapshotError string // why the last snapshot to S3 failed

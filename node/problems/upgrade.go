@@ -11,9 +11,8 @@ type Upgrade struct {
 	Unverified  bool   // a node has rejected the release's signature
 	WithoutKeys []Node // they accept unsigned releases, unlike other nodes
 
-	Unfinished      string // the release of all voters and standbys, if an admin has yet to finish the upgrade to it
-	DefaultsOf      string // the release whose defaults the cluster has
-	MissingDefaults int    // how many defaults have changed since
+	Unfinished string // the release of all responding nodes, if an admin has yet to finish the upgrade to it
+	Outdated   []Node // the responding nodes that have missed a finished upgrade
 }
 
 // RolloutFailure is a node at which a rollout has failed. Kind is that of the rollout.
@@ -37,9 +36,8 @@ func (f *findings) checkUpgrade(s *Snapshot) {
 		f.addf(UpgradeNotFinished, s.Name, "the cluster keeps its earlier data format, so it rejects features that need %s",
 			u.Unfinished)
 	}
-	if u := s.Upgrade; u.MissingDefaults > 0 {
-		f.addf(DefaultsOutdated, s.Name, "it has those of release %s; a new cluster differs in %d of them",
-			u.DefaultsOf, u.MissingDefaults)
+	for _, n := range s.Upgrade.Outdated {
+		f.addNode(NodeOutdated, n, "it runs %s, so it gets no new tasks and cannot vote", n.Version)
 	}
 	if s.Upgrade.Blocked != "" {
 		f.add(UpgradeBlocked, s.Name, s.Upgrade.Blocked)

@@ -7,7 +7,6 @@ import (
 
 	"muster/offers/mesos"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 func TestGracePeriodRestartsAfterAnOutage(t *testing.T) {
@@ -21,7 +20,7 @@ func TestGracePeriodRestartsAfterAnOutage(t *testing.T) {
 
 func TestFindMatchesOnlyReplacedMachines(t *testing.T) {
 	s := registry.NewState()
-	ops := []*registry.Op{registry.UpdateEntriesOp(gate.V4,
+	ops := []*registry.Op{registry.UpdateEntriesOp(
 		&registry.Entry{Store: new(Store), Key: new("old"), Value: []byte(`{"hostname":"shop","successor":"new"}`)},
 		&registry.Entry{Store: new(Store), Key: new("pending"), Value: []byte(`{"hostname":"depot"}`)})}
 	for _, peer := range []string{"old", "new", "pending"} {
@@ -54,7 +53,7 @@ func TestPredecessorsIncludeEarlierReplacements(t *testing.T) {
 	s := registry.NewState()
 	for peer, record := range map[string]string{"a": `{"successor":"b"}`, "b": `{"successor":"c"}`, "c": `{}`} {
 		entry := &registry.Entry{Store: new(Store), Key: &peer, Value: []byte(record)}
-		if err := s.Apply(registry.UpdateEntriesOp(gate.V4, entry)); err != nil {
+		if err := s.Apply(registry.UpdateEntriesOp(entry)); err != nil {
 			t.Fatal(err)
 		}
 	}

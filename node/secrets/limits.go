@@ -5,11 +5,7 @@ import (
 
 	"muster/node/limits"
 	"muster/node/secrets/catalog"
-	"muster/offers/registry/gate"
 )
-
-// maxItemsV4 is the number of secrets or configs above which a leader of format 4 rejects every change.
-const maxItemsV4 = 10_000
 
 var itemLimits = map[catalog.Kind]*limits.Limit{catalog.Secret: limits.Secrets, catalog.Config: limits.Configs}
 
@@ -69,9 +65,6 @@ func (s *Store) checkLimits(tx *transaction, old, next record, r catalog.SetRequ
 	if l := itemLimits[next.Kind]; !exists {
 		if err := check(l, 1); err != nil {
 			return err
-		}
-		if len(measured[l]) >= maxItemsV4 {
-			tx.RequireFormat(gate.V5)
 		}
 	}
 	sizes[next.IDs[next.Current]] = max(int64(r.Files.Size()), 1) // the names of empty files need space too

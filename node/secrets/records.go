@@ -12,7 +12,6 @@ import (
 	"muster/node/feature"
 	"muster/node/versions"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 const (
@@ -77,7 +76,6 @@ func (s *Store) ensureRecordKey(ctx context.Context, importance feature.Importan
 		return aead, err
 	}
 	err = s.table.Update(ctx, func(tx *transaction) error {
-		tx.RequireFormat(gate.V5)
 		entries := map[string][]byte{}
 		cluster, err := s.clusterKey()
 		if errors.Is(err, errNoKey) {

@@ -9,7 +9,6 @@ import (
 	"muster/node/feature"
 	"muster/node/feature/featuretest"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 type login struct{ User, Password string }
@@ -33,7 +32,7 @@ func withLogins(t *testing.T, importance feature.Importance, test func(*logins))
 			}
 			return nil
 		}
-		l.table = feature.NewTable[login](l.terms, "logins", gate.V4).Encrypted(importance, func(l *login) { l.Password = "" })
+		l.table = feature.NewTable[login](l.terms, "logins").Encrypted(importance, func(l *login) { l.Password = "" })
 		l.lead("a")
 		defer func() { l.endTerm() }()
 		test(l)
@@ -72,7 +71,7 @@ func TestUpgradedClusterEncryptsOnlyOnRequest(t *testing.T) {
 		if found, err := l.terms.Current().HasUnencrypted(); !found || l.store.encryptsRecords() {
 			l.t.Fatalf("the record is not reported, or the format was raised: %v", err)
 		}
-		l.check(l.terms.Current().Commit(l.t.Context(), registry.UpdateEntriesOp(gate.V5)))
+		l.check(l.terms.Current().Commit(l.t.Context(), registry.UpdateEntriesOp()))
 		l.check(l.put("hunter3"))
 		l.expect("hunter3", true)
 		l.check(l.store.EnableEncryption(l.t.Context()))
@@ -80,14 +79,6 @@ func TestUpgradedClusterEncryptsOnlyOnRequest(t *testing.T) {
 		l.lead("a")
 		l.check(l.put("hunter4"))
 		l.expect("hunter4", false)
-	})
-}
-
-func TestRecordsStayReadableForAnOlderVoter(t *testing.T) {
-	withLogins(t, feature.Essential, func(l *logins) {
-		l.store.cfg.Version.Created, l.oldVoter = 1, true
-		l.check(l.put("hunter2"))
-		l.expect("hunter2", true)
 	})
 }
 

@@ -16,7 +16,6 @@ import (
 	"muster/node/secrets/catalog"
 	"muster/node/versions"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // StoreName is the name of the registry store that holds secrets and configs.
@@ -86,7 +85,7 @@ type Store struct {
 type transaction = feature.Tx[[]byte]
 
 func newStore(cfg storeConfig) *Store {
-	return &Store{cfg: cfg, table: feature.NewTable[[]byte](cfg.Terms, StoreName, gate.V3)}
+	return &Store{cfg: cfg, table: feature.NewTable[[]byte](cfg.Terms, StoreName)}
 }
 
 // record is a stored item.

@@ -44,10 +44,7 @@ func newCluster(t *testing.T, quorum ...string) *cluster {
 		if c.commits++; c.commits == c.failAt {
 			return errors.New("leadership lost")
 		}
-		if op.GetUpdateApplicationEntries() == nil {
-			t.Errorf("got an operation of kind %d, want the kind that requires support for secrets", op.Kind())
-		}
-		for _, e := range op.GetUpdateApplicationEntries().GetEntries() {
+		for _, e := range op.UpdatedEntries() {
 			c.log.Write(e.GetValue())
 		}
 		return nil

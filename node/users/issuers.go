@@ -11,7 +11,6 @@ import (
 	"muster/node/feature"
 	"muster/offers/acl"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // issuedStore records the issuers of credentials that are stored elsewhere, or not at all. Earlier releases replicate it
@@ -132,5 +131,5 @@ func (s *Store) revokeJoinTokens(ctx context.Context, issuers ...string) error {
 // RootIssuedOp returns the operation that records root as the issuer of a new cluster's join token.
 func RootIssuedOp(id string) *registry.Op {
 	value := fmt.Appendf(nil, `{"kind":%q,"id":%q,"issuer":%q}`, JoinToken, id, acl.Root)
-	return registry.UpdateEntriesOp(gate.V0, &registry.Entry{Store: new(issuedStore), Key: &id, Value: value})
+	return registry.UpdateEntriesOp(&registry.Entry{Store: new(issuedStore), Key: &id, Value: value})
 }

@@ -19,8 +19,6 @@ func PersonOf(user string) string {
 	return person
 }
 
-func isExtraUser(name string) bool { return PersonOf(name) != name }
-
 // usersOfPerson returns the entries of an external user's person, including removed ones.
 func (a all) usersOfPerson(name string) []User {
 	return slices.DeleteFunc(a.external(), func(u User) bool { return PersonOf(u.Name) != PersonOf(name) })

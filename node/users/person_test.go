@@ -1,17 +1,12 @@
 package users
 
 import (
-	"errors"
-	"maps"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"muster/node/feature/featuretest"
 	"muster/offers/acl"
-	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // annUnder returns a login of a person whom the rules ops, shop and bank all match.
@@ -101,21 +96,5 @@ func TestAccountsOfDifferentProvidersMayHaveTheSameSubject(t *testing.T) {
 	mustSignIn(t, s, person("ann", acl.Admin))
 	if list, err := s.UsersOfAccount("partner", "ann"); len(list) > 0 || err != nil {
 		t.Errorf("a login at another provider would replace or revoke %+v (%v)", list, err)
-	}
-}
-
-func TestExtraUserNeedsFormat6(t *testing.T) {
-	log := featuretest.NewLog()
-	log.Before = func(op *registry.Op) error {
-		if op.Kind() > registry.NewestKindOf(gate.V5) {
-			return registry.ErrTooNew
-		}
-		return nil
-	}
-	s := NewStore(featuretest.Leading(t, log), fakeCluster{log.State})
-	add(t, s, "local", 0)
-	mustSignIn(t, s, annUnder("shop"))
-	if _, err := s.SignIn(t.Context(), annUnder("bank")); !errors.Is(err, registry.ErrTooNew) {
-		t.Errorf("got %v and the users %q", err, slices.Sorted(maps.Keys(log.State.Entries(acl.UsersStore))))
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"muster/isolate/lib/durable"
 	"muster/offers/acl"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // markerSuffix names the empty file, next to the copy of the users, that records that the cluster is secured. It has no
@@ -72,7 +71,7 @@ func FirstAdmin(name string) (*registry.Op, IssuedToken, error) {
 	}
 	value, err := json.Marshal(a[name])
 	entry := &registry.Entry{Store: new(acl.UsersStore), Key: &name, Value: value}
-	return registry.UpdateEntriesOp(gate.V0, entry), token, err
+	return registry.UpdateEntriesOp(entry), token, err
 }
 
 // NeedsAdmin reports whether the cluster lacks an admin with the given name, or any admin if the name is "". It returns

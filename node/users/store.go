@@ -12,7 +12,6 @@ import (
 	"muster/node/limits"
 	"muster/offers/acl"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 var maxUsers, maxTokensPerUser = int(limits.Users.Total), int(limits.Tokens.Share)
@@ -50,9 +49,9 @@ type Store struct {
 // NewStore returns the Store of the users in the replicated state.
 func NewStore(terms feature.TermSource, policy Policy) *Store {
 	return &Store{
-		table: feature.NewTable[User](terms, acl.UsersStore, gate.V0), policy: policy, terms: terms,
-		issued:       feature.NewTable[Credential](terms, issuedStore, gate.V0),
-		tokenPolicy:  feature.NewTable[TokenPolicy](terms, "token-policy", gate.V5),
+		table: feature.NewTable[User](terms, acl.UsersStore), policy: policy, terms: terms,
+		issued:       feature.NewTable[Credential](terms, issuedStore),
+		tokenPolicy:  feature.NewTable[TokenPolicy](terms, "token-policy"),
 		replacements: feature.MemberLimit{Interval: time.Minute, Burst: 10},
 	}
 }
@@ -107,12 +106,7 @@ func (s *Store) change(ctx context.Context, edit func(a all, now time.Time) erro
 			}
 		}
 		for name, u := range users {
-			if tx.Put(name, u); IsExternal(name) {
-				tx.RequireFormat(gate.V5)
-			}
-			if isExtraUser(name) && before[name] == nil { // an earlier leader would not remove it with its person
-				tx.RequireFormat(gate.V6)
-			}
+			tx.Put(name, u)
 		}
 		if size := localSize(tx.Encoded()); size > MaxEncoded && size > localSize(before) {
 			return invalid("the users and tokens would exceed %d bytes: revoke unused tokens", MaxEncoded)

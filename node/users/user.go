@@ -26,11 +26,11 @@ type User struct {
 	acl.Grant
 	Created time.Time `json:"created"` // for a removed user, the time of the removal
 	Tokens  []Token   `json:"tokens"`
-	AddedBy string    `json:"addedBy,omitempty" since:"0"`
+	AddedBy string    `json:"addedBy,omitempty"`
 
-	Origin Origin `json:"origin,omitzero" since:"5"` // only for external users
+	Origin Origin `json:"origin,omitzero"` // only for external users
 	// WasAdmin marks an external user who has lost the role admin without a Review, as when its login has expired.
-	WasAdmin bool `json:"wasAdmin,omitempty" since:"0"`
+	WasAdmin bool `json:"wasAdmin,omitempty"`
 }
 
 func (u User) indexOfToken(id string) int {
@@ -45,10 +45,10 @@ type Token struct {
 	Expires     time.Time `json:"expires,omitzero"`
 	Hash        []byte    `json:"hash,omitempty"` // SHA-256 of the token; never in API responses
 
-	Issuer   string    `json:"issuer,omitempty" since:"0"`  // empty if an earlier release stored the token
-	Replaced time.Time `json:"replaced,omitzero" since:"0"` // when its holder last exchanged it
+	Issuer   string    `json:"issuer,omitempty"`  // empty if an earlier release stored the token
+	Replaced time.Time `json:"replaced,omitzero"` // when its holder last exchanged it
 
-	ReplacedBy string `json:"replacedBy,omitempty" since:"0"` // the ID of its successor; see Store.ReplaceToken
+	ReplacedBy string `json:"replacedBy,omitempty"` // the ID of its successor; see Store.ReplaceToken
 }
 
 // Expired reports whether the token has expired.

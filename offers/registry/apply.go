@@ -103,6 +103,8 @@ func (s *State) apply(op *Op) error {
 		return s.updateEntries(o.UpdateFormat6Entries)
 	case *Op_UpdateFormat7Entries:
 		return s.updateEntries(o.UpdateFormat7Entries)
+	case *Op_UpdateFormat8Entries:
+		return s.updateEntries(o.UpdateFormat8Entries)
 	case *Op_StageEntries:
 		return s.stageEntries(o.StageEntries)
 	case *Op_StoreVariable:
@@ -280,7 +282,6 @@ func (s *State) removeFramework(o *RemoveFramework) error {
 	delete(s.frameworks, id)
 	s.removedFrameworks.add(id)
 	s.endedFrameworks = append(s.endedFrameworks, &EndedFramework{Info: f.Info, Time: o.Time})
-	// A voter of 0.5.0 drops the oldest instead. The lists may differ, because no operation depends on them.
 	s.endedFrameworks = recent.Trim(s.endedFrameworks, MaxCompletedFrameworks, func(f *EndedFramework) string {
 		return acl.ConsumerOfFramework(f.GetInfo())
 	})

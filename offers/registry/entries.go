@@ -5,43 +5,73 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"google.golang.org/protobuf/proto"
 )
 
-// storedEntry is an Entry without its store and key. The message would need more memory than most values.
-type storedEntry struct {
-	value  []byte
-	format *int32
+// maxEntriesOp is the size in bytes above which EntryOps splits an update. The limit saves memory: for each of its
+// files, the Raft log keeps a buffer as large as the largest entry written.
+const maxEntriesOp = 1 << 19
+
+// UpdateEntriesOp returns the operation that replaces entries atomically.
+func UpdateEntriesOp(entries ...*Entry) *Op {
+	return &Op{Op: &Op_UpdateEntries{&UpdateEntries{Entries: entries}}}
+}
+
+// EntryOps is like UpdateEntriesOp for an update of any size. A large one is staged in parts under the name of its
+// writer, and takes effect with the last operation.
+func EntryOps(writer string, entries []*Entry) (ops []*Op) {
+	parts := splitEntries(entries)
+	if len(parts) == 1 {
+		return []*Op{UpdateEntriesOp(entries...)}
+	}
+	for i, part := range parts {
+		stage := &StageEntries{Store: &writer, Entries: part, Part: new(uint32(i)), Last: new(i == len(parts)-1)}
+		ops = append(ops, &Op{Op: &Op_StageEntries{stage}})
+	}
+	return ops
+}
+
+func splitEntries(entries []*Entry) (parts [][]*Entry) {
+	for len(entries) > 0 {
+		n, size := 1, proto.Size(entries[0])
+		for n < len(entries) && size+proto.Size(entries[n]) <= maxEntriesOp {
+			size += proto.Size(entries[n])
+			n++
+		}
+		parts = append(parts, entries[:n])
+		entries = entries[n:]
+	}
+	return parts
 }
 
 // Entries returns the contents of a store, by key.
 func (s *State) Entries(store string) map[string][]byte {
 	out := make(map[string][]byte, len(s.entries[store]))
-	for key, e := range s.entries[store] {
-		out[key] = e.value
-	}
+	maps.Copy(out, s.entries[store])
 	return out
 }
 
 // EntriesWithPrefix is like Entries, but returns only the keys that start with prefix.
 func (s *State) EntriesWithPrefix(store, prefix string) map[string][]byte {
 	out := map[string][]byte{}
-	for key, e := range s.entries[store] {
+	for key, value := range s.entries[store] {
 		if strings.HasPrefix(key, prefix) {
-			out[key] = e.value
+			out[key] = value
 		}
 	}
 	return out
 }
 
 // Entry returns the value of one key in a store, or nil if there is none.
-func (s *State) Entry(store, key string) []byte { return s.entries[store][key].value }
+func (s *State) Entry(store, key string) []byte { return s.entries[store][key] }
 
 // StoreBytes returns the size of each store's keys and values. It does not read them.
 func (s *State) StoreBytes() map[string]int64 { return maps.Clone(s.storeBytes) }
 
 func (s *State) entryBytes(store, key string) int64 {
-	if e, found := s.entries[store][key]; found {
-		return int64(len(key) + len(e.value))
+	if value, found := s.entries[store][key]; found {
+		return int64(len(key) + len(value))
 	}
 	return 0
 }
@@ -49,8 +79,7 @@ func (s *State) entryBytes(store, key string) int64 {
 func (s *State) sortedEntries() (out []*Entry) {
 	for _, store := range slices.Sorted(maps.Keys(s.entries)) {
 		for _, key := range slices.Sorted(maps.Keys(s.entries[store])) {
-			e := s.entries[store][key]
-			out = append(out, &Entry{Store: &store, Key: &key, Value: e.value, Format: e.format})
+			out = append(out, &Entry{Store: &store, Key: &key, Value: s.entries[store][key]})
 		}
 	}
 	return out
@@ -58,10 +87,10 @@ func (s *State) sortedEntries() (out []*Entry) {
 
 func (s *State) putEntry(e *Entry) {
 	if s.entries[e.GetStore()] == nil {
-		s.entries[e.GetStore()] = map[string]storedEntry{}
+		s.entries[e.GetStore()] = map[string][]byte{}
 	}
 	s.storeBytes[e.GetStore()] += int64(len(e.GetKey())+len(e.Value)) - s.entryBytes(e.GetStore(), e.GetKey())
-	s.entries[e.GetStore()][e.GetKey()] = storedEntry{e.Value, e.Format}
+	s.entries[e.GetStore()][e.GetKey()] = e.Value
 }
 
 func (s *State) deleteEntry(store, key string) {

@@ -1,17 +1,16 @@
 package registry
 
 import (
-	"errors"
-
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"muster/offers/registry/gate"
 )
 
 // The kind of an operation is its field number in Op. An older version skips kinds that it does not know, so a kind
 // must not be proposed until every node that stores the registry supports it.
 
-// ErrTooNew is returned when an operation is rejected because a member runs an older version that does not support the
-// operation.
-var ErrTooNew = errors.New("some quorum members do not support this operation yet: upgrade them first")
+// ErrTooNew goes with its last users.
+var ErrTooNew = gate.ErrUnfinished
 
 // CommonKind is the newest operation kind that every muster version supports.
 const CommonKind = 30

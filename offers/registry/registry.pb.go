@@ -138,6 +138,7 @@ type Op struct {
 	//	*Op_AdmitGroupFramework
 	//	*Op_UpdateFormat6Entries
 	//	*Op_UpdateFormat7Entries
+	//	*Op_UpdateFormat8Entries
 	Op            isOp_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -576,6 +577,15 @@ func (x *Op) GetUpdateFormat7Entries() *UpdateEntries {
 	return nil
 }
 
+func (x *Op) GetUpdateFormat8Entries() *UpdateEntries {
+	if x != nil {
+		if x, ok := x.Op.(*Op_UpdateFormat8Entries); ok {
+			return x.UpdateFormat8Entries
+		}
+	}
+	return nil
+}
+
 type isOp_Op interface {
 	isOp_Op()
 }
@@ -713,8 +723,8 @@ type Op_ExpungeVariable struct {
 }
 
 type Op_UpdateNewerEntries struct {
-	// Same as update_entries, but for entries that older versions, which do not know this operation kind,
-	// would misinterpret.
+	// Stored logs contain the next kind and those named update_*_entries below. They all mean update_entries, and each
+	// shows that the cluster needs a release with that kind. Only the last two are still proposed; see RaiseFormatOp.
 	UpdateNewerEntries *UpdateEntries `protobuf:"bytes,34,opt,name=update_newer_entries,json=updateNewerEntries,oneof"`
 }
 
@@ -723,17 +733,14 @@ type Op_StageEntries struct {
 }
 
 type Op_UpdateNetworkEntries struct {
-	// Same as update_newer_entries, for entries that need a version with the cluster network.
 	UpdateNetworkEntries *UpdateEntries `protobuf:"bytes,36,opt,name=update_network_entries,json=updateNetworkEntries,oneof"`
 }
 
 type Op_UpdateApplicationEntries struct {
-	// Same as update_newer_entries, for entries that need a version with global services, init steps and canaries.
 	UpdateApplicationEntries *UpdateEntries `protobuf:"bytes,37,opt,name=update_application_entries,json=updateApplicationEntries,oneof"`
 }
 
 type Op_UpdateFormat4Entries struct {
-	// Same as update_newer_entries, for entries of format 4. See package gate.
 	UpdateFormat4Entries *UpdateEntries `protobuf:"bytes,38,opt,name=update_format4_entries,json=updateFormat4Entries,oneof"`
 }
 
@@ -742,28 +749,29 @@ type Op_AssignMember struct {
 }
 
 type Op_AddAssignedToken struct {
-	// Same as add_token, for a token with an assignment, which older versions would ignore.
+	// Same as add_token. Only stored logs contain it.
 	AddAssignedToken *AddToken `protobuf:"bytes,40,opt,name=add_assigned_token,json=addAssignedToken,oneof"`
 }
 
 type Op_UpdateFormat5Entries struct {
-	// Same as update_newer_entries, for entries of format 5.
 	UpdateFormat5Entries *UpdateEntries `protobuf:"bytes,41,opt,name=update_format5_entries,json=updateFormat5Entries,oneof"`
 }
 
 type Op_AdmitGroupFramework struct {
-	// Same as admit_framework, for the framework of a group, which older versions would not confine.
+	// Same as admit_framework. Only stored logs contain it.
 	AdmitGroupFramework *AdmitFramework `protobuf:"bytes,42,opt,name=admit_group_framework,json=admitGroupFramework,oneof"`
 }
 
 type Op_UpdateFormat6Entries struct {
-	// Same as update_newer_entries, for entries of format 6.
 	UpdateFormat6Entries *UpdateEntries `protobuf:"bytes,43,opt,name=update_format6_entries,json=updateFormat6Entries,oneof"`
 }
 
 type Op_UpdateFormat7Entries struct {
-	// Same as update_newer_entries, for entries of format 7.
 	UpdateFormat7Entries *UpdateEntries `protobuf:"bytes,44,opt,name=update_format7_entries,json=updateFormat7Entries,oneof"`
+}
+
+type Op_UpdateFormat8Entries struct {
+	UpdateFormat8Entries *UpdateEntries `protobuf:"bytes,45,opt,name=update_format8_entries,json=updateFormat8Entries,oneof"`
 }
 
 func (*Op_InitCluster) isOp_Op() {}
@@ -853,6 +861,8 @@ func (*Op_AdmitGroupFramework) isOp_Op() {}
 func (*Op_UpdateFormat6Entries) isOp_Op() {}
 
 func (*Op_UpdateFormat7Entries) isOp_Op() {}
+
+func (*Op_UpdateFormat8Entries) isOp_Op() {}
 
 // InitCluster is the first operation of a cluster. It is applied only once.
 type InitCluster struct {
@@ -1043,7 +1053,7 @@ type Assignment struct {
 	// Empty for the default pool.
 	Pool   *string           `protobuf:"bytes,1,opt,name=pool" json:"pool,omitempty"`
 	Labels map[string]string `protobuf:"bytes,2,rep,name=labels" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// Marks a temporary node, which is removed after it has been unresponsive for this many seconds. Needs format 5.
+	// Marks a temporary node, which is removed after it has been unresponsive for this many seconds.
 	RemoveAfter   *float64 `protobuf:"fixed64,3,opt,name=remove_after,json=removeAfter" json:"remove_after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3107,9 +3117,7 @@ type Entry struct {
 	Store *string `protobuf:"bytes,1,opt,name=store" json:"store,omitempty"`
 	Key   *string `protobuf:"bytes,2,opt,name=key" json:"key,omitempty"`
 	// If unset, the entry is deleted.
-	Value []byte `protobuf:"bytes,3,opt,name=value" json:"value,omitempty"`
-	// The gate.Format of the value, from which a scheduler's runner chooses the operation kind.
-	Format        *int32 `protobuf:"varint,4,opt,name=format" json:"format,omitempty"`
+	Value         []byte `protobuf:"bytes,3,opt,name=value" json:"value,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3163,13 +3171,6 @@ func (x *Entry) GetValue() []byte {
 		return x.Value
 	}
 	return nil
-}
-
-func (x *Entry) GetFormat() int32 {
-	if x != nil && x.Format != nil {
-		return *x.Format
-	}
-	return 0
 }
 
 // UpdateEntries replaces entries atomically.
@@ -3735,7 +3736,7 @@ var File_registry_registry_proto protoreflect.FileDescriptor
 
 const file_registry_registry_proto_rawDesc = "" +
 	"\n" +
-	"\x17registry/registry.proto\x12\x12muster.registry.v1\x1a\x11mesos/agent.proto\x1a\x15mesos/framework.proto\x1a\x0fmesos/ids.proto\x1a#mesos/maintenance/maintenance.proto\x1a\x17mesos/quota/quota.proto\x1a\x14mesos/resource.proto\"\xe3\x1b\n" +
+	"\x17registry/registry.proto\x12\x12muster.registry.v1\x1a\x11mesos/agent.proto\x1a\x15mesos/framework.proto\x1a\x0fmesos/ids.proto\x1a#mesos/maintenance/maintenance.proto\x1a\x17mesos/quota/quota.proto\x1a\x14mesos/resource.proto\"\xbe\x1c\n" +
 	"\x02Op\x12D\n" +
 	"\finit_cluster\x18\x01 \x01(\v2\x1f.muster.registry.v1.InitClusterH\x00R\vinitCluster\x12D\n" +
 	"\fadmit_member\x18\x02 \x01(\v2\x1f.muster.registry.v1.AdmitMemberH\x00R\vadmitMember\x12G\n" +
@@ -3784,7 +3785,8 @@ const file_registry_registry_proto_rawDesc = "" +
 	"\x16update_format5_entries\x18) \x01(\v2!.muster.registry.v1.UpdateEntriesH\x00R\x14updateFormat5Entries\x12X\n" +
 	"\x15admit_group_framework\x18* \x01(\v2\".muster.registry.v1.AdmitFrameworkH\x00R\x13admitGroupFramework\x12Y\n" +
 	"\x16update_format6_entries\x18+ \x01(\v2!.muster.registry.v1.UpdateEntriesH\x00R\x14updateFormat6Entries\x12Y\n" +
-	"\x16update_format7_entries\x18, \x01(\v2!.muster.registry.v1.UpdateEntriesH\x00R\x14updateFormat7EntriesB\x04\n" +
+	"\x16update_format7_entries\x18, \x01(\v2!.muster.registry.v1.UpdateEntriesH\x00R\x14updateFormat7Entries\x12Y\n" +
+	"\x16update_format8_entries\x18- \x01(\v2!.muster.registry.v1.UpdateEntriesH\x00R\x14updateFormat8EntriesB\x04\n" +
 	"\x02op\"\xc9\x01\n" +
 	"\vInitCluster\x12\x1d\n" +
 	"\n" +
@@ -3958,12 +3960,11 @@ const file_registry_registry_proto_rawDesc = "" +
 	"session_id\x18\x04 \x01(\tR\tsessionId\x12*\n" +
 	"\x11missed_session_id\x18\x05 \x01(\tR\x0fmissedSessionId\x12\x1a\n" +
 	"\bextended\x18\x06 \x01(\bR\bextended\x12*\n" +
-	"\x11silent_session_id\x18\a \x01(\tR\x0fsilentSessionId\"]\n" +
+	"\x11silent_session_id\x18\a \x01(\tR\x0fsilentSessionId\"K\n" +
 	"\x05Entry\x12\x14\n" +
 	"\x05store\x18\x01 \x01(\tR\x05store\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x03 \x01(\fR\x05value\x12\x16\n" +
-	"\x06format\x18\x04 \x01(\x05R\x06format\"D\n" +
+	"\x05value\x18\x03 \x01(\fR\x05valueJ\x04\b\x04\x10\x05\"D\n" +
 	"\rUpdateEntries\x123\n" +
 	"\aentries\x18\x01 \x03(\v2\x19.muster.registry.v1.EntryR\aentries\"\x81\x01\n" +
 	"\fStageEntries\x12\x14\n" +
@@ -4133,63 +4134,64 @@ var file_registry_registry_proto_depIdxs = []int32{
 	23, // 41: muster.registry.v1.Op.admit_group_framework:type_name -> muster.registry.v1.AdmitFramework
 	40, // 42: muster.registry.v1.Op.update_format6_entries:type_name -> muster.registry.v1.UpdateEntries
 	40, // 43: muster.registry.v1.Op.update_format7_entries:type_name -> muster.registry.v1.UpdateEntries
-	4,  // 44: muster.registry.v1.AdmitMember.assignment:type_name -> muster.registry.v1.Assignment
-	47, // 45: muster.registry.v1.Assignment.labels:type_name -> muster.registry.v1.Assignment.LabelsEntry
-	4,  // 46: muster.registry.v1.AssignMember.assignment:type_name -> muster.registry.v1.Assignment
-	4,  // 47: muster.registry.v1.Token.assignment:type_name -> muster.registry.v1.Assignment
-	6,  // 48: muster.registry.v1.AddToken.token:type_name -> muster.registry.v1.Token
-	10, // 49: muster.registry.v1.BeginRotation.rotation:type_name -> muster.registry.v1.Rotation
-	48, // 50: muster.registry.v1.AdmitAgent.agent:type_name -> mesos.v1.AgentInfo
-	49, // 51: muster.registry.v1.MarkAgentUnreachable.agent_id:type_name -> mesos.v1.AgentID
-	48, // 52: muster.registry.v1.MarkAgentReachable.agent:type_name -> mesos.v1.AgentInfo
-	49, // 53: muster.registry.v1.MarkAgentGone.agent_id:type_name -> mesos.v1.AgentID
-	49, // 54: muster.registry.v1.RemoveAgent.agent_id:type_name -> mesos.v1.AgentID
-	48, // 55: muster.registry.v1.UpdateAgent.agent:type_name -> mesos.v1.AgentInfo
-	50, // 56: muster.registry.v1.AdmitFramework.framework:type_name -> mesos.v1.FrameworkInfo
-	50, // 57: muster.registry.v1.UpdateFramework.framework:type_name -> mesos.v1.FrameworkInfo
-	51, // 58: muster.registry.v1.FrameworkDisconnected.framework_id:type_name -> mesos.v1.FrameworkID
-	51, // 59: muster.registry.v1.FrameworkConnected.framework_id:type_name -> mesos.v1.FrameworkID
-	51, // 60: muster.registry.v1.RemoveFramework.framework_id:type_name -> mesos.v1.FrameworkID
-	52, // 61: muster.registry.v1.UpdateQuota.configs:type_name -> mesos.v1.quota.QuotaConfig
-	53, // 62: muster.registry.v1.UpdateWeights.weights:type_name -> mesos.v1.WeightInfo
-	54, // 63: muster.registry.v1.UpdateMaintenanceSchedule.schedule:type_name -> mesos.v1.maintenance.Schedule
-	55, // 64: muster.registry.v1.StartMaintenance.machines:type_name -> mesos.v1.MachineID
-	55, // 65: muster.registry.v1.StopMaintenance.machines:type_name -> mesos.v1.MachineID
-	49, // 66: muster.registry.v1.DrainAgent.agent_id:type_name -> mesos.v1.AgentID
-	56, // 67: muster.registry.v1.DrainAgent.config:type_name -> mesos.v1.DrainConfig
-	49, // 68: muster.registry.v1.MarkAgentDrained.agent_id:type_name -> mesos.v1.AgentID
-	49, // 69: muster.registry.v1.DeactivateAgent.agent_id:type_name -> mesos.v1.AgentID
-	49, // 70: muster.registry.v1.ReactivateAgent.agent_id:type_name -> mesos.v1.AgentID
-	48, // 71: muster.registry.v1.Agent.info:type_name -> mesos.v1.AgentInfo
-	0,  // 72: muster.registry.v1.Agent.status:type_name -> muster.registry.v1.Agent.Status
-	57, // 73: muster.registry.v1.Agent.drain_info:type_name -> mesos.v1.DrainInfo
-	50, // 74: muster.registry.v1.Framework.info:type_name -> mesos.v1.FrameworkInfo
-	39, // 75: muster.registry.v1.UpdateEntries.entries:type_name -> muster.registry.v1.Entry
-	39, // 76: muster.registry.v1.StageEntries.entries:type_name -> muster.registry.v1.Entry
-	50, // 77: muster.registry.v1.EndedFramework.info:type_name -> mesos.v1.FrameworkInfo
-	43, // 78: muster.registry.v1.StoreVariable.variable:type_name -> muster.registry.v1.Variable
-	43, // 79: muster.registry.v1.ExpungeVariable.variable:type_name -> muster.registry.v1.Variable
-	2,  // 80: muster.registry.v1.Snapshot.cluster:type_name -> muster.registry.v1.InitCluster
-	3,  // 81: muster.registry.v1.Snapshot.members:type_name -> muster.registry.v1.AdmitMember
-	37, // 82: muster.registry.v1.Snapshot.agents:type_name -> muster.registry.v1.Agent
-	38, // 83: muster.registry.v1.Snapshot.frameworks:type_name -> muster.registry.v1.Framework
-	52, // 84: muster.registry.v1.Snapshot.quotas:type_name -> mesos.v1.quota.QuotaConfig
-	53, // 85: muster.registry.v1.Snapshot.weights:type_name -> mesos.v1.WeightInfo
-	54, // 86: muster.registry.v1.Snapshot.maintenance_schedule:type_name -> mesos.v1.maintenance.Schedule
-	55, // 87: muster.registry.v1.Snapshot.machines_down:type_name -> mesos.v1.MachineID
-	6,  // 88: muster.registry.v1.Snapshot.tokens:type_name -> muster.registry.v1.Token
-	9,  // 89: muster.registry.v1.Snapshot.recovery:type_name -> muster.registry.v1.Recovery
-	10, // 90: muster.registry.v1.Snapshot.rotation:type_name -> muster.registry.v1.Rotation
-	15, // 91: muster.registry.v1.Snapshot.succession:type_name -> muster.registry.v1.Succession
-	39, // 92: muster.registry.v1.Snapshot.entries:type_name -> muster.registry.v1.Entry
-	42, // 93: muster.registry.v1.Snapshot.ended_frameworks:type_name -> muster.registry.v1.EndedFramework
-	43, // 94: muster.registry.v1.Snapshot.variables:type_name -> muster.registry.v1.Variable
-	41, // 95: muster.registry.v1.Snapshot.staged:type_name -> muster.registry.v1.StageEntries
-	96, // [96:96] is the sub-list for method output_type
-	96, // [96:96] is the sub-list for method input_type
-	96, // [96:96] is the sub-list for extension type_name
-	96, // [96:96] is the sub-list for extension extendee
-	0,  // [0:96] is the sub-list for field type_name
+	40, // 44: muster.registry.v1.Op.update_format8_entries:type_name -> muster.registry.v1.UpdateEntries
+	4,  // 45: muster.registry.v1.AdmitMember.assignment:type_name -> muster.registry.v1.Assignment
+	47, // 46: muster.registry.v1.Assignment.labels:type_name -> muster.registry.v1.Assignment.LabelsEntry
+	4,  // 47: muster.registry.v1.AssignMember.assignment:type_name -> muster.registry.v1.Assignment
+	4,  // 48: muster.registry.v1.Token.assignment:type_name -> muster.registry.v1.Assignment
+	6,  // 49: muster.registry.v1.AddToken.token:type_name -> muster.registry.v1.Token
+	10, // 50: muster.registry.v1.BeginRotation.rotation:type_name -> muster.registry.v1.Rotation
+	48, // 51: muster.registry.v1.AdmitAgent.agent:type_name -> mesos.v1.AgentInfo
+	49, // 52: muster.registry.v1.MarkAgentUnreachable.agent_id:type_name -> mesos.v1.AgentID
+	48, // 53: muster.registry.v1.MarkAgentReachable.agent:type_name -> mesos.v1.AgentInfo
+	49, // 54: muster.registry.v1.MarkAgentGone.agent_id:type_name -> mesos.v1.AgentID
+	49, // 55: muster.registry.v1.RemoveAgent.agent_id:type_name -> mesos.v1.AgentID
+	48, // 56: muster.registry.v1.UpdateAgent.agent:type_name -> mesos.v1.AgentInfo
+	50, // 57: muster.registry.v1.AdmitFramework.framework:type_name -> mesos.v1.FrameworkInfo
+	50, // 58: muster.registry.v1.UpdateFramework.framework:type_name -> mesos.v1.FrameworkInfo
+	51, // 59: muster.registry.v1.FrameworkDisconnected.framework_id:type_name -> mesos.v1.FrameworkID
+	51, // 60: muster.registry.v1.FrameworkConnected.framework_id:type_name -> mesos.v1.FrameworkID
+	51, // 61: muster.registry.v1.RemoveFramework.framework_id:type_name -> mesos.v1.FrameworkID
+	52, // 62: muster.registry.v1.UpdateQuota.configs:type_name -> mesos.v1.quota.QuotaConfig
+	53, // 63: muster.registry.v1.UpdateWeights.weights:type_name -> mesos.v1.WeightInfo
+	54, // 64: muster.registry.v1.UpdateMaintenanceSchedule.schedule:type_name -> mesos.v1.maintenance.Schedule
+	55, // 65: muster.registry.v1.StartMaintenance.machines:type_name -> mesos.v1.MachineID
+	55, // 66: muster.registry.v1.StopMaintenance.machines:type_name -> mesos.v1.MachineID
+	49, // 67: muster.registry.v1.DrainAgent.agent_id:type_name -> mesos.v1.AgentID
+	56, // 68: muster.registry.v1.DrainAgent.config:type_name -> mesos.v1.DrainConfig
+	49, // 69: muster.registry.v1.MarkAgentDrained.agent_id:type_name -> mesos.v1.AgentID
+	49, // 70: muster.registry.v1.DeactivateAgent.agent_id:type_name -> mesos.v1.AgentID
+	49, // 71: muster.registry.v1.ReactivateAgent.agent_id:type_name -> mesos.v1.AgentID
+	48, // 72: muster.registry.v1.Agent.info:type_name -> mesos.v1.AgentInfo
+	0,  // 73: muster.registry.v1.Agent.status:type_name -> muster.registry.v1.Agent.Status
+	57, // 74: muster.registry.v1.Agent.drain_info:type_name -> mesos.v1.DrainInfo
+	50, // 75: muster.registry.v1.Framework.info:type_name -> mesos.v1.FrameworkInfo
+	39, // 76: muster.registry.v1.UpdateEntries.entries:type_name -> muster.registry.v1.Entry
+	39, // 77: muster.registry.v1.StageEntries.entries:type_name -> muster.registry.v1.Entry
+	50, // 78: muster.registry.v1.EndedFramework.info:type_name -> mesos.v1.FrameworkInfo
+	43, // 79: muster.registry.v1.StoreVariable.variable:type_name -> muster.registry.v1.Variable
+	43, // 80: muster.registry.v1.ExpungeVariable.variable:type_name -> muster.registry.v1.Variable
+	2,  // 81: muster.registry.v1.Snapshot.cluster:type_name -> muster.registry.v1.InitCluster
+	3,  // 82: muster.registry.v1.Snapshot.members:type_name -> muster.registry.v1.AdmitMember
+	37, // 83: muster.registry.v1.Snapshot.agents:type_name -> muster.registry.v1.Agent
+	38, // 84: muster.registry.v1.Snapshot.frameworks:type_name -> muster.registry.v1.Framework
+	52, // 85: muster.registry.v1.Snapshot.quotas:type_name -> mesos.v1.quota.QuotaConfig
+	53, // 86: muster.registry.v1.Snapshot.weights:type_name -> mesos.v1.WeightInfo
+	54, // 87: muster.registry.v1.Snapshot.maintenance_schedule:type_name -> mesos.v1.maintenance.Schedule
+	55, // 88: muster.registry.v1.Snapshot.machines_down:type_name -> mesos.v1.MachineID
+	6,  // 89: muster.registry.v1.Snapshot.tokens:type_name -> muster.registry.v1.Token
+	9,  // 90: muster.registry.v1.Snapshot.recovery:type_name -> muster.registry.v1.Recovery
+	10, // 91: muster.registry.v1.Snapshot.rotation:type_name -> muster.registry.v1.Rotation
+	15, // 92: muster.registry.v1.Snapshot.succession:type_name -> muster.registry.v1.Succession
+	39, // 93: muster.registry.v1.Snapshot.entries:type_name -> muster.registry.v1.Entry
+	42, // 94: muster.registry.v1.Snapshot.ended_frameworks:type_name -> muster.registry.v1.EndedFramework
+	43, // 95: muster.registry.v1.Snapshot.variables:type_name -> muster.registry.v1.Variable
+	41, // 96: muster.registry.v1.Snapshot.staged:type_name -> muster.registry.v1.StageEntries
+	97, // [97:97] is the sub-list for method output_type
+	97, // [97:97] is the sub-list for method input_type
+	97, // [97:97] is the sub-list for extension type_name
+	97, // [97:97] is the sub-list for extension extendee
+	0,  // [0:97] is the sub-list for field type_name
 }
 
 func init() { file_registry_registry_proto_init() }
@@ -4242,6 +4244,7 @@ func file_registry_registry_proto_init() {
 		(*Op_AdmitGroupFramework)(nil),
 		(*Op_UpdateFormat6Entries)(nil),
 		(*Op_UpdateFormat7Entries)(nil),
+		(*Op_UpdateFormat8Entries)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -1,7 +1,5 @@
 package registry
 
-import "muster/offers/registry/gate"
-
 // SecuredKey is the entry that marks a cluster as secured. It is stored with the users, because every node has a copy
 // of them. No user can have this name.
 const SecuredKey = "muster:secured"
@@ -11,12 +9,12 @@ const securedStore = "users" // acl.UsersStore
 // Secured reports whether the cluster requires credentials and TLS, and confines the members that cannot vote.
 func (s *State) Secured() bool { return s.Entry(securedStore, SecuredKey) != nil }
 
-// SecureOp returns the operation that secures a cluster. A release that would ignore the mark cannot apply it.
-func SecureOp() *Op { return UpdateEntriesOp(gate.V4, securedEntry()) }
+// SecureOp returns the operation that secures a cluster.
+func SecureOp() *Op { return UpdateEntriesOp(securedEntry()) }
 
 // Secures reports whether x is the SecureOp.
 func (x *Op) Secures() bool {
-	entries := x.GetUpdateFormat4Entries().GetEntries()
+	entries := x.UpdatedEntries()
 	return len(entries) == 1 && entries[0].GetStore() == securedStore && entries[0].GetKey() == SecuredKey
 }
 

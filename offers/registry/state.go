@@ -52,14 +52,14 @@ type State struct {
 	departed          int // number of unreachable and gone agents
 	frameworks        map[string]*Framework
 	removedFrameworks history
-	endedFrameworks   []*EndedFramework                 // most recently removed frameworks, oldest first
-	quotas            map[string]*quota.QuotaConfig     // quotas by role
-	weights           map[string]*mesos.WeightInfo      // weights by role
-	schedule          *maintenance.Schedule             // never nil
-	down              map[MachineKey]bool               // scheduled machines that are down
-	entries           map[string]map[string]storedEntry // by store and key; no store is empty
-	storeBytes        map[string]int64                  // see StoreBytes
-	staged            map[string][]*StageEntries        // incomplete multi-part updates, by store; see stageEntries
+	endedFrameworks   []*EndedFramework             // most recently removed frameworks, oldest first
+	quotas            map[string]*quota.QuotaConfig // quotas by role
+	weights           map[string]*mesos.WeightInfo  // weights by role
+	schedule          *maintenance.Schedule         // never nil
+	down              map[MachineKey]bool           // scheduled machines that are down
+	entries           map[string]map[string][]byte  // by store and key; no store is empty
+	storeBytes        map[string]int64              // see StoreBytes
+	staged            map[string][]*StageEntries    // incomplete multi-part updates, by store; see stageEntries
 	variables         map[VariableKey]*Variable
 	usageByPrincipal  map[string]variableUsage // number and size of variables, by principal
 	variableBytes     int                      // total size of all variables
@@ -81,7 +81,7 @@ func NewState() *State {
 		schedule:          &maintenance.Schedule{},
 		down:              map[MachineKey]bool{},
 		storeBytes:        map[string]int64{},
-		entries:           map[string]map[string]storedEntry{},
+		entries:           map[string]map[string][]byte{},
 		staged:            map[string][]*StageEntries{},
 		variables:         map[VariableKey]*Variable{},
 		usageByPrincipal:  map[string]variableUsage{},

@@ -9,7 +9,7 @@ import (
 )
 
 func TestStateRetainsEntryContentButNotItsMessage(t *testing.T) {
-	want := &Entry{Store: new("s"), Key: new("k"), Value: []byte{}, Format: new(int32(4))}
+	want := &Entry{Store: new("s"), Key: new("k"), Value: []byte{}}
 	s, e := NewState(), proto.CloneOf(want)
 	message := weak.Make(e)
 	s.putEntry(e)

@@ -18,8 +18,6 @@ func (x *Op) Subject() string {
 		return "update agent " + o.UpdateAgent.GetAgent().GetId().GetValue()
 	case *Op_AdmitFramework:
 		return "admit framework " + o.AdmitFramework.GetFramework().GetId().GetValue()
-	case *Op_AdmitGroupFramework:
-		return "admit framework " + o.AdmitGroupFramework.GetFramework().GetId().GetValue()
 	case *Op_UpdateFramework:
 		return "update framework " + o.UpdateFramework.GetFramework().GetId().GetValue()
 	case *Op_FrameworkDisconnected:

@@ -33,9 +33,9 @@ type Settings struct {
 
 	// Egress lists the destinations outside the cluster network that the group's tasks may connect to; see
 	// allowlist.Parse. A request without it keeps the stored list, because earlier clients drop the field.
-	Egress []string `json:"egress,omitempty" since:"5"`
+	Egress []string `json:"egress,omitempty"`
 	// Weight scales the group's fair share. A request without it keeps the stored one, and 1 is not stored.
-	Weight *float64 `json:"weight,omitempty" since:"6"`
+	Weight *float64 `json:"weight,omitempty"`
 }
 
 // Allowance lifts one restriction of a group.

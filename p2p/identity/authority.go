@@ -49,7 +49,7 @@ type authority struct {
 	Name      string    `json:"name"` // human-readable cluster name
 	PublicKey []byte    `json:"public_key"`
 	Created   time.Time `json:"created"`
-	Edition   int       `json:"edition,omitempty"` // see InitConfig
+	Edition   int       `json:"edition,omitempty"` // see EditionOf
 
 	// These fields are set only on CAs that were created by a rotation. See rotation.go.
 	Cluster string `json:"cluster,omitempty"`
@@ -66,9 +66,12 @@ func (a *authority) cluster() string {
 	return clusterID(digest(a.raw))
 }
 
+// lastEdition is the edition of every new cluster. It no longer changes, because all clusters have the same defaults.
+const lastEdition = 3
+
 // newAuthority creates the first CA of a new cluster.
 func newAuthority(cfg InitConfig, now time.Time) (certificate []byte, key ed25519.PrivateKey, err error) {
-	return mintAuthority(authority{Name: cfg.Cluster, Edition: cfg.Edition, Created: now.UTC().Truncate(time.Second)})
+	return mintAuthority(authority{Name: cfg.Cluster, Edition: lastEdition, Created: now.UTC().Truncate(time.Second)})
 }
 
 // mintAuthority generates a key for the CA described by a. It returns the self-signed CA certificate and the key.

@@ -72,7 +72,7 @@ func TestInstallRejectsExpiredCertificate(t *testing.T) {
 }
 
 func TestRotationKeepsTheEdition(t *testing.T) {
-	ca, key, err := newAuthority(InitConfig{Cluster: "c", Edition: 3}, time.Now())
+	ca, key, err := newAuthority(InitConfig{Cluster: "c"}, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,8 +12,6 @@ type InitConfig struct {
 	Cluster string // human-readable cluster name [muster]
 	Name    string // this node's name [the hostname]
 	Secured bool   // see Certificate.Secured
-	// Edition selects the defaults of the settings. The CA certificate has it, so a node knows it before its first start.
-	Edition int
 }
 
 // InitResult holds the credentials that Init created, which the caller must put in the replicated state. CAKey is not
@@ -62,13 +60,18 @@ func Init(dir string, cfg InitConfig) (*InitResult, error) {
 	return f, Install(dir, Membership{CACertificate: ca, Certificate: certificate})
 }
 
-// LoadEdition returns the edition of the cluster that the node in dir belongs to.
+// LoadEdition is EditionOf for the CA that the node in dir trusts.
 func LoadEdition(dir string) (int, error) {
 	m, err := readMembership(dir)
 	if err != nil {
 		return 0, err
 	}
-	ca, err := parseAuthority(m.CACertificate)
+	return EditionOf(m.CACertificate)
+}
+
+// EditionOf returns the edition in a CA certificate, from which package node/migrate tells how old a cluster is.
+func EditionOf(caCertificate []byte) (int, error) {
+	ca, err := parseAuthority(caCertificate)
 	if err != nil {
 		return 0, err
 	}

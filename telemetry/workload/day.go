@@ -28,11 +28,11 @@ type Day struct {
 	OOMLimit float64 `json:"oomLimit,omitempty"` // the memory limit that caused an OOM kill
 
 	// Also highest values. A node of 0.5.0 records none of them, and a leader of 0.5.0 drops them.
-	StarvedCPUs float64 `json:"starvedCpus,omitempty" since:"0"` // the request with which it had Contention
-	CappedCPUs  float64 `json:"cappedCpus,omitempty" since:"0"`  // the request, if the node also made it the limit
-	RereadMem   float64 `json:"rereadMem,omitempty" since:"0"`   // the memory with which it kept rereading files
-	NodeCPUs    float64 `json:"nodeCpus,omitempty" since:"0"`    // the capacity of its node
-	NodeMem     float64 `json:"nodeMem,omitempty" since:"0"`
+	StarvedCPUs float64 `json:"starvedCpus,omitempty"` // the request with which it had Contention
+	CappedCPUs  float64 `json:"cappedCpus,omitempty"`  // the request, if the node also made it the limit
+	RereadMem   float64 `json:"rereadMem,omitempty"`   // the memory with which it kept rereading files
+	NodeCPUs    float64 `json:"nodeCpus,omitempty"`    // the capacity of its node
+	NodeMem     float64 `json:"nodeMem,omitempty"`
 }
 
 func (d *Day) number() int64 { return d.From / secondsPerDay }

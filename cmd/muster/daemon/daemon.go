@@ -74,9 +74,6 @@ func runDaemon(c *cobra.Command, trials *trial.Daemon) error {
 	if errors.Is(err, identity.ErrNoIdentity) {
 		return fmt.Errorf("%s does not belong to a cluster yet: create one with `muster init%[2]s`, or join one with `muster join%[2]s TOKEN`", cfg.Dir, settings.NodeSelectionFlags(c))
 	}
-	if trials == nil { // otherwise runRestartable has done it
-		checkFiles(cfg.Dir)
-	}
 	unlock, err := lock.Dir(cfg.Dir)
 	if err != nil {
 		return err

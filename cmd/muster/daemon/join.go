@@ -16,7 +16,6 @@ import (
 	"muster/cmd/muster/settings"
 	"muster/node"
 	"muster/node/config"
-	"muster/node/versions"
 	"muster/offers/registry"
 	"muster/p2p/host"
 	"muster/p2p/identity"
@@ -124,11 +123,7 @@ func joinOrRefresh(c *cobra.Command, cfg *config.Config, token string, switching
 		return err
 	}
 	warnAboutRole(c, *cfg, member)
-	edition, err := identity.LoadEdition(cfg.IdentityDir())
-	if err != nil {
-		return err
-	}
-	if needsTLSNameLabel(cfg.Name, member.Role, edition) {
+	if needsTLSNameLabel(cfg.Name, member.Role) {
 		output.Notef(c, "In a secured cluster, HTTPS clients can reach this node by its name only if it has a label. "+
 			"Run this as an admin, and then start or restart its daemon:\n  muster node set %s --label tls-name=%[1]s", cfg.Name)
 	}
@@ -150,9 +145,8 @@ func startAdvice(c *cobra.Command) string {
 }
 
 // needsTLSNameLabel reports whether a secured cluster omits a member's own name from its certificate by default.
-func needsTLSNameLabel(name, role string, edition int) bool {
-	return versions.Edition(edition).Has(versions.ApprovedHostNames) && !registry.MayVote(role) &&
-		strings.Contains(name, ".") && net.ParseIP(name) == nil
+func needsTLSNameLabel(name, role string) bool {
+	return !registry.MayVote(role) && strings.Contains(name, ".") && net.ParseIP(name) == nil
 }
 
 // joinAndSave joins a cluster and saves the settings for the daemon. If the token is for a replacement, it changes cfg to

@@ -2,16 +2,15 @@ package daemon
 
 import "testing"
 
-func TestOnlyNewWorkersWithADomainNeedATLSNameLabel(t *testing.T) {
+func TestOnlyWorkersWithADomainNeedATLSNameLabel(t *testing.T) {
 	for _, test := range []struct {
 		name, role string
-		edition    int
 		want       bool
 	}{
-		{"w1.corp.example", "worker", 1, true}, {"w1.corp.example", "worker", 0, false},
-		{"w1.corp.example", "any", 1, false}, {"w1", "worker", 1, false}, {"192.0.2.1", "worker", 1, false},
+		{"w1.corp.example", "worker", true}, {"w1.corp.example", "any", false},
+		{"w1", "worker", false}, {"192.0.2.1", "worker", false},
 	} {
-		if got := needsTLSNameLabel(test.name, test.role, test.edition); got != test.want {
+		if got := needsTLSNameLabel(test.name, test.role); got != test.want {
 			t.Errorf("%+v: got %v", test, got)
 		}
 	}

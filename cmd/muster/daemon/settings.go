@@ -17,7 +17,14 @@ func readDaemonSettings(c *cobra.Command, trials *trial.Daemon) (config.Config, 
 	if trials != nil {
 		return settings.ReadWithStored(c, func(string) ([]byte, error) { return trials.Settings(), nil })
 	}
-	cfg, sources, err := settings.ReadWithStored(c, trial.ReadSettings)
+	// The configuration comes from a pipe, so runRestartable could not find the directory to prepare it.
+	cfg, sources, err := settings.ReadWithStored(c, func(dir string) ([]byte, error) {
+		checkFiles(dir)
+		if err := migrateFiles(dir); err != nil {
+			return nil, err
+		}
+		return trial.ReadSettings(dir)
+	})
 	sources.Preview = nil
 	return cfg, sources, err
 }

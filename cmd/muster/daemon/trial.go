@@ -19,7 +19,11 @@ import (
 	"muster/node/fleet/nodesettings"
 	"muster/node/fleet/trial"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
+
+var errSkippedRelease = fmt.Errorf("a running cluster can be upgraded to %[1]s only from %[2]s: upgrade all nodes to %[2]s "+
+	"first, or stop all daemons and install %[1]s by hand", gate.CurrentRelease, gate.PreviousRelease)
 
 // runRestartable calls run in the binary that the node was upgraded to, and restarts the process for staged changes.
 func runRestartable(c *cobra.Command, run func(*cobra.Command, *trial.Daemon) error) error {
@@ -42,8 +46,14 @@ func runRestartable(c *cobra.Command, run func(*cobra.Command, *trial.Daemon) er
 	if err != nil {
 		return err
 	}
+	if d.LimitOperationKind(registry.NewestKind()) < registry.PreviousKind() {
+		return errSkippedRelease // before anything is written that the running release could not read
+	}
 	if err := d.KeepPrevious(); err != nil {
 		log.Warn("failed to keep the previous binary for a later rollback", "err", err)
+	}
+	if err := migrateFiles(dir); err != nil {
+		return err
 	}
 	return d.Run(c.Context(), log, func(ctx context.Context) error {
 		c.SetContext(ctx)

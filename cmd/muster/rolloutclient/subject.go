@@ -80,7 +80,7 @@ func Summarize(r waves.Rollout) string {
 		return "there is no " + string(r.Kind)
 	}
 	text := fmt.Sprintf("%s: %s (%d of %d done", r.Target, r.State, len(r.Names(waves.Done, waves.Current)), len(r.Nodes))
-	for _, state := range []waves.State{waves.Failed, waves.Skipped, waves.Unsupported, waves.Offline} {
+	for _, state := range []waves.State{waves.Failed, waves.Skipped, waves.Offline} {
 		if n := len(r.Names(state)); n > 0 {
 			text += fmt.Sprintf(", %d %s", n, state)
 		}

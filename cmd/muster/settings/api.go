@@ -12,7 +12,7 @@ import (
 // apiPolicy says which sources other than the node itself may open its API to other machines.
 type apiPolicy struct {
 	unprotected error // why neither a profile nor the default may open it; nil if they may
-	byDefault   bool  // the cluster's default applies to this node
+	byDefault   bool  // the node opens it unless a setting says otherwise
 }
 
 // apiPolicyKeys are the settings that apiPolicyOf needs. None of them is storable.

@@ -47,8 +47,8 @@ func readAPI(t *testing.T, c *cobra.Command, stored profile.Values) (string, nod
 
 const anonymousReads = "--secrets /dev/null --authenticate-http-readonly off"
 
-func TestOnlyPossibleVotersOfNewSecuredClustersOpenTheirAPI(t *testing.T) {
-	current, old := identity.InitConfig{Secured: true, Edition: 3}, identity.InitConfig{Secured: true, Edition: 2}
+func TestOnlyPossibleVotersOfSecuredClustersOpenTheirAPI(t *testing.T) {
+	current := identity.InitConfig{Secured: true}
 	adopted := profile.Values{"api": {Text: config.OpenAPI, Profile: profile.Defaults}}
 	opened, closed := profile.Values{"api": {Text: config.OpenAPI, Profile: "p"}}, profile.Values{"api": {Text: config.LocalAPI, Profile: "p"}}
 	for name, tc := range map[string]struct {
@@ -64,11 +64,9 @@ func TestOnlyPossibleVotersOfNewSecuredClustersOpenTheirAPI(t *testing.T) {
 		"gateway":               {cluster: current, role: "gateway"},
 		"worker by its setting": {cluster: current, flags: "--role worker"},
 		"anonymous reads":       {cluster: current, flags: anonymousReads},
-		"unsecured":             {cluster: identity.InitConfig{Edition: 3}},
-		"upgraded":              {cluster: old},
-		"adopted":               {cluster: old, stored: adopted, open: true},
-		"adopted on a worker":   {cluster: old, role: "worker", stored: adopted},
-		"adopted but unsecured": {cluster: identity.InitConfig{Edition: 2}, stored: adopted},
+		"unsecured":             {cluster: identity.InitConfig{}},
+		"adopted on a worker":   {cluster: current, role: "worker", stored: adopted},
+		"adopted but unsecured": {cluster: identity.InitConfig{}, stored: adopted},
 		"opened worker":         {cluster: current, role: "worker", stored: opened, open: true},
 		"closed voter":          {cluster: current, stored: closed},
 		"closed by its flag":    {cluster: current, flags: "--api " + config.LocalAPI, stored: opened},
@@ -85,7 +83,7 @@ func TestOnlyPossibleVotersOfNewSecuredClustersOpenTheirAPI(t *testing.T) {
 }
 
 func TestVoterOpensItsAPIAfterTheClusterWasSecured(t *testing.T) {
-	c, node := newMember(t, identity.InitConfig{Edition: 3}, "", "")
+	c, node := newMember(t, identity.InitConfig{}, "", "")
 	if err := os.WriteFile(node.UsersFile()+".secured", nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -97,7 +95,7 @@ func TestVoterOpensItsAPIAfterTheClusterWasSecured(t *testing.T) {
 func TestProfileCannotOpenAnUnprotectedAPI(t *testing.T) {
 	stored := profile.Values{"api": {Text: "0.0.0.0:5050", Profile: "p"}}
 	for want, flags := range map[string]string{"not secured": "", "without credentials": anonymousReads} {
-		c, _ := newMember(t, identity.InitConfig{Secured: flags != "", Edition: 3}, "", flags)
+		c, _ := newMember(t, identity.InitConfig{Secured: flags != ""}, "", flags)
 		got, sources := readAPI(t, c, stored)
 		if _, err := sources.Preview(stored); got != config.LocalAPI || err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %s and the preview's error %v, want loopback and %q", got, err, want)

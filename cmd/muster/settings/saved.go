@@ -21,12 +21,9 @@ import (
 // which a service manager starts without flags.
 type Saved map[string]string
 
-// savedFile is in the identity directory, so that the settings are deleted when the node leaves its cluster.
-func savedFile(cfg config.Config) string { return filepath.Join(cfg.IdentityDir(), "settings.json") }
-
 // readSaved returns the node's saved settings. A user who may not read the node's identity gets none.
 func readSaved(cfg config.Config) (Saved, error) {
-	text, err := os.ReadFile(savedFile(cfg))
+	text, err := os.ReadFile(cfg.SavedSettingsFile())
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
 		return Saved{}, nil
 	}
@@ -35,7 +32,7 @@ func readSaved(cfg config.Config) (Saved, error) {
 	}
 	var saved Saved
 	if err := json.Unmarshal(text, &saved); err != nil {
-		return nil, fmt.Errorf("%s: %w: correct or delete the file", savedFile(cfg), err)
+		return nil, fmt.Errorf("%s: %w: correct or delete the file", cfg.SavedSettingsFile(), err)
 	} else if saved == nil { // the file contains null
 		saved = Saved{}
 	}
@@ -162,5 +159,5 @@ func (s Saved) writeFile(cfg config.Config) error {
 	if err != nil {
 		return err
 	}
-	return durable.WriteWithCopy(savedFile(cfg), append(text, '\n'), 0o600)
+	return durable.WriteWithCopy(cfg.SavedSettingsFile(), append(text, '\n'), 0o600)
 }

@@ -36,11 +36,11 @@ func TestSavedSettingsHaveTheLowestPrecedence(t *testing.T) {
 		t.Errorf("got %+v, %v", cfg, err)
 	}
 	for _, damaged := range []string{"{", `{"mesh_port": "many"}`} {
-		if err := os.WriteFile(savedFile(node), []byte(damaged), 0o600); err != nil {
+		if err := os.WriteFile(node.SavedSettingsFile(), []byte(damaged), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		_, _, err := read(t, "muster.yaml", "dir: "+node.Dir)
-		if err == nil || !strings.Contains(err.Error(), savedFile(node)) {
+		if err == nil || !strings.Contains(err.Error(), node.SavedSettingsFile()) {
 			t.Errorf("%s: got %v, want an error that names the file", damaged, err)
 		}
 	}

@@ -126,7 +126,7 @@ func ReadSubset(c *cobra.Command, keys ...string) (config.Config, error) {
 	if err != nil {
 		output.Notef(c, "muster: warning: %v", err)
 	}
-	return merge(c, []source{{savedFile(node), saved}, fromFile}, keys...)
+	return merge(c, []source{{node.SavedSettingsFile(), saved}, fromFile}, keys...)
 }
 
 // ReadDir returns the node directory. It ignores all other settings, which may be meant for a newer release.

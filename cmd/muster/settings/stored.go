@@ -14,8 +14,6 @@ import (
 	"muster/node/fleet/nodesettings"
 	"muster/node/fleet/profile"
 	"muster/node/fleet/trial"
-	"muster/node/versions"
-	"muster/p2p/identity"
 )
 
 // ReadWithStored is like Read, but gets the settings from the cluster by calling readStored with the node directory.
@@ -106,33 +104,30 @@ func resolve(c *cobra.Command, file source, stored profile.Values) (cfg config.C
 	if cfg, err = merge(c, []source{file}, "dir"); err != nil {
 		return cfg, nil, err
 	}
-	saved := source{name: savedFile(cfg)}
+	saved := source{name: cfg.SavedSettingsFile()}
 	if saved.values, err = readSaved(cfg); err != nil {
 		return cfg, nil, err
 	}
-	// Without a readable membership no daemon starts, and the commands that create or repair one need the settings.
-	edition, _ := identity.LoadEdition(cfg.IdentityDir())
-	defaults := source{"the cluster's defaults", versions.Edition(edition).SettingsSince(0)}
 	ownKeys := append([]string{"locked_settings", "no_upgrades", "release_keys"}, apiPolicyKeys...)
 	if cfg, err = merge(c, []source{saved, file}, ownKeys...); err != nil {
 		return cfg, nil, err
 	}
 	api := apiPolicyOf(cfg)
 	var ignoredAPI error
+	defaults := source{"the defaults of the node's role", map[string]string{}}
+	if api.byDefault {
+		defaults.values["api"] = config.OpenAPI
+	}
 	sources := []source{defaults, saved}
 	for key, v := range stored {
 		switch {
-		case !config.IsStorable(key) || cfg.IsLocked(key):
-		case v.Profile == profile.Defaults:
-			defaults.values[key] = v.Text
+		case !config.IsStorable(key) || cfg.IsLocked(key) || v.Profile == profile.Defaults:
+			continue
 		case key == "api" && !config.IsLoopback(v.Text) && api.unprotected != nil:
 			ignoredAPI = api.unprotected
 		default:
 			sources = append(sources, source{"profile " + v.Profile, map[string]string{key: v.Text}})
 		}
-	}
-	if !api.byDefault {
-		delete(defaults.values, "api")
 	}
 	sources = append(sources, file)
 	for _, s := range config.Settings() {

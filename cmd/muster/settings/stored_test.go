@@ -14,7 +14,6 @@ import (
 	"muster/node/config"
 	"muster/node/fleet/nodesettings"
 	"muster/node/fleet/profile"
-	"muster/node/versions"
 	"muster/p2p/identity"
 )
 
@@ -93,42 +92,24 @@ func TestStoredIngressIsIgnoredIfItsFilesAreMissing(t *testing.T) {
 	}
 }
 
-func TestOnlyNewClustersOversubscribeByDefault(t *testing.T) {
-	for _, tc := range []struct {
-		edition int
-		stored  profile.Values
-		want    string
-	}{
-		{0, nil, "off"},
-		{1, nil, "auto"},
-		{1, profile.Values{"oversubscription": {Text: "off"}}, "off"},
-	} {
-		node, c := config.Config{Dir: t.TempDir()}, &cobra.Command{}
-		AddAllFlags(c)
-		_, err := identity.Init(node.IdentityDir(), identity.InitConfig{Name: "a", Edition: tc.edition})
-		if err := errors.Join(err, c.ParseFlags([]string{"--dir", node.Dir})); err != nil {
-			t.Fatal(err)
-		}
-		cfg, _, err := ReadWithStored(c, func(string) ([]byte, error) { return json.Marshal(nodesettings.Stored{Values: tc.stored}) })
-		if err != nil || cfg.Oversubscription != tc.want || cfg.SeparateRevocable != (tc.edition > 0) {
-			t.Errorf("%+v: got %q and %v, %v", tc, cfg.Oversubscription, cfg.SeparateRevocable, err)
+func TestBoolThatIsOnByDefaultCanBeTurnedOff(t *testing.T) {
+	for text, want := range map[string]bool{"": true, "container_ipv6: ''": true, "container_ipv6: false": false} {
+		if cfg, _, err := read(t, "muster.yaml", text); err != nil || cfg.ContainerIPv6 != want {
+			t.Errorf("%q: got %v, %v, want %v", text, cfg.ContainerIPv6, err, want)
 		}
 	}
 }
 
-func TestSavedFlagsOverrideAdoptedDefaults(t *testing.T) {
-	node, c := config.Config{Dir: t.TempDir()}, &cobra.Command{}
-	AddAllFlags(c)
-	_, err := identity.Init(node.IdentityDir(), identity.InitConfig{Name: "a"})
-	err = errors.Join(err, os.WriteFile(savedFile(node), []byte(`{"oversubscription": "off"}`), 0o600))
-	if err := errors.Join(err, c.ParseFlags([]string{"--dir", node.Dir})); err != nil {
+// A leader of 0.7.0 sends adopted defaults like a profile, but they must not override a saved flag.
+func TestAdoptedDefaultsAreIgnored(t *testing.T) {
+	c, node := newMember(t, identity.InitConfig{}, "", "")
+	if err := os.WriteFile(node.SavedSettingsFile(), []byte(`{"oversubscription": "off"}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	stored := nodesettings.Stored{Values: profile.Values{}}
-	stored.Values.AddDefaults(versions.Current().Edition.SettingsSince(0))
+	stored := nodesettings.Stored{Values: profile.Values{"oversubscription": {Text: "auto", Profile: profile.Defaults}}}
 	cfg, sources, err := ReadWithStored(c, func(string) ([]byte, error) { return json.Marshal(stored) })
-	if err != nil || cfg.Oversubscription != "off" || !cfg.SeparateRevocable {
-		t.Errorf("got %q and %v, %v", cfg.Oversubscription, cfg.SeparateRevocable, err)
+	if err != nil || cfg.Oversubscription != "off" {
+		t.Errorf("got %q, %v", cfg.Oversubscription, err)
 	}
 	for _, s := range sources.Settings {
 		if s.Overrides != "" {

@@ -1,12 +1,10 @@
 package upgrade
 
 import (
-	"errors"
 	"net/http"
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/rolloutclient"
 	"muster/node/client"
@@ -17,9 +15,6 @@ import (
 
 func send(c *cobra.Command, nodes *client.Client, method, suffix string, body any) (s release.Status, err error) {
 	err = nodes.SendJSON(c.Context(), method, release.Path+suffix, body, &s)
-	if cli.HasStatus(err, http.StatusNotFound) {
-		err = errors.New("the leader or the contacted node runs a release without `muster upgrade`: upgrade it by hand")
-	}
 	return s, err
 }
 
@@ -54,12 +49,8 @@ func sendAction(c *cobra.Command, nodes *client.Client, action waves.Action, s s
 		"canceled the upgrade; upgraded nodes keep the release, and restarting nodes finish")
 }
 
-// firstWithFinish is earlier than all versions that have `muster upgrade finish`, and later than the others.
-const firstWithFinish = "0.6.0-0"
-
 func needsFinish(s release.Status) bool {
-	return s.State.IsFinished() && s.Count(release.Upgraded) > 0 && s.Selector.IsZero() && !s.Rollback && !s.Finished &&
-		release.IsNewer(s.Version, firstWithFinish)
+	return s.State.IsFinished() && s.Count(release.Upgraded) > 0 && s.Selector.IsZero() && !s.Rollback && !s.Finished
 }
 
 func reportOf(s release.Status) rolloutclient.Report {
@@ -81,9 +72,6 @@ func reportOf(s release.Status) rolloutclient.Report {
 			n.State = "rolled back"
 		}
 		r.Nodes, rows = append(r.Nodes, shared), append(rows, []string{n.Name, n.Version, string(n.State), n.Reason})
-	}
-	if r.State == waves.Running && len(r.Names(waves.Failed)) > r.Policy.MaxFailures {
-		r.State = waves.Stopped // a leader of an earlier release waits forever for an overdue node
 	}
 	return rolloutclient.Report{Rollout: r, JSON: s, Print: func(out *output.Printer, brief bool) {
 		if out.Line("%s", rolloutclient.Summarize(r)); !brief && rows != nil {

@@ -62,13 +62,12 @@ func Command() *cobra.Command {
 func (o *startOptions) start(c *cobra.Command, nodes *client.Client, files []string) error {
 	request := o.request
 	policy, _, err := rolloutclient.PolicyOf(c)
-	request.WaveSize, policy.WaveSize = policy.WaveSize, 0 // earlier releases know this field
-	if request.Rollout = policy; err == nil && !policy.IsZero() {
-		_, err = rolloutclient.List(c, nodes)
-	}
 	if err != nil {
 		return err
 	}
+	request.Rollout = policy
+	request.WaveSize = policy.WaveSize // the request has a field of its own for that
+	request.Rollout.WaveSize = 0
 	request.HealthTimeout = int(math.Ceil(o.healthTimeout.Seconds()))
 	var images []v1.Image
 	for _, file := range files {
@@ -78,12 +77,11 @@ func (o *startOptions) start(c *cobra.Command, nodes *client.Client, files []str
 		}
 		request.Tarballs, images = append(request.Tarballs, t), append(images, img)
 	}
-	// An earlier release would reject the dry run with a misleading message.
 	previous, err := send(c, nodes, http.MethodGet, "", nil)
 	if err != nil {
 		return err
 	}
-	status, err := dryRun(c, nodes, &request)
+	status, err := send(c, nodes, http.MethodPut, "?dryRun=true", request)
 	if err != nil {
 		return err
 	}
@@ -104,19 +102,6 @@ func (o *startOptions) start(c *cobra.Command, nodes *client.Client, files []str
 		return err
 	}
 	return Subject().Follow(c, nodes)
-}
-
-// dryRun checks a request. It removes the signatures if the leader's release does not know them.
-func dryRun(c *cobra.Command, nodes *client.Client, request *release.Request) (release.Status, error) {
-	status, err := send(c, nodes, http.MethodPut, "?dryRun=true", request)
-	if err == nil || !strings.Contains(err.Error(), `unknown field "signature"`) {
-		return status, err
-	}
-	output.Notef(c, "warning: the leader's release does not support signatures, so nodes with release_keys will not upgrade")
-	for i := range request.Tarballs {
-		request.Tarballs[i].Signature = ""
-	}
-	return send(c, nodes, http.MethodPut, "?dryRun=true", request)
 }
 
 // readSignature returns "" if a tarball has no signature file.

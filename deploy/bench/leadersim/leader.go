@@ -176,7 +176,7 @@ func (l *leader) commit(op *registry.Op) {
 
 func (l *leader) store(entries []*registry.Entry) {
 	if len(entries) > 0 {
-		l.commit(registry.UpdateEntriesOp(registry.FormatOfEntries(entries...), entries...))
+		l.commit(registry.UpdateEntriesOp(entries...))
 	}
 }
 

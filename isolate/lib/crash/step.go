@@ -39,6 +39,9 @@ func Prepared(what string) Step { return Step(beforeSteps + what) }
 // CleanedUp returns the crash point after the Cleanup call of the named isolate.Step.
 func CleanedUp(what string) Step { return Step(afterCleanup + what) }
 
+// Migrated returns the crash point after a step of package node/migrate.
+func Migrated(step string) Step { return Step("migrated " + step) }
+
 // Crash points in the shim.
 const (
 	ShimLocked         Step = "shim: holds the container"

@@ -27,7 +27,7 @@ import (
 //	         or jsonfile (inline, or a file name that is kept as it is)
 //	list     the separator, if the value is a list
 //	enum     the valid values, which editors offer; the struct's package validates them
-//	default  the value to use if the field is unset
+//	default  the value to use if the field is unset; a bool gets it only from Set, because false is a value too
 //	unset    a description of the behavior when unset, if no value expresses it
 //	zero     the value to use for an explicit 0, which would otherwise mean unset
 //	example  an example value, for error messages and for {} in help
@@ -114,7 +114,9 @@ func quoted(value string) string {
 func (s Setting) Value(config any) any { return s.of(config).Interface() }
 
 // IsUnset reports whether the setting is unset in config, so that its default applies.
-func (s Setting) IsUnset(config any) bool { return s.of(config).IsZero() }
+func (s Setting) IsUnset(config any) bool { return s.of(config).IsZero() && !s.isBoolWithDefault() }
+
+func (s Setting) isBoolWithDefault() bool { return s.typ.Kind() == reflect.Bool && s.Default != "" }
 
 func (s Setting) of(config any) reflect.Value {
 	return reflect.ValueOf(config).Elem().FieldByIndex(s.field)
@@ -123,7 +125,11 @@ func (s Setting) of(config any) reflect.Value {
 // Set parses text into config, which is a pointer to the struct that declares the setting. Empty text unsets the
 // setting. The error does not include the setting's name.
 func (s Setting) Set(config any, text string) error {
-	if text = strings.TrimSpace(text); text == "" {
+	text = strings.TrimSpace(text)
+	if text == "" && s.isBoolWithDefault() {
+		text = s.Default
+	}
+	if text == "" {
 		s.of(config).SetZero()
 		return nil
 	}

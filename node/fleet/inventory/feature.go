@@ -17,7 +17,6 @@ import (
 	"muster/node/replacement"
 	"muster/offers/extension/pool"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 const (
@@ -50,8 +49,7 @@ type Feature struct {
 // New returns the feature.
 func New(cfg Config) *Feature {
 	return &Feature{
-		// Earlier releases replicate this store without reading it. A newer format would end the option to downgrade.
-		cfg: cfg, table: feature.NewTable[nodetable.Machine](cfg.Terms, "inventory", gate.V0),
+		cfg: cfg, table: feature.NewTable[nodetable.Machine](cfg.Terms, "inventory"),
 		perNode: feature.MemberLimit{Interval: time.Minute, Burst: 10},
 	}
 }
@@ -155,7 +153,7 @@ func (f *Feature) collect(ctx context.Context) *nodetable.Facts {
 	case f.cfg.Term() == 0:
 		err = feature.ErrNoLeader
 	default:
-		err = errors.New("the leader is starting, or runs an earlier release")
+		err = errors.New("the leader is starting")
 	}
 	if err != nil {
 		facts.Err = fmt.Errorf("the health of services is unknown: %w", err)

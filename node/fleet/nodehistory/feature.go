@@ -11,7 +11,6 @@ import (
 	"muster/node/apitypes"
 	"muster/node/feature"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 const (
@@ -37,8 +36,7 @@ type Feature struct {
 
 // New returns the feature.
 func New(cfg Config) *Feature {
-	// Earlier releases replicate this store without reading it.
-	return &Feature{cfg: cfg, table: feature.NewTable[record](cfg.Terms, "node-history", gate.V0)}
+	return &Feature{cfg: cfg, table: feature.NewTable[record](cfg.Terms, "node-history")}
 }
 
 // Routes implements feature.Feature.

@@ -19,7 +19,7 @@ type Observation struct {
 	Alive    bool
 	LastSeen time.Time
 	Started  time.Time // of the daemon, by the node's clock
-	Boot     string    // identifies the boot of the machine; empty for earlier releases
+	Boot     string    // identifies the boot of the machine
 	Version  string
 }
 

@@ -8,7 +8,6 @@ import (
 	"muster/node/config"
 	"muster/node/feature"
 	"muster/node/fleet/profile"
-	"muster/node/versions"
 	"muster/offers/registry"
 	"muster/p2p/directory"
 )
@@ -25,7 +24,7 @@ func NameClusterOp(name string) (*registry.Op, error) {
 		return nil, err
 	}
 	entry := &registry.Entry{Store: new(profilesStore), Key: new(nameProfile), Value: value}
-	return registry.UpdateEntriesOp(versions.FormatOfSetting(profile.NameKey), entry), nil
+	return registry.UpdateEntriesOp(entry), nil
 }
 
 // MayRenameCluster reports whether an operation can change the result of ClusterNames.

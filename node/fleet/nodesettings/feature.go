@@ -13,8 +13,7 @@ import (
 	"muster/node/fleet/selector"
 	"muster/node/fleet/waves"
 	"muster/node/frameworks/definition"
-	"muster/node/versions"
-	"muster/offers/registry/gate"
+	"muster/offers/registry"
 )
 
 // Label is the key under which a node publishes Receiver.Revision in the directory.
@@ -22,10 +21,10 @@ const Label = rollout.RevisionLabel
 
 // Config connects the leader's part to its node. All fields are required.
 type Config struct {
-	Terms    *feature.Terms
-	Client   feature.Client
-	Rollouts *rollout.Coordinator
-	Version  versions.Cluster // supplies the adopted defaults
+	Terms           *feature.Terms
+	Client          feature.Client
+	Rollouts        *rollout.Coordinator
+	AdoptedSettings func(*registry.State) map[string]string // see migrate.AdoptedSettings
 	// AssignMembers is the method of membership.Leader.
 	AssignMembers func(context.Context, map[string]bool, apitypes.AssignmentChange) ([]apitypes.MemberInfo, error)
 	// CheckNewLabelKeys is the method of membership.Leader.
@@ -51,10 +50,10 @@ type Feature struct {
 func New(cfg Config) *Feature {
 	return &Feature{
 		cfg:     cfg,
-		history: feature.NewTable[history](cfg.Terms, "settings-history", gate.V4).Encrypted(feature.Essential, redactHistory),
-		profiles: feature.NewTable[profile.Profile](cfg.Terms, profilesStore, gate.V4).
+		history: feature.NewTable[history](cfg.Terms, "settings-history").Encrypted(feature.Essential, redactHistory),
+		profiles: feature.NewTable[profile.Profile](cfg.Terms, profilesStore).
 			Encrypted(feature.Essential, redactProfile),
-		records: feature.NewTable[profile.Record](cfg.Terms, "settings-nodes", gate.V4).
+		records: feature.NewTable[profile.Record](cfg.Terms, "settings-nodes").
 			Encrypted(feature.Expendable, redactFailure),
 	}
 }

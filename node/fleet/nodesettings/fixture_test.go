@@ -20,9 +20,7 @@ import (
 	"muster/node/fleet/rollout"
 	"muster/node/fleet/trial"
 	"muster/node/fleet/waves"
-	"muster/node/versions"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // world is a leader "a" and the workers "b" to "e", in virtual time.
@@ -47,7 +45,7 @@ type fakeNode struct {
 	dropsOrders, losesContact          bool
 	status                             trial.Status
 	values                             profile.Values
-	format                             gate.Format // 0 if the leader has no record
+	outdated                           bool
 }
 
 func simulate(t *testing.T, test func(*world)) {
@@ -64,7 +62,7 @@ func simulate(t *testing.T, test func(*world)) {
 		}
 		terms, discard := featuretest.Terms(log), slog.New(slog.DiscardHandler)
 		c := rollout.New(rollout.Config{Terms: terms, Cluster: w, Log: discard})
-		w.feature = New(Config{Terms: terms, Client: w, Rollouts: c, Version: versions.Cluster{Read: terms.Read}, Log: discard})
+		w.feature = New(Config{Terms: terms, Client: w, Rollouts: c, AdoptedSettings: noneAdopted, Log: discard})
 		c.Register(w.feature)
 		w.endTerm = func() {}
 		w.failOver()
@@ -72,6 +70,8 @@ func simulate(t *testing.T, test func(*world)) {
 		test(w)
 	})
 }
+
+func noneAdopted(*registry.State) map[string]string { return nil }
 
 func preview(values profile.Values) (config.Config, error) {
 	cfg := config.Config{Dir: "."}
@@ -120,6 +120,7 @@ func (w *world) Changed() <-chan struct{} {
 
 func (w *world) Facts() (f rollout.Facts) {
 	members := w.feature.members()
+	w.feature.cfg.Terms.Read(func(s *registry.State) { f.Operations = s.NewestAppliedKind() })
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, member := range members {
@@ -130,9 +131,7 @@ func (w *world) Facts() (f rollout.Facts) {
 		} else if n.votes {
 			m.Role = waves.Voter
 		}
-		if n.format != 0 {
-			m.Version, m.Format = "known", n.format
-		}
+		m.Outdated = n.outdated
 		if !n.old {
 			m.Revision = n.Revision()
 		}

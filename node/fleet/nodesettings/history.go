@@ -22,8 +22,7 @@ const historyKey = "previous"
 // history holds the profiles to which a rollback returns: those from before the edits of the current rollout.
 type history struct {
 	Profiles map[string]profile.Profile `json:"profiles"`
-	// Successor is the digest of the profiles after the last edit. A leader of an earlier release keeps no history, so
-	// its edits make this one invalid.
+	// Successor is the digest of the profiles after the last edit. The history is invalid for any other profiles.
 	Successor string `json:"successor"`
 	Rollout   string `json:"rollout,omitempty"` // see rolloutID
 }
@@ -36,10 +35,10 @@ func (p *progress) rolloutID() string {
 	return p.id
 }
 
-// digestOf covers the adopted defaults too, so that an adoption starts a rollout that cannot be rolled back.
+// digestOf covers the adopted defaults as 0.7.0 does, so that a rollout keeps its identity under either leader.
 func (f *Feature) digestOf(profiles *feature.Tx[profile.Profile]) string {
 	text := fmt.Appendf(nil, "%q", profiles.Encoded()) // fmt sorts the keys
-	if defaults := f.cfg.Version.AdoptedSettings(); len(defaults) > 0 {
+	if defaults := f.adoptedSettings(); len(defaults) > 0 {
 		text = fmt.Appendf(text, "%q", defaults)
 	}
 	return fmt.Sprintf("%.8x", sha256.Sum256(text))

@@ -13,9 +13,7 @@ import (
 	"muster/node/feature"
 	"muster/node/fleet/profile"
 	"muster/node/fleet/selector"
-	"muster/node/versions"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 func (f *Feature) serveList(*http.Request) (any, error) {
@@ -77,9 +75,6 @@ func (f *Feature) editProfile(r *http.Request, edit func(p *profile.Profile, exi
 		if err := checkClusterNames(tx, p); err != nil {
 			return err
 		}
-		if err := f.requireFormat(tx, p); err != nil {
-			return err
-		}
 		if err := f.checkOpensAPI(p); err != nil {
 			return err
 		}
@@ -94,19 +89,6 @@ func (f *Feature) editProfile(r *http.Request, edit func(p *profile.Profile, exi
 		return nil
 	})
 	return f.selection(p.Selector), err
-}
-
-// requireFormat checks the format itself, so that a dry run fails too.
-func (f *Feature) requireFormat(tx *feature.Tx[profile.Profile], p profile.Profile) error {
-	var permitted gate.Format
-	f.cfg.Terms.Read(func(s *registry.State) { permitted = f.cfg.Version.Format(s.NewestAppliedKind()) })
-	for key := range p.Values {
-		format := versions.FormatOfSetting(key)
-		if tx.RequireFormat(format); format > permitted {
-			return feature.Errorf(http.StatusConflict, "%s: a profile cannot set this yet: %v", key, registry.WhyUnavailable(format))
-		}
-	}
-	return nil
 }
 
 // checkOpensAPI rejects a profile that would let other machines call an API without TLS.

@@ -15,8 +15,7 @@ import (
 	"muster/node/fleet/rollout"
 	"muster/node/fleet/trial"
 	"muster/node/fleet/waves"
-	"muster/node/versions"
-	"muster/offers/registry/gate"
+	"muster/offers/registry"
 )
 
 // progress implements rollout.Progress.
@@ -47,13 +46,13 @@ func (f *Feature) load(tx *rollout.Tx) (*progress, error) {
 	// Redacted profiles would look like a new change, and an edit or a rollback would copy them between the tables.
 	tx.Freeze(waves.Settings, cmp.Or(f.profiles.In(tx.Batch).Locked(), f.history.In(tx.Batch).Locked()))
 	p := &progress{f, tx, byName, f.digestOf(f.profiles.In(tx.Batch)), previous, map[string]profile.Node{}, false}
-	sorted, defaults := profile.Sorted(byName), f.cfg.Version.AdoptedSettings()
+	sorted, defaults := profile.Sorted(byName), f.adoptedSettings()
 	p.used = len(byName)+len(records)+len(defaults) > 0 || previous.Successor != ""
 	for _, m := range tx.Facts().Members {
 		n := profile.Node{
 			Node: m.Node, Record: records[m.Peer], Wanted: profile.Merge(sorted, m.Node), Online: m.Alive, Running: m.Revision,
 		}
-		n.Wanted.AddDefaults(defaultsFor(m, defaults))
+		n.Wanted = withAdoptedDefaults(n, defaults, m.Outdated)
 		if p.nodes[m.Peer] = n; n.ClearObsoleteFailure() {
 			p.put(n)
 		}
@@ -66,17 +65,23 @@ func (f *Feature) load(tx *rollout.Tx) (*progress, error) {
 	return p, nil
 }
 
-// defaultsFor returns the adopted defaults that a member's release can apply.
-func defaultsFor(m rollout.Member, defaults map[string]string) map[string]string {
-	if m.Version == "" {
-		return defaults
+func (f *Feature) adoptedSettings() (adopted map[string]string) {
+	f.cfg.Terms.Read(func(s *registry.State) { adopted = f.cfg.AdoptedSettings(s) })
+	return adopted
+}
+
+// withAdoptedDefaults returns a node's wanted values. A node of 0.7.0 also needs the adopted defaults. An upgraded one
+// keeps them until its next change, because removing them would only restart its daemon.
+func withAdoptedDefaults(n profile.Node, defaults map[string]string, outdated bool) profile.Values {
+	if len(defaults) == 0 {
+		return n.Wanted
 	}
-	if m.Format < gate.V6 { // it would let them override the node's saved flags
-		return nil
+	with := maps.Clone(n.Wanted)
+	with.AddDefaults(defaults)
+	if digest := with.Digest(); outdated || digest == n.Applied.Digest || digest == n.Attempt.Digest {
+		return with
 	}
-	known := maps.Clone(defaults)
-	maps.DeleteFunc(known, func(key, _ string) bool { return versions.FormatOfSetting(key) > m.Format })
-	return known
+	return n.Wanted
 }
 
 func (p *progress) put(n profile.Node) {

@@ -9,12 +9,9 @@ import (
 	"time"
 
 	"muster/node/agent/state"
-	"muster/node/config"
 	"muster/node/fleet/profile"
-	"muster/node/fleet/rollout"
 	"muster/node/fleet/waves"
 	"muster/node/problems"
-	"muster/node/versions"
 	"muster/offers/mesos"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
@@ -89,15 +86,12 @@ func TestEditDuringRolloutStartsWithOneNodeAgain(t *testing.T) {
 	})
 }
 
-func TestOfflineAndOlderNodesCatchUp(t *testing.T) {
+func TestOfflineNodeCatchesUp(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.edit("b", func(n *fakeNode) { n.offline = true })
-		w.edit("c", func(n *fakeNode) { n.old = true })
 		w.setZone("z")
-		w.expect(3, "b:offline c:unsupported")
+		w.expect(4, "b:offline")
 		w.edit("b", func(n *fakeNode) { n.offline = false })
-		w.expect(1, "c:unsupported")
-		w.edit("c", func(n *fakeNode) { n.old = false })
 		w.expect(1, "")
 	})
 }
@@ -234,19 +228,10 @@ func TestRestoredAttemptKeepsNewerSettings(t *testing.T) {
 func TestEditsJoinUnfinishedRolloutAndRollBackTogether(t *testing.T) {
 	simulate(t, func(w *world) {
 		const waiting = "a:pending c:pending d:pending e:pending"
-		expectFormat := func(want gate.Format) {
-			w.feature.cfg.Terms.Read(func(s *registry.State) {
-				if got := registry.FormatOfKind(s.NewestAppliedKind()); got != want {
-					w.Errorf("the cluster needs format %d, want %d", got, want)
-				}
-			})
-		}
 		w.setZone("good")
 		w.expect(5, "")
-		expectFormat(gate.V4)
 		w.call("PUT", `/profiles/p?rollout={"waves":[{"percent":20,"manual":true}]}`, `{"values": {"zone": "bad"}}`)
 		w.expect(1, waiting)
-		expectFormat(gate.V5)
 		w.setZone("worse")
 		w.expect(1, waiting)
 		w.check(cmp.Or(w.act(waves.Cancel), w.act(waves.Promote)))
@@ -325,55 +310,42 @@ func TestAdminStoresTaskPrivileges(t *testing.T) {
 	})
 }
 
-func TestAdoptedDefaultsReachOnlyNodesThatRankThemLast(t *testing.T) {
+func TestAdoptedDefaultsReachThePreviousReleaseAndRestartNoOtherNode(t *testing.T) {
 	simulate(t, func(w *world) {
-		w.call("PUT", "/profiles/p", `{"selector": {"nodes": ["c"]}, "values": {"oversubscription": "off"}}`)
-		w.edit("b", func(n *fakeNode) { n.format = gate.V5 })
-		w.edit("c", func(n *fakeNode) { n.format = gate.V6 })
-		advance(10 * time.Minute)
-		edition := &registry.Entry{Store: new(registry.VersionStore), Key: new(versions.EditionKey), Value: []byte("1")}
-		w.check(w.feature.cfg.Terms.Current().Commit(w.Context(), registry.UpdateEntriesOp(gate.V6, edition)))
-		w.failOver()
-		advance(10 * time.Minute)
-		for name, want := range map[string]profile.Value{
-			"b": {}, "c": {Text: "off", Profile: "p"}, "d": {Text: "auto", Profile: profile.Defaults},
-		} {
+		expectDefault := func(name string, want bool) {
 			w.edit(name, func(n *fakeNode) {
-				if got := n.values["oversubscription"]; got != want {
-					w.Errorf("%s has %+v, want %+v", name, got, want)
+				if _, got := n.values["oversubscription"]; got != want {
+					w.Errorf("%s has %+v", name, n.values)
 				}
 			})
 		}
-		if w.act(waves.Rollback) == nil {
-			w.Error("a rollback of the adoption would undo the earlier edit of a profile")
+		w.endTerm()
+		w.feature.cfg.AdoptedSettings = func(*registry.State) map[string]string {
+			return map[string]string{"oversubscription": "auto"}
 		}
+		w.edit("b", func(n *fakeNode) { n.outdated = true })
+		w.failOver()
+		w.expect(1, "")
+		expectDefault("b", true)
+		expectDefault("c", false)
+
+		w.edit("b", func(n *fakeNode) { n.outdated = false })
+		w.failOver()
+		w.expect(0, "")
+		w.setZone("z")
+		w.expect(5, "")
+		expectDefault("b", false)
 	})
 }
 
-func TestAdoptableDefaultsAreStorable(t *testing.T) {
-	if err := config.ValidateStored(versions.Current().Edition.SettingsSince(0)); err != nil {
-		t.Error(err)
-	}
-}
-
-func TestNewSettingIsStoredOnlyOnceUpgradeIsFinished(t *testing.T) {
+func TestNodeThatMissedAFinishedUpgradeGetsSettingsOnlyAfterIt(t *testing.T) {
 	simulate(t, func(w *world) {
-		const path, body = profile.ProfilesPath + "/p", `{"values": {"dns": "192.168.1.2"}}`
-		for _, query := range []string{"?dryRun=true", ""} {
-			_, err := serve(w.feature.Routes(), "PUT", path+query, body)
-			if err == nil || !strings.Contains(err.Error(), "muster upgrade finish") {
-				w.Errorf("PUT %s: got %v", query, err)
-			}
-		}
-		w.endTerm()
-		w.feature.cfg.Version.Created = versions.Current().Edition
-		w.failOver()
-		w.call("PUT", "/profiles/p", body)
-		w.feature.cfg.Terms.Read(func(s *registry.State) {
-			if got := registry.FormatOfKind(s.NewestAppliedKind()); got != gate.V6 {
-				w.Errorf("a leader of format %d could take over", got)
-			}
-		})
+		w.edit("b", func(n *fakeNode) { n.outdated = true })
+		w.check(w.feature.cfg.Terms.Current().Commit(w.Context(), registry.RaiseFormatOp(gate.Current)))
+		w.setZone("z")
+		w.expect(4, "b:offline")
+		w.edit("b", func(n *fakeNode) { n.outdated = false })
+		w.expect(1, "")
 	})
 }
 
@@ -386,23 +358,9 @@ func TestProfileOpensTheAPIOnlyInSecuredCluster(t *testing.T) {
 				w.Errorf("got %v, want %q", err, want)
 			}
 		}
-		expectError("muster upgrade finish")
-		w.endTerm()
-		w.feature.cfg.Version.Created = versions.Current().Edition
-		w.failOver()
 		expectError("muster cluster secure")
 		w.call("PUT", "/profiles/p", `{"values": {"api": "127.0.0.1:5050"}}`)
 		w.check(w.feature.cfg.Terms.Current().Commit(w.Context(), registry.SecureOp()))
 		w.call("PUT", "/profiles/p", open)
 	})
-}
-
-func TestNodeGetsOnlyTheAdoptedDefaultsThatItsReleaseCanStore(t *testing.T) {
-	defaults := versions.Current().Edition.SettingsSince(0)
-	for format, want := range map[gate.Format]string{gate.V6: "", gate.V7: config.OpenAPI} {
-		got := defaultsFor(rollout.Member{Version: "known", Format: format}, defaults)
-		if got["api"] != want || got["oversubscription"] == "" {
-			t.Errorf("format %d: got %v", format, got)
-		}
-	}
 }

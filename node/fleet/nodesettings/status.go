@@ -55,8 +55,6 @@ func explain(n profile.Node) string {
 		return "an admin has excluded it from changes"
 	case state == profile.Changing && !n.Online:
 		return "it is not responding; `muster rollout skip settings --node " + n.Name + "` continues without it"
-	case state == profile.Unsupported:
-		return "its release is too old"
 	case n.Wanted.Unreadable() != "":
 		return "its " + n.Wanted.Unreadable() + " cannot be decrypted; run `muster secret key import FILE`, " +
 			"or rotate a lost key and set it again"

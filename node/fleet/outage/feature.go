@@ -10,7 +10,6 @@ import (
 	"muster/node/problems"
 	"muster/offers/core/agents"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // ReleasePath is the route that ends an outage by marking its nodes unreachable.
@@ -33,9 +32,9 @@ type Feature struct {
 	releases *feature.Table[[]byte]
 }
 
-// New returns the feature. A release does not raise the data format: a leader that ignores it holds no timeouts.
+// New returns the feature.
 func New(terms *feature.Terms, m Master) *Feature {
-	return &Feature{m, feature.NewTable[[]byte](terms, agents.OutageStore, gate.V4)}
+	return &Feature{m, feature.NewTable[[]byte](terms, agents.OutageStore)}
 }
 
 // Gauges implements feature.Feature.

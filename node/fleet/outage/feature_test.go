@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"muster/node/feature/featuretest"
-	"muster/node/versions"
 	"muster/offers/core/agents"
 	"muster/offers/registry"
 )
@@ -41,13 +40,5 @@ func TestReleaseReachesMasterOnlyDuringOutage(t *testing.T) {
 	release(http.StatusOK, 1)
 	if err := new(time.Time).UnmarshalText(m.committed[0].Value); err != nil {
 		t.Errorf("the next leader cannot read the release: %v", err)
-	}
-}
-
-func TestMasterRecognizesAdoption(t *testing.T) {
-	for key, want := range map[string]bool{versions.EditionKey: true, versions.FormatKey: false} {
-		if got := agents.IsOutageEntry(&registry.Entry{Store: new(registry.VersionStore), Key: &key}); got != want {
-			t.Errorf("IsOutageEntry(%s) = %v, want %v", key, got, want)
-		}
 	}
 }

@@ -48,7 +48,7 @@ type Report struct {
 	Node     string    `json:"node"`
 	Settings []Setting `json:"settings"`
 
-	// Devices reports for each query parameter "device" whether the node has it. Earlier releases omit it.
+	// Devices reports for each query parameter "device" whether the node has it.
 	Devices map[string]bool `json:"devices,omitempty"`
 }
 

@@ -14,8 +14,8 @@ import (
 // Redacted replaces a secret value in responses. In a request, it keeps the stored value.
 const Redacted = "<redacted>"
 
-// Defaults is the Value.Profile of the defaults that the cluster has adopted. It is not a valid name. On a node, every
-// other source of a setting takes precedence over them.
+// Defaults is the Value.Profile of the defaults that the cluster has adopted under 0.7.0. It is not a valid name. Only
+// nodes of that release apply such values.
 const Defaults = "(defaults)"
 
 // Profile is a named group of settings for the nodes that its selector matches.

@@ -12,14 +12,13 @@ import (
 type State string
 
 const (
-	Current     State = "current"
-	Pending     State = "pending"
-	Offline     State = "offline" // pending until the node returns
-	Changing    State = "changing"
-	Failed      State = "failed"
-	Skipped     State = "skipped"
-	Unsupported State = "unsupported" // the node's release has no stored settings
-	Diverged    State = "diverged"    // the node runs a revision that the leader does not know, as after a restore
+	Current  State = "current"
+	Pending  State = "pending"
+	Offline  State = "offline" // pending until the node returns
+	Changing State = "changing"
+	Failed   State = "failed"
+	Skipped  State = "skipped"
+	Diverged State = "diverged" // the node runs a revision that the leader does not know, as after a restore
 )
 
 // Revision identifies one delivery of values to one node.
@@ -52,7 +51,7 @@ type Node struct {
 	selector.Node
 	Record
 	Online  bool
-	Running string // the revision that the node publishes; "" for an older release
+	Running string // the revision that the node publishes; "" if the leader has not received its record
 	Wanted  Values
 }
 
@@ -68,8 +67,6 @@ func (n Node) State() State {
 		return Diverged
 	case n.Failure != "" && n.Attempt.Digest == wanted:
 		return Failed
-	case n.Online && n.Running == "" && wanted+n.Applied.Digest != "":
-		return Unsupported
 	case n.RunsUnknownRevision() && !n.Resend:
 		return Diverged
 	case n.Applied.Digest != wanted || n.Resend:

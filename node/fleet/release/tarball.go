@@ -48,7 +48,7 @@ func IsNewer(a, b string) bool { return semver.Compare("v"+a, "v"+b) > 0 }
 func Inspect(tarball io.ReadSeeker) (m Manifest, err error) {
 	r, err := OpenFile(tarball, ManifestFile)
 	if errors.Is(err, fs.ErrNotExist) {
-		return m, fmt.Errorf("%w: use a Linux tarball of muster 0.4.0 or later", err)
+		return m, fmt.Errorf("%w: use a Linux tarball of a muster release", err)
 	} else if err != nil {
 		return m, err
 	}

@@ -13,7 +13,6 @@ import (
 	"muster/node/feature"
 	"muster/node/problems"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 const (
@@ -45,8 +44,7 @@ type Feature struct {
 
 // New returns the feature.
 func New(cfg Config) *Feature {
-	// Earlier releases can ignore the store. A newer format would keep them from voting in every cluster.
-	return &Feature{cfg: cfg, table: feature.NewTable[record](cfg.Terms, "member-addresses", gate.V0)}
+	return &Feature{cfg: cfg, table: feature.NewTable[record](cfg.Terms, "member-addresses")}
 }
 
 // Routes implements feature.Feature. Whoever may remove a member may see the preview.

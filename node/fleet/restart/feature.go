@@ -12,8 +12,6 @@ import (
 	"muster/node/feature"
 	"muster/node/fleet/rollout"
 	"muster/node/fleet/waves"
-	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 const (
@@ -64,7 +62,7 @@ type Feature struct {
 
 // New returns the Feature for waves.Restart or waves.Reboot.
 func New(kind waves.Kind, cfg Config) *Feature {
-	return &Feature{cfg, kind, feature.NewTable[entry](cfg.Terms, "node-"+string(kind), gate.V4)}
+	return &Feature{cfg, kind, feature.NewTable[entry](cfg.Terms, "node-"+string(kind))}
 }
 
 // Kind implements rollout.Change.
@@ -121,12 +119,6 @@ func (f *Feature) start(tx *rollout.Tx, request waves.RestartRequest, old waves.
 	}
 	if !slices.ContainsFunc(selected, func(m rollout.Member) bool { return f.exemption(m).State == "" }) {
 		return fmt.Errorf("%w: %s: %s", feature.ErrRefused, selected[0].Name, f.exemption(selected[0]).Reason)
-	}
-	// The records keep the format of a leader that ignores them, so that a restart does not rule out a rollback.
-	for _, m := range tx.Facts().Members {
-		if m.Role != waves.Worker && m.Version != "" && m.Format < gate.V5 {
-			return fmt.Errorf("%w: %s", registry.ErrTooNew, m.Name)
-		}
 	}
 	table := f.table.In(tx.Batch)
 	finished := table.Encoded()

@@ -14,7 +14,6 @@ import (
 	"muster/node/feature"
 	"muster/node/fleet/rollout"
 	"muster/node/fleet/waves"
-	"muster/offers/registry/gate"
 )
 
 const (
@@ -26,11 +25,7 @@ const (
 
 // exemption returns the final step of a node that cannot take part, or the zero value.
 func (f *Feature) exemption(m rollout.Member) step {
-	switch {
-	case !m.Alive, m.OnTrial: // a node on trial announces the format of its previous binary
-	case m.Format < gate.V5:
-		return step{State: waves.Unsupported, Reason: "its release does not support this command: upgrade it first"}
-	case f.kind == waves.Reboot && m.Consent == rollout.OptedOut:
+	if f.kind == waves.Reboot && m.Alive && m.Consent == rollout.OptedOut {
 		return step{State: waves.Skipped, Reason: "it has opted out with the setting no_upgrades"}
 	}
 	return step{}

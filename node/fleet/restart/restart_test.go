@@ -22,8 +22,6 @@ import (
 	"muster/node/fleet/trial"
 	"muster/node/fleet/waves"
 	"muster/node/problems"
-	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 const downtime = 20 * time.Second
@@ -46,12 +44,12 @@ type world struct {
 // fakeNode appears alive while it restarts, as a real one does until it is missed.
 type fakeNode struct {
 	Receiver
-	instances                map[waves.Kind]int
-	restarting, offline, old bool
-	optedOut, dropsOrders    bool
-	booted                   time.Time
-	health                   trial.Health
-	whileDown                func(*fakeNode)
+	instances             map[waves.Kind]int
+	restarting, offline   bool
+	optedOut, dropsOrders bool
+	booted                time.Time
+	health                trial.Health
+	whileDown             func(*fakeNode)
 }
 
 func simulate(t *testing.T, test func(*world)) {
@@ -137,9 +135,6 @@ func (w *world) Facts() rollout.Facts {
 		}
 		if w.nodes[name].optedOut {
 			m.Consent = rollout.OptedOut
-		}
-		if m.Version = "known"; !w.nodes[name].old {
-			m.Format = gate.V5
 		}
 		f.Members = append(f.Members, m)
 	}
@@ -239,20 +234,15 @@ func TestNodeThatIsNotBackAndHealthyStopsReboot(t *testing.T) {
 	}
 }
 
-func TestOfflineNodeStaysDueAndOldNodeDoesNot(t *testing.T) {
+func TestOfflineNodeStaysDue(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.edit("a", func(n *fakeNode) { n.offline = true })
-		w.edit("b", func(n *fakeNode) { n.old = true })
 		w.request("reboot", all, http.StatusOK)
-		w.expect(waves.AwaitingOffline, "xyz")
-		w.edit("b", func(n *fakeNode) { n.old = false })
-		if r := w.expect(waves.AwaitingOffline, "xyz"); len(r.Names(waves.Unsupported)) != 1 {
-			w.Errorf("got %+v", r)
-		}
+		w.expect(waves.AwaitingOffline, "bxyz")
 		w.request("reboot", `{"selector": {"nodes": ["x"]}}`, http.StatusOK)
-		w.expect(waves.AwaitingOffline, "xyzx")
+		w.expect(waves.AwaitingOffline, "bxyzx")
 		w.edit("a", func(n *fakeNode) { n.offline = false })
-		w.expect(waves.Complete, "xyzxa")
+		w.expect(waves.Complete, "bxyzxa")
 	})
 }
 
@@ -349,21 +339,5 @@ func TestRetryDoesNotRepeatRebootThatHasHappened(t *testing.T) {
 		w.edit("a", func(n *fakeNode) { n.Methods[waves.Reboot] = w.method("a", waves.Reboot) })
 		w.request("reboot/resume", "", http.StatusOK)
 		w.expect(waves.Complete, "a")
-	})
-}
-
-func TestRestartNeedsCurrentQuorumButKeepsFormat(t *testing.T) {
-	simulate(t, func(w *world) {
-		const paced = `{"all": true, "rollout": {"maxFailures": 1}}`
-		w.edit("x", func(n *fakeNode) { n.old = true })
-		w.request("reboot", paced, http.StatusServiceUnavailable)
-		w.edit("x", func(n *fakeNode) { n.old = false })
-		w.request("reboot", paced, http.StatusOK)
-		w.expect(waves.Complete, "abxyz")
-		w.terms.Read(func(s *registry.State) {
-			if got := registry.FormatOfKind(s.NewestAppliedKind()); got != gate.V4 {
-				w.Errorf("the cluster needs format %d, which rules out a rollback", got)
-			}
-		})
 	})
 }

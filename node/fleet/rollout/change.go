@@ -11,7 +11,6 @@ import (
 
 	"muster/node/feature"
 	"muster/node/fleet/waves"
-	"muster/offers/registry/gate"
 )
 
 // Change is one kind of rollout.
@@ -106,9 +105,6 @@ func (tx *Tx) AfterCommit(f func(context.Context)) { tx.committed = append(tx.co
 func (tx *Tx) commit(ctx context.Context) error {
 	table := tx.c.table.In(tx.Batch)
 	for kind, r := range tx.records {
-		if r.IsPaced() && kind == waves.Settings { // older leaders see neither a paced upgrade nor any restart
-			table.RequireFormat(gate.V5)
-		}
 		if table.Put(string(kind), *r); r.ID == "" && !r.IsPaced() && len(r.Abandoned) == 0 {
 			table.Delete(string(kind))
 		}
@@ -159,6 +155,9 @@ func (tx *Tx) decideAll() ([]View, error) {
 		}
 		for _, m := range tx.Facts().Members {
 			n := waves.Node{Node: m.Node, Role: m.Role, Online: m.Alive, InSync: m.InSync, Busy: m.Alive && m.OnTrial}
+			if m.Outdated && v.kind != waves.Upgrade && tx.Facts().UpgradeFinished() {
+				n.Online = false // the other changes stay due until it has caught up
+			}
 			n.State, n.Reason = p.State(m)
 			if n.State == waves.Preparing {
 				n.Reason = tx.c.lastSendError(v.kind, m.Peer)

@@ -16,7 +16,6 @@ import (
 	"muster/node/feature"
 	"muster/node/fleet/waves"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 const (
@@ -55,7 +54,7 @@ type recipient struct {
 
 // New returns a Coordinator without any Change.
 func New(cfg Config) *Coordinator {
-	return &Coordinator{cfg: cfg, table: feature.NewTable[record](cfg.Terms, "rollouts", gate.V4), wake: make(chan struct{}, 1)}
+	return &Coordinator{cfg: cfg, table: feature.NewTable[record](cfg.Terms, "rollouts"), wake: make(chan struct{}, 1)}
 }
 
 // Register adds kinds of rollouts. It must be called before the first term.

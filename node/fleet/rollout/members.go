@@ -14,7 +14,6 @@ import (
 	"muster/node/peers"
 	"muster/node/replacement"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 	"muster/p2p/directory"
 	"muster/p2p/identity"
 )
@@ -49,8 +48,8 @@ type Member struct {
 	// The node's own claims. They are empty if the leader has not received its record.
 	Version, Architecture string
 	Consent, Revision     string
-	Format                gate.Format // the newest that it supports
-	PreviousOperations    int         // see PreviousKindsLabel; 0 if unknown
+	Outdated              bool // see LacksCurrentRelease
+	PreviousOperations    int  // see PreviousKindsLabel; 0 if unknown
 }
 
 // Facts is the state of the cluster on which rollouts depend.
@@ -59,6 +58,9 @@ type Facts struct {
 	Operations int      // the newest kind of operation in the replicated state
 	Epoch      uint64   // of recoveries
 }
+
+// UpgradeFinished is registry.State.UpgradeFinished.
+func (f Facts) UpgradeFinished() bool { return f.Operations > registry.PreviousKind() }
 
 // Select returns the members that s matches. An unknown name or an empty result is an error.
 func (f Facts) Select(s selector.Selector) (selected []Member, err error) {
@@ -137,9 +139,7 @@ func describeMember(n selector.Node, d directory.Node, quorum consensus.Status, 
 		Architecture: d.Labels[peers.ArchitectureLabel], Consent: d.Labels[ConsentLabel], Revision: d.Labels[RevisionLabel],
 	}
 	m.OnTrial = m.Consent == OnTrial || m.Revision == OnTrial
-	if kind, err := strconv.Atoi(d.Labels[peers.KindsLabel]); err == nil {
-		m.Format = registry.FormatOfKind(kind)
-	}
+	m.Outdated = LacksCurrentRelease(d)
 	m.PreviousOperations, _ = strconv.Atoi(d.Labels[PreviousKindsLabel]) // 0 if the label is missing
 	isNode := func(other consensus.Member) bool { return other.ID == n.Peer }
 	switch i := slices.IndexFunc(quorum.Voters, isNode); {
@@ -152,6 +152,13 @@ func describeMember(n selector.Node, d directory.Node, quorum consensus.Status, 
 		m.Role = waves.Standby
 	}
 	return m
+}
+
+// LacksCurrentRelease reports whether a node is known to run the previous release. A daemon on trial does not count,
+// although it announces the format of the binary that it replaces: it must register to pass its trial.
+func LacksCurrentRelease(d directory.Node) bool {
+	kind, err := strconv.Atoi(d.Labels[peers.KindsLabel])
+	return err == nil && kind <= registry.PreviousKind() && d.Labels[ConsentLabel] != OnTrial
 }
 
 // Members returns the members as selectors see them.

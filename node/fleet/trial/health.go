@@ -36,7 +36,7 @@ func (h Health) problem(tolerated map[string]string) string {
 type report struct {
 	Healthy bool   `json:"healthy"`
 	Problem string `json:"problem,omitempty"`
-	Final   bool   `json:"final,omitempty"` // the problem is permanent; earlier releases wait for the timeout anyway
+	Final   bool   `json:"final,omitempty"` // the problem is permanent
 }
 
 // probeInterval is a variable so that tests can shorten it.

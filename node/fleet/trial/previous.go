@@ -24,7 +24,7 @@ func (s store) predecessorOf(digest string) (predecessor, error) {
 }
 
 // KeepPrevious protects the binary that the running trial replaces from deletion, if there is one. The new daemon does
-// this, because the supervisors of earlier releases do not.
+// this, not its supervisor.
 func (d *Daemon) KeepPrevious() error {
 	change := d.change.Load()
 	if !d.OnTrial() || change.Kind != Binary {

@@ -1,7 +1,6 @@
 package upgrade
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -12,17 +11,10 @@ import (
 	"muster/node/fleet/release"
 	"muster/node/fleet/rollout"
 	"muster/node/fleet/waves"
-	"muster/node/versions"
-	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
-// The plan has one of these keys, and the other keys of the table are peer IDs. A leader of format 4 reads only planKey.
-// It would ignore a pause, a policy, a rollback or a cancellation, so it must see no upgrade in those cases.
-const (
-	planKey   = "plan"
-	hiddenKey = "hidden-plan"
-)
+// planKey is the key of the plan. The other keys of the table are peer IDs.
+const planKey = "hidden-plan"
 
 // entry is a record in the replicated state. Exactly one field is set.
 type entry struct {
@@ -42,11 +34,6 @@ type Config struct {
 	Rollouts *rollout.Coordinator
 	Catalog  Catalog
 	Client   feature.Client
-	Version  versions.Cluster
-	// Affected names the existing objects that would need attention if the cluster adopted a default.
-	Affected func(context.Context, *versions.Default) ([]string, error)
-	// Prepare adds the records that a default needs to the batch in which the cluster adopts it.
-	Prepare func(*feature.Batch, *versions.Default)
 	// Sign signs a document with the cluster's CA.
 	Sign func(document any) ([]byte, error)
 	// RejectAnonymous is the Route.Receive for changes.
@@ -56,17 +43,13 @@ type Config struct {
 
 // Feature is the leader's part, a rollout.Change.
 type Feature struct {
-	cfg     Config
-	table   *feature.Table[entry]
-	version *feature.Table[int] // see versions.FormatKey
+	cfg   Config
+	table *feature.Table[entry]
 }
 
 // New returns the leader's part.
 func New(cfg Config) *Feature {
-	return &Feature{
-		cfg: cfg, table: feature.NewTable[entry](cfg.Terms, "upgrade", gate.V4),
-		version: feature.NewTable[int](cfg.Terms, registry.VersionStore, gate.Current),
-	}
+	return &Feature{cfg: cfg, table: feature.NewTable[entry](cfg.Terms, "upgrade")}
 }
 
 // Kind implements rollout.Change.
@@ -75,12 +58,9 @@ func (*Feature) Kind() waves.Kind { return waves.Upgrade }
 // Load implements rollout.Change.
 func (f *Feature) Load(tx *rollout.Tx) (rollout.Progress, error) {
 	entries, err := f.table.In(tx.Batch).List()
-	plan := cmp.Or(entries[planKey].Plan, entries[hiddenKey].Plan)
+	plan := entries[planKey].Plan
 	if plan == nil {
 		return nil, err
-	}
-	if control := tx.Control(waves.Upgrade); entries[planKey].Plan != nil {
-		control.Policy, control.Halt = waves.Policy{}, "" // an older leader may have replaced a paced plan
 	}
 	p := &progress{Feature: f, tx: tx, plan: plan, steps: map[string]step{}}
 	for _, m := range tx.Facts().Members {
@@ -98,14 +78,8 @@ func (f *Feature) Load(tx *rollout.Tx) (rollout.Progress, error) {
 	return p, nil
 }
 
-// storePlan must follow each change of the policy or the pause.
 func (f *Feature) storePlan(tx *rollout.Tx, p *plan) {
-	key, unused := planKey, hiddenKey
-	if !p.installs() || tx.Control(waves.Upgrade).IsPaced() {
-		key, unused = unused, key
-	}
-	f.table.In(tx.Batch).Delete(unused)
-	f.table.In(tx.Batch).Put(key, entry{Plan: p})
+	f.table.In(tx.Batch).Put(planKey, entry{Plan: p})
 }
 
 // replacePlan deletes the plan, its steps and its release, and stores the next plan.

@@ -1,60 +1,40 @@
 package upgrade
 
 import (
-	"context"
-	"fmt"
 	"net/http"
 
 	"muster/node/feature"
 	"muster/node/fleet/release"
 	"muster/node/fleet/rollout"
 	"muster/node/fleet/waves"
-	"muster/node/versions"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
 
-// serveFinish raises the cluster's format, and on request its edition. It shares the lock of the rollouts, so that it
-// cannot overlap with the start of a rollback.
-func (f *Feature) serveFinish(r *http.Request, request release.FinishRequest) (any, error) {
-	current := versions.Current()
-	feature.ReportChanged(r.Context(), current.Name)
-	result, err := f.describeDefaults(r.Context())
-	if err != nil {
-		return nil, err
-	}
-	adopts := request.AdoptDefaults && f.cfg.Version.Edition() < current.Edition
-	result.RestartsNodes = adopts && len(current.Edition.SettingsSince(f.cfg.Version.Edition())) > 0
-	_, err = f.cfg.Rollouts.Edit(r, waves.Upgrade, func(tx *rollout.Tx, before rollout.View) error {
+// serveFinish raises the cluster's format. It shares the lock of the rollouts, so that it cannot overlap with the start
+// of a rollback.
+func (f *Feature) serveFinish(r *http.Request, _ struct{}) (any, error) {
+	feature.ReportChanged(r.Context(), gate.CurrentRelease)
+	var result release.FinishPlan
+	_, err := f.cfg.Rollouts.Edit(r, waves.Upgrade, func(tx *rollout.Tx, before rollout.View) error {
 		if err := checkFinish(tx.Facts(), before); err != nil {
 			return err
 		}
-		f.describeFormat(tx.Facts(), &result)
-		table := f.version.In(tx.Batch)
-		finished, _, err := table.Get(versions.FormatKey)
-		result.Changes = adopts || finished < int(current.Format)
-		if table.Put(versions.FormatKey, int(current.Format)); adopts {
-			table.Put(versions.EditionKey, int(current.Edition))
-			for _, d := range f.cfg.Version.Missing() {
-				f.cfg.Prepare(tx.Batch, d)
-			}
-		}
+		result = describeFinish(tx.Facts())
 		if p, ok := before.Progress.(*progress); ok && !p.plan.isRollback() && !p.plan.Finished {
-			p.plan.Finished, result.Changes = true, true
+			result.Changes = true
+			p.plan.Finished = true
 			f.storePlan(tx, p.plan)
 		}
-		return err
+		if !result.RaisesFormat || feature.IsDryRun(r) {
+			return nil
+		}
+		return f.cfg.Terms.Current().Commit(r.Context(), registry.RaiseFormatOp(gate.Current))
 	})
-	if err != nil || feature.IsDryRun(r) || !request.AdoptDefaults {
-		return result, err
-	}
-	if err := f.cfg.Terms.Current().EncryptExisting(r.Context()); err != nil {
-		return nil, fmt.Errorf("the defaults are adopted, but stored passwords are not encrypted yet: %w", err)
-	}
-	return result, nil
+	return result, err
 }
 
-// checkFinish returns an error if a voter or standby lacks the current format, or may be about to lose it.
+// checkFinish returns an error if a node still needs the previous format, or may be about to return to it.
 func checkFinish(facts rollout.Facts, v rollout.View) error {
 	if isChangingNodes(v) {
 		return errStillRunning(v)
@@ -62,51 +42,48 @@ func checkFinish(facts rollout.Facts, v rollout.View) error {
 	if p, ok := v.Progress.(*progress); ok && p.plan.isRollback() && !v.Rollout.State.IsFinished() {
 		return errStillRunning(v)
 	}
-	return checkQuorumIsCurrent(facts)
+	if facts.UpgradeFinished() {
+		return nil
+	}
+	return checkAllAreCurrent(facts)
 }
 
-func checkQuorumIsCurrent(facts rollout.Facts) error {
+// checkAllAreCurrent returns an error unless the whole quorum and all responding workers run this release.
+func checkAllAreCurrent(facts rollout.Facts) error {
 	for _, m := range facts.Members {
+		inQuorum := m.Role != waves.Worker
 		switch {
-		case m.Role == waves.Worker, m.Format >= gate.Current:
+		case !inQuorum && !m.Alive:
+			continue
 		case m.Version == "":
 			return feature.Errorf(http.StatusConflict,
 				"the release of %s is unknown, and it is in the quorum: start it, or wait until it has been replaced", m.Name)
-		default:
-			return feature.Errorf(http.StatusConflict,
-				"%s is in the quorum and runs %s: upgrade it first, with `muster upgrade FILE`", m.Name, m.Version)
+		case m.OnTrial:
+			return feature.Errorf(http.StatusConflict, "%s is restarting with a new binary or new settings: try again", m.Name)
+		case m.Outdated:
+			return feature.Errorf(http.StatusConflict, "%s runs %s: upgrade it first, with `muster upgrade FILE` or by hand",
+				m.Name, m.Version)
 		}
 	}
 	return nil
 }
 
-func oldestReadingRelease(facts rollout.Facts) string {
-	return versions.OldestWithFormat(registry.FormatOfKind(facts.Operations)).Name
-}
-
-func (f *Feature) describeFormat(facts rollout.Facts, into *release.FinishPlan) {
-	into.Release, into.RaisesFormat = versions.Current().Name, registry.FormatOfKind(facts.Operations) < gate.Current
-	into.Features, into.OlderNodes = []string{}, []string{}
-	for _, r := range versions.Releases {
-		if r.Format > f.cfg.Version.Format(facts.Operations) {
-			into.Features = append(into.Features, r.Features...)
-		}
+func describeFinish(facts rollout.Facts) release.FinishPlan {
+	unfinished := !facts.UpgradeFinished()
+	plan := release.FinishPlan{
+		Release: gate.CurrentRelease, Changes: unfinished, RaisesFormat: unfinished, OlderNodes: []string{},
 	}
 	for _, m := range facts.Members {
-		if m.Format < gate.Current && m.Version != "" {
-			into.OlderNodes = append(into.OlderNodes, m.Name)
+		if m.Outdated || m.Version == "" {
+			plan.OlderNodes = append(plan.OlderNodes, m.Name)
 		}
 	}
+	return plan
 }
 
-func (f *Feature) describeDefaults(ctx context.Context) (release.FinishPlan, error) {
-	plan := release.FinishPlan{DefaultsOf: f.cfg.Version.Edition().Release().Name, Defaults: []release.Default{}}
-	for _, d := range f.cfg.Version.Missing() {
-		affected, err := f.cfg.Affected(ctx, d)
-		if err != nil {
-			return plan, fmt.Errorf("preview the current defaults: %w", err)
-		}
-		plan.Defaults = append(plan.Defaults, release.Default{Summary: d.Summary, Settings: d.Settings, Affected: affected})
+func oldestReadingRelease(facts rollout.Facts) string {
+	if facts.UpgradeFinished() {
+		return gate.CurrentRelease
 	}
-	return plan, nil
+	return gate.PreviousRelease
 }

@@ -1,18 +1,15 @@
 package upgrade
 
 import (
-	"context"
 	"encoding/json"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
 
-	"muster/node/feature"
 	"muster/node/fleet/release"
 	"muster/node/fleet/waves"
 	"muster/node/problems"
-	"muster/node/versions"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
@@ -20,25 +17,21 @@ import (
 // upgradeAll installs a release that has the current format.
 func (f *fakeFleet) upgradeAll(restarts string) {
 	f.t.Helper()
-	r := validRequest()
-	r.Tarballs[0].Operations = registry.NewestKind()
-	f.request(http.MethodPut, "", r, "")
+	f.request(http.MethodPut, "", validRequest(), "")
 	f.expect(waves.Complete, restarts)
 	f.change(func() {
 		for _, n := range f.nodes {
 			if n.Version == newVersion {
-				n.Format, n.PreviousOperations = gate.Current, registry.NewestKindOf(gate.V4)
+				n.Outdated = false
+				n.PreviousOperations = registry.PreviousKind()
 			}
 		}
 	})
 }
 
-func (f *fakeFleet) finish(query string, request release.FinishRequest) (plan release.FinishPlan) {
+func (f *fakeFleet) finish(query string) (plan release.FinishPlan) {
 	f.t.Helper()
-	body, err := json.Marshal(request)
-	if err == nil {
-		body, err = serve(f.feature.Routes(), http.MethodPost, release.FinishPath+query, body)
-	}
+	body, err := serve(f.feature.Routes(), http.MethodPost, release.FinishPath+query, nil)
 	if err == nil {
 		err = json.Unmarshal(body, &plan)
 	}
@@ -72,49 +65,39 @@ func (f *fakeFleet) observe() problems.Upgrade {
 	return s.Upgrade
 }
 
-func noneAffected(context.Context, *versions.Default) ([]string, error) { return nil, nil }
-
-// prepared has a record for each default that Config.Prepare has received.
-func (f *fakeFleet) prepared() *feature.Table[bool] {
-	return feature.NewTable[bool](f.terms, "prepared", gate.V6)
-}
-
-func TestDefaultsAreAdoptedTogetherWithTheirRecords(t *testing.T) {
-	simulate(t, "v1", func(f *fakeFleet) {
-		f.upgradeAll("v1")
-		for _, query := range []string{"?dryRun=true", ""} {
-			f.finish(query, release.FinishRequest{AdoptDefaults: true})
-			if _, found, err := f.prepared().Get(versions.GroupVariables.Summary); err != nil || found != (query == "") {
-				t.Errorf("finish%s: the record exists: %v, %v", query, found, err)
-			}
-		}
-	})
-}
-
-func TestFinishingRulesOutRollback(t *testing.T) {
-	simulate(t, "a offline v1", func(f *fakeFleet) {
-		f.request(http.MethodPost, "/finish", nil, "v1 is in the quorum and runs "+oldVersion)
-		if u := f.observe(); u.Unfinished != "" {
-			t.Errorf("finishing is suggested before the voters are upgraded: %+v", u)
-		}
-		f.node("offline").Consent = optedOut
+func TestFinishingWaitsForRespondingNodesAndRulesOutRollback(t *testing.T) {
+	simulate(t, "a shop v1", func(f *fakeFleet) {
+		f.node("shop").Consent = optedOut
 		f.upgradeAll("a, v1")
-		plan := f.finish("?dryRun=true", release.FinishRequest{})
-		if !plan.Changes || !plan.RaisesFormat || !slices.Equal(plan.OlderNodes, []string{"offline"}) {
+		f.request(http.MethodPost, "/finish", nil, "shop runs "+oldVersion)
+		if u := f.observe(); u.Unfinished != "" {
+			t.Errorf("finishing is suggested before all nodes are upgraded: %+v", u)
+		}
+
+		f.change(func() { f.node("shop").Alive = false })
+		plan := f.finish("?dryRun=true")
+		if !plan.Changes || !plan.RaisesFormat || !slices.Equal(plan.OlderNodes, []string{"shop"}) {
 			t.Errorf("got %+v", plan)
 		}
-		if f.expectHiddenPlan(false); f.observe().Unfinished == "" {
+		if f.observe().Unfinished == "" {
 			t.Error("the unfinished upgrade is not reported")
 		}
-		f.finish("", release.FinishRequest{})
+		f.finish("")
 		if got := registry.FormatOfKind(f.appliedKind()); got != gate.Current || f.observe().Unfinished != "" {
 			t.Errorf("got format %d and %+v", got, f.observe())
 		}
-		if again := f.finish("", release.FinishRequest{}); again.Changes {
+
+		f.change(func() { f.node("shop").Alive = true })
+		if u := f.observe(); len(u.Outdated) != 1 || u.Outdated[0].Name != "shop" {
+			t.Errorf("the node that has missed the upgrade is not reported: %+v", u)
+		}
+		if again := f.finish(""); again.Changes {
 			t.Errorf("a repeated request has effects: %+v", again)
 		}
 		f.expectNoRollback("has finished the upgrade")
-		f.request(http.MethodPut, "", validRequest(), "cannot read the cluster's data")
+		downgrade := validRequest()
+		downgrade.Tarballs[0].Operations = registry.PreviousKind()
+		f.request(http.MethodPut, "", downgrade, "cannot read the cluster's data")
 
 		f.upgradeAll("a, v1") // as for a node that has joined since
 		f.expectNoRollback("has finished the upgrade")
@@ -127,8 +110,8 @@ func TestFinishingRulesOutRollback(t *testing.T) {
 func TestRollbackThatWouldFailAtVoterChangesNoNode(t *testing.T) {
 	simulate(t, "a b v1", func(f *fakeFleet) {
 		f.upgradeAll("a, b, v1")
-		f.change(func() { f.facts.Operations = registry.NewestKindOf(gate.V5) })
-		f.expectNoRollback("v1 cannot return to its previous binary, because the cluster has used features that need release 0.5.0")
+		f.change(func() { f.facts.Operations = registry.NewestKind() })
+		f.expectNoRollback("v1 cannot return to its previous binary, because the cluster's data needs release " + gate.CurrentRelease)
 		f.expect(waves.Complete, "a, b, v1")
 	})
 }
@@ -139,7 +122,7 @@ func TestRollbackStopsWhenVoterCanNoLongerFollow(t *testing.T) {
 		f.act(waves.Rollback)
 		f.act(waves.Pause)
 		f.request(http.MethodPost, "/finish", nil, "still running")
-		f.change(func() { f.facts.Operations = registry.NewestKindOf(gate.V5) })
+		f.change(func() { f.facts.Operations = registry.NewestKind() })
 		f.act(waves.Resume)
 		f.expect(waves.Stopped, "a, b, v1")
 	})
@@ -154,19 +137,9 @@ func TestUpgradeIsNotFinishedWhileNodesRestart(t *testing.T) {
 	})
 }
 
-func TestDefaultsAreAdoptedOnlyOnRequest(t *testing.T) {
+func TestUpgradeIsNotFinishedWithAnOfflineVoterOfThePreviousRelease(t *testing.T) {
 	simulate(t, "v1", func(f *fakeFleet) {
-		f.upgradeAll("v1")
-		adopt, version := release.FinishRequest{AdoptDefaults: true}, f.feature.cfg.Version
-		if plan := f.finish("", release.FinishRequest{}); plan.RestartsNodes || plan.DefaultsOf != "0.4.0" {
-			t.Errorf("got %+v", plan)
-		}
-		plan := f.finish("?dryRun=true", adopt)
-		if !plan.Changes || !plan.RestartsNodes || len(plan.Defaults) != f.observe().MissingDefaults || version.Edition() != 0 {
-			t.Errorf("got %+v and edition %d", plan, version.Edition())
-		}
-		if f.finish("", adopt); version.Edition() != versions.Current().Edition || f.observe().MissingDefaults > 0 {
-			t.Errorf("got edition %d and %+v", version.Edition(), f.observe())
-		}
+		f.change(func() { f.node("v1").Alive = false })
+		f.request(http.MethodPost, "/finish", nil, "v1 runs "+oldVersion)
 	})
 }

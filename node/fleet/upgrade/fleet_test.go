@@ -26,8 +26,7 @@ import (
 	"muster/node/fleet/selector"
 	"muster/node/fleet/trial"
 	"muster/node/fleet/waves"
-	"muster/node/versions"
-	"muster/offers/registry/gate"
+	"muster/offers/registry"
 )
 
 const (
@@ -82,8 +81,6 @@ func (f *fakeFleet) elect() {
 	c := rollout.New(rollout.Config{Terms: f.terms, Cluster: f, Log: log})
 	f.feature = New(Config{
 		Terms: f.terms, Rollouts: c, Catalog: f, Client: f, Sign: f.Sign, Log: log,
-		Version: versions.Cluster{Read: f.terms.Read}, Affected: noneAffected,
-		Prepare: func(b *feature.Batch, d *versions.Default) { f.prepared().In(b).Put(d.Summary, true) },
 	})
 	c.Register(f.feature)
 	_, f.endTerm = f.terms.Begin(f.t.Context(), 1, c)
@@ -98,7 +95,7 @@ func advance(d time.Duration) {
 
 func (f *fakeFleet) join(name string) {
 	n := &fakeNode{fleet: f, Member: rollout.Member{
-		Node: selector.Node{Peer: name, Name: name}, Alive: true, InSync: true, Format: gate.V5,
+		Node: selector.Node{Peer: name, Name: name}, Alive: true, InSync: true, Outdated: true,
 		Version: oldVersion, Architecture: runtime.GOARCH, Consent: accepting,
 	}}
 	if name[0] == 'v' {
@@ -200,7 +197,7 @@ func (n *fakeNode) Status(trial.Kind) trial.Status { return n.snapshot().status 
 func (n *fakeNode) OnTrial() bool                  { return n.snapshot().status.Phase == trial.Pending }
 
 func (n *fakeNode) OpenPrevious(operationKind int) (io.ReadCloser, error) {
-	if operationKind > 39 {
+	if operationKind > registry.PreviousKind() {
 		return nil, errors.New("too old")
 	}
 	return io.NopCloser(strings.NewReader(oldVersion)), nil
@@ -234,7 +231,7 @@ func (n *fakeNode) Stage(c trial.Change) error {
 
 func validRequest() release.Request {
 	return release.Request{Tarballs: []release.Tarball{{
-		Manifest: release.Manifest{Version: newVersion, Architecture: runtime.GOARCH, Operations: 40},
+		Manifest: release.Manifest{Version: newVersion, Architecture: runtime.GOARCH, Operations: registry.NewestKind()},
 		Digest:   "sha256:" + strings.Repeat("0", 64),
 	}}}
 }

@@ -184,7 +184,7 @@ func (i *Installer) download(ctx context.Context, in instruction) (release.State
 
 func (i *Installer) install(ctx context.Context, in instruction) (release.State, error) {
 	if in.Rollback {
-		binary, err := i.openPrevious(in.Operations)
+		binary, err := i.cfg.Daemon.OpenPrevious(max(in.Operations, registry.PreviousKind()))
 		if err != nil {
 			return "", err
 		}
@@ -206,29 +206,15 @@ func (i *Installer) install(ctx context.Context, in instruction) (release.State,
 	return i.stage(in, binary)
 }
 
-// firstKindWithKeys returns a kind of operation that only releases with the setting release_keys support. Installing an
-// earlier release would lift the requirement.
-func firstKindWithKeys() int { return registry.UpdateEntriesOp(gate.V5).Kind() }
-
+// verifyRelease also rejects a release that is too old to be supported, which might ignore the setting release_keys.
 func (i *Installer) verifyRelease(t release.Tarball, content io.ReadSeeker) error {
 	switch {
 	case len(i.cfg.Keys) == 0:
 		return nil
-	case t.Operations < firstKindWithKeys():
-		return fmt.Errorf("release %s cannot enforce this node's setting release_keys", t.Version)
+	case t.Operations < registry.PreviousKind():
+		return fmt.Errorf("release %s is older than %s", t.Version, gate.PreviousRelease)
 	}
 	return t.Verify(content, i.cfg.Keys)
-}
-
-func (i *Installer) openPrevious(operationKind int) (io.ReadCloser, error) {
-	if len(i.cfg.Keys) == 0 {
-		return i.cfg.Daemon.OpenPrevious(operationKind)
-	}
-	binary, err := i.cfg.Daemon.OpenPrevious(max(operationKind, firstKindWithKeys()))
-	if err != nil {
-		return nil, fmt.Errorf("roll back to a release that enforces release_keys: %w", err)
-	}
-	return binary, nil
 }
 
 func (i *Installer) stage(in instruction, binary io.Reader) (release.State, error) {

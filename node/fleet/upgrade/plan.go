@@ -93,8 +93,8 @@ func (p *progress) blocker() string {
 		return p.rollbackBlocker(p.plan.Undo)
 	}
 	if !p.plan.supports(p.tx.Facts().Operations) {
-		return fmt.Sprintf("release %s cannot read the cluster's data, because the cluster has used newer features or "+
-			"finished an upgrade: choose %s or later", p.plan.Version(), oldestReadingRelease(p.tx.Facts()))
+		return fmt.Sprintf("release %s cannot read the cluster's data: choose %s or later", p.plan.Version(),
+			oldestReadingRelease(p.tx.Facts()))
 	}
 	return ""
 }
@@ -121,8 +121,6 @@ func (p *progress) initialStep(m rollout.Member) step {
 		return step{State: release.Offline}
 	case m.Version == p.plan.Version() && !m.OnTrial:
 		return step{State: release.Current}
-	case m.Consent == "":
-		return skip("its release cannot upgrade itself: upgrade it by hand once")
 	case m.Consent == optedOut:
 		return skip(optOutReason)
 	case !available:
@@ -246,8 +244,6 @@ func (s step) after(r report, mayInstall bool) step {
 
 func (p *progress) Act(action waves.Action, members []rollout.Member) error {
 	switch action {
-	case waves.Pause:
-		p.storePlan(p.tx, p.plan)
 	case waves.Cancel:
 		earlier := slices.Sorted(maps.Keys(p.affectedPeers()))
 		p.replacePlan(p.tx, &plan{
@@ -256,7 +252,6 @@ func (p *progress) Act(action waves.Action, members []rollout.Member) error {
 	case waves.Rollback:
 		p.replacePlan(p.tx, &plan{Request: p.plan.Request, Started: p.tx.Now, Epoch: p.plan.Epoch, Undo: p.affectedPeers()})
 	case waves.Resume:
-		p.storePlan(p.tx, p.plan)
 		for _, m := range members {
 			if p.steps[m.Peer].State != release.Restarting {
 				p.put(m.Peer, step{})

@@ -9,7 +9,6 @@ import (
 	"muster/node/fleet/rollout"
 	"muster/node/fleet/waves"
 	"muster/node/problems"
-	"muster/node/versions"
 	"muster/offers/registry/gate"
 )
 
@@ -21,10 +20,14 @@ func (f *Feature) Observe(_ context.Context, s *problems.Snapshot) error {
 	}
 	facts := f.cfg.Rollouts.Facts()
 	s.Upgrade = problems.Upgrade{Version: status.Version, WithoutKeys: nodesWithoutKeys(facts.Members)}
-	if f.cfg.Version.Format(facts.Operations) < gate.Current && checkQuorumIsCurrent(facts) == nil {
-		s.Upgrade.Unfinished = versions.Current().Name
+	if !facts.UpgradeFinished() && checkAllAreCurrent(facts) == nil {
+		s.Upgrade.Unfinished = gate.CurrentRelease
 	}
-	s.Upgrade.DefaultsOf, s.Upgrade.MissingDefaults = f.cfg.Version.Edition().Release().Name, len(f.cfg.Version.Missing())
+	for _, m := range facts.Members {
+		if m.Alive && m.Outdated && facts.UpgradeFinished() {
+			s.Upgrade.Outdated = append(s.Upgrade.Outdated, problems.Node{Peer: m.Peer, Name: m.Name, Version: m.Version})
+		}
+	}
 	stopped := status.State == waves.Stopped
 	if stopped {
 		s.Upgrade.Blocked = status.Reason

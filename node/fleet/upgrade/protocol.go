@@ -7,13 +7,13 @@ import (
 	"muster/node/fleet/rollout"
 )
 
-// Label in a node's directory record shows whether it accepts upgrades. Releases that cannot upgrade themselves lack it.
+// Label in a node's directory record shows whether it accepts upgrades.
 const Label = rollout.ConsentLabel
 
 // Values of Label.
 const (
 	accepting  = "yes"
-	signedOnly = "signed" // earlier leaders treat it like accepting, and the node then rejects their instruction
+	signedOnly = "signed"
 	optedOut   = rollout.OptedOut
 	onTrial    = rollout.OnTrial // it is trying out a binary or settings, and is about to restart again
 )
@@ -33,7 +33,7 @@ type instruction struct {
 	HealthTimeout time.Duration   `json:"health_timeout"`
 
 	// Rollback selects the node's previous binary, which must support the kind of operation in Operations. Tarball then
-	// has only the architecture, so that a release without these fields cannot install anything.
+	// has only the architecture.
 	Rollback   bool `json:"rollback,omitempty"`
 	Operations int  `json:"operations,omitempty"`
 }

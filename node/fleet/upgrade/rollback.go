@@ -8,7 +8,6 @@ import (
 	"muster/node/fleet/release"
 	"muster/node/fleet/rollout"
 	"muster/node/fleet/waves"
-	"muster/offers/registry/gate"
 )
 
 // whyIrreversible returns why the plan's rollback must not begin, or "".
@@ -29,8 +28,8 @@ func (p *progress) rollbackBlocker(peers map[string]release.State) string {
 	for _, m := range facts.Members {
 		due := peers[m.Peer] != "" && m.Version == p.plan.Version() && m.Role != waves.Worker
 		if due && m.PreviousOperations != 0 && m.PreviousOperations < facts.Operations {
-			return fmt.Sprintf("%s cannot return to its previous binary, because the cluster has used features that need "+
-				"release %s or later", m.Name, oldestReadingRelease(facts))
+			return fmt.Sprintf("%s cannot return to its previous binary, because the cluster's data needs release %s or later",
+				m.Name, oldestReadingRelease(facts))
 		}
 	}
 	return ""
@@ -47,8 +46,6 @@ func (p *progress) initialRollbackStep(m rollout.Member) step {
 	case m.OnTrial, reached == release.Restarting && p.tx.IsAbandoned(waves.Upgrade, m.Peer):
 	case reached == release.Restarting && m.Version != p.plan.Version():
 		return step{State: release.Current}
-	case m.Format < gate.V5:
-		return step{State: release.Skipped, Reason: "its release cannot roll back: run `muster upgrade FILE` with the other one"}
 	}
 	return step{State: release.Waiting}
 }

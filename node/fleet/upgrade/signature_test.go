@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"errors"
 	"io"
 	"net/http"
 	"strings"
@@ -13,7 +14,6 @@ import (
 	"muster/node/fleet/waves"
 	"muster/node/problems"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // signRelease signs a release with a new key. The simulated nodes download the one whose binary is newVersion.
@@ -47,7 +47,7 @@ func TestNodeWithKeysStagesOnlySignedRelease(t *testing.T) {
 			"not in release_keys":  func(t *release.Tarball) { t.Signature = untrusted },
 			"does not match":       func(t *release.Tarball) { t.Signature = ofOtherFile },
 			"describes it as":      func(t *release.Tarball) { t.Version = "9.0.0" },
-			"cannot enforce":       func(t *release.Tarball) { t.Operations = registry.UpdateEntriesOp(gate.V4).Kind() },
+			"is older than":        func(t *release.Tarball) { t.Operations = registry.PreviousKind() - 1 },
 		} {
 			start(edit)
 			if got := f.expect(waves.Stopped, "").Nodes[0].Reason; !strings.Contains(got, want) {
@@ -83,22 +83,21 @@ func TestDryRunReportsMissingOrMalformedSignature(t *testing.T) {
 	})
 }
 
-// daemonAfterFormat4 has replaced a binary that does not know release_keys.
-type daemonAfterFormat4 struct{ Daemon }
+// daemonAfterOlderRelease has replaced a binary from before the previous release.
+type daemonAfterOlderRelease struct{ Daemon }
 
-func (daemonAfterFormat4) OpenPrevious(operationKind int) (io.ReadCloser, error) {
-	if registry.FormatOfKind(operationKind) > gate.V4 {
+func (daemonAfterOlderRelease) OpenPrevious(operationKind int) (io.ReadCloser, error) {
+	if operationKind >= registry.PreviousKind() {
 		return nil, registry.ErrUnknown
 	}
 	return http.NoBody, nil
 }
 
-func TestRollbackDoesNotLiftSignatureRequirement(t *testing.T) {
-	for keys := range 2 {
-		i := NewInstaller(InstallerConfig{Daemon: daemonAfterFormat4{}, Keys: make([]minisign.PublicKey, keys)})
-		if _, err := i.openPrevious(0); (err == nil) != (keys == 0) {
-			t.Errorf("with %d keys: got %v", keys, err)
-		}
+// Such a binary could not rejoin the cluster, and might ignore release_keys.
+func TestWorkerDoesNotRollBackBeyondThePreviousRelease(t *testing.T) {
+	i := NewInstaller(InstallerConfig{Daemon: daemonAfterOlderRelease{}})
+	if _, err := i.install(t.Context(), instruction{Rollback: true}); !errors.Is(err, registry.ErrUnknown) {
+		t.Errorf("got %v, want the daemon's refusal", err)
 	}
 }
 

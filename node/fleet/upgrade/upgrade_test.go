@@ -14,7 +14,6 @@ import (
 	"muster/node/fleet/waves"
 	"muster/node/problems"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 func TestEachNodeRestartsOnceDespiteLeaderChanges(t *testing.T) {
@@ -135,13 +134,13 @@ func TestNodeThatVanishesWhileRestartingReportsWhenItReturns(t *testing.T) {
 }
 
 func TestIneligibleNodesAreLeftAlone(t *testing.T) {
-	simulate(t, "a current newer old out risc unselected", func(f *fakeFleet) {
+	simulate(t, "a current newer out risc unselected", func(f *fakeFleet) {
 		f.node("current").Version, f.node("newer").Version, f.node("risc").Architecture = newVersion, "1.10.0+c", "riscv64"
-		f.node("old").Consent, f.node("out").Consent = "", optedOut
+		f.node("out").Consent = optedOut
 		r := validRequest()
-		r.Selector.Nodes = strings.Fields("a current newer old out risc")
+		r.Selector.Nodes = strings.Fields("a current newer out risc")
 		f.request(http.MethodPut, "", r, "")
-		if s := f.expect(waves.Complete, "a"); s.Count(release.Skipped) != 4 || len(s.Nodes) != 6 {
+		if s := f.expect(waves.Complete, "a"); s.Count(release.Skipped) != 3 || len(s.Nodes) != 5 {
 			f.t.Errorf("%+v", s)
 		}
 		f.change(func() { f.node("a").Version, f.node("current").Version = oldVersion, oldVersion }) // by hand
@@ -155,7 +154,7 @@ func TestIneligibleNodesAreLeftAlone(t *testing.T) {
 }
 
 func TestUpgradeStopsAfterRecoveryOrUseOfNewerFeatures(t *testing.T) {
-	for reason, facts := range map[string]rollout.Facts{"recovered": {Epoch: 1}, "cannot read": {Operations: 41}} {
+	for reason, facts := range map[string]rollout.Facts{"recovered": {Epoch: 1}, "cannot read": {Operations: registry.NewestKind() + 1}} {
 		simulate(t, "a", func(f *fakeFleet) {
 			f.start()
 			advance(stepTime / 2)
@@ -169,7 +168,7 @@ func TestUpgradeStopsAfterRecoveryOrUseOfNewerFeatures(t *testing.T) {
 
 func TestRejectedAndCanceledRequestsRestartNothing(t *testing.T) {
 	simulate(t, "a", func(f *fakeFleet) {
-		f.facts.Operations = 40
+		f.facts.Operations = registry.NewestKind()
 		for want, edit := range map[string]func(*release.Request){
 			"cannot read":  func(r *release.Request) { r.Tarballs[0].Operations-- },
 			"is empty":     func(r *release.Request) { r.Tarballs = nil },
@@ -247,7 +246,7 @@ func TestFinishedUpgradeIgnoresOutageOfNewerNode(t *testing.T) {
 		f.node("newer").Version = "2.0.0"
 		f.start()
 		f.expect(waves.Complete, "a")
-		f.change(func() { f.facts.Operations, f.node("newer").Alive = 41, false })
+		f.change(func() { f.facts.Operations, f.node("newer").Alive = registry.NewestKind()+1, false })
 		f.expect(waves.Complete, "a")
 	})
 }
@@ -304,24 +303,14 @@ func TestRollbackReturnsOnlyUpgradedNodes(t *testing.T) {
 		}
 		advance(stepTime / 2) // b is unpacking the release
 		f.act(waves.Rollback)
-		f.change(func() { f.node("c").Alive, f.node("b").Role, f.facts.Operations = true, waves.Standby, 40 })
+		f.change(func() {
+			f.node("c").Alive, f.node("b").Role, f.facts.Operations = true, waves.Standby, registry.NewestKind()
+		})
 		f.expect(waves.Stopped, "a, a b") // only a worker can ignore the newer format
-		f.change(func() { f.facts.Operations = 39 })
+		f.change(func() { f.facts.Operations = registry.PreviousKind() })
 		f.act(waves.Resume)
 		if s := f.expect(waves.Complete, "a, a b, b"); s.Count(release.Skipped) != 1 || s.Nodes[1].Version != oldVersion {
 			f.t.Errorf("got %+v", s)
-		}
-		f.expectHiddenPlan(true)
-	})
-}
-
-// expectHiddenPlan checks whether a leader of format 4 would see the plan, and that it could read the state.
-func (f *fakeFleet) expectHiddenPlan(want bool) {
-	f.t.Helper()
-	f.terms.Read(func(s *registry.State) {
-		hidden, format := s.Entry("upgrade", planKey) == nil, registry.FormatOfKind(s.NewestAppliedKind())
-		if hidden != want || format != gate.V4 {
-			f.t.Errorf("got the format %d and hidden=%v, want hidden=%v", format, hidden, want)
 		}
 	})
 }
@@ -332,18 +321,14 @@ func TestRollbackFollowsPilotsPacingAndCancellation(t *testing.T) {
 		r.Selector.Nodes, r.Rollout.MaxFailures = []string{"a"}, 1
 		f.request(http.MethodPut, "", r, "")
 		f.expect(waves.Complete, "a")
-		f.expectHiddenPlan(true)
 		f.start()
 		f.act(waves.Pause)
 		f.elect()
 		f.expect(waves.Paused, "a")
-		f.expectHiddenPlan(true)
 		f.act(waves.Resume)
-		f.expectHiddenPlan(false)
 		f.expect(waves.Complete, "a, b, v1")
 		f.act(waves.Cancel)
 		f.expect(waves.None, "a, b, v1")
-		f.expectHiddenPlan(true)
 		f.act(waves.Rollback)
 		f.expect(waves.Complete, "a, b, v1, a, b, v1")
 	})

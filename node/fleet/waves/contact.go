@@ -93,9 +93,6 @@ func (d *decider) updateTracks() {
 		case Lost:
 			if t.RetryAt.IsZero() {
 				losses := t.Losses + 1
-				if t == (Track{}) { // a leader of an earlier release has reported it as failed
-					losses = maxLosses
-				}
 				t = Track{Losses: losses, RetryAt: d.now.Add(time.Duration(losses*losses) * retryDelay)}
 			}
 			if !n.Online && t.Losses < maxLosses { // its uplink also fails without the change

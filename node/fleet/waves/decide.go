@@ -212,7 +212,7 @@ func (d *decider) beginPause() {
 // measure returns the size of a wave, and how many matching nodes have begun and have succeeded.
 func (d *decider) measure(w definition.Wave) (size, begun, ready int) {
 	for _, n := range d.Nodes {
-		if slices.Contains([]State{Excluded, Skipped, Unsupported, Diverged}, n.State) || !w.Matches(n.Labels) {
+		if slices.Contains([]State{Excluded, Skipped, Diverged}, n.State) || !w.Matches(n.Labels) {
 			continue
 		}
 		size++

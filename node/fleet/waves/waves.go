@@ -22,19 +22,18 @@ const (
 type State string
 
 const (
-	Excluded    State = "" // not selected
-	Pending     State = "waiting"
-	Preparing   State = "preparing"
-	Prepared    State = "prepared" // reported as Preparing
-	Changing    State = "restarting"
-	Lost        State = "retrying" // it undid the change, because it lost contact with the leader
-	Done        State = "done"
-	Current     State = "current" // it needed no change
-	Failed      State = "failed"
-	Skipped     State = "skipped"
-	Unsupported State = "unsupported"
-	Diverged    State = "diverged" // it runs something that the leader does not know, and changes only after Resume
-	Offline     State = "offline"  // only in a NodeStatus: the node is due when it returns
+	Excluded  State = "" // not selected
+	Pending   State = "waiting"
+	Preparing State = "preparing"
+	Prepared  State = "prepared" // reported as Preparing
+	Changing  State = "restarting"
+	Lost      State = "retrying" // it undid the change, because it lost contact with the leader
+	Done      State = "done"
+	Current   State = "current" // it needed no change
+	Failed    State = "failed"
+	Skipped   State = "skipped"
+	Diverged  State = "diverged" // it runs something that the leader does not know, and changes only after Resume
+	Offline   State = "offline"  // only in a NodeStatus: the node is due when it returns
 )
 
 // InProgress reports whether a node has begun its change and has not reported a result.
@@ -119,7 +118,7 @@ type Leftover struct {
 	Window *definition.Window `json:"window,omitempty"` // replaces the current window
 }
 
-// IsPaced reports whether c has a policy or a halt, which a leader of format 4 would ignore.
+// IsPaced reports whether c has a policy or a halt.
 func (c Control) IsPaced() bool { return !c.Policy.IsZero() || c.Halt != "" }
 
 // Supersede replaces the policy of a finished rollout. Its remaining nodes stay under the old window and budget.

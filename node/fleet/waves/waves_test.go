@@ -266,12 +266,6 @@ func TestLongOutageOfOnlyNodeNeedsNoAdmin(t *testing.T) {
 	w.expect(Complete, 1)
 }
 
-func TestLostContactUnderEarlierReleaseStaysFailure(t *testing.T) {
-	w := newWorld(t, 1, 3, Policy{})
-	w.nodes[1].State = Lost
-	w.expect(Stopped, 0)
-}
-
 func TestSlowPreparationHoldsNoOtherNode(t *testing.T) {
 	w := newWorld(t, 1, 9, Policy{})
 	w.spec.Prepares, w.slow = true, map[int]bool{1: true, 3: true}

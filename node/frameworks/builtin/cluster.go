@@ -67,7 +67,10 @@ func (b *Schedulers) peerOfAgent(agent string) (peer identity.PeerID) {
 
 // quorumFormat returns the newest format that the quorum accepts.
 func (b *Schedulers) quorumFormat() gate.Format {
-	return registry.FormatOfKind(b.cfg.Quorum.AcceptedKind())
+	if b.cfg.Quorum.UpgradeFinished() {
+		return gate.Current
+	}
+	return gate.Previous
 }
 
 // agentFormat returns the newest format that an agent is known to support.

@@ -16,7 +16,6 @@ import (
 	"muster/node/netmap/route"
 	"muster/offers/acl"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 	"muster/offers/tenant"
 )
 
@@ -44,7 +43,7 @@ func TestNodePortsAreVacatedAfterElectionFailureAndRelevantCommits(t *testing.T)
 		}
 		for store, want := range map[string]int32{exposed.Store: 1, tenant.Store: 1, acl.UsersStore: 1, services.Store: 0} {
 			before, entry := calls.Load(), &registry.Entry{Store: &store, Key: new("a"), Value: []byte("{}")}
-			if err := term.Commit(t.Context(), registry.UpdateEntriesOp(gate.V4, entry)); err != nil {
+			if err := term.Commit(t.Context(), registry.UpdateEntriesOp(entry)); err != nil {
 				t.Fatal(err)
 			}
 			if synctest.Wait(); calls.Load()-before != want {

@@ -42,7 +42,6 @@ import (
 	"muster/offers/extension/tasklabel"
 	"muster/offers/mesos"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 	"muster/offers/tenant"
 	"muster/p2p"
 	"muster/telemetry/metrics"
@@ -102,7 +101,7 @@ type Config struct {
 // Quorum is the part of consensus.Quorum that the schedulers use. They write only through a feature.Term.
 type Quorum interface {
 	Status() consensus.Status
-	AcceptedKind() int
+	UpgradeFinished() bool
 	TransferLeadership(context.Context) error
 }
 
@@ -169,7 +168,7 @@ func New(cfg Config) (b *Schedulers, err error) {
 	b.groupVolumes.Mutex = &sync.Mutex{}
 	b.Mover = b.newMover()
 	b.Marathon = b.newMarathonAPI()
-	b.exposed = feature.NewTable[exposed.Service](cfg.Terms, exposed.Store, gate.V4)
+	b.exposed = feature.NewTable[exposed.Service](cfg.Terms, exposed.Store)
 	b.Kubernetes = b.newKubernetes()
 	return b, nil
 }

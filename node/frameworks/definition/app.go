@@ -17,7 +17,7 @@ type App struct {
 	User                  string              `json:"user,omitempty"`
 	Env                   map[string]Variable `json:"env,omitempty"`
 	Secrets               map[string]Secret   `json:"secrets,omitempty"`
-	Configs               map[string]Secret   `json:"configs,omitempty" since:"3,agent"` // a muster extension
+	Configs               map[string]Secret   `json:"configs,omitempty"` // a muster extension
 	Instances             int                 `json:"instances"`
 	CPUs                  float64             `json:"cpus"`
 	Mem                   float64             `json:"mem"`
@@ -25,9 +25,9 @@ type App struct {
 	GPUs                  float64             `json:"gpus"`
 	ResourceLimits        *Limits             `json:"resourceLimits,omitempty"`
 	Executor              string              `json:"executor"`
-	ExecutorResources     *Amounts            `json:"executorResources,omitempty" since:"1"` // of a custom executor
-	Constraints           []Constraint        `json:"constraints,omitempty" since:"7=muster.arch"`
-	Pools                 []string            `json:"pools,omitempty" since:"4"` // see pool.Selector
+	ExecutorResources     *Amounts            `json:"executorResources,omitempty"` // of a custom executor
+	Constraints           []Constraint        `json:"constraints,omitempty"`
+	Pools                 []string            `json:"pools,omitempty"` // see pool.Selector
 	AcceptedResourceRoles []string            `json:"acceptedResourceRoles,omitempty"`
 	Role                  string              `json:"role"`
 	Fetch                 []Fetch             `json:"fetch,omitempty"`
@@ -35,13 +35,13 @@ type App struct {
 	Networks              []Network           `json:"networks"`
 	PortDefinitions       []Port              `json:"portDefinitions,omitzero"` // host network only
 	RequirePorts          bool                `json:"requirePorts"`
-	Expose                []Expose            `json:"expose,omitempty" since:"2"`            // a muster extension
-	AllowFrom             []string            `json:"allowFrom,omitempty" since:"2"`         // a muster extension
-	Publish               []Published         `json:"publish,omitempty" since:"3"`           // a muster extension
-	Aliases               []string            `json:"aliases,omitempty" since:"3"`           // a muster extension
-	FailOpen              bool                `json:"failOpen,omitempty" since:"3"`          // a muster extension
-	Revocable             bool                `json:"revocable,omitempty" since:"3"`         // a muster extension
-	OmitHostVariables     bool                `json:"omitHostVariables,omitempty" since:"3"` // a muster extension
+	Expose                []Expose            `json:"expose,omitempty"`            // a muster extension
+	AllowFrom             []string            `json:"allowFrom,omitempty"`         // a muster extension
+	Publish               []Published         `json:"publish,omitempty"`           // a muster extension
+	Aliases               []string            `json:"aliases,omitempty"`           // a muster extension
+	FailOpen              bool                `json:"failOpen,omitempty"`          // a muster extension
+	Revocable             bool                `json:"revocable,omitempty"`         // a muster extension
+	OmitHostVariables     bool                `json:"omitHostVariables,omitempty"` // a muster extension
 	HealthChecks          []HealthCheck       `json:"healthChecks,omitempty"`
 	ReadinessChecks       []ReadinessCheck    `json:"readinessChecks,omitempty"`
 	Check                 json.RawMessage     `json:"check,omitempty"` // decoded by TaskCheck
@@ -56,32 +56,32 @@ type App struct {
 	KillSelection         string          `json:"killSelection" enum:"YOUNGEST_FIRST OLDEST_FIRST"`
 	UpgradeStrategy       UpgradeStrategy `json:"upgradeStrategy"`
 	UnreachableStrategy   Unreachable     `json:"unreachableStrategy"`
-	Offline               Offline         `json:"offline,omitzero" since:"3"`          // a muster extension
-	CSIPlugin             *CSIPlugin      `json:"csiPlugin,omitempty" since:"3,agent"` // a muster extension
+	Offline               Offline         `json:"offline,omitzero"`    // a muster extension
+	CSIPlugin             *CSIPlugin      `json:"csiPlugin,omitempty"` // a muster extension
 	TTY                   bool            `json:"tty,omitempty"`
 
 	// These fields are muster extensions. With Global or Autoscale, the scheduler sets Instances.
-	Replication string     `json:"mode,omitempty" enum:"replicated global" since:"3=global"`
-	Autoscale   *Autoscale `json:"autoscale,omitempty" since:"3"`
-	InitSteps   []InitStep `json:"initSteps,omitempty" since:"3,agent"`
+	Replication string     `json:"mode,omitempty" enum:"replicated global"`
+	Autoscale   *Autoscale `json:"autoscale,omitempty"`
+	InitSteps   []InitStep `json:"initSteps,omitempty"`
 
-	Backup  *Backup  `json:"backup,omitempty" since:"3"`  // a muster extension
-	Standby *Standby `json:"standby,omitempty" since:"5"` // a muster extension
+	Backup  *Backup  `json:"backup,omitempty"`  // a muster extension
+	Standby *Standby `json:"standby,omitempty"` // a muster extension
 
-	RestartPolicy string `json:"restartPolicy,omitempty" enum:"always on-failure never" since:"4"` // a muster extension
-	MaxRestarts   int    `json:"maxRestarts,omitempty" since:"4"`                                  // 0 means no limit
+	RestartPolicy string `json:"restartPolicy,omitempty" enum:"always on-failure never"` // a muster extension
+	MaxRestarts   int    `json:"maxRestarts,omitempty"`                                  // 0 means no limit
 
 	// These fields are muster extensions. NodeLabels lists the labels that Env, Secrets and Configs can refer to.
-	NodeLabels []string `json:"nodeLabels,omitempty" since:"4"`
-	Locality   string   `json:"locality,omitempty" enum:"site node cluster" since:"4,agent"` // see netmap.Locality
+	NodeLabels []string `json:"nodeLabels,omitempty"`
+	Locality   string   `json:"locality,omitempty" enum:"site node cluster"` // see netmap.Locality
 
 	// SelfReplicating lets an instance start empty if its volumes are lost, because it rebuilds their data.
-	SelfReplicating bool `json:"selfReplicating,omitempty" since:"5"`
+	SelfReplicating bool `json:"selfReplicating,omitempty"`
 
 	// CPUClass is a muster extension. The tasks of the class batch yield the CPU to those of the default class, service.
-	CPUClass string `json:"cpuClass,omitempty" enum:"service batch" since:"7"`
+	CPUClass string `json:"cpuClass,omitempty" enum:"service batch"`
 
-	Pod *Pod `json:"pod,omitempty" since:"1"` // nil unless the service is a pod
+	Pod *Pod `json:"pod,omitempty"` // nil unless the service is a pod
 
 	Version     string      `json:"version,omitempty"`
 	VersionInfo VersionInfo `json:"versionInfo,omitzero"`
@@ -151,10 +151,10 @@ type UpgradeStrategy struct {
 	MaximumOverCapacity   float64 `json:"maximumOverCapacity"`
 
 	// These fields are muster extensions.
-	Canary      int  `json:"canary,omitempty" since:"3"`      // instances that try an update before its promotion
-	AutoPromote bool `json:"autoPromote,omitempty" since:"3"` // promote the update when its canaries are ready
+	Canary      int  `json:"canary,omitempty"`      // instances that try an update before its promotion
+	AutoPromote bool `json:"autoPromote,omitempty"` // promote the update when its canaries are ready
 
-	Rollout *Rollout `json:"rollout,omitempty" since:"4"`
+	Rollout *Rollout `json:"rollout,omitempty"`
 }
 
 // Kill selections.

@@ -20,9 +20,9 @@ type Backup struct {
 	Keep     int    `json:"keep,omitempty"`     // number of backups to keep for each instance; 0 keeps all
 	Secret   string `json:"secret,omitempty"`   // name of the cluster secret with the S3 credentials
 
-	OnLoss string `json:"onLoss,omitempty" since:"4"` // "" means WaitOnLoss
+	OnLoss string `json:"onLoss,omitempty"` // "" means WaitOnLoss
 	// KeySecret names the cluster secret with the age key. Without one, backups are not encrypted.
-	KeySecret string `json:"keySecret,omitempty" since:"5"`
+	KeySecret string `json:"keySecret,omitempty"`
 }
 
 // Values of Backup.OnLoss, which applies when the node with an instance's volumes is declared gone.

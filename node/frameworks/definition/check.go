@@ -16,7 +16,7 @@ type HealthCheck struct {
 	Port          *int     `json:"port,omitempty"`
 	GracePeriod   float64  `json:"gracePeriodSeconds"`
 	Interval      float64  `json:"intervalSeconds"`
-	StartInterval float64  `json:"startIntervalSeconds,omitempty" since:"3"` // a muster extension
+	StartInterval float64  `json:"startIntervalSeconds,omitempty"` // a muster extension
 	Timeout       float64  `json:"timeoutSeconds"`
 	MaxFailures   int      `json:"maxConsecutiveFailures"`
 	Delay         float64  `json:"delaySeconds"`
@@ -36,7 +36,7 @@ func (a *App) KeepsUnhealthy() bool {
 // Command is either a command line for /bin/sh, or a program and its arguments.
 type Command struct {
 	Value string   `json:"value"`
-	Argv  []string `json:"argv,omitempty" since:"3"` // a muster extension
+	Argv  []string `json:"argv,omitempty"` // a muster extension
 }
 
 // ReadinessCheck decides when an instance can take over from another. A request must succeed once, as in Marathon. A
@@ -44,7 +44,7 @@ type Command struct {
 type ReadinessCheck struct {
 	Name         string   `json:"name"`
 	Protocol     string   `json:"protocol" enum:"HTTP HTTPS COMMAND"`
-	Command      *Command `json:"command,omitempty" since:"6"` // a muster extension
+	Command      *Command `json:"command,omitempty"` // a muster extension
 	Path         string   `json:"path"`
 	PortName     string   `json:"portName"`
 	Interval     float64  `json:"intervalSeconds"`

@@ -37,7 +37,7 @@ type PullConfig struct {
 // Parameter is an option of `docker run`.
 type Parameter struct {
 	Key   string `json:"key"`
-	Value string `json:"value" since:"4=no-new-privileges=false,agent 4=no-new-privileges:false,agent 4=USER,agent"`
+	Value string `json:"value"`
 }
 
 // SlotTemplate in the parameter hostname stands for the instance's index plus one, as in Docker Swarm.
@@ -60,11 +60,11 @@ type Volume struct {
 	HostPath      string          `json:"hostPath,omitempty"`
 	Mode          string          `json:"mode,omitempty" enum:"RW RO"`
 	Secret        string          `json:"secret,omitempty"`
-	Config        string          `json:"config,omitempty" since:"3,agent"`
-	GroupVolume   string          `json:"groupVolume,omitempty" since:"3,agent"`                   // a muster extension
-	Initialize    string          `json:"initialize,omitempty" enum:"image empty" since:"3,agent"` // a muster extension
+	Config        string          `json:"config,omitempty"`
+	GroupVolume   string          `json:"groupVolume,omitempty"`                   // a muster extension
+	Initialize    string          `json:"initialize,omitempty" enum:"image empty"` // a muster extension
 	Persistent    *Persistent     `json:"persistent,omitempty"`
-	External      json.RawMessage `json:"external,omitempty" since:"1"` // decoded by AsExternal
+	External      json.RawMessage `json:"external,omitempty"` // decoded by AsExternal
 }
 
 // Persistent is a local volume that outlives the tasks of its instance. Sizes are in MiB.

@@ -16,7 +16,7 @@ type CSIPlugin struct {
 	Name string `json:"name"`
 	Type string `json:"type" enum:"node controller both"`
 	// AttachRequired is false if volumes can be mounted without a controller, although the node plugin cannot tell.
-	AttachRequired *bool `json:"attachRequired,omitempty" since:"4,agent"`
+	AttachRequired *bool `json:"attachRequired,omitempty"`
 }
 
 // CSIOptions are the options of an external volume with the provider "csi". Marathon: api/v2/types/volumes.raml.

@@ -17,9 +17,9 @@ var labelReference = regexp.MustCompile(`\$\{node\.labels\.([^}]*)\}`)
 
 // NodeValues holds the inputs of a task that depend on its node. It is immutable.
 type NodeValues struct {
-	Labels  map[string]string `json:"labels,omitempty" since:"4"`  // the value of each of App.NodeLabels
-	Secrets map[string]int    `json:"secrets,omitempty" since:"4"` // versions by expanded name
-	Configs map[string]int    `json:"configs,omitempty" since:"4"`
+	Labels  map[string]string `json:"labels,omitempty"`  // the value of each of App.NodeLabels
+	Secrets map[string]int    `json:"secrets,omitempty"` // versions by expanded name
+	Configs map[string]int    `json:"configs,omitempty"`
 }
 
 // Equal reports whether two tasks of one definition get the same inputs.

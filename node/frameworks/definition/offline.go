@@ -2,8 +2,8 @@ package definition
 
 // Offline sets what a node does with the service's instances while it has no leader.
 type Offline struct {
-	Restart   *bool   `json:"restart,omitempty"`                          // restart failed instances; nil means true
-	StopAfter float64 `json:"stopAfterSeconds,omitempty" since:"3,agent"` // when to stop the instances; 0 means never
+	Restart   *bool   `json:"restart,omitempty"`          // restart failed instances; nil means true
+	StopAfter float64 `json:"stopAfterSeconds,omitempty"` // when to stop the instances; 0 means never
 }
 
 // RestartsOffline reports whether a node without a leader restarts the instances. It cannot restart a custom executor

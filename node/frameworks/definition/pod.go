@@ -10,8 +10,8 @@ import (
 type Pod struct {
 	Containers []PodContainer `json:"containers"`
 	Volumes    []PodVolume    `json:"volumes,omitempty"`
-	Executor   Amounts        `json:"executorResources"`             // resources of the parent container
-	LinuxInfo  *LinuxInfo     `json:"linuxInfo,omitempty" since:"3"` // applies to the parent container
+	Executor   Amounts        `json:"executorResources"`   // resources of the parent container
+	LinuxInfo  *LinuxInfo     `json:"linuxInfo,omitempty"` // applies to the parent container
 	// LegacySharedCgroups is nil in pods stored by releases that did not have the field. See SharesCgroups.
 	LegacySharedCgroups *bool `json:"legacySharedCgroups,omitempty"`
 }
@@ -27,12 +27,12 @@ type PodContainer struct {
 	Environment    map[string]Variable `json:"environment,omitempty"`
 	User           string              `json:"user,omitempty"`
 	HealthCheck    *PodHealthCheck     `json:"healthCheck,omitempty"`
-	Check          *PodCheck           `json:"check,omitempty" since:"3"`
+	Check          *PodCheck           `json:"check,omitempty"`
 	VolumeMounts   []VolumeMount       `json:"volumeMounts,omitempty"`
 	Artifacts      []Fetch             `json:"artifacts,omitempty"`
 	Labels         map[string]string   `json:"labels,omitempty"`
 	Lifecycle      *Lifecycle          `json:"lifecycle,omitempty"`
-	LinuxInfo      *LinuxInfo          `json:"linuxInfo,omitempty" since:"3"`
+	LinuxInfo      *LinuxInfo          `json:"linuxInfo,omitempty"`
 	TTY            bool                `json:"tty,omitempty"`
 }
 

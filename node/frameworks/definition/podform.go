@@ -9,21 +9,21 @@ type PodForm struct {
 	Environment         map[string]Variable `json:"environment"`
 	Containers          []PodContainer      `json:"containers"`
 	Secrets             map[string]Secret   `json:"secrets"`
-	Configs             map[string]Secret   `json:"configs,omitempty" since:"3"`
+	Configs             map[string]Secret   `json:"configs,omitempty"`
 	Volumes             []PodVolume         `json:"volumes"`
 	Networks            []Network           `json:"networks"`
-	Expose              []Expose            `json:"expose,omitempty" since:"2"`
-	AllowFrom           []string            `json:"allowFrom,omitempty" since:"2"`
-	Offline             Offline             `json:"offline,omitzero" since:"3"`
-	Backup              *Backup             `json:"backup,omitempty" since:"3"`
-	Standby             *Standby            `json:"standby,omitempty" since:"5"`
+	Expose              []Expose            `json:"expose,omitempty"`
+	AllowFrom           []string            `json:"allowFrom,omitempty"`
+	Offline             Offline             `json:"offline,omitzero"`
+	Backup              *Backup             `json:"backup,omitempty"`
+	Standby             *Standby            `json:"standby,omitempty"`
 	Scaling             Scaling             `json:"scaling"`
-	SelfReplicating     bool                `json:"selfReplicating,omitempty" since:"5"`
-	CPUClass            string              `json:"cpuClass,omitempty" enum:"service batch" since:"7"`
+	SelfReplicating     bool                `json:"selfReplicating,omitempty"`
+	CPUClass            string              `json:"cpuClass,omitempty" enum:"service batch"`
 	Scheduling          Scheduling          `json:"scheduling"`
 	ExecutorResources   Amounts             `json:"executorResources"`
 	Role                string              `json:"role,omitempty"`
-	LinuxInfo           *LinuxInfo          `json:"linuxInfo,omitempty" since:"3"`
+	LinuxInfo           *LinuxInfo          `json:"linuxInfo,omitempty"`
 	LegacySharedCgroups bool                `json:"legacySharedCgroups,omitempty"`
 }
 
@@ -46,7 +46,7 @@ type Scheduling struct {
 	Placement           struct {
 		Constraints           []PodConstraint `json:"constraints"`
 		AcceptedResourceRoles []string        `json:"acceptedResourceRoles"`
-		Pools                 []string        `json:"pools,omitempty" since:"4"`
+		Pools                 []string        `json:"pools,omitempty"`
 	} `json:"placement"`
 }
 

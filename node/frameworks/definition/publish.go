@@ -18,9 +18,9 @@ type Published struct {
 	Nodes      string `json:"nodes,omitempty" enum:"all instances"` // empty for all
 
 	// ClientAddress selects how the service learns a client's address. Empty means preserve.
-	ClientAddress string `json:"clientAddress,omitempty" enum:"preserve hide proxy-v1 proxy-v2" since:"4"`
+	ClientAddress string `json:"clientAddress,omitempty" enum:"preserve hide proxy-v1 proxy-v2"`
 	// EndPort makes the entry a range from Port to EndPort. Only the kernel forwards it, to the same ports.
-	EndPort int `json:"endPort,omitempty" since:"6,agent"`
+	EndPort int `json:"endPort,omitempty"`
 }
 
 // Limits of a service's published ports.

@@ -13,25 +13,25 @@ import (
 
 // Rollout updates a global service in waves. A final wave of all remaining nodes follows the listed ones.
 type Rollout struct {
-	Waves       []Wave  `json:"waves,omitempty" since:"4"`
-	Pause       float64 `json:"pauseSeconds" since:"4"`          // between a ready wave and the next one
-	MaxFailures int     `json:"maxFailures,omitempty" since:"4"` // failed nodes that do not stop the rollout
-	Window      *Window `json:"window,omitempty" since:"4"`
+	Waves       []Wave  `json:"waves,omitempty"`
+	Pause       float64 `json:"pauseSeconds"`          // between a ready wave and the next one
+	MaxFailures int     `json:"maxFailures,omitempty"` // failed nodes that do not stop the rollout
+	Window      *Window `json:"window,omitempty"`
 }
 
 // Wave selects a percentage of the nodes that have all of its labels. Nodes of earlier waves count towards it.
 type Wave struct {
-	Labels  map[string]string `json:"labels,omitempty" since:"4" selection:"true"`
-	Percent int               `json:"percent" since:"4"`
-	Manual  bool              `json:"manual,omitempty" since:"4"` // the next wave waits for a promotion
+	Labels  map[string]string `json:"labels,omitempty" selection:"true"`
+	Percent int               `json:"percent"`
+	Manual  bool              `json:"manual,omitempty"` // the next wave waits for a promotion
 }
 
 // Window is the time of day at which a rollout may restart instances. It can span midnight.
 type Window struct {
-	Start    string   `json:"start" since:"4"`
-	End      string   `json:"end" since:"4"`
-	Days     []string `json:"days,omitempty" since:"4" selection:"true"` // on which it opens; nil for all
-	TimeZone string   `json:"timeZone,omitempty" since:"4"`
+	Start    string   `json:"start"`
+	End      string   `json:"end"`
+	Days     []string `json:"days,omitempty" selection:"true"` // on which it opens; nil for all
+	TimeZone string   `json:"timeZone,omitempty"`
 }
 
 const (

@@ -11,13 +11,13 @@ import (
 // NAME/KEY in the nodes' secret_dir. Marathon has only the field Source.
 type Secret struct {
 	Source  string `json:"source"`
-	Version int    `json:"version,omitempty" since:"3"`    // 0 follows the current version
-	Mode    string `json:"mode,omitempty" since:"3,agent"` // permissions of mounted files, in octal
-	UID     *int   `json:"uid,omitempty" since:"3,agent"`  // owner of mounted files [the task's user]
-	GID     *int   `json:"gid,omitempty" since:"3,agent"`
+	Version int    `json:"version,omitempty"` // 0 follows the current version
+	Mode    string `json:"mode,omitempty"`    // permissions of mounted files, in octal
+	UID     *int   `json:"uid,omitempty"`     // owner of mounted files [the task's user]
+	GID     *int   `json:"gid,omitempty"`
 
 	// Resolved is the version that the tasks get, or 0 for a secret in secret_dir. The scheduler sets it.
-	Resolved int `json:"resolvedVersion,omitempty" since:"3,agent"`
+	Resolved int `json:"resolvedVersion,omitempty"`
 }
 
 // Permissions returns the parsed Mode, or nil if it is absent or invalid.

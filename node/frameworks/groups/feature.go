@@ -11,7 +11,6 @@ import (
 	"muster/offers/acl"
 	"muster/offers/allocator"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 	"muster/offers/tenant"
 )
 
@@ -47,7 +46,7 @@ type Feature struct {
 
 // New returns the Feature.
 func New(cfg Config) *Feature {
-	f := &Feature{cfg: cfg, table: feature.NewTable[tenant.Settings](cfg.Terms, tenant.Store, gate.V4)}
+	f := &Feature{cfg: cfg, table: feature.NewTable[tenant.Settings](cfg.Terms, tenant.Store)}
 	f.invalidate()
 	return f
 }

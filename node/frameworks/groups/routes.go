@@ -12,7 +12,6 @@ import (
 	"muster/node/feature"
 	"muster/node/frameworks/definition"
 	"muster/node/limits"
-	"muster/offers/registry/gate"
 	"muster/offers/tenant"
 )
 
@@ -76,7 +75,6 @@ func (f *Feature) servePut(r *http.Request) (any, error) {
 		if err := s.Validate(); err != nil {
 			return feature.WithDefaultStatus(err, http.StatusBadRequest)
 		}
-		tx.RequireFormat(gate.QuorumRequirement(s).Format)
 		tx.Put(s.ID, s)
 		ids := slices.Sorted(maps.Keys(tx.Encoded()))
 		if len(ids) > int(limits.Groups.Total) {

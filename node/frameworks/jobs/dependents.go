@@ -8,8 +8,8 @@ import (
 
 // RunRef identifies a run of another job.
 type RunRef struct {
-	Job string `json:"job" since:"0"`
-	Run string `json:"run" since:"0"`
+	Job string `json:"job"`
+	Run string `json:"run"`
 }
 
 func (r *Run) ref() RunRef { return RunRef{r.Job, r.ID} }

@@ -28,7 +28,7 @@ type Job struct {
 type Dependency struct {
 	ID string `json:"id"`
 	// Results selects the files that this job's tasks get from the sandboxes of the other job. It is a muster extension.
-	Results string `json:"results,omitempty" since:"6"`
+	Results string `json:"results,omitempty"`
 }
 
 // Spec describes the tasks of a run. Memory and disk are in MiB, times in seconds.
@@ -42,7 +42,7 @@ type Spec struct {
 	User           string                         `json:"user,omitempty"`
 	Env            map[string]definition.Variable `json:"env,omitempty"`
 	Secrets        map[string]definition.Secret   `json:"secrets,omitempty"`
-	Configs        map[string]definition.Secret   `json:"configs,omitempty" since:"3"` // a muster extension
+	Configs        map[string]definition.Secret   `json:"configs,omitempty"` // a muster extension
 	Artifacts      []definition.Fetch             `json:"artifacts,omitempty"`
 	Docker         *definition.Docker             `json:"docker,omitempty"`
 	UCR            *UCR                           `json:"ucr,omitempty"`
@@ -54,26 +54,26 @@ type Spec struct {
 	KillGrace      *float64                       `json:"taskKillGracePeriodSeconds,omitempty"`
 
 	// Metronome does not have these fields.
-	Count      int     `json:"count,omitempty"`                       // items per run [1]
-	MaxRunTime float64 `json:"maxRunTimeSeconds,omitempty" since:"3"` // counted from the first launch [unlimited]
+	Count      int     `json:"count,omitempty"`             // items per run [1]
+	MaxRunTime float64 `json:"maxRunTimeSeconds,omitempty"` // counted from the first launch [unlimited]
 
-	Parallelism int  `json:"parallelism,omitempty" since:"5"` // items that run at once [all]
-	MaxFailed   *int `json:"maxFailed,omitempty" since:"5"`   // see toleratedFailures
+	Parallelism int  `json:"parallelism,omitempty"` // items that run at once [all]
+	MaxFailed   *int `json:"maxFailed,omitempty"`   // see toleratedFailures
 
-	Role          string               `json:"role,omitempty" since:"3!=*"`       // resource role [*]
-	Revocable     bool                 `json:"revocable,omitempty" since:"3"`     // run on oversubscribed resources
-	Priority      int                  `json:"priority,omitempty" since:"3"`      // highest first, within a role
-	StartTogether bool                 `json:"startTogether,omitempty" since:"3"` // launch no task until all fit
-	Parameters    map[string]Parameter `json:"parameters,omitempty" since:"3"`
+	Role          string               `json:"role,omitempty"`          // resource role [*]
+	Revocable     bool                 `json:"revocable,omitempty"`     // run on oversubscribed resources
+	Priority      int                  `json:"priority,omitempty"`      // highest first, within a role
+	StartTogether bool                 `json:"startTogether,omitempty"` // launch no task until all fit
+	Parameters    map[string]Parameter `json:"parameters,omitempty"`
 
-	ResourceLimits    *definition.Limits `json:"resourceLimits,omitempty" since:"3"`
-	OmitHostVariables bool               `json:"omitHostVariables,omitempty" since:"3"`
+	ResourceLimits    *definition.Limits `json:"resourceLimits,omitempty"`
+	OmitHostVariables bool               `json:"omitHostVariables,omitempty"`
 
-	CPUClass string `json:"cpuClass,omitempty" enum:"service batch" since:"7"` // see Job.defaultsToBatch
+	CPUClass string `json:"cpuClass,omitempty" enum:"service batch"` // see Job.defaultsToBatch
 
 	// These protect the job's group volumes.
-	Standby *definition.Standby `json:"standby,omitempty" since:"6"`
-	Backup  *definition.Backup  `json:"backup,omitempty" since:"6"`
+	Standby *definition.Standby `json:"standby,omitempty"`
+	Backup  *definition.Backup  `json:"backup,omitempty"`
 }
 
 func (r Spec) role() string { return cmp.Or(r.Role, "*") }
@@ -109,7 +109,7 @@ type UCR struct {
 		Kind      string `json:"kind,omitempty"`
 		ForcePull bool   `json:"forcePull,omitempty"`
 
-		PullConfig *definition.PullConfig `json:"pullConfig,omitempty" since:"3"` // a muster extension
+		PullConfig *definition.PullConfig `json:"pullConfig,omitempty"` // a muster extension
 	} `json:"image"`
 	Privileged bool `json:"privileged,omitempty"`
 }
@@ -117,12 +117,12 @@ type UCR struct {
 // Placement restricts the agents that run the tasks.
 type Placement struct {
 	Constraints []Constraint `json:"constraints"`
-	Pools       []string     `json:"pools,omitempty" since:"4"` // node pools [default]
+	Pools       []string     `json:"pools,omitempty"` // node pools [default]
 }
 
 // Constraint is a condition on an attribute of an agent.
 type Constraint struct {
-	Attribute string `json:"attribute" since:"7=muster.arch"`
+	Attribute string `json:"attribute"`
 	Operator  string `json:"operator"`
 	Value     string `json:"value,omitempty"`
 }
@@ -130,7 +130,7 @@ type Constraint struct {
 // Restart defines what happens after a task has failed.
 type Restart struct {
 	Policy         string  `json:"policy" enum:"NEVER ON_FAILURE"`
-	Attempts       int     `json:"attempts,omitempty" since:"5"`    // per item [unlimited]
+	Attempts       int     `json:"attempts,omitempty"`              // per item [unlimited]
 	ActiveDeadline float64 `json:"activeDeadlineSeconds,omitempty"` // time limit, counted from the run's creation [unlimited]
 }
 

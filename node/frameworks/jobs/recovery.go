@@ -23,7 +23,7 @@ const (
 
 // recovery is the stored record of the last disaster recovery.
 type recovery struct {
-	Time      time.Time `json:"time" since:"4"`
+	Time      time.Time `json:"time"`
 	Framework string    `json:"framework"` // the framework ID in the recovered state
 
 	read    int             // number of inventories read in this term

@@ -9,18 +9,17 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // restore starts a leader with earlier entries. The results of finished tasks are lost.
 func (w *world) restore(snapshot map[string][]byte) {
 	state := registry.NewState()
 	for key, value := range snapshot {
-		w.check(state.Apply(registry.UpdateEntriesOp(gate.V4, &registry.Entry{Store: new(Store), Key: &key, Value: value})))
+		w.check(state.Apply(registry.UpdateEntriesOp(&registry.Entry{Store: new(Store), Key: &key, Value: value})))
 	}
 	writes, err := Recover(w.now, state)
 	w.check(err)
-	w.check(state.Apply(registry.UpdateEntriesOp(gate.V4, writes...)))
+	w.check(state.Apply(registry.UpdateEntriesOp(writes...)))
 	for task, state := range w.states {
 		if state.Terminal() {
 			delete(w.states, task)

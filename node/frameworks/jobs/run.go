@@ -27,14 +27,14 @@ type Run struct {
 	Job       string    `json:"job"`
 	Created   time.Time `json:"created"`
 	Completed time.Time `json:"completed,omitzero"`
-	Tasks     []Task    `json:"tasks"`                       // in launch order; old attempts are trimmed
-	Count     int       `json:"count,omitempty" since:"0"`   // of items; 0 if an earlier release has stored the run
-	RetryOf   string    `json:"retryOf,omitempty" since:"0"` // the ID of the run whose items this one repeats
+	Tasks     []Task    `json:"tasks"`             // in launch order; old attempts are trimmed
+	Count     int       `json:"count,omitempty"`   // of items; 0 if an earlier release has stored the run
+	RetryOf   string    `json:"retryOf,omitempty"` // the ID of the run whose items this one repeats
 	Items     Items     `json:"-"`
 
-	Parameters map[string]string `json:"parameters,omitempty"`          // includes the defaults; never modified
-	After      []RunRef          `json:"after,omitempty" since:"0"`     // the runs of the dependencies; never modified
-	Inherited  map[string]string `json:"inherited,omitempty" since:"0"` // their parameters, declared or not; never modified
+	Parameters map[string]string `json:"parameters,omitempty"` // includes the defaults; never modified
+	After      []RunRef          `json:"after,omitempty"`      // the runs of the dependencies; never modified
+	Inherited  map[string]string `json:"inherited,omitempty"`  // their parameters, declared or not; never modified
 
 	StartUntil   time.Time `json:"startUntil,omitzero"`   // the run fails if no task is launched by this time
 	RestartUntil time.Time `json:"restartUntil,omitzero"` // deadline for restarting failed tasks
@@ -45,7 +45,7 @@ type Run struct {
 	Definition *Job `json:"definition,omitempty"`
 
 	// Recovered means that the run may have had tasks that a disaster recovery has lost. It launches no further ones.
-	Recovered bool `json:"recovered,omitempty" since:"4"`
+	Recovered bool `json:"recovered,omitempty"`
 
 	Stopped bool   `json:"stopped,omitempty"` // the run was aborted; task updates cannot change that
 	Result  string `json:"result,omitempty"`  // Success or Failed, once the run has finished

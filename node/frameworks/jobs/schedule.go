@@ -98,7 +98,7 @@ type clock struct {
 	Order int64     `json:"order,omitempty"` // sequence number of the last run's creation; see Scheduler.nextOrder
 
 	// Pending lists the successful runs of dependencies that wait for the job's other dependencies, oldest first.
-	Pending []RunRef `json:"pending,omitempty" since:"0"`
+	Pending []RunRef `json:"pending,omitempty"`
 }
 
 // clockCorrection is the threshold for backward jumps of the wall clock. A jump of at least this size is treated as the

@@ -26,7 +26,7 @@ type Task struct {
 	Killed    time.Time `json:"killed,omitzero"` // when the scheduler first sent KILL
 
 	// Failures counts the item's failed attempts, including this one. Losing the node does not use up an attempt.
-	Failures int `json:"failures,omitempty" since:"0"`
+	Failures int `json:"failures,omitempty"`
 
 	// Attributes holds the agent attributes that constraints use to spread the run's tasks. The map is never modified.
 	Attributes map[string]string `json:"attributes,omitempty"`

@@ -25,7 +25,7 @@ type node struct {
 	Executor executorInfo      `json:"executor"`
 	Stopping bool              `json:"stopping,omitempty"` // the node task is being killed
 	Stopped  bool              `json:"stopped,omitempty"`
-	Relabel  []string          `json:"relabel,omitempty" since:"0"` // keys of the labels that are outdated on the Node
+	Relabel  []string          `json:"relabel,omitempty"` // keys of the labels that are outdated on the Node
 
 	state    mesos.TaskState // of the node task
 	seenAt   time.Time       // when this scheduler launched or loaded the node

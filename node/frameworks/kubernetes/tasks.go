@@ -19,7 +19,7 @@ type task struct {
 	Node   string `json:"node"`
 	Agent  string `json:"agent"`
 	Amount amount `json:"amount"`
-	Limits string `json:"limits,omitempty" since:"0"` // the pod's limitsKey at the launch
+	Limits string `json:"limits,omitempty"` // the pod's limitsKey at the launch
 
 	// Killed is set if muster has killed the task of a pod, and holds the reason. The record is then kept until the pod
 	// is gone, even if the task has Exited, so that the pod gets no new task.

@@ -38,7 +38,7 @@ type volume struct {
 	Published bool       `json:"published,omitempty"` // its PersistentVolume has been observed, so the volume may hold data
 	Deleting  bool       `json:"deleting,omitempty"`
 
-	Size float64 `json:"size,omitempty" since:"0"` // in MiB; set only if the volume counts toward a group's quota
+	Size float64 `json:"size,omitempty"` // in MiB; set only if the volume counts toward a group's quota
 
 	task    *task
 	failure failure

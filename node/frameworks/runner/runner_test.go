@@ -95,49 +95,45 @@ func (c *wide) TakeOutput() (out []*registry.Entry, _ []*scheduler.Call, _ []str
 	}
 	c.written = c.n
 	for _, key := range []string{"a", "b", "c"} {
-		out = append(out, &registry.Entry{Store: proto.String("counts"), Key: &key, Value: make([]byte, maxStored-100)})
+		out = append(out, &registry.Entry{Store: proto.String("counts"), Key: &key, Value: make([]byte, 300<<10)})
 	}
 	return out, nil, nil
 }
 
 // A large change must be stored atomically, even if the leader crashes between any two of its operations.
 func TestLargeChangeIsStoredAtomically(t *testing.T) {
-	for _, old := range []bool{false, true} { // old simulates a member that does not support staged writes
-		for lives := range 5 {
-			synctest.Test(t, func(t *testing.T) {
-				log, left := featuretest.NewLog(), lives
-				ctx, die := context.WithCancel(t.Context())
-				r := New(Config[*wide, string]{
-					Store: "counts", Publish: func([]string) {},
-					New: func(map[string][]byte) (*wide, error) { return &wide{}, nil },
-				})
-				log.Before = func(op *registry.Op) error {
-					switch {
-					case old && op.GetStageEntries() != nil:
-						return registry.ErrTooNew
-					case !old && op.GetStageEntries() == nil:
-						t.Errorf("crash after %d operations: a partial write was proposed without staging",
-							lives)
-					case left == 0:
-						die()
-						return ctx.Err()
-					}
-					left--
-					return nil
-				}
-				term := featuretest.Leading(t, log).Current()
-				var running sync.WaitGroup
-				running.Go(func() { r.Run(ctx, term) })
-				synctest.Wait()
-				err := r.Do(t.Context(), func(c *wide, _ time.Time) error { c.n++; return nil })
-				die()
-				running.Wait()
-				n := len(log.State.Entries("counts"))
-				if (err == nil) != (lives >= 3) || err != nil && !errors.Is(err, ErrNotStored) || (err == nil) != (n == 3) || n%3 != 0 && !old {
-					t.Errorf("crash after %d operations: got error %v with %d of 3 entries stored, want an atomic write",
-						lives, err, n)
-				}
+	for lives := range 5 {
+		synctest.Test(t, func(t *testing.T) {
+			log, left := featuretest.NewLog(), lives
+			ctx, die := context.WithCancel(t.Context())
+			r := New(Config[*wide, string]{
+				Store: "counts", Publish: func([]string) {},
+				New: func(map[string][]byte) (*wide, error) { return &wide{}, nil },
 			})
-		}
+			log.Before = func(op *registry.Op) error {
+				switch {
+				case op.GetStageEntries() == nil:
+					t.Errorf("crash after %d operations: a partial write was proposed without staging",
+						lives)
+				case left == 0:
+					die()
+					return ctx.Err()
+				}
+				left--
+				return nil
+			}
+			term := featuretest.Leading(t, log).Current()
+			var running sync.WaitGroup
+			running.Go(func() { r.Run(ctx, term) })
+			synctest.Wait()
+			err := r.Do(t.Context(), func(c *wide, _ time.Time) error { c.n++; return nil })
+			die()
+			running.Wait()
+			n := len(log.State.Entries("counts"))
+			if (err == nil) != (lives >= 3) || err != nil && !errors.Is(err, ErrNotStored) || (err == nil) != (n == 3) || n%3 != 0 {
+				t.Errorf("crash after %d operations: got error %v with %d of 3 entries stored, want an atomic write",
+					lives, err, n)
+			}
+		})
 	}
 }

@@ -50,11 +50,11 @@ func (sv *Service) protectsVolumes() bool { return sv.waitsForLostVolumes() && !
 
 // emptyStart records lost volumes that their service did not wait for.
 type emptyStart struct {
-	Instance string    `json:"instance" since:"0"`
-	Index    int       `json:"index" since:"0"`
-	Host     string    `json:"host" since:"0"`
-	Time     time.Time `json:"time" since:"0"`
-	NewHost  string    `json:"newHost,omitempty" since:"0"` // "" until an instance has started empty
+	Instance string    `json:"instance"`
+	Index    int       `json:"index"`
+	Host     string    `json:"host"`
+	Time     time.Time `json:"time"`
+	NewHost  string    `json:"newHost,omitempty"` // "" until an instance has started empty
 }
 
 func (s *state) loadEmptyStart(key string, value []byte) error {

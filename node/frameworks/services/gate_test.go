@@ -98,9 +98,6 @@ func TestMoveNeedsAnUpgradedQuorum(t *testing.T) {
 func TestRevertDoesNotReplaceAnotherInstance(t *testing.T) {
 	w := newMoveWorld(t, gate.V3).beginLastPass()
 	w.report(protection.Finalized)
-	if writes, _, _ := w.s.TakeOutput(); registry.FormatOfEntries(writes...) != gate.V3 {
-		t.Error("the switch does not exclude leaders that lack moves")
-	}
 	w.s.services["/db"].residentAt(0).Index = 1
 	err := w.s.RevertMove(w.now, w.move().ID, []placement.Machine{w.machine("a", moveResources)})
 	if err == nil || !strings.Contains(err.Error(), "now belong to instance 1") {

@@ -25,10 +25,10 @@ const groupVolumeWarningPeriod = 24 * time.Hour
 
 // GroupVolumeSwitch records that a service has left a node's copy of a group volume for one that it has never used.
 type GroupVolumeSwitch struct {
-	Volume string    `json:"volume" since:"0"`
-	From   []string  `json:"from" since:"0"` // the hosts of the copies that it used before
-	To     string    `json:"to" since:"0"`
-	Time   time.Time `json:"time" since:"0"`
+	Volume string    `json:"volume"`
+	From   []string  `json:"from"` // the hosts of the copies that it used before
+	To     string    `json:"to"`
+	Time   time.Time `json:"time"`
 }
 
 // GroupVolumeSwitches returns the recent switches of the services that still use the new copy, by service ID.

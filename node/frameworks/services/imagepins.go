@@ -56,9 +56,9 @@ func pinnableTags(a *definition.App) map[string]*mesos.TaskInfo {
 
 // imageChoice is the part of a stored version that selects its images.
 type imageChoice struct {
-	Images tasklabel.ImagePins `json:"images,omitempty" since:"4"`
+	Images tasklabel.ImagePins `json:"images,omitempty"`
 	// CachedTags are tags that the previous version ran without a pin. They resolve to the nodes' cached copies.
-	CachedTags []string `json:"cachedTags,omitempty" since:"4"`
+	CachedTags []string `json:"cachedTags,omitempty"`
 }
 
 // pullValidity is how long a pull of a tag affects restarts. Much later, the tag may refer to an image that the user

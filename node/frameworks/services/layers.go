@@ -23,7 +23,7 @@ const (
 // layer is the stored record of the writable layer that the tasks of a Compose replica pass on to each other. It
 // outlasts the Instance, which `compose stop` deletes.
 type layer struct {
-	ID      string  `json:"id" since:"4"`
+	ID      string  `json:"id"`
 	Service string  `json:"service"`
 	Index   int     `json:"index"`
 	Agent   string  `json:"agent"`

@@ -18,9 +18,9 @@ const awaitedKeys = "awaited/" // followed by the host name and the volume's pat
 
 // groupVolumeCopy identifies a node's copy of a group volume.
 type groupVolumeCopy struct {
-	Group  string `json:"group" since:"0"`
-	Volume string `json:"volume" since:"0"`
-	Host   string `json:"host" since:"0"`
+	Group  string `json:"group"`
+	Volume string `json:"volume"`
+	Host   string `json:"host"`
 }
 
 func (c groupVolumeCopy) key() string { return awaitedKeys + c.Host + c.Group + "/@" + c.Volume }

@@ -2,15 +2,12 @@ package services
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
 	"muster/node/netmap/route"
-	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 func applyDefinitions(t *testing.T, w *world, texts ...string) error {
@@ -40,15 +37,8 @@ func TestNetworkDefinitions(t *testing.T) {
 	}
 	writes, _, _ := w.s.TakeOutput()
 	entries := map[string][]byte{}
-	var guarded []string
 	for _, e := range writes {
-		if entries[e.GetKey()] = e.Value; registry.FormatOfEntries(e) == gate.V2 &&
-			strings.HasPrefix(e.GetKey(), serviceKeys) {
-			guarded = append(guarded, e.GetKey())
-		}
-	}
-	if slices.Sort(guarded); !slices.Equal(slices.Compact(guarded), []string{"service/host", "service/pod"}) {
-		t.Errorf("the entries that need the cluster network are %v", guarded)
+		entries[e.GetKey()] = e.Value
 	}
 	want := []NetworkDefinition{
 		{ID: "/host", Routes: []route.Route{

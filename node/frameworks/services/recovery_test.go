@@ -16,11 +16,11 @@ func (w moveWorld) recoverState() {
 	w.take()
 	state := registry.NewState()
 	for key, value := range w.entries {
-		w.must(state.Apply(registry.UpdateEntriesOp(gate.V4, &registry.Entry{Store: new(Store), Key: &key, Value: value})))
+		w.must(state.Apply(registry.UpdateEntriesOp(&registry.Entry{Store: new(Store), Key: &key, Value: value})))
 	}
 	writes, err := Recover(w.now, state, nil)
 	w.must(err)
-	w.must(state.Apply(registry.UpdateEntriesOp(gate.V4, writes...)))
+	w.must(state.Apply(registry.UpdateEntriesOp(writes...)))
 	w.entries = state.Entries(Store)
 	w.steps("lead")
 }

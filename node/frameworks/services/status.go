@@ -20,7 +20,7 @@ type Failure struct {
 	Started time.Time `json:"started,omitzero"` // when the task was launched
 	Time    time.Time `json:"time"`
 
-	GroupVolume string `json:"groupVolume,omitempty" since:"0"` // the unavailable volume that caused it; see groupVolume
+	GroupVolume string `json:"groupVolume,omitempty"` // the unavailable volume that caused it; see groupVolume
 }
 
 // groupVolume returns the path of the group volume whose absence has caused the failure, or "".

@@ -42,17 +42,17 @@ type serviceRecord struct {
 	Until       time.Time       `json:"until,omitzero"`
 	LastFailure *Failure        `json:"lastFailure,omitempty"`
 	serviceModes
-	Rollout *rollout `json:"rollout,omitempty" since:"4"`
-	Trial   *trial   `json:"trial,omitempty" since:"0"`
+	Rollout *rollout `json:"rollout,omitempty"`
+	Trial   *trial   `json:"trial,omitempty"`
 
-	WasHealthy bool `json:"wasHealthy,omitempty" since:"0"`
-	WasTenant  bool `json:"wasTenant,omitempty" since:"0"`
+	WasHealthy bool `json:"wasHealthy,omitempty"`
+	WasTenant  bool `json:"wasTenant,omitempty"`
 
-	LeftBehind  []string `json:"leftBehind,omitempty" since:"5"`
-	BrokenNodes []string `json:"brokenNodes,omitempty" since:"0"`
+	LeftBehind  []string `json:"leftBehind,omitempty"`
+	BrokenNodes []string `json:"brokenNodes,omitempty"`
 
-	GroupVolumeHosts  map[string][]string `json:"groupVolumeHosts,omitempty" since:"0"`
-	GroupVolumeSwitch *GroupVolumeSwitch  `json:"groupVolumeSwitch,omitempty" since:"0"`
+	GroupVolumeHosts  map[string][]string `json:"groupVolumeHosts,omitempty"`
+	GroupVolumeSwitch *GroupVolumeSwitch  `json:"groupVolumeSwitch,omitempty"`
 }
 
 // instanceKey returns the key under which an instance is stored. Placeholder (vacant) instances have a separate key

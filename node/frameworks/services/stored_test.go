@@ -12,33 +12,7 @@ import (
 	"muster/node/frameworks/placement/placementtest"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
-	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
-
-// The scheduler must recognize a definition that earlier versions would misread. Such a definition may be stored only
-// after every node that can become the leader supports it.
-func TestNewerDefinitionsAreDetected(t *testing.T) {
-	for text, want := range map[string]bool{
-		`{"id":"/a","cmd":"x","labels":{"pod":"\"pod\":{"}}`:                                                                                                 false,
-		`{"id":"/a","cmd":"x","executor":"/opt/executor"}`:                                                                                                   true,
-		`{"id":"/a","containers":[{"name":"c","exec":{"command":{"shell":"x"}},"resources":{"cpus":1,"mem":32}}]}`:                                           true,
-		`{"id":"/a","cmd":"x","container":{"volumes":[{"containerPath":"/d","external":{"name":"d","provider":"dvdi","options":{"dvdi/driver":"local"}}}]}}`: true,
-	} {
-		w := newWorld(t)
-		a, err := defined(text)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := w.s.Apply(w.now, Change{a.ID: a}, false); err != nil {
-			t.Fatal(err)
-		}
-		writes, _, _ := w.s.TakeOutput()
-		if got := registry.FormatOfEntries(writes...); (got == gate.V1) != want {
-			t.Errorf("%s: got format %d", text, got)
-		}
-	}
-}
 
 // Services stored by earlier versions keep running unchanged. Each file in testdata/stored holds the entries of one
 // version and is named after its commit.

@@ -31,15 +31,15 @@ const volumePollInterval = 3 * time.Second
 
 // volumeRecord is a stored tracked volume. The fields below Name follow from its users, and outlive them.
 type volumeRecord struct {
-	Group string `json:"group" since:"6"`
-	Name  string `json:"name" since:"6"`
+	Group string `json:"group"`
+	Name  string `json:"name"`
 
-	Shared      bool                    `json:"shared,omitempty" since:"6"`  // see definition.GroupMount
-	PerNode     bool                    `json:"perNode,omitempty" since:"6"` // a global service uses it
-	Standby     *definition.Standby     `json:"standby,omitempty" since:"6"`
-	Backup      *definition.Backup      `json:"backup,omitempty" since:"6"`
-	Pools       []string                `json:"pools,omitempty" since:"6"`
-	Constraints []definition.Constraint `json:"constraints,omitempty" since:"6"`
+	Shared      bool                    `json:"shared,omitempty"`  // see definition.GroupMount
+	PerNode     bool                    `json:"perNode,omitempty"` // a global service uses it
+	Standby     *definition.Standby     `json:"standby,omitempty"`
+	Backup      *definition.Backup      `json:"backup,omitempty"`
+	Pools       []string                `json:"pools,omitempty"`
+	Constraints []definition.Constraint `json:"constraints,omitempty"`
 }
 
 // trackedVolume is what a Service has in addition if it is a group volume.

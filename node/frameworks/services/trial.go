@@ -12,20 +12,20 @@ import (
 // A trial collects the evidence on the configuration that a service's last deployment has put into effect. This file
 // decides which instances have proven stable, and verdict.go derives the result.
 type trial struct {
-	Config string `json:"config" since:"0"` // the definition's LastConfigChange
+	Config string `json:"config"` // the definition's LastConfigChange
 	// Observe means that new instances are Unproven.
-	Observe bool `json:"observe,omitempty" since:"0"`
+	Observe bool `json:"observe,omitempty"`
 	// HasDependencies means that instances may fail only because another service is still starting.
-	HasDependencies bool      `json:"hasDependencies,omitempty" since:"0"`
-	Finished        time.Time `json:"finished,omitzero" since:"0"`
+	HasDependencies bool      `json:"hasDependencies,omitempty"`
+	Finished        time.Time `json:"finished,omitzero"`
 
 	// Attempts counts the consecutive failed attempts. Instances that ran at the same time are one attempt.
-	Attempts     int       `json:"attempts,omitempty" since:"0"`
-	FailingSince time.Time `json:"failingSince,omitzero" since:"0"` // the end of the first of those attempts
-	Failure      *Failure  `json:"failure,omitempty" since:"0"`     // the last one; it is kept after a recovery
-	FailedIndex  int       `json:"failedIndex,omitempty" since:"0"`
+	Attempts     int       `json:"attempts,omitempty"`
+	FailingSince time.Time `json:"failingSince,omitzero"` // the end of the first of those attempts
+	Failure      *Failure  `json:"failure,omitempty"`     // the last one; it is kept after a recovery
+	FailedIndex  int       `json:"failedIndex,omitempty"`
 	// FailedAfter is the longest time for which an instance was ready before it failed.
-	FailedAfter time.Duration `json:"failedAfter,omitempty" since:"0"`
+	FailedAfter time.Duration `json:"failedAfter,omitempty"`
 
 	progressed time.Time // when a task last changed its state or became stable; zero after a failover
 	settles    time.Time // the verdict of a finished trial is pending until then; zero after a failover

@@ -31,9 +31,9 @@ type mark struct {
 	StableSince time.Time `json:"stableSince,omitzero"`
 	imageChoice
 	// PulledUntil holds the definition.Timestamp at which the last pull of each tag expires; see RecordPull.
-	PulledUntil map[string]string `json:"pulledUntil,omitempty" since:"4"`
+	PulledUntil map[string]string `json:"pulledUntil,omitempty"`
 	// Abandoned means that another configuration replaced this version before it had passed all of its waves.
-	Abandoned bool `json:"abandoned,omitempty" since:"4"`
+	Abandoned bool `json:"abandoned,omitempty"`
 
 	unstored bool // an earlier release stored the version without a number
 }

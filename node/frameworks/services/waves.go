@@ -18,16 +18,16 @@ import (
 // rollout is the stored progress of an update in waves. It outlives the promotion, because the time window also applies
 // to nodes that return later.
 type rollout struct {
-	Config     string    `json:"config" since:"4"` // the LastConfigChange of the update
-	Wave       int       `json:"wave" since:"4"`   // counts from 0
-	ReadySince time.Time `json:"readySince,omitzero" since:"4"`
-	Paused     bool      `json:"paused,omitempty" since:"4"`
+	Config     string    `json:"config"` // the LastConfigChange of the update
+	Wave       int       `json:"wave"`   // counts from 0
+	ReadySince time.Time `json:"readySince,omitzero"`
+	Paused     bool      `json:"paused,omitempty"`
 
 	// Failed holds the hosts on which the update has failed since it was last resumed, and Cause the last failure.
-	Failed []string `json:"failed,omitempty" since:"4"`
-	Cause  string   `json:"cause,omitempty" since:"4"`
+	Failed []string `json:"failed,omitempty"`
+	Cause  string   `json:"cause,omitempty"`
 	// Skipped holds the agents that the rollout does not wait for: the failed ones, and those that a user has skipped.
-	Skipped []string `json:"skipped,omitempty" since:"4"`
+	Skipped []string `json:"skipped,omitempty"`
 }
 
 // waveProgress describes the current wave at the last reconciliation.

@@ -13,7 +13,6 @@ import (
 	"muster/offers"
 	"muster/offers/mesos"
 	"muster/offers/registry"
-	format "muster/offers/registry/gate"
 	"muster/offers/resource"
 	"muster/offers/tenant"
 )
@@ -52,7 +51,7 @@ func newSharedWorld(seed uint64, nodes, cpus int) *world {
 
 func (w *world) setWeight(group string, weight float64) {
 	value := must(json.Marshal(tenant.Settings{ID: group, Weight: &weight}))
-	op := registry.UpdateEntriesOp(format.V6, &registry.Entry{Store: new(tenant.Store), Key: &group, Value: value})
+	op := registry.UpdateEntriesOp(&registry.Entry{Store: new(tenant.Store), Key: &group, Value: value})
 	w.input(offers.Committed{Op: op, Err: w.registry.Apply(op)})
 }
 

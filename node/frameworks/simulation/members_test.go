@@ -127,7 +127,7 @@ func (n *node) predecessor() *replacement.Record {
 
 func (w *world) storeReplacement(r *replacement.Record) {
 	entry := &registry.Entry{Store: new(replacement.Store), Key: &r.Peer, Value: must(json.Marshal(r))}
-	w.commit(registry.UpdateEntriesOp(0, entry))
+	w.commit(registry.UpdateEntriesOp(entry))
 }
 
 // declareReplacement destroys the machine, and gives a new one the token from `muster node replace`.

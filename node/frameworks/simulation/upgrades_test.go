@@ -2,11 +2,8 @@ package simulation
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
-	"testing"
 
-	"muster/node/frameworks/services/protection"
 	"muster/node/versions"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
@@ -102,73 +99,4 @@ func (w *world) adoptDefaults(step) {
 
 // checkQuorumFormat checks that the quorum would accept a scheduler's writes.
 func (w *world) checkQuorumFormat(entries []*registry.Entry) {
-	for _, e := range entries {
-		if need := registry.FormatOfEntries(e); need > w.quorumFormat {
-			w.fail("quorum-format", "the %s scheduler stores %s in format %d, but the quorum has format %d: %.600s",
-				e.GetStore(), e.GetKey(), need, w.quorumFormat, e.GetValue())
-		}
-	}
-}
-
-// requireAgentFormat checks that an agent is asked only for what its release can do.
-func (w *world) requireAgentFormat(agent string, need gate.Format, feature string) {
-	if has, known := w.nodeFormats[w.peers[agent]]; known && has < need {
-		w.fail("agent-format", "%s needs format %d, but %s has format %d", feature, need, w.peers[agent], has)
-	}
-}
-
-// checkLaunchFormat checks that a service's task is sent to an agent that knows all of its fields.
-func (w *world) checkLaunchFormat(a *attempt) {
-	if m := w.serviceModels[a.owner]; m != nil && m.versions[a.version()] != nil {
-		need := gate.AgentRequirement(m.versions[a.version()])
-		w.requireAgentFormat(a.agent, need.Format, "the field "+need.Field)
-	}
-}
-
-// checkPassFormat checks that the node of a standby copy supports that kind of copy. The source may be older, because
-// the scheduler keeps trying, and reports that the node must be upgraded.
-func (w *world) checkPassFormat(p protection.Pass) {
-	need := gate.V5
-	if p.Set != nil || p.Copy.Role == "" {
-		need = gate.V6
-	}
-	w.requireAgentFormat(p.Copy.Agent, need, "a standby copy")
-}
-
-func TestUpgradeHistories(t *testing.T) { playHistories(t, *histories*2/5, generateUpgrade) }
-
-// generateUpgrade starts another kind of history on an earlier release, and upgrades the cluster at random points. Some
-// agents are upgraded only after the upgrade is finished, and some when the faults stop.
-func generateUpgrade(seed uint64) scenario {
-	g := &generator{Rand: rand.New(rand.NewPCG(seed, 11))}
-	kind := pick(g, upgradeKinds...)
-	sc := kind.generate(seed)
-	oldest := int(kind.oldest)
-	sc.settings = append(sc.settings, fmt.Sprint("format-", oldest+g.IntN(int(gate.Current)-oldest)))
-
-	// A user repeats the first definition, which the earlier release may have rejected.
-	first := sc.steps[slices.IndexFunc(sc.steps, func(s step) bool { return s.body != "" })]
-	at := g.IntN(len(sc.steps) + 1)
-	sc.steps = slices.Insert(sc.steps, at, step{op: "finish-upgrade"}, first)
-	if g.oneIn(3) {
-		sc.steps = slices.Insert(sc.steps, at+1+g.IntN(len(sc.steps)-at), step{op: "adopt-defaults"})
-	}
-	for _, name := range nodeNames {
-		if !g.oneIn(3) {
-			sc.steps = slices.Insert(sc.steps, g.IntN(len(sc.steps)+1), step{op: "upgrade", args: []string{name}})
-		}
-	}
-	return sc
-}
-
-// An upgradeKind is a kind of history, and the oldest format on which it can begin.
-type upgradeKind struct {
-	generate func(uint64) scenario
-	oldest   gate.Format
-}
-
-// The data oracle needs generations, which have format 4.
-var upgradeKinds = []upgradeKind{
-	{generate, gate.V3}, {generate, gate.V3}, {generateCompose, gate.V3}, {generateInputs, gate.V3},
-	{generateData, gate.V4}, {generateStandby, gate.V4}, {generateProject, gate.V5},
 }

@@ -11,7 +11,6 @@ import (
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // groupPrefix and a group's ID replace the principal in the keys of the group's variables. No principal's name begins
@@ -34,7 +33,7 @@ type Owners struct {
 // NewOwners returns the Owners of a cluster. hasGroups reports whether groups own variables, and isCIUser
 // whether a user's provider serves CI.
 func NewOwners(terms *feature.Terms, acls *acl.Rules, hasGroups func() bool, isCIUser func(string) bool) *Owners {
-	return &Owners{terms, acls, hasGroups, isCIUser, feature.NewTable[[]string](terms, "variable-owners", gate.V6)}
+	return &Owners{terms, acls, hasGroups, isCIUser, feature.NewTable[[]string](terms, "variable-owners")}
 }
 
 // RecordUsers adds the users' groups to the batch in which the cluster adopts the default. It includes the users

@@ -12,7 +12,6 @@ import (
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 func isCIUser(name string) bool { return strings.HasPrefix(name, "ci+") }
@@ -33,7 +32,7 @@ func TestGroupOwnsVariablesExceptThoseStoredBeforeTheDefault(t *testing.T) {
 			t.Errorf("%s: got %q in %q, %v, want %q in %q", principal, got, o.groupOf(got), err, want, wantGroup)
 		}
 	}
-	table := feature.NewTable[acl.Grant](terms, acl.UsersStore, gate.V0)
+	table := feature.NewTable[acl.Grant](terms, acl.UsersStore)
 	must(table.Update(t.Context(), func(tx *feature.Tx[acl.Grant]) error {
 		for name, g := range users {
 			tx.Put(name, g)
@@ -99,7 +98,7 @@ func TestSingleSignOnUsersKeepEarlierVariablesOnlyInTheirGroups(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	table := feature.NewTable[acl.Grant](terms, acl.UsersStore, gate.V0)
+	table := feature.NewTable[acl.Grant](terms, acl.UsersStore)
 	must(table.Update(t.Context(), func(tx *feature.Tx[acl.Grant]) error {
 		for _, name := range []string{"corp+ann", "corp+two", "ci+rule:weekly"} { // the others have expired
 			tx.Put(name, shop)
@@ -160,7 +159,7 @@ func TestOrderOfLoginsDoesNotChangeAPersonsVariables(t *testing.T) {
 			}
 		}
 	}
-	table := feature.NewTable[acl.Grant](terms, acl.UsersStore, gate.V0)
+	table := feature.NewTable[acl.Grant](terms, acl.UsersStore)
 	must(table.Update(t.Context(), func(tx *feature.Tx[acl.Grant]) error {
 		tx.Put(first, bank)
 		tx.Put(second, shop)

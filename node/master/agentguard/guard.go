@@ -13,7 +13,6 @@ import (
 	"muster/node/link"
 	"muster/offers/protocol"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // Port is the master's port for agents.
@@ -67,7 +66,7 @@ var errRegisterAgain = errors.New("the leader needs a new registration")
 // Lead implements feature.Feature.
 func (g *Guard) Lead(current *feature.Term) {
 	t := &term{
-		Term: current, guard: g, table: feature.NewTable[record](current, storeName, gate.V4),
+		Term: current, guard: g, table: feature.NewTable[record](current, storeName),
 		links: map[*agentLink]bool{}, ledgers: map[string]*ledger{}, rostersChanged: make(chan struct{}, 1),
 	}
 	committed := make(chan struct{}, 1)

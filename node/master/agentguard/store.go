@@ -29,7 +29,7 @@ type record struct {
 	Accepted   []byte `json:"accepted,omitempty"`   // a proof for such registrations
 	Pinned     []byte `json:"pinned,omitempty"`     // the node's accepted description, as an encoded AgentInfo
 
-	PinnedTexts map[string]string `json:"pinnedTexts,omitempty" since:"0"` // the typed form of the numbers in Pinned
+	PinnedTexts map[string]string `json:"pinnedTexts,omitempty"` // the typed form of the numbers in Pinned
 
 	AcceptUntil time.Time `json:"acceptUntil,omitzero"` // after this time, such a registration waits for an admin
 	Roster      roster    `json:"roster,omitzero"`

@@ -16,7 +16,6 @@ import (
 	"muster/node/problems"
 	"muster/node/snapshot"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // Config connects a Feature to its node. All fields are required.
@@ -50,7 +49,7 @@ const (
 
 // New returns a Feature. It starts nothing.
 func New(cfg Config) *Feature {
-	table := feature.NewTable[apitypes.SnapshotSchedule](cfg.Terms, "snapshots", gate.V5)
+	table := feature.NewTable[apitypes.SnapshotSchedule](cfg.Terms, "snapshots")
 	return &Feature{cfg: cfg, table: table, changed: make(chan struct{}, 1), saving: make(chan struct{}, 1)}
 }
 

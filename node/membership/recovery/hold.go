@@ -11,7 +11,6 @@ import (
 	"muster/node/images"
 	"muster/node/volumes/csi"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // holdOperations changes a recovered state so that its moves, restores, deletions and drains wait for the operator.
@@ -49,7 +48,6 @@ func holdOperations(state *registry.State, now time.Time, notices ...recovery.He
 	if err != nil {
 		return err
 	}
-	// An earlier release must not lead, because it would trust the recovered records.
 	writes := slices.Concat(kubernetesWrites, csiWrites, serviceWrites, jobWrites)
-	return state.Apply(registry.UpdateEntriesOp(gate.V4, append(writes, imageWrite)...))
+	return state.Apply(registry.UpdateEntriesOp(append(writes, imageWrite)...))
 }

@@ -12,7 +12,6 @@ import (
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/recovery"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 func storedInstance(service string, n int, extra string) (key, value string) {
@@ -94,13 +93,5 @@ func TestRestoreHoldsStoredMovesAndDeletions(t *testing.T) {
 func TestRecoveryWarnsAboutLaterPushes(t *testing.T) {
 	if recoverAndDiscard(t, registry.NewState(), recovery.LaterPushes, "muster image push")[0].Open() {
 		t.Error("the notice counts as an open difference")
-	}
-}
-
-func TestEarlierReleaseCannotLeadARecoveredState(t *testing.T) {
-	state := registry.NewState()
-	err := holdOperations(state, time.Now())
-	if got := registry.FormatOfKind(state.NewestAppliedKind()); err != nil || got < gate.V4 {
-		t.Errorf("got format %d, %v; want at least 4", got, err)
 	}
 }

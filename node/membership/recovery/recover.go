@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"muster/node/config"
 	"muster/node/frameworks/services/recovery"
 	"muster/node/membership"
+	"muster/node/migrate"
 	"muster/node/rewind"
 	"muster/node/users"
 	"muster/offers/registry"
@@ -130,6 +132,10 @@ func recoverWith(cfg config.Config, state *registry.State, least uint64) (uint64
 func beginEpoch(cfg config.Config, peer identity.PeerID, authority identity.CA, state *registry.State, least uint64) (uint64, error) {
 	known, err := identity.Epoch(cfg.IdentityDir())
 	if err != nil {
+		return 0, err
+	}
+	// The operations need no commit of their own, because the whole state is stored below.
+	if err := migrate.State(state, func(*registry.Op) error { return nil }, slog.New(slog.DiscardHandler)); err != nil {
 		return 0, err
 	}
 	finding, rewound, err := rewind.FindingIn(state)

@@ -15,6 +15,7 @@ import (
 	"muster/consensus"
 	"muster/node/config"
 	"muster/node/membership"
+	"muster/node/migrate"
 	"muster/node/secrets"
 	"muster/offers/registry"
 	"muster/p2p/directory"
@@ -163,6 +164,9 @@ func restoreOnNewNode(cfg config.Config, saved *registry.State, least uint64) (u
 		return 0, err
 	}
 	if err := directory.SavePeers(cfg.IdentityDir(), addressesOf(saved)); err != nil {
+		return 0, err
+	}
+	if err := migrate.MarkNewMember(cfg); err != nil {
 		return 0, err
 	}
 	return epoch, identity.Install(cfg.IdentityDir(), m)

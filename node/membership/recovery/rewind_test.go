@@ -10,14 +10,13 @@ import (
 	"muster/node/frameworks/services/recovery"
 	"muster/node/rewind"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 func TestRecoveryExceedsTheEpochThatANodeHasProven(t *testing.T) {
 	const proven = 5_000_000
 	state := released(t)
 	finding := []byte(`{"finding": {"node": "shop", "epoch": 5000000}}`)
-	err := state.Apply(registry.UpdateEntriesOp(gate.V0, &registry.Entry{Store: new("leaderships"), Key: new("history"), Value: finding}))
+	err := state.Apply(registry.UpdateEntriesOp(&registry.Entry{Store: new("leaderships"), Key: new("history"), Value: finding}))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,7 +20,6 @@ import (
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 	"muster/offers/view"
 )
 
@@ -73,7 +72,7 @@ type report struct {
 func New(cfg Config) *Feature {
 	// Releases of format 3 replicate this store without reading it. A newer format would let any failing task end the
 	// option to downgrade.
-	table := feature.NewTable[record](cfg.Terms, "task-failures", gate.V3).Encrypted(feature.Expendable, redactOutput)
+	table := feature.NewTable[record](cfg.Terms, "task-failures").Encrypted(feature.Expendable, redactOutput)
 	return &Feature{
 		cfg: cfg, table: table, queue: make(chan failure, maxQueued),
 		perNode: feature.MemberLimit{Interval: 10 * time.Second, Burst: 10}, allNodes: rate.NewLimiter(2, 2*groupQuota),

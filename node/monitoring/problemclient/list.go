@@ -89,7 +89,6 @@ func (get GetFunc) collectFromLeader(ctx context.Context, leader string, s *prob
 	var other struct { // the fields of several responses
 		Schedulers    []problems.Scheduler
 		SecretsLocked bool `json:"secrets_locked"`
-		Outdated      []string
 		Clusters      []struct {
 			Cluster  struct{ Name string }
 			Problems []string
@@ -108,7 +107,8 @@ func (get GetFunc) collectFromLeader(ctx context.Context, leader string, s *prob
 	read("recovery", "/muster/v1/recovery", &s.Data)
 	read("images", "/muster/v1/images/pushed", &s.Images)
 	read("CSI volumes", "/muster/v1/csi", &s.CSI)
-	s.Schedulers, s.SecretsLocked, s.Outdated = other.Schedulers, other.SecretsLocked, other.Outdated
+	s.Schedulers = other.Schedulers
+	s.SecretsLocked = other.SecretsLocked
 	s.Kubernetes = map[string][]string{}
 	for _, c := range other.Clusters {
 		s.Kubernetes[c.Cluster.Name] = c.Problems

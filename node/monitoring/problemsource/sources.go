@@ -103,7 +103,6 @@ func (d Daemon) observeNodes(ctx context.Context, s *problems.Snapshot) error {
 	}
 	d.observeMembers(v, s)
 	s.Nodes = slices.DeleteFunc(s.Nodes, func(n problems.Node) bool { return n.State != "up" && n.Temporary })
-	s.Outdated = d.Peers.QuorumStatus().Outdated
 	return nil
 }
 

@@ -12,7 +12,6 @@ import (
 	"muster/node/problems"
 	"muster/node/users"
 	"muster/offers/acl"
-	"muster/offers/registry/gate"
 )
 
 const pruneInterval = time.Minute
@@ -56,7 +55,7 @@ type Feature struct {
 
 // New returns the feature. Silences do not raise the data format: a leader that ignores them only sends more alerts.
 func New(cfg Config) *Feature {
-	return &Feature{cfg, feature.NewTable[Silence](cfg.Terms, "silences", gate.V4), make(chan struct{}, 1)}
+	return &Feature{cfg, feature.NewTable[Silence](cfg.Terms, "silences"), make(chan struct{}, 1)}
 }
 
 // Gauges implements feature.Feature.

@@ -15,7 +15,6 @@ import (
 	"muster/node/problems"
 	"muster/offers/acl"
 	"muster/offers/lib/recent"
-	"muster/offers/registry/gate"
 	"muster/telemetry/workload"
 )
 
@@ -44,7 +43,7 @@ type nodeUsage struct {
 
 func newCollector(cfg Config, term *feature.Term) *collector {
 	return &collector{
-		cfg: cfg, term: term, checkpoints: feature.NewTable[checkpoint](term, Store, gate.V4),
+		cfg: cfg, term: term, checkpoints: feature.NewTable[checkpoint](term, Store),
 		nodes: map[string]*nodeUsage{}, totals: map[string]workload.History{}, unstored: map[string]time.Time{},
 		newPeak: make(chan struct{}, 1),
 	}

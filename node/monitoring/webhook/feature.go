@@ -13,7 +13,6 @@ import (
 	"muster/node/problems"
 	"muster/node/users"
 	"muster/node/versions"
-	"muster/offers/registry/gate"
 )
 
 const (
@@ -53,8 +52,8 @@ type Feature struct {
 func New(cfg Config) *Feature {
 	return &Feature{
 		cfg: cfg, changed: make(chan struct{}, 1),
-		hooks:     feature.NewTable[Hook](cfg.Terms, Store, gate.V4).Encrypted(feature.Essential, redactURL),
-		delivered: feature.NewTable[delivery](cfg.Terms, "webhook-deliveries", gate.V4),
+		hooks:     feature.NewTable[Hook](cfg.Terms, Store).Encrypted(feature.Essential, redactURL),
+		delivered: feature.NewTable[delivery](cfg.Terms, "webhook-deliveries"),
 	}
 }
 

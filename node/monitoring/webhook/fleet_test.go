@@ -18,7 +18,6 @@ import (
 	"muster/node/problems"
 	"muster/node/versions"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // fleet runs the real rules and a webhook over simulated shops. The test holds mu except while time passes.
@@ -330,23 +329,6 @@ func TestOnlyNewWebhooksGetDefaults(t *testing.T) {
 		f.expectSaved("suffix", "discord.com/api/webhooks/1/x/slack", "", plain)
 		f.expectSaved("ops", "receiver.invalid/api/v2/alerts", "", plain)
 		f.expectSaved("alertmanager", "a.invalid/proxy", "", `"format":"alertmanager","delay":"2m0s"`)
-	})
-}
-
-func TestOnlyExplicitFormatAndDelayNeedUpgradedVoters(t *testing.T) {
-	testFleet(t, Generic, "", 0, func(f *fleet) {
-		f.log.Before = func(op *registry.Op) error {
-			if registry.FormatOfKind(op.Kind()) > gate.V4 {
-				return registry.ErrTooNew
-			}
-			return nil
-		}
-		f.expectSaved("a", "a.invalid", `,"delay":"1m"`, registry.ErrTooNew.Error())
-		f.expectSaved("a", "a.invalid", `,"format":"slack"`, registry.ErrTooNew.Error())
-		f.expectSaved("a", "a.invalid", `,"format":"generic","delay":"0s"`, `"generic"`)
-		for range 2 {
-			f.expectSaved("b", "a.invalid/api/v2/alerts", "", `"format":"alertmanager","delay":"2m0s"`)
-		}
 	})
 }
 

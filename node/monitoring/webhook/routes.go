@@ -19,7 +19,6 @@ import (
 	"muster/node/users"
 	"muster/node/versions"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // Path is the route of the webhooks.
@@ -44,11 +43,11 @@ type Hook struct {
 	Severity problems.Severity `json:"severity"` // the least severity that is sent [warning]
 
 	// A request that omits these fields keeps their values, or gets the defaults of a new webhook.
-	Format Format `json:"format,omitempty" since:"5"`
-	Delay  string `json:"delay,omitempty" since:"5"` // how long a problem must last, such as 2m
+	Format Format `json:"format,omitempty"`
+	Delay  string `json:"delay,omitempty"` // how long a problem must last, such as 2m
 
-	Salt    string `json:"salt,omitempty" since:"5"`    // of id; ignored in requests
-	AddedBy string `json:"addedBy,omitempty" since:"0"` // the admin who set the URL; ignored in requests
+	Salt    string `json:"salt,omitempty"`    // of id; ignored in requests
+	AddedBy string `json:"addedBy,omitempty"` // the admin who set the URL; ignored in requests
 }
 
 func (h Hook) delay() time.Duration {
@@ -150,9 +149,6 @@ func (f *Feature) servePut(r *http.Request, h Hook) (any, error) {
 		return nil, err
 	}
 	_, err = f.updateHooks(r, func(tx *feature.Tx[Hook]) error {
-		if cmp.Or(h.Format, Generic) != Generic || delay > 0 { // an earlier leader may ignore a default, but not a choice
-			tx.RequireFormat(gate.V5)
-		}
 		old, _, err := tx.Get(h.Name)
 		if stored.Salt, stored.AddedBy = old.Salt, old.AddedBy; err == nil && old.URL != h.URL {
 			stored.AddedBy = caller.Name

@@ -30,7 +30,7 @@ type Service struct {
 	ClasslessIngresses []string `json:"classlessIngresses,omitempty"` // UIDs of the served Ingresses without a class
 
 	// Path is set in a record that lists all pods of a group's namespace, so that allowFrom can admit them.
-	Path string `json:"path,omitempty" since:"6"`
+	Path string `json:"path,omitempty"`
 }
 
 // Endpoint is a pod behind a Service.

@@ -24,7 +24,7 @@ type node struct {
 	Off    bool           `json:"off,omitempty"` // the node has turned the cluster network off
 
 	// Source is one of the node's own addresses from which a leader has seen it connect, preferably Machine.
-	Source netip.Addr `json:"source,omitzero" since:"4"`
+	Source netip.Addr `json:"source,omitzero"`
 }
 
 // Register stores a member's report and allocates the address blocks that the member needs. observed is the source

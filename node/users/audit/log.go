@@ -12,7 +12,6 @@ import (
 	"muster/node/users"
 	"muster/offers/lib/recent"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // Store is the store in the replicated state that has one entry per record. A key is the leader's time of arrival,
@@ -41,7 +40,7 @@ type Log struct {
 
 // NewLog returns the Log in the replicated state.
 func NewLog(terms feature.TermSource) *Log {
-	return &Log{terms: terms, table: feature.NewTable[Record](terms, Store, gate.V0)}
+	return &Log{terms: terms, table: feature.NewTable[Record](terms, Store)}
 }
 
 // Append adds the records that the log does not have yet, and deletes the oldest ones.

@@ -13,7 +13,6 @@ import (
 	"muster/node/users/audit"
 	"muster/offers/acl"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 func day(n int) time.Time { return time.Date(2030, 1, 1+n, 0, 0, 0, 0, time.UTC) }
@@ -55,7 +54,7 @@ func store(t *testing.T, s *registry.State, store, key string, record any) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	apply(t, s, registry.UpdateEntriesOp(gate.V0, &registry.Entry{Store: &store, Key: &key, Value: value}))
+	apply(t, s, registry.UpdateEntriesOp(&registry.Entry{Store: &store, Key: &key, Value: value}))
 }
 
 func addAPITokens(t *testing.T, s *registry.State, h history) {

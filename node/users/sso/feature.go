@@ -59,7 +59,7 @@ type Feature struct {
 
 // New returns a Feature, and adds its providers and rules to the credentials that cfg.Users lists.
 func New(cfg Config) *Feature {
-	providers := feature.NewTable[Provider](cfg.Terms, Store, gate.V5).Encrypted(feature.Essential, (*Provider).redact)
+	providers := feature.NewTable[Provider](cfg.Terms, Store).Encrypted(feature.Essential, (*Provider).redact)
 	f := &Feature{
 		cfg: cfg, providers: providers, now: time.Now,
 		signedIn: make(chan struct{}, 1), seed: maphash.MakeSeed(), transports: map[string]*transport{},

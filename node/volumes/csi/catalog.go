@@ -13,7 +13,6 @@ import (
 	"muster/isolate/volume/csi/protocol"
 	"muster/node/limits"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // StoreName is the store in the replicated state that has one Volume per key.
@@ -111,7 +110,7 @@ func (c *Catalog) save(ctx context.Context, v Volume) (err error) {
 			return err
 		}
 	}
-	if err := c.cluster.Commit(ctx, registry.UpdateEntriesOp(gate.V0, e)); err != nil {
+	if err := c.cluster.Commit(ctx, registry.UpdateEntriesOp(e)); err != nil {
 		return fmt.Errorf("store volume %s: %w", v.DisplayName(), err)
 	}
 	v.Claims = slices.Clone(v.Claims)

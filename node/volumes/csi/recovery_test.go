@@ -7,7 +7,6 @@ import (
 
 	"muster/isolate/volume/csi/protocol"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 func TestRecoveredClaimDoesNotDetachALaterContainer(t *testing.T) {
@@ -18,7 +17,7 @@ func TestRecoveredClaimDoesNotDetachALaterContainer(t *testing.T) {
 		const key = "test/vol/db"
 		saved, value := registry.NewState(), locked(w, func() []byte { return w.entries[key] })
 		entry := &registry.Entry{Store: new(StoreName), Key: new(key), Value: value}
-		expect(t, saved.Apply(registry.UpdateEntriesOp(gate.V0, entry)), "")
+		expect(t, saved.Apply(registry.UpdateEntriesOp(entry)), "")
 		expect(t, w.stop("b", "first"), "")
 		expect(t, w.start("b", "second", "db", single), "")
 
@@ -43,7 +42,7 @@ func TestHeldDeletionWaitsForConfirmation(t *testing.T) {
 		stored := func() []byte { return w.entries[key] }
 		saved, deleting := registry.NewState(), append([]byte(`{"deleting":true,`), locked(w, stored)[1:]...)
 		entry := &registry.Entry{Store: new(StoreName), Key: new(key), Value: deleting}
-		expect(t, saved.Apply(registry.UpdateEntriesOp(gate.V0, entry)), "")
+		expect(t, saved.Apply(registry.UpdateEntriesOp(entry)), "")
 
 		writes, held, err := HoldDeletions(saved)
 		if err != nil || len(held) != 1 {

@@ -25,7 +25,7 @@ type Volume struct {
 	Secrets map[string]string `json:"secrets,omitempty"`
 
 	// Deregistered means that the volume lost its name but kept its data, so creating it again does not empty it.
-	Deregistered bool `json:"deregistered,omitempty" since:"0"`
+	Deregistered bool `json:"deregistered,omitempty"`
 
 	Deleting bool    `json:"deleting,omitempty"`
 	Claims   []Claim `json:"claims,omitempty"`

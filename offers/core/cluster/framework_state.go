@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/registry"
 	"muster/offers/validate"
@@ -55,9 +54,6 @@ func (c *Cluster) AdoptFramework(info *mesos.FrameworkInfo) *Framework {
 // AdmitFramework returns the operation that stores a new framework.
 func AdmitFramework(info *mesos.FrameworkInfo, session string) *registry.Op {
 	admit := &registry.AdmitFramework{Framework: info, Principal: new(info.GetPrincipal()), SessionId: &session}
-	if acl.GroupOf(info) != "" {
-		return &registry.Op{Op: &registry.Op_AdmitGroupFramework{AdmitGroupFramework: admit}}
-	}
 	return &registry.Op{Op: &registry.Op_AdmitFramework{AdmitFramework: admit}}
 }
 

@@ -1,14 +1,12 @@
-// Package gate finds the oldest release that can handle a definition or a stored record.
+// Package gate keeps the features of this release out of a cluster that may still be rolled back.
 //
-// An older leader drops the fields that it does not know, and an older agent ignores them. Each new field therefore has
-// a struct tag that names the Format of its release:
+// Only the previous release can share a cluster with this one, and only until an admin finishes the upgrade. Its leader
+// would drop the fields that it does not know, and its agents would ignore them. Each new field of a definition or a
+// stored record therefore has a struct tag with the Current format:
 //
-//	since:"4"          a non-zero value needs format 4 on all voters and standbys
-//	since:"4,agent"    and also on the node that runs the task
-//	since:"4=always"   only the value "always" needs format 4; in a list, any element counts
-//	since:"4!=*"       every value except "*" needs format 4
-//	since:"3=a 4=b"    several rules, separated by spaces
-//	since:"0"          an older release may drop the field without harm
+//	since:"8"            a non-zero value is rejected until the upgrade is finished
+//	since:"8=always"     only the value "always" is rejected; in a list, any element counts
+//	since:"8,optional"   the previous release may drop the field without harm
 //
-// The package only inspects values. The registry maps formats to operation kinds, and the quorum enforces those.
+// Any other format is an invalid tag, so each release deletes the tags of its predecessor.
 package gate

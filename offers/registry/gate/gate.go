@@ -2,106 +2,82 @@ package gate
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"reflect"
 	"strconv"
 	"strings"
 )
 
-// Format numbers the sets of features that releases support. Each format includes the earlier ones.
+// Format numbers the sets of features that releases can store. A released format never gains a feature.
 type Format int
 
-// The formats. Package node/versions lists their releases and features. A released format never gains a feature.
+// The formats of this release, and of the only other one that may share a cluster with it.
 const (
-	V0 Format = iota
-	V1
-	V2
-	V3
-	V4
-	V5
-	V6
-	V7
-
-	Current = V7 // the format of this release
-	// OnDemand is the newest format that a cluster may use without finishing an upgrade. Its release had no such step.
-	OnDemand = V5
+	Previous Format = Current - 1
+	Current  Format = 8
 )
 
-// Requirement is the format that a value needs. The zero value means that every release can handle the value.
-type Requirement struct {
-	Format Format
-	Field  string // JSON path of a field that needs Format, such as container.volumes.groupVolume
-}
+// The names of those releases.
+const (
+	PreviousRelease = "0.7.0"
+	CurrentRelease  = "0.8.0"
+)
 
-// Max returns the greater of two needs. The result does not depend on their order.
-func (n Requirement) Max(other Requirement) Requirement {
-	if other.Format > n.Format || other.Format == n.Format && other.Field < n.Field {
-		return other
+// ErrUnfinished means that a request needs the Current format.
+var ErrUnfinished = errors.New("the upgrade to " + CurrentRelease +
+	" is not finished: upgrade all nodes, and run `muster upgrade finish`")
+
+// Check returns an error that wraps ErrUnfinished if v sets a field that the previous release lacks. Call it only while
+// the upgrade is not finished.
+func Check(v any) error {
+	if field := findNewField(reflect.ValueOf(v)); field != "" {
+		return fmt.Errorf("the field %q is not available: %w", field, ErrUnfinished)
 	}
-	return n
+	return nil
 }
 
-// Opaque is implemented by a struct whose tags cannot describe all its features, because it holds undecoded JSON.
-type Opaque interface {
-	// RequiredFormat returns the need of the undecoded part. It applies to both the quorum and the agent.
-	RequiredFormat() Requirement
-}
-
-// QuorumRequirement returns the format that all voters and standbys must support before v is stored.
-func QuorumRequirement(v any) Requirement { return inspect(reflect.ValueOf(v), false) }
-
-// AgentRequirement returns the format that a node must support to run the tasks of the definition v.
-func AgentRequirement(v any) Requirement { return inspect(reflect.ValueOf(v), true) }
-
-func inspect(v reflect.Value, agent bool) (need Requirement) {
+// findNewField returns the JSON path of a field that needs the Current format, or "". The result is deterministic.
+func findNewField(v reflect.Value) (path string) {
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:
-		return inspect(v.Elem(), agent)
+		return findNewField(v.Elem())
 	case reflect.Struct:
-		return inspectStruct(v, agent)
+		return findNewFieldOfStruct(v)
 	case reflect.Slice, reflect.Array, reflect.Map:
 		if kind := v.Type().Elem().Kind(); kind == reflect.String || kind == reflect.Uint8 {
-			return need
+			return ""
 		}
 		for _, element := range v.Seq2() {
-			need = need.Max(inspect(element, agent))
+			path = max(path, findNewField(element))
 		}
 	}
-	return need
+	return path
 }
 
-func inspectStruct(v reflect.Value, agent bool) (need Requirement) {
-	if v.Type().Implements(reflect.TypeFor[Opaque]()) && v.CanInterface() {
-		need = v.Interface().(Opaque).RequiredFormat()
-	}
-	for i := range v.NumField() {
-		value := v.Field(i)
-		if isEmpty(value) {
+func findNewFieldOfStruct(v reflect.Value) string {
+	for field, value := range v.Fields() {
+		name, encoded := jsonName(field)
+		if !encoded || isEmpty(value) {
 			continue
 		}
-		field := v.Type().Field(i)
-		name, stored := jsonName(field)
-		if !stored {
-			continue
-		}
-		rules, err := parseTag(field.Tag.Get("since"))
+		r, err := parseTag(field.Tag.Get("since"))
 		if err != nil {
-			panic(fmt.Sprintf("%s.%s: %v", v.Type(), field.Name, err)) // Untagged reports this in tests
+			panic(fmt.Sprintf("%s.%s: %v", v.Type(), field.Name, err)) // the tests of deploy/layering check all tags
 		}
-		for _, r := range rules {
-			if (r.agent || !agent) && r.matches(value) {
-				need = need.Max(Requirement{r.format, name})
-			}
+		if r.rejects(value) {
+			return name
 		}
-		if inner := inspect(value, agent); inner.Format > V0 {
-			need = need.Max(Requirement{inner.Format, strings.TrimPrefix(name+"."+inner.Field, ".")})
+		if inner := findNewField(value); inner != "" {
+			return strings.TrimPrefix(name+"."+inner, ".")
 		}
 	}
-	return need
+	return ""
 }
 
 func isEmpty(v reflect.Value) bool {
-	return v.IsZero() || (v.Kind() == reflect.Slice || v.Kind() == reflect.Map) && v.Len() == 0
+	isCollection := v.Kind() == reflect.Slice || v.Kind() == reflect.Map
+	return v.IsZero() || (isCollection && v.Len() == 0)
 }
 
 // jsonName returns a field's name in JSON, which is empty for an embedded struct, and whether the field is encoded.
@@ -113,37 +89,45 @@ func jsonName(f reflect.StructField) (name string, encoded bool) {
 	return cmp.Or(name, f.Name), name != "-" && f.IsExported()
 }
 
-// rule is one part of a tag.
+// rule is a parsed tag. The zero value is that of a field without one.
 type rule struct {
-	format Format
-	value  string // if not empty, the rule applies only to this value
-	negate bool   // the rule applies to all other values instead
-	agent  bool
+	tagged   bool
+	optional bool
+	value    string // if not empty, only this value is new
 }
 
-func (r rule) matches(v reflect.Value) bool {
-	if r.value != "" && v.Kind() == reflect.Slice {
-		for _, element := range v.Seq2() {
-			if r.matches(element) {
-				return true
-			}
-		}
+func (r rule) rejects(v reflect.Value) bool {
+	switch {
+	case !r.tagged || r.optional:
 		return false
+	case r.value == "":
+		return true
+	case v.Kind() != reflect.Slice:
+		return strings.EqualFold(fmt.Sprint(reflect.Indirect(v)), r.value)
 	}
-	return r.value == "" || strings.EqualFold(fmt.Sprint(reflect.Indirect(v)), r.value) != r.negate
+	for _, element := range v.Seq2() {
+		if r.rejects(element) {
+			return true
+		}
+	}
+	return false
 }
 
-func parseTag(tag string) (rules []rule, err error) {
-	for text := range strings.FieldsSeq(tag) {
-		var r rule
-		text, r.agent = strings.CutSuffix(text, ",agent")
-		text, r.value, _ = strings.Cut(text, "=")
-		text, r.negate = strings.CutSuffix(text, "!")
-		number, err := strconv.Atoi(text)
-		if r.format = Format(number); err != nil || r.format < V0 || r.format > Current || strings.Contains(r.value, ",") {
-			return nil, fmt.Errorf("invalid tag since:%q: expected FORMAT[=VALUE][,agent], up to format %d", tag, Current)
-		}
-		rules = append(rules, r)
+// ValidateTag returns an error unless tag is a valid value of the struct tag "since".
+func ValidateTag(tag string) error {
+	_, err := parseTag(tag)
+	return err
+}
+
+func parseTag(tag string) (rule, error) {
+	if tag == "" {
+		return rule{}, nil
 	}
-	return rules, nil
+	text, optional := strings.CutSuffix(tag, ",optional")
+	format, value, _ := strings.Cut(text, "=")
+	if format != strconv.Itoa(int(Current)) || strings.Contains(value, ",") {
+		return rule{}, fmt.Errorf("invalid tag since:%q: expected %d[=VALUE][,optional]; delete the tags of earlier formats",
+			tag, Current)
+	}
+	return rule{tagged: true, optional: optional, value: value}, nil
 }

@@ -1,16 +1,13 @@
 package gate
 
 import (
-	"errors"
-	"fmt"
 	"reflect"
 	"slices"
 )
 
-// Untagged returns the encoded fields without a tag in the types of the values and in the types that they contain,
-// such as "definition.App.cmd". It omits the contents of fields that need the current format anyway. The error reports invalid
-// tags.
-func Untagged(values ...any) (fields []string, err error) {
+// Untagged returns the encoded fields that have no valid tag, in the types of the values and in the types that they
+// contain, such as "definition.App.cmd". It omits the contents of new fields.
+func Untagged(values ...any) (fields []string) {
 	seen := map[reflect.Type]bool{}
 	var visit func(t reflect.Type, path string)
 	visit = func(t reflect.Type, path string) {
@@ -21,19 +18,18 @@ func Untagged(values ...any) (fields []string, err error) {
 			return
 		}
 		if t.Name() != "" {
-			seen[t], path = true, t.String()
+			seen[t] = true
+			path = t.String()
 		}
+
 		for f := range t.Fields() {
 			name, encoded := jsonName(f)
-			rules, invalid := parseTag(f.Tag.Get("since"))
-			if invalid != nil {
-				err = errors.Join(err, fmt.Errorf("%s.%s: %w", path, name, invalid))
-			}
-			covers := func(r rule) bool { return r.value == "" && (r.format == Current || r.format == V0) }
-			if !encoded || slices.ContainsFunc(rules, covers) {
+			r, err := parseTag(f.Tag.Get("since"))
+			isNew := err == nil && r.tagged && r.value == ""
+			if !encoded || isNew {
 				continue
 			}
-			if len(rules) == 0 && name != "" {
+			if name != "" {
 				fields = append(fields, path+"."+name)
 			}
 			visit(f.Type, path+"."+name)
@@ -42,5 +38,5 @@ func Untagged(values ...any) (fields []string, err error) {
 	for _, v := range values {
 		visit(reflect.TypeOf(v), "")
 	}
-	return fields, err
+	return fields
 }

@@ -11,7 +11,6 @@ import (
 
 	"muster/node/fleet/release"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // Tarball returns a release for this machine's architecture that claims the given version.
@@ -21,7 +20,7 @@ func Tarball(version string, binary []byte) ([]byte, error) {
 
 // TarballOfPreviousFormat is like Tarball, for a release that lacks the current format.
 func TarballOfPreviousFormat(version string, binary []byte) ([]byte, error) {
-	return pack(version, binary, registry.NewestKindOf(gate.Current-1))
+	return pack(version, binary, registry.PreviousKind())
 }
 
 func pack(version string, binary []byte, kind int) ([]byte, error) {

@@ -6,7 +6,6 @@ import (
 
 	"muster/node/frameworks/kubernetes/spec"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 func TestHeldDeletionWaitsForConfirmation(t *testing.T) {
@@ -18,7 +17,7 @@ func TestHeldDeletionWaitsForConfirmation(t *testing.T) {
 		if err != nil || len(held) != 1 {
 			h.Fatalf("holds %+v with error %v, want one deletion", held, err)
 		}
-		if err := h.log.State.Apply(registry.UpdateEntriesOp(gate.V3, writes...)); err != nil {
+		if err := h.log.State.Apply(registry.UpdateEntriesOp(writes...)); err != nil {
 			h.Fatal(err)
 		}
 		h.electLeader()

@@ -39,7 +39,7 @@ type Supervisor struct {
 func newSupervisor(cfg Config, term *feature.Term) *Supervisor {
 	s := &Supervisor{
 		cfg: cfg, changes: make(chan func(context.Context)), stopped: make(chan struct{}),
-		clusters: map[string]*cluster{}, term: term, table: feature.NewTable[spec.Cluster](term, Store, gate.V3),
+		clusters: map[string]*cluster{}, term: term, table: feature.NewTable[spec.Cluster](term, Store),
 	}
 	var stored map[string][]byte
 	term.Read(func(s *registry.State) { stored = s.Entries(Store) })
@@ -184,7 +184,6 @@ func (s *Supervisor) commit(ctx context.Context, name string, def *spec.Cluster)
 			tx.Delete(name)
 			return nil
 		}
-		tx.RequireFormat(gate.QuorumRequirement(def).Format)
 		tx.Put(name, *def)
 		return nil
 	})

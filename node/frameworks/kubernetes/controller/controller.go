@@ -26,7 +26,6 @@ import (
 	"muster/node/netmap/exposed"
 	"muster/offers/mesos"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 	"muster/offers/resource"
 	"muster/offers/tenant"
 )
@@ -192,7 +191,7 @@ func (c *Controller) Run(ctx context.Context) error {
 	if err := c.exposure.Withdraw(ctx); err != nil {
 		return err
 	}
-	return feature.NewTable[[]byte](c.cfg.Term, c.cfg.Store, gate.V0).Update(ctx, func(tx *feature.Tx[[]byte]) error {
+	return feature.NewTable[[]byte](c.cfg.Term, c.cfg.Store).Update(ctx, func(tx *feature.Tx[[]byte]) error {
 		for key := range tx.Encoded() {
 			tx.Delete(key)
 		}

@@ -19,7 +19,6 @@ import (
 	"muster/node/netmap/exposed"
 	"muster/node/netmap/route"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 type harness struct {
@@ -56,7 +55,7 @@ func runTest(t *testing.T, test func(*harness)) {
 	synctest.Test(t, func(t *testing.T) {
 		h, log := &harness{T: t, Server: kubeapitest.New(), stop: func() {}}, featuretest.NewLog()
 		log.Before = func(*registry.Op) error { h.writes++; return nil }
-		h.table = feature.NewTable[exposed.Service](featuretest.Leading(t, log), exposed.Store, gate.V4)
+		h.table = feature.NewTable[exposed.Service](featuretest.Leading(t, log), exposed.Store)
 		defer func() { h.stop() }()
 		h.restart(exposing(spec.ExposeAll))
 		test(h)
@@ -292,7 +291,7 @@ func TestLargeChangeClosesPathsInItsFirstCommit(t *testing.T) {
 		records[fmt.Sprint(n)] = &exposed.Service{Name: fmt.Sprint(n), Object: strings.Repeat("x", maxCommitBytes/2)}
 	}
 	log, commits := featuretest.NewLog(), 0
-	table := feature.NewTable[exposed.Service](featuretest.Leading(t, log), exposed.Store, gate.V4)
+	table := feature.NewTable[exposed.Service](featuretest.Leading(t, log), exposed.Store)
 	log.Before = func(*registry.Op) error {
 		if commits++; commits > 1 {
 			return context.Canceled

@@ -13,7 +13,7 @@ type Cluster struct {
 	MinNodes        int     `json:"minNodes"`        // nodes that run even without pods
 	NodeIdleSeconds float64 `json:"nodeIdleSeconds"` // how long a node without pods keeps running
 
-	AllMachines bool `json:"allMachines,omitempty" since:"4"` // every eligible machine runs a node, even without pods
+	AllMachines bool `json:"allMachines,omitempty"` // every eligible machine runs a node, even without pods
 
 	ServiceCIDR string `json:"serviceCIDR"` // range of the ClusterIP addresses
 
@@ -21,28 +21,28 @@ type Cluster struct {
 
 	// Expose lists the kinds of objects that are reachable from outside the cluster. It is empty in a cluster from an
 	// earlier release, whose Services then do not enter the replicated state at all.
-	Expose []string `json:"expose,omitempty" since:"4"`
+	Expose []string `json:"expose,omitempty"`
 
 	// RegistryMirrors maps the host name of an image registry, or "*", to the URL from which pods pull instead.
 	RegistryMirrors map[string]string `json:"registryMirrors,omitempty"`
 
-	Pools        []string  `json:"pools,omitempty" since:"4"` // node pools that run pods [default]
-	ControlPlane Placement `json:"controlPlane,omitzero" since:"4"`
+	Pools        []string  `json:"pools,omitempty"` // node pools that run pods [default]
+	ControlPlane Placement `json:"controlPlane,omitzero"`
 
 	// Namespaces maps the name of a namespace to the ID of the muster group whose rules apply to it.
-	Namespaces map[string]string `json:"namespaces,omitempty" since:"6"`
+	Namespaces map[string]string `json:"namespaces,omitempty"`
 	// Baseline restricts the other namespaces, except kube-system: Pod Security's baseline is their default, and they
 	// cannot use the images of groups. It also makes muster serve the metrics API. It cannot be changed.
-	Baseline bool `json:"baseline,omitempty" since:"6"`
+	Baseline bool `json:"baseline,omitempty"`
 
 	Deleting bool `json:"deleting,omitempty"` // the nodes and volumes are being removed
 }
 
 // Placement selects the nodes for the control plane's services when they are created.
 type Placement struct {
-	Pools       []string   `json:"pools,omitempty" since:"4"`       // [default]
-	Constraints [][]string `json:"constraints,omitempty" since:"4"` // as in a service definition
-	OnWorkers   bool       `json:"onWorkers,omitempty" since:"4"`   // also use nodes that may not vote
+	Pools       []string   `json:"pools,omitempty"`       // [default]
+	Constraints [][]string `json:"constraints,omitempty"` // as in a service definition
+	OnWorkers   bool       `json:"onWorkers,omitempty"`   // also use nodes that may not vote
 }
 
 // Group returns the ID of the service group that holds the control plane.

@@ -14,7 +14,6 @@ import (
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // RetryInterval is how long to wait before repeating a call that had no visible effect. Calls can be lost.
@@ -186,9 +185,6 @@ func (d *Driver) Write(key string, v any) {
 			panic(err) // schedulers store only their own types, which always encode
 		}
 		e.Value = b
-		if need := gate.QuorumRequirement(v); need.Format > gate.V0 {
-			e.Format = new(int32(need.Format))
-		}
 	}
 	d.writes[key] = e
 }

@@ -20,7 +20,7 @@ type Exit struct {
 	KeepsFiles bool `json:"keepsFiles,omitempty"` // the task had a persistent writable layer
 
 	// Code is set only in API responses. See definition.ExitCode.
-	Code int `json:"exitCode,omitempty" since:"0"`
+	Code int `json:"exitCode,omitempty"`
 }
 
 // Exits lists the exited instances of a service.

@@ -33,7 +33,7 @@ type Instance struct {
 	Addresses []string           `json:"addresses,omitempty"`
 	Volumes   []placement.Volume `json:"volumes,omitempty"`
 	// Generation is that of the volumes; 0 stands for the first. See package generation.
-	Generation uint64   `json:"generation,omitempty" since:"4"`
+	Generation uint64   `json:"generation,omitempty"`
 	Members    []Member `json:"members,omitempty"` // a pod's containers
 
 	State       string    `json:"state"` // task state; TASK_STAGING until the first status update
@@ -43,7 +43,7 @@ type Instance struct {
 	Killed      time.Time `json:"killed,omitzero"`      // when the last KILL was sent; the task may still be running
 
 	// RebootWait is how much longer the instance waits for its unreachable agent, which has shut down cleanly.
-	RebootWait time.Duration `json:"rebootWait,omitempty" since:"0"`
+	RebootWait time.Duration `json:"rebootWait,omitempty"`
 
 	Restarts int `json:"restarts,omitempty"` // restarts of an app's task by its agent while that had no leader
 
@@ -56,11 +56,11 @@ type Instance struct {
 	Ready    bool        `json:"ready,omitempty"`    // the readiness check has passed
 	Checked  CheckResult `json:"checked,omitzero"`
 
-	OpenPorts   int  `json:"openPorts,omitempty" since:"0"`   // reported only without health checks
-	AwaitsPorts bool `json:"awaitsPorts,omitempty" since:"0"` // not ready until it opens more ports
+	OpenPorts   int  `json:"openPorts,omitempty"`   // reported only without health checks
+	AwaitsPorts bool `json:"awaitsPorts,omitempty"` // not ready until it opens more ports
 
 	// Unproven is set until the instance, or its version, has stayed ready for the setting min_ready_time.
-	Unproven   bool      `json:"unproven,omitempty" since:"0"`
+	Unproven   bool      `json:"unproven,omitempty"`
 	ReadySince time.Time `json:"-"` // since when this leader knows the instance to be ready; zero if it is not
 
 	Health []HealthResult `json:"health,omitempty"` // one result for each health check of an app
@@ -70,22 +70,22 @@ type Instance struct {
 	Restart bool `json:"restart,omitempty"` // killed by a user; restarts once its task exits
 	Wipe    bool `json:"wipe,omitempty"`    // the instance's volumes are to be destroyed
 
-	Displaced Displacement `json:"displaced,omitzero" since:"0"` // set only for a spare
+	Displaced Displacement `json:"displaced,omitzero"` // set only for a spare
 
-	Lost bool `json:"lost,omitempty" since:"0"` // the node with the volumes is gone
+	Lost bool `json:"lost,omitempty"` // the node with the volumes is gone
 	// ManualRestore disables backup.onLoss, because the latest backup may be invented, or belong to another host.
-	ManualRestore bool `json:"manualRestore,omitempty" since:"4"`
+	ManualRestore bool `json:"manualRestore,omitempty"`
 
-	Exit *Exit `json:"exit,omitempty" since:"4"` // set if the restart policy leaves the instance stopped
+	Exit *Exit `json:"exit,omitempty"` // set if the restart policy leaves the instance stopped
 	// FailedRuns counts the failed commands of this configuration, if the definition has maxRestarts.
-	FailedRuns int `json:"failedRuns,omitempty" since:"4"`
+	FailedRuns int `json:"failedRuns,omitempty"`
 
 	// Unpinned is set if the task's node ignores pinned digests. A Status also sets it for an earlier version without any.
-	Unpinned bool `json:"unpinned,omitempty" since:"4"`
+	Unpinned bool `json:"unpinned,omitempty"`
 
-	Layer string `json:"layer,omitempty" since:"4"` // ID of the persistent writable layer
+	Layer string `json:"layer,omitempty"` // ID of the persistent writable layer
 
-	NodeValues *definition.NodeValues `json:"nodeValues,omitempty" since:"4"` // nil unless the definition has nodeLabels
+	NodeValues *definition.NodeValues `json:"nodeValues,omitempty"` // nil unless the definition has nodeLabels
 
 	Progress string `json:"-"` // the init step that is running, as the agent describes it
 
@@ -94,7 +94,7 @@ type Instance struct {
 	Shrink  map[string]float64 `json:"shrink,omitempty"` // sizes that the data was found to fit in, by volume path
 
 	// QuotaCost is the stored copy of Cost. It is set only in a group that has a quota.
-	QuotaCost tenant.Amounts `json:"quotaCost,omitzero" since:"4"`
+	QuotaCost tenant.Amounts `json:"quotaCost,omitzero"`
 	Cost      tenant.Amounts `json:"-"` // what the instance counts towards its group's quota
 
 	KillPending bool `json:"killPending,omitempty"` // kill the old task if its agent reconnects

@@ -19,7 +19,7 @@ type Member struct {
 
 	Restarts int `json:"restarts,omitempty"` // restarts by its agent while that had no leader
 
-	AwaitsPorts bool `json:"awaitsPorts,omitempty" since:"0"` // see Instance
+	AwaitsPorts bool `json:"awaitsPorts,omitempty"` // see Instance
 }
 
 // Terminated reports whether the container has ended.

@@ -16,17 +16,17 @@ type Backups struct {
 	Checked   time.Time             `json:"checked"`  // all backups up to this time have been marked as due
 	Instances map[int]*BackupResult `json:"instances"`
 	// Split means that each of Instances has its own entry. Earlier releases expect them in this one.
-	Split bool `json:"split,omitempty" since:"5"`
+	Split bool `json:"split,omitempty"`
 	// Searching is set until the existing backups of a new service have been listed.
-	Searching bool `json:"searching,omitempty" since:"0"`
+	Searching bool `json:"searching,omitempty"`
 	// Wiped is all that remains of a deleted service that may have backups. A new service with its ID starts empty.
-	Wiped bool `json:"wiped,omitempty" since:"0"`
+	Wiped bool `json:"wiped,omitempty"`
 	// WasWiped is set if the record has replaced a Wiped one.
-	WasWiped bool `json:"wasWiped,omitempty" since:"0"`
+	WasWiped bool `json:"wasWiped,omitempty"`
 	// SearchTimedOut is when the service stopped waiting for an unreadable store. It is zero once the warning expires.
-	SearchTimedOut time.Time `json:"searchTimedOut,omitzero" since:"0"`
+	SearchTimedOut time.Time `json:"searchTimedOut,omitzero"`
 	// FoundHosts lists the hosts that have been matched to each host name in found backups.
-	FoundHosts map[string][]string `json:"foundHosts,omitempty" since:"0"`
+	FoundHosts map[string][]string `json:"foundHosts,omitempty"`
 }
 
 // BackupResult is the state of an instance's scheduled backups.
@@ -39,16 +39,16 @@ type BackupResult struct {
 	Failed   time.Time `json:"failed,omitzero"`
 
 	// These fields describe the last successful backup too.
-	Source  string `json:"instanceId,omitempty" since:"0"`
-	Lineage string `json:"lineage,omitempty" since:"0"`
-	Warning string `json:"warning,omitempty" since:"0"` // for example, why old backups were not deleted
+	Source  string `json:"instanceId,omitempty"`
+	Lineage string `json:"lineage,omitempty"`
+	Warning string `json:"warning,omitempty"` // for example, why old backups were not deleted
 	// SameDisk means that the backup would be lost together with the volumes.
-	SameDisk bool `json:"sameDisk,omitempty" since:"0"`
+	SameDisk bool `json:"sameDisk,omitempty"`
 	// Recipient is the public key for which the backup is encrypted.
-	Recipient string `json:"recipient,omitempty" since:"0"`
+	Recipient string `json:"recipient,omitempty"`
 
 	// Branches supplements these fields for the volumes that have had the index, oldest first. See BranchOf.
-	Branches []Branch `json:"branches,omitempty" since:"0"`
+	Branches []Branch `json:"branches,omitempty"`
 }
 
 // ScheduleStep is what the time or a definition has done to a backup schedule.

@@ -8,16 +8,16 @@ import (
 // Branch identifies the newest known backup of the data in one set of volumes. After a restore, that is at first the
 // backup that was restored.
 type Branch struct {
-	Source   string    `json:"instanceId" since:"0"`
-	Lineage  string    `json:"lineage,omitempty" since:"0"` // of the volumes; "" if it is unknown
-	Location string    `json:"location,omitempty" since:"0"`
-	Time     time.Time `json:"time,omitzero" since:"0"` // of the newest backup that is not on the volumes' disk
+	Source   string    `json:"instanceId"`
+	Lineage  string    `json:"lineage,omitempty"` // of the volumes; "" if it is unknown
+	Location string    `json:"location,omitempty"`
+	Time     time.Time `json:"time,omitzero"` // of the newest backup that is not on the volumes' disk
 	// Since is when a restore, revert or attach made this data live. Earlier backups may hold abandoned data.
-	Since time.Time `json:"since,omitzero" since:"0"`
+	Since time.Time `json:"since,omitzero"`
 
 	// The secrets with which Location was restored, if it was.
-	Secret    string `json:"secret,omitempty" since:"0"`
-	KeySecret string `json:"keySecret,omitempty" since:"0"`
+	Secret    string `json:"secret,omitempty"`
+	KeySecret string `json:"keySecret,omitempty"`
 }
 
 const maxBranches = 8

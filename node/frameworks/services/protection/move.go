@@ -35,27 +35,27 @@ type Move struct {
 	Secret   string `json:"secret,omitempty"`  // holds the credentials for Archive
 	Upload   string `json:"upload,omitempty"`  // identifies the uploaded file
 
-	KeySecret string `json:"keySecret,omitempty" since:"5"` // replaces the service's backup.keySecret for a restore
+	KeySecret string `json:"keySecret,omitempty"` // replaces the service's backup.keySecret for a restore
 	// SizePercent is the part of their size that the new volumes get until the switch, or 0 for all of it.
-	SizePercent int `json:"sizePercent,omitempty" since:"5"`
+	SizePercent int `json:"sizePercent,omitempty"`
 	// From is the copy that a recovery or attachment uses, or the standby copy that a relocation updates and switches to.
 	// The move does not own it.
-	From *instance.Instance `json:"from,omitempty" since:"5"`
+	From *instance.Instance `json:"from,omitempty"`
 	// FromLineage is set if From is a standby copy, which must still have a complete pass of this lineage.
-	FromLineage string `json:"fromLineage,omitempty" since:"5"`
+	FromLineage string `json:"fromLineage,omitempty"`
 	// SourceDown means that the instance's volumes were unavailable, so the switch does not wait for its task to end.
-	SourceDown bool `json:"sourceDown,omitempty" since:"5"`
+	SourceDown bool `json:"sourceDown,omitempty"`
 	// OnDamage tells whether From is used without a check, as every leader before 0.7.0 does.
-	OnDamage DamagePolicy `json:"acceptDamage,omitempty" since:"0"`
+	OnDamage DamagePolicy `json:"acceptDamage,omitempty"`
 
 	// Together is the same for the moves that stop their users and switch at the same time.
-	Together string `json:"together,omitempty" since:"6"`
+	Together string `json:"together,omitempty"`
 
 	// Secondary holds the volumes that the instance does not use: the new ones before the switch, the old ones after it.
 	Secondary *instance.Instance `json:"standby,omitempty"`
 	// Successor is the ID of the instance that replaced Secondary at the switch. It is empty if an earlier release stored
 	// the move last.
-	Successor string `json:"successor,omitempty" since:"3"`
+	Successor string `json:"successor,omitempty"`
 
 	Started  time.Time `json:"started"`
 	Stopped  time.Time `json:"stopped,omitzero"` // when the instance was asked to stop
@@ -63,7 +63,7 @@ type Move struct {
 	Error    string    `json:"error,omitempty"` // the last error; unless Phase is Failed, the step is retried
 	Transfer Transfer  `json:"transfer,omitzero"`
 	// Unfenced means that the node with the retained volumes could not write to its disk that the instance has left.
-	Unfenced bool `json:"unfenced,omitempty" since:"0"`
+	Unfenced bool `json:"unfenced,omitempty"`
 
 	Waiting string             `json:"-"` // why the move cannot leave the phase Reserving or Ready
 	Current *instance.Instance `json:"-"` // in a reader's copy: the instance that has the index now, or nil
@@ -87,7 +87,7 @@ type Transfer struct {
 	Seconds    float64   `json:"seconds,omitempty"`
 	Archive    string    `json:"archive,omitempty"` // the backup that was restored
 	BackupTime time.Time `json:"backupTime,omitzero"`
-	Lineage    string    `json:"lineage,omitempty" since:"0"` // of the restored volumes
+	Lineage    string    `json:"lineage,omitempty"` // of the restored volumes
 }
 
 // TrimState tracks the release of the CPUs, memory and ports that are reserved with the retained volumes.

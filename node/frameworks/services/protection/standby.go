@@ -13,23 +13,23 @@ import (
 // Standby is the stored state of a standby copy. It follows a set of volumes and not an index, so that neither an empty
 // replacement nor a restored backup can overwrite it.
 type Standby struct {
-	Copy    *instance.Instance `json:"copy" since:"5"`              // its Index is that of the source
-	Source  string             `json:"source" since:"5"`            // the ID of the instance whose volumes it follows, if any
-	Time    time.Time          `json:"time,omitzero" since:"5"`     // when the last complete pass began
-	Lineage string             `json:"lineage,omitempty" since:"5"` // of that pass
+	Copy    *instance.Instance `json:"copy"`              // its Index is that of the source
+	Source  string             `json:"source"`            // the ID of the instance whose volumes it follows, if any
+	Time    time.Time          `json:"time,omitzero"`     // when the last complete pass began
+	Lineage string             `json:"lineage,omitempty"` // of that pass
 	// Ended is when that pass was reported. The copy has the state of some moment between Time and Ended.
-	Ended time.Time `json:"ended,omitzero" since:"0"`
+	Ended time.Time `json:"ended,omitzero"`
 	// Untrimmed means that a move has reserved more than the volumes, which must be freed unless it switches.
-	Untrimmed bool `json:"untrimmed,omitempty" since:"0"`
+	Untrimmed bool `json:"untrimmed,omitempty"`
 	// Repaired is when a pass last found and repaired damage. A verification by a user resets it.
-	Repaired time.Time `json:"repaired,omitzero" since:"0"`
+	Repaired time.Time `json:"repaired,omitzero"`
 	// Undated means that a node has had this copy of a group volume without a record, and that Time is not its age.
-	Undated bool `json:"undated,omitempty" since:"6"`
+	Undated bool `json:"undated,omitempty"`
 	// Found means that no user has deleted such a copy, so it may have the newest data.
-	Found bool `json:"found,omitempty" since:"6"`
+	Found bool `json:"found,omitempty"`
 	// Undecided means that tasks have used a found copy since a recovered state was saved, so it may be the live one.
 	// To an earlier release, it is a retained copy with other writes.
-	Undecided bool `json:"undecided,omitempty" since:"0"`
+	Undecided bool `json:"undecided,omitempty"`
 
 	Cramped   bool   `json:"-"` // the last attempt to grow its volumes has failed
 	Following bool   `json:"-"` // it gets passes; see ChooseStandbys

@@ -24,12 +24,12 @@ type Sighting struct {
 	Unused             bool    `json:"unused,omitempty"`  // no task has used the volumes, which may still be the only copy
 	Adopted            bool    `json:"adopted,omitempty"` // it differs from the recovered state, and no user has dismissed that
 
-	Displaced bool `json:"displaced,omitempty" since:"4"` // a user chose other volumes before the node had reported
-	Unmatched bool `json:"unmatched,omitempty" since:"4"` // see RunsUnmatched
-	InPool    bool `json:"inPool,omitempty" since:"4"`    // the pool of its unmatched node has been selected once
+	Displaced bool `json:"displaced,omitempty"` // a user chose other volumes before the node had reported
+	Unmatched bool `json:"unmatched,omitempty"` // see RunsUnmatched
+	InPool    bool `json:"inPool,omitempty"`    // the pool of its unmatched node has been selected once
 
-	Images      tasklabel.ImagePins `json:"images,omitempty" since:"4"`      // of the latest reported task
-	CheckImages bool                `json:"checkImages,omitempty" since:"4"` // its next launch must not downgrade Images
+	Images      tasklabel.ImagePins `json:"images,omitempty"`      // of the latest reported task
+	CheckImages bool                `json:"checkImages,omitempty"` // its next launch must not downgrade Images
 }
 
 // Verdict tells whether a sighting has been accounted for.

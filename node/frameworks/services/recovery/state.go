@@ -12,7 +12,7 @@ import (
 
 // State is the stored state of a disaster recovery.
 type State struct {
-	Time       time.Time       `json:"time" since:"4"`
+	Time       time.Time       `json:"time"`
 	Version    string          `json:"version"`   // the latest version in the recovered state
 	Framework  string          `json:"framework"` // the framework ID in the recovered state
 	Discovered bool            `json:"discovered,omitempty"`
@@ -22,11 +22,11 @@ type State struct {
 	// RetentionHeld lists the services whose old backups are not deleted. Their backup.keep may have been raised since.
 	RetentionHeld []string `json:"retentionHeld,omitempty"`
 	// Unfinished holds the indexes of each one-time service that may have completed since.
-	Unfinished map[string][]int `json:"unfinished,omitempty" since:"4"`
+	Unfinished map[string][]int `json:"unfinished,omitempty"`
 	// Readmitted lists the peer IDs that were added to Awaited later, so that a user's discard lasts.
-	Readmitted []string `json:"readmitted,omitempty" since:"4"`
+	Readmitted []string `json:"readmitted,omitempty"`
 	// Superseded holds the services that wait because another one may have replaced them.
-	Superseded map[string]Successor `json:"superseded,omitempty" since:"0"`
+	Superseded map[string]Successor `json:"superseded,omitempty"`
 
 	Awaited   map[string]*Node                `json:"-"` // by peer ID
 	Surveyed  map[string]bool                 `json:"-"` // by peer ID

@@ -6,7 +6,6 @@ import (
 	"muster/node/feature/featuretest"
 	"muster/node/netmap/exposed"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 func TestKeysNeedRoleAndTrustedLabel(t *testing.T) {
@@ -40,7 +39,7 @@ func TestWorkerGetsNoCertificateForIngressHost(t *testing.T) {
 	state, record := featuretest.NewLog().State, []byte(`{"routes":[{"host":"a.test"}]}`)
 	for _, op := range []*registry.Op{
 		{Op: &registry.Op_AdmitMember{AdmitMember: &registry.AdmitMember{PeerId: new("a"), Role: new("worker")}}},
-		registry.UpdateEntriesOp(gate.V4, &registry.Entry{Store: new(exposed.Store), Key: new("web"), Value: record}),
+		registry.UpdateEntriesOp(&registry.Entry{Store: new(exposed.Store), Key: new("web"), Value: record}),
 	} {
 		if err := state.Apply(op); err != nil {
 			t.Fatal(err)

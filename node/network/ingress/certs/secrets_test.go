@@ -7,7 +7,6 @@ import (
 	"muster/node/netmap/exposed"
 	"muster/node/netmap/route"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 func TestSecretServesOnlyItsHostOnTrustedNodes(t *testing.T) {
@@ -26,7 +25,7 @@ func TestSnapshotOmitsKubernetesSecretsButRetainsPortsAndHosts(t *testing.T) {
 		`"published":[{"port":31500,"target":80}],"routes":[{"host":"a.test"}]`
 	const record = retained + `,"certificates":{"a.test":"key"},"endpoints":[{"pod":"p"}]}`
 	entry := &registry.Entry{Store: new(exposed.Store), Key: new("web"), Value: []byte(record)}
-	if err := state.Apply(registry.UpdateEntriesOp(gate.V4, entry)); err != nil {
+	if err := state.Apply(registry.UpdateEntriesOp(entry)); err != nil {
 		t.Fatal(err)
 	}
 	if err := DeleteAll(state); err != nil || string(state.Entries(exposed.Store)["web"]) != retained+"}" {

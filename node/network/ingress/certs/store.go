@@ -17,7 +17,6 @@ import (
 	"muster/node/netmap/route"
 	"muster/node/tlscert"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // StoreName is the name under which the ingress certificates are kept in the replicated state.
@@ -87,7 +86,7 @@ type Store struct {
 
 // NewStore returns a Store that calls read for each request.
 func NewStore(terms feature.TermSource, read func() (Cluster, error)) *Store {
-	return &Store{table: feature.NewTable[[]byte](terms, StoreName, gate.V0), read: read, orders: newOrderQueue()}
+	return &Store{table: feature.NewTable[[]byte](terms, StoreName), read: read, orders: newOrderQueue()}
 }
 
 // DeleteAll removes the private keys from a copy of the replicated state. After a restore, the ingress nodes upload or
@@ -113,10 +112,10 @@ func DeleteAll(s *registry.State) error {
 	if len(deletions) == 0 {
 		return nil
 	}
-	if err := s.Apply(registry.UpdateEntriesOp(gate.V0, deletions...)); err != nil || len(retained) == 0 {
+	if err := s.Apply(registry.UpdateEntriesOp(deletions...)); err != nil || len(retained) == 0 {
 		return err
 	}
-	return s.Apply(registry.UpdateEntriesOp(gate.V4, retained...))
+	return s.Apply(registry.UpdateEntriesOp(retained...))
 }
 
 // Sync handles a request from an ingress node. It stores the certificates that the node has sent, issues any

@@ -8,7 +8,6 @@ import (
 
 	"muster/node/feature"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // nodeIDs records which member of a secured cluster uses each CSI node ID. Only the storage system can verify an ID, so
@@ -20,7 +19,7 @@ type nodeIDs struct {
 }
 
 func newNodeIDs(term *feature.Term) nodeIDs {
-	return nodeIDs{term, feature.NewTable[[]byte](term, "csi-node-ids", gate.V4), &feature.MemberLimit{}}
+	return nodeIDs{term, feature.NewTable[[]byte](term, "csi-node-ids"), &feature.MemberLimit{}}
 }
 
 // bind gives an ID to the caller. If a confined caller cannot have it, bind returns the name of the member that does.

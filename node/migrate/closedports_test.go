@@ -1,0 +1,138 @@
+package migrate
+
+import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"muster/node/config"
+	"muster/node/fleet/nodesettings"
+	"muster/node/fleet/profile"
+	"muster/offers/registry"
+	"muster/p2p/identity"
+)
+
+// oldNode returns the first node of an unsecured cluster from before the editions.
+func oldNode(t *testing.T) config.Config {
+	t.Helper()
+	node := config.Config{Dir: t.TempDir()}
+	if err := os.CopyFS(node.IdentityDir(), os.DirFS("../../p2p/identity/testdata/first-release")); err != nil {
+		t.Fatal(err)
+	}
+	return node
+}
+
+func writeFile(t *testing.T, name string, content []byte) {
+	t.Helper()
+	if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, content, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func encodeJSON(t *testing.T, v any) []byte {
+	t.Helper()
+	encoded, err := json.Marshal(v)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return encoded
+}
+
+// storeSettings gives a node the values that the leader has sent to it.
+func storeSettings(t *testing.T, node config.Config, values profile.Values) {
+	settings := encodeJSON(t, nodesettings.Stored{ID: "r", Values: values})
+	writeFile(t, filepath.Join(node.Dir, "trial", "state.json"), encodeJSON(t, map[string][]byte{"settings": settings}))
+}
+
+func expectSavedAfterMigration(t *testing.T, node config.Config, want map[string]string) {
+	t.Helper()
+	if err := Dir(node.Dir, discard); err != nil {
+		t.Fatal(err)
+	}
+	var got map[string]string
+	text, err := os.ReadFile(node.SavedSettingsFile())
+	if err == nil {
+		err = json.Unmarshal(text, &got)
+	}
+	if (err != nil && !errors.Is(err, fs.ErrNotExist)) || !maps.Equal(got, want) {
+		t.Errorf("got the saved settings %v, %v, want %v", got, err, want)
+	}
+}
+
+func TestDefaultsThatWouldOpenPortsArePinned(t *testing.T) {
+	closed := map[string]string{"container_ipv6": "false", "port_forwarding": "relay", "docker_user_rules": "false"}
+	expectSavedAfterMigration(t, oldNode(t), closed)
+
+	secured := oldNode(t)
+	writeFile(t, secured.UsersFile()+".secured", nil)
+	closed["api"] = config.LocalAPI
+	expectSavedAfterMigration(t, secured, closed)
+}
+
+func TestPinsKeepSavedFlags(t *testing.T) {
+	node := oldNode(t)
+	writeFile(t, node.SavedSettingsFile(), []byte(`{"zone": "a", "port_forwarding": "kernel", "container_ipv6": ""}`))
+	expectSavedAfterMigration(t, node, map[string]string{
+		"zone": "a", "port_forwarding": "kernel", "container_ipv6": "false", "docker_user_rules": "false",
+	})
+}
+
+func TestAdoptedDefaultsAreNotPinned(t *testing.T) {
+	node := oldNode(t)
+	storeSettings(t, node, profile.Values{
+		"container_ipv6":    {Text: "true", Profile: profile.Defaults},
+		"docker_user_rules": {Text: "true", Profile: "docker"},
+	})
+	expectSavedAfterMigration(t, node, map[string]string{"docker_user_rules": "false"})
+
+	node = oldNode(t)
+	storeSettings(t, node, profile.Values{"api": {Text: config.OpenAPI, Profile: profile.Defaults}})
+	expectSavedAfterMigration(t, node, nil)
+}
+
+func TestRemovedPinDoesNotReturn(t *testing.T) {
+	node := oldNode(t)
+	if err := Dir(node.Dir, discard); err != nil {
+		t.Fatal(err)
+	}
+	writeFile(t, node.SavedSettingsFile(), []byte(`{}`))
+	expectSavedAfterMigration(t, node, nil)
+}
+
+func TestNewNodesGetNoPins(t *testing.T) {
+	joined := oldNode(t)
+	if err := MarkNewMember(joined); err != nil {
+		t.Fatal(err)
+	}
+	expectSavedAfterMigration(t, joined, nil)
+
+	founder := config.Config{Dir: t.TempDir()}
+	expectSavedAfterMigration(t, founder, nil)
+	if _, err := identity.Init(founder.IdentityDir(), identity.InitConfig{Name: "a", Secured: true}); err != nil {
+		t.Fatal(err)
+	}
+	expectSavedAfterMigration(t, founder, nil)
+}
+
+func TestAdoptedSettingsAreTheCurrentDefaults(t *testing.T) {
+	s := stateWith(t)
+	if got := AdoptedSettings(s); len(got) > 0 {
+		t.Errorf("without an adoption: got %v", got)
+	}
+	if err := s.Apply(registry.UpdateEntriesOp(put("version", "edition", []byte("3")))); err != nil {
+		t.Fatal(err)
+	}
+	want := map[string]string{"api": config.OpenAPI}
+	for _, setting := range config.Settings() {
+		if _, changed := changedSettings[setting.Key]; changed && setting.Key != "api" {
+			want[setting.Key] = setting.Default
+		}
+	}
+	if got := AdoptedSettings(s); !maps.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
