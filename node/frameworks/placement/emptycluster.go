@@ -13,7 +13,7 @@ import (
 	"muster/offers/tenant"
 )
 
-// EmptyCluster is a Cluster without nodes, groups, images or adopted defaults. It supports every format, and all secrets
+// EmptyCluster is a Cluster without nodes, groups or images. It supports every format, and all secrets
 // are in secret_dir. It lets a recovery load a scheduler's records while there is no leader.
 type EmptyCluster struct{}
 
@@ -36,17 +36,17 @@ func (EmptyCluster) ReadmittedWorkers() map[string]string { return nil }
 
 func (EmptyCluster) QuorumFormat() gate.Format      { return gate.Current }
 func (EmptyCluster) AgentFormat(string) gate.Format { return gate.Current }
-func (EmptyCluster) PrivateGroupImages() bool       { return false }
-func (EmptyCluster) StableUpdates() bool            { return false }
-func (EmptyCluster) StartChecks() bool              { return false }
-func (EmptyCluster) CompleteRestores() bool         { return false }
-func (EmptyCluster) CompleteSweeps() bool           { return false }
-func (EmptyCluster) RelatedTasks() bool             { return false }
-func (EmptyCluster) RevocableWork() bool            { return false }
-func (EmptyCluster) BatchJobs() bool                { return false }
+func (EmptyCluster) PrivateGroupImages() bool       { return true }
+func (EmptyCluster) StableUpdates() bool            { return true }
+func (EmptyCluster) StartChecks() bool              { return true }
+func (EmptyCluster) CompleteRestores() bool         { return true }
+func (EmptyCluster) CompleteSweeps() bool           { return true }
+func (EmptyCluster) RelatedTasks() bool             { return true }
+func (EmptyCluster) RevocableWork() bool            { return true }
+func (EmptyCluster) BatchJobs() bool                { return true }
 
-func (EmptyCluster) MovedTags() bool   { return false }
-func (EmptyCluster) QuotaLimits() bool { return false }
+func (EmptyCluster) MovedTags() bool   { return true }
+func (EmptyCluster) QuotaLimits() bool { return true }
 
 func (EmptyCluster) LookupPushed(string) PushedImage { return PushedImage{} }
 func (EmptyCluster) IsPushed(string) bool            { return false }
