@@ -94,8 +94,8 @@ func (w *world) backUp(set services.VolumeSet, keep int, done func(protection.Ba
 	})
 }
 
-// deleteArchive checks that another backup has the archive's last write. After a user has returned to older data, or if
-// the agents cannot tell older data, it need only have the first.
+// deleteArchive checks that another backup has the archive's last write. After a user has returned to older data, it need
+// only have the first.
 func (w *world) deleteArchive(b backups.Backup) {
 	at := w.findArchive(b)
 	content := w.archives[at].content
@@ -103,7 +103,7 @@ func (w *world) deleteArchive(b backups.Backup) {
 		return
 	}
 	needed := content[len(content)-1]
-	if w.oracle.rewound[b.Service] || w.scenario.has("old-agents") {
+	if w.oracle.rewound[b.Service] {
 		needed = content[0]
 	}
 	if !slices.ContainsFunc(w.archives, func(a archive) bool { return slices.Contains(a.content, needed) }) {
@@ -117,7 +117,7 @@ func (w *world) fill(m protection.Move, target, source *volume) protection.MoveO
 	switch {
 	case w.oracle == nil:
 		return protection.Copied
-	case target.generation > 0 && !w.scenario.has("old-agents"):
+	case target.generation > 0:
 		return protection.Outdated
 	case source == nil:
 		q, live := w.scheduler().LiveBranch(m.Service, m.Index)

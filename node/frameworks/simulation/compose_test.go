@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"muster/offers/extension/tasklabel"
-	"muster/offers/registry/gate"
 )
 
 func TestComposeHistories(t *testing.T) { playHistories(t, *histories/4, generateCompose) }
@@ -71,6 +70,5 @@ func (w *world) checkLayer(a *attempt, layer string) {
 			w.fail("layer", "%s on %s got the layer of %s on %s", a.id, a.agent, other.id, other.agent)
 		}
 	}
-	w.requireAgentFormat(a.agent, gate.V4, "a writable layer")
 	a.layer = layer
 }

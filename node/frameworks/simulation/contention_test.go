@@ -72,11 +72,11 @@ func quotaScenario(seed uint64) scenario {
 }
 
 func TestLargeRunsStartTogetherUnderContention(t *testing.T) {
-	playSeeds(t, func(seed uint64) scenario { return withDefaultsOfSeed(contentionScenario(seed)) })
+	playSeeds(t, func(seed uint64) scenario { return withSettingsOfSeed(contentionScenario(seed)) })
 }
 
 func TestLargeRunsStartTogetherUnderAQuota(t *testing.T) {
-	playSeeds(t, func(seed uint64) scenario { return withDefaultsOfSeed(quotaScenario(seed)) })
+	playSeeds(t, func(seed uint64) scenario { return withSettingsOfSeed(quotaScenario(seed)) })
 }
 
 func playSeeds(t *testing.T, generate func(seed uint64) scenario) {

@@ -32,7 +32,6 @@ func (w *world) finish() {
 	w.liftRestrictions()
 	for _, n := range w.nodes {
 		n.heal()
-		n.upgrade()
 		n.assignPool("default")
 	}
 	if w.oracle != nil {

@@ -132,7 +132,6 @@ func (f *framework) commit(b *batch) {
 	if f.leaderDies(b, "before-store") {
 		return
 	}
-	f.w.checkQuorumFormat(b.writes)
 	f.write(b.writes...)
 	f.observe(b)
 	for _, do := range b.stored {

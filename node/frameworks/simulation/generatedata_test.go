@@ -41,9 +41,6 @@ var dataMoves = []move{
 func generateData(seed uint64) scenario {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 2))}
 	sc := scenario{seed: seed, settings: []string{"data"}}
-	if g.oneIn(5) {
-		sc.settings = append(sc.settings, "old-agents")
-	}
 	g.defineDatabase()
 	g.expand("wait $short; snapshot; wait 3s")
 	g.addMoves(slices.Clone(dataMoves))

@@ -10,8 +10,7 @@ import (
 	"muster/offers/protocol"
 )
 
-// Simulated agents apply the rules of package generation. With the setting "old-agents" they ignore generations and
-// report no histories, as earlier releases do.
+// Simulated agents apply the rules of package generation.
 
 func (w *world) newVolume(r *mesos.Resource) *volume {
 	return &volume{
@@ -22,7 +21,7 @@ func (w *world) newVolume(r *mesos.Resource) *volume {
 
 // outdated reports whether an agent rejects a command that expects the given generation.
 func (w *world) outdated(v *volume, expected uint64) bool {
-	return !w.scenario.has("old-agents") && v != nil && generation.Check(v.id, v.generation, expected) != nil
+	return v != nil && generation.Check(v.id, v.generation, expected) != nil
 }
 
 // useVolumes reports whether a process may start on its volumes, and raises their generation.
@@ -45,9 +44,6 @@ func (n *node) rejectsDestroy(volumes []*mesos.Resource) bool {
 }
 
 func (n *node) volumeHistories() (out []*protocol.VolumeHistory) {
-	if n.w.scenario.has("old-agents") {
-		return nil
-	}
 	for _, id := range slices.Sorted(maps.Keys(n.volumes)) {
 		v := *n.volumes[id]
 		out = append(out, &protocol.VolumeHistory{

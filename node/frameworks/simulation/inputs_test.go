@@ -16,18 +16,16 @@ import (
 	"muster/node/netmap/exposed"
 	"muster/node/netmap/route"
 	"muster/node/secrets/catalog"
-	"muster/node/versions"
 	"muster/offers/acl"
 	"muster/offers/extension/tasklabel"
 	"muster/offers/mesos"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 	"muster/offers/resource"
 	"muster/offers/tenant"
 )
 
 // The world implements placement.Cluster. Each input follows from a setting of the scenario or from its steps. The
-// inputs for versions and members are in upgrades_test.go and members_test.go.
+// inputs for upgrades and members are in upgrades_test.go and members_test.go.
 
 // inputs holds the parts of the cluster that only the schedulers read.
 type inputs struct {
@@ -59,15 +57,14 @@ func newInputs() inputs {
 // policy derives the schedulers' policy from the settings, as package builtin does.
 func (w *world) policy() placement.Policy {
 	cfg := w.settings()
-	p := placement.Policy{
+	return placement.Policy{
 		Cluster: w, Ledger: w.ledger, GroupVolumes: &w.groupVolumes, MinReadyTime: 10 * time.Second,
 		Roles: cfg.Roles, NoRoot: cfg.NoRootSubmissions, NamedUsers: cfg.ACLs.Restricts(acl.RunTasks),
+		WaitForLostVolumes: new(w.waitsForLostVolumes()),
 	}
-	if w.edition.Has(versions.WaitForLostVolumes) {
-		p.WaitForLostVolumes = new(w.waitsForLostVolumes())
-	}
-	return p
 }
+
+func (w *world) waitsForLostVolumes() bool { return !w.scenario.has("empty-start") }
 
 // resetSharedState gives a new leader's schedulers the state that they share.
 func (w *world) resetSharedState() {
@@ -120,7 +117,7 @@ func (n *node) shutDown(step) {
 }
 
 func (w *world) OversubscriptionOff(agent string) bool {
-	return w.reported[w.peers[agent]] != nil && !w.edition.Has(versions.Oversubscription)
+	return w.reported[w.peers[agent]] != nil && w.scenario.has("no-oversubscription")
 }
 
 func (w *world) IsTemporaryPool(name string) bool {
@@ -171,8 +168,7 @@ func (w *world) expireImage(st step) {
 }
 
 func (w *world) Directory() tenant.Directory {
-	d := tenant.Directory{Secured: w.registry.Secured(), SharesByGroup: w.edition.Has(versions.GroupShares)}
-	d.GroupTurns = w.edition.Has(versions.GroupTurns)
+	d := tenant.Directory{Secured: w.registry.Secured(), SharesByGroup: true, GroupTurns: true}
 	if w.scenario.has("tenant") {
 		d.Tenants = []string{tenantGroup}
 		d.Settings = tenant.Groups{tenantGroup: {ID: tenantGroup, Quota: w.quota}}
@@ -180,12 +176,7 @@ func (w *world) Directory() tenant.Directory {
 	return d
 }
 
-// setQuota does nothing while the quorum could not store the settings of a group.
-func (w *world) setQuota(st step) {
-	if w.quorumFormat >= gate.V4 {
-		w.quota = tenant.Quota{"mem": float64(st.number(0))}
-	}
-}
+func (w *world) setQuota(st step) { w.quota = tenant.Quota{"mem": float64(st.number(0))} }
 
 func (w *world) LookupSecret(kind catalog.Kind, name string) (catalog.Item, bool) {
 	return w.secrets(kind, name)

@@ -9,7 +9,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"muster/node/versions"
 	"muster/offers"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
@@ -72,7 +71,6 @@ func newNode(w *world, index int) *node {
 		w: w, index: index, name: nodeNames[index], total: machines[index], volumes: map[string]*volume{},
 		groups: newGroupDisk(),
 	}
-	n.install()
 	return n
 }
 
@@ -149,7 +147,7 @@ func (n *node) registration() *protocol.Register {
 		}},
 	}}
 	r.AcceptsIdleGuarantees, r.DiskFull, r.Volumes = new(true), new(n.full), n.volumeHistories()
-	if n.w.edition.Has(versions.Oversubscription) {
+	if !n.w.scenario.has("no-oversubscription") {
 		r.Oversubscription, r.UnallocatedLimit = protocol.Oversubscribed_AUTO.Enum(), unallocatedLimit.Proto()
 	}
 	r.Architecture = new(n.architecture())
@@ -397,6 +395,5 @@ func (n *node) replace() {
 	n.forgetID()
 	n.machine++
 	n.replaces = ""
-	n.install()
 	n.total, n.volumes, n.groups = machines[n.index], map[string]*volume{}, newGroupDisk()
 }

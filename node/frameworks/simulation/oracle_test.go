@@ -177,8 +177,7 @@ func (w *world) waiveGoneTask(task string) {
 }
 
 // markForks finds the slots whose last write no recovered leader can know: those whose replaced process still writes
-// behind a partition, and stopped ones that a user has given other volumes on agents without generations. Data on a
-// machine that the snapshot does not know is exempt only until that machine registers.
+// behind a partition. Data on a machine that the snapshot does not know is exempt only until that machine registers.
 func (w *world) markForks() {
 	known := map[string]bool{}
 	for _, a := range w.registry.Agents() {
@@ -186,9 +185,8 @@ func (w *world) markForks() {
 	}
 	for s, l := range w.oracle.lines {
 		replaced := func(p *process) bool { return p.slot() == s && l.writer != nil && p.serial < l.waived }
-		untraceable := w.scenario.has("old-agents") && w.oracle.rewound[s.service] && !l.writer.alive()
 		l.hidden = l.writer != nil && !known[l.machine]
-		if l.forked || l.writer != nil && untraceable || slices.ContainsFunc(w.processesOf(s.service), replaced) {
+		if l.forked || slices.ContainsFunc(w.processesOf(s.service), replaced) {
 			w.fork(s)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 // A scenario describes one simulation: a cluster configuration and a sequence of steps.
 type scenario struct {
 	seed     uint64   // seeds the IDs, ports and offer order
-	settings []string // see DESIGN.md; without any, the cluster is secured and has today's defaults
+	settings []string // see DESIGN.md; without any, the cluster is secured and has the default settings
 	steps    []step
 }
 
@@ -191,10 +191,9 @@ var operations = map[string]operation{
 
 	"interrupt-reactivate": {"NODE", onNode((*node).interruptReactivation)},
 
-	// Upgrades and replacements. The first three need a setting such as "format-5".
-	"upgrade":             {"NODE", onNode(func(n *node, _ step) { n.upgrade() })},
+	// Upgrades and replacements. An upgrade restarts the daemon, whose tasks keep running.
+	"upgrade":             {"NODE", onNode(func(n *node, _ step) { n.disconnect() })},
 	"finish-upgrade":      {"", func(w *world, _ step) { w.finishUpgrade() }},
-	"adopt-defaults":      {"", (*world).adoptDefaults},
 	"declare-replacement": {"NODE", onNode((*node).declareReplacement)},
 
 	// Other inputs of the schedulers. A quota needs the setting "tenant".

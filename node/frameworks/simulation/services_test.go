@@ -116,7 +116,6 @@ func (w *world) observeServices(b *batch) {
 	w.openGates(deployments, wereReady)
 	w.recordLaunches(b, "MARATHON_APP_ID", func(a *attempt) {
 		w.recordClaims(a)
-		w.checkLaunchFormat(a)
 		w.checkGates(a)
 		w.checkGlobalLaunch(a)
 		w.checkCanaryLaunch(a)

@@ -84,9 +84,21 @@ func playAndRecord(t *testing.T, sc scenario) *violation {
 }
 
 func history(generate func(uint64) scenario, seed uint64) scenario {
-	sc := withDefaultsOfSeed(generate(seed))
+	sc := withSettingsOfSeed(generate(seed))
 	skipped := strings.Split(*skipOps, ",")
 	sc.steps = slices.DeleteFunc(sc.steps, func(s step) bool { return slices.Contains(skipped, s.op) })
+	return sc
+}
+
+// otherSettings lists the settings that half of the random histories have. The others have the default ones.
+var otherSettings = [][]string{
+	{"unsecured"}, {"empty-start"}, {"no-oversubscription", "unsecured"}, {"no-oversubscription", "empty-start"},
+}
+
+func withSettingsOfSeed(sc scenario) scenario {
+	if sc.seed%2 == 0 {
+		sc.settings = slices.Concat(sc.settings, otherSettings[sc.seed/2%uint64(len(otherSettings))])
+	}
 	return sc
 }
 

@@ -55,7 +55,6 @@ func (w *world) observeStandbys() {
 	passes := w.scheduler().Passes()
 	slices.SortFunc(passes, func(a, b protection.Pass) int { return cmp.Compare(a.Copy.Instance, b.Copy.Instance) })
 	for _, p := range passes {
-		w.checkPassFormat(p)
 		if id := p.Copy.Instance; w.following[id] != w.term {
 			w.following[id] = w.term
 			w.schedulePass(id, 0)

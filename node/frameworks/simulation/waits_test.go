@@ -64,7 +64,7 @@ func (w *world) checkWaits() {
 }
 
 func (work wait) isNamedBy(p problems.Problem) bool {
-	prefix, truncated := strings.CutSuffix(p.Subject.Name, "…")
+	prefix, truncated := strings.CutSuffix(p.Subject.Name, "...")
 	isSubject := func(id string) bool { return id == p.Subject.Name || (truncated && strings.HasPrefix(id, prefix)) }
 	return slices.ContainsFunc(work.subjects, isSubject) && slices.Contains(work.kinds, p.Kind) &&
 		p.Cause != "" && strings.Contains(p.Cause, work.cause) && p.Remedy != ""

@@ -14,12 +14,10 @@ import (
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
-	"muster/node/versions"
 	"muster/offers"
 	"muster/offers/acl"
 	"muster/offers/protocol"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 	"muster/offers/replay/describe"
 )
 
@@ -80,10 +78,8 @@ type world struct {
 	groupLines   map[string]*groupLine // by the path that tasks mount
 	arranging    map[string]uint64     // the term in which each request is running
 
-	edition      versions.Edition
-	quorumFormat gate.Format
-	nodeFormats  map[string]gate.Format // by peer ID
-	roles        map[string]string      // the node roles in the certificates, by peer ID
+	upgrading bool              // the cluster can still be rolled back
+	roles     map[string]string // the node roles in the certificates, by peer ID
 
 	knownInstances map[string]bool // the instances with volumes in the last recovered state
 	unproven       map[string]bool // persistence IDs; see recordUnprovenVolumes
@@ -151,11 +147,10 @@ func newWorld(sc scenario, trace io.Writer) *world {
 		moves: map[string]*moveModel{}, backingUp: map[string]uint64{}, peers: map[string]string{},
 		created: map[string]*volume{}, following: map[string]uint64{},
 		groupLines: map[string]*groupLine{}, arranging: map[string]uint64{},
-		inputs: newInputs(), edition: sc.startingEdition(), quorumFormat: sc.startingFormat(),
-		nodeFormats: map[string]gate.Format{}, roles: map[string]string{},
+		inputs: newInputs(), upgrading: sc.has("upgrading"), roles: map[string]string{},
 		userRestores: map[string]bool{}, restoresOnLoss: map[string]bool{}, restoreAttempts: map[string]bool{},
 	}
-	if !sc.has("unsecured") && w.quorumFormat >= gate.V4 {
+	if !sc.has("unsecured") {
 		must(w, w.registry.Apply(registry.SecureOp()))
 	}
 	if sc.has("data") {
@@ -224,9 +219,7 @@ func (w *world) elect() {
 	w.replies = map[uint64]func(*protocol.Reply){}
 	w.gateway = offers.Link(w.nextSerial())
 	w.input(offers.Start{})
-	if w.edition.Has(versions.GroupShares) {
-		w.input(offers.ShareByGroup{GroupTurns: w.edition.Has(versions.GroupTurns)})
-	}
+	w.input(offers.ShareByGroup{GroupTurns: true})
 	w.input(offers.GatewayConnected{Link: w.gateway})
 	for _, n := range w.nodes {
 		n.disconnected()
