@@ -9,10 +9,13 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"muster/deploy/testbed"
 )
 
 // lateServer echoes request bodies. It opens its port late, and SIGTERM kills it immediately.
@@ -92,4 +95,33 @@ func PostSteadily(ctx context.Context, t *testing.T, c *http.Client, url string)
 		}
 	}
 	t.Logf("%s: %d of %d requests failed", url, failed, sent)
+}
+
+// WriteSteadily stores one config after another with run, which runs a muster command. A write may fail while the
+// cluster has no leader. The returned function stops writing, and fails the test if an acknowledged write is missing.
+// file is any readable file, and becomes each config's value.
+func WriteSteadily(t *testing.T, file string, run func(args ...string) (string, error)) (stopAndCheck func()) {
+	ctx, stop := context.WithCancel(t.Context())
+	var writer sync.WaitGroup
+	var acknowledged []string
+	sent := 0
+	writer.Go(func() {
+		for ; testbed.Pause(ctx, 500*time.Millisecond) == nil; sent++ {
+			name := fmt.Sprintf("/written/%d.txt", sent)
+			if _, err := run("config", "set", name, "--from-file", file); err == nil {
+				acknowledged = append(acknowledged, name)
+			}
+		}
+	})
+	return func() {
+		stop()
+		writer.Wait()
+		list, err := run("config", "list")
+		NoError(t, err)
+		lost := slices.DeleteFunc(slices.Clone(acknowledged), func(name string) bool { return strings.Contains(list, name) })
+		t.Logf("%d of %d writes were acknowledged", len(acknowledged), sent)
+		if len(acknowledged) == 0 || len(lost) > 0 {
+			t.Errorf("of %d acknowledged writes, these are lost: %q", len(acknowledged), lost)
+		}
+	}
 }

@@ -123,7 +123,8 @@ func (f *findings) checkVersions(s *Snapshot) {
 		}
 	}
 	for _, n := range s.Nodes {
-		if !n.Down() && n.Version != "" && n.Version != usual {
+		hasMissedUpgrade := slices.ContainsFunc(s.Upgrade.Outdated, func(o Node) bool { return o.Peer == n.Peer })
+		if !n.Down() && n.Version != "" && n.Version != usual && !hasMissedUpgrade {
 			f.addNode(NodeVersionDiffers, n, "it runs %s; most nodes run %s", n.Version, usual)
 		}
 	}

@@ -100,7 +100,7 @@ var ruleTests = [][2]string{
 		"node_down:a node_awaited:a node_name_reused:a node_unhealthy:b node_out_of_service:b"},
 	{`'nodes': [{'name': 'a', 'pool': 'shops', 'misplaced': 1}, {'name': 'b', 'pool': 'shops'}]`, "node_pool_mismatch:a"},
 	{`'unappliedSettings': [{'node': 'a', 'cause': 'its release is too old'}]`, "settings_not_applied:a"},
-	{`'nodes': [{'version': '1'}, {'name': 'a', 'version': '2'}, {'version': '1'}], 'upgrade': {'outdated': [{'name': 'b'}]}`,
+	{`'nodes': [{'version': '1'}, {'name': 'a', 'version': '2'}, {'version': '1'}], 'upgrade': {'outdated': [{'name': 'b', 'peer': 'b'}]}`,
 		"node_outdated:b node_version_differs:a"},
 	{`NODES, 'reports': {'a': {'disk_failure': 'x'}, 'b': {'low_disk_space': 97}}`, "disk_failed:a disk_nearly_full:b"},
 	{`'outage': {'since': PAST, 'unresponsive': 9, 'agents': 12}, 'nodes': [{'name': 'a', 'state': 'awaited'}]`,

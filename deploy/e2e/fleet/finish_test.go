@@ -9,12 +9,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"muster/deploy/e2e"
 	releases "muster/deploy/release"
-	"muster/deploy/testbed"
 	"muster/node/fleet/release/releasetest"
+	"muster/offers/registry/gate"
 )
 
 func TestUpgradeCanBeRolledBackUntilItIsFinished(t *testing.T) {
@@ -27,13 +26,17 @@ func TestUpgradeCanBeRolledBackUntilItIsFinished(t *testing.T) {
 	admin.Node.Muster = e2e.Binary // only the CLI; the daemon restarts itself
 	tarball, version := releaseOf(t, e2e.Binary)
 	c.underTraffic(func() {
+		defer e2e.WriteSteadily(t, writeFile(t, "value", "x"), func(args ...string) (string, error) {
+			out, err := c.nodes[1].TryAsRoot(args...)
+			return string(out), err
+		})()
 		c.runRollout("upgrade", tarball)
 		c.awaitHealthy(version)
 		e2e.Await(t, "the notice", func() bool { return strings.Contains(string(admin.AsRoot("status")), "is not finished") })
 		c.doDailyOperations()
 		stored := c.listStoredObjects()
 
-		c.runRollout("upgrade", "rollback")
+		c.runRollout("rollout", "rollback", "upgrade")
 		c.awaitHealthy(releases.Last)
 		if got := c.listStoredObjects(); got != stored {
 			t.Errorf("the last release lists\n%s\ninstead of\n%s", got, stored)
@@ -43,20 +46,16 @@ func TestUpgradeCanBeRolledBackUntilItIsFinished(t *testing.T) {
 		c.runRollout("upgrade", tarball)
 		c.awaitHealthy(version)
 		t.Logf("%s", admin.AsRoot("upgrade", "finish", "--dry-run"))
-		admin.AsRoot("upgrade", "rollback", "--dry-run")
+		admin.AsRoot("rollout", "rollback", "upgrade", "--dry-run")
 		admin.AsRoot("upgrade", "finish")
-		c.expectRejected("has finished the upgrade", "upgrade", "rollback")
+		c.expectRejected("has finished the upgrade", "rollout", "rollback", "upgrade")
 		c.expectRejected("cannot read the cluster's data", "upgrade", "--allow-downgrade", writeLastRelease(t, last))
-		c.awaitHealthy(version)
-
-		c.runRollout("upgrade", "finish", "--adopt-defaults")
-		c.runRollout("node", "settings", "status", "--wait")
 		c.awaitHealthy(version)
 		e2e.Await(t, "the notices to end", func() bool {
 			return !strings.Contains(string(admin.AsRoot("status")), "muster upgrade finish")
 		})
 		if got := c.listStoredObjects(); got != stored {
-			t.Errorf("after the adoption, the cluster lists\n%s\ninstead of\n%s", got, stored)
+			t.Errorf("after the upgrade, the cluster lists\n%s\ninstead of\n%s", got, stored)
 		}
 	})
 }
@@ -64,7 +63,7 @@ func TestUpgradeCanBeRolledBackUntilItIsFinished(t *testing.T) {
 func writeLastRelease(t *testing.T, program string) string {
 	binary, err := os.ReadFile(program)
 	e2e.NoError(t, err)
-	tarball, err := releasetest.TarballOfPreviousFormat("0.6.0", binary)
+	tarball, err := releasetest.TarballOfPreviousFormat(gate.PreviousRelease, binary)
 	e2e.NoError(t, err)
 	return writeFile(t, "last.tar.gz", string(tarball))
 }
@@ -122,55 +121,4 @@ func (c *upgradeCluster) expectRejected(reason string, args ...string) {
 			c.t.Errorf("%q: got %v, want %q", command, err, reason)
 		}
 	}
-}
-
-func TestClusterOfFormat4RollsBackAfterRestartAndAdoptsDefaults(t *testing.T) {
-	t.Parallel()
-	c := e2e.StartClusterWith(t, testbed.Config{
-		Muster: e2e.Release(t, releases.Format4), Nodes: 2, Voters: 1, Workers: 1, Secured: true,
-	})
-	d := c.AwaitLeader()
-	d.Muster = e2e.Binary
-	run := func(args ...string) string {
-		t.Helper()
-		out, err := tryRollout(t, d, append(args, "--api", d.API())...)
-		e2e.NoError(t, err)
-		return string(out)
-	}
-	tarball, version := releaseOf(t, e2e.Binary)
-	awaitVersion := func(want string) {
-		t.Helper()
-		for _, n := range c.Nodes {
-			e2e.AwaitFor(t, 5*time.Minute, n.Name+" to run "+want, func() bool {
-				var v map[string]any
-				return n.GetJSON(t.Context(), "/version", &v) == nil && strings.Contains(fmt.Sprint(v), want)
-			})
-		}
-		c.AwaitLeader()
-	}
-	run("upgrade", tarball)
-	run("node", "restart", c.Nodes[1].Name) // returns at once if the worker has not found the restarted leader yet
-	e2e.Await(t, "the worker's restart", func() bool {
-		return strings.Contains(run("rollout", "status", "restart"), "complete")
-	})
-	run("upgrade", "rollback")
-	awaitVersion(releases.Format4)
-
-	run("upgrade", tarball)
-	run("secret", "key", "encrypt")
-	d.As(d.Token).MustFail("need release 0.5.0", "upgrade", "rollback", "--dry-run")
-	d.As(d.Token).MustFail("need release 0.5.0", "upgrade", "rollback")
-	awaitVersion(version)
-	e2e.Await(t, "the worker's upgrade", func() bool { // the command does not wait for a worker that was offline
-		return strings.Contains(run("rollout", "status", "upgrade"), "complete")
-	})
-
-	e2e.Await(t, "the notice", func() bool { return strings.Contains(run("status"), "lacks the current defaults") })
-	t.Log(run("upgrade", "finish", "--adopt-defaults", "--dry-run"))
-	run("upgrade", "finish", "--adopt-defaults")
-	run("node", "settings", "status", "--wait")
-	if shown := run("node", "show", c.Nodes[1].Name); !strings.Contains(shown, "oversubscription") {
-		t.Errorf("the worker lacks the adopted settings:\n%s", shown)
-	}
-	e2e.Await(t, "the notices to end", func() bool { return !strings.Contains(run("status"), "muster upgrade finish") })
 }

@@ -1,14 +1,17 @@
 package fleet
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"testing"
+	"time"
 
 	"muster/deploy/e2e"
+	"muster/deploy/testbed"
 	"muster/node/fleet/release/releasetest"
 )
 
@@ -49,4 +52,12 @@ func (f *fleet) upgradeNodes() {
 	f.awaitOutput(`(?s)complete(.*`+regexp.QuoteMeta(version)+` +upgraded){3}`, "upgrade", "status")
 	f.awaitOutput(`admin .*/muster/v1/upgrade`, "cluster", "audit")
 	f.run("upgrade", "cancel")
+}
+
+// tryRollout runs a command that waits for a rollout. That can exceed the time limit of other commands, because a node
+// that loses contact fails only after three trials and the delays between them.
+func tryRollout(t *testing.T, on *e2e.Node, args ...string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+	defer cancel()
+	return testbed.Output(ctx, on.Host, on.Command(args...))
 }

@@ -18,7 +18,6 @@ import (
 	"time"
 
 	"muster/deploy/e2e"
-	"muster/deploy/testbed"
 	"muster/deploy/testbed/hosts"
 	"muster/isolate/isolatetest"
 	"muster/node/fleet/release"
@@ -306,14 +305,6 @@ func wasWritten(pattern, content string, since time.Time) bool {
 		text, err := os.ReadFile(file)
 		return err == nil && strings.Contains(string(text), content)
 	})
-}
-
-// tryRollout runs a command that waits for a rollout. That can exceed the time limit of other commands, because a node
-// that loses contact fails only after three trials and the delays between them.
-func tryRollout(t *testing.T, on *e2e.Node, args ...string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
-	defer cancel()
-	return testbed.Output(ctx, on.Host, on.Command(args...))
 }
 
 // runRollout is like tryRollout for a command that must succeed.
