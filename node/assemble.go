@@ -114,10 +114,6 @@ func (n *Node) assembleMaster() (err error) {
 		CompletedTasks: func() []*mesos.Task { return n.views.CompletedTasks() },
 		OnRegister:     func(peer string, r *protocol.Register) { n.services.RecordRegistration(peer, r) },
 		Ledger:         func() *tenant.Ledger { return n.services.Groups.Ledger() },
-		SharesByGroup:  n.hasDefault(versions.GroupShares),
-		GroupTurns:     n.hasDefault(versions.GroupTurns),
-		HoldOutages:    n.hasDefault(versions.HoldOutages),
-		CPUClasses:     func() bool { return true },
 		Record: recording.Config{
 			Dir: n.cfg.Record, Effects: n.cfg.RecordEffects, Limit: int64(n.cfg.RecordLimit) << 20, Version: n.cfg.Version,
 		},

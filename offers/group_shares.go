@@ -16,9 +16,6 @@ import (
 func (m *Master) setTenants(next tenant.Directory) {
 	before := m.Tenants
 	m.Tenants = next
-	if !next.SharesByGroup {
-		return
-	}
 	for id := range before.Settings {
 		m.Allocator.SetWeight(m.Now, id, next.Settings[id].ShareWeight())
 	}
@@ -26,19 +23,13 @@ func (m *Master) setTenants(next tenant.Directory) {
 		m.Allocator.SetWeight(m.Now, id, s.ShareWeight())
 	}
 	sameKeys := maps.EqualFunc(before.Settings, next.Settings, func(_, _ tenant.Settings) bool { return true })
-	if !before.SharesByGroup || !sameKeys || !slices.Equal(before.Tenants, next.Tenants) {
+	if !sameKeys || !slices.Equal(before.Tenants, next.Tenants) {
 		m.RecountShares()
-		m.watchGroupOffers()
 	}
 }
 
-// Shares returns the current shares of the groups and top-level roles, or nil if the cluster shares only by role.
-func (m *Master) Shares() allocator.Competitors {
-	if !m.Tenants.SharesByGroup {
-		return nil
-	}
-	return m.Allocator.Shares()
-}
+// Shares returns the current shares of the groups and top-level roles.
+func (m *Master) Shares() allocator.Competitors { return m.Allocator.Shares() }
 
 // setNeeds replaces the needs of a built-in scheduler.
 func (m *Master) setNeeds(f *cluster.Framework, list []*scheduler.Call_Request_Need) {
@@ -59,7 +50,7 @@ const offerGrace, rescindedFilter = 2 * time.Second, 5 * time.Second
 
 // watchGroupOffers checks the offers of the groups' frameworks every second, for as long as there are any.
 func (m *Master) watchGroupOffers() {
-	if m.groupOffers != nil || !m.Tenants.SharesByGroup {
+	if m.groupOffers != nil {
 		return
 	}
 	m.groupOffers = m.After(time.Second, func() {

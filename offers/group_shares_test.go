@@ -18,8 +18,7 @@ const nodeWithPorts = twoCPUs + `resources{name:"mem" type:SCALAR scalar{value:1
 // newSharingCluster returns a cluster with one agent, which is offered to the framework m-0000 of /shop.
 func newSharingCluster(t *testing.T) *groupCluster {
 	c := newGroupCluster(t)
-	c.step(offers.ShareByGroup{})
-	c.addAgent(nodeWithPorts, true)
+	c.addAgent(nodeWithPorts)
 	c.subscribe("ann", "s", "", "")
 	c.expectOffered(2)
 	return c
@@ -76,19 +75,6 @@ func TestGroupHasTimeToAnswerANeededOffer(t *testing.T) {
 	}
 }
 
-func TestKeptOfferStaysUntilTheDefaultsAreAdopted(t *testing.T) {
-	c := newGroupCluster(t)
-	c.addAgent(nodeWithPorts, true)
-	c.subscribe("ann", "s", "", "")
-	c.waitForService()
-	if c.wait(10 * time.Second); strings.Contains(c.events, "RESCIND") || resource.Of(c.offered[0].Resources...).Count("ports") != 1000 {
-		t.Fatalf("the cluster has changed its behavior: %v %s", c.offered, c.events)
-	}
-	c.step(offers.ShareByGroup{})
-	c.wait(2 * time.Second)
-	c.expectEvent("RESCIND")
-}
-
 func TestGroupsFrameworksLeaveHalfOfTheFreePorts(t *testing.T) {
 	c := newSharingCluster(t)
 	ports := resource.Of(c.offered[0].Resources...).Named("ports").Unallocate()
@@ -104,12 +90,11 @@ func TestGroupsFrameworksLeaveHalfOfTheFreePorts(t *testing.T) {
 
 func TestSharesFollowTasksWeightsAndAdoption(t *testing.T) {
 	c := newGroupCluster(t)
-	c.addAgent(nodeWithPorts, true)
+	c.addAgent(nodeWithPorts)
 	c.subscribe("ann", "s", "", "")
 	c.launch("t", `resources{name:"cpus" type:SCALAR scalar{value:1}}`)
 	c.call("type:SUPPRESS")
 	c.store(tenant.Store, "/shop", `{"weight":3,"allow":["no-image"]}`)
-	c.step(offers.ShareByGroup{})
 	if share, weight := c.shareOf("/shop"); share != 0.5 || weight != 3 {
 		t.Errorf("got the share %v and the weight %v, want 0.5 and 3", share, weight)
 	}

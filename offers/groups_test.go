@@ -74,11 +74,11 @@ func (c *groupCluster) parse(m proto.Message, text string) {
 
 const twoCPUs = `resources{name:"cpus" type:SCALAR scalar{value:2}}`
 
-func (c *groupCluster) addAgent(info string, confines bool) {
+func (c *groupCluster) addAgent(info string) {
 	c.links++
 	m := &protocol.AgentToMaster{}
-	c.parse(m, fmt.Sprintf(`register{agent{hostname:"h%d" %s} confines_frameworks:%t
-		capabilities{type:TASK_RESOURCE_LIMITS}}`, c.links, info, confines))
+	c.parse(m, fmt.Sprintf(`register{agent{hostname:"h%d" %s}
+		capabilities{type:TASK_RESOURCE_LIMITS}}`, c.links, info))
 	c.step(offers.AgentConnected{Link: c.links, Peer: fmt.Sprint("peer", c.links)})
 	c.step(offers.FromAgent{Link: c.links, Message: m})
 }
@@ -132,10 +132,8 @@ func TestGroupIsOfferedTheRestOfItsQuota(t *testing.T) {
 	c.useForServices(2)
 	c.subscribe("ann", "s", "", "")
 	c.subscribe("ann", "s2", "", "")
-	c.addAgent(twoCPUs, false)
-	c.expectOffered(0)
 	for range 3 {
-		c.addAgent(twoCPUs, true)
+		c.addAgent(twoCPUs)
 	}
 	c.expectOffered(1)
 	c.useForServices(0)
@@ -149,7 +147,7 @@ func TestGroupIsOfferedTheRestOfItsQuota(t *testing.T) {
 func TestLaunchBeyondTheGroupsQuotaIsDropped(t *testing.T) {
 	for limit, services := range map[float64]float64{2: 2, 4: 0} {
 		c := newGroupCluster(t)
-		c.addAgent(twoCPUs, true)
+		c.addAgent(twoCPUs)
 		c.subscribe("ann", "s", "", "")
 		c.useForServices(services)
 		c.launch("t", fmt.Sprintf(`%s limits{key:"cpus" value{value:%g}}`, twoCPUs, limit))
@@ -159,10 +157,10 @@ func TestLaunchBeyondTheGroupsQuotaIsDropped(t *testing.T) {
 
 func TestLimitsCountTowardsTheGroupsQuota(t *testing.T) {
 	c := newGroupCluster(t)
-	c.addAgent(twoCPUs, true)
+	c.addAgent(twoCPUs)
 	c.subscribe("ann", "s", "", "")
 	c.launch("t", twoCPUs+`limits{key:"cpus" value{value:3}}`)
-	c.addAgent(twoCPUs, true)
+	c.addAgent(twoCPUs)
 	c.expectOffered(0)
 	c.step(offers.NodeShutDown{Peer: "peer2"})
 	c.expectEvent("it has shut down")
@@ -171,12 +169,12 @@ func TestLimitsCountTowardsTheGroupsQuota(t *testing.T) {
 
 func TestNewLeaderCountsAllAgentsBeforeItOffersQuota(t *testing.T) {
 	c := newGroupCluster(t)
-	c.addAgent(twoCPUs, true)
-	c.addAgent(twoCPUs, true)
+	c.addAgent(twoCPUs)
+	c.addAgent(twoCPUs)
 	c.subscribe("ann", "s", "", "")
 	c.elect()
 	c.subscribe("ann", "s2", "m-0000", "")
-	c.addAgent(twoCPUs+`id{value:"m-S0"}`, true)
+	c.addAgent(twoCPUs + `id{value:"m-S0"}`)
 	c.expectOffered(0)
 	for _, want := range []bool{true, false} {
 		if got := c.GroupUsage()["/shop"].Incomplete; got != want {
@@ -193,7 +191,7 @@ func TestNewLeaderCountsAllAgentsBeforeItOffersQuota(t *testing.T) {
 func TestGroupIsNotOfferedTheReservationsOfServices(t *testing.T) {
 	c := newGroupCluster(t)
 	c.addAgent(`resources{name:"cpus" type:SCALAR scalar{value:1} reservations{type:STATIC role:"shop"}}
-		resources{name:"cpus" type:SCALAR scalar{value:1} reservations{type:DYNAMIC role:"shop" labels{labels{key:"k"}}}}`, true)
+		resources{name:"cpus" type:SCALAR scalar{value:1} reservations{type:DYNAMIC role:"shop" labels{labels{key:"k"}}}}`)
 	c.subscribe("ann", "s", "", `role:"shop"`)
 	c.expectOffered(1)
 }
@@ -230,7 +228,7 @@ func TestGroupGetsNoOffersUntilItsServicesAreCounted(t *testing.T) {
 	c := newGroupCluster(t)
 	c.store(acl.UsersStore, "bob", `{"role":"deployer","group":"/bank"}`)
 	c.store(tenant.Store, "/bank", `{"quota":{"cpus":3}}`)
-	c.addAgent(twoCPUs, true)
+	c.addAgent(twoCPUs)
 	c.subscribe("bob", "s", "", "")
 	c.expectOffered(0)
 	c.step(offers.BuiltInUsage{Group: "/bank"})
@@ -243,7 +241,7 @@ func scalarText(name string, value int) string {
 
 func TestRunningExecutorIsChargedOnce(t *testing.T) {
 	c := newGroupCluster(t)
-	c.addAgent(scalarText("cpus", 4)+scalarText("mem", 999)+scalarText("disk", 999), true)
+	c.addAgent(scalarText("cpus", 4) + scalarText("mem", 999) + scalarText("disk", 999))
 	c.subscribe("ann", "s", "", "")
 	o, each := c.offered[0], scalarText("cpus", 1)+scalarText("mem", 64)+scalarText("disk", 64)
 	launch := func(id string) string {
@@ -265,7 +263,7 @@ func TestVolumeIsNotCreatedOnATemporaryNode(t *testing.T) {
 		op := &registry.Op{Op: &registry.Op_AdmitMember{AdmitMember: member}}
 		c.step(offers.Committed{Op: op, Err: c.state.Apply(op)})
 		c.store(acl.UsersStore, "ann", `{"role":"admin"}`)
-		c.addAgent(twoCPUs+`resources{`+disk+`}`, true)
+		c.addAgent(twoCPUs + `resources{` + disk + `}`)
 		c.subscribe("ann", "s", "", `role:"db" capabilities{type:RESERVATION_REFINEMENT}`)
 		c.expectOffered(2)
 		c.call(fmt.Sprintf(`type:ACCEPT accept{offer_ids{%v} operations{type:CREATE create{volumes{%s

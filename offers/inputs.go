@@ -52,11 +52,6 @@ type (
 		tenant.Usage
 	}
 
-	// ShareByGroup makes groups the unit of fair sharing for the rest of the term.
-	ShareByGroup struct {
-		GroupTurns bool // see tenant.Directory
-	}
-
 	// Tick reports that the time returned by Deadline has been reached. Extra Ticks are harmless.
 	//
 	// A caller that is behind passes it with an earlier time: the arrival of the oldest agent input that is still
@@ -83,7 +78,5 @@ func (Committed) input() {}
 func (BuiltInUsage) input() {}
 
 func (NodeShutDown) input() {}
-
-func (ShareByGroup) input() {}
 
 func (Tick) input() {}

@@ -107,7 +107,9 @@ func (m *Master) Step(now time.Time, in Input) []cluster.Effect {
 			m.MemberChanged(member)
 		} else if in.Err == nil && m.Registry.TrustLabels(in.Op.GetAddToken().GetToken().GetAssignment()) {
 			m.RefreshAgents()
-		} else if in.Err != nil || !m.updateAccess(in.Op) && !m.ApplyOutageEntries(in.Op) {
+		} else if in.Err == nil && agents.IsOutageRelease(in.Op) {
+			m.ReleaseOutage()
+		} else if in.Err != nil || !m.updateAccess(in.Op) {
 			m.CompleteProposal(in.Op, in.Err)
 		}
 	case NodeShutDown:
@@ -115,13 +117,6 @@ func (m *Master) Step(now time.Time, in Input) []cluster.Effect {
 	case BuiltInUsage:
 		m.builtInUsage[in.Group] = in.Usage
 		m.updateBudgets()
-	case ShareByGroup:
-		next := m.Tenants
-		next.SharesByGroup = true
-		m.setTenants(next)
-		if in.GroupTurns {
-			m.Allocator.EnableGroupTurns()
-		}
 	case Tick:
 		m.InputLag = m.Now.Sub(now)
 		m.tick()

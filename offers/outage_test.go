@@ -19,8 +19,8 @@ type outageWorld struct {
 	lastLink Link
 }
 
-func newOutageWorld(t *testing.T, size int, hold bool) *outageWorld {
-	w := &outageWorld{world: newWorld(t, cluster.Config{HoldOutages: hold}), links: make([]Link, size)}
+func newOutageWorld(t *testing.T, size int) *outageWorld {
+	w := &outageWorld{world: newWorld(t, cluster.Config{}), links: make([]Link, size)}
 	w.every, w.onEffect = 500, func(cluster.Effect) {}
 	w.connect(0, size)
 	return w
@@ -100,12 +100,9 @@ func (w *outageWorld) storeRelease() Input {
 }
 
 func TestOnlyOutagesDelayTimeouts(t *testing.T) {
-	for _, c := range []struct {
-		size, down, unreachable int
-		hold                    bool
-	}{{3, 1, 1, true}, {8, 7, 7, true}, {32, 8, 8, true}, {31, 8, 0, true}, {8, 8, 0, true}, {31, 8, 8, false}} {
+	for _, c := range []struct{ size, down, unreachable int }{{3, 1, 1}, {8, 7, 7}, {32, 8, 8}, {31, 8, 0}, {8, 8, 0}} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
-			w := newOutageWorld(t, c.size, c.hold)
+			w := newOutageWorld(t, c.size)
 			w.cut(0, c.down)
 			w.expectAfter(75*time.Second, c.unreachable)
 			w.expectOutage(c.down - c.unreachable)
@@ -114,7 +111,7 @@ func TestOnlyOutagesDelayTimeouts(t *testing.T) {
 }
 
 func TestOutageCoversAgentsThatTimeOutLater(t *testing.T) {
-	w := newOutageWorld(t, 12, true)
+	w := newOutageWorld(t, 12)
 	w.cut(0, 1)
 	w.expectAfter(15*time.Second, 0)
 	w.cut(1, 10)
@@ -125,7 +122,7 @@ func TestOutageCoversAgentsThatTimeOutLater(t *testing.T) {
 }
 
 func TestTemporaryNodesNeitherStartNorAwaitAnOutage(t *testing.T) {
-	w := newOutageWorld(t, 30, true)
+	w := newOutageWorld(t, 30)
 	for n := range 20 {
 		w.putMember(&registry.AdmitMember{
 			PeerId: new(fmt.Sprint("a", n)), Assignment: &registry.Assignment{RemoveAfter: new(time.Hour.Seconds())},
@@ -143,7 +140,7 @@ func TestTemporaryNodesNeitherStartNorAwaitAnOutage(t *testing.T) {
 }
 
 func TestOutageWaitsWhileAgentsReturn(t *testing.T) {
-	w := newOutageWorld(t, 20, true)
+	w := newOutageWorld(t, 20)
 	w.cut(0, 20)
 	w.expectAfter(5*time.Minute, 0)
 	for n := range 18 {
@@ -158,7 +155,7 @@ func TestOutageWaitsWhileAgentsReturn(t *testing.T) {
 }
 
 func TestLostSiteIsReleasedGradually(t *testing.T) {
-	w := newOutageWorld(t, 20, true)
+	w := newOutageWorld(t, 20)
 	w.cut(0, 10)
 	w.expectAfter(16*time.Minute+10*time.Second, 0)
 	for n := range 10 {
@@ -168,7 +165,7 @@ func TestLostSiteIsReleasedGradually(t *testing.T) {
 }
 
 func TestLeaderChangeDoesNotRestartOrEndOutage(t *testing.T) {
-	w := newOutageWorld(t, 20, true)
+	w := newOutageWorld(t, 20)
 	w.cut(0, 10)
 	for range 2 {
 		w.expectAfter(5*time.Minute, 0)
@@ -181,7 +178,7 @@ func TestLeaderChangeDoesNotRestartOrEndOutage(t *testing.T) {
 }
 
 func TestAdminReleasesOutage(t *testing.T) {
-	w := newOutageWorld(t, 20, true)
+	w := newOutageWorld(t, 20)
 	w.cut(0, 10)
 	w.expectAfter(2*time.Minute, 0)
 	w.connect(0, 1)
@@ -195,7 +192,7 @@ func TestAdminReleasesOutage(t *testing.T) {
 }
 
 func TestReleaseSurvivesLeaderChange(t *testing.T) {
-	w := newOutageWorld(t, 20, true)
+	w := newOutageWorld(t, 20)
 	w.cut(0, 10)
 	w.expectAfter(2*time.Minute, 0)
 	w.storeRelease()
@@ -206,15 +203,8 @@ func TestReleaseSurvivesLeaderChange(t *testing.T) {
 	w.expectAfter(5*time.Minute, 10)
 }
 
-func TestAdoptingDefaultsEnablesOutages(t *testing.T) {
-	w := newOutageWorld(t, 10, false)
-	w.do(w.store(registry.VersionStore, "edition", "2"))
-	w.cut(0, 10)
-	w.expectAfter(2*time.Minute, 0)
-}
-
 func TestLeaderThatIsBehindMarksNoAgent(t *testing.T) {
-	w := newOutageWorld(t, 3, false)
+	w := newOutageWorld(t, 3)
 	for range 120 { // other inputs advance the clock, while the heartbeats stay queued
 		w.now = w.now.Add(time.Second)
 		w.step(GatewayDisconnected{Link: 99})
@@ -242,7 +232,7 @@ func (w *outageWorld) tickBehind(d time.Duration, arrived time.Time) {
 }
 
 func TestQueuedHeartbeatsDoNotStartAnOutage(t *testing.T) {
-	w := newOutageWorld(t, 10, true)
+	w := newOutageWorld(t, 10)
 	w.cut(0, 1)
 	w.expectAfter(70*time.Second, 0)
 	w.tickBehind(50*time.Second, epoch.Add(70*time.Second))
@@ -252,7 +242,7 @@ func TestQueuedHeartbeatsDoNotStartAnOutage(t *testing.T) {
 }
 
 func TestBackdatedTickDoesNotShortenTimeouts(t *testing.T) {
-	w := newOutageWorld(t, 1, false)
+	w := newOutageWorld(t, 1)
 	larger := registration("a0")
 	larger.GetRegister().Agent.Resources = []*mesos.Resource{
 		{Name: new("cpus"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: new(1.0)}},
@@ -269,7 +259,7 @@ func TestBackdatedTickDoesNotShortenTimeouts(t *testing.T) {
 }
 
 func TestNodeWithSeveralAgentsCountsOnce(t *testing.T) {
-	w := newOutageWorld(t, 4, true)
+	w := newOutageWorld(t, 4)
 	for n := range 15 {
 		w.do(FromAgent{Link: w.links[0], Message: registration(fmt.Sprint("earlier", n))})
 	}
@@ -278,7 +268,7 @@ func TestNodeWithSeveralAgentsCountsOnce(t *testing.T) {
 }
 
 func TestFlappingNodeDoesNotProlongOutage(t *testing.T) {
-	w := newOutageWorld(t, 20, true)
+	w := newOutageWorld(t, 20)
 	w.cut(0, 10)
 	w.expectAfter(80*time.Second, 0)
 	w.cut(10, 11)
@@ -290,7 +280,7 @@ func TestFlappingNodeDoesNotProlongOutage(t *testing.T) {
 }
 
 func TestNewLeaderWaitsForAgentsAfterLongLossOfQuorum(t *testing.T) {
-	w := newOutageWorld(t, 20, true)
+	w := newOutageWorld(t, 20)
 	w.cut(0, 20)
 	w.now = w.now.Add(time.Hour)
 	w.failOver(20)
@@ -300,7 +290,7 @@ func TestNewLeaderWaitsForAgentsAfterLongLossOfQuorum(t *testing.T) {
 }
 
 func TestRemovalRateLimitAppliesAfterOutage(t *testing.T) {
-	w := newOutageWorld(t, 20, true)
+	w := newOutageWorld(t, 20)
 	w.cut(0, 10)
 	w.cfg.AgentRemovalInterval = time.Minute
 	w.failOver(10)

@@ -1,8 +1,6 @@
 package offers
 
 import (
-	"errors"
-
 	"google.golang.org/protobuf/proto"
 
 	"muster/offers/acl"
@@ -138,9 +136,6 @@ func (m *Master) proposeAdmission(f *cluster.Framework, session string, greet bo
 		}
 		if err != nil {
 			// Close the stream. Without an ERROR event, the framework can retry.
-			if s := f.Session; errors.Is(err, registry.ErrTooNew) && s != nil && s.Link != nil {
-				m.SendToSession(s.Link.ID, s.ID, cluster.ErrorEvent("Groups cannot run frameworks: "+err.Error()))
-			}
 			m.UnlistFramework(f)
 			m.QueuedCalls.Reject(f)
 			if f.Session != nil {

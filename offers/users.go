@@ -30,8 +30,6 @@ func (m *Master) applyAccess(users, groups map[string][]byte) {
 		m.grants = m.grants.With(users)
 		m.Config.ACLs = m.Config.ACLs.WithUsers(m.grants)
 	}
-	next := tenant.NewDirectory(m.Tenants.Settings.With(groups), m.grants)
-	next.SharesByGroup = m.Tenants.SharesByGroup
-	m.setTenants(next)
+	m.setTenants(tenant.NewDirectory(m.Tenants.Settings.With(groups), m.grants))
 	m.updateBudgets()
 }

@@ -45,8 +45,7 @@ var workloads = map[string]func() (workloadResult, error){
 	"quota-3000-add": func() (workloadResult, error) {
 		return quotas(func(r sim.QuotaReport) time.Duration { return r.AddFrameworks })
 	},
-	"overload":          overloadWorkload(false),
-	"overload-not-held": overloadWorkload(true),
+	"overload":          overloadWorkload,
 	"multiframework":    multiFramework,
 	"reregister-40k":    failover,
 	"register-10k":      admission,

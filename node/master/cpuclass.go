@@ -13,22 +13,11 @@ import (
 
 type agentSender = link.Sender[*protocol.MasterToAgent]
 
-// withCPUClasses returns a link that sets CpuClasses in the launches of batch work while enabled, which may be nil,
-// returns true.
-func withCPUClasses(down agentSender, enabled func() bool) agentSender {
-	if enabled == nil {
-		return down
-	}
-	return cpuClassSender{down, enabled}
-}
-
-type cpuClassSender struct {
-	agentSender
-	enabled func() bool
-}
+// cpuClassSender sets CpuClasses in the launches of batch work, because an agent of 0.7.0 otherwise ignores the label.
+type cpuClassSender struct{ agentSender }
 
 func (s cpuClassSender) Send(m *protocol.MasterToAgent) error {
-	if hasBatchLabel(m.GetRunTask()) && s.enabled() {
+	if hasBatchLabel(m.GetRunTask()) {
 		m = proto.CloneOf(m)
 		m.GetRunTask().CpuClasses = new(true)
 	}

@@ -9,7 +9,7 @@ import (
 	"muster/offers/protocol"
 )
 
-func TestBatchLabelAppliesOnlyInAFormatWithCPUClasses(t *testing.T) {
+func TestLaunchesOfBatchWorkEnableCPUClasses(t *testing.T) {
 	batch := &mesos.Labels{Labels: []*mesos.Label{{Key: new(tasklabel.CPUClass), Value: new(tasklabel.BatchClass)}}}
 	launches := map[string]*protocol.RunTask{
 		"command task":    {Tasks: []*mesos.TaskInfo{{Labels: batch}}},
@@ -18,13 +18,11 @@ func TestBatchLabelAppliesOnlyInAFormatWithCPUClasses(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		for name, run := range launches {
-			for _, enabled := range []bool{true, false} {
-				agent := &agentPeer{}
-				down := withCPUClasses(agent, func() bool { return enabled })
-				must(t, down.Send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: run}}))
-				if got := agent.take()[0].GetRunTask().GetCpuClasses(); got != enabled {
-					t.Errorf("%s: CpuClasses = %v, want %v", name, got, enabled)
-				}
+			agent := &agentPeer{}
+			down := cpuClassSender{agent}
+			must(t, down.Send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: run}}))
+			if !agent.take()[0].GetRunTask().GetCpuClasses() {
+				t.Errorf("%s: CpuClasses is not set", name)
 			}
 		}
 	})

@@ -14,7 +14,7 @@ func (p agentPort) Open(peer string, down link.Sender[*protocol.MasterToAgent]) 
 	if r == nil {
 		return 0, nil, link.ErrNotLeading
 	}
-	l := addLink(r, r.agents, withCPUClasses(down, p.m.cfg.CPUClasses))
+	l := addLink(r, r.agents, agentSender(cpuClassSender{down}))
 	if err := r.inbox.fromAgent(r.ctx, offers.AgentConnected{Link: l, Peer: peer}); err != nil {
 		return 0, nil, err
 	}

@@ -46,14 +46,6 @@ type Config struct {
 	OnRegister func(peer string, m *protocol.Register)
 	// Ledger returns the current term's usage of the groups' quotas. It may be nil.
 	Ledger func() *tenant.Ledger
-	// SharesByGroup reports whether groups are the unit of fair sharing, which they then remain [no].
-	SharesByGroup func() bool
-	// GroupTurns reports whether the cluster has the default versions.GroupTurns [no].
-	GroupTurns func() bool
-	// HoldOutages supplies Core.HoldOutages at each election [no]. The core learns of a later adoption from its commit.
-	HoldOutages func() bool
-	// CPUClasses reports whether the cluster's format has CPU classes [no].
-	CPUClasses func() bool
 	// Record configures the recording of each leadership term's inputs [disabled].
 	Record recording.Config
 	// WallClock is the system clock, which may be stepped at any time [time.Now].
@@ -101,9 +93,6 @@ func (m *Master) Lead(ctx context.Context, term uint64, facts *registry.State) {
 	cfg.Seed = term
 	if m.cfg.LastSeen != nil {
 		cfg.LastHeard = m.cfg.LastSeen()
-	}
-	if m.cfg.HoldOutages != nil {
-		cfg.HoldOutages = m.cfg.HoldOutages()
 	}
 	var recorder *recording.Recorder
 	if m.cfg.Record.Dir != "" {
@@ -187,7 +176,6 @@ type leaderTerm struct {
 	before    []*mesos.Task                 // tasks completed under the previous leader; nil once run has published them
 	inherited inherited                     // owned by run
 	quotas    quotaExchange                 // owned by run
-	sharing   *offers.ShareByGroup          // the last one that the core has received; owned by run
 	position  uint64                        // number of view events published; owned by run
 	committed *mailbox[offers.Input]        // results of Raft proposals; limited by the number of pending proposals
 	published *mailbox[*protocol.ViewEvent] // view events to apply; unbounded, but drained faster than it fills
@@ -226,7 +214,6 @@ func (r *leaderTerm) run() {
 	// busy process.
 	close(due)
 	r.quotas.run(offers.Start{})
-	r.checkSharing()
 	r.inherit(r.before)
 	r.before = nil
 	r.position++
@@ -251,26 +238,10 @@ func (r *leaderTerm) run() {
 		case <-running.C:
 			r.clock.now()
 			r.quotas.run()
-			r.checkSharing()
 			r.copyOutage()
 		case <-tick:
 			r.quotas.run(offers.Tick{})
 		}
-	}
-}
-
-// checkSharing notifies the core when the cluster has adopted a default for sharing by group.
-func (r *leaderTerm) checkSharing() {
-	cfg := &r.m.cfg
-	hasAll := r.sharing != nil && r.sharing.GroupTurns
-	if hasAll || cfg.SharesByGroup == nil || !cfg.SharesByGroup() {
-		return
-	}
-
-	next := offers.ShareByGroup{GroupTurns: cfg.GroupTurns != nil && cfg.GroupTurns()}
-	if r.sharing == nil || *r.sharing != next {
-		r.sharing = &next
-		r.step(next)
 	}
 }
 

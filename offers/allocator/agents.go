@@ -203,8 +203,6 @@ func (ag *agent) incompatibility(c *client, cfg *Config) string {
 		return "the framework does not select the agent's pool"
 	case c.framework.budget != nil && !c.framework.budget.Pools.Includes(ag.pool):
 		return "the framework's group may not use the agent's pool"
-	case c.framework.budget != nil && ag.options.NoConfinement:
-		return "the agent must be upgraded to run the frameworks of groups"
 	case ag.gpu && !caps.GPU && !cfg.GPUsForAll:
 		return "the framework lacks GPU_RESOURCES"
 	case ag.remote && !caps.RegionAware:

@@ -57,7 +57,6 @@ type AgentOptions struct {
 	Attributes []*mesos.Attribute
 	Domain     *mesos.DomainInfo
 
-	NoConfinement       bool // an old agent that does not isolate the frameworks of groups
 	NoMultiRole         bool // an old agent without the MULTI_ROLE capability
 	NoHierarchicalRoles bool // an old agent without the HIERARCHICAL_ROLE capability
 }
@@ -92,8 +91,7 @@ type Allocator struct {
 	root           *role
 	roles          map[string]*role
 	slots          slots
-	groupTurns     bool // see EnableGroupTurns
-	mutedCount     int  // number of frameworks that get offers only after all others; see SetLowPriority
+	mutedCount     int // number of frameworks that get offers only after all others; see SetLowPriority
 	constraintSets constraintSets
 
 	waiting        []*client // clients that have needs

@@ -15,7 +15,7 @@ import (
 // mergedRole returns a group's own role if that competes as the group, or nil.
 func (a *Allocator) mergedRole(group string) *role {
 	r := a.roles[tenant.OwnRole(group)]
-	if !a.groupTurns || r == nil || r.quota.set() || r.below.weight != 1 {
+	if r == nil || r.quota.set() || r.below.weight != 1 {
 		return nil
 	}
 	return r
@@ -37,16 +37,16 @@ func (a *Allocator) mergedUsage() map[*role]resource.Quantities {
 }
 
 // regroupClients updates the places of a role's clients in the DRF order, after the role may have been merged or
-// separated. If r is nil, it does so for all roles.
+// separated.
 func (a *Allocator) regroupClients(r *role) {
-	if !a.groupTurns || (r != nil && isGroup(r.name)) {
+	if isGroup(r.name) {
 		return
 	}
 
 	for _, id := range slices.Sorted(maps.Keys(a.frameworks)) {
 		f := a.frameworks[id]
 		for _, c := range slices.Clone(f.clients) {
-			if r != nil && c.role != r {
+			if c.role != r {
 				continue
 			}
 			a.competeAs(c, f.group)

@@ -10,20 +10,12 @@ import (
 // When a job queue is offered resources that only a later need can use, its first need has missed its turn. That need
 // then gets a hold whatever the group's share. The DRF order evens out the excess afterwards.
 
-// EnableGroupTurns gives holds to overtaken needs, and lets the groups' own roles compete as the groups.
-func (a *Allocator) EnableGroupTurns() {
-	a.groupTurns = true
-	a.regroupClients(nil)
-}
-
 // takesTurns reports whether a client's needs are those of jobs that take turns.
-func (a *Allocator) takesTurns(c *client) bool {
-	return a.groupTurns && c.framework.kind == FiniteTasks
-}
+func (c *client) takesTurns() bool { return c.framework.kind == FiniteTasks }
 
 // recordOvertaking notes which first needs are overtaken if a client is offered resources of the current agent.
 func (r *run) recordOvertaking(c *client, offered resource.Set) {
-	if !r.takesTurns(c) {
+	if !c.takesTurns() {
 		return
 	}
 	if c.base == nil {
@@ -67,7 +59,7 @@ func (a *Allocator) creditOvertakenNeeds(deficits map[string]float64) {
 // attainableFirst moves a queue's leading needs to the end if no hold could satisfy them. Such a need would otherwise
 // stay first forever, and keep the others from getting holds.
 func (a *Allocator) attainableFirst(q *client, needs []Need) []Need {
-	if !a.takesTurns(q) || len(needs) == 1 {
+	if !q.takesTurns() || len(needs) == 1 {
 		return needs
 	}
 	first := max(0, slices.IndexFunc(needs, a.isAttainable))

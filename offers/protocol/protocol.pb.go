@@ -641,24 +641,24 @@ type Register struct {
 	TlsOnly *bool `protobuf:"varint,14,opt,name=tls_only,json=tlsOnly" json:"tls_only,omitempty"`
 	// See Oversubscribed.
 	AcceptsIdleGuarantees *bool `protobuf:"varint,15,opt,name=accepts_idle_guarantees,json=acceptsIdleGuarantees" json:"accepts_idle_guarantees,omitempty"`
-	// The histories of the persistent volumes. Agents of earlier releases report none.
+	// The histories of the persistent volumes.
 	Volumes []*VolumeHistory `protobuf:"bytes,16,rep,name=volumes" json:"volumes,omitempty"`
-	// The numeric attributes as they were typed, such as "007", by name. They are not part of the agent's info, because
-	// a leader of an earlier release would treat them as a change of a confined node's attributes.
+	// The numeric attributes as they were typed, such as "007", by name. They are not part of the agent's info, which
+	// is pinned for a confined node.
 	AttributeTexts map[string]string `protobuf:"bytes,17,rep,name=attribute_texts,json=attributeTexts" json:"attribute_texts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// The node's setting. Agents of earlier releases report none.
+	// The node's setting.
 	Oversubscription *Oversubscribed_Mode `protobuf:"varint,18,opt,name=oversubscription,enum=muster.protocol.v1.Oversubscribed_Mode" json:"oversubscription,omitempty"`
 	// See Oversubscribed.
 	UnallocatedLimit []*mesos.Resource `protobuf:"bytes,19,rep,name=unallocated_limit,json=unallocatedLimit" json:"unallocated_limit,omitempty"`
-	// The agent applies a group's isolation to the tasks of the group's frameworks.
+	// Always true. Without it, a leader of 0.7.0 does not offer the agent to the frameworks of groups.
 	ConfinesFrameworks *bool `protobuf:"varint,20,opt,name=confines_frameworks,json=confinesFrameworks" json:"confines_frameworks,omitempty"`
 	// The devices and directories that containers may request, and the device files among them that exist. The leader
 	// turns them into attributes. They are not pinned for a confined node, because they change whenever one is plugged in.
 	PermittedDevices []string `protobuf:"bytes,21,rep,name=permitted_devices,json=permittedDevices" json:"permitted_devices,omitempty"`
 	Devices          []string `protobuf:"bytes,22,rep,name=devices" json:"devices,omitempty"`
-	// Writes keep failing or hanging although there is space. disk_full is then set too, for leaders of earlier releases.
+	// Writes keep failing or hanging although there is space. disk_full is then set too.
 	DiskFailed *bool `protobuf:"varint,23,opt,name=disk_failed,json=diskFailed" json:"disk_failed,omitempty"`
-	// The node's GOARCH. The leader turns it into an attribute. Agents of earlier releases report none.
+	// The node's GOARCH. The leader turns it into an attribute.
 	Architecture *string `protobuf:"bytes,25,opt,name=architecture" json:"architecture,omitempty"`
 	// Why the agent cannot give containers a network. The leader turns it into an attribute, like the devices.
 	NetworkFault  *string `protobuf:"bytes,30,opt,name=network_fault,json=networkFault" json:"network_fault,omitempty"`
@@ -1098,9 +1098,6 @@ func (x *Refused) GetGone() bool {
 // Heartbeat signals that the sender is alive.
 type Heartbeat struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Margin corrections from nodes that use a different prediction formula, as the first releases do. They apply
-	// only to that formula, so this version neither sends nor reads them.
-	Lessons *Lessons `protobuf:"bytes,1,opt,name=lessons" json:"lessons,omitempty"`
 	// An agent sends the margin corrections that it has learned. The leader replies with those of all other agents.
 	MarginOffsets *Lessons `protobuf:"bytes,2,opt,name=margin_offsets,json=marginOffsets" json:"margin_offsets,omitempty"`
 	// The agent needs a response now, even if neither message differs from the previous one.
@@ -1137,13 +1134,6 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
 	return file_protocol_protocol_proto_rawDescGZIP(), []int{7}
-}
-
-func (x *Heartbeat) GetLessons() *Lessons {
-	if x != nil {
-		return x.Lessons
-	}
-	return nil
 }
 
 func (x *Heartbeat) GetMarginOffsets() *Lessons {
@@ -1236,8 +1226,7 @@ type RunTask struct {
 	SecretGrants map[string][]byte `protobuf:"bytes,10,rep,name=secret_grants,json=secretGrants" json:"secret_grants,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The same for the executor's own command and container.
 	ExecutorSecretGrants []byte `protobuf:"bytes,11,opt,name=executor_secret_grants,json=executorSecretGrants" json:"executor_secret_grants,omitempty"`
-	// True if the label muster.cpu_class applies. It does not while the cluster can be rolled back to format 6, whose
-	// agents do not know the cgroup of batch containers.
+	// Without it, an agent of 0.7.0 ignores the label muster.cpu_class.
 	CpuClasses    *bool `protobuf:"varint,12,opt,name=cpu_classes,json=cpuClasses" json:"cpu_classes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2918,7 +2907,7 @@ type Operate struct {
 	CallId    *uint64                `protobuf:"varint,1,opt,name=call_id,json=callId" json:"call_id,omitempty"`
 	Principal *string                `protobuf:"bytes,2,opt,name=principal" json:"principal,omitempty"`
 	Call      *master.Call           `protobuf:"bytes,3,opt,name=call" json:"call,omitempty"`
-	// Set instead of call. Older leaders that do not know this field reject the message because call is missing.
+	// Set instead of call.
 	Kill          *KillTask `protobuf:"bytes,4,opt,name=kill" json:"kill,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4838,7 +4827,7 @@ type ViewEvent_AgentRemoved struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	AgentId         *mesos.AgentID         `protobuf:"bytes,1,opt,name=agent_id,json=agentId" json:"agent_id,omitempty"`
 	Unreachable     *bool                  `protobuf:"varint,2,opt,name=unreachable" json:"unreachable,omitempty"`
-	UnreachableTime *mesos.TimeInfo        `protobuf:"bytes,3,opt,name=unreachable_time,json=unreachableTime" json:"unreachable_time,omitempty"` // not set by earlier versions
+	UnreachableTime *mesos.TimeInfo        `protobuf:"bytes,3,opt,name=unreachable_time,json=unreachableTime" json:"unreachable_time,omitempty"` // set if unreachable is
 	Hostname        *string                `protobuf:"bytes,4,opt,name=hostname" json:"hostname,omitempty"`                                      // set only in snapshots, which have no earlier event for the agent
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -5204,11 +5193,10 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\x05tasks\x18\x01 \x03(\v2\x0e.mesos.v1.TaskR\x05tasks\"7\n" +
 	"\aRefused\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\tR\amessage\x12\x12\n" +
-	"\x04gone\x18\x02 \x01(\bR\x04gone\"\x9c\x01\n" +
-	"\tHeartbeat\x125\n" +
-	"\alessons\x18\x01 \x01(\v2\x1b.muster.protocol.v1.LessonsR\alessons\x12B\n" +
+	"\x04gone\x18\x02 \x01(\bR\x04gone\"k\n" +
+	"\tHeartbeat\x12B\n" +
 	"\x0emargin_offsets\x18\x02 \x01(\v2\x1b.muster.protocol.v1.LessonsR\rmarginOffsets\x12\x14\n" +
-	"\x05probe\x18\x03 \x01(\bR\x05probe\"E\n" +
+	"\x05probe\x18\x03 \x01(\bR\x05probeJ\x04\b\x01\x10\x02\"E\n" +
 	"\aLessons\x12\x14\n" +
 	"\x05nodes\x18\x01 \x01(\rR\x05nodes\x12\x12\n" +
 	"\x04cpus\x18\x02 \x01(\x01R\x04cpus\x12\x10\n" +
@@ -5651,122 +5639,121 @@ var file_protocol_protocol_proto_depIdxs = []int32{
 	72,  // 36: muster.protocol.v1.Register.unallocated_limit:type_name -> mesos.v1.Resource
 	73,  // 37: muster.protocol.v1.Registered.agent_id:type_name -> mesos.v1.AgentID
 	68,  // 38: muster.protocol.v1.History.tasks:type_name -> mesos.v1.Task
-	9,   // 39: muster.protocol.v1.Heartbeat.lessons:type_name -> muster.protocol.v1.Lessons
-	9,   // 40: muster.protocol.v1.Heartbeat.margin_offsets:type_name -> muster.protocol.v1.Lessons
-	69,  // 41: muster.protocol.v1.RunTask.framework:type_name -> mesos.v1.FrameworkInfo
-	74,  // 42: muster.protocol.v1.RunTask.tasks:type_name -> mesos.v1.TaskInfo
-	70,  // 43: muster.protocol.v1.RunTask.executor:type_name -> mesos.v1.ExecutorInfo
-	48,  // 44: muster.protocol.v1.RunTask.secret_grants:type_name -> muster.protocol.v1.RunTask.SecretGrantsEntry
-	75,  // 45: muster.protocol.v1.KillTask.framework_id:type_name -> mesos.v1.FrameworkID
-	76,  // 46: muster.protocol.v1.KillTask.task_id:type_name -> mesos.v1.TaskID
-	77,  // 47: muster.protocol.v1.KillTask.kill_policy:type_name -> mesos.v1.KillPolicy
-	75,  // 48: muster.protocol.v1.Update.framework_id:type_name -> mesos.v1.FrameworkID
-	78,  // 49: muster.protocol.v1.Update.status:type_name -> mesos.v1.TaskStatus
-	79,  // 50: muster.protocol.v1.Update.latest_state:type_name -> mesos.v1.TaskState
-	75,  // 51: muster.protocol.v1.Acknowledge.framework_id:type_name -> mesos.v1.FrameworkID
-	76,  // 52: muster.protocol.v1.Acknowledge.task_id:type_name -> mesos.v1.TaskID
-	75,  // 53: muster.protocol.v1.ApplyOperation.framework_id:type_name -> mesos.v1.FrameworkID
-	80,  // 54: muster.protocol.v1.ApplyOperation.info:type_name -> mesos.v1.Offer.Operation
-	75,  // 55: muster.protocol.v1.UpdateOperation.framework_id:type_name -> mesos.v1.FrameworkID
-	81,  // 56: muster.protocol.v1.UpdateOperation.status:type_name -> mesos.v1.OperationStatus
-	81,  // 57: muster.protocol.v1.UpdateOperation.latest_status:type_name -> mesos.v1.OperationStatus
-	82,  // 58: muster.protocol.v1.Drain.config:type_name -> mesos.v1.DrainConfig
-	75,  // 59: muster.protocol.v1.ShutdownFramework.framework_id:type_name -> mesos.v1.FrameworkID
-	75,  // 60: muster.protocol.v1.ShutdownExecutor.framework_id:type_name -> mesos.v1.FrameworkID
-	83,  // 61: muster.protocol.v1.ShutdownExecutor.executor_id:type_name -> mesos.v1.ExecutorID
-	69,  // 62: muster.protocol.v1.UpdateFramework.framework:type_name -> mesos.v1.FrameworkInfo
-	49,  // 63: muster.protocol.v1.Reconcile.tasks:type_name -> muster.protocol.v1.Reconcile.Task
-	49,  // 64: muster.protocol.v1.Reconciled.unknown:type_name -> muster.protocol.v1.Reconcile.Task
-	75,  // 65: muster.protocol.v1.FrameworkMessage.framework_id:type_name -> mesos.v1.FrameworkID
-	83,  // 66: muster.protocol.v1.FrameworkMessage.executor_id:type_name -> mesos.v1.ExecutorID
-	75,  // 67: muster.protocol.v1.ExecutorMessage.framework_id:type_name -> mesos.v1.FrameworkID
-	83,  // 68: muster.protocol.v1.ExecutorMessage.executor_id:type_name -> mesos.v1.ExecutorID
-	75,  // 69: muster.protocol.v1.ExecutorExited.framework_id:type_name -> mesos.v1.FrameworkID
-	83,  // 70: muster.protocol.v1.ExecutorExited.executor_id:type_name -> mesos.v1.ExecutorID
-	72,  // 71: muster.protocol.v1.Oversubscribed.total:type_name -> mesos.v1.Resource
-	72,  // 72: muster.protocol.v1.Oversubscribed.unallocated_limit:type_name -> mesos.v1.Resource
-	30,  // 73: muster.protocol.v1.GatewayToMaster.subscribe:type_name -> muster.protocol.v1.Subscribe
-	33,  // 74: muster.protocol.v1.GatewayToMaster.call:type_name -> muster.protocol.v1.Call
-	34,  // 75: muster.protocol.v1.GatewayToMaster.operate:type_name -> muster.protocol.v1.Operate
-	40,  // 76: muster.protocol.v1.GatewayToMaster.closed:type_name -> muster.protocol.v1.Closed
-	8,   // 77: muster.protocol.v1.GatewayToMaster.heartbeat:type_name -> muster.protocol.v1.Heartbeat
-	35,  // 78: muster.protocol.v1.GatewayToMaster.pending:type_name -> muster.protocol.v1.Pending
-	38,  // 79: muster.protocol.v1.GatewayToMaster.explain:type_name -> muster.protocol.v1.Explain
-	32,  // 80: muster.protocol.v1.GatewayToMaster.progress:type_name -> muster.protocol.v1.Progress
-	36,  // 81: muster.protocol.v1.MasterToGateway.event:type_name -> muster.protocol.v1.Event
-	37,  // 82: muster.protocol.v1.MasterToGateway.reply:type_name -> muster.protocol.v1.Reply
-	40,  // 83: muster.protocol.v1.MasterToGateway.closed:type_name -> muster.protocol.v1.Closed
-	8,   // 84: muster.protocol.v1.MasterToGateway.heartbeat:type_name -> muster.protocol.v1.Heartbeat
-	31,  // 85: muster.protocol.v1.MasterToGateway.settled:type_name -> muster.protocol.v1.Settled
-	84,  // 86: muster.protocol.v1.Subscribe.call:type_name -> mesos.v1.scheduler.Call
-	85,  // 87: muster.protocol.v1.Subscribe.requests:type_name -> mesos.v1.Request
-	84,  // 88: muster.protocol.v1.Settled.call:type_name -> mesos.v1.scheduler.Call
-	84,  // 89: muster.protocol.v1.Call.call:type_name -> mesos.v1.scheduler.Call
-	86,  // 90: muster.protocol.v1.Operate.call:type_name -> mesos.v1.master.Call
-	11,  // 91: muster.protocol.v1.Operate.kill:type_name -> muster.protocol.v1.KillTask
-	75,  // 92: muster.protocol.v1.Pending.framework_id:type_name -> mesos.v1.FrameworkID
-	50,  // 93: muster.protocol.v1.Pending.tasks:type_name -> muster.protocol.v1.Pending.Task
-	87,  // 94: muster.protocol.v1.Event.event:type_name -> mesos.v1.scheduler.Event
-	88,  // 95: muster.protocol.v1.Reply.response:type_name -> mesos.v1.master.Response
-	89,  // 96: muster.protocol.v1.Reply.scheduler_response:type_name -> mesos.v1.scheduler.Response
-	39,  // 97: muster.protocol.v1.Reply.explanation:type_name -> muster.protocol.v1.Explanation
-	51,  // 98: muster.protocol.v1.Explanation.frameworks:type_name -> muster.protocol.v1.Explanation.Framework
-	56,  // 99: muster.protocol.v1.Explanation.roles:type_name -> muster.protocol.v1.Explanation.Role
-	42,  // 100: muster.protocol.v1.ViewEvent.reset:type_name -> muster.protocol.v1.Reset
-	43,  // 101: muster.protocol.v1.ViewEvent.synced:type_name -> muster.protocol.v1.Synced
-	57,  // 102: muster.protocol.v1.ViewEvent.master:type_name -> muster.protocol.v1.ViewEvent.Master
-	90,  // 103: muster.protocol.v1.ViewEvent.agent:type_name -> mesos.v1.master.Response.GetAgents.Agent
-	61,  // 104: muster.protocol.v1.ViewEvent.agent_removed:type_name -> muster.protocol.v1.ViewEvent.AgentRemoved
-	91,  // 105: muster.protocol.v1.ViewEvent.framework:type_name -> mesos.v1.master.Response.GetFrameworks.Framework
-	60,  // 106: muster.protocol.v1.ViewEvent.framework_removed:type_name -> muster.protocol.v1.ViewEvent.FrameworkRemoved
-	59,  // 107: muster.protocol.v1.ViewEvent.task:type_name -> muster.protocol.v1.ViewEvent.TaskUpdated
-	58,  // 108: muster.protocol.v1.ViewEvent.task_removed:type_name -> muster.protocol.v1.ViewEvent.TaskRemoved
-	92,  // 109: muster.protocol.v1.ViewEvent.offer:type_name -> mesos.v1.Offer
-	62,  // 110: muster.protocol.v1.ViewEvent.offer_removed:type_name -> muster.protocol.v1.ViewEvent.OfferRemoved
-	66,  // 111: muster.protocol.v1.ViewEvent.recovered_agent:type_name -> mesos.v1.AgentInfo
-	93,  // 112: muster.protocol.v1.ViewEvent.role:type_name -> mesos.v1.Role
-	94,  // 113: muster.protocol.v1.ViewEvent.executor:type_name -> mesos.v1.master.Response.GetExecutors.Executor
-	63,  // 114: muster.protocol.v1.ViewEvent.executor_removed:type_name -> muster.protocol.v1.ViewEvent.ExecutorRemoved
-	71,  // 115: muster.protocol.v1.ViewEvent.operation:type_name -> mesos.v1.Operation
-	64,  // 116: muster.protocol.v1.ViewEvent.operation_removed:type_name -> muster.protocol.v1.ViewEvent.OperationRemoved
-	95,  // 117: muster.protocol.v1.ViewEvent.inverse_offer:type_name -> mesos.v1.InverseOffer
-	62,  // 118: muster.protocol.v1.ViewEvent.inverse_offer_removed:type_name -> muster.protocol.v1.ViewEvent.OfferRemoved
-	65,  // 119: muster.protocol.v1.ViewEvent.maintenance:type_name -> muster.protocol.v1.ViewEvent.Maintenance
-	96,  // 120: muster.protocol.v1.ViewEvent.quota:type_name -> mesos.v1.quota.QuotaConfig
-	6,   // 121: muster.protocol.v1.ViewEvent.history:type_name -> muster.protocol.v1.History
-	75,  // 122: muster.protocol.v1.Reconcile.Task.framework_id:type_name -> mesos.v1.FrameworkID
-	76,  // 123: muster.protocol.v1.Reconcile.Task.task_id:type_name -> mesos.v1.TaskID
-	76,  // 124: muster.protocol.v1.Pending.Task.task_id:type_name -> mesos.v1.TaskID
-	73,  // 125: muster.protocol.v1.Pending.Task.agent_id:type_name -> mesos.v1.AgentID
-	83,  // 126: muster.protocol.v1.Pending.Task.executor_id:type_name -> mesos.v1.ExecutorID
-	85,  // 127: muster.protocol.v1.Explanation.Framework.requests:type_name -> mesos.v1.Request
-	72,  // 128: muster.protocol.v1.Explanation.Outstanding.resources:type_name -> mesos.v1.Resource
-	72,  // 129: muster.protocol.v1.Explanation.Example.available:type_name -> mesos.v1.Resource
-	53,  // 130: muster.protocol.v1.Explanation.Finding.examples:type_name -> muster.protocol.v1.Explanation.Example
-	72,  // 131: muster.protocol.v1.Explanation.Holder.resources:type_name -> mesos.v1.Resource
-	52,  // 132: muster.protocol.v1.Explanation.Role.outstanding:type_name -> muster.protocol.v1.Explanation.Outstanding
-	54,  // 133: muster.protocol.v1.Explanation.Role.findings:type_name -> muster.protocol.v1.Explanation.Finding
-	55,  // 134: muster.protocol.v1.Explanation.Role.holders:type_name -> muster.protocol.v1.Explanation.Holder
-	97,  // 135: muster.protocol.v1.ViewEvent.Master.info:type_name -> mesos.v1.MasterInfo
-	75,  // 136: muster.protocol.v1.ViewEvent.TaskRemoved.framework_id:type_name -> mesos.v1.FrameworkID
-	76,  // 137: muster.protocol.v1.ViewEvent.TaskRemoved.task_id:type_name -> mesos.v1.TaskID
-	68,  // 138: muster.protocol.v1.ViewEvent.TaskUpdated.task:type_name -> mesos.v1.Task
-	78,  // 139: muster.protocol.v1.ViewEvent.TaskUpdated.status:type_name -> mesos.v1.TaskStatus
-	75,  // 140: muster.protocol.v1.ViewEvent.FrameworkRemoved.framework_id:type_name -> mesos.v1.FrameworkID
-	73,  // 141: muster.protocol.v1.ViewEvent.AgentRemoved.agent_id:type_name -> mesos.v1.AgentID
-	98,  // 142: muster.protocol.v1.ViewEvent.AgentRemoved.unreachable_time:type_name -> mesos.v1.TimeInfo
-	99,  // 143: muster.protocol.v1.ViewEvent.OfferRemoved.offer_id:type_name -> mesos.v1.OfferID
-	75,  // 144: muster.protocol.v1.ViewEvent.ExecutorRemoved.framework_id:type_name -> mesos.v1.FrameworkID
-	73,  // 145: muster.protocol.v1.ViewEvent.ExecutorRemoved.agent_id:type_name -> mesos.v1.AgentID
-	83,  // 146: muster.protocol.v1.ViewEvent.ExecutorRemoved.executor_id:type_name -> mesos.v1.ExecutorID
-	73,  // 147: muster.protocol.v1.ViewEvent.OperationRemoved.agent_id:type_name -> mesos.v1.AgentID
-	100, // 148: muster.protocol.v1.ViewEvent.Maintenance.schedule:type_name -> mesos.v1.maintenance.Schedule
-	101, // 149: muster.protocol.v1.ViewEvent.Maintenance.status:type_name -> mesos.v1.maintenance.ClusterStatus
-	150, // [150:150] is the sub-list for method output_type
-	150, // [150:150] is the sub-list for method input_type
-	150, // [150:150] is the sub-list for extension type_name
-	150, // [150:150] is the sub-list for extension extendee
-	0,   // [0:150] is the sub-list for field type_name
+	9,   // 39: muster.protocol.v1.Heartbeat.margin_offsets:type_name -> muster.protocol.v1.Lessons
+	69,  // 40: muster.protocol.v1.RunTask.framework:type_name -> mesos.v1.FrameworkInfo
+	74,  // 41: muster.protocol.v1.RunTask.tasks:type_name -> mesos.v1.TaskInfo
+	70,  // 42: muster.protocol.v1.RunTask.executor:type_name -> mesos.v1.ExecutorInfo
+	48,  // 43: muster.protocol.v1.RunTask.secret_grants:type_name -> muster.protocol.v1.RunTask.SecretGrantsEntry
+	75,  // 44: muster.protocol.v1.KillTask.framework_id:type_name -> mesos.v1.FrameworkID
+	76,  // 45: muster.protocol.v1.KillTask.task_id:type_name -> mesos.v1.TaskID
+	77,  // 46: muster.protocol.v1.KillTask.kill_policy:type_name -> mesos.v1.KillPolicy
+	75,  // 47: muster.protocol.v1.Update.framework_id:type_name -> mesos.v1.FrameworkID
+	78,  // 48: muster.protocol.v1.Update.status:type_name -> mesos.v1.TaskStatus
+	79,  // 49: muster.protocol.v1.Update.latest_state:type_name -> mesos.v1.TaskState
+	75,  // 50: muster.protocol.v1.Acknowledge.framework_id:type_name -> mesos.v1.FrameworkID
+	76,  // 51: muster.protocol.v1.Acknowledge.task_id:type_name -> mesos.v1.TaskID
+	75,  // 52: muster.protocol.v1.ApplyOperation.framework_id:type_name -> mesos.v1.FrameworkID
+	80,  // 53: muster.protocol.v1.ApplyOperation.info:type_name -> mesos.v1.Offer.Operation
+	75,  // 54: muster.protocol.v1.UpdateOperation.framework_id:type_name -> mesos.v1.FrameworkID
+	81,  // 55: muster.protocol.v1.UpdateOperation.status:type_name -> mesos.v1.OperationStatus
+	81,  // 56: muster.protocol.v1.UpdateOperation.latest_status:type_name -> mesos.v1.OperationStatus
+	82,  // 57: muster.protocol.v1.Drain.config:type_name -> mesos.v1.DrainConfig
+	75,  // 58: muster.protocol.v1.ShutdownFramework.framework_id:type_name -> mesos.v1.FrameworkID
+	75,  // 59: muster.protocol.v1.ShutdownExecutor.framework_id:type_name -> mesos.v1.FrameworkID
+	83,  // 60: muster.protocol.v1.ShutdownExecutor.executor_id:type_name -> mesos.v1.ExecutorID
+	69,  // 61: muster.protocol.v1.UpdateFramework.framework:type_name -> mesos.v1.FrameworkInfo
+	49,  // 62: muster.protocol.v1.Reconcile.tasks:type_name -> muster.protocol.v1.Reconcile.Task
+	49,  // 63: muster.protocol.v1.Reconciled.unknown:type_name -> muster.protocol.v1.Reconcile.Task
+	75,  // 64: muster.protocol.v1.FrameworkMessage.framework_id:type_name -> mesos.v1.FrameworkID
+	83,  // 65: muster.protocol.v1.FrameworkMessage.executor_id:type_name -> mesos.v1.ExecutorID
+	75,  // 66: muster.protocol.v1.ExecutorMessage.framework_id:type_name -> mesos.v1.FrameworkID
+	83,  // 67: muster.protocol.v1.ExecutorMessage.executor_id:type_name -> mesos.v1.ExecutorID
+	75,  // 68: muster.protocol.v1.ExecutorExited.framework_id:type_name -> mesos.v1.FrameworkID
+	83,  // 69: muster.protocol.v1.ExecutorExited.executor_id:type_name -> mesos.v1.ExecutorID
+	72,  // 70: muster.protocol.v1.Oversubscribed.total:type_name -> mesos.v1.Resource
+	72,  // 71: muster.protocol.v1.Oversubscribed.unallocated_limit:type_name -> mesos.v1.Resource
+	30,  // 72: muster.protocol.v1.GatewayToMaster.subscribe:type_name -> muster.protocol.v1.Subscribe
+	33,  // 73: muster.protocol.v1.GatewayToMaster.call:type_name -> muster.protocol.v1.Call
+	34,  // 74: muster.protocol.v1.GatewayToMaster.operate:type_name -> muster.protocol.v1.Operate
+	40,  // 75: muster.protocol.v1.GatewayToMaster.closed:type_name -> muster.protocol.v1.Closed
+	8,   // 76: muster.protocol.v1.GatewayToMaster.heartbeat:type_name -> muster.protocol.v1.Heartbeat
+	35,  // 77: muster.protocol.v1.GatewayToMaster.pending:type_name -> muster.protocol.v1.Pending
+	38,  // 78: muster.protocol.v1.GatewayToMaster.explain:type_name -> muster.protocol.v1.Explain
+	32,  // 79: muster.protocol.v1.GatewayToMaster.progress:type_name -> muster.protocol.v1.Progress
+	36,  // 80: muster.protocol.v1.MasterToGateway.event:type_name -> muster.protocol.v1.Event
+	37,  // 81: muster.protocol.v1.MasterToGateway.reply:type_name -> muster.protocol.v1.Reply
+	40,  // 82: muster.protocol.v1.MasterToGateway.closed:type_name -> muster.protocol.v1.Closed
+	8,   // 83: muster.protocol.v1.MasterToGateway.heartbeat:type_name -> muster.protocol.v1.Heartbeat
+	31,  // 84: muster.protocol.v1.MasterToGateway.settled:type_name -> muster.protocol.v1.Settled
+	84,  // 85: muster.protocol.v1.Subscribe.call:type_name -> mesos.v1.scheduler.Call
+	85,  // 86: muster.protocol.v1.Subscribe.requests:type_name -> mesos.v1.Request
+	84,  // 87: muster.protocol.v1.Settled.call:type_name -> mesos.v1.scheduler.Call
+	84,  // 88: muster.protocol.v1.Call.call:type_name -> mesos.v1.scheduler.Call
+	86,  // 89: muster.protocol.v1.Operate.call:type_name -> mesos.v1.master.Call
+	11,  // 90: muster.protocol.v1.Operate.kill:type_name -> muster.protocol.v1.KillTask
+	75,  // 91: muster.protocol.v1.Pending.framework_id:type_name -> mesos.v1.FrameworkID
+	50,  // 92: muster.protocol.v1.Pending.tasks:type_name -> muster.protocol.v1.Pending.Task
+	87,  // 93: muster.protocol.v1.Event.event:type_name -> mesos.v1.scheduler.Event
+	88,  // 94: muster.protocol.v1.Reply.response:type_name -> mesos.v1.master.Response
+	89,  // 95: muster.protocol.v1.Reply.scheduler_response:type_name -> mesos.v1.scheduler.Response
+	39,  // 96: muster.protocol.v1.Reply.explanation:type_name -> muster.protocol.v1.Explanation
+	51,  // 97: muster.protocol.v1.Explanation.frameworks:type_name -> muster.protocol.v1.Explanation.Framework
+	56,  // 98: muster.protocol.v1.Explanation.roles:type_name -> muster.protocol.v1.Explanation.Role
+	42,  // 99: muster.protocol.v1.ViewEvent.reset:type_name -> muster.protocol.v1.Reset
+	43,  // 100: muster.protocol.v1.ViewEvent.synced:type_name -> muster.protocol.v1.Synced
+	57,  // 101: muster.protocol.v1.ViewEvent.master:type_name -> muster.protocol.v1.ViewEvent.Master
+	90,  // 102: muster.protocol.v1.ViewEvent.agent:type_name -> mesos.v1.master.Response.GetAgents.Agent
+	61,  // 103: muster.protocol.v1.ViewEvent.agent_removed:type_name -> muster.protocol.v1.ViewEvent.AgentRemoved
+	91,  // 104: muster.protocol.v1.ViewEvent.framework:type_name -> mesos.v1.master.Response.GetFrameworks.Framework
+	60,  // 105: muster.protocol.v1.ViewEvent.framework_removed:type_name -> muster.protocol.v1.ViewEvent.FrameworkRemoved
+	59,  // 106: muster.protocol.v1.ViewEvent.task:type_name -> muster.protocol.v1.ViewEvent.TaskUpdated
+	58,  // 107: muster.protocol.v1.ViewEvent.task_removed:type_name -> muster.protocol.v1.ViewEvent.TaskRemoved
+	92,  // 108: muster.protocol.v1.ViewEvent.offer:type_name -> mesos.v1.Offer
+	62,  // 109: muster.protocol.v1.ViewEvent.offer_removed:type_name -> muster.protocol.v1.ViewEvent.OfferRemoved
+	66,  // 110: muster.protocol.v1.ViewEvent.recovered_agent:type_name -> mesos.v1.AgentInfo
+	93,  // 111: muster.protocol.v1.ViewEvent.role:type_name -> mesos.v1.Role
+	94,  // 112: muster.protocol.v1.ViewEvent.executor:type_name -> mesos.v1.master.Response.GetExecutors.Executor
+	63,  // 113: muster.protocol.v1.ViewEvent.executor_removed:type_name -> muster.protocol.v1.ViewEvent.ExecutorRemoved
+	71,  // 114: muster.protocol.v1.ViewEvent.operation:type_name -> mesos.v1.Operation
+	64,  // 115: muster.protocol.v1.ViewEvent.operation_removed:type_name -> muster.protocol.v1.ViewEvent.OperationRemoved
+	95,  // 116: muster.protocol.v1.ViewEvent.inverse_offer:type_name -> mesos.v1.InverseOffer
+	62,  // 117: muster.protocol.v1.ViewEvent.inverse_offer_removed:type_name -> muster.protocol.v1.ViewEvent.OfferRemoved
+	65,  // 118: muster.protocol.v1.ViewEvent.maintenance:type_name -> muster.protocol.v1.ViewEvent.Maintenance
+	96,  // 119: muster.protocol.v1.ViewEvent.quota:type_name -> mesos.v1.quota.QuotaConfig
+	6,   // 120: muster.protocol.v1.ViewEvent.history:type_name -> muster.protocol.v1.History
+	75,  // 121: muster.protocol.v1.Reconcile.Task.framework_id:type_name -> mesos.v1.FrameworkID
+	76,  // 122: muster.protocol.v1.Reconcile.Task.task_id:type_name -> mesos.v1.TaskID
+	76,  // 123: muster.protocol.v1.Pending.Task.task_id:type_name -> mesos.v1.TaskID
+	73,  // 124: muster.protocol.v1.Pending.Task.agent_id:type_name -> mesos.v1.AgentID
+	83,  // 125: muster.protocol.v1.Pending.Task.executor_id:type_name -> mesos.v1.ExecutorID
+	85,  // 126: muster.protocol.v1.Explanation.Framework.requests:type_name -> mesos.v1.Request
+	72,  // 127: muster.protocol.v1.Explanation.Outstanding.resources:type_name -> mesos.v1.Resource
+	72,  // 128: muster.protocol.v1.Explanation.Example.available:type_name -> mesos.v1.Resource
+	53,  // 129: muster.protocol.v1.Explanation.Finding.examples:type_name -> muster.protocol.v1.Explanation.Example
+	72,  // 130: muster.protocol.v1.Explanation.Holder.resources:type_name -> mesos.v1.Resource
+	52,  // 131: muster.protocol.v1.Explanation.Role.outstanding:type_name -> muster.protocol.v1.Explanation.Outstanding
+	54,  // 132: muster.protocol.v1.Explanation.Role.findings:type_name -> muster.protocol.v1.Explanation.Finding
+	55,  // 133: muster.protocol.v1.Explanation.Role.holders:type_name -> muster.protocol.v1.Explanation.Holder
+	97,  // 134: muster.protocol.v1.ViewEvent.Master.info:type_name -> mesos.v1.MasterInfo
+	75,  // 135: muster.protocol.v1.ViewEvent.TaskRemoved.framework_id:type_name -> mesos.v1.FrameworkID
+	76,  // 136: muster.protocol.v1.ViewEvent.TaskRemoved.task_id:type_name -> mesos.v1.TaskID
+	68,  // 137: muster.protocol.v1.ViewEvent.TaskUpdated.task:type_name -> mesos.v1.Task
+	78,  // 138: muster.protocol.v1.ViewEvent.TaskUpdated.status:type_name -> mesos.v1.TaskStatus
+	75,  // 139: muster.protocol.v1.ViewEvent.FrameworkRemoved.framework_id:type_name -> mesos.v1.FrameworkID
+	73,  // 140: muster.protocol.v1.ViewEvent.AgentRemoved.agent_id:type_name -> mesos.v1.AgentID
+	98,  // 141: muster.protocol.v1.ViewEvent.AgentRemoved.unreachable_time:type_name -> mesos.v1.TimeInfo
+	99,  // 142: muster.protocol.v1.ViewEvent.OfferRemoved.offer_id:type_name -> mesos.v1.OfferID
+	75,  // 143: muster.protocol.v1.ViewEvent.ExecutorRemoved.framework_id:type_name -> mesos.v1.FrameworkID
+	73,  // 144: muster.protocol.v1.ViewEvent.ExecutorRemoved.agent_id:type_name -> mesos.v1.AgentID
+	83,  // 145: muster.protocol.v1.ViewEvent.ExecutorRemoved.executor_id:type_name -> mesos.v1.ExecutorID
+	73,  // 146: muster.protocol.v1.ViewEvent.OperationRemoved.agent_id:type_name -> mesos.v1.AgentID
+	100, // 147: muster.protocol.v1.ViewEvent.Maintenance.schedule:type_name -> mesos.v1.maintenance.Schedule
+	101, // 148: muster.protocol.v1.ViewEvent.Maintenance.status:type_name -> mesos.v1.maintenance.ClusterStatus
+	149, // [149:149] is the sub-list for method output_type
+	149, // [149:149] is the sub-list for method input_type
+	149, // [149:149] is the sub-list for extension type_name
+	149, // [149:149] is the sub-list for extension extendee
+	0,   // [0:149] is the sub-list for field type_name
 }
 
 func init() { file_protocol_protocol_proto_init() }

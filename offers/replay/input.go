@@ -43,8 +43,6 @@ func RecordStep(now time.Time, in offers.Input) *record.Step {
 		}}
 	case offers.NodeShutDown:
 		s.Input = &record.Step_NodeShutDown{NodeShutDown: in.Peer}
-	case offers.ShareByGroup:
-		s.Input = &record.Step_ShareByGroup{ShareByGroup: &record.Sharing{GroupTurns: &in.GroupTurns}}
 	case offers.Tick:
 		s.Input = &record.Step_Tick{Tick: &record.Nothing{}}
 	}
@@ -81,7 +79,7 @@ func fromStep(s *record.Step) (time.Time, offers.Input, error) {
 	case *record.Step_NodeShutDown:
 		in = offers.NodeShutDown{Peer: i.NodeShutDown}
 	case *record.Step_ShareByGroup:
-		in = offers.ShareByGroup{GroupTurns: i.ShareByGroup.GetGroupTurns()}
+		// Recordings of 0.7.0 have this input. It switched on what is now always on, and a nil input does nothing.
 	case *record.Step_Tick:
 		in = offers.Tick{}
 	default:
@@ -97,7 +95,6 @@ var causes = []struct {
 }{
 	{record.Committed_INVALID, registry.ErrInvalid}, {record.Committed_EXISTS, registry.ErrExists},
 	{record.Committed_UNKNOWN, registry.ErrUnknown}, {record.Committed_REMOVED, registry.ErrRemoved},
-	{record.Committed_TOO_NEW, registry.ErrTooNew},
 }
 
 func recordCommitted(in offers.Committed) *record.Committed {

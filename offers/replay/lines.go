@@ -39,8 +39,8 @@ func (d Formatter) Input(in offers.Input) string {
 		return fmt.Sprintf("services and jobs of %s use %v", in.Group, in.Total().ByName())
 	case offers.NodeShutDown:
 		return "node " + in.Peer + " shut down"
-	case offers.ShareByGroup:
-		return "share by group"
+	case nil:
+		return "no input"
 	case offers.Tick:
 		return "tick"
 	}

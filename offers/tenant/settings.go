@@ -13,7 +13,6 @@ import (
 	"muster/offers/extension/allowlist"
 	"muster/offers/extension/pool"
 	"muster/offers/mesos"
-	"muster/offers/registry/gate"
 )
 
 const (
@@ -32,7 +31,7 @@ type Settings struct {
 	Allow    []Allowance `json:"allow,omitempty"`
 
 	// Egress lists the destinations outside the cluster network that the group's tasks may connect to; see
-	// allowlist.Parse. A request without it keeps the stored list, because earlier clients drop the field.
+	// allowlist.Parse. A request without it keeps the stored list.
 	Egress []string `json:"egress,omitempty"`
 	// Weight scales the group's fair share. A request without it keeps the stored one, and 1 is not stored.
 	Weight *float64 `json:"weight,omitempty"`
@@ -82,14 +81,6 @@ func (s Settings) validateEgress() error {
 	}
 	_, err := allowlist.Parse(s.Egress)
 	return err
-}
-
-// RequiredFormat implements gate.Opaque. An earlier release cannot parse IPv6 destinations.
-func (s Settings) RequiredFormat() gate.Requirement {
-	if allowlist.NamesIPv6(s.Egress) {
-		return gate.Requirement{Format: gate.V6, Field: "egress"}
-	}
-	return gate.Requirement{}
 }
 
 // LimitsEgress reports whether the group has egress rules.
@@ -192,7 +183,7 @@ func (all Groups) Find(member string) (Settings, bool) {
 }
 
 // ancestors yields the groups that contain a path, outermost first, without the root. It omits those whose IDs are too
-// long for a tenant, because earlier releases stored IDs with any number of segments.
+// long for a tenant, because a stored ID may have any number of segments.
 func ancestors(member string) iter.Seq[string] {
 	const maxLength = 1024
 	return func(yield func(string) bool) {

@@ -22,11 +22,8 @@ func OwnRole(group string) string {
 }
 
 // ShareOf returns the group whose fair share a service, job or framework with the given path counts toward: the one
-// with its settings, or else its tenant, or else its top-level group. It returns "" if the cluster shares only by role.
+// with its settings, or else its tenant, or else its top-level group.
 func (d Directory) ShareOf(member string) string {
-	if !d.SharesByGroup {
-		return ""
-	}
 	if s, found := d.Settings.Find(member); found {
 		return s.ID
 	}
@@ -42,11 +39,10 @@ func (d Directory) ShareOf(member string) string {
 // QueueOf returns the group as which work competes for offers in a resource role.
 func (d Directory) QueueOf(member, role string) string {
 	group := d.ShareOf(member)
-	asGroup := IsDefaultRole(role) || (d.GroupTurns && role == OwnRole(group))
-	if d.SharesByGroup && !asGroup {
-		return Ungrouped
+	if IsDefaultRole(role) || role == OwnRole(group) {
+		return group
 	}
-	return group
+	return Ungrouped
 }
 
 // The range of a group's weight.

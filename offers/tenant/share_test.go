@@ -6,7 +6,7 @@ import (
 )
 
 func TestShareOfPrefersSettingsThenTenantThenTopLevel(t *testing.T) {
-	d := Directory{Settings: Groups{"/org/a": {ID: "/org/a"}}, Tenants: []string{"/org", "/org/a", "/x/y"}, SharesByGroup: true}
+	d := Directory{Settings: Groups{"/org/a": {ID: "/org/a"}}, Tenants: []string{"/org", "/org/a", "/x/y"}}
 	for member, want := range map[string]string{
 		"/org/a/web": "/org/a", "/org/b/web": "/org", "/x/y/z/web": "/x/y", "/x/z/web": "/x", "/web": Ungrouped, "": Ungrouped,
 	} {
@@ -27,11 +27,9 @@ func TestWeightMustBePositiveAndFinite(t *testing.T) {
 	}
 }
 
-func TestOwnRoleQueuesAsTheGroupOnlyWithTheDefault(t *testing.T) {
-	for turns, want := range map[bool]string{true: "/org/a", false: Ungrouped} {
-		d := Directory{Tenants: []string{"/org/a"}, SharesByGroup: true, GroupTurns: turns}
-		if got := d.QueueOf("/org/a/web", "org"); got != want {
-			t.Errorf("GroupTurns %v: got %q, want %q", turns, got, want)
-		}
+func TestOwnRoleQueuesAsTheGroup(t *testing.T) {
+	d := Directory{Tenants: []string{"/org/a"}}
+	if got := d.QueueOf("/org/a/web", "org"); got != "/org/a" {
+		t.Errorf("got %q, want /org/a", got)
 	}
 }

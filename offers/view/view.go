@@ -7,8 +7,6 @@ import (
 	"math"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
@@ -191,11 +189,7 @@ func (v *View) applyAgentRemoved(r *protocol.ViewEvent_AgentRemoved) {
 	v.agents.delete(v.owner, id)
 	v.recovered.delete(v.owner, id)
 	if r.GetUnreachable() {
-		since := r.GetUnreachableTime()
-		if since == nil { // older leaders do not send the time
-			since = &mesos.TimeInfo{Nanoseconds: proto.Int64(0)}
-		}
-		v.unreachable.set(v.owner, id, since)
+		v.unreachable.set(v.owner, id, r.GetUnreachableTime())
 	} else {
 		v.unreachable.delete(v.owner, id)
 	}

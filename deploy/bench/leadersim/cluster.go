@@ -38,10 +38,9 @@ type cluster struct {
 	outcome func(*mesos.TaskInfo) mesos.TaskState
 
 	// These are set only in an Overload, whose agents also send heartbeats and repeat unacknowledged updates.
-	cores       float64
-	holdOutages bool
-	lastHeard   map[string]time.Time // of the sites that are cut off, by peer ID
-	load        Load
+	cores     float64
+	lastHeard map[string]time.Time // of the sites that are cut off, by peer ID
+	load      Load
 
 	cost        Cost
 	allocations []metrics.Sample

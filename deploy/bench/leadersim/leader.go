@@ -53,13 +53,12 @@ func (c *cluster) elect(restore func(*leader) core) {
 		cfg := offers.Config{
 			MasterID: fmt.Sprintf("7c9e6679-7425-40de-944b-%012d", l.term), Term: l.term, Elected: c.now,
 			ReregisterTimeout: reregisterTimeout, AgentTimeout: agentTimeout,
-			HoldOutages: c.holdOutages, LastHeard: maps.Clone(c.lastHeard),
+			LastHeard: maps.Clone(c.lastHeard),
 		}
 		c.configure(&cfg)
 		l.master = offers.New(cfg, c.state.Clone())
 	})
 	l.input(offers.Start{})
-	l.input(offers.ShareByGroup{})
 	c.charge(&c.cost.Scheduler, func() { l.runner = &runner{leader: l, core: restore(l)} })
 	if c.err != nil {
 		return

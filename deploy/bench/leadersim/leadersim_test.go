@@ -57,16 +57,16 @@ func TestOutageDuringRolloutReplacesNothing(t *testing.T) {
 	if *cores > 0 {
 		w = Overload{Sites: *sites, Cores: *cores}
 	}
-	for _, name := range []string{"held", "failover", "not held"} {
+	for _, name := range []string{"held", "failover"} {
 		t.Run(name, func(t *testing.T) {
-			w.Failover, w.NoHold = name == "failover", name == "not held"
+			w.Failover = name == "failover"
 			defer startProfiles(t, "overload")()
 			load, err := w.Run()
 			if t.Log(load); err != nil {
 				t.Fatal(err)
 			}
-			if (load.Unreachable != 0) != w.NoHold || (load.Replaced != 0) != w.NoHold {
-				t.Error("want unreachable nodes and needless launches if, and only if, outages are not held")
+			if load.Unreachable != 0 || load.Replaced != 0 {
+				t.Error("want no unreachable nodes and no needless launches")
 			}
 		})
 	}

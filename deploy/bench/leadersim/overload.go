@@ -18,13 +18,9 @@ const silenceDuration = 5 * time.Minute
 type Overload struct {
 	Sites    int
 	Cores    float64
-	NoHold   bool // the leader lacks the default versions.HoldOutages
 	Failover bool // the leader changes while all sites are unresponsive
-	FailFast bool // stop with ErrMarkedUnreachable within a second of the first wrong verdict
+	FailFast bool // stop within a second of the first wrong verdict
 }
-
-// ErrMarkedUnreachable ends an Overload with FailFast.
-var ErrMarkedUnreachable = errors.New("a live node was marked unreachable")
 
 // Load is the result of an Overload, from the start of the update. All times are simulated.
 type Load struct {
@@ -51,7 +47,7 @@ type overloadRun struct {
 func (w Overload) Run() (Load, error) {
 	f := &overloadRun{fleetRun{Fleet: Fleet{Sites: w.Sites, Services: 1}}, max(1, w.Sites/10)}
 	f.cluster = newCluster(func(*mesos.TaskInfo) mesos.TaskState { return mesos.TaskState_TASK_RUNNING })
-	f.cores, f.holdOutages = float64(w.Sites), !w.NoHold // the first deployment is not measured
+	f.cores = float64(w.Sites) // the first deployment is not measured
 	instances := w.Sites + f.replicas
 	f.start(w.Sites, f.restoreScheduler)
 	f.deployBoth("1")
@@ -72,6 +68,9 @@ func (w Overload) Run() (Load, error) {
 		f.elect(f.restoreScheduler)
 	}
 	f.advance(silenceDuration / 2)
+	if f.leader.master.Outage().Since.IsZero() {
+		f.check(errors.New("the leader holds no timeouts, so the workload does not test the rule for outages"))
+	}
 	f.restoreUplinks()
 	f.awaitReady(instances)
 	f.load.Elapsed = f.now.Sub(began)
@@ -86,7 +85,7 @@ func (w Overload) Run() (Load, error) {
 
 func (f *overloadRun) failOnVerdict(began time.Time) {
 	if f.load.Unreachable > 0 {
-		f.check(fmt.Errorf("%w after %v", ErrMarkedUnreachable, f.now.Sub(began)))
+		f.check(fmt.Errorf("a live node was marked unreachable after %v", f.now.Sub(began)))
 	}
 	f.after(time.Second, func() { f.failOnVerdict(began) })
 }

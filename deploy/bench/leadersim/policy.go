@@ -41,7 +41,6 @@ func (c schedulerInputs) Agents() []*registry.Agent          { return c.state.Sh
 func (c schedulerInputs) Unoffered() []placement.Machine     { return c.l.unofferedMachines() }
 func (c schedulerInputs) Unresponsive() map[string]bool      { return maps.Clone(c.l.offline) }
 func (c schedulerInputs) IsRemoved(peer string) bool         { return c.state.MemberRemoved(peer) }
-func (schedulerInputs) Directory() tenant.Directory          { return tenant.Directory{SharesByGroup: true} }
 func (schedulerInputs) CheckTask(task *mesos.TaskInfo) error { return precheck.Task(task) }
 
 func (c schedulerInputs) Replacement(agent, host string) (string, bool) {

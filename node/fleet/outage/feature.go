@@ -3,7 +3,6 @@ package outage
 import (
 	"context"
 	"net/http"
-	"slices"
 	"time"
 
 	"muster/node/feature"
@@ -43,7 +42,7 @@ func (*Feature) Gauges(func(string, float64)) {}
 // Lead implements feature.Feature.
 func (f *Feature) Lead(t *feature.Term) {
 	t.OnCommit(func(op *registry.Op) {
-		if slices.ContainsFunc(op.UpdatedEntries(), agents.IsOutageEntry) {
+		if agents.IsOutageRelease(op) {
 			f.master.NotifyCommitted(op)
 		}
 	})

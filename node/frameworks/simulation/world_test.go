@@ -219,7 +219,6 @@ func (w *world) elect() {
 	w.replies = map[uint64]func(*protocol.Reply){}
 	w.gateway = offers.Link(w.nextSerial())
 	w.input(offers.Start{})
-	w.input(offers.ShareByGroup{GroupTurns: true})
 	w.input(offers.GatewayConnected{Link: w.gateway})
 	for _, n := range w.nodes {
 		n.disconnected()

@@ -1,6 +1,7 @@
 package agents
 
 import (
+	"slices"
 	"time"
 
 	"muster/offers/extension/pool"
@@ -27,8 +28,6 @@ const (
 // OutageStore has one entry, OutageReleaseKey. It holds when an admin last ended an outage, in the format of
 // time.Time.MarshalText.
 const OutageStore, OutageReleaseKey = "outage", "released"
-
-const editionKey = "edition" // versions.EditionKey
 
 // Outage describes the current outage. The zero value means that there is none.
 type Outage struct {
@@ -86,7 +85,7 @@ func (m *Lifecycle) takeCensus() census {
 // holdForOutage reports whether a timeout belongs to an outage, and starts one if many agents are unresponsive. It
 // closes the link of such an agent, so that its resources are no longer offered.
 func (m *Lifecycle) holdForOutage(t *expiredTimeout) bool {
-	if !m.Config.HoldOutages || t.temporary || !t.due.After(m.releasedAt) {
+	if t.temporary || !t.due.After(m.releasedAt) {
 		return false
 	}
 	if m.Now.Sub(m.census.taken) >= censusInterval {
@@ -149,29 +148,13 @@ func (m *Lifecycle) Outage() Outage {
 	}
 }
 
-// IsOutageEntry reports whether a Master must be notified when e is committed.
-func IsOutageEntry(e *registry.Entry) bool {
-	return e.GetStore() == OutageStore || e.GetStore() == registry.VersionStore && e.GetKey() == editionKey
+// IsOutageRelease reports whether op stores an admin's release. A Master must be notified when it is committed.
+func IsOutageRelease(op *registry.Op) bool {
+	return slices.ContainsFunc(op.UpdatedEntries(), func(e *registry.Entry) bool { return e.GetStore() == OutageStore })
 }
 
-// ApplyOutageEntries handles an admin's release, and the adoption of the current defaults. It reports whether op is
-// either of them.
-func (m *Lifecycle) ApplyOutageEntries(op *registry.Op) (found bool) {
-	for _, e := range op.UpdatedEntries() {
-		if !IsOutageEntry(e) {
-			continue
-		}
-		if found = true; e.GetStore() == OutageStore {
-			m.releaseOutage()
-		} else {
-			m.Config.HoldOutages = true
-		}
-	}
-	return found
-}
-
-// releaseOutage marks all agents of the outage unreachable, regardless of any rate limit.
-func (m *Lifecycle) releaseOutage() {
+// ReleaseOutage marks all agents of the outage unreachable, regardless of any rate limit.
+func (m *Lifecycle) ReleaseOutage() {
 	if m.outage.began.IsZero() {
 		return
 	}

@@ -280,7 +280,6 @@ func (m *Lifecycle) applyAgentInfo(a *cluster.Agent, l *cluster.Connection, reg 
 	a.Revocable = m.offeredEstimate(a)
 	a.Peer, a.Incarnation = l.Peer, reg.GetIncarnation()
 	a.Version, a.Address, a.Caps = reg.GetVersion(), reg.GetHttpAddress(), reg.GetCapabilities()
-	a.ConfinesFrameworks = reg.GetConfinesFrameworks()
 	a.Withheld, a.DiskFull, a.DiskFailed = reg.GetWithheld(), reg.GetDiskFull(), reg.GetDiskFailed()
 	a.TLSOnly, a.URL = reg.GetTlsOnly(), nil
 	if l.Peer != "" {

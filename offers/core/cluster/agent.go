@@ -48,8 +48,7 @@ type Agent struct {
 	Allocated     resource.Set  // resources used by tasks and executors
 	Offered       resource.Set
 
-	Lending            Lending
-	ConfinesFrameworks bool // see protocol.Register
+	Lending Lending
 
 	Tasks               task.List
 	completedTaskHashes []uint64                             // hashes of the tasks that finished before registration

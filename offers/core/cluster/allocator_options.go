@@ -59,7 +59,6 @@ func (a *Agent) Options() allocator.AgentOptions {
 	return allocator.AgentOptions{
 		Hostname: a.Info.GetHostname(), Total: a.Capacity(), Duplicated: a.Lending.Unallocated.Quantities(),
 		Attributes: a.Info.GetAttributes(), Domain: a.Info.GetDomain(),
-		NoConfinement:       !a.ConfinesFrameworks,
 		NoMultiRole:         !a.HasCapability(mesos.AgentInfo_Capability_MULTI_ROLE),
 		NoHierarchicalRoles: !a.HasCapability(mesos.AgentInfo_Capability_HIERARCHICAL_ROLE),
 	}

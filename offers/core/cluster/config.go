@@ -53,9 +53,6 @@ type Config struct {
 	// agent that responds during the resulting delay is not marked. [no limit]
 	AgentRemovalInterval time.Duration
 
-	// HoldOutages delays marking agents unreachable while many of them are unresponsive. See agents.Outage.
-	HoldOutages bool `json:",omitempty"`
-
 	// FrameworkRate is the call rate limit of each framework whose principal is not listed in PrincipalRates.
 	// [ratelimit.Default]
 	FrameworkRate ratelimit.Rate

@@ -11,7 +11,7 @@ import (
 // shareOf returns the group whose fair share a framework's task or executor counts toward, if any. f may be nil.
 func (c *Cluster) shareOf(f *Framework, id string) string {
 	switch {
-	case f == nil || !c.Tenants.SharesByGroup:
+	case f == nil:
 		return ""
 	case f.BuiltIn():
 		return c.Tenants.ShareOf(tenant.PathOfTask(f.Info, id))

@@ -3,7 +3,6 @@ package allowlist
 import (
 	"net/netip"
 	"slices"
-	"strings"
 )
 
 // List allows the connections that match one of its rules.
@@ -31,11 +30,6 @@ func (l List) IPv6(local []netip.Prefix) (out List) {
 		}
 	}
 	return out
-}
-
-// NamesIPv6 reports whether the list has an IPv6 address or network.
-func NamesIPv6(destinations []string) bool {
-	return slices.ContainsFunc(destinations, func(text string) bool { return strings.Count(text, ":") > 1 })
 }
 
 // PortRange is an inclusive range of destination ports.

@@ -77,10 +77,10 @@ func parseRule(text string) (rule Rule, err error) {
 
 func cutPorts(destination string) (network, ports string, found bool) {
 	network, ports, found = strings.Cut(destination, "]:")
-	if inner, bracketed := strings.CutPrefix(network, "["); found && bracketed && NamesIPv6([]string{inner}) {
+	if inner, bracketed := strings.CutPrefix(network, "["); found && bracketed && isIPv6(inner) {
 		return inner, ports, true
 	}
-	if NamesIPv6([]string{destination}) {
+	if isIPv6(destination) {
 		return destination, "", false
 	}
 	return strings.Cut(destination, ":")
@@ -151,3 +151,5 @@ func parsePorts(text string) (PortRange, error) {
 	}
 	return PortRange{Protocol: protocol, First: uint16(first), Last: uint16(last)}, nil
 }
+
+func isIPv6(destination string) bool { return strings.Count(destination, ":") > 1 }

@@ -38,7 +38,6 @@ type GroupVolumeError struct {
 	Err  error
 }
 
-// Error has the form that schedulers of 0.5.0 and earlier releases recognize.
 func (e *GroupVolumeError) Error() string {
 	return "group volume " + e.Name + " is unavailable: " + e.Err.Error()
 }

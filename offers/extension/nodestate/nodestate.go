@@ -7,7 +7,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// MountPath is the volume's path in the executor's container. It does not exist on agents of earlier releases.
+// MountPath is the volume's path in the executor's container.
 const MountPath = "/var/lib/node-state"
 
 const groupPrefix, namePrefix = "/kubernetes/", "node-state-"

@@ -1,4 +1,3 @@
 // Package tasklabel defines the labels that muster gives a meaning on tasks and their statuses. They are labels instead
-// of fields, so that frameworks can set them with Mesos's own messages, and nodes of earlier releases can still run the
-// task.
+// of fields, so that frameworks can set them with Mesos's own messages.
 package tasklabel

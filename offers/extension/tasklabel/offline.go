@@ -13,8 +13,7 @@ import (
 const (
 	// OfflineRestart is RestartAlways or RestartOnFailure.
 	OfflineRestart = "MUSTER_OFFLINE_RESTART"
-	// OfflineRestartAfterReboot is "true" to restart a task without OfflineRestart after a reboot. It is a separate
-	// label because earlier releases reject other values of OfflineRestart.
+	// OfflineRestartAfterReboot is "true" to restart a task without OfflineRestart after a reboot.
 	OfflineRestartAfterReboot = "MUSTER_OFFLINE_RESTART_AFTER_REBOOT"
 	// OfflineStop is the number of seconds without a leader after which the task is killed.
 	OfflineStop = "MUSTER_OFFLINE_STOP_SECONDS"

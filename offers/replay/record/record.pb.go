@@ -35,7 +35,6 @@ const (
 	Committed_EXISTS  Committed_Cause = 2
 	Committed_UNKNOWN Committed_Cause = 3
 	Committed_REMOVED Committed_Cause = 4
-	Committed_TOO_NEW Committed_Cause = 5
 )
 
 // Enum value maps for Committed_Cause.
@@ -46,7 +45,6 @@ var (
 		2: "EXISTS",
 		3: "UNKNOWN",
 		4: "REMOVED",
-		5: "TOO_NEW",
 	}
 	Committed_Cause_value = map[string]int32{
 		"OTHER":   0,
@@ -54,7 +52,6 @@ var (
 		"EXISTS":  2,
 		"UNKNOWN": 3,
 		"REMOVED": 4,
-		"TOO_NEW": 5,
 	}
 )
 
@@ -92,7 +89,7 @@ func (x *Committed_Cause) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use Committed_Cause.Descriptor instead.
 func (Committed_Cause) EnumDescriptor() ([]byte, []int) {
-	return file_replay_record_record_proto_rawDescGZIP(), []int{9, 0}
+	return file_replay_record_record_proto_rawDescGZIP(), []int{8, 0}
 }
 
 // Entry is one frame of a recording. Each part of a recording starts with a header.
@@ -475,7 +472,7 @@ func (x *Step) GetNodeShutDown() string {
 	return ""
 }
 
-func (x *Step) GetShareByGroup() *Sharing {
+func (x *Step) GetShareByGroup() *Nothing {
 	if x != nil {
 		if x, ok := x.Input.(*Step_ShareByGroup); ok {
 			return x.ShareByGroup
@@ -562,7 +559,8 @@ type Step_NodeShutDown struct {
 }
 
 type Step_ShareByGroup struct {
-	ShareByGroup *Sharing `protobuf:"bytes,18,opt,name=share_by_group,json=shareByGroup,oneof"`
+	// Only recordings of 0.7.0 have it.
+	ShareByGroup *Nothing `protobuf:"bytes,18,opt,name=share_by_group,json=shareByGroup,oneof"`
 }
 
 func (*Step_Start) isStep_Input() {}
@@ -625,50 +623,6 @@ func (*Nothing) Descriptor() ([]byte, []int) {
 	return file_replay_record_record_proto_rawDescGZIP(), []int{3}
 }
 
-type Sharing struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	GroupTurns    *bool                  `protobuf:"varint,1,opt,name=group_turns,json=groupTurns" json:"group_turns,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Sharing) Reset() {
-	*x = Sharing{}
-	mi := &file_replay_record_record_proto_msgTypes[4]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Sharing) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Sharing) ProtoMessage() {}
-
-func (x *Sharing) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_record_record_proto_msgTypes[4]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Sharing.ProtoReflect.Descriptor instead.
-func (*Sharing) Descriptor() ([]byte, []int) {
-	return file_replay_record_record_proto_rawDescGZIP(), []int{4}
-}
-
-func (x *Sharing) GetGroupTurns() bool {
-	if x != nil && x.GroupTurns != nil {
-		return *x.GroupTurns
-	}
-	return false
-}
-
 type Connected struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Link          *uint64                `protobuf:"varint,1,opt,name=link" json:"link,omitempty"`
@@ -679,7 +633,7 @@ type Connected struct {
 
 func (x *Connected) Reset() {
 	*x = Connected{}
-	mi := &file_replay_record_record_proto_msgTypes[5]
+	mi := &file_replay_record_record_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -691,7 +645,7 @@ func (x *Connected) String() string {
 func (*Connected) ProtoMessage() {}
 
 func (x *Connected) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_record_record_proto_msgTypes[5]
+	mi := &file_replay_record_record_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -704,7 +658,7 @@ func (x *Connected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Connected.ProtoReflect.Descriptor instead.
 func (*Connected) Descriptor() ([]byte, []int) {
-	return file_replay_record_record_proto_rawDescGZIP(), []int{5}
+	return file_replay_record_record_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Connected) GetLink() uint64 {
@@ -730,7 +684,7 @@ type Disconnected struct {
 
 func (x *Disconnected) Reset() {
 	*x = Disconnected{}
-	mi := &file_replay_record_record_proto_msgTypes[6]
+	mi := &file_replay_record_record_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -742,7 +696,7 @@ func (x *Disconnected) String() string {
 func (*Disconnected) ProtoMessage() {}
 
 func (x *Disconnected) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_record_record_proto_msgTypes[6]
+	mi := &file_replay_record_record_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -755,7 +709,7 @@ func (x *Disconnected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disconnected.ProtoReflect.Descriptor instead.
 func (*Disconnected) Descriptor() ([]byte, []int) {
-	return file_replay_record_record_proto_rawDescGZIP(), []int{6}
+	return file_replay_record_record_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Disconnected) GetLink() uint64 {
@@ -775,7 +729,7 @@ type FromAgent struct {
 
 func (x *FromAgent) Reset() {
 	*x = FromAgent{}
-	mi := &file_replay_record_record_proto_msgTypes[7]
+	mi := &file_replay_record_record_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -787,7 +741,7 @@ func (x *FromAgent) String() string {
 func (*FromAgent) ProtoMessage() {}
 
 func (x *FromAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_record_record_proto_msgTypes[7]
+	mi := &file_replay_record_record_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -800,7 +754,7 @@ func (x *FromAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FromAgent.ProtoReflect.Descriptor instead.
 func (*FromAgent) Descriptor() ([]byte, []int) {
-	return file_replay_record_record_proto_rawDescGZIP(), []int{7}
+	return file_replay_record_record_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *FromAgent) GetLink() uint64 {
@@ -827,7 +781,7 @@ type FromGateway struct {
 
 func (x *FromGateway) Reset() {
 	*x = FromGateway{}
-	mi := &file_replay_record_record_proto_msgTypes[8]
+	mi := &file_replay_record_record_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -839,7 +793,7 @@ func (x *FromGateway) String() string {
 func (*FromGateway) ProtoMessage() {}
 
 func (x *FromGateway) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_record_record_proto_msgTypes[8]
+	mi := &file_replay_record_record_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -852,7 +806,7 @@ func (x *FromGateway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FromGateway.ProtoReflect.Descriptor instead.
 func (*FromGateway) Descriptor() ([]byte, []int) {
-	return file_replay_record_record_proto_rawDescGZIP(), []int{8}
+	return file_replay_record_record_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *FromGateway) GetLink() uint64 {
@@ -881,7 +835,7 @@ type Committed struct {
 
 func (x *Committed) Reset() {
 	*x = Committed{}
-	mi := &file_replay_record_record_proto_msgTypes[9]
+	mi := &file_replay_record_record_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -893,7 +847,7 @@ func (x *Committed) String() string {
 func (*Committed) ProtoMessage() {}
 
 func (x *Committed) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_record_record_proto_msgTypes[9]
+	mi := &file_replay_record_record_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -906,7 +860,7 @@ func (x *Committed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Committed.ProtoReflect.Descriptor instead.
 func (*Committed) Descriptor() ([]byte, []int) {
-	return file_replay_record_record_proto_rawDescGZIP(), []int{9}
+	return file_replay_record_record_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Committed) GetOp() *registry.Op {
@@ -946,7 +900,7 @@ type Effect struct {
 
 func (x *Effect) Reset() {
 	*x = Effect{}
-	mi := &file_replay_record_record_proto_msgTypes[10]
+	mi := &file_replay_record_record_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -958,7 +912,7 @@ func (x *Effect) String() string {
 func (*Effect) ProtoMessage() {}
 
 func (x *Effect) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_record_record_proto_msgTypes[10]
+	mi := &file_replay_record_record_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -971,7 +925,7 @@ func (x *Effect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Effect.ProtoReflect.Descriptor instead.
 func (*Effect) Descriptor() ([]byte, []int) {
-	return file_replay_record_record_proto_rawDescGZIP(), []int{10}
+	return file_replay_record_record_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Effect) GetEffect() isEffect_Effect {
@@ -1070,7 +1024,7 @@ type ToAgent struct {
 
 func (x *ToAgent) Reset() {
 	*x = ToAgent{}
-	mi := &file_replay_record_record_proto_msgTypes[11]
+	mi := &file_replay_record_record_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1082,7 +1036,7 @@ func (x *ToAgent) String() string {
 func (*ToAgent) ProtoMessage() {}
 
 func (x *ToAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_record_record_proto_msgTypes[11]
+	mi := &file_replay_record_record_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1095,7 +1049,7 @@ func (x *ToAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ToAgent.ProtoReflect.Descriptor instead.
 func (*ToAgent) Descriptor() ([]byte, []int) {
-	return file_replay_record_record_proto_rawDescGZIP(), []int{11}
+	return file_replay_record_record_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ToAgent) GetLink() uint64 {
@@ -1122,7 +1076,7 @@ type ToGateway struct {
 
 func (x *ToGateway) Reset() {
 	*x = ToGateway{}
-	mi := &file_replay_record_record_proto_msgTypes[12]
+	mi := &file_replay_record_record_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1134,7 +1088,7 @@ func (x *ToGateway) String() string {
 func (*ToGateway) ProtoMessage() {}
 
 func (x *ToGateway) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_record_record_proto_msgTypes[12]
+	mi := &file_replay_record_record_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1147,7 +1101,7 @@ func (x *ToGateway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ToGateway.ProtoReflect.Descriptor instead.
 func (*ToGateway) Descriptor() ([]byte, []int) {
-	return file_replay_record_record_proto_rawDescGZIP(), []int{12}
+	return file_replay_record_record_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ToGateway) GetLink() uint64 {
@@ -1174,7 +1128,7 @@ type Disconnect struct {
 
 func (x *Disconnect) Reset() {
 	*x = Disconnect{}
-	mi := &file_replay_record_record_proto_msgTypes[13]
+	mi := &file_replay_record_record_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1186,7 +1140,7 @@ func (x *Disconnect) String() string {
 func (*Disconnect) ProtoMessage() {}
 
 func (x *Disconnect) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_record_record_proto_msgTypes[13]
+	mi := &file_replay_record_record_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1199,7 +1153,7 @@ func (x *Disconnect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disconnect.ProtoReflect.Descriptor instead.
 func (*Disconnect) Descriptor() ([]byte, []int) {
-	return file_replay_record_record_proto_rawDescGZIP(), []int{13}
+	return file_replay_record_record_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Disconnect) GetLink() uint64 {
@@ -1226,7 +1180,7 @@ type End struct {
 
 func (x *End) Reset() {
 	*x = End{}
-	mi := &file_replay_record_record_proto_msgTypes[14]
+	mi := &file_replay_record_record_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1238,7 +1192,7 @@ func (x *End) String() string {
 func (*End) ProtoMessage() {}
 
 func (x *End) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_record_record_proto_msgTypes[14]
+	mi := &file_replay_record_record_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1251,7 +1205,7 @@ func (x *End) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use End.ProtoReflect.Descriptor instead.
 func (*End) Descriptor() ([]byte, []int) {
-	return file_replay_record_record_proto_rawDescGZIP(), []int{14}
+	return file_replay_record_record_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *End) GetReason() string {
@@ -1274,7 +1228,7 @@ type BuiltInUsage struct {
 
 func (x *BuiltInUsage) Reset() {
 	*x = BuiltInUsage{}
-	mi := &file_replay_record_record_proto_msgTypes[15]
+	mi := &file_replay_record_record_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1286,7 +1240,7 @@ func (x *BuiltInUsage) String() string {
 func (*BuiltInUsage) ProtoMessage() {}
 
 func (x *BuiltInUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_replay_record_record_proto_msgTypes[15]
+	mi := &file_replay_record_record_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1299,7 +1253,7 @@ func (x *BuiltInUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuiltInUsage.ProtoReflect.Descriptor instead.
 func (*BuiltInUsage) Descriptor() ([]byte, []int) {
-	return file_replay_record_record_proto_rawDescGZIP(), []int{15}
+	return file_replay_record_record_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *BuiltInUsage) GetGroup() string {
@@ -1364,16 +1318,13 @@ const file_replay_record_record_proto_rawDesc = "" +
 	"\x04tick\x18\v \x01(\v2\x19.muster.record.v1.NothingH\x00R\x04tick\x12F\n" +
 	"\x0ebuilt_in_usage\x18\x10 \x01(\v2\x1e.muster.record.v1.BuiltInUsageH\x00R\fbuiltInUsage\x12&\n" +
 	"\x0enode_shut_down\x18\x11 \x01(\tH\x00R\fnodeShutDown\x12A\n" +
-	"\x0eshare_by_group\x18\x12 \x01(\v2\x19.muster.record.v1.SharingH\x00R\fshareByGroup\x12!\n" +
+	"\x0eshare_by_group\x18\x12 \x01(\v2\x19.muster.record.v1.NothingH\x00R\fshareByGroup\x12!\n" +
 	"\feffect_count\x18\f \x01(\rR\veffectCount\x12!\n" +
 	"\feffects_hash\x18\r \x01(\x06R\veffectsHash\x122\n" +
 	"\aeffects\x18\x0e \x03(\v2\x18.muster.record.v1.EffectR\aeffects\x12\x16\n" +
 	"\x06failed\x18\x0f \x01(\bR\x06failedB\a\n" +
 	"\x05input\"\t\n" +
-	"\aNothing\"*\n" +
-	"\aSharing\x12\x1f\n" +
-	"\vgroup_turns\x18\x01 \x01(\bR\n" +
-	"groupTurns\"3\n" +
+	"\aNothing\"3\n" +
 	"\tConnected\x12\x12\n" +
 	"\x04link\x18\x01 \x01(\x04R\x04link\x12\x12\n" +
 	"\x04peer\x18\x02 \x01(\tR\x04peer\"\"\n" +
@@ -1384,19 +1335,18 @@ const file_replay_record_record_proto_rawDesc = "" +
 	"\amessage\x18\x02 \x01(\v2!.muster.protocol.v1.AgentToMasterR\amessage\"`\n" +
 	"\vFromGateway\x12\x12\n" +
 	"\x04link\x18\x01 \x01(\x04R\x04link\x12=\n" +
-	"\amessage\x18\x02 \x01(\v2#.muster.protocol.v1.GatewayToMasterR\amessage\"\xd6\x01\n" +
+	"\amessage\x18\x02 \x01(\v2#.muster.protocol.v1.GatewayToMasterR\amessage\"\xcf\x01\n" +
 	"\tCommitted\x12&\n" +
 	"\x02op\x18\x01 \x01(\v2\x16.muster.registry.v1.OpR\x02op\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x127\n" +
-	"\x05cause\x18\x03 \x01(\x0e2!.muster.record.v1.Committed.CauseR\x05cause\"R\n" +
+	"\x05cause\x18\x03 \x01(\x0e2!.muster.record.v1.Committed.CauseR\x05cause\"K\n" +
 	"\x05Cause\x12\t\n" +
 	"\x05OTHER\x10\x00\x12\v\n" +
 	"\aINVALID\x10\x01\x12\n" +
 	"\n" +
 	"\x06EXISTS\x10\x02\x12\v\n" +
 	"\aUNKNOWN\x10\x03\x12\v\n" +
-	"\aREMOVED\x10\x04\x12\v\n" +
-	"\aTOO_NEW\x10\x05\"\xb7\x02\n" +
+	"\aREMOVED\x10\x04\"\x04\b\x05\x10\x05\"\xb7\x02\n" +
 	"\x06Effect\x126\n" +
 	"\bto_agent\x18\x01 \x01(\v2\x19.muster.record.v1.ToAgentH\x00R\atoAgent\x12<\n" +
 	"\n" +
@@ -1440,63 +1390,62 @@ func file_replay_record_record_proto_rawDescGZIP() []byte {
 }
 
 var file_replay_record_record_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_replay_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_replay_record_record_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_replay_record_record_proto_goTypes = []any{
 	(Committed_Cause)(0),             // 0: muster.record.v1.Committed.Cause
 	(*Entry)(nil),                    // 1: muster.record.v1.Entry
 	(*Header)(nil),                   // 2: muster.record.v1.Header
 	(*Step)(nil),                     // 3: muster.record.v1.Step
 	(*Nothing)(nil),                  // 4: muster.record.v1.Nothing
-	(*Sharing)(nil),                  // 5: muster.record.v1.Sharing
-	(*Connected)(nil),                // 6: muster.record.v1.Connected
-	(*Disconnected)(nil),             // 7: muster.record.v1.Disconnected
-	(*FromAgent)(nil),                // 8: muster.record.v1.FromAgent
-	(*FromGateway)(nil),              // 9: muster.record.v1.FromGateway
-	(*Committed)(nil),                // 10: muster.record.v1.Committed
-	(*Effect)(nil),                   // 11: muster.record.v1.Effect
-	(*ToAgent)(nil),                  // 12: muster.record.v1.ToAgent
-	(*ToGateway)(nil),                // 13: muster.record.v1.ToGateway
-	(*Disconnect)(nil),               // 14: muster.record.v1.Disconnect
-	(*End)(nil),                      // 15: muster.record.v1.End
-	(*BuiltInUsage)(nil),             // 16: muster.record.v1.BuiltInUsage
-	(*mesos.MasterInfo)(nil),         // 17: mesos.v1.MasterInfo
-	(*registry.Snapshot)(nil),        // 18: muster.registry.v1.Snapshot
-	(*protocol.AgentToMaster)(nil),   // 19: muster.protocol.v1.AgentToMaster
-	(*protocol.GatewayToMaster)(nil), // 20: muster.protocol.v1.GatewayToMaster
-	(*registry.Op)(nil),              // 21: muster.registry.v1.Op
-	(*protocol.ViewEvent)(nil),       // 22: muster.protocol.v1.ViewEvent
-	(*protocol.MasterToAgent)(nil),   // 23: muster.protocol.v1.MasterToAgent
-	(*protocol.MasterToGateway)(nil), // 24: muster.protocol.v1.MasterToGateway
+	(*Connected)(nil),                // 5: muster.record.v1.Connected
+	(*Disconnected)(nil),             // 6: muster.record.v1.Disconnected
+	(*FromAgent)(nil),                // 7: muster.record.v1.FromAgent
+	(*FromGateway)(nil),              // 8: muster.record.v1.FromGateway
+	(*Committed)(nil),                // 9: muster.record.v1.Committed
+	(*Effect)(nil),                   // 10: muster.record.v1.Effect
+	(*ToAgent)(nil),                  // 11: muster.record.v1.ToAgent
+	(*ToGateway)(nil),                // 12: muster.record.v1.ToGateway
+	(*Disconnect)(nil),               // 13: muster.record.v1.Disconnect
+	(*End)(nil),                      // 14: muster.record.v1.End
+	(*BuiltInUsage)(nil),             // 15: muster.record.v1.BuiltInUsage
+	(*mesos.MasterInfo)(nil),         // 16: mesos.v1.MasterInfo
+	(*registry.Snapshot)(nil),        // 17: muster.registry.v1.Snapshot
+	(*protocol.AgentToMaster)(nil),   // 18: muster.protocol.v1.AgentToMaster
+	(*protocol.GatewayToMaster)(nil), // 19: muster.protocol.v1.GatewayToMaster
+	(*registry.Op)(nil),              // 20: muster.registry.v1.Op
+	(*protocol.ViewEvent)(nil),       // 21: muster.protocol.v1.ViewEvent
+	(*protocol.MasterToAgent)(nil),   // 22: muster.protocol.v1.MasterToAgent
+	(*protocol.MasterToGateway)(nil), // 23: muster.protocol.v1.MasterToGateway
 }
 var file_replay_record_record_proto_depIdxs = []int32{
 	2,  // 0: muster.record.v1.Entry.header:type_name -> muster.record.v1.Header
 	3,  // 1: muster.record.v1.Entry.step:type_name -> muster.record.v1.Step
-	15, // 2: muster.record.v1.Entry.end:type_name -> muster.record.v1.End
-	17, // 3: muster.record.v1.Header.info:type_name -> mesos.v1.MasterInfo
-	18, // 4: muster.record.v1.Header.registry:type_name -> muster.registry.v1.Snapshot
+	14, // 2: muster.record.v1.Entry.end:type_name -> muster.record.v1.End
+	16, // 3: muster.record.v1.Header.info:type_name -> mesos.v1.MasterInfo
+	17, // 4: muster.record.v1.Header.registry:type_name -> muster.registry.v1.Snapshot
 	4,  // 5: muster.record.v1.Step.start:type_name -> muster.record.v1.Nothing
-	6,  // 6: muster.record.v1.Step.agent_connected:type_name -> muster.record.v1.Connected
-	8,  // 7: muster.record.v1.Step.from_agent:type_name -> muster.record.v1.FromAgent
-	7,  // 8: muster.record.v1.Step.agent_disconnected:type_name -> muster.record.v1.Disconnected
-	6,  // 9: muster.record.v1.Step.gateway_connected:type_name -> muster.record.v1.Connected
-	9,  // 10: muster.record.v1.Step.from_gateway:type_name -> muster.record.v1.FromGateway
-	7,  // 11: muster.record.v1.Step.gateway_disconnected:type_name -> muster.record.v1.Disconnected
-	10, // 12: muster.record.v1.Step.committed:type_name -> muster.record.v1.Committed
+	5,  // 6: muster.record.v1.Step.agent_connected:type_name -> muster.record.v1.Connected
+	7,  // 7: muster.record.v1.Step.from_agent:type_name -> muster.record.v1.FromAgent
+	6,  // 8: muster.record.v1.Step.agent_disconnected:type_name -> muster.record.v1.Disconnected
+	5,  // 9: muster.record.v1.Step.gateway_connected:type_name -> muster.record.v1.Connected
+	8,  // 10: muster.record.v1.Step.from_gateway:type_name -> muster.record.v1.FromGateway
+	6,  // 11: muster.record.v1.Step.gateway_disconnected:type_name -> muster.record.v1.Disconnected
+	9,  // 12: muster.record.v1.Step.committed:type_name -> muster.record.v1.Committed
 	4,  // 13: muster.record.v1.Step.tick:type_name -> muster.record.v1.Nothing
-	16, // 14: muster.record.v1.Step.built_in_usage:type_name -> muster.record.v1.BuiltInUsage
-	5,  // 15: muster.record.v1.Step.share_by_group:type_name -> muster.record.v1.Sharing
-	11, // 16: muster.record.v1.Step.effects:type_name -> muster.record.v1.Effect
-	19, // 17: muster.record.v1.FromAgent.message:type_name -> muster.protocol.v1.AgentToMaster
-	20, // 18: muster.record.v1.FromGateway.message:type_name -> muster.protocol.v1.GatewayToMaster
-	21, // 19: muster.record.v1.Committed.op:type_name -> muster.registry.v1.Op
+	15, // 14: muster.record.v1.Step.built_in_usage:type_name -> muster.record.v1.BuiltInUsage
+	4,  // 15: muster.record.v1.Step.share_by_group:type_name -> muster.record.v1.Nothing
+	10, // 16: muster.record.v1.Step.effects:type_name -> muster.record.v1.Effect
+	18, // 17: muster.record.v1.FromAgent.message:type_name -> muster.protocol.v1.AgentToMaster
+	19, // 18: muster.record.v1.FromGateway.message:type_name -> muster.protocol.v1.GatewayToMaster
+	20, // 19: muster.record.v1.Committed.op:type_name -> muster.registry.v1.Op
 	0,  // 20: muster.record.v1.Committed.cause:type_name -> muster.record.v1.Committed.Cause
-	12, // 21: muster.record.v1.Effect.to_agent:type_name -> muster.record.v1.ToAgent
-	13, // 22: muster.record.v1.Effect.to_gateway:type_name -> muster.record.v1.ToGateway
-	14, // 23: muster.record.v1.Effect.disconnect:type_name -> muster.record.v1.Disconnect
-	21, // 24: muster.record.v1.Effect.propose:type_name -> muster.registry.v1.Op
-	22, // 25: muster.record.v1.Effect.publish:type_name -> muster.protocol.v1.ViewEvent
-	23, // 26: muster.record.v1.ToAgent.message:type_name -> muster.protocol.v1.MasterToAgent
-	24, // 27: muster.record.v1.ToGateway.message:type_name -> muster.protocol.v1.MasterToGateway
+	11, // 21: muster.record.v1.Effect.to_agent:type_name -> muster.record.v1.ToAgent
+	12, // 22: muster.record.v1.Effect.to_gateway:type_name -> muster.record.v1.ToGateway
+	13, // 23: muster.record.v1.Effect.disconnect:type_name -> muster.record.v1.Disconnect
+	20, // 24: muster.record.v1.Effect.propose:type_name -> muster.registry.v1.Op
+	21, // 25: muster.record.v1.Effect.publish:type_name -> muster.protocol.v1.ViewEvent
+	22, // 26: muster.record.v1.ToAgent.message:type_name -> muster.protocol.v1.MasterToAgent
+	23, // 27: muster.record.v1.ToGateway.message:type_name -> muster.protocol.v1.MasterToGateway
 	28, // [28:28] is the sub-list for method output_type
 	28, // [28:28] is the sub-list for method input_type
 	28, // [28:28] is the sub-list for extension type_name
@@ -1528,7 +1477,7 @@ func file_replay_record_record_proto_init() {
 		(*Step_NodeShutDown)(nil),
 		(*Step_ShareByGroup)(nil),
 	}
-	file_replay_record_record_proto_msgTypes[10].OneofWrappers = []any{
+	file_replay_record_record_proto_msgTypes[9].OneofWrappers = []any{
 		(*Effect_ToAgent)(nil),
 		(*Effect_ToGateway)(nil),
 		(*Effect_Disconnect)(nil),
@@ -1541,7 +1490,7 @@ func file_replay_record_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_replay_record_record_proto_rawDesc), len(file_replay_record_record_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   16,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
