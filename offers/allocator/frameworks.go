@@ -316,6 +316,7 @@ func (a *Allocator) updateClient(c *client) {
 	a.clearDemand(c)
 	a.slots.remove(c)
 	c.framework.clients = slices.DeleteFunc(c.framework.clients, func(o *client) bool { return o == c })
+	delete(c.role.byFramework, c.framework.id)
 	a.releaseRole(c.role)
 	a.removeIfUnused(c.framework)
 }
@@ -399,5 +400,9 @@ func (f *framework) client(a *Allocator, role string) *client {
 	c.item = item{name: f.id, client: c, weight: 1}
 	a.slots.add(c)
 	f.clients = slices.Insert(f.clients, i, c)
+	if r.byFramework == nil {
+		r.byFramework = map[string]*client{}
+	}
+	r.byFramework[f.id] = c
 	return c
 }

@@ -39,21 +39,12 @@ func (a *Allocator) mergedUsage() map[*role]resource.Quantities {
 // regroupClients updates the places of a role's clients in the DRF order, after the role may have been merged or
 // separated.
 func (a *Allocator) regroupClients(r *role) {
-	if isGroup(r.name) {
-		return
-	}
-
-	for _, id := range slices.Sorted(maps.Keys(a.frameworks)) {
-		f := a.frameworks[id]
-		for _, c := range slices.Clone(f.clients) {
-			if c.role != r {
-				continue
-			}
-			a.competeAs(c, f.group)
-			for _, q := range c.queues {
-				a.competeAs(q, q.group)
-			}
-			a.updateClient(c)
+	for _, id := range slices.Sorted(maps.Keys(r.byFramework)) {
+		c := r.byFramework[id]
+		a.competeAs(c, c.framework.group)
+		for _, q := range c.queues {
+			a.competeAs(q, q.group)
 		}
+		a.updateClient(c)
 	}
 }

@@ -21,6 +21,8 @@ type role struct {
 	quota    quota
 	usage    groupUsage
 
+	byFramework map[string]*client // the role's clients, wherever they compete, by framework ID; without their queues
+
 	overdraftUntil moment              // of a top-level node: until when it gets no new holds beyond its deficit
 	heldIdle       resource.Quantities // of a top-level node with holds: their free part at the last update
 
