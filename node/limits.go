@@ -9,10 +9,10 @@ import (
 	"muster/node/frameworks/kubernetes/clusters"
 	"muster/node/frameworks/variables"
 	"muster/node/limits"
+	"muster/node/migrate"
 	"muster/node/monitoring/webhook"
 	"muster/node/problems"
 	"muster/node/users/sso"
-	"muster/node/versions"
 	"muster/node/volumes/csi"
 	"muster/offers/acl"
 	"muster/offers/core/cluster"
@@ -29,8 +29,7 @@ func (n *Node) diskSize() (int64, error) {
 }
 
 func (n *Node) variableQuota() variables.Quota {
-	isCIUser := func(name string) bool { return n.sso.IsCIUser(name) } // n.sso may be assembled later
-	owners := variables.NewOwners(n.terms, n.acls, n.hasDefault(versions.GroupVariables), isCIUser)
+	owners := variables.NewOwners(n.terms, n.acls, migrate.VariablesStayWithUsers)
 	return variables.Quota{Limits: n.limits, Owners: owners}
 }
 

@@ -19,6 +19,7 @@ type stateStep struct {
 // stateSteps run in order, and each sees the result of the earlier ones. Each is committed atomically.
 var stateSteps = []stateStep{
 	{"upgrade plan", moveUpgradePlan},
+	{"variable owners", recordVariableOwners},
 }
 
 // formatStep comes before all others, so that a release that would misread their results can no longer vote.

@@ -23,7 +23,7 @@ func New(terms *feature.Terms, callers *auth.Authenticator, quota Quota) feature
 					if err != nil {
 						return err
 					}
-					owner, err := quota.Owners.of(principal)
+					owner, err := quota.Owners.of(r.Context(), principal)
 					if err != nil {
 						return err
 					}

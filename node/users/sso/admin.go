@@ -59,12 +59,6 @@ func (f *Feature) listCredentials() (list []users.Credential) {
 	return list
 }
 
-// IsCIUser reports whether a user belongs to a provider for CI. It returns false if the provider cannot be read.
-func (f *Feature) IsCIUser(name string) bool {
-	p, err := f.find(users.ProviderOf(name))
-	return err == nil && p.CI
-}
-
 // withoutRemoved omits a provider or rule from the review of its own removal, during which it was still stored.
 func withoutRemoved(r users.Review, id string) users.Review {
 	r.Kept = slices.DeleteFunc(r.Kept, func(c users.Credential) bool {

@@ -97,17 +97,3 @@ func TestDenialOffersNoEmptyListOfGroups(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
-
-func TestOnlyUsersOfProvidersForCIAreCIUsers(t *testing.T) {
-	r := newLeader(t)
-	must(t, r.feature.providers.Update(t.Context(), func(tx *feature.Tx[Provider]) error {
-		tx.Put("ci", Provider{Name: "ci", Settings: Settings{CI: true}})
-		tx.Put("corp", Provider{Name: "corp"})
-		return nil
-	}))
-	for name, want := range map[string]bool{"ci+shop": true, "corp+shop": false, "corp+ci+x": false, "gone+x": false} {
-		if got := r.feature.IsCIUser(name); got != want {
-			t.Errorf("%s: got %v, want %v", name, got, want)
-		}
-	}
-}
