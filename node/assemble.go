@@ -267,7 +267,7 @@ func (n *Node) assembleApplications() (err error) {
 		Definitions:  func(ctx context.Context) (map[string]*definition.App, error) { return n.services.Definitions(ctx) },
 	})
 	if n.services, err = builtin.New(builtin.Config{
-		SharesByGroup: n.hasDefault(versions.GroupShares), Shares: n.master.Shares,
+		Shares:             n.master.Shares,
 		KubernetesBaseline: n.hasDefault(versions.KubernetesBaseline),
 		HasDefault:         n.version.Has,
 		AwaitedNodes:       n.rewinds.AwaitedNodes,

@@ -19,6 +19,8 @@ type stateStep struct {
 // stateSteps run in order, and each sees the result of the earlier ones. Each is committed atomically.
 var stateSteps = []stateStep{
 	{"upgrade plan", moveUpgradePlan},
+	{"job records", completeJobRecords},
+	{"job chains", listPendingSuccesses},
 	{"variable owners", recordVariableOwners},
 }
 

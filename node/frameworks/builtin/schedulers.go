@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"muster/consensus"
 	"muster/node/api"
 	"muster/node/api/masterapi"
 	"muster/node/apitypes"
@@ -56,8 +55,7 @@ type Config struct {
 	Secured  func() bool
 	Limits   limits.Checker
 
-	SharesByGroup func() bool                          // see versions.GroupShares
-	Shares        func() (allocator.Competitors, bool) // false if the master has not responded
+	Shares func() (allocator.Competitors, bool) // false if the master has not responded
 
 	KubernetesBaseline func() bool // see versions.KubernetesBaseline
 
@@ -100,7 +98,6 @@ type Config struct {
 
 // Quorum is the part of consensus.Quorum that the schedulers use. They write only through a feature.Term.
 type Quorum interface {
-	Status() consensus.Status
 	UpgradeFinished() bool
 	TransferLeadership(context.Context) error
 }
@@ -156,14 +153,13 @@ func New(cfg Config) (b *Schedulers, err error) {
 		return nil, err
 	}
 	b.Groups = groups.New(groups.Config{
-		SharesByGroup: cfg.SharesByGroup, Shares: cfg.Shares, Demand: b.demand, Hostname: b.hostname,
-		GroupTurns: func() bool { return cfg.HasDefault(versions.GroupTurns) },
-		Terms:      cfg.Terms, Client: cfg.Client, ACLs: cfg.ACLs, Secured: cfg.Secured, Log: cfg.Log,
+		Shares: cfg.Shares, Demand: b.demand, Hostname: b.hostname,
+		Terms: cfg.Terms, Client: cfg.Client, ACLs: cfg.ACLs, Secured: cfg.Secured, Log: cfg.Log,
 		HasLeader:  func() bool { return cfg.Peers.Leadership().Leader != "" },
 		Schedulers: []string{services.Store, jobs.Store, tenant.Master}, RequireBridge: b.requireBridge,
 	})
 	b.Services = newRunner(b, services.Store, newServiceScheduler, b.publishServiceEvents)
-	b.Jobs = newRunner(b, jobs.Store, b.newJobScheduler, b.jobEventReporter())
+	b.Jobs = newRunner(b, jobs.Store, jobs.New, b.jobEventReporter())
 	b.groupVolumes.OnJobs, b.groupVolumes.OnHomes = b.Services.Wake, b.Jobs.Wake
 	b.groupVolumes.Mutex = &sync.Mutex{}
 	b.Mover = b.newMover()
@@ -238,7 +234,6 @@ func (b *Schedulers) Routes() []feature.Route {
 		Leader: b.cfg.Settings.MasterAddress(), ACLs: b.cfg.ACLs, Services: b.serviceWorkloads, HasTenants: b.hasTenants,
 		Holders:     b.holdersFor,
 		CheckLimits: b.checkJobLimits,
-		StopsWaits:  func() bool { return b.cfg.HasDefault(versions.UnplaceableRuns) },
 	})
 	return slices.Concat(own, b.Marathon.Routes(), ofJobs, b.Kubernetes.Routes(), b.Groups.Routes())
 }

@@ -27,9 +27,6 @@ func (b *Schedulers) AuthorizeVolumeChange(ctx context.Context, c placement.Volu
 	}
 	request := feature.Request{Method: http.MethodGet, Path: volumeAccessPath + "?" + query.Encode()}
 	_, err := b.cfg.Client.Send(ctx, request, nil)
-	if err != nil && feature.Status(err) == http.StatusNotFound {
-		return nil // a leader of an earlier release protects no volumes
-	}
 	return err
 }
 

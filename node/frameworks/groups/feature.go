@@ -24,11 +24,9 @@ type Config struct {
 	Schedulers []string // the schedulers that share the quotas
 	Log        *slog.Logger
 
-	SharesByGroup func() bool                          // see versions.GroupShares
-	GroupTurns    func() bool                          // see versions.GroupTurns [no]
-	Shares        func() (allocator.Competitors, bool) // false if the master has not responded
-	Demand        func(context.Context) ([]placement.Demand, error)
-	Hostname      func(agent string) string
+	Shares   func() (allocator.Competitors, bool) // false if the master has not responded
+	Demand   func(context.Context) ([]placement.Demand, error)
+	Hostname func(agent string) string
 
 	// RequireBridge returns an error if a service or job of a group uses another network than the bridge.
 	RequireBridge func(ctx context.Context, group string) error
@@ -82,8 +80,8 @@ func (f *Feature) Directory() tenant.Directory {
 	read := f.directory
 	f.mu.Unlock()
 	d := read()
-	d.Secured, d.SharesByGroup = f.cfg.Secured(), f.cfg.SharesByGroup()
-	d.GroupTurns = f.cfg.GroupTurns != nil && f.cfg.GroupTurns()
+	d.Secured = f.cfg.Secured()
+	d.SharesByGroup, d.GroupTurns = true, true
 	return d
 }
 

@@ -25,8 +25,8 @@ func (f *Feature) serveAllowances(*http.Request) (any, error) {
 	return out, nil
 }
 
-// FetchDirectory returns the tenants and their allowances on any node. If the leader is unavailable or predates group
-// settings, it uses the directory that this node has stored.
+// FetchDirectory returns the tenants and their allowances on any node. If the leader is unavailable, it uses
+// the directory that this node has stored.
 func (f *Feature) FetchDirectory(ctx context.Context, stored tenant.Directory) tenant.Directory {
 	d := stored
 	if f.cfg.HasLeader() {

@@ -41,7 +41,7 @@ func (f *Feature) serveList(r *http.Request) (any, error) {
 			list = append(list, f.statusOf(all[id]))
 		}
 	}
-	if r.URL.Query().Get("shares") == "true" && f.cfg.SharesByGroup() {
+	if r.URL.Query().Get("shares") == "true" {
 		return f.withShares(r.Context(), list, visible)
 	}
 	return list, nil
@@ -57,10 +57,6 @@ func (f *Feature) servePut(r *http.Request) (any, error) {
 		return nil, feature.WithDefaultStatus(err, http.StatusBadRequest)
 	}
 	auditSettings(r, s)
-	if s.ShareWeight() != 1 && !f.cfg.SharesByGroup() {
-		return nil, feature.Errorf(http.StatusConflict, "weight: got %v, but this cluster still shares by resource role: "+
-			"preview the change with `muster upgrade finish --adopt-defaults --dry-run`", s.ShareWeight())
-	}
 	if s.LimitsEgress() && !f.Directory().Settings[s.ID].LimitsEgress() {
 		if err := f.cfg.RequireBridge(r.Context(), s.ID); err != nil {
 			return nil, err

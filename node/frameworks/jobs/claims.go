@@ -69,9 +69,6 @@ func (s *Scheduler) claimAgents(r *run, batch *placement.Batch, c *claims) {
 		c.drained = s.afterRuns(r, batch, r.sharesRole)
 	}
 	drained, a, count := c.drained, r.template.app, r.tasksAtOnce(s.now)
-	if r.spec().StartTogether && r.hasActiveTasks() {
-		drained = s.afterRuns(r, batch, func(other *run) bool { return other != r && r.sharesRole(other) })
-	}
 	var plan placement.Plan
 	if drained.Covers(a, count) { // otherwise the run exceeds the quota or the cluster
 		plan = s.includeUnoffered(r, drained, c).Plan(s.newRequest(r, c), count)

@@ -6,8 +6,8 @@ import (
 	"muster/offers/extension/tasklabel"
 )
 
-// defaultsToBatch reports whether versions.BatchJobs applies to the job. It does not apply to the jobs of a Compose
-// project, which run like the project's other containers.
+// defaultsToBatch reports whether the job's tasks are in the batch class although it names none. The jobs of a Compose
+// project run like the project's other containers.
 func (j *Job) defaultsToBatch() bool {
 	return j.Run.CPUClass == "" && !j.Run.Revocable && j.Labels[composelabel.Service] == ""
 }
@@ -17,7 +17,7 @@ func (s *Scheduler) EffectiveTemplates() map[string]*definition.App {
 	all := map[string]*definition.App{}
 	for id, templates := range s.Templates(false) {
 		a := templates[0]
-		if s.policy.BatchJobs() && s.jobs[id].template.def.defaultsToBatch() {
+		if s.jobs[id].template.def.defaultsToBatch() {
 			a = new(*a)
 			a.CPUClass = tasklabel.BatchClass
 		}

@@ -12,19 +12,16 @@ import (
 func TestJobsAreBatchByDefault(t *testing.T) {
 	inCompose := strings.Replace(jobJSON("a", `"count":1`), "{", `{"labels":{"`+composelabel.Service+`":"a"},`, 1)
 	for _, c := range []struct {
-		job        string
-		hasDefault bool
-		want       string
+		job  string
+		want string
 	}{
-		{jobJSON("a", `"count":1`), true, "batch"},
-		{jobJSON("a", `"count":1`), false, ""},
-		{jobJSON("a", `"cpuClass":"service"`), true, "service"},
-		{jobJSON("a", `"cpuClass":"batch"`), false, "batch"},
-		{jobJSON("a", `"revocable":true`), true, ""},
-		{inCompose, true, ""},
+		{jobJSON("a", `"count":1`), "batch"},
+		{jobJSON("a", `"cpuClass":"service"`), "service"},
+		{jobJSON("a", `"cpuClass":"batch"`), "batch"},
+		{jobJSON("a", `"revocable":true`), ""},
+		{inCompose, ""},
 	} {
 		w := newWorld(t, c.job)
-		w.cluster.BatchJobs = func() bool { return c.hasDefault }
 		w.start("a")
 		w.settle()
 		w.offerRevocable()

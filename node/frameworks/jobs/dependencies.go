@@ -2,7 +2,6 @@ package jobs
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 )
 
@@ -58,40 +57,6 @@ func (s *Scheduler) unlinkDependencies(def *Job) {
 			delete(s.dependents, d.ID)
 		}
 	}
-}
-
-// triggerDependents is called when a job has succeeded in a cluster without the default versions.RelatedTasks. It
-// creates runs of the jobs that were waiting for that job.
-func (s *Scheduler) triggerDependents(parent *job) {
-	ready := map[string]bool{}
-	for id := range s.dependents[parent.ID] {
-		if s.dependenciesMet(s.jobs[id]) {
-			ready[id] = true
-		}
-	}
-	for _, id := range slices.Sorted(maps.Keys(ready)) {
-		if j := s.jobs[id]; !s.awaitsOtherBranch(j, parent, ready, nil) {
-			r := s.createRun(j, s.now)
-			for _, d := range j.Dependencies {
-				r.After = append(r.After, s.jobs[d.ID].history.Last().ref())
-			}
-		}
-	}
-}
-
-// dependenciesMet reports whether job j may start. Each dependency of j must have no active run. In addition, the
-// dependency's last run must have succeeded, and must have finished after j's last run was created.
-func (s *Scheduler) dependenciesMet(j *job) bool {
-	for _, d := range j.Dependencies {
-		parent := s.jobs[d.ID]
-		if parent == nil || len(parent.active) > 0 {
-			return false
-		}
-		if last := parent.history.Last(); last == nil || last.Result != Success || last.Order <= j.clock.Order {
-			return false
-		}
-	}
-	return true
 }
 
 // awaitsOtherBranch reports whether job j must wait for another branch of a diamond-shaped dependency graph. After one

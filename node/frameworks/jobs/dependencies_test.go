@@ -42,12 +42,9 @@ func TestInvalidDependenciesAreRejected(t *testing.T) {
 }
 
 func TestJoinWaitsForTheCurrentRoundAfterAFailure(t *testing.T) {
-	direct, deep := []string{"slow"}, []string{"first", "second", "slow"}
-	for name, branch := range map[string][]string{"direct": direct, "deep": deep, "new direct": direct, "new deep": deep} {
+	for name, branch := range map[string][]string{"direct": {"slow"}, "deep": {"first", "second", "slow"}} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, jobJSON("parent", ""), dependent("quick", "parent"))
-			w.cluster.RelatedTasks = func() bool { return strings.HasPrefix(name, "new") }
-			w.failOver()
 			previous := "parent"
 			for _, id := range branch {
 				w.create(dependent(id, previous))

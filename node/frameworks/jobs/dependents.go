@@ -176,7 +176,7 @@ func (s *Scheduler) matchRuns(j *job, r *Run, pending []*Run) (m match, complete
 			continue
 		}
 		candidates := pending
-		// A run is not in the pending list if it has succeeded before the dependency or the default was added.
+		// A run is not in the pending list if it has succeeded before the dependency was added.
 		if last := parent.history.Last(); last != nil && last.Result == Success && last.Order > j.clock.Order {
 			candidates = append(slices.Clip(pending), last)
 		}

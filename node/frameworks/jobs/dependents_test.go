@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"muster/offers/registry/gate"
 	"muster/offers/tenant"
 )
 
@@ -59,7 +58,7 @@ func (w *world) expectDays(id string, want ...string) {
 }
 
 func TestEachSuccessStartsTheDependentsWithItsParameters(t *testing.T) {
-	w := newRelatedWorld(t, daily("a", ""), daily("b", "", "a"), dependent("plain", "a"))
+	w := newWorld(t, daily("a", ""), daily("b", "", "a"), dependent("plain", "a"))
 	for _, day := range []string{"1", "2", "2"} {
 		w.startDay("a", day)
 	}
@@ -73,7 +72,7 @@ func TestEachSuccessStartsTheDependentsWithItsParameters(t *testing.T) {
 }
 
 func TestJoinMatchesRunsByTheirParameters(t *testing.T) {
-	w := newRelatedWorld(t, daily("a", ""), daily("b", "", "a"), daily("c", "", "a"), daily("join", "", "b", "c"))
+	w := newWorld(t, daily("a", ""), daily("b", "", "a"), daily("c", "", "a"), daily("join", "", "b", "c"))
 	for _, day := range []string{"1", "2"} {
 		w.startDay("a", day)
 		w.finishDay("a", day)
@@ -94,19 +93,18 @@ func TestJoinMatchesRunsByTheirParameters(t *testing.T) {
 	w.expectDays("join", "1", "2")
 }
 
-func TestJoinCountsASuccessFromBeforeTheDefault(t *testing.T) {
-	w := newWorld(t, daily("a", ""), daily("b", ""), daily("join", "", "a", "b"))
+func TestJoinCountsASuccessFromBeforeTheDependencyWasAdded(t *testing.T) {
+	w := newWorld(t, daily("a", ""), daily("b", ""))
 	w.startDay("a", "1")
 	w.finishDay("a", "1")
-	w.cluster.RelatedTasks = func() bool { return true }
-	w.failOver()
+	w.create(daily("join", "", "a", "b"))
 	w.startDay("b", "1")
 	w.finishDay("b", "1")
 	w.expectDays("join", "1")
 }
 
 func TestHistoryKeepsTheRunsThatDependentsNeed(t *testing.T) {
-	w := newRelatedWorld(t, daily("a", ""), daily("b", "", "a"))
+	w := newWorld(t, daily("a", ""), daily("b", "", "a"))
 	var days []string
 	for n := range historyLimit + 2 {
 		days = append(days, fmt.Sprintf("%03d", n))
@@ -123,7 +121,7 @@ func TestHistoryKeepsTheRunsThatDependentsNeed(t *testing.T) {
 }
 
 func TestInputsListEveryItemAlsoAfterRetries(t *testing.T) {
-	w := newRelatedWorld(t, daily("a", `,"count":2`), daily("b", "", "a"))
+	w := newWorld(t, daily("a", `,"count":2`), daily("b", "", "a"))
 	if _, err := w.s.Start(w.now, "b", nil); err == nil {
 		t.Error("b has started without a run of a")
 	}
@@ -153,18 +151,8 @@ func TestInputsListEveryItemAlsoAfterRetries(t *testing.T) {
 	expectInputs()
 }
 
-func TestResultsNeedANodeThatFetchesThem(t *testing.T) {
-	w := newRelatedWorld(t, daily("a", ""), daily("b", "", "a"))
-	w.cluster.AgentFormat = func(string) gate.Format { return gate.V5 }
-	w.failOver()
-	w.start("a")
-	if w.end("a", finished); !strings.Contains(w.view("b").Runs[0].Message, "upgrade it") {
-		t.Errorf("got %+v, want a run that waits for an upgrade", w.view("b").Runs)
-	}
-}
-
 func TestResultsAndParametersStayInTheirGroup(t *testing.T) {
-	w := newRelatedWorld(t)
+	w := newWorld(t)
 	w.cluster.Tenants = func() tenant.Directory { return tenant.Directory{Tenants: []string{"/etl", "/lab"}} }
 	w.failOver()
 	const image = `,"docker":{"image":"box"}`
@@ -190,7 +178,7 @@ func TestResultsAndParametersStayInTheirGroup(t *testing.T) {
 
 func TestResultsAreDeniedOnceTheReaderIsInAnotherGroup(t *testing.T) {
 	const image = `,"docker":{"image":"box"}`
-	w := newRelatedWorld(t, daily("lab.a", image), daily("etl.b", image, "lab.a"))
+	w := newWorld(t, daily("lab.a", image), daily("etl.b", image, "lab.a"))
 	w.start("lab.a")
 	w.finishDay("lab.a", "today")
 	task := w.view("etl.b").Runs[0].Tasks[0].ID
@@ -204,7 +192,7 @@ func TestResultsAreDeniedOnceTheReaderIsInAnotherGroup(t *testing.T) {
 }
 
 func TestParametersPassThroughAJobThatDoesNotDeclareThem(t *testing.T) {
-	w := newRelatedWorld(t, daily("a", ""), dependent("middle", "a"), daily("join", "", "a", "middle"))
+	w := newWorld(t, daily("a", ""), dependent("middle", "a"), daily("join", "", "a", "middle"))
 	for _, day := range []string{"1", "2"} {
 		w.startDay("a", day)
 		w.finishDay("a", day)
@@ -226,7 +214,7 @@ func TestParametersPassThroughAJobThatDoesNotDeclareThem(t *testing.T) {
 }
 
 func TestGroupCannotPassAParameterThroughAnAdminsJob(t *testing.T) {
-	w := newRelatedWorld(t)
+	w := newWorld(t)
 	w.cluster.Tenants = func() tenant.Directory { return tenant.Directory{Tenants: []string{"/lab"}} }
 	w.failOver()
 	w.create(daily("lab.a", `,"docker":{"image":"box"}`))
@@ -241,7 +229,7 @@ func TestGroupCannotPassAParameterThroughAnAdminsJob(t *testing.T) {
 }
 
 func TestOnlyTheFirstOfTasksThatStartTogetherMustHaveResults(t *testing.T) {
-	w := newRelatedWorld(t, daily("a", `,"count":2,"startTogether":true`), daily("b", "", "a"))
+	w := newWorld(t, daily("a", `,"count":2,"startTogether":true`), daily("b", "", "a"))
 	w.s.jobs["a"].history.Runs = []*Run{{ID: "1", Job: "a", Result: Success, Tasks: []Task{{Status: Success}, {Number: 1, Status: Success}}}}
 	w.start("b")
 	if in, err := w.s.Inputs(w.view("b").Runs[0].Tasks[0].ID); err != nil || in.Items[0].Optional || !in.Items[1].Optional {
@@ -252,7 +240,7 @@ func TestOnlyTheFirstOfTasksThatStartTogetherMustHaveResults(t *testing.T) {
 func TestSharingAGroupVolumeWithADependencyGetsAWarning(t *testing.T) {
 	const volume = `"volumes":[{"containerPath":"/data","groupVolume":"work","mode":"RW"}],"docker":{"image":"box"}`
 	const pinned = `,"placement":{"constraints":[{"attribute":"hostname","operator":"IS","value":"a"}]}`
-	w := newRelatedWorld(t, jobJSON("lab.a", volume))
+	w := newWorld(t, jobJSON("lab.a", volume))
 	for fields, want := range map[string]bool{volume: true, volume + pinned: false, withDay: false} {
 		j, _ := w.parse(jobJSON("lab.b", fields+` / "dependencies":[{"id":"lab.a"}]`))
 		if got := w.s.SharedVolumeWarning(j); (got != "") != want {

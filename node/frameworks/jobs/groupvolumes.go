@@ -8,7 +8,6 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/offers/extension/composelabel"
-	"muster/offers/registry/gate"
 	"muster/offers/tenant"
 )
 
@@ -92,9 +91,7 @@ func (s *Scheduler) followVolumes(r *run, request *placement.Request) {
 		return
 	}
 	homes, loaded := s.policy.GroupVolumes.Homes(groupOf(r.Job))
-	if s.policy.SupportsFormat(gate.V6) {
-		request.App = request.App.FollowingVolumes(homes.Locates(r.template.mounts))
-	}
+	request.App = request.App.FollowingVolumes(homes.Locates(r.template.mounts))
 	exclude := request.Exclude
 	user := placement.VolumeUser{App: request.App, Mounts: r.template.mounts, IsJob: true}
 	loaded = loaded && !s.awaitsTracking(r.Job, homes)
@@ -122,9 +119,10 @@ func (s *Scheduler) awaitsTracking(id string, homes placement.VolumeHomes) bool 
 	})
 }
 
-// withoutComposePin returns a definition without the constraint that `muster compose` adds for earlier releases.
+// withoutComposePin returns a definition without the constraint that `muster compose` adds. See
+// definition.App.FollowingVolumes.
 func (s *Scheduler) withoutComposePin(def *Job) *Job {
-	if def.Run.Placement == nil || def.Labels[composelabel.Follows] != "" || !s.policy.SupportsFormat(gate.V6) {
+	if def.Run.Placement == nil || def.Labels[composelabel.Follows] != "" {
 		return def
 	}
 	pinned := &definition.App{Labels: def.Labels, Container: &definition.Container{Volumes: def.Run.Volumes}}

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"muster/node/frameworks/definition"
-	"muster/offers/registry/gate"
 	"muster/offers/tenant"
 )
 
@@ -154,20 +153,4 @@ func (s *Scheduler) Inputs(task string) (Inputs, error) {
 		}
 	}
 	return all, nil
-}
-
-// excludeAgentsWithoutInputs extends an exclusion, which may be nil. An earlier release ignores InputsLabel.
-func (s *Scheduler) excludeAgentsWithoutInputs(r *run, exclude func(agent string) string) func(agent string) string {
-	if !r.template.def.readsResults() {
-		return exclude
-	}
-	return func(agent string) string {
-		switch {
-		case !s.policy.AgentSupports(agent, gate.V6):
-			return "its version of muster cannot fetch the results of dependencies: upgrade it"
-		case exclude != nil:
-			return exclude(agent)
-		}
-		return ""
-	}
 }

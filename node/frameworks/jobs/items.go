@@ -1,7 +1,6 @@
 package jobs
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -31,7 +30,7 @@ type Items struct {
 
 func (r *run) items() Items {
 	items := Items{
-		Total: cmp.Or(r.Count, len(r.tasks.slots)), Succeeded: r.tasks.count(slotSucceeded),
+		Total: r.Count, Succeeded: r.tasks.count(slotSucceeded),
 		Running: r.tasks.count(slotActive), Failed: []int{}, Retrying: []int{},
 	}
 	for _, number := range slices.Sorted(r.tasks.numbers(slotAnyFailed | slotAnyLost)) {
@@ -61,11 +60,10 @@ func (r *run) unfinishedItems(items Items) (numbers []int) {
 }
 
 // toleratedFailures returns how many items of a run may fail before the others are stopped.
-func (s *Scheduler) toleratedFailures(r *run) int {
+func (r *run) toleratedFailures() int {
 	spec := r.spec()
-	independent := spec.count() > 1 && !spec.StartTogether && s.policy.CompleteSweeps()
-	hasAttempts := spec.Restart.Attempts > 0 && !spec.StartTogether
-	if spec.MaxFailed == nil && (independent || hasAttempts) {
+	independent := !spec.StartTogether && (spec.count() > 1 || spec.Restart.Attempts > 0)
+	if spec.MaxFailed == nil && independent {
 		return spec.count()
 	}
 	return spec.maxFailed()
@@ -90,7 +88,7 @@ func (r *run) missingTasks(now time.Time) int {
 	switch spec := r.spec(); {
 	case spec.StartTogether && r.tasks.count(slotDelayed) > 0:
 		return 0
-	case r.restartsTogether:
+	case spec.StartTogether:
 		return r.tasksOfNextAttempt(missing)
 	case spec.Parallelism > 0:
 		return max(0, min(r.tasks.count(missing), spec.Parallelism-len(r.tasks.active)))

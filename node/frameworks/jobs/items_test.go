@@ -1,7 +1,6 @@
 package jobs
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,8 +8,6 @@ import (
 	"time"
 
 	"muster/offers/mesos"
-	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // itemOf returns the number of a launched task.
@@ -61,7 +58,7 @@ func TestBadItemsDelayOnlyThemselves(t *testing.T) {
 }
 
 func TestRunStopsAfterTooManyFailedItems(t *testing.T) {
-	for fields, want := range map[string]int{``: 1, `,"maxFailed":2`: 3, `,"restart":{"attempts":1}`: 10} {
+	for fields, want := range map[string]int{``: 10, `,"maxFailed":0`: 1, `,"maxFailed":2`: 3, `,"restart":{"attempts":1}`: 10} {
 		w := newWorld(t, jobJSON("a", `"count":10,"parallelism":1`+fields))
 		w.start("a")
 		w.work(func(int) bool { return true })
@@ -137,18 +134,6 @@ func TestItemFieldsAreValidated(t *testing.T) {
 	}
 }
 
-func TestItemFieldsNeedAnUpgradedQuorum(t *testing.T) {
-	w := newWorld(t)
-	w.cluster.QuorumFormat = func() gate.Format { return gate.V4 }
-	w.failOver()
-	for _, fields := range []string{`"count":1001`, `"parallelism":1`, `"maxFailed":0`, `"restart":{"attempts":1}`} {
-		j, _ := w.parse(jobJSON("a", fields))
-		if err := w.s.Create(w.now, j); !errors.Is(err, registry.ErrTooNew) {
-			t.Errorf("%s: got %v", fields, err)
-		}
-	}
-}
-
 func TestConstrainedRunsShareAQueue(t *testing.T) {
 	w := newWorld(t, jobJSON("a", `"count":2,"placement":{"constraints":[{"attribute":"hostname","operator":"UNIQUE"}]}`))
 	w.agents = nil
@@ -189,19 +174,16 @@ func TestLostItemStaysFailedWhileItsReturnedTaskIsKilled(t *testing.T) {
 	}
 }
 
-func TestFailedItemStopsItsRunOnlyWithMaxFailedOrOlderDefaults(t *testing.T) {
+func TestFailedItemStopsItsRunOnlyWithMaxFailed(t *testing.T) {
 	for _, c := range []struct {
 		fields     string
-		hasDefault bool
 		succeeded  int
 		unfinished string
 	}{
-		{"", true, 7, ""},
-		{`,"maxFailed":0`, true, 1, "2-7"},
-		{"", false, 1, "2-7"},
+		{"", 7, ""},
+		{`,"maxFailed":0`, 1, "2-7"},
 	} {
 		w := newWorld(t, jobJSON("a", `"count":8,"parallelism":1`+c.fields))
-		w.cluster.CompleteSweeps = func() bool { return c.hasDefault }
 		w.start("a")
 		w.work(func(item int) bool { return item == 1 })
 

@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"muster/node/frameworks/definition"
-	"muster/offers/registry/gate"
 )
 
 // Job is the definition of a job, in Metronome's format. It is never modified, only replaced.
@@ -86,14 +85,6 @@ func (r Spec) maxFailed() int {
 		return 0
 	}
 	return *r.MaxFailed
-}
-
-// RequiredFormat implements gate.Opaque.
-func (r Spec) RequiredFormat() gate.Requirement {
-	if r.Count > maxCountV4 {
-		return gate.Requirement{Format: gate.V5, Field: "count"}
-	}
-	return gate.Requirement{}
 }
 
 // IgnoresCmd reports whether the tasks run Args and ignore Cmd. Metronome requires cmd for a job without an image, but
@@ -238,7 +229,6 @@ const (
 	// maxIDLength keeps task IDs, which have the form JOB_RUN.UUID, within the 255 bytes that Mesos allows.
 	maxIDLength = 255 - len("_") - len(runIDLayout) - runIDLetters - len(".") - 32
 	maxCount    = 10_000
-	maxCountV4  = 1000
 )
 
 var idPattern = regexp.MustCompile(`^[a-z0-9]+(-+[a-z0-9]+)*(\.[a-z0-9]+(-+[a-z0-9]+)*)*$`)
@@ -308,8 +298,7 @@ func (r Spec) checkItems() error {
 	return nil
 }
 
-// checkNew applies the validation rules that earlier releases did not have. The rules apply only to new definitions, so
-// stored jobs that violate them continue to run.
+// checkNew applies the rules that hold only for new definitions. A stored job that violates them continues to run.
 func (r Spec) checkNew() error {
 	switch {
 	case r.Restart.ActiveDeadline < 0:

@@ -8,7 +8,7 @@ import (
 	"muster/offers/tenant"
 )
 
-// groupOf returns the group as which a run competes for offers, or "" if the cluster shares only by role.
+// groupOf returns the group as which a run competes for offers.
 func (s *Scheduler) groupOf(r *run) string {
 	return s.policy.Directory().QueueOf(tenant.PathOfJob(r.Job), r.spec().role())
 }

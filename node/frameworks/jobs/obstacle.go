@@ -24,7 +24,7 @@ func (s *Scheduler) obstacle(r *run) *placement.Obstacle {
 	}
 
 	group, _ := s.policy.QuotaOf(tenant.PathOfJob(r.Job))
-	return placement.QuotaObstacle(group, s.quotaCost(r, tasks))
+	return placement.QuotaObstacle(group, r.quotaCost(tasks))
 }
 
 // explainWait is like waitReason, but prefers the causes that free nodes would not remove. On a busy cluster, the last
@@ -37,7 +37,7 @@ func (s *Scheduler) explainWait(r *run, holders placement.Holders) (string, *pla
 		if nodes := r.template.obstacleCache.AbsentNodes(); nodes != "" {
 			return "waiting for a suitable node: " + nodes, nil
 		}
-		cost := s.quotaCost(r, r.tasksAtOnce(s.now))
+		cost := r.quotaCost(r.tasksAtOnce(s.now))
 		if why := s.policy.QuotaShortage(tenant.PathOfJob(r.Job), cost); why != "" {
 			return "waiting: " + why, nil
 		}

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"muster/offers/mesos"
-	"muster/offers/registry/gate"
 )
 
 func TestRunKeepsItsParametersAcrossFailoverAndUpdate(t *testing.T) {
@@ -24,18 +23,6 @@ func TestRunKeepsItsParametersAcrossFailoverAndUpdate(t *testing.T) {
 		matches := func(v *mesos.Environment_Variable) bool { return v.GetName()+"="+v.GetValue() == want }
 		if !slices.ContainsFunc(env, matches) {
 			t.Errorf("the task lacks %s: %v", want, env)
-		}
-	}
-}
-
-func TestOnlyJobsWithNewFieldsNeedAnUpgradedQuorum(t *testing.T) {
-	for fields, want := range map[string]bool{
-		`"env":{"role":"a"}`: false, `"role":"*"`: false,
-		`"role":"a"`: true, `"priority":-1`: true, `"startTogether":true`: true, `"parameters":{"A":{}}`: true,
-	} {
-		w := newWorld(t, jobJSON("a", fields))
-		if got := gate.QuorumRequirement(w.s.jobs["a"].Job).Format == gate.V3; got != want {
-			t.Errorf("%s: got %t, want %t", fields, got, want)
 		}
 	}
 }

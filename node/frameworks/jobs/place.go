@@ -11,7 +11,6 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/offers/extension/tasklabel"
-	"muster/offers/tenant"
 )
 
 const (
@@ -73,7 +72,7 @@ func (s *Scheduler) placeRuns(batch *placement.Batch, round *owner) {
 		s.waiting.nodes[o.Node.Agent], offered[o.Node.Agent], roles[o.Role] = o.Node, true, true
 	}
 	queues := s.eligibleQueues(batch.Group(), roles, round)
-	claimed, mayDeadlock := &claims{byAgent: map[string]*run{}}, round != nil && s.hasIncompleteRuns()
+	claimed := &claims{byAgent: map[string]*run{}}
 	for heap.Init(&queues); len(queues) > 0; {
 		q := heap.Pop(&queues).(*queue)
 		r := q.first()
@@ -82,7 +81,7 @@ func (s *Scheduler) placeRuns(batch *placement.Batch, round *owner) {
 		}
 		demand, active := s.waiting.owners[q.owner], len(r.tasks.active)
 		complete := s.launchMissingTasks(r, batch, claimed)
-		if len(r.tasks.active) > active && q.group != "" {
+		if len(r.tasks.active) > active {
 			s.waiting.tickets++
 			demand.lastServed = s.waiting.tickets
 			s.endTurn(r)
@@ -111,9 +110,6 @@ func (s *Scheduler) placeRuns(batch *placement.Batch, round *owner) {
 				return
 			}
 			s.claimAgents(r, batch, claimed)
-			if q.together && mayDeadlock {
-				s.updateOutlook(r, batch, claimed)
-			}
 			continue
 		}
 		if s.setWaiting(r, false); q.runs.Len() > 0 {
@@ -179,7 +175,7 @@ func (s *Scheduler) launchMissingTasks(r *run, batch *placement.Batch, claimed *
 			return false
 		}
 		instance := r.newInstance(number, s.driver.UUID(), offer.Node.Agent)
-		if s.policy.BatchJobs() && r.template.def.defaultsToBatch() {
+		if r.template.def.defaultsToBatch() {
 			instance.Labels[tasklabel.CPUClass] = tasklabel.BatchClass
 		}
 		if err := batch.Launch(request, offer, instance); err != nil {
@@ -218,10 +214,8 @@ func (s *Scheduler) newRequest(r *run, claimed *claims) *placement.Request {
 	request := &placement.Request{
 		App: s.withSecrets(r.template), Nodes: s.waiting.nodes, Refusals: map[string]placement.Refusal{},
 		MaxRefusals: 1, HomeRegion: s.policy.HomeRegion,
-		Exclude: s.policy.ExcludeOutdatedForGroup(tenant.PathOfJob(r.Job), claimed.exclusion(r)),
+		Exclude: claimed.exclusion(r), Images: s.imageSupport(r),
 	}
-	request.Images = s.imageSupport(r)
-	request.Exclude = s.excludeAgentsWithoutInputs(r, request.Exclude)
 	s.followVolumes(r, request)
 	if s.now.Before(r.avoidUntil) {
 		request.Since = r.since

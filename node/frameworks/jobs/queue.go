@@ -18,8 +18,7 @@ type waitingRuns struct {
 	nodes     map[string]*placement.Node // all agents that have been offered, by ID
 }
 
-// owner identifies the runs that priorities order: those of one group in one role. The group is "" if the cluster
-// shares only by role.
+// owner identifies the runs that priorities order: those of one group in one role.
 type owner struct{ role, group string }
 
 func compareOwners(a, b owner) int {
@@ -113,7 +112,7 @@ func (s *Scheduler) setWaiting(r *run, waiting bool) {
 	if !waiting {
 		s.dequeue(r)
 		s.releaseQuotaClaim(r)
-		r.avoidUntil, r.claim, r.exchange, r.outlook = time.Time{}, claim{}, exchange{}, outlook{}
+		r.avoidUntil, r.claim, r.exchange = time.Time{}, claim{}, exchange{}
 		return
 	}
 	if r.queue == nil {

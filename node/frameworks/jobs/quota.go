@@ -17,14 +17,17 @@ func quotaKey(j *Job) string {
 	return path.Dir(tenant.PathOfJob(j.ID)) + " " + string(limits)
 }
 
-func (r *run) quotaAccount() tenant.Account {
-	revocable := r.template != nil && r.template.app != nil && r.template.app.Revocable
-	return tenant.Account{Scheduler: Store, Path: tenant.PathOfJob(r.Job), Run: r.ID, Revocable: revocable}
+func (r *run) isRevocable() bool {
+	return r.template != nil && r.template.app != nil && r.template.app.Revocable
 }
 
-// quotaCost returns how much of its group's quota the given number of a run's tasks use.
-func (s *Scheduler) quotaCost(r *run, tasks int) tenant.Amounts {
-	if r.template == nil || s.policy.IsExemptFromQuota(r.template.app) {
+func (r *run) quotaAccount() tenant.Account {
+	return tenant.Account{Scheduler: Store, Path: tenant.PathOfJob(r.Job), Run: r.ID, Revocable: r.isRevocable()}
+}
+
+// quotaCost returns how much of its group's quota the given number of a run's tasks use. Revocable tasks use none.
+func (r *run) quotaCost(tasks int) tenant.Amounts {
+	if r.template == nil || r.isRevocable() {
 		return tenant.Amounts{}
 	}
 	return r.template.cost.Times(tasks)
@@ -34,7 +37,7 @@ func (s *Scheduler) quotaCost(r *run, tasks int) tenant.Amounts {
 func (s *Scheduler) loadUsage() {
 	usage := map[tenant.Account]tenant.Amounts{}
 	for _, r := range s.runs {
-		usage[r.quotaAccount()] = s.quotaCost(r, len(r.tasks.active))
+		usage[r.quotaAccount()] = r.quotaCost(len(r.tasks.active))
 	}
 	s.policy.Ledger.Load(Store, usage)
 }
@@ -42,7 +45,7 @@ func (s *Scheduler) loadUsage() {
 // recordUsage updates the ledger after a run has changed. It refunds charges for tasks that were not launched.
 func (s *Scheduler) recordUsage(r *run) {
 	s.noteVolumeUser(r.Job, r.template)
-	s.policy.Ledger.Set(r.quotaAccount(), s.quotaCost(r, len(r.tasks.active)))
+	s.policy.Ledger.Set(r.quotaAccount(), r.quotaCost(len(r.tasks.active)))
 }
 
 // chargeQuota pays for more tasks of a waiting run. If the group's quota does not allow them, it records the reason.
@@ -51,7 +54,7 @@ func (s *Scheduler) recordUsage(r *run) {
 func (s *Scheduler) chargeQuota(r *run, tasks int, ahead *run) bool {
 	account := r.quotaAccount()
 	group, _ := s.policy.QuotaOf(account.Path)
-	cost := s.quotaCost(r, tasks)
+	cost := r.quotaCost(tasks)
 
 	err := s.checkQuotaRemains(group, cost, ahead)
 	if err == nil {

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"muster/offers/mesos"
-	"muster/offers/registry/gate"
 	"muster/offers/tenant"
 )
 
@@ -67,19 +66,5 @@ func TestStoredRunsCountAgainstQuotaBeforeFirstEvent(t *testing.T) {
 	w.load()
 	if used := w.policy.Ledger.Used("/shop").ByName()["cpus"]; used != 1 {
 		t.Errorf("got %v CPUs in use, want 1", used)
-	}
-}
-
-func TestEgressRulesAvoidAgentsOfEarlierReleases(t *testing.T) {
-	w := newWorld(t, jobJSON("shop.a", ""), jobJSON("bank.a", ""))
-	directory := tenant.NewDirectory(tenant.Groups{"/shop": {ID: "/shop", Egress: []string{"none"}}}, nil)
-	w.cluster.Tenants = func() tenant.Directory { return directory }
-	w.cluster.AgentFormat = func(string) gate.Format { return gate.V4 }
-	w.failOver()
-	w.start("shop.a")
-	w.start("bank.a")
-	w.settle()
-	if message := w.view("shop.a").Runs[0].Message; len(w.launched) != 1 || !strings.Contains(message, "lacks egress rules") {
-		t.Errorf("got %d launches and the message %q", len(w.launched), message)
 	}
 }

@@ -23,19 +23,17 @@ func (w *world) offerRevocable() {
 }
 
 func TestGroupAtItsQuotaRunsRevocableJobs(t *testing.T) {
-	for adopted, want := range map[bool]int{true: 2, false: 0} {
-		w := newWorld(t, jobJSON("shop.a", `"revocable":true,"count":2`))
-		directory := tenant.NewDirectory(tenant.Groups{"/shop": {ID: "/shop", Quota: tenant.Quota{"cpus": 1}}}, nil)
-		w.cluster.Tenants = func() tenant.Directory { return directory }
-		w.policy.Ledger, w.cluster.RevocableWork = tenant.NewLedger(new(sync.Mutex), Store), func() bool { return adopted }
-		w.policy.Ledger.Set(tenant.Account{Path: "/shop/web"}, tenant.NewAmounts(1, 0, 0, 0))
-		w.failOver()
-		w.start("shop.a")
-		w.settle()
-		w.offerRevocable()
-		if used := w.policy.Ledger.Used("/shop").ByName()["cpus"]; len(w.launched) != want || used != 1 {
-			t.Errorf("adopted = %v: got %d launches and %v CPUs in use, want %d and 1", adopted, len(w.launched), used, want)
-		}
+	w := newWorld(t, jobJSON("shop.a", `"revocable":true,"count":2`))
+	directory := tenant.NewDirectory(tenant.Groups{"/shop": {ID: "/shop", Quota: tenant.Quota{"cpus": 1}}}, nil)
+	w.cluster.Tenants = func() tenant.Directory { return directory }
+	w.policy.Ledger = tenant.NewLedger(new(sync.Mutex), Store)
+	w.policy.Ledger.Set(tenant.Account{Path: "/shop/web"}, tenant.NewAmounts(1, 0, 0, 0))
+	w.failOver()
+	w.start("shop.a")
+	w.settle()
+	w.offerRevocable()
+	if used := w.policy.Ledger.Used("/shop").ByName()["cpus"]; len(w.launched) != 2 || used != 1 {
+		t.Errorf("got %d launches and %v CPUs in use, want 2 and 1", len(w.launched), used)
 	}
 }
 

@@ -87,6 +87,4 @@ func (s *Scheduler) finishRound() {
 		return
 	}
 	*r = rounds{owner: r.owner, until: s.now.Add(roundPause)}
-	s.breakDeadlock()
-	s.advanceDirtyRuns()
 }

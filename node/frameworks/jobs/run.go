@@ -28,7 +28,7 @@ type Run struct {
 	Created   time.Time `json:"created"`
 	Completed time.Time `json:"completed,omitzero"`
 	Tasks     []Task    `json:"tasks"`             // in launch order; old attempts are trimmed
-	Count     int       `json:"count,omitempty"`   // of items; 0 if an earlier release has stored the run
+	Count     int       `json:"count,omitempty"`   // of items
 	RetryOf   string    `json:"retryOf,omitempty"` // the ID of the run whose items this one repeats
 	Items     Items     `json:"-"`
 
@@ -87,14 +87,11 @@ type run struct {
 	timer    *timers.Timer
 	fatal    slotState // the last result of classifySlots
 
-	restartsTogether bool // set by advanceActiveRun; see together.go
-
 	queue      *queue // the queue that the run waits in, or nil
 	position   *list.Element
 	claim      claim
 	quotaClaim quotaClaim
 	exchange   exchange
-	outlook    outlook
 	ticket     int64     // the run's position among all waiting runs
 	since      time.Time // when the run began to wait
 	avoidUntil time.Time // until this time, the run avoids agents on which the job has failed
@@ -178,8 +175,7 @@ func (s *Scheduler) advanceRun(r *run) {
 }
 
 func (s *Scheduler) advanceActiveRun(r *run) {
-	// An active run can have Stopped set if an earlier release stored it that way, or if its job has been deleted.
-	if r.Stopped {
+	if r.Stopped { // for example, a run that was loaded without its job
 		s.abortRun(r, "stopped")
 		return
 	}
@@ -189,13 +185,12 @@ func (s *Scheduler) advanceActiveRun(r *run) {
 		r.RunUntil = limit
 	}
 	r.tasks.delays.FireDue(s.now)
-	r.restartsTogether = spec.StartTogether && s.policy.RelatedTasks()
 	_, r.fatal = r.classifySlots(s.now)
 	failed, unfinished := r.tasks.count(r.fatal), r.tasks.count(^slotSucceeded)
 	switch needsTasks := r.missingTasks(s.now) > 0; {
 	case unfinished == 0:
 		s.finishRun(r, Success, "")
-	case (failed > s.toleratedFailures(r) || failed == unfinished) && !r.Recovered:
+	case (failed > r.toleratedFailures() || failed == unfinished) && !r.Recovered:
 		reason := r.describeFailures(slices.Sorted(r.tasks.numbers(r.fatal)))
 		if failed < unfinished && !spec.StartTogether {
 			reason += fmt.Sprintf("; the run was stopped because maxFailed is %d", spec.maxFailed())
@@ -271,11 +266,7 @@ func (s *Scheduler) finishRun(r *run, result, reason string) {
 		delete(j.active, r.ID)
 		j.finished[r.ID] = r
 		s.addToHistory(r)
-		if s.policy.RelatedTasks() {
-			s.notifyDependents(r)
-		} else if result == Success {
-			s.triggerDependents(j)
-		}
+		s.notifyDependents(r)
 	}
 }
 
@@ -306,7 +297,7 @@ func (s *Scheduler) cleanUpRun(r *run) {
 // reopenRun reactivates a run that has ended only because its tasks were lost.
 func (s *Scheduler) reopenRun(r *run) {
 	if r.Result != Failed || r.Stopped || r.historyIndex() < 0 || r.tasks.count(slotKilling|slotLostKilling) > 0 ||
-		r.tasks.count(slotAnyFailed) > s.toleratedFailures(r) {
+		r.tasks.count(slotAnyFailed) > r.toleratedFailures() {
 		return
 	}
 	s.retractFailure(r)

@@ -52,8 +52,8 @@ func TestTasksThatFailTogetherLengthenTheBackoffOnce(t *testing.T) {
 	w.expect("a", counts{runs: 1, tasks: 50})
 }
 
-func TestFailedTaskStopsItsSiblings(t *testing.T) {
-	w := newWorld(t, jobJSON("a", `"count":5`))
+func TestFailedTaskStopsItsSiblingsWithMaxFailedZero(t *testing.T) {
+	w := newWorld(t, jobJSON("a", `"count":5,"maxFailed":0`))
 	w.start("a")
 	w.expect("a", counts{runs: 1, tasks: 5})
 	w.report(w.running[0], failed)

@@ -1,7 +1,6 @@
 package jobs
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,8 +12,7 @@ import (
 // runRecord is a run as it is stored.
 type runRecord struct {
 	*Run
-	// Base is true if the run's stored deltas (incremental updates) apply to this record. Earlier releases cannot read
-	// deltas. When such a release stores the run, it drops this field, which marks the deltas as obsolete.
+	// Base is always true. A leader of 0.7.0 applies deltas only to a record that has it.
 	Base bool `json:"base,omitempty"`
 }
 
@@ -39,14 +37,12 @@ type runStorage struct {
 	deltaTasks int // number of task changes in the stored deltas
 }
 
-// EnableDeltas turns on incremental storage. For a run with at least minTasks tasks, the Scheduler then stores only the
-// changed tasks (a delta).
-//
-// Earlier releases ignore deltas and would launch finished tasks again. Take therefore first calls the function
-// supported, which must report whether every node that can become the leader reads deltas.
-func (s *Scheduler) EnableDeltas(minTasks int, supported func() bool) {
-	s.useDelta = func(r *run) bool { return r.tasks.len() >= minTasks && supported() }
-}
+// defaultMinDeltaTasks is the number of tasks from which a run's changes are stored as deltas. A smaller run takes only
+// a few kilobytes.
+const defaultMinDeltaTasks = 32
+
+// SetMinDeltaTasks replaces that number, so that a test can exercise deltas with small runs.
+func (s *Scheduler) SetMinDeltaTasks(n int) { s.minDeltaTasks = n }
 
 // markUnsaved marks a run so that the next call of TakeOutput stores it in full.
 func (s *Scheduler) markUnsaved(r *run) {
@@ -73,7 +69,7 @@ func (s *Scheduler) queueForStorage(r *run) {
 // written instead. This keeps the amortized cost of a change constant, and deltas at most double the stored size.
 func (s *Scheduler) storeRuns() {
 	for _, r := range s.unsaved {
-		if r.hasBase && r.deltaTasks+len(r.changes) < r.tasks.len() && s.useDelta != nil && s.useDelta(r) {
+		if r.hasBase && r.deltaTasks+len(r.changes) < r.tasks.len() && r.tasks.len() >= s.minDeltaTasks {
 			s.storeDelta(r)
 		} else {
 			s.storeWholeRun(r)
@@ -120,9 +116,8 @@ func (s *Scheduler) storeWholeRun(r *run) {
 type storedDeltas map[string]*runDeltas
 
 type runDeltas struct {
-	keys    []string
-	deltas  []delta
-	applied bool
+	keys   []string
+	deltas []delta
 }
 
 // load decodes a stored delta. Deltas must be loaded in the order of their keys.
@@ -144,16 +139,15 @@ func (all storedDeltas) load(path string, value []byte) error {
 
 // decodeRun decodes a run's record and applies its deltas.
 func (all storedDeltas) decodeRun(id string, value []byte) (*Run, error) {
-	record := runRecord{Run: &Run{}}
-	if err := json.Unmarshal(value, &record); err != nil {
+	r := &Run{}
+	if err := json.Unmarshal(value, r); err != nil {
 		return nil, err
 	}
-	record.ID = id
-	if own := all[id]; own != nil && record.Base {
-		record.apply(own.deltas)
-		own.applied = true
+	r.ID = id
+	if own := all[id]; own != nil {
+		r.apply(own.deltas)
 	}
-	return record.Run, checkTaskNumbers(record.Tasks)
+	return r, checkTaskNumbers(r.Tasks)
 }
 
 func checkTaskNumbers(tasks []Task) error {
@@ -187,10 +181,10 @@ func (r *Run) apply(deltas []delta) {
 }
 
 // adoptDeltas records which of the loaded deltas belong to each run, so that they are deleted when the run is next
-// stored. Deltas that were not applied to any run are deleted immediately.
+// stored. The other deltas are deleted immediately.
 func (s *Scheduler) adoptDeltas(all storedDeltas) {
 	for id, own := range all { // writes are sorted later, so the map's order has no effect
-		if r := s.runs[id]; r != nil && own.applied {
+		if r := s.runs[id]; r != nil {
 			r.deltaKeys = own.keys
 			continue
 		}
@@ -221,7 +215,6 @@ func (s *Scheduler) loadPastRun(path string, value []byte, deltas storedDeltas) 
 	if stored.Result == "" || stored.Job != jobID {
 		return errors.New("the stored entry is not a finished run of this job")
 	}
-	stored.Order = cmp.Or(stored.Order, stored.Completed.UnixNano()) // earlier releases did not store Order
 	s.order = max(s.order, stored.Order)
 	stored.Items = (&run{Run: *stored, tasks: newTaskTable(Spec{}, stored.Tasks)}).items()
 	j.history.Runs = append(j.history.Runs, stored)

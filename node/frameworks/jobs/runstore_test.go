@@ -51,38 +51,17 @@ func TestStoredBytesPerUpdateDoNotDependOnCount(t *testing.T) {
 	}
 }
 
-func TestNoDeltasAreStoredWhileAnEarlierReleaseMayLead(t *testing.T) {
-	w := startParallelRun(t, 8)
-	for i, mixed := range []bool{false, true, true} {
-		w.mixedVersions = mixed
-		w.report(w.running[i], finished)
-		if w.applyEffects(); (w.storedDeltas() == 0) != mixed {
-			t.Errorf("update %d: %d deltas are stored, want none if and only if node versions are mixed",
-				i, w.storedDeltas())
+func TestOnlyLargeRunsHaveDeltas(t *testing.T) {
+	for count, want := range map[int]int{defaultMinDeltaTasks - 1: 0, defaultMinDeltaTasks: 1} {
+		w := newWorld(t, jobJSON("a", fmt.Sprintf(`"count":%d`, count)))
+		w.s.SetMinDeltaTasks(defaultMinDeltaTasks)
+		w.start("a")
+		before := w.storedDeltas()
+		w.report(w.running[0], finished)
+		w.applyEffects()
+		if got := w.storedDeltas() - before; got != want {
+			t.Errorf("%d tasks: an update stored %d deltas, want %d", count, got, want)
 		}
-	}
-	w.failOver()
-	w.expect("a", counts{runs: 1, tasks: 5})
-}
-
-func TestDeltasAreDiscardedIfAnEarlierReleaseStoredTheRun(t *testing.T) {
-	w := startParallelRun(t, 8)
-	w.report(w.running[0], unreachable)
-	w.applyEffects()
-	w.report(w.running[1], killed)
-	w.applyEffects()
-	r := *w.view("a").History.Runs[0]
-	r.Tasks[1].Message = "stored by an earlier release"
-	value, err := json.Marshal(r)
-	w.check(err)
-	w.entries[runPrefix+r.ID], w.entries[pastKey("a", r.ID)] = value, value
-	if w.storedDeltas() == 0 {
-		t.Fatal("expected the run update to be stored as a delta, but the store has none")
-	}
-	w.s = w.load()
-	w.applyEffects()
-	if got := w.view("a").History.Runs[0].Tasks[1].Message; got != r.Tasks[1].Message || w.storedDeltas() > 0 {
-		t.Errorf("got task message %q and %d stored deltas, want %q and 0", got, w.storedDeltas(), r.Tasks[1].Message)
 	}
 }
 

@@ -24,19 +24,18 @@ type Scheduler struct {
 	policy placement.Policy
 	timers timers.Queue
 
-	jobs         map[string]*job
-	dependents   map[string]map[string]bool // maps a job ID to the IDs of the jobs that depend on it
-	quarantined  map[string]*job
-	runs         map[string]*run
-	tasks        map[string]*run // maps the ID of each active or lost task to its run
-	waiting      waitingRuns
-	offers       []*mesos.Offer // received since the last Tick
-	rounds       rounds
-	holders      placement.Holders // see SetHolders
-	needs        placement.Needs
-	lastDeadlock time.Time // when breakDeadlock last stopped a run
-	recovery     recovery
-	volumes      volumeUsers
+	jobs        map[string]*job
+	dependents  map[string]map[string]bool // maps a job ID to the IDs of the jobs that depend on it
+	quarantined map[string]*job
+	runs        map[string]*run
+	tasks       map[string]*run // maps the ID of each active or lost task to its run
+	waiting     waitingRuns
+	offers      []*mesos.Offer // received since the last Tick
+	rounds      rounds
+	holders     placement.Holders // see SetHolders
+	needs       placement.Needs
+	recovery    recovery
+	volumes     volumeUsers
 
 	obstacleFinder placement.ObstacleFinder
 
@@ -46,7 +45,7 @@ type Scheduler struct {
 
 	dirty         []*run // changed runs that the settle method has not processed yet
 	unsaved       []*run
-	useDelta      func(*run) bool // nil until EnableDeltas
+	minDeltaTasks int // see SetMinDeltaTasks
 	events        []Event
 	stats         Stats
 	mayHaveStrays bool // tasks that are not in any run may still be running
@@ -95,7 +94,7 @@ func sortedRuns(runs map[string]*run) []*run {
 // Unusable entries are reported by Problems and as events, so the error is always nil.
 func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Scheduler, error) {
 	s := &Scheduler{
-		driver: driver.New("metronome", Store, seed), policy: policy,
+		driver: driver.New("metronome", Store, seed), policy: policy, minDeltaTasks: defaultMinDeltaTasks,
 		jobs: map[string]*job{}, dependents: map[string]map[string]bool{}, quarantined: map[string]*job{},
 		runs: map[string]*run{}, tasks: map[string]*run{},
 		waiting: waitingRuns{
@@ -277,8 +276,7 @@ func (s *Scheduler) advanceDirtyRuns() {
 }
 
 // nextOrder returns a strictly increasing sequence number, even if the clock stands still or is set back. Dependency
-// checks use these numbers instead of times to order runs. The numbers are close to the Unix time in nanoseconds, so
-// they can be compared with the times that earlier releases stored.
+// checks use these numbers instead of times to order runs.
 func (s *Scheduler) nextOrder() int64 {
 	s.order = max(s.order+1, s.now.UnixNano())
 	return s.order

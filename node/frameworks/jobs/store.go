@@ -90,14 +90,17 @@ func (s *Scheduler) load(entries map[string][]byte) {
 	for _, id := range slices.Sorted(maps.Keys(s.jobs)) {
 		j := s.jobs[id]
 		s.armSchedule(j)
-		j.addVersion(time.Time{}) // earlier releases change definitions without storing a version
+		if len(j.versions) == 0 { // none was readable
+			j.addVersion(time.Time{})
+		}
 		slices.SortStableFunc(j.history.Runs, func(a, b *Run) int { return cmp.Compare(a.Order, b.Order) })
 		for _, r := range j.history.Runs {
 			for i := range r.Tasks {
 				j.recordOutcome(&r.Tasks[i])
 			}
 		}
-		s.mayHaveStrays = s.mayHaveStrays || j.history.Failures > 0 // earlier releases did not mark lost tasks
+		// A failed run can leave the history while it has lost tasks.
+		s.mayHaveStrays = s.mayHaveStrays || j.history.Failures > 0
 	}
 	for _, r := range sortedRuns(s.runs) {
 		for t := range r.tasks.all() {
@@ -142,9 +145,6 @@ func (s *Scheduler) loadClock(id string, value []byte) error {
 	}
 	if err := json.Unmarshal(value, &j.clock); err != nil {
 		return err
-	}
-	if j.clock.Order == 0 && !j.clock.Last.IsZero() { // stored by an earlier release
-		j.clock.Order = j.clock.Last.UnixNano()
 	}
 	s.order = max(s.order, j.clock.Order)
 	return nil

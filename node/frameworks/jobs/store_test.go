@@ -91,36 +91,25 @@ func TestUnreadableEntriesAreReportedAndDiscarded(t *testing.T) {
 	}
 }
 
-// The test's entries use the storage format of the first release that supported jobs.
-func TestStateOfEarlierReleasesIsLoaded(t *testing.T) {
+func TestLoadedRunIsKilledOnlyIfItWasStoppedOrHasNoJob(t *testing.T) {
 	w := newWorld(t)
-	const task = `{"number":0,"agent":"a","host":"a","status":"ACTIVE","staged":"2026-01-01T11:00:00Z","id":`
+	const rest = `"count":1,"tasks":[{"agent":"a","host":"a","status":"ACTIVE","staged":"2026-01-01T11:00:00Z","id":`
 	w.entries = map[string][]byte{
-		"job/a":    storedJob("a", `,"volumes":[{"containerPath":"/no-source"}]`, storedSchedule("30 2 * * *", "UTC")),
-		"clock/a":  []byte(`{"due":"2026-01-01T02:30:00Z","last":"2026-01-01T11:00:00Z"}`),
-		"run/1":    []byte(`{"id":"1","job":"a","created":"2026-01-01T11:00:00Z","tasks":[` + task + `"a_1.x"}]}`),
-		"job/b":    storedJob("b", "", ""),
-		"count/b":  []byte(`{"successes":7,"failures":0,"lastSuccess":"2026-01-01T10:00:00Z"}`),
-		"past/b/2": []byte(`{"id":"2","job":"b","completed":"2026-01-01T10:00:00Z","tasks":[],"result":"SUCCESS"}`),
-		"job/c": []byte(strings.Replace(string(storedJob("c", "", "")), `"run"`,
-			`"dependencies":[{"id":"a"},{"id":"b"}],"run"`, 1)),
-		"clock/c": []byte(`{"due":"2026-01-01T00:00:00Z","last":"2026-01-01T09:00:00Z"}`),
-		"run/3":   []byte(`{"id":"3","job":"c","stopped":true,"tasks":[` + task + `"c_3.x"}]}`),
-		"run/4":   []byte(`{"id":"4","job":"deleted","tasks":[` + task + `"deleted_4.x"}]}`),
+		"job/a": storedJob("a", `,"volumes":[{"containerPath":"/no-source"}]`, ""), // invalid in a new job
+		"run/1": []byte(`{"id":"1","job":"a",` + rest + `"a_1.x"}]}`),
+		"run/2": []byte(`{"id":"2","job":"a","stopped":true,` + rest + `"a_2.x"}]}`),
+		"run/3": []byte(`{"id":"3","job":"deleted",` + rest + `"deleted_3.x"}]}`),
 	}
-	w.running = []string{"a_1.x", "c_3.x", "deleted_4.x"}
+	w.running = []string{"a_1.x", "a_2.x", "deleted_3.x"}
 	for _, task := range w.running {
 		w.states[task] = running
 	}
 	w.failOver()
-	if problems := w.s.Problems(); len(problems) > 0 || slices.Contains(w.killed, "a_1.x") ||
-		!slices.Contains(w.killed, "c_3.x") || !slices.Contains(w.killed, "deleted_4.x") {
-		t.Errorf("got problems %+v and kills %q, want no problems, c_3.x and deleted_4.x killed, a_1.x kept",
-			problems, w.killed)
+	got := slices.Compact(slices.Sorted(slices.Values(w.killed)))
+	if problems := w.s.Problems(); len(problems) > 0 || !slices.Equal(got, w.running[1:]) {
+		t.Errorf("got problems %+v and kills %q, want no problems, and the kills %q", problems, got, w.running[1:])
 	}
-	w.expect("b", counts{succeeded: 7})
+
 	w.end("a", finished)
-	w.expect("c", counts{runs: 1, tasks: 1, failed: 1})
-	w.pass(15 * time.Hour)
-	w.expect("a", counts{runs: 1, tasks: 1, succeeded: 1})
+	w.expect("a", counts{succeeded: 1, failed: 1})
 }

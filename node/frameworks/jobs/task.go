@@ -131,7 +131,7 @@ func (s *Scheduler) handleStatus(status *mesos.TaskStatus) {
 	case state.Terminal() && status.GetReason() == mesos.TaskStatus_REASON_CONTAINER_PREEMPTED && r.Result == "":
 		r.rejection = fmt.Sprintf("a task on %s was evicted: %s", t.Host, statusMessage(status))
 		s.relaunchInterruptedTask(r, t)
-	case state.Terminal() && !t.Killed.IsZero() && r.Result == "" && r.restartsTogether: // see stopBrokenAttempt
+	case state.Terminal() && !t.Killed.IsZero() && r.Result == "" && r.spec().StartTogether: // see stopBrokenAttempt
 		s.relaunchTask(r, t)
 	case state == mesos.TaskState_TASK_FINISHED:
 		s.endTask(r, t, Success, "")

@@ -31,7 +31,7 @@ type template struct {
 // newTemplate converts a job definition to a template. It returns an error if no task can be built from the definition,
 // or if the leader would reject the task.
 func (s *Scheduler) newTemplate(def *Job) (*template, error) {
-	a, err := def.app(definition.Fields.DecodeStored) // ParseJob applies stricter rules, which a stored job may predate
+	a, err := def.app(definition.Fields.DecodeStored) // only ParseJob applies the rules for new definitions
 	if err != nil {
 		return nil, err
 	}
@@ -44,8 +44,8 @@ func (s *Scheduler) newTemplate(def *Job) (*template, error) {
 	}
 	t := &template{
 		def: def, app: a, mounts: a.GroupMounts(), cost: placement.QuotaCost(a), quotaKey: quotaKey(def),
-		shape: fmt.Sprintf("%s %t %g %g %g %g %q %q %t",
-			a.Role, a.Revocable, a.CPUs, a.Mem, a.Disk, a.GPUs, a.Constraints, a.Pools, def.readsResults()),
+		shape: fmt.Sprintf("%s %t %g %g %g %g %q %q",
+			a.Role, a.Revocable, a.CPUs, a.Mem, a.Disk, a.GPUs, a.Constraints, a.Pools),
 		spreads: slices.ContainsFunc(a.Constraints, func(c definition.Constraint) bool { return !comparesValue(c[1]) }),
 	}
 	if len(t.mounts) > 0 { // a run that waits for its volumes must not block other jobs

@@ -16,7 +16,7 @@ import (
 // stopBrokenAttempt kills the remaining tasks of an attempt that lacks a task. They are removed when they have ended,
 // whatever their exit status, so they count neither as failures nor as results.
 func (s *Scheduler) stopBrokenAttempt(r *run) {
-	if r.restartsTogether && r.tasks.count(slotActive) > 0 && r.tasks.count(^(slotActive|slotSucceeded)) > 0 {
+	if r.spec().StartTogether && r.tasks.count(slotActive) > 0 && r.tasks.count(^(slotActive|slotSucceeded)) > 0 {
 		s.killActiveTasks(r)
 	}
 }
@@ -45,11 +45,9 @@ func (s *Scheduler) beginAttempt(r *run) {
 // itemsToLaunch returns the numbers of the items that need a task now. The caller must add each item's task before it
 // continues. Tasks that start together are in ascending order, because the others need the name of the first.
 func (s *Scheduler) itemsToLaunch(r *run) iter.Seq[int] {
-	if r.restartsTogether && r.missingTasks(s.now) > 0 {
-		s.beginAttempt(r)
-	}
 	missing, _ := r.classifySlots(s.now)
 	if r.spec().StartTogether && r.missingTasks(s.now) > 0 {
+		s.beginAttempt(r)
 		return slices.Values(slices.Sorted(r.tasks.numbers(missing)))
 	}
 	return func(yield func(int) bool) {

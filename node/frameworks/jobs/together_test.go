@@ -10,14 +10,6 @@ import (
 	"muster/offers/mesos"
 )
 
-// newRelatedWorld returns a world with the default versions.RelatedTasks.
-func newRelatedWorld(t *testing.T, jobs ...string) *world {
-	w := newWorld(t, jobs...)
-	w.cluster.RelatedTasks = func() bool { return true }
-	w.failOver()
-	return w
-}
-
 func variableOf(t *mesos.TaskInfo, name string) string {
 	for _, v := range t.GetCommand().GetEnvironment().GetVariables() {
 		if v.GetName() == name {
@@ -64,7 +56,7 @@ func TestTasksThatStartTogetherRestartTogether(t *testing.T) {
 	for _, cause := range []mesos.TaskState{failed, killed, unreachable} {
 		for _, others := range []mesos.TaskState{killed, failed, finished} {
 			t.Run(fmt.Sprint(cause, others), func(t *testing.T) {
-				w := newRelatedWorld(t, jobJSON("a", threeRanks+`,"restart":{"policy":"ON_FAILURE","attempts":2}`))
+				w := newWorld(t, jobJSON("a", threeRanks+`,"restart":{"policy":"ON_FAILURE","attempts":2}`))
 				w.start("a")
 				ranks := w.awaitAttempt(1)
 				w.report(ranks[0], cause)
@@ -82,7 +74,7 @@ func TestTasksThatStartTogetherRestartTogether(t *testing.T) {
 }
 
 func TestFailuresOfDifferentRanksShareTheAttempts(t *testing.T) {
-	w := newRelatedWorld(t, jobJSON("a", threeRanks+`,"restart":{"policy":"ON_FAILURE","attempts":3}`))
+	w := newWorld(t, jobJSON("a", threeRanks+`,"restart":{"policy":"ON_FAILURE","attempts":3}`))
 	w.start("a")
 	for n := range 3 {
 		ranks := w.awaitAttempt(n + 1)
@@ -95,7 +87,7 @@ func TestFailuresOfDifferentRanksShareTheAttempts(t *testing.T) {
 }
 
 func TestSuccessfulRankRunsAgainWithTheOthers(t *testing.T) {
-	w := newRelatedWorld(t, jobJSON("a", threeRanks+`,"restart":{"policy":"ON_FAILURE"}`))
+	w := newWorld(t, jobJSON("a", threeRanks+`,"restart":{"policy":"ON_FAILURE"}`))
 	w.start("a")
 	ranks := w.awaitAttempt(1)
 	w.report(ranks[0], finished)
@@ -108,7 +100,7 @@ func TestSuccessfulRankRunsAgainWithTheOthers(t *testing.T) {
 }
 
 func TestEvictionRestartsAllRanksUnderAnyPolicy(t *testing.T) {
-	w := newRelatedWorld(t, jobJSON("a", threeRanks))
+	w := newWorld(t, jobJSON("a", threeRanks))
 	w.start("a")
 	ranks := w.awaitAttempt(1)
 	w.send(&mesos.TaskStatus{
@@ -117,13 +109,4 @@ func TestEvictionRestartsAllRanksUnderAnyPolicy(t *testing.T) {
 	})
 	w.endKilled(failed, ranks[:2]...)
 	w.awaitAttempt(2)
-}
-
-func TestRankRestartsAloneWithoutTheDefault(t *testing.T) {
-	w := newWorld(t, jobJSON("a", threeRanks+`,"restart":{"policy":"ON_FAILURE"}`))
-	w.start("a")
-	w.report(w.awaitAttempt(1)[1], failed)
-	if w.pass(20 * time.Second); len(w.killed) > 0 || len(w.launched) != 4 {
-		t.Errorf("got the kills %v and %d launches, want none and 4", w.killed, len(w.launched))
-	}
 }

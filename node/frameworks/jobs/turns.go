@@ -10,9 +10,8 @@ import (
 	"muster/offers/tenant"
 )
 
-// With the default GroupTurns, runs of equal priority take turns: a run that has launched tasks goes to the back. A
-// large task keeps its turn until it fits. The allocator holds nodes for it, and later runs leave it enough of the
-// group's quota.
+// Runs of equal priority take turns: a run that has launched tasks goes to the back. A large task keeps its turn until
+// it fits. The allocator holds nodes for it, and later runs leave it enough of the group's quota.
 
 // quotaClaimInterval is the minimum time between two checks of a claim, each of which visits all tasks.
 const quotaClaimInterval = time.Second
@@ -26,9 +25,6 @@ type quotaClaim struct {
 
 // endTurn moves a waiting run behind all others of its priority.
 func (s *Scheduler) endTurn(r *run) {
-	if !s.policy.Directory().GroupTurns {
-		return
-	}
 	s.waiting.tickets++
 	r.ticket = s.waiting.tickets
 	r.queue.runs.MoveToBack(r.position)
@@ -44,7 +40,7 @@ func (s *Scheduler) runAheadInQuota(r *run, batch *placement.Batch, c *claims) *
 		return nil
 	}
 	group, limited := s.policy.QuotaOf(tenant.PathOfJob(r.Job))
-	if !limited || !s.policy.Directory().GroupTurns {
+	if !limited {
 		return nil
 	}
 	if c.byQuota == nil {
@@ -103,10 +99,10 @@ func (s *Scheduler) fitsQuotaAfterBacklog(r *run, group tenant.Settings) bool {
 	used := s.policy.Ledger.UsedWithoutRevocable(group.ID)
 	for _, other := range s.runs {
 		if backlogged[other.Job] {
-			used = used.Sub(s.quotaCost(other, len(other.tasks.active)))
+			used = used.Sub(other.quotaCost(len(other.tasks.active)))
 		}
 	}
-	return group.CheckQuota(used, s.quotaCost(r, r.tasksAtOnce(s.now))) == nil
+	return group.CheckQuota(used, r.quotaCost(r.tasksAtOnce(s.now))) == nil
 }
 
 // fitsNodesAfterJobs reports whether a run's next tasks could be placed once all job tasks have finished.
@@ -123,7 +119,7 @@ func (s *Scheduler) checkQuotaRemains(group tenant.Settings, cost tenant.Amounts
 	}
 
 	used := s.policy.Ledger.UsedWithoutRevocable(group.ID)
-	claimed := s.quotaCost(ahead, ahead.tasksAtOnce(s.now))
+	claimed := ahead.quotaCost(ahead.tasksAtOnce(s.now))
 	if group.CheckQuota(used, cost) != nil || group.CheckQuota(used.Add(claimed), cost) == nil {
 		return nil
 	}

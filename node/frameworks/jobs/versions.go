@@ -16,7 +16,7 @@ const maxVersions = 20
 // Version is an entry in a job's version history.
 type Version struct {
 	Number    int        `json:"number"`        // counts from 1, and does not change when older versions are deleted
-	Time      time.Time  `json:"time,omitzero"` // zero if an earlier release stored the definition
+	Time      time.Time  `json:"time,omitzero"` // zero if it is unknown
 	Job       *Job       `json:"job"`
 	Schedules []Schedule `json:"schedules,omitempty"`
 	Stable    bool       `json:"stable,omitempty"` // a run of this version has succeeded

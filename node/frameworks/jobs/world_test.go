@@ -36,8 +36,7 @@ type world struct {
 	entries map[string][]byte
 	leaders byte
 
-	mixedVersions bool // an earlier release may become the leader
-	writtenBytes  int
+	writtenBytes int
 
 	agents     []string // agents that are offered; earlier ones have more resources
 	rejecting  string   // ID of an agent that rejects every task
@@ -127,7 +126,7 @@ func (w *world) load() *Scheduler {
 	w.leaders++
 	s, err := New([32]byte{w.leaders}, maps.Clone(w.entries), w.policy)
 	w.check(err)
-	s.EnableDeltas(0, func() bool { return !w.mixedVersions })
+	s.SetMinDeltaTasks(0)
 	return s
 }
 

@@ -65,23 +65,6 @@ func (p Policy) groupRequirement(path string) gate.Requirement {
 	return gate.Requirement{}
 }
 
-// ExcludeOutdatedForGroup extends a Request.Exclude, which may be nil, for a job. Its definition does not name its group.
-func (p Policy) ExcludeOutdatedForGroup(path string, exclude func(agent string) string) func(agent string) string {
-	need := p.groupRequirement(path)
-	if need.Format == gate.V0 {
-		return exclude
-	}
-	return func(agent string) string {
-		switch {
-		case !p.AgentSupports(agent, need.Format):
-			return outdated(need.Field)
-		case exclude != nil:
-			return exclude(agent)
-		}
-		return ""
-	}
-}
-
 // ApplyAgentCapabilities keeps each definition off the agents that lack one of its features or devices. It also lets
 // refusals name an agent whose oversubscription is off, and applies Versions.RevocableWork.
 func (b *Batch) ApplyAgentCapabilities(p Policy) {

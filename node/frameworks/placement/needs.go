@@ -67,7 +67,7 @@ func (n *Needs) Deadline() time.Time { return n.due }
 func (n *Needs) Update(now time.Time, d *driver.Driver, p Policy, anyWaits bool, list func() []Waiting) {
 	delay := needsDelay + time.Duration(n.checks)*checkCost
 	if n.due.IsZero() {
-		if (anyWaits || n.stale || len(n.reported) > 0) && d.Subscribed() && p.Directory().SharesByGroup {
+		if (anyWaits || n.stale || len(n.reported) > 0) && d.Subscribed() {
 			n.due = now.Add(delay)
 		}
 		return

@@ -38,7 +38,7 @@ type runModel struct {
 func newJobScheduler(seed [32]byte, entries map[string][]byte, p placement.Policy) (*jobs.Scheduler, error) {
 	s, err := jobs.New(seed, entries, p)
 	if err == nil {
-		s.EnableDeltas(0, func() bool { return true })
+		s.SetMinDeltaTasks(0)
 	}
 	return s, err
 }

@@ -46,8 +46,6 @@ type Config struct {
 	HasTenants func() bool
 	// CheckLimits returns an error if a deployer may not add a number of bytes to a job. It may be nil.
 	CheckLimits func(id string, growth int, exists bool) error
-	// StopsWaits reports whether the cluster has the default UnplaceableRuns. It may be nil.
-	StopsWaits func() bool
 }
 
 // ACLs authorizes callers. *acl.Rules implements it.

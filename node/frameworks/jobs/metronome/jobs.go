@@ -208,7 +208,7 @@ func showRun(r *request) (int, any, error) {
 	}
 	run, err := read(r.jobID(), r.PathValue("run"))
 	v := newRunView(run)
-	v.StopWaiting = run.Obstacle.Final() && r.cfg.StopsWaits != nil && r.cfg.StopsWaits()
+	v.StopWaiting = run.Obstacle.Final()
 	return http.StatusOK, v, err
 }
 

@@ -144,7 +144,7 @@ func planJob(r *request) (int, any, error) {
 
 type versionView struct {
 	Number  int      `json:"number"`
-	Created stamp    `json:"createdAt"` // null if an earlier release stored the definition
+	Created stamp    `json:"createdAt"` // null if it is unknown
 	Stable  bool     `json:"stable"`
 	Changed []string `json:"changed"` // top-level fields that differ from the previous version; null for the oldest
 }

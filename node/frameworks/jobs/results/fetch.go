@@ -134,7 +134,7 @@ func (s *Service) dial(ctx context.Context, peer string) (net.Conn, error) {
 	}
 	conn, err := s.cfg.Dial(ctx, peer)
 	if errors.Is(err, host.ErrNoProtocol) {
-		return nil, errors.New("the node is suspended or runs an earlier release: repair or upgrade it, and retry the run")
+		return nil, errors.New("the node is suspended: repair it, and retry the run")
 	}
 	if err != nil {
 		cause, _, _ := strings.Cut(err.Error(), "\n") // a dial error continues with a line for each address
