@@ -69,7 +69,7 @@ func (c Config) WithDefaults() (Config, error) {
 	if c.JoinToken != "" && c.JoinTokenFile != "" {
 		return c, fmt.Errorf("%w: join_token and join_token_file: set only one of them", ErrConfig)
 	}
-	if c.LostVolumes != "" && c.LostVolumes != WaitForLostVolumes && c.LostVolumes != "replace" {
+	if c.LostVolumes != "" && c.LostVolumes != "wait" && c.LostVolumes != ReplaceLostVolumes {
 		return c, fmt.Errorf("%w: lost_volumes: %q must be wait or replace", ErrConfig, c.LostVolumes)
 	}
 	if c.RecordLimit < 0 {
@@ -98,8 +98,8 @@ func (c Config) WithDefaults() (Config, error) {
 // errorOf discards a result and returns only the error.
 func errorOf[T any](_ T, err error) error { return err }
 
-// WaitForLostVolumes is the value of lost_volumes with which no instance starts empty.
-const WaitForLostVolumes = "wait"
+// ReplaceLostVolumes is the value of lost_volumes with which an instance without protection starts empty.
+const ReplaceLostVolumes = "replace"
 
 // MaxVoters is the maximum number of voters that a leadership announcement can list.
 const MaxVoters = 15

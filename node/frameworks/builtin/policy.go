@@ -29,9 +29,7 @@ func (b *Schedulers) policy() placement.Policy {
 	p.GroupVolumes = &b.groupVolumes
 	p.MinReadyTime = b.cfg.Settings.MinReadyTime
 
-	if mode := b.cfg.Settings.LostVolumes; mode != "" {
-		p.WaitForLostVolumes = new(mode == config.WaitForLostVolumes)
-	}
+	p.ReplaceLostVolumes = b.cfg.Settings.LostVolumes == config.ReplaceLostVolumes
 	if p.HomeRegion == "" {
 		b.cfg.Terms.Read(func(s *registry.State) { p.HomeRegion = s.Cluster().GetHomeRegion() })
 	}

@@ -10,7 +10,6 @@ import (
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/frameworks/services/mover"
-	"muster/node/versions"
 )
 
 // pullCheckInterval is how often the leader checks that a running pull is still needed.
@@ -90,9 +89,8 @@ func (b *Schedulers) newMarathonAPI() *marathon.API {
 		Unresponsive: b.unresponsiveAgents, Addresses: b.cfg.Addresses,
 		Usage:        b.measureTasks,
 		UsageHistory: b.cfg.UsageHistory, RecordsUsage: b.RecordsUsage,
-		QuorumFormat: b.quorumFormat, Jobs: b.jobWorkloads, HasTenants: b.hasTenants,
+		UpgradeFinished: b.cfg.Quorum.UpgradeFinished, Jobs: b.jobWorkloads, HasTenants: b.hasTenants,
 		CheckLimits:        b.checkServiceLimits,
-		CompleteDeletions:  func() bool { return b.cfg.HasDefault(versions.CompleteDeletions) },
 		LacksIngress:       b.lacksIngress,
 		OnChange:           b.cfg.OnServiceChange,
 		TransferLeadership: b.cfg.Quorum.TransferLeadership,

@@ -52,11 +52,7 @@ func (r UsageReporter) measure(query url.Values) []marathon.TaskUsage {
 		}
 		row := marathon.TaskUsage{Task: task, CPUs: u.Rate.CPUs, Mem: float64(u.MemWorkingSet) / mib}
 		if query.Get("history") == "true" {
-			history := r.Oversubscriber.History()
-			cpus, mem := history.Day(container)
-			row.Seconds = min(time.Since(t.Launched), telemetry.Day).Seconds()
-			row.BusyCPUs, row.PeakMem = cpus.P90, mem.Max/mib
-			last, steps := history.Steps(container)
+			last, steps := r.Oversubscriber.History().Steps(container)
 			for i, s := range steps {
 				if start := last.Add(time.Duration(i+1-len(steps)) * telemetry.StepLen); s.Seen {
 					row.History = append(row.History, marathon.UsagePoint{

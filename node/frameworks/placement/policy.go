@@ -24,7 +24,7 @@ type Policy struct {
 
 	DefaultNetwork     string // the setting default_network_name; see definition.ResolveContext
 	HomeRegion         string // the cluster's home region; see Request
-	WaitForLostVolumes *bool  // the setting lost_volumes; nil if it is unset
+	ReplaceLostVolumes bool   // the setting lost_volumes is replace
 
 	MinReadyTime time.Duration // the setting min_ready_time
 

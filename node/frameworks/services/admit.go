@@ -9,7 +9,6 @@ import (
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
-	"muster/offers/registry/gate"
 )
 
 // admit validates a change and returns an error if the change must be rejected. Both Deploy and Plan call admit, so it
@@ -63,24 +62,13 @@ func (s *Scheduler) admitService(sv *Service, next *definition.App, u Update) er
 			return nil
 		}
 	}
-	if err := cmp.Or(s.policy.RequireFields(next), s.checkEgress(next), s.checkGroupProtection(next)); err != nil {
+	if err := cmp.Or(s.policy.RequireFields(next), s.checkEgress(next)); err != nil {
 		return err
 	}
 	if err := s.policy.Validate(next); err != nil || sv == nil {
 		return err
 	}
-	if err := sv.checkAgentFormats(next); err != nil {
-		return err
-	}
 	return cmp.Or(sv.checkVolumeChange(next, u.Force), sv.checkWavesApply(next, u), s.quotas.checkQuotaGrowth(sv, next))
-}
-
-// checkGroupProtection rejects fields that only group volumes could use, while an earlier release may lead.
-func (s *Scheduler) checkGroupProtection(a *definition.App) error {
-	if a.Standby == nil && a.Backup == nil || a.IsResident() {
-		return nil
-	}
-	return s.policy.RequireFormat(gate.V6, "standby or backup without a persistent volume")
 }
 
 // checkEgress rejects a service that could not start, whoever deploys it.
@@ -129,28 +117,6 @@ func (ns *namespace) withGroupRole(next *definition.App) (*definition.App, error
 	out := *next
 	out.Role = top
 	return &out, nil
-}
-
-// checkAgentFormats rejects an update that needs a newer release on a node that an instance cannot leave. The update
-// would stop that instance, and could not start it again.
-func (sv *Service) checkAgentFormats(next *definition.App) error {
-	need := sv.policy.RequiredAgentFormat(next)
-	// Unlike a field, egress rules can be newer than the running instances.
-	if sv.App == nil || need.Format <= sv.policy.RequiredAgentFormat(sv.App).Format && !sv.policy.LimitsEgress(next.ID) {
-		return nil
-	}
-	var hosts []string
-	for _, i := range sv.Instances {
-		pinned := i.Resident() || next.Replication == definition.Global
-		if pinned && !i.Dormant && i.Unreachable.IsZero() && !sv.policy.AgentSupports(i.Agent, need.Format) {
-			hosts = append(hosts, i.Host)
-		}
-	}
-	if len(hosts) == 0 {
-		return nil
-	}
-	return invalid("/", "an instance must stay on %s, whose version of muster lacks %s: upgrade that node first",
-		slices.Min(hosts), need.Field)
 }
 
 // resolve fills in the cluster-dependent defaults of each definition in c. It modifies c in place.

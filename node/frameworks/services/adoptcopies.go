@@ -10,7 +10,6 @@ import (
 	"muster/node/frameworks/services/recovery"
 	"muster/node/volumes/backups"
 	"muster/offers/extension/generation"
-	"muster/offers/registry/gate"
 )
 
 // After a recovery, the live copy of a group volume may no longer be the one in its record. The rules are those of
@@ -88,15 +87,8 @@ func (rec *recoverer) unlistedAgents() (agents []string) {
 	return agents
 }
 
-// hasListed is also true for an agent whose release has no copies of group volumes. The release of an agent that
-// this leader has never reached is unknown.
-func (s *state) hasListed(agent string) bool {
-	if s.volumeIndex.searched[agent] {
-		return true
-	}
-	format := s.policy.AgentFormat(agent)
-	return format < gate.V6 && (format != gate.V0 || s.isReachable(agent))
-}
+// hasListed reports whether an agent has sent its list of copies to this leader.
+func (s *state) hasListed(agent string) bool { return s.volumeIndex.searched[agent] }
 
 func (rec *recoverer) awaitsLists() bool {
 	return rec.current.Incomplete() || len(rec.unlistedAgents()) > 0
@@ -185,7 +177,7 @@ func (rec *recoverer) judgeCopy(sv *Service, live *Instance, c *protection.Stand
 // switchToFoundCopy makes an undecided copy the live one, without disturbing its tasks. The previous one is retained.
 func (mv *mover) switchToFoundCopy(now time.Time, sv *Service, old *Instance, c *protection.Standby) *protection.Move {
 	_, listed := sv.volume.listed[old.ID()]
-	deleted := !listed && sv.volumeIndex.searched[old.Agent] && mv.policy.AgentSupports(old.Agent, gate.V7)
+	deleted := !listed && sv.hasListed(old.Agent)
 	old.Generation = sv.evidenceFor(old).Generation
 	if old.Agent != c.Copy.Agent {
 		mv.leaveUsersBehind(now, sv, old)

@@ -96,7 +96,7 @@ func commonImages(a *definition.App, sightings []*recovery.Sighting) (pins taskl
 // labels, but do not show that a task is the latest one.
 func (rec *recoverer) adoptImages(sv *Service) {
 	conflicts := rec.imageConflicts(sv)
-	if len(conflicts) == 0 || !rec.images.pinsImages() {
+	if len(conflicts) == 0 || !rec.images.pinning {
 		return
 	}
 	trusted := false
@@ -141,7 +141,7 @@ func (rec *recoverer) describeImageConflicts(sv *Service) []Difference {
 			rec.acceptImages(sv, rec.indexOfSighting(f))
 		}
 	}
-	if pins := commonImages(sv.Active, conflicts); len(pins) > 0 && rec.images.pinsImages() {
+	if pins := commonImages(sv.Active, conflicts); len(pins) > 0 && rec.images.pinning {
 		var names []string
 		for _, pin := range pins {
 			names = append(names, fmt.Sprintf("%s@%.80s", pin.Name, pin.Digest))

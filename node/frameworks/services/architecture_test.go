@@ -4,10 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/offers/extension/nodearch"
-	"muster/offers/registry/gate"
 )
 
 const (
@@ -71,16 +69,6 @@ func TestUpdateLeavesANodeOnlyIfAnotherRunsTheImage(t *testing.T) {
 		w.steps(runImage("amd64", stopFirst), offerPC, "is w#1 RUNNING")
 		if got := w.steps(runImage(image, stopFirst), "wait 1m"); strings.Contains(got, "kill") != stops {
 			t.Errorf("update to %s: want the old instance stopped: %t, got\n%s", image, stops, got)
-		}
-	}
-}
-
-// An earlier leader gives no node the attribute, and would stop the instances of a global service.
-func TestArchitectureConstraintNeedsUpgradedVoters(t *testing.T) {
-	for field, want := range map[string]gate.Format{nodearch.Attribute: gate.V7, "rack": gate.V0} {
-		a := &definition.App{Constraints: []definition.Constraint{{"hostname", "UNIQUE"}, {field, "IS", "a"}}}
-		if got := gate.QuorumRequirement(a).Format; got != want {
-			t.Errorf("a constraint on %s needs format %d, want %d", field, got, want)
 		}
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"muster/node/frameworks/runner/driver"
 	"muster/node/frameworks/services/protection"
 	"muster/offers/extension/generation"
-	"muster/offers/registry/gate"
 )
 
 // Each record of a group volume's copy implies a place on its node: installed where tasks mount it, shelved, or in the
@@ -52,8 +51,7 @@ func (a *arrangement) record(now time.Time, r protection.ArrangementReport) {
 
 func (s *state) mayArrange(a *arrangement, now time.Time) bool {
 	m, known := s.agentTable.byID[a.Copy.Agent]
-	return a.isDue(now) && known && m.state != agentUnreachable && s.responds(m.Agent) &&
-		s.policy.AgentSupports(m.Agent, gate.V6)
+	return a.isDue(now) && known && m.state != agentUnreachable && s.responds(m.Agent)
 }
 
 func (sv *Service) requestCreation(i *Instance) {
@@ -160,7 +158,7 @@ func (s *Scheduler) FinishArrangement(now time.Time, r protection.ArrangementRep
 	case live != nil && r.Error == "":
 		u.confirmLiveCopy(live, a, r)
 	case newer:
-		s.learnFromArrangement(now, sv, r)
+		s.learnGeneration(now, sv, r.Copy.Instance, r.Generation)
 	case r.InUse && r.Action == protection.Shelve:
 		s.vacateCopy(now, sv, r.Copy.Agent)
 	}
@@ -247,7 +245,7 @@ func (sv *Service) keepsFailing(i *Instance) bool {
 	return a != nil && !a.done && a.delay >= confirmInterval/4 && sv.responds(i.Agent)
 }
 
-// degradedVolumes returns the tracked volumes that are unusable or unprotected, although their nodes respond.
+// degradedVolumes returns the tracked volumes that are unusable, although their nodes respond.
 func (s *Scheduler) degradedVolumes() (out []driver.Problem) {
 	for id, sv := range s.volumeIndex.tracked {
 		for _, i := range sv.sortedInstances() {
@@ -257,8 +255,6 @@ func (s *Scheduler) degradedVolumes() (out []driver.Problem) {
 			case a.left > 0 || a.superseded:
 				reason = fmt.Sprintf("has moved since the cluster's records were saved: run `muster volume recover %s "+
 					"--index %d --to NODE` with the node that `muster volume list` shows", id, i.Index)
-			case i.Provisional && !s.policy.AgentSupports(i.Agent, gate.V6) && (sv.hasBackups() || sv.wantsStandby()):
-				reason = "is not protected, because " + i.Host + " runs an earlier release: upgrade it"
 			case sv.keepsFailing(i):
 				reason = "is unavailable on " + i.Host + ": " + a.problem
 			}

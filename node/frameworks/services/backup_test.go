@@ -11,7 +11,6 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/placement/placementtest"
 	"muster/node/frameworks/services/protection"
-	"muster/offers/registry/gate"
 )
 
 func TestScheduledBackupSurvivesFailoversAndRunsOnce(t *testing.T) {
@@ -73,24 +72,23 @@ func TestScheduledBackupSurvivesFailoversAndRunsOnce(t *testing.T) {
 	}
 }
 
-func TestBackupResultsGetTheirOwnEntriesAfterAnUpgrade(t *testing.T) {
-	w, quorum := moveWorld{newWorld(t)}, gate.V4
-	w.cluster.QuorumFormat = func() gate.Format { return quorum }
+func TestBackupResultsHaveTheirOwnEntries(t *testing.T) {
+	w := moveWorld{newWorld(t)}
 	w.steps("nodes a b c d e")
 	w.createBackedUp("global", "wait")
 	w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], nil)
 	w.steps("offer a,b,c,d,e"+moveResources, "is db#1 RUNNING")
 	last := ""
-	for _, key := range []string{"backup/db", "result/0/db"} {
+	for _, location := range []string{"first", "second"} {
 		w.steps("wait 61s")
 		if due, _ := w.s.RunnableBackups(); len(due) != 1 || due[0].Location != last {
 			t.Fatalf("got the backups %+v, want one after %q", due, last)
 		}
-		w.s.FinishBackup(w.now, "/db", 0, protection.BackupResult{Location: key})
-		if writes, _, _ := w.s.TakeOutput(); len(writes) != 1 || writes[0].GetKey() != key {
-			t.Errorf("format %d: got the writes %v, want only %s", quorum, writes, key)
+		w.s.FinishBackup(w.now, "/db", 0, protection.BackupResult{Location: location})
+		if writes, _, _ := w.s.TakeOutput(); len(writes) != 1 || writes[0].GetKey() != "result/0/db" {
+			t.Errorf("got the writes %v, want only the result", writes)
 		}
-		quorum, last = gate.V5, key
+		last = location
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/backups"
 	"muster/offers/mesos"
-	"muster/offers/registry/gate"
 )
 
 // A new service may have backups from a cluster that was rebuilt. It creates no volumes until the worker has listed
@@ -185,13 +184,12 @@ func (bs *backupSchedule) resolveHosts(now time.Time, sv *Service) {
 		if sv.global.waiting[m.Agent] == nil || i == nil && !shared || !r.AddFoundHost(m.Host) {
 			continue
 		}
-		manual := shared && bs.policy.SupportsFormat(gate.V4)
 		changed = true
 		if shared && !hasVolume[m.Host] {
-			bs.addLostInstance(now, sv, sv.unusedIndexes(1)[0], m.Host, manual)
+			bs.addLostInstance(now, sv, sv.unusedIndexes(1)[0], m.Host, true)
 		}
 		if i != nil {
-			i.ManualRestore = i.ManualRestore || manual
+			i.ManualRestore = i.ManualRestore || shared
 			if !shared {
 				i.Host, hasVolume[name] = m.Host, name == m.Host
 			}

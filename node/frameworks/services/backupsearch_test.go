@@ -77,7 +77,7 @@ func TestServiceThatWasWipedIgnoresItsBackups(t *testing.T) {
 }
 
 func TestLaunchNamesGroupVolumesThatItsHostHasHad(t *testing.T) {
-	w := moveWorld{newWorld(t)}
+	w := newReplacingWorld(t)
 	w.steps(`run :: {"id":"/db","cmd":"serve",
 		"container":{"volumes":[{"containerPath":"data","mode":"RW","groupVolume":"files"}]}}`,
 		"offer a cpus:4;mem:4096;ports:[31000-31010]", "is db#1 RUNNING", "lead")

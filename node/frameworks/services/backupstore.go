@@ -10,7 +10,6 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services/protection"
 	"muster/offers/lib/timers"
-	"muster/offers/registry/gate"
 )
 
 const (
@@ -109,7 +108,7 @@ func (bs *backupSchedule) editResult(sv *Service, index int, edit func(*protecti
 }
 
 func (bs *backupSchedule) needsSplit(sv *Service) bool {
-	return len(sv.Instances) > maxJointResults && bs.policy.SupportsFormat(gate.V5)
+	return len(sv.Instances) > maxJointResults
 }
 
 // replaceResults must be followed by store.

@@ -127,9 +127,8 @@ func (u updater) refreshInputs() {
 	// An invalid definition sets u.problem, which stops replacements, launches and rebalancing.
 	u.checkDefinition()
 
-	// Store two facts that must outlast the settings from which they follow.
+	// This fact must outlast the settings from which it follows.
 	u.recordTenant()
-	u.storeLossPolicy()
 
 	// A global service visits only the nodes in its scope, which holds as long as the inputs common to all nodes stay
 	// the same. neverHealthy is one of them, and pruneLayers is the first step that uses the scope.

@@ -329,7 +329,10 @@ func (s *Scheduler) findCopy(id string, machines []placement.Machine) (VolumeSet
 		Agent: r.Agent, Host: r.Host, Role: r.Role, Ports: r.Ports, Volumes: r.Volumes,
 		State: mesos.TaskState_TASK_KILLED.String(),
 	}
-	return v, s.setGeneration(v.record, max(r.Generation, s.releases.canceled[id]))
+	if reported := max(r.Generation, s.releases.canceled[id]); reported > v.record.ExpectedGeneration() {
+		v.record.Generation = reported
+	}
+	return v, nil
 }
 
 // outlivesSource reports whether volumes are the standby copy of data that was wiped or lost.

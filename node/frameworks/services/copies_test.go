@@ -9,7 +9,6 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/protection"
 	"muster/node/frameworks/services/recovery"
-	"muster/offers/registry/gate"
 )
 
 func (w moveWorld) wantDiverged(want ...string) {
@@ -66,7 +65,7 @@ func TestWritesThatARecoveryLacksAreDeletedOnlyByName(t *testing.T) {
 }
 
 func TestConfirmingAMoveKeepsWhatAnEarlierRestoreHasReplaced(t *testing.T) {
-	w := newMoveWorld(t, gate.V5)
+	w := newMoveWorld(t)
 	w.steps("nodes a b c")
 	w.restore("b")
 	w.switchTo("b", "db#1", "db#2")
@@ -78,7 +77,7 @@ func TestConfirmingAMoveKeepsWhatAnEarlierRestoreHasReplaced(t *testing.T) {
 }
 
 func TestMovedVolumeDivergesWhenItsSuccessorIsWiped(t *testing.T) {
-	w := newMoveWorld(t, gate.V5)
+	w := newMoveWorld(t)
 	w.moveTo("b")
 	w.switchTo("b", "db#1", "db#2")
 	w.wantDiverged()
@@ -228,7 +227,7 @@ func TestConfirmDeletesWhatARecoveryHasRetainedOnlyIfThatWasTheLastMove(t *testi
 }
 
 func TestBackupDoesNotFallBackToARetainedCopy(t *testing.T) {
-	w := newMoveWorld(t, gate.V5)
+	w := newMoveWorld(t)
 	w.steps("nodes a b")
 	w.moveTo("b")
 	w.switchTo("b", "db#1", "db#2")
@@ -262,7 +261,7 @@ func TestOrphanOfOtherDataIsNotSuggested(t *testing.T) {
 }
 
 func TestOnlyAnAutomaticRecoveryFallsBackToAnOlderCopy(t *testing.T) {
-	w := newMoveWorld(t, gate.V5)
+	w := newMoveWorld(t)
 	w.steps("nodes a b c")
 	w.moveTo("b")
 	w.switchTo("b", "db#1", "db#2")

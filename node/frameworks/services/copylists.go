@@ -12,7 +12,6 @@ import (
 	"muster/node/frameworks/services/instance"
 	"muster/node/frameworks/services/protection"
 	"muster/offers/extension/generation"
-	"muster/offers/registry/gate"
 )
 
 // Each node lists its copies of group volumes once for each leader, with their generation and use. This file corrects
@@ -89,7 +88,7 @@ func (s *Scheduler) trackSharedVolumes() {
 
 // trackMovedVolumes tracks the volumes whose first move or recovery is missing from a recovered state.
 func (s *Scheduler) trackMovedVolumes(now time.Time, n *placement.Node, listed []protection.ShelvedCopy) {
-	if s.recoverer.current == nil || len(listed) == 0 || !s.policy.SupportsFormat(gate.V6) {
+	if s.recoverer.current == nil || len(listed) == 0 {
 		return
 	}
 	s.trackRecoveredVolumes(func(v VolumeSet) bool {
@@ -168,8 +167,7 @@ func (s *Scheduler) isPlaceholderFor(sv *Service, live *Instance, c protection.S
 	if exists || !live.Provisional || s.recoverer.isAccepted(live) || sv.activeMove(live.Index) != nil {
 		return false
 	}
-	listsInstalled := s.policy.AgentSupports(live.Agent, gate.V7)
-	return c.Installed || (c.Generation > 0 && listsInstalled)
+	return c.Installed || c.Generation > 0
 }
 
 // mayClaimCopy reports whether a node may have another copy. A confined one could invent copies, to attract the
@@ -183,22 +181,12 @@ func (sv *Service) mayClaimCopy(n *placement.Node) bool {
 	return selected && len(onNode) <= len(sv.Instances)+maxRetainedGroupCopies
 }
 
-// learnFromArrangement applies the report that an unused copy is newer than its record. Release 0.6.0 lists only its
-// shelved copies, so this is the only news of one that it has installed.
-func (s *Scheduler) learnFromArrangement(now time.Time, sv *Service, r protection.ArrangementReport) {
-	if r.Generation > maxReportedGeneration {
-		return
-	}
-	if _, listed := sv.volume.listed[r.Copy.Instance]; !listed && !s.policy.AgentSupports(r.Copy.Agent, gate.V7) {
-		c := protection.ShelvedCopy{Generation: r.Generation, Installed: true, InUse: sv.hasUsersOn(r.Copy.Agent)}
-		setKey(&sv.volume.listed, r.Copy.Instance, c)
-	}
-	s.learnGeneration(now, sv, r.Copy.Instance, r.Generation)
-}
-
 // learnGeneration corrects the record of a standby or retained copy that tasks have used since it was stored. The copy
 // can become the live one only during a recovery, because a worker could otherwise attract the volume's users.
 func (s *Scheduler) learnGeneration(now time.Time, sv *Service, id string, reported uint64) {
+	if reported > maxReportedGeneration {
+		return
+	}
 	recovering := s.recoverer.current != nil
 	s.changed[sv.id] = true
 

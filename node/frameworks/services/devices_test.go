@@ -19,15 +19,13 @@ func runWithDevice(request, fields string) string {
 }
 
 func TestServiceWaitsForItsDevice(t *testing.T) {
-	for _, c := range [][4]string{ // request, node, attributes, result
-		{"/dev/probe", "new", "", "/dev/probe is not permitted"},
-		{"/dev/probe", "new", permitsProbe, "/dev/probe is missing"},
-		{"/dev/probe:/dev/a", "new", hasProbe, "launch w#1"},
-		{"/dev/probe", "old", "", "launch w#1"},
-		{"/dev/probe:/dev/a", "old", "", "lacks renamed devices"},
+	for _, c := range [][3]string{ // request, attributes, result
+		{"/dev/probe", "", "/dev/probe is not permitted"},
+		{"/dev/probe", permitsProbe, "/dev/probe is missing"},
+		{"/dev/probe:/dev/a", hasProbe, "launch w#1"},
 	} {
-		got := moveWorld{mixedWorld(t)}.steps(runWithDevice(c[0], ""), "offer "+c[1]+deviceOffer+c[2], "show")
-		if !strings.Contains(got, c[3]) {
+		got := moveWorld{newWorld(t)}.steps(runWithDevice(c[0], ""), "offer a"+deviceOffer+c[1], "show")
+		if !strings.Contains(got, c[2]) {
 			t.Errorf("%q: got\n%s", c, got)
 		}
 	}

@@ -9,44 +9,19 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/offers/extension/generation"
-	"muster/offers/registry/gate"
 )
 
-const (
-	waitForLostKey = "wait-for-lost-volumes"
-	emptyStartKeys = "empty/" // followed by the ID of the instance whose volumes were lost
-)
+const emptyStartKeys = "empty/" // followed by the ID of the instance whose volumes were lost
 
 // maxEmptyStarts limits a service's records. The oldest is evicted.
 const maxEmptyStarts = 1024
 
-// waitsForLostVolumes reports whether instances wait for lost volumes by default. A leader that lacks the setting, such
-// as a new machine with a restored snapshot, keeps the choice of the earlier leaders.
-func (s *state) waitsForLostVolumes() bool {
-	if s.policy.WaitForLostVolumes != nil {
-		return *s.policy.WaitForLostVolumes
-	}
-	return s.storedWaitForLost
-}
-
-// NeedsSelfReplicating reports whether a generated definition needs that field, and may have it. It would needlessly
-// keep other clusters from downgrading.
-func (s *Scheduler) NeedsSelfReplicating() bool {
-	return s.waitsForLostVolumes() && s.policy.SupportsFormat(gate.V5)
-}
-
-// storeLossPolicy stores the leader's setting once the cluster has a service.
-func (s *state) storeLossPolicy() {
-	if waits := s.waitsForLostVolumes(); waits != s.storedWaitForLost {
-		s.storedWaitForLost = waits
-		s.write(waitForLostKey, waits)
-	}
-}
-
 func (sv *Service) selfReplicating() bool { return sv.App != nil && sv.App.SelfReplicating }
 
 // protectsVolumes reports whether the service waits for lost data even without backups or a declared replacement.
-func (sv *Service) protectsVolumes() bool { return sv.waitsForLostVolumes() && !sv.selfReplicating() }
+func (sv *Service) protectsVolumes() bool {
+	return !sv.policy.ReplaceLostVolumes && !sv.selfReplicating()
+}
 
 // emptyStart records lost volumes that their service did not wait for.
 type emptyStart struct {

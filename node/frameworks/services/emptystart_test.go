@@ -14,12 +14,20 @@ const (
 		"container":{"volumes":[{"containerPath":"data","mode":"RW","groupVolume":"files"}]}`
 )
 
+// newReplacingWorld returns a world with the setting lost_volumes=replace.
+func newReplacingWorld(t *testing.T) moveWorld {
+	w := moveWorld{newWorld(t)}
+	w.policy.ReplaceLostVolumes = true
+	w.steps("lead")
+	return w
+}
+
 // withLossPolicy runs a test in both modes. /db runs on the node a, as the task db#1.
 func withLossPolicy(t *testing.T, wait bool, fields string, test func(*testing.T, moveWorld)) {
 	for _, mode := range []string{"replicated", "global"} {
 		t.Run(mode, func(t *testing.T) {
 			w := moveWorld{newWorld(t)}
-			w.policy.WaitForLostVolumes = &wait
+			w.policy.ReplaceLostVolumes = !wait
 			w.steps("lead", "nodes a", `run :: {"id":"/db","cmd":"serve","mode":"`+mode+`",`+fields+`}`,
 				"offer a"+moveResources, "is db#1 RUNNING")
 			test(t, w)
@@ -34,9 +42,8 @@ func (w moveWorld) wantReported(lost, empty int) {
 	}
 }
 
-func TestLostVolumeWithoutBackupWaitsEvenUnderALeaderWithoutTheSetting(t *testing.T) {
+func TestLostVolumeWithoutBackupWaits(t *testing.T) {
 	withLossPolicy(t, true, withVolume, func(t *testing.T, w moveWorld) {
-		w.policy.WaitForLostVolumes = nil
 		w.steps("lead")
 		w.replaceNode().wantStart("b:a", false)
 		w.wantReported(1, 0)
@@ -68,7 +75,7 @@ func TestEmptyStartIsReportedUntilItIsDiscarded(t *testing.T) {
 }
 
 func TestEmptyStartOnTheNamesakeOfAnUnreachableNodeIsReported(t *testing.T) {
-	w := moveWorld{newWorld(t)}
+	w := newReplacingWorld(t)
 	w.steps("nodes a", `run :: {"id":"/db","cmd":"serve","mode":"global",`+withVolume+`}`, "offer a"+moveResources,
 		"is db#1 RUNNING", "nodes a=unreachable b", "is db#1 UNREACHABLE")
 	w.wantStart("b:a", true)
@@ -77,7 +84,6 @@ func TestEmptyStartOnTheNamesakeOfAnUnreachableNodeIsReported(t *testing.T) {
 
 func TestRemovedNodeDoesNotBlockAGlobalUpdate(t *testing.T) {
 	w := moveWorld{newWorld(t)}
-	w.policy.WaitForLostVolumes = new(true)
 	w.steps("lead", "nodes a b", `run :: {"id":"/db","cmd":"serve","mode":"global",`+withVolume+`}`,
 		"offer a"+moveResources, "offer b"+moveResources, "is db#1 db#2 RUNNING", "nodes b", "wait 5s",
 		"is db#1 GONE_BY_OPERATOR", `change /db :: {"cmd":"new"}`, "is db#2 KILLED")

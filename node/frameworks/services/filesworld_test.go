@@ -6,7 +6,6 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/protection"
-	"muster/offers/registry/gate"
 )
 
 const (
@@ -18,7 +17,6 @@ const (
 type filesWorld struct{ moveWorld }
 
 func newFilesWorld(w *world) filesWorld {
-	w.cluster.QuorumFormat = func() gate.Format { return gate.V6 }
 	w.policy.GroupVolumes = &placement.GroupVolumes{}
 	w.policy.GroupVolumes.SetJobs(nil, true)
 	files := filesWorld{moveWorld{w}}

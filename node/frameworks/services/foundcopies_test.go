@@ -8,7 +8,6 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/protection"
-	"muster/offers/registry/gate"
 )
 
 func testUUID(n int) string { return fmt.Sprintf("%08d-0000-4000-8000-000000000000", n) }
@@ -77,16 +76,5 @@ func TestDiskQuotaLimitsTheCopiesOfAGroupVolume(t *testing.T) {
 		if _, err := w.s.StartMove(w.now, r, w.machines("a")); limited != (err != nil) {
 			t.Errorf("limited: %v; the restore has returned %v", limited, err)
 		}
-	}
-}
-
-func TestUnreachedNodeIsNotTakenForAnEarlierRelease(t *testing.T) {
-	w := newProtectedFilesWorld(newWorld(t))
-	w.cluster.AgentFormat = func(string) gate.Format { return gate.V0 }
-	if !w.s.hasListed("agent-a") {
-		t.Error("a list is expected from a responsive node of an earlier release")
-	}
-	if w.s.hasListed("agent-unreached") {
-		t.Error("no list is expected from a node whose release is unknown")
 	}
 }

@@ -1,7 +1,6 @@
 package services
 
 import (
-	"errors"
 	"maps"
 	"strings"
 	"testing"
@@ -9,10 +8,7 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/gatetest"
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/placement/placementtest"
 	"muster/node/frameworks/services/protection"
-	"muster/offers/registry"
-	"muster/offers/registry/gate"
 	"muster/offers/tenant"
 )
 
@@ -22,49 +18,7 @@ func TestNewFieldsHaveAReleaseTag(t *testing.T) {
 		Instance{}, protection.Move{}, Deployment{}, Group{}, past{})
 }
 
-func TestNewFieldIsRejectedBeforeItIsStored(t *testing.T) {
-	w := newWorld(t)
-	w.cluster.QuorumFormat = func() gate.Format { return gate.V1 }
-	err := applyDefinitions(t, w, `{"id":"/a","cmd":"x","mode":"global"}`)
-	if !errors.Is(err, registry.ErrTooNew) || !strings.Contains(err.Error(), `"mode"`) || w.s.App("/a") != nil {
-		t.Errorf("got %v, want ErrTooNew for the field mode", err)
-	}
-}
-
-// mixedWorld returns a world in which the node "old" runs release 0.2.0, and the image "pushed" was pushed.
-func mixedWorld(t *testing.T) *world {
-	w, formats := newWorld(t), map[string]gate.Format{"agent-old": gate.V1, "agent-new": gate.Current}
-	w.cluster = placementtest.Cluster{
-		AgentFormat: func(agent string) gate.Format { return formats[agent] },
-		IsPushed:    func(image string) bool { return image == "pushed" },
-	}
-	w.play("> lead")
-	return w
-}
-
-func TestPushedImagesAvoidAgentsOfEarlierReleases(t *testing.T) {
-	got := mixedWorld(t).play(`> run :: {"id":"/a","container":{"docker":{"image":"pushed"}}}
-> run :: {"id":"/b","container":{"docker":{"image":"other"}}}
-> offer old cpus:4;mem:4096;ports:[31000-32000]
-> show
-> offer old,new cpus:4;mem:4096;ports:[31000-32000]`)
-	for _, want := range []string{"lacks pushed images: upgrade it", "launch a#2 on new", "launch b#1 on old"} {
-		if !strings.Contains(got, want) {
-			t.Errorf("want %q in\n%s", want, got)
-		}
-	}
-}
-
 const gatedDatabase = `"id":"/db","cmd":"x","container":{"volumes":[{"containerPath":"d","persistent":{"size":10}}]}`
-
-func TestUpdateThatAnInstancesNodeCannotRunIsRejected(t *testing.T) {
-	w := mixedWorld(t)
-	w.play("> run :: {" + gatedDatabase + "}\n> offer old" + moveResources)
-	err := applyDefinitions(t, w, `{`+gatedDatabase+`,"initSteps":[{"name":"a","cmd":"x"}]}`)
-	if err == nil || !strings.Contains(err.Error(), "must stay on old") {
-		t.Errorf("got %v, want a rejection that names the node", err)
-	}
-}
 
 func TestLeaderWithoutIndexesDoesNotPermuteVolumes(t *testing.T) {
 	for name, history := range map[string][]string{
@@ -86,17 +40,8 @@ func TestLeaderWithoutIndexesDoesNotPermuteVolumes(t *testing.T) {
 	}
 }
 
-func TestMoveNeedsAnUpgradedQuorum(t *testing.T) {
-	w := newMoveWorld(t, gate.V1)
-	targets := []placement.Machine{w.machine("b", moveResources)}
-	_, err := w.s.StartMove(w.now, MoveRequest{Kind: protection.Relocation, Service: "/db"}, targets)
-	if !errors.Is(err, registry.ErrTooNew) {
-		t.Errorf("got %v, want ErrTooNew", err)
-	}
-}
-
 func TestRevertDoesNotReplaceAnotherInstance(t *testing.T) {
-	w := newMoveWorld(t, gate.V3).beginLastPass()
+	w := newMoveWorld(t).beginLastPass()
 	w.report(protection.Finalized)
 	w.s.services["/db"].residentAt(0).Index = 1
 	err := w.s.RevertMove(w.now, w.move().ID, []placement.Machine{w.machine("a", moveResources)})
@@ -105,34 +50,15 @@ func TestRevertDoesNotReplaceAnotherInstance(t *testing.T) {
 	}
 }
 
-func TestGlobalUpdateThatANodeCannotRunIsRejected(t *testing.T) {
-	w := mixedWorld(t)
-	const global = `{"id":"/a","cmd":"x","mode":"global"`
-	moveWorld{w}.steps("nodes old", "run :: "+global+"}", "offer old cpus:4;mem:4096;ports:[1-9]", "is a#1 RUNNING")
-	err := applyDefinitions(t, w, global+`,"initSteps":[{"name":"a","cmd":"x"}]}`)
-	if err == nil || !strings.Contains(err.Error(), "must stay on old") {
-		t.Errorf("got %v, want a rejection that names the node", err)
-	}
-}
-
-func TestEgressRulesNeedTheBridgeAndAnUpgradedAgent(t *testing.T) {
-	const bridge = `"networks":[{"mode":"container/bridge"}]`
-	w, database := mixedWorld(t), strings.Replace(gatedDatabase, "/db", "/shop/db", 1)+","+bridge
-	w.play("> run :: {" + database + "}\n> offer old" + moveResources)
+func TestEgressRulesNeedTheBridge(t *testing.T) {
+	w := newWorld(t)
 	directory := tenant.NewDirectory(tenant.Groups{"/shop": {ID: "/shop", Egress: []string{"none"}}}, nil)
 	w.cluster.Tenants = func() tenant.Directory { return directory }
-	for definition, want := range map[string]string{
-		`{` + database + `,"env":{"A":"b"}}`:                      "must stay on old",
-		`{"id":"/shop/b","cmd":"x","networks":[{"mode":"host"}]}`: "require the mode container/bridge",
-	} {
-		if err := applyDefinitions(t, w, definition); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: got %v, want %q", definition, err, want)
-		}
+	err := applyDefinitions(t, w, `{"id":"/shop/a","cmd":"x","networks":[{"mode":"host"}]}`)
+	if err == nil || !strings.Contains(err.Error(), "require the mode container/bridge") {
+		t.Errorf("got %v for the host network, want a rejection", err)
 	}
-	got := w.play(`> run :: {"id":"/shop/a","cmd":"x",` + bridge + `}
-> offer old cpus:4;mem:4096;ports:[31000-32000]
-> show`)
-	if !strings.Contains(got, "lacks egress rules: upgrade it") {
-		t.Errorf("the agent was not refused:\n%s", got)
+	if err := applyDefinitions(t, w, `{"id":"/shop/a","cmd":"x","networks":[{"mode":"container/bridge"}]}`); err != nil {
+		t.Error(err)
 	}
 }

@@ -5,7 +5,6 @@ import "testing"
 func TestRejoinedNodeRunsAGlobalServiceOnItsNewestVolume(t *testing.T) {
 	for _, newest := range []string{"a", "b"} { // covers both orders of the instances
 		w := moveWorld{newWorld(t)}
-		w.policy.WaitForLostVolumes = new(true)
 		w.steps("lead", "nodes a b", `run :: {"id":"/db","cmd":"serve","mode":"global",`+withVolume+`}`,
 			"offer a"+moveResources, "offer b"+moveResources, "is db#1 db#2 RUNNING")
 		want := w.copyOn(newest)

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"muster/node/frameworks/placement"
-	"muster/offers/registry/gate"
 )
 
 // This file resolves the names of group volumes, and describes them for the API.
@@ -59,7 +58,7 @@ func (s *state) untrackedAgent(id string) string {
 	} else {
 		agents = s.agentsOfUsers(users, true)
 	}
-	if len(agents) != 1 || !s.policy.AgentSupports(agents[0], gate.V6) {
+	if len(agents) != 1 {
 		return ""
 	}
 	return agents[0]
@@ -68,7 +67,7 @@ func (s *state) untrackedAgent(id string) string {
 // UntrackedVolumes returns the other group volumes that a move could take off their nodes, sorted by ID.
 func (s *Scheduler) UntrackedVolumes() (all []VolumeSet) {
 	for _, id := range slices.Sorted(maps.Keys(s.volumeIndex.users)) {
-		if agent := s.untrackedAgent(id); s.services[id] == nil && agent != "" && s.policy.SupportsFormat(gate.V6) {
+		if agent := s.untrackedAgent(id); s.services[id] == nil && agent != "" {
 			where := placement.Reservation{Agent: agent, Host: s.agentTable.byID[agent].Host}
 			all = append(all, s.describeGroupCopy(VolumeSet{Reservation: where, Service: id, State: InUse, Live: true}))
 		}

@@ -23,7 +23,7 @@ func (sv *Service) mayHaveData() bool {
 }
 
 // withoutIgnoredBackups drops the manual backups of a group volume if a service with persistent volumes schedules its
-// backups. Up to release 0.5.0, such a service started regardless of them.
+// backups. As the manual promises, such a service starts regardless of them.
 func (sv *Service) withoutIgnoredBackups(found []backups.Backup) []backups.Backup {
 	if !slices.ContainsFunc(sv.users(), func(u volumeUser) bool { return u.app.Backup != nil && u.app.IsResident() }) {
 		return found

@@ -6,7 +6,6 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/protection"
-	"muster/offers/registry/gate"
 )
 
 // createCopies gives the instances that lack a standby copy one.
@@ -44,7 +43,7 @@ func (sv *Service) chooseStandbyNode(source *Instance) (best *placement.Node) {
 	bestRank := []int{2}
 	for _, m := range sv.agentTable.list() {
 		if m.state != agentActive || own[m.Agent] || !sv.responds(m.Agent) || exclusion(m.Agent) != "" ||
-			!sv.policy.AgentSupports(m.Agent, gate.V6) || common != "" && m.Agent != common {
+			(common != "" && m.Agent != common) {
 			continue
 		}
 		unusable := !sv.volume.PerNode && request.ExclusionReason(m.Node) != ""

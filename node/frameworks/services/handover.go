@@ -5,7 +5,6 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/protection"
-	"muster/offers/registry/gate"
 )
 
 // A node may lack the disk space to reserve an instance's volumes twice. A restored or undeleted copy then gets a smaller
@@ -16,8 +15,7 @@ func (sv *Service) fitBesideInstance(
 	now time.Time, index int, r MoveRequest, machines []placement.Machine,
 ) (percent int, node placement.Node) {
 	i := sv.residentAt(index)
-	if r.Kind != protection.Restore || i == nil || r.Agent != "" && r.Agent != i.Agent || r.Unavailable != "" ||
-		!sv.policy.SupportsFormat(gate.V5) {
+	if r.Kind != protection.Restore || i == nil || (r.Agent != "" && r.Agent != i.Agent) || r.Unavailable != "" {
 		return 0, node
 	}
 	m, found := machineOf(machines, i.Agent)

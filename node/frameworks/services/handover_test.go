@@ -6,21 +6,14 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/protection"
-	"muster/offers/registry/gate"
 )
 
 func TestRestoreOnAFullNodeTakesOverTheReservationOnlyAfterTheSwitch(t *testing.T) {
 	const little, none = " cpus:4;mem:4096;disk:40 role=services", " cpus:4;mem:4096 role=services"
-	start := func(w moveWorld) error {
-		r := MoveRequest{Kind: protection.Restore, Service: "/db", Archive: "/backups"}
-		_, err := w.s.StartMove(w.now, r, []placement.Machine{w.machine("a", little)})
-		return err
-	}
-	if start(newMoveWorld(t, gate.V4)) == nil {
-		t.Error("the restore has started, although an earlier leader could not finish it")
-	}
-	w := newMoveWorld(t, gate.V5)
-	w.must(start(w))
+	w := newMoveWorld(t)
+	r := MoveRequest{Kind: protection.Restore, Service: "/db", Archive: "/backups"}
+	_, err := w.s.StartMove(w.now, r, []placement.Machine{w.machine("a", little)})
+	w.must(err)
 	if got := w.steps("lead", "offer a"+little); strings.Contains(got, "shrink") || w.move().Secondary.Volumes[0].Size != 40 {
 		t.Fatalf("got %+v after\n%s", w.move().Secondary, got)
 	}

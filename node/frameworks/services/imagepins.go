@@ -71,7 +71,7 @@ func (s *Scheduler) RecordPull(now time.Time, peer string, matches func(name str
 	for _, id := range slices.Sorted(maps.Keys(s.services)) {
 		sv := s.services[id]
 		n := len(sv.marks) - 1
-		if sv.App == nil || n < 0 || !s.images.pinsImages() {
+		if sv.App == nil || n < 0 || !s.images.pinning {
 			continue
 		}
 		for _, pin := range sv.marks[n].Images.Resolved() {
@@ -179,7 +179,7 @@ func hasWritableVolume(a *definition.App) bool {
 // resolved again.
 func (im *images) inheritImages(sv *Service, next *definition.App, u Update) (out imageChoice) {
 	from, exact, requested := sv.App, u.automatic, u.Services[sv.id]
-	if from == nil || next == nil || u.Pull || !im.pinsImages() {
+	if from == nil || next == nil || u.Pull || !im.pinning {
 		return out
 	}
 	if u.rollsBack(from) {

@@ -9,7 +9,6 @@ import (
 	"muster/offers/extension/tasklabel"
 	"muster/offers/mesos"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 const runTagged = `run :: {"id": "web", "cpus": 0.1, "mem": 32, "container": {"docker": {"image": "web:prod"}}}`
@@ -149,12 +148,11 @@ func TestRemovedPushedImageIsKeptUntilAPull(t *testing.T) {
 	w.step("restart /web", "unrelated")
 }
 
-func TestServiceOfAnEarlierReleaseIsPinnedByItsNextUpdate(t *testing.T) {
+func TestServiceWithoutPinsIsPinnedByItsNextUpdate(t *testing.T) {
 	w := newPinWorld(t)
-	w.cluster.QuorumFormat = func() gate.Format { return gate.V3 }
+	w.s.images.pinning = false
 	w.step(runTagged, "")
-	w.cluster.QuorumFormat = nil
-	w.failOver() // to a quorum that supports pins
+	w.failOver()
 	if w.step("scale /web 2", "", ""); w.s.tasks[w.ids["web#1"]] == nil {
 		t.Error("the first instance was replaced")
 	}
@@ -282,9 +280,8 @@ func TestComposeUpAfterDownUsesAPulledOrPushedImage(t *testing.T) {
 func TestFirstPinDoesNotUpgradeAServiceWithAVolume(t *testing.T) {
 	for confined, want := range map[bool]string{true: "", false: "one"} {
 		w := newPinWorld(t)
-		w.cluster.QuorumFormat = func() gate.Format { return gate.V3 }
+		w.s.images.pinning = false
 		w.runOnTwoNodes("")
-		w.cluster.QuorumFormat = nil
 		w.failOver()
 		w.cluster.IsConfined = func(peer string) bool { return confined && peer == "a" }
 		if w.step("restart /web", want, want); w.last != nil && !w.last.CachedOnly {
@@ -294,14 +291,15 @@ func TestFirstPinDoesNotUpgradeAServiceWithAVolume(t *testing.T) {
 }
 
 func TestStatusMarksInstancesThatRunByTag(t *testing.T) {
-	for format, want := range map[gate.Format]bool{gate.V3: true, gate.V4: false} {
+	for digest, want := range map[string]bool{"": true, "one": false} {
 		w := newPinWorld(t)
-		w.cluster.AgentFormat = func(string) gate.Format { return format }
-		w.step(runTagged, "one")
-		w.cluster.AgentFormat = nil
+		w.s.images.pinning = digest != ""
+		w.step(runTagged, digest)
 		w.failOver()
+		w.do("restart /web")
+		w.launch()
 		if got := w.s.services["/web"].status(w.now).Instances[0].Unpinned; got != want {
-			t.Errorf("on a node with format %v, Unpinned = %v", format, got)
+			t.Errorf("with the digest %q, Unpinned = %v", digest, got)
 		}
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
 	"muster/offers/extension/tasklabel"
-	"muster/offers/registry/gate"
 )
 
 const (
@@ -70,7 +69,7 @@ func (sv *Service) usesLayer(l *layer) bool {
 
 // addLayerLabel selects the layer of a task that is about to be launched.
 func (p placer) addLayerLabel(labels map[string]string, a *definition.App, index int, agent string) {
-	if !keepsLayers(a) || !p.policy.SupportsFormat(gate.V4) || !p.policy.AgentSupports(agent, gate.V4) {
+	if !keepsLayers(a) {
 		return
 	}
 	if l := p.freeLayer(a, location{index, agent}); l != nil && l.Agent == agent {

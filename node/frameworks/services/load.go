@@ -80,8 +80,6 @@ func (s *Scheduler) loadEntry(key string, entries map[string][]byte) error {
 			return err
 		}
 		s.namespace.indexGroup(key[len(groupKeys):], &g)
-	case key == waitForLostKey:
-		return json.Unmarshal(value, &s.storedWaitForLost)
 	case strings.HasPrefix(key, emptyStartKeys):
 		return s.loadEmptyStart(key, value)
 	case strings.HasPrefix(key, awaitedKeys):

@@ -248,7 +248,7 @@ func TestLostInstanceIsRestoredWhileCanariesAwaitPromotion(t *testing.T) {
 
 func TestGlobalServiceExpectsGroupVolumeOnlyOnDeclaredReplacement(t *testing.T) {
 	for declared, want := range map[string]string{"early": "files", "after expiry": "files", "never": ""} {
-		w := moveWorld{newWorld(t)}
+		w := newReplacingWorld(t)
 		w.steps("nodes a", `run :: {"id":"/db","cmd":"serve","mode":"global",
 			"container":{"volumes":[{"containerPath":"data","mode":"RW","groupVolume":"files"}]}}`,
 			"offer a cpus:4;mem:4096;ports:[31000-31010]", "is db#1 RUNNING")
@@ -330,7 +330,7 @@ func TestStoppedGlobalServiceExpectsGroupVolumeOnlyOnDeclaredReplacement(t *test
 	const fields = `"cmd":"serve","mode":"global",
 		"container":{"volumes":[{"containerPath":"data","mode":"RW","groupVolume":"files"}]}}`
 	for declared, want := range map[bool]string{true: "files", false: ""} {
-		w := moveWorld{newWorld(t)}
+		w := newReplacingWorld(t)
 		w.steps("nodes a", `run :: {"id":"/db",`+fields, "offer a cpus:4;mem:4096;ports:[31000-31010]", "is db#1 RUNNING")
 		global := w.s.App("/db")
 		w.apply(Change{"/db": global.Stopped()}, true, nil)

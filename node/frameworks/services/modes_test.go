@@ -10,11 +10,9 @@ import (
 	"time"
 
 	"muster/node/frameworks/definition"
-	"muster/node/frameworks/placement/placementtest"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // doMode runs the scenario commands for service modes. It reports whether it knows the command.
@@ -164,35 +162,6 @@ func TestServicesWithoutModesSetNoPollTimers(t *testing.T) {
 	w.play(`> run force :: {"id":"/a","cmd":"x"} ;; {"id":"/b","cmd":"x"}`)
 	if w.s.agentPoll.timer != nil || w.s.usagePoll.timer != nil {
 		t.Error("polling continues although no service needs it")
-	}
-}
-
-func TestNewFieldsAreGatedDuringAnUpgrade(t *testing.T) {
-	for fields, want := range map[string]bool{
-		`"instances":2`: false, `"mode":"replicated"`: false, `"env":{"canary":"1"}`: false,
-		`"mode":"global"`: true, `"autoscale":{"max":2,"cpu":1}`: true, `"upgradeStrategy":{"canary":30}`: true,
-		`"initSteps":[{"name":"a","cmd":"x"}]`: true, `"autoscale":{"max":2,"demand":true}`: true,
-	} {
-		w := newWorld(t)
-		w.play(`> run :: {"id":"/a","cmd":"x",` + fields + `}`)
-		if got := gate.QuorumRequirement(w.s.App("/a")).Format == gate.V3; got != want {
-			t.Errorf("%s: got %t, want %t", fields, got, want)
-		}
-	}
-}
-
-func TestInitStepsAvoidAgentsOfEarlierReleases(t *testing.T) {
-	w := newWorld(t)
-	formats := map[string]gate.Format{"agent-old": gate.V2, "agent-new": gate.V3}
-	w.cluster = placementtest.Cluster{AgentFormat: func(agent string) gate.Format { return formats[agent] }}
-	got := w.play(`> lead
-> run :: {"id":"/a","cmd":"x","initSteps":[{"name":"a","cmd":"x"}]}
-> offer old cpus:4;mem:4096;ports:[31000-32000]
-> show
-> offer old,new cpus:4;mem:4096;ports:[31000-32000]
-`)
-	if !strings.Contains(got, "lacks initSteps: upgrade it") || !strings.Contains(got, "launch a#1 on new") {
-		t.Errorf("got\n%s", got)
 	}
 }
 

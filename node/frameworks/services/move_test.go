@@ -9,7 +9,6 @@ import (
 	"muster/node/frameworks/services/protection"
 	"muster/offers/extension/generation"
 	"muster/offers/mesos"
-	"muster/offers/registry/gate"
 	"muster/offers/resource"
 )
 
@@ -18,9 +17,8 @@ const moveResources = " cpus:4;mem:4096;disk:1000;ports:[31000-31010] role=servi
 // moveWorld has /db running on the node a, as the task db#1.
 type moveWorld struct{ *world }
 
-func newMoveWorld(t *testing.T, quorum gate.Format) moveWorld {
+func newMoveWorld(t *testing.T) moveWorld {
 	w := moveWorld{newWorld(t)}
-	w.cluster.QuorumFormat = func() gate.Format { return quorum }
 	w.steps("lead", "nodes a b", `run :: {"id":"/db","cmd":"serve","container":{"volumes":[
 		{"containerPath":"data","mode":"RW","persistent":{"size":100}}]}}`, "offer a"+moveResources, "is db#1 RUNNING")
 	return w
@@ -82,34 +80,32 @@ func (w moveWorld) wantLaunch(host string, want uint64) {
 	}
 }
 
-func TestSwitchRaisesGenerationsOnlyIfEveryLeaderKeepsThem(t *testing.T) {
-	for quorum, want := range map[gate.Format][2]uint64{gate.V3: {1, 1}, gate.V4: {2, 3}} {
-		w := newMoveWorld(t, quorum).beginLastPass()
-		if got := w.steps("wait 5s", "offer a,b"+moveResources); strings.Contains(got, "launch") {
-			t.Errorf("a task starts during the last pass:\n%s", got)
-		}
-		w.report(protection.Finalized)
-		w.steps("lead")
-		w.wantLaunch("b", want[1])
-		w.must(w.s.ConfirmMove(w.now, w.move().ID))
-		w.do("offer a" + moveResources)
-		var got uint64
-		_, calls, _ := w.s.TakeOutput()
-		for _, c := range calls {
-			for _, op := range c.GetAccept().GetOperations() {
-				for _, v := range op.GetDestroy().GetVolumes() {
-					got, _ = generation.OfDestroyed(v)
-				}
+func TestSwitchRaisesGenerations(t *testing.T) {
+	w := newMoveWorld(t).beginLastPass()
+	if got := w.steps("wait 5s", "offer a,b"+moveResources); strings.Contains(got, "launch") {
+		t.Errorf("a task starts during the last pass:\n%s", got)
+	}
+	w.report(protection.Finalized)
+	w.steps("lead")
+	w.wantLaunch("b", 3)
+	w.must(w.s.ConfirmMove(w.now, w.move().ID))
+	w.do("offer a" + moveResources)
+	var got uint64
+	_, calls, _ := w.s.TakeOutput()
+	for _, c := range calls {
+		for _, op := range c.GetAccept().GetOperations() {
+			for _, v := range op.GetDestroy().GetVolumes() {
+				got, _ = generation.OfDestroyed(v)
 			}
 		}
-		if got != want[0] {
-			t.Errorf("DESTROY expects the generation %d, want %d", got, want[0])
-		}
+	}
+	if got != 2 {
+		t.Errorf("DESTROY expects the generation %d, want 2", got)
 	}
 }
 
 func TestInstanceResumesOnFencedVolumesAndObsoletesTheLastPass(t *testing.T) {
-	w := newMoveWorld(t, gate.V4).beginLastPass()
+	w := newMoveWorld(t).beginLastPass()
 	late := protection.MoveReport{ID: w.move().ID, Attempt: w.move().Attempt, Outcome: protection.Finalized}
 	w.report(protection.Interrupted)
 	w.wantLaunch("a", 3)
@@ -126,7 +122,7 @@ func TestMoveDoesNotStopTheInstanceForAnUnusableTarget(t *testing.T) {
 		"b is deactivated": {"nodes a b=deactivated", "nodes a b"},
 		"now exclude b":    {`change /db :: {"constraints":[["hostname","IS","a"]]}`, `change /db :: {"constraints":[]}`},
 	} {
-		w := newMoveWorld(t, gate.V4).beginCopy()
+		w := newMoveWorld(t).beginCopy()
 		w.steps(change[0])
 		w.report(protection.Copied)
 		if got := w.steps("wait 5s"); strings.Contains(got, "kill") || !strings.Contains(w.move().Waiting, why) {
@@ -139,14 +135,14 @@ func TestMoveDoesNotStopTheInstanceForAnUnusableTarget(t *testing.T) {
 }
 
 func TestMoveDoesNotSwitchToATargetThatWasDrainedDuringTheLastPass(t *testing.T) {
-	w := newMoveWorld(t, gate.V4).beginLastPass()
+	w := newMoveWorld(t).beginLastPass()
 	w.steps("nodes a b=draining")
 	w.report(protection.Finalized)
 	w.wantLaunch("a", 3)
 }
 
 func TestOutdatedMoveKeepsItsTarget(t *testing.T) {
-	w := newMoveWorld(t, gate.V4).beginCopy()
+	w := newMoveWorld(t).beginCopy()
 	w.report(protection.Outdated)
 	w.must(w.s.CancelMove(w.now, w.move().ID))
 	if got := w.steps("offer b"+moveResources, "volumes"); !strings.Contains(got, "on b: index -1, orphaned") {
@@ -155,9 +151,9 @@ func TestOutdatedMoveKeepsItsTarget(t *testing.T) {
 }
 
 func TestRestoreGivesTheReasonOfTheEligibleNode(t *testing.T) {
-	w := newMoveWorld(t, gate.V4)
+	w := newMoveWorld(t)
 	w.steps(`change /db :: {"constraints":[["hostname","IS","a"]]}`)
-	machines := []placement.Machine{w.machine("a", "cpus:4;mem:4096;disk:10"), w.machine("b", moveResources)}
+	machines := []placement.Machine{w.machine("a", "cpus:4;mem:4096"), w.machine("b", moveResources)}
 	_, err := w.s.StartMove(w.now, MoveRequest{Kind: protection.Restore, Service: "/db"}, machines)
 	if err == nil || !strings.Contains(err.Error(), "a: disk") {
 		t.Errorf("got the error %v, want the lack of disk on a", err)

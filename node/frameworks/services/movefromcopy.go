@@ -9,7 +9,6 @@ import (
 	"muster/node/frameworks/services/instance"
 	"muster/node/frameworks/services/protection"
 	"muster/offers/mesos"
-	"muster/offers/registry/gate"
 )
 
 // A recovery or an attachment is a move whose data comes from an existing copy. The instance starts on that copy if its
@@ -28,10 +27,7 @@ func (bs *backupSchedule) recoveryRequest(sv *Service, i *Instance) (r MoveReque
 func (bs *backupSchedule) newestData(
 	sv *Service, i *Instance, policy protection.DamagePolicy,
 ) (r MoveRequest, possible bool) {
-	var v VolumeSet
-	if bs.policy.SupportsFormat(gate.V5) {
-		v, _ = sv.chooseCopy(i, policy)
-	}
+	v, _ := sv.chooseCopy(i, policy)
 	backedUp, known := bs.latestOfLineage(sv, i)
 	if v.Damage != "" && policy == protection.AvoidDamage && known && sv.hasBackups() {
 		v = VolumeSet{}
@@ -108,8 +104,10 @@ func (s *Scheduler) chooseAttachment(sv *Service, index int, r MoveRequest, mach
 		return r, inProgress(m)
 	}
 	r.from = v
-	return r, cmp.Or(s.mover.checkUnread(r.Copy), checkDeclared(sv, v.record),
-		s.policy.RequireFormat(gate.V5, "attaching this copy"))
+	if err := s.mover.checkUnread(r.Copy); err != nil {
+		return r, err
+	}
+	return r, checkDeclared(sv, v.record)
 }
 
 // checkUnread returns an error if a move needs a copy.

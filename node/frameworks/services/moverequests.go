@@ -10,7 +10,6 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
 	"muster/node/frameworks/services/protection"
-	"muster/offers/registry/gate"
 )
 
 // MoveRequest asks for a move or a restore.
@@ -99,9 +98,6 @@ func (s *Scheduler) CurrentVolumes(service string, index *int) (VolumeSet, error
 // StartMove starts a move. If the same one is in progress, it returns that instead.
 func (s *Scheduler) StartMove(now time.Time, r MoveRequest, machines []placement.Machine) (protection.Move, error) {
 	s.settle(now)
-	if err := s.policy.RequireFormat(gate.V3, "a "+r.Kind); err != nil {
-		return protection.Move{}, err
-	}
 	if err := s.trackForRequest(now, r); err != nil {
 		return protection.Move{}, err
 	}

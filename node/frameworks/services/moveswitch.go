@@ -9,7 +9,6 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
 	"muster/node/frameworks/services/protection"
-	"muster/offers/registry/gate"
 )
 
 // obstacleOnTarget returns why an instance, which may be nil, could not start on the target of its move, or "". The
@@ -110,9 +109,7 @@ func (mv *mover) switchVolumes(now time.Time, sv *Service, m *protection.Move, o
 
 	// 4. The move now retains the old volumes.
 	m.Complete(now, old, next)
-	if mv.policy.SupportsFormat(gate.V3) { // an earlier leader may have started the move without that check
-		m.Successor = next.ID()
-	}
+	m.Successor = next.ID()
 	mv.store(m)
 
 	// 5. Start the instance without a delay. The old data may have caused its failures.

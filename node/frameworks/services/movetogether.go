@@ -8,7 +8,6 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/protection"
-	"muster/offers/registry/gate"
 )
 
 // A request for one volume starts a move for each of its companions. movebarriers.go keeps these moves in step.
@@ -73,13 +72,10 @@ func (r MoveRequest) authorize(id string) error {
 	return r.Authorize(id)
 }
 
-// checkMovable returns an error if a task that the scheduler would not stop can mount a volume, or its node is too old.
+// checkMovable returns an error if a task that the scheduler would not stop can mount a volume.
 func (s *Scheduler) checkMovable(v volumeRef) error {
 	if v.sv.volume == nil {
 		return nil
-	}
-	if i := v.instance(); i != nil && i.Provisional && !i.AgentMissing && !s.policy.AgentSupports(i.Agent, gate.V6) {
-		return invalid("/service", "%s is on %s, which runs an earlier release: upgrade it", v.sv.id, i.Host)
 	}
 	for parent := v.sv.volume.Name; parent != "."; {
 		parent = path.Dir(parent)

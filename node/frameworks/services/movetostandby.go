@@ -6,29 +6,23 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/protection"
-	"muster/offers/registry/gate"
 )
 
 // A move to the node of the instance's standby copy borrows that copy, as a recovery does. The move's worker runs its
 // passes until the switch. If the move ends otherwise, the copy is still the standby copy.
 
 // standbysForMove returns the standby copies that a move of an instance, which may be nil, can switch to, by agent.
-// A leader of an earlier release could not continue such a move.
 func (sv *Service) standbysForMove(i *Instance) map[string]*protection.Standby {
 	found := map[string]*protection.Standby{}
-	if i == nil || !sv.policy.SupportsFormat(gate.V6) {
+	if i == nil {
 		return found
 	}
 	for _, c := range sv.copies.bySource()[i.ID()] {
-		if c.Following && c.Copy.Role == sv.Active.Role && !sv.needsOlderCopier(i, c.Copy) {
+		if c.Following && c.Copy.Role == sv.Active.Role {
 			found[c.Copy.Agent] = c
 		}
 	}
 	return found
-}
-
-func (s *state) needsOlderCopier(from, to *Instance) bool {
-	return !s.policy.AgentSupports(from.Agent, gate.V6) || !s.policy.AgentSupports(to.Agent, gate.V6)
 }
 
 // borrowStandby reserves the instance's other resources with its standby copy, so that it can start there.
@@ -61,7 +55,6 @@ func (sv *Service) copierFor(m *protection.Move) (c protection.Copier) {
 	if !m.Active() || source == nil || m.Secondary == nil {
 		return c
 	}
-	c.Older = !m.UpdatesStandby() && sv.needsOlderCopier(source, m.Secondary)
 	c.Seeds = protection.ChooseSeeds(sv.relatedCopies(m.Index), m.Secondary.Reservation())
 	if m.UpdatesStandby() && sv.wantsStandby() {
 		c.Interval = sv.App.Standby.Interval()

@@ -6,18 +6,9 @@ import (
 	"testing"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/placement/placementtest"
 	"muster/node/frameworks/services/protection"
-	"muster/offers/registry/gate"
 	"muster/offers/resource"
 )
-
-// newCurrentStandbyWorld is like newStandbyWorld, after the upgrade has been finished.
-func newCurrentStandbyWorld(t *testing.T) moveWorld {
-	w := newStandbyWorld(t)
-	w.cluster.QuorumFormat = func() gate.Format { return gate.V6 }
-	return w
-}
 
 // moveAway starts a move to any of the hosts, and returns the worker's view of it.
 func (w moveWorld) moveAway(hosts ...string) protection.Move {
@@ -43,7 +34,7 @@ func wantSeed(t *testing.T, seeds []placement.Reservation, id string) {
 
 func TestMoveSwitchesToTheStandbyCopyAndSeedsTheNextFromTheOldVolume(t *testing.T) {
 	for _, commit := range []bool{false, true} {
-		w := newCurrentStandbyWorld(t)
+		w := newStandbyWorld(t)
 		old, standby := w.copyOn("a"), w.copyOn("b")
 		m := w.moveAway("c", "b")
 		if !m.UpdatesStandby() || m.Secondary.ID() != standby || w.reservedCPUs("b") == 0 {
@@ -79,7 +70,7 @@ func TestUnfinishedMoveReturnsTheStandbyCopy(t *testing.T) {
 		"failed":   func(w moveWorld) { w.report(protection.FailedPermanently) },
 		"outdated": func(w moveWorld) { w.report(protection.Outdated) },
 	} {
-		w := newCurrentStandbyWorld(t)
+		w := newStandbyWorld(t)
 		w.moveAway("b")
 		stop(w)
 		w.steps("lead", "wait 4s")
@@ -91,22 +82,8 @@ func TestUnfinishedMoveReturnsTheStandbyCopy(t *testing.T) {
 	}
 }
 
-func TestMoveLeavesTheStandbyCopyAloneForEarlierReleases(t *testing.T) {
-	for name, downgrade := range map[string]func(*placementtest.Cluster){
-		"leader": func(p *placementtest.Cluster) { p.QuorumFormat = func() gate.Format { return gate.V5 } },
-		"agent":  func(p *placementtest.Cluster) { p.AgentFormat = func(string) gate.Format { return gate.V5 } },
-	} {
-		w := newCurrentStandbyWorld(t)
-		downgrade(&w.cluster)
-		if m := w.moveAway("b"); m.From != nil || m.Copier.Older != (name == "agent") {
-			t.Errorf("with an earlier %s, got the move %+v", name, m)
-		}
-		w.wantCopies("in use on a", "incoming on b", "standby on b")
-	}
-}
-
 func TestFailingBackOnlyReadsTheRetainedVolume(t *testing.T) {
-	w := newCurrentStandbyWorld(t)
+	w := newStandbyWorld(t)
 	stranded := w.copyOn("a")
 	w.must(w.recoverFromLossOf("a", "b"))
 	w.report(protection.Copied)
@@ -121,7 +98,7 @@ func TestFailingBackOnlyReadsTheRetainedVolume(t *testing.T) {
 }
 
 func TestMoveContinuesFromTheCopyOfACanceledOne(t *testing.T) {
-	w := newMoveWorld(t, gate.V6)
+	w := newMoveWorld(t)
 	first := w.moveAway("b")
 	w.must(w.s.CancelMove(w.now, first.ID))
 	wantSeed(t, w.moveAway("b").Copier.Seeds, first.Secondary.ID())
@@ -151,7 +128,7 @@ func TestStandbyCopyGrowsInPlaceIfItCan(t *testing.T) {
 }
 
 func TestTargetOfAMoveGetsNoStandbyCopy(t *testing.T) {
-	w := newCurrentStandbyWorld(t)
+	w := newStandbyWorld(t)
 	w.moveAway("c")
 	w.must(w.s.WipeVolumes(w.now, w.copyOn("b"), nil))
 	w.placeCopy("c")
@@ -159,7 +136,7 @@ func TestTargetOfAMoveGetsNoStandbyCopy(t *testing.T) {
 }
 
 func TestMoveDoesNotBorrowACopyThatGetsNoPasses(t *testing.T) {
-	w := newCurrentStandbyWorld(t)
+	w := newStandbyWorld(t)
 	w.steps(`change /db :: {"standby":{"pools":["none"]}}`, "wait 4s")
 	if m := w.moveAway("b"); m.UpdatesStandby() {
 		t.Errorf("got the move %+v, want new volumes", m)

@@ -9,7 +9,6 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
 	"muster/node/frameworks/services/protection"
-	"muster/offers/registry/gate"
 )
 
 // This file has the steps in which the move of a tracked volume differs from that of an instance: its users take the
@@ -20,9 +19,6 @@ func (sv *Service) volumeMoveRequest(index int, agent string) *placement.Request
 	i := sv.residentAt(index)
 	r := &placement.Request{App: &definition.App{ID: sv.id, Role: "*", Pools: sv.App.Pools}}
 	r.Exclude = func(agent string) string {
-		if !sv.policy.AgentSupports(agent, gate.V6) {
-			return "its version of muster cannot move group volumes: upgrade it"
-		}
 		if slices.ContainsFunc(sv.placed.onAgent[agent], func(other *Instance) bool { return other != i }) {
 			return "it has its own copy of the volume"
 		}

@@ -58,7 +58,7 @@ func TestUnhealthyVersionDoesNotReplaceWorkingReplicas(t *testing.T) {
 		"healthy":       {inheritedCheck, "healthy", nil},
 		"healthy once":  {inheritedCheck, "healthy", []string{"is w#1 w#2 RUNNING unhealthy", "lead"}},
 		"without check": {`"failOpen":true`, "", nil},
-		"older leader": {inheritedCheck, "healthy", []string{
+		"no record": {inheritedCheck, "healthy", []string{
 			`rewrite service/w :: wasHealthy => dropped`, "lead", "is w#1 w#2 RUNNING reconciled",
 		}},
 	} {

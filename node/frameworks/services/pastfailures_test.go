@@ -8,7 +8,6 @@ import (
 	"muster/node/frameworks/services/protection"
 	"muster/offers/extension/generation"
 	"muster/offers/mesos"
-	"muster/offers/registry/gate"
 )
 
 func TestServiceStopsFailingWhenItsDataIsReplaced(t *testing.T) {
@@ -25,7 +24,7 @@ func TestServiceStopsFailingWhenItsDataIsReplaced(t *testing.T) {
 			}
 		},
 	} {
-		w := newMoveWorld(t, gate.Current)
+		w := newMoveWorld(t)
 		w.steps("is db#1 FAILED :: "+message, "wait 5s", offer, "is db#2 FAILED :: "+message, "wait 5s")
 		_, before, _ := w.s.Service(w.now, "/db")
 		repair(w)

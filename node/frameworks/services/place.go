@@ -13,7 +13,6 @@ import (
 	"muster/node/frameworks/services/instance"
 	"muster/offers/extension/tasklabel"
 	"muster/offers/mesos"
-	"muster/offers/registry/gate"
 )
 
 // Limits on how many refusals are recorded for one batch of offers.
@@ -282,7 +281,7 @@ func (p placer) nextLaunch(a *definition.App, index int, previous *Instance) *pl
 	} else {
 		launch = placement.NewInstance(a, placement.InstanceID(a.ID, p.driver.UUID()), 1)
 	}
-	launch.StartChecks = p.policy.StartChecks()
+	launch.StartChecks = true
 	launch.Env = map[string]string{IndexVariable: strconv.Itoa(index)}
 	launch.Labels = maps.Clone(launch.Env)
 	if a.IsResident() {
@@ -311,8 +310,6 @@ func (p placer) addInstance(
 		At: o.Node.ConstraintValues(a.Constraints), Ports: launch.Ports, Volumes: launch.Volumes, State: staging, Staged: p.now,
 	}
 	i.Shrink, i.Generation, i.Cost = launch.Shrink, previous.ResumedGeneration(), placement.QuotaCost(a)
-	i.Unpinned = launch.Labels[tasklabel.ImageDigests] != "" && p.images.pinsImages() &&
-		!p.policy.AgentSupports(i.Agent, gate.V4)
 	i.NodeValues = a.NodeValues()
 	i.Unproven = p.needsProof(i)
 	i.Layer = launch.Labels[tasklabel.WritableLayer]

@@ -8,7 +8,6 @@ import (
 	"muster/node/frameworks/services/protection"
 	"muster/node/frameworks/services/recovery"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 // recoverState passes the stored entries through Recover, and starts a new leader.
@@ -26,7 +25,7 @@ func (w moveWorld) recoverState() {
 }
 
 func TestRecoveryHoldsRetentionUntilConfirmed(t *testing.T) {
-	w := newMoveWorld(t, gate.V4)
+	w := newMoveWorld(t)
 	w.steps(`change /db :: {"backup":{"schedule":"* * * * *","to":"/backups","keep":2}}`)
 	w.recoverState()
 	want := func(keep, open int) {
@@ -46,7 +45,7 @@ func TestRecoveryHoldsRetentionUntilConfirmed(t *testing.T) {
 }
 
 func TestCanceledWipeKeepsTheGeneration(t *testing.T) {
-	w := newMoveWorld(t, gate.V4).beginLastPass()
+	w := newMoveWorld(t).beginLastPass()
 	w.report(protection.Finalized)
 	w.wantLaunch("b", 3)
 	id := w.s.services["/db"].residentAt(0).ID()
@@ -60,7 +59,7 @@ func TestCanceledWipeKeepsTheGeneration(t *testing.T) {
 }
 
 func TestOutdatedWipeIsReportedAsOrphan(t *testing.T) {
-	w := newMoveWorld(t, gate.V4)
+	w := newMoveWorld(t)
 	v := w.s.Volumes(nil)[0]
 	w.must(w.s.WipeVolumes(w.now, v.Instance, nil))
 	w.steps("is db#1 KILLED")
@@ -76,7 +75,7 @@ func TestOutdatedWipeIsReportedAsOrphan(t *testing.T) {
 }
 
 func TestSecondRecoveryKeepsHeldOperations(t *testing.T) {
-	w := newMoveWorld(t, gate.V4)
+	w := newMoveWorld(t)
 	w.must(w.s.WipeVolumes(w.now, w.s.Volumes(nil)[0].Instance, nil))
 	for n := range 2 {
 		if w.recoverState(); len(w.s.HeldOperations()) != 1 {
@@ -86,7 +85,7 @@ func TestSecondRecoveryKeepsHeldOperations(t *testing.T) {
 }
 
 func TestRecoveryWaitsForReadmittedWorkerUntilDiscarded(t *testing.T) {
-	w := newMoveWorld(t, gate.V4)
+	w := newMoveWorld(t)
 	w.recoverState()
 	wantHold := func(want bool) {
 		t.Helper()
@@ -105,7 +104,7 @@ func TestRecoveryWaitsForReadmittedWorkerUntilDiscarded(t *testing.T) {
 }
 
 func TestRecoveryStopsWaitingForRemovedWorker(t *testing.T) {
-	w := newMoveWorld(t, gate.V4)
+	w := newMoveWorld(t)
 	w.recoverState()
 	w.cluster.ReadmittedWorkers = func() map[string]string { return map[string]string{"peer": "shop"} }
 	for _, removed := range []bool{false, true} {
@@ -121,7 +120,7 @@ func TestRecoveryStopsWaitingForRemovedWorker(t *testing.T) {
 }
 
 func TestOnlyNewVolumesWaitForAwaitedNodes(t *testing.T) {
-	w := newMoveWorld(t, gate.V4)
+	w := newMoveWorld(t)
 	awaited := []string{"shop"}
 	w.cluster.AwaitedNodes = func() []string { return awaited }
 	refuses := func(index int) bool {

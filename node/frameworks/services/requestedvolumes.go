@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"muster/node/frameworks/services/protection"
-	"muster/offers/registry/gate"
 )
 
 // This file finds the volumes that a request for a move, a restore or a recovery applies to.
@@ -21,7 +20,7 @@ func (s *Scheduler) trackForRequest(now time.Time, r MoveRequest) error {
 	case sv == nil || sv.volume != nil || sv.App == nil || r.Kind != protection.Relocation:
 	case sv.App.IsGlobal() && len(sv.groupMounts()) > 0:
 		return errGlobal(sv, r.Kind)
-	case !sv.App.IsResident() || s.policy.SupportsFormat(gate.V6):
+	default:
 		for _, m := range sv.groupMounts() {
 			id := GroupVolumeID(path.Dir(sv.id), m.Name)
 			if m.HoldsData() && s.services[id] == nil && (!sv.App.IsResident() || s.untrackedAgent(id) != "") {
@@ -31,9 +30,6 @@ func (s *Scheduler) trackForRequest(now time.Time, r MoveRequest) error {
 	}
 	if len(ids) == 0 {
 		return nil
-	}
-	if err := s.policy.RequireFormat(gate.V6, "moving a group volume"); err != nil {
-		return err
 	}
 	if s.volumeIndex.jobsVersion == 0 {
 		return ErrLoadingJobs

@@ -80,9 +80,13 @@ type world struct {
 	out         strings.Builder
 }
 
+// defaultPolicy has the default settings.
+var defaultPolicy = placement.Policy{}
+
 func newWorld(t testing.TB) *world {
 	w := &world{t: t, now: time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC), entries: map[string][]byte{}, names: map[string]string{}, ids: map[string]string{}, agents: map[string]string{}, uses: map[string]resource.Set{}, reserved: map[string]resource.Set{}, infos: map[string]proto.Message{}, offerAgents: map[string]string{}}
 	w.pulls = map[string]*Pull{}
+	w.policy = defaultPolicy
 	w.lead()
 	return w
 }
@@ -257,7 +261,7 @@ func (w *world) do(line string) {
 		}
 		w.entries[words[1]] = bytes.ReplaceAll(w.entries[words[1]], []byte(old), []byte(edited))
 	case "policy": // policy :: JSON: sets the cluster settings that apply after a failover
-		w.policy = placement.Policy{}
+		w.policy = defaultPolicy
 		if err := json.Unmarshal([]byte(rest), &w.policy); err != nil {
 			w.t.Fatal(err)
 		}

@@ -15,7 +15,7 @@ import (
 // normally rounded up, but here any value below 1 lets one of several instances stop.
 func (u updater) unblockUpdate(c *census) {
 	t := u.openTrial()
-	if t == nil || len(c.outdated) == 0 || u.starts() == 0 || u.inCanary() || !u.policy.StableUpdates() {
+	if t == nil || len(c.outdated) == 0 || u.starts() == 0 || u.inCanary() {
 		return
 	}
 	if c.floor(u.Service) < u.Active.Instances {

@@ -7,7 +7,6 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/protection"
-	"muster/offers/registry/gate"
 )
 
 // This file keeps the replicas of a set on different nodes, and reports those that share one needlessly.
@@ -93,9 +92,6 @@ type Colocation struct {
 
 // Colocations returns the replica sets that a move would spread better, sorted by service.
 func (s *Scheduler) Colocations(now time.Time, machines []placement.Machine) (all []Colocation) {
-	if !s.policy.SupportsFormat(gate.V3) {
-		return nil
-	}
 	for _, similar := range s.replicaSets {
 		for _, sv := range similar {
 			set := sv.replicaSet()

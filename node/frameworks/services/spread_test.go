@@ -8,7 +8,6 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/protection"
-	"muster/offers/registry/gate"
 )
 
 const largeResources = " cpus:64;mem:4096;disk:1000;ports:[31000-31010] role=services"
@@ -29,7 +28,6 @@ func forEachReplicaSet(t *testing.T, test func(*testing.T, moveWorld)) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := moveWorld{newWorld(t)}
-			w.cluster.QuorumFormat = func() gate.Format { return gate.V5 }
 			w.steps("lead", "nodes a b c d", "run :: "+strings.Join(definitions, " ;; "))
 			test(t, w)
 		})

@@ -12,13 +12,12 @@ import (
 	"muster/offers/extension/pool"
 	"muster/offers/mesos"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 	"muster/offers/resource"
 )
 
 // newStandbyWorld has /db running on the node a, with a complete copy on b.
 func newStandbyWorld(t *testing.T) moveWorld {
-	w := newMoveWorld(t, gate.V5)
+	w := newMoveWorld(t)
 	w.steps("nodes a b c", `change /db :: {"standby":{}}`)
 	w.placeCopy("a,b")
 	w.finishPass()
@@ -222,7 +221,7 @@ func TestRemovingTheFieldKeepsTheCopyWhileTheSourceIsDown(t *testing.T) {
 }
 
 func TestRetainedVolumeSurvivesTheLossOfTheMovesTarget(t *testing.T) {
-	w := newMoveWorld(t, gate.V5).beginLastPass()
+	w := newMoveWorld(t).beginLastPass()
 	w.report(protection.Finalized)
 	w.wantLaunch("b", 3)
 	w.steps("is db#2 RUNNING", "is db#2 UNREACHABLE")
@@ -234,7 +233,7 @@ func TestRetainedVolumeSurvivesTheLossOfTheMovesTarget(t *testing.T) {
 }
 
 func TestAnyRetainedVolumeCanBeAttached(t *testing.T) {
-	w := newMoveWorld(t, gate.V5)
+	w := newMoveWorld(t)
 	w.steps("nodes a b c")
 	switchTo := func(host string, task int) {
 		w.steps("offer " + host + moveResources)
@@ -255,7 +254,7 @@ func TestAnyRetainedVolumeCanBeAttached(t *testing.T) {
 }
 
 func TestRevertFindsItsVolumeUnderANewAgentID(t *testing.T) {
-	w := newMoveWorld(t, gate.V5).beginLastPass()
+	w := newMoveWorld(t).beginLastPass()
 	w.report(protection.Finalized)
 	w.steps("nodes b c")
 	w.members[1].Info.Hostname, w.reserved["agent-c"] = new("a"), w.reserved["agent-a"]

@@ -9,7 +9,6 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
 	"muster/node/frameworks/services/protection"
-	"muster/offers/registry/gate"
 )
 
 // Passes returns the next pass of each standby copy that follows its source, in no particular order.
@@ -193,12 +192,9 @@ func (sb *standbys) status(sv *Service, i *Instance, copies []*protection.Standb
 		}
 		st.Obstacle = cmp.Or(c.Error, st.Obstacle)
 	}
-	switch {
-	case down, sb.policy.AgentFormat(i.Agent) == gate.V0 && !sb.responds(i.Agent): // its release is unknown
+	if down {
 		st.Obstacle = i.Host + " does not respond"
-	case !sb.policy.AgentSupports(i.Agent, gate.V5):
-		st.Obstacle = i.Host + " runs an earlier release: upgrade it"
-	default:
+	} else {
 		st.Obstacle = cmp.Or(sb.recoverer.recoveryHold(sv, i.Index), st.Obstacle)
 	}
 	return st

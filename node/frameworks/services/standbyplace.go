@@ -8,7 +8,6 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/protection"
-	"muster/offers/registry/gate"
 )
 
 // place resizes copies, and reserves the missing ones.
@@ -85,8 +84,6 @@ func (sb *standbys) chooseNode(sv *Service, source *Instance, b *placement.Batch
 				return "the standby copies of its group volumes are on another node"
 			case move != nil && move.CopiesInstance() && agent == move.Agent: // the data would be sent twice
 				return "the instance is moving there"
-			case !sb.policy.AgentSupports(agent, gate.V5):
-				return "its version of muster lacks standby copies: upgrade it"
 			case why == "" && preferred != nil:
 				return preferred.ExclusionReason(sb.agentTable.byID[agent].Node)
 			default:

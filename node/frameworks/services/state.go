@@ -37,9 +37,8 @@ type state struct {
 	volumeIndex volumeIndex
 	replicaSets replicaSets
 
-	orphanedCopies    map[string]VolumeSet     // by instance ID; see DateOrphan
-	storedWaitForLost bool                     // see waitsForLostVolumes
-	awaitedCopies     map[groupVolumeCopy]bool // see lostgroupvolumes.go
+	orphanedCopies map[string]VolumeSet     // by instance ID; see DateOrphan
+	awaitedCopies  map[groupVolumeCopy]bool // see lostgroupvolumes.go
 }
 
 func newState(d *driver.Driver, policy placement.Policy) *state {

@@ -129,7 +129,7 @@ func (u updater) handleDormantStatus(i *Instance, status *mesos.TaskStatus) {
 	case i.NeverRan(status):
 		u.releases.wipe(u.Service, i)
 	case state == mesos.TaskState_TASK_GONE_BY_OPERATOR,
-		state == mesos.TaskState_TASK_UNKNOWN && u.successorOf(i) != "": // maintenance or 0.5.0 deleted its record
+		state == mesos.TaskState_TASK_UNKNOWN && u.successorOf(i) != "": // its agent has no record, as after maintenance
 		u.backups.abandon(u.Service, i)
 	default:
 		missing := state == mesos.TaskState_TASK_UNREACHABLE || state == mesos.TaskState_TASK_UNKNOWN

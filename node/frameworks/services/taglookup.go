@@ -8,7 +8,6 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/offers/extension/tasklabel"
 	"muster/offers/mesos"
-	"muster/offers/registry/gate"
 )
 
 // maxResolvers is the number of nodes that are asked to resolve a tag, in addition to the leader.
@@ -36,8 +35,6 @@ type TagLookup struct {
 // EnablePins makes all instances of a version use one digest. The caller must then execute each Event.TagLookup.
 func (s *Scheduler) EnablePins() { s.images.pinning = true }
 
-func (im *images) pinsImages() bool { return im.pinning && im.policy.SupportsFormat(gate.V4) }
-
 // awaitsDigests reports whether a service's launches and pulls must wait for tags to be resolved. It starts the
 // lookups. They are not stored, so a new leader repeats them.
 func (im *images) awaitsDigests(sv *Service) bool {
@@ -62,7 +59,7 @@ func (im *images) startTagLookups(sv *Service, a *definition.App) {
 		pin := m.Images.Find(name)
 		first := pin.Name == "" && !sv.hasInstanceOf(a, true)
 		again := pin.Name != "" && pin.Digest == "" && retry && m.StableSince.IsZero()
-		if (first || again) && im.pinsImages() {
+		if first || again {
 			preferCached := slices.Contains(m.CachedTags, name)
 			hostsOnly := preferCached && keepsImages(a) && !im.policy.IsPushed(name)
 			l := &TagLookup{tags[name], im.chooseResolvers(sv, a, hostsOnly), preferCached, hostsOnly, a}
@@ -91,7 +88,7 @@ func (im *images) chooseResolvers(sv *Service, a *definition.App, hostsOnly bool
 				return peers
 			case m.state != agentActive || (sv.placed.onAgent[m.Agent] != nil) != hasInstance:
 			case im.policy.IsConfined(peer):
-			case matches(m.Node) && im.policy.AgentSupports(m.Agent, gate.V4):
+			case matches(m.Node):
 				peers = append(peers, peer)
 			}
 		}
@@ -116,7 +113,5 @@ func (s *Scheduler) FinishTagLookup(l *TagLookup, pin tasklabel.ImagePin) {
 		}
 	}
 	s.changed[sv.id] = true
-	if s.images.pinsImages() {
-		sv.storePin(l.app, pin)
-	}
+	sv.storePin(l.app, pin)
 }

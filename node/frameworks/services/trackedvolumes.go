@@ -16,7 +16,6 @@ import (
 	"muster/node/secrets/catalog"
 	"muster/offers/extension/generation"
 	"muster/offers/mesos"
-	"muster/offers/registry/gate"
 )
 
 // The scheduler tracks a group volume from its first move, once a user asks for standby copies or backups, or after a
@@ -87,7 +86,7 @@ func (sv *Service) defineVolume() {
 
 // trackProtectedVolumes tracks the volumes whose users ask for protection.
 func (s *Scheduler) trackProtectedVolumes() {
-	if s.volumeIndex.jobsVersion == 0 || len(s.volumeIndex.users) == 0 || !s.policy.SupportsFormat(gate.V6) {
+	if s.volumeIndex.jobsVersion == 0 || len(s.volumeIndex.users) == 0 {
 		return
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.volumeIndex.users)) {

@@ -10,7 +10,6 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/protection"
-	"muster/offers/registry/gate"
 )
 
 const anyResources = " cpus:4;mem:4096;disk:1000;ports:[31000-31010]"
@@ -97,17 +96,16 @@ func (w groupWorld) finishMove() {
 	w.wantPhases(protection.Switched)
 }
 
-func TestFinishedUpgradeDeletesComposeConstraint(t *testing.T) {
-	w, format := moveWorld{newWorld(t)}, gate.V5
-	w.cluster.QuorumFormat = func() gate.Format { return format }
-	w.steps("nodes a", "lead", userOf("web", `"constraints":[["hostname","IS","a"]],`+
-		`"labels":{"muster.compose.node":"a","muster.compose.volumes":"files=shared"},`, "compose/files"),
+func TestComposeConstraintOfStoredServiceIsDeletedWithoutARestart(t *testing.T) {
+	const pin = `"constraints":[["hostname","IS","a"]],`
+	w := moveWorld{newWorld(t)}
+	w.steps("nodes a", "lead", userOf("web", pin+`"labels":{"muster.compose.node":"a"},`, "compose/files"),
 		"offer a"+anyResources, "is shop_web#1 RUNNING", "wait 10m")
 	if len(w.s.App("/shop/web").Constraints) != 1 {
-		t.Fatal("an earlier leader would lack the constraint")
+		t.Fatal("a service without shared volumes has lost its constraint")
 	}
-	format = gate.V6
-	w.s.Tick(w.now)
+	w.steps(`rewrite service/shop/web :: "labels":{ => "labels":{"muster.compose.volumes":"files=shared",`)
+	w.lead()
 	if got, a := w.steps(), w.s.App("/shop/web"); len(a.Constraints) > 0 || strings.Contains(got, "kill") {
 		t.Errorf("got the constraints %q, and\n%s", a.Constraints, got)
 	}

@@ -50,12 +50,6 @@ func (sv *Service) openTrial() *trial {
 
 // beginTrial must be called when a deployment's step reaches the service. The caller stores the service.
 func (sv *Service) beginTrial(now time.Time, d *Deployment) {
-	mayRollBack := !d.Undo.IsZero()
-	if !sv.policy.StableUpdates() && !mayRollBack {
-		sv.trial = nil
-		return
-	}
-
 	if sv.openTrial() == nil {
 		config := sv.App.VersionInfo.LastConfigChange
 		isOutdated := func(i *Instance) bool { return i.Config != config && !i.Spare }
@@ -64,6 +58,7 @@ func (sv *Service) beginTrial(now time.Time, d *Deployment) {
 		sv.trial = &trial{Config: config, Observe: isUpdate || isRepair}
 	}
 	t := sv.trial
+	mayRollBack := !d.Undo.IsZero()
 	t.Observe = t.Observe || mayRollBack
 	t.progressed = now
 
@@ -75,7 +70,7 @@ func (sv *Service) beginTrial(now time.Time, d *Deployment) {
 // retryTrial gives a failed trial one more attempt without a delay, because the user may have removed the cause. A
 // service that has begun to crash since its last deployment gets a new trial.
 func (sv *Service) retryTrial(now time.Time) {
-	if last := sv.currentTrial(); last != nil && !last.Finished.IsZero() && sv.policy.StableUpdates() && sv.crashes(now) {
+	if last := sv.currentTrial(); last != nil && !last.Finished.IsZero() && sv.crashes(now) {
 		sv.trial = &trial{Config: last.Config, HasDependencies: last.HasDependencies, Observe: true}
 		sv.clearBackoff(now)
 	}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"muster/node/frameworks/placement"
-	"muster/offers/registry/gate"
 )
 
 const undeletedKeys = "undeleted/" // followed by the instance ID
@@ -29,7 +28,7 @@ func (s *Scheduler) CancelWipe(now time.Time, id string) {
 func (s *Scheduler) RecordUndeleted(id string, machines []placement.Machine) {
 	s.quotas.countOrphans(machines)
 	service := placement.ServiceOf(id)
-	if i := s.findUndeleted(service, machines)[id]; i != nil && s.App(service) == nil && s.policy.SupportsFormat(gate.V4) {
+	if i := s.findUndeleted(service, machines)[id]; i != nil && s.App(service) == nil {
 		s.releases.undeleted[id] = i
 		s.write(undeletedKeys+id, i)
 	}

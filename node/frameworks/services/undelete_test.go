@@ -7,7 +7,6 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/offers/extension/generation"
 	"muster/offers/mesos"
-	"muster/offers/registry/gate"
 )
 
 // deleteAndUndelete deletes /db. It returns the instance's ID, and its agent as it registers after an undelete.
@@ -29,7 +28,7 @@ const recreateDatabase = `run :: {"id":"/db","cmd":"serve","container":{"volumes
 
 func TestNewServiceWaitsForItsUndeletedVolume(t *testing.T) {
 	for _, registered := range []bool{true, false} {
-		w := newMoveWorld(t, gate.V4)
+		w := newMoveWorld(t)
 		id, machines := w.deleteAndUndelete()
 		if registered {
 			w.cluster.Unoffered = func() []placement.Machine { return machines }
@@ -46,7 +45,7 @@ func TestNewServiceWaitsForItsUndeletedVolume(t *testing.T) {
 
 func TestNewServiceIgnoresOutdatedUndelete(t *testing.T) {
 	for _, cause := range []string{"wipe", "recovery", "missing volume"} {
-		w := newMoveWorld(t, gate.V4)
+		w := newMoveWorld(t)
 		id, machines := w.deleteAndUndelete()
 		switch cause {
 		case "wipe":

@@ -9,7 +9,6 @@ import (
 	"muster/offers/extension/fitness"
 	"muster/offers/extension/nodearch"
 	"muster/offers/mesos"
-	"muster/offers/registry/gate"
 	"muster/offers/resource"
 )
 
@@ -27,7 +26,6 @@ func (w moveWorld) machineWith(host string, attributes ...*mesos.Attribute) plac
 // newBridgedDatabase runs a service with a volume and a container network on the node a.
 func newBridgedDatabase(t *testing.T) moveWorld {
 	w := moveWorld{newWorld(t)}
-	w.cluster.QuorumFormat = func() gate.Format { return gate.V5 }
 	w.steps("lead", "nodes a b c", `run :: {"id":"/db","networks":[{"mode":"container/bridge"}],"container":{`+
 		`"type":"DOCKER","docker":{"image":"x"},"volumes":[{"containerPath":"data","mode":"RW","persistent":{"size":100}}]}}`,
 		"offer a"+moveResources, "is db#1 RUNNING")

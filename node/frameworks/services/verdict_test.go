@@ -20,7 +20,7 @@ const (
 	threeWithVolumes = `"instances":3,"container":{"volumes":[{"containerPath":"data","persistent":{"size":10}}]}`
 )
 
-// trialWorld has the default StableUpdates, and the service /web.
+// trialWorld has the service /web.
 type trialWorld struct{ *world }
 
 // newTrialWorld deploys the service, and runs it until its probation has ended.
@@ -36,7 +36,6 @@ func newTrialWorld(t *testing.T, fields string) trialWorld {
 func newEmptyTrialWorld(t *testing.T) trialWorld {
 	w := trialWorld{newWorld(t)}
 	w.policy.MinReadyTime = 10 * time.Second
-	w.cluster.StableUpdates = func() bool { return true }
 	w.lead()
 	w.setAgents([]string{"a", "b", "c"})
 	for _, agent := range w.members {
@@ -279,9 +278,8 @@ func TestServiceMayFailWhileOthersStart(t *testing.T) {
 	w.wantVerdict(VerdictFailed, "no database")
 }
 
-func TestUndoAfterUsesVerdictWithEarlierDefaults(t *testing.T) {
+func TestUndoAfterUsesVerdict(t *testing.T) {
 	w := newTrialWorld(t, `"instances":2`)
-	w.cluster.StableUpdates = nil
 	w.playLines(`change /web undo=30s :: {"cmd":"v2"}`)
 	w.crash(3)
 	w.wantStops(0, "wait 9s")
@@ -294,9 +292,6 @@ func TestUndoAfterUsesVerdictWithEarlierDefaults(t *testing.T) {
 	if got := w.s.App("/web").Cmd; got != "v3" {
 		t.Fatalf("the working update has ended with %s", got)
 	}
-
-	w.playLines(trialUpdate)
-	w.wantStops(2, w.launch()+"RUNNING")
 }
 
 func TestVerdictOnOneTimeInstance(t *testing.T) {
@@ -361,7 +356,6 @@ func TestSelfBlockedUpdate(t *testing.T) {
 
 func TestUpdateBlockedByItsOwnQuota(t *testing.T) {
 	q := newQuotaWorld(t)
-	q.cluster.StableUpdates = func() bool { return true }
 	q.quota["cpus"] = 2
 	q.expect(2, 2, `run :: {"id":"/shop/web","cmd":"v1","instances":2}`)
 	w := trialWorld{q.world}
@@ -378,17 +372,11 @@ func TestUpdateBlockedByItsOwnQuota(t *testing.T) {
 	w.wantStops(1, `change /shop/web force :: {"cpus":1}`, "wait 10s")
 }
 
-func TestStartChecksApplyToNewTasksOnly(t *testing.T) {
+func TestStartingTaskIsCheckedMoreOften(t *testing.T) {
 	w := newWorld(t)
-	const run = `run :: {"id":"/web","cmd":"v1","instances":%d,"healthChecks":[{"protocol":"TCP"}]}`
-	w.playLines(fmt.Sprintf(run, 1), trialOffer, "is web#1 RUNNING healthy")
-	w.cluster.StartChecks = func() bool { return true }
-	w.wantKills(0, fmt.Sprintf(run, 2), trialOffer, "is web#2 RUNNING healthy")
-
-	for task, want := range map[string]float64{"web#1": 0, "web#2": 2} {
-		if got := w.infos[task].(*mesos.TaskInfo).GetHealthCheck().GetStartIntervalSeconds(); got != want {
-			t.Errorf("%s has the start interval %v, want %v", task, got, want)
-		}
+	w.playLines(`run :: {"id":"/web","cmd":"v1","healthChecks":[{"protocol":"TCP"}]}`, trialOffer)
+	if got := w.infos["web#1"].(*mesos.TaskInfo).GetHealthCheck().GetStartIntervalSeconds(); got != 2 {
+		t.Errorf("got the start interval %v, want 2", got)
 	}
 }
 
@@ -437,13 +425,6 @@ func TestSelfBlockedUpdateKeepsTheOnlyInstance(t *testing.T) {
 }
 
 const threeFullNodes = `"instances":3,"cpus":3,"upgradeStrategy":{"minimumHealthCapacity":0.9}`
-
-func TestSelfBlockedUpdateWaitsWithEarlierDefaults(t *testing.T) {
-	w := newTrialWorld(t, threeFullNodes)
-	w.cluster.StableUpdates = nil
-	w.reportUsage("cpus")
-	w.wantStops(0, `change /web undo=5m :: {"cmd":"v2"}`, "wait 30s")
-}
 
 func TestBadSelfBlockedUpdateStopsOneInstance(t *testing.T) {
 	w := newTrialWorld(t, threeFullNodes)

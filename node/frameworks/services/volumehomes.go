@@ -8,7 +8,6 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
 	"muster/node/frameworks/services/protection"
-	"muster/offers/registry/gate"
 )
 
 // This file keeps services and jobs on the nodes of their tracked group volumes.
@@ -97,7 +96,7 @@ func (s *state) homesOf(service string) placement.VolumeHomes {
 
 // withoutComposePin returns a requested definition as the cluster stores it. See definition.App.FollowingVolumes.
 func (s *state) withoutComposePin(next *definition.App) *definition.App {
-	if len(next.Labels) == 0 || !s.policy.SupportsFormat(gate.V6) {
+	if len(next.Labels) == 0 {
 		return next
 	}
 	mounts := next.GroupMounts()
@@ -110,7 +109,7 @@ func (s *state) withoutComposePin(next *definition.App) *definition.App {
 // followVolumes is withoutComposePin for stored definitions. Like setCount, it creates no version, and restarts
 // nothing.
 func (sv *Service) followVolumes() {
-	if len(sv.groupMounts()) == 0 || !sv.policy.SupportsFormat(gate.V6) {
+	if len(sv.groupMounts()) == 0 {
 		return
 	}
 	tracked := sv.homesOf(sv.id).Locates(sv.mounts)

@@ -13,7 +13,6 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/offers/extension/generation"
 	"muster/offers/mesos"
-	"muster/offers/registry/gate"
 )
 
 // checkVolumeChange rejects a new definition that is incompatible with the service's existing volumes.
@@ -94,37 +93,17 @@ func addGenerationLabel(labels map[string]string, previous *Instance) {
 	labels[generation.Label] = strconv.FormatUint(generation.Resumed(previous.ExpectedGeneration()), 10)
 }
 
-// While an earlier release may lead, fenceVolumes and promoteVolumes do nothing. That release would drop the
-// ExpectedGeneration, and the agents would then reject the next leader's launches.
-
 // fenceVolumes records that a stopped instance is about to leave its volumes.
 func (mv *mover) fenceVolumes(i *Instance) {
-	if mv.policy.SupportsFormat(gate.V4) {
-		i.Generation = generation.Fenced(i.ExpectedGeneration())
-		mv.storeInstance(i)
-	}
+	i.Generation = generation.Fenced(i.ExpectedGeneration())
+	mv.storeInstance(i)
 }
 
 // promoteVolumes gives the volumes that take over an index its highest generation. The caller stores the instance.
 func (sv *Service) promoteVolumes(i *Instance, index int) {
-	if !sv.policy.SupportsFormat(gate.V4) {
-		return
-	}
 	highest := i.ExpectedGeneration()
 	for _, other := range sv.placed.atIndex[index] {
 		highest = max(highest, other.Generation)
 	}
 	i.Generation = generation.Resumed(generation.Fenced(highest))
-}
-
-// setGeneration gives an instance the generation that an agent has reported for its volumes.
-func (s *Scheduler) setGeneration(i *Instance, reported uint64) error {
-	if reported <= i.ExpectedGeneration() {
-		return nil
-	}
-	if err := s.policy.RequireFormat(gate.V4, "using a volume that was moved or restored"); err != nil {
-		return err
-	}
-	i.Generation = reported
-	return nil
 }

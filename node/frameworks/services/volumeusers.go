@@ -10,7 +10,6 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
 	"muster/node/secrets/catalog"
-	"muster/offers/registry/gate"
 )
 
 // This file knows which services and jobs use which group volumes.
@@ -24,7 +23,6 @@ type volumeIndex struct {
 	jobs        []placement.JobVolumes
 	jobsVersion int  // 0 until the jobs have loaded
 	stale       bool // users must be rebuilt
-	upgraded    bool // the services have been reconciled in a format that tracks volumes
 	poll        ticker
 
 	searched map[string]bool // the agents that have listed their copies; see copylists.go
@@ -80,12 +78,6 @@ func (s *Scheduler) indexVolumeUsers() {
 	x := &s.volumeIndex
 	if jobs, version := s.policy.GroupVolumes.JobsSince(x.jobsVersion); version != x.jobsVersion {
 		x.jobs, x.jobsVersion, x.stale = jobs, version, true
-	}
-	if !x.upgraded && len(x.mounting) > 0 && s.policy.SupportsFormat(gate.V6) {
-		x.upgraded, x.stale = true, true
-		for id := range x.mounting {
-			s.changed[id] = true
-		}
 	}
 	var moving []string
 	for id := range s.changed {

@@ -9,7 +9,6 @@ import (
 
 	"muster/node/secrets/catalog"
 	"muster/offers/mesos"
-	"muster/offers/registry/gate"
 )
 
 // shops runs the global service /retail/till on the nodes a to d, which have their names in the label "shop".
@@ -217,18 +216,6 @@ func TestUpdatesSkipUnresponsiveNodes(t *testing.T) {
 		w.expect("1222", "promote "+tillID)
 		w.unresponsive = nil
 		w.expect("2222", "wait 2s")
-	}
-}
-
-func TestRolloutsAndNodeLabelsNeedAnUpgradedQuorum(t *testing.T) {
-	w := newShops(t, `"cpus":1`)
-	w.cluster.QuorumFormat = func() gate.Format { return gate.V3 }
-	for _, field := range []string{
-		`"upgradeStrategy":{"rollout":{"pauseSeconds":0}}`, `"nodeLabels":["shop"]`, `"locality":"site"`,
-	} {
-		if got := w.play("> change /retail/till :: {" + field + "}\n"); !strings.Contains(got, "is not available") {
-			t.Error(got)
-		}
 	}
 }
 

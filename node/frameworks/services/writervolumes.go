@@ -4,11 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/instance"
 	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/backups"
-	"muster/offers/registry/gate"
 )
 
 // This file finds the volumes that one archive holds: all that are connected by common writers, whether or not they
@@ -59,18 +57,9 @@ func (u volumeUser) writtenIDs() (ids []string) {
 	return ids
 }
 
-// MayWriteParts reports whether a backup of some volumes may have further parts. An earlier release cannot write or
-// restore such an archive, so a rollback must be ruled out too.
-func (s *Scheduler) MayWriteParts(v VolumeSet) bool {
-	isEarlier := func(at placement.Reservation) bool { return !s.policy.AgentSupports(at.Agent, gate.V7) }
-	unavailable := v.State == Lost || s.backups.offlineCheck()(v.record) // a standby copy is read instead
-	return s.policy.SupportsFormat(gate.V7) && (unavailable || !isEarlier(v.Reservation)) &&
-		!slices.ContainsFunc(s.StandbysOf(v.Service, v.Index), isEarlier)
-}
-
 // SharesArchive reports whether the scheduled backups of a BackupSet are written to one archive.
 func (s *Scheduler) SharesArchive(set []BackupStatus) bool {
-	if len(set) < 2 || !s.policy.CompleteRestores() || !s.MayWriteParts(set[0].VolumeSet) {
+	if len(set) < 2 {
 		return false
 	}
 	first := set[0]

@@ -20,8 +20,8 @@ func writtenVolumes(a *definition.App) (names []string) {
 
 // checkWriteSet rejects a definition whose protection conflicts with that of another writer of its group volumes.
 //
-// It accepts those with persistent volumes, as earlier releases do. It also accepts new values for existing fields,
-// because the writers may be updated one after the other.
+// It accepts those with persistent volumes, whose own volumes need these settings. It also accepts new values for
+// existing fields, because the writers may be updated one after the other.
 func (s *Scheduler) checkWriteSet(c Change, next *definition.App) error {
 	if next == nil || next.IsResident() || next.Standby == nil && next.Backup == nil {
 		return nil

@@ -8,7 +8,6 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services/instance"
 	"muster/node/frameworks/services/protection"
-	"muster/offers/registry/gate"
 )
 
 // The volumes on a node that are connected by common writers are a write set. A database cannot start on a log and data
@@ -46,15 +45,12 @@ func (sv *Service) writtenWith(i *Instance) []volumeRef {
 }
 
 // protectedWith returns the members of a write set that have data, and standby copies or backups. It returns nil if
-// there are fewer than two, or if their node runs a release that cannot capture them together.
+// there are fewer than two.
 func (sv *Service) protectedWith(i *Instance) []volumeRef {
 	set := slices.DeleteFunc(sv.writtenWith(i), func(v volumeRef) bool {
 		return v.instance().VolumePhase() == instance.Provisional || !v.sv.wantsStandby() && !v.sv.hasBackups()
 	})
 	if len(set) < 2 || !slices.Contains(set, volumeRef{sv, i.Index}) {
-		return nil
-	}
-	if _, known := sv.agentTable.byID[i.Agent]; known && !sv.policy.AgentSupports(i.Agent, gate.V6) {
 		return nil
 	}
 	return set
@@ -79,7 +75,7 @@ func (v volumeRef) name() string { return cmp.Or(GroupVolumePath(v.sv.id), v.sv.
 // place. It stays in the set while a move updates it.
 func (s *Scheduler) PassSet(id string) (set []protection.Pass) {
 	sv, own := s.standbyByID(id)
-	if own == nil || sv.sourceOf(own) == nil || !s.policy.AgentSupports(own.Copy.Agent, gate.V6) {
+	if own == nil || sv.sourceOf(own) == nil {
 		return nil
 	}
 	for _, v := range sv.protectedWith(sv.sourceOf(own)) {
@@ -119,8 +115,8 @@ func (sv *Service) commonStandbyAgent(i *Instance, exclusion func(agent string) 
 			continue
 		}
 		agent := best[0].Copy.Agent
-		if site := sv.siteOf(best[0].Copy, i, exclusion); site.Excluded || site.Draining ||
-			!sv.policy.AgentSupports(agent, gate.V6) {
+		_, known := sv.agentTable.byID[agent]
+		if site := sv.siteOf(best[0].Copy, i, exclusion); !known || site.Excluded || site.Draining {
 			break
 		}
 		return agent
@@ -195,8 +191,8 @@ func (s *Scheduler) backupsWith(service string, index int) (set []BackupStatus) 
 	return set
 }
 
-// RestoredWith returns the other members of an instance's write set that are being restored, or are lost. Earlier
-// releases have restored persistent volumes on different schedules, so those do not have to match.
+// RestoredWith returns the other members of an instance's write set that are being restored, or are lost. Persistent
+// volumes may have different schedules, so those do not have to match.
 func (s *Scheduler) RestoredWith(service string, index int) []BackupStatus {
 	set := s.BackupSet(service, index)
 	if isGroupVolume(service) {

@@ -78,7 +78,7 @@ func pendingChanges(s *services.Scheduler, def spec.Cluster) (services.Change, e
 		if err != nil {
 			return nil, err
 		}
-		want.SelfReplicating = k == controlplane.Etcd && def.Members > 1 && s.NeedsSelfReplicating()
+		want.SelfReplicating = k == controlplane.Etcd && def.Members > 1
 		switch old := s.App(want.ID); {
 		case old == nil || old.Image() == "":
 			change[want.ID] = want

@@ -15,7 +15,6 @@ import (
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/mover"
 	"muster/offers/acl"
-	"muster/offers/registry/gate"
 	"muster/telemetry/workload"
 )
 
@@ -50,8 +49,6 @@ type Config struct {
 	RecordsUsage func(agent string) bool
 	// Jobs returns the jobs, which share group volumes with the services. It may be nil.
 	Jobs func(context.Context) (placement.Workloads, error)
-	// CompleteDeletions reports whether the cluster has the default of that name. It may be nil.
-	CompleteDeletions func() bool
 	// HasTenants reports whether any group is a tenant. It may be nil.
 	HasTenants func() bool
 	// CheckLimits returns an error if a deployer's update exceeds a cluster-wide limit.
@@ -60,8 +57,8 @@ type Config struct {
 	OnChange func(services.Change)
 	// Volumes measures, backs up and restores volumes.
 	Volumes *mover.Worker
-	// QuorumFormat returns the newest format that the quorum accepts. If it is nil, that is gate.Current.
-	QuorumFormat func() gate.Format
+	// UpgradeFinished is registry.State.UpgradeFinished. If it is nil, the upgrade is finished.
+	UpgradeFinished func() bool
 }
 
 // ACLs authorizes callers. *acl.Rules implements it.

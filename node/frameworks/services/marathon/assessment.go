@@ -26,8 +26,7 @@ type Assessment struct {
 	RolledOut bool `json:"rolledOut"` // all reachable instances are ready and up to date
 	Failing   bool `json:"failing"`   // the last failure is of the current configuration, and has not been overcome
 
-	// Verdict is the result of the last deployment. Without the default versions.StableUpdates, only a deployment with
-	// an automatic rollback has one.
+	// Verdict is the result of the last deployment. It is nil if the service has no record of one.
 	Verdict *services.Verdict `json:"verdict,omitempty"`
 
 	WaitReason  WaitReason `json:"waitReason,omitempty"` // why an instance cannot be launched
@@ -62,8 +61,7 @@ func joinClauses(separator string, clauses ...string) string {
 	return strings.Join(slices.DeleteFunc(clauses, func(c string) bool { return c == "" }), separator)
 }
 
-// AssessTasks returns the part of an assessment that follows from a view's tasks and last failure. It is all that a
-// client can learn from the view of an earlier release.
+// AssessTasks returns the part of an assessment that follows from a view's tasks and last failure.
 func (v *App) AssessTasks() *Assessment {
 	f, config, tasks := v.LastFailure, v.VersionInfo.LastConfigChange, *cmp.Or(v.Tasks, new([]Task))
 	out := &Assessment{

@@ -21,7 +21,7 @@ func (a *API) planAttachment(
 		if err := a.mayUseVolumes(r, s, "change", request.Service); err != nil {
 			return err
 		}
-		parts, omitted, err = s.PlanAttachment(request, attachesAlone(r, s), machines)
+		parts, omitted, err = s.PlanAttachment(request, attachesAlone(r), machines)
 		return err
 	}); err != nil {
 		return nil, err
@@ -40,16 +40,14 @@ func (a *API) planAttachment(
 	return parts, nil
 }
 
-func attachesAlone(r *http.Request, s *services.Scheduler) bool {
-	return !flag(r, "groupVolumes", true) || !s.Policy().CompleteRestores()
-}
+func attachesAlone(r *http.Request) bool { return !flag(r, "groupVolumes", true) }
 
 // attachInPlace attaches a copy without a move, together with any others that its writer is running on.
 func (a *API) attachInPlace(
 	r *http.Request, s *services.Scheduler, now time.Time, request services.MoveRequest, machines []placement.Machine,
 ) error {
 	parts := s.RunningCopies(request)
-	if parts == nil || attachesAlone(r, s) {
+	if parts == nil || attachesAlone(r) {
 		return s.AttachVolumes(now, request.Copy, *request.Index, machines)
 	}
 	for _, p := range parts {

@@ -6,10 +6,8 @@ import (
 	"strings"
 
 	"muster/node/frameworks/definition"
-	"muster/node/frameworks/services"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/encryption"
-	"muster/offers/registry/gate"
 	"muster/offers/tenant"
 )
 
@@ -41,12 +39,7 @@ func isOwnBackup(service *definition.App, location, secret string) bool {
 }
 
 // checkRestoreKey rejects a restore whose key is unusable before it reserves any volumes.
-func (a *API) checkRestoreKey(r *http.Request, s *services.Scheduler, owner *definition.App, body MoveRequest) error {
-	if body.KeySecret != "" {
-		if err := s.Policy().RequireFormat(gate.V5, "keySecret"); err != nil {
-			return err
-		}
-	}
+func (a *API) checkRestoreKey(r *http.Request, owner *definition.App, body MoveRequest) error {
 	_, err := a.backupKeys(r, owner, body.KeySecret, body.Upload != "" || !isOwnBackup(owner, body.From, body.Secret))
 	return err
 }

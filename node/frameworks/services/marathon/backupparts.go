@@ -12,21 +12,9 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/mover"
-	"muster/offers/registry/gate"
 )
 
 // This file chooses the volumes that a manual backup holds in addition to the named ones.
-
-// coveredVolumes returns WriterVolumeIDs if a backup or a restore of a name covers all of them. Tracking a volume
-// changes where its users may run, so a backup starts that only with the default CompleteRestores.
-func coveredVolumes(s *services.Scheduler, id string) []string {
-	ids := s.WriterVolumeIDs(id)
-	untracked := slices.ContainsFunc(ids, func(id string) bool { return s.App(id) == nil })
-	if !s.Policy().SupportsFormat(gate.V7) || (untracked && !s.Policy().CompleteRestores()) {
-		return nil
-	}
-	return ids
-}
 
 // withWriters is like do, for a function that looks up the writers of volumes. It waits until a new leader knows all of
 // them, because the request would otherwise cover too few volumes.
@@ -106,7 +94,7 @@ func (a *API) readBackupSources(
 	if err := a.confineBackup(r, s.App(id), body.To, body.Secret); err != nil {
 		return none, err
 	}
-	if ids := coveredVolumes(s, id); ids != nil && !body.singleVolume() {
+	if ids := s.WriterVolumeIDs(id); ids != nil && !body.singleVolume() {
 		if err := a.trackVolumes(r, s, now, ids); err != nil {
 			return none, err
 		}
@@ -170,7 +158,7 @@ func (a *API) planBackup(
 	plan.setOwners(s)
 
 	// A copy may be all that is left, and a schedule covers what its users have chosen.
-	if len(plan.omitted) > 0 && s.Policy().CompleteRestores() && !fromCopy && !body.usesSchedule() {
+	if len(plan.omitted) > 0 && !fromCopy && !body.usesSchedule() {
 		return plan, invalid("/groupVolumes", "the backup would lack other volumes of the same writer: %s. To back up "+
 			"only %s, add --single-volume", strings.Join(plan.omitted, ", "), plan.owner.ID)
 	}
@@ -186,7 +174,7 @@ func (a *API) planBackupOfCopy(
 		copies, plan.omitted = s.CopiesOfInstant(named)
 	}
 	for n, c := range copies {
-		if n > 0 && (a.mayUseVolumes(r, s, "back up", c.Service) != nil || !s.MayWriteParts(named)) {
+		if n > 0 && a.mayUseVolumes(r, s, "back up", c.Service) != nil {
 			plan.omitted = append(plan.omitted, s.PlainNames(c.Service))
 			continue
 		}
@@ -250,8 +238,6 @@ func (a *API) furtherPart(
 		return part, "it is unavailable"
 	case part.Volumes.Agent != first.Volumes.Agent:
 		return part, "it is on " + v.Host
-	case !s.MayWriteParts(first.Volumes):
-		return part, "the upgrade is not finished"
 	}
 	return part, ""
 }

@@ -56,7 +56,7 @@ func (a *API) listBackups(w http.ResponseWriter, r *http.Request) error {
 	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
 		all, selects = s.Backups(), a.selection(r, s, false)
 		if name := r.URL.Query().Get("service"); name != "" {
-			volumes = coveredVolumes(s, s.VolumeID(definition.Path(name, "/")))
+			volumes = s.WriterVolumeIDs(s.VolumeID(definition.Path(name, "/")))
 		}
 		return nil
 	}); err != nil {

@@ -1,11 +1,9 @@
 package marathon
 
 import (
-	"fmt"
 	"maps"
 	"net/http"
 	"slices"
-	"strings"
 
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/placement"
@@ -37,23 +35,13 @@ func (a *API) applyGroupDefaults(r *http.Request, s *services.Scheduler, c servi
 	return warnings
 }
 
-// followMovedTags makes the new definitions in c deploy the images that were last pushed under their tags. A cluster
-// without that default only returns warnings.
-func followMovedTags(s *services.Scheduler, c services.Change) (warnings []string) {
+// followMovedTags makes the new definitions in c deploy the images that were last pushed under their tags.
+func followMovedTags(s *services.Scheduler, c services.Change) {
 	for _, id := range slices.Sorted(maps.Keys(c)) {
-		moved := s.MovedTags(c[id])
-		if len(moved) == 0 || !isFromRequest(c[id]) {
-			continue
-		}
-
-		if s.Policy().MovedTags() {
+		if isFromRequest(c[id]) && len(s.MovedTags(c[id])) > 0 {
 			c[id] = services.WithRestart(c[id])
-		} else {
-			warnings = append(warnings, fmt.Sprintf("%s runs an earlier image of %s until its instances are replaced, "+
-				"as by `muster service restart %[1]s`", id, strings.Join(moved, ", ")))
 		}
 	}
-	return warnings
 }
 
 // withBridgePorts turns the port definitions of an app that names no network into port mappings, if the caller's group

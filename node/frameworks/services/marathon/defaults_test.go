@@ -13,13 +13,12 @@ import (
 const deployFiles = "PUT /v2/apps?partialUpdate=false&force=true"
 
 // teamAPI returns an API whose caller is a deployer in /shop, which has a quota.
-func teamAPI(t *testing.T, quotaLimits bool) *API {
+func teamAPI(t *testing.T) *API {
 	groups := tenant.Groups{
 		"/shop": {ID: "/shop", Quota: tenant.Quota{"cpus": 2, "mem": 65536}, Allow: []tenant.Allowance{tenant.NoImage}},
 	}
 	api, _ := startAPIWithPolicy(t, nil, placementtest.Policy(&placementtest.Cluster{
-		Tenants:     func() tenant.Directory { return tenant.NewDirectory(groups, nil) },
-		QuotaLimits: func() bool { return quotaLimits },
+		Tenants: func() tenant.Directory { return tenant.NewDirectory(groups, nil) },
 		LookupPushed: func(name string) placement.PushedImage {
 			return placement.PushedImage{Digest: "one", ShortName: name == "shop/web:1"}
 		},
@@ -52,16 +51,12 @@ func TestDeployerGetsTheDefaultsOfItsGroup(t *testing.T) {
 		{"x", `,"configs":{"a":{"source":"/bank/a"}}`, 403, "outside the group"},
 	} {
 		body := "[" + teamApp("a", c.image, c.fields) + "]"
-		expect(t, teamAPI(t, true), exchange{deployFiles + "&dryRun=true&embed=changes", body, c.code, c.want})
+		expect(t, teamAPI(t), exchange{deployFiles + "&dryRun=true&embed=changes", body, c.code, c.want})
 	}
-
-	expect(t, teamAPI(t, false), exchange{
-		deployFiles, "[" + teamApp("a", "x", unlimited) + "]", 403, "resourceLimits.cpus and resourceLimits.mem",
-	})
 }
 
 func TestShortImageNameDoesNotReachAnAdminsService(t *testing.T) {
-	api := teamAPI(t, true)
+	api := teamAPI(t)
 	deployer := api.info.ACLs
 	api.info.ACLs = nil
 	file := "[" + teamApp("a", "web:1", `,"networks":[{"mode":"host"}]`) + "]"
@@ -78,7 +73,7 @@ func TestShortImageNameDoesNotReachAnAdminsService(t *testing.T) {
 
 func TestWarningNamesTheImagePushedUnderItsFullName(t *testing.T) {
 	for image, want := range map[string]bool{"redis:7": true, "shop/redis:7": false, "web:1": false} {
-		response := send(teamAPI(t, true), deployFiles, "["+teamApp("a", image, "")+"]")
+		response := send(teamAPI(t), deployFiles, "["+teamApp("a", image, "")+"]")
 		warnings := strings.Join(response.Header().Values("Warning"), "\n")
 		if strings.Contains(warnings, "your group's shop/") != want {
 			t.Errorf("%s: got the warnings %q, want one about the image: %t", image, warnings, want)
@@ -87,14 +82,14 @@ func TestWarningNamesTheImagePushedUnderItsFullName(t *testing.T) {
 }
 
 func TestEditorAcceptsShortID(t *testing.T) {
-	api := teamAPI(t, true)
+	api := teamAPI(t)
 	const file = "{id: web, allowFrom: [api], container: {docker: {image: x}}}"
 	send(api, deployFiles, file, "Content-Type", "application/yaml")
 	expect(t, api, exchange{"GET /v2/apps/shop/web", "", 200, `"allowFrom":["/shop/api"]`})
 }
 
 func TestOneResponseHasTheErrorsOfAllServices(t *testing.T) {
-	body := expect(t, teamAPI(t, true), exchange{deployFiles, "[" +
+	body := expect(t, teamAPI(t), exchange{deployFiles, "[" +
 		teamApp("a", "x", `,"instances":-1,"publish":[{"port":80}]`) + "," +
 		teamApp("b", "x", `,"mem":"much"`) + "," +
 		teamApp("c", "x", `,"networks":[{"mode":"host"}],"configs":{"a":{"source":"a"},"b":{"source":"/bank/b"}}`) +
@@ -114,7 +109,7 @@ func TestOneResponseHasTheErrorsOfAllServices(t *testing.T) {
 func TestServiceWithVolumesKeepsItsUserWithoutAnImage(t *testing.T) {
 	const volumes = `"volumes":[{"containerPath":"data","persistent":{"size":1}}]`
 	for fields, code := range map[string]int{`"type":"MESOS"`: 200, volumes: 403} {
-		expect(t, teamAPI(t, true), []exchange{
+		expect(t, teamAPI(t), []exchange{
 			{deployFiles, `[{"id":"/shop/a","container":{"docker":{"image":"x"},` + fields + `}}]`, 200, ""},
 			{deployFiles, `[{"id":"/shop/a","cmd":"x","container":{` + fields + `}}]`, code, ""},
 		}...)

@@ -21,7 +21,7 @@ func TestOverlongGroupIDsAreRejected(t *testing.T) {
 	}
 }
 
-func TestDeepIDOfEarlierReleaseIsListedAndDeleted(t *testing.T) {
+func TestStoredDeepIDIsListedAndDeleted(t *testing.T) {
 	id := strings.Repeat("/g", 50000)
 	api := newAPIWithStoredApp(t, id)
 	if got := expect(t, api, exchange{"GET /v2/groups", "", 200, `"id":"` + id + `"`}); len(got) > 2*len(id) {

@@ -52,7 +52,7 @@ func healthOf(a *definition.App, i *services.Instance, now time.Time) (out []Hea
 		return nil
 	}
 	results := i.Health
-	// Pods, and instances stored by an earlier release, have no per-check results.
+	// An instance may have only a joint result, as a pod does.
 	if len(results) == 0 {
 		joint := services.HealthResult{FirstSuccess: i.Since, LastSuccess: i.Since}
 		if !*i.Healthy {

@@ -18,8 +18,8 @@ func (a *API) serveInfo(w http.ResponseWriter, _ *http.Request) error {
 		return err
 	}
 	format := gate.Current
-	if a.info.QuorumFormat != nil {
-		format = a.info.QuorumFormat()
+	if a.info.UpgradeFinished != nil && !a.info.UpgradeFinished() {
+		format = gate.Previous
 	}
 	return write(w, http.StatusOK, map[string]any{
 		"name": "marathon", "version": "1.11.24", "buildref": "muster", "elected": true, "leader": a.info.Leader,

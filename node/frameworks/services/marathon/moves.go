@@ -47,7 +47,7 @@ type MoveRequest struct {
 	Force     bool   `json:"force,omitempty"`     // a recovery uses the newest copy without checking it
 
 	// GroupVolumes limits a restore to a single volume if it is false. By default, a restore covers all volumes with the
-	// same writer. Leaders of 0.6.0 do that only for the latest backup, and only if this is true.
+	// same writer.
 	GroupVolumes *bool `json:"groupVolumes,omitempty"`
 }
 

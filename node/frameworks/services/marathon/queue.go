@@ -25,7 +25,7 @@ type QueueItem struct {
 	Summary OffersSummary `json:"processedOffersSummary"`
 	Unused  []UnusedOffer `json:"lastUnusedOffers,omitempty"`
 
-	// WaitReason is set with embed=lastUnusedOffers. It is not in Marathon. Read it with Reason.
+	// WaitReason is set with embed=lastUnusedOffers. It is not in Marathon.
 	WaitReason WaitReason `json:"waitReason,omitempty"`
 	// Holders says who uses the cluster if WaitReason is WaitNoOffers. It is not in Marathon.
 	Holders string `json:"holders,omitempty"`
@@ -42,11 +42,9 @@ const (
 	WaitUnplaceable    WaitReason = "Unplaceable"    // even an idle cluster has no suitable node
 )
 
-// Reason returns WaitReason. If that is unset, as in a response of an earlier release, the other fields determine it.
-func (q QueueItem) Reason() WaitReason {
+// waitReason derives WaitReason from the other fields.
+func (q QueueItem) waitReason() WaitReason {
 	switch {
-	case q.WaitReason != "":
-		return q.WaitReason
 	case q.Delay.TimeLeft > 0:
 		return WaitBackoff
 	case len(q.Unused) == 0:
@@ -121,7 +119,7 @@ func (a *API) queue(w http.ResponseWriter, r *http.Request) error {
 		if fromMarathonPython(r) {
 			q.Role = ""
 		} else if unused {
-			q.WaitReason = q.Reason()
+			q.WaitReason = q.waitReason()
 			q.addHolders(st.Refusals, holders)
 		}
 		out = append(out, q)

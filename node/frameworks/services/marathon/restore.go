@@ -2,7 +2,6 @@ package marathon
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -21,13 +20,12 @@ func (a *API) startRestore(
 ) error {
 	var set restoreSet
 	var setErr error // does not apply to an archive that has all volumes
-	var mustBeComplete bool
 	if err := a.withWriters(r, func(s *services.Scheduler, now time.Time) (err error) {
 		request.Service = s.VolumeID(request.Service)
 		if err := a.mayUseVolumes(r, s, protection.Restore, request.Service); err != nil {
 			return err
 		}
-		if ids := coveredVolumes(s, request.Service); ids != nil && s.App(ids[0]) == nil {
+		if ids := s.WriterVolumeIDs(request.Service); ids != nil && s.App(ids[0]) == nil {
 			if err := a.trackVolumes(r, s, now, ids); err != nil {
 				return err
 			}
@@ -35,7 +33,6 @@ func (a *API) startRestore(
 		if request.Index, err = selectIndex(s, request.Service, request.Index, body.Host); err != nil {
 			return err
 		}
-		mustBeComplete = s.Policy().CompleteRestores() && !body.singleVolume()
 		set, setErr = readRestoreSet(s, request)
 		body.From = set.locate(s.App(request.Service), body.From)
 		return nil
@@ -47,30 +44,21 @@ func (a *API) startRestore(
 	switch {
 	case err != nil:
 		return err
-	case whole != nil && mustBeComplete:
-		return a.restoreParts(w, r, request, whole, set)
 	case whole != nil:
-		return a.restoreParts(w, r, request, whole, nil)
+		return a.restoreParts(w, r, request, whole, set)
 	case body.Upload != "" || body.singleVolume():
 		set = nil
 	case setErr != nil:
 		return setErr
 	}
-	return a.restoreArchives(w, r, request, body, set, mustBeComplete)
+	return a.restoreArchives(w, r, request, body, set)
 }
 
 // restoreArchives restores each volume of a set from its own backups. Without a set, it restores the named volume.
 func (a *API) restoreArchives(
 	w http.ResponseWriter, r *http.Request, request services.MoveRequest, body MoveRequest, set restoreSet,
-	mustBeComplete bool,
 ) error {
 	parts, err := set.chooseBackups(body, a.backupLister(r))
-	if incomplete, ok := errors.AsType[incompleteSetError](err); ok {
-		if mustBeComplete || incomplete.owner != request.Service {
-			return incomplete.error
-		}
-		err = nil // only the named volume is restored, with a warning
-	}
 	if err != nil {
 		return err
 	}
@@ -90,7 +78,7 @@ func (a *API) restoreArchives(
 		if omitted, err = s.RestoreOmission(request); err != nil {
 			return err
 		}
-		if parts == nil && mustBeComplete && len(omitted.AtRisk) > 0 {
+		if parts == nil && !body.singleVolume() && len(omitted.AtRisk) > 0 {
 			unread := body.Upload != "" && len(body.Head) == 0
 			return errIncompleteArchive(request.Service, omitted, unread)
 		}
@@ -126,7 +114,7 @@ func stopCommands(ids []string) string {
 func errIncompleteArchive(service string, o services.Omission, unread bool) error {
 	cause := "lacks a volume"
 	if unread {
-		cause += " or was sent by a client older than 0.7.0"
+		cause += " or was sent without the field head"
 	}
 	return invalid("/from", "the archive of %s %[5]s, so %[2]s would start on it with the current data of %s, "+
 		"which can corrupt a database. Nothing was changed. To restore all volumes from one instant, name a backup that "+
@@ -187,7 +175,7 @@ func (a *API) restoreSource(
 			return "", "", invalid("/secret", "%v", err)
 		}
 	}
-	return location, secret, a.checkRestoreKey(r, s, owner, body)
+	return location, secret, a.checkRestoreKey(r, owner, body)
 }
 
 // locate returns the location of a backup that a request gives by its name only, and any other text unchanged. named is

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"muster/node/frameworks/placement/placementtest"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/mover"
 	"muster/node/volumes/backups"
@@ -152,23 +151,6 @@ func TestRestoreOfOneOfAWritersVolumesIsNeverAPlainSuccess(t *testing.T) {
 	}
 }
 
-func TestIncompleteRestoreOnlyWarnsUntilTheDefaultIsAdopted(t *testing.T) {
-	earlierCluster := func() *API { return apiWithWriterInCluster(t, dailyBackup, nil, placementtest.Cluster{}) }
-	for source, archive := range map[string]string{
-		`"upload":"f"`:                          "",
-		`"from":"/other.tar.zst"`:               "/other.tar.zst",
-		`"from":"/backups/` + dbBackup(1) + `"`: "/backups/" + dbBackup(1),
-	} {
-		expectRestore(t, earlierCluster(), `"serviceId":"/shop/db",`+source, 200,
-			"its data is from different times: /shop/files", "/shop/db "+archive)
-	}
-
-	expectRestore(t, earlierCluster(), `"serviceId":"/shop/db","from":"`+dbBackup(2)+`"`, 200, "",
-		"/shop/@files /backups/"+filesBackup(2), "/shop/db /backups/"+dbBackup(2))
-	// The database's backup must not be extracted into the group volume.
-	expectRestore(t, earlierCluster(), `"serviceId":"/shop/files","from":"`+dbBackup(1)+`"`, 422, "no backup from")
-}
-
 func TestLimitedUserCannotRestoreAProtectedVolumeThroughItsWriter(t *testing.T) {
 	for reader, status := range map[string]int{"nobody": 200, "root": 403} {
 		api := apiWithWriter(t, `"user":"nobody",`+dailyBackup, nil)
@@ -181,4 +163,8 @@ func TestLimitedUserCannotRestoreAProtectedVolumeThroughItsWriter(t *testing.T) 
 			expectRestore(t, api, `"serviceId":"/shop/db"`, status, "exceeds the policy of group /shop")
 		}
 	}
+}
+
+func TestBackupOfAServiceIsNotExtractedIntoItsGroupVolume(t *testing.T) {
+	expectRestore(t, apiWithGroupVolume(t), `"serviceId":"/shop/files","from":"`+dbBackup(1)+`"`, 422, "no backup from")
 }

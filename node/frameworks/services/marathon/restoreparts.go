@@ -17,7 +17,6 @@ import (
 	"muster/node/volumes/backups"
 	"muster/node/volumes/encryption"
 	"muster/node/volumes/wire"
-	"muster/offers/registry/gate"
 )
 
 // This file restores an archive that holds several volumes. The leader reads its manifest before it changes anything.
@@ -50,9 +49,7 @@ func (a *API) inspectArchive(r *http.Request, request services.MoveRequest, body
 	var owner, keyOwner *definition.App
 	var query backups.Query
 	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
-		if s.Policy().SupportsFormat(gate.V7) {
-			ids = s.WriterVolumeIDs(request.Service)
-		}
+		ids = s.WriterVolumeIDs(request.Service)
 		owner = a.archiveOwner(r, s, request.Service, body.From)
 		keyOwner = keyOwnerOf(s, append([]string{owner.ID}, ids...))
 		if body.KeySecret != "" {

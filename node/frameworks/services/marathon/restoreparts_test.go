@@ -12,10 +12,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"muster/node/frameworks/placement"
-	"muster/node/frameworks/placement/placementtest"
 	"muster/node/frameworks/services"
 	"muster/node/volumes/archive"
-	"muster/offers/registry/gate"
 )
 
 // headOf returns the beginning of an archive with a part for each ID.
@@ -70,11 +68,6 @@ const download = `{"serviceId":"/shop/db","download":true}`
 func TestDownloadWithoutAllVolumesIsRejected(t *testing.T) {
 	lost := apiWithWriter(t, dailyBackup, func(i *services.Instance) { i.Lost = i.Service == "/shop/@files" })
 	expect(t, lost, exchange{"POST /v2/backups", download, 422, "/shop/files (it is unavailable)"})
-
-	mixed := apiWithWriterInCluster(t, dailyBackup, nil, placementtest.Cluster{
-		CompleteRestores: func() bool { return true }, AgentFormat: func(string) gate.Format { return gate.V6 },
-	})
-	expect(t, mixed, exchange{"POST /v2/backups", download, 422, "the upgrade is not finished"})
 }
 
 func TestLimitedUserCannotReachAProtectedVolumeThroughAnArchive(t *testing.T) {
@@ -116,8 +109,8 @@ func TestUndatedCopyOfALostVolumeIsNotAttachedAlone(t *testing.T) {
 	expect(t, api, exchange{"POST /v2/volumes/" + id + "/attach?index=0", "", 422, "from different times"})
 }
 
-func TestRejectedUploadWithoutAManifestMentionsTheClient(t *testing.T) {
-	expectRestore(t, apiWithGroupVolume(t), `"serviceId":"/shop/db","upload":"f"`, 422, "older than 0.7.0, so /shop/db")
+func TestRejectedUploadWithoutAManifestMentionsTheField(t *testing.T) {
+	expectRestore(t, apiWithGroupVolume(t), `"serviceId":"/shop/db","upload":"f"`, 422, "without the field head, so /shop/db")
 }
 
 func TestVolumeThatHasOnlyBackupsIsOnNoNode(t *testing.T) {

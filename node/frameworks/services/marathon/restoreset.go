@@ -16,9 +16,9 @@ import (
 )
 
 // A restoreSet has the volumes that are restored from one instant: see services.Scheduler.RestoreSet. This file matches
-// their backups by time, which is necessary if each has its own archive, as up to release 0.6.0.
+// their backups by time, which is necessary if each has its own archive.
 //
-// Each move stores the full name of its backup, so a later leader of any release restores the same instant.
+// Each move stores the full name of its backup, so a later leader restores the same instant.
 type restoreSet []restoredVolume
 
 type restoredVolume struct {
@@ -26,12 +26,6 @@ type restoredVolume struct {
 	name  string        // as users know it
 	place string        // its backup.to
 	query backups.Query // for its backups of any lineage
-}
-
-// incompleteSetError means that the requested backup of one volume has no counterpart for another.
-type incompleteSetError struct {
-	error
-	owner string // the ID of the volume that the requested backup belongs to
 }
 
 func readRestoreSet(s *services.Scheduler, r services.MoveRequest) (set restoreSet, _ error) {
@@ -164,10 +158,9 @@ func (set restoreSet) chooseInstant(
 			if errors.Is(err, backups.ErrAmbiguous) {
 				problem = "backups of different data"
 			}
-			err := invalid("/from", "%s has the same writer as %s, but %s from %s in %s. Nothing was changed. Choose another "+
+			return invalid("/from", "%s has the same writer as %s, but %s from %s in %s. Nothing was changed. Choose another "+
 				"backup from `muster volume show %[2]s`. To restore only %[2]s, although its data will not match, run %[6]s",
 				v.name, owner.name, problem, named.Time.Format(time.RFC3339), v.directory(), owner.singleVolumeCommand(body))
-			return incompleteSetError{err, owner.Service}
 		}
 		v.Archive = joinLocation(v.directory(), b.File())
 	}
@@ -188,10 +181,9 @@ func (set restoreSet) chooseLatest(list backupLister) error {
 	}
 	latest := backups.LatestCommon(listings)
 	if latest == nil {
-		err := invalid("/from", "%s have the same writer, but %s has no latest backup of them from one instant. Nothing was "+
+		return invalid("/from", "%s have the same writer, but %s has no latest backup of them from one instant. Nothing was "+
 			"changed. Give the full name of a backup, or restore each volume with --single-volume",
 			strings.Join(names, " and "), set[0].directory())
-		return incompleteSetError{err, set[0].Service}
 	}
 	for n, b := range latest {
 		set[n].Archive = joinLocation(set[n].directory(), b.File())

@@ -66,7 +66,7 @@ func (a *API) submit(w http.ResponseWriter, r *http.Request, build builder, resp
 		}
 		warnings = append(warnings, notes...)
 		if !merges(r) {
-			warnings = append(warnings, followMovedTags(s, u.Services)...)
+			followMovedTags(s, u.Services)
 		}
 		warnings = append(warnings, a.unservedAddresses(u.Services)...)
 		warnings = append(warnings, unencryptedBackups(s, u.Services)...)

@@ -48,12 +48,7 @@ type TaskUsage struct {
 
 	Demand *services.ReportedDemand `json:"demand,omitempty"` // set only if the history was not requested
 
-	// These fields are set only if the history was requested. They cover at most a day. Only leaders of earlier
-	// releases read the first three.
-	Seconds  float64      `json:"seconds,omitempty"`  // how long the task has been measured
-	BusyCPUs float64      `json:"busyCpus,omitempty"` // 90th percentile of the means over UsageStep
-	PeakMem  float64      `json:"peakMem,omitempty"`
-	History  []UsagePoint `json:"history,omitempty"`
+	History []UsagePoint `json:"history,omitempty"` // set only on request; covers at most a day
 }
 
 // UsageStep is the length of an interval in the usage history that nodes keep.

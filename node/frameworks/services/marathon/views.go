@@ -66,7 +66,7 @@ type Task struct {
 	Region       string         `json:"region,omitempty"`
 	Zone         string         `json:"zone,omitempty"`
 	Role         string         `json:"role"`
-	Index        *int           `json:"index,omitempty"`      // instance index; not in Marathon, nor in earlier releases
+	Index        *int           `json:"index,omitempty"`      // instance index; not in Marathon
 	Containers   []Container    `json:"containers,omitempty"` // a pod's containers; not in Marathon
 
 	// OfflineRestarts counts the restarts by the instance's node while that had no leader. It is not in Marathon.

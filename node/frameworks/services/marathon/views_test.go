@@ -29,14 +29,13 @@ func TestQueueReportsWaitReason(t *testing.T) {
 		t.Errorf("marathon-python fails on unknown fields, but got %s", w.Body)
 	}
 	for text, want := range map[string]WaitReason{
-		`{"waitReason":"Unplaceable"}`:             WaitUnplaceable,
 		`{"delay":{"timeLeftSeconds":1}}`:          WaitBackoff,
 		`{"lastUnusedOffers":[{"never":true}]}`:    WaitUnplaceable,
 		`{"lastUnusedOffers":[{"never":true},{}]}`: WaitOffersDeclined,
 	} {
 		var q QueueItem
-		if err := json.Unmarshal([]byte(text), &q); err != nil || q.Reason() != want {
-			t.Errorf("%s: got %s and %v, want %s", text, q.Reason(), err, want)
+		if err := json.Unmarshal([]byte(text), &q); err != nil || q.waitReason() != want {
+			t.Errorf("%s: got %s and %v, want %s", text, q.waitReason(), err, want)
 		}
 	}
 }

@@ -44,7 +44,7 @@ type VolumeSet struct {
 	Progress     wire.Progress `json:"progress,omitzero"`      // of a standby copy's current pass
 	StandbyError string        `json:"standbyError,omitempty"` // why the standby copy of these volumes is not being updated
 
-	// These describe a complete standby copy. Leaders of earlier releases omit them. See services.Readiness.
+	// These describe a complete standby copy. See services.Readiness.
 	Ready    bool      `json:"ready,omitempty"`
 	NotReady string    `json:"notReady,omitempty"` // why a recovery would not work
 	Remedy   string    `json:"remedy,omitempty"`
@@ -86,12 +86,12 @@ type VolumeList struct {
 	Volumes []VolumeSet `json:"volumes"`
 	// AwaitedHosts lists the nodes that have not reported since a recovery. They may have further volumes.
 	AwaitedHosts []string `json:"awaitedHosts,omitempty"`
-	// CompleteDeletions tells clients to delete the copies of a group volume together with it.
+	// CompleteDeletions makes the CLI of 0.7.0 delete the copies of a group volume together with it.
 	CompleteDeletions bool `json:"completeDeletions,omitempty"`
 }
 
 // listVolumes serves GET /v2/volumes[?service=ID][&related=true][&groupVolumes=true][&untracked=true]. It lists the
-// copies of group volumes only on request, because earlier clients would take their IDs for those of services.
+// copies of group volumes only on request, because a client could take their IDs for those of services.
 func (a *API) listVolumes(w http.ResponseWriter, r *http.Request) error {
 	machines := a.currentMachines(r)
 	if err := a.learnCopies(r.Context(), machines); err != nil {
@@ -144,8 +144,7 @@ func (a *API) listVolumes(w http.ResponseWriter, r *http.Request) error {
 		out = append(out, set)
 	}
 
-	complete := groups && a.info.CompleteDeletions != nil && a.info.CompleteDeletions()
-	return write(w, http.StatusOK, VolumeList{Volumes: out, AwaitedHosts: awaited, CompleteDeletions: complete})
+	return write(w, http.StatusOK, VolumeList{Volumes: out, AwaitedHosts: awaited, CompleteDeletions: groups})
 }
 
 // attachVolumes serves POST /v2/volumes/{instance}/attach?index=N[&force=true][&groupVolumes=false].

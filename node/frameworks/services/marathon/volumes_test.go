@@ -27,10 +27,6 @@ const dailyBackup = `"backup":{"schedule":"@daily","to":"/backups"}`
 
 // apiWithWriter is apiWithGroupVolume with other fields for /shop/db. edit changes each instance, and may be nil.
 func apiWithWriter(t *testing.T, more string, edit func(*services.Instance)) *API {
-	return apiWithWriterInCluster(t, more, edit, placementtest.Cluster{CompleteRestores: func() bool { return true }})
-}
-
-func apiWithWriterInCluster(t *testing.T, more string, edit func(*services.Instance), cluster placementtest.Cluster) *API {
 	fields, err := definition.Parse([]byte(`{"id":"/shop/db","cmd":"x",` + more + `,
 		"container":{"volumes":[{"containerPath":"data","persistent":{"size":8}},
 		{"containerPath":"/files","mode":"RW","groupVolume":"files"}]}}`))
@@ -64,7 +60,7 @@ func apiWithWriterInCluster(t *testing.T, more string, edit func(*services.Insta
 	}
 	info := &mesos.AgentInfo{Id: &mesos.AgentID{Value: new("a")}, Hostname: new("a"), Resources: free.Proto()}
 	agents := []*registry.Agent{{Info: info, Status: registry.Agent_ADMITTED.Enum()}}
-	cluster.Agents = func() []*registry.Agent { return agents }
+	cluster := placementtest.Cluster{Agents: func() []*registry.Agent { return agents }}
 	api, _ := startAPIWithPolicy(t, entries, placementtest.Policy(&cluster))
 	api.info.Volumes = mover.New(mover.Config{})
 	api.info.Machines = func(context.Context) []placement.Machine {
@@ -73,7 +69,6 @@ func apiWithWriterInCluster(t *testing.T, more string, edit func(*services.Insta
 	return api
 }
 
-// The drain of 0.5.0 moves every entry of the list, and then waits forever for a service with its ID.
 func TestCopiesOfGroupVolumesAreListedOnlyOnRequest(t *testing.T) {
 	api := apiWithGroupVolume(t)
 	api.info.Machines = nil

@@ -79,7 +79,7 @@ func sharedServicePorts(s *services.Scheduler, c services.Change) (texts []strin
 }
 
 // invalidVIPLabels returns a warning for each port label in the change c that is not a valid virtual IP label. Such a
-// label is not an error, because Marathon and earlier releases accept it.
+// label is not an error, because Marathon accepts it.
 func invalidVIPLabels(c services.Change) (texts []string) {
 	for _, id := range slices.Sorted(maps.Keys(c)) {
 		if c[id] == nil {

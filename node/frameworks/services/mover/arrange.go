@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"muster/isolate/lib/backoff"
@@ -18,9 +17,6 @@ var wireActions = map[protection.Place]string{
 	protection.Adopt: wire.Adopt, protection.Install: wire.Install, protection.Create: wire.Create,
 	protection.Shelve: wire.Shelve, protection.Discard: wire.Discard,
 }
-
-// untypedInUse is the text by which release 0.6.0 reports wire.Error.InUse for an arrangement.
-const untypedInUse = "the volume is in use"
 
 func arrangementKey(a protection.Arrangement) string {
 	return fmt.Sprint(a.Action, " ", a.Copy.Instance, " ", a.Copy.Agent, " ", a.Copy.Generation, " ", a.Used)
@@ -36,7 +32,7 @@ func (w *Worker) runArrangement(ctx context.Context, a protection.Arrangement) {
 	if failure, ok := errors.AsType[*wire.Error](err); ok {
 		report.Error, report.Missing = failure.Message, failure.Missing
 		report.Replaced, report.Superseded = failure.Replaced, failure.Outdated
-		report.InUse = failure.InUse || strings.Contains(failure.Message, untypedInUse)
+		report.InUse = failure.InUse
 	} else if err != nil {
 		report.Error = err.Error()
 	}

@@ -77,7 +77,7 @@ func TestCopiesOfDifferentInstantsShareNoArchive(t *testing.T) {
 
 func TestDamagedCopyIsNotTransferred(t *testing.T) {
 	damaged := wire.Event{Result: &wire.Result{Time: time.Unix(1, 0), Damaged: true, Damage: "a file is missing"}}
-	w := newWorkerWithNode(map[string]wire.Event{wire.Check: damaged, wire.Idle: damaged})
+	w := newWorkerWithNode(map[string]wire.Event{wire.Check: damaged, wire.Settle: damaged})
 	dial := w.cfg.Dial
 	w.cfg.Dial = func(ctx context.Context, peer string) (net.Conn, error) {
 		if peer != "office" {

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/protection"
 	"muster/node/volumes/backups"
@@ -37,12 +36,6 @@ func (w *Worker) liveBranch(ctx context.Context, service string, index int) (bac
 		return backups.Query{}, protection.Branch{}, err // the function may still be writing
 	}
 	return q, live, nil
-}
-
-// knowsLineages reports whether the node with some volumes runs a release that records lineages and verifies backups.
-func (w *Worker) knowsLineages(ctx context.Context, at placement.Reservation) (bool, error) {
-	result, err := w.call(ctx, at, wire.Request{Operation: wire.Check}, nil, nil)
-	return len(result.Lineages) > 0, err
 }
 
 // Target describes where and how a backup is written.
@@ -199,19 +192,11 @@ func (w *Worker) backUpCurrent(ctx context.Context, b services.BackupStatus) (pr
 	}
 	v, store, obstacle := p.volumes, p.to.Store, p.obstacle
 	store.OtherDisk = !b.Due
-	current, err := w.knowsLineages(ctx, v.Reservation)
-	if err != nil {
-		return protection.BackupResult{}, err
-	}
-	if store.Scheduled = true; current { // an earlier release would also delete the backups of a lost volume
-		store.Keep = b.Backup.Keep
-	}
+	store.Scheduled = true
+	store.Keep = b.Backup.Keep
 	r, err := w.Backup(ctx, v, p.to, nil, nil)
 	if err != nil && obstacle != "" {
 		err = fmt.Errorf("the standby copy is unavailable (%s), and %w", obstacle, err)
-	}
-	if !current {
-		r.Warning = v.Host + " runs an earlier release, so its backups are neither verified nor deleted: upgrade it"
 	}
 	return resultOf(v, r), err
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"time"
 
 	"muster/node/frameworks/placement"
@@ -44,14 +43,8 @@ func damageOf(result wire.Result, err error) string {
 	return fmt.Sprintf("%.2000s", cmp.Or(result.Damage, wire.UnnamedDamage))
 }
 
-// isUnknownOperation recognizes the error of an earlier release, which has no type.
-func isUnknownOperation(err error) bool {
-	failure, ok := errors.AsType[*wire.Error](err)
-	return ok && strings.Contains(failure.Message, "unknown operation")
-}
-
 // FindDamage returns the damaged files of a standby copy, or "". Its node reads all data, unless it already knows them.
-// A node before release 0.6.0 has no digests, so it finds none. progress may be nil.
+// progress may be nil.
 func (w *Worker) FindDamage(ctx context.Context, at placement.Reservation, progress func(wire.Progress)) (string, error) {
 	state, err := w.inspect(ctx, services.VolumeSet{Reservation: at})
 	if err != nil || state.Damage != "" {
@@ -59,7 +52,7 @@ func (w *Worker) FindDamage(ctx context.Context, at placement.Reservation, progr
 	}
 
 	result, err := w.call(ctx, at, wire.Request{Operation: wire.VerifyCopy}, progress, nil)
-	if damage := damageOf(result, err); damage != "" || isUnknownOperation(err) {
+	if damage := damageOf(result, err); damage != "" {
 		return damage, nil
 	}
 	return "", err
@@ -85,7 +78,7 @@ func (w *Worker) LearnConditions(ctx context.Context) error {
 	results, errs := queryConcurrently(ctx, copies, w.inspect)
 	return w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
 		for n, state := range results {
-			if errs[n] == nil && !state.Time.IsZero() { // releases before 0.7.0 report only the history
+			if errs[n] == nil && !state.Time.IsZero() { // the node has the record of a complete pass
 				reported := protection.Condition{Reported: now, Verified: state.Verified, Damage: damageOf(state, nil)}
 				s.RecordCondition(copies[n].Instance, reported)
 			}

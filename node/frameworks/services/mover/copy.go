@@ -24,12 +24,11 @@ func (v mover) copyInstance(ctx context.Context, m protection.Move) error {
 	if m.Current == nil || m.Current.ID() != m.Source {
 		return services.ErrObsolete
 	}
-	return v.withCopier(ctx, m, m.Current, func(ctx context.Context, pass copyPass) error {
-		if err := v.copyUntilSmall(ctx, pass); err != nil {
-			return err
-		}
-		return v.finishCopy(ctx, pass)
-	})
+	pass := v.newCopyPass(ctx, m)
+	if err := v.copyUntilSmall(ctx, pass); err != nil {
+		return err
+	}
+	return v.finishCopy(ctx, pass)
 }
 
 // useCopy verifies the existing copy of a recovery or attachment, and transfers it if necessary.
@@ -54,10 +53,8 @@ func (v mover) useCopy(ctx context.Context, m protection.Move) error {
 
 	var copied wire.Result
 	if !m.InPlace() {
-		if err := v.withCopier(ctx, m, m.From, func(_ context.Context, pass copyPass) (err error) {
-			copied, err = pass(m.From.Reservation(), stopped)
-			return err
-		}); err != nil {
+		pass := v.newCopyPass(ctx, m)
+		if copied, err = pass(m.From.Reservation(), stopped); err != nil {
 			return err
 		}
 	}
@@ -84,7 +81,7 @@ func (v mover) settleCopy(ctx context.Context, m protection.Move) (wire.Result, 
 		return state, err
 	case m.FromLineage != "" && m.FromLineage != backups.CombineLineages(state.Lineages):
 		return state, permanent("the copy on " + m.From.Host + " has been replaced by other data")
-	case m.FromLineage != "", state.Generation == 0 && len(state.Lineages) > 0:
+	case m.FromLineage != "", state.Generation == 0:
 		operation = wire.Settle
 	}
 	return v.call(ctx, m.From.Reservation(), wire.Request{Operation: operation}, v.setProgress, nil)
@@ -101,16 +98,11 @@ const (
 	stopped              // no task has the source
 )
 
-// withCopier calls run with a function for the passes to a move's secondary volumes. The first of them compares all
+// newCopyPass returns a function for the passes to a move's secondary volumes. The first of them compares all
 // data, so it continues from whatever the volumes have, and repairs a standby copy that has decayed.
-func (v mover) withCopier(
-	ctx context.Context, m protection.Move, from *services.Instance, run func(context.Context, copyPass) error,
-) error {
-	if m.Copier.Older {
-		return v.withOlderCopier(ctx, from, m.Secondary, run)
-	}
+func (v mover) newCopyPass(ctx context.Context, m protection.Move) copyPass {
 	first, previous := true, ""
-	return run(ctx, func(source placement.Reservation, stage passStage) (result wire.Result, err error) {
+	return func(source placement.Reservation, stage passStage) (result wire.Result, err error) {
 		p := protection.Pass{Source: source, Copy: m.Secondary.Reservation(), Seeds: m.Copier.Seeds}
 		options := wire.PassOptions{ForFill: !m.UpdatesStandby(), Stopped: stage == stopped, Compare: first}
 		if first && m.Error != "" && v.Available(ctx, source) {
@@ -118,7 +110,8 @@ func (v mover) withCopier(
 				return result, err
 			}
 		}
-		if first = false; m.UpdatesStandby() {
+		first = false
+		if m.UpdatesStandby() {
 			mode := passMode{PassOptions: options, deferrable: stage == waiting}
 			result, err = v.updateBorrowedStandby(ctx, v.job, p, mode)
 			if _, deferred := errors.AsType[deferredError](err); deferred {
@@ -134,7 +127,7 @@ func (v mover) withCopier(
 		})
 		previous = result.Pass
 		return result, err
-	})
+	}
 }
 
 // readSource returns the move with its source, whose generation can change between passes.

@@ -20,7 +20,6 @@ import (
 	"muster/node/volumes/wire"
 	"muster/offers/mesos"
 	"muster/offers/registry"
-	"muster/offers/registry/gate"
 )
 
 func must[T any](value T, err error) T {
@@ -34,14 +33,14 @@ func must[T any](value T, err error) T {
 func movingScheduler() *services.Scheduler { return movingSchedulerAt(0) }
 
 func movingSchedulerAt(generation uint64) *services.Scheduler {
-	return movingSchedulerWith(generation, placementtest.Cluster{}, false)
+	return movingSchedulerWith(generation, false)
 }
 
-func movingSchedulerWith(generation uint64, cluster placementtest.Cluster, toStandby bool) *services.Scheduler {
+func movingSchedulerWith(generation uint64, toStandby bool) *services.Scheduler {
 	target := &registry.Agent{
 		Info: &mesos.AgentInfo{Id: &mesos.AgentID{Value: new("2")}}, Status: registry.Agent_ADMITTED.Enum(),
 	}
-	cluster.Agents = func() []*registry.Agent { return []*registry.Agent{target} }
+	cluster := placementtest.Cluster{Agents: func() []*registry.Agent { return []*registry.Agent{target} }}
 
 	a := must(must(definition.Parse([]byte(`{"id":"/db","cmd":"serve",
 		"container":{"volumes":[{"containerPath":"data","persistent":{"size":8}}]}}`))).New())
@@ -103,11 +102,7 @@ func runCopy(t *testing.T, s *services.Scheduler, idle wire.Event) (requests []s
 }
 
 func TestLastPassFollowsTheFencingOfTheSource(t *testing.T) {
-	older := placementtest.Cluster{AgentFormat: func(agent string) gate.Format {
-		return map[string]gate.Format{"1": gate.V6, "2": gate.V5}[agent]
-	}}
 	for _, c := range []struct {
-		cluster   placementtest.Cluster
 		toStandby bool
 		want      []string
 	}{
@@ -119,15 +114,14 @@ func TestLastPassFollowsTheFencingOfTheSource(t *testing.T) {
 			"1: publish 1 {ForFill:false Stopped:false Compare:true}", "2: follow 1 [lineage]", "1: idle 2 []",
 			"1: publish 2 {ForFill:false Stopped:true Compare:false}", "2: follow 1 [lineage]",
 		}},
-		{cluster: older, want: []string{"1: export 1 []", "2: copy 1 [lineage]", "2: copy 0 []", "1: idle 2 []", "2: copy 0 []"}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			got, m, err := runCopy(t, movingSchedulerWith(0, c.cluster, c.toStandby), wire.Event{Result: &wire.Result{Unfenced: true}})
+			got, m, err := runCopy(t, movingSchedulerWith(0, c.toStandby), wire.Event{Result: &wire.Result{Unfenced: true}})
 			if !slices.Equal(got, c.want) || m.Phase != protection.Switched || !m.Unfenced {
 				t.Errorf("got the requests %q and the move %+v (%v), want %q and a switch with a warning", got, m, err, c.want)
 			}
 			inUse := wire.Event{Error: &wire.Error{Message: "in use"}}
-			if _, m, err := runCopy(t, movingSchedulerWith(0, c.cluster, c.toStandby), inUse); err == nil || !m.Active() {
+			if _, m, err := runCopy(t, movingSchedulerWith(0, c.toStandby), inUse); err == nil || !m.Active() {
 				t.Errorf("a move whose source is in use has the phase %s and the error %v", m.Phase, err)
 			}
 		})

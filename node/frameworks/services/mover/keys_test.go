@@ -44,23 +44,23 @@ func workerWithNode(serve func(wire.Request, *wire.Writer) *wire.Error) *Worker 
 	})
 }
 
-func TestEncryptedBackupSendsNoPrivateKeyAndFailsOnAnEarlierRelease(t *testing.T) {
+func TestEncryptedBackupSendsNoPrivateKey(t *testing.T) {
 	key := must(age.GenerateX25519Identity()).String()
 	w := workerWithNode(func(r wire.Request, _ *wire.Writer) *wire.Error {
 		if strings.Contains(fmt.Sprint(r), key) {
 			t.Error("the node has received the private key")
 		}
-		if r.Operation == wire.Check || r.Operation == wire.Backup {
-			return nil
+		if r.Operation != wire.EncryptedBackup || r.Recipient == "" {
+			t.Errorf("got the request %+v, want an encrypted backup", r)
 		}
-		return &wire.Error{Message: fmt.Sprintf("unknown operation %q", r.Operation)}
+		return nil
 	})
 	due := services.BackupStatus{VolumeSet: services.VolumeSet{Service: "/db"}, Backup: definition.Backup{KeySecret: key}}
 	_, scheduled := w.backUpCurrent(t.Context(), due)
 	_, group := w.BackUpGroupVolume(t.Context(), GroupTransfer{Keys: must(w.Keys(key, "", ""))}, nil, nil)
 	for _, err := range []error{scheduled, group} {
-		if !strings.Contains(fmt.Sprint(err), "cannot encrypt") {
-			t.Errorf("got error %v, want a request to upgrade", err)
+		if err != nil {
+			t.Error(err)
 		}
 	}
 }

@@ -51,16 +51,15 @@ func (w *Worker) VerifyCopy(ctx context.Context, v services.VolumeSet, progress 
 	if err != nil {
 		return wire.Result{}, err
 	}
-	if v.IsPassive() {
-		result, err := w.call(ctx, v.Reservation, wire.Request{Operation: wire.VerifyCopy}, progress, nil)
-		if damage := damageOf(result, err); err == nil || damage != "" {
-			return result, cmp.Or(w.recordVerification(ctx, v, result.Verified, damage), err)
-		}
-		if !isUnknownOperation(err) {
-			return result, err
-		}
+	if !v.IsPassive() {
+		return w.ArchiveCopy(ctx, v, Target{}, progress, io.Discard)
 	}
-	return w.ArchiveCopy(ctx, v, Target{}, progress, io.Discard)
+
+	result, err := w.call(ctx, v.Reservation, wire.Request{Operation: wire.VerifyCopy}, progress, nil)
+	if damage := damageOf(result, err); err == nil || damage != "" {
+		return result, cmp.Or(w.recordVerification(ctx, v, result.Verified, damage), err)
+	}
+	return result, err
 }
 
 func (w *Worker) recordVerification(ctx context.Context, v services.VolumeSet, verified time.Time, damage string) error {

@@ -92,7 +92,7 @@ func (v mover) restoreRequest(ctx context.Context, m protection.Move, reader Nod
 		q.Lineage, q.Since = "", time.Time{} // the branch does not apply to other places
 	}
 	if err == nil && m.Archive != "" {
-		r.Store, err = v.restoreSource(ctx, m, q)
+		r.Store, err = v.restoreSource(m, q)
 	}
 	if err != nil {
 		return r, err
@@ -102,8 +102,8 @@ func (v mover) restoreRequest(ctx context.Context, m protection.Move, reader Nod
 	return r, err
 }
 
-// chooseOnBranch returns m with the name of the newest backup of the live data. The leader chooses it, because a
-// target with an earlier release would not exclude abandoned data.
+// chooseOnBranch returns m with the name of the newest backup of the live data. The leader chooses it, because the
+// target does not know which data was abandoned.
 func (v mover) chooseOnBranch(
 	ctx context.Context, m protection.Move, reader Node, q backups.Query, live protection.Branch,
 ) (protection.Move, error) {
@@ -112,9 +112,6 @@ func (v mover) chooseOnBranch(
 		return m, err
 	}
 	all, err := v.listOn(ctx, reader, m.Service, store)
-	if errors.Is(err, errEarlierRelease) {
-		all, err = v.listOn(ctx, Leader, m.Service, store)
-	}
 	if err != nil {
 		return m, err
 	}
@@ -134,26 +131,12 @@ func (v mover) chooseOnBranch(
 }
 
 // restoreSource returns the store from which the target of a restore reads.
-func (v mover) restoreSource(ctx context.Context, m protection.Move, q backups.Query) (*wire.Store, error) {
+func (v mover) restoreSource(m protection.Move, q backups.Query) (*wire.Store, error) {
 	store, err := v.Store(m.Archive, m.Secret, m.Service, m.Secondary.Role)
 	if err != nil || strings.HasSuffix(m.Archive, wire.Extension) {
 		return store, err
 	}
 	store.Node, store.Lineage = q.Node, q.Lineage
-	if current, err := v.knowsLineages(ctx, m.Secondary.Reservation()); err != nil || current {
-		return store, err
-	}
-	// The target runs an earlier release, which would overlook the backups with a lineage, and restore an older one.
-	all, err := v.listOn(ctx, Leader, m.Service, store)
-	if len(all) == 0 && m.Secret == "" && q == (backups.Query{Index: m.Index}) {
-		return store, nil // the directory is the target's own
-	}
-	latest, choiceErr := backups.Latest(all, q)
-	if err := cmp.Or(err, choiceErr); err != nil {
-		text := fmt.Sprintf("%s: %v: give the full name of a backup", m.Archive, err)
-		return nil, permanent(text)
-	}
-	store.Location = locationIn(store, latest)
 	return store, nil
 }
 

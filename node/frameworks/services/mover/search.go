@@ -84,7 +84,7 @@ func (w *Worker) searchBackups(
 	for n, node := range nodes {
 		listing.Go(func() (err error) {
 			lists[n], err = w.listOn(ctx, node, search.Service, store)
-			if err != nil && (outcomeOf(err) == protection.FailedPermanently || errors.Is(err, errEarlierRelease)) {
+			if err != nil && outcomeOf(err) == protection.FailedPermanently {
 				return nil // the node has no such directory, or cannot ever list it
 			}
 			return err

@@ -28,17 +28,11 @@ func (n Node) withoutVolumes() placement.Reservation {
 	return placement.Reservation{Agent: n.Agent, Host: n.Host}
 }
 
-var errEarlierRelease = errors.New("runs an earlier release: upgrade it")
-
 // callStored sends a request that names no volumes. progress and data may be nil.
 func (w *Worker) callStored(
 	ctx context.Context, n Node, r wire.Request, progress func(wire.Progress), data io.Writer,
 ) (wire.Result, error) {
-	result, err := w.call(ctx, n.withoutVolumes(), r, progress, data)
-	if failure, ok := errors.AsType[*wire.Error](err); ok && failure.Message == "the request names no volume" {
-		err = fmt.Errorf("%s %w", n.Host, errEarlierRelease) // that release has no typed error for this
-	}
-	return result, err
+	return w.call(ctx, n.withoutVolumes(), r, progress, data)
 }
 
 // StoredBackup is a backup in a store.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"strings"
 	"time"
 
 	"muster/node/frameworks/placement"
@@ -25,8 +24,6 @@ type stream struct {
 	in    *wire.Reader
 	out   *wire.Writer
 	close func()
-
-	decrypts bool // the request has private keys
 }
 
 type deadlineReader struct{ net.Conn }
@@ -61,7 +58,7 @@ func (w *Worker) open(ctx context.Context, at placement.Reservation, r wire.Requ
 	stop := context.AfterFunc(ctx, func() { wire.Abort(conn) })
 	s := &stream{
 		host: at.Host, in: wire.NewReader(deadlineReader{conn}), out: wire.NewWriter(conn),
-		close: func() { stop(); wire.Abort(conn) }, decrypts: len(r.Identities) > 0,
+		close: func() { stop(); wire.Abort(conn) },
 	}
 	if err := s.out.Send(r); err != nil {
 		s.close()
@@ -72,13 +69,6 @@ func (w *Worker) open(ctx context.Context, at placement.Reservation, r wire.Requ
 
 func (s *stream) await(progress func(wire.Progress), data io.Writer) (wire.Result, error) {
 	result, err := s.in.Await(progress, data)
-	// Earlier releases have no typed errors for these cases.
-	if failure, ok := errors.AsType[*wire.Error](err); ok && strings.Contains(failure.Message, `operation "`+wire.EncryptedBackup) {
-		failure.Message = "its release cannot encrypt backups, so it has written none: upgrade it"
-	} else if ok && s.decrypts && strings.Contains(failure.Message, "magic number mismatch") {
-		failure.Damaged = false
-		failure.Message += "; if the backup is encrypted, upgrade the node"
-	}
 	if err != nil {
 		err = fmt.Errorf("%s: %w", s.host, err)
 	}

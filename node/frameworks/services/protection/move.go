@@ -45,7 +45,7 @@ type Move struct {
 	FromLineage string `json:"fromLineage,omitempty"`
 	// SourceDown means that the instance's volumes were unavailable, so the switch does not wait for its task to end.
 	SourceDown bool `json:"sourceDown,omitempty"`
-	// OnDamage tells whether From is used without a check, as every leader before 0.7.0 does.
+	// OnDamage tells whether From is used without a check.
 	OnDamage DamagePolicy `json:"acceptDamage,omitempty"`
 
 	// Together is the same for the moves that stop their users and switch at the same time.
@@ -76,7 +76,6 @@ type Move struct {
 
 // Copier tells the worker how to transfer the data of a move.
 type Copier struct {
-	Older    bool                    // one of the nodes runs a release before 0.6.0
 	Seeds    []placement.Reservation // see ChooseSeeds
 	Interval time.Duration           // of the standby copy that the move updates; 0 if it has none
 }

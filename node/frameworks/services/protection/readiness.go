@@ -35,8 +35,7 @@ func (c *Standby) Readiness(now Circumstances) Obstacle {
 			now.Unmatched + "`"
 	case c.Condition.Verified.IsZero() && o.Remedy == "":
 		o.Reason, o.Grace = "its content has not been verified", 2*now.Interval
-		o.Remedy = "upgrade both nodes if they run an earlier release, and run `muster volume verify " +
-			now.Name + "`"
+		o.Remedy = "run `muster volume verify " + now.Name + "`"
 	}
 	if now.SourceLost && !damaged {
 		o.Remedy = ""

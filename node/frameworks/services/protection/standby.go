@@ -28,7 +28,6 @@ type Standby struct {
 	// Found means that no user has deleted such a copy, so it may have the newest data.
 	Found bool `json:"found,omitempty"`
 	// Undecided means that tasks have used a found copy since a recovered state was saved, so it may be the live one.
-	// To an earlier release, it is a retained copy with other writes.
 	Undecided bool `json:"undecided,omitempty"`
 
 	Cramped   bool   `json:"-"` // the last attempt to grow its volumes has failed
@@ -170,7 +169,7 @@ type PassReport struct {
 	Diverged   bool // the copy has newer or other data than the source
 
 	Frozen   time.Duration
-	Verified time.Time // when all content of the copy was last checked; zero if never, or with an earlier release
+	Verified time.Time // when all content of the copy was last checked; zero if never
 	Repaired bool      // the copy was damaged before this pass
 	Spacing  Spacing
 	Deferred bool // the pass has not run, because of Spacing

@@ -18,7 +18,7 @@ import (
 type Sighting struct {
 	*instance.Instance         // Index is NoIndex if it is unknown
 	Peer               string  `json:"peer"`
-	History            string  `json:"history,omitempty"` // the lineage's origin; "" on an agent of an earlier release
+	History            string  `json:"history,omitempty"` // the lineage's origin; "" if the volumes have none yet
 	Verdict            Verdict `json:"verdict"`
 	InUse              bool    `json:"inUse,omitempty"`   // a task was running, or a user has chosen these volumes
 	Unused             bool    `json:"unused,omitempty"`  // no task has used the volumes, which may still be the only copy
