@@ -14,7 +14,7 @@ import (
 
 // After an election, agents send their state to the new leader, and the leader sends its view to the voters.
 // Uncompressed, this data would delay offers by seconds on a high-latency network. It is highly repetitive, so a burst
-// of frames is compressed into one frame if the peer supports compression.
+// of frames is compressed into one frame.
 const (
 	deflated = 0 // marks a compressed frame; no protobuf message starts with 0, an invalid field number
 

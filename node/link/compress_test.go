@@ -12,11 +12,9 @@ import (
 	"github.com/klauspost/compress/flate"
 	"google.golang.org/protobuf/encoding/protodelim"
 	"google.golang.org/protobuf/proto"
-
-	"muster/offers/protocol"
 )
 
-// tape is a stream that delivers a peer's hello and records the bytes written to it.
+// tape is a stream that records the bytes written to it.
 type tape struct {
 	bytesStream
 	written bytes.Buffer
@@ -24,18 +22,11 @@ type tape struct {
 
 func (s *tape) Write(p []byte) (int, error) { return s.written.Write(p) }
 
-// written returns the bytes that are sent for a burst to a peer with the given hello.
-func written(t *testing.T, hello *protocol.Hello, burst []proto.Message) []byte {
+// written returns the bytes that are sent for a burst.
+func written(t *testing.T, burst []proto.Message) []byte {
 	t.Helper()
-	var printed bytes.Buffer
-	if _, err := protodelim.MarshalTo(&printed, hello); err != nil {
-		t.Fatal(err)
-	}
-	s := &tape{bytesStream: bytesStream{bytes.NewReader(printed.Bytes())}}
+	s := &tape{}
 	f := newFrames(s)
-	if _, err := f.readHello(); err != nil {
-		t.Fatal(err)
-	}
 	for i, m := range burst {
 		if err := f.write(m, i == len(burst)-1); err != nil {
 			t.Fatal(err)
@@ -47,7 +38,7 @@ func written(t *testing.T, hello *protocol.Hello, burst []proto.Message) []byte 
 	return s.written.Bytes()
 }
 
-func TestBurstsAreCompressedIfPeerSupportsIt(t *testing.T) {
+func TestBurstsAreCompressed(t *testing.T) {
 	many := func(n int, one func(string) proto.Message) (all []proto.Message) {
 		for i := range n {
 			all = append(all, one(fmt.Sprint("4775aada-ad10-4016-a607-e9031d058d68-S", i)))
@@ -55,18 +46,15 @@ func TestBurstsAreCompressedIfPeerSupportsIt(t *testing.T) {
 		return all
 	}
 	event := func(id string) proto.Message { return agentEvent(id) }
-	today, earlier := &protocol.Hello{Inflates: proto.Bool(true)}, &protocol.Hello{Term: proto.Uint64(1)}
 	for name, c := range map[string]struct {
-		hello    *protocol.Hello
 		burst    []proto.Message
 		deflated bool
 	}{
-		"a view":                   {today, many(5000, event), true},
-		"an agent's history":       {today, []proto.Message{upward(strings.Repeat("task ", 200_000))}, true},
-		"for an earlier version":   {earlier, many(5000, event), false},
-		"a few events":             {today, many(10, event), false},
-		"larger than the limit":    {today, []proto.Message{upward(strings.Repeat("x", maxDeflateSize))}, false},
-		"task launches for agents": {today, many(5000, func(id string) proto.Message { return downward(id) }), false},
+		"a view":                   {many(5000, event), true},
+		"an agent's history":       {[]proto.Message{upward(strings.Repeat("task ", 200_000))}, true},
+		"a few events":             {many(10, event), false},
+		"larger than the limit":    {[]proto.Message{upward(strings.Repeat("x", maxDeflateSize))}, false},
+		"task launches for agents": {many(5000, func(id string) proto.Message { return downward(id) }), false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var plain bytes.Buffer
@@ -75,7 +63,7 @@ func TestBurstsAreCompressedIfPeerSupportsIt(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			sent := written(t, c.hello, c.burst)
+			sent := written(t, c.burst)
 			if c.deflated && len(sent) > plain.Len()/5 || !c.deflated && !bytes.Equal(sent, plain.Bytes()) {
 				t.Fatalf("sent %d bytes for %d bytes of input, want at most a fifth if compressed and identical "+
 					"bytes otherwise", len(sent), plain.Len())

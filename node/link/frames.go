@@ -18,8 +18,6 @@ import (
 )
 
 const (
-	keepalive = 2500 * time.Millisecond // interval between keepalives, unless the mesh monitors the connection
-	silence   = 8 * time.Second         // an unmonitored link is closed if nothing is received for this long
 	// These timeouts only need to catch a stuck peer, because the mesh detects dead peers. They are long because timing
 	// out on a busy leader would make the leader repeat its work.
 	helloTimeout = 30 * time.Second // for dialing and for the handshake
@@ -35,53 +33,36 @@ const (
 // errLarge means that a received frame exceeds the maximum frame size.
 var errLarge = errors.New("frame is too large")
 
-// frames reads and writes length-prefixed messages. An empty frame is a keepalive and is not delivered.
+// frames reads and writes length-prefixed messages. An empty frame is not delivered.
 type frames struct {
 	s   Stream
-	p   *chunkedStream
 	r   *bufio.Reader
 	buf []byte // body of the most recently read frame
 	out []byte // frames that are batched for the next write
 
-	limited      bool // incoming messages must be within elements.Link; set on the leader
-	monitored    bool // the mesh on both nodes monitors the connection, so the link needs no keepalives
-	peerInflates bool
-	inflated     bytes.Reader // decompressed frames, which are read before the stream
+	limited  bool         // incoming messages must be within elements.Link; set on the leader
+	inflated bytes.Reader // decompressed frames, which are read before the stream
 }
 
 func newFrames(s Stream) *frames {
-	p := &chunkedStream{Stream: s}
-	return &frames{s: s, p: p, r: bufio.NewReaderSize(p, keptSize)}
+	return &frames{s: s, r: bufio.NewReaderSize(s, keptSize)}
 }
 
-// chunkedStream renews the stream's deadline for each chunk of data. A deadline per frame would not work, because on a
-// slow network a large frame can take longer than the idle timeout.
-type chunkedStream struct {
-	Stream
-	silence time.Duration // read timeout; 0 during the handshake, which has its own deadline
-}
-
-func (p *chunkedStream) Read(b []byte) (int, error) {
-	if p.silence > 0 {
-		// Ignore the error. Setting the deadline fails if the peer has closed the stream, but buffered data must still
-		// be read.
-		_ = p.SetReadDeadline(time.Now().Add(p.silence))
-	}
-	return p.Stream.Read(b)
-}
-
-func (p *chunkedStream) Write(b []byte) (n int, err error) {
-	for n < len(b) && err == nil {
-		if err = p.SetWriteDeadline(time.Now().Add(writeTimeout)); err == nil {
-			var m int
-			m, err = p.Stream.Write(b[n:min(len(b), n+chunkSize)])
-			n += m
+// writeChunks renews the stream's deadline for each chunk of b. A deadline per frame would not work, because on a slow
+// network a large frame can take longer than writeTimeout.
+func (f *frames) writeChunks(b []byte) error {
+	for chunk := range slices.Chunk(b, chunkSize) {
+		if err := f.s.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
+			return err
+		}
+		if _, err := f.s.Write(chunk); err != nil {
+			return err
 		}
 	}
-	return n, err
+	return nil
 }
 
-// read decodes the next frame into m. It returns false for a keepalive.
+// read decodes the next frame into m. It returns false for an empty frame.
 func (f *frames) read(m proto.Message) (bool, error) {
 	if err := f.next(); err != nil || len(f.buf) == 0 {
 		return false, err
@@ -160,33 +141,26 @@ func (f *frames) write(m proto.Message, flush bool) error {
 	if f.out = out[:0]; flush && cap(out) > keptSize {
 		f.out = nil
 	}
-	if f.peerInflates && compressible(m) {
+	if compressible(m) {
 		out = deflate(out)
 	}
-	_, err = f.p.Write(out)
-	return err
+	return f.writeChunks(out)
 }
 
 // writeHello sends the handshake message to the peer.
 func (f *frames) writeHello(term uint64) error {
-	return f.write(f.newHello(term), true)
+	return f.write(newHello(term), true)
 }
 
-func (f *frames) newHello(term uint64) *protocol.Hello {
-	return &protocol.Hello{Term: &term, Inflates: proto.Bool(true), Monitored: proto.Bool(isMonitored(f.s))}
-}
-
-// isMonitored reports whether the mesh closes s when its peer stops responding.
-func isMonitored(s Stream) bool {
-	_, monitored := s.(interface{ Monitored() })
-	return monitored
+// newHello sets Inflates and Monitored only for 0.7.0, which would otherwise not compress, and expect keepalives.
+func newHello(term uint64) *protocol.Hello {
+	return &protocol.Hello{Term: &term, Inflates: new(true), Monitored: new(true)}
 }
 
 // readHello reads the peer's handshake message.
 func (f *frames) readHello() (*protocol.Hello, error) {
 	hello := &protocol.Hello{}
 	_, err := f.read(hello)
-	f.peerInflates, f.monitored = hello.GetInflates(), hello.GetMonitored() && isMonitored(f.s)
 	return hello, err
 }
 
@@ -201,30 +175,19 @@ func (f *frames) handshake(exchange func() error) error {
 	return f.s.SetDeadline(time.Time{})
 }
 
-// pump writes the messages from q to the stream until q is closed and empty. While idle it sends keepalives, unless the
-// mesh monitors the connection.
-func pump[M proto.Message](ctx context.Context, f *frames, q *queue[M], empty M, filter func(M) M) error {
-	idle := time.NewTimer(keepalive)
-	defer idle.Stop()
-	if f.monitored {
-		idle.Stop()
-	}
+// pump writes the messages from q to the stream until q is closed and empty.
+func pump[M proto.Message](ctx context.Context, f *frames, q *queue[M], filter func(M) M) error {
 	for {
 		m, ok, more, err := q.tryPop()
 		if err != nil {
 			return err
 		}
 		if !ok {
-			if !f.monitored {
-				idle.Reset(keepalive)
-			}
 			select {
 			case <-ctx.Done():
 				return context.Cause(ctx)
 			case <-q.wake:
 				continue
-			case <-idle.C:
-				m, more = empty, false
 			}
 		}
 		if err := f.write(filter(m), !more); err != nil {
@@ -233,11 +196,8 @@ func pump[M proto.Message](ctx context.Context, f *frames, q *queue[M], empty M,
 	}
 }
 
-// drain passes incoming messages to r until the stream is closed or times out.
+// drain passes incoming messages to r until the stream is closed.
 func drain[M proto.Message](f *frames, fresh func() M, r func(M) error) error {
-	if !f.monitored {
-		f.p.silence = silence
-	}
 	for {
 		m := fresh()
 		some, err := f.read(m)
@@ -261,7 +221,7 @@ func duplex[In, Out proto.Message](ctx context.Context, f *frames, out sender[Ou
 	pumped := make(chan struct{})
 	go func() {
 		defer close(pumped)
-		out.abort(pump(ctx, f, out.q, fresh[Out]()(), func(m Out) Out { return m }))
+		out.abort(pump(ctx, f, out.q, func(m Out) Out { return m }))
 	}()
 	out.abort(drain(f, fresh[In](), receive))
 	<-pumped

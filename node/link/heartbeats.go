@@ -125,7 +125,6 @@ func (l *repeatingLink) repeat() error {
 	if l.last == nil {
 		return nil
 	}
-	l.down.enable()
 	return l.up.Receive(l.last)
 }
 
@@ -137,20 +136,12 @@ func (l *repeatingLink) Closed(cause error) {
 	l.up.Closed(cause)
 }
 
-// responseFilter is a Sender that drops a heartbeat response if it is identical to the previous response. Filtering is
-// off until it is enabled, because agents of earlier releases expect every response.
+// responseFilter is a Sender that drops a heartbeat response if it is identical to the previous response.
 type responseFilter struct {
 	Sender[*protocol.MasterToAgent]
 
-	mu      sync.Mutex
-	enabled bool
-	last    *protocol.Heartbeat
-}
-
-func (f *responseFilter) enable() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.enabled = true
+	mu   sync.Mutex
+	last *protocol.Heartbeat
 }
 
 // passNext lets the next response through even if it is a repetition.
@@ -163,7 +154,7 @@ func (f *responseFilter) passNext() {
 func (f *responseFilter) Send(m *protocol.MasterToAgent) error {
 	if beat := m.GetHeartbeat(); beat != nil {
 		f.mu.Lock()
-		repeated := f.enabled && f.last != nil && proto.Equal(beat, f.last)
+		repeated := f.last != nil && proto.Equal(beat, f.last)
 		f.last = beat
 		f.mu.Unlock()
 		if repeated {

@@ -12,8 +12,8 @@ import (
 	"muster/offers/protocol"
 )
 
-// Stream is an authenticated connection between two nodes. It can have two optional methods. Reset() error is used to
-// abort the link. Monitored() marks a stream that needs no keepalives.
+// Stream is an authenticated connection between two nodes, which fails when the peer stops responding. If it has a
+// method Reset() error, that is used to abort the link.
 type Stream interface {
 	io.ReadWriteCloser
 	SetDeadline(t time.Time) error

@@ -93,7 +93,7 @@ func streamView(ctx context.Context, f *frames, r *Replica, hello *protocol.Hell
 		return err
 	}
 	endTurn()
-	return pump(ctx, f, w.q, &protocol.ViewEvent{}, filter)
+	return pump(ctx, f, w.q, filter)
 }
 
 // awaitTransferTurn waits until no other snapshot is being sent. Sending snapshots to many nodes concurrently would use

@@ -247,7 +247,7 @@ func (l *attempt[Out, In]) remote(ctx context.Context) error {
 func (l *attempt[Out, In]) exchangeHellos(f *frames) error {
 	var hello *protocol.Hello
 	err := f.handshake(func() (err error) {
-		own := f.newHello(l.leader.Term)
+		own := newHello(l.leader.Term)
 		if u, ok := l.user.(helloExtender); ok {
 			u.extendHello(own)
 		}

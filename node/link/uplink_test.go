@@ -54,7 +54,7 @@ func TestIdleLinkStaysUp(t *testing.T) {
 		w.peers["a"] = &port{term: 1}
 		w.compass.point("a", 1)
 		w.wantLink(1)
-		pass(10 * silence)
+		pass(10 * writeTimeout)
 		w.wantLink(1)
 	})
 }
@@ -195,11 +195,11 @@ func TestLeaderThatFreezesIsNoticed(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.wantLink(1)
-		// The peer stops reading, so a write blocks until the idle timeout closes the link.
+		// The peer stops reading, so a write blocks until its timeout closes the link.
 		if err := w.uplink.Send(upward("x")); err != nil {
 			t.Fatal(err)
 		}
-		pass(silence - time.Second)
+		pass(writeTimeout - time.Second)
 		w.wantLink(1)
 		pass(2 * time.Second)
 		w.wantNone()
