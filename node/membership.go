@@ -143,7 +143,7 @@ func JoinAndSave(ctx context.Context, cfg config.Config, token string, save func
 			}
 			return save(joined)
 		},
-		WithinRole:  func(granted string) bool { return registry.IntersectRoles(granted, cfg.Role) == granted },
+		Releases:    migrate.ReleaseRule(),
 		OnProxyUsed: func() { joined.ViaProxy = true },
 	})
 	return joined, err
@@ -153,7 +153,9 @@ func JoinAndSave(ctx context.Context, cfg config.Config, token string, save func
 // already be a member of the token's cluster. RediscoverMembers stores the new addresses and returns the number of
 // members found.
 func RediscoverMembers(ctx context.Context, cfg config.Config, token string) (int, error) {
-	return join.RediscoverMembers(ctx, cfg.IdentityDir(), token, join.Config{Name: cfg.Name, NoMDNS: cfg.NoMDNS})
+	return join.RediscoverMembers(ctx, cfg.IdentityDir(), token, join.Config{
+		Name: cfg.Name, NoMDNS: cfg.NoMDNS, Releases: migrate.ReleaseRule(),
+	})
 }
 
 // Membership returns the membership certificate stored in the node's directory. It returns identity.ErrNoIdentity if

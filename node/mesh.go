@@ -27,6 +27,7 @@ import (
 	"muster/node/images"
 	"muster/node/link"
 	"muster/node/membership/secure"
+	"muster/node/migrate"
 	"muster/node/network"
 	"muster/node/peers"
 	"muster/node/rewind"
@@ -217,6 +218,7 @@ func (n *Node) meshConfig() p2p.Config {
 		Reachability: n.cfg.Reachability, Bootstrap: n.cfg.BootstrapAddresses(), MayLead: registry.MayVote,
 		DNSNames: n.cfg.MeshNames(), NamePort: n.cfg.AdvertisePort, OnAgentAlive: n.repeatHeartbeat, Log: n.log,
 		Confines: func(role string) bool { return !registry.MayVote(role) && n.auth.Secured() },
+		Releases: migrate.ReleaseRule(),
 	}
 	if n.machine.Network.ClusterNetwork {
 		cfg.ListenUDP, cfg.SkipAddress = listenSharedUDP, hostaddr.InClusterNetwork

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"muster/node/config"
+	"muster/node/migrate"
 	"muster/offers/registry"
 	"muster/p2p"
 	"muster/p2p/host"
@@ -21,7 +22,9 @@ func ReportShutdown(ctx context.Context, cfg config.Config) error {
 	if !identity.HasMembership(cfg.IdentityDir()) {
 		return nil
 	}
-	mesh, err := p2p.New(p2p.Config{Dir: cfg.IdentityDir(), NoMDNS: true, MayLead: registry.MayVote})
+	mesh, err := p2p.New(p2p.Config{
+		Dir: cfg.IdentityDir(), NoMDNS: true, MayLead: registry.MayVote, Releases: migrate.ReleaseRule(),
+	})
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"muster/isolate/lib/backoff"
 	"muster/p2p/directory"
 )
 
@@ -25,7 +24,6 @@ func (m *Mesh) Publish(r directory.Record) error {
 		if err := m.announceRecord(); err != nil {
 			return fmt.Errorf("publish: %w", err)
 		}
-		backoff.Wake(m.announceNow)
 	}
 	return nil
 }
@@ -53,7 +51,6 @@ func (m *Mesh) AnnounceLeadership(l directory.Leadership) error {
 	if err := m.announceLeadership(); err != nil {
 		return fmt.Errorf("announce: %w", err)
 	}
-	backoff.Wake(m.announceNow)
 	return nil
 }
 
@@ -93,7 +90,7 @@ func (m *Mesh) announceRecord() error {
 	r := m.record
 	m.mu.Unlock()
 	_, newest := m.id.TrustedCARange()
-	a := &directory.Announcement{Sequence: m.nextSequence(), Record: &r, Addresses: m.announcedAddresses(), Reach: m.reach.Reachability(), Trusts: newest, Asks: true}
+	a := &directory.Announcement{Sequence: m.nextSequence(), Record: &r, Addresses: m.announcedAddresses(), Reach: m.reach.Reachability(), Trusts: newest}
 	a.ReachDisputed = m.reach.Disputed()
 	if err := a.Sign(m.id); err != nil {
 		return err
@@ -129,9 +126,6 @@ func (m *Mesh) renewLeadership() (a *directory.Announcement, news bool, err erro
 		return nil, false, nil
 	}
 	l := *leading
-	if m.legacyPeers() {
-		l.Unresponsive = m.directory.Unresponsive(time.Now())
-	}
 	a = &directory.Announcement{Sequence: m.nextSequence(), Leadership: &l}
 	if err := a.Sign(m.id); err != nil {
 		return nil, false, err
@@ -148,34 +142,14 @@ func (m *Mesh) renewLeadership() (a *directory.Announcement, news bool, err erro
 	return a, news, err
 }
 
-// announceLoop publishes leadership changes through GossipSub, which nodes of earlier releases rely on. It publishes
-// node records only while the cluster has legacy nodes. Newer nodes receive records directly from their peers and the
-// leader.
-func (m *Mesh) announceLoop(ctx context.Context, g *gossip) error {
-	publish := func(a *directory.Announcement) {
-		if err := g.topic.Publish(ctx, a.Raw); err != nil && ctx.Err() == nil {
-			m.log.Warn("failed to send announcement", "err", err)
-		}
-	}
-	var sentRecord, sentLeadership *directory.Announcement
+// watchReachability announces this node's record again whenever its reachability changes.
+func (m *Mesh) watchReachability(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-m.announceNow:
 		case <-m.reach.Changed():
 			m.republishRecord()
-		case a := <-m.forward:
-			publish(a)
-		}
-		record, leadership := m.directory.OwnAnnouncements()
-		if record != sentRecord && m.legacyPeers() {
-			sentRecord = record
-			publish(record)
-		}
-		if leadership != nil && leadership != sentLeadership {
-			sentLeadership = leadership
-			publish(leadership)
 		}
 	}
 }

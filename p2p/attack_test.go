@@ -3,7 +3,6 @@ package p2p
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,20 +10,16 @@ import (
 	"log/slog"
 	"maps"
 	"math"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	pubsub "github.com/libp2p/go-libp2p-pubsub"
-	pb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
-	"google.golang.org/protobuf/proto"
 
 	"muster/p2p/directory"
 	"muster/p2p/host"
@@ -87,22 +82,15 @@ func (v visitor) seal(m *Mesh, a directory.Announcement) []byte {
 	return raw
 }
 
-// gossip sends messages in GossipSub's wire format. It uses a single stream for all messages, because GossipSub keeps
-// only one stream per peer and closes an unpredictable one of two.
-func (v visitor) gossip(m *Mesh, messages ...[]byte) {
+// announce sends announcements on a session.
+func (v visitor) announce(messages ...[]byte) {
 	v.t.Helper()
-	s := v.OpenAsMember(gossipProtocol)
-	topic := string(m.host.Protocol(gossipProtocol))
+	s := v.OpenAsMember(sessionProtocol)
 	for _, raw := range messages {
-		rpc, err := proto.Marshal(&pb.RPC{Publish: []*pb.Message{{Data: raw, Topic: &topic}}})
-		if err != nil {
+		if _, err := s.Write(frame{kind: announcementFrame, announcement: raw}.appendTo(nil)); err != nil {
 			v.t.Fatal(err)
 		}
-		if _, err := s.Write(append(binary.AppendUvarint(nil, uint64(len(rpc))), rpc...)); err != nil && len(raw) <= directory.MaxAnnouncement {
-			v.t.Fatal(err) // only an oversized message may be rejected during the write
-		}
 	}
-	_ = s.CloseWrite()
 }
 
 // founded starts a single-node cluster.
@@ -218,15 +206,7 @@ func TestMalformedFramesCloseTheirStreams(t *testing.T) {
 	_ = v.OpenAsMember(exchangeProtocol)
 }
 
-// resident returns the live heap and stack memory in bytes.
-func resident() int64 {
-	runtime.GC()
-	var s runtime.MemStats
-	runtime.ReadMemStats(&s)
-	return int64(s.HeapAlloc + s.StackInuse)
-}
-
-// Forged announcements must be rejected both in gossip and in a directory exchange.
+// Forged announcements must be rejected both on a session and in a directory exchange.
 func TestForgedAnnouncementsChangeNothing(t *testing.T) {
 	m, f := founded(t)
 	if err := m.AnnounceLeadership(*warranted(t, f, 5, m.id.Peer)); err != nil {
@@ -269,11 +249,15 @@ func TestForgedAnnouncementsChangeNothing(t *testing.T) {
 		"a record in another node's name":                         v.seal(m, directory.Announcement{Peer: m.id.Peer, Sequence: math.MaxUint64, Record: &directory.Record{Name: "taken over"}}),
 		"a record whose name contains a terminal escape sequence": v.seal(m, directory.Announcement{Sequence: now, Record: &directory.Record{Name: "\x1b[2J"}}),
 	}
-	v.gossip(m, append(slices.Collect(maps.Values(all)), v.seal(m, directory.Announcement{Sequence: now, Record: &directory.Record{Name: "honest"}}))...)
+	sendable := slices.DeleteFunc(slices.Collect(maps.Values(all)), func(raw []byte) bool {
+		return len(raw) > directory.MaxAnnouncement // it would end the session
+	})
+	honest := v.seal(m, directory.Announcement{Sequence: now, Record: &directory.Record{Name: "honest"}})
+	v.announce(append(sendable, honest)...)
 	hosttest.Eventually(t, "a valid announcement to be accepted afterwards", func() bool { n, _ := m.directory.Node(v.Peer); return n.Name == "honest" })
 	for name, raw := range all {
-		if m.validate(t.Context(), v.ID(), &pubsub.Message{Message: &pb.Message{Data: raw}}) == pubsub.ValidationAccept {
-			t.Errorf("gossip validation accepted the forged announcement %q, want it rejected", name)
+		if m.handleAnnouncement(v.Peer, raw, viaSession, time.Now()) == nil {
+			t.Errorf("a session accepted the forged announcement %q, want it rejected", name)
 		}
 		s := v.OpenAsMember(exchangeProtocol)
 		if err := host.WriteRaw(s, directory.MaxIndex, nil); err != nil {
@@ -295,33 +279,24 @@ func TestForgedAnnouncementsChangeNothing(t *testing.T) {
 	}
 }
 
-// A member that gossips invalid data must fill neither the log nor the memory.
-func TestInvalidGossipIsLoggedOnce(t *testing.T) {
+// A member that sends invalid data must not fill the log.
+func TestInvalidAnnouncementsAreLoggedOnce(t *testing.T) {
 	var log lines
 	m, f := foundedWith(t, &log)
 	v := intruder(t, m, f)
-	before := resident()
 	var junk [][]byte
-	for i := range 3000 {
+	for i := range frameBurst - 1 {
 		junk = append(junk, slices.Concat(fmt.Appendf(nil, "%d", i), bytes.Repeat([]byte{'x'}, 4000)))
 	}
-	v.gossip(m, junk...)
-	hosttest.Eventually(t, "it is refused", func() bool { return log.count("announcement refused") > 0 })
-	_ = v.OpenAsMember(exchangeProtocol) // the mesh still accepts streams from the peer
-	junk = nil
-	grown := resident() - before
-	t.Logf("3000 invalid announcements of 4 KB increased memory by %d KB and caused %d log lines",
-		grown>>10, log.count("\n"))
+	honest := directory.Announcement{Sequence: uint64(time.Now().UnixNano()), Record: &directory.Record{Name: "honest"}}
+	v.announce(append(junk, v.seal(m, honest))...)
+	hosttest.Eventually(t, "the last announcement", func() bool { return m.directory.RecordOf(v.Peer) != nil })
 	if n := log.count("announcement refused"); n != 1 {
-		t.Errorf("the invalid gossip was logged %d times, want once", n)
-	}
-	if grown > 32<<20 {
-		t.Errorf("memory grew by %d MB, want at most 32", grown>>20)
+		t.Errorf("the invalid announcements were logged %d times, want once", n)
 	}
 }
 
-// The number of concurrent directory exchanges per member must be limited. This includes exchanges that the member
-// triggers indirectly, by claiming a newer directory version in every heartbeat.
+// The number of concurrent directory exchanges per member must be limited.
 func TestExchangesPerMemberAreLimited(t *testing.T) {
 	m, f := founded(t)
 	v := intruder(t, m, f)
@@ -334,19 +309,6 @@ func TestExchangesPerMemberAreLimited(t *testing.T) {
 	}
 	if served != maxExchangesEach {
 		t.Errorf("served %d concurrent directory exchanges for one member, want %d", served, maxExchangesEach)
-	}
-	asked := make(chan struct{}, 1000)
-	v.SetStreamHandler(m.host.Protocol(exchangeProtocol), func(s network.Stream) { asked <- struct{}{} })
-	var pulse [pulseSize]byte
-	for i := range pulse {
-		pulse[i] = 0xff
-	}
-	for range 1000 {
-		m.handlePulse(v.ID(), time.Second, pulse)
-	}
-	<-asked
-	if len(asked) > 0 {
-		t.Errorf("requested %d extra directory exchanges concurrently, want none", len(asked))
 	}
 	v.Disconnect()
 }
@@ -368,7 +330,7 @@ func TestLeadershipRequiresValidWarrant(t *testing.T) {
 	now := uint64(time.Now().UnixNano())
 	tell := func(v visitor, l *directory.Leadership) error {
 		now++
-		return m.handleAnnouncement(v.Peer, v.seal(m, directory.Announcement{Sequence: now, Leadership: l}), viaGossip, time.Now())
+		return m.handleAnnouncement(v.Peer, v.seal(m, directory.Announcement{Sequence: now, Leadership: l}), viaSession, time.Now())
 	}
 	forged := &directory.Leadership{Term: 1 << 50, Leader: thief.Peer, Voters: []identity.PeerID{thief.Peer}}
 	if err := tell(thief, forged); !errors.Is(err, identity.ErrNoLeaderProof) {
@@ -407,7 +369,7 @@ func TestLeadershipFromWorkerRoleIsRejected(t *testing.T) {
 		t.Fatal(err)
 	}
 	v.Certificate = raw
-	err = m.handleAnnouncement(v.Peer, v.seal(m, directory.Announcement{Sequence: 1, Leadership: warranted(t, f, 1, v.Peer)}), viaGossip, time.Now())
+	err = m.handleAnnouncement(v.Peer, v.seal(m, directory.Announcement{Sequence: 1, Leadership: warranted(t, f, 1, v.Peer)}), viaSession, time.Now())
 	if _, known := m.directory.Leadership(); known || !errors.Is(err, identity.ErrNoLeaderProof) {
 		t.Errorf("leadership claimed by a worker: got %v, want ErrNoWarrant", err)
 	}

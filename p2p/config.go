@@ -31,6 +31,8 @@ type Config struct {
 	ListenUDP   host.ListenUDP        // opens the sockets for QUIC [net.ListenUDP]
 	SkipAddress func(netip.Addr) bool // reports whether an address must not be dialed [none]
 
+	Releases host.ReleaseRule // which releases may connect [all]
+
 	MayLead func(role string) bool // reports whether a member with this node role may be the leader [any role]
 	// OnAgentAlive is called in a new goroutine when a member reports, through Mesh.ReportAgentAlive, that its agent is
 	// alive. It may be nil.
@@ -38,7 +40,6 @@ type Config struct {
 
 	Allow       func(identity.PeerID) bool // for tests: filters every connection [allow all]
 	AllowDirect func(identity.PeerID) bool // for NAT tests: filters dials that bypass relays [allow all]
-	Legacy      bool                       // for upgrade tests: uses only the protocols of legacy nodes with its peers
 	Clock       func() time.Time           // for clock skew tests: time source of announcements [time.Now]
 	Transport   host.Transport             // for simulations: replaces TCP
 	Verify      identity.Verify            // for simulations: replaces the signature check [ed25519.Verify]

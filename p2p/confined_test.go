@@ -51,16 +51,6 @@ func TestConfinedMemberCannotReplayLeadershipAfterRestart(t *testing.T) {
 	}
 }
 
-func TestConfinedMemberCannotTurnOnLegacyGossip(t *testing.T) {
-	m, f := foundedWith(t, io.Discard, confineWorkers)
-	if m.handlePulse(connectWorker(t, m, f).ID(), time.Second, [pulseSize]byte{}); m.legacyPeers() {
-		t.Error("a confined member counts as a legacy node")
-	}
-	if m.handlePulse(intruder(t, m, f).ID(), time.Second, [pulseSize]byte{}); !m.legacyPeers() {
-		t.Error("a member that may vote does not count as a legacy node")
-	}
-}
-
 func TestFailedDialBackOfOneConfinedMemberIsDisputed(t *testing.T) {
 	m, f := foundedWith(t, io.Discard, confineWorkers)
 	if err := m.Publish(directory.Record{Name: "one"}); err != nil {

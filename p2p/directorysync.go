@@ -25,17 +25,16 @@ const (
 )
 
 // In a directory exchange, two nodes send each other the announcements that the other lacks. Small clusters use
-// exchanges while there is no leader to distribute updates. Exchanges are also the only way to synchronize with a
-// legacy node.
+// exchanges while there is no leader to distribute updates.
 
-// exchange runs a directory exchange with a peer, and reports whether it received everything that the peer had to send.
-func (m *Mesh) exchange(ctx context.Context, with peer.ID) bool {
+// exchange runs a directory exchange with a peer.
+func (m *Mesh) exchange(ctx context.Context, with peer.ID) {
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
 	s, err := m.host.Open(ctx, with, exchangeProtocol)
 	if err != nil {
 		m.log.Debug("failed to sync peer directory", "peer", identity.PeerOf(with), "err", err)
-		return false
+		return
 	}
 	// Run one exchange at a time. Otherwise every peer would send the whole directory to a new node.
 	select {
@@ -43,13 +42,13 @@ func (m *Mesh) exchange(ctx context.Context, with peer.ID) bool {
 		defer func() { <-m.exchangeSem }()
 	case <-time.After(exchangeQueueTimeout):
 	}
-	return m.requestExchange(s)
+	m.requestExchange(s)
 }
 
 // requestExchange runs the initiating side of a directory exchange. Each side first sends an index of the records that
 // it has. In a large cluster both sides already have most records, so few need to be sent.
-func (m *Mesh) requestExchange(s host.Stream) (whole bool) {
-	return m.syncAnnouncements(s, func() (theirs []byte, err error) {
+func (m *Mesh) requestExchange(s host.Stream) {
+	m.syncAnnouncements(s, func() (theirs []byte, err error) {
 		if err = host.WriteRaw(s, directory.MaxIndex, m.directory.Index()); err == nil {
 			theirs, err = host.ReadRaw(s, directory.MaxIndex)
 		}
@@ -70,7 +69,7 @@ func (m *Mesh) answerExchange(_ context.Context, s host.Stream) {
 
 // syncAnnouncements swaps indexes, sends the announcements that are missing from the peer's index, and applies those
 // that the peer sends.
-func (m *Mesh) syncAnnouncements(s host.Stream, indexes func() ([]byte, error)) (whole bool) {
+func (m *Mesh) syncAnnouncements(s host.Stream, indexes func() ([]byte, error)) {
 	defer s.Close()
 	err := s.SetDeadline(time.Now().Add(exchangeTimeout))
 	var index []byte
@@ -83,12 +82,11 @@ func (m *Mesh) syncAnnouncements(s host.Stream, indexes func() ([]byte, error)) 
 	if err != nil {
 		m.log.Debug("failed to sync peer directory", "peer", s.RemotePeer(), "err", err)
 		_ = s.Reset()
-		return false
+		return
 	}
 	news := m.directory.CoreAnnouncements()
-	// Send all missing records only to a legacy peer or in a small cluster. A peer that has just joined may request an
-	// exchange because it does not know yet that the cluster is large.
-	if id, _ := s.RemotePeer().Decode(); m.host.IsLegacy(id) || m.directory.Size() <= directory.SmallCluster {
+	// A peer that has just joined may request an exchange because it does not know yet that the cluster is large.
+	if m.directory.Size() <= directory.SmallCluster {
 		news = m.directory.MissingFromIndex(index)
 	}
 	var wg sync.WaitGroup
@@ -100,11 +98,8 @@ func (m *Mesh) syncAnnouncements(s host.Stream, indexes func() ([]byte, error)) 
 		}
 		_ = s.CloseWrite() // if CloseWrite fails, the read below fails too
 	})
-	if whole = m.receive(s); whole {
-		m.exchanged.Store(true)
-	}
+	m.receive(s)
 	wg.Wait()
-	return whole
 }
 
 // writeAll writes announcements through a buffer, so that they need few packets.
@@ -118,12 +113,12 @@ func writeAll(w io.Writer, all [][]byte) error {
 	return b.Flush()
 }
 
-func (m *Mesh) receive(s host.Stream) (whole bool) {
+func (m *Mesh) receive(s host.Stream) {
 	r := bufio.NewReaderSize(s, exchangeBuffer)
 	for range directory.MaxNodes + 1 {
 		raw, err := host.ReadRaw(r, directory.MaxAnnouncement)
 		if errors.Is(err, io.EOF) {
-			return true
+			return
 		}
 		if err == nil {
 			err = m.handleAnnouncement(s.RemotePeer(), raw, viaExchange, time.Now())
@@ -135,9 +130,8 @@ func (m *Mesh) receive(s host.Stream) (whole bool) {
 		default:
 			m.log.Debug("peer directory sync interrupted", "peer", s.RemotePeer(), "err", err)
 			_ = s.Reset()
-			return false
+			return
 		}
 	}
 	_ = s.Reset() // the peer sent more announcements than a directory can hold
-	return false
 }

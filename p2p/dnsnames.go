@@ -19,7 +19,7 @@ func (m *Mesh) announcedAddresses() []string {
 }
 
 // announcedNames returns this node's DNS names as multiaddrs. Every voter also announces the cluster's names, so that
-// they reach saved peers, join tokens and nodes of earlier releases like any other address.
+// they reach saved peers and join tokens like any other address.
 func (m *Mesh) announcedNames() (names []string) {
 	if m.cfg.NamePort > 0 && m.directory.IsVoter(m.id.Peer) {
 		for _, name := range m.directory.ClusterNames() {

@@ -44,7 +44,7 @@ var errFeedChanged = errors.New("the leader or the scope of the feed has changed
 type feedRequest struct {
 	All   bool   `json:"all,omitempty"`   // the follower wants all members even in a large cluster
 	Index []byte `json:"index,omitempty"` // the records that the follower already has
-	// Deflate means that the follower accepts compressed frames. Leaders of earlier releases ignore it.
+	// Deflate is always set. Without it, a leader of 0.7.0 does not compress its frames.
 	Deflate bool `json:"deflate,omitempty"`
 }
 
@@ -64,7 +64,7 @@ func (m *Mesh) serveFeed(ctx context.Context, s host.Stream) {
 		_, _ = io.ReadFull(s, make([]byte, 1))
 		cancel()
 	})
-	codec := feedCodec{deflate: request.Deflate}
+	var codec feedCodec
 	for cursor := directory.NewCursor(request.All, request.Index); ; {
 		u, news, changed := m.directory.NextUpdate(cursor, time.Now())
 		if m.directory.Leader() != m.id.Peer || news && codec.writeUpdate(s, u) != nil {
@@ -91,7 +91,7 @@ func (m *Mesh) followLoop(ctx context.Context) error {
 	for ctx.Err() == nil {
 		changed := m.directory.CoreChanged()
 		leader := m.directory.Leader()
-		if !m.followsLeader() || m.host.IsLegacyMember(leader) {
+		if !m.followsLeader() {
 			select {
 			case <-ctx.Done():
 			case <-changed:

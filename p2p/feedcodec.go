@@ -28,7 +28,6 @@ var feedCompressors sync.Pool
 // each crosses a site's uplink once per follower. A frame is therefore compressed with the preceding compressed frames
 // as its dictionary. The feed has no secrets that the sizes could reveal to a member.
 type feedCodec struct {
-	deflate bool   // the follower accepts compressed frames
 	history []byte // the last feedWindow bytes that were compressed
 }
 
@@ -43,7 +42,7 @@ func (c *feedCodec) writeUpdate(w io.Writer, u directory.Update) error {
 		u.Announcements = u.Announcements[feedChunk:]
 	}
 	frame, err := json.Marshal(u)
-	if err == nil && c.deflate && len(u.Announcements) > 0 && u.Size <= directory.SmallCluster {
+	if err == nil && len(u.Announcements) > 0 && u.Size <= directory.SmallCluster {
 		frame, err = c.compress(frame)
 	}
 	if err != nil {

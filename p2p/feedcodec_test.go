@@ -7,12 +7,11 @@ import (
 	"testing"
 
 	"muster/p2p/directory"
-	"muster/p2p/host"
 )
 
 func TestFeedCompressesSimilarRecords(t *testing.T) {
 	for _, size := range []int{2000, 3 * feedWindow} {
-		leader, follower, record := feedCodec{deflate: true}, feedCodec{}, make([]byte, size)
+		leader, follower, record := feedCodec{}, feedCodec{}, make([]byte, size)
 		_, _ = rand.NewChaCha8([32]byte{}).Read(record) // never fails
 		for i := range 40 {
 			record[i*40]++
@@ -31,17 +30,6 @@ func TestFeedCompressesSimilarRecords(t *testing.T) {
 		if len(leader.history) != feedWindow {
 			t.Errorf("the history has %d bytes", len(leader.history))
 		}
-	}
-}
-
-func TestFeedSendsPlainJSONToOlderFollowers(t *testing.T) {
-	var wire bytes.Buffer
-	u := directory.Update{Announcements: [][]byte{{1}}}
-	if err := new(feedCodec).writeUpdate(&wire, u); err != nil {
-		t.Fatal(err)
-	}
-	if err := host.ReadFrame(&wire, maxFeedFrame, &u); err != nil {
-		t.Error(err)
 	}
 }
 

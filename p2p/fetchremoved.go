@@ -122,8 +122,8 @@ func (m *Mesh) fetchRemoved(ctx context.Context) bool {
 	return false
 }
 
-// fetchRemovedFrom fetches and stores the list with the digest sum. It requests the whole list only from a peer of an
-// earlier release, or if this node's list has diverged, as it can in a recovery.
+// fetchRemovedFrom fetches and stores the list with the digest sum. It requests the whole list only if this node's
+// list has diverged, as it can in a recovery.
 func (m *Mesh) fetchRemovedFrom(ctx context.Context, p identity.PeerID, sum []byte) ([]identity.PeerID, error) {
 	own, _ := m.directory.RemovedList()
 	var change removedlist.Change
@@ -133,12 +133,11 @@ func (m *Mesh) fetchRemovedFrom(ctx context.Context, p identity.PeerID, sum []by
 		}
 		return host.ReadFrame(s, maxRemovedChange, &change)
 	})
-	if err == nil {
-		if list, err := m.directory.SetRemoved(change.Apply(own), sum); err == nil {
-			return list, nil
-		}
-	} else if !errors.Is(err, host.ErrNoProtocol) {
+	if err != nil {
 		return nil, err
+	}
+	if list, err := m.directory.SetRemoved(change.Apply(own), sum); err == nil {
+		return list, nil
 	}
 	var whole []byte
 	if err := m.requestRemoved(ctx, p, removedProtocol, func(s host.Stream) (err error) {

@@ -53,8 +53,6 @@ func TestNodesFetchOnlyNewlyRemovedMembers(t *testing.T) {
 	if announce(append(all, peer(1001))...); !follower.IsRemoved(peer(2000)) {
 		t.Error("the follower has kept a list that differs from the leader's")
 	}
-	leader.Host().Libp2p().RemoveStreamHandler(leader.Host().Protocol("removed/2")) // as in an earlier release
-	announce(append(all, peer(1001), peer(1002))...)
 }
 
 // A removed member is still rejected after a thousand later removals. Nodes that were offline during the removal also

@@ -87,7 +87,6 @@ func (m *Mesh) republishRecord() {
 	if err := m.announceRecord(); err != nil {
 		m.log.Warn("failed to announce node record", "err", err)
 	}
-	backoff.Wake(m.announceNow)
 	// Wake the peer sessions explicitly, so that they send the record with the new certificate. The directory wakes
 	// them only when a record's content changes.
 	m.sessions.wakeAll()

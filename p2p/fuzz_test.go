@@ -25,18 +25,6 @@ func fuzzIdentity(f *testing.F) (*identity.Identity, *identity.InitResult) {
 	return id, founding
 }
 
-func FuzzPulse(f *testing.F) {
-	f.Add(bytes.Repeat([]byte{0xff}, pulseSize))
-	f.Add(make([]byte, pulseSize))
-	f.Fuzz(func(t *testing.T, raw []byte) {
-		var p [pulseSize]byte
-		copy(p[:], raw)
-		if every := intervalOf(p); every < 0 || every > 20*time.Second {
-			t.Errorf("heartbeat %x has an interval of %s, want 0 to 20s", raw, every)
-		}
-	})
-}
-
 func FuzzExchange(f *testing.F) {
 	id, _ := fuzzIdentity(f)
 	a := &directory.Announcement{Sequence: 1, Record: &directory.Record{Name: "n"}}

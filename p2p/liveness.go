@@ -50,7 +50,7 @@ func workerHeartbeatInterval(members int) time.Duration {
 
 // isApplication reports whether the named protocol belongs to a user of the mesh, as opposed to the mesh itself.
 func isApplication(protocol string) bool {
-	return !slices.Contains([]string{"session", "gossip", "hello", "libp2p", "reach", host.Relaying}, protocol)
+	return !slices.Contains([]string{"session", "hello", "libp2p", "reach", host.Relaying}, protocol)
 }
 
 // heartbeatTTL returns how long a peer counts as alive after one heartbeat, on an unloaded network.

@@ -133,9 +133,9 @@ func TestFrozenAndKilledPeersAreNoticed_Long(t *testing.T) {
 func TestBusyConnectionSurvivesMissedHeartbeats_Long(t *testing.T) {
 	t.Parallel()
 	const alive = 2 * time.Second
-	c := p2ptest.New(t, 2, func(c *p2p.Config) { withDebugLog(c); c.AliveTimeout, c.Legacy = alive, true })
+	c := p2ptest.New(t, 2, func(c *p2p.Config) { withDebugLog(c); c.AliveTimeout = alive })
 	for i := range 2 {
-		c.Mesh(i).Handle("pulse/1", func(_ context.Context, s host.Stream) { _, _ = io.Copy(io.Discard, s); _ = s.Reset() })
+		c.Mesh(i).Handle("session/1", func(_ context.Context, s host.Stream) { _, _ = io.Copy(io.Discard, s); _ = s.Reset() })
 	}
 	c.Mesh(1).Handle("echo", func(_ context.Context, s host.Stream) { _, _ = io.Copy(s, s); _ = s.Reset() })
 	c.Mesh(0).Disconnect(c.Mesh(1).ID()) // also closes the heartbeat stream that the original handler serves

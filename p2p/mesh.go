@@ -22,6 +22,7 @@ import (
 	"muster/p2p/identity"
 	"muster/p2p/join"
 	"muster/p2p/reach"
+	"muster/p2p/topic"
 )
 
 // Mesh connects this node to the other members of its cluster. It is safe for concurrent use. Methods that need the
@@ -50,12 +51,8 @@ type Mesh struct {
 	invalidLog        host.LogLimiter          // rate-limits log messages about invalid announcements
 	discoveries       *host.ConcurrencyLimiter // limits the dials that multicast DNS triggers
 	incomingExchanges *host.ConcurrencyLimiter // limits incoming directory exchanges
-	outgoingExchanges *host.ConcurrencyLimiter // limits the exchanges that legacy heartbeats trigger
 	exchangeSem       chan struct{}            // semaphore held during an outgoing exchange
-	exchanged         atomic.Bool              // an exchange has completed since startup
 
-	lastPulse    atomic.Pointer[time.Time]    // when a legacy peer last sent a heartbeat
-	lastLegacy   atomic.Pointer[time.Time]    // when the cluster was last known to have a legacy node
 	partedLeader atomic.Pointer[partedLeader] // leader and term when the leader's connection last closed
 	issuing      atomic.Uint64                // number of the CA that currently issues certificates
 	started      atomic.Bool
@@ -73,23 +70,18 @@ type wakers struct {
 	redial           chan struct{} // wakes connectLoop
 	research         chan struct{} // wakes searchLoop
 	refollow         chan struct{} // wakes followLoop
-	announceNow      chan struct{} // wakes announceLoop to send a changed announcement
-	legacyMet        chan struct{} // wakes repeatLoop
 	renewing         chan struct{} // wakes renewCertificateLoop
 	renewed          chan struct{} // see CertificateRenewed
 	renamed          chan struct{} // see ClusterNamesChanged
 	outdatedList     chan struct{} // wakes fetchRemovedLoop
 	unstoredRotation chan struct{} // wakes retryRotationLoop
-
-	forward chan *directory.Announcement // records for announceLoop to gossip to legacy nodes
 }
 
 func newWakers() wakers {
 	one := func() chan struct{} { return make(chan struct{}, 1) }
 	return wakers{
-		redial: one(), research: one(), refollow: one(), announceNow: one(), legacyMet: one(), renewing: one(),
-		renewed: one(), renamed: one(),
-		outdatedList: one(), unstoredRotation: one(), forward: make(chan *directory.Announcement, 64),
+		redial: one(), research: one(), refollow: one(), renewing: one(), renewed: one(), renamed: one(),
+		outdatedList: one(), unstoredRotation: one(),
 	}
 }
 
@@ -116,7 +108,6 @@ func New(cfg Config) (*Mesh, error) {
 	m := &Mesh{
 		cfg: cfg, log: cfg.Log, id: id, self: self, directory: directory.New(id.Peer, cfg.AliveTimeout), wakers: newWakers(),
 		incomingExchanges: host.NewConcurrencyLimiter(maxExchangesEach, maxExchanges),
-		outgoingExchanges: host.NewConcurrencyLimiter(1, maxExchanges),
 		exchangeSem:       make(chan struct{}, 1), record: directory.Record{Name: cfg.Name},
 		discoveries: host.NewConcurrencyLimiter(1, maxConcurrentDials), created: time.Now(), seed: maphash.MakeSeed(),
 	}
@@ -165,7 +156,7 @@ func (m *Mesh) newHost() (*host.Host, error) {
 		Transport:          m.cfg.Transport,
 		NegotiationTimeout: m.cfg.NegotiationTimeout, StartTime: m.cfg.Clock(), Allow: m.cfg.Allow,
 		AllowDirect: m.cfg.AllowDirect,
-		Legacy:      m.cfg.Legacy, ListenUDP: m.cfg.ListenUDP, SkipAddress: m.cfg.SkipAddress,
+		Releases:    m.cfg.Releases, ListenUDP: m.cfg.ListenUDP, SkipAddress: m.cfg.SkipAddress,
 		Dir: m.cfg.Dir, MayLead: m.cfg.MayLead, Notify: m.handleHostEvent, Log: m.log,
 	}), nil
 }
@@ -178,7 +169,6 @@ func (m *Mesh) registerHandlers() {
 	m.host.HandleLimited(sessionProtocol, host.NewConcurrencyLimiter(maxFeedsEach, 4*directory.MaxNodes), m.runSession)
 	m.host.HandleLimited(feedProtocol, host.NewConcurrencyLimiter(maxFeedsEach, 4*directory.MaxNodes), m.serveFeed)
 	m.host.HandleLimited(lookupProtocol, host.NewConcurrencyLimiter(maxLookupsEach, maxLookups), m.answerLookup)
-	m.host.Handle(pulseProtocol, m.answerPulses)
 }
 
 // handleHostEvent reacts to changes in this node's connections.
@@ -187,15 +177,7 @@ func (m *Mesh) handleHostEvent(e host.Event) {
 	case host.PeerConnected:
 		m.surge.noteConnection(time.Now())
 		m.handleConnectionChange(e.Peer)
-		legacy := m.host.IsLegacy(e.Peer)
-		if legacy && e.Dialled {
-			m.host.Go(func(ctx context.Context) { m.exchange(ctx, e.Peer) })
-		}
-		switch {
-		case m.self > e.Peer:
-		case legacy:
-			m.host.Go(func(ctx context.Context) { m.pulseLoop(ctx, e.Peer, e.Conn) })
-		default:
+		if m.self < e.Peer {
 			m.host.Go(func(ctx context.Context) { m.openSessions(ctx, e.Peer, e.Conn) })
 		}
 	case host.PeerDisconnected:
@@ -243,18 +225,13 @@ func (m *Mesh) Run(ctx context.Context) error {
 		return fmt.Errorf("mesh: %w", err)
 	}
 	defer relays.Close() // closing the relay cannot fail
-	gossip, err := m.start(ctx)
-	if errors.Is(err, context.Canceled) && ctx.Err() != nil {
-		return nil // ctx was canceled during startup
-	}
-	if err != nil {
+	if err := m.start(); err != nil {
 		return fmt.Errorf("mesh: %w", err)
 	}
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return m.announceLoop(ctx, gossip) })
 	for _, loop := range []func(context.Context) error{
 		m.connectLoop, m.searchLoop, m.followLoop, m.watchLiveness, m.reach.Run, m.watchAddresses, m.saveLoop,
-		m.renewCertificateLoop, m.retryRotationLoop, m.fetchRemovedLoop, m.repeatLoop, m.host.SaveCloneState,
+		m.renewCertificateLoop, m.retryRotationLoop, m.fetchRemovedLoop, m.watchReachability, m.host.SaveCloneState,
 		m.followNamesLoop,
 	} {
 		g.Go(func() error { return loop(ctx) })
@@ -262,22 +239,18 @@ func (m *Mesh) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// start sets up gossip and starts listening. All other handlers must already be registered.
-func (m *Mesh) start(ctx context.Context) (*gossip, error) {
+// start starts listening. All handlers must already be registered.
+func (m *Mesh) start() error {
 	m.loadPeers()
-	g, err := m.newGossip(ctx)
-	if err != nil {
-		return nil, err
-	}
 	if err := m.host.Listen(); err != nil {
-		return nil, err
+		return err
 	}
 	if err := m.announceRecord(); err != nil {
-		return nil, err
+		return err
 	}
 	m.host.SetReady()
 	m.log.Info("mesh listening", "peer", m.id.Peer, "cluster", m.id.Cluster, "addresses", m.host.Libp2p().Addrs())
-	return g, nil
+	return nil
 }
 
 // Ready returns a channel that is closed once the mesh is listening.
@@ -355,6 +328,14 @@ func (m *Mesh) DialSide(ctx context.Context, to identity.PeerID, protocol string
 	return m.host.DialSide(ctx, to, protocol)
 }
 
+// JoinTopic joins a topic of a few members, which has a router of its own. The mesh must be running.
+func (m *Mesh) JoinTopic(ctx context.Context, cfg topic.Config) (*topic.Topic, error) {
+	connect := func(ctx context.Context, p identity.PeerID, at []string) error {
+		return m.connect(ctx, p, false, at...)
+	}
+	return topic.Join(ctx, m.host, connect, cfg)
+}
+
 // PeerExited reports whether a peer's process has definitely exited. It blocks until the peer's machine responds or ctx
 // is done.
 func (m *Mesh) PeerExited(ctx context.Context, p identity.PeerID) bool {
@@ -372,6 +353,9 @@ func (m *Mesh) RemoteIP(p identity.PeerID) netip.Addr { return m.host.RemoteIP(p
 
 // RejectionBy returns the reason why a member rejects this node, or nil if it does not.
 func (m *Mesh) RejectionBy(p identity.PeerID) error { return m.host.RejectionBy(p) }
+
+// OldReleases returns the releases of the members that this node rejects as too old.
+func (m *Mesh) OldReleases() map[identity.PeerID]host.OldReleaseError { return m.host.OldReleases() }
 
 // CertificateOf returns the certificate of a connected member, or nil if the peer is not a member.
 func (m *Mesh) CertificateOf(p identity.PeerID) *identity.Certificate { return m.host.CertificateOf(p) }

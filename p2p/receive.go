@@ -17,7 +17,6 @@ type source int
 const (
 	viaSession source = iota
 	viaFeed
-	viaGossip
 	viaExchange
 )
 
@@ -60,7 +59,7 @@ func (m *Mesh) handleAnnouncement(from identity.PeerID, raw []byte, via source, 
 	switch {
 	case via == viaFeed:
 		apply = m.directory.ApplyFromLeader
-	case via != viaSession && m.directory.Outdated(a, now):
+	case via == viaExchange && m.directory.Outdated(a, now):
 		return fmt.Errorf("record of %s: %w", a.Peer.Short(), directory.ErrStale)
 	case !m.allowRecord(a, now):
 		return fmt.Errorf("record of %s: %w: %w", a.Peer.Short(), directory.ErrStale, errTooManyRecords)
@@ -72,12 +71,6 @@ func (m *Mesh) handleAnnouncement(from identity.PeerID, raw []byte, via source, 
 	}
 	if err == nil {
 		m.host.UpdateCertificate(a.Signer)
-		if via == viaGossip && a.Record != nil {
-			m.directory.RecordGossip(a.Peer, now)
-		}
-		if via == viaSession {
-			m.forwardToLegacy(a)
-		}
 		if a.Leadership != nil {
 			m.followRotation(a.Leadership)
 		}

@@ -225,25 +225,6 @@ func TestRestrictedSiteReachesWorkersThroughItsOnlyPeer(t *testing.T) {
 	})
 }
 
-// deploy/e2e tests mixed-version clusters with the real binaries of earlier releases.
-func TestLegacyNodesShareTheMesh(t *testing.T) {
-	for name, legacy := range map[string]func(i int) bool{
-		"legacy leader": func(i int) bool { return i%2 == 0 }, "legacy workers": func(i int) bool { return i%2 == 1 },
-	} {
-		t.Run(name, func(t *testing.T) {
-			inFleet(t, 7, func(i int, cfg *p2p.Config) { cfg.Legacy = legacy(i) }, func(t *testing.T, f fleet) {
-				f.expectLeader(t, 0, 0)
-				f.WaitConnected()
-				f.machine(5).PowerOff()
-				if elapse(4 * time.Second); f.alive(3, 5) || f.alive(4, 5) || !f.alive(3, 4) {
-					t.Errorf("two nodes consider the lost node alive = %t and %t, and a running node alive = %t; "+
-						"want false, false and true", f.alive(3, 5), f.alive(4, 5), f.alive(3, 4))
-				}
-			})
-		})
-	}
-}
-
 func TestReportsResumeAfterTheLeaderStalls(t *testing.T) {
 	inFleet(t, 5, nil, func(t *testing.T, f fleet) {
 		// Stall repeatedly. Each false timeout lengthens the next timeout, so the connections survive a longer stall

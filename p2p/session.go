@@ -187,8 +187,7 @@ func (s *session) ownAnnouncements() (news []frame) {
 	if record != nil && record != s.record {
 		news = append(news, frame{kind: ownRecordFrame, announcement: record.Raw})
 	}
-	// Compare the contents, because the leadership is signed again periodically while there are legacy nodes.
-	if claim != nil && claim != s.claim && (s.claim == nil || !claim.Leadership.Equal(*s.claim.Leadership)) {
+	if claim != nil && claim != s.claim {
 		news = append(news, frame{kind: announcementFrame, announcement: claim.Raw})
 	}
 	s.record, s.claim = record, claim
@@ -234,7 +233,6 @@ func (s *session) timeout(now time.Time) time.Duration {
 
 func (s *session) heartbeat(kind frameKind, now time.Time) frame {
 	f := frame{kind: kind, leads: s.m.leads(), needed: s.m.needs(s.id, s.peer), digest: s.m.directory.CoreDigest()}
-	f.legacy = f.leads && s.m.legacyPeers()
 	f.busy = f.leads && (s.m.surge.active(now) || s.m.overloaded())
 	f.vouches = !f.leads && s.peer == s.m.directory.Leader() && s.m.vouching.Swap(false)
 	if f.needed {
@@ -274,9 +272,6 @@ func (s *session) handleHeartbeat(f frame, now time.Time) error {
 	d.RecordHeartbeat(s.peer, s.timeout(now), now)
 	if f.leads {
 		d.ConfirmLeader(s.peer, now)
-		if f.legacy && s.peer == d.Leader() {
-			s.m.noteLegacy(now)
-		}
 		if s.peer == d.Leader() && s.m.inCrowd() && (f.busy || s.m.overloaded()) {
 			s.m.surge.noteBusy(now.Add(s.m.heartbeatTTL(s.interval)))
 		}

@@ -35,40 +35,31 @@ func TestVoterReportsNewLeaderWhileAStreamCloses_Long(t *testing.T) {
 	})
 }
 
-func TestHeartbeatVouchesOnceAndOnlyToACurrentLeader(t *testing.T) {
-	for _, legacyLeader := range []bool{false, true} {
-		vouched := make(chan identity.PeerID, 100)
-		inFleet(t, voters+1, func(i int, cfg *p2p.Config) {
-			cfg.Legacy, cfg.OnAgentAlive = legacyLeader && i == 0, func(p identity.PeerID) { vouched <- p }
-		}, func(t *testing.T, f fleet) {
-			worker := f.Mesh(voters)
-			if worker.ReportAgentAlive(time.Millisecond) || f.Mesh(0).ReportAgentAlive(time.Minute) {
-				t.Error("Vouch = true for too short a time or on the leader, want false")
-			}
-			if got := worker.ReportAgentAlive(2 * time.Second); got == legacyLeader {
-				t.Errorf("legacy leader %t: Vouch = %t", legacyLeader, got)
-			}
-			if elapse(2 * time.Second); !legacyLeader && (len(vouched) == 0 || <-vouched != worker.ID()) {
-				t.Error("the leader has not received the worker's flag after 2 s")
-			}
-			if elapse(time.Minute); len(vouched) > 0 {
-				t.Errorf("legacy leader %t: %d unexpected calls of Vouched", legacyLeader, len(vouched))
-			}
-		})
-	}
+func TestHeartbeatVouchesOnce(t *testing.T) {
+	vouched := make(chan identity.PeerID, 100)
+	inFleet(t, voters+1, func(_ int, cfg *p2p.Config) {
+		cfg.OnAgentAlive = func(p identity.PeerID) { vouched <- p }
+	}, func(t *testing.T, f fleet) {
+		worker := f.Mesh(voters)
+		if worker.ReportAgentAlive(time.Millisecond) || f.Mesh(0).ReportAgentAlive(time.Minute) {
+			t.Error("ReportAgentAlive = true for too short a time or on the leader, want false")
+		}
+		if !worker.ReportAgentAlive(2 * time.Second) {
+			t.Error("ReportAgentAlive = false on a connected worker, want true")
+		}
+		if elapse(2 * time.Second); len(vouched) == 0 || <-vouched != worker.ID() {
+			t.Error("the leader has not received the worker's flag after 2 s")
+		}
+		if elapse(time.Minute); len(vouched) > 0 {
+			t.Errorf("%d unexpected calls of OnAgentAlive", len(vouched))
+		}
+	})
 }
 
-func TestLeadershipSpreadsWithoutGossip(t *testing.T) {
+func TestLeadershipSpreadsImmediately(t *testing.T) {
 	inFleet(t, voters+1, nil, func(t *testing.T, f fleet) {
 		f.Lead(1, 2, 0, 1, 2)
 		elapse(10 * time.Millisecond)
 		f.expectLeader(t, 1, 0)
-		for i := range f.Len() {
-			for _, p := range f.Mesh(i).Traffic() {
-				if p.Protocol == "gossip" && p.Sent+p.Received > 0 {
-					t.Errorf("node %d: traffic %+v, want none", i, p)
-				}
-			}
-		}
 	})
 }

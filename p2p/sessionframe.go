@@ -26,7 +26,6 @@ const (
 	kindMask   = 0x0f
 	leadsFlag  = 0x10
 	neededFlag = 0x20
-	legacyFlag = 0x40
 	busyFlag   = 0x80 // shares its bit with vouchFlag; applies if leadsFlag is set
 	vouchFlag  = 0x80 // shares its bit with busyFlag; applies if leadsFlag is not set
 
@@ -40,7 +39,6 @@ type frame struct {
 	kind         frameKind
 	leads        bool   // the sender is the leader
 	needed       bool   // the sender needs the connection
-	legacy       bool   // the sender is the leader and has legacy peers
 	busy         bool   // the sender is the leader, and is overloaded or admitting many members
 	vouches      bool   // the sender is not the leader, and its agent is alive; see Mesh.ReportAgentAlive
 	digest       uint32 // the sender's directory.CoreDigest
@@ -54,9 +52,6 @@ func (f frame) appendTo(b []byte) []byte {
 	}
 	if f.needed {
 		head |= neededFlag
-	}
-	if f.legacy {
-		head |= legacyFlag
 	}
 	if f.busy {
 		head |= busyFlag
@@ -76,10 +71,7 @@ func readFrame(r io.Reader) (f frame, err error) {
 	if _, err := io.ReadFull(r, b[:1]); err != nil {
 		return f, err
 	}
-	f = frame{
-		kind: frameKind(b[0] & kindMask), leads: b[0]&leadsFlag != 0, needed: b[0]&neededFlag != 0,
-		legacy: b[0]&legacyFlag != 0,
-	}
+	f = frame{kind: frameKind(b[0] & kindMask), leads: b[0]&leadsFlag != 0, needed: b[0]&neededFlag != 0}
 	f.busy, f.vouches = f.leads && b[0]&busyFlag != 0, !f.leads && b[0]&vouchFlag != 0
 	switch f.kind {
 	case pingFrame, pongFrame:

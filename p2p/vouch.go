@@ -10,11 +10,11 @@ import (
 // ReportAgentAlive tells the leader that this node's agent is alive, by setting a flag in the next mesh heartbeat. The
 // leader then calls its Config.OnAgentAlive. This saves the agent from sending its own heartbeat.
 //
-// ReportAgentAlive does nothing and returns false if the next heartbeat may not be sent within the given time, if the
-// leader runs an earlier release, or if this node is the leader.
+// ReportAgentAlive does nothing and returns false if the next heartbeat may not be sent within the given time, or if this
+// node is the leader or not connected to it.
 func (m *Mesh) ReportAgentAlive(within time.Duration) bool {
 	leader := m.directory.Leader()
-	if !m.host.IsCurrent(leader) || workerHeartbeatInterval(m.directory.Size())+deferPing > within {
+	if !m.connectedTo(leader) || workerHeartbeatInterval(m.directory.Size())+deferPing > within {
 		return false
 	}
 	m.vouching.Store(true)

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"muster/isolate/lib/backoff"
-	"muster/p2p/directory"
 	"muster/p2p/identity"
 )
 
@@ -19,7 +18,7 @@ const (
 	feedTimeout    = 20 * time.Second // how long AwaitDirectory waits for a live leader's feed
 	probeTimeout   = time.Second      // how long AwaitDirectory waits for the members when there is no leader
 	startupTimeout = 3 * time.Second  // probe timeout just after startup; long enough to reach distant sites
-	maxProbedPeers = directory.LegacyFullMesh
+	maxProbedPeers = 64
 )
 
 // watch records how long callers of AwaitDirectory still need the whole directory.
@@ -101,9 +100,6 @@ func (m *Mesh) AwaitDirectory(ctx context.Context) {
 
 // probing reports whether this node must monitor the other members itself, because no leader reports on them.
 func (m *Mesh) probing(now time.Time) bool {
-	if m.host.IsLegacyMember(m.directory.Leader()) {
-		return true
-	}
 	return now.Before(m.watch.ends()) && !m.directory.HasLiveLeader(now)
 }
 

@@ -98,7 +98,7 @@ var mayImport = map[string][]string{
 	"node/monitoring/usage/recorder": {"offers/lib/recent", "node/frameworks/savings", "node/agent/state", "offers/acl", "offers/mesos", "offers/resource", "isolate", "telemetry"},
 	"node/frameworks/savings":        {"offers/extension/tasklabel", "node/frameworks/definition", "node/frameworks/placement", "offers/acl", "offers/mesos", "telemetry/workload"},
 
-	"node/problems":                 {"offers/extension/generation", "offers/extension/fitness", "offers/tenant", "telemetry/workload"},
+	"node/problems":                 {"offers/registry/gate", "offers/extension/generation", "offers/extension/fitness", "offers/tenant", "telemetry/workload"},
 	"node/monitoring/problemclient": {"node/problems", "node/apitypes", "node/client", "node/network/diagnose"},
 	"node/monitoring/problemapi":    {"node/monitoring/problemclient", "node/problems", "node/client"},
 	"node/monitoring/problemsource": {"node/apitypes", "node/monitoring", "node/problems", "node/agent", "node/api", "node/frameworks", "node/network", "node/peers", "node/volumes/csi", "offers", "p2p"},
@@ -152,7 +152,7 @@ var mayImport = map[string][]string{
 	"node/master/recording":    {"offers"},
 
 	"node/secrets":                 {"node/master/agentguard", "offers/claim", "isolate/secret", "offers/acl", "offers/mesos", "offers/protocol", "offers/registry", "offers/resource", "node/link", "consensus", "isolate", "p2p"},
-	"node/migrate":                 {"node/config", "node/fleet", "node/frameworks", "node/users", "node/agent", "isolate", "offers", "p2p/identity"},
+	"node/migrate":                 {"node/config", "node/fleet", "node/frameworks", "node/users", "node/agent", "isolate", "offers", "p2p/host", "p2p/identity"},
 	"node/rewind":                  {"node/link", "node/problems", "consensus", "isolate/lib/backoff", "offers", "p2p/host"},
 	"node/master/agentguard":       {"node/lib/statuslimit", "node/link", "offers"},
 	"node/secrets/catalog":         {},

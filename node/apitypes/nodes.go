@@ -35,6 +35,7 @@ type NodeView struct {
 	Addresses []string        `json:"addresses"`
 	Via       string          `json:"via,omitempty"`     // how the responding node reaches this member: direct or relay
 	Refuses   string          `json:"refuses,omitempty"` // why this member rejects the responding node's connections
+	TooOld    bool            `json:"too_old,omitempty"` // the responding node rejects this member because of its Version
 
 	Architecture string `json:"architecture,omitempty"` // such as arm64; empty for earlier releases
 	Format       int    `json:"format,omitempty"`       // the newest format of definitions that it supports; 0 if unknown

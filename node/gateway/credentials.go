@@ -20,7 +20,7 @@ func AuthorizationOf(ctx context.Context) string {
 }
 
 // CredentialFilter is an Uplink that passes on clients' credentials only while this node is confined. Otherwise the
-// leader does not need them, and one of an earlier release could write them to a recording.
+// leader does not need them.
 type CredentialFilter struct {
 	Next     Uplink
 	Confined func() bool

@@ -122,6 +122,9 @@ func (f *Feature) Members() []browse.Member {
 			RejectReason: v.Refuses, Started: v.Started, LastSeen: v.LastSeen, Site: network.SiteOf(m, v.Peer, v.Zone),
 			ServesClients: len(v.APIs) > 0 && !v.Confined,
 		}
+		if v.TooOld {
+			member.Fault = problems.OldRelease
+		}
 		if !v.Alive && f.Mesh.MissedRotation(v.Peer) {
 			member.Fault = problems.MissedRotation
 		}

@@ -8,29 +8,19 @@ import (
 	"muster/p2p/directory"
 )
 
-func TestMachineAddressIsNotAContainerBridge(t *testing.T) {
+func TestMachineAddressIsAnAnnouncedOne(t *testing.T) {
 	for name, c := range map[string]struct {
 		announced, agentAPI string
-		ranked              bool
 		want                string
 	}{
-		"first of a ranked list":     {announced: "172.30.0.1 10.0.0.5", ranked: true, want: "172.30.0.1"},
-		"agent API":                  {announced: "192.168.1.10 10.0.0.5", agentAPI: "10.0.0.5:1", want: "10.0.0.5"},
-		"agent API behind a proxy":   {announced: "192.168.1.10", agentAPI: "10.0.0.5:1", want: "192.168.1.10"},
-		"earlier release":            {announced: "172.30.0.1 192.168.1.10", want: "192.168.1.10"},
-		"earlier release, first IP":  {announced: "172.17.0.1 172.30.0.1 192.168.1.1", want: "192.168.1.1"},
-		"earlier release, libvirt":   {announced: "192.168.122.1 192.168.178.1", want: "192.168.178.1"},
-		"earlier release, subnet":    {announced: "10.99.0.1 192.168.1.10", want: "192.168.1.10"},
-		"earlier release, IPv6 only": {announced: "172.30.0.1 2001:db8::1", want: "2001:db8::1"},
-		"earlier release, two LANs":  {announced: "127.0.0.1 10.0.0.1 10.0.1.1", want: "10.0.0.1"},
-		"loopback only":              {announced: "127.0.0.1", agentAPI: "127.0.0.2:1", want: "127.0.0.1"},
-		"none":                       {},
+		"first of the list":        {announced: "172.30.0.1 10.0.0.5", want: "172.30.0.1"},
+		"agent API":                {announced: "192.168.1.10 10.0.0.5", agentAPI: "10.0.0.5:1", want: "10.0.0.5"},
+		"agent API behind a proxy": {announced: "192.168.1.10", agentAPI: "10.0.0.5:1", want: "192.168.1.10"},
+		"loopback only":            {announced: "127.0.0.1", agentAPI: "127.0.0.2:1", want: "127.0.0.1"},
+		"none":                     {},
 	} {
 		d := directory.Node{Addresses: []string{"/ip4/10.0.0.7/tcp/1/p2p/x/p2p-circuit", "/dns4/h/tcp/1", "", "/"}}
 		d.AgentAPI = c.agentAPI
-		if c.ranked {
-			d.Labels = map[string]string{RankedLabel: "yes"}
-		}
 		for ip := range strings.FieldsSeq(c.announced) {
 			protocol := "/ip4/"
 			if strings.Contains(ip, ":") {

@@ -16,7 +16,6 @@ import (
 	"muster/node/feature"
 	"muster/node/users/auth"
 	"muster/p2p/directory"
-	"muster/p2p/host"
 	"muster/p2p/identity"
 )
 
@@ -94,7 +93,7 @@ func (p *Peers) relay(w http.ResponseWriter, r *http.Request, to directory.Node,
 		Transport: transport, FlushInterval: -1,
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.Out.URL.Scheme, p.Out.URL.Host = "http", net.JoinHostPort(string(hop), "0")
-			p.Out.Close = p.In.ContentLength < 0 // see duplex.Open; older clients and nodes do not ask for this
+			p.Out.Close = p.In.ContentLength < 0 // see duplex.Open; not every client asks for this
 		},
 		ModifyResponse: func(response *http.Response) error {
 			if response.StatusCode == http.StatusSwitchingProtocols { // the node would take over the client's connection
@@ -109,11 +108,7 @@ func (p *Peers) relay(w http.ResponseWriter, r *http.Request, to directory.Node,
 			return nil
 		},
 		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, err error) {
-			code := http.StatusServiceUnavailable
-			if errors.Is(err, host.ErrNoProtocol) {
-				code = http.StatusNotImplemented // tells clients to contact the agent directly
-			}
-			http.Error(out, forwardingError(to, err).Error(), code)
+			http.Error(out, forwardingError(to, err).Error(), http.StatusServiceUnavailable)
 		},
 		ErrorLog: log.New(io.Discard, "", 0), // discard proxy errors, which the client sees as a truncated response
 	}
@@ -187,9 +182,6 @@ func unresponsiveError(d directory.Node) error {
 
 // forwardingError returns the error for a request to a member that has failed with err.
 func forwardingError(d directory.Node, err error) error {
-	if errors.Is(err, host.ErrNoProtocol) {
-		return fmt.Errorf("node %s runs an older version that does not accept forwarded requests", d.Name)
-	}
 	cause, _, _ := strings.Cut(err.Error(), "\n") // a dial error continues with a line for each address
 	return fmt.Errorf("node %s is not responding: %s", d.Name, cause)
 }

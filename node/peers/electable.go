@@ -47,14 +47,9 @@ const (
 // SupportedKind returns the newest kind of replicated-state operation that a node's version supports, or 0 for an
 // unknown node.
 func (p *Peers) SupportedKind(peer string) int {
-	d, met := p.mesh.Directory().Node(identity.PeerID(peer))
-	if !met {
-		return 0
-	}
-	if kind, err := strconv.Atoi(d.Labels[KindsLabel]); err == nil {
-		return kind
-	}
-	return registry.CommonKind
+	d, _ := p.mesh.Directory().Node(identity.PeerID(peer))
+	kind, _ := strconv.Atoi(d.Labels[KindsLabel]) // 0 if the node is unknown
+	return kind
 }
 
 // SupportedFormat returns the newest format that a node is known to support.

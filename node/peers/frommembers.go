@@ -45,7 +45,7 @@ func (f *Forwarder) serveMember(rt *feature.Route) feature.Handler {
 		// If clearing the deadlines fails, later reads and writes fail too.
 		control := http.NewResponseController(w)
 		_, _ = control.SetReadDeadline(time.Time{}), control.SetWriteDeadline(time.Time{})
-		r, err := access.CheckDryRun(rt, r) // a node of an earlier release does not check
+		r, err := access.CheckDryRun(rt, r) // a member may run modified code
 		if err != nil {
 			return err
 		}

@@ -97,16 +97,11 @@ func (p *Peers) gatherAtLeader(w http.ResponseWriter, r *http.Request) bool {
 	if err == nil {
 		response, err = exchange(p.transport, request, maxGatherTime+RequestTimeout)
 	}
-	switch {
-	case err != nil:
+	if err != nil {
 		http.Error(w, "failed to query all nodes through the leader: "+err.Error(), http.StatusServiceUnavailable)
-	case response.StatusCode == http.StatusNotFound:
-		// The leader runs an earlier release that lacks this route.
-		_ = response.Body.Close() // the body is not needed
-		return false
-	default:
-		CopyResponse(w, response)
+		return true
 	}
+	CopyResponse(w, response)
 	return true
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"muster/offers/registry"
 	"muster/p2p/directory"
+	"muster/p2p/host"
 	"muster/p2p/identity"
 )
 
@@ -72,6 +73,25 @@ func (p *Peers) rejectingVoters(known []directory.Node) (out []NodeView) {
 		}
 	}
 	return out
+}
+
+// markOldReleases marks the members that this node rejects because of their release, and adds those that are not listed
+// yet. A member that the leader reports as alive has been upgraded since.
+func markOldReleases(
+	nodes []NodeView, old map[identity.PeerID]host.OldReleaseError, roles map[identity.PeerID]string,
+) []NodeView {
+	for peer, reason := range old {
+		i := slices.IndexFunc(nodes, func(n NodeView) bool { return n.Peer == peer })
+		if i < 0 {
+			i, nodes = len(nodes), append(nodes, NodeView{Peer: peer, Role: cmp.Or(roles[peer], "member")})
+		}
+		if n := &nodes[i]; !n.Alive {
+			n.TooOld = true
+			n.Name = cmp.Or(n.Name, reason.Node)
+			n.Version = reason.Release
+		}
+	}
+	return nodes
 }
 
 // refusedBy returns the reason why a member rejects this node's connections, or "" if it accepts them.

@@ -35,8 +35,7 @@ func (p *Peers) Nodes(ctx context.Context) NodesView {
 	known := p.mesh.Directory().Nodes()
 	for _, d := range known {
 		called := IdentifiersOf(d)
-		// Older versions do not publish the hostname, so read it from the replicated state.
-		if called.Hostname == "" {
+		if called.Hostname == "" { // it is too long for a label, or a confined node may not claim it
 			info := agents()[string(d.Peer)].GetInfo()
 			called.Hostname, called.Agent = info.GetHostname(), info.GetId().GetValue()
 		}
@@ -56,6 +55,7 @@ func (p *Peers) Nodes(ctx context.Context) NodesView {
 		m.Role = cmp.Or(role[m.Peer], m.Role)
 		out.Nodes = append(out.Nodes, m)
 	}
+	out.Nodes = markOldReleases(out.Nodes, p.mesh.OldReleases(), role)
 	for i, n := range out.Nodes {
 		out.Nodes[i].Confined = p.IsConfined(string(n.Peer))
 	}

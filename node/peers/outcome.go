@@ -10,7 +10,6 @@ import (
 )
 
 // The node that a client contacted writes the audit record, so it asks for the feature.Outcome of a forwarded request.
-// Earlier releases neither ask nor respond.
 const (
 	wantOutcomeHeader = "Muster-Want-Outcome"
 	changedHeader     = "Muster-Changed" // one escaped target per value

@@ -22,7 +22,7 @@ const (
 	uploadStall   = 5 * time.Minute // how long an upload may make no progress
 )
 
-// protocols holds what differs between the two protocols to the leader. Clients and earlier releases depend on it.
+// protocols holds what differs between the two protocols to the leader. Clients depend on it.
 var protocols = map[feature.Protocol]struct {
 	electionWait time.Duration       // how long a request waits for a leader
 	responseWait time.Duration       // how long it waits for the response to begin

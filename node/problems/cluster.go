@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"muster/offers/registry/gate"
 )
 
 func (f *findings) addNode(kind Kind, n Node, format string, args ...any) *Problem {
@@ -17,6 +19,13 @@ func (f *findings) addNode(kind Kind, n Node, format string, args ...any) *Probl
 
 // MissedRotation is the Node.Fault of a member whose certificate is from the retired CA.
 const MissedRotation = "the cluster rejects its certificate, because it was offline throughout a CA rotation"
+
+// OldRelease is the Node.Fault of a member that the handshake rejects because of its release, and OldReleaseRemedy is
+// what to do on that member.
+const (
+	OldRelease       = "its release cannot share a cluster with " + gate.CurrentRelease
+	OldReleaseRemedy = "stop its daemon, install " + gate.CurrentRelease + " by hand, and start it; it keeps its data"
+)
 
 func (f *findings) checkNodes(s *Snapshot) {
 	running := make(map[string]bool, len(s.Nodes))
@@ -49,6 +58,8 @@ func (f *findings) checkNodes(s *Snapshot) {
 		switch fault := s.unreportedFault(n); {
 		case down == nil && fault != "":
 			f.addNode(NodeUnhealthy, n, "%s", fault)
+		case down != nil && n.Fault == OldRelease:
+			down.Summary, down.Remedy = "Node "+down.Subject.Name+" runs "+n.Version, OldReleaseRemedy
 		case n.State == "silent" && s.Restarting[n.Peer]:
 			down.Severity, down.Summary = Info, "Node "+down.Subject.Name+" is restarting"
 			down.Cause, down.Remedy = "a rollout has restarted it", "wait for it to return"

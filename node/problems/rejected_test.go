@@ -8,6 +8,7 @@ import (
 func TestRejectionIsNotMistakenForLostMachine(t *testing.T) {
 	for want, n := range map[string]Node{
 		"token create --role worker": {Peer: "a", State: "silent", Role: "worker", Fault: MissedRotation},
+		"by hand":                    {Peer: "a", State: "silent", Role: "voter", Fault: OldRelease},
 		"on another node":            {Peer: "a", State: "silent", Role: "voter", Rejects: true},
 	} {
 		var f findings

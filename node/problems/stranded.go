@@ -9,7 +9,7 @@ const StrandedRemedy = "if the voters have moved or were replaced, run `muster t
 func (f *findings) checkStranded(s *Snapshot) {
 	voters, responding := 0, 0
 	for _, n := range s.Nodes {
-		if n.Rejects || n.LogLost { // the cause is known
+		if n.Rejects || n.LogLost || n.Fault == OldRelease { // the cause is known
 			return
 		}
 		if n.Role == "leader" || n.Role == "voter" {

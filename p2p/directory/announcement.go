@@ -41,10 +41,7 @@ type Announcement struct {
 	// ReachDisputed means that only a single confined member claims that it cannot dial the peer.
 	ReachDisputed bool `json:"reach_disputed,omitempty"`
 	// Trusts is the number of the newest CA that the peer trusts. It is set with Record.
-	Trusts uint64 `json:"trusts,omitempty"`
-	// Asks means that the peer fetches the list of removed members itself. It is always set in a node's record. Without
-	// it, a leader of the first release would push the whole list to the node.
-	Asks       bool        `json:"asks,omitempty"`
+	Trusts     uint64      `json:"trusts,omitempty"`
 	Leadership *Leadership `json:"leadership,omitempty"`
 
 	Raw    []byte                `json:"-"` // the signed envelope, exactly as received

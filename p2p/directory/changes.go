@@ -62,8 +62,8 @@ func (d *Directory) CoreDigest() uint32 {
 	return d.coreDigest
 }
 
-// digestCore hashes the leadership and the voters' addresses. It omits the sequence numbers, which change whenever an
-// announcement is repeated for legacy nodes.
+// digestCore hashes the leadership and the voters' addresses. It omits the sequence numbers, which also change
+// when the same content is signed again.
 func (d *Directory) digestCore() uint32 {
 	if d.leading == nil {
 		return 0

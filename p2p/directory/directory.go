@@ -66,7 +66,6 @@ type Directory struct {
 type entry struct {
 	record         *Announcement     // nil if the peer is connected but its record has not arrived yet
 	sum            [sha256.Size]byte // hash of the record
-	since          uint64            // sequence number of the announcement that last changed the record
 	learned        time.Time         // when the record arrived
 	recordRevision uint64            // the directory's revision at the last change of the record
 	aliveRevision  uint64            // the directory's revision at the last change of isAlive
@@ -84,9 +83,6 @@ type entry struct {
 	timedOutAt  time.Time // when the peer's connections were last closed because it was unresponsive
 	silence     silenceTimeout
 	trips       *roundTrips // nil if the peer has never been connected
-
-	syncedVersion Version   // directory version that a legacy peer reported at the last sync
-	syncedAt      time.Time // time of the last completed sync
 }
 
 // New returns an empty directory for node self. A peer counts as alive for the duration alive after it connects.
@@ -254,10 +250,19 @@ func (d *Directory) applyRecord(a *Announcement, replace bool, now time.Time) (b
 		e.seen = issued
 	}
 	if news {
-		e.since, e.recordRevision = a.Sequence, d.notifyChanged(a.Peer)
+		e.recordRevision = d.notifyChanged(a.Peer)
 	}
 	d.updateLiveness(a.Peer, e, now)
 	return news, nil
+}
+
+// Outdated reports whether a forwarded record is so old that its node may have left long ago. It returns false for a
+// connected node, whose record can look old only because of clock skew.
+func (d *Directory) Outdated(a *Announcement, now time.Time) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	e := d.entries[a.Peer]
+	return a.Record != nil && (e == nil || !e.connected) && now.Sub(a.issued()) > deleteAfter
 }
 
 // RecordOf returns the announcement of a node's record, or nil if the directory has none.

@@ -183,12 +183,10 @@ func TestConnectionsAreClosedLaterWhenOverloadIsLikely(t *testing.T) {
 	}
 }
 
-// With a legacy leader, which does not report liveness, a member must count as alive as long as its record keeps
-// arriving through gossip.
-func TestGossipShowsLivenessUnderLegacyLeader(t *testing.T) {
+func TestUnresponsiveNodesAreListedUntilTheyExpire(t *testing.T) {
 	now := time.Unix(10000, 0)
 	d := New("me", time.Second)
-	for i := range LegacyFullMesh + 1 {
+	for i := range 65 {
 		if _, err := d.Apply(recorded(identity.PeerID(fmt.Sprint(i)), now, "n"), now); err != nil {
 			t.Fatal(err)
 		}
@@ -196,16 +194,11 @@ func TestGossipShowsLivenessUnderLegacyLeader(t *testing.T) {
 	if !d.Outdated(recorded("c", now.Add(-2*deleteAfter), "c"), now) {
 		t.Error("Outdated() = false for a record from two hours ago, want true")
 	}
-	if d.RecordGossip("0", now); !d.Alive("0", now) || d.Alive("1", now) {
-		t.Errorf("Alive() = %t for a peer seen in gossip and %t for another peer, want true and false",
-			d.Alive("0", now), d.Alive("1", now))
-	}
+	d.MarkConnected("0", now)
 	if d.IsDown("0") || !d.IsDown("1") || d.IsDown("unknown") {
-		t.Error("IsDown() must be true only for the known peer that was not seen in gossip")
+		t.Error("IsDown() must be true only for the known peer that is not connected")
 	}
-	if silent := d.Unresponsive(now); len(silent) != LegacyFullMesh || slices.Contains(silent, "0") {
-		t.Errorf("Unresponsive() = %v, want every peer except \"0\"", silent)
-	}
+	d.MarkDisconnected("0", now)
 	for step := time.Duration(0); step <= deleteAfter+time.Minute; step += time.Second {
 		d.UpdateLiveness(now.Add(step))
 		if step%time.Minute != 0 {
@@ -242,26 +235,6 @@ func TestConnectedPeerIsAcceptedDespiteClockSkew(t *testing.T) {
 			t.Errorf("a record from a clock that is %s ahead was retained for %s, want about %s",
 				skew, known, deleteAfter)
 		}
-	}
-}
-
-func TestUnchangedPeerIsNotResyncedImmediately(t *testing.T) {
-	now := time.Unix(1e6, 0)
-	d := New("me", time.Second)
-	d.MarkConnected("a", now)
-	newer := Version{Term: 3, LeadershipSeq: 7, Record: 9}
-	if !d.NeedsSync("a", newer, now) {
-		t.Fatal("Misses() = false for a peer that has newer data, want true")
-	}
-	d.RecordSync("a", newer, now) // none of the peer's announcements were accepted
-	if d.NeedsSync("a", newer, now.Add(time.Second)) {
-		t.Error("Misses() = true for a version that was just requested, want false")
-	}
-	if !d.NeedsSync("a", Version{Term: 4, LeadershipSeq: 8, Record: 9}, now.Add(time.Second)) {
-		t.Error("Misses() = false for a peer whose version has changed again, want true")
-	}
-	if !d.NeedsSync("a", newer, now.Add(2*resyncInterval)) {
-		t.Error("Misses() = false after the resync interval, want true so that the sync is retried")
 	}
 }
 

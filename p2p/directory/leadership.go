@@ -14,14 +14,13 @@ import (
 const (
 	MaxVoters = 15
 	MaxNames  = 4 // maximum number of DNS names of the cluster
-	maxSilent = 128
 	maxTerm   = 1 << 62
 
 	// MaxTermJump is the maximum amount by which an announced term may exceed the known term. An election raises the
 	// term by one, and a recovery raises it to the next million.
 	MaxTermJump = 1 << 32
 
-	takeoverGrace = LeadershipInterval * 3 / 2 // how long a node is assumed to still lead after its last announcement
+	takeoverGrace = 6 * time.Second // how long a node is assumed to still lead after its last announcement
 )
 
 // Reasons for rejecting a leadership announcement.
@@ -36,8 +35,6 @@ type Leadership struct {
 	Leader  identity.PeerID   `json:"leader"`
 	Voters  []identity.PeerID `json:"voters"` // the Raft voters, including the leader
 	Removed []identity.PeerID `json:"-"`      // removed members, which all nodes must reject; input to Announce
-	// Unresponsive lists the members that have recently stopped responding to the leader. Only legacy nodes read it.
-	Unresponsive []identity.PeerID `json:"silent,omitempty"`
 	// RemovedSum is the digest of Removed. Nodes whose list has a different digest fetch the list from a peer.
 	RemovedSum []byte `json:"removed_sum,omitempty"`
 	// UsersSum is the digest of the API users. Nodes whose copy has a different digest fetch them from the leader.
@@ -60,7 +57,6 @@ type Leadership struct {
 // leaderState is what a Directory knows about the leader.
 type leaderState struct {
 	leading            *Announcement   // latest leadership announcement
-	leadershipSeq      uint64          // sequence number of the announcement that last changed the leadership
 	leadershipRevision uint64          // directory revision at the last leadership change
 	leaderSince        time.Time       // when this node learned of the current leader
 	admittedBy         identity.PeerID // see AdmittedBy
@@ -77,15 +73,14 @@ func (l *Leadership) Check(signer identity.PeerID) error {
 		return fmt.Errorf("leadership announcement is signed by %s, not by the leader %.64q", signer, l.Leader)
 	case !slices.Contains(l.Voters, l.Leader):
 		return errors.New("leadership announcement names a leader that is not a voter")
-	case len(l.Voters) > MaxVoters || len(l.Unresponsive) > maxSilent || max(len(l.RemovedSum), len(l.UsersSum)) > sha256.Size:
-		return fmt.Errorf("leadership announcement lists more than %d voters or %d unresponsive members",
-			MaxVoters, maxSilent)
+	case len(l.Voters) > MaxVoters || max(len(l.RemovedSum), len(l.UsersSum)) > sha256.Size:
+		return fmt.Errorf("leadership announcement lists more than %d voters, or has an oversized digest", MaxVoters)
 	case len(l.Names) > MaxNames || slices.ContainsFunc(l.Names, func(name string) bool { return len(name) > maxLabel }):
 		return fmt.Errorf("leadership announcement exceeds the limit of %d DNS names of %d bytes", MaxNames, maxLabel)
 	case l.Term > maxTerm:
 		return fmt.Errorf("leadership announcement has term %d, which is too large", l.Term)
 	}
-	for _, p := range slices.Concat(l.Voters, l.Unresponsive) {
+	for _, p := range l.Voters {
 		if len(p) > maxLabel {
 			return fmt.Errorf("leadership announcement has an invalid peer ID of %d bytes", len(p))
 		}
@@ -93,14 +88,14 @@ func (l *Leadership) Check(signer identity.PeerID) error {
 	return nil
 }
 
-// Clone returns a copy with its own Voters, Unresponsive and Names slices.
+// Clone returns a copy with its own Voters and Names slices.
 func (l Leadership) Clone() Leadership {
-	l.Voters, l.Unresponsive = slices.Clone(l.Voters), slices.Clone(l.Unresponsive)
+	l.Voters = slices.Clone(l.Voters)
 	l.Names = slices.Clone(l.Names)
 	return l
 }
 
-// Equal reports whether two leaderships are the same, apart from Unresponsive.
+// Equal reports whether two leaderships are the same.
 func (l Leadership) Equal(o Leadership) bool {
 	return l.Term == o.Term && l.Leader == o.Leader && slices.Equal(l.Voters, o.Voters) && l.Epoch == o.Epoch &&
 		slices.Equal(l.Names, o.Names) &&
@@ -155,7 +150,7 @@ func (d *Directory) setLeadership(a *Announcement, now time.Time) (bool, error) 
 		d.updateLiveness(a.Peer, e, now)
 	}
 	if news {
-		d.leadershipSeq, d.leadershipRevision = a.Sequence, d.notifyChanged(a.Peer)
+		d.leadershipRevision = d.notifyChanged(a.Peer)
 	}
 	return news, nil
 }

@@ -25,8 +25,7 @@ const (
 	firstGeneration = 1
 )
 
-// CloneVerdict accompanies the refusal of a duplicate identity. Earlier releases send none, because they cannot lift a
-// rejection, so theirs lasts only until the process exits.
+// CloneVerdict accompanies the refusal of a duplicate identity.
 type CloneVerdict struct {
 	Process    int64 `json:"process"`              // the Hello.Process that was rejected
 	Generation int64 `json:"generation,omitempty"` // if set, an admin has accepted the machine: retry with this generation

@@ -96,14 +96,11 @@ func (h *Host) onHandshakeDone(c network.Conn, dialled bool) {
 	h.libp2p.ConnManager().TagPeer(p, tag, 50)
 	h.recordPeerIP(c)
 	h.traffic.watch(p)
-	if !h.roster.processesOf(p).upToDate {
-		h.libp2p.IDService().IdentifyWait(c) // GossipSub opens its stream when the peer has been identified
-	}
 	member := identity.PeerOf(p)
 	h.directory.MarkConnected(member, time.Now())
 	h.directory.SetRelayed(member, IsRelayed(c.RemoteMultiaddr()))
 	h.log.Debug("connected", "peer", member, "dialled", dialled)
-	h.cfg.Notify(PeerConnected{Peer: p, Conn: c.ID(), Dialled: dialled})
+	h.cfg.Notify(PeerConnected{Peer: p, Conn: c.ID()})
 	// If the connection closed before the handshake was recorded, onDisconnected has not cleaned up, so do it here.
 	if c.IsClosed() {
 		h.roster.dropHandshake(p, c.ID())

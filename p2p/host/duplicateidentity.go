@@ -32,8 +32,6 @@ const (
 // processes tracks the processes that have used one identity. They are identified by Hello.Process.
 type processes struct {
 	current    int64
-	legacy     bool    // the peer's latest process runs an older release without the session protocol
-	upToDate   bool    // the peer's latest process supports the current revision of the session protocol
 	duplicates []int64 // process IDs (Hello.Process) of clones
 }
 
@@ -49,7 +47,7 @@ func (h *Host) rejectDuplicate(conn network.Conn, theirs Hello) error {
 		return nil
 	case theirs.Duplicate || slices.Contains(known.duplicates, theirs.Process):
 		return ErrDuplicateIdentity
-	case theirs.Generation != 0 && theirs.Generation < h.clones.generationOf(identity.PeerOf(p)):
+	case theirs.Generation < h.clones.generationOf(identity.PeerOf(p)):
 		return ErrDuplicateIdentity
 	case known.current == 0 || known.current == theirs.Process:
 		return nil
@@ -85,20 +83,16 @@ func (h *Host) rejectDuplicate(conn network.Conn, theirs Hello) error {
 }
 
 // takesPrecedence reports whether process a was accepted after process b, or else started before it. It compares
-// uptimes, because a clone may boot with a wrong clock. Earlier releases send no uptime, so for them it compares start
-// times.
+// uptimes, because a clone may boot with a wrong clock.
 func takesPrecedence(a, b Hello) bool {
 	if a.Generation != b.Generation && max(a.Generation, b.Generation) > firstGeneration {
 		return a.Generation > b.Generation
 	}
-	if a.Uptime > 0 && b.Uptime > 0 {
-		return a.Uptime > b.Uptime
-	}
-	return a.Process < b.Process
+	return a.Uptime > b.Uptime
 }
 
 // probe requests a handshake message from the process at the other end of conn, to see whether it is still running. The
-// request claims to come from a joining node, because every release answers such requests without side effects.
+// request claims to come from a joining node, because such requests have no side effects.
 func (h *Host) probe(conn network.Conn) (Hello, error) {
 	ctx, cancel := context.WithTimeout(h.ctx, h.directory.ExtendTimeout(probeTimeout))
 	defer cancel()
@@ -128,10 +122,13 @@ func closeIfDuplicate(s network.Stream, verdict error) {
 	}
 }
 
-// verifyProcess calls verifyHello and then checks for a duplicate identity.
+// verifyProcess calls verifyHello, and then checks the peer's release and whether its identity is a duplicate.
 func (h *Host) verifyProcess(conn network.Conn, theirs Hello) (*identity.Certificate, error) {
 	c, err := h.verifyHello(conn.RemotePeer(), theirs)
 	if err != nil {
+		return nil, err
+	}
+	if err := h.checkRelease(conn, theirs, c); err != nil {
 		return nil, err
 	}
 	if err := h.rejectDuplicate(conn, theirs); err != nil {
@@ -140,17 +137,7 @@ func (h *Host) verifyProcess(conn network.Conn, theirs Hello) (*identity.Certifi
 	if h.clones.raiseGeneration(c.Peer, theirs.Generation) {
 		h.rejectedClones.clear(c.Peer)
 	}
-	legacy := !theirs.Sessions || h.cfg.Legacy
-	h.roster.setRelease(conn.RemotePeer(), legacy, !legacy && theirs.Revision >= sessionRevision)
 	return c, nil
-}
-
-func (r *roster) setRelease(p peer.ID, legacy, upToDate bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	of := r.processes[p]
-	of.legacy, of.upToDate = legacy, upToDate
-	r.processes[p] = of
 }
 
 func (r *roster) processesOf(p peer.ID) processes {

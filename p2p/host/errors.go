@@ -7,6 +7,7 @@ var (
 	ErrSelf              = errors.New("the peer is this node itself")
 	ErrRemoved           = errors.New("was removed from the cluster")
 	ErrDuplicateIdentity = errors.New("another machine has the same identity, and used it first")
+	ErrOldRelease        = errors.New("the release is too old")
 	ErrUnreachable       = errors.New("peer unreachable")
 	ErrHandshakePending  = errors.New("the peer is slow to respond") // always wrapped together with ErrUnreachable
 	ErrNoProtocol        = errors.New("the peer does not support this protocol")

@@ -19,10 +19,6 @@ const (
 	MaxHello      = 16 << 10
 )
 
-// sessionRevision is the revision of the session protocol that this release speaks. Revision 1 added leadership
-// changes, which replace GossipSub, and the heartbeat flag that reports the agent as alive.
-const sessionRevision = 1
-
 // Hello is a handshake message. A handshake consists of three messages. First the dialer presents its certificate. Then
 // the listener presents its own certificate, and accepts or rejects the dialer. Finally the dialer accepts or rejects
 // the listener.
@@ -33,19 +29,17 @@ type Hello struct {
 	Process int64    `json:"process,omitempty"` // start time of the sender's process, in Unix nanoseconds
 	Refusal *Refusal `json:"refusal,omitempty"` // why the sender rejects the receiver
 
-	// Sessions means that the sender speaks the mesh's session and feed protocols. Without it, the sender is a legacy
-	// node.
-	Sessions bool `json:"sessions,omitempty"`
+	Release Release `json:"release,omitzero"` // the sender's release; see ReleaseRule.Infer
 
-	// Revision is the revision of the sender's session protocol. See sessionRevision.
-	Revision int `json:"revision,omitempty"`
+	// Sessions and Revision are constant. Without them, 0.7.0 would use protocols that this release lacks.
+	Sessions bool `json:"sessions,omitempty"`
+	Revision int  `json:"revision,omitempty"`
 
 	Uptime time.Duration `json:"uptime,omitempty"` // uptime of the sender's process
 	// Duplicate is set by a sender that has previously been rejected as a clone. Without this flag, the receiver would
 	// admit the clone if the clone connected before the original.
 	Duplicate bool `json:"duplicate,omitempty"`
 	// Generation increases when an admin accepts the sender's machine, which makes all others with its identity clones.
-	// Earlier releases send none.
 	Generation int64 `json:"generation,omitempty"`
 }
 
@@ -168,13 +162,13 @@ func (h *Host) sendHello(ctx context.Context, p peer.ID) error {
 }
 
 func (h *Host) introduction(to peer.ID) Hello {
-	hello := Hello{Introduction: h.id.Introduction(), Uptime: time.Since(h.created)}
+	hello := Hello{
+		Introduction: h.id.Introduction(), Release: h.cfg.Releases.Own, Uptime: time.Since(h.created),
+		Sessions: true, Revision: 1,
+	}
 	h.clones.describe(&hello)
 	if accepted := hello.Process != h.cfg.StartTime.UnixNano(); !accepted && h.roster.rejectedAsDuplicate(to) {
 		hello.Duplicate = true
-	}
-	if !h.cfg.Legacy {
-		hello.Sessions, hello.Revision = true, sessionRevision
 	}
 	return hello
 }
@@ -279,19 +273,21 @@ func (h *Host) verifyHello(p peer.ID, theirs Hello) (*identity.Certificate, erro
 	return c, nil
 }
 
-// RecordRejection records that this node rejected a peer. It logs at most once a minute per peer.
+// RecordRejection records that this node rejected a peer. It logs at most once a minute per peer, and leaves old
+// releases to checkRelease.
 func (h *Host) RecordRejection(p peer.ID, err error) {
 	now := time.Now()
 	h.roster.reject(p, err, now)
-	if h.refusals.Allow(identity.PeerOf(p), now) {
+	if !errors.Is(err, ErrOldRelease) && h.refusals.Allow(identity.PeerOf(p), now) {
 		h.log.Warn("peer refused", "peer", identity.PeerOf(p), "err", err)
 	}
 }
 
 // refusedBy records and logs that a peer rejected this node.
 func (h *Host) refusedBy(p peer.ID, err error) {
+	repeated := errors.Is(err, ErrOldRelease) && h.roster.anyRefusalIs(ErrOldRelease)
 	h.roster.refusedBy(p, err)
-	if h.refusals.Allow(identity.PeerOf(p), time.Now()) {
+	if !repeated && h.refusals.Allow(identity.PeerOf(p), time.Now()) {
 		h.log.Warn("refused by peer", "peer", identity.PeerOf(p), "err", err)
 	}
 }

@@ -39,7 +39,7 @@ type Config struct {
 	StartTime          time.Time                  // start time of this process, by the node's clock
 	Allow              func(identity.PeerID) bool // filters all connections [allow all]
 	AllowDirect        func(identity.PeerID) bool // filters connections that bypass relays [allow all]
-	Legacy             bool                       // for tests: presents this node as a legacy node
+	Releases           ReleaseRule                // which releases may connect [all]
 
 	Dir     string                 // directory for the verdicts about clones [none are loaded]
 	MayLead func(role string) bool // reports whether a node role may reject or accept a machine permanently [any role]
@@ -54,9 +54,8 @@ type Event interface{ event() }
 type (
 	// PeerConnected reports that a handshake with a peer has completed on connection Conn.
 	PeerConnected struct {
-		Peer    peer.ID
-		Conn    string
-		Dialled bool // this node started the handshake
+		Peer peer.ID
+		Conn string
 	}
 	// PeerDisconnected reports that a connection to a peer has closed.
 	PeerDisconnected struct{ Peer peer.ID }
@@ -91,6 +90,7 @@ type Host struct {
 
 	clones         *cloneState
 	rejectedClones rejectedClones
+	oldReleases    oldReleases
 
 	Discovered directory.DiscoveredPeers // probable members
 

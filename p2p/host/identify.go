@@ -20,8 +20,7 @@ import (
 // Identify delays all other streams by two round trips, only to exchange addresses that the node records already
 // contain.
 //
-// A host still responds to identify requests. It also still identifies peers that use GossipSub, because GossipSub
-// discovers its peers that way.
+// A host still responds to identify requests.
 
 // manualIdentify is a swarm that does not notify the identify service of new connections.
 type manualIdentify struct{ *swarm.Swarm }

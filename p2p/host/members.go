@@ -21,18 +21,6 @@ func (h *Host) ConnectedTo(p identity.PeerID) bool { return h.HandshakeDone(h.ro
 // none.
 func (h *Host) HandshakeOn(p peer.ID) string { return h.roster.handshakeConn(p) }
 
-// IsLegacy reports whether the peer's last handshake showed that it runs an old release without the session protocol.
-func (h *Host) IsLegacy(p peer.ID) bool { return h.roster.processesOf(p).legacy }
-
-// IsLegacyMember is like IsLegacy, but takes the ID in its text form.
-func (h *Host) IsLegacyMember(p identity.PeerID) bool { return h.IsLegacy(h.roster.idOf(p)) }
-
-// IsCurrent reports whether the peer's last handshake showed that it supports the current revision of the session
-// protocol.
-func (h *Host) IsCurrent(p identity.PeerID) bool {
-	return h.roster.processesOf(h.roster.idOf(p)).upToDate
-}
-
 // ConnectedMembers returns all members for which HandshakeDone is true.
 func (h *Host) ConnectedMembers() map[identity.PeerID]bool {
 	return h.roster.connectedMembers(time.Now())
@@ -54,7 +42,7 @@ func (h *Host) CertificateOf(p identity.PeerID) *identity.Certificate {
 }
 
 // RejectionBy returns the reason why a member rejects this node, or nil if it does not. The error wraps ErrRemoved,
-// ErrDuplicateIdentity, ErrNotMember or ErrOtherCluster.
+// ErrDuplicateIdentity, ErrOldRelease, ErrNotMember or ErrOtherCluster.
 func (h *Host) RejectionBy(p identity.PeerID) error { return h.roster.refusal(p) }
 
 // RejectionOf returns the reason why this node has rejected a peer's latest handshake, or nil if it has not.
@@ -67,6 +55,7 @@ func (h *Host) IsRemoved(p identity.PeerID) bool { return h.roster.isRemoved(p) 
 // on.
 func (h *Host) SetRemoved(all []identity.PeerID) {
 	for _, p := range h.roster.remove(all) {
+		h.oldReleases.remove(p)
 		if id, err := p.Decode(); err == nil && p != h.id.Peer && h.IsStarted() {
 			h.log.Info("member removed", "peer", p)
 			_ = h.libp2p.Network().ClosePeer(id)

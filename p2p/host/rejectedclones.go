@@ -23,7 +23,7 @@ const (
 // Clone is a machine that this node rejects because another machine has, or had, the same identity.
 type Clone struct {
 	Peer    identity.PeerID
-	ID      string // changes when the machine's daemon restarts; "" if its release is too old to be accepted
+	ID      string // changes when the machine's daemon restarts
 	Address string // the IP address from which it connects; "" if it uses a relay
 }
 
@@ -92,7 +92,7 @@ func (h *Host) AcceptClone(p identity.PeerID, id string) error {
 	h.rejectedClones.mu.Lock()
 	defer h.rejectedClones.mu.Unlock()
 	for _, c := range h.rejectedClones.list {
-		if c.Peer == p && c.ID == id && id != "" && time.Since(c.seen) <= cloneTTL {
+		if c.Peer == p && c.ID == id && time.Since(c.seen) <= cloneTTL {
 			c.accepted = true
 			return nil
 		}
@@ -110,10 +110,8 @@ func (h *Host) refuse(conn network.Conn, theirs Hello, verdict error) *Refusal {
 	if !errors.Is(verdict, ErrDuplicateIdentity) {
 		return refusal
 	}
-	c, now := Clone{Peer: identity.PeerOf(conn.RemotePeer())}, time.Now()
-	if theirs.Generation != 0 {
-		c.ID = strconv.FormatUint(uint64(theirs.Process), 36)
-	}
+	c := Clone{Peer: identity.PeerOf(conn.RemotePeer()), ID: strconv.FormatUint(uint64(theirs.Process), 36)}
+	now := time.Now()
 	if ip, err := manet.ToIP(conn.RemoteMultiaddr()); err == nil && !IsRelayed(conn.RemoteMultiaddr()) {
 		c.Address = ip.String()
 	}

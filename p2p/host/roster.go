@@ -119,6 +119,15 @@ func (r *roster) evict(p identity.PeerID) {
 	delete(r.ids, p)
 }
 
+// evictIdle deletes a peer's certificate, unless the peer has a connection with a completed handshake.
+func (r *roster) evictIdle(p peer.ID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if c := r.members[p]; c != nil && r.handshakes[p] == "" {
+		r.evict(c.Peer)
+	}
+}
+
 // idOf returns the libp2p ID of a peer that has presented a certificate, and "" for any other peer.
 func (r *roster) idOf(p identity.PeerID) peer.ID {
 	r.mu.Lock()
@@ -215,6 +224,18 @@ func (r *roster) refusal(p identity.PeerID) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.refusing[p]
+}
+
+// anyRefusalIs reports whether some peer rejects this node with the error target.
+func (r *roster) anyRefusalIs(target error) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, err := range r.refusing {
+		if errors.Is(err, target) {
+			return true
+		}
+	}
+	return false
 }
 
 // remove replaces the set of removed members, and returns the newly removed members.

@@ -24,7 +24,7 @@ import (
 // between connected members, and are closed when any main connection to the peer closes.
 
 // ErrNoSideConnection means that no side connection to the peer is available, for example because the peer is behind a
-// relay or runs an earlier version.
+// relay.
 var ErrNoSideConnection = errors.New("no side connection")
 
 const (

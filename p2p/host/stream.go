@@ -41,9 +41,6 @@ func (s stream) LocalAddr() net.Addr         { return Addr{identity.PeerOf(s.Con
 func (s stream) RemoteAddr() net.Addr        { return Addr{identity.PeerOf(s.Conn().RemotePeer())} }
 func (s stream) RemotePeer() identity.PeerID { return identity.PeerOf(s.Conn().RemotePeer()) }
 
-// Monitored marks a stream that needs no keepalives, because the mesh closes it when the peer stops responding.
-func (stream) Monitored() {}
-
 // Status bytes that start a stream between members. The accepting side sends the byte after it has checked the dialer.
 // A rejection is followed by a frame with the reason.
 //
@@ -249,6 +246,7 @@ var refusals = []struct {
 	{"removed", ErrRemoved},
 	{"twin", ErrDuplicateIdentity},
 	{"token", identity.ErrTokenRefused},
+	{"old-release", ErrOldRelease},
 	{"no-leader", ErrNoLeader},
 }
 

@@ -16,7 +16,7 @@ import (
 // Traffic counts the data on the streams of one protocol since the mesh started. It excludes encryption and network
 // overhead.
 type Traffic struct {
-	Protocol     string // name without the version, such as "gossip"; "libp2p" for libp2p's own protocols
+	Protocol     string // name without the version, such as "raft"; "libp2p" for libp2p's own protocols
 	Sent         uint64 // bytes written
 	SentMessages uint64 // number of writes
 	Received     uint64 // bytes read
@@ -83,11 +83,7 @@ func (t *traffic) LogRecvMessageStream(n int64, p protocol.ID, from peer.ID) {
 }
 
 func (t *traffic) all() []Traffic {
-	// Dashboards expect these counters even in a cluster that has not used their protocols.
 	sum := map[string]Traffic{}
-	for _, name := range []string{"directory", "gossip", "pulse"} {
-		sum[name] = Traffic{Protocol: name}
-	}
 	t.mu.RLock()
 	for p, c := range t.by {
 		name := t.name(p)

@@ -8,13 +8,12 @@ import (
 
 func TestTrafficIsCountedByProtocol(t *testing.T) {
 	c := newTraffic("/muster/c/")
-	for _, p := range []protocol.ID{"/muster/c/gossip/1", "/muster/c/gossip/2", "/muster/c/raft", HelloProtocol, "/ipfs/id/1.0.0", ""} {
+	for _, p := range []protocol.ID{"/muster/c/removed/1", "/muster/c/removed/2", "/muster/c/raft", HelloProtocol, "/ipfs/id/1.0.0", ""} {
 		c.LogSentMessageStream(10, p, "")
 		c.LogRecvMessageStream(3, p, "")
 	}
 	want := []Traffic{
-		{"directory", 0, 0, 0}, {"gossip", 20, 2, 6}, {"hello", 10, 1, 3}, {"libp2p", 20, 2, 6},
-		{"pulse", 0, 0, 0}, {"raft", 10, 1, 3},
+		{"hello", 10, 1, 3}, {"libp2p", 20, 2, 6}, {"raft", 10, 1, 3}, {"removed", 20, 2, 6},
 	}
 	got := c.all()
 	if len(got) != len(want) {

@@ -239,11 +239,6 @@ func (id *Identity) DiscardJoinSecret() error {
 	return id.persistAndApply(id.trust.Load(), id.Credential())
 }
 
-// DiscardKey deletes the key and any membership in dir, which makes all certificates for that key useless.
-func DiscardKey(dir string) error {
-	return errors.Join(os.RemoveAll(filepath.Join(dir, membershipFile)), os.Remove(filepath.Join(dir, keyFile)))
-}
-
 // HasMembership reports whether the node in dir is or was a member of a cluster.
 func HasMembership(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, membershipFile))
@@ -251,7 +246,6 @@ func HasMembership(dir string) bool {
 }
 
 // Expired reports whether the certificate of the node in dir has expired. Such a node may join again with the same key.
-// Joining again is necessary only with older releases, which reject expired certificates.
 func Expired(dir string, now time.Time) bool {
 	id, err := Load(dir)
 	return err == nil && now.After(id.credential.Load().NotAfter)

@@ -36,21 +36,21 @@ func (id *Identity) IntroductionFor(wanted []byte) Introduction {
 // VerifyMember verifies that peer p is a member of the cluster that issued the token. p must be the peer ID that the
 // connection has authenticated. The peer's CA must match the token and must have signed the peer's certificate. A
 // joining node must call VerifyMember before it sends a join request. VerifyMember returns the CAs that the joining
-// node should trust.
-func (t Token) VerifyMember(p PeerID, i Introduction) (*TrustStore, error) {
+// node should trust, and the peer's certificate.
+func (t Token) VerifyMember(p PeerID, i Introduction) (*TrustStore, *Certificate, error) {
 	switch {
 	case digest(i.CACertificate) == t.Digest:
 	case i.Cluster == t.Cluster():
-		return nil, fmt.Errorf("%w: the CA of cluster %s was rotated after the token was created; create a new token", ErrOtherCluster, i.Cluster)
+		return nil, nil, fmt.Errorf("%w: the CA of cluster %s was rotated after the token was created; create a new token", ErrOtherCluster, i.Cluster)
 	default:
-		return nil, fmt.Errorf("peer %s %w than the token's (its cluster: %.64q)", p, ErrOtherCluster, i.Cluster)
+		return nil, nil, fmt.Errorf("peer %s %w than the token's (its cluster: %.64q)", p, ErrOtherCluster, i.Cluster)
 	}
 	trust, err := trustIn(i.CACertificate)
 	if err == nil && trust.cluster != t.Cluster() {
 		err = ErrOtherCluster
 	}
 	if err != nil {
-		return nil, fmt.Errorf("peer %s: %w", p, err)
+		return nil, nil, fmt.Errorf("peer %s: %w", p, err)
 	}
 	if len(i.Handover) > 0 { // a handover that was not signed by the token's CA is ignored
 		trust, _ = trust.withHandover(i.Handover)
@@ -60,17 +60,17 @@ func (t Token) VerifyMember(p PeerID, i Introduction) (*TrustStore, error) {
 		err = c.Check(p, time.Now())
 	}
 	if err != nil {
-		return nil, fmt.Errorf("peer %s: %w", p, err)
+		return nil, nil, fmt.Errorf("peer %s: %w", p, err)
 	}
-	return trust, nil
+	return trust, c, nil
 }
 
-// Membership returns the membership of a node that was issued certificate, and the node role that it grants.
-func (t *TrustStore) Membership(p PeerID, certificate []byte) (m Membership, role string, err error) {
+// Membership returns the membership of a node that was issued certificate.
+func (t *TrustStore) Membership(p PeerID, certificate []byte) (Membership, error) {
 	id := &Identity{Peer: p, Cluster: t.cluster}
 	id.trust.Store(t)
 	if err := id.setCertificate(certificate); err != nil {
-		return m, "", err
+		return Membership{}, err
 	}
-	return id.Membership(), id.Certificate().Role, nil
+	return id.Membership(), nil
 }

@@ -71,6 +71,7 @@ type admitRequest struct {
 	Claim     []byte          `json:"claim,omitempty"` // join proof, signed with the token's key
 	Name      string          `json:"name"`
 	Addresses []string        `json:"addresses,omitempty"`
+	Release   host.Release    `json:"release,omitzero"`
 }
 
 type admitResponse struct {
@@ -138,7 +139,16 @@ func (srv *Server) handleJoin(ctx context.Context, s network.Stream) {
 	}
 	r.Peer = identity.PeerOf(p)
 	from := remoteIP(s.Conn())
-	response, err := srv.admitLimited(ctx, r, from)
+	var response admitResponse
+	err = srv.host.Releases().Check(ctx, s.Conn(), r.Name, r.Release)
+	if old, tooOld := errors.AsType[host.OldReleaseError](err); tooOld {
+		// Only a refused token makes every release stop retrying.
+		err = fmt.Errorf("%w: muster %s cannot share a cluster with %s: install %[3]s, and join again",
+			identity.ErrTokenRefused, old.Release, old.Own)
+	}
+	if err == nil {
+		response, err = srv.admitLimited(ctx, r, from)
+	}
 	switch {
 	case err == nil:
 		srv.log.Debug("joiner answered", "peer", r.Peer, "name", r.Name)
@@ -211,9 +221,7 @@ func (srv *Server) admit(ctx context.Context, r admitRequest) (response admitRes
 	if err != nil {
 		return response, err
 	}
-	// Describe the cluster here if the response lacks the description. This happens if this node is the leader, or if
-	// the leader runs an earlier release.
-	if response.Peers == nil {
+	if response.Peers == nil { // this node is the leader
 		srv.describeCluster(r, &response)
 	}
 	response.Peers[srv.id.Peer] = srv.addresses()

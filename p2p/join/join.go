@@ -30,10 +30,8 @@ type Config struct {
 	Timeout time.Duration // how long to keep retrying, unless members are busy [30s]
 	Log     *slog.Logger  // destination of log messages [discard]
 
-	// Role limits the node role that the token grants. WithinRole reports whether a granted role respects the limit, and
-	// is required if Role is set.
-	Role       string
-	WithinRole func(granted string) bool
+	Role     string           // limits the node role that the token grants [no limit]
+	Releases host.ReleaseRule // which releases may admit this node [all]
 
 	OnNameConflict func(NameConflict) // called after joining, for each other member with this name; may be nil
 	OnProxyUsed    func()             // called after joining, if that took an HTTP proxy; may be nil
@@ -95,11 +93,6 @@ func Join(ctx context.Context, dir, token string, cfg Config) error {
 	if proxy.used.Load() && cfg.OnProxyUsed != nil {
 		cfg.OnProxyUsed()
 	}
-	if cfg.Role != "" && !cfg.WithinRole(a.role) {
-		return errors.Join(fmt.Errorf("join: the leader runs an earlier release, which cannot limit a token for the role %q "+
-			"to %q, so this node has discarded its key: on a member, run `muster node rm %s` and "+
-			"`muster token create --role %[2]s`, then join with that token", a.role, cfg.Role, self), identity.DiscardKey(dir))
-	}
 	if err := errors.Join(directory.SavePeers(dir, a.peers), directory.SaveJoined(dir, a.leader, a.electors, a.size)); err != nil {
 		return fmt.Errorf("join: %w", err)
 	}
@@ -122,9 +115,8 @@ func Join(ctx context.Context, dir, token string, cfg Config) error {
 // admission is the result of a successful join request.
 type admission struct {
 	identity.Membership
-	role      string                       // node role in the certificate
 	peers     map[identity.PeerID][]string // addresses of some members
-	leader    identity.PeerID              // "" if the member runs an earlier release
+	leader    identity.PeerID
 	electors  []identity.PeerID
 	size      int // approximate number of members
 	namesakes []NameConflict
@@ -181,6 +173,7 @@ func (j *joiner) run(ctx context.Context) (admission, error) {
 	for round := 1; ; round++ {
 		given, errs := j.tryAddresses(ctx, addresses)
 		err := errors.Join(errs...)
+		old, metOld := errors.AsType[host.OldReleaseError](err)
 		switch {
 		case given != nil:
 			return *given, nil
@@ -188,6 +181,9 @@ func (j *joiner) run(ctx context.Context) (admission, error) {
 			return admission{}, errs[len(errs)-1]
 		case round >= 3 && allOtherCluster(errs):
 			return admission{}, err
+		case round >= 3 && metOld && !isBusy(err) && !errors.Is(err, host.ErrNoLeader): // no newer member has responded
+			return admission{}, fmt.Errorf("member %s runs muster %s, which cannot share a cluster with %s: "+
+				"upgrade the cluster first, or join with its release", old.Node, old.Release, old.Own)
 		case isBusy(err):
 			j.log.Info("member is busy; retrying", "err", err)
 			timeout.Reset(j.cfg.Timeout)
@@ -329,13 +325,14 @@ func (j *joiner) requestAdmission(ctx context.Context, info peer.AddrInfo) (none
 	if err != nil {
 		return none, err
 	}
-	if err := j.call(ctx, info.ID, proto, maxAdmission, admitRequest{Name: j.name, Claim: proof}, &response); err != nil {
+	request := admitRequest{Name: j.name, Claim: proof, Release: j.cfg.Releases.Own}
+	if err := j.call(ctx, info.ID, proto, maxAdmission, request, &response); err != nil {
 		return none, err
 	}
 	if response.Refusal != nil {
 		return none, fmt.Errorf("member %s: %w", identity.PeerOf(info.ID), response.Refusal.Err())
 	}
-	membership, role, err := trust.Membership(j.self, response.Certificate)
+	membership, err := trust.Membership(j.self, response.Certificate)
 	if err != nil {
 		return none, fmt.Errorf("member %s sent a bad certificate: %w", identity.PeerOf(info.ID), err)
 	}
@@ -354,18 +351,26 @@ func (j *joiner) requestAdmission(ctx context.Context, info peer.AddrInfo) (none
 		response.Electors = nil
 	}
 	return admission{
-		membership, role, response.Peers, response.Leader, response.Electors, response.Size, response.Namesakes,
+		membership, response.Peers, response.Leader, response.Electors, response.Size, response.Namesakes,
 	}, nil
 }
 
-// verifyMember checks that the peer is a member of the token's cluster. The peer's CA must match the token and must
-// have signed the peer's certificate. The join proof must not be sent before this check has passed.
+// verifyMember checks that the peer is a member of the token's cluster, and that its release is not too old. The join
+// proof must not be sent before this check has passed.
 func (j *joiner) verifyMember(ctx context.Context, p peer.ID) (*identity.TrustStore, error) {
 	var theirs host.Hello
 	if err := j.call(ctx, p, host.HelloProtocol, host.MaxHello, host.Hello{Introduction: identity.Introduction{Cluster: j.token.Cluster()}, Joining: true, Digest: j.token.Digest[:]}, &theirs); err != nil {
 		return nil, err
 	}
-	return j.token.VerifyMember(identity.PeerOf(p), theirs.Introduction)
+	trust, c, err := j.token.VerifyMember(identity.PeerOf(p), theirs.Introduction)
+	if err != nil {
+		return nil, err
+	}
+	conns := j.host.Network().ConnsToPeer(p)
+	if len(conns) == 0 {
+		return nil, fmt.Errorf("%w: %s has closed the connection", host.ErrUnreachable, c.Name)
+	}
+	return trust, j.cfg.Releases.Check(ctx, conns[0], c.Name, theirs.Release)
 }
 
 // call opens a stream, sends one frame and reads one frame.

@@ -87,7 +87,9 @@ func (j *joiner) greetMember(ctx context.Context, id *identity.Identity, info pe
 		return err
 	}
 	var theirs host.Hello
-	err := j.call(ctx, info.ID, host.HelloProtocol, host.MaxHello, host.Hello{Introduction: identity.Introduction{Cluster: id.Cluster, Certificate: id.Credential()}}, &theirs)
+	mine := host.Hello{Release: j.cfg.Releases.Own}
+	mine.Cluster, mine.Certificate = id.Cluster, id.Credential()
+	err := j.call(ctx, info.ID, host.HelloProtocol, host.MaxHello, mine, &theirs)
 	if err == nil && theirs.Refusal != nil {
 		err = theirs.Refusal.Err()
 	}

@@ -56,7 +56,8 @@ func (v *Client) Dial(ctx context.Context, to identity.PeerID, addrs []string, n
 		return nil, fmt.Errorf("%w: %s: %w", host.ErrUnreachable, to.Short(), err)
 	}
 	var theirs host.Hello
-	err = v.call(ctx, p, host.HelloProtocol, host.MaxHello, host.Hello{Introduction: v.id.Introduction()}, &theirs)
+	mine := host.Hello{Introduction: v.id.Introduction(), Release: v.cfg.Releases.Own}
+	err = v.call(ctx, p, host.HelloProtocol, host.MaxHello, mine, &theirs)
 	if err == nil && theirs.Refusal != nil {
 		err = theirs.Refusal.Err()
 	}

@@ -41,7 +41,7 @@ func (r *Tracker) DialThroughPeer(ctx context.Context, target peer.ID) error {
 	var leader, voters, others []peer.ID
 	for _, id := range r.host.Libp2p().Network().Peers() {
 		switch p := identity.PeerOf(id); {
-		case id == target || !r.host.HandshakeDone(id) || r.host.IsLegacy(id) || r.host.ConnectionType(p) != host.ViaDirect:
+		case id == target || !r.host.HandshakeDone(id) || r.host.ConnectionType(p) != host.ViaDirect:
 		case !r.directory.Alive(p, time.Now()):
 		case p == r.directory.Leader():
 			leader = append(leader, id)

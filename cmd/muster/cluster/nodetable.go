@@ -115,6 +115,8 @@ func (n nodeStatus) describeState() string {
 	state := "up " + output.Since(n.Started)
 	if n.Refuses != "" {
 		state = "rejects this node"
+	} else if n.TooOld {
+		state = "rejected: runs " + n.Version
 	} else if !n.Alive {
 		state = unresponsiveState(n.NodeView)
 	}

@@ -192,11 +192,13 @@ func queryDaemon(c *cobra.Command, cfg config.Config, pid int) []finding {
 
 // examineMembers checks this node's own connections, which the leader may be unable to see.
 func examineMembers(view peers.NodesView) finding {
-	var silent, refusing []string
+	var silent, refusing, old []string
 	reason, met := "", false
 	for _, n := range view.Nodes {
 		name := cmp.Or(n.Name, output.ShortID(string(n.Peer)))
 		switch {
+		case n.TooOld:
+			old = append(old, name+" ("+n.Version+")")
 		case n.Refuses != "":
 			refusing, reason = append(refusing, name), n.Refuses
 		case !n.Alive && n.LastSeen.IsZero():
@@ -205,6 +207,12 @@ func examineMembers(view peers.NodesView) finding {
 			silent = append(silent, name+" (for "+output.Since(n.LastSeen)+")")
 		}
 		met = met || !n.Self && !n.LastSeen.IsZero()
+	}
+	if len(old) > 0 {
+		return finding{
+			Check: "members", Verdict: trouble, What: "the release of " + output.JoinTruncated(old, ", ") + " is too old",
+			Do: "on each such node, " + problems.OldReleaseRemedy,
+		}
 	}
 	rejected := fmt.Sprintf("%s (of %s) rejected this node, %s",
 		output.JoinTruncated(refusing, ", "), output.Count(len(view.Nodes)-1, "other member"), reason)

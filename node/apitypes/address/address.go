@@ -1,7 +1,6 @@
 package address
 
 import (
-	"cmp"
 	"net"
 	"net/netip"
 	"slices"
@@ -10,12 +9,11 @@ import (
 	"muster/p2p/directory"
 )
 
-// RankedLabel is a label that a node publishes to show that its addresses are sorted with the most reachable first.
-// Earlier releases list all addresses in numerical order, including those of container bridges.
+// RankedLabel shows a node of 0.7.0 that the addresses are sorted with the most reachable first. It would otherwise
+// guess which of them belong to container bridges.
 const RankedLabel = "ranked_addresses"
 
-// APIsLabel holds the comma-separated host:port addresses at which a node serves other machines. Earlier releases
-// publish only Record.API.
+// APIsLabel holds the comma-separated host:port addresses at which a node serves other machines.
 const APIsLabel = "apis"
 
 // Machine returns the IP address of a node's machine, which DNS returns for the node's tasks. It prefers the
@@ -31,10 +29,7 @@ func Machine(d directory.Node) netip.Addr {
 			return api.Addr()
 		}
 	}
-	if d.Labels[RankedLabel] != "" {
-		return ips[max(0, slices.IndexFunc(ips, netip.Addr.Is4))] // containers can reach only IPv4 addresses
-	}
-	return slices.MinFunc(ips, func(a, b netip.Addr) int { return cmp.Compare(suspicion(a), suspicion(b)) })
+	return ips[max(0, slices.IndexFunc(ips, netip.Addr.Is4))] // containers can reach only IPv4 addresses
 }
 
 // API returns the address at which a node's neighbors reach its cluster API, or the zero value if it listens only on
@@ -85,29 +80,4 @@ func directIPs(multiaddrs []string) (ips []netip.Addr) {
 		}
 	}
 	return ips
-}
-
-// guestSubnets contain the default bridge subnets of muster, Docker, Podman, Flannel, LXC and libvirt.
-var guestSubnets = []netip.Prefix{
-	netip.MustParsePrefix("172.16.0.0/12"), netip.MustParsePrefix("10.213.0.0/16"),
-	netip.MustParsePrefix("192.168.192.0/18"), netip.MustParsePrefix("10.88.0.0/15"),
-	netip.MustParsePrefix("10.244.0.0/16"), netip.MustParsePrefix("10.0.3.0/24"),
-	netip.MustParsePrefix("192.168.122.0/24"),
-}
-
-// suspicion scores an address announced by an earlier release. The higher the score, the less likely it is that other
-// machines can reach the address. For example, the first address of a private subnet probably belongs to a container
-// bridge, because on a LAN the router usually has that address.
-func suspicion(ip netip.Addr) int {
-	switch {
-	case ip.IsLoopback():
-		return 4
-	case ip.Is6():
-		return 2
-	case !ip.IsPrivate() || ip.As4()[3] != 1:
-		return 0
-	case slices.ContainsFunc(guestSubnets, func(p netip.Prefix) bool { return p.Contains(ip) }):
-		return 3
-	}
-	return 1
 }

@@ -17,6 +17,7 @@ import (
 
 	"muster/consensus"
 	"muster/node/config"
+	"muster/node/migrate"
 	"muster/node/peers"
 	"muster/offers/registry"
 	"muster/p2p/directory"
@@ -105,7 +106,7 @@ func queryOthers(ctx context.Context, dir string, state *registry.State, voters 
 
 // visitAll queries the members concurrently, starting them in the given order.
 func visitAll(ctx context.Context, dir string, order []identity.PeerID, known map[identity.PeerID][]string) ([]visited, error) {
-	visitor, err := join.NewClient(dir, join.Config{})
+	visitor, err := join.NewClient(dir, join.Config{Releases: migrate.ReleaseRule()})
 	if err != nil {
 		return nil, err
 	}

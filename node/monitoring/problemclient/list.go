@@ -70,6 +70,9 @@ func (get GetFunc) collectNodes(ctx context.Context, members apitypes.NodesView,
 		if !m.Alive {
 			n.State, n.Since, n.Fault = "silent", problems.UnixTime(m.LastSeen.Unix()), m.Refuses
 			n.Suspended = ""
+			if m.TooOld {
+				n.Fault = problems.OldRelease
+			}
 		} else if m.Self || len(peers) < concurrentReports {
 			peers = append(peers, n.Peer)
 		}

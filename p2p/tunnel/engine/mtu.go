@@ -41,7 +41,7 @@ func (m measurement) needsRefresh(now time.Time) bool {
 }
 
 // sendSizeProbes sends a probe of each size to each of the peer's endpoints. The size takes the place of the endpoint in
-// the field `to`, which every release echoes.
+// the field `to`, which the peer echoes.
 func (p *peer) sendSizeProbes() {
 	m := p.tunnel.members.Load().byKey[p.key]
 	if m == nil {
