@@ -54,6 +54,7 @@ func (w *pinWorld) expect(after string, want ...string) {
 				w.play("> is " + w.names[i.Task] + " " + state)
 			}
 		}
+		w.awaitProof()
 	}
 	var got []string
 	for _, i := range w.s.services["/web"].sortedInstances() {

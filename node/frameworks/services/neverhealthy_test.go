@@ -38,7 +38,7 @@ func TestCheckThatNeverPassedDoesNotStallReplacements(t *testing.T) {
 				running := fmt.Sprintf("is w#%d RUNNING", 3+n)
 				w.wantKills(0, fmt.Sprintf("is w#%d KILLED", 2-n), "wait 2s",
 					"offer b cpus:8;mem:4096;ports:[31000-32000]", running)
-				w.wantKills(1-n, running+" unhealthy")
+				w.wantKills(1-n, running+" unhealthy", "wait 10s")
 			}
 			if len(w.s.deployments) > 0 {
 				t.Error("the deployment has not finished")
@@ -66,7 +66,7 @@ func TestUnhealthyVersionDoesNotReplaceWorkingReplicas(t *testing.T) {
 			w := newWorkers(t, c.fields, c.health)
 			w.wantKills(1, append(c.then, `change /w :: {"cmd":"two",`+inheritedCheck+`}`)...)
 			w.wantKills(0, "is w#2 KILLED", "wait 2s", workerOffer, "is w#3 RUNNING unhealthy", "wait 10m")
-			w.wantKills(1, "is w#3 RUNNING healthy")
+			w.wantKills(1, "is w#3 RUNNING healthy", "wait 10s")
 		})
 	}
 }
@@ -85,5 +85,5 @@ func TestDisablingCheckThatNeverPassedReplacesOneReplicaAtATime(t *testing.T) {
 	w := newWorkers(t, inheritedCheck, "unhealthy")
 	w.wantKills(1, `change /w :: {"healthChecks":[],"failOpen":false}`)
 	w.wantKills(0, "is w#2 KILLED", "wait 2s", workerOffer)
-	w.wantKills(1, "is w#3 RUNNING")
+	w.wantKills(1, "is w#3 RUNNING", "wait 10s")
 }

@@ -26,10 +26,10 @@ func TestOldInstanceServesUntilItsReplacementListens(t *testing.T) {
 	if got := launch.Labels[tasklabel.AwaitPorts]; got != "1" {
 		t.Errorf("the replacement must open %q ports, want 1", got)
 	}
-	if out := w.playLines(rotationOffer, "is web#2 RUNNING waiting"); strings.Contains(out, "kill") {
+	if out := w.playLines(rotationOffer, "is web#2 RUNNING waiting", "wait 10s"); strings.Contains(out, "kill") {
 		t.Errorf("the old instance was killed too early:\n%s", out)
 	}
-	if out := w.playLines("is web#2 RUNNING listening"); !strings.Contains(out, "kill web#1") {
+	if out := w.playLines("is web#2 RUNNING listening", "wait 10s"); !strings.Contains(out, "kill web#1") {
 		t.Errorf("the old instance was not killed:\n%s", out)
 	}
 }

@@ -81,7 +81,7 @@ type world struct {
 }
 
 // defaultPolicy has the default settings.
-var defaultPolicy = placement.Policy{}
+var defaultPolicy = placement.Policy{MinReadyTime: 10 * time.Second}
 
 func newWorld(t testing.TB) *world {
 	w := &world{t: t, now: time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC), entries: map[string][]byte{}, names: map[string]string{}, ids: map[string]string{}, agents: map[string]string{}, uses: map[string]resource.Set{}, reserved: map[string]resource.Set{}, infos: map[string]proto.Message{}, offerAgents: map[string]string{}}
@@ -123,6 +123,16 @@ func (w *world) play(text string) string {
 		}
 	}
 	return w.out.String()
+}
+
+// awaitProof lets min_ready_time pass if a ready instance has yet to prove stable.
+func (w *world) awaitProof() {
+	for _, i := range w.s.tasks {
+		if i.Unproven && !i.Dormant && !i.ReadySince.IsZero() {
+			w.play("> wait 10s\n")
+			return
+		}
+	}
 }
 
 func (w *world) printf(format string, args ...any) { fmt.Fprintf(&w.out, "  "+format+"\n", args...) }

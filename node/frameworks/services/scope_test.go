@@ -11,7 +11,8 @@ import (
 func TestGlobalServiceVisitsOnlyNodesThatNeedAttention(t *testing.T) {
 	w := moveWorld{newWorld(t)}
 	w.steps("nodes a b c", `run :: {"id":"/g","cmd":"x","mode":"global"}`,
-		"offer a,b,c cpus:4;mem:4096;ports:[31000-32000]", "is g#1 g#2 g#3 RUNNING", "is g#2 FAILED", "wait 5s")
+		"offer a,b,c cpus:4;mem:4096;ports:[31000-32000]", "is g#1 g#2 g#3 RUNNING", "wait 1m",
+		"is g#2 FAILED", "wait 5s")
 	sv := w.s.services["/g"]
 	if want := map[string]bool{"agent-b": true}; !maps.Equal(sv.scope.agents, want) || sv.Active.Instances != 3 {
 		t.Errorf("got the scope %v and %d instances, want %v and 3", sv.scope.agents, sv.Active.Instances, want)
@@ -41,7 +42,8 @@ func TestGlobalServiceDoesNotVisitReadyInstancesOnUnresponsiveNodes(t *testing.T
 	w := moveWorld{newWorld(t)}
 	w.cluster.Unresponsive = func() map[string]bool { return map[string]bool{"agent-a": true, "agent-c": true} }
 	w.steps("lead", "nodes a b c", `run :: {"id":"/g","cmd":"x","mode":"global"}`,
-		"offer a,b,c cpus:4;mem:4096;ports:[31000-32000]", "is g#1 g#2 g#3 RUNNING", "is g#2 FAILED", "wait 5s")
+		"offer a,b,c cpus:4;mem:4096;ports:[31000-32000]", "is g#1 g#2 g#3 RUNNING", "wait 1m",
+		"is g#2 FAILED", "wait 5s")
 	sv := w.s.services["/g"]
 	if sv.global.outOfScope != 2 {
 		t.Errorf("%d instances were not visited, want 2", sv.global.outOfScope)

@@ -35,7 +35,6 @@ func newTrialWorld(t *testing.T, fields string) trialWorld {
 
 func newEmptyTrialWorld(t *testing.T) trialWorld {
 	w := trialWorld{newWorld(t)}
-	w.policy.MinReadyTime = 10 * time.Second
 	w.lead()
 	w.setAgents([]string{"a", "b", "c"})
 	for _, agent := range w.members {

@@ -26,7 +26,7 @@ func TestVersionIsStableUnlessItCrashesAfterItsDeployment(t *testing.T) {
 	w.play(`> run :: {"id":"/web","cmd":"good"}` + "\n" + offer)
 	w.expectHistory("1:false")
 	w.play("> is web#1 RUNNING\n" + `> change /web :: {"cmd":"bad"}` + "\n" + offer)
-	w.play("> is web#2 RUNNING\n> is web#1 KILLED\n")
+	w.play("> is web#2 RUNNING\n> wait 10s\n> is web#1 KILLED\n")
 	w.expectHistory("2:true 1:true")
 	w.play("> is web#2 FAILED\n")
 	w.lead()

@@ -79,6 +79,7 @@ func (w *shops) expect(want string, commands ...string) {
 				w.play("> is " + w.names[i.Task] + " RUNNING healthy\n")
 			}
 		}
+		w.awaitProof()
 	}
 	got := ""
 	for _, host := range "abcd" {

@@ -51,6 +51,7 @@ func startAPI(t testing.TB, initial map[string][]byte) (api *API, stop func()) {
 }
 
 func startAPIWithPolicy(t testing.TB, initial map[string][]byte, policy placement.Policy) (api *API, stop func()) {
+	policy.MinReadyTime = 10 * time.Second
 	leads := make(chan struct{})
 	offline := roundTripper(func(*http.Request) (*http.Response, error) { return nil, errors.New("there is no cluster") })
 	node, err := client.New(client.Config{Address: "127.0.0.1", Transport: offline})
