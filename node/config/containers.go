@@ -34,7 +34,7 @@ type Isolation struct {
 	CapCPU                string   `key:"cgroups_enable_cfs" kind:"switch" default:"off" help:"cap containers at their allocated CPU time even when CPUs are idle, unless they set their own limit: on or off"`
 	CPUs                  string   `key:"cpuset_cpus" list:"," unset:"all" example:"0-3,8" help:"CPUs that containers may run on, such as {}; also sets the agent's cpus resource, unless resources overrides it"`
 	Mems                  string   `key:"cpuset_mems" list:"," unset:"all" help:"NUMA nodes whose memory containers may use, in the same format as cpuset_cpus"`
-	PidsLimit             int      `key:"pids_limit" unset:"4096; in Compose edition 2, up to 32768" help:"maximum number of processes and threads per container; a custom executor gets this number for each of its tasks"`
+	PidsLimit             int      `key:"pids_limit" unset:"4096; in Compose projects, up to 32768" help:"maximum number of processes and threads per container; a custom executor gets this number for each of its tasks"`
 	CgroupRoot            string   `key:"cgroups_root" default:"muster" example:"muster.slice/tasks" help:"parent cgroup of containers, such as {}"`
 	SeparateRevocable     bool     `key:"cgroups_separate_revocable" default:"true" help:"run containers with revocable CPUs next to cgroups_root instead of in it, where they delay other tasks less; has no effect while cgroups_root has a memory limit, and bypasses its other limits"`
 }

@@ -22,6 +22,7 @@ var stateSteps = []stateStep{
 	{"job records", completeJobRecords},
 	{"job chains", listPendingSuccesses},
 	{"variable owners", recordVariableOwners},
+	{"compose projects", pinComposeNetworking},
 }
 
 // formatStep comes before all others, so that a release that would misread their results can no longer vote.

@@ -24,20 +24,22 @@ type Compose struct {
 	Project string `json:"project"` // as in the Compose file, after any parent group: team-a/blog
 	Service string `json:"service"` // as in the Compose file
 
-	// Networks is empty if the project has only its default network, or an earlier release has deployed the service.
+	// Networks is empty if the project has only its default network, or if the service has no such label.
 	Networks []string     `json:"networks,omitempty"`
 	Internal bool         `json:"internal,omitempty"` // its containers reach nothing outside the cluster network
 	DNS      []netip.Addr `json:"dns,omitempty"`      // replaces the machine's name servers
 
 	Addresses map[string]netip.Addr `json:"addresses,omitempty"` // the fixed IPv4 addresses, by network
 
-	// Direct means that the containers resolve names to containers instead of virtual IPs, and can be resolved that way.
-	Direct        bool   `json:"direct,omitempty"`
-	UsesVIP       bool   `json:"uses_vip,omitempty"` // despite Direct, its name and aliases resolve to its virtual IP
+	UsesVIP       bool   `json:"uses_vip,omitempty"` // see ResolvesToVIP
 	ContainerName string `json:"container_name,omitempty"`
 
 	Single bool `json:"single,omitempty"` // the service has one instance
 	Tenant bool `json:"tenant,omitempty"` // the service is or was a tenant's, so it adds no names to other projects
+
+	// CurrentEdition remains for 0.7.0, whose nodes read it. Its leader and its CLI can also store a definition without
+	// that label which node/migrate has yet to convert. Such a service must keep its virtual IP, and not open port 53.
+	CurrentEdition bool `json:"direct,omitempty"`
 }
 
 // ParseCompose reads the labels of the service or job with the given path. It returns nil outside a Compose project.
@@ -54,7 +56,8 @@ func ParseCompose(path string, label func(key string) string) *Compose {
 		return nil
 	}
 	c := &Compose{Group: group, Project: project, Service: value(composelabel.Service)}
-	c.Direct, c.UsesVIP = value(composelabel.Edition) == "2", value(composelabel.EndpointMode) == "vip"
+	c.CurrentEdition = value(composelabel.Edition) == composelabel.CurrentEdition
+	c.UsesVIP = value(composelabel.EndpointMode) == "vip"
 	c.ContainerName = value(composelabel.ContainerName)
 	if names := value(composelabel.Networks); names != "" {
 		c.Internal = value(composelabel.Internal) == "true"
@@ -110,8 +113,11 @@ func (c *Compose) SeparatedFrom(other *Compose) bool {
 	return c.HasNetworks() && other.HasNetworks() && c.Group == other.Group && len(c.SharedNetworks(other)) == 0
 }
 
-// IsDirect returns Direct. c may be nil.
-func (c *Compose) IsDirect() bool { return c != nil && c.Direct }
+// ResolvesToVIP reports whether the service's name and aliases resolve to its virtual IP instead of its containers.
+func (c *Compose) ResolvesToVIP() bool { return c.UsesVIP || !c.CurrentEdition }
+
+// MayPublishDNSPort reports whether the service may publish port 53. c is nil outside a Compose project.
+func (c *Compose) MayPublishDNSPort() bool { return c != nil && c.CurrentEdition }
 
 // Resolves reports whether the containers of c can resolve the short names of other, which may be nil.
 func (c *Compose) Resolves(other *Compose) bool {

@@ -22,3 +22,16 @@ func TestParseComposeLimitsNetworks(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyProjectWithEditionMayPublishDNSPort(t *testing.T) {
+	for _, c := range []struct {
+		project, edition string
+		want             bool
+	}{{"shop", "2", true}, {"shop", "", false}, {"", "2", false}} {
+		labels := map[string]string{composelabel.Project: c.project, composelabel.Edition: c.edition}
+		parsed := ParseCompose("/shop/dns", func(key string) string { return labels[key] })
+		if got := parsed.MayPublishDNSPort(); got != c.want {
+			t.Errorf("%+v: got %t", c, got)
+		}
+	}
+}

@@ -32,7 +32,7 @@ func runsJobs(f *mesos.FrameworkInfo) bool {
 	return f.GetName() == jobsFramework || acl.GroupOf(f) != ""
 }
 
-// jobTask returns the entry for a task of a job or framework that is isolated, allowed or in Compose networks. It
+// jobTask returns the entry for a task of a job or framework that is isolated, allowed or in a Compose project. It
 // returns nil for any other task, and for one without an address.
 func (t *Tracker) jobTask(task *mesos.Task, framework *mesos.FrameworkInfo, host Host) *netmap.JobTask {
 	if !runsJobs(framework) {
@@ -42,7 +42,7 @@ func (t *Tracker) jobTask(task *mesos.Task, framework *mesos.FrameworkInfo, host
 	group, _ := t.groups.Find(path)
 	compose := netmap.ParseCompose(path, func(key string) string { return labelOf(task.GetLabels(), key) })
 	allowed := t.allowedJobs.covers(path)
-	if !group.Isolated && !allowed && !compose.HasNetworks() && !compose.IsDirect() {
+	if !group.Isolated && !allowed && compose == nil {
 		return nil
 	}
 	e, reachable := endpointOf(task, host)

@@ -31,10 +31,10 @@ func (f *forwarder) expandDNSPort(wanted map[socketKey]target) (_ map[socketKey]
 	return wanted, expanded
 }
 
-// mayOpenDNSPort reports whether a service may publish port 53. Earlier releases stored such entries without opening the
-// port, and an upgrade must not expose them. Instances in the host network may need the port themselves.
+// mayOpenDNSPort reports whether a service may publish port 53. Instances in the host network may need the
+// port themselves.
 func (t target) mayOpenDNSPort() bool {
-	return t.edition2 && (t.port.Target != dnsPort || !t.machine.IsValid())
+	return t.allowsDNSPort && (t.port.Target != dnsPort || !t.machine.IsValid())
 }
 
 // machineAddresses returns the IPv4 addresses at which other machines can reach this one, outside the cluster network.

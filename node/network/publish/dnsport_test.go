@@ -18,7 +18,7 @@ func TestDNSPortOpensOnlyOnTheMachinesAddresses(t *testing.T) {
 		ip address add 10.213.0.1/24 dev muster1; ip address add 192.0.2.1/32 dev lo`).Output())
 	lan := netip.MustParseAddr("192.0.2.1")
 	// With a machine, the service is in the host network.
-	for to, want := range map[*target]int{{edition2: true}: 1, {edition2: true, machine: lan}: 0, {}: 0} {
+	for to, want := range map[*target]int{{allowsDNSPort: true}: 1, {allowsDNSPort: true, machine: lan}: 0, {}: 0} {
 		s := testSockets{map[string]string{}}
 		f := newForwarder(Config{Dir: t.TempDir()}, s, slog.New(slog.DiscardHandler))
 		to.service, to.port = "/dns", route.Published{Port: dnsPort, Target: dnsPort}

@@ -26,7 +26,7 @@ type target struct {
 	usable  []netip.AddrPort // the subset of running that accepts new connections
 	remote  bool             // other nodes have instances
 
-	edition2 bool // the service belongs to a Compose project of that edition
+	allowsDNSPort bool // see netmap.Compose.MayPublishDNSPort
 
 	ranges  netmap.Ranges
 	machine netip.Addr // this machine's address, unless the instances are known to have their own addresses
@@ -34,7 +34,7 @@ type target struct {
 
 func newTarget(m *netmap.Map, s *netmap.Service, p route.Published) target {
 	s = m.ForLocalClients(s)
-	t := target{service: cmp.Or(s.ID, s.Name), port: p, ranges: m.Ranges, edition2: s.Compose.IsDirect()}
+	t := target{service: cmp.Or(s.ID, s.Name), port: p, ranges: m.Ranges, allowsDNSPort: s.Compose.MayPublishDNSPort()}
 	if !p.Local {
 		t.vip = netip.AddrPortFrom(s.VIP, p.Target)
 	}

@@ -29,7 +29,7 @@ func (c converter) separations() (out []cluster.Separation) {
 			redirects[own.Group] = c.formerAddresses(own.Group)
 		}
 		for _, r := range redirects[own.Group] {
-			if own.Direct && own.Resolves(r.server) {
+			if own.Resolves(r.server) {
 				s.Redirects[r.from] = r.to
 			}
 		}
@@ -60,11 +60,11 @@ func (c converter) fixedAddresses(client *netmap.Compose) map[netip.Addr]netip.A
 	return out
 }
 
-// composeContainers returns the known containers that have Compose networks or direct names, by address.
+// composeContainers returns the known containers of Compose projects, by address.
 func (c converter) composeContainers() map[netip.Addr]*netmap.Compose {
 	members := map[netip.Addr]*netmap.Compose{}
 	add := func(b netmap.Backend, compose *netmap.Compose) {
-		if b.Own && needsRules(compose) { // other tasks share their address
+		if b.Own && compose != nil { // other tasks share their address
 			members[b.Address] = compose
 		}
 	}
@@ -84,8 +84,6 @@ func (c converter) composeContainers() map[netip.Addr]*netmap.Compose {
 	return members
 }
 
-func needsRules(c *netmap.Compose) bool { return c.HasNetworks() || c.IsDirect() }
-
 // pendingNetworks returns the Compose networks of a local task whose address is not in the map yet, or else nil.
 func pendingNetworks(m *netmap.Map, t LocalTask) *netmap.Compose {
 	listed := func(b netmap.Backend) bool { return b.Task == t.Backend && b.Address == t.Address }
@@ -99,9 +97,6 @@ func pendingNetworks(m *netmap.Map, t LocalTask) *netmap.Compose {
 		if s.Compose.HasNetworks() { // a task keeps the labels that it was launched with
 			return s.Compose
 		}
-	}
-	if !needsRules(t.Compose) {
-		return nil
 	}
 	return t.Compose
 }

@@ -24,7 +24,7 @@ func (h addressHistory) next(m *netmap.Map, tasks []LocalTask) addressHistory {
 		return h
 	}
 	next := addressHistory{}
-	for group, clients := range directClients(m, tasks) {
+	for group, clients := range composeClients(m, tasks) {
 		seen := map[netip.Addr]replicaID{}
 		maps.Copy(seen, h[group])
 		for _, t := range m.JobTasks {
@@ -47,18 +47,18 @@ func (h addressHistory) next(m *netmap.Map, tasks []LocalTask) addressHistory {
 	return next
 }
 
-// directClients returns the local services and jobs that resolve names to containers, by group. The map lacks new
-// tasks, and the list of tasks is empty until the agent has recovered.
-func directClients(m *netmap.Map, tasks []LocalTask) map[string][]*netmap.Compose {
+// composeClients returns the local services and jobs of Compose projects, by group. The map lacks new tasks,
+// and the list of tasks is empty until the agent has recovered.
+func composeClients(m *netmap.Map, tasks []LocalTask) map[string][]*netmap.Compose {
 	clients := map[string][]*netmap.Compose{}
 	add := func(c *netmap.Compose) {
-		if c.IsDirect() {
+		if c != nil {
 			clients[c.Group] = append(clients[c.Group], c)
 		}
 	}
 	isLocal := func(b netmap.Backend) bool { return b.Node == m.Self }
 	for _, s := range m.Services {
-		if s.Compose.IsDirect() && slices.ContainsFunc(s.Backends, isLocal) {
+		if slices.ContainsFunc(s.Backends, isLocal) {
 			add(s.Compose)
 		}
 	}

@@ -13,7 +13,7 @@ func TestFormerAddressLeadsToTheSameReplica(t *testing.T) {
 	// Each container has the form "INDEX ADDRESS STATE".
 	member := func(id, network string, containers ...string) *netmap.Service {
 		s := service(id, "10.214.0.1")
-		s.Compose = &netmap.Compose{Group: path.Dir(id), Networks: []string{network}, Direct: true, Tenant: true}
+		s.Compose = &netmap.Compose{Group: path.Dir(id), Networks: []string{network}, Tenant: true}
 		for _, text := range containers {
 			f := strings.Fields(text)
 			b := backend("10.213."+f[1], netmap.State(f[2]))
@@ -66,7 +66,7 @@ func TestFormerAddressLeadsToTheSameReplica(t *testing.T) {
 
 func TestFormerAddressIsNotRedirectedOnceAJobOfTheProjectHasIt(t *testing.T) {
 	project := func(group string) *netmap.Compose {
-		return &netmap.Compose{Group: group, Networks: []string{"default"}, Direct: true}
+		return &netmap.Compose{Group: group, Networks: []string{"default"}}
 	}
 	former := backend("10.213.2.2", netmap.Ready)
 	app := service("/shop/app", "10.214.0.1")

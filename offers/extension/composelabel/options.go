@@ -9,7 +9,7 @@ import (
 const (
 	Project     = "muster.compose.project"
 	Service     = "muster.compose.service"
-	Edition     = "muster.compose.edition" // "2"; absent in edition 1
+	Edition     = "muster.compose.edition" // see CurrentEdition
 	OneOff      = "muster.compose.one-off"
 	ReplacedBy  = "muster.compose.replaced-by"
 	Suspended   = "muster.compose.suspended"
@@ -30,9 +30,9 @@ const (
 	ContainerName = "muster.compose.container-name" // for reverse lookups
 )
 
-// Edition2Parameter is the value of the Docker parameter "label" that accompanies the label Edition. Unlike the label,
-// it replaces the containers when the edition changes, and requires nodes that know the edition.
-const Edition2Parameter = Edition + "=2"
+// CurrentEdition is the value of the label Edition. Without it, a node of 0.7.0 gives a container an init process,
+// lower limits and a new address at each start.
+const CurrentEdition = "2"
 
 // Options are the ways in which a service behaves like a Docker container. The zero value is an ordinary service.
 type Options struct {
@@ -65,6 +65,7 @@ func Parse(labels map[string]string) Options {
 	member, stopped, substituted := labels[Project] != "", labels[Stopped], labels[ReplacedBy] != ""
 	o := Options{
 		ProjectNetworks: member, SignalMainOnly: member, KeepImages: member, KeepEmptyVolumes: member,
+		ContainerAddresses: member, CommandIsPID1: member, HighLimits: member, SharesDNSPort: member,
 		ExcuseNeverHealthy: member, KeepLayers: member && labels[OneOff] == "" && !substituted, Substituted: substituted,
 		ResumeContainers: labels[Suspended] != "" && stopped == "", RecreateContainers: stopped != "",
 		DeleteLayers: stopped == "true",
@@ -72,9 +73,6 @@ func Parse(labels map[string]string) Options {
 	o.NetworkOf, o.NetworkShared = labels[NetworkOf], labels[NetworkShared] == "true"
 	if seconds, valid := parseNumber(labels[StopTimeout]); valid {
 		o.GracePeriod = new(time.Duration(seconds) * time.Second)
-	}
-	if member && labels[Edition] == "2" {
-		o.ContainerAddresses, o.CommandIsPID1, o.HighLimits, o.SharesDNSPort = true, true, true, true
 	}
 	o.HealthRetries, _ = parseNumber(labels[Retries])
 	return o

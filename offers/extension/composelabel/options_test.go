@@ -16,6 +16,7 @@ func (l taskLabel) GetValue() string { return l.value }
 func TestLabelsSelectOptions(t *testing.T) {
 	oneOff := Options{
 		ProjectNetworks: true, SignalMainOnly: true, KeepImages: true, KeepEmptyVolumes: true, ExcuseNeverHealthy: true,
+		ContainerAddresses: true, CommandIsPID1: true, HighLimits: true, SharesDNSPort: true,
 	}
 	member, substituted := oneOff, oneOff
 	member.KeepLayers, substituted.Substituted = true, true

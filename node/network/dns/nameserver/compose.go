@@ -37,9 +37,7 @@ func (h *handler) answerCompose(w dns.ResponseWriter, q *dns.Msg, x *mapIndex) *
 	}
 	// Resolvers try the project's domain first. An answer there keeps them from trying the machine's search domains.
 	if short, ok := strings.CutSuffix(name, "."+netmap.ServiceName(c.Compose.Group)+"."); ok && supported {
-		viaVIPs := *c
-		viaVIPs.Compose.Direct = false
-		addresses, inProject := x.resolveCompose(&viaVIPs, short)
+		addresses, inProject := x.resolveCompose(c, short, virtualAddress)
 		if inProject || len(addresses) > 0 && len(x.addresses(name)) == 0 {
 			return h.containerEntry(x, c, addresses).Answer(q, zone)
 		}
@@ -80,7 +78,7 @@ func (x *mapIndex) buildComposeNames() composeNames {
 			continue
 		}
 		for _, b := range s.Backends {
-			if b.Own && s.Compose.Direct {
+			if b.Own {
 				names.byAddress[b.Address] = s
 			}
 		}
@@ -104,17 +102,17 @@ func (x *mapIndex) buildComposeNames() composeNames {
 
 // resolveCompose resolves NAME or NAME.NETWORK for a container. Its own project takes precedence over the others in its
 // networks. inProject reports whether that project has the name, even if the container cannot see it.
-func (x *mapIndex) resolveCompose(c *Container, name string) (addresses []netip.Addr, inProject bool) {
+func (x *mapIndex) resolveCompose(c *Container, name string, lookup serviceLookup) (_ []netip.Addr, inProject bool) {
 	var own, foreign []netip.Addr
 	stopped := false // another project must not take over the name while a service has no containers
 	collect := func(host, network string) {
-		for s, found := range x.composeHosts(c, host) {
+		for s, found := range x.composeHosts(c, host, lookup) {
 			shared := c.Compose.SharedNetworks(s.Compose)
 			switch {
 			case network != "" && !slices.Contains(shared, network):
 			case s.Compose.Group == c.Compose.Group:
 				if inProject = true; !c.Compose.SeparatedFrom(s.Compose) {
-					own, stopped = append(own, found...), c.Compose.Direct && len(found) == 0
+					own, stopped = append(own, found...), len(found) == 0
 				}
 			case c.Compose.Resolves(s.Compose) && !strings.Contains(host, "."):
 				foreign = append(foreign, found...)
@@ -134,28 +132,28 @@ func (x *mapIndex) resolveCompose(c *Container, name string) (addresses []netip.
 }
 
 // composeHosts returns the addresses of the services and containers that have a name, in all projects.
-func (x *mapIndex) composeHosts(c *Container, name string) map[*netmap.Service][]netip.Addr {
+func (x *mapIndex) composeHosts(c *Container, name string, lookup serviceLookup) map[*netmap.Service][]netip.Addr {
 	hosts, names := map[*netmap.Service][]netip.Addr{}, x.composeNames()
 	dash := strings.LastIndexByte(name, '-')
 	if number, err := strconv.Atoi(name[dash+1:]); err == nil && dash > 0 {
 		for _, s := range names.containers[name[:dash]] {
-			hosts[s] = x.containerAddresses(c, s, number)
+			hosts[s] = x.containerAddresses(c, s, number, lookup)
 		}
 	}
 	for _, s := range names.services[name] {
-		hosts[s] = x.serviceAddresses(c, s)
+		hosts[s] = lookup(c, s)
 	}
 	return hosts
 }
 
 // containerAddresses resolves PROJECT-SERVICE-NUMBER. Compose counts from 1.
-func (x *mapIndex) containerAddresses(c *Container, s *netmap.Service, number int) []netip.Addr {
+func (x *mapIndex) containerAddresses(c *Container, s *netmap.Service, number int, lookup serviceLookup) []netip.Addr {
 	index, only := strconv.Itoa(number-1), s.Compose.Single && number == 1
 	switch {
 	case s.ID == c.Service && (only || index == c.Instance):
 		return []netip.Addr{c.Address} // a server can listen on its own name
 	case only:
-		return x.serviceAddresses(c, s)
+		return lookup(c, s)
 	}
 	return x.addresses(index + "." + s.Name)
 }

@@ -30,7 +30,7 @@ func composeProjects(t *testing.T) (*handler, *netmap.Map, Container) {
 		s.VIP, s.Aliases = ip(fmt.Sprint("10.214.1.", i)), row[1:2]
 		s.Compose = &netmap.Compose{
 			Group: path.Dir(id), Project: path.Dir(id)[1:], Service: path.Base(id), Networks: row[2:],
-			Single: len(s.Backends) <= 1, Tenant: id == "/tenant/api",
+			Single: len(s.Backends) <= 1, Tenant: id == "/tenant/api", CurrentEdition: true, UsesVIP: true,
 		}
 	}
 	m.Services["db.shop.muster"].Compose.Service = "Main_DB"

@@ -15,8 +15,7 @@ import (
 	"muster/node/network/dns/record"
 )
 
-// ProjectDomain is the search domain of the Compose containers that resolve names to containers. The meaning of its
-// names depends on the client.
+// ProjectDomain is the search domain of Compose containers. The meaning of its names depends on the client.
 const ProjectDomain = "compose.internal"
 
 const (
@@ -59,9 +58,9 @@ func (h *handler) answerProjectName(q *dns.Msg, x *mapIndex, c *Container) *dns.
 // awaitContainers is like resolveCompose, but lets a new container wait for a service that starts at the same time.
 func (h *handler) awaitContainers(x *mapIndex, c *Container, name string) (addresses []netip.Addr, inProject bool) {
 	for start := time.Now(); ; x = h.indexOf(h.currentSources()) {
-		addresses, inProject = x.resolveCompose(c, name)
+		addresses, inProject = x.resolveCompose(c, name, x.serviceAddresses)
 		switch {
-		case len(addresses) > 0 || !c.Compose.Direct:
+		case len(addresses) > 0:
 			return addresses, inProject
 		case name == path.Base(c.Service): // the map lacks the container's own service so far
 			return []netip.Addr{c.Address}, true
@@ -74,7 +73,7 @@ func (h *handler) awaitContainers(x *mapIndex, c *Container, name string) (addre
 
 // mayStart reports whether a name belongs to a service that a container can resolve once it runs.
 func (x *mapIndex) mayStart(c *Container, name string) bool {
-	for s := range x.composeHosts(c, name) {
+	for s := range x.composeHosts(c, name, x.serviceAddresses) {
 		if c.Compose.Resolves(s.Compose) {
 			return true
 		}
@@ -82,15 +81,21 @@ func (x *mapIndex) mayStart(c *Container, name string) bool {
 	return false
 }
 
-// serviceAddresses resolves a service's name or alias for a container.
+// serviceLookup resolves a service's name or alias for a container.
+type serviceLookup func(*Container, *netmap.Service) []netip.Addr
+
+// virtualAddress is the serviceLookup for the names in a project's group, such as db.shop.muster.
+func virtualAddress(_ *Container, s *netmap.Service) []netip.Addr { return []netip.Addr{s.VIP} }
+
+// serviceAddresses is the serviceLookup for short names.
 func (x *mapIndex) serviceAddresses(c *Container, s *netmap.Service) (out []netip.Addr) {
-	isOwn := c.Compose.Direct && s.ID == c.Service
+	isOwn := s.ID == c.Service
 	if isOwn {
 		out = []netip.Addr{c.Address} // a server can listen on its own name before the map lists it
 	}
 	needsVIP := func(b netmap.Backend) bool { return !b.Own || b.Locality != "" }
 	switch {
-	case c.Compose.Direct && s.Compose.Direct && !s.Compose.UsesVIP && x.Coverage(s.Name) == netmap.AllBackends &&
+	case !s.Compose.ResolvesToVIP() && x.Coverage(s.Name) == netmap.AllBackends &&
 		!slices.ContainsFunc(s.Backends, needsVIP):
 		for index, b := range s.Replicas() {
 			if !isOwn || strconv.Itoa(index) != c.Instance {
@@ -105,7 +110,7 @@ func (x *mapIndex) serviceAddresses(c *Container, s *netmap.Service) (out []neti
 
 // containerName returns CONTAINER.NETWORK for an address, as Docker does, or "" if c cannot resolve that name.
 func (x *mapIndex) containerName(c *Container, address netip.Addr) string {
-	if !c.Compose.Direct || !address.IsValid() {
+	if !address.IsValid() {
 		return ""
 	}
 	s, index := x.composeNames().byAddress[address], -1

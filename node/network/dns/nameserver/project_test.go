@@ -17,7 +17,7 @@ func directProjects(t *testing.T, started time.Time) (*handler, *netmap.Map) {
 	}
 	for _, s := range m.Services {
 		if s.Compose != nil {
-			s.Compose.Direct, s.Compose.Single, s.Compose.UsesVIP = true, false, s.Compose.Group == "/blog"
+			s.Compose.Single, s.Compose.UsesVIP = false, s.Compose.Group == "/blog"
 		}
 	}
 	db := m.Services["db.shop.muster"]
@@ -72,4 +72,11 @@ func TestOnlyNewContainerWaitsForItsPeers(t *testing.T) {
 			t.Errorf("waited %v, want 1s", waited)
 		}
 	})
+}
+
+// A leader of 0.7.0 sends such a service without UsesVIP.
+func TestServiceWithoutEditionResolvesToItsVirtualIP(t *testing.T) {
+	h, m := directProjects(t, time.Time{})
+	m.Services["db.shop.muster"].Compose.CurrentEdition = false
+	expectAnswers(t, h, composeClient, map[string]string{"A db": "10.214.1.1", "A db.compose.internal": "10.214.1.1"})
 }
