@@ -42,7 +42,7 @@ func composeSchema(services, jobFields *descriptions) *schema {
 		"endPort": {Type: []string{"integer"}, Description: "Last port of a range that starts at `published`."},
 	}
 	project := map[string]*schema{
-		"edition": {Enum: []any{1, 2, "1", "2"}, Description: "Version of the rules by which muster translates the project."},
+		"edition": {Enum: []any{2, "2"}, Description: "Has no effect, because all projects have edition 2."},
 	}
 
 	file := withExtension("muster's settings for the project.", project)

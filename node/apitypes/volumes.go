@@ -29,8 +29,7 @@ type NodeVolumes struct {
 	Trash   []TrashEntry `json:"trash"`
 	// Problems explains why the lists may be incomplete.
 	Problems []string `json:"problems,omitempty"`
-	// Imports means that the node can merge edits into a group volume, and mount a file of one. It is reported only
-	// with directories=true.
+	// Imports is true with directories=true. Without it, the Compose command of 0.7.0 imports no local files.
 	Imports bool `json:"imports,omitempty"`
 }
 

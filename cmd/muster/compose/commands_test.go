@@ -40,7 +40,7 @@ func TestUnsupportedCommandsAndFlagsNameTheirEquivalents(t *testing.T) {
 	}
 }
 
-func TestUpTimeoutKeepsItsEarlierMeaning(t *testing.T) {
+func TestUpTimeoutIsADurationOrDockersStopTimeout(t *testing.T) {
 	for text, want := range map[string]upFlags{"0": {}, "5m": {timeout: 5 * time.Minute}, "5": {stopTimeout: "5"}} {
 		var f upFlags
 		if err := (upTimeout{&f}).Set(text); err != nil || f.timeout != want.timeout || f.stopTimeout != want.stopTimeout {
@@ -123,7 +123,7 @@ func TestStopRejectsAContainerWithAnUnmountedVolume(t *testing.T) {
 func TestContainersHaveDockersNamesAndStates(t *testing.T) {
 	a := decodeApp(t, `{"instances":3,"labels":{"muster.compose.project":"p","muster.compose.service":"a"},
 		"tasks":[{"id":"x","index":1,"state":"TASK_RUNNING"}],
-		"exited":[{"taskId":"y","failed":true,"message":"Command exited with status 3"}]}`)
+		"exited":[{"taskId":"y","failed":true,"exitCode":3}]}`)
 	var out strings.Builder
 	err := dockercli.Print(&out, "{{.Name}} {{ json .Status }}", (&deployed{services: []*marathon.App{a}}).containers())
 	if want := "p-a-1 \"Exited (3)\"\np-a-2 \"Up\"\np-a-3 \"Created\"\n"; err != nil || out.String() != want {

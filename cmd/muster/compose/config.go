@@ -34,7 +34,6 @@ and images to build are listed by name.`,
 			if err != nil {
 				return err
 			}
-			in.MayBeDeployed = true
 			project, err := translateProject(c, in)
 			if err != nil || quiet {
 				return err

@@ -13,7 +13,6 @@ import (
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
-	"muster/node/frameworks/definition"
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
@@ -102,7 +101,7 @@ func serviceContainers(a *marathon.App) (list []container) {
 		}
 	}
 	for _, e := range a.Exited {
-		code := exitCode(e.Failed, e.Code, e.Message)
+		code := exitCode(e.Failed, e.Code)
 		add(container{ID: e.Task, Node: e.Host, agent: e.Agent, State: stateExited, ExitCode: code})
 	}
 	wanted, state := a.Instances, stateCreated
@@ -150,7 +149,7 @@ func taskContainer(a *marathon.App, t marathon.Task) container {
 func (j *job) containers() (list []container) {
 	c := container{State: stateRunning}
 	if last := j.lastRun(); len(j.ActiveRuns) == 0 && last != nil {
-		c.State, c.ExitCode = stateExited, exitCode(!last.succeeded, last.ExitCode, last.Message)
+		c.State, c.ExitCode = stateExited, exitCode(!last.succeeded, last.ExitCode)
 	} else if len(j.ActiveRuns) > 0 && j.ActiveRuns[0].Status != jobs.Active {
 		c.State = stateCreated
 	}
@@ -170,13 +169,12 @@ func (j *job) containers() (list []container) {
 	return list
 }
 
-// exitCode returns the code that the API has reported. An earlier release reports only the message. A failure without
-// an exit code counts as 1.
-func exitCode(failed bool, reported int, message string) int {
+// exitCode returns the code that the API has reported. A failure without an exit code counts as 1.
+func exitCode(failed bool, reported int) int {
 	if !failed {
 		return 0
 	}
-	return cmp.Or(reported, definition.ExitCode(message), 1)
+	return cmp.Or(reported, 1)
 }
 
 // running returns the running containers of a service. Unless number is 0, it returns only that replica.

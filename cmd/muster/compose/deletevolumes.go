@@ -130,9 +130,6 @@ func deleteVolumes(c *cobra.Command, nodes *client.Client, project string, d sto
 	if !d.All && slices.ContainsFunc(s.Volumes, func(v *storage.Volume) bool { return !v.External }) && failures == nil {
 		output.Notef(c, "`muster compose down --all-volumes` also deletes bind mounts and unused volumes")
 	}
-	if errors.Is(errors.Join(failures...), errUnlisted) {
-		failures = append(failures, errors.New(unlistedRemedy))
-	}
 	return result, errors.Join(failures...)
 }
 
@@ -185,10 +182,6 @@ func (r *downResult) addExtensionVolumes(c *cobra.Command, current *deployed, d 
 		}
 	}
 }
-
-const unlistedRemedy = "the project is stopped, and the data on those nodes is intact. Upgrade them and run this " +
-	"command again.\nAlternatively, run it with the muster binary of such a node. That permanently erases all of the " +
-	"project's data, including bind mounts and unused volumes"
 
 // settledState returns the volumes of a stopped project, after completing any interrupted moves.
 func settledState(

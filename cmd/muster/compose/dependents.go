@@ -16,9 +16,6 @@ func (u *update) selectDependents() error {
 	if !slices.ContainsFunc(u.units, follows) {
 		return nil
 	}
-	if _, err := u.holdForOldNodes(); err != nil {
-		return err
-	}
 	if err := u.translate(); err != nil {
 		return err
 	}

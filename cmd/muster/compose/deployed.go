@@ -15,7 +15,6 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
-	"muster/cmd/muster/serviceclient"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
 	"muster/offers/tenant"
@@ -38,7 +37,6 @@ func fetchDeployed(ctx context.Context, nodes *client.Client, project string) (*
 	if err := nodes.GetJSON(ctx, "/v2/apps?embed=apps.failures&embed=apps.assessment&pods=true&id="+group+"/", &list); err != nil {
 		return nil, err
 	}
-	serviceclient.FillAssessments(ctx, nodes, list.Apps...)
 	var allJobs []*job
 	if err := nodes.GetJSON(ctx, "/v1/jobs", &allJobs); err != nil {
 		return nil, err
@@ -98,7 +96,7 @@ func (d *deployed) summary() map[string]translate.Deployed {
 	all := map[string]translate.Deployed{}
 	for _, a := range d.services {
 		one := translate.Deployed{Labels: a.Labels, Restarts: a.RestartsAfterExit(true)}
-		one.Routing = translate.RoutingOf(a.App)
+		one.Local = a.Locality != ""
 		for i := 0; a.Container != nil && i < len(a.Container.Volumes); i++ {
 			if v := a.Container.Volumes[i]; v.Persistent != nil && v.ContainerPath == translate.PersistentPath {
 				one.VolumeSize = v.Persistent.Size

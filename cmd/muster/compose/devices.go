@@ -33,10 +33,11 @@ func (u *update) selectByDevices(paths []string, matches func(*placement.Node) b
 	absent = true
 	for _, t := range all {
 		n := u.settingsOf(t)
-		reports, permits := n != nil && n.Devices != nil, n != nil && !n.Lacks(needs)
-		if absent = absent && reports; n.HasDevices(paths) || permits && !reports {
+		known := n != nil
+		absent = absent && known
+		if n.HasDevices(paths) {
 			equipped = append(equipped, t)
-		} else if permits {
+		} else if known && !n.Lacks(needs) {
 			permitting = append(permitting, t)
 		}
 	}

@@ -67,7 +67,7 @@ func TestDownKeepsVolumesOfProjectWithSameGroup(t *testing.T) {
 
 func TestDownReportsSharedVolumeOnOfflineNode(t *testing.T) {
 	record, err := json.Marshal(catalog.Status{Files: catalog.Value([]byte(
-		`{"format": 1, "volumes": [{"path": "compose/data", "scope": "shared", "node": "a"}]}`))})
+		`{"format": 1, "volumes": [{"project": "shop", "path": "compose/data", "scope": "shared", "node": "a"}]}`))})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -134,7 +134,8 @@ func TestDownWaitsOnlyForItsOwnPartOfADeployment(t *testing.T) {
 
 func TestDownDoesNotClaimToEraseAVolumeInTheTrash(t *testing.T) {
 	record, err := json.Marshal(catalog.Status{Files: catalog.Value([]byte(`{"format": 1, "volumes": [
-		{"path": "compose/old", "scope": "shared", "node": "a"}, {"path": "compose/live", "scope": "shared", "node": "a"}]}`))})
+		{"project": "shop", "path": "compose/old", "scope": "shared", "node": "a"},
+		{"project": "shop", "path": "compose/live", "scope": "shared", "node": "a"}]}`))})
 	if err != nil {
 		t.Fatal(err)
 	}

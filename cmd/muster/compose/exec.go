@@ -56,9 +56,6 @@ func (f *sessionFlags) session(c *cobra.Command, builtIn string, args []string) 
 		Terminal: f.interactive && f.tty && !f.noTTY && output.IsTerminal(os.Stdin) && output.IsTerminal(os.Stdout),
 		Stdout:   c.OutOrStdout(), Stderr: c.ErrOrStderr(),
 	}
-	if builtIn == session.Exec && f.dir == "" && f.user == "" { // this form also works on nodes of earlier releases
-		s.BuiltIn, s.Args = "", args
-	}
 	if f.interactive {
 		s.Stdin = c.InOrStdin()
 	}

@@ -3,14 +3,12 @@ package compose
 import (
 	"errors"
 	"fmt"
-	"net/http"
 	"path"
 	"slices"
 	"strings"
 
 	"golang.org/x/sync/errgroup"
 
-	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
 	"muster/isolate/image/format"
 	"muster/node/frameworks/definition"
@@ -24,7 +22,7 @@ func (u *update) applyImageVolumes(units []*translate.Unit) error {
 	if err := u.selectDependents(); err != nil {
 		return err
 	}
-	if err := u.applyDeferredChanges(); err != nil {
+	if err := u.applyDeferredImages(); err != nil {
 		return err
 	}
 	if err := u.translate(); err != nil {
@@ -157,19 +155,18 @@ func (u *update) deployedImageVolumes(unit *translate.Unit, failure error) ([]st
 		found, err := u.inspectImage(unit, a.Container.Docker.Image)
 		paths, failure, known = found.Volumes, err, err == nil
 	}
-	// Services on the nodes of earlier releases, which inspect no images, must remain updatable.
-	unsupported := cli.HasStatus(failure, http.StatusNotFound, http.StatusMethodNotAllowed)
 	switch {
 	case known && changed:
 		return append(paths, translate.UnknownImageVolumes), nil
-	case known || a.Running == 0 || unsupported:
+	case known || a.Running == 0:
 		return nil, nil
 	}
 	return nil, fmt.Errorf("services.%s.image: the update may delete files in a VOLUME of %s, which cannot be inspected: "+
 		"%v; try again, or %s", unit.Name, a.Container.Docker.Image, failure, discardRemedy(unit))
 }
 
-// mayLackVolumes returns the running services that an earlier release may have deployed without a volume for a VOLUME.
+// mayLackVolumes returns the running services that may have no volume for a VOLUME of their image, for example because
+// it was not inspected when they were deployed.
 func (d *deployed) mayLackVolumes() map[string]bool {
 	ids := map[string]bool{}
 	for _, a := range d.active().services {

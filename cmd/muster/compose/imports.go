@@ -16,7 +16,6 @@ import (
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/volumeclient"
 	"muster/isolate/filecopy"
-	"muster/node/apitypes"
 	"muster/node/volumes/archive"
 	"muster/node/volumes/wire"
 )
@@ -44,10 +43,6 @@ func (u *update) checkDockerResponded() error {
 			"or use --separate-volumes to start empty")
 	}
 	return nil
-}
-
-func (i *inventory) canImport(t target) bool {
-	return slices.ContainsFunc(i.listed.Nodes, func(n apitypes.NodeVolumes) bool { return n.Node == t.Name && n.Imports })
 }
 
 // importedVolumes returns the volumes of the selected units whose data comes from this machine.
@@ -162,8 +157,8 @@ func (u *update) upload(
 	v *storage.Volume, to volumeclient.GroupUpload, size int64, entries func(archive.AddFunc) error,
 ) (result wire.Result, err error) {
 	at := slices.IndexFunc(u.targets, func(t target) bool { return t.properties.Host == v.Node })
-	if at < 0 || !u.inventory.canImport(u.targets[at]) {
-		return result, fmt.Errorf("its node %s is not available, or has to be upgraded", v.Node)
+	if at < 0 {
+		return result, fmt.Errorf("its node %s is not available", v.Node)
 	}
 	to.Group, to.Name, to.Agent = u.project.Group, v.Path, u.targets[at].AgentID
 	err = filecopy.Pipe(func(w io.Writer) error { return archive.WriteEntries(w, size, entries) },

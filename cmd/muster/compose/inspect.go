@@ -84,7 +84,7 @@ func (u *update) inspectOn(peers []string, preferred int, unit *translate.Unit, 
 		return inspection{results[i], peers[i]}, nil
 	}
 	// The failures of the other nodes do not count, because they may lack the cached image or the credentials.
-	return inspection{}, errs[max(0, slices.IndexFunc(errs[:preferred], inspectionSupported))]
+	return inspection{}, errs[max(0, slices.IndexFunc(errs[:preferred], inspectionPermitted))]
 }
 
 // inspectors returns the nodes to query: those that run a service, then those that can run it, then the others in
@@ -124,10 +124,9 @@ func (u *update) canRun(unit *translate.Unit) func(target) bool {
 	}
 }
 
-// inspectionSupported reports whether a failed inspection could have succeeded for this node and principal.
-func inspectionSupported(failure error) bool {
-	return !cli.HasStatus(failure, http.StatusUnauthorized, http.StatusForbidden,
-		http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented)
+// inspectionPermitted reports whether a failed inspection could have succeeded for this principal.
+func inspectionPermitted(failure error) bool {
+	return !cli.HasStatus(failure, http.StatusUnauthorized, http.StatusForbidden)
 }
 
 // checkUninspected rejects a new service or a new image whose inspection has failed. A later pull could succeed, and
@@ -135,7 +134,7 @@ func inspectionSupported(failure error) bool {
 func (u *update) checkUninspected(unit *translate.Unit, failure error) error {
 	a := u.current.service(unit.ID)
 	switch {
-	case !slices.Contains(u.units, unit), !inspectionSupported(failure):
+	case !slices.Contains(u.units, unit), !inspectionPermitted(failure):
 		return nil
 	case a != nil && a.Image() == unit.Image() && (a.Labels[stoppedLabel] == "" || translate.ImageWasInspected(a.Labels)):
 		return nil

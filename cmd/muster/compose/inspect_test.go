@@ -19,7 +19,7 @@ import (
 )
 
 func TestNewImageMustBeInspected(t *testing.T) {
-	const ok, failed, old = http.StatusOK, http.StatusUnprocessableEntity, http.StatusNotFound
+	const ok, failed, denied = http.StatusOK, http.StatusUnprocessableEntity, http.StatusForbidden
 	for name, c := range map[string]struct {
 		statuses       []int // of the nodes "0", "1", …
 		deployed, host string
@@ -28,13 +28,12 @@ func TestNewImageMustBeInspected(t *testing.T) {
 	}{
 		"new service":        {statuses: []int{failed, failed}, rejected: true},
 		"new image":          {statuses: []int{failed}, deployed: "db:1", rejected: true},
-		"mixed releases":     {statuses: []int{old, failed}, rejected: true},
+		"one node denies it": {statuses: []int{denied, failed}, rejected: true},
 		"unchanged image":    {statuses: []int{failed}, deployed: "db:2"},
-		"another node":       {statuses: []int{failed, old, ok}},
+		"another node":       {statuses: []int{failed, denied, ok}},
 		"cached at one site": {statuses: append(slices.Repeat([]int{failed}, 20), ok), host: "20"},
 		"site offline":       {statuses: []int{failed}, host: "offline"},
-		"earlier release":    {statuses: []int{failed, old}, host: "1"},
-		"no permission":      {statuses: []int{http.StatusForbidden}},
+		"no permission":      {statuses: []int{denied}},
 		"own credentials":    {statuses: []int{failed}, pullConfig: map[string]any{"secret": "s"}},
 	} {
 		t.Run(name, func(t *testing.T) {

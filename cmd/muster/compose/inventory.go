@@ -20,7 +20,6 @@ import (
 	"muster/node/frameworks/definition"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
-	"muster/offers/registry/gate"
 )
 
 // inventory holds a project's volumes, as its record, the scheduler and the nodes list them.
@@ -33,9 +32,6 @@ type inventory struct {
 	listed   apitypes.NodeResponses[apitypes.NodeVolumes]
 	active   []target
 	confined map[string]bool // by node name
-	outdated []string        // names of the nodes that are not known to support edition 2
-
-	noLocality bool // a node runs a release without the field locality
 }
 
 func fetchInventory(ctx context.Context, nodes *client.Client, project string) (i *inventory, err error) {
@@ -52,10 +48,6 @@ func fetchInventory(ctx context.Context, nodes *client.Client, project string) (
 	}
 	for _, n := range view.Nodes {
 		i.confined[n.Name] = n.Confined
-		if n.Version != "" && gate.Format(n.Format) < gate.V5 {
-			i.outdated = append(i.outdated, n.Name)
-			i.noLocality = i.noLocality || gate.Format(n.Format) < gate.V4
-		}
 	}
 	return i, i.refresh(ctx, nodes)
 }
@@ -68,8 +60,8 @@ func (i *inventory) refresh(ctx context.Context, nodes *client.Client) error {
 	i.sets, i.awaited, i.listed = sets.Volumes, sets.AwaitedHosts, apitypes.NodeResponses[apitypes.NodeVolumes]{}
 	query := url.Values{"group": {i.group}, "directories": {"true"}}
 	err := nodes.GetJSON(ctx, cli.NodePath(apitypes.VolumesPath, "*", query), &i.listed)
-	if cli.HasStatus(err, http.StatusNotFound, http.StatusForbidden) {
-		return nil // an earlier release: all disks count as unlisted
+	if cli.HasStatus(err, http.StatusForbidden) {
+		return nil // if the ACLs deny the list, all disks count as unlisted
 	}
 	return err
 }
@@ -111,7 +103,7 @@ func (i *inventory) trackedVolumes() map[string]string {
 
 var (
 	errUnavailable = errors.New("the node is not available")
-	errUnlisted    = errors.New("the node does not list its volumes: upgrade it, or try again")
+	errUnlisted    = errors.New("the node has not listed its volumes: try again")
 )
 
 func (i *inventory) groupDisks() (disks []storage.Disk) {

@@ -16,7 +16,7 @@ func TestInventorySaysWhyAVolumeIsNotListed(t *testing.T) {
 	}
 	for want, listed := range map[string][]apitypes.NodeVolumes{
 		"does not have the volume of /shop/db": {{Host: "node1"}},
-		"does not list its volumes":            {{Host: "node2"}},
+		"has not listed its volumes":           {{Host: "node2"}},
 	} {
 		i := inventory{active: []target{{}}}
 		i.active[0].AgentID, i.listed.Nodes = "S0", listed

@@ -94,15 +94,15 @@ func (j *job) state() string {
 }
 
 // stampJob sets a job's digestLabel and returns it. The argument versions holds the items' versions by KIND:NAME.
+// Deployed jobs have this digest, so any change to its input would run all one-time jobs again.
 func stampJob(u *translate.Unit, versions map[string]int) (string, error) {
 	labels := u.Definition["labels"].(map[string]any)
 	delete(labels, digestLabel)
-	// Earlier releases had no network labels, and adding them must not run the job again.
+	// A job does not run again because its networks have changed.
 	all := maps.Clone(labels)
 	maps.DeleteFunc(labels, func(key string, _ any) bool { return slices.Contains(translate.NetworkLabels, key) })
 	text, err := json.Marshal(u.Definition)
 	maps.Copy(labels, all)
-	// Earlier releases omitted the host network, and another digest would run the job again.
 	text = bytes.Replace(text, []byte(`,"networks":[{"mode":"host"}]`), nil, 1)
 	for _, item := range translate.SplitLabel(fmt.Sprint(labels[translate.ItemsLabel])) {
 		text = fmt.Append(text, " ", versions[item])

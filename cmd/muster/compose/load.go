@@ -61,9 +61,8 @@ func (p *projectFiles) options(more ...composecli.ProjectOptionsFn) (*composecli
 
 // load reads the project, and returns it as input for the translation. It activates the profiles of the given services.
 func (p *projectFiles) load(c *cobra.Command, services []string) (translate.Input, error) {
-	in := translate.Input{Edition: translate.Edition2, Read: readLocal, Stat: statLocal, IsFile: isRegularFile}
+	in := translate.Input{Read: readLocal, Stat: statLocal, IsFile: isRegularFile}
 	in.Parent, _ = p.splitName()
-	in.HostParameters = true
 	warnings := captureWarnings()
 	project, err := p.loadProject(c.Context(), composecli.WithoutEnvironmentResolution)
 	if loaded := project; err == nil {

@@ -2,18 +2,15 @@ package compose
 
 import (
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
-	"muster/cmd/muster/deffile"
 	"muster/node/apitypes"
 	"muster/node/netmap"
 	"muster/node/network/diagnose"
 	"muster/offers/extension/composelabel"
-	"muster/offers/registry/gate"
 )
 
 // networksDiffer reports whether a unit's network labels differ from those among the given labels.
@@ -23,18 +20,6 @@ func networksDiffer(unit *translate.Unit, labels map[string]string) bool {
 		value, _ := own[key].(string)
 		return value != labels[key]
 	})
-}
-
-// warnOfUnsupportedNetworks warns if the cluster would store the network labels without applying them.
-func (u *update) warnOfUnsupportedNetworks() error {
-	if !slices.ContainsFunc(u.units, func(unit *translate.Unit) bool { return networksDiffer(unit, nil) }) {
-		return nil
-	}
-	format, err := deffile.QuorumFormat(u.cmd.Context(), u.nodes)
-	if err == nil && format < gate.V4 {
-		u.warnOnce("networks, dns and network_mode none have no effect on nodes of an earlier release: upgrade all nodes")
-	}
-	return err
 }
 
 // warnOfUnsharedNames warns if the project joins a network of another project whose short names it cannot resolve.
@@ -56,7 +41,7 @@ func (u *update) warnOfUnsharedNames() {
 	if err == nil { // the leader has the network map even if it is not part of the cluster network
 		err = u.nodes.GetJSON(u.cmd.Context(), cli.NodePath(diagnose.ServicesPath, string(members.Leader), nil), &list)
 	}
-	if err != nil && !cli.HasStatus(err, http.StatusForbidden) { // an earlier release denies the list to groups
+	if err != nil {
 		u.warnOnce(fmt.Sprintf("networks: failed to check that the names of other projects resolve: %v", err))
 	}
 	u.warnOnce(describeUnsharedNames(own, list.Services)...)

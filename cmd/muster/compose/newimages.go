@@ -3,6 +3,7 @@ package compose
 import (
 	"cmp"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -115,4 +116,40 @@ func (u *update) refreshJobImage(unit *translate.Unit) {
 		warnf(u.cmd, "services.%s.image: the job may run an earlier image unless you set `pull_policy: always`: %v",
 			unit.Name, err)
 	}
+}
+
+// applyDeferredImages applies the latest inspection to the units that get new containers anyway. It does not justify a
+// restart, which would delete a container's own files or repeat a job.
+func (u *update) applyDeferredImages() error {
+	if !slices.ContainsFunc(u.units, u.hasDeferredImage) {
+		return nil
+	}
+	if err := u.translate(); err != nil {
+		return err
+	}
+	restarting, err := u.restarting()
+	if err != nil {
+		return err
+	}
+	for _, unit := range u.units {
+		a := u.current.service(unit.ID)
+		replaced := slices.Contains(restarting, unit.ID) ||
+			a != nil && a.Instances == 0 && (a.Labels[suspendedLabel] == "" || a.Labels[stoppedLabel] != "")
+		if j := u.current.job(unit.ID); j != nil {
+			digest, err := stampJob(unit, u.versions)
+			if err != nil {
+				return err
+			}
+			replaced = digest != j.Labels[digestLabel]
+		}
+		if image, ok := u.deferredImages[unit.ID]; ok && replaced {
+			u.input.Images[unit.ID] = image
+		}
+	}
+	return nil
+}
+
+func (u *update) hasDeferredImage(unit *translate.Unit) bool {
+	image, ok := u.deferredImages[unit.ID]
+	return ok && !reflect.DeepEqual(image, translate.DeployedImage(u.input.Deployed[unit.ID].Labels))
 }

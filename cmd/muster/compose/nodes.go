@@ -278,9 +278,6 @@ func (u *update) checkAwaitedNodes(units []*translate.Unit, constraints []defini
 // paths they have, so the node that the CLI is connected to is the best guess. Free memory does not count for those,
 // because the next up must choose the node for which this one prints a settings command.
 func (u *update) isBetter(a, b target, units []*translate.Unit) bool {
-	if a.Format != b.Format && u.project.Edition >= translate.Edition2 {
-		return a.Format > b.Format
-	}
 	if prepared := u.isPrepared(a, units); prepared != u.isPrepared(b, units) {
 		return prepared
 	}

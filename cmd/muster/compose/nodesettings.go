@@ -10,7 +10,6 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/allow"
-	"muster/cmd/muster/compose/storage"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
 	"muster/node/apitypes"
@@ -36,11 +35,10 @@ func (u *update) settingsOf(t target) *allow.Node {
 	return u.settings[t.Name]
 }
 
-// isPrepared reports whether a node can run units without an upgrade, a new setting or more GPUs.
+// isPrepared reports whether a node can run units without a new setting or more GPUs.
 func (u *update) isPrepared(t target, units []*translate.Unit) bool {
 	return !slices.ContainsFunc(units, func(unit *translate.Unit) bool {
-		return slices.ContainsFunc(unit.Shared, (*storage.Volume).AwaitsImport) && !u.inventory.canImport(t) ||
-			float64(unit.GPUs) > t.gpus ||
+		return float64(unit.GPUs) > t.gpus ||
 			unit.Settings != nil && (u.settingsOf(t) == nil || u.settingsOf(t).Lacks(unit.Settings))
 	})
 }
@@ -99,12 +97,10 @@ func (u *update) checkSettings() error {
 		nodes = append(nodes, u.settings[name])
 	}
 	text := "the nodes do not allow the host paths or privileges of " + strings.Join(names, ", ")
-	switch who := strings.Join(replaced, ", "); {
-	case who == "":
-	case blocked || u.project.HostIsNode:
-		text, blocked = fmt.Sprintf("not updating the project, because %s could not start again: %s", who, text), true
-	default: // a script for an earlier release may change the settings after up
-		text = fmt.Sprintf("%s cannot start again after this update: %s", who, text)
+	if len(replaced) > 0 {
+		who := strings.Join(replaced, ", ")
+		text = fmt.Sprintf("not updating the project, because %s could not start again: %s", who, text)
+		blocked = true
 	}
 	var profiles []profile.Profile
 	if err := u.nodes.GetJSON(u.cmd.Context(), profile.ProfilesPath, &profiles); err != nil {
@@ -186,7 +182,7 @@ func (u *update) planOptionalSettings(unit *translate.Unit) (lacking bool) {
 		return false
 	}
 	for _, t := range u.targets {
-		if unit.WantsUnconfined && !u.input.Legacy[unit.ID] && u.canRun(unit)(t) {
+		if unit.WantsUnconfined && u.canRun(unit)(t) {
 			plan(t, allow.Unconfined)
 		}
 		if unit.PublishesSSH && unit.Name != u.oneOff && !plan(t, allow.SSHPort) {

@@ -21,20 +21,19 @@ func TestUpdateThatCannotStartLeavesServiceRunning(t *testing.T) {
 	const changed = `[{"id": "/p/db", "before": {"cmd": "old"}, "after": {"cmd": "new"}}]`
 	for name, c := range map[string]struct {
 		changes, permitting, volumeOn string
-		newProject, fails             bool
+		fails                         bool
 	}{
-		"changed":                   {changed, "", "", true, true},
-		"unchanged":                 {"[]", "", "", true, false},
-		"earlier project":           {changed, "", "", false, false},
-		"one node permits it":       {changed, "b", "", true, false},
-		"volume is on another node": {changed, "b", "a", true, true},
+		"changed":                   {changed, "", "", true},
+		"unchanged":                 {"[]", "", "", false},
+		"one node permits it":       {changed, "b", "", false},
+		"volume is on another node": {changed, "b", "a", true},
 	} {
 		mux := fakeCluster(t)
 		mux.Handle("PUT /v2/apps", respond(http.StatusOK, `{"changes": `+c.changes+`}`))
 		mux.Handle(profile.ProfilesPath, respond(http.StatusOK, "[]"))
 		u := &update{
 			current: &deployed{}, orphans: &deployed{}, inventory: &inventory{}, settings: map[string]*allow.Node{},
-			project: &translate.Project{HostIsNode: c.newProject},
+			project: &translate.Project{},
 			input:   translate.Input{Deployed: map[string]translate.Deployed{"/p/db": {}}},
 			units: []*translate.Unit{{
 				Name: "db", ID: "/p/db", Kind: translate.Service, Definition: map[string]any{"id": "/p/db"},

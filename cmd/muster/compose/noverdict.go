@@ -17,8 +17,8 @@ const (
 	placementGrace = 10 * time.Second
 )
 
-// inferFailure replaces the leader's verdict where there is none: in a cluster without versions.StableUpdates, and for
-// an unchanged service that has become unhealthy or lost its node since its last deployment.
+// inferFailure replaces the leader's verdict where there is none: for an unchanged service that has become unhealthy
+// or lost its node since its last deployment.
 func (s *step) inferFailure(now time.Time, a *marathon.App) {
 	s.unplaceableSince = cmp.Or(s.unplaceableSince, now)
 	if a.Assessment.WaitReason != marathon.WaitUnplaceable {

@@ -88,15 +88,13 @@ func (u *update) fetchOtherProjects() (map[string]*otherProject, error) {
 	if err := u.nodes.GetJSON(ctx, "/v2/apps?label="+translate.ProjectLabel, &list); err != nil {
 		return nil, err
 	}
-	owners := map[string]string{} // by group, for the entries of a record that name no project
 	for _, a := range list.Apps {
 		if path.Dir(path.Dir(a.ID)) != path.Dir(u.project.Group) {
 			continue
 		}
 		p := project(a.Labels[translate.ProjectLabel])
-		p.services, owners[translate.Group(p.name)] = append(p.services, a), p.name
+		p.services = append(p.services, a)
 	}
-	owners[u.project.Group] = u.project.Name
 	var configs catalog.List
 	if err := u.nodes.GetJSON(ctx, catalog.Config.Path(), &configs); err != nil {
 		return nil, err
@@ -114,7 +112,7 @@ func (u *update) fetchOtherProjects() (map[string]*otherProject, error) {
 		}
 		if err == nil {
 			for _, v := range record.Volumes {
-				p := project(cmp.Or(v.Project, owners[group], group[1:]))
+				p := project(v.Project)
 				p.record.Volumes, p.record.Vacated = append(p.record.Volumes, v), record.Vacated
 			}
 		} else if group != u.project.Group && !cli.HasStatus(err, http.StatusForbidden) {

@@ -10,10 +10,8 @@ import (
 	"strings"
 
 	"muster/cmd/muster/compose/translate"
-	"muster/cmd/muster/deffile"
 	"muster/cmd/muster/resolve"
 	"muster/isolate/image/format"
-	"muster/offers/registry/gate"
 )
 
 // runsOn reports whether a node can run a platform as Compose files write it, such as linux/arm/v7 or x86_64.
@@ -42,18 +40,16 @@ func (u *update) applyPlatforms() error {
 	slices.Sort(architectures)
 
 	for _, unit := range u.project.Units {
-		if err := u.applyPlatform(unit, architectures); err != nil {
-			return err
-		}
+		u.applyPlatform(unit, architectures)
 	}
 	return nil
 }
 
 // applyPlatform adds a constraint only if the nodes have several architectures. If none of them suits the platform, the
 // image may still have a variant for the nodes: many files name the platform of their author's laptop.
-func (u *update) applyPlatform(unit *translate.Unit, architectures []string) error {
+func (u *update) applyPlatform(unit *translate.Unit, architectures []string) {
 	if unit.Platform == "" || len(architectures) == 0 {
-		return nil
+		return
 	}
 	at := slices.IndexFunc(architectures, func(a string) bool { return runsOn(unit.Platform, a) })
 	if at < 0 {
@@ -61,22 +57,11 @@ func (u *update) applyPlatform(unit *translate.Unit, architectures []string) err
 			u.warnOnce(fmt.Sprintf("%s: platform is %s, but the nodes are %s: using the image for the nodes' architecture",
 				unit.Name, unit.Platform, strings.Join(architectures, " and ")))
 		}
-		return nil // buildPlatform rejects a build
+		return // buildPlatform rejects a build
 	}
-	if len(architectures) == 1 {
-		return nil
+	if len(architectures) > 1 {
+		unit.RequireArchitecture(architectures[at])
 	}
-
-	quorum, err := deffile.QuorumFormat(u.cmd.Context(), u.nodes)
-	if err != nil {
-		return err
-	}
-	if quorum < gate.V7 {
-		u.warnOnce(unit.Name + ": platform does not select nodes until the cluster's upgrade is finished")
-		return nil
-	}
-	unit.RequireArchitecture(architectures[at])
-	return nil
 }
 
 // loadBuildTargets reads what buildPlatform needs, for a command that does not call prepareUpdate.

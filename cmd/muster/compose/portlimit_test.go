@@ -29,13 +29,6 @@ func TestLargePortRangeIsOneEntry(t *testing.T) {
 	}
 }
 
-func TestEarlierProjectKeepsAnEntryForEachPort(t *testing.T) {
-	const file = `{x-muster: {edition: 1}, services: {a: {image: a, ports: ["10000-10200:10000-10200"]}}}`
-	if out, err := runConfig(t, map[string]string{"compose.yaml": file}); !strings.Contains(out, "port: 10200") {
-		t.Errorf("got %.2000s, %v", out, err)
-	}
-}
-
 func TestConsecutivePortsAreShownAsARange(t *testing.T) {
 	var ports []definition.Published
 	for _, port := range []int{80, 81, 5000, 5001, 5002, 5004} {

@@ -3,11 +3,9 @@ package compose
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"path"
 	"strings"
 
-	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
 	"muster/node/apitypes"
 	"muster/node/client"
@@ -30,7 +28,7 @@ func (p *projectFiles) splitName() (parent, name string) {
 // projects of a user who is limited to a group are below that group.
 func (p *projectFiles) qualify(ctx context.Context, nodes *client.Client, name string) (string, error) {
 	var who users.Identity
-	if err := nodes.GetJSON(ctx, users.WhoamiPath, &who); err != nil && !cli.HasStatus(err, http.StatusNotFound) {
+	if err := nodes.GetJSON(ctx, users.WhoamiPath, &who); err != nil {
 		return "", err
 	}
 	parent, _ := p.splitName()

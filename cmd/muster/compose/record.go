@@ -22,7 +22,7 @@ type recordConfig struct {
 	text []byte // as last read or written; nil if the config does not exist
 
 	// unavailable is set if the configs are locked, or if the ACLs deny access to this one. The volumes are then found
-	// through the definitions and the nodes, as for a project of an earlier release.
+	// through the definitions and the nodes.
 	unavailable error
 	hidden      bool // it is unavailable, but exists
 }
@@ -46,7 +46,7 @@ func fetchRecord(ctx context.Context, nodes *client.Client, name string) (*recor
 // missingRecord describes a record whose request has failed with the given cause.
 func missingRecord(ctx context.Context, nodes *client.Client, name string, cause error) (*recordConfig, error) {
 	var list catalog.List
-	if err := nodes.GetJSON(ctx, catalog.Config.Path(), &list); err != nil && !cli.HasStatus(err, http.StatusNotFound) {
+	if err := nodes.GetJSON(ctx, catalog.Config.Path(), &list); err != nil {
 		return nil, fmt.Errorf("read the list of the project's volumes: %w", err)
 	}
 	c := &recordConfig{name: name}

@@ -149,11 +149,7 @@ func (r *rollout) advance(ctx context.Context, s *step, state *deployed) error {
 		return fmt.Errorf("%s was deleted during the deployment", s.ID)
 	}
 	r.report(s, status)
-	switch {
-	case s.phase == exited && s.Kind == translate.Service && state.service(s.ID).RestartPolicy == "":
-		// The cluster is not fully upgraded, and would restart the service.
-		return updateService(ctx, r.nodes, s.ID, map[string]any{"instances": 0})
-	case s.phase == failed:
+	if s.phase == failed {
 		return r.handleFailure(ctx, s, state.service(s.ID))
 	}
 	return nil

@@ -3,11 +3,9 @@ package compose
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"path"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -201,8 +199,6 @@ func (r *oneOffRun) awaitContainer(unit *translate.Unit) (found container, err e
 			}
 		}
 		switch {
-		case strings.Contains(progress.reason, fmt.Sprintf("init: %q", session.InitMode)):
-			return false, errors.New("the container's node runs an earlier release: upgrade it, or use --detach")
 		case progress.phase >= exited:
 			return false, fmt.Errorf("%s failed to start: %s", unit.Name, cmp.Or(progress.reason, status))
 		case time.Since(since) > placementGrace && status != progress.reported:

@@ -105,10 +105,6 @@ func (s *step) observeService(now time.Time, a *marathon.App) string {
 	}
 	f := a.LastFailure
 	if f != nil && f.TaskID != s.lastFailure && f.Version >= a.VersionInfo.LastConfigChange {
-		if s.MayFinish && a.RestartPolicy == "" && f.State == mesos.TaskState_TASK_FINISHED.String() {
-			s.phase = exited
-			return "exited with status 0"
-		}
 		s.lastFailure, s.failures, s.runningSince = f.TaskID, s.failures+1, time.Time{}
 		s.firstFailure = cmp.Or(s.firstFailure, now)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"muster/cmd/muster/compose/translate"
 	"muster/node/frameworks/definition"
+	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
 )
 
@@ -44,6 +45,7 @@ func TestStepDecidesWhenAServiceIsReadyOrHasFailed(t *testing.T) {
 		run(second, a)
 		(*a.Tasks)[0].Health = []marathon.HealthResult{{LastFailureCause: "exit 1"}}
 	}
+	finish := func(_ int, a *marathon.App) { a.Exited = append(a.Exited, &services.Exit{Task: "t"}) }
 	dependent := translate.Unit{Needs: []translate.Dependency{{}}}
 	for name, c := range map[string]struct {
 		unit    translate.Unit
@@ -56,7 +58,7 @@ func TestStepDecidesWhenAServiceIsReadyOrHasFailed(t *testing.T) {
 		"crashes":                 {state: exitUntil(99, "TASK_FAILED"), want: failed, second: 2},
 		"crashes with a database": {unit: dependent, state: exitUntil(99, "TASK_FAILED"), want: failed, second: 30},
 		"waits for its database":  {unit: dependent, state: exitUntil(20, "TASK_FAILED"), want: ready, second: 24},
-		"finishes":                {unit: translate.Unit{MayFinish: true}, state: exitUntil(0, "TASK_FINISHED"), want: exited},
+		"finishes":                {state: finish, want: exited},
 		"a server exits":          {state: exitUntil(99, "TASK_FINISHED"), want: failed, second: 2},
 		"stays unhealthy": {
 			unit: translate.Unit{HealthyWithin: time.Minute}, checked: true, state: unhealthy, want: failed, second: 60,

@@ -17,7 +17,6 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
-	"muster/cmd/muster/deffile"
 	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/serviceclient"
 	"muster/node/apitypes"
@@ -26,7 +25,6 @@ import (
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
 	"muster/offers/extension/composelabel"
-	"muster/offers/registry/gate"
 )
 
 // suspendedLabel marks a service that `stop` has scaled to zero. It holds a suspension as JSON.
@@ -114,8 +112,8 @@ A service stops on all nodes. For a single node, see "muster compose restart --n
 	return cli.MarkDestructive(c)
 }
 
-// checkReplaceable warns of the containers that lose their own files, because an earlier release was involved in their
-// launch. It fails if a VOLUME of an image may be among those files.
+// checkReplaceable warns of the containers that lose their own files, because they have no persistent writable
+// layer. It fails if a VOLUME of an image may be among those files.
 func checkReplaceable(c *cobra.Command, nodes *client.Client, d *deployed) error {
 	var names []string
 	for _, a := range d.services {
@@ -140,8 +138,8 @@ func checkReplaceable(c *cobra.Command, nodes *client.Client, d *deployed) error
 		names = append(names, name)
 	}
 	if names != nil {
-		warnf(c, "%s: files outside volumes are discarded, because the containers were started before the cluster was "+
-			"fully upgraded", strings.Join(names, ", "))
+		warnf(c, "%s: files outside volumes are discarded, because the containers were started without a "+
+			"persistent layer", strings.Join(names, ", "))
 	}
 	return nil
 }
@@ -192,13 +190,6 @@ func stop(
 	c *cobra.Command, nodes *client.Client, d *deployed, timeout stopTimeout, define func(*marathon.App) *definition.App,
 ) error {
 	ctx := c.Context()
-	if timeout != "" {
-		if format, err := deffile.QuorumFormat(ctx, nodes); err != nil {
-			return err
-		} else if format < gate.V4 {
-			warnf(c, "-t may have no effect until all voters and standbys are upgraded")
-		}
-	}
 	for _, group := range d.stopOrder() {
 		for _, j := range group.jobs {
 			if err := stopRuns(ctx, nodes, j); err != nil {

@@ -65,7 +65,6 @@ func (u *update) up(f upFlags) error {
 		return u.uninspected
 	}
 	u.warnOfOrphans()
-	u.suggestEdition()
 	if err := errors.Join(u.checkActiveRuns(), u.checkSettings()); err != nil {
 		return err
 	}

@@ -20,7 +20,6 @@ import (
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/secrets/catalog"
-	"muster/offers/registry/gate"
 )
 
 // update is the difference between a Compose project and the cluster. Both up and plan start from it.
@@ -41,7 +40,7 @@ type update struct {
 	warned   []string
 
 	uninspected    error                      // failed inspections of new images, which stop up but not plan
-	deferredImages map[string]translate.Image // by ID; see applyDeferredChanges
+	deferredImages map[string]translate.Image // by ID; see applyDeferredImages
 	dependents     []string                   // IDs; see selectDependents
 
 	docker    *localdata.Docker // see localDocker
@@ -100,28 +99,24 @@ func prepareUpdate(
 	in.Stored = func(kind catalog.Kind, name string) bool { // later requests report any other error
 		return !cli.HasStatus(nodes.GetJSON(c.Context(), kind.Path()+(&url.URL{Path: name}).String(), nil), http.StatusNotFound)
 	}
-	if len(u.inventory.outdated) > 0 {
-		in.Edition = translate.Edition1
-	}
-	in.Legacy, in.Images = u.current.legacyUnits(), map[string]translate.Image{}
+	in.Images = map[string]translate.Image{}
+	in.ChecksSettings = true
+	in.InDocker = u.isInDocker
 	u.input, u.deferredImages = in, map[string]translate.Image{}
-	u.input.ChecksSettings, u.input.NoLocality = true, u.inventory.noLocality
-	format, err := deffile.QuorumFormat(c.Context(), nodes)
-	if err != nil {
-		return nil, err
-	}
-	u.input.NoGroupProtection = format < gate.V6
-	u.input.HostParameters = format >= gate.V6 &&
-		!slices.ContainsFunc(u.inventory.active, func(t target) bool { return gate.Format(t.Format) < gate.V6 })
 	if err := u.selectNodes(u.inventory.active); err != nil {
 		return nil, err
 	}
-	u.input.InDocker, u.input.NoImports = u.isInDocker, !slices.ContainsFunc(u.targets, u.inventory.canImport)
 	defer u.printWarnings()
 	if err := u.translate(); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(u.checkEdition(), u.checkContainerNames(), u.checkSharedNetworks()); err != nil {
+	if err := u.checkOutdated(); err != nil {
+		if !cli.IsDryRun(c) {
+			return nil, err
+		}
+		u.warnInLines(err.Error()) // the plan shows what the new containers would be like
+	}
+	if err := errors.Join(u.checkContainerNames(), u.checkSharedNetworks()); err != nil {
 		return nil, err
 	}
 	if err := u.applyUnconfined(); err != nil {
@@ -136,7 +131,7 @@ func prepareUpdate(
 	}
 	u.warnOfUnsharedNames()
 	u.warnOfAmbiguousHostGateway()
-	return u, errors.Join(u.checkOtherProjects(), u.checkUndeleted(), u.checkMoves(), u.warnOfUnsupportedNetworks())
+	return u, errors.Join(u.checkOtherProjects(), u.checkUndeleted(), u.checkMoves())
 }
 
 func (u *update) printWarnings() {
@@ -187,8 +182,7 @@ func (u *update) translate() (err error) {
 		return err
 	}
 	u.useExistingImages()
-	return errors.Join(u.omitUnsupportedRestartPolicies(), u.checkDisplaced(), u.assignNodes(),
-		u.useDeployedDefinitions())
+	return errors.Join(u.checkDisplaced(), u.assignNodes(), u.useDeployedDefinitions())
 }
 
 func (u *update) selectUnits(names []string) error {
@@ -266,9 +260,6 @@ func (u *update) serviceChanges(assumed []catalog.SetResult) ([]marathon.Definit
 	err := u.nodes.SendJSON(u.cmd.Context(), http.MethodPut, "/v2/apps?"+query.Encode(), definitions, &plan)
 	if err != nil {
 		return nil, err
-	}
-	if plan.Changes == nil {
-		return nil, errors.New("the cluster runs a release that does not support Compose: upgrade all nodes")
 	}
 	isObsolete := func(c marathon.DefinitionChange) bool { return obsolete.service(c.ID) != nil }
 	return slices.DeleteFunc(plan.Changes, isObsolete), nil

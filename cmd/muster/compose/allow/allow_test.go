@@ -12,7 +12,6 @@ func nodeWith(name, source, key, value string) *Node {
 }
 
 func TestSettingsAreExtended(t *testing.T) {
-	const fuse = `{"allowed_devices":[{"device":{"path":"/dev/fuse"}}`
 	for _, c := range [][4]string{ // setting, value, need, result
 		{HostPaths, "", "/a", "/a"},
 		{HostPaths, "/", "/a", ""},
@@ -25,8 +24,7 @@ func TestSettingsAreExtended(t *testing.T) {
 		{Capabilities, "cap_bpf", "BPF", ""},
 		{Capabilities, "all", "BPF", ""},
 		{Privileged, "false", "true", "true"},
-		{Devices, fuse + "]}", "/dev/fuse", ""},
-		{Devices, fuse + "]}", "/dev/a", fuse + `,{"device":{"path":"/dev/a"},"access":{"read":true,"write":true}}]}`},
+		{HostDevices, "/dev/fuse", "/dev/a", "/dev/fuse,/dev/a"},
 	} {
 		if got := nodeWith("n", "", c[0], c[1]).extended(Need{c[0], c[2]}); got != c[3] {
 			t.Errorf("%q: got %q", c, got)
@@ -51,12 +49,11 @@ func TestInstructionsKeepNodesApartAndTakePrecedence(t *testing.T) {
 	}
 }
 
-func TestDeviceSettingSuitsTheNodesRelease(t *testing.T) {
-	needs := []Need{{HostDevices, "/dev/a"}}
-	for want, devices := range map[string]map[string]bool{HostDevices: {"/dev/a": false}, Devices: nil} {
-		n := &Node{Report: profile.Report{Devices: devices}}
-		if n.Add(needs); len(n.changes) != 1 || nodeWith("n", "", want, n.changes[want]).Lacks(needs) {
-			t.Errorf("got %v, want a sufficient value for %s", n.changes, want)
+func TestMesosSettingAllowsDevicesToo(t *testing.T) {
+	n := nodeWith("n", "", Devices, `{"allowed_devices":[{"device":{"path":"/dev/fuse"}}]}`)
+	for path, want := range map[string]bool{"/dev/fuse": false, "/dev/a": true} {
+		if got := n.Lacks([]Need{{HostDevices, path}}); got != want {
+			t.Errorf("%s: got %t, want %t", path, got, want)
 		}
 	}
 }

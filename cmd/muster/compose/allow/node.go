@@ -17,7 +17,7 @@ const (
 	HostPaths    = "host_path_volumes"
 	Capabilities = "bounding_capabilities"
 	HostDevices  = "host_devices"
-	Devices      = "allowed_devices" // replaces HostDevices on a node of an earlier release
+	Devices      = "allowed_devices" // Mesos's setting, which allows a device too
 	Privileged   = "allow_privileged"
 	Unconfined   = "allow_unconfined_seccomp"
 	HostPIDs     = "disallow_sharing_agent_pid_namespace"
@@ -82,9 +82,6 @@ func (n *Node) Add(needs []Need) {
 		n.changes = map[string]string{}
 	}
 	for _, need := range needs {
-		if need.Setting == HostDevices && n.Devices == nil {
-			need.Setting = Devices
-		}
 		if value := n.extended(need); value != "" {
 			n.changes[need.Setting] = value
 		}
@@ -104,12 +101,10 @@ func (n *Node) extended(need Need) string {
 	case Capabilities:
 		return withCapability(cmp.Or(current, n.value("effective_capabilities")), need.Value)
 	case HostDevices:
-		if withDevice(n.value(Devices), need.Value) == "" {
+		if allowsDevice(n.value(Devices), need.Value) {
 			return ""
 		}
 		return withPath(current, ",", need.Value)
-	case Devices:
-		return withDevice(current, need.Value)
 	case HostPIDs:
 		if on, err := setting.ParseBool(current); err == nil && !on { // an unset value is on
 			return ""
@@ -157,21 +152,18 @@ func withCapability(list, name string) string {
 	return strings.Join(append(set.Capabilities, name), ",")
 }
 
-func withDevice(list, device string) string {
+// allowsDevice reports whether a value of the setting Devices lists a device.
+func allowsDevice(list, device string) bool {
 	var current struct {
-		Devices []json.RawMessage `json:"allowed_devices"`
+		Devices []struct{ Device struct{ Path string } } `json:"allowed_devices"`
 	}
 	if list != "" && json.Unmarshal([]byte(list), &current) != nil {
-		return "" // the node decides when the container starts
+		return true // the node decides when the container starts
 	}
-	var entries []string
-	for _, text := range current.Devices {
-		var entry struct{ Device struct{ Path string } }
-		if json.Unmarshal(text, &entry) == nil && entry.Device.Path == device {
-			return ""
+	for _, entry := range current.Devices {
+		if entry.Device.Path == device {
+			return true
 		}
-		entries = append(entries, string(text))
 	}
-	entries = append(entries, `{"device":{"path":`+strconv.Quote(device)+`},"access":{"read":true,"write":true}}`)
-	return `{"allowed_devices":[` + strings.Join(entries, ",") + `]}`
+	return false
 }

@@ -29,7 +29,7 @@ func (s *State) SelectForDeletion(d Deletion) map[*Volume]string {
 		if v := s.Claim(q); v != nil {
 			v.External = true
 		}
-		for _, v := range s.Volumes { // an earlier release may have given two names one directory
+		for _, v := range s.Volumes { // without a record, two names may have one directory
 			v.External = v.External || v.adopted && v.named(q.Dir)
 		}
 	}

@@ -87,8 +87,8 @@ func (s Source) String() string { return string(s.Kind) + " " + s.Name }
 type Volume struct {
 	Location
 	Project string `json:"project,omitempty"` // see siblings.go
-	// Sources is empty for a volume that was found in the cluster, until a file refers to it. It has two elements if an
-	// earlier release gave two names the same directory.
+	// Sources is empty for a volume that was found in the cluster, until a file refers to it. It has two elements if the
+	// deployed definitions mount that directory under two names.
 	Sources   []Source `json:"sources,omitempty"`
 	Scope     Scope    `json:"scope,omitempty"`     // empty if unknown
 	Node      string   `json:"node,omitempty"`      // host name, for the scope shared

@@ -9,13 +9,8 @@ import "slices"
 func (s *State) setAsideSiblings() {
 	s.Volumes = slices.DeleteFunc(s.Volumes, func(v *Volume) bool {
 		foreign := v.Project != s.Project
-		if v.Project == "" {
-			foreign = heldBy(s.Siblings, v.Location) && !heldBy(s.Users, v.Location)
-		}
 		if foreign {
 			s.Foreign = append(s.Foreign, v)
-		} else {
-			v.Project = s.Project
 		}
 		return foreign
 	})
@@ -31,8 +26,8 @@ func heldBy(users map[string]User, l Location) bool {
 	return false
 }
 
-// ofSibling reports whether another project has a volume at a location. An earlier release may have given the same
-// directory to this project too.
+// ofSibling reports whether another project has a volume at a location. This project's deployed definitions may mount
+// that directory too.
 func (s *State) ofSibling(l Location) bool {
 	return l.Service == "" &&
 		(heldBy(s.Siblings, l) || slices.ContainsFunc(s.Foreign, func(v *Volume) bool { return v.Location == l }))

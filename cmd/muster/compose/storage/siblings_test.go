@@ -24,10 +24,9 @@ func TestProjectsWithOneGroupKeepSeparateVolumes(t *testing.T) {
 		record   Record
 		siblings map[string]User
 	}{
-		"deployed":         {recorded, other},
-		"only recorded":    {recorded, nil},
-		"not recorded":     {Record{}, other},
-		"without projects": {reconcile(Record{}, Cluster{Users: other}).Record, other},
+		"deployed":      {recorded, other},
+		"only recorded": {recorded, nil},
+		"not recorded":  {Record{}, other},
 	} {
 		s := reconcile(c.record, Cluster{Project: "my_app", Siblings: c.siblings})
 		if got := s.SelectForDeletion(Deletion{All: true}); len(got) > 0 {

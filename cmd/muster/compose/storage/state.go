@@ -57,7 +57,7 @@ type State struct {
 }
 
 // Reconcile adds the volumes that the record lacks, and removes those whose service has been deleted. The record is
-// incomplete if an earlier release deployed the project, or if it was restored from a snapshot.
+// incomplete if it was missing or unavailable, or if it was restored from a snapshot.
 func Reconcile(r Record, c Cluster) *State {
 	s := &State{r, c}
 	s.setAsideSiblings()
@@ -95,8 +95,8 @@ func Reconcile(r Record, c Cluster) *State {
 	return s
 }
 
-// findElsewhere searches for a shared volume that its recorded node does not have. A restore, or the command of an
-// earlier release, may have put it on another node. A backup from before its move returns it to a persistent volume.
+// findElsewhere searches for a shared volume that its recorded node does not have. A restore may have put it on
+// another node. A backup from before its move returns it to a persistent volume.
 func (s *State) findElsewhere(v *Volume) {
 	if nodes := s.NodesWith(v.Location); len(nodes) == 1 {
 		s.locate(v, nodes[0])

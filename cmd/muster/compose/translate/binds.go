@@ -27,14 +27,10 @@ func (s *service) addBind(m mount, source string) {
 	relative, local := s.localPath(source)
 	isEngineSocket := strings.HasSuffix(source, "docker.sock") || strings.HasSuffix(source, "podman.sock")
 	switch {
-	case isEngineSocket && s.hostIsNode:
-		s.failIfNew(s.key+".volumes", "%s cannot be mounted, because muster has no Docker API: remove the mount if the "+
-			"service works without it; instead of a proxy that reads labels, %s", source, useIngress)
 	case isEngineSocket:
-		s.mountsDockerSocket = true
-		s.warnAt("volumes", "%s is not mounted: muster has no Docker API; instead of a proxy that reads labels, %s",
-			source, useIngress)
-	case slices.Contains(timezoneFiles, source) && s.hostIsNode && m.target == source:
+		s.failAt("volumes", "%s cannot be mounted, because muster has no Docker API: remove the mount if the "+
+			"service works without it; instead of a proxy that reads labels, %s", source, useIngress)
+	case slices.Contains(timezoneFiles, source) && m.target == source:
 		s.parameter("timezone-file", source)
 	case slices.Contains(timezoneFiles, source):
 		m.readOnly = true
@@ -62,8 +58,6 @@ func (s *service) addLocalBind(m mount, source, relative string) {
 	}
 	mounted, _ := s.Storage.VolumeMountedAt(s.ID, m.target)
 	mustBeConfig := hasFiles && s.whyNotImported(config.Name) != ""
-	wasSkipped := mounted == nil && s.Deployed[s.ID].Labels[ImageVolumesLabel] == "" &&
-		formerFileName.MatchString(relative) && formerFileName.MatchString(m.target)
 	switch {
 	case v.stored != nil && v.stored.Import != nil && v.stored != mounted && mustBeConfig:
 		s.addConfigBind(m, config, err)
@@ -91,10 +85,8 @@ func (s *service) addLocalBind(m mount, source, relative string) {
 		v.stored, m.subpath, v.imported = nil, "", &storage.Import{Pending: true, File: isFile}
 		s.warnOfHiddenBinds(m)
 	}
-	if wasSkipped && missing && s.Undisturbed[s.ID] {
-		s.warnOfDeferred(m.target)
-		return
-	} else if wasSkipped && !hasFiles && !m.readOnly {
+	deployed, exists := s.Deployed[s.ID]
+	if exists && IsOutdated(deployed.Labels) && mounted == nil && !hasFiles && !m.readOnly {
 		s.NewlyBound = append(s.NewlyBound, m.target)
 	}
 	if v.stored != nil {
@@ -118,7 +110,7 @@ func (s *service) addConfigBind(m mount, config Item, err error) {
 		s.failAt("volumes", "cannot ship %s: %v; it has to be a config, because %s", m.source.Name, err, reason)
 	case !m.readOnly:
 		when := "it is recreated or moved, or the local files change"
-		if s.Kind != Service || s.legacy() || s.NoImports {
+		if s.Kind != Service {
 			when = "it stops"
 		}
 		s.warnAt("volumes", "each container gets a copy of %s, and its changes are lost when %s, because %s",
@@ -130,13 +122,9 @@ func (s *service) addConfigBind(m mount, config Item, err error) {
 // addEmptyBind mounts an empty directory of the sandbox for a bind mount that has no files and no writer. Unlike a
 // volume, it does not tie the service to a node.
 func (s *service) addEmptyBind(m mount) {
-	if s.legacy() || s.nestsReadOnly(m) {
+	if s.nestsReadOnly(m) {
 		s.warnAt("volumes", "%s is not mounted: %s is missing or empty", m.target, m.source.Name)
 		return
-	}
-	if s.wasLegacy() {
-		s.warnAt("volumes", "%s is now an empty directory, as in Docker, because %s is missing or empty: "+
-			"to use the image's files, remove the entry", m.target, m.source.Name)
 	}
 	if m.hasSubdirs {
 		s.warnAt("volumes", "%s lacks the empty directories in %s: add a file to one of them", m.target, m.source.Name)
@@ -174,9 +162,6 @@ func (s *service) warnOfHiddenBinds(m mount) {
 // directory, as in Docker. It leaves out extensions that also end the names of projects, as in acme.sh and wiki.js.
 var fileName = regexp.MustCompile(`([^/]\.(cfg|cnf|conf|crt|css|html|ini|json|key|lua|pem|php|properties|rb|sql|` +
 	`template|toml|txt|xml|ya?ml)|\.env|\.htaccess|\.htpasswd|(Caddy|Core|Docker|Gem|Make|Proc)file)$`)
-
-// formerFileName matches the missing paths that earlier releases did not mount.
-var formerFileName = regexp.MustCompile(`([^/]\.[a-z]{2,10}|[a-z]file)$`)
 
 func looksLikeFile(p string) bool { return fileName.MatchString(p) }
 

@@ -53,27 +53,21 @@ func (s *service) takeContainerOptions() {
 func (s *service) takePidsLimit() {
 	limits := cmp.Or(s.config.Deploy.Resources.Limits, &types.Resource{})
 	n := cmp.Or(limits.Pids, s.config.PidsLimit)
-	if n <= 0 || s.legacy() {
+	if n <= 0 {
 		return
 	}
 	limits.Pids, s.config.PidsLimit = 0, 0
-	const nodeDefault = 4096
-	if s.parameter("pids-limit", strconv.FormatInt(n, 10)); n > nodeDefault && s.Edition >= Edition2 {
+	s.parameter("pids-limit", strconv.FormatInt(n, 10))
+	const alwaysAllowed = 4096
+	if n > alwaysAllowed {
 		s.noteAt("pids_limit", "cannot exceed the node setting pids_limit, by default a quarter of the machine's limit")
-	} else if n > nodeDefault {
-		s.noteAt("pids_limit", "cannot exceed the node setting pids_limit, which is %d by default", nodeDefault)
 	}
 }
 
 func (s *service) takeCPUSet() {
-	if s.legacy() {
-		return
-	}
 	list := take(&s.config.CPUSet)
 	if _, err := cpuset.Parse(list); err != nil {
 		s.failAt("cpuset", "%v", err)
-	} else if list != "" && s.wasLegacy() {
-		s.warnAt("cpuset", "now applies, as in Docker: the containers fail on a node that lacks one of the CPUs %s", list)
 	}
 	s.optionalParameter("cpuset-cpus", list)
 }
@@ -127,7 +121,7 @@ func (s *service) takeSecurityOptions() {
 		case name == "no-new-privileges":
 			newPrivileges = !set
 		case value == "unconfined" && (name == "apparmor" || s.docker.Privileged), name == "label" && value == "disable":
-		case name == "seccomp" && value == "unconfined" && !s.legacy():
+		case name == "seccomp" && value == "unconfined":
 			s.disableSeccomp(option)
 		case name == "apparmor":
 			s.warnAt("security_opt", "%q is ignored: all containers run under muster's AppArmor profile", option)
@@ -135,7 +129,7 @@ func (s *service) takeSecurityOptions() {
 			s.warnAt("security_opt", "%q is ignored: only the node's seccomp profile applies", option)
 		}
 	}
-	if newPrivileges && !s.docker.Privileged && !s.legacy() {
+	if newPrivileges && !s.docker.Privileged {
 		s.parameter("security-opt", "no-new-privileges=false")
 	}
 }
@@ -188,8 +182,8 @@ func (s *service) addTmpfs(key, target string, options []string) {
 	options = slices.DeleteFunc(options, func(option string) bool {
 		name, _, _ := strings.Cut(option, "=")
 		supported := slices.Contains([]string{
-			"size", "nr_inodes", "mode", "uid", "gid", "ro", "rw", "nosuid", "nodev", "exec",
-		}, name) || name == "noexec" && !s.legacy()
+			"size", "nr_inodes", "mode", "uid", "gid", "ro", "rw", "nosuid", "nodev", "exec", "noexec",
+		}, name)
 		if !supported && option != "" {
 			s.warnAt(key, "the option %q of %s is not applied", option, target)
 		}

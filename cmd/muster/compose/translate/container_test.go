@@ -14,7 +14,7 @@ import (
 const webID = "/my-shop/web"
 
 // translateWeb translates the service web, and a service that waits for it. All local files are private.
-func translateWeb(t *testing.T, keys string, image *format.Defaults, legacy bool) (*Project, string) {
+func translateWeb(t *testing.T, keys string, image *format.Defaults) (*Project, string) {
 	t.Helper()
 	loaded, err := load("services: {web: {image: app, " + keys + "}, " +
 		"client: {image: app, security_opt: [no-new-privileges], depends_on: {web: {condition: service_healthy}}}}")
@@ -22,7 +22,7 @@ func translateWeb(t *testing.T, keys string, image *format.Defaults, legacy bool
 		t.Fatal(err)
 	}
 	in := input(loaded)
-	in.Images, in.Legacy = map[string]Image{webID: {Defaults: image}}, map[string]bool{webID: legacy}
+	in.Images = map[string]Image{webID: {Defaults: image}}
 	in.Stat = func(string) (Permissions, error) { return Permissions{Mode: 0o600, UID: 1000, GID: 100}, nil }
 	p, err := Translate(in)
 	p.Units = p.Units[:1]
@@ -63,15 +63,10 @@ func TestContainersHaveDockerDefaults(t *testing.T) {
 		`scale: 2`:                                 {"{maximumOverCapacity:0,minimumHealthCapacity:0.5}"},
 		`x-muster: {upgradeStrategy: {canary: 1}}`: {"upgradeStrategy:{canary:1}"},
 	} {
-		_, got := translateWeb(t, keys, image, false)
+		_, got := translateWeb(t, keys, image)
 		expect(t, keys, got, want)
 	}
-	_, got := translateWeb(t, "healthcheck: {test: own}", image, true)
-	expect(t, "legacy", got, []string{"intervalSeconds:30,", "Failures:3,", "!Slot", "!" + setuid, "!" + RevisionLabel})
-	expect(t, "legacy drain", got, []string{"!" + stopFirst, "!USER"})
-	_, got = translateWeb(t, `cpuset: "0", volumes: ["./missing:/a:ro"]`, image, true)
-	expect(t, "legacy", got, []string{"cpuset: is ignored", "/a is not mounted", "!cpuset-cpus", "!hostPath"})
-	_, got = translateWeb(t, "healthcheck: {retries: 1}", &format.Defaults{}, false)
+	_, got := translateWeb(t, "healthcheck: {retries: 1}", &format.Defaults{})
 	expect(t, "no HEALTHCHECK", got, []string{"healthcheck: has no effect", "waits only until web is running"})
 }
 
@@ -102,7 +97,6 @@ func TestSecretsAndConfigsHaveDockerModes(t *testing.T) {
 func TestPrivateFileStaysReadableForItsUser(t *testing.T) {
 	for _, c := range []struct {
 		keys, imageUser string
-		legacy          bool
 		mode            uint32
 		owner           string
 	}{
@@ -110,9 +104,8 @@ func TestPrivateFileStaysReadableForItsUser(t *testing.T) {
 		{keys: `user: "0:0"`, imageUser: "app", mode: 0o600, owner: "uid:1000"},
 		{keys: `user: "70"`, mode: 0o600, owner: "!uid"},
 		{imageUser: "app", mode: 0o600, owner: "!uid"},
-		{legacy: true, owner: "!uid"},
 	} {
-		p, got := translateWeb(t, `volumes: ["./app.conf:/a:ro"], `+c.keys, &format.Defaults{User: c.imageUser}, c.legacy)
+		p, got := translateWeb(t, `volumes: ["./app.conf:/a:ro"], `+c.keys, &format.Defaults{User: c.imageUser})
 		expect(t, c.keys, got, []string{c.owner})
 		if mode := p.Items[0].Content[0].Mode; mode != c.mode {
 			t.Errorf("%+v: got the mode %o", c, mode)
@@ -173,18 +166,6 @@ func TestEmptyBindNeedsNoMountPointInReadOnlyDirectory(t *testing.T) {
 		got := translateWith(t, "services: {web: {image: app, "+keys+"}}\n"+
 			"secrets: {s: {external: true}}\nconfigs: {c: {content: x}}", func(*Input) {})
 		expect(t, keys, got, []string{"is not mounted", "!hostPath"})
-	}
-}
-
-func TestUpdateWarnsOfKeysThatLegacyServiceIgnored(t *testing.T) {
-	const file = `services: {web: {image: app, cpuset: "7", volumes: ["./missing:/a:ro"]}}`
-	for revision, want := range map[string][]string{
-		"":  {"cpuset: now applies", "/a is now an empty directory"},
-		"2": {"!warning", "cpuset-cpus", "hostPath:empty.a"},
-	} {
-		expect(t, "revision "+revision, translateWith(t, file, func(in *Input) {
-			in.Deployed = map[string]Deployed{webID: {Labels: map[string]string{RevisionLabel: revision}}}
-		}), want)
 	}
 }
 

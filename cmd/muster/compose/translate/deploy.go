@@ -42,7 +42,7 @@ func (s *service) takeResources() {
 	if s.extra["autoscale"] != nil { // usage targets are fractions of the request
 		cpuRequest, memRequest = cmp.Or(cpuRequest, cpuLimit), cmp.Or(memRequest, memLimit)
 	}
-	if c.CPUShares > 0 && cpuRequest == 0 && !s.legacy() {
+	if c.CPUShares > 0 && cpuRequest == 0 {
 		cpuRequest = s.takeCPUShares()
 	}
 	all := map[string]any{}
@@ -153,7 +153,7 @@ func (s *service) takeUpdateConfig() {
 	// Two containers must not use the same data or host ports, unless the service runs several anyway.
 	exclusive := s.persistent() || s.hostNetwork() || s.writesVolumes() && !s.several()
 	u := s.config.Deploy.UpdateConfig
-	startsFirst := s.legacy() || s.extra["upgradeStrategy"] != nil || s.extra["autoscale"] != nil
+	startsFirst := s.extra["upgradeStrategy"] != nil || s.extra["autoscale"] != nil
 	if u == nil && (s.global || !exclusive && startsFirst) {
 		return // muster's own default
 	}
@@ -211,7 +211,6 @@ func (s *service) takeRestartPolicy() {
 	case "":
 		s.fields["restartPolicy"] = s.defaultRestartPolicy()
 	}
-	s.MayFinish = s.fields["restartPolicy"] != nil && !s.several()
 	if p := c.Deploy.RestartPolicy; p != nil && p.Delay != nil {
 		s.fields["backoffSeconds"] = seconds(take(&p.Delay), 0)
 	}
@@ -227,7 +226,7 @@ func (s *service) defaultRestartPolicy() string {
 	if s.serves || s.several() || len(s.Needs) == 0 && slices.ContainsFunc(s.services, needsIt) {
 		return definition.RestartOnFailure
 	}
-	if s.Deployed[s.ID].Restarts { // an upgrade, or scaling down to one replica, must not disable restarts
+	if s.Deployed[s.ID].Restarts { // an edit, such as scaling down to one replica, must not disable restarts
 		return definition.RestartOnFailure
 	}
 	return definition.RestartNever

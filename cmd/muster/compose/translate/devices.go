@@ -13,7 +13,7 @@ func (s *service) takeDevice(d *types.DeviceMapping) {
 	text := take(&d.Source)
 	takeIf(&d.Target, text)
 	takeIf(&d.Permissions, "rwm", "rw")
-	if s.Edition >= Edition2 && d.Target+d.Permissions != "" {
+	if d.Target+d.Permissions != "" {
 		text += ":" + cmp.Or(take(&d.Target), text) + ":" + cmp.Or(take(&d.Permissions), "rwm")
 	}
 	s.parameter(device.Parameter, text)

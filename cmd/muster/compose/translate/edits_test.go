@@ -111,11 +111,9 @@ func TestEditsKeepStorageOrAreRefused(t *testing.T) {
 
 		"scope instance": {list{both, userA + "; vol: {x-muster: {scope: instance}}"}, list{refusal}},
 		"scope node":     {list{both, both + "; vol: {x-muster: {scope: node}}"}, list{refusal}},
-		"leave backups":  {list{userA, `b: {volumes: ["vol:/v"], x-muster: {backup: {}}}`}, list{refusal, "backup"}},
 	} {
-		for _, recorded := range []bool{true, false} { // earlier releases store no record
+		for _, recorded := range []bool{true, false} {
 			cluster, got := newFakeCluster(), ""
-			cluster.NoGroupProtection = name == "leave backups"
 			for _, file := range c.files {
 				if got = cluster.up(t, file); !recorded {
 					cluster.record = nil
@@ -149,24 +147,13 @@ func TestOutdatedRecordFollowsMovedVolume(t *testing.T) {
 	expect(t, userA, c.up(t, userA), []string{"groupVolume:compose/vol,", "!move"})
 }
 
-func TestBackupThatOmitsVolumeIsReported(t *testing.T) {
-	const rest = `], x-muster: {backup: {schedule: "0 3 * * *", to: /backups}}}, ` + userB
-	const report = " services.a.x-muster.backup: does not cover the volume my_shop_vol"
-	c := newFakeCluster()
-	c.NoGroupProtection = true
-	c.up(t, userA)
-	c.up(t, userA+", "+userB)
-	expect(t, "all", c.up(t, `a: {volumes: ["vol:/v"`+rest), []string{"error" + report})
-	expect(t, "some", c.up(t, `a: {volumes: ["vol:/v", /own`+rest), []string{"warning" + report})
-}
-
 func TestProtectionSurvivesRenameAndSecondUser(t *testing.T) {
 	const protected = `; vol: {x-muster: {standby: true, backup: {schedule: "0 3 * * *", to: /backups}}}`
 	for _, next := range []string{userB, userA + `, b: {volumes: ["vol:/v:ro"]}`} {
 		c := newFakeCluster()
 		c.up(t, userA+protected)
 		expect(t, next, c.up(t, next+protected),
-			[]string{"move /my-shop/a/vol to compose/vol", "standby:{}", "to:/backups", "!error", "!does not cover"})
+			[]string{"move /my-shop/a/vol to compose/vol", "standby:{}", "to:/backups", "!error"})
 	}
 }
 
@@ -208,7 +195,7 @@ func TestBackupFromBeforeMoveReplacesDeletedGroupVolume(t *testing.T) {
 func TestRecordThatContradictsMountPointIsRefused(t *testing.T) {
 	c := newFakeCluster()
 	c.up(t, replicatedA)
-	// The command of an earlier release ignores the record.
+	// Another client has changed the definition, but not the record.
 	c.Users["/my-shop/a"].Mounts["/v"] = storage.Location{Service: "/my-shop/a", Path: "vol"}
 	expect(t, userA, c.up(t, userA), []string{"error services.a.volumes: /v would change from the directory vol"})
 }
@@ -270,8 +257,8 @@ func TestImageVolumes(t *testing.T) {
 		c.ImageVolumes = nil // the image registry is unavailable
 		expect(t, file, c.up(t, file), want)
 	}
-	_, got := deploy(`a: {volumes: ["./seafile:/seafile"]}`, true)
-	expect(t, "running", got, []string{"!persistent", "!image-volumes", "no volume at /v/db", "no volume at /seafile"})
+	_, got := deploy(unmountedA, true)
+	expect(t, "running", got, []string{"!persistent", "!image-volumes", "no volume at /v/db"})
 }
 
 func TestPinningByImageVolumeIsReportedWithRemedy(t *testing.T) {

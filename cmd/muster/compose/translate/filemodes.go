@@ -22,7 +22,7 @@ type Permissions struct {
 func (t *translator) applyFileModes() map[string]*Permissions {
 	owners := map[string]*Permissions{}
 	for _, item := range t.out.Items {
-		if item.local == "" || t.Stat == nil || t.hasLegacyUser(item) {
+		if item.local == "" || t.Stat == nil {
 			continue
 		}
 		for i, f := range item.Content {
@@ -63,18 +63,6 @@ func (t *translator) publicFileMode(kind catalog.Kind, name, file string) string
 		return ""
 	}
 	return fmt.Sprintf("%04o", p.Mode&0o755)
-}
-
-// hasLegacyUser reports whether a config must keep the default modes. New modes would restart all of its users.
-func (t *translator) hasLegacyUser(item Item) bool {
-	for id, d := range t.Deployed {
-		if t.Legacy[id] && slices.Contains(SplitLabel(d.Labels[ItemsLabel]), string(catalog.Config)+":"+item.Name) {
-			return true
-		}
-	}
-	return slices.ContainsFunc(t.services, func(s *service) bool {
-		return s.legacy() && slices.ContainsFunc(s.mounts, func(m mount) bool { return m.config == item.Name })
-	})
 }
 
 // bindReference returns the reference to the config of a bind mount. Its files belong to the container's user by

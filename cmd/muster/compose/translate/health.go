@@ -24,7 +24,7 @@ const retriesLabel = composelabel.Retries
 // Moby: daemon/commit.go, merge.
 func (s *service) takeHealthCheck() {
 	h, image := cmp.Or(s.config.HealthCheck, &types.HealthCheckConfig{}), &v1.HealthConfig{}
-	if d := s.image().Defaults; d != nil && d.HealthCheck != nil && !s.legacy() && s.extra["healthChecks"] == nil {
+	if d := s.image().Defaults; d != nil && d.HealthCheck != nil && s.extra["healthChecks"] == nil {
 		image = d.HealthCheck
 	}
 	test := []string(take(&h.Test))
@@ -55,15 +55,12 @@ func (s *service) takeHealthCheck() {
 		"gracePeriodSeconds":     startup,
 		"maxConsecutiveFailures": definition.UnlimitedFailures, // Docker Compose never stops an unhealthy container
 	}
-	if s.legacy() || s.labels[autohealLabel] == "true" {
+	if s.labels[autohealLabel] == "true" {
 		// Many files have too short a start period. A database must not be killed while it initializes its files.
 		const minGracePeriod = 300
 		check["gracePeriodSeconds"], check["maxConsecutiveFailures"] = max(startup, minGracePeriod), retries
-	} else if s.wasLegacy() && s.config.HealthCheck != nil {
-		s.warnAt("healthcheck", "unhealthy containers now keep running, as in Docker: to have them replaced, "+
-			"add the label %s=true", autohealLabel)
 	}
-	if !s.legacy() && s.Kind == Service && s.extra["healthChecks"] == nil {
+	if s.Kind == Service && s.extra["healthChecks"] == nil {
 		s.labels[retriesLabel] = strconv.Itoa(retries)
 	}
 	s.fields["healthChecks"] = []any{check}
@@ -78,8 +75,6 @@ func (s *service) warnOfMissingHealthCheck(disabled bool) {
 		return
 	case disabled:
 		reason = "its health check is disabled"
-	case s.legacy():
-		reason = "it has no healthcheck.test, and does not use the HEALTHCHECK of its image yet"
 	case s.image().Defaults == nil:
 		return // the image has not been inspected
 	}

@@ -36,7 +36,7 @@ func (u *Unit) HasHooks(kind string) bool { return len(u.label(hookLabelPrefix+k
 
 // takeHooks stores hooks in a label, because stop and down work without the file.
 func (s *service) takeHooks(kind string, list []types.ServiceHook) {
-	if len(list) == 0 || s.legacy() {
+	if len(list) == 0 {
 		return
 	}
 	var hooks []Hook

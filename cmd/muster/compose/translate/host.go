@@ -10,36 +10,11 @@ import (
 	"muster/cmd/muster/compose/allow"
 )
 
-// This file translates the keys that refer to "the host", which is the container's node. Projects of earlier releases
-// keep their translation, because a change would restart their containers or stop them from deploying.
-
-// hostRevision is the value of RevisionLabel in the projects to which this file applies.
-const hostRevision = "3"
-
-// selectRevision decides whether the project gets hostRevision.
-func (t *translator) selectRevision() {
-	t.hostIsNode = t.HostParameters && t.Edition >= Edition2 && len(t.Deployed) == 0
-	for _, d := range t.Deployed {
-		t.hostIsNode = t.hostIsNode || d.Labels[RevisionLabel] == hostRevision
-	}
-	t.out.HostIsNode = t.hostIsNode
-}
-
-// failIfNew reports what a new project must not contain. A file that an earlier release has deployed stays valid.
-func (t *translator) failIfNew(key, format string, args ...any) {
-	if t.MayBeDeployed {
-		t.warn(key, format+" (an error in a new project)", args...)
-	} else {
-		t.fail(key, format, args...)
-	}
-}
+// This file translates the keys that refer to "the host", which is the container's node.
 
 // takeHostAccess translates the keys for the node's processes and GPUs.
 func (s *service) takeHostAccess() {
 	takeIf(&s.config.Ipc, "private", "shareable") // a service that joins the latter is reported
-	if !s.hostIsNode {
-		return
-	}
 	if c := s.config; c.Pid == "host" {
 		s.parameter("pid", take(&c.Pid))
 		s.require("pid", allow.Need{Setting: allow.HostPIDs, Value: "off"},
@@ -105,7 +80,7 @@ func (t *translator) hostGatewayUsers() [][]*service {
 	for _, s := range clients {
 		s.CallsHostServer = !hasServer && !s.global
 	}
-	if !t.hostIsNode || clients == nil || servers == nil {
+	if clients == nil || servers == nil {
 		return nil
 	}
 	users := slices.Concat(clients, servers)
@@ -146,7 +121,7 @@ func placementsDiffer(services []*service) bool {
 // checkNetworkDriver rejects a network that would give its containers addresses in the node's LAN.
 func (t *translator) checkNetworkDriver(name string, n *types.NetworkConfig) {
 	joins := func(s *service) bool { return slices.Contains(s.networks, name) }
-	if t.hostIsNode && (n.Driver == "macvlan" || n.Driver == "ipvlan") && slices.ContainsFunc(t.services, joins) {
+	if (n.Driver == "macvlan" || n.Driver == "ipvlan") && slices.ContainsFunc(t.services, joins) {
 		t.fail("networks."+name+".driver", "%s is not supported, so the containers would have no address in the LAN: "+
 			"use `network_mode: host`, or publish their ports", take(&n.Driver))
 	}

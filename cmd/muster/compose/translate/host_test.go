@@ -2,18 +2,6 @@ package translate
 
 import "testing"
 
-func describeNew(t *testing.T, text string, deployed map[string]Deployed) string {
-	t.Helper()
-	loaded, err := load(text)
-	if err != nil {
-		t.Fatalf("%s: %v", text, err)
-	}
-	in := input(loaded)
-	in.Edition, in.HostParameters, in.Deployed = Edition2, true, deployed
-	p, err := Translate(in)
-	return describeResult(t, p, err)
-}
-
 const reserveGPUs = `deploy: {resources: {reservations: {devices: ` +
 	`[{driver: nvidia, count: 2, capabilities: [gpu, video]}]}}}`
 
@@ -35,7 +23,7 @@ func TestHostIsTheContainersNode(t *testing.T) {
 
 		`deploy: {resources: {reservations: {devices: [{capabilities: [tpu]}]}}}`: {"error", "only GPUs"},
 	} {
-		expect(t, keys, describeNew(t, "services: {web: {image: a, "+keys+"}}", nil), want)
+		expect(t, keys, describe(t, "services: {web: {image: a, "+keys+"}}", nil), want)
 	}
 }
 
@@ -50,19 +38,17 @@ func TestServicesThatMeetAtTheHostRunTogether(t *testing.T) {
 		`deploy: {placement: {constraints: [node.hostname == b]}}`: {"!colocated", "where exporter may not run"},
 	} {
 		file := "services: {" + client + ", exporter: {image: a, cap_drop: [ALL], network_mode: host, " + keys + "}}"
-		expect(t, keys, describeNew(t, file, nil), want)
+		expect(t, keys, describe(t, file, nil), want)
 	}
 }
 
-func TestOnlyNewProjectsGetHostRevision(t *testing.T) {
-	const file = "services: {web: {image: a, networks: [lan], ipc: host, volumes: [/run/docker.sock:/s], " +
-		reserveGPUs + "}}\nnetworks: {lan: {driver: macvlan}}"
-	for revision, want := range map[string][]string{
-		"2": {"!error", "!gpus:2", "devices.driver: is ignored", "revision:2"},
-		"3": {"error", "lan.driver: macvlan is not supported", "ipc: is not", "cannot be mounted", "!devices"},
+func TestNetworkKeysThatCannotApplyAreReported(t *testing.T) {
+	for keys, want := range map[string]string{
+		"driver: macvlan":   "error networks.lan.driver: macvlan is not supported",
+		"enable_ipv6: true": "note networks.lan.enable_ipv6",
 	} {
-		labels := map[string]string{RevisionLabel: revision, "muster.compose.edition": "2"}
-		expect(t, revision, describeNew(t, file, map[string]Deployed{"/my-shop/web": {Labels: labels}}), want)
+		file := "services: {web: {image: a, networks: [lan]}}\nnetworks: {lan: {" + keys + "}}"
+		expect(t, file, describe(t, file, nil), []string{want})
 	}
 }
 
@@ -70,28 +56,9 @@ func TestWarningsCallForActionAndAreNotRepeated(t *testing.T) {
 	const file = `
 x-all: &all {image: a, mem_swappiness: 1, volumes: [/srv:/srv], mac_address: "02:00:00:00:00:01"}
 services: {a: *all, b: *all, c: *all, d: *all, e: *all}`
-	expect(t, file, describeNew(t, file, nil), []string{
+	expect(t, file, describe(t, file, nil), []string{
 		"warning services.a.mac_address: is ignored", "(also for b, c, d, e)", "!services.b.",
 		"note services.a.mem_swappiness", "note services.a.volumes: the service stays on one node",
-	})
-}
-
-func TestFileThatMayBeDeployedStaysValid(t *testing.T) {
-	const file = "services: {web: {image: a, ipc: host, volumes: [/run/docker.sock:/s]}}\n" +
-		"networks: {default: {enable_ipv6: true}}"
-	loaded, err := load(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	in := input(loaded)
-	in.Edition, in.HostParameters, in.MayBeDeployed = Edition2, true, true
-	p, err := Translate(in)
-	if err != nil {
-		t.Fatal(err)
-	}
-	expect(t, file, describeResult(t, p, nil), []string{
-		"warning services.web.ipc", "warning services.web.volumes", "(an error in a new project)",
-		"note networks.default.enable_ipv6",
 	})
 }
 
@@ -104,7 +71,7 @@ func TestContainersThatManageTheirNetworkCanRoute(t *testing.T) {
 		`cap_add: [NET_ADMIN], network_mode: host`:                 "!ip_forward",
 		`cap_add: [NET_ADMIN], sysctls: ["net.ipv4.ip_forward=0"]`: "!ip_forward=1",
 	} {
-		expect(t, keys, describeNew(t, "services: {vpn: {image: a, "+keys+"}}", nil), []string{want})
+		expect(t, keys, describe(t, "services: {vpn: {image: a, "+keys+"}}", nil), []string{want})
 	}
 }
 
@@ -113,6 +80,6 @@ func TestRelayedPortsHaveANote(t *testing.T) {
 		`"1812:1812/udp"`: "note services.web.ports: clients of other nodes",
 		`{published: "1812", target: 1812, mode: host}`: "!clients of other nodes",
 	} {
-		expect(t, port, describeNew(t, "services: {web: {image: a, ports: ["+port+"]}}", nil), []string{want, "!warning"})
+		expect(t, port, describe(t, "services: {web: {image: a, ports: ["+port+"]}}", nil), []string{want, "!warning"})
 	}
 }

@@ -40,9 +40,9 @@ func (s *service) takeImage() {
 		takeIf(&c.PullPolicy, types.PullPolicyBuild, types.PullPolicyAlways, types.PullPolicyNever)
 	} else if s.pullsAtUp = c.PullPolicy == types.PullPolicyAlways; s.pullsAtUp {
 		// A service's container must restart with its own image, or it would lose its files.
-		s.docker.ForcePull = s.Kind != Service || s.legacy()
+		s.docker.ForcePull = s.Kind != Service
 		take(&c.PullPolicy)
-	} else if _, interval, err := c.GetPullPolicy(); err == nil && interval > 0 && s.Kind == Service && !s.legacy() {
+	} else if _, interval, err := c.GetPullPolicy(); err == nil && interval > 0 && s.Kind == Service {
 		s.PullInterval, c.PullPolicy = interval, "" // any other policy is reported as unused
 	}
 	takeIf(&c.PullPolicy, types.PullPolicyMissing)

@@ -82,8 +82,6 @@ func (t *translator) isWritten(m mount) bool {
 func (s *service) whyNotImported(config string) string {
 	items := SplitLabel(s.Deployed[s.ID].Labels[ItemsLabel])
 	switch {
-	case s.NoImports:
-		return "no available node can import files: upgrade the nodes, or add :ro"
 	case s.global:
 		return "the service is global: add :ro, or use a named volume for data"
 	case slices.Contains(items, string(catalog.Config)+":"+config) && !s.Storage.Users[s.ID].Stopped:
@@ -98,16 +96,13 @@ func (t *translator) planImport(v *volume) {
 	if v.source.Kind == storage.Bind || !t.isInDocker(v.source) {
 		return
 	}
-	const problem = "the %s has data in Docker, which cannot be imported %s; use --separate-volumes to start empty"
-	switch {
-	case t.NoImports:
-		t.fail(v.key, problem, v.source, "until an upgraded node is available")
-	case v.usedBy(true) || v.scope != "" && v.scope != storage.Shared ||
-		v.source.Kind == storage.Anonymous && v.users[0].several():
-		t.fail(v.key, problem, v.source, "into a separate volume for each instance or node")
-	default:
-		v.imported = &storage.Import{Pending: true}
+	perInstance := v.source.Kind == storage.Anonymous && v.users[0].several()
+	if perInstance || v.usedBy(true) || (v.scope != "" && v.scope != storage.Shared) {
+		t.fail(v.key, "the %s has data in Docker, which cannot be imported into a separate volume for each instance or "+
+			"node; use --separate-volumes to start empty", v.source)
+		return
 	}
+	v.imported = &storage.Import{Pending: true}
 }
 
 func (t *translator) isInDocker(source storage.Source) bool {

@@ -26,14 +26,13 @@ func TestWrittenLocalFilesBecomeVolumes(t *testing.T) {
 }
 
 func TestRunningServiceKeepsItsWritableConfig(t *testing.T) {
-	const file = `a: {volumes: ["./html:/v"]}`
+	const file = `a: {volumes: ["./app.conf:/c"]}`
 	c := newFakeCluster()
-	c.NoImports = true
-	expect(t, "old nodes", c.up(t, file), []string{"upgrade the nodes", "!groupVolume"})
-	c.NoImports = false
-	expect(t, "upgraded", c.up(t, file), []string{"deployed that way", "!groupVolume"})
+	replicas := c.up(t, `a: {volumes: ["./app.conf:/c"], scale: 2}`)
+	expect(t, "replicas", replicas, []string{"several replicas", "!groupVolume"})
+	expect(t, "scaled down", c.up(t, file), []string{"deployed that way", "!groupVolume"})
 	c.Users["/my-shop/a"] = storage.User{Stopped: true}
-	expect(t, "after down", c.up(t, file), []string{"groupVolume:compose/bind.html,"})
+	expect(t, "after down", c.up(t, file), []string{"groupVolume:compose/bind.app.conf/file,"})
 }
 
 func TestDockerVolumeIsImportedOrRejected(t *testing.T) {

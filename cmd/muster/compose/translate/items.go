@@ -48,7 +48,7 @@ func (s *service) takeReference(kind catalog.Kind, r *types.FileReferenceConfig,
 	v := definition.Volume{ContainerPath: target}
 	// Docker mounts a file read-only, but copies other content into the container.
 	switch object := s.object(kind, name); {
-	case s.legacy() || bool(object.External):
+	case bool(object.External):
 	case object.File != "":
 		ref.Mode = cmp.Or(ref.Mode, s.publicFileMode(kind, ref.Source, object.File))
 	case kind == catalog.Config && !s.Project.Services[s.Name].ReadOnly:

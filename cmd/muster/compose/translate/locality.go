@@ -2,31 +2,10 @@ package translate
 
 import (
 	"net/netip"
-	"slices"
 
 	"muster/node/frameworks/definition"
 	"muster/node/netmap"
-	"muster/offers/extension/composelabel"
 )
-
-// Routing describes how the clients of a deployed service reach its instances. The translation keeps it, so that new
-// defaults do not change an existing project.
-type Routing struct {
-	Local          bool // the service has the locality node or site
-	FailOpen       bool
-	SharesData     bool // its clients reach the volumes of all nodes, although it has not selected that
-	SharesLoopback bool // likewise, a port on a loopback address leads to the instances of all nodes
-}
-
-// RoutingOf returns the routing of a deployed service.
-func RoutingOf(a *definition.App) Routing {
-	r := Routing{Local: a.Locality != "", FailOpen: a.FailOpen}
-	// A service loses its mode while it is stopped, or replaced by a one-off container.
-	if (a.IsGlobal() || a.Instances == 0 || a.Labels[composelabel.ReplacedBy] != "") && !a.HasLocality() {
-		r.SharesData, r.SharesLoopback = a.HasNodeData(), slices.ContainsFunc(a.Publish, isSharedLoopback)
-	}
-	return r
-}
 
 func isSharedLoopback(p definition.Published) bool {
 	address, err := netip.ParseAddr(p.Address)
@@ -45,10 +24,6 @@ func (t *translator) keepClientsLocal() {
 		if s.global && s.Kind == Service {
 			s.restrictFallbacks()
 		}
-		if s.Definition["locality"] == definition.ClusterLocality { // a leader of release 0.5.0 accepts only the label
-			delete(s.Definition, "locality")
-			object(s.Definition, "labels")[definition.LocalityLabel] = definition.ClusterLocality
-		}
 	}
 }
 
@@ -63,11 +38,9 @@ func (s *service) isLocal() bool {
 
 // selectLocality applies the default locality to a global service that has data on each node.
 func (s *service) selectLocality() {
-	deployed, exists := s.Deployed[s.ID]
-	// An existing service can get a volume that an earlier release left out, although its file has not changed.
-	unchanged := deployed.Routing.SharesData || exists && len(s.NewlyStored)+len(s.NewlyBound) > 0
-	if local := deployed.Routing.Local; !s.setsLocality() && (local || !unchanged && !s.NoLocality) {
-		if s.Definition["locality"] = string(netmap.NodeLocal); !local {
+	if !s.setsLocality() {
+		s.Definition["locality"] = string(netmap.NodeLocal)
+		if !s.Deployed[s.ID].Local {
 			s.warn(s.key, "each node has its own data, so clients reach only the container on their own node; "+
 				"to allow others, add `x-muster: {locality: site}` or `{locality: cluster}`")
 		}
@@ -80,13 +53,12 @@ func (s *service) selectLocality() {
 
 // restrictFallbacks refuses the local clients of a global service while their node's instance is not ready.
 func (s *service) restrictFallbacks() {
-	deployed := s.Deployed[s.ID].Routing
 	switch {
 	case s.isLocal():
-		if _, set := s.extra["failOpen"]; s.HasNodeData && !set && (!deployed.Local || !deployed.FailOpen) {
+		if _, set := s.extra["failOpen"]; s.HasNodeData && !set {
 			delete(s.Definition, "failOpen")
 		}
-	case !s.setsLocality() && !deployed.SharesData && !deployed.SharesLoopback:
+	case !s.setsLocality():
 		entries, _ := s.Definition["publish"].([]any) // those of x-muster come last
 		for i, entry := range entries[:min(len(entries), len(s.published))] {
 			if fields, ok := entry.(map[string]any); ok && isSharedLoopback(s.published[i]) {

@@ -1,7 +1,6 @@
 package translate
 
 import (
-	"reflect"
 	"testing"
 
 	"muster/node/frameworks/definition"
@@ -13,7 +12,7 @@ const (
 )
 
 func tillFile(keys string) string {
-	return "{x-muster: {edition: 2}, volumes: {sales: {}}, services: {till: {" + keys + "}}}"
+	return "{volumes: {sales: {}}, services: {till: {" + keys + "}}}"
 }
 
 func TestNewGlobalServiceKeepsItsClientsOnTheirNode(t *testing.T) {
@@ -29,7 +28,7 @@ func TestNewGlobalServiceKeepsItsClientsOnTheirNode(t *testing.T) {
 		{till + `, x-muster: {locality: site}`, "locality:site", "!" + open, "!warning"},
 		{till + `, x-muster: {locality: null}`, "!locality", "!" + ownPort, open},
 		{till + `, x-muster: {failOpen: true}`, local, open},
-		{till + `, x-muster: {locality: cluster}`, "muster.locality:cluster", "!,locality:", "!" + ownPort},
+		{till + `, x-muster: {locality: cluster}`, "locality:cluster", "!" + ownPort},
 		{`image: a, ports: ["127.0.0.1:8080:80"]` + salesVolume, "!locality", "!" + ownPort},
 		{`image: a, deploy: {mode: global}, ports: ["8080:80"]`, "!" + ownPort},
 		{`image: a, deploy: ` + pinned + salesVolume, "!locality"},
@@ -39,77 +38,45 @@ func TestNewGlobalServiceKeepsItsClientsOnTheirNode(t *testing.T) {
 }
 
 func TestSidecarWithAVolumeKeepsTheClientsOfItsNetworkLocal(t *testing.T) {
-	file := `{x-muster: {edition: 2}, volumes: {sales: {}}, services: {vpn: {` + globalTill + `},
+	file := `{volumes: {sales: {}}, services: {vpn: {` + globalTill + `},
 		till: {image: a, deploy: {mode: global}, network_mode: "service:vpn"` + salesVolume + `}}}`
-	if vpn := translateTill(t, file, nil, false); vpn.ID != "/my-shop/vpn" || vpn.Locality != "node" {
+	if vpn := firstService(t, file, nil); vpn.ID != "/my-shop/vpn" || vpn.Locality != "node" {
 		t.Errorf("%s has the locality %q, want node", vpn.ID, vpn.Locality)
 	}
 }
 
-// translateTill returns the first service of a file, as the cluster would store it.
-func translateTill(t *testing.T, file string, deployed *definition.App, noLocality bool) *definition.App {
+// firstUnit translates a file. deployed may be nil.
+func firstUnit(t *testing.T, file string, deployed *definition.App) *Unit {
 	t.Helper()
 	loaded, err := load(file)
 	if err != nil {
 		t.Fatal(err)
 	}
 	in := input(loaded)
-	if in.NoLocality = noLocality; deployed != nil {
-		in.Deployed = map[string]Deployed{deployed.ID: {Labels: deployed.Labels, Routing: RoutingOf(deployed)}}
+	if deployed != nil {
+		in.Deployed = map[string]Deployed{deployed.ID: {Labels: deployed.Labels}}
 	}
 	p, err := Translate(in)
 	if err != nil {
 		t.Fatal(err)
 	}
-	a, err := parseService(p.Units[0].Definition)
+	return p.Units[0]
+}
+
+// firstService returns the result of firstUnit as the cluster would store it.
+func firstService(t *testing.T, file string, deployed *definition.App) *definition.App {
+	t.Helper()
+	a, err := parseService(firstUnit(t, file, deployed).Definition)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return a
 }
 
-func TestLaterUpKeepsTheDeployedRouting(t *testing.T) {
-	for _, keys := range []string{globalTill, globalTill + salesVolume} {
-		file := tillFile(keys)
-		current := translateTill(t, file, nil, false)
-		earlier := translateTill(t, tillFile(keys+", x-muster: {locality: null}"), nil, false) // as in release 0.5.0
-		for _, deployed := range []*definition.App{current, earlier} {
-			states := []*definition.App{deployed, deployed.Stopped()}
-			if deployed.HasNodeData() { // down keeps such a service, without its ports
-				states = append(states, deployed.Stopped())
-				states[2].Publish = nil
-			}
-			for i, state := range states {
-				if got := translateTill(t, file, state, false); !reflect.DeepEqual(got, deployed) {
-					t.Errorf("%s, state %d:\ngot  %+v\nwant %+v", keys, i, got, deployed)
-				}
-			}
-		}
+func TestDeployedServiceGetsTheLocalityOfANewOne(t *testing.T) {
+	const warning = "each node has its own data"
+	for local, want := range map[bool]string{false: warning, true: "!" + warning} {
+		got := describe(t, tillFile(globalTill+salesVolume), map[string]Deployed{"/my-shop/till": {Local: local}})
+		expect(t, want, got, []string{"locality:node", "!failOpen", want})
 	}
-	explicit := tillFile(globalTill + salesVolume + ", x-muster: {locality: node}")
-	earlier := translateTill(t, explicit, nil, false)
-	if earlier.FailOpen = true; !translateTill(t, explicit, earlier, false).Equal(earlier) {
-		t.Error("a service that release 0.5.0 has deployed with a locality changes")
-	}
-}
-
-func TestLocalityFollowsEditsAndOldNodes(t *testing.T) {
-	file := tillFile(globalTill + salesVolume)
-	local := translateTill(t, file, translateTill(t, tillFile(globalTill), nil, false), false)
-	if local.Locality != "node" {
-		t.Errorf("a service that gets its first volume has the locality %q, want node", local.Locality)
-	}
-	if got := translateTill(t, file, nil, true); got.Locality != "" || !got.MixesNodeData() {
-		t.Errorf("with a node that lacks the field, a new service has the locality %q", got.Locality)
-	}
-	if got := translateTill(t, file, local, true); got.Locality != "node" {
-		t.Errorf("with a node that lacks the field, a deployed service gets the locality %q", got.Locality)
-	}
-}
-
-func TestImageVolumeDoesNotChangeTheRoutingOfAnExistingService(t *testing.T) {
-	const file = `a: {image: i, deploy: {mode: global}}`
-	c := newFakeCluster()
-	c.Deployed["/my-shop/a"], c.ImageVolumes = Deployed{}, map[string][]string{"/my-shop/a": {"/v"}}
-	expect(t, file, c.up(t, file), []string{"volumes/anonymous.v,", "!locality", "!error"})
 }

@@ -83,7 +83,7 @@ func (s *service) disconnect() {
 }
 
 // takeNameServers applies the key dns. The node's name server forwards to these servers, so that the names of services
-// still resolve. A container that needs no such names queries them directly, which earlier releases support too.
+// still resolve. A container that needs no such names queries them directly.
 func (s *service) takeNameServers() {
 	servers := take(&s.config.DNS)
 	direct := s.labels[composelabel.Networks] == ""

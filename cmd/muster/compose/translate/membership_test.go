@@ -30,7 +30,7 @@ func TestNetworksBecomeLabels(t *testing.T) {
 	}
 }
 
-func TestNetworksKeepDefinitionsOfEarlierReleases(t *testing.T) {
+func TestNewNetworkDoesNotRestartServiceWithOwnNameServers(t *testing.T) {
 	const plain = "services: {a: {image: i, dns: 192.0.2.1}}"
 	expect(t, plain, describe(t, plain, nil), []string{"!muster.compose.networks", "!muster.compose.dns", "key:dns,"})
 	const shared = plain + "\nnetworks: {default: {name: proxy}}"

@@ -45,7 +45,7 @@ func (s *service) checkRawSockets() {
 	case listsCapability(c.CapAdd, raw):
 		s.require("cap_add", allow.Need{Setting: allow.Capabilities, Value: raw},
 			"in the host network, the service starts only on nodes whose setting %s lists %s", allow.Capabilities, raw)
-	case s.Edition >= Edition2 && !listsCapability(slices.Concat(c.CapAdd, c.CapDrop), raw, "ALL"):
+	case !listsCapability(slices.Concat(c.CapAdd, c.CapDrop), raw, "ALL"):
 		s.noteAt("network_mode", "raw sockets, which ping and DHCP servers use, are off by default in the host network: "+
 			"list %s in cap_add if the service needs them, or else in cap_drop", raw)
 	}

@@ -99,17 +99,12 @@ func (t *translator) absorbBinds() {
 		t.out.NewVolumes = append(t.out.NewVolumes, outer.stored)
 		for _, stored := range inners {
 			subpath, _ := bindBelow(stored.Source(), outer.source)
-			inner := t.useVolume(volume{stored: stored})
-			err := t.checkBackups(inner)
-			if err == nil {
-				err = t.Storage.MoveIntoShared(stored, outer.stored, subpath)
-			}
-			if err != nil {
+			if err := t.Storage.MoveIntoShared(stored, outer.stored, subpath); err != nil {
 				t.fail(outer.key, "the %s would lack the data of %s, which cannot be moved into it: %v",
 					outer.source, stored.Source().Name, err)
 				continue
 			}
-			t.redirect(inner, outer, subpath)
+			t.redirect(t.useVolume(volume{stored: stored}), outer, subpath)
 		}
 	}
 }

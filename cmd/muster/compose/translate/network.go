@@ -2,6 +2,8 @@ package translate
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -23,7 +25,7 @@ func (t *translator) collectAliases() {
 	for _, s := range t.services {
 		c := s.config
 		s.addAlias(s.key, s.Name)
-		if c.ContainerName != "" && t.Edition >= Edition2 && s.Kind == Service {
+		if c.ContainerName != "" && s.Kind == Service {
 			s.labels[composelabel.ContainerName] = strings.ToLower(c.ContainerName)
 		}
 		s.addAlias(s.key+".container_name", take(&c.ContainerName))
@@ -113,18 +115,33 @@ func (s *service) takeNetwork() {
 	s.parameter("dns-option", take(&c.DNSOpts)...)
 }
 
+// addDefaultHostname gives each replica a host name that outlasts its containers.
+func (s *service) addDefaultHostname() {
+	for _, p := range s.docker.Parameters {
+		if p.Key == "hostname" {
+			return
+		}
+	}
+	if s.Kind != Service || s.hostNetwork() {
+		return
+	}
+	const maxLength = 57 // a DNS label has 63 characters, including the replica's number
+	name := idSegment(s.Project.Name) + "-" + s.segment()
+	if len(name) > maxLength {
+		name = fmt.Sprintf("%.*s-%.4x", maxLength-9, name, sha256.Sum256([]byte(name)))
+	}
+	s.parameter("hostname", name+"-"+definition.SlotTemplate)
+}
+
 // takeEndpointMode selects whether the service's names resolve to its containers or to its virtual IP.
 func (s *service) takeEndpointMode() {
 	mode := &s.config.Deploy.EndpointMode
-	if s.Edition >= Edition2 {
-		// Only a virtual IP prefers the client's site, and leads existing clients to added replicas.
-		prefersVIP := *mode == "" && (s.global || s.extra["autoscale"] != nil)
-		if s.Kind == Service && (*mode == "vip" || prefersVIP) {
-			s.labels[composelabel.EndpointMode] = "vip"
-		}
-		takeIf(mode, "dnsrr")
+	// Only a virtual IP prefers the client's site, and leads existing clients to added replicas.
+	prefersVIP := *mode == "" && (s.global || s.extra["autoscale"] != nil)
+	if s.Kind == Service && (*mode == "vip" || prefersVIP) {
+		s.labels[composelabel.EndpointMode] = "vip"
 	}
-	takeIf(mode, "vip")
+	takeIf(mode, "vip", "dnsrr")
 }
 
 // addOwnNames makes the service's names resolve to the container itself, as in Docker. Servers often listen on their
@@ -149,17 +166,15 @@ func (s *service) addDefaultSysctls() {
 		}
 	}
 	add("net.ipv4.ip_unprivileged_port_start", "0")
-	if s.hostIsNode && (s.config.Privileged || listsCapability(s.config.CapAdd, "NET_ADMIN", "ALL")) {
+	if s.config.Privileged || listsCapability(s.config.CapAdd, "NET_ADMIN", "ALL") {
 		add("net.ipv4.ip_forward", "1") // a namespace inherits it from Docker's host; VPN servers rely on it
 	}
 }
 
 const sshPort = 22
 
-const dnsPort = 53
-
 // reservedPorts holds the ports that a node with default settings does not publish.
-var reservedPorts = map[int]string{sshPort: "SSH", 5050: "API", 5051: "agent API"}
+var reservedPorts = map[int]string{5050: "API", 5051: "agent API"}
 
 func (s *service) takePorts(container map[string]any) {
 	if s.hostNetwork() {
@@ -182,7 +197,7 @@ func (s *service) takePorts(container map[string]any) {
 		mappings = append(mappings, map[string]any{"containerPort": port, "protocol": protocol})
 		return mappings[len(mappings)-1]
 	}
-	s.config.Ports = s.foldPortRanges(s.config.Ports)
+	s.config.Ports = foldPortRanges(s.config.Ports)
 	for i := range s.config.Ports {
 		p := &s.config.Ports[i]
 		if p.Protocol = cmp.Or(strings.ToLower(p.Protocol), "tcp"); p.Protocol != "tcp" && p.Protocol != "udp" {
@@ -226,7 +241,7 @@ func (s *service) takePort(p *types.ServicePortConfig, end int, mapping map[stri
 	}
 	if out.Address = take(&p.HostIP); take(&p.Mode) == "host" || s.extra["allowFrom"] != nil || end != 0 {
 		out.Nodes = definition.InstanceNodes
-	} else if s.Edition >= Edition2 && port != 0 && route.IsMailPort(out.TargetPort) {
+	} else if port != 0 && route.IsMailPort(out.TargetPort) {
 		out.Nodes = definition.InstanceNodes
 	}
 	switch {
@@ -237,10 +252,8 @@ func (s *service) takePort(p *types.ServicePortConfig, end int, mapping map[stri
 	case port == 0:
 		mapping["hostPort"] = 0
 	case !slices.Contains(s.published, out):
-		if port == sshPort && !s.legacy() {
+		if port == sshPort {
 			s.PublishesSSH = true
-		} else if port == dnsPort && s.Edition < Edition2 {
-			s.warnAt("ports", "nodes reserve port 53 for their DNS server: to publish it, add `x-muster: {edition: 2}`")
 		} else if use := reservedPorts[port]; use != "" {
 			const offset = 10000
 			s.warnAt("ports", "nodes reserve port %d for their %s: replace the entry with another port, such as "+

@@ -16,12 +16,8 @@ const EndPortField = "endPort"
 // entries, which also serve the node's own programs and the nodes without an instance.
 const minFoldedRange = 100
 
-// foldPortRanges joins consecutive ports. The projects of earlier releases keep an entry for each port if those fit,
-// because a change would restart their containers.
-func (s *service) foldPortRanges(ports []types.ServicePortConfig) (folded []types.ServicePortConfig) {
-	if !s.hostIsNode && len(ports) <= definition.MaxPublished {
-		return ports
-	}
+// foldPortRanges joins consecutive ports.
+func foldPortRanges(ports []types.ServicePortConfig) (folded []types.ServicePortConfig) {
 	type key struct {
 		address, protocol string
 		port              uint32

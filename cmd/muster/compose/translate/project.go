@@ -19,9 +19,7 @@ import (
 // Input is a loaded Compose project, and what the translation needs to know about this machine and the cluster.
 type Input struct {
 	Project *types.Project // Translate consumes it
-	// Edition is the edition of a new project [Edition1]. During the translation, it is the project's actual edition.
-	Edition int
-	Parent  string // the group that contains the project's group, such as /team-a [/]
+	Parent  string         // the group that contains the project's group, such as /team-a [/]
 
 	// Relative holds the sources of the bind mounts that the Compose file specifies with a relative path. The loader
 	// has already made them absolute.
@@ -33,25 +31,17 @@ type Input struct {
 	IsFile func(path string) bool
 	// InDocker reports whether this machine's Docker has a volume. It may be nil.
 	InDocker       func(storage.Source) bool
-	NoImports      bool // no available node can import local data
-	NoLocality     bool // a node runs a release without the field locality
 	ChecksSettings bool // the caller compares Unit.Settings with the nodes, so they need no warnings
-	// NoGroupProtection means that the cluster cannot copy group volumes, or back them up on a schedule.
-	NoGroupProtection bool
-	HostParameters    bool // all nodes support the parameters of host.go, which a new project then gets
-	MayBeDeployed     bool // the cluster was not asked, so the project is not known to be new
 
 	Deployed map[string]Deployed                       // the project's existing services and jobs, by ID
 	Stored   func(kind catalog.Kind, name string) bool // whether the cluster has an item; nil if that is unknown
 
 	Storage      *storage.State      // Translate updates it; nil for a new project
 	ImageVolumes map[string][]string // the VOLUME paths of each service's image, by ID; default: ImageVolumesLabel
-	// Undisturbed holds the IDs of running services that do not get the mounts that earlier releases left out. Adding
+	// Undisturbed holds the IDs of running services that get no volume for a VOLUME that they have not mounted. Adding
 	// one would restart the service, and delete the files that it has at that path.
 	Undisturbed map[string]bool
-	// Legacy holds the IDs of the units whose containers are translated as in release 0.3.0.
-	Legacy map[string]bool
-	Images map[string]Image // by ID; default: DeployedImage
+	Images      map[string]Image // by ID; default: DeployedImage
 	// Unconfined holds the IDs of the units whose nodes allow containers without a seccomp filter.
 	Unconfined map[string]bool
 
@@ -64,7 +54,7 @@ type Deployed struct {
 	Labels     map[string]string
 	VolumeSize float64 // of its persistent volume, in MiB; 0 if it has none
 	Restarts   bool    // it is a service that restarts after a failure
-	Routing    Routing
+	Local      bool    // it has the locality node or site
 }
 
 // Project is the result of a translation.
@@ -76,10 +66,6 @@ type Project struct {
 	Builds   []*Build
 	Warnings []string // each starts with a key of the Compose file, and calls for an action
 	Notes    []string // like Warnings, but they only explain the translation
-
-	Edition       int
-	EditionInFile bool
-	HostIsNode    bool // no release before the rules in host.go has deployed the project
 
 	// Colocated lists the sets of units that share volumes or host paths and must run on one node. See Unit.PinToNode.
 	Colocated [][]*Unit
@@ -108,9 +94,6 @@ type translator struct {
 	stored   map[string]string // cluster names of the secrets and configs, by key such as secrets.password
 	errors   []string
 
-	mountsDockerSocket bool // in any service
-	hostIsNode         bool // see host.go
-
 	anyNodeBinds  []string                // named volumes that are bind mounts with the scope node
 	fileOwners    map[string]*Permissions // see applyFileModes
 	writableBinds []storage.Source
@@ -128,8 +111,7 @@ func Translate(in Input) (*Project, error) {
 	if reason := definition.CheckGroupID(t.out.Group); reason != "" {
 		return t.out, fmt.Errorf("name: %s: choose another project name", reason)
 	}
-	t.selectEdition()
-	t.selectRevision()
+	t.takeEdition()
 	t.collectServices()
 	for _, s := range t.services {
 		if s.Kind == Service {

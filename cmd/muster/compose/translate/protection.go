@@ -52,38 +52,23 @@ func (t *translator) addProtection() {
 		t.applyStandby(v)
 		t.applyBackup(v)
 	}
-	if !t.NoGroupProtection {
-		spreadStandby(used)
-	}
+	spreadStandby(used)
 	for _, s := range t.services {
 		if s.standby != nil {
 			s.fields["standby"] = s.standby
 		}
-		if t.NoGroupProtection {
-			s.checkCoverage()
-		}
 	}
 }
 
-const needsUpgrade = "upgrade all nodes, and run `muster upgrade finish`"
-
-// mayProtect reports whether the cluster can apply a volume's own settings.
-func (t *translator) mayProtect(v *volume, user *service, field string) bool {
-	switch {
-	case user == nil:
-		t.fail(v.key, "has %s settings, but no service or job writes to it", field)
-	case t.NoGroupProtection && v.stored.Service == "":
-		t.fail(v.key, "in this cluster, %s needs the scope instance, but the %s has the scope %s: %s", field, v.source,
-			v.stored.Scope, needsUpgrade)
-	default:
-		return true
-	}
-	return false
-}
+const noWriter = "has %s settings, but no service or job writes to it"
 
 func (t *translator) applyStandby(v *volume) {
+	if v.standby == nil {
+		return
+	}
 	user := v.firstUser((*service).covers)
-	if v.standby == nil || !t.mayProtect(v, user, "standby") {
+	if user == nil {
+		t.fail(v.key, noWriter, "standby")
 		return
 	}
 	for _, s := range v.users {
@@ -96,8 +81,12 @@ func (t *translator) applyStandby(v *volume) {
 }
 
 func (t *translator) applyBackup(v *volume) {
+	if v.backup == nil {
+		return
+	}
 	user := v.firstUser((*service).writes)
-	if v.backup == nil || !t.mayProtect(v, user, "backup") {
+	if user == nil {
+		t.fail(v.key, noWriter, "backup")
 		return
 	}
 	for _, s := range v.users {
@@ -132,37 +121,4 @@ func spreadStandby(volumes []*volume) {
 			}
 		}
 	}
-}
-
-// checkCoverage reports the volumes that a cluster without protection for group volumes omits. If moves have left
-// nothing to back up, that is an error, because empty backups would replace the earlier ones.
-func (s *service) checkCoverage() {
-	reportBackup := s.warnAt
-	if slices.ContainsFunc(s.Storage.Vacated, func(l storage.Location) bool { return l.Service == s.ID }) &&
-		!slices.ContainsFunc(s.Storage.Volumes, func(v *storage.Volume) bool { return v.Service == s.ID }) {
-		reportBackup = s.failAt
-	}
-	const omitted = "does not cover the %s, which is a group volume: " + needsUpgrade
-	for _, m := range s.mounts {
-		if m.volume == nil || m.volume.stored.Service != "" || m.readOnly {
-			continue
-		}
-		if s.standby != nil {
-			s.warnAt(extensionKey+".standby", omitted, m.volume.source)
-		}
-		if s.extra["backup"] != nil {
-			reportBackup(extensionKey+".backup", omitted, m.volume.source)
-		}
-	}
-}
-
-// checkBackups fails if moving a volume out of its persistent volume would exclude it from scheduled backups.
-func (t *translator) checkBackups(v *volume) error {
-	for _, s := range v.users {
-		if t.NoGroupProtection && v.stored.Service != "" && s.extra["backup"] != nil {
-			return fmt.Errorf("it has to become a group volume, which %s.%s.backup does not cover in this cluster",
-				s.key, extensionKey)
-		}
-	}
-	return nil
 }

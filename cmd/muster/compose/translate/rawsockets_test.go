@@ -10,7 +10,7 @@ func TestHostNetworkReportsMissingRawSockets(t *testing.T) {
 		"network_mode: host, privileged: true":       {"!NET_RAW"},
 		"cap_add: [NET_RAW]":                         {"!bounding_capabilities", "!raw sockets"},
 	} {
-		loaded, err := load("{x-muster: {edition: 2}, services: {web: {image: app, " + keys + "}}}")
+		loaded, err := load("{services: {web: {image: app, " + keys + "}}}")
 		if err != nil {
 			t.Fatal(err)
 		}

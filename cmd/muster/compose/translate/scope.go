@@ -128,14 +128,8 @@ func (t *translator) changeScope(v *volume, scope storage.Scope) error {
 	case stored.AwaitsImport():
 		return errors.New("its import has not finished")
 	case scope == storage.Shared:
-		if err := t.checkBackups(v); err != nil {
-			return err
-		}
 		return t.Storage.MakeShared(stored)
 	case scope == storage.PerNode && t.staysOnEachNode(v):
-		if err := t.checkBackups(v); err != nil {
-			return err
-		}
 		return t.Storage.MakePerNode(stored)
 	case stored.Scope == "" || stored.Scope == storage.Shared && !v.usedBy(false):
 		stored.Scope, stored.Node = scope, ""

@@ -162,8 +162,8 @@ func (s *service) translate() {
 	s.takeOwnOrSharedNetwork()
 	s.takeContainerOptions()
 	s.takeHostAccess()
-	s.recordRevision()
-	s.recordEdition()
+	s.recordImage()
+	s.addMarks()
 	s.addMounts()
 	s.takeSecretsAndConfigs()
 	container := map[string]any{"type": definition.DockerContainer, "docker": &s.docker}
@@ -206,7 +206,7 @@ func (s *service) takeCommand() {
 	if c.Tty && s.Kind == Service {
 		s.fields["tty"] = take(&c.Tty)
 		take(&c.StdinOpen) // a terminal stays open
-	} else if !s.legacy() && take(&c.StdinOpen) {
+	} else if take(&c.StdinOpen) {
 		s.parameter("interactive", "true")
 	}
 	const defaultGracePeriod = 10 // Docker's, in seconds
@@ -223,9 +223,7 @@ func (s *service) takeEnvironment() {
 			unset[name] = true
 		}
 	}
-	if !s.legacy() {
-		s.parameter("env", sortedKeys(unset)...)
-	}
+	s.parameter("env", sortedKeys(unset)...)
 	if len(env) > 0 {
 		s.fields["env"] = env
 	}
@@ -236,10 +234,6 @@ func (s *service) takeLabels() {
 	maps.Copy(s.labels, take(&s.config.Annotations))
 	maps.Copy(s.labels, take(&s.config.Labels))
 	maps.Copy(s.labels, take(&s.config.Deploy.Labels))
-	isRouter := func(key string) bool { return strings.HasPrefix(key, "traefik.") && strings.HasSuffix(key, ".rule") }
-	if s.extra["expose"] == nil && s.mountsDockerSocket && slices.ContainsFunc(sortedKeys(s.labels), isRouter) {
-		s.warnAt("labels", "Traefik cannot read its rules without a Docker API: %s", useIngress)
-	}
 	s.labels[ProjectLabel], s.labels[ServiceLabel] = s.out.Name, s.Name
 }
 
@@ -288,7 +282,7 @@ func (s *service) takeRestart() string {
 		key, limit = "deploy.restart_policy.max_attempts", *cmp.Or(take(&p.MaxAttempts), new(uint64))
 	}
 	_, overridden := s.extra["restartPolicy"]
-	if limit > 0 && policy == "on-failure" && s.Kind == Service && !s.legacy() && !overridden {
+	if limit > 0 && policy == "on-failure" && s.Kind == Service && !overridden {
 		s.fields["maxRestarts"] = limit
 	} else if limit > 0 {
 		s.warnAt(key, "the limit of %d attempts is not applied: the delay between restarts grows instead", limit)

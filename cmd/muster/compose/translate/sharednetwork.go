@@ -24,8 +24,6 @@ func (t *translator) resolveSharedNetworks() (pairs [][]*service) {
 			owner = owner.networkOwner
 		}
 		switch {
-		case t.Edition < Edition2:
-			s.failAt("network_mode", "service:%s needs edition 2: add `x-muster: {edition: 2}` to the file", name)
 		case owner == nil || owner.Kind != Service:
 			s.failAt("network_mode", "%s must be a long-running service in an active profile", name)
 		case s.global != owner.global:
@@ -39,7 +37,7 @@ func (t *translator) resolveSharedNetworks() (pairs [][]*service) {
 	}
 	for _, other := range t.Project.DisabledServices { // activating a profile must not restart the owner
 		name, joins := strings.CutPrefix(other.NetworkMode, types.ServicePrefix)
-		if owner := t.byName[name]; joins && owner != nil && t.Edition >= Edition2 {
+		if owner := t.byName[name]; joins && owner != nil {
 			if owner.SharesNetwork = true; !owner.global {
 				pairs = append(pairs, []*service{owner})
 			}

@@ -6,25 +6,24 @@ import (
 )
 
 func TestServiceJoinsNetworkOfAnother(t *testing.T) {
-	for keys, want := range map[[3]string][]string{ // of the owner, the other service, and the edition
-		{"", "", "2"}:                   {"network-of=my-vpn", "network-shared=true", "colocated 2", "!warning"},
-		{"", "", "1"}:                   {"needs edition 2"},
-		{"", "profiles: [x]", "2"}:      {"network-shared=true"},
-		{"", "ports: [80]", "2"}:        {"error services.app.ports: conflicts"},
-		{"network_mode: host", "", "2"}: {"!network-of", "!mode:container", "colocated 2"},
+	for keys, want := range map[[2]string][]string{ // of the owner, and of the other service
+		{"", ""}:                   {"network-of=my-vpn", "network-shared=true", "colocated 2", "!warning"},
+		{"", "profiles: [x]"}:      {"network-shared=true"},
+		{"", "ports: [80]"}:        {"error services.app.ports: conflicts"},
+		{"network_mode: host", ""}: {"!network-of", "!mode:container", "colocated 2"},
 
-		{"", "x-muster: {allowFrom: [/a]}", "2"}:    {"allowFrom: conflicts"},
-		{"deploy: {mode: global}", "", "2"}:         {"must be global"},
-		{"deploy: {mode: replicated-job}", "", "2"}: {"long-running"},
+		{"", "x-muster: {allowFrom: [/a]}"}:    {"allowFrom: conflicts"},
+		{"deploy: {mode: global}", ""}:         {"must be global"},
+		{"deploy: {mode: replicated-job}", ""}: {"long-running"},
 	} {
 		file := "services: {my_vpn: {image: a, " + keys[0] + `}, app: {image: a, network_mode: "service:my_vpn", ` +
-			keys[1] + "}}\nx-muster: {edition: " + keys[2] + "}"
+			keys[1] + "}}"
 		expect(t, file, describe(t, file, nil), want)
 	}
 }
 
 func TestGlobalSidecarUsesThePoolsOfItsNetwork(t *testing.T) {
-	got := describe(t, `{x-muster: {edition: 2}, services: {
+	got := describe(t, `{services: {
 		vpn: {image: a, deploy: {mode: global}, x-muster: {pools: [shops]}},
 		app: {image: a, deploy: {mode: global}, network_mode: "service:vpn"}}}`, nil)
 	if strings.Count(got, "pools:[shops]") != 2 {

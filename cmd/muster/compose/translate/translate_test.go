@@ -113,7 +113,7 @@ func TestServiceKeys(t *testing.T) {
 
 		`ports: ["80:8080", "127.0.0.1:53:53/udp", "[::]:80:8080"]`: {
 			"publish:[{port:80,protocol:tcp,targetPort:8080},{address:127.0.0.1,port:53,protocol:udp,targetPort:53}]",
-			"warning services.web.ports: nodes reserve port 53"},
+			"!warning"},
 		`ports: ["80"]`:            {"{containerPort:80,hostPort:0,protocol:tcp}", "!publish"},
 		`ports: ["127.0.0.1::80"]`: {"port 80 is not published", "!hostPort"},
 		`ports: [{target: 80, published: 81, mode: host}]`:  {"nodes:instances"},
@@ -151,7 +151,7 @@ func TestServiceKeys(t *testing.T) {
 		`ulimits: {memlock: {soft: -1, hard: -1}, nofile: 9}`:  {"value:memlock=-1", "value:nofile=9"},
 		`pre_start: [{command: [migrate]}], user: app`:         {"initSteps:[{args:[migrate]", "!error"},
 		`pre_start: [{command: [a], working_dir: /a}]`:         {"error services.web.pre_start.working_dir"},
-		`pid: host`: {"warning services.web.pid: is ignored"},
+		`uts: host`: {"warning services.web.uts: is ignored"},
 
 		`volumes: ["./app.conf:/a.conf:ro", "./html:/srv"]`: {"{config:bind.app.conf,containerPath:/a.conf,mode:RO}",
 			"groupVolume:compose/bind.html,", "html becomes a volume on one node"},

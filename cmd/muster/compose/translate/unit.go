@@ -48,13 +48,12 @@ type Unit struct {
 
 	Unstored    []string // for each path whose files Docker would keep but the definition does not: cause and remedy
 	NewlyStored []string // the image's VOLUME paths that get a volume with this definition
-	NewlyBound  []string // the targets of bind mounts that get a volume, and that an earlier release did not mount
+	NewlyBound  []string // the targets of bind mounts that get a volume, and that an outdated service has not mounted
 
 	Constraints   []definition.Constraint // as translated, without those of PinToNode and AvoidNodes
 	Platform      string                  // from the key platform, or ""
 	Pools         []string                // node pools, from x-muster
 	GPUs          int                     // for each container
-	MayFinish     bool                    // the service is not to be restarted if it exits with status 0
 	RollBack      bool                    // a failed update is to be rolled back
 	HealthyWithin time.Duration           // time after which Docker would consider a starting container unhealthy
 	PullInterval  time.Duration           // of a periodic pull_policy, or 0
@@ -80,8 +79,8 @@ type Dependency struct {
 func (u *Unit) RequireNode(hostname string) { u.constrain("hostname", "IS", hostname) }
 
 // PinToNode places a unit on the node that has its shared volumes and host paths. The definition names the node chosen,
-// which differs if the cluster has moved the volumes since. Unless host paths need the constraint, a cluster after
-// 0.5.0 deletes it. See definition.App.FollowingVolumes.
+// which differs if the cluster has moved the volumes since. The cluster deletes the constraint if the unit
+// follows its volumes instead. See definition.App.FollowingVolumes.
 func (u *Unit) PinToNode(hostname, chosen string) {
 	u.Node = hostname
 	u.RequireNode(chosen)

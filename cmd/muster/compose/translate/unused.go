@@ -13,11 +13,10 @@ const (
 	useLimits   = "use deploy.resources"
 	assigned    = "muster assigns the addresses and devices of containers"
 	notBuilt    = "it is not passed to the builder"
-	noGPUs      = "in a project from before release 0.6.0, request a GPU with " +
-		"`x-muster: {gpus: 1, container: {docker: {parameters: [{key: gpus, value: all}]}}}`"
-	notStored  = "labels are stored only for services"
-	useIngress = "route requests to a service with `x-muster: {expose: [{host: example.com, port: 80}]}`"
-	noHooks    = "hooks do not run in jobs, or in containers that are deployed as in release 0.3.0"
+	noOptions   = "a request for GPUs has no driver options"
+	notStored   = "labels are stored only for services"
+	useIngress  = "route requests to a service with `x-muster: {expose: [{host: example.com, port: 80}]}`"
+	noHooks     = "hooks do not run in jobs"
 )
 
 // harmless explains the unsupported keys that a service can usually run without. They are warnings. Every other unused
@@ -33,22 +32,18 @@ var harmless = map[string]string{
 	"services.cpu_rt_period":                useLimits,
 	"services.cpu_rt_runtime":               useLimits,
 	"services.cpu_shares":                   useLimits,
-	"services.cpuset":                       "it applies from the service's next update on upgraded nodes",
 	"services.credential_spec":              windowsOnly,
-	"services.deploy.endpoint_mode":         "use vip, or dnsrr in edition 2",
+	"services.deploy.endpoint_mode":         "use vip or dnsrr",
 	"services.deploy.resources.limits.pids": "the node setting pids_limit applies to all containers",
 	"services.deploy.restart_policy":        "the delay between restarts grows with each failure",
 	"services.deploy.rollback_config":       "a rollback follows update_config",
 	"services.deploy.update_config":         "an update continues as soon as the new instances are healthy",
 	"services.develop":                      "there is no watch mode",
-	"services.device_cgroup_rules":          "list the devices or their directory in devices",
-	"services.devices":                      "another path or other permissions need `x-muster: {edition: 2}`",
 	"services.domainname":                   "put the domain into hostname",
 	"services.expose":                       "a job has no name that clients could connect to",
 	"services.external_links":               "a service of another project is reachable as SERVICE.PROJECT.muster",
-	"services.gpus":                         noGPUs,
+	"services.gpus":                         noOptions,
 	"services.healthcheck":                  "a job has no health check",
-	"services.ipc":                          "each container has its own IPC namespace",
 	"services.isolation":                    windowsOnly,
 	"services.logging":                      "the output is stored on the node, for `muster compose logs`",
 	"services.mac_address":                  assigned,
@@ -57,25 +52,20 @@ var harmless = map[string]string{
 	"services.networks":                     assigned + ": connect to services by name",
 	"services.oom_kill_disable":             "a container that exceeds its memory limit is killed",
 	"services.oom_score_adj":                useLimits,
-	"services.pid":                          "each container has its own PID namespace",
 	"services.pids_limit":                   "the node setting pids_limit applies to all containers",
 	"services.post_start":                   noHooks,
 	"services.pre_stop":                     noHooks,
 	"services.pull_policy":                  "a node pulls an image that it lacks, or at every start with always",
 	"services.pull_refresh_after":           "a node pulls an image that it lacks, or at every start with always",
-	"services.runtime":                      "containers run with runc",
-	"services.stdin_open":                   "standard input stays open only together with tty",
 	"services.storage_opt":                  "set disk in x-muster",
 	"services.tty":                          "a job has no terminal",
 	"services.umask":                        "set it in the command",
-	"services.use_api_socket":               "muster has no Docker API",
 	"services.userns_mode":                  "user namespaces are a setting of the node",
 	"services.uts":                          "use hostname",
 	"services.volumes.bind":                 "a container's mounts do not propagate to the node",
 	"services.volumes.volume.labels":        notStored,
 
-	"services.deploy.resources.reservations.devices":           noGPUs,
-	"services.deploy.resources.reservations.generic_resources": "use a placement constraint",
+	"services.deploy.resources.reservations.devices": noOptions,
 
 	"configs.labels": notStored,
 	"secrets.labels": notStored,
@@ -86,8 +76,7 @@ var harmless = map[string]string{
 	"networks.enable_ipv6": "containers have IPv6 where their node does, and use IPv4 among themselves",
 }
 
-// essential holds the advice for the unsupported keys that a service cannot work without. They are errors, except in
-// the projects that earlier releases have accepted.
+// essential holds the advice for the unsupported keys that a service cannot work without. They are errors.
 var essential = map[string]string{
 	"services.device_cgroup_rules":      "list the devices or their directory in devices",
 	"services.ipc":                      "remove the key, and set shm_size if the service only needs more shared memory",
@@ -104,7 +93,7 @@ var immaterial = []string{
 	"services.attach", "services.cgroup_parent", "services.cpu_count", "services.cpu_percent", "services.credential_spec",
 	"services.deploy.restart_policy", "services.deploy.rollback_config", "services.deploy.update_config",
 	"services.develop", "services.expose", "services.isolation", "services.mem_swappiness", "services.memswap_limit",
-	"services.oom_score_adj", "services.stdin_open", "services.tty", "services.volumes.volume.labels",
+	"services.oom_score_adj", "services.tty", "services.volumes.volume.labels",
 	"configs.labels", "secrets.labels", "volumes.labels", "networks.enable_ipv6",
 }
 
@@ -191,8 +180,8 @@ func join(parent, name string) string { return strings.Trim(parent+"."+name, "."
 func (t *translator) reportKey(key, pattern string) {
 	for ; pattern != ""; pattern = pattern[:max(strings.LastIndexByte(pattern, '.'), 0)] {
 		switch reason := harmless[pattern]; {
-		case t.hostIsNode && essential[pattern] != "":
-			t.failIfNew(key, "is not supported: %s", essential[pattern])
+		case essential[pattern] != "":
+			t.fail(key, "is not supported: %s", essential[pattern])
 		case slices.Contains(immaterial, pattern):
 			t.note(key, "is ignored: %s", reason)
 		case reason != "":
