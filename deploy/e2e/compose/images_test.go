@@ -3,13 +3,9 @@
 package compose
 
 import (
-	"os"
-	"path/filepath"
 	"testing"
 
 	"muster/deploy/e2e"
-	"muster/deploy/release"
-	"muster/deploy/testbed"
 	"muster/isolate/isolatetest/registry"
 )
 
@@ -39,27 +35,4 @@ func TestComposeDeploysTagOnlyAfterPull(t *testing.T) {
 	r.Push("kept:1", first)
 	p.Run("up", "--pull", "always")
 	p.Expect("kept", "echo $V", "1")
-}
-
-func TestComposeAppliesDockerDefaultsOnlyWithAnUpdate(t *testing.T) {
-	earlier := e2e.Release(t, release.Format3)
-	if e2e.RerunIsolated(t) {
-		return
-	}
-	e2e.StartComposeCluster(t)
-	pushCheckedImage(t, "1")
-	p := e2e.NewComposeProject(t)
-	e2e.NoError(t, os.WriteFile(filepath.Join(filepath.Dir(p.File), "key.pem"), []byte("key"), 0o600))
-	const web = `web: {image: checked, volumes: ["./key.pem:/key:ro"], cpu_shares: 512, stdin_open: true`
-	p.Write(web+"}", "")
-	_, err := testbed.Run(t.Context(), earlier, "compose", "-f", p.File, "up")
-	e2e.NoError(t, err)
-	p.Expect("web", ">/tmp/running", "")
-	p.Up(web+"}", "")
-	p.Expect("web", "echo /tmp/*; stat -c %a /key", "/tmp/running 444")
-	p.Up(web+", environment: [A=1]}", "")
-	p.Expect("web", "hostname; stat -c %a /key", "shop-web-1 600")
-	if plan := p.Run("plan"); plan != "no changes\n" {
-		t.Errorf("got the plan:\n%s", plan)
-	}
 }

@@ -58,15 +58,13 @@ func TestComposeKeepsClientsInTheirShop_Long(t *testing.T) {
 	}
 
 	compose("new", 8080, "", "up")
-	compose("old", 9090, "locality: null", "up") // as release 0.5.0 deploys it
-	for _, service := range []string{"/new/till", "/new/menu", "/old/till"} {
+	compose("open", 9090, "locality: null", "up")
+	for _, service := range []string{"/new/till", "/new/menu", "/open/till"} {
 		exec(shop1, service, "echo shop1 >/data/shop")
 		exec(shop2, service, "echo shop2 >/data/shop")
 	}
-	for project, port := range map[string]int{"new": 8080, "old": 9090} {
-		if plan := compose(project, port, "", "plan"); plan != "no changes\n" {
-			t.Errorf("plan of the project %s:\n%s", project, plan)
-		}
+	if plan := string(cloud.CLI("compose", "-f", file, "up", "--dry-run")); plan != "no changes\n" {
+		t.Errorf("got the plan:\n%s", plan)
 	}
 	awaitProblem(true)
 
@@ -74,7 +72,7 @@ func TestComposeKeepsClientsInTheirShop_Long(t *testing.T) {
 	if got := exec(shop2, "/new/menu", callTill); got != "shop2\n" {
 		t.Errorf("a container in shop2 got %q from the till", got)
 	}
-	for _, service := range []string{"/new/till", "/new/menu", "/old/till"} {
+	for _, service := range []string{"/new/till", "/new/menu", "/open/till"} {
 		exec(shop2, service, ": >/data/jam")
 	}
 	awaitResponse(shop2, 8080, "")
@@ -86,10 +84,10 @@ func TestComposeKeepsClientsInTheirShop_Long(t *testing.T) {
 	awaitResponse(shop1, 8081, "shop1")
 	awaitResponse(shop2, 9090, "shop1")
 
-	exec(shop2, "/old/till", "busybox rm /data/jam")
-	compose("old", 9090, "locality: cluster", "up")
+	exec(shop2, "/open/till", "busybox rm /data/jam")
+	compose("open", 9090, "locality: cluster", "up")
 	awaitProblem(false)
-	compose("old", 9090, "locality: node", "up")
+	compose("open", 9090, "locality: node", "up")
 	awaitResponse(shop2, 9090, "shop2")
 	cloud.CLI("node", "drain", "shop2", "--wait")
 	awaitResponse(shop2, 9090, "")

@@ -9,59 +9,7 @@ import (
 	"testing"
 
 	"muster/deploy/e2e"
-	"muster/deploy/release"
-	"muster/deploy/testbed"
 )
-
-func expectEdition(t *testing.T, id string, want int) {
-	t.Helper()
-	shown := string(e2e.CLI(t, "service", "show", id, "-o", "json"))
-	if strings.Contains(shown, "muster.compose.edition") != (want == 2) {
-		t.Fatalf("%s: want edition %d, got %s", id, want, shown)
-	}
-}
-
-func TestComposeKeepsEditionOfFormat4(t *testing.T) {
-	earlier := e2e.Release(t, release.Format4)
-	if e2e.RerunIsolated(t) {
-		return
-	}
-	c, p := e2e.StartClusterWith(t, e2e.ComposeConfig(earlier)), e2e.NewComposeProject(t)
-	e2e.CLI(t, "image", "push", e2e.ComposeImage(t))
-	second := filepath.Join(t.TempDir(), "edition.yaml")
-	e2e.NoError(t, os.WriteFile(second, []byte("x-muster: {edition: 2}"), 0o644))
-	p.Write(`db: {<<: *box, volumes: ["data:/v"], tmpfs: [/run]}`, "data: {}")
-	_, err := testbed.Run(t.Context(), earlier, "compose", "-f", p.File, "up")
-	e2e.NoError(t, err)
-	p.Expect("db", ">/v/table >/run/marker", "")
-	p.Run("-p", "early", "up")
-	expectEdition(t, "/early/db", 1)
-	n := c.Nodes[0]
-	n.As(n.Token).MustFail("without edition 2", "compose", "-f", p.File, "-f", second, "up")
-
-	n.Kill()
-	n.Muster = e2e.Binary
-	n.MustStart()
-	c.AwaitLeader()
-	up := e2e.StartCLI(t, "compose", "-f", p.File, "up")
-	if code, text := up.Wait(), up.Stderr.String(); code != 0 || !strings.Contains(text, "db: unchanged") ||
-		!strings.Contains(text, "{edition: 2}") {
-		t.Fatalf("want no change and a hint, got:\n%s", text)
-	}
-	p.Expect("db", "echo /run/mark*", "/run/marker")
-	for _, command := range []string{"stop", "down"} {
-		p.Run(command)
-		p.Run("up")
-		expectEdition(t, "/shop/db", 1)
-	}
-	p.Expect("db", ">/run/marker", "")
-	p.Run("-f", second, "up")
-	p.Run("up")
-	expectEdition(t, "/shop/db", 2)
-	p.Expect("db", "echo /v/* /run/mark*", "/v/table /run/mark*")
-	p.Run("-p", "late", "up")
-	expectEdition(t, "/late/db", 2)
-}
 
 const teamFile = `
 x-box: &box

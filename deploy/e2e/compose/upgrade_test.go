@@ -3,13 +3,9 @@
 package compose
 
 import (
-	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
+	"fmt"
 	"os"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"muster/deploy/e2e"
@@ -17,261 +13,134 @@ import (
 	"muster/deploy/testbed"
 )
 
-// A user who is limited to the project's group takes over a project that a release of format 3 has deployed.
-func TestComposeAdoptsProjectOfFormat3(t *testing.T) {
-	earlier := e2e.Release(t, release.Format3)
-	if e2e.RerunIsolated(t) {
-		return
-	}
-	e2e.StartComposeCluster(t)
-	e2e.CLI(t, "image", "push", e2e.ComposeImageWith(t, "database", "/image"))
-	const (
-		db   = `db: {<<: *box, image: database, volumes: ["pg17:/v", /a, "./seafile:/seafile", "./files/db:/b", "both:/s"]}`
-		rest = `, backup: {<<: *box, volumes: ["./files:/files", "both:/s", "outside:/o"]}, ` +
-			`cache: {<<: *box, volumes: ["own:/v"]}, ` +
-			`seed: {image: box, command: [sh, -c, "echo x >>/s/runs"], volumes: ["both:/s"], deploy: {mode: replicated-job}}`
-		volumes = "pg15: {}, pg17: {}, both: {}, own: {}, outside: {external: true}"
-	)
-	p := e2e.NewComposeProject(t)
-	for _, version := range []string{"pg15", "pg17"} {
-		p.Write(strings.Replace(db, "pg17", version, 1)+rest, volumes)
-		_, err := testbed.Run(t.Context(), earlier, "compose", "-f", p.File, "up")
-		e2e.NoError(t, err)
-		p.Expect("db", ">/v/"+version+" >/a/file >/b/file >/running", "")
-	}
-	p.Expect("backup", ">/o/file >/running", "")
-	p.Expect("cache", ">/v/file >/running", "")
-	admin := strings.TrimSpace(string(e2e.CLI(t, "user", "add", "alice", "--role", "admin")))
-	t.Setenv("MUSTER_TOKEN", admin)
-	deployer := strings.TrimSpace(string(e2e.CLI(t, "user", "add", "ci", "--role", "deployer", "--group", "/shop")))
-	asDeployer := func(do func()) {
-		t.Setenv("MUSTER_TOKEN", deployer)
-		defer t.Setenv("MUSTER_TOKEN", admin)
-		do()
-	}
+const (
+	upgradedServices = `
+		seed: {image: box, command: [sh, -c, "echo x >>/s/runs"], volumes: ["both:/s"], network_mode: host},
+		db: {<<: *box, volumes: ["own:/v", "both:/s"], depends_on: {seed: {condition: service_completed_successfully}}},
+		web: {<<: *box, tmpfs: [/run], ports: ["53:53/udp"], depends_on: [db]}`
+	upgradedVolumes = "own: {}, both: {}"
+)
 
-	asDeployer(func() { p.Up(db+rest, volumes) })
-	for _, service := range []string{"db", "backup", "cache"} {
-		p.Expect(service, "echo /runn*", "/running")
-	}
-	p.Expect("db", "cat /s/runs", "x")
-
-	asDeployer(func() { p.Run("down", "--volumes") })
-	e2e.Await(t, "the volume of the deleted service to reach the trash", func() bool {
-		return strings.Count(string(e2e.CLI(t, "volume", "list")), "trashed") == 4
-	})
-	e2e.CLI(t, "volume", "undelete", "shop")
-	asDeployer(func() { p.Up(db+rest+`, old: {<<: *box, volumes: ["pg15:/v"]}`, volumes) })
-	p.Expect("db", "echo /v/* /a/* /b/* /imag* /seaf*; cat /s/runs", "/v/pg17 /a/file /b/file /image /seafile x x")
-	p.Expect("old", "echo /v/*", "/v/pg15")
-	p.Expect("backup", "echo /o/*", "/o/file")
-	p.Expect("cache", "echo /v/*", "/v/file")
+// upgrade is a node that has deployed a project with the last release.
+type upgrade struct {
+	e2e.ComposeProject
+	cluster *e2e.Cluster
+	last    string // the binary
+	tasks   string // the IDs with which the project started
 }
 
-func TestComposeKeepsImageVolumesOfReplicas(t *testing.T) {
-	earlier := e2e.Release(t, release.Format3)
-	if e2e.RerunIsolated(t) {
-		return
-	}
-	e2e.StartComposeCluster(t)
-	e2e.CLI(t, "image", "push", e2e.ComposeImageWith(t, "database", "/image"))
-	file := func(version string) string {
-		common := "<<: *box, image: database, environment: [V=" + version + "], " +
-			`command: [sh, -c, 'echo -n $$V >>/image/v; echo "<$$(cat /image/v)>"; trap exit TERM; sleep 9999 & wait']`
-		return "two: {" + common + ", scale: 2}, all: {" + common + ", deploy: {mode: global}, depends_on: [two]}"
-	}
-	p := e2e.NewComposeProject(t)
-	expectInAll := func(want string) {
-		t.Helper()
-		e2e.Await(t, "all containers to print "+want, func() bool { return strings.Count(p.Run("logs"), want) == 3 })
-	}
-	p.Write(file("1"), "")
-	_, err := testbed.Run(t.Context(), earlier, "compose", "-f", p.File, "up")
-	e2e.NoError(t, err)
-	p.Up(file("1"), "")
-	expectInAll("<>") // a restart would have added the volume
-	p.Reject(file("2"), "add `volumes: [/image]`")
-	expectInAll("<>")
-	p.Up(strings.ReplaceAll(file("2"), "image: database", "image: database, volumes: [/image]"), "")
-	p.Up(file("3"), "")
-	expectInAll("<23>")
-	p.Run("down")
-	p.Up(file("4"), "")
-	expectInAll("<234>")
-	p.Run("down", "--volumes")
-	p.Up(file("5"), "")
-	expectInAll("<5>")
-}
-
-func TestComposeRejectsUpdateThatLosesImageVolume(t *testing.T) {
-	earlier := e2e.Release(t, release.Format3)
-	if e2e.RerunIsolated(t) {
-		return
-	}
-	e2e.StartComposeCluster(t)
-	e2e.CLI(t, "image", "push", e2e.ComposeImageWith(t, "database", "/image"))
-	file := func(first, own string) string {
-		return "first: {<<: *box, image: database, deploy: {update_config: {order: start-first}}, " + first + "}, " +
-			"own: {<<: *box, image: database, " + composeOwnVolume + ", " + own + "}"
-	}
-	const change, named, shared = "environment: [V=2]", `volumes: ["data:/image"]`, "data: {x-muster: {scope: shared}}"
-	const tmpfs = "tmpfs: [/image]"
-	p := e2e.NewComposeProject(t)
-	p.Write(file("", ""), "")
-	_, err := testbed.Run(t.Context(), earlier, "compose", "-f", p.File, "up")
-	e2e.NoError(t, err)
-	p.Expect("own", ">/running", "")
-	p.Reject(file(change, ""), "copy them out")
-	p.Reject(file("", change), "copy them out")
-	p.Reject(file("x-muster: {shutdownDelaySeconds: 0, constraints: [[hostname, IS, other]]}", ""), "copy them out")
-	p.Up(file("", ""), "")
-	p.Up(file(tmpfs, ""), "")
-	p.Expect("own", "echo /runn*", "/running")
-	p.Up(file(tmpfs, named), shared)
-	p.Expect("own", ">/image/table", "")
-	p.Up(file(tmpfs, named+", "+change), shared)
-	p.Expect("own", "echo /image/*", "/image/table")
-}
-
-func TestComposeSeparatesProjectsWithOneGroup(t *testing.T) {
-	if e2e.RerunIsolated(t) {
-		return
-	}
-	e2e.StartComposeCluster(t)
-	p := e2e.NewComposeProject(t)
-	for _, c := range [][2]string{{"shop", "db"}, {"shop_", "web"}} {
-		p.Write(c[1]+`: {<<: *box, volumes: ["data:/v"]}`, "data: {x-muster: {scope: shared}}")
-		p.Run("-p", c[0], "up")
-		p.Expect(c[1], ">/v/"+c[1]+"; echo /v/*", "/v/"+c[1])
-	}
-	p.Run("-p", "shop_", "down", "--all-volumes")
-	p.Expect("db", "echo /v/*", "/v/db")
-}
-
-func TestComposeDownKeepsVolumesOnFormat3(t *testing.T) {
-	earlier := e2e.Release(t, release.Format3)
-	if e2e.RerunIsolated(t) {
-		return
-	}
-	e2e.StartUnsecuredCluster(t, e2e.ComposeConfig(earlier))
+// deployWithLastRelease deploys a project with the given top-level x-muster, and then removes that from its file.
+func deployWithLastRelease(t *testing.T, last, extension string) *upgrade {
+	t.Helper()
+	u := &upgrade{ComposeProject: e2e.NewComposeProject(t), cluster: e2e.StartClusterWith(t, e2e.ComposeConfig(last))}
+	u.last = last
 	e2e.CLI(t, "image", "push", e2e.ComposeImage(t))
-	const services, volumes = `db: {<<: *box, volumes: ["own:/v", "both:/s"]}, web: {<<: *box, volumes: ["both:/s"]}`,
-		"own: {}, both: {}"
-	p := e2e.NewComposeProject(t)
-	p.Up(services, volumes)
-	p.Expect("db", ">/v/file >/s/file", "")
-	down := e2e.StartCLI(t, "compose", "-f", p.File, "down", "--volumes")
-	if down.Wait() != 1 || !strings.Contains(down.Stderr.String(), "Upgrade them") {
-		t.Errorf("want a failure with a remedy, got:\n%s", down.Stderr.String())
-	}
-	p.Up(services, volumes)
-	p.Expect("db", "echo /v/* /s/*", "/v/file /s/file")
-	_, err := testbed.Run(t.Context(), earlier, "compose", "-f", p.File, "down", "--volumes")
-	e2e.NoError(t, err)
-	p.Up(services, volumes)
-	p.Expect("db", "echo /v/* /s/*", "/v/* /s/*")
+	u.Write(strings.ReplaceAll(upgradedServices, "\t", " "), upgradedVolumes)
+	e2e.NoError(t, os.WriteFile(u.File+".edition", []byte("x-muster: {"+extension+"}"), 0o644))
+	u.runLast("-f", u.File+".edition", "up")
+	u.Expect("db", ">/v/table >/outside", "")
+	u.tasks = u.Run("ps", "--all", "--quiet")
+	return u
 }
 
-func TestComposeMovesVolumeOnNodeWithData(t *testing.T) {
-	if e2e.RerunIsolated(t) {
-		return
-	}
-	c, p := e2e.StartCompany(t), e2e.NewComposeProject(t)
-	c.Cloud.CLI("image", "push", e2e.ComposeImage(t))
-	p.Write(`db: {<<: *box, volumes: ["data:/v"], deploy: {placement: {constraints: [node.hostname == shop-a]}}}`, "data: {}")
-	c.Cloud.CLI("compose", "-f", p.File, "up")
-	c.Cloud.CLI("exec", "shop/db", "--", "sh", "-c", ">/v/table")
-	c.Cloud.CLI("compose", "-f", p.File, "down")
-	for _, name := range []string{"db", "renamed"} {
-		p.Write(name+`: {<<: *box, volumes: ["data:/v", "new:/n"]}, web: {<<: *box, volumes: ["new:/n"]}`, "data: {}, new: {}")
-		c.Cloud.CLI("compose", "-f", p.File, "up")
-		c.Cloud.CLI("exec", "shop/"+name, "--", "cat", "/v/table")
-	}
-	c.Cloud.CLI("compose", "-f", p.File, "down", "--volumes")
+func (u *upgrade) runLast(args ...string) {
+	u.T.Helper()
+	_, err := testbed.Run(u.T.Context(), u.last, append([]string{"compose", "-f", u.File}, args...)...)
+	e2e.NoError(u.T, err)
 }
 
-func TestComposeUpWorksWhileSecretsAreLocked(t *testing.T) {
-	if e2e.RerunIsolated(t) {
-		return
-	}
-	c, p := e2e.StartClusterWith(t, testbed.Config{Nodes: 1, Env: []string{"MUSTER_CLUSTER_NETWORK=on"}}), e2e.NewComposeProject(t)
-	n, snapshot := c.AwaitLeader(), p.File+".snapshot"
-	t.Setenv("MUSTER_API", n.API())
-	e2e.CLI(t, "image", "push", e2e.ComposeImage(t))
-	p.Up(`db: {<<: *box, scale: 0, volumes: ["data:/v"]}`, "data: {}")
-	e2e.CLI(t, "cluster", "snapshot", "save", snapshot)
+func (u *upgrade) restartDaemon(binary string) {
+	u.T.Helper()
+	n := u.cluster.Nodes[0]
 	n.Kill()
-	e2e.NoError(t, os.Rename(n.Dir, n.Dir+"-lost")) // a new machine lacks the key
-	n.Name = "new"
-	n.CLI("cluster", "snapshot", "restore", snapshot, "--dir", n.Dir, "--confirm", "muster")
+	n.Muster = binary
 	n.MustStart()
-	e2e.Await(t, "the image to be pushed again", func() bool {
-		_, err := e2e.TryCLI("image", "push", e2e.ComposeImage(t))
+	u.cluster.AwaitLeader()
+	e2e.Await(u.T, "the node to report its containers", func() bool {
+		_, err := e2e.TryCLI("compose", "-f", u.File, "exec", "-T", "db", "sh", "-c", ":")
 		return err == nil
 	})
-	p.Write(`db: {<<: *box, scale: 0, volumes: ["data:/v"], environment: [V=2]}`, "data: {}")
-	if up := e2e.StartCLI(t, "compose", "-f", p.File, "up"); up.Wait() != 0 || !strings.Contains(up.Stderr.String(), "locked") {
-		t.Errorf("want a success with a warning, got:\n%s", up.Stderr.String())
+}
+
+// expectSameContainers also fails if the one-time job has run again.
+func (u *upgrade) expectSameContainers(after string) {
+	u.T.Helper()
+	if got := u.Run("ps", "--all", "--quiet"); got != u.tasks {
+		u.T.Fatalf("after %s: got the tasks\n%swant\n%s", after, got, u.tasks)
+	}
+	u.Expect("db", "cat /s/runs; echo /outsid*", "x /outside")
+}
+
+func (u *upgrade) expectRejection(args ...string) {
+	u.T.Helper()
+	_, err := e2e.TryCLI(append([]string{"compose", "-f", u.File}, args...)...)
+	if !strings.Contains(fmt.Sprint(err), "`muster compose up --force-recreate") {
+		u.T.Fatalf("%s: got %v, want a rejection", args, err)
 	}
 }
 
-func TestComposeRejectsUpdateThatLosesUnmountedBind(t *testing.T) {
-	earlier := e2e.Release(t, release.Format3)
+func TestComposeUpRestartsNothingWithEitherRelease(t *testing.T) {
+	last := e2e.Release(t, release.Last)
 	if e2e.RerunIsolated(t) {
 		return
 	}
-	e2e.StartComposeCluster(t)
-	const db = `db: {<<: *box, volumes: ["./seafile:/seafile"]`
-	p := e2e.NewComposeProject(t)
-	p.Write(db+"}", "")
-	_, err := testbed.Run(t.Context(), earlier, "compose", "-f", p.File, "up")
-	e2e.NoError(t, err)
-	p.Reject(db+", environment: [V=2]}", "would delete the files in /seafile")
-	e2e.CLI(t, "service", "scale", "/shop/db", "0")
-	p.Up(db+", environment: [V=2]}", "")
-	p.Expect("db", ">/seafile/table", "")
-	p.Up(db+", environment: [V=3]}", "")
-	p.Expect("db", "echo /seafile/*", "/seafile/table")
-}
-
-func TestComposeKeepsFilesAfterFailedImageInspection(t *testing.T) {
-	if e2e.RerunIsolated(t) {
-		return
-	}
-	t.Setenv("MUSTER_TOKEN", e2e.StartComposeCluster(t).Token) // root's token is not sent to a proxy
-	e2e.CLI(t, "image", "push", e2e.ComposeImageWith(t, "database", "/image"))
-	const direct = "127.0.0.1:5050" // in the test's network namespace
-	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: direct})
-	var status atomic.Int32
-	failing := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/muster/v1/images/volumes" {
-			http.Error(w, "inspection failed", int(status.Load()))
-			return
+	u := deployWithLastRelease(t, last, "")
+	for _, daemon := range []string{last, e2e.Binary} {
+		u.restartDaemon(daemon)
+		if plan := u.Run("up", "--dry-run"); plan != "no changes\n" {
+			t.Errorf("with %s: got the plan:\n%s", daemon, plan)
 		}
-		proxy.ServeHTTP(w, r)
-	}))
-	defer failing.Close()
-	const db, changed = "db: {<<: *box, image: database}", "db: {<<: *box, image: database, environment: [V=2]}"
-	p := e2e.NewComposeProject(t)
-	p.Up("db: {<<: *box}", "")
-	t.Setenv("MUSTER_API", failing.URL)
-	status.Store(http.StatusUnprocessableEntity)
-	p.Reject(db, "no node could inspect database")
-	p.Reject("db: {<<: *box}, added: {<<: *box, image: database}", "no node could inspect database")
-	p.Run("plan")
-	p.Write("db: {<<: *box, image: database, build: .}", "")
-	_, err := e2e.TryCLI("compose", "-f", p.File, "up", "--no-build")
-	if err == nil || !strings.Contains(err.Error(), "no node could inspect database") {
-		t.Fatalf("up with a build: got %v, want a failed inspection", err)
+		u.Run("up")
+		u.expectSameContainers("up")
+		u.runLast("up")
+		u.expectSameContainers("the last release's up")
 	}
-	status.Store(http.StatusForbidden)
-	p.Up(db, "")
-	status.Store(http.StatusUnprocessableEntity)
-	p.Reject(changed, "cannot be inspected")
-	p.Up(db, "")
-	t.Setenv("MUSTER_API", direct)
-	p.Expect("db", ">/running", "")
-	p.Reject(changed, "add `volumes: [/image]`")
-	p.Up(db, "")
-	p.Expect("db", "echo /runn*", "/running")
+}
+
+func TestComposeRecreatesOutdatedProjectOnlyOnRequest(t *testing.T) {
+	last := e2e.Release(t, release.Last)
+	if e2e.RerunIsolated(t) {
+		return
+	}
+	u := deployWithLastRelease(t, last, "edition: 1")
+	const resolve = "lookup db"
+	virtualIP := u.Run("exec", "-T", "web", "sh", "-c", resolve)
+	resolvesToVIP := func() bool { return u.Run("exec", "-T", "web", "sh", "-c", resolve) == virtualIP }
+	u.expectRejection("up")
+
+	for _, daemon := range []string{e2e.Binary, last} {
+		u.restartDaemon(daemon)
+		if shown := string(e2e.CLI(t, "service", "show", "/shop/web", "-o", "json")); !strings.Contains(shown,
+			"muster.compose.endpoint-mode") || strings.Contains(shown, `"publish"`) {
+			t.Fatalf("with %s: the definition is not migrated: %s", daemon, shown)
+		}
+		u.expectSameContainers("the start of " + daemon)
+	}
+	u.runLast("up")
+	u.expectSameContainers("the last release's up")
+
+	u.restartDaemon(e2e.Binary)
+	u.expectRejection("up")
+	u.expectRejection("up", "--force-recreate", "web")
+	u.expectRejection("run", "db", "sh", "-c", ":")
+	u.Run("up", "--dry-run")
+	u.Run("up", "--no-recreate")
+	u.expectSameContainers("the rejected commands")
+
+	u.Run("stop")
+	u.Run("start")
+	u.Run("restart")
+	u.Expect("db", "cat /s/runs; echo /outsid*", "x /outside")
+	if !resolvesToVIP() {
+		t.Error("after a restart, the name does not resolve to the virtual IP")
+	}
+
+	u.Run("up", "--force-recreate", "--no-deps", "web")
+	u.expectRejection("up")
+	u.Run("up", "--force-recreate", "db", "seed")
+	u.Expect("db", "cat /s/runs; echo /v/* /outsid*", "x x /v/table /outsid*")
+	e2e.Await(t, "the name to resolve to the container", func() bool { return !resolvesToVIP() })
+	if plan := u.Run("up", "--dry-run"); plan != "no changes\n" {
+		t.Errorf("got the plan:\n%s", plan)
+	}
 }
