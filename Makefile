@@ -94,7 +94,7 @@ UNIT_FLAGS := $(TEST_FLAGS) -p=$$((2 * $$(nproc))) -toolexec='nice env GOGC=400'
 E2E        := ./deploy/e2e ./deploy/e2e/%
 E2E_TEST   := CGO_ENABLED=0 go run -trimpath ./deploy/e2e/leakcheck go test -trimpath $(TEST_FLAGS)
 # These start first, so that a run does not end with one long suite.
-LONGEST_SUITES := $(addprefix ./deploy/e2e/,fleet cluster compose volumes services network mesos access usage)
+LONGEST_SUITES := $(addprefix ./deploy/e2e/,fleet cluster compose volumes releases services network mesos access usage)
 
 # $(call run-tests,PHASES[,LOAD]) runs the phases in order, and ends with lists of their skips and failures.
 define run-tests

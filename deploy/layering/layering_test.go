@@ -291,14 +291,15 @@ var mayImport = map[string][]string{
 	"deploy/bench/leadersim": {"offers", "node", "isolate/image/blob", "isolate/image/format", "p2p/removedlist"},
 	"deploy/bench/plateau":   {},
 
-	"deploy/bench/sim": {"offers", "node", "p2p", "consensus", "telemetry/metrics", "telemetry/estimate", "isolate/isolatetest/bubble"},
-	"deploy/bench/rig": {"node", "p2p/identity", "p2p/tunnel", "consensus", "telemetry", "offers/registry", "isolate", "deploy/testbed", "deploy/e2e/browser"},
-	"cmd":              {"node", "p2p", "consensus", "isolate", "telemetry", "offers"},
-	"cmd/muster-shim":  {"isolate"},
-	"cmd/libmesos":     {"node/client", "offers/mesos"},
-	"deploy/bench":     {"node/volumes/s3/s3test", "telemetry/estimate", "telemetry/workload", "node/fleet/release", "node/client", "node/netmap", "telemetry/replay", "telemetry/profiling", "deploy/bench/sim", "deploy/bench/leadersim", "deploy/bench/plateau", "deploy/bench/fleet", "deploy/bench/podstart", "deploy/bench/regress", "deploy/release", "deploy/bench/versus", "offers/mesos", "deploy/e2e/kubernetes/fixture", "deploy/testbed", "deploy/testbed/hosts", "deploy/e2e/browser"},
-	"deploy/schemas":   {"node/config", "node/frameworks/definition", "node/frameworks/jobs"},
-	"deploy/e2e/drift": {"deploy/testbed/hosts", "isolate/reconcile", "isolate/runc/state"},
+	"deploy/bench/sim":    {"offers", "node", "p2p", "consensus", "telemetry/metrics", "telemetry/estimate", "isolate/isolatetest/bubble"},
+	"deploy/bench/rig":    {"node", "p2p/identity", "p2p/tunnel", "consensus", "telemetry", "offers/registry", "isolate", "deploy/testbed", "deploy/e2e/browser"},
+	"cmd":                 {"node", "p2p", "consensus", "isolate", "telemetry", "offers"},
+	"cmd/muster-shim":     {"isolate"},
+	"cmd/libmesos":        {"node/client", "offers/mesos"},
+	"deploy/bench":        {"node/volumes/s3/s3test", "telemetry/estimate", "telemetry/workload", "node/fleet/release", "node/client", "node/netmap", "telemetry/replay", "telemetry/profiling", "deploy/bench/sim", "deploy/bench/leadersim", "deploy/bench/plateau", "deploy/bench/fleet", "deploy/bench/podstart", "deploy/bench/regress", "deploy/release", "deploy/bench/versus", "offers/mesos", "deploy/e2e/kubernetes/fixture", "deploy/testbed", "deploy/testbed/hosts", "deploy/e2e/browser"},
+	"deploy/schemas":      {"node/config", "node/frameworks/definition", "node/frameworks/jobs"},
+	"deploy/e2e/drift":    {"deploy/testbed/hosts", "isolate/reconcile", "isolate/runc/state"},
+	"deploy/e2e/releases": {"deploy/release/fixture", "deploy/testbed", "isolate/isolatetest", "isolate/lib/crash", "node/client", "node/migrate", "offers/mesos"},
 	"deploy": {"node/volumes/s3/s3test", "offers/extension/tasklabel", "node/datadir", "node/problems", "offers/extension/composelabel", "node/apitypes", "node/frameworks/savings", "node/netmap", "node/fleet/release", "node/fleet/waves", "isolate/reconcile", "node/client", "node/recordio", "offers/mesos", "isolate/isolatetest", "isolate/lib/crash", "isolate/network/netns", "isolate/volume/csi/csitest",
 		"node/frameworks/services/marathon", "offers/tenant", "node/images/transfer"}, // for response types, and to predict which node downloads
 }

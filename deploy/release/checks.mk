@@ -2,7 +2,7 @@
 .PHONY: catalogue test-vm test-csi test-demo test-service test-host test-spark test-yarn test-sharing test-pages \
 	test-kubernetes test-kubernetes-policy test-kubernetes-everyday test-kubernetes-scenarios test-kubernetes-vm \
 	test-kubernetes-page spark-jar faults faults-cluster faults-volumes faults-standby simulate faults-data \
-	test-arm64 test-matrix test-compat test-race check-inputs release-check soak
+	test-arm64 test-matrix test-compat test-race check-inputs release-check soak fixture
 
 # These flags share the build cache with make muster.
 CHECK_RUN  := CGO_ENABLED=0 go run -trimpath
@@ -13,6 +13,12 @@ catalogue: muster
 	@deploy/deps.sh test
 	$(CHECK_TEST) -timeout=30m -v -tags release,soak -run '^TestCatalogueIn$(or $(ENGINE),Muster)$$' ./deploy/e2e/apps \
 		-apps '$(value RUN)'
+
+# Stores a cluster that this release writes in node/migrate/testdata/releases, with a listing of its content.
+fixture: VERSION := $(shell cat cmd/muster/VERSION)
+fixture: deps-test muster
+	$(CHECK_RUN) ./deploy/release/fixture/write $(VERSION)
+	$(CHECK_TEST) -run '^TestFixtureOpens_Long$$/^$(VERSION)$$' ./deploy/e2e/releases -update
 
 # Runs the _Long tests outside deploy/e2e with the race detector.
 test-race:

@@ -1,0 +1,17 @@
+package releases
+
+import (
+	"regexp"
+	"slices"
+)
+
+// differences matches the intended changes to the values that earlier releases have reported. A change is described as
+// "FIXTURE > SECTION > KEY > FIELD: was OLD, is NEW".
+var differences = []*regexp.Regexp{
+	// Compose has added the second constraint, to keep the users of a shared volume together. A label now does that.
+	regexp.MustCompile(`^0\.[345]\.0 > services > /blog/\w+ > constraints: was .*, is \[\[hostname, IS, voter1\]\]$`),
+}
+
+func isIntended(change string) bool {
+	return slices.ContainsFunc(differences, func(d *regexp.Regexp) bool { return d.MatchString(change) })
+}
